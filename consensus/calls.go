@@ -65,12 +65,27 @@ func (r *Replica) fail(err error) {
 		r.err = err
 		close(r.failed)
 		r.look()
-		r.log.Error("replica has stopped: it takes no more writes and does not lead until the agent is restarted", "error", err)
+		r.log.Error("this server has left raft: it does not lead, vote or follow until the agent restarts", "error", err)
 	})
 }
 
-// Failed is closed when the replica has stopped for good: its disk failed, or the
-// log holds what this version cannot read. Stale reads still work.
+// quarantine is the reason to stop of a replica whose data differs from the cluster's.
+type quarantine struct{ error }
+
+// Quarantine stops the replica because its data differs from the cluster's. State and files stay as they are,
+// and stale reads still work, so that an operator can export them.
+func (r *Replica) Quarantine(cause error) { r.fail(quarantine{cause}) }
+
+// Quarantined returns why the replica is in quarantine, nil if it is not.
+func (r *Replica) Quarantined() error {
+	if q, ok := errors.AsType[quarantine](r.Err()); ok {
+		return q.error
+	}
+	return nil
+}
+
+// Failed is closed when the replica has stopped for good: its disk failed, the
+// log holds what this version cannot read, or it is in quarantine. Stale reads still work.
 func (r *Replica) Failed() <-chan struct{} { return r.failed }
 
 // Err says why the replica has stopped; nil while it has not.

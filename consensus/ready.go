@@ -7,8 +7,8 @@ import (
 )
 
 // Ready reports whether the state has been loaded: it holds what was committed when
-// this replica first led, or first heard from a leader. It stays true from then on.
-func (r *Replica) Ready() bool { return r.ready.Load() }
+// this replica first led, or first heard from a leader. Only a quarantine ends that.
+func (r *Replica) Ready() bool { return r.ready.Load() && r.Quarantined() == nil }
 
 // Loaded reports whether the state is one that the cluster once had: this replica is
 // ready, or it applied at its start what it knew to be committed. Other states must not be shown.

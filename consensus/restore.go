@@ -7,6 +7,8 @@ import (
 	"io"
 
 	"muster/catalog"
+
+	"github.com/hashicorp/raft"
 )
 
 // restoredMagic begins a raft snapshot that a user asked to be restored. What
@@ -44,6 +46,23 @@ func (r *Replica) Restore(ctx context.Context, saved io.Reader) error {
 		return err
 	}
 	return r.replace(ctx, all, index)
+}
+
+// replace has raft install a snapshot, at an index above the given one, on all servers.
+func (r *Replica) replace(ctx context.Context, snapshot *spool, index uint64) error {
+	err := r.write(ctx, func(m *raft.Raft) error {
+		r.restoring.Add(1)
+		defer r.restoring.Add(-1)
+		meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: index, Size: snapshot.size}
+		return m.Restore(meta, snapshot.reader(), 0)
+	})
+	if err == nil {
+		err = r.Err() // the fsm halts when it cannot load what was examined before
+	}
+	if err != nil {
+		return catalog.Errorf(catalog.Unavailable, "restore: %w", err)
+	}
+	return nil
 }
 
 func (r *Replica) isRestoring() bool { return r.restoring.Load() > 0 }

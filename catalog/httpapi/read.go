@@ -47,8 +47,9 @@ func (s *Server) read(r *request, find finder) (answer, error) {
 	p := pause{s: s, r: r, most: opts}
 	defer p.end()
 	a := answer{}
-	over := opts.index == 0 || s.neverHad(r.Context(), opts.index)
+	over := opts.index == 0
 	for {
+		over = over || s.neverHad(r.Context(), opts.index) // at each wake-up: a client's copy can go back
 		mark, err := s.freshenFor(r.Context(), opts)
 		if err != nil {
 			return a, err
@@ -68,8 +69,8 @@ func (s *Server) read(r *request, find finder) (answer, error) {
 	}
 }
 
-// neverHad reports whether an index is above all that this cluster has had: it is from before a restore, or from another
-// cluster. To wait for it could take for ever. A copy that merely lags is brought up to date first.
+// neverHad reports whether an index is above all that this cluster has had: it is from another cluster, or the servers were
+// started from old copies of their data. To wait for it could take for ever. A copy that merely lags is brought up to date first.
 func (s *Server) neverHad(ctx context.Context, index uint64) bool {
 	if index <= max(s.deps.State.Snapshot().Index, 1) { // 1 is told while there is nothing
 		return false

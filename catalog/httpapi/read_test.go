@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"context"
 	"net/url"
 	"strings"
@@ -132,6 +133,24 @@ func TestIndexNotReached(t *testing.T) {
 		if r := f.do("GET", path, ""); r.status != status || r.index() != want {
 			t.Errorf("%s: %d index %s, want %d index %s", path, r.status, r.index(), status, want)
 		}
+	}
+}
+
+// A client's copy goes back when all servers start from old data. A query that waits with an index of the lost writes returns.
+func TestBlockedReadEndsWhenTheIndexGoesBack(t *testing.T) {
+	f := newFixture(t, nil)
+	f.put("/v1/kv/a", "kept")
+	var old bytes.Buffer
+	if err := f.state.Snapshot().Persist(&old); err != nil {
+		t.Fatal(err)
+	}
+	f.put("/v1/kv/a", "lost")
+	out := f.blocked(t.Context(), "/v1/kv/a?raw&index=2&wait=10m")
+	if err := f.state.Restore(&old); err != nil {
+		t.Fatal(err)
+	}
+	if r := await(t, "the blocked read", out); r.body != "kept" || r.index() != "1" {
+		t.Errorf("got %q at index %s, want \"kept\" at index 1", r.body, r.index())
 	}
 }
 

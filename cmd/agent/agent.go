@@ -90,7 +90,6 @@ type Agent struct {
 	abroad    *abroad
 	discovery discovery // of agents to join
 	promises  leader.Promises
-	ahead     ahead
 	outsider  atomic.Bool     // see watchHistories
 	keeper    *archive.Keeper // nil: no snapshots are made by the clock
 
@@ -245,7 +244,7 @@ func (a *Agent) background(name string, f func(context.Context)) {
 func (a *Agent) Close() error {
 	a.closeOnce.Do(func() {
 		var failed error
-		if a.replica != nil {
+		if a.replica != nil && a.replica.Quarantined() == nil {
 			failed = a.replica.Err() // closing is no failure
 		}
 		select {

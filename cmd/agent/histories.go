@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"muster/catalog"
 	"muster/cmd/leader"
@@ -74,29 +73,4 @@ func sameHistory(servers []gossip.Member, own string) []gossip.Member {
 		h := m.Tags[leader.TagHistory]
 		return h != "" && h != own
 	})
-}
-
-// ahead remembers the highest index that a follower of this server's catalog has reached, within one history.
-type ahead struct {
-	mu      sync.Mutex
-	lineage catalog.Lineage
-	index   uint64
-}
-
-func (a *ahead) note(lineage catalog.Lineage, index uint64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.lineage != lineage {
-		a.lineage, a.index = lineage, 0
-	}
-	a.index = max(a.index, index)
-}
-
-func (a *ahead) of(lineage catalog.Lineage) uint64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.lineage != lineage {
-		return 0
-	}
-	return a.index
 }

@@ -55,7 +55,6 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 		Listener: layer, Address: a.raftAddr.String(), Member: writes{a.replica, a.config},
 		State: func() *catalog.State { return a.state }, Datacenter: cfg.Datacenter, Feed: a.feedSource, Access: a.access.forPort(),
 		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.http.Passed().ServeHTTP(w, r) }),
-		Ahead:   func(index uint64) { a.ahead.note(a.state.Snapshot().Lineage(), index) },
 		Lost:    func(member string, silent time.Duration) { a.lan.Doubt(member, silent) },
 		Beat:    func(member string) { a.lan.Visit(member) },
 		Promise: a.promises.Give, Standing: a.standing, Leave: a.release, Relay: func() *rpc.Forwarder { return a.forwarder },
@@ -114,7 +113,9 @@ func (a *Agent) startServer() error {
 	a.background("failure watch", func(ctx context.Context) {
 		select {
 		case <-a.replica.Failed():
-			a.finish()
+			if a.replica.Quarantined() == nil { // the operator needs a running agent to export the data
+				a.finish()
+			}
 		case <-ctx.Done():
 		}
 	})
@@ -151,6 +152,6 @@ func (a *Agent) standing() rpc.Standing {
 	return rpc.Standing{
 		Term: a.replica.Term(), LastIndex: a.replica.LastIndex(), LastContact: a.replica.LastContact(), Ready: a.replica.Ready(),
 		Applied: a.state.Applied(), History: historyID(a.state.Snapshot()), Apart: a.replica.Fork(),
-		Ahead: a.ahead.of(a.state.Snapshot().Lineage()), Clock: time.Now().UnixMilli(),
+		Clock: time.Now().UnixMilli(),
 	}
 }

@@ -3,7 +3,6 @@ package leader
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"sync"
 	"time"
 
@@ -19,9 +18,6 @@ type checkups struct {
 	autopilot func() catalog.Autopilot
 	own       func() rpc.Standing
 	ask       func(ctx context.Context, address string) (rpc.Standing, error)
-	// lost is called with an index that an agent holds and that is past the leader's log. Nil: nobody is told.
-	lost func(ctx context.Context, index uint64) error
-	log  *slog.Logger
 
 	mu      sync.Mutex
 	last    map[string]Checkup // by node id
@@ -65,25 +61,7 @@ func (c *checkups) run(ctx context.Context) {
 	defer c.set(nil)
 	for ctx.Err() == nil {
 		c.set(c.round(ctx))
-		c.lookAhead(ctx)
 		wait(ctx, time.After(checkupEvery))
-	}
-}
-
-// lookAhead tells of an index of this history that the cluster has lost: agents hold it, and no server has it.
-func (c *checkups) lookAhead(ctx context.Context) {
-	c.mu.Lock()
-	past := uint64(0)
-	for _, k := range c.last {
-		past = max(past, k.Ahead)
-	}
-	last := c.last[c.self].LastIndex
-	c.mu.Unlock()
-	if c.lost == nil || past <= last {
-		return
-	}
-	if err := c.lost(ctx, past); err != nil && ctx.Err() == nil {
-		c.log.Warn("new history not begun, trying again", "error", err)
 	}
 }
 

@@ -49,7 +49,7 @@ func New(c Config) *Leader {
 	return &Leader{
 		cfg: c,
 		checkups: &checkups{
-			self: c.Node, servers: c.Raft.Servers, own: c.Standing, ask: c.Ask, lost: c.Raft.Renew, log: c.Logger,
+			self: c.Node, servers: c.Raft.Servers, own: c.Standing, ask: c.Ask,
 			autopilot: func() catalog.Autopilot { s, _ := c.Snapshot().Autopilot(); return s },
 		},
 		surveyor: &surveyor{applier: c.Raft, snapshot: c.Snapshot, coordinates: c.Coordinates, log: c.Logger},

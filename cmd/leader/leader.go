@@ -27,7 +27,6 @@ type raft interface {
 	AddServer(context.Context, consensus.Server) error
 	RemoveServer(ctx context.Context, id string) error
 	DemoteServer(ctx context.Context, id string) error
-	Renew(ctx context.Context, index uint64) error
 }
 
 // Leader is what an agent does while it leads: it keeps those rows of the

@@ -83,7 +83,6 @@ func (still) AddServer(context.Context, consensus.Server) error {
 }
 func (still) RemoveServer(context.Context, string) error { return errors.New("nobody asked for that") }
 func (still) DemoteServer(context.Context, string) error { return errors.New("nobody asked for that") }
-func (still) Renew(context.Context, uint64) error        { return errors.New("nobody asked for that") }
 
 func TestLeaderKeepsItsRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

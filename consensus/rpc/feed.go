@@ -107,9 +107,6 @@ func (f *Forwarder) open(ctx context.Context, w way, addr, dc string, since uint
 	case w.at == "": // this agent's own datacenter, where alone its tokens and indexes mean something
 		params.Set(aclParam, strconv.Itoa(catalog.Level))
 		params.Set(memberParam, f.cfg.Name)
-		if since > 0 {
-			params.Set("lineage", f.cfg.State().Snapshot().Lineage().String())
-		}
 	}
 	req, err := f.newRequest(ctx, w.at, addr, query{path: pathFeed, params: params})
 	if err != nil {

@@ -72,10 +72,10 @@ type Forwarder struct {
 	ctx       context.Context // ends at Close
 	end       context.CancelFunc
 	indexes   map[catalog.Consistency]*indexes
-	heard     atomic.Uint64          // the highest index of the log that a reply to a write spoke of
-	missed    atomic.Uint64          // the last index that the agent's state did not reach in time
-	helper    atomic.Pointer[string] // a server that has passed questions on to the leader; nil: none is needed
-	messages  chan struct{}          // one for each DNS message under way
+	heard     atomic.Uint64            // the highest index of the log that a reply to a write spoke of
+	missed    atomic.Pointer[position] // the last position that the agent's state did not reach in time
+	helper    atomic.Pointer[string]   // a server that has passed questions on to the leader; nil: none is needed
+	messages  chan struct{}            // one for each DNS message under way
 	closeOnce sync.Once
 
 	mu       sync.Mutex

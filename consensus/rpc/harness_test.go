@@ -53,7 +53,7 @@ type cluster struct {
 
 // node is a server with its copy of the state.
 type node struct {
-	paused error // set before use
+	paused, quarantined error // set before use
 	*cluster
 	addr   string
 	state  *catalog.State
@@ -174,6 +174,8 @@ func (c *cluster) written() []catalog.Command {
 	defer c.mu.Unlock()
 	return c.log
 }
+
+func (n *node) Quarantined() error { return n.quarantined }
 
 func (n *node) Paused() error { return n.paused }
 

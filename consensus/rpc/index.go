@@ -10,6 +10,23 @@ import (
 	"muster/catalog"
 )
 
+// position is an index in one history. A zero lineage is unknown, and stands for any.
+type position struct {
+	lineage catalog.Lineage
+	index   uint64
+}
+
+// reachedBy reports whether a state holds everything up to the position. A higher index of another history does not.
+func (p position) reachedBy(s *catalog.Snapshot) bool {
+	return s.Index >= p.index && (p.lineage == catalog.Lineage{} || p.lineage == s.Lineage())
+}
+
+// readPosition returns what a state must reach to be as fresh as a mode asks. The member must lead.
+func readPosition(ctx context.Context, m Member, state *catalog.State, mode catalog.Consistency) (position, error) {
+	index, err := m.ReadIndex(ctx, mode)
+	return position{state.Snapshot().Lineage(), index}, err
+}
+
 // indexes asks the leader for the index of a mode, for many readers at once: one
 // request is under way, and the next serves all who have come since that one began.
 // A reader is never served by a request that began before it.
@@ -28,24 +45,24 @@ type indexes struct {
 
 // round is a request with its readers.
 type round struct {
-	done    chan struct{} // closed behind index and err
-	index   uint64
+	done    chan struct{} // closed when at and err are set
+	at      position
 	err     error
 	readers int // under indexes.mu until the request begins
 }
 
 func newIndexes(f *Forwarder, mode catalog.Consistency) *indexes { return &indexes{f: f, mode: mode} }
 
-// get returns an index that was the leader's after get was called.
-func (x *indexes) get(ctx context.Context) (uint64, error) {
+// get returns a position that was the leader's after get was called.
+func (x *indexes) get(ctx context.Context) (position, error) {
 	r := x.join()
 	select {
 	case <-r.done:
-		return r.index, r.err
+		return r.at, r.err
 	case <-ctx.Done():
-		return 0, context.Cause(ctx)
+		return position{}, context.Cause(ctx)
 	case <-x.f.ctx.Done():
-		return 0, errClosed
+		return position{}, errClosed
 	}
 }
 
@@ -88,7 +105,7 @@ func (x *indexes) run() {
 		}
 		x.mu.Unlock()
 		x.f.cfg.Metrics.Shared(r.readers - 1) // nobody enters it any more
-		r.index, r.err = x.fetch(x.failures)
+		r.at, r.err = x.fetch(x.failures)
 		x.failures++
 		if r.err == nil {
 			x.failures = 0
@@ -98,27 +115,27 @@ func (x *indexes) run() {
 }
 
 // fetch asks once.
-func (x *indexes) fetch(attempt int) (uint64, error) {
+func (x *indexes) fetch(attempt int) (position, error) {
 	f := x.f
 	leader, _ := f.leader()
 	addr, relay := f.target(leader, attempt)
 	if f.leads(addr) {
 		ctx, cancel := context.WithTimeoutCause(f.ctx, f.cfg.Attempt, errSlow)
 		defer cancel()
-		return f.cfg.Member.ReadIndex(ctx, x.mode)
+		return readPosition(ctx, f.cfg.Member, f.cfg.State(), x.mode)
 	}
 	if addr == "" {
-		return 0, f.leaderless()
+		return position{}, f.leaderless()
 	}
 	f.cfg.Metrics.Indexed()
 	r, _, err := f.ask(f.ctx, addr, query{path: pathIndex, params: url.Values{"mode": {nameOf(x.mode)}}, relay: relay})
 	switch {
 	case err != nil:
-		return 0, err
+		return position{}, err
 	case r.Effect == elsewhere:
-		return 0, fmt.Errorf("%s does not lead", addr)
+		return position{}, fmt.Errorf("%s does not lead", addr)
 	case r.Code != "":
-		return 0, errors.New(r.Text)
+		return position{}, errors.New(r.Text)
 	}
-	return r.Index, nil
+	return position{r.Lineage, r.Index}, nil
 }

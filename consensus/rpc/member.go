@@ -24,6 +24,8 @@ type Member interface {
 	IsLeader() bool
 	// Paused says why this member can neither lead nor write for now; nil if it can.
 	Paused() error
+	// Quarantined says why this member's state must serve stale reads only; nil if it may serve all.
+	Quarantined() error
 	// Peers are the host:port of all servers.
 	Peers() []string
 }

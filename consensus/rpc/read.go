@@ -27,6 +27,11 @@ func (f *Forwarder) Read(ctx context.Context, mode catalog.Consistency) (catalog
 	if mode == catalog.Stale {
 		return f.stale(ctx)
 	}
+	if f.cfg.Member != nil {
+		if cause := f.cfg.Member.Quarantined(); cause != nil {
+			return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "%w: %w", catalog.ErrBehind, cause)
+		}
+	}
 	ctx, cancel := bound(ctx)
 	defer cancel()
 	for attempt := 0; ; attempt++ {
@@ -59,35 +64,40 @@ func (f *Forwarder) freshen(ctx context.Context, leader string, mode catalog.Con
 	if f.leads(leader) {
 		return f.cfg.Member.Read(ctx, mode)
 	}
-	index, err := f.indexes[mode].get(ctx)
+	at, err := f.indexes[mode].get(ctx)
 	if err != nil {
 		return catalog.Freshness{}, err
 	}
-	return catalog.Freshness{KnownLeader: true}, f.reachWithin(ctx, soon, index)
+	return catalog.Freshness{KnownLeader: true}, f.reachWithin(ctx, soon, at)
 }
 
-// reachWithin waits for the agent's state to come to an index, but not for long. A state that has
-// missed an index is not waited for again until it has come to that one: the disk
+// reachWithin waits a short time for the agent's state to reach a position. A state that has
+// missed one is not waited for again until it has reached that one: the disk
 // of this server may hang, or it may be loading a large catalog.
-func (f *Forwarder) reachWithin(ctx context.Context, limit time.Duration, index uint64) error {
-	if at := f.cfg.State().Applied(); at < index && at < f.missed.Load() {
+func (f *Forwarder) reachWithin(ctx context.Context, limit time.Duration, at position) error {
+	now := f.cfg.State().Snapshot()
+	if at.reachedBy(now) {
+		return nil
+	}
+	if missed := f.missed.Load(); missed != nil && missed.lineage == at.lineage && missed.index <= at.index && !missed.reachedBy(now) {
 		return catalog.ErrBehind
 	}
 	short, cancel := context.WithTimeoutCause(ctx, limit, catalog.ErrBehind)
 	defer cancel()
-	err := f.reach(short, index)
+	err := f.reach(short, at)
 	if errors.Is(err, catalog.ErrBehind) {
-		f.missed.Store(index)
+		f.missed.Store(&at)
 	}
 	return err
 }
 
-// reach waits until the agent's state has come to an index.
-func (f *Forwarder) reach(ctx context.Context, index uint64) error {
+// reach waits until the agent's state has reached a position.
+func (f *Forwarder) reach(ctx context.Context, at position) error {
 	var tick <-chan time.Time
 	for {
 		state := f.cfg.State()
-		if state.Applied() >= index {
+		now := state.Snapshot()
+		if at.reachedBy(now) {
 			return nil
 		}
 		if tick == nil {
@@ -96,7 +106,7 @@ func (f *Forwarder) reach(ctx context.Context, index uint64) error {
 			tick = ticker.C
 		}
 		select {
-		case <-state.Reached(index):
+		case <-state.Reached(max(at.index, now.Index+1)):
 		case <-tick:
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -108,7 +118,7 @@ func (f *Forwarder) reach(ctx context.Context, index uint64) error {
 
 // catchUp waits a while for the agent's state to show a write that was made elsewhere.
 func (f *Forwarder) catchUp(ctx context.Context, index uint64) {
-	_ = f.reachWithin(ctx, showTime, index) // the write is done either way
+	_ = f.reachWithin(ctx, showTime, position{index: index}) // the write is done either way
 }
 
 // ProxyRead passes an HTTP API request that reads to a server of this datacenter, other than this agent,

@@ -248,6 +248,34 @@ func TestReadOfAStateThatStandsStill(t *testing.T) {
 	}
 }
 
+// A server's own state serves a fresh read only if it is of the leader's history, however high its index is.
+func TestReadOfAnotherHistory(t *testing.T) {
+	for name, differ := range map[string]func(*testing.T, *node){
+		"a restore that the cluster never got": func(t *testing.T, n *node) {
+			if err := n.state.Continue(300, n.state.Snapshot().History().Branch(catalog.Lineage{2}, 300)); err != nil {
+				t.Fatal(err)
+			}
+		},
+		"quarantine": func(_ *testing.T, n *node) { n.quarantined = errors.New("its data differs") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 3)
+			if _, err := c.nodes[0].append(&catalog.SetLineage{Lineage: catalog.Lineage{1}}); err != nil {
+				t.Fatal(err)
+			}
+			differ(t, c.nodes[1])
+			for _, mode := range []catalog.Consistency{catalog.Default, catalog.Consistent} {
+				if _, err := c.nodes[1].relay.Read(within(t), mode); !errors.Is(err, catalog.ErrBehind) {
+					t.Errorf("mode %v: %v, want the read passed to another server", mode, err)
+				}
+				if _, err := c.nodes[2].relay.Read(within(t), mode); err != nil {
+					t.Errorf("mode %v at a server with the leader's history: %v", mode, err)
+				}
+			}
+		})
+	}
+}
+
 // deaf is a member that hears of no leader.
 type deaf struct{ *node }
 

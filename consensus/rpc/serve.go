@@ -120,11 +120,11 @@ func (s *Server) index(ctx context.Context, r *http.Request, _ []byte) reply {
 	if away, leader := s.away(); away {
 		return s.elsewhere(ctx, r, leader, nil)
 	}
-	index, err := s.cfg.Member.ReadIndex(ctx, mode)
+	at, err := readPosition(ctx, s.cfg.Member, s.cfg.State(), mode)
 	if err != nil {
 		return reply{Effect: nothing, outcome: outcomeOf(false, err)}
 	}
-	return reply{Index: index}
+	return reply{Index: at.index, Lineage: at.lineage}
 }
 
 var modes = map[string]catalog.Consistency{"default": catalog.Default, "consistent": catalog.Consistent}

@@ -38,9 +38,6 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	src, known := s.source(dc)
-	if known && s.cfg.Ahead != nil && query.Get("lineage") == src.State.Snapshot().Lineage().String() {
-		s.cfg.Ahead(since)
-	}
 	switch {
 	case !known:
 		http.Error(w, noDatacenter, http.StatusNotFound)

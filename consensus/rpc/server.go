@@ -46,8 +46,6 @@ type ServerConfig struct {
 	Datacenter string
 	// Feed is what followers of a datacenter's catalog get; false for one that is not known here.
 	Feed func(dc string) (view.Source, bool)
-	// Ahead is told the indexes of this server's own history that followers have reached. It must not block. May be nil.
-	Ahead func(index uint64)
 	// Lost is told that a member of this datacenter follows this server no longer, and for how long its host had been silent
 	// then. It must not block. May be nil.
 	Lost func(member string, silent time.Duration)

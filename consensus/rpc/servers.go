@@ -23,7 +23,6 @@ type Standing struct {
 	Applied uint64 `json:",omitempty"` // index of its catalog
 	History string `json:",omitempty"` // names its data
 	Apart   string `json:",omitempty"` // why it follows no leader
-	Ahead   uint64 `json:",omitempty"` // highest index of its history that a follower of its catalog has reached
 	Clock   int64  `json:",omitempty"` // its time, in milliseconds since 1970
 }
 

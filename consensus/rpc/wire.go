@@ -52,12 +52,13 @@ const (
 
 // reply is the body of every answer under /rpc/ but a feed.
 type reply struct {
-	Effect   effect    `json:"Fate,omitempty"` // the name on the wire is that of the first release
-	Leader   string    `json:",omitempty"`     // of elsewhere; "" none is known
-	Index    uint64    `json:",omitempty"`     // to be reached before the state shows what was asked for
-	Peers    []string  `json:",omitempty"`
-	Standing *Standing `json:",omitempty"`
-	Message  []byte    `json:",omitempty"` // of DNS
+	Effect   effect          `json:"Fate,omitempty"` // the name on the wire is that of the first release
+	Leader   string          `json:",omitempty"`     // of elsewhere; "" none is known
+	Index    uint64          `json:",omitempty"`     // to be reached before the state shows what was asked for
+	Lineage  catalog.Lineage `json:",omitzero"`      // of Index; older servers send none
+	Peers    []string        `json:",omitempty"`
+	Standing *Standing       `json:",omitempty"`
+	Message  []byte          `json:",omitempty"` // of DNS
 	outcome
 	Batch []outcome       `json:",omitempty"`
 	Data  json.RawMessage `json:",omitempty"` // a catalog.Result's
