@@ -43,6 +43,7 @@ func (c *ChangeACL) apply(t *tx) (Result, error) {
 		t.touch(resRoles)
 	}
 	if tokens || policies || roles {
+		t.hasher.changeACL(&t.sums, t.acl, next)
 		t.acl = next
 		t.touch(resACL)
 		t.done = append(t.done, &ChangeACL{Change: c.Redact(), Checked: true})
@@ -101,8 +102,7 @@ func (s *Snapshot) RolesMark() Mark {
 	return Mark{Index: max(m.Index, s.PoliciesMark().Index), Changed: s.ACLChanged()}
 }
 
-// ACLIndex returns the index at which tokens, policies or roles last changed, 0 if they never did. Two agents with the same history
-// and index have the same one. If not, one of them was fed by a version that does not know ACLs.
+// ACLIndex returns the index at which tokens, policies or roles last changed, 0 if they never did.
 func (s *Snapshot) ACLIndex() uint64 {
 	return s.versionIndex(resACL)
 }

@@ -34,12 +34,14 @@ func (s *State) ApplyAll(steps []Step) []Applied {
 	zones := s.zones.begin(s.current.Load())
 	for i, step := range steps {
 		if step.Command == nil {
+			s.noteDigest(t.tables, step.Index, false)
 			continue
 		}
 		// Commands check before they change, so one that fails leaves nothing to undo.
 		t.index, t.done, t.settled = step.Index, t.done[:0], nil
 		out[i].Result, out[i].Err = t.run(step.Command)
 		zones.take(t)
+		s.noteDigest(t.tables, step.Index, false)
 		if c := newChange(step.Index, t.done); c != nil {
 			c.settled = t.settled
 			c.split(t.done)
@@ -58,8 +60,10 @@ func (t *tx) run(c Command) (Result, error) {
 	if err != nil {
 		return res, err
 	}
-	switch c.(type) {
-	case *Register, *Deregister, *SetStatus, *SetLineage, *UpdateCoordinates, *Observe, *TendTurns, *LiftBrake, *FireEvent:
+	switch c := c.(type) {
+	case *Register:
+		t.done = append(t.done, t.stored(c))
+	case *Deregister, *SetStatus, *SetLineage, *UpdateCoordinates, *Observe, *TendTurns, *LiftBrake, *FireEvent:
 		t.done = append(t.done, c)
 	}
 	return res, nil

@@ -104,3 +104,17 @@ func BenchmarkRestore(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkSetKey overwrites keys of 256 bytes among 10,000, sixteen to a batch.
+func BenchmarkSetKey(b *testing.B) {
+	state, value := catalog.New(), make([]byte, 256)
+	b.ReportAllocs()
+	var steps []catalog.Step
+	for i := uint64(1); b.Loop(); i++ {
+		steps = append(steps, catalog.Step{Index: i, Command: &catalog.SetKey{Key: fmt.Appendf(nil, "app/%d", i*7919%10_000), Value: value, Flags: i}})
+		if len(steps) == 16 {
+			state.ApplyAll(steps)
+			steps = steps[:0]
+		}
+	}
+}

@@ -36,7 +36,7 @@ func (c *Register) plan(t *tx) (node, renamed *Node, err error) {
 	}
 	old := t.node(c.Node.Name)
 	if !c.SkipNodeUpdate || old == nil {
-		if c.Node.Address == "" && (!c.SkipNodeUpdate || t.level < 1) {
+		if c.Node.Address == "" && (!c.SkipNodeUpdate || !t.storesLevel1()) {
 			return nil, nil, Errorf(Invalid, "node %q: address is missing", c.Node.Name)
 		}
 		n := c.Node
@@ -97,7 +97,7 @@ func (t *tx) putNode(n *Node) {
 }
 
 func (t *tx) putInstance(i *Instance) {
-	if t.level < 1 {
+	if !t.storesLevel1() {
 		i = i.withoutLevel1()
 	}
 	old := t.instance(i.Node, i.ID)

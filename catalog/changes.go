@@ -13,7 +13,7 @@ const (
 )
 
 // Changes are the recent steps of a state that may have changed nodes, instances,
-// checks, events or prepared queries, for those who follow it. A state that begins with the rows of
+// checks, events or prepared queries, for those who follow it. A [NewCopy] that begins with the rows of
 // [Snapshot.PersistDiscovery] and applies them in order has, at equal indexes, the
 // same of these rows and marks. Commands without success, keys and the like are left out.
 //
@@ -51,13 +51,22 @@ func (c *Changes) Snapshot() *Snapshot {
 // applied them all; that may lie past the last step, or before index if this
 // state has not come so far. It is not ok if some of the steps are no longer kept, or there was a Restore.
 func (c *Changes) Since(index uint64) (steps []*Change, head uint64, ok bool) {
+	steps, rows, ok := c.Follow(index)
+	if !ok {
+		return nil, 0, false
+	}
+	return steps, rows.Index, true
+}
+
+// Follow is [Changes.Since] with the rows that the steps lead to.
+func (c *Changes) Follow(index uint64) (steps []*Change, head *Snapshot, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ended || index < c.floor {
-		return nil, 0, false
+		return nil, nil, false
 	}
 	from := sort.Search(len(c.steps), func(i int) bool { return c.steps[i].Index > index })
-	return slices.Clone(c.steps[from:]), c.head.Index, true
+	return slices.Clone(c.steps[from:]), c.head, true
 }
 
 // Changed returns a channel that is closed by the next step, or a Restore. Take it
@@ -115,6 +124,7 @@ type Change struct {
 	settled []Touched      // checks that their observers brought to another status
 	level   int            // from which followers know all of it
 	without [Level]*Change // below that: what a follower of a level knows of it, or nil
+	level1  bool           // it registers what the rules of level 0 drop or refuse
 
 	mu      sync.Mutex
 	command Command // nil once encoded
@@ -123,14 +133,14 @@ type Change struct {
 
 // newChange returns the change that the successful commands of a step make, or nil.
 func newChange(index uint64, done []Command) *Change {
-	switch len(done) {
-	case 0:
+	if len(done) == 0 {
 		return nil
-	case 1:
-		return &Change{Index: index, command: done[0], size: sizeOf(done[0])}
 	}
-	b := &Batch{Commands: slices.Clone(done)}
-	return &Change{Index: index, command: b, size: sizeOf(b)}
+	command := done[0]
+	if len(done) > 1 {
+		command = &Batch{Commands: slices.Clone(done)}
+	}
+	return &Change{Index: index, command: command, size: sizeOf(command), level1: slices.ContainsFunc(done, needsLevel1)}
 }
 
 // Encode returns the command of the step as [Encode] does. It is encoded when it is

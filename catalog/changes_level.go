@@ -3,7 +3,6 @@ package catalog
 import (
 	"io"
 	"slices"
-	"strings"
 
 	"muster/catalog/dynamic"
 	"muster/catalog/rowjson"
@@ -11,6 +10,42 @@ import (
 
 // Followers of an older version stop at commands and rows that they do not know. Each follower says up to which [Level] it knows the feed,
 // and is given steps and rows without what came later, and everything else at the same indexes.
+
+// storesLevel1 reports whether registrations keep named ports and what they say for a mesh, and may make a node without an address.
+func (t *tx) storesLevel1() bool { return t.level >= 1 || t.copy }
+
+// stored returns a registration without what the rules of the present level did not store.
+func (t *tx) stored(c *Register) *Register {
+	if t.storesLevel1() || c.Instance == nil {
+		return c
+	}
+	plain := *c
+	plain.Instance = c.Instance.withoutLevel1()
+	return &plain
+}
+
+// needsLevel1 reports whether a command may come out otherwise by the rules of level 0.
+func needsLevel1(command Command) bool {
+	c, is := command.(*Register)
+	return is && (c.Node.Address == "" || c.Instance != nil && (len(c.Instance.Ports) > 0 || c.Instance.Mesh != nil))
+}
+
+// WithLevel returns the step for a follower of the release dd41eac that has a lineage. That release applies steps by the rules of level 0 unless
+// it is told otherwise, and forgets the level when it restarts or loads rows. So each step that needs level 1 begins with a [SetLevel].
+func (c *Change) WithLevel(lineage Lineage) (*Change, error) {
+	if !c.level1 {
+		return c, nil
+	}
+	command, err := c.decoded()
+	if err != nil {
+		return nil, err
+	}
+	parts := []Command{command}
+	if b, is := command.(*Batch); is {
+		parts = b.Commands
+	}
+	return newChange(c.Index, append([]Command{&SetLevel{Level: 1, Lineage: lineage}}, parts...)), nil
+}
 
 // feedLevel returns the level from which followers know a command of [Changes], 0 for those that all of them know.
 func feedLevel(c Command) int {
@@ -29,8 +64,8 @@ var versionsFrom = [Level + 1]string{levelACL: prefixOfACL, levelDNS: prefixOfRe
 // newest are the resources that move with all rows of a level which followers get.
 var newest = [Level + 1]string{levelACL: resACL, levelDNS: resRecords}
 
-// ChangedIndex returns the index at which the rows last changed that followers have from a level on, 0 if they never did. Two agents with
-// the same history and index have the same one. If not, one of them was fed by a version that does not know these rows.
+// ChangedIndex returns the index at which the rows last changed that followers have from a level on, 0 if they never did.
+// Followers of the release dd41eac compare it with their own, to notice that a version without these rows made their copy.
 func (s *Snapshot) ChangedIndex(level int) uint64 {
 	if newest[level] == "" {
 		return 0
@@ -85,14 +120,9 @@ func (s *Snapshot) persistDiscovery(w io.Writer, level int) error {
 			persistRows[dynamic.Record](p, &s.records, recordDNSRecord, nil)
 		}
 		for v := range s.versions.rows(byID, nil) {
-			if ofDiscovery(v.Resource) && !ofLaterLevel(v.Resource, level) {
+			if audienceOf(v.Resource) <= audience(level) {
 				p.fields(recordVersion, func(w *rowjson.Writer) { writeVersion(w, v) })
 			}
 		}
 	})
-}
-
-// ofLaterLevel reports whether followers have a resource only from a level above on.
-func ofLaterLevel(resource string, level int) bool {
-	return slices.ContainsFunc(versionsFrom[level+1:], func(prefix string) bool { return prefix != "" && strings.HasPrefix(resource, prefix) })
 }

@@ -110,8 +110,8 @@ func TestFollowersAreEqual(t *testing.T) {
 		}
 		bound()
 		followers := []*follower{
-			{source: source, copy: New(), changes: source.Changes()},
-			{source: source, copy: New(), changes: source.Changes()},
+			{source: source, copy: NewCopy(), changes: source.Changes()},
+			{source: source, copy: NewCopy(), changes: source.Changes()},
 		}
 		compare := func(f *follower) {
 			f.catchUp(t)

@@ -47,7 +47,7 @@ func TestContinue(t *testing.T) {
 		if p, mark := now.Pair("held"); now.Index != 1000 || nodes.Index != 1000 || mark.Index != 1000 || p == nil {
 			t.Errorf("at %d: nodes %d, key %d, pair %v", now.Index, nodes.Index, mark.Index, p)
 		}
-		if got := now.History(); !reflect.DeepEqual(got, h) || now.Digest() != was.Digest() {
+		if got := now.History(); !reflect.DeepEqual(got, h) || now.MixTag() != was.MixTag() {
 			t.Errorf("history %+v, want %+v", got, h)
 		}
 	}

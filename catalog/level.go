@@ -13,7 +13,8 @@ import (
 // level of the state with a [SetLevel], and all servers switch at that index.
 //
 // To add a rule, raise Level and test [tx.level] in the command that follows it. New kinds of commands and of
-// persisted rows need the same test, because older builds stop at what they cannot read.
+// persisted rows need the same test, because older builds stop at what they cannot read. Followers have no level. If the rule is about rows
+// that they hold, [Changes] must carry what was stored: see [tx.stored].
 //
 //	1: SetLevel itself; a lineage that servers compare before they follow each other; no change of a key by
 //	   writing its present value; a grace period for sessions whose node fails; 128 operations in a transaction; a renamed
@@ -27,7 +28,7 @@ const Level = 3
 type SetLevel struct {
 	Level int
 	// Lineage is that of the leader. Servers whose histories got mixed before level 1 apply the same log to
-	// different rows. They take this lineage, so that they can go on. Their digests tell them apart.
+	// different rows. They take this lineage, so that they can go on. Their digests then differ.
 	Lineage Lineage
 }
 
@@ -51,7 +52,7 @@ func (c *SetLevel) apply(t *tx) (Result, error) {
 		return Result{}, nil
 	}
 	if t.level == 0 {
-		t.digest = t.sum()
+		t.mixTag = t.sumForMixTag()
 	}
 	t.level, t.lineage = c.Level, c.Lineage
 	if t.zone == nil && t.level >= levelDNS {
@@ -64,12 +65,12 @@ func (c *SetLevel) apply(t *tx) (Result, error) {
 // levelRecord is what servers know of their history, on disk.
 type levelRecord struct {
 	Level   int
-	Digest  uint64
+	MixTag  uint64   `json:"Digest"`
 	Origins []Origin `json:",omitempty"`
 }
 
-// sum returns a digest of all rows that a server has and the others should have.
-func (t *tables) sum() uint64 {
+// sumForMixTag hashes the rows as the release dd41eac does.
+func (t *tables) sumForMixTag() uint64 {
 	h := fnv.New64a()
 	add := func(index uint64, names ...string) {
 		h.Write(binary.BigEndian.AppendUint64(nil, index))
@@ -93,9 +94,9 @@ func (t *tables) sum() uint64 {
 	return h.Sum64()
 }
 
-// Digest returns a digest of the rows at the moment the cluster reached level 1, 0 before that. Servers with different
-// digests hold different data: their histories got mixed under an older version.
-func (s *Snapshot) Digest() uint64 { return s.digest }
+// MixTag returns a hash of the rows at the moment the cluster reached level 1, 0 before that. Agents of the release dd41eac take a server
+// that gossips another one for a server with other data, so it must be made and kept as they do. Later ones compare a [Digest].
+func (s *Snapshot) MixTag() uint64 { return s.mixTag }
 
 // Level returns the version of the rules that commands follow, 0 if it was never raised.
 func (s *Snapshot) Level() int { return s.level }

@@ -34,8 +34,8 @@ func TestSetLevel(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, snap := range []*Snapshot{s.Snapshot(), copied.Snapshot()} {
-				if snap.Level() != tc.level || snap.Lineage() != tc.lineage || snap.Digest() == 0 {
-					t.Errorf("level %d, lineage %v, digest %x", snap.Level(), snap.Lineage(), snap.Digest())
+				if snap.Level() != tc.level || snap.Lineage() != tc.lineage || snap.MixTag() == 0 {
+					t.Errorf("level %d, lineage %v, digest %x", snap.Level(), snap.Lineage(), snap.MixTag())
 				}
 			}
 		})

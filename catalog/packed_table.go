@@ -52,7 +52,9 @@ func (t *packedTable[T]) put(batch uint64, row *T) *T {
 	return t.whole(t.kept.put(batch, t.pack(row)))
 }
 
-func (t *packedTable[T]) remove(batch uint64, row *T) { t.kept.remove(batch, t.pack(row)) }
+func (t *packedTable[T]) remove(batch uint64, row *T) *T {
+	return t.whole(t.kept.remove(batch, t.pack(row)))
+}
 
 // byNodeAndID is the order of rows whose first keys are these.
 func byNodeAndID[T any](a, b *packed.Row[T]) int {

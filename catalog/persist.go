@@ -97,7 +97,7 @@ func (s *Snapshot) Persist(w io.Writer) error {
 			p.record(recordZone, s.zone)
 		}
 		if s.level > 0 {
-			p.record(recordLevel, &levelRecord{s.level, s.digest, s.origins})
+			p.record(recordLevel, &levelRecord{s.level, s.mixTag, s.origins})
 		}
 	})
 }

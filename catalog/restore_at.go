@@ -39,6 +39,7 @@ func (s *State) restoreAt(r io.Reader, index uint64, name func(*tables)) error {
 // lift raises the index of every resource, of those that are gone too. No reader
 // has seen the rows yet, so they may be written to.
 func (t *tables) lift(index uint64) {
+	t.sums.drop(sumOf(&t.versions))
 	for _, r := range []string{
 		resNodes, resServiceList, resChecks, resNodeGone, resServiceGone, resGraveFloor, resOnceFloor, resBrakes, resSessions, resSessionGone,
 		resCoordinates, resCoordinateGone, resQueries, resRestored,
@@ -50,4 +51,5 @@ func (t *tables) lift(index uint64) {
 	for v := range t.versions.rows(byID, nil) {
 		v.Index = index
 	}
+	t.sums.add(sumOf(&t.versions))
 }

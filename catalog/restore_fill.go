@@ -10,7 +10,10 @@ import (
 
 // fill puts rows into empty tables. A row that comes twice counts as it came last.
 func (t *tables) fill(pieces []*piece) {
+	packed := 0 // records of nodes, instances and checks
 	for _, p := range pieces {
+		t.sums.add(p.rows.sums)
+		packed += len(p.rows.nodes) + len(p.rows.instances) + len(p.rows.checks)
 		if p.rows.autopilot != nil {
 			t.autopilot = p.rows.autopilot
 		}
@@ -27,7 +30,7 @@ func (t *tables) fill(pieces []*piece) {
 			t.lineage = *p.rows.lineage
 		}
 		if p.rows.level != nil {
-			t.level, t.digest, t.origins = p.rows.level.Level, p.rows.level.Digest, p.rows.level.Origins
+			t.level, t.mixTag, t.origins = p.rows.level.Level, p.rows.level.MixTag, p.rows.level.Origins
 		}
 	}
 	t.acl = aclOf(pieces)
@@ -51,7 +54,13 @@ func (t *tables) fill(pieces []*piece) {
 	}
 	gather(&b, &t.sessions, func(p *pile) []*Session { return p.sessions })
 	gather(&b, &t.delays, func(p *pile) []*Delay { return p.delays })
-	t.share() // needs the first index of each; the others get along with what it does
+	t.share()                                                     // needs the first index of each; the others get along with what it does
+	if packed != t.nodes.len()+t.instances.len()+t.checks.len() { // some came twice
+		t.sums = sumOf(&t.nodes)
+		t.sums.add(sumOf(&t.instances))
+		t.sums.add(sumOf(&t.checks))
+	}
+	b.jobs = append(b.jobs, func() { t.sums.add(t.sumOfUnpacked()) })
 	b.run()
 	for r := range t.records.rows(byID, nil) {
 		t.count(r, 1)

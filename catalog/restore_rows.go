@@ -37,17 +37,18 @@ type pile struct {
 	lineage      *Lineage
 	level        *levelRecord
 	acl          pileOfACL
+	sums         rowSums // of nodes, instances and checks
 }
 
 // add decodes the row of a record.
 func (p *pile) add(r *reading, k recordKind, body []byte) error {
 	switch k {
 	case recordNode:
-		return addPacked(&p.nodes, r, body, &r.node, readNode, packNode)
+		return addPacked(&p.nodes, &p.sums, r, body, &r.node, readNode, packNode)
 	case recordInstance:
-		return addPacked(&p.instances, r, body, &r.instance, readInstance, packInstance)
+		return addPacked(&p.instances, &p.sums, r, body, &r.instance, readInstance, packInstance)
 	case recordCheck:
-		return addPacked(&p.checks, r, body, &r.check, readCheck, packCheck)
+		return addPacked(&p.checks, &p.sums, r, body, &r.check, readCheck, packCheck)
 	case recordVersion:
 		v := new(version)
 		p.versions = append(p.versions, v)
@@ -122,8 +123,9 @@ func addJSON[T any](to *[]*T, body []byte) error {
 
 // reading is what a goroutine needs that decodes rows.
 type reading struct {
-	json  rowjson.Reader // gives texts that are good until the next row
-	tried bool           // rows are only tried, not kept
+	json   rowjson.Reader // gives texts that are good until the next row
+	tried  bool           // rows are only tried, not kept
+	hasher hasher
 
 	// The last row of each kind, which the next one takes the place of.
 	node     Node
@@ -132,11 +134,12 @@ type reading struct {
 }
 
 // addPacked decodes a row of a [packedTable], whose texts are copied when it is packed.
-func addPacked[T any](to *[]*packed.Row[T], r *reading, body []byte, row *T, read func(*rowjson.Reader, *T), pack func(*T) *packed.Row[T]) error {
+func addPacked[T any](to *[]*packed.Row[T], sums *rowSums, r *reading, body []byte, row *T, read func(*rowjson.Reader, *T), pack func(*T) *packed.Row[T]) error {
 	*row = *new(T)
 	err := decodeRow(&r.json, body, row, read)
 	if err == nil && !r.tried {
 		*to = append(*to, pack(row))
+		r.hasher.add(sums, row)
 	}
 	return err
 }

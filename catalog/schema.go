@@ -39,8 +39,9 @@ type tables struct {
 	zone         *Zone         // nil before levelDNS
 	lineage      Lineage
 	level        int    // see Level
-	digest       uint64 // see Digest
+	mixTag       uint64 // see MixTag
 	origins      []Origin
+	sums         rowSums // of all rows that stand in a table
 }
 
 // grave remembers when a key was deleted.

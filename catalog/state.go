@@ -16,6 +16,9 @@ type State struct {
 	watches watches
 	zones   ZoneJournal
 	recent  recentRows
+	copy    bool // see NewCopy
+	hasher  hasher
+	digests digestLog
 
 	mu      sync.Mutex
 	advance chan struct{} // closed and replaced when applied moves; nil while nobody waits
@@ -29,6 +32,14 @@ func New() *State {
 	return s
 }
 
+// NewCopy returns an empty state that follows another one by its [Changes]. The source has judged these commands by the rules of its level and
+// passes on what it stored. So a copy needs no level: it stores all that a command says.
+func NewCopy() *State {
+	s := New()
+	s.copy = true
+	return s
+}
+
 // KeepChanges sets how many bytes of [Changes] are kept, about. It is called before anybody reads them.
 func (s *State) KeepChanges(bytes int) {
 	s.keeps = bytes
@@ -39,12 +50,16 @@ func (s *State) KeepChanges(bytes int) {
 func (s *State) Applied() uint64 { return s.applied.Load() }
 
 // Advance records that index was reached by a log entry that holds no command.
-func (s *State) Advance(index uint64) { s.advanceTo(index, nil) }
+func (s *State) Advance(index uint64) {
+	s.noteDigest(s.current.Load().tables, index, false)
+	s.advanceTo(index, nil)
+}
 
 // commit makes the rows of a batch those of the state, as of a raft index, in place
 // of rows that they did not come from.
 func (s *State) commit(next *tables, index uint64, tell func()) {
 	s.recent.forget(next.batch)
+	s.noteDigest(next, index, true)
 	s.publish(next, tell)
 	s.changes.Swap(newChanges(s.begun(index), s.keeps)).end()
 	s.zones.forget()

@@ -16,7 +16,7 @@ type layout[T any] struct {
 // rowsOf is a [table] or a [packedTable].
 type rowsOf[T any] interface {
 	put(batch uint64, row *T) (old *T)
-	remove(batch uint64, row *T)
+	remove(batch uint64, row *T) (old *T)
 	all() func(yield func(*T) bool)
 	effects() (watches func(row *T, touch func(watchKey)), zoned func(t *tx, row *T, gone bool))
 }
@@ -67,13 +67,15 @@ func (t *table[T]) put(batch uint64, row *T) *T {
 	return old
 }
 
-// remove takes a row out of all indexes.
-func (t *table[T]) remove(batch uint64, row *T) {
-	for i, x := range t.indexes {
+// remove takes a row out of all indexes, and returns it as it was stored.
+func (t *table[T]) remove(batch uint64, row *T) *T {
+	old := t.by[byID].remove(batch, row, t.indexes[byID].order)
+	for i, x := range t.indexes[1:] {
 		if x.holds == nil || x.holds(row) {
-			t.by[i].remove(batch, row, x.order)
+			t.by[1+i].remove(batch, row, x.order)
 		}
 	}
+	return old
 }
 
 // tx is a batch of writes: the next version of all tables. Nobody sees it before
@@ -87,6 +89,8 @@ type tx struct {
 	settled []Touched // of the present step; see Change
 	zoned   zoneChange
 	recent  *recentRows
+	hasher  *hasher
+	copy    bool // see [NewCopy]
 }
 
 // begin starts a batch on the present version of the tables.
@@ -94,7 +98,7 @@ func (s *State) begin() *tx {
 	next := *s.current.Load().tables
 	s.batch++
 	next.batch = s.batch
-	return &tx{tables: &next, batches: &s.batch, recent: s.recent.begin(s.batch)}
+	return &tx{tables: &next, batches: &s.batch, recent: s.recent.begin(s.batch), hasher: &s.hasher, copy: s.copy}
 }
 
 // put writes a row, and has those told who watch it or the one it replaces.
@@ -106,7 +110,9 @@ func put[T any](t *tx, in rowsOf[T], row *T) {
 	if old := in.put(t.batch, row); old != nil {
 		watches(old, t.tell)
 		t.recent.add(t.batch, old)
+		t.hasher.drop(&t.sums, old)
 	}
+	t.hasher.add(&t.sums, row)
 	t.recent.add(t.batch, row)
 	watches(row, t.tell)
 }
@@ -117,7 +123,9 @@ func remove[T any](t *tx, from rowsOf[T], row *T) {
 	if zoned != nil && t.zone != nil {
 		zoned(t, row, true)
 	}
-	from.remove(t.batch, row)
+	if old := from.remove(t.batch, row); old != nil {
+		t.hasher.drop(&t.sums, old)
+	}
 	watches(row, t.tell)
 	t.recent.add(t.batch, row)
 }

@@ -72,7 +72,7 @@ var open = map[string][]string{
 		"ServiceMark", "NodeMark", "RecordsMark", "InstancesMark", "RowsMark", "ChecksMark", "TokensMark", "PoliciesMark", "RolesMark", "ACLChanged", "HistoryChanged", "Version",
 	},
 	"is about the state as a whole, and its route asks for a permission": {
-		"ACL", "ACLIndex", "TakesACL", "TakesDNS", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "EndedRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "TakesZoneKeys", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "Digest", "History", "Level", "Lineage", "Moment", "Persist", "PersistDiscovery", "Pieces",
+		"ACL", "ACLIndex", "TakesACL", "TakesDNS", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "EndedRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "TakesZoneKeys", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "History", "Level", "Lineage", "MixTag", "Moment", "Persist", "PersistDiscovery", "Pieces",
 	},
 	"answers no caller":                      {"ChangedInstances"},
 	"orders rows that the caller has":        {"Arrange", "Near", "OrderFrom", "WatchNear"},

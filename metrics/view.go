@@ -10,7 +10,7 @@ import (
 // View tells of the copies this agent keeps of catalogs that it follows: a client's of
 // its servers', a server's of other datacenters'. Its methods do nothing on nil.
 type View struct {
-	resyncs, batches, bytes prometheus.Counter
+	resyncs, differences, batches, bytes prometheus.Counter
 
 	mu      sync.Mutex
 	watched map[*watchedView]struct{}
@@ -34,6 +34,7 @@ func newView(reg prometheus.Registerer) *View {
 		return c
 	}
 	v.resyncs = counter("muster_view_resyncs_total", "Snapshots that replaced a copy of a catalog.")
+	v.differences = counter("muster_view_differences_total", "Times that a copy of a catalog was found to differ from its server's.")
 	v.batches = counter("muster_view_batches_total", "Batches of changes applied to copies of catalogs.")
 	v.bytes = counter("muster_view_received_bytes_total", "Bytes received to keep copies of catalogs.")
 	gauge := func(name, help string, of func(ViewReading) float64, add func(a, b float64) float64) {
@@ -97,6 +98,13 @@ func (v *View) readings() []ViewReading {
 func (v *View) Resynced() {
 	if v != nil {
 		v.resyncs.Inc()
+	}
+}
+
+// Differed counts a copy that was found to differ from its source.
+func (v *View) Differed() {
+	if v != nil {
+		v.differences.Inc()
 	}
 }
 

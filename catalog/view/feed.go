@@ -60,7 +60,7 @@ func (f *feed) feed() error {
 	}
 	f.changes = f.src.State.Changes()
 	if f.at > 0 {
-		return f.follow(false)
+		return f.follow(f.digests() && f.at < f.changes.Snapshot().Index) // the greeting could not bring a digest
 	}
 	if err := f.load(); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (f *feed) greet() error {
 	look := time.NewTicker(readyPause)
 	defer look.Stop()
 	for {
-		if ready, err := f.status(f.greeted()); ready || err != nil {
+		if ready, err := f.status(f.greeted(), f.src.State.Changes().Snapshot()); ready || err != nil {
 			return err
 		}
 		for due := false; !due; {
@@ -100,7 +100,7 @@ func (f *feed) follow(due bool) error {
 		current := f.current() // of no more than what is sent below
 		due = due || f.datacenters() != f.told
 		changed := f.changes.Changed()
-		list, head, ok := f.changes.Since(f.at)
+		list, head, ok := f.changes.Follow(f.at)
 		list = catalog.ForLevel(list, f.src.Level)
 		switch {
 		case !ok:
@@ -121,14 +121,14 @@ func (f *feed) follow(due bool) error {
 				return err
 			}
 			f.sent = time.Now()
-		case head > f.at && (due || resting == nil):
+		case head.Index > f.at && (due || resting == nil):
 			if err := f.steps(nil, head); err != nil {
 				return err
 			}
 			resting = time.After(beat.NextAfter(indexPause, f.src.Turn)) // at a heartbeat, if one is due
 		}
 		if due {
-			if _, err := f.status(current); err != nil {
+			if _, err := f.status(current, head); err != nil {
 				return err
 			}
 		}
@@ -180,8 +180,8 @@ func (f *feed) greeted() time.Time {
 func (f *feed) current() time.Time { return time.Now().Add(-f.src.Age()) }
 
 // status sends a heartbeat, and returns whether it said that the source is ready. What stands at f.at was current at a time.
-func (f *feed) status(current time.Time) (ready bool, err error) {
-	now := f.src.State.Changes().Snapshot()
+// If the follower is at the index of the source's rows, their digest goes along.
+func (f *feed) status(current time.Time, now *catalog.Snapshot) (ready bool, err error) {
 	s := status{sent: f.at, index: now.Index, age: time.Since(current), ready: f.src.Ready(), lineage: now.Lineage(), leader: f.src.Leader()}
 	if d := f.datacenters(); s.ready && d != f.told { // a state that is being loaded may have an old one
 		if s.datacenters, err = json.Marshal(d); err != nil {
@@ -201,9 +201,19 @@ func (f *feed) status(current time.Time) (ready bool, err error) {
 	for level := firstTold; level <= f.src.Level; level++ {
 		s.changed = append(s.changed, now.ChangedIndex(level))
 	}
-	f.payload = s.append(f.payload[:0])
-	return s.ready, f.out.send(kindStatus, f.payload)
+	k, b := kindStatus, f.payload[:0]
+	if f.digests() && f.at == now.Index {
+		k, b = kindDigest, digest{f.src.Level, now.FeedDigest(f.src.Level)}.append(b)
+	}
+	f.payload = s.append(b)
+	return s.ready, f.out.send(k, f.payload)
 }
+
+// digests reports whether the follower can compare our digests with its own.
+func (f *feed) digests() bool { return f.src.Digests == catalog.DigestVersion }
+
+// forgetsLevel reports whether the follower is of the release dd41eac: the first one that replies, and the last one without digests.
+func (f *feed) forgetsLevel() bool { return f.src.Replies != nil && f.src.Digests == 0 }
 
 func (f *feed) datacenters() *catalog.Datacenters {
 	if f.src.Datacenters == nil {
@@ -212,11 +222,18 @@ func (f *feed) datacenters() *catalog.Datacenters {
 	return f.src.Datacenters()
 }
 
-// steps sends the steps that lead from f.at to an index.
-func (f *feed) steps(list []*catalog.Change, to uint64) error {
+// steps sends the steps that lead from f.at to the rows of head.
+func (f *feed) steps(list []*catalog.Change, head *catalog.Snapshot) (err error) {
+	if f.forgetsLevel() {
+		for i, c := range list {
+			if list[i], err = c.WithLevel(head.Lineage()); err != nil {
+				return err
+			}
+		}
+	}
 	for {
 		// What one message has no room for goes into the next; its end is that of its last step.
-		end, n, size := to, len(list), 0
+		end, n, size := head.Index, len(list), 0
 		for i, c := range list {
 			data, err := c.Encode()
 			if err != nil {

@@ -30,6 +30,8 @@ type label struct {
 	Current    time.Time // when they were last known to be current
 	// ZoneKeys are the public parts of the keys that sign the DNS zones. Without them answers from the disk would look forged to validating resolvers.
 	ZoneKeys *zonekeys.Set `json:",omitempty"`
+	// Exact is missing in the files of releases up to dd41eac, which dropped parts of what their servers stored. Such a copy is reloaded once.
+	Exact bool `json:",omitempty"`
 }
 
 // errDamaged marks a file that is not what was once written.

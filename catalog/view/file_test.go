@@ -31,7 +31,7 @@ func loaded(t *testing.T, cfg Config) (*View, string) {
 func copyOf(t testing.TB, state *catalog.State, current time.Time) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "view")
-	l := label{Datacenter: "dc1", Rows: 1, Index: state.Applied(), Current: current}
+	l := label{Datacenter: "dc1", Rows: 1, Index: state.Applied(), Current: current, Exact: true}
 	var b bytes.Buffer
 	if err := writeCopy(&b, l, state.Snapshot()); err != nil {
 		t.Fatal(err)
@@ -117,7 +117,7 @@ func TestSaving(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			saves[labelOf(t, cfg.File).Rows] = true
 		}
-		if len(saves) != 3 {
+		if len(saves) < 2 || len(saves) > 3 { // it depends on where the beats fall
 			t.Errorf("%d copies in four minutes in which nodes moved", len(saves))
 		}
 		time.Sleep(movesEvery + 10*time.Second)

@@ -28,6 +28,8 @@ const (
 	kindCompare kind = 8 // the source asks what rows the follower has
 	kindPatch   kind = 9 // part of a snapshot, of which the follower has some already
 	kindSums    kind = 10
+
+	kindDigest kind = 11 // a status behind a digest of the rows, for followers that ask for digests
 )
 
 const (

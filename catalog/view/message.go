@@ -18,7 +18,8 @@ type status struct {
 	leader  string
 	// datacenters is what the source's servers agree on about datacenters, in JSON; nil: as before, and at first nothing.
 	datacenters []byte
-	// changed is catalog.Snapshot.ChangedIndex at index, of the levels from firstTold to the one that the follower knows.
+	// changed is catalog.Snapshot.ChangedIndex at index, of the levels from firstTold to the one that the follower knows. Only followers of
+	// the release dd41eac look at it.
 	changed []uint64
 	// serial is that of the DNS zones, if the source tells.
 	tellsSerial bool
@@ -101,6 +102,26 @@ func parseStatus(b []byte) (s status, err error) {
 		return s, fmt.Errorf("%w: an age of %d ns", errInvalid, s.age)
 	}
 	return s, nil
+}
+
+// digest stands for the rows that a follower must have at the index of a status.
+type digest struct {
+	level int // up to which it gets rows
+	sum   uint64
+}
+
+const digestBytes = 1 + 8
+
+func (d digest) append(b []byte) []byte {
+	return binary.BigEndian.AppendUint64(append(b, byte(d.level)), d.sum)
+}
+
+// parseDigest is the inverse of append. It returns what follows, too.
+func parseDigest(b []byte) (d digest, rest []byte, err error) {
+	if len(b) < digestBytes {
+		return d, nil, fmt.Errorf("%w: a digest of %d bytes", errInvalid, len(b))
+	}
+	return digest{int(b[0]), binary.BigEndian.Uint64(b[1:])}, b[digestBytes:], nil
 }
 
 // appendSteps appends the head of a message of steps; appendStep goes on with it.

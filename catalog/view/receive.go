@@ -77,6 +77,7 @@ func (s *stream) snapshot(payload []byte, in *frames) error {
 	}
 	s.has, s.resync, s.whole, s.foreign = true, false, false, false
 	s.arrive(index)
+	s.view.setDifference(nil)
 	counts := s.view.state.Snapshot().Counts()
 	log := s.view.cfg.Logger.Info
 	if s.view.replaced() && index < before {

@@ -43,6 +43,8 @@ type server struct {
 	old    bool // of a version that asks no followers about their rows
 	loads  *Loads
 
+	noDigests bool // it sends none, or its followers ask for none
+
 	datacenters *catalog.Datacenters
 
 	cuts []func()
@@ -118,6 +120,9 @@ func (c *cluster) open(_ context.Context, since uint64, copied bool) (io.ReadClo
 	frozen, src := s.frozen, s.source()
 	if !s.old {
 		src.Replies, src.Copy = far, copied
+	}
+	if !s.old && !s.noDigests {
+		src.Digests = catalog.DigestVersion
 	}
 	c.serving.Go(func() {
 		defer far.Close()

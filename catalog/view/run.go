@@ -29,7 +29,7 @@ var (
 // follow opens one stream after the other.
 func (v *View) follow(ctx context.Context) {
 	var wait time.Duration
-	s := &stream{view: v, patience: basePatience}
+	s := &stream{view: v, patience: basePatience, resync: v.inexact}
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := s.run(ctx)

@@ -74,7 +74,7 @@ func (s *saver) save(last bool) {
 	// Read after the time: they may be newer than it says, but not older.
 	rows := v.state.Changes().Snapshot()
 	var err error
-	switch l := (label{Datacenter: v.cfg.Datacenter, Rows: s.label.Rows, Index: rows.Index, Current: current.Round(0).UTC(), ZoneKeys: v.ZoneKeys().Redact()}); {
+	switch l := (label{Datacenter: v.cfg.Datacenter, Rows: s.label.Rows, Index: rows.Index, Current: current.Round(0).UTC(), ZoneKeys: v.ZoneKeys().Redact(), Exact: true}); {
 	case revision != s.saved || s.label.Rows == 0:
 		l.Rows = max(time.Now().UnixNano(), s.label.Rows+1)
 		if err = durable.ReplaceBy(s.path, func(w io.Writer) error { return writeCopy(w, l, rows) }); err == nil {
@@ -94,7 +94,7 @@ func (s *saver) save(last bool) {
 // load takes the rows on disk for those of the view, if there are any. They are only a copy: without them the view waits for a server.
 func (v *View) load() {
 	s := v.saver
-	state := catalog.New()
+	state := catalog.NewCopy()
 	l, err := s.read(state)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -103,7 +103,7 @@ func (v *View) load() {
 		durable.GiveUp(v.cfg.Logger, s.path, "the copy of the catalog; a server sends it again, and DNS fails until then", err)
 		return
 	}
-	v.state, s.label = state, l
+	v.state, s.label, v.inexact = state, l, !l.Exact
 	v.zoneKeys.Store(l.ZoneKeys)
 	now := time.Now()
 	v.standing.has, v.standing.status.FromDisk = true, true

@@ -22,6 +22,8 @@ type Source struct {
 	Datacenters func() *catalog.Datacenters
 	// Level is up to which [catalog.Level] the follower knows the rows of a feed. It stops at later ones, so it does not get them.
 	Level int
+	// Digests is the [catalog.DigestVersion] of the follower, 0 if it compares none. It gets digests if that is ours.
+	Digests int
 	// Beat is called with each heartbeat. It must not block. May be nil.
 	Beat func()
 	// Turn is how much later than those of other feeds the heartbeats are sent, so that thousands do not leave at once.

@@ -21,9 +21,6 @@ const (
 	maxPatience  = time.Minute
 	// staleSource is the age of a server's rows beyond which another one is tried.
 	staleSource = 5 * time.Second
-	// otherHistory is how long a server that says it is current may be behind us. One that
-	// is for longer has another history: its cluster was restored, or built anew.
-	otherHistory = 10 * time.Second
 )
 
 // errResync marks why the rows must come anew, as a snapshot.
@@ -40,6 +37,7 @@ type stream struct {
 	patience time.Duration // with feeds that are not current
 	reached  time.Time     // when our index last moved
 	lost     *loss         // why there is no feed that works, or nil
+	repairs  repairs
 
 	// Of the present feed:
 	server  string
@@ -83,7 +81,7 @@ func (s *stream) run(ctx context.Context) error {
 		if err := s.take(k, payload, in, r); err != nil {
 			return err
 		}
-		if k == kindStatus || k == kindQueued {
+		if k == kindStatus || k == kindDigest || k == kindQueued {
 			r.answer()
 		}
 	}
@@ -93,7 +91,13 @@ func (s *stream) run(ctx context.Context) error {
 func (s *stream) take(k kind, payload []byte, in *frames, reply io.Writer) error {
 	switch k {
 	case kindStatus:
-		return s.status(payload)
+		return s.status(payload, nil)
+	case kindDigest:
+		d, rest, err := parseDigest(payload)
+		if err != nil {
+			return err
+		}
+		return s.status(rest, &d)
 	case kindSteps:
 		return s.steps(payload)
 	case kindSnapshotBegin:
@@ -106,7 +110,8 @@ func (s *stream) take(k kind, payload []byte, in *frames, reply io.Writer) error
 	return fmt.Errorf("%w: a message of kind %d is out of place", errInvalid, k)
 }
 
-func (s *stream) status(payload []byte) error {
+// status acts on a heartbeat, which may bring a digest.
+func (s *stream) status(payload []byte, theirs *digest) error {
 	m, err := parseStatus(payload)
 	if err != nil {
 		return err
@@ -138,16 +143,12 @@ func (s *stream) status(payload []byte) error {
 	}
 	s.foreign = false
 	current := time.Now().Add(-m.age)
-	if m.index < m.sent {
-		if current.Sub(s.reached) > otherHistory {
-			return fmt.Errorf("%w: the server is current at index %d, we were at %d before", errResync, m.index, m.sent)
-		}
-		return s.wait()
+	s.check(m, current, theirs)
+	if err := s.repair(); err != nil {
+		return err
 	}
-	for i, theirs := range m.changed {
-		if ours := s.view.state.Snapshot().ChangedIndex(firstTold + i); theirs <= m.sent && theirs != ours {
-			return fmt.Errorf("%w: rows of level %d last changed at %d, in the copy at %d: an older version of this agent made it", errResync, firstTold+i, theirs, ours)
-		}
+	if m.index < m.sent {
+		return s.wait()
 	}
 	s.view.confirm(current, m.leader)
 	if m.age > staleSource {
@@ -219,7 +220,7 @@ func (s *stream) steps(payload []byte) error {
 	}
 	for i, a := range s.view.state.ApplyAll(m.list) {
 		if a.Err != nil {
-			return fmt.Errorf("%w: step %d, which the server applied, fails here: %w", errResync, m.list[i].Index, a.Err)
+			s.differs(fmt.Errorf("step %d, which the server applied, fails here: %w", m.list[i].Index, a.Err))
 		}
 	}
 	s.arrive(m.to)
@@ -230,7 +231,7 @@ func (s *stream) steps(payload []byte) error {
 		}))
 		s.view.cfg.Metrics.Applied()
 	}
-	return nil
+	return s.repair()
 }
 
 func (s *stream) arrive(index uint64) { s.at, s.reached = index, time.Now() }

@@ -44,6 +44,10 @@ type Status struct {
 	Server    string        // whose feed it is, if Open's reader tells; "" when not connected
 	Resyncs   uint64        // snapshots that replaced a copy
 	Trouble   error         // why the last feed ended, while no other works
+
+	Difference     error     // how the copy differs from its server's rows, until it is reloaded; nil: it does not
+	Differences    uint64    // how often it was found to differ
+	LastDifference time.Time // when that was; zero: never
 }
 
 // View follows a server. Run is called once; everything else is for all.
@@ -51,6 +55,8 @@ type View struct {
 	cfg   Config
 	state *catalog.State
 	saver *saver // nil: no file
+	// inexact says that the rows on disk are those of a release which could store other rows than its servers.
+	inexact bool
 
 	serial   atomic.Uint64                // of the DNS zones, with toldSerial once a server told it
 	zoneKeys atomic.Pointer[zonekeys.Set] // public parts of the keys of the DNS zones, as the server heard last told them
@@ -79,7 +85,7 @@ func New(cfg Config) (*View, error) {
 	if cfg.Open == nil || cfg.Logger == nil {
 		return nil, errors.New("view: Open and Logger are required")
 	}
-	v := &View{cfg: cfg, state: catalog.New()}
+	v := &View{cfg: cfg, state: catalog.NewCopy()}
 	v.standing.alone = time.Now()
 	if cfg.File == "" {
 		return v, nil

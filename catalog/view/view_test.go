@@ -81,7 +81,7 @@ func TestMovesOn(t *testing.T) {
 		}, 4 * time.Second, []string{"b 5", "a 5"}},
 		{"silent", func(a, b *server) { b.set(func(s *server) { s.frozen = true }); a.cut() }, 2 * time.Second, []string{"b 5", "a 5"}},
 		{"out of date", func(a, _ *server) { a.set(func(s *server) { s.age = time.Minute }) }, 4 * time.Second, []string{"b 5"}},
-		{"behind", func(a, b *server) { b.set(func(s *server) { s.state = filled(t, 3) }); a.cut() }, 4 * time.Second, []string{"b 5", "a 5"}},
+		{"behind", func(a, b *server) { b.set(func(s *server) { s.state, s.age = filled(t, 3), 5*time.Second }); a.cut() }, 4 * time.Second, []string{"b 5", "a 5"}},
 	}
 	for _, tt := range tests {
 		synctest.Test(t, func(t *testing.T) {
@@ -144,8 +144,8 @@ func TestOtherHistories(t *testing.T) {
 		{"built anew, and further than before", func(s *server) { s.state = of(2, 50) }, 2 * time.Second},
 		{"built anew, and not as far", func(s *server) { s.state = of(2, 3) }, 2 * time.Second},
 		{"built anew without a lineage, and not as far", func(s *server) { s.state = of(0, 3) }, 2 * time.Second},
-		{"of the same lineage, but not as far", func(s *server) { s.state = of(1, 3) }, 20 * time.Second},
-		{"restored in place", func(s *server) { restored(s.state, of(1, 3)) }, 20 * time.Second},
+		{"of the same lineage, but not as far", func(s *server) { s.state = of(1, 3) }, 3 * time.Second},
+		{"restored in place", func(s *server) { restored(s.state, of(1, 3)) }, 3 * time.Second},
 	}
 	for _, tt := range tests {
 		for _, cut := range []bool{true, false} {

@@ -43,7 +43,7 @@ func historyID(s *catalog.Snapshot) string {
 	if s.Level() == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%.8s.%04x", s.Lineage(), uint16(s.Digest()))
+	return fmt.Sprintf("%.8s.%04x", s.Lineage(), uint16(s.MixTag()))
 }
 
 // sameHistory returns the servers that hold the same data as an agent does. If there is none, because the cluster was restored

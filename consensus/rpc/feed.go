@@ -98,6 +98,7 @@ func (f *Forwarder) open(ctx context.Context, w way, addr, dc string, since uint
 	if f.cfg.Secret != nil && w.at == "" {
 		params.Set(nodeParam, f.cfg.Name)
 	}
+	params.Set(digestParam, strconv.Itoa(catalog.DigestVersion))
 	if copied {
 		params.Set(copyParam, "1")
 	}

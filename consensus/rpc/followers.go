@@ -12,6 +12,8 @@ const (
 	memberParam = "member"
 	// copyParam says that the follower has rows to compare.
 	copyParam = "copy"
+	// digestParam is the catalog.DigestVersion of the follower.
+	digestParam = "digest"
 	// loadsAtOnce is how many followers are sent all rows, or what differs from theirs, at a time. More would share the same network.
 	loadsAtOnce = 16
 	// hostSilence is how long the host of a follower may acknowledge nothing. There is a heartbeat twice a second.

@@ -50,6 +50,7 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	src.Level = followerLevel(query)
+	src.Digests, _ = strconv.Atoi(query.Get(digestParam)) // 0 for releases that compare none
 	defer context.AfterFunc(s.closing, cancel)()
 	s.cfg.Metrics.FeedBegan()
 	defer s.cfg.Metrics.FeedEnded()
