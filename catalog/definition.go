@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -188,9 +189,16 @@ func validWeight(p *Problems, field string, w int) {
 	}
 }
 
-// validAddress accepts an IP address that can be answered with, or a host name; empty means the node's.
+// IsURL reports whether the address of a service is a URL, such as grpc://10.0.0.5:9000. Some frameworks
+// register these for their own clients. The catalog stores them, and DNS leaves them out.
+func IsURL(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && u.Scheme != "" && strings.HasPrefix(address[len(u.Scheme):], "://")
+}
+
+// validAddress accepts an IP address that can be answered with, a host name or a URL; empty means the node's.
 func validAddress(p *Problems, field, address string) {
-	if address == "" {
+	if address == "" || IsURL(address) {
 		return
 	}
 	if ip, err := netip.ParseAddr(address); err == nil {

@@ -37,6 +37,11 @@ func (d *CheckDefinition) ValidateObserved() Problems {
 			p.add(k.key, "other agents cannot probe a %s check; they can probe %s", k.kind, strings.Join(can, ", "))
 		}
 	}
+	for _, t := range []struct{ key, target string }{{"tcp", d.TCP}, {"udp", d.UDP}, {"grpc", d.GRPC}, {"dns", d.DNS}} {
+		if strings.HasPrefix(t.target, ":") {
+			p.add(t.key, "%q has no host, so other agents would probe themselves; write host:port", t.target)
+		}
+	}
 	for _, f := range []struct {
 		key string
 		set bool

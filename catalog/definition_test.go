@@ -56,6 +56,8 @@ func TestValidateCheck(t *testing.T) {
 		{"no interval", CheckDefinition{Name: "c", Args: []string{"true"}}, "interval"},
 		{"short interval", CheckDefinition{Name: "c", TCP: "h:1", Interval: time.Millisecond}, "interval"},
 		{"bad target", CheckDefinition{Name: "c", TCP: "h", Interval: time.Second}, "tcp"},
+		{"this host", CheckDefinition{Name: "c", TCP: ":9001", Interval: time.Second}, ""},
+		{"this host, for other agents", CheckDefinition{Name: "c", TCP: ":9001", Interval: time.Second, Observers: 3}, "tcp"},
 		{"bad port", CheckDefinition{Name: "c", TCP: "h:99999", Interval: time.Second}, "tcp"},
 		{"bad url", CheckDefinition{Name: "c", HTTP: "http://", Interval: time.Second}, "http"},
 		{"bad status", CheckDefinition{Name: "c", TTL: time.Second, Status: "fine"}, "status"},
@@ -195,4 +197,16 @@ func fields(p Problems) string {
 		out = append(out, q.Field)
 	}
 	return strings.Join(out, " ")
+}
+
+func TestURLAsAddress(t *testing.T) {
+	for address, want := range map[string]bool{
+		"grpc://10.0.0.5:9000": true, "http://[fd00::5]:8000?isSecure=false": true, "unix:///run/web.sock": true,
+		"10.0.0.5:9000": false, "web:9000": false, "://web": false, "http://a b": false, "http://web/\x1b": false,
+	} {
+		def := ServiceDefinition{Name: "web", Address: address, TaggedAddresses: map[string]ServiceAddress{"grpc": {Address: address}}}
+		if problems := def.Validate(); IsURL(address) != want || (len(problems) == 0) != want {
+			t.Errorf("%q: URL: %t, problems: %v", address, IsURL(address), problems)
+		}
+	}
 }

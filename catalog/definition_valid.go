@@ -76,9 +76,10 @@ func (d *CheckDefinition) validateTimes(p *Problems) {
 	}
 }
 
+// validHostPort accepts host:port, and :port for this host.
 func validHostPort(s string) error {
-	host, port, err := net.SplitHostPort(s)
-	if err != nil || host == "" {
+	_, port, err := net.SplitHostPort(s)
+	if err != nil {
 		return Errorf(Invalid, "%q is not host:port", s)
 	}
 	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {

@@ -64,7 +64,7 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 	if d.hcl {
 		members = shape.blocks(members)
 	}
-	seen := map[string]int{} // canonical name -> offset of its key
+	seen := map[string]*hujson.ObjectMember{} // by canonical name
 	for i := range members {
 		m := &members[i]
 		if d.full() {
@@ -86,10 +86,10 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 		}
 		here := at.key(f.name)
 		if first, twice := seen[f.name]; twice {
-			d.twice(m.Name.StartOffset, first, here)
+			d.twice(first, m, here)
 			continue
 		}
-		seen[f.name] = m.Name.StartOffset
+		seen[f.name] = m
 		many, several := shape.plural(f, &m.Value)
 		switch {
 		case m.Value.Value.Kind() == 'n':
@@ -148,9 +148,34 @@ func idle(v *hujson.Value) bool {
 	return false
 }
 
-func (d *decoder) twice(offset, first int, at path) {
-	line, column := d.lines.at(first)
-	d.report(offset, at, "is given twice, first at %d:%d", line, column)
+// twice reports a repeated key. In a file, a repeat with the same value is only a warning.
+func (d *decoder) twice(first, again *hujson.ObjectMember, at path) {
+	line, column := d.lines.at(first.Name.StartOffset)
+	if d.opts.File && equal(&first.Value, &again.Value) {
+		d.warn(again.Name.StartOffset, at, "is given twice with the same value, first at %d:%d", line, column)
+		return
+	}
+	d.report(again.Name.StartOffset, at, "is given twice, first at %d:%d", line, column)
+}
+
+// equal reports whether two values differ only in blanks, comments, escapes and the order of keys.
+func equal(a, b *hujson.Value) bool {
+	if a.Value.Kind() != b.Value.Kind() {
+		return false
+	}
+	switch x := a.Value.(type) {
+	case *hujson.Object:
+		byName := func(m, n hujson.ObjectMember) int { return strings.Compare(text(m.Name.Value), text(n.Name.Value)) }
+		sorted := func(o *hujson.Object) []hujson.ObjectMember {
+			return slices.SortedStableFunc(slices.Values(o.Members), byName)
+		}
+		return slices.EqualFunc(sorted(x), sorted(b.Value.(*hujson.Object)), func(m, n hujson.ObjectMember) bool {
+			return byName(m, n) == 0 && equal(&m.Value, &n.Value)
+		})
+	case *hujson.Array:
+		return slices.EqualFunc(x.Elements, b.Value.(*hujson.Array).Elements, func(v, w hujson.Value) bool { return equal(&v, &w) })
+	}
+	return text(a.Value) == text(b.Value)
 }
 
 func (d *decoder) mapping(to reflect.Value, v *hujson.Value, at path) {
@@ -180,7 +205,7 @@ func (d *decoder) mapping(to reflect.Value, v *hujson.Value, at path) {
 // members calls each for the members of an object whose keys are free; they
 // match letter by letter, and none may be given twice.
 func (d *decoder) members(object *hujson.Object, at path, each func(name string, v *hujson.Value, at path)) {
-	seen := map[string]int{}
+	seen := map[string]*hujson.ObjectMember{}
 	for i := range object.Members {
 		m := &object.Members[i]
 		if d.full() {
@@ -189,10 +214,10 @@ func (d *decoder) members(object *hujson.Object, at path, each func(name string,
 		name := text(m.Name.Value)
 		here := at.key(name)
 		if first, twice := seen[name]; twice {
-			d.twice(m.Name.StartOffset, first, here)
+			d.twice(first, m, here)
 			continue
 		}
-		seen[name] = m.Name.StartOffset
+		seen[name] = m
 		each(name, &m.Value, here)
 	}
 }

@@ -13,9 +13,9 @@ import (
 
 // Reload reads the configuration again and takes in what can change while the
 // agent runs: services and checks, all of DNS but its addresses, the log level,
-// node meta, locality. It keeps the state of checks that did not change. Keys that take a restart
-// keep their running values. Reload returns in a line for people what changed, and which keys wait
-// for a restart. After an error nothing has changed; it lists every problem of the configuration.
+// node meta, locality. Checks keep their status. Keys that take a restart
+// keep their running values. Reload returns in a line for people what changed, which keys wait
+// for a restart, and which files it skipped. After an error nothing has changed; it lists every problem of the configuration.
 func (a *Agent) Reload() (string, error) {
 	a.reload.Lock()
 	defer a.reload.Unlock()
@@ -124,9 +124,13 @@ func (a *Agent) Reload() (string, error) {
 	line := strings.Join(changed, ", ")
 	if len(next.Waiting) == 0 {
 		a.logs.Info("configuration reloaded", "changed", line)
-		return line, nil
+	} else {
+		waiting := strings.Join(next.Waiting, ", ")
+		a.logs.Warn("configuration reloaded, but some keys need a restart of the agent", "changed", line, "restart_for", waiting)
+		line += "; a restart of the agent is needed for " + waiting
 	}
-	waiting := strings.Join(next.Waiting, ", ")
-	a.logs.Warn("configuration reloaded, but some keys need a restart of the agent", "changed", line, "restart_for", waiting)
-	return line + "; a restart of the agent is needed for " + waiting, nil
+	if len(next.Skipped) > 0 {
+		line += "; skipped " + strings.Join(next.Skipped, ", ")
+	}
+	return line, nil
 }

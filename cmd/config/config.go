@@ -64,6 +64,9 @@ type Config struct {
 	CheckUpdateInterval time.Duration `key:"check_update_interval" reload:"no"`
 	DiscardCheckOutput  bool          `key:"discard_check_output"` // the output of checks stays out of the catalog
 
+	// DisableListenerWatch stops the extra probes that follow when the listening socket of a target closes or opens. Not Consul's.
+	DisableListenerWatch bool `key:"disable_listener_watch" reload:"no"`
+
 	// Guard is that of services whose definitions state none. Zero: none.
 	Guard          catalog.Guard  `key:"guard.*"`
 	ExternalProbes ExternalProbes `key:"external_probes.*" reload:"no"` // not Consul's
@@ -95,6 +98,8 @@ type Config struct {
 	Waiting []string
 	// Warnings are what the operator should know though the agent can start, a line each.
 	Warnings []string
+	// Skipped are the files of config directories that were not read because of their names, each with the reason.
+	Skipped []string
 }
 
 // HTTPSettings are the settings of the HTTP API beside its addresses.

@@ -48,7 +48,7 @@ func Load(o LoadOptions) (Config, error) {
 	for _, p := range tolerated {
 		b.warn(p.Error())
 	}
-	b.cfg.Warnings = b.warnings
+	b.cfg.Warnings, b.cfg.Skipped = b.warnings, b.skipped
 	return b.cfg, nil
 }
 

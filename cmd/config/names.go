@@ -34,6 +34,7 @@ func (r *reader) path(path string) {
 			r.file(name)
 		} else if why != "" {
 			r.warnings = append(r.warnings, name+": skipped: "+why)
+			r.skipped = append(r.skipped, name+" ("+why+")")
 		}
 	}
 	if len(r.files) == before {

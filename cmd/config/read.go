@@ -57,6 +57,7 @@ type reader struct {
 	keys     fileKeys // what a file is decoded into
 	opts     document.Options
 	warnings []string
+	skipped  []string // see [Config.Skipped]
 }
 
 func newReader(keys fileKeys, texts map[reflect.Type]document.TextReader) *reader {

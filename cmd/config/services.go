@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 
 	"muster/catalog"
@@ -35,17 +36,43 @@ func (c *Config) DefaultGuard() *catalog.Guard {
 // itself, then they are held against one another.
 func (b *builder) registrations() {
 	services, checks := claims{}, claims{}
+	firstServices, firstChecks := originals[catalog.ServiceDefinition]{}, originals[catalog.CheckDefinition]{}
 	for _, s := range b.sources {
 		for _, p := range s.services() {
-			b.service(s, p, services, checks)
+			if n := p.def.Normalize(); !firstServices.repeats(b, s, p.at, n.ID, n) {
+				b.service(s, p, services, checks)
+			}
 		}
 		for _, p := range s.checks() {
-			b.check(s, p, checks)
+			if n := p.def.Normalize(); !firstChecks.repeats(b, s, p.at, n.ID, n) {
+				b.check(s, p, checks)
+			}
 		}
 	}
 }
 
-// placed is a definition with its path in its file.
+// originals are the first definitions of each id, with their file:line:column.
+type originals[T any] map[string]placed[T]
+
+// repeats warns and returns true if a normalised definition is the same as the first one with its id.
+func (o originals[T]) repeats(b *builder, s *source, at, id string, def T) bool {
+	if id == "" || s.broken(at) {
+		return false
+	}
+	p := s.pos.Problem(idPath(s, at), "")
+	first, known := o[id]
+	if !known {
+		o[id] = placed[T]{fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column), def}
+	}
+	if !known || !reflect.DeepEqual(first.def, def) {
+		return false
+	}
+	p.Message = fmt.Sprintf("%q has the same definition at %s; remove one of them", id, first.at)
+	b.warn(p.Error())
+	return true
+}
+
+// placed is a definition with its place.
 type placed[T any] struct {
 	at  string
 	def T

@@ -34,6 +34,31 @@ func TestDefinitionsFromFiles(t *testing.T) {
 	}
 }
 
+func TestExactRepeatsAreWarnings(t *testing.T) {
+	opts := onHost("10.0.0.5")
+	opts.Dev, opts.Paths = true, []string{write(t,
+		file{"a.json", `{"service": {"name": "api", "port": 80, "check": {"ttl": "1m"}, "port": 80}, "check": {"name": "up", "ttl": "1m"},
+"node_meta": {"a": "1", "b": "2", "a": "1"}, "recursors": ["192.0.2.53"], "recursors": [ "192.0.2.53" ]}`},
+		file{"b.hcl", "service { id = \"api\", name = \"api\", port = 80, check { ttl = \"60s\" } }\ncheck { name = \"up\", ttl = \"1m\" }"},
+	)}
+	c, err := Load(opts)
+	if err != nil || len(c.Services) != 1 || len(c.Checks) != 1 || len(c.DNS.Recursors) != 1 {
+		t.Fatalf("services %v, checks %v, recursors %v, error %v", c.Services, c.Checks, c.DNS.Recursors, err)
+	}
+	got := strings.ReplaceAll(strings.Join(c.Warnings, "\n"), opts.Paths[0]+"/", "")
+	for _, want := range []string{
+		"a.json:1:65: service.port: is given twice with the same value, first at 1:29",
+		"node_meta.a: is given twice with the same value",
+		"recursors: is given twice with the same value",
+		`b.hcl:1:16: service.id: "api" has the same definition at a.json:1:22; remove one of them`,
+		`check.name: "up" has the same definition at a.json:1:`,
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in\n%s", want, got)
+		}
+	}
+}
+
 func TestDefinitionProblems(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -57,7 +82,7 @@ func TestDefinitionProblems(t *testing.T) {
 			`a.json:1:37: service.port: wants a number, has a string`,
 			`a.json:1:63: services[0].id: service id "api" is already used at a.json:1:22`}},
 		{"same check id", []file{{"a.json", `{"check": {"id": "up", "ttl": "1m"}, "services": [{"name": "api", "check": {"ttl": "1m"}},
-			{"name": "b", "checks": [{"id": "up", "ttl": "1m"}, {"id": "service:api", "ttl": "1m"}]}], "checks": [{"name": "up", "ttl": "1m"}]}`}}, []string{
+			{"name": "b", "checks": [{"id": "up", "ttl": "1m"}, {"id": "service:api", "ttl": "1m"}]}], "checks": [{"name": "up", "ttl": "2m"}]}`}}, []string{
 			`a.json:1:18: check.id: check id "up" is already used at a.json:2:36`,
 			`a.json:2:63: services[1].checks[1].id: check id "service:api" is already used at a.json:1:76`,
 			`a.json:2:115: checks[0].name: check id "up" is already used at a.json:2:36`}},
