@@ -10,7 +10,7 @@ import (
 
 // LoadConfig makes the given definitions the ones that config files contribute,
 // in place of those of the last call. What came over HTTP stays, except under an
-// id that a config file defines. Checks whose definition is the same keep their verdict.
+// id that a config file defines. Checks whose id stays keep their verdict.
 //
 // It is all or nothing: with any definition refused (the error joins every
 // reason) nothing has changed. Call it once at start, also without any

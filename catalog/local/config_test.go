@@ -20,7 +20,7 @@ func TestLoadConfigReplaces(t *testing.T) {
 		{"nothing changed", defs{svc("a", ttl("c"))}, defs{svc("a", ttl("c"))}, nil, "nothing changed", "a | c=p"},
 		{"one more", defs{svc("a", ttl("c"))}, defs{svc("a", ttl("c")), svc("b", ttl("d"), ttl("e"))}, nil, "+1 service, +2 checks", "a b | c=p d=c e=c"},
 		{"service edited", defs{svc("a", ttl("c"))}, defs{edited}, nil, "~1 service", "a | c=p"},
-		{"check edited", defs{svc("a", ttl("c"))}, defs{svc("a", catalog.CheckDefinition{ID: "c", TTL: time.Hour})}, nil, "~1 check", "a | c=c"},
+		{"check edited", defs{svc("a", ttl("c"))}, defs{svc("a", catalog.CheckDefinition{ID: "c", TTL: time.Hour})}, nil, "~1 check", "a | c=p"},
 		{"check gone", defs{svc("a", ttl("c"), ttl("d"))}, defs{svc("a", ttl("c"))}, nil, "-1 check", "a | c=p"},
 		{"all gone", defs{svc("a", ttl("c")), svc("b")}, nil, nil, "-2 services, -1 check", "|"},
 		{"checks alone", defs{svc("a", ttl("c"))}, nil, []catalog.CheckDefinition{ttl("n")}, "-1 service, +1 check, -1 check", "| n=c"},

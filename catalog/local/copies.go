@@ -16,7 +16,7 @@ type Verdict struct {
 }
 
 // LoadCopies makes the given definitions the ones that the watched source contributes, in place of those of the last call. Checks whose
-// definition stays the same keep their verdict; those that the source judges itself get told. Nothing of it is on disk.
+// id stays keep their verdict; those that the source judges itself get told. Nothing of it is on disk.
 //
 // It returns why definitions are left out, by the ID of the service: they cannot be, or the ID belongs to a file or to the HTTP
 // API. A service that somebody deregistered stays away until its definition changes or it was gone from the source.

@@ -47,8 +47,8 @@ func TestTransitionsAreKept(t *testing.T) {
 	}
 	checks[0].TTL = time.Minute
 	load(t, s, nil, checks...)
-	if got := told(s, "c", start); got != nil {
-		t.Errorf("a check that is defined anew remembers %q", got)
+	if got := told(s, "c", start); !slices.Equal(got, want) {
+		t.Errorf("after an edit: %q, want %q", got, want)
 	}
 }
 

@@ -36,8 +36,8 @@ func newMemory(j *journal.Journal) memory {
 	return memory{journal: j, states: journal.In[kept](j, "status")}
 }
 
-// resume returns the state of a check that is new to this process: as the former one left it, if that
-// knew the same definition.
+// resume returns the state of a check that is new to this process: as the former one left it. A check
+// that was edited meanwhile keeps its status only over a short restart.
 func (m memory) resume(st *state, mayRun bool, now time.Time) *state {
 	late := m.started
 	if st.check.from == fromSource {
@@ -47,10 +47,13 @@ func (m memory) resume(st *state, mayRun bool, now time.Time) *state {
 		return st
 	}
 	k, ok := m.states.Recall(st.check.def.ID)
-	if !ok || !mayRun || k.Definition != st.print {
+	if !ok || !mayRun {
 		return st
 	}
-	away := m.journal.Away()
+	away, edited := m.journal.Away(), k.Definition != st.print
+	if edited && away >= keptFor {
+		return st
+	}
 	next, row := *st, *st.row
 	next.row, next.history = &row, k.History
 	if st.check.def.Kind().Probing() && away >= keptFor {
@@ -62,7 +65,7 @@ func (m memory) resume(st *state, mayRun bool, now time.Time) *state {
 	next.criticalSince = time.Time{}
 	if row.Status == catalog.Critical {
 		next.criticalSince = now
-		if !k.CriticalSince.IsZero() {
+		if !k.CriticalSince.IsZero() && !edited {
 			// Nobody looked while the agent was away: that time does not count.
 			next.criticalSince = earlier(now, k.CriticalSince.Add(away))
 		}

@@ -94,21 +94,24 @@ func TestHistoryOutlivesTheAgent(t *testing.T) {
 	})
 }
 
-// TestOtherDefinitionStartsAnew changes a check of the configuration while the agent is down.
-func TestOtherDefinitionStartsAnew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		a := live(t, t.TempDir(), "boot1")
-		load(t, a.Store, nil, tcp("a"), tcp("b"))
-		must(t, a.Report("a", catalog.Passing, "", time.Now()), a.Report("b", catalog.Passing, "", time.Now()))
-		time.Sleep(time.Second)
-		b := live(t, a.killed(t), "boot1")
-		other := tcp("b")
-		other.TCP = "127.0.0.1:2"
-		load(t, b.Store, nil, tcp("a"), other)
-		if got := summary(b.Store); got != "| a=p b=c" {
-			t.Error(got)
-		}
-	})
+// TestEditedWhileTheAgentIsDown changes a check of the configuration while the agent is down.
+func TestEditedWhileTheAgentIsDown(t *testing.T) {
+	for away, want := range map[time.Duration]string{time.Second: "| a=p b=p", time.Hour: "| a=p b=c"} {
+		synctest.Test(t, func(t *testing.T) {
+			a := live(t, t.TempDir(), "boot1")
+			load(t, a.Store, nil, ttl("a"), ttl("b"))
+			must(t, a.Report("a", catalog.Passing, "", time.Now()), a.Report("b", catalog.Passing, "", time.Now()))
+			<-time.After(time.Second)
+			dir := a.killed(t)
+			<-time.After(away)
+			b, edited := live(t, dir, "boot1"), ttl("b")
+			edited.Notes = "new"
+			load(t, b.Store, nil, ttl("a"), edited)
+			if got := summary(b.Store); got != want {
+				t.Errorf("after %v: %s, want %s", away, got, want)
+			}
+		})
+	}
 }
 
 // TestDeregisterTimerGoesOn restarts the agent each minute while a check is critical.

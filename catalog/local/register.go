@@ -9,7 +9,7 @@ import (
 
 // Register registers a service instance and its checks from outside the config
 // files, and keeps them on disk. Registering the same id again replaces the
-// service; a check whose definition stays the same keeps its verdict. Checks of
+// service; a check whose id stays keeps its verdict. Checks of
 // the service that def no longer names stay, unless replaceChecks. The store
 // keeps def: its maps and slices must not change afterwards.
 //

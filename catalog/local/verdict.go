@@ -1,7 +1,6 @@
 package local
 
 import (
-	"reflect"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -35,28 +34,32 @@ func notRun(c *check) string {
 	return "not run: script checks are switched off until this agent is restarted with enable_local_script_checks"
 }
 
-// become returns the state of a check that was (re)registered as c: the verdict
-// stays if the definition did, otherwise the check starts anew. old may be nil.
+// become returns the state of a check that was (re)registered as c. A check keeps its status, output
+// and history while its id and its service stay, whatever else changes. old is nil for a new check.
 func (old *state) become(c *check, mayRun bool, row catalog.Check, now time.Time) *state {
-	def := c.def
-	if old != nil {
-		def.Token = old.check.def.Token // it says nothing of the probe
+	if old != nil && old.check.def.ServiceID != c.def.ServiceID {
+		old = nil // the status was that of another service
 	}
-	if old != nil && reflect.DeepEqual(old.check.def, def) {
-		row.Status, row.Output = old.row.Status, old.row.Output
-		st := *old
-		st.check, st.row = c, &row
+	st := state{since: now}
+	row.Status = c.def.InitialStatus()
+	if old != nil {
+		st, row.Status, row.Output = *old, old.row.Status, old.row.Output
+	}
+	st.check, st.row = c, &row
+	if old == nil || old.check != c {
+		st.print = journal.Fingerprint(c.def)
+	}
+	if row.Status == catalog.Critical && (old == nil || old.print != st.print) {
+		st.criticalSince = now // an edit gets the full deregister_critical_service_after to take effect
+	}
+	if mayRun {
 		return &st
 	}
-	row.Status = c.def.InitialStatus()
-	if !mayRun {
-		row.Status, row.Output = catalog.Critical, notRun(c)
+	if old == nil {
+		row.Status, row.Output, st.criticalSince = catalog.Critical, notRun(c), now
+		return &st
 	}
-	st := &state{check: c, print: journal.Fingerprint(c.def), row: &row, since: now}
-	if row.Status == catalog.Critical {
-		st.criticalSince = now
-	}
-	return st
+	return st.verdict(catalog.Critical, notRun(c), now)
 }
 
 // verdict returns the state after a report.
