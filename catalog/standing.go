@@ -20,6 +20,8 @@ type Standing struct {
 	// Transitions are the last changes of the status, oldest first and at most
 	// KeptTransitions. They must not be modified.
 	Transitions []Transition
+	// Listener says whether the check's own agent watches the listening socket of its target.
+	Listener Listener
 }
 
 // KeptTransitions is how many changes of its status are remembered of a check.

@@ -44,7 +44,7 @@ func newChecks(reg prometheus.Registerer) *Checks {
 	})
 	woken := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_probe_wakes_total",
-		Help: "Extra probes between intervals, by what ended: a held connection or a process.",
+		Help: "Extra probes between intervals, by cause: a held connection ended, a process exited, or a listening socket closed or opened.",
 	}, []string{"by"})
 	reg.MustRegister(states, duration, results, applied, answered, woken)
 	c := &Checks{
@@ -52,7 +52,7 @@ func newChecks(reg prometheus.Registerer) *Checks {
 		results: map[string]map[string]prometheus.Counter{}, applied: applied, answered: answered, kinds: kinds,
 		woken: map[string]prometheus.Counter{},
 	}
-	for _, by := range []string{"connection", "process"} {
+	for _, by := range []string{"connection", "process", "listener"} {
 		c.woken[by] = woken.WithLabelValues(by)
 	}
 	for _, s := range []string{"passing", "warning", "critical"} {
@@ -85,7 +85,7 @@ func (c *Checks) Probed(kind, status string, took time.Duration) {
 	}
 }
 
-// Woken records a probe that was asked for between intervals: by "connection" or "process".
+// Woken records a probe that was asked for between intervals: by "connection", "process" or "listener".
 func (c *Checks) Woken(by string) { c.woken[by].Inc() }
 
 // Applied records how long a verdict that turned critical took to be committed.

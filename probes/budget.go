@@ -2,15 +2,11 @@ package probes
 
 import "sync/atomic"
 
-// budget is what the probes of a Runner may do: how many connections they may still
-// keep open between probes, and where they may connect to.
-type budget struct {
-	left  atomic.Int64
-	guard guard
-}
+// budget is how many more connections the checks of a Runner may hold open.
+type budget struct{ left atomic.Int64 }
 
-func newBudget(n int, g guard) *budget {
-	b := &budget{guard: g}
+func newBudget(n int) *budget {
+	b := &budget{}
 	b.left.Store(int64(n))
 	return b
 }

@@ -27,12 +27,14 @@ type check struct {
 	ctx        context.Context
 	cancel     context.CancelFunc // of ctx
 	crowd      int                // how many other checks started with it
+	edited     bool               // it replaces a check with the same id
 	// repeat asks a check that speaks up on change only to say its status once more.
-	repeat chan struct{}
-	waker  *waker        // probing checks only
-	dark   bool          // the last probe saw nothing, and that was logged; of the goroutine that probes
-	print  string        // fingerprint of what is probed
-	anew   chan struct{} // the service was registered again: look soon
+	repeat   chan struct{}
+	waker    *waker         // probing checks only
+	listener *listenerWatch // nil: the target's socket is not watched
+	dark     bool           // the last probe saw nothing, and that was logged; of the goroutine that probes
+	print    string         // fingerprint of what is probed
+	anew     chan struct{}  // the service was registered again: look soon
 
 	// mu is held over each report: reports of one check keep their order, and none follows stop.
 	mu        sync.Mutex
@@ -58,6 +60,9 @@ func newCheck(r *Runner, def catalog.CheckDefinition, status catalog.Status) *ch
 		verdict: startFrom(status, t),
 	}
 	c.ctx, c.cancel = context.WithCancel(r.ctx)
+	if r.listeners != nil && hasListener(def.Kind()) {
+		c.listener = r.listeners.newWatch()
+	}
 	c.recall(status)
 	return c
 }
@@ -82,23 +87,26 @@ func (c *check) remind(held catalog.Status) {
 	if c.heard == "" || c.heard == held {
 		return
 	}
-	select {
-	case c.repeat <- struct{}{}:
-	default: // asked already
-	}
+	signal(c.repeat)
 }
 
-// judge brings a probe's result into the verdict and tells the owner.
-func (c *check) judge(res Result, seen time.Time) {
+// judge brings a probe's result into the verdict and tells the owner. It reports whether
+// the result counted towards the thresholds, which that of an extra probe may not.
+func (c *check) judge(res Result, seen time.Time, extra bool) (counted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
-		return
+		return false
 	}
-	c.verdict = c.verdict.after(res.Status, seen, c.thresholds)
+	if extra {
+		c.verdict, counted = c.verdict.afterExtra(res.Status, seen, c.thresholds)
+	} else {
+		c.verdict, counted = c.verdict.after(res.Status, seen, c.thresholds), true
+	}
 	c.succeeded = c.succeeded || res.Status != catalog.Critical
 	c.remember()
 	c.tell(c.verdict.words(res, c.thresholds, outputLimit(&c.def)), seen)
+	return counted
 }
 
 // status is the check's verdict now.

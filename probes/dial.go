@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"syscall"
 	"time"
 
 	"muster/catalog"
@@ -15,10 +16,21 @@ import (
 // dial connects to a check's target, with TLS and one of protos agreed on (none: any) when secure. A
 // host name is tried at all its addresses, both families side by side (RFC 8305).
 func dial(ctx context.Context, def *catalog.CheckDefinition, g guard, address string, secure bool, protos ...string) (net.Conn, error) {
-	if !secure {
-		return g.dialer().DialContext(ctx, "tcp", address)
+	dialer := g.dialer()
+	if watch := watchOf(ctx); watch != nil {
+		allow := dialer.Control
+		dialer.Control = func(network, address string, c syscall.RawConn) error {
+			watch.dialing(address)
+			if allow == nil {
+				return nil
+			}
+			return allow(network, address, c)
+		}
 	}
-	return dialTLS(ctx, g.dialer(), def, address, protos...)
+	if !secure {
+		return dialer.DialContext(ctx, "tcp", address)
+	}
+	return dialTLS(ctx, dialer, def, address, protos...)
 }
 
 func dialTLS(ctx context.Context, dialer *net.Dialer, def *catalog.CheckDefinition, address string, protos ...string) (net.Conn, error) {

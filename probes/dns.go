@@ -17,9 +17,9 @@ import (
 )
 
 // openDNS readies a check of a name server. It keeps nothing between probes.
-func openDNS(_ *catalog.CheckDefinition, kept *budget) (probe, func()) {
+func openDNS(_ *catalog.CheckDefinition, g guard) (probe, func()) {
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		return probeDNS(ctx, def, kept.guard)
+		return probeDNS(ctx, def, g)
 	}, func() {}
 }
 

@@ -55,10 +55,7 @@ func (r *Runner) Registered(serviceID string) {
 	defer r.mu.Unlock()
 	for _, c := range r.checks {
 		if c.def.ServiceID == serviceID {
-			select {
-			case c.anew <- struct{}{}:
-			default: // told already
-			}
+			signal(c.anew)
 		}
 	}
 }

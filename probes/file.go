@@ -11,7 +11,7 @@ import (
 
 // openFile readies a check that a file is there and not too old. A file system
 // that hangs keeps one goroutine at most: the next probe waits for the same answer.
-func openFile(*catalog.CheckDefinition, *budget) (probe, func()) {
+func openFile(*catalog.CheckDefinition, guard) (probe, func()) {
 	var pending chan Result // of a look that outlived its probe
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		if pending == nil {

@@ -7,7 +7,6 @@ import (
 	"net"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -18,50 +17,28 @@ import (
 	"muster/catalog"
 )
 
-// openGRPC readies a check that asks a server for its health by gRPC's health
-// protocol. As with HTTP, probes that are close together share a connection for a while.
-func openGRPC(def *catalog.CheckDefinition, kept *budget) (probe, func()) {
-	keep := def.Interval < reuseUnder && kept.take()
+// openGRPC prepares a check that asks a server for its health by gRPC's health protocol.
+func openGRPC(def *catalog.CheckDefinition, g guard) (probe, func()) {
 	address, service, _ := strings.Cut(def.GRPC, "/")
-	var conn *grpc.ClientConn
-	var opened time.Time
-	var refused atomic.Pointer[refusal]
-	drop := func() {
-		if conn != nil {
-			conn.Close() // the error would say that it is closed already
-			conn = nil
+	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
+		var refused atomic.Pointer[refusal]
+		conn, err := newGRPC(ctx, def, g, address, &refused)
+		if err != nil {
+			return failure(ctx, "gRPC "+def.GRPC, err)
 		}
-	}
-	look := func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		if conn == nil {
-			fresh, err := newGRPC(def, kept.guard, address, &refused)
-			if err != nil {
-				return failure(ctx, "gRPC "+def.GRPC, err)
-			}
-			conn, opened = fresh, time.Now()
-		}
+		defer conn.Close()
 		res := probeGRPC(ctx, conn, def.GRPC, service)
-		if err := refused.Swap(nil); err != nil && res.Status == catalog.Critical {
-			res = failure(ctx, "gRPC "+def.GRPC, err)
-		}
-		// A connection that failed would be opened again by itself only after a pause.
-		if !keep || res.Status != catalog.Passing || time.Since(opened) > renewAfter {
-			drop()
+		if err := refused.Load(); err != nil && res.Status == catalog.Critical {
+			return failure(ctx, "gRPC "+def.GRPC, err)
 		}
 		return res
-	}
-	return look, func() {
-		drop()
-		if keep {
-			kept.give()
-		}
-	}
+	}, func() {}
 }
 
-// newGRPC returns a client that is to connect to one address. It follows no
+// newGRPC returns a client for the probe that ctx belongs to. It follows no
 // proxies of the environment and no configuration the target may offer. As it
 // makes text of errors, it notes one that is a refusal.
-func newGRPC(def *catalog.CheckDefinition, g guard, address string, refused *atomic.Pointer[refusal]) (*grpc.ClientConn, error) {
+func newGRPC(ctx context.Context, def *catalog.CheckDefinition, g guard, address string, refused *atomic.Pointer[refusal]) (*grpc.ClientConn, error) {
 	creds := insecure.NewCredentials()
 	if def.GRPCUseTLS {
 		cfg, err := tlsConfig(def)
@@ -72,7 +49,7 @@ func newGRPC(def *catalog.CheckDefinition, g guard, address string, refused *ato
 	}
 	return grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(creds),
-		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+		grpc.WithContextDialer(func(_ context.Context, address string) (net.Conn, error) {
 			conn, err := dial(ctx, def, g, address, false)
 			if why, ok := errors.AsType[*refusal](err); ok {
 				refused.Store(why)

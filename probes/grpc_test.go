@@ -107,50 +107,14 @@ func TestGRPC(t *testing.T) {
 	}
 }
 
-// A server that comes back is found by the next probe, however long the pauses
-// are that a gRPC client makes between attempts to connect.
-func TestGRPCConnections(t *testing.T) {
-	for _, c := range []struct {
-		name     string
-		interval time.Duration
-		budget   int
-		want     int64 // connections for five probes
-	}{
-		{"often", time.Second, 1, 1},
-		{"seldom", time.Minute, 1, 5},
-		{"over the budget", time.Second, 0, 5},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			h := health.NewServer()
-			l := serveGRPC(t, h)
-			def := catalog.CheckDefinition{GRPC: l.Addr().String(), Interval: c.interval}
-			kept := newBudget(c.budget, nil)
-			look, done := openGRPC(&def, kept)
-			ask := func() Result {
-				ctx, cancel := context.WithTimeout(t.Context(), long)
-				defer cancel()
-				return look(ctx, &def)
-			}
-			for range 5 {
-				if res := ask(); res.Status != catalog.Passing {
-					t.Fatal(res)
-				}
-			}
-			if n := l.n.Load(); n != c.want {
-				t.Errorf("five probes took %d connections, want %d", n, c.want)
-			}
-			h.Shutdown()
-			if res := ask(); res.Status != catalog.Critical {
-				t.Error(res)
-			}
-			h.Resume()
-			if res := ask(); res.Status != catalog.Passing {
-				t.Error(res)
-			}
-			done()
-			if left := kept.left.Load(); left != int64(c.budget) {
-				t.Errorf("%d of %d are left in the budget", left, c.budget)
-			}
-		})
+func TestEveryGRPCProbeOpensAConnection(t *testing.T) {
+	l := serveGRPC(t, health.NewServer())
+	def := catalog.CheckDefinition{GRPC: l.Addr().String(), Interval: time.Second}
+	look, done := openGRPC(&def, nil)
+	defer done()
+	for i := range int64(3) {
+		if res := look(t.Context(), &def); res.Status != catalog.Passing || l.n.Load() != i+1 {
+			t.Errorf("probe %d: %+v over connection %d", i+1, res, l.n.Load())
+		}
 	}
 }

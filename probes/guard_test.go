@@ -37,7 +37,7 @@ func TestGuard(t *testing.T) {
 				catalog.KindHTTP: openHTTP, catalog.KindTCP: openTCP, catalog.KindUDP: openUDP,
 				catalog.KindGRPC: openGRPC, catalog.KindDNS: openDNS, catalog.KindICMP: openICMP,
 			}[def.Kind()]
-			look, done := open(&def, newBudget(10, no))
+			look, done := open(&def, no)
 			defer done()
 			if res := look(t.Context(), &def); res.Status != "" || !strings.Contains(res.Output, "not allowed here") {
 				t.Errorf("%+v", res)

@@ -13,86 +13,86 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/http/httpproxy"
+
 	"muster/catalog"
 )
 
 const (
-	// reuseUnder is the interval under which probes share a connection. Slower
-	// ones make a new one each time, as a new client of the target would.
-	reuseUnder = 5 * time.Second
-	// renewAfter is how long a connection is shared at most, so that a target
-	// that takes no new ones, or moved to another address, is found out.
-	renewAfter = 30 * time.Second
 	// maxHeaderBytes bounds the header of an answer.
 	maxHeaderBytes = 64 << 10
+	// A probe reads a body to its end, because services log an error when a client hangs up early.
+	// maxBodyBytes and bodyWait bound that for bodies that do not end.
+	maxBodyBytes = 8 << 20
+	bodyWait     = time.Second
 )
 
-// openHTTP gives a check a transport of its own: at most one idle connection, and none after close.
-// Proxies named in the environment are not for probes, and the transport asks for no compression, so
-// that the body arrives as it would be shown.
-func openHTTP(def *catalog.CheckDefinition, kept *budget) (probe, func()) {
-	keep := reusable(def) && kept.take()
-	t := newTransport(def, keep, kept.guard)
-	client := &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	if follows(def) {
-		client.Transport, client.CheckRedirect = &hops{def: def, guard: kept.guard, first: t, at: hopOf}, checkRedirect
-	}
-	wanted := expectations(def)
-	renewed := time.Now()
-	look := func(ctx context.Context, def *catalog.CheckDefinition) Result {
+// openHTTP prepares a check that sends one request over a new connection.
+func openHTTP(def *catalog.CheckDefinition, g guard) (probe, func()) {
+	wanted, follow, note := expectations(def), follows(def), proxyNote(def)
+	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
+		t := newTransport(def, g)
+		defer t.CloseIdleConnections() // also ends a dial that outlives the probe
+		client := &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+		if follow {
+			h := &hops{def: def, guard: g, first: t, at: hopOf}
+			defer h.close()
+			client.Transport, client.CheckRedirect = h, checkRedirect
+		}
 		res := probeHTTP(ctx, client, def, wanted)
-		if res.Status != catalog.Passing || time.Since(renewed) > renewAfter {
-			// This also ends a dial that outlived its probe, which the transport would finish for later use.
-			t.CloseIdleConnections()
-			renewed = time.Now()
+		if res.Status == catalog.Critical && note != "" {
+			res.Output = head(res.Output, max(0, outputLimit(def)-len(note))) + note
 		}
 		return res
-	}
-	return look, func() {
-		t.CloseIdleConnections()
-		if keep {
-			kept.give()
-		}
-	}
+	}, func() {}
 }
 
-// newTransport returns the transport of one check. Buffers are small because there may be thousands.
-func newTransport(def *catalog.CheckDefinition, keep bool, g guard) *http.Transport {
+// proxyNote says that a check ignores the proxy which the environment sets for its URL. It is empty if
+// there is none. It names the variable and not the proxy, whose URL may contain a password.
+func proxyNote(def *catalog.CheckDefinition) string {
+	u, err := url.Parse(def.HTTP)
+	if err != nil {
+		return "" // the probe reports it
+	}
+	if proxy, err := httpproxy.FromEnvironment().ProxyFunc()(u); proxy == nil && err == nil {
+		return ""
+	}
+	return fmt.Sprintf("\n(%s_PROXY is set, but checks connect directly)", strings.ToUpper(u.Scheme))
+}
+
+// newTransport returns the transport of one probe. It uses no proxy. It asks for no compression, so
+// the body arrives as it is shown.
+func newTransport(def *catalog.CheckDefinition, g guard) *http.Transport {
 	t := &http.Transport{
-		DialContext:            g.dialer().DialContext,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return dial(ctx, def, g, address, false)
+		},
+		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return dial(ctx, def, g, address, true, protocols(def)...)
+		},
 		DisableCompression:     true,
-		DisableKeepAlives:      !keep,
-		MaxIdleConns:           1,
-		IdleConnTimeout:        renewAfter,
+		DisableKeepAlives:      true,
 		MaxResponseHeaderBytes: maxHeaderBytes,
-		ReadBufferSize:         1 << 10,
-		WriteBufferSize:        1 << 10,
+		Protocols:              &http.Protocols{},
+		HTTP2:                  &http.HTTP2Config{MaxReceiveBufferPerStream: 64 << 10, MaxReceiveBufferPerConnection: 64 << 10},
 	}
-	if def.HTTP2 {
-		t.Protocols = &http.Protocols{}
-		t.Protocols.SetHTTP2(true)
-		t.Protocols.SetUnencryptedHTTP2(true) // HTTP/1 is not among them, so this is by prior knowledge
-		t.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 64 << 10, MaxReceiveBufferPerConnection: 64 << 10}
-	}
-	t.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
-		return dial(ctx, def, g, address, true, protocols(def)...)
-	}
+	t.Protocols.SetHTTP1(!def.HTTP2)
+	t.Protocols.SetHTTP2(true)
+	t.Protocols.SetUnencryptedHTTP2(def.HTTP2) // by prior knowledge, because HTTP/1 is off
 	return t
 }
 
-// protocols are those that a check's target must agree on; none: any will do.
+// protocols returns the protocols that a check offers in a TLS handshake.
 func protocols(def *catalog.CheckDefinition) []string {
 	if def.HTTP2 {
 		return []string{"h2"}
 	}
-	return nil
-}
-
-// reusable reports whether probes may share connections. When a server closes an
-// idle connection just as it is used, the transport asks again by itself, but only if a request can be repeated.
-func reusable(def *catalog.CheckDefinition) bool {
-	m := methodOf(def)
-	return def.Interval < reuseUnder && def.Body == "" && (m == http.MethodGet || m == http.MethodHead || m == http.MethodOptions)
+	for name := range def.Header {
+		if strings.EqualFold(name, "Upgrade") { // HTTP/2 forbids this header
+			return nil
+		}
+	}
+	return []string{"h2", "http/1.1"}
 }
 
 func methodOf(def *catalog.CheckDefinition) string {
@@ -115,7 +115,9 @@ func expectations(def *catalog.CheckDefinition) answer {
 
 // probeHTTP sends one request and judges the answer.
 func probeHTTP(ctx context.Context, client *http.Client, def *catalog.CheckDefinition, wanted answer) Result {
-	req, err := newRequest(ctx, def)
+	request, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	req, err := newRequest(request, def)
 	if err != nil {
 		return Result{catalog.Critical, fmt.Sprintf("HTTP %s: %v", methodOf(def), err)}
 	}
@@ -128,12 +130,33 @@ func probeHTTP(ctx context.Context, client *http.Client, def *catalog.CheckDefin
 		return failure(ctx, what, err)
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, catalog.MaxCheckOutput))
+	// The transport does not end the body of a "101 Switching Protocols" with the request.
+	defer context.AfterFunc(request, func() { resp.Body.Close() })()
+	body, err := wanted.read(resp.Body, hangUp)
 	if err != nil {
 		return failure(ctx, what+": "+resp.Status+", then the body broke off", err)
 	}
 	status, reason := wanted.judge(resp, body, def.HTTP2)
 	return Result{status, what + ": " + resp.Status + reason + " Output: " + explain(resp, body)}
+}
+
+// read returns the start of a body, and discards the rest. It fails only if the start is
+// incomplete and must match a pattern: otherwise the status code decides. hangUp ends a read.
+func (a answer) read(body io.Reader, hangUp func()) ([]byte, error) {
+	limit := time.AfterFunc(bodyWait, hangUp)
+	defer limit.Stop()
+	if a.body != nil {
+		limit.Stop() // the start of the body has all of the probe's time
+	}
+	start, err := io.ReadAll(io.LimitReader(body, catalog.MaxCheckOutput))
+	if a.body != nil {
+		if err != nil {
+			return nil, err
+		}
+		limit.Reset(bodyWait)
+	}
+	_, _ = io.CopyN(io.Discard, body, maxBodyBytes) // the result does not depend on the rest
+	return start, nil
 }
 
 func newRequest(ctx context.Context, def *catalog.CheckDefinition) (*http.Request, error) {

@@ -75,7 +75,8 @@ func TestHTTP2(t *testing.T) {
 		want      string
 	}{
 		{"h2", serve(true, h1, h2), true, catalog.Passing, "HTTP/2.0"},
-		{"h2, not asked for", serve(true, h1, h2), false, catalog.Passing, "HTTP/1.1"},
+		{"h2, not asked for", serve(true, h2), false, catalog.Passing, "HTTP/2.0"},
+		{"HTTP/1, not asked for", serve(true, h1), false, catalog.Passing, "HTTP/1.1"},
 		{"h2c", serve(false, h2c), true, catalog.Passing, "HTTP/2.0"},
 		{"TLS server without it", serve(true, h1), true, catalog.Critical, ""},
 		{"plain server without it", serve(false, h1), true, catalog.Critical, ""},
@@ -125,7 +126,7 @@ func TestHTTPTLSFiles(t *testing.T) {
 	}
 }
 
-// Many checks keep no more connections open between them than the budget has.
+// Many checks open a bounded number of connections at once, and keep none.
 func TestHTTPManyChecks(t *testing.T) {
 	var open, most atomic.Int64
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
@@ -144,7 +145,7 @@ func TestHTTPManyChecks(t *testing.T) {
 	s.Start()
 	defer s.Close()
 	o := &owner{}
-	r := newRunner(t, o, nil, func(c *Config) { c.MaxKept, c.MaxConcurrent = 100, 20 })
+	r := newRunner(t, o, nil, func(c *Config) { c.MaxConcurrent = 20 })
 	var defs []catalog.CheckDefinition
 	for i := range 1000 {
 		defs = append(defs, catalog.CheckDefinition{ID: fmt.Sprint(i), HTTP: s.URL, Interval: 4 * time.Second})
@@ -164,9 +165,7 @@ func TestHTTPManyChecks(t *testing.T) {
 	}
 	// Connections that were just closed here may still be open there.
 	if n := most.Load(); n > 100+3*20 {
-		t.Errorf("%d connections were open at once, want about 120", n)
+		t.Errorf("%d connections were open at once, want about 20", n)
 	}
-	eventually(t, "100 connections stay open", func() bool { return open.Load() == 100 })
-	r.Close()
 	eventually(t, "none stays open", func() bool { return open.Load() == 0 })
 }

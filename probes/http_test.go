@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/catalog"
@@ -84,10 +85,6 @@ func TestHTTPSendsWhatTheDefinitionSays(t *testing.T) {
 
 func TestHTTPTargetsThatMisbehave(t *testing.T) {
 	slow := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/body" {
-			io.WriteString(w, "the first ")
-			w.(http.Flusher).Flush()
-		}
 		<-r.Context().Done()
 	})
 	plain := serveHTTP(t, false, func(http.ResponseWriter, *http.Request) {})
@@ -101,13 +98,11 @@ func TestHTTPTargetsThatMisbehave(t *testing.T) {
 		{"nobody listens", "http://" + nobody(t), long, "refused"},
 		{"no such host", "http://no-such-host.invalid/", long, "no-such-host.invalid"},
 		{"no answer to the request", slow.URL, soon, "no answer within 200ms"},
-		{"body that does not end", slow.URL + "/body", enough, "200 OK, then the body broke off: no answer within 2s"},
 		{"connected, never accepted", "http://" + listen(t, nil), soon, "no answer within 200ms"},
 		{"TLS handshake never answered", "https://" + listen(t, nil), soon, "no answer within 200ms"},
 		{"reset at once", "http://" + listen(t, reset), long, ""},
 		{"closed without an answer", "http://" + listen(t, answers("")), long, ""},
 		{"not HTTP", "http://" + listen(t, answers("SSH-2.0-OpenSSH_9.6\r\n")), long, "malformed HTTP"},
-		{"body shorter than announced", "http://" + listen(t, answers("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf")), long, "200 OK, then the body broke off"},
 		{"endless header", "http://" + listen(t, answers("HTTP/1.1 200 OK\r\nX: "+strings.Repeat("x", 200<<10))), long, "exceeded"},
 		{"certificate nobody trusts", secure.URL, long, "certificate"},
 		{"TLS to a plain server", strings.Replace(plain.URL, "http", "https", 1), long, "HTTPS client"},
@@ -122,6 +117,48 @@ func TestHTTPTargetsThatMisbehave(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestHTTPStatusDecidesOverABrokenBody(t *testing.T) {
+	const half = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf"
+	stream := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, "half")
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	})
+	for name, url := range map[string]string{
+		"short":  "http://" + listen(t, answers(half)),
+		"chunks": "http://" + listen(t, answers("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nhalf\r\nzz\r\n")),
+		"reset": "http://" + listen(t, func(c *net.TCPConn) {
+			c.Read(make([]byte, 64<<10))
+			io.WriteString(c, half)
+			reset(c)
+		}),
+		"endless": stream.URL,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: url}, time.Hour); res.Status != catalog.Passing || !strings.HasSuffix(res.Output, "Output: half") {
+				t.Errorf("got %+v, want passing", res)
+			}
+			res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: url, ExpectBody: "whole"}, enough)
+			if res.Status != catalog.Critical || !strings.Contains(res.Output, "200 OK, then the body broke off") {
+				t.Errorf("with expect_body: got %+v, want critical", res)
+			}
+		})
+	}
+}
+
+func TestHTTPBodyIsReadToItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, wanted := range []answer{{}, {body: pattern("x")}} {
+			body := strings.NewReader(strings.Repeat("x", 1<<20))
+			start, err := wanted.read(body, func() { t.Error("hung up") })
+			if err != nil || len(start) != catalog.MaxCheckOutput || body.Len() != 0 {
+				t.Errorf("kept %d bytes, left %d unread, error %v", len(start), body.Len(), err)
+			}
+		}
+	})
 }
 
 func TestHTTPHugeBodyIsNotRead(t *testing.T) {
@@ -167,53 +204,42 @@ func TestHTTPIgnoresProxiesOfTheEnvironment(t *testing.T) {
 	s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) { t.Error("the proxy was asked for " + r.URL.String()) })
 	t.Setenv("HTTP_PROXY", s.URL)
 	t.Setenv("http_proxy", s.URL)
-	lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: "http://no-such-host.invalid/"}, long)
-}
-
-func TestHTTPConnectionsAreSharedWithinBounds(t *testing.T) {
-	var opened, open atomic.Int64
-	var fail atomic.Bool
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if fail.Load() {
-			w.WriteHeader(http.StatusServiceUnavailable)
-		}
-		io.WriteString(w, "here")
-	}))
-	defer s.Close()
-	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
-		switch state {
-		case http.StateNew:
-			opened.Add(1)
-			open.Add(1)
-		case http.StateClosed:
-			open.Add(-1)
+	t.Setenv("NO_PROXY", "direct.invalid")
+	for url, applies := range map[string]bool{"http://no-such-host.invalid/": true, "http://direct.invalid/": false, "http://" + nobody(t): false} {
+		def := catalog.CheckDefinition{HTTP: url}
+		look, done := openHTTP(&def, nil)
+		res := look(t.Context(), &def)
+		done()
+		if res.Status != catalog.Critical || strings.Contains(res.Output, "HTTP_PROXY is set") != applies {
+			t.Errorf("%s: %+v", url, res)
 		}
 	}
-	s.Start()
-	for _, c := range []struct {
-		name string
-		def  catalog.CheckDefinition
-		fail bool
-		want int64 // connections for five probes
-	}{
-		{"often", catalog.CheckDefinition{Interval: time.Second}, false, 1},
-		{"seldom", catalog.CheckDefinition{Interval: 10 * time.Second}, false, 5},
-		{"not repeatable", catalog.CheckDefinition{Interval: time.Second, Method: "POST"}, false, 5},
-		{"failing", catalog.CheckDefinition{Interval: time.Second}, true, 5},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			opened.Store(0)
-			fail.Store(c.fail)
-			c.def.HTTP = s.URL
-			look, done := openHTTP(&c.def, newBudget(1, nil))
-			for range 5 {
-				look(t.Context(), &c.def)
+}
+
+func TestEveryHTTPProbeOpensAConnection(t *testing.T) {
+	for _, http2 := range []bool{false, true} {
+		var opened, open atomic.Int64
+		s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+			switch state {
+			case http.StateNew:
+				opened.Add(1)
+				open.Add(1)
+			case http.StateClosed:
+				open.Add(-1)
 			}
-			done()
-			if n := opened.Load(); n != c.want {
-				t.Errorf("five probes used %d connections, want %d", n, c.want)
+		}
+		s.EnableHTTP2 = http2
+		s.StartTLS()
+		defer s.Close()
+		def := catalog.CheckDefinition{HTTP: s.URL, TLSSkipVerify: true, Interval: time.Second}
+		look, done := openHTTP(&def, nil)
+		defer done()
+		for i := range int64(3) {
+			if res := look(t.Context(), &def); res.Status != catalog.Passing || opened.Load() != i+1 {
+				t.Errorf("HTTP/2 %t, probe %d: %+v over connection %d", http2, i+1, res, opened.Load())
 			}
-			eventually(t, "all connections are closed", func() bool { return open.Load() == 0 })
-		})
+			eventually(t, "the connection is closed", func() bool { return open.Load() == 0 })
+		}
 	}
 }

@@ -33,9 +33,9 @@ func familyOf(ip netip.Addr) family {
 }
 
 // openICMP readies a check by echo requests. It keeps nothing between probes.
-func openICMP(_ *catalog.CheckDefinition, kept *budget) (probe, func()) {
+func openICMP(_ *catalog.CheckDefinition, g guard) (probe, func()) {
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		return probeICMP(ctx, def, kept.guard)
+		return probeICMP(ctx, def, g)
 	}, func() {}
 }
 

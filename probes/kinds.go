@@ -20,10 +20,13 @@ type Result struct {
 // calls for one check never overlap.
 type probe func(ctx context.Context, def *catalog.CheckDefinition) Result
 
-// opener readies what the probes of one check share, such as connections, of
-// which it keeps as many between probes as it took from the budget. It is
-// called once per check with a valid definition, close once after the last probe.
-type opener func(def *catalog.CheckDefinition, kept *budget) (p probe, close func())
+// opener prepares what the probes of one check share, such as compiled patterns. Probes share no
+// connection: an old one says nothing about whether the target accepts new ones.
+// It is called once per check with a valid definition, close once after the last probe.
+type opener func(def *catalog.CheckDefinition, g guard) (p probe, close func())
+
+// succeeded reports whether a probe got a good answer. A warning counts as one.
+func succeeded(saw catalog.Status) bool { return saw == catalog.Passing || saw == catalog.Warning }
 
 // behaviour runs one check until ctx is done.
 type behaviour func(ctx context.Context, c *check)
@@ -47,7 +50,7 @@ func kinds() map[catalog.Kind]behaviour {
 
 // sharesNothing is the opener of a probe that keeps nothing between its calls.
 func sharesNothing(p probe) opener {
-	return func(*catalog.CheckDefinition, *budget) (probe, func()) { return p, func() {} }
+	return func(*catalog.CheckDefinition, guard) (probe, func()) { return p, func() {} }
 }
 
 // failure is the result of a probe that got err instead of an answer. When the
@@ -61,6 +64,9 @@ func failure(ctx context.Context, what string, err error) Result {
 	}
 	if why, ok := errors.AsType[*refusal](err); ok {
 		return Result{Output: fmt.Sprintf("%s: %v", what, why)}
+	}
+	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
+		<-ctx.Done() // dialers and gRPC notice the deadline a moment before ctx does
 	}
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause

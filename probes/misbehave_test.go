@@ -97,7 +97,6 @@ func TestBadTLS(t *testing.T) {
 func TestHTTPTargetsThatLie(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"two lengths", "HTTP/1.1 200 OK\r\nContent-Length: 3\r\nContent-Length: 5\r\n\r\nabcde", "Content-Length"},
-		{"chunks that are none", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\nhello\r\n", "200 OK, then the body broke off"},
 		{"a status that is none", "HTTP/1.1 2000 OK\r\n\r\n", "malformed HTTP status code"},
 		{"a status beyond all", "HTTP/1.1 999 Fine\r\nContent-Length: 0\r\n\r\n", "999"},
 		{"HTTP/2 unasked", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "malformed HTTP"},

@@ -10,9 +10,7 @@ import (
 // unless an update comes. Something may happen earlier: a probe that is woken, an
 // update. Zero: not known, as of a check that was not probed yet, follows another, or does not exist.
 func (r *Runner) Next(checkID string) time.Time {
-	r.mu.Lock()
-	c := r.checks[checkID]
-	r.mu.Unlock()
+	c := r.check(checkID)
 	if c == nil {
 		return time.Time{}
 	}

@@ -35,8 +35,8 @@ func (a answer) expectsRedirect() bool {
 	return false
 }
 
-// hops sends the first request of a probe over connections that may be kept, and those that it is redirected to over new
-// ones, which [hop.leadsTo] judges.
+// hops sends the first request of a probe to the check's target. It sends redirected requests only
+// where [hop.leadsTo] allows.
 type hops struct {
 	def   *catalog.CheckDefinition
 	guard guard
@@ -50,7 +50,7 @@ func (h *hops) redirected() *http.Transport {
 	if h.later != nil {
 		return h.later
 	}
-	h.later = newTransport(h.def, false, h.guard)
+	h.later = newTransport(h.def, h.guard)
 	h.later.DialContext = h.dialer().DialContext
 	target, err := url.Parse(h.def.HTTP)
 	if err != nil {
@@ -64,6 +64,13 @@ func (h *hops) redirected() *http.Transport {
 		return dialTLS(ctx, h.dialer(), &def, address, protocols(&def)...)
 	}
 	return h.later
+}
+
+// close ends a dial of a redirected request that outlives the probe.
+func (h *hops) close() {
+	if h.later != nil {
+		h.later.CloseIdleConnections()
+	}
 }
 
 // dialer asks for every address, like that of the guard, whether the redirect may lead there.

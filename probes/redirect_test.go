@@ -60,7 +60,7 @@ func TestRedirectsLeadNobodyHome(t *testing.T) {
 			http.Redirect(w, r, scheme+"://"+strings.Replace(home, "127.0.0.1", "localhost", 1)+"/secret", http.StatusFound)
 		})
 		def := catalog.CheckDefinition{HTTP: s.URL}
-		first := newTransport(&def, false, nil)
+		first := newTransport(&def, nil)
 		elsewhere := func(net.Conn) hop { return hop{addr: netip.MustParseAddr("192.0.2.7")} }
 		client := &http.Client{Transport: &hops{def: &def, first: first, at: elsewhere}, CheckRedirect: checkRedirect}
 		res := probeHTTP(t.Context(), client, &def, expectations(&def))

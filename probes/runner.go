@@ -34,10 +34,12 @@ type Config struct {
 	// MaxConcurrent is how many probes run at once, of all kinds; more wait for their turn. 0: 512.
 	// An eighth as many come on top for checks that something woke.
 	MaxConcurrent int
-	// MaxKept is how many connections checks keep open between probes, those on hold
-	// included. Over it probes connect anew and nothing is held. 0: half of the
-	// files that the process may open.
+	// MaxKept is how many connections checks with hold keep open; further checks hold none.
+	// 0: half of the files that the process may open.
 	MaxKept int
+	// WatchListeners probes a check at once when the listening socket of its target on this host
+	// closes or opens. It has an effect only on Linux.
+	WatchListeners bool
 	// Allow tells why probes must not send to an address, of those that connect or send to
 	// one. A check whose target is not one of the allowed is not judged. Nil: they may send to any.
 	Allow func(netip.Addr) error
@@ -51,15 +53,16 @@ type Config struct {
 
 // Runner watches checks. Its methods are safe for concurrent use.
 type Runner struct {
-	cfg    Config
-	kinds  map[catalog.Kind]behaviour
-	slots  chan struct{} // one token per probe in flight
-	spare  chan struct{} // likewise, of those that were woken
-	kept   *budget
-	memory memory
-	ctx    context.Context
-	end    context.CancelFunc
-	wg     sync.WaitGroup // one per check that was started
+	cfg       Config
+	kinds     map[catalog.Kind]behaviour
+	slots     chan struct{} // one token per probe in flight
+	spare     chan struct{} // likewise, of those that were woken
+	kept      *budget
+	listeners *listeners // nil: none are watched
+	memory    memory
+	ctx       context.Context
+	end       context.CancelFunc
+	wg        sync.WaitGroup // one per check that was started
 
 	mu     sync.Mutex
 	checks map[string]*check // by id; nil once closed
@@ -73,17 +76,27 @@ func New(cfg Config) *Runner {
 		cfg.MaxKept = defaultKept()
 	}
 	r := &Runner{
-		cfg: cfg, kinds: kinds(), kept: newBudget(cfg.MaxKept, cfg.Allow), checks: map[string]*check{},
+		cfg: cfg, kinds: kinds(), kept: newBudget(cfg.MaxKept), checks: map[string]*check{},
 		memory: newMemory(cfg.Journal),
 		slots:  make(chan struct{}, cfg.MaxConcurrent), spare: make(chan struct{}, max(1, cfg.MaxConcurrent/8)),
 	}
 	r.ctx, r.end = context.WithCancel(context.Background())
+	if table := newSocketTable(); cfg.WatchListeners && table != nil {
+		r.listeners = newListeners(table, cfg.Logger)
+	}
 	return r
+}
+
+// check returns the check with an id, or nil.
+func (r *Runner) check(id string) *check {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.checks[id]
 }
 
 // Reconcile makes the Runner watch exactly defs, which are valid, normalised and not modified
 // hereafter. Checks whose probing is the same go on undisturbed, with their schedule and the results
-// they have counted; others stop and start. Once it returns, nothing is reported of a check that is
+// they have counted; others stop, start again and are probed at once. Once it returns, nothing is reported of a check that is
 // gone, nor by the old definition of one that changed. Definitions
 // without a probe, and further ones with the same id, are passed over.
 //
@@ -104,7 +117,8 @@ func (r *Runner) Reconcile(defs []catalog.CheckDefinition, last map[string]catal
 			continue
 		}
 		status := cmp.Or(last[def.ID], def.InitialStatus())
-		if c := r.checks[def.ID]; c != nil {
+		c := r.checks[def.ID]
+		if c != nil {
 			delete(r.checks, def.ID)
 			if sameProbe(&c.def, def) {
 				c.remind(status)
@@ -114,6 +128,7 @@ func (r *Runner) Reconcile(defs []catalog.CheckDefinition, last map[string]catal
 			c.stop()
 		}
 		kept[def.ID] = newCheck(r, *def, status)
+		kept[def.ID].edited = c != nil
 		started = append(started, kept[def.ID])
 	}
 	for _, c := range r.checks {
@@ -164,4 +179,7 @@ func (r *Runner) Close() {
 	r.checks = nil
 	r.mu.Unlock()
 	r.wg.Wait()
+	if r.listeners != nil {
+		r.listeners.close()
+	}
 }

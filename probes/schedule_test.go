@@ -177,3 +177,42 @@ func TestTimeouts(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeoutCutToTheIntervalIsNamed(t *testing.T) {
+	for _, c := range []struct {
+		stated, interval time.Duration
+		want             string
+	}{
+		{0, 2 * time.Second, "spy: no answer within 2s (the default timeout is cut to the interval; set timeout to wait longer)"},
+		{2 * time.Second, 2 * time.Second, "spy: no answer within 2s"},
+		{0, time.Minute, "spy: no answer within 10s"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			o, def := &owner{}, tcpCheck("c", c.interval)
+			def.Timeout = c.stated
+			r := newRunner(t, o, nil, nil)
+			r.pretend((&spy{takes: time.Hour}).probe)
+			r.Reconcile([]catalog.CheckDefinition{def}, nil)
+			pass(11 * time.Second)
+			if got := o.take()[0].output; got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestChangedTargetIsProbedAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, def := &owner{}, tcpCheck("c", time.Hour)
+		r := newRunner(t, o, nil, nil)
+		r.pretend(scripted("PC"))
+		r.Reconcile([]catalog.CheckDefinition{def}, nil)
+		pass(time.Second)
+		def.TCP = "127.0.0.1:2"
+		r.Reconcile([]catalog.CheckDefinition{def}, map[string]catalog.Status{"c": catalog.Passing})
+		synctest.Wait()
+		if got := o.statuses(); got != "passing critical" {
+			t.Errorf("reported %q", got)
+		}
+	})
+}

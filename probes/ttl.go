@@ -50,6 +50,22 @@ func (c *check) startTTL(now time.Time) time.Duration {
 	return c.lastBeat.deadline.Sub(now)
 }
 
+// RestartTTL gives a ttl check that was registered again its full TTL. The status stays.
+// It does nothing for other checks.
+func (r *Runner) RestartTTL(checkID string) {
+	c := r.check(checkID)
+	if c == nil || c.def.Kind() != catalog.KindTTL {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.stopped {
+		c.lastBeat.deadline = time.Now().Add(c.def.TTL)
+		c.remember()
+		r.memory.beats.KeepLater(checkID, heartbeat{c.lastBeat.deadline, c.lastBeat.every})
+	}
+}
+
 // expire turns the check critical if its time is up and returns how long to wait before asking again.
 func (c *check) expire(now time.Time) time.Duration {
 	c.mu.Lock()

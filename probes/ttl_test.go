@@ -140,3 +140,21 @@ func TestUpdateErrors(t *testing.T) {
 		r.Close()
 	})
 }
+
+func TestRestartTTL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &owner{}
+		r := newRunner(t, o, nil, nil)
+		r.Reconcile([]catalog.CheckDefinition{{ID: "t", TTL: 10 * time.Second}}, map[string]catalog.Status{"t": catalog.Passing})
+		for _, step := range []struct {
+			lasts time.Duration
+			want  string
+		}{{9 * time.Second, ""}, {9 * time.Second, ""}, {10 * time.Second, "critical"}, {time.Minute, ""}} {
+			r.RestartTTL("t")
+			pass(step.lasts)
+			if got := o.statuses(); got != step.want {
+				t.Errorf("%v after a restart: %q, want %q", step.lasts, got, step.want)
+			}
+		}
+	})
+}

@@ -60,6 +60,20 @@ func (v verdict) after(saw catalog.Status, at time.Time, t thresholds) verdict {
 	return v
 }
 
+// afterExtra is after for a probe between intervals. Its result can start a row of failures or
+// successes, but does not lengthen one: thresholds count probes that are an interval apart.
+func (v verdict) afterExtra(saw catalog.Status, at time.Time, t thresholds) (next verdict, counted bool) {
+	switch {
+	case saw == catalog.Critical && v.failures > 0:
+		v.failures-- // the result replaces the last one
+	case saw != catalog.Critical && v.successes > 0:
+		v.successes--
+	default:
+		counted = true
+	}
+	return v.after(saw, at, t), counted
+}
+
 // counting brings in one more result. A failure never makes a status better:
 // critical does not turn to warning because failures_before_warning is reached
 // again after a lone success.

@@ -17,6 +17,7 @@ const wakeBurst = 3
 const (
 	wokenByConnection = "connection"
 	wokenByProcess    = "process"
+	wokenByListener   = "listener"
 )
 
 // waker asks for a probe between intervals. To be woken is not a verdict: what
@@ -46,9 +47,14 @@ func (w *waker) saw(status catalog.Status) {
 		w.ill.Store(true)
 		return
 	}
+	signal(w.well)
+}
+
+// signal sends on a channel with a buffer of one, unless a signal is already waiting.
+func signal(c chan<- struct{}) {
 	select {
-	case w.well <- struct{}{}:
-	default: // noted already
+	case c <- struct{}{}:
+	default:
 	}
 }
 

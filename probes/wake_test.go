@@ -9,13 +9,6 @@ import (
 	"muster/catalog"
 )
 
-// checkOf returns the check of an id that a runner watches.
-func checkOf(r *Runner, id string) *check {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.checks[id]
-}
-
 func TestWakesAreProbesAtOnce(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -42,7 +35,7 @@ func TestWakesAreProbesAtOnce(t *testing.T) {
 					s.mu.Lock()
 					before := len(s.starts)
 					s.mu.Unlock()
-					checkOf(r, "c").wake(wokenByProcess)
+					r.check("c").wake(wokenByProcess)
 					synctest.Wait()
 					if s.mu.Lock(); c.every >= time.Second && len(s.starts) != before+1 {
 						t.Error("a wake was not followed by a probe at once")
@@ -71,7 +64,7 @@ func TestWakeDuringAProbeIsNotLost(t *testing.T) {
 		r.pretend(s.probe)
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", time.Hour)}, nil)
 		pass(5 * time.Second)
-		checkOf(r, "c").wake(wokenByConnection)
+		r.check("c").wake(wokenByConnection)
 		pass(6 * time.Second)
 		if len(s.starts) != 2 || s.most != 1 {
 			t.Errorf("%d probes, %d at once, want 2 and 1", len(s.starts), s.most)
@@ -97,7 +90,7 @@ func TestWokenProbesDoNotWaitForSlowOnes(t *testing.T) {
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("quick", time.Hour), slow}, nil)
 		pass(time.Second)
 		o.take()
-		checkOf(r, "quick").wake(wokenByConnection)
+		r.check("quick").wake(wokenByConnection)
 		pass(time.Millisecond)
 		if got := o.take(); len(got) != 1 || got[0].id != "quick" {
 			t.Errorf("reported %v, want the quick check", got)
@@ -107,7 +100,7 @@ func TestWokenProbesDoNotWaitForSlowOnes(t *testing.T) {
 }
 
 func TestBudget(t *testing.T) {
-	b := newBudget(2, nil)
+	b := newBudget(2)
 	for i, want := range []bool{true, true, false, false} {
 		if b.take() != want {
 			t.Errorf("take %d: not %v", i, want)

@@ -29,6 +29,9 @@ type CheckStanding struct {
 	NextIn string
 	// LastHour is how often the status changed in the last hour, as far as is remembered.
 	LastHour int
+	// Listener says whether the listening socket of the target is watched: "watched", "closed", "hidden",
+	// "remote", "unavailable" or "off". Empty: not known yet, or the check has no such socket.
+	Listener string
 }
 
 // CheckTransition is one change of a check's status.
@@ -50,7 +53,7 @@ func shapeStanding(c *catalog.Check, s *catalog.Standing, next, now time.Time) C
 	out := CheckStanding{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, ServiceID: c.ServiceID, ServiceName: c.ServiceName,
 		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: forPeople(now.Sub(s.Since)),
-		Output: s.Output, Notes: c.Notes, Interval: c.Interval,
+		Output: s.Output, Notes: c.Notes, Interval: c.Interval, Listener: string(s.Listener),
 	}
 	if !next.IsZero() {
 		out.Next, out.NextIn = &next, forPeople(next.Sub(now))

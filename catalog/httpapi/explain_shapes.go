@@ -67,6 +67,7 @@ type ExplainedInstance struct {
 	Source    string `json:",omitempty"` // "file", "http", that of another "agent", or what it was copied from, such as "docker"
 	Tags      []string
 	Addresses []string // IPv4, IPv6, or else a host name
+	URLs      []string `json:",omitempty"` // addresses and tagged addresses that are URLs, which DNS leaves out
 	Port      int
 	Weight    *int   // in effect; null where weights play no part
 	RTT       string `json:",omitempty"` // a Go duration, estimated, from Near; empty where it plays no part or is not known
@@ -98,6 +99,8 @@ type ExplainedCheck struct {
 	OrBefore    bool       // Since is when this agent began to know
 	// Transitions are the last changes of the status, oldest first; null where only another agent could know.
 	Transitions []CheckTransition
+	Listener    string          `json:",omitempty"` // as in [CheckStanding], of a check of this agent
+	ListenerWhy string          `json:",omitempty"` // the same for people
 	Observers   []CheckObserver `json:",omitempty"` // of a check that agents other than its owner observe
 }
 

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"muster/catalog"
@@ -85,6 +86,7 @@ func (x *explainer) considered(c *dns.Considered) httpapi.ExplainedInstance {
 	if i := c.Instance; i != nil {
 		out.ID, out.Service, out.Port, out.Source = i.ID, i.Name, i.Port, (*Agent)(x).sourceOf(i)
 		out.Tags = append(out.Tags, i.Tags...)
+		out.URLs = urlAddresses(i)
 		where := (&catalog.Entry{Node: c.Node, Instance: i}).Locality()
 		out.Region, out.Zone = where.Region, where.Zone
 	}
@@ -100,6 +102,16 @@ func (x *explainer) considered(c *dns.Considered) httpapi.ExplainedInstance {
 	return out
 }
 
+// urlAddresses returns the address and the tagged addresses of an instance that are URLs, sorted.
+func urlAddresses(i *catalog.Instance) []string {
+	all := []string{i.Address}
+	for _, tagged := range i.TaggedAddresses {
+		all = append(all, tagged.Address)
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(a string) bool { return !catalog.IsURL(a) })
+}
+
 // check adds to a check of this agent its newest output, since when it has its
 // status and how it came to it; to one that it observes for others, the last two as it sees them. Of all
 // others nobody here knows: the catalog's rows carry indexes, no times.
@@ -112,12 +124,13 @@ func (x *explainer) check(c *catalog.Check, against bool) httpapi.ExplainedCheck
 	own := catalog.EqualFold(c.Node, x.cfg.Load().NodeName)
 	now, ok := x.observer.Standing(c)
 	if own {
-		now, ok = x.store.Standing(c.ID)
+		now, ok = registrar{agent: (*Agent)(x)}.Standing(c.ID)
 	}
 	if !ok {
 		return out
 	}
 	out.Transitions = httpapi.ShapeTransitions(now.Transitions)
+	out.Listener, out.ListenerWhy = string(now.Listener), now.Listener.Describe()
 	// A verdict that is still on its way to the catalog, or is not that of most observers, is not the one answered from.
 	if now.Status == c.Status {
 		out.Since, out.OrBefore = &now.Since, now.OrBefore

@@ -18,7 +18,6 @@ type registrar struct {
 type store interface {
 	Checks() []*catalog.Check
 	Changed() <-chan struct{}
-	Standing(checkID string) (catalog.Standing, bool)
 }
 
 // Instances implements httpapi.Registrations. Tags that others may change are those of the catalog.
@@ -44,9 +43,12 @@ func (r registrar) Register(def catalog.ServiceDefinition, replaceChecks bool) e
 		return err
 	}
 	r.agent.watchProbes()
-	id := def.Normalize().ID
-	r.agent.runner.Registered(id)
-	r.agent.awaitService(id)
+	def = def.Normalize()
+	r.agent.runner.Registered(def.ID)
+	for _, c := range def.Checks {
+		r.agent.runner.RestartTTL(c.ID)
+	}
+	r.agent.awaitService(def.ID)
 	return nil
 }
 
@@ -55,7 +57,9 @@ func (r registrar) RegisterCheck(def catalog.CheckDefinition) error {
 	err := r.agent.store.RegisterCheck(def)
 	r.agent.watchProbes()
 	if err == nil {
-		r.agent.awaitCheck(def.Normalize().ID)
+		id := def.Normalize().ID
+		r.agent.runner.RestartTTL(id)
+		r.agent.awaitCheck(id)
 	}
 	return err
 }
@@ -105,6 +109,13 @@ func (r registrar) Drain(serviceID, reason string) (time.Duration, error) {
 	}
 	r.agent.awaitService(serviceID)
 	return r.agent.drainTime(serviceID), nil
+}
+
+// Standing implements httpapi.Registrations.
+func (r registrar) Standing(checkID string) (catalog.Standing, bool) {
+	s, ok := r.agent.store.Standing(checkID)
+	s.Listener = r.agent.runner.Listener(checkID)
+	return s, ok
 }
 
 // Observed implements httpapi.Registrations.

@@ -118,7 +118,8 @@ func (a *Agent) build(cfg *config.Config) error {
 	a.runner = probes.New(probes.Config{
 		Report:   a.report,
 		Snapshot: a.state.Snapshot, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
-		Logger: a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
+		WatchListeners: !cfg.DisableListenerWatch,
+		Logger:         a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
 	})
 
 	if err := a.buildObserver(cfg); err != nil {

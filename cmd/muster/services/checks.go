@@ -20,7 +20,9 @@ func (s *shell) checksCommand() *cli.Command {
 		Name:  "checks",
 		Usage: "list the agent's checks and their status, worst first",
 		Description: "Age is the age of the status; \"+\" means that it may be older. Next is when the check runs next, or when a ttl check\n" +
-			"expires. Changes counts the status changes in the last hour, as far as the agent remembers them.",
+			"expires. Changes counts the status changes in the last hour, as far as the agent remembers them.\n" +
+			"Listener is \"watched\" or \"closed\" if the agent probes at once when the target's listening socket closes or opens.\n" +
+			"With \"remote\", \"hidden\" (as behind NAT), \"unavailable\" and \"off\", only the interval applies.",
 		Flags: console.AgentFlags(
 			&cli.StringFlag{Name: "service", Usage: "list only checks of service `NAME`, or of the instance with that id"},
 			&cli.StringFlag{Name: "status", Usage: "list only checks with `STATUS`: passing, warning, critical"},
@@ -65,7 +67,7 @@ func (s *shell) checks(c *cli.Context) error {
 }
 
 func checkColumns(checks []httpapi.CheckStanding) [][]string {
-	rows := [][]string{{"Check", "Service", "Kind", "Interval", "Status", "Age", "Next", "Changes", "Output"}}
+	rows := [][]string{{"Check", "Service", "Kind", "Interval", "Listener", "Status", "Age", "Next", "Changes", "Output"}}
 	for _, k := range checks {
 		age := k.Age
 		if k.OrBefore {
@@ -76,7 +78,7 @@ func checkColumns(checks []httpapi.CheckStanding) [][]string {
 			next = "now"
 		}
 		rows = append(rows, []string{
-			terminal.Printable(k.CheckID), terminal.Printable(k.ServiceID), k.Type, k.Interval, k.Status, age, next, strconv.Itoa(k.LastHour), lastWords(&k),
+			terminal.Printable(k.CheckID), terminal.Printable(k.ServiceID), k.Type, k.Interval, k.Listener, k.Status, age, next, strconv.Itoa(k.LastHour), lastWords(&k),
 		})
 	}
 	return rows

@@ -10,7 +10,7 @@ import (
 func TestChecks(t *testing.T) {
 	list := `200 [
 		{"CheckID": "disk", "Type": "script", "Status": "passing", "Interval": "1m0s", "Age": "2h0m0s", "OrBefore": true, "LastHour": 0, "Output": "42% used\nof /"},
-		{"CheckID": "service:web1", "Type": "http", "ServiceID": "web1", "ServiceName": "web", "Status": "critical", "Interval": "10s", "Age": "1m30s",
+		{"CheckID": "service:web1", "Type": "http", "ServiceID": "web1", "ServiceName": "web", "Status": "critical", "Interval": "10s", "Listener": "closed", "Age": "1m30s",
 			"NextIn": "4.2s", "LastHour": 7, "Output": "\u001b[31m` + strings.Repeat("x", 120) + `"},
 		{"CheckID": "service:web2", "Type": "ttl", "ServiceID": "web2", "ServiceName": "web", "Status": "warning", "Age": "3s", "NextIn": "0s", "LastHour": 1},
 		{"CheckID": "_node_maintenance", "Status": "critical", "Age": "5s", "OrBefore": true, "Notes": "new disk"}]`
@@ -18,11 +18,11 @@ func TestChecks(t *testing.T) {
 	answers := map[string]string{asks: list, asks + "?filter=x": "400 filter: what is x", "GET /none": ""}
 	for _, e := range []consoletest.Example{
 		{Args: "checks", Answers: answers, Asks: asks, Stdout: `
-Check              Service  Kind    Interval  Status    Age      Next  Changes  Output
-service:web1       web1     http    10s       critical  1m30s    4.2s  7         [31m` + strings.Repeat("x", 95) + `...
-_node_maintenance                             critical  5s+            0        new disk
-service:web2       web2     ttl               warning   3s       now   1
-disk                        script  1m0s      passing   2h0m0s+        0        42% used
+Check              Service  Kind    Interval  Listener  Status    Age      Next  Changes  Output
+service:web1       web1     http    10s       closed    critical  1m30s    4.2s  7         [31m` + strings.Repeat("x", 95) + `...
+_node_maintenance                                       critical  5s+            0        new disk
+service:web2       web2     ttl                         warning   3s       now   1
+disk                        script  1m0s                passing   2h0m0s+        0        42% used
 `},
 		{Args: "checks -service WEB -status warning", Answers: answers, Asks: asks, Stdout: `
 Check         Service  Kind  Status   Age  Next  Changes

@@ -36,6 +36,9 @@ func printChecks(w io.Writer, c *httpapi.ExplainedInstance, verbose bool) {
 		for _, line := range firstLines(said) {
 			fmt.Fprintf(w, "    %s\n", line)
 		}
+		if check.ListenerWhy != "" {
+			fmt.Fprintf(w, "    %s\n", terminal.Printable(check.ListenerWhy))
+		}
 		printObservers(w, &check, verbose)
 		printTransitions(w, check.Transitions, verbose)
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/catalog/httpapi"
 	"muster/cmd/muster/console/consoletest"
 )
 
@@ -233,6 +234,22 @@ func TestFirstLines(t *testing.T) {
 	} {
 		if got := strings.Join(firstLines(text), "|"); got != want {
 			t.Errorf("%q: %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestWhyNamesURLsAndListeners(t *testing.T) {
+	var out strings.Builder
+	n := httpapi.ExplainedName{Considered: []httpapi.ExplainedInstance{
+		{ID: "a", URLs: []string{"grpc://10.0.0.5:9000", "http://10.0.0.5:8000"}, Checks: []httpapi.ExplainedCheck{{ListenerWhy: "Nothing listens on the port."}}},
+	}}
+	printExplanation(&out, &httpapi.Explanation{Names: []httpapi.ExplainedName{n}}, true)
+	for _, want := range []string{
+		"DNS cannot return an address that is a URL: grpc://10.0.0.5:9000 of a, and 1 more\n",
+		"    Nothing listens on the port.\n",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in\n%s", want, &out)
 		}
 	}
 }

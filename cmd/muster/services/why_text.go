@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
+	"muster/cmd/terminal"
 )
 
 // printExplanation writes an explanation for people: the answer, how it came about, and who was considered.
@@ -109,6 +110,7 @@ func printName(w io.Writer, n *httpapi.ExplainedName, alias, verbose bool) {
 	if n.Near != "" {
 		rows = append(rows, []string{"Order:", "by the estimated round trip from " + n.Near})
 	}
+	rows = append(rows, urlRows(n)...)
 	rows = append(rows, writtenRows(n)...)
 	if b := n.Brake; b != nil {
 		rows = append(rows, []string{"Brake:", brakeText(b)})
@@ -122,6 +124,24 @@ func printName(w io.Writer, n *httpapi.ExplainedName, alias, verbose bool) {
 	for i := range n.Considered {
 		printChecks(w, &n.Considered[i], verbose)
 	}
+}
+
+// urlRows say that DNS leaves out addresses that are URLs, and name the first.
+func urlRows(n *httpapi.ExplainedName) [][]string {
+	var all []string
+	for _, c := range n.Considered {
+		for _, u := range c.URLs {
+			all = append(all, terminal.Printable(u+" of "+c.ID))
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	text := "DNS cannot return an address that is a URL: " + all[0]
+	if len(all) > 1 {
+		text += fmt.Sprintf(", and %d more", len(all)-1)
+	}
+	return [][]string{{"Left out:", text}}
 }
 
 // writtenRows say who wrote records at the name, and when.

@@ -1,0 +1,35 @@
+package catalog
+
+// Listener says whether an agent watches the listening socket of a check's target. A watched
+// check is probed at once when the socket closes or opens. Empty: not known, or the check has no such socket.
+type Listener string
+
+// The states of a listener.
+const (
+	ListenerWatched     Listener = "watched"
+	ListenerClosed      Listener = "closed"
+	ListenerHidden      Listener = "hidden"
+	ListenerRemote      Listener = "remote"
+	ListenerUnavailable Listener = "unavailable"
+	ListenerOff         Listener = "off"
+)
+
+// Describe explains the state to a person.
+func (l Listener) Describe() string {
+	const interval = "The check runs only at its interval: "
+	switch l {
+	case ListenerWatched:
+		return "The agent watches the listening socket, and probes at once when it closes."
+	case ListenerClosed:
+		return "Nothing listens on the port. The agent probes at once when a socket opens."
+	case ListenerHidden:
+		return interval + "the port answers without a visible listening socket, as with a NAT rule."
+	case ListenerRemote:
+		return interval + "its target is on another host."
+	case ListenerUnavailable:
+		return interval + "the agent cannot look up listening sockets; its log says why."
+	case ListenerOff:
+		return interval + "disable_listener_watch is set, or the agent does not run on Linux."
+	}
+	return ""
+}

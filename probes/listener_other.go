@@ -1,0 +1,6 @@
+//go:build !linux
+
+package probes
+
+// newSocketTable returns nil: only Linux can look up listening sockets.
+func newSocketTable() socketTable { return nil }
