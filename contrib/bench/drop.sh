@@ -1,23 +1,26 @@
 #!/usr/bin/env bash
 # Measures how fast an instance that died leaves the answers of a whole cluster.
 #
-#   contrib/bench/drop.sh [-drops 200] [-kinds interval,hold,pid] [-load 10000] [-flips 500] [-flip-for 1m] [-help for more]
+#   contrib/bench/drop.sh [-drops 200] [-kinds plain,interval,hold,pid] [-load 10000] [-flips 500] [-cost-for 1m] [-help for more]
 #
 # Builds muster from this tree and runs three servers and two clients as processes of this
 # machine (Linux; addresses of 127.0.0.0/8). Twenty instances of one service, each a process
-# of its own, are spread over the agents, which probe them by TCP:
+# of its own, are spread over the agents, which watch their listening sockets and probe them:
 #
-#   interval  every 100 ms
-#   hold      every 2 s, and at once when a connection that is held ends
-#   pid       every 2 s, and at once when the process ends
+#   plain     by HTTP every 10 s, with no other setting
+#   interval  by TCP every 100 ms
+#   hold      by TCP every 2 s, and at once when a connection that is held ends
+#   pid       by TCP every 2 s, and at once when the process ends
 #
 # Instances are killed one at a time, -drops times for each kind, first calm, then while all agents
-# together are asked -load further questions a second for the same service. Last, -flips checks
+# together are asked -load further questions a second for the same service. Then -flips checks
 # of another service change their status every second, all of them, for as long as -flip-for
-# says. All the while every agent is asked for the service every 2 ms.
+# says. All the while every agent is asked for the service every 2 ms. Last, two clients get
+# 100 plain checks each, one with disable_listener_watch, and their CPU time is compared for -cost-for.
 #
 # Prints how long it took until no agent's DNS showed the dead instance (the answer without it was
 # there), from its death and from the moment that its probe saw it (as the probing agent tells),
+# and until a restarted one was back,
 # for people as a table, for programs as one line of JSON; what the agents' own metrics say of it; and how
 # many flips a second made how many entries a second in the raft log.
 #

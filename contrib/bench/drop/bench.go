@@ -24,6 +24,8 @@ const (
 	stay = 3500 * time.Millisecond
 	// patience bounds every wait for an instance to come or go.
 	patience = 20 * time.Second
+	// outOfStep bounds a random pause, so that deaths and starts fall anywhere between two lookups of the sockets.
+	outOfStep = 125 * time.Millisecond
 	// afterwards is how long an instance that is out must stay out.
 	afterwards = 30 * time.Millisecond
 )
@@ -48,8 +50,9 @@ type service struct {
 }
 
 // checks are the probes under test by their kinds. Those that are woken have a long interval,
-// so that it has little part in the figures.
+// so that it has little part in the figures. The agents watch the listening sockets of all.
 var checks = map[string]map[string]any{
+	"plain":    {"interval": "10s"}, // by HTTP
 	"interval": {"interval": "100ms"},
 	"hold":     {"interval": "2s", "hold": true},
 	"pid":      {"interval": "2s"}, // and the pid file
@@ -73,7 +76,11 @@ func (b *bench) open(ctx context.Context, kind string) (*service, error) {
 		for k, v := range checks[kind] {
 			check[k] = v
 		}
-		if kind == "pid" {
+		switch kind {
+		case "plain":
+			delete(check, "tcp")
+			check["http"] = "http://" + e.address + "/health"
+		case "pid":
 			check["pid_file"] = e.pidFile
 		}
 		def := map[string]any{"id": s.id(i), "name": s.name(), "address": ip, "port": port, "check": check}
@@ -157,6 +164,7 @@ func (s *service) await(ctx context.Context, i int, shown bool) (last time.Time,
 type drop struct {
 	death, seen time.Duration // from the death, and from when a probe saw it, until no agent showed the instance
 	notice      time.Duration // from the death to when a probe saw it
+	returned    time.Duration // from when it listened again until every agent showed it
 	back        bool          // somebody showed the instance again although it was dead
 }
 
@@ -167,7 +175,7 @@ func (s *service) drop(ctx context.Context, i int) (drop, error) {
 		return drop{}, err
 	}
 	e.settled(ctx, stay)
-	rest(ctx, time.Duration(s.chance.Int64N(int64(100*time.Millisecond)))) // out of step with intervals
+	rest(ctx, time.Duration(s.chance.Int64N(int64(outOfStep))))
 	died, err := e.kill()
 	if err != nil {
 		return drop{}, err
@@ -186,7 +194,13 @@ func (s *service) drop(ctx context.Context, i int) (drop, error) {
 		is, since := v.of(i)
 		d.back = d.back || is || since.After(gone)
 	}
-	return d, e.start()
+	rest(ctx, time.Duration(s.chance.Int64N(int64(outOfStep))))
+	if err := e.start(); err != nil {
+		return d, err
+	}
+	shown, err := s.await(ctx, i, true)
+	d.returned = shown.Sub(e.since)
+	return d, err
 }
 
 // seen asks the probing agent when its probe saw a death. All clocks are this machine's.

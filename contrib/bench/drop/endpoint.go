@@ -6,8 +6,8 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,12 +16,12 @@ import (
 	"time"
 )
 
-// endpoint is a process that listens and says nothing: what instances run.
+// endpoint is a process that answers HTTP requests: what instances run.
 type endpoint struct {
 	address string // host:port
 	pidFile string
 	cmd     *exec.Cmd // nil: it does not run
-	since   time.Time // when it was last started
+	since   time.Time // when it last began to listen
 }
 
 // listen is what an endpoint's process does, until it is killed.
@@ -31,16 +31,12 @@ func listen(address string) error {
 		return err
 	}
 	fmt.Println("ready")
-	for {
-		conn, err := l.Accept()
-		if err != nil {
-			return err
-		}
-		go func() {
-			defer conn.Close()
-			_, _ = io.Copy(io.Discard, conn) // until the prober hangs up, however it does
-		}()
-	}
+	return serve(l)
+}
+
+// serve answers every HTTP request with 200, and keeps idle connections open.
+func serve(l net.Listener) error {
+	return http.Serve(l, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 }
 
 // start starts the process and returns once it listens.
@@ -60,10 +56,11 @@ func (e *endpoint) start() error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	e.cmd, e.since = cmd, time.Now()
+	e.cmd = cmd
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		return fmt.Errorf("endpoint %s does not listen: %w", e.address, err)
 	}
+	e.since = time.Now()
 	// Renamed into place: an agent never reads half of it.
 	next := filepath.Join(filepath.Dir(e.pidFile), "next.pid")
 	if err := os.WriteFile(next, []byte(strconv.Itoa(cmd.Process.Pid)), 0o600); err != nil {

@@ -30,6 +30,7 @@ type options struct {
 	load             int // questions a second
 	flips            int // checks
 	flipFor          time.Duration
+	costFor          time.Duration
 	seed             uint64
 	strict           bool
 }
@@ -44,11 +45,12 @@ func main() {
 	flag.StringVar(&o.dir, "dir", "", "directory for data and logs, which must be empty")
 	flag.StringVar(&o.net, "net", "", "first three numbers of all addresses, such as 127.0.7 (default: left to chance)")
 	flag.IntVar(&o.drops, "drops", 200, "how many endpoints of each kind are closed, calm and again under load")
-	flag.StringVar(&kinds, "kinds", "interval,hold,pid", "what makes probes look")
+	flag.StringVar(&kinds, "kinds", "plain,interval,hold,pid", "what makes probes look")
 	flag.DurationVar(&o.every, "every", 2*time.Millisecond, "time between two questions to one agent")
 	flag.IntVar(&o.load, "load", 10000, "further questions a second, spread over the agents; 0: not measured under load")
 	flag.IntVar(&o.flips, "flips", 500, "checks that change their status each second; 0: not measured beside flips")
 	flag.DurationVar(&o.flipFor, "flip-for", time.Minute, "for how long they do")
+	flag.DurationVar(&o.costFor, "cost-for", time.Minute, "for how long the CPU time of 100 watched checks is measured; 0: not measured")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano()), "of what is left to chance")
 	flag.BoolVar(&o.strict, "strict", false, "fail when something took longer than wanted (default: that is for people to judge)")
 	flag.StringVar(&at, "endpoint", "", "be an endpoint that listens here, and nothing else")
@@ -83,7 +85,7 @@ func run(ctx context.Context, o options, r *report) (err error) {
 	}
 	for _, k := range o.kinds {
 		if checks[k] == nil {
-			return fmt.Errorf("-kinds: %q is not one of interval, hold, pid", k)
+			return fmt.Errorf("-kinds: %q is not one of plain, interval, hold, pid", k)
 		}
 	}
 	chance := rand.New(rand.NewPCG(o.seed, 0))
@@ -112,11 +114,16 @@ func (b *bench) measure(ctx context.Context, o options, r *report) error {
 			return fmt.Errorf("%s: %w", kind, err)
 		}
 	}
-	if o.flips == 0 {
-		return nil
+	if o.flips > 0 {
+		if err := b.besideFlips(ctx, o, r); err != nil {
+			return fmt.Errorf("flips: %w", err)
+		}
 	}
-	if err := b.besideFlips(ctx, o, r); err != nil {
-		return fmt.Errorf("flips: %w", err)
+	if o.costFor > 0 {
+		var err error
+		if r.Cost, err = b.cost(ctx, o.costFor); err != nil {
+			return fmt.Errorf("cost: %w", err)
+		}
 	}
 	return nil
 }

@@ -39,12 +39,18 @@ func (b *bench) own(ctx context.Context) (o own, err error) {
 			*into += v
 		}
 	}
+	o.machine, err = loadAverage()
+	return o, err
+}
+
+// loadAverage returns the machine's load in the last minute.
+func loadAverage() (load float64, err error) {
 	text, err := os.ReadFile("/proc/loadavg")
 	if err != nil {
-		return o, err
+		return 0, err
 	}
-	_, err = fmt.Sscan(string(text), &o.machine)
-	return o, err
+	_, err = fmt.Sscan(string(text), &load)
+	return load, err
 }
 
 // own notes what the agents said between two readings.

@@ -21,13 +21,15 @@ type report struct {
 	FlipRate  float64 `json:"flips_per_second,omitempty"`
 	EntryRate float64 `json:"log_entries_per_second,omitempty"`
 
+	Cost *cost `json:"cpu_percent,omitempty"`
+
 	Verdict string `json:"verdict"` // "ok", or what is wrong
 }
 
 // row is one kind of check in one phase. Times are in milliseconds.
 type row struct {
 	Phase     string  `json:"phase"` // calm, load, flips
-	Kind      string  `json:"kind"`  // interval, hold, pid
+	Kind      string  `json:"kind"`  // plain, interval, hold, pid
 	Drops     int     `json:"drops"`
 	Back      int     `json:"came_back"` // dead instances that an agent showed again
 	DeathP50  float64 `json:"death_p50"` // from the death of the process until no agent's DNS shows it
@@ -36,6 +38,8 @@ type row struct {
 	SeenP99   float64 `json:"seen_p99"`
 	NoticeP50 float64 `json:"notice_p50"` // from the death to when the probe saw it
 	NoticeP99 float64 `json:"notice_p99"`
+	ReturnP50 float64 `json:"return_p50"` // from when it listens again until every agent's DNS shows it
+	ReturnP99 float64 `json:"return_p99"`
 	// Applied and Answer are means of what the probing agents' own metrics say: from sight until it
 	// was committed, and until their own DNS knew.
 	Applied  float64 `json:"applied_mean"`
@@ -44,7 +48,7 @@ type row struct {
 	Asked    float64 `json:"asked_per_second,omitempty"` // by the load
 	Answered float64 `json:"answered_per_second,omitempty"`
 
-	death, seen, notice []time.Duration
+	death, seen, notice, returned []time.Duration
 }
 
 func (r *report) row(phase, kind string) *row {
@@ -62,6 +66,8 @@ func (w *row) add(d drop) {
 	w.DeathP50, w.DeathP99 = figures(w.death)
 	w.SeenP50, w.SeenP99 = figures(w.seen)
 	w.NoticeP50, w.NoticeP99 = figures(w.notice)
+	w.returned = append(w.returned, d.returned)
+	w.ReturnP50, w.ReturnP99 = figures(w.returned)
 }
 
 // figures are the longest of the better half and of 99 in a hundred, in milliseconds.
@@ -75,11 +81,17 @@ func milliseconds(d time.Duration) float64 {
 	return float64(d.Round(100*time.Microsecond)/(100*time.Microsecond)) / 10
 }
 
+// returnWanted is the longest that a restarted instance may stay out of DNS (p99), in milliseconds.
+const returnWanted = 500
+
 // limits are what is wanted of a row; 0: nothing.
 func (w *row) limits() (seenP50, seenP99, deathP99 float64) {
 	if w.Phase == "calm" {
 		seenP50, seenP99 = 20, 100
-		if w.Kind != "interval" {
+		switch w.Kind {
+		case "plain":
+			deathP99 = 250
+		case "hold", "pid":
 			deathP99 = 50
 		}
 		return seenP50, seenP99, deathP99
@@ -90,12 +102,13 @@ func (w *row) limits() (seenP50, seenP99, deathP99 float64) {
 // print writes a table for people and a line for programs.
 func (r *report) print(out io.Writer) {
 	fmt.Fprintf(out, "milliseconds until no agent's DNS shows a dead instance\n\n")
-	fmt.Fprintf(out, "%-8s%-10s%6s   %-24s%-24s%-24s\n", "", "", "drops", "from its death", "from the probe's sight", "death to sight")
-	fmt.Fprintf(out, "%-8s%-10s%6s   %-24s%-24s%-24s\n", "phase", "kind", "", "p50 / p99 (wanted)", "p50 / p99 (wanted)", "p50 / p99")
+	fmt.Fprintf(out, "%-8s%-10s%6s   %-24s%-24s%-24s%s\n", "", "", "drops", "from its death", "from the probe's sight", "death to sight", "back after it listens")
+	fmt.Fprintf(out, "%-8s%-10s%6s   %-24s%-24s%-24s%s\n", "phase", "kind", "", "p50 / p99 (wanted)", "p50 / p99 (wanted)", "p50 / p99", "p50 / p99 (wanted)")
 	for _, w := range r.Rows {
 		seenP50, seenP99, deathP99 := w.limits()
-		fmt.Fprintf(out, "%-8s%-10s%6d   %-24s%-24s%-24s\n", w.Phase, w.Kind, w.Drops,
-			pair(w.DeathP50, w.DeathP99, 0, deathP99), pair(w.SeenP50, w.SeenP99, seenP50, seenP99), pair(w.NoticeP50, w.NoticeP99, 0, 0))
+		fmt.Fprintf(out, "%-8s%-10s%6d   %-24s%-24s%-24s%s\n", w.Phase, w.Kind, w.Drops,
+			pair(w.DeathP50, w.DeathP99, 0, deathP99), pair(w.SeenP50, w.SeenP99, seenP50, seenP99), pair(w.NoticeP50, w.NoticeP99, 0, 0),
+			pair(w.ReturnP50, w.ReturnP99, 0, returnWanted))
 	}
 	fmt.Fprintln(out)
 	for _, w := range r.Rows {
@@ -111,6 +124,10 @@ func (r *report) print(out io.Writer) {
 	}
 	if r.FlipRate > 0 {
 		fmt.Fprintf(out, "flips: %.0f a second, in %.1f log entries a second\n", r.FlipRate, r.EntryRate)
+	}
+	if c := r.Cost; c != nil {
+		fmt.Fprintf(out, "cost: %d watched checks add %.2f %% of a core (wanted %.1f): %.2f with the watch, %.2f without; load average of the machine %.1f\n",
+			costChecks, c.added(), costWanted, c.Watching, c.Off, c.Machine)
 	}
 	fmt.Fprintf(out, "verdict: %s\n", r.Verdict)
 	line, err := json.Marshal(r)
@@ -152,11 +169,15 @@ func (r *report) judge(strict bool) error {
 			{"from sight, p50", w.SeenP50, seenP50},
 			{"from sight, p99", w.SeenP99, seenP99},
 			{"from death, p99", w.DeathP99, deathP99},
+			{"back, p99", w.ReturnP99, returnWanted},
 		} {
 			if f.want > 0 && f.got > f.want {
 				return fmt.Errorf("%s, %s: %s is %.1f ms, wanted %.0f", w.Phase, w.Kind, f.what, f.got, f.want)
 			}
 		}
+	}
+	if strict && r.Cost != nil && r.Cost.added() > costWanted {
+		return fmt.Errorf("cost: %.2f %% of a core, wanted %.1f", r.Cost.added(), costWanted)
 	}
 	if strict && r.EntryRate*5 > r.FlipRate {
 		return fmt.Errorf("flips: %.0f a second made %.0f log entries, wanted a fifth", r.FlipRate, r.EntryRate)

@@ -36,6 +36,9 @@ func TestJudge(t *testing.T) {
 		"calm, interval: from sight, p50 is 20.1 ms, wanted 20":    {true, func(r *report) { r.Rows[0].SeenP50 = 20.1 }},
 		"load, interval: from sight, p99 is 250.1 ms, wanted 250":  {true, func(r *report) { r.Rows[1].SeenP99 = 250.1 }},
 		"flips: 500 a second made 101 log entries, wanted a fifth": {true, func(r *report) { r.EntryRate = 101 }},
+		"calm, plain: from death, p99 is 251.0 ms, wanted 250":     {true, func(r *report) { r.Rows[0].Kind, r.Rows[0].DeathP99 = "plain", 251 }},
+		"calm, hold: back, p99 is 501.0 ms, wanted 500":            {true, func(r *report) { r.Rows[2].ReturnP99 = 501 }},
+		"cost: 0.40 % of a core, wanted 0.3":                       {true, func(r *report) { r.Cost = &cost{Watching: 0.9, Off: 0.5} }},
 		"flips, hold: 0 drops happened, 2 were to":                 {false, func(r *report) { r.row("flips", "hold") }},
 	} {
 		r := good()

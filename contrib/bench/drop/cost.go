@@ -1,0 +1,96 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"muster/contrib/cluster/fleet"
+)
+
+const (
+	// costChecks is how many checks the cost of watching is measured with, each with a socket of its own.
+	costChecks = 100
+	// costWanted is the most that watching them may add, in percent of a core.
+	costWanted = 0.3
+)
+
+// cost is the CPU time of two clients with the same checks, in percent of a core.
+type cost struct {
+	Watching float64 `json:"watching"`
+	Off      float64 `json:"off"` // with disable_listener_watch
+	Machine  float64 `json:"load_average"`
+}
+
+func (c *cost) added() float64 { return c.Watching - c.Off }
+
+// cost restarts both clients, one without the listener watch, and compares their CPU time.
+func (b *bench) cost(ctx context.Context, lasts time.Duration) (*cost, error) {
+	watching, off := b.Clients()[0], b.Clients()[1]
+	off.Settings["disable_listener_watch"] = true
+	for _, a := range b.Clients() {
+		if err := a.End(syscall.SIGTERM); err != nil {
+			return nil, err
+		}
+		if err := a.Start(); err != nil {
+			return nil, err
+		}
+	}
+	if err := b.AwaitWhole(ctx); err != nil {
+		return nil, err
+	}
+	for i := range costChecks {
+		l, err := net.Listen("tcp", fmt.Sprintf("%s.%d:0", b.net, firstIP))
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close()
+		go serve(l) // until it is closed
+		def := map[string]any{"name": fmt.Sprintf("cost-%d", i), "http": "http://" + l.Addr().String(), "interval": "10s"}
+		for _, a := range b.Clients() {
+			if err := b.Call(ctx, a, "PUT", "/v1/agent/check/register", def, nil); err != nil {
+				return nil, err
+			}
+		}
+	}
+	rest(ctx, 5*time.Second) // for the first probes
+	var watched []struct{ CheckID string }
+	if err := b.Call(ctx, watching, "GET", "/v1/agent/checks/standing?filter=Listener==watched", nil, &watched); err != nil {
+		return nil, err
+	}
+	if len(watched) != costChecks {
+		return nil, fmt.Errorf("%s watches %d of %d checks", watching.Name, len(watched), costChecks)
+	}
+	before, err := cpuTimes(watching, off)
+	if err != nil {
+		return nil, err
+	}
+	rest(ctx, lasts)
+	after, err := cpuTimes(watching, off)
+	if err != nil {
+		return nil, err
+	}
+	percent := func(i int) float64 { return 100 * (after[i] - before[i]).Seconds() / lasts.Seconds() }
+	load, err := loadAverage()
+	return &cost{Watching: percent(0), Off: percent(1), Machine: load}, err
+}
+
+// cpuTimes returns the CPU time of each agent's process so far.
+func cpuTimes(agents ...*fleet.Agent) ([]time.Duration, error) {
+	var out []time.Duration
+	for _, a := range agents {
+		var t unix.Timespec
+		clock := int32(^a.PID()<<3 | 2) // as clock_getcpuclockid(3) returns it
+		if err := unix.ClockGettime(clock, &t); err != nil {
+			return nil, fmt.Errorf("CPU time of %s: %w", a.Name, err)
+		}
+		out = append(out, time.Duration(t.Nano()))
+	}
+	return out, nil
+}
