@@ -60,7 +60,8 @@ func (p permit) command(c Command) error {
 		return p.changeACL(c)
 	case *SetFailover, *LiftBrake, *SetAutopilot, *SetZoneKeys, *SetTSIGKey, *DeleteTSIGKey, *ChangeRecords, *DropRecords:
 		return p.write(acl.Operator, "")
-	case *SetLevel, *SetLineage, *SetDatacenters, *SetZone, *RaiseSerial, *EndDelays, *TendTurns: // the leader makes them
+	}
+	if MadeByLeader(c) {
 		return p.write(acl.Operator, "")
 	}
 	return Errorf(Denied, "Permission denied: no permission covers %T", c)

@@ -3,6 +3,7 @@ package catalog
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 )
 
 // MaxTxnOps is how many operations a transaction holds at most, as in Consul. Before level 1 it was oldTxnOps.
@@ -11,8 +12,8 @@ const (
 	oldTxnOps = 64
 )
 
-// maxTxnRead bounds what a transaction that also writes gives back of keys, in bytes, and
-// rowBytes is what each is counted for beside its key and value. It has to travel in one reply.
+// maxTxnRead bounds the keys in the [Result] of a transaction, in bytes, because it travels in one reply.
+// rowBytes is what each key counts beside its name and value.
 const (
 	maxTxnRead = 2 << 20
 	rowBytes   = 256
@@ -79,6 +80,8 @@ type TxnError struct {
 type txnData struct {
 	Rows   []txnRow   `json:",omitempty"`
 	Errors []TxnError `json:",omitempty"`
+	// Omitted says that rows are missing which the caller may not read. It is never set in the state.
+	Omitted bool `json:",omitempty"`
 }
 
 type txnRow struct {
@@ -124,31 +127,43 @@ func (c *Txn) apply(t *tx) (Result, error) {
 		return Result{}, err
 	}
 	var out txnData
-	ok := t.attempt(func() bool {
-		out = c.run(t)
+	t.attempt(func() bool {
 		read := 0
-		for i := range out.Rows {
-			if kv := out.Rows[i].KV; kv != nil {
-				read += rowBytes + len(kv.Key) + len(kv.Value)
-			}
-		}
+		out = c.run(t, func(r TxnRow) bool {
+			read += r.keyBytes()
+			return read <= maxTxnRead
+		})
 		if read > maxTxnRead {
 			out.Errors = append(out.Errors, TxnError{len(c.Ops) - 1, fmt.Sprintf("what is read has %d bytes, the limit beside writes is %d", read, maxTxnRead)})
 		}
 		return len(out.Errors) == 0
 	})
+	return out.result()
+}
+
+// result is the outcome as it travels. A transaction that failed returns no rows.
+func (d txnData) result() (Result, error) {
+	ok := len(d.Errors) == 0
 	if !ok {
-		out.Rows = nil
+		d.Rows = nil
 	}
-	data, err := json.Marshal(out)
+	data, err := json.Marshal(d)
 	if err != nil {
 		return Result{}, err
 	}
 	return Result{OK: ok, Data: data}, nil
 }
 
-// run carries the operations out, also behind one that failed, so that all errors are told.
-func (c *Txn) run(t *tx) txnData {
+// keyBytes is what a row counts towards maxTxnRead.
+func (r TxnRow) keyBytes() int {
+	if r.KV == nil {
+		return 0
+	}
+	return rowBytes + len(r.KV.Key) + len(r.KV.Value)
+}
+
+// run carries the operations out, also behind one that failed, so that all errors are told. It returns the rows that keep accepts.
+func (c *Txn) run(t *tx, keep func(TxnRow) bool) txnData {
 	var out txnData
 	for i := range c.Ops {
 		rows, err := c.Ops[i].run(t)
@@ -156,23 +171,60 @@ func (c *Txn) run(t *tx) txnData {
 			out.Errors = append(out.Errors, TxnError{i, err.Error()})
 		}
 		for _, r := range rows {
-			w := txnRow{Node: r.Node, Service: r.Service, Check: r.Check}
-			if r.KV != nil {
-				w.KV = &pairRecord{Pair: *r.KV, Key: []byte(r.KV.Key)}
+			if keep(r) {
+				out.add(r)
 			}
-			out.Rows = append(out.Rows, w)
 		}
 	}
 	return out
 }
 
-// Txn runs a transaction that only reads. It is not for others.
-func (s *Snapshot) Txn(c *Txn) ([]TxnRow, []TxnError) {
-	if s.reader != nil {
-		return s.txnAs(c)
+func (d *txnData) add(r TxnRow) {
+	w := txnRow{Node: r.Node, Service: r.Service, Check: r.Check}
+	if r.KV != nil {
+		w.KV = &pairRecord{Pair: *r.KV, Key: []byte(r.KV.Key)}
 	}
-	out := c.run(&tx{tables: s.tables})
+	d.Rows = append(d.Rows, w)
+}
+
+// Txn runs a transaction that only reads. Each key is free once, as in a recursive read. Repetitions count towards maxTxnRead.
+func (s *Snapshot) Txn(c *Txn) ([]TxnRow, []TxnError) {
+	seen := map[string]bool{}
+	out := c.read(s, "keys that are read more than once", func(r TxnRow) int {
+		if r.KV != nil && !seen[r.KV.Key] {
+			seen[r.KV.Key] = true
+			return 0
+		}
+		return r.keyBytes()
+	})
 	return out.rows(), out.Errors
+}
+
+// Read runs a transaction that only reads, and returns what committing it would. All keys count towards maxTxnRead.
+func (c *Txn) Read(s *Snapshot) (Result, error) {
+	return c.read(s, "the keys that a client agent reads in one transaction", TxnRow.keyBytes).result()
+}
+
+// read runs a transaction for the caller of a snapshot. It fails if the visible rows cost more than maxTxnRead; what names them in the error.
+func (c *Txn) read(s *Snapshot, what string, cost func(TxnRow) int) txnData {
+	if errs := s.refuses(c); errs != nil {
+		return txnData{Errors: errs}
+	}
+	total := 0
+	out := c.run(&tx{tables: s.tables}, func(r TxnRow) bool {
+		if s.hidesRow(r) {
+			return false
+		}
+		total += cost(r)
+		return total <= maxTxnRead
+	})
+	out.Errors = slices.DeleteFunc(out.Errors, func(e TxnError) bool { return !s.tells(&c.Ops[e.OpIndex]) })
+	if total > maxTxnRead {
+		out.Rows = nil
+		out.Errors = append(out.Errors, TxnError{len(c.Ops) - 1, fmt.Sprintf("%s have %d bytes, the limit is %d", what, total, maxTxnRead)})
+	}
+	out.Omitted = s.Omitted()
+	return out
 }
 
 // Txn returns what a transaction gave back, or why it failed. It is not ok where that

@@ -185,3 +185,28 @@ func BenchmarkDecide(b *testing.B) {
 		})
 	}
 }
+
+func TestRequireAny(t *testing.T) {
+	for _, tt := range []struct {
+		rules    string
+		fallback Level
+		want     bool
+	}{
+		{``, Deny, false},
+		{``, Write, true},
+		{`node "a" { policy = "deny" }`, Write, true},
+		{`node_prefix "" { policy = "read" }`, Write, false},
+		{`node_prefix "" { policy = "read" } node "ab" { policy = "write" } node "ac" { policy = "deny" }`, Deny, true},
+		{`node_prefix "a" { policy = "write" }`, Deny, true},
+		{`node "a" { policy = "write" } node "a" { policy = "deny" }`, Deny, false},
+		{`service "a" { policy = "write" }`, Deny, false},
+	} {
+		rules, err := ParseRules(tt.rules)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := (Caller{Authorizer: Compile(tt.fallback, rules)}).RequireAny(Node, Write); (err == nil) != tt.want {
+			t.Errorf("%s, default %v: %v", tt.rules, tt.fallback, err)
+		}
+	}
+}

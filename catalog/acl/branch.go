@@ -119,6 +119,15 @@ func (b *branch) below(prefix string, fold bool) (most, weakest *Rule) {
 	return most, nil
 }
 
+// grants reports whether any rule of the tree includes a level.
+func (b *branch) grants(want Level) bool {
+	if b == nil {
+		return false
+	}
+	return b.exact != nil && b.exact.Level >= want || b.prefix != nil && b.prefix.Level >= want ||
+		slices.ContainsFunc(b.kids, func(kid *branch) bool { return kid.grants(want) })
+}
+
 func (b *branch) kid(c byte, fold bool) *branch {
 	if fold {
 		c = lower(c)

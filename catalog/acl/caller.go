@@ -21,6 +21,19 @@ func (c Caller) RequireBelow(r Resource, want Level, prefix string) error {
 	return c.unless(c.DecideBelow(r, prefix), r, want, prefix)
 }
 
+// RequireAny is Require for at least one name.
+func (c Caller) RequireAny(r Resource, want Level) error {
+	root := c.rules[r]
+	if root.grants(want) {
+		return nil
+	}
+	var forAll *Rule // decides for names that no other rule matches
+	if root != nil && root.text == "" {
+		forAll = root.prefix
+	}
+	return c.unless(c.by(r, forAll), r, want, "")
+}
+
 func (c Caller) unless(d Decision, r Resource, want Level, name string) error {
 	if d.Allows(want) {
 		return nil

@@ -93,7 +93,7 @@ func (s *Server) txn(r *request) (answer, error) {
 		}
 		return answer{}, err
 	}
-	// A client agent has no keys to read, so there it is a command like any other.
+	// A client agent has no keys. It sends the transaction to the leader, which answers a read without a raft entry.
 	if c.ReadOnly() && s.deps.Elsewhere == nil {
 		return s.readTxn(r, c)
 	}
@@ -105,7 +105,9 @@ func (s *Server) txn(r *request) (answer, error) {
 	if !known {
 		return answer{}, failf(http.StatusInternalServerError, "the transaction was applied, but its result was lost; read the data again")
 	}
-	return txnReply(s.readable(r, rows), errs), nil
+	rows = s.readable(r, rows)
+	r.omitted = r.omitted || r.who.asked && res.Omitted()
+	return txnReply(rows, errs), nil
 }
 
 // readable leaves out of what a transaction gave back what the caller may not read.

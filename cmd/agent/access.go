@@ -20,6 +20,7 @@ type access struct {
 	snapshot func() *catalog.Snapshot
 	// standing is how long ago the tables of this agent were current, and whether it has any. Nil on servers, whose tables are their own.
 	standing func() (since time.Duration, loaded bool)
+	nodeName func(id string) string // of a member
 	dns      dnsMemory
 	everyone map[acl.Level]*acl.Authorizer // of down_policy; the same each time, so that who waits need not start again
 	log      *slog.Logger
@@ -40,6 +41,7 @@ func (a *Agent) buildAccess(cfg *config.Config) {
 		resolver: acl.NewResolver(cfg.Datacenter, cfg.ACL.Fallback()), settings: cfg.ACL,
 		tokens:   newOwnTokens(cfg.ACL.Tokens, file, log),
 		snapshot: func() *catalog.Snapshot { return a.state.Snapshot() },
+		nodeName: a.nameOf,
 		everyone: map[acl.Level]*acl.Authorizer{acl.Deny: acl.Compile(acl.Deny), acl.Write: acl.Compile(acl.Write)},
 		log:      log, metrics: a.metrics.ACL,
 	}
@@ -126,34 +128,6 @@ func (x *access) permit(ctx context.Context, c catalog.Command) error {
 	return x.judge(ctx, "write", func(snap *catalog.Snapshot, who acl.Caller) error { return catalog.Permit(c, snap, who) })
 }
 
-// follow returns why a node may not have copies of catalogs. An agent needs no more than the permission to be that node. A server of
-// another datacenter is none here. It must be allowed to read all that it gets.
-func (x *access) follow(ctx context.Context, node string, acls bool) (<-chan struct{}, error) {
-	changed := x.snapshot().ACLChanged() // first, so that no change is missed
-	return changed, x.judge(ctx, "feed", func(_ *catalog.Snapshot, who acl.Caller) error {
-		switch {
-		case node != "":
-			return who.Require(acl.Node, acl.Write, node)
-		case acls:
-			return who.RequireBelow(acl.Node, acl.Write, "")
-		}
-		for _, r := range []acl.Resource{acl.Node, acl.Service, acl.Query, acl.Event} {
-			if err := who.RequireBelow(r, acl.Read, ""); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// leave returns why a server may not be taken out of raft.
-func (x *access) leave(ctx context.Context, node string) error {
-	if rpc.Certified(ctx) {
-		return nil
-	}
-	return x.judge(ctx, "leave", func(_ *catalog.Snapshot, who acl.Caller) error { return who.Require(acl.Node, acl.Write, node) })
-}
-
 // secret is the agent's token for what it does on nobody's behalf.
 func (x *access) secret(dc string) string {
 	t := x.tokens.current()
@@ -168,7 +142,7 @@ func (x *access) forPort() *rpc.Access {
 	if x == nil {
 		return nil
 	}
-	return &rpc.Access{Permit: x.permit, Follow: x.follow}
+	return &rpc.Access{Mode: x.settings.Mode(), Judge: x.judge, Permit: x.permit, NodeName: x.nodeName}
 }
 
 // ownApplier writes what the agent itself has to say, with the permissions that it has. Other servers check that; the leader has to do so here.

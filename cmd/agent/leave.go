@@ -220,10 +220,5 @@ func rest(ctx context.Context, d time.Duration) {
 
 // release is that of the leader's duties, for other servers.
 func (a *Agent) release(ctx context.Context, id string, step rpc.LeaveStep) error {
-	if a.access != nil {
-		if err := a.access.leave(ctx, a.nameOf(id)); err != nil {
-			return err
-		}
-	}
 	return a.leader.Release(ctx, id, step)
 }

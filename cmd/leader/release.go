@@ -33,21 +33,22 @@ func (d *Leader) Release(ctx context.Context, id string, step rpc.LeaveStep) err
 	if m == nil {
 		return catalog.Errorf(catalog.NotFound, "no member has the id %q", id)
 	}
-	switch step {
-	case rpc.LeaveAsk, rpc.LeaveVote:
-		parting := d.parting(members, time.Now())
-		staying := slices.DeleteFunc(d.cfg.Raft.Servers(), func(s consensus.Server) bool { return !s.Voter && parting[catalog.Fold(s.ID)] })
-		if err := MayLeave(id, staying, members); err != nil || step == rpc.LeaveAsk {
-			return err
-		}
-		return d.letGo(ctx, m)
-	case rpc.LeaveRaft:
-		if err := d.cfg.Raft.RemoveServer(ctx, id); err != nil && catalog.CodeOf(err) != catalog.NotFound {
-			return err
-		}
-		return nil
+	if !slices.Contains([]rpc.LeaveStep{rpc.LeaveAsk, rpc.LeaveVote, rpc.LeaveRaft}, step) {
+		return catalog.Errorf(catalog.Invalid, "%q is not a step of leaving", step)
 	}
-	return catalog.Errorf(catalog.Invalid, "%q is not a step of leaving", step)
+	// Every step checks the quorum: a caller may skip the earlier ones.
+	parting := d.parting(members, time.Now())
+	staying := slices.DeleteFunc(d.cfg.Raft.Servers(), func(s consensus.Server) bool { return !s.Voter && parting[catalog.Fold(s.ID)] })
+	if err := MayLeave(id, staying, members); err != nil || step == rpc.LeaveAsk {
+		return err
+	}
+	if step == rpc.LeaveVote {
+		return d.letGo(ctx, m)
+	}
+	if err := d.cfg.Raft.RemoveServer(ctx, id); err != nil && catalog.CodeOf(err) != catalog.NotFound {
+		return err
+	}
+	return nil
 }
 
 // letGo takes a server's vote and notes that it leaves.

@@ -8,6 +8,7 @@ import (
 	"muster/catalog"
 	"muster/consensus"
 	"muster/consensus/gossip"
+	"muster/consensus/rpc"
 )
 
 func TestMayLeave(t *testing.T) {
@@ -46,5 +47,27 @@ func TestMayLeave(t *testing.T) {
 				t.Errorf("%v, want %q", err, tc.refusal)
 			}
 		})
+	}
+}
+
+// threeVoters is a raft configuration that nothing may be done to.
+type threeVoters struct {
+	*direct
+	still
+}
+
+func (threeVoters) Servers() []consensus.Server {
+	return []consensus.Server{{ID: "id-s1", Voter: true}, {ID: "id-s2", Voter: true}, {ID: "id-s3", Voter: true}}
+}
+
+func TestEveryStepChecksTheQuorum(t *testing.T) {
+	now := time.Now()
+	d := &Leader{cfg: Config{Raft: threeVoters{}, Members: func() ([]gossip.Member, <-chan struct{}) {
+		return []gossip.Member{member(t, "s1 server", now), member(t, "s2 server failed", now), member(t, "s3 server", now)}, nil
+	}}}
+	for _, step := range []rpc.LeaveStep{rpc.LeaveAsk, rpc.LeaveVote, rpc.LeaveRaft} {
+		if err := d.Release(t.Context(), "id-s3", step); catalog.CodeOf(err) != catalog.Conflict {
+			t.Errorf("step %s: %v", step, err)
+		}
 	}
 }

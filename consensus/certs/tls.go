@@ -134,6 +134,11 @@ func (s *Store) AuthorizeRaft(state tls.ConnectionState) error {
 	return nil
 }
 
+// IsServer reports whether the peer of an incoming connection has a verified certificate of a server of this datacenter.
+func (s *Store) IsServer(state tls.ConnectionState) bool {
+	return len(state.VerifiedChains) > 0 && hasName(state.PeerCertificates[0], s.current.Load().ownServerName())
+}
+
 func (m *material) ownServerName() string { return ServerName(m.cfg.Datacenter, m.cfg.Domain) }
 
 // hasName reports whether a certificate has exactly this DNS name. A wildcard

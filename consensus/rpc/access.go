@@ -4,23 +4,21 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"slices"
 
 	"muster/catalog"
 	"muster/catalog/acl"
 )
 
-// Access decides what may be asked of a server while ACLs are on. The context of each call has the token of the asker; see
-// [acl.SecretIn] and [Certified].
-//
-// Three things are asked for: changes, feeds, and that a server is taken out of raft. The rest (who leads, how far logs are, who will
-// be in a new cluster) takes no permission, like /v1/status/: servers need it to form a cluster, when there are no tokens yet.
+// Access checks tokens on the server port. Each context carries the caller's token; see [acl.SecretIn].
 type Access struct {
-	// Permit returns why the asker may not commit a command, or nil.
+	// Mode is how this server enforces ACLs.
+	Mode acl.Mode
+	// Judge resolves the token, and returns the refusal of may. It logs and counts refusals under the name of the request.
+	Judge func(ctx context.Context, request string, may func(*catalog.Snapshot, acl.Caller) error) error
+	// Permit is Judge for a command.
 	Permit func(ctx context.Context, c catalog.Command) error
-	// Follow returns why the asker may not follow catalogs for a node, or nil, and a channel that is closed when that may have changed.
-	// Without a node it is an agent of another datacenter, or of a version without ACLs. Tokens and policies are in the feed if acls is set.
-	Follow func(ctx context.Context, node string, acls bool) (changed <-chan struct{}, err error)
+	// NodeName returns the name of the member with a node ID, "" if there is none.
+	NodeName func(id string) string
 }
 
 const (
@@ -32,57 +30,103 @@ const (
 	aclParam = "acl"
 )
 
-// onBehalf returns the context of a request with the token that it brings, so that a question which is passed on has it, too.
-func onBehalf(r *http.Request) context.Context {
-	return acl.WithSecret(r.Context(), r.Header.Get(tokenHeader))
+// callers says who may use a route. The zero value admits nobody.
+type callers struct {
+	// serversOnly refuses peers that may not speak raft. Only certificates tell servers from other peers.
+	serversOnly bool
+	// open needs no token.
+	open bool
+	// certificate is accepted instead of a token.
+	certificate certificate
+	// token checks the permission while ACLs are on.
+	token func(*Access, *http.Request, acl.Caller) error
 }
 
-// sound refuses what no agent sends. Nobody may leave a token behind for the day when ACLs are turned on, nor say that a server
-// has checked one.
-func (a *Access) sound(c catalog.Command) error {
+// certificate is a kind of certificate of the CA.
+type certificate int
+
+const (
+	noCertificate certificate = iota
+	anyCertificate
+	serverCertificate
+)
+
+var (
+	errServersOnly = catalog.Errorf(catalog.Denied, "Permission denied: this request needs the certificate of a server")
+	errUndeclared  = catalog.Errorf(catalog.Denied, "Permission denied: this route declares no callers")
+)
+
+// admit returns why a request is not from one of a route's callers, or nil.
+func (s *Server) admit(r *http.Request, c callers) error {
+	p, a := peerOf(r.Context()), s.cfg.Access
 	switch {
-	case a == nil && changesACL(c, func(*catalog.ChangeACL) bool { return true }):
-		return catalog.Errorf(catalog.Denied, "%w", acl.ErrDisabled)
-	case changesACL(c, func(c *catalog.ChangeACL) bool { return c.Checked }):
-		return catalog.Errorf(catalog.Denied, "only servers say that a change of ACLs is checked")
-	}
-	return nil
-}
-
-// changesACL reports whether a command has a change of ACLs in it that meets a condition.
-func changesACL(c catalog.Command, that func(*catalog.ChangeACL) bool) bool {
-	switch c := c.(type) {
-	case *catalog.Once:
-		return changesACL(c.Command, that)
-	case *catalog.Batch:
-		return slices.ContainsFunc(c.Commands, func(c catalog.Command) bool { return changesACL(c, that) })
-	case *catalog.ChangeACL:
-		return that(c)
-	}
-	return false
-}
-
-// follow returns why the asker may not have a feed. Otherwise it ends the feed as soon as that is so.
-func (a *Access) follow(ctx context.Context, end context.CancelFunc, node string, acls bool) error {
-	if a == nil || Certified(ctx) {
+	case c.serversOnly && !p.MaySpeakRaft():
+		s.cfg.Logger.Info("request refused: it needs the certificate of a server", "request", r.URL.Path, "remote", r.RemoteAddr)
+		return errServersOnly
+	case c.open, c.certificate.shownBy(p):
+		return nil
+	case c.token == nil:
+		return errUndeclared
+	case a == nil:
 		return nil
 	}
-	changed, err := a.Follow(ctx, node, acls)
-	if err != nil {
+	return a.Judge(onBehalf(r), r.URL.Path, func(_ *catalog.Snapshot, who acl.Caller) error { return c.token(a, r, who) })
+}
+
+// admitStream is admit for a request that stays open. It calls end as soon as the caller loses the permission. It stops watching when ctx ends.
+func (s *Server) admitStream(ctx context.Context, end context.CancelFunc, r *http.Request, c callers) error {
+	changed := s.cfg.State().Snapshot().ACLChanged() // first, so that no change is missed
+	if err := s.admit(r, c); err != nil || s.cfg.Access == nil || c.certificate.shownBy(peerOf(ctx)) {
 		return err
 	}
 	go func() {
 		defer end()
-		for err == nil {
+		for err := error(nil); err == nil; err = s.admit(r, c) {
 			select {
 			case <-changed:
-				changed, err = a.Follow(ctx, node, acls)
+				changed = s.cfg.State().Snapshot().ACLChanged()
 			case <-ctx.Done():
 				return
 			}
 		}
 	}()
 	return nil
+}
+
+// fromAgent reports whether a request has the credentials of an agent. A lack of them is no refusal.
+func (s *Server) fromAgent(r *http.Request) bool {
+	if s.cfg.Access == nil || agents.certificate.shownBy(peerOf(r.Context())) {
+		return true
+	}
+	who, err := s.cfg.Access.caller(onBehalf(r), r.URL.Path)
+	return err == nil && agents.token(s.cfg.Access, r, who) == nil
+}
+
+// caller resolves the token of a context.
+func (a *Access) caller(ctx context.Context, request string) (who acl.Caller, err error) {
+	err = a.Judge(ctx, request, func(_ *catalog.Snapshot, c acl.Caller) error {
+		who = c
+		return nil
+	})
+	return who, err
+}
+
+// visible returns the state as the caller may read it. A token that is not valid reads nothing.
+func (s *Server) visible(ctx context.Context) *catalog.Snapshot {
+	a := s.cfg.Access
+	if a == nil || a.Mode.ReportOnly {
+		return s.cfg.State().Snapshot()
+	}
+	who, err := a.caller(ctx, pathApply)
+	if err != nil {
+		who = acl.Caller{Authorizer: acl.Compile(acl.Deny)}
+	}
+	return s.cfg.State().Snapshot().As(who)
+}
+
+// onBehalf returns the context of a request with the token that it brings, so that a question which is passed on has it, too.
+func onBehalf(r *http.Request) context.Context {
+	return acl.WithSecret(r.Context(), r.Header.Get(tokenHeader))
 }
 
 // peer is the key of a connection in the contexts of its requests.
@@ -92,8 +136,30 @@ func withPeer(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, peer{}, c)
 }
 
-// Certified reports whether a request came from an agent that has shown a certificate of the CA.
-func Certified(ctx context.Context) bool {
-	c, can := ctx.Value(peer{}).(interface{ Certified() bool })
-	return can && c.Certified()
+// credentials are what the TLS handshake proved about a peer. Connections of the server port have these methods.
+type credentials interface {
+	// Certified reports whether the peer showed a certificate of the CA.
+	Certified() bool
+	// CertifiedServer reports whether that certificate names a server of this datacenter.
+	CertifiedServer() bool
+	// MaySpeakRaft reports whether the port would take the peer for a server.
+	MaySpeakRaft() bool
+}
+
+// plainText is a peer of a port without TLS.
+type plainText struct{}
+
+func (plainText) Certified() bool       { return false }
+func (plainText) CertifiedServer() bool { return false }
+func (plainText) MaySpeakRaft() bool    { return true }
+
+func peerOf(ctx context.Context) credentials {
+	if c, has := ctx.Value(peer{}).(credentials); has {
+		return c
+	}
+	return plainText{}
+}
+
+func (c certificate) shownBy(p credentials) bool {
+	return c == anyCertificate && p.Certified() || c == serverCertificate && p.CertifiedServer()
 }

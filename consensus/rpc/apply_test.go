@@ -14,7 +14,6 @@ import (
 
 // A command is made repeatable where it may come twice and that would show.
 func TestWhatIsWrapped(t *testing.T) {
-	batch := func(c ...catalog.Command) catalog.Command { return &catalog.Batch{Commands: c} }
 	for _, tc := range []struct {
 		name    string
 		servers int

@@ -183,10 +183,10 @@ func TestSlowFollower(t *testing.T) {
 	done := make(chan struct{})
 	go func() { v.Run(ctx); close(done) }()
 	defer func() { cancel(); <-done }()
-	output := strings.Repeat("x", 64<<10)
+	notes := strings.Repeat("x", 64<<10)
 	for i := range 100 { // more than the kernel takes without a reader
 		r := register("n")
-		r.Checks = []*catalog.Check{{ID: "c", Name: "c", Status: catalog.Passing, Output: output[:len(output)-i]}}
+		r.Checks = []*catalog.Check{{ID: "c", Name: "c", Status: catalog.Passing, Notes: notes[:len(notes)-i]}}
 		if _, err := f.Apply(within(t), r); err != nil {
 			t.Fatal(err)
 		}

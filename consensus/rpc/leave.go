@@ -3,7 +3,6 @@ package rpc
 import (
 	"context"
 	"errors"
-	"net/http"
 	"net/url"
 
 	"muster/catalog"
@@ -24,12 +23,12 @@ const (
 // ErrOldServer is the error of a question that the other server does not know, because it runs an older version.
 var ErrOldServer = errors.New("the leader runs an older version that does not know the question")
 
-func (s *Server) leave(ctx context.Context, r *http.Request, _ []byte) reply {
+func (s *Server) leave(q *question) reply {
 	if away, leader := s.away(); away {
 		return reply{Effect: elsewhere, Leader: leader}
 	}
-	q := r.URL.Query()
-	return reply{outcome: outcomeOf(true, s.cfg.Leave(ctx, q.Get("id"), LeaveStep(q.Get("step"))))}
+	params := q.URL.Query()
+	return reply{outcome: outcomeOf(true, s.cfg.Leave(q.ctx, params.Get("id"), LeaveStep(params.Get("step"))))}
 }
 
 // Leave has the leader do a step for the server with a node ID that leaves. A Conflict

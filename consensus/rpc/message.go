@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"time"
@@ -13,8 +12,12 @@ import (
 	"muster/catalog"
 )
 
-// pathMessage takes a DNS message and returns the reply to it.
-const pathMessage = "/rpc/dns"
+const (
+	// pathDNS takes a DNS message and returns the reply to it.
+	pathDNS = "/rpc/dns"
+	// updateParam marks a dynamic update.
+	updateParam = "update"
+)
 
 const (
 	// maxMessage is the most octets of a DNS message (RFC 1035 section 4.2.2).
@@ -27,6 +30,7 @@ const (
 
 // Message is a DNS message that an agent cannot answer by itself.
 type Message struct {
+	// Client sent the message. A server believes it only of an update that an agent passes on, and only logs it.
 	Client netip.Addr
 	UDP    bool // the transport is UDP; otherwise it carries replies of any length
 	Wire   []byte
@@ -40,16 +44,32 @@ type Answerer func(ctx context.Context, m Message) (reply []byte, err error)
 // ErrBusy is the error of a message while too many others are under way.
 var ErrBusy = errors.New("too many DNS messages are being passed on")
 
-// message answers a DNS message here, or has the leader do it.
-func (s *Server) message(ctx context.Context, r *http.Request, body []byte) reply {
-	q := r.URL.Query()
-	client, err := netip.ParseAddr(q.Get("client"))
-	if err != nil || len(body) > maxMessage || s.cfg.DNS == nil {
-		return reply{outcome: outcomeOf(false, catalog.Errorf(catalog.Invalid, "no DNS message with the address of its client"))}
+// dnsQuery answers a query as if its caller had sent it over TCP. So the caller gets no rights of another address, and no zone transfer.
+func (s *Server) dnsQuery(q *question) reply {
+	return s.answerDNS(q.ctx, Message{Client: remoteAddr(q), Wire: q.body})
+}
+
+// dnsUpdate has the leader answer an update.
+func (s *Server) dnsUpdate(q *question) reply {
+	if away, leader := s.away(); away {
+		return s.elsewhere(q, leader)
 	}
-	m := Message{Client: client, UDP: q.Has("udp"), Wire: body, Update: q.Has("update")}
-	if away, leader := s.away(); m.Update && away {
-		return s.elsewhere(ctx, r, leader, body)
+	params := q.URL.Query()
+	client, err := netip.ParseAddr(params.Get("client"))
+	if err != nil || !s.fromAgent(q.Request) {
+		client = remoteAddr(q)
+	}
+	return s.answerDNS(q.ctx, Message{Client: client, UDP: params.Has("udp"), Wire: q.body, Update: true})
+}
+
+func remoteAddr(q *question) netip.Addr {
+	from, _ := netip.ParseAddrPort(q.RemoteAddr) // the zero address is in no network
+	return from.Addr()
+}
+
+func (s *Server) answerDNS(ctx context.Context, m Message) reply {
+	if len(m.Wire) > maxMessage || s.cfg.DNS == nil {
+		return refuse(catalog.Errorf(catalog.Invalid, "this server takes no such DNS message"))
 	}
 	select {
 	case s.answering <- struct{}{}:
@@ -76,12 +96,12 @@ func (f *Forwarder) Message(ctx context.Context, m Message) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, messageTime)
 	defer cancel()
-	q := query{path: pathMessage, body: m.Wire, params: url.Values{"client": {m.Client.String()}}}
+	q := query{path: pathDNS, body: m.Wire, params: url.Values{"client": {m.Client.String()}}}
 	if m.UDP {
 		q.params.Set("udp", "1")
 	}
 	if m.Update {
-		q.params.Set("update", "1")
+		q.params.Set(updateParam, "1")
 		return f.update(ctx, m, q)
 	}
 	err := errors.New("no server is known")

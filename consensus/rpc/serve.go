@@ -21,25 +21,16 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // route is not a ServeMux: that would redirect keys that hold "//" or "..".
 func (s *Server) route(w http.ResponseWriter, r *http.Request) {
-	switch r.URL.Path {
-	case pathApply:
-		s.answer(w, r, http.MethodPost, s.apply)
-	case pathIndex:
-		s.answer(w, r, http.MethodGet, s.index)
-	case pathPeers:
-		s.answer(w, r, http.MethodGet, s.peers)
-	case pathPromise:
-		s.answer(w, r, http.MethodGet, s.promise)
-	case pathStanding:
-		s.answer(w, r, http.MethodGet, s.standing)
-	case pathLeave:
-		s.answer(w, r, http.MethodGet, s.leave)
-	case pathMessage:
-		s.answer(w, r, http.MethodPost, s.message)
-	case pathFeed:
-		s.feed(w, r)
-	default:
+	switch rt, known := routes[routeName(r)]; {
+	case !known:
 		s.api(w, r)
+	case r.Method != rt.method:
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) // net/http reads the rest of the body
+		http.Error(w, "only "+rt.method, http.StatusMethodNotAllowed)
+	case rt.stream != nil:
+		rt.stream(s, w, r, rt.callers)
+	default:
+		s.answer(w, r, rt)
 	}
 }
 
@@ -55,72 +46,53 @@ func (s *Server) enter() bool {
 	return true
 }
 
+// question is an admitted request with its whole body.
+type question struct {
+	*http.Request
+	ctx  context.Context // carries the caller's token, and ends when the caller stops waiting
+	body []byte          // nil without one
+}
+
 // answer serves one question within the time its asker has.
-func (s *Server) answer(w http.ResponseWriter, r *http.Request, method string, find answerer) {
+func (s *Server) answer(w http.ResponseWriter, r *http.Request, rt endpoint) {
 	control, now := http.NewResponseController(w), time.Now()
 	_ = control.SetReadDeadline(now.Add(bodyTimeout))
-	if r.Method != method {
-		http.Error(w, "only "+method, http.StatusMethodNotAllowed)
-		return
-	}
-	wait, err := waitOf(r.Header)
-	if err != nil {
-		reply{outcome: outcomeOf(false, err)}.send(w)
-		return
-	}
 	_ = control.SetWriteDeadline(now.Add(bodyTimeout + maxWait + writeTimeout))
+	wait, err := waitOf(r.Header)
+	if err == nil {
+		err = s.admit(r, rt.callers)
+	}
+	if err != nil {
+		refuse(err).send(w)
+		return
+	}
 	ctx, cancel := context.WithTimeout(onBehalf(r), wait)
 	defer cancel()
-	body, err := readCommand(w, r)
-	if err != nil {
+	q := &question{Request: r, ctx: ctx}
+	if q.body, err = readCommand(w, r); err != nil {
 		replyTo(catalog.Result{}, err).send(w)
 		return
 	}
+	if r.Method == http.MethodGet {
+		q.body = nil // a question with a body is relayed as POST
+	}
 	_ = control.SetReadDeadline(time.Time{}) // net/http may now notice that the asker left
-	find(ctx, r, body).send(w)
+	rt.answer(s, q).send(w)
 }
 
-// answerer finds the reply to a question with its whole body.
-type answerer func(ctx context.Context, r *http.Request, body []byte) reply
-
-// apply commits a command.
-func (s *Server) apply(ctx context.Context, r *http.Request, body []byte) reply {
-	c, err := catalog.Decode(body)
-	if err != nil {
-		return reply{outcome: outcomeOf(false, catalog.Errorf(catalog.Invalid, "%w", err))}
-	}
-	if err := s.cfg.Access.sound(c); err != nil {
-		return reply{outcome: outcomeOf(false, err)}
-	}
-	if away, leader := s.away(); away {
-		return s.elsewhere(ctx, r, leader, body)
-	}
-	if s.cfg.Access != nil { // here, because the leader has the newest tokens and rows
-		if err := s.cfg.Access.Permit(ctx, c); err != nil {
-			return reply{outcome: outcomeOf(false, err)}
-		}
-	}
-	answer := replyTo(s.cfg.Member.Apply(ctx, c))
-	if answer.Effect == nothing {
-		// Leadership may just have gone; the asker need not find out by himself to whom.
-		answer.Leader, _ = s.cfg.Member.LeaderWatch()
-	}
-	if answer.Effect == settled || answer.Effect == late {
-		answer.Index = s.cfg.State().Applied() // at or behind the command, so that who was late is not so again
-	}
-	return answer
-}
+// refuse returns the reply to a question that is not acted on.
+func refuse(err error) reply { return reply{outcome: outcomeOf(false, err)} }
 
 // index tells the index that a state must reach.
-func (s *Server) index(ctx context.Context, r *http.Request, _ []byte) reply {
-	mode, ok := modes[r.URL.Query().Get("mode")]
+func (s *Server) index(q *question) reply {
+	mode, ok := modes[q.URL.Query().Get("mode")]
 	if !ok {
-		return reply{outcome: outcomeOf(false, catalog.Errorf(catalog.Invalid, "mode is not one of default, consistent"))}
+		return refuse(catalog.Errorf(catalog.Invalid, "mode is not one of default, consistent"))
 	}
 	if away, leader := s.away(); away {
-		return s.elsewhere(ctx, r, leader, nil)
+		return s.elsewhere(q, leader)
 	}
-	at, err := readPosition(ctx, s.cfg.Member, s.cfg.State(), mode)
+	at, err := readPosition(q.ctx, s.cfg.Member, s.cfg.State(), mode)
 	if err != nil {
 		return reply{Effect: nothing, outcome: outcomeOf(false, err)}
 	}
@@ -137,7 +109,7 @@ func nameOf(mode catalog.Consistency) string {
 	return "default"
 }
 
-func (s *Server) peers(context.Context, *http.Request, []byte) reply {
+func (s *Server) peers(*question) reply {
 	return reply{Peers: s.cfg.Member.Peers()}
 }
 

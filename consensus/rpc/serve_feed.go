@@ -16,11 +16,7 @@ import (
 const noDatacenter = "No path to datacenter"
 
 // feed streams a datacenter's catalog until the follower leaves, falls behind, or the server closes.
-func (s *Server) feed(w http.ResponseWriter, r *http.Request) {
-	if r.Method != http.MethodGet {
-		http.Error(w, "only GET", http.StatusMethodNotAllowed)
-		return
-	}
+func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 	query := r.URL.Query()
 	since, err := strconv.ParseUint(query.Get("since"), 10, 64)
 	if err != nil {
@@ -33,7 +29,7 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancel(onBehalf(r))
 	defer cancel()
-	if err := s.cfg.Access.follow(ctx, cancel, query.Get(nodeParam), query.Has(aclParam)); err != nil {
+	if err := s.admitStream(ctx, cancel, r, allowed); err != nil {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
@@ -63,7 +59,7 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request) {
 		src.Replies, src.Copy = line.replies, query.Has(copyParam)
 	}
 	src.Loads = s.loads
-	member := query.Get(memberParam)
+	member := memberOf(query)
 	defer s.watch(ctx, &src, member)()
 	defer s.lose(r.Context(), member)
 	defer s.share(&src, member, line)()
@@ -74,6 +70,15 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request) {
 	default:
 		s.cfg.Logger.Debug("feed ended", "remote", r.RemoteAddr, "datacenter", dc, "error", err)
 	}
+}
+
+// memberOf returns the member whose liveness a feed stands for: none, unless it is the node that the token was checked for.
+func memberOf(query url.Values) string {
+	member, node := query.Get(memberParam), query.Get(nodeParam)
+	if node == member || node == "" && query.Has(aclParam) {
+		return member
+	}
+	return ""
 }
 
 // followerLevel returns up to which [catalog.Level] a follower knows the rows of a feed.

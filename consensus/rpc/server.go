@@ -59,7 +59,7 @@ type ServerConfig struct {
 	Leave func(ctx context.Context, id string, step LeaveStep) error
 	// Relay asks the leader on behalf of agents that do not reach it. Nil: they are told who leads.
 	Relay func() *Forwarder
-	// Access decides what askers may do. Nil: ACLs are off, and everybody may do everything but change tokens and policies.
+	// Access checks tokens. Nil: ACLs are off, and nobody may change tokens and policies.
 	Access *Access
 	// DNS answers the DNS messages that agents pass on. Nil: it takes none.
 	DNS Answerer

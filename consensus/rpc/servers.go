@@ -1,8 +1,8 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
-	"net/http"
 	"net/url"
 	"time"
 )
@@ -27,12 +27,12 @@ type Standing struct {
 }
 
 // promise answers a founder of a cluster whether this server will be one of its servers.
-func (s *Server) promise(_ context.Context, r *http.Request, _ []byte) reply {
-	founder := r.URL.Query().Get("founder")
+func (s *Server) promise(q *question) reply {
+	founder := q.URL.Query().Get("founder")
 	return reply{outcome: outcome{OK: founder != "" && s.cfg.Promise != nil && s.cfg.Promise(founder)}}
 }
 
-func (s *Server) standing(context.Context, *http.Request, []byte) reply {
+func (s *Server) standing(*question) reply {
 	if s.cfg.Standing == nil {
 		return reply{}
 	}
@@ -44,14 +44,14 @@ func (s *Server) standing(context.Context, *http.Request, []byte) reply {
 // new cluster with a founder, by node id, and of no other for a while.
 func (f *Forwarder) Promise(ctx context.Context, addr, founder string) (bool, error) {
 	r, _, err := f.call(ctx, addr, query{path: pathPromise, params: url.Values{"founder": {founder}}})
-	return r.OK, err
+	return r.OK, cmp.Or(err, r.outcome.err())
 }
 
 // Standing asks the server at an address how far its log is.
 func (f *Forwarder) Standing(ctx context.Context, addr string) (Standing, error) {
 	r, _, err := f.call(ctx, addr, query{path: pathStanding})
 	if err != nil || r.Standing == nil {
-		return Standing{LastContact: -1}, err
+		return Standing{LastContact: -1}, cmp.Or(err, r.outcome.err())
 	}
 	return *r.Standing, nil
 }

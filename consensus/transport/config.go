@@ -33,6 +33,8 @@ type TLS interface {
 	ClientConfig(datacenter string) *tls.Config
 	// AuthorizeRaft returns why the peer of an incoming connection may not speak raft, nil if it may.
 	AuthorizeRaft(tls.ConnectionState) error
+	// IsServer reports whether the peer of an incoming connection proved that it is a server of this datacenter.
+	IsServer(tls.ConnectionState) bool
 }
 
 // Config says where to listen and whom to refuse.

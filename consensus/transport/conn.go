@@ -32,6 +32,20 @@ func (c *conn) Certified() bool {
 	return is && len(secure.ConnectionState().VerifiedChains) > 0
 }
 
+// CertifiedServer reports whether that certificate names a server of this datacenter.
+func (c *conn) CertifiedServer() bool {
+	secure, is := c.Conn.(*tls.Conn)
+	return is && c.mux.cfg.TLS.IsServer(secure.ConnectionState())
+}
+
+// MaySpeakRaft reports whether the port would accept raft from the peer.
+func (c *conn) MaySpeakRaft() bool {
+	if secure, is := c.Conn.(*tls.Conn); is {
+		return c.mux.cfg.TLS.AuthorizeRaft(secure.ConnectionState()) == nil
+	}
+	return c.mux.cfg.TLS == nil || !c.mux.cfg.TLS.VerifyIncoming()
+}
+
 // Close closes the connection and gives its place to the next of its source.
 func (c *conn) Close() error { return c.end(func() error { return c.Conn.Close() }) }
 

@@ -1,0 +1,123 @@
+package catalog
+
+import "cmp"
+
+// Limits of one request, beside MaxKeyBytes, MaxValueBytes and MaxTxnOps.
+const (
+	// maxBatchReports is how many registrations and check results one batch holds. Agents send at most 512.
+	maxBatchReports = 1024
+	// maxOutputBytes allows for JSON, which replaces each byte that is not UTF-8 with three.
+	maxOutputBytes = 3 * MaxCheckOutput
+)
+
+// Parts returns the commands that a command consists of, without Once and Batch around them.
+func Parts(c Command) []Command {
+	switch c := c.(type) {
+	case *Once:
+		return Parts(c.Command)
+	case *Batch:
+		return c.Commands
+	}
+	return []Command{c}
+}
+
+// MadeByLeader reports whether only the leader has a reason to commit a command.
+func MadeByLeader(c Command) bool {
+	switch c.(type) {
+	case *SetLevel, *SetLineage, *SetDatacenters, *SetZone, *RaiseSerial, *EndDelays, *TendTurns:
+		return true
+	}
+	return false
+}
+
+// WithinRequestLimits returns why a command is more than one HTTP request or one report of an agent can be, or nil.
+// A batch counts as one request. [State] does not call it: entries of older versions must still apply.
+func WithinRequestLimits(c Command) error {
+	parts := Parts(c)
+	if len(parts) == 0 {
+		return Errorf(Invalid, "the batch is empty")
+	}
+	var size requestSize
+	for _, part := range parts {
+		if _, is := part.(*Txn); is && len(parts) > 1 {
+			return Errorf(Invalid, "a transaction cannot be part of a batch")
+		}
+		if err := size.add(part); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(
+		atMost(size.reports, maxBatchReports, "the batch has %d registrations and check results, the limit is %d"),
+		atMost(size.operations, MaxTxnOps, "the batch has %d operations, the limit is %d"),
+		atMost(size.keyBytes, MaxKeyBytes+MaxValueBytes, "the keys and values of the request have %d bytes, the limit is %d"),
+	)
+}
+
+// requestSize adds up the parts of a request.
+type requestSize struct{ reports, operations, keyBytes int }
+
+func (s *requestSize) add(c Command) error {
+	switch c := c.(type) {
+	case *Register:
+		s.reports++
+		return each(c.Checks, checkOutputSize)
+	case *SetStatus:
+		s.reports++
+		return outputSize(c.Output)
+	case *Observe:
+		s.reports++
+		return outputSize(c.Output)
+	case *Deregister:
+		s.reports++
+		return nil
+	}
+	s.operations++
+	switch c := c.(type) {
+	case *SetKey:
+		return s.key(c.Key, c.Value)
+	case *DeleteKey:
+		return s.key(c.Key, nil)
+	case *FireEvent:
+		return c.check()
+	case *Txn:
+		return cmp.Or(c.Validate(), each(c.Ops, s.op))
+	}
+	return nil
+}
+
+func (s *requestSize) op(o TxnOp) error {
+	switch {
+	case o.KV != nil:
+		return s.key(o.KV.Key, o.KV.Value)
+	case o.Check != nil:
+		return checkOutputSize(&o.Check.Check)
+	}
+	return nil
+}
+
+func (s *requestSize) key(key, value []byte) error {
+	s.keyBytes += len(key) + len(value)
+	return cmp.Or(
+		atMost(len(key), MaxKeyBytes, "key has %d bytes, the limit is %d"),
+		atMost(len(value), MaxValueBytes, "value has %d bytes, the limit is %d"),
+	)
+}
+
+func checkOutputSize(c *Check) error {
+	if c == nil {
+		return Errorf(Invalid, "a check is null")
+	}
+	return outputSize(c.Output)
+}
+
+func outputSize(output string) error {
+	return atMost(len(output), maxOutputBytes, "the output of a check has %d bytes, the limit is %d")
+}
+
+// atMost returns a TooLarge error if n is over a limit. The format takes both numbers.
+func atMost(n, limit int, format string) error {
+	if n > limit {
+		return Errorf(TooLarge, format, n, limit)
+	}
+	return nil
+}

@@ -1,0 +1,283 @@
+package rpc
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+)
+
+// columns are the credentials of the matrix. In a row, a letter admits the credential with that letter, and a dot refuses it.
+var columns = []struct {
+	letter byte
+	credential
+}{
+	// Default deny, without TLS.
+	{'0', credential{acls: "deny"}},
+	{'u', credential{acls: "deny", token: "unknown"}},
+	{'s', credential{acls: "deny", token: "service"}},
+	{'n', credential{acls: "deny", token: "node"}},
+	{'x', credential{acls: "deny", token: "stranger"}},
+	{'a', credential{acls: "deny", token: "app"}},
+	{'o', credential{acls: "deny", token: "operator"}},
+	{'m', credential{acls: "deny", token: "root"}},
+	// Default deny, with TLS.
+	{'L', credential{acls: "deny", tls: "strict", cert: "cli"}},
+	{'C', credential{acls: "deny", tls: "strict", cert: "client"}},
+	{'N', credential{acls: "deny", tls: "strict", cert: "client", token: "node"}},
+	{'M', credential{acls: "deny", tls: "strict", cert: "client", token: "root"}},
+	{'D', credential{acls: "deny", tls: "strict", cert: "dc2"}},
+	{'S', credential{acls: "deny", tls: "strict", cert: "server"}},
+	{'H', credential{acls: "deny", tls: "loose", cert: "cli"}},
+	// No token, in the modes that need none.
+	{'r', credential{acls: "deny+report"}},
+	{'w', credential{acls: "allow"}},
+	{'f', credential{acls: "off"}},
+	{'F', credential{acls: "off", tls: "strict", cert: "client"}},
+}
+
+var routeMatrix = []struct{ admits, target string }{
+	{"0usnxaom LCNMDSH rwfF", "/rpc/index?mode=default"},
+	{"0usnxaom LCNMDSH rwfF", "/rpc/peers"},
+	{"0usnxaom .....SH rwf.", "/rpc/promise?founder=x"},
+	{"0usnxaom .....SH rwf.", "/rpc/standing"},
+	{"...n...m .....S. rwf.", "/rpc/leave?id=x&step=raft"},
+	{"...n...m LCNMDSH rwfF", "/rpc/feed?since=0&node=n1&acl=3"},
+	{".......m LCNMDSH rwfF", "/rpc/feed?since=0&acl=3"},
+	{".......m LCNMDSH rwfF", "/rpc/feed?since=0"},
+	{"...nx..m LCNMDSH rwfF", "/rpc/dns?client=::1"},
+	{"0usnxaom LCNMDSH rwfF", "/rpc/dns?client=::1&update=1"},
+}
+
+const (
+	byNode     = "...n...m ..NM... rwfF"
+	byService  = "..s....m ...M... rwfF"
+	byEither   = "..sn...m ..NM... rwfF"
+	byApp      = ".....a.m ...M... rwfF"
+	byOperator = "......om ...M... rwfF"
+	byLeader   = "......om ....... rwf."
+)
+
+var commandMatrix = []struct {
+	admits  string
+	command catalog.Command
+}{
+	{byNode, &catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.2"}}},
+	{byService, &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: "web", Name: "web"}}},
+	{byNode, &catalog.Deregister{Node: "n1"}},
+	{byEither, &catalog.Deregister{Node: "n1", ServiceID: "web"}},
+	{byEither, &catalog.Deregister{Node: "n1", CheckID: "up"}},
+	{byService, &catalog.SetStatus{Node: "n1", CheckID: "up"}},
+	{byEither, &catalog.Observe{Node: "n1", CheckID: "up", Observer: "n1"}},
+	{byNode, &catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: "n1"}}}},
+	{byApp, set("app/a")},
+	{byApp, &catalog.DeleteKey{Key: []byte("app/"), Tree: true}},
+	{byApp, txn(catalog.TxnKV{Verb: "set", Key: []byte("app/a")})},
+	{byApp, &catalog.CreateSession{Session: catalog.Session{Node: "n1"}}},
+	{byApp, &catalog.DestroySession{ID: queryID}},
+	{byApp, &catalog.FireEvent{Name: "deploy"}},
+	{byApp, &catalog.SetPreparedQuery{Query: catalog.PreparedQuery{ID: queryID, Name: "q"}}},
+	{byApp, &catalog.DeletePreparedQuery{ID: queryID}},
+	{".......m ...M... ....", &catalog.ChangeACL{Change: acl.Change{DeleteToken: queryID}}},
+	{"........ ....... ....", &catalog.ChangeACL{Change: acl.Change{DeleteToken: queryID}, Checked: true}},
+	{byOperator, &catalog.SetFailover{}},
+	{byOperator, &catalog.LiftBrake{}},
+	{byOperator, &catalog.SetAutopilot{}},
+	{byOperator, &catalog.SetZoneKeys{}},
+	{byOperator, &catalog.SetTSIGKey{}},
+	{byOperator, &catalog.DeleteTSIGKey{}},
+	{byOperator, &catalog.ChangeRecords{}},
+	{byOperator, &catalog.DropRecords{}},
+	{byLeader, &catalog.SetLevel{}},
+	{byLeader, &catalog.SetLineage{}},
+	{byLeader, &catalog.SetDatacenters{}},
+	{byLeader, &catalog.SetZone{}},
+	{byLeader, &catalog.RaiseSerial{}},
+	{byLeader, &catalog.EndDelays{}},
+	{byLeader, &catalog.TendTurns{}},
+}
+
+func txn(ops ...catalog.TxnKV) *catalog.Txn {
+	c := &catalog.Txn{}
+	for _, op := range ops {
+		c.Ops = append(c.Ops, catalog.TxnOp{KV: &op})
+	}
+	return c
+}
+
+func batch(parts ...catalog.Command) *catalog.Batch { return &catalog.Batch{Commands: parts} }
+
+// TestMatrix sends every request and every command, bare and wrapped, with every credential.
+func TestMatrix(t *testing.T) {
+	for i, column := range columns {
+		t.Run(fmt.Sprintf("%+v", column.credential), func(t *testing.T) {
+			p := openPort(t, column.credential)
+			check := func(row, what string, r reply) (admitted bool) {
+				cell := strings.ReplaceAll(row, " ", "")[i]
+				if cell != '.' && cell != column.letter {
+					t.Fatalf("%s: the row has %c in column %c", what, cell, column.letter)
+				}
+				if want := map[bool]catalog.Code{true: catalog.Denied}[cell == '.']; r.Code != want {
+					t.Errorf("%s: code %q (%s), want %q", what, r.Code, r.Text, want)
+				}
+				return cell != '.'
+			}
+			for _, row := range routeMatrix {
+				check(row.admits, row.target, p.call(routes[routeOf(row.target)].method, row.target, nil))
+			}
+			for _, row := range commandMatrix {
+				for _, c := range []catalog.Command{row.command, once(row.command, 0), batch(row.command), once(batch(row.command), 0)} {
+					what, before := fmt.Sprintf("%T%+v in %T", row.command, row.command, c), p.applied.Load()
+					if admitted := check(row.admits, what, p.send(c)); admitted != (p.applied.Load() > before) {
+						t.Errorf("%s: reached raft: %v", what, !admitted)
+					}
+				}
+			}
+		})
+	}
+}
+
+func routeOf(target string) string { return routeName(httptest.NewRequest("GET", target, nil)) }
+
+// TestMatrixIsComplete fails for a route or a kind of command without a row.
+func TestMatrixIsComplete(t *testing.T) {
+	covered := map[string]bool{pathApply: true, "Batch": true, "Once": true}
+	for _, row := range routeMatrix {
+		covered[routeOf(row.target)] = true
+	}
+	for _, row := range commandMatrix {
+		covered[reflect.TypeOf(row.command).Elem().Name()] = true
+	}
+	for name := range routes {
+		if !covered[name] {
+			t.Errorf("route %s has no row in routeMatrix", name)
+		}
+	}
+	for kind := range 256 {
+		if c, err := catalog.Decode([]byte{1, byte(kind), '{', '}'}); err == nil && !covered[reflect.TypeOf(c).Elem().Name()] {
+			t.Errorf("%T has no row in commandMatrix", c)
+		}
+	}
+}
+
+func TestRouteWithoutCallersIsClosed(t *testing.T) {
+	if err := NewServer(ServerConfig{}).admit(httptest.NewRequest("GET", "/", nil), callers{}); catalog.CodeOf(err) != catalog.Denied {
+		t.Errorf("admitted: %v", err)
+	}
+}
+
+// The server filters what a transaction returns, and only a transaction that writes reaches raft.
+func TestTransactionsAreFiltered(t *testing.T) {
+	tree, write := catalog.TxnKV{Verb: "get-tree"}, catalog.TxnKV{Verb: "delete", Key: []byte("app/none")}
+	for _, tt := range []struct {
+		who     credential
+		command *catalog.Txn
+		keys    string
+		entries int64
+	}{
+		{credential{acls: "deny"}, txn(tree), "", 0},
+		{credential{acls: "deny", tls: "strict", cert: "client"}, txn(tree), "", 0},
+		{credential{acls: "deny", token: "app"}, txn(tree), "app/a", 0},
+		{credential{acls: "deny", token: "app"}, txn(tree, write), "app/a", 1},
+		{credential{acls: "deny", token: "root"}, txn(tree, write), "app/a vault/core", 1},
+		{credential{acls: "deny+report"}, txn(tree), "app/a vault/core", 0},
+		{credential{acls: "off"}, txn(tree), "app/a vault/core", 0},
+	} {
+		p := openPort(t, tt.who)
+		p.commits = true
+		res, err := p.send(once(tt.command, 0)).result()
+		rows, errs, _ := res.Txn()
+		var keys []string
+		for _, row := range rows {
+			keys = append(keys, row.KV.Key)
+		}
+		if got := strings.Join(keys, " "); err != nil || errs != nil || got != tt.keys || res.Omitted() != (len(keys) < 2) || p.applied.Load() != tt.entries {
+			t.Errorf("%+v: keys %q, omitted %v, %d entries, %v %v; want %q and %d", tt.who, got, res.Omitted(), p.applied.Load(), err, errs, tt.keys, tt.entries)
+		}
+	}
+}
+
+func TestRepeatedOnceIsFiltered(t *testing.T) {
+	p := openPort(t, credential{acls: "deny", token: "root"})
+	p.commits = true
+	first := once(txn(catalog.TxnKV{Verb: "get", Key: []byte("vault/core")}, catalog.TxnKV{Verb: "delete", Key: []byte("x")}), 0)
+	if r := p.send(first); !r.OK {
+		t.Fatal(r)
+	}
+	p.token = "app"
+	res, err := p.send(&catalog.Once{ID: first.ID, Command: set("app/b")}).result()
+	if rows, _, _ := res.Txn(); err != nil || len(rows) > 0 {
+		t.Errorf("%v, %v", rows, err)
+	}
+}
+
+func TestRequestLimits(t *testing.T) {
+	value := func(bytes int) catalog.Command { return &catalog.SetKey{Key: []byte("k"), Value: make([]byte, bytes)} }
+	large := catalog.TxnKV{Verb: "set", Key: []byte("k"), Value: make([]byte, catalog.MaxValueBytes)}
+	times := func(n int, c catalog.Command) catalog.Command {
+		return batch(slices.Repeat([]catalog.Command{c}, n)...)
+	}
+	p := openPort(t, credential{acls: "off"})
+	for name, tt := range map[string]struct {
+		command catalog.Command
+		want    catalog.Code
+	}{
+		"the largest value":          {value(catalog.MaxValueBytes), ""},
+		"a larger value":             {batch(value(catalog.MaxValueBytes + 1)), catalog.TooLarge},
+		"large values in a batch":    {times(2, value(catalog.MaxValueBytes)), catalog.TooLarge},
+		"large values in a txn":      {txn(large, large), catalog.TooLarge},
+		"a long key":                 {batch(&catalog.DeleteKey{Key: make([]byte, catalog.MaxKeyBytes+1)}), catalog.TooLarge},
+		"many operations in a txn":   {txn(make([]catalog.TxnKV, catalog.MaxTxnOps+1)...), catalog.TooLarge},
+		"many operations in a batch": {times(catalog.MaxTxnOps+1, value(1)), catalog.TooLarge},
+		"transactions in a batch":    {times(2, txn(catalog.TxnKV{Verb: "get-tree"})), catalog.Invalid},
+		"an empty batch":             {batch(), catalog.Invalid},
+		"the report of an agent":     {times(512, &catalog.SetStatus{}), ""},
+		"a longer report":            {times(2000, &catalog.SetStatus{}), catalog.TooLarge},
+		"a long output":              {batch(&catalog.SetStatus{Output: strings.Repeat("x", 1<<16)}), catalog.TooLarge},
+		"a large event":              {batch(&catalog.FireEvent{Name: "e", Payload: make([]byte, catalog.MaxEventPayload+1)}), catalog.TooLarge},
+	} {
+		before := p.applied.Load()
+		if r := p.send(once(tt.command, 0)); r.Code != tt.want || (p.applied.Load() > before) != (tt.want == "") {
+			t.Errorf("%s: code %q (%s), %d entries; want %q", name, r.Code, r.Text, p.applied.Load()-before, tt.want)
+		}
+	}
+}
+
+// Reading the same keys again and again is refused, at a client agent and at a server.
+func TestRepeatedReadsAreBounded(t *testing.T) {
+	p := openPort(t, credential{acls: "off"})
+	for i := range 6 {
+		if _, err := p.append(&catalog.SetKey{Key: fmt.Appendf(nil, "big/%d", i), Value: make([]byte, catalog.MaxValueBytes)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	many := txn(slices.Repeat([]catalog.TxnKV{{Verb: "get-tree"}}, catalog.MaxTxnOps)...)
+	if r := p.send(many); r.OK || len(r.Data) > 1000 || p.applied.Load() > 0 {
+		t.Errorf("at the port: ok %v, %d bytes, %d entries", r.OK, len(r.Data), p.applied.Load())
+	}
+	if rows, errs := p.state.Snapshot().Txn(many); len(rows) > 0 || len(errs) != 1 {
+		t.Errorf("at a server: %d rows, %v", len(rows), errs)
+	}
+	if rows, errs := p.state.Snapshot().Txn(txn(catalog.TxnKV{Verb: "get-tree"})); len(rows) != 8 || errs != nil {
+		t.Errorf("each key once: %d rows, %v", len(rows), errs)
+	}
+}
+
+func TestDNSClientAddress(t *testing.T) {
+	for _, tt := range []struct{ token, params, want string }{
+		{"node", "", "127.0.0.1"},
+		{"node", "&update=1", "192.0.2.7"},
+		{"", "&update=1", "127.0.0.1"},
+	} {
+		p := openPort(t, credential{acls: "deny", token: tt.token})
+		if r := p.call(http.MethodPost, pathDNS+"?client=192.0.2.7"+tt.params, nil); string(r.Message) != tt.want {
+			t.Errorf("token %q, %q: the client is %q (%s), want %s", tt.token, tt.params, r.Message, r.Text, tt.want)
+		}
+	}
+}
