@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/consensus/disk"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -14,21 +16,80 @@ import (
 // repaired has forgotten both. So each server asks the other voters after its start which entries are committed,
 // before it takes part in an election.
 type ballot struct {
-	told  func() uint64 // commit index in the last message of a leader
-	mu    sync.Mutex
-	floor uint64        // this index is committed; whoever lacks it must not lead
-	term  uint64        // votes of terms up to here may have been given and forgotten
-	open  chan struct{} // closed when this server may vote
-	done  bool          // open is closed
+	mu sync.Mutex
+	// required holds the entries that a leader must have, by the id of the server that reported them. Their terms are upper bounds.
+	required map[string]position
+	term     uint64        // votes of terms up to here may have been given and forgotten
+	open     chan struct{} // closed when this server may vote
+	done     bool          // open is closed
 }
 
-func newBallot(told func() uint64) *ballot { return &ballot{told: told, open: make(chan struct{})} }
+// lostEntries stands in place of a server id for the entries that this server lost when its log was repaired.
+const lostEntries = ""
 
-// learn takes in that an index is committed, and that others have been in a term.
-func (b *ballot) learn(floor, term uint64) {
+func newBallot() *ballot { return &ballot{required: map[string]position{}, open: make(chan struct{})} }
+
+// lacks reports whether a log that ends at p cannot have a committed entry. A log with a later term has every entry
+// that was committed before that term, however short it is.
+func (p position) lacks(entry position) bool { return p.index < entry.index && p.term <= entry.term }
+
+// require records that a leader must have an entry. It replaces what the same server reported before.
+func (b *ballot) require(source string, entry position) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.floor, b.term = max(b.floor, floor), max(b.term, term)
+	b.required[source] = entry
+}
+
+// sawTerm records that another server was in a term when this one started.
+func (b *ballot) sawTerm(term uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.term = max(b.term, term)
+}
+
+// missing returns the highest required index that a log lacks, 0 if it has all. The caller holds mu.
+func (b *ballot) missing(last position) (index uint64) {
+	for _, entry := range b.required {
+		if last.lacks(entry) {
+			index = max(index, entry.index)
+		}
+	}
+	return index
+}
+
+// loadLost requires the entries that this server lost when its log was repaired: it may have confirmed them to a leader.
+func (b *ballot) loadLost(s raft.StableStore) error {
+	index, err := number(s, disk.KeyOwed)
+	if err != nil {
+		return err
+	}
+	term, err := number(s, keyRaftTerm)
+	b.require(lostEntries, position{index, term})
+	return err
+}
+
+// lost returns the last entry that a repair has lost; index 0 if none is missing.
+func (b *ballot) lost() position {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.required[lostEntries]
+}
+
+// regain forgets the entries that a repair has lost, once the log has all of them that were committed. That is also so when the log
+// ends exactly at the leader's commit index, in the leader's term.
+func (r *Replica) regain(m *raft.Raft) {
+	lost := r.ballot.lost()
+	if lost.index == 0 {
+		return
+	}
+	if last := r.lastEntry(m); last.index == 0 || last.lacks(lost) && last != (position{r.told.Load(), m.CurrentTerm()}) {
+		return
+	}
+	err := r.fuse.write("record that the log is complete", func() error { return r.stores.Load().stable.Set([]byte(disk.KeyOwed), nil) })
+	if err == nil { // the fuse reports an error
+		r.ballot.require(lostEntries, position{})
+		r.log.Info("the repaired log has all committed entries again", "last_lost", lost.index)
+	}
 }
 
 // begin lets the server vote.
@@ -43,29 +104,29 @@ func (b *ballot) begin() {
 
 // request is what a candidate says of itself.
 type request struct {
-	term, last uint64
+	term uint64
+	last position // of its log
 }
 
 // refuse returns why a candidate gets no vote from a server whose own log ends at last; nil leaves it to raft.
-func (b *ballot) refuse(c request, last uint64) error {
+func (b *ballot) refuse(c request, last position) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	floor := max(b.floor, b.told())
-	switch {
-	case c.last < floor:
-		return fmt.Errorf("its log ends at %d, and %d is committed", c.last, floor)
-	case last < floor && c.term <= b.term:
-		return fmt.Errorf("this server lacks entries up to %d and may have voted in term %d already", floor, c.term)
+	if index := b.missing(c.last); index > 0 {
+		return fmt.Errorf("its log ends at %d, and %d is committed", c.last.index, index)
+	}
+	if index := b.missing(last); index > 0 && c.term <= b.term {
+		return fmt.Errorf("this server lacks entries up to %d and may have voted in term %d already", index, c.term)
 	}
 	return nil
 }
 
 // stand returns why a server whose log ends at last must not become leader.
-func (b *ballot) stand(last uint64) error {
+func (b *ballot) stand(last position) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if floor := max(b.floor, b.told()); last < floor {
-		return fmt.Errorf("this server does not stand for election: its log ends at %d, and %d is committed", last, floor)
+	if index := b.missing(last); index > 0 {
+		return fmt.Errorf("this server does not stand for election: its log ends at %d, and %d is committed", last.index, index)
 	}
 	return nil
 }
@@ -109,7 +170,8 @@ func (r *Replica) survey(m *raft.Raft) {
 			delete(missing, a.id)
 			led = led || a.card.Leader
 			if compare(r.card(), *a.card) == nil {
-				r.ballot.learn(a.card.Commit, a.card.Term)
+				r.ballot.require(a.id, a.card.committed())
+				r.ballot.sawTerm(a.card.Term)
 			}
 		}
 		select {
@@ -159,13 +221,13 @@ func (r *Replica) admit(rpc raft.RPC) bool {
 	if m == nil {
 		return true
 	}
-	err := r.ballot.refuse(c, m.LastIndex())
+	err := r.ballot.refuse(c, r.lastEntry(m))
 	if err == nil && m.LastIndex() == 0 {
 		err = r.foundingVote(c)
 	}
 	if err != nil {
 		say := r.hc.Warn
-		if m.LastIndex() > c.last { // raft would refuse it as well, as it does in many elections
+		if m.LastIndex() > c.last.index { // raft would refuse it as well, as it does in many elections
 			say = r.hc.Info
 		}
 		say("vote refused", "reason", err)
@@ -179,11 +241,11 @@ func (r *Replica) admit(rpc raft.RPC) bool {
 func candidacy(rpc raft.RPC) (c request, transfer bool, refuse func(term uint64)) {
 	switch req := rpc.Command.(type) {
 	case *raft.RequestVoteRequest:
-		return request{req.Term, req.LastLogIndex}, req.LeadershipTransfer, func(term uint64) {
+		return request{req.Term, position{req.LastLogIndex, req.LastLogTerm}}, req.LeadershipTransfer, func(term uint64) {
 			rpc.Respond(&raft.RequestVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, nil)
 		}
 	case *raft.RequestPreVoteRequest:
-		return request{req.Term, req.LastLogIndex}, false, func(term uint64) {
+		return request{req.Term, position{req.LastLogIndex, req.LastLogTerm}}, false, func(term uint64) {
 			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, nil)
 		}
 	}
@@ -203,7 +265,7 @@ func (r *Replica) foundingVote(c request) error {
 		return fmt.Errorf("read %s: %w", keyFounding, err)
 	case mark != "":
 		return nil
-	case c.last > 1:
+	case c.last.index > 1:
 		return errors.New("this server has no data: it votes once it has caught up with a leader")
 	}
 	return r.fuse.write("mark first vote", func() error { return stable.Set([]byte(keyFounding), []byte("1")) })

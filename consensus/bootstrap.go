@@ -98,8 +98,8 @@ func settleBootstrap(s *stores) error {
 	if last > 0 {
 		return s.stable.Set([]byte(keyBootstrap), []byte(bootstrapDone))
 	}
-	term, err := s.stable.GetUint64([]byte(keyRaftTerm))
-	if err != nil && err.Error() != notFound {
+	term, err := number(s.stable, keyRaftTerm)
+	if err != nil {
 		return err
 	}
 	if term > 1 {
@@ -115,4 +115,13 @@ func note(s raft.StableStore, key string) (string, error) {
 		return "", nil
 	}
 	return string(val), err
+}
+
+// number reads a number from the stable store, 0 if there is none.
+func number(s raft.StableStore, key string) (uint64, error) {
+	n, err := s.GetUint64([]byte(key))
+	if err != nil && err.Error() != notFound {
+		return 0, fmt.Errorf("read %s: %w", key, err)
+	}
+	return n, nil
 }

@@ -65,7 +65,7 @@ func (r *Replica) fail(err error) {
 		r.err = err
 		close(r.failed)
 		r.look()
-		r.log.Error("this server has left raft: it does not lead, vote or follow until the agent restarts", "error", err)
+		r.log.Error("replica has stopped: it takes no more writes and does not lead until the agent is restarted", "error", err)
 	})
 }
 

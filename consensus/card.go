@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"fmt"
 
 	"muster/catalog"
@@ -17,6 +18,19 @@ type card struct {
 	Commit  uint64 // highest index that it knows to be committed
 	Term    uint64
 	Leader  bool // it knows a live leader, or is one
+
+	// Older servers send neither of these.
+	CommitTerm uint64 `json:",omitempty"` // term of the entry at Commit
+	Leads      bool   `json:",omitempty"` // it is the leader
+}
+
+// committed returns the last entry that the server knows to be committed. The term is an upper bound.
+func (c card) committed() position { return position{c.Commit, cmp.Or(c.CommitTerm, c.Term)} }
+
+// overruled reports whether a peer still has the history that this server left by a restore, and was elected after that restore.
+func overruled(own, peer card) bool {
+	_, left := own.History.From(peer.History.Lineage)
+	return left && peer.Leads && peer.Term > own.committed().term
 }
 
 // Separation is the reason why two servers must not exchange raft messages.
@@ -62,11 +76,29 @@ func (r *Replica) card() card {
 		return c
 	}
 	c.Last, c.Commit, c.Term = m.LastIndex(), r.confirmedIndex(m), m.CurrentTerm()
-	c.Leader = r.Leader() != ""
+	c.CommitTerm, c.Leader, c.Leads = r.termAt(c.Commit), r.Leader() != "", m.State() == raft.Leader
 	return c
 }
 
 // confirmedIndex is the highest index that this server knows to be committed. After a start, the state knows more than raft.
 func (r *Replica) confirmedIndex(m *raft.Raft) uint64 {
 	return max(r.commitIndex(m), r.state.Applied())
+}
+
+// termAt returns the term of a log entry, or that of the snapshot that covers it. It returns 0 if there is neither.
+func (r *Replica) termAt(index uint64) uint64 {
+	var l raft.Log
+	if index == 0 || r.entry(index, &l) == nil {
+		return l.Term
+	}
+	if s := r.newestSnapshot(); s.Index >= index {
+		return s.Term
+	}
+	return 0
+}
+
+// lastEntry returns where this server's log ends.
+func (r *Replica) lastEntry(m *raft.Raft) position {
+	index := m.LastIndex()
+	return position{index, r.termAt(index)}
 }

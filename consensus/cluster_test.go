@@ -296,3 +296,61 @@ func (c *cluster) expect(on []*member, keys ...string) {
 		}
 	}
 }
+
+// formOnDisk returns a cluster of n voters with directories, at the newest level.
+func formOnDisk(t *testing.T, n int) *cluster {
+	t.Helper()
+	c := newCluster(t, nil)
+	for range n {
+		c.add(t.TempDir())
+	}
+	c.bootstrap()
+	c.put(nil, "formed")
+	c.name(c.leader(), catalog.Lineage{1})
+	c.put(nil, "named")
+	c.expect(c.members, "named")
+	return c
+}
+
+// stop closes members.
+func (c *cluster) stop(members ...*member) {
+	c.t.Helper()
+	for _, m := range members {
+		if err := m.Close(); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// strandLeader isolates the leader, gives it 60 entries that are never committed, and stops it.
+func (c *cluster) strandLeader() *member {
+	c.t.Helper()
+	for {
+		old := c.leader()
+		before := old.LastIndex()
+		c.isolate(old, true)
+		var writes sync.WaitGroup
+		for _, k := range keys("never", 60) {
+			writes.Go(func() { _, _ = old.Apply(within(c.t), set(k)) }) // all fail
+		}
+		writes.Wait()
+		stranded := old.LastIndex() >= before+60
+		if stranded {
+			c.stop(old)
+		}
+		c.isolate(old, false)
+		if stranded { // on a busy machine it may step down sooner
+			return old
+		}
+	}
+}
+
+// expectNot fails if a member holds a key.
+func (c *cluster) expectNot(on []*member, key string) {
+	c.t.Helper()
+	for _, m := range on {
+		if p, _ := m.state.Snapshot().Pair(key); p != nil {
+			c.t.Errorf("member %s has key %s", m.cfg.ID, key)
+		}
+	}
+}

@@ -55,7 +55,7 @@ type Config struct {
 	// DiskTimeout is how long a write of log, term or vote may take before this replica
 	// withdraws: it breaks off all contact until the write returns, so that another
 	// member can take over. Less finds a hanging disk sooner and takes a slow one for
-	// hanging more often. 0: 1.5 s.
+	// hanging more often. A disk that is slow all the time gets longer. 0: 1.5 s.
 	DiskTimeout time.Duration
 	// SnapshotInterval is how often the number of log entries is compared with SnapshotThreshold. 0: 30 s.
 	SnapshotInterval time.Duration
@@ -123,10 +123,6 @@ func (c Config) withDefaults() (Config, error) {
 // missing to that is for clocks that do not run at the same speed.
 func (c Config) lease() time.Duration { return c.HeartbeatTimeout * 4 / 5 }
 
-// commitTimeout is how often followers that are sent nothing else hear the commit index. They
-// hear of most commits by a nudge; each message costs some 50 µs on both ends.
-const commitTimeout = 500 * time.Millisecond
-
 // raft returns the library's view of the configuration.
 func (c Config) raft(logger hclog.Logger) *raft.Config {
 	rc := raft.DefaultConfig()
@@ -134,7 +130,6 @@ func (c Config) raft(logger hclog.Logger) *raft.Config {
 	rc.Logger = logger
 	rc.HeartbeatTimeout = c.HeartbeatTimeout
 	rc.ElectionTimeout = c.HeartbeatTimeout + kick // never less than the former, see lookAtClock
-	rc.CommitTimeout = commitTimeout
 	// Reads have a lease of their own. A leader need not resign before others may stand for election.
 	rc.LeaderLeaseTimeout = c.HeartbeatTimeout
 	// Raft counts entries, not bytes. See keepShort.

@@ -1,11 +1,14 @@
 package consensus
 
 import (
+	"bytes"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"muster/catalog"
@@ -117,4 +120,30 @@ func TestDamageOfOneOfThree(t *testing.T) {
 		written = append(written, append(names, "without "+name)...)
 		c.expect([]*member{m}, written...)
 	}
+}
+
+// A server loses entries that were never committed. Once it has caught up, it votes for a log that is shorter than its old one.
+func TestRepairOfUncommittedEntries(t *testing.T) {
+	c := formOnDisk(t, 3)
+	old := c.strandLeader()
+	segment := segmentOf(t, old.cfg.Dir)
+	data, err := os.ReadFile(segment)
+	if err != nil {
+		t.Fatal(err)
+	}
+	zeroFrom(t, segment, int64(bytes.Index(data, []byte(base64.StdEncoding.EncodeToString([]byte("never/"))))))
+	c.put([]*member{old}, "acknowledged")
+	c.start(old)
+	if !strings.Contains(old.log.String(), "has lost log entries") {
+		t.Fatal("the log was not repaired")
+	}
+	c.expect(c.members, "acknowledged")
+	until(t, "the server owes nothing", func() bool {
+		index, err := number(old.stores.Load().stable, disk.KeyOwed)
+		return err == nil && index == 0
+	})
+	gone := c.leader()
+	c.stop(gone)
+	c.put([]*member{gone}, "after")
+	c.expect(c.others(gone), "acknowledged", "after")
 }

@@ -24,6 +24,7 @@ type fsm struct {
 	admit     func(index uint64) error // asked before a snapshot is loaded; nil admits all
 	restoring func() bool              // a snapshot comes from Restore; nil: none does
 	applied   func()                   // called after the state has changed; may be nil
+	installed func(index uint64) error // called after a snapshot was loaded; may be nil
 	refusal   error                    // the last error of admit
 	written   func(index uint64) error // waits until an entry is on disk; may be nil
 	reached   func(position)           // told of the last entry that is in the state, before anybody gets the result; may be nil

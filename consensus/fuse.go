@@ -19,9 +19,10 @@ import (
 // the pages and report success next time. Raft by itself would stand for election
 // again and go on writing, so that later entries could be acknowledged on top of a hole.
 type fuse struct {
-	stores   func() *stores // those of now
-	watchdog *watchdog
-	blow     func(error) // called once, from the writing goroutine
+	stores    func() *stores // those of now
+	watchdog  *watchdog
+	blow      func(error) // called once, from the writing goroutine
+	wroteVote func()      // called after a term or a vote was written
 	// live is set once raft's goroutines use the store; see setOrQuit.
 	live atomic.Bool
 
@@ -77,7 +78,7 @@ func (f *fuse) write(op string, do func() error) error {
 	if err := f.blown(); err != nil {
 		return err
 	}
-	if err := f.watchdog.guard(do); err != nil {
+	if err := f.watchdog.measure(do); err != nil {
 		return f.burn(fmt.Errorf("%s: %w", op, err))
 	}
 	return nil
@@ -111,6 +112,7 @@ func (f *fuse) setOrQuit(do func() error) error {
 	if err != nil && f.live.Load() {
 		runtime.Goexit()
 	}
+	f.wroteVote()
 	return err
 }
 
@@ -119,13 +121,11 @@ func (f *fuse) Set(key, val []byte) error {
 	return f.setOrQuit(func() error { return f.stores().stable.Set(key, val) })
 }
 
-// SetUint64 implements raft.StableStore. Raft writes the term that it has just read at each start. That
+// SetUint64 implements raft.StableStore. Raft writes an unchanged term at each start and after each lost election. That
 // needs no write, and so a full disk does not keep it from starting.
 func (f *fuse) SetUint64(key []byte, val uint64) error {
-	if !f.live.Load() {
-		if known, err := f.stores().stable.GetUint64(key); err == nil && known == val {
-			return nil
-		}
+	if known, err := f.stores().stable.GetUint64(key); err == nil && known == val {
+		return nil
 	}
 	return f.setOrQuit(func() error { return f.stores().stable.SetUint64(key, val) })
 }
@@ -201,11 +201,4 @@ func (f *fuse) DeleteRange(first, last uint64) error {
 	}
 	f.mu.Unlock()
 	return f.write("truncate log", func() error { return f.stores().logs.DeleteRange(first, last) })
-}
-
-// IsMonotonic implements raft.MonotonicLogStore: raft must know whether the store
-// inside refuses gaps, or it would leave one after a restored snapshot.
-func (f *fuse) IsMonotonic() bool {
-	m, ok := f.stores().logs.(raft.MonotonicLogStore)
-	return ok && m.IsMonotonic()
 }

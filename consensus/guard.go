@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
@@ -12,8 +13,8 @@ type guard interface {
 	admit(raft.RPC) bool
 	// heed returns why raft must not get a message of a leader.
 	heed(raft.RPC) error
-	// stand returns why this server must not ask for votes with a log that ends at an index.
-	stand(last uint64) error
+	// stand returns why this server must not ask for votes with a log that ends at an entry.
+	stand(last position) error
 }
 
 // pass gives an incoming message to raft, unless the guard stops it. Vote requests wait elsewhere, so that
@@ -62,46 +63,64 @@ func (w *wire) DecodePeer(b []byte) raft.ServerAddress {
 	return w.NetworkTransport.DecodePeer(b)
 }
 
-// SetHeartbeatHandler implements raft.Transport. Heartbeats take a way of their own into raft.
-func (w *wire) SetHeartbeatHandler(handle func(raft.RPC)) {
-	w.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		if err := w.guard.heed(rpc); err != nil {
-			rpc.Respond(nil, err)
-			return
-		}
-		handle(rpc)
-	})
-}
-
 // stand implements guard.
-func (r *Replica) stand(last uint64) error { return r.ballot.stand(last) }
+func (r *Replica) stand(last position) error { return r.ballot.stand(last) }
 
-// heed implements guard. A leader whose log lacks an entry that is committed here has another history. Raft would delete
-// the entry from the log, but not from the state, and the servers would differ for good.
+// heed implements guard. A leader whose log lacks an entry that this server has applied has another history. Raft would delete
+// the entry from the log, but not from the state, and the servers would differ for good. If a majority has elected that
+// leader, this server goes into quarantine.
 func (r *Replica) heed(rpc raft.RPC) error {
-	if fork := r.fork.Load(); fork != nil {
-		return fork
+	leader, term, entries := leadersEntries(rpc)
+	if len(entries) == 0 {
+		return nil
 	}
+	<-r.launched // the state is complete then
 	m := r.raft.Load()
-	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
-	if !ok || m == nil || req.Term < m.CurrentTerm() {
+	if m == nil || term < m.CurrentTerm() {
 		return nil
 	}
 	commit := r.confirmedIndex(m)
-	index, term := req.PrevLogEntry, req.PrevLogTerm
-	if index >= commit { // the usual case. A conflict at the commit index itself shows with the next message
+	// Logs that agree on an entry agree on all before it, so the last one that is committed here decides.
+	entries = slices.DeleteFunc(entries, func(e position) bool { return e.index > commit })
+	if len(entries) == 0 || !r.contradicts(entries[len(entries)-1]) {
 		return nil
 	}
-	if len(req.Entries) > 0 {
-		index, term = req.Entries[0].Index, req.Entries[0].Term
-	}
-	var own raft.Log
-	if index == 0 || r.stores.Load().logs.GetLog(index, &own) != nil || own.Term == term {
-		return nil // what the log no longer has is in a snapshot
-	}
-	fork := &Separation{string(req.ID), fmt.Sprintf("the leader's log lacks entries from %d on, which are committed on this server up to %d", index, commit)}
-	if r.fork.CompareAndSwap(nil, fork) {
-		r.separate(fork.Peer, fork)
+	fork := &Separation{leader, fmt.Sprintf("the leader's log lacks entries from %d on, which are committed on this server up to %d", entries[len(entries)-1].index, commit)}
+	r.separate(fork.Peer, fork)
+	if r.isVoter(leader) {
+		r.Quarantine(fork)
+	} else { // a server that a recovery has removed: its next connection compares histories again
+		r.stream.hangUp("")
 	}
 	return fork
+}
+
+// leadersEntries returns the sender and the term of a leader's message, and the entries that it shows to be in the leader's log, in order.
+func leadersEntries(rpc raft.RPC) (leader string, term uint64, entries []position) {
+	switch req := rpc.Command.(type) {
+	case *raft.InstallSnapshotRequest:
+		return string(req.ID), req.Term, []position{{req.LastLogIndex, req.LastLogTerm}}
+	case *raft.AppendEntriesRequest:
+		if req.PrevLogEntry > 0 {
+			entries = append(entries, position{req.PrevLogEntry, req.PrevLogTerm})
+		}
+		for _, l := range req.Entries {
+			entries = append(entries, position{l.Index, l.Term})
+		}
+		return string(req.ID), req.Term, entries
+	}
+	return "", 0, nil
+}
+
+// contradicts reports whether this server has another entry in the place of a leader's.
+func (r *Replica) contradicts(entry position) bool {
+	var own raft.Log
+	found := r.entry(entry.index, &own) == nil
+	if found && own.Term == entry.term {
+		return false
+	}
+	if s := r.newestSnapshot(); entry.index <= s.Index {
+		return entry.term > s.Term // terms never fall along a log
+	}
+	return found
 }

@@ -141,7 +141,7 @@ func (r *Replica) handTo(ctx context.Context, m *raft.Raft, term uint64, to raft
 	r.wire.work.Go(func() { // a frozen server does not answer for callTime
 		told <- r.wire.TimeoutNow(to, address, &raft.TimeoutNowRequest{RPCHeader: r.header()}, &raft.TimeoutNowResponse{})
 	})
-	ctx, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, fmt.Errorf("server %s did not take over in time", to))
+	ctx, cancel := context.WithTimeoutCause(ctx, r.electionTimeout(), fmt.Errorf("server %s did not take over in time", to))
 	defer cancel()
 	var refusal error
 	err := poll(ctx, func() bool {

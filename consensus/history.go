@@ -3,6 +3,7 @@ package consensus
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"muster/catalog"
 
@@ -65,7 +66,15 @@ func (r *Replica) judge(peer card) (own card, apart *Separation) {
 	own = r.card()
 	apart = compare(own, peer)
 	r.separate(peer.ID, apart)
+	if apart != nil && overruled(own, peer) && r.isVoter(peer.ID) {
+		r.Quarantine(fmt.Errorf("the other servers elected a leader without the restore that this server holds (history %.8s)", own.History.Lineage))
+	}
 	return own, apart
+}
+
+// isVoter reports whether a server has a vote in this server's configuration.
+func (r *Replica) isVoter(id string) bool {
+	return slices.ContainsFunc(r.Servers(), func(s Server) bool { return s.ID == id && s.Voter })
 }
 
 // separate notes that a peer must be kept apart from this server, or with nil that it need not.
@@ -101,14 +110,6 @@ func (r *Replica) Separations() []Separation {
 		all = append(all, s)
 	}
 	return all
-}
-
-// Fork returns why this server follows no leader: it holds committed entries that the leader lacks. "" if it follows.
-func (r *Replica) Fork() string {
-	if fork := r.fork.Load(); fork != nil {
-		return fork.Reason
-	}
-	return ""
 }
 
 // SetAside has this replica refuse fresh reads and writes for a reason, and serve them again with nil. The agent calls it when most servers

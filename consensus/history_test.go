@@ -37,28 +37,50 @@ func TestCompareHistories(t *testing.T) {
 }
 
 func TestBallot(t *testing.T) {
+	committed := position{index: 50, term: 3}
 	for _, tc := range []struct {
-		name        string
-		told, floor uint64 // committed, as a leader said and as the survey found
-		term        uint64 // as the survey found
-		last        uint64 // of the voter's log
-		candidate   request
-		want        string
+		name      string
+		term      uint64   // of the other servers at the start
+		last      position // of the voter's log
+		candidate request
+		want      string
 	}{
-		{name: "complete candidate", floor: 50, last: 50, term: 3, candidate: request{term: 4, last: 50}},
-		{name: "candidate lacks what the survey found", floor: 50, last: 10, candidate: request{term: 4, last: 49}, want: "50 is committed"},
-		{name: "candidate lacks what a leader told", told: 50, last: 10, candidate: request{term: 4, last: 49}, want: "50 is committed"},
-		{name: "voter may have forgotten its vote", floor: 50, last: 10, term: 4, candidate: request{term: 4, last: 60}, want: "may have voted in term 4"},
-		{name: "but not in a new term", floor: 50, last: 10, term: 4, candidate: request{term: 5, last: 60}},
+		{name: "complete candidate", term: 3, last: committed, candidate: request{4, committed}},
+		{name: "short log of the same term", last: position{10, 3}, candidate: request{4, position{49, 3}}, want: "50 is committed"},
+		{name: "short log of an earlier term", last: position{10, 2}, candidate: request{4, position{49, 2}}, want: "50 is committed"},
+		{name: "short log of a later term", last: position{10, 2}, candidate: request{5, position{20, 4}}},
+		{name: "voter may have forgotten its vote", term: 4, last: position{10, 3}, candidate: request{4, position{60, 3}}, want: "may have voted in term 4"},
+		{name: "but not in a new term", term: 4, last: position{10, 3}, candidate: request{5, position{60, 3}}},
 	} {
-		b := newBallot(func() uint64 { return tc.told })
-		b.learn(tc.floor, tc.term)
+		b := newBallot()
+		b.require("peer", committed)
+		b.require("lagging peer", position{5, 1})
+		b.sawTerm(tc.term)
 		err := b.refuse(tc.candidate, tc.last)
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
 		}
-		if floor := max(tc.told, tc.floor); (b.stand(floor) == nil) != true || (b.stand(floor-1) == nil) != (floor == 0) {
-			t.Errorf("%s: it may stand for election without all that is committed", tc.name)
+		if err := b.stand(tc.candidate.last); (err != nil) != strings.Contains(tc.want, "is committed") {
+			t.Errorf("%s: may the candidate stand? %v", tc.name, err)
+		}
+	}
+}
+
+func TestOverruled(t *testing.T) {
+	before := catalog.History{Level: 1, Lineage: catalog.Lineage{1}}
+	restored := card{History: before.Branch(catalog.Lineage{2}, 300), Commit: 300, CommitTerm: 2, Term: 3}
+	for _, tc := range []struct {
+		name string
+		peer card
+		want bool
+	}{
+		{"leader of a later term without the restore", card{History: before, Term: 3, Leads: true}, true},
+		{"its follower", card{History: before, Term: 3, Leader: true}, false},
+		{"leader from before the restore", card{History: before, Term: 1, Leads: true}, false},
+		{"leader of another cluster", card{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}, Term: 9, Leads: true}, false},
+	} {
+		if got := overruled(restored, tc.peer); got != tc.want {
+			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
 		}
 	}
 }
@@ -197,6 +219,7 @@ func TestLostEntriesComeBack(t *testing.T) {
 		s := holder.Separations()
 		return len(s) > 0 && strings.Contains(s[0].Reason, "which are committed on this server")
 	})
+	until(t, "the holder is in quarantine", func() bool { return holder.Quarantined() != nil })
 	expectKeys(t, holder.state, keys("b", 50)...)
 	c.put([]*member{holder}, "on they go")
 }

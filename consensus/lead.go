@@ -38,13 +38,6 @@ func (r *Replica) watch(m *raft.Raft) {
 	for {
 		select {
 		case leading := <-m.LeaderCh():
-			r.pace(m, leading)
-			if leading {
-				select {
-				case r.elected <- struct{}{}:
-				default:
-				}
-			}
 			r.silence.Reset(r.cfg.HeartbeatTimeout)
 			// The channel holds the latest change only; after a quick loss and gain
 			// it is true twice, and the term tells that the barrier is due again.
@@ -69,7 +62,8 @@ func (r *Replica) watch(m *raft.Raft) {
 		case <-tick.C:
 			tick.Again()
 			r.silence.Reset(r.attend(m)) // turns may have changed
-			r.pace(m, m.State() == raft.Leader)
+			r.watchDisk(m)
+			r.regain(m)
 			r.catchUp(m)
 			r.follow(m)
 		case <-r.failed:
@@ -127,7 +121,7 @@ func (r *Replica) withdraw(stalled bool) {
 	switch {
 	case r.paused() != nil: // the disk answered: that it is full
 	case stalled:
-		r.log.Error("disk does not answer: this server withdraws from the cluster until it does", "limit", r.cfg.DiskTimeout)
+		r.log.Error("disk does not answer: this server withdraws from the cluster until it does", "dir", r.cfg.Dir, "limit", r.watchdog.limit())
 	default:
 		r.log.Warn("disk answers again: this server rejoins the cluster")
 	}

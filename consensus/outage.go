@@ -12,15 +12,14 @@ import (
 // outages tells once of a member that does not answer, and once when it does again. Raft
 // would say so at each try, of which there are several a second.
 type outages struct {
-	log  *slog.Logger
-	back chan struct{} // gets a value when a member answers again
+	log *slog.Logger
 
 	mu  sync.Mutex
 	out map[raft.ServerID]bool
 }
 
 func newOutages(log *slog.Logger) *outages {
-	return &outages{log: log, back: make(chan struct{}, 1), out: map[raft.ServerID]bool{}}
+	return &outages{log: log, out: map[raft.ServerID]bool{}}
 }
 
 // note takes down what became of a message to a member.
@@ -29,10 +28,6 @@ func (o *outages) note(id raft.ServerID, addr raft.ServerAddress, err error) {
 	case err == nil:
 		if o.turned(id, false) {
 			o.log.Info("server answers again", "id", string(id), "address", string(addr))
-			select {
-			case o.back <- struct{}{}:
-			default:
-			}
 		}
 	case errors.Is(err, errStalled), errors.Is(err, raft.ErrTransportShutdown), errors.Is(err, net.ErrClosed):
 		// the fault is on this side: the replica has withdrawn, or is about to stop
@@ -41,13 +36,6 @@ func (o *outages) note(id raft.ServerID, addr raft.ServerAddress, err error) {
 			o.log.Warn("server does not answer", "id", string(id), "address", string(addr), "error", err)
 		}
 	}
-}
-
-// any reports whether some member does not answer.
-func (o *outages) any() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return len(o.out) > 0
 }
 
 // turned sets whether a member is out and reports whether that is new.

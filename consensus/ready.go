@@ -16,12 +16,14 @@ func (r *Replica) Loaded() bool { return r.ready.Load() || r.recalled.Load() }
 
 var errNotLoaded = errors.New("the catalog is still being loaded, try again")
 
-// heard is told of the commit index in each message of a leader, before raft acts on it.
-func (r *Replica) heard(commit uint64) {
+// heard records the commit index in each message of a leader, before raft acts on it.
+func (r *Replica) heard(req *raft.AppendEntriesRequest) {
+	commit := req.LeaderCommitIndex
 	if commit == 0 {
 		return
 	}
 	r.told.Store(commit)
+	r.ballot.require(string(req.ID), position{commit, req.Term})
 	if r.currency.heard(commit, r.held()) && r.ready.Load() {
 		return
 	}

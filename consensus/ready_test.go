@@ -1,6 +1,10 @@
 package consensus
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
 
 // The log comes to a new member in pieces; none but the last makes it whole.
 func TestReadyOnlyWhenWhole(t *testing.T) {
@@ -52,8 +56,8 @@ func TestCatchUp(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			r.ready.Store(false)
 			r.goal.Store(0)
-			r.heard(tc.goal)
-			r.heard(tc.goal + 100) // the first counts
+			r.heard(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal})
+			r.heard(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal + 100}) // the first counts
 			if tc.goal == 0 {
 				r.goal.Store(0)
 			}
@@ -75,11 +79,11 @@ func TestBehind(t *testing.T) {
 	if n := r.Behind(); n != 0 {
 		t.Errorf("a leader that has applied all is behind by %d", n)
 	}
-	r.heard(state.Applied() + 100) // as from another leader
+	r.heard(&raft.AppendEntriesRequest{LeaderCommitIndex: state.Applied() + 100}) // as from another leader
 	if n := r.Behind(); n != 100 {
 		t.Errorf("behind by %d, want 100", n)
 	}
-	r.heard(1)
+	r.heard(&raft.AppendEntriesRequest{LeaderCommitIndex: 1})
 	if n := r.Behind(); n != 0 {
 		t.Errorf("behind by %d what was committed long ago", n)
 	}

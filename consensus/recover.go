@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"muster/catalog"
-	"muster/consensus/disk"
 
 	"github.com/hashicorp/raft"
 )
@@ -62,13 +61,18 @@ func recoverCluster(cfg Config, s *stores) error {
 	return nil
 }
 
-// keyRecovered holds the lineage that the last recovery began, so that a crash in the midst of one does not begin another.
-const keyRecovered = "muster/recovered"
+// A recovery raises the index. The lost servers may have given out higher indexes than the survivors have seen, and
+// clients compare indexes in blocking queries. At 20,000 writes a second, recoveryGap entries take a year and a half.
+//
+// Each survivor raises its own index. termGap orders the results as raft orders logs: by term, then by index.
+// So the survivor that raft elects has the highest index, and the others install its snapshot.
+const (
+	recoveryGap = 1_000_000_000_000
+	termGap     = 1_000_000 // more than the uncommitted entries of a deposed leader
+)
 
-// cutGap is how far a recovery raises the index. The servers that were lost may have gone on for longer than those that
-// are left. Clients compare indexes of blocking queries, so no new index may be one that the lost servers have given out. At 20,000
-// writes a second it takes a year and a half to write that many entries.
-const cutGap = 1_000_000_000_000
+// recoveredIndex returns the index of the snapshot that replaces a log with this last entry.
+func recoveredIndex(last position) uint64 { return last.index + recoveryGap + last.term*termGap }
 
 // force replaces the raft state by a snapshot of all that it holds, with another configuration. The snapshot begins
 // a new history, because entries may be missing that only the lost servers had. Every server that is recovered with the same
@@ -86,28 +90,28 @@ func force(cfg Config, s *stores, c raft.Configuration) error {
 	if err != nil {
 		return err
 	}
-	h := state.Snapshot().History()
-	begun, err := note(s.stable, keyRecovered)
-	if err != nil {
-		return err
-	}
-	if begun == "" || begun != h.Lineage.String() {
+	if h := state.Snapshot().History(); !justRecovered(h, last, c) {
 		next := h.Branch(recovered(h.Lineage, c), last.index)
-		if err := s.stable.Set([]byte(keyRecovered), []byte(next.Lineage.String())); err != nil {
-			return err
-		}
-		last.index += cutGap
+		last.index = recoveredIndex(last)
 		if err := state.Continue(last.index, next); err != nil {
 			return err
 		}
-		if err := writeSnapshot(s.snapshots, state, last, c, cfg.Address); err != nil {
-			return err
-		}
 	}
-	if err := s.stable.Set([]byte(disk.KeyOwed), nil); err != nil { // what is lost now is lost for good
+	if err := writeSnapshot(s.snapshots, state, last, c, cfg.Address); err != nil {
 		return err
 	}
-	return clearLog(s.logs)
+	return trimLog(s.logs, last.index)
+}
+
+// justRecovered reports whether a state is the result of a recovery with the same members, and no entry has followed.
+// The agent crashed during that recovery, or the operator corrects an address. The history then stays, so that it remains
+// that of the other survivors.
+func justRecovered(h catalog.History, last position, c raft.Configuration) bool {
+	if len(h.Origins) == 0 {
+		return false
+	}
+	from := h.Origins[len(h.Origins)-1]
+	return h.Lineage == recovered(from.Lineage, c) && last.index == recoveredIndex(position{from.Index, last.term})
 }
 
 // replay loads the newest snapshot and all log entries into a state and returns the position of the last entry.
@@ -142,6 +146,9 @@ func replay(state *catalog.State, s *stores) (last position, err error) {
 		if err := s.logs.GetLog(index, &entry); err != nil {
 			return last, fmt.Errorf("log entry %d: %w", index, err)
 		}
+		if entry.Term < last.term {
+			break // uncommitted entries that a later leader's snapshot has superseded
+		}
 		if entry.Type == raft.LogCommand {
 			machine.Apply(&entry)
 		}
@@ -173,19 +180,6 @@ func writeSnapshot(to raft.SnapshotStore, state *catalog.State, at position, c r
 		return err
 	}
 	return fsmSnapshot{state.Snapshot()}.Persist(sink)
-}
-
-// clearLog removes all entries: a snapshot has them.
-func clearLog(logs raft.LogStore) error {
-	first, err := logs.FirstIndex()
-	if err != nil || first == 0 {
-		return err
-	}
-	last, err := logs.LastIndex()
-	if err != nil {
-		return err
-	}
-	return logs.DeleteRange(first, last)
 }
 
 // parsePeers reads a JSON list of peers. Errors name line and column.

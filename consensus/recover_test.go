@@ -1,8 +1,10 @@
 package consensus
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -142,4 +144,84 @@ func TestRecoveryFromLostQuorum(t *testing.T) {
 		}
 	}
 	c.expect([]*member{fresh}, append(keys("a", 50), "b")...)
+}
+
+// orderRecovery writes the same peers file for all survivors.
+func orderRecovery(t *testing.T, survivors ...*member) {
+	t.Helper()
+	var peers []peer
+	for _, m := range survivors {
+		peers = append(peers, peer{ID: m.cfg.ID, Address: m.cfg.Address})
+	}
+	text, err := json.Marshal(peers)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range survivors {
+		writePeers(t, m.cfg.Dir, string(text))
+	}
+}
+
+func TestSecondRecoveryKeepsWrites(t *testing.T) {
+	c := formOnDisk(t, 1)
+	m := c.members[0]
+	var written []string
+	lineages := map[catalog.Lineage]bool{}
+	for _, round := range []string{"a", "b", "c"} {
+		c.put(nil, keys(round, 20)...)
+		written = append(written, keys(round, 20)...)
+		// dd41eac left this mark after a recovery, and took it as a reason to skip the next snapshot.
+		if err := m.stores.Load().stable.Set([]byte("muster/recovered"), []byte(m.History().Lineage.String())); err != nil {
+			t.Fatal(err)
+		}
+		c.stop(m)
+		orderRecovery(t, m)
+		c.start(m)
+		c.leader()
+		expectKeys(t, m.state, written...)
+		lineages[m.state.Snapshot().Lineage()] = true
+	}
+	if len(lineages) != 3 {
+		t.Errorf("three recoveries began %d histories", len(lineages))
+	}
+}
+
+// One survivor recovers twice, first with a wrong address of the other. Both must still have one history.
+func TestRecoveryIsRepeated(t *testing.T) {
+	c := formOnDisk(t, 3)
+	c.stop(c.members...)
+	a, b := c.members[0], c.members[1]
+	orderRecovery(t, a, &member{cfg: Config{ID: b.cfg.ID, Address: "127.0.0.1:1", Dir: t.TempDir()}})
+	c.start(a)
+	first := a.state.Snapshot()
+	c.stop(a)
+	orderRecovery(t, a, b)
+	c.start(a)
+	if again := a.state.Snapshot(); again.Lineage() != first.Lineage() || again.Index != first.Index {
+		t.Errorf("history %s at %d, after the first recovery %s at %d", again.Lineage(), again.Index, first.Lineage(), first.Index)
+	}
+	if !slices.Contains(a.Peers(), b.cfg.Address) {
+		t.Errorf("peers are %v, without the corrected address %s", a.Peers(), b.cfg.Address)
+	}
+	c.start(b)
+	c.put(c.members[2:], "after")
+	c.expect([]*member{a, b}, "named", "after")
+}
+
+// Of two survivors, one has the longer log and the other the later term. The later term counts.
+func TestRecoveryComparesTerms(t *testing.T) {
+	c := formOnDisk(t, 3)
+	old := c.strandLeader()
+	c.put([]*member{old}, "acknowledged")
+	rest := c.others(old)
+	c.expect(rest, "acknowledged")
+	c.stop(rest...)
+	survivors := []*member{old, rest[0]}
+	orderRecovery(t, survivors...)
+	for _, m := range survivors {
+		c.start(m)
+	}
+	c.put(rest[1:], "after")
+	c.expect(survivors, "acknowledged", "after")
+	c.expectNot(survivors, "never/00000")
 }

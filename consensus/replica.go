@@ -42,14 +42,14 @@ type Replica struct {
 	contact  atomic.Int64          // when the state was current before this run of raft, in Unix nanoseconds
 	began    time.Time             // this run of raft; for watch
 	silence  *time.Timer           // fires when the leader has been silent for longer than patience; nil before Start
-	patience atomic.Int64          // nanoseconds
+	voteTime atomic.Int64          // nanoseconds that the last answered vote request took; 0 while there is a leader
+	launched chan struct{}         // closed when the first start of raft has ended
 
 	led      atomic.Uint64 // the term in which this replica leads and has applied all earlier terms; 0: none
 	handing  atomic.Int32  // hand-overs of leadership in which another server was told to take over
 	hasty    atomic.Uint64 // the last term in which one failed: that server may still be elected in spite of the lease
 	gate     gate          // shut during a hand-over
 	beacon   *beacon
-	elected  chan struct{}         // raft has made this replica the leader; for pulse
 	turned   chan struct{}         // the disk has stalled, or answers again
 	leaders  chan raft.Observation // of who leads
 	ready    atomic.Bool
@@ -61,10 +61,8 @@ type Replica struct {
 	said     bool          // what announce said last
 
 	history atomic.Pointer[catalog.History] // of the state, as kept on disk
-	fork    atomic.Pointer[Separation]      // this server holds committed entries that the cluster's leader lacks
 	aside   atomic.Pointer[error]           // see SetAside
 	ballot  *ballot
-	owed    uint64 // this server lost entries up to here when its log was repaired; 0: none
 	apartMu sync.Mutex
 	apart   map[string]Separation // by node id
 
@@ -103,10 +101,10 @@ func open(cfg Config, state *catalog.State, openStores func(hclog.Logger) (*stor
 	}
 	r := &Replica{
 		cfg: cfg, log: cfg.Logger, hc: bridge(cfg.Logger), state: state,
-		beacon: newBeacon(), elected: make(chan struct{}, 1), turned: make(chan struct{}, 1), leaders: make(chan raft.Observation, 16), progress: make(chan struct{}, 1),
+		beacon: newBeacon(), launched: make(chan struct{}), turned: make(chan struct{}, 1), leaders: make(chan raft.Observation, 16), progress: make(chan struct{}, 1),
 		leading: make(chan bool, 1), failed: make(chan struct{}), stop: make(chan struct{}), dead: make(chan struct{}),
 	}
-	r.apart, r.ballot = map[string]Separation{}, newBallot(r.told.Load)
+	r.apart, r.ballot = map[string]Separation{}, newBallot()
 	r.watchdog = newWatchdog(cfg.DiskTimeout, r.withdraw)
 	if cfg.Dir != "" {
 		if err := disk.PrivateDir(cfg.Dir); err != nil {
@@ -144,13 +142,12 @@ func open(cfg Config, state *catalog.State, openStores func(hclog.Logger) (*stor
 		return nil, errors.Join(err, r.release())
 	}
 	r.history.Store(history)
-	if r.owed, err = owed(s.stable); err != nil {
+	if err := r.ballot.loadLost(s.stable); err != nil {
 		return nil, errors.Join(err, r.release())
 	}
-	r.ballot.learn(r.owed, 0)
 	r.committed = openCommitted(cfg.Dir, cfg.Logger)
 	r.stream = newStream(cfg, r.refused, r)
-	r.fuse = &fuse{stores: r.stores.Load, watchdog: r.watchdog, blow: r.writeFailed, grown: make(chan struct{}, 1), limit: cfg.LogBytes}
+	r.fuse = &fuse{stores: r.stores.Load, watchdog: r.watchdog, blow: r.writeFailed, wroteVote: r.adaptElection, grown: make(chan struct{}, 1), limit: cfg.LogBytes}
 	r.fuse.writer = newWriter(r.fuse.store, r.hasFollowers)
 	if r.fuse.extent, err = extentOf(s.logs); err != nil {
 		return nil, errors.Join(fmt.Errorf("raft log of %s: %w", cfg.Dir, err), r.release())

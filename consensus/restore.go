@@ -149,6 +149,9 @@ func (f *fsm) load(rc io.ReadCloser) error {
 	if f.reached != nil {
 		f.reached(f.given)
 	}
+	if f.installed != nil {
+		return f.installed(index)
+	}
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -288,9 +289,7 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 		t.Fatalf("%d snapshots, %v", len(list), err)
 	}
 	// As right after a snapshot was installed: no log.
-	first, _ := f.Replica.stores.Load().logs.FirstIndex()
-	last, _ := f.Replica.stores.Load().logs.LastIndex()
-	if err := f.Replica.stores.Load().logs.DeleteRange(first, last); err != nil {
+	if err := trimLog(f.Replica.stores.Load().logs, math.MaxUint64); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dirs[f.cfg.ID], "snapshots", list[0].ID, "state.bin"), []byte("rubbish"), 0o600); err != nil {
@@ -318,4 +317,49 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.expect([]*member{f}, all...)
+}
+
+// An old leader's uncommitted entries reach past the snapshot that the next leader sends it.
+func TestUncommittedEntriesPastASnapshot(t *testing.T) {
+	c := formOnDisk(t, 3)
+	backup := dump(t, c.leader().state)
+	old := c.strandLeader()
+	if err := c.leader(old).Restore(within(t), bytes.NewReader(backup)); err != nil {
+		t.Fatal(err)
+	}
+	c.put([]*member{old}, "acknowledged")
+	c.start(old)
+	c.expect(c.members, "named", "acknowledged")
+	c.expectNot(c.members, "never/00000")
+}
+
+// A leader restores a backup and is cut off before the others have it. They go on without the backup.
+func TestRestoreThatOnlyTheLeaderHas(t *testing.T) {
+	for name, since := range map[string]int{"the cluster is behind the restore": 1, "the cluster has passed its index": 150} {
+		t.Run(name, func(t *testing.T) {
+			source := catalog.New()
+			if _, err := source.Apply(100, set("backup")); err != nil {
+				t.Fatal(err)
+			}
+			c := formOnDisk(t, 3)
+			old := c.leader()
+			c.isolate(old, true)
+			if err := old.Restore(within(t), bytes.NewReader(dump(t, source))); err == nil {
+				t.Fatal("the restore succeeded without a quorum")
+			}
+			c.expect([]*member{old}, "backup")
+			c.stop(old)
+			c.put([]*member{old}, keys("acknowledged", since)...)
+			c.isolate(old, false)
+			c.start(old)
+			until(t, "the old leader is in quarantine", func() bool { return old.Quarantined() != nil })
+			if old.Ready() {
+				t.Error("it is ready")
+			}
+			expectKeys(t, old.state, "backup")
+			c.restart(c.leader(old))
+			c.put([]*member{old}, "after")
+			c.expectNot(c.others(old), "backup")
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,7 +22,6 @@ func (r *Replica) attend(m *raft.Raft) time.Duration {
 		return limit
 	}
 	limit += time.Duration(turn) * r.cfg.HeartbeatTimeout / 5
-	r.patience.Store(int64(limit))
 	last := m.LastContact()
 	if last.Before(r.began) {
 		last = r.began
@@ -33,17 +33,6 @@ func (r *Replica) attend(m *raft.Raft) time.Duration {
 		r.log.Warn("election not hastened", "error", err)
 	}
 	return limit
-}
-
-// feel puts off the next look at the clock when a leader has sent a heartbeat: a timer that is put off in time wakes nobody.
-func (r *Replica) feel() {
-	m := r.raft.Load()
-	if m == nil || m.State() != raft.Follower {
-		return
-	}
-	if left := time.Duration(r.patience.Load()) - time.Since(m.LastContact()); left > 0 { // else it was one that raft refused
-		r.silence.Reset(left)
-	}
 }
 
 // turnOf is the place of a server among those with a vote that are not the leader, in the order of ids; -1 if it is not one of them.
@@ -70,15 +59,7 @@ const kick = time.Millisecond
 // lookAtClock makes raft compare the time of its last contact with the heartbeat timeout
 // now, as it does when that is lowered.
 func (r *Replica) lookAtClock(m *raft.Raft) error {
-	rc := m.ReloadableConfig()
-	set := rc.HeartbeatTimeout // see pace
-	for _, timeout := range []time.Duration{set + kick, set} {
-		rc.HeartbeatTimeout = timeout
-		if err := m.ReloadConfig(rc); err != nil {
-			return err
-		}
-	}
-	return nil
+	return errors.Join(r.setTimeouts(m, r.cfg.HeartbeatTimeout+kick), r.setTimeouts(m, r.cfg.HeartbeatTimeout))
 }
 
 // electAtOnce spares a cluster the wait for a leader that cannot exist: one with a

@@ -36,13 +36,13 @@ func TestLookAtClockHarmsNobody(t *testing.T) {
 	term := l.Term()
 	for _, m := range c.members {
 		raft := m.raft.Load()
-		before := raft.ReloadableConfig()
+		before := raft.ReloadableConfig().HeartbeatTimeout
 		for range 20 {
 			if err := m.lookAtClock(raft); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if raft.ReloadableConfig() != before {
+		if raft.ReloadableConfig().HeartbeatTimeout != before {
 			t.Error("the timing has changed")
 		}
 	}

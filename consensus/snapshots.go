@@ -38,10 +38,6 @@ func (r *Replica) shorten() error {
 		return nil
 	}
 	older := snapshots[len(snapshots)-1].Index
-	first, err := s.logs.FirstIndex()
-	if err != nil {
-		return err
-	}
 	last, err := s.logs.LastIndex()
 	if err != nil {
 		return err
@@ -50,10 +46,7 @@ func (r *Replica) shorten() error {
 	if last > r.cfg.TrailingLogs {
 		keep = max(keep, last-r.cfg.TrailingLogs+1)
 	}
-	if cut := min(keep-1, older); first > 0 && first <= cut {
-		return r.fuse.DeleteRange(first, cut)
-	}
-	return nil
+	return trimLog(r.fuse, min(keep-1, older))
 }
 
 // keepShort takes snapshots when they are due. Raft would look at the number of log entries
@@ -102,4 +95,27 @@ func (r *Replica) newestSnapshot() raft.SnapshotMeta {
 		return raft.SnapshotMeta{} // the next snapshot tells of an error
 	}
 	return *all[0]
+}
+
+// trimLog removes the entries up to the index of a stored snapshot.
+func trimLog(logs raft.LogStore, snapshot uint64) error {
+	first, err := logs.FirstIndex()
+	if err != nil || first == 0 || first > snapshot {
+		return err
+	}
+	last, err := logs.LastIndex()
+	if err != nil {
+		return err
+	}
+	return logs.DeleteRange(first, min(last, snapshot))
+}
+
+// installed trims the log after a snapshot has come from a leader or a restore. Later entries stay: raft remembers where
+// the log ends, and replaces entries only if it finds them. That is why the store does not claim to be a
+// [raft.MonotonicLogStore], whose whole log raft would delete here.
+func (r *Replica) installed(snapshot uint64) error {
+	if !r.fuse.live.Load() {
+		return nil // raft loads its own snapshot at the start
+	}
+	return trimLog(r.fuse, snapshot)
 }

@@ -20,7 +20,9 @@ func (r *Replica) Start() error {
 	}), r.log, r.heard, r.serves, r)
 	r.wire.hangUp, r.wire.last, r.wire.safe = r.stream.hangUp, r.LastIndex, r.fuse.writer.safe
 	r.silence = time.NewTimer(r.cfg.HeartbeatTimeout)
+	r.wire.voted = r.voted
 	m, err := r.launch()
+	close(r.launched)
 	if err != nil {
 		r.wire.Close()
 		return err
@@ -29,12 +31,7 @@ func (r *Replica) Start() error {
 	go r.keepAge()
 	r.watching.Go(func() { r.run(m) })
 	r.watching.Go(r.keepShort)
-	r.watching.Go(r.pulse)
-	r.watching.Go(r.welcome)
 	r.watching.Go(func() { r.survey(m) })
-	if r.owed > 0 {
-		r.watching.Go(r.regain)
-	}
 	return r.electAtOnce(m)
 }
 
@@ -71,7 +68,6 @@ func (r *Replica) launch() (*raft.Raft, error) {
 type lent struct {
 	*wire
 	begin func() // called when raft has loaded its state, before its goroutines start
-	felt  func() // called after each heartbeat
 }
 
 // Close implements raft.WithClose.
@@ -80,10 +76,7 @@ func (lent) Close() error { return nil }
 // SetHeartbeatHandler implements raft.Transport.
 func (l lent) SetHeartbeatHandler(handle func(raft.RPC)) {
 	l.begin()
-	l.wire.SetHeartbeatHandler(func(rpc raft.RPC) {
-		handle(rpc)
-		l.felt()
-	})
+	l.wire.SetHeartbeatHandler(handle)
 }
 
 // startRaft turns raft's panic over what it cannot load into an error.
@@ -100,7 +93,7 @@ func (r *Replica) startRaft() (m *raft.Raft, err error) {
 			err = fmt.Errorf("raft state of %s %w", r.cfg.Dir, errGap)
 		}
 	}()
-	transport := lent{r.wire, func() { r.fuse.live.Store(true) }, r.feel}
+	transport := lent{r.wire, func() { r.fuse.live.Store(true) }}
 	m, err = raft.NewRaft(r.cfg.raft(r.hc.Named("raft")), machine, r.fuse, r.fuse, r.stores.Load().snapshots, transport)
 	switch {
 	case err != nil && machine.refusal != nil:
@@ -117,7 +110,7 @@ func (r *Replica) machine() *fsm {
 	whole := complete(r.stores.Load())
 	return &fsm{
 		state: r.state, fail: r.fail, restoring: r.isRestoring,
-		committed: r.wire.committed, applied: r.keepHistory, written: r.fuse.writer.wait,
+		committed: r.wire.committed, applied: r.keepHistory, written: r.fuse.writer.wait, installed: r.installed,
 		admit: func(index uint64) error {
 			if r.fuse.live.Load() {
 				return nil // it comes from the leader

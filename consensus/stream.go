@@ -160,7 +160,7 @@ func (s *stream) cut() {
 	s.close(func(string) bool { return true })
 }
 
-// hangUp closes the connections that were dialed to a member, and so ends every call to it.
+// hangUp closes the connections that were dialed to a member, and so ends every call to it. "" closes the incoming ones.
 func (s *stream) hangUp(id string) {
 	s.close(func(to string) bool { return to == id })
 }

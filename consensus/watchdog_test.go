@@ -75,3 +75,30 @@ func TestOnStall(t *testing.T) {
 		}
 	})
 }
+
+func TestLimitFollowsTheDisk(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tc := range []struct {
+		name   string
+		writes []time.Duration
+		want   time.Duration
+	}{
+		{"fast", []time.Duration{ms, ms, ms}, 1500 * ms},
+		{"one stall at the start", []time.Duration{time.Minute, ms}, 1500 * ms},
+		{"two stalls", []time.Duration{ms, ms, ms, time.Minute, time.Minute}, 1500 * ms},
+		{"slow from the start", []time.Duration{400 * ms, 800 * ms}, 4 * time.Second},
+		{"has become slow", []time.Duration{ms, ms, ms, ms, ms, 400 * ms, 400 * ms, 400 * ms}, 4 * time.Second},
+		{"fast again", []time.Duration{400 * ms, 400 * ms, 400 * ms, ms, ms, ms}, 1500 * ms},
+		{"very slow", []time.Duration{time.Minute, time.Minute}, 30 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWatchdog(1500*ms, func(bool) {})
+			for _, takes := range tc.writes {
+				_ = w.measure(func() error { <-time.After(takes); return nil })
+			}
+			if got := w.limit(); got != tc.want {
+				t.Errorf("%s: the limit is %v, want %v", tc.name, got, tc.want)
+			}
+		})
+	}
+}

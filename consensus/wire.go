@@ -14,7 +14,7 @@ import (
 // reach, and spreads the news of commits faster than raft does.
 type wire struct {
 	*raft.NetworkTransport
-	heard func(commit uint64)                            // called with the commit index of each message that has one, before raft gets it
+	heard func(*raft.AppendEntriesRequest)               // called with each message of a leader, before raft gets it
 	leads func(term uint64, follower raft.ServerID) bool // whether this replica leads a term, and has that follower
 	guard guard
 
@@ -35,12 +35,13 @@ type wire struct {
 	hangUp func(id string)            // closes all connections to a member
 	last   func() uint64              // the last entry of the own log
 	safe   func(commit uint64) uint64 // how much of a commit others may hear
+	voted  func(took time.Duration)   // called when a server has granted its vote
 }
 
 // position is that of an entry in the log. Only the leader of a term makes entries of it.
 type position struct{ index, term uint64 }
 
-func newWire(t *raft.NetworkTransport, log *slog.Logger, heard func(uint64), leads func(uint64, raft.ServerID) bool, guard guard) *wire {
+func newWire(t *raft.NetworkTransport, log *slog.Logger, heard func(*raft.AppendEntriesRequest), leads func(uint64, raft.ServerID) bool, guard guard) *wire {
 	w := &wire{
 		guard:            guard,
 		NetworkTransport: t, outages: newOutages(log), heard: heard, leads: leads,
@@ -60,7 +61,7 @@ func (w *wire) relay() {
 		select {
 		case rpc := <-w.NetworkTransport.Consumer():
 			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-				w.heard(a.LeaderCommitIndex)
+				w.heard(a)
 			}
 			w.pass(rpc)
 		case <-w.done:
@@ -117,17 +118,21 @@ func (w *wire) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *r
 
 // RequestVote implements raft.Transport.
 func (w *wire) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := w.guard.stand(req.LastLogIndex); err != nil {
+	if err := w.guard.stand(position{req.LastLogIndex, req.LastLogTerm}); err != nil {
 		return err
 	}
+	sent := time.Now()
 	err := w.NetworkTransport.RequestVote(id, meant(id, addr), req, resp)
+	if err == nil && resp.Granted {
+		w.voted(time.Since(sent))
+	}
 	w.outages.note(id, addr, err)
 	return err
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (w *wire) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := w.guard.stand(req.LastLogIndex); err != nil {
+	if err := w.guard.stand(position{req.LastLogIndex, req.LastLogTerm}); err != nil {
 		return err
 	}
 	err := w.NetworkTransport.RequestPreVote(id, meant(id, addr), req, resp)

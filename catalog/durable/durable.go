@@ -54,6 +54,16 @@ func ReplaceBy(path string, write func(io.Writer) error) error {
 	return replaceBy(path, ownerOnly, write)
 }
 
+// ReplaceUnsynced is Replace without the wait for the disk. A crash of the process leaves the old data or the new.
+// A power cut may also leave a damaged file, so it is for files with a checksum that can be made again.
+func ReplaceUnsynced(path string, data []byte) error {
+	temp := filepath.Join(filepath.Dir(path), tempPrefix+filepath.Base(path))
+	if err := os.WriteFile(temp, data, ownerOnly); err != nil {
+		return err
+	}
+	return os.Rename(temp, path)
+}
+
 // ownerOnly is the mode that temporary files are made with.
 const ownerOnly = 0o600
 

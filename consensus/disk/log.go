@@ -129,7 +129,14 @@ func (l *Log) GetLog(index uint64, log *raft.Log) error {
 	if l.recent.get(index, log) {
 		return nil
 	}
-	err := l.WAL.GetLog(index, log)
+	first, err := l.FirstIndex()
+	switch {
+	case err != nil:
+	case index < first: // the wal still returns entries that were removed from the start of its last segment
+		err = raft.ErrLogNotFound
+	default:
+		err = l.WAL.GetLog(index, log)
+	}
 	if !errors.Is(err, raft.ErrLogNotFound) || l.snapshots == nil {
 		return err
 	}

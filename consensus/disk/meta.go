@@ -41,10 +41,12 @@ type metaStore struct {
 	dir string
 	log hclog.Logger
 
-	mu     sync.Mutex // guards writing
-	db     *bbolt.DB
-	facts  facts
-	stable atomic.Pointer[map[string][]byte] // what readers see
+	mu    sync.Mutex // guards writing
+	db    *bbolt.DB
+	facts facts
+	// voteTerm is the first half of a vote, which is written together with the second.
+	voteTerm []byte
+	stable   atomic.Pointer[map[string][]byte] // what readers see
 }
 
 // errNoMeta tells that term and vote are lost.
@@ -107,7 +109,7 @@ func expectNoSegments(dir string) error {
 // at any point leaves one file with all of them.
 func (m *metaStore) rewrite() error {
 	if m.facts.TxID > 0 {
-		if err := m.writeCopy(); err != nil {
+		if err := m.writeCopy(durable.Replace); err != nil {
 			return err
 		}
 	}
@@ -118,7 +120,7 @@ func (m *metaStore) rewrite() error {
 	if err := m.open(); err != nil {
 		return err
 	}
-	return m.update(func(*bbolt.Tx) error { return nil })
+	return m.update(durable.Replace, func(*bbolt.Tx) error { return nil })
 }
 
 func (m *metaStore) open() (err error) {
@@ -130,9 +132,12 @@ func (m *metaStore) open() (err error) {
 	return nil
 }
 
+// fileWriter replaces a file.
+type fileWriter func(path string, data []byte) error
+
 // update changes the database, then the copy. The caller has changed the facts. A copy that
 // cannot be written is only behind: the database counts while its transaction is newer.
-func (m *metaStore) update(change func(*bbolt.Tx) error) error {
+func (m *metaStore) update(write fileWriter, change func(*bbolt.Tx) error) error {
 	err := m.db.Update(func(tx *bbolt.Tx) error {
 		m.facts.TxID = tx.ID()
 		return change(tx)
@@ -140,13 +145,13 @@ func (m *metaStore) update(change func(*bbolt.Tx) error) error {
 	if err != nil {
 		return err
 	}
-	if err := m.writeCopy(); err != nil {
+	if err := m.writeCopy(write); err != nil {
 		m.log.Warn("copy of "+metadb.FileName+" is not written", "error", err)
 	}
 	return nil
 }
 
-func (m *metaStore) writeCopy() error {
+func (m *metaStore) writeCopy(write fileWriter) error {
 	file, err := os.ReadFile(filepath.Join(m.dir, metadb.FileName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -156,7 +161,7 @@ func (m *metaStore) writeCopy() error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(filepath.Join(m.dir, metaCopy), seal(data))
+	return write(filepath.Join(m.dir, metaCopy), seal(data))
 }
 
 func readCopy(path string) (facts, error) {
@@ -184,7 +189,7 @@ func (m *metaStore) CommitState(s types.PersistentState) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.facts.State = s
-	return m.update(func(tx *bbolt.Tx) error {
+	return m.update(durable.Replace, func(tx *bbolt.Tx) error {
 		return tx.Bucket([]byte(metadb.MetaBucket)).Put([]byte(metadb.MetaKey), data)
 	})
 }
@@ -194,25 +199,42 @@ func (m *metaStore) GetStable(key []byte) ([]byte, error) {
 	return bytes.Clone((*m.stable.Load())[string(key)]), nil
 }
 
-// SetStable implements types.MetaStore.
+// Raft stores a vote under these keys, in this order, and grants it after the second.
+const (
+	keyVoteTerm      = "LastVoteTerm"
+	keyVoteCandidate = "LastVoteCand"
+)
+
+// SetStable implements types.MetaStore. An election waits for these writes, so they cost few fsyncs: a vote is
+// one transaction, and the copy is not synced. After a power cut the copy may be old or empty, and the database counts.
 func (m *metaStore) SetStable(key, value []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	stable := maps.Clone(m.facts.Stable)
-	if stable == nil {
-		stable = map[string][]byte{}
-	}
-	stable[string(key)] = append([]byte{}, value...)
-	if value == nil {
-		delete(stable, string(key))
-	}
-	m.facts.Stable = stable
-	err := m.update(func(tx *bbolt.Tx) error {
-		b := tx.Bucket([]byte(metadb.StableBucket))
-		if value == nil {
-			return b.Delete(key)
+	changes := map[string][]byte{string(key): bytes.Clone(value)} // nil deletes
+	switch string(key) {
+	case keyVoteTerm:
+		m.voteTerm = bytes.Clone(value)
+		return nil
+	case keyVoteCandidate:
+		if m.voteTerm != nil {
+			changes[keyVoteTerm] = m.voteTerm
 		}
-		return b.Put(key, value)
+	}
+	stable := map[string][]byte{}
+	maps.Copy(stable, m.facts.Stable)
+	maps.Copy(stable, changes)
+	maps.DeleteFunc(stable, func(_ string, v []byte) bool { return v == nil })
+	m.facts.Stable = stable
+	err := m.update(durable.ReplaceUnsynced, func(tx *bbolt.Tx) (err error) {
+		b := tx.Bucket([]byte(metadb.StableBucket))
+		for k, v := range changes {
+			if v == nil {
+				err = errors.Join(err, b.Delete([]byte(k)))
+			} else {
+				err = errors.Join(err, b.Put([]byte(k), v))
+			}
+		}
+		return err
 	})
 	if err == nil {
 		m.stable.Store(&stable)
