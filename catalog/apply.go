@@ -48,7 +48,7 @@ func (s *State) ApplyAll(steps []Step) []Applied {
 			changes = append(changes, c)
 		}
 	}
-	s.publish(t.tables, func() { s.watches.tell(t.batch, t.touched) })
+	s.publish(t.tables, steps[len(steps)-1].Index, func() { s.watches.tell(t.batch, t.touched) })
 	s.advanceTo(steps[len(steps)-1].Index, changes)
 	zones.end()
 	return out

@@ -14,9 +14,11 @@ import (
 // record per row, then an end record with the number of rows and the SHA-256 of
 // every byte before the sum. A record is a table byte, a length and JSON.
 const (
-	persistMagic   = "muster\x00\x01" // the last byte is the format version
-	recordHead     = 1 + 4            // table and length
-	maxRecordBytes = 4 << 20          // far over any row; keeps a damaged length from taking all memory
+	persistMagic = "muster\x00\x01" // the last byte is the format version
+	recordHead   = 1 + 4            // table and length
+	// maxRecordBytes holds for writer and reader. It keeps a damaged length from taking all memory, and is over any row that
+	// commands of [MaxCommandBytes] can make together.
+	maxRecordBytes = 64 << 20
 )
 
 // recordKind is a table on disk. Values are for ever.

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"encoding/binary"
+	"fmt"
 	"hash"
 	"io"
 
@@ -44,7 +45,12 @@ func (p *persister) write(k recordKind, body func(*rowjson.Writer) error) {
 	if p.err = body(&p.ready); p.err != nil {
 		return
 	}
-	binary.BigEndian.PutUint32(p.ready.Data[start-4:], uint32(len(p.ready.Data)-start))
+	size := len(p.ready.Data) - start
+	if size > maxRecordBytes {
+		p.err = fmt.Errorf("row %d has %d bytes, the limit is %d", p.rows, size, maxRecordBytes)
+		return
+	}
+	binary.BigEndian.PutUint32(p.ready.Data[start-4:], uint32(size))
 	p.rows++
 	if p.sums != nil {
 		p.sums.row(p.ready.Data[start-recordHead:])

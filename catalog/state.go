@@ -60,7 +60,7 @@ func (s *State) Advance(index uint64) {
 func (s *State) commit(next *tables, index uint64, tell func()) {
 	s.recent.forget(next.batch)
 	s.noteDigest(next, index, true)
-	s.publish(next, tell)
+	s.publish(next, index, tell)
 	s.changes.Swap(newChanges(s.begun(index), s.keeps)).end()
 	s.zones.forget()
 	s.wake()
@@ -68,10 +68,10 @@ func (s *State) commit(next *tables, index uint64, tell func()) {
 
 // publish begins a commit, which keeps three promises by its order: who is woken by a watch
 // finds the new rows; who sees the new moment finds the watches fired, of what he
-// read before; who sees the index finds all of that.
-func (s *State) publish(next *tables, tell func()) {
+// read before; who sees the index finds all of that. An index that falls does so with the rows.
+func (s *State) publish(next *tables, index uint64, tell func()) {
 	was := s.current.Load()
-	s.current.Store(&Snapshot{tables: next, Index: was.Index, moment: was.moment})
+	s.current.Store(&Snapshot{tables: next, Index: min(was.Index, index), moment: was.moment})
 	tell()
 }
 

@@ -49,7 +49,7 @@ func expired(t *testing.T) context.Context {
 }
 
 func TestApplyErrors(t *testing.T) {
-	big := &catalog.SetKey{Key: []byte("k"), Value: make([]byte, maxCommandBytes)}
+	big := &catalog.SetKey{Key: []byte("k"), Value: make([]byte, catalog.MaxCommandBytes)}
 	for _, tc := range []struct {
 		name    string
 		replica func(*testing.T) *Replica

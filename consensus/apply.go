@@ -11,21 +11,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxCommandBytes is the largest command the log takes. Doors have tighter
-// limits; this one keeps a command from failing inside the log, which would look like a broken disk.
-const maxCommandBytes = 4 << 20
-
 // Apply commits a command and returns what it came to once it is on disk and
 // in the state. Errors of the command itself carry the catalog's codes. Any other
 // error is Unavailable: this replica does not lead, it stopped, or ctx ended before
 // the outcome was known; it wraps [catalog.ErrNothingWritten] or [catalog.ErrOutcomeUnknown].
 func (r *Replica) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
-	data, err := catalog.Encode(c)
+	data, err := catalog.EncodeEntry(c)
 	if err != nil {
 		return catalog.Result{}, err
-	}
-	if len(data) > maxCommandBytes {
-		return catalog.Result{}, catalog.Errorf(catalog.TooLarge, "command has %d bytes, the limit is %d", len(data), maxCommandBytes)
 	}
 	began := time.Now()
 	response, err := r.commit(ctx, data)

@@ -87,6 +87,9 @@ func appendSized(b []byte, value any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(text) > maxCard {
+		return nil, fmt.Errorf("a card of %d bytes, the limit is %d", len(text), maxCard)
+	}
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(text))), text...), nil
 }
 

@@ -13,8 +13,8 @@ import (
 	"muster/catalog/archive"
 )
 
-// maxSnapshotBytes is the largest archive that is taken in, as it is sent.
-const maxSnapshotBytes = 4 << 30
+// maxSnapshotBytes is the largest archive that is taken in, as it is sent. A state is text, so its archive is smaller than it.
+const maxSnapshotBytes = archive.MaxStateBytes
 
 // putSnapshot makes the archive that is the body the state of the cluster.
 func (s *Server) putSnapshot(r *request) (answer, error) {

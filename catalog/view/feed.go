@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"muster/catalog"
@@ -103,7 +104,7 @@ func (f *feed) follow(due bool) error {
 		list, head, ok := f.changes.Follow(f.at)
 		list = catalog.ForLevel(list, f.src.Level)
 		switch {
-		case !ok:
+		case !ok || slices.ContainsFunc(list, overlong):
 			if err := f.load(); err != nil {
 				return err
 			}
@@ -220,6 +221,12 @@ func (f *feed) datacenters() *catalog.Datacenters {
 		return nil
 	}
 	return f.src.Datacenters()
+}
+
+// overlong reports whether a step is too long for a message. A transaction can be, because each of its checks repeats the tags of its service.
+func overlong(c *catalog.Change) bool {
+	data, _ := c.Encode() // steps reports the error
+	return len(data) > maxMessageBytes-1<<10
 }
 
 // steps sends the steps that lead from f.at to the rows of head.

@@ -35,7 +35,7 @@ const (
 const (
 	headBytes       = 1 + 4 + 4 // kind, length, sum of kind, length and payload
 	maxFrameBytes   = 1 << 20   // of a payload
-	maxMessageBytes = 16 << 20  // in frames; the log takes no command longer than 4 MiB
+	maxMessageBytes = 16 << 20  // in frames
 )
 
 // errInvalid marks what no honest Serve sends. The stream cannot be gone on with.

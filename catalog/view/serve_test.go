@@ -241,6 +241,28 @@ type wrapped struct{ http.ResponseWriter }
 
 func (w wrapped) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
+// A step that no message holds is replaced by the rows that it leads to.
+func TestOverlongStep(t *testing.T) {
+	state := filled(t, 1)
+	var batch catalog.Batch
+	for i := range 3 {
+		node := catalog.Node{Name: fmt.Sprint("big", i), Address: "10.0.0.1", Meta: map[string]string{"m": strings.Repeat("<", maxMessageBytes/16)}}
+		batch.Commands = append(batch.Commands, &catalog.Register{Node: node})
+	}
+	add(t, state, &batch)
+	near, far := net.Pipe()
+	defer near.Close()
+	go func() { _ = Serve(t.Context(), far, newServer("a", state).source(), 1); far.Close() }()
+	in := newFrames(near)
+	err := in.begin()
+	for k := kindStatus; err == nil && k != kindSnapshotEnd; {
+		k, _, err = in.next()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestLongMessages sends a step that no frame holds, and more steps than one message does.
 func TestLongMessages(t *testing.T) {
 	state := filled(t, 1)

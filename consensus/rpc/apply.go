@@ -137,10 +137,7 @@ func (w *write) encode() error {
 	if w.encoded != nil {
 		return nil
 	}
-	data, err := catalog.Encode(w.command)
-	if err == nil && len(data) > maxCommandBytes {
-		err = catalog.Errorf(catalog.TooLarge, "command has %d bytes, the limit is %d", len(data), maxCommandBytes)
-	}
+	data, err := catalog.EncodeEntry(w.command)
 	w.encoded = data
 	return err
 }

@@ -74,7 +74,7 @@ func (p passage) around(req *http.Request, neighbours []string) (*http.Response,
 	var whole []byte // of a short body, for the next neighbour
 	switch {
 	case unread(req):
-	case req.ContentLength > 0 && req.ContentLength <= maxCommandBytes:
+	case req.ContentLength > 0 && req.ContentLength <= catalog.MaxCommandBytes:
 		var err error
 		if whole, err = io.ReadAll(req.Body); err != nil {
 			cancel()

@@ -120,11 +120,11 @@ func (s *Server) away() (bool, string) {
 	return leader != s.cfg.Address && !s.cfg.Member.IsLeader(), leader
 }
 
-// readCommand reads a body of at most maxCommandBytes.
+// readCommand reads a body of at most catalog.MaxCommandBytes.
 func readCommand(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxCommandBytes))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, catalog.MaxCommandBytes))
 	if _, over := errors.AsType[*http.MaxBytesError](err); over {
-		return nil, catalog.Errorf(catalog.TooLarge, "command is over the limit of %d bytes", maxCommandBytes)
+		return nil, catalog.Errorf(catalog.TooLarge, "command is over the limit of %d bytes", catalog.MaxCommandBytes)
 	}
 	if err != nil {
 		return nil, nothing.err("the command did not arrive whole: " + err.Error())

@@ -33,7 +33,7 @@ func TestServerAnswers(t *testing.T) {
 		{name: "apply without a leader", method: "POST", path: pathApply, body: encoded(t, set("k")), leader: -1, status: 200, want: reply{Effect: elsewhere}},
 		{name: "no command", method: "POST", path: pathApply, body: "", status: 200, want: reply{outcome: outcome{Code: catalog.Invalid, Text: "too few"}}},
 		{name: "command of another version", method: "POST", path: pathApply, body: "\x09\x01{}", status: 200, want: reply{outcome: outcome{Code: catalog.Invalid, Text: "version 9"}}},
-		{name: "large command", method: "POST", path: pathApply, body: strings.Repeat("x", maxCommandBytes+1), status: 200, want: reply{outcome: outcome{Code: catalog.TooLarge, Text: "limit"}}},
+		{name: "large command", method: "POST", path: pathApply, body: strings.Repeat("x", catalog.MaxCommandBytes+1), status: 200, want: reply{outcome: outcome{Code: catalog.TooLarge, Text: "limit"}}},
 		{name: "bad wait", method: "POST", path: pathApply, body: encoded(t, set("k")), wait: "soon", status: 200, want: reply{outcome: outcome{Code: catalog.Invalid, Text: "soon"}}},
 		{name: "a token", method: "POST", path: pathApply, body: encoded(t, &catalog.ChangeACL{Checked: true}), status: 200, want: reply{outcome: outcome{Code: catalog.Denied, Text: "disabled"}}},
 		{name: "a token in a batch", method: "POST", path: pathApply, body: encoded(t, &catalog.Once{Command: &catalog.Batch{Commands: []catalog.Command{set("k"), &catalog.ChangeACL{}}}}),

@@ -152,7 +152,7 @@ func TestCancelTravels(t *testing.T) {
 
 func TestTooLarge(t *testing.T) {
 	c := newCluster(t, 2)
-	huge := &catalog.SetKey{Key: []byte("k"), Value: make([]byte, maxCommandBytes)}
+	huge := &catalog.SetKey{Key: []byte("k"), Value: make([]byte, catalog.MaxCommandBytes)}
 	if _, err := c.agent(c.nodes[1]).Apply(within(t), huge); catalog.CodeOf(err) != catalog.TooLarge {
 		t.Error(err)
 	}

@@ -28,8 +28,6 @@ const relayParam = "relay"
 const waitHeader = "Muster-Wait"
 
 const (
-	// maxCommandBytes is the largest encoded command, the same that a replica takes.
-	maxCommandBytes = 4 << 20
 	// maxReplyBytes is the largest reply that is read: a batch has tens of thousands of short outcomes at most.
 	maxReplyBytes = 8 << 20
 )
@@ -93,6 +91,9 @@ func (o outcome) err() error {
 // replyTo is the reply to a write.
 func replyTo(res catalog.Result, err error) reply {
 	r := reply{outcome: outcomeOf(res.OK, err), Effect: effectOf(err), Data: res.Data}
+	if len(r.Data) > maxReplyBytes-1<<10 {
+		r.Data = nil // the caller could not read the reply; it treats the result as lost, and the write as done
+	}
 	for _, o := range res.Batch {
 		r.Batch = append(r.Batch, outcomeOf(o.OK, o.Err))
 	}
