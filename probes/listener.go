@@ -17,7 +17,9 @@ import (
 const (
 	// listenerPoll is how often listening sockets are looked up. The kernel can also report closed
 	// sockets as events, but that slows down every TCP connection of the host.
-	listenerPoll = 125 * time.Millisecond
+	listenerPoll = 200 * time.Millisecond
+	// lookupRetry is the pause after a lookup that failed.
+	lookupRetry = 30 * time.Second
 	// hostAddressesFor is how long the list of this host's addresses is cached.
 	hostAddressesFor = 10 * time.Second
 )
@@ -41,7 +43,8 @@ type listeners struct {
 	mu        sync.Mutex
 	timer     *time.Timer // of the next poll; nil: there are no targets
 	table     socketTable
-	broken    bool // the last lookup failed
+	broken    bool      // the last lookup failed
+	retryAt   time.Time // if broken
 	targets   map[netip.AddrPort]*target
 	polled    []netip.AddrPort // the keys of targets; nil: not listed since they changed
 	ids       []socketID       // buffer for the lookup of polled
@@ -103,11 +106,15 @@ func (l *listeners) close() {
 
 // refresh looks up targets, and notifies the watches of those whose socket changed. mu is held.
 func (l *listeners) refresh(addresses []netip.AddrPort, ids []socketID) {
+	if l.broken && time.Now().Before(l.retryAt) {
+		return
+	}
 	err := l.table.lookup(addresses, ids)
 	if err != nil && !l.broken {
 		l.log.Warn("cannot look up listening sockets, so checks notice a stopped service only at their interval", "error", err)
 	}
 	if l.broken = err != nil; l.broken {
+		l.retryAt = time.Now().Add(lookupRetry)
 		return
 	}
 	for i, at := range addresses {
@@ -193,11 +200,11 @@ func (w *listenerWatch) dialing(address string) {
 	}
 	if l.targets[at] == nil {
 		l.targets[at], l.polled = &target{watches: map[*listenerWatch]bool{}}, nil
+		l.refresh([]netip.AddrPort{at}, make([]socketID, 1))
 	}
 	if l.timer == nil {
 		l.timer = time.AfterFunc(listenerPoll, l.poll)
 	}
-	l.refresh([]netip.AddrPort{at}, make([]socketID, 1))
 	l.targets[at].watches[w], w.dialed[at] = true, true
 }
 
@@ -229,9 +236,13 @@ func (w *listenerWatch) probed(saw catalog.Status) {
 			w.drop(at)
 		}
 	}
-	if succeeded(saw) {
-		w.hidden = !w.visible() && len(w.changed) == 0 // else it closed during the probe
+	if !succeeded(saw) || len(w.dialed) == 0 {
+		return
 	}
+	if !w.visible() { // the socket may have opened since the last poll
+		w.all.refresh(slices.Collect(maps.Keys(w.dialed)), make([]socketID, len(w.dialed)))
+	}
+	w.hidden = !w.visible() && len(w.changed) == 0 // a waiting signal: it closed during the probe
 }
 
 // close stops watching.

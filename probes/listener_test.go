@@ -86,12 +86,12 @@ func TestListenerTranscripts(t *testing.T) {
 		steps               []step
 	}{
 		{"a healthy service gets no extra probe", 1, 1, []step{{1, P, 55 * time.Second, P, 0}}},
-		{"killed and restarted", 1, 1, []step{{0, C, 150 * ms, C, 1}, {0, C, 40 * time.Second, C, 0}, {2, P, 150 * ms, P, 1}, {2, P, 50 * time.Second, P, 0}}},
+		{"killed and restarted", 1, 1, []step{{0, C, 210 * ms, C, 1}, {0, C, 40 * time.Second, C, 0}, {2, P, 210 * ms, P, 1}, {2, P, 50 * time.Second, P, 0}}},
 		{"the probe decides", 1, 1, []step{{0, P, time.Second, P, 1}}},
 		{"listens before it is ready", 1, 1, []step{{0, C, time.Second, C, 1}, {2, C, 20 * time.Second, C, 81}, {2, P, 260 * ms, P, 1}, {2, P, 50 * time.Second, P, 0}}},
 		{"never gets ready", 1, 1, []step{{2, C, 31 * time.Second, C, 121}, {2, C, 25 * time.Second, C, 0}}},
 		{"dies while it starts", 1, 1, []step{{2, C, time.Second, C, 5}, {0, C, 40 * time.Second, C, 2}}},
-		{"replaced between two lookups", 1, 1, []step{{2, C, 150 * ms, C, 1}, {3, P, 150 * ms, P, 1}}},
+		{"replaced between two lookups", 1, 1, []step{{2, C, 210 * ms, C, 1}, {3, P, 210 * ms, P, 1}}},
 		{"failures count an interval apart", 3, 1, []step{
 			{0, C, time.Second, P, 1}, {2, C, time.Second, P, 5}, {0, C, time.Second, P, 2}, {3, C, 116 * time.Second, P, 123}, {3, C, 2 * time.Second, C, 1}}},
 		{"successes count an interval apart", 1, 2, []step{
@@ -147,6 +147,24 @@ func TestListenerStates(t *testing.T) {
 	}
 }
 
+func TestFailedLookupIsRetriedSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &fakeHost{status: catalog.Passing, sockets: []socketID{1}, err: errors.ErrUnsupported}
+		r := h.run(t, tcpCheck("c", time.Second))
+		pass(lookupRetry)
+		if _, lookups := h.counts(); lookups != 1 {
+			t.Errorf("%d lookups in %v", lookups, lookupRetry)
+		}
+		h.mu.Lock()
+		h.err = nil
+		h.mu.Unlock()
+		pass(lookupRetry)
+		if got := r.Listener("c"); got != catalog.ListenerWatched {
+			t.Errorf("listener %q after the lookup works again", got)
+		}
+	})
+}
+
 func TestListenerOff(t *testing.T) {
 	r := newRunner(t, &owner{}, nil, nil)
 	r.pretend(scripted("P"))
@@ -161,6 +179,8 @@ func TestSocketsOfOneGroupCauseNoProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &fakeHost{status: catalog.Passing, sockets: []socketID{1, 2, 3}}
 		h.run(t, tcpCheck("c", time.Hour))
+		pass(time.Second) // each socket is news once
+		h.counts()
 		pass(time.Minute)
 		if probes, _ := h.counts(); probes != 0 {
 			t.Errorf("%d extra probes", probes)

@@ -25,7 +25,7 @@ const (
 	// patience bounds every wait for an instance to come or go.
 	patience = 20 * time.Second
 	// outOfStep bounds a random pause, so that deaths and starts fall anywhere between two lookups of the sockets.
-	outOfStep = 125 * time.Millisecond
+	outOfStep = 200 * time.Millisecond
 	// afterwards is how long an instance that is out must stay out.
 	afterwards = 30 * time.Millisecond
 )
