@@ -1,6 +1,9 @@
 package catalog
 
 import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"slices"
 	"sort"
 	"sync"
@@ -29,6 +32,17 @@ func (d Digest) Comparable(other Digest) bool {
 // the last restore, the last change of level, or more than 16,384 changes ago. Servers apply entries in batches of their own and at their own
 // pace, so while writes go on they are rarely at the same index together.
 func (s *State) DigestAt(index uint64) (d Digest, ok bool) { return s.digests.at(index) }
+
+// AwaitDigest is [State.DigestAt] once the state has reached the index, or ctx has ended.
+func (s *State) AwaitDigest(ctx context.Context, index uint64) (d Digest, ok bool) {
+	for s.Applied() < index && ctx.Err() == nil {
+		select {
+		case <-s.Reached(index):
+		case <-ctx.Done():
+		}
+	}
+	return s.DigestAt(index)
+}
 
 // keptDigests is how many changes back a digest is known, at least: 2 s of the fastest writes.
 const keptDigests = 16 << 10
@@ -108,8 +122,15 @@ func (l *digestLog) at(index uint64) (Digest, bool) {
 		return Digest{}, false
 	}
 	d := l.newest
-	d.Index, d.Sum = index, l.changes[after-1].sum
+	d.Index, d.Sum = index, conceal(l.changes[after-1].sum)
 	return d, true
+}
+
+// conceal hashes a sum before it leaves the server. The difference of two plain sums is the hash of what was written between them, so
+// whoever saw both could test guesses of a secret value.
+func conceal(sum uint64) uint64 {
+	hash := sha256.Sum256(binary.BigEndian.AppendUint64(nil, sum))
+	return binary.BigEndian.Uint64(hash[:])
 }
 
 // noteDigest records the digest of the rows at an index. A copy records none: its source tells its digest when both are at the same index.

@@ -195,7 +195,7 @@ func TestDigestIsStable(t *testing.T) {
 	apply(t, s, &ChangeRecords{Key: "dhcp", KeyIndex: s.Applied(), Put: []dynamic.Record{dnsRecord(t, "a.dhcp", 1)}})
 	d, now := digestOf(t, s, s.Applied()), s.Snapshot()
 	got := fmt.Sprintf("version %d: server %x, client %x, other datacenter %x, mix tag %x", d.Version, d.Sum, now.FeedDigest(Level), now.FeedDigest(1), now.MixTag())
-	if want := "version 1: server 3c53128305f7fdf7, client 8c9c66da97cd9d94, other datacenter 38d0cb1d16f4839a, mix tag 747d113499c7ca0e"; got != want {
+	if want := "version 1: server fb495ca5e98457df, client 8c9c66da97cd9d94, other datacenter 38d0cb1d16f4839a, mix tag 747d113499c7ca0e"; got != want {
 		t.Errorf("%s, want\n%s", got, want)
 	}
 }

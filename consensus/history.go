@@ -98,7 +98,7 @@ func (r *Replica) separate(peer string, apart *Separation) {
 }
 
 // Remedy says how a server with another history joins the cluster.
-const Remedy = "on the server whose data you can do without: save what you need (muster snapshot save -stale FILE, muster kv export), " +
+const Remedy = "on the server whose data you can do without: save what you need (muster snapshot save -stale FILE, muster kv export -stale), " +
 	"stop the agent, move the directory raft out of its data directory, start the agent; it then joins with the cluster's data"
 
 // Separations returns the servers that this one exchanges no raft messages with, and why.

@@ -12,6 +12,7 @@ type Cluster struct {
 	backup prometheus.Gauge
 
 	healthy, tolerance prometheus.Gauge
+	differs, withdrawn prometheus.Gauge
 }
 
 func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
@@ -34,8 +35,16 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 		Name: "muster_autopilot_failure_tolerance",
 		Help: "Servers that may fail while the rest can still elect a leader. NaN on agents that do not lead.",
 	})
+	c.differs = prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_server_data_differs",
+		Help: "1 while this server's data differs from another voter's and no majority has the same, else 0.",
+	})
+	c.withdrawn = prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_server_withdrawn",
+		Help: "1 if this server has withdrawn because its data differs from that of the cluster, else 0.",
+	})
 	c.NotLeading()
-	reg.MustRegister(c.leader, c.backup, c.healthy, c.tolerance)
+	reg.MustRegister(c.leader, c.backup, c.healthy, c.tolerance, c.differs, c.withdrawn)
 	return c
 }
 
@@ -44,6 +53,12 @@ func (c *Cluster) LeaderKnown(known bool) { c.leader.Set(oneIf(known)) }
 
 // BackupFailed records how the last backup ended.
 func (c *Cluster) BackupFailed(failed bool) { c.backup.Set(oneIf(failed)) }
+
+// DataDiffers records what this server found when it compared its data with that of the others.
+func (c *Cluster) DataDiffers(differs, withdrawn bool) {
+	c.differs.Set(oneIf(differs))
+	c.withdrawn.Set(oneIf(withdrawn))
+}
 
 // Autopilot records what the leader finds of the servers.
 func (c *Cluster) Autopilot(healthy bool, tolerance int) {

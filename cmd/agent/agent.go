@@ -79,19 +79,20 @@ type Agent struct {
 	dnsCerts   *certs.Store // nil: DNS in plain text alone
 
 	// A server has a raft member that feeds its state, a client a view that does.
-	state     *catalog.State
-	replica   *consensus.Replica // nil on clients
-	view      *view.View         // nil on servers
-	rpc       *rpc.Server        // nil on clients
-	raftAddr  netip.AddrPort     // where others reach this server; zero on clients
-	forwarder *rpc.Forwarder
-	lan       *gossip.Pool
-	wan       *gossip.Pool // nil on clients, and where it is off
-	abroad    *abroad
-	discovery discovery // of agents to join
-	promises  leader.Promises
-	outsider  atomic.Bool     // see watchHistories
-	keeper    *archive.Keeper // nil: no snapshots are made by the clock
+	state      *catalog.State
+	replica    *consensus.Replica // nil on clients
+	view       *view.View         // nil on servers
+	rpc        *rpc.Server        // nil on clients
+	raftAddr   netip.AddrPort     // where others reach this server; zero on clients
+	forwarder  *rpc.Forwarder
+	lan        *gossip.Pool
+	wan        *gossip.Pool // nil on clients, and where it is off
+	abroad     *abroad
+	discovery  discovery // of agents to join
+	promises   leader.Promises
+	comparison *leader.Comparison // nil on clients, and before Start
+	outsider   atomic.Bool        // see watchHistories
+	keeper     *archive.Keeper    // nil: no snapshots are made by the clock
 
 	journal   *journal.Journal // what is known of this node's checks, for the next start
 	current   chan struct{}    // closed once the catalog is that of the cluster
@@ -160,7 +161,10 @@ func (a *Agent) Start() error {
 	// Everything else reads what the replica or the view has loaded.
 	start := a.startClient
 	if a.replica != nil {
-		start = a.startServer
+		start, a.comparison = a.startServer, a.newComparison()
+		if err := a.resumeWithdrawal(); err != nil {
+			return err
+		}
 	}
 	if err := start(); err != nil {
 		return err
@@ -172,6 +176,9 @@ func (a *Agent) Start() error {
 	if a.replica != nil {
 		a.startFounder()
 		a.background("histories", a.watchHistories)
+		if !a.withdrawn() {
+			a.background("comparison", a.comparison.Run)
+		}
 	}
 	a.background("other datacenters", a.abroad.run)
 	// The doors open last, when there is something behind them.

@@ -39,7 +39,7 @@ func prepareDataDir(dir string, log *slog.Logger) error {
 		log.Warn("data directory can be written to by others, who may replace what this agent trusts",
 			"directory", dir, "mode", fmt.Sprintf("%04o", mode), "remedy", "chmod go-w")
 	}
-	return nil
+	return endWithdrawalForRecovery(dir, log)
 }
 
 // writable makes a directory if it is missing, and fails if this process may not write there: volumes of

@@ -10,7 +10,7 @@ type answers Agent
 func (s *answers) View() dns.View {
 	a := (*Agent)(s)
 	v := dns.View{
-		Snapshot: a.state.Snapshot(), Ready: a.ready() && !a.outsider.Load(), Age: a.age(), Remote: a.abroad.remote,
+		Snapshot: a.state.Snapshot(), Ready: a.answersDNS(), Age: a.age(), Remote: a.abroad.remote,
 		Datacenters: a.abroad.nearest, Node: a.cfg.Load().NodeName,
 	}
 	if a.view != nil {

@@ -17,6 +17,10 @@ const maxPeers = 9
 
 // tellHistory sets what a server tells others of its history.
 func (a *Agent) tellHistory(tags map[string]string) {
+	if a.withdrawn() { // a group of its own, which agents of every release leave out
+		tags[leader.TagHistory] = fmt.Sprintf("%.8s.withdrawn", a.state.Snapshot().Lineage())
+		return
+	}
 	if id := historyID(a.state.Snapshot()); id != "" {
 		tags[leader.TagHistory] = id
 		return

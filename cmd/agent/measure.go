@@ -17,6 +17,7 @@ func (a *Agent) measure() {
 	a.metrics.Datacenters.Set(a.ages())
 	a.measureSecondaries()
 	a.metrics.Cluster.LeaderKnown(a.knowsLeader())
+	a.metrics.Cluster.DataDiffers(a.difference() != "", a.withdrawn())
 	a.metrics.Cluster.NotLeading()
 	if a.replica != nil && a.isLeader() {
 		if servers, err := (*operator)(a).Health(); err == nil { // else it has just lost the lead

@@ -32,7 +32,8 @@ func (a *Agent) stats() map[string]map[string]string {
 			"ready": strconv.FormatBool(a.ready()),
 			"age":   a.age().Round(time.Millisecond).String(),
 		},
-		"serf_lan": memberStats(a.lan),
+		"differences": a.differenceStats(),
+		"serf_lan":    memberStats(a.lan),
 		"runtime": {
 			"arch": runtime.GOARCH, "os": runtime.GOOS, "version": runtime.Version(),
 			"cpu_count": strconv.Itoa(runtime.NumCPU()), "goroutines": strconv.Itoa(runtime.NumGoroutine()),

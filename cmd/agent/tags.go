@@ -67,10 +67,13 @@ func (a *Agent) keepTags(ctx context.Context) {
 	told := map[string]string{}
 	p := proof{unproven: a.store.Unproven, changed: a.store.Changed, arrived: a.verdictsArrived}
 	for ctx.Err() == nil {
-		var founded, met, restored <-chan struct{} // nil on clients
+		var founded, met, restored, withdrawn <-chan struct{} // nil on clients
 		if a.replica != nil {
 			_, founded = a.replica.LeaderWatch()
 			restored = a.state.Snapshot().HistoryChanged()
+			if a.replica.Err() == nil {
+				withdrawn = a.replica.Failed()
+			}
 		}
 		if a.wan != nil {
 			met = a.wan.Changed()
@@ -98,6 +101,7 @@ func (a *Agent) keepTags(ctx context.Context) {
 		case <-ctx.Done():
 		case <-founded:
 		case <-restored:
+		case <-withdrawn:
 		case <-met:
 		case <-changed:
 		case <-progress:

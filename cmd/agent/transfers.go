@@ -14,7 +14,7 @@ import (
 // buildTransfer makes what serves copies of the DNS zones. It looks after their settings even if it serves none, and where DNS is off.
 func (a *Agent) buildTransfer(cfg *config.Config) (err error) {
 	a.transfer, err = transfer.New(a.dnsConfig(cfg), transfer.Deps{
-		State: a.state, Ready: func() bool { return a.ready() && !a.outsider.Load() }, Raft: a.forwarder,
+		State: a.state, Ready: a.answersDNS, Raft: a.forwarder,
 		Logger: a.logs.With("component", "dns"), Metrics: a.metrics.Secondaries,
 	})
 	return err

@@ -82,6 +82,8 @@ type Config struct {
 	LeaveDrainTime time.Duration `key:"performance.leave_drain_time" least:"0s" reload:"no"`
 	// SessionNodeGrace is how long sessions outlive the agent of their node. 0: they end when it is found dead.
 	SessionNodeGrace time.Duration `key:"session_node_grace" least:"0s"`
+	// WithdrawIfDataDiffers has a server leave the cluster when a majority has other data. False: it only reports that.
+	WithdrawIfDataDiffers bool `key:"withdraw_if_data_differs"`
 	// RPCHoldTimeout is how long a request waits for a leader before it fails. 0: not at all.
 	RPCHoldTimeout time.Duration `key:"performance.rpc_hold_timeout" least:"0s" reload:"no"`
 
@@ -141,25 +143,26 @@ const LevelTrace = slog.LevelDebug - 4
 // directory, role, and how signals end an agent of that role.
 func DefaultConfig() Config {
 	return Config{
-		Datacenter:          "dc1",
-		Addresses:           Addresses{ClientAddrs: loopbackOnly()},
-		Ports:               Ports{DNS: 8600, DNSTLS: -1, DNSHTTPS: -1, DNSQUIC: -1, HTTP: 8500, HTTPS: -1, Server: 8300, SerfLAN: 8301, SerfWAN: 8302},
-		Gossip:              defaultGossip(),
-		TLS:                 defaultTLS(),
-		Raft:                defaultRaft(),
-		Autopilot:           catalog.DefaultAutopilot(),
-		SnapshotAgent:       SnapshotAgent{Retain: 30},
-		ACL:                 acl.DefaultConfig(),
-		DNS:                 dns.DefaultConfig(),
-		HTTP:                HTTPSettings{ConsulVersion: consulVersion, Sockets: SocketSettings{Mode: 0o600}},
-		Limits:              Limits{HTTPMaxConnsPerClient: 200, RPCMaxConnsPerClient: 200, RPCHandshakeTimeout: 5 * time.Second},
-		CheckUpdateInterval: 5 * time.Minute,
-		ExternalProbes:      ExternalProbes{MaxTargets: defaultExternalTargets},
-		Consul:              Consul{Keep: defaultKeep},
-		DisableRemoteExec:   true,
-		LeaveDrainTime:      5 * time.Second,
-		RPCHoldTimeout:      7 * time.Second,
-		SessionNodeGrace:    5 * time.Second,
+		Datacenter:            "dc1",
+		Addresses:             Addresses{ClientAddrs: loopbackOnly()},
+		Ports:                 Ports{DNS: 8600, DNSTLS: -1, DNSHTTPS: -1, DNSQUIC: -1, HTTP: 8500, HTTPS: -1, Server: 8300, SerfLAN: 8301, SerfWAN: 8302},
+		Gossip:                defaultGossip(),
+		TLS:                   defaultTLS(),
+		Raft:                  defaultRaft(),
+		Autopilot:             catalog.DefaultAutopilot(),
+		SnapshotAgent:         SnapshotAgent{Retain: 30},
+		ACL:                   acl.DefaultConfig(),
+		DNS:                   dns.DefaultConfig(),
+		HTTP:                  HTTPSettings{ConsulVersion: consulVersion, Sockets: SocketSettings{Mode: 0o600}},
+		Limits:                Limits{HTTPMaxConnsPerClient: 200, RPCMaxConnsPerClient: 200, RPCHandshakeTimeout: 5 * time.Second},
+		CheckUpdateInterval:   5 * time.Minute,
+		ExternalProbes:        ExternalProbes{MaxTargets: defaultExternalTargets},
+		Consul:                Consul{Keep: defaultKeep},
+		DisableRemoteExec:     true,
+		LeaveDrainTime:        5 * time.Second,
+		RPCHoldTimeout:        7 * time.Second,
+		WithdrawIfDataDiffers: true,
+		SessionNodeGrace:      5 * time.Second,
 	}
 }
 

@@ -66,15 +66,16 @@ type need func(*chart) string
 var table = []check{
 	{name: "agent", look: lookAtAgent},
 	{name: "config", needs: []need{files}, look: lookAtConfig},
-	{name: "catalog", needs: []need{answer}, look: lookAtCatalog},
+	{name: "catalog", needs: []need{answer, takesPart}, look: lookAtCatalog},
 	{name: "connections", needs: []need{answer}, look: lookAtConnections},
 	{name: "services", needs: []need{answer}, look: lookAtServices},
 	{name: "sources", needs: []need{answer}, look: lookAtSources},
 	{name: "checks", needs: []need{answer}, look: lookAtChecks},
 	{name: "names", needs: []need{answer}, look: lookAtNames},
-	{name: "quorum", needs: []need{answer}, look: lookAtQuorum},
+	{name: "quorum", needs: []need{answer, takesPart}, look: lookAtQuorum},
 	{name: "members", needs: []need{answer}, look: lookAtMembers},
 	{name: "histories", needs: []need{answer}, look: lookAtHistories},
+	{name: "copies", needs: []need{answer}, look: lookAtCopies},
 	{name: "datacenters", needs: []need{answer}, look: lookAtDatacenters},
 	{name: "versions", needs: []need{answer}, look: lookAtVersions},
 	{name: "ports", needs: []need{settled, machine}, look: lookAtPorts},
@@ -96,6 +97,13 @@ var table = []check{
 func answer(c *chart) string {
 	if c.self == nil {
 		return "the agent does not answer"
+	}
+	return ""
+}
+
+func takesPart(c *chart) string {
+	if c.stat("differences", "withdrawn") == "true" {
+		return "this server has withdrawn: see copies"
 	}
 	return ""
 }

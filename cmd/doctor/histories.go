@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"muster/catalog/client"
@@ -31,5 +30,5 @@ func judgeHistories(members []httpapi.AgentMember) []Finding {
 }
 
 // HistoryRemedy says how to make one cluster of servers that hold different data.
-var HistoryRemedy = fmt.Sprint("choose the data to keep. On each server with other data, save what you need (muster snapshot save -stale FILE, muster kv export), ",
-	"stop the agent, move the directory raft out of its data directory, and start the agent: it then joins with the cluster's data")
+const HistoryRemedy = "choose the data to keep. Each server with other data may hold acknowledged writes: export them there (muster snapshot save -stale FILE, muster kv export -stale), " +
+	"stop the agent, move the directory raft out of its data directory, and start the agent: it then joins with the cluster's data"

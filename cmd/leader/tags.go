@@ -17,8 +17,8 @@ const (
 	// TagNoServer is "1" or not there: this client has reached no server for [NoServerTime]. What the catalog has of its
 	// services may be outdated.
 	TagNoServer = "no-server"
-	// TagHistory names the data that a server holds: the lineage, a dot, and a digest of what was mixed into it under an
-	// older version. A server with other data than the rest of the datacenter is not asked by anybody, and is not added to raft.
+	// TagHistory names the data that a server holds: the lineage, a dot, and catalog.Snapshot.MixTag or "withdrawn".
+	// A server with other data than the rest of the datacenter is not asked by anybody, and is not added to raft.
 	TagHistory = "history"
 	// TagPeers tells, for an unknown history, the beginnings of the ids of all servers that this server knows from raft.
 	TagPeers = "peers"

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"net/url"
+	"strconv"
 	"time"
+
+	"muster/catalog"
 )
 
 // What servers ask one another, be there a leader or not.
@@ -22,9 +25,18 @@ type Standing struct {
 	// What follows is empty for servers of 46c727c.
 	Applied uint64 `json:",omitempty"` // index of its catalog
 	History string `json:",omitempty"` // names its data
-	Apart   string `json:",omitempty"` // why it follows no leader
+	Apart   string `json:",omitempty"` // why it follows no leader, or from whom its data differs
 	Clock   int64  `json:",omitempty"` // its time, in milliseconds since 1970
+	// Digest is that of its data at the index that was asked for. Nil: none was, or it has none. Releases up to dd41eac have none.
+	Digest *catalog.Digest `json:",omitempty"`
 }
+
+const (
+	// digestAtParam asks for the digest at an index.
+	digestAtParam = "digest_at"
+	// digestWait is how long a server waits to reach that index.
+	digestWait = 2 * time.Second
+)
 
 // promise answers a founder of a cluster whether this server will be one of its servers.
 func (s *Server) promise(q *question) reply {
@@ -32,11 +44,18 @@ func (s *Server) promise(q *question) reply {
 	return reply{outcome: outcome{OK: founder != "" && s.cfg.Promise != nil && s.cfg.Promise(founder)}}
 }
 
-func (s *Server) standing(*question) reply {
+func (s *Server) standing(q *question) reply {
 	if s.cfg.Standing == nil {
 		return reply{}
 	}
 	now := s.cfg.Standing()
+	if index, err := strconv.ParseUint(q.URL.Query().Get(digestAtParam), 10, 64); err == nil {
+		ctx, cancel := context.WithTimeout(q.ctx, digestWait)
+		defer cancel()
+		if d, ok := s.cfg.State().AwaitDigest(ctx, index); ok {
+			now.Digest = &d
+		}
+	}
 	return reply{Standing: &now}
 }
 
@@ -54,4 +73,16 @@ func (f *Forwarder) Standing(ctx context.Context, addr string) (Standing, error)
 		return Standing{LastContact: -1}, cmp.Or(err, r.outcome.err())
 	}
 	return *r.Standing, nil
+}
+
+// Digest asks the server at an address for the digest that its data had at an index. It is not ok if the server does not tell.
+func (f *Forwarder) Digest(ctx context.Context, addr string, index uint64) (d catalog.Digest, ok bool) {
+	r, _, err := f.call(ctx, addr, query{path: pathStanding, params: url.Values{digestAtParam: {strconv.FormatUint(index, 10)}}})
+	if err = cmp.Or(err, r.outcome.err()); err != nil {
+		f.cfg.Logger.Debug("server does not tell its digest", "error", err)
+	}
+	if err != nil || r.Standing == nil || r.Standing.Digest == nil {
+		return d, false
+	}
+	return *r.Standing.Digest, true
 }

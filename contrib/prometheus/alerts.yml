@@ -48,6 +48,22 @@ groups:
           description: "Make room on the disk of its data directory. The server then rejoins by itself."
           runbook_url: *runbook
 
+      - alert: MusterDataDiffers
+        expr: muster_server_data_differs == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The data of the server {{ $labels.instance }} differs from that of other servers"
+          description: "It may hold acknowledged writes that they lack. Run muster doctor there before you remove any data."
+          runbook_url: *runbook
+
+      - alert: MusterCopyDiffered
+        expr: sum by (job) (increase(muster_view_differences_total[15m]) > bool 0) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} agents found that their copy of the catalog differed from their server's"
+          description: "They reload it by themselves. A server may have lost writes: run muster doctor on the servers."
+          runbook_url: *runbook
+
       - alert: MusterBackupFails
         expr: muster_backup_failed == 1
         for: 15m

@@ -140,3 +140,32 @@ tests:
         eval_time: 2h
         exp_samples:
           - {labels: '{door="https", instance="a"}', value: 1}
+
+  - name: a server's data differs, and two of three clients had followed it
+    interval: 1m
+    input_series:
+      - {series: 'muster_server_data_differs{job="muster", instance="a"}', values: '0x4 1x30'}
+      - {series: 'muster_server_data_differs{job="muster", instance="b"}', values: '0x35'}
+      - {series: 'muster_view_differences_total{job="muster", instance="c1"}', values: '0x4 1x30'}
+      - {series: 'muster_view_differences_total{job="muster", instance="c2"}', values: '0x4 3x30'}
+      - {series: 'muster_view_differences_total{job="muster", instance="c3"}', values: '0x35'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: MusterDataDiffers}
+      - {eval_time: 4m, alertname: MusterCopyDiffered}
+      - eval_time: 6m
+        alertname: MusterDataDiffers
+        exp_alerts:
+          - exp_labels: {severity: critical, job: muster, instance: a}
+            exp_annotations:
+              summary: "The data of the server a differs from that of other servers"
+              description: "It may hold acknowledged writes that they lack. Run muster doctor there before you remove any data."
+              runbook_url: *runbook
+      - eval_time: 6m
+        alertname: MusterCopyDiffered
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster}
+            exp_annotations:
+              summary: "2 agents found that their copy of the catalog differed from their server's"
+              description: "They reload it by themselves. A server may have lost writes: run muster doctor on the servers."
+              runbook_url: *runbook
+      - {eval_time: 25m, alertname: MusterCopyDiffered}

@@ -1,0 +1,129 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/catalog"
+	"muster/consensus"
+)
+
+// compared runs the comparisons of servers a, b, c, ... for five minutes in which writes never stop and each server is at another index. A
+// server is described by the data that it began with, and then by any of these:
+//
+//   - does not answer      ^  is at another level       v  has another digest version
+//     ?  has no vote          !  is set to alert only
+//
+// It returns what became of each: "ok", "differs" or "withdrew".
+func compared(t *testing.T, described string) string {
+	ctx, cancel := context.WithCancel(t.Context())
+	kinds := strings.Fields(described)
+	var servers []consensus.Server
+	var states []*catalog.State
+	for i, kind := range kinds {
+		servers = append(servers, consensus.Server{ID: string(rune('a' + i)), Address: string(rune('a' + i)), Voter: !strings.Contains(kind, "?")})
+		s := catalog.New()
+		s.ApplyAll([]catalog.Step{
+			{Index: 1, Command: &catalog.SetLevel{Level: 1 + strings.Count(kind, "^")}},
+			{Index: 2, Command: &catalog.SetKey{Key: []byte(kind[:1])}},
+		})
+		states = append(states, s)
+	}
+	var running sync.WaitGroup
+	results := slices.Repeat([]string{"ok"}, len(kinds))
+	for i, kind := range kinds {
+		running.Go(func() {
+			for index := uint64(3); wait(ctx, time.After(100*time.Millisecond+time.Duration(i)*10*time.Microsecond)); index++ {
+				_, _ = states[i].Apply(index, &catalog.SetKey{Key: []byte("counter"), Flags: index})
+			}
+		})
+		if strings.ContainsAny(kind, "-v") {
+			continue
+		}
+		c := &Comparison{
+			Node: servers[i].ID, State: states[i], Servers: func() []consensus.Server { return servers }, Logger: slog.New(slog.DiscardHandler),
+			LeaderWatch: func() (string, <-chan struct{}) { return "", nil },
+			Name:        strings.ToUpper,
+			Ask: func(ctx context.Context, address string, index uint64) (catalog.Digest, bool) {
+				k := int(address[0] - 'a')
+				d, ok := states[k].AwaitDigest(ctx, index)
+				d.Version += strings.Count(kinds[k], "v")
+				return d, ok && !strings.Contains(kinds[k], "-")
+			},
+			Withdraw: func(error) bool { return !strings.Contains(kind, "!") },
+		}
+		running.Go(func() {
+			switch c.Run(ctx); {
+			case ctx.Err() == nil:
+				results[i] = "withdrew"
+			case c.Difference() != "":
+				results[i] = "differs"
+			}
+		})
+	}
+	time.Sleep(5 * time.Minute)
+	cancel()
+	running.Wait()
+	return strings.Join(results, " ")
+}
+
+func TestComparison(t *testing.T) {
+	for servers, want := range map[string]string{
+		"x":          "ok",
+		"x x x":      "ok ok ok",
+		"y x x":      "withdrew ok ok",
+		"x x y":      "ok ok withdrew",
+		"y! x x":     "differs ok ok",
+		"y x":        "differs differs",
+		"y x x-":     "differs differs ok",
+		"x y z":      "differs differs differs",
+		"y x x? x?":  "differs differs differs differs",
+		"x x x y?":   "ok ok ok withdrew",
+		"y y x x x":  "withdrew withdrew ok ok ok",
+		"y x x x- z": "differs differs differs ok differs",
+		"y x^ x^":    "ok ok ok",
+		"y xv xv":    "ok ok ok",
+	} {
+		t.Run(servers, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				if got := compared(t, servers); got != want {
+					t.Errorf("%s, want %s", got, want)
+				}
+			})
+		})
+	}
+}
+
+func TestWithdrawalNeedsRepeatedMajorities(t *testing.T) {
+	rounds := map[rune]tally{
+		'o': {voters: 3, same: 1, heard: true, others: map[uint64][]string{1: {"B", "C"}}}, // outvoted
+		'd': {voters: 3, same: 1, heard: true, others: map[uint64][]string{1: {"B"}}},      // differs, without a majority
+		's': {voters: 3, same: 3, heard: true},                                             // same
+		'.': {voters: 3, same: 1},                                                          // nobody answers
+	}
+	for history, want := range map[string]string{
+		"oo":    `"its data differs from that of B, C", <nil>`,
+		"ooo":   `"its data differs from that of B, C", its data differs from that of B, C at index 0`,
+		"o.o.o": `"its data differs from that of B, C", its data differs from that of B, C at index 0`,
+		"oodoo": `"its data differs from that of B, C", <nil>`,
+		"ooso":  `"its data differs from that of B, C", <nil>`,
+		"d.":    `"its data differs from that of B", <nil>`,
+		"oos":   `"", <nil>`,
+	} {
+		c := &Comparison{Logger: slog.New(slog.DiscardHandler)}
+		var cause error
+		for _, r := range history {
+			cause = c.judge(rounds[r])
+		}
+		if got := fmt.Sprintf("%q, %v", c.Difference(), cause); got != want {
+			t.Errorf("%s: %s, want %s", history, got, want)
+		}
+	}
+}
