@@ -22,11 +22,12 @@ type material struct {
 	cas      []*x509.Certificate // the same
 	own      *tls.Certificate    // nil: none was given
 	expiry   time.Time
+	expired  error // which file had expired when it was read; nil: none
 	warnings []string
 	sum      [sha256.Size]byte // of all files, to tell whether a later read differs
 }
 
-// load reads and checks the files. now is when certificates must be valid.
+// load reads and checks the files as of now. Expiry is no error: an agent must start and answer DNS with expired certificates.
 func load(cfg Config, now time.Time) (*material, error) {
 	m := &material{cfg: cfg.settle()}
 	if err := m.cfg.check(); err != nil {
@@ -37,6 +38,9 @@ func load(cfg Config, now time.Time) (*material, error) {
 		return nil, err
 	}
 	sum.Sum(m.sum[:0])
+	if m.expired != nil {
+		return m, nil
+	}
 	if m.own != nil && m.pool != nil {
 		m.checkChain(now)
 	}
@@ -48,6 +52,14 @@ func (m *material) warn(format string, args ...any) {
 	m.warnings = append(m.warnings, fmt.Sprintf(format, args...))
 }
 
+// expire records that the certificates are of no use since a time.
+func (m *material) expire(at time.Time, format string, args ...any) {
+	if m.expired == nil || at.Before(m.expiry) {
+		m.expiry = at
+	}
+	m.expired = errors.Join(m.expired, fmt.Errorf(format, args...))
+}
+
 // loadCAs reads ca_file and ca_path.
 func (m *material) loadCAs(now time.Time, sum hash.Hash) error {
 	files, err := m.caFiles()
@@ -55,6 +67,7 @@ func (m *material) loadCAs(now time.Time, sum hash.Hash) error {
 		return err
 	}
 	m.pool = x509.NewCertPool()
+	var last time.Time // when the last CA expires
 	for _, f := range files {
 		data, err := os.ReadFile(f.path)
 		if err != nil {
@@ -66,6 +79,7 @@ func (m *material) loadCAs(now time.Time, sum hash.Hash) error {
 			return fmt.Errorf("%s %s: %w", f.key, f.path, err)
 		}
 		for _, c := range found {
+			last = later(last, c.NotAfter)
 			switch {
 			case now.After(c.NotAfter):
 				m.warn("%s %s: the certificate %q expired at %s and is not used", f.key, f.path, c.Subject, stamp(c.NotAfter))
@@ -78,7 +92,7 @@ func (m *material) loadCAs(now time.Time, sum hash.Hash) error {
 		}
 	}
 	if len(m.cas) == 0 {
-		return fmt.Errorf("%s %s: every certificate has expired", files[0].key, files[0].path)
+		m.expire(last, "%s %s: every certificate has expired", files[0].key, files[0].path)
 	}
 	return nil
 }
@@ -141,9 +155,10 @@ func (m *material) loadOwn(now time.Time, sum hash.Hash) error {
 		return fmt.Errorf("key_file %s, for cert_file %s: %w", m.cfg.KeyFile, m.cfg.CertFile, err)
 	}
 	leaf := own.Leaf
+	if now.After(leaf.NotAfter) {
+		m.expire(leaf.NotAfter, "cert_file %s: expired at %s", m.cfg.CertFile, stamp(leaf.NotAfter))
+	}
 	switch name := m.ownServerName(); {
-	case now.After(leaf.NotAfter):
-		return fmt.Errorf("cert_file %s: expired at %s", m.cfg.CertFile, stamp(leaf.NotAfter))
 	case now.Before(leaf.NotBefore):
 		return fmt.Errorf("cert_file %s: not valid before %s", m.cfg.CertFile, stamp(leaf.NotBefore))
 	case m.cfg.Server && m.cfg.VerifyServerHostname && !hasName(leaf, name):

@@ -78,7 +78,10 @@ func TestLoadRefuses(t *testing.T) {
 		cfg := b.config("ca", "server")
 		cfg.Server = true
 		tc.edit(&cfg)
-		_, err := load(cfg, time.Now().Add(tc.in))
+		m, err := load(cfg, time.Now().Add(tc.in))
+		if err == nil {
+			err = m.expired
+		}
 		if (err == nil) != (tc.want == nil) {
 			t.Errorf("%s: %v", tc.name, err)
 			continue

@@ -14,7 +14,7 @@ type Store struct {
 }
 
 // New reads and checks the files. The error names each setting or file that is
-// wrong, and what about it. A configuration that is not On is refused.
+// wrong, and what about it. Expired certificates are accepted; see Expired. A configuration that is not On is refused.
 func New(cfg Config) (*Store, error) {
 	s := &Store{}
 	change, err := s.Prepare(cfg)
@@ -32,7 +32,7 @@ type Change struct {
 }
 
 // Prepare reads and checks the files of a configuration, which may name others
-// than before. Nothing is changed before Commit.
+// than before. Nothing is changed before Commit. Expired certificates never replace valid ones.
 func (s *Store) Prepare(cfg Config) (*Change, error) {
 	if !cfg.On() {
 		return nil, errors.New("tls: nothing is set")
@@ -40,6 +40,9 @@ func (s *Store) Prepare(cfg Config) (*Change, error) {
 	next, err := load(cfg, time.Now())
 	if err != nil {
 		return nil, err
+	}
+	if next.expired != nil && s.current.Load() != nil && !s.Expired() {
+		return nil, next.expired
 	}
 	return &Change{store: s, next: next}, nil
 }
@@ -72,3 +75,6 @@ func (s *Store) Warnings() []string { return slices.Clone(s.current.Load().warni
 // Expiry is when this agent's certificate, or all that vouches for it, expires.
 // Without an own certificate it is when the last CA does.
 func (s *Store) Expiry() time.Time { return s.current.Load().expiry }
+
+// Expired reports whether the time of Expiry has passed.
+func (s *Store) Expired() bool { return time.Now().After(s.Expiry()) }

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // subject is whom the store's configuration for the server port speaks for.
@@ -90,4 +92,27 @@ func TestSettingsThatImply(t *testing.T) {
 			t.Errorf("dials %s, want %s", got, want)
 		}
 	}
+}
+
+// An agent starts with an expired certificate, but a reload does not put one in place of a valid one.
+func TestExpiredCertificateOnlyAtStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := furnish(t)
+		valid, err := New(b.config("ca", "server"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(11 * day) // virtual time
+		old := b.config("brief", "doomed")
+		if _, err := valid.Prepare(old); err == nil || valid.Expired() {
+			t.Errorf("replaces a valid one: %v", err)
+		}
+		expired, err := New(old)
+		if err != nil || !expired.Expired() {
+			t.Fatalf("at the start: %v", err)
+		}
+		if err := expired.Reload(); err != nil {
+			t.Errorf("a reload of the same files: %v", err)
+		}
+	})
 }

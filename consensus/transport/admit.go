@@ -38,7 +38,7 @@ func (m *Mux) admit(c *conn) (proto byte, err error) {
 	if err := handshake(m.ctx, secure, m.cfg.HandshakeTimeout); err != nil {
 		return 0, err
 	}
-	c.Conn = secure
+	c.secure(secure)
 	if proto, err = m.readProto(c); err != nil {
 		return 0, err
 	}

@@ -35,6 +35,8 @@ type TLS interface {
 	AuthorizeRaft(tls.ConnectionState) error
 	// IsServer reports whether the peer of an incoming connection proved that it is a server of this datacenter.
 	IsServer(tls.ConnectionState) bool
+	// Expiry is when this agent's certificate expires.
+	Expiry() time.Time
 }
 
 // Config says where to listen and whom to refuse.

@@ -3,8 +3,10 @@ package transport
 import (
 	"crypto/tls"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"muster/consensus/socket"
 )
@@ -14,8 +16,9 @@ type conn struct {
 	net.Conn          // what is read and written: TLS, or raw itself; only its owner touches it
 	raw      net.Conn // the TCP connection below
 	mux      *Mux
-	source   string // IP address of an inbound connection, "" for a dialed one
-	layer    *Layer // under mux.mu; nil until its protocol is known
+	source   string      // IP address of an inbound connection, "" for a dialed one
+	layer    *Layer      // under mux.mu; nil until its protocol is known
+	expiry   *time.Timer // under mux.mu; cuts the connection when a certificate expires
 	silent   atomic.Bool
 	once     sync.Once
 	err      error
@@ -24,6 +27,23 @@ type conn struct {
 func newConn(raw net.Conn, m *Mux) *conn {
 	raw = socket.Stream(raw)
 	return &conn{Conn: raw, raw: raw, mux: m}
+}
+
+// secure switches to TLS after the handshake. The connection ends when one of its certificates expires, and the next handshake
+// decides again. Otherwise a feed would keep a copy current while every new connection, and so every write, fails.
+func (c *conn) secure(t *tls.Conn) {
+	c.Conn = t
+	state := t.ConnectionState()
+	ends := []time.Time{c.mux.cfg.TLS.Expiry()}
+	for _, cert := range append(slices.Concat(state.VerifiedChains...), state.PeerCertificates...) {
+		ends = append(ends, cert.NotAfter)
+	}
+	ends = slices.DeleteFunc(ends, time.Now().After) // the handshake did not depend on these
+	c.mux.mu.Lock()
+	defer c.mux.mu.Unlock()
+	if _, open := c.mux.conns[c]; open && len(ends) > 0 {
+		c.expiry = time.AfterFunc(time.Until(slices.MinFunc(ends, time.Time.Compare)), c.cut)
+	}
 }
 
 // Certified reports whether the peer has shown a certificate that the CA has signed.
@@ -58,6 +78,9 @@ func (c *conn) end(how func() error) error {
 		m := c.mux
 		m.mu.Lock()
 		delete(m.conns, c)
+		if c.expiry != nil {
+			c.expiry.Stop()
+		}
 		if c.source != "" {
 			if m.sources[c.source]--; m.sources[c.source] == 0 {
 				delete(m.sources, c.source)

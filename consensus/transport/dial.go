@@ -71,7 +71,7 @@ func (m *Mux) introduce(ctx context.Context, c *conn, dc string, proto byte) err
 		if err := handshake(ctx, secure, m.cfg.HandshakeTimeout); err != nil {
 			return err
 		}
-		c.Conn = secure
+		c.secure(secure)
 	}
 	_, err := c.Write([]byte{proto})
 	return err

@@ -145,6 +145,7 @@ func (f fixed) VerifyOutgoing() bool                    { return true }
 func (f fixed) ServerConfig() *tls.Config               { return f.tls }
 func (f fixed) ClientConfig(string) *tls.Config         { return nil }
 func (f fixed) IsServer(tls.ConnectionState) bool       { return false }
+func (f fixed) Expiry() time.Time                       { return time.Time{} }
 func (f fixed) AuthorizeRaft(tls.ConnectionState) error { return nil }
 
 // Without verify_outgoing nothing changes on the wire.
