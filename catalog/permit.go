@@ -10,14 +10,20 @@ import (
 type permit struct {
 	*tables
 	acl.Caller
+	// older reports whether the agent of a node is of a release that removes all checks with the node's token. May be nil.
+	older func(node string) bool
 }
 
 // Permit returns why a caller may not commit a command, or nil. It asks for a permission on the objects as stored in s and as the
 // command has them. errors.As finds the [acl.PermissionError], and for transactions a [TxnRefusal].
 //
 // The leader and [State] do not call it: they trust the log.
-func Permit(c Command, s *Snapshot, who acl.Caller) error {
-	err := permit{s.tables, who}.command(c)
+func Permit(c Command, s *Snapshot, who acl.Caller) error { return PermitAgent(c, s, who, nil) }
+
+// PermitAgent is Permit for a command that an agent sends. Where older reports true for a node, node:write also removes the
+// checks of its services: the agents of earlier releases end a maintenance that way.
+func PermitAgent(c Command, s *Snapshot, who acl.Caller, older func(node string) bool) error {
+	err := permit{s.tables, who, older}.command(c)
 	if _, lacks := errors.AsType[*acl.PermissionError](err); lacks {
 		return Errorf(Denied, "%w", err)
 	}
@@ -37,7 +43,7 @@ func (p permit) command(c Command) error {
 	case *Deregister:
 		return p.deregister(c)
 	case *SetStatus:
-		return p.checkOn(c.Node, c.CheckID)
+		return p.setStatus(c)
 	case *Observe:
 		return p.observe(c)
 	case *UpdateCoordinates:

@@ -88,15 +88,34 @@ func (p permit) checkOn(node, id string) error {
 	return p.write(acl.Node, node)
 }
 
-// deregister asks for the node. For an instance or a check on it the permission on the service is enough.
+// setStatus asks for the owner of the check. The node's token may also report results, so that a service whose token is gone still
+// leaves DNS when it fails. That does not extend to maintenance, nor to a status that observers decide.
+func (p permit) setStatus(c *SetStatus) error {
+	err := p.checkOn(c.Node, c.CheckID)
+	if k := p.check(c.Node, c.CheckID); err != nil && k != nil && !k.IsMaintenance() && k.Definition == nil && p.write(acl.Node, c.Node) == nil {
+		return nil
+	}
+	return err
+}
+
+// deregister asks for the node, or for the service of an instance. Removing only a check puts its instance back into DNS, so that
+// always asks for the check's owner.
 func (p permit) deregister(c *Deregister) error {
 	onNode := p.write(acl.Node, c.Node)
-	if onNode == nil || c.ServiceID == "" && c.CheckID == "" {
+	var err error
+	switch {
+	case c.ServiceID != "" && onNode != nil:
+		err = p.owner(c.Node, c.ServiceID)
+	case c.ServiceID != "" || c.CheckID == "":
 		return onNode
-	}
-	err := p.owner(c.Node, c.ServiceID)
-	if c.ServiceID == "" {
+	default:
 		err = p.checkOn(c.Node, c.CheckID)
+	}
+	if onNode == nil {
+		if err != nil && p.older != nil && p.older(c.Node) {
+			return nil
+		}
+		return err
 	}
 	if lacks, is := errors.AsType[*acl.PermissionError](err); is && !p.Decide(lacks.Resource, lacks.Name).Allows(acl.Read) {
 		return onNode // the other one would tell whose ID it is

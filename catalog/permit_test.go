@@ -64,7 +64,9 @@ func TestPermit(t *testing.T) {
 	query := func(id int, name string) Command {
 		return &SetPreparedQuery{Query: PreparedQuery{ID: queryID(id), Name: name}, Update: true}
 	}
-	snap := guardedState(t).Snapshot()
+	state := guardedState(t)
+	apply(t, state, &Register{Node: Node{Name: "n2"}, SkipNodeUpdate: true, Checks: []*Check{{ID: ServiceMaintenancePrefix + "a", ServiceID: "a", Status: Critical}}})
+	snap := state.Snapshot()
 	for _, tt := range []struct {
 		name    string
 		command Command
@@ -104,9 +106,14 @@ func TestPermit(t *testing.T) {
 		{"another service leaves that may be read", &Deregister{Node: "n1", ServiceID: "b"}, "service db read", `service:write' on "db"`},
 		{"an unknown service leaves", &Deregister{Node: "n1", ServiceID: "z"}, "service web write", `node:write' on "n1"`},
 		{"a check leaves", &Deregister{Node: "n1", CheckID: "up"}, "service web write", ""},
+		{"a check leaves with its node's token", &Deregister{Node: "n1", CheckID: "up"}, "node n1 write", `service:write' on "web"`},
+		{"maintenance ends with the node's token", &Deregister{Node: "n2", CheckID: ServiceMaintenancePrefix + "a"}, "node n2 write", `service:write' on "web"`},
 		{"a check of the node leaves", &Deregister{Node: "n1", CheckID: SerfHealth}, "service web write", `node:write' on "n1"`},
 
 		{"a verdict", &SetStatus{Node: "n1", CheckID: "up"}, "service web write", ""},
+		{"a verdict with the node's token", &SetStatus{Node: "n1", CheckID: "up"}, "node n1 write", ""},
+		{"a verdict with another node's token", &SetStatus{Node: "n1", CheckID: "up"}, "node n2 write", `service:write' on "web"`},
+		{"a verdict on maintenance", &SetStatus{Node: "n2", CheckID: ServiceMaintenancePrefix + "a"}, "node n2 write", `service:write' on "web"`},
 		{"a verdict on the node", &SetStatus{Node: "n1", CheckID: SerfHealth}, "service web write", `node:write' on "n1"`},
 		{"an observer", &Observe{Node: "n1", CheckID: "up", Observer: "n2"}, "node n2 write", ""},
 		{"an observer under a false name", &Observe{Node: "n1", CheckID: "up", Observer: "n2"}, "node n1 write, service web write", `node:write' on "n2"`},
@@ -147,6 +154,15 @@ func TestPermit(t *testing.T) {
 		}
 		if err := Permit(tt.command, snap, callerWith(t, shorthand(everything))); err != nil {
 			t.Errorf("%s, by who may do everything: %v", tt.name, err)
+		}
+	}
+}
+
+func TestOlderAgentRemovesChecks(t *testing.T) {
+	snap, remove := guardedState(t).Snapshot(), &Deregister{Node: "n1", CheckID: "up"}
+	for rules, want := range map[string]Code{"node n1 write": "", "node n2 write": Denied} {
+		if err := PermitAgent(remove, snap, callerWith(t, shorthand(rules)), func(string) bool { return true }); CodeOf(err) != want {
+			t.Errorf("%s: %v", rules, err)
 		}
 	}
 }

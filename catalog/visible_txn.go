@@ -53,7 +53,7 @@ func (s *Snapshot) refuses(c *Txn) []TxnError {
 	if s.reader == nil {
 		return nil
 	}
-	if r, refused := errors.AsType[*TxnRefusal](permit{s.tables, s.reader.Caller}.txn(c)); refused {
+	if r, refused := errors.AsType[*TxnRefusal](permit{tables: s.tables, Caller: s.reader.Caller}.txn(c)); refused {
 		return r.Errors
 	}
 	return nil

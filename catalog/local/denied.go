@@ -16,7 +16,7 @@ type denied struct {
 	acls  uint64                          // index of the tokens and policies that refused
 }
 
-// due returns the steps that are to be tried now. What ACLs have refused is tried again once they have changed.
+// due returns the steps to try now, with the fallbacks in place of those that rest. What ACLs have refused is tried again once they have changed.
 func (d *denied) due(steps []step, acls uint64, now time.Time) []step {
 	if len(d.until) == 0 {
 		return steps
@@ -28,15 +28,16 @@ func (d *denied) due(steps []step, acls uint64, now time.Time) []step {
 	var out []step
 	for _, s := range steps {
 		if now.Before(d.until[printOf(&s)]) {
-			continue
+			out = append(out, d.due(s.fallback, acls, now)...)
+		} else {
+			out = append(out, s)
 		}
-		out = append(out, s)
 	}
 	return out
 }
 
-// note takes note of a refusal and reports whether it is new.
-func (d *denied) note(s *step, acls uint64, now time.Time) bool {
+// note makes a refused step rest.
+func (d *denied) note(s *step, acls uint64, now time.Time) {
 	if d.until == nil {
 		d.until = map[[sha256.Size]byte]time.Time{}
 	}
@@ -46,10 +47,7 @@ func (d *denied) note(s *step, acls uint64, now time.Time) bool {
 		}
 	}
 	d.acls = acls
-	print := printOf(s)
-	_, known := d.until[print]
-	d.until[print] = now.Add(deniedPause)
-	return !known
+	d.until[printOf(s)] = now.Add(deniedPause)
 }
 
 // printOf identifies a command with its token.

@@ -15,6 +15,8 @@ import (
 // has answered to all of it, if only by refusing some of it, which is then the error.
 func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error) {
 	node := y.cfg.Store.cfg.Node()
+	d := demand{node: node, done: newRows(), refused: y.refused}
+	defer y.publishRefusals(&d)
 	if own, err := y.registerNode(ctx, node, now); err != nil || !own {
 		return err == nil, err
 	}
@@ -22,7 +24,7 @@ func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error)
 	if outputs {
 		y.flushed = now
 	}
-	d := demand{node: node, all: y.all, checks: y.checks, outputs: outputs, done: newRows()}
+	d.all, d.checks, d.outputs = y.all, y.checks, outputs
 	y.all = false
 	var refused error
 	for more := true; more; {
@@ -37,12 +39,22 @@ func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error)
 	return true, refused
 }
 
+// publishRefusals makes the refusals of a pass visible to Refusals.
+func (y *Syncer) publishRefusals(d *demand) {
+	if d.want.checks != nil { // else the pass ended before it compared rows
+		y.refused.prune(d.want, d.have)
+	}
+	list := y.refused.list()
+	y.published.Store(&list)
+}
+
 // registerNode registers the node if the catalog has it otherwise. Alone and first: while the name belongs to another node's id
 // this is refused, and then nothing of ours may land on that node. own tells whether the rest may follow: it may when ACLs refuse
 // no more than a change of the node, for services can have tokens of their own.
 func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.Time) (own bool, err error) {
 	have := y.cfg.Snapshot().Node(node.Name)
 	if sameNode(&node, have) {
+		delete(y.refused, rowKey{})
 		return true, nil
 	}
 	s := step{key: "the node", command: &catalog.Register{Node: node}, secret: y.secrets().service("")}
@@ -63,6 +75,8 @@ func (y *Syncer) round(ctx context.Context, d *demand) (refused error, more bool
 	d.have = rowsOn(y.cfg.Snapshot(), d.node.Name)
 	y.confirm(d.have)
 	d.doubt, d.told, d.secrets = y.sent, y.told, y.secrets()
+	d.secrets.inherit(y.tokens, d.want, d.have)
+	y.tokens = d.secrets
 	p := d.plan()
 	p.steps = y.denied.due(p.steps, y.cfg.Snapshot().ACLIndex(), time.Now())
 	y.told = d.tell()
@@ -115,21 +129,19 @@ func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 	batch := &catalog.Batch{}
 	for _, s := range steps {
 		batch.Commands = append(batch.Commands, s.command)
-		for id, row := range s.writes.instances {
-			y.sent.instances[id] = row
-		}
-		for id, row := range s.writes.checks {
-			y.sent.checks[id] = row
-		}
 	}
 	res, err := y.apply(ctx, &step{command: batch, secret: steps[0].secret})
+	denied := y.cfg.Tokens != nil && catalog.CodeOf(err) == catalog.Denied
 	switch {
-	case err == nil:
-	case y.cfg.Tokens == nil || catalog.CodeOf(err) != catalog.Denied:
-		return nil, err
+	case !denied:
+		y.noteSent(steps, err == nil)
+		if err != nil {
+			return nil, err
+		}
 	case len(steps) == 1:
 		y.isDenied(&steps[0], err)
-		return nil, nil
+		fallback := y.denied.due(steps[0].fallback, y.cfg.Snapshot().ACLIndex(), time.Now())
+		return y.sendAll(ctx, fallback)
 	default: // a part of it is allowed
 		half := len(steps) / 2
 		refused, err := y.send(ctx, steps[:half])
@@ -152,12 +164,37 @@ func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 	return refused, nil
 }
 
+// sendAll sends steps in batches.
+func (y *Syncer) sendAll(ctx context.Context, all []step) (refused, err error) {
+	for steps := range batches(all) {
+		r, err := y.send(ctx, steps)
+		if refused = cmp.Or(refused, r); err != nil {
+			return refused, err
+		}
+	}
+	return refused, nil
+}
+
+// noteSent records the rows of steps that may have been written. If the servers accepted the steps, their refusals end.
+func (y *Syncer) noteSent(steps []step, accepted bool) {
+	for _, s := range steps {
+		maps.Copy(y.sent.instances, s.writes.instances)
+		maps.Copy(y.sent.checks, s.writes.checks)
+		if accepted && !s.isFallback && len(y.refused) > 0 {
+			for _, key := range s.keys() {
+				delete(y.refused, key)
+			}
+		}
+	}
+}
+
 // isDenied reports whether ACLs refuse a step, which then rests for a while.
 func (y *Syncer) isDenied(s *step, err error) bool {
 	if y.cfg.Tokens == nil || catalog.CodeOf(err) != catalog.Denied {
 		return false
 	}
-	if y.denied.note(s, y.cfg.Snapshot().ACLIndex(), time.Now()) {
+	y.denied.note(s, y.cfg.Snapshot().ACLIndex(), time.Now())
+	if !s.isFallback && y.refused.add(s, err) {
 		y.cfg.Logger.Warn("ACLs refuse a registration, trying again less often", "of", cmp.Or(s.key, "the node's checks"), "error", err)
 	}
 	return true

@@ -57,6 +57,10 @@ type step struct {
 	writes  rows      // the rows as they will be; nil rows are removed
 	later   bool      // behind the instance that its checks belong to
 	turned  time.Time // for a check that turns critical: when that was seen
+	service string    // the ID of the instance that the rows belong to; empty: the node
+	// fallback is sent if ACLs refuse this step.
+	fallback   []step
+	isFallback bool
 }
 
 // plan is what stands between the store and the catalog.
@@ -83,6 +87,7 @@ type demand struct {
 	// catalog was told. A new wish overrides what others made of the tags meanwhile.
 	told    map[string][]string
 	secrets *secrets
+	refused refusedRows // are written again, too
 	// done are rows that need no step, whatever speaks for one.
 	done rows
 }
@@ -106,7 +111,10 @@ func (d *demand) plan() plan {
 			}
 		}
 		slices.SortFunc(r.Checks, func(a, b *catalog.Check) int { return cmp.Compare(a.ID, b.ID) })
-		p.steps = append(p.steps, step{rank: rank, key: of.service, secret: of.secret, command: r, writes: w, later: r.Instance == nil})
+		p.steps = append(p.steps, step{
+			rank: rank, key: of.service, service: of.service, secret: of.secret, command: r, writes: w, later: r.Instance == nil,
+			fallback: d.healthFallback(of, r),
+		})
 	}
 	p.steps = slices.DeleteFunc(p.steps, func(s step) bool { return d.done.cover(s.writes) })
 	slices.SortFunc(p.steps, func(a, b step) int {
@@ -140,7 +148,7 @@ func (d *demand) instanceSteps() map[registrant]*catalog.Register {
 			want = &kept
 		}
 		_, doubtful := d.doubt.instances[id]
-		if have == nil || doubtful || d.all || !sameInstance(want, have) {
+		if have == nil || doubtful || d.all || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) {
 			d.register(out, registrant{id, d.secrets.service(id)}).Instance = want
 		}
 	}
@@ -183,40 +191,40 @@ func (d *demand) overridden() map[string][]string {
 func (d *demand) checkSteps(p *plan, registers map[registrant]*catalog.Register) {
 	for id, want := range d.want.checks {
 		have := d.have.checks[id]
-		_, doubtful := d.doubt.checks[id]
 		switch {
-		case have == nil || doubtful || d.all || d.checks || !sameDefinition(want, have):
+		case have == nil || d.doubts(id) || d.refused.has(rowKey{check: id}) || !sameDefinition(want, have):
 			r := d.register(registers, registrant{want.ServiceID, d.secrets.check(want)})
 			r.Checks = append(r.Checks, want)
 			r.Own = r.Own || want.Definition != nil
-		case want.Status != have.Status:
-			s := d.verdict(want)
-			s.rank = rankRecovery
-			if worse(want.Status, have.Status) {
-				s.rank = rankFailure
-			}
-			if want.Status == catalog.Critical {
-				s.turned = d.seen[id]
-			}
-			p.steps = append(p.steps, s)
-		case want.Output != have.Output && d.outputs:
-			s := d.verdict(want)
-			s.rank = rankRecovery
-			p.steps = append(p.steps, s)
+		case want.Status != have.Status, want.Output != have.Output && d.outputs:
+			p.steps = append(p.steps, d.verdict(want).withToken(d.secrets.service("")))
 		case want.Output != have.Output:
 			p.held = true
 		}
 	}
 }
 
+// doubts reports whether the catalog's copy proves nothing about a check.
+func (d *demand) doubts(checkID string) bool {
+	_, doubtful := d.doubt.checks[checkID]
+	return doubtful || d.all || d.checks
+}
+
+// verdict returns the step that writes the result of a check that the catalog has.
 func (d *demand) verdict(c *catalog.Check) step {
 	w := newRows()
 	w.checks[c.ID] = c
-	s := step{key: c.ID, secret: d.secrets.check(c), writes: w, command: &catalog.SetStatus{
+	s := step{rank: rankRecovery, key: c.ID, service: c.ServiceID, secret: d.secrets.check(c), writes: w, command: &catalog.SetStatus{
 		Node: d.node.Name, CheckID: c.ID, Status: c.Status, Output: c.Output,
 	}}
 	if c.Definition != nil {
 		s.command = &catalog.Observe{Node: d.node.Name, CheckID: c.ID, Observer: d.node.Name, Status: c.Status, Output: c.Output}
+	}
+	if before := d.have.checks[c.ID].Status; worse(c.Status, before) {
+		s.rank = rankFailure
+		if c.Status == catalog.Critical {
+			s.turned = d.seen[c.ID]
+		}
 	}
 	return s
 }
@@ -236,10 +244,7 @@ func (d *demand) register(m map[registrant]*catalog.Register, of registrant) *ca
 func (d *demand) removalSteps(p *plan) {
 	for id := range union(d.have.instances, d.doubt.instances) {
 		if d.want.instances[id] == nil {
-			w := newRows()
-			w.instances[id] = nil
-			p.steps = append(p.steps, step{rank: rankRemoval, key: id, secret: d.secrets.service(""), writes: w,
-				command: &catalog.Deregister{Node: d.node.Name, ServiceID: id}})
+			p.steps = append(p.steps, d.removeInstance(id))
 		}
 	}
 	for id := range union(d.have.checks, d.doubt.checks) {
@@ -249,11 +254,30 @@ func (d *demand) removalSteps(p *plan) {
 		if c := d.have.checks[id]; c != nil && d.have.instances[c.ServiceID] != nil && d.want.instances[c.ServiceID] == nil {
 			continue
 		}
-		w := newRows()
-		w.checks[id] = nil
-		p.steps = append(p.steps, step{rank: rankRemoval, key: id, secret: d.secrets.service(""), writes: w,
-			command: &catalog.Deregister{Node: d.node.Name, CheckID: id}})
+		p.steps = append(p.steps, d.removeCheck(id))
 	}
+}
+
+// removeInstance needs only the node's token.
+func (d *demand) removeInstance(id string) step {
+	w := newRows()
+	w.instances[id] = nil
+	return step{
+		rank: rankRemoval, key: id, service: id, secret: d.secrets.service(""), writes: w,
+		command: &catalog.Deregister{Node: d.node.Name, ServiceID: id},
+	}
+}
+
+// removeCheck needs permission on the check's owner. It tries the check's token, then the owner's, then the node's.
+func (d *demand) removeCheck(id string) step {
+	c := cmp.Or(d.have.checks[id], &catalog.Check{ID: id})
+	w := newRows()
+	w.checks[id] = nil
+	s := step{
+		rank: rankRemoval, key: id, service: c.ServiceID, secret: d.secrets.check(c), writes: w,
+		command: &catalog.Deregister{Node: d.node.Name, CheckID: id},
+	}
+	return s.withToken(d.secrets.service(c.ServiceID)).withToken(d.secrets.service(""))
 }
 
 // union returns the keys of both maps.

@@ -50,3 +50,15 @@ func (s *secrets) check(c *catalog.Check) string {
 	}
 	return cmp.Or(s.checks[c.ID], s.service(c.ServiceID))
 }
+
+// inherit keeps the earlier tokens of checks that only the catalog still has. Removing a check needs its token.
+func (s *secrets) inherit(earlier *secrets, want, have rows) {
+	if s == nil || earlier == nil {
+		return
+	}
+	for id, secret := range earlier.checks {
+		if want.checks[id] == nil && have.checks[id] != nil {
+			s.checks[id] = secret
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -81,6 +82,11 @@ type Syncer struct {
 	held    bool
 	pace    pace
 	denied  denied
+	refused refusedRows
+	// published is refused as a list, for other goroutines.
+	published atomic.Pointer[[]Refusal]
+	// tokens are those of the last round.
+	tokens  *secrets
 	trouble int // failures in a row
 	inLine  bool
 	unsent  time.Time // since when passes have not got through; zero: the last one has
@@ -103,7 +109,7 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 	if cfg.InLine == nil {
 		cfg.InLine = func(bool) {}
 	}
-	return &Syncer{cfg: cfg, sent: newRows(), checks: true}
+	return &Syncer{cfg: cfg, sent: newRows(), refused: refusedRows{}, checks: true}
 }
 
 // Run compares and sends until ctx ends: at once, after each change here or of this

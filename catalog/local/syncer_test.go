@@ -16,6 +16,7 @@ import (
 type bench struct {
 	*replica
 	store    *Store
+	syncer   *Syncer
 	logged   bytes.Buffer
 	observed []time.Duration
 	stop     func()
@@ -49,7 +50,8 @@ func inBubble(t *testing.T, tune func(*Config, *SyncConfig, *bench), f func(*ben
 		sc.Store = b.store
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { defer close(done); NewSyncer(sc).Run(ctx) }()
+		b.syncer = NewSyncer(sc)
+		go func() { defer close(done); b.syncer.Run(ctx) }()
 		b.stop = func() { cancel(); <-done }
 		defer b.stop()
 		synctest.Wait()

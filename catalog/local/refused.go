@@ -1,0 +1,129 @@
+package local
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"muster/catalog"
+)
+
+// Refusal is a registration that ACLs keep out of the catalog.
+type Refusal struct {
+	ServiceID string // empty: the node or one of its checks
+	Service   string // the name
+	Reason    string // the server's error
+}
+
+// Refusals returns the registrations that ACLs refuse now, in order. It is safe for concurrent use.
+func (y *Syncer) Refusals() []Refusal {
+	if list := y.published.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// refusedRows are the rows that their own tokens cannot write. The syncer sends them again until a write succeeds,
+// so a refusal stays visible while the node's token keeps their status current.
+type refusedRows map[rowKey]Refusal
+
+// rowKey names an instance or a check. The zero value is the node.
+type rowKey struct{ instance, check string }
+
+func (r refusedRows) has(key rowKey) bool {
+	_, has := r[key]
+	return has
+}
+
+// keys returns the rows that a step writes.
+func (s *step) keys() []rowKey {
+	var keys []rowKey
+	for id := range s.writes.instances {
+		keys = append(keys, rowKey{instance: id})
+	}
+	for id := range s.writes.checks {
+		keys = append(keys, rowKey{check: id})
+	}
+	if keys == nil {
+		return []rowKey{{}}
+	}
+	return keys
+}
+
+// add records a refused step, and reports whether that is news.
+func (r refusedRows) add(s *step, err error) (news bool) {
+	for _, key := range s.keys() {
+		news = news || !r.has(key)
+		r[key] = Refusal{ServiceID: s.service, Reason: err.Error()}
+	}
+	return news
+}
+
+// prune forgets the rows that neither the store nor the catalog has, and fills in the names of services.
+func (r refusedRows) prune(want, have rows) {
+	for key, refusal := range r {
+		if i := cmp.Or(want.instances[refusal.ServiceID], have.instances[refusal.ServiceID]); i != nil {
+			refusal.Service = i.Name
+			r[key] = refusal
+		}
+		if key != (rowKey{}) && !want.has(key) && !have.has(key) {
+			delete(r, key)
+		}
+	}
+}
+
+func (r rows) has(key rowKey) bool {
+	return r.instances[key.instance] != nil || r.checks[key.check] != nil
+}
+
+// list returns one refusal for each service and reason.
+func (r refusedRows) list() []Refusal {
+	return slices.Compact(slices.SortedFunc(maps.Values(r), func(a, b Refusal) int {
+		return cmp.Or(cmp.Compare(a.ServiceID, b.ServiceID), cmp.Compare(a.Reason, b.Reason))
+	}))
+}
+
+// withToken returns a step that is sent with another token if the earlier ones are refused.
+func (s step) withToken(secret string) step {
+	switch {
+	case s.secret == secret:
+	case s.fallback != nil:
+		s.fallback = []step{s.fallback[0].withToken(secret)}
+	default:
+		other := s
+		other.secret, other.isFallback = secret, true
+		s.fallback = []step{other}
+	}
+	return s
+}
+
+// healthFallback returns what the node's token writes when a registration is refused: the results of the checks that the catalog has.
+// If a check fails that the catalog lacks, only removing the instance takes it out of DNS.
+func (d *demand) healthFallback(of registrant, r *catalog.Register) []step {
+	if d.secrets == nil {
+		return nil
+	}
+	var steps []step
+	for _, want := range r.Checks {
+		have := d.have.checks[want.ID]
+		switch {
+		case want.IsMaintenance():
+		case have == nil:
+			failed := want.Status == catalog.Critical && !d.seen[want.ID].IsZero()
+			// With another token the syncer would register the instance again.
+			if failed && d.have.instances[of.service] != nil && of.secret == d.secrets.service(of.service) {
+				s := d.removeInstance(of.service)
+				s.isFallback = true
+				return []step{s}
+			}
+		case have.ServiceID != want.ServiceID:
+		case want.Status != have.Status || d.outputs && want.Output != have.Output || d.doubts(want.ID):
+			row := *have
+			row.Status, row.Output = want.Status, want.Output
+			s := d.verdict(&row)
+			s.secret, s.isFallback = d.secrets.service(""), true
+			steps = append(steps, s)
+		}
+	}
+	return steps
+}

@@ -1,0 +1,141 @@
+package local
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+)
+
+// guarded is a replica behind ACLs with default deny.
+type guarded struct {
+	*replica
+	rules map[string]string // by secret; under the replica's lock
+}
+
+func (g *guarded) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+	secret, _ := acl.SecretIn(ctx)
+	var text string
+	g.with(func() { text = g.rules[secret] })
+	rules, err := acl.ParseRules(text)
+	if err == nil {
+		err = catalog.Permit(c, g.state.Snapshot(), acl.Caller{AccessorID: secret, Authorizer: acl.Compile(acl.Deny, rules)})
+	}
+	if err != nil {
+		return catalog.Result{}, err
+	}
+	return g.replica.Apply(ctx, c)
+}
+
+const writesWeb = `service "web" { policy = "write" }`
+
+// withACLs runs f with the passing instance "a", which has the token "web" and the check "c". grant changes the rules of a token.
+func withACLs(t *testing.T, f func(b *bench, grant func(secret, rules string))) {
+	g := &guarded{rules: map[string]string{"node": `node "n1" { policy = "write" }`, "web": writesWeb}}
+	inBubble(t, func(_ *Config, sc *SyncConfig, b *bench) {
+		g.replica, sc.Applier = b.replica, g
+		sc.Tokens = func() acl.AgentTokens { return acl.AgentTokens{Agent: "node"} }
+	}, func(b *bench) {
+		def := svc("a", ttl("c"))
+		def.Token = "web"
+		must(t, b.store.Register(def, false))
+		b.report(t, "c", catalog.Passing)
+		b.want(t, "c", catalog.Passing)
+		f(b, func(secret, rules string) { g.with(func() { g.rules[secret] = rules }) })
+	})
+}
+
+func (b *bench) report(t *testing.T, id string, status catalog.Status) {
+	t.Helper()
+	must(t, b.store.Report(id, status, "", time.Now()))
+	pause(soon)
+}
+
+func (b *bench) refuses(t *testing.T, want int) {
+	t.Helper()
+	if got := b.syncer.Refusals(); len(got) != want || want > 0 && (got[0].Service != "web" || !strings.Contains(got[0].Reason, "Permission denied")) {
+		t.Errorf("refusals: %+v, want %d", got, want)
+	}
+}
+
+func TestResultsOutliveTheToken(t *testing.T) {
+	withACLs(t, func(b *bench, grant func(secret, rules string)) {
+		grant("web", "")
+		for _, status := range []catalog.Status{catalog.Critical, catalog.Passing, catalog.Critical, catalog.Passing} {
+			b.report(t, "c", status)
+			b.want(t, "c", status)
+			b.refuses(t, 1)
+		}
+		before := b.applied()
+		pause(10 * time.Minute)
+		if b.refuses(t, 1); b.applied() != before || strings.Count(b.lines(), "ACLs refuse") != 1 {
+			t.Errorf("%d writes while nothing changed; log:\n%s", b.applied()-before, b.lines())
+		}
+		grant("web", writesWeb)
+		pause(2 * deniedPause)
+		b.refuses(t, 0)
+	})
+}
+
+func TestResultsOfARefusedRegistration(t *testing.T) {
+	withACLs(t, func(b *bench, _ func(secret, rules string)) {
+		changed := ttl("c")
+		changed.Notes = "new"
+		must(t, b.store.Register(svc("a", changed, ttl("added")), false)) // without a token
+		b.report(t, "c", catalog.Critical)
+		b.want(t, "c", catalog.Critical)
+		b.report(t, "c", catalog.Passing)
+		b.report(t, "added", catalog.Passing)
+		b.want(t, "c", catalog.Passing)
+		b.want(t, "added", "")
+
+		b.report(t, "added", catalog.Critical)
+		if b.state.Snapshot().HasService("web") {
+			t.Error("the instance stays, although a check fails that the catalog lacks")
+		}
+		b.refuses(t, 1)
+		must(t, b.store.Deregister("a"))
+		pause(soon)
+		b.refuses(t, 0)
+	})
+}
+
+func TestRemovalsWithACLs(t *testing.T) {
+	withACLs(t, func(b *bench, grant func(secret, rules string)) {
+		const maintenance = catalog.ServiceMaintenancePrefix + "a"
+		for _, tt := range []struct {
+			rules string
+			on    bool
+			want  catalog.Status
+		}{{writesWeb, true, catalog.Critical}, {writesWeb, false, ""}, {writesWeb, true, catalog.Critical}, {"", false, catalog.Critical}} {
+			grant("web", tt.rules)
+			must(t, b.store.SetMaintenance("a", tt.on, "", 0))
+			pause(soon)
+			b.want(t, maintenance, tt.want)
+		}
+		b.refuses(t, 1)
+		must(t, b.store.Deregister("a"))
+		pause(2 * soon)
+		if b.refuses(t, 0); b.state.Snapshot().HasService("web") {
+			t.Error("the node's token does not remove the instance")
+		}
+	})
+}
+
+func TestCheckIsRemovedWithItsToken(t *testing.T) {
+	withACLs(t, func(b *bench, grant func(secret, rules string)) {
+		grant("web", "")
+		grant("own", writesWeb)
+		def := ttl("extra")
+		def.ServiceID, def.Token = "a", "own"
+		must(t, b.store.RegisterCheck(def))
+		pause(soon)
+		b.want(t, "extra", catalog.Critical)
+		must(t, b.store.DeregisterCheck("extra"))
+		pause(soon)
+		b.want(t, "extra", "")
+	})
+}
