@@ -4,9 +4,10 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // ACL counts what callers have no permission for.
 type ACL struct {
-	refusals  map[[3]string]prometheus.Counter
-	resources fixed
-	levels    fixed
+	refusals      map[[3]string]prometheus.Counter
+	registrations prometheus.Gauge
+	resources     fixed
+	levels        fixed
 }
 
 func newACL(reg prometheus.Registerer) *ACL {
@@ -14,11 +15,16 @@ func newACL(reg prometheus.Registerer) *ACL {
 		Name: "muster_acl_refusals_total",
 		Help: "Requests without permission, by the missing permission. With resource token the token is unknown, with results a list was filtered. Reported requests were allowed.",
 	}, []string{"resource", "level", "outcome"})
-	reg.MustRegister(refusals)
+	registrations := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_acl_refused_registrations",
+		Help: "Registrations of this agent that ACLs refuse now. The catalog lacks them, or has an outdated version.",
+	})
+	reg.MustRegister(refusals, registrations)
 	a := &ACL{
-		refusals:  map[[3]string]prometheus.Counter{},
-		resources: newFixed("acl", "agent", "event", "key", "keyring", "node", "operator", "query", "service", "session", "token", "results"),
-		levels:    newFixed("read", "list", "write"),
+		registrations: registrations,
+		refusals:      map[[3]string]prometheus.Counter{},
+		resources:     newFixed("acl", "agent", "event", "key", "keyring", "node", "operator", "query", "service", "session", "token", "results"),
+		levels:        newFixed("read", "list", "write"),
 	}
 	for resource := range a.resources {
 		for level := range a.levels {
@@ -38,3 +44,6 @@ func (a *ACL) Refused(resource, level string, reported bool) {
 	}
 	a.refusals[[3]string{a.resources.of(resource), a.levels.of(level), outcome}].Inc()
 }
+
+// SetRefusedRegistrations sets how many registrations of this agent ACLs refuse.
+func (a *ACL) SetRefusedRegistrations(n int) { a.registrations.Set(float64(n)) }

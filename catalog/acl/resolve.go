@@ -47,6 +47,28 @@ func (r *Resolver) ResolveDNS(t Tables, secret string, now time.Time) (Caller, e
 	return r.Resolve(t, secret, now)
 }
 
+// DownPolicyID stands in for the accessor ID of callers while acl.down_policy decides.
+const DownPolicyID = "down_policy"
+
+// ResolveExpanded is Resolve for a token that a server has returned with its policies.
+func (r *Resolver) ResolveExpanded(token ExpandedToken) (Caller, error) {
+	var rules [][]Rule
+	for _, p := range token.ExpandedPolicies {
+		if !appliesIn(p.Datacenters, r.datacenter) {
+			continue
+		}
+		if p.compile(p.Name); p.err != nil {
+			return Caller{}, p.unreadable()
+		}
+		rules = append(rules, p.rules)
+	}
+	return Caller{token.AccessorID, Compile(r.fallback, rules...)}, nil
+}
+
+func (p *Policy) unreadable() error {
+	return errorf(Internal, "policy %q cannot be read by this version of muster: %v", p.Name, p.err)
+}
+
 func (r *Resolver) caller(t Tables, token *Token, accessor string) (Caller, error) {
 	a := r.memory.recall(t, token)
 	if a == nil {
@@ -59,7 +81,7 @@ func (r *Resolver) caller(t Tables, token *Token, accessor string) (Caller, erro
 			switch {
 			case !appliesIn(p.Datacenters, r.datacenter):
 			case p.err != nil: // it may deny something, so it cannot be left out
-				return Caller{}, errorf(Internal, "policy %q cannot be read by this version of muster: %v", p.Name, p.err)
+				return Caller{}, p.unreadable()
 			default:
 				here = append(here, p)
 			}

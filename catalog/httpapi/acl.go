@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
 	"time"
 
@@ -9,7 +10,13 @@ import (
 
 // ACL is what enforcement, and the routes of tokens, policies and roles, need of the agent.
 type ACL struct {
-	Resolver Resolver
+	// Announced is set on a client agent whose own ACLs are off. It returns the mode of the servers, which then applies to
+	// catalog data and to nothing else. SetToken, ResetFile, OlderServers and AskServer are not used then.
+	Announced func() acl.Mode
+	Resolver  Resolver
+	// AskServer resolves a secret at a server, for a client agent whose copy cannot decide. The error is Unavailable if no server
+	// was asked or none answers. Nil on servers.
+	AskServer func(ctx context.Context, secret string) (acl.Caller, error)
 	// Config returns the configuration as it is now: a reload replaces the agent's own tokens.
 	Config func() acl.Config
 	// SetToken replaces a token that the agent itself uses; see [acl.AgentTokens.Set].
@@ -23,6 +30,9 @@ type ACL struct {
 	// Refused counts refusals. It must not block. May be nil.
 	Refused func(Refusal)
 }
+
+// hasOwnACLs reports whether this agent's configuration turns ACLs on.
+func (s *Server) hasOwnACLs() bool { return s.deps.ACL != nil && s.deps.ACL.Announced == nil }
 
 // Resolver finds out who has a secret; see [acl.Resolver.Resolve]. An agent that is cut off from all servers answers by its down policy.
 type Resolver interface {
@@ -38,7 +48,7 @@ var errNoACL = failf(http.StatusUnauthorized, "%s", acl.ErrDisabled)
 // aclRoutes are the paths of tokens, policies and roles. Client agents hold no secrets, and every check needs the newest rows, so servers
 // serve them all.
 func (s *Server) aclRoutes() []route {
-	if s.deps.ACL == nil {
+	if !s.hasOwnACLs() {
 		off := func(*request) (answer, error) { return answer{}, errNoACL }
 		return []route{
 			{template: "/v1/acl/{path}", place: ofAgent, methods: allMethods(off)},

@@ -26,7 +26,7 @@ var (
 
 // authorizeRoutes are there with ACLs alone: without them everything is allowed.
 func (s *Server) authorizeRoutes() []route {
-	if s.deps.ACL == nil {
+	if !s.hasOwnACLs() {
 		return nil
 	}
 	return []route{{template: "/v1/internal/acl/authorize", place: ofAgent, methods: map[string]method{http.MethodPost: {withToken, s.authorize}}}}

@@ -35,6 +35,8 @@ const (
 	TagVersion = "muster"
 	// TagEncryption is how far a member encrypts gossip: off, accepted, sent or required. Older releases do not tell.
 	TagEncryption = "encryption"
+	// TagACL is the ACL mode in a member's configuration, such as off or deny. Older releases do not tell.
+	TagACL = "acl"
 	// TagMismatch is why a failed member that runs and the agent that was asked do not understand each other.
 	TagMismatch = "gossip_error"
 )

@@ -17,6 +17,22 @@ type identity struct {
 	asked  bool
 	secret string     // that applies; empty: there is none
 	tables acl.Tables // that the caller was looked up in
+	// announced says that the servers' mode decides whether the caller is asked. mode is the one that was applied last.
+	announced bool
+	mode      acl.Mode
+}
+
+// followMode applies the mode that the servers announce now, and reports whether it has changed. The caller must then be admitted again.
+func (s *Server) followMode(r *request) (changed bool) {
+	if !r.who.announced {
+		return false
+	}
+	mode := s.deps.ACL.Announced()
+	if mode == r.who.mode {
+		return false
+	}
+	r.who = identity{asked: mode.Enabled, secret: r.who.secret, announced: true, mode: mode}
+	return true
 }
 
 // secretOf returns the token of a request. The agent's default token stands in for one that is missing, at the agent that the client
@@ -40,6 +56,13 @@ func (s *Server) identify(r *request) error {
 	}
 	tables := s.deps.State.Snapshot().ACL()
 	who, err := s.lookUp(r.who.secret, tables)
+	if s.needsServer(r, who, err) {
+		ctx, cancel := context.WithTimeout(r.Context(), freshLook)
+		defer cancel()
+		if told, err := s.deps.ACL.AskServer(ctx, r.who.secret); err == nil || acl.CodeOf(err) == acl.Denied {
+			return s.settle(r, tables, told, err)
+		}
+	}
 	if acl.CodeOf(err) == acl.Denied {
 		// The token may be so new that this agent has not heard of it.
 		ctx, cancel := context.WithTimeout(r.Context(), freshLook)
@@ -52,6 +75,14 @@ func (s *Server) identify(r *request) error {
 		}
 	}
 	return s.settle(r, tables, who, err)
+}
+
+// needsServer reports whether a token would be refused only because this agent's copy is missing or old.
+func (s *Server) needsServer(r *request, who acl.Caller, err error) bool {
+	if s.deps.ACL.AskServer == nil || r.who.secret == "" {
+		return false
+	}
+	return acl.CodeOf(err) == acl.Denied || who.AccessorID == acl.DownPolicyID && who.RequireAny(acl.Agent, acl.Write) != nil
 }
 
 // admit is identify again, with the tables of a state. It costs nothing as long as they are the same.

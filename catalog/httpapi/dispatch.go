@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"strings"
 
 	"muster/catalog"
 )
@@ -24,6 +25,10 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request, rt *route, arg
 	if s.deps.ACL != nil {
 		q.who.secret = s.secretOf(q)
 		q.who.asked = m.by != byNothing && !s.overControl(r)
+		if !s.hasOwnACLs() {
+			q.who.asked, q.who.announced = false, q.who.asked && rt.servesCatalog(m)
+			s.followMode(q)
+		}
 	}
 	a, passed, err := s.elsewhere(rt.place, q, q.query.Get("dc"))
 	if passed || err != nil {
@@ -70,4 +75,9 @@ func (s *Server) elsewhereByBody(p place, r *request, dc string) (a answer, pass
 		return answer{}, false, catalog.Errorf(catalog.Invalid, "Datacenter: %.40q is not the %.40q of ?dc", dc, asked)
 	}
 	return s.elsewhere(p, r, dc)
+}
+
+// servesCatalog reports whether a method of a route reads or writes the data of the cluster, and not only this agent's own.
+func (rt *route) servesCatalog(m method) bool {
+	return rt.place != ofAgent || m.by == byObject && !strings.HasPrefix(rt.template, "/v1/agent/")
 }

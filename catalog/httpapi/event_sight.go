@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"slices"
 
 	"muster/catalog"
@@ -20,6 +21,9 @@ type sight struct {
 
 // renew looks up anew what the client may see, and reports whether that has changed. The error is that it may see nothing any more.
 func (v *sight) renew() (changed bool, err error) {
+	if v.s.followMode(v.r) {
+		return false, errors.New("the ACL mode of the servers has changed")
+	}
 	if !v.r.who.asked {
 		return false, nil
 	}

@@ -42,6 +42,8 @@ type ExplainedName struct {
 	Near string `json:",omitempty"`
 	// Withheld says what the token that DNS uses lacks to answer more instances.
 	Withheld string `json:",omitempty"`
+	// Refused says which registrations of the service at this agent ACLs refuse, and why. The catalog may be outdated for them.
+	Refused []string `json:",omitempty"`
 	// LocalKept of LocalOf instances are in LocalWithin, a zone or region of this agent, which has enough.
 	LocalKept   int    `json:",omitempty"`
 	LocalOf     int    `json:",omitempty"`

@@ -10,7 +10,7 @@ import (
 // see returns the state as the caller may see it. Routes with a permission of their own show all of it.
 func (s *Server) see(r *request) (*catalog.Snapshot, error) {
 	snap := s.deps.State.Snapshot()
-	if !r.who.asked {
+	if s.followMode(r); !r.who.asked {
 		return snap, nil
 	}
 	if err := s.admit(r, snap.ACL()); err != nil || r.need.by != byObject {

@@ -21,27 +21,31 @@ type access struct {
 	// standing is how long ago the tables of this agent were current, and whether it has any. Nil on servers, whose tables are their own.
 	standing func() (since time.Duration, loaded bool)
 	nodeName func(id string) string // of a member
+	older    func(node string) bool
 	dns      dnsMemory
 	everyone map[acl.Level]*acl.Authorizer // of down_policy; the same each time, so that who waits need not start again
 	log      *slog.Logger
 	metrics  *metrics.ACL
 }
 
-// buildAccess leaves a.access nil when ACLs are off.
+// buildAccess leaves a.access nil when ACLs are off. A client then follows the mode of the servers.
 func (a *Agent) buildAccess(cfg *config.Config) {
+	log := a.logs.With("component", "acl")
 	if !cfg.ACL.Enabled {
+		if !cfg.Server {
+			a.announced = newAnnouncedACL(cfg.Datacenter, under(cfg.DataDir, modeFile), log)
+		}
 		return
 	}
 	file := ""
 	if cfg.ACL.EnableTokenPersistence {
 		file = under(cfg.DataDir, tokensFile)
 	}
-	log := a.logs.With("component", "acl")
 	a.access = &access{
 		resolver: acl.NewResolver(cfg.Datacenter, cfg.ACL.Fallback()), settings: cfg.ACL,
 		tokens:   newOwnTokens(cfg.ACL.Tokens, file, log),
 		snapshot: func() *catalog.Snapshot { return a.state.Snapshot() },
-		nodeName: a.nameOf,
+		nodeName: a.nameOf, older: a.runsOlderRelease,
 		everyone: map[acl.Level]*acl.Authorizer{acl.Deny: acl.Compile(acl.Deny), acl.Write: acl.Compile(acl.Write)},
 		log:      log, metrics: a.metrics.ACL,
 	}
@@ -86,7 +90,7 @@ func (x *access) cutOff() (who acl.Caller, is bool) {
 	if byCopy {
 		return acl.Caller{}, false
 	}
-	return acl.Caller{AccessorID: "down_policy", Authorizer: x.everyone[everybody]}, true
+	return acl.Caller{AccessorID: acl.DownPolicyID, Authorizer: x.everyone[everybody]}, true
 }
 
 // judge returns why whoever a context is on behalf of may not do something, or nil. In report-only mode that is told to the log alone,
@@ -125,7 +129,9 @@ func (x *access) refused(what string, err error) error {
 
 // permit returns why whoever a context is on behalf of may not commit a command.
 func (x *access) permit(ctx context.Context, c catalog.Command) error {
-	return x.judge(ctx, "write", func(snap *catalog.Snapshot, who acl.Caller) error { return catalog.Permit(c, snap, who) })
+	return x.judge(ctx, "write", func(snap *catalog.Snapshot, who acl.Caller) error {
+		return catalog.PermitAgent(c, snap, who, x.older)
+	})
 }
 
 // secret is the agent's token for what it does on nobody's behalf.

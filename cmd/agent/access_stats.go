@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/local"
 )
 
 // need is a permission that one of the agent's own tokens should have.
@@ -19,8 +20,8 @@ type need struct {
 var needsOfDNS = []need{{acl.Node, acl.Read, ""}, {acl.Service, acl.Read, ""}}
 
 // stats are figures of `muster info` about the agent's own tokens, by the names that acl.tokens has for them: the accessor, what
-// the token lacks, when it expires, and why it cannot be used. `muster doctor` judges them.
-func (x *access) stats(s *catalog.Snapshot, node string) map[string]string {
+// the token lacks, when it expires, and why it cannot be used; and the registrations that ACLs refuse. `muster doctor` judges them.
+func (x *access) stats(s *catalog.Snapshot, node string, refused []local.Refusal) map[string]string {
 	out, tables, secrets := map[string]string{}, s.ACL(), x.tokens.current()
 	add := func(kind string, who acl.Caller, err error, needs ...need) {
 		if err != nil {
@@ -49,6 +50,13 @@ func (x *access) stats(s *catalog.Snapshot, node string) map[string]string {
 			who, err = x.resolver.Resolve(tables, string(secret), time.Now())
 			add(kind, who, err)
 		}
+	}
+	for _, r := range refused {
+		what := "the node or its checks"
+		if r.ServiceID != "" {
+			what = "service " + r.ServiceID
+		}
+		out["refused "+what] = r.Reason
 	}
 	return out
 }

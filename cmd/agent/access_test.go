@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
@@ -153,8 +152,7 @@ func (c *testCluster) watch(when string, want map[string]string) (stop func()) {
 
 // TestServerPortWithACLs asks a server as another agent does, by its forwarder: with the token of the context, else with the agent's own.
 func TestServerPortWithACLs(t *testing.T) {
-	deny := aclFile(`, "default_policy": "deny", "tokens": {"initial_management": "` + rootToken + `", "agent": "` + rootToken + `"}`)
-	c := setup{files: deny}.startCluster(t, nil, 1, 1)
+	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
 	server, client := c.by["s1"], c.by["c1"]
 	server.followsAllRules()
 	client.hasRoot()
@@ -206,8 +204,7 @@ func TestServerPortWithACLs(t *testing.T) {
 
 // TestFeedEndsWithItsToken: whoever may no longer be a node here hears nothing more.
 func TestFeedEndsWithItsToken(t *testing.T) {
-	deny := aclFile(`, "default_policy": "deny", "tokens": {"initial_management": "` + rootToken + `", "agent": "` + rootToken + `"}`)
-	c := setup{files: deny}.startCluster(t, nil, 1, 1)
+	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
 	server, client := c.by["s1"], c.by["c1"]
 	server.hasRoot()
 	server.makeTokens()
@@ -223,12 +220,7 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 			_, err = feed.Read(buffer)
 		}
 	}()
-	var own struct{ AccessorID string }
-	_, text := server.call("GET", as(agentToken, "/v1/acl/token/self"), "")
-	if err := json.Unmarshal([]byte(text), &own); err != nil {
-		t.Fatal(text, err)
-	}
-	server.want("DELETE", as(rootToken, "/v1/acl/token/"+own.AccessorID), "", 200, "true")
+	server.revoke(agentToken)
 	<-ended
 }
 

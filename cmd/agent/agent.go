@@ -73,6 +73,8 @@ type Agent struct {
 	logs    *logs
 	metrics *metrics.Registry
 	access  *access // nil: ACLs are off
+	// announced is set instead of access on a client whose own ACLs are off.
+	announced *announcedACL
 
 	rpcCerts   *certs.Store // of the server port; nil: plain text
 	httpsCerts *certs.Store // nil: no HTTPS
@@ -185,6 +187,9 @@ func (a *Agent) Start() error {
 	a.background("witness", a.witness.run)
 	if a.dns != nil && a.access != nil {
 		a.background("dns access", a.sayWhatDNSTells)
+	}
+	if a.rpcCerts != nil || a.httpsCerts != nil || a.dnsCerts != nil {
+		a.background("certificate watch", a.watchCertificates)
 	}
 	a.background("brake watch", a.watchBrakes)
 	a.background("catalog watch", a.followCatalog)

@@ -59,6 +59,11 @@ func (x *explainer) name(s *dns.Step) httpapi.ExplainedName {
 		out.Written = append(out.Written, httpapi.ShapeDNSRecord(r, update.Text))
 	}
 	out.HiddenBy = s.Written.HiddenBy
+	for _, r := range x.syncer.Refusals() {
+		if s.Service != "" && catalog.EqualFold(r.Service, s.Service) {
+			out.Refused = append(out.Refused, fmt.Sprintf("this agent cannot register instance %q: %s", r.ServiceID, r.Reason))
+		}
+	}
 	if s.Withheld != nil {
 		out.Withheld = s.Withheld.String()
 	}

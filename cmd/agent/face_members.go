@@ -46,7 +46,7 @@ func (f *face) Members(wan bool) ([]httpapi.Member, error) {
 // shownMember is a member with the tags that Consul's clients look for.
 func shownMember(m *gossip.Member) httpapi.Member {
 	tags := map[string]string{"role": "node", "dc": m.Datacenter, "id": m.ID, "vsn": protocolVersion, "acls": "0"}
-	for _, own := range []string{leader.TagNoServer, tagTLS} {
+	for _, own := range []string{leader.TagNoServer, tagTLS, httpapi.TagACL} {
 		if m.Tags[own] != "" {
 			tags[own] = m.Tags[own]
 		}

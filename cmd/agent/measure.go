@@ -37,5 +37,6 @@ func (a *Agent) measure() {
 	}
 	a.measureGuards(snap)
 	a.measureSources()
+	a.metrics.ACL.SetRefusedRegistrations(len(a.syncer.Refusals()))
 	a.metrics.Checks.Set(byStatus[catalog.Passing], byStatus[catalog.Warning], byStatus[catalog.Critical])
 }

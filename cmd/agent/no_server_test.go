@@ -29,7 +29,7 @@ func TestClientThatReachesNoServer(t *testing.T) {
 	c.kill(forgotten)
 	withTLS := forgotten.setup.files
 	forgotten.setup.files = nil
-	forgotten = c.restart(forgotten)
+	forgotten = c.restartInPlace(forgotten)
 	await(t, "the leader knows", func() error {
 		if h := server.state.Snapshot().Check("c1", catalog.SerfHealth); h.Output != catalog.NoServer {
 			return fmt.Errorf("%s: %s", h.Status, h.Output)
@@ -51,7 +51,7 @@ func TestClientThatReachesNoServer(t *testing.T) {
 
 	c.kill(forgotten)
 	forgotten.setup.files = withTLS
-	c.restart(forgotten)
+	c.restartInPlace(forgotten)
 	other.want("PUT", "/v1/agent/check/pass/web", "", 200, "")
 	server.resolves("it reports again", "web.service.consul", "192.0.2.1 192.0.2.2")
 }

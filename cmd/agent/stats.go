@@ -57,7 +57,7 @@ func (a *Agent) stats() map[string]map[string]string {
 		out["dns_zone"] = a.zoneStats()
 	}
 	if a.access != nil {
-		out["acl"] = a.access.stats(a.state.Snapshot(), cfg.NodeName)
+		out["acl"] = a.access.stats(a.state.Snapshot(), cfg.NodeName, a.syncer.Refusals())
 	}
 	if a.wan != nil {
 		out["serf_wan"] = memberStats(a.wan)

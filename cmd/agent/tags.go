@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog/beat"
+	"muster/catalog/httpapi"
 	"muster/cmd/leader"
 	"muster/consensus/gossip"
 )
@@ -94,7 +95,7 @@ func (a *Agent) keepTags(ctx context.Context) {
 		if !proven && is {
 			retry = time.After(tagsRetry)
 		}
-		if retry == nil && a.view != nil {
+		if retry == nil && (a.view != nil || a.rpcCerts != nil) {
 			retry = time.After(beat.Next(leader.NoServerTime)) // nothing tells when the servers are lost
 		}
 		select {
@@ -112,7 +113,7 @@ func (a *Agent) keepTags(ctx context.Context) {
 
 // tags are what this agent tells others about the state it is in.
 func (a *Agent) tags(inLine bool) map[string]string {
-	t := map[string]string{}
+	t := map[string]string{httpapi.TagACL: a.config().ACL.Mode().String()}
 	if a.replica != nil && a.replica.HasState() {
 		t[leader.TagState] = "1"
 		a.tellHistory(t)
@@ -120,7 +121,7 @@ func (a *Agent) tags(inLine bool) map[string]string {
 	if inLine {
 		t[leader.TagInLine] = "1"
 	}
-	if a.view != nil && a.view.Disconnected() >= leader.NoServerTime {
+	if a.view != nil && a.view.Disconnected() >= leader.NoServerTime || a.replica != nil && !a.isLeader() && a.lockedOut() != nil {
 		t[leader.TagNoServer] = "1"
 	}
 	if a.rpcCerts != nil && a.rpcCerts.VerifyOutgoing() {

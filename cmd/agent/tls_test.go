@@ -42,9 +42,11 @@ func newTestCA(t *testing.T) *testCA {
 func (c *testCA) path(name string) string { return filepath.Join(c.dir, name) }
 
 // issue writes a certificate of a role to NAME.pem and NAME-key.pem, over one that is there.
-func (c *testCA) issue(name string, role certs.Role) {
+func (c *testCA) issue(name string, role certs.Role) { c.issueFor(name, role, time.Hour) }
+
+func (c *testCA) issueFor(name string, role certs.Role, lifetime time.Duration) {
 	c.t.Helper()
-	made, err := c.ca.Issue(certs.IssueOptions{Role: role, Datacenter: "dc1", Domain: "consul", Lifetime: time.Hour})
+	made, err := c.ca.Issue(certs.IssueOptions{Role: role, Datacenter: "dc1", Domain: "consul", Lifetime: lifetime})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -80,6 +80,8 @@ func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
 	}
 	if a.access != nil {
 		f.Secret = a.access.secret
+	} else if a.announced != nil {
+		f.Announced = a.announced.set
 	}
 	if a.replica != nil {
 		f.Member, f.Address, f.Remote, f.DNS = writes{a.replica, a.config}, a.raftAddr.String(), a.ways, a.answerMessage

@@ -21,7 +21,7 @@ func lookAtMembers(ctx context.Context, c *chart) []Finding {
 	if c.here {
 		answering = answeringFailed(ctx, members)
 	}
-	return judgeMembers(members, answering)
+	return append(judgeMembers(members, answering), judgeACLModes(members)...)
 }
 
 // answeringFailed are the names of failed members at whose address an agent answers by TCP, and not under another name.

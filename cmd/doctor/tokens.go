@@ -2,6 +2,9 @@ package doctor
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -34,8 +37,25 @@ func judgeTokens(stats map[string]string, now time.Time) []Finding {
 	for _, t := range ownTokens {
 		out = append(out, t.judge(stats, now)...)
 	}
+	out = append(out, judgeRefusals(stats)...)
 	if len(out) == 0 {
 		return ok("ACLs are on, and the agent's own tokens have the permissions that they need")
+	}
+	return out
+}
+
+// judgeRefusals names the registrations that ACLs refuse, by reason.
+func judgeRefusals(stats map[string]string) []Finding {
+	byReason := map[string][]string{}
+	for _, key := range slices.Sorted(maps.Keys(stats)) {
+		if what, is := strings.CutPrefix(key, "refused "); is {
+			byReason[stats[key]] = append(byReason[stats[key]], what)
+		}
+	}
+	var out []Finding
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		out = append(out, fail("register it again with a token that may write it; for services in files, set token or acl.tokens.config_file_service_registration",
+			"ACLs refuse the registration of %s: %s", some(byReason[reason]), reason)...)
 	}
 	return out
 }

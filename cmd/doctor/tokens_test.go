@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 	"time"
@@ -22,6 +23,12 @@ func TestJudgeTokens(t *testing.T) {
 			"FAIL DNS refuses names: the token in acl.tokens.dns or acl.tokens.default cannot be used: ACL not found"},
 		{"not for long", judgeTokens(map[string]string{"default_accessor": "x", "default_expires": "2026-12-25T00:00:00Z"}, now),
 			"warn the token in acl.tokens.default (x) expires at 2026-12-25T00:00:00Z. From then on HTTP requests without a token are refused"},
+		{"refused registrations", judgeTokens(map[string]string{"refused service a": "ACL not found", "refused service b": "ACL not found"}, now),
+			"FAIL ACLs refuse the registration of service a, service b: ACL not found"},
+		{"the same mode, or an older release", modes("deny", "deny", ""), ""},
+		{"a client without ACLs", modes("deny", "off"), `FAIL ACL modes differ: it is "off" on n1, and "deny" on the servers`},
+		{"during the switch", modes("deny+report", "deny", "off"), `warn ACL modes differ: it is "deny" on n1, and "deny+report" on the servers` + "\n" +
+			`warn ACL modes differ: it is "off" on n2, and "deny+report" on the servers`},
 		{"ACLs off", lookAtTokens(t.Context(), &chart{self: &httpapi.AgentSelf{}}), ""},
 		{"no agent", lookAtTokens(t.Context(), &chart{}), ""},
 		{"doctor itself has no token", judgeSilence(&client.Error{Status: http.StatusForbidden, Message: "Permission denied: anonymous token. The anonymous token is used"}, "", false, nil),
@@ -29,4 +36,14 @@ func TestJudgeTokens(t *testing.T) {
 	} {
 		v.try(t)
 	}
+}
+
+// modes judges a server and clients with ACL modes.
+func modes(all ...string) []Finding {
+	var members []httpapi.AgentMember
+	for i, mode := range all {
+		members = append(members, tagged(member(fmt.Sprint("n", i), httpapi.MemberAlive, "1"), httpapi.TagACL, mode))
+	}
+	members[0].Tags["role"] = "consul"
+	return judgeACLModes(members)
 }

@@ -24,6 +24,8 @@ type Access struct {
 const (
 	// tokenHeader carries a token, as it does to the HTTP API.
 	tokenHeader = "X-Consul-Token"
+	// modeHeader announces the server's [acl.Mode] with a feed, and with the refusal of one. Older servers do not send it.
+	modeHeader = "Muster-Acl"
 	// nodeParam names the node that a feed is for.
 	nodeParam = "node"
 	// aclParam asks for tokens and policies in it, and says up to which level the asker knows its rows.
@@ -100,6 +102,13 @@ func (s *Server) fromAgent(r *http.Request) bool {
 	}
 	who, err := s.cfg.Access.caller(onBehalf(r), r.URL.Path)
 	return err == nil && agents.token(s.cfg.Access, r, who) == nil
+}
+
+func (a *Access) mode() acl.Mode {
+	if a == nil {
+		return acl.Mode{}
+	}
+	return a.Mode
 }
 
 // caller resolves the token of a context.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 )
 
 const (
@@ -120,6 +121,7 @@ func (f *Forwarder) open(ctx context.Context, w way, addr, dc string, since uint
 		return nil, err
 	}
 	o.body = resp.Body
+	f.noteMode(resp)
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusSwitchingProtocols:
@@ -136,6 +138,14 @@ func (f *Forwarder) open(ctx context.Context, w way, addr, dc string, since uint
 	}
 	o.watchHome(ctx, f, dc)
 	return o, nil
+}
+
+// noteMode passes on the ACL mode that a server announces, before any row of its feed is read. The feed of an older server counts as off.
+func (f *Forwarder) noteMode(resp *http.Response) {
+	text := resp.Header.Get(modeHeader)
+	if f.cfg.Announced != nil && (text != "" || resp.StatusCode < http.StatusBadRequest) {
+		f.cfg.Announced(acl.ParseMode(text))
+	}
 }
 
 // feed is an open feed.

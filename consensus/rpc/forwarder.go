@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/metrics"
 )
 
@@ -37,6 +38,8 @@ type ForwarderConfig struct {
 	Name string
 	// Secret returns the token for what this agent does on nobody's behalf, in its own datacenter ("") or another one. Nil: ACLs are off.
 	Secret func(dc string) string
+	// Announced is told the ACL mode of each server that this client asks for a feed. May be nil.
+	Announced func(acl.Mode)
 	// Datacenter is this agent's.
 	Datacenter string
 	// State is the copy that this agent answers from. It may be replaced by another.

@@ -43,10 +43,11 @@ func openLine(w http.ResponseWriter, r *http.Request, left context.CancelFunc) (
 		_ = replies.Close()
 		watching.Wait()
 	}}
-	head := "HTTP/1.1 200 OK\r\nContent-Type: " + feedType + "\r\nConnection: close\r\n\r\n"
+	head := "HTTP/1.1 200 OK\r\nContent-Type: " + feedType + "\r\nConnection: close\r\n"
 	if l.answers {
-		head = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + answeredFeed + "\r\n\r\n"
+		head = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + answeredFeed + "\r\n"
 	}
+	head += modeHeader + ": " + w.Header().Get(modeHeader) + "\r\n\r\n"
 	if err = conn.SetDeadline(time.Now().Add(writeTimeout)); err == nil {
 		_, err = io.WriteString(conn, head)
 	}

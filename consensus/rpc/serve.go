@@ -28,6 +28,7 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) // net/http reads the rest of the body
 		http.Error(w, "only "+rt.method, http.StatusMethodNotAllowed)
 	case rt.stream != nil:
+		w.Header().Set(modeHeader, s.cfg.Access.mode().String())
 		rt.stream(s, w, r, rt.callers)
 	default:
 		s.answer(w, r, rt)

@@ -104,6 +104,9 @@ func printName(w io.Writer, n *httpapi.ExplainedName, alias, verbose bool) {
 	if n.Withheld != "" {
 		rows = append(rows, []string{"Held back:", "some instances, because " + n.Withheld})
 	}
+	for _, refusal := range n.Refused {
+		rows = append(rows, []string{"Refused:", refusal})
+	}
 	if n.LocalOf > 0 {
 		rows = append(rows, []string{"Local:", fmt.Sprintf("%d of %d healthy instances, those in the %s", n.LocalKept, n.LocalOf, n.LocalWithin)})
 	}
