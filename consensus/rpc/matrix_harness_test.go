@@ -46,12 +46,12 @@ type port struct {
 	client  *http.Client
 	token   string
 	applied atomic.Int64
-	commits bool // apply commands after all
+	commits atomic.Bool // apply commands after all
 }
 
 func (p *port) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
 	p.applied.Add(1)
-	if p.commits {
+	if p.commits.Load() {
 		return p.node.Apply(ctx, c)
 	}
 	return catalog.Result{OK: true}, nil

@@ -190,7 +190,7 @@ func TestTransactionsAreFiltered(t *testing.T) {
 		{credential{acls: "off"}, txn(tree), "app/a vault/core", 0},
 	} {
 		p := openPort(t, tt.who)
-		p.commits = true
+		p.commits.Store(true)
 		res, err := p.send(once(tt.command, 0)).result()
 		rows, errs, _ := res.Txn()
 		var keys []string
@@ -205,7 +205,7 @@ func TestTransactionsAreFiltered(t *testing.T) {
 
 func TestRepeatedOnceIsFiltered(t *testing.T) {
 	p := openPort(t, credential{acls: "deny", token: "root"})
-	p.commits = true
+	p.commits.Store(true)
 	first := once(txn(catalog.TxnKV{Verb: "get", Key: []byte("vault/core")}, catalog.TxnKV{Verb: "delete", Key: []byte("x")}), 0)
 	if r := p.send(first); !r.OK {
 		t.Fatal(r)
