@@ -151,13 +151,9 @@ func (a *Agent) leaderConfig() leader.Config {
 
 // standing is how far this server's log is.
 func (a *Agent) standing() rpc.Standing {
-	apart := ""
-	if cause := a.replica.Quarantined(); cause != nil {
-		apart = cause.Error()
-	}
 	return rpc.Standing{
 		Term: a.replica.Term(), LastIndex: a.replica.LastIndex(), LastContact: a.replica.LastContact(), Ready: a.replica.Ready(),
-		Applied: a.state.Applied(), History: historyID(a.state.Snapshot()), Apart: apart,
+		Applied: a.state.Applied(), History: historyID(a.state.Snapshot()), Apart: a.difference(),
 		Clock: time.Now().UnixMilli(),
 	}
 }
