@@ -17,11 +17,11 @@ func Pattern(field, text string) (*regexp.Regexp, error) {
 	if len(text) > maxPatternBytes {
 		return nil, Errorf(Invalid, "%s: the regular expression has %d bytes, the limit is %d", field, len(text), maxPatternBytes)
 	}
-	tree, err := syntax.Parse(text, syntax.Perl)
+	size, err := PatternSize(text)
 	if err != nil {
 		return nil, Errorf(Invalid, "%s: %w", field, err)
 	}
-	if sizeOfPattern(tree) > maxPatternSize {
+	if size > maxPatternSize {
 		return nil, Errorf(Invalid, "%s: the regular expression repeats too much", field)
 	}
 	re, err := regexp.Compile(text)
@@ -31,15 +31,23 @@ func Pattern(field, text string) (*regexp.Regexp, error) {
 	return re, nil
 }
 
-// sizeOfPattern estimates how large an expression is when it is compiled. Above the
-// limit it need not be exact.
+// PatternSize estimates the number of instructions of a regular expression without compiling it.
+func PatternSize(text string) (int, error) {
+	tree, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
+		return 0, err
+	}
+	return sizeOfPattern(tree), nil
+}
+
 func sizeOfPattern(re *syntax.Regexp) int {
+	const huge = 1 << 20 // over every limit; 1000 repetitions of it still fit 32 bits
 	size := 1 + len(re.Rune)
 	for _, sub := range re.Sub {
-		size = min(size+sizeOfPattern(sub), maxPatternSize+1)
+		size = min(size+sizeOfPattern(sub), huge)
 	}
 	if re.Op == syntax.OpRepeat {
-		size *= max(re.Min, re.Max, 1)
+		size = min(size, huge) * max(re.Min, re.Max, 1)
 	}
-	return min(size, maxPatternSize+1)
+	return min(size, huge)
 }

@@ -79,3 +79,26 @@ func cut(text []byte, begins []int) []piece {
 	}
 	return pieces
 }
+
+// maxLabels is how many words may precede the '{' of a block. Each is one level of nesting for the decoder.
+const maxLabels = 16
+
+// checkLabels refuses a new policy that has a block with too many labels. [ParseRules] does not call it: a stored policy must
+// mean the same on servers of all releases.
+func checkLabels(text string) error {
+	s := scanner.New([]byte(text))
+	s.Error = func(token.Pos, string) {} // ParseRules reports syntax errors
+	for words := 0; ; {
+		switch t := s.Scan(); t.Type {
+		case token.EOF:
+			return nil
+		case token.COMMENT:
+		case token.IDENT, token.STRING:
+			if words++; words > maxLabels {
+				return errorf(Invalid, `Failed to parse ACL rules: %d:%d: a block has too many labels, write one: key "NAME" { policy = "read" }`, t.Pos.Line, t.Pos.Column)
+			}
+		default:
+			words = 0
+		}
+	}
+}

@@ -54,6 +54,9 @@ func (t Tables) policyOf(in Policy, update bool) (Change, error) {
 	if err := checkDatacenters("Policy's", in.Datacenters); err != nil {
 		return Change{}, err
 	}
+	if err := checkLabels(in.Rules); err != nil {
+		return Change{}, err
+	}
 	if _, err := ParseRules(in.Rules); err != nil {
 		return Change{}, err
 	}

@@ -38,15 +38,26 @@ type path struct {
 
 // key goes on to a member of an object.
 func (p path) key(name string) path {
-	folded := Fold(name)
+	if p.full() {
+		return p
+	}
+	folded := Fold(name[:min(len(name), maxPathBytes)])
 	if p.text == "" {
 		return path{text: quote(name), folded: folded, pattern: folded}
 	}
 	return path{text: p.text + "." + quote(name), folded: p.folded + "." + folded, pattern: p.pattern + "." + folded}
 }
 
+// maxPathBytes is the length at which a path stops growing. Each value copies its parent's path, so long paths take quadratic memory.
+const maxPathBytes = 512
+
+func (p path) full() bool { return len(p.folded) >= maxPathBytes }
+
 // index goes on to an element of a list.
 func (p path) index(i int) path {
+	if p.full() {
+		return p
+	}
 	at := bracket(i)
 	return path{text: p.text + at, folded: p.folded + at, pattern: p.pattern}
 }

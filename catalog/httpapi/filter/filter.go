@@ -16,6 +16,9 @@ const (
 	// maxDepth bounds the work of evaluating one: each any or all within
 	// another multiplies it by the length of a list.
 	maxDepth = 3
+	// maxPatternSize bounds the memory of all regular expressions in one expression; see [catalog.PatternSize]. Patterns
+	// without counted repetitions and Unicode classes stay below it, even if they fill the request's header.
+	maxPatternSize = 32 << 10
 )
 
 // Filter is a compiled expression; nil keeps every row.
@@ -39,6 +42,9 @@ func New[T any](text string, sample func() T) (*Filter[T], error) {
 	}
 	if nested(tree) > maxDepth {
 		return nil, catalog.Errorf(catalog.Invalid, "filter: any and all may be nested %d deep, not more", maxDepth)
+	}
+	if patternSize(tree) > maxPatternSize {
+		return nil, catalog.Errorf(catalog.Invalid, "filter: the regular expressions are too large; write + or * in place of counts such as {1000}")
 	}
 	keeps, err := compile(tree, sample())
 	if err != nil {
@@ -109,6 +115,24 @@ func nested(tree grammar.Expression) int {
 		return max(nested(e.Left), nested(e.Right))
 	case *grammar.CollectionExpression:
 		return 1 + nested(e.Inner)
+	}
+	return 0
+}
+
+// patternSize adds up the regular expressions of an expression. It stops counting above the limit.
+func patternSize(tree grammar.Expression) int {
+	switch e := tree.(type) {
+	case *grammar.UnaryExpression:
+		return patternSize(e.Operand)
+	case *grammar.BinaryExpression:
+		return min(patternSize(e.Left)+patternSize(e.Right), maxPatternSize+1)
+	case *grammar.CollectionExpression:
+		return patternSize(e.Inner)
+	case *grammar.MatchExpression:
+		if op, _ := positive(e.Operator); op == grammar.MatchMatches {
+			size, _ := catalog.PatternSize(e.Value.Raw) // bexpr reports syntax errors
+			return size
+		}
 	}
 	return 0
 }

@@ -126,3 +126,23 @@ func TestBadFilter(t *testing.T) {
 		}
 	}
 }
+
+func TestLargePatterns(t *testing.T) {
+	part := `"(abcdefghijklmnopqrst){1000}"`
+	large := `"(` + strings.Repeat("a", 40) + `){1000}"`
+	for text, refused := range map[string]bool{
+		`Node.Node matches "^[a-z0-9-]{1,63}$"`:                        false,
+		`Node.Node matches "` + strings.Repeat("web-1|", 2000) + `db"`: false,
+		`Node.Node == ` + large:                                        false,
+		`Node.Node matches ` + part:                                    false,
+		`Node.Node matches ` + part + ` or Node.ID matches ` + part:    true,
+		`Node.Node matches ` + large:                                   true,
+		`not (Node.Node not matches ` + large + `)`:                    true,
+		`any Checks as c { c.Name matches ` + large + ` }`:             true,
+	} {
+		_, err := filter.New(text, sample)
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "too large") {
+			t.Errorf("%.60s: %v", text, err)
+		}
+	}
+}
