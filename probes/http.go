@@ -121,7 +121,7 @@ func probeHTTP(ctx context.Context, client *http.Client, def *catalog.CheckDefin
 	if err != nil {
 		return Result{catalog.Critical, fmt.Sprintf("HTTP %s: %v", methodOf(def), err)}
 	}
-	what := "HTTP " + req.Method + " " + req.URL.Redacted()
+	what := "HTTP " + req.Method + " " + catalog.HideURLTokens(req.URL.Redacted())
 	resp, err := client.Do(req)
 	if err != nil {
 		if u, ok := errors.AsType[*url.Error](err); ok {
@@ -211,7 +211,7 @@ func httpStatus(code int) catalog.Status {
 // explain is the body, or for a redirect why it was not followed.
 func explain(resp *http.Response, body []byte) string {
 	if to := resp.Header.Get("Location"); to != "" && resp.StatusCode/100 == 3 {
-		return fmt.Sprintf("redirect to %q not followed, as the definition asks", to)
+		return fmt.Sprintf("redirect to %q not followed, as the definition asks", catalog.HideURLTokens(to))
 	}
 	return string(body)
 }

@@ -3,12 +3,15 @@ package agent
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/lmittmann/tint"
+
+	"muster/catalog"
 )
 
 // logs is the agent's logger and the place where `monitor` listens in. Its level
@@ -101,6 +104,7 @@ func (f *fanout) Enabled(ctx context.Context, level slog.Level) bool {
 
 // Handle implements slog.Handler.
 func (f *fanout) Handle(ctx context.Context, r slog.Record) error {
+	r = withoutTokens(r)
 	var err error
 	if f.out.Enabled(ctx, r.Level) {
 		err = f.out.Handle(ctx, r)
@@ -120,8 +124,35 @@ func (f *fanout) Handle(ctx context.Context, r slog.Record) error {
 	return err
 }
 
+// withoutTokens hides tokens in URLs. Errors of net/http quote the whole URL, so any line may have one.
+func withoutTokens(r slog.Record) slog.Record {
+	clean := slog.NewRecord(r.Time, r.Level, catalog.HideURLTokens(r.Message), r.PC)
+	r.Attrs(func(a slog.Attr) bool {
+		clean.AddAttrs(withoutToken(a))
+		return true
+	})
+	return clean
+}
+
+func withoutToken(a slog.Attr) slog.Attr {
+	var text string
+	switch v := a.Value.Any().(type) {
+	case string:
+		text = v
+	case error, fmt.Stringer:
+		text = fmt.Sprint(v)
+	}
+	if hidden := catalog.HideURLTokens(text); hidden != text {
+		return slog.String(a.Key, hidden)
+	}
+	return a
+}
+
 // WithAttrs implements slog.Handler.
 func (f *fanout) WithAttrs(attrs []slog.Attr) slog.Handler {
+	for i := range attrs { // the handler owns the slice
+		attrs[i] = withoutToken(attrs[i])
+	}
 	return f.extend(func(h slog.Handler) slog.Handler { return h.WithAttrs(attrs) })
 }
 
