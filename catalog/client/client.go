@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -49,6 +50,7 @@ type Client struct {
 	token   string
 	timeout time.Duration
 	http    *http.Client
+	hidden  *atomic.Bool // see [Client.ResultsHidden]
 
 	datacenter string // see [Client.In]
 }
@@ -86,7 +88,7 @@ func New(cfg Config) (*Client, error) {
 		trip, addr = via{cfg.Via}, "this agent"
 	}
 	return &Client{
-		base: base, addr: addr, token: cfg.Token, timeout: cfg.Timeout,
+		base: base, addr: addr, token: cfg.Token, timeout: cfg.Timeout, hidden: new(atomic.Bool),
 		http: &http.Client{
 			Transport: trip,
 			// The token is for the agent that was named, not for whomever it points at.
@@ -120,6 +122,10 @@ func splitAddress(addr string, secure bool) (base url.URL, socket string, err er
 
 // Addr returns the address the client talks to, with its scheme.
 func (c *Client) Addr() string { return c.addr }
+
+// ResultsHidden reports whether ACLs may have left something out of an answer to this client. Agents tell that only to callers
+// with a token. Without one, it reports whether the default policy is deny.
+func (c *Client) ResultsHidden() bool { return c.hidden.Load() }
 
 // Close drops idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
@@ -170,6 +176,9 @@ func (c *Client) do(by *http.Client, call apiCall, req *http.Request) (*http.Res
 	resp, err := by.Do(req)
 	if err != nil {
 		return nil, c.failed(ctx, call, err)
+	}
+	if h := resp.Header; h.Get("X-Consul-Results-Filtered-By-Acls") == "true" || c.token == "" && h.Get("X-Consul-Default-Acl-Policy") == "deny" {
+		c.hidden.Store(true)
 	}
 	if resp.StatusCode/100 == 2 || resp.StatusCode == call.also {
 		return resp, nil

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -95,12 +96,16 @@ func (a *Agent) exec(ctx context.Context, node string, payload []byte) {
 		return
 	}
 	e := &execution{client: self, session: trigger.Session, base: path.Join(trigger.Prefix, trigger.Session), node: node}
-	job, caller, err := e.fetch(ctx)
-	if err != nil {
+	job, err := e.fetch(ctx)
+	switch {
+	case errors.Is(err, errExecGone), errors.Is(err, errExecSeen):
 		log.Debug("remote execution: not performed", "session", trigger.Session, "error", err)
 		return
+	case err != nil:
+		log.Warn("remote execution: not performed", "session", trigger.Session, "error", err)
+		return
 	}
-	log = log.With("session", trigger.Session, "from", caller, "user", job.User, "command", job.text())
+	log = log.With("session", trigger.Session, "from", e.caller(ctx), "user", job.User, "command", job.text())
 	argv, cleanup, err := job.argv(a.config().RemoteExecAllow)
 	if err != nil {
 		log.Warn("remote execution refused", "error", err)
@@ -166,58 +171,68 @@ func (e *execution) put(ctx context.Context, name string, value []byte) error {
 	return err
 }
 
-// fetch returns the job, and the node that its session is on, after it was acknowledged.
-func (e *execution) fetch(ctx context.Context) (job *execJob, caller string, err error) {
+// fetch returns the job after it was acknowledged.
+func (e *execution) fetch(ctx context.Context) (*execJob, error) {
 	for end := time.Now().Add(execPatience); ; {
-		job, caller, err = e.tryFetch(ctx)
-		if err == nil || errors.Is(err, errExecGone) || errors.Is(err, errExecSeen) || ctx.Err() != nil || time.Now().After(end) {
-			return job, caller, err
+		job, err := e.tryFetch(ctx)
+		final := err == nil || errors.Is(err, errExecGone) || errors.Is(err, errExecSeen) || isForbidden(err)
+		if final || ctx.Err() != nil || time.Now().After(end) {
+			return job, err
 		}
 		rest(ctx, execRetry)
 	}
 }
 
-func (e *execution) tryFetch(ctx context.Context) (*execJob, string, error) {
-	caller, _, err := e.caller(ctx, 0)
+func isForbidden(err error) bool {
+	refusal, is := errors.AsType[*client.Error](err)
+	return is && refusal.Status == http.StatusForbidden
+}
+
+func (e *execution) tryFetch(ctx context.Context) (*execJob, error) {
+	text, _, err := e.job(ctx, 0)
 	if err != nil {
-		return nil, "", err
-	}
-	pair, err := e.client.Key(ctx, path.Join(e.base, "job"), client.Query{})
-	if client.IsNotFound(err) || err == nil && pair.Session != e.session {
-		return nil, "", errExecGone
-	}
-	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	var job execJob
-	if err := json.Unmarshal(pair.Value, &job); err != nil {
-		return nil, "", fmt.Errorf("%w: %w", errExecGone, err)
+	if err := json.Unmarshal(text, &job); err != nil {
+		return nil, fmt.Errorf("%w: %w", errExecGone, err)
 	}
 	// Nobody else writes this key, but this agent before a restart.
 	_, err = e.client.Key(ctx, e.key("ack"), client.Query{})
 	if err == nil {
-		return nil, "", errExecSeen
+		return nil, errExecSeen
 	}
 	if !client.IsNotFound(err) {
-		return nil, "", err
+		return nil, err
 	}
-	return &job, caller, e.put(ctx, "ack", nil)
+	return &job, e.put(ctx, "ack", nil)
 }
 
-// caller returns the node of the session when something newer than an index is known of it.
-func (e *execution) caller(ctx context.Context, index uint64) (node string, at uint64, err error) {
-	body, at, err := e.client.Blocking(ctx, client.Read{Path: "/v1/session/info/", Name: e.session}, index)
+// job returns the job's key once it is newer than an index. The session holds that key until it ends, so the agent
+// needs no permission on sessions.
+func (e *execution) job(ctx context.Context, index uint64) (text []byte, at uint64, err error) {
+	body, at, err := e.client.Blocking(ctx, client.Read{Path: "/v1/kv/", Key: path.Join(e.base, "job")}, index)
+	var pairs []httpapi.Pair
+	if err == nil && body != nil {
+		err = json.Unmarshal(body, &pairs)
+	}
 	if err != nil {
-		return "", 0, err
+		return nil, 0, err
 	}
+	if len(pairs) == 0 || pairs[0].Session != e.session {
+		return nil, 0, errExecGone
+	}
+	return pairs[0].Value, at, nil
+}
+
+// caller returns the node of the session, for the log. It is "unknown" if the agent's token may not read the session.
+func (e *execution) caller(ctx context.Context) string {
 	var sessions []httpapi.Session
-	if err := json.Unmarshal(body, &sessions); err != nil {
-		return "", 0, err
+	body, _, err := e.client.Blocking(ctx, client.Read{Path: "/v1/session/info/", Name: e.session}, 0)
+	if err != nil || json.Unmarshal(body, &sessions) != nil || len(sessions) == 0 {
+		return "unknown"
 	}
-	if len(sessions) == 0 {
-		return "", 0, errExecGone
-	}
-	return sessions[0].Node, at, nil
+	return sessions[0].Node
 }
 
 // refuse tells the caller why nothing is run, with the exit code that shells have for what may not be run.

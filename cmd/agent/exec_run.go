@@ -86,7 +86,7 @@ func (e *execution) run(ctx context.Context, argv []string, timeout time.Duratio
 func (e *execution) whileWanted(ctx context.Context, cancel context.CancelCauseFunc) {
 	last := time.Now()
 	for index := uint64(0); ctx.Err() == nil; {
-		_, at, err := e.caller(ctx, index)
+		_, at, err := e.job(ctx, index)
 		if errors.Is(err, errExecGone) || err != nil && time.Since(last) > execPatience {
 			cancel(errExecGone)
 			return

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -103,7 +104,8 @@ func (r *execReport) look(ctx context.Context) error {
 	}
 	r.looked = time.Now()
 	for name, n := range r.nodes {
-		n.gone = !alive[name]
+		is, listed := alive[name]
+		n.gone = !is && (listed || !r.agent.ResultsHidden()) // the caller needs no permission on nodes
 	}
 	return nil
 }
@@ -208,7 +210,7 @@ func (r *execReport) end(outstanding int) error {
 	lost := r.lost()
 	switch {
 	case len(r.nodes) == 0:
-		return errors.New("no node accepted the command: check that disable_remote_exec is false there")
+		return errors.New("no node accepted the command: check that disable_remote_exec is false there and, with ACLs, that the agents' tokens have key:write on " + strconv.Quote(path.Dir(r.base)))
 	case len(lost) > 0 && len(lost) == outstanding:
 		return fmt.Errorf("%d node(s) left the cluster or failed before the command had ended: %s", outstanding, strings.Join(lost, ", "))
 	case outstanding > 0:
