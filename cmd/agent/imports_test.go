@@ -84,7 +84,7 @@ var mayImport = map[string][]string{
 	"catalog/collector":       {},
 
 	// The groups of commands, and what they share.
-	"cmd/muster/console":             {"catalog/client", "catalog/document", "probes/child"},
+	"cmd/muster/console":             {"catalog/client", "catalog/document", "cmd/terminal", "probes/child"},
 	"cmd/muster/console/consoletest": {"cmd/muster/console"},
 	"cmd/muster/cluster":             {"cmd/muster/console", "catalog/client", "catalog/httpapi", "cmd/doctor", "cmd/terminal"},
 	"cmd/muster/run":                 {"cmd/muster/console", "catalog/client", "catalog/httpapi", "catalog/watch", "cmd/terminal", "probes/child"},

@@ -44,7 +44,7 @@ func (s *shell) doctor(c *cli.Context, paths []string) error {
 	if err := ctx.Err(); err != nil {
 		return errors.New("interrupted")
 	}
-	if err := s.Show(c, found, func(w io.Writer) {
+	if err := s.ShowRaw(c, found, func(w io.Writer) {
 		printFindings(w, found, s.Colour(s.Stdout))
 		fmt.Fprint(w, runbook(agent.Addr(), found))
 	}); err != nil {

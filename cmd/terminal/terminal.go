@@ -19,6 +19,17 @@ func Printable(text string) string {
 	}, text)
 }
 
+// WithoutControls is Printable for output that scripts read, too. It blanks out only control characters other than tab and
+// newline, and those that reverse the direction of text.
+func WithoutControls(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r != '\n' && r != '\t' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) {
+			return ' '
+		}
+		return r
+	}, text)
+}
+
 // OneLine is Printable for text that must forge no lines.
 func OneLine(text string) string { return strings.ReplaceAll(Printable(text), "\n", " ") }
 

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -60,7 +61,7 @@ func (s *shell) members(c *cli.Context) error {
 	}
 	members = slices.DeleteFunc(members, func(m httpapi.AgentMember) bool { return !status.MatchString(statusName(m.Status)) })
 	if len(members) == 0 {
-		return fmt.Errorf("no member matches -status %q and the filter", c.String("status"))
+		return errors.New(s.NoResults(fmt.Sprintf("no member matches -status %q and the filter", c.String("status"))))
 	}
 	slices.SortFunc(members, func(a, b httpapi.AgentMember) int { return cmp.Compare(a.Name, b.Name) })
 	return s.Show(c, members, func(w io.Writer) {

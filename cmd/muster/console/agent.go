@@ -78,6 +78,14 @@ func (con *Console) AskAgent(what func(*cli.Context, *client.Client) error) cli.
 	}
 }
 
+// NoResults returns what to say about an empty list: text, unless ACLs may have hidden what is there.
+func (con *Console) NoResults(text string) string {
+	if con.client == nil || !con.client.ResultsHidden() {
+		return text
+	}
+	return "ACLs hide results that this request may not read, and nothing else matches. Use a token that may read them: -token-file or CONSUL_HTTP_TOKEN."
+}
+
 // unreachable says what to do about an agent that does not answer.
 func unreachable(e *client.UnreachableError) string {
 	cause := ""

@@ -5,11 +5,13 @@ import (
 	"strings"
 
 	"github.com/coreos/go-systemd/v22/journal"
+
+	"muster/cmd/terminal"
 )
 
 // complain writes the error that ends a command.
 func (con *Console) complain(format string, args ...any) {
-	text := fmt.Sprintf("Error: "+format, args...)
+	text := terminal.WithoutControls(fmt.Sprintf("Error: "+format, args...))
 	if ToJournal() {
 		text = "<3>" + strings.ReplaceAll(text, "\n", "\n<3>") // the priority of errors; without one it is information
 	}

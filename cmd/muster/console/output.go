@@ -6,8 +6,11 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
+	"unicode"
 
 	"github.com/urfave/cli/v2"
+
+	"muster/cmd/terminal"
 )
 
 // FormatFlag chooses what Show prints.
@@ -28,8 +31,18 @@ func SwitchFlag(name, usage string, aliases ...string) cli.Flag {
 	return &cli.BoolFlag{Name: name, Aliases: aliases, Usage: usage, DisableDefaultText: true}
 }
 
-// Show prints data as -format says: as JSON, or as pretty writes it for people.
+// Show prints data as -format says: as JSON, or as pretty writes it for people. Other users write much of that data, so
+// control characters are blanked out.
 func (con *Console) Show(c *cli.Context, data any, pretty func(w io.Writer)) error {
+	return con.ShowRaw(c, data, func(w io.Writer) {
+		var text strings.Builder
+		pretty(&text)
+		fmt.Fprint(w, terminal.WithoutControls(text.String()))
+	})
+}
+
+// ShowRaw is Show for output with colours or exact bytes. pretty must clean the text of other users itself.
+func (con *Console) ShowRaw(c *cli.Context, data any, pretty func(w io.Writer)) error {
 	if c.String("format") == "json" {
 		return con.ShowJSON(data, "    ")
 	}
@@ -39,13 +52,27 @@ func (con *Console) Show(c *cli.Context, data any, pretty func(w io.Writer)) err
 
 // ShowJSON prints data as JSON, each level further in by indent.
 func (con *Console) ShowJSON(data any, indent string) error {
-	enc := json.NewEncoder(con.Stdout)
+	var text, out strings.Builder
+	enc := json.NewEncoder(&text)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", indent)
 	if err := enc.Encode(data); err != nil {
 		return fmt.Errorf("encode output: %w", err)
 	}
+	for _, r := range text.String() {
+		if r > '~' && unicode.IsControl(r) { // encoding/json escapes only those of ASCII
+			fmt.Fprintf(&out, `\u%04x`, r)
+		} else {
+			out.WriteRune(r)
+		}
+	}
+	fmt.Fprint(con.Stdout, out.String()) // Run reports failed writes
 	return nil
+}
+
+// Cell returns text that cannot command a terminal, nor begin another line or column.
+func Cell(text string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(terminal.WithoutControls(text), "\n", " "), "\t", " ")
 }
 
 // Table prints rows of cells in aligned columns, two spaces apart, without blanks at the ends of lines.
@@ -53,7 +80,11 @@ func Table(w io.Writer, rows [][]string) {
 	var text strings.Builder
 	tw := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for _, r := range rows {
-		fmt.Fprintln(tw, strings.Join(r, "\t"))
+		cells := make([]string, len(r))
+		for i, text := range r {
+			cells[i] = Cell(text)
+		}
+		fmt.Fprintln(tw, strings.Join(cells, "\t"))
 	}
 	_ = tw.Flush() // a Builder takes everything
 	for line := range strings.Lines(text.String()) {

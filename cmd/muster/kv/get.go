@@ -57,7 +57,7 @@ func (s *shell) get(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.Show(c, pair, func(w io.Writer) {
+	return s.showValues(c, pair, func(w io.Writer) {
 		if c.Bool("detailed") {
 			printPair(w, pair, c.Bool("base64"))
 		} else {
@@ -75,11 +75,11 @@ func (s *shell) printKeys(c *cli.Context, prefix string) error {
 	if err != nil {
 		return err
 	}
-	return s.Show(c, pairs, func(w io.Writer) {
+	return s.showValues(c, pairs, func(w io.Writer) {
 		for i := range pairs {
 			switch p := &pairs[i]; {
 			case !c.Bool("detailed"):
-				fmt.Fprintf(w, "%s:%s\n", p.Key, valueText(p, c.Bool("base64")))
+				fmt.Fprintf(w, "%s:%s\n", console.Cell(p.Key), valueText(p, c.Bool("base64")))
 			default:
 				if i > 0 {
 					fmt.Fprintln(w)
@@ -101,9 +101,17 @@ func (s *shell) printKeyNames(c *cli.Context, prefix, separator string) error {
 	}
 	return s.Show(c, names, func(w io.Writer) {
 		for _, name := range names {
-			fmt.Fprintln(w, name)
+			fmt.Fprintln(w, console.Cell(name))
 		}
 	})
+}
+
+// showValues gives files and pipes the exact bytes of values, and terminals no control characters.
+func (s *shell) showValues(c *cli.Context, data any, pretty func(io.Writer)) error {
+	if s.Terminal(s.Stdout) != nil {
+		return s.Show(c, data, pretty)
+	}
+	return s.ShowRaw(c, data, pretty)
 }
 
 func valueText(p *httpapi.Pair, inBase64 bool) string {
@@ -116,5 +124,5 @@ func valueText(p *httpapi.Pair, inBase64 bool) string {
 // printPair writes all of a pair. The value comes last and outside the columns: it may hold tabs and lines.
 func printPair(w io.Writer, p *httpapi.Pair, inBase64 bool) {
 	fmt.Fprintf(w, "CreateIndex  %d\nFlags        %d\nKey          %s\nLockIndex    %d\nModifyIndex  %d\nSession      %s\nValue        %s\n",
-		p.CreateIndex, p.Flags, p.Key, p.LockIndex, p.ModifyIndex, cmp.Or(p.Session, "-"), valueText(p, inBase64))
+		p.CreateIndex, p.Flags, console.Cell(p.Key), p.LockIndex, p.ModifyIndex, cmp.Or(p.Session, "-"), valueText(p, inBase64))
 }

@@ -49,7 +49,7 @@ func (s *shell) catalogNodes(c *cli.Context) error {
 	}
 	return s.Show(c, nodes, func(w io.Writer) {
 		if len(nodes) == 0 {
-			fmt.Fprintln(s.Stderr, "No nodes match the query.")
+			fmt.Fprintln(s.Stderr, s.NoResults("No nodes match the query."))
 			return
 		}
 		console.Table(w, nodeRows(nodes, c.Bool("detailed")))

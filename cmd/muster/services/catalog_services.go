@@ -35,7 +35,7 @@ func (s *shell) catalogServices(c *cli.Context) error {
 	}
 	return s.Show(c, tags, func(w io.Writer) {
 		if len(tags) == 0 {
-			fmt.Fprintln(s.Stderr, "No services match the query.")
+			fmt.Fprintln(s.Stderr, s.NoResults("No services match the query."))
 			return
 		}
 		var rows [][]string

@@ -12,7 +12,6 @@ import (
 
 	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
-	"muster/cmd/terminal"
 )
 
 func (s *shell) checksCommand() *cli.Command {
@@ -59,7 +58,7 @@ func (s *shell) checks(c *cli.Context) error {
 	})
 	return s.Show(c, checks, func(w io.Writer) {
 		if len(checks) == 0 {
-			fmt.Fprintln(s.Stderr, "No checks match.")
+			fmt.Fprintln(s.Stderr, s.NoResults("No checks match."))
 			return
 		}
 		console.Table(w, withoutEmpty(checkColumns(checks)))
@@ -78,7 +77,7 @@ func checkColumns(checks []httpapi.CheckStanding) [][]string {
 			next = "now"
 		}
 		rows = append(rows, []string{
-			terminal.Printable(k.CheckID), terminal.Printable(k.ServiceID), k.Type, k.Interval, k.Listener, k.Status, age, next, strconv.Itoa(k.LastHour), lastWords(&k),
+			k.CheckID, k.ServiceID, k.Type, k.Interval, k.Listener, k.Status, age, next, strconv.Itoa(k.LastHour), lastWords(&k),
 		})
 	}
 	return rows

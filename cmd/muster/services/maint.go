@@ -88,7 +88,7 @@ func (s *shell) maintList(c *cli.Context, agent *client.Client) error {
 	}
 	return s.Show(c, found, func(w io.Writer) {
 		if len(found) == 0 {
-			fmt.Fprintln(w, "Nothing is in maintenance.")
+			fmt.Fprintln(w, s.NoResults("Nothing is in maintenance."))
 		}
 		for i, check := range found {
 			if i > 0 {

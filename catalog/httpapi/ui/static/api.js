@@ -1,20 +1,27 @@
 // Requests to the agent.
 
 import { inDatacenter } from "./datacenter.js";
-import { refusal } from "./refusal.js";
+import { hides, refusal } from "./refusal.js";
 import { hasToken, headers } from "./token.js";
 
 // writable: whether the agent accepts writes; false once it has refused one for reasons other than the token. acl: whether
-// ACLs are on, as far as answers have shown.
+// ACLs are on, as far as answers have shown. hidden: whether they may hide results.
 export const access = new EventTarget();
 access.writable = true;
 access.acl = hasToken;
+access.hidden = false;
 
 // learn sets what is known of the access.
 export function learn(what, value) {
   if (access[what] === value) return;
   access[what] = value;
   access.dispatchEvent(new Event("change"));
+}
+
+// noResults returns what to say where nothing is found.
+export function noResults(text) {
+  if (!access.hidden) return text;
+  return hasToken ? `${text} ACLs hide what your token may not read.` : "ACLs hide results from requests without a token. Enter a token to see them.";
 }
 
 // Refused is an answer with a status that is not a success. byToken: another token may be allowed.
@@ -33,6 +40,7 @@ export async function ask(path, options, expected) {
     throw options?.signal?.aborted ? error : new Error("No answer from the agent.", { cause: error });
   });
   if (response.headers.get("X-Consul-Default-ACL-Policy") === "deny") learn("acl", true);
+  if (hides(response.headers, hasToken)) learn("hidden", true);
   if (response.ok || response.status === expected) return response;
   const refused = new Refused(response.status, (await response.text()).slice(0, 300).trim());
   if (refused.byToken) learn("acl", true);

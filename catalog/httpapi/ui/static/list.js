@@ -1,5 +1,6 @@
 // A table of any length, of which only the rows in sight exist.
 
+import { access, noResults } from "./api.js";
 import { h } from "./dom.js";
 
 const spare = 8; // rows kept ready above and below what is in sight
@@ -21,15 +22,21 @@ export class List {
     });
     this.sizes = new ResizeObserver(() => { this.rowHeight = null; this.#draw(); });
     this.sizes.observe(this.element);
+    access.addEventListener("change", this.#explain);
   }
 
-  close() { this.sizes.disconnect(); }
+  close() {
+    this.sizes.disconnect();
+    access.removeEventListener("change", this.#explain);
+  }
+
+  #explain = () => { this.note.textContent = this.items.length ? "" : noResults(this.nothing); };
 
   // set shows other items, at the same place of the list.
   set(items) {
     this.items = items;
     this.note.hidden = items.length > 0;
-    this.note.textContent = items.length ? "" : this.nothing;
+    this.#explain();
     this.table.setAttribute("aria-rowcount", items.length + 1);
     this.#draw();
   }

@@ -1,6 +1,6 @@
 // The nodes of the datacenter, and one of them.
 
-import { follow, get } from "./api.js";
+import { follow, get, noResults } from "./api.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, together } from "./dom.js";
 import { address, matches, milliseconds, order, roundTrip, statusOf, worst } from "./health.js";
@@ -106,7 +106,7 @@ export function nodePage(app, route) {
     const instances = node ? [...node.instances.values()].map((i) => ({ ...i, name: i.id, status: worst([...node.checks.values()].filter((c) => c.ServiceID === i.id || !c.ServiceID).map(statusOf)) })).sort(order) : [];
     redraw(body,
       h("div", { class: "head" }, h("h1", null, h("a", { href: app.link("nodes") }, "Nodes"), h("span", { class: "dim" }, " / "), node?.row.Node ?? name), node && badge(nodeHealth(node))),
-      !node && h("p", { class: "empty" }, `Node ${name} does not exist, or no longer.`),
+      !node && h("p", { class: "empty" }, noResults(`Node ${name} does not exist, or no longer.`)),
       node && [
         facts([["Address", node.row.Address], ["Agent", badge(places.state(name))], ["Round trip", places.isSelf(name) ? "this agent" : milliseconds(places.rtt(name))],
           ["Kind", member && (member.Tags.role === "consul" ? "server" : "client")], ["Version", member?.Tags.muster], ["ID", node.row.ID],

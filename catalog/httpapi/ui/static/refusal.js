@@ -12,3 +12,8 @@ export function refusal(text, own) {
   if (text === "ACL not found") return "The agent does not know this token. It was deleted, it has expired, or it is misspelt.";
   return "";
 }
+
+// hides reports whether ACLs may have left something out of an answer. Agents tell that only to callers with a token.
+export function hides(headers, own) {
+  return headers.get("X-Consul-Results-Filtered-By-ACLs") === "true" || !own && headers.get("X-Consul-Default-ACL-Policy") === "deny";
+}

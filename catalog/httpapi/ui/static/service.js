@@ -1,6 +1,6 @@
 // One service: its instances, and one of them with its checks.
 
-import { get, path } from "./api.js";
+import { get, path, noResults } from "./api.js";
 import { badge, facts, h, redraw, tags, together } from "./dom.js";
 import { address, matches, order, statusOf } from "./health.js";
 import { datacenter } from "./datacenter.js";
@@ -43,7 +43,7 @@ export function servicePage(app, route) {
     if (key !== shown) { details = null; known = new Map(); if (chosen) ask(); }
     shown = key;
     if (!chosen) drawn = "";
-    if (!chosen) return void pane.replaceChildren(h("p", { class: "empty" }, id ? `Instance ${id} on ${node} does not exist, or no longer.` : `Service ${name} has no instances. It is not registered, or no longer.`));
+    if (!chosen) return void pane.replaceChildren(h("p", { class: "empty" }, noResults(id ? `Instance ${id} on ${node} does not exist, or no longer.` : `Service ${name} has no instances. It is not registered, or no longer.`)));
     const checks = app.catalog.checksOf(chosen.node, chosen.id), mark = JSON.stringify([chosen, details, [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since]), checks]);
     if (mark === drawn) return;
     drawn = mark;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { pathToFileURL } from "node:url";
 
-const { refusal } = await import(pathToFileURL(process.argv[2]));
+const { hides, refusal } = await import(pathToFileURL(process.argv[2]));
 
 const token = "Permission denied: token with AccessorID '8c7a' lacks permission ";
 for (const [text, own, want] of [
@@ -19,3 +19,10 @@ for (const [text, own, want] of [
   ["writes are refused here", true, ""],
   ["", false, ""],
 ]) assert.equal(refusal(text, own), want);
+
+for (const [headers, own, want] of [
+  [{ "X-Consul-Default-ACL-Policy": "deny" }, false, true],
+  [{ "X-Consul-Default-ACL-Policy": "deny" }, true, false],
+  [{ "X-Consul-Default-ACL-Policy": "allow" }, false, false],
+  [{ "X-Consul-Default-ACL-Policy": "allow", "X-Consul-Results-Filtered-By-ACLs": "true" }, true, true],
+]) assert.equal(hides(new Map(Object.entries(headers)), own), want);
