@@ -21,7 +21,7 @@ func keys(name string) *dynamic.Key {
 }
 
 // ask makes a query signed by the library.
-func ask(t *testing.T, name, algorithm, key string, signed time.Time) (query []byte, mac string) {
+func ask(t testing.TB, name, algorithm, key string, signed time.Time) (query []byte, mac string) {
 	t.Helper()
 	m := new(dns.Msg).SetUpdate("consul.")
 	m.SetEdns0(1232, false)

@@ -54,7 +54,7 @@ func record(text string) dns.RR {
 }
 
 // message reads an update from lines such as nsupdate has them, and puts it through the wire.
-func message(t *testing.T, lines string) *dns.Msg {
+func message(t testing.TB, lines string) *dns.Msg {
 	t.Helper()
 	m := new(dns.Msg).SetUpdate("consul.")
 	for line := range strings.SplitSeq(lines, ";") {
