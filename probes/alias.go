@@ -28,8 +28,8 @@ func followAlias(ctx context.Context, c *check) {
 	for {
 		start := time.Now()
 		snap := c.runner.cfg.Snapshot()
-		changed := snap.NodeMark(node).Changed
-		res := c.guarded(func() Result { return aliased(snap, node, c.runner.cfg.Node, &c.def) })
+		changed, rules := snap.NodeMark(node).Changed, snap.ACLChanged()
+		res := c.guarded(func() Result { return c.aliasResult(snap, node) })
 		var retry <-chan time.Time
 		if told == nil || *told != res {
 			c.count(res, time.Since(start))
@@ -42,11 +42,27 @@ func followAlias(ctx context.Context, c *check) {
 		case <-ctx.Done():
 			return
 		case <-changed:
+		case <-rules:
 		case <-c.repeat:
 			told = nil
 		case <-retry:
 		}
 	}
+}
+
+// aliasResult has the target's status whatever the check's token may read, so that a missing permission takes no service out of DNS.
+// The output describes the target only if the token may read it.
+func (c *check) aliasResult(snap *catalog.Snapshot, node string) Result {
+	cfg := &c.runner.cfg
+	res := aliased(snap, node, cfg.Node, &c.def)
+	if cfg.Visible == nil {
+		return res
+	}
+	visible := cfg.Visible(snap, c.def.ID)
+	if aliased(visible, node, cfg.Node, &c.def); visible.Omitted() {
+		res.Output = fmt.Sprintf("the target is %s; for details, the token of this check needs node:read and service:read on it", res.Status)
+	}
+	return res
 }
 
 // aliased is what an alias check on node self sees of its target on node: the worst of

@@ -24,6 +24,8 @@ type Config struct {
 	// Snapshot returns the catalog as it is now. A mark of an earlier snapshot must be
 	// closed whenever a later one differs.
 	Snapshot func() *catalog.Snapshot
+	// Visible returns the part of a snapshot that the token of a check may read. A nil func: all of it.
+	Visible func(snap *catalog.Snapshot, checkID string) *catalog.Snapshot
 	// Current is closed once Snapshot shows the catalog as it is, not as it was before the agent
 	// started. Aliases wait for it. Nil: it always does.
 	Current <-chan struct{}

@@ -117,7 +117,7 @@ func (a *Agent) build(cfg *config.Config) error {
 	a.witness = newWitness(cfg.NodeName, a.state.Snapshot, a.metrics.Checks.Answered)
 	a.runner = probes.New(probes.Config{
 		Report:   a.report,
-		Snapshot: a.state.Snapshot, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
+		Snapshot: a.state.Snapshot, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
 		WatchListeners: !cfg.DisableListenerWatch,
 		Logger:         a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
 	})
