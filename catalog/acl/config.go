@@ -28,6 +28,9 @@ type Config struct {
 	EnableTokenReplication bool `key:"acl.enable_token_replication"`
 	// ReportOnly lets everybody do everything but change ACLs, and reports what would be refused. Not Consul's.
 	ReportOnly bool `key:"acl.report_only"`
+	// PrimaryDatacenter is where Consul keeps tokens. muster does not replicate them, so it only restricts the bootstrap
+	// in other datacenters. Empty: this one.
+	PrimaryDatacenter string `key:"primary_datacenter"`
 	// Tokens are the secrets that the agent itself uses. A reload applies them, and nothing else here.
 	Tokens AgentTokens `key:"acl.tokens.*" reload:"yes"`
 }
@@ -85,6 +88,11 @@ func (c Config) Validate() error {
 		}
 	}
 	return c.Tokens.validate()
+}
+
+// Secondary reports whether the configuration names another datacenter as the primary one.
+func (c Config) Secondary(datacenter string) bool {
+	return c.PrimaryDatacenter != "" && !strings.EqualFold(c.PrimaryDatacenter, datacenter)
 }
 
 // Fallback returns the level that the default policy grants.

@@ -62,7 +62,7 @@ func (s *Server) aclRoutes() []route {
 		return map[string]method{http.MethodGet: {reads, s.readACL(find)}, http.MethodPut: {changes, s.writeACL(set)}, http.MethodDelete: {changes, s.writeACL(del)}}
 	}
 	return []route{
-		{template: "/v1/acl/bootstrap", place: byLeader, methods: put(open, s.bootstrapACL)},
+		{template: "/v1/acl/bootstrap", place: ofAgent, methods: put(open, s.bootstrapACL)}, // passes itself on
 		{template: "/v1/acl/tokens", place: byServer, methods: read(listTokens)},
 		{template: "/v1/acl/token", place: byServer, methods: write(draftNew(acl.Tables.CreateToken))},
 		{template: "/v1/acl/token/self", place: byServer, methods: get(withToken, s.readACL(s.readOwnToken))},

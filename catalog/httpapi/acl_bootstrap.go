@@ -7,11 +7,21 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/catalog"
 	"muster/catalog/acl"
 )
 
-// bootstrapACL makes the first management token for whoever asks first.
+var errBootstrapAbroad = catalog.Errorf(catalog.Denied, "Permission denied: a bootstrap is not forwarded to another datacenter; send it to an agent there")
+
+// bootstrapACL makes the first management token for whoever asks first, at the leader.
 func (s *Server) bootstrapACL(r *request) (answer, error) {
+	// Servers of earlier releases do forward it, so the receiver checks, too.
+	if !s.ownDatacenter(r.query.Get("dc")) || r.Header.Get(passedHeader) == strconv.Itoa(int(otherDatacenter)) {
+		return answer{}, errBootstrapAbroad
+	}
+	if a, passed, err := s.elsewhere(byLeader, r, ""); passed || err != nil {
+		return a, err
+	}
 	var in struct{ BootstrapSecret string }
 	if len(r.body) > 0 {
 		if err := r.decode(&in); err != nil {
@@ -22,7 +32,13 @@ func (s *Server) bootstrapACL(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	c, err := snap.ACL().BootstrapToken(in.BootstrapSecret, s.resetIndex(), newRow())
+	reset, allowed := s.resetIndex()
+	if cfg := s.deps.ACL.Config(); cfg.Secondary(s.cfg.Datacenter) && snap.ACL().Bootstrapped() == 0 && !allowed {
+		// Consul refuses it there, so whoever brings Consul's files does not expect an open bootstrap.
+		return answer{}, catalog.Errorf(catalog.Denied, "Permission denied: primary_datacenter is %q, and its tokens are not replicated. "+
+			"To bootstrap this datacenter, write 0 into acl-bootstrap-reset in the leader's data directory, or set acl.tokens.initial_management", cfg.PrimaryDatacenter)
+	}
+	c, err := snap.ACL().BootstrapToken(in.BootstrapSecret, reset, newRow())
 	if err == nil {
 		snap, err = s.changeACL(r, c)
 	}
@@ -40,21 +56,20 @@ func (s *Server) bootstrapACL(r *request) (answer, error) {
 	}{c.SetToken.SecretID, t}), nil
 }
 
-// resetIndex returns what the operator has written to allow one more bootstrap, 0 if there is nothing of use. The refusal that follows names the
-// right one.
-func (s *Server) resetIndex() uint64 {
+// resetIndex returns what the operator has written to allow one more bootstrap. It is not ok if there is nothing of use. The refusal that
+// follows names the right index.
+func (s *Server) resetIndex() (index uint64, ok bool) {
 	text, err := os.ReadFile(s.deps.ACL.ResetFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0
+		return 0, false
 	}
-	var index uint64
 	if err == nil {
 		index, err = strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 	}
 	if err != nil {
 		s.log.Warn("the file that allows a bootstrap is of no use, write the reset index into it", "file", s.deps.ACL.ResetFile, "error", err)
 	}
-	return index
+	return index, err == nil
 }
 
 // setAgentToken replaces a token that this agent itself uses.

@@ -1,6 +1,10 @@
 package config
 
-import "strings"
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
 
 // acl settles whether ACLs are on. Who asks for a policy of deny and forgets to turn them on would be open to everybody.
 func (b *builder) acl() {
@@ -8,6 +12,11 @@ func (b *builder) acl() {
 	stated := b.given("acl.enabled")
 	if !stated && b.others.ACLDatacenter != "" {
 		c.Enabled = true
+	}
+	c.PrimaryDatacenter = cmp.Or(c.PrimaryDatacenter, b.others.ACLDatacenter)
+	if c.Enabled && c.Secondary(b.cfg.Datacenter) {
+		b.warn(fmt.Sprintf("primary_datacenter: tokens, policies and roles are not replicated from %q, so this datacenter needs its own. "+
+			"For the first token, set acl.tokens.initial_management on its servers", c.PrimaryDatacenter))
 	}
 	if err := c.Validate(); err != nil {
 		key, message, _ := strings.Cut(err.Error(), ": ")

@@ -25,7 +25,7 @@ var foreignGroups = []foreignGroup{
 	{keys: `connect config_entries peering partition segment segments segment_limit segment_name_limit license license_path reporting
 		audit cloud xds auto_config default_intention_policy enable_central_service_config experiments
 		auto_encrypt.allow_tls auto_encrypt.dns_san auto_encrypt.ip_san
-		primary_datacenter primary_gateways primary_gateways_interval non_voting_server read_replica
+		primary_gateways primary_gateways_interval non_voting_server read_replica
 		autopilot.redundancy_zone_tag autopilot.disable_upgrade_migration autopilot.upgrade_version_tag tls.grpc
 		ports.grpc ports.grpc_tls ports.proxy_min_port ports.proxy_max_port ports.sidecar_min_port ports.sidecar_max_port
 		ports.expose_min_port ports.expose_max_port addresses.grpc addresses.grpc_tls dns_config.prefer_namespace
