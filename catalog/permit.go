@@ -62,8 +62,8 @@ func (p permit) command(c Command) error {
 		return p.setQuery(c)
 	case *DeletePreparedQuery:
 		return p.storedQuery(c.ID)
-	case *ChangeACL:
-		return p.changeACL(c)
+	case *ChangeACL: // also a bootstrap: the leader's HTTP API decides on that, and does not ask here
+		return p.write(acl.ACL, "")
 	case *SetFailover, *LiftBrake, *SetAutopilot, *SetZoneKeys, *SetTSIGKey, *DeleteTSIGKey, *ChangeRecords, *DropRecords:
 		return p.write(acl.Operator, "")
 	}
@@ -113,7 +113,10 @@ func (p permit) setQuery(c *SetPreparedQuery) error {
 			return err
 		}
 	}
-	return p.storedQuery(c.Query.ID)
+	if err := p.storedQuery(c.Query.ID); err != nil {
+		return err
+	}
+	return p.queryRoom(&c.Query)
 }
 
 // storedQuery needs no permission for a query without a name: knowing its ID is enough.
@@ -122,13 +125,4 @@ func (p permit) storedQuery(id string) error {
 		return p.write(acl.Query, q.Name)
 	}
 	return nil
-}
-
-// changeACL lets everybody bootstrap, which works once. To do so again takes a file on the leader, so whoever has read that file does
-// not ask here: the refusal tells the reset index to everybody.
-func (p permit) changeACL(c *ChangeACL) error {
-	if c.SetToken != nil && c.Bootstrap && c.Reset == 0 && !c.Checked {
-		return nil
-	}
-	return p.write(acl.ACL, "")
 }

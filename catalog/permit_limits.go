@@ -42,6 +42,9 @@ func WithinRequestLimits(c Command) error {
 		if _, is := part.(*Txn); is && len(parts) > 1 {
 			return Errorf(Invalid, "a transaction cannot be part of a batch")
 		}
+		if _, is := part.(*SetPreparedQuery); is && len(parts) > 1 { // the quota is checked for one at a time
+			return Errorf(Invalid, "a prepared query cannot be part of a batch")
+		}
 		if err := size.add(part); err != nil {
 			return err
 		}

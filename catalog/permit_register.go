@@ -127,7 +127,10 @@ func (p permit) deregister(c *Deregister) error {
 // any other, so the permission on the check is enough.
 func (p permit) observe(c *Observe) error {
 	err := p.write(acl.Node, c.Observer)
-	if err != nil && EqualFold(c.Observer, c.Node) && p.checkOn(c.Node, c.CheckID) == nil {
+	switch own := EqualFold(c.Observer, c.Node); {
+	case err == nil && !own:
+		return p.observedServices(c)
+	case err != nil && own && p.checkOn(c.Node, c.CheckID) == nil:
 		return nil
 	}
 	return err

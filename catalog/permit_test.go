@@ -115,7 +115,10 @@ func TestPermit(t *testing.T) {
 		{"a verdict with another node's token", &SetStatus{Node: "n1", CheckID: "up"}, "node n2 write", `service:write' on "web"`},
 		{"a verdict on maintenance", &SetStatus{Node: "n2", CheckID: ServiceMaintenancePrefix + "a"}, "node n2 write", `service:write' on "web"`},
 		{"a verdict on the node", &SetStatus{Node: "n1", CheckID: SerfHealth}, "service web write", `node:write' on "n1"`},
-		{"an observer", &Observe{Node: "n1", CheckID: "up", Observer: "n2"}, "node n2 write", ""},
+		{"an observer abstains", &Observe{Node: "n1", CheckID: "up", Observer: "n2"}, "node n2 write", ""},
+		{"an observer", &Observe{Node: "n1", CheckID: "up", Observer: "n2", Status: Critical}, "node n2 write, service web read", ""},
+		{"an observer of a hidden service", &Observe{Node: "n1", CheckID: "up", Observer: "n2", Status: Critical}, "node n2 write", `service:read' on "web"`},
+		{"an observer of its node", &Observe{Node: "n1", CheckID: SerfHealth, Observer: "n2", Status: Critical}, "node n2 write, service web read", `service:read' on "db"`},
 		{"an observer under a false name", &Observe{Node: "n1", CheckID: "up", Observer: "n2"}, "node n1 write, service web write", `node:write' on "n2"`},
 		{"an own verdict", &Observe{Node: "n1", CheckID: "up", Observer: "N1"}, "service web write", ""},
 		{"coordinates", &UpdateCoordinates{Updates: []NodeCoordinate{{Node: "n1"}, {Node: "n2"}}}, "node n1 write", `node:write' on "n2"`},
@@ -137,7 +140,7 @@ func TestPermit(t *testing.T) {
 		{"a query deleted", &DeletePreparedQuery{queryID(1)}, "query mine write", `query:write' on "q"`},
 
 		{"a token", aclToken(1), "acl read, operator write", `acl:write'`},
-		{"the first token", &ChangeACL{Change: acl.Change{SetToken: &acl.Token{}, Bootstrap: true}}, "", ""},
+		{"the first token", &ChangeACL{Change: acl.Change{SetToken: &acl.Token{}, Bootstrap: true}}, "", `acl:write'`},
 		{"the first token again", &ChangeACL{Change: acl.Change{SetToken: &acl.Token{}, Bootstrap: true, Reset: 7}}, "", `acl:write'`},
 		{"a deletion called bootstrap", &ChangeACL{Change: acl.Change{DeleteToken: "x", Bootstrap: true}}, "", `acl:write'`},
 

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/google/uuid"
@@ -59,7 +60,7 @@ func (s *Server) whyNoQuery(r *request, id string) error {
 }
 
 func (s *Server) createPreparedQuery(r *request) (answer, error) {
-	id := uuid.NewString()
+	id := catalog.QueryID(uuid.NewString(), r.who.AccessorID)
 	if err := s.setPreparedQuery(r, id, false); err != nil {
 		return answer{}, err
 	}
@@ -93,6 +94,13 @@ func (s *Server) setPreparedQuery(r *request, id string, update bool) error {
 	q, err := body.query(id)
 	if err != nil {
 		return err
+	}
+	if r.who.asked {
+		ctx, cancel := context.WithTimeout(r.Context(), s.hold()) // includes the wait for the lock
+		defer cancel()
+		r.Request = r.WithContext(ctx)
+		s.queryQuota.Lock()
+		defer s.queryQuota.Unlock()
 	}
 	_, err = s.apply(r, &catalog.SetPreparedQuery{Query: *q, Update: update})
 	return failed(err)

@@ -131,6 +131,8 @@ type Deps struct {
 
 // Server serves the API on all its addresses.
 type Server struct {
+	queryQuota sync.Mutex // held from the check of a prepared query's quota to its commit
+
 	cfg       Config
 	deps      Deps
 	log       *slog.Logger

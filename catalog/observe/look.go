@@ -87,6 +87,9 @@ func (o *Observer) news(snap *catalog.Snapshot, now time.Time) (commands []catal
 			continue // about to be seen
 		}
 		v, looked := verdicts[id]
+		if err := o.permit(snap, o.says(&t, v)); err != nil { // abstaining needs less, and `muster why` shows the reason
+			v = verdict{"", err.Error()}
+		}
 		if looked && o.due(snap, &t, v, outputs, now) {
 			o.sent[id] = sentVerdict{v, now}
 			news = append(news, o.says(&t, v))

@@ -22,12 +22,14 @@ type Prober interface {
 	Reconcile(defs []catalog.CheckDefinition, last map[string]catalog.Status)
 }
 
-// Config is what an Observer needs. All but UpdateInterval is required.
+// Config is what an Observer needs. All but Permit, UpdateInterval and Journal is required.
 type Config struct {
 	Node     string // name of this agent's node
 	Prober   Prober
 	Applier  Applier
 	Snapshot func() *catalog.Snapshot // the catalog as this agent knows it
+	// Permit returns why the servers would refuse a command of this agent, or nil. A nil func permits everything.
+	Permit func(*catalog.Snapshot, catalog.Command) error
 	// UpdateInterval is how often outputs are sent while the status stays the same. 0: at once.
 	UpdateInterval time.Duration
 	// Journal keeps the past of targets over a restart of the agent. Nil: it is forgotten.
@@ -54,6 +56,9 @@ type Observer struct {
 	sent     map[string]sentVerdict
 	critical map[string]time.Time // since when a target's check is, as far as is known here
 	flushed  time.Time            // when outputs were last sent for their own sake
+	rules    <-chan struct{}      // closed when permissions may have changed
+	refusal  error                // the first one of this look
+	refused  bool                 // the last look had one
 	trouble  int                  // failures in a row
 }
 
@@ -121,10 +126,11 @@ func (o *Observer) Run(ctx context.Context) {
 	o.flushed = time.Now()
 	for ctx.Err() == nil {
 		snap := o.cfg.Snapshot()
+		o.rules = snap.ACLChanged()
 		commands := o.assign(snap)
 		now := time.Now()
 		news, waiting := o.news(snap, now)
-		err := o.send(ctx, append(commands, news...))
+		err := o.send(ctx, o.permitted(snap, append(commands, news...)))
 		if ctx.Err() != nil {
 			return
 		}
@@ -132,6 +138,7 @@ func (o *Observer) Run(ctx context.Context) {
 		if waiting || len(news) > 0 {
 			pause = soonEvery
 		}
+		o.logRefusal()
 		o.rest(ctx, o.takeNote(err, pause), err == nil)
 	}
 }
@@ -154,19 +161,25 @@ func (o *Observer) takeNote(err error, pause time.Duration) time.Duration {
 func (o *Observer) rest(ctx context.Context, pause time.Duration, woken bool) {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
-	var urgent, assigned <-chan struct{}
+	var urgent, assigned, rules <-chan struct{}
 	if woken { // else a change makes a failing catalog no better
 		urgent, assigned = o.urgent, o.assigned
+		if len(o.targets) > 0 {
+			rules = o.rules
+		}
 	}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-urgent:
-			urgent, assigned = nil, nil
+			urgent, assigned, rules = nil, nil, nil
 			timer.Reset(coalesce)
 		case <-assigned:
-			assigned = nil
+			assigned, rules = nil, nil
+			timer.Reset(o.settle)
+		case <-rules:
+			assigned, rules = nil, nil
 			timer.Reset(o.settle)
 		case <-timer.C:
 			return

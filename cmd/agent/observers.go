@@ -35,10 +35,22 @@ func (a *Agent) buildObserver(cfg *config.Config) error {
 	})
 	a.closers.add("external probes", func() error { prober.Close(); return nil })
 	a.observer = observe.New(observe.Config{
-		Node: cfg.NodeName, Prober: prober, Applier: ownApplier{a}, Snapshot: a.state.Snapshot,
+		Node: cfg.NodeName, Prober: prober, Applier: ownApplier{a}, Permit: a.foreseeRefusal, Snapshot: a.state.Snapshot,
 		UpdateInterval: cfg.CheckUpdateInterval, Journal: seen,
 		Logger: a.logs.With("component", "observer"), Metrics: a.metrics.Observers,
 	})
+	return nil
+}
+
+// foreseeRefusal returns why the servers would refuse a command with the agent's token. If this agent does not know the token, it
+// leaves the decision to them.
+func (a *Agent) foreseeRefusal(snap *catalog.Snapshot, c catalog.Command) error {
+	if a.access == nil || a.access.settings.ReportOnly {
+		return nil
+	}
+	if who, err := a.access.resolver.Resolve(snap.ACL(), a.access.secret(""), time.Now()); err == nil {
+		return catalog.Permit(c, snap, who)
+	}
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"sync"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -19,6 +20,8 @@ type Access struct {
 	Permit func(ctx context.Context, c catalog.Command) error
 	// NodeName returns the name of the member with a node ID, "" if there is none.
 	NodeName func(id string) string
+
+	queryQuota sync.Mutex // held from the check of a prepared query's quota to its commit
 }
 
 const (

@@ -20,6 +20,10 @@ func (s *Server) apply(q *question) reply {
 		return s.elsewhere(q, leader)
 	}
 	if s.cfg.Access != nil { // here, because the leader has the newest tokens and rows
+		if _, is := catalog.Parts(c)[0].(*catalog.SetPreparedQuery); is {
+			s.cfg.Access.queryQuota.Lock()
+			defer s.cfg.Access.queryQuota.Unlock()
+		}
 		if err := s.cfg.Access.Permit(q.ctx, c); err != nil {
 			return refuse(err)
 		}

@@ -1,0 +1,92 @@
+package catalog
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+
+	"muster/catalog/acl"
+)
+
+// Every agent holds all prepared queries, and one without a name needs no permission. So each token has a quota. The ID of a query
+// tells whose quota it uses: rows have no field for that, and servers of all releases must keep the same rows. The ID is a UUID of
+// version 8, whose last eight digits are a hash of the accessor ID. All other queries share one quota.
+const (
+	queryQuota    = 1 << 20 // bytes
+	queryOverhead = 256     // what a query costs beside its texts
+	smallQuery    = 4 << 10 // up to which queries of the shared quota may always grow
+
+	uuidVersionAt = 14
+	queryOwnerAt  = 28
+)
+
+// QueryID returns the ID for a new query of a token, made from a random UUID. Without an accessor ID it is that UUID.
+func QueryID(random, accessorID string) string {
+	if !isUUID(accessorID) {
+		return random
+	}
+	return random[:uuidVersionAt] + "8" + random[uuidVersionAt+1:queryOwnerAt] + queryOwnerOf(accessorID)
+}
+
+func queryOwnerOf(accessorID string) string {
+	sum := sha256.Sum256([]byte(accessorID))
+	return hex.EncodeToString(sum[:4])
+}
+
+// owner returns whose quota a query uses, "" for the shared one.
+func (q *PreparedQuery) owner() string {
+	if len(q.ID) <= queryOwnerAt || q.ID[uuidVersionAt] != '8' {
+		return ""
+	}
+	return Fold(q.ID[queryOwnerAt:])
+}
+
+// cost estimates the memory of a query in bytes. It is the same on servers and clients.
+func (q *PreparedQuery) cost() int {
+	const perText = 16
+	s := &q.Service
+	n := queryOverhead + len(q.Name) + len(q.Session) + len(q.TTL) + len(s.Service) + len(s.Near)
+	if q.Template != nil {
+		n += len(q.Template.Regexp)
+	}
+	for _, list := range [][]string{s.IgnoreCheckIDs, s.Tags, s.Failover.Datacenters} {
+		for _, text := range list {
+			n += perText + len(text)
+		}
+	}
+	for _, meta := range []map[string]string{s.NodeMeta, s.ServiceMeta} {
+		for key, value := range meta {
+			n += 2*perText + len(key) + len(value)
+		}
+	}
+	for _, target := range s.Failover.Targets {
+		n += 2*perText + len(target.Datacenter) + len(target.Service)
+	}
+	return n
+}
+
+// queryRoom returns why the caller may not add a query, or make it larger. Operators have no quota, and with a default policy of
+// allow everybody is one.
+func (p permit) queryRoom(q *PreparedQuery) error {
+	noOperator := p.write(acl.Operator, "")
+	old, owner, used := p.query(q.ID), q.owner(), q.cost()
+	switch {
+	case noOperator == nil, old != nil && (used <= old.cost() || owner == "" && used <= smallQuery):
+		return nil
+	case old == nil && owner != "" && owner != queryOwnerOf(p.AccessorID):
+		return fmt.Errorf("%w; the ID of the query was made for another token", noOperator)
+	case old == nil && p.AccessorID == acl.AnonymousID:
+		if err := p.write(acl.Query, q.Name); err != nil {
+			return err
+		}
+	}
+	for other := range p.queries.rows(byID, nil) {
+		if other != old && other.owner() == owner {
+			used += other.cost()
+		}
+	}
+	if used > queryQuota {
+		return fmt.Errorf("%w; without it, the prepared queries of a token may take %d bytes, and these would take %d", noOperator, queryQuota, used)
+	}
+	return nil
+}
