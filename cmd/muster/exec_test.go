@@ -150,3 +150,31 @@ func TestExecInterrupted(t *testing.T) {
 		return strings.Contains(client.log.String(), `"msg":"remote execution ended"`), "still running"
 	})
 }
+
+// TestExecWithConsulsPolicies gives the agent and the caller no more than Consul needs.
+func TestExecWithConsulsPolicies(t *testing.T) {
+	const root, agent, caller = "10000000-0000-4000-8000-000000000001", "10000000-0000-4000-8000-000000000002", "10000000-0000-4000-8000-000000000003"
+	const keys = `key_prefix "_rexec" { policy = "write" } `
+	dir := consoletest.WriteFiles(t, map[string]string{"c.json": `{"disable_remote_exec": false,
+		"acl": {"enabled": true, "default_policy": "deny", "tokens": {"initial_management": "` + root + `", "agent": "` + agent + `"}}}`})
+	server := startProcess(t, "-dev", "-node", "n1", "-serf-lan-port", "0", "-serf-wan-port", "0", "-config-dir", dir)
+	run := func(token string, args ...string) (ok bool, output string) {
+		stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": server.http, "CONSUL_HTTP_TOKEN": token}, args...)
+		return code == 0, stdout + stderr
+	}
+	for secret, rules := range map[string]string{
+		agent:  keys + `node "n1" { policy = "write" }`,
+		caller: keys + `agent "n1" { policy = "read" } session "n1" { policy = "write" } event "_rexec" { policy = "write" }`,
+	} {
+		eventually(t, "a policy", func() (bool, string) {
+			return run(root, "acl", "policy", "create", "-name", "p"+secret, "-rules", rules)
+		})
+		eventually(t, "a token", func() (bool, string) {
+			return run(root, "acl", "token", "create", "-secret", secret, "-policy-name", "p"+secret)
+		})
+	}
+	eventually(t, "a command that outlasts -wait", func() (bool, string) {
+		ok, output := run(caller, "exec", "-wait", "500ms", "-shell", "sleep 1; echo done")
+		return ok && strings.Contains(output, "n1: done"), output
+	})
+}
