@@ -7,19 +7,24 @@ import (
 )
 
 const (
-	// SlowWrite is the usual time of a write from which a disk counts as slow.
-	SlowWrite = 100 * time.Millisecond
+	// slowWrite is the usual time of a write from which a disk counts as slow.
+	slowWrite = 100 * time.Millisecond
 	// maxElectionDelay bounds what slow disks add to the election timeout.
 	maxElectionDelay = 20 * time.Second
 )
 
-// WriteTime returns how long a write of the log, a term or a vote usually takes; 0 before the first ones.
-func (r *Replica) WriteTime() time.Duration { return r.watchdog.writeTime() }
+// SlowDisk returns how long a write of the log, a term or a vote usually takes, if that is slow; otherwise 0.
+func (r *Replica) SlowDisk() time.Duration {
+	if took := r.watchdog.writeTime(); took >= slowWrite {
+		return took.Round(time.Millisecond)
+	}
+	return 0
+}
 
 // electionTimeout returns how long a candidate waits for votes. It writes its term and its own vote, and then each voter
 // does the same. A shorter timeout would end every election before the votes arrive.
 func (r *Replica) electionTimeout() time.Duration {
-	own := 2 * r.WriteTime()
+	own := 2 * r.watchdog.writeTime()
 	voters := max(own, time.Duration(r.voteTime.Load()))
 	return r.cfg.HeartbeatTimeout + kick + min(own+voters, maxElectionDelay)
 }
@@ -51,7 +56,7 @@ func (r *Replica) watchDisk(m *raft.Raft) {
 		r.voteTime.Store(0)
 	}
 	r.adaptElection()
-	if took := r.WriteTime(); took >= SlowWrite {
-		r.hc.Warn("the disk is slow: writes and elections take longer", "dir", r.cfg.Dir, "write_time", took.Round(time.Millisecond))
+	if took := r.SlowDisk(); took > 0 {
+		r.hc.Warn("the disk is slow: writes and elections take longer", "dir", r.cfg.Dir, "write_time", took)
 	}
 }

@@ -55,6 +55,7 @@ type ServerHealth struct {
 	LastIndex   uint64        // of its log
 	StableSince time.Time     // when Healthy last changed
 	ClockOff    time.Duration // by how much its clock is ahead of the leader's
+	SlowDisk    time.Duration // how long a write to its disk takes; 0 if that is not slow
 	Meta        map[string]string
 }
 

@@ -30,6 +30,7 @@ type AutopilotServerHealth struct {
 	Voter         bool
 	StableSince   time.Time
 	ClockOffset   string `json:",omitempty"` // a duration: by how much its clock is ahead of the leader's
+	SlowDisk      string `json:",omitempty"` // a duration: how long a write to its disk takes, if that is slow
 }
 
 // AutopilotState is the same with other names, and somewhat more.
@@ -126,13 +127,15 @@ func Tolerance(servers []ServerHealth) (healthy bool, spare int) {
 }
 
 func shapeServerHealth(h ServerHealth) AutopilotServerHealth {
-	offset := ""
-	if h.ClockOff != 0 {
-		offset = h.ClockOff.String()
+	unlessZero := func(d time.Duration) string {
+		if d == 0 {
+			return ""
+		}
+		return d.String()
 	}
 	return AutopilotServerHealth{
-		ClockOffset: offset,
-		ID:          h.ID, Name: h.Name, Address: h.Address, SerfStatus: h.Status.String(), Version: h.told, MusterVersion: h.Version, Leader: h.Leader,
+		ClockOffset: unlessZero(h.ClockOff), SlowDisk: unlessZero(h.SlowDisk),
+		ID: h.ID, Name: h.Name, Address: h.Address, SerfStatus: h.Status.String(), Version: h.told, MusterVersion: h.Version, Leader: h.Leader,
 		LastContact: h.LastContact.String(), LastTerm: h.LastTerm, LastIndex: h.LastIndex,
 		Healthy: h.Healthy, Problem: h.Problem, Voter: h.Voter, StableSince: h.StableSince.UTC(),
 	}

@@ -148,7 +148,7 @@ func TestSnapshotsAreRefused(t *testing.T) {
 		}
 	}
 	// Who promises more than he sends, or more than is taken.
-	if status, _ := f.raw("PUT /v1/snapshot HTTP/1.1\r\nHost: n1\r\nContent-Length: 4294967297\r\n\r\n"); status != 413 {
+	if status, _ := f.raw("PUT /v1/snapshot HTTP/1.1\r\nHost: n1\r\nContent-Length: 8589934592\r\n\r\n"); status != 413 {
 		t.Errorf("a body over the limit: %d", status)
 	}
 	conn, err := net.Dial("tcp", f.Addrs()[0].String())

@@ -71,7 +71,7 @@ func (o *operator) Health() ([]httpapi.ServerHealth, error) {
 		}
 		if k, known := a.leader.Checkup(s.ID); known {
 			h.Healthy, h.Problem, h.StableSince = k.Healthy, k.Problem, k.Since
-			h.LastContact, h.LastTerm, h.LastIndex, h.ClockOff = k.LastContact, k.Term, k.LastIndex, k.ClockOff
+			h.LastContact, h.LastTerm, h.LastIndex, h.ClockOff, h.SlowDisk = k.LastContact, k.Term, k.LastIndex, k.ClockOff, k.SlowDisk
 		}
 		out = append(out, h)
 	}

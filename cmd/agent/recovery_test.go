@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -224,4 +225,37 @@ func TestRestoreOfAPrunedClient(t *testing.T) {
 		t.Errorf("that took %v", took)
 	}
 	leader.resolves("after", "web.service.consul", "")
+}
+
+// A lone server starts from an old copy of its directory while a client holds a higher index. The server restores nothing, so it
+// keeps the writes that it acknowledges from then on, and the client takes its rows.
+func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, 1)
+	server, client := c.leader(), c.by["c1"]
+	server.followsAllRules()
+	lineage, old := server.state.Snapshot().Lineage(), t.TempDir()
+	c.kill(server)
+	if err := os.CopyFS(old, os.DirFS(server.dataDir)); err != nil {
+		t.Fatal(err)
+	}
+	server = c.restartInPlace(server)
+	for i := range 200 {
+		server.put(fmt.Sprint("/v1/kv/lost", i), "v")
+	}
+	c.external("lost", "192.0.2.1")
+	ahead := client.state.Applied()
+	c.kill(server)
+	server.setup.dataDir = old
+	server = c.restartInPlace(server)
+
+	for i := range 20 {
+		server.put(fmt.Sprint("/v1/kv/new", i), fmt.Sprint("of ", i))
+	}
+	c.equal()
+	c.keysAre("new", 20)
+	if now := server.state.Snapshot(); now.Lineage() != lineage || now.Index >= ahead {
+		t.Errorf("the server is at index %d of history %s; the client was at %d of history %s", now.Index, now.Lineage(), ahead, lineage)
+	}
+	client.want("GET", fmt.Sprint("/v1/catalog/service/lost?wait=10m&index=", ahead), "", http.StatusOK, "[]")
 }

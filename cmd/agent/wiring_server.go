@@ -154,6 +154,6 @@ func (a *Agent) standing() rpc.Standing {
 	return rpc.Standing{
 		Term: a.replica.Term(), LastIndex: a.replica.LastIndex(), LastContact: a.replica.LastContact(), Ready: a.replica.Ready(),
 		Applied: a.state.Applied(), History: historyID(a.state.Snapshot()), Apart: a.difference(),
-		Clock: time.Now().UnixMilli(),
+		Clock: time.Now().UnixMilli(), SlowDisk: a.replica.SlowDisk(),
 	}
 }

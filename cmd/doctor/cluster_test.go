@@ -74,12 +74,15 @@ func TestJudgeQuorum(t *testing.T) {
 	}
 	ill := server("s3", false, true, 5)
 	ill.SerfStatus, ill.LastContact = "failed", "-1ns"
+	slow := server("s3", true, true, 9)
+	slow.SlowDisk = "400ms"
 	dev := of(0, server("s1", true, true, 9))
 	dev.dev = true
 	const state = " with a vote, none may fail, the leader is 10.0.0.1:8300"
 	for _, v := range []verdict{
 		{"three", of(1, server("s1", true, true, 9), server("s2", true, true, 9), server("s3", true, true, 7)).judge(),
 			"ok 3 servers with a vote, 1 may fail, the leader is 10.0.0.1:8300; the slowest is 2 entries behind"},
+		{"slow disk", of(1, server("s1", true, true, 9), slow).judgeDisks(), "warn slow disk: s3 (a write takes 400ms)"},
 		{"two ill", of(0, server("s1", true, true, 9), server("s2", false, true, 9), ill).judge(), "FAIL 3 servers" + state + "; not healthy: s2 (alive, last heard 12ms ago), s3 (failed)"},
 		{"one joins", of(0, server("s1", true, true, 9), server("s2", true, true, 9), server("s3", true, false, 9)).judge(), "warn 2 servers" + state + "; without a vote yet: s3"},
 		{"one", of(0, server("s1", true, true, 9)).judge(), "warn 1 server" + state},

@@ -56,7 +56,21 @@ func (f quorumFacts) judge() []Finding {
 	case f.healthErr != nil:
 		return fail("make sure that a majority of the servers runs, and that they reach each other on port 8300", "the leader, %s, does not report the servers' health: %v", f.leader, f.healthErr)
 	}
-	return f.judgeServers()
+	return append(f.judgeServers(), f.judgeDisks()...)
+}
+
+// judgeDisks names the servers that have measured their disk as slow.
+func (f quorumFacts) judgeDisks() []Finding {
+	var slow []string
+	for _, s := range f.health.Servers {
+		if s.SlowDisk != "" {
+			slow = append(slow, fmt.Sprintf("%s (a write takes %s)", s.Name, s.SlowDisk))
+		}
+	}
+	if len(slow) == 0 {
+		return nil
+	}
+	return warn("give servers a faster disk: writes and elections wait for it", "slow disk: %s", some(slow))
 }
 
 func (f quorumFacts) judgeServers() []Finding {

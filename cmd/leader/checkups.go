@@ -157,5 +157,5 @@ func ailment(s, leader rpc.Standing, settings catalog.Autopilot) string {
 	return ""
 }
 
-// minContact is the least threshold that makes sense: leaders are heard four times a second.
+// minContact is the least threshold that makes sense: older leaders are heard only four times a second.
 const minContact = 500 * time.Millisecond

@@ -27,6 +27,8 @@ type Standing struct {
 	History string `json:",omitempty"` // names its data
 	Apart   string `json:",omitempty"` // why it follows no leader, or from whom its data differs
 	Clock   int64  `json:",omitempty"` // its time, in milliseconds since 1970
+	// SlowDisk is how long a write to its disk takes, if that is slow. Releases up to dd41eac do not tell.
+	SlowDisk time.Duration `json:",omitempty"`
 	// Digest is that of its data at the index that was asked for. Nil: none was, or it has none. Releases up to dd41eac have none.
 	Digest *catalog.Digest `json:",omitempty"`
 }

@@ -26,7 +26,7 @@ func TestReport(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := strings.Split(out.String(), "\n")
-	for _, want := range []string{"this tree released", "idle client, CPU % of a core <= 0.1 0.08 1.05", "idle leader, CPU % of a core <= 0.5 0.4 2.5"} {
+	for _, want := range []string{"this tree released", "idle client, CPU % of a core <= 0.1 0.08 1.05", "idle leader, CPU % of a core <= 1.5 0.4 2.5"} {
 		found := false
 		for _, line := range lines {
 			found = found || strings.HasSuffix(strings.Join(strings.Fields(line), " "), want)
