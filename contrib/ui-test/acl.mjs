@@ -32,7 +32,7 @@ export async function fill(agent) {
 export const steps = {
   async "without a token nothing is shown, with one what it may read"({ view, agent, secret }) {
     await to(view, agent.base, "#/services");
-    await view.getByText("No service matches.").waitFor();
+    await view.getByText("ACLs hide results").waitFor();
     await use(view, "misspelt");
     await notice(view, "does not know this token");
     await use(view, secret);
@@ -41,7 +41,7 @@ export const steps = {
     await view.locator("#token").click();
     await view.getByRole("status").getByText('This page uses the token "shop window".').waitFor();
     await view.getByRole("button", { name: "Remove token" }).click();
-    await view.getByText("No service matches.").waitFor();
+    await view.getByText("ACLs hide results").waitFor();
   },
 
   async "what the token may not write is read-only"({ view, agent, secret }) {
