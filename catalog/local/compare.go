@@ -26,8 +26,18 @@ func sameInstance(want, have *catalog.Instance) bool {
 func sameDefinition(want, have *catalog.Check) bool {
 	w := *want
 	w.Node, w.ServiceName, w.ServiceTags = have.Node, have.ServiceName, have.ServiceTags
-	w.Status = have.Status
-	return w.SameButOutput(have)
+	w.Status, w.Definition = have.Status, have.Definition
+	return w.SameButOutput(have) && sameProbe(want, have)
+}
+
+// sameProbe compares what observers probe. It ignores the initial status, which [demand.registered] replaces.
+func sameProbe(want, have *catalog.Check) bool {
+	if want.Definition == nil || have.Definition == nil {
+		return want.SameProbe(have)
+	}
+	def := *want.Definition
+	def.Status = have.Definition.Status
+	return have.SameProbe(&catalog.Check{Definition: &def})
 }
 
 // worse tells bad news of a check from good.

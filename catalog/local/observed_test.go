@@ -12,28 +12,14 @@ import (
 func TestVerdictAmongOthers(t *testing.T) {
 	check := catalog.CheckDefinition{ID: "c", TCP: "10.0.0.1:80", Interval: time.Second, Observers: 3}
 	inBubble(t, nil, func(b *bench) {
-		other := func(name string) {
-			b.Apply(t.Context(), &catalog.Register{
-				Node:   catalog.Node{Name: name, Address: "10.0.0.2", Meta: map[string]string{catalog.MetaObserves: "9"}},
-				Checks: []*catalog.Check{{ID: catalog.SerfHealth, Status: catalog.Passing}},
-			})
-		}
-		see := func(name string, s catalog.Status) {
-			t.Helper()
-			defined := b.state.Snapshot().Check("n1", "c").DefinedIndex
-			res, err := b.Apply(t.Context(), &catalog.Observe{Node: "n1", CheckID: "c", Observer: name, Defined: defined, Status: s})
-			if err != nil || !res.OK {
-				t.Errorf("%s is not heard: %v", name, err)
-			}
-		}
-		other("n2")
-		other("n3")
-		other("n1")
+		b.addObserver(t, "n2")
+		b.addObserver(t, "n3")
+		b.addObserver(t, "n1")
 		must(t, b.store.Register(svc("a", check), false), b.store.Report("c", catalog.Passing, "mine", time.Now()))
 		pause(soon)
 		b.want(t, "c", catalog.Critical) // this node is one of three
-		see("n2", catalog.Critical)
-		see("n3", catalog.Critical)
+		b.see(t, "n2", catalog.Critical)
+		b.see(t, "n3", catalog.Critical)
 		pause(settle)
 		before := b.applied()
 		pause(10 * time.Minute)
@@ -44,7 +30,7 @@ func TestVerdictAmongOthers(t *testing.T) {
 		if got := b.state.Snapshot().Observation("n1", "c", "n1"); got == nil || got.Status != catalog.Passing || got.Output != "mine" {
 			t.Errorf("recorded as %+v", got)
 		}
-		see("n2", catalog.Passing)
+		b.see(t, "n2", catalog.Passing)
 		b.want(t, "c", catalog.Passing)
 		must(t, b.store.Report("c", catalog.Critical, "mine again", time.Now()))
 		pause(soon)
@@ -60,4 +46,77 @@ func TestVerdictAmongOthers(t *testing.T) {
 			t.Errorf("one who is gone still has a say: %v", strays)
 		}
 	})
+}
+
+// An edit keeps the status that the observers decided, whatever this node sees and the definition starts with.
+func TestEditKeepsTheStatusOfObservers(t *testing.T) {
+	for name, tc := range map[string]struct {
+		observers              int // before the edit
+		initial, own, majority catalog.Status
+	}{
+		"healthy":             {3, "", catalog.Passing, catalog.Passing},
+		"failed":              {3, catalog.Passing, catalog.Critical, catalog.Critical},
+		"this node dissents":  {3, "", catalog.Critical, catalog.Passing},
+		"observers are added": {0, "", catalog.Passing, catalog.Passing},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, nil, func(b *bench) {
+				row := func() *catalog.Check { return b.state.Snapshot().Check("n1", "c") }
+				for _, node := range []string{"n1", "n2", "n3"} {
+					b.addObserver(t, node)
+				}
+				check := catalog.CheckDefinition{ID: "c", TCP: "10.0.0.1:80", Interval: time.Second, Observers: tc.observers, Status: tc.initial}
+				must(t, b.store.Register(svc("a", check), false), b.store.Report("c", tc.own, "", time.Now()))
+				pause(settle)
+				if tc.observers > 0 {
+					b.see(t, "n2", tc.majority)
+					b.see(t, "n3", tc.majority)
+				}
+
+				check.Observers = 3
+				for _, check.Timeout = range []time.Duration{time.Second, 2 * time.Second} {
+					must(t, b.store.Register(svc("a", check), false))
+					pause(settle)
+					b.want(t, "c", tc.majority)
+					if got := row().Definition.Timeout; got != check.Timeout {
+						t.Errorf("observers get timeout %v, want %v", got, check.Timeout)
+					}
+				}
+
+				defined := row().DefinedIndex
+				check.Notes = "edited"
+				must(t, b.store.Register(svc("a", check), false))
+				pause(settle)
+				if got := row(); got.Notes != check.Notes || got.DefinedIndex != defined {
+					t.Errorf("after new notes the check is %+v, want it still defined at %d", got, defined)
+				}
+				before := b.applied()
+				pause(10 * time.Minute)
+				if n := b.applied() - before; n != 0 {
+					t.Errorf("%d commands although nothing is new", n)
+				}
+				b.see(t, "n2", catalog.Warning)
+				b.see(t, "n3", catalog.Warning)
+				b.want(t, "c", catalog.Warning)
+			})
+		})
+	}
+}
+
+// addObserver registers a node whose agent is alive and observes.
+func (b *bench) addObserver(t *testing.T, node string) {
+	b.Apply(t.Context(), &catalog.Register{
+		Node:   catalog.Node{Name: node, Address: "10.0.0.2", Meta: map[string]string{catalog.MetaObserves: "9"}},
+		Checks: []*catalog.Check{{ID: catalog.SerfHealth, Status: catalog.Passing}},
+	})
+}
+
+// see records an observer's result for check c.
+func (b *bench) see(t *testing.T, observer string, s catalog.Status) {
+	t.Helper()
+	defined := b.state.Snapshot().Check("n1", "c").DefinedIndex
+	res, err := b.Apply(t.Context(), &catalog.Observe{Node: "n1", CheckID: "c", Observer: observer, Defined: defined, Status: s})
+	if err != nil || !res.OK {
+		t.Errorf("the result of %s is refused: %v", observer, err)
+	}
 }

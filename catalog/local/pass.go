@@ -72,7 +72,8 @@ func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.T
 func (y *Syncer) round(ctx context.Context, d *demand) (refused error, more bool, err error) {
 	urgent := y.cfg.Store.urgent.wait()
 	_, d.want, d.seen = y.cfg.Store.view()
-	d.have = rowsOn(y.cfg.Snapshot(), d.node.Name)
+	d.snapshot = y.cfg.Snapshot()
+	d.have = rowsOn(d.snapshot, d.node.Name)
 	y.confirm(d.have)
 	d.doubt, d.told, d.secrets = y.sent, y.told, y.secrets()
 	d.secrets.inherit(y.tokens, d.want, d.have)

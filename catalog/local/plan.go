@@ -76,6 +76,8 @@ type demand struct {
 	want rows
 	seen map[string]time.Time // by check id: when its status was seen
 	have rows
+	// snapshot is the source of have. It has the status that the observers of a check decided.
+	snapshot *catalog.Snapshot
 	// doubt names rows of which the catalog's copy proves nothing, because a
 	// command that wrote them is not known to be in it. They are written again.
 	doubt  rows
@@ -194,7 +196,7 @@ func (d *demand) checkSteps(p *plan, registers map[registrant]*catalog.Register)
 		switch {
 		case have == nil || d.doubts(id) || d.refused.has(rowKey{check: id}) || !sameDefinition(want, have):
 			r := d.register(registers, registrant{want.ServiceID, d.secrets.check(want)})
-			r.Checks = append(r.Checks, want)
+			r.Checks = append(r.Checks, d.registered(want))
 			r.Own = r.Own || want.Definition != nil
 		case want.Status != have.Status, want.Output != have.Output && d.outputs:
 			p.steps = append(p.steps, d.verdict(want).withToken(d.secrets.service("")))
@@ -202,6 +204,24 @@ func (d *demand) checkSteps(p *plan, registers map[registrant]*catalog.Register)
 			p.held = true
 		}
 	}
+}
+
+// registered returns a check as it is sent in a registration. When the definition of a check with observers changes, the catalog
+// resets the check to that definition's initial status. So an edited definition names the current status as its initial one.
+func (d *demand) registered(want *catalog.Check) *catalog.Check {
+	have := d.have.checks[want.ID]
+	if want.Definition == nil || have == nil || have.ServiceID != want.ServiceID {
+		return want
+	}
+	row, def := *want, *want.Definition
+	row.Definition = &def
+	// The servers may have a definition that was sent after the copy's.
+	if sent := d.doubt.checks[want.ID]; sameProbe(want, have) && (sent == nil || sameProbe(want, sent)) {
+		def.Status = have.Definition.Status
+	} else {
+		def.Status = d.snapshot.Check(d.node.Name, want.ID).Status
+	}
+	return &row
 }
 
 // doubts reports whether the catalog's copy proves nothing about a check.
