@@ -65,8 +65,10 @@ func compare(own, peer card) *Separation {
 	return &Separation{peer.ID, fmt.Sprintf("it has the data of another cluster: its history is %.8s, that of this server is %.8s", theirs.Lineage, ours.Lineage)}
 }
 
-// card returns what this server tells its peers now.
+// card returns what this server tells its peers now. It waits until the state is loaded: before that, the server would
+// claim to have no committed entries, and the leader of a later history would overwrite them.
 func (r *Replica) card() card {
+	<-r.launched
 	c := card{ID: r.cfg.ID}
 	if h := r.history.Load(); h != nil {
 		c.History = *h

@@ -31,9 +31,10 @@ func loadHistory(s raft.StableStore) (*catalog.History, error) {
 func (r *Replica) History() catalog.History { return *r.history.Load() }
 
 // keepHistory brings the kept history in line with the state. The fsm calls it after each change.
+// Survivors of a recovery share a lineage, but each has its own origin until it installs the leader's snapshot.
 func (r *Replica) keepHistory() {
 	now := r.state.Snapshot().History()
-	if was := r.history.Load(); now.Level == 0 || was != nil && was.Level == now.Level && was.Lineage == now.Lineage {
+	if was := r.history.Load(); now.Level == 0 || was != nil && was.Level == now.Level && was.Lineage == now.Lineage && slices.Equal(was.Origins, now.Origins) {
 		return
 	}
 	text, err := json.Marshal(now)

@@ -208,6 +208,31 @@ func TestRecoveryIsRepeated(t *testing.T) {
 	c.expect([]*member{a, b}, "named", "after")
 }
 
+// The leader of a recovered cluster dials a lost server all the time, and so reaches it while it still loads its state.
+func TestLostServerIsRefusedWhileItStarts(t *testing.T) {
+	c := formOnDisk(t, 1)
+	m := c.members[0]
+	recovered := card{ID: "survivor", History: m.History().Branch(catalog.NewLineage(), m.state.Applied())}
+	c.put(nil, keys("only-here", 20)...)
+	c.stop(m)
+	m.cfg.Transport = &port{Listener: c.listen(m.cfg.Address), net: c.net}
+	r, err := New(m.cfg, catalog.New())
+	if err != nil {
+		t.Fatal(err)
+	}
+	dialed, verdict := make(chan struct{}), make(chan *Separation, 1)
+	go func() {
+		close(dialed)
+		_, apart := r.judge(recovered)
+		verdict <- apart
+	}()
+	<-dialed
+	run(t, r)
+	if <-verdict == nil {
+		t.Error("it accepts a leader that lacks its committed entries")
+	}
+}
+
 // Of two survivors, one has the longer log and the other the later term. The later term counts.
 func TestRecoveryComparesTerms(t *testing.T) {
 	c := formOnDisk(t, 3)
@@ -224,4 +249,8 @@ func TestRecoveryComparesTerms(t *testing.T) {
 	c.put(rest[1:], "after")
 	c.expect(survivors, "acknowledged", "after")
 	c.expectNot(survivors, "never/00000")
+	// Both judge a lost server that returns by the entries that the cluster has kept.
+	if got, want := old.History().Origins, rest[0].History().Origins; len(want) == 0 || !slices.Equal(got, want) {
+		t.Errorf("the survivor with the older log left the old history at %v, the other at %v", got, want)
+	}
 }
