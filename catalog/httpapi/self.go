@@ -52,8 +52,8 @@ func (s *Server) live(*request) (answer, error) {
 // ready answers 200 once this agent has a state to answer from, and 503 before, which load balancers and Kubernetes look for.
 // An agent whose disk is full keeps answering, and says so.
 func (s *Server) ready(*request) (answer, error) {
-	if s.deps.LockedOut != nil {
-		if err := s.deps.LockedOut(); err != nil {
+	if s.deps.Unfit != nil {
+		if err := s.deps.Unfit(); err != nil {
 			return answer{}, failf(http.StatusServiceUnavailable, "not ready: %s", err)
 		}
 	}

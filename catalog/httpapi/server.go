@@ -119,7 +119,7 @@ type Deps struct {
 	Zones          ZoneSigner                                 // makes keys of the DNS zones; called on servers alone
 	RecordText     func(*dynamic.Record) (rtype, data string) // of dynamic updates, as zone files have it
 	Ready          func() bool                                // whether this agent may be sent traffic
-	LockedOut      func() error                               // why this agent cannot connect to the servers, so that it is not ready. May be nil itself
+	Unfit          func() error                               // why this agent is not ready even with a catalog. May be nil itself
 	Paused         func() error                               // why this agent, which answers, cannot write for now; nil if it can. May be nil itself
 	Metrics        *metrics.HTTP
 	MetricsHandler http.Handler // serves /metrics

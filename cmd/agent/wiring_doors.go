@@ -51,7 +51,7 @@ func (a *Agent) dnsConfig(cfg *config.Config) dns.Config {
 func (a *Agent) buildHTTP(cfg *config.Config) error {
 	deps := httpapi.Deps{
 		State: a.state, Consensus: a.forwarder, Registrations: registrar{a.store, a}, Agent: (*face)(a), Sources: a.sourcesSeen, SourceOf: a.sourceOf,
-		Operator: (*operator)(a), Zones: (*zoneSigner)(a), Places: a.places(), Abroad: a.abroad.snapshot, Snapshots: (*librarian)(a), Ready: a.ready, LockedOut: a.lockedOut,
+		Operator: (*operator)(a), Zones: (*zoneSigner)(a), Places: a.places(), Abroad: a.abroad.snapshot, Snapshots: (*librarian)(a), Ready: a.ready, Unfit: a.unfit,
 		Metrics: a.metrics.HTTP, MetricsHandler: a.metrics.Handler(), Series: a.metrics, Logs: a.logs,
 		Logger: a.logs.With("component", "http"),
 	}

@@ -115,7 +115,9 @@ func (a *Agent) startServer() error {
 	a.background("failure watch", func(ctx context.Context) {
 		select {
 		case <-a.replica.Failed():
-			if a.replica.Quarantined() == nil { // the operator needs a running agent to export the data
+			if cause := a.replica.Quarantined(); cause != nil {
+				a.saveWithdrawal(cause) // the agent keeps running, so that the operator can export the data
+			} else {
 				a.finish()
 			}
 		case <-ctx.Done():

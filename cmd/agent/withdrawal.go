@@ -15,7 +15,7 @@ import (
 )
 
 // withdrawalFile says why a server has withdrawn. Without it a restart would let the server answer, vote and lead again until the next
-// comparison. It lies among the raft files, so it goes when they do.
+// comparison, and a leader's snapshot could replace its data. It lies among the raft files, so it goes when they do.
 const withdrawalFile = "raft/withdrawn"
 
 // newComparison makes what compares this server's data with that of the others.
@@ -31,13 +31,20 @@ func (a *Agent) withdraw(cause error) bool {
 	if !a.config().WithdrawIfDataDiffers {
 		return false
 	}
+	a.saveWithdrawal(cause)
 	a.quarantine(cause.Error())
-	if path := under(a.config().DataDir, withdrawalFile); path != "" {
-		if err := durable.Replace(path, []byte(cause.Error()+"\n")); err != nil {
-			a.logs.Error("withdrawal not saved: after a restart this server takes part until it has compared its data again", "error", err)
-		}
-	}
 	return true
+}
+
+// saveWithdrawal makes a withdrawal outlast a restart. The first cause stays.
+func (a *Agent) saveWithdrawal(cause error) {
+	path := under(a.config().DataDir, withdrawalFile)
+	if _, err := os.Stat(path); path == "" || err == nil {
+		return
+	}
+	if err := durable.Replace(path, []byte(cause.Error()+"\n")); err != nil {
+		a.logs.Error("withdrawal not saved: after a restart this server takes part until it has compared its data again", "error", err)
+	}
 }
 
 func (a *Agent) quarantine(cause string) {
@@ -80,6 +87,14 @@ func endWithdrawal(path, why string, log *slog.Logger) error {
 
 // withdrawn reports whether this is a server that has withdrawn.
 func (a *Agent) withdrawn() bool { return a.replica != nil && a.replica.Quarantined() != nil }
+
+// unfit returns why this agent should get no traffic even if it has a catalog.
+func (a *Agent) unfit() error {
+	if a.withdrawn() || a.outsider.Load() {
+		return errors.New("this server has withdrawn, because its data differs from that of the others: run `muster doctor` on it")
+	}
+	return a.lockedOut()
+}
 
 // answersDNS reports whether this agent has a catalog, and no reason to doubt that it is the cluster's.
 func (a *Agent) answersDNS() bool { return a.ready() && !a.outsider.Load() && !a.withdrawn() }

@@ -39,6 +39,7 @@ func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 		}
 		return nil
 	})
+	odd.shows("/v1/health/ready", http.StatusServiceUnavailable, "has withdrawn")
 	odd.want("GET", "/v1/kv/only-here?stale&raw", "", http.StatusOK, "v")
 	odd.want("GET", "/v1/kv/only-here?consistent", "", http.StatusNotFound, "")
 	client.want("GET", "/v1/kv/only-here?stale", "", http.StatusNotFound, "")
@@ -60,6 +61,22 @@ func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.restart(odd).resolves("with the cluster's data", "web.service.consul", "192.0.2.1")
+}
+
+// TestQuarantineOutlastsRestart has raft find the difference, not the comparison of digests.
+func TestQuarantineOutlastsRestart(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, 0)
+	a := c.leader()
+	a.replica.Quarantine(fmt.Errorf("the leader's log lacks entries"))
+	c.await("the withdrawal is saved", func() error {
+		_, err := os.Stat(filepath.Join(a.dataDir, withdrawalFile))
+		return err
+	})
+	c.kill(a)
+	if got, want := c.restart(a).difference(), "this server has withdrawn: the leader's log lacks entries"; got != want {
+		t.Errorf("after a restart the difference is %q, want %q", got, want)
+	}
 }
 
 // TestOperatorEndsWithdrawal restarts a lone server that has withdrawn.
