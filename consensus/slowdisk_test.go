@@ -44,8 +44,8 @@ func TestElectionOnSlowDisks(t *testing.T) {
 				c.add("")
 			}
 			for _, m := range c.members {
-				// The first writes are overdue, so the call fails. The bootstrap goes on.
-				if err := m.Bootstrap(c.servers()); err != nil && !errors.Is(err, errOverdue) && catalog.CodeOf(err) != catalog.Conflict {
+				// The first writes are overdue, so the call fails. The bootstrap goes on, or another server's has reached this one.
+				if err := m.Bootstrap(c.servers()); err != nil && !errors.Is(err, errOverdue) && catalog.CodeOf(err) != catalog.Unavailable && catalog.CodeOf(err) != catalog.Conflict {
 					t.Fatal(err)
 				}
 			}
