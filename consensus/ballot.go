@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/consensus/disk"
@@ -22,6 +23,9 @@ type ballot struct {
 	term     uint64        // votes of terms up to here may have been given and forgotten
 	open     chan struct{} // closed when this server may vote
 	done     bool          // open is closed
+	// superseded is set if a recovered cluster was running without this server at its start. Lost servers that
+	// return together would otherwise elect a second leader. A message of a leader of its own history clears it.
+	superseded atomic.Bool
 }
 
 // lostEntries stands in place of a server id for the entries that this server lost when its log was repaired.
@@ -121,8 +125,16 @@ func (b *ballot) refuse(c request, last position) error {
 	return nil
 }
 
+var errSuperseded = errors.New("this server does not stand for election: the cluster was recovered or restored without it, and has a leader")
+
+// Superseded reports whether this server has no leader and elects none, because the cluster has continued without its data.
+func (r *Replica) Superseded() bool { return r.ballot.superseded.Load() && r.Leader() == "" }
+
 // stand returns why a server whose log ends at last must not become leader.
 func (b *ballot) stand(last position) error {
+	if b.superseded.Load() {
+		return errSuperseded
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if index := b.missing(last); index > 0 {
@@ -169,9 +181,13 @@ func (r *Replica) survey(m *raft.Raft) {
 			}
 			delete(missing, a.id)
 			led = led || a.card.Leader
-			if compare(r.card(), *a.card) == nil {
+			own := r.card()
+			if compare(own, *a.card) == nil {
 				r.ballot.require(a.id, a.card.committed())
 				r.ballot.sawTerm(a.card.Term)
+			} else if _, later := a.card.History.From(own.History.Lineage); later && a.card.Leader {
+				r.ballot.superseded.Store(true)
+				r.log.Warn(errSuperseded.Error(), "id", a.id)
 			}
 		}
 		select {

@@ -23,6 +23,7 @@ func (r *Replica) heard(req *raft.AppendEntriesRequest) {
 		return
 	}
 	r.told.Store(commit)
+	r.ballot.superseded.Store(false)
 	r.ballot.require(string(req.ID), position{commit, req.Term})
 	if r.currency.heard(commit, r.held()) && r.ready.Load() {
 		return

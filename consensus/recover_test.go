@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -231,6 +232,34 @@ func TestLostServerIsRefusedWhileItStarts(t *testing.T) {
 	if <-verdict == nil {
 		t.Error("it accepts a leader that lacks its committed entries")
 	}
+}
+
+// Two lost servers are a majority of the old configuration.
+func TestLostServersElectNoSecondLeader(t *testing.T) {
+	c := formOnDisk(t, 3)
+	survivor, lost := c.members[0], c.members[1:]
+	c.expect(c.members, "named")
+	c.stop(survivor)
+	c.put([]*member{survivor}, "lost/1", "lost/2")
+	c.expect(lost, "lost/2")
+	c.stop(lost...)
+	orderRecovery(t, survivor)
+	c.start(survivor)
+	awaitLead(t, survivor.Replica, true)
+	for _, m := range lost {
+		c.start(m)
+		until(t, "it does not stand for election", func() bool { return errors.Is(m.stand(m.lastEntry(m.raft.Load())), errSuperseded) })
+		if !m.Superseded() {
+			t.Error("it does not tell the agent")
+		}
+	}
+
+	// The recovery was a mistake. Without the recovered server, one restart lets the others continue.
+	c.stop(survivor)
+	c.restart(lost[0])
+	c.put([]*member{survivor}, "after")
+	c.expect(lost, "lost/2", "after")
+	until(t, "the other may lead again", func() bool { return !lost[1].ballot.superseded.Load() })
 }
 
 // Of two survivors, one has the longer log and the other the later term. The later term counts.

@@ -15,10 +15,13 @@ import (
 // maxPeers bounds how many servers a server of an unknown history names.
 const maxPeers = 9
 
+// withdrawnSuffix ends the history tag of a server that other agents must not use.
+const withdrawnSuffix = ".withdrawn"
+
 // tellHistory sets what a server tells others of its history.
 func (a *Agent) tellHistory(tags map[string]string) {
-	if a.withdrawn() { // a group of its own, which agents of every release leave out
-		tags[leader.TagHistory] = fmt.Sprintf("%.8s.withdrawn", a.state.Snapshot().Lineage())
+	if a.sidelined() { // a group of its own, which agents of every release leave out
+		tags[leader.TagHistory] = fmt.Sprintf("%.8s%s", a.state.Snapshot().Lineage(), withdrawnSuffix)
 		return
 	}
 	if id := historyID(a.state.Snapshot()); id != "" {
@@ -60,6 +63,9 @@ func sameHistory(servers []gossip.Member, own string) []gossip.Member {
 		alive[h] = alive[h] || m.Status == gossip.Alive
 		if h != "" || m.Tags[leader.TagState] == "1" {
 			groups[h]++
+		}
+		if strings.HasSuffix(h, withdrawnSuffix) {
+			groups[h] = 0 // never the largest
 		}
 	}
 	if len(groups) < 2 {

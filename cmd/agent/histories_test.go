@@ -25,6 +25,7 @@ func TestSameHistory(t *testing.T) {
 		{"all are dead", "a=1- b=1- c=2-", "", "a b"},
 		{"only one without data is alive", "a=1- b=2- c=0", "", "a c"},
 		{"recovered without those that died", "a=1- b=1- c=2", "", "c"},
+		{"those that died are back", "a=1.withdrawn b=1.withdrawn c=2", "", "c"},
 	} {
 		var servers []gossip.Member
 		for _, words := range strings.Fields(tc.servers) {

@@ -92,7 +92,7 @@ func (a *Agent) keepTags(ctx context.Context) {
 				retry = time.After(tagsRetry)
 			}
 		}
-		if !proven && is {
+		if !proven && is || a.replica != nil && a.replica.Leader() == "" { // a server without a leader may learn that it is superseded
 			retry = time.After(tagsRetry)
 		}
 		if retry == nil && (a.view != nil || a.rpcCerts != nil) {

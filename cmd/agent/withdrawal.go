@@ -88,16 +88,19 @@ func endWithdrawal(path, why string, log *slog.Logger) error {
 // withdrawn reports whether this is a server that has withdrawn.
 func (a *Agent) withdrawn() bool { return a.replica != nil && a.replica.Quarantined() != nil }
 
+// sidelined reports whether this server has withdrawn, or was left behind by a recovery. Other agents must not use it.
+func (a *Agent) sidelined() bool { return a.withdrawn() || a.replica != nil && a.replica.Superseded() }
+
 // unfit returns why this agent should get no traffic even if it has a catalog.
 func (a *Agent) unfit() error {
-	if a.withdrawn() || a.outsider.Load() {
+	if a.sidelined() || a.outsider.Load() {
 		return errors.New("this server has withdrawn, because its data differs from that of the others: run `muster doctor` on it")
 	}
 	return a.lockedOut()
 }
 
 // answersDNS reports whether this agent has a catalog, and no reason to doubt that it is the cluster's.
-func (a *Agent) answersDNS() bool { return a.ready() && !a.outsider.Load() && !a.withdrawn() }
+func (a *Agent) answersDNS() bool { return a.ready() && !a.outsider.Load() && !a.sidelined() }
 
 // difference says how the data of this server differs from that of the others, "" if it does not or this is a client.
 func (a *Agent) difference() string {
