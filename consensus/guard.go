@@ -34,6 +34,10 @@ func (w *wire) pass(rpc raft.RPC) {
 			return
 		}
 	}
+	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+		// Raft would commit up to the end of the own log. Only the entries up to those of this message are known to be the leader's.
+		req.LeaderCommitIndex = min(req.LeaderCommitIndex, lastOf(req))
+	}
 	w.deliver(rpc)
 }
 

@@ -271,3 +271,24 @@ func TestVoteAfterAddressExchange(t *testing.T) {
 		t.Errorf("raft sees the address %s", addr)
 	}
 }
+
+// A message without entries calls an index committed that the follower has from a deposed leader. It must not apply those entries.
+func TestCommitEndsWithTheMessage(t *testing.T) {
+	c := formOnDisk(t, 3)
+	old := c.strandLeader()
+	c.isolate(old, true)
+	c.start(old)
+	m, other := old.raft.Load(), c.others(old)[0]
+	agreed := old.state.Applied()
+	answer := make(chan raft.RPCResponse, 1)
+	old.wire.pass(raft.RPC{RespChan: answer, Command: &raft.AppendEntriesRequest{
+		RPCHeader: other.header(), Term: m.CurrentTerm() + 1,
+		PrevLogEntry: agreed, PrevLogTerm: old.termAt(agreed), LeaderCommitIndex: m.LastIndex(),
+	}})
+	if got := <-answer; got.Error != nil || !got.Response.(*raft.AppendEntriesResponse).Success {
+		t.Fatalf("the message is refused: %+v", got)
+	}
+	if m.CommitIndex() != agreed {
+		t.Errorf("the commit index is %d, want %d", m.CommitIndex(), agreed)
+	}
+}
