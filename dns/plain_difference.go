@@ -164,7 +164,9 @@ func (p *plainer) addressElsewhere(name string) {
 		}
 		if e.Status() != catalog.Passing || e.Outdated() { // then it depends on the others of its service
 			entries := s.Entries(i.Name)
-			if !slices.ContainsFunc(p.candidates(entries, p.tagWish(entries, ""), new(Tally)), func(c candidate) bool { return c.Instance == i }) {
+			if !slices.ContainsFunc(p.candidates(entries, p.tagWish(entries, ""), new(Tally)), func(c candidate) bool {
+				return c.Instance.Node == i.Node && c.Instance.ID == i.ID // each reader gets its own copy of a row
+			}) {
 				continue
 			}
 		}

@@ -227,6 +227,38 @@ func compareWithAnswers(t *rapid.T, h *dns.Handler, zone map[string]mdns.RR) {
 	}
 }
 
+// Two instances share an address, and one is removed. The address keeps its name, because the other is still answered, with a warning.
+func TestDifferenceKeepsASharedAddress(t *testing.T) {
+	p, err := dns.NewPlain(dns.DefaultConfig())
+	if err != nil {
+		t.Fatal(err)
+	}
+	state, node := catalog.New(), catalog.Node{Name: "n", Address: "10.0.0.1"}
+	var versions []*catalog.Snapshot
+	for i, c := range []catalog.Command{
+		&catalog.Register{
+			Node: node, Instance: &catalog.Instance{ID: "stays", Name: "stays", Address: "192.0.2.1", Port: 80},
+			Checks: []*catalog.Check{{ID: "k", ServiceID: "stays", Status: catalog.Warning}},
+		},
+		&catalog.Register{Node: node, Instance: &catalog.Instance{ID: "goes", Name: "goes", Address: "192.0.2.1", Port: 81}},
+		&catalog.Deregister{Node: "n", ServiceID: "goes"},
+	} {
+		if _, err := state.Apply(uint64(i+1), c); err != nil {
+			t.Fatal(err)
+		}
+		versions = append(versions, state.Snapshot())
+	}
+	gone, _, _ := p.Zone("consul.").Difference(versions[1], versions[2], catalog.ZoneParts{Services: []string{"goes"}})
+	if len(gone) == 0 {
+		t.Error("nothing is removed")
+	}
+	for _, rr := range gone {
+		if strings.Contains(rr.Header().Name, ".addr.") {
+			t.Errorf("removed: %s", rr)
+		}
+	}
+}
+
 func compareWithDifference(t testing.TB, rt *rapid.T, z *dns.PlainZone, steps []catalog.ZoneStep, now *catalog.Snapshot) {
 	var parts catalog.ZoneParts
 	for _, s := range steps[1:] {
