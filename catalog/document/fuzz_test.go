@@ -15,7 +15,7 @@ import (
 func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{
 		"", "{}", "{\"port\": 1,}", "// x", "/*", "\ufeff{}", "[[[[", "{\"a\":", "{\"free\": null}", "null", "\"\\ud800\"",
-		"node_name = \"n\"\non = true\n# x\ntags = [\"a\",]\ninners { count = 0x1 }\ninners { interval = 5 }\nfree { a = <<E\nx\nE\n}", "\"a\" = \"${\"", "a \"b\" {", "a = -",
+		"node_name = \"n\"\non = true\n# x\ntags = [\"a\",]\ninners { count = 0x1 }\ninners { interval = 5 }\nfree { a = <<E\nx\nE\n}", "\"a\" = \"${\"", "a \"b\" {", "a = -", "A\r\r",
 		`{"node_name":"n","on":true,"tags":["a"],"inner":{"interval":"1s"},"inners":[{"count":1}],"free":{"a":[1,null]}}`,
 	} {
 		f.Add([]byte(seed))
@@ -23,7 +23,8 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var o outer
 		var pos document.Positions
-		lines := 1 + strings.Count(string(data), "\n") + 1 // a problem at the end may stand on the line behind it
+		// A line may end with a carriage return alone. A problem at the end may stand on the line behind it.
+		lines := 1 + strings.Count(string(data), "\n") + strings.Count(string(data), "\r") - strings.Count(string(data), "\r\n") + 1
 		for _, p := range slices.Concat(
 			document.Decode("f", data, &o, document.Options{File: true}),
 			document.Decode("f", data, &o, document.Options{Positions: &pos}),

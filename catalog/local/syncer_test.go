@@ -137,7 +137,7 @@ func TestOutputsWait(t *testing.T) {
 				pause(soon)
 				pushed := 0
 				for i := range 20 * 60 {
-					must(t, b.store.Report("c", catalog.Passing, strings.Repeat("x", i%7), time.Now()))
+					must(t, b.store.Report("c", catalog.Passing, strings.Repeat("x", i+1), time.Now()))
 					before := b.applied()
 					pause(time.Second)
 					pushed += b.applied() - before
