@@ -28,8 +28,10 @@ type status struct {
 	zoneKeys []byte
 }
 
-// firstTold is the first level that added rows to the feed.
-const firstTold = 2
+const (
+	firstTold   = 2 // the first level that added rows to the feed
+	serialLevel = 3 // the serial follows the index of this level
+)
 
 const (
 	statusBytes = 8 + 8 + 8 + 1 + len(catalog.Lineage{}) + 1 // and the leader
@@ -85,7 +87,7 @@ func parseStatus(b []byte) (s status, err error) {
 	for level := firstTold; level <= catalog.Level && len(more) >= 8; level++ {
 		s.changed, more = append(s.changed, binary.BigEndian.Uint64(more)), more[8:]
 	}
-	if len(more) >= 4 {
+	if firstTold+len(s.changed) > serialLevel && len(more) >= 4 {
 		s.tellsSerial, s.serial = true, binary.BigEndian.Uint32(more)
 		more = more[4:]
 	}
