@@ -140,6 +140,7 @@ func FuzzApply(f *testing.F) {
 		f.Add(data)
 	}
 	f.Add([]byte("\x01\x07{}"))
+	f.Add([]byte("\x01\x06[]"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		c := &cluster{t: t, leader: "here", changed: make(chan struct{})}
 		n := &node{cluster: c, addr: "here", state: catalog.New()}
@@ -151,7 +152,18 @@ func FuzzApply(f *testing.F) {
 		if err != nil || r.Effect != settled {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		if _, bad := catalog.Decode(body); (bad == nil) != (len(c.log) == 1) || bad != nil && r.Code != catalog.Invalid {
+		command, bad := catalog.Decode(body)
+		want, entries := catalog.Invalid, 0
+		if bad == nil {
+			bad = s.screen(t.Context(), command)
+			want = catalog.CodeOf(bad)
+		}
+		if bad == nil {
+			if txn, is := catalog.Parts(command)[0].(*catalog.Txn); !is || !txn.ReadOnly() {
+				entries = 1
+			}
+		}
+		if len(c.log) != entries || bad != nil && r.Code != want {
 			t.Errorf("%v, but %d commands written: %+v", bad, len(c.log), r)
 		}
 	})
