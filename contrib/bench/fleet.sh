@@ -58,7 +58,7 @@ if [ -z "${RELEASED:-}" ]; then
 fi
 [ "$RELEASED" != none ] || RELEASED=''
 
-echo "machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -n 1), $(uname -sr), $("$MUSTER" version | head -n 1), load average $(cut -d' ' -f1-3 /proc/loadavg)"
+echo "machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | sed -n 1p), $(uname -sr), $("$MUSTER" version | sed -n 1p), load average $(cut -d' ' -f1-3 /proc/loadavg)"
 # Run beside the shell, not in its foreground, so that traps are obeyed at once.
 "$work/fleet" -muster "$MUSTER" -released "$RELEASED" -dir "$work/agents" "$@" &
 fleet=$!

@@ -127,7 +127,7 @@ for servers in $sizes; do
   done
 done
 
-echo "machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -n 1), $(uname -sr), $("$MUSTER" version | head -n 1), $(etcd --version | head -n 1), load average $(cut -d' ' -f1-3 /proc/loadavg)"
+echo "machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | sed -n 1p), $(uname -sr), $("$MUSTER" version | sed -n 1p), $(etcd --version | sed -n 1p), load average $(cut -d' ' -f1-3 /proc/loadavg)"
 jq -s -f contrib/bench/kv/table.jq "$work/results" >"$work/table"
 cp "$work/table" "$json"
 {

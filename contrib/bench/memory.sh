@@ -122,7 +122,7 @@ rate=$(field per_second <<<"$registered")
 per() { awk -v rss="$1" -v empty="$empty" -v n="$instances" 'BEGIN {printf "%.2f", (rss - empty) / n}'; }
 per_client=$(awk -v rss="$client_full" -v empty="$client_empty" -v n="$instances" 'BEGIN {printf "%.0f", (rss - empty) * 1024 / n}')
 cat <<REPORT
-machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -n 1), $(uname -sr), $("$MUSTER" version | head -n 1), load average $(cut -d' ' -f1-3 /proc/loadavg)
+machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | sed -n 1p), $(uname -sr), $("$MUSTER" version | sed -n 1p), load average $(cut -d' ' -f1-3 /proc/loadavg)
 registered            $instances instances with a check each, in $services services, by $clients clients
 registrations         $rate a second (wanted >= 4000)
 resident, empty       $empty KiB

@@ -20,7 +20,7 @@ await() { # await SECONDS COMMAND...
   local end=$((SECONDS + $1)); shift
   until "$@" >/dev/null 2>&1; do [ $SECONDS -lt $end ] || { tail -n 20 "$dir"/*.log; echo "late: $*"; exit 1; }; sleep 0.1; done
 }
-leads() { curl -sf http://$net.1:8500/v1/status/leader | grep -q :; }
+leads() { curl -sf http://$net.1:8500/v1/status/leader | grep : >/dev/null; }
 await 20 leads
 
 echo "registering $instances instances of $((instances / 10)) services"
@@ -66,7 +66,7 @@ END
 knot 2 "$net.1@8600"
 after=$(memory)
 knot 3 "$net.2@5300"
-line() { sed -n 's/.*AXFR, incoming.*finished, \([0-9.]*\) seconds, \([0-9]*\) messages, \([0-9]*\) bytes.*/\1 \2 \3/p' "$dir/knot$1.log" | head -n 1; }
+line() { sed -n 's/.*AXFR, incoming.*finished, \([0-9.]*\) seconds, \([0-9]*\) messages, \([0-9]*\) bytes.*/\1 \2 \3/p' "$dir/knot$1.log" | sed -n 1p; }
 read -r t1 m1 b1 <<<"$(line 2)"
 read -r t2 m2 b2 <<<"$(line 3)"
 printf '\n| primary | seconds | messages | bytes | of Knot'"'"'s time |\n|---|---|---|---|---|\n'

@@ -14,5 +14,5 @@ token() {
 }
 "$MUSTER" agent -server -bootstrap -node compat -bind "$net.1" -client "$net.1" -data-dir "$dir/muster" -config-file "$dir/acl.json" >"$dir/muster.log" 2>&1 &
 also $!
-has_leader() { manage GET 'health/service/consul?passing' | grep -q '"serfHealth"'; }
+has_leader() { manage GET 'health/service/consul?passing' | grep '"serfHealth"' >/dev/null; }
 until_ok 'muster leads' 30 has_leader

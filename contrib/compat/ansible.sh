@@ -21,6 +21,6 @@ play 3
 [ "$(curl -sf "http://$http/v1/kv/app/color?raw")" = red ] || fail 'the key'
 [ "$(curl -sf "http://$http/v1/health/service/web" | grep -c '"Port":80')" = 1 ] || fail 'the service'
 restart_client
-curl -sf "http://$http/v1/agent/services" | grep -q '"web"' || fail 'the service after a restart'
+curl -sf "http://$http/v1/agent/services" | grep '"web"' >/dev/null || fail 'the service after a restart'
 play 2 # the modules register services and list sessions each time
 echo "ansible: modules consul, consul_kv and consul_session"
