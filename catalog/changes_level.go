@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"muster/catalog/dynamic"
-	"muster/catalog/rowjson"
+	"muster/catalog/internal/rowjson"
 )
 
 // Followers of an older version stop at commands and rows that they do not know. Each follower says up to which [Level] it knows the feed,

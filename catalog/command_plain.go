@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 
-	"muster/catalog/rowjson"
+	"muster/catalog/internal/rowjson"
 )
 
 // decodePlain decodes a command of the kinds that logs are full of. If it reports false, encoding/json has to.

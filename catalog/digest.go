@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
 	"muster/catalog/acl"
 	"muster/catalog/dynamic"
-	"muster/catalog/rowjson"
-
-	"github.com/cespare/xxhash/v2"
+	"muster/catalog/internal/rowjson"
 )
 
 // DigestVersion names the way in which rows are hashed. Digests of two versions cannot be compared.

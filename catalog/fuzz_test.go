@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"testing"
 
-	"muster/catalog/rowjson"
+	"muster/catalog/internal/rowjson"
 )
 
 // FuzzRowJSON checks that rowjson reads and writes rows and commands as encoding/json does.

@@ -3,7 +3,7 @@ package catalog
 import (
 	"strings"
 
-	"muster/catalog/packed"
+	"muster/catalog/internal/packed"
 )
 
 type checkRow = packed.Row[Check]

@@ -3,7 +3,7 @@ package catalog
 import (
 	"cmp"
 
-	"muster/catalog/packed"
+	"muster/catalog/internal/packed"
 )
 
 type instanceRow = packed.Row[Instance]

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/catalog/packed"
+	"muster/catalog/internal/packed"
 )
 
 // Parts that few instances have.

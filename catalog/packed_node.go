@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
-	"muster/catalog/packed"
+	"muster/catalog/internal/packed"
 )
 
 type nodeRow = packed.Row[Node]

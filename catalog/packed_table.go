@@ -3,7 +3,7 @@ package catalog
 import (
 	"strings"
 
-	"muster/catalog/packed"
+	"muster/catalog/internal/packed"
 )
 
 // packedTable is a table whose rows are kept packed, because there are many. It takes and gives whole rows, each time a new one.

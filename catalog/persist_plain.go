@@ -1,6 +1,6 @@
 package catalog
 
-import "muster/catalog/rowjson"
+import "muster/catalog/internal/rowjson"
 
 // The counterparts of restore_plain.go. They write what encoding/json would; a test compares them for every field.
 

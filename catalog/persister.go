@@ -6,7 +6,7 @@ import (
 	"hash"
 	"io"
 
-	"muster/catalog/rowjson"
+	"muster/catalog/internal/rowjson"
 )
 
 // persistedAtOnce is about how many bytes are summed and written together.

@@ -7,9 +7,9 @@ import (
 	"reflect"
 	"testing"
 
-	"muster/catalog/rowjson"
-
 	"pgregory.net/rapid"
+
+	"muster/catalog/internal/rowjson"
 )
 
 // TestPlainRows compares rows that have functions of their own with what encoding/json makes of them, with all fields set, each

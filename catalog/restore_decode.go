@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"muster/catalog/rowjson"
+	"muster/catalog/internal/rowjson"
 )
 
 // pieceBytes is about how much of a persisted state is decoded at a time.

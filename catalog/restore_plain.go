@@ -3,7 +3,7 @@ package catalog
 import (
 	"encoding/json"
 
-	"muster/catalog/rowjson"
+	"muster/catalog/internal/rowjson"
 )
 
 // The rows that a large catalog consists of are decoded here. A field that is not listed, or that has an unusual value,

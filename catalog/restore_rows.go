@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"muster/catalog/dynamic"
-	"muster/catalog/packed"
-	"muster/catalog/rowjson"
+	"muster/catalog/internal/packed"
+	"muster/catalog/internal/rowjson"
 	"muster/catalog/zonekeys"
 )
 

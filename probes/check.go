@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/journal"
+	"muster/catalog/pkg/restartstate"
 )
 
 // loggedOutput is how many bytes of output go into a log line.
@@ -55,7 +55,7 @@ func newCheck(r *Runner, def catalog.CheckDefinition, status catalog.Status) *ch
 		log:     r.cfg.Logger.With("check", def.ID, "kind", string(def.Kind())),
 		repeat:  make(chan struct{}, 1),
 		waker:   newWaker(),
-		print:   journal.Fingerprint(probedPart(def)),
+		print:   restartstate.Fingerprint(probedPart(def)),
 		anew:    make(chan struct{}, 1),
 		verdict: startFrom(status, t),
 	}

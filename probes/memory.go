@@ -5,18 +5,18 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/journal"
+	"muster/catalog/pkg/restartstate"
 )
 
 // memory is what a Runner keeps for the agent's next life.
 type memory struct {
 	away     time.Duration // how long no agent ran before this one
-	progress journal.Section[progress]
-	beats    journal.Section[heartbeat]
+	progress restartstate.Section[progress]
+	beats    restartstate.Section[heartbeat]
 }
 
-func newMemory(j *journal.Journal) memory {
-	return memory{away: j.Away(), progress: journal.In[progress](j, "progress"), beats: journal.In[heartbeat](j, "heartbeat")}
+func newMemory(j *restartstate.Journal) memory {
+	return memory{away: j.Away(), progress: restartstate.In[progress](j, "progress"), beats: restartstate.In[heartbeat](j, "heartbeat")}
 }
 
 // progress is how far a check has counted. Values are never modified.

@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/journal"
+	"muster/catalog/pkg/restartstate"
 )
 
 // reborn returns a Runner that goes on from a directory, and one to be called when it is
 // killed, which returns the directory as its successor finds it.
 func reborn(t *testing.T, dir string, o *owner, p probe) (r *Runner, kill func() string) {
 	t.Helper()
-	j, err := journal.Open(dir, "boot1", slog.New(slog.DiscardHandler))
+	j, err := restartstate.Open(dir, "boot1", slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/journal"
+	"muster/catalog/pkg/restartstate"
 	"muster/metrics"
 )
 
@@ -48,7 +48,7 @@ type Config struct {
 	// Blind is told of each probe that saw nothing, with the reason, under the terms of Report. Nil: nobody.
 	Blind func(checkID, reason string)
 	// Journal keeps what was counted over a restart of the agent. Nil: checks start anew.
-	Journal *journal.Journal
+	Journal *restartstate.Journal
 	Logger  *slog.Logger
 	Metrics *metrics.Checks
 }

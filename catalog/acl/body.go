@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"time"
 
-	"muster/catalog/document"
+	"muster/catalog/pkg/decode"
 )
 
 // MaxBody is the largest request about ACLs in bytes: rules of the full size, with each line break and quote escaped.
@@ -18,9 +18,9 @@ func DecodeBody(body []byte, into any) error {
 	if len(body) > MaxBody {
 		return errorf(TooLarge, "%s decoding failed: the body has %d bytes, the limit is %d", what, len(body), MaxBody)
 	}
-	problems := document.Decode("", body, into, document.Options{
+	problems := decode.Decode("", body, into, decode.Options{
 		Known: foreignField,
-		Texts: map[reflect.Type]document.TextReader{
+		Texts: map[reflect.Type]decode.TextReader{
 			reflect.TypeFor[time.Time](): readTime,
 			reflect.TypeFor[[]byte]():    readBytes,
 		},
@@ -32,7 +32,7 @@ func DecodeBody(body []byte, into any) error {
 }
 
 // foreignField judges fields that only Consul has.
-func foreignField(key document.ForeignKey) (refusal string, known bool) {
+func foreignField(key decode.ForeignKey) (refusal string, known bool) {
 	switch key.Path {
 	case "namespace", "partition":
 		if key.Idle || key.Value == "default" {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/document"
+	"muster/catalog/pkg/decode"
 )
 
 func TestConfigFile(t *testing.T) {
@@ -24,7 +24,7 @@ func TestConfigFile(t *testing.T) {
 	got, want := DefaultConfig(), DefaultConfig()
 	want.Enabled, want.DefaultPolicy, want.DownPolicy, want.TokenTTL, want.EnableKeyListPolicy = true, "deny", "async-cache", time.Minute, true
 	want.Tokens = AgentTokens{InitialManagement: "root", Agent: "a", DNS: "d", AgentRecovery: "r"}
-	problems := document.Decode("a.hcl", []byte(file), &got, document.Options{File: true})
+	problems := decode.Decode("a.hcl", []byte(file), &got, decode.Options{File: true})
 	if problems != nil || !reflect.DeepEqual(got, want) || got.Validate() != nil {
 		t.Errorf("got %+v, problems %v, %v", got, problems, got.Validate())
 	}
@@ -35,7 +35,7 @@ func TestConfigFile(t *testing.T) {
 
 func TestFormerKeys(t *testing.T) {
 	var keys []string
-	for _, key := range document.Keys(reflect.TypeFor[Config]()) {
+	for _, key := range decode.Keys(reflect.TypeFor[Config]()) {
 		keys = append(keys, key.Name)
 	}
 	for former, now := range FormerKeys() {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/catalog/document"
+	"muster/catalog/pkg/decode"
 )
 
 // Bounds of a policy.
@@ -68,10 +68,10 @@ func ParseRules(text string) ([]Rule, error) {
 
 type parser struct {
 	rules    []Rule
-	problems document.Problems
-	shapes   document.Shapes
+	problems decode.Problems
+	shapes   decode.Shapes
 
-	at       document.Positions // in the present piece
+	at       decode.Positions // in the present piece
 	resource Resource
 	prefix   bool
 }
@@ -80,9 +80,9 @@ type parser struct {
 func (p *parser) parse(from piece) {
 	known := len(p.problems)
 	var t ruleText
-	p.problems = append(p.problems, document.Decode("", from.text, &t, document.Options{
+	p.problems = append(p.problems, decode.Decode("", from.text, &t, decode.Options{
 		File: true, Shapes: &p.shapes, Positions: &p.at, MaxBytes: MaxRulesSize,
-		Known: func(key document.ForeignKey) (string, bool) { return "", slices.Contains(foreign, key.Path) },
+		Known: func(key decode.ForeignKey) (string, bool) { return "", slices.Contains(foreign, key.Path) },
 	})...)
 	p.plain(ACL, t.ACL)
 	p.plain(Keyring, t.Keyring)
@@ -155,7 +155,7 @@ func (p *parser) unlabelled() {
 func (p *parser) body(label string, body map[string]any) {
 	level, given := "", false
 	for _, key := range slices.Sorted(maps.Keys(body)) {
-		switch document.Fold(key) {
+		switch decode.Fold(key) {
 		case "policy":
 			level, given = body[key].(string)
 		case "intentions", "sentinel": // of Consul's mesh and enterprise versions

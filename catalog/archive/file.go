@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 // Save makes the archive that r gives the content of a file, readable by its owner
@@ -16,7 +16,7 @@ import (
 // A snapshot that was in the file and holds what the new one lacks is not lost: it gets another
 // name, which is returned with what it says of itself.
 func Save(path string, r io.Reader) (m Meta, kept *Kept, err error) {
-	err = durable.ReplaceBy(path, func(w io.Writer) error {
+	err = atomicfile.ReplaceBy(path, func(w io.Writer) error {
 		if m, err = Verify(io.TeeReader(r, w), nil); err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 // KeeperConfig says which snapshots a Keeper makes, and where. All fields are needed.
@@ -47,7 +47,7 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	case cfg.Retain < 1:
 		return nil, fmt.Errorf("snapshots: %d are to be kept, the least is 1", cfg.Retain)
 	}
-	if err := durable.Dir(cfg.Dir); err != nil {
+	if err := atomicfile.Dir(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("snapshots: %w", err)
 	}
 	return &Keeper{cfg}, nil
@@ -93,7 +93,7 @@ func (k *Keeper) turn(ctx context.Context) error {
 	if !k.cfg.Leading() {
 		return nil
 	}
-	if err := durable.Dir(k.cfg.Dir); err != nil { // somebody may have deleted it
+	if err := atomicfile.Dir(k.cfg.Dir); err != nil { // somebody may have deleted it
 		return err
 	}
 	newest, err := newestIn(k.cfg.Dir)
@@ -108,7 +108,7 @@ func (k *Keeper) turn(ctx context.Context) error {
 	about.Created = time.Now()
 	file := kept{index: snap.Index, at: about.Created.UTC().Truncate(time.Second)}
 	var m Meta
-	err = durable.ReplaceBy(filepath.Join(k.cfg.Dir, file.name()), func(w io.Writer) (err error) {
+	err = atomicfile.ReplaceBy(filepath.Join(k.cfg.Dir, file.name()), func(w io.Writer) (err error) {
 		m, err = Write(&interruptible{ctx, w}, snap, about)
 		return err
 	})
@@ -151,7 +151,7 @@ func (k *Keeper) whole(name string) bool {
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
-		durable.GiveUp(k.cfg.Logger, path, "this backup; a new one is written", err)
+		atomicfile.GiveUp(k.cfg.Logger, path, "this backup; a new one is written", err)
 	}
 	return err == nil
 }
@@ -174,7 +174,7 @@ func (k *Keeper) prune(made kept, better *kept) error {
 		if f == made {
 			continue
 		}
-		if err := durable.Remove(filepath.Join(k.cfg.Dir, f.name())); err != nil {
+		if err := atomicfile.Remove(filepath.Join(k.cfg.Dir, f.name())); err != nil {
 			return err
 		}
 		left--

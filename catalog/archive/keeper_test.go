@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 // keeping is a keeper under test, in time that costs nothing.
@@ -249,7 +249,7 @@ func TestKeeperReplacesDamagedBackups(t *testing.T) {
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			k.Fatal(err)
 		}
-		k.expect("the second", time.Hour, "muster-6-20000101T020000Z.snap", first+durable.DamagedSuffix)
+		k.expect("the second", time.Hour, "muster-6-20000101T020000Z.snap", first+atomicfile.DamagedSuffix)
 		if !strings.Contains(k.log.String(), "damaged file is not used") {
 			k.Errorf("log: %s", &k.log)
 		}

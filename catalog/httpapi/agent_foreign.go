@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"muster/catalog"
-	"muster/catalog/document"
+	"muster/catalog/pkg/decode"
 )
 
 // foreignServiceKeys are keys of registrations, folded, that name a part of Consul's catalog that muster
@@ -25,7 +25,7 @@ var foreignCheckKeys = map[string]*catalog.ForeignCheck{
 type foreignChecks map[string]*catalog.ForeignCheck
 
 // key judges the keys of a registration with this agent.
-func (f foreignChecks) key(key document.ForeignKey) (refusal string, known bool) {
+func (f foreignChecks) key(key decode.ForeignKey) (refusal string, known bool) {
 	parent, name := "", key.Path
 	if i := strings.LastIndexByte(key.Path, '.'); i >= 0 {
 		parent, name = key.Path[:i], key.Path[i+1:]

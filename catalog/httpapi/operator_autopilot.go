@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/document"
+	"muster/catalog/pkg/decode"
 )
 
 // AutopilotConfig is how the leader looks after the servers; see [catalog.Autopilot].
@@ -45,7 +45,7 @@ type autopilotBody struct {
 
 // foreignAutopilotKey judges the keys that autopilotBody lacks: Consul Enterprise
 // has them, and to ignore them would be to do something else than was asked.
-func foreignAutopilotKey(key document.ForeignKey) (refusal string, known bool) {
+func foreignAutopilotKey(key decode.ForeignKey) (refusal string, known bool) {
 	foreign := map[string]bool{"redundancyzonetag": true, "disableupgrademigration": true, "upgradeversiontag": true}
 	return judge(foreign, key.Path, key.Idle, "belongs to Consul's enterprise features, which muster does not have")
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/document"
+	"muster/catalog/pkg/decode"
 )
 
 // request is what a handler is given.
@@ -26,7 +26,7 @@ type request struct {
 	who     identity
 	omitted bool // the answer leaves out what the caller may not read
 	// shapes spares decode the look at its target's type; nil: it looks.
-	shapes *document.Shapes
+	shapes *decode.Shapes
 }
 
 // has reports whether a flag such as ?recurse is there, with whatever value, as Consul does.

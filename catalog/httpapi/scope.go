@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"muster/catalog"
-	"muster/catalog/document"
+	"muster/catalog/pkg/decode"
 )
 
 // scopes are the parameters by which clients of Consul name a part of its catalog other than the one
@@ -36,7 +36,7 @@ func (r *request) unscoped() error {
 
 // foreignRowKey judges the keys of rows that are written straight into the catalog, of sessions and of
 // operations of transactions, as foreignServiceKey does those of a registration with the agent.
-func foreignRowKey(key document.ForeignKey) (refusal string, known bool) {
+func foreignRowKey(key decode.ForeignKey) (refusal string, known bool) {
 	leaf := key.Path[strings.LastIndexByte(key.Path, '.')+1:]
 	return judge(foreignServiceKeys, leaf, key.Idle, foreignServiceText)
 }

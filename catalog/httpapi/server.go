@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/document"
 	"muster/catalog/dynamic"
+	"muster/catalog/pkg/decode"
 	"muster/metrics"
 )
 
@@ -143,8 +143,8 @@ type Server struct {
 	secure    []net.Listener // still without TLS
 	http      *http.Server
 	csrf      *http.CrossOriginProtection
-	shapes    document.Shapes // of what bodies decode into
-	intervals *intervals      // of agent/metrics
+	shapes    decode.Shapes // of what bodies decode into
+	intervals *intervals    // of agent/metrics
 
 	meshOnce sync.Once // warns of registrations for a mesh
 

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 // giveUp leaves out a registration whose file cannot be used.
 func (d *disk) giveUp(path string, data []byte, cause error) {
 	d.unusable[path] = true
-	durable.GiveUp(d.log, path, lostName(data, path)+"; register it again", cause)
+	atomicfile.GiveUp(d.log, path, lostName(data, path)+"; register it again", cause)
 }
 
 // idText finds what may be the id of a registration in a damaged file.
@@ -37,7 +37,7 @@ func lostName(data []byte, path string) string {
 // deletes that file, the checks and the maintenance of the service wait for it to be registered again.
 func (d *disk) mayReturn(serviceID string) bool {
 	path := fileOf(d.services, serviceID)
-	_, err := os.Lstat(path + durable.DamagedSuffix)
+	_, err := os.Lstat(path + atomicfile.DamagedSuffix)
 	return err == nil || d.unusable[path]
 }
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"muster/catalog"
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 // disk keeps registrations as one file each, named by the hash of the id, since
@@ -31,7 +31,7 @@ const recordSuffix = ".json"
 func openDisk(dir string, log *slog.Logger) (*disk, error) {
 	d := &disk{services: filepath.Join(dir, "services"), checks: filepath.Join(dir, "checks"), log: log, unusable: map[string]bool{}}
 	for _, sub := range []string{d.services, d.checks} {
-		if err := durable.Dir(sub); err != nil {
+		if err := atomicfile.Dir(sub); err != nil {
 			return nil, fmt.Errorf("registrations: %w", err)
 		}
 	}
@@ -69,7 +69,7 @@ func (d *disk) load() (services []catalog.ServiceDefinition, checks []*check, er
 func (d *disk) each(dir string, take func(record) bool) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("registrations: %w", durable.Explain(err))
+		return fmt.Errorf("registrations: %w", atomicfile.Explain(err))
 	}
 	for _, f := range entries {
 		if !strings.HasSuffix(f.Name(), recordSuffix) {
@@ -142,14 +142,14 @@ func (d *disk) write(path string, r record) error {
 	if err != nil {
 		return err
 	}
-	if err := durable.Replace(path, data); err != nil {
+	if err := atomicfile.Replace(path, data); err != nil {
 		return catalog.Errorf(catalog.Unavailable, "keep registration: %w", err) // so that the client is told the cause
 	}
 	return nil
 }
 
 func (d *disk) remove(path string) error {
-	if err := durable.Remove(path); err != nil {
+	if err := atomicfile.Remove(path); err != nil {
 		return fmt.Errorf("drop registration: %w", err)
 	}
 	if err := d.tokens.drop(path); err != nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 // everything is a definition with every field set, so that a field lost on the way to disk shows.
@@ -105,7 +105,7 @@ func TestDamage(t *testing.T) {
 			if got := summary(s); got != "b |" {
 				t.Errorf("have %q", got)
 			}
-			if !strings.Contains(log.String(), bad+durable.DamagedSuffix) || !strings.Contains(log.String(), tt.says) {
+			if !strings.Contains(log.String(), bad+atomicfile.DamagedSuffix) || !strings.Contains(log.String(), tt.says) {
 				t.Errorf("logged %s, want the file's name and %q", &log, tt.says)
 			}
 			if named := strings.Contains(log.String(), `registration of \"a\"`); named != tt.named {

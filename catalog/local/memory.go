@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/journal"
+	"muster/catalog/pkg/restartstate"
 )
 
 // keptFor is the age up to which a probe's verdict counts after a restart of the agent: it is not used
@@ -24,16 +24,16 @@ type kept struct {
 
 // memory keeps the states of checks for the agent's next life.
 type memory struct {
-	journal *journal.Journal
-	states  journal.Section[kept]
+	journal *restartstate.Journal
+	states  restartstate.Section[kept]
 	// started: what the former process had is registered again. A check that comes now is new.
 	started bool
 	// copied is the same for what comes from a source.
 	copied bool
 }
 
-func newMemory(j *journal.Journal) memory {
-	return memory{journal: j, states: journal.In[kept](j, "status")}
+func newMemory(j *restartstate.Journal) memory {
+	return memory{journal: j, states: restartstate.In[kept](j, "status")}
 }
 
 // resume returns the state of a check that is new to this process: as the former one left it. A check

@@ -8,19 +8,19 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/journal"
+	"muster/catalog/pkg/restartstate"
 )
 
 // life is one process of an agent on a directory.
 type life struct {
 	*Store
-	journal *journal.Journal
+	journal *restartstate.Journal
 	dir     string
 }
 
 func live(t *testing.T, dir, boot string) *life {
 	t.Helper()
-	j, err := journal.Open(dir, boot, slog.New(slog.DiscardHandler))
+	j, err := restartstate.Open(dir, boot, slog.New(slog.DiscardHandler))
 	must(t, err)
 	t.Cleanup(func() { j.Close() })
 	return &life{open(t, dir, func(c *Config) { c.Journal = j }), j, dir}

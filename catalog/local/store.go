@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/journal"
+	"muster/catalog/pkg/restartstate"
 )
 
 // Config says how a Store works.
@@ -29,7 +29,7 @@ type Config struct {
 	// its status stays the same. 0: at once, at the cost of a raft entry per probe.
 	UpdateInterval time.Duration
 	// Journal keeps the states of checks over a restart of the agent. Nil: checks start anew.
-	Journal *journal.Journal
+	Journal *restartstate.Journal
 	// Logger is told what no caller can be told. Nil: nobody.
 	Logger *slog.Logger
 }

@@ -9,7 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 // tokens keeps the tokens that came with registrations, each beside the record that it belongs to. They are no part of the records,
@@ -27,7 +27,7 @@ type tokenRecord struct {
 
 func openTokens(dir string) (*tokens, error) {
 	t := &tokens{dir: dir, have: map[string]bool{}}
-	if err := durable.Dir(dir); err != nil {
+	if err := atomicfile.Dir(dir); err != nil {
 		return nil, err
 	}
 	files, err := os.ReadDir(dir)
@@ -93,7 +93,7 @@ func (t *tokens) keep(path string, r record) error {
 		return err
 	}
 	name := t.nameFor(path)
-	if err := durable.Replace(filepath.Join(t.dir, name), data); err != nil {
+	if err := atomicfile.Replace(filepath.Join(t.dir, name), data); err != nil {
 		return catalog.Errorf(catalog.Unavailable, "keep the token of a registration: %w", err)
 	}
 	t.have[name] = true
@@ -105,7 +105,7 @@ func (t *tokens) drop(path string) error {
 	if !t.have[name] {
 		return nil
 	}
-	if err := durable.Remove(filepath.Join(t.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := atomicfile.Remove(filepath.Join(t.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	delete(t.have, name)

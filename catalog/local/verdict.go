@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"muster/catalog"
-	"muster/catalog/journal"
+	"muster/catalog/pkg/restartstate"
 )
 
 // state is what is known about a check beyond its definition. Values are never
@@ -47,7 +47,7 @@ func (old *state) become(c *check, mayRun bool, row catalog.Check, now time.Time
 	}
 	st.check, st.row = c, &row
 	if old == nil || old.check != c {
-		st.print = journal.Fingerprint(c.def)
+		st.print = restartstate.Fingerprint(c.def)
 	}
 	if row.Status == catalog.Critical && (old == nil || old.print != st.print) {
 		st.criticalSince = now // an edit gets the full deregister_critical_service_after to take effect

@@ -10,7 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/beat"
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 const (
@@ -77,11 +77,11 @@ func (s *saver) save(last bool) {
 	switch l := (label{Datacenter: v.cfg.Datacenter, Rows: s.label.Rows, Index: rows.Index, Current: current.Round(0).UTC(), ZoneKeys: v.ZoneKeys().Redact(), Exact: true}); {
 	case revision != s.saved || s.label.Rows == 0:
 		l.Rows = max(time.Now().UnixNano(), s.label.Rows+1)
-		if err = durable.ReplaceBy(s.path, func(w io.Writer) error { return writeCopy(w, l, rows) }); err == nil {
+		if err = atomicfile.ReplaceBy(s.path, func(w io.Writer) error { return writeCopy(w, l, rows) }); err == nil {
 			s.saved, s.savedAt, s.label = revision, time.Now(), l
 		}
 	case l.Current.Sub(s.label.Current) >= seenEvery, last && l.Current.After(s.label.Current):
-		if err = durable.ReplaceBy(s.seenPath(), l.write); err == nil {
+		if err = atomicfile.ReplaceBy(s.seenPath(), l.write); err == nil {
 			s.label = l
 		}
 	}
@@ -100,7 +100,7 @@ func (v *View) load() {
 	case errors.Is(err, fs.ErrNotExist):
 		return
 	case err != nil:
-		durable.GiveUp(v.cfg.Logger, s.path, "the copy of the catalog; a server sends it again, and DNS fails until then", err)
+		atomicfile.GiveUp(v.cfg.Logger, s.path, "the copy of the catalog; a server sends it again, and DNS fails until then", err)
 		return
 	}
 	v.state, s.label, v.inexact = state, l, !l.Exact
@@ -131,7 +131,7 @@ func (s *saver) read(into *catalog.State) (label, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return l, nil
 	case err != nil:
-		durable.GiveUp(s.view.cfg.Logger, s.seenPath(), "the time at which the copy of the catalog was last current; it may be newer than its age says", err)
+		atomicfile.GiveUp(s.view.cfg.Logger, s.seenPath(), "the time at which the copy of the catalog was last current; it may be newer than its age says", err)
 		return l, nil
 	case seen.Rows != l.Rows || seen.Index < l.Index:
 		return l, nil // of rows that were replaced since

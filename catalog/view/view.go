@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/zonekeys"
 	"muster/metrics"
 )
@@ -185,7 +185,7 @@ func (v *View) Discard() error {
 	if v.saver == nil {
 		return nil
 	}
-	return errors.Join(durable.Remove(v.saver.path), durable.Remove(v.saver.seenPath()))
+	return errors.Join(atomicfile.Remove(v.saver.path), atomicfile.Remove(v.saver.seenPath()))
 }
 
 // connected notes that the feed of a server at an index speaks to us.

@@ -11,7 +11,7 @@ import (
 	"os"
 	"slices"
 
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 // Seen is what a handler was called for last. The zero value: nothing yet.
@@ -89,7 +89,7 @@ func (s Seen) save(path string) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(path, append([]byte(fileHead(body)+"\n"), body...))
+	return atomicfile.Replace(path, append([]byte(fileHead(body)+"\n"), body...))
 }
 
 func fileHead(body []byte) string { return fmt.Sprintf("%s %x", fileMagic, sha256.Sum256(body)) }

@@ -13,8 +13,8 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/agent"
-	"muster/cmd/config"
+	"muster/cmd/internal/agent"
+	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
 )
 

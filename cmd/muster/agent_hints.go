@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"muster/cmd/config"
+	"muster/cmd/internal/config"
 )
 
 // bound is an agent with its doors open.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/config"
+	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/console/consoletest"
 )

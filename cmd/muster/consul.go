@@ -10,9 +10,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
-	"muster/catalog/mirror"
+	"muster/catalog/source/consul"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
-	"muster/cmd/terminal"
 )
 
 func (s *shell) consulCommand() *cli.Command {
@@ -43,7 +43,7 @@ func (s *shell) consul(c *cli.Context) (*client.Client, error) {
 		}
 		token = strings.TrimSpace(string(text))
 	}
-	api, err := client.New(client.Config{Addr: c.String("consul-addr"), Token: token, TLS: trust, MaxConns: mirror.MaxConns})
+	api, err := client.New(client.Config{Addr: c.String("consul-addr"), Token: token, TLS: trust, MaxConns: consul.MaxConns})
 	if err != nil {
 		return nil, console.Usagef(c, "-consul-addr: %v", err)
 	}
@@ -72,27 +72,27 @@ func (s *shell) consulCompare(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	consul, err := s.consul(c)
+	other, err := s.consul(c)
 	if err != nil {
 		return err
 	}
-	if muster.Addr() == consul.Addr() {
+	if muster.Addr() == other.Addr() {
 		return console.Usagef(c, "muster and Consul are both at %s: set -http-addr to that of muster, and -consul-addr to that of Consul", muster.Addr())
 	}
-	ours, theirs := &compared{api: muster}, &compared{api: consul}
+	ours, theirs := &compared{api: muster}, &compared{api: other}
 	for _, side := range []*compared{theirs, ours} {
 		if err := side.read(c.Context, c.String("prefix")); err != nil {
 			return err
 		}
 	}
-	out := append(mirror.CompareServices(theirs.hosts, ours.hosts), mirror.Compare("key ", theirs.keys, ours.keys)...)
-	names := mirror.Names(theirs.hosts, ours.hosts)
+	out := append(consul.CompareServices(theirs.hosts, ours.hosts), consul.Compare("key ", theirs.keys, ours.keys)...)
+	names := consul.Names(theirs.hosts, ours.hosts)
 	answers, err := askBoth(c.Context, names, theirs, ours)
 	if err != nil {
 		return err
 	}
-	out = append(out, mirror.Compare("dns ", answers[0], answers[1])...)
-	if err := s.Show(c, append([]mirror.Difference{}, out...), func(w io.Writer) { printDifferences(w, out, len(ours.keys), len(names)) }); err != nil {
+	out = append(out, consul.Compare("dns ", answers[0], answers[1])...)
+	if err := s.Show(c, append([]consul.Difference{}, out...), func(w io.Writer) { printDifferences(w, out, len(ours.keys), len(names)) }); err != nil {
 		return err
 	}
 	if len(out) > 0 {
@@ -101,7 +101,7 @@ func (s *shell) consulCompare(c *cli.Context) error {
 	return nil
 }
 
-func printDifferences(w io.Writer, all []mirror.Difference, keys, names int) {
+func printDifferences(w io.Writer, all []consul.Difference, keys, names int) {
 	if len(all) == 0 {
 		fmt.Fprintf(w, "No difference: services, %d keys, DNS answers to %d names\n", keys, names)
 		return
@@ -132,7 +132,7 @@ func (s *shell) consulRemoveCopiesCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			names, err := mirror.RemoveCopies(c.Context, api.In(c.String("datacenter")), c.String("datacenter"))
+			names, err := consul.RemoveCopies(c.Context, api.In(c.String("datacenter")), c.String("datacenter"))
 			for _, name := range names {
 				fmt.Fprintf(s.Stdout, "Removed: %s\n", terminal.Printable(name))
 			}

@@ -14,23 +14,23 @@ import (
 	"time"
 
 	"muster/catalog/client"
-	"muster/catalog/mirror"
+	"muster/catalog/source/consul"
 )
 
 // compared is what one side has to compare.
 type compared struct {
 	api    *client.Client
-	hosts  []mirror.Host
+	hosts  []consul.Host
 	keys   map[string]string
 	dns    string // host:port
 	domain string
 }
 
 func (s *compared) read(ctx context.Context, prefix string) (err error) {
-	if s.hosts, err = mirror.Read(ctx, s.api); err != nil {
+	if s.hosts, err = consul.Read(ctx, s.api); err != nil {
 		return fmt.Errorf("%s: %w", s.api.Addr(), err)
 	}
-	if s.keys, err = mirror.ReadKeys(ctx, s.api, prefix); err != nil {
+	if s.keys, err = consul.ReadKeys(ctx, s.api, prefix); err != nil {
 		return fmt.Errorf("%s: %w", s.api.Addr(), err)
 	}
 	answer, err := s.api.Raw(ctx, "/v1/agent/self", nil, 1<<20)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/agent"
-	"muster/cmd/config"
+	"muster/cmd/internal/agent"
+	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/doctor"
+	"muster/cmd/internal/doctor"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
-	"muster/cmd/terminal"
 )
 
 func (s *shell) doctorCommand() *cli.Command {

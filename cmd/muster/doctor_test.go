@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/cmd/doctor"
+	"muster/cmd/internal/doctor"
 	"muster/cmd/muster/console/consoletest"
 )
 

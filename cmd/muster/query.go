@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/agent"
+	"muster/cmd/internal/agent"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
-	"muster/cmd/terminal"
 )
 
 func (s *shell) queryCommand() *cli.Command {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/cmd/internal/top"
 	"muster/cmd/muster/console"
-	"muster/cmd/top"
 )
 
 // leastInterval is how often an agent may be asked for its figures.

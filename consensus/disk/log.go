@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog/durable"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog/pkg/atomicfile"
 )
 
 // segmentBytes is the size a log file is made with. A smaller one is sealed and
@@ -44,7 +44,7 @@ func check(dir string, files types.VFS, logger hclog.Logger) (c checked, err err
 	if err := PrivateDir(dir); err != nil {
 		return c, err
 	}
-	if err := durable.Sweep(dir); err != nil {
+	if err := atomicfile.Sweep(dir); err != nil {
 		return c, err
 	}
 	if c.meta, err = openMeta(dir, logger); err != nil {

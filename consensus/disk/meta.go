@@ -12,12 +12,12 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"muster/catalog/durable"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
 	"go.etcd.io/bbolt"
+
+	"muster/catalog/pkg/atomicfile"
 )
 
 // metaCopy lies beside wal-meta.db and holds the same, with a checksum.
@@ -109,7 +109,7 @@ func expectNoSegments(dir string) error {
 // at any point leaves one file with all of them.
 func (m *metaStore) rewrite() error {
 	if m.facts.TxID > 0 {
-		if err := m.writeCopy(durable.Replace); err != nil {
+		if err := m.writeCopy(atomicfile.Replace); err != nil {
 			return err
 		}
 	}
@@ -120,7 +120,7 @@ func (m *metaStore) rewrite() error {
 	if err := m.open(); err != nil {
 		return err
 	}
-	return m.update(durable.Replace, func(*bbolt.Tx) error { return nil })
+	return m.update(atomicfile.Replace, func(*bbolt.Tx) error { return nil })
 }
 
 func (m *metaStore) open() (err error) {
@@ -189,7 +189,7 @@ func (m *metaStore) CommitState(s types.PersistentState) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.facts.State = s
-	return m.update(durable.Replace, func(tx *bbolt.Tx) error {
+	return m.update(atomicfile.Replace, func(tx *bbolt.Tx) error {
 		return tx.Bucket([]byte(metadb.MetaBucket)).Put([]byte(metadb.MetaKey), data)
 	})
 }
@@ -225,7 +225,7 @@ func (m *metaStore) SetStable(key, value []byte) error {
 	maps.Copy(stable, changes)
 	maps.DeleteFunc(stable, func(_ string, v []byte) bool { return v == nil })
 	m.facts.Stable = stable
-	err := m.update(durable.ReplaceUnsynced, func(tx *bbolt.Tx) (err error) {
+	err := m.update(atomicfile.ReplaceUnsynced, func(tx *bbolt.Tx) (err error) {
 		b := tx.Bucket([]byte(metadb.StableBucket))
 		for k, v := range changes {
 			if v == nil {

@@ -6,10 +6,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"muster/catalog/durable"
-
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog/pkg/atomicfile"
 )
 
 // RoomBytes is how much space [Renew] asks for: that of a log file, and a little more.
@@ -36,5 +36,5 @@ func Renew(dir string, files types.VFS) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(path, data)
+	return atomicfile.Replace(path, data)
 }

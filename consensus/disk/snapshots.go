@@ -15,10 +15,10 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"muster/catalog/durable"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"muster/catalog/pkg/atomicfile"
 )
 
 // retainSnapshots is how many snapshots are kept: the newest, and one to fall
@@ -190,7 +190,7 @@ func (s *Snapshots) mendMeta(dir string) error {
 	good, err := unseal(sealed)
 	switch {
 	case err != nil && json.Valid(data):
-		if err := durable.Replace(filepath.Join(dir, metaFileCopy), seal(data)); err != nil {
+		if err := atomicfile.Replace(filepath.Join(dir, metaFileCopy), seal(data)); err != nil {
 			s.log.Warn("snapshot has no copy of its description until the next start", "path", dir, "error", err)
 		}
 		return nil
@@ -198,7 +198,7 @@ func (s *Snapshots) mendMeta(dir string) error {
 		return nil // describe tells what is wrong
 	}
 	s.log.Warn("damaged file is replaced by its copy, nothing is lost", "file", path)
-	return durable.Replace(path, good)
+	return atomicfile.Replace(path, good)
 }
 
 // Create implements raft.SnapshotStore. A snapshot lies in a directory with the

@@ -132,7 +132,7 @@ func (c *Config) checkExposure(e Encryption) error {
 		needs = "encrypt_verify_incoming and encrypt_verify_outgoing to be true"
 	}
 	for _, a := range []netip.Addr{c.Bind.Addr(), c.Advertise.Addr()} {
-		if !a.IsUnspecified() && !private(a) { // cmd/config, which knows the machine's addresses, judges a wildcard
+		if !a.IsUnspecified() && !private(a) { // cmd/internal/config, which knows the machine's addresses, judges a wildcard
 			return fmt.Errorf("gossip on the public address %s needs %s", a, needs)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 const (
@@ -44,7 +44,7 @@ func (p *Pool) readMembers() membersFile {
 	path := filepath.Join(p.cfg.Dir, membersName)
 	err := readFile(path, &f)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		durable.GiveUp(p.cfg.Logger, path, "the addresses of other agents; those of retry_join are used, and others find this agent", err)
+		atomicfile.GiveUp(p.cfg.Logger, path, "the addresses of other agents; those of retry_join are used, and others find this agent", err)
 		return membersFile{}
 	}
 	if f.Left && !p.cfg.RejoinAfterLeave {

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"os"
 
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 // fileVersion is the version of what members.json and keyring.json hold.
@@ -33,7 +33,7 @@ func writeFile(path string, body any) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(path, append(data, '\n'))
+	return atomicfile.Replace(path, append(data, '\n'))
 }
 
 // readFile reads what writeFile wrote. The error of a missing file is fs.ErrNotExist; others do not name the file.

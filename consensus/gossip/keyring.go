@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 const (
@@ -49,19 +49,19 @@ func openKeyring(path string, given [][]byte, log *slog.Logger) (k *keyring, dif
 			if differs = len(given) > 0 && !bytes.Equal(given[0], keys[0]); len(given) == 0 {
 				log.Warn("encrypt is not set, and gossip is encrypted with the keys of keyring.json; remove the file to gossip without encryption", "file", path)
 			}
-		case !missing && !durable.IsDamage(err):
-			return nil, false, fmt.Errorf("keyring: %w", durable.Explain(err)) // it may be whole
+		case !missing && !atomicfile.IsDamage(err):
+			return nil, false, fmt.Errorf("keyring: %w", atomicfile.Explain(err)) // it may be whole
 		case !missing && len(given) == 0:
 			// Without a key the agent would listen to anybody.
 			return nil, false, fmt.Errorf("keyring: %s: %w; set encrypt to the cluster's key, which `muster keyring -list` shows on another agent, and remove the file",
 				path, err)
 		case !missing:
-			durable.GiveUp(log, path, "the keys of gossip that were changed since the start of the cluster; the configured one is used. "+
+			atomicfile.GiveUp(log, path, "the keys of gossip that were changed since the start of the cluster; the configured one is used. "+
 				"If other agents refuse it, put the key that `muster keyring -list` shows there into encrypt, remove the file, and restart", err)
 		}
 		if err != nil && len(given) > 0 {
 			if err := writeFile(path, keyFile{given}); err != nil {
-				return nil, false, fmt.Errorf("keyring: %w", durable.Explain(err))
+				return nil, false, fmt.Errorf("keyring: %w", atomicfile.Explain(err))
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"muster/catalog/beat"
-	"muster/catalog/durable"
+	"muster/catalog/pkg/atomicfile"
 )
 
 // Pool is this agent's membership of a group of agents that watch one another.
@@ -68,7 +68,7 @@ func New(cfg Config) (*Pool, error) {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	if cfg.Dir != "" {
-		if err := durable.Dir(cfg.Dir); err != nil {
+		if err := atomicfile.Dir(cfg.Dir); err != nil {
 			return nil, fmt.Errorf("gossip: %w", err)
 		}
 	}

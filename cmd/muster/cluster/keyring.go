@@ -12,8 +12,8 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/httpapi"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
-	"muster/cmd/terminal"
 )
 
 func (s *shell) keyringCommand() *cli.Command {

@@ -16,7 +16,7 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/httpapi"
-	"muster/cmd/doctor"
+	"muster/cmd/internal/doctor"
 	"muster/cmd/muster/console"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/journal"
 
-	"muster/cmd/terminal"
+	"muster/cmd/internal/terminal"
 )
 
 // complain writes the error that ends a command.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/terminal"
+	"muster/cmd/internal/terminal"
 )
 
 // FormatFlag chooses what Show prints.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/catalog/document"
+	"muster/catalog/pkg/decode"
 )
 
 // instead says what muster offers in place of commands that Consul has and muster does not.
@@ -87,7 +87,7 @@ func flagNames(c *cli.Command) []string {
 
 // didYouMean names the word that a mistyped one resembles. It is empty when there is none.
 func didYouMean(prefix, typed string, known []string) string {
-	near := document.Suggest(typed, known)
+	near := decode.Suggest(typed, known)
 	if near == "" {
 		return ""
 	}

@@ -11,8 +11,8 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/httpapi"
+	"muster/cmd/internal/hostdns"
 	"muster/cmd/muster/console"
-	"muster/cmd/resolver"
 )
 
 // anchorForms are how resolvers want to be told what to trust.
@@ -20,25 +20,25 @@ var anchorForms = []struct {
 	name, where string
 	line        func(zone string, a httpapi.DNSSECAnchor) string
 }{
-	{"ds", "DS record, for a parent zone", anchorLine(resolver.Anchor.Resolved)},
+	{"ds", "DS record, for a parent zone", anchorLine(hostdns.Anchor.Resolved)},
 	{"unbound", "unbound: /etc/unbound/unbound.conf.d/muster.conf, below server:", func(zone string, a httpapi.DNSSECAnchor) string {
-		return "    " + anchorLine(resolver.Anchor.Unbound)(zone, a)
+		return "    " + anchorLine(hostdns.Anchor.Unbound)(zone, a)
 	}},
-	{"dnsmasq", "dnsmasq: /etc/dnsmasq.d/muster.conf", anchorLine(resolver.Anchor.Dnsmasq)},
+	{"dnsmasq", "dnsmasq: /etc/dnsmasq.d/muster.conf", anchorLine(hostdns.Anchor.Dnsmasq)},
 	{"bind", "BIND: named.conf, within trust-anchors { };", func(zone string, a httpapi.DNSSECAnchor) string {
 		f := strings.Fields(a.DS)
 		return fmt.Sprintf("    %s static-ds %s %s %s \"%s\";", zone, f[0], f[1], f[2], f[3])
 	}},
-	{"systemd-resolved", "systemd-resolved: /etc/dnssec-trust-anchors.d/muster.positive", anchorLine(resolver.Anchor.Resolved)},
+	{"systemd-resolved", "systemd-resolved: /etc/dnssec-trust-anchors.d/muster.positive", anchorLine(hostdns.Anchor.Resolved)},
 	{"knot-resolver", "Knot Resolver 5: kresd.conf", func(zone string, a httpapi.DNSSECAnchor) string {
 		return fmt.Sprintf("trust_anchors.add('%s DS %s')", zone, a.DS)
 	}},
 }
 
 // anchorLine is a line that muster writes for a resolver itself, too.
-func anchorLine(form func(resolver.Anchor) string) func(string, httpapi.DNSSECAnchor) string {
+func anchorLine(form func(hostdns.Anchor) string) func(string, httpapi.DNSSECAnchor) string {
 	return func(zone string, a httpapi.DNSSECAnchor) string {
-		return form(resolver.Anchor{Zone: strings.TrimSuffix(zone, "."), DS: a.DS})
+		return form(hostdns.Anchor{Zone: strings.TrimSuffix(zone, "."), DS: a.DS})
 	}
 }
 

@@ -10,14 +10,14 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
-	"muster/cmd/resolver"
+	"muster/cmd/internal/hostdns"
 )
 
 // anchorsTimeout is how long a plan waits for the trust anchors. It is good without them, too.
 const anchorsTimeout = 3 * time.Second
 
 // trustAnchors asks the agent for the trust anchors of the target's zones. The error says why they are not known.
-func (s *shell) trustAnchors(c *cli.Context, t *resolver.Target) error {
+func (s *shell) trustAnchors(c *cli.Context, t *hostdns.Target) error {
 	if c.Bool("no-trust-anchors") {
 		return nil
 	}
@@ -34,10 +34,10 @@ func (s *shell) trustAnchors(c *cli.Context, t *resolver.Target) error {
 	if err != nil {
 		return err
 	}
-	var anchors []resolver.Anchor
+	var anchors []hostdns.Anchor
 	for _, z := range status.Zones {
 		for _, a := range z.Anchors {
-			anchors = append(anchors, resolver.Anchor{Zone: strings.ToLower(strings.TrimSuffix(z.Name, ".")), DS: a.DS})
+			anchors = append(anchors, hostdns.Anchor{Zone: strings.ToLower(strings.TrimSuffix(z.Name, ".")), DS: a.DS})
 		}
 	}
 	return t.Trust(anchors)

@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
-	"muster/cmd/resolver"
-	"muster/cmd/terminal"
 )
 
 func (s *shell) apply(c *cli.Context) error {
@@ -31,7 +31,7 @@ func (s *shell) apply(c *cli.Context) error {
 		printPlan(s.Stdout, p)
 		return nil
 	}
-	if p.guessed && p.Refused == "" && slices.ContainsFunc(p.Files, func(f resolver.File) bool { return f.Action == resolver.Replace || f.Action == resolver.Remove }) {
+	if p.guessed && p.Refused == "" && slices.ContainsFunc(p.Files, func(f hostdns.File) bool { return f.Action == hostdns.Replace || f.Action == hostdns.Remove }) {
 		// What is in place was most likely an agent's word.
 		return errors.New("no agent answers, and what muster wrote here before differs from the defaults: start the agent, or give both -domain and -dns-addr")
 	}
@@ -40,10 +40,10 @@ func (s *shell) apply(c *cli.Context) error {
 	}
 	ctx, stop := s.Interruptible(c) // what is written is then taken back, unless it was judged
 	defer stop()
-	changed, said, err := p.Apply(ctx, h, resolver.Run)
+	changed, said, err := p.Apply(ctx, h, hostdns.Run)
 	if err != nil {
 		printSteps(s.Stderr, p.Steps)
-		if refused, ok := errors.AsType[*resolver.RefusedError](err); ok {
+		if refused, ok := errors.AsType[*hostdns.RefusedError](err); ok {
 			refused.Why = terminal.Printable(refused.Why) // a checker shows lines of any file
 		}
 		return err
@@ -60,7 +60,7 @@ func (s *shell) apply(c *cli.Context) error {
 		return nil
 	}
 	if changed {
-		did, err := resolver.Reload(ctx, h, p.Resolver, resolver.Run)
+		did, err := hostdns.Reload(ctx, h, p.Resolver, hostdns.Run)
 		if err != nil {
 			return fmt.Errorf("the files are written, but the resolver has not read them yet: %w; then run \"%s resolver check\"", err, s.Name)
 		}
@@ -70,9 +70,9 @@ func (s *shell) apply(c *cli.Context) error {
 }
 
 // done is an action in the past.
-func done(a resolver.Action) string {
-	return map[resolver.Action]string{
-		resolver.Write: "wrote", resolver.Replace: "replaced", resolver.Keep: "in place:", resolver.Remove: "removed",
+func done(a hostdns.Action) string {
+	return map[hostdns.Action]string{
+		hostdns.Write: "wrote", hostdns.Replace: "replaced", hostdns.Keep: "in place:", hostdns.Remove: "removed",
 	}[a]
 }
 
@@ -82,13 +82,13 @@ const (
 )
 
 // checkUntilGood checks until all is well, or the time is up, and shows the last report.
-func (s *shell) checkUntilGood(parent context.Context, h *resolver.Host, p *resolver.Plan, at netip.AddrPort) error {
+func (s *shell) checkUntilGood(parent context.Context, h *hostdns.Host, p *hostdns.Plan, at netip.AddrPort) error {
 	ctx, cancel := context.WithTimeout(parent, checkFor)
 	defer cancel()
 	again := time.NewTicker(checkEvery)
 	defer again.Stop()
 	for {
-		report, err := checker(h, nil, &p.Target).Check(parent, &p.Target, p.Resolver, at, resolver.DefaultName(p.Zones[0]))
+		report, err := checker(h, nil, &p.Target).Check(parent, &p.Target, p.Resolver, at, hostdns.DefaultName(p.Zones[0]))
 		if err != nil {
 			return err
 		}
@@ -118,7 +118,7 @@ func (s *shell) undo(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	files, err := resolver.PlanUndo(h, resolver.Kind(c.String("with")))
+	files, err := hostdns.PlanUndo(h, hostdns.Kind(c.String("with")))
 	if err != nil {
 		return err
 	}
@@ -145,9 +145,9 @@ func because(why string) string {
 }
 
 // removeFiles removes files, and has each program that read some read again.
-func (s *shell) removeFiles(ctx context.Context, h *resolver.Host, files []resolver.Undoing) error {
+func (s *shell) removeFiles(ctx context.Context, h *hostdns.Host, files []hostdns.Undoing) error {
 	var failed error
-	touched := map[resolver.Kind]bool{}
+	touched := map[hostdns.Kind]bool{}
 	for _, f := range files {
 		if ctx.Err() != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s is still there: %w", f.Path, context.Cause(ctx)))
@@ -160,11 +160,11 @@ func (s *shell) removeFiles(ctx context.Context, h *resolver.Host, files []resol
 		say(s.Stdout, "%s %s\n", done(f.Action), f.Path)
 		touched[f.Resolver] = true
 	}
-	for _, k := range resolver.Kinds() {
+	for _, k := range hostdns.Kinds() {
 		if !touched[k] || !h.Live() {
 			continue
 		}
-		did, err := resolver.Reload(ctx, h, k, resolver.Run)
+		did, err := hostdns.Reload(ctx, h, k, hostdns.Run)
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("the files are removed, but the resolver still uses them: %w", err))
 			continue

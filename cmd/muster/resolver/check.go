@@ -11,10 +11,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/agent"
+	"muster/cmd/internal/agent"
+	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
-	"muster/cmd/resolver"
-	"muster/cmd/terminal"
 )
 
 func (s *shell) check(c *cli.Context) error {
@@ -31,7 +31,7 @@ func (s *shell) check(c *cli.Context) error {
 	}
 	name := c.Args().First()
 	if name == "" {
-		name = resolver.DefaultName(p.Zones[0])
+		name = hostdns.DefaultName(p.Zones[0])
 	}
 	report, err := checker(h, p.Port53, &p.Target).Check(c.Context, &p.Target, p.Resolver, at, strings.TrimSuffix(name, "."))
 	if err != nil {
@@ -47,9 +47,9 @@ func (s *shell) check(c *cli.Context) error {
 }
 
 // listens is where the resolver takes questions, as -at says or as it looks.
-func listens(c *cli.Context, kind resolver.Kind, listeners []resolver.Listener) (netip.AddrPort, error) {
+func listens(c *cli.Context, kind hostdns.Kind, listeners []hostdns.Listener) (netip.AddrPort, error) {
 	if !c.IsSet("at") {
-		return resolver.Listens(kind, listeners), nil
+		return hostdns.Listens(kind, listeners), nil
 	}
 	at, err := addrPort(c.String("at"), 53)
 	if err != nil {
@@ -61,8 +61,8 @@ func listens(c *cli.Context, kind resolver.Kind, listeners []resolver.Listener) 
 // hopTimeout is how long a hop may take to answer.
 const hopTimeout = 2 * time.Second
 
-func checker(h *resolver.Host, port53 []resolver.Listener, t *resolver.Target) *resolver.Checker {
-	ask := func(ctx context.Context, server netip.AddrPort, name string) (resolver.Reply, error) {
+func checker(h *hostdns.Host, port53 []hostdns.Listener, t *hostdns.Target) *hostdns.Checker {
+	ask := func(ctx context.Context, server netip.AddrPort, name string) (hostdns.Reply, error) {
 		o := agent.DNSOptions{Timeout: hopTimeout}
 		if t.TLSName != "" && server == t.Server {
 			o.TLS = &tls.Config{ServerName: t.TLSName} // trusts whom the resolver trusts: the system's CAs
@@ -73,16 +73,16 @@ func checker(h *resolver.Host, port53 []resolver.Listener, t *resolver.Target) *
 		r, err := askAddresses(ctx, server, name, agent.DNSOptions{Timeout: hopTimeout, Unvalidated: true})
 		return err == nil && len(r.Addrs) > 0
 	}
-	return &resolver.Checker{Host: h, Port53: port53, Ask: ask, Distrusts: distrusts, Lookup: resolver.Lookup}
+	return &hostdns.Checker{Host: h, Port53: port53, Ask: ask, Distrusts: distrusts, Lookup: hostdns.Lookup}
 }
 
 // askAddresses asks a server for the addresses of a name, of both families.
-func askAddresses(ctx context.Context, server netip.AddrPort, name string, o agent.DNSOptions) (resolver.Reply, error) {
-	var out resolver.Reply
+func askAddresses(ctx context.Context, server netip.AddrPort, name string, o agent.DNSOptions) (hostdns.Reply, error) {
+	var out hostdns.Reply
 	for _, qtype := range []string{"A", "AAAA"} {
 		r, err := agent.QueryDNS(ctx, server.String(), name, qtype, o)
 		if err != nil {
-			return resolver.Reply{}, err
+			return hostdns.Reply{}, err
 		}
 		if out.Rcode == "" || r.Rcode != "NOERROR" {
 			out.Rcode = r.Rcode
@@ -100,7 +100,7 @@ func askAddresses(ctx context.Context, server netip.AddrPort, name string, o age
 }
 
 // printReport writes a report for people, one hop a line.
-func printReport(w io.Writer, r *resolver.Report) {
+func printReport(w io.Writer, r *hostdns.Report) {
 	rows := [][]string{}
 	for _, hop := range r.Hops {
 		verdict := "ok"

@@ -10,14 +10,14 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
+	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
-	"muster/cmd/resolver"
-	"muster/cmd/terminal"
 )
 
 // planned is a plan, and where its target is from.
 type planned struct {
-	*resolver.Plan
+	*hostdns.Plan
 	From string
 
 	guessed bool  // where it is from is nobody's word
@@ -42,7 +42,7 @@ func (s *shell) plan(c *cli.Context) error {
 }
 
 // makePlan looks at the host and plans for what resolves names there.
-func (s *shell) makePlan(c *cli.Context) (*resolver.Host, *planned, error) {
+func (s *shell) makePlan(c *cli.Context) (*hostdns.Host, *planned, error) {
 	t, said, err := s.target(c)
 	if err != nil {
 		return nil, nil, err
@@ -56,7 +56,7 @@ func (s *shell) makePlan(c *cli.Context) (*resolver.Host, *planned, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err := resolver.NewPlan(h, use, t, listeners)
+	p, err := hostdns.NewPlan(h, use, t, listeners)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -70,11 +70,11 @@ func (s *shell) makePlan(c *cli.Context) (*resolver.Host, *planned, error) {
 }
 
 // host is what -root names, or this machine.
-func host(c *cli.Context) (*resolver.Host, error) {
+func host(c *cli.Context) (*hostdns.Host, error) {
 	root := c.String("root")
 	switch {
 	case !c.IsSet("root"):
-		return &resolver.Host{}, nil
+		return &hostdns.Host{}, nil
 	case root == "": // an unset variable of a script must not mean this machine
 		return nil, console.Usagef(c, "-root names no directory")
 	}
@@ -82,23 +82,23 @@ func host(c *cli.Context) (*resolver.Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("-root: %w", err)
 	}
-	return &resolver.Host{Root: root}, nil
+	return &hostdns.Host{Root: root}, nil
 }
 
 // detected is the resolver that -with names, or else the one that the host shows, and who listens at port 53.
-func detected(c *cli.Context, h *resolver.Host) (*resolver.Found, []resolver.Listener, error) {
-	var listeners []resolver.Listener
+func detected(c *cli.Context, h *hostdns.Host) (*hostdns.Found, []hostdns.Listener, error) {
+	var listeners []hostdns.Listener
 	var err error
 	if h.Live() {
-		if listeners, err = resolver.Listeners(53); err != nil {
+		if listeners, err = hostdns.Listeners(53); err != nil {
 			return nil, nil, fmt.Errorf("find out which process uses port 53: %w", err)
 		}
 	}
 	if c.IsSet("with") {
-		return &resolver.Found{Kind: resolver.Kind(c.String("with")), Why: "as stated"}, listeners, nil
+		return &hostdns.Found{Kind: hostdns.Kind(c.String("with")), Why: "as stated"}, listeners, nil
 	}
-	use, err := resolver.Detect(h, listeners)
-	if errors.Is(err, resolver.ErrUnclear) {
+	use, err := hostdns.Detect(h, listeners)
+	if errors.Is(err, hostdns.ErrUnclear) {
 		err = fmt.Errorf("%w: choose it with -with %s", err, kindNames())
 	}
 	return use, listeners, err
@@ -122,13 +122,13 @@ func writePlan(w io.Writer, p *planned) {
 		{"Zones:", strings.Join(p.Zones, ", ")},
 	}
 	for _, n := range p.Reverse {
-		rows = append(rows, []string{"", fmt.Sprintf("%s (%s)", resolver.ReverseZone(n), n)})
+		rows = append(rows, []string{"", fmt.Sprintf("%s (%s)", hostdns.ReverseZone(n), n)})
 	}
 	rows = append(rows, []string{"Ask:", fmt.Sprintf("%s%s (%s)", p.Server, overTLS(p.TLSName), terminal.OneLine(p.From))})
 	console.Table(w, append(rows, portRows(p.Port53)...))
 	for _, f := range p.Files {
 		fmt.Fprintf(w, "\n%s %s\n", f.Action, f.Path)
-		if f.Text == "" || f.Action == resolver.Keep || f.Action == resolver.Refuse {
+		if f.Text == "" || f.Action == hostdns.Keep || f.Action == hostdns.Refuse {
 			continue
 		}
 		for line := range strings.Lines(f.Text) {
@@ -154,7 +154,7 @@ func overTLS(name string) string {
 }
 
 // portRows tell who listens, a line for each address and program.
-func portRows(listeners []resolver.Listener) [][]string {
+func portRows(listeners []hostdns.Listener) [][]string {
 	var rows [][]string
 	head := "Port 53:"
 	for i := 0; i < len(listeners); {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/cmd/internal/hostdns"
 	"muster/cmd/muster/console"
-	"muster/cmd/resolver"
 )
 
 // shell is a console with the commands as methods.
@@ -85,7 +85,7 @@ func withFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "with", Usage: "the `PROGRAM` that resolves names here: " + kindNames(), DefaultText: "what resolv.conf leads to",
 		Action: func(c *cli.Context, name string) error {
-			if !slices.Contains(resolver.Kinds(), resolver.Kind(name)) {
+			if !slices.Contains(hostdns.Kinds(), hostdns.Kind(name)) {
 				return console.Usagef(c, "-with %q is not one of %s", name, kindNames())
 			}
 			return nil
@@ -95,7 +95,7 @@ func withFlag() cli.Flag {
 
 func kindNames() string {
 	var names []string
-	for _, k := range resolver.Kinds() {
+	for _, k := range hostdns.Kinds() {
 		names = append(names, string(k))
 	}
 	return strings.Join(names, ", ")

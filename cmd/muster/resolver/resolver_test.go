@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/hostdns"
 	"muster/cmd/muster/console/consoletest"
-	"muster/cmd/resolver"
 )
 
 var program = consoletest.Program(Command)
@@ -125,11 +125,11 @@ func TestResolverPrintable(t *testing.T) {
 		t.Errorf("%d %s%q\nlacks %q", code, stderr, stdout, want)
 	}
 	var out strings.Builder
-	printReport(&out, &resolver.Report{Name: "x", Hops: []resolver.Hop{{Hop: "resolver", Text: "a\x1b[1m\nok b"}}})
+	printReport(&out, &hostdns.Report{Name: "x", Hops: []hostdns.Hop{{Hop: "resolver", Text: "a\x1b[1m\nok b"}}})
 	if want := "x\nFAIL  resolver  a [1m ok b\n"; out.String() != want {
 		t.Errorf("%q, want %q", out.String(), want)
 	}
-	rows := portRows([]resolver.Listener{{Protocol: "udp", Addr: netip.MustParseAddrPort("127.0.0.1:53"), PID: 7, Program: "x\ny"}})
+	rows := portRows([]hostdns.Listener{{Protocol: "udp", Addr: netip.MustParseAddrPort("127.0.0.1:53"), PID: 7, Program: "x\ny"}})
 	if got, want := fmt.Sprint(rows), "[[Port 53: 127.0.0.1 (udp): x y (pid 7)]]"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}

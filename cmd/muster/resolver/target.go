@@ -14,8 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
+	"muster/cmd/internal/hostdns"
 	"muster/cmd/muster/console"
-	"muster/cmd/resolver"
 )
 
 // dnsSettings are what an agent tells of its DNS.
@@ -30,7 +30,7 @@ type dnsSettings struct {
 }
 
 // target is what flags say, and else the agent. d tells whose word it is.
-func (s *shell) target(c *cli.Context) (t resolver.Target, d *dnsSettings, err error) {
+func (s *shell) target(c *cli.Context) (t hostdns.Target, d *dnsSettings, err error) {
 	d = &dnsSettings{from: "as stated"}
 	if !c.IsSet("domain") || !c.IsSet("dns-addr") {
 		if d, err = s.dnsSettings(c); err != nil {

@@ -15,8 +15,8 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/httpapi"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
-	"muster/cmd/terminal"
 )
 
 // execReport tells of what nodes answer, as they do.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"muster/catalog/client"
-	"muster/cmd/config"
+	"muster/cmd/internal/config"
 )
 
 // servicesIn returns the services that config files define, in order. It warns of what the files say, and not of what

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/catalog/httpapi"
-	"muster/cmd/terminal"
+	"muster/cmd/internal/terminal"
 )
 
 // printChecks writes the checks that speak against an instance, with their last

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"muster/catalog/httpapi"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
-	"muster/cmd/terminal"
 )
 
 // printExplanation writes an explanation for people: the answer, how it came about, and who was considered.

@@ -8,8 +8,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/archive"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
-	"muster/cmd/terminal"
 )
 
 func (s *shell) saveCommand() *cli.Command {

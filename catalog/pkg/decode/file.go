@@ -1,0 +1,149 @@
+package decode
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tailscale/hujson"
+)
+
+// lone returns the element of a list of one where a file has that for a value of another kind. Programs that turn
+// HCL into JSON write every object so, and Consul takes it.
+func (d *decoder) lone(v *hujson.Value) *hujson.Value {
+	for d.opts.File {
+		array, ok := v.Value.(*hujson.Array)
+		if !ok || len(array.Elements) != 1 {
+			break
+		}
+		v = &array.Elements[0]
+	}
+	return v
+}
+
+// whole writes a whole number without the decimal point that programs give it which calculate with floating-point
+// numbers. Others come back as they are.
+func whole(literal string) string {
+	if !strings.ContainsAny(literal, ".eE") {
+		return literal
+	}
+	n, err := strconv.ParseFloat(literal, 64)
+	if err != nil || n != math.Trunc(n) || math.Abs(n) > 1<<53 {
+		return literal
+	}
+	return strconv.FormatInt(int64(n), 10)
+}
+
+// bareDuration judges a duration that a file states as a number. Such a one counts nanoseconds, and seconds are meant:
+// a timeout of 5 ns fails every check.
+func (d *decoder) bareDuration(t time.Duration, v *hujson.Value, at path) {
+	switch {
+	case t <= 0: // nothing, or not for the decoder to judge
+	case t >= time.Millisecond:
+		d.warn(v.StartOffset, at, "%d means nanoseconds; write %q", t.Nanoseconds(), t.String())
+	default:
+		write := fmt.Sprintf(`"%ds"`, t.Nanoseconds())
+		if t >= 100 {
+			write += fmt.Sprintf(` or "%dms"`, t.Nanoseconds())
+		}
+		d.tolerate(v.StartOffset, at, "%[1]d means %[1]d nanoseconds here; write %[2]s", t.Nanoseconds(), write)
+	}
+}
+
+func listsObjects(t reflect.Type) bool {
+	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Struct
+}
+
+// plural returns the key that takes several of what f takes one of, and how many objects a value lists; 0 when there is
+// no such key.
+func (s *shape) plural(f field, v *hujson.Value) (name string, several int) {
+	many := s.fields[Fold(f.name)+"s"]
+	array, ok := v.Value.(*hujson.Array)
+	if f.list || !many.list || !ok || len(array.Elements) == 0 || array.Elements[0].Value.Kind() != '{' {
+		return "", 0
+	}
+	return many.name, len(array.Elements)
+}
+
+// blocks gathers the blocks of HCL that come more than once where the struct has a list for them, under their own name
+// or its plural: two service {} are services.
+func (s *shape) blocks(members []hujson.ObjectMember) []hujson.ObjectMember {
+	count := map[string]int{}
+	for i := range members {
+		count[s.fields[Fold(text(members[i].Name.Value))].name]++
+	}
+	var out []hujson.ObjectMember
+	lists := map[string]int{} // canonical name of a list -> its place in out
+	for _, m := range members {
+		f := s.fields[Fold(text(m.Name.Value))]
+		if many := s.fields[Fold(f.name)+"s"]; many.list && count[f.name] > 1 {
+			f = many
+		}
+		i, began := lists[f.name]
+		switch {
+		case !f.list || m.Value.Value.Kind() != '{' && m.Value.Value.Kind() != '[':
+			out = append(out, m)
+		case !began:
+			lists[f.name] = len(out)
+			m.Name.Value, m.Value = hujson.String(f.name), hujson.Value{StartOffset: m.Value.StartOffset, Value: &hujson.Array{Elements: elements(m.Value)}}
+			out = append(out, m)
+		default:
+			list := out[i].Value.Value.(*hujson.Array)
+			list.Elements = append(list.Elements, elements(m.Value)...)
+		}
+	}
+	return out
+}
+
+// elements are those of a list, or a lone value.
+func elements(v hujson.Value) []hujson.Value {
+	if array, ok := v.Value.(*hujson.Array); ok {
+		return array.Elements
+	}
+	return []hujson.Value{v}
+}
+
+// former returns a member under the name that its key has now, if the struct lacks it and it is a former one.
+func (d *decoder) former(m *hujson.ObjectMember, at path, known bool) (now *hujson.ObjectMember, ok bool) {
+	if known || d.opts.Former == nil {
+		return nil, false
+	}
+	f, ok := d.opts.Former(foreignKey(m, at))
+	if !ok {
+		return nil, false
+	}
+	if f.Warning == "" {
+		f.Warning = "is " + f.Key + " now"
+	}
+	d.warn(m.Name.StartOffset, at, "%s", f.Warning)
+	now = &hujson.ObjectMember{Name: hujson.Value{StartOffset: m.Name.StartOffset, Value: hujson.String(f.Key)}, Value: m.Value}
+	if f.List != nil && m.Value.Value.Kind() != '[' {
+		list := &hujson.Array{}
+		for _, text := range f.List {
+			list.Elements = append(list.Elements, hujson.Value{StartOffset: m.Value.StartOffset, Value: hujson.String(text)})
+		}
+		list.Elements = append(list.Elements, m.Value)
+		now.Value = hujson.Value{StartOffset: m.Value.StartOffset, Value: list}
+	}
+	return now, true
+}
+
+// within decodes a member whose name is a path, such as "telemetry.statsd_address", as if it stood in its table.
+func (d *decoder) within(to reflect.Value, shape *shape, m *hujson.ObjectMember, at path) {
+	table, rest, nested := strings.Cut(text(m.Name.Value), ".")
+	inner := *m
+	if !nested {
+		d.structure(to, shape, &hujson.Value{StartOffset: m.Name.StartOffset, Value: &hujson.Object{Members: []hujson.ObjectMember{inner}}}, at)
+		return
+	}
+	inner.Name.Value = hujson.String(rest)
+	f := shape.fields[Fold(table)]
+	if f.table == nil {
+		to = to.FieldByIndex(f.index)
+		f.table = d.opts.Shapes.of(to.Type())
+	}
+	d.within(to, f.table, &inner, at.key(table))
+}

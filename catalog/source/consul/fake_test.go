@@ -1,0 +1,209 @@
+package consul
+
+import (
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"muster/catalog"
+)
+
+// fakeConsul answers as a Consul agent does, with its faults. Its rows are in a table.
+type fakeConsul struct {
+	*httptest.Server
+	mu    sync.Mutex
+	rows  *table
+	shift uint64 // indexes are told less this
+	lost  bool   // it answers with an empty catalog
+	// ill is what becomes of the next requests: a status, or 0 for an answer that is late.
+	ill   []int
+	conns atomic.Int64
+	most  atomic.Int64 // connections at once
+}
+
+// maxClientConns is how many connections Consul allows a client.
+const maxClientConns = 200
+
+func newFakeConsul(t *testing.T) *fakeConsul {
+	f := &fakeConsul{rows: newTable(t)}
+	f.Server = httptest.NewUnstartedServer(f)
+	f.Config.ConnState = func(c net.Conn, state http.ConnState) {
+		switch state {
+		case http.StateNew:
+			n := f.conns.Add(1)
+			f.most.Store(max(f.most.Load(), n))
+			if n > maxClientConns {
+				c.Close()
+			}
+		case http.StateClosed:
+			f.conns.Add(-1)
+		}
+	}
+	f.Start()
+	t.Cleanup(f.Close)
+	return f
+}
+
+// do changes rows as Consul's own agents do. These remove from their nodes what they have not registered.
+func (f *fakeConsul) do(change func(*table)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	change(f.rows)
+	snap := f.rows.state.Snapshot()
+	for _, h := range HostsOf(snap) {
+		for _, i := range h.Instances {
+			if snap.Check(h.Node.Name, catalog.SerfHealth) != nil && i.Copied() {
+				f.rows.apply(&catalog.Deregister{Node: h.Node.Name, ServiceID: i.ID})
+			}
+		}
+	}
+}
+
+// recount begins the indexes anew, as a restore of a snapshot does.
+func (f *fakeConsul) recount() {
+	f.do(func(b *table) {
+		f.shift = b.index - 1
+		b.set("consul1 10.1.0." + strconv.FormatUint(b.index%200+1, 10)) // who waits is told
+	})
+}
+
+func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	f.mu.Lock()
+	status := -1
+	if len(f.ill) > 0 {
+		status, f.ill = f.ill[0], f.ill[1:]
+	}
+	f.mu.Unlock()
+	switch {
+	case status > 0:
+		http.Error(w, "rpc error making call: No cluster leader", status)
+		return
+	case status == 0:
+		wait(r.Context(), nil, 50*time.Millisecond)
+	}
+	body, _ := io.ReadAll(r.Body)
+	switch key, isKey := strings.CutPrefix(r.URL.Path, "/v1/kv/"); {
+	case isKey && r.Method == http.MethodGet:
+		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.Mark) {
+			pairs, mark := s.Pairs(key)
+			out := []map[string]any{}
+			for _, p := range pairs {
+				out = append(out, map[string]any{"Key": p.Key, "Value": p.Value, "Flags": p.Flags})
+			}
+			return out, mark
+		})
+	case isKey && r.Method == http.MethodPut:
+		f.do(func(b *table) { b.apply(&catalog.SetKey{Key: []byte(key), Value: body}) })
+		io.WriteString(w, "true")
+	case isKey:
+		f.do(func(b *table) { b.apply(&catalog.DeleteKey{Key: []byte(key)}) })
+		io.WriteString(w, "true")
+	case r.URL.Path == nodesRoute:
+		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.Mark) {
+			out := []wireHost{}
+			for _, h := range HostsOf(s) {
+				if !f.lost {
+					out = append(out, wiredHost(h))
+				}
+			}
+			return out, s.RowsMark()
+		})
+	case strings.HasPrefix(r.URL.Path, "/v1/health/"):
+		node, ofNode := strings.CutPrefix(r.URL.Path, "/v1/health/node/")
+		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.Mark) {
+			checks, mark := s.ChecksIn(catalog.Critical)
+			if ofNode {
+				checks = s.ChecksOn(node)
+			}
+			out := []nodeCheck{}
+			for _, k := range checks {
+				c := Change{Register: &catalog.Register{Checks: []*catalog.Check{k}}}
+				_, body := c.wired("")
+				out = append(out, nodeCheck{k.Node, body.(wireRegister).Checks[0]})
+			}
+			return out, mark
+		})
+	default:
+		f.write(w, r.URL.Path, body)
+	}
+}
+
+func (f *fakeConsul) write(w http.ResponseWriter, path string, body []byte) {
+	var in struct {
+		wireRegister
+		ServiceID, CheckID string
+	}
+	if err := json.Unmarshal(body, &in); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	f.do(func(b *table) {
+		if path == "/v1/catalog/deregister" {
+			b.apply(&catalog.Deregister{Node: in.Node, ServiceID: in.ServiceID, CheckID: in.CheckID})
+			return
+		}
+		host := wireHost{Node: in.Node, Address: in.Address, TaggedAddresses: in.TaggedAddresses, Meta: in.NodeMeta, Checks: in.Checks}
+		if in.Service != nil {
+			host.Services = []wireService{*in.Service}
+		}
+		h := host.host()
+		c := &catalog.Register{Node: *h.Node, Checks: h.Checks}
+		if len(h.Instances) > 0 {
+			c.Instance = h.Instances[0]
+		}
+		b.apply(c)
+	})
+	io.WriteString(w, "true")
+}
+
+// block answers when there is something newer than an index, or the client has waited for long enough.
+func (f *fakeConsul) block(w http.ResponseWriter, r *http.Request, find func(*catalog.Snapshot) (any, catalog.Mark)) {
+	past, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64)
+	longest, _ := time.ParseDuration(r.URL.Query().Get("wait"))
+	over := time.After(longest)
+	f.mu.Lock()
+	began := f.shift
+	f.mu.Unlock()
+	for {
+		f.mu.Lock()
+		snap, shift := f.rows.state.Snapshot(), f.shift
+		found, mark := find(snap)
+		f.mu.Unlock()
+		index := max(mark.Index, shift+1) - shift
+		if past == 0 || index > past || shift != began {
+			w.Header().Set("X-Consul-Index", strconv.FormatUint(index, 10))
+			_ = json.NewEncoder(w).Encode(found)
+			return
+		}
+		select {
+		case <-mark.Changed:
+		case <-over:
+			past = 0
+		case <-r.Context().Done():
+			return
+		}
+	}
+}
+
+// wiredHost is the inverse of [wireHost.host].
+func wiredHost(h Host) wireHost {
+	n := h.Node
+	out := wireHost{ID: n.ID, Node: n.Name, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.Meta, ModifyIndex: n.ModifyIndex}
+	for _, i := range h.Instances {
+		c := Change{Register: &catalog.Register{Node: *n, Instance: i}}
+		_, body := c.wired("")
+		out.Services = append(out.Services, *body.(wireRegister).Service)
+	}
+	c := Change{Register: &catalog.Register{Node: *n, Checks: h.Checks}}
+	_, body := c.wired("")
+	out.Checks = body.(wireRegister).Checks
+	return out
+}

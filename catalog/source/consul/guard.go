@@ -1,0 +1,44 @@
+package consul
+
+import (
+	"slices"
+	"strings"
+
+	"muster/catalog"
+)
+
+// Writes returns the prefix among some that a command writes to, if there is one.
+func Writes(c catalog.Command, prefixes []string) (prefix string, is bool) {
+	if len(prefixes) == 0 {
+		return "", false
+	}
+	in := func(key []byte, tree bool) {
+		i := slices.IndexFunc(prefixes, func(p string) bool {
+			return strings.HasPrefix(string(key), p) || tree && strings.HasPrefix(p, string(key))
+		})
+		if i >= 0 && !is {
+			prefix, is = prefixes[i], true
+		}
+	}
+	switch c := c.(type) {
+	case *catalog.Once:
+		return Writes(c.Command, prefixes)
+	case *catalog.Batch:
+		for _, sub := range c.Commands {
+			if prefix, is := Writes(sub, prefixes); is {
+				return prefix, true
+			}
+		}
+	case *catalog.SetKey:
+		in(c.Key, false)
+	case *catalog.DeleteKey:
+		in(c.Key, c.Tree)
+	case *catalog.Txn:
+		for _, op := range c.Ops {
+			if op.KV != nil && (op.KV.Verb == "lock" || op.KV.Verb == "unlock" || op.KV.Verb == "set" || op.KV.Verb == "cas" || strings.HasPrefix(op.KV.Verb, "delete")) {
+				in(op.KV.Key, op.KV.Verb == "delete-tree")
+			}
+		}
+	}
+	return prefix, is
+}

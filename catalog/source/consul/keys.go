@@ -1,0 +1,160 @@
+package consul
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/client"
+)
+
+// Owners of keys.
+const (
+	OwnerConsul = "consul"
+	OwnerMuster = "muster"
+)
+
+// KeyPrefix is a part of the keys that is copied from its owner to the other side. Locks stay behind: a
+// lock that both sides have could be held twice.
+type KeyPrefix struct{ Prefix, Owner string }
+
+// value is what is copied of a key.
+type value struct {
+	Value []byte
+	Flags uint64
+}
+
+// planKeys returns the keys to write and those to delete, in order, so that is becomes want.
+func planKeys(want, is map[string]value) (write, remove []string) {
+	for key, v := range want {
+		if old, there := is[key]; !there || old.Flags != v.Flags || !bytes.Equal(old.Value, v.Value) {
+			write = append(write, key)
+		}
+	}
+	for key := range is {
+		if _, there := want[key]; !there {
+			remove = append(remove, key)
+		}
+	}
+	slices.Sort(write)
+	slices.Sort(remove)
+	return write, remove
+}
+
+// keyCopier copies one prefix.
+type keyCopier struct {
+	KeyPrefix
+	*cluster
+	api    *client.Client
+	report func(error)
+
+	caution caution // of run alone
+
+	mu      sync.Mutex
+	theirs  map[string]value // nil: Consul has not answered
+	resets  int              // how often Consul began to count anew
+	changed chan struct{}
+}
+
+func (k *keyCopier) run(ctx context.Context) {
+	k.changed = make(chan struct{})
+	var work sync.WaitGroup
+	work.Go(func() { k.follow(ctx) })
+	defer work.Wait()
+	retry := firstRetry
+	for ctx.Err() == nil {
+		k.mu.Lock()
+		theirs, resets, news := k.theirs, k.resets, k.changed
+		k.mu.Unlock()
+		pairs, mark := k.snapshot().Pairs(k.Prefix)
+		if theirs != nil {
+			held, err := k.copy(ctx, theirs, ourKeys(pairs), resets, time.Now())
+			if ctx.Err() != nil {
+				return
+			}
+			k.report(errors.Join(held, err))
+			if err != nil {
+				wait(ctx, news, retry)
+				retry = min(2*retry, lastRetry)
+				continue
+			}
+			retry = firstRetry
+		}
+		pause := idleRound
+		if held := time.Until(k.caution.until); held > 0 {
+			pause = min(held, idleRound)
+		}
+		timer := time.NewTimer(pause)
+		select {
+		case <-ctx.Done():
+		case <-mark.Changed:
+		case <-news:
+		case <-timer.C:
+		}
+		timer.Stop()
+	}
+}
+
+func ourKeys(pairs []*catalog.Pair) map[string]value {
+	out := make(map[string]value, len(pairs))
+	for _, p := range pairs {
+		out[p.Key] = value{p.Value, p.Flags}
+	}
+	return out
+}
+
+// follow reads the keys in Consul whenever they change.
+func (k *keyCopier) follow(ctx context.Context) {
+	index, past, retry := uint64(0), uint64(0), firstRetry
+	for ctx.Err() == nil {
+		keys, at, err := readKeys(ctx, k.api, k.Prefix, past)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			past = 0 // ask for an answer at once: there may be no change for long
+			k.report(err)
+			wait(ctx, nil, retry)
+			retry = min(2*retry, lastRetry)
+			continue
+		}
+		k.mu.Lock()
+		if at < index {
+			k.resets++
+		}
+		k.theirs = keys
+		close(k.changed)
+		k.changed = make(chan struct{})
+		k.mu.Unlock()
+		index, past, retry = at, at, firstRetry
+	}
+}
+
+// readKeys returns the keys below a prefix when they are newer than an index.
+func readKeys(ctx context.Context, api *client.Client, prefix string, index uint64) (map[string]value, uint64, error) {
+	body, at, err := api.Blocking(ctx, client.Read{Path: "/v1/kv/", Key: prefix, Query: map[string][]string{"recurse": {""}}, Whole: true}, index)
+	if err != nil {
+		return nil, 0, fmt.Errorf("keys below %q: %w", prefix, err)
+	}
+	var rows []struct {
+		Key   string
+		Value []byte
+		Flags uint64
+	}
+	if body != nil {
+		if err := json.Unmarshal(body, &rows); err != nil {
+			return nil, 0, fmt.Errorf("keys below %q: %w", prefix, err)
+		}
+	}
+	out := make(map[string]value, len(rows))
+	for _, r := range rows {
+		out[r.Key] = value{r.Value, r.Flags}
+	}
+	return out, at, nil
+}

@@ -1,0 +1,97 @@
+package consul
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/client"
+)
+
+// copy makes the side that does not own the keys have what the owner has. held tells why some are not deleted there.
+func (k *keyCopier) copy(ctx context.Context, theirs, ours map[string]value, resets int, now time.Time) (held, err error) {
+	want, is := theirs, ours
+	if k.Owner == OwnerMuster {
+		want, is, resets = ours, theirs, 0
+	}
+	write, remove := planKeys(want, is)
+	if held = k.holds(len(want), len(is), len(remove), resets, now); held != nil {
+		remove = nil
+	}
+	if k.Owner == OwnerConsul {
+		return held, k.writeOurs(ctx, want, write, remove)
+	}
+	return held, k.writeTheirs(ctx, want, write, remove)
+}
+
+// holds returns why keys are not deleted that their owner does not have. Nobody writes keys again by himself, as agents
+// register their services. So copies stay when the owner has none at all: it may be new, or have lost its data.
+func (k *keyCopier) holds(owned, copies, lost, resets int, now time.Time) error {
+	doubt := k.caution.holds(lost, copies, resets, now)
+	switch {
+	case owned == 0 && lost > fewRows:
+		return fmt.Errorf("%s owns the keys below %q and has none: the %d copies stay. Delete them on the other side if they are to go", k.Owner, k.Prefix, lost)
+	case doubt && lost > 0:
+		return fmt.Errorf("%d of %d keys below %q are missing at once at %s: they are kept until %s", lost, copies, k.Prefix, k.Owner, k.caution.until.UTC().Format(time.DateTime+"Z"))
+	}
+	return nil
+}
+
+func (k *keyCopier) writeTheirs(ctx context.Context, values map[string]value, write, remove []string) error {
+	err := first(parallel(len(write), func(i int) error {
+		v := values[write[i]]
+		_, err := k.api.SetKey(ctx, write[i], v.Value, v.Flags, client.Write{})
+		return err
+	}))
+	if err != nil {
+		return err
+	}
+	return first(parallel(len(remove), func(i int) error {
+		_, err := k.api.DeleteKey(ctx, remove[i], client.Write{})
+		return err
+	}))
+}
+
+// maxKeyBatch bounds the values in one log entry, in bytes.
+const maxKeyBatch = 256 << 10
+
+func (k *keyCopier) writeOurs(ctx context.Context, theirs map[string]value, write, remove []string) error {
+	batch, size := &catalog.Batch{}, 0
+	var errs []error
+	flush := func() error {
+		if len(batch.Commands) == 0 {
+			return nil
+		}
+		res, err := k.raft.Apply(ctx, batch)
+		for _, out := range res.Batch {
+			errs = append(errs, out.Err)
+		}
+		batch, size = &catalog.Batch{}, 0
+		return err
+	}
+	add := func(c catalog.Command, bytes int) error {
+		if size > 0 && size+bytes > maxKeyBatch || len(batch.Commands) == batchSize {
+			if err := flush(); err != nil {
+				return err
+			}
+		}
+		batch.Commands, size = append(batch.Commands, c), size+bytes
+		return nil
+	}
+	for _, key := range write {
+		v := theirs[key]
+		if err := add(&catalog.SetKey{Key: []byte(key), Value: v.Value, Flags: v.Flags}, len(v.Value)); err != nil {
+			return err
+		}
+	}
+	for _, key := range remove {
+		if err := add(&catalog.DeleteKey{Key: []byte(key)}, len(key)); err != nil {
+			return err
+		}
+	}
+	if err := flush(); err != nil {
+		return err
+	}
+	return first(errs)
+}

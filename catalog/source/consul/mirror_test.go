@@ -1,0 +1,221 @@
+package consul
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/client"
+)
+
+// rig is a cluster of muster in line with a Consul.
+type rig struct {
+	t      *testing.T
+	mu     sync.Mutex // guards muster's rows
+	muster *table
+	consul *fakeConsul
+	stop   func()
+	status status
+}
+
+// status is a Source for tests.
+type status struct {
+	mu  sync.Mutex
+	err error
+}
+
+func (s *status) Current(int) bool { return s.set(nil) }
+
+func (s *status) Behind(why error) bool { return s.set(why) }
+
+func (s *status) set(err error) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.err = err
+	return false
+}
+
+func (s *status) problem() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return fmt.Sprint(s.err)
+}
+
+func (r *rig) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.muster.apply(c), nil
+}
+
+func newRig(t *testing.T) *rig {
+	r := &rig{t: t, muster: newTable(t), consul: newFakeConsul(t)}
+	r.consul.do(func(b *table) { b.set("consul1 10.1.0.1 consul:8300") })
+	r.lead()
+	t.Cleanup(func() { r.stop() })
+	return r
+}
+
+// lead begins the term of a new leader, which knows nothing of the last one.
+func (r *rig) lead() {
+	api, err := client.New(client.Config{Addr: r.consul.URL, MaxConns: MaxConns, Timeout: 10 * time.Second})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	m := New(Config{
+		Consul: api, Datacenter: "dc1", Raft: r, Snapshot: r.muster.state.Snapshot, Keep: time.Hour,
+		Keys:   []KeyPrefix{{"app/", OwnerConsul}, {"new/", OwnerMuster}},
+		Source: &r.status, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), settle: time.Second,
+	})
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() { defer close(done); m.Run(ctx) }()
+	r.stop = sync.OnceFunc(func() { cancel(); <-done; api.Close() })
+}
+
+// eventually waits until a condition holds.
+func (r *rig) eventually(what string, holds func() bool) {
+	r.t.Helper()
+	for end := time.Now().Add(20 * time.Second); !holds(); {
+		if time.Now().After(end) {
+			differ := slices.Concat(
+				Compare("", lines(services(r.consul.rows, r.muster)), lines(services(r.muster, r.consul.rows))), Compare("key ", lines(keysOf(r.consul.rows)), lines(keysOf(r.muster))))
+			r.t.Fatalf("%s: not in time; status %s\ndifferent: %v\nmuster: %v\nconsul: %v", what, r.status.problem(), differ, r.muster, r.consul.rows)
+		}
+		select { // a change on either side may make it hold
+		case <-r.muster.state.Snapshot().RowsMark().Changed:
+		case <-r.consul.rows.state.Snapshot().RowsMark().Changed:
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+// services lists what clients of a side can use: each endpoint with its health. Where the other side has registered the
+// same, each goes by its own checks.
+func services(b, other *table) string {
+	var out []string
+	own, theirs := ownEndpoints(HostsOf(b.state.Snapshot())), ownEndpoints(HostsOf(other.state.Snapshot()))
+	snap := b.state.Snapshot()
+	for _, h := range HostsOf(snap) {
+		for _, i := range h.Instances {
+			if catalog.EqualFold(i.Name, catalog.ServersService) {
+				continue
+			}
+			e, health := h.endpoint(i), string(catalog.Worst(snap.EntryOf(i).Checks))
+			_, here := own[e]
+			if _, there := theirs[e]; here && there {
+				health = "registered by both"
+			}
+			out = append(out, fmt.Sprintf("%s %s:%d %s", e.service, e.address, e.port, health))
+		}
+	}
+	slices.Sort(out)
+	return strings.Join(slices.Compact(out), "\n")
+}
+
+func lines(text string) map[string]string {
+	out := map[string]string{}
+	for line := range strings.Lines(text) {
+		out[strings.TrimSpace(line)] = "there"
+	}
+	return out
+}
+
+func keysOf(b *table) string {
+	pairs, _ := b.state.Snapshot().Pairs("")
+	var out []string
+	for _, p := range pairs {
+		out = append(out, p.Key+"="+string(p.Value))
+	}
+	return strings.Join(out, "\n")
+}
+
+// duration is how long random changes go on: MUSTER_MIRROR, or a moment.
+func duration(t *testing.T) time.Duration {
+	text := os.Getenv("MUSTER_MIRROR")
+	if text == "" {
+		return 2 * time.Second
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// TestRandomChanges changes services and keys on both sides at random, while Consul answers late, wrongly and not at all, counts
+// anew, and muster's leader changes. In the end both sides have the same.
+func TestRandomChanges(t *testing.T) {
+	r := newRig(t)
+	rng := rand.New(rand.NewPCG(1, 2))
+	changes, faults := 0, 0
+	for end := time.Now().Add(duration(t)); time.Now().Before(end) || faults == 0; changes++ {
+		host, service, port := rng.IntN(8), rng.IntN(6), 8000+rng.IntN(2)
+		line := fmt.Sprintf("h%d 10.0.0.%d s%d:%d", host, host, service, port)
+		if rng.IntN(4) == 0 {
+			line += "!"
+		}
+		gone, key := fmt.Sprintf("h%d s%d", host, service), []byte(fmt.Sprintf("k%d", rng.IntN(20)))
+		act := func(b *table, prefix string) {
+			switch rng.IntN(6) {
+			case 0, 1, 2:
+				b.set(line)
+			case 3:
+				b.drop(gone)
+			case 4:
+				b.apply(&catalog.SetKey{Key: append([]byte(prefix), key...), Value: []byte(line)})
+			case 5:
+				b.apply(&catalog.DeleteKey{Key: append([]byte(prefix), key...)})
+			}
+		}
+		if rng.IntN(2) == 0 {
+			r.mu.Lock()
+			act(r.muster, "new/")
+			r.mu.Unlock()
+		} else {
+			r.consul.do(func(b *table) { act(b, "app/") })
+		}
+		if rng.IntN(50) == 0 {
+			faults++
+			switch rng.IntN(5) {
+			case 0:
+				r.consul.mu.Lock()
+				r.consul.ill = []int{500, 0, 500, 429}
+				r.consul.mu.Unlock()
+			case 1:
+				r.stop()
+				r.lead()
+			case 2:
+				r.consul.do(func(*table) { r.consul.lost = true })
+			case 3:
+				r.consul.do(func(*table) { r.consul.lost = false })
+			case 4:
+				r.consul.recount()
+			}
+		}
+		time.Sleep(time.Duration(rng.IntN(4)) * time.Millisecond)
+	}
+	r.consul.do(func(*table) { r.consul.lost = false })
+	r.eventually("both have the same", func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.consul.mu.Lock()
+		defer r.consul.mu.Unlock()
+		return services(r.muster, r.consul.rows) == services(r.consul.rows, r.muster) && keysOf(r.muster) == keysOf(r.consul.rows)
+	})
+	if have := services(r.muster, r.consul.rows); faults == 0 || !strings.Contains(have, "critical") {
+		t.Errorf("%d faults, services %q: the test shows nothing", faults, have)
+	}
+	if most := r.consul.most.Load(); most > MaxConns {
+		t.Errorf("%d connections at once", most)
+	}
+	t.Logf("%d changes, %d faults, at most %d connections", changes, faults, r.consul.most.Load())
+}

@@ -1,0 +1,211 @@
+package consul
+
+import (
+	"maps"
+	"slices"
+
+	"muster/catalog"
+)
+
+// Change is one step that brings copies in line: one of its fields is set.
+type Change struct {
+	Register *catalog.Register
+	Remove   *Removal
+}
+
+// Removal takes back an instance or a check, or with neither a node with all that is on it.
+type Removal struct {
+	Node, ServiceID, CheckID string
+	Index                    uint64 // ModifyIndex of the row that is meant
+	lost                     int    // instances that go with it and that nobody has any more
+}
+
+// Plan returns what has to change on one side, so that it has copies of all that the other side has registered itself. What both
+// have registered is not copied. Bad news comes first, removals last. lost is how many of the copies there are have no successor.
+func (d *Direction) Plan(from, to []Host) (changes []Change, lost, copies int) {
+	there := make(map[string]*Host, len(to))
+	for n := range to {
+		there[catalog.Fold(to[n].Node.Name)] = &to[n]
+	}
+	taken := ownEndpoints(to)
+	offered := maps.Clone(taken)
+	// What has just come may be critical until its first check. A healthy copy stays as long, or the service would be gone for a moment. It
+	// does not come back when the other side's own fails later.
+	spare := map[endpoint]bool{}
+	for n := range to {
+		for _, i := range to[n].Instances {
+			if e := to[n].endpoint(i); d.mine(to[n].Node) && !taken[e] {
+				spare[e] = true
+			}
+		}
+	}
+	var p plan
+	wanted := make(map[string]bool, len(from))
+	for n := range from {
+		h := &from[n]
+		if h.copied(nil) {
+			continue
+		}
+		name, id := d.place(h.Node, there)
+		if want := d.copyOf(h, name, id, taken, spare); len(want.Instances) > 0 || !d.Aside && name == h.Node.Name {
+			wanted[catalog.Fold(name)] = true
+			for _, i := range want.Instances {
+				offered[want.endpoint(i)] = true
+			}
+			p.compare(want, there[catalog.Fold(name)])
+		}
+	}
+	for n := range to {
+		is := &to[n]
+		if !d.mine(is.Node) {
+			p.clear(d, is)
+			continue
+		}
+		copies += len(is.Instances)
+		if !wanted[catalog.Fold(is.Node.Name)] {
+			p.removed = append(p.removed, Change{Remove: &Removal{Node: is.Node.Name, Index: is.Node.ModifyIndex}})
+		}
+	}
+	lost = p.count(there, offered)
+	return slices.Concat(p.worse, p.changed, p.removed), lost, copies
+}
+
+// clear removes copies from a node in muster that somebody else has registered meanwhile.
+func (p *plan) clear(d *Direction, is *Host) {
+	if d.Aside {
+		return
+	}
+	for _, i := range is.Instances {
+		if d.Mine(i.Meta[catalog.MetaCopy]) {
+			p.removed = append(p.removed, Change{Remove: &Removal{Node: is.Node.Name, ServiceID: i.ID, Index: i.ModifyIndex}})
+		}
+	}
+	for _, c := range is.Checks {
+		if c.ID == catalog.SerfHealth+"-"+d.From {
+			p.removed = append(p.removed, Change{Remove: &Removal{Node: is.Node.Name, CheckID: c.ID, Index: c.ModifyIndex}})
+		}
+	}
+}
+
+// count finds out which removals leave an endpoint to nobody.
+func (p *plan) count(there map[string]*Host, offered map[endpoint]bool) (lost int) {
+	for _, c := range p.removed {
+		r := c.Remove
+		is := there[catalog.Fold(r.Node)]
+		for _, i := range is.Instances {
+			if _, still := offered[is.endpoint(i)]; r.CheckID == "" && (r.ServiceID == "" || r.ServiceID == i.ID) && !still {
+				r.lost++
+			}
+		}
+		lost += r.lost
+	}
+	return lost
+}
+
+// copyOf returns a host as the other side is to have it.
+func (d *Direction) copyOf(h *Host, name, id string, taken, spare map[endpoint]bool) *Host {
+	node := d.node(h.Node, name, id)
+	out := &Host{Node: &node}
+	with := map[string]bool{"": true}
+	for _, i := range h.Instances {
+		e := h.endpoint(i)
+		if _, is := taken[e]; h.own(i) && (!is || spare[e] && h.health(i) != catalog.Critical) {
+			out.Instances = append(out.Instances, d.instance(i, name))
+			with[i.ID] = true
+		}
+	}
+	for _, c := range h.Checks {
+		if with[c.ServiceID] {
+			out.Checks = append(out.Checks, d.check(c, name))
+		}
+	}
+	return out
+}
+
+// plan has changes by their urgency.
+type plan struct{ worse, changed, removed []Change }
+
+// compare plans what makes a host as it should be. is may be nil.
+func (p *plan) compare(want, is *Host) {
+	have := index(is)
+	instances := make(map[string]bool, len(want.Instances))
+	checks := make(map[string][]*catalog.Check, len(want.Instances)+1) // those to write, by instance
+	known := make(map[string]bool, len(want.Checks))
+	worse := map[string]bool{}
+	for _, c := range want.Checks {
+		known[c.ID] = true
+		old := have.checks[c.ID]
+		if old != nil && sameCheck(c, old) {
+			continue
+		}
+		checks[c.ServiceID] = append(checks[c.ServiceID], c)
+		if old != nil && old.Status != c.Status && c.Status == catalog.Critical {
+			worse[c.ServiceID] = true
+		}
+	}
+	write := func(service string, i *catalog.Instance) {
+		c := Change{Register: &catalog.Register{Node: *want.Node, Instance: i, Checks: checks[service]}}
+		if worse[service] {
+			p.worse = append(p.worse, c)
+		} else {
+			p.changed = append(p.changed, c)
+		}
+	}
+	if len(checks[""]) > 0 || is == nil || !sameNode(want.Node, is.Node) {
+		write("", nil)
+	}
+	for _, i := range want.Instances {
+		instances[i.ID] = true
+		if old := have.instances[i.ID]; old == nil || !sameInstance(i, old) || len(checks[i.ID]) > 0 {
+			write(i.ID, i)
+		}
+	}
+	if is == nil {
+		return
+	}
+	for _, i := range is.Instances {
+		if !instances[i.ID] {
+			p.removed = append(p.removed, Change{Remove: &Removal{Node: is.Node.Name, ServiceID: i.ID, Index: i.ModifyIndex}})
+		}
+	}
+	for _, c := range is.Checks {
+		if !known[c.ID] && (c.ServiceID == "" || instances[c.ServiceID]) { // others go with their instance
+			p.removed = append(p.removed, Change{Remove: &Removal{Node: is.Node.Name, CheckID: c.ID, Index: c.ModifyIndex}})
+		}
+	}
+}
+
+// rows are those of a host by ID.
+type rows struct {
+	instances map[string]*catalog.Instance
+	checks    map[string]*catalog.Check
+}
+
+func index(h *Host) (r rows) {
+	if h == nil {
+		return r
+	}
+	r = rows{make(map[string]*catalog.Instance, len(h.Instances)), make(map[string]*catalog.Check, len(h.Checks))}
+	for _, i := range h.Instances {
+		r.instances[i.ID] = i
+	}
+	for _, c := range h.Checks {
+		r.checks[c.ID] = c
+	}
+	return r
+}
+
+func sameNode(want, is *catalog.Node) bool {
+	return want.Name == is.Name && want.Address == is.Address && maps.Equal(want.TaggedAddresses, is.TaggedAddresses) && maps.Equal(want.Meta, is.Meta)
+}
+
+func sameInstance(want, is *catalog.Instance) bool {
+	as := *is
+	as.Node = want.Node
+	return want.SameAs(&as)
+}
+
+func sameCheck(want, is *catalog.Check) bool {
+	return want.Name == is.Name && want.Status == is.Status && want.Notes == is.Notes && want.Output == is.Output &&
+		want.ServiceID == is.ServiceID && want.Type == is.Type
+}

@@ -1,0 +1,173 @@
+package consul
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"muster/catalog"
+)
+
+// table is one side in a test: a state that changes are applied to.
+type table struct {
+	t     *testing.T
+	state *catalog.State
+	index uint64
+}
+
+func newTable(t *testing.T) *table {
+	b := &table{t: t, state: catalog.New()}
+	b.apply(&catalog.SetLineage{Lineage: catalog.NewLineage()})
+	b.apply(&catalog.SetLevel{Level: catalog.Level, Lineage: b.state.Snapshot().Lineage()})
+	return b
+}
+
+func (b *table) apply(c catalog.Command) catalog.Result {
+	b.t.Helper()
+	b.index++
+	res, err := b.state.Apply(b.index, c)
+	if err != nil {
+		b.t.Fatalf("%T: %v", c, err)
+	}
+	return res
+}
+
+// set makes an agent's node with services: "web1 10.0.0.1 api:80 db:5432!" has a db that is critical.
+func (b *table) set(line string) {
+	words := strings.Fields(line)
+	id := uuid.NewSHA1(uuid.UUID(b.state.Snapshot().Lineage()), []byte(words[0])).String()
+	node := catalog.Node{ID: id, Name: words[0], Address: words[1]}
+	if old := b.state.Snapshot().Node(node.Name); old != nil && old.Copied() {
+		b.apply(&catalog.Register{Node: old.Aside()}) // as the leader does
+	}
+	b.apply(&catalog.Register{Node: node, Checks: []*catalog.Check{{ID: catalog.SerfHealth, Name: "Serf Health Status", Status: catalog.Passing}}})
+	for _, w := range words[2:] {
+		w, bad := strings.CutSuffix(w, "!")
+		name, port, _ := strings.Cut(w, ":")
+		number, _ := strconv.Atoi(port)
+		status := catalog.Passing
+		if bad {
+			status = catalog.Critical
+		}
+		b.apply(&catalog.Register{
+			Node: node, Instance: &catalog.Instance{ID: name, Name: name, Port: number, Weights: catalog.DefaultWeights},
+			Checks: []*catalog.Check{{ID: "check:" + name, Name: name, Status: status, ServiceID: name}},
+		})
+	}
+}
+
+// drop removes what an agent registered.
+func (b *table) drop(words string) {
+	node, service, _ := strings.Cut(words, " ")
+	b.apply(&catalog.Deregister{Node: node, ServiceID: service})
+}
+
+// String lists the nodes as set takes them; copies have a ~.
+func (b *table) String() string {
+	var lines []string
+	for _, h := range HostsOf(b.state.Snapshot()) {
+		words := []string{h.Node.Name, h.Node.Address}
+		if h.copied(nil) {
+			words[0] = "~" + words[0]
+		}
+		for _, i := range h.Instances {
+			w := fmt.Sprintf("%s:%d", i.Name, i.Port)
+			if catalog.Worst(b.state.Snapshot().ChecksOfInstance(h.Node.Name, i.ID)) == catalog.Critical {
+				w += "!"
+			}
+			words = append(words, w)
+		}
+		lines = append(lines, strings.Join(words, " "))
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "; ")
+}
+
+// settle copies both ways until nothing is left to do, and returns how many rounds that took.
+func settle(t *testing.T, muster, consul *table) int {
+	t.Helper()
+	for round := range 10 {
+		in, out := ToMuster("dc1"), ToConsul(muster.state.Snapshot().History())
+		to, _, _ := in.Plan(HostsOf(consul.state.Snapshot()), HostsOf(muster.state.Snapshot()))
+		for _, c := range to {
+			muster.apply(c.command())
+		}
+		from, _, _ := out.Plan(HostsOf(muster.state.Snapshot()), HostsOf(consul.state.Snapshot()))
+		for _, c := range from {
+			consul.apply(c.command())
+		}
+		if len(to)+len(from) == 0 {
+			return round
+		}
+	}
+	t.Fatalf("no end of changes\nmuster: %v\nconsul: %v", muster, consul)
+	return 0
+}
+
+func TestPlan(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		muster, consul []string // "web1 10.0.0.1 api:80": registered; "-web1 api": removed; "=": the catalogs are brought in line
+		musterHas      string
+		consulHas      string
+	}{
+		{"both ways", []string{"m1 10.0.0.1 api:80"}, []string{"c1 10.0.0.2 db:5432"},
+			"m1 10.0.0.1 api:80; ~c1 10.0.0.2 db:5432", "c1 10.0.0.2 db:5432; ~m1-muster 10.0.0.1 api:80"},
+		{"one host with agents of both", []string{"h 10.0.0.1 api:80"}, []string{"h 10.0.0.1 db:5432!"},
+			"h 10.0.0.1 api:80; ~h-consul 10.0.0.1 db:5432!", "h 10.0.0.1 db:5432!; ~h-muster 10.0.0.1 api:80"},
+		{"each side's own wins", []string{"h 10.0.0.1 api:80! db:5432"}, []string{"h 10.0.0.1 api:80"},
+			"h 10.0.0.1 api:80! db:5432", "h 10.0.0.1 api:80; ~h-muster 10.0.0.1 db:5432"},
+		{"a service moves to muster", []string{"=", "h 10.0.0.1 api:80"}, []string{"h 10.0.0.1 api:80", "=", "-h api"},
+			"h 10.0.0.1 api:80", "h 10.0.0.1; ~h-muster 10.0.0.1 api:80"},
+		{"its copy stays until it passes", []string{"=", "h 10.0.0.1 api:80!"}, []string{"h 10.0.0.1 api:80", "="},
+			"h 10.0.0.1 api:80!; ~h-consul 10.0.0.1 api:80", "h 10.0.0.1 api:80"},
+		{"unless it is critical too", []string{"=", "h 10.0.0.1 api:80!"}, []string{"h 10.0.0.1 api:80!", "="},
+			"h 10.0.0.1 api:80!", "h 10.0.0.1 api:80!"},
+		{"and does not come back when it fails", []string{"=", "h 10.0.0.1 api:80", "=", "h 10.0.0.1 api:80!"}, []string{"h 10.0.0.1 api:80", "=", "="},
+			"h 10.0.0.1 api:80!", "h 10.0.0.1 api:80"},
+		{"and back", []string{"h 10.0.0.1 api:80", "=", "-h"}, []string{"=", "h 10.0.0.1 api:80"},
+			"~h 10.0.0.1 api:80", "h 10.0.0.1 api:80"},
+		{"what is gone goes", []string{"m1 10.0.0.1 api:80 web:81", "=", "-m1 web"}, []string{"c1 10.0.0.2 db:5432", "=", "-c1"},
+			"m1 10.0.0.1 api:80", "~m1-muster 10.0.0.1 api:80"},
+		{"the servers are each side's own affair", []string{"m1 10.0.0.1 consul:8300"}, []string{"c1 10.0.0.2 consul:8300"},
+			"m1 10.0.0.1 consul:8300; ~c1 10.0.0.2", "c1 10.0.0.2 consul:8300"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			muster, consul := newTable(t), newTable(t)
+			steps := func(b *table, lines []string) (rest []string) {
+				for n, line := range lines {
+					if line == "=" {
+						return lines[n+1:]
+					}
+					if gone, is := strings.CutPrefix(line, "-"); is {
+						b.drop(gone)
+					} else {
+						b.set(line)
+					}
+				}
+				return nil
+			}
+			for len(c.muster)+len(c.consul) > 0 {
+				c.muster, c.consul = steps(muster, c.muster), steps(consul, c.consul)
+				settle(t, muster, consul)
+			}
+			if got := muster.String(); got != c.musterHas {
+				t.Errorf("muster has %s\nwant       %s", got, c.musterHas)
+			}
+			if got := consul.String(); got != c.consulHas {
+				t.Errorf("consul has %s\nwant       %s", got, c.consulHas)
+			}
+			for _, b := range []*table{muster, consul} {
+				for _, h := range HostsOf(b.state.Snapshot()) {
+					if b.state.Snapshot().Check(h.Node.Name, catalog.SerfHealth) != nil && h.copied(nil) {
+						t.Errorf("the copy %s would be taken for a lost member", h.Node.Name)
+					}
+				}
+			}
+		})
+	}
+}

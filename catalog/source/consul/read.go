@@ -1,0 +1,75 @@
+package consul
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"time"
+
+	"muster/catalog/client"
+)
+
+// Read returns all that an agent's side has.
+func Read(ctx context.Context, api *client.Client) ([]Host, error) {
+	body, _, err := api.Blocking(ctx, client.Read{Path: nodesRoute, Whole: true}, 0)
+	if err != nil {
+		return nil, err
+	}
+	return newReader().read(body)
+}
+
+// ReadKeys returns the keys of an agent's side below a prefix, as text that tells their values and flags apart.
+func ReadKeys(ctx context.Context, api *client.Client, prefix string) (map[string]string, error) {
+	keys, _, err := readKeys(ctx, api, prefix, 0)
+	if err != nil {
+		return nil, err
+	}
+	out := make(map[string]string, len(keys))
+	for key, v := range keys {
+		out[key] = fmt.Sprintf("%.60q", v.Value)
+		if len(v.Value) > 60 {
+			out[key] += fmt.Sprintf("… (%d bytes, SHA-256 %.8x)", len(v.Value), sha256.Sum256(v.Value))
+		}
+		if v.Flags != 0 {
+			out[key] += fmt.Sprintf(" flags %d", v.Flags)
+		}
+	}
+	return out, nil
+}
+
+// returnTime is how long copies are looked for that come back after they were removed.
+const returnTime = 3 * time.Second
+
+// ErrReturned is the error of RemoveCopies when somebody makes the copies again.
+var ErrReturned = errors.New("the copies come back, because muster's servers still create them. Remove consul.address from their configuration, reload them, and try again")
+
+// RemoveCopies removes all nodes that are copies from the side of an agent, and returns their names. It needs nothing but the marks.
+func RemoveCopies(ctx context.Context, api *client.Client, datacenter string) (names []string, err error) {
+	hosts, err := Read(ctx, api)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range hosts {
+		if h.Node.Copied() {
+			names = append(names, h.Node.Name)
+		}
+	}
+	err = first(parallel(len(names), func(i int) error {
+		return api.Submit(ctx, "/v1/catalog/deregister", wireDeregister{Datacenter: datacenter, Node: names[i]})
+	}))
+	if err != nil || len(names) == 0 {
+		return names, err
+	}
+	for end := time.Now().Add(returnTime); time.Now().Before(end) && ctx.Err() == nil; wait(ctx, nil, returnTime/10) {
+		if hosts, err = Read(ctx, api); err != nil {
+			return names, err
+		}
+		for _, h := range hosts {
+			if h.Node.Copied() {
+				return names, fmt.Errorf("%s: %w", h.Node.Name, ErrReturned)
+			}
+		}
+	}
+	return names, ctx.Err()
+}

@@ -1,0 +1,98 @@
+package consul
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/client"
+)
+
+// The whole catalog takes Consul half a second and more to send when it has 10,000 instances and little time. What is critical is a
+// short list. So failures and recoveries are read first, and put into the catalog that was read last.
+
+// nodeCheck is a check with the node that it is on.
+type nodeCheck struct {
+	Node string
+	wireCheck
+}
+
+type checkKey struct{ node, id string }
+
+// maxRecovered is how many nodes are asked one by one for checks that are not critical any more.
+const maxRecovered = 32
+
+// watchCritical reads the critical checks whenever checks change. Its failures are those of follow, which reports them.
+func (c *consul) watchCritical(ctx context.Context) {
+	for index := uint64(0); ctx.Err() == nil; {
+		checks, at, err := c.checks(ctx, client.Read{Path: "/v1/health/state/", Name: "critical"}, index)
+		if err != nil {
+			wait(ctx, nil, lastRetry)
+			continue
+		}
+		for ctx.Err() == nil && !c.patch(ctx, checks, at) {
+		}
+		index = at
+	}
+}
+
+func (c *consul) checks(ctx context.Context, read client.Read, index uint64) (out []nodeCheck, at uint64, err error) {
+	body, at, err := c.api.Blocking(ctx, read, index)
+	if err == nil && body != nil {
+		err = json.Unmarshal(body, &out)
+	}
+	return out, at, err
+}
+
+// patch puts what is critical at an index into the catalog. It reports false if another catalog has come meanwhile.
+func (c *consul) patch(ctx context.Context, critical []nodeCheck, at uint64) (done bool) {
+	c.mu.Lock()
+	seen, round, index := c.seen, c.round, c.index
+	c.mu.Unlock()
+	if !seen.known || at <= index {
+		return true // the catalog has it already, or will
+	}
+	now := make(map[checkKey]nodeCheck, len(critical))
+	for _, k := range critical {
+		now[checkKey{catalog.Fold(k.Node), k.CheckID}] = k
+	}
+	hosts, asked, news := slices.Clone(seen.hosts), 0, false
+	for n := range hosts {
+		h := &hosts[n]
+		node := catalog.Fold(h.Node.Name)
+		recovered := slices.ContainsFunc(h.Checks, func(k *catalog.Check) bool {
+			_, still := now[checkKey{node, k.ID}]
+			return k.Status == catalog.Critical && !still
+		})
+		if recovered && asked < maxRecovered {
+			asked++
+			all, _, err := c.checks(ctx, client.Read{Path: "/v1/health/node/", Name: h.Node.Name}, 0)
+			if err != nil {
+				return true
+			}
+			for _, k := range all {
+				now[checkKey{node, k.CheckID}] = k
+			}
+		}
+		for i, k := range h.Checks {
+			if is, told := now[checkKey{node, k.ID}]; told && is.Status != string(k.Status) {
+				if &h.Checks[0] == &seen.hosts[n].Checks[0] {
+					h.Checks = slices.Clone(h.Checks)
+				}
+				h.Checks[i], news = is.check(h.Node.Name), true
+			}
+		}
+	}
+	if !news {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.round != round {
+		return false
+	}
+	c.seen.hosts, c.index = hosts, at
+	c.tell()
+	return true
+}

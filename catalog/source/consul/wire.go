@@ -1,0 +1,141 @@
+package consul
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/maphash"
+	"strings"
+
+	"muster/catalog"
+)
+
+// The types of this file are rows as the HTTP APIs of both sides show and take them, without what is not copied.
+
+type wireService struct {
+	ID, Service       string
+	Tags              []string
+	Address           string
+	TaggedAddresses   map[string]catalog.ServiceAddress
+	Meta              map[string]string
+	Port              int
+	Weights           catalog.Weights
+	EnableTagOverride bool
+	ModifyIndex       uint64 `json:",omitempty"`
+}
+
+type wireCheck struct {
+	CheckID, Name, Status, Notes, Output, ServiceID, Type string
+	ModifyIndex                                           uint64 `json:",omitempty"`
+}
+
+type wireHost struct {
+	ID, Node, Address string
+	TaggedAddresses   map[string]string
+	Meta              map[string]string
+	Services          []wireService
+	Checks            []wireCheck
+	ModifyIndex       uint64
+}
+
+// reader decodes answers of internal/ui/nodes, which have the whole catalog at one index. Most hosts are the same each time, so it keeps
+// them by a hash of their text.
+type reader struct {
+	seed maphash.Seed
+	last map[uint64]Host
+}
+
+func newReader() *reader { return &reader{seed: maphash.MakeSeed()} }
+
+func (r *reader) read(body []byte) ([]Host, error) {
+	var texts []json.RawMessage
+	if err := json.Unmarshal(body, &texts); err != nil {
+		return nil, fmt.Errorf("the list of nodes cannot be read: %w", err)
+	}
+	hosts, next := make([]Host, len(texts)), make(map[uint64]Host, len(texts))
+	for i, text := range texts {
+		sum := maphash.Bytes(r.seed, text)
+		h, known := r.last[sum]
+		if !known {
+			var w wireHost
+			if err := json.Unmarshal(text, &w); err != nil {
+				return nil, fmt.Errorf("node %d cannot be read: %w", i, err)
+			}
+			h = w.host()
+		}
+		hosts[i], next[sum] = h, h
+	}
+	r.last = next
+	return hosts, nil
+}
+
+func (w *wireHost) host() Host {
+	h := Host{Node: &catalog.Node{
+		ID: w.ID, Name: w.Node, Address: w.Address, TaggedAddresses: w.TaggedAddresses, Meta: w.Meta, ModifyIndex: w.ModifyIndex,
+	}}
+	for _, s := range w.Services {
+		if s.Weights == (catalog.Weights{}) {
+			s.Weights = catalog.DefaultWeights // registered by an old version
+		}
+		h.Instances = append(h.Instances, &catalog.Instance{
+			Node: w.Node, ID: s.ID, Name: s.Service, Tags: s.Tags, Address: s.Address, Port: s.Port, TaggedAddresses: s.TaggedAddresses,
+			Meta: s.Meta, Weights: s.Weights, EnableTagOverride: s.EnableTagOverride, ModifyIndex: s.ModifyIndex,
+		})
+	}
+	for _, c := range w.Checks {
+		h.Checks = append(h.Checks, c.check(w.Node))
+	}
+	return h
+}
+
+func (c *wireCheck) check(node string) *catalog.Check {
+	status := catalog.Status(c.Status)
+	if !status.Valid() {
+		status = catalog.Critical
+	}
+	return &catalog.Check{
+		Node: node, ID: c.CheckID, Name: c.Name, Status: status, Notes: c.Notes, Output: clip(c.Output), ServiceID: c.ServiceID, Type: c.Type,
+		ModifyIndex: c.ModifyIndex,
+	}
+}
+
+// clip keeps as much of an output as the catalog holds.
+func clip(output string) string {
+	if len(output) <= catalog.MaxCheckOutput {
+		return output
+	}
+	return strings.ToValidUTF8(output[:catalog.MaxCheckOutput], "")
+}
+
+// wireRegister is the body of catalog/register.
+type wireRegister struct {
+	Datacenter, Node, Address string
+	TaggedAddresses           map[string]string
+	NodeMeta                  map[string]string
+	Service                   *wireService `json:",omitempty"`
+	Checks                    []wireCheck  `json:",omitempty"`
+}
+
+// wireDeregister is the body of catalog/deregister.
+type wireDeregister struct {
+	Datacenter, Node   string
+	ServiceID, CheckID string `json:",omitempty"`
+}
+
+// wired returns the route and the body that carry out a change at Consul.
+func (c *Change) wired(datacenter string) (route string, body any) {
+	if r := c.Remove; r != nil {
+		return "/v1/catalog/deregister", wireDeregister{datacenter, r.Node, r.ServiceID, r.CheckID}
+	}
+	r := c.Register
+	out := wireRegister{Datacenter: datacenter, Node: r.Node.Name, Address: r.Node.Address, TaggedAddresses: r.Node.TaggedAddresses, NodeMeta: r.Node.Meta}
+	if i := r.Instance; i != nil {
+		out.Service = &wireService{
+			ID: i.ID, Service: i.Name, Tags: i.Tags, Address: i.Address, Port: i.Port, TaggedAddresses: i.TaggedAddresses,
+			Meta: i.Meta, Weights: i.Weights, EnableTagOverride: i.EnableTagOverride,
+		}
+	}
+	for _, k := range r.Checks {
+		out.Checks = append(out.Checks, wireCheck{CheckID: k.ID, Name: k.Name, Status: string(k.Status), Notes: k.Notes, Output: k.Output, ServiceID: k.ServiceID, Type: k.Type})
+	}
+	return "/v1/catalog/register", out
+}

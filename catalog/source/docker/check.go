@@ -1,0 +1,110 @@
+package docker
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/catalog"
+)
+
+// interval is how often checks look unless a label says otherwise.
+const interval = 10 * time.Second
+
+// check returns the check that labels ask for, nil if they ask for none. An error tells of labels without effect.
+func (r *Rules) check(w words, p port) (*catalog.CheckDefinition, error) {
+	v := w.values
+	var problems []error
+	if v["check_cmd"] != "" {
+		problems = append(problems, errors.New("SERVICE_CHECK_CMD is without effect: muster runs nothing in containers; use HEALTHCHECK"))
+	}
+	at := net.JoinHostPort(cmp.Or(p.address, r.Address), strconv.Itoa(p.outer))
+	d := &catalog.CheckDefinition{Interval: interval}
+	switch {
+	case v["check_http"] != "":
+		d.HTTP, d.Method = "http://"+at+rooted(v["check_http"]), v["check_http_method"]
+	case v["check_https"] != "":
+		d.HTTP, d.Method, d.TLSSkipVerify = "https://"+at+rooted(v["check_https"]), v["check_https_method"], w.flag("check_tls_skip_verify")
+	case v["check_script"] != "":
+		script := strings.NewReplacer("$SERVICE_IP", cmp.Or(p.address, r.Address), "$SERVICE_PORT", strconv.Itoa(p.outer)).Replace(v["check_script"])
+		d.Args = []string{"/bin/sh", "-c", script}
+	case v["check_ttl"] != "":
+		d.Interval = 0
+		d.TTL = duration(v, "check_ttl", &problems)
+		if d.TTL == 0 {
+			return nil, errors.Join(problems...)
+		}
+	case w.flag("check_tcp"):
+		d.TCP = at
+	case w.flag("check_grpc"):
+		d.GRPC, d.GRPCUseTLS = at, w.flag("check_grpc_use_tls")
+		d.TLSSkipVerify = d.GRPCUseTLS && w.flag("check_tls_skip_verify")
+	default:
+		return nil, errors.Join(problems...)
+	}
+	if d.TTL == 0 {
+		d.Interval = cmp.Or(duration(v, "check_interval", &problems), interval)
+		d.Timeout = duration(v, "check_timeout", &problems)
+	}
+	d.DeregisterCriticalServiceAfter = duration(v, "check_deregister_after", &problems)
+	if s := catalog.Status(strings.ToLower(v["check_initial_status"])); s != "" {
+		if s.Valid() {
+			d.Status = s
+		} else {
+			problems = append(problems, fmt.Errorf("SERVICE_CHECK_INITIAL_STATUS: %q is not one of passing, warning, critical", string(s)))
+		}
+	}
+	return d, errors.Join(problems...)
+}
+
+func rooted(path string) string {
+	if strings.HasPrefix(path, "/") {
+		return path
+	}
+	return "/" + path
+}
+
+// duration reads a time, such as "10s". 0: none is given, or it is none, which problems then tell.
+func duration(v map[string]string, key string, problems *[]error) time.Duration {
+	if v[key] == "" {
+		return 0
+	}
+	d, err := time.ParseDuration(v[key])
+	if err != nil || d < 0 {
+		*problems = append(*problems, fmt.Errorf("%s%s: %q is not a time such as \"10s\"", variable, strings.ToUpper(key), v[key]))
+		return 0
+	}
+	return d
+}
+
+// Verdict is what a container's health check says of a service.
+type Verdict struct {
+	CheckID string
+	Status  catalog.Status
+	Output  string
+}
+
+// verdict returns nil if the container has no health check. Until that has run, the service is critical, or what
+// SERVICE_CHECK_INITIAL_STATUS says.
+func (h *Health) verdict(w words) *Verdict {
+	if h == nil || h.Status == "" || h.Status == "none" {
+		return nil
+	}
+	v := &Verdict{Status: catalog.Critical, Output: "the health check of the container has not run yet"}
+	if len(h.Log) > 0 {
+		v.Output = strings.TrimSpace(h.Log[len(h.Log)-1].Output)
+	}
+	switch h.Status {
+	case "healthy":
+		v.Status = catalog.Passing
+	case "starting":
+		if s := catalog.Status(strings.ToLower(w.values["check_initial_status"])); s.Valid() {
+			v.Status = s
+		}
+	}
+	return v
+}

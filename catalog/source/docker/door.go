@@ -1,0 +1,99 @@
+package docker
+
+import (
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+// Door returns a handler that shows an engine to those who may not open its socket, which would make them root. It answers
+// GET requests for the list of containers, for one of them, and for events. Of each answer it passes on
+// what services are made of, so neither environment variables nor labels but those of service discovery.
+func Door(e *Engine, log *slog.Logger) http.Handler {
+	d := door{e, log}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /containers/json", d.list)
+	mux.HandleFunc("GET /containers/{id}/json", d.inspect)
+	mux.HandleFunc("GET /events", d.events)
+	return mux
+}
+
+type door struct {
+	engine *Engine
+	log    *slog.Logger
+}
+
+func (d door) list(w http.ResponseWriter, r *http.Request) {
+	ids, name, err := d.engine.List(r.Context())
+	if err != nil {
+		d.fail(w, r, err)
+		return
+	}
+	list := make([]struct{ ID string }, len(ids))
+	for i, id := range ids {
+		list[i].ID = id
+	}
+	if name == "podman" {
+		name = "libpod"
+	}
+	w.Header().Set("Server", name) // by which the engine is known
+	d.answer(w, r, list)
+}
+
+func (d door) inspect(w http.ResponseWriter, r *http.Request) {
+	c, err := d.engine.Inspect(r.Context(), r.PathValue("id"))
+	if err != nil {
+		d.fail(w, r, err)
+		return
+	}
+	c.trim()
+	d.answer(w, r, c)
+}
+
+func (d door) events(w http.ResponseWriter, r *http.Request) {
+	since := time.Now()
+	if seconds, err := strconv.ParseFloat(r.URL.Query().Get("since"), 64); err == nil {
+		since = time.UnixMicro(int64(seconds * 1e6))
+	}
+	flush := http.NewResponseController(w)
+	out := json.NewEncoder(w)
+	begun := false
+	err := d.engine.Events(r.Context(), since, func(e Event) {
+		begun = true
+		e.trim()
+		if out.Encode(e) == nil { // else the request's context ends
+			_ = flush.Flush()
+		}
+	})
+	if r.Context().Err() != nil {
+		return
+	}
+	if begun {
+		d.log.Debug("stream of events ended", "error", err)
+		return
+	}
+	d.fail(w, r, err)
+}
+
+func (d door) answer(w http.ResponseWriter, r *http.Request, value any) {
+	w.Header().Set("Content-Type", "application/json")
+	if err := json.NewEncoder(w).Encode(value); err != nil && r.Context().Err() == nil {
+		d.log.Debug("answer not sent", "path", r.URL.Path, "error", err)
+	}
+}
+
+func (d door) fail(w http.ResponseWriter, r *http.Request, err error) {
+	if r.Context().Err() != nil {
+		return
+	}
+	status := http.StatusBadGateway
+	if gone := (errNoContainer{}); errors.As(err, &gone) {
+		status = http.StatusNotFound
+	} else {
+		d.log.Debug("engine did not answer", "path", r.URL.Path, "error", err)
+	}
+	http.Error(w, err.Error(), status)
+}

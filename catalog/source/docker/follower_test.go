@@ -1,0 +1,66 @@
+package docker
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// follower is a watcher of an engine, and what it has told.
+type follower struct {
+	t     *testing.T
+	told  chan string // names of what runs
+	last  string
+	exits map[string]chan struct{} // by container: its process ends when closed
+}
+
+func follow(t *testing.T, socket string, exits map[string]chan struct{}, others ...string) *follower {
+	f := &follower{t: t, told: make(chan string, 100), exits: exits}
+	ctx, stop := context.WithCancel(context.Background())
+	w := NewWatcher(Watching{
+		Engine: NewEngine(append([]string{socket}, others...)...), Logger: slog.New(slog.DiscardHandler),
+		Tell: func(all map[string]*Container, name string, current bool) {
+			if !current {
+				name += " left"
+			}
+			var ids []string
+			for id, c := range all {
+				if h := c.State.Health; h != nil {
+					id += "=" + h.Status
+				}
+				ids = append(ids, id)
+			}
+			slices.Sort(ids)
+			f.told <- name + ": " + strings.Join(ids, " ")
+		},
+		Behind: func(err error) { f.told <- "behind" },
+		Exited: func(ctx context.Context, id string, _ int) error {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-f.exits[id]:
+				return nil
+			}
+		},
+	})
+	done := make(chan struct{})
+	go func() { defer close(done); w.Run(ctx) }()
+	t.Cleanup(func() { stop(); <-done })
+	return f
+}
+
+// want waits until something was told.
+func (f *follower) want(what string) {
+	f.t.Helper()
+	deadline := time.After(20 * time.Second)
+	for f.last != what {
+		select {
+		case f.last = <-f.told:
+		case <-deadline:
+			f.t.Fatalf("told %q at last, want %q", f.last, what)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package docker
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// engine replays answers in the form of Docker's API over a unix socket.
+type engine struct {
+	t      *testing.T
+	socket string
+
+	mu         sync.Mutex
+	server     *http.Server // nil: it is down
+	containers map[string]*Container
+	events     []told
+	news       chan struct{} // closed at the next event
+	asked      map[string]int
+	ill        int           // so many inspections fail
+	gate       chan struct{} // inspections of "slow" wait until it is closed
+}
+
+// told is an event.
+type told struct {
+	at   time.Time
+	text string
+}
+
+func newEngine(t *testing.T) *engine {
+	e := &engine{t: t, socket: filepath.Join(t.TempDir(), "s"), containers: map[string]*Container{}, news: make(chan struct{}), asked: map[string]int{}}
+	e.up()
+	t.Cleanup(e.down)
+	return e
+}
+
+func (e *engine) up() {
+	ln, err := net.Listen("unix", e.socket)
+	if err != nil {
+		e.t.Fatal(err)
+	}
+	server := &http.Server{Handler: e}
+	e.mu.Lock()
+	e.server = server
+	e.mu.Unlock()
+	go server.Serve(ln)
+}
+
+func (e *engine) down() {
+	e.mu.Lock()
+	server := e.server
+	e.server = nil
+	e.mu.Unlock()
+	if server != nil {
+		server.Close()
+	}
+}
+
+// run starts a container anew; it has the port 80 published.
+func (e *engine) run(id string, change func(*Container)) {
+	c := &Container{ID: id, Name: "/" + id, State: State{Running: true, StartedAt: time.Now()}, Config: Config{Image: id}}
+	c.NetworkSettings.Ports = map[string][]Binding{"80/tcp": {{HostPort: "8080"}}}
+	if change != nil {
+		change(c)
+	}
+	e.mu.Lock()
+	e.containers[id] = c
+	e.mu.Unlock()
+}
+
+func (e *engine) remove(id string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.containers, id)
+}
+
+// tell sends an event, with attributes as JSON.
+func (e *engine) tell(action, id, attributes string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	now := time.Now()
+	e.events = append(e.events, told{now, fmt.Sprintf(`{"status": %q, "id": %q, "from": "x", "Type": "container", "Action": %q, "Actor": {"ID": %q, "Attributes": {%s}}, "scope": "local", "time": 1, "timeNano": %d}`,
+		action, id, action, id, attributes, now.UnixNano())})
+	close(e.news)
+	e.news = make(chan struct{})
+}
+
+func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	e.mu.Lock()
+	e.asked[r.Method+" "+r.URL.Path]++
+	list := slices.Collect(maps.Keys(e.containers))
+	id, _ := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/containers/"), "/json")
+	one := e.containers[id]
+	ill := one != nil && e.ill > 0
+	if ill {
+		e.ill--
+	}
+	gate := e.gate
+	e.mu.Unlock()
+	w.Header().Set("Server", "Docker/29.0.0 (linux)")
+	switch {
+	case r.URL.Path == "/events":
+		e.stream(w, r)
+	case r.URL.Path == "/containers/json":
+		out := []map[string]any{}
+		for _, id := range list {
+			out = append(out, map[string]any{"Id": id, "Names": []string{"/" + id}, "State": "running"})
+		}
+		json.NewEncoder(w).Encode(out)
+	case ill:
+		http.Error(w, `{"message":"context deadline exceeded"}`, http.StatusInternalServerError)
+	case one != nil:
+		if id == "slow" {
+			select {
+			case <-gate:
+			case <-r.Context().Done():
+				return
+			}
+		}
+		json.NewEncoder(w).Encode(one)
+	default:
+		http.Error(w, `{"message":"No such container"}`, http.StatusNotFound)
+	}
+}
+
+func (e *engine) stream(w http.ResponseWriter, r *http.Request) {
+	http.NewResponseController(w).Flush()
+	seconds, _ := strconv.ParseFloat(r.URL.Query().Get("since"), 64)
+	since, sent := time.UnixMicro(int64(seconds*1e6)), 0
+	for {
+		e.mu.Lock()
+		due, news := e.events[sent:], e.news
+		sent = len(e.events)
+		e.mu.Unlock()
+		for _, event := range due {
+			if event.at.After(since) {
+				fmt.Fprintln(w, event.text)
+			}
+		}
+		http.NewResponseController(w).Flush()
+		select {
+		case <-news:
+		case <-r.Context().Done():
+			return
+		}
+	}
+}

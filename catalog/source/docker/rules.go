@@ -1,0 +1,159 @@
+package docker
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"muster/catalog"
+)
+
+// Rules say which services containers have.
+type Rules struct {
+	Host    string // in the IDs of services
+	Address string // of the host, for checks
+	Source  string // the engine, for the meta of services
+	// Internal takes exposed ports at the containers' own addresses, in place of published ones.
+	Internal bool
+	// Explicit leaves out containers that name no service by a label or environment variable.
+	Explicit bool
+	// Names are the services that containers may have, as patterns of [path.Match]. Empty: all.
+	Names []string
+}
+
+// known are the words that are no meta of the service. The last one would make it a copy that the sync with Consul removes.
+var known = map[string]bool{"name": true, "id": true, "tags": true, "ignore": true, catalog.MetaCopy: true}
+
+// Service is a service of a container, with what its health check says.
+type Service struct {
+	catalog.ServiceDefinition
+	Container string // ID
+	Health    *Verdict
+}
+
+// Services returns the services of all containers that run, in the order of their IDs, and what is wrong with labels.
+func (r *Rules) Services(all map[string]*Container) ([]Service, []error) {
+	var out []Service
+	var problems []error
+	var running []*Container
+	ports := map[string][]port{}
+	taken := map[string]string{} // by ID of the service, the container. The usual IDs are their containers' own
+	for _, c := range all {
+		if !c.serves() {
+			continue
+		}
+		running, ports[c.ID] = append(running, c), c.ports(r.Internal, all)
+		if n := len(ports[c.ID]); n > maxPorts {
+			problems = append(problems, fmt.Errorf("container %s has %d ports: only those that a label names, such as SERVICE_%d_NAME, are services", c.name(), n, ports[c.ID][0].inner))
+			ports[c.ID] = slices.DeleteFunc(ports[c.ID], func(p port) bool { return !wordsFor(c, strconv.Itoa(p.inner)).ofPort["name"] })
+		}
+		for _, p := range ports[c.ID] {
+			taken[r.id(c, p)] = c.name()
+		}
+	}
+	slices.SortFunc(running, func(a, b *Container) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	for _, c := range running {
+		for _, p := range ports[c.ID] {
+			s, err := r.service(c, p, len(ports[c.ID]) > 1, taken)
+			if err != nil {
+				problems = append(problems, fmt.Errorf("container %s, port %d: %w", c.name(), p.inner, err))
+			}
+			if s != nil {
+				taken[s.ID] = c.name()
+				out = append(out, *s)
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b Service) int { return cmp.Compare(a.ID, b.ID) })
+	return out, problems
+}
+
+// service returns the service at a port, nil if it is none. An error tells of labels without effect, or why it is none.
+func (r *Rules) service(c *Container, p port, several bool, taken map[string]string) (*Service, error) {
+	w := wordsFor(c, strconv.Itoa(p.inner))
+	if w.flag("ignore") {
+		return nil, nil
+	}
+	name := w.values["name"]
+	if name == "" {
+		if r.Explicit {
+			return nil, nil
+		}
+		name = c.baseName()
+	}
+	if several && !w.ofPort["name"] {
+		name += "-" + strconv.Itoa(p.inner)
+	}
+	if !r.allows(name) {
+		return nil, fmt.Errorf("it is not registered: %q is not in containers.names", name)
+	}
+	if catalog.EqualFold(name, catalog.ServersService) {
+		return nil, fmt.Errorf("it is not registered: %q is the service of the cluster's own servers", name)
+	}
+	id, problem := r.id(c, p), error(nil)
+	if label := w.values["id"]; label != "" && label != id {
+		if owner, is := taken[label]; is {
+			problem = fmt.Errorf("the ID %q is taken by %s; it gets %q", label, owner, id)
+		} else {
+			id = label
+		}
+	}
+	s := &Service{Container: c.ID, ServiceDefinition: catalog.ServiceDefinition{
+		ID: id, Name: name, Tags: splitTags(w.values["tags"]),
+		Address: p.address, Port: p.outer, Meta: map[string]string{},
+	}}
+	for key, value := range w.values {
+		if !known[key] && !strings.HasPrefix(key, "check_") {
+			s.Meta[key] = value
+		}
+	}
+	s.Meta[catalog.MetaSource] = r.Source
+	check, err := r.check(w, p)
+	err = errors.Join(problem, err)
+	if check != nil {
+		check.ID = "service:" + s.ID
+		check.Name = "Service '" + s.Name + "' check"
+		s.Checks = append(s.Checks, *check)
+	}
+	if s.Health = c.State.Health.verdict(w); s.Health != nil {
+		s.Health.CheckID = "container:" + s.ID
+		s.Checks = append(s.Checks, catalog.CheckDefinition{
+			ID: s.Health.CheckID, Name: "Health check of the container " + c.name(), Told: true, Status: s.Health.Status,
+		})
+	}
+	if problem := cmp.Or(s.Validate().Err(), s.plain()); problem != nil {
+		return nil, errors.Join(err, fmt.Errorf("it is not registered: %w", problem))
+	}
+	return s, err
+}
+
+// id is the ID that a service has unless a label says otherwise.
+func (r *Rules) id(c *Container, p port) string {
+	id := fmt.Sprintf("%s:%s:%d", r.Host, c.name(), p.inner)
+	if p.udp {
+		id += ":udp"
+	}
+	return id
+}
+
+func (r *Rules) allows(name string) bool {
+	return len(r.Names) == 0 || slices.ContainsFunc(r.Names, func(pattern string) bool {
+		is, err := path.Match(strings.ToLower(pattern), strings.ToLower(name))
+		return err == nil && is
+	})
+}
+
+// baseName is the last part of the image's name, without tag and digest. An image that was named by its ID has none: the
+// container's name stands in.
+func (c *Container) baseName() string {
+	image, _, _ := strings.Cut(c.Config.Image, "@")
+	name, _, _ := strings.Cut(path.Base(image), ":")
+	if name == "" || name == "." || name == "sha256" || len(name) == 64 {
+		return c.name()
+	}
+	return name
+}

@@ -1,0 +1,167 @@
+package docker
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/catalog"
+)
+
+// web is a container with one published port, in the form of Docker's API. Its parts are: labels, environment, ports.
+const web = `{"Id": "c1", "Name": "/web.1", "State": {"Running": true, "Pid": 7, "StartedAt": "2026-11-23T10:00:00.5Z"},
+	"Config": {"Image": "registry.local:5000/team/web:1.2@sha256:00", "Labels": {%s}, "Env": [%s], "ExposedPorts": {"80/tcp": {}}},
+	"HostConfig": {"NetworkMode": "default"},
+	"NetworkSettings": {"IPAddress": "172.17.0.2", "Ports": {%s}}}`
+
+const published = `"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": "8080"}, {"HostIp": "::", "HostPort": "8080"}]`
+
+func containersOf(t *testing.T, texts ...string) map[string]*Container {
+	t.Helper()
+	all := map[string]*Container{}
+	for _, text := range texts {
+		c := new(Container)
+		if err := json.Unmarshal([]byte(text), c); err != nil {
+			t.Fatal(err, text)
+		}
+		all[c.ID] = c
+	}
+	return all
+}
+
+// shown is a service in a line, as far as it says something.
+func shown(s Service) string {
+	out := fmt.Sprintf("%s %s %s:%d", s.ID, s.Name, s.Address, s.Port)
+	if len(s.Tags) > 0 {
+		out += fmt.Sprintf(" %q", s.Tags)
+	}
+	delete(s.Meta, catalog.MetaSource)
+	if len(s.Meta) > 0 {
+		out += fmt.Sprintf(" %v", s.Meta)
+	}
+	for _, c := range s.Checks {
+		out += fmt.Sprintf(" {%s", c.Kind())
+		for _, word := range []string{c.HTTP, c.Method, c.TCP, c.GRPC, strings.Join(c.Args, " "), string(c.Status)} {
+			if word != "" {
+				out += " " + word
+			}
+		}
+		if c.GRPCUseTLS {
+			out += " tls"
+		}
+		if c.TLSSkipVerify {
+			out += " unverified"
+		}
+		for _, d := range []struct {
+			name string
+			time time.Duration
+		}{{"every", c.Interval}, {"for", c.Timeout}, {"ttl", c.TTL}, {"gone after", c.DeregisterCriticalServiceAfter}} {
+			if d.time != 0 && d.time != interval {
+				out += fmt.Sprintf(" %s %s", d.name, d.time)
+			}
+		}
+		out += "}"
+	}
+	return out
+}
+
+// manyPorts publishes a range of ports.
+func manyPorts(from, to int) string {
+	var out []string
+	for ; from < to; from++ {
+		out = append(out, fmt.Sprintf(`"%d/udp": [{"HostPort": "%d"}]`, from, from))
+	}
+	return strings.Join(out, ", ")
+}
+
+func TestServices(t *testing.T) {
+	two := published + `, "443/tcp": [{"HostIp": "", "HostPort": "8443"}]`
+	for _, tc := range []struct {
+		name               string
+		labels, env, ports string
+		rules              Rules
+		network            string // empty: one with an address
+		services, problems string // lines
+	}{
+		{name: "nothing said", ports: published, services: "h:web.1:80 web :8080"},
+		{name: "not published", ports: `"80/tcp": null`},
+		{name: "several ports", ports: two, services: "h:web.1:443 web-443 :8443\nh:web.1:80 web-80 :8080"},
+		{name: "several ports, one name", labels: `"SERVICE_NAME": "www"`, ports: two, services: "h:web.1:443 www-443 :8443\nh:web.1:80 www-80 :8080"},
+		{name: "a name for a port", labels: `"SERVICE_443_NAME": "tls", "SERVICE_NAME": "www"`, ports: two, services: "h:web.1:443 tls :8443\nh:web.1:80 www-80 :8080"},
+		{name: "udp", ports: `"53/udp": [{"HostIp": "", "HostPort": "53"}]`, services: "h:web.1:53:udp web :53"},
+		{name: "both protocols", ports: `"53/udp": [{"HostPort": "53"}], "53/tcp": [{"HostPort": "53"}]`, services: "h:web.1:53 web-53 :53\nh:web.1:53:udp web-53 :53"},
+		{name: "loopback", ports: `"80/tcp": [{"HostIp": "127.0.0.1", "HostPort": "8080"}]`, labels: `"SERVICE_CHECK_TCP": "true"`, services: "h:web.1:80 web 127.0.0.1:8080 {tcp 127.0.0.1:8080}"},
+		{name: "labels win", labels: `"SERVICE_NAME": "label", "SERVICE_REGION": "eu"`, env: `"SERVICE_NAME=env", "SERVICE_TAGS=a,b\\,c,,d", "SERVICE_ID=x", "HOME=/"`, ports: published, services: `x label :8080 ["a" "b,c" "d"] map[region:eu]`},
+		{name: "a port's variable wins", labels: `"SERVICE_NAME": "all"`, env: `"SERVICE_80_NAME=port"`, ports: published, services: "h:web.1:80 port :8080"},
+		{name: "another port's", labels: `"SERVICE_81_NAME": "other", "SERVICE_81_X": "y"`, ports: published, services: "h:web.1:80 web :8080"},
+		{name: "ignored", labels: `"SERVICE_IGNORE": "true"`, ports: published},
+		{name: "a port ignored", labels: `"SERVICE_443_IGNORE": "1"`, ports: two, services: "h:web.1:80 web-80 :8080"},
+		{name: "one ID for two", labels: `"SERVICE_ID": "x"`, ports: two, services: "h:web.1:443 web-443 :8443\nx web-80 :8080",
+			problems: `container web.1, port 443: the ID "x" is taken by web.1; it gets "h:web.1:443"`},
+		{name: "one ID for two, with checks", labels: `"SERVICE_ID": "x", "SERVICE_CHECK_TCP": "true"`, ports: two, services: "h:web.1:443 web-443 :8443 {tcp 10.0.0.1:8443}\nx web-80 :8080 {tcp 10.0.0.1:8080}",
+			problems: `container web.1, port 443: the ID "x" is taken by web.1; it gets "h:web.1:443"`},
+		{name: "the ID of another port", labels: `"SERVICE_80_ID": "h:web.1:443"`, ports: two, services: "h:web.1:443 web-443 :8443\nh:web.1:80 web-80 :8080",
+			problems: `container web.1, port 80: the ID "h:web.1:443" is taken by web.1; it gets "h:web.1:80"`},
+		{name: "no copy of another catalog", labels: `"SERVICE_MUSTER-COPY": "consul"`, ports: published, services: "h:web.1:80 web :8080"},
+		{name: "the servers", labels: `"SERVICE_NAME": "Consul"`, ports: published, problems: `container web.1, port 80: it is not registered: "Consul" is the service of the cluster's own servers`},
+		{name: "a line break", labels: `"SERVICE_TAGS": "a\nb"`, ports: published, problems: `container web.1, port 80: it is not registered: the tag "a\nb" contains a control character`},
+		{name: "a line break in meta", labels: `"SERVICE_X": "a\u001b[2J"`, ports: published, problems: `container web.1, port 80: it is not registered: a label or variable SERVICE_… contains a control character`},
+		{name: "very long labels", labels: `"SERVICE_X": "` + strings.Repeat("x", 20000) + `"`, ports: published, problems: `container web.1, port 80: it is not registered: its tags and meta have 20022 bytes, the limit is 16384`},
+		{name: "a range of ports", labels: `"SERVICE_5000_NAME": "sip"`, ports: manyPorts(5000, 5200), services: "h:web.1:5000:udp sip :5000",
+			problems: "container web.1 has 200 ports: only those that a label names, such as SERVICE_5000_NAME, are services"},
+		{name: "no network", rules: Rules{Internal: true}, ports: "", network: "none"},
+		{name: "http", labels: `"SERVICE_CHECK_HTTP": "/up", "SERVICE_CHECK_HTTP_METHOD": "HEAD", "SERVICE_CHECK_INTERVAL": "5s", "SERVICE_CHECK_TIMEOUT": "1s"`, ports: published,
+			services: "h:web.1:80 web :8080 {http http://10.0.0.1:8080/up HEAD every 5s for 1s}"},
+		{name: "https", labels: `"SERVICE_80_CHECK_HTTPS": "up", "SERVICE_CHECK_HTTPS_METHOD": "HEAD", "SERVICE_CHECK_TLS_SKIP_VERIFY": "true", "SERVICE_CHECK_INITIAL_STATUS": "passing"`, ports: published,
+			services: "h:web.1:80 web :8080 {http https://10.0.0.1:8080/up HEAD passing unverified}"},
+		{name: "grpc", labels: `"SERVICE_CHECK_GRPC": "true", "SERVICE_CHECK_GRPC_USE_TLS": "true", "SERVICE_CHECK_DEREGISTER_AFTER": "5m"`, ports: published,
+			services: "h:web.1:80 web :8080 {grpc 10.0.0.1:8080 tls gone after 5m0s}"},
+		{name: "ttl", labels: `"SERVICE_CHECK_TTL": "30s"`, ports: published, services: "h:web.1:80 web :8080 {ttl ttl 30s}"},
+		{name: "script", labels: `"SERVICE_CHECK_SCRIPT": "curl $SERVICE_IP:$SERVICE_PORT"`, ports: published, services: "h:web.1:80 web :8080 {script /bin/sh -c curl 10.0.0.1:8080}"},
+		{name: "command", labels: `"SERVICE_CHECK_CMD": "/check.sh"`, ports: published, services: "h:web.1:80 web :8080",
+			problems: "container web.1, port 80: SERVICE_CHECK_CMD is without effect: muster runs nothing in containers; use HEALTHCHECK"},
+		{name: "bad time", labels: `"SERVICE_CHECK_TCP": "true", "SERVICE_CHECK_TIMEOUT": "5"`, ports: published, services: "h:web.1:80 web :8080 {tcp 10.0.0.1:8080}",
+			problems: `container web.1, port 80: SERVICE_CHECK_TIMEOUT: "5" is not a time such as "10s"`},
+		{name: "internal", rules: Rules{Internal: true}, ports: `"80/tcp": null`, services: "h:web.1:80 web 172.17.0.2:80"},
+		{name: "explicit, silent", rules: Rules{Explicit: true}, ports: published},
+		{name: "explicit, named", rules: Rules{Explicit: true}, env: `"SERVICE_80_NAME=db"`, ports: published, services: "h:web.1:80 db :8080"},
+		{name: "allowed", rules: Rules{Names: []string{"api", "WEB*"}}, ports: published, services: "h:web.1:80 web :8080"},
+		{name: "not allowed", rules: Rules{Names: []string{"api"}}, labels: `"SERVICE_NAME": "vault"`, ports: published,
+			problems: `container web.1, port 80: it is not registered: "vault" is not in containers.names`},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			rules := tc.rules
+			rules.Host, rules.Address, rules.Source = "h", "10.0.0.1", "docker"
+			text := fmt.Sprintf(web, tc.labels, tc.env, tc.ports)
+			if tc.network != "" {
+				text = strings.NewReplacer("172.17.0.2", "", `"default"`, `"`+tc.network+`"`).Replace(text)
+			}
+			services, problems := rules.Services(containersOf(t, text))
+			checks := map[string]bool{}
+			var got, said []string
+			for _, s := range services {
+				if s.Meta[catalog.MetaSource] != "docker" {
+					t.Errorf("%s does not tell its source: %v", s.ID, s.Meta)
+				}
+				for _, c := range s.Checks {
+					if checks[c.ID] {
+						t.Errorf("two services have the check %s", c.ID)
+					}
+					checks[c.ID] = true
+				}
+				got = append(got, shown(s))
+			}
+			for _, p := range problems {
+				said = append(said, p.Error())
+			}
+			if g := strings.Join(got, "\n"); g != tc.services {
+				t.Errorf("services\n%s\nwant\n%s", g, tc.services)
+			}
+			if g := strings.Join(said, "\n"); g != tc.problems {
+				t.Errorf("problems\n%s\nwant\n%s", g, tc.problems)
+			}
+		})
+	}
+}

@@ -1,0 +1,131 @@
+package docker
+
+import (
+	"context"
+	"reflect"
+	"time"
+)
+
+// heard takes in an event. The engine tells of ends by several, of which the first counts.
+func (w *Watcher) heard(ctx context.Context, event Event) {
+	id := event.Actor.ID
+	switch event.action() {
+	case "start", "restart", "health_status", "pause", "unpause", "rename", "connect", "disconnect":
+		w.again(ctx, id)
+	case "kill":
+		e := w.containers[id]
+		if e == nil || e.container == nil || e.stopping || event.at().Before(e.container.State.StartedAt) || !e.container.stops(event.Actor.Attributes["signal"]) {
+			return
+		}
+		e.stopping, w.changed = true, true
+		life := e.container.State.StartedAt
+		// A program may ignore its stop signal and go on.
+		wait := e.container.stopTime() + late
+		w.tasks.Go(func() {
+			select {
+			case <-w.life.Done():
+				return
+			case <-time.After(wait):
+			}
+			w.send(w.life, func() {
+				if e := w.containers[id]; e != nil && e.stopping && e.container != nil && e.container.State.StartedAt.Equal(life) {
+					e.stopping, w.changed = false, true
+				}
+			})
+		})
+	case "die", "died", "stop", "destroy", "remove":
+		w.end(id, event.at())
+	}
+}
+
+// entry returns what is known of a container.
+func (w *Watcher) entry(id string) *entry {
+	e := w.containers[id]
+	if e == nil {
+		e = &entry{heard: time.Now()}
+		w.containers[id] = e
+	}
+	return e
+}
+
+// seen takes in a container that was inspected from a moment on, unless it has ended since or a later inspection is known.
+func (w *Watcher) seen(c *Container, began time.Time) {
+	e := w.entry(c.ID)
+	if began.Before(e.looked) {
+		return
+	}
+	e.looked, e.failed = began, 0
+	if !c.State.Running || !c.State.StartedAt.After(e.ended) {
+		w.drop(e)
+		return
+	}
+	if old := e.container; old == nil || !old.State.StartedAt.Equal(c.State.StartedAt) {
+		e.stopping = false
+	}
+	if !reflect.DeepEqual(e.container, c) {
+		e.container, w.changed = c, true
+	}
+	w.watch(c, e)
+}
+
+// end takes in that whatever of a container started up to a moment has ended. If it was started again since, it goes on.
+func (w *Watcher) end(id string, at time.Time) {
+	e := w.entry(id)
+	if e.container != nil && at.Before(e.container.State.StartedAt) {
+		return
+	}
+	if at.After(e.ended) {
+		e.ended = at
+	}
+	e.heard = time.Now()
+	w.drop(e)
+	for id, e := range w.containers {
+		if e.container == nil && time.Since(e.heard) > forgetAfter {
+			delete(w.containers, id)
+		}
+	}
+}
+
+// drop forgets what ran of a container.
+func (w *Watcher) drop(e *entry) {
+	if e.unwatch != nil {
+		e.unwatch()
+		e.unwatch, e.pid = nil, 0
+	}
+	if e.container != nil {
+		e.container, w.changed = nil, true
+	}
+	e.stopping = false
+}
+
+// forgetAfter is how long the end of a container is remembered, against answers of the engine that are older.
+const forgetAfter = 2 * askFor
+
+// watch follows the main process of a container, whatever becomes of the engine.
+func (w *Watcher) watch(c *Container, e *entry) {
+	id, pid, started := c.ID, c.State.Pid, c.State.StartedAt
+	if pid == e.pid || pid <= 0 {
+		return
+	}
+	if e.unwatch != nil {
+		e.unwatch()
+	}
+	var ctx context.Context
+	ctx, e.unwatch = context.WithCancel(w.life)
+	e.pid = pid
+	w.tasks.Go(func() {
+		err := w.Exited(ctx, id, pid)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			w.Logger.Info("only events show when this container ends: its main process cannot be watched", "container", c.name(), "error", err)
+			return
+		}
+		w.send(ctx, func() {
+			if e := w.containers[id]; e != nil && e.pid == pid { // else it runs again
+				w.end(id, started) // not now: the engine may have started it again already
+			}
+		})
+	})
+}

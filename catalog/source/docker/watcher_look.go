@@ -1,0 +1,57 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// again inspects a container without holding up others.
+func (w *Watcher) again(ctx context.Context, id string) {
+	w.tasks.Go(func() { w.send(ctx, w.look(ctx, id)) })
+}
+
+// look inspects a container and returns what is to be made of it.
+func (w *Watcher) look(ctx context.Context, id string) func() {
+	select {
+	case w.looking <- struct{}{}:
+		defer func() { <-w.looking }()
+	case <-ctx.Done():
+		return func() {}
+	}
+	began := time.Now()
+	c, err := w.Engine.Inspect(ctx, id)
+	if gone := (errNoContainer{}); errors.As(err, &gone) {
+		return func() {
+			if e := w.containers[id]; e != nil {
+				w.drop(e)
+			}
+		}
+	}
+	if err != nil {
+		return func() { w.retry(ctx, id, err) }
+	}
+	return func() { w.seen(c, began) }
+}
+
+// retry inspects a container again after a pause, which doubles with each failure.
+func (w *Watcher) retry(ctx context.Context, id string, why error) {
+	if ctx.Err() != nil {
+		return // all are compared at the next connection
+	}
+	e := w.entry(id)
+	if e.failed++; e.failed == 1 {
+		w.Logger.Warn("container could not be inspected: its services stay as they are until a retry succeeds", "container", id, "error", why)
+	}
+	pause := min(minPause<<min(e.failed, 16), maxRetry)
+	w.tasks.Go(func() {
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+			w.send(ctx, w.look(ctx, id))
+		}
+	})
+}
+
+// maxRetry is the longest pause before a container is inspected again that could not be.
+const maxRetry = time.Minute

@@ -1,0 +1,82 @@
+package docker
+
+import (
+	"testing"
+	"time"
+)
+
+func TestWatcherRetriesInspections(t *testing.T) {
+	e := newEngine(t)
+	e.run("a", nil)
+	e.ill = 3
+	follow(t, e.socket, nil).want("docker: a")
+}
+
+// While containers are compared, one starts that the list does not have.
+func TestWatcherKeepsWhatStartsMeanwhile(t *testing.T) {
+	e := newEngine(t)
+	e.gate = make(chan struct{})
+	e.run("slow", nil)
+	f := follow(t, e.socket, nil)
+	await := func(request string) {
+		t.Helper()
+		asked := func() int {
+			e.mu.Lock()
+			defer e.mu.Unlock()
+			return e.asked[request]
+		}
+		for deadline := time.Now().Add(10 * time.Second); asked() == 0; time.Sleep(time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("nobody asked for %s", request)
+			}
+		}
+	}
+	await("GET /containers/slow/json")
+	e.run("new", nil)
+	e.tell("start", "new", "")
+	await("GET /containers/new/json")
+	close(e.gate)
+	f.want("docker: new slow")
+}
+
+// The news that a process has ended may come after the engine has started the container again.
+func TestWatcherTellsLivesApart(t *testing.T) {
+	e := newEngine(t)
+	exits := map[string]chan struct{}{"a": make(chan struct{})}
+	e.run("a", func(c *Container) { c.State.Pid, c.State.StartedAt = 100, time.Now().Add(-time.Minute) })
+	f := follow(t, e.socket, exits)
+	f.want("docker: a")
+	e.run("a", nil)
+	close(exits["a"])
+	f.want("docker: ")
+	e.tell("start", "a", "")
+	f.want("docker: a")
+}
+
+func TestWatcherTakesTheLatestInspection(t *testing.T) {
+	w, now := NewWatcher(Watching{}), time.Now()
+	for _, in := range []struct {
+		began  time.Time
+		health string
+	}{{now.Add(time.Second), "healthy"}, {now, "starting"}} {
+		w.seen(&Container{ID: "a", State: State{Running: true, StartedAt: now, Health: &Health{Status: in.health}}}, in.began)
+	}
+	if got := w.containers["a"].container.State.Health.Status; got != "healthy" {
+		t.Errorf("the container is %s by an answer that was overtaken", got)
+	}
+}
+
+// Another engine's containers do not replace those of an engine that restarts.
+func TestWatcherStaysWithItsEngine(t *testing.T) {
+	e, other := newEngine(t), newEngine(t)
+	e.run("a", nil)
+	f := follow(t, e.socket, nil, other.socket)
+	f.want("docker: a")
+	e.down()
+	f.want("behind")
+	f.last = ""
+	f.want("behind")
+	e.run("b", nil)
+	e.up()
+	f.want("docker: a b")
+}

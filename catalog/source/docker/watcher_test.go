@@ -1,0 +1,97 @@
+package docker
+
+import (
+	"testing"
+	"time"
+)
+
+func TestWatcherGoesByEvents(t *testing.T) {
+	e := newEngine(t)
+	e.run("a", nil)
+	f := follow(t, e.socket, nil)
+	f.want("docker: a")
+	e.run("b", func(c *Container) { c.State.Health = &Health{Status: "starting"} })
+	e.tell("start", "b", "")
+	f.want("docker: a b=starting")
+	e.run("b", func(c *Container) { c.State.Health = &Health{Status: "healthy"} })
+	e.tell("health_status: healthy", "b", "")
+	f.want("docker: a b=healthy")
+	e.tell("kill", "a", `"signal": "1"`) // a reload
+	e.tell("exec_die", "a", `"exitCode": "1"`)
+	e.tell("kill", "b", `"signal": "15"`)
+	f.want("docker: a") // never "docker: " or "docker: b=healthy"
+	e.remove("a")
+	e.tell("die", "a", `"exitCode": "137"`)
+	f.want("docker: ")
+	e.run("a", nil)
+	e.tell("start", "a", "")
+	f.want("docker: a")
+	e.tell("rename", "gone", "")
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if lists := e.asked["GET /containers/json"]; lists != 1 {
+		t.Errorf("the list was asked for %d times", lists)
+	}
+}
+
+// A container that ignores its stop signal goes on, and comes back.
+func TestWatcherTakesBackWhatDidNotStop(t *testing.T) {
+	t.Parallel()
+	e := newEngine(t)
+	now := 0
+	e.run("a", func(c *Container) { c.Config.StopSignal, c.Config.StopTimeout = "SIGRTMIN+3", &now })
+	f := follow(t, e.socket, nil)
+	f.want("docker: a")
+	e.tell("kill", "a", `"signal": "37"`)
+	f.want("docker: ")
+	f.want("docker: a")
+}
+
+// The engine's list is compared when it is back, and processes are watched while it is away.
+func TestWatcherWithoutEngine(t *testing.T) {
+	e := newEngine(t)
+	exits := map[string]chan struct{}{}
+	for n, id := range []string{"a", "b", "c"} {
+		exits[id] = make(chan struct{})
+		e.run(id, func(c *Container) { c.State.Pid = 100 + n })
+	}
+	f := follow(t, e.socket, exits)
+	f.want("docker: a b c")
+	e.down()
+	f.want("behind")
+	close(exits["b"])
+	f.want("docker left: a c")
+	e.remove("a")
+	e.remove("b")
+	e.run("d", nil)
+	e.up()
+	f.want("docker: c d")
+}
+
+// An engine that is not there when the agent starts is found later.
+func TestWatcherFindsEngineLate(t *testing.T) {
+	e := newEngine(t)
+	e.down()
+	f := follow(t, e.socket, nil)
+	f.want("behind")
+	e.up()
+	f.want("docker: ")
+}
+
+func TestStops(t *testing.T) {
+	for _, tc := range []struct {
+		stop, got string
+		want      bool
+	}{
+		{"", "15", true}, {"", "SIGTERM", true}, {"", "9", true}, {"", "1", false}, {"", "", false},
+		{"SIGQUIT", "3", true}, {"QUIT", "15", false}, {"3", "3", true}, {"SIGRTMIN+3", "37", true}, {"SIGWINCH", "28", true}, {"nonsense", "nonsense", false},
+	} {
+		c := &Container{Config: Config{StopSignal: tc.stop}}
+		if got := c.stops(tc.got); got != tc.want {
+			t.Errorf("stop signal %q, got %q: %t", tc.stop, tc.got, got)
+		}
+	}
+	if seconds := 3; (&Container{Config: Config{StopTimeout: &seconds}}).stopTime() != 3*time.Second {
+		t.Error("the stop time is not the container's")
+	}
+}

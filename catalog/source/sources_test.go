@@ -1,0 +1,48 @@
+package source
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestSourceTellsOfTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b Board
+		began := time.Now()
+		s, other := b.Add(Containers, ""), b.Add(Consul, "consul")
+		down := errors.New("no such file")
+		for _, step := range []struct {
+			do    func() bool
+			news  bool
+			wants Status
+		}{
+			{func() bool { return s.Behind(down) }, true, Status{Kind: Containers, Since: began, Error: "no such file"}},
+			{func() bool { return s.Behind(down) }, false, Status{Kind: Containers, Since: began, Error: "no such file"}},
+			{func() bool { s.SetName("podman"); return s.Current(3) }, true,
+				Status{Name: "podman", Kind: Containers, Current: true, Since: began.Add(3 * time.Second), Error: "no such file", Services: 3}},
+			{func() bool { return s.Current(4) }, false,
+				Status{Name: "podman", Kind: Containers, Current: true, Since: began.Add(3 * time.Second), Error: "no such file", Services: 4}},
+			{func() bool { return s.Behind(errors.New("reset")) }, true,
+				Status{Name: "podman", Kind: Containers, Since: began.Add(5 * time.Second), Error: "reset", Services: 4}},
+		} {
+			time.Sleep(time.Second)
+			if news := step.do(); news != step.news {
+				t.Errorf("news %t, want %t at %+v", news, step.news, step.wants)
+			}
+			if got := b.All()[0]; got != step.wants {
+				t.Errorf("got %+v\nwant %+v", got, step.wants)
+			}
+		}
+		b.Remove(s)
+		if all := b.All(); len(all) != 1 || all[0].Name != "consul" {
+			t.Errorf("left: %+v", all)
+		}
+		b.Remove(other)
+		b.Remove(other)
+		if all := b.All(); len(all) != 0 {
+			t.Errorf("left: %+v", all)
+		}
+	})
+}

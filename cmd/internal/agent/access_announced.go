@@ -1,0 +1,95 @@
+package agent
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/catalog/acl"
+	"muster/catalog/httpapi"
+	"muster/catalog/pkg/atomicfile"
+)
+
+// modeFile keeps the ACL mode that the servers announced, in the data directory. The saved copy of the catalog needs it after a restart.
+const modeFile = "acl-mode"
+
+// announcedACL applies the servers' ACL mode to the catalog data of a client whose own ACLs are off.
+type announcedACL struct {
+	file  string // empty: the mode is not saved
+	log   *slog.Logger
+	allow *acl.Resolver
+	deny  *acl.Resolver
+	now   atomic.Pointer[acl.Mode]
+
+	mu    sync.Mutex // held while the mode changes
+	saved acl.Mode   // what the file has
+}
+
+func newAnnouncedACL(datacenter, file string, log *slog.Logger) *announcedACL {
+	x := &announcedACL{file: file, log: log, allow: acl.NewResolver(datacenter, acl.Write), deny: acl.NewResolver(datacenter, acl.Deny)}
+	if file != "" {
+		switch text, err := os.ReadFile(file); {
+		case err == nil:
+			x.saved = acl.ParseMode(strings.TrimSpace(string(text)))
+		case !errors.Is(err, fs.ErrNotExist):
+			x.saved = acl.Mode{Enabled: true, DefaultDeny: true}
+			log.Error("cannot read the ACL mode of the servers; catalog data needs a token until a server answers", "file", file, "error", err)
+		}
+	}
+	mode := x.saved
+	x.now.Store(&mode)
+	return x
+}
+
+func (x *announcedACL) mode() acl.Mode { return *x.now.Load() }
+
+// set applies and saves the mode that a server announces.
+func (x *announcedACL) set(mode acl.Mode) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if before := x.now.Swap(&mode); *before != mode && mode.Enabled {
+		x.log.Warn("the servers have ACLs and this agent does not; it applies their mode to catalog data. Add the acl block to its configuration", "mode", mode.String())
+	} else if *before != mode {
+		x.log.Info("the servers no longer have ACLs")
+	}
+	if x.file == "" || x.saved == mode {
+		return
+	}
+	if err := atomicfile.Replace(x.file, []byte(mode.String()+"\n")); err != nil {
+		x.log.Error("cannot save the ACL mode of the servers", "file", x.file, "error", err)
+		return
+	}
+	x.saved = mode
+}
+
+func (x *announcedACL) resolver() *acl.Resolver {
+	if x.mode().DefaultDeny {
+		return x.deny
+	}
+	return x.allow
+}
+
+// Resolve implements httpapi.Resolver.
+func (x *announcedACL) Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error) {
+	return x.resolver().Resolve(t, secret, now)
+}
+
+// ResolveHash implements httpapi.Resolver.
+func (x *announcedACL) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error) {
+	return x.resolver().ResolveHash(t, hash, now)
+}
+
+// announcedDeps is aclDeps for a client whose own ACLs are off.
+func (a *Agent) announcedDeps() *httpapi.ACL {
+	x := a.announced
+	return &httpapi.ACL{
+		Announced: x.mode, Resolver: x, Refused: a.countRefusal,
+		Config:     func() acl.Config { return x.mode().Config() },
+		ReportOnly: func() bool { return x.mode().ReportOnly },
+	}
+}

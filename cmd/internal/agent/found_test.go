@@ -1,0 +1,45 @@
+package agent
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/cmd/internal/config"
+)
+
+// TestCopiedConfigurationMakesNoSecondCluster grows a cluster of one server with the configuration of the first, and
+// has the first come back without its disk. Servers that meet nobody still make a cluster of their own.
+func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
+	t.Parallel()
+	c := &testCluster{t: t, by: map[string]*testAgent{}}
+	server := func(name string) *testAgent {
+		return c.start(setup{name: name, expect: 1, dataDir: t.TempDir(), tweak: func(cfg *config.Config) {
+			cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond
+		}})
+	}
+	first := server("s1")
+	c.writeKeys("k", 5)
+	c.votes(server("s2"))
+	c.votes(server("s3"))
+	c.settled()
+	eventually(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.stats()["catalog"]["level"] })
+
+	c.kill(first)
+	c.votes(c.wipe(first))
+	c.settled()
+	c.keysAre("k", 5)
+	c.equal()
+
+	nobody := first.lan.Addr().String()
+	for _, a := range c.running() {
+		c.kill(a)
+	}
+	alone := setup{name: "s4", expect: 1, dataDir: t.TempDir(), join: []string{nobody}}.start(t)
+	await(t, "a cluster of its own", func() error { _, err := agree([]*testAgent{alone}); return err })
+	if log := alone.log.String(); strings.Count(log, "new cluster bootstrapped") != 1 {
+		t.Errorf("want one new cluster in %s", log)
+	}
+}

@@ -1,0 +1,150 @@
+package agent
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"muster/catalog/pkg/atomicfile"
+	"muster/consensus"
+)
+
+// The id of a node is in node-id, as plain text. node-id.copy holds it again, with a checksum:
+// one changed digit would otherwise make the node another one.
+const (
+	nodeIDFile     = "node-id"
+	nodeIDCopyFile = "node-id.copy"
+)
+
+// nodeID returns the UUID of this node: the configured one, the one in dir, or a new
+// one that it writes there. Without dir each start has its own.
+func nodeID(dir, configured string, log *slog.Logger) (string, error) {
+	switch {
+	case dir == "" && configured == "":
+		return newUUID()
+	case dir == "":
+		return strings.ToLower(configured), nil
+	case configured != "":
+		return writeNodeID(dir, configured)
+	}
+	path := filepath.Join(dir, nodeIDFile)
+	id, err := readUUID(path)
+	missing := errors.Is(err, fs.ErrNotExist)
+	if err != nil && !missing && !atomicfile.IsDamage(err) {
+		return "", fmt.Errorf("read node id: %w", atomicfile.Explain(err))
+	}
+	copied := readNodeIDCopy(dir, log)
+	known, err2 := knownNodeID(dir, copied, missing)
+	if err2 != nil {
+		return "", err2
+	}
+	if err == nil && differsByDamage(id, known) {
+		err = fmt.Errorf("it says %s, its copy %s", id, known)
+	}
+	switch {
+	case err == nil && id == copied:
+		return id, nil
+	case err == nil:
+		return writeNodeID(dir, id) // an earlier release wrote it, or an operator
+	case missing && known != "":
+		log.Warn("node-id is missing; restored it from a copy", "id", known)
+	case known != "":
+		atomicfile.GiveUp(log, path, "nothing: the id is known from a copy, "+known, err)
+	case !missing:
+		atomicfile.GiveUp(log, path, "the id of this node; it gets a new one", err)
+	}
+	if known == "" {
+		if known, err = newUUID(); err != nil {
+			return "", err
+		}
+	}
+	return writeNodeID(dir, known)
+}
+
+// knownNodeID returns the id that the data directory has beside node-id, "" for none. A client
+// whose node-id was deleted gets a new one: that is how operators tell clones apart. A server keeps
+// the id under which it has voted.
+func knownNodeID(dir, copied string, deleted bool) (string, error) {
+	raftDir := filepath.Join(dir, "raft")
+	if _, err := os.Stat(raftDir); errors.Is(err, fs.ErrNotExist) && deleted {
+		return "", nil
+	}
+	if copied != "" {
+		return copied, nil
+	}
+	id, err := consensus.Owner(raftDir)
+	if err != nil {
+		return "", fmt.Errorf("read node id: %w", atomicfile.Explain(err))
+	}
+	return id, nil
+}
+
+// differsByDamage tells a few changed digits from another id.
+func differsByDamage(a, b string) bool {
+	const few = 4
+	n := 0
+	for i := range min(len(a), len(b)) {
+		if a[i] != b[i] {
+			n++
+		}
+	}
+	return n > 0 && n <= few
+}
+
+func readUUID(path string) (string, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	id, err := uuid.Parse(strings.TrimSpace(string(data)))
+	if err != nil {
+		return "", fmt.Errorf("it does not hold a UUID: %w", err)
+	}
+	return id.String(), nil
+}
+
+// readNodeIDCopy returns the id of the copy, "" if that is missing or damaged.
+func readNodeIDCopy(dir string, log *slog.Logger) string {
+	path := filepath.Join(dir, nodeIDCopyFile)
+	data, err := os.ReadFile(path)
+	id, _, _ := strings.Cut(string(data), " ")
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return ""
+	case err == nil && string(data) == nodeIDCopy(id):
+		return id
+	case err == nil:
+		err = errors.New("the checksum does not match")
+	}
+	atomicfile.GiveUp(log, path, "nothing: it is a copy of node-id", err)
+	return ""
+}
+
+func nodeIDCopy(id string) string { return fmt.Sprintf("%s %x\n", id, sha256.Sum256([]byte(id))) }
+
+func newUUID() (string, error) {
+	id, err := uuid.NewRandomFromReader(rand.Reader)
+	if err != nil {
+		return "", fmt.Errorf("make node id: %w", err)
+	}
+	return id.String(), nil
+}
+
+// writeNodeID keeps id in dir and returns it as it is written there.
+func writeNodeID(dir, id string) (string, error) {
+	id = strings.ToLower(id)
+	for name, text := range map[string]string{nodeIDFile: id + "\n", nodeIDCopyFile: nodeIDCopy(id)} {
+		if err := atomicfile.Replace(filepath.Join(dir, name), []byte(text)); err != nil {
+			return "", fmt.Errorf("write node id: %w", atomicfile.Explain(err))
+		}
+	}
+	return id, nil
+}

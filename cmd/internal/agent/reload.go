@@ -1,0 +1,136 @@
+package agent
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/local"
+	"muster/cmd/internal/config"
+	"muster/consensus/certs"
+)
+
+// Reload reads the configuration again and takes in what can change while the
+// agent runs: services and checks, all of DNS but its addresses, the log level,
+// node meta, locality. Checks keep their status. Keys that take a restart
+// keep their running values. Reload returns in a line for people what changed, which keys wait
+// for a restart, and which files it skipped. After an error nothing has changed; it lists every problem of the configuration.
+func (a *Agent) Reload() (string, error) {
+	a.reload.Lock()
+	defer a.reload.Unlock()
+	if a.opts.LoadConfig == nil {
+		return "", catalog.Errorf(catalog.Invalid, "reload: this agent was not started from files")
+	}
+	next, err := a.opts.LoadConfig()
+	if err != nil {
+		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
+	}
+	old, coming := a.config(), next
+	next.Waiting = config.KeepFixed(old, &next)
+	if !next.Server && next.TLS.RPC.VerifyServerHostname && !catalog.EqualFold(old.DNS.Domain, next.DNS.Domain) {
+		return "", catalog.Errorf(catalog.Invalid, "reload: domain: this agent only trusts servers with a certificate for %s, because of verify_server_hostname. "+
+			"If the certificate of every server also has the name %s, restart this agent; otherwise set domain back to %q",
+			certs.ServerName(old.Datacenter, old.DNS.Domain), certs.ServerName(next.Datacenter, next.DNS.Domain), old.DNS.Domain)
+	}
+	certificates, err := a.prepareCerts(&next)
+	if err != nil {
+		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
+	}
+	if _, err := loadCerts(&coming); err != nil && len(next.Waiting) > 0 {
+		return "", catalog.Errorf(catalog.Invalid, "reload: the agent would not start again with this configuration: %w", err)
+	}
+	// What can still fail goes first; DNS is put back if the services then fail.
+	if a.dns != nil {
+		if err := a.dns.Reload(a.dnsConfig(&next)); err != nil {
+			return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
+		}
+	}
+	if a.transfer != nil {
+		if err := a.transfer.Reload(a.dnsConfig(&next)); err != nil {
+			return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
+		}
+	}
+	diff, err := a.store.LoadConfig(next.Services, next.Checks)
+	if err != nil {
+		if a.dns != nil {
+			_ = a.dns.Reload(a.dnsConfig(old)) // it was running a moment ago
+		}
+		if a.transfer != nil {
+			_ = a.transfer.Reload(a.dnsConfig(old))
+		}
+		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
+	}
+	newCerts := slices.ContainsFunc(certificates, (*certs.Change).Any) // compared with those in use until now
+	for _, c := range certificates {
+		c.Commit()
+	}
+	a.store.SetGuard(next.DefaultGuard())
+	a.cfg.Store(&next)
+	if a.access != nil && old.ACL.Tokens != next.ACL.Tokens {
+		a.access.tokens.configure(next.ACL.Tokens)
+		a.store.Hasten() // what was refused may be allowed now
+	}
+	a.http.AllowHosts(allowedHosts(&next))
+	a.logs.level.Set(next.LogLevel)
+	a.copier.again() // an ID may have become free
+	a.watchProbes()
+	a.watches.set(next.Watches)
+	for _, w := range next.Warnings {
+		if !slices.Contains(old.Warnings, w) {
+			a.logs.Warn("configuration", "warning", w)
+		}
+	}
+	var changed []string
+	if diff != (local.Diff{}) {
+		changed = append(changed, diff.String())
+	}
+	if !reflect.DeepEqual(old.DNSConfig(), next.DNSConfig()) {
+		changed = append(changed, "DNS settings")
+	}
+	if !reflect.DeepEqual(old.Watches, next.Watches) {
+		changed = append(changed, "watches")
+	}
+	if old.DisableRemoteExec != next.DisableRemoteExec || !reflect.DeepEqual(old.RemoteExecAllow, next.RemoteExecAllow) {
+		changed = append(changed, "remote execution")
+	}
+	if a.consul != nil && a.consul.set(old, &next) {
+		changed = append(changed, "sync with Consul")
+	}
+	if old.Guard != next.Guard {
+		changed = append(changed, "guard")
+	}
+	if old.ACL.Tokens != next.ACL.Tokens {
+		changed = append(changed, "tokens of the agent")
+	}
+	if newCerts {
+		changed = append(changed, "certificates")
+	}
+	if !slices.Equal(old.HTTP.AllowedHosts, next.HTTP.AllowedHosts) {
+		changed = append(changed, "allowed hosts")
+	}
+	if old.LogLevel != next.LogLevel {
+		changed = append(changed, "log level")
+	}
+	if !reflect.DeepEqual(old.NodeMeta, next.NodeMeta) {
+		changed = append(changed, "node meta")
+	}
+	if old.Locality != next.Locality {
+		changed = append(changed, "locality")
+	}
+	if len(changed) == 0 {
+		changed = append(changed, diff.String()) // says that nothing did
+	}
+	line := strings.Join(changed, ", ")
+	if len(next.Waiting) == 0 {
+		a.logs.Info("configuration reloaded", "changed", line)
+	} else {
+		waiting := strings.Join(next.Waiting, ", ")
+		a.logs.Warn("configuration reloaded, but some keys need a restart of the agent", "changed", line, "restart_for", waiting)
+		line += "; a restart of the agent is needed for " + waiting
+	}
+	if len(next.Skipped) > 0 {
+		line += "; skipped " + strings.Join(next.Skipped, ", ")
+	}
+	return line, nil
+}

@@ -1,0 +1,67 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/view"
+	"muster/cmd/internal/config"
+	"muster/consensus/transport"
+)
+
+// buildClient makes the view of the servers' catalog that a client answers from.
+func (a *Agent) buildClient(cfg *config.Config) error {
+	dialer := transport.NewDialer(a.transportConfig(cfg, ""))
+	a.closers.add("dialer", dialer.Close)
+	a.buildForwarder(cfg, dialer.DialContext)
+	var err error
+	a.view, err = a.newView(cfg, cfg.Datacenter)
+	if err != nil {
+		return err
+	}
+	a.state = a.view.State()
+	a.state.KeepChanges(clientChanges)
+	return nil
+}
+
+// clientChanges is how many bytes of recent changes a client keeps. No agent follows it, only readers of its streams do.
+const clientChanges = 1 << 20
+
+// startClient begins to follow the servers.
+func (a *Agent) startClient() error {
+	a.background("view", a.view.Run)
+	return nil
+}
+
+// viewDir holds the copies of views, in the data directory.
+const viewDir = "view"
+
+// prepareViews makes the directory for views, without what a crash left in it.
+func prepareViews(dataDir string) error {
+	dir := under(dataDir, viewDir)
+	if dir == "" {
+		return nil
+	}
+	if err := atomicfile.Dir(dir); err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	return nil
+}
+
+// newView makes a view of a datacenter's catalog, with a copy on disk.
+func (a *Agent) newView(cfg *config.Config, dc string) (*view.View, error) {
+	file := ""
+	if cfg.DataDir != "" {
+		file = filepath.Join(cfg.DataDir, viewDir, dc)
+	}
+	return view.New(view.Config{
+		File: file, Datacenter: dc, // how stale is too stale, DNS decides
+		Open: func(ctx context.Context, since uint64, copied bool) (io.ReadCloser, error) {
+			return a.forwarder.Feed(ctx, dc, since, copied)
+		},
+		Logger: a.logs.With("component", "view", "datacenter", dc), Metrics: a.metrics.View,
+	})
+}

@@ -1,0 +1,44 @@
+package config
+
+import (
+	"muster/catalog/acl"
+	"muster/catalog/pkg/decode"
+)
+
+// formerKeys are keys that Consul dropped or renamed, by folded name, each with what has taken its place. What a shell
+// ran then runs in one now.
+var formerKeys = withFormerACL(map[string]decode.Former{
+	"recursor":               {Key: "recursors", List: []string{}},
+	"serflanbind":            {Key: "serf_lan"},
+	"serfwanbind":            {Key: "serf_wan"},
+	"httpapiresponseheaders": {Key: "http_config.response_headers"},
+	"statsdaddr":             {Key: "telemetry.statsd_address"},
+	"statsiteaddr":           {Key: "telemetry.statsite_address"},
+	"statsiteprefix":         {Key: "telemetry.metrics_prefix"},
+	"dogstatsdaddr":          {Key: "telemetry.dogstatsd_addr"},
+	"dogstatsdtags":          {Key: "telemetry.dogstatsd_tags"},
+
+	"telemetry.statsiteprefix": {Key: "metrics_prefix"},
+	"acl.tokens.master":        {Key: "initial_management"},
+	"acl.tokens.agentmaster":   {Key: "agent_recovery"},
+
+	"check.script":  shell,
+	"watch.handler": shell,
+})
+
+var shell = decode.Former{Key: "args", List: []string{"/bin/sh", "-c"}, Warning: `is "args" now, and runs as ["/bin/sh", "-c", COMMAND]`}
+
+// withFormerACL adds the keys that Consul moved into the table acl.
+func withFormerACL(keys map[string]decode.Former) map[string]decode.Former {
+	for name, now := range acl.FormerKeys() {
+		keys[decode.Fold(name)] = decode.Former{Key: now}
+	}
+	return keys
+}
+
+// former is a document.Options.Former.
+func former(key decode.ForeignKey) (decode.Former, bool) {
+	folded, _ := generic(key.Path)
+	now, known := formerKeys[folded]
+	return now, known && !key.Idle
+}

@@ -1,0 +1,106 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"muster/cmd/internal/terminal"
+)
+
+// configFacts are what the config files are like.
+type configFacts struct {
+	paths    []string
+	problems []string
+	unusable error // no agent can start from them without flags; nil: one can
+	warnings []string
+	exposed  []string // files with the key of gossip that everyone may read, and how
+}
+
+func lookAtConfig(_ context.Context, c *chart) []Finding {
+	f := configFacts{paths: c.Paths, warnings: c.warnings}
+	if c.self == nil { // else its flags add what the files lack, as those of the packaged service do
+		f.unusable = c.unusable
+	}
+	for _, p := range c.problems {
+		f.problems = append(f.problems, p.Error())
+	}
+	exposed, err := exposedKeys(c.Paths)
+	if err != nil {
+		return fail("run doctor as a user who may read them", "cannot be read: %v", err)
+	}
+	f.exposed = exposed
+	return f.judge()
+}
+
+func (f configFacts) judge() []Finding {
+	if len(f.problems) > 0 {
+		return fail("`muster validate "+strings.Join(f.paths, " ")+"` lists all", "%s: %s", terminal.Count(len(f.problems), "mistake"), f.problems[0])
+	}
+	var out []Finding
+	if len(f.exposed) > 0 {
+		out = append(out, warn("chmod o-r", "everyone may read the gossip key: %s", some(f.exposed))...)
+	}
+	if f.unusable != nil {
+		first, _, _ := strings.Cut(f.unusable.Error(), "\n")
+		out = append(out, warn("this is fine if the agent's flags set it", "the agent cannot start with these files alone: %s", first)...)
+	}
+	for _, w := range f.warnings {
+		out = append(out, warn("", "%s", w)...)
+	}
+	if len(out) == 0 {
+		return ok("no mistake in %s", strings.Join(f.paths, ", "))
+	}
+	return out
+}
+
+// maxConfig bounds what is read of a file to look for a key in it.
+const maxConfig = 1 << 20
+
+// exposedKeys lists the config files that set encrypt and can be read by everyone.
+func exposedKeys(paths []string) ([]string, error) {
+	var out []string
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil {
+			return nil, err
+		}
+		names := []string{path}
+		if info.IsDir() {
+			names = nil
+			for _, kind := range []string{"*.json", "*.hcl"} {
+				found, err := filepath.Glob(filepath.Join(path, kind))
+				if err != nil {
+					return nil, err
+				}
+				names = append(names, found...)
+			}
+		}
+		for _, name := range names {
+			mode, exposed, err := exposedKey(name)
+			if err != nil {
+				return nil, err
+			}
+			if exposed {
+				out = append(out, fmt.Sprintf("%s (mode %04o)", name, mode))
+			}
+		}
+	}
+	return out, nil
+}
+
+func exposedKey(name string) (mode fs.FileMode, exposed bool, err error) {
+	info, err := os.Stat(name)
+	if err != nil || !info.Mode().IsRegular() || info.Size() > maxConfig || info.Mode().Perm()&0o004 == 0 {
+		return 0, false, err
+	}
+	text, err := os.ReadFile(name)
+	return info.Mode().Perm(), setsKey.Match(text), err
+}
+
+// setsKey finds the key of gossip in JSON and HCL.
+var setsKey = regexp.MustCompile(`(^|[\s{,])"?encrypt"?\s*[:=]`)

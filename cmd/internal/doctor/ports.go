@@ -1,0 +1,129 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/terminal"
+)
+
+// port is one that the agent is to listen on.
+type port struct {
+	key     string // of the configuration
+	network string // tcp or udp
+	at      netip.AddrPort
+}
+
+func (p port) String() string { return fmt.Sprintf("%s %s (%s)", p.network, p.at, p.key) }
+
+func lookAtPorts(_ context.Context, c *chart) []Finding {
+	wanted := c.set.ports()
+	if len(wanted) == 0 {
+		return skip("the configuration sets no fixed port")
+	}
+	var numbers []uint16
+	for _, p := range wanted {
+		numbers = append(numbers, p.at.Port())
+	}
+	all, err := hostdns.Listeners(numbers...)
+	if err != nil {
+		return skip("cannot see which processes listen: %v", err)
+	}
+	if c.self != nil {
+		return judgeServed(wanted, all)
+	}
+	return judgeFree(wanted, all)
+}
+
+// ports lists the ports that are given by number.
+func (s settings) ports() []port {
+	var out []port
+	add := func(key string, urls ...string) {
+		for _, url := range urls {
+			network, at, _ := strings.Cut(url, "://")
+			if a, err := netip.ParseAddrPort(at); err == nil && a.Port() != 0 { // else a unix socket, or any port
+				out = append(out, port{key, network, a})
+			}
+		}
+	}
+	add("ports.dns", s.DNSAddrs...)
+	add("ports.dns_tls", s.DNSTLSAddrs...)
+	add("ports.dns_https", s.DNSHTTPSAddrs...)
+	add("ports.dns_quic", s.DNSQUICAddrs...)
+	add("ports.http", s.HTTPAddrs...)
+	add("ports.https", s.HTTPSAddrs...)
+	add("ports.server", s.RPCBindAddr)
+	for _, gossip := range []struct{ key, url string }{{"ports.serf_lan", s.SerfBindAddrLAN}, {"ports.serf_wan", s.SerfBindAddrWAN}} {
+		add(gossip.key, gossip.url, strings.Replace(gossip.url, "tcp://", "udp://", 1))
+	}
+	return out
+}
+
+// holdersOf are those that a port is held by.
+func holdersOf(p port, all []hostdns.Listener) []hostdns.Listener {
+	return slices.DeleteFunc(slices.Clone(all), func(l hostdns.Listener) bool { return !l.Blocks(p.network, p.at) })
+}
+
+// judgeFree finds what is in the way of an agent that does not run.
+func judgeFree(wanted []port, all []hostdns.Listener) []Finding {
+	lost := map[string][]string{}
+	for _, p := range wanted {
+		if holders := holdersOf(p, all); len(holders) > 0 {
+			holder := holders[0].String()
+			lost[holder] = append(lost[holder], p.String())
+		}
+	}
+	if len(lost) == 0 {
+		return ok("%s to listen on, all free", terminal.Count(len(wanted), "port"))
+	}
+	var out []Finding
+	for _, holder := range slices.Sorted(maps.Keys(lost)) {
+		out = append(out, fail("stop that process, or give the agent other ports or addresses", "%s uses %s", holder, some(lost[holder]))...)
+	}
+	return out
+}
+
+// systemd is the name of the process that may hold ports for the agent.
+const systemd = "systemd"
+
+// judgeServed finds ports that somebody else than the agent listens on, or nobody.
+func judgeServed(wanted []port, all []hostdns.Listener) []Finding {
+	agent := whoAnswers(wanted, all)
+	var out []Finding
+	for _, p := range wanted {
+		holders := holdersOf(p, all)
+		own := func(l hostdns.Listener) bool {
+			return agent == 0 || l.PID == 0 || l.PID == agent || l.Program == systemd
+		}
+		switch {
+		case len(holders) == 0:
+			out = append(out, fail("see the agent's log, and restart it", "nothing listens on %s", p)...)
+		case !slices.ContainsFunc(holders, own):
+			out = append(out, fail("stop that process, and restart the agent", "%s uses %s", &holders[0], p)...)
+		}
+	}
+	if len(out) == 0 {
+		return ok("%s, all the agent's", terminal.Count(len(wanted), "port"))
+	}
+	return out
+}
+
+// whoAnswers is the process of the agent: the one that has the HTTP port, since the agent has answered there; 0: not known.
+func whoAnswers(wanted []port, all []hostdns.Listener) int {
+	for _, p := range wanted {
+		if !strings.HasPrefix(p.key, "ports.http") {
+			continue
+		}
+		for _, l := range holdersOf(p, all) {
+			if l.Program != systemd && l.PID != 0 {
+				return l.PID
+			}
+		}
+	}
+	return 0
+}

@@ -1,0 +1,110 @@
+package remote
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/pkg/restartstate"
+)
+
+// What an observer saw of a target is remembered as long as it is one: every change of the status, with its time and reason.
+func TestHistory(t *testing.T) {
+	inBubble(t, []string{"a1"}, func(b *bench) {
+		o := b.by["a1"]
+		b.do(t, externalRow("ext", catalog.CheckDefinition{})) // registered as critical
+		b.wait()
+		row := func() *catalog.Check { return b.state.Snapshot().Check("ext", "up") }
+		began := time.Now()
+		s, ok := o.Standing(row())
+		if !ok || s.Status != catalog.Critical || !s.OrBefore || s.Transitions != nil {
+			t.Errorf("before the first look: %+v, %v", s, ok)
+		}
+		report := func(s catalog.Status, output string) {
+			b.pass(time.Minute)
+			if err := o.Report(b.probers["a1"].watched()[0], s, output, time.Now()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		report(catalog.Passing, "connected")
+		report(catalog.Passing, "connected again")
+		report(catalog.Critical, "refused\nby all")
+		o.Blind(b.probers["a1"].watched()[0], "not allowed")
+		if s, _ = o.Standing(row()); s.Status != "" || s.Output != "not allowed" || len(s.Transitions) != 2 {
+			t.Errorf("while it cannot look: %+v", s)
+		}
+		report(catalog.Critical, "refused")
+		s, ok = o.Standing(row())
+		want := []catalog.Transition{
+			{At: began.Add(time.Minute), From: catalog.Critical, To: catalog.Passing, Reason: "connected"},
+			{At: began.Add(3 * time.Minute), From: catalog.Passing, To: catalog.Critical, Reason: "refused"},
+		}
+		if !ok || len(s.Transitions) != 2 || s.OrBefore || !s.Since.Equal(want[1].At) || s.Status != catalog.Critical || s.Output != "refused" {
+			t.Fatalf("%+v", s)
+		}
+		for i, w := range want {
+			if got := s.Transitions[i]; !got.At.Equal(w.At) || got.From != w.From || got.To != w.To || got.Reason != w.Reason {
+				t.Errorf("transition %d: %+v, want %+v", i, got, w)
+			}
+		}
+		for range 3 * catalog.KeptTransitions {
+			report(catalog.Passing, "")
+			report(catalog.Critical, "")
+		}
+		if s, _ = o.Standing(row()); len(s.Transitions) != catalog.KeptTransitions {
+			t.Errorf("%d transitions are kept", len(s.Transitions))
+		}
+
+		old := row()
+		b.do(t, &catalog.Deregister{Node: "ext"})
+		b.wait()
+		if s, ok := o.Standing(old); ok || len(o.pasts) != 0 {
+			t.Errorf("of what is no target any more: %+v, %d pasts", s, len(o.pasts))
+		}
+	})
+}
+
+// TestPastOutlivesTheAgent restarts an observer whose target is critical and to be removed.
+func TestPastOutlivesTheAgent(t *testing.T) {
+	inBubble(t, []string{"a1"}, func(b *bench) {
+		b.stop["a1"]()
+		dir := t.TempDir()
+		restart := func() *restartstate.Journal {
+			j, err := restartstate.Open(dir, "boot1", slog.New(slog.DiscardHandler))
+			if err != nil {
+				t.Fatal(err)
+			}
+			b.journal = j
+			b.start("a1")
+			b.wait()
+			return j
+		}
+		j := restart()
+		b.do(t, externalRow("ext", catalog.CheckDefinition{DeregisterCriticalServiceAfter: 10 * time.Minute}))
+		b.wait()
+		b.see("a1", "ext", catalog.Passing)
+		b.see("a1", "ext", catalog.Critical)
+		failed := time.Now()
+		for range 9 {
+			b.pass(time.Minute)
+			b.stop["a1"]()
+			j.Close()
+			j = restart()
+		}
+		row := b.state.Snapshot().Check("ext", "up")
+		if row == nil {
+			t.Fatal("removed too early")
+		}
+		if s, _ := b.by["a1"].Standing(row); len(s.Transitions) != 2 || s.OrBefore || failed.Sub(s.Since) > time.Second {
+			t.Errorf("after the restarts: %+v", s)
+		}
+		b.pass(time.Minute + 2*time.Second)
+		if b.state.Snapshot().Check("ext", "up") != nil {
+			t.Error("the time before a restart does not count")
+		}
+		b.stop["a1"]()
+		b.stop["a1"] = func() {}
+		j.Close()
+	})
+}

@@ -1,0 +1,32 @@
+package remote
+
+import (
+	"slices"
+
+	"muster/catalog"
+)
+
+// permit returns why the servers would refuse a command, and keeps the first such error for the log.
+func (o *Observer) permit(snap *catalog.Snapshot, c catalog.Command) error {
+	if o.cfg.Permit == nil {
+		return nil
+	}
+	err := o.cfg.Permit(snap, c)
+	if o.refusal == nil {
+		o.refusal = err
+	}
+	return err
+}
+
+// permitted leaves out the commands that the servers would refuse. One of them fails its whole batch.
+func (o *Observer) permitted(snap *catalog.Snapshot, commands []catalog.Command) []catalog.Command {
+	return slices.DeleteFunc(commands, func(c catalog.Command) bool { return o.permit(snap, c) != nil })
+}
+
+// logRefusal warns when refusals begin. Call it at the end of each look.
+func (o *Observer) logRefusal() {
+	if o.refusal != nil && !o.refused {
+		o.cfg.Logger.Warn("the agent's token lacks a permission for external probes; some results are not recorded", "error", o.refusal)
+	}
+	o.refusal, o.refused = nil, o.refusal != nil
+}
