@@ -1,0 +1,27 @@
+package notify
+
+import "testing"
+
+func TestNotifyWakesEarlierWaitersOnly(t *testing.T) {
+	closed := func(ch <-chan struct{}) bool {
+		select {
+		case <-ch:
+			return true
+		default:
+			return false
+		}
+	}
+	var n Notifier
+	n.Notify()
+	first, second := n.Changed(), n.Changed()
+	if closed(first) {
+		t.Error("an earlier Notify woke a later waiter")
+	}
+	n.Notify()
+	if !closed(first) || !closed(second) {
+		t.Error("Notify did not wake every waiter")
+	}
+	if closed(n.Changed()) {
+		t.Error("the channel after a Notify is closed")
+	}
+}
