@@ -7,8 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"muster/consensus/socket"
 )
 
 // conn is a connection the mux knows of until it is closed.
@@ -25,7 +23,6 @@ type conn struct {
 }
 
 func newConn(raw net.Conn, m *Mux) *conn {
-	raw = socket.Stream(raw)
 	return &conn{Conn: raw, raw: raw, mux: m}
 }
 
