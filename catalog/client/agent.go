@@ -10,41 +10,41 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // Self returns what the agent tells of itself.
-func (c *Client) Self(ctx context.Context) (*httpapi.AgentSelf, error) {
-	return get[*httpapi.AgentSelf](ctx, c, "/v1/agent/self", "", nil)
+func (c *Client) Self(ctx context.Context) (*api.AgentSelf, error) {
+	return get[*api.AgentSelf](ctx, c, "/v1/agent/self", "", nil)
 }
 
 // Host returns what the machine is like that the agent runs on.
-func (c *Client) Host(ctx context.Context) (*httpapi.AgentHost, error) {
-	return get[*httpapi.AgentHost](ctx, c, "/v1/agent/host", "", nil)
+func (c *Client) Host(ctx context.Context) (*api.AgentHost, error) {
+	return get[*api.AgentHost](ctx, c, "/v1/agent/host", "", nil)
 }
 
 // AgentServices returns the instances registered at this agent by id.
-func (c *Client) AgentServices(ctx context.Context, q Query) (map[string]httpapi.AgentService, error) {
-	return get[map[string]httpapi.AgentService](ctx, c, "/v1/agent/services", "", q.values())
+func (c *Client) AgentServices(ctx context.Context, q Query) (map[string]api.AgentService, error) {
+	return get[map[string]api.AgentService](ctx, c, "/v1/agent/services", "", q.values())
 }
 
 // AgentChecks returns the checks registered at this agent by id.
-func (c *Client) AgentChecks(ctx context.Context, q Query) (map[string]httpapi.HealthCheck, error) {
-	return get[map[string]httpapi.HealthCheck](ctx, c, "/v1/agent/checks", "", q.values())
+func (c *Client) AgentChecks(ctx context.Context, q Query) (map[string]api.HealthCheck, error) {
+	return get[map[string]api.HealthCheck](ctx, c, "/v1/agent/checks", "", q.values())
 }
 
 // AgentStandings returns what the agent itself knows of its checks, in the order of their ids.
-func (c *Client) AgentStandings(ctx context.Context, filter string) ([]httpapi.CheckStanding, error) {
+func (c *Client) AgentStandings(ctx context.Context, filter string) ([]api.CheckStanding, error) {
 	query := url.Values{}
 	if filter != "" {
 		query.Set("filter", filter)
 	}
-	return get[[]httpapi.CheckStanding](ctx, c, "/v1/agent/checks/standing", "", query)
+	return get[[]api.CheckStanding](ctx, c, "/v1/agent/checks/standing", "", query)
 }
 
 // Sources returns where the agent's services come from, and how that stands.
-func (c *Client) Sources(ctx context.Context) ([]httpapi.AgentSource, error) {
-	return get[[]httpapi.AgentSource](ctx, c, "/v1/agent/sources", "", nil)
+func (c *Client) Sources(ctx context.Context) ([]api.AgentSource, error) {
+	return get[[]api.AgentSource](ctx, c, "/v1/agent/sources", "", nil)
 }
 
 func (c *Client) put(ctx context.Context, path, name string, query url.Values, body []byte) (string, error) {
@@ -87,7 +87,7 @@ func (c *Client) Drain(ctx context.Context, serviceID, reason string) (wait time
 	if reason != "" {
 		query.Set("reason", reason)
 	}
-	var out httpapi.Drained
+	var out api.Drained
 	call := apiCall{method: http.MethodPut, path: "/v1/agent/drain", query: query}
 	if err := c.decode(ctx, call, &out); err != nil {
 		return 0, err

@@ -5,13 +5,13 @@ import (
 	"net/http"
 	"net/url"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // NodeServices is a node with its instances by id.
 type NodeServices struct {
-	Node     *httpapi.Node
-	Services map[string]httpapi.NodeService
+	Node     *api.Node
+	Services map[string]api.NodeService
 }
 
 // get reads path and the name behind it.
@@ -27,22 +27,22 @@ func (c *Client) Datacenters(ctx context.Context, q Query) ([]string, error) {
 }
 
 // Nodes returns the nodes of the catalog.
-func (c *Client) Nodes(ctx context.Context, q Query) ([]httpapi.Node, error) {
-	return get[[]httpapi.Node](ctx, c, "/v1/catalog/nodes", "", q.values())
+func (c *Client) Nodes(ctx context.Context, q Query) ([]api.Node, error) {
+	return get[[]api.Node](ctx, c, "/v1/catalog/nodes", "", q.values())
 }
 
 // NodesOf returns the nodes that carry an instance of a service, each once and without its indexes.
-func (c *Client) NodesOf(ctx context.Context, service string, q Query) ([]httpapi.Node, error) {
-	rows, err := get[[]httpapi.CatalogService](ctx, c, "/v1/catalog/service/", service, q.values())
+func (c *Client) NodesOf(ctx context.Context, service string, q Query) ([]api.Node, error) {
+	rows, err := get[[]api.CatalogService](ctx, c, "/v1/catalog/service/", service, q.values())
 	if err != nil {
 		return nil, err
 	}
-	out := []httpapi.Node{}
+	out := []api.Node{}
 	seen := map[string]bool{}
 	for _, r := range rows {
 		if !seen[r.Node] {
 			seen[r.Node] = true
-			out = append(out, httpapi.Node{
+			out = append(out, api.Node{
 				ID: r.ID, Node: r.Node, Address: r.Address, Datacenter: r.Datacenter,
 				TaggedAddresses: r.TaggedAddresses, Meta: r.NodeMeta,
 			})
@@ -67,12 +67,12 @@ func (c *Client) NodeServices(ctx context.Context, node string, q Query) (*NodeS
 }
 
 // Health returns the instances of a service; with passing those alone that no check speaks against.
-func (c *Client) Health(ctx context.Context, service string, passing bool, q Query) ([]httpapi.ServiceEntry, error) {
+func (c *Client) Health(ctx context.Context, service string, passing bool, q Query) ([]api.ServiceEntry, error) {
 	query := q.values()
 	if passing {
 		query.Set("passing", "")
 	}
-	return get[[]httpapi.ServiceEntry](ctx, c, "/v1/health/service/", service, query)
+	return get[[]api.ServiceEntry](ctx, c, "/v1/health/service/", service, query)
 }
 
 // Leader returns the raft leader as host:port, empty when none is known.

@@ -13,12 +13,12 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 const (
 	// maxSilence is how long a stream of changes may be silent: three of the beats it has when nothing changes.
-	maxSilence = 3 * httpapi.EventHeartbeat
+	maxSilence = 3 * api.EventHeartbeat
 	// maxMessage bounds one message.
 	maxMessage = 64 << 20
 )
@@ -41,12 +41,12 @@ type Change struct {
 	// At is where to go on when the stream breaks. Without an index: where it was.
 	At Place
 	// Change is what has changed; nil unless the event is "change".
-	Change *httpapi.CatalogChange
+	Change *api.CatalogChange
 }
 
 // NodeInfos returns all nodes with all that is on them.
-func (c *Client) NodeInfos(ctx context.Context, q Query) ([]httpapi.NodeInfo, error) {
-	return get[[]httpapi.NodeInfo](ctx, c, "/v1/internal/ui/nodes", "", q.values())
+func (c *Client) NodeInfos(ctx context.Context, q Query) ([]api.NodeInfo, error) {
+	return get[[]api.NodeInfo](ctx, c, "/v1/internal/ui/nodes", "", q.values())
 }
 
 // Changes follows the changes of nodes, services and checks behind a place, with none from now on, and
@@ -106,7 +106,7 @@ func (m *Change) line(line []byte) (err error) {
 		m.Event = value
 	case "data":
 		if m.Event == "change" {
-			m.Change = &httpapi.CatalogChange{}
+			m.Change = &api.CatalogChange{}
 			err = json.Unmarshal([]byte(value), m.Change)
 			m.At.Lineage = m.Change.Lineage
 		} else {

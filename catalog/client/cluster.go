@@ -4,15 +4,15 @@ import (
 	"context"
 	"net/url"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // Members returns the members the agent knows of, of the WAN pool when wan is set,
 // that a go-bexpr filter keeps; an empty one keeps all.
-func (c *Client) Members(ctx context.Context, wan bool, filter string) ([]httpapi.AgentMember, error) {
+func (c *Client) Members(ctx context.Context, wan bool, filter string) ([]api.AgentMember, error) {
 	query := Query{Filter: filter}.values()
 	setFlag(query, "wan", wan)
-	return get[[]httpapi.AgentMember](ctx, c, "/v1/agent/members", "", query)
+	return get[[]api.AgentMember](ctx, c, "/v1/agent/members", "", query)
 }
 
 // Join makes the agent known to the cluster of a member, with wan to another datacenter.

@@ -7,16 +7,16 @@ import (
 	"net/http"
 	"net/url"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // DNSKeys returns the keys for dynamic updates and zone transfers, without their secrets.
-func (c *Client) DNSKeys(ctx context.Context, q Query) ([]httpapi.DNSKey, error) {
-	return get[[]httpapi.DNSKey](ctx, c, "/v1/dns/keys", "", q.values())
+func (c *Client) DNSKeys(ctx context.Context, q Query) ([]api.DNSKey, error) {
+	return get[[]api.DNSKey](ctx, c, "/v1/dns/keys", "", q.values())
 }
 
 // SetDNSKey makes a key, or with update changes one. A new key comes back with its secret, for the only time.
-func (c *Client) SetDNSKey(ctx context.Context, key httpapi.DNSKey, update bool, datacenter string) (out httpapi.DNSKey, err error) {
+func (c *Client) SetDNSKey(ctx context.Context, key api.DNSKey, update bool, datacenter string) (out api.DNSKey, err error) {
 	body, err := json.Marshal(key)
 	if err != nil {
 		return out, fmt.Errorf("encode key: %w", err)
@@ -44,8 +44,8 @@ type DNSRecords struct {
 }
 
 // DNSRecords returns records of dynamic updates.
-func (c *Client) DNSRecords(ctx context.Context, which DNSRecords, q Query) ([]httpapi.DNSRecord, error) {
-	return get[[]httpapi.DNSRecord](ctx, c, "/v1/dns/records", "", which.add(q))
+func (c *Client) DNSRecords(ctx context.Context, which DNSRecords, q Query) ([]api.DNSRecord, error) {
+	return get[[]api.DNSRecord](ctx, c, "/v1/dns/records", "", which.add(q))
 }
 
 // DeleteDNSRecords deletes records and returns how many.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/catalog/zonekeys"
 )
 
@@ -17,8 +17,8 @@ const (
 )
 
 // DNSSEC returns how the DNS zones are signed.
-func (c *Client) DNSSEC(ctx context.Context, q Query) (*httpapi.DNSSEC, error) {
-	return get[*httpapi.DNSSEC](ctx, c, dnssecPath, "", q.values())
+func (c *Client) DNSSEC(ctx context.Context, q Query) (*api.DNSSEC, error) {
+	return get[*api.DNSSEC](ctx, c, dnssecPath, "", q.values())
 }
 
 // EnableDNSSEC has the zones signed with a new key. A hold-down time of 0 is the usual one.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // Event is an event to fire, and whom it means. Filters are regular expressions; empty: any.
@@ -19,14 +19,14 @@ type Event struct {
 }
 
 // FireEvent fires an event and returns it, with its id.
-func (c *Client) FireEvent(ctx context.Context, e Event) (*httpapi.Event, error) {
+func (c *Client) FireEvent(ctx context.Context, e Event) (*api.Event, error) {
 	query := url.Values{}
 	for param, value := range map[string]string{"node": e.Node, "service": e.Service, "tag": e.Tag, "dc": e.Datacenter} {
 		if value != "" {
 			query.Set(param, value)
 		}
 	}
-	out := &httpapi.Event{}
+	out := &api.Event{}
 	err := c.decode(ctx, apiCall{method: http.MethodPut, path: "/v1/event/fire/", name: e.Name, query: query, body: e.Payload}, out)
 	return out, err
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"net/url"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // Explain returns what the agent's DNS server answers to a question, and why. With an
 // empty type it asks for A.
-func (c *Client) Explain(ctx context.Context, name, qtype string, tcp bool) (*httpapi.Explanation, error) {
+func (c *Client) Explain(ctx context.Context, name, qtype string, tcp bool) (*api.Explanation, error) {
 	query := url.Values{"name": {name}}
 	if qtype != "" {
 		query.Set("type", qtype)
@@ -17,5 +17,5 @@ func (c *Client) Explain(ctx context.Context, name, qtype string, tcp bool) (*ht
 	if tcp {
 		query.Set("tcp", "")
 	}
-	return get[*httpapi.Explanation](ctx, c, "/v1/dns/explain", "", query)
+	return get[*api.Explanation](ctx, c, "/v1/dns/explain", "", query)
 }

@@ -3,19 +3,20 @@ package client
 import (
 	"testing"
 
+	"muster/catalog/api"
 	"muster/catalog/httpapi"
 )
 
 // echo is a DNS server that tells what it was asked.
 type echo struct{}
 
-func (echo) Explain(name, qtype string, tcp bool) (httpapi.Explanation, error) {
-	return httpapi.Explanation{Name: name, Type: qtype, TCP: tcp}, nil
+func (echo) Explain(name, qtype string, tcp bool) (api.Explanation, error) {
+	return api.Explanation{Name: name, Type: qtype, TCP: tcp}, nil
 }
 
 func TestExplain(t *testing.T) {
 	c := newAgent(t, func(d *httpapi.Deps) { d.DNS = echo{} }).client()
-	for _, want := range []httpapi.Explanation{{Name: "a b&c", Type: "A"}, {Name: "x.", Type: "srv", TCP: true}} {
+	for _, want := range []api.Explanation{{Name: "a b&c", Type: "A"}, {Name: "x.", Type: "srv", TCP: true}} {
 		got, err := c.Explain(t.Context(), want.Name, want.Type, want.TCP)
 		if err != nil || got.Name != want.Name || got.Type != want.Type || got.TCP != want.TCP {
 			t.Errorf("got %+v, %v, want %+v", got, err, want)

@@ -6,16 +6,16 @@ import (
 	"slices"
 	"strings"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // Histories groups the servers that are alive by the data that they hold, the largest group first. More than one group means
 // that servers answer differently. Servers that have no data yet are left out.
-func Histories(members []httpapi.AgentMember) []HistoryGroup {
+func Histories(members []api.AgentMember) []HistoryGroup {
 	var groups []HistoryGroup
 	for _, m := range members {
 		id := m.Tags["history"]
-		if id == "" || httpapi.MemberStatus(m.Status) != httpapi.MemberAlive {
+		if id == "" || api.MemberStatus(m.Status) != api.MemberAlive {
 			continue
 		}
 		i := slices.IndexFunc(groups, func(g HistoryGroup) bool { return g.ID == id })

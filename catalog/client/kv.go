@@ -6,14 +6,14 @@ import (
 	"net/url"
 	"strconv"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 const kvPath = "/v1/kv/"
 
 // Key returns one key; [IsNotFound] tells of the error when there is none.
-func (c *Client) Key(ctx context.Context, key string, q Query) (*httpapi.Pair, error) {
-	var pairs []httpapi.Pair
+func (c *Client) Key(ctx context.Context, key string, q Query) (*api.Pair, error) {
+	var pairs []api.Pair
 	call := apiCall{method: http.MethodGet, path: kvPath, key: key, query: q.values()}
 	if err := c.decode(ctx, call, &pairs); err != nil {
 		return nil, err
@@ -25,8 +25,8 @@ func (c *Client) Key(ctx context.Context, key string, q Query) (*httpapi.Pair, e
 }
 
 // Keys returns every key that begins with prefix, in order; none is no error.
-func (c *Client) Keys(ctx context.Context, prefix string, q Query) ([]httpapi.Pair, error) {
-	pairs := []httpapi.Pair{}
+func (c *Client) Keys(ctx context.Context, prefix string, q Query) ([]api.Pair, error) {
+	pairs := []api.Pair{}
 	query := q.values()
 	query.Set("recurse", "")
 	err := c.decode(ctx, apiCall{method: http.MethodGet, path: kvPath, key: prefix, query: query}, &pairs)

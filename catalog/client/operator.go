@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 const (
@@ -17,8 +17,8 @@ const (
 )
 
 // RaftConfiguration returns who takes part in raft.
-func (c *Client) RaftConfiguration(ctx context.Context, q Query) (*httpapi.RaftConfiguration, error) {
-	return get[*httpapi.RaftConfiguration](ctx, c, "/v1/operator/raft/configuration", "", q.values())
+func (c *Client) RaftConfiguration(ctx context.Context, q Query) (*api.RaftConfiguration, error) {
+	return get[*api.RaftConfiguration](ctx, c, "/v1/operator/raft/configuration", "", q.values())
 }
 
 // RemoveRaftPeerByID takes the server with an id out of the raft configuration. An
@@ -45,7 +45,7 @@ func (c *Client) TransferLeader(ctx context.Context, id, datacenter string) erro
 	if id != "" {
 		query.Set("id", id)
 	}
-	var out httpapi.RaftTransfer
+	var out api.RaftTransfer
 	err := c.decode(ctx, apiCall{method: http.MethodPost, path: "/v1/operator/raft/transfer-leader", query: query}, &out)
 	if err == nil && !out.Success {
 		err = fmt.Errorf("the leader did not hand over; nothing has changed, try again")
@@ -54,13 +54,13 @@ func (c *Client) TransferLeader(ctx context.Context, id, datacenter string) erro
 }
 
 // AutopilotConfig returns how the leader looks after the servers.
-func (c *Client) AutopilotConfig(ctx context.Context, q Query) (*httpapi.AutopilotConfig, error) {
-	return get[*httpapi.AutopilotConfig](ctx, c, autopilotPath, "", q.values())
+func (c *Client) AutopilotConfig(ctx context.Context, q Query) (*api.AutopilotConfig, error) {
+	return get[*api.AutopilotConfig](ctx, c, autopilotPath, "", q.values())
 }
 
 // SetAutopilotConfig replaces the settings unless somebody else has since they were
 // read; false means that they have.
-func (c *Client) SetAutopilotConfig(ctx context.Context, cfg *httpapi.AutopilotConfig, datacenter string) (bool, error) {
+func (c *Client) SetAutopilotConfig(ctx context.Context, cfg *api.AutopilotConfig, datacenter string) (bool, error) {
 	body, err := json.Marshal(cfg)
 	if err != nil {
 		return false, fmt.Errorf("encode autopilot settings: %w", err)
@@ -73,8 +73,8 @@ func (c *Client) SetAutopilotConfig(ctx context.Context, cfg *httpapi.AutopilotC
 }
 
 // AutopilotHealth returns the health of the servers; that some are ill is no error.
-func (c *Client) AutopilotHealth(ctx context.Context, q Query) (*httpapi.AutopilotHealth, error) {
-	var out httpapi.AutopilotHealth
+func (c *Client) AutopilotHealth(ctx context.Context, q Query) (*api.AutopilotHealth, error) {
+	var out api.AutopilotHealth
 	err := c.decode(ctx, apiCall{
 		method: http.MethodGet, path: "/v1/operator/autopilot/health", query: q.values(), also: http.StatusTooManyRequests,
 	}, &out)
@@ -82,19 +82,19 @@ func (c *Client) AutopilotHealth(ctx context.Context, q Query) (*httpapi.Autopil
 }
 
 // AutopilotState returns the servers and what the leader knows of each.
-func (c *Client) AutopilotState(ctx context.Context, q Query) (*httpapi.AutopilotState, error) {
-	return get[*httpapi.AutopilotState](ctx, c, "/v1/operator/autopilot/state", "", q.values())
+func (c *Client) AutopilotState(ctx context.Context, q Query) (*api.AutopilotState, error) {
+	return get[*api.AutopilotState](ctx, c, "/v1/operator/autopilot/state", "", q.values())
 }
 
 // Usage returns the size of a datacenter by its name.
-func (c *Client) Usage(ctx context.Context, q Query) (*httpapi.Usage, error) {
-	return get[*httpapi.Usage](ctx, c, "/v1/operator/usage", "", q.values())
+func (c *Client) Usage(ctx context.Context, q Query) (*api.Usage, error) {
+	return get[*api.Usage](ctx, c, "/v1/operator/usage", "", q.values())
 }
 
 // Brakes returns the services of which failing instances are kept in answers, or
 // would be had no operator lifted their brakes.
-func (c *Client) Brakes(ctx context.Context, q Query) ([]httpapi.Brake, error) {
-	return get[[]httpapi.Brake](ctx, c, "/v1/operator/brakes", "", q.values())
+func (c *Client) Brakes(ctx context.Context, q Query) ([]api.Brake, error) {
+	return get[[]api.Brake](ctx, c, "/v1/operator/brakes", "", q.values())
 }
 
 // LiftBrake has answers leave out the failing instances of a braked service.
@@ -106,8 +106,8 @@ func (c *Client) LiftBrake(ctx context.Context, service, datacenter string) erro
 }
 
 // DatacenterStates returns all datacenters as a server knows them, its own first, then the nearest.
-func (c *Client) DatacenterStates(ctx context.Context, q Query) ([]httpapi.Datacenter, error) {
-	return get[[]httpapi.Datacenter](ctx, c, "/v1/operator/datacenters", "", q.values())
+func (c *Client) DatacenterStates(ctx context.Context, q Query) ([]api.Datacenter, error) {
+	return get[[]api.Datacenter](ctx, c, "/v1/operator/datacenters", "", q.values())
 }
 
 // SetDatacenterMaintenance takes a datacenter out of failover, or puts it back, for the datacenter of a Query.
@@ -146,8 +146,8 @@ func (k KeyringOptions) values() url.Values {
 }
 
 // GossipKeys tells how the gossip keys are spread over the members of each pool.
-func (c *Client) GossipKeys(ctx context.Context, k KeyringOptions) ([]httpapi.Keyring, error) {
-	return get[[]httpapi.Keyring](ctx, c, keyringPath, "", k.values())
+func (c *Client) GossipKeys(ctx context.Context, k KeyringOptions) ([]api.Keyring, error) {
+	return get[[]api.Keyring](ctx, c, keyringPath, "", k.values())
 }
 
 const keyringPath = "/v1/operator/keyring"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 const snapshotPath = "/v1/snapshot"
@@ -65,7 +65,7 @@ func (c *Client) patient() (by *http.Client, done func()) {
 		return by, func() {}
 	}
 	t = t.Clone()
-	t.ResponseHeaderTimeout = httpapi.RestoreTimeout + httpapi.RestoreTimeout/2 // beside the restore there is the verifying
+	t.ResponseHeaderTimeout = api.RestoreTimeout + api.RestoreTimeout/2 // beside the restore there is the verifying
 	t.ExpectContinueTimeout = continueTimeout
 	by.Transport = t
 	return by, t.CloseIdleConnections

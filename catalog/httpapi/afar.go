@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 // afarHeader asks the servers of another datacenter for addresses as they are seen from outside.
@@ -29,46 +30,46 @@ func (s *Server) asksFromAfar(q *request) bool {
 // fromAfar replaces the addresses of nodes and instances in an answer by those that other datacenters reach them at.
 func fromAfar(value any) {
 	switch v := value.(type) {
-	case []*Node:
+	case []*api.Node:
 		for _, n := range v {
-			n.fromAfar()
+			translateNode(n)
 		}
-	case []*CatalogService:
+	case []*api.CatalogService:
 		for _, c := range v {
 			if wan := c.TaggedAddresses["wan"]; wan != "" {
 				c.Address = wan
 			}
 			c.ServiceAddress, c.ServicePort = serviceFromAfar(c.ServiceAddress, c.ServicePort, c.ServiceTaggedAddresses)
 		}
-	case []*ServiceEntry:
+	case []*api.ServiceEntry:
 		for _, e := range v {
-			e.Node.fromAfar()
-			e.Service.fromAfar()
+			translateNode(e.Node)
+			translateService(e.Service)
 		}
-	case *NodeServices:
-		v.Node.fromAfar()
+	case *api.NodeServices:
+		translateNode(v.Node)
 		for _, i := range v.Services {
-			i.fromAfar()
+			translateService(i)
 		}
-	case *NodeServiceList:
-		v.Node.fromAfar()
+	case *api.NodeServiceList:
+		translateNode(v.Node)
 		for _, i := range v.Services {
-			i.fromAfar()
+			translateService(i)
 		}
 	}
 }
 
-func (n *Node) fromAfar() {
+func translateNode(n *api.Node) {
 	if n != nil && n.TaggedAddresses["wan"] != "" {
 		n.Address = n.TaggedAddresses["wan"]
 	}
 }
 
-func (i *NodeService) fromAfar() {
+func translateService(i *api.NodeService) {
 	i.Address, i.Port = serviceFromAfar(i.Address, i.Port, i.TaggedAddresses)
 }
 
-func serviceFromAfar(address string, port int, tagged map[string]ServiceAddress) (string, int) {
+func serviceFromAfar(address string, port int, tagged map[string]api.ServiceAddress) (string, int) {
 	seen := (&catalog.Instance{Address: address, Port: port, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": catalog.ServiceAddress(tagged["wan"])}}).FromAfar()
 	return seen.Address, seen.Port
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 // Registrations is what this node itself registered. All methods are safe for
@@ -72,28 +73,7 @@ type Self struct {
 	// left, ...); others, such as view and tls, are muster's own.
 	Stats map[string]map[string]string
 	// Datacenters are the others, by name.
-	Datacenters map[string]OtherDatacenter
-}
-
-// MemberStatus is what an agent is to its peers; the numbers are what Consul's clients know.
-type MemberStatus int
-
-// The statuses of a member.
-const (
-	MemberNone MemberStatus = iota
-	MemberAlive
-	MemberLeaving
-	MemberLeft
-	MemberFailed
-)
-
-// String is the status's name in Consul's commands, "unknown" for what is none.
-func (m MemberStatus) String() string {
-	names := [...]string{"none", "alive", "leaving", "left", "failed"}
-	if m < 0 || int(m) >= len(names) {
-		return "unknown"
-	}
-	return names[m]
+	Datacenters map[string]api.OtherDatacenter
 }
 
 // Member is one agent as gossip, or a lone agent itself, knows it.
@@ -101,7 +81,7 @@ type Member struct {
 	Name    string
 	Address string // without port
 	Port    uint16 // gossip port
-	Status  MemberStatus
+	Status  api.MemberStatus
 	Version string            // the member's own
 	Tags    map[string]string // "role", "dc", "id", ... as Consul names them
 }

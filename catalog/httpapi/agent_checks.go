@@ -1,6 +1,9 @@
 package httpapi
 
-import "muster/catalog/httpapi/filter"
+import (
+	"muster/catalog/api"
+	"muster/catalog/httpapi/filter"
+)
 
 // agentChecks maps the id of each registered check to it and its last verdict. It waits with ?hash.
 func (s *Server) agentChecks(r *request) (answer, error) {
@@ -13,7 +16,7 @@ func (s *Server) agentChecks(r *request) (answer, error) {
 		if err != nil {
 			return local{}, err
 		}
-		out := make(map[string]*HealthCheck, len(checks))
+		out := make(map[string]*api.HealthCheck, len(checks))
 		for _, check := range checks {
 			out[check.CheckID] = check
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/metrics"
 )
 
@@ -120,11 +121,11 @@ func (a *fakeAgent) Self() Self {
 
 func (a *fakeAgent) Members(wan bool) ([]Member, error) {
 	if wan {
-		return []Member{{Name: "n1.dc1", Address: "127.0.0.1", Port: 8302, Status: MemberAlive, Tags: map[string]string{"role": "consul", "dc": "dc1"}}}, nil
+		return []Member{{Name: "n1.dc1", Address: "127.0.0.1", Port: 8302, Status: api.MemberAlive, Tags: map[string]string{"role": "consul", "dc": "dc1"}}}, nil
 	}
 	return []Member{
-		{Name: "n1", Address: "127.0.0.1", Port: 8301, Status: MemberAlive, Tags: map[string]string{"role": "consul", "dc": "dc1"}},
-		{Name: "c1", Address: "127.0.0.2", Port: 8301, Status: MemberFailed, Tags: map[string]string{"role": "node", "dc": "dc1"}},
+		{Name: "n1", Address: "127.0.0.1", Port: 8301, Status: api.MemberAlive, Tags: map[string]string{"role": "consul", "dc": "dc1"}},
+		{Name: "c1", Address: "127.0.0.2", Port: 8301, Status: api.MemberFailed, Tags: map[string]string{"role": "node", "dc": "dc1"}},
 	}, nil
 }
 

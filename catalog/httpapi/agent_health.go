@@ -6,14 +6,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 )
-
-// AgentHealth is an instance of this agent with all its health depends on.
-type AgentHealth struct {
-	AggregatedStatus string // passing, warning, critical or maintenance
-	Service          *AgentService
-	Checks           []*HealthCheck // of the node, then of the instance
-}
 
 // checksFor picks the checks that an instance's health depends on: of the node, then its own.
 func checksFor(i *catalog.Instance, checks []*catalog.Check) []*catalog.Check {
@@ -29,8 +23,8 @@ func checksFor(i *catalog.Instance, checks []*catalog.Check) []*catalog.Check {
 }
 
 // shapeHealth counts all checks, and shows those that the caller may read.
-func (s *Server) shapeHealth(r *request, i *catalog.Instance, checks []*catalog.Check) AgentHealth {
-	return AgentHealth{
+func (s *Server) shapeHealth(r *request, i *catalog.Instance, checks []*catalog.Check) api.AgentHealth {
+	return api.AgentHealth{
 		AggregatedStatus: string(catalog.Worst(checks)),
 		Service:          s.shapeAgentService(i),
 		Checks:           each(sift(s, r, checks, r.readsCheck), shapeCheck),
@@ -46,7 +40,7 @@ func (s *Server) agentHealthByID(r *request) (answer, error) {
 	}
 	i := s.registered(id)
 	if i == nil {
-		unknown := AgentHealth{AggregatedStatus: string(catalog.Critical), Checks: []*HealthCheck{}}
+		unknown := api.AgentHealth{AggregatedStatus: string(catalog.Critical), Checks: []*api.HealthCheck{}}
 		return sayHealth(r, http.StatusNotFound, unknown, fmt.Sprintf("ServiceId %s not found", oneLine(id)))
 	}
 	if err := s.refused(r, r.readsInstance(i)); err != nil {
@@ -68,7 +62,7 @@ func (s *Server) agentHealthByName(r *request) (answer, error) {
 		return answer{}, err
 	}
 	registered := s.deps.Registrations.Checks()
-	found := []AgentHealth{}
+	found := []api.AgentHealth{}
 	var all []*catalog.Check
 	for _, i := range s.deps.Registrations.Instances() {
 		if !catalog.EqualFold(i.Name, name) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 func (s *Server) agentNodeMaintenance(r *request) (answer, error) {
@@ -48,12 +49,6 @@ func (s *Server) setMaintenance(r *request, serviceID string) (answer, error) {
 	return answer{}, s.deps.Registrations.SetMaintenance(serviceID, on, r.query.Get("reason"), lasts)
 }
 
-// Drained is what follows from a drain.
-type Drained struct {
-	// Wait is how long answers that still name what was drained may be held by those who got them, as a Go duration.
-	Wait string
-}
-
 // agentDrain takes the node, or ?service, out of answers for good or until the agent restarts.
 func (s *Server) agentDrain(r *request) (answer, error) {
 	service := r.query.Get("service")
@@ -64,5 +59,5 @@ func (s *Server) agentDrain(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return reply(Drained{Wait: wait.String()}), nil
+	return reply(api.Drained{Wait: wait.String()}), nil
 }

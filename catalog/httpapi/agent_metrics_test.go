@@ -9,11 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/catalog/api"
 	"muster/metrics"
 )
 
 // kvCounter finds what the counter of KV reads that were answered with 404 says.
-func kvCounter(t *testing.T, m *AgentMetrics) AgentSamples {
+func kvCounter(t *testing.T, m *api.AgentMetrics) api.AgentSamples {
 	t.Helper()
 	for _, c := range m.Counters {
 		if c.Name == "muster_http_requests_total" && c.Labels["route"] == "/v1/kv/{key}" && c.Labels["code"] == "404" {
@@ -21,7 +22,7 @@ func kvCounter(t *testing.T, m *AgentMetrics) AgentSamples {
 		}
 	}
 	t.Fatal("no counter of KV reads")
-	return AgentSamples{}
+	return api.AgentSamples{}
 }
 
 func TestMetricsIntervals(t *testing.T) {
@@ -116,7 +117,7 @@ func TestMetricsStream(t *testing.T) {
 			if since := time.Since(began); since != time.Duration(n+1)*metricsInterval {
 				t.Errorf("line %d after %v", n, since)
 			}
-			var m AgentMetrics
+			var m api.AgentMetrics
 			if err := json.Unmarshal([]byte(line), &m); err != nil || strings.Count(line, "\n") != 1 {
 				t.Fatalf("%v: %.200s", err, line)
 			}

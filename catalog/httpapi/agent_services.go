@@ -4,38 +4,14 @@ import (
 	"net/http"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
 )
 
-// AgentService is an instance as it was registered with this agent.
-type AgentService struct {
-	Kind              string `json:",omitempty"` // of the mesh, like SocketPath, Proxy and Connect; see meshBody
-	ID                string
-	Service           string // its name
-	Tags              []string
-	Meta              map[string]string
-	Port              int
-	Ports             []catalog.ServicePort `json:",omitempty"`
-	SocketPath        string                `json:",omitempty"`
-	Address           string
-	TaggedAddresses   map[string]ServiceAddress
-	Weights           Weights
-	Source            string `json:",omitempty"` // "file", "http", or what it was copied from
-	EnableTagOverride bool
-	DNS               *ServiceDNS       `json:",omitempty"`
-	Locality          *catalog.Locality `json:",omitempty"`
-	Guard             *ServiceGuard     `json:",omitempty"`
-	Proxy             *Proxy            `json:",omitempty"`
-	Connect           *Connect          `json:",omitempty"`
-	// ContentHash changes with any of the above. Only a single service has it.
-	ContentHash string `json:",omitempty"`
-	Datacenter  string
-}
-
-func (s *Server) shapeAgentService(i *catalog.Instance) *AgentService {
-	out := &AgentService{
+func (s *Server) shapeAgentService(i *catalog.Instance) *api.AgentService {
+	out := &api.AgentService{
 		ID: i.ID, Service: i.Name, Tags: nonNil(i.Tags), Meta: nonNilMap(i.Meta), Port: i.Port, Ports: i.Ports, Address: i.Address,
-		TaggedAddresses: shapeAddresses(i.TaggedAddresses), Weights: Weights(i.Weights),
+		TaggedAddresses: shapeAddresses(i.TaggedAddresses), Weights: api.Weights(i.Weights),
 		EnableTagOverride: i.EnableTagOverride, DNS: shapeDNS(i.DNS), Locality: i.Locality, Guard: shapeGuard(i.Guard), Datacenter: s.cfg.Datacenter,
 	}
 	if s.deps.SourceOf != nil {
@@ -44,16 +20,16 @@ func (s *Server) shapeAgentService(i *catalog.Instance) *AgentService {
 	if m := i.Mesh; m != nil {
 		out.Kind, out.SocketPath = m.Kind, m.SocketPath
 		if m.Proxy != nil {
-			out.Proxy = &Proxy{said: m.Proxy}
+			out.Proxy = new(api.NewProxy(m.Proxy))
 		}
 		if m.Connect != nil {
-			out.Connect = &Connect{said: m.Connect}
+			out.Connect = new(api.NewConnect(m.Connect))
 		}
 	}
 	return out
 }
 
-func sampleAgentService() *AgentService { return &AgentService{Tags: []string{""}} }
+func sampleAgentService() *api.AgentService { return &api.AgentService{Tags: []string{""}} }
 
 // agentServices maps the id of each registered instance to it. It waits with ?hash.
 func (s *Server) agentServices(r *request) (answer, error) {
@@ -66,7 +42,7 @@ func (s *Server) agentServices(r *request) (answer, error) {
 		if err != nil {
 			return local{}, err
 		}
-		out := make(map[string]*AgentService, len(services))
+		out := make(map[string]*api.AgentService, len(services))
 		for _, service := range services {
 			out[service.ID] = service
 		}

@@ -5,52 +5,19 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
 )
 
-// CheckStanding is a check of this agent as the agent itself knows it, which is more
-// and newer than what the catalog does. muster's own; Consul has nothing like it.
-type CheckStanding struct {
-	CheckID     string
-	Name        string
-	Type        string
-	ServiceID   string // empty: a check of the node
-	ServiceName string
-	Status      string
-	Since       time.Time // of the status
-	OrBefore    bool      // Since is when this agent began to know
-	Age         string    // of the status, a Go duration
-	Output      string
-	Notes       string
-	Interval    string // a Go duration; empty: has none
-	// Next is when it is looked at next or, of a ttl check, expires; null: not known. NextIn is
-	// the time until then, a Go duration, "0s" while it is being looked at.
-	Next   *time.Time
-	NextIn string
-	// LastHour is how often the status changed in the last hour, as far as is remembered.
-	LastHour int
-	// Listener says whether the listening socket of the target is watched: "watched", "closed", "hidden",
-	// "remote", "unavailable" or "off". Empty: not known yet, or the check has no such socket.
-	Listener string
-}
-
-// CheckTransition is one change of a check's status.
-type CheckTransition struct {
-	At     time.Time
-	From   string
-	To     string
-	Reason string // first line of the output that came with it
-}
-
 // ShapeTransitions returns transitions in the form of the API, oldest first, never nil.
-func ShapeTransitions(history []catalog.Transition) []CheckTransition {
-	return each(history, func(t catalog.Transition) CheckTransition {
-		return CheckTransition{At: t.At, From: string(t.From), To: string(t.To), Reason: t.Reason}
+func ShapeTransitions(history []catalog.Transition) []api.CheckTransition {
+	return each(history, func(t catalog.Transition) api.CheckTransition {
+		return api.CheckTransition{At: t.At, From: string(t.From), To: string(t.To), Reason: t.Reason}
 	})
 }
 
-func shapeStanding(c *catalog.Check, s *catalog.Standing, next, now time.Time) CheckStanding {
-	out := CheckStanding{
+func shapeStanding(c *catalog.Check, s *catalog.Standing, next, now time.Time) api.CheckStanding {
+	out := api.CheckStanding{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, ServiceID: c.ServiceID, ServiceName: c.ServiceName,
 		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: forPeople(now.Sub(s.Since)),
 		Output: s.Output, Notes: c.Notes, Interval: c.Interval, Listener: string(s.Listener),
@@ -75,7 +42,7 @@ func forPeople(d time.Duration) string {
 	return max(d, 0).Round(unit).String()
 }
 
-func sampleStanding() CheckStanding { return CheckStanding{Next: &time.Time{}} }
+func sampleStanding() api.CheckStanding { return api.CheckStanding{Next: &time.Time{}} }
 
 // agentStandings lists the checks of this agent in the order of their ids.
 func (s *Server) agentStandings(r *request) (answer, error) {
@@ -83,7 +50,7 @@ func (s *Server) agentStandings(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	all := []CheckStanding{}
+	all := []api.CheckStanding{}
 	now := time.Now()
 	for _, c := range sift(s, r, s.deps.Registrations.Checks(), r.readsCheck) {
 		if standing, ok := s.deps.Registrations.Standing(c.ID); ok { // else it went meanwhile

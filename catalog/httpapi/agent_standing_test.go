@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 func TestAgentStandings(t *testing.T) {
@@ -28,7 +29,7 @@ func TestAgentStandings(t *testing.T) {
 		}},
 	}
 	a.next = map[string]time.Time{"web": next}
-	var got []CheckStanding
+	var got []api.CheckStanding
 	if err := json.Unmarshal([]byte(f.get("/v1/agent/checks/standing")), &got); err != nil {
 		t.Fatal(err)
 	}
@@ -56,11 +57,11 @@ func TestAgentStandings(t *testing.T) {
 		}
 	}
 
-	var history []CheckTransition
+	var history []api.CheckTransition
 	if err := json.Unmarshal([]byte(f.get("/v1/agent/check/web/history")), &history); err != nil {
 		t.Fatal(err)
 	}
-	last := CheckTransition{At: history[len(history)-1].At, From: "warning", To: "critical", Reason: "refused"}
+	last := api.CheckTransition{At: history[len(history)-1].At, From: "warning", To: "critical", Reason: "refused"}
 	if len(history) != 3 || history[2] != last || !last.At.Equal(now.Add(-90*time.Second)) {
 		t.Errorf("history %+v", history)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 func TestAgentSelf(t *testing.T) {
@@ -57,7 +58,7 @@ func TestAgentMembers(t *testing.T) {
 	} {
 		r := f.do("GET", path, "")
 		var got []string
-		var members []AgentMember
+		var members []api.AgentMember
 		if r.status == 200 {
 			if err := json.Unmarshal([]byte(r.body), &members); err != nil {
 				t.Fatal(err)
@@ -97,7 +98,7 @@ func TestAgentHost(t *testing.T) {
 
 func TestAgentMetrics(t *testing.T) {
 	f, _ := newAgentFixture(t)
-	var m AgentMetrics
+	var m api.AgentMetrics
 	if err := json.Unmarshal([]byte(f.get("/v1/agent/metrics")), &m); err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +137,7 @@ func TestAgentLists(t *testing.T) {
 	const web1 = `{"ID":"web-1","Service":"web","Tags":["a"],"Meta":{},"Port":80,"Address":"","TaggedAddresses":{},"Weights":{"Passing":1,"Warning":1},"EnableTagOverride":false,`
 	expectJSON(t, "services", f.get("/v1/agent/services?filter=Port==80"), `{"web-1":`+web1+`"Datacenter":"dc1"}}`)
 	expectJSON(t, "service", f.get("/v1/agent/service/web-1"), web1+`"ContentHash":"`+f.do("GET", "/v1/agent/service/web-1", "").header.Get("X-Consul-ContentHash")+`","Datacenter":"dc1"}`)
-	var checks map[string]HealthCheck
+	var checks map[string]api.HealthCheck
 	if err := json.Unmarshal([]byte(f.get("/v1/agent/checks?filter=Status+!=+passing")), &checks); err != nil {
 		t.Fatal(err)
 	}

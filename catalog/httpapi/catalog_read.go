@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
 )
 
@@ -37,14 +38,14 @@ func (s *Server) catalogNodes(r *request) (answer, error) {
 	meta, near := r.nodeMeta(), s.near(r)
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
 		rows, mark := snap.Nodes()
-		nodes := []*Node{}
+		nodes := []*api.Node{}
 		for _, n := range rows {
 			if hasMeta(n, meta) {
 				nodes = append(nodes, shapeNode(n))
 			}
 		}
 		nodes, err := keep.Only(nodes)
-		sortNear(snap, near, nodes, func(n *Node) string { return n.Node })
+		sortNear(snap, near, nodes, func(n *api.Node) string { return n.Node })
 		return found{value: nodes, mark: mark}, err
 	})
 }
@@ -69,7 +70,7 @@ func (s *Server) catalogServices(r *request) (answer, error) {
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
 		_, nodes := snap.Nodes()
 		f := found{mark: snap.InstancesMark(), also: nodes}
-		rows := []*CatalogService{}
+		rows := []*api.CatalogService{}
 		for i := range snap.Instances {
 			if n := snap.Node(i.Node); hasMeta(n, meta) {
 				rows = append(rows, shapeCatalogService(n, i))
@@ -82,7 +83,7 @@ func (s *Server) catalogServices(r *request) (answer, error) {
 }
 
 // tagsByService maps each service to the tags of its instances, sorted.
-func tagsByService(rows []*CatalogService) map[string][]string {
+func tagsByService(rows []*api.CatalogService) map[string][]string {
 	out := map[string][]string{}
 	for _, row := range rows {
 		tags := append(nonNil(out[row.ServiceName]), row.ServiceTags...)
@@ -104,31 +105,25 @@ func (s *Server) catalogService(r *request) (answer, error) {
 	}
 	tags, meta, near := r.query["tag"], r.nodeMeta(), s.near(r)
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
-		rows := []*CatalogService{}
+		rows := []*api.CatalogService{}
 		for _, i := range snap.InstancesOf(service) {
 			if n := snap.Node(i.Node); hasTags(i, tags) && hasMeta(n, meta) {
 				rows = append(rows, shapeCatalogService(n, i))
 			}
 		}
 		rows, err := keep.Only(rows)
-		sortNear(snap, near, rows, func(c *CatalogService) string { return c.Node })
+		sortNear(snap, near, rows, func(c *api.CatalogService) string { return c.Node })
 		return found{value: rows, mark: snap.ServiceMark(service)}, err
 	})
 }
 
-// NodeServices is a node with its instances by id.
-type NodeServices struct {
-	Node     *Node
-	Services map[string]*NodeService
-}
-
 // catalogNode shows a node with its instances; null for an unknown one, as Consul.
 func (s *Server) catalogNode(r *request) (answer, error) {
-	return s.readNode(r, func(n *Node, services []*NodeService) any {
+	return s.readNode(r, func(n *api.Node, services []*api.NodeService) any {
 		if n == nil {
-			return (*NodeServices)(nil)
+			return (*api.NodeServices)(nil)
 		}
-		out := &NodeServices{Node: n, Services: make(map[string]*NodeService, len(services))}
+		out := &api.NodeServices{Node: n, Services: make(map[string]*api.NodeService, len(services))}
 		for _, service := range services {
 			out.Services[service.ID] = service
 		}
@@ -136,21 +131,15 @@ func (s *Server) catalogNode(r *request) (answer, error) {
 	})
 }
 
-// NodeServiceList is a node with its instances in a list.
-type NodeServiceList struct {
-	Node     *Node
-	Services []*NodeService
-}
-
 // catalogNodeServices shows the same as catalogNode with a list instead of a map.
 func (s *Server) catalogNodeServices(r *request) (answer, error) {
-	return s.readNode(r, func(n *Node, services []*NodeService) any {
-		return &NodeServiceList{Node: n, Services: services}
+	return s.readNode(r, func(n *api.Node, services []*api.NodeService) any {
+		return &api.NodeServiceList{Node: n, Services: services}
 	})
 }
 
 // readNode reads a node (nil: unknown) and those of its instances that the filter keeps.
-func (s *Server) readNode(r *request, shape func(*Node, []*NodeService) any) (answer, error) {
+func (s *Server) readNode(r *request, shape func(*api.Node, []*api.NodeService) any) (answer, error) {
 	name, err := r.name("node")
 	if err != nil {
 		return answer{}, err
@@ -160,7 +149,7 @@ func (s *Server) readNode(r *request, shape func(*Node, []*NodeService) any) (an
 		return answer{}, err
 	}
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
-		var node *Node
+		var node *api.Node
 		if n := snap.Node(name); n != nil {
 			node = shapeNode(n)
 		}

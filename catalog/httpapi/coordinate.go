@@ -1,38 +1,10 @@
 package httpapi
 
 import (
-	"time"
-
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 )
-
-// CoordinateEntry is where a node, or with the WAN's coordinates a server, is.
-type CoordinateEntry struct {
-	Node    string
-	Segment string // always empty
-	Coord   *catalog.Coordinate
-}
-
-// RTT estimates a round trip between two places of one kind. It fails if one of them is none.
-func (e CoordinateEntry) RTT(o CoordinateEntry) (time.Duration, error) {
-	for _, end := range []CoordinateEntry{e, o} {
-		if end.Coord == nil {
-			return 0, catalog.Errorf(catalog.Invalid, "node %q has no coordinate", end.Node)
-		}
-		if err := end.Coord.Validate(); err != nil {
-			return 0, catalog.Errorf(catalog.Invalid, "node %q: %w", end.Node, err)
-		}
-	}
-	return e.Coord.RTT(o.Coord), nil
-}
-
-// CoordinateDatacenter is where the servers of a datacenter are, among all datacenters.
-type CoordinateDatacenter struct {
-	Datacenter  string
-	AreaID      string // always "wan"
-	Coordinates []CoordinateEntry
-}
 
 func (s *Server) coordinateRoutes() []route {
 	return []route{
@@ -43,8 +15,8 @@ func (s *Server) coordinateRoutes() []route {
 	}
 }
 
-func shapeCoordinate(c *catalog.NodeCoordinate) CoordinateEntry {
-	return CoordinateEntry{Node: c.Node, Coord: &c.Coord}
+func shapeCoordinate(c *catalog.NodeCoordinate) api.CoordinateEntry {
+	return api.CoordinateEntry{Node: c.Node, Coord: &c.Coord}
 }
 
 // coordinateNodes lists where the nodes of this datacenter are.
@@ -72,13 +44,13 @@ func (s *Server) coordinateNode(r *request) (answer, error) {
 		if row == nil || r.query.Get("segment") != "" {
 			return found{mark: mark, missing: true}, nil
 		}
-		return found{value: []CoordinateEntry{shapeCoordinate(row)}, mark: mark}, nil
+		return found{value: []api.CoordinateEntry{shapeCoordinate(row)}, mark: mark}, nil
 	})
 }
 
 func (s *Server) coordinateDatacenters(*request) (answer, error) {
 	if s.deps.Coordinates == nil {
-		return reply([]CoordinateDatacenter{}), nil
+		return reply([]api.CoordinateDatacenter{}), nil
 	}
 	return reply(nonNil(s.deps.Coordinates())), nil
 }

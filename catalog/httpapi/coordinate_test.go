@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 // coordJSON is a coordinate so many seconds from the middle.
@@ -34,8 +35,8 @@ func fourPlaces(f *fixture) {
 
 func TestCoordinates(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) {
-		d.Coordinates = func() []CoordinateDatacenter {
-			return []CoordinateDatacenter{{Datacenter: "dc1", AreaID: "wan", Coordinates: []CoordinateEntry{{Node: "n1", Coord: &catalog.Coordinate{Vec: []float64{1}}}}}}
+		d.Coordinates = func() []api.CoordinateDatacenter {
+			return []api.CoordinateDatacenter{{Datacenter: "dc1", AreaID: "wan", Coordinates: []api.CoordinateEntry{{Node: "n1", Coord: &catalog.Coordinate{Vec: []float64{1}}}}}}
 		}
 	})
 	fourPlaces(f)

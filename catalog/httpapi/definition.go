@@ -4,35 +4,12 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
-// CheckDefinition is how a check of the catalog is probed by agents that do not own it, in
-// Consul's form with muster's own keys behind. All empty: nobody probes it.
-type CheckDefinition struct {
-	HTTP                           string              `json:",omitempty"`
-	Header                         map[string][]string `json:",omitempty"`
-	Method                         string              `json:",omitempty"`
-	Body                           string              `json:",omitempty"`
-	TLSServerName                  string              `json:",omitempty"`
-	TLSSkipVerify                  bool                `json:",omitempty"`
-	TCP                            string              `json:",omitempty"`
-	TCPUseTLS                      bool                `json:",omitempty"`
-	UDP                            string              `json:",omitempty"`
-	GRPC                           string              `json:",omitempty"`
-	GRPCUseTLS                     bool                `json:",omitempty"`
-	Interval                       string              `json:",omitempty"` // a Go duration, like the next two
-	Timeout                        string              `json:",omitempty"`
-	DeregisterCriticalServiceAfter string              `json:",omitempty"`
-	DNS                            string              `json:",omitempty"`
-	DNSName                        string              `json:",omitempty"`
-	ICMP                           string              `json:",omitempty"`
-	Observers                      int                 `json:",omitempty"`
-	NotProbed                      string              `json:",omitempty"` // why no agent probes it
-}
-
-func shapeDefinition(d *catalog.CheckDefinition) CheckDefinition {
+func shapeDefinition(d *catalog.CheckDefinition) api.CheckDefinition {
 	if d == nil {
-		return CheckDefinition{}
+		return api.CheckDefinition{}
 	}
 	text := func(d time.Duration) string {
 		if d == 0 {
@@ -40,7 +17,7 @@ func shapeDefinition(d *catalog.CheckDefinition) CheckDefinition {
 		}
 		return d.String()
 	}
-	out := CheckDefinition{
+	out := api.CheckDefinition{
 		HTTP: d.HTTP, Header: d.Header, Method: d.Method, Body: d.Body, TLSServerName: d.TLSServerName, TLSSkipVerify: d.TLSSkipVerify,
 		TCP: d.TCP, TCPUseTLS: d.TCPUseTLS, UDP: d.UDP, GRPC: d.GRPC, GRPCUseTLS: d.GRPCUseTLS,
 		Interval: text(d.Interval), Timeout: text(d.Timeout), DeregisterCriticalServiceAfter: text(d.DeregisterCriticalServiceAfter),

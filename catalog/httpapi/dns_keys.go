@@ -5,28 +5,12 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/dynamic"
 )
 
-// DNSKey is a key for dynamic updates of the DNS zones and for copies of them.
-type DNSKey struct {
-	Name      string
-	Algorithm string
-	// Secret is in the answer to the request that made the key, and nowhere else.
-	Secret []byte `json:",omitempty"`
-	// Transfer allows to copy the zones.
-	Transfer bool
-	// Names are those that the key may write, relative to the domain. A * stands for one label or several, a network for its reverse names.
-	Names []string
-	// Lifetime is how long a record stays that the key does not write again, a Go duration; empty: until it is deleted.
-	Lifetime string
-	Records  int // that the key wrote
-
-	CreateIndex, ModifyIndex uint64
-}
-
-func shapeDNSKey(snap *catalog.Snapshot, k *dynamic.Key) DNSKey {
-	out := DNSKey{
+func shapeDNSKey(snap *catalog.Snapshot, k *dynamic.Key) api.DNSKey {
+	out := api.DNSKey{
 		Name: k.Name, Algorithm: k.Algorithm, Transfer: k.Transfer, Names: append([]string{}, k.Names...), Records: snap.RecordUsage(k.Name).Records,
 		CreateIndex: k.CreateIndex, ModifyIndex: k.ModifyIndex,
 	}
@@ -39,7 +23,7 @@ func shapeDNSKey(snap *catalog.Snapshot, k *dynamic.Key) DNSKey {
 func (s *Server) listDNSKeys(r *request) (answer, error) {
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
 		keys, mark := snap.TSIGKeys()
-		out := make([]DNSKey, len(keys))
+		out := make([]api.DNSKey, len(keys))
 		for i, k := range keys {
 			out[i] = shapeDNSKey(snap, k)
 		}
@@ -57,7 +41,7 @@ func (s *Server) setDNSKey(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	var in DNSKey
+	var in api.DNSKey
 	if err := r.decode(&in); err != nil {
 		return answer{}, err
 	}

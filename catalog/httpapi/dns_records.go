@@ -3,28 +3,15 @@ package httpapi
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/dynamic"
 )
 
-// DNSRecord is a record that a dynamic update added.
-type DNSRecord struct {
-	Name    string // relative to the domain, which is @; reverse names end with a dot
-	Type    string
-	TTL     uint32
-	Data    string // as zone files have it
-	Key     string // that wrote it last
-	Written time.Time
-	Ends    *time.Time `json:",omitempty"` // when it is removed unless it is written again
-
-	CreateIndex, ModifyIndex uint64
-}
-
 // ShapeDNSRecord returns a record for clients. Text says what type it has, and its data as zone files have them.
-func ShapeDNSRecord(r *dynamic.Record, text func(*dynamic.Record) (rtype, data string)) DNSRecord {
-	out := DNSRecord{
+func ShapeDNSRecord(r *dynamic.Record, text func(*dynamic.Record) (rtype, data string)) api.DNSRecord {
+	out := api.DNSRecord{
 		Name: r.Owner.String(), TTL: r.TTL, Key: r.Key, Written: r.Written, CreateIndex: r.CreateIndex, ModifyIndex: r.ModifyIndex,
 	}
 	out.Type, out.Data = text(r)
@@ -63,7 +50,7 @@ func (s *Server) recordsWanted(r *request, snap *catalog.Snapshot) ([]*dynamic.R
 func (s *Server) listDNSRecords(r *request) (answer, error) {
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
 		rows, mark, err := s.recordsWanted(r, snap)
-		out := make([]DNSRecord, len(rows))
+		out := make([]api.DNSRecord, len(rows))
 		for i, row := range rows {
 			out[i] = ShapeDNSRecord(row, s.deps.RecordText)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/dynamic"
 )
 
@@ -25,7 +26,7 @@ func TestDNSKeysAndRecords(t *testing.T) {
 		t.Errorf("before all servers know keys: %d %s", r.status, r.body)
 	}
 	apply(&catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
-	var made DNSKey
+	var made api.DNSKey
 	if r := f.do("PUT", "/v1/dns/key/DHCP", `{"Names": ["*.dhcp"], "Lifetime": "24h"}`); json.Unmarshal([]byte(r.body), &made) != nil || made.Name != "dhcp" || len(made.Secret) != 32 || made.Lifetime != "24h0m0s" {
 		t.Errorf("%d %s", r.status, r.body)
 	}

@@ -6,19 +6,8 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
-
-// Event is an event as Consul's clients see it.
-type Event struct {
-	ID            string
-	Name          string
-	Payload       []byte // in base64; null when there is none
-	NodeFilter    string
-	ServiceFilter string
-	TagFilter     string
-	Version       int    // always 1
-	LTime         uint64 // raft index at which it was fired; 0 in the answer to who fires it
-}
 
 func (s *Server) eventRoutes() []route {
 	return []route{
@@ -27,8 +16,8 @@ func (s *Server) eventRoutes() []route {
 	}
 }
 
-func shapeEvent(e *catalog.Event) *Event {
-	return &Event{
+func shapeEvent(e *catalog.Event) *api.Event {
+	return &api.Event{
 		ID: e.ID, Name: e.Name, Payload: e.Payload,
 		NodeFilter: e.NodeFilter, ServiceFilter: e.ServiceFilter, TagFilter: e.TagFilter, Version: 1, LTime: e.Index,
 	}
@@ -57,7 +46,7 @@ func (s *Server) fireEvent(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return reply(&Event{
+	return reply(&api.Event{
 		ID: res.EventID(), Name: c.Name, Payload: c.Payload,
 		NodeFilter: c.NodeFilter, ServiceFilter: c.ServiceFilter, TagFilter: c.TagFilter, Version: 1,
 	}), nil

@@ -8,38 +8,11 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
-const (
-	// EventHeartbeat is how often a stream without changes says that it is alive.
-	EventHeartbeat = 15 * time.Second
-	// eventSteps is how many steps of the log one message tells of at most.
-	eventSteps = 256
-)
-
-// CatalogChange is one message of the stream: the rows that have changed, as they are now.
-// Of a row that is gone its place is told; a node takes all that was on it with it, a service its checks.
-type CatalogChange struct {
-	Index    uint64 // of the catalog that the rows are of; also the id of the message
-	Lineage  string `json:",omitempty"` // names the history that the index is of; empty: it has no name yet
-	Nodes    []*Node
-	Services []StreamedService
-	Checks   []*HealthCheck
-	Gone     []GoneRow
-}
-
-// StreamedService is an instance and where it is.
-type StreamedService struct {
-	Node string
-	*NodeService
-}
-
-// GoneRow is a node, or on it a service or a check.
-type GoneRow struct {
-	Node      string
-	ServiceID string `json:",omitempty"`
-	CheckID   string `json:",omitempty"`
-}
+// eventSteps is how many steps of the log one message tells of at most.
+const eventSteps = 256
 
 // eventStream streams changes of nodes, services and checks as server-sent events, from
 // the agent's own catalog. A client that was cut off goes on with Last-Event-ID, or ?index: it misses
@@ -96,7 +69,7 @@ func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, since uint
 	if r.Method == http.MethodHead {
 		return
 	}
-	beat := time.NewTicker(EventHeartbeat)
+	beat := time.NewTicker(api.EventHeartbeat)
 	defer beat.Stop()
 	e := &eventWriter{w: w, control: http.NewResponseController(w), sent: since}
 	if _, err := v.renew(); err != nil {
@@ -164,7 +137,7 @@ func (e *eventWriter) tell(v *sight, now *catalog.Snapshot, steps []*catalog.Cha
 			return err // cannot be: the same steps were decoded or made here before
 		}
 		change.Index, change.Lineage = steps[n-1].Index, lineageText(now)
-		if steps = steps[n:]; v.partial && change.empty() {
+		if steps = steps[n:]; v.partial && isEmpty(&change) {
 			e.sent = change.Index
 			continue
 		}
@@ -180,8 +153,8 @@ func (e *eventWriter) tell(v *sight, now *catalog.Snapshot, steps []*catalog.Cha
 }
 
 // changed looks up the rows that steps touched. Those not changed since an index are left out.
-func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since uint64) (CatalogChange, error) {
-	e := CatalogChange{Nodes: []*Node{}, Services: []StreamedService{}, Checks: []*HealthCheck{}, Gone: []GoneRow{}}
+func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since uint64) (api.CatalogChange, error) {
+	e := api.CatalogChange{Nodes: []*api.Node{}, Services: []api.StreamedService{}, Checks: []*api.HealthCheck{}, Gone: []api.GoneRow{}}
 	var touched []catalog.Touched
 	for _, step := range steps {
 		var err error
@@ -202,17 +175,17 @@ func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since ui
 				touched = append(touched, catalog.Touched{Node: c.Node, CheckID: c.ID})
 			}
 		}
-		e.add(v, snap, t, since)
+		addRow(&e, v, snap, t, since)
 	}
 	return e, nil
 }
 
-// empty reports whether the client may see nothing of a change.
-func (e *CatalogChange) empty() bool {
+// isEmpty reports whether the client may see nothing of a change.
+func isEmpty(e *api.CatalogChange) bool {
 	return len(e.Nodes)+len(e.Services)+len(e.Checks)+len(e.Gone) == 0
 }
 
-func (e *CatalogChange) add(v *sight, snap *catalog.Snapshot, t catalog.Touched, since uint64) {
+func addRow(e *api.CatalogChange, v *sight, snap *catalog.Snapshot, t catalog.Touched, since uint64) {
 	there := true
 	switch {
 	case t.CheckID != "":
@@ -223,7 +196,7 @@ func (e *CatalogChange) add(v *sight, snap *catalog.Snapshot, t catalog.Touched,
 	case t.ServiceID != "":
 		i := snap.Instance(t.Node, t.ServiceID)
 		if there = i != nil; there && i.ModifyIndex > since {
-			e.Services = append(e.Services, StreamedService{i.Node, shapeService(i)})
+			e.Services = append(e.Services, api.StreamedService{i.Node, shapeService(i)})
 		}
 	default:
 		n := snap.Node(t.Node)
@@ -232,7 +205,7 @@ func (e *CatalogChange) add(v *sight, snap *catalog.Snapshot, t catalog.Touched,
 		}
 	}
 	if !there && v.had(t) {
-		e.Gone = append(e.Gone, GoneRow(t))
+		e.Gone = append(e.Gone, api.GoneRow(t))
 	}
 }
 

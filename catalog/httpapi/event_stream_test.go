@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 // eventReader reads a stream as a browser does.
@@ -67,7 +68,7 @@ func (r *eventReader) next() (event, data string) {
 func (r *eventReader) change() string {
 	r.t.Helper()
 	event, data := r.next()
-	var c CatalogChange
+	var c api.CatalogChange
 	if err := json.Unmarshal([]byte(data), &c); err != nil || event != "change" {
 		r.t.Fatalf("%s %s: %v", event, data, err)
 	}

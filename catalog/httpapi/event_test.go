@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 // names lists the events of an answer.
 func eventNames(t *testing.T, body string) string {
 	t.Helper()
-	var events []Event
+	var events []api.Event
 	if err := json.Unmarshal([]byte(body), &events); err != nil {
 		t.Fatal(err)
 	}
@@ -28,9 +29,9 @@ func TestEvents(t *testing.T) {
 		t.Errorf("no events are %s", got)
 	}
 	twoWebs(f)
-	fire := func(path, payload string) Event {
+	fire := func(path, payload string) api.Event {
 		t.Helper()
-		var e Event
+		var e api.Event
 		r := f.do("PUT", "/v1/event/fire/"+path, payload)
 		if err := json.Unmarshal([]byte(r.body), &e); err != nil || r.status != 200 {
 			t.Fatalf("%s: %d %s", path, r.status, r.body)

@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 )
 
 // Explainer tells what this agent's DNS server answers, and why. Explain does not
@@ -14,7 +15,7 @@ import (
 type Explainer interface {
 	// Explain takes a question of class IN as people write it. A name or type that
 	// DNS cannot carry is Invalid.
-	Explain(name, qtype string, tcp bool) (Explanation, error)
+	Explain(name, qtype string, tcp bool) (api.Explanation, error)
 }
 
 // dnsRoutes are the paths about this agent's DNS server.
@@ -60,7 +61,7 @@ func (s *Server) explain(r *request) (answer, error) {
 }
 
 // mayExplain returns why the caller may not see an explanation: it tells of all services and nodes that were considered.
-func (s *Server) mayExplain(r *request, e *Explanation) error {
+func (s *Server) mayExplain(r *request, e *api.Explanation) error {
 	if r.who.Authorizer == nil {
 		return nil
 	}

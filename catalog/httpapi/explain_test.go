@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 // fakeExplainer tells what it was asked, or fails.
 type fakeExplainer struct{ failure error }
 
-func (f *fakeExplainer) Explain(name, qtype string, tcp bool) (Explanation, error) {
-	return Explanation{Name: name, Type: qtype, TCP: tcp, Rcode: "NOERROR"}, f.failure
+func (f *fakeExplainer) Explain(name, qtype string, tcp bool) (api.Explanation, error) {
+	return api.Explanation{Name: name, Type: qtype, TCP: tcp, Rcode: "NOERROR"}, f.failure
 }
 
 func explainFixture(t *testing.T) (*fixture, *fakeExplainer) {

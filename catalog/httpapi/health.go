@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
 )
 
@@ -60,14 +61,14 @@ func (s *Server) readChecks(r *request, find func(*catalog.Snapshot) ([]*catalog
 		if meta != nil {
 			_, f.also = snap.Nodes()
 		}
-		checks := []*HealthCheck{}
+		checks := []*api.HealthCheck{}
 		for _, c := range rows {
 			if meta == nil || hasMeta(snap.Node(c.Node), meta) {
 				checks = append(checks, shapeCheck(c))
 			}
 		}
 		checks, err := keep.Only(checks)
-		sortNear(snap, near, checks, func(c *HealthCheck) string { return c.Node })
+		sortNear(snap, near, checks, func(c *api.HealthCheck) string { return c.Node })
 		f.value = checks
 		return f, err
 	})
@@ -90,14 +91,14 @@ func (s *Server) healthService(r *request) (answer, error) {
 	}
 	tags, meta, near := r.query["tag"], r.nodeMeta(), s.near(r)
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
-		entries := []*ServiceEntry{}
+		entries := []*api.ServiceEntry{}
 		for _, e := range snap.Entries(service) {
 			if hasTags(e.Instance, tags) && hasMeta(e.Node, meta) && (!passing || e.Status() == catalog.Passing) {
 				entries = append(entries, shapeEntry(e))
 			}
 		}
 		entries, err := keep.Only(entries)
-		sortNear(snap, near, entries, func(e *ServiceEntry) string { return e.Node.Node })
+		sortNear(snap, near, entries, func(e *api.ServiceEntry) string { return e.Node.Node })
 		return found{value: entries, mark: snap.ServiceMark(service)}, err
 	})
 }

@@ -2,26 +2,12 @@ package httpapi
 
 import (
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
 )
 
-// NodeInfo is a node with all that is on it.
-type NodeInfo struct {
-	ID              string
-	Node            string // its name
-	Address         string
-	Datacenter      string
-	TaggedAddresses map[string]string
-	Meta            map[string]string
-	Locality        *catalog.Locality `json:",omitempty"`
-	Services        []*NodeService
-	Checks          []*HealthCheck // of the node and of all its instances
-	CreateIndex     uint64         // of the node alone
-	ModifyIndex     uint64
-}
-
-func sampleNodeInfo() *NodeInfo {
-	return &NodeInfo{Services: []*NodeService{sampleNodeService()}, Checks: []*HealthCheck{sampleCheck()}}
+func sampleNodeInfo() *api.NodeInfo {
+	return &api.NodeInfo{Services: []*api.NodeService{sampleNodeService()}, Checks: []*api.HealthCheck{sampleCheck()}}
 }
 
 // internalUINodes lists all nodes with all that is on them, which is the whole catalog at
@@ -34,20 +20,20 @@ func (s *Server) internalUINodes(r *request) (answer, error) {
 	meta, near := r.nodeMeta(), s.near(r)
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
 		rows, _ := snap.Nodes()
-		nodes := []*NodeInfo{}
+		nodes := []*api.NodeInfo{}
 		for _, n := range rows {
 			if hasMeta(n, meta) {
 				nodes = append(nodes, shapeNodeInfo(snap, n))
 			}
 		}
 		nodes, err := keep.Only(nodes)
-		sortNear(snap, near, nodes, func(n *NodeInfo) string { return n.Node })
+		sortNear(snap, near, nodes, func(n *api.NodeInfo) string { return n.Node })
 		return found{value: nodes, mark: snap.RowsMark()}, err
 	})
 }
 
-func shapeNodeInfo(snap *catalog.Snapshot, n *catalog.Node) *NodeInfo {
-	return &NodeInfo{
+func shapeNodeInfo(snap *catalog.Snapshot, n *catalog.Node) *api.NodeInfo {
+	return &api.NodeInfo{
 		ID: n.ID, Node: n.Name, Address: n.Address, Datacenter: n.Datacenter,
 		TaggedAddresses: nonNilMap(n.TaggedAddresses), Meta: nonNilMap(n.Meta), Locality: n.Locality,
 		Services: each(snap.InstancesOn(n.Name), shapeService), Checks: each(snap.ChecksOn(n.Name), shapeCheck),

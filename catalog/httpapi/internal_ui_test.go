@@ -6,12 +6,14 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"muster/catalog/api"
 )
 
 // dump reads all nodes and writes them down in short.
 func (f *fixture) dump(query string) string {
 	f.t.Helper()
-	var nodes []NodeInfo
+	var nodes []api.NodeInfo
 	text := f.get("/v1/internal/ui/nodes" + query)
 	if err := json.Unmarshal([]byte(text), &nodes); err != nil {
 		f.t.Fatalf("%s: %v", text, err)

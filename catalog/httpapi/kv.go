@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 )
 
 func (s *Server) kvRoutes() []route {
@@ -17,19 +18,8 @@ func (s *Server) kvRoutes() []route {
 	}}}
 }
 
-// Pair is a key with its value as Consul's clients see it.
-type Pair struct {
-	LockIndex   uint64
-	Key         string
-	Flags       uint64
-	Value       []byte // base64; null when the value is empty
-	Session     string `json:",omitempty"` // that holds the lock
-	CreateIndex uint64
-	ModifyIndex uint64
-}
-
-func shapePair(p *catalog.Pair) *Pair {
-	out := &Pair{
+func shapePair(p *catalog.Pair) *api.Pair {
+	out := &api.Pair{
 		LockIndex: p.LockIndex, Key: p.Key, Flags: p.Flags,
 		Session: p.Session, CreateIndex: p.CreateIndex, ModifyIndex: p.ModifyIndex,
 	}
@@ -70,7 +60,7 @@ func (s *Server) getKey(r *request) (answer, error) {
 		case raw:
 			return found{raw: nonNil(pair.Value), mark: mark}, nil
 		}
-		return found{value: []*Pair{shapePair(pair)}, mark: mark}, nil
+		return found{value: []*api.Pair{shapePair(pair)}, mark: mark}, nil
 	}))
 	if raw {
 		// Whoever wrote the value must not get a script into a browser that opens it.

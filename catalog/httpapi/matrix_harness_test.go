@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 	"muster/metrics"
 )
 
@@ -39,8 +40,8 @@ type guarded struct {
 // webExplained is what DNS says of a service.
 type webExplained struct{}
 
-func (webExplained) Explain(name, qtype string, _ bool) (Explanation, error) {
-	return Explanation{Name: name, Type: qtype, Answer: []string{"10.0.0.1"}, Names: []ExplainedName{{Service: "web", Considered: []ExplainedInstance{{Node: "n1", Service: "web"}}}}}, nil
+func (webExplained) Explain(name, qtype string, _ bool) (api.Explanation, error) {
+	return api.Explanation{Name: name, Type: qtype, Answer: []string{"10.0.0.1"}, Names: []api.ExplainedName{{Service: "web", Considered: []api.ExplainedInstance{{Node: "n1", Service: "web"}}}}}, nil
 }
 
 func newGuarded(t *testing.T, adjust func(*Config, *Deps)) *guarded {

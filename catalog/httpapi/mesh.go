@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
 )
 
@@ -24,26 +25,10 @@ func (s *Server) meshRoutes() []route {
 	}
 }
 
-// CARoots are the certificates that a mesh trusts.
-type CARoots struct {
-	ActiveRootID string
-	TrustDomain  string
-	Roots        []CARoot
-}
-
-// CARoot is one of them.
-type CARoot struct {
-	ID, Name string
-	RootCert string // PEM
-	Active   bool
-
-	CreateIndex, ModifyIndex uint64
-}
-
 // caRoots names an active root without a certificate. Consul's test kits wait for one before they begin.
 func caRoots(*request) (answer, error) {
 	const id = "none"
-	return reply(CARoots{ActiveRootID: id, TrustDomain: "none.consul", Roots: []CARoot{{
+	return reply(api.CARoots{ActiveRootID: id, TrustDomain: "none.consul", Roots: []api.CARoot{{
 		ID: id, Name: "muster has no service mesh", Active: true, CreateIndex: 1, ModifyIndex: 1,
 	}}}), nil
 }
@@ -105,38 +90,10 @@ func idle(v any) bool {
 	return v == nil || reflect.ValueOf(v).IsZero()
 }
 
-// Proxy is what an instance says of itself as a proxy. Clients decode it without asking.
-type Proxy struct {
-	Mode        string
-	MeshGateway struct{}
-	Expose      struct{}
-	said        json.RawMessage
-}
-
-// MarshalJSON gives back what the owner said.
-func (p Proxy) MarshalJSON() ([]byte, error) {
-	if p.said != nil {
-		return p.said, nil
-	}
-	type plain Proxy
-	return json.Marshal(plain(p))
-}
-
-// Connect is the same of its part in the mesh.
-type Connect struct{ said json.RawMessage }
-
-// MarshalJSON gives back what the owner said.
-func (c Connect) MarshalJSON() ([]byte, error) {
-	if c.said != nil {
-		return c.said, nil
-	}
-	return []byte("{}"), nil
-}
-
 // shapeMesh returns what an instance says for a mesh; the zero values if that is nothing.
-func shapeMesh(m *catalog.Mesh) (kind, socket string, p Proxy, c Connect) {
+func shapeMesh(m *catalog.Mesh) (kind, socket string, p api.Proxy, c api.Connect) {
 	if m == nil {
 		return
 	}
-	return m.Kind, m.SocketPath, Proxy{said: m.Proxy}, Connect{said: m.Connect}
+	return m.Kind, m.SocketPath, api.NewProxy(m.Proxy), api.NewConnect(m.Connect)
 }

@@ -3,6 +3,8 @@ package httpapi
 import (
 	"context"
 	"time"
+
+	"muster/catalog/api"
 )
 
 // Operator administers the cluster. It is asked on servers alone. All methods are
@@ -43,7 +45,7 @@ type ServerHealth struct {
 	ID          string // in raft: the node's UUID
 	Name        string // of its node; empty: unknown
 	Address     string // host:port
-	Status      MemberStatus
+	Status      api.MemberStatus
 	Version     string // its own
 	told        string // what clients are told instead
 	Leader      bool

@@ -5,27 +5,14 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/pkg/decode"
 )
-
-// AutopilotConfig is how the leader looks after the servers; see [catalog.Autopilot].
-type AutopilotConfig struct {
-	CleanupDeadServers      bool
-	LastContactThreshold    string // a duration
-	MaxTrailingLogs         uint64
-	MinQuorum               uint
-	ServerStabilizationTime string // a duration
-	RedundancyZoneTag       string // always empty
-	DisableUpgradeMigration bool   // always false
-	UpgradeVersionTag       string // always empty
-	CreateIndex             uint64 // 0: the settings are the defaults
-	ModifyIndex             uint64
-}
 
 func (s *Server) autopilotConfig(r *request) (answer, error) {
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
 		c, mark := snap.Autopilot()
-		return found{mark: mark, value: AutopilotConfig{
+		return found{mark: mark, value: api.AutopilotConfig{
 			CleanupDeadServers: c.CleanupDeadServers, LastContactThreshold: c.LastContactThreshold.String(),
 			MaxTrailingLogs: c.MaxTrailingLogs, MinQuorum: c.MinQuorum,
 			ServerStabilizationTime: c.ServerStabilizationTime.String(),

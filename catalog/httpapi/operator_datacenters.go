@@ -5,34 +5,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
-
-// Datacenter is a datacenter as the server that answers knows it.
-type Datacenter struct {
-	Name string
-	// Servers are the members of the WAN pool that have not left; null for the server's own datacenter.
-	Servers []string
-	RTT     string // a Go duration: the median round trip that the order is made by; empty: not measured
-	// Age is how long ago this server's copy of the catalog was last current, a Go duration; empty: there is none yet.
-	Age string
-	// Lost says that the copy is older than failover_max_age. LostSince is when it was last current.
-	Lost      bool
-	LostSince *time.Time
-	// Maintenance says that prepared queries do not fail over to the datacenter.
-	Maintenance       bool
-	MaintenanceReason string
-	// History is the beginning of the name of the catalog's history; empty: not known.
-	History string
-	// Others are servers that use the name with the data of another history. They are not asked.
-	Others []OtherServer
-}
-
-// OtherServer is a server with another history than the rest of its datacenter.
-type OtherServer struct {
-	Name    string
-	History string
-	Leader  string // host:port; empty: the server is left over from an earlier history and belongs to no living cluster
-}
 
 // datacenterRoutes are the paths about all datacenters.
 func (s *Server) datacenterRoutes() []route {
@@ -51,7 +25,7 @@ func (s *Server) listDatacenters(r *request) (answer, error) {
 		if s.deps.Datacenters != nil {
 			names = s.deps.Datacenters()
 		}
-		out := make([]Datacenter, len(names))
+		out := make([]api.Datacenter, len(names))
 		for i, name := range names {
 			out[i] = s.datacenter(name, agreed)
 		}
@@ -59,8 +33,8 @@ func (s *Server) listDatacenters(r *request) (answer, error) {
 	})
 }
 
-func (s *Server) datacenter(name string, agreed *catalog.Datacenters) Datacenter {
-	d := Datacenter{Name: name, Others: []OtherServer{}}
+func (s *Server) datacenter(name string, agreed *catalog.Datacenters) api.Datacenter {
+	d := api.Datacenter{Name: name, Others: []api.OtherServer{}}
 	d.MaintenanceReason, d.Maintenance = agreed.StoppedFor(name)
 	if s.ownDatacenter(name) {
 		return d
@@ -90,7 +64,7 @@ func (s *Server) datacenter(name string, agreed *catalog.Datacenters) Datacenter
 		d.History = k.Lineage.String()[:8]
 	}
 	for _, o := range k.Others {
-		d.Others = append(d.Others, OtherServer{Name: o.Name, History: o.Lineage.String()[:8], Leader: o.Leader})
+		d.Others = append(d.Others, api.OtherServer{Name: o.Name, History: o.Lineage.String()[:8], Leader: o.Leader})
 	}
 	return d
 }

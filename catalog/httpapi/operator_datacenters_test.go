@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 func TestDatacenters(t *testing.T) {
@@ -55,7 +56,7 @@ func TestDatacenters(t *testing.T) {
 	if removed != "ap" {
 		t.Errorf("removed %q", removed)
 	}
-	var all []Datacenter
+	var all []api.Datacenter
 	if err := json.Unmarshal([]byte(f.get(list)), &all); err != nil {
 		t.Fatal(err)
 	}

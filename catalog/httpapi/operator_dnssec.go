@@ -8,49 +8,14 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/zonekeys"
 )
-
-// DNSSEC is how the DNS zones are signed.
-type DNSSEC struct {
-	Signed bool
-	// HoldDown is how long resolvers look at a new key before they trust it by themselves (RFC 5011), a Go duration.
-	HoldDown string
-	Keys     []DNSSECKey
-	Zones    []DNSSECZone // none if they are not signed
-	// AwaitsConfirmation says that a rollover goes on only after an operator has said that all resolvers trust the new key.
-	AwaitsConfirmation bool
-	// Restored says that the keys come from a snapshot that was restored. It may be older than the last rollover.
-	Restored    bool
-	ModifyIndex uint64
-}
-
-// DNSSECKey is a key of the zones, without what is secret.
-type DNSSECKey struct {
-	KeyTag  uint16 // of its anchor
-	State   string // coming, active, leaving or revoked
-	Since   time.Time
-	Created time.Time
-	Next    *time.Time // when it comes to its next state; null: not by time
-}
-
-// DNSSECZone is a zone with what resolvers are told to trust for it.
-type DNSSECZone struct {
-	Name    string // fully qualified
-	Anchors []DNSSECAnchor
-}
-
-// DNSSECAnchor is the data of the DS and of the DNSKEY record of a key.
-type DNSSECAnchor struct {
-	KeyTag     uint16
-	State      string
-	DS, DNSKEY string
-}
 
 // ZoneSigner makes keys for the DNS zones, and trust anchors of them.
 type ZoneSigner interface {
 	NewKey() (zonekeys.Key, error)
-	Anchors(*zonekeys.Set) ([]DNSSECZone, error)
+	Anchors(*zonekeys.Set) ([]api.DNSSECZone, error)
 }
 
 // dnssecRoutes are the paths about the keys of the DNS zones.
@@ -67,7 +32,7 @@ func (s *Server) dnssecRoutes() []route {
 
 func (s *Server) dnssec(r *request) (answer, error) {
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
-		out := DNSSEC{Keys: []DNSSECKey{}, Zones: []DNSSECZone{}}
+		out := api.DNSSEC{Keys: []api.DNSSECKey{}, Zones: []api.DNSSECZone{}}
 		set, mark := snap.ZoneKeys()
 		if set == nil {
 			return found{value: out, mark: mark}, nil
@@ -76,14 +41,14 @@ func (s *Server) dnssec(r *request) (answer, error) {
 		if err != nil {
 			return found{}, catalog.Errorf(catalog.Internal, "keys of the DNS zones: %w", err)
 		}
-		out = DNSSEC{
+		out = api.DNSSEC{
 			Signed: true, HoldDown: set.HoldDown.String(), Keys: out.Keys, Zones: zones, ModifyIndex: set.ModifyIndex,
 			AwaitsConfirmation: !set.Timed && !set.Confirmed && (set.Find(zonekeys.Coming) != nil || set.Find(zonekeys.Leaving) != nil),
 			Restored:           snap.ZoneKeysRestored(),
 		}
 		for i := range set.Keys {
 			k := &set.Keys[i]
-			shown := DNSSECKey{KeyTag: k.Tag(), State: string(k.State), Since: k.Since, Created: k.Created}
+			shown := api.DNSSECKey{KeyTag: k.Tag(), State: string(k.State), Since: k.Since, Created: k.Created}
 			if at, known := set.Due(k); known {
 				shown.Next = &at
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 // key32 and key16 are keys of two lengths, in base64.
@@ -63,9 +64,9 @@ func (o *fakeOperator) RemoveKey(_ context.Context, key string, _ bool) error {
 func threeServers(third bool) []ServerHealth {
 	since := time.Date(2026, 11, 1, 13, 0, 0, 0, time.FixedZone("CET", 3600))
 	return []ServerHealth{
-		{ID: "id-1", Name: "n1", Address: "10.0.0.1:8300", Status: MemberAlive, Version: "0.4.0", Leader: true, Voter: true, Healthy: true, LastTerm: 3, LastIndex: 42, StableSince: since, Meta: map[string]string{"rack": "r1"}},
-		{ID: "id-2", Name: "n2", Address: "10.0.0.2:8300", Status: MemberAlive, Version: "0.4.0", Voter: true, Healthy: true, LastContact: 2 * time.Millisecond, LastTerm: 3, LastIndex: 41, StableSince: since},
-		{ID: "id-3", Name: "n3", Address: "10.0.0.3:8300", Status: MemberFailed, Voter: third, Healthy: third, LastContact: -1},
+		{ID: "id-1", Name: "n1", Address: "10.0.0.1:8300", Status: api.MemberAlive, Version: "0.4.0", Leader: true, Voter: true, Healthy: true, LastTerm: 3, LastIndex: 42, StableSince: since, Meta: map[string]string{"rack": "r1"}},
+		{ID: "id-2", Name: "n2", Address: "10.0.0.2:8300", Status: api.MemberAlive, Version: "0.4.0", Voter: true, Healthy: true, LastContact: 2 * time.Millisecond, LastTerm: 3, LastIndex: 41, StableSince: since},
+		{ID: "id-3", Name: "n3", Address: "10.0.0.3:8300", Status: api.MemberFailed, Voter: third, Healthy: third, LastContact: -1},
 	}
 }
 

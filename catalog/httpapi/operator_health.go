@@ -4,63 +4,9 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"muster/catalog/api"
 )
-
-// AutopilotHealth is the health of the servers as the leader sees it.
-type AutopilotHealth struct {
-	Healthy          bool // all of them
-	FailureTolerance int  // healthy voters that may be lost before the quorum is
-	Servers          []AutopilotServerHealth
-}
-
-// AutopilotServerHealth is the health of one of them.
-type AutopilotServerHealth struct {
-	ID            string // in raft: the node's UUID
-	Name          string
-	Address       string // host:port
-	SerfStatus    string // alive, leaving, left, failed or none
-	Version       string // as AgentConfig.Version
-	MusterVersion string `json:",omitempty"`
-	Leader        bool
-	LastContact   string // a duration; negative: the leader never heard it
-	LastTerm      uint64
-	LastIndex     uint64
-	Healthy       bool
-	Problem       string `json:",omitempty"` // why it is not healthy, if that is known
-	Voter         bool
-	StableSince   time.Time
-	ClockOffset   string `json:",omitempty"` // a duration: by how much its clock is ahead of the leader's
-	SlowDisk      string `json:",omitempty"` // a duration: how long a write to its disk takes, if that is slow
-}
-
-// AutopilotState is the same with other names, and somewhat more.
-type AutopilotState struct {
-	Healthy                    bool
-	FailureTolerance           int
-	OptimisticFailureTolerance int // the same: there are no redundancy zones
-	Servers                    map[string]AutopilotServer
-	Leader                     string // id; empty: none
-	Voters                     []string
-}
-
-// AutopilotServer is one server of it.
-type AutopilotServer struct {
-	ID            string
-	Name          string
-	Address       string // host:port
-	NodeStatus    string // alive, leaving, left, failed or none
-	Version       string // as AgentConfig.Version
-	MusterVersion string `json:",omitempty"`
-	LastContact   string // a duration; negative: the leader never heard it
-	LastTerm      uint64
-	LastIndex     uint64
-	Healthy       bool
-	StableSince   time.Time
-	ReadReplica   bool   // always false
-	Status        string // leader, voter or non-voter
-	Meta          map[string]string
-	NodeType      string // always voter: what it is or will be
-}
 
 // autopilotHealth tells the health of the servers, also by the status code, so that
 // load balancers need not read the body.
@@ -69,7 +15,7 @@ func (s *Server) autopilotHealth(*request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	out := AutopilotHealth{Servers: each(servers, shapeServerHealth)}
+	out := api.AutopilotHealth{Servers: each(servers, shapeServerHealth)}
 	out.Healthy, out.FailureTolerance = Tolerance(servers)
 	a := reply(out)
 	if !out.Healthy {
@@ -83,7 +29,7 @@ func (s *Server) autopilotState(*request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	out := AutopilotState{Servers: map[string]AutopilotServer{}, Voters: []string{}}
+	out := api.AutopilotState{Servers: map[string]api.AutopilotServer{}, Voters: []string{}}
 	out.Healthy, out.FailureTolerance = Tolerance(servers)
 	out.OptimisticFailureTolerance = out.FailureTolerance
 	for _, h := range servers {
@@ -126,14 +72,14 @@ func Tolerance(servers []ServerHealth) (healthy bool, spare int) {
 	return healthy, max(0, healthyVoters-(voters/2+1))
 }
 
-func shapeServerHealth(h ServerHealth) AutopilotServerHealth {
+func shapeServerHealth(h ServerHealth) api.AutopilotServerHealth {
 	unlessZero := func(d time.Duration) string {
 		if d == 0 {
 			return ""
 		}
 		return d.String()
 	}
-	return AutopilotServerHealth{
+	return api.AutopilotServerHealth{
 		ClockOffset: unlessZero(h.ClockOff), SlowDisk: unlessZero(h.SlowDisk),
 		ID: h.ID, Name: h.Name, Address: h.Address, SerfStatus: h.Status.String(), Version: h.told, MusterVersion: h.Version, Leader: h.Leader,
 		LastContact: h.LastContact.String(), LastTerm: h.LastTerm, LastIndex: h.LastIndex,
@@ -141,7 +87,7 @@ func shapeServerHealth(h ServerHealth) AutopilotServerHealth {
 	}
 }
 
-func shapeAutopilotServer(h ServerHealth) AutopilotServer {
+func shapeAutopilotServer(h ServerHealth) api.AutopilotServer {
 	status := "non-voter"
 	switch {
 	case h.Leader:
@@ -149,7 +95,7 @@ func shapeAutopilotServer(h ServerHealth) AutopilotServer {
 	case h.Voter:
 		status = "voter"
 	}
-	return AutopilotServer{
+	return api.AutopilotServer{
 		ID: h.ID, Name: h.Name, Address: h.Address, NodeStatus: h.Status.String(), Version: h.told, MusterVersion: h.Version,
 		LastContact: h.LastContact.String(), LastTerm: h.LastTerm, LastIndex: h.LastIndex,
 		Healthy: h.Healthy, StableSince: h.StableSince.UTC(), Status: status, Meta: nonNilMap(h.Meta), NodeType: "voter",

@@ -6,21 +6,11 @@ import (
 	"net/http"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
-// Keyring tells how the keys of a gossip pool are spread over its members.
-type Keyring struct {
-	WAN         bool // the pool of the servers of all datacenters
-	Datacenter  string
-	Segment     string            // always empty
-	Messages    map[string]string `json:",omitempty"` // member to what went wrong there
-	Keys        map[string]int    // key to the number of members that hold it
-	PrimaryKeys map[string]int    // key to the number of members that encrypt with it
-	NumNodes    int
-}
-
-func shapeKeyRing(k KeyRing) Keyring {
-	out := Keyring{WAN: k.WAN, Datacenter: k.Datacenter, Messages: k.Messages, Keys: k.Keys, PrimaryKeys: k.Primary, NumNodes: k.Members}
+func shapeKeyRing(k KeyRing) api.Keyring {
+	out := api.Keyring{WAN: k.WAN, Datacenter: k.Datacenter, Messages: k.Messages, Keys: k.Keys, PrimaryKeys: k.Primary, NumNodes: k.Members}
 	for _, keys := range []*map[string]int{&out.Keys, &out.PrimaryKeys} {
 		if *keys == nil {
 			*keys = map[string]int{}
@@ -49,13 +39,6 @@ func keyringOptions(r *request) (localOnly bool, err error) {
 	return localOnly, err
 }
 
-// KeysHeader says which keys a request is about that a server of another datacenter makes. With KeysOfDatacenter
-// it is those of this datacenter's agents: the other one sees to the rest.
-const (
-	KeysHeader       = "X-Muster-Keys"
-	KeysOfDatacenter = "datacenter"
-)
-
 func (s *Server) listKeys(r *request) (answer, error) {
 	localOnly, err := keyringOptions(r)
 	if err != nil {
@@ -81,7 +64,7 @@ func (s *Server) changeKeys(change func(o Operator, ctx context.Context, key str
 		if !validKey(body.Key) { // which the error does not show
 			return answer{}, catalog.Errorf(catalog.Invalid, "Key: is not 16, 24 or 32 bytes in base64, such as `muster keygen` prints")
 		}
-		return answer{}, change(s.deps.Operator, r.Context(), body.Key, r.Header.Get(KeysHeader) == KeysOfDatacenter)
+		return answer{}, change(s.deps.Operator, r.Context(), body.Key, r.Header.Get(api.KeysHeader) == api.KeysOfDatacenter)
 	}
 }
 

@@ -4,31 +4,15 @@ import (
 	"context"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
-// RaftConfiguration is who takes part in raft.
-type RaftConfiguration struct {
-	Servers []RaftPeer
-	Index   uint64 // in the log
-}
-
-// RaftPeer is one server of it.
-type RaftPeer struct {
-	ID              string // in raft: the node's UUID
-	Node            string // name of its node; "(unknown)" when no member has the id
-	Address         string // host:port
-	Leader          bool
-	ProtocolVersion string // of hashicorp/raft: "3"
-	Voter           bool
-	LastIndex       uint64 // of its log; 0: unknown
-}
-
-func shapeRaftServer(r RaftServer) RaftPeer {
+func shapeRaftServer(r RaftServer) api.RaftPeer {
 	name := r.Name
 	if name == "" {
 		name = "(unknown)" // as Consul says; tools look for it
 	}
-	return RaftPeer{
+	return api.RaftPeer{
 		ID: r.ID, Node: name, Address: r.Address, Leader: r.Leader, ProtocolVersion: "3", Voter: r.Voter, LastIndex: r.LastIndex,
 	}
 }
@@ -38,7 +22,7 @@ func (s *Server) raftConfiguration(*request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return reply(RaftConfiguration{Servers: each(servers, shapeRaftServer), Index: index}), nil
+	return reply(api.RaftConfiguration{Servers: each(servers, shapeRaftServer), Index: index}), nil
 }
 
 // removeRaftPeer takes a server, named by ?id or ?address, out of the configuration.
@@ -73,11 +57,6 @@ func idAt(servers []RaftServer, address string) string {
 	return ""
 }
 
-// RaftTransfer is the answer to a change of the leader.
-type RaftTransfer struct {
-	Success bool
-}
-
 // transferLeader hands leadership to the server with ?id, or without it to the fittest.
 func (s *Server) transferLeader(r *request) (answer, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.hold())
@@ -85,5 +64,5 @@ func (s *Server) transferLeader(r *request) (answer, error) {
 	if err := s.deps.Operator.TransferLeader(ctx, r.query.Get("id")); err != nil {
 		return answer{}, err
 	}
-	return reply(RaftTransfer{Success: true}), nil
+	return reply(api.RaftTransfer{Success: true}), nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 func TestOperatorShapes(t *testing.T) {
@@ -204,7 +205,7 @@ func TestUsageOfAll(t *testing.T) {
 		t.Errorf("nothing is held: %d %s", r.status, r.body)
 	}
 	f = holding([]string{"dc1", "dc2"}, held)
-	var u Usage
+	var u api.Usage
 	if err := json.Unmarshal([]byte(f.get("/v1/operator/usage?global=true")), &u); err != nil {
 		t.Fatal(err)
 	}

@@ -1,20 +1,9 @@
 package httpapi
 
-import "muster/catalog"
-
-// Usage is the sizes of datacenters by their names.
-type Usage struct {
-	Usage map[string]DatacenterUsage
-}
-
-// DatacenterUsage is the size of one.
-type DatacenterUsage struct {
-	Nodes                    int
-	Services                 int // names
-	ServiceInstances         int
-	ConnectServiceInstances  map[string]int // by kind, always 0: there is no mesh
-	BillableServiceInstances int            // those that are no server of ours
-}
+import (
+	"muster/catalog"
+	"muster/catalog/api"
+)
 
 // meshKinds are the kinds of instances that Consul counts apart.
 var meshKinds = [...]string{"api-gateway", "connect-native", "connect-proxy", "ingress-gateway", "mesh-gateway", "terminating-gateway"}
@@ -27,19 +16,19 @@ func (s *Server) usage(r *request) (answer, error) {
 		return answer{}, err
 	}
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
-		all := map[string]DatacenterUsage{s.cfg.Datacenter: usageOf(snap)}
+		all := map[string]api.DatacenterUsage{s.cfg.Datacenter: usageOf(snap)}
 		if global && s.deps.Datacenters != nil {
 			if err := s.usageAbroad(all); err != nil {
 				return found{}, err
 			}
 		}
 		_, nodes := snap.Nodes()
-		return found{value: Usage{Usage: all}, mark: snap.InstancesMark(), also: nodes}, nil
+		return found{value: api.Usage{Usage: all}, mark: snap.InstancesMark(), also: nodes}, nil
 	})
 }
 
 // usageAbroad adds the datacenters that are not there yet.
-func (s *Server) usageAbroad(all map[string]DatacenterUsage) error {
+func (s *Server) usageAbroad(all map[string]api.DatacenterUsage) error {
 	for _, dc := range s.deps.Datacenters() {
 		if s.ownDatacenter(dc) {
 			continue
@@ -56,9 +45,9 @@ func (s *Server) usageAbroad(all map[string]DatacenterUsage) error {
 	return nil
 }
 
-func usageOf(snap *catalog.Snapshot) DatacenterUsage {
+func usageOf(snap *catalog.Snapshot) api.DatacenterUsage {
 	counts := snap.Counts()
-	u := DatacenterUsage{Nodes: counts.Nodes, ServiceInstances: counts.Instances, ConnectServiceInstances: map[string]int{}}
+	u := api.DatacenterUsage{Nodes: counts.Nodes, ServiceInstances: counts.Instances, ConnectServiceInstances: map[string]int{}}
 	for _, kind := range meshKinds {
 		u.ConnectServiceInstances[kind] = 0
 	}

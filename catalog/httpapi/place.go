@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 // place says which agents can serve a route.
@@ -52,7 +53,7 @@ type Places struct {
 	Remove func(ctx context.Context, dc string) error
 	// Coordinates are where the servers of all datacenters are, in the order of datacenter
 	// and node. It is called on servers alone. A nil func: nobody knows.
-	Coordinates func() []CoordinateDatacenter
+	Coordinates func() []api.CoordinateDatacenter
 }
 
 // Copy says how good an agent's copy of another datacenter's catalog is.

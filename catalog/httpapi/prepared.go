@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 )
 
 func (s *Server) preparedRoutes() []route {
@@ -45,7 +46,7 @@ func (s *Server) getPreparedQuery(r *request) (answer, error) {
 		if q == nil {
 			return found{}, s.whyNoQuery(r, id)
 		}
-		return found{value: []*PreparedQuery{r.shapePrepared(q)}, mark: mark}, nil
+		return found{value: []*api.PreparedQuery{r.shapePrepared(q)}, mark: mark}, nil
 	})
 }
 

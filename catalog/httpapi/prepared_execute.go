@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 )
 
 // Abroad returns what this agent holds of another datacenter's catalog. The error is
@@ -135,8 +136,8 @@ func (s *Server) executePreparedQuery(r *request) (answer, error) {
 		if limit > 0 && limit < uint64(len(got.Found)) {
 			got.Found = got.Found[:limit]
 		}
-		out := &QueryResult{
-			Service: got.Service, Nodes: each(got.Found, shapeEntry), DNS: QueryDNS{q.TTL},
+		out := &api.QueryResult{
+			Service: got.Service, Nodes: each(got.Found, shapeEntry), DNS: api.QueryDNS{q.TTL},
 			Datacenter: got.Datacenter, Failovers: got.Failovers,
 		}
 		if from = got.Datacenter; from == "" {
@@ -159,7 +160,7 @@ func (s *Server) explainPreparedQuery(r *request) (answer, error) {
 		if seen, _ := snap.PreparedQuery(q.ID); seen == nil {
 			return nil, s.whyNoQuery(r, q.ID)
 		}
-		return ExplainedQuery{r.shapePrepared(q)}, nil
+		return api.ExplainedQuery{r.shapePrepared(q)}, nil
 	})
 }
 

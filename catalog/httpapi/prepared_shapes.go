@@ -5,92 +5,30 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 )
-
-// PreparedQuery is a prepared query as Consul's clients see it, and the body to make one.
-type PreparedQuery struct {
-	ID          string
-	Name        string
-	Session     string
-	Token       string // whose permissions it has; <hidden> to those who do not manage tokens
-	Template    QueryTemplate
-	Service     ServiceQuery
-	DNS         QueryDNS
-	CreateIndex uint64
-	ModifyIndex uint64
-}
-
-// QueryTemplate is all empty for a query that is no template.
-type QueryTemplate struct {
-	Type            string // name_prefix_match
-	Regexp          string
-	RemoveEmptyTags bool
-}
-
-// ServiceQuery says which instances are wanted.
-type ServiceQuery struct {
-	Service        string
-	Near           string
-	Failover       QueryFailover
-	IgnoreCheckIDs []string
-	OnlyPassing    bool
-	Tags           []string
-	NodeMeta       map[string]string
-	ServiceMeta    map[string]string
-	Connect        bool // always false
-}
-
-// QueryFailover says where to look when there is no healthy instance at home.
-type QueryFailover struct {
-	NearestN    int
-	Datacenters []string
-	Targets     []QueryTarget
-}
-
-// QueryTarget is where to look next.
-type QueryTarget struct {
-	Datacenter string
-	Service    string `json:",omitempty"` // empty: the query's own
-}
-
-// QueryDNS is how DNS answers for a query.
-type QueryDNS struct {
-	TTL string // such as "10s"; empty: as the agent is configured
-}
-
-// QueryResult is what a query has found.
-type QueryResult struct {
-	Service    string
-	Nodes      []*ServiceEntry
-	DNS        QueryDNS
-	Datacenter string // in which it was found
-	Failovers  int    // how many other places were asked
-}
-
-// ExplainedQuery is a template filled in for a name, or a query as it is.
-type ExplainedQuery struct{ Query *PreparedQuery }
 
 const templateType = "name_prefix_match"
 
 // shapePrepared gives a query back as it was sent: clients compare the two. So lists and maps that were left out are null.
-func (r *request) shapePrepared(q *catalog.PreparedQuery) *PreparedQuery {
+func (r *request) shapePrepared(q *catalog.PreparedQuery) *api.PreparedQuery {
 	s := &q.Service
-	out := &PreparedQuery{
-		ID: q.ID, Name: q.Name, Session: q.Session, Token: q.Token, DNS: QueryDNS{q.TTL}, CreateIndex: q.CreateIndex, ModifyIndex: q.ModifyIndex,
-		Service: ServiceQuery{
+	out := &api.PreparedQuery{
+		ID: q.ID, Name: q.Name, Session: q.Session, Token: q.Token, DNS: api.QueryDNS{q.TTL}, CreateIndex: q.CreateIndex, ModifyIndex: q.ModifyIndex,
+		Service: api.ServiceQuery{
 			Service: s.Service, Near: s.Near, IgnoreCheckIDs: s.IgnoreCheckIDs, OnlyPassing: s.OnlyPassing,
 			Tags: s.Tags, NodeMeta: s.NodeMeta, ServiceMeta: s.ServiceMeta,
-			Failover: QueryFailover{NearestN: s.Failover.NearestN, Datacenters: s.Failover.Datacenters},
+			Failover: api.QueryFailover{NearestN: s.Failover.NearestN, Datacenters: s.Failover.Datacenters},
 		},
 	}
 	if q.TokenHash != nil || q.Token != "" && !r.managesTokens() {
 		out.Token = acl.Hidden
 	}
 	for _, t := range s.Failover.Targets {
-		out.Service.Failover.Targets = append(out.Service.Failover.Targets, QueryTarget(t))
+		out.Service.Failover.Targets = append(out.Service.Failover.Targets, api.QueryTarget(t))
 	}
 	if t := q.Template; t != nil {
-		out.Template = QueryTemplate{templateType, t.Regexp, t.RemoveEmptyTags}
+		out.Template = api.QueryTemplate{templateType, t.Regexp, t.RemoveEmptyTags}
 	}
 	return out
 }
@@ -107,7 +45,7 @@ type preparedBody struct {
 	Name     string
 	Session  string
 	Token    string
-	Template *QueryTemplate
+	Template *api.QueryTemplate
 	Service  struct {
 		Service, Near, SamenessGroup, Peer string
 		Namespace, Partition               string
@@ -120,7 +58,7 @@ type preparedBody struct {
 			Targets     []targetBody
 		}
 	}
-	DNS QueryDNS
+	DNS api.QueryDNS
 }
 
 type targetBody struct{ Peer, Datacenter, Service, Namespace, Partition string }

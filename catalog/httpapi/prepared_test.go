@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 // prepare makes a query and returns its id.
@@ -28,7 +29,7 @@ func prepare(t *testing.T, f *fixture, body string) string {
 func execute(t *testing.T, f *fixture, path string, sorted bool, headers ...string) string {
 	t.Helper()
 	r := f.do("GET", "/v1/query/"+path, "", headers...)
-	var got QueryResult
+	var got api.QueryResult
 	if r.status != 200 {
 		return fmt.Sprint(r.status, " ", r.body)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
 )
 
@@ -45,7 +46,7 @@ func (s *Server) prometheusSD(r *request) (answer, error) {
 			if !named(i, names) || !hasTags(i, tags) || !hasMeta(e.Node, meta) || passing && e.Status() != catalog.Passing {
 				continue
 			}
-			kept, err := keep.Only([]*ServiceEntry{shapeEntry(e)})
+			kept, err := keep.Only([]*api.ServiceEntry{shapeEntry(e)})
 			if err != nil {
 				return found{}, err
 			}

@@ -1,16 +1,20 @@
 package httpapi
 
+import "muster/catalog/api"
+
 // The samples are rows on which a ?filter is tried before it is used. Each list
 // has one element, so that a selector which leads through it is tried too.
 
-func sampleNode() *Node { return &Node{} }
+func sampleNode() *api.Node { return &api.Node{} }
 
-func sampleCatalogService() *CatalogService { return &CatalogService{ServiceTags: []string{""}} }
+func sampleCatalogService() *api.CatalogService {
+	return &api.CatalogService{ServiceTags: []string{""}}
+}
 
-func sampleNodeService() *NodeService { return &NodeService{Tags: []string{""}} }
+func sampleNodeService() *api.NodeService { return &api.NodeService{Tags: []string{""}} }
 
-func sampleCheck() *HealthCheck { return &HealthCheck{ServiceTags: []string{""}} }
+func sampleCheck() *api.HealthCheck { return &api.HealthCheck{ServiceTags: []string{""}} }
 
-func sampleEntry() *ServiceEntry {
-	return &ServiceEntry{Node: sampleNode(), Service: sampleNodeService(), Checks: []*HealthCheck{sampleCheck()}}
+func sampleEntry() *api.ServiceEntry {
+	return &api.ServiceEntry{Node: sampleNode(), Service: sampleNodeService(), Checks: []*api.HealthCheck{sampleCheck()}}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/dynamic"
 	"muster/catalog/pkg/decode"
 	"muster/metrics"
@@ -107,7 +108,7 @@ type Deps struct {
 	Consensus      Consensus
 	Registrations  Registrations
 	Agent          Agent
-	Sources        func() []AgentSource                       // where this agent's services come from; nil: not known
+	Sources        func() []api.AgentSource                   // where this agent's services come from; nil: not known
 	SourceOf       func(*catalog.Instance) string             // the one among them of an instance; nil: not known
 	Operator       Operator                                   // what administers the cluster; called on servers alone
 	Places                                                    // the other agents of the cluster; the zero value knows none

@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 )
 
 // Sessions is the leader's clock of sessions.
@@ -103,7 +104,7 @@ func (s *Server) renewSession(r *request) (answer, error) {
 	if err != nil || session == nil {
 		return answer{}, failf(http.StatusNotFound, "Session id '%.80s' not found", id)
 	}
-	return reply([]*Session{shapeSession(session)}), nil
+	return reply([]*api.Session{shapeSession(session)}), nil
 }
 
 // renewRecheck is between two tries to renew a session with a leader that was just elected.
@@ -140,7 +141,7 @@ func (s *Server) getSession(r *request) (answer, error) {
 	}
 	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
 		session, mark := snap.Session(id)
-		out := []*Session{}
+		out := []*api.Session{}
 		if session != nil {
 			out = append(out, shapeSession(session))
 		}

@@ -9,35 +9,16 @@ import (
 	"github.com/google/uuid"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
-// Session is a session as Consul's clients see it.
-type Session struct {
-	ID            string
-	Name          string
-	Node          string
-	LockDelay     time.Duration // in nanoseconds
-	Behavior      string
-	TTL           string // such as "30s"; empty: it lives until something ends it
-	NodeChecks    []string
-	ServiceChecks []ServiceCheck // null when there are none
-	CreateIndex   uint64
-	ModifyIndex   uint64
-}
-
-// ServiceCheck names a check of an instance on the session's node.
-type ServiceCheck struct {
-	ID        string
-	Namespace string // always empty
-}
-
-func shapeSession(s *catalog.Session) *Session {
-	out := &Session{
+func shapeSession(s *catalog.Session) *api.Session {
+	out := &api.Session{
 		ID: s.ID, Name: s.Name, Node: s.Node, LockDelay: s.LockDelay, Behavior: string(s.Behavior),
 		NodeChecks: nonNil(s.NodeChecks), CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
 	}
 	for _, id := range s.ServiceChecks {
-		out.ServiceChecks = append(out.ServiceChecks, ServiceCheck{ID: id})
+		out.ServiceChecks = append(out.ServiceChecks, api.ServiceCheck{ID: id})
 	}
 	switch {
 	case s.TTL%time.Second != 0:
@@ -57,7 +38,7 @@ type sessionBody struct {
 	Behavior      string         // empty: release
 	TTL           string         // empty: 0
 	NodeChecks    *[]string      // nil, without Checks: serfHealth
-	ServiceChecks []ServiceCheck
+	ServiceChecks []api.ServiceCheck
 	Checks        *[]string // what NodeChecks was called once
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 // clock is a leader's clock of sessions that answers as it is told.
@@ -58,7 +59,7 @@ func TestSessionShapes(t *testing.T) {
 		index := f.state.Applied()
 		expectJSON(t, c.body, f.get("/v1/session/info/"+id), fmt.Sprintf(`[{"ID":"%s",%s,"CreateIndex":%d,"ModifyIndex":%d}]`, id, c.want, index, index))
 	}
-	var all []Session
+	var all []api.Session
 	if err := json.Unmarshal([]byte(f.get("/v1/session/list")), &all); err != nil || len(all) != 6 {
 		t.Errorf("list: %d sessions, %v", len(all), err)
 	}

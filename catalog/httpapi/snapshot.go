@@ -24,9 +24,6 @@ type Snapshotter interface {
 	Spool() string
 }
 
-// RestoreTimeout bounds how long a verified snapshot takes to become the state.
-const RestoreTimeout = 10 * time.Minute
-
 // errNoSnapshots answers where no snapshots are served.
 var errNoSnapshots = failf(http.StatusNotImplemented, "this agent serves no snapshots")
 

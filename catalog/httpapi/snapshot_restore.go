@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/archive"
 )
 
@@ -57,7 +58,7 @@ func (s *Server) restoreFrom(ctx context.Context, body io.Reader) (warning strin
 	if err != nil {
 		return "", notTaken(err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, RestoreTimeout)
+	ctx, cancel := context.WithTimeout(ctx, api.RestoreTimeout)
 	defer cancel()
 	if err := s.deps.Snapshots.Restore(ctx, state); err != nil {
 		return "", err

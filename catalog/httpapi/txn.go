@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/api"
 )
 
 func (s *Server) txnRoutes() []route {
@@ -53,10 +54,10 @@ type txnNodeBody struct {
 
 // txnResult is what an operation gave back.
 type txnResult struct {
-	KV      *Pair        `json:",omitempty"`
-	Node    *Node        `json:",omitempty"`
-	Service *NodeService `json:",omitempty"`
-	Check   *HealthCheck `json:",omitempty"`
+	KV      *api.Pair        `json:",omitempty"`
+	Node    *api.Node        `json:",omitempty"`
+	Service *api.NodeService `json:",omitempty"`
+	Check   *api.HealthCheck `json:",omitempty"`
 }
 
 // txnAnswer is the body of the answer: one of the two is null.

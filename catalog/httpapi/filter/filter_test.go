@@ -5,20 +5,20 @@ import (
 	"testing"
 
 	"muster/catalog"
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
 )
 
 // filterRow is an entry with two checks, one of them critical.
-func filterRow() *httpapi.ServiceEntry {
-	return &httpapi.ServiceEntry{
-		Node: &httpapi.Node{Node: "n1", Meta: map[string]string{"rack": "a", "os/name": "linux"}},
-		Service: &httpapi.NodeService{
+func filterRow() *api.ServiceEntry {
+	return &api.ServiceEntry{
+		Node: &api.Node{Node: "n1", Meta: map[string]string{"rack": "a", "os/name": "linux"}},
+		Service: &api.NodeService{
 			Service: "web", Port: 80, Tags: []string{"v1", "blue"},
-			TaggedAddresses: map[string]httpapi.ServiceAddress{"lan": {Port: 8080}},
+			TaggedAddresses: map[string]api.ServiceAddress{"lan": {Port: 8080}},
 			Meta:            map[string]string{"version": "2", "path": "/api", "odd key": "a`b\"c"},
 		},
-		Checks: []*httpapi.HealthCheck{
+		Checks: []*api.HealthCheck{
 			{CheckID: "c1", Status: "passing", ServiceTags: []string{"v1"}},
 			{CheckID: "c2", Status: "critical"},
 		},
@@ -26,9 +26,9 @@ func filterRow() *httpapi.ServiceEntry {
 }
 
 // sample has one element in each list.
-func sample() *httpapi.ServiceEntry {
-	return &httpapi.ServiceEntry{
-		Node: &httpapi.Node{}, Service: &httpapi.NodeService{Tags: []string{""}}, Checks: []*httpapi.HealthCheck{{ServiceTags: []string{""}}},
+func sample() *api.ServiceEntry {
+	return &api.ServiceEntry{
+		Node: &api.Node{}, Service: &api.NodeService{Tags: []string{""}}, Checks: []*api.HealthCheck{{ServiceTags: []string{""}}},
 	}
 }
 
@@ -89,7 +89,7 @@ func TestFilter(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 			continue
 		}
-		rows, err := f.Only([]*httpapi.ServiceEntry{filterRow()})
+		rows, err := f.Only([]*api.ServiceEntry{filterRow()})
 		if err != nil || (len(rows) == 1) != want {
 			t.Errorf("%s: kept %d rows, error %v; want kept to be %v", text, len(rows), err, want)
 		}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"muster/catalog"
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
 )
 
@@ -26,7 +26,7 @@ func FuzzFilter(f *testing.F) {
 			}
 			return
 		}
-		if _, err := keep.Only([]*httpapi.ServiceEntry{filterRow()}); err != nil && catalog.CodeOf(err) != catalog.Invalid {
+		if _, err := keep.Only([]*api.ServiceEntry{filterRow()}); err != nil && catalog.CodeOf(err) != catalog.Invalid {
 			t.Errorf("%q: %v", text, err)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 	"muster/catalog/httpapi"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
@@ -51,7 +52,7 @@ func (a *Agent) askAboutToken(ctx context.Context, secret string) (acl.Caller, e
 // runsOlderRelease reports whether a node has a running agent that does not tell its ACL mode.
 func (a *Agent) runsOlderRelease(node string) bool {
 	return slices.ContainsFunc(a.lan.Members(), func(m gossip.Member) bool {
-		return catalog.EqualFold(m.Name, node) && m.Status == gossip.Alive && m.Tags[httpapi.TagACL] == ""
+		return catalog.EqualFold(m.Name, node) && m.Status == gossip.Alive && m.Tags[api.TagACL] == ""
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // threeDatacenters are dc1, two servers and a client, with us and ap, one server each, and a service web in
@@ -207,7 +207,7 @@ func TestSecondClusterOfTheName(t *testing.T) {
 	for _, a := range dc1.servers() {
 		await(t, a.name+" tells of it", func() error {
 			_, body := a.call("GET", "/v1/operator/datacenters", "")
-			var all []httpapi.Datacenter
+			var all []api.Datacenter
 			if err := json.Unmarshal([]byte(body), &all); err != nil {
 				return err
 			}

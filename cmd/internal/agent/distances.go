@@ -8,18 +8,18 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/consensus/gossip"
 )
 
 // coordinatesAbroad is where the servers of all datacenters are that this server has
 // pinged, itself among them.
-func (a *Agent) coordinatesAbroad() []httpapi.CoordinateDatacenter {
+func (a *Agent) coordinatesAbroad() []api.CoordinateDatacenter {
 	if a.wan == nil {
 		return nil
 	}
 	at := a.wan.Coordinates()
-	var out []httpapi.CoordinateDatacenter
+	var out []api.CoordinateDatacenter
 	members := a.wan.Members()
 	slices.SortStableFunc(members, func(x, y gossip.Member) int { return cmp.Compare(x.Datacenter, y.Datacenter) })
 	for _, m := range members {
@@ -28,10 +28,10 @@ func (a *Agent) coordinatesAbroad() []httpapi.CoordinateDatacenter {
 			continue
 		}
 		if len(out) == 0 || out[len(out)-1].Datacenter != m.Datacenter {
-			out = append(out, httpapi.CoordinateDatacenter{Datacenter: m.Datacenter, AreaID: "wan"})
+			out = append(out, api.CoordinateDatacenter{Datacenter: m.Datacenter, AreaID: "wan"})
 		}
 		last := &out[len(out)-1]
-		last.Coordinates = append(last.Coordinates, httpapi.CoordinateEntry{
+		last.Coordinates = append(last.Coordinates, api.CoordinateEntry{
 			Node: strings.TrimSuffix(m.Name, "."+m.Datacenter), Coord: (*catalog.Coordinate)(&c),
 		})
 	}
@@ -51,7 +51,7 @@ func (a *Agent) distances() map[string]time.Duration {
 }
 
 // medians returns the median round trip from a place to the servers of each datacenter, by folded name.
-func medians(from *catalog.Coordinate, to []httpapi.CoordinateDatacenter) map[string]time.Duration {
+func medians(from *catalog.Coordinate, to []api.CoordinateDatacenter) map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for _, dc := range to {
 		var trips []time.Duration

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/consensus/gossip"
 )
 
@@ -15,15 +15,15 @@ func away(ms float64) gossip.Coordinate {
 }
 
 func TestMedians(t *testing.T) {
-	at := func(ms ...float64) (out []httpapi.CoordinateEntry) {
+	at := func(ms ...float64) (out []api.CoordinateEntry) {
 		for _, m := range ms {
 			c := catalog.Coordinate(away(m))
-			out = append(out, httpapi.CoordinateEntry{Coord: &c})
+			out = append(out, api.CoordinateEntry{Coord: &c})
 		}
 		return out
 	}
 	here := catalog.Coordinate(away(0))
-	got := medians(&here, []httpapi.CoordinateDatacenter{{Datacenter: "Near", Coordinates: at(900, 8, 10)}, {Datacenter: "far", Coordinates: at(50)}})
+	got := medians(&here, []api.CoordinateDatacenter{{Datacenter: "Near", Coordinates: at(900, 8, 10)}, {Datacenter: "far", Coordinates: at(50)}})
 	for dc, want := range map[string]time.Duration{"NEAR": 12 * time.Millisecond, "far": 52 * time.Millisecond} {
 		if d := distanceOf(got, dc).Round(time.Microsecond); d != want {
 			t.Errorf("%s: %v, want %v", dc, d, want)

@@ -5,18 +5,18 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/catalog/view"
 	"muster/consensus/gossip"
 )
 
 // datacentersSeen is how the other datacenters stand, by name, as far as this agent sees.
-func (a *Agent) datacentersSeen() map[string]httpapi.OtherDatacenter {
+func (a *Agent) datacentersSeen() map[string]api.OtherDatacenter {
 	var members []gossip.Member
 	if a.wan != nil {
 		members = a.wan.Members()
 	}
-	out := map[string]httpapi.OtherDatacenter{}
+	out := map[string]api.OtherDatacenter{}
 	for _, dc := range a.nearestDatacenters()[1:] {
 		var copied view.Status
 		if v, held := a.abroad.view(dc); held {
@@ -29,8 +29,8 @@ func (a *Agent) datacentersSeen() map[string]httpapi.OtherDatacenter {
 
 // judgeDatacenter is how one stands, by the servers that gossip knows and the copy of its catalog. It is lost
 // since the copy was current, when that is longer ago than staleAfter. Without a copy it was never in reach since began.
-func judgeDatacenter(dc string, members []gossip.Member, copied view.Status, staleAfter time.Duration, began time.Time) httpapi.OtherDatacenter {
-	var out httpapi.OtherDatacenter
+func judgeDatacenter(dc string, members []gossip.Member, copied view.Status, staleAfter time.Duration, began time.Time) api.OtherDatacenter {
+	var out api.OtherDatacenter
 	for _, m := range members {
 		if !catalog.EqualFold(m.Datacenter, dc) || m.Status == gossip.Left {
 			continue

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/catalog/view"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
@@ -54,7 +54,7 @@ func TestLostDatacenterIsTold(t *testing.T) {
 	dc2.external("web", "192.0.2.2")
 	state := func(a *testAgent) string {
 		_, body := a.call("GET", "/v1/agent/self", "")
-		var self httpapi.AgentSelf
+		var self api.AgentSelf
 		if err := json.Unmarshal([]byte(body), &self); err != nil {
 			return err.Error()
 		}

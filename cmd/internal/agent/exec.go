@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 )
 
 // Remote execution goes as Consul's does. Whoever asks makes a session, locks PREFIX/SESSION/job with what to run and
@@ -212,7 +212,7 @@ func (e *execution) tryFetch(ctx context.Context) (*execJob, error) {
 // needs no permission on sessions.
 func (e *execution) job(ctx context.Context, index uint64) (text []byte, at uint64, err error) {
 	body, at, err := e.client.Blocking(ctx, client.Read{Path: "/v1/kv/", Key: path.Join(e.base, "job")}, index)
-	var pairs []httpapi.Pair
+	var pairs []api.Pair
 	if err == nil && body != nil {
 		err = json.Unmarshal(body, &pairs)
 	}
@@ -227,7 +227,7 @@ func (e *execution) job(ctx context.Context, index uint64) (text []byte, at uint
 
 // caller returns the node of the session, for the log. It is "unknown" if the agent's token may not read the session.
 func (e *execution) caller(ctx context.Context) string {
-	var sessions []httpapi.Session
+	var sessions []api.Session
 	body, _, err := e.client.Blocking(ctx, client.Read{Path: "/v1/session/info/", Name: e.session}, 0)
 	if err != nil || json.Unmarshal(body, &sessions) != nil || len(sessions) == 0 {
 		return "unknown"

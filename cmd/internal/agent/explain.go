@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/httpapi"
 	"muster/dns"
 	"muster/dns/update"
@@ -15,25 +16,25 @@ import (
 type explainer Agent
 
 // Explain implements httpapi.Explainer. A name without a dot is short for a service of ours.
-func (x *explainer) Explain(name, qtype string, tcp bool) (httpapi.Explanation, error) {
+func (x *explainer) Explain(name, qtype string, tcp bool) (api.Explanation, error) {
 	cfg := x.cfg.Load()
 	if !strings.Contains(name, ".") {
 		name += ".service." + cfg.DNS.Domain
 	}
 	q, err := dns.NewQuestion(name, qtype, !tcp)
 	if err != nil {
-		return httpapi.Explanation{}, err
+		return api.Explanation{}, err
 	}
 	e := x.dns.Explain(q)
 	a := &e.Answer
-	out := httpapi.Explanation{
+	out := api.Explanation{
 		Name: q.Name, Type: q.TypeName(), TCP: tcp, Rcode: a.RcodeName(),
 		Answer: dns.ZoneText(a.Answer), Authority: dns.ZoneText(a.Ns), Additional: dns.ZoneText(a.Extra),
 		Reason: a.Reason.String(), ErrorCode: int(a.Reason.Code()), Stale: a.Stale,
-		Names:     make([]httpapi.ExplainedName, len(e.Steps)),
+		Names:     make([]api.ExplainedName, len(e.Steps)),
 		Recursors: append([]string{}, e.Recursors...),
-		Message:   httpapi.ExplainedMessage(e.Message),
-		Agent: httpapi.ExplainedAgent{
+		Message:   api.ExplainedMessage(e.Message),
+		Agent: api.ExplainedAgent{
 			Node: cfg.NodeName, Datacenter: cfg.Datacenter, Version: x.opts.Version,
 			CopyOf: a.Copy.Datacenter, Ready: e.Ready, Index: e.Index, Age: e.Age.String(),
 		},
@@ -44,13 +45,13 @@ func (x *explainer) Explain(name, qtype string, tcp bool) (httpapi.Explanation, 
 	return out, nil
 }
 
-func (x *explainer) name(s *dns.Step) httpapi.ExplainedName {
-	out := httpapi.ExplainedName{
+func (x *explainer) name(s *dns.Step) api.ExplainedName {
+	out := api.ExplainedName{
 		Name: s.Name, Zone: s.Zone, ReadAs: s.Reading.String(),
 		Form: s.Form, Service: s.Service, Tag: s.Tag, Node: s.Node, Query: s.Query, Address: s.Address, Datacenter: s.Datacenter,
-		TTL: make([]httpapi.ExplainedTTL, len(s.TTLs)), Kept: s.Cut.Kept, Of: s.Cut.Of,
+		TTL: make([]api.ExplainedTTL, len(s.TTLs)), Kept: s.Cut.Kept, Of: s.Cut.Of,
 		Near: s.Preference.From, LocalKept: s.Preference.Kept, LocalOf: s.Preference.Of, LocalWithin: s.Preference.Within,
-		Considered: make([]httpapi.ExplainedInstance, len(s.Considered)),
+		Considered: make([]api.ExplainedInstance, len(s.Considered)),
 	}
 	if s.Brake != nil {
 		out.Brake = httpapi.ShapeBrake(s.Brake)
@@ -68,7 +69,7 @@ func (x *explainer) name(s *dns.Step) httpapi.ExplainedName {
 		out.Withheld = s.Withheld.String()
 	}
 	for i, ttl := range s.TTLs {
-		out.TTL[i] = httpapi.ExplainedTTL(ttl)
+		out.TTL[i] = api.ExplainedTTL(ttl)
 	}
 	for i, c := range s.Considered {
 		out.Considered[i] = x.considered(c)
@@ -76,11 +77,11 @@ func (x *explainer) name(s *dns.Step) httpapi.ExplainedName {
 	return out
 }
 
-func (x *explainer) considered(c *dns.Considered) httpapi.ExplainedInstance {
-	out := httpapi.ExplainedInstance{
+func (x *explainer) considered(c *dns.Considered) api.ExplainedInstance {
+	out := api.ExplainedInstance{
 		Node: c.Node.Name, Tags: []string{}, Addresses: append([]string{}, c.Addresses...),
 		Status: string(c.Status), In: c.Verdict.In(), Verdict: c.Verdict.Code(), Why: c.Verdict.String(),
-		Checks: make([]httpapi.ExplainedCheck, len(c.Checks)),
+		Checks: make([]api.ExplainedCheck, len(c.Checks)),
 	}
 	switch {
 	case c.Kept != dns.NotKept:
@@ -120,8 +121,8 @@ func urlAddresses(i *catalog.Instance) []string {
 // check adds to a check of this agent its newest output, since when it has its
 // status and how it came to it; to one that it observes for others, the last two as it sees them. Of all
 // others nobody here knows: the catalog's rows carry indexes, no times.
-func (x *explainer) check(c *catalog.Check, against bool) httpapi.ExplainedCheck {
-	out := httpapi.ExplainedCheck{
+func (x *explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
+	out := api.ExplainedCheck{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, Status: string(c.Status), OfNode: c.ServiceID == "", Against: against,
 		Output: c.Output, Notes: c.Notes, ModifyIndex: c.ModifyIndex,
 		Observers: httpapi.ShapeObservers(x.state.Snapshot(), c),

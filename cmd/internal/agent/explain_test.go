@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // explain returns what the agent says over HTTP.
-func (a *testAgent) explain(query string) httpapi.Explanation {
+func (a *testAgent) explain(query string) api.Explanation {
 	a.t.Helper()
 	code, body := a.call("GET", "/v1/dns/explain?"+query, "")
-	var e httpapi.Explanation
+	var e api.Explanation
 	if err := json.Unmarshal([]byte(body), &e); code != 200 || err != nil {
 		a.t.Fatalf("%s: %d %s (%v)", query, code, body, err)
 	}
@@ -21,7 +21,7 @@ func (a *testAgent) explain(query string) httpapi.Explanation {
 }
 
 // brief is an explanation's first name in a line: who is in, who is out and why.
-func brief(e httpapi.Explanation) string {
+func brief(e api.Explanation) string {
 	out := e.Rcode
 	if e.Reason != "" {
 		out += " (" + e.Reason + ")"

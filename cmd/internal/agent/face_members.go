@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/httpapi"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
@@ -46,16 +47,16 @@ func (f *face) Members(wan bool) ([]httpapi.Member, error) {
 // shownMember is a member with the tags that Consul's clients look for.
 func shownMember(m *gossip.Member) httpapi.Member {
 	tags := map[string]string{"role": "node", "dc": m.Datacenter, "id": m.ID, "vsn": protocolVersion, "acls": "0"}
-	for _, own := range []string{leader.TagNoServer, tagTLS, httpapi.TagACL} {
+	for _, own := range []string{leader.TagNoServer, tagTLS, api.TagACL} {
 		if m.Tags[own] != "" {
 			tags[own] = m.Tags[own]
 		}
 	}
 	if e := m.Encryption.String(); e != "" {
-		tags[httpapi.TagEncryption] = e
+		tags[api.TagEncryption] = e
 	}
 	if m.Mismatch != "" {
-		tags[httpapi.TagMismatch] = string(m.Mismatch)
+		tags[api.TagMismatch] = string(m.Mismatch)
 	}
 	if m.Server {
 		tags["role"] = "consul"
@@ -75,9 +76,9 @@ func shownMember(m *gossip.Member) httpapi.Member {
 	}
 }
 
-var memberStatus = map[gossip.Status]httpapi.MemberStatus{
-	gossip.Alive: httpapi.MemberAlive, gossip.Leaving: httpapi.MemberLeaving,
-	gossip.Left: httpapi.MemberLeft, gossip.Failed: httpapi.MemberFailed,
+var memberStatus = map[gossip.Status]api.MemberStatus{
+	gossip.Alive: api.MemberAlive, gossip.Leaving: api.MemberLeaving,
+	gossip.Left: api.MemberLeft, gossip.Failed: api.MemberFailed,
 }
 
 // Join implements httpapi.Agent.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/httpapi"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
@@ -65,7 +66,7 @@ func (o *operator) Health() ([]httpapi.ServerHealth, error) {
 	}
 	var out []httpapi.ServerHealth
 	for _, s := range a.replica.Servers() {
-		h := httpapi.ServerHealth{ID: s.ID, Address: s.Address, Leader: s.Leader, Voter: s.Voter, Status: httpapi.MemberNone, LastContact: -1}
+		h := httpapi.ServerHealth{ID: s.ID, Address: s.Address, Leader: s.Leader, Voter: s.Voter, Status: api.MemberNone, LastContact: -1}
 		if m := a.memberByID(s.ID); m != nil {
 			h.Name, h.Version, h.Status = m.Name, m.Build, memberStatus[m.Status]
 		}

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/httpapi"
 	"muster/consensus/gossip"
@@ -32,7 +33,7 @@ func eachAbroad[T any](a *Agent, ask func(dc string, keys *client.Client) T) []T
 func (a *Agent) keysOf(dc string) *client.Client {
 	there := a.forwarder.ProxyTo(dc, func() []string { return a.remoteServers(dc) })
 	c, _ := client.New(client.Config{Timeout: keyTime, Via: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Header.Set(httpapi.KeysHeader, httpapi.KeysOfDatacenter)
+		r.Header.Set(api.KeysHeader, api.KeysOfDatacenter)
 		if a.access != nil { // the caller may change keys here, and has no token there
 			r.Header.Set("X-Consul-Token", a.access.secret(dc))
 		}

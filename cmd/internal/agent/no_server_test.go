@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"muster/catalog"
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/consensus/certs"
 	"muster/consensus/leader"
 )
@@ -42,7 +42,7 @@ func TestClientThatReachesNoServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range members {
-		if lost, tls := m.Tags[leader.TagNoServer] == "1", m.Tags[tagTLS] == "1"; lost != (m.Name == "c1") || lost == tls || m.Status != httpapi.MemberAlive {
+		if lost, tls := m.Tags[leader.TagNoServer] == "1", m.Tags[tagTLS] == "1"; lost != (m.Name == "c1") || lost == tls || m.Status != api.MemberAlive {
 			t.Errorf("%s is shown as %v with %v", m.Name, m.Status, m.Tags)
 		}
 	}

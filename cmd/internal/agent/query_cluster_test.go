@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/cmd/internal/config"
 )
 
@@ -24,7 +24,7 @@ func (a *testAgent) prepares(name, dc, failover string) {
 // executed tells what a query finds: where, how many places it took, and the addresses.
 func (a *testAgent) executed(path string) string {
 	code, body := a.call("GET", "/v1/query/"+path, "")
-	var got httpapi.QueryResult
+	var got api.QueryResult
 	if err := json.Unmarshal([]byte(body), &got); code != http.StatusOK || err != nil {
 		return fmt.Sprint(code, " ", body)
 	}

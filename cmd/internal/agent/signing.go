@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/catalog/zonekeys"
 	"muster/consensus/rpc"
 	"muster/dns"
@@ -61,17 +61,17 @@ type zoneSigner Agent
 func (z *zoneSigner) NewKey() (zonekeys.Key, error) { return dnssec.NewKey(time.Now().UTC()) }
 
 // Anchors implements httpapi.ZoneSigner.
-func (z *zoneSigner) Anchors(set *zonekeys.Set) ([]httpapi.DNSSECZone, error) {
+func (z *zoneSigner) Anchors(set *zonekeys.Set) ([]api.DNSSECZone, error) {
 	keys, err := dnssec.Load(set)
 	if err != nil {
 		return nil, err
 	}
 	cfg := z.cfg.Load().DNSConfig()
-	var out []httpapi.DNSSECZone
+	var out []api.DNSSECZone
 	for _, name := range cfg.Zones() {
-		zone := httpapi.DNSSECZone{Name: name}
+		zone := api.DNSSECZone{Name: name}
 		for _, a := range keys.Anchors(name) {
-			zone.Anchors = append(zone.Anchors, httpapi.DNSSECAnchor{KeyTag: a.Tag, State: string(a.State), DS: a.DS, DNSKEY: a.DNSKEY})
+			zone.Anchors = append(zone.Anchors, api.DNSSECAnchor{KeyTag: a.Tag, State: string(a.State), DS: a.DS, DNSKEY: a.DNSKEY})
 		}
 		out = append(out, zone)
 	}

@@ -2,7 +2,7 @@ package agent
 
 import (
 	"muster/catalog"
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/catalog/local"
 	"muster/metrics"
 )
@@ -25,8 +25,8 @@ func (a *Agent) sourceOf(i *catalog.Instance) string {
 }
 
 // sourcesSeen lists where this agent's services come from, and how that stands.
-func (a *Agent) sourcesSeen() []httpapi.AgentSource {
-	out := []httpapi.AgentSource{
+func (a *Agent) sourcesSeen() []api.AgentSource {
+	out := []api.AgentSource{
 		{Name: local.SourceFile, Kind: local.SourceFile, Current: true, Since: a.started},
 		{Name: local.SourceHTTP, Kind: local.SourceHTTP, Current: true, Since: a.started},
 	}
@@ -39,7 +39,7 @@ func (a *Agent) sourcesSeen() []httpapi.AgentSource {
 		}
 	}
 	for _, s := range a.sources.All() {
-		out = append(out, httpapi.AgentSource{Name: s.Name, Kind: string(s.Kind), Current: s.Current, Since: s.Since, Error: s.Error, Services: s.Services})
+		out = append(out, api.AgentSource{Name: s.Name, Kind: string(s.Kind), Current: s.Current, Since: s.Since, Error: s.Error, Services: s.Services})
 	}
 	return out
 }

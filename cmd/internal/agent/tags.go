@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/beat"
-	"muster/catalog/httpapi"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 )
@@ -113,7 +113,7 @@ func (a *Agent) keepTags(ctx context.Context) {
 
 // tags are what this agent tells others about the state it is in.
 func (a *Agent) tags(inLine bool) map[string]string {
-	t := map[string]string{httpapi.TagACL: a.config().ACL.Mode().String()}
+	t := map[string]string{api.TagACL: a.config().ACL.Mode().String()}
 	if a.replica != nil && a.replica.HasState() {
 		t[leader.TagState] = "1"
 		a.tellHistory(t)

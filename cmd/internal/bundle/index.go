@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // Index tells what is in a bundle, and what is missing.
@@ -57,7 +57,7 @@ func (i *Index) Errors() []string {
 	return out
 }
 
-func (i *Index) about(self *httpapi.AgentSelf, cfg *Config) {
+func (i *Index) about(self *api.AgentSelf, cfg *Config) {
 	a := &self.Config
 	i.Version, i.Began = cfg.Version, time.Now().UTC()
 	i.Duration, i.Interval = cfg.Duration.String(), cfg.Interval.String()

@@ -4,14 +4,14 @@ import (
 	"maps"
 	"slices"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // judgeACLModes names the living members whose ACL mode is not that of the servers. Older releases do not tell their mode.
-func judgeACLModes(members []httpapi.AgentMember) []Finding {
+func judgeACLModes(members []api.AgentMember) []Finding {
 	all, servers := map[string][]string{}, map[string]int{}
 	for _, m := range members {
-		if mode := m.Tags[httpapi.TagACL]; mode != "" && httpapi.MemberStatus(m.Status) == httpapi.MemberAlive {
+		if mode := m.Tags[api.TagACL]; mode != "" && api.MemberStatus(m.Status) == api.MemberAlive {
 			all[mode] = append(all[mode], m.Name)
 			if m.Tags["role"] == "consul" {
 				servers[mode]++

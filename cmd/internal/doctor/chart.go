@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/catalog/pkg/decode"
 	"muster/cmd/internal/config"
 )
@@ -16,11 +16,11 @@ import (
 // chart is what all checks begin with.
 type chart struct {
 	Patient
-	self    *httpapi.AgentSelf // nil: the agent does not answer
-	silence error              // why it does not
-	ahead   time.Duration      // of the agent's clock before this one, by what it answered
-	blur    time.Duration      // how far ahead may be wrong
-	here    bool               // the agent runs on this machine, or would
+	self    *api.AgentSelf // nil: the agent does not answer
+	silence error          // why it does not
+	ahead   time.Duration  // of the agent's clock before this one, by what it answered
+	blur    time.Duration  // how far ahead may be wrong
+	here    bool           // the agent runs on this machine, or would
 
 	set   settings // of the agent, else of its files
 	known bool     // set was found out

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/consensus/gossip"
 )
 
-func member(name string, status httpapi.MemberStatus, build string) httpapi.AgentMember {
-	m := httpapi.AgentMember{Name: name, Status: int(status), Tags: map[string]string{"build": build, "role": "node"}}
+func member(name string, status api.MemberStatus, build string) api.AgentMember {
+	m := api.AgentMember{Name: name, Status: int(status), Tags: map[string]string{"build": build, "role": "node"}}
 	if name[0] == 's' {
 		m.Tags["role"] = "consul"
 	}
@@ -20,42 +20,42 @@ func member(name string, status httpapi.MemberStatus, build string) httpapi.Agen
 }
 
 // server is a member that is alive and tells the history of its data.
-func server(name, history string) httpapi.AgentMember {
-	m := member(name, httpapi.MemberAlive, "1")
+func server(name, history string) api.AgentMember {
+	m := member(name, api.MemberAlive, "1")
 	m.Tags["history"] = history
 	return m
 }
 
 // tagged gives a member a tag.
-func tagged(m httpapi.AgentMember, tag, value string) httpapi.AgentMember {
+func tagged(m api.AgentMember, tag, value string) api.AgentMember {
 	m.Tags[tag] = value
 	return m
 }
 
 func TestJudgeMembers(t *testing.T) {
-	const alive, failed, left = httpapi.MemberAlive, httpapi.MemberFailed, httpapi.MemberLeft
+	const alive, failed, left = api.MemberAlive, api.MemberFailed, api.MemberLeft
 	for _, v := range []verdict{
-		{"well", judgeMembers([]httpapi.AgentMember{member("s1", alive, "1"), member("c1", alive, "1"), member("c2", left, "1")}, nil), "ok 2 alive, 1 server among them"},
-		{"one history", judgeHistories([]httpapi.AgentMember{server("s1", "1.a"), server("s2", "1.a"), server("new", "")}), "ok all servers have the same history"},
-		{"a stranger", judgeHistories([]httpapi.AgentMember{server("s3", "2.b"), server("s1", "1.a"), server("s2", "1.a")}), "FAIL servers hold different data: s1, s2 (1.a), but s3 (2.b)"},
-		{"forgotten in the change to TLS", judgeMembers([]httpapi.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), tagged(member("c1", alive, "1"), "no-server", "1"), member("c2", alive, "0")}, nil),
+		{"well", judgeMembers([]api.AgentMember{member("s1", alive, "1"), member("c1", alive, "1"), member("c2", left, "1")}, nil), "ok 2 alive, 1 server among them"},
+		{"one history", judgeHistories([]api.AgentMember{server("s1", "1.a"), server("s2", "1.a"), server("new", "")}), "ok all servers have the same history"},
+		{"a stranger", judgeHistories([]api.AgentMember{server("s3", "2.b"), server("s1", "1.a"), server("s2", "1.a")}), "FAIL servers hold different data: s1, s2 (1.a), but s3 (2.b)"},
+		{"forgotten in the change to TLS", judgeMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), tagged(member("c1", alive, "1"), "no-server", "1"), member("c2", alive, "0")}, nil),
 			"warn alive, but without a connection to any server, so the health of their services is unknown: c1\n" +
 				"warn some agents use TLS to reach servers, these do not: c1"},
-		{"half way to TLS", judgeMembers([]httpapi.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), member("c1", alive, "1"), member("c2", alive, "0")}, nil),
+		{"half way to TLS", judgeMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), member("c1", alive, "1"), member("c2", alive, "0")}, nil),
 			"warn some agents use TLS to reach servers, these do not: c1"},
-		{"one of two failed ones answers", judgeMembers([]httpapi.AgentMember{member("s1", alive, "1"), member("s2", failed, "1"), member("s3", failed, "1")}, []string{"s3"}),
+		{"one of two failed ones answers", judgeMembers([]api.AgentMember{member("s1", alive, "1"), member("s2", failed, "1"), member("s3", failed, "1")}, []string{"s3"}),
 			"FAIL s3: gossip fails, although an agent there answers over TCP\nwarn 1 of 3 failed: s2"},
-		{"without a key", judgeMembers([]httpapi.AgentMember{member("s1", alive, "1"), tagged(member("c1", failed, "1"), httpapi.TagMismatch, string(gossip.NoKeyThere))}, []string{"c1"}),
+		{"without a key", judgeMembers([]api.AgentMember{member("s1", alive, "1"), tagged(member("c1", failed, "1"), api.TagMismatch, string(gossip.NoKeyThere))}, []string{"c1"}),
 			"FAIL c1: gossip fails, although the agent there runs: the other agent has no gossip key, and this one encrypts"},
-		{"two failed", judgeMembers([]httpapi.AgentMember{member("s1", alive, "1"), member("s3", failed, "1"), member("s2", failed, "1")}, nil), "warn 2 of 3 failed: s2, s3"},
+		{"two failed", judgeMembers([]api.AgentMember{member("s1", alive, "1"), member("s3", failed, "1"), member("s2", failed, "1")}, nil), "warn 2 of 3 failed: s2, s3"},
 	} {
 		v.try(t)
 	}
 }
 
 func TestJudgeVersions(t *testing.T) {
-	const alive, failed = httpapi.MemberAlive, httpapi.MemberFailed
-	same := []httpapi.AgentMember{member("s1", alive, "1"), member("s2", alive, "1"), member("s3", failed, "0")}
+	const alive, failed = api.MemberAlive, api.MemberFailed
+	same := []api.AgentMember{member("s1", alive, "1"), member("s2", alive, "1"), member("s3", failed, "0")}
 	for _, v := range []verdict{
 		{"same", judgeVersions(same, "1", "1"), "ok all members are 1"},
 		{"new program in place", judgeVersions(same, "1", "2"), "warn the agent is 1, this program is 2"},
@@ -66,11 +66,11 @@ func TestJudgeVersions(t *testing.T) {
 }
 
 func TestJudgeQuorum(t *testing.T) {
-	server := func(name string, healthy, voter bool, index uint64) httpapi.AutopilotServerHealth {
-		return httpapi.AutopilotServerHealth{Name: name, Healthy: healthy, Voter: voter, LastIndex: index, SerfStatus: "alive", LastContact: "12.3456ms"}
+	server := func(name string, healthy, voter bool, index uint64) api.AutopilotServerHealth {
+		return api.AutopilotServerHealth{Name: name, Healthy: healthy, Voter: voter, LastIndex: index, SerfStatus: "alive", LastContact: "12.3456ms"}
 	}
-	of := func(spare int, servers ...httpapi.AutopilotServerHealth) quorumFacts {
-		return quorumFacts{leader: "10.0.0.1:8300", health: &httpapi.AutopilotHealth{FailureTolerance: spare, Servers: servers}}
+	of := func(spare int, servers ...api.AutopilotServerHealth) quorumFacts {
+		return quorumFacts{leader: "10.0.0.1:8300", health: &api.AutopilotHealth{FailureTolerance: spare, Servers: servers}}
 	}
 	ill := server("s3", false, true, 5)
 	ill.SerfStatus, ill.LastContact = "failed", "-1ns"
@@ -128,9 +128,9 @@ func TestJudgeGossip(t *testing.T) {
 
 func TestJudgeEncryption(t *testing.T) {
 	of := func(steps ...string) []Finding {
-		var members []httpapi.AgentMember
+		var members []api.AgentMember
 		for i, step := range steps {
-			members = append(members, tagged(member(fmt.Sprintf("s%d", i+1), httpapi.MemberAlive, "1"), httpapi.TagEncryption, step))
+			members = append(members, tagged(member(fmt.Sprintf("s%d", i+1), api.MemberAlive, "1"), api.TagEncryption, step))
 		}
 		return judgeEncryption(members)
 	}
@@ -151,8 +151,8 @@ func TestJudgeDatacenters(t *testing.T) {
 	since := time.Date(2026, 12, 23, 16, 0, 0, 0, time.UTC)
 	for _, v := range []verdict{
 		{"none", judgeDatacenters(nil), "ok no other is known"},
-		{"in reach", judgeDatacenters(map[string]httpapi.OtherDatacenter{"us": {CopyAge: "2ms"}, "ap": {}}), "ok 2 others in reach: ap, us"},
-		{"lost", judgeDatacenters(map[string]httpapi.OtherDatacenter{"us": {CopyAge: "1m5s", LostSince: &since}, "ap": {}, "eu": {LostSince: &since}}),
+		{"in reach", judgeDatacenters(map[string]api.OtherDatacenter{"us": {CopyAge: "2ms"}, "ap": {}}), "ok 2 others in reach: ap, us"},
+		{"lost", judgeDatacenters(map[string]api.OtherDatacenter{"us": {CopyAge: "1m5s", LostSince: &since}, "ap": {}, "eu": {LostSince: &since}}),
 			"warn out of reach, so answers about it are stale: eu since 2026-12-23T16:00:00Z (there is no copy of its catalog); us since 2026-12-23T16:00:00Z (the copy of its catalog is 1m5s old)"},
 	} {
 		v.try(t)
@@ -161,16 +161,16 @@ func TestJudgeDatacenters(t *testing.T) {
 
 func TestJudgeKeyring(t *testing.T) {
 	const old, new = "b2xkb2xkb2xkb2xkb2xkbw==", "bmV3bmV3bmV3bmV3bmV3bg=="
-	ring := func(primary map[string]int, keys map[string]int) httpapi.Keyring {
-		return httpapi.Keyring{NumNodes: 4, Keys: keys, PrimaryKeys: primary}
+	ring := func(primary map[string]int, keys map[string]int) api.Keyring {
+		return api.Keyring{NumNodes: 4, Keys: keys, PrimaryKeys: primary}
 	}
 	silent := ring(map[string]int{old: 3}, map[string]int{old: 3})
 	silent.WAN, silent.Messages = true, map[string]string{"s4": "timeout"}
 	odd, half := ring(map[string]int{old: 3}, map[string]int{old: 3}), ring(map[string]int{old: 3}, map[string]int{old: 3})
 	odd.Messages, half.Messages = map[string]string{"s4": string(gossip.OtherKey)}, map[string]string{"s4": gossip.ErrNotEncrypted.Error()}
-	lost := httpapi.Keyring{Datacenter: "dc2", NumNodes: 1, Messages: map[string]string{"s1.dc2": "no server is known"}}
-	of := func(dc, primary string) httpapi.Keyring {
-		return httpapi.Keyring{Datacenter: dc, NumNodes: 1, PrimaryKeys: map[string]int{primary: 1}}
+	lost := api.Keyring{Datacenter: "dc2", NumNodes: 1, Messages: map[string]string{"s1.dc2": "no server is known"}}
+	of := func(dc, primary string) api.Keyring {
+		return api.Keyring{Datacenter: dc, NumNodes: 1, PrimaryKeys: map[string]int{primary: 1}}
 	}
 	for _, v := range []verdict{
 		{"another key", judgeRing(odd, ""), "FAIL LAN: s4 and this agent have different gossip keys: they will not understand each other once gossip is encrypted"},
@@ -181,11 +181,11 @@ func TestJudgeKeyring(t *testing.T) {
 		{"left over", judgeRing(ring(map[string]int{new: 4}, map[string]int{old: 4, new: 4}), ""), "warn LAN: 2 keys are installed"},
 		{"silent", judgeRing(silent, ""), "warn WAN: 1 of 4 members do not report their keys: s4"},
 		{"a lost datacenter", judgeRing(lost, "dc1"), "warn LAN of dc2: no member reports its keys: no server is known"},
-		{"datacenters differ", judgeRings([]httpapi.Keyring{of("dc1", new), lost, of("dc3", old), of("dc4", new)}), "FAIL datacenters encrypt with different keys: LAN of dc1, LAN of dc4 against LAN of dc3"},
-		{"datacenters agree", judgeRings([]httpapi.Keyring{of("dc3", old), lost, of("dc4", old)}), ""},
-		{"filed", judgeFiled([]byte("newnewnewnewnewn"), []httpapi.Keyring{ring(map[string]int{new: 4}, nil)}), ""},
-		{"filed and forgotten", judgeFiled([]byte("oldoldoldoldoldo"), []httpapi.Keyring{ring(map[string]int{new: 4}, nil)}), "warn the key in the files is not the one that members use"},
-		{"not filed", judgeFiled(nil, []httpapi.Keyring{ring(map[string]int{new: 4}, nil)}), ""},
+		{"datacenters differ", judgeRings([]api.Keyring{of("dc1", new), lost, of("dc3", old), of("dc4", new)}), "FAIL datacenters encrypt with different keys: LAN of dc1, LAN of dc4 against LAN of dc3"},
+		{"datacenters agree", judgeRings([]api.Keyring{of("dc3", old), lost, of("dc4", old)}), ""},
+		{"filed", judgeFiled([]byte("newnewnewnewnewn"), []api.Keyring{ring(map[string]int{new: 4}, nil)}), ""},
+		{"filed and forgotten", judgeFiled([]byte("oldoldoldoldoldo"), []api.Keyring{ring(map[string]int{new: 4}, nil)}), "warn the key in the files is not the one that members use"},
+		{"not filed", judgeFiled(nil, []api.Keyring{ring(map[string]int{new: 4}, nil)}), ""},
 		{"plain", judgePlain("10.0.0.1"), "warn gossip is not encrypted: anyone who can reach port 8301 can join as a server"},
 		{"plain at home", judgePlain("127.0.0.1"), "ok gossip is not encrypted, but does not leave this machine"},
 	} {

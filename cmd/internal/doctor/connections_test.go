@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // The errors are those that agents have met in such clusters.
@@ -49,12 +49,12 @@ func TestJudgeChecks(t *testing.T) {
 
 func TestJudgeServices(t *testing.T) {
 	for _, v := range []verdict{
-		{"mistyped", judgeServices(map[string]httpapi.AgentService{"web": {Address: "10.0.0.256"}, "db": {Address: "010.0.0.1"}, "ok": {Address: "10.0.0.1"}, "name": {Address: "db7"}}),
+		{"mistyped", judgeServices(map[string]api.AgentService{"web": {Address: "10.0.0.256"}, "db": {Address: "010.0.0.1"}, "ok": {Address: "10.0.0.1"}, "name": {Address: "db7"}}),
 			"FAIL DNS leaves out services with a mistyped address: db (010.0.0.1), web (10.0.0.256)"},
 	} {
 		v.try(t)
 	}
-	if found := judgeServices(map[string]httpapi.AgentService{"a": {}, "ok": {Address: "10.0.0.1"}}); found != nil {
+	if found := judgeServices(map[string]api.AgentService{"a": {}, "ok": {Address: "10.0.0.1"}}); found != nil {
 		t.Errorf("found %v", found)
 	}
 }

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/cmd/internal/terminal"
 )
 
 // LostDatacenters says of each datacenter that is out of reach since when, and how old the copy of its catalog is.
-func LostDatacenters(others map[string]httpapi.OtherDatacenter) []string {
+func LostDatacenters(others map[string]api.OtherDatacenter) []string {
 	var out []string
 	for _, dc := range slices.Sorted(maps.Keys(others)) {
 		if d := others[dc]; d.LostSince != nil {
@@ -31,7 +31,7 @@ func lookAtDatacenters(_ context.Context, c *chart) []Finding {
 	return judgeDatacenters(c.self.Datacenters)
 }
 
-func judgeDatacenters(others map[string]httpapi.OtherDatacenter) []Finding {
+func judgeDatacenters(others map[string]api.OtherDatacenter) []Finding {
 	if lost := LostDatacenters(others); len(lost) > 0 {
 		return warn("check that its servers run, and can be reached on port 8302 (TCP and UDP) and 8300 (TCP). "+
 			"If it is gone for good: `muster force-leave -wan -prune SERVER.DATACENTER` for each of its servers, which `muster members -wan` lists",

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/internal/terminal"
 )
 
@@ -26,13 +26,13 @@ func lookAtDNSSEC(ctx context.Context, c *chart) []Finding {
 	}
 	health, err := c.Agent.AutopilotHealth(ctx, client.Query{})
 	if err != nil {
-		health = &httpapi.AutopilotHealth{} // for another check to tell
+		health = &api.AutopilotHealth{} // for another check to tell
 	}
 	return judgeDNSSEC(status, health.Servers, time.Now())
 }
 
 // judgeDNSSEC warns of what makes resolvers reject answers, before it does.
-func judgeDNSSEC(status *httpapi.DNSSEC, servers []httpapi.AutopilotServerHealth, now time.Time) []Finding {
+func judgeDNSSEC(status *api.DNSSEC, servers []api.AutopilotServerHealth, now time.Time) []Finding {
 	var out []Finding
 	for _, s := range servers {
 		off, err := time.ParseDuration(s.ClockOffset)

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/consensus/gossip"
 )
 
@@ -35,11 +35,11 @@ func judgeMismatches(failed map[gossip.Mismatch][]string) []Finding {
 
 // judgeEncryption is about living members on their way from plain to encrypted gossip: who is behind, and with which
 // step. nil: none is on the way.
-func judgeEncryption(members []httpapi.AgentMember) []Finding {
+func judgeEncryption(members []api.AgentMember) []Finding {
 	by := map[string][]string{}
 	for _, m := range members {
-		if httpapi.MemberStatus(m.Status) == httpapi.MemberAlive {
-			step := m.Tags[httpapi.TagEncryption]
+		if api.MemberStatus(m.Status) == api.MemberAlive {
+			step := m.Tags[api.TagEncryption]
 			by[step] = append(by[step], m.Name)
 		}
 	}

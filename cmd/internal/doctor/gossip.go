@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/cmd/internal/terminal"
 )
 
@@ -41,7 +41,7 @@ func lookAtGossip(ctx context.Context, c *chart) []Finding {
 	var f gossipFacts
 	var addresses []address
 	for _, m := range members {
-		if httpapi.MemberStatus(m.Status) != httpapi.MemberAlive {
+		if api.MemberStatus(m.Status) != api.MemberAlive {
 			continue // that it has failed is told already
 		}
 		f.alive++
@@ -97,7 +97,7 @@ func (f gossipFacts) judge() []Finding {
 	return ok("%s, strain %.0f of 7", text, f.strain)
 }
 
-func gossipAddress(m httpapi.AgentMember) string {
+func gossipAddress(m api.AgentMember) string {
 	return net.JoinHostPort(m.Addr, strconv.Itoa(int(m.Port)))
 }
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 )
 
 func lookAtHistories(ctx context.Context, c *chart) []Finding {
@@ -17,7 +17,7 @@ func lookAtHistories(ctx context.Context, c *chart) []Finding {
 }
 
 // judgeHistories looks for servers whose data is not that of the cluster.
-func judgeHistories(members []httpapi.AgentMember) []Finding {
+func judgeHistories(members []api.AgentMember) []Finding {
 	groups := client.Histories(members)
 	if len(groups) < 2 {
 		return ok("all servers have the same history")

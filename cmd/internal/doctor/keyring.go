@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/internal/terminal"
 	"muster/consensus/gossip"
 )
@@ -55,7 +55,7 @@ func lookAtKeyring(ctx context.Context, c *chart) []Finding {
 }
 
 // judgeFiled is about the key of the files, which rules only where no other was ever in use.
-func judgeFiled(key []byte, rings []httpapi.Keyring) []Finding {
+func judgeFiled(key []byte, rings []api.Keyring) []Finding {
 	text := base64.StdEncoding.EncodeToString(key)
 	for _, r := range rings {
 		if _, used := r.PrimaryKeys[text]; !used && len(key) > 0 && len(r.PrimaryKeys) > 0 {
@@ -74,7 +74,7 @@ func judgePlain(bind string) []Finding {
 }
 
 // ringName is what a pool is called in findings, seen from a datacenter.
-func ringName(r httpapi.Keyring, own string) string {
+func ringName(r api.Keyring, own string) string {
 	switch {
 	case r.WAN:
 		return "WAN"
@@ -85,7 +85,7 @@ func ringName(r httpapi.Keyring, own string) string {
 }
 
 // judgeRings looks whether all pools encrypt with the same key. Pools that are in the middle of a change are judged by themselves.
-func judgeRings(rings []httpapi.Keyring) []Finding {
+func judgeRings(rings []api.Keyring) []Finding {
 	by := map[string][]string{}
 	for _, r := range rings {
 		if len(r.PrimaryKeys) != 1 {
@@ -108,7 +108,7 @@ func judgeRings(rings []httpapi.Keyring) []Finding {
 }
 
 // judgeRing looks whether the members of a pool hold the same keys. No key stands in what it says.
-func judgeRing(r httpapi.Keyring, own string) []Finding {
+func judgeRing(r api.Keyring, own string) []Finding {
 	pool, port := ringName(r, own), 8301
 	if r.WAN {
 		port = 8302

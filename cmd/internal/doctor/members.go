@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/internal/terminal"
 	"muster/consensus/gossip"
 )
@@ -25,16 +25,16 @@ func lookAtMembers(ctx context.Context, c *chart) []Finding {
 }
 
 // answeringFailed are the names of failed members at whose address an agent answers by TCP, and not under another name.
-func answeringFailed(ctx context.Context, members []httpapi.AgentMember) []string {
+func answeringFailed(ctx context.Context, members []api.AgentMember) []string {
 	taken := map[string]bool{}
 	for _, m := range members {
-		if httpapi.MemberStatus(m.Status) == httpapi.MemberAlive {
+		if api.MemberStatus(m.Status) == api.MemberAlive {
 			taken[gossipAddress(m)] = true
 		}
 	}
 	var failed []address
 	for _, m := range members {
-		if at := gossipAddress(m); httpapi.MemberStatus(m.Status) == httpapi.MemberFailed && !taken[at] && len(failed) < maxDialled {
+		if at := gossipAddress(m); api.MemberStatus(m.Status) == api.MemberFailed && !taken[at] && len(failed) < maxDialled {
 			failed = append(failed, address{m.Name, at})
 		}
 	}
@@ -49,14 +49,14 @@ func answeringFailed(ctx context.Context, members []httpapi.AgentMember) []strin
 
 // judgeMembers looks for members that failed, that reach no server, and that still speak plain text. answering are failed
 // ones where an agent answers nevertheless.
-func judgeMembers(members []httpapi.AgentMember, answering []string) []Finding {
+func judgeMembers(members []api.AgentMember, answering []string) []Finding {
 	failed := map[gossip.Mismatch][]string{}
 	var gone, unheard []string
 	alive, servers := 0, 0
 	for _, m := range members {
-		switch httpapi.MemberStatus(m.Status) {
-		case httpapi.MemberFailed:
-			switch why := gossip.Mismatch(m.Tags[httpapi.TagMismatch]); {
+		switch api.MemberStatus(m.Status) {
+		case api.MemberFailed:
+			switch why := gossip.Mismatch(m.Tags[api.TagMismatch]); {
 			case why != "":
 				failed[why] = append(failed[why], m.Name)
 			case slices.Contains(answering, m.Name):
@@ -64,7 +64,7 @@ func judgeMembers(members []httpapi.AgentMember, answering []string) []Finding {
 			default:
 				gone = append(gone, m.Name)
 			}
-		case httpapi.MemberAlive:
+		case api.MemberAlive:
 			alive++
 			if isServer(m) {
 				servers++
@@ -97,7 +97,7 @@ func judgeMembers(members []httpapi.AgentMember, answering []string) []Finding {
 }
 
 // isServer reports whether a member is a server, by the role that Consul gives one.
-func isServer(m httpapi.AgentMember) bool { return m.Tags["role"] == "consul" }
+func isServer(m api.AgentMember) bool { return m.Tags["role"] == "consul" }
 
 func lookAtVersions(ctx context.Context, c *chart) []Finding {
 	members, err := c.Agent.Members(ctx, false, "")
@@ -108,10 +108,10 @@ func lookAtVersions(ctx context.Context, c *chart) []Finding {
 }
 
 // judgeVersions compares the builds of the members that are there, of the agent that was asked, and of the program that asks.
-func judgeVersions(members []httpapi.AgentMember, agent, own string) []Finding {
+func judgeVersions(members []api.AgentMember, agent, own string) []Finding {
 	by := map[string][]string{}
 	for _, m := range members {
-		if httpapi.MemberStatus(m.Status) == httpapi.MemberAlive {
+		if api.MemberStatus(m.Status) == api.MemberAlive {
 			by[m.Version()] = append(by[m.Version()], m.Name)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 )
 
 // lookAtNames looks for services and nodes that DNS has no name for.
@@ -23,7 +23,7 @@ func lookAtNames(ctx context.Context, c *chart) []Finding {
 	return judgeNames(slices.Sorted(maps.Keys(services)), nodes)
 }
 
-func judgeNames(services []string, nodes []httpapi.Node) []Finding {
+func judgeNames(services []string, nodes []api.Node) []Finding {
 	var bad []string
 	for _, name := range services {
 		if catalog.ValidServiceName(name) != nil {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/internal/terminal"
 )
 
@@ -20,7 +20,7 @@ type quorumFacts struct {
 	stalled   bool   // this server's disk does not answer
 	full      string // why this server cannot write to its disk, and until when; empty: it can
 	failure   string // why this server's replica has stopped; empty: it has not
-	health    *httpapi.AutopilotHealth
+	health    *api.AutopilotHealth
 	healthErr error
 }
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 )
 
 func lookAtServices(ctx context.Context, c *chart) []Finding {
@@ -20,7 +20,7 @@ func lookAtServices(ctx context.Context, c *chart) []Finding {
 }
 
 // judgeServices finds addresses that DNS has no answer for. It says nothing when there are none.
-func judgeServices(services map[string]httpapi.AgentService) []Finding {
+func judgeServices(services map[string]api.AgentService) []Finding {
 	var bad []string
 	for id, s := range services {
 		if catalog.MistypedIP(s.Address) {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/internal/terminal"
 )
 
@@ -25,7 +25,7 @@ func lookAtSources(ctx context.Context, c *chart) []Finding {
 }
 
 // judgeSources tells how many services came from where, and which sources the catalog does not follow.
-func judgeSources(sources []httpapi.AgentSource) []Finding {
+func judgeSources(sources []api.AgentSource) []Finding {
 	var counts []string
 	var found []Finding
 	for _, s := range sources {
@@ -57,7 +57,7 @@ var remedies = map[string]string{
 }
 
 // nameOf is the name of a source with its kind, unless they are the same.
-func nameOf(s httpapi.AgentSource) string {
+func nameOf(s api.AgentSource) string {
 	if s.Name == "" || s.Name == s.Kind {
 		return s.Kind
 	}

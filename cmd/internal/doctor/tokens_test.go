@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 )
 
 func TestJudgeTokens(t *testing.T) {
@@ -29,7 +29,7 @@ func TestJudgeTokens(t *testing.T) {
 		{"a client without ACLs", modes("deny", "off"), `FAIL ACL modes differ: it is "off" on n1, and "deny" on the servers`},
 		{"during the switch", modes("deny+report", "deny", "off"), `warn ACL modes differ: it is "deny" on n1, and "deny+report" on the servers` + "\n" +
 			`warn ACL modes differ: it is "off" on n2, and "deny+report" on the servers`},
-		{"ACLs off", lookAtTokens(t.Context(), &chart{self: &httpapi.AgentSelf{}}), ""},
+		{"ACLs off", lookAtTokens(t.Context(), &chart{self: &api.AgentSelf{}}), ""},
 		{"no agent", lookAtTokens(t.Context(), &chart{}), ""},
 		{"doctor itself has no token", judgeSilence(&client.Error{Status: http.StatusForbidden, Message: "Permission denied: anonymous token. The anonymous token is used"}, "", false, nil),
 			"FAIL it runs, but refuses the request: Permission denied: anonymous token"},
@@ -40,9 +40,9 @@ func TestJudgeTokens(t *testing.T) {
 
 // modes judges a server and clients with ACL modes.
 func modes(all ...string) []Finding {
-	var members []httpapi.AgentMember
+	var members []api.AgentMember
 	for i, mode := range all {
-		members = append(members, tagged(member(fmt.Sprint("n", i), httpapi.MemberAlive, "1"), httpapi.TagACL, mode))
+		members = append(members, tagged(member(fmt.Sprint("n", i), api.MemberAlive, "1"), api.TagACL, mode))
 	}
 	members[0].Tags["role"] = "consul"
 	return judgeACLModes(members)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // cluster is the catalog as far as top shows it. A change costs what it touches, however much there is.
@@ -54,11 +54,11 @@ func (c *cluster) node(name string) *node {
 }
 
 // apply brings in a change that was seen at a time.
-func (c *cluster) apply(change *httpapi.CatalogChange, at time.Time) {
+func (c *cluster) apply(change *api.CatalogChange, at time.Time) {
 	c.now = turn{change.Index, at}
 	for _, row := range change.Nodes {
 		if n := c.nodes[fold(row.Node)]; n != nil && row.CreateIndex > n.created {
-			c.remove(httpapi.GoneRow{Node: row.Node}) // it went, and another came, within what one change tells
+			c.remove(api.GoneRow{Node: row.Node}) // it went, and another came, within what one change tells
 		}
 		n := c.node(row.Node)
 		n.address, n.created = row.Address, row.CreateIndex
@@ -74,7 +74,7 @@ func (c *cluster) apply(change *httpapi.CatalogChange, at time.Time) {
 	}
 }
 
-func (c *cluster) putInstance(n *node, row *httpapi.NodeService) {
+func (c *cluster) putInstance(n *node, row *api.NodeService) {
 	i := n.instances[row.ID]
 	if i != nil && row.CreateIndex > i.created {
 		c.removeInstance(i)
@@ -188,7 +188,7 @@ func (c *cluster) weigh(i *instance) {
 	i.service.moved(c.now)
 }
 
-func (c *cluster) remove(gone httpapi.GoneRow) {
+func (c *cluster) remove(gone api.GoneRow) {
 	n := c.nodes[fold(gone.Node)]
 	if n == nil {
 		return

@@ -6,16 +6,16 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 )
 
 // Agent is who is asked; [client.Client] is one.
 type Agent interface {
-	Self(context.Context) (*httpapi.AgentSelf, error)
+	Self(context.Context) (*api.AgentSelf, error)
 	Metrics(context.Context) ([]byte, error)
-	RaftConfiguration(context.Context, client.Query) (*httpapi.RaftConfiguration, error)
-	NodeInfos(context.Context, client.Query) ([]httpapi.NodeInfo, error)
+	RaftConfiguration(context.Context, client.Query) (*api.RaftConfiguration, error)
+	NodeInfos(context.Context, client.Query) ([]api.NodeInfo, error)
 	// Changes has the messages of the stream behind a place taken in turn. It returns when the stream has ended, with the reason.
 	Changes(ctx context.Context, since client.Place, take func(client.Change) error) error
 }

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 )
 
 // fakeAgent answers as it is told to.
@@ -24,7 +24,7 @@ type fakeAgent struct {
 	since     []client.Place                                                         // of streams
 	stream    func(ctx context.Context, n int, take func(client.Change) error) error // the nth; it ends when that returns
 	metrics   string
-	nodes     []httpapi.NodeInfo
+	nodes     []api.NodeInfo
 }
 
 func (f *fakeAgent) answer() error {
@@ -40,21 +40,21 @@ func (f *fakeAgent) fail(err error) {
 	f.err = err
 }
 
-func (f *fakeAgent) Self(context.Context) (*httpapi.AgentSelf, error) {
-	return &httpapi.AgentSelf{Config: httpapi.AgentConfig{NodeName: "web1", Datacenter: "dc1", Version: "1.2.3"}, Stats: map[string]map[string]string{"consul": {"leader_addr": "10.0.0.1:8300"}}}, f.answer()
+func (f *fakeAgent) Self(context.Context) (*api.AgentSelf, error) {
+	return &api.AgentSelf{Config: api.AgentConfig{NodeName: "web1", Datacenter: "dc1", Version: "1.2.3"}, Stats: map[string]map[string]string{"consul": {"leader_addr": "10.0.0.1:8300"}}}, f.answer()
 }
 
 func (f *fakeAgent) Metrics(context.Context) ([]byte, error) { return []byte(f.metrics), f.answer() }
 
-func (f *fakeAgent) RaftConfiguration(ctx context.Context, _ client.Query) (*httpapi.RaftConfiguration, error) {
+func (f *fakeAgent) RaftConfiguration(ctx context.Context, _ client.Query) (*api.RaftConfiguration, error) {
 	if f.noServers {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	return &httpapi.RaftConfiguration{Servers: []httpapi.RaftPeer{{Node: "s1", Address: "10.0.0.1:8300", Voter: true}}}, f.raftErr
+	return &api.RaftConfiguration{Servers: []api.RaftPeer{{Node: "s1", Address: "10.0.0.1:8300", Voter: true}}}, f.raftErr
 }
 
-func (f *fakeAgent) NodeInfos(context.Context, client.Query) ([]httpapi.NodeInfo, error) {
+func (f *fakeAgent) NodeInfos(context.Context, client.Query) ([]api.NodeInfo, error) {
 	return f.nodes, f.answer()
 }
 
@@ -102,9 +102,9 @@ func TestFeedGoesOn(t *testing.T) {
 		var began []time.Duration
 		start := time.Now()
 		change := func(index uint64) client.Change {
-			return client.Change{Event: "change", At: place(index), Change: &httpapi.CatalogChange{Index: index}}
+			return client.Change{Event: "change", At: place(index), Change: &api.CatalogChange{Index: index}}
 		}
-		a := &fakeAgent{nodes: make([]httpapi.NodeInfo, 3)}
+		a := &fakeAgent{nodes: make([]api.NodeInfo, 3)}
 		a.stream = func(ctx context.Context, n int, take func(client.Change) error) error {
 			began = append(began, time.Since(start))
 			script := map[int][]client.Change{
@@ -191,7 +191,7 @@ func TestFeedSendsTogether(t *testing.T) {
 		a := &fakeAgent{}
 		a.stream = func(ctx context.Context, _ int, take func(client.Change) error) error {
 			for i := range 1000 {
-				if err := take(client.Change{Event: "change", Change: &httpapi.CatalogChange{Index: uint64(i)}}); err != nil {
+				if err := take(client.Change{Event: "change", Change: &api.CatalogChange{Index: uint64(i)}}); err != nil {
 					return err
 				}
 			}

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // Sample is what an agent told of itself at one moment.
 type Sample struct {
 	At   time.Time // when it had answered
-	Self *httpapi.AgentSelf
+	Self *api.AgentSelf
 	// Raft is who the servers are; nil when nobody says.
-	Raft    *httpapi.RaftConfiguration
+	Raft    *api.RaftConfiguration
 	Figures Figures
 	// Err is why there is nothing of the above.
 	Err error

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/cmd/internal/terminal"
 )
 
@@ -70,7 +70,7 @@ func (s *Sample) leader() (name, address string) {
 	if address == "" || s.Raft == nil {
 		return address, address
 	}
-	i := slices.IndexFunc(s.Raft.Servers, func(p httpapi.RaftPeer) bool { return p.Address == address })
+	i := slices.IndexFunc(s.Raft.Servers, func(p api.RaftPeer) bool { return p.Address == address })
 	if i < 0 {
 		return address, address
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 func TestKeysThatAct(t *testing.T) {
@@ -50,7 +50,7 @@ func TestLongPause(t *testing.T) {
 	for round := range 30 {
 		flap(m, round, 1000)
 	}
-	m.Update(Loaded{time.Unix(5, 0), []httpapi.NodeInfo{}}) // is all there is to know
+	m.Update(Loaded{time.Unix(5, 0), []api.NodeInfo{}}) // is all there is to know
 	if got := m.Update(Key{Name: "p"}); got != Nothing || len(m.cluster.services) != 0 {
 		t.Errorf("action %d, %d services", got, len(m.cluster.services))
 	}

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 const metricsOfOnce = `muster_raft_term 3
@@ -23,10 +23,10 @@ muster_dns_query_duration_seconds_bucket{le="+Inf"} 80
 
 func TestOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &fakeAgent{metrics: metricsOfOnce, nodes: []httpapi.NodeInfo{{
+		a := &fakeAgent{metrics: metricsOfOnce, nodes: []api.NodeInfo{{
 			Node:     "n1",
-			Services: []*httpapi.NodeService{{ID: "a", Service: "a-very-long-name-of-a-service-that-is-not-cut-off\x1b[2J"}, {ID: "b", Service: "b"}},
-			Checks:   []*httpapi.HealthCheck{{Node: "n1", CheckID: "c", ServiceID: "b", Status: "critical"}},
+			Services: []*api.NodeService{{ID: "a", Service: "a-very-long-name-of-a-service-that-is-not-cut-off\x1b[2J"}, {ID: "b", Service: "b"}},
+			Checks:   []*api.HealthCheck{{Node: "n1", CheckID: "c", ServiceID: "b", Status: "critical"}},
 		}}}
 		start := time.Now()
 		m, err := Once(t.Context(), a, 8*time.Second)

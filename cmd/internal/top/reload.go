@@ -3,12 +3,12 @@ package top
 import (
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // read makes a cluster of everything there is. What differs from old, which may be nil, counts as having
 // changed now; without one nothing is known to have.
-func read(nodes []httpapi.NodeInfo, old *cluster, at time.Time, seen func(event)) *cluster {
+func read(nodes []api.NodeInfo, old *cluster, at time.Time, seen func(event)) *cluster {
 	c := newCluster(nil)
 	for i := range nodes {
 		c.readNode(&nodes[i])
@@ -31,7 +31,7 @@ func read(nodes []httpapi.NodeInfo, old *cluster, at time.Time, seen func(event)
 }
 
 // readNode brings in a node that is not there yet. The indexes of its rows say when things last changed.
-func (c *cluster) readNode(row *httpapi.NodeInfo) {
+func (c *cluster) readNode(row *api.NodeInfo) {
 	n := c.node(row.Node)
 	n.address, n.created = row.Address, row.CreateIndex
 	c.now = turn{}

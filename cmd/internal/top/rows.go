@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // level is how bad a status is.
@@ -103,7 +103,7 @@ func (c *check) label() string {
 	return c.name
 }
 
-func checkOf(row *httpapi.HealthCheck) *check {
+func checkOf(row *api.HealthCheck) *check {
 	return &check{id: row.CheckID, name: row.Name, output: row.Output, serviceID: row.ServiceID, level: levelOf(row.Status), index: row.ModifyIndex}
 }
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 )
 
 // written is what a terminal was sent.
@@ -41,7 +41,7 @@ func TestRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			a := &fakeAgent{nodes: []httpapi.NodeInfo{{Node: "n1", Services: []*httpapi.NodeService{{ID: "a", Service: "shopping-cart"}}}}}
+			a := &fakeAgent{nodes: []api.NodeInfo{{Node: "n1", Services: []*api.NodeService{{ID: "a", Service: "shopping-cart"}}}}}
 			a.stream = func(ctx context.Context, _ int, take func(client.Change) error) error {
 				if err := take(client.Change{Event: "begin", At: place(1)}); err != nil {
 					return err

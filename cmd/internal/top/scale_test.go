@@ -5,20 +5,20 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // crowd is a model of 1,000 services with 10,000 instances on 100 nodes.
 func crowd() *Model {
 	m := New(true)
 	m.Update(Size{160, 50})
-	nodes := make([]httpapi.NodeInfo, 100)
+	nodes := make([]api.NodeInfo, 100)
 	for i := range 10_000 {
 		n := &nodes[i%100]
 		n.Node = fmt.Sprintf("n%d", i%100)
 		id := fmt.Sprintf("i%d", i)
-		n.Services = append(n.Services, &httpapi.NodeService{ID: id, Service: fmt.Sprintf("svc-%d", i%1000)})
-		n.Checks = append(n.Checks, &httpapi.HealthCheck{Node: n.Node, CheckID: "c-" + id, ServiceID: id, Status: "passing"})
+		n.Services = append(n.Services, &api.NodeService{ID: id, Service: fmt.Sprintf("svc-%d", i%1000)})
+		n.Checks = append(n.Checks, &api.HealthCheck{Node: n.Node, CheckID: "c-" + id, ServiceID: id, Status: "passing"})
 	}
 	m.Update(Loaded{time.Unix(1, 0), nodes})
 	return m
@@ -26,11 +26,11 @@ func crowd() *Model {
 
 // flap turns n checks.
 func flap(m *Model, round, n int) {
-	c := &httpapi.CatalogChange{Index: uint64(round + 1)}
+	c := &api.CatalogChange{Index: uint64(round + 1)}
 	for j := range n {
 		i := (round*n + j*7) % 10_000
 		id := fmt.Sprintf("i%d", i)
-		c.Checks = append(c.Checks, &httpapi.HealthCheck{
+		c.Checks = append(c.Checks, &api.HealthCheck{
 			Node: fmt.Sprintf("n%d", i%100), CheckID: "c-" + id, ServiceID: id, Status: []string{"critical", "passing"}[round%2], ModifyIndex: uint64(round + 1),
 		})
 	}
@@ -59,9 +59,9 @@ func BenchmarkFrameOfChanges(b *testing.B) {
 func TestFrameCostsWhatIsSeen(t *testing.T) {
 	few := New(true)
 	few.Update(Size{160, 50})
-	nodes := []httpapi.NodeInfo{{Node: "n"}}
+	nodes := []api.NodeInfo{{Node: "n"}}
 	for i := range 100 {
-		nodes[0].Services = append(nodes[0].Services, &httpapi.NodeService{ID: fmt.Sprint(i), Service: fmt.Sprintf("svc-%d", i)})
+		nodes[0].Services = append(nodes[0].Services, &api.NodeService{ID: fmt.Sprint(i), Service: fmt.Sprintf("svc-%d", i)})
 	}
 	few.Update(Loaded{time.Unix(1, 0), nodes})
 	many := crowd()

@@ -8,7 +8,7 @@ package top
 import (
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 )
 
 // The messages of a model.
@@ -16,12 +16,12 @@ type (
 	// Loaded is everything there is.
 	Loaded struct {
 		At    time.Time
-		Nodes []httpapi.NodeInfo
+		Nodes []api.NodeInfo
 	}
 	// Changed is what has changed since.
 	Changed struct {
 		At     time.Time
-		Change *httpapi.CatalogChange
+		Change *api.CatalogChange
 	}
 	// Linked says that changes are heard of, after they were not.
 	Linked struct{}

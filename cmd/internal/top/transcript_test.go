@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/cmd/internal/terminal"
 )
 
@@ -27,7 +27,7 @@ func TestTranscripts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p := &player{t: t, model: New(false), now: time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC), nodes: map[string]*httpapi.NodeInfo{}}
+			p := &player{t: t, model: New(false), now: time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC), nodes: map[string]*api.NodeInfo{}}
 			p.model.Update(Clock{p.now})
 			got := p.play(string(text))
 			if got == string(text) {
@@ -49,7 +49,7 @@ type player struct {
 	model  *Model
 	now    time.Time
 	index  uint64
-	nodes  map[string]*httpapi.NodeInfo // everything there is, for "load"
+	nodes  map[string]*api.NodeInfo // everything there is, for "load"
 	names  []string
 	silent bool // changes are not told of
 }
@@ -129,15 +129,15 @@ func (p *player) step(command string, words []string, line string) {
 
 // change plays a line that changes the catalog.
 func (p *player) change(command string, words []string, line string) {
-	change := &httpapi.CatalogChange{Index: p.index}
+	change := &api.CatalogChange{Index: p.index}
 	place := append(strings.Split(words[0], "/"), "", "")
 	switch command {
 	case "service": // NODE/ID NAME
-		row := &httpapi.NodeService{ID: place[1], Service: words[1], Port: 80, ModifyIndex: p.index}
+		row := &api.NodeService{ID: place[1], Service: words[1], Port: 80, ModifyIndex: p.index}
 		p.node(place[0]).Services = append(p.node(place[0]).Services, row)
-		change.Services = append(change.Services, httpapi.StreamedService{Node: place[0], NodeService: row})
+		change.Services = append(change.Services, api.StreamedService{Node: place[0], NodeService: row})
 	case "check": // NODE/[SERVICE]/ID STATUS "OUTPUT"
-		row := &httpapi.HealthCheck{Node: place[0], ServiceID: place[1], CheckID: place[2], Name: place[2] + " up", Status: words[1], ModifyIndex: p.index}
+		row := &api.HealthCheck{Node: place[0], ServiceID: place[1], CheckID: place[2], Name: place[2] + " up", Status: words[1], ModifyIndex: p.index}
 		if _, quoted, ok := strings.Cut(line, `"`); ok {
 			var err error
 			if row.Output, err = strconv.Unquote(`"` + quoted); err != nil {
@@ -147,7 +147,7 @@ func (p *player) change(command string, words []string, line string) {
 		p.put(row)
 		change.Checks = append(change.Checks, row)
 	case "gone": // NODE[/SERVICE[/CHECK]]
-		gone := httpapi.GoneRow{Node: place[0], ServiceID: place[1], CheckID: place[2]}
+		gone := api.GoneRow{Node: place[0], ServiceID: place[1], CheckID: place[2]}
 		if gone.CheckID != "" {
 			gone.ServiceID = ""
 		}
@@ -163,7 +163,7 @@ func (p *player) change(command string, words []string, line string) {
 // load has everything read that there ever was; transcripts that take rows away do not load afterwards.
 func (p *player) load() {
 	p.silent = false
-	var nodes []httpapi.NodeInfo
+	var nodes []api.NodeInfo
 	for _, name := range p.names {
 		nodes = append(nodes, *p.nodes[name])
 	}
@@ -182,15 +182,15 @@ func (p *player) press(keys []string) {
 	}
 }
 
-func (p *player) node(name string) *httpapi.NodeInfo {
+func (p *player) node(name string) *api.NodeInfo {
 	if p.nodes[name] == nil {
-		p.nodes[name] = &httpapi.NodeInfo{Node: name, Address: "192.0.2." + strings.TrimLeft(name, "abcdefghijklmnopqrstuvwxyz-"), ModifyIndex: p.index}
+		p.nodes[name] = &api.NodeInfo{Node: name, Address: "192.0.2." + strings.TrimLeft(name, "abcdefghijklmnopqrstuvwxyz-"), ModifyIndex: p.index}
 		p.names = append(p.names, name)
 	}
 	return p.nodes[name]
 }
 
-func (p *player) put(row *httpapi.HealthCheck) {
+func (p *player) put(row *api.HealthCheck) {
 	n := p.node(row.Node)
 	for i, old := range n.Checks {
 		if old.CheckID == row.CheckID {
@@ -203,8 +203,8 @@ func (p *player) put(row *httpapi.HealthCheck) {
 
 // sample has words such as leader=s1, or NOERROR=100 for questions answered so far.
 func (p *player) sample(words []string) {
-	s := Sample{At: p.now, Self: &httpapi.AgentSelf{Stats: map[string]map[string]string{"consul": {}}}, Figures: Figures{Queries: map[string]float64{}}}
-	s.Self.Config = httpapi.AgentConfig{NodeName: "web1", Datacenter: "dc1", Version: "1.2.3", Server: true}
+	s := Sample{At: p.now, Self: &api.AgentSelf{Stats: map[string]map[string]string{"consul": {}}}, Figures: Figures{Queries: map[string]float64{}}}
+	s.Self.Config = api.AgentConfig{NodeName: "web1", Datacenter: "dc1", Version: "1.2.3", Server: true}
 	for _, w := range words {
 		name, value, _ := strings.Cut(w, "=")
 		switch name {
@@ -214,7 +214,7 @@ func (p *player) sample(words []string) {
 			s.Self.Config.Server = false
 		case "leader":
 			s.Self.Stats["consul"]["leader_addr"] = value + ":8300"
-			s.Raft = &httpapi.RaftConfiguration{Servers: []httpapi.RaftPeer{{Node: value, Address: value + ":8300", Voter: true}, {Node: "s9", Address: "s9:8300"}}}
+			s.Raft = &api.RaftConfiguration{Servers: []api.RaftPeer{{Node: value, Address: value + ":8300", Voter: true}, {Node: "s9", Address: "s9:8300"}}}
 		default:
 			fields := map[string]*float64{
 				"alive": &s.Figures.Alive, "failed": &s.Figures.Failed, "term": &s.Figures.Term, "last": &s.Figures.Last,

@@ -10,8 +10,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
@@ -124,7 +124,7 @@ func (s *shell) listKeys(c *cli.Context, agent *client.Client, k client.KeyringO
 	return s.failedMembers(rings)
 }
 
-func poolName(ring httpapi.Keyring) string {
+func poolName(ring api.Keyring) string {
 	if ring.WAN {
 		return "WAN"
 	}
@@ -132,7 +132,7 @@ func poolName(ring httpapi.Keyring) string {
 }
 
 // failedMembers tells which members did not say what keys they hold; with any, the list is not whole.
-func (s *shell) failedMembers(rings []httpapi.Keyring) error {
+func (s *shell) failedMembers(rings []api.Keyring) error {
 	failed := false
 	for _, ring := range rings {
 		if len(ring.Messages) == 0 {

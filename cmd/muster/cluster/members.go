@@ -14,8 +14,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/internal/doctor"
 	"muster/cmd/muster/console"
 )
@@ -51,7 +51,7 @@ func (s *shell) members(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	var others map[string]httpapi.OtherDatacenter
+	var others map[string]api.OtherDatacenter
 	if c.Bool("wan") {
 		self, err := agent.Self(c.Context)
 		if err != nil {
@@ -59,11 +59,11 @@ func (s *shell) members(c *cli.Context) error {
 		}
 		others = self.Datacenters
 	}
-	members = slices.DeleteFunc(members, func(m httpapi.AgentMember) bool { return !status.MatchString(statusName(m.Status)) })
+	members = slices.DeleteFunc(members, func(m api.AgentMember) bool { return !status.MatchString(statusName(m.Status)) })
 	if len(members) == 0 {
 		return errors.New(s.NoResults(fmt.Sprintf("no member matches -status %q and the filter", c.String("status"))))
 	}
-	slices.SortFunc(members, func(a, b httpapi.AgentMember) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(members, func(a, b api.AgentMember) int { return cmp.Compare(a.Name, b.Name) })
 	return s.Show(c, members, func(w io.Writer) {
 		if c.Bool("detailed") {
 			console.Table(w, memberTags(members))
@@ -95,7 +95,7 @@ func segmentFlag() cli.Flag {
 	}
 }
 
-func memberColumns(members []httpapi.AgentMember) [][]string {
+func memberColumns(members []api.AgentMember) [][]string {
 	rows := [][]string{{"Node", "Address", "Status", "Type", "Build", "Protocol", "DC"}}
 	for _, m := range members {
 		rows = append(rows, []string{m.Name, memberAddress(m), statusName(m.Status), memberType(m.Tags["role"]), m.Version(), m.Tags["vsn"], m.Tags["dc"]})
@@ -103,7 +103,7 @@ func memberColumns(members []httpapi.AgentMember) [][]string {
 	return rows
 }
 
-func memberTags(members []httpapi.AgentMember) [][]string {
+func memberTags(members []api.AgentMember) [][]string {
 	rows := [][]string{{"Node", "Address", "Status", "Tags"}}
 	for _, m := range members {
 		var tags []string
@@ -115,7 +115,7 @@ func memberTags(members []httpapi.AgentMember) [][]string {
 	return rows
 }
 
-func memberAddress(m httpapi.AgentMember) string {
+func memberAddress(m api.AgentMember) string {
 	return net.JoinHostPort(m.Addr, strconv.Itoa(int(m.Port)))
 }
 
@@ -130,4 +130,4 @@ func memberType(role string) string {
 	return "unknown"
 }
 
-func statusName(status int) string { return httpapi.MemberStatus(status).String() }
+func statusName(status int) string { return api.MemberStatus(status).String() }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
 )
 
@@ -58,9 +58,9 @@ func (s *shell) rtt(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	var ends [2]httpapi.CoordinateEntry
+	var ends [2]api.CoordinateEntry
 	for i, name := range nodes {
-		at := slices.IndexFunc(places, func(e httpapi.CoordinateEntry) bool { return strings.EqualFold(e.Node, name) })
+		at := slices.IndexFunc(places, func(e api.CoordinateEntry) bool { return strings.EqualFold(e.Node, name) })
 		if at < 0 {
 			return fmt.Errorf("there is no coordinate of %q", name)
 		}
@@ -75,14 +75,14 @@ func (s *shell) rtt(c *cli.Context) error {
 }
 
 // placesInLAN returns where the nodes of the agent's datacenter are.
-func placesInLAN(ctx context.Context, agent *client.Client) ([]httpapi.CoordinateEntry, error) {
+func placesInLAN(ctx context.Context, agent *client.Client) ([]api.CoordinateEntry, error) {
 	return agent.Coordinates(ctx, client.Query{})
 }
 
 // placesInWAN returns where the servers of all datacenters are, as NODE.DATACENTER.
-func placesInWAN(ctx context.Context, agent *client.Client) ([]httpapi.CoordinateEntry, error) {
+func placesInWAN(ctx context.Context, agent *client.Client) ([]api.CoordinateEntry, error) {
 	datacenters, err := agent.CoordinateDatacenters(ctx)
-	var out []httpapi.CoordinateEntry
+	var out []api.CoordinateEntry
 	for _, dc := range datacenters {
 		for _, e := range dc.Coordinates {
 			e.Node += "." + dc.Datacenter

@@ -8,8 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/catalog/zonekeys"
 	"muster/cmd/muster/console"
 )
@@ -61,7 +61,7 @@ func (s *shell) dnssecStatusCommand() *cli.Command {
 	}
 }
 
-func printDNSSEC(w io.Writer, d *httpapi.DNSSEC) {
+func printDNSSEC(w io.Writer, d *api.DNSSEC) {
 	if !d.Signed {
 		fmt.Fprintln(w, "The DNS zones are not signed.")
 		return

@@ -9,8 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/internal/hostdns"
 	"muster/cmd/muster/console"
 )
@@ -18,26 +18,26 @@ import (
 // anchorForms are how resolvers want to be told what to trust.
 var anchorForms = []struct {
 	name, where string
-	line        func(zone string, a httpapi.DNSSECAnchor) string
+	line        func(zone string, a api.DNSSECAnchor) string
 }{
 	{"ds", "DS record, for a parent zone", anchorLine(hostdns.Anchor.Resolved)},
-	{"unbound", "unbound: /etc/unbound/unbound.conf.d/muster.conf, below server:", func(zone string, a httpapi.DNSSECAnchor) string {
+	{"unbound", "unbound: /etc/unbound/unbound.conf.d/muster.conf, below server:", func(zone string, a api.DNSSECAnchor) string {
 		return "    " + anchorLine(hostdns.Anchor.Unbound)(zone, a)
 	}},
 	{"dnsmasq", "dnsmasq: /etc/dnsmasq.d/muster.conf", anchorLine(hostdns.Anchor.Dnsmasq)},
-	{"bind", "BIND: named.conf, within trust-anchors { };", func(zone string, a httpapi.DNSSECAnchor) string {
+	{"bind", "BIND: named.conf, within trust-anchors { };", func(zone string, a api.DNSSECAnchor) string {
 		f := strings.Fields(a.DS)
 		return fmt.Sprintf("    %s static-ds %s %s %s \"%s\";", zone, f[0], f[1], f[2], f[3])
 	}},
 	{"systemd-resolved", "systemd-resolved: /etc/dnssec-trust-anchors.d/muster.positive", anchorLine(hostdns.Anchor.Resolved)},
-	{"knot-resolver", "Knot Resolver 5: kresd.conf", func(zone string, a httpapi.DNSSECAnchor) string {
+	{"knot-resolver", "Knot Resolver 5: kresd.conf", func(zone string, a api.DNSSECAnchor) string {
 		return fmt.Sprintf("trust_anchors.add('%s DS %s')", zone, a.DS)
 	}},
 }
 
 // anchorLine is a line that muster writes for a resolver itself, too.
-func anchorLine(form func(hostdns.Anchor) string) func(string, httpapi.DNSSECAnchor) string {
-	return func(zone string, a httpapi.DNSSECAnchor) string {
+func anchorLine(form func(hostdns.Anchor) string) func(string, api.DNSSECAnchor) string {
+	return func(zone string, a api.DNSSECAnchor) string {
 		return form(hostdns.Anchor{Zone: strings.TrimSuffix(zone, "."), DS: a.DS})
 	}
 }
@@ -70,7 +70,7 @@ func (s *shell) dnssecDSCommand() *cli.Command {
 }
 
 // printAnchors prints the trust anchors of all zones in each form, or in one alone.
-func printAnchors(w io.Writer, zones []httpapi.DNSSECZone, only string) {
+func printAnchors(w io.Writer, zones []api.DNSSECZone, only string) {
 	for _, f := range anchorForms {
 		if only != "" && f.name != only {
 			continue

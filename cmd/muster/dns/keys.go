@@ -11,8 +11,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
 )
 
@@ -46,7 +46,7 @@ func (s *shell) createDNSKey(c *cli.Context) error {
 	if !known {
 		return console.Usagef(c, "-for %q is not one of %s", c.String("for"), strings.Join(keyPrograms(), ", "))
 	}
-	key := httpapi.DNSKey{Name: c.Args().First(), Algorithm: c.String("algorithm"), Names: c.StringSlice("name"), Transfer: c.Bool("transfer")}
+	key := api.DNSKey{Name: c.Args().First(), Algorithm: c.String("algorithm"), Names: c.StringSlice("name"), Transfer: c.Bool("transfer")}
 	if c.Duration("lifetime") != 0 {
 		key.Lifetime = c.Duration("lifetime").String()
 	}
@@ -76,29 +76,29 @@ func (s *shell) createDNSKey(c *cli.Context) error {
 }
 
 // keyWriters print a key as programs read it.
-var keyWriters = map[string]func(w io.Writer, k *httpapi.DNSKey, secret string){
+var keyWriters = map[string]func(w io.Writer, k *api.DNSKey, secret string){
 	"nsupdate": writeKeyFile, "dhcpd": writeKeyFile, "bind": writeKeyFile, "knot": writeKnotKey, "nsd": writeNSDKey,
-	"kea": func(w io.Writer, k *httpapi.DNSKey, secret string) {
+	"kea": func(w io.Writer, k *api.DNSKey, secret string) {
 		fmt.Fprintf(w, "\"tsig-keys\": [ { \"name\": %q, \"algorithm\": %q, \"secret\": %q } ]\n", k.Name, strings.ToUpper(k.Algorithm), secret)
 	},
-	"lego": func(w io.Writer, k *httpapi.DNSKey, secret string) {
+	"lego": func(w io.Writer, k *api.DNSKey, secret string) {
 		fmt.Fprintf(w, "RFC2136_TSIG_KEY=%s\nRFC2136_TSIG_ALGORITHM=%s.\nRFC2136_TSIG_SECRET=%s\n", k.Name, k.Algorithm, secret)
 	},
-	"certbot": func(w io.Writer, k *httpapi.DNSKey, secret string) {
+	"certbot": func(w io.Writer, k *api.DNSKey, secret string) {
 		fmt.Fprintf(w, "dns_rfc2136_name = %s\ndns_rfc2136_algorithm = %s\ndns_rfc2136_secret = %s\n", k.Name, strings.ToUpper(k.Algorithm), secret)
 	},
 }
 
 // The programs of the zone's secondaries read keys in formats of their own.
-func writeKnotKey(w io.Writer, k *httpapi.DNSKey, secret string) {
+func writeKnotKey(w io.Writer, k *api.DNSKey, secret string) {
 	fmt.Fprintf(w, "key:\n  - id: %s\n    algorithm: %s\n    secret: %s\n", k.Name, k.Algorithm, secret)
 }
 
-func writeNSDKey(w io.Writer, k *httpapi.DNSKey, secret string) {
+func writeNSDKey(w io.Writer, k *api.DNSKey, secret string) {
 	fmt.Fprintf(w, "key:\n    name: %s\n    algorithm: %s\n    secret: %q\n", k.Name, k.Algorithm, secret)
 }
 
-func writeKeyFile(w io.Writer, k *httpapi.DNSKey, secret string) {
+func writeKeyFile(w io.Writer, k *api.DNSKey, secret string) {
 	fmt.Fprintf(w, "key %q {\n\talgorithm %s;\n\tsecret %q;\n};\n", k.Name, k.Algorithm, secret)
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
 )
 
@@ -47,7 +47,7 @@ func (s *shell) recordListCommand() *cli.Command {
 	}
 }
 
-func printDNSRecords(w io.Writer, records []httpapi.DNSRecord) {
+func printDNSRecords(w io.Writer, records []api.DNSRecord) {
 	rows := [][]string{{"Name", "TTL", "Type", "Data", "Key", "Written", "Until"}}
 	for _, r := range records {
 		until := "-"

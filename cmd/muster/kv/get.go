@@ -8,8 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
 )
 
@@ -114,7 +114,7 @@ func (s *shell) showValues(c *cli.Context, data any, pretty func(io.Writer)) err
 	return s.ShowRaw(c, data, pretty)
 }
 
-func valueText(p *httpapi.Pair, inBase64 bool) string {
+func valueText(p *api.Pair, inBase64 bool) string {
 	if inBase64 {
 		return base64.StdEncoding.EncodeToString(p.Value)
 	}
@@ -122,7 +122,7 @@ func valueText(p *httpapi.Pair, inBase64 bool) string {
 }
 
 // printPair writes all of a pair. The value comes last and outside the columns: it may hold tabs and lines.
-func printPair(w io.Writer, p *httpapi.Pair, inBase64 bool) {
+func printPair(w io.Writer, p *api.Pair, inBase64 bool) {
 	fmt.Fprintf(w, "CreateIndex  %d\nFlags        %d\nKey          %s\nLockIndex    %d\nModifyIndex  %d\nSession      %s\nValue        %s\n",
 		p.CreateIndex, p.Flags, console.Cell(p.Key), p.LockIndex, p.ModifyIndex, cmp.Or(p.Session, "-"), valueText(p, inBase64))
 }

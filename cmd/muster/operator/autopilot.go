@@ -9,8 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
 )
 
@@ -87,7 +87,7 @@ var autopilotSettings = [...]string{
 }
 
 // setAutopilot changes the setting of one flag.
-func setAutopilot(c *cli.Context, cfg *httpapi.AutopilotConfig, flag string) {
+func setAutopilot(c *cli.Context, cfg *api.AutopilotConfig, flag string) {
 	switch flag {
 	case "cleanup-dead-servers":
 		cfg.CleanupDeadServers = c.Bool(flag)
@@ -124,7 +124,7 @@ func (s *shell) autopilotHealthCommand() *cli.Command {
 	}
 }
 
-func printHealth(w io.Writer, health *httpapi.AutopilotHealth) {
+func printHealth(w io.Writer, health *api.AutopilotHealth) {
 	fmt.Fprintf(w, "Healthy:            %t\nFailure Tolerance:  %d\n\n", health.Healthy, health.FailureTolerance)
 	rows := [][]string{{"Node", "ID", "Address", "Status", "Leader", "Voter", "Healthy", "Last Contact", "Stable Since"}}
 	for _, h := range health.Servers {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
 )
 
@@ -36,7 +36,7 @@ func (s *shell) datacenterListCommand() *cli.Command {
 	}
 }
 
-func printDatacenters(w io.Writer, all []httpapi.Datacenter) {
+func printDatacenters(w io.Writer, all []api.Datacenter) {
 	rows := [][]string{{"Datacenter", "State", "Copy's Age", "RTT", "Servers"}}
 	for _, d := range all {
 		state := "ok"

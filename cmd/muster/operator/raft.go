@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
 )
 
@@ -28,7 +28,7 @@ func (s *shell) raftListCommand() *cli.Command {
 	}
 }
 
-func peerRows(peers []httpapi.RaftPeer) [][]string {
+func peerRows(peers []api.RaftPeer) [][]string {
 	var leader uint64
 	for _, p := range peers {
 		if p.Leader {
@@ -50,7 +50,7 @@ func peerRows(peers []httpapi.RaftPeer) [][]string {
 }
 
 // trails tells how many entries a server's log lacks of the leader's.
-func trails(p httpapi.RaftPeer, leader uint64) string {
+func trails(p api.RaftPeer, leader uint64) string {
 	switch {
 	case p.Leader || p.LastIndex == 0 || leader == 0:
 		return "-"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
 )
 
@@ -29,7 +29,7 @@ func (s *shell) autopilotStateCommand() *cli.Command {
 	}
 }
 
-func printState(w io.Writer, state *httpapi.AutopilotState) {
+func printState(w io.Writer, state *api.AutopilotState) {
 	fmt.Fprintf(w, "Healthy:                      %t\n", state.Healthy)
 	fmt.Fprintf(w, "Failure Tolerance:            %d\n", state.FailureTolerance)
 	fmt.Fprintf(w, "Optimistic Failure Tolerance: %d\n", state.OptimisticFailureTolerance)
@@ -45,7 +45,7 @@ func printState(w io.Writer, state *httpapi.AutopilotState) {
 	}
 }
 
-func printServer(w io.Writer, server httpapi.AutopilotServer) {
+func printServer(w io.Writer, server api.AutopilotServer) {
 	for _, line := range [][2]string{
 		{"Name", server.Name},
 		{"Address", server.Address},

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
@@ -100,7 +100,7 @@ func (r *execReport) look(ctx context.Context) error {
 	}
 	alive := map[string]bool{}
 	for _, m := range members {
-		alive[m.Name] = httpapi.MemberStatus(m.Status) == httpapi.MemberAlive
+		alive[m.Name] = api.MemberStatus(m.Status) == api.MemberAlive
 	}
 	r.looked = time.Now()
 	for name, n := range r.nodes {

@@ -8,8 +8,8 @@ import (
 	"path"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
 )
 
@@ -37,7 +37,7 @@ func (l *lock) key() string       { return path.Join(l.prefix, lockName) }
 func (l *lock) contender() string { return path.Join(l.prefix, l.session) }
 
 // look reads what the lock consists of, when it is newer than an index.
-func (l *lock) look(ctx context.Context, index uint64) (pairs map[string]httpapi.Pair, at uint64, err error) {
+func (l *lock) look(ctx context.Context, index uint64) (pairs map[string]api.Pair, at uint64, err error) {
 	read := client.Read{Path: "/v1/kv/", Key: l.key()}
 	if l.limit > 1 {
 		read.Key, read.Query = l.prefix+"/", url.Values{"recurse": {""}}
@@ -46,11 +46,11 @@ func (l *lock) look(ctx context.Context, index uint64) (pairs map[string]httpapi
 	if err != nil || body == nil {
 		return nil, at, err
 	}
-	var list []httpapi.Pair
+	var list []api.Pair
 	if err := json.Unmarshal(body, &list); err != nil {
 		return nil, 0, fmt.Errorf("read lock: %w", err)
 	}
-	pairs = make(map[string]httpapi.Pair, len(list))
+	pairs = make(map[string]api.Pair, len(list))
 	for _, p := range list {
 		pairs[p.Key] = p
 	}
@@ -87,7 +87,7 @@ func (l *lock) acquire(ctx context.Context) error {
 }
 
 // take tries to have a place. free tells that there was one.
-func (l *lock) take(ctx context.Context, pairs map[string]httpapi.Pair) (taken, free bool, err error) {
+func (l *lock) take(ctx context.Context, pairs map[string]api.Pair) (taken, free bool, err error) {
 	at, exists := pairs[l.key()]
 	if l.limit == 1 {
 		switch {
@@ -120,7 +120,7 @@ type places struct {
 }
 
 // places reads who has a place, without those whose session has ended.
-func (l *lock) places(pairs map[string]httpapi.Pair) (places, error) {
+func (l *lock) places(pairs map[string]api.Pair) (places, error) {
 	out := places{Limit: l.limit, Holders: map[string]bool{}}
 	at, exists := pairs[l.key()]
 	if !exists {
@@ -150,7 +150,7 @@ func (l *lock) write(ctx context.Context, p places, index uint64) (bool, error) 
 }
 
 // held reports whether the lock is still ours.
-func (l *lock) held(pairs map[string]httpapi.Pair) bool {
+func (l *lock) held(pairs map[string]api.Pair) bool {
 	if l.limit == 1 {
 		return pairs[l.key()].Session == l.session
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/cmd/muster/console"
 )
 
@@ -38,7 +38,7 @@ func (s *shell) catalogNodes(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	var nodes []httpapi.Node
+	var nodes []api.Node
 	if service := c.String("service"); service != "" {
 		nodes, err = agent.NodesOf(c.Context, service, q)
 	} else {
@@ -56,7 +56,7 @@ func (s *shell) catalogNodes(c *cli.Context) error {
 	})
 }
 
-func nodeRows(nodes []httpapi.Node, detailed bool) [][]string {
+func nodeRows(nodes []api.Node, detailed bool) [][]string {
 	const shortID = 8 // enough to tell nodes apart by eye
 	header := []string{"Node", "ID", "Address", "DC"}
 	if detailed {

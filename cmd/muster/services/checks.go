@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/cmd/muster/console"
 )
 
@@ -50,10 +50,10 @@ func (s *shell) checks(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	checks := slices.DeleteFunc(all, func(k httpapi.CheckStanding) bool {
+	checks := slices.DeleteFunc(all, func(k api.CheckStanding) bool {
 		return status != "" && k.Status != status || service != "" && !strings.EqualFold(k.ServiceName, service) && k.ServiceID != service
 	})
-	slices.SortStableFunc(checks, func(a, b httpapi.CheckStanding) int {
+	slices.SortStableFunc(checks, func(a, b api.CheckStanding) int {
 		return cmp.Compare(slices.Index(severities[:], a.Status), slices.Index(severities[:], b.Status))
 	})
 	return s.Show(c, checks, func(w io.Writer) {
@@ -65,7 +65,7 @@ func (s *shell) checks(c *cli.Context) error {
 	})
 }
 
-func checkColumns(checks []httpapi.CheckStanding) [][]string {
+func checkColumns(checks []api.CheckStanding) [][]string {
 	rows := [][]string{{"Check", "Service", "Kind", "Interval", "Listener", "Status", "Age", "Next", "Changes", "Output"}}
 	for _, k := range checks {
 		age := k.Age
@@ -84,7 +84,7 @@ func checkColumns(checks []httpapi.CheckStanding) [][]string {
 }
 
 // lastWords is what there is to say of a check in one line: what its last probe did, or its reason.
-func lastWords(k *httpapi.CheckStanding) string {
+func lastWords(k *api.CheckStanding) string {
 	said := firstLines(k.Output)
 	if said == nil {
 		said = firstLines(k.Notes)

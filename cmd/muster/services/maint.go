@@ -9,8 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/cmd/muster/console"
 )
 
@@ -80,7 +80,7 @@ func (s *shell) maintList(c *cli.Context, agent *client.Client) error {
 	if err != nil {
 		return err
 	}
-	found := []httpapi.HealthCheck{}
+	found := []api.HealthCheck{}
 	for _, id := range slices.Sorted(maps.Keys(checks)) {
 		if id == nodeMaintenance || strings.HasPrefix(id, serviceMaintenance) {
 			found = append(found, checks[id])

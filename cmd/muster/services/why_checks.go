@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/cmd/internal/terminal"
 )
 
 // printChecks writes the checks that speak against an instance, with their last
 // words, unless it is out for another reason; with verbose all of its checks.
-func printChecks(w io.Writer, c *httpapi.ExplainedInstance, verbose bool) {
+func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 	if !verbose && !c.In && !slices.Contains([]string{"critical", "maintenance", "not-passing"}, c.Verdict) {
 		return
 	}
@@ -45,13 +45,13 @@ func printChecks(w io.Writer, c *httpapi.ExplainedInstance, verbose bool) {
 }
 
 // disputed reports whether observers of a check disagree.
-func disputed(c *httpapi.ExplainedCheck) bool {
-	return slices.ContainsFunc(c.Observers, func(o httpapi.CheckObserver) bool { return o.Dissents })
+func disputed(c *api.ExplainedCheck) bool {
+	return slices.ContainsFunc(c.Observers, func(o api.CheckObserver) bool { return o.Dissents })
 }
 
 // printObservers writes who observes a check: those who agree with what decided in a line, the
 // others with what they see or why they cannot tell; with verbose so all of them.
-func printObservers(w io.Writer, c *httpapi.ExplainedCheck, verbose bool) {
+func printObservers(w io.Writer, c *api.ExplainedCheck, verbose bool) {
 	var agree []string
 	for _, o := range c.Observers {
 		if o.Status == c.Status {
@@ -85,7 +85,7 @@ const shownTransitions = 3
 
 // printTransitions writes how a check came to its status. A single change is that
 // to the present one, of which all has been said.
-func printTransitions(w io.Writer, history []httpapi.CheckTransition, verbose bool) {
+func printTransitions(w io.Writer, history []api.CheckTransition, verbose bool) {
 	if !verbose {
 		if len(history) < 2 {
 			return
@@ -105,7 +105,7 @@ func printTransitions(w io.Writer, history []httpapi.CheckTransition, verbose bo
 }
 
 // stateOf reads like `node check "disk" (script) is critical`.
-func stateOf(c *httpapi.ExplainedCheck) string {
+func stateOf(c *api.ExplainedCheck) string {
 	text := fmt.Sprintf("check %q", c.CheckID)
 	if c.OfNode {
 		text = "node " + text
@@ -116,7 +116,7 @@ func stateOf(c *httpapi.ExplainedCheck) string {
 	return text + " is " + c.Status
 }
 
-func since(c *httpapi.ExplainedCheck) string {
+func since(c *api.ExplainedCheck) string {
 	if c.Since == nil {
 		return ""
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/cmd/muster/console/consoletest"
 )
 
@@ -240,10 +240,10 @@ func TestFirstLines(t *testing.T) {
 
 func TestWhyNamesURLsAndListeners(t *testing.T) {
 	var out strings.Builder
-	n := httpapi.ExplainedName{Considered: []httpapi.ExplainedInstance{
-		{ID: "a", URLs: []string{"grpc://10.0.0.5:9000", "http://10.0.0.5:8000"}, Checks: []httpapi.ExplainedCheck{{ListenerWhy: "Nothing listens on the port."}}},
+	n := api.ExplainedName{Considered: []api.ExplainedInstance{
+		{ID: "a", URLs: []string{"grpc://10.0.0.5:9000", "http://10.0.0.5:8000"}, Checks: []api.ExplainedCheck{{ListenerWhy: "Nothing listens on the port."}}},
 	}}
-	printExplanation(&out, &httpapi.Explanation{Names: []httpapi.ExplainedName{n}}, true)
+	printExplanation(&out, &api.Explanation{Names: []api.ExplainedName{n}}, true)
 	for _, want := range []string{
 		"DNS cannot return an address that is a URL: grpc://10.0.0.5:9000 of a, and 1 more\n",
 		"    Nothing listens on the port.\n",

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/httpapi"
+	"muster/catalog/api"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
 
 // printExplanation writes an explanation for people: the answer, how it came about, and who was considered.
 // With verbose it speaks of checks, too, that nothing hangs on.
-func printExplanation(w io.Writer, e *httpapi.Explanation, verbose bool) {
+func printExplanation(w io.Writer, e *api.Explanation, verbose bool) {
 	fmt.Fprintf(w, "%s %s: %s\n", e.Name, e.Type, verdict(e))
 	for _, record := range e.Answer {
 		fmt.Fprintf(w, "    %s\n", record)
@@ -29,7 +29,7 @@ func printExplanation(w io.Writer, e *httpapi.Explanation, verbose bool) {
 }
 
 // verdict is the answer in a few words.
-func verdict(e *httpapi.Explanation) string {
+func verdict(e *api.Explanation) string {
 	text := e.Rcode
 	switch n := len(e.Answer); {
 	case n == 1:
@@ -44,7 +44,7 @@ func verdict(e *httpapi.Explanation) string {
 }
 
 // answeredBy says whose knowledge the answer is, and how old.
-func answeredBy(e *httpapi.Explanation) string {
+func answeredBy(e *api.Explanation) string {
 	a := &e.Agent
 	text, which := fmt.Sprintf("%s in %s, ", a.Node, a.Datacenter), "the catalog"
 	if a.CopyOf != "" {
@@ -70,7 +70,7 @@ func answeredBy(e *httpapi.Explanation) string {
 }
 
 // aroundAnswer is what becomes of the answer after it was decided.
-func aroundAnswer(e *httpapi.Explanation) [][]string {
+func aroundAnswer(e *api.Explanation) [][]string {
 	var rows [][]string
 	if len(e.Recursors) > 0 {
 		rows = append(rows, []string{"Recursors:", strings.Join(e.Recursors, ", ") + " get all other queries; muster why does not ask them"})
@@ -85,7 +85,7 @@ func aroundAnswer(e *httpapi.Explanation) [][]string {
 	return rows
 }
 
-func printName(w io.Writer, n *httpapi.ExplainedName, alias, verbose bool) {
+func printName(w io.Writer, n *api.ExplainedName, alias, verbose bool) {
 	var rows [][]string
 	if alias {
 		rows = append(rows, []string{"Alias to:", n.Name})
@@ -130,7 +130,7 @@ func printName(w io.Writer, n *httpapi.ExplainedName, alias, verbose bool) {
 }
 
 // urlRows say that DNS leaves out addresses that are URLs, and name the first.
-func urlRows(n *httpapi.ExplainedName) [][]string {
+func urlRows(n *api.ExplainedName) [][]string {
 	var all []string
 	for _, c := range n.Considered {
 		for _, u := range c.URLs {
@@ -148,7 +148,7 @@ func urlRows(n *httpapi.ExplainedName) [][]string {
 }
 
 // writtenRows say who wrote records at the name, and when.
-func writtenRows(n *httpapi.ExplainedName) [][]string {
+func writtenRows(n *api.ExplainedName) [][]string {
 	var rows [][]string
 	for _, r := range n.Written {
 		text := fmt.Sprintf("%s %s, by key %s at %s", r.Type, r.Data, r.Key, r.Written.UTC().Format(time.RFC3339))
@@ -164,7 +164,7 @@ func writtenRows(n *httpapi.ExplainedName) [][]string {
 }
 
 // brakeText says what a brake came of, and how to be rid of it.
-func brakeText(b *httpapi.Brake) string {
+func brakeText(b *api.Brake) string {
 	text := fmt.Sprintf("since index %d: %d of %d healthy instances failed together, more than %d %%", b.Index, b.Failed, b.Of, b.Percent)
 	if b.Lifted {
 		return text + "; lifted by an operator, so that failing ones are left out"
@@ -172,7 +172,7 @@ func brakeText(b *httpapi.Brake) string {
 	return text + `; "muster operator brake lift ` + b.Service + `" has failing ones left out`
 }
 
-func consideredColumns(n *httpapi.ExplainedName) [][]string {
+func consideredColumns(n *api.ExplainedName) [][]string {
 	rows := [][]string{{"", "Instance", "Node", "Address", "Port", "Weight", "Zone", "RTT", "Status", "Source", "Tags", "Why"}}
 	for _, c := range n.Considered {
 		port, weight := "", ""
@@ -192,7 +192,7 @@ func consideredColumns(n *httpapi.ExplainedName) [][]string {
 }
 
 // zoneText is where an instance runs, as REGION/ZONE.
-func zoneText(c *httpapi.ExplainedInstance) string {
+func zoneText(c *api.ExplainedInstance) string {
 	if c.Zone == "" {
 		return c.Region
 	}

@@ -1,4 +1,4 @@
-package httpapi
+package api
 
 import "time"
 
@@ -124,4 +124,70 @@ type ExplainedAgent struct {
 	Ready  bool   // the catalog is loaded
 	Index  uint64 // of the catalog that the answer comes from, as this agent knows it
 	Age    string // a Go duration: since that was last known to be current; "0s" on a leader
+}
+
+// DNSKey is a key for dynamic updates of the DNS zones and for copies of them.
+type DNSKey struct {
+	Name      string
+	Algorithm string
+	// Secret is in the answer to the request that made the key, and nowhere else.
+	Secret []byte `json:",omitempty"`
+	// Transfer allows to copy the zones.
+	Transfer bool
+	// Names are those that the key may write, relative to the domain. A * stands for one label or several, a network for its reverse names.
+	Names []string
+	// Lifetime is how long a record stays that the key does not write again, a Go duration; empty: until it is deleted.
+	Lifetime string
+	Records  int // that the key wrote
+
+	CreateIndex, ModifyIndex uint64
+}
+
+// DNSRecord is a record that a dynamic update added.
+type DNSRecord struct {
+	Name    string // relative to the domain, which is @; reverse names end with a dot
+	Type    string
+	TTL     uint32
+	Data    string // as zone files have it
+	Key     string // that wrote it last
+	Written time.Time
+	Ends    *time.Time `json:",omitempty"` // when it is removed unless it is written again
+
+	CreateIndex, ModifyIndex uint64
+}
+
+// DNSSEC is how the DNS zones are signed.
+type DNSSEC struct {
+	Signed bool
+	// HoldDown is how long resolvers look at a new key before they trust it by themselves (RFC 5011), a Go duration.
+	HoldDown string
+	Keys     []DNSSECKey
+	Zones    []DNSSECZone // none if they are not signed
+	// AwaitsConfirmation says that a rollover goes on only after an operator has said that all resolvers trust the new key.
+	AwaitsConfirmation bool
+	// Restored says that the keys come from a snapshot that was restored. It may be older than the last rollover.
+	Restored    bool
+	ModifyIndex uint64
+}
+
+// DNSSECKey is a key of the zones, without what is secret.
+type DNSSECKey struct {
+	KeyTag  uint16 // of its anchor
+	State   string // coming, active, leaving or revoked
+	Since   time.Time
+	Created time.Time
+	Next    *time.Time // when it comes to its next state; null: not by time
+}
+
+// DNSSECZone is a zone with what resolvers are told to trust for it.
+type DNSSECZone struct {
+	Name    string // fully qualified
+	Anchors []DNSSECAnchor
+}
+
+// DNSSECAnchor is the data of the DS and of the DNSKEY record of a key.
+type DNSSECAnchor struct {
+	KeyTag     uint16
+	State      string
+	DS, DNSKEY string
 }
