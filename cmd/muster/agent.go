@@ -58,9 +58,6 @@ func (s *shell) runAgent(ctx context.Context, from config.LoadOptions) error {
 	sup := &supervisor{signals: signals, leaves: func(sig os.Signal) bool {
 		return sig == os.Interrupt && !cfg.SkipLeaveOnInt || sig == syscall.SIGTERM && cfg.LeaveOnTerm
 	}}
-	if !cfg.Server {
-		lean()
-	}
 	var a *agent.Agent
 	err = sup.start(func() (d daemon, err error) {
 		a, err = s.startAgent(cfg, load, colour)
@@ -75,7 +72,7 @@ func (s *shell) runAgent(ctx context.Context, from config.LoadOptions) error {
 		s.printHints(a, &cfg)
 	}
 	if !cfg.Server {
-		defer stayLean(a.Logger())()
+		defer shrinkHeapAfterStartup().Stop()
 	}
 	return errors.Join(sup.run(ctx), pidFile(cfg.PidFile).remove())
 }

@@ -4,12 +4,25 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"runtime/debug"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// limitMemory tells Go's garbage collector how much memory the agent's cgroup allows. Without it the collector lets the
-// heap double before it runs, and the kernel kills an agent that needs far less. GOMEMLIMIT, if set, counts instead.
+// This file holds all settings of the garbage collector. They apply to the whole process, so no other package may
+// change them.
+
+const (
+	// clientStartupTime is how long a client runs with Go's default settings. That is enough to load a large catalog
+	// and to save its copy, which frequent collections would slow down.
+	clientStartupTime = time.Minute
+	// clientGCPercent is a client's GOGC after startup. Its heap is mostly packed rows, which are cheap to scan.
+	clientGCPercent = 30
+)
+
+// limitMemory sets the soft memory limit from the agent's cgroup, unless GOMEMLIMIT is set. Without a limit the heap
+// can double between collections, and the kernel kills an agent that needs far less.
 func limitMemory(log *slog.Logger, provider memlimit.Provider) {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
@@ -17,8 +30,19 @@ func limitMemory(log *slog.Logger, provider memlimit.Provider) {
 	limit, err := memlimit.Set(memlimit.WithProvider(provider))
 	switch {
 	case err != nil:
-		log.Warn("memory limit of the cgroup not known: set GOMEMLIMIT to 90 % of it", "error", err)
+		log.Warn("cannot read the memory limit of the cgroup: set GOMEMLIMIT to 90 % of it", "error", err)
 	case limit != math.MaxInt64:
 		log.Info("memory limit follows the cgroup", "limit_mib", limit>>20)
 	}
+}
+
+// shrinkHeapAfterStartup keeps a client small, because it shares its host with the services. After clientStartupTime
+// it applies clientGCPercent, unless GOGC is set, and returns the memory that only startup needed to the system.
+func shrinkHeapAfterStartup() *time.Timer {
+	return time.AfterFunc(clientStartupTime, func() {
+		if os.Getenv("GOGC") == "" {
+			debug.SetGCPercent(clientGCPercent)
+		}
+		debug.FreeOSMemory()
+	})
 }

@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -40,6 +42,26 @@ func TestMemoryLimit(t *testing.T) {
 			}
 			if (log.Len() > 0) != (tc.log != "") || !strings.Contains(log.String(), tc.log) {
 				t.Errorf("log: %q", log.String())
+			}
+		})
+	}
+}
+
+func TestShrinkHeapAfterStartup(t *testing.T) {
+	const initial = 80
+	defer debug.SetGCPercent(debug.SetGCPercent(initial))
+	for gogc, want := range map[string]int{"": clientGCPercent, "80": initial} {
+		t.Setenv("GOGC", gogc)
+		synctest.Test(t, func(t *testing.T) {
+			shrinkHeapAfterStartup()
+			time.Sleep(clientStartupTime - time.Second)
+			if got := debug.SetGCPercent(initial); got != initial {
+				t.Errorf("GOGC=%q: %d %% during startup, want %d %%", gogc, got, initial)
+			}
+			time.Sleep(time.Second)
+			synctest.Wait()
+			if got := debug.SetGCPercent(initial); got != want {
+				t.Errorf("GOGC=%q: %d %% after startup, want %d %%", gogc, got, want)
 			}
 		})
 	}

@@ -9,7 +9,7 @@
 #   CPU       the time that a process was on a CPU during a quiet minute, in percent of one core, and once more for
 #             clients while -writes keys are written per second. With -members N, N more agents have joined by then, which
 #             only gossip. Clients are then measured among them, too. 1,000 join within a minute on two cores and take 7 GB
-#   memory    resident memory at the end of that minute. "Its own" is without the pages of the program file, which
+#   RssAnon   resident memory at the end of that minute, without the pages of the program file, which
 #             the kernel can drop, and which all processes of one program share
 #   wake-ups  how often the kernel woke a thread of the process. Most of the CPU time of an idle process goes there
 #

@@ -7,9 +7,9 @@
 # A server with its state on disk is started, once empty and once to take
 # SERVICES x EACH instances with one check each over /v1/catalog/register, CLIENTS
 # connections at a time. Then DNS is asked for every service once. Prints
-# registrations per second, resident memory in total and per instance (less that
+# registrations per second, memory (RssAnon) in total and per instance (less that
 # of the empty server), right away and after SETTLE seconds, and Go's own heap
-# figures from /metrics. Then a client follows the server: its resident memory is
+# figures from /metrics. Then a client follows the server: its memory is
 # taken 90 seconds after its start, less that of a client without instances.
 # Wanted: at most 5 KiB per instance on the server and 400 B on the client, at
 # least 4,000 registrations a second.
@@ -90,8 +90,8 @@ follow() {
   client_dns=$(address dns "$1.log")
 }
 
-# resident PID: a process's resident memory in KiB.
-resident() { awk '/^VmRSS:/ {print $2}' "/proc/$1/status"; }
+# anon PID: a process's RssAnon in KiB. It leaves out the pages of the program file, which the kernel can drop.
+anon() { awk '/^RssAnon:/ {print $2}' "/proc/$1/status"; }
 
 # gauge NAME: a series of /metrics in KiB.
 gauge() { awk -v name="$1" '$1 == name {printf "%.0f", $2 / 1024}' "$work/metrics"; }
@@ -100,42 +100,41 @@ field() { sed -n "s/.*\"$1\":\([0-9.]*\).*/\1/p"; }
 
 start "$work/empty"
 sleep 5
-empty=$(resident "$agent")
+empty=$(anon "$agent")
 follow "$work/client-empty"
-client_empty=$(resident "$client")
+client_empty=$(anon "$client")
 stop
 
 start "$work/full"
 set_of=(-services "$services" -each "$each" -nodes 1000)
 registered=$("$work/load" register -http "$http" -clients "$clients" "${set_of[@]}")
 "$work/load" ask -dns "$dns" "${set_of[@]}" >/dev/null
-now=$(resident "$agent")
+now=$(anon "$agent")
 sleep "$settle"
-settled=$(resident "$agent")
+settled=$(anon "$agent")
 curl -sf "http://$http/metrics" >"$work/metrics"
 follow "$work/client"
-client_full=$(resident "$client")
+client_full=$(anon "$client")
 "$work/load" ask -dns "$client_dns" "${set_of[@]}" >/dev/null # fails if it lacks one
 
 instances=$(field 'done' <<<"$registered")
 rate=$(field per_second <<<"$registered")
-per() { awk -v rss="$1" -v empty="$empty" -v n="$instances" 'BEGIN {printf "%.2f", (rss - empty) / n}'; }
-per_client=$(awk -v rss="$client_full" -v empty="$client_empty" -v n="$instances" 'BEGIN {printf "%.0f", (rss - empty) * 1024 / n}')
+per() { awk -v anon="$1" -v empty="$empty" -v n="$instances" 'BEGIN {printf "%.2f", (anon - empty) / n}'; }
+per_client=$(awk -v anon="$client_full" -v empty="$client_empty" -v n="$instances" 'BEGIN {printf "%.0f", (anon - empty) * 1024 / n}')
 cat <<REPORT
 machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | sed -n 1p), $(uname -sr), $("$MUSTER" version | sed -n 1p), load average $(cut -d' ' -f1-3 /proc/loadavg)
 registered            $instances instances with a check each, in $services services, by $clients clients
 registrations         $rate a second (wanted >= 4000)
-resident, empty       $empty KiB
-resident, at once     $now KiB, $(per "$now") KiB per instance
-resident, after ${settle}s   $settled KiB, $(per "$settled") KiB per instance (wanted <= 5)
-of that anonymous     $(awk '/^RssAnon:/ {print $2}' "/proc/$agent/status") KiB
+RssAnon, empty        $empty KiB
+RssAnon, at once      $now KiB, $(per "$now") KiB per instance
+RssAnon, after ${settle}s    $settled KiB, $(per "$settled") KiB per instance (wanted <= 5)
 heap, in use          $(gauge go_memstats_heap_inuse_bytes) KiB
 heap, next GC at      $(gauge go_memstats_next_gc_bytes) KiB
 heap, free            $(gauge go_memstats_heap_idle_bytes) KiB, of which given back $(gauge go_memstats_heap_released_bytes) KiB
 Go, all               $(gauge go_memstats_sys_bytes) KiB
 on disk               $(du -sk "$work/full" | cut -f1) KiB
-client, empty         $client_empty KiB
+client, empty         $client_empty KiB (wanted <= 16384)
 client                $client_full KiB, $per_client B per instance (wanted <= 400)
 REPORT
-printf '{"instances":%s,"clients":%s,"registrations_per_second":%s,"rss_empty_kib":%s,"rss_at_once_kib":%s,"rss_settled_kib":%s,"kib_per_instance":%s,"next_gc_kib":%s,"client_kib":%s,"client_bytes_per_instance":%s}\n' \
+printf '{"instances":%s,"clients":%s,"registrations_per_second":%s,"anon_empty_kib":%s,"anon_at_once_kib":%s,"anon_settled_kib":%s,"kib_per_instance":%s,"next_gc_kib":%s,"client_kib":%s,"client_bytes_per_instance":%s}\n' \
   "$instances" "$clients" "$rate" "$empty" "$now" "$settled" "$(per "$settled")" "$(gauge go_memstats_next_gc_bytes)" "$client_full" "$per_client" >"$json"

@@ -224,7 +224,7 @@ func (w *crowd) measureDeath(ctx context.Context, s *subject) error {
 		if err != nil {
 			return err
 		}
-		memory[a] = u.rss
+		memory[a] = u.anon
 	}
 	began := time.Now()
 	if err := victim.End(syscall.SIGKILL); err != nil {
@@ -236,12 +236,12 @@ func (w *crowd) measureDeath(ctx context.Context, s *subject) error {
 	f := &s.figures.Following
 	f.Moved = time.Since(began).Seconds()
 	for range 20 {
-		for a, rss := range memory {
+		for a, before := range memory {
 			u, err := readUsage(a.PID())
 			if err != nil {
 				return err
 			}
-			f.Grown = max(f.Grown, float64(u.rss)/float64(rss))
+			f.Grown = max(f.Grown, float64(u.anon)/float64(before))
 		}
 		if err := pause(ctx, 100*time.Millisecond); err != nil {
 			return err

@@ -36,7 +36,7 @@ func large(ctx context.Context, o options, all []*subject, out io.Writer) error 
 		}
 	}
 	t := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
-	fmt.Fprintf(t, "%d instances\ttime\tCPU time\tmemory before\tpeak\n", set.Len())
+	fmt.Fprintf(t, "%d instances\ttime\tCPU time\tRssAnon before\tpeak\n", set.Len())
 	for i, s := range all {
 		s.cluster = fleet.New(fleet.Options{Muster: s.program, Dir: filepath.Join(o.dir, fmt.Sprint(i)), Net: fmt.Sprintf("%s.%d", o.net, i+1), Servers: 1, Clients: 1})
 		if err := s.measureLarge(ctx, t, file, set); err != nil {
@@ -69,7 +69,7 @@ func (s *subject) measureLarge(ctx context.Context, out io.Writer, file string, 
 		}
 		took := time.Since(began)
 		after, err := readUsage(server.PID())
-		fmt.Fprintf(out, "%s: %s\t%.2f s\t%.2f s\t%d MiB\t%d MiB\n", s.label, what, took.Seconds(), (after.cpu - before.cpu).Seconds(), before.rss>>10, after.peak>>10)
+		fmt.Fprintf(out, "%s: %s\t%.2f s\t%.2f s\t%d MiB\t%d MiB\n", s.label, what, took.Seconds(), (after.cpu - before.cpu).Seconds(), before.anon>>10, after.peak>>10)
 		return err
 	}
 	snapshot := func(command, file string) func() error {

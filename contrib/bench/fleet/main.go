@@ -87,11 +87,6 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 			}
 		}
 	}()
-	for _, s := range all {
-		if err := evict(s.program); err != nil {
-			return err
-		}
-	}
 	if err := os.MkdirAll(o.dir, 0o700); err != nil {
 		return err
 	}

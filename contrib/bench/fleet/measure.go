@@ -34,7 +34,6 @@ type figures struct {
 type cost struct {
 	CPU     float64 `json:"cpu_percent"` // of a core
 	Wakeups float64 `json:"wakeups_per_second"`
-	RSS     float64 `json:"rss_mib"`
 	Anon    float64 `json:"anonymous_mib"`
 }
 
@@ -105,7 +104,7 @@ func during(ctx context.Context, d time.Duration, all []*subject, into []map[*fl
 			}
 			into[i][a] = cost{
 				CPU: 100 * (u.cpu - before[a].cpu).Seconds() / took, Wakeups: float64(u.wakeups-before[a].wakeups) / took,
-				RSS: float64(u.rss) / 1024, Anon: float64(u.anon) / 1024,
+				Anon: float64(u.anon) / 1024,
 			}
 		}
 	}
@@ -121,10 +120,10 @@ func mean(costs map[*fleet.Agent]cost, of []*fleet.Agent, but *fleet.Agent) cost
 			continue
 		}
 		c := costs[a]
-		sum.CPU, sum.Wakeups, sum.RSS, sum.Anon = sum.CPU+c.CPU, sum.Wakeups+c.Wakeups, sum.RSS+c.RSS, sum.Anon+c.Anon
+		sum.CPU, sum.Wakeups, sum.Anon = sum.CPU+c.CPU, sum.Wakeups+c.Wakeups, sum.Anon+c.Anon
 		n++
 	}
-	return cost{sum.CPU / n, sum.Wakeups / n, sum.RSS / n, sum.Anon / n}
+	return cost{sum.CPU / n, sum.Wakeups / n, sum.Anon / n}
 }
 
 // write writes so many keys a second through a server that does not lead, until ctx ends.

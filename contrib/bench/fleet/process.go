@@ -17,9 +17,8 @@ import (
 type usage struct {
 	cpu     time.Duration // user and system, of all threads
 	wakeups int           // how often a thread went to sleep, and so was woken
-	rss     int           // KiB of resident memory
-	anon    int           // KiB of that which belong to the process alone
-	peak    int           // KiB of resident memory at most, since the start or forgetPeak
+	anon    int           // RssAnon in KiB: resident memory without file pages, which the kernel can drop
+	peak    int           // highest RssAnon in KiB since the start or forgetPeak; an estimate
 }
 
 // readUsage asks the kernel, which counts for each process apart: the machine's other work is not in it.
@@ -36,15 +35,17 @@ func readUsage(pid int) (usage, error) {
 	if err != nil {
 		return u, err
 	}
-	if u.rss, err = field(string(status), "VmRSS"); err != nil {
-		return u, err
-	}
 	if u.anon, err = field(string(status), "RssAnon"); err != nil {
 		return u, err
 	}
 	if u.peak, err = field(string(status), "VmHWM"); err != nil {
 		return u, err
 	}
+	file, err := field(string(status), "RssFile")
+	if err != nil {
+		return u, err
+	}
+	u.peak -= file // the kernel records only the peak of all resident memory
 	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
 	if err != nil {
 		return u, err
@@ -79,18 +80,4 @@ func field(status, name string) (int, error) {
 		return strconv.Atoi(value)
 	}
 	return 0, fmt.Errorf("no %s in the status of the process", name)
-}
-
-// evict has the kernel read a program from disk at its next start, as after a boot. Of a file that was just written it may hold larger pieces
-// in memory, and counts each as a whole for a process that uses a part of it.
-func evict(program string) error {
-	f, err := os.Open(program)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 }

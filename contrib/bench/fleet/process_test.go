@@ -27,8 +27,8 @@ func TestReadUsage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if before.rss < before.anon || before.anon == 0 {
-		t.Errorf("%d KiB resident, %d of them its own", before.rss, before.anon)
+	if before.anon == 0 || before.peak <= 0 {
+		t.Errorf("RssAnon is %d KiB, its peak %d KiB", before.anon, before.peak)
 	}
 	for began := time.Now(); ; {
 		now, err := readUsage(os.Getpid())

@@ -28,14 +28,13 @@ var rows = []struct {
 	of     func(figures) float64
 	part   part
 }{
-	{"idle client, CPU", "% of a core", 0.10, func(f figures) float64 { return f.Client.CPU }, quiet},
-	{"client among many members, CPU", "% of a core", 0.3, func(f figures) float64 { return f.Among.CPU }, among},
-	{"client while others write keys, CPU", "% of a core", 0.3, func(f figures) float64 { return f.Written.CPU }, writing},
+	{"idle client, CPU", "% of a core", 0.4, func(f figures) float64 { return f.Client.CPU }, quiet},
+	{"client among many members, CPU", "% of a core", 0, func(f figures) float64 { return f.Among.CPU }, among},
+	{"client while others write keys, CPU", "% of a core", 0, func(f figures) float64 { return f.Written.CPU }, writing},
 	{"idle server, CPU", "% of a core", 1.5, func(f figures) float64 { return f.Server.CPU }, quiet},
 	{"idle leader, CPU", "% of a core", 1.5, func(f figures) float64 { return f.Leader.CPU }, quiet},
-	{"idle client, memory", "MiB", 20, func(f figures) float64 { return f.Client.RSS }, quiet},
-	{"  of that its own", "MiB", 0, func(f figures) float64 { return f.Client.Anon }, quiet},
-	{"idle server, memory", "MiB", 0, func(f figures) float64 { return f.Server.RSS }, quiet},
+	{"idle client, RssAnon", "MiB", 16, func(f figures) float64 { return f.Client.Anon }, quiet},
+	{"idle server, RssAnon", "MiB", 0, func(f figures) float64 { return f.Server.Anon }, quiet},
 	{"idle client, wake-ups", "a second", 0, func(f figures) float64 { return f.Client.Wakeups }, quiet},
 	{"idle server, wake-ups", "a second", 0, func(f figures) float64 { return f.Server.Wakeups }, quiet},
 	{"idle leader, wake-ups", "a second", 0, func(f figures) float64 { return f.Leader.Wakeups }, quiet},
@@ -43,7 +42,7 @@ var rows = []struct {
 	{"  p99", "ms", 100, func(f figures) float64 { return f.Following.P99 }, followed},
 	{"  CPU of the servers for each follower", "us", 0, func(f figures) float64 { return f.Following.CPU }, followed},
 	{"a server is killed: all follow another after", "s", 2, func(f figures) float64 { return f.Following.Moved }, followed},
-	{"  memory of the others then", "times", 2, func(f figures) float64 { return f.Following.Grown }, followed},
+	{"  RssAnon of the others then", "times", 2, func(f figures) float64 { return f.Following.Grown }, followed},
 }
 
 // report prints the table, and writes the figures for programs.

@@ -12,21 +12,21 @@ import (
 
 func TestMean(t *testing.T) {
 	a, b, c := &fleet.Agent{}, &fleet.Agent{}, &fleet.Agent{}
-	costs := map[*fleet.Agent]cost{a: {1, 10, 20, 5}, b: {3, 30, 40, 7}, c: {100, 100, 100, 100}}
-	if got, want := mean(costs, []*fleet.Agent{a, b, c}, c), (cost{2, 20, 30, 6}); got != want {
+	costs := map[*fleet.Agent]cost{a: {1, 10, 5}, b: {3, 30, 7}, c: {100, 100, 100}}
+	if got, want := mean(costs, []*fleet.Agent{a, b, c}, c), (cost{2, 20, 6}); got != want {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
 
 func TestReport(t *testing.T) {
-	one := &subject{label: "this tree", figures: figures{Client: cost{CPU: 0.08, RSS: 19.5}, Leader: cost{CPU: 0.4}}}
-	other := &subject{label: "released", figures: figures{Client: cost{CPU: 1.05, RSS: 32}, Leader: cost{CPU: 2.5}}}
+	one := &subject{label: "this tree", figures: figures{Client: cost{CPU: 0.08, Anon: 9.5}, Leader: cost{CPU: 0.4}}}
+	other := &subject{label: "released", figures: figures{Client: cost{CPU: 1.05, Anon: 22}, Leader: cost{CPU: 2.5}}}
 	var out strings.Builder
 	if err := report(&out, options{json: filepath.Join(t.TempDir(), "figures")}, []*subject{one, other}); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(out.String(), "\n")
-	for _, want := range []string{"this tree released", "idle client, CPU % of a core <= 0.1 0.08 1.05", "idle leader, CPU % of a core <= 1.5 0.4 2.5"} {
+	for _, want := range []string{"this tree released", "idle client, CPU % of a core <= 0.4 0.08 1.05", "idle client, RssAnon MiB <= 16 9.5 22", "idle leader, CPU % of a core <= 1.5 0.4 2.5"} {
 		found := false
 		for _, line := range lines {
 			found = found || strings.HasSuffix(strings.Join(strings.Fields(line), " "), want)
