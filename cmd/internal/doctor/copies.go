@@ -8,9 +8,11 @@ import (
 // recentDifference is for how long a copy that was repaired is worth a warning.
 const recentDifference = time.Hour
 
-// exportRemedy says how to replace the data of a server without losing what only it holds. Without -stale, another server would answer.
-const exportRemedy = "this server may hold acknowledged writes that the others lack. Export them here first: `muster kv export -stale > keys.json` and " +
-	"`muster snapshot save -stale old.snap`. Then stop the agent, move the directory raft out of its data directory, and start the agent: it joins with the cluster's data"
+// rejoinRemedy explains how to replace a server's data without losing writes that only it holds. Callers put the
+// subject in front of it. Without -stale, another server would answer the export.
+const rejoinRemedy = "may hold acknowledged writes that the others lack. Export them on that server first: " +
+	"`muster kv export -stale > keys.json` and `muster snapshot save -stale old.snap`. " +
+	"Then stop the agent, move the directory raft out of its data directory, and start the agent: it joins with the cluster's data"
 
 func lookAtCopies(_ context.Context, c *chart) []Finding {
 	return judgeCopies(c.self.Stats["differences"])
@@ -24,9 +26,9 @@ func judgeCopies(stats map[string]string) []Finding {
 	case stats == nil:
 		return skip("this version of the agent does not compare its data")
 	case stats["withdrawn"] == "true":
-		return fail(exportRemedy, "%s", stats["server"])
+		return fail("this server "+rejoinRemedy, "%s", stats["server"])
 	case stats["server"] != "":
-		return fail("compare the servers with `muster kv export -stale` on each, and choose the data to keep. If that is the data of the others: "+exportRemedy,
+		return fail("compare the servers with `muster kv export -stale` on each, and choose the data to keep. If that is the data of the others: this server "+rejoinRemedy,
 			"this server still takes part, but %s", stats["server"])
 	case stats["copy"] != "":
 		return fail(remedy, "a copy of the catalog differs from its server's and waits to be reloaded: %s", stats["copy"])

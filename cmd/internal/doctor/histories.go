@@ -26,9 +26,6 @@ func judgeHistories(members []api.AgentMember) []Finding {
 	for _, g := range groups[1:] {
 		others = append(others, g.String())
 	}
-	return fail(HistoryRemedy, "servers hold different data: %v, but %s", groups[0], strings.Join(others, ", "))
+	return fail("choose the data to keep. Each server with other data "+rejoinRemedy,
+		"servers hold different data: %v, but %s", groups[0], strings.Join(others, ", "))
 }
-
-// HistoryRemedy says how to make one cluster of servers that hold different data.
-const HistoryRemedy = "choose the data to keep. Each server with other data may hold acknowledged writes: export them there (muster snapshot save -stale FILE, muster kv export -stale), " +
-	"stop the agent, move the directory raft out of its data directory, and start the agent: it then joins with the cluster's data"
