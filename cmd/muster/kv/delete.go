@@ -50,7 +50,7 @@ func (s *shell) delete(c *cli.Context) error {
 		if err := agent.DeleteKeys(c.Context, key, c.String("datacenter")); err != nil {
 			return err
 		}
-		fmt.Fprintf(s.Stdout, "Success! Deleted keys with prefix: %s\n", key)
+		fmt.Fprintf(s.Stdout, "Success! Deleted keys with prefix: %s\n", console.Cell(key))
 		return nil
 	}
 	deleted, err := agent.DeleteKey(c.Context, key, client.Write{Datacenter: c.String("datacenter"), CAS: cas, Index: index})
@@ -60,6 +60,6 @@ func (s *shell) delete(c *cli.Context) error {
 	if !deleted {
 		return fmt.Errorf("did not delete %s: CAS failed, its ModifyIndex is not %d", key, index)
 	}
-	fmt.Fprintf(s.Stdout, "Success! Deleted key: %s\n", key)
+	fmt.Fprintf(s.Stdout, "Success! Deleted key: %s\n", console.Cell(key))
 	return nil
 }

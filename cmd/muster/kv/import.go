@@ -51,7 +51,7 @@ func (s *shell) importKeys(c *cli.Context) error {
 		if err != nil {
 			return fmt.Errorf("import %s (%d of %d keys are written): %w", prefix+k.Key, i, len(keys), err)
 		}
-		fmt.Fprintf(s.Stdout, "Imported: %s\n", prefix+k.Key)
+		fmt.Fprintf(s.Stdout, "Imported: %s\n", console.Cell(prefix+k.Key))
 	}
 	return nil
 }

@@ -151,3 +151,17 @@ func TestKVExportAndImport(t *testing.T) {
 		e.Try(t, program)
 	}
 }
+
+func TestKVEchoesKeysWithoutEscapeSequences(t *testing.T) {
+	const key, put, del = "a\x1b[2J", "PUT /v1/kv/a%1B%5B2J", "DELETE /v1/kv/a%1B%5B2J"
+	answers := map[string]string{put: "200 true", del: "200 true", del + "?recurse=": "200 true"}
+	for _, e := range []consoletest.Example{
+		{Args: "kv put " + key, Asks: put, Stdout: "Success! Data written to: a [2J\n"},
+		{Args: "kv delete " + key, Asks: del, Stdout: "Success! Deleted key: a [2J\n"},
+		{Args: "kv delete -recurse " + key, Asks: del + "?recurse=", Stdout: "Success! Deleted keys with prefix: a [2J\n"},
+		{Args: "kv import -", Stdin: `[{"key":"a\u001b[2J"}]`, Asks: put, Stdout: "Imported: a [2J\n"},
+	} {
+		e.Answers = answers
+		e.Try(t, program)
+	}
+}

@@ -58,6 +58,6 @@ func (s *shell) put(c *cli.Context) error {
 	if !written {
 		return fmt.Errorf("did not write to %s: CAS failed, its ModifyIndex is not %d", key, c.Uint64("modify-index"))
 	}
-	fmt.Fprintf(s.Stdout, "Success! Data written to: %s\n", key)
+	fmt.Fprintf(s.Stdout, "Success! Data written to: %s\n", console.Cell(key))
 	return nil
 }
