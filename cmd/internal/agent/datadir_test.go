@@ -99,7 +99,7 @@ func TestDataDirOfConsulIsRefused(t *testing.T) {
 
 func TestDataDirOfSomebodyElse(t *testing.T) {
 	if os.Getuid() == 0 {
-		t.Skip("root can write everywhere; .ci/containers has this test")
+		t.Skip("root can write everywhere; contrib/test/containers/run.sh has this test")
 	}
 	dir := t.TempDir()
 	if err := os.Chmod(dir, 0o500); err != nil {

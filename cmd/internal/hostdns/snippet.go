@@ -6,7 +6,7 @@ import (
 )
 
 // What the resolvers read. With the values that muster has by default it is what contrib ships, which a
-// test holds against this and .ci/downstreams asks muster through.
+// test holds against this and contrib/test/downstreams/run.sh asks muster through.
 
 // resolvedText is for systemd-resolved: its section is "Resolve" in a drop-in and "Delegate" in a dns-delegate file.
 func resolvedText(t *Target, section string) string {
