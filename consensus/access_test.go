@@ -129,11 +129,11 @@ func TestReadBehindEntriesTheStateNeverSees(t *testing.T) {
 		}
 		r.Close()
 		cfg.Transport = listen(t)
-		var state *catalog.State
-		r, state = leader(t, cfg)
+		var st *catalog.State
+		r, st = leader(t, cfg)
 		commit := r.raft.Load().CommitIndex()
-		if state.Applied() >= commit {
-			t.Fatalf("state is at %d of %d: the log does not end as this test wants", state.Applied(), commit)
+		if st.Applied() >= commit {
+			t.Fatalf("state is at %d of %d: the log does not end as this test wants", st.Applied(), commit)
 		}
 		for range 2 { // the second read has the first one's finding to go by
 			if _, err := r.Read(within(t), catalog.Consistent); err != nil {
@@ -143,14 +143,14 @@ func TestReadBehindEntriesTheStateNeverSees(t *testing.T) {
 		if r.settled.Load() < commit {
 			t.Errorf("settled at %d of %d", r.settled.Load(), commit)
 		}
-		expectKeys(t, state, "k")
+		expectKeys(t, st, "k")
 	}
 }
 
 func TestReadWaitsForTheState(t *testing.T) {
-	r, state := leader(t, config(t, ""))
+	r, st := leader(t, config(t, ""))
 	put(t, r, "k")
-	next := state.Applied() + 1
+	next := st.Applied() + 1
 	// An entry that is committed but on its way to the state.
 	if err := r.stores.Load().logs.StoreLog(&raft.Log{Index: next, Type: raft.LogCommand}); err != nil {
 		t.Fatal(err)
@@ -163,7 +163,7 @@ func TestReadWaitsForTheState(t *testing.T) {
 		t.Fatalf("reach: %v", err)
 	}
 	go func() { waiting <- r.reach(within(t), next) }()
-	state.Advance(next)
+	st.Advance(next)
 	if err := <-waiting; err != nil {
 		t.Fatalf("reach: %v", err)
 	}
@@ -191,7 +191,7 @@ func TestLeadingHoldsTheLatest(t *testing.T) {
 // Entries no version wrote come from a newer one or a damaged disk.
 func TestUndecodableCommandHaltsTheReplica(t *testing.T) {
 	cfg := config(t, t.TempDir())
-	r, state := leader(t, cfg)
+	r, st := leader(t, cfg)
 	put(t, r, "before")
 	newer := []byte{99, 1, '{', '}'}
 	f := r.raft.Load().Apply(newer, 0)
@@ -202,16 +202,16 @@ func TestUndecodableCommandHaltsTheReplica(t *testing.T) {
 	if err := r.Err(); !strings.Contains(err.Error(), "version 99") {
 		t.Fatalf("Err: %v", err)
 	}
-	if at := state.Applied(); at >= f.Index() {
+	if at := st.Applied(); at >= f.Index() {
 		t.Errorf("state went to %d, past the entry at %d", at, f.Index())
 	}
 	awaitLead(t, r, false)
 	r.Close()
 
 	cfg.Transport = listen(t)
-	r, state = start(t, cfg)
+	r, st = start(t, cfg)
 	<-r.Failed()
-	expectKeys(t, state, "before")
+	expectKeys(t, st, "before")
 	if r.Ready() || r.IsLeader() {
 		t.Error("a halted replica says it is ready")
 	}
@@ -247,14 +247,14 @@ func TestStatsAndMetrics(t *testing.T) {
 	reg := metrics.New(metrics.Build{})
 	cfg := config(t, "")
 	cfg.Metrics = reg.Raft
-	r, state := start(t, cfg)
+	r, st := start(t, cfg)
 	awaitLead(t, r, true)
 	put(t, r, "a", "b")
 	if _, err := r.Apply(expired(t), set("c")); err == nil {
 		t.Fatal("no error")
 	}
 	for key, want := range map[string]string{
-		"state": "Leader", "leader": cfg.Address, "catalog_index": strconv.FormatUint(state.Applied(), 10),
+		"state": "Leader", "leader": cfg.Address, "catalog_index": strconv.FormatUint(st.Applied(), 10),
 		"ready": "true", "num_peers": "0", "last_contact": "0", "disk_stalled": "false", "failure": "",
 	} {
 		if got := r.Stats()[key]; got != want {

@@ -45,8 +45,8 @@ func BenchmarkApply(b *testing.B) {
 				if dir {
 					cfg.Dir = b.TempDir()
 				}
-				state := catalog.New()
-				r, err := open(cfg, state, func(logger hclog.Logger) (*stores, error) {
+				st := catalog.New()
+				r, err := open(cfg, st, func(logger hclog.Logger) (*stores, error) {
 					if dir {
 						return openDisk(cfg.Dir, disk, logger)
 					}

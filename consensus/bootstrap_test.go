@@ -26,9 +26,9 @@ func TestBootstrapsOnce(t *testing.T) {
 	for round, again := range []bool{true, true, false} {
 		cfg = config(t, dir)
 		cfg.Bootstrap = again
-		r, state := leader(t, cfg)
+		r, st := leader(t, cfg)
 		if round > 0 {
-			expectKeys(t, state, "kept")
+			expectKeys(t, st, "kept")
 		}
 		put(t, r, "kept")
 		if now := r.raft.Load().CurrentTerm(); now <= term {

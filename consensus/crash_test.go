@@ -59,8 +59,8 @@ func TestKilledUnderLoad(t *testing.T) {
 	for round := range 3 {
 		fresh := killWriter(t, dir, 200+300*round)
 		acked = append(acked, fresh...)
-		r, state := leader(t, config(t, dir))
-		expectKeys(t, state, acked...)
+		r, st := leader(t, config(t, dir))
+		expectKeys(t, st, acked...)
 		t.Logf("round %d: killed after %d acknowledged writes, all %d of all rounds are there", round, len(fresh), len(acked))
 		r.Close()
 	}

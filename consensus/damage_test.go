@@ -75,9 +75,9 @@ func TestDamageOfTheOnlyVoter(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(cfg.Dir, peersFile), peers, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, state := leader(t, cfg)
-	expectKeys(t, state, keys("a", 2)...)
-	if p, _ := state.Snapshot().Pair(keys("a", 50)[49]); p != nil {
+	r, st := leader(t, cfg)
+	expectKeys(t, st, keys("a", 2)...)
+	if p, _ := st.Snapshot().Pair(keys("a", 50)[49]); p != nil {
 		t.Error("nothing was damaged")
 	}
 	put(t, r, "b")

@@ -69,8 +69,8 @@ func (f brokenFile) Sync() error {
 // onDisk opens a replica on a file system that the test may break.
 func onDisk(t *testing.T, cfg Config, disk *brokenDisk) (*Replica, *catalog.State) {
 	t.Helper()
-	state := catalog.New()
-	r, err := open(cfg, state, func(logger hclog.Logger) (*stores, error) {
+	st := catalog.New()
+	r, err := open(cfg, st, func(logger hclog.Logger) (*stores, error) {
 		if disk.shut.Load() {
 			return nil, syscall.ENOSPC
 		}
@@ -79,7 +79,7 @@ func onDisk(t *testing.T, cfg Config, disk *brokenDisk) (*Replica, *catalog.Stat
 	if err != nil {
 		t.Fatal(err)
 	}
-	return run(t, r), state
+	return run(t, r), st
 }
 
 func TestFailedSyncStopsTheReplica(t *testing.T) {
@@ -87,7 +87,7 @@ func TestFailedSyncStopsTheReplica(t *testing.T) {
 	log := &logged{}
 	cfg.Logger = log.logger()
 	disk := &brokenDisk{VFS: fs.New()}
-	r, state := onDisk(t, cfg, disk)
+	r, st := onDisk(t, cfg, disk)
 	awaitLead(t, r, true)
 
 	// Writers go on until they are refused, as clients would.
@@ -120,12 +120,12 @@ func TestFailedSyncStopsTheReplica(t *testing.T) {
 	if n := strings.Count(log.String(), "replica has stopped"); n != 1 {
 		t.Errorf("said %d times that it has stopped", n)
 	}
-	expectKeys(t, state, acked...)
+	expectKeys(t, st, acked...)
 	r.Close()
 
 	cfg.Transport = listen(t)
-	r, state = leader(t, cfg)
-	expectKeys(t, state, acked...)
+	r, st = leader(t, cfg)
+	expectKeys(t, st, acked...)
 	put(t, r, "well again")
 }
 
@@ -208,8 +208,8 @@ func (f *flaky) Set(k, v []byte) error {
 // inMemory opens a replica on flaky stores.
 func inMemory(t *testing.T, cfg Config, f *flaky) (*Replica, *catalog.State) {
 	t.Helper()
-	state := catalog.New()
-	r, err := open(cfg, state, func(hclog.Logger) (*stores, error) {
+	st := catalog.New()
+	r, err := open(cfg, st, func(hclog.Logger) (*stores, error) {
 		s := openMemory()
 		s.logs, s.stable = f, f
 		return s, nil
@@ -218,7 +218,7 @@ func inMemory(t *testing.T, cfg Config, f *flaky) (*Replica, *catalog.State) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.Close() })
-	return r, state
+	return r, st
 }
 
 func TestFirstFailureIsTheLastWrite(t *testing.T) {
@@ -246,7 +246,7 @@ func TestFirstFailureIsTheLastWrite(t *testing.T) {
 			f := &flaky{InmemStore: raft.NewInmemStore()}
 			cfg := config(t, "")
 			cfg.TrailingLogs = 1
-			r, state := inMemory(t, cfg, f)
+			r, st := inMemory(t, cfg, f)
 			if err := r.Start(); err != nil {
 				t.Fatal(err)
 			}
@@ -255,8 +255,8 @@ func TestFirstFailureIsTheLastWrite(t *testing.T) {
 			tc.hurt(t, r, f)
 			expectStopped(t, r, broken)
 			awaitLead(t, r, false)
-			expectKeys(t, state, "a")
-			if p, _ := state.Snapshot().Pair("b"); p != nil {
+			expectKeys(t, st, "a")
+			if p, _ := st.Snapshot().Pair("b"); p != nil {
 				t.Error("an unwritten command was applied")
 			}
 			if n := f.refused.Load(); n != 1 {
@@ -293,7 +293,7 @@ func TestFailedVoteSparesTheProcess(t *testing.T) {
 
 func TestApplyGivesUpOnASlowDisk(t *testing.T) {
 	f := &flaky{InmemStore: raft.NewInmemStore()}
-	r, state := inMemory(t, config(t, ""), f)
+	r, st := inMemory(t, config(t, ""), f)
 	f.gate = make(chan struct{})
 	open := sync.OnceFunc(func() { close(f.gate) })
 	t.Cleanup(open) // or raft could not end
@@ -319,7 +319,7 @@ func TestApplyGivesUpOnASlowDisk(t *testing.T) {
 	}
 	open()
 	until(t, "the write comes about all the same", func() bool {
-		p, _ := state.Snapshot().Pair("slow")
+		p, _ := st.Snapshot().Pair("slow")
 		return p != nil
 	})
 }

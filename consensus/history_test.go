@@ -88,8 +88,8 @@ func TestOverruled(t *testing.T) {
 // named raises the cluster of a member to level 1, as the leader of a real cluster does at once.
 func (c *cluster) name(m *member, l catalog.Lineage) {
 	c.t.Helper()
-	for _, command := range []catalog.Command{&catalog.SetLineage{Lineage: l}, &catalog.SetLevel{Level: catalog.Level, Lineage: l}} {
-		if _, err := m.Apply(within(c.t), command); err != nil {
+	for _, cmd := range []catalog.Command{&catalog.SetLineage{Lineage: l}, &catalog.SetLevel{Level: catalog.Level, Lineage: l}} {
+		if _, err := m.Apply(within(c.t), cmd); err != nil {
 			c.t.Fatal(err)
 		}
 	}

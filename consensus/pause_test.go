@@ -48,7 +48,7 @@ func TestFullDisk(t *testing.T) {
 			log := &logged{}
 			cfg.Logger = log.logger()
 			disk := &brokenDisk{VFS: fs.New()}
-			r, state := onDisk(t, cfg, disk)
+			r, st := onDisk(t, cfg, disk)
 			awaitLead(t, r, true)
 			put(t, r, "before")
 			hurt(disk).Store(true)
@@ -69,7 +69,7 @@ func TestFullDisk(t *testing.T) {
 			}
 			expectPaused(t, r, syscall.ENOSPC)
 			awaitLead(t, r, false)
-			applied := state.Applied()
+			applied := st.Applied()
 			until(t, "it says so", func() bool { return strings.Contains(log.String(), "this server leaves") })
 
 			hurt(disk).Store(false)
@@ -79,23 +79,23 @@ func TestFullDisk(t *testing.T) {
 			if n := strings.Count(log.String(), "this server leaves"); n != 1 {
 				t.Errorf("said %d times that there is no room", n)
 			}
-			if r.Paused() != nil || state.Applied() < applied {
-				t.Errorf("paused: %v; the state went from %d to %d", r.Paused(), applied, state.Applied())
+			if r.Paused() != nil || st.Applied() < applied {
+				t.Errorf("paused: %v; the state went from %d to %d", r.Paused(), applied, st.Applied())
 			}
-			before := dump(t, state)
+			before := dump(t, st)
 			if err := r.Close(); err != nil {
 				t.Fatal(err)
 			}
 
 			cfg.Transport = listen(t)
-			_, state = leader(t, cfg)
-			expectKeys(t, state, "before", "after")
+			_, st = leader(t, cfg)
+			expectKeys(t, st, "before", "after")
 			for i := range acked {
-				if p, _ := state.Snapshot().Pair(fmt.Sprint(i)); p == nil || len(p.Value) != len(value) {
+				if p, _ := st.Snapshot().Pair(fmt.Sprint(i)); p == nil || len(p.Value) != len(value) {
 					t.Fatalf("acknowledged write %d of %d is lost", i, acked)
 				}
 			}
-			if string(dump(t, state)) != string(before) {
+			if string(dump(t, st)) != string(before) {
 				t.Error("the state differs after a restart")
 			}
 		})

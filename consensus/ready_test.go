@@ -40,9 +40,9 @@ func TestReadyOnlyWhenWhole(t *testing.T) {
 }
 
 func TestCatchUp(t *testing.T) {
-	r, state := leader(t, config(t, ""))
+	r, st := leader(t, config(t, ""))
 	put(t, r, "k")
-	m, applied := r.raft.Load(), state.Applied()
+	m, applied := r.raft.Load(), st.Applied()
 	for _, tc := range []struct {
 		name string
 		goal uint64
@@ -74,12 +74,12 @@ func TestBehind(t *testing.T) {
 	if n := none.Behind(); n != 0 {
 		t.Errorf("behind by %d before the start", n)
 	}
-	r, state := leader(t, config(t, ""))
+	r, st := leader(t, config(t, ""))
 	put(t, r, "a", "b")
 	if n := r.Behind(); n != 0 {
 		t.Errorf("a leader that has applied all is behind by %d", n)
 	}
-	r.heard(&raft.AppendEntriesRequest{LeaderCommitIndex: state.Applied() + 100}) // as from another leader
+	r.heard(&raft.AppendEntriesRequest{LeaderCommitIndex: st.Applied() + 100}) // as from another leader
 	if n := r.Behind(); n != 100 {
 		t.Errorf("behind by %d, want 100", n)
 	}

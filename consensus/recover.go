@@ -85,19 +85,19 @@ func force(cfg Config, s *stores, c raft.Configuration) error {
 	if !existing {
 		return errors.New("there is no initial state to recover")
 	}
-	state := catalog.New()
-	last, err := replay(state, s)
+	st := catalog.New()
+	last, err := replay(st, s)
 	if err != nil {
 		return err
 	}
-	if h := state.Snapshot().History(); !justRecovered(h, last, c) {
+	if h := st.Snapshot().History(); !justRecovered(h, last, c) {
 		next := h.Branch(recovered(h.Lineage, c), last.index)
 		last.index = recoveredIndex(last)
-		if err := state.Continue(last.index, next); err != nil {
+		if err := st.Continue(last.index, next); err != nil {
 			return err
 		}
 	}
-	if err := writeSnapshot(s.snapshots, state, last, c, cfg.Address); err != nil {
+	if err := writeSnapshot(s.snapshots, st, last, c, cfg.Address); err != nil {
 		return err
 	}
 	return trimLog(s.logs, last.index)
@@ -115,8 +115,8 @@ func justRecovered(h catalog.History, last position, c raft.Configuration) bool 
 }
 
 // replay loads the newest snapshot and all log entries into a state and returns the position of the last entry.
-func replay(state *catalog.State, s *stores) (last position, err error) {
-	machine := &fsm{state: state, admit: complete(s), fail: func(error) {}}
+func replay(st *catalog.State, s *stores) (last position, err error) {
+	machine := &fsm{state: st, admit: complete(s), fail: func(error) {}}
 	all, err := s.snapshots.List()
 	if err != nil {
 		return last, err
@@ -173,13 +173,13 @@ func recovered(was catalog.Lineage, c raft.Configuration) (l catalog.Lineage) {
 }
 
 // writeSnapshot stores a state as the raft snapshot at a position.
-func writeSnapshot(to raft.SnapshotStore, state *catalog.State, at position, c raft.Configuration, address string) error {
+func writeSnapshot(to raft.SnapshotStore, st *catalog.State, at position, c raft.Configuration, address string) error {
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(address))
 	sink, err := to.Create(raft.SnapshotVersionMax, at.index, at.term, c, at.index, trans)
 	if err != nil {
 		return err
 	}
-	return fsmSnapshot{state.Snapshot()}.Persist(sink)
+	return fsmSnapshot{st.Snapshot()}.Persist(sink)
 }
 
 // parsePeers reads a JSON list of peers. Errors name line and column.

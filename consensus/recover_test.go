@@ -91,8 +91,8 @@ func TestRecoveryIsRefused(t *testing.T) {
 			}
 			if tc.state {
 				cfg.Transport = listen(t)
-				_, state := leader(t, cfg)
-				expectKeys(t, state, "k")
+				_, st := leader(t, cfg)
+				expectKeys(t, st, "k")
 			}
 		})
 	}

@@ -85,8 +85,8 @@ type Replica struct {
 
 // New opens the stores, and bootstraps or recovers when that is asked for and due. The
 // state must be empty; from now on only the replica may change it.
-func New(cfg Config, state *catalog.State) (*Replica, error) {
-	return open(cfg, state, func(logger hclog.Logger) (*stores, error) {
+func New(cfg Config, st *catalog.State) (*Replica, error) {
+	return open(cfg, st, func(logger hclog.Logger) (*stores, error) {
 		if cfg.Dir == "" {
 			return openMemory(), nil
 		}
@@ -94,13 +94,13 @@ func New(cfg Config, state *catalog.State) (*Replica, error) {
 	})
 }
 
-func open(cfg Config, state *catalog.State, openStores func(hclog.Logger) (*stores, error)) (*Replica, error) {
+func open(cfg Config, st *catalog.State, openStores func(hclog.Logger) (*stores, error)) (*Replica, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	r := &Replica{
-		cfg: cfg, log: cfg.Logger, hc: bridge(cfg.Logger), state: state,
+		cfg: cfg, log: cfg.Logger, hc: bridge(cfg.Logger), state: st,
 		beacon: newBeacon(), launched: make(chan struct{}), turned: make(chan struct{}, 1), leaders: make(chan raft.Observation, 16), progress: make(chan struct{}, 1),
 		leading: make(chan bool, 1), failed: make(chan struct{}), stop: make(chan struct{}), dead: make(chan struct{}),
 	}

@@ -56,12 +56,12 @@ func config(t testing.TB, dir string) Config {
 // start opens and starts a replica that is closed with the test.
 func start(t testing.TB, cfg Config) (*Replica, *catalog.State) {
 	t.Helper()
-	state := catalog.New()
-	r, err := New(cfg, state)
+	st := catalog.New()
+	r, err := New(cfg, st)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return run(t, r), state
+	return run(t, r), st
 }
 
 func run(t testing.TB, r *Replica) *Replica {
@@ -76,9 +76,9 @@ func run(t testing.TB, r *Replica) *Replica {
 // leader is start and a wait for leadership.
 func leader(t testing.TB, cfg Config) (*Replica, *catalog.State) {
 	t.Helper()
-	r, state := start(t, cfg)
+	r, st := start(t, cfg)
 	awaitLead(t, r, true)
-	return r, state
+	return r, st
 }
 
 func awaitLead(t testing.TB, r *Replica, want bool) {
@@ -124,9 +124,9 @@ func keys(prefix string, n int) []string {
 	return out
 }
 
-func expectKeys(t testing.TB, state *catalog.State, want ...string) {
+func expectKeys(t testing.TB, st *catalog.State, want ...string) {
 	t.Helper()
-	snap := state.Snapshot()
+	snap := st.Snapshot()
 	for _, k := range want {
 		p, _ := snap.Pair(k)
 		if p == nil {
@@ -139,10 +139,10 @@ func expectKeys(t testing.TB, state *catalog.State, want ...string) {
 }
 
 // dump is everything a state holds, as bytes.
-func dump(t testing.TB, state *catalog.State) []byte {
+func dump(t testing.TB, st *catalog.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	if err := state.Snapshot().Persist(&b); err != nil {
+	if err := st.Snapshot().Persist(&b); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()
@@ -150,21 +150,21 @@ func dump(t testing.TB, state *catalog.State) []byte {
 
 func TestReopenHasEverything(t *testing.T) {
 	cfg := config(t, t.TempDir())
-	r, state := leader(t, cfg)
+	r, st := leader(t, cfg)
 	put(t, r, keys("a", 50)...)
 	if _, err := r.Apply(within(t), &catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}}); err != nil {
 		t.Fatal(err)
 	}
-	before := dump(t, state)
+	before := dump(t, st)
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
 	cfg.Transport = listen(t)
-	r, state = leader(t, cfg)
+	r, st = leader(t, cfg)
 	if !r.Ready() {
 		t.Error("leads but is not ready")
 	}
-	if !bytes.Equal(before, dump(t, state)) {
+	if !bytes.Equal(before, dump(t, st)) {
 		t.Error("the state differs after a restart")
 	}
 	put(t, r, "after")
@@ -200,15 +200,15 @@ func TestTwoReplicasInOneProcess(t *testing.T) {
 	for range 2 {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
-			r, state := leader(t, config(t, t.TempDir()))
+			r, st := leader(t, config(t, t.TempDir()))
 			put(t, r, keys("a", 20)...)
-			expectKeys(t, state, keys("a", 20)...)
+			expectKeys(t, st, keys("a", 20)...)
 		})
 	}
 }
 
 func TestCloseUnderLoad(t *testing.T) {
-	r, state := leader(t, config(t, t.TempDir()))
+	r, st := leader(t, config(t, t.TempDir()))
 	var work sync.WaitGroup
 	acked := make([][]string, 8)
 	for w := range acked {
@@ -225,7 +225,7 @@ func TestCloseUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	until(t, "there is load", func() bool { return state.Applied() > 50 })
+	until(t, "there is load", func() bool { return st.Applied() > 50 })
 	var closing sync.WaitGroup
 	for range 3 {
 		closing.Go(func() {
@@ -237,7 +237,7 @@ func TestCloseUnderLoad(t *testing.T) {
 	closing.Wait()
 	work.Wait()
 	for _, a := range acked {
-		expectKeys(t, state, a...)
+		expectKeys(t, st, a...)
 	}
 	awaitLead(t, r, false)
 }

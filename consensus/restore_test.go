@@ -108,22 +108,22 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 	source, from := leader(t, config(t, ""))
 	put(t, source, keys("a", 200)...)
 	saved := dump(t, from)
-	r, state := leader(t, config(t, t.TempDir()))
+	r, st := leader(t, config(t, t.TempDir()))
 	put(t, r, "gone")
 	if err := r.Restore(within(t), bytes.NewReader(saved)); err != nil {
 		t.Fatal(err)
 	}
-	expectKeys(t, state, keys("a", 200)...)
-	if state.Applied() <= from.Applied() {
-		t.Errorf("the index is %d, not past the %d of what was restored", state.Applied(), from.Applied())
+	expectKeys(t, st, keys("a", 200)...)
+	if st.Applied() <= from.Applied() {
+		t.Errorf("the index is %d, not past the %d of what was restored", st.Applied(), from.Applied())
 	}
 	put(t, r, "b")
 }
 
 func TestDamagedRestoreChangesNothing(t *testing.T) {
-	r, state := leader(t, config(t, t.TempDir()))
+	r, st := leader(t, config(t, t.TempDir()))
 	put(t, r, keys("a", 30)...)
-	good := dump(t, state)
+	good := dump(t, st)
 	forged := bytes.Clone(good)
 	binary.BigEndian.PutUint64(forged[len("muster\x00\x01"):], 1<<63)
 	flipped := bytes.Clone(good)
@@ -143,7 +143,7 @@ func TestDamagedRestoreChangesNothing(t *testing.T) {
 			if err := r.Restore(within(t), tc.in); catalog.CodeOf(err) != catalog.Invalid {
 				t.Errorf("Restore: %v", err)
 			}
-			if !bytes.Equal(good, dump(t, state)) {
+			if !bytes.Equal(good, dump(t, st)) {
 				t.Error("the state changed")
 			}
 		})

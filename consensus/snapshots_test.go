@@ -19,7 +19,7 @@ func TestSnapshotShortensTheLog(t *testing.T) {
 	dir := t.TempDir()
 	cfg := config(t, dir)
 	cfg.TrailingLogs = 1
-	r, state := leader(t, cfg)
+	r, st := leader(t, cfg)
 	first := keys("a", 100)
 	put(t, r, first...)
 	for range 2 { // the second finds nothing new
@@ -31,14 +31,14 @@ func TestSnapshotShortensTheLog(t *testing.T) {
 		t.Fatalf("log begins at %d, %v", at, err)
 	}
 	put(t, r, "b")
-	before := dump(t, state)
+	before := dump(t, st)
 	expectPrivate(t, dir)
 	r.Close()
 
 	cfg.Transport = listen(t)
-	_, state = leader(t, cfg)
-	expectKeys(t, state, append(first, "b")...)
-	if !bytes.Equal(before, dump(t, state)) {
+	_, st = leader(t, cfg)
+	expectKeys(t, st, append(first, "b")...)
+	if !bytes.Equal(before, dump(t, st)) {
 		t.Error("the state differs after a restart")
 	}
 }
@@ -85,7 +85,7 @@ func TestSnapshotsAreTakenWhenDue(t *testing.T) {
 func TestLargeValues(t *testing.T) {
 	cfg := config(t, t.TempDir())
 	cfg.LogBytes = 4 << 20
-	r, state := leader(t, cfg)
+	r, st := leader(t, cfg)
 	value := make([]byte, catalog.MaxValueBytes)
 	const writes = 200
 	for i := range writes {
@@ -96,11 +96,11 @@ func TestLargeValues(t *testing.T) {
 	}
 	until(t, "the log is short", func() bool { return r.stores.Load().sizes().After(0) <= 3*cfg.LogBytes })
 	until(t, "the directory is small", func() bool { return diskUsage(t, cfg.Dir) < 64<<20 })
-	before := dump(t, state)
+	before := dump(t, st)
 	r.Close()
 	cfg.Transport = listen(t)
-	_, state = leader(t, cfg)
-	if !bytes.Equal(before, dump(t, state)) {
+	_, st = leader(t, cfg)
+	if !bytes.Equal(before, dump(t, st)) {
 		t.Error("the state differs after a restart")
 	}
 }
@@ -149,8 +149,8 @@ func TestUnreadableSnapshot(t *testing.T) {
 			}
 			cfg.Transport = listen(t)
 			if tc.wantErr == "" {
-				_, state := leader(t, cfg)
-				expectKeys(t, state, slices.Concat(keys("a", 20), keys("b", 20), keys("c", 20))...)
+				_, st := leader(t, cfg)
+				expectKeys(t, st, slices.Concat(keys("a", 20), keys("b", 20), keys("c", 20))...)
 				return
 			}
 			if _, err = New(cfg, catalog.New()); err == nil || !strings.Contains(err.Error(), tc.wantErr) {

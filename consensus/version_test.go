@@ -65,8 +65,8 @@ func TestDirectoryOfAnOlderVersion(t *testing.T) {
 	cfg := config(t, filepath.Join(dir, "raft"))
 	cfg.ID = readText(t, filepath.Join(dir, "node-id"))
 	for range 2 { // the first start adds checksums
-		r, state := leader(t, cfg)
-		now := state.Snapshot()
+		r, st := leader(t, cfg)
+		now := st.Snapshot()
 		for key := range strings.Lines(readText(t, filepath.Join(dir, "acked"))) {
 			key = strings.TrimSpace(key)
 			if p, _ := now.Pair(key); p == nil || string(p.Value) != strings.Repeat(key, 20)[:20] {
