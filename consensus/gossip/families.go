@@ -6,8 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"syscall"
-
-	"muster/consensus/socket"
 )
 
 // TagFurther is the tag with an agent's address of the other family, for members that have no way to the one it tells.
@@ -91,7 +89,7 @@ func (s *Sockets) furtherOf(to netip.AddrPort, err error) netip.AddrPort {
 // sender is the socket that packets to an address leave from. One that is bound to an IPv4 address cannot send to an IPv6
 // one, nor the other way round. Hosts that move from one to the other have both for a while, but tell one, so such packets
 // leave from a socket of their own. Nobody answers to it: who probes says where the answer is to go.
-func (s *Sockets) sender(to netip.Addr) *socket.Packets {
+func (s *Sockets) sender(to netip.Addr) *net.UDPConn {
 	bound := s.Addr().Addr()
 	if bound.IsUnspecified() || bound.Is4() == to.Unmap().Is4() {
 		return s.udp
@@ -104,7 +102,7 @@ func (s *Sockets) sender(to netip.Addr) *socket.Packets {
 			network = "udp4"
 		}
 		if c, err := net.ListenUDP(network, nil); err == nil {
-			s.other, _ = socket.Adopt(c) // nil: s.udp says what is wrong
+			s.other = c
 		}
 	}
 	if s.other == nil {

@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"muster/consensus/socket"
 )
 
 // Sockets is the Transport of real networks: one UDP socket and one TCP listener
@@ -21,7 +19,7 @@ import (
 type Sockets struct {
 	log     *slog.Logger
 	tcp     *net.TCPListener
-	udp     *socket.Packets
+	udp     *net.UDPConn
 	packets chan *Packet
 	streams chan net.Conn
 
@@ -35,7 +33,7 @@ type Sockets struct {
 	conns map[*tracked]struct{}
 	in    int                   // inbound ones among conns
 	links map[netip.Addr]string // zones of link-local addresses
-	other *socket.Packets       // see sender; nil: not needed yet
+	other *net.UDPConn          // see sender; nil: not needed yet
 	left  map[netip.AddrPort]time.Time
 }
 
@@ -82,12 +80,8 @@ func listen(bind netip.AddrPort, log *slog.Logger) (*Sockets, error) {
 	for size := udpBuffer; udp.SetReadBuffer(size) != nil && size > 1<<16; {
 		size /= 2
 	}
-	packets, err := socket.Adopt(udp)
-	if err != nil {
-		return nil, fmt.Errorf("gossip: %w", errors.Join(err, tcp.Close()))
-	}
 	s := &Sockets{
-		log: log, tcp: tcp, udp: packets,
+		log: log, tcp: tcp, udp: udp,
 		packets: make(chan *Packet), streams: make(chan net.Conn), conns: map[*tracked]struct{}{}, links: map[netip.Addr]string{}, left: map[netip.AddrPort]time.Time{},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -135,9 +129,9 @@ func (s *Sockets) WriteTo(b []byte, addr string) (time.Time, error) {
 
 // send sends a packet to an address, or to the further one of the member there if there is no way to the first.
 func (s *Sockets) send(b []byte, to netip.AddrPort) error {
-	err := s.sender(to.Addr()).WriteTo(b, to)
+	_, err := s.sender(to.Addr()).WriteToUDPAddrPort(b, netip.AddrPortFrom(to.Addr().Unmap(), to.Port()))
 	if further := s.furtherOf(to, err); further.IsValid() {
-		err = s.sender(further.Addr()).WriteTo(b, further)
+		_, err = s.sender(further.Addr()).WriteToUDPAddrPort(b, further)
 	}
 	return err
 }
@@ -213,7 +207,7 @@ func (s *Sockets) accept() {
 func (s *Sockets) read() {
 	buf := make([]byte, maxPacket)
 	for {
-		n, from, err := s.udp.ReadFrom(buf)
+		n, from, err := s.udp.ReadFromUDPAddrPort(buf)
 		now := time.Now()
 		if err != nil {
 			if s.ctx.Err() != nil {
