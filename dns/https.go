@@ -1,135 +1,241 @@
 package dns
 
 import (
+	"context"
+	"crypto/tls"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"mime"
+	"net"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/miekg/dns"
 
-	"muster/dns/h2"
+	"muster/metrics"
 )
+
+// httpsPath is the only path that DNS over HTTPS serves. A DNS client must not reach anything else.
+const httpsPath = "/dns-query"
 
 const (
-	// httpsPath is all that DNS over HTTPS serves: whoever may ask DNS must not reach anything else.
-	httpsPath = "/dns-query"
-	// httpsType is the media type of queries and replies (RFC 8484 section 6).
-	httpsType = "application/dns-message"
+	// dnsMessageType is the media type of queries and replies (RFC 8484 section 6).
+	dnsMessageType = "application/dns-message"
+	// maxHTTPSHeader limits a request's header. It fits the longest query in base64 and the headers of a browser.
+	maxHTTPSHeader = 16 << 10
+	// goAwayTime is how long an idle connection stays open so that net/http can send GOAWAY and close it itself.
+	goAwayTime = 2 * time.Second
 )
 
-// httpsRequest is what matters of a request of DNS over HTTPS.
-type httpsRequest struct {
-	method, path, query, kind string
-	body                      []byte
-	tooLong                   bool // the body, which is not all there
+// newHTTPServer returns the server for DNS over HTTPS. It gets connections that have passed the connection limits and
+// finished the TLS handshake.
+func (s *Server) newHTTPServer() *http.Server {
+	l := s.cfg.Limits
+	return &http.Server{
+		Handler:           http.HandlerFunc(s.serveRequest),
+		ReadHeaderTimeout: l.Read,
+		IdleTimeout:       l.Idle,
+		MaxHeaderBytes:    maxHTTPSHeader,
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams:          l.Pipeline,
+			MaxReadFrameSize:              16 << 10, // the smallest that HTTP/2 allows
+			MaxReceiveBufferPerConnection: 64 << 10, // likewise
+			MaxReceiveBufferPerStream:     64 << 10, // clients may send this much before they see our settings
+			WriteByteTimeout:              l.Write,
+		},
+		ErrorLog:                     slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
+		DisableGeneralOptionsHandler: true, // OPTIONS * gets a 404, too
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, httpsConnKey{}, c.(*tls.Conn).NetConn().(*tlsRecords).https)
+		},
+	}
 }
 
-// httpsFault is a request that cannot be answered.
-type httpsFault struct {
+// httpsConn is a connection that net/http reads and writes.
+type httpsConn struct {
+	*tcpConn
+	pipeline chan struct{} // one token per query that is being resolved
+}
+
+type httpsConnKey struct{}
+
+// httpsQueue is the net.Listener through which net/http gets connections.
+type httpsQueue struct {
+	conns  chan net.Conn
+	closed <-chan struct{}
+}
+
+// Accept implements net.Listener.
+func (q httpsQueue) Accept() (net.Conn, error) {
+	select {
+	case c := <-q.conns:
+		return c, nil
+	case <-q.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener. It does nothing, because the Server owns the sockets.
+func (q httpsQueue) Close() error { return nil }
+
+// Addr implements net.Listener.
+func (q httpsQueue) Addr() net.Addr { return &net.TCPAddr{} }
+
+// serveHTTP hands a connection to net/http. It returns when the connection is closed and its queries have ended, so a
+// client cannot escape the connection limits by reconnecting.
+func (s *Server) serveHTTP(t *tlsStream) {
+	select {
+	case s.queue.conns <- t.Conn:
+	case <-s.closing:
+		_ = t.Close()
+		return
+	}
+	c := t.records.https
+	s.closeWhenIdle(c.tcpConn, t.records.closed)
+	if t.records.writeTimedOut.Load() {
+		s.metrics.ConnEnded(metrics.ConnSlow)
+	} else if _, err := s.idleUntil(c.tcpConn); err != nil {
+		s.countEnd(err)
+	}
+	for range cap(c.pipeline) {
+		c.pipeline <- struct{}{}
+	}
+}
+
+// closeWhenIdle waits until a connection is closed. The idle timeout of net/http starts again with every request, valid
+// or not, so this function closes a connection that carries no DNS queries.
+func (s *Server) closeWhenIdle(c *tcpConn, closed <-chan struct{}) {
+	for {
+		until, _ := s.idleUntil(c)
+		left := time.Until(until.Add(goAwayTime))
+		if left <= 0 {
+			_ = c.Close()
+			return
+		}
+		select {
+		case <-closed:
+			return
+		case <-time.After(left):
+		}
+	}
+}
+
+// closeHTTP starts a graceful shutdown of net/http.
+func (s *Server) closeHTTP() {
+	if s.https == nil {
+		return
+	}
+	s.running.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), drainTime)
+		defer cancel()
+		if err := s.https.Shutdown(ctx); err != nil {
+			_ = s.https.Close()
+		}
+	})
+}
+
+// httpError is the response to a request that gets no DNS reply.
+type httpError struct {
 	status int
 	text   string
 }
 
-func (f *httpsFault) Error() string { return f.text }
-
-// message returns the DNS query that a request carries. Every error is an httpsFault.
-func (r *httpsRequest) message() (query []byte, err error) {
-	if r.path != httpsPath {
-		return nil, &httpsFault{status: http.StatusNotFound}
-	}
-	switch r.method {
-	case http.MethodGet, http.MethodHead:
-		text, plain := strings.CutPrefix(r.query, "dns=")
-		if !plain || strings.ContainsAny(text, "&%+;") {
-			values, _ := url.ParseQuery(r.query) // what cannot be read is missing
-			text = values.Get("dns")
+// serveRequest answers one HTTP/1.1 or HTTP/2 request. Both support deadlines, so setting them cannot fail.
+func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
+	c := r.Context().Value(httpsConnKey{}).(*httpsConn)
+	control := http.NewResponseController(w)
+	writeTime := c.limits.Write
+	if r.ContentLength != 0 {
+		_ = control.SetReadDeadline(time.Now().Add(c.limits.Read))
+		if r.ProtoMajor == 1 {
+			writeTime += c.limits.Read // net/http reads the rest of the body before it responds
 		}
+	}
+	body, failure := s.answerRequest(c, r)
+	_ = control.SetWriteDeadline(time.Now().Add(writeTime))
+
+	header, status := w.Header(), http.StatusOK
+	if failure == nil {
+		header.Set("Content-Type", dnsMessageType)
+		header.Set("Cache-Control", "max-age="+strconv.FormatUint(uint64(lifetime(body)), 10))
+	} else if status = failure.status; failure.text != "" {
+		header.Set("Content-Type", "text/plain; charset=utf-8")
+		body = []byte(failure.text + "\n")
+	}
+	if status == http.StatusMethodNotAllowed {
+		header.Set("Allow", "GET, HEAD, POST")
+	}
+	header.Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(status)
+	if r.Method == http.MethodHead {
+		return
+	}
+	if _, err := w.Write(body); err != nil {
+		s.log.Debug("dns reply not sent", "client", c.client, "error", err)
+	}
+}
+
+// answerRequest returns the DNS reply to a request.
+func (s *Server) answerRequest(c *httpsConn, r *http.Request) ([]byte, *httpError) {
+	query, failure := readRequest(r)
+	if failure != nil {
+		return nil, failure
+	}
+	select {
+	case c.pipeline <- struct{}{}:
+		defer func() { <-c.pipeline }()
+	default:
+		return nil, &httpError{http.StatusServiceUnavailable, "too many queries at once"}
+	}
+	reply, err := s.exchange(c.tcpConn, query)
+	switch {
+	case errors.Is(err, errEvicted):
+		return nil, &httpError{http.StatusServiceUnavailable, err.Error()}
+	case err != nil:
+		return nil, &httpError{http.StatusInternalServerError, err.Error()}
+	}
+	return reply, nil
+}
+
+// readRequest returns the DNS query that a request carries.
+func readRequest(r *http.Request) ([]byte, *httpError) {
+	if r.URL.Path != httpsPath {
+		return nil, &httpError{status: http.StatusNotFound}
+	}
+	var query []byte
+	var err error
+	switch r.Method {
+	case http.MethodGet, http.MethodHead:
+		text := r.URL.Query().Get("dns")
 		if text == "" {
-			return nil, &httpsFault{http.StatusBadRequest, `the parameter "dns" is missing: it holds the DNS message in base64url`}
+			return nil, &httpError{http.StatusBadRequest, `the parameter "dns" is missing: it holds the DNS message in base64url`}
 		}
 		if query, err = base64.RawURLEncoding.DecodeString(strings.TrimRight(text, "=")); err != nil {
-			return nil, &httpsFault{http.StatusBadRequest, `the parameter "dns" is not base64url: ` + err.Error()}
+			return nil, &httpError{http.StatusBadRequest, `the parameter "dns" is not base64url: ` + err.Error()}
 		}
 	case http.MethodPost:
-		if r.kind != httpsType {
-			if kind, _, err := mime.ParseMediaType(r.kind); err != nil || kind != httpsType {
-				return nil, &httpsFault{http.StatusUnsupportedMediaType, "Content-Type must be " + httpsType}
-			}
+		if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != dnsMessageType {
+			return nil, &httpError{http.StatusUnsupportedMediaType, "Content-Type must be " + dnsMessageType}
 		}
-		query = r.body
+		if query, err = io.ReadAll(io.LimitReader(r.Body, maxQuery+1)); err != nil {
+			return nil, &httpError{http.StatusBadRequest, "the body cannot be read"}
+		}
 	default:
-		return nil, &httpsFault{http.StatusMethodNotAllowed, "use GET or POST"}
+		return nil, &httpError{http.StatusMethodNotAllowed, "use GET or POST"}
 	}
-	if r.tooLong || len(query) > maxQuery {
-		return nil, &httpsFault{http.StatusRequestEntityTooLarge, fmt.Sprintf("a DNS message can have at most %d octets", maxQuery)}
+	if len(query) > maxQuery {
+		return nil, &httpError{http.StatusRequestEntityTooLarge, fmt.Sprintf("a DNS message can have at most %d octets", maxQuery)}
 	}
 	if h, ok := readHead(query); !ok || h.response {
-		return nil, &httpsFault{http.StatusBadRequest, "this is not a DNS query"}
+		return nil, &httpError{http.StatusBadRequest, "this is not a DNS query"}
 	}
 	return query, nil
-}
-
-// httpsFailure returns what a client gets in place of a DNS reply.
-func httpsFailure(err error) h2.Reply {
-	f, ok := errors.AsType[*httpsFault](err)
-	if !ok {
-		f = &httpsFault{http.StatusInternalServerError, "there is no reply"}
-	}
-	r := h2.Reply{Status: f.status}
-	if f.text != "" {
-		r.ContentType, r.Body = "text/plain; charset=utf-8", []byte(f.text+"\n")
-	}
-	if f.status == http.StatusMethodNotAllowed {
-		r.Allow = "GET, HEAD, POST"
-	}
-	return r
-}
-
-var errEvicted error = &httpsFault{http.StatusServiceUnavailable, "too many connections"}
-
-// maxAge says how long HTTP may keep a reply.
-func maxAge(seconds uint32) string { return "max-age=" + strconv.FormatUint(uint64(seconds), 10) }
-
-// exchange answers one query of a connection that somebody else reads and writes.
-func (s *Server) exchange(c *tcpConn, query []byte) ([]byte, error) {
-	evicted := !s.conns.begin(c)
-	defer func() { s.conns.end(c, time.Now()) }()
-	if evicted {
-		return nil, errEvicted
-	}
-	if framed, ok := c.cache.serve(query, nil, c, nil); ok {
-		return framed[2:], nil
-	}
-	s.slots <- struct{}{}
-	defer func() { <-s.slots }()
-	w := &heldReply{client: c.client}
-	s.ServeWire(s.ctx, w, query)
-	if w.reply == nil {
-		return nil, &httpsFault{http.StatusInternalServerError, "there is no reply"}
-	}
-	return pad(w.reply, query), nil
-}
-
-// heldReply keeps the reply to one query.
-type heldReply struct {
-	client netip.Addr
-	reply  []byte
-}
-
-func (w *heldReply) UDP() bool          { return false }
-func (w *heldReply) Client() netip.Addr { return w.client }
-
-func (w *heldReply) Write(reply []byte) error {
-	w.reply = append([]byte(nil), reply...)
-	return nil
 }
 
 // lifetime is how many seconds HTTP may keep a reply: the least TTL of its answers, or for one without any,

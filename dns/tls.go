@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
-	"sync/atomic"
 	"time"
 
 	"muster/metrics"
@@ -37,7 +36,7 @@ func (s *Server) listenSecure(deps Deps) error {
 			return fmt.Errorf("%s has no certificate", kind.name)
 		}
 		if kind.http {
-			s.https, s.queue = s.newHTTPServer(kind.tls), httpsQueue{make(chan net.Conn), s.closing}
+			s.https, s.queue = s.newHTTPServer(), httpsQueue{make(chan net.Conn), s.closing}
 		}
 		for _, a := range kind.addrs {
 			l, err := net.ListenTCP(networkOf(a))
@@ -91,7 +90,7 @@ func (s *Server) serveSecure(b secureBinding) {
 		c := newTCPConn(t, s.cfg.Limits)
 		c.secure = true
 		if b.http {
-			t.records.owner = c
+			t.records.https = &httpsConn{c, make(chan struct{}, c.limits.Pipeline)}
 		}
 		s.admit(c, func() {
 			if err := t.greet(c.limits.Read); err != nil {
@@ -100,14 +99,10 @@ func (s *Server) serveSecure(b secureBinding) {
 				_ = t.Close()
 				return
 			}
-			switch {
-			case !b.http:
-				s.serveConn(c)
-			case t.ConnectionState().NegotiatedProtocol == "h2":
-				t.ours.Store(true)
-				s.serveHTTP2(c, t)
-			default:
+			if b.http {
 				s.serveHTTP(t)
+			} else {
+				s.serveConn(c)
 			}
 		})
 	}
@@ -121,7 +116,6 @@ func handshakesAtOnce() int { return max(1, runtime.GOMAXPROCS(0)/2) }
 type tlsStream struct {
 	*tls.Conn
 	records *tlsRecords
-	ours    atomic.Bool // net/http does not serve it
 }
 
 func newTLSStream(conn *net.TCPConn, cfg *tls.Config, handshakes chan struct{}) *tlsStream {
@@ -149,7 +143,7 @@ func (t *tlsStream) Close() error { return t.records.Close() }
 
 // CloseRead ends the input, but for that of net/http, which has its own way to end.
 func (t *tlsStream) CloseRead() error {
-	if t.records.owner != nil && !t.ours.Load() {
+	if t.records.https != nil {
 		return nil
 	}
 	return t.records.CloseRead()

@@ -2,8 +2,11 @@ package dns
 
 import (
 	"encoding/binary"
+	"errors"
 	"net"
+	"os"
 	"sync"
+	"sync/atomic"
 )
 
 const (
@@ -26,9 +29,10 @@ type tlsRecords struct {
 	handshakes chan struct{}
 	computing  bool
 
-	owner  *tcpConn // as net/http is to find it; nil: it does not serve the connection
-	once   sync.Once
-	closed chan struct{}
+	https         *httpsConn  // nil for DNS over TLS
+	writeTimedOut atomic.Bool // the client did not read in time; net/http does not report this
+	once          sync.Once
+	closed        chan struct{}
 }
 
 // Read implements net.Conn.
@@ -96,4 +100,13 @@ func (r *tlsRecords) compute(on bool) {
 func (r *tlsRecords) Close() error {
 	r.once.Do(func() { close(r.closed) })
 	return r.TCPConn.Close()
+}
+
+// Write implements net.Conn.
+func (r *tlsRecords) Write(p []byte) (int, error) {
+	n, err := r.TCPConn.Write(p)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		r.writeTimedOut.Store(true)
+	}
+	return n, err
 }

@@ -27,7 +27,7 @@ var parts = []struct {
 }{
 	{"kernel", []string{"internal/runtime/syscall", "syscall.", "runtime.futex", "runtime.epoll", "runtime.usleep"}},
 	{"TLS", []string{"crypto/", "vendor/golang.org/x/crypto"}},
-	{"HTTP", []string{"net/http", "vendor/golang.org/x/net", "golang.org/x/net", "muster/dns/h2", "mime", "net/url", "net/textproto", "encoding/base64"}},
+	{"HTTP", []string{"net/http", "vendor/golang.org/x/net", "golang.org/x/net", "mime", "net/url", "net/textproto", "encoding/base64"}},
 	{"answers", []string{"muster/", "github.com/miekg/dns", "hash/maphash"}},
 	{"sockets", []string{"net.", "internal/poll", "bufio.", "bytes."}},
 	{"scheduler, memory", []string{""}},
