@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -53,7 +55,7 @@ func (p *Pool) doubt(name string, silent, after time.Duration) {
 				p.condemn(m)
 				break
 			}
-			if time.Now().After(end) || !p.wait(roundPause) {
+			if time.Now().After(end) || wait.Sleep(p.ctx, roundPause) != nil {
 				break
 			}
 		}
@@ -116,7 +118,7 @@ func (p *Pool) doubtTime() time.Duration {
 	if p.cfg.WAN {
 		usual = WANTiming()
 	}
-	return doubtTime * time.Duration(p.cfg.Timing.SuspicionMult) / time.Duration(usual.SuspicionMult)
+	return doubtTime * time.Duration(max(p.cfg.Timing.SuspicionMult, usual.SuspicionMult)) / time.Duration(usual.SuspicionMult)
 }
 
 // lives reports whether a member is still in the run that was doubted, and alive as far as is known.

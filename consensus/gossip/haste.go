@@ -1,19 +1,16 @@
 package gossip
 
 import (
-	"math"
 	"math/rand/v2"
-	"time"
-)
 
-// idleGossip is how often memberlist looks whether there is news to tell. There is none most of the time, and each
-// look wakes the process. Pings carry news, too: haste sends some as soon as there is any.
-const idleGossip = 5 * time.Second
+	"muster/catalog/pkg/wait"
+)
 
 // hurry has news told at once that memberlist was just given.
 func (p *Pool) hurry() { notify(p.news) }
 
-// haste pings some others at the pace of gossip for as long as it takes to tell them the news.
+// haste pings a few members when a broadcast is queued. Pings carry broadcasts, so a change crosses the pool in a few
+// round trips instead of one gossip interval per hop. memberlist's own gossip reaches the members that this misses.
 func (p *Pool) haste() {
 	for {
 		select {
@@ -21,16 +18,13 @@ func (p *Pool) haste() {
 			return
 		case <-p.news:
 		}
-		t := p.cfg.Timing
-		_, size := p.book.some(0)
-		for rounds := 2 + t.tellings(size+1)/max(1, min(size, t.GossipNodes)); rounds > 0 && size > 0; rounds-- {
-			some, _ := p.book.some(t.GossipNodes)
-			for _, m := range some {
-				p.launch(func() { p.reaches(m) })
-			}
-			if !p.wait(t.GossipInterval) {
-				return
-			}
+		// With twice the usual fanout, one round misses about one member in 400.
+		targets, _ := p.book.some(2 * p.cfg.Timing.GossipNodes)
+		for _, m := range targets {
+			p.launch(func() { p.reaches(m) })
+		}
+		if wait.Sleep(p.ctx, p.cfg.Timing.GossipInterval) != nil {
+			return
 		}
 	}
 }
@@ -54,9 +48,4 @@ func (b *book) some(n int) (chosen []Member, of int) {
 		chosen = append(chosen, e.Member)
 	}
 	return chosen, of
-}
-
-// tellings is how often memberlist tells a piece of news in a pool of a size.
-func (t Timing) tellings(members int) int {
-	return t.RetransmitMult * int(math.Ceil(math.Log10(float64(members+1))))
 }

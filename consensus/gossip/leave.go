@@ -48,15 +48,15 @@ func (p *Pool) Leave(ctx context.Context) error {
 		case <-p.ctx.Done():
 		}
 	}
-	wait := goWait
+	timeout := goWait
 	if end, ok := ctx.Deadline(); ok {
-		wait = max(min(wait, time.Until(end)), time.Millisecond) // memberlist takes 0 for no bound
+		timeout = max(min(timeout, time.Until(end)), time.Millisecond) // memberlist takes 0 for no bound
 	}
 	if ctx.Err() != nil {
-		wait = time.Millisecond
+		timeout = time.Millisecond
 	}
 	p.hurry()
-	if err := list.Leave(wait); err != nil {
+	if err := list.Leave(timeout); err != nil {
 		return fmt.Errorf("gossip: leave: %w", err)
 	}
 	return nil

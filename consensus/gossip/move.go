@@ -51,7 +51,7 @@ func (p *Pool) leaveFor(name string, at netip.AddrPort, of memberlist.Delegate, 
 	c.AdvertiseAddr, c.AdvertisePort = advertised(at), int(at.Port())
 	c.Events, c.Merge, c.Conflict, c.Ping = nil, nil, nil, nil
 	c.Alive = &narrow{name: name, by: by}
-	c.ProbeInterval, c.PushPullInterval, c.GossipInterval = time.Hour, 0, 50*time.Millisecond
+	c.ProbeInterval, c.PushPullInterval, c.GossipInterval = time.Hour, 0, 10*time.Millisecond
 	list, err := memberlist.Create(c)
 	if err != nil {
 		return err

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"muster/catalog/beat"
 	"muster/catalog/pkg/atomicfile"
 )
 
@@ -149,9 +148,6 @@ func (p *Pool) Start() error {
 		return errors.New("gossip: started already, or closed")
 	}
 	p.remember(p.known)
-	if !p.cfg.WAN {
-		beat.Begin() // the library's own periodic work begins now
-	}
 	list, err := memberlist.Create(p.settings())
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
@@ -159,6 +155,7 @@ func (p *Pool) Start() error {
 	p.list = list
 	p.work.Go(p.answer)
 	p.work.Go(p.tend)
+	p.work.Go(p.refuteLoop)
 	p.work.Go(p.reconnect)
 	p.work.Go(p.haste)
 	if p.cfg.Server && !p.cfg.WAN {

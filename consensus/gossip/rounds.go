@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/catalog/beat"
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 func (p *Pool) rounds() {
 	met := map[string]uint64{} // the last run of each member that was asked for its coordinate
 	var raft Contact
-	for pause := roundPause; p.wait(beat.Next(pause)); {
+	for pause := roundPause; wait.Sleep(p.ctx, pause) == nil; {
 		now := time.Now()
 		raft = p.signs(raft, now)
 		wards := p.book.unheard(raft, now)
@@ -51,18 +51,6 @@ func (p *Pool) visit(m Member, silent time.Duration) {
 			p.doubt(m.Name, silent+doubtPause, 0) // the next visit comes soon
 		}
 	})
-}
-
-// wait returns false when the pool is closed.
-func (p *Pool) wait(d time.Duration) bool {
-	over := time.NewTimer(d)
-	defer over.Stop()
-	select {
-	case <-p.ctx.Done():
-		return false
-	case <-over.C:
-		return true
-	}
 }
 
 // wards are the members that this server looks after.

@@ -76,3 +76,15 @@ func (p *Pool) isLeaving() bool {
 	defer p.mu.Unlock()
 	return p.leaving
 }
+
+// refuteLoop refutes claims that this agent has left, until the pool is closed.
+func (p *Pool) refuteLoop() {
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case run := <-p.refute:
+			p.answerClaim(run)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package gossip
 import (
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"reflect"
 	"slices"
@@ -14,6 +15,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"muster/catalog/pkg/testwait"
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -21,7 +25,7 @@ const (
 	simulatedLoss    = 0.01
 	simulatedDelay   = time.Millisecond // one way
 	simulatedQuiet   = 20 * time.Second
-	simulatedDeaths  = 3 // of each kind
+	simulatedDeaths  = 6 // of each kind
 	// feedPause is the time between two heartbeats of a feed; see unanswered in rpc.
 	feedPause = 500 * time.Millisecond
 )
@@ -43,20 +47,7 @@ func TestSimulation(t *testing.T) {
 	}
 	var worst []time.Duration
 	for _, size := range sizes {
-		began := time.Now()
-		var s simulation
-		synctest.Test(t, func(t *testing.T) { s.run(t, size) })
-		t.Logf("%d agents: %v (%v of real time)", size, &s, time.Since(began).Round(time.Second))
-		limit := 2 * time.Second // of the documentation
-		if size > 100 {
-			limit = 5 * time.Second
-		}
-		if worst := max(slices.Max(s.killed), slices.Max(s.cutOff)); worst > limit {
-			t.Errorf("of %d agents, one that died was found by all after %v", size, worst)
-		}
-		if s.wrong > 0 {
-			t.Errorf("%d times an agent declared a living one failed", s.wrong)
-		}
+		s := simulate(t, size, func(int) bool { return false })
 		worst = append(worst, slices.Max(s.killed))
 	}
 	if len(sizes) > 1 {
@@ -67,10 +58,76 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
+// TestSimulationWithPreviousRelease mixes in agents that have the timing of dd41eac, as during a rolling upgrade.
+func TestSimulationWithPreviousRelease(t *testing.T) {
+	for name, previous := range map[string]func(int) bool{
+		"every other agent": func(i int) bool { return i%2 == 0 },
+		"all clients":       func(i int) bool { return i >= simulatedServers },
+		"BASE":              func(i int) bool { return true },
+		"NEW":               func(i int) bool { return false },
+	} {
+		t.Run(name, func(t *testing.T) { simulate(t, 100, previous) })
+	}
+}
+
+// simulate runs one simulation and checks the documented bounds. previous selects the agents with dd41eac's timing.
+func simulate(t *testing.T, size int, previous func(agent int) bool) *simulation {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
+	s := &simulation{previous: previous}
+	synctest.Test(t, func(t *testing.T) { s.run(t, size) })
+	t.Logf("%d agents: %v", size, s)
+	limit := 2 * time.Second
+	if size > 100 {
+		limit = 5 * time.Second
+	}
+	if worst := max(slices.Max(s.killed), slices.Max(s.cutOff)); worst > limit {
+		t.Errorf("%d agents: all knew of a failure after %v, want at most %v", size, worst, limit)
+	}
+	if worst := slices.Max(s.spread); worst > limit/2 {
+		t.Errorf("%d agents: all knew of a new tag after %v, want at most %v", size, worst, limit/2)
+	}
+	if s.wrong > 0 {
+		t.Errorf("a live member was declared failed %d times", s.wrong)
+	}
+	return s
+}
+
+// startPrevious starts an agent with the timing of dd41eac. That release gossips every 5 s. After a change it sends
+// pings every 50 ms, until the broadcast has been sent often enough.
+func startPrevious(t *testing.T, cfg Config) *Pool {
+	cfg.Timing = Timing{ProbeInterval: 2 * time.Second, ProbeTimeout: 500 * time.Millisecond, SuspicionMult: 2, GossipInterval: 5 * time.Second}
+	p, err := New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { stop(t, p) })
+	p.news = nil // turns the pool's own immediate pings off
+	p.launch(func() {
+		for changed := p.Changed(); wait.SleepOrWake(p.ctx, time.Hour, changed) == nil; {
+			changed = p.Changed()
+			_, size := p.book.some(0)
+			for range 2 + 10*int(math.Ceil(math.Log10(float64(size+2))))/3 {
+				targets, _ := p.book.some(3)
+				for _, m := range targets {
+					p.launch(func() { p.reaches(m) })
+				}
+				_ = wait.Sleep(p.ctx, 50*time.Millisecond)
+			}
+		}
+	})
+	if err := p.Start(); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
 // simulation is a pool of agents and what was found out about it.
 type simulation struct {
-	pools []*Pool
-	ports []*port
+	pools    []*Pool
+	ports    []*port
+	previous func(agent int) bool
 
 	mu     sync.Mutex
 	dead   map[string]int // how many have found out
@@ -79,13 +136,14 @@ type simulation struct {
 	over   bool
 	killed []time.Duration
 	cutOff []time.Duration
+	spread []time.Duration // until all members knew of a new tag
 
 	packets, bytes float64 // per agent and second, in a quiet minute
 }
 
 func (s *simulation) String() string {
-	return fmt.Sprintf("found by all after %v when killed and %v when cut off; %d false alarms; %.1f packets and %.0f bytes per agent and second",
-		s.killed, s.cutOff, s.wrong, s.packets, s.bytes)
+	return fmt.Sprintf("found by all after %v when killed and %v when cut off; a tag known to all after %v; %d false alarms; %.1f packets and %.0f bytes per agent and second",
+		s.killed, s.cutOff, s.spread, s.wrong, s.packets, s.bytes)
 }
 
 func (s *simulation) run(t *testing.T, size int) {
@@ -104,7 +162,12 @@ func (s *simulation) run(t *testing.T, size int) {
 		if i < simulatedServers {
 			server(&cfg)
 		}
-		s.ports, s.pools = append(s.ports, p), append(s.pools, start(t, cfg))
+		s.ports = append(s.ports, p)
+		if s.previous(i) {
+			s.pools = append(s.pools, startPrevious(t, cfg))
+		} else {
+			s.pools = append(s.pools, start(t, cfg))
+		}
 	}
 	s.form(t, network)
 	for i := range simulatedServers {
@@ -116,6 +179,9 @@ func (s *simulation) run(t *testing.T, size int) {
 	after, more := s.traffic()
 	per := float64(size) * simulatedQuiet.Seconds()
 	s.packets, s.bytes = float64(after-packets)/per, float64(more-bytes)/per
+	for i := range simulatedDeaths {
+		s.spread = append(s.spread, s.setTag(t, s.pools[simulatedServers+i]))
+	}
 	for i := range simulatedDeaths {
 		s.killed = append(s.killed, s.kill(size-1-2*i, killed))
 		s.cutOff = append(s.cutOff, s.kill(size-2-2*i, cutOff))
@@ -206,4 +272,24 @@ func (s *simulation) traffic() (packets, bytes int64) {
 		bytes += p.sent.bytes.Load()
 	}
 	return packets, bytes
+}
+
+// setTag changes the tags of a member and returns how long it took until all members knew.
+func (s *simulation) setTag(t *testing.T, from *Pool) time.Duration {
+	began := time.Now()
+	var setting sync.WaitGroup
+	defer setting.Wait()
+	defer time.Sleep(2 * time.Second) // lets the retransmissions end
+	setting.Go(func() {
+		if err := from.SetTags(map[string]string{"new": "1"}); err != nil {
+			t.Error(err)
+		}
+	})
+	for _, p := range s.pools {
+		testwait.Until(t, "the new tag", func() bool {
+			m, _, _ := p.book.find(from.cfg.Name)
+			return m.Tags["new"] == "1"
+		})
+	}
+	return time.Since(began)
 }

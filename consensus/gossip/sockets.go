@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // Sockets is the Transport of real networks: one UDP socket and one TCP listener
@@ -229,13 +231,8 @@ func (s *Sockets) read() {
 	}
 }
 
-// pause keeps a socket that fails at once, again and again, from taking all the processor.
-func (s *Sockets) pause() {
-	select {
-	case <-time.After(100 * time.Millisecond):
-	case <-s.ctx.Done():
-	}
-}
+// pause keeps a socket that fails continuously from using a whole core.
+func (s *Sockets) pause() { _ = wait.Sleep(s.ctx, 100*time.Millisecond) }
 
 // tracked is a connection that Shutdown can end.
 type tracked struct {

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"muster/catalog/beat"
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -27,7 +27,7 @@ func (p *Pool) tend() {
 	started := time.Now()
 	var saved uint64
 	var last time.Time
-	for p.attend(tendEvery, nil) {
+	for wait.Sleep(p.ctx, tendEvery) == nil {
 		changed := p.book.changes() // first, so that no change is missed
 		now := time.Now()
 		if now.Sub(started) >= settleAfter {
@@ -42,27 +42,8 @@ func (p *Pool) tend() {
 			}
 			saved, last = v, now
 		}
-		if now.Sub(started) >= settleAfter && p.book.at() == saved && !p.attend(calm, changed) {
+		if now.Sub(started) >= settleAfter && p.book.at() == saved && wait.SleepOrWake(p.ctx, calm, changed) != nil {
 			return
-		}
-	}
-}
-
-// attend lets a time pass, or less if something changes before, and objects meanwhile when this agent is said
-// to have left. It returns false when the pool is closed.
-func (p *Pool) attend(pause time.Duration, changed <-chan struct{}) bool {
-	over := time.NewTimer(beat.Next(pause))
-	defer over.Stop()
-	for {
-		select {
-		case <-p.ctx.Done():
-			return false
-		case run := <-p.refute:
-			p.answerClaim(run)
-		case <-changed:
-			return true
-		case <-over.C:
-			return true
 		}
 	}
 }
@@ -108,33 +89,22 @@ func (p *Pool) reconnect() {
 	}
 }
 
-// idle waits for as long as nobody has to be contacted, and at least for a pause. It returns false when the pool is closed.
+// idle waits until a member is due to be contacted, and at least for pause. It returns false when the pool is closed.
 func (p *Pool) idle(pause time.Duration) bool {
-	over := time.NewTimer(pause)
-	defer over.Stop()
-	select {
-	case <-p.ctx.Done():
-		return false
-	case <-over.C:
-	}
-	for {
-		changed := p.book.changes() // first, so that no change is missed
-		wait := p.book.quiet(time.Now())
-		if wait <= 0 || p.displaced.Load() != nil {
+	for err := wait.Sleep(p.ctx, pause); err == nil; err = p.ctx.Err() {
+		changed := p.book.changes()
+		next := p.book.quiet(time.Now())
+		if next <= 0 || p.displaced.Load() != nil {
 			return true
 		}
-		if wait == calm {
-			wait = beat.Next(calm)
-		}
-		over.Reset(wait)
 		select {
 		case <-p.ctx.Done():
-			return false
-		case <-over.C:
+		case <-time.After(next):
 		case <-changed:
 		case <-p.stirred:
 		}
 	}
+	return false
 }
 
 // spacing is the time between tries to reach a failed member; draw is in [0, 1).

@@ -25,8 +25,8 @@ type Timing struct {
 // LANTiming is the timing within a datacenter.
 func LANTiming() Timing {
 	return Timing{
-		ProbeInterval: 2 * time.Second, ProbeTimeout: 500 * time.Millisecond, SuspicionMult: 2,
-		GossipInterval: 50 * time.Millisecond, GossipNodes: 3, RetransmitMult: 10,
+		ProbeInterval: time.Second, ProbeTimeout: 400 * time.Millisecond, SuspicionMult: 4,
+		GossipInterval: 100 * time.Millisecond, GossipNodes: 3, RetransmitMult: 10,
 		SyncInterval: 15 * time.Second, StreamTimeout: 5 * time.Second, MaxStrain: 8,
 	}
 }
@@ -56,7 +56,7 @@ func (t Timing) apply(c *memberlist.Config) {
 	c.ProbeInterval, c.ProbeTimeout = t.ProbeInterval, t.ProbeTimeout
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = t.SuspicionMult, 6
 	c.IndirectChecks = 3
-	c.GossipInterval, c.GossipNodes, c.RetransmitMult = max(t.GossipInterval, idleGossip), t.GossipNodes, t.RetransmitMult
+	c.GossipInterval, c.GossipNodes, c.RetransmitMult = t.GossipInterval, t.GossipNodes, t.RetransmitMult
 	c.GossipToTheDeadTime = 30 * time.Second
 	c.PushPullInterval, c.TCPTimeout = t.SyncInterval, t.StreamTimeout
 	c.AwarenessMaxMultiplier = t.MaxStrain
