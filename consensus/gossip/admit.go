@@ -21,7 +21,7 @@ type refusal struct {
 }
 
 // Error implements error.
-func (r *refusal) Error() string { return refusedMark + r.text }
+func (r *refusal) Error() string { return "refused: " + r.text }
 
 // newcomer is an agent that asks in, or of which others tell.
 type newcomer struct {

@@ -4,119 +4,81 @@ import (
 	"log"
 	"log/slog"
 	"strings"
+	"sync"
+	"time"
 	"unicode"
-
-	"muster/metrics"
 )
 
-// libraryLog is where memberlist's log lines go: "[LEVEL] memberlist: text". They
-// are the only way in which it tells of peers with a wrong key or none.
+// memberlist warns about routine events, such as a restart or the death of a host. Such warnings come in a short
+// burst. A warning is a fault only if it persists, that is if all of these limits are reached.
+const (
+	persistentCount = 5                // occurrences
+	persistentTime  = 10 * time.Second // from the first to the last
+	persistentGap   = 20 * time.Second // at most between two; longer than the interval of the full state exchange
+)
+
+// libraryLog passes memberlist's log lines on by their level prefix. It draws no conclusions from their text.
 type libraryLog struct {
-	to      *reporter
-	metrics *metrics.GossipPool
-	news    func() // called when memberlist is about to tell that it suspects a member, or that this one lives. It must not block
+	to *reporter
+
+	mu      sync.Mutex
+	streaks map[string]streak // by lineKind
 }
 
-func (l libraryLog) logger() *log.Logger { return log.New(l, "", 0) }
-
-// refusedMark begins the text of our own refusals, which were reported where they were made.
-const refusedMark = "refused: "
-
-// keyTrouble are memberlist's words for a peer that is not encrypted, or with
-// another key. In a packet the two cannot be told apart.
-var keyTrouble = []string{
-	"Decrypt packet failed", "installed keys could decrypt", "is not encrypted", "encryption is not configured",
+// streak is an unbroken series of similar warnings.
+type streak struct {
+	first, last time.Time
+	count       int
 }
 
-// malformed are its words for what cannot be understood.
-var malformed = []string{
-	"ailed to decode", "not supported", "invalid msgType", "truncated", "exceeds limit", "larger than limit",
-	"checksum", "label", "missing message type", "packet too short", "Failed to decompress", "Failed to read remote state",
+func newLibraryLogger(to *reporter) *log.Logger {
+	return log.New(&libraryLog{to: to, streaks: map[string]streak{}}, "", 0)
 }
 
-// suspicion are its words for what it must tell others soon, and says nowhere else.
-var suspicion = []string{"has failed, no acks received", "Refuting a suspect message", "Refuting a dead message"}
-
-// routine are its words for what comes before a member is found to have failed, or not;
-// what comes of it is told by the book.
-var routine = []string{
-	"Refuting a suspect message", "Refuting a dead message", "Failed fallback TCP ping", "Failed to send UDP", "Failed to send indirect",
-	"Failed to send gossip", "Failed to send ack", "Failed to send nack", "Failed to forward ack", "Got ping for unexpected node",
-	"network is unreachable", "cannot assign requested address", // between a host with IPv4 alone and one with IPv6 alone
-}
-
-// Write implements io.Writer, with one line each time.
-func (l libraryLog) Write(p []byte) (int, error) {
-	level, text := levelOf(strings.TrimSpace(string(p)))
+// Write implements io.Writer. Each call has one line of the form "[LEVEL] memberlist: text".
+func (l *libraryLog) Write(p []byte) (int, error) {
+	line := strings.TrimSpace(string(p))
+	prefix, text, _ := strings.Cut(line, " ")
 	text = strings.TrimPrefix(text, "memberlist: ")
-	if containsAny(text, suspicion) {
-		l.news()
-	}
-	switch {
-	case strings.Contains(text, refusedMark), strings.HasPrefix(text, "Conflicting address"):
-		// said already
-	case level >= slog.LevelWarn && containsAny(text, keyTrouble):
-		l.metrics.Refused(metrics.RefusedKey)
-		l.to.seldom("key", slog.LevelWarn, "gossip refused: not encrypted with a key of this agent", "address", fromOf(text))
-	case level >= slog.LevelWarn && containsAny(text, malformed):
-		l.metrics.Refused(metrics.RefusedMalformed)
-		l.to.seldom("malformed", slog.LevelWarn, "gossip refused: not understood", "address", fromOf(text), "reason", text)
-	case strings.Contains(text, "UDP probes failed") && !l.to.often():
+	switch prefix {
+	case "[DEBUG]":
+		l.to.report(slog.LevelDebug-4, "gossip", "event", text)
+	case "[INFO]":
 		l.to.report(slog.LevelDebug, "gossip", "event", text)
-	case level >= slog.LevelWarn:
-		l.to.seldom(kindOf(text), level, "gossip trouble", "reason", text)
+	case "[WARN]", "[ERR]", "[ERROR]":
+		if kind := lineKind(text); l.persists(kind) {
+			l.to.seldom(kind, slog.LevelWarn, "gossip trouble", "reason", text)
+		} else {
+			l.to.report(slog.LevelDebug, "gossip", "event", text)
+		}
 	default:
-		l.to.report(level, "gossip", "event", text)
+		l.to.report(slog.LevelDebug, "gossip", "event", line)
 	}
 	return len(p), nil
 }
 
-// levelOf splits the level off. Trouble with the network is a warning, and what
-// is said at every start of an agent that was known before is none at all.
-func levelOf(line string) (slog.Level, string) {
-	tag, text, found := strings.Cut(line, " ")
-	if !found {
-		return slog.LevelDebug, line
+// persists counts a warning and reports whether its kind has become persistent.
+func (l *libraryLog) persists(kind string) bool {
+	const maxKinds = 64 // a line can contain text that a peer chose
+	now := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, known := l.streaks[kind]
+	if !known && len(l.streaks) >= maxKinds {
+		clear(l.streaks)
 	}
-	switch tag {
-	case "[ERR]", "[ERROR]", "[WARN]", "Err:":
-		switch {
-		case strings.Contains(text, "Refuting an alive message"):
-			return slog.LevelDebug - 4, text
-		case containsAny(text, routine):
-			return slog.LevelDebug, text
-		}
-		return slog.LevelWarn, text
-	case "[INFO]":
-		return slog.LevelDebug, text
-	case "[DEBUG]":
-		return slog.LevelDebug - 4, text
+	if !known || now.Sub(s.last) > persistentGap {
+		s = streak{first: now}
 	}
-	return slog.LevelDebug, line
+	s.last, s.count = now, s.count+1
+	l.streaks[kind] = s
+	return s.count >= persistentCount && now.Sub(s.first) >= persistentTime
 }
 
-// kindOf is the words of a line up to the first that differs from case to case.
-func kindOf(text string) string {
-	end := strings.IndexFunc(text, func(r rune) bool {
-		return unicode.IsDigit(r) || strings.ContainsRune(`:'"([`, r)
-	})
-	if end < 0 {
-		end = len(text)
+// lineKind returns the start of a line, without the names and numbers that follow, so that similar lines are grouped.
+func lineKind(text string) string {
+	if end := strings.IndexFunc(text, func(r rune) bool { return unicode.IsDigit(r) || strings.ContainsRune(`:'"([`, r) }); end >= 0 {
+		text = text[:end]
 	}
-	return text[:min(end, 24)]
-}
-
-func fromOf(text string) string {
-	_, from, _ := strings.Cut(text, "from=")
-	from, _, _ = strings.Cut(from, " ")
-	return from
-}
-
-func containsAny(text string, words []string) bool {
-	for _, s := range words {
-		if strings.Contains(text, s) {
-			return true
-		}
-	}
-	return false
+	return text[:min(len(text), 15)]
 }

@@ -8,17 +8,20 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 )
 
 // memoryNet is a network in memory that loses packets, and delays what it carries. In a bubble of synctest it does so in virtual time.
 type memoryNet struct {
-	loss  float64
-	delay time.Duration // of a packet, one way, at most; half of it at least
-	mute  atomic.Bool   // all packets are lost, and streams work
+	loss     float64
+	delay    time.Duration // of a packet, one way, at most; half of it at least
+	mute     atomic.Bool   // all packets are lost, and streams work
+	attached atomic.Int32
 
-	mu    sync.Mutex
-	ports map[string]*port
+	mu     sync.Mutex
+	ports  map[string]*port
+	random *rand.Rand
 }
 
 // port is where one agent is plugged in. It is a [Transport].
@@ -41,8 +44,23 @@ const (
 	backlog = 256
 )
 
-func newMemoryNet(loss float64, delay time.Duration) *memoryNet {
-	return &memoryNet{loss: loss, delay: delay, ports: map[string]*port{}}
+// newMemoryNet returns a network that loses the given share of packets. It must be created before its agents.
+func newMemoryNet(t *testing.T, loss float64) *memoryNet {
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // runs after the pools have closed: lets memberlist's last probes end
+	return &memoryNet{loss: loss, delay: time.Millisecond, ports: map[string]*port{}, random: rand.New(rand.NewPCG(1, 2))}
+}
+
+// attach is a config option that connects an agent to the network, at a new address.
+func (n *memoryNet) attach(c *Config) {
+	p := n.plug(int(n.attached.Add(1)))
+	c.Bind, c.Transport = p.addr, p
+}
+
+// float returns a seeded random number in [0, 1).
+func (n *memoryNet) float() float64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.random.Float64()
 }
 
 // plug returns the port with a number.
@@ -63,7 +81,7 @@ func (n *memoryNet) find(addr string) *port {
 	return n.ports[addr]
 }
 
-func (n *memoryNet) lag() time.Duration { return n.delay/2 + rand.N(n.delay/2+1) }
+func (n *memoryNet) lag() time.Duration { return time.Duration(float64(n.delay) * (1 + n.float()) / 2) }
 
 func (p *port) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return p.addr.Addr().AsSlice(), int(p.addr.Port()), nil
@@ -88,7 +106,7 @@ func (p *port) WriteTo(b []byte, addr string) (time.Time, error) {
 	}
 	p.sent.packets.Add(1)
 	p.sent.bytes.Add(int64(len(b)))
-	if to == nil || p.net.mute.Load() || rand.Float64() < p.net.loss {
+	if to == nil || p.net.mute.Load() || p.net.float() < p.net.loss {
 		return now, nil
 	}
 	b = slices.Clone(b)

@@ -2,6 +2,8 @@ package gossip
 
 import (
 	"errors"
+	"io"
+	"log"
 	"net"
 	"net/netip"
 	"slices"
@@ -46,10 +48,11 @@ func (p *Pool) vacate(old netip.AddrPort, others []Member) error {
 
 // leaveFor has a name leave the pool from an address, by way of members at some others.
 func (p *Pool) leaveFor(name string, at netip.AddrPort, of memberlist.Delegate, by []string) error {
-	c := p.settings()
-	c.Name, c.Transport, c.Delegate = name, &errand{Transport: p.net, from: at}, of
+	c := p.settings(&errand{Transport: p.net, from: at})
+	c.Name, c.Delegate = name, of
 	c.AdvertiseAddr, c.AdvertisePort = advertised(at), int(at.Port())
 	c.Events, c.Merge, c.Conflict, c.Ping = nil, nil, nil, nil
+	c.Logger = log.New(io.Discard, "", 0) // it would warn of every member that it ignores
 	c.Alive = &narrow{name: name, by: by}
 	c.ProbeInterval, c.PushPullInterval, c.GossipInterval = time.Hour, 0, 10*time.Millisecond
 	list, err := memberlist.Create(c)
@@ -70,7 +73,7 @@ type narrow struct {
 	by   []string
 }
 
-var errNarrow = errors.New(refusedMark + "of no use to who leaves") // the mark keeps it out of the log
+var errNarrow = errors.New("not needed to announce the departure")
 
 // NotifyAlive implements memberlist.AliveDelegate.
 func (d *narrow) NotifyAlive(n *memberlist.Node) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -148,11 +149,16 @@ func (p *Pool) Start() error {
 		return errors.New("gossip: started already, or closed")
 	}
 	p.remember(p.known)
-	list, err := memberlist.Create(p.settings())
+	in := &inspector{
+		Transport: p.net, keys: p.keys, acceptPlain: p.cfg.AcceptPlain, log: p.report, metrics: p.cfg.Metrics,
+		packets: make(chan *Packet), streams: make(chan net.Conn),
+	}
+	list, err := memberlist.Create(p.settings(in))
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
 	p.list = list
+	p.work.Go(func() { in.run(p.ctx) })
 	p.work.Go(p.answer)
 	p.work.Go(p.tend)
 	p.work.Go(p.refuteLoop)
@@ -165,13 +171,13 @@ func (p *Pool) Start() error {
 }
 
 // settings is how memberlist is to work.
-func (p *Pool) settings() *memberlist.Config {
+func (p *Pool) settings(transport Transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	p.cfg.Timing.apply(c)
-	c.Name, c.Transport = p.cfg.Name, p.net
+	c.Name, c.Transport = p.cfg.Name, transport
 	c.BindAddr, c.BindPort = p.bound.Addr().String(), int(p.bound.Port())
 	c.AdvertiseAddr, c.AdvertisePort = advertised(p.at), int(p.at.Port())
-	c.Logger = libraryLog{p.report, p.cfg.Metrics, p.hurry}.logger()
+	c.Logger = newLibraryLogger(p.report)
 	c.EnableCompression = false // 64 KiB of tables for each packet, which is small anyway
 	c.DeadNodeReclaimTime = time.Nanosecond
 	c.DelegateProtocolMin, c.DelegateProtocolMax, c.DelegateProtocolVersion = 1, Protocol, Protocol

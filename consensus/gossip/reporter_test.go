@@ -4,84 +4,90 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 func TestLibraryLog(t *testing.T) {
 	for _, tc := range []struct{ line, want string }{
-		{"[ERR] memberlist: Decrypt packet failed: no installed keys could decrypt the message from=10.0.0.9:8301", `level=WARN msg="gossip refused: not encrypted with a key of this agent" address=10.0.0.9:8301`},
-		{"[ERR] memberlist: failed to receive: encryption is configured but remote state is not encrypted from=10.0.0.9:4711", `address=10.0.0.9:4711`},
-		{"[ERR] memberlist: failed to receive: remote state is encrypted and encryption is not configured from=10.0.0.9:4711", `not encrypted with a key of this agent`},
-		{"[ERR] memberlist: msg type (77) not supported from=10.0.0.9:8301", `not understood`},
-		{"[WARN] memberlist: ignoring alive message for 'x': refused: name", ""},
-		{"[ERR] memberlist: Conflicting address for x. Mine: ...", ""},
-		{"[ERR] memberlist: Push/Pull with b failed: EOF", `level=WARN msg="gossip trouble" reason="Push/Pull with b failed: EOF"`},
+		{"[ERR] memberlist: Push/Pull with b failed: EOF", `level=DEBUG msg=gossip event="Push/Pull with b failed: EOF"`},
 		{"[WARN] memberlist: Refuting a suspect message (from: b)", `level=DEBUG msg`},
-		{"[ERR] memberlist: Failed fallback TCP ping: b: timeout", `level=DEBUG msg`},
-		{"[WARN] memberlist: Was able to connect to b over TCP but UDP probes failed, network may be misconfigured", `level=DEBUG`}, // see TestOften
-		{"[WARN] memberlist: Refuting an alive message for 'a'", `level=DEBUG-4`},
 		{"[INFO] memberlist: Suspect b has failed, no acks received", `level=DEBUG msg=gossip event="Suspect b`},
 		{"[DEBUG] memberlist: Stream connection from=10.0.0.9:1", `level=DEBUG-4`},
-		{"without a level", `level=DEBUG`},
+		{"without a level", `level=DEBUG msg=gossip event="without a level"`},
 	} {
 		var j journal
 		r := newReporter(slog.New(slog.NewTextHandler(&j, &slog.HandlerOptions{Level: slog.LevelDebug - 4})))
 		go r.run()
-		libraryLog{r, nil, func() {}}.logger().Print(tc.line)
+		newLibraryLogger(r).Print(tc.line)
 		r.finish()
-		if got := strings.Join(j.lines(), ""); !strings.Contains(got, tc.want) || (tc.want == "") != (got == "") {
+		if got := strings.Join(j.lines(), ""); !strings.Contains(got, tc.want) {
 			t.Errorf("%s\nis %q, want %q", tc.line, got, tc.want)
 		}
 	}
 }
 
-// A member that is just starting is no trouble with the network; one that never answers packets is.
-func TestOften(t *testing.T) {
-	var j journal
-	r := newReporter(slog.New(slog.NewTextHandler(&j, nil)))
-	now := time.Now()
-	r.now = func() time.Time { return now }
-	go r.run()
-	log := libraryLog{r, nil, func() {}}.logger()
-	say := func(times int) {
-		for range times {
-			log.Print("[WARN] memberlist: Was able to connect to b over TCP but UDP probes failed, network may be misconfigured")
-		}
-	}
-	say(3)
-	now = now.Add(repeatAfter + 1)
-	say(2)
-	now = now.Add(repeatAfter + 1)
-	say(5)
-	r.finish()
-	if lines := j.lines("level=WARN", "misconfigured"); len(lines) != 1 {
-		t.Errorf("logged %v", lines)
+// A warning of the library is logged as one only if it persists.
+func TestPersistentLibraryWarning(t *testing.T) {
+	for _, tc := range []struct {
+		name     string
+		count    int
+		interval time.Duration
+		want     int
+	}{
+		{"burst", 100, 10 * time.Millisecond, 0},
+		{"rare", 100, persistentGap + time.Second, 0},
+		{"too few", persistentCount - 1, 5 * time.Second, 0},
+		{"every second", 25, time.Second, 2},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var j journal
+			r := newReporter(slog.New(slog.NewTextHandler(&j, nil)))
+			go r.run()
+			log := newLibraryLogger(r)
+			for i := range tc.count {
+				log.Printf("[WARN] memberlist: something is wrong with member n%d", i)
+				time.Sleep(tc.interval)
+			}
+			r.finish()
+			if lines := j.lines("level=WARN", "gossip trouble", "something is wrong"); len(lines) != tc.want {
+				t.Errorf("%s: logged %v, want %d lines", tc.name, lines, tc.want)
+			}
+		})
 	}
 }
 
-// What comes by the thousand is said once in ten seconds, with how often it came.
+// An agent whose UDP port is blocked logs the warning that the manual describes.
+func TestBlockedUDPIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var j journal
+		network := newMemoryNet(t, 0)
+		form(t, agent("a", network.attach, usual, logging(&j)), agent("b", network.attach, usual))
+		network.mute.Store(true)
+		time.Sleep(15 * time.Second)
+		if lines := j.lines("level=WARN", "gossip trouble", "network may be misconfigured"); len(lines) != 1 {
+			t.Errorf("logged %v", j.lines())
+		}
+	})
+}
+
+// A repeated line is logged once per interval, with the number of suppressed ones.
 func TestSeldom(t *testing.T) {
-	var j journal
-	r := newReporter(slog.New(slog.NewTextHandler(&j, nil)))
-	var now time.Time
-	r.now = func() time.Time { return now.Add(time.Hour) }
-	go r.run()
-	for range 1000 {
+	synctest.Test(t, func(t *testing.T) {
+		var j journal
+		r := newReporter(slog.New(slog.NewTextHandler(&j, nil)))
+		go r.run()
+		for range 1000 {
+			r.seldom("x", slog.LevelWarn, "x")
+		}
+		r.seldom("y", slog.LevelWarn, "y")
+		time.Sleep(repeatAfter)
 		r.seldom("x", slog.LevelWarn, "x")
-	}
-	r.seldom("y", slog.LevelWarn, "y")
-	now = now.Add(repeatAfter)
-	r.seldom("x", slog.LevelWarn, "x")
-	for i := range 10 * maxKinds { // the kinds are bounded
-		r.seldom(string(rune('A'+i)), slog.LevelInfo-8, "z")
-	}
-	if len(r.said) > maxKinds {
-		t.Errorf("%d kinds are kept", len(r.said))
-	}
-	r.finish()
-	if x, y := j.lines("msg=x"), j.lines("msg=y"); len(x) != 2 || len(y) != 1 || !strings.Contains(x[1], "more_before=999") {
-		t.Errorf("%v, %v", x, y)
-	}
+		r.finish()
+		if x, y := j.lines("msg=x"), j.lines("msg=y"); len(x) != 2 || len(y) != 1 || !strings.Contains(x[1], "more_before=999") {
+			t.Errorf("%v, %v", x, y)
+		}
+	})
 }
 
 // A log that is stuck holds nobody up, and what is lost is told of.

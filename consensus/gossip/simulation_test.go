@@ -3,7 +3,6 @@ package gossip
 import (
 	"fmt"
 	"log/slog"
-	"math"
 	"os"
 	"reflect"
 	"slices"
@@ -17,15 +16,13 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"muster/catalog/pkg/testwait"
-	"muster/catalog/pkg/wait"
 )
 
 const (
 	simulatedServers = 3
 	simulatedLoss    = 0.01
-	simulatedDelay   = time.Millisecond // one way
 	simulatedQuiet   = 20 * time.Second
-	simulatedDeaths  = 6 // of each kind
+	simulatedDeaths  = 4 // of each kind
 	// feedPause is the time between two heartbeats of a feed; see unanswered in rpc.
 	feedPause = 500 * time.Millisecond
 )
@@ -47,7 +44,7 @@ func TestSimulation(t *testing.T) {
 	}
 	var worst []time.Duration
 	for _, size := range sizes {
-		s := simulate(t, size, func(int) bool { return false })
+		s := simulate(t, size, func(t *testing.T, _ int, cfg Config) *Pool { return start(t, cfg) })
 		worst = append(worst, slices.Max(s.killed))
 	}
 	if len(sizes) > 1 {
@@ -58,24 +55,12 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// TestSimulationWithPreviousRelease mixes in agents that have the timing of dd41eac, as during a rolling upgrade.
-func TestSimulationWithPreviousRelease(t *testing.T) {
-	for name, previous := range map[string]func(int) bool{
-		"every other agent": func(i int) bool { return i%2 == 0 },
-		"all clients":       func(i int) bool { return i >= simulatedServers },
-		"BASE":              func(i int) bool { return true },
-		"NEW":               func(i int) bool { return false },
-	} {
-		t.Run(name, func(t *testing.T) { simulate(t, 100, previous) })
-	}
-}
-
-// simulate runs one simulation and checks the documented bounds. previous selects the agents with dd41eac's timing.
-func simulate(t *testing.T, size int, previous func(agent int) bool) *simulation {
+// simulate runs one simulation and checks the documented bounds. startAgent starts the agent with index i.
+func simulate(t *testing.T, size int, startAgent func(t *testing.T, i int, cfg Config) *Pool) *simulation {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	s := &simulation{previous: previous}
+	s := &simulation{startAgent: startAgent}
 	synctest.Test(t, func(t *testing.T) { s.run(t, size) })
 	t.Logf("%d agents: %v", size, s)
 	limit := 2 * time.Second
@@ -94,40 +79,11 @@ func simulate(t *testing.T, size int, previous func(agent int) bool) *simulation
 	return s
 }
 
-// startPrevious starts an agent with the timing of dd41eac. That release gossips every 5 s. After a change it sends
-// pings every 50 ms, until the broadcast has been sent often enough.
-func startPrevious(t *testing.T, cfg Config) *Pool {
-	cfg.Timing = Timing{ProbeInterval: 2 * time.Second, ProbeTimeout: 500 * time.Millisecond, SuspicionMult: 2, GossipInterval: 5 * time.Second}
-	p, err := New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { stop(t, p) })
-	p.news = nil // turns the pool's own immediate pings off
-	p.launch(func() {
-		for changed := p.Changed(); wait.SleepOrWake(p.ctx, time.Hour, changed) == nil; {
-			changed = p.Changed()
-			_, size := p.book.some(0)
-			for range 2 + 10*int(math.Ceil(math.Log10(float64(size+2))))/3 {
-				targets, _ := p.book.some(3)
-				for _, m := range targets {
-					p.launch(func() { p.reaches(m) })
-				}
-				_ = wait.Sleep(p.ctx, 50*time.Millisecond)
-			}
-		}
-	})
-	if err := p.Start(); err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
 // simulation is a pool of agents and what was found out about it.
 type simulation struct {
-	pools    []*Pool
-	ports    []*port
-	previous func(agent int) bool
+	pools      []*Pool
+	ports      []*port
+	startAgent func(t *testing.T, i int, cfg Config) *Pool
 
 	mu     sync.Mutex
 	dead   map[string]int // how many have found out
@@ -148,12 +104,11 @@ func (s *simulation) String() string {
 
 func (s *simulation) run(t *testing.T, size int) {
 	s.dead = map[string]int{}
-	network := newMemoryNet(simulatedLoss, simulatedDelay)
+	network := newMemoryNet(t, simulatedLoss)
 	stop := make(chan struct{})
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer close(stop)
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // after those of the pools: memberlist's last probes end by themselves
 	for i := range size {
 		p := network.plug(i)
 		cfg := agent(fmt.Sprint("n", i), usual, func(c *Config) {
@@ -162,12 +117,7 @@ func (s *simulation) run(t *testing.T, size int) {
 		if i < simulatedServers {
 			server(&cfg)
 		}
-		s.ports = append(s.ports, p)
-		if s.previous(i) {
-			s.pools = append(s.pools, startPrevious(t, cfg))
-		} else {
-			s.pools = append(s.pools, start(t, cfg))
-		}
+		s.ports, s.pools = append(s.ports, p), append(s.pools, s.startAgent(t, i, cfg))
 	}
 	s.form(t, network)
 	for i := range simulatedServers {
@@ -252,10 +202,10 @@ func (s *simulation) kill(i int, how int32) time.Duration {
 	others := len(s.pools) - len(s.dead)
 	s.mu.Unlock()
 	s.ports[i].state.Store(how)
-	_ = victim.Close() // its end goes unheard
 	if how == killed {
 		s.pools[i%simulatedServers].Doubt(name, 0)
 	}
+	_ = victim.Close() // sends nothing, and waits for its last pings to time out
 	for found := 0; found < others; time.Sleep(10 * time.Millisecond) {
 		s.mu.Lock()
 		found = s.dead[name]

@@ -1,0 +1,192 @@
+package gossip
+
+import (
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"log/slog"
+	"net"
+	"slices"
+
+	"muster/metrics"
+)
+
+// memberlist's message types. They are part of its wire protocol, which it keeps stable across releases.
+const (
+	msgPing = iota
+	msgIndirectPing
+	msgAck
+	msgSuspect
+	msgAlive
+	msgDead
+	msgPushPull
+	msgCompound
+	msgUser
+	msgCompressed
+	msgEncrypted
+	msgNack
+	msgChecksummed
+)
+
+// maxInspected is how much of an incoming stream is kept for inspection. A longer encrypted message is not checked.
+const maxInspected = 1 << 20
+
+var errWrongKey = errors.New("not encrypted with a key of this agent")
+
+// inspector is a Transport that reports incoming traffic with a wrong key or an invalid format. memberlist has no
+// callback for either. The inspector only diagnoses: memberlist checks everything again before it accepts it.
+type inspector struct {
+	Transport
+	keys        *keyring // nil: no encryption
+	acceptPlain bool
+	log         *reporter
+	metrics     *metrics.GossipPool
+	packets     chan *Packet
+	streams     chan net.Conn
+}
+
+// PacketCh implements Transport.
+func (in *inspector) PacketCh() <-chan *Packet { return in.packets }
+
+// StreamCh implements Transport.
+func (in *inspector) StreamCh() <-chan net.Conn { return in.streams }
+
+// run passes packets and streams on to memberlist until ctx ends.
+func (in *inspector) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case p := <-in.Transport.PacketCh():
+			err := in.checkPacket(p.Buf)
+			if in.refused(p.From, err); errors.Is(err, errWrongKey) {
+				continue // memberlist would only try all keys again
+			}
+			select {
+			case in.packets <- p:
+			case <-ctx.Done():
+			}
+		case c := <-in.Transport.StreamCh():
+			select {
+			case in.streams <- &inspectedConn{Conn: c, by: in}:
+			case <-ctx.Done():
+				_ = c.Close() // the pool is shutting down
+			}
+		}
+	}
+}
+
+// refused counts and logs the result of a check, unless it is nil.
+func (in *inspector) refused(from net.Addr, err error) {
+	switch {
+	case errors.Is(err, errWrongKey):
+		in.metrics.Refused(metrics.RefusedKey)
+		in.log.seldom("key", slog.LevelWarn, "gossip refused: not encrypted with a key of this agent", "address", from.String())
+	case err != nil:
+		in.metrics.Refused(metrics.RefusedMalformed)
+		in.log.seldom("malformed", slog.LevelWarn, "gossip refused: not understood", "address", from.String(), "reason", err.Error())
+	}
+}
+
+// checkPacket returns why memberlist cannot read a packet, or nil. A packet does not show whether it is encrypted, so
+// plaintext and a wrong key look the same.
+func (in *inspector) checkPacket(b []byte) error {
+	if in.keys != nil {
+		if plain, ok := decrypt(in.keys.keys(), b, nil); ok {
+			b = plain
+		} else if !in.acceptPlain {
+			return errWrongKey
+		}
+	}
+	if len(b) >= 5 && b[0] == msgChecksummed {
+		if binary.BigEndian.Uint32(b[1:]) != crc32.ChecksumIEEE(b[5:]) {
+			return errors.New("the checksum does not match")
+		}
+		b = b[5:]
+	}
+	return checkMessage(b, msgPing, msgIndirectPing, msgAck, msgNack, msgSuspect, msgAlive, msgDead, msgCompound, msgUser, msgCompressed)
+}
+
+// checkStream returns why memberlist cannot read a stream that starts with b, or nil.
+func (in *inspector) checkStream(b []byte) error {
+	const header = 5 // msgEncrypted and the length of the ciphertext
+	switch {
+	case len(b) == 0:
+		return nil // a port scan, or a health check
+	case b[0] != msgEncrypted:
+		if in.keys != nil && !in.acceptPlain {
+			return errWrongKey
+		}
+	case in.keys == nil:
+		return errWrongKey
+	case len(b) < header || uint64(len(b)-header) < uint64(binary.BigEndian.Uint32(b[1:])):
+		return nil // the connection broke, or the message is longer than maxInspected
+	default:
+		var ok bool
+		if b, ok = decrypt(in.keys.keys(), b[header:][:binary.BigEndian.Uint32(b[1:])], b[:header]); !ok {
+			return errWrongKey
+		}
+	}
+	return checkMessage(b, msgPing, msgPushPull, msgUser, msgCompressed)
+}
+
+// checkMessage checks the type of a message and the first byte of its body.
+func checkMessage(b []byte, allowed ...byte) error {
+	switch {
+	case len(b) > 0 && !slices.Contains(allowed, b[0]):
+		return fmt.Errorf("message type (%d) is not supported", b[0])
+	case len(b) < 2:
+		return errTruncated
+	case b[0] != msgCompound && b[0] != msgUser && b[1]&0xf0 != 0x80: // all others hold a small msgpack map
+		return fmt.Errorf("message of type (%d) cannot be decoded", b[0])
+	}
+	return nil
+}
+
+// decrypt opens a message in memberlist's format: a version byte, a nonce, and AES-GCM ciphertext.
+func decrypt(keys [][]byte, b, additional []byte) (plain []byte, ok bool) {
+	const header = 1 + 12
+	if len(b) < header {
+		return nil, false
+	}
+	for _, key := range keys {
+		block, err := aes.NewCipher(key)
+		if err != nil {
+			continue // the keyring holds only valid keys
+		}
+		gcm, err := cipher.NewGCM(block)
+		if err != nil {
+			continue
+		}
+		if plain, err := gcm.Open(nil, b[1:header], b[header:], additional); err == nil {
+			return plain, true
+		}
+	}
+	return nil, false
+}
+
+// inspectedConn records what memberlist reads from an incoming stream, and checks it on Close. memberlist reads and
+// closes a stream in one goroutine.
+type inspectedConn struct {
+	net.Conn
+	by       *inspector
+	received []byte
+}
+
+// Read implements net.Conn.
+func (c *inspectedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.received = append(c.received, b[:min(n, maxInspected-len(c.received))]...)
+	return n, err
+}
+
+// Close implements net.Conn.
+func (c *inspectedConn) Close() error {
+	c.by.refused(c.RemoteAddr(), c.by.checkStream(c.received))
+	c.received = nil
+	return c.Conn.Close()
+}
