@@ -9,88 +9,86 @@ import (
 	"muster/metrics"
 )
 
-// ErrNameTaken is in the error of a Join that was refused because an agent that
-// is alive has this one's name, or its id.
+// ErrNameTaken is wrapped by the error of a Join that was refused because a live agent has this agent's name or ID.
 var ErrNameTaken = errors.New("name or id is taken")
 
-// refusal is why an agent is not let in.
+// refusal is the reason why an agent may not join.
 type refusal struct {
-	why  metrics.Refusal
-	text string
-	away *newcomer // it is of another datacenter
+	reason  metrics.Refusal
+	text    string
+	foreign *candidate // set if the agent belongs to another datacenter
 }
 
 // Error implements error.
 func (r *refusal) Error() string { return "refused: " + r.text }
 
-// newcomer is an agent that asks in, or of which others tell.
-type newcomer struct {
+// candidate is an agent that asks to join, or that another member reports.
+type candidate struct {
 	name string
-	at   netip.AddrPort
+	addr netip.AddrPort
 	meta meta
 }
 
-// checkPool refuses agents that do not belong into a pool: another pool's, or another datacenter's.
-func checkPool(wan bool, datacenter string, n newcomer) *refusal {
-	stranger := func(format string, args ...any) *refusal {
-		return &refusal{why: metrics.RefusedStranger, text: fmt.Sprintf("member %s at %s ", n.name, n.at) + fmt.Sprintf(format, args...)}
+// checkPool refuses agents that belong to the other kind of pool or to another datacenter.
+func checkPool(wan bool, datacenter string, n candidate) *refusal {
+	refuse := func(format string, args ...any) *refusal {
+		return &refusal{reason: metrics.RefusedStranger, text: fmt.Sprintf("member %s at %s ", n.name, n.addr) + fmt.Sprintf(format, args...)}
 	}
 	switch {
 	case checkMemberName(n.name) != nil:
-		return stranger("has a name that cannot be")
+		return refuse("has an invalid name")
 	case n.meta.WAN && !wan:
-		return stranger("gossips in the pool of all datacenters (WAN), this is the port of one datacenter (LAN)")
+		return refuse("gossips in the pool of all datacenters (WAN), this is the port of one datacenter (LAN)")
 	case !n.meta.WAN && wan:
-		return stranger("gossips in the pool of one datacenter (LAN), this is the port of all datacenters (WAN)")
+		return refuse("gossips in the pool of one datacenter (LAN), this is the port of all datacenters (WAN)")
 	case !wan && n.meta.Datacenter != datacenter:
-		r := stranger("is of datacenter %q, this agent is of %q", n.meta.Datacenter, datacenter)
-		r.away = &n
+		r := refuse("is of datacenter %q, this agent is of %q", n.meta.Datacenter, datacenter)
+		r.foreign = &n
 		return r
 	case wan && !n.meta.Server:
-		return stranger("is not a server")
+		return refuse("is not a server")
 	case wan && !strings.HasSuffix(n.name, "."+n.meta.Datacenter):
-		return stranger("is of datacenter %q, its name is not", n.meta.Datacenter)
+		return refuse("belongs to datacenter %q, but its name does not end with it", n.meta.Datacenter)
 	}
 	return nil
 }
 
-// holder is a living member as far as it can stand in a newcomer's way.
+// holder is a live member that may have a candidate's name or ID.
 type holder struct {
 	name, id string
-	at       netip.AddrPort
+	addr     netip.AddrPort
 }
 
-// checkHolder refuses a newcomer whose name or id a living member has. At the
-// member's own address the newcomer is its successor: two cannot share a port, so
-// a host that lost its data directory comes back at once, under a new id.
-func checkHolder(h holder, n newcomer) *refusal {
-	if h.at == n.at {
+// checkHolder refuses a candidate whose name or ID a live member has. A candidate at the member's own address replaces
+// it, because two agents cannot share a port. So a host that lost its data directory rejoins at once, with a new ID.
+func checkHolder(h holder, n candidate) *refusal {
+	if h.addr == n.addr {
 		return nil
 	}
-	both := fmt.Sprintf("the agent with id %s at %s and the one with id %s at %s", h.id, h.at, n.meta.ID, n.at)
+	both := fmt.Sprintf("the agent with id %s at %s and the one with id %s at %s", h.id, h.addr, n.meta.ID, n.addr)
 	switch {
 	case h.name == n.name && h.id != n.meta.ID:
-		return &refusal{why: metrics.RefusedName, text: fmt.Sprintf("%v: %s are alive and both called %s", ErrNameTaken, both, n.name)}
+		return &refusal{reason: metrics.RefusedName, text: fmt.Sprintf("%v: %s are alive and both called %s", ErrNameTaken, both, n.name)}
 	case h.name != n.name && h.id == n.meta.ID:
-		return &refusal{why: metrics.RefusedName, text: fmt.Sprintf("%v: %s, called %s and %s, are alive and have the same id", ErrNameTaken, both, h.name, n.name)}
+		return &refusal{reason: metrics.RefusedName, text: fmt.Sprintf("%v: %s, called %s and %s, are alive and have the same id", ErrNameTaken, both, h.name, n.name)}
 	}
 	return nil
 }
 
-// contenders returns the living members with a newcomer's name or id.
-func (b *book) contenders(n newcomer) []holder {
+// holders returns the live members with a candidate's name or ID.
+func (b *memberTable) holders(n candidate) []holder {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var list []holder
-	for _, name := range []string{n.name, b.holders[n.meta.ID]} {
-		if e := b.members[name]; e != nil && e.alive && !e.Remembered {
-			list = append(list, holder{name: e.Name, id: e.ID, at: netip.AddrPortFrom(e.Addr, e.Port)})
+	for _, name := range []string{n.name, b.nameByID[n.meta.ID]} {
+		if e := b.byName[name]; e != nil && e.alive && !e.Remembered {
+			list = append(list, holder{name: e.Name, id: e.ID, addr: netip.AddrPortFrom(e.Addr, e.Port)})
 		}
 	}
 	return list
 }
 
-// maxMemberName bounds names of members: NODE.DATACENTER.
+// maxMemberName is the length limit of NODE.DATACENTER.
 const maxMemberName = 2*maxName + 1
 
 func checkMemberName(name string) error { return checkText("name", name, maxMemberName) }

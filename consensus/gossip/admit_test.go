@@ -26,14 +26,14 @@ func TestCheckPool(t *testing.T) {
 		{"LAN member on the WAN", true, "n", lan, "port of all datacenters"},
 		{"server of another datacenter", true, "n.dc2", wan, ""},
 		{"client on the WAN", true, "n.dc2", client, "is not a server"},
-		{"name of another datacenter", true, "n.dc1", wan, "its name is not"},
+		{"name of another datacenter", true, "n.dc1", wan, "its name does not end"},
 		{"long name", true, strings.Repeat("n", 128) + ".dc2", wan, ""},
-		{"longer name", true, strings.Repeat("n", 254) + ".dc2", wan, "a name that cannot be"},
-		{"no name", false, "", lan, "a name that cannot be"},
-		{"name with a line break", false, "a\nb", lan, "a name that cannot be"},
+		{"longer name", true, strings.Repeat("n", 254) + ".dc2", wan, "an invalid name"},
+		{"no name", false, "", lan, "an invalid name"},
+		{"name with a line break", false, "a\nb", lan, "an invalid name"},
 	} {
 		var got string
-		if r := checkPool(tc.wan, "dc1", newcomer{tc.who, at1, tc.meta}); r != nil {
+		if r := checkPool(tc.wan, "dc1", candidate{tc.who, at1, tc.meta}); r != nil {
 			got = r.Error()
 		}
 		if (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
@@ -43,7 +43,7 @@ func TestCheckPool(t *testing.T) {
 }
 
 func TestCheckHolder(t *testing.T) {
-	h := holder{name: "web", id: "one", at: at1}
+	h := holder{name: "web", id: "one", addr: at1}
 	for _, tc := range []struct {
 		name    string
 		who, id string
@@ -58,7 +58,7 @@ func TestCheckHolder(t *testing.T) {
 		{"same id, other name, same address: it was renamed", "db", "one", at1, false},
 		{"somebody else", "db", "two", at2, false},
 	} {
-		r := checkHolder(h, newcomer{tc.who, tc.at, meta{ID: tc.id}})
+		r := checkHolder(h, candidate{tc.who, tc.at, meta{ID: tc.id}})
 		if (r != nil) != tc.refused {
 			t.Errorf("%s: %v", tc.name, r)
 		}
@@ -95,8 +95,8 @@ func TestConfig(t *testing.T) {
 		{"public, mapped", []func(*Config){at("[::ffff:8.8.8.8]:0", "")}, false, "public address"},
 		{"advertised public", []func(*Config){at("10.0.0.1:0", "8.8.8.8:0")}, false, "public address 8.8.8.8"},
 		{"wildcard", []func(*Config){at("0.0.0.0:0", "10.0.0.1:0")}, false, ""},
-		{"public, plain text accepted", []func(*Config){at("8.8.8.8:0", ""), accepting}, true, "public address 8.8.8.8 needs encrypt_verify_incoming"},
-		{"private, plain text sent", []func(*Config){at("10.0.0.1:0", ""), sending}, true, ""},
+		{"public, plain text accepted", []func(*Config){at("8.8.8.8:0", ""), acceptPlain}, true, "public address 8.8.8.8 needs encrypt_verify_incoming"},
+		{"private, plain text sent", []func(*Config){at("10.0.0.1:0", ""), sendPlain}, true, ""},
 		{"plain text sent and refused", []func(*Config){func(c *Config) { c.SendPlain = true }}, true, "must accept it"},
 		{"wildcard, nothing advertised", []func(*Config){at("0.0.0.0:0", "")}, true, "an address to advertise is needed"},
 		{"no bind address", []func(*Config){func(c *Config) { c.Bind = netip.AddrPort{} }}, false, "bind address is not set"},
@@ -119,7 +119,7 @@ func TestConfig(t *testing.T) {
 	if _, err := New(agent("n", func(c *Config) { c.Tags = map[string]string{"k": strings.Repeat("v", 600)} })); err == nil {
 		t.Error("tags that do not fit were accepted")
 	}
-	if _, err := New(agent("n", keyed([]byte("short")))); err == nil {
+	if _, err := New(agent("n", withKeys([]byte("short")))); err == nil {
 		t.Error("a key of 5 bytes was accepted")
 	}
 }

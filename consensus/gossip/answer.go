@@ -5,26 +5,26 @@ import (
 	"log/slog"
 )
 
-// maxAnswering bounds the key requests that are answered at a time.
-const maxAnswering = 8
+// maxHandlers limits the key requests and ping requests that are served concurrently.
+const maxHandlers = 8
 
-// answer handles the messages of other pools, one after the other.
-func (p *Pool) answer() {
-	gate := make(chan struct{}, maxAnswering)
+// messageLoop handles the messages of other agents in order, until the pool is closed.
+func (p *Pool) messageLoop() {
+	slots := make(chan struct{}, maxHandlers)
 	for {
 		select {
 		case <-p.ctx.Done():
 			return
 		case msg := <-p.inbox:
-			if err := p.handle(msg, gate); err != nil {
-				p.malformed("message", err)
+			if err := p.handleMessage(msg, slots); err != nil {
+				p.reportMalformed("message", err)
 			}
 		}
 	}
 }
 
-// handle does what a message says. An error means that it was not understood.
-func (p *Pool) handle(msg []byte, gate chan struct{}) error {
+// handleMessage acts on one message. An error means that the message is malformed.
+func (p *Pool) handleMessage(msg []byte, slots chan struct{}) error {
 	d := &decoder{rest: msg[1:]}
 	switch msg[0] {
 	case kindDeparture:
@@ -34,10 +34,10 @@ func (p *Pool) handle(msg []byte, gate chan struct{}) error {
 		}
 		if m.Name == p.cfg.Name {
 			if m.ID == p.cfg.ID {
-				p.object(m.Run)
+				p.requestRefute(m.Run)
 			}
-		} else if p.book.depart(m) {
-			p.spread(m, nil)
+		} else if p.members.applyDeparture(m) {
+			p.broadcast(m, nil)
 		}
 	case kindKeyRequest:
 		m, err := decodeKeyRequest(d)
@@ -45,10 +45,10 @@ func (p *Pool) handle(msg []byte, gate chan struct{}) error {
 			return err
 		}
 		select {
-		case gate <- struct{}{}:
-			p.launch(func() { defer func() { <-gate }(); p.reply(m) })
+		case slots <- struct{}{}:
+			p.launch(func() { defer func() { <-slots }(); p.serve(m) })
 		default:
-			p.report.seldom("keys", slog.LevelWarn, "too many key requests at a time: dropped", "member", m.From)
+			p.log.throttled("keys", slog.LevelWarn, "key request dropped: too many are being served", "member", m.From)
 		}
 	case kindKeyReply:
 		m, err := decodeKeyReply(d)
@@ -56,59 +56,59 @@ func (p *Pool) handle(msg []byte, gate chan struct{}) error {
 			return err
 		}
 		if p.keys != nil {
-			m.showKeys(p.keys.keys())
+			m.restoreKeys(p.keys.keys())
 		}
 		p.deliver(m)
-	case kindQuestion:
-		m, err := decodeQuestion(d)
+	case kindPingRequest:
+		m, err := decodePingRequest(d)
 		if err != nil {
 			return err
 		}
 		select {
-		case gate <- struct{}{}:
-			p.launch(func() { defer func() { <-gate }(); p.testify(m) })
-		default: // others are asked as well
+		case slots <- struct{}{}:
+			p.launch(func() { defer func() { <-slots }(); p.servePingRequest(m) })
+		default: // the sender also asks other witnesses
 		}
-	case kindTestimony:
-		m, err := decodeTestimony(d)
+	case kindPingResult:
+		m, err := decodePingResult(d)
 		if err != nil {
 			return err
 		}
-		p.hearTestimony(m)
+		p.handlePingResult(m)
 	default:
 		return fmt.Errorf("kind %d is unknown", msg[0])
 	}
 	return nil
 }
 
-// reply does what a key request asks and tells the one who asked. No key goes in plain text, and none
-// is changed while plain text is accepted: anybody could have asked.
-func (p *Pool) reply(req keyRequest) {
+// serve executes a key request and replies to its sender. Keys are never sent in plaintext. They are not changed while
+// plaintext is accepted, because anybody could have sent the request.
+func (p *Pool) serve(req keyRequest) {
 	list := p.running()
 	if list == nil {
 		return
 	}
-	from, _, known := p.book.find(req.From)
-	if !known || from.Status != Alive { // not heard of yet, or not at its new address
+	from, _, known := p.members.find(req.From)
+	if !known || from.Status != Alive { // the sender, or its new address, is not known here yet
 		from = Member{Name: req.From, Addr: req.At.Addr(), Port: req.At.Port()}
 	}
-	reply := p.operate(req)
+	reply := p.apply(req)
 	if p.cfg.SendPlain {
 		reply.hideKeys()
 	}
-	if err := list.SendReliable(node(from), reply.encode()); err != nil {
-		p.report.seldom("reply", slog.LevelWarn, "cannot reply to a key request", "member", req.From, "error", err)
+	if err := list.SendReliable(toNode(from), reply.encode()); err != nil {
+		p.log.throttled("reply", slog.LevelWarn, "cannot reply to a key request", "member", req.From, "error", err)
 	}
 }
 
-// deliver hands a reply to the call that waits for it, if it still does.
+// deliver passes a reply to the request that waits for it, if there still is one.
 func (p *Pool) deliver(r keyReply) {
 	p.calls.mu.Lock()
 	defer p.calls.mu.Unlock()
 	if call := p.calls.open[r.ID]; call != nil {
 		select {
 		case call <- r:
-		default: // more than there are members: somebody answers twice
+		default: // a member replied twice
 		}
 	}
 }

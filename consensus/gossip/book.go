@@ -11,58 +11,55 @@ import (
 	"muster/metrics"
 )
 
-// book is what this agent knows of every member. memberlist forgets the dead
-// within a minute; the book keeps them. It is written under memberlist's locks
-// and so never calls memberlist.
-type book struct {
-	self    string // this agent's name in the pool
-	keep    keep
-	report  *reporter
-	metrics *metrics.GossipPool
-	now     func() time.Time
+// memberTable is what this agent knows of every member. It keeps dead members, which memberlist forgets within a
+// minute. It is written under memberlist's locks, so it must never call memberlist.
+type memberTable struct {
+	self      string // this agent's name in the pool
+	retention retention
+	log       *asyncLog
+	metrics   *metrics.GossipPool
+	now       func() time.Time
 
-	mu      sync.Mutex
-	members map[string]*entry
-	holders map[string]string // id -> name of the member that was last heard to have it
-	changed chan struct{}     // closed at the next change
-	version uint64            // counts changes
+	mu       sync.Mutex
+	byName   map[string]*entry
+	nameByID map[string]string // the member that was last seen with each ID
+	changed  chan struct{}
+	version  uint64 // counts changes
 }
 
-// keep is how long members that are gone stay in the book.
-type keep struct{ failed, left time.Duration }
+// retention is how long failed and departed members stay in the table.
+type retention struct{ failed, left time.Duration }
 
-// of is how long one that left, or one that failed, is kept.
-func (k keep) of(left bool) time.Duration {
+func (k retention) duration(left bool) time.Duration {
 	if left {
 		return k.left
 	}
 	return k.failed
 }
 
-// entry is a member. Two facts make its status: whether memberlist hears of it,
-// and whether its run is over.
+// entry is one member. Its status follows from two facts: whether memberlist considers it alive, and whether its run
+// has ended.
 type entry struct {
 	Member
-	meta   meta
-	alive  bool   // memberlist has it among the living, or, of a remembered one, had
-	over   uint64 // runs up to this one have ended on purpose
-	pruned bool   // not shown once it has left
+	meta     meta
+	alive    bool   // according to memberlist; for a remembered member, at the last shutdown
+	endedRun uint64 // runs up to this one ended with a leave
+	pruned   bool   // hidden once it has left
 
-	greet bool      // it started again, and may not know whom it was with
-	tries int       // to reach it since it failed
-	next  time.Time // try not before
+	restarted bool // it restarted and may not know any member
+	tries     int  // reconnect attempts since it failed
+	nextTry   time.Time
 }
 
-func newBook(self string, keep keep, report *reporter, m *metrics.GossipPool) *book {
-	return &book{
-		self: self, keep: keep, report: report, metrics: m, now: time.Now,
-		members: map[string]*entry{}, holders: map[string]string{}, changed: make(chan struct{}),
+func newMemberTable(self string, keep retention, report *asyncLog, m *metrics.GossipPool) *memberTable {
+	return &memberTable{
+		self: self, retention: keep, log: report, metrics: m, now: time.Now,
+		byName: map[string]*entry{}, nameByID: map[string]string{}, changed: make(chan struct{}),
 	}
 }
 
-// status follows from the two facts.
 func (e *entry) status() Status {
-	switch over := e.over >= e.meta.Run; {
+	switch over := e.endedRun >= e.meta.Run; {
 	case e.alive && over:
 		return Leaving
 	case e.alive:
@@ -74,11 +71,11 @@ func (e *entry) status() Status {
 	}
 }
 
-// hidden tells of a member that is kept only so that others' records do not bring it back.
+// hidden reports whether the member is kept only so that other agents' tombstones do not bring it back.
 func (e *entry) hidden() bool { return e.pruned && e.Status == Left }
 
-// describe takes over what a member tells of itself, and from where.
-func (e *entry) describe(at netip.AddrPort, m meta) {
+// setMeta stores a member's address and metadata.
+func (e *entry) setMeta(at netip.AddrPort, m meta) {
 	e.meta = m
 	e.Addr, e.Port = at.Addr(), at.Port()
 	e.ID, e.Run, e.Server, e.Datacenter = m.ID, m.Run, m.Server, m.Datacenter
@@ -90,49 +87,48 @@ func (e *entry) describe(at netip.AddrPort, m meta) {
 	}
 }
 
-// settle brings the status in line with the facts, tells of it, and wakes those who wait. since is when it came to be so.
-func (b *book) settle(e *entry, since time.Time) {
+// updateStatus recomputes the status, logs a transition, and wakes watchers. since is the time of the transition.
+func (b *memberTable) updateStatus(e *entry, since time.Time) {
 	if was, is := e.Status, e.status(); was != is {
 		e.Status, e.Since = is, since
-		e.tries, e.next, e.Mismatch = 0, time.Time{}, ""
-		b.announce(e, was)
+		e.tries, e.nextTry, e.Mismatch = 0, time.Time{}, ""
+		b.logTransition(e, was)
 	}
-	b.touch()
+	b.markChanged()
 }
 
-func (b *book) announce(e *entry, was Status) {
+func (b *memberTable) logTransition(e *entry, was Status) {
 	args := []any{"member", e.Name, "id", e.ID, "address", netip.AddrPortFrom(e.Addr, e.Port).String()}
 	switch {
 	case e.Name == b.self:
 		return
 	case e.Status == Alive && was == Leaving:
-		b.report.report(slog.LevelInfo, "member stays after all", args...)
+		b.log.log(slog.LevelInfo, "member is not leaving after all", args...)
 	case e.Status == Alive:
 		b.metrics.Joined()
-		b.report.report(slog.LevelInfo, "member joined", args...)
+		b.log.log(slog.LevelInfo, "member joined", args...)
 	case e.Status == Leaving:
-		b.report.report(slog.LevelInfo, "member is leaving", args...)
+		b.log.log(slog.LevelInfo, "member is leaving", args...)
 	case e.Status == Left:
-		b.report.report(slog.LevelInfo, "member left", args...)
+		b.log.log(slog.LevelInfo, "member left", args...)
 	case e.Status == Failed:
 		b.metrics.Failed()
-		b.report.report(slog.LevelWarn, "member failed", args...)
+		b.log.log(slog.LevelWarn, "member failed", args...)
 	}
 }
 
-// touch tells of a change.
-func (b *book) touch() {
+func (b *memberTable) markChanged() {
 	b.version++
 	close(b.changed)
 	b.changed = make(chan struct{})
 }
 
-// list returns the members by name, with or without those that were pruned.
-func (b *book) list(pruned bool) []Member {
+// list returns the members sorted by name, with or without the pruned ones.
+func (b *memberTable) list(pruned bool) []Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	list := make([]Member, 0, len(b.members))
-	for _, e := range b.members {
+	list := make([]Member, 0, len(b.byName))
+	for _, e := range b.byName {
 		if pruned || !e.hidden() {
 			list = append(list, e.Member)
 		}
@@ -141,12 +137,12 @@ func (b *book) list(pruned bool) []Member {
 	return list
 }
 
-// count counts the members shown, by status.
-func (b *book) count() map[string]int {
+// count returns the number of visible members per status.
+func (b *memberTable) count() map[string]int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	counts := map[string]int{}
-	for _, e := range b.members {
+	for _, e := range b.byName {
 		if !e.hidden() {
 			counts[string(e.Status)]++
 		}
@@ -155,18 +151,18 @@ func (b *book) count() map[string]int {
 }
 
 // changes returns a channel that is closed at the next change.
-func (b *book) changes() <-chan struct{} {
+func (b *memberTable) changes() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.changed
 }
 
-// others returns the living members that were heard in this run, but for this agent.
-func (b *book) others() []Member {
+// alivePeers returns the other members that are alive and were seen since this agent started.
+func (b *memberTable) alivePeers() []Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var list []Member
-	for _, e := range b.members {
+	for _, e := range b.byName {
 		if e.alive && !e.Remembered && e.Name != b.self {
 			list = append(list, e.Member)
 		}
@@ -174,46 +170,46 @@ func (b *book) others() []Member {
 	return list
 }
 
-// find returns the member of a name, hidden ones too.
-func (b *book) find(name string) (Member, uint64, bool) {
+// find returns a member and its run, even if it is hidden.
+func (b *memberTable) find(name string) (Member, uint64, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e, ok := b.members[name]
+	e, ok := b.byName[name]
 	if !ok {
 		return Member{}, 0, false
 	}
 	return e.Member, e.meta.Run, true
 }
 
-// holder returns the member that was last heard to have an id.
-func (b *book) holder(id string) (Member, bool) {
+// findByID returns the member that was last seen with an ID.
+func (b *memberTable) findByID(id string) (Member, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e, ok := b.members[b.holders[id]]
+	e, ok := b.byName[b.nameByID[id]]
 	if !ok || e.ID != id {
 		return Member{}, false
 	}
 	return e.Member, true
 }
 
-// met reports whether another member was heard, and whether remembered ones may still be.
-func (b *book) met() (met, waiting bool) {
+// met reports whether another member was seen, and whether remembered members may still answer.
+func (b *memberTable) met() (met, waiting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, name := range b.holders {
+	for _, name := range b.nameByID {
 		met = met || name != b.self
 	}
-	for _, e := range b.members {
+	for _, e := range b.byName {
 		waiting = waiting || e.Remembered
 	}
 	return met, waiting
 }
 
-// own returns what the pool was last told of this agent.
-func (b *book) own() (meta, bool) {
+// selfMeta returns the metadata that memberlist last accepted for this agent.
+func (b *memberTable) selfMeta() (meta, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e, ok := b.members[b.self]
+	e, ok := b.byName[b.self]
 	if !ok {
 		return meta{}, false
 	}

@@ -8,140 +8,139 @@ import (
 	"time"
 )
 
-// heard takes note of a member that came, came back, or told something new of
-// itself. contested tells that its run is said to be over: it does not know that,
-// and should be told, to leave or to object.
-func (b *book) heard(name string, at netip.AddrPort, m meta) (d departure, contested bool) {
+// markAlive records a member that joined, came back or changed its metadata. contested means that its run is recorded
+// as ended. The member must then be sent d, so that it leaves or refutes.
+func (b *memberTable) markAlive(name string, at netip.AddrPort, m meta) (d departure, contested bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e := b.members[name]
+	e := b.byName[name]
 	if e == nil {
 		e = &entry{Member: Member{Name: name}}
-		b.members[name] = e
-	} else if e.greet = e.greet || name != b.self && m.Run > e.meta.Run; e.ID != m.ID { // another agent took over a name that was free
-		b.report.report(slog.LevelInfo, "member's name passes to another agent", "member", name, "id", e.ID, "new_id", m.ID)
-		if b.holders[e.ID] == name { // else it has another name by now
-			delete(b.holders, e.ID)
+		b.byName[name] = e
+	} else if e.restarted = e.restarted || name != b.self && m.Run > e.meta.Run; e.ID != m.ID { // another agent took over a free name
+		b.log.log(slog.LevelInfo, "member name taken over by another agent", "member", name, "id", e.ID, "new_id", m.ID)
+		if b.nameByID[e.ID] == name { // otherwise the ID has another name by now
+			delete(b.nameByID, e.ID)
 		}
-		e.over, e.pruned, e.Status = 0, false, ""
+		e.endedRun, e.pruned, e.Status = 0, false, ""
 	}
-	e.describe(at, m)
+	e.setMeta(at, m)
 	e.alive, e.Remembered = true, false
-	if e.over < m.Run {
+	if e.endedRun < m.Run {
 		e.pruned = false
 	}
-	b.holders[m.ID] = name
-	b.settle(e, b.now())
-	return departure{Name: name, ID: m.ID, Run: e.over, Prune: e.pruned}, e.Status == Leaving && name != b.self
+	b.nameByID[m.ID] = name
+	b.updateStatus(e, b.now())
+	return departure{Name: name, ID: m.ID, Run: e.endedRun, Prune: e.pruned}, e.Status == Leaving && name != b.self
 }
 
-// gone takes note that memberlist counts a member among the dead.
-func (b *book) gone(name string) {
+// markDead records that memberlist considers a member dead.
+func (b *memberTable) markDead(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if e := b.members[name]; e != nil {
+	if e := b.byName[name]; e != nil {
 		e.alive, e.Remembered = false, false
-		b.settle(e, b.now())
+		b.updateStatus(e, b.now())
 	}
 }
 
-// lives reports whether memberlist counts a member among the living.
-func (b *book) lives(name string) bool {
+// isAlive reports whether memberlist considers a member alive.
+func (b *memberTable) isAlive(name string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e := b.members[name]
+	e := b.byName[name]
 	return e != nil && e.alive && !e.Remembered
 }
 
-// depart takes note that a run of a member is over. It tells whether that was news.
-func (b *book) depart(d departure) bool {
+// applyDeparture records that a member's run has ended. It reports whether that was new.
+func (b *memberTable) applyDeparture(d departure) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e := b.members[d.Name]
+	e := b.byName[d.Name]
 	if e == nil || e.ID != d.ID || d.Run < e.meta.Run {
-		return false // unknown, another agent, or an earlier run: void
+		return false // it is about an unknown member, another agent, or an earlier run
 	}
-	return b.end(e, d.Run, d.Prune, b.now())
+	return b.endRun(e, d.Run, d.Prune, b.now())
 }
 
-// end records that runs up to one are over.
-func (b *book) end(e *entry, run uint64, prune bool, since time.Time) bool {
-	if e.over >= run && (e.pruned || !prune) {
+// endRun records that all runs up to run have ended. It reports whether that was new.
+func (b *memberTable) endRun(e *entry, run uint64, prune bool, since time.Time) bool {
+	if e.endedRun >= run && (e.pruned || !prune) {
 		return false
 	}
-	e.over, e.pruned = max(e.over, run), e.pruned || prune
-	b.settle(e, since)
+	e.endedRun, e.pruned = max(e.endedRun, run), e.pruned || prune
+	b.updateStatus(e, since)
 	return true
 }
 
-// merge takes over what another book has of members that are gone. What memberlist
-// hears of rules over it. It returns departures of living members, who should hear of them.
-func (b *book) merge(records []record) (contested []departure) {
+// merge applies another agent's tombstones. What memberlist knows takes precedence. It returns the departures of live
+// members, which must be sent to them.
+func (b *memberTable) merge(records []tombstone) (contested []departure) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, r := range records {
-		if !r.Addr.IsValid() || r.Addr.Addr().Zone() != "" || checkMemberName(r.Name) != nil || r.Age >= b.keep.of(r.Left) {
+		if !r.Addr.IsValid() || r.Addr.Addr().Zone() != "" || checkMemberName(r.Name) != nil || r.Age >= b.retention.duration(r.Left) {
 			continue
 		}
-		if e := b.members[r.Name]; e == nil {
-			b.adopt(&entry{Member: Member{Name: r.Name}}, r)
-		} else if b.amend(e, r) {
+		if e := b.byName[r.Name]; e == nil {
+			b.replace(&entry{Member: Member{Name: r.Name}}, r)
+		} else if b.applyTombstone(e, r) {
 			contested = append(contested, departure{Name: e.Name, ID: e.ID, Run: r.Meta.Run, Prune: r.Pruned})
 		}
 	}
 	return contested
 }
 
-// amend weighs a record against what is known, and tells whether it says that a living member's run is over.
-func (b *book) amend(e *entry, r record) (contested bool) {
+// applyTombstone merges a tombstone into an entry. It reports whether the tombstone ends the run of a live member.
+func (b *memberTable) applyTombstone(e *entry, r tombstone) (contested bool) {
 	heard := e.alive && !e.Remembered
 	switch {
 	case r.Meta.Run < e.meta.Run:
-		return false // of an earlier run
+		return false // it is about an earlier run
 	case heard && (e.ID != r.Meta.ID || !r.Left):
-		return false // we hear the one who has the name
+		return false // the holder of the name is alive
 	case heard:
 		if e.Name == b.self {
 			return true
 		}
-		b.end(e, r.Meta.Run, r.Pruned, b.now())
+		b.endRun(e, r.Meta.Run, r.Pruned, b.now())
 		return e.Status == Leaving
 	case e.ID != r.Meta.ID, r.Meta.Run > e.meta.Run, e.Remembered:
-		b.adopt(e, r)
+		b.replace(e, r)
 	case r.Left:
-		b.end(e, r.Meta.Run, r.Pruned, b.since(r))
+		b.endRun(e, r.Meta.Run, r.Pruned, b.since(r))
 	}
 	return false
 }
 
-// adopt replaces what is known of a member that is not heard of by a record.
-func (b *book) adopt(e *entry, r record) {
-	e.describe(r.Addr, r.Meta)
+// replace overwrites the entry of a member that is not alive with a tombstone.
+func (b *memberTable) replace(e *entry, r tombstone) {
+	e.setMeta(r.Addr, r.Meta)
 	e.alive, e.Remembered = false, false
-	e.over, e.pruned = 0, r.Pruned
+	e.endedRun, e.pruned = 0, r.Pruned
 	if r.Left {
-		e.over = r.Meta.Run
+		e.endedRun = r.Meta.Run
 	}
-	b.members[e.Name] = e
-	b.settle(e, b.since(r))
+	b.byName[e.Name] = e
+	b.updateStatus(e, b.since(r))
 }
 
-func (b *book) since(r record) time.Time { return b.now().Add(-r.Age) }
+func (b *memberTable) since(r tombstone) time.Time { return b.now().Add(-r.Age) }
 
-// records returns those that are gone, latest first, as many as fit.
-func (b *book) records() []record {
+// tombstones returns the failed and departed members, newest first, up to maxTombstones.
+func (b *memberTable) tombstones() []tombstone {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var list []record
-	for _, e := range b.members {
+	var list []tombstone
+	for _, e := range b.byName {
 		if e.alive {
 			continue
 		}
-		list = append(list, record{
+		list = append(list, tombstone{
 			Name: e.Name, Addr: netip.AddrPortFrom(e.Addr, e.Port), Meta: e.meta,
 			Left: e.Status == Left, Pruned: e.pruned, Age: b.now().Sub(e.Since),
 		})
 	}
-	slices.SortFunc(list, func(x, y record) int { return cmp.Compare(x.Age, y.Age) })
-	return list[:min(len(list), maxRecords)]
+	slices.SortFunc(list, func(x, y tombstone) int { return cmp.Compare(x.Age, y.Age) })
+	return list[:min(len(list), maxTombstones)]
 }

@@ -17,10 +17,10 @@ import (
 	"muster/metrics"
 )
 
-// Protocol is the version of what agents say to one another.
+// Protocol is the version of the protocol between agents.
 const Protocol = 1
 
-// Transport carries packets and streams. Tests wrap one of Listen to cut or to slow it.
+// Transport carries packets and streams. Tests wrap the result of Listen to cut or delay traffic.
 type Transport = memberlist.Transport
 
 // Packet is what a Transport's PacketCh delivers.
@@ -28,44 +28,44 @@ type Packet = memberlist.Packet
 
 // Config says who this agent is and where it gossips.
 type Config struct {
-	WAN        bool   // the pool of the servers of all datacenters
-	Name       string // of the node, without the datacenter
-	ID         string // of the node
+	WAN        bool   // selects the pool of the servers of all datacenters
+	Name       string // node name, without the datacenter
+	ID         string // node ID
 	Datacenter string
-	Server     bool // always so in the WAN pool
+	Server     bool // must be true in the WAN pool
 	RPCPort    uint16
 	Build      string
-	Level      int               // newest version of the catalog's rules that this agent knows
-	Expect     int               // bootstrap_expect; 0: not set
-	Tags       map[string]string // SetTags changes them
+	Level      int               // newest catalog level that this agent supports
+	Expect     int               // bootstrap_expect; 0 if not set
+	Tags       map[string]string // initial tags; see SetTags
 
-	Bind      netip.AddrPort // port 0: any free one
-	Advertise netip.AddrPort // what others reach it by; no address: Bind's, port 0: the one that was bound
-	Dev       bool           // a public address needs no key
+	Bind      netip.AddrPort // port 0 picks a free port
+	Advertise netip.AddrPort // the address defaults to Bind's, the port to the bound one
+	Dev       bool           // allows a public address without a key
 
-	// NoCoordinates keeps this agent from finding out where in the network it is, and from telling.
+	// NoCoordinates stops this agent from computing and sharing a network coordinate.
 	NoCoordinates bool
 
-	Dir              string        // for members.json and keyring.json; "": nothing is kept
-	Keys             [][]byte      // 16, 24 or 32 bytes each, the first encrypts; nil: gossip is in the clear
-	AcceptPlain      bool          // with keys: plain text is understood, too
-	SendPlain        bool          // with keys: plain text is sent; needs AcceptPlain
-	KeepKeys         bool          // in Dir; from then on the file rules and Keys is only for its first writing
-	RejoinAfterLeave bool          // members met before are met again after a Leave, too
-	ReconnectTimeout time.Duration // a failed member is tried again for this long, then forgotten; 0: 72 h
-	LeftTimeout      time.Duration // a member that left is forgotten after this; 0: 24 h
+	Dir              string        // for members.json and keyring.json; "" saves nothing
+	Keys             [][]byte      // 16, 24 or 32 bytes each; the first encrypts; nil means plaintext
+	AcceptPlain      bool          // accept plaintext although there are keys
+	SendPlain        bool          // send plaintext although there are keys; needs AcceptPlain
+	KeepKeys         bool          // save the keys in Dir; once the file exists, it overrides Keys
+	RejoinAfterLeave bool          // contact saved members at startup even after a Leave
+	ReconnectTimeout time.Duration // how long a failed member is retried before it is forgotten; 0 means 72 h
+	LeftTimeout      time.Duration // how long a member that left is kept; 0 means 24 h
 	Timing           Timing
 
-	// Contact tells what raft hears of the other servers. Nil: nothing.
-	Contact func() Contact
-	// Resolve finds the addresses of a host name; nil: the system's resolver.
+	// RaftContact returns when raft last heard from the other servers. It may be nil.
+	Contact func() RaftContact
+	// Resolve looks up a host name. Nil means the system's resolver.
 	Resolve   func(ctx context.Context, host string) ([]netip.Addr, error)
-	Transport Transport           // nil: sockets on Bind. It belongs to the pool from a New that succeeds on
-	Logger    *slog.Logger        // nil: nothing is logged
-	Metrics   *metrics.GossipPool // nil: nothing is counted
+	Transport Transport           // nil means sockets on Bind; the pool owns it once New succeeds
+	Logger    *slog.Logger        // may be nil
+	Metrics   *metrics.GossipPool // may be nil
 }
 
-// check fills in defaults and refuses what cannot work. Keys are checked apart, after the keyring file was read.
+// check applies defaults and validates the config. Keys are checked later, after the keyring file is read.
 func (c *Config) check() error {
 	if err := checkName("name", c.Name); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (c *Config) check() error {
 		c.Name += "." + c.Datacenter
 	}
 	if c.Server && c.RPCPort == 0 {
-		return errors.New("a server must tell its server port")
+		return errors.New("a server needs a server port")
 	}
 	if !c.Bind.IsValid() {
 		return errors.New("the bind address is not set")
@@ -95,7 +95,7 @@ func (c *Config) check() error {
 		return fmt.Errorf("%s is not an address that others can reach: an address to advertise is needed", a)
 	}
 	if c.SendPlain && !c.AcceptPlain {
-		return errPlainChoice
+		return errSendPlainOnly
 	}
 	c.defaults()
 	if c.Timing.ProbeTimeout >= c.Timing.ProbeInterval {
@@ -108,9 +108,9 @@ func (c *Config) defaults() {
 	c.ReconnectTimeout = cmp.Or(c.ReconnectTimeout, 72*time.Hour)
 	c.LeftTimeout = cmp.Or(c.LeftTimeout, 24*time.Hour)
 	if c.WAN {
-		c.Timing = c.Timing.or(WANTiming())
+		c.Timing = c.Timing.withDefaults(WANTiming())
 	} else {
-		c.Timing = c.Timing.or(LANTiming())
+		c.Timing = c.Timing.withDefaults(LANTiming())
 	}
 	if c.Resolve == nil {
 		c.Resolve = func(ctx context.Context, host string) ([]netip.Addr, error) {
@@ -122,7 +122,7 @@ func (c *Config) defaults() {
 	}
 }
 
-// checkExposure refuses gossip in the clear where strangers may hear and speak.
+// checkExposure refuses unencrypted gossip on a public address.
 func (c *Config) checkExposure(e Encryption) error {
 	if e == EncryptionRequired || c.Dev {
 		return nil
@@ -132,23 +132,23 @@ func (c *Config) checkExposure(e Encryption) error {
 		needs = "encrypt_verify_incoming and encrypt_verify_outgoing to be true"
 	}
 	for _, a := range []netip.Addr{c.Bind.Addr(), c.Advertise.Addr()} {
-		if !a.IsUnspecified() && !private(a) { // cmd/internal/config, which knows the machine's addresses, judges a wildcard
+		if !a.IsUnspecified() && !isPrivate(a) { // the config package checks wildcards, because it knows the host's addresses
 			return fmt.Errorf("gossip on the public address %s needs %s", a, needs)
 		}
 	}
 	return nil
 }
 
-// sharedSpace is what carriers give to many customers (RFC 6598).
+// sharedSpace is the range for carrier-grade NAT (RFC 6598).
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
-// private tells of addresses that the internet does not route.
-func private(a netip.Addr) bool {
+// isPrivate reports whether an address is not routed on the internet.
+func isPrivate(a netip.Addr) bool {
 	a = a.Unmap()
 	return a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast() || sharedSpace.Contains(a)
 }
 
-// maxName bounds names and ids, in bytes.
+// maxName is the length limit of names and IDs, in bytes.
 const maxName = 128
 
 func checkName(what, s string) error { return checkText(what, s, maxName) }
@@ -163,7 +163,7 @@ func checkText(what, s string, limit int) error {
 	case len(s) > limit:
 		return fmt.Errorf("the %s is longer than %d bytes", what, limit)
 	case strings.ContainsFunc(s, odd):
-		return fmt.Errorf("the %s %q holds a space, a slash or what cannot be printed", what, s)
+		return fmt.Errorf("the %s %q contains a space, a slash or an unprintable character", what, s)
 	}
 	return nil
 }

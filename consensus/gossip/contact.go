@@ -6,56 +6,58 @@ import (
 	"time"
 )
 
-// Contact is what raft hears of other servers anyway.
-type Contact struct {
-	Leads bool                 // this server is the leader: it hears from all others, and they hear from it alone
-	Heard map[string]time.Time // when another server last gave a sign of life, by its id
+// RaftContact is what raft knows about the liveness of the other servers.
+type RaftContact struct {
+	Leads bool                 // the leader hears from all other servers; they hear only from the leader
+	Heard map[string]time.Time // by server ID
 }
 
-// signLasts is how long ago a sign of life may be for a server not to be pinged. Raft sends four heartbeats a second.
-const signLasts = 400 * time.Millisecond
+// contactFresh is how long after a raft heartbeat a server needs no ping. All releases send at least four heartbeats a
+// second.
+const contactFresh = 400 * time.Millisecond
 
-// signCounts is how long ago the last one may be for a server to be known as silent since.
-const signCounts = 2 * time.Second
+// contactMemory is how long the time of a server's last heartbeat is remembered.
+const contactMemory = 2 * time.Second
 
-// ward is a member that is to be pinged, and for how long it is known to be silent.
-type ward struct {
+// pingTarget is a member to ping, and how long it is known to have been silent.
+type pingTarget struct {
 	Member
 	silent time.Duration
 }
 
-// unheard are the members to ping now. Between servers, raft's heartbeats take the place of pings: the leader looks after all others, and
-// these after the leader. Only while there is none do they ping one another.
-func (b *book) unheard(c Contact, now time.Time) (wards []ward) {
-	able := func(m Member) bool { return m.Server && m.Level >= ableLevel }
-	fresh := func(m Member) bool { return now.Sub(c.Heard[m.ID]) < signLasts }
-	list, servers := b.wards(), slices.DeleteFunc(b.others(), func(m Member) bool { return !able(m) })
+// pingTargets returns the members to ping now. Between servers, raft's heartbeats replace pings: the leader watches all
+// followers, and they watch the leader. Servers ping each other only while there is no leader.
+func (b *memberTable) pingTargets(c RaftContact, now time.Time) (targets []pingTarget) {
+	supported := func(m Member) bool { return m.Server && m.Level >= pingRequestLevel }
+	fresh := func(m Member) bool { return now.Sub(c.Heard[m.ID]) < contactFresh }
+	list, servers := b.watchList(), slices.DeleteFunc(b.alivePeers(), func(m Member) bool { return !supported(m) })
 	if c.Leads || slices.ContainsFunc(servers, fresh) {
-		list = slices.DeleteFunc(list, able)
+		list = slices.DeleteFunc(list, supported)
 	}
 	if c.Leads {
 		list = append(list, servers...)
 	}
 	for _, m := range list {
-		w := ward{Member: m}
+		w := pingTarget{Member: m}
 		if at, heard := c.Heard[m.ID]; heard {
 			w.silent = now.Sub(at)
 		}
-		if !able(m) || !fresh(m) {
-			wards = append(wards, w)
+		if !supported(m) || !fresh(m) {
+			targets = append(targets, w)
 		}
 	}
-	return wards
+	return targets
 }
 
-// signs is what the configuration tells of it. Signs of life that were known before count for a while longer: raft soon forgets a leader that it has lost.
-func (p *Pool) signs(before Contact, now time.Time) Contact {
+// raftContact returns raft's current contacts, plus recent ones from before. Raft soon forgets a leader that it has
+// lost.
+func (p *Pool) raftContact(before RaftContact, now time.Time) RaftContact {
 	if p.cfg.Contact == nil {
-		return Contact{}
+		return RaftContact{}
 	}
 	c := p.cfg.Contact()
 	heard := maps.Clone(before.Heard)
-	maps.DeleteFunc(heard, func(_ string, at time.Time) bool { return now.Sub(at) > signCounts })
+	maps.DeleteFunc(heard, func(_ string, at time.Time) bool { return now.Sub(at) > contactMemory })
 	if heard == nil {
 		return c
 	}

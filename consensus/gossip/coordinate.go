@@ -14,42 +14,42 @@ import (
 	"github.com/hashicorp/serf/coordinate"
 )
 
-// Coordinate is where a member stands in the network: what two of them are apart
-// estimates a round trip. All but Error, which has no unit, are seconds.
+// Coordinate is a member's position in the network. The distance between two coordinates estimates the round-trip time.
+// All fields but Error are in seconds.
 type Coordinate struct {
-	Vec        []float64 // eight numbers
-	Error      float64   // 1.5: nothing is known yet; 0: certain
+	Vec        []float64 // eight dimensions
+	Error      float64   // from 0 (certain) to 1.5 (nothing is known yet)
 	Adjustment float64
 	Height     float64
 }
 
-// dimensions is how many numbers the Vec of a coordinate has.
+// dimensions is the length of Coordinate.Vec.
 const dimensions = 8
 
-// farthest bounds what is believed of a coordinate, in seconds: slower answers than that
-// are not measured either. One member that lies moves others by no more than a quarter of it at a time.
-const farthest = 10.0
+// maxCoordinate limits each component of a received coordinate, in seconds. Slower round trips are not measured either.
+// A lying member moves others by at most a quarter of it per ping.
+const maxCoordinate = 10.0
 
-// survey finds out where this agent is, by the times of its pings, and keeps what others said of themselves.
-type survey struct {
+// coordinates computes this agent's coordinate from ping times, and stores those that other members report.
+type coordinates struct {
 	own *coordinate.Client
 
 	mu     sync.Mutex
-	others map[string]Coordinate // by name; of members that are heard
+	others map[string]Coordinate // live members, by name
 }
 
-func newSurvey() (*survey, error) {
+func newCoordinates() (*coordinates, error) {
 	cfg := coordinate.DefaultConfig()
 	cfg.Dimensionality = dimensions
 	own, err := coordinate.NewClient(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &survey{own: own, others: map[string]Coordinate{}}, nil
+	return &coordinates{own: own, others: map[string]Coordinate{}}, nil
 }
 
-// learn takes note of a ping that was answered, and of where who answered says to be.
-func (s *survey) learn(name string, rtt time.Duration, at Coordinate) error {
+// update records the round-trip time of a ping and the coordinate in its ack.
+func (s *coordinates) update(name string, rtt time.Duration, at Coordinate) error {
 	c := coordinate.Coordinate(at)
 	if _, err := s.own.Update(name, &c, rtt); err != nil {
 		return err
@@ -60,50 +60,49 @@ func (s *survey) learn(name string, rtt time.Duration, at Coordinate) error {
 	return nil
 }
 
-// forget drops what is known of a member that is gone.
-func (s *survey) forget(name string) {
+func (s *coordinates) forget(name string) {
 	s.own.ForgetNode(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.others, name)
 }
 
-// Coordinate returns where this agent is. It is not ok where coordinates are off.
+// Coordinate returns this agent's coordinate. ok is false if coordinates are disabled.
 func (p *Pool) Coordinate() (c Coordinate, ok bool) {
-	if p.survey == nil {
+	if p.coords == nil {
 		return Coordinate{}, false
 	}
-	return Coordinate(*p.survey.own.GetCoordinate()), true
+	return Coordinate(*p.coords.own.GetCoordinate()), true
 }
 
-// Coordinates returns where this agent is, and the members that it has pinged itself, by
-// name, as they said last. The caller may change the map, not what the coordinates hold.
+// Coordinates returns the coordinates of this agent and of the members that it has pinged, by name. The caller may
+// change the map, but not the vectors.
 func (p *Pool) Coordinates() map[string]Coordinate {
 	own, ok := p.Coordinate()
 	if !ok {
 		return nil
 	}
-	p.survey.mu.Lock()
-	defer p.survey.mu.Unlock()
-	all := maps.Clone(p.survey.others)
+	p.coords.mu.Lock()
+	defer p.coords.mu.Unlock()
+	all := maps.Clone(p.coords.others)
 	all[p.cfg.Name] = own
 	return all
 }
 
 // NotifyPingComplete implements memberlist.PingDelegate. Members without coordinates send nothing.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
-	if d.survey == nil || len(payload) == 0 {
+	if d.coords == nil || len(payload) == 0 {
 		return
 	}
 	at, err := decodeCoordinate(payload)
 	if err == nil {
-		err = d.survey.learn(n.Name, rtt, at)
+		err = d.coords.update(n.Name, rtt, at)
 	}
-	if !d.book.lives(n.Name) { // it answered just before it left, and NotifyLeave was faster
-		d.survey.forget(n.Name)
+	if !d.members.isAlive(n.Name) { // it answered just before it left, and NotifyLeave ran first
+		d.coords.forget(n.Name)
 	}
 	if err != nil {
-		d.report.seldom("coordinate", slog.LevelWarn, "gossip coordinate refused", "member", n.Name, "error", err)
+		d.log.throttled("coordinate", slog.LevelWarn, "gossip coordinate refused", "member", n.Name, "error", err)
 	}
 }
 
@@ -116,7 +115,7 @@ func (d *delegate) AckPayload() []byte {
 	return own.encode()
 }
 
-// coordinateVersion is the first byte of a coordinate on the wire; eleven numbers of eight bytes follow.
+// coordinateVersion is the first byte of an encoded coordinate. Eleven float64 values follow.
 const coordinateVersion = 1
 
 func (c Coordinate) encode() []byte {
@@ -129,13 +128,13 @@ func (c Coordinate) encode() []byte {
 
 func decodeCoordinate(data []byte) (Coordinate, error) {
 	if len(data) != 1+8*(dimensions+3) || data[0] != coordinateVersion {
-		return Coordinate{}, fmt.Errorf("coordinate of %d bytes is of no form known here", len(data))
+		return Coordinate{}, fmt.Errorf("coordinate of %d bytes has an unknown format", len(data))
 	}
 	parts := make([]float64, dimensions+3)
 	for i := range parts {
 		parts[i] = math.Float64frombits(binary.BigEndian.Uint64(data[1+8*i:]))
-		if !(math.Abs(parts[i]) <= farthest) { // NaN neither
-			return Coordinate{}, fmt.Errorf("coordinate holds %v, which is farther than %v seconds", parts[i], farthest)
+		if !(math.Abs(parts[i]) <= maxCoordinate) { // also refuses NaN
+			return Coordinate{}, fmt.Errorf("coordinate component %v exceeds %v seconds", parts[i], maxCoordinate)
 		}
 	}
 	c := Coordinate{Error: parts[0], Adjustment: parts[1], Height: parts[2], Vec: parts[3:]}

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Members that ping one another come to know where they are, and forget who leaves.
+// Members compute coordinates from their pings, and forget those of members that leave.
 func TestCoordinates(t *testing.T) {
 	pools := form(t, agent("a"), agent("b"), agent("still", func(c *Config) { c.NoCoordinates = true }))
 	for _, p := range pools[:2] {
@@ -35,26 +35,26 @@ func TestCoordinates(t *testing.T) {
 	}
 }
 
-// Two agents that are always told 40 ms end up so far apart.
-func TestSurveyConverges(t *testing.T) {
-	a, errA := newSurvey()
-	b, errB := newSurvey()
+// The coordinates of two agents with a constant round trip of 40 ms converge to that distance.
+func TestCoordinatesConverge(t *testing.T) {
+	a, errA := newCoordinates()
+	b, errB := newCoordinates()
 	if errA != nil || errB != nil {
 		t.Fatal(errA, errB)
 	}
 	const rtt = 40 * time.Millisecond
 	for range 200 {
-		if err := a.learn("b", rtt, Coordinate(*b.own.GetCoordinate())); err != nil {
+		if err := a.update("b", rtt, Coordinate(*b.own.GetCoordinate())); err != nil {
 			t.Fatal(err)
 		}
-		if err := b.learn("a", rtt, Coordinate(*a.own.GetCoordinate())); err != nil {
+		if err := b.update("a", rtt, Coordinate(*a.own.GetCoordinate())); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got := a.own.DistanceTo(b.own.GetCoordinate()); got < rtt*8/10 || got > rtt*12/10 {
 		t.Errorf("estimated %v, want about %v", got, rtt)
 	}
-	if err := a.learn("b", -1, a.others["b"]); err == nil {
+	if err := a.update("b", -1, a.others["b"]); err == nil {
 		t.Error("a time before the ping was taken")
 	}
 	a.forget("b")
@@ -88,21 +88,21 @@ func TestCoordinateOnTheWire(t *testing.T) {
 	}
 }
 
-// A peer that lies as much as it may moves this agent, but breaks nothing: honest pings bring it back.
-func TestLiarIsOutvoted(t *testing.T) {
-	s, err := newSurvey()
+// A peer with the most extreme coordinate allowed moves this agent, but honest pings bring it back.
+func TestCoordinateRecoversFromLiar(t *testing.T) {
+	s, err := newCoordinates()
 	if err != nil {
 		t.Fatal(err)
 	}
-	lie := Coordinate{Vec: []float64{farthest, 0, 0, 0, 0, 0, 0, 0}, Height: farthest, Adjustment: -farthest}
+	lie := Coordinate{Vec: []float64{maxCoordinate, 0, 0, 0, 0, 0, 0, 0}, Height: maxCoordinate, Adjustment: -maxCoordinate}
 	for range 100 {
-		if err := s.learn("liar", 0, lie); err != nil {
+		if err := s.update("liar", 0, lie); err != nil {
 			t.Fatal(err)
 		}
 	}
 	honest := Coordinate{Vec: make([]float64, dimensions), Error: 0.1, Height: 1e-5}
 	for range 2000 {
-		if err := s.learn("honest", time.Millisecond, honest); err != nil {
+		if err := s.update("honest", time.Millisecond, honest); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -113,7 +113,7 @@ func TestLiarIsOutvoted(t *testing.T) {
 	}
 }
 
-// distance is that of the vectors alone.
+// distance is the Euclidean distance of the vectors, without heights.
 func distance(a, b Coordinate) float64 {
 	sum := 0.0
 	for i := range a.Vec {

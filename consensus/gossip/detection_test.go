@@ -117,8 +117,9 @@ func (r *rough) Shutdown() error {
 	return r.Sockets.Shutdown()
 }
 
-// watch counts how often a pool declares a member failed.
-func watch(pools []*Pool) func() []string {
+// recordFailures records each time that a pool declares a member failed. The returned function stops it and returns the
+// list.
+func recordFailures(pools []*Pool) func() []string {
 	var mu sync.Mutex
 	var failed []string
 	stop := make(chan struct{})
@@ -160,12 +161,12 @@ func TestStarved(t *testing.T) {
 
 func starve(t testing.TB, size int, delay time.Duration, drop float64, span time.Duration) (flaps []string, hits int64) {
 	slow := newRough(t, delay, drop)
-	cfgs := []Config{agent("starved", server, usual, func(c *Config) { c.Transport = slow })}
+	cfgs := []Config{agent("starved", server, defaultTiming, func(c *Config) { c.Transport = slow })}
 	for i := range size - 1 {
-		cfgs = append(cfgs, agent(fmt.Sprint("n", i), server, usual))
+		cfgs = append(cfgs, agent(fmt.Sprint("n", i), server, defaultTiming))
 	}
 	pools := form(t, cfgs...)
-	stop := watch(pools)
+	stop := recordFailures(pools)
 	slow.starved.Store(true)
 	<-time.After(span)
 	slow.starved.Store(false)
@@ -206,7 +207,7 @@ func TestDetection(t *testing.T) {
 func kill(t testing.TB, size, times int) (took []time.Duration) {
 	var cfgs []Config
 	for i := range size {
-		cfgs = append(cfgs, agent(fmt.Sprint("n", i), server, usual))
+		cfgs = append(cfgs, agent(fmt.Sprint("n", i), server, defaultTiming))
 	}
 	pools := form(t, cfgs...)
 	for i := range times {
@@ -216,10 +217,10 @@ func kill(t testing.TB, size, times int) (took []time.Duration) {
 		from := time.Now()
 		stop(t, pools[victim])
 		for _, p := range others {
-			becomes(t, p, name, Failed)
+			awaitStatus(t, p, name, Failed)
 		}
 		took = append(took, time.Since(from))
-		pools[victim] = start(t, agent(name, server, usual))
+		pools[victim] = start(t, agent(name, server, defaultTiming))
 		join(t, pools[victim], others[0])
 		for _, p := range pools {
 			await(t, p, "all to be alive", func(m map[string]Member) bool { return len(m) == size && all(m, Alive) })

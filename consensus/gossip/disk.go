@@ -12,36 +12,36 @@ import (
 )
 
 const (
-	membersName = "members.json"
-	// saveEvery bounds how often members.json is written.
-	saveEvery = 2 * time.Second
+	membersFileName = "members.json"
+	// saveInterval is the minimum time between two writes of members.json.
+	saveInterval = 2 * time.Second
 )
 
-// membersFile is the body of members.json.
+// membersFile is the body of members.json. Its field names are JSON keys.
 type membersFile struct {
-	Left    bool   // this agent left on purpose
-	Run     uint64 // of this agent, the last
-	Members []keptMember
+	Left    bool   // this agent left the pool
+	Run     uint64 // this agent's last run
+	Members []savedMember
 }
 
-type keptMember struct {
+type savedMember struct {
 	Name   string
 	Addr   netip.AddrPort
-	Meta   []byte // as it told of itself
+	Meta   []byte // as encoded on the wire
 	Alive  bool
 	Over   uint64
 	Pruned bool
 	Since  time.Time
 }
 
-// readMembers returns what the last run knew. If the file is damaged, agents are met
-// through the configured addresses.
+// readMembers returns what the last run saved. If the file is damaged, the agent relies on the configured join
+// addresses.
 func (p *Pool) readMembers() membersFile {
 	if p.cfg.Dir == "" {
 		return membersFile{}
 	}
 	var f membersFile
-	path := filepath.Join(p.cfg.Dir, membersName)
+	path := filepath.Join(p.cfg.Dir, membersFileName)
 	err := readFile(path, &f)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		atomicfile.GiveUp(p.cfg.Logger, path, "the addresses of other agents; those of retry_join are used, and others find this agent", err)
@@ -53,47 +53,47 @@ func (p *Pool) readMembers() membersFile {
 	return f
 }
 
-// remember takes the members of the last run into the book.
-func (p *Pool) remember(f membersFile) {
-	p.book.mu.Lock()
-	defer p.book.mu.Unlock()
+// restore adds the members of the last run to the table.
+func (p *Pool) restore(f membersFile) {
+	p.members.mu.Lock()
+	defer p.members.mu.Unlock()
 	for _, k := range f.Members {
 		m, err := decodeMeta(k.Meta)
 		if err != nil || !k.Addr.IsValid() || k.Name == p.cfg.Name {
-			continue // of another build; it will be met again
+			continue // saved by another build; gossip will report it again
 		}
-		if checkPool(p.cfg.WAN, p.cfg.Datacenter, newcomer{k.Name, k.Addr, m}) != nil {
+		if checkPool(p.cfg.WAN, p.cfg.Datacenter, candidate{k.Name, k.Addr, m}) != nil {
 			continue // this agent moved to another datacenter
 		}
-		e := &entry{Member: Member{Name: k.Name, Remembered: k.Alive}, alive: k.Alive, over: k.Over, pruned: k.Pruned}
-		e.describe(k.Addr, m)
+		e := &entry{Member: Member{Name: k.Name, Remembered: k.Alive}, alive: k.Alive, endedRun: k.Over, pruned: k.Pruned}
+		e.setMeta(k.Addr, m)
 		e.Status, e.Since = e.status(), k.Since
-		p.book.members[k.Name] = e
+		p.members.byName[k.Name] = e
 	}
-	p.book.touch()
+	p.members.markChanged()
 }
 
-// save writes what there is to know after the next start.
+// save writes members.json.
 func (p *Pool) save() error {
 	if p.cfg.Dir == "" {
 		return nil
 	}
-	f, err := p.book.file()
+	f, err := p.members.toFile()
 	if err != nil {
-		return fmt.Errorf("gossip: keep members: %w", err)
+		return fmt.Errorf("gossip: save members: %w", err)
 	}
-	f.Left, f.Run = p.isLeaving(), p.current().Run
-	if err := writeFile(filepath.Join(p.cfg.Dir, membersName), f); err != nil {
-		return fmt.Errorf("gossip: keep members: %w", err)
+	f.Left, f.Run = p.isLeaving(), p.selfMeta().Run
+	if err := writeFile(filepath.Join(p.cfg.Dir, membersFileName), f); err != nil {
+		return fmt.Errorf("gossip: save members: %w", err)
 	}
 	return nil
 }
 
-func (b *book) file() (membersFile, error) {
+func (b *memberTable) toFile() (membersFile, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var f membersFile
-	for _, e := range b.members {
+	for _, e := range b.byName {
 		if e.Name == b.self {
 			continue
 		}
@@ -101,9 +101,9 @@ func (b *book) file() (membersFile, error) {
 		if err != nil {
 			return f, err
 		}
-		f.Members = append(f.Members, keptMember{
+		f.Members = append(f.Members, savedMember{
 			Name: e.Name, Addr: netip.AddrPortFrom(e.Addr, e.Port), Meta: m,
-			Alive: e.alive, Over: e.over, Pruned: e.pruned, Since: e.Since,
+			Alive: e.alive, Over: e.endedRun, Pruned: e.pruned, Since: e.Since,
 		})
 	}
 	return f, nil

@@ -11,51 +11,53 @@ import (
 )
 
 const (
-	// doubtTime is how long a member that is doubted has to answer, with suspicion_mult as it is by default. One that merely
-	// restarts is back by then.
-	doubtTime = 1100 * time.Millisecond
-	// leastDoubt is what is left of that for one that was known to be silent before.
-	leastDoubt = 400 * time.Millisecond
-	// doubtPause is the time between two pings to it.
-	doubtPause = 150 * time.Millisecond
-	// witnessTime is how much longer this agent waits if no witness has said anything by then.
-	witnessTime = time.Second
-	// vigil is how long a member is looked after that does answer: one that is stopping gives up its connections before it ends.
-	vigil = 10 * time.Second
-	// witnesses is how many others are asked whether they reach it.
+	// suspicionTimeout is how long a suspect has to answer with the default suspicion_mult. An agent that only restarts
+	// is back by then.
+	suspicionTimeout = 1100 * time.Millisecond
+	// minSuspicionTimeout is the least time that a suspect gets, even if it was silent before.
+	minSuspicionTimeout = 400 * time.Millisecond
+	// suspectPingInterval is the time between two pings to a suspect.
+	suspectPingInterval = 150 * time.Millisecond
+	// witnessTimeout is how much longer this agent waits if no witness has answered by then.
+	witnessTimeout = time.Second
+	// suspectWatchTime is how long a suspect that answers is still watched. An agent that shuts down closes its
+	// connections before it exits.
+	suspectWatchTime = 10 * time.Second
+	// witnesses is how many other members are asked to ping a suspect.
 	witnesses = 3
 )
 
-// doubt is a member that this agent is trying to reach.
-type doubt struct {
-	reached chan struct{} // by this agent, or by a witness
-	denied  chan struct{} // a witness does not reach it either
+// suspicion holds the results of the attempts to reach a suspect.
+type suspicion struct {
+	reached     chan struct{} // this agent or a witness reached it
+	unreachable chan struct{} // a witness failed to reach it
 }
 
-// Doubt has this agent find out at once whether a member lives, because something else than gossip says that it may have died:
-// a connection that it held was lost, silent is for how long it had not answered there. Probes come round to each member much later.
-func (p *Pool) Doubt(name string, silent time.Duration) { p.doubt(name, silent, vigil) }
+// Suspect checks immediately whether a member is alive. Call it when something other than gossip suggests a failure,
+// such as a lost connection. silent is how long the member has not answered there. memberlist's probes would notice
+// much later.
+func (p *Pool) Doubt(name string, silent time.Duration) { p.suspect(name, silent, suspectWatchTime) }
 
-// doubt is Doubt. A member that answers is looked after for a while more.
-func (p *Pool) doubt(name string, silent, after time.Duration) {
-	m, _, known := p.book.find(name)
+// suspect checks a member in the background. If the member answers, it is checked repeatedly for the duration of watch.
+func (p *Pool) suspect(name string, silent, after time.Duration) {
+	m, _, known := p.members.find(name)
 	if !known || m.Status != Alive || m.Remembered || name == p.cfg.Name {
 		return
 	}
-	d := &doubt{reached: make(chan struct{}, 1), denied: make(chan struct{}, 1)}
+	d := &suspicion{reached: make(chan struct{}, 1), unreachable: make(chan struct{}, 1)}
 	id := rand.Uint64()
 	p.doubtsMu.Lock()
 	defer p.doubtsMu.Unlock()
-	if p.doubted[name] == m.Run { // to tell of its last death may take until after the next one
+	if p.doubted[name] == m.Run { // compare runs: announcing its last failure can take until after the next one
 		return
 	}
 	if !p.launch(func() {
-		for end := time.Now().Add(after); p.lives(m); silent = 0 {
-			if p.examine(d, id, m, max(p.doubtTime()-silent, leastDoubt)) {
-				p.condemn(m)
+		for end := time.Now().Add(after); p.sameRunAlive(m); silent = 0 {
+			if p.examine(d, id, m, max(p.timeout()-silent, minSuspicionTimeout)) {
+				p.declareDead(m)
 				break
 			}
-			if time.Now().After(end) || wait.Sleep(p.ctx, roundPause) != nil {
+			if time.Now().After(end) || wait.Sleep(p.ctx, watchInterval) != nil {
 				break
 			}
 		}
@@ -71,74 +73,75 @@ func (p *Pool) doubt(name string, silent, after time.Duration) {
 	p.doubted[name], p.doubts[id] = m.Run, d
 }
 
-// examine pings a member until it answers, or until the time is over. It reports whether the member has failed: this agent
-// must not have lost the way to it, or to everybody, so if there are others one of them has to confirm it.
-func (p *Pool) examine(d *doubt, id uint64, m Member, within time.Duration) (failed bool) {
+// examine pings a member until it answers or the timeout passes, and reports whether it has failed. This agent may be
+// the one that is cut off, so a witness must confirm the failure, if there are any.
+func (p *Pool) examine(d *suspicion, id uint64, m Member, within time.Duration) (failed bool) {
 	select {
-	case <-d.reached: // an answer to an earlier question
+	case <-d.reached: // discard the answer to an earlier request
 	default:
 	}
 	over := time.NewTimer(within)
 	defer over.Stop()
-	again := time.NewTicker(doubtPause)
+	again := time.NewTicker(suspectPingInterval)
 	defer again.Stop()
 	asked, confirmed, due := -1, false, false
 	for !due || !confirmed && asked != 0 {
 		p.launch(func() {
-			if p.reaches(m) {
-				notify(d.reached)
+			if p.ping(m) {
+				signal(d.reached)
 			}
 		})
-		p.call(id, m)
+		p.askDirectly(id, m)
 		select {
 		case <-p.ctx.Done():
 			return false
 		case <-d.reached:
 			return false
-		case <-d.denied:
+		case <-d.unreachable:
 			confirmed = true
 		case <-over.C:
 			if due {
-				return false // nobody says anything: this agent may be the one that is cut off
+				return false // no witness answers, so this agent may be cut off
 			}
 			due = true
-			over.Reset(witnessTime)
+			over.Reset(witnessTimeout)
 		case <-again.C:
 		}
-		if asked < 0 { // the first ping got no answer
-			asked = p.callWitnesses(id, m)
+		if asked < 0 { // the first ping was not answered
+			asked = p.askWitnesses(id, m)
 		}
 	}
 	return true
 }
 
-// doubtTime is longer where operators let suspects defend themselves for longer.
-func (p *Pool) doubtTime() time.Duration {
-	usual := LANTiming()
+// timeout is suspicionTimeout, scaled up if suspicion_mult is above its default.
+func (p *Pool) timeout() time.Duration {
+	defaults := LANTiming()
 	if p.cfg.WAN {
-		usual = WANTiming()
+		defaults = WANTiming()
 	}
-	return doubtTime * time.Duration(max(p.cfg.Timing.SuspicionMult, usual.SuspicionMult)) / time.Duration(usual.SuspicionMult)
+	return suspicionTimeout * time.Duration(max(p.cfg.Timing.SuspicionMult, defaults.SuspicionMult)) / time.Duration(defaults.SuspicionMult)
 }
 
-// lives reports whether a member is still in the run that was doubted, and alive as far as is known.
-func (p *Pool) lives(m Member) bool {
-	now, _, known := p.book.find(m.Name)
+// sameRunAlive reports whether a member is still considered alive, and has not restarted.
+func (p *Pool) sameRunAlive(m Member) bool {
+	now, _, known := p.members.find(m.Name)
 	return known && now.Status == Alive && now.Run == m.Run
 }
 
-// call asks a member whether it lives. Unlike that to a ping, the answer counts however late it comes.
-func (p *Pool) call(id uint64, m Member) {
-	if list := p.running(); list != nil && m.Level >= ableLevel {
-		q := question{ID: id, From: p.cfg.Name, At: p.at, Name: m.Name}
-		_ = list.SendBestEffort(node(m), q.encode()) // no answer will come, which is what counts
+// askDirectly sends a ping request to the suspect itself. Unlike the ack of a ping, the reply counts however late it
+// arrives.
+func (p *Pool) askDirectly(id uint64, m Member) {
+	if list := p.running(); list != nil && m.Level >= pingRequestLevel {
+		q := pingRequest{ID: id, From: p.cfg.Name, At: p.addr, Name: m.Name}
+		_ = list.SendBestEffort(toNode(m), q.encode()) // a failure shows as a missing reply
 	}
 }
 
-// answers reports whether a member answers a ping soon.
-func (p *Pool) answers(m Member, within time.Duration) bool {
+// pingWithin reports whether a member answers a ping within the timeout.
+func (p *Pool) pingWithin(m Member, within time.Duration) bool {
 	reached := make(chan bool, 1)
-	p.launch(func() { reached <- p.reaches(m) })
+	p.launch(func() { reached <- p.ping(m) })
 	late := time.NewTimer(within)
 	defer late.Stop()
 	select {
@@ -150,8 +153,8 @@ func (p *Pool) answers(m Member, within time.Duration) bool {
 	return false
 }
 
-// reaches pings a member once.
-func (p *Pool) reaches(m Member) bool {
+// ping pings a member once and reports whether it answered.
+func (p *Pool) ping(m Member) bool {
 	list := p.running()
 	if list == nil {
 		return false
@@ -160,80 +163,80 @@ func (p *Pool) reaches(m Member) bool {
 	return err == nil
 }
 
-// callWitnesses asks some others whether they reach a member, servers first, and returns how many.
-func (p *Pool) callWitnesses(id uint64, m Member) (asked int) {
+// askWitnesses asks some members, servers first, to ping a suspect. It returns how many it asked.
+func (p *Pool) askWitnesses(id uint64, m Member) (asked int) {
 	list := p.running()
 	if list == nil {
 		return 0
 	}
-	q := question{ID: id, From: p.cfg.Name, At: p.at, Name: m.Name}
-	for _, w := range p.book.able(m.Name) {
+	q := pingRequest{ID: id, From: p.cfg.Name, At: p.addr, Name: m.Name}
+	for _, w := range p.members.witnesses(m.Name) {
 		if asked == witnesses {
 			break
 		}
-		if list.SendBestEffort(node(w), q.encode()) == nil {
+		if list.SendBestEffort(toNode(w), q.encode()) == nil {
 			asked++
 		}
 	}
 	return asked
 }
 
-// testify answers a question of another agent.
-func (p *Pool) testify(q question) {
-	m, _, known := p.book.find(q.Name)
-	reached := q.Name == p.cfg.Name || known && p.reaches(m)
+// servePingRequest pings a member for another agent and sends back the result.
+func (p *Pool) servePingRequest(q pingRequest) {
+	m, _, known := p.members.find(q.Name)
+	reached := q.Name == p.cfg.Name || known && p.ping(m)
 	list := p.running()
 	if list == nil {
 		return
 	}
 	asker := Member{Name: q.From, Addr: q.At.Addr(), Port: q.At.Port()}
-	if err := list.SendBestEffort(node(asker), testimony{ID: q.ID, Reached: reached}.encode()); err != nil {
-		p.report.seldom("testimony", slog.LevelDebug, "cannot check whether a member answers", "member", q.From, "error", err)
+	if err := list.SendBestEffort(toNode(asker), pingResult{ID: q.ID, Reached: reached}.encode()); err != nil {
+		p.log.throttled("ping result", slog.LevelDebug, "cannot send the result of a ping", "member", q.From, "error", err)
 	}
 }
 
-// hearTestimony passes on what a witness says.
-func (p *Pool) hearTestimony(t testimony) {
+// handlePingResult passes a result to the suspicion that asked for it.
+func (p *Pool) handlePingResult(t pingResult) {
 	p.doubtsMu.Lock()
 	d := p.doubts[t.ID]
 	p.doubtsMu.Unlock()
 	switch {
-	case d == nil: // too late
+	case d == nil: // the suspicion has ended
 	case t.Reached:
-		notify(d.reached)
+		signal(d.reached)
 	default:
-		notify(d.denied)
+		signal(d.unreachable)
 	}
 }
 
-// condemn has all agents, those of older versions too, take a member for dead. memberlist takes no such word from others, but
-// it does from the member itself. One that lives hears of it and objects, as it would to a suspicion.
-func (p *Pool) condemn(m Member) {
-	told, known := p.book.told(m.Name)
-	if !known || told.Run != m.Run || !p.lives(m) {
-		return // it started again meanwhile, or others were faster: to them it would seem alive for a moment
+// declareDead makes all agents, including older releases, consider a member dead. memberlist accepts that only from the
+// member itself, so this agent leaves in its name. A live member refutes it, as it would a suspicion.
+func (p *Pool) declareDead(m Member) {
+	advertise, known := p.members.metaOf(m.Name)
+	if !known || advertise.Run != m.Run || !p.sameRunAlive(m) {
+		return // it restarted, or others declared it dead first and would see it alive for a moment
 	}
-	data, err := told.encode()
+	data, err := advertise.encode()
 	if err == nil {
-		err = p.leaveFor(m.Name, netip.AddrPortFrom(m.Addr, m.Port), deceased{&delegate{p}, data}, []string{p.at.String()})
+		err = p.leaveAs(m.Name, netip.AddrPortFrom(m.Addr, m.Port), deadMemberDelegate{&delegate{p}, data}, []string{p.addr.String()})
 	}
 	if err != nil && p.ctx.Err() == nil {
-		p.report.seldom("condemn", slog.LevelWarn, "a member does not answer, and others could not be told: they find out later", "member", m.Name, "error", err)
+		p.log.throttled("declare dead", slog.LevelWarn, "cannot announce the failure of a member; other agents will detect it later", "member", m.Name, "error", err)
 	}
 }
 
-// deceased tells of a member what it told itself.
-type deceased struct {
+// deadMemberDelegate returns the failed member's last metadata.
+type deadMemberDelegate struct {
 	*delegate
 	meta []byte
 }
 
 // NodeMeta implements memberlist.Delegate.
-func (d deceased) NodeMeta(int) []byte { return d.meta }
+func (d deadMemberDelegate) NodeMeta(int) []byte { return d.meta }
 
-func notify(c chan struct{}) {
+func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
-	default: // that is known already
+	default: // a signal is pending already
 	}
 }

@@ -5,20 +5,20 @@ import (
 	"net/netip"
 )
 
-// ableLevel is the level of the catalog's rules that the first version has which knows these messages. Others
-// would complain of them.
-const ableLevel = 3
+// pingRequestLevel is the catalog level of the first release that supports ping requests. Older agents would log them
+// as malformed.
+const pingRequestLevel = 3
 
-// question asks whether a member answers.
-type question struct {
-	ID   uint64 // the answer carries it
-	From string // the member that asks
+// pingRequest asks a member whether it can reach the member Name.
+type pingRequest struct {
+	ID   uint64 // repeated in the result
+	From string // the sender
 	At   netip.AddrPort
 	Name string
 }
 
-func (m question) encode() []byte {
-	e := encoder{kindQuestion}
+func (m pingRequest) encode() []byte {
+	e := encoder{kindPingRequest}
 	e.number(m.ID)
 	e.string(m.From)
 	e.address(m.At)
@@ -26,25 +26,25 @@ func (m question) encode() []byte {
 	return e
 }
 
-func decodeQuestion(d *decoder) (question, error) {
-	m := question{ID: d.number(math.MaxUint64), From: d.string(maxMemberName), At: d.address(), Name: d.string(maxMemberName)}
+func decodePingRequest(d *decoder) (pingRequest, error) {
+	m := pingRequest{ID: d.number(math.MaxUint64), From: d.string(maxMemberName), At: d.address(), Name: d.string(maxMemberName)}
 	return m, d.err
 }
 
-// testimony is the answer.
-type testimony struct {
+// pingResult is the reply to a pingRequest.
+type pingResult struct {
 	ID      uint64
 	Reached bool
 }
 
-func (m testimony) encode() []byte {
-	e := encoder{kindTestimony}
+func (m pingResult) encode() []byte {
+	e := encoder{kindPingResult}
 	e.number(m.ID)
-	e.number(asNumber(m.Reached))
+	e.number(boolToNumber(m.Reached))
 	return e
 }
 
-func decodeTestimony(d *decoder) (testimony, error) {
-	m := testimony{ID: d.number(math.MaxUint64), Reached: d.number(1) == 1}
+func decodePingResult(d *decoder) (pingResult, error) {
+	m := pingResult{ID: d.number(math.MaxUint64), Reached: d.number(1) == 1}
 	return m, d.err
 }

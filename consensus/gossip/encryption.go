@@ -6,26 +6,26 @@ import (
 	"strings"
 )
 
-// Encryption is how far an agent encrypts its gossip. A running cluster goes from one constant to the next, or back,
-// agent by agent: agents understand each other if theirs are the same or next to each other.
+// Encryption is the stage of an agent's gossip encryption. A running cluster moves one stage at a time, in either
+// direction, agent by agent. Agents in the same or in adjacent stages understand each other.
 type Encryption uint8
 
-// The steps.
+// The stages, in order.
 const (
-	EncryptionUnknown  Encryption = iota // the member runs a release that does not tell
+	EncryptionUnknown  Encryption = iota // the member's release does not report it
 	EncryptionOff                        // no key
-	EncryptionAccepted                   // has the key and sends plain text; understands both
-	EncryptionSent                       // sends encrypted text; understands both
-	EncryptionRequired                   // refuses plain text
+	EncryptionAccepted                   // has the key, sends plaintext, accepts both
+	EncryptionSent                       // sends ciphertext, accepts both
+	EncryptionRequired                   // refuses plaintext
 )
 
-// String names the step, "" if it is unknown.
+// String returns the name of the stage, or "" if it is unknown.
 func (e Encryption) String() string {
 	return [...]string{"", "off", "accepted", "sent", "required"}[e]
 }
 
-// errPlainChoice is a combination with which agents would refuse what each other send.
-var errPlainChoice = errors.New("an agent that sends plain text must accept it, too")
+// errSendPlainOnly refuses a combination in which agents would reject each other's messages.
+var errSendPlainOnly = errors.New("an agent that sends plain text must accept it, too")
 
 func (c *Config) encryption(hasKey bool) Encryption {
 	switch {
@@ -39,10 +39,10 @@ func (c *Config) encryption(hasKey bool) Encryption {
 	return EncryptionRequired
 }
 
-// Encryption tells how far this agent encrypts its gossip.
+// Encryption returns this agent's encryption stage.
 func (p *Pool) Encryption() Encryption { return p.cfg.encryption(p.keys != nil) }
 
-// Mismatch is why this agent and one that runs do not understand each other. "" is none.
+// Mismatch says why this agent and another running one cannot read each other's gossip. It is empty if they can.
 type Mismatch string
 
 // The mismatches.
@@ -54,8 +54,8 @@ const (
 	OtherKey     Mismatch = "the gossip keys differ"
 )
 
-// MismatchIn finds the mismatch in the text of an error, that of JoinError for example; memberlist has
-// nothing else for it. After "remote error" it is the text of the other side.
+// MismatchIn finds the mismatch in the text of a join error, such as that of JoinError. memberlist has no typed errors
+// for it, and the peer's error arrives as text after "remote error".
 func MismatchIn(text string) Mismatch {
 	_, remote, theirs := strings.Cut(text, "remote error: ")
 	if theirs {
@@ -78,16 +78,16 @@ func MismatchIn(text string) Mismatch {
 	return ""
 }
 
-// mismatched takes note of why a failed member is not understood.
-func (b *book) mismatched(name string, why Mismatch) {
+// setMismatch records why gossip with a failed member does not work.
+func (b *memberTable) setMismatch(name string, why Mismatch) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e := b.members[name]
+	e := b.byName[name]
 	if e == nil || e.Status != Failed || e.Mismatch == why {
 		return
 	}
 	if e.Mismatch = why; why != "" {
-		b.report.seldom("mismatch", slog.LevelWarn, "member runs, but gossip with it fails", "member", name, "reason", string(why))
+		b.log.throttled("mismatch", slog.LevelWarn, "member runs, but gossip with it fails", "member", name, "reason", string(why))
 	}
-	b.touch()
+	b.markChanged()
 }

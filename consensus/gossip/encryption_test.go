@@ -9,34 +9,34 @@ import (
 	"muster/metrics"
 )
 
-func accepting(c *Config) { c.AcceptPlain = true }
-func sending(c *Config)   { c.AcceptPlain, c.SendPlain = true, true }
+func acceptPlain(c *Config) { c.AcceptPlain = true }
+func sendPlain(c *Config)   { c.AcceptPlain, c.SendPlain = true, true }
 
-// steps are the configurations of a change from plain to encrypted gossip, in order.
-var steps = []struct {
+// stages are the configurations of a migration from plaintext to encrypted gossip, in order.
+var stages = []struct {
 	is     Encryption
 	change []func(*Config)
 }{
 	{EncryptionOff, nil},
-	{EncryptionAccepted, []func(*Config){keyed(key1), sending}},
-	{EncryptionSent, []func(*Config){keyed(key1), accepting}},
-	{EncryptionRequired, []func(*Config){keyed(key1)}},
+	{EncryptionAccepted, []func(*Config){withKeys(key1), sendPlain}},
+	{EncryptionSent, []func(*Config){withKeys(key1), acceptPlain}},
+	{EncryptionRequired, []func(*Config){withKeys(key1)}},
 }
 
-// Agents in the same step, or one apart, exchange everything by packet and by stream, and refuse nothing.
-func TestNeighbouringStepsUnderstandEachOther(t *testing.T) {
-	for i := range steps {
+// Agents in the same or in adjacent stages exchange packets and streams, and refuse nothing.
+func TestAdjacentEncryptionStages(t *testing.T) {
+	for i := range stages {
 		for _, j := range []int{i, i + 1} {
-			if j == len(steps) {
+			if j == len(stages) {
 				continue
 			}
-			x, y := steps[i], steps[j]
+			x, y := stages[i], stages[j]
 			t.Run(x.is.String()+" and "+y.is.String(), func(t *testing.T) {
 				t.Parallel()
 				reg := metrics.New(metrics.Build{})
 				counted := func(c *Config) { c.Metrics = reg.Gossip.LAN }
 				pools := form(t, agent("x", append(x.change, counted)...), agent("y", append(y.change, counted)...), agent("z", append(x.change, counted)...))
-				for _, p := range pools { // news go by packet, later than the exchange of a join
+				for _, p := range pools { // tags set after the join travel in packets
 					if err := p.SetTags(map[string]string{"news": "of " + p.cfg.Name}); err != nil {
 						t.Fatal(err)
 					}
@@ -48,7 +48,7 @@ func TestNeighbouringStepsUnderstandEachOther(t *testing.T) {
 					})
 				}
 				for _, reason := range []string{"key", "malformed"} {
-					if n := value(t, reg, "muster_gossip_refused_total", reason); n != 0 {
+					if n := metricValue(t, reg, "muster_gossip_refused_total", reason); n != 0 {
 						t.Errorf("%v messages were refused: %s", n, reason)
 					}
 				}
@@ -57,20 +57,20 @@ func TestNeighbouringStepsUnderstandEachOther(t *testing.T) {
 	}
 }
 
-// A member that runs and fails only because of the keys is told from one that is dead.
+// A member that fails only because of its encryption settings is told apart from a dead one.
 func TestMismatches(t *testing.T) {
-	other := []func(*Config){keyed(key2)}
+	other := []func(*Config){withKeys(key2)}
 	for _, tc := range []struct {
 		name   string
 		x, y   []func(*Config)
-		ofX    Mismatch // what y says of x
+		ofX    Mismatch // what y reports about x
 		ofY    Mismatch
 		reason string
 	}{
-		{name: "off and sent", x: steps[0].change, y: steps[2].change, ofX: NoKeyThere, ofY: NoKeyHere},
-		{name: "off and required", x: steps[0].change, y: steps[3].change, ofX: PlainSent, ofY: NoKeyHere},
-		{name: "accepted and required", x: steps[1].change, y: steps[3].change, ofX: PlainSent, ofY: PlainRefused},
-		{name: "two keys", x: other, y: steps[3].change, ofX: OtherKey, ofY: OtherKey},
+		{name: "off and sent", x: stages[0].change, y: stages[2].change, ofX: NoKeyThere, ofY: NoKeyHere},
+		{name: "off and required", x: stages[0].change, y: stages[3].change, ofX: PlainSent, ofY: NoKeyHere},
+		{name: "accepted and required", x: stages[1].change, y: stages[3].change, ofX: PlainSent, ofY: PlainRefused},
+		{name: "two keys", x: other, y: stages[3].change, ofX: OtherKey, ofY: OtherKey},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -81,8 +81,8 @@ func TestMismatches(t *testing.T) {
 				want        Mismatch
 			}{{x, y, "y", tc.ofY}, {y, x, "x", tc.ofX}} {
 				// They knew each other before the keys were changed.
-				p.pool.book.heard(p.name, p.other.at, p.other.current())
-				p.pool.book.gone(p.name)
+				p.pool.members.markAlive(p.name, p.other.addr, p.other.selfMeta())
+				p.pool.members.markDead(p.name)
 				await(t, p.pool, p.name+": "+string(p.want), func(m map[string]Member) bool { return m[p.name].Mismatch == p.want })
 			}
 			stop(t, x)
@@ -91,12 +91,12 @@ func TestMismatches(t *testing.T) {
 	}
 }
 
-// While gossip may be plain text, no key is sent in it and no key is changed: everybody could read and ask.
+// While plaintext is accepted, keys are neither sent nor changed, because anybody could read or send the messages.
 func TestKeysWhilePlainTextIsAccepted(t *testing.T) {
-	pools := form(t, agent("a", keyed(key1), sending), agent("b", keyed(key1), sending), agent("odd", keyed(key2), sending), agent("none"))
+	pools := form(t, agent("a", withKeys(key1), sendPlain), agent("b", withKeys(key1), sendPlain), agent("odd", withKeys(key2), sendPlain), agent("none"))
 	report, err := pools[0].ListKeys(within(t, patience))
 	want := KeyReport{
-		Members: 4, Replies: 4, Keys: map[string]int{text(key1): 2}, Primary: map[string]int{text(key1): 2},
+		Members: 4, Replies: 4, Keys: map[string]int{base64Key(key1): 2}, Primary: map[string]int{base64Key(key1): 2},
 		Errors: map[string]string{"odd": string(OtherKey), "none": ErrNotEncrypted.Error()},
 	}
 	if err == nil || !reflect.DeepEqual(report, want) {
@@ -111,12 +111,12 @@ func TestKeysWhilePlainTextIsAccepted(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	for op := keyInstall; op <= keySpare; op++ {
-		if r := pools[1].operate(keyRequest{Op: op, Key: key3}); r.Err != ErrPlainAccepted.Error() {
+	for op := keyInstall; op <= keyNotPrimary; op++ {
+		if r := pools[1].apply(keyRequest{Op: op, Key: key3}); r.Err != ErrPlainAccepted.Error() {
 			t.Errorf("%s, asked by another: %q", op, r.Err)
 		}
 	}
-	r := pools[1].operate(keyRequest{Op: keyList})
+	r := pools[1].apply(keyRequest{Op: keyList})
 	r.hideKeys()
 	if strings.Contains(string(r.encode()), string(key1)) {
 		t.Error("a reply in plain text holds the key")

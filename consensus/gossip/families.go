@@ -8,11 +8,13 @@ import (
 	"syscall"
 )
 
-// TagFurther is the tag with an agent's address of the other family, for members that have no way to the one it tells.
-const TagFurther = "further"
+// TagAltAddr is the tag that holds an agent's address of the other IP family. Members use it when they have no route to
+// the advertised address.
+const TagAltAddr = "further"
 
-// NoWay reports whether an error says that this host has no way to an address at all, as one without IPv6 has to none of it.
-func NoWay(err error) bool {
+// IsNoRoute reports whether an error means that this host cannot reach an address at all, for example because it has no
+// IPv6.
+func IsNoRoute(err error) bool {
 	_, family := errors.AsType[*net.AddrError](err)
 	return family || errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT)
 }
@@ -24,15 +26,15 @@ type guide interface {
 	member(netip.AddrPort) bool    // whether one gossips at an address
 }
 
-// families are the addresses of members.
-type families struct {
-	further map[netip.Addr]netip.Addr // by those that they tell
-	both    []netip.AddrPort          // others that are alive and have one
-	all     map[netip.AddrPort]bool
-	changed <-chan struct{} // closed when this may be outdated
+// addressIndex is a snapshot of the members' addresses.
+type addressIndex struct {
+	alternate map[netip.Addr]netip.Addr // by advertised address
+	dualStack []netip.AddrPort          // other live members that have both families
+	all       map[netip.AddrPort]bool
+	changed   <-chan struct{} // closed when the snapshot may be outdated
 }
 
-func (p *Pool) addresses() *families {
+func (p *Pool) addresses() *addressIndex {
 	f := p.families.Load()
 	if f != nil {
 		select {
@@ -41,28 +43,28 @@ func (p *Pool) addresses() *families {
 			return f
 		}
 	}
-	f = &families{further: map[netip.Addr]netip.Addr{}, all: map[netip.AddrPort]bool{}, changed: p.book.changes()}
-	for _, m := range p.book.list(false) {
-		further, err := netip.ParseAddr(m.Tags[TagFurther])
+	f = &addressIndex{alternate: map[netip.Addr]netip.Addr{}, all: map[netip.AddrPort]bool{}, changed: p.members.changes()}
+	for _, m := range p.members.list(false) {
+		alt, err := netip.ParseAddr(m.Tags[TagAltAddr])
 		at := netip.AddrPortFrom(m.Addr, m.Port)
 		f.all[at] = true
 		if err != nil {
 			continue
 		}
-		f.further[m.Addr] = further
+		f.alternate[m.Addr] = alt
 		if m.Status == Alive && m.Name != p.cfg.Name {
-			f.both = append(f.both, at)
+			f.dualStack = append(f.dualStack, at)
 		}
 	}
 	p.families.Store(f)
 	return f
 }
 
-// Further returns the address of the other family at which the agent at an address is reached as well, or an invalid one.
-func (p *Pool) Further(a netip.Addr) netip.Addr { return p.addresses().further[a.Unmap()] }
+// AltAddr returns the address of the other IP family for the agent at a. The result is invalid if there is none.
+func (p *Pool) Further(a netip.Addr) netip.Addr { return p.addresses().alternate[a.Unmap()] }
 
 func (p *Pool) relay() netip.AddrPort {
-	both := p.addresses().both
+	both := p.addresses().dualStack
 	if len(both) == 0 {
 		return netip.AddrPort{}
 	}
@@ -71,13 +73,14 @@ func (p *Pool) relay() netip.AddrPort {
 
 func (p *Pool) member(at netip.AddrPort) bool { return p.addresses().all[at] }
 
-// ask has the sockets follow a guide.
+// useAddresses lets the sockets use alternate addresses and relays.
 func (s *Sockets) ask(g guide) { s.guide.Store(&g) }
 
-// furtherOf is where to try again what failed with err, or invalid.
-func (s *Sockets) furtherOf(to netip.AddrPort, err error) netip.AddrPort {
+// fallbackAddr returns where to retry an attempt that failed with err. The result is invalid if there is no such
+// address.
+func (s *Sockets) fallbackAddr(to netip.AddrPort, err error) netip.AddrPort {
 	g := s.guide.Load()
-	if err == nil || g == nil || !NoWay(err) {
+	if err == nil || g == nil || !IsNoRoute(err) {
 		return netip.AddrPort{}
 	}
 	if a := (*g).Further(to.Addr()); a.IsValid() {
@@ -86,47 +89,47 @@ func (s *Sockets) furtherOf(to netip.AddrPort, err error) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// sender is the socket that packets to an address leave from. One that is bound to an IPv4 address cannot send to an IPv6
-// one, nor the other way round. Hosts that move from one to the other have both for a while, but tell one, so such packets
-// leave from a socket of their own. Nobody answers to it: who probes says where the answer is to go.
-func (s *Sockets) sender(to netip.Addr) *net.UDPConn {
+// socketFor returns the socket that sends packets to an address. A socket bound to one IP family cannot send to the
+// other. During a migration hosts have both families but advertise one, so such packets leave from a second socket. It
+// receives nothing, because a probe names its reply address.
+func (s *Sockets) socketFor(to netip.Addr) *net.UDPConn {
 	bound := s.Addr().Addr()
 	if bound.IsUnspecified() || bound.Is4() == to.Unmap().Is4() {
 		return s.udp
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.other == nil && s.ctx.Err() == nil {
+	if s.otherUDP == nil && s.ctx.Err() == nil {
 		network := "udp6"
 		if to.Unmap().Is4() {
 			network = "udp4"
 		}
 		if c, err := net.ListenUDP(network, nil); err == nil {
-			s.other = c
+			s.otherUDP = c
 		}
 	}
-	if s.other == nil {
-		return s.udp // which says what is wrong
+	if s.otherUDP == nil {
+		return s.udp // sending on it returns the error
 	}
-	return s.other
+	return s.otherUDP
 }
 
-// OnLink remembers the zone of a link-local address, for connections to it without one.
-func (s *Sockets) OnLink(a netip.Addr) {
+// SetZone remembers the zone of a link-local address, for later connections that name no zone.
+func (s *Sockets) SetZone(a netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.links[a.WithZone("")] = a.Zone()
+	s.zones[a.WithZone("")] = a.Zone()
 }
 
-// zoned adds the zone to an address that OnLink was told of.
-func (s *Sockets) zoned(addr string) string {
+// withZone adds the zone that SetZone stored.
+func (s *Sockets) withZone(addr string) string {
 	at, err := netip.ParseAddrPort(addr)
 	if err != nil {
 		return addr
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if zone := s.links[at.Addr()]; zone != "" {
+	if zone := s.zones[at.Addr()]; zone != "" {
 		return netip.AddrPortFrom(at.Addr().WithZone(zone), at.Port()).String()
 	}
 	return addr

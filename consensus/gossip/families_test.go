@@ -20,27 +20,26 @@ func skipWithoutIPv6(t *testing.T) {
 	_ = l.Close()
 }
 
-// everywhere has an agent listen on all addresses, and tell one of them.
-func everywhere(told string) func(*Config) {
+// wildcard makes an agent listen on all addresses and advertise one.
+func wildcard(advertise string) func(*Config) {
 	return func(c *Config) {
-		c.Bind, c.Advertise, c.Dev = netip.MustParseAddrPort("[::]:0"), netip.AddrPortFrom(netip.MustParseAddr(told), 0), true
+		c.Bind, c.Advertise, c.Dev = netip.MustParseAddrPort("[::]:0"), netip.AddrPortFrom(netip.MustParseAddr(advertise), 0), true
 	}
 }
 
-// TestFamiliesTogether: agents that listen on all addresses watch one another whichever family each tells.
-func TestFamiliesTogether(t *testing.T) {
+// Agents that listen on all addresses form a pool, whichever IP family each advertises.
+func TestMixedIPFamilies(t *testing.T) {
 	skipWithoutIPv6(t)
-	form(t, agent("a", everywhere("127.0.0.1")), agent("b", everywhere("::1")), agent("c", everywhere("127.0.0.2")))
+	form(t, agent("a", wildcard("127.0.0.1")), agent("b", wildcard("::1")), agent("c", wildcard("127.0.0.2")))
 }
 
-// TestMoveToIPv6: agents that listen on one address each, of either family, watch one another by packets, and find nothing wrong
-// with the network.
+// Agents that each listen on one address of either family reach each other over UDP, and log no network fault.
 func TestMoveToIPv6(t *testing.T) {
 	skipWithoutIPv6(t)
-	var j journal
+	var j logBuffer
 	six := func(c *Config) { c.Bind = netip.MustParseAddrPort("[::1]:0") }
-	pools := form(t, agent("a", logging(&j)), agent("b", logging(&j), six), agent("c", logging(&j), six))
-	for _, p := range pools { // each has been probed by then, and told of itself
+	pools := form(t, agent("a", withLog(&j)), agent("b", withLog(&j), six), agent("c", withLog(&j), six))
+	for _, p := range pools { // sends packets between all members
 		if err := p.SetTags(map[string]string{"seen": "1"}); err != nil {
 			t.Error(err)
 		}
@@ -58,7 +57,7 @@ func TestMoveToIPv6(t *testing.T) {
 			if other == p {
 				continue
 			}
-			if _, err := p.running().Ping(other.cfg.Name, other.net.(*Sockets).tcp.Addr()); err != nil {
+			if _, err := p.running().Ping(other.cfg.Name, other.transport.(*Sockets).tcp.Addr()); err != nil {
 				t.Errorf("%s does not reach %s: %v", p.cfg.Name, other.cfg.Name, err)
 			}
 		}
@@ -68,10 +67,10 @@ func TestMoveToIPv6(t *testing.T) {
 	}
 }
 
-// TestJoinItself: an agent that listens on all addresses is nobody to join, by whichever it is named.
+// An agent that listens on all addresses does not join itself at any of them.
 func TestJoinItself(t *testing.T) {
 	skipWithoutIPv6(t)
-	a := start(t, agent("a", everywhere("127.0.0.1")))
+	a := start(t, agent("a", wildcard("127.0.0.1")))
 	for _, host := range []string{"::1", "127.0.0.1", "::1%lo"} {
 		if n, err := a.Join(t.Context(), []string{net.JoinHostPort(host, portOf(a))}); n != 0 || !errors.Is(err, ErrOnlySelf) {
 			t.Errorf("%s: %d answered, %v", host, n, err)
@@ -79,25 +78,25 @@ func TestJoinItself(t *testing.T) {
 	}
 }
 
-// TestJoinOverALink: an address to join may need a zone. That of the loopback has one, too, though it needs none.
-func TestJoinOverALink(t *testing.T) {
+// A join address may have a zone. The loopback address accepts one, although it needs none.
+func TestJoinWithZone(t *testing.T) {
 	skipWithoutIPv6(t)
 	if _, err := net.InterfaceByName("lo"); err != nil {
 		t.Skip(err)
 	}
 	b := start(t, agent("b", func(c *Config) { c.Bind = netip.MustParseAddrPort("[::1]:0") }))
-	a := start(t, agent("a", everywhere("::1")))
+	a := start(t, agent("a", wildcard("::1")))
 	if n, err := a.Join(t.Context(), []string{"[::1%lo]:" + portOf(b)}); n != 1 || err != nil {
 		t.Errorf("%d answered, %v", n, err)
 	}
 }
 
-// TestFurtherAddress: where there is no way to the address that a member tells, its other one is tried.
-func TestFurtherAddress(t *testing.T) {
-	further := func(c *Config) {
-		c.Bind, c.Tags = netip.MustParseAddrPort("127.0.0.2:0"), map[string]string{TagFurther: "::1"}
+// If there is no route to a member's advertised address, its alternate address is tried.
+func TestFallbackAddr(t *testing.T) {
+	alt := func(c *Config) {
+		c.Bind, c.Tags = netip.MustParseAddrPort("127.0.0.2:0"), map[string]string{TagAltAddr: "::1"}
 	}
-	a := form(t, agent("a"), agent("b", further))[0]
+	a := form(t, agent("a"), agent("b", alt))[0]
 	for _, c := range []struct {
 		to   string
 		err  error
@@ -109,39 +108,39 @@ func TestFurtherAddress(t *testing.T) {
 		{"127.0.0.2:8301", nil, ""},
 		{"127.0.0.1:8301", syscall.ENETUNREACH, ""},
 	} {
-		got := a.net.(*Sockets).furtherOf(netip.MustParseAddrPort(c.to), c.err)
+		got := a.transport.(*Sockets).fallbackAddr(netip.MustParseAddrPort(c.to), c.err)
 		if text := got.String(); got.IsValid() != (c.want != "") || got.IsValid() && text != c.want {
 			t.Errorf("%s after %v: %s, want %q", c.to, c.err, text, c.want)
 		}
 	}
 }
 
-// TestRelay: a packet that is for another member is passed on, and none that is for anybody else.
+// A relay forwards packets only to members.
 func TestRelay(t *testing.T) {
 	skipWithoutIPv6(t)
-	var j journal
-	pools := form(t, agent("a"), agent("b", func(c *Config) { c.Tags = map[string]string{TagFurther: "::1"} }), agent("c", logging(&j)))
+	var j logBuffer
+	pools := form(t, agent("a"), agent("b", func(c *Config) { c.Tags = map[string]string{TagAltAddr: "::1"} }), agent("c", withLog(&j)))
 	a, c := pools[0], pools[2]
 	if by := a.relay(); by != pools[1].Addr() {
 		t.Fatalf("a relays by %v", by)
 	}
-	stranger, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	refuse, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stranger.Close()
+	defer refuse.Close()
 	pass := func(b []byte, from string) {
 		t.Helper()
-		if !pools[1].net.(*Sockets).pass(b, netip.MustParseAddr(from)) {
+		if !pools[1].transport.(*Sockets).forward(b, netip.MustParseAddr(from)) {
 			t.Fatal("it was taken for a packet of memberlist")
 		}
 	}
-	const odd, even = 200, 201 // no messages of memberlist
-	pass(relayed([]byte("to a stranger"), stranger.LocalAddr().(*net.UDPAddr).AddrPort()), "::1")
+	const odd, even = 200, 201 // not message types of memberlist
+	pass(wrapForRelay([]byte("to a stranger"), refuse.LocalAddr().(*net.UDPAddr).AddrPort()), "::1")
 	pass([]byte{relayMark, 1}, "::1")
-	pass(relayed(relayed([]byte{odd}, c.Addr()), c.Addr()), "::1")
-	pass(relayed([]byte{even}, c.Addr()), "127.0.0.9") // who has IPv4 can send it
-	pass(relayed([]byte{odd}, c.Addr()), "::1")
+	pass(wrapForRelay(wrapForRelay([]byte{odd}, c.Addr()), c.Addr()), "::1")
+	pass(wrapForRelay([]byte{even}, c.Addr()), "127.0.0.9") // an IPv4 sender needs no relay
+	pass(wrapForRelay([]byte{odd}, c.Addr()), "::1")
 	for deadline := time.Now().Add(patience); j.lines("(200)") == nil; <-time.After(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("nothing was passed on: ", j.lines(""))
@@ -150,23 +149,22 @@ func TestRelay(t *testing.T) {
 	if j.lines("(201)") != nil {
 		t.Error("a packet was passed on within one family")
 	}
-	if err := stranger.SetReadDeadline(time.Now().Add(10 * time.Millisecond)); err != nil { // what was passed on to it came before
+	if err := refuse.SetReadDeadline(time.Now().Add(10 * time.Millisecond)); err != nil { // a forwarded packet would have arrived before
 		t.Fatal(err)
 	}
-	if n, _, err := stranger.ReadFrom(make([]byte, 99)); err == nil {
+	if n, _, err := refuse.ReadFrom(make([]byte, 99)); err == nil {
 		t.Errorf("a stranger got %d bytes", n)
 	}
 }
 
-// TestTellAnother: an agent on all addresses starts again at once and tells another one. The others follow, though it answers
-// at both.
-func TestTellAnother(t *testing.T) {
+// An agent on all addresses restarts and advertises another one. The others switch to it, although it answers at both.
+func TestAdvertiseOtherFamily(t *testing.T) {
 	skipWithoutIPv6(t)
-	var j journal
-	at := func(told, further string) func(*Config) {
+	var j logBuffer
+	at := func(advertise, alt string) func(*Config) {
 		return func(c *Config) {
-			everywhere(told)(c)
-			c.Tags = map[string]string{TagFurther: further}
+			wildcard(advertise)(c)
+			c.Tags = map[string]string{TagAltAddr: alt}
 			c.Logger = slog.New(slog.NewTextHandler(&j, nil))
 		}
 	}

@@ -12,42 +12,42 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// fileVersion is the version of what members.json and keyring.json hold.
+// fileVersion is the format version of members.json and keyring.json.
 const fileVersion = 1
 
-// sealed is a file of ours: a body, its version, and the SHA-256 of the body as it stands there.
-type sealed struct {
+// envelope is the outer form of both files: a version, the SHA-256 of the body's exact bytes, and the body.
+type envelope struct {
 	Version int
 	Sum     string
 	Body    json.RawMessage
 }
 
-// writeFile replaces a file, readable by its owner alone.
+// writeFile atomically replaces a file. Only its owner can read it.
 func writeFile(path string, body any) error {
 	raw, err := json.Marshal(body)
 	if err != nil {
 		return err
 	}
 	sum := sha256.Sum256(raw)
-	data, err := json.Marshal(sealed{Version: fileVersion, Sum: hex.EncodeToString(sum[:]), Body: raw})
+	data, err := json.Marshal(envelope{Version: fileVersion, Sum: hex.EncodeToString(sum[:]), Body: raw})
 	if err != nil {
 		return err
 	}
 	return atomicfile.Replace(path, append(data, '\n'))
 }
 
-// readFile reads what writeFile wrote. The error of a missing file is fs.ErrNotExist; others do not name the file.
+// readFile reads what writeFile wrote. A missing file gives fs.ErrNotExist. Decoding errors do not name the file.
 func readFile(path string, body any) error {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	return unseal(data, body)
+	return decodeFile(data, body)
 }
 
-func unseal(data []byte, body any) error {
-	var s sealed
-	if err := strict(data, &s); err != nil {
+func decodeFile(data []byte, body any) error {
+	var s envelope
+	if err := decodeStrict(data, &s); err != nil {
 		return fmt.Errorf("damaged: %w", err)
 	}
 	if s.Version != fileVersion {
@@ -57,11 +57,11 @@ func unseal(data []byte, body any) error {
 	if hex.EncodeToString(sum[:]) != s.Sum {
 		return errors.New("damaged: the checksum does not match")
 	}
-	return strict(s.Body, body)
+	return decodeStrict(s.Body, body)
 }
 
-// strict decodes without dropping what this build does not know.
-func strict(data []byte, into any) error {
+// decodeStrict refuses unknown fields, so that a later write cannot drop them.
+func decodeStrict(data []byte, into any) error {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	return dec.Decode(into)

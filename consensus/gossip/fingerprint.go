@@ -6,25 +6,26 @@ import (
 	"crypto/sha256"
 )
 
-// fingerprintSize tells a fingerprint from a key, which has 16, 24 or 32 bytes.
+// fingerprintSize differs from the key sizes (16, 24 and 32 bytes), so that the two can be told apart.
 const fingerprintSize = 20
 
-// fingerprint stands for a key in a reply that goes in plain text.
+// fingerprint replaces a key in a reply that is sent in plaintext.
 func fingerprint(key []byte) []byte {
 	h := hmac.New(sha256.New, key)
 	h.Write([]byte("muster gossip key"))
 	return h.Sum(nil)[:fingerprintSize]
 }
 
-// hideKeys puts fingerprints in place of the keys of a reply.
+// hideKeys replaces the keys of a reply with their fingerprints.
 func (m *keyReply) hideKeys() {
 	for i, key := range m.Keys {
 		m.Keys[i] = fingerprint(key)
 	}
 }
 
-// showKeys puts keys back in place of their fingerprints. A key that is not among own becomes nil, and an error.
-func (m *keyReply) showKeys(own [][]byte) {
+// restoreKeys replaces fingerprints with the matching keys of own. An unknown one becomes nil and sets the reply's
+// error.
+func (m *keyReply) restoreKeys(own [][]byte) {
 	for i, shown := range m.Keys {
 		if len(shown) != fingerprintSize {
 			continue

@@ -6,22 +6,22 @@ import (
 	"muster/catalog/pkg/wait"
 )
 
-// hurry has news told at once that memberlist was just given.
-func (p *Pool) hurry() { notify(p.news) }
+// pushSoon makes pushLoop send the queued broadcasts without waiting for the gossip timer. It never blocks.
+func (p *Pool) pushSoon() { signal(p.push) }
 
-// haste pings a few members when a broadcast is queued. Pings carry broadcasts, so a change crosses the pool in a few
+// pushLoop pings a few members when a broadcast is queued. Pings carry broadcasts, so a change crosses the pool in a few
 // round trips instead of one gossip interval per hop. memberlist's own gossip reaches the members that this misses.
-func (p *Pool) haste() {
+func (p *Pool) pushLoop() {
 	for {
 		select {
 		case <-p.ctx.Done():
 			return
-		case <-p.news:
+		case <-p.push:
 		}
 		// With twice the usual fanout, one round misses about one member in 400.
-		targets, _ := p.book.some(2 * p.cfg.Timing.GossipNodes)
+		targets, _ := p.members.sample(2 * p.cfg.Timing.GossipNodes)
 		for _, m := range targets {
-			p.launch(func() { p.reaches(m) })
+			p.launch(func() { p.ping(m) })
 		}
 		if wait.Sleep(p.ctx, p.cfg.Timing.GossipInterval) != nil {
 			return
@@ -29,12 +29,12 @@ func (p *Pool) haste() {
 	}
 }
 
-// some returns up to n living members that were heard in this run, at random, and how many there are. It is others for large pools.
-func (b *book) some(n int) (chosen []Member, of int) {
+// sample returns up to n random members of alivePeers, and the number of all of them. It does not copy the whole table.
+func (b *memberTable) sample(n int) (chosen []Member, of int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	picked := make([]*entry, 0, n)
-	for _, e := range b.members {
+	for _, e := range b.byName {
 		if !e.alive || e.Remembered || e.Name == b.self {
 			continue
 		}

@@ -43,7 +43,7 @@ type inspector struct {
 	Transport
 	keys        *keyring // nil: no encryption
 	acceptPlain bool
-	log         *reporter
+	log         *asyncLog
 	metrics     *metrics.GossipPool
 	packets     chan *Packet
 	streams     chan net.Conn
@@ -85,10 +85,10 @@ func (in *inspector) refused(from net.Addr, err error) {
 	switch {
 	case errors.Is(err, errWrongKey):
 		in.metrics.Refused(metrics.RefusedKey)
-		in.log.seldom("key", slog.LevelWarn, "gossip refused: not encrypted with a key of this agent", "address", from.String())
+		in.log.throttled("key", slog.LevelWarn, "gossip refused: not encrypted with a key of this agent", "address", from.String())
 	case err != nil:
 		in.metrics.Refused(metrics.RefusedMalformed)
-		in.log.seldom("malformed", slog.LevelWarn, "gossip refused: not understood", "address", from.String(), "reason", err.Error())
+		in.log.throttled("malformed", slog.LevelWarn, "gossip refused: not understood", "address", from.String(), "reason", err.Error())
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// TestStrangersWithoutKey and TestNeighbouringStepsUnderstandEachOther check the inspector against real traffic.
+// TestWrongKeyIsRefused and TestAdjacentEncryptionStages check the inspector against real traffic.
 func TestInspectorClassifies(t *testing.T) {
 	ring, err := memberlist.NewKeyring(nil, key1)
 	if err != nil {

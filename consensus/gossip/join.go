@@ -17,47 +17,46 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// joinWidth is how many addresses are tried at a time.
-const joinWidth = 8
+// joinConcurrency is how many addresses are contacted at a time.
+const joinConcurrency = 8
 
-// ErrOnlySelf is in the error of a Join that was given no address but this agent's own.
+// ErrOnlySelf is wrapped by the error of a Join that was given only this agent's own addresses.
 var ErrOnlySelf = errors.New("every address is this agent's own")
 
-// errNobody is for lists that are looked up, and empty now.
-var errNobody = errors.New("gossip: join: no address is known")
+// errNoAddresses is returned when a dynamic list of addresses is empty.
+var errNoAddresses = errors.New("gossip: join: no address is known")
 
-// Join meets the agents at the given addresses, and through them all others of
-// their pool. An address is a host, host:port, an IPv4 address or an IPv6 one, which
-// needs brackets before a port; a name stands for all its addresses; without a port this pool's own is
-// meant. It returns how many answered, and an error, which joins those of the single
-// addresses, if none did. This agent's own address is passed over. An ErrNameTaken
-// is for the operator: somebody else has this agent's name, or its id.
+// Join contacts the agents at the given addresses and learns the members of their pool. It returns how many answered.
+// If none did, the error joins those of all addresses; ErrNameTaken among them needs the operator.
+//
+// An address is a host name or an IP address, with an optional port. IPv6 needs brackets before a port. The default
+// port is this pool's own. A name stands for all its addresses. This agent's own addresses are skipped.
 func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	list := p.running()
 	if list == nil {
 		return 0, errNotRunning
 	}
 	if len(addrs) == 0 {
-		return 0, errNobody
+		return 0, errNoAddresses
 	}
 	targets, errs := p.resolve(ctx, addrs)
-	targets = slices.DeleteFunc(targets, p.own)
+	targets = slices.DeleteFunc(targets, p.isOwnAddr)
 	if len(targets) == 0 && len(errs) == 0 {
 		return 0, fmt.Errorf("gossip: join: %w", ErrOnlySelf)
 	}
 	var mu sync.Mutex
 	met := 0
 	done := make(chan struct{})
-	gate := make(chan struct{}, joinWidth)
+	slots := make(chan struct{}, joinConcurrency)
 	var tries sync.WaitGroup
 	for _, t := range targets {
 		tries.Go(func() {
-			gate <- struct{}{}
-			defer func() { <-gate }()
+			slots <- struct{}{}
+			defer func() { <-slots }()
 			if ctx.Err() != nil {
 				return
 			}
-			err := p.contact(list, t)
+			err := p.syncWith(list, t)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -68,12 +67,12 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 		})
 	}
 	if !p.launch(func() { tries.Wait(); close(done) }) {
-		tries.Wait() // they fail at once
+		tries.Wait() // they fail immediately after Close
 		return 0, errNotRunning
 	}
 	select {
 	case <-done:
-	case <-ctx.Done(): // tries under way go on for their own time
+	case <-ctx.Done(): // running attempts continue until their own timeout
 	}
 	mu.Lock()
 	defer mu.Unlock()
@@ -86,16 +85,15 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	return 0, fmt.Errorf("gossip: join: %w", errors.Join(errs...))
 }
 
-// JoinForever joins whatever addrs gives at each try until somebody has answered.
-// It waits for interval between tries, gives up after limit of them (0: never) and
-// logs the first failure and then one every ten seconds. A name that is taken is
-// no reason to give up: its holder may be this host's former agent, just killed.
+// JoinForever calls Join with the current result of addrs until an agent answers. It waits interval between attempts
+// and gives up after limit attempts (0 means never). It logs the first failure, and then one every ten seconds. It also
+// retries after ErrNameTaken, because the holder may be this host's previous process.
 func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval time.Duration, limit int) error {
 	for try := 1; ; try++ {
 		n, err := p.Join(ctx, addrs())
-		p.joining.Store(&err)
+		p.joinErr.Store(&err)
 		if err == nil {
-			p.report.report(slog.LevelInfo, "joined", "answered", n, "tries", try)
+			p.log.log(slog.LevelInfo, "joined", "answered", n, "tries", try)
 			return nil
 		}
 		if ctx.Err() != nil || errors.Is(err, errNotRunning) {
@@ -106,16 +104,16 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 		}
 		level := slog.LevelWarn
 		switch {
-		case errors.Is(err, ErrOnlySelf): // the first of a cluster, for which nobody can be there
+		case errors.Is(err, ErrOnlySelf): // normal for the first agent of a cluster
 			level = slog.LevelDebug
-		case try == 1 && !errors.Is(err, ErrNameTaken): // agents that are started together miss one another at first
+		case try == 1 && !errors.Is(err, ErrNameTaken): // agents that start together miss each other at first
 			level = slog.LevelInfo
 		}
-		facts := []any{"try", try, "again_in", interval, "error", err}
+		attrs := []any{"try", try, "again_in", interval, "error", err}
 		if level == slog.LevelWarn && p.lostAll() {
-			facts = append(facts, "remedy", "if the others have new addresses: muster join ADDRESS, then correct retry_join, where a DNS name lasts longer")
+			attrs = append(attrs, "remedy", "if the others have new addresses: muster join ADDRESS, then correct retry_join, where a DNS name lasts longer")
 		}
-		p.report.seldom("join", level, "cannot join yet", facts...)
+		p.log.throttled("join", level, "cannot join yet", attrs...)
 		select {
 		case <-time.After(interval):
 		case <-ctx.Done():
@@ -126,25 +124,25 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 	}
 }
 
-// JoinError tells why JoinForever has met nobody yet; nil if it has, or has nothing to do.
+// JoinError returns why JoinForever has not joined yet. It is nil after a success, or if there is nobody to join.
 func (p *Pool) JoinError() error {
-	if err := p.joining.Load(); err != nil && !errors.Is(*err, ErrOnlySelf) {
+	if err := p.joinErr.Load(); err != nil && !errors.Is(*err, ErrOnlySelf) {
 		return *err
 	}
 	return nil
 }
 
-// contact exchanges all that is known with the agent at an address.
-func (p *Pool) contact(list *memberlist.Memberlist, at netip.AddrPort) error {
-	if s, ok := p.net.(interface{ OnLink(netip.Addr) }); ok && at.Addr().Zone() != "" { // memberlist knows no zones
-		s.OnLink(at.Addr())
+// syncWith exchanges the full member state with the agent at an address.
+func (p *Pool) syncWith(list *memberlist.Memberlist, at netip.AddrPort) error {
+	if s, ok := p.transport.(interface{ SetZone(netip.Addr) }); ok && at.Addr().Zone() != "" { // memberlist does not support zones
+		s.SetZone(at.Addr())
 		at = netip.AddrPortFrom(at.Addr().WithZone(""), at.Port())
 	}
 	_, err := list.Join([]string{at.String()})
 	if err == nil {
 		return nil
 	}
-	// memberlist makes a list of one and flattens it to text.
+	// memberlist wraps the error in a list of one and keeps only its text.
 	text := strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "1 error occurred: * ")
 	if strings.Contains(text, ErrNameTaken.Error()) {
 		return fmt.Errorf("%w: %s", ErrNameTaken, text)
@@ -152,10 +150,10 @@ func (p *Pool) contact(list *memberlist.Memberlist, at netip.AddrPort) error {
 	return errors.New(text)
 }
 
-// own tells of an address that is this agent's. One that listens on all addresses of its host would otherwise meet
-// itself at those that it does not tell, and look no further.
-func (p *Pool) own(a netip.AddrPort) bool {
-	if a == p.at || a == p.bound {
+// isOwnAddr reports whether an address is this agent's. An agent that listens on all addresses would otherwise join
+// itself at one that it does not advertise, and stop looking.
+func (p *Pool) isOwnAddr(a netip.AddrPort) bool {
+	if a == p.addr || a == p.bound {
 		return true
 	}
 	if a.Port() != p.bound.Port() || !p.bound.Addr().IsUnspecified() {
@@ -168,7 +166,7 @@ func (p *Pool) own(a netip.AddrPort) bool {
 	})
 }
 
-// resolve finds the addresses meant, each once, and the errors of those that have none.
+// resolve returns the distinct addresses for addrs, and an error for each entry that has none.
 func (p *Pool) resolve(ctx context.Context, addrs []string) (found []netip.AddrPort, errs []error) {
 	add := func(a netip.Addr, port uint16) {
 		if at := netip.AddrPortFrom(a.Unmap(), port); !slices.Contains(found, at) {
@@ -199,10 +197,10 @@ func (p *Pool) resolve(ctx context.Context, addrs []string) (found []netip.AddrP
 	return found, errs
 }
 
-// splitAddress takes host, host:port, an IPv6 address or [IPv6]:port apart.
+// splitAddress parses host, host:port, an IPv6 address or [IPv6]:port.
 func splitAddress(s string, defaultPort uint16) (string, uint16, error) {
 	s = strings.TrimSpace(s)
-	if at, err := netip.ParseAddrPort(s); err == nil && at.Port() > 0 { // "[fe80::1%eth0]:8301" has no zone "eth0]:8301"
+	if at, err := netip.ParseAddrPort(s); err == nil && at.Port() > 0 { // first, or "[fe80::1%eth0]:8301" would get the zone "eth0]:8301"
 		return at.Addr().String(), at.Port(), nil
 	}
 	if bare := strings.TrimSuffix(strings.TrimPrefix(s, "["), "]"); bare != "" {
@@ -227,14 +225,14 @@ func splitAddress(s string, defaultPort uint16) (string, uint16, error) {
 	return host, uint16(port), nil
 }
 
-// rejoinEnough is how many of the members known from before must answer: they know of the others.
+// rejoinEnough is how many saved members must answer. They know the others.
 const rejoinEnough = 3
 
-// rejoin looks for the members that were alive when this agent last ran.
+// rejoin contacts the members that were alive when this agent last ran.
 func (p *Pool) rejoin() {
 	list := p.running()
 	var known []netip.AddrPort
-	for _, m := range p.book.list(false) {
+	for _, m := range p.members.list(false) {
 		if m.Remembered {
 			known = append(known, netip.AddrPortFrom(m.Addr, m.Port))
 		}
@@ -244,7 +242,7 @@ func (p *Pool) rejoin() {
 	}
 	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
 	met := 0
-	for group := range slices.Chunk(known, joinWidth) {
+	for group := range slices.Chunk(known, joinConcurrency) {
 		ctx, cancel := context.WithTimeout(p.ctx, p.cfg.Timing.StreamTimeout)
 		var texts []string
 		for _, a := range group {
@@ -256,13 +254,13 @@ func (p *Pool) rejoin() {
 			break
 		}
 		if err != nil {
-			p.report.report(slog.LevelDebug, "members known from before do not answer", "error", err)
+			p.log.log(slog.LevelDebug, "saved members do not answer", "error", err)
 		}
 	}
-	p.report.report(slog.LevelInfo, "looked for members known from before", "known", len(known), "answered", met)
+	p.log.log(slog.LevelInfo, "contacted the saved members", "known", len(known), "answered", met)
 }
 
-// lostAll reports whether this agent knew others and meets none of them any more.
+// lostAll reports whether this agent knows other members and none of them is alive.
 func (p *Pool) lostAll() bool {
 	others := slices.DeleteFunc(p.Members(), func(m Member) bool { return m.ID == p.cfg.ID })
 	return len(others) > 0 && !slices.ContainsFunc(others, func(m Member) bool { return m.Status == Alive && !m.Remembered })

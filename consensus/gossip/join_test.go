@@ -25,7 +25,7 @@ func TestSplitAddress(t *testing.T) {
 	}
 }
 
-// A name stands for all its addresses; the dead ones among them, and this agent's own, do no harm.
+// A name stands for all its addresses. Dead addresses and this agent's own do not fail the join.
 func TestJoinNames(t *testing.T) {
 	dead, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -36,7 +36,7 @@ func TestJoinNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := start(t, agent("b"))
-	// Names have one port, so that the others listen where b does, on further addresses of this host.
+	// A name has one port, so the others listen on b's port, at other loopback addresses.
 	at := func(ip string) func(*Config) {
 		return func(c *Config) { c.Bind = netip.AddrPortFrom(netip.MustParseAddr(ip), b.Addr().Port()) }
 	}
@@ -70,8 +70,8 @@ func TestJoinNames(t *testing.T) {
 }
 
 func TestJoinForever(t *testing.T) {
-	var j journal
-	a, b := start(t, agent("a", logging(&j))), start(t, agent("b"))
+	var j logBuffer
+	a, b := start(t, agent("a", withLog(&j))), start(t, agent("b"))
 	var asked atomic.Int32
 	addrs := func() []string {
 		if asked.Add(1) < 20 {
@@ -85,7 +85,7 @@ func TestJoinForever(t *testing.T) {
 	if err := a.JoinForever(t.Context(), addrs, time.Millisecond, 0); err != nil || asked.Load() != 20 {
 		t.Errorf("%v after %d tries", err, asked.Load())
 	}
-	becomes(t, b, "a", Alive)
+	awaitStatus(t, b, "a", Alive)
 	if n := len(j.lines("cannot join yet")); n == 0 || n > 2 {
 		t.Errorf("%d lines tell of 19 failures", n)
 	}
@@ -96,7 +96,7 @@ func TestJoinForever(t *testing.T) {
 	}
 }
 
-// Join ends with its context, and Close ends what Join left behind, although the peer says nothing.
+// Join returns when its context ends, and Close cancels the attempt, even if the peer never answers.
 func TestJoinSilentPeer(t *testing.T) {
 	mute, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -110,10 +110,10 @@ func TestJoinSilentPeer(t *testing.T) {
 	stop(t, a)
 }
 
-// Two agents may not share a name, or an id: the second one's Join fails, and the first keeps it.
+// Two agents may not share a name or an ID. The second one's Join fails, and the first keeps it.
 func TestNameConflict(t *testing.T) {
-	var j journal
-	pools := form(t, agent("a", logging(&j)), agent("b"))
+	var j logBuffer
+	pools := form(t, agent("a", withLog(&j)), agent("b"))
 	for name, cfg := range map[string]Config{
 		"name": agent("a", func(c *Config) { c.ID = "thief" }),
 		"id":   agent("thief", func(c *Config) { c.ID = "id-of-a" }),
@@ -134,13 +134,13 @@ func TestNameConflict(t *testing.T) {
 	until(t, "one line of the conflict", func() bool { return len(j.lines("gossip member refused", "id-of-a", "thief")) == 1 })
 
 	stop(t, pools[0]) // the name is free
-	becomes(t, pools[1], "a", Failed)
+	awaitStatus(t, pools[1], "a", Failed)
 	heir := start(t, agent("a", func(c *Config) { c.ID = "heir" }))
 	join(t, heir, pools[1])
 	await(t, pools[1], "the heir", func(m map[string]Member) bool { return m["a"].ID == "heir" && m["a"].Status == Alive })
 }
 
-// The same agent comes back at another address before anybody found it gone.
+// An agent restarts at another address before its failure is detected.
 func TestMoved(t *testing.T) {
 	pools := form(t, agent("a"), agent("b"), agent("c"))
 	stop(t, pools[2])
@@ -151,8 +151,8 @@ func TestMoved(t *testing.T) {
 	}
 }
 
-// A pool keeps to its datacenter, and to its kind.
-func TestPoolsApart(t *testing.T) {
+// A pool refuses agents of another datacenter and of the other kind of pool.
+func TestWrongPoolIsRefused(t *testing.T) {
 	wan := func(dc string) func(*Config) { return func(c *Config) { server(c); c.WAN, c.Datacenter = true, dc } }
 	lan := start(t, agent("a"))
 	one, two := start(t, agent("a", wan("dc1"))), start(t, agent("a", wan("dc2"), func(c *Config) { c.ID = "other" }))
@@ -182,10 +182,10 @@ func TestPoolsApart(t *testing.T) {
 	}
 }
 
-// TestJoinTellsRemedy: an agent that knew others and finds nobody says how it is led to them.
-func TestJoinTellsRemedy(t *testing.T) {
-	var j journal
-	a, b := start(t, agent("a", logging(&j))), start(t, agent("b"))
+// An agent that has lost all its peers logs how to rejoin them.
+func TestJoinLogsRemedy(t *testing.T) {
+	var j logBuffer
+	a, b := start(t, agent("a", withLog(&j))), start(t, agent("b"))
 	nobody := func() []string { return []string{"127.0.0.1:1"} }
 	_ = a.JoinForever(t.Context(), nobody, time.Millisecond, 3)
 	if len(j.lines("remedy")) > 0 {
@@ -197,7 +197,7 @@ func TestJoinTellsRemedy(t *testing.T) {
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	becomes(t, a, "b", Failed)
+	awaitStatus(t, a, "b", Failed)
 	if !a.lostAll() {
 		t.Error("the only other agent is dead")
 	}

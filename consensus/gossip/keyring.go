@@ -17,42 +17,41 @@ import (
 
 const (
 	maxKey      = 32
-	maxKeys     = 32 // on a ring: a list of them must fit into one message
+	maxKeys     = 32 // the list must fit into one message
 	keyringFile = "keyring.json"
 )
 
-// keyring is this agent's keys: what memberlist uses, and the file.
+// keyring holds this agent's keys, in memberlist and on disk.
 type keyring struct {
-	path string // "": not kept
+	path string // "" means that the keys are not saved
 	ring *memberlist.Keyring
 
-	mu sync.Mutex // serialises changes
+	mu sync.Mutex // serializes changes
 }
 
-// keyFile is the body of keyring.json; the first key encrypts.
+// keyFile is the body of keyring.json. The first key encrypts.
 type keyFile struct{ Keys [][]byte }
 
-// openKeyring returns the keys of the file. Without a file, or if it is damaged, it returns the
-// given ones, and writes them there. nil: there are none. differs tells that the keys of the file are
-// used and that its first key is not the first one given.
+// openKeyring loads the keys from the file. If the file is missing or damaged, it uses the given keys and saves them.
+// It returns nil if there are no keys. differs means that the file's primary key is not the first given one.
 func openKeyring(path string, given [][]byte, log *slog.Logger) (k *keyring, differs bool, err error) {
 	keys := given
 	if path != "" {
-		var kept keyFile
-		err := readFile(path, &kept)
+		var saved keyFile
+		err := readFile(path, &saved)
 		missing := errors.Is(err, fs.ErrNotExist)
 		switch {
-		case err == nil && len(kept.Keys) == 0:
+		case err == nil && len(saved.Keys) == 0:
 			return nil, false, fmt.Errorf("keyring: %s holds no keys; remove it to gossip without encryption", path)
 		case err == nil:
-			keys = kept.Keys
+			keys = saved.Keys
 			if differs = len(given) > 0 && !bytes.Equal(given[0], keys[0]); len(given) == 0 {
 				log.Warn("encrypt is not set, and gossip is encrypted with the keys of keyring.json; remove the file to gossip without encryption", "file", path)
 			}
 		case !missing && !atomicfile.IsDamage(err):
-			return nil, false, fmt.Errorf("keyring: %w", atomicfile.Explain(err)) // it may be whole
+			return nil, false, fmt.Errorf("keyring: %w", atomicfile.Explain(err)) // the file may be intact
 		case !missing && len(given) == 0:
-			// Without a key the agent would listen to anybody.
+			// Without a key the agent would accept gossip from anybody.
 			return nil, false, fmt.Errorf("keyring: %s: %w; set encrypt to the cluster's key, which `muster keyring -list` shows on another agent, and remove the file",
 				path, err)
 		case !missing:
@@ -78,7 +77,7 @@ func openKeyring(path string, given [][]byte, log *slog.Logger) (k *keyring, dif
 	return &keyring{path: path, ring: ring}, differs, nil
 }
 
-// keyringPath is where the keys of a pool are kept, "" for nowhere.
+// keyringPath returns the path of keyring.json, or "" if keys are not saved.
 func keyringPath(cfg *Config) string {
 	if cfg.Dir == "" || !cfg.KeepKeys {
 		return ""
@@ -89,20 +88,20 @@ func keyringPath(cfg *Config) string {
 // keys returns the keys, the primary first.
 func (k *keyring) keys() [][]byte { return slices.Clone(k.ring.GetKeys()) }
 
-// change does an operation on this agent's keys: on disk first, so that what was
-// answered holds after a crash, too.
+// change applies an operation to this agent's keys. It writes the file first, so that an acknowledged change survives a
+// crash.
 func (k *keyring) change(op keyOp, key []byte) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	keys := k.keys()
 	at := slices.IndexFunc(keys, func(have []byte) bool { return bytes.Equal(have, key) })
 	switch {
-	case op == keyList, op == keySpare && at != 0:
+	case op == keyList, op == keyNotPrimary && at != 0:
 		return nil
 	case op == keyInstall && at >= 0, op == keyRemove && at < 0:
-		return nil // done already: an operation that did not reach all can be repeated
+		return nil // already done; an operation that missed some members can be repeated
 	case op == keyInstall && len(keys) >= maxKeys:
-		return fmt.Errorf("there are %d keys already, the most there may be", len(keys))
+		return fmt.Errorf("the keyring is full: it has %d keys", len(keys))
 	case op == keyInstall:
 		if err := memberlist.ValidateKey(key); err != nil {
 			return err
@@ -115,7 +114,7 @@ func (k *keyring) change(op keyOp, key []byte) error {
 	case op == keyUse:
 		keys = slices.Insert(slices.Delete(keys, at, at+1), 0, key)
 	case at == 0:
-		return errors.New("the key is the one that encrypts: use another first")
+		return errors.New("this is the primary key, which encrypts gossip: use another key first")
 	default:
 		keys = slices.Delete(keys, at, at+1)
 	}
@@ -134,9 +133,9 @@ func (k *keyring) change(op keyOp, key []byte) error {
 	}
 }
 
-// drop takes a key off the ring, to leave the given ones. memberlist's RemoveKey
-// shifts entries within an array that others read without a lock, but for the
-// last one, which it merely cuts off. So the key is made the last first; each step makes a new array.
+// drop removes key from the ring, which leaves the keys in left. memberlist's RemoveKey shifts an array that others
+// read without a lock, unless the key is the last one. So drop first moves the key to the end; each UseKey allocates a
+// new array.
 func (k *keyring) drop(left [][]byte, key []byte) error {
 	if have := k.keys(); !bytes.Equal(have[len(have)-1], key) {
 		for _, other := range slices.Backward(left) {

@@ -15,50 +15,49 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// KeyReport is what the members of a pool said to an operation on their keys.
+// KeyReport holds the members' replies to a key operation.
 type KeyReport struct {
-	Members int               // that were asked, this agent included
-	Replies int               // that answered
-	Keys    map[string]int    // by key in base64: how many have it
-	Primary map[string]int    // how many encrypt with it
-	Errors  map[string]string // by member: why it could not do it, or that it did not answer
+	Members int               // members asked, including this agent
+	Replies int               // members that answered
+	Keys    map[string]int    // how many members have each key, in base64
+	Primary map[string]int    // how many members encrypt with each key
+	Errors  map[string]string // why a member failed or did not answer, by name
 }
 
-// ErrNotEncrypted is in the error of key operations in a pool without a key.
+// ErrNotEncrypted is wrapped by the errors of key operations in a pool without a key.
 var ErrNotEncrypted = errors.New("gossip is not encrypted")
 
-// ErrPlainAccepted is in the error of a change of keys while an agent sends or accepts plain text.
+// ErrPlainAccepted is wrapped by the error of a key change while an agent sends or accepts plaintext.
 var ErrPlainAccepted = errors.New("keys are changed only while encrypt_verify_incoming and encrypt_verify_outgoing are true")
 
-// ListKeys asks all living members for their keys. Like the other operations on
-// keys it returns when all have answered or ctx ends, and then an error beside the
-// report if not every member did what was asked.
-func (p *Pool) ListKeys(ctx context.Context) (KeyReport, error) { return p.ask(ctx, keyList, nil) }
+// ListKeys asks all live members for their keys. Like the other key operations, it returns when all have answered or
+// ctx ends. If a member failed, it returns an error together with the report.
+func (p *Pool) ListKeys(ctx context.Context) (KeyReport, error) { return p.askAll(ctx, keyList, nil) }
 
-// InstallKey gives all members a key of 16, 24 or 32 bytes to understand; they do not use it yet.
+// InstallKey gives all members a key of 16, 24 or 32 bytes. They decrypt with it, but do not encrypt with it yet.
 func (p *Pool) InstallKey(ctx context.Context, key []byte) (KeyReport, error) {
 	if err := memberlist.ValidateKey(key); err != nil {
 		return KeyReport{}, fmt.Errorf("gossip: %w", err)
 	}
-	return p.ask(ctx, keyInstall, key)
+	return p.askAll(ctx, keyInstall, key)
 }
 
-// UseKey has all members encrypt with a key that was installed. Nobody does
-// unless all say that they have it: those who do not would hear no more.
+// UseKey makes all members encrypt with an installed key. It first checks that all have the key, because a member
+// without it would be cut off.
 func (p *Pool) UseKey(ctx context.Context, key []byte) (KeyReport, error) {
-	if report, err := p.ask(ctx, keyHas, key); err != nil {
+	if report, err := p.askAll(ctx, keyHas, key); err != nil {
 		return report, err
 	}
-	return p.ask(ctx, keyUse, key)
+	return p.askAll(ctx, keyUse, key)
 }
 
-// RemoveKey has all members forget a key. Nobody does unless all say that they do
-// not encrypt with it: one that does would be heard no more.
+// RemoveKey removes a key from all members. It first checks that none encrypts with it, because such a member would be
+// cut off.
 func (p *Pool) RemoveKey(ctx context.Context, key []byte) (KeyReport, error) {
-	if report, err := p.ask(ctx, keySpare, key); err != nil {
+	if report, err := p.askAll(ctx, keyNotPrimary, key); err != nil {
 		return report, err
 	}
-	return p.ask(ctx, keyRemove, key)
+	return p.askAll(ctx, keyRemove, key)
 }
 
 // calls are the key requests of this agent that wait for replies.
@@ -69,8 +68,8 @@ type calls struct {
 
 func newCalls() calls { return calls{open: map[uint64]chan keyReply{}} }
 
-// ask has all living members do an operation on their keys and collects what they say.
-func (p *Pool) ask(ctx context.Context, op keyOp, key []byte) (KeyReport, error) {
+// askAll sends a key operation to all live members and collects their replies.
+func (p *Pool) askAll(ctx context.Context, op keyOp, key []byte) (KeyReport, error) {
 	list := p.running()
 	if list == nil {
 		return KeyReport{}, errNotRunning
@@ -84,8 +83,8 @@ func (p *Pool) ask(ctx context.Context, op keyOp, key []byte) (KeyReport, error)
 	if len(key) > maxKey {
 		return KeyReport{}, fmt.Errorf("gossip: a key has at most %d bytes", maxKey)
 	}
-	others := p.book.others()
-	req := keyRequest{ID: rand.Uint64(), From: p.cfg.Name, Op: op, Key: key, At: p.at}
+	others := p.members.alivePeers()
+	req := keyRequest{ID: rand.Uint64(), From: p.cfg.Name, Op: op, Key: key, At: p.addr}
 	replies := make(chan keyReply, 2*len(others)+2)
 	p.calls.mu.Lock()
 	p.calls.open[req.ID] = replies
@@ -97,31 +96,31 @@ func (p *Pool) ask(ctx context.Context, op keyOp, key []byte) (KeyReport, error)
 	}()
 
 	waiting := map[string]bool{}
-	gate := make(chan struct{}, joinWidth)
+	slots := make(chan struct{}, joinConcurrency)
 	for _, m := range others {
 		waiting[m.Name] = true
 		p.launch(func() {
-			gate <- struct{}{}
-			defer func() { <-gate }()
-			if err := list.SendReliable(node(m), req.encode()); err != nil {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			if err := list.SendReliable(toNode(m), req.encode()); err != nil {
 				p.deliver(keyReply{ID: req.ID, From: m.Name, Err: "could not be asked: " + err.Error(), unsent: true})
 			}
 		})
 	}
 	report := newKeyReport(len(others) + 1)
 	p.collect(ctx, replies, waiting, report)
-	report.add(p.operate(req)) // last, so that what it asks is never said with a key that others do not have yet
+	report.add(p.apply(req)) // last, so that no request is encrypted with a key that others do not have yet
 	for name := range waiting {
 		report.Errors[name] = "did not answer"
 	}
 	if len(report.Errors) > 0 {
 		name := slices.Min(slices.Collect(maps.Keys(report.Errors)))
-		return *report, fmt.Errorf("gossip: %d of %d members did not do it: %s: %s", len(report.Errors), report.Members, name, report.Errors[name])
+		return *report, fmt.Errorf("gossip: %d of %d members failed: %s: %s", len(report.Errors), report.Members, name, report.Errors[name])
 	}
 	return *report, nil
 }
 
-// collect takes replies off the waiting until none is left or ctx ends.
+// collect adds replies to the report until no member is pending or ctx ends.
 func (p *Pool) collect(ctx context.Context, replies <-chan keyReply, waiting map[string]bool, report *KeyReport) {
 	for len(waiting) > 0 {
 		select {
@@ -151,7 +150,7 @@ func (r *KeyReport) add(reply keyReply) {
 	}
 	for i, k := range reply.Keys {
 		if k == nil {
-			continue // not one of this agent's
+			continue // a key that this agent does not have
 		}
 		text := base64.StdEncoding.EncodeToString(k)
 		r.Keys[text]++
@@ -161,8 +160,8 @@ func (r *KeyReport) add(reply keyReply) {
 	}
 }
 
-// operate does an operation on this agent's own keys.
-func (p *Pool) operate(req keyRequest) keyReply {
+// apply executes a request on this agent's own keys.
+func (p *Pool) apply(req keyRequest) keyReply {
 	reply := keyReply{ID: req.ID, From: p.cfg.Name}
 	if p.keys == nil {
 		reply.Err = ErrNotEncrypted.Error()
@@ -173,18 +172,18 @@ func (p *Pool) operate(req keyRequest) keyReply {
 	} else if err := p.keys.change(req.Op, req.Key); err != nil {
 		reply.Err = err.Error()
 	} else if req.Op == keyInstall || req.Op == keyUse || req.Op == keyRemove {
-		p.report.report(slog.LevelInfo, "gossip keys changed", "operation", req.Op.String(), "asked_by", req.From)
+		p.log.log(slog.LevelInfo, "gossip keys changed", "operation", req.Op.String(), "asked_by", req.From)
 	}
 	reply.Keys = p.keys.keys()
 	return reply
 }
 
-// String names the operation.
+// String returns the name of the operation.
 func (op keyOp) String() string {
 	return [...]string{"list", "install", "use", "remove", "has", "spare"}[op]
 }
 
-// node is a member as memberlist addresses it.
-func node(m Member) *memberlist.Node {
+// toNode returns a member's address in memberlist's form.
+func toNode(m Member) *memberlist.Node {
 	return &memberlist.Node{Name: m.Name, Addr: net.IP(m.Addr.AsSlice()), Port: m.Port}
 }

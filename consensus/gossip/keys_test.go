@@ -18,33 +18,33 @@ import (
 
 var key1, key2, key3 = bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 16), bytes.Repeat([]byte{3}, 24)
 
-func text(key []byte) string { return base64.StdEncoding.EncodeToString(key) }
+func base64Key(key []byte) string { return base64.StdEncoding.EncodeToString(key) }
 
-// A key is replaced over the whole cluster while it gossips, and stays replaced after a restart.
+// A key is rotated in a running pool, and the new key survives a restart.
 func TestRotation(t *testing.T) {
 	dir := t.TempDir()
-	pools := form(t, agent("a", keyed(key1), in(dir)), agent("b", keyed(key1)), agent("c", keyed(key1)))
+	pools := form(t, agent("a", withKeys(key1), withDir(dir)), agent("b", withKeys(key1)), agent("c", withKeys(key1)))
 	a, ctx := pools[0], within(t, patience)
 	report, err := a.ListKeys(ctx)
-	if want := (KeyReport{3, 3, map[string]int{text(key1): 3}, map[string]int{text(key1): 3}, map[string]string{}}); err != nil || !reflect.DeepEqual(report, want) {
+	if want := (KeyReport{3, 3, map[string]int{base64Key(key1): 3}, map[string]int{base64Key(key1): 3}, map[string]string{}}); err != nil || !reflect.DeepEqual(report, want) {
 		t.Errorf("list: %+v, %v", report, err)
 	}
 	if _, err := a.UseKey(ctx, key2); err == nil {
 		t.Error("a key was used that nobody has")
 	}
-	if report, err = pools[1].InstallKey(ctx, key2); err != nil || report.Keys[text(key2)] != 3 || report.Primary[text(key1)] != 3 {
+	if report, err = pools[1].InstallKey(ctx, key2); err != nil || report.Keys[base64Key(key2)] != 3 || report.Primary[base64Key(key1)] != 3 {
 		t.Errorf("install: %+v, %v", report, err)
 	}
 	if report, err = a.RemoveKey(ctx, key1); err == nil || len(report.Errors) != 3 || !strings.Contains(report.Errors["b"], "encrypts") {
 		t.Errorf("removal of the primary: %+v, %v", report, err)
 	}
-	if report, err = pools[2].UseKey(ctx, key2); err != nil || report.Primary[text(key2)] != 3 || report.Replies != 3 {
+	if report, err = pools[2].UseKey(ctx, key2); err != nil || report.Primary[base64Key(key2)] != 3 || report.Replies != 3 {
 		t.Errorf("use: %+v, %v", report, err)
 	}
-	if report, err = a.RemoveKey(ctx, key1); err != nil || report.Keys[text(key1)] != 0 || report.Keys[text(key2)] != 3 {
+	if report, err = a.RemoveKey(ctx, key1); err != nil || report.Keys[base64Key(key1)] != 0 || report.Keys[base64Key(key2)] != 3 {
 		t.Errorf("remove: %+v, %v", report, err)
 	}
-	if report, err = a.RemoveKey(ctx, key1); err != nil || report.Keys[text(key2)] != 3 {
+	if report, err = a.RemoveKey(ctx, key1); err != nil || report.Keys[base64Key(key2)] != 3 {
 		t.Errorf("second removal, as of one that did not reach all: %+v, %v", report, err)
 	}
 	if _, err = a.InstallKey(ctx, []byte("short")); err == nil {
@@ -60,8 +60,8 @@ func TestRotation(t *testing.T) {
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}
-	var j journal
-	again := start(t, agent("a", keyed(key1), in(dir), logging(&j)))
+	var j logBuffer
+	again := start(t, agent("a", withKeys(key1), withDir(dir), withLog(&j)))
 	await(t, again, "the others, by the kept key", func(m map[string]Member) bool { return len(m) == 3 && all(m, Alive) })
 	if len(j.lines("keyring.json takes precedence")) != 1 {
 		t.Errorf("the differing key is not told of: %v", j.lines())
@@ -70,29 +70,29 @@ func TestRotation(t *testing.T) {
 	if err := os.WriteFile(path, []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := New(agent("a", in(dir))); err == nil || !strings.Contains(err.Error(), path) {
+	if _, err := New(agent("a", withDir(dir))); err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("a damaged keyring, and no key in the configuration: %v", err)
 	}
-	again = start(t, agent("a", keyed(key1), in(dir), logging(&j)))
+	again = start(t, agent("a", withKeys(key1), withDir(dir), withLog(&j)))
 	if got := again.keys.keys(); len(got) != 1 || !bytes.Equal(got[0], key1) || len(j.lines("damaged file is not used")) != 1 {
 		t.Errorf("a damaged keyring, and a key in the configuration: %d keys, log %v", len(got), j.lines())
 	}
 	stop(t, again)
 }
 
-// One that cannot be asked is told of, and nothing is done that would cut one off.
+// An unreachable member is reported, and no key change cuts a member off.
 func TestKeysUnanswered(t *testing.T) {
-	pools := form(t, agent("a", keyed(key1)), agent("b", keyed(key1)))
+	pools := form(t, agent("a", withKeys(key1)), agent("b", withKeys(key1)))
 	stop(t, pools[1])
 	report, err := pools[0].InstallKey(within(t, patience), key2)
-	if err == nil || report.Members != 2 || report.Replies != 1 || !strings.Contains(report.Errors["b"], "could not be asked") || report.Keys[text(key2)] != 1 {
+	if err == nil || report.Members != 2 || report.Replies != 1 || !strings.Contains(report.Errors["b"], "could not be asked") || report.Keys[base64Key(key2)] != 1 {
 		t.Errorf("%+v, %v", report, err)
 	}
-	becomes(t, pools[0], "b", Failed)
-	lacks := start(t, agent("lacks", keyed(key1)))
+	awaitStatus(t, pools[0], "b", Failed)
+	lacks := start(t, agent("lacks", withKeys(key1)))
 	join(t, lacks, pools[0])
-	becomes(t, pools[0], "lacks", Alive)
-	if report, err = pools[0].UseKey(within(t, patience), key2); err == nil || !strings.Contains(report.Errors["lacks"], "not installed") || report.Primary[text(key1)] != 2 {
+	awaitStatus(t, pools[0], "lacks", Alive)
+	if report, err = pools[0].UseKey(within(t, patience), key2); err == nil || !strings.Contains(report.Errors["lacks"], "not installed") || report.Primary[base64Key(key1)] != 2 {
 		t.Errorf("use of a key that one lacks: %+v, %v", report, err)
 	}
 	if err := lacks.keys.change(keyInstall, key2); err != nil {
@@ -101,7 +101,7 @@ func TestKeysUnanswered(t *testing.T) {
 	if err := lacks.keys.change(keyUse, key2); err != nil {
 		t.Fatal(err)
 	}
-	if report, err = pools[0].RemoveKey(within(t, patience), key2); err == nil || !strings.Contains(report.Errors["lacks"], "encrypts") || report.Keys[text(key2)] != 2 {
+	if report, err = pools[0].RemoveKey(within(t, patience), key2); err == nil || !strings.Contains(report.Errors["lacks"], "encrypts") || report.Keys[base64Key(key2)] != 2 {
 		t.Errorf("removal of a key that one encrypts with: %+v, %v", report, err)
 	}
 	if _, err := start(t, agent("c")).ListKeys(t.Context()); !errors.Is(err, ErrNotEncrypted) {
@@ -109,18 +109,17 @@ func TestKeysUnanswered(t *testing.T) {
 	}
 }
 
-// Word of a new member takes its time, and so it may be asked by one it has not heard of,
-// or ask one that has not heard of it.
+// Key requests work between members that do not know each other yet.
 func TestKeysBetweenNewMembers(t *testing.T) {
-	asks, answers := start(t, agent("asks", keyed(key1))), start(t, agent("answers", keyed(key1)))
-	asks.book.heard("answers", answers.at, answers.current())
+	asks, answers := start(t, agent("asks", withKeys(key1))), start(t, agent("answers", withKeys(key1)))
+	asks.members.markAlive("answers", answers.addr, answers.selfMeta())
 	for _, known := range []string{"not at all", "at an address it has left"} {
 		report, err := asks.InstallKey(within(t, patience), key2)
-		if err != nil || report.Replies != 2 || report.Keys[text(key2)] != 2 {
+		if err != nil || report.Replies != 2 || report.Keys[base64Key(key2)] != 2 {
 			t.Errorf("known %s: %+v, %v", known, report, err)
 		}
-		answers.book.heard("asks", netip.MustParseAddrPort("127.0.0.1:1"), asks.current())
-		answers.book.gone("asks")
+		answers.members.markAlive("asks", netip.MustParseAddrPort("127.0.0.1:1"), asks.selfMeta())
+		answers.members.markDead("asks")
 	}
 }
 
@@ -129,14 +128,14 @@ func TestKeyringChanges(t *testing.T) {
 		name string
 		op   keyOp
 		key  []byte
-		want string // the keys left, or an error
+		want string // the remaining keys, or an error
 	}{
 		{"list", keyList, nil, "\x01\x02\x03"},
 		{"has", keyHas, key3, "\x01\x02\x03"},
 		{"has not", keyHas, []byte{9}, "not installed"},
-		{"spare", keySpare, key2, "\x01\x02\x03"},
-		{"spare, not there", keySpare, []byte{9}, "\x01\x02\x03"},
-		{"not spare", keySpare, key1, "encrypts"},
+		{"spare", keyNotPrimary, key2, "\x01\x02\x03"},
+		{"spare, not there", keyNotPrimary, []byte{9}, "\x01\x02\x03"},
+		{"not spare", keyNotPrimary, key1, "encrypts"},
 		{"install what is there", keyInstall, key2, "\x01\x02\x03"},
 		{"use", keyUse, key3, "\x03\x01\x02"},
 		{"remove from the middle", keyRemove, key2, "\x01\x03"},
@@ -172,24 +171,24 @@ func TestKeyringChanges(t *testing.T) {
 	}
 }
 
-// Peers that do not encrypt, or with another key, are kept out, with one line that names their address.
-func TestStrangersWithoutKey(t *testing.T) {
-	for name, change := range map[string]func(*Config){"in the clear": func(*Config) {}, "another key": keyed(key2)} {
+// Peers without encryption or with another key are refused. One log line names their address.
+func TestWrongKeyIsRefused(t *testing.T) {
+	for name, change := range map[string]func(*Config){"in the clear": func(*Config) {}, "another key": withKeys(key2)} {
 		t.Run(name, func(t *testing.T) {
-			var j journal
+			var j logBuffer
 			reg := metrics.New(metrics.Build{})
-			a := start(t, agent("a", keyed(key1), logging(&j), func(c *Config) { c.Metrics = reg.Gossip.LAN }))
+			a := start(t, agent("a", withKeys(key1), withLog(&j), func(c *Config) { c.Metrics = reg.Gossip.LAN }))
 			b := start(t, agent("b", change))
 			list := b.running()
 			for range 5 {
 				if n, err := b.Join(t.Context(), []string{a.Addr().String()}); n != 0 || err == nil {
 					t.Errorf("%d, %v", n, err)
 				}
-				if err := list.SendBestEffort(node(Member{Name: "a", Addr: a.Addr().Addr(), Port: a.Addr().Port()}), []byte{kindDeparture}); err != nil {
+				if err := list.SendBestEffort(toNode(Member{Name: "a", Addr: a.Addr().Addr(), Port: a.Addr().Port()}), []byte{kindDeparture}); err != nil {
 					t.Error(err)
 				}
 			}
-			until(t, "ten refusals", func() bool { return value(t, reg, "muster_gossip_refused_total", "key") == 10 })
+			until(t, "ten refusals", func() bool { return metricValue(t, reg, "muster_gossip_refused_total", "key") == 10 })
 			if lines := j.lines("not encrypted with a key of this agent", "address=127.0.0.1:"); len(lines) != 1 {
 				t.Errorf("lines: %v", lines)
 			}
@@ -201,17 +200,17 @@ func TestStrangersWithoutKey(t *testing.T) {
 }
 
 func TestMalformed(t *testing.T) {
-	var j journal
+	var j logBuffer
 	reg := metrics.New(metrics.Build{})
-	pools := form(t, agent("a", logging(&j), func(c *Config) { c.Metrics = reg.Gossip.LAN }), agent("b"))
+	pools := form(t, agent("a", withLog(&j), func(c *Config) { c.Metrics = reg.Gossip.LAN }), agent("b"))
 	list := pools[1].running()
-	to := node(byName(pools[1])["a"])
+	to := toNode(byName(pools[1])["a"])
 	for _, msg := range [][]byte{{0}, {kindDeparture, 200}, {kindKeyRequest}, {kindKeyReply}, make([]byte, maxMessage+1)} {
 		if err := list.SendReliable(to, msg); err != nil {
 			t.Error(err)
 		}
 	}
-	until(t, "five refusals", func() bool { return value(t, reg, "muster_gossip_refused_total", "malformed") == 5 })
+	until(t, "five refusals", func() bool { return metricValue(t, reg, "muster_gossip_refused_total", "malformed") == 5 })
 	if lines := j.lines("not understood"); len(lines) != 1 {
 		t.Errorf("lines: %v", lines)
 	}

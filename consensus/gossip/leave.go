@@ -9,19 +9,18 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// ErrUnknownMember is in the error of a ForceLeave of a name that no member has.
+// ErrUnknownMember is wrapped by the error of a ForceLeave with an unknown name.
 var ErrUnknownMember = errors.New("no such member")
 
 const (
-	// wordWait bounds how long a Leave waits for its announcement to be spread before it goes.
-	wordWait = time.Second
-	// goWait bounds how long it waits for its going to be spread.
-	goWait = 3 * time.Second
+	// departureTimeout limits how long Leave waits for its departure message to be broadcast.
+	departureTimeout = time.Second
+	// leaveTimeout limits how long Leave then waits for memberlist's own leave.
+	leaveTimeout = 3 * time.Second
 )
 
-// Leave tells the others that this agent goes on purpose and takes it out of the
-// pool; Close must follow. It returns once that was told to some of them, or
-// within four seconds, or when ctx ends. A second call does nothing.
+// Leave announces that this agent leaves the pool. Close must follow. Leave returns when some members were told, after
+// at most four seconds, or when ctx ends. A second call does nothing.
 func (p *Pool) Leave(ctx context.Context) error {
 	p.leaveMu.Lock()
 	defer p.leaveMu.Unlock()
@@ -35,81 +34,79 @@ func (p *Pool) Leave(ctx context.Context) error {
 	if again {
 		return nil
 	}
-	me := p.current()
+	me := p.selfMeta()
 	d := departure{Name: p.cfg.Name, ID: me.ID, Run: me.Run}
-	p.book.depart(d)
-	if len(p.book.others()) > 0 {
-		told := make(chan struct{})
-		p.spread(d, func() { close(told) })
-		select { // first the word, so that nobody takes the going for a failure
-		case <-told:
-		case <-time.After(wordWait):
+	p.members.applyDeparture(d)
+	if len(p.members.alivePeers()) > 0 {
+		advertise := make(chan struct{})
+		p.broadcast(d, func() { close(advertise) })
+		select { // the departure goes first, so that no member takes the leave for a failure
+		case <-advertise:
+		case <-time.After(departureTimeout):
 		case <-ctx.Done():
 		case <-p.ctx.Done():
 		}
 	}
-	timeout := goWait
+	timeout := leaveTimeout
 	if end, ok := ctx.Deadline(); ok {
-		timeout = max(min(timeout, time.Until(end)), time.Millisecond) // memberlist takes 0 for no bound
+		timeout = max(min(timeout, time.Until(end)), time.Millisecond) // memberlist takes 0 as no limit
 	}
 	if ctx.Err() != nil {
 		timeout = time.Millisecond
 	}
-	p.hurry()
+	p.pushSoon()
 	if err := list.Leave(timeout); err != nil {
 		return fmt.Errorf("gossip: leave: %w", err)
 	}
 	return nil
 }
 
-// ForceLeave has all agents take a failed member for one that left on purpose;
-// with prune they forget it, too. A member that is alive objects, and stays.
-// The word is spread when ForceLeave returns or soon after.
+// ForceLeave makes all agents treat a failed member as one that left. With prune they also hide it. A live member
+// refutes this and stays. The broadcast may still be under way when ForceLeave returns.
 func (p *Pool) ForceLeave(name string, prune bool) error {
 	if p.running() == nil {
 		return errNotRunning
 	}
 	if name == p.cfg.Name {
-		return nil // it is alive
+		return nil // this agent is alive
 	}
-	m, run, ok := p.book.find(name)
+	m, run, ok := p.members.find(name)
 	if !ok {
 		return fmt.Errorf("gossip: force-leave %q: %w", name, ErrUnknownMember)
 	}
 	d := departure{Name: name, ID: m.ID, Run: run, Prune: prune}
-	p.book.depart(d)
-	p.spread(d, nil)
+	p.members.applyDeparture(d)
+	p.broadcast(d, nil)
 	return nil
 }
 
-// spread tells the pool of a departure, a bounded number of times. finished,
-// which may be nil, is called when that is done.
-func (p *Pool) spread(d departure, finished func()) {
-	p.queue.QueueBroadcast(&word{name: d.Name, data: d.encode(), finished: finished})
-	p.hurry()
+// broadcast queues a departure for a limited number of transmissions. It then calls finished, which may be nil.
+func (p *Pool) broadcast(d departure, finished func()) {
+	p.queue.QueueBroadcast(&departureBroadcast{name: d.Name, data: d.encode(), finished: finished})
+	p.pushSoon()
 }
 
-// word is a departure on its way. A later word of the same member replaces it.
-type word struct {
+// departureBroadcast is a queued departure. A later one for the same member replaces it.
+type departureBroadcast struct {
 	name     string
 	data     []byte
 	finished func()
 }
 
 // Name implements memberlist.NamedBroadcast.
-func (w *word) Name() string { return w.name }
+func (w *departureBroadcast) Name() string { return w.name }
 
 // Invalidates implements memberlist.Broadcast.
-func (w *word) Invalidates(other memberlist.Broadcast) bool {
-	o, ok := other.(*word)
+func (w *departureBroadcast) Invalidates(other memberlist.Broadcast) bool {
+	o, ok := other.(*departureBroadcast)
 	return ok && o.name == w.name
 }
 
 // Message implements memberlist.Broadcast.
-func (w *word) Message() []byte { return w.data }
+func (w *departureBroadcast) Message() []byte { return w.data }
 
 // Finished implements memberlist.Broadcast.
-func (w *word) Finished() {
+func (w *departureBroadcast) Finished() {
 	if w.finished != nil {
 		w.finished()
 	}

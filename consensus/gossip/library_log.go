@@ -19,7 +19,7 @@ const (
 
 // libraryLog passes memberlist's log lines on by their level prefix. It draws no conclusions from their text.
 type libraryLog struct {
-	to *reporter
+	to *asyncLog
 
 	mu      sync.Mutex
 	streaks map[string]streak // by lineKind
@@ -31,7 +31,7 @@ type streak struct {
 	count       int
 }
 
-func newLibraryLogger(to *reporter) *log.Logger {
+func newLibraryLogger(to *asyncLog) *log.Logger {
 	return log.New(&libraryLog{to: to, streaks: map[string]streak{}}, "", 0)
 }
 
@@ -42,17 +42,17 @@ func (l *libraryLog) Write(p []byte) (int, error) {
 	text = strings.TrimPrefix(text, "memberlist: ")
 	switch prefix {
 	case "[DEBUG]":
-		l.to.report(slog.LevelDebug-4, "gossip", "event", text)
+		l.to.log(slog.LevelDebug-4, "gossip", "event", text)
 	case "[INFO]":
-		l.to.report(slog.LevelDebug, "gossip", "event", text)
+		l.to.log(slog.LevelDebug, "gossip", "event", text)
 	case "[WARN]", "[ERR]", "[ERROR]":
 		if kind := lineKind(text); l.persists(kind) {
-			l.to.seldom(kind, slog.LevelWarn, "gossip trouble", "reason", text)
+			l.to.throttled(kind, slog.LevelWarn, "gossip trouble", "reason", text)
 		} else {
-			l.to.report(slog.LevelDebug, "gossip", "event", text)
+			l.to.log(slog.LevelDebug, "gossip", "event", text)
 		}
 	default:
-		l.to.report(slog.LevelDebug, "gossip", "event", line)
+		l.to.log(slog.LevelDebug, "gossip", "event", line)
 	}
 	return len(p), nil
 }

@@ -16,8 +16,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// TestMain looks for goroutines left behind. memberlist's last probe may take
-// some of its intervals to find that it was shut down.
+// TestMain checks for leaked goroutines. memberlist's last probe can outlive Shutdown by several intervals.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	var err error
@@ -38,15 +37,15 @@ const patience = 30 * time.Second
 
 var loopback = netip.MustParseAddrPort("127.0.0.1:0")
 
-// eager is the timing of 46c727c, with which tests need not wait long for the failure of members that nobody looks after.
-var eager = Timing{ProbeInterval: 100 * time.Millisecond, ProbeTimeout: 40 * time.Millisecond, SuspicionMult: 10}
+// fastTiming is the timing of 46c727c. It quickly detects failures of members that no server watches.
+var fastTiming = Timing{ProbeInterval: 100 * time.Millisecond, ProbeTimeout: 40 * time.Millisecond, SuspicionMult: 10}
 
-// usual is the default timing.
-func usual(c *Config) { c.Timing = Timing{} }
+// defaultTiming is a config option that selects the default timing.
+func defaultTiming(c *Config) { c.Timing = Timing{} }
 
 // agent returns the configuration of a test agent.
 func agent(name string, change ...func(*Config)) Config {
-	cfg := Config{Name: name, ID: "id-of-" + name, Datacenter: "dc1", Build: "1.2.3", Level: ableLevel, Bind: loopback, Timing: eager}
+	cfg := Config{Name: name, ID: "id-of-" + name, Datacenter: "dc1", Build: "1.2.3", Level: pingRequestLevel, Bind: loopback, Timing: fastTiming}
 	for _, c := range change {
 		c(&cfg)
 	}
@@ -55,9 +54,9 @@ func agent(name string, change ...func(*Config)) Config {
 
 func server(c *Config) { c.Server, c.RPCPort, c.Expect = true, 8300, 3 }
 
-func in(dir string) func(*Config) { return func(c *Config) { c.Dir, c.KeepKeys = dir, true } }
+func withDir(dir string) func(*Config) { return func(c *Config) { c.Dir, c.KeepKeys = dir, true } }
 
-func keyed(keys ...[]byte) func(*Config) { return func(c *Config) { c.Keys = keys } }
+func withKeys(keys ...[]byte) func(*Config) { return func(c *Config) { c.Keys = keys } }
 
 // start runs an agent until the end of the test.
 func start(t testing.TB, cfg Config) *Pool {
@@ -91,7 +90,7 @@ func join(t testing.TB, p *Pool, to ...*Pool) {
 	}
 }
 
-// form starts agents that know one another.
+// form starts agents and waits until all know each other.
 func form(t testing.TB, cfgs ...Config) []*Pool {
 	t.Helper()
 	var pools []*Pool
@@ -126,7 +125,7 @@ func all(members map[string]Member, s Status) bool {
 	return true
 }
 
-// await waits until a pool's members are as they should be.
+// await waits until a pool's members satisfy ok.
 func await(t testing.TB, p *Pool, what string, ok func(map[string]Member) bool) {
 	t.Helper()
 	deadline := time.After(patience)
@@ -143,8 +142,8 @@ func await(t testing.TB, p *Pool, what string, ok func(map[string]Member) bool) 
 	}
 }
 
-// becomes waits until a pool gives a member a status.
-func becomes(t testing.TB, p *Pool, name string, s Status) {
+// awaitStatus waits until a pool gives a member a status.
+func awaitStatus(t testing.TB, p *Pool, name string, s Status) {
 	t.Helper()
 	await(t, p, name+" to be "+string(s), func(m map[string]Member) bool { return m[name].Status == s && !m[name].Remembered })
 }
@@ -163,20 +162,20 @@ func until(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-// journal is a log that tests read.
-type journal struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (j *journal) Write(p []byte) (int, error) {
+func (j *logBuffer) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.buf.Write(p)
 }
 
-// lines returns the lines that hold all of the words.
-func (j *journal) lines(words ...string) (found []string) {
+// lines returns the lines that contain all of the words.
+func (j *logBuffer) lines(words ...string) (found []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 next:
@@ -191,7 +190,7 @@ next:
 	return found
 }
 
-func logging(j *journal) func(*Config) {
+func withLog(j *logBuffer) func(*Config) {
 	return func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(j, nil)) }
 }
 

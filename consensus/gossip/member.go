@@ -5,37 +5,37 @@ import (
 	"time"
 )
 
-// Status is what becomes of a member.
+// Status is the state of a member.
 type Status string
 
 // The statuses.
 const (
 	Alive   Status = "alive"
-	Leaving Status = "leaving" // said to leave, and still answering
-	Left    Status = "left"    // gone on purpose, or declared gone by ForceLeave
-	Failed  Status = "failed"  // gone without a word
+	Leaving Status = "leaving" // recorded as leaving, but still answers
+	Left    Status = "left"    // left on purpose, or removed by ForceLeave
+	Failed  Status = "failed"  // stopped answering without a leave
 )
 
-// Member is one agent as this one knows it.
+// Member is this agent's view of one agent.
 type Member struct {
-	Name       string // NODE, in the pool of all datacenters NODE.DATACENTER
-	ID         string // of the node; stays while its data directory does
-	Run        uint64 // greater with each start of the agent, also under another name
+	Name       string // NODE, or NODE.DATACENTER in the WAN pool
+	ID         string // node ID; lasts as long as the data directory
+	Run        uint64 // increases with each start of the agent, also under another name
 	Addr       netip.Addr
-	Port       uint16 // of gossip
+	Port       uint16 // gossip port
 	Status     Status
-	Since      time.Time // of Status, as seen from here
+	Since      time.Time // when this agent saw Status change
 	Server     bool
 	Datacenter string
-	RPC        netip.AddrPort    // server port, of servers alone
+	RPC        netip.AddrPort    // server port; invalid for clients
 	Build      string            // version of the program
-	Protocol   uint8             // version of what agents say to one another
-	Level      int               // newest version of the catalog's rules that it knows
-	Expect     int               // servers the cluster waits for before its first start; 0: not said
-	Tags       map[string]string // not to be changed; nil: none
-	Encryption Encryption        // of its gossip
-	Mismatch   Mismatch          // of a failed member that runs: why this agent does not understand it
-	// Remembered tells that the member is known from disk alone: its status is
-	// that of the last run, and settles within seconds of the start.
+	Protocol   uint8             // version of the protocol between agents
+	Level      int               // newest catalog level that it supports
+	Expect     int               // bootstrap_expect; 0 if not set
+	Tags       map[string]string // read-only; may be nil
+	Encryption Encryption
+	Mismatch   Mismatch // set if it counts as failed, but runs with other encryption settings
+	// Remembered means that the member is known only from disk. Its status is that of the last run, and is corrected
+	// within seconds of the start.
 	Remembered bool
 }

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// memoryNet is a network in memory that loses packets, and delays what it carries. In a bubble of synctest it does so in virtual time.
+// memoryNet is an in-memory network that drops and delays packets. It works in virtual time.
 type memoryNet struct {
 	loss     float64
-	delay    time.Duration // of a packet, one way, at most; half of it at least
-	mute     atomic.Bool   // all packets are lost, and streams work
+	delay    time.Duration // a packet takes between half of this and all of it, one way
+	mute     atomic.Bool   // drops all packets; streams still work
 	attached atomic.Int32
 
 	mu     sync.Mutex
@@ -24,7 +24,7 @@ type memoryNet struct {
 	random *rand.Rand
 }
 
-// port is where one agent is plugged in. It is a [Transport].
+// port is one agent's [Transport] on a memoryNet.
 type port struct {
 	net     *memoryNet
 	addr    netip.AddrPort
@@ -34,7 +34,7 @@ type port struct {
 	sent    traffic
 }
 
-// traffic counts what a port sent, retries and headers of the network not included.
+// traffic counts what a port sent, without IP and TCP overhead.
 type traffic struct{ packets, bytes atomic.Int64 }
 
 const (
@@ -63,7 +63,7 @@ func (n *memoryNet) float() float64 {
 	return n.random.Float64()
 }
 
-// plug returns the port with a number.
+// plug creates the port with a number.
 func (n *memoryNet) plug(i int) *port {
 	p := &port{
 		net: n, addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), 8301),
@@ -93,7 +93,7 @@ func (p *port) PacketCh() <-chan *Packet { return p.packets }
 
 func (p *port) StreamCh() <-chan net.Conn { return p.streams }
 
-// Shutdown implements Transport. What is under way is lost.
+// Shutdown implements Transport. Packets in flight are lost.
 func (p *port) Shutdown() error {
 	p.state.CompareAndSwap(running, killed)
 	return nil
@@ -116,7 +116,7 @@ func (p *port) WriteTo(b []byte, addr string) (time.Time, error) {
 		}
 		select {
 		case to.packets <- &Packet{Buf: b, From: net.UDPAddrFromAddrPort(p.addr), Timestamp: time.Now()}:
-		default: // as a full socket buffer does
+		default: // like a full socket buffer
 		}
 	})
 	return now, nil
@@ -134,20 +134,20 @@ func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 	}
 	near, far := net.Pipe()
 	select {
-	case to.streams <- counted{far, &to.sent}:
-		return counted{near, &p.sent}, nil
+	case to.streams <- countedConn{far, &to.sent}:
+		return countedConn{near, &p.sent}, nil
 	default:
 		return nil, errors.Join(errors.New("connection refused"), near.Close(), far.Close())
 	}
 }
 
-// counted is a connection whose bytes are counted.
-type counted struct {
+// countedConn counts the bytes written to a connection.
+type countedConn struct {
 	net.Conn
 	sent *traffic
 }
 
-func (c counted) Write(b []byte) (int, error) {
+func (c countedConn) Write(b []byte) (int, error) {
 	c.sent.bytes.Add(int64(len(b)))
 	return c.Conn.Write(b)
 }

@@ -8,24 +8,24 @@ import (
 	"time"
 )
 
-// Kinds of message between pools, their first byte.
+// The kinds of message between agents. The kind is a message's first byte.
 const (
-	kindDeparture  = 1
-	kindKeyRequest = 2
-	kindKeyReply   = 3
-	kindQuestion   = 4
-	kindTestimony  = 5
+	kindDeparture   = 1
+	kindKeyRequest  = 2
+	kindKeyReply    = 3
+	kindPingRequest = 4
+	kindPingResult  = 5
 )
 
-// maxMessage bounds a message between pools, in bytes.
+// maxMessage is the size limit of a message, in bytes.
 const maxMessage = 4096
 
-// departure says that a run of a member, and all before it, are over: the member
-// says so itself when it leaves, others when they are told to force it out.
+// departure says that a run of a member, and all earlier runs, have ended. A member sends it when it leaves. Other
+// agents send it for ForceLeave.
 type departure struct {
 	Name, ID string
 	Run      uint64
-	Prune    bool // forget it, too
+	Prune    bool // also hide the member
 }
 
 func (m departure) encode() []byte {
@@ -33,7 +33,7 @@ func (m departure) encode() []byte {
 	e.string(m.Name)
 	e.string(m.ID)
 	e.number(m.Run)
-	e.number(asNumber(m.Prune))
+	e.number(boolToNumber(m.Prune))
 	return e
 }
 
@@ -42,7 +42,7 @@ func decodeDeparture(d *decoder) (departure, error) {
 	return m, d.err
 }
 
-// keyOp is what is to be done with the keys.
+// keyOp is an operation on the keyring. The values are part of the protocol.
 type keyOp byte
 
 const (
@@ -50,17 +50,17 @@ const (
 	keyInstall
 	keyUse
 	keyRemove
-	keyHas   // nothing is done: is the key installed?
-	keySpare // nothing is done: is it one that does not encrypt?
+	keyHas        // only checks that the key is installed
+	keyNotPrimary // only checks that the key is not the primary
 )
 
-// keyRequest asks a member to do something with its keys.
+// keyRequest asks a member to apply an operation to its keys.
 type keyRequest struct {
-	ID   uint64 // of the request; the replies carry it
-	From string // the member that asks
+	ID   uint64 // repeated in the replies
+	From string // the sender
 	Op   keyOp
 	Key  []byte         // empty for keyList
-	At   netip.AddrPort // where to reply to: who is asked may not have heard of From yet
+	At   netip.AddrPort // the reply address; the receiver may not know From yet
 }
 
 func (m keyRequest) encode() []byte {
@@ -75,27 +75,27 @@ func (m keyRequest) encode() []byte {
 
 func decodeKeyRequest(d *decoder) (keyRequest, error) {
 	m := keyRequest{ID: d.number(math.MaxUint64), From: d.string(maxMemberName), Op: keyOp(d.byte()), Key: d.bytes(maxKey), At: d.address()}
-	if m.Op > keySpare {
+	if m.Op > keyNotPrimary {
 		d.fail(fmt.Errorf("key operation %d is unknown", m.Op))
 	}
 	return m, d.err
 }
 
-// keyReply is one member's answer.
+// keyReply is one member's reply to a keyRequest.
 type keyReply struct {
 	ID   uint64
 	From string
-	Err  string   // "": done
-	Keys [][]byte // after it was done, the primary first
+	Err  string   // empty on success
+	Keys [][]byte // after the operation, the primary first
 
-	unsent bool // not a reply: the member could not be asked
+	unsent bool // made locally, because the request could not be sent
 }
 
 func (m keyReply) encode() []byte {
 	e := encoder{kindKeyReply}
 	e.number(m.ID)
 	e.string(m.From)
-	e.string(clip(m.Err, maxReason))
+	e.string(truncate(m.Err, maxReason))
 	e.number(uint64(len(m.Keys)))
 	for _, k := range m.Keys {
 		e.bytes(k)
@@ -111,10 +111,10 @@ func decodeKeyReply(d *decoder) (keyReply, error) {
 	return m, d.err
 }
 
-// maxReason bounds the error in a reply, in bytes.
+// maxReason is the size limit of keyReply.Err, in bytes.
 const maxReason = 512
 
-func clip(s string, limit int) string {
+func truncate(s string, limit int) string {
 	for i := range s {
 		if i > limit-4 {
 			return s[:i]
@@ -123,24 +123,24 @@ func clip(s string, limit int) string {
 	return s
 }
 
-// record is what one book tells another of a member that is gone.
-type record struct {
+// tombstone describes a failed or departed member. Agents exchange tombstones with the full member state.
+type tombstone struct {
 	Name   string
 	Addr   netip.AddrPort
 	Meta   meta
 	Left   bool
-	Pruned bool          // left, and to be shown no more
-	Age    time.Duration // since it went
+	Pruned bool          // left, and hidden
+	Age    time.Duration // since it failed or left
 }
 
 const (
-	recordsVersion = 1
-	maxRecords     = 1024 // those that went last; a record is 1 KiB at most
-	maxAge         = 10 * 365 * 24 * time.Hour
+	tombstonesVersion = 1
+	maxTombstones     = 1024 // the newest ones; each takes at most 1 KiB
+	maxAge            = 10 * 365 * 24 * time.Hour
 )
 
-func encodeRecords(records []record) ([]byte, error) {
-	e := encoder{recordsVersion}
+func encodeTombstones(records []tombstone) ([]byte, error) {
+	e := encoder{tombstonesVersion}
 	e.number(uint64(len(records)))
 	for _, r := range records {
 		m, err := r.Meta.encode()
@@ -150,21 +150,21 @@ func encodeRecords(records []record) ([]byte, error) {
 		e.string(r.Name)
 		e.address(r.Addr)
 		e.bytes(m)
-		e.number(asNumber(r.Left))
-		e.number(asNumber(r.Pruned))
+		e.number(boolToNumber(r.Left))
+		e.number(boolToNumber(r.Pruned))
 		e.number(uint64(min(max(r.Age, 0), maxAge) / time.Second))
 	}
 	return e, nil
 }
 
-func decodeRecords(data []byte) ([]record, error) {
-	if len(data) == 0 || data[0] != recordsVersion {
-		return nil, errors.New("records of another version")
+func decodeTombstones(data []byte) ([]tombstone, error) {
+	if len(data) == 0 || data[0] != tombstonesVersion {
+		return nil, errors.New("unknown format version")
 	}
 	d := decoder{rest: data[1:]}
-	var records []record
-	for range d.number(maxRecords) {
-		r := record{Name: d.string(maxMemberName)}
+	var records []tombstone
+	for range d.number(maxTombstones) {
+		r := tombstone{Name: d.string(maxMemberName)}
 		addr, raw := d.address(), d.bytes(512)
 		r.Left, r.Pruned = d.number(1) == 1, d.number(1) == 1
 		r.Age = time.Duration(d.number(uint64(maxAge/time.Second))) * time.Second
@@ -181,7 +181,7 @@ func decodeRecords(data []byte) ([]record, error) {
 	return records, d.err
 }
 
-func asNumber(b bool) uint64 {
+func boolToNumber(b bool) uint64 {
 	if b {
 		return 1
 	}

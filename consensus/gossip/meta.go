@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -9,7 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// meta is what every member tells of itself with each sign of life.
+// meta is the metadata that a member sends with each alive message.
 type meta struct {
 	WAN        bool
 	Server     bool
@@ -20,22 +21,21 @@ type meta struct {
 	Datacenter string
 	Build      string
 	Tags       map[string]string
-	// Run tells one life of a member from the next: it grows with every start, and
-	// when the member refutes that it has left. What is said of a run is void for later ones.
+	// Run identifies one lifetime of a member. It increases with every start, and when the member refutes a departure.
+	// A message about one run does not apply to later ones.
 	Run uint64
-	// Level is the newest version of the catalog's rules that the member knows.
-	Level int
-	// Encryption is how far the member encrypts its gossip.
+	// Level is the newest catalog level that the member supports.
+	Level      int
 	Encryption Encryption
 }
 
 const (
-	metaVersion = 1 // of the layout; what is appended to it does not change the version
+	metaVersion = 1 // appending a field does not change the version
 
 	flagServer = 1 << 0
 	flagWAN    = 1 << 1
 
-	encryptionShift = 2 // of its three bits among the flags; builds that do not know them skip them
+	encryptionShift = 2 // three bits of the flags; older builds ignore them
 	encryptionMask  = 7
 
 	maxExpect = 1 << 16
@@ -43,7 +43,7 @@ const (
 	maxLevel  = 1 << 16
 )
 
-// encode returns the wire form, or an error if it is larger than memberlist carries.
+// encode returns the wire form, or an error if that is too large for memberlist.
 func (m meta) encode() ([]byte, error) {
 	var e encoder
 	e.byte(metaVersion)
@@ -69,24 +69,24 @@ func (m meta) encode() ([]byte, error) {
 	}
 	e.number(uint64(m.Level))
 	if len(e) > memberlist.MetaMaxSize {
-		return nil, fmt.Errorf("what this agent tells of itself takes %d bytes, %d at most: use fewer or shorter tags", len(e), memberlist.MetaMaxSize)
+		return nil, fmt.Errorf("the gossip metadata takes %d bytes, the limit is %d: use fewer or shorter tags", len(e), memberlist.MetaMaxSize)
 	}
 	if _, err := decodeMeta(e); err != nil {
-		return nil, fmt.Errorf("what this agent tells of itself: %w", err)
+		return nil, fmt.Errorf("gossip metadata: %w", err)
 	}
 	return e, nil
 }
 
-// decodeMeta reads the wire form of any member. What later builds append is skipped.
+// decodeMeta parses the wire form. It ignores fields that later builds append.
 func decodeMeta(data []byte) (meta, error) {
 	if len(data) == 0 {
-		return meta{}, fmt.Errorf("not an agent of this kind: it tells nothing of itself")
+		return meta{}, errors.New("not a muster agent: it sends no metadata")
 	}
 	if len(data) > memberlist.MetaMaxSize {
-		return meta{}, fmt.Errorf("tells more of itself than fits")
+		return meta{}, errors.New("its metadata is too large")
 	}
 	if data[0] != metaVersion {
-		return meta{}, fmt.Errorf("not an agent of this kind, or of another version: its layout is %d, this build knows %d", data[0], metaVersion)
+		return meta{}, fmt.Errorf("not a muster agent, or an incompatible one: its metadata has version %d, this build supports %d", data[0], metaVersion)
 	}
 	d := decoder{rest: data[1:]}
 	flags := d.byte()
@@ -114,11 +114,11 @@ func decodeMeta(data []byte) (meta, error) {
 		}
 		m.Tags[k] = v
 	}
-	if d.err == nil && len(d.rest) > 0 { // older builds end here
+	if d.err == nil && len(d.rest) > 0 { // older builds end before this field
 		m.Level = int(d.number(maxLevel))
 	}
 	if d.err != nil {
-		return meta{}, fmt.Errorf("what it tells of itself is damaged: %w", d.err)
+		return meta{}, fmt.Errorf("its metadata is damaged: %w", d.err)
 	}
 	if err := checkName("id", m.ID); err != nil {
 		return meta{}, err

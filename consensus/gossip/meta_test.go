@@ -77,17 +77,17 @@ func TestForeignMeta(t *testing.T) {
 	}
 }
 
-var sampleRecords = []record{
+var sampleRecords = []tombstone{
 	{Name: "a.dc1", Addr: netip.MustParseAddrPort("10.0.0.1:8301"), Meta: fullMeta, Left: true, Pruned: true, Age: time.Hour},
 	{Name: "b", Addr: netip.MustParseAddrPort("[fd00::1]:8301"), Meta: meta{ID: "i", Datacenter: "d"}},
 }
 
 func TestMessages(t *testing.T) {
-	data, err := encodeRecords(sampleRecords)
+	data, err := encodeTombstones(sampleRecords)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := decodeRecords(data); err != nil || !reflect.DeepEqual(got, sampleRecords) {
+	if got, err := decodeTombstones(data); err != nil || !reflect.DeepEqual(got, sampleRecords) {
 		t.Errorf("records: %+v, %v", got, err)
 	}
 	d := departure{Name: "n", ID: "i", Run: 7, Prune: true}
@@ -114,7 +114,7 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// What can be read is written the same again.
+// Metadata that decodes also survives a round trip.
 func FuzzMeta(f *testing.F) {
 	full, err := fullMeta.encode()
 	if err != nil {
@@ -137,15 +137,15 @@ func FuzzMeta(f *testing.F) {
 	})
 }
 
-// FuzzDelegate hands what it finds to everything that reads what others send.
+// FuzzDelegate passes its input to every function that parses data from peers.
 func FuzzDelegate(f *testing.F) {
-	records, err := encodeRecords(sampleRecords)
+	records, err := encodeTombstones(sampleRecords)
 	if err != nil {
 		f.Fatal(err)
 	}
 	for _, seed := range [][]byte{
 		records, departure{Name: "n", ID: "i", Run: 7}.encode(), departure{Name: "self", ID: "id-of-self", Run: 1 << 63}.encode(),
-		keyRequest{From: "n", Op: keyRemove}.encode(), keyReply{From: "n", Err: "e", Keys: [][]byte{{1}}}.encode(), question{ID: 1, From: "n", Name: "m"}.encode(), testimony{ID: 1, Reached: true}.encode(), {}, {0}, {9},
+		keyRequest{From: "n", Op: keyRemove}.encode(), keyReply{From: "n", Err: "e", Keys: [][]byte{{1}}}.encode(), pingRequest{ID: 1, From: "n", Name: "m"}.encode(), pingResult{ID: 1, Reached: true}.encode(), {}, {0}, {9},
 	} {
 		f.Add(seed)
 	}
@@ -155,12 +155,12 @@ func FuzzDelegate(f *testing.F) {
 	}
 	f.Cleanup(func() { stop(f, p) })
 	d := &delegate{p}
-	gate := make(chan struct{}, maxAnswering)
+	slots := make(chan struct{}, maxHandlers)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		d.NotifyMsg(data)
 		select {
 		case msg := <-p.inbox:
-			_ = p.handle(msg, gate) // must not panic
+			_ = p.handleMessage(msg, slots) // must not panic
 		default:
 			if len(data) > 0 && len(data) <= maxMessage {
 				t.Error("a message was not taken in")
@@ -171,7 +171,7 @@ func FuzzDelegate(f *testing.F) {
 			t.Error("cannot tell what was merged")
 		}
 		select {
-		case <-p.refute:
+		case <-p.toRefute:
 		default:
 		}
 	})

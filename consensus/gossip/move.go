@@ -13,92 +13,91 @@ import (
 )
 
 const (
-	// maxVacated bounds how often an agent takes back its old address after a start. If others still have it then,
-	// somebody else is there: the data directory was copied.
-	maxVacated = 5
-	// vacateWait bounds how long the word of it may take.
-	vacateWait = 2 * time.Second
+	// maxVacates limits how often an agent vacates its old address after a start. If others still report the address
+	// then, another agent runs there with a copy of the data directory.
+	maxVacates = 5
+	// proxyLeaveTimeout limits how long leaveAs waits for its broadcast.
+	proxyLeaveTimeout = 2 * time.Second
 )
 
-// displace takes note of where another agent thinks that this one is.
-func (p *Pool) displace(at netip.AddrPort) {
-	if at != p.at {
-		p.displaced.Store(&at)
-		notify(p.stirred)
+// noteStaleAddr records the address that another member has for this agent, if it is not the current one.
+func (p *Pool) noteStaleAddr(at netip.AddrPort) {
+	if at != p.addr {
+		p.staleAddr.Store(&at)
+		signal(p.staleAddrSet)
 	}
 }
 
-// vacate has the others forget an address that this agent had before it started again. memberlist takes a new
-// address for a member only once the old one is found dead. Where the old one still leads here, as
-// behind a NAT or with several interfaces, that never happens. So the agent leaves from there: as a second
-// memberlist, which speaks through the same sockets and hears nothing. Then it meets the others, and hears from those
-// who still have the old address.
+// vacate makes the other members forget the address that this agent had before its restart. memberlist accepts a new
+// address only after the old one is found dead. That never happens if the old one still leads here, as behind a NAT or
+// with several interfaces. So the agent leaves from the old address, and then joins again to learn who still has it.
 func (p *Pool) vacate(old netip.AddrPort, others []Member) error {
 	var addresses []string
 	for _, m := range others {
 		addresses = append(addresses, netip.AddrPortFrom(m.Addr, m.Port).String())
 	}
-	if err := p.leaveFor(p.cfg.Name, old, &delegate{p}, addresses); err != nil {
+	if err := p.leaveAs(p.cfg.Name, old, &delegate{p}, addresses); err != nil {
 		return err
 	}
-	p.displaced.Store(nil)
+	p.staleAddr.Store(nil)
 	_, err := p.Join(p.ctx, addresses)
 	return err
 }
 
-// leaveFor has a name leave the pool from an address, by way of members at some others.
-func (p *Pool) leaveFor(name string, at netip.AddrPort, of memberlist.Delegate, by []string) error {
-	c := p.settings(&errand{Transport: p.net, from: at})
+// leaveAs announces that the member with a name and address leaves. It runs a second memberlist that sends through the
+// pool's sockets and receives no packets. That one joins the members at the addresses via, and then leaves.
+func (p *Pool) leaveAs(name string, at netip.AddrPort, of memberlist.Delegate, by []string) error {
+	c := p.memberlistConfig(&sendOnlyTransport{Transport: p.transport, from: at})
 	c.Name, c.Delegate = name, of
 	c.AdvertiseAddr, c.AdvertisePort = advertised(at), int(at.Port())
 	c.Events, c.Merge, c.Conflict, c.Ping = nil, nil, nil, nil
 	c.Logger = log.New(io.Discard, "", 0) // it would warn of every member that it ignores
-	c.Alive = &narrow{name: name, by: by}
+	c.Alive = &memberFilter{name: name, via: by}
 	c.ProbeInterval, c.PushPullInterval, c.GossipInterval = time.Hour, 0, 10*time.Millisecond
 	list, err := memberlist.Create(c)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = list.Shutdown() }() // which has nothing to close
+	defer func() { _ = list.Shutdown() }() // it owns no sockets
 	if _, err := list.Join(by); err != nil {
 		return err
 	}
-	return list.Leave(vacateWait)
+	return list.Leave(proxyLeaveTimeout)
 }
 
-// narrow knows itself and some members by their addresses. Who knows a whole pool would first tell of each member, and
-// then that it leaves: among 1,000 that takes a second.
-type narrow struct {
+// memberFilter limits the memberlist of leaveAs to itself and the members at a few addresses. Otherwise it would first
+// broadcast every member that it learns, which takes a second for 1,000 members.
+type memberFilter struct {
 	name string
-	by   []string
+	via  []string
 }
 
-var errNarrow = errors.New("not needed to announce the departure")
+var errFiltered = errors.New("not needed to announce the departure")
 
 // NotifyAlive implements memberlist.AliveDelegate.
-func (d *narrow) NotifyAlive(n *memberlist.Node) error {
-	if n.Name == d.name || slices.Contains(d.by, n.Address()) {
+func (d *memberFilter) NotifyAlive(n *memberlist.Node) error {
+	if n.Name == d.name || slices.Contains(d.via, n.Address()) {
 		return nil
 	}
-	return errNarrow
+	return errFiltered
 }
 
-// errand is a transport for one who only speaks.
-type errand struct {
+// sendOnlyTransport is a Transport that receives nothing and advertises another address.
+type sendOnlyTransport struct {
 	Transport
 	from netip.AddrPort
 }
 
 // FinalAdvertiseAddr implements Transport.
-func (e *errand) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+func (e *sendOnlyTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return e.from.Addr().AsSlice(), int(e.from.Port()), nil
 }
 
 // PacketCh implements Transport.
-func (e *errand) PacketCh() <-chan *Packet { return nil }
+func (e *sendOnlyTransport) PacketCh() <-chan *Packet { return nil }
 
 // StreamCh implements Transport.
-func (e *errand) StreamCh() <-chan net.Conn { return nil }
+func (e *sendOnlyTransport) StreamCh() <-chan net.Conn { return nil }
 
-// Shutdown implements Transport: the sockets are the pool's.
-func (e *errand) Shutdown() error { return nil }
+// Shutdown implements Transport. It does nothing, because the pool owns the sockets.
+func (e *sendOnlyTransport) Shutdown() error { return nil }

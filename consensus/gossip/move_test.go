@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// An agent that starts again with another advertised address is known by it soon, although the old one still leads to it.
+// An agent that restarts with another advertised address is soon known by it, although the old one still reaches it.
 func TestAdvertisedAddressChanges(t *testing.T) {
 	wan := func(dc string) func(*Config) {
 		return func(c *Config) {
@@ -20,7 +20,7 @@ func TestAdvertisedAddressChanges(t *testing.T) {
 			c.Keys = [][]byte{bytes.Repeat([]byte{1}, 16)}
 		}
 	}
-	moves := agent("moves", wan("dc1"), in(t.TempDir()))
+	moves := agent("moves", wan("dc1"), withDir(t.TempDir()))
 	pools := form(t, moves, agent("b", wan("dc2")), agent("c", wan("dc3")))
 	old := pools[0].Addr()
 	stop(t, pools[0])
@@ -36,15 +36,15 @@ func TestAdvertisedAddressChanges(t *testing.T) {
 	t.Logf("after %v", time.Since(began))
 }
 
-// Until memberlist knows this agent, news of an earlier run of it is void.
-func TestEarlyNewsOfItself(t *testing.T) {
+// Until memberlist knows this agent, messages about its earlier runs are refused.
+func TestEarlierSelfIsRefused(t *testing.T) {
 	p, err := New(agent("a"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { stop(t, p) })
 	news := func(run uint64, at netip.AddrPort) error {
-		m := p.current()
+		m := p.selfMeta()
 		m.Run = run
 		data, err := m.encode()
 		if err != nil {
@@ -53,7 +53,7 @@ func TestEarlyNewsOfItself(t *testing.T) {
 		return (&delegate{p}).NotifyAlive(&memberlist.Node{Name: "a", Addr: at.Addr().AsSlice(), Port: at.Port(), Meta: data})
 	}
 	earlier := netip.MustParseAddrPort("127.0.0.9:8301")
-	run := p.current().Run
+	run := p.selfMeta().Run
 	if err := news(run, p.Addr()); err != nil {
 		t.Errorf("its introduction: %v", err)
 	}

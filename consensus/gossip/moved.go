@@ -6,48 +6,46 @@ import (
 	"time"
 )
 
-// An agent that listens on all addresses and tells another one than before still answers at the old one. memberlist takes
-// the new one only when it has found the old one dead, which it never would. So nothing is sent to the old one any more.
+// blockTime is how long nothing is sent to an address that an agent has moved from. On a LAN the address is found dead
+// before that. Each message from the new address restarts the time.
+const blockTime = 30 * time.Second
 
-// leftFor is how long an address is left alone that an agent has moved from. It is over before that on a LAN, and begins anew
-// with each word from the new address.
-const leftFor = 30 * time.Second
+var errMoved = errors.New("the agent has moved to another address")
 
-var errLeft = errors.New("the agent has moved to another address")
-
-// moved reports whether two members of one name are one agent, which says that it is reached at both addresses. A copy of
-// its data directory on another host says so of none.
-func moved(a, b newcomer) bool {
-	tells := func(a, b newcomer) bool { return a.meta.Tags[TagFurther] == b.at.Addr().String() }
-	return a.meta.ID == b.meta.ID && a.at.Port() == b.at.Port() && (tells(a, b) || tells(b, a))
+// isSameAgent reports whether two members with one name are one agent that lists both addresses as its own. An agent on
+// another host with a copied data directory does not.
+func isSameAgent(a, b candidate) bool {
+	lists := func(a, b candidate) bool { return a.meta.Tags[TagAltAddr] == b.addr.Addr().String() }
+	return a.meta.ID == b.meta.ID && a.addr.Port() == b.addr.Port() && (lists(a, b) || lists(b, a))
 }
 
-// leaveBehind has the older of two addresses of a member found dead.
-func (p *Pool) leaveBehind(a, b newcomer) {
-	s, ok := p.net.(interface {
-		leave(old, now netip.AddrPort)
+// blockOldAddr stops traffic to the old address of a member that has moved. An agent that listens on all addresses
+// still answers at the old one, so memberlist would never find it dead and accept the new one.
+func (p *Pool) blockOldAddr(a, b candidate) {
+	s, ok := p.transport.(interface {
+		block(old, now netip.AddrPort)
 	})
 	switch {
 	case !ok || a.name == p.cfg.Name:
 	case a.meta.Run < b.meta.Run:
-		s.leave(a.at, b.at)
+		s.block(a.addr, b.addr)
 	}
 }
 
-func (s *Sockets) leave(old, now netip.AddrPort) {
+func (s *Sockets) block(old, now netip.AddrPort) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.left, now)
-	s.left[old] = time.Now().Add(leftFor)
+	delete(s.blocked, now)
+	s.blocked[old] = time.Now().Add(blockTime)
 }
 
-// isLeft reports whether an agent has moved from an address.
-func (s *Sockets) isLeft(at netip.AddrPort) bool {
+// isBlocked reports whether an agent has recently moved from an address.
+func (s *Sockets) isBlocked(at netip.AddrPort) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	until, left := s.left[at]
+	until, left := s.blocked[at]
 	if left && time.Now().After(until) {
-		delete(s.left, at)
+		delete(s.blocked, at)
 		return false
 	}
 	return left

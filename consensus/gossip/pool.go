@@ -16,37 +16,37 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// Pool is this agent's membership of a group of agents that watch one another.
+// Pool is this agent's membership of a group of agents that watch each other.
 type Pool struct {
-	cfg    Config
-	report *reporter
-	book   *book
-	keys   *keyring // nil: not encrypted
-	net    Transport
-	bound  netip.AddrPort // of net, or the advertised one if net cannot tell
-	at     netip.AddrPort // what others reach this agent by
-	queue  *memberlist.TransmitLimitedQueue
-	calls  calls
-	survey *survey     // nil: no coordinates
-	known  membersFile // of the last run; not used after Start
+	cfg       Config
+	log       *asyncLog
+	members   *memberTable
+	keys      *keyring // nil: not encrypted
+	transport Transport
+	bound     netip.AddrPort // of net, or the advertised one if net cannot tell
+	addr      netip.AddrPort // what others reach this agent by
+	queue     *memberlist.TransmitLimitedQueue
+	calls     calls
+	coords    *coordinates // nil: no coordinates
+	saved     membersFile  // of the last run; not used after Start
 
-	ctx    context.Context // ends at Close
-	cancel context.CancelFunc
-	work   sync.WaitGroup // goroutines, but for the reporter's
-	inbox  chan []byte    // messages of other pools
-	refute chan uint64    // a run of this agent that is said to be over
+	ctx      context.Context // ends at Close
+	cancel   context.CancelFunc
+	work     sync.WaitGroup // goroutines, but for the reporter's
+	inbox    chan []byte    // messages of other pools
+	toRefute chan uint64    // a run of this agent that is said to be over
 
 	doubtsMu sync.Mutex
-	doubted  map[string]uint64 // members that are being examined, and in which run
-	doubts   map[uint64]*doubt // by the id of what witnesses are asked
+	doubted  map[string]uint64     // members that are being examined, and in which run
+	doubts   map[uint64]*suspicion // by the id of what witnesses are asked
 
-	joining  atomic.Pointer[error] // of the last try of JoinForever
-	families atomic.Pointer[families]
-	away     atomic.Pointer[Away] // the last one refused
+	joinErr  atomic.Pointer[error] // of the last try of JoinForever
+	families atomic.Pointer[addressIndex]
+	foreign  atomic.Pointer[ForeignAgent] // the last one refused
 
-	displaced atomic.Pointer[netip.AddrPort] // where others think that this agent is; nil: where it is
-	stirred   chan struct{}                  // tells that displaced was set
-	news      chan struct{}                  // tells that there is something to tell
+	staleAddr    atomic.Pointer[netip.AddrPort] // where others think that this agent is; nil: where it is
+	staleAddrSet chan struct{}                  // tells that displaced was set
+	push         chan struct{}                  // tells that there is something to tell
 
 	selfMu sync.Mutex
 	self   meta // what this agent tells of itself
@@ -61,8 +61,8 @@ type Pool struct {
 	leaving bool // Leave was called
 }
 
-// New checks the configuration, reads what the directory keeps and binds the
-// sockets. Nothing is sent or answered before Start.
+// New validates the configuration, reads the saved state and binds the sockets. The pool sends and answers nothing
+// before Start.
 func New(cfg Config) (*Pool, error) {
 	if err := cfg.check(); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
@@ -83,102 +83,100 @@ func New(cfg Config) (*Pool, error) {
 		cfg.Logger.Warn("the configured gossip key is not in use: keyring.json takes precedence; change keys with muster keyring", "file", keyringPath(&cfg))
 	}
 	p := &Pool{
-		cfg: cfg, keys: keys, net: cfg.Transport, report: newReporter(cfg.Logger),
-		inbox: make(chan []byte, 128), refute: make(chan uint64, 1), stirred: make(chan struct{}, 1), news: make(chan struct{}, 1), calls: newCalls(), doubted: map[string]uint64{}, doubts: map[uint64]*doubt{},
+		cfg: cfg, keys: keys, transport: cfg.Transport, log: newAsyncLog(cfg.Logger),
+		inbox: make(chan []byte, 128), toRefute: make(chan uint64, 1), staleAddrSet: make(chan struct{}, 1), push: make(chan struct{}, 1), calls: newCalls(), doubted: map[string]uint64{}, doubts: map[uint64]*suspicion{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.book = newBook(cfg.Name, keep{failed: cfg.ReconnectTimeout, left: cfg.LeftTimeout}, p.report, cfg.Metrics)
-	p.queue = &memberlist.TransmitLimitedQueue{RetransmitMult: cfg.Timing.RetransmitMult, NumNodes: func() int { _, others := p.book.some(0); return others + 1 }}
-	p.known = p.readMembers()
+	p.members = newMemberTable(cfg.Name, retention{failed: cfg.ReconnectTimeout, left: cfg.LeftTimeout}, p.log, cfg.Metrics)
+	p.queue = &memberlist.TransmitLimitedQueue{RetransmitMult: cfg.Timing.RetransmitMult, NumNodes: func() int { _, others := p.members.sample(0); return others + 1 }}
+	p.saved = p.readMembers()
 	p.self = meta{
 		WAN: cfg.WAN, Server: cfg.Server, Protocol: Protocol, RPCPort: cfg.RPCPort, Expect: cfg.Expect,
 		ID: cfg.ID, Datacenter: cfg.Datacenter, Build: cfg.Build, Level: cfg.Level, Encryption: cfg.encryption(keys != nil), Tags: maps.Clone(cfg.Tags),
-		Run: max(uint64(time.Now().UnixMicro()), p.known.Run+1), // grows even if the clock was set back
+		Run: max(uint64(time.Now().UnixMicro()), p.saved.Run+1), // increases even if the clock was set back
 	}
 	if _, err := p.self.encode(); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	if !cfg.NoCoordinates {
-		if p.survey, err = newSurvey(); err != nil {
+		if p.coords, err = newCoordinates(); err != nil {
 			return nil, fmt.Errorf("gossip: %w", err)
 		}
 	}
 	if err := p.bind(); err != nil {
 		return nil, err
 	}
-	go p.report.run()
+	go p.log.run()
 	return p, nil
 }
 
 func (p *Pool) bind() error {
-	if p.net == nil {
+	if p.transport == nil {
 		s, err := Listen(p.cfg.Bind, p.cfg.Logger)
 		if err != nil {
 			return err
 		}
-		p.net = s
+		p.transport = s
 	}
-	ip, port, err := p.net.FinalAdvertiseAddr(advertised(p.cfg.Advertise), int(p.cfg.Advertise.Port()))
+	ip, port, err := p.transport.FinalAdvertiseAddr(advertised(p.cfg.Advertise), int(p.cfg.Advertise.Port()))
 	if err != nil {
-		return errors.Join(fmt.Errorf("gossip: %w", err), p.net.Shutdown())
+		return errors.Join(fmt.Errorf("gossip: %w", err), p.transport.Shutdown())
 	}
-	if s, ok := p.net.(interface{ ask(guide) }); ok {
+	if s, ok := p.transport.(interface{ ask(guide) }); ok {
 		s.ask(p)
 	}
 	addr, _ := netip.AddrFromSlice(ip)
-	p.at = netip.AddrPortFrom(addr.Unmap(), uint16(port))
-	p.bound = p.at
-	if s, ok := p.net.(interface{ Addr() netip.AddrPort }); ok {
+	p.addr = netip.AddrPortFrom(addr.Unmap(), uint16(port))
+	p.bound = p.addr
+	if s, ok := p.transport.(interface{ Addr() netip.AddrPort }); ok {
 		p.bound = s.Addr()
 	}
 	return nil
 }
 
-// advertised is the address to advertise as memberlist takes it.
+// advertised formats an address for memberlist.
 func advertised(a netip.AddrPort) string { return a.Addr().Unmap().String() }
 
-// Addr is the address others reach this agent's gossip by.
-func (p *Pool) Addr() netip.AddrPort { return p.at }
+// Addr returns the advertised gossip address.
+func (p *Pool) Addr() netip.AddrPort { return p.addr }
 
-// Start begins to gossip, and to look for the members that were known before.
-// After an error only Close is left to do.
+// Start begins to gossip and contacts the members saved by the last run. After an error, only Close may be called.
 func (p *Pool) Start() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.list != nil {
 		return errors.New("gossip: started already, or closed")
 	}
-	p.remember(p.known)
+	p.restore(p.saved)
 	in := &inspector{
-		Transport: p.net, keys: p.keys, acceptPlain: p.cfg.AcceptPlain, log: p.report, metrics: p.cfg.Metrics,
+		Transport: p.transport, keys: p.keys, acceptPlain: p.cfg.AcceptPlain, log: p.log, metrics: p.cfg.Metrics,
 		packets: make(chan *Packet), streams: make(chan net.Conn),
 	}
-	list, err := memberlist.Create(p.settings(in))
+	list, err := memberlist.Create(p.memberlistConfig(in))
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
 	p.list = list
 	p.work.Go(func() { in.run(p.ctx) })
-	p.work.Go(p.answer)
-	p.work.Go(p.tend)
+	p.work.Go(p.messageLoop)
+	p.work.Go(p.maintainLoop)
 	p.work.Go(p.refuteLoop)
-	p.work.Go(p.reconnect)
-	p.work.Go(p.haste)
+	p.work.Go(p.reconnectLoop)
+	p.work.Go(p.pushLoop)
 	if p.cfg.Server && !p.cfg.WAN {
-		p.work.Go(p.rounds)
+		p.work.Go(p.watchLoop)
 	}
 	return nil
 }
 
-// settings is how memberlist is to work.
-func (p *Pool) settings(transport Transport) *memberlist.Config {
+func (p *Pool) memberlistConfig(transport Transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	p.cfg.Timing.apply(c)
 	c.Name, c.Transport = p.cfg.Name, transport
 	c.BindAddr, c.BindPort = p.bound.Addr().String(), int(p.bound.Port())
-	c.AdvertiseAddr, c.AdvertisePort = advertised(p.at), int(p.at.Port())
-	c.Logger = newLibraryLogger(p.report)
-	c.EnableCompression = false // 64 KiB of tables for each packet, which is small anyway
+	c.AdvertiseAddr, c.AdvertisePort = advertised(p.addr), int(p.addr.Port())
+	c.Logger = newLibraryLogger(p.log)
+	c.EnableCompression = false // it allocates 64 KiB of tables per packet, and packets are small
 	c.DeadNodeReclaimTime = time.Nanosecond
 	c.DelegateProtocolMin, c.DelegateProtocolMax, c.DelegateProtocolVersion = 1, Protocol, Protocol
 	if p.keys != nil {
@@ -190,39 +188,39 @@ func (p *Pool) settings(transport Transport) *memberlist.Config {
 	return c
 }
 
-// Members returns the members, this agent included, by name.
-func (p *Pool) Members() []Member { return p.book.list(false) }
+// Members returns all members, including this agent, sorted by name.
+func (p *Pool) Members() []Member { return p.members.list(false) }
 
-// MembersAndPruned is Members with those that were pruned and are still remembered. They have left.
-func (p *Pool) MembersAndPruned() []Member { return p.book.list(true) }
+// MembersAndPruned is like Members, but includes pruned members that are not yet forgotten. Their status is Left.
+func (p *Pool) MembersAndPruned() []Member { return p.members.list(true) }
 
-// Holder returns the member that was last heard to have an id. Who was not heard in
-// this run, but is known from others or from disk, is only in Members.
-func (p *Pool) Holder(id string) (Member, bool) { return p.book.holder(id) }
+// MemberByID returns the member that was last seen with an ID. It finds only members that were alive since this agent
+// started; those known from disk or from tombstones are only in Members.
+func (p *Pool) Holder(id string) (Member, bool) { return p.members.findByID(id) }
 
-// Met reports whether this agent has heard any other since its start. waiting is true while it
-// is too early to say, because members known from before may still answer.
-func (p *Pool) Met() (met, waiting bool) { return p.book.met() }
+// Met reports whether this agent has seen another one since it started. waiting is true while saved members may still
+// answer.
+func (p *Pool) Met() (met, waiting bool) { return p.members.met() }
 
 // Changed returns a channel that is closed at the next change of Members.
-func (p *Pool) Changed() <-chan struct{} { return p.book.changes() }
+func (p *Pool) Changed() <-chan struct{} { return p.members.changes() }
 
-// Strain tells how far this agent falls behind the pace of gossip: 0 keeps up.
-func (p *Pool) Strain() int {
+// HealthScore returns how far this agent falls behind with its probes. Zero means that it keeps up.
+func (p *Pool) HealthScore() int {
 	if list := p.running(); list != nil {
 		return list.GetHealthScore()
 	}
 	return 0
 }
 
-// running returns memberlist between Start and Close, else nil.
+// running returns the memberlist between Start and Close, and nil otherwise.
 func (p *Pool) running() *memberlist.Memberlist {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.list
 }
 
-// launch runs f in a goroutine that Close waits for; after Close it does nothing and returns false.
+// launch runs f in a goroutine that Close waits for. After Close it does nothing and returns false.
 func (p *Pool) launch(f func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -235,14 +233,13 @@ func (p *Pool) launch(f func()) bool {
 
 var errNotRunning = errors.New("gossip: not started, or closed")
 
-// Close ends gossip without a word: unless Leave went before, the others find
-// that this agent failed. It returns when the pool's connections and goroutines
-// have ended; memberlist itself may take one probe interval more to notice.
+// Close stops gossip without an announcement. Unless Leave was called, the others see this agent fail. Close returns
+// when the pool's connections and goroutines have ended. memberlist's own goroutines can take one more probe interval.
 func (p *Pool) Close() error {
 	p.mu.Lock()
 	if p.closed {
 		p.mu.Unlock()
-		<-p.report.done
+		<-p.log.done
 		return nil
 	}
 	p.closed = true
@@ -250,15 +247,15 @@ func (p *Pool) Close() error {
 	p.list = nil
 	p.mu.Unlock()
 	p.cancel()
-	p.leaveMu.Lock() // memberlist panics at a leave after its end
+	p.leaveMu.Lock() // memberlist panics if Leave runs after Shutdown
 	defer p.leaveMu.Unlock()
 	var err error
 	if list != nil {
 		err = list.Shutdown()
 	} else {
-		err = p.net.Shutdown()
+		err = p.transport.Shutdown()
 	}
 	p.work.Wait()
-	p.report.finish()
+	p.log.close()
 	return errors.Join(err, p.save())
 }

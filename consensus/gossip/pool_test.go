@@ -15,7 +15,7 @@ import (
 	"muster/metrics"
 )
 
-// Every member is known to all with what it tells of itself, tags set later included.
+// All members learn each member's metadata, including tags that are set later.
 func TestFormation(t *testing.T) {
 	reg := metrics.New(metrics.Build{})
 	pools := form(t,
@@ -26,7 +26,7 @@ func TestFormation(t *testing.T) {
 	got := byName(pools[2])["s2"]
 	want := Member{
 		Name: "s2", ID: "id-of-s2", Run: got.Run, Addr: netip.MustParseAddr("127.0.0.1"), Port: pools[1].Addr().Port(), Status: Alive, Since: got.Since,
-		Server: true, Datacenter: "dc1", RPC: netip.MustParseAddrPort("127.0.0.1:8300"), Build: "1.2.3", Protocol: Protocol, Level: ableLevel, Expect: 3,
+		Server: true, Datacenter: "dc1", RPC: netip.MustParseAddrPort("127.0.0.1:8300"), Build: "1.2.3", Protocol: Protocol, Level: pingRequestLevel, Expect: 3,
 		Tags: map[string]string{"raft": "1"}, Encryption: EncryptionOff,
 	}
 	if !reflect.DeepEqual(got, want) || time.Since(got.Since) > patience {
@@ -46,13 +46,13 @@ func TestFormation(t *testing.T) {
 	if err := pools[0].SetTags(map[string]string{"k": strings.Repeat("v", 600)}); err == nil {
 		t.Error("tags that do not fit were taken")
 	}
-	until(t, "metrics", func() bool { return value(t, reg, "muster_gossip_members", "alive") == 3 })
-	if n := value(t, reg, "muster_gossip_joins_total", ""); n != 2 {
+	until(t, "metrics", func() bool { return metricValue(t, reg, "muster_gossip_members", "alive") == 3 })
+	if n := metricValue(t, reg, "muster_gossip_joins_total", ""); n != 2 {
 		t.Errorf("%v joins are counted", n)
 	}
 }
 
-func value(t *testing.T, reg *metrics.Registry, name, label string) float64 {
+func metricValue(t *testing.T, reg *metrics.Registry, name, label string) float64 {
 	t.Helper()
 	r, err := reg.Read()
 	if err != nil {
@@ -67,11 +67,11 @@ func value(t *testing.T, reg *metrics.Registry, name, label string) float64 {
 	return 0
 }
 
-// One that leaves is never taken for failed; one that dies is. A dead one comes back.
+// A member that leaves is never marked failed, and one that dies is. Both can rejoin.
 func TestLeaveAndFailure(t *testing.T) {
 	cfgs := []Config{agent("a"), agent("b"), agent("leaves"), agent("dies")}
 	pools := form(t, cfgs...)
-	failures := watch(pools[:2])
+	failures := recordFailures(pools[:2])
 	if err := pools[2].Leave(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -79,12 +79,12 @@ func TestLeaveAndFailure(t *testing.T) {
 		t.Errorf("second leave: %v", err)
 	}
 	for _, p := range pools[:3] {
-		becomes(t, p, "leaves", Left)
+		awaitStatus(t, p, "leaves", Left)
 	}
 	stop(t, pools[2])
 	stop(t, pools[3])
 	for _, p := range pools[:2] {
-		becomes(t, p, "dies", Failed)
+		awaitStatus(t, p, "dies", Failed)
 		if s := byName(p)["leaves"].Status; s != Left {
 			t.Errorf("%s takes the one that left for %s", p.cfg.Name, s)
 		}
@@ -101,7 +101,7 @@ func TestLeaveAndFailure(t *testing.T) {
 	}
 }
 
-// A lone agent leaves without waiting for anybody; one whose context has ended, too.
+// Leave does not wait if the agent is alone or its context has ended.
 func TestLeaveAlone(t *testing.T) {
 	p := start(t, agent("a"))
 	if err := p.Leave(t.Context()); err != nil {
@@ -127,7 +127,7 @@ func TestLeaveAlone(t *testing.T) {
 	}
 }
 
-// Members are met again after a restart, at another port, without being told where; not after a leave, unless asked for.
+// A restarted agent rejoins its saved members from another port. After a leave it does so only with RejoinAfterLeave.
 func TestRejoinFromDisk(t *testing.T) {
 	for _, tc := range []struct {
 		name          string
@@ -140,7 +140,7 @@ func TestRejoinFromDisk(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "gossip")
-			cfg := agent("a", in(dir), func(c *Config) { c.RejoinAfterLeave = tc.rejoin })
+			cfg := agent("a", withDir(dir), func(c *Config) { c.RejoinAfterLeave = tc.rejoin })
 			pools := form(t, agent("b"), agent("c"), cfg)
 			if tc.leave {
 				if err := pools[2].Leave(t.Context()); err != nil {
@@ -148,7 +148,7 @@ func TestRejoinFromDisk(t *testing.T) {
 				}
 			}
 			stop(t, pools[2])
-			if info, err := os.Stat(filepath.Join(dir, membersName)); err != nil || info.Mode().Perm() != 0o600 {
+			if info, err := os.Stat(filepath.Join(dir, membersFileName)); err != nil || info.Mode().Perm() != 0o600 {
 				t.Errorf("%v, %v", info, err)
 			}
 			again := start(t, cfg)
@@ -167,35 +167,36 @@ func TestRejoinFromDisk(t *testing.T) {
 	}
 }
 
-// What was known stays listed at the start, as remembered, and fails when it stays silent. A damaged file is no reason not to start.
+// Saved members are listed as remembered at the start, and fail if they stay silent. A damaged file does not prevent
+// the start.
 func TestRemembered(t *testing.T) {
 	dir := t.TempDir()
-	pools := form(t, agent("a", in(dir)), agent("gone"))
+	pools := form(t, agent("a", withDir(dir)), agent("gone"))
 	stop(t, pools[0])
 	stop(t, pools[1])
-	again := start(t, agent("a", in(dir)))
+	again := start(t, agent("a", withDir(dir)))
 	if m := byName(again)["gone"]; m.Status != Alive || !m.Remembered {
 		t.Errorf("at the start: %+v", m)
 	}
-	becomes(t, again, "gone", Failed)
+	awaitStatus(t, again, "gone", Failed)
 	stop(t, again)
 
-	if err := os.WriteFile(filepath.Join(dir, membersName), []byte(`{"Version":1,"Sum":"00","Body":{}}`), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, membersFileName), []byte(`{"Version":1,"Sum":"00","Body":{}}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var j journal
-	if p := start(t, agent("a", in(dir), logging(&j))); len(p.Members()) != 1 || len(j.lines("damaged")) != 1 {
+	var j logBuffer
+	if p := start(t, agent("a", withDir(dir), withLog(&j))); len(p.Members()) != 1 || len(j.lines("damaged")) != 1 {
 		t.Errorf("with a damaged file: %v, %v", p.Members(), j.lines())
 	}
 }
 
-// An agent that was wiped, and so knows nobody, is found by those who knew it.
+// An agent that lost its data directory is contacted by the members that knew it.
 func TestReconnect(t *testing.T) {
 	pools := form(t, agent("a"), agent("b"), agent("c"))
 	at := pools[2].Addr()
 	stop(t, pools[2])
-	becomes(t, pools[0], "c", Failed)
-	becomes(t, pools[1], "c", Failed)
+	awaitStatus(t, pools[0], "c", Failed)
+	awaitStatus(t, pools[1], "c", Failed)
 	back := start(t, agent("c", func(c *Config) { c.Bind, c.ID = at, "new-id" }))
 	for _, p := range []*Pool{back, pools[0], pools[1]} {
 		await(t, p, "the wiped agent", func(m map[string]Member) bool { return len(m) == 3 && all(m, Alive) && m["c"].ID == "new-id" })
@@ -217,8 +218,8 @@ func TestForceLeave(t *testing.T) {
 	stop(t, pools[3])
 	stop(t, pools[4])
 	for _, p := range pools[:3] {
-		becomes(t, p, "x", Failed)
-		becomes(t, p, "y", Failed)
+		awaitStatus(t, p, "x", Failed)
+		awaitStatus(t, p, "y", Failed)
 	}
 	if err := pools[0].ForceLeave("nobody", false); !errors.Is(err, ErrUnknownMember) {
 		t.Errorf("of a member that nobody knows: %v", err)
@@ -230,33 +231,33 @@ func TestForceLeave(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range pools[:3] {
-		becomes(t, p, "x", Left)
+		awaitStatus(t, p, "x", Left)
 		await(t, p, "y to be pruned", func(m map[string]Member) bool { _, ok := m["y"]; return !ok })
 	}
 	late := start(t, agent("late"))
 	join(t, late, pools[2])
-	becomes(t, late, "x", Left)
+	awaitStatus(t, late, "x", Left)
 	if m, ok := byName(late)["y"]; ok {
 		t.Errorf("a newcomer hears of the pruned %+v", m)
 	}
 	back := start(t, agent("y"))
 	join(t, back, pools[0])
 	for _, p := range []*Pool{late, back, pools[0], pools[1], pools[2]} {
-		becomes(t, p, "y", Alive)
+		awaitStatus(t, p, "y", Alive)
 	}
 }
 
-// One that is alive objects to being forced out, on its own account and on another's behalf.
-func TestForcedOutAlive(t *testing.T) {
+// A live member refutes a force-leave, with or without prune.
+func TestForceLeaveIsRefuted(t *testing.T) {
 	pools := form(t, agent("a"), agent("b"), agent("c"))
 	for _, prune := range []bool{false, true} {
-		_, run, _ := pools[0].book.find("c")
+		_, run, _ := pools[0].members.find("c")
 		if err := pools[0].ForceLeave("c", prune); err != nil {
 			t.Fatal(err)
 		}
 		for _, p := range pools {
 			await(t, p, "c to object", func(m map[string]Member) bool {
-				_, now, _ := p.book.find("c")
+				_, now, _ := p.members.find("c")
 				return now > run && len(m) == 3 && all(m, Alive)
 			})
 		}

@@ -10,47 +10,47 @@ import (
 	"muster/catalog/pkg/throttle"
 )
 
-// repeatAfter is how long a line that may come by the thousand stays unsaid once it was said.
-const repeatAfter = 10 * time.Second
+// throttleInterval is the minimum time between two throttled lines of one kind.
+const throttleInterval = 10 * time.Second
 
-// reporter writes log lines in its own goroutine. Lines arise under memberlist's locks, and a slow terminal must not
+// asyncLog writes log lines in its own goroutine. Lines arise under memberlist's locks, and a slow terminal must not
 // make this agent look dead.
-type reporter struct {
+type asyncLog struct {
 	to       *slog.Logger
-	lines    chan line
+	lines    chan logLine
 	quit     chan struct{}
 	done     chan struct{} // closed when run has returned
 	throttle throttle.Log
-	lost     atomic.Int64 // lines dropped because the queue was full
+	dropped  atomic.Int64 // lines dropped because the queue was full
 }
 
-type line struct {
+type logLine struct {
 	level slog.Level
 	msg   string
 	args  []any
 }
 
-func newReporter(to *slog.Logger) *reporter {
-	return &reporter{
-		to: to, lines: make(chan line, 256), quit: make(chan struct{}), done: make(chan struct{}),
-		throttle: throttle.Log{Interval: repeatAfter},
+func newAsyncLog(to *slog.Logger) *asyncLog {
+	return &asyncLog{
+		to: to, lines: make(chan logLine, 256), quit: make(chan struct{}), done: make(chan struct{}),
+		throttle: throttle.Log{Interval: throttleInterval},
 	}
 }
 
-// report hands a line over and never waits.
-func (r *reporter) report(level slog.Level, msg string, args ...any) {
+// log queues a line. It never blocks.
+func (r *asyncLog) log(level slog.Level, msg string, args ...any) {
 	if !r.to.Enabled(context.Background(), level) {
 		return
 	}
 	select {
-	case r.lines <- line{level, msg, args}:
+	case r.lines <- logLine{level, msg, args}:
 	default:
-		r.lost.Add(1)
+		r.dropped.Add(1)
 	}
 }
 
-// seldom logs at most one line of a kind per throttleInterval. The next line says how many were suppressed.
-func (r *reporter) seldom(kind string, level slog.Level, msg string, args ...any) {
+// throttled logs at most one line of a kind per throttleInterval. The next line says how many were suppressed.
+func (r *asyncLog) throttled(kind string, level slog.Level, msg string, args ...any) {
 	suppressed, ok := r.throttle.AllowKey(kind)
 	if !ok {
 		return
@@ -58,11 +58,11 @@ func (r *reporter) seldom(kind string, level slog.Level, msg string, args ...any
 	if suppressed > 0 {
 		args = append(slices.Clip(args), "more_before", suppressed)
 	}
-	r.report(level, msg, args...)
+	r.log(level, msg, args...)
 }
 
-// run writes lines until finish.
-func (r *reporter) run() {
+// run writes queued lines until close is called.
+func (r *asyncLog) run() {
 	defer close(r.done)
 	for {
 		select {
@@ -81,15 +81,15 @@ func (r *reporter) run() {
 	}
 }
 
-// finish ends run, once what was handed over before is written.
-func (r *reporter) finish() {
+// close writes the remaining lines and stops run.
+func (r *asyncLog) close() {
 	close(r.quit)
 	<-r.done
 }
 
-func (r *reporter) write(l line) {
+func (r *asyncLog) write(l logLine) {
 	r.to.Log(context.Background(), l.level, l.msg, l.args...)
-	if lost := r.lost.Swap(0); lost > 0 {
+	if lost := r.dropped.Swap(0); lost > 0 {
 		r.to.Warn("log lines of gossip were lost", "lines", lost)
 	}
 }

@@ -16,11 +16,11 @@ func TestLibraryLog(t *testing.T) {
 		{"[DEBUG] memberlist: Stream connection from=10.0.0.9:1", `level=DEBUG-4`},
 		{"without a level", `level=DEBUG msg=gossip event="without a level"`},
 	} {
-		var j journal
-		r := newReporter(slog.New(slog.NewTextHandler(&j, &slog.HandlerOptions{Level: slog.LevelDebug - 4})))
+		var j logBuffer
+		r := newAsyncLog(slog.New(slog.NewTextHandler(&j, &slog.HandlerOptions{Level: slog.LevelDebug - 4})))
 		go r.run()
 		newLibraryLogger(r).Print(tc.line)
-		r.finish()
+		r.close()
 		if got := strings.Join(j.lines(), ""); !strings.Contains(got, tc.want) {
 			t.Errorf("%s\nis %q, want %q", tc.line, got, tc.want)
 		}
@@ -41,15 +41,15 @@ func TestPersistentLibraryWarning(t *testing.T) {
 		{"every second", 25, time.Second, 2},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var j journal
-			r := newReporter(slog.New(slog.NewTextHandler(&j, nil)))
+			var j logBuffer
+			r := newAsyncLog(slog.New(slog.NewTextHandler(&j, nil)))
 			go r.run()
 			log := newLibraryLogger(r)
 			for i := range tc.count {
 				log.Printf("[WARN] memberlist: something is wrong with member n%d", i)
 				time.Sleep(tc.interval)
 			}
-			r.finish()
+			r.close()
 			if lines := j.lines("level=WARN", "gossip trouble", "something is wrong"); len(lines) != tc.want {
 				t.Errorf("%s: logged %v, want %d lines", tc.name, lines, tc.want)
 			}
@@ -60,9 +60,9 @@ func TestPersistentLibraryWarning(t *testing.T) {
 // An agent whose UDP port is blocked logs the warning that the manual describes.
 func TestBlockedUDPIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var j journal
+		var j logBuffer
 		network := newMemoryNet(t, 0)
-		form(t, agent("a", network.attach, usual, logging(&j)), agent("b", network.attach, usual))
+		form(t, agent("a", network.attach, defaultTiming, withLog(&j)), agent("b", network.attach, defaultTiming))
 		network.mute.Store(true)
 		time.Sleep(15 * time.Second)
 		if lines := j.lines("level=WARN", "gossip trouble", "network may be misconfigured"); len(lines) != 1 {
@@ -72,33 +72,33 @@ func TestBlockedUDPIsLogged(t *testing.T) {
 }
 
 // A repeated line is logged once per interval, with the number of suppressed ones.
-func TestSeldom(t *testing.T) {
+func TestThrottledLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var j journal
-		r := newReporter(slog.New(slog.NewTextHandler(&j, nil)))
+		var j logBuffer
+		r := newAsyncLog(slog.New(slog.NewTextHandler(&j, nil)))
 		go r.run()
 		for range 1000 {
-			r.seldom("x", slog.LevelWarn, "x")
+			r.throttled("x", slog.LevelWarn, "x")
 		}
-		r.seldom("y", slog.LevelWarn, "y")
-		time.Sleep(repeatAfter)
-		r.seldom("x", slog.LevelWarn, "x")
-		r.finish()
+		r.throttled("y", slog.LevelWarn, "y")
+		time.Sleep(throttleInterval)
+		r.throttled("x", slog.LevelWarn, "x")
+		r.close()
 		if x, y := j.lines("msg=x"), j.lines("msg=y"); len(x) != 2 || len(y) != 1 || !strings.Contains(x[1], "more_before=999") {
 			t.Errorf("%v, %v", x, y)
 		}
 	})
 }
 
-// A log that is stuck holds nobody up, and what is lost is told of.
-func TestLost(t *testing.T) {
-	var j journal
-	r := newReporter(slog.New(slog.NewTextHandler(&j, nil)))
+// A blocked log does not block callers, and dropped lines are counted.
+func TestDroppedLogLines(t *testing.T) {
+	var j logBuffer
+	r := newAsyncLog(slog.New(slog.NewTextHandler(&j, nil)))
 	for range 300 {
-		r.report(slog.LevelInfo, "line")
+		r.log(slog.LevelInfo, "line")
 	}
 	go r.run()
-	r.finish()
+	r.close()
 	if len(j.lines("msg=line")) != 256 || len(j.lines("were lost", "lines=44")) != 1 {
 		t.Errorf("%d lines, %v", len(j.lines()), j.lines("lost"))
 	}

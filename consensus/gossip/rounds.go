@@ -9,61 +9,62 @@ import (
 )
 
 const (
-	// roundPause is the time between two pings of a server to those that it looks after.
-	roundPause = 500 * time.Millisecond
-	// wardPause bounds the work: with more than 250 members to look after the pause grows by this for each.
-	wardPause = 2 * time.Millisecond
+	// watchInterval is the time between two pings of a server to the members that it watches.
+	watchInterval = 500 * time.Millisecond
+	// watchCostPerMember limits the work: with more than 250 watched members, the interval is this much per member.
+	watchCostPerMember = 2 * time.Millisecond
 )
 
-// rounds pings the members that this server looks after. A broken connection tells sooner of a process that ended, but a process
-// that hangs and a host that lost its network keep theirs open. Servers form a ring, in which each looks after the next
-// one, or two among five, so that two that die together are both missed. That takes pings only while raft does not hear from them; see
-// [book.unheard]. Clients are visited by the server that they follow. Those of older versions do not say whom they follow, so the
-// servers share them out.
-func (p *Pool) rounds() {
-	met := map[string]uint64{} // the last run of each member that was asked for its coordinate
-	var raft Contact
-	for pause := roundPause; wait.Sleep(p.ctx, pause) == nil; {
+// watchLoop pings the members that this server watches. A broken connection reveals a process that exited, but a hung
+// process or an unplugged host keeps its connections open.
+//
+// Servers form a ring. Each watches the next one, or the next two among five, so that two that fail together are both
+// noticed. They need pings only while raft does not hear from them; see [memberTable.pingTargets]. A client is watched
+// by the server whose feed it follows. Older clients do not say which that is, so the servers divide them up.
+func (p *Pool) watchLoop() {
+	met := map[string]uint64{} // the last run of each member that was pinged for its coordinate
+	var raft RaftContact
+	for pause := watchInterval; wait.Sleep(p.ctx, pause) == nil; {
 		now := time.Now()
-		raft = p.signs(raft, now)
-		wards := p.book.unheard(raft, now)
-		if m, found := p.book.stranger(met); found && p.survey != nil {
-			p.launch(func() { p.reaches(m) })
+		raft = p.raftContact(raft, now)
+		targets := p.members.pingTargets(raft, now)
+		if m, found := p.members.nextUnpinged(met); found && p.coords != nil {
+			p.launch(func() { p.ping(m) })
 		}
-		for _, w := range wards {
-			p.visit(w.Member, w.silent)
+		for _, w := range targets {
+			p.probe(w.Member, w.silent)
 		}
-		pause = max(roundPause, time.Duration(len(wards))*wardPause)
+		pause = max(watchInterval, time.Duration(len(targets))*watchCostPerMember)
 	}
 }
 
-// Visit pings a member, and doubts it if there is no answer.
+// Probe pings a member in the background, and suspects it if it does not answer.
 func (p *Pool) Visit(name string) {
-	if m, _, known := p.book.find(name); known && m.Status == Alive && !m.Remembered {
-		p.visit(m, 0)
+	if m, _, known := p.members.find(name); known && m.Status == Alive && !m.Remembered {
+		p.probe(m, 0)
 	}
 }
 
-// visit is Visit of one that was silent before.
-func (p *Pool) visit(m Member, silent time.Duration) {
+// probe is Probe for a member that has already been silent for some time.
+func (p *Pool) probe(m Member, silent time.Duration) {
 	p.launch(func() {
-		if !p.answers(m, doubtPause) {
-			p.doubt(m.Name, silent+doubtPause, 0) // the next visit comes soon
+		if !p.pingWithin(m, suspectPingInterval) {
+			p.suspect(m.Name, silent+suspectPingInterval, 0) // no need to keep watching: the next probe comes soon
 		}
 	})
 }
 
-// wards are the members that this server looks after.
-func (b *book) wards() []Member {
+// watchList returns the members that this server watches.
+func (b *memberTable) watchList() []Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var servers, rest []Member
-	for _, e := range b.members {
+	for _, e := range b.byName {
 		switch {
 		case e.Status != Alive || e.Remembered:
-		case e.Server && e.Level >= ableLevel:
+		case e.Server && e.Level >= pingRequestLevel:
 			servers = append(servers, e.Member)
-		case e.Level < ableLevel:
+		case e.Level < pingRequestLevel:
 			rest = append(rest, e.Member)
 		}
 	}
@@ -74,27 +75,27 @@ func (b *book) wards() []Member {
 	if own < 0 {
 		return nil
 	}
-	var wards []Member
-	for i := range min(len(servers)-1, max(1, (len(servers)-1)/2)) { // as many as may fail at once
-		wards = append(wards, servers[(own+1+i)%len(servers)])
+	var targets []Member
+	for i := range min(len(servers)-1, max(1, (len(servers)-1)/2)) { // as many as may fail without loss of quorum
+		targets = append(targets, servers[(own+1+i)%len(servers)])
 	}
 	for i := own; i < len(rest); i += len(servers) {
-		wards = append(wards, rest[i])
+		targets = append(targets, rest[i])
 	}
-	return wards
+	return targets
 }
 
-// stranger returns a living member whose present run is not in a list, and adds it there. Members learn one another's coordinates from
-// pings, and probes would take hours to come round to thousands.
-func (b *book) stranger(met map[string]uint64) (Member, bool) {
+// nextUnpinged returns a live member whose current run is not in pinged, and adds it there. Coordinates come from
+// pings, and memberlist's probes would take hours to reach thousands of members.
+func (b *memberTable) nextUnpinged(met map[string]uint64) (Member, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for name := range met {
-		if b.members[name] == nil {
+		if b.byName[name] == nil {
 			delete(met, name)
 		}
 	}
-	for name, e := range b.members {
+	for name, e := range b.byName {
 		if e.alive && !e.Remembered && name != b.self && met[name] != e.Run {
 			met[name] = e.Run
 			return e.Member, true
@@ -103,20 +104,20 @@ func (b *book) stranger(met map[string]uint64) (Member, bool) {
 	return Member{}, false
 }
 
-// able returns the living members that can be asked for others, servers first, without one and this agent.
-func (b *book) able(but string) []Member {
-	list := slices.DeleteFunc(b.others(), func(m Member) bool {
-		return m.Name == but || m.Status != Alive || m.Level < ableLevel
+// witnesses returns the live members that support ping requests, servers first, without the suspect and this agent.
+func (b *memberTable) witnesses(suspect string) []Member {
+	list := slices.DeleteFunc(b.alivePeers(), func(m Member) bool {
+		return m.Name == suspect || m.Status != Alive || m.Level < pingRequestLevel
 	})
-	slices.SortStableFunc(list, func(x, y Member) int { return cmp.Compare(asNumber(y.Server), asNumber(x.Server)) })
+	slices.SortStableFunc(list, func(x, y Member) int { return cmp.Compare(boolToNumber(y.Server), boolToNumber(x.Server)) })
 	return list
 }
 
-// told returns what a member tells of itself.
-func (b *book) told(name string) (meta, bool) {
+// metaOf returns a member's metadata.
+func (b *memberTable) metaOf(name string) (meta, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e, known := b.members[name]
+	e, known := b.byName[name]
 	if !known {
 		return meta{}, false
 	}

@@ -7,28 +7,28 @@ import (
 	"time"
 )
 
-// publishWait bounds how long a publication waits for its first hearer.
-const publishWait = 2 * time.Second
+// publishTimeout limits how long publish waits for its broadcast.
+const publishTimeout = 2 * time.Second
 
-// current returns what this agent tells of itself.
-func (p *Pool) current() meta {
+// selfMeta returns this agent's metadata.
+func (p *Pool) selfMeta() meta {
 	p.selfMu.Lock()
 	defer p.selfMu.Unlock()
 	return p.self
 }
 
-// SetTags replaces this agent's tags and tells the others. It fails, and changes
-// nothing, if they take more room than there is. Before Start they are told at the start.
+// SetTags replaces this agent's tags and broadcasts them. If they are too large, it fails and changes nothing. Before
+// Start it only stores them.
 func (p *Pool) SetTags(tags map[string]string) error {
 	tags = maps.Clone(tags)
 	return p.publish(func(m *meta) { m.Tags = tags })
 }
 
-// publish changes what this agent tells of itself and tells the others.
+// publish changes this agent's metadata and broadcasts it.
 func (p *Pool) publish(change func(*meta)) error {
 	p.publishing.Lock()
 	defer p.publishing.Unlock()
-	next := p.current()
+	next := p.selfMeta()
 	change(&next)
 	if _, err := next.encode(); err != nil {
 		return err
@@ -40,34 +40,34 @@ func (p *Pool) publish(change func(*meta)) error {
 	if list == nil {
 		return nil
 	}
-	// memberlist drops an update that crosses a refutation of its own, so look whether it took.
+	// memberlist silently drops an update that races with one of its refutations, so check that it was applied.
 	for tries := 0; tries < 5 && p.ctx.Err() == nil && !p.isLeaving(); tries++ {
-		if err := list.UpdateNode(publishWait); err != nil {
-			p.report.report(slog.LevelDebug, "no other agent has accepted a message yet", "error", err)
+		if err := list.UpdateNode(publishTimeout); err != nil {
+			p.log.log(slog.LevelDebug, "no other agent has accepted a message yet", "error", err)
 		}
-		if have, ok := p.book.own(); ok && have.Run == next.Run && maps.Equal(have.Tags, next.Tags) {
+		if have, ok := p.members.selfMeta(); ok && have.Run == next.Run && maps.Equal(have.Tags, next.Tags) {
 			return nil
 		}
 	}
 	return errors.New("gossip: no other agent accepts messages from this one")
 }
 
-// object lets the others know that this agent is there, although a run of it is said to be over.
-func (p *Pool) object(run uint64) {
+// requestRefute asks refuteLoop to refute a departure of this agent. It never blocks.
+func (p *Pool) requestRefute(run uint64) {
 	select {
-	case p.refute <- run:
-	default: // one objection is on its way; the claim will come again if it was too weak
+	case p.toRefute <- run:
+	default: // a refutation is pending; if its run is too low, the departure arrives again
 	}
 }
 
-// answerClaim raises this agent's run above one that is said to be over.
-func (p *Pool) answerClaim(run uint64) {
-	if p.isLeaving() || run < p.current().Run {
+// refute raises this agent's run above one that is recorded as ended.
+func (p *Pool) refute(run uint64) {
+	if p.isLeaving() || run < p.selfMeta().Run {
 		return
 	}
-	p.report.seldom("refute", slog.LevelWarn, "force-leave of this agent ignored: it is running")
+	p.log.throttled("refute", slog.LevelWarn, "force-leave of this agent ignored: it is running")
 	if err := p.publish(func(m *meta) { m.Run = max(m.Run, run) + 1 }); err != nil {
-		p.report.seldom("publish", slog.LevelError, "cannot send this agent's state to others", "error", err)
+		p.log.throttled("publish", slog.LevelError, "cannot send this agent's state to others", "error", err)
 	}
 }
 
@@ -83,8 +83,8 @@ func (p *Pool) refuteLoop() {
 		select {
 		case <-p.ctx.Done():
 			return
-		case run := <-p.refute:
-			p.answerClaim(run)
+		case run := <-p.toRefute:
+			p.refute(run)
 		}
 	}
 }

@@ -37,15 +37,15 @@ func startPrevious(t *testing.T, cfg Config) *Pool {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { stop(t, p) })
-	p.news = nil // turns the pool's own immediate pings off
+	p.push = nil // turns the pool's own immediate pings off
 	p.launch(func() {
 		for changed := p.Changed(); wait.SleepOrWake(p.ctx, time.Hour, changed) == nil; {
 			changed = p.Changed()
-			_, size := p.book.some(0)
+			_, size := p.members.sample(0)
 			for range 2 + 10*int(math.Ceil(math.Log10(float64(size+2))))/3 {
-				targets, _ := p.book.some(3)
+				targets, _ := p.members.sample(3)
 				for _, m := range targets {
-					p.launch(func() { p.reaches(m) })
+					p.launch(func() { p.ping(m) })
 				}
 				_ = wait.Sleep(p.ctx, 50*time.Millisecond)
 			}

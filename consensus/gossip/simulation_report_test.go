@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// extrapolate draws the line that fits best through times that grow with the logarithm of the size, as those of an epidemic do.
+// extrapolate fits a line to times that grow with the logarithm of the size, as in an epidemic, and evaluates it at to.
 func extrapolate(sizes []int, times []time.Duration, to int) time.Duration {
 	var n, x, y, xx, xy float64
 	for i, size := range sizes {
@@ -26,14 +26,14 @@ func TestExtrapolate(t *testing.T) {
 	}
 }
 
-// alarm is the log of an agent, in which it says whom it has found failed.
-type alarm struct{ s *simulation }
+// failureLog is a log handler that counts an agent's "member failed" lines.
+type failureLog struct{ s *simulation }
 
-func (*alarm) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
-func (a *alarm) WithAttrs([]slog.Attr) slog.Handler         { return a }
-func (a *alarm) WithGroup(string) slog.Handler              { return a }
+func (*failureLog) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
+func (a *failureLog) WithAttrs([]slog.Attr) slog.Handler         { return a }
+func (a *failureLog) WithGroup(string) slog.Handler              { return a }
 
-func (a *alarm) Handle(_ context.Context, r slog.Record) error {
+func (a *failureLog) Handle(_ context.Context, r slog.Record) error {
 	if r.Message != "member failed" {
 		return nil
 	}

@@ -23,8 +23,8 @@ const (
 	simulatedLoss    = 0.01
 	simulatedQuiet   = 20 * time.Second
 	simulatedDeaths  = 4 // of each kind
-	// feedPause is the time between two heartbeats of a feed; see unanswered in rpc.
-	feedPause = 500 * time.Millisecond
+	// feedInterval is the time between two heartbeats of a feed; see package rpc.
+	feedInterval = 500 * time.Millisecond
 )
 
 // TestSimulation runs a pool of 100 agents in virtual time, over a network that loses packets. Other sizes:
@@ -51,7 +51,7 @@ func TestSimulation(t *testing.T) {
 		const many = 5000
 		found := extrapolate(sizes, worst, many)
 		t.Logf("%d agents, extrapolated: found by all after %v when killed, and after %v at worst when cut off",
-			many, found.Round(10*time.Millisecond), (found + feedPause).Round(10*time.Millisecond))
+			many, found.Round(10*time.Millisecond), (found + feedInterval).Round(10*time.Millisecond))
 	}
 }
 
@@ -79,22 +79,22 @@ func simulate(t *testing.T, size int, startAgent func(t *testing.T, i int, cfg C
 	return s
 }
 
-// simulation is a pool of agents and what was found out about it.
+// simulation is a pool of agents and its measurements.
 type simulation struct {
 	pools      []*Pool
 	ports      []*port
 	startAgent func(t *testing.T, i int, cfg Config) *Pool
 
 	mu     sync.Mutex
-	dead   map[string]int // how many have found out
+	dead   map[string]int // how many members have marked each victim failed
 	last   time.Time      // when the last of them did
-	wrong  int            // declarations of living members
+	wrong  int            // how often a live member was marked failed
 	over   bool
 	killed []time.Duration
 	cutOff []time.Duration
 	spread []time.Duration // until all members knew of a new tag
 
-	packets, bytes float64 // per agent and second, in a quiet minute
+	packets, bytes float64 // per agent and second, while idle
 }
 
 func (s *simulation) String() string {
@@ -111,8 +111,8 @@ func (s *simulation) run(t *testing.T, size int) {
 	defer close(stop)
 	for i := range size {
 		p := network.plug(i)
-		cfg := agent(fmt.Sprint("n", i), usual, func(c *Config) {
-			c.Bind, c.Transport, c.Logger = p.addr, p, slog.New(&alarm{s: s})
+		cfg := agent(fmt.Sprint("n", i), defaultTiming, func(c *Config) {
+			c.Bind, c.Transport, c.Logger = p.addr, p, slog.New(&failureLog{s: s})
 		})
 		if i < simulatedServers {
 			server(&cfg)
@@ -139,7 +139,7 @@ func (s *simulation) run(t *testing.T, size int) {
 	s.end()
 }
 
-// end closes all at once, and takes no more notice of what they say of one another.
+// end closes all pools at once and stops counting failures.
 func (s *simulation) end() {
 	s.mu.Lock()
 	s.over = true
@@ -152,11 +152,11 @@ func (s *simulation) end() {
 	closing.Wait()
 }
 
-// form has all meet over streams alone, and forget that this is news: to tell it, each agent would send
-// some 40 messages about each other one, which takes more time than all that follows.
+// form joins all agents over streams and then drops the queued broadcasts. Otherwise each agent would send some 40
+// messages about each other one, which takes longer than the rest of the simulation.
 func (s *simulation) form(t *testing.T, network *memoryNet) {
 	network.mute.Store(true)
-	for range 2 { // the second time they hear of those that came later
+	for range 2 { // the second pass tells early agents about later ones
 		for _, p := range s.pools[1:] {
 			join(t, p, s.pools[0])
 		}
@@ -172,9 +172,9 @@ func (s *simulation) form(t *testing.T, network *memoryNet) {
 	network.mute.Store(false)
 }
 
-// feeds does what a server's feeds do: with each heartbeat it looks whether the clients that follow the server have answered the last one.
+// feeds imitates a server's feeds: at each heartbeat it suspects the clients that did not answer the previous one.
 func (s *simulation) feeds(server int, stop <-chan struct{}) {
-	tick := time.NewTicker(feedPause)
+	tick := time.NewTicker(feedInterval)
 	defer tick.Stop()
 	silent := map[int]bool{}
 	for {
@@ -185,15 +185,15 @@ func (s *simulation) feeds(server int, stop <-chan struct{}) {
 		}
 		for i := simulatedServers + server; i < len(s.pools); i += simulatedServers {
 			if silent[i] {
-				s.pools[server].Doubt(s.pools[i].cfg.Name, feedPause)
+				s.pools[server].Doubt(s.pools[i].cfg.Name, feedInterval)
 			}
 			silent[i] = s.ports[i].state.Load() != running
 		}
 	}
 }
 
-// kill ends a client, and returns how long it took until all others had found out. Its server sees
-// the connection break if it was killed, but not if it was cut off.
+// kill stops a client and returns how long it took until all others knew. Its server sees the connection break if it
+// was killed, but not if it was cut off.
 func (s *simulation) kill(i int, how int32) time.Duration {
 	victim := s.pools[i]
 	name, began := victim.cfg.Name, time.Now()
@@ -237,7 +237,7 @@ func (s *simulation) setTag(t *testing.T, from *Pool) time.Duration {
 	})
 	for _, p := range s.pools {
 		testwait.Until(t, "the new tag", func() bool {
-			m, _, _ := p.book.find(from.cfg.Name)
+			m, _, _ := p.members.find(from.cfg.Name)
 			return m.Tags["new"] == "1"
 		})
 	}

@@ -15,9 +15,8 @@ import (
 	"muster/catalog/pkg/wait"
 )
 
-// Sockets is the Transport of real networks: one UDP socket and one TCP listener
-// on the same port. Unlike memberlist's own it ends its connections, also those
-// being dialed, when it is shut down, and makes no garbage of 64 KiB per packet.
+// Sockets is the Transport for real networks: a UDP socket and a TCP listener on the same port. Unlike memberlist's own
+// transport, it closes its connections and cancels its dials on shutdown, and does not allocate 64 KiB per packet.
 type Sockets struct {
 	log     *slog.Logger
 	tcp     *net.TCPListener
@@ -25,28 +24,28 @@ type Sockets struct {
 	packets chan *Packet
 	streams chan net.Conn
 
-	guide atomic.Pointer[guide] // nil: nothing is known of members
+	guide atomic.Pointer[guide] // nil until a pool uses the sockets
 
 	ctx    context.Context // ends at Shutdown
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 
-	mu    sync.Mutex
-	conns map[*tracked]struct{}
-	in    int                   // inbound ones among conns
-	links map[netip.Addr]string // zones of link-local addresses
-	other *net.UDPConn          // see sender; nil: not needed yet
-	left  map[netip.AddrPort]time.Time
+	mu       sync.Mutex
+	conns    map[*trackedConn]struct{}
+	inbound  int                   // number of inbound connections in conns
+	zones    map[netip.Addr]string // of link-local addresses
+	otherUDP *net.UDPConn          // for the other IP family, opened on demand; see socketFor
+	blocked  map[netip.AddrPort]time.Time
 }
 
 const (
-	maxInbound   = 256     // connections at a time; a member has one open for one exchange
-	udpBuffer    = 2 << 20 // asked of the kernel, so that a busy agent loses no packets
+	maxInbound   = 256     // concurrent connections; a member opens one per exchange
+	udpBuffer    = 2 << 20 // requested receive buffer, so that a busy agent loses no packets
 	maxPacket    = 65536
-	bindAttempts = 20 // until a port is free for TCP and UDP alike
+	bindAttempts = 20 // to find a port that is free for both TCP and UDP
 )
 
-// Listen binds both sockets; port 0 is a port that is free for both. Without a logger nothing is logged.
+// Listen binds both sockets. Port 0 picks a port that is free for both. log may be nil.
 func Listen(bind netip.AddrPort, log *slog.Logger) (*Sockets, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -55,8 +54,8 @@ func Listen(bind netip.AddrPort, log *slog.Logger) (*Sockets, error) {
 	for range bindAttempts {
 		var s *Sockets
 		if s, err = listen(bind, log); err == nil {
-			s.work.Go(s.accept)
-			s.work.Go(s.read)
+			s.work.Go(s.acceptLoop)
+			s.work.Go(s.readLoop)
 			return s, nil
 		}
 		if bind.Port() != 0 || !errors.Is(err, syscall.EADDRINUSE) {
@@ -84,19 +83,19 @@ func listen(bind netip.AddrPort, log *slog.Logger) (*Sockets, error) {
 	}
 	s := &Sockets{
 		log: log, tcp: tcp, udp: udp,
-		packets: make(chan *Packet), streams: make(chan net.Conn), conns: map[*tracked]struct{}{}, links: map[netip.Addr]string{}, left: map[netip.AddrPort]time.Time{},
+		packets: make(chan *Packet), streams: make(chan net.Conn), conns: map[*trackedConn]struct{}{}, zones: map[netip.Addr]string{}, blocked: map[netip.AddrPort]time.Time{},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
 
-// Addr is the address that was bound.
+// Addr returns the bound address.
 func (s *Sockets) Addr() netip.AddrPort {
 	a := s.tcp.Addr().(*net.TCPAddr).AddrPort()
 	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
 }
 
-// FinalAdvertiseAddr implements Transport: what was not given is as bound.
+// FinalAdvertiseAddr implements Transport. An empty ip or a zero port defaults to the bound one.
 func (s *Sockets) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	bound := s.Addr()
 	if port == 0 {
@@ -118,22 +117,22 @@ func (s *Sockets) WriteTo(b []byte, addr string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	if s.isLeft(to) {
-		return time.Now(), nil // lost
+	if s.isBlocked(to) {
+		return time.Now(), nil // drop the packet
 	}
-	if err = s.send(b, to); NoWay(err) {
+	if err = s.send(b, to); IsNoRoute(err) {
 		if by := s.relay(); by.IsValid() {
-			err = s.send(relayed(b, to), by)
+			err = s.send(wrapForRelay(b, to), by)
 		}
 	}
 	return time.Now(), err
 }
 
-// send sends a packet to an address, or to the further one of the member there if there is no way to the first.
+// send sends a packet. If there is no route to the address, it tries the member's alternate address.
 func (s *Sockets) send(b []byte, to netip.AddrPort) error {
-	_, err := s.sender(to.Addr()).WriteToUDPAddrPort(b, netip.AddrPortFrom(to.Addr().Unmap(), to.Port()))
-	if further := s.furtherOf(to, err); further.IsValid() {
-		_, err = s.sender(further.Addr()).WriteToUDPAddrPort(b, further)
+	_, err := s.socketFor(to.Addr()).WriteToUDPAddrPort(b, netip.AddrPortFrom(to.Addr().Unmap(), to.Port()))
+	if alt := s.fallbackAddr(to, err); alt.IsValid() {
+		_, err = s.socketFor(alt.Addr()).WriteToUDPAddrPort(b, alt)
 	}
 	return err
 }
@@ -144,17 +143,17 @@ func (s *Sockets) PacketCh() <-chan *Packet { return s.packets }
 // StreamCh implements Transport.
 func (s *Sockets) StreamCh() <-chan net.Conn { return s.streams }
 
-// DialTimeout implements Transport. Shutdown ends the attempt.
+// DialTimeout implements Transport. Shutdown cancels the dial.
 func (s *Sockets) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	at, notIP := netip.ParseAddrPort(addr)
-	if notIP == nil && s.isLeft(at) {
-		return nil, errLeft
+	if notIP == nil && s.isBlocked(at) {
+		return nil, errMoved
 	}
 	dialer := net.Dialer{Deadline: time.Now().Add(timeout)}
-	c, err := dialer.DialContext(s.ctx, "tcp", s.zoned(addr))
+	c, err := dialer.DialContext(s.ctx, "tcp", s.withZone(addr))
 	if notIP == nil {
-		if further := s.furtherOf(at, err); further.IsValid() {
-			c, err = dialer.DialContext(s.ctx, "tcp", further.String())
+		if alt := s.fallbackAddr(at, err); alt.IsValid() {
+			c, err = dialer.DialContext(s.ctx, "tcp", alt.String())
 		}
 	}
 	if err != nil {
@@ -163,27 +162,26 @@ func (s *Sockets) DialTimeout(addr string, timeout time.Duration) (net.Conn, err
 	return s.track(c, false)
 }
 
-// Shutdown implements Transport: it ends all connections and returns when the
-// goroutines of the sockets have ended.
+// Shutdown implements Transport. It closes all connections and waits for the sockets' goroutines.
 func (s *Sockets) Shutdown() error {
 	s.mu.Lock()
 	s.cancel()
 	err := errors.Join(s.tcp.Close(), s.udp.Close())
-	if s.other != nil {
-		_ = s.other.Close() // again, maybe
+	if s.otherUDP != nil {
+		_ = s.otherUDP.Close() // it may be closed already
 	}
 	for c := range s.conns {
-		_ = c.Conn.Close() // its user hears of it
+		_ = c.Conn.Close() // its user gets an error
 	}
 	s.mu.Unlock()
 	s.work.Wait()
-	if errors.Is(err, net.ErrClosed) { // shut down before
+	if errors.Is(err, net.ErrClosed) { // already shut down
 		return nil
 	}
 	return err
 }
 
-func (s *Sockets) accept() {
+func (s *Sockets) acceptLoop() {
 	for {
 		c, err := s.tcp.Accept()
 		if err != nil {
@@ -196,17 +194,17 @@ func (s *Sockets) accept() {
 		}
 		t, err := s.track(c, true)
 		if err != nil {
-			continue // over the limit: closed
+			continue // over the limit; track has closed it
 		}
 		select {
 		case s.streams <- t:
 		case <-s.ctx.Done():
-			return // Shutdown closed it
+			return // Shutdown has closed the connection
 		}
 	}
 }
 
-func (s *Sockets) read() {
+func (s *Sockets) readLoop() {
 	buf := make([]byte, maxPacket)
 	for {
 		n, from, err := s.udp.ReadFromUDPAddrPort(buf)
@@ -219,7 +217,7 @@ func (s *Sockets) read() {
 			s.pause()
 			continue
 		}
-		if n == 0 || s.pass(buf[:n], from.Addr()) {
+		if n == 0 || s.forward(buf[:n], from.Addr()) {
 			continue
 		}
 		p := &Packet{Buf: append(make([]byte, 0, n), buf[:n]...), From: net.UDPAddrFromAddrPort(netip.AddrPortFrom(from.Addr().Unmap(), from.Port())), Timestamp: now}
@@ -234,39 +232,39 @@ func (s *Sockets) read() {
 // pause keeps a socket that fails continuously from using a whole core.
 func (s *Sockets) pause() { _ = wait.Sleep(s.ctx, 100*time.Millisecond) }
 
-// tracked is a connection that Shutdown can end.
-type tracked struct {
+// trackedConn is a connection that Shutdown closes.
+type trackedConn struct {
 	net.Conn
-	of      *Sockets
+	owner   *Sockets
 	inbound bool
 }
 
-var errNoPlace = errors.New("gossip: too many connections, or shut down")
+var errConnRejected = errors.New("gossip: too many connections, or shut down")
 
-// track takes a connection into the books, or closes it.
+// track registers a connection. It closes the connection if the limit is reached or the sockets are shut down.
 func (s *Sockets) track(c net.Conn, inbound bool) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ctx.Err() != nil || inbound && s.in >= maxInbound {
-		return nil, errors.Join(errNoPlace, c.Close())
+	if s.ctx.Err() != nil || inbound && s.inbound >= maxInbound {
+		return nil, errors.Join(errConnRejected, c.Close())
 	}
-	t := &tracked{Conn: c, of: s, inbound: inbound}
+	t := &trackedConn{Conn: c, owner: s, inbound: inbound}
 	s.conns[t] = struct{}{}
 	if inbound {
-		s.in++
+		s.inbound++
 	}
 	return t, nil
 }
 
 // Close implements net.Conn.
-func (t *tracked) Close() error {
-	t.of.mu.Lock()
-	if _, open := t.of.conns[t]; open {
-		delete(t.of.conns, t)
+func (t *trackedConn) Close() error {
+	t.owner.mu.Lock()
+	if _, open := t.owner.conns[t]; open {
+		delete(t.owner.conns, t)
 		if t.inbound {
-			t.of.in--
+			t.owner.inbound--
 		}
 	}
-	t.of.mu.Unlock()
+	t.owner.mu.Unlock()
 	return t.Conn.Close()
 }

@@ -10,133 +10,134 @@ import (
 )
 
 const (
-	tendEvery = 500 * time.Millisecond
-	// settleAfter is how long members known from disk have to be heard of before they count as failed.
-	settleAfter = 5 * time.Second
-	firstRetry  = time.Second
-	longRetry   = 30 * time.Second
-	// calm is how long an agent leaves its book alone while nothing changes. Each look wakes the process.
-	calm = 10 * time.Second
-	// crowd is the number of living members among which each tries a failed one as
-	// often as it would alone; more share the work.
-	crowd = 16
+	maintainInterval = 500 * time.Millisecond
+	// rememberedTimeout is how long members known from disk have to answer before they count as failed.
+	rememberedTimeout = 5 * time.Second
+	minReconnectDelay = time.Second
+	maxReconnectDelay = 30 * time.Second
+	// idleInterval is the time between two passes over the member table while nothing changes.
+	idleInterval = 10 * time.Second
+	// reconnectPeers is the pool size up to which every member retries a failed one at the full rate. Larger pools
+	// share the work.
+	reconnectPeers = 16
 )
 
-// tend keeps the book in order, on disk too, and objects when this agent is said to have left.
-func (p *Pool) tend() {
+// maintainLoop expires members, updates the metrics and saves the table, until the pool is closed.
+func (p *Pool) maintainLoop() {
 	started := time.Now()
 	var saved uint64
 	var last time.Time
-	for wait.Sleep(p.ctx, tendEvery) == nil {
-		changed := p.book.changes() // first, so that no change is missed
+	for wait.Sleep(p.ctx, maintainInterval) == nil {
+		changed := p.members.changes() // first, so that no change is missed
 		now := time.Now()
-		if now.Sub(started) >= settleAfter {
-			p.book.giveUpOnRemembered()
+		if now.Sub(started) >= rememberedTimeout {
+			p.members.failRemembered()
 		}
-		p.book.reap(now)
-		p.cfg.Metrics.Set(p.book.count())
-		p.cfg.Metrics.Strain(p.Strain())
-		if v := p.book.at(); v != saved && now.Sub(last) >= saveEvery {
+		p.members.reap(now)
+		p.cfg.Metrics.Set(p.members.count())
+		p.cfg.Metrics.Strain(p.HealthScore())
+		if v := p.members.currentVersion(); v != saved && now.Sub(last) >= saveInterval {
 			if err := p.save(); err != nil {
-				p.report.seldom("save", slog.LevelError, "members cannot be kept on disk", "error", err)
+				p.log.throttled("save", slog.LevelError, "cannot save the member list", "error", err)
 			}
 			saved, last = v, now
 		}
-		if now.Sub(started) >= settleAfter && p.book.at() == saved && wait.SleepOrWake(p.ctx, calm, changed) != nil {
+		if now.Sub(started) >= rememberedTimeout && p.members.currentVersion() == saved && wait.SleepOrWake(p.ctx, idleInterval, changed) != nil {
 			return
 		}
 	}
 }
 
-// reconnect looks for members known from before, and then for those that started again or failed, one at a time.
-func (p *Pool) reconnect() {
+// reconnectLoop first contacts the saved members. Then it contacts restarted and failed members, one at a time, and
+// gets this agent's new address accepted.
+func (p *Pool) reconnectLoop() {
 	p.rejoin()
-	for moved, vacated := 0, 0; p.idle(tendEvery / 2); {
+	for moved, vacated := 0, 0; p.waitForContact(maintainInterval / 2); {
 		list := p.running()
 		if list == nil || p.isLeaving() {
 			continue
 		}
-		old := p.displaced.Load()
+		old := p.staleAddr.Load()
 		var others []Member
 		if old != nil {
-			others = p.book.others()
+			others = p.members.alivePeers()
 		}
 		switch {
 		case old == nil:
 			moved = 0
 		case len(others) == 0:
-		case p.cfg.WAN && vacated < maxVacated:
+		case p.cfg.WAN && vacated < maxVacates:
 			vacated++
 			if err := p.vacate(*old, others); err != nil {
-				p.report.report(slog.LevelDebug, "the old address of this agent could not be taken back", "address", old.String(), "error", err)
+				p.log.log(slog.LevelDebug, "cannot withdraw this agent's old address", "address", old.String(), "error", err)
 			}
 		case rand.IntN(1+moved/8) == 0:
-			// Until the old address is found dead nobody takes the new one, and nobody tells us when.
+			// Members accept the new address only after the old one is found dead, and do not say when. So keep asking.
 			moved++
 			m := others[rand.IntN(len(others))]
-			p.displaced.Store(nil) // unless this one says otherwise
-			if err := p.contact(list, netip.AddrPortFrom(m.Addr, m.Port)); err != nil {
-				p.displaced.CompareAndSwap(nil, old)
+			p.staleAddr.Store(nil) // set again if this member still has the old address
+			if err := p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)); err != nil {
+				p.staleAddr.CompareAndSwap(nil, old)
 			}
 		}
-		if m, due := p.book.due(time.Now(), rand.Float64); due {
+		if m, due := p.members.nextContact(time.Now(), rand.Float64); due {
 			var why Mismatch
-			if err := p.contact(list, netip.AddrPortFrom(m.Addr, m.Port)); err != nil {
+			if err := p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)); err != nil {
 				why = MismatchIn(err.Error())
 			}
-			p.book.mismatched(m.Name, why)
+			p.members.setMismatch(m.Name, why)
 		}
 	}
 }
 
-// idle waits until a member is due to be contacted, and at least for pause. It returns false when the pool is closed.
-func (p *Pool) idle(pause time.Duration) bool {
+// waitForContact waits until a member is due to be contacted, and at least for pause. It returns false when the pool is closed.
+func (p *Pool) waitForContact(pause time.Duration) bool {
 	for err := wait.Sleep(p.ctx, pause); err == nil; err = p.ctx.Err() {
-		changed := p.book.changes()
-		next := p.book.quiet(time.Now())
-		if next <= 0 || p.displaced.Load() != nil {
+		changed := p.members.changes()
+		next := p.members.untilNextContact(time.Now())
+		if next <= 0 || p.staleAddr.Load() != nil {
 			return true
 		}
 		select {
 		case <-p.ctx.Done():
 		case <-time.After(next):
 		case <-changed:
-		case <-p.stirred:
+		case <-p.staleAddrSet:
 		}
 	}
 	return false
 }
 
-// spacing is the time between tries to reach a failed member; draw is in [0, 1).
-func spacing(tries, alive int, draw float64) time.Duration {
-	base := min(firstRetry<<min(tries, 10), longRetry)
-	return time.Duration(float64(base) * max(1, float64(alive)/crowd) * (0.5 + draw))
+// reconnectDelay returns the time until the next attempt to reach a failed member. random is in [0, 1).
+func reconnectDelay(tries, alive int, random float64) time.Duration {
+	base := min(minReconnectDelay<<min(tries, 10), maxReconnectDelay)
+	return time.Duration(float64(base) * max(1, float64(alive)/reconnectPeers) * (0.5 + random))
 }
 
-// greeters is how many of the living greet a member that started again. It may
-// have been found by a probe while it knew nobody, and would not look for us.
-const greeters = 3
+// restartContacts is about how many members contact one that restarted. A probe may have found it while it knows no
+// member, and then it would not join by itself.
+const restartContacts = 3
 
-// due returns a member to contact now: one that started again, or else a failed
-// one, any of those whose time has come, and plans its next try. A client that has lost its last server
-// also tries those that left: when they start again they know nobody.
-func (b *book) due(now time.Time, draw func() float64) (Member, bool) {
+// nextContact returns a member to contact now, and schedules the attempt after that. It prefers a restarted member, and
+// otherwise picks a random failed one that is due. A client that has lost all servers also tries servers that left,
+// because these know nobody when they start again.
+func (b *memberTable) nextContact(now time.Time, random func() float64) (Member, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	ready := 0
-	alive, lost := b.living()
+	alive, lost := b.countAlive()
 	var pick *entry
-	for _, e := range b.members {
+	for _, e := range b.byName {
 		switch {
-		case e.alive && e.greet:
-			if e.greet = false; draw()*float64(alive) < greeters {
+		case e.alive && e.restarted:
+			if e.restarted = false; random()*float64(alive) < restartContacts {
 				return e.Member, true
 			}
-		case !e.missed(lost), now.Before(e.next):
-		case e.next.IsZero():
-			e.next = now.Add(spacing(0, alive, draw()))
+		case !e.shouldReconnect(lost), now.Before(e.nextTry):
+		case e.nextTry.IsZero():
+			e.nextTry = now.Add(reconnectDelay(0, alive, random()))
 		default:
-			if ready++; draw()*float64(ready) < 1 {
+			if ready++; random()*float64(ready) < 1 {
 				pick = e
 			}
 		}
@@ -145,15 +146,15 @@ func (b *book) due(now time.Time, draw func() float64) (Member, bool) {
 		return Member{}, false
 	}
 	pick.tries++
-	pick.next = now.Add(spacing(pick.tries, alive, draw()))
+	pick.nextTry = now.Add(reconnectDelay(pick.tries, alive, random()))
 	return pick.Member, true
 }
 
-// living counts the living members, and tells whether this agent is a client that has lost all servers.
-func (b *book) living() (alive int, lost bool) {
-	self := b.members[b.self]
+// countAlive counts the live members. lost is true if this agent is a client and no server is alive.
+func (b *memberTable) countAlive() (alive int, lost bool) {
+	self := b.byName[b.self]
 	lost = self != nil && !self.Server
-	for _, e := range b.members {
+	for _, e := range b.byName {
 		if e.alive {
 			alive++
 			lost = lost && !e.Server
@@ -162,61 +163,61 @@ func (b *book) living() (alive int, lost bool) {
 	return alive, lost
 }
 
-// missed reports whether a member is to be looked for.
-func (e *entry) missed(lost bool) bool {
+func (e *entry) shouldReconnect(lost bool) bool {
 	return e.Status == Failed || lost && e.Status == Left && e.Server && !e.pruned
 }
 
-// quiet is how long due will have nobody to contact if nothing changes, as far as can be told.
-func (b *book) quiet(now time.Time) time.Duration {
+// untilNextContact returns how long nextContact will return nothing, unless the table changes. The result is at most
+// idleInterval.
+func (b *memberTable) untilNextContact(now time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, lost := b.living()
-	wait := calm
-	for _, e := range b.members {
+	_, lost := b.countAlive()
+	wait := idleInterval
+	for _, e := range b.byName {
 		switch {
-		case e.alive && e.greet:
+		case e.alive && e.restarted:
 			return 0
-		case e.missed(lost):
-			wait = min(wait, e.next.Sub(now)) // the zero time is long past
+		case e.shouldReconnect(lost):
+			wait = min(wait, e.nextTry.Sub(now)) // a zero time makes this negative
 		}
 	}
 	return wait
 }
 
-// reap forgets members that are gone for longer than they are kept.
-func (b *book) reap(now time.Time) {
+// reap forgets failed and departed members after their retention time.
+func (b *memberTable) reap(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for name, e := range b.members {
-		if e.alive || name == b.self || now.Sub(e.Since) < b.keep.of(e.Status == Left) {
+	for name, e := range b.byName {
+		if e.alive || name == b.self || now.Sub(e.Since) < b.retention.duration(e.Status == Left) {
 			continue
 		}
-		delete(b.members, name)
-		if b.holders[e.ID] == name {
-			delete(b.holders, e.ID)
+		delete(b.byName, name)
+		if b.nameByID[e.ID] == name {
+			delete(b.nameByID, e.ID)
 		}
 		if !e.hidden() {
-			b.report.report(slog.LevelInfo, "member forgotten", "member", name, "id", e.ID, "status", string(e.Status))
+			b.log.log(slog.LevelInfo, "member forgotten", "member", name, "id", e.ID, "status", string(e.Status))
 		}
-		b.touch()
+		b.markChanged()
 	}
 }
 
-// giveUpOnRemembered counts members as failed that were not heard of since the start.
-func (b *book) giveUpOnRemembered() {
+// failRemembered marks the saved members as failed that have not answered since the start.
+func (b *memberTable) failRemembered() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, e := range b.members {
+	for _, e := range b.byName {
 		if e.Remembered {
 			e.alive, e.Remembered = false, false
-			b.settle(e, b.now())
+			b.updateStatus(e, b.now())
 		}
 	}
 }
 
-// at returns the number of changes so far.
-func (b *book) at() uint64 {
+// currentVersion returns the number of changes so far.
+func (b *memberTable) currentVersion() uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.version

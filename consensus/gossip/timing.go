@@ -7,22 +7,21 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Timing is how eagerly members watch one another. In each field 0 means the
-// default of the pool, LANTiming or WANTiming. All members of a pool had better
-// agree on it. DESIGN.md tells what the defaults were measured to do.
+// Timing sets how often members probe and gossip. A zero field takes its value from LANTiming or WANTiming. All members
+// of a pool should use the same values. DESIGN.md explains the defaults.
 type Timing struct {
-	ProbeInterval  time.Duration `key:"probe_interval" least:"1ms"`  // between probes, of one member each
-	ProbeTimeout   time.Duration `key:"probe_timeout" least:"1ms"`   // for a direct reply, before others are asked to try; at most 2/5 of ProbeInterval, or their word comes too late
-	SuspicionMult  int           `key:"suspicion_mult" least:"1"`    // a suspect may defend itself for ProbeInterval times this, and times log10 of the members if there are more than ten
-	GossipInterval time.Duration `key:"gossip_interval" least:"1ms"` // between tellings of news, while there is any
-	GossipNodes    int           `key:"gossip_nodes" least:"1"`      // members told at a time
-	RetransmitMult int           `key:"retransmit_mult" least:"1"`   // how often news is told: this times log10 of the members
-	SyncInterval   time.Duration // between full comparisons with another member
-	StreamTimeout  time.Duration // to connect over TCP, and for one exchange
+	ProbeInterval  time.Duration `key:"probe_interval" least:"1ms"`  // between probes; each probes one member
+	ProbeTimeout   time.Duration `key:"probe_timeout" least:"1ms"`   // for a direct ack, before indirect probes start; above 2/5 of ProbeInterval their nacks come too late
+	SuspicionMult  int           `key:"suspicion_mult" least:"1"`    // a suspect can refute for ProbeInterval times this, times log10(members) above ten members
+	GossipInterval time.Duration `key:"gossip_interval" least:"1ms"` // between rounds of gossip
+	GossipNodes    int           `key:"gossip_nodes" least:"1"`      // members that each round is sent to
+	RetransmitMult int           `key:"retransmit_mult" least:"1"`   // a broadcast is sent this many times log10(members)
+	SyncInterval   time.Duration // between full state exchanges with a random member
+	StreamTimeout  time.Duration // for a TCP connect, and for one exchange
 	MaxStrain      int           // an agent that falls behind probes up to this many times slower
 }
 
-// LANTiming is the timing within a datacenter.
+// LANTiming returns the default timing within a datacenter.
 func LANTiming() Timing {
 	return Timing{
 		ProbeInterval: time.Second, ProbeTimeout: 400 * time.Millisecond, SuspicionMult: 4,
@@ -31,7 +30,7 @@ func LANTiming() Timing {
 	}
 }
 
-// WANTiming is the timing between datacenters.
+// WANTiming returns the default timing between datacenters.
 func WANTiming() Timing {
 	return Timing{
 		ProbeInterval: 2 * time.Second, ProbeTimeout: 800 * time.Millisecond, SuspicionMult: 6,
@@ -40,8 +39,8 @@ func WANTiming() Timing {
 	}
 }
 
-// or fills what is not set from another timing.
-func (t Timing) or(d Timing) Timing {
+// withDefaults fills zero fields from d.
+func (t Timing) withDefaults(d Timing) Timing {
 	return Timing{
 		ProbeInterval: cmp.Or(t.ProbeInterval, d.ProbeInterval), ProbeTimeout: cmp.Or(t.ProbeTimeout, d.ProbeTimeout),
 		SuspicionMult: cmp.Or(t.SuspicionMult, d.SuspicionMult), GossipInterval: cmp.Or(t.GossipInterval, d.GossipInterval),
@@ -51,7 +50,7 @@ func (t Timing) or(d Timing) Timing {
 	}
 }
 
-// apply sets what memberlist calls these.
+// apply copies the timing into memberlist's configuration.
 func (t Timing) apply(c *memberlist.Config) {
 	c.ProbeInterval, c.ProbeTimeout = t.ProbeInterval, t.ProbeTimeout
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = t.SuspicionMult, 6

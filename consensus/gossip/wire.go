@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// encoder appends fields: numbers as varints, strings and bytes behind their length.
+// encoder appends fields: numbers as varints, strings and bytes with a length prefix.
 type encoder []byte
 
 func (e *encoder) byte(b byte)     { *e = append(*e, b) }
@@ -22,14 +22,13 @@ func (e *encoder) string(s string) {
 
 func (e *encoder) bytes(b []byte) { e.string(string(b)) }
 
-// address appends an address with its port; the zero value is one, too.
+// address appends an address with its port. The zero value is allowed.
 func (e *encoder) address(a netip.AddrPort) {
 	b, _ := a.MarshalBinary() // never fails
 	e.bytes(b)
 }
 
-// decoder takes fields off the front. After the first that is not there every
-// further one is zero, and err says so.
+// decoder consumes fields. After the first failure it sets err and returns only zero values.
 type decoder struct {
 	rest []byte
 	err  error
@@ -54,7 +53,7 @@ func (d *decoder) byte() byte {
 	return b
 }
 
-// number takes a number of at most limit.
+// number reads a number of at most limit.
 func (d *decoder) number(limit uint64) uint64 {
 	n, size := binary.Uvarint(d.rest)
 	if size <= 0 {
@@ -63,26 +62,26 @@ func (d *decoder) number(limit uint64) uint64 {
 	}
 	d.rest = d.rest[size:]
 	if n > limit {
-		d.fail(fmt.Errorf("a number is %d, above %d", n, limit))
+		d.fail(fmt.Errorf("number %d exceeds the limit of %d", n, limit))
 		return 0
 	}
 	return n
 }
 
-// string takes text of at most limit bytes, and copies it.
+// string reads and copies valid text of at most limit bytes.
 func (d *decoder) string(limit int) string {
 	s := string(d.raw(limit))
 	if !utf8.ValidString(s) || strings.ContainsRune(s, 0) {
-		d.fail(errors.New("a string is not text"))
+		d.fail(errors.New("a string is not valid text"))
 		return ""
 	}
 	return s
 }
 
-// bytes takes and copies at most limit bytes.
+// bytes reads and copies at most limit bytes.
 func (d *decoder) bytes(limit int) []byte { return append([]byte(nil), d.raw(limit)...) }
 
-// address takes an address with its port.
+// address reads an address with its port.
 func (d *decoder) address() (a netip.AddrPort) {
 	if b := d.raw(32); d.err == nil {
 		if err := a.UnmarshalBinary(b); err != nil {

@@ -16,7 +16,7 @@ func (a *Agent) dial(ctx context.Context, network, addr string) (net.Conn, error
 		dial = new(net.Dialer).DialContext
 	}
 	c, err := dial(ctx, network, addr)
-	if err == nil || !gossip.NoWay(err) {
+	if err == nil || !gossip.IsNoRoute(err) {
 		return c, err
 	}
 	at, notIP := netip.ParseAddrPort(addr)

@@ -128,7 +128,7 @@ func (a *Agent) tags(inLine bool) map[string]string {
 		t[tagTLS] = "1"
 	}
 	if further := a.config().Further; further.IsValid() {
-		t[gossip.TagFurther] = further.String()
+		t[gossip.TagAltAddr] = further.String()
 	}
 	if a.wan != nil {
 		t[tagWAN] = a.wan.Addr().String()

@@ -57,9 +57,9 @@ func (a *Agent) poolConfig(cfg *config.Config, wan bool) gossip.Config {
 	}
 	c.AcceptPlain, c.SendPlain = !cfg.Gossip.VerifyIncoming, !cfg.Gossip.VerifyOutgoing
 	if a.replica != nil && !wan {
-		c.Contact = func() gossip.Contact {
+		c.Contact = func() gossip.RaftContact {
 			leads, heard := a.replica.Heard()
-			return gossip.Contact{Leads: leads, Heard: heard}
+			return gossip.RaftContact{Leads: leads, Heard: heard}
 		}
 	}
 	pool := cfg.Gossip.LAN
