@@ -3,8 +3,10 @@ package gossip
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"strings"
+	"time"
 
 	"muster/metrics"
 )
@@ -92,3 +94,33 @@ func (b *memberTable) holders(n candidate) []holder {
 const maxMemberName = 2*maxName + 1
 
 func checkMemberName(name string) error { return checkText("name", name, maxMemberName) }
+
+// ForeignAgent is an agent that was refused because it belongs to another datacenter.
+type ForeignAgent struct {
+	Reason string
+	Server bool
+	name   string
+	seen   time.Time
+}
+
+// foreignAgentTTL is how long a refused agent is reported. One that keeps running is refused several times in this
+// period.
+const foreignAgentTTL = time.Minute
+
+// ForeignAgent returns the last agent of another datacenter that recently gossiped with this one, or nil. It prefers a
+// server to a client. One of the two agents has the wrong datacenter in its configuration.
+func (p *Pool) Away() *ForeignAgent {
+	if a := p.foreign.Load(); a != nil && time.Since(a.seen) < foreignAgentTTL {
+		return a
+	}
+	return nil
+}
+
+func (p *Pool) refuse(r *refusal) error {
+	p.cfg.Metrics.Refused(r.reason)
+	if known := p.Away(); r.foreign != nil && (known == nil || !known.Server || r.foreign.meta.Server) {
+		p.foreign.Store(&ForeignAgent{Reason: r.text, Server: r.foreign.meta.Server, name: r.foreign.name, seen: time.Now()})
+	}
+	p.log.throttled(string(r.reason), slog.LevelError, "gossip member refused", "reason", r.text)
+	return r
+}

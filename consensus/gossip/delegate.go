@@ -2,9 +2,9 @@ package gossip
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
-	"time"
 
 	"github.com/hashicorp/memberlist"
 
@@ -190,15 +190,6 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 		"member", a.name, "id", a.meta.ID, "address", a.addr.String(), "other_id", b.meta.ID, "other_address", b.addr.String())
 }
 
-func (p *Pool) refuse(r *refusal) error {
-	p.cfg.Metrics.Refused(r.reason)
-	if known := p.Away(); r.foreign != nil && (known == nil || !known.Server || r.foreign.meta.Server) {
-		p.foreign.Store(&ForeignAgent{Reason: r.text, Server: r.foreign.meta.Server, name: r.foreign.name, seen: time.Now()})
-	}
-	p.log.throttled(string(r.reason), slog.LevelError, "gossip member refused", "reason", r.text)
-	return r
-}
-
 func (p *Pool) reportMalformed(what string, err error) {
 	p.cfg.Metrics.Refused(metrics.RefusedMalformed)
 	p.log.throttled("malformed", slog.LevelWarn, "gossip refused: not understood", "part", what, "error", err)
@@ -216,23 +207,78 @@ func parseNode(n *memberlist.Node) (candidate, error) {
 	return candidate{n.Name, netip.AddrPortFrom(addr.Unmap(), n.Port), m}, nil
 }
 
-// ForeignAgent is an agent that was refused because it belongs to another datacenter.
-type ForeignAgent struct {
-	Reason string
-	Server bool
-	name   string
-	seen   time.Time
+// maxHandlers limits the key requests and ping requests that are served concurrently.
+const maxHandlers = 8
+
+// messageLoop handles the messages of other agents in order, until the pool is closed.
+func (p *Pool) messageLoop() {
+	slots := make(chan struct{}, maxHandlers)
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case msg := <-p.inbox:
+			if err := p.handleMessage(msg, slots); err != nil {
+				p.reportMalformed("message", err)
+			}
+		}
+	}
 }
 
-// foreignAgentTTL is how long a refused agent is reported. One that keeps running is refused several times in this
-// period.
-const foreignAgentTTL = time.Minute
-
-// ForeignAgent returns the last agent of another datacenter that recently gossiped with this one, or nil. It prefers a
-// server to a client. One of the two agents has the wrong datacenter in its configuration.
-func (p *Pool) Away() *ForeignAgent {
-	if a := p.foreign.Load(); a != nil && time.Since(a.seen) < foreignAgentTTL {
-		return a
+// handleMessage acts on one message. An error means that the message is malformed.
+func (p *Pool) handleMessage(msg []byte, slots chan struct{}) error {
+	d := &decoder{rest: msg[1:]}
+	switch msg[0] {
+	case kindDeparture:
+		m, err := decodeDeparture(d)
+		if err != nil {
+			return err
+		}
+		if m.Name == p.cfg.Name {
+			if m.ID == p.cfg.ID {
+				p.requestRefute(m.Run)
+			}
+		} else if p.members.applyDeparture(m) {
+			p.broadcast(m, nil)
+		}
+	case kindKeyRequest:
+		m, err := decodeKeyRequest(d)
+		if err != nil {
+			return err
+		}
+		select {
+		case slots <- struct{}{}:
+			p.launch(func() { defer func() { <-slots }(); p.serve(m) })
+		default:
+			p.log.throttled("keys", slog.LevelWarn, "key request dropped: too many are being served", "member", m.From)
+		}
+	case kindKeyReply:
+		m, err := decodeKeyReply(d)
+		if err != nil {
+			return err
+		}
+		if p.keys != nil {
+			m.restoreKeys(p.keys.keys())
+		}
+		p.deliver(m)
+	case kindPingRequest:
+		m, err := decodePingRequest(d)
+		if err != nil {
+			return err
+		}
+		select {
+		case slots <- struct{}{}:
+			p.launch(func() { defer func() { <-slots }(); p.servePingRequest(m) })
+		default: // the sender also asks other witnesses
+		}
+	case kindPingResult:
+		m, err := decodePingResult(d)
+		if err != nil {
+			return err
+		}
+		p.handlePingResult(m)
+	default:
+		return fmt.Errorf("kind %d is unknown", msg[0])
 	}
 	return nil
 }

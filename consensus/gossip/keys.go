@@ -1,14 +1,16 @@
 package gossip
 
 import (
+	"bytes"
 	"context"
+	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
 
@@ -183,7 +185,70 @@ func (op keyOp) String() string {
 	return [...]string{"list", "install", "use", "remove", "has", "spare"}[op]
 }
 
-// toNode returns a member's address in memberlist's form.
-func toNode(m Member) *memberlist.Node {
-	return &memberlist.Node{Name: m.Name, Addr: net.IP(m.Addr.AsSlice()), Port: m.Port}
+// serve executes a key request and replies to its sender. Keys are never sent in plaintext. They are not changed while
+// plaintext is accepted, because anybody could have sent the request.
+func (p *Pool) serve(req keyRequest) {
+	list := p.running()
+	if list == nil {
+		return
+	}
+	from, _, known := p.members.find(req.From)
+	if !known || from.Status != Alive { // the sender, or its new address, is not known here yet
+		from = Member{Name: req.From, Addr: req.At.Addr(), Port: req.At.Port()}
+	}
+	reply := p.apply(req)
+	if p.cfg.SendPlain {
+		reply.hideKeys()
+	}
+	if err := list.SendReliable(toNode(from), reply.encode()); err != nil {
+		p.log.throttled("reply", slog.LevelWarn, "cannot reply to a key request", "member", req.From, "error", err)
+	}
+}
+
+// deliver passes a reply to the request that waits for it, if there still is one.
+func (p *Pool) deliver(r keyReply) {
+	p.calls.mu.Lock()
+	defer p.calls.mu.Unlock()
+	if call := p.calls.open[r.ID]; call != nil {
+		select {
+		case call <- r:
+		default: // a member replied twice
+		}
+	}
+}
+
+// fingerprintSize differs from the key sizes (16, 24 and 32 bytes), so that the two can be told apart.
+const fingerprintSize = 20
+
+// fingerprint replaces a key in a reply that is sent in plaintext.
+func fingerprint(key []byte) []byte {
+	h := hmac.New(sha256.New, key)
+	h.Write([]byte("muster gossip key"))
+	return h.Sum(nil)[:fingerprintSize]
+}
+
+// hideKeys replaces the keys of a reply with their fingerprints.
+func (m *keyReply) hideKeys() {
+	for i, key := range m.Keys {
+		m.Keys[i] = fingerprint(key)
+	}
+}
+
+// restoreKeys replaces fingerprints with the matching keys of own. An unknown one becomes nil and sets the reply's
+// error.
+func (m *keyReply) restoreKeys(own [][]byte) {
+	for i, shown := range m.Keys {
+		if len(shown) != fingerprintSize {
+			continue
+		}
+		m.Keys[i] = nil
+		for _, key := range own {
+			if bytes.Equal(fingerprint(key), shown) {
+				m.Keys[i] = key
+			}
+		}
+		if m.Keys[i] == nil && m.Err == "" {
+			m.Err = string(OtherKey)
+		}
+	}
 }

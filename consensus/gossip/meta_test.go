@@ -29,7 +29,7 @@ func TestMeta(t *testing.T) {
 		{"datacenter with a space", func(m *meta) { m.Datacenter = "d c" }, "holds a space"},
 		{"long build", func(m *meta) { m.Build = strings.Repeat("b", 129) }, "above 128"},
 		{"expect", func(m *meta) { m.Expect = -1 }, "above 65536"},
-		{"large tag", func(m *meta) { m.Tags = map[string]string{"k": strings.Repeat("v", 500)} }, "512 at most"},
+		{"large tag", func(m *meta) { m.Tags = map[string]string{"k": strings.Repeat("v", 500)} }, "the limit is 512"},
 		{"many tags", func(m *meta) {
 			m.Tags = map[string]string{}
 			for i := range 33 {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"log"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
@@ -101,3 +102,73 @@ func (e *sendOnlyTransport) StreamCh() <-chan net.Conn { return nil }
 
 // Shutdown implements Transport. It does nothing, because the pool owns the sockets.
 func (e *sendOnlyTransport) Shutdown() error { return nil }
+
+// declareDead makes all agents, including older releases, consider a member dead. memberlist accepts that only from the
+// member itself, so this agent leaves in its name. A live member refutes it, as it would a suspicion.
+func (p *Pool) declareDead(m Member) {
+	advertise, known := p.members.metaOf(m.Name)
+	if !known || advertise.Run != m.Run || !p.sameRunAlive(m) {
+		return // it restarted, or others declared it dead first and would see it alive for a moment
+	}
+	data, err := advertise.encode()
+	if err == nil {
+		err = p.leaveAs(m.Name, netip.AddrPortFrom(m.Addr, m.Port), deadMemberDelegate{&delegate{p}, data}, []string{p.addr.String()})
+	}
+	if err != nil && p.ctx.Err() == nil {
+		p.log.throttled("declare dead", slog.LevelWarn, "cannot announce the failure of a member; other agents will detect it later", "member", m.Name, "error", err)
+	}
+}
+
+// deadMemberDelegate returns the failed member's last metadata.
+type deadMemberDelegate struct {
+	*delegate
+	meta []byte
+}
+
+// NodeMeta implements memberlist.Delegate.
+func (d deadMemberDelegate) NodeMeta(int) []byte { return d.meta }
+
+// blockTime is how long nothing is sent to an address that an agent has moved from. On a LAN the address is found dead
+// before that. Each message from the new address restarts the time.
+const blockTime = 30 * time.Second
+
+var errMoved = errors.New("the agent has moved to another address")
+
+// isSameAgent reports whether two members with one name are one agent that lists both addresses as its own. An agent on
+// another host with a copied data directory does not.
+func isSameAgent(a, b candidate) bool {
+	lists := func(a, b candidate) bool { return a.meta.Tags[TagAltAddr] == b.addr.Addr().String() }
+	return a.meta.ID == b.meta.ID && a.addr.Port() == b.addr.Port() && (lists(a, b) || lists(b, a))
+}
+
+// blockOldAddr stops traffic to the old address of a member that has moved. An agent that listens on all addresses
+// still answers at the old one, so memberlist would never find it dead and accept the new one.
+func (p *Pool) blockOldAddr(a, b candidate) {
+	s, ok := p.transport.(interface {
+		block(old, now netip.AddrPort)
+	})
+	switch {
+	case !ok || a.name == p.cfg.Name:
+	case a.meta.Run < b.meta.Run:
+		s.block(a.addr, b.addr)
+	}
+}
+
+func (s *Sockets) block(old, now netip.AddrPort) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.blocked, now)
+	s.blocked[old] = time.Now().Add(blockTime)
+}
+
+// isBlocked reports whether an agent has recently moved from an address.
+func (s *Sockets) isBlocked(at netip.AddrPort) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	until, left := s.blocked[at]
+	if left && time.Now().After(until) {
+		delete(s.blocked, at)
+		return false
+	}
+	return left
+}

@@ -259,3 +259,25 @@ func (p *Pool) Close() error {
 	p.log.close()
 	return errors.Join(err, p.save())
 }
+
+// toNode returns a member's address in memberlist's form.
+func toNode(m Member) *memberlist.Node {
+	return &memberlist.Node{Name: m.Name, Addr: net.IP(m.Addr.AsSlice()), Port: m.Port}
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default: // a signal is pending already
+	}
+}
+
+// ping pings a member once and reports whether it answered.
+func (p *Pool) ping(m Member) bool {
+	list := p.running()
+	if list == nil {
+		return false
+	}
+	_, err := list.Ping(m.Name, net.UDPAddrFromAddrPort(netip.AddrPortFrom(m.Addr, m.Port)))
+	return err == nil
+}

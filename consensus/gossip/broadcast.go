@@ -4,10 +4,119 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"maps"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"muster/catalog/pkg/wait"
 )
+
+// pushSoon makes pushLoop send the queued broadcasts without waiting for the gossip timer. It never blocks.
+func (p *Pool) pushSoon() { signal(p.push) }
+
+// pushLoop pings a few members when a broadcast is queued. Pings carry broadcasts, so a change crosses the pool in a few
+// round trips instead of one gossip interval per hop. memberlist's own gossip reaches the members that this misses.
+func (p *Pool) pushLoop() {
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case <-p.push:
+		}
+		// With twice the usual fanout, one round misses about one member in 400.
+		targets, _ := p.members.sample(2 * p.cfg.Timing.GossipNodes)
+		for _, m := range targets {
+			p.launch(func() { p.ping(m) })
+		}
+		if wait.Sleep(p.ctx, p.cfg.Timing.GossipInterval) != nil {
+			return
+		}
+	}
+}
+
+// publishTimeout limits how long publish waits for its broadcast.
+const publishTimeout = 2 * time.Second
+
+// selfMeta returns this agent's metadata.
+func (p *Pool) selfMeta() meta {
+	p.selfMu.Lock()
+	defer p.selfMu.Unlock()
+	return p.self
+}
+
+// SetTags replaces this agent's tags and broadcasts them. If they are too large, it fails and changes nothing. Before
+// Start it only stores them.
+func (p *Pool) SetTags(tags map[string]string) error {
+	tags = maps.Clone(tags)
+	return p.publish(func(m *meta) { m.Tags = tags })
+}
+
+// publish changes this agent's metadata and broadcasts it.
+func (p *Pool) publish(change func(*meta)) error {
+	p.publishing.Lock()
+	defer p.publishing.Unlock()
+	next := p.selfMeta()
+	change(&next)
+	if _, err := next.encode(); err != nil {
+		return err
+	}
+	p.selfMu.Lock()
+	p.self = next
+	p.selfMu.Unlock()
+	list := p.running()
+	if list == nil {
+		return nil
+	}
+	// memberlist silently drops an update that races with one of its refutations, so check that it was applied.
+	for tries := 0; tries < 5 && p.ctx.Err() == nil && !p.isLeaving(); tries++ {
+		if err := list.UpdateNode(publishTimeout); err != nil {
+			p.log.log(slog.LevelDebug, "no other agent has accepted a message yet", "error", err)
+		}
+		if have, ok := p.members.selfMeta(); ok && have.Run == next.Run && maps.Equal(have.Tags, next.Tags) {
+			return nil
+		}
+	}
+	return errors.New("gossip: no other agent accepts messages from this one")
+}
+
+// requestRefute asks refuteLoop to refute a departure of this agent. It never blocks.
+func (p *Pool) requestRefute(run uint64) {
+	select {
+	case p.toRefute <- run:
+	default: // a refutation is pending; if its run is too low, the departure arrives again
+	}
+}
+
+// refute raises this agent's run above one that is recorded as ended.
+func (p *Pool) refute(run uint64) {
+	if p.isLeaving() || run < p.selfMeta().Run {
+		return
+	}
+	p.log.throttled("refute", slog.LevelWarn, "force-leave of this agent ignored: it is running")
+	if err := p.publish(func(m *meta) { m.Run = max(m.Run, run) + 1 }); err != nil {
+		p.log.throttled("publish", slog.LevelError, "cannot send this agent's state to others", "error", err)
+	}
+}
+
+func (p *Pool) isLeaving() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.leaving
+}
+
+// refuteLoop refutes claims that this agent has left, until the pool is closed.
+func (p *Pool) refuteLoop() {
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case run := <-p.toRefute:
+			p.refute(run)
+		}
+	}
+}
 
 // ErrUnknownMember is wrapped by the error of a ForceLeave with an unknown name.
 var ErrUnknownMember = errors.New("no such member")

@@ -1,10 +1,11 @@
 package gossip
 
 import (
+	"cmp"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
-	"net"
-	"net/netip"
+	"slices"
 	"time"
 
 	"muster/catalog/pkg/wait"
@@ -153,16 +154,6 @@ func (p *Pool) pingWithin(m Member, within time.Duration) bool {
 	return false
 }
 
-// ping pings a member once and reports whether it answered.
-func (p *Pool) ping(m Member) bool {
-	list := p.running()
-	if list == nil {
-		return false
-	}
-	_, err := list.Ping(m.Name, net.UDPAddrFromAddrPort(netip.AddrPortFrom(m.Addr, m.Port)))
-	return err == nil
-}
-
 // askWitnesses asks some members, servers first, to ping a suspect. It returns how many it asked.
 func (p *Pool) askWitnesses(id uint64, m Member) (asked int) {
 	list := p.running()
@@ -209,34 +200,167 @@ func (p *Pool) handlePingResult(t pingResult) {
 	}
 }
 
-// declareDead makes all agents, including older releases, consider a member dead. memberlist accepts that only from the
-// member itself, so this agent leaves in its name. A live member refutes it, as it would a suspicion.
-func (p *Pool) declareDead(m Member) {
-	advertise, known := p.members.metaOf(m.Name)
-	if !known || advertise.Run != m.Run || !p.sameRunAlive(m) {
-		return // it restarted, or others declared it dead first and would see it alive for a moment
-	}
-	data, err := advertise.encode()
-	if err == nil {
-		err = p.leaveAs(m.Name, netip.AddrPortFrom(m.Addr, m.Port), deadMemberDelegate{&delegate{p}, data}, []string{p.addr.String()})
-	}
-	if err != nil && p.ctx.Err() == nil {
-		p.log.throttled("declare dead", slog.LevelWarn, "cannot announce the failure of a member; other agents will detect it later", "member", m.Name, "error", err)
+const (
+	// watchInterval is the time between two pings of a server to the members that it watches.
+	watchInterval = 500 * time.Millisecond
+	// watchCostPerMember limits the work: with more than 250 watched members, the interval is this much per member.
+	watchCostPerMember = 2 * time.Millisecond
+)
+
+// watchLoop pings the members that this server watches. A broken connection reveals a process that exited, but a hung
+// process or an unplugged host keeps its connections open.
+//
+// Servers form a ring. Each watches the next one, or the next two among five, so that two that fail together are both
+// noticed. They need pings only while raft does not hear from them; see [memberTable.pingTargets]. A client is watched
+// by the server whose feed it follows. Older clients do not say which that is, so the servers divide them up.
+func (p *Pool) watchLoop() {
+	met := map[string]uint64{} // the last run of each member that was pinged for its coordinate
+	var raft RaftContact
+	for pause := watchInterval; wait.Sleep(p.ctx, pause) == nil; {
+		now := time.Now()
+		raft = p.raftContact(raft, now)
+		targets := p.members.pingTargets(raft, now)
+		if m, found := p.members.nextUnpinged(met); found && p.coords != nil {
+			p.launch(func() { p.ping(m) })
+		}
+		for _, w := range targets {
+			p.probe(w.Member, w.silent)
+		}
+		pause = max(watchInterval, time.Duration(len(targets))*watchCostPerMember)
 	}
 }
 
-// deadMemberDelegate returns the failed member's last metadata.
-type deadMemberDelegate struct {
-	*delegate
-	meta []byte
+// Probe pings a member in the background, and suspects it if it does not answer.
+func (p *Pool) Visit(name string) {
+	if m, _, known := p.members.find(name); known && m.Status == Alive && !m.Remembered {
+		p.probe(m, 0)
+	}
 }
 
-// NodeMeta implements memberlist.Delegate.
-func (d deadMemberDelegate) NodeMeta(int) []byte { return d.meta }
+// probe is Probe for a member that has already been silent for some time.
+func (p *Pool) probe(m Member, silent time.Duration) {
+	p.launch(func() {
+		if !p.pingWithin(m, suspectPingInterval) {
+			p.suspect(m.Name, silent+suspectPingInterval, 0) // no need to keep watching: the next probe comes soon
+		}
+	})
+}
 
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default: // a signal is pending already
+// watchList returns the members that this server watches.
+func (b *memberTable) watchList() []Member {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var servers, rest []Member
+	for _, e := range b.byName {
+		switch {
+		case e.Status != Alive || e.Remembered:
+		case e.Server && e.Level >= pingRequestLevel:
+			servers = append(servers, e.Member)
+		case e.Level < pingRequestLevel:
+			rest = append(rest, e.Member)
+		}
 	}
+	byName := func(x, y Member) int { return cmp.Compare(x.Name, y.Name) }
+	slices.SortFunc(servers, byName)
+	slices.SortFunc(rest, byName)
+	own := slices.IndexFunc(servers, func(m Member) bool { return m.Name == b.self })
+	if own < 0 {
+		return nil
+	}
+	var targets []Member
+	for i := range min(len(servers)-1, max(1, (len(servers)-1)/2)) { // as many as may fail without loss of quorum
+		targets = append(targets, servers[(own+1+i)%len(servers)])
+	}
+	for i := own; i < len(rest); i += len(servers) {
+		targets = append(targets, rest[i])
+	}
+	return targets
+}
+
+// nextUnpinged returns a live member whose current run is not in pinged, and adds it there. Coordinates come from
+// pings, and memberlist's probes would take hours to reach thousands of members.
+func (b *memberTable) nextUnpinged(met map[string]uint64) (Member, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for name := range met {
+		if b.byName[name] == nil {
+			delete(met, name)
+		}
+	}
+	for name, e := range b.byName {
+		if e.alive && !e.Remembered && name != b.self && met[name] != e.Run {
+			met[name] = e.Run
+			return e.Member, true
+		}
+	}
+	return Member{}, false
+}
+
+// witnesses returns the live members that support ping requests, servers first, without the suspect and this agent.
+func (b *memberTable) witnesses(suspect string) []Member {
+	list := slices.DeleteFunc(b.alivePeers(), func(m Member) bool {
+		return m.Name == suspect || m.Status != Alive || m.Level < pingRequestLevel
+	})
+	slices.SortStableFunc(list, func(x, y Member) int { return cmp.Compare(boolToNumber(y.Server), boolToNumber(x.Server)) })
+	return list
+}
+
+// RaftContact is what raft knows about the liveness of the other servers.
+type RaftContact struct {
+	Leads bool                 // the leader hears from all other servers; they hear only from the leader
+	Heard map[string]time.Time // by server ID
+}
+
+// contactFresh is how long after a raft heartbeat a server needs no ping. All releases send at least four heartbeats a
+// second.
+const contactFresh = 400 * time.Millisecond
+
+// contactMemory is how long the time of a server's last heartbeat is remembered.
+const contactMemory = 2 * time.Second
+
+// pingTarget is a member to ping, and how long it is known to have been silent.
+type pingTarget struct {
+	Member
+	silent time.Duration
+}
+
+// pingTargets returns the members to ping now. Between servers, raft's heartbeats replace pings: the leader watches all
+// followers, and they watch the leader. Servers ping each other only while there is no leader.
+func (b *memberTable) pingTargets(c RaftContact, now time.Time) (targets []pingTarget) {
+	supported := func(m Member) bool { return m.Server && m.Level >= pingRequestLevel }
+	fresh := func(m Member) bool { return now.Sub(c.Heard[m.ID]) < contactFresh }
+	list, servers := b.watchList(), slices.DeleteFunc(b.alivePeers(), func(m Member) bool { return !supported(m) })
+	if c.Leads || slices.ContainsFunc(servers, fresh) {
+		list = slices.DeleteFunc(list, supported)
+	}
+	if c.Leads {
+		list = append(list, servers...)
+	}
+	for _, m := range list {
+		w := pingTarget{Member: m}
+		if at, heard := c.Heard[m.ID]; heard {
+			w.silent = now.Sub(at)
+		}
+		if !supported(m) || !fresh(m) {
+			targets = append(targets, w)
+		}
+	}
+	return targets
+}
+
+// raftContact returns raft's current contacts, plus recent ones from before. Raft soon forgets a leader that it has
+// lost.
+func (p *Pool) raftContact(before RaftContact, now time.Time) RaftContact {
+	if p.cfg.Contact == nil {
+		return RaftContact{}
+	}
+	c := p.cfg.Contact()
+	heard := maps.Clone(before.Heard)
+	maps.DeleteFunc(heard, func(_ string, at time.Time) bool { return now.Sub(at) > contactMemory })
+	if heard == nil {
+		return c
+	}
+	maps.Copy(heard, c.Heard)
+	c.Heard = heard
+	return c
 }

@@ -1,0 +1,460 @@
+package gossip
+
+import (
+	"cmp"
+	"log/slog"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/metrics"
+)
+
+// Status is the state of a member.
+type Status string
+
+// The statuses.
+const (
+	Alive   Status = "alive"
+	Leaving Status = "leaving" // recorded as leaving, but still answers
+	Left    Status = "left"    // left on purpose, or removed by ForceLeave
+	Failed  Status = "failed"  // stopped answering without a leave
+)
+
+// Member is this agent's view of one agent.
+type Member struct {
+	Name       string // NODE, or NODE.DATACENTER in the WAN pool
+	ID         string // node ID; lasts as long as the data directory
+	Run        uint64 // increases with each start of the agent, also under another name
+	Addr       netip.Addr
+	Port       uint16 // gossip port
+	Status     Status
+	Since      time.Time // when this agent saw Status change
+	Server     bool
+	Datacenter string
+	RPC        netip.AddrPort    // server port; invalid for clients
+	Build      string            // version of the program
+	Protocol   uint8             // version of the protocol between agents
+	Level      int               // newest catalog level that it supports
+	Expect     int               // bootstrap_expect; 0 if not set
+	Tags       map[string]string // read-only; may be nil
+	Encryption Encryption
+	Mismatch   Mismatch // set if it counts as failed, but runs with other encryption settings
+	// Remembered means that the member is known only from disk. Its status is that of the last run, and is corrected
+	// within seconds of the start.
+	Remembered bool
+}
+
+// memberTable is what this agent knows of every member. It keeps dead members, which memberlist forgets within a
+// minute. It is written under memberlist's locks, so it must never call memberlist.
+type memberTable struct {
+	self      string // this agent's name in the pool
+	retention retention
+	log       *asyncLog
+	metrics   *metrics.GossipPool
+	now       func() time.Time
+
+	mu       sync.Mutex
+	byName   map[string]*entry
+	nameByID map[string]string // the member that was last seen with each ID
+	changed  chan struct{}
+	version  uint64 // counts changes
+}
+
+// retention is how long failed and departed members stay in the table.
+type retention struct{ failed, left time.Duration }
+
+func (k retention) duration(left bool) time.Duration {
+	if left {
+		return k.left
+	}
+	return k.failed
+}
+
+// entry is one member. Its status follows from two facts: whether memberlist considers it alive, and whether its run
+// has ended.
+type entry struct {
+	Member
+	meta     meta
+	alive    bool   // according to memberlist; for a remembered member, at the last shutdown
+	endedRun uint64 // runs up to this one ended with a leave
+	pruned   bool   // hidden once it has left
+
+	restarted bool // it restarted and may not know any member
+	tries     int  // reconnect attempts since it failed
+	nextTry   time.Time
+}
+
+func newMemberTable(self string, keep retention, report *asyncLog, m *metrics.GossipPool) *memberTable {
+	return &memberTable{
+		self: self, retention: keep, log: report, metrics: m, now: time.Now,
+		byName: map[string]*entry{}, nameByID: map[string]string{}, changed: make(chan struct{}),
+	}
+}
+
+func (e *entry) status() Status {
+	switch over := e.endedRun >= e.meta.Run; {
+	case e.alive && over:
+		return Leaving
+	case e.alive:
+		return Alive
+	case over:
+		return Left
+	default:
+		return Failed
+	}
+}
+
+// hidden reports whether the member is kept only so that other agents' tombstones do not bring it back.
+func (e *entry) hidden() bool { return e.pruned && e.Status == Left }
+
+// setMeta stores a member's address and metadata.
+func (e *entry) setMeta(at netip.AddrPort, m meta) {
+	e.meta = m
+	e.Addr, e.Port = at.Addr(), at.Port()
+	e.ID, e.Run, e.Server, e.Datacenter = m.ID, m.Run, m.Server, m.Datacenter
+	e.Build, e.Protocol, e.Level, e.Expect, e.Tags = m.Build, m.Protocol, m.Level, m.Expect, m.Tags
+	e.Encryption = m.Encryption
+	e.RPC = netip.AddrPort{}
+	if m.Server {
+		e.RPC = netip.AddrPortFrom(at.Addr(), m.RPCPort)
+	}
+}
+
+// updateStatus recomputes the status, logs a transition, and wakes watchers. since is the time of the transition.
+func (b *memberTable) updateStatus(e *entry, since time.Time) {
+	if was, is := e.Status, e.status(); was != is {
+		e.Status, e.Since = is, since
+		e.tries, e.nextTry, e.Mismatch = 0, time.Time{}, ""
+		b.logTransition(e, was)
+	}
+	b.markChanged()
+}
+
+func (b *memberTable) logTransition(e *entry, was Status) {
+	args := []any{"member", e.Name, "id", e.ID, "address", netip.AddrPortFrom(e.Addr, e.Port).String()}
+	switch {
+	case e.Name == b.self:
+		return
+	case e.Status == Alive && was == Leaving:
+		b.log.log(slog.LevelInfo, "member is not leaving after all", args...)
+	case e.Status == Alive:
+		b.metrics.Joined()
+		b.log.log(slog.LevelInfo, "member joined", args...)
+	case e.Status == Leaving:
+		b.log.log(slog.LevelInfo, "member is leaving", args...)
+	case e.Status == Left:
+		b.log.log(slog.LevelInfo, "member left", args...)
+	case e.Status == Failed:
+		b.metrics.Failed()
+		b.log.log(slog.LevelWarn, "member failed", args...)
+	}
+}
+
+func (b *memberTable) markChanged() {
+	b.version++
+	close(b.changed)
+	b.changed = make(chan struct{})
+}
+
+// list returns the members sorted by name, with or without the pruned ones.
+func (b *memberTable) list(pruned bool) []Member {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	list := make([]Member, 0, len(b.byName))
+	for _, e := range b.byName {
+		if pruned || !e.hidden() {
+			list = append(list, e.Member)
+		}
+	}
+	slices.SortFunc(list, func(x, y Member) int { return cmp.Compare(x.Name, y.Name) })
+	return list
+}
+
+// count returns the number of visible members per status.
+func (b *memberTable) count() map[string]int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	counts := map[string]int{}
+	for _, e := range b.byName {
+		if !e.hidden() {
+			counts[string(e.Status)]++
+		}
+	}
+	return counts
+}
+
+// changes returns a channel that is closed at the next change.
+func (b *memberTable) changes() <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.changed
+}
+
+// alivePeers returns the other members that are alive and were seen since this agent started.
+func (b *memberTable) alivePeers() []Member {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var list []Member
+	for _, e := range b.byName {
+		if e.alive && !e.Remembered && e.Name != b.self {
+			list = append(list, e.Member)
+		}
+	}
+	return list
+}
+
+// find returns a member and its run, even if it is hidden.
+func (b *memberTable) find(name string) (Member, uint64, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e, ok := b.byName[name]
+	if !ok {
+		return Member{}, 0, false
+	}
+	return e.Member, e.meta.Run, true
+}
+
+// findByID returns the member that was last seen with an ID.
+func (b *memberTable) findByID(id string) (Member, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e, ok := b.byName[b.nameByID[id]]
+	if !ok || e.ID != id {
+		return Member{}, false
+	}
+	return e.Member, true
+}
+
+// met reports whether another member was seen, and whether remembered members may still answer.
+func (b *memberTable) met() (met, waiting bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, name := range b.nameByID {
+		met = met || name != b.self
+	}
+	for _, e := range b.byName {
+		waiting = waiting || e.Remembered
+	}
+	return met, waiting
+}
+
+// selfMeta returns the metadata that memberlist last accepted for this agent.
+func (b *memberTable) selfMeta() (meta, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e, ok := b.byName[b.self]
+	if !ok {
+		return meta{}, false
+	}
+	return e.meta, true
+}
+
+// metaOf returns a member's metadata.
+func (b *memberTable) metaOf(name string) (meta, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e, known := b.byName[name]
+	if !known {
+		return meta{}, false
+	}
+	return e.meta, true
+}
+
+// sample returns up to n random members of alivePeers, and the number of all of them. It does not copy the whole table.
+func (b *memberTable) sample(n int) (chosen []Member, of int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	picked := make([]*entry, 0, n)
+	for _, e := range b.byName {
+		if !e.alive || e.Remembered || e.Name == b.self {
+			continue
+		}
+		if of++; len(picked) < n {
+			picked = append(picked, e)
+		} else if i := rand.IntN(of); i < n {
+			picked[i] = e
+		}
+	}
+	for _, e := range picked {
+		chosen = append(chosen, e.Member)
+	}
+	return chosen, of
+}
+
+// reap forgets failed and departed members after their retention time.
+func (b *memberTable) reap(now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for name, e := range b.byName {
+		if e.alive || name == b.self || now.Sub(e.Since) < b.retention.duration(e.Status == Left) {
+			continue
+		}
+		delete(b.byName, name)
+		if b.nameByID[e.ID] == name {
+			delete(b.nameByID, e.ID)
+		}
+		if !e.hidden() {
+			b.log.log(slog.LevelInfo, "member forgotten", "member", name, "id", e.ID, "status", string(e.Status))
+		}
+		b.markChanged()
+	}
+}
+
+// failRemembered marks the saved members as failed that have not answered since the start.
+func (b *memberTable) failRemembered() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, e := range b.byName {
+		if e.Remembered {
+			e.alive, e.Remembered = false, false
+			b.updateStatus(e, b.now())
+		}
+	}
+}
+
+// currentVersion returns the number of changes so far.
+func (b *memberTable) currentVersion() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.version
+}
+
+// markAlive records a member that joined, came back or changed its metadata. contested means that its run is recorded
+// as ended. The member must then be sent d, so that it leaves or refutes.
+func (b *memberTable) markAlive(name string, at netip.AddrPort, m meta) (d departure, contested bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e := b.byName[name]
+	if e == nil {
+		e = &entry{Member: Member{Name: name}}
+		b.byName[name] = e
+	} else if e.restarted = e.restarted || name != b.self && m.Run > e.meta.Run; e.ID != m.ID { // another agent took over a free name
+		b.log.log(slog.LevelInfo, "member name taken over by another agent", "member", name, "id", e.ID, "new_id", m.ID)
+		if b.nameByID[e.ID] == name { // otherwise the ID has another name by now
+			delete(b.nameByID, e.ID)
+		}
+		e.endedRun, e.pruned, e.Status = 0, false, ""
+	}
+	e.setMeta(at, m)
+	e.alive, e.Remembered = true, false
+	if e.endedRun < m.Run {
+		e.pruned = false
+	}
+	b.nameByID[m.ID] = name
+	b.updateStatus(e, b.now())
+	return departure{Name: name, ID: m.ID, Run: e.endedRun, Prune: e.pruned}, e.Status == Leaving && name != b.self
+}
+
+// markDead records that memberlist considers a member dead.
+func (b *memberTable) markDead(name string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if e := b.byName[name]; e != nil {
+		e.alive, e.Remembered = false, false
+		b.updateStatus(e, b.now())
+	}
+}
+
+// isAlive reports whether memberlist considers a member alive.
+func (b *memberTable) isAlive(name string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e := b.byName[name]
+	return e != nil && e.alive && !e.Remembered
+}
+
+// applyDeparture records that a member's run has ended. It reports whether that was new.
+func (b *memberTable) applyDeparture(d departure) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e := b.byName[d.Name]
+	if e == nil || e.ID != d.ID || d.Run < e.meta.Run {
+		return false // it is about an unknown member, another agent, or an earlier run
+	}
+	return b.endRun(e, d.Run, d.Prune, b.now())
+}
+
+// endRun records that all runs up to run have ended. It reports whether that was new.
+func (b *memberTable) endRun(e *entry, run uint64, prune bool, since time.Time) bool {
+	if e.endedRun >= run && (e.pruned || !prune) {
+		return false
+	}
+	e.endedRun, e.pruned = max(e.endedRun, run), e.pruned || prune
+	b.updateStatus(e, since)
+	return true
+}
+
+// merge applies another agent's tombstones. What memberlist knows takes precedence. It returns the departures of live
+// members, which must be sent to them.
+func (b *memberTable) merge(records []tombstone) (contested []departure) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, r := range records {
+		if !r.Addr.IsValid() || r.Addr.Addr().Zone() != "" || checkMemberName(r.Name) != nil || r.Age >= b.retention.duration(r.Left) {
+			continue
+		}
+		if e := b.byName[r.Name]; e == nil {
+			b.replace(&entry{Member: Member{Name: r.Name}}, r)
+		} else if b.applyTombstone(e, r) {
+			contested = append(contested, departure{Name: e.Name, ID: e.ID, Run: r.Meta.Run, Prune: r.Pruned})
+		}
+	}
+	return contested
+}
+
+// applyTombstone merges a tombstone into an entry. It reports whether the tombstone ends the run of a live member.
+func (b *memberTable) applyTombstone(e *entry, r tombstone) (contested bool) {
+	heard := e.alive && !e.Remembered
+	switch {
+	case r.Meta.Run < e.meta.Run:
+		return false // it is about an earlier run
+	case heard && (e.ID != r.Meta.ID || !r.Left):
+		return false // the holder of the name is alive
+	case heard:
+		if e.Name == b.self {
+			return true
+		}
+		b.endRun(e, r.Meta.Run, r.Pruned, b.now())
+		return e.Status == Leaving
+	case e.ID != r.Meta.ID, r.Meta.Run > e.meta.Run, e.Remembered:
+		b.replace(e, r)
+	case r.Left:
+		b.endRun(e, r.Meta.Run, r.Pruned, b.since(r))
+	}
+	return false
+}
+
+// replace overwrites the entry of a member that is not alive with a tombstone.
+func (b *memberTable) replace(e *entry, r tombstone) {
+	e.setMeta(r.Addr, r.Meta)
+	e.alive, e.Remembered = false, false
+	e.endedRun, e.pruned = 0, r.Pruned
+	if r.Left {
+		e.endedRun = r.Meta.Run
+	}
+	b.byName[e.Name] = e
+	b.updateStatus(e, b.since(r))
+}
+
+func (b *memberTable) since(r tombstone) time.Time { return b.now().Add(-r.Age) }
+
+// tombstones returns the failed and departed members, newest first, up to maxTombstones.
+func (b *memberTable) tombstones() []tombstone {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var list []tombstone
+	for _, e := range b.byName {
+		if e.alive {
+			continue
+		}
+		list = append(list, tombstone{
+			Name: e.Name, Addr: netip.AddrPortFrom(e.Addr, e.Port), Meta: e.meta,
+			Left: e.Status == Left, Pruned: e.pruned, Age: b.now().Sub(e.Since),
+		})
+	}
+	slices.SortFunc(list, func(x, y tombstone) int { return cmp.Compare(x.Age, y.Age) })
+	return list[:min(len(list), maxTombstones)]
+}
