@@ -78,12 +78,12 @@ func checkHolder(h holder, n candidate) *refusal {
 }
 
 // holders returns the live members with a candidate's name or ID.
-func (b *memberTable) holders(n candidate) []holder {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *memberTable) holders(n candidate) []holder {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var list []holder
-	for _, name := range []string{n.name, b.nameByID[n.meta.ID]} {
-		if e := b.byName[name]; e != nil && e.alive && !e.Remembered {
+	for _, name := range []string{n.name, t.nameByID[n.meta.ID]} {
+		if e := t.byName[name]; e != nil && e.alive && !e.Remembered {
 			list = append(list, holder{name: e.Name, id: e.ID, addr: netip.AddrPortFrom(e.Addr, e.Port)})
 		}
 	}

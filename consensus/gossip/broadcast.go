@@ -70,7 +70,7 @@ func (p *Pool) publish(change func(*meta)) error {
 		return nil
 	}
 	// memberlist silently drops an update that races with one of its refutations, so check that it was applied.
-	for tries := 0; tries < 5 && p.ctx.Err() == nil && !p.isLeaving(); tries++ {
+	for tries := 0; tries < 5 && p.ctx.Err() == nil && !p.leaving.Load(); tries++ {
 		if err := list.UpdateNode(publishTimeout); err != nil {
 			p.log.log(slog.LevelDebug, "no other agent has accepted a message yet", "error", err)
 		}
@@ -91,19 +91,13 @@ func (p *Pool) requestRefute(run uint64) {
 
 // refute raises this agent's run above one that is recorded as ended.
 func (p *Pool) refute(run uint64) {
-	if p.isLeaving() || run < p.selfMeta().Run {
+	if p.leaving.Load() || run < p.selfMeta().Run {
 		return
 	}
 	p.log.throttled("refute", slog.LevelWarn, "force-leave of this agent ignored: it is running")
 	if err := p.publish(func(m *meta) { m.Run = max(m.Run, run) + 1 }); err != nil {
 		p.log.throttled("publish", slog.LevelError, "cannot send this agent's state to others", "error", err)
 	}
-}
-
-func (p *Pool) isLeaving() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.leaving
 }
 
 // refuteLoop refutes claims that this agent has left, until the pool is closed.
@@ -133,24 +127,21 @@ const (
 func (p *Pool) Leave(ctx context.Context) error {
 	p.leaveMu.Lock()
 	defer p.leaveMu.Unlock()
-	p.mu.Lock()
-	list, again := p.list, p.leaving
-	p.leaving = p.list != nil
-	p.mu.Unlock()
+	list := p.running()
 	if list == nil {
 		return errNotRunning
 	}
-	if again {
+	if p.leaving.Swap(true) {
 		return nil
 	}
 	me := p.selfMeta()
 	d := departure{Name: p.cfg.Name, ID: me.ID, Run: me.Run}
 	p.members.applyDeparture(d)
 	if len(p.members.alivePeers()) > 0 {
-		advertise := make(chan struct{})
-		p.broadcast(d, func() { close(advertise) })
+		sent := make(chan struct{})
+		p.broadcast(d, func() { close(sent) })
 		select { // the departure goes first, so that no member takes the leave for a failure
-		case <-advertise:
+		case <-sent:
 		case <-time.After(departureTimeout):
 		case <-ctx.Done():
 		case <-p.ctx.Done():

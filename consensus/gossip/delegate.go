@@ -248,7 +248,7 @@ func (p *Pool) handleMessage(msg []byte, slots chan struct{}) error {
 		}
 		select {
 		case slots <- struct{}{}:
-			p.launch(func() { defer func() { <-slots }(); p.serve(m) })
+			p.launch(func() { defer func() { <-slots }(); p.keyManager.serve(m) })
 		default:
 			p.log.throttled("keys", slog.LevelWarn, "key request dropped: too many are being served", "member", m.From)
 		}
@@ -257,10 +257,7 @@ func (p *Pool) handleMessage(msg []byte, slots chan struct{}) error {
 		if err != nil {
 			return err
 		}
-		if p.keys != nil {
-			m.restoreKeys(p.keys.keys())
-		}
-		p.deliver(m)
+		p.keyManager.deliver(m)
 	case kindPingRequest:
 		m, err := decodePingRequest(d)
 		if err != nil {
@@ -268,7 +265,7 @@ func (p *Pool) handleMessage(msg []byte, slots chan struct{}) error {
 		}
 		select {
 		case slots <- struct{}{}:
-			p.launch(func() { defer func() { <-slots }(); p.servePingRequest(m) })
+			p.launch(func() { defer func() { <-slots }(); p.detector.servePingRequest(m) })
 		default: // the sender also asks other witnesses
 		}
 	case kindPingResult:
@@ -276,7 +273,7 @@ func (p *Pool) handleMessage(msg []byte, slots chan struct{}) error {
 		if err != nil {
 			return err
 		}
-		p.handlePingResult(m)
+		p.detector.handlePingResult(m)
 	default:
 		return fmt.Errorf("kind %d is unknown", msg[0])
 	}

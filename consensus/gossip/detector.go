@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"muster/catalog/pkg/wait"
@@ -28,6 +29,21 @@ const (
 	witnesses = 3
 )
 
+// detector finds failed members faster than memberlist's probes do. It examines the members that a server suspects,
+// and serves as a witness for other agents.
+type detector struct {
+	*core
+	declareDead func(Member)
+
+	suspectsMu  sync.Mutex
+	suspectRuns map[string]uint64     // the run of each member that is being examined
+	suspicions  map[uint64]*suspicion // by the ID of their ping requests
+}
+
+func newDetector(c *core, declareDead func(Member)) *detector {
+	return &detector{core: c, declareDead: declareDead, suspectRuns: map[string]uint64{}, suspicions: map[uint64]*suspicion{}}
+}
+
 // suspicion holds the results of the attempts to reach a suspect.
 type suspicion struct {
 	reached     chan struct{} // this agent or a witness reached it
@@ -37,131 +53,133 @@ type suspicion struct {
 // Suspect checks immediately whether a member is alive. Call it when something other than gossip suggests a failure,
 // such as a lost connection. silent is how long the member has not answered there. memberlist's probes would notice
 // much later.
-func (p *Pool) Doubt(name string, silent time.Duration) { p.suspect(name, silent, suspectWatchTime) }
+func (p *Pool) Doubt(name string, silent time.Duration) {
+	p.detector.suspect(name, silent, suspectWatchTime)
+}
 
 // suspect checks a member in the background. If the member answers, it is checked repeatedly for the duration of watch.
-func (p *Pool) suspect(name string, silent, after time.Duration) {
-	m, _, known := p.members.find(name)
-	if !known || m.Status != Alive || m.Remembered || name == p.cfg.Name {
+func (d *detector) suspect(name string, silent, watch time.Duration) {
+	m, _, known := d.members.find(name)
+	if !known || m.Status != Alive || m.Remembered || name == d.cfg.Name {
 		return
 	}
-	d := &suspicion{reached: make(chan struct{}, 1), unreachable: make(chan struct{}, 1)}
+	s := &suspicion{reached: make(chan struct{}, 1), unreachable: make(chan struct{}, 1)}
 	id := rand.Uint64()
-	p.doubtsMu.Lock()
-	defer p.doubtsMu.Unlock()
-	if p.doubted[name] == m.Run { // compare runs: announcing its last failure can take until after the next one
+	d.suspectsMu.Lock()
+	defer d.suspectsMu.Unlock()
+	if d.suspectRuns[name] == m.Run { // compare runs: announcing its last failure can take until after the next one
 		return
 	}
-	if !p.launch(func() {
-		for end := time.Now().Add(after); p.sameRunAlive(m); silent = 0 {
-			if p.examine(d, id, m, max(p.timeout()-silent, minSuspicionTimeout)) {
-				p.declareDead(m)
+	if !d.launch(func() {
+		for end := time.Now().Add(watch); d.sameRunAlive(m); silent = 0 {
+			if d.examine(s, id, m, max(d.timeout()-silent, minSuspicionTimeout)) {
+				d.declareDead(m)
 				break
 			}
-			if time.Now().After(end) || wait.Sleep(p.ctx, watchInterval) != nil {
+			if time.Now().After(end) || wait.Sleep(d.ctx, watchInterval) != nil {
 				break
 			}
 		}
-		p.doubtsMu.Lock()
-		defer p.doubtsMu.Unlock()
-		if p.doubted[name] == m.Run {
-			delete(p.doubted, name)
+		d.suspectsMu.Lock()
+		defer d.suspectsMu.Unlock()
+		if d.suspectRuns[name] == m.Run {
+			delete(d.suspectRuns, name)
 		}
-		delete(p.doubts, id)
+		delete(d.suspicions, id)
 	}) {
 		return
 	}
-	p.doubted[name], p.doubts[id] = m.Run, d
+	d.suspectRuns[name], d.suspicions[id] = m.Run, s
 }
 
 // examine pings a member until it answers or the timeout passes, and reports whether it has failed. This agent may be
 // the one that is cut off, so a witness must confirm the failure, if there are any.
-func (p *Pool) examine(d *suspicion, id uint64, m Member, within time.Duration) (failed bool) {
+func (d *detector) examine(s *suspicion, id uint64, m Member, timeout time.Duration) (failed bool) {
 	select {
-	case <-d.reached: // discard the answer to an earlier request
+	case <-s.reached: // discard the answer to an earlier request
 	default:
 	}
-	over := time.NewTimer(within)
-	defer over.Stop()
-	again := time.NewTicker(suspectPingInterval)
-	defer again.Stop()
-	asked, confirmed, due := -1, false, false
-	for !due || !confirmed && asked != 0 {
-		p.launch(func() {
-			if p.ping(m) {
-				signal(d.reached)
+	deadline := time.NewTimer(timeout)
+	defer deadline.Stop()
+	tick := time.NewTicker(suspectPingInterval)
+	defer tick.Stop()
+	asked, confirmed, expired := -1, false, false
+	for !expired || !confirmed && asked != 0 {
+		d.launch(func() {
+			if d.ping(m) {
+				signal(s.reached)
 			}
 		})
-		p.askDirectly(id, m)
+		d.askDirectly(id, m)
 		select {
-		case <-p.ctx.Done():
+		case <-d.ctx.Done():
 			return false
-		case <-d.reached:
+		case <-s.reached:
 			return false
-		case <-d.unreachable:
+		case <-s.unreachable:
 			confirmed = true
-		case <-over.C:
-			if due {
+		case <-deadline.C:
+			if expired {
 				return false // no witness answers, so this agent may be cut off
 			}
-			due = true
-			over.Reset(witnessTimeout)
-		case <-again.C:
+			expired = true
+			deadline.Reset(witnessTimeout)
+		case <-tick.C:
 		}
 		if asked < 0 { // the first ping was not answered
-			asked = p.askWitnesses(id, m)
+			asked = d.askWitnesses(id, m)
 		}
 	}
 	return true
 }
 
 // timeout is suspicionTimeout, scaled up if suspicion_mult is above its default.
-func (p *Pool) timeout() time.Duration {
+func (d *detector) timeout() time.Duration {
 	defaults := LANTiming()
-	if p.cfg.WAN {
+	if d.cfg.WAN {
 		defaults = WANTiming()
 	}
-	return suspicionTimeout * time.Duration(max(p.cfg.Timing.SuspicionMult, defaults.SuspicionMult)) / time.Duration(defaults.SuspicionMult)
+	return suspicionTimeout * time.Duration(max(d.cfg.Timing.SuspicionMult, defaults.SuspicionMult)) / time.Duration(defaults.SuspicionMult)
 }
 
 // sameRunAlive reports whether a member is still considered alive, and has not restarted.
-func (p *Pool) sameRunAlive(m Member) bool {
-	now, _, known := p.members.find(m.Name)
+func (d *detector) sameRunAlive(m Member) bool {
+	now, _, known := d.members.find(m.Name)
 	return known && now.Status == Alive && now.Run == m.Run
 }
 
 // askDirectly sends a ping request to the suspect itself. Unlike the ack of a ping, the reply counts however late it
 // arrives.
-func (p *Pool) askDirectly(id uint64, m Member) {
-	if list := p.running(); list != nil && m.Level >= pingRequestLevel {
-		q := pingRequest{ID: id, From: p.cfg.Name, At: p.addr, Name: m.Name}
+func (d *detector) askDirectly(id uint64, m Member) {
+	if list := d.running(); list != nil && m.Level >= pingRequestLevel {
+		q := pingRequest{ID: id, From: d.cfg.Name, At: d.addr, Name: m.Name}
 		_ = list.SendBestEffort(toNode(m), q.encode()) // a failure shows as a missing reply
 	}
 }
 
 // pingWithin reports whether a member answers a ping within the timeout.
-func (p *Pool) pingWithin(m Member, within time.Duration) bool {
+func (d *detector) pingWithin(m Member, timeout time.Duration) bool {
 	reached := make(chan bool, 1)
-	p.launch(func() { reached <- p.ping(m) })
-	late := time.NewTimer(within)
-	defer late.Stop()
+	d.launch(func() { reached <- d.ping(m) })
+	deadline := time.NewTimer(timeout)
+	defer deadline.Stop()
 	select {
 	case ok := <-reached:
 		return ok
-	case <-late.C:
-	case <-p.ctx.Done():
+	case <-deadline.C:
+	case <-d.ctx.Done():
 	}
 	return false
 }
 
 // askWitnesses asks some members, servers first, to ping a suspect. It returns how many it asked.
-func (p *Pool) askWitnesses(id uint64, m Member) (asked int) {
-	list := p.running()
+func (d *detector) askWitnesses(id uint64, m Member) (asked int) {
+	list := d.running()
 	if list == nil {
 		return 0
 	}
-	q := pingRequest{ID: id, From: p.cfg.Name, At: p.addr, Name: m.Name}
-	for _, w := range p.members.witnesses(m.Name) {
+	q := pingRequest{ID: id, From: d.cfg.Name, At: d.addr, Name: m.Name}
+	for _, w := range d.members.witnesses(m.Name) {
 		if asked == witnesses {
 			break
 		}
@@ -173,30 +191,30 @@ func (p *Pool) askWitnesses(id uint64, m Member) (asked int) {
 }
 
 // servePingRequest pings a member for another agent and sends back the result.
-func (p *Pool) servePingRequest(q pingRequest) {
-	m, _, known := p.members.find(q.Name)
-	reached := q.Name == p.cfg.Name || known && p.ping(m)
-	list := p.running()
+func (d *detector) servePingRequest(q pingRequest) {
+	m, _, known := d.members.find(q.Name)
+	reached := q.Name == d.cfg.Name || known && d.ping(m)
+	list := d.running()
 	if list == nil {
 		return
 	}
 	asker := Member{Name: q.From, Addr: q.At.Addr(), Port: q.At.Port()}
 	if err := list.SendBestEffort(toNode(asker), pingResult{ID: q.ID, Reached: reached}.encode()); err != nil {
-		p.log.throttled("ping result", slog.LevelDebug, "cannot send the result of a ping", "member", q.From, "error", err)
+		d.log.throttled("ping result", slog.LevelDebug, "cannot send the result of a ping", "member", q.From, "error", err)
 	}
 }
 
 // handlePingResult passes a result to the suspicion that asked for it.
-func (p *Pool) handlePingResult(t pingResult) {
-	p.doubtsMu.Lock()
-	d := p.doubts[t.ID]
-	p.doubtsMu.Unlock()
+func (d *detector) handlePingResult(result pingResult) {
+	d.suspectsMu.Lock()
+	s := d.suspicions[result.ID]
+	d.suspectsMu.Unlock()
 	switch {
-	case d == nil: // the suspicion has ended
-	case t.Reached:
-		signal(d.reached)
+	case s == nil: // the suspicion has ended
+	case result.Reached:
+		signal(s.reached)
 	default:
-		signal(d.unreachable)
+		signal(s.unreachable)
 	}
 }
 
@@ -213,18 +231,18 @@ const (
 // Servers form a ring. Each watches the next one, or the next two among five, so that two that fail together are both
 // noticed. They need pings only while raft does not hear from them; see [memberTable.pingTargets]. A client is watched
 // by the server whose feed it follows. Older clients do not say which that is, so the servers divide them up.
-func (p *Pool) watchLoop() {
-	met := map[string]uint64{} // the last run of each member that was pinged for its coordinate
+func (d *detector) watchLoop() {
+	pinged := map[string]uint64{} // the last run of each member that was pinged for its coordinate
 	var raft RaftContact
-	for pause := watchInterval; wait.Sleep(p.ctx, pause) == nil; {
+	for pause := watchInterval; wait.Sleep(d.ctx, pause) == nil; {
 		now := time.Now()
-		raft = p.raftContact(raft, now)
-		targets := p.members.pingTargets(raft, now)
-		if m, found := p.members.nextUnpinged(met); found && p.coords != nil {
-			p.launch(func() { p.ping(m) })
+		raft = d.raftContact(raft, now)
+		targets := d.members.pingTargets(raft, now)
+		if m, found := d.members.nextUnpinged(pinged); found && !d.cfg.NoCoordinates {
+			d.launch(func() { d.ping(m) })
 		}
 		for _, w := range targets {
-			p.probe(w.Member, w.silent)
+			d.probe(w.Member, w.silent)
 		}
 		pause = max(watchInterval, time.Duration(len(targets))*watchCostPerMember)
 	}
@@ -233,25 +251,25 @@ func (p *Pool) watchLoop() {
 // Probe pings a member in the background, and suspects it if it does not answer.
 func (p *Pool) Visit(name string) {
 	if m, _, known := p.members.find(name); known && m.Status == Alive && !m.Remembered {
-		p.probe(m, 0)
+		p.detector.probe(m, 0)
 	}
 }
 
 // probe is Probe for a member that has already been silent for some time.
-func (p *Pool) probe(m Member, silent time.Duration) {
-	p.launch(func() {
-		if !p.pingWithin(m, suspectPingInterval) {
-			p.suspect(m.Name, silent+suspectPingInterval, 0) // no need to keep watching: the next probe comes soon
+func (d *detector) probe(m Member, silent time.Duration) {
+	d.launch(func() {
+		if !d.pingWithin(m, suspectPingInterval) {
+			d.suspect(m.Name, silent+suspectPingInterval, 0) // no need to keep watching: the next probe comes soon
 		}
 	})
 }
 
 // watchList returns the members that this server watches.
-func (b *memberTable) watchList() []Member {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *memberTable) watchList() []Member {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var servers, rest []Member
-	for _, e := range b.byName {
+	for _, e := range t.byName {
 		switch {
 		case e.Status != Alive || e.Remembered:
 		case e.Server && e.Level >= pingRequestLevel:
@@ -263,7 +281,7 @@ func (b *memberTable) watchList() []Member {
 	byName := func(x, y Member) int { return cmp.Compare(x.Name, y.Name) }
 	slices.SortFunc(servers, byName)
 	slices.SortFunc(rest, byName)
-	own := slices.IndexFunc(servers, func(m Member) bool { return m.Name == b.self })
+	own := slices.IndexFunc(servers, func(m Member) bool { return m.Name == t.self })
 	if own < 0 {
 		return nil
 	}
@@ -279,17 +297,17 @@ func (b *memberTable) watchList() []Member {
 
 // nextUnpinged returns a live member whose current run is not in pinged, and adds it there. Coordinates come from
 // pings, and memberlist's probes would take hours to reach thousands of members.
-func (b *memberTable) nextUnpinged(met map[string]uint64) (Member, bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for name := range met {
-		if b.byName[name] == nil {
-			delete(met, name)
+func (t *memberTable) nextUnpinged(pinged map[string]uint64) (Member, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name := range pinged {
+		if t.byName[name] == nil {
+			delete(pinged, name)
 		}
 	}
-	for name, e := range b.byName {
-		if e.alive && !e.Remembered && name != b.self && met[name] != e.Run {
-			met[name] = e.Run
+	for name, e := range t.byName {
+		if e.alive && !e.Remembered && name != t.self && pinged[name] != e.Run {
+			pinged[name] = e.Run
 			return e.Member, true
 		}
 	}
@@ -297,8 +315,8 @@ func (b *memberTable) nextUnpinged(met map[string]uint64) (Member, bool) {
 }
 
 // witnesses returns the live members that support ping requests, servers first, without the suspect and this agent.
-func (b *memberTable) witnesses(suspect string) []Member {
-	list := slices.DeleteFunc(b.alivePeers(), func(m Member) bool {
+func (t *memberTable) witnesses(suspect string) []Member {
+	list := slices.DeleteFunc(t.alivePeers(), func(m Member) bool {
 		return m.Name == suspect || m.Status != Alive || m.Level < pingRequestLevel
 	})
 	slices.SortStableFunc(list, func(x, y Member) int { return cmp.Compare(boolToNumber(y.Server), boolToNumber(x.Server)) })
@@ -326,10 +344,10 @@ type pingTarget struct {
 
 // pingTargets returns the members to ping now. Between servers, raft's heartbeats replace pings: the leader watches all
 // followers, and they watch the leader. Servers ping each other only while there is no leader.
-func (b *memberTable) pingTargets(c RaftContact, now time.Time) (targets []pingTarget) {
+func (t *memberTable) pingTargets(c RaftContact, now time.Time) (targets []pingTarget) {
 	supported := func(m Member) bool { return m.Server && m.Level >= pingRequestLevel }
 	fresh := func(m Member) bool { return now.Sub(c.Heard[m.ID]) < contactFresh }
-	list, servers := b.watchList(), slices.DeleteFunc(b.alivePeers(), func(m Member) bool { return !supported(m) })
+	list, servers := t.watchList(), slices.DeleteFunc(t.alivePeers(), func(m Member) bool { return !supported(m) })
 	if c.Leads || slices.ContainsFunc(servers, fresh) {
 		list = slices.DeleteFunc(list, supported)
 	}
@@ -350,11 +368,11 @@ func (b *memberTable) pingTargets(c RaftContact, now time.Time) (targets []pingT
 
 // raftContact returns raft's current contacts, plus recent ones from before. Raft soon forgets a leader that it has
 // lost.
-func (p *Pool) raftContact(before RaftContact, now time.Time) RaftContact {
-	if p.cfg.Contact == nil {
+func (d *detector) raftContact(before RaftContact, now time.Time) RaftContact {
+	if d.cfg.Contact == nil {
 		return RaftContact{}
 	}
-	c := p.cfg.Contact()
+	c := d.cfg.Contact()
 	heard := maps.Clone(before.Heard)
 	maps.DeleteFunc(heard, func(_ string, at time.Time) bool { return now.Sub(at) > contactMemory })
 	if heard == nil {

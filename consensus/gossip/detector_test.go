@@ -32,9 +32,9 @@ func TestSuspectDeadMember(t *testing.T) {
 // A member that restarts and dies again is detected as fast, even while its first failure is still being announced.
 func TestSuspectMemberThatDiesAgain(t *testing.T) {
 	pools := form(t, agent("s1", server, defaultTiming), agent("s2", server, defaultTiming), agent("c1", defaultTiming))
-	pools[0].doubtsMu.Lock()
-	pools[0].doubted["c1"] = byName(pools[0])["c1"].Run - 1
-	pools[0].doubtsMu.Unlock()
+	pools[0].detector.suspectsMu.Lock()
+	pools[0].detector.suspectRuns["c1"] = byName(pools[0])["c1"].Run - 1
+	pools[0].detector.suspectsMu.Unlock()
 	began := time.Now()
 	stop(t, pools[2])
 	pools[0].Doubt("c1", 0)
@@ -55,9 +55,9 @@ func TestSuspectLiveMember(t *testing.T) {
 	pools[0].Doubt("s1", 0) // itself
 	pools[0].Doubt("nobody", 0)
 	until(t, "the doubt to end", func() bool {
-		pools[0].doubtsMu.Lock()
-		defer pools[0].doubtsMu.Unlock()
-		return len(pools[0].doubted)+len(pools[0].doubts) == 0
+		pools[0].detector.suspectsMu.Lock()
+		defer pools[0].detector.suspectsMu.Unlock()
+		return len(pools[0].detector.suspectRuns)+len(pools[0].detector.suspicions) == 0
 	})
 	if failed := failures(); len(failed) > 0 {
 		t.Errorf("declared failed: %v", failed)
@@ -170,7 +170,7 @@ func TestRaftHeartbeatsReplacePings(t *testing.T) {
 func TestRaftContactIsRemembered(t *testing.T) {
 	now := time.Now()
 	var raft RaftContact
-	p := &Pool{cfg: Config{Contact: func() RaftContact { return raft }}}
+	p := &detector{core: &core{cfg: Config{Contact: func() RaftContact { return raft }}}}
 	raft.Heard = map[string]time.Time{"a": now}
 	c := p.raftContact(RaftContact{}, now)
 	raft.Heard = nil

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -20,11 +21,11 @@ func IsNoRoute(err error) bool {
 	return family || errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT)
 }
 
-// guide tells how members are reached that have addresses of one family, or of both.
-type guide interface {
-	Further(netip.Addr) netip.Addr // the other address of the member at an address, or invalid
-	relay() netip.AddrPort         // a living member that has both, or invalid
-	member(netip.AddrPort) bool    // whether one gossips at an address
+// addressBook tells the sockets how to reach members that have only one IP family, or both.
+type addressBook struct {
+	self    string
+	members *memberTable
+	cached  atomic.Pointer[addressIndex]
 }
 
 // addressIndex is a snapshot of the members' addresses.
@@ -35,8 +36,8 @@ type addressIndex struct {
 	changed   <-chan struct{} // closed when the snapshot may be outdated
 }
 
-func (p *Pool) addresses() *addressIndex {
-	f := p.families.Load()
+func (b *addressBook) index() *addressIndex {
+	f := b.cached.Load()
 	if f != nil {
 		select {
 		case <-f.changed:
@@ -44,8 +45,8 @@ func (p *Pool) addresses() *addressIndex {
 			return f
 		}
 	}
-	f = &addressIndex{alternate: map[netip.Addr]netip.Addr{}, all: map[netip.AddrPort]bool{}, changed: p.members.changes()}
-	for _, m := range p.members.list(false) {
+	f = &addressIndex{alternate: map[netip.Addr]netip.Addr{}, all: map[netip.AddrPort]bool{}, changed: b.members.changes()}
+	for _, m := range b.members.list(false) {
 		alt, err := netip.ParseAddr(m.Tags[TagAltAddr])
 		at := netip.AddrPortFrom(m.Addr, m.Port)
 		f.all[at] = true
@@ -53,38 +54,41 @@ func (p *Pool) addresses() *addressIndex {
 			continue
 		}
 		f.alternate[m.Addr] = alt
-		if m.Status == Alive && m.Name != p.cfg.Name {
+		if m.Status == Alive && m.Name != b.self {
 			f.dualStack = append(f.dualStack, at)
 		}
 	}
-	p.families.Store(f)
+	b.cached.Store(f)
 	return f
 }
 
 // AltAddr returns the address of the other IP family for the agent at a. The result is invalid if there is none.
-func (p *Pool) Further(a netip.Addr) netip.Addr { return p.addresses().alternate[a.Unmap()] }
+func (p *Pool) Further(a netip.Addr) netip.Addr { return p.addrBook.altAddr(a) }
 
-func (p *Pool) relay() netip.AddrPort {
-	both := p.addresses().dualStack
+func (b *addressBook) altAddr(a netip.Addr) netip.Addr { return b.index().alternate[a.Unmap()] }
+
+// relay returns a random live member that has both families. The result is invalid if there is none.
+func (b *addressBook) relay() netip.AddrPort {
+	both := b.index().dualStack
 	if len(both) == 0 {
 		return netip.AddrPort{}
 	}
 	return both[rand.IntN(len(both))]
 }
 
-func (p *Pool) member(at netip.AddrPort) bool { return p.addresses().all[at] }
+func (b *addressBook) isMember(at netip.AddrPort) bool { return b.index().all[at] }
 
 // useAddresses lets the sockets use alternate addresses and relays.
-func (s *Sockets) ask(g guide) { s.guide.Store(&g) }
+func (s *Sockets) useAddresses(b *addressBook) { s.addrBook.Store(b) }
 
 // fallbackAddr returns where to retry an attempt that failed with err. The result is invalid if there is no such
 // address.
 func (s *Sockets) fallbackAddr(to netip.AddrPort, err error) netip.AddrPort {
-	g := s.guide.Load()
-	if err == nil || g == nil || !IsNoRoute(err) {
+	book := s.addrBook.Load()
+	if err == nil || book == nil || !IsNoRoute(err) {
 		return netip.AddrPort{}
 	}
-	if a := (*g).Further(to.Addr()); a.IsValid() {
+	if a := book.altAddr(to.Addr()); a.IsValid() {
 		return netip.AddrPortFrom(a, to.Port())
 	}
 	return netip.AddrPort{}
@@ -156,8 +160,8 @@ func wrapForRelay(b []byte, to netip.AddrPort) []byte {
 
 // relay returns a member that can forward packets. The result is invalid if there is none.
 func (s *Sockets) relay() netip.AddrPort {
-	if g := s.guide.Load(); g != nil {
-		return (*g).relay()
+	if book := s.addrBook.Load(); book != nil {
+		return book.relay()
 	}
 	return netip.AddrPort{}
 }
@@ -169,12 +173,12 @@ func (s *Sockets) forward(b []byte, from netip.Addr) bool {
 	if b[0] != relayMark {
 		return false
 	}
-	g := s.guide.Load()
-	if len(b) <= relayHeader || b[relayHeader] == relayMark || g == nil {
+	book := s.addrBook.Load()
+	if len(b) <= relayHeader || b[relayHeader] == relayMark || book == nil {
 		return true
 	}
 	to := netip.AddrPortFrom(netip.AddrFrom16([16]byte(b[1:17])).Unmap(), binary.BigEndian.Uint16(b[17:]))
-	if from.Unmap().Is4() != to.Addr().Is4() && (*g).member(to) {
+	if from.Unmap().Is4() != to.Addr().Is4() && book.isMember(to) {
 		_ = s.send(b[relayHeader:], to) // packets may be lost
 	}
 	return true

@@ -121,7 +121,7 @@ func TestRelay(t *testing.T) {
 	var j logBuffer
 	pools := form(t, agent("a"), agent("b", func(c *Config) { c.Tags = map[string]string{TagAltAddr: "::1"} }), agent("c", withLog(&j)))
 	a, c := pools[0], pools[2]
-	if by := a.relay(); by != pools[1].Addr() {
+	if by := a.addrBook.relay(); by != pools[1].Addr() {
 		t.Fatalf("a relays by %v", by)
 	}
 	refuse, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})

@@ -45,7 +45,7 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 		return 0, fmt.Errorf("gossip: join: %w", ErrOnlySelf)
 	}
 	var mu sync.Mutex
-	met := 0
+	joined := 0
 	done := make(chan struct{})
 	slots := make(chan struct{}, joinConcurrency)
 	var tries sync.WaitGroup
@@ -62,7 +62,7 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 			if err != nil {
 				errs = append(errs, err)
 			} else {
-				met++
+				joined++
 			}
 		})
 	}
@@ -76,8 +76,8 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if met > 0 {
-		return met, nil
+	if joined > 0 {
+		return joined, nil
 	}
 	if ctx.Err() != nil {
 		errs = append(errs[:len(errs):len(errs)], ctx.Err())
@@ -241,7 +241,7 @@ func (p *Pool) rejoin() {
 		return
 	}
 	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
-	met := 0
+	joined := 0
 	for group := range slices.Chunk(known, joinConcurrency) {
 		ctx, cancel := context.WithTimeout(p.ctx, p.cfg.Timing.StreamTimeout)
 		var texts []string
@@ -250,14 +250,14 @@ func (p *Pool) rejoin() {
 		}
 		n, err := p.Join(ctx, texts)
 		cancel()
-		if met += n; met >= rejoinEnough || p.ctx.Err() != nil {
+		if joined += n; joined >= rejoinEnough || p.ctx.Err() != nil {
 			break
 		}
 		if err != nil {
 			p.log.log(slog.LevelDebug, "saved members do not answer", "error", err)
 		}
 	}
-	p.log.log(slog.LevelInfo, "contacted the saved members", "known", len(known), "answered", met)
+	p.log.log(slog.LevelInfo, "contacted the saved members", "known", len(known), "answered", joined)
 }
 
 // lostAll reports whether this agent knows other members and none of them is alive.

@@ -182,7 +182,7 @@ func (c *Config) encryption(hasKey bool) Encryption {
 }
 
 // Encryption returns this agent's encryption stage.
-func (p *Pool) Encryption() Encryption { return p.cfg.encryption(p.keys != nil) }
+func (p *Pool) Encryption() Encryption { return p.keyManager.encryption() }
 
 // Mismatch says why this agent and another running one cannot read each other's gossip. It is empty if they can.
 type Mismatch string
@@ -221,15 +221,15 @@ func MismatchIn(text string) Mismatch {
 }
 
 // setMismatch records why gossip with a failed member does not work.
-func (b *memberTable) setMismatch(name string, why Mismatch) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	e := b.byName[name]
+func (t *memberTable) setMismatch(name string, why Mismatch) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.byName[name]
 	if e == nil || e.Status != Failed || e.Mismatch == why {
 		return
 	}
 	if e.Mismatch = why; why != "" {
-		b.log.throttled("mismatch", slog.LevelWarn, "member runs, but gossip with it fails", "member", name, "reason", string(why))
+		t.log.throttled("mismatch", slog.LevelWarn, "member runs, but gossip with it fails", "member", name, "reason", string(why))
 	}
-	b.markChanged()
+	t.markChanged()
 }

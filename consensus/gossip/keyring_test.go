@@ -112,11 +112,11 @@ func TestKeysWhilePlainTextIsAccepted(t *testing.T) {
 		}
 	}
 	for op := keyInstall; op <= keyNotPrimary; op++ {
-		if r := pools[1].apply(keyRequest{Op: op, Key: key3}); r.Err != ErrPlainAccepted.Error() {
+		if r := pools[1].keyManager.apply(keyRequest{Op: op, Key: key3}); r.Err != ErrPlainAccepted.Error() {
 			t.Errorf("%s, asked by another: %q", op, r.Err)
 		}
 	}
-	r := pools[1].apply(keyRequest{Op: keyList})
+	r := pools[1].keyManager.apply(keyRequest{Op: keyList})
 	r.hideKeys()
 	if strings.Contains(string(r.encode()), string(key1)) {
 		t.Error("a reply in plain text holds the key")

@@ -34,85 +34,90 @@ var ErrPlainAccepted = errors.New("keys are changed only while encrypt_verify_in
 
 // ListKeys asks all live members for their keys. Like the other key operations, it returns when all have answered or
 // ctx ends. If a member failed, it returns an error together with the report.
-func (p *Pool) ListKeys(ctx context.Context) (KeyReport, error) { return p.askAll(ctx, keyList, nil) }
+func (p *Pool) ListKeys(ctx context.Context) (KeyReport, error) {
+	return p.keyManager.askAll(ctx, keyList, nil)
+}
 
 // InstallKey gives all members a key of 16, 24 or 32 bytes. They decrypt with it, but do not encrypt with it yet.
 func (p *Pool) InstallKey(ctx context.Context, key []byte) (KeyReport, error) {
 	if err := memberlist.ValidateKey(key); err != nil {
 		return KeyReport{}, fmt.Errorf("gossip: %w", err)
 	}
-	return p.askAll(ctx, keyInstall, key)
+	return p.keyManager.askAll(ctx, keyInstall, key)
 }
 
 // UseKey makes all members encrypt with an installed key. It first checks that all have the key, because a member
 // without it would be cut off.
 func (p *Pool) UseKey(ctx context.Context, key []byte) (KeyReport, error) {
-	if report, err := p.askAll(ctx, keyHas, key); err != nil {
+	if report, err := p.keyManager.askAll(ctx, keyHas, key); err != nil {
 		return report, err
 	}
-	return p.askAll(ctx, keyUse, key)
+	return p.keyManager.askAll(ctx, keyUse, key)
 }
 
 // RemoveKey removes a key from all members. It first checks that none encrypts with it, because such a member would be
 // cut off.
 func (p *Pool) RemoveKey(ctx context.Context, key []byte) (KeyReport, error) {
-	if report, err := p.askAll(ctx, keyNotPrimary, key); err != nil {
+	if report, err := p.keyManager.askAll(ctx, keyNotPrimary, key); err != nil {
 		return report, err
 	}
-	return p.askAll(ctx, keyRemove, key)
+	return p.keyManager.askAll(ctx, keyRemove, key)
 }
 
-// calls are the key requests of this agent that wait for replies.
-type calls struct {
-	mu   sync.Mutex
-	open map[uint64]chan keyReply
+// keyManager runs key operations on all members, and serves the key requests of other agents.
+type keyManager struct {
+	*core
+	keys *keyring // nil without encryption
+
+	repliesMu sync.Mutex
+	replies   map[uint64]chan keyReply // for this agent's open requests, by ID
 }
 
-func newCalls() calls { return calls{open: map[uint64]chan keyReply{}} }
+func (km *keyManager) encryption() Encryption { return km.cfg.encryption(km.keys != nil) }
 
 // askAll sends a key operation to all live members and collects their replies.
-func (p *Pool) askAll(ctx context.Context, op keyOp, key []byte) (KeyReport, error) {
-	list := p.running()
+func (km *keyManager) askAll(ctx context.Context, op keyOp, key []byte) (KeyReport, error) {
+	list := km.running()
 	if list == nil {
 		return KeyReport{}, errNotRunning
 	}
-	if p.keys == nil {
+	if km.keys == nil {
 		return KeyReport{}, fmt.Errorf("gossip: %w", ErrNotEncrypted)
 	}
-	if op != keyList && p.Encryption() != EncryptionRequired {
+	if op != keyList && km.encryption() != EncryptionRequired {
 		return KeyReport{}, fmt.Errorf("gossip: %w", ErrPlainAccepted)
 	}
 	if len(key) > maxKey {
 		return KeyReport{}, fmt.Errorf("gossip: a key has at most %d bytes", maxKey)
 	}
-	others := p.members.alivePeers()
-	req := keyRequest{ID: rand.Uint64(), From: p.cfg.Name, Op: op, Key: key, At: p.addr}
+	others := km.members.alivePeers()
+	req := keyRequest{ID: rand.Uint64(), From: km.cfg.Name, Op: op, Key: key, At: km.addr}
 	replies := make(chan keyReply, 2*len(others)+2)
-	p.calls.mu.Lock()
-	p.calls.open[req.ID] = replies
-	p.calls.mu.Unlock()
+	km.repliesMu.Lock()
+	km.replies[req.ID] = replies
+	km.repliesMu.Unlock()
 	defer func() {
-		p.calls.mu.Lock()
-		delete(p.calls.open, req.ID)
-		p.calls.mu.Unlock()
+		km.repliesMu.Lock()
+		delete(km.replies, req.ID)
+		km.repliesMu.Unlock()
 	}()
 
-	waiting := map[string]bool{}
+	pending := map[string]bool{}
 	slots := make(chan struct{}, joinConcurrency)
 	for _, m := range others {
-		waiting[m.Name] = true
-		p.launch(func() {
+		pending[m.Name] = true
+		km.launch(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			if err := list.SendReliable(toNode(m), req.encode()); err != nil {
-				p.deliver(keyReply{ID: req.ID, From: m.Name, Err: "could not be asked: " + err.Error(), unsent: true})
+				km.deliver(keyReply{ID: req.ID, From: m.Name, Err: "could not be asked: " + err.Error(), unsent: true})
 			}
 		})
 	}
 	report := newKeyReport(len(others) + 1)
-	p.collect(ctx, replies, waiting, report)
-	report.add(p.apply(req)) // last, so that no request is encrypted with a key that others do not have yet
-	for name := range waiting {
+	km.collect(ctx, replies, pending, report)
+	report.add(km.apply(req)) // last, so that no request is encrypted with a key that others do not have yet
+	for name := range pending {
 		report.Errors[name] = "did not answer"
 	}
 	if len(report.Errors) > 0 {
@@ -123,17 +128,17 @@ func (p *Pool) askAll(ctx context.Context, op keyOp, key []byte) (KeyReport, err
 }
 
 // collect adds replies to the report until no member is pending or ctx ends.
-func (p *Pool) collect(ctx context.Context, replies <-chan keyReply, waiting map[string]bool, report *KeyReport) {
-	for len(waiting) > 0 {
+func (km *keyManager) collect(ctx context.Context, replies <-chan keyReply, pending map[string]bool, report *KeyReport) {
+	for len(pending) > 0 {
 		select {
 		case r := <-replies:
-			if waiting[r.From] {
-				delete(waiting, r.From)
+			if pending[r.From] {
+				delete(pending, r.From)
 				report.add(r)
 			}
 		case <-ctx.Done():
 			return
-		case <-p.ctx.Done():
+		case <-km.ctx.Done():
 			return
 		}
 	}
@@ -163,20 +168,20 @@ func (r *KeyReport) add(reply keyReply) {
 }
 
 // apply executes a request on this agent's own keys.
-func (p *Pool) apply(req keyRequest) keyReply {
-	reply := keyReply{ID: req.ID, From: p.cfg.Name}
-	if p.keys == nil {
+func (km *keyManager) apply(req keyRequest) keyReply {
+	reply := keyReply{ID: req.ID, From: km.cfg.Name}
+	if km.keys == nil {
 		reply.Err = ErrNotEncrypted.Error()
 		return reply
 	}
-	if req.Op != keyList && p.Encryption() != EncryptionRequired {
+	if req.Op != keyList && km.encryption() != EncryptionRequired {
 		reply.Err = ErrPlainAccepted.Error()
-	} else if err := p.keys.change(req.Op, req.Key); err != nil {
+	} else if err := km.keys.change(req.Op, req.Key); err != nil {
 		reply.Err = err.Error()
 	} else if req.Op == keyInstall || req.Op == keyUse || req.Op == keyRemove {
-		p.log.log(slog.LevelInfo, "gossip keys changed", "operation", req.Op.String(), "asked_by", req.From)
+		km.log.log(slog.LevelInfo, "gossip keys changed", "operation", req.Op.String(), "asked_by", req.From)
 	}
-	reply.Keys = p.keys.keys()
+	reply.Keys = km.keys.keys()
 	return reply
 }
 
@@ -187,29 +192,32 @@ func (op keyOp) String() string {
 
 // serve executes a key request and replies to its sender. Keys are never sent in plaintext. They are not changed while
 // plaintext is accepted, because anybody could have sent the request.
-func (p *Pool) serve(req keyRequest) {
-	list := p.running()
+func (km *keyManager) serve(req keyRequest) {
+	list := km.running()
 	if list == nil {
 		return
 	}
-	from, _, known := p.members.find(req.From)
+	from, _, known := km.members.find(req.From)
 	if !known || from.Status != Alive { // the sender, or its new address, is not known here yet
 		from = Member{Name: req.From, Addr: req.At.Addr(), Port: req.At.Port()}
 	}
-	reply := p.apply(req)
-	if p.cfg.SendPlain {
+	reply := km.apply(req)
+	if km.cfg.SendPlain {
 		reply.hideKeys()
 	}
 	if err := list.SendReliable(toNode(from), reply.encode()); err != nil {
-		p.log.throttled("reply", slog.LevelWarn, "cannot reply to a key request", "member", req.From, "error", err)
+		km.log.throttled("reply", slog.LevelWarn, "cannot reply to a key request", "member", req.From, "error", err)
 	}
 }
 
 // deliver passes a reply to the request that waits for it, if there still is one.
-func (p *Pool) deliver(r keyReply) {
-	p.calls.mu.Lock()
-	defer p.calls.mu.Unlock()
-	if call := p.calls.open[r.ID]; call != nil {
+func (km *keyManager) deliver(r keyReply) {
+	if km.keys != nil {
+		r.restoreKeys(km.keys.keys())
+	}
+	km.repliesMu.Lock()
+	defer km.repliesMu.Unlock()
+	if call := km.replies[r.ID]; call != nil {
 		select {
 		case call <- r:
 		default: // a member replied twice

@@ -74,7 +74,7 @@ func TestRotation(t *testing.T) {
 		t.Errorf("a damaged keyring, and no key in the configuration: %v", err)
 	}
 	again = start(t, agent("a", withKeys(key1), withDir(dir), withLog(&j)))
-	if got := again.keys.keys(); len(got) != 1 || !bytes.Equal(got[0], key1) || len(j.lines("damaged file is not used")) != 1 {
+	if got := again.keyManager.keys.keys(); len(got) != 1 || !bytes.Equal(got[0], key1) || len(j.lines("damaged file is not used")) != 1 {
 		t.Errorf("a damaged keyring, and a key in the configuration: %d keys, log %v", len(got), j.lines())
 	}
 	stop(t, again)
@@ -95,10 +95,10 @@ func TestKeysUnanswered(t *testing.T) {
 	if report, err = pools[0].UseKey(within(t, patience), key2); err == nil || !strings.Contains(report.Errors["lacks"], "not installed") || report.Primary[base64Key(key1)] != 2 {
 		t.Errorf("use of a key that one lacks: %+v, %v", report, err)
 	}
-	if err := lacks.keys.change(keyInstall, key2); err != nil {
+	if err := lacks.keyManager.keys.change(keyInstall, key2); err != nil {
 		t.Fatal(err)
 	}
-	if err := lacks.keys.change(keyUse, key2); err != nil {
+	if err := lacks.keyManager.keys.change(keyUse, key2); err != nil {
 		t.Fatal(err)
 	}
 	if report, err = pools[0].RemoveKey(within(t, patience), key2); err == nil || !strings.Contains(report.Errors["lacks"], "encrypts") || report.Keys[base64Key(key2)] != 2 {

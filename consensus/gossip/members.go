@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/pkg/notify"
 	"muster/metrics"
 )
 
@@ -59,7 +60,7 @@ type memberTable struct {
 	mu       sync.Mutex
 	byName   map[string]*entry
 	nameByID map[string]string // the member that was last seen with each ID
-	changed  chan struct{}
+	changed  notify.Notifier
 	version  uint64 // counts changes
 }
 
@@ -90,7 +91,7 @@ type entry struct {
 func newMemberTable(self string, keep retention, report *asyncLog, m *metrics.GossipPool) *memberTable {
 	return &memberTable{
 		self: self, retention: keep, log: report, metrics: m, now: time.Now,
-		byName: map[string]*entry{}, nameByID: map[string]string{}, changed: make(chan struct{}),
+		byName: map[string]*entry{}, nameByID: map[string]string{},
 	}
 }
 
@@ -124,47 +125,46 @@ func (e *entry) setMeta(at netip.AddrPort, m meta) {
 }
 
 // updateStatus recomputes the status, logs a transition, and wakes watchers. since is the time of the transition.
-func (b *memberTable) updateStatus(e *entry, since time.Time) {
+func (t *memberTable) updateStatus(e *entry, since time.Time) {
 	if was, is := e.Status, e.status(); was != is {
 		e.Status, e.Since = is, since
 		e.tries, e.nextTry, e.Mismatch = 0, time.Time{}, ""
-		b.logTransition(e, was)
+		t.logTransition(e, was)
 	}
-	b.markChanged()
+	t.markChanged()
 }
 
-func (b *memberTable) logTransition(e *entry, was Status) {
+func (t *memberTable) logTransition(e *entry, was Status) {
 	args := []any{"member", e.Name, "id", e.ID, "address", netip.AddrPortFrom(e.Addr, e.Port).String()}
 	switch {
-	case e.Name == b.self:
+	case e.Name == t.self:
 		return
 	case e.Status == Alive && was == Leaving:
-		b.log.log(slog.LevelInfo, "member is not leaving after all", args...)
+		t.log.log(slog.LevelInfo, "member is not leaving after all", args...)
 	case e.Status == Alive:
-		b.metrics.Joined()
-		b.log.log(slog.LevelInfo, "member joined", args...)
+		t.metrics.Joined()
+		t.log.log(slog.LevelInfo, "member joined", args...)
 	case e.Status == Leaving:
-		b.log.log(slog.LevelInfo, "member is leaving", args...)
+		t.log.log(slog.LevelInfo, "member is leaving", args...)
 	case e.Status == Left:
-		b.log.log(slog.LevelInfo, "member left", args...)
+		t.log.log(slog.LevelInfo, "member left", args...)
 	case e.Status == Failed:
-		b.metrics.Failed()
-		b.log.log(slog.LevelWarn, "member failed", args...)
+		t.metrics.Failed()
+		t.log.log(slog.LevelWarn, "member failed", args...)
 	}
 }
 
-func (b *memberTable) markChanged() {
-	b.version++
-	close(b.changed)
-	b.changed = make(chan struct{})
+func (t *memberTable) markChanged() {
+	t.version++
+	t.changed.Notify()
 }
 
 // list returns the members sorted by name, with or without the pruned ones.
-func (b *memberTable) list(pruned bool) []Member {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	list := make([]Member, 0, len(b.byName))
-	for _, e := range b.byName {
+func (t *memberTable) list(pruned bool) []Member {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	list := make([]Member, 0, len(t.byName))
+	for _, e := range t.byName {
 		if pruned || !e.hidden() {
 			list = append(list, e.Member)
 		}
@@ -174,11 +174,11 @@ func (b *memberTable) list(pruned bool) []Member {
 }
 
 // count returns the number of visible members per status.
-func (b *memberTable) count() map[string]int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *memberTable) count() map[string]int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	counts := map[string]int{}
-	for _, e := range b.byName {
+	for _, e := range t.byName {
 		if !e.hidden() {
 			counts[string(e.Status)]++
 		}
@@ -187,19 +187,15 @@ func (b *memberTable) count() map[string]int {
 }
 
 // changes returns a channel that is closed at the next change.
-func (b *memberTable) changes() <-chan struct{} {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.changed
-}
+func (t *memberTable) changes() <-chan struct{} { return t.changed.Changed() }
 
 // alivePeers returns the other members that are alive and were seen since this agent started.
-func (b *memberTable) alivePeers() []Member {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *memberTable) alivePeers() []Member {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var list []Member
-	for _, e := range b.byName {
-		if e.alive && !e.Remembered && e.Name != b.self {
+	for _, e := range t.byName {
+		if e.alive && !e.Remembered && e.Name != t.self {
 			list = append(list, e.Member)
 		}
 	}
@@ -207,10 +203,10 @@ func (b *memberTable) alivePeers() []Member {
 }
 
 // find returns a member and its run, even if it is hidden.
-func (b *memberTable) find(name string) (Member, uint64, bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	e, ok := b.byName[name]
+func (t *memberTable) find(name string) (Member, uint64, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e, ok := t.byName[name]
 	if !ok {
 		return Member{}, 0, false
 	}
@@ -218,10 +214,10 @@ func (b *memberTable) find(name string) (Member, uint64, bool) {
 }
 
 // findByID returns the member that was last seen with an ID.
-func (b *memberTable) findByID(id string) (Member, bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	e, ok := b.byName[b.nameByID[id]]
+func (t *memberTable) findByID(id string) (Member, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e, ok := t.byName[t.nameByID[id]]
 	if !ok || e.ID != id {
 		return Member{}, false
 	}
@@ -229,23 +225,23 @@ func (b *memberTable) findByID(id string) (Member, bool) {
 }
 
 // met reports whether another member was seen, and whether remembered members may still answer.
-func (b *memberTable) met() (met, waiting bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, name := range b.nameByID {
-		met = met || name != b.self
+func (t *memberTable) met() (met, waiting bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, name := range t.nameByID {
+		met = met || name != t.self
 	}
-	for _, e := range b.byName {
+	for _, e := range t.byName {
 		waiting = waiting || e.Remembered
 	}
 	return met, waiting
 }
 
 // selfMeta returns the metadata that memberlist last accepted for this agent.
-func (b *memberTable) selfMeta() (meta, bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	e, ok := b.byName[b.self]
+func (t *memberTable) selfMeta() (meta, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e, ok := t.byName[t.self]
 	if !ok {
 		return meta{}, false
 	}
@@ -253,10 +249,10 @@ func (b *memberTable) selfMeta() (meta, bool) {
 }
 
 // metaOf returns a member's metadata.
-func (b *memberTable) metaOf(name string) (meta, bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	e, known := b.byName[name]
+func (t *memberTable) metaOf(name string) (meta, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e, known := t.byName[name]
 	if !known {
 		return meta{}, false
 	}
@@ -264,12 +260,12 @@ func (b *memberTable) metaOf(name string) (meta, bool) {
 }
 
 // sample returns up to n random members of alivePeers, and the number of all of them. It does not copy the whole table.
-func (b *memberTable) sample(n int) (chosen []Member, of int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *memberTable) sample(n int) (chosen []Member, of int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	picked := make([]*entry, 0, n)
-	for _, e := range b.byName {
-		if !e.alive || e.Remembered || e.Name == b.self {
+	for _, e := range t.byName {
+		if !e.alive || e.Remembered || e.Name == t.self {
 			continue
 		}
 		if of++; len(picked) < n {
@@ -285,56 +281,56 @@ func (b *memberTable) sample(n int) (chosen []Member, of int) {
 }
 
 // reap forgets failed and departed members after their retention time.
-func (b *memberTable) reap(now time.Time) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for name, e := range b.byName {
-		if e.alive || name == b.self || now.Sub(e.Since) < b.retention.duration(e.Status == Left) {
+func (t *memberTable) reap(now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name, e := range t.byName {
+		if e.alive || name == t.self || now.Sub(e.Since) < t.retention.duration(e.Status == Left) {
 			continue
 		}
-		delete(b.byName, name)
-		if b.nameByID[e.ID] == name {
-			delete(b.nameByID, e.ID)
+		delete(t.byName, name)
+		if t.nameByID[e.ID] == name {
+			delete(t.nameByID, e.ID)
 		}
 		if !e.hidden() {
-			b.log.log(slog.LevelInfo, "member forgotten", "member", name, "id", e.ID, "status", string(e.Status))
+			t.log.log(slog.LevelInfo, "member forgotten", "member", name, "id", e.ID, "status", string(e.Status))
 		}
-		b.markChanged()
+		t.markChanged()
 	}
 }
 
 // failRemembered marks the saved members as failed that have not answered since the start.
-func (b *memberTable) failRemembered() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, e := range b.byName {
+func (t *memberTable) failRemembered() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range t.byName {
 		if e.Remembered {
 			e.alive, e.Remembered = false, false
-			b.updateStatus(e, b.now())
+			t.updateStatus(e, t.now())
 		}
 	}
 }
 
 // currentVersion returns the number of changes so far.
-func (b *memberTable) currentVersion() uint64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.version
+func (t *memberTable) currentVersion() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.version
 }
 
 // markAlive records a member that joined, came back or changed its metadata. contested means that its run is recorded
 // as ended. The member must then be sent d, so that it leaves or refutes.
-func (b *memberTable) markAlive(name string, at netip.AddrPort, m meta) (d departure, contested bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	e := b.byName[name]
+func (t *memberTable) markAlive(name string, at netip.AddrPort, m meta) (d departure, contested bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.byName[name]
 	if e == nil {
 		e = &entry{Member: Member{Name: name}}
-		b.byName[name] = e
-	} else if e.restarted = e.restarted || name != b.self && m.Run > e.meta.Run; e.ID != m.ID { // another agent took over a free name
-		b.log.log(slog.LevelInfo, "member name taken over by another agent", "member", name, "id", e.ID, "new_id", m.ID)
-		if b.nameByID[e.ID] == name { // otherwise the ID has another name by now
-			delete(b.nameByID, e.ID)
+		t.byName[name] = e
+	} else if e.restarted = e.restarted || name != t.self && m.Run > e.meta.Run; e.ID != m.ID { // another agent took over a free name
+		t.log.log(slog.LevelInfo, "member name taken over by another agent", "member", name, "id", e.ID, "new_id", m.ID)
+		if t.nameByID[e.ID] == name { // otherwise the ID has another name by now
+			delete(t.nameByID, e.ID)
 		}
 		e.endedRun, e.pruned, e.Status = 0, false, ""
 	}
@@ -343,62 +339,62 @@ func (b *memberTable) markAlive(name string, at netip.AddrPort, m meta) (d depar
 	if e.endedRun < m.Run {
 		e.pruned = false
 	}
-	b.nameByID[m.ID] = name
-	b.updateStatus(e, b.now())
-	return departure{Name: name, ID: m.ID, Run: e.endedRun, Prune: e.pruned}, e.Status == Leaving && name != b.self
+	t.nameByID[m.ID] = name
+	t.updateStatus(e, t.now())
+	return departure{Name: name, ID: m.ID, Run: e.endedRun, Prune: e.pruned}, e.Status == Leaving && name != t.self
 }
 
 // markDead records that memberlist considers a member dead.
-func (b *memberTable) markDead(name string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if e := b.byName[name]; e != nil {
+func (t *memberTable) markDead(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e := t.byName[name]; e != nil {
 		e.alive, e.Remembered = false, false
-		b.updateStatus(e, b.now())
+		t.updateStatus(e, t.now())
 	}
 }
 
 // isAlive reports whether memberlist considers a member alive.
-func (b *memberTable) isAlive(name string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	e := b.byName[name]
+func (t *memberTable) isAlive(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.byName[name]
 	return e != nil && e.alive && !e.Remembered
 }
 
 // applyDeparture records that a member's run has ended. It reports whether that was new.
-func (b *memberTable) applyDeparture(d departure) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	e := b.byName[d.Name]
+func (t *memberTable) applyDeparture(d departure) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.byName[d.Name]
 	if e == nil || e.ID != d.ID || d.Run < e.meta.Run {
 		return false // it is about an unknown member, another agent, or an earlier run
 	}
-	return b.endRun(e, d.Run, d.Prune, b.now())
+	return t.endRun(e, d.Run, d.Prune, t.now())
 }
 
 // endRun records that all runs up to run have ended. It reports whether that was new.
-func (b *memberTable) endRun(e *entry, run uint64, prune bool, since time.Time) bool {
+func (t *memberTable) endRun(e *entry, run uint64, prune bool, since time.Time) bool {
 	if e.endedRun >= run && (e.pruned || !prune) {
 		return false
 	}
 	e.endedRun, e.pruned = max(e.endedRun, run), e.pruned || prune
-	b.updateStatus(e, since)
+	t.updateStatus(e, since)
 	return true
 }
 
 // merge applies another agent's tombstones. What memberlist knows takes precedence. It returns the departures of live
 // members, which must be sent to them.
-func (b *memberTable) merge(records []tombstone) (contested []departure) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *memberTable) merge(records []tombstone) (contested []departure) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, r := range records {
-		if !r.Addr.IsValid() || r.Addr.Addr().Zone() != "" || checkMemberName(r.Name) != nil || r.Age >= b.retention.duration(r.Left) {
+		if !r.Addr.IsValid() || r.Addr.Addr().Zone() != "" || checkMemberName(r.Name) != nil || r.Age >= t.retention.duration(r.Left) {
 			continue
 		}
-		if e := b.byName[r.Name]; e == nil {
-			b.replace(&entry{Member: Member{Name: r.Name}}, r)
-		} else if b.applyTombstone(e, r) {
+		if e := t.byName[r.Name]; e == nil {
+			t.replace(&entry{Member: Member{Name: r.Name}}, r)
+		} else if t.applyTombstone(e, r) {
 			contested = append(contested, departure{Name: e.Name, ID: e.ID, Run: r.Meta.Run, Prune: r.Pruned})
 		}
 	}
@@ -406,7 +402,7 @@ func (b *memberTable) merge(records []tombstone) (contested []departure) {
 }
 
 // applyTombstone merges a tombstone into an entry. It reports whether the tombstone ends the run of a live member.
-func (b *memberTable) applyTombstone(e *entry, r tombstone) (contested bool) {
+func (t *memberTable) applyTombstone(e *entry, r tombstone) (contested bool) {
 	heard := e.alive && !e.Remembered
 	switch {
 	case r.Meta.Run < e.meta.Run:
@@ -414,45 +410,45 @@ func (b *memberTable) applyTombstone(e *entry, r tombstone) (contested bool) {
 	case heard && (e.ID != r.Meta.ID || !r.Left):
 		return false // the holder of the name is alive
 	case heard:
-		if e.Name == b.self {
+		if e.Name == t.self {
 			return true
 		}
-		b.endRun(e, r.Meta.Run, r.Pruned, b.now())
+		t.endRun(e, r.Meta.Run, r.Pruned, t.now())
 		return e.Status == Leaving
 	case e.ID != r.Meta.ID, r.Meta.Run > e.meta.Run, e.Remembered:
-		b.replace(e, r)
+		t.replace(e, r)
 	case r.Left:
-		b.endRun(e, r.Meta.Run, r.Pruned, b.since(r))
+		t.endRun(e, r.Meta.Run, r.Pruned, t.since(r))
 	}
 	return false
 }
 
 // replace overwrites the entry of a member that is not alive with a tombstone.
-func (b *memberTable) replace(e *entry, r tombstone) {
+func (t *memberTable) replace(e *entry, r tombstone) {
 	e.setMeta(r.Addr, r.Meta)
 	e.alive, e.Remembered = false, false
 	e.endedRun, e.pruned = 0, r.Pruned
 	if r.Left {
 		e.endedRun = r.Meta.Run
 	}
-	b.byName[e.Name] = e
-	b.updateStatus(e, b.since(r))
+	t.byName[e.Name] = e
+	t.updateStatus(e, t.since(r))
 }
 
-func (b *memberTable) since(r tombstone) time.Time { return b.now().Add(-r.Age) }
+func (t *memberTable) since(r tombstone) time.Time { return t.now().Add(-r.Age) }
 
 // tombstones returns the failed and departed members, newest first, up to maxTombstones.
-func (b *memberTable) tombstones() []tombstone {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *memberTable) tombstones() []tombstone {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var list []tombstone
-	for _, e := range b.byName {
+	for _, e := range t.byName {
 		if e.alive {
 			continue
 		}
 		list = append(list, tombstone{
 			Name: e.Name, Addr: netip.AddrPortFrom(e.Addr, e.Port), Meta: e.meta,
-			Left: e.Status == Left, Pruned: e.pruned, Age: b.now().Sub(e.Since),
+			Left: e.Status == Left, Pruned: e.pruned, Age: t.now().Sub(e.Since),
 		})
 	}
 	slices.SortFunc(list, func(x, y tombstone) int { return cmp.Compare(x.Age, y.Age) })

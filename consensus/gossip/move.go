@@ -47,20 +47,20 @@ func (p *Pool) vacate(old netip.AddrPort, others []Member) error {
 
 // leaveAs announces that the member with a name and address leaves. It runs a second memberlist that sends through the
 // pool's sockets and receives no packets. That one joins the members at the addresses via, and then leaves.
-func (p *Pool) leaveAs(name string, at netip.AddrPort, of memberlist.Delegate, by []string) error {
+func (p *Pool) leaveAs(name string, at netip.AddrPort, delegate memberlist.Delegate, via []string) error {
 	c := p.memberlistConfig(&sendOnlyTransport{Transport: p.transport, from: at})
-	c.Name, c.Delegate = name, of
+	c.Name, c.Delegate = name, delegate
 	c.AdvertiseAddr, c.AdvertisePort = advertised(at), int(at.Port())
 	c.Events, c.Merge, c.Conflict, c.Ping = nil, nil, nil, nil
 	c.Logger = log.New(io.Discard, "", 0) // it would warn of every member that it ignores
-	c.Alive = &memberFilter{name: name, via: by}
+	c.Alive = &memberFilter{name: name, via: via}
 	c.ProbeInterval, c.PushPullInterval, c.GossipInterval = time.Hour, 0, 10*time.Millisecond
 	list, err := memberlist.Create(c)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = list.Shutdown() }() // it owns no sockets
-	if _, err := list.Join(by); err != nil {
+	if _, err := list.Join(via); err != nil {
 		return err
 	}
 	return list.Leave(proxyLeaveTimeout)
@@ -106,11 +106,11 @@ func (e *sendOnlyTransport) Shutdown() error { return nil }
 // declareDead makes all agents, including older releases, consider a member dead. memberlist accepts that only from the
 // member itself, so this agent leaves in its name. A live member refutes it, as it would a suspicion.
 func (p *Pool) declareDead(m Member) {
-	advertise, known := p.members.metaOf(m.Name)
-	if !known || advertise.Run != m.Run || !p.sameRunAlive(m) {
+	last, known := p.members.metaOf(m.Name)
+	if !known || last.Run != m.Run || !p.detector.sameRunAlive(m) {
 		return // it restarted, or others declared it dead first and would see it alive for a moment
 	}
-	data, err := advertise.encode()
+	data, err := last.encode()
 	if err == nil {
 		err = p.leaveAs(m.Name, netip.AddrPortFrom(m.Addr, m.Port), deadMemberDelegate{&delegate{p}, data}, []string{p.addr.String()})
 	}

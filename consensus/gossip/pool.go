@@ -18,47 +18,49 @@ import (
 
 // Pool is this agent's membership of a group of agents that watch each other.
 type Pool struct {
-	cfg       Config
-	log       *asyncLog
-	members   *memberTable
-	keys      *keyring // nil: not encrypted
+	*core
+	detector   *detector
+	keyManager *keyManager
+	addrBook   *addressBook
+	coords     *coordinates // nil if coordinates are disabled
+
 	transport Transport
-	bound     netip.AddrPort // of net, or the advertised one if net cannot tell
-	addr      netip.AddrPort // what others reach this agent by
-	queue     *memberlist.TransmitLimitedQueue
-	calls     calls
-	coords    *coordinates // nil: no coordinates
-	saved     membersFile  // of the last run; not used after Start
+	bound     netip.AddrPort // the transport's address, or the advertised one if it does not tell
+	saved     membersFile    // from the last run; not used after Start
 
-	ctx      context.Context // ends at Close
-	cancel   context.CancelFunc
-	work     sync.WaitGroup // goroutines, but for the reporter's
-	inbox    chan []byte    // messages of other pools
-	toRefute chan uint64    // a run of this agent that is said to be over
+	queue    *memberlist.TransmitLimitedQueue // departures to broadcast
+	push     chan struct{}                    // wakes pushLoop
+	inbox    chan []byte                      // messages for messageLoop
+	toRefute chan uint64                      // a run of this agent that others have recorded as ended
 
-	doubtsMu sync.Mutex
-	doubted  map[string]uint64     // members that are being examined, and in which run
-	doubts   map[uint64]*suspicion // by the id of what witnesses are asked
+	joinErr atomic.Pointer[error]        // from the last attempt of JoinForever
+	foreign atomic.Pointer[ForeignAgent] // the last one refused
 
-	joinErr  atomic.Pointer[error] // of the last try of JoinForever
-	families atomic.Pointer[addressIndex]
-	foreign  atomic.Pointer[ForeignAgent] // the last one refused
+	staleAddr    atomic.Pointer[netip.AddrPort] // an outdated address that others have for this agent, or nil
+	staleAddrSet chan struct{}                  // wakes reconnectLoop
 
-	staleAddr    atomic.Pointer[netip.AddrPort] // where others think that this agent is; nil: where it is
-	staleAddrSet chan struct{}                  // tells that displaced was set
-	push         chan struct{}                  // tells that there is something to tell
+	selfMu     sync.Mutex
+	self       meta
+	publishing sync.Mutex // serializes publish
 
-	selfMu sync.Mutex
-	self   meta // what this agent tells of itself
+	leaveMu sync.Mutex  // held while Leave runs
+	leaving atomic.Bool // Leave was called
+}
 
-	publishing sync.Mutex // one publication at a time
+// core is what the parts of a Pool share: the member table, the running memberlist, and the goroutines that use it.
+type core struct {
+	cfg     Config
+	addr    netip.AddrPort // advertised
+	log     *asyncLog
+	members *memberTable
 
-	leaveMu sync.Mutex // held while Leave works
+	ctx    context.Context // ends at Close
+	cancel context.CancelFunc
+	work   sync.WaitGroup // all goroutines except the log's
 
-	mu      sync.Mutex
-	list    *memberlist.Memberlist // nil: not started, or closed
-	closed  bool
-	leaving bool // Leave was called
+	mu     sync.Mutex
+	list   *memberlist.Memberlist // nil before Start and after Close
+	closed bool
 }
 
 // New validates the configuration, reads the saved state and binds the sockets. The pool sends and answers nothing
@@ -83,12 +85,20 @@ func New(cfg Config) (*Pool, error) {
 		cfg.Logger.Warn("the configured gossip key is not in use: keyring.json takes precedence; change keys with muster keyring", "file", keyringPath(&cfg))
 	}
 	p := &Pool{
-		cfg: cfg, keys: keys, transport: cfg.Transport, log: newAsyncLog(cfg.Logger),
-		inbox: make(chan []byte, 128), toRefute: make(chan uint64, 1), staleAddrSet: make(chan struct{}, 1), push: make(chan struct{}, 1), calls: newCalls(), doubted: map[string]uint64{}, doubts: map[uint64]*suspicion{},
+		core:      &core{cfg: cfg, log: newAsyncLog(cfg.Logger)},
+		transport: cfg.Transport,
+		inbox:     make(chan []byte, 128), toRefute: make(chan uint64, 1),
+		push: make(chan struct{}, 1), staleAddrSet: make(chan struct{}, 1),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.members = newMemberTable(cfg.Name, retention{failed: cfg.ReconnectTimeout, left: cfg.LeftTimeout}, p.log, cfg.Metrics)
-	p.queue = &memberlist.TransmitLimitedQueue{RetransmitMult: cfg.Timing.RetransmitMult, NumNodes: func() int { _, others := p.members.sample(0); return others + 1 }}
+	p.detector = newDetector(p.core, p.declareDead)
+	p.keyManager = &keyManager{core: p.core, keys: keys, replies: map[uint64]chan keyReply{}}
+	p.addrBook = &addressBook{self: cfg.Name, members: p.members}
+	p.queue = &memberlist.TransmitLimitedQueue{RetransmitMult: cfg.Timing.RetransmitMult, NumNodes: func() int {
+		_, others := p.members.sample(0)
+		return others + 1
+	}}
 	p.saved = p.readMembers()
 	p.self = meta{
 		WAN: cfg.WAN, Server: cfg.Server, Protocol: Protocol, RPCPort: cfg.RPCPort, Expect: cfg.Expect,
@@ -122,8 +132,8 @@ func (p *Pool) bind() error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("gossip: %w", err), p.transport.Shutdown())
 	}
-	if s, ok := p.transport.(interface{ ask(guide) }); ok {
-		s.ask(p)
+	if s, ok := p.transport.(interface{ useAddresses(*addressBook) }); ok {
+		s.useAddresses(p.addrBook)
 	}
 	addr, _ := netip.AddrFromSlice(ip)
 	p.addr = netip.AddrPortFrom(addr.Unmap(), uint16(port))
@@ -149,7 +159,7 @@ func (p *Pool) Start() error {
 	}
 	p.restore(p.saved)
 	in := &inspector{
-		Transport: p.transport, keys: p.keys, acceptPlain: p.cfg.AcceptPlain, log: p.log, metrics: p.cfg.Metrics,
+		Transport: p.transport, keys: p.keyManager.keys, acceptPlain: p.cfg.AcceptPlain, log: p.log, metrics: p.cfg.Metrics,
 		packets: make(chan *Packet), streams: make(chan net.Conn),
 	}
 	list, err := memberlist.Create(p.memberlistConfig(in))
@@ -164,7 +174,7 @@ func (p *Pool) Start() error {
 	p.work.Go(p.reconnectLoop)
 	p.work.Go(p.pushLoop)
 	if p.cfg.Server && !p.cfg.WAN {
-		p.work.Go(p.watchLoop)
+		p.work.Go(p.detector.watchLoop)
 	}
 	return nil
 }
@@ -179,8 +189,8 @@ func (p *Pool) memberlistConfig(transport Transport) *memberlist.Config {
 	c.EnableCompression = false // it allocates 64 KiB of tables per packet, and packets are small
 	c.DeadNodeReclaimTime = time.Nanosecond
 	c.DelegateProtocolMin, c.DelegateProtocolMax, c.DelegateProtocolVersion = 1, Protocol, Protocol
-	if p.keys != nil {
-		c.Keyring = p.keys.ring
+	if keys := p.keyManager.keys; keys != nil {
+		c.Keyring = keys.ring
 		c.GossipVerifyIncoming, c.GossipVerifyOutgoing = !p.cfg.AcceptPlain, !p.cfg.SendPlain
 	}
 	d := &delegate{p}
@@ -214,20 +224,20 @@ func (p *Pool) HealthScore() int {
 }
 
 // running returns the memberlist between Start and Close, and nil otherwise.
-func (p *Pool) running() *memberlist.Memberlist {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.list
+func (c *core) running() *memberlist.Memberlist {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.list
 }
 
 // launch runs f in a goroutine that Close waits for. After Close it does nothing and returns false.
-func (p *Pool) launch(f func()) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed {
+func (c *core) launch(f func()) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
 		return false
 	}
-	p.work.Go(f)
+	c.work.Go(f)
 	return true
 }
 
@@ -265,6 +275,7 @@ func toNode(m Member) *memberlist.Node {
 	return &memberlist.Node{Name: m.Name, Addr: net.IP(m.Addr.AsSlice()), Port: m.Port}
 }
 
+// signal wakes the receiver of a channel with a buffer of one. It never blocks.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -273,8 +284,8 @@ func signal(c chan struct{}) {
 }
 
 // ping pings a member once and reports whether it answered.
-func (p *Pool) ping(m Member) bool {
-	list := p.running()
+func (c *core) ping(m Member) bool {
+	list := c.running()
 	if list == nil {
 		return false
 	}

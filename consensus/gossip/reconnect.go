@@ -52,9 +52,9 @@ func (p *Pool) maintainLoop() {
 // gets this agent's new address accepted.
 func (p *Pool) reconnectLoop() {
 	p.rejoin()
-	for moved, vacated := 0, 0; p.waitForContact(maintainInterval / 2); {
+	for retries, vacated := 0, 0; p.waitForContact(maintainInterval / 2); {
 		list := p.running()
-		if list == nil || p.isLeaving() {
+		if list == nil || p.leaving.Load() {
 			continue
 		}
 		old := p.staleAddr.Load()
@@ -64,16 +64,16 @@ func (p *Pool) reconnectLoop() {
 		}
 		switch {
 		case old == nil:
-			moved = 0
+			retries = 0
 		case len(others) == 0:
 		case p.cfg.WAN && vacated < maxVacates:
 			vacated++
 			if err := p.vacate(*old, others); err != nil {
 				p.log.log(slog.LevelDebug, "cannot withdraw this agent's old address", "address", old.String(), "error", err)
 			}
-		case rand.IntN(1+moved/8) == 0:
+		case rand.IntN(1+retries/8) == 0:
 			// Members accept the new address only after the old one is found dead, and do not say when. So keep asking.
-			moved++
+			retries++
 			m := others[rand.IntN(len(others))]
 			p.staleAddr.Store(nil) // set again if this member still has the old address
 			if err := p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)); err != nil {
@@ -121,13 +121,13 @@ const restartContacts = 3
 // nextContact returns a member to contact now, and schedules the attempt after that. It prefers a restarted member, and
 // otherwise picks a random failed one that is due. A client that has lost all servers also tries servers that left,
 // because these know nobody when they start again.
-func (b *memberTable) nextContact(now time.Time, random func() float64) (Member, bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *memberTable) nextContact(now time.Time, random func() float64) (Member, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	ready := 0
-	alive, lost := b.countAlive()
+	alive, lost := t.countAlive()
 	var pick *entry
-	for _, e := range b.byName {
+	for _, e := range t.byName {
 		switch {
 		case e.alive && e.restarted:
 			if e.restarted = false; random()*float64(alive) < restartContacts {
@@ -151,10 +151,10 @@ func (b *memberTable) nextContact(now time.Time, random func() float64) (Member,
 }
 
 // countAlive counts the live members. lost is true if this agent is a client and no server is alive.
-func (b *memberTable) countAlive() (alive int, lost bool) {
-	self := b.byName[b.self]
+func (t *memberTable) countAlive() (alive int, lost bool) {
+	self := t.byName[t.self]
 	lost = self != nil && !self.Server
-	for _, e := range b.byName {
+	for _, e := range t.byName {
 		if e.alive {
 			alive++
 			lost = lost && !e.Server
@@ -169,12 +169,12 @@ func (e *entry) shouldReconnect(lost bool) bool {
 
 // untilNextContact returns how long nextContact will return nothing, unless the table changes. The result is at most
 // idleInterval.
-func (b *memberTable) untilNextContact(now time.Time) time.Duration {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	_, lost := b.countAlive()
+func (t *memberTable) untilNextContact(now time.Time) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, lost := t.countAlive()
 	wait := idleInterval
-	for _, e := range b.byName {
+	for _, e := range t.byName {
 		switch {
 		case e.alive && e.restarted:
 			return 0

@@ -24,7 +24,7 @@ type Sockets struct {
 	packets chan *Packet
 	streams chan net.Conn
 
-	guide atomic.Pointer[guide] // nil until a pool uses the sockets
+	addrBook atomic.Pointer[addressBook] // nil until a pool uses the sockets
 
 	ctx    context.Context // ends at Shutdown
 	cancel context.CancelFunc

@@ -87,19 +87,19 @@ func (p *Pool) save() error {
 	if err != nil {
 		return fmt.Errorf("gossip: save members: %w", err)
 	}
-	f.Left, f.Run = p.isLeaving(), p.selfMeta().Run
+	f.Left, f.Run = p.leaving.Load(), p.selfMeta().Run
 	if err := writeFile(filepath.Join(p.cfg.Dir, membersFileName), f); err != nil {
 		return fmt.Errorf("gossip: save members: %w", err)
 	}
 	return nil
 }
 
-func (b *memberTable) toFile() (membersFile, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *memberTable) toFile() (membersFile, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var f membersFile
-	for _, e := range b.byName {
-		if e.Name == b.self {
+	for _, e := range t.byName {
+		if e.Name == t.self {
 			continue
 		}
 		m, err := e.meta.encode()
