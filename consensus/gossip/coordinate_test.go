@@ -7,32 +7,36 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"muster/catalog/pkg/testwait"
 )
 
 // Members compute coordinates from their pings, and forget those of members that leave.
 func TestCoordinates(t *testing.T) {
-	pools := form(t, agent("a"), agent("b"), agent("still", func(c *Config) { c.NoCoordinates = true }))
-	for _, p := range pools[:2] {
-		until(t, "coordinates of both", func() bool {
-			all := p.Coordinates()
-			return len(all) == 2 && all["a"].Error < 1.5 && all["b"].Error < 1.5
-		})
-		if own, ok := p.Coordinate(); !ok || len(own.Vec) != dimensions {
-			t.Errorf("own: %+v %v", own, ok)
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("a"), network.agent("b"), network.agent("still", func(c *Config) { c.NoCoordinates = true }))
+		for _, p := range pools[:2] {
+			testwait.Until(t, "coordinates of both", func() bool {
+				all := p.Coordinates()
+				return len(all) == 2 && all["a"].Error < 1.5 && all["b"].Error < 1.5
+			})
+			if own, ok := p.Coordinate(); !ok || len(own.Vec) != dimensions {
+				t.Errorf("own: %+v %v", own, ok)
+			}
 		}
-	}
-	if _, ok := pools[2].Coordinate(); ok || pools[2].Coordinates() != nil {
-		t.Error("an agent without coordinates has some")
-	}
-	if err := pools[1].Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	until(t, "a to forget b", func() bool { return len(pools[0].Coordinates()) == 1 })
-	own, _ := pools[1].Coordinate()
-	(&delegate{pools[0]}).NotifyPingComplete(&memberlist.Node{Name: "b"}, time.Millisecond, own.encode())
-	if all := pools[0].Coordinates(); len(all) != 1 {
-		t.Errorf("an answer that was late brought b back: %v", all)
-	}
+		if _, ok := pools[2].Coordinate(); ok || pools[2].Coordinates() != nil {
+			t.Error("an agent without coordinates has some")
+		}
+		if err := pools[1].Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		testwait.Until(t, "a to forget b", func() bool { return len(pools[0].Coordinates()) == 1 })
+		own, _ := pools[1].Coordinate()
+		(&delegate{pools[0]}).NotifyPingComplete(&memberlist.Node{Name: "b"}, time.Millisecond, own.encode())
+		if all := pools[0].Coordinates(); len(all) != 1 {
+			t.Errorf("an answer that was late brought b back: %v", all)
+		}
+	})
 }
 
 // The coordinates of two agents with a constant round trip of 40 ms converge to that distance.

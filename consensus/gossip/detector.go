@@ -19,7 +19,9 @@ const (
 	// minSuspicionTimeout is the least time that a suspect gets, even if it was silent before.
 	minSuspicionTimeout = 400 * time.Millisecond
 	// suspectPingInterval is the time between two pings to a suspect.
-	suspectPingInterval = 150 * time.Millisecond
+	suspectPingInterval = 100 * time.Millisecond
+	// probeTimeout is how long a watched member has to answer a ping before it is suspected.
+	probeTimeout = 150 * time.Millisecond
 	// witnessTimeout is how much longer this agent waits if no witness has answered by then.
 	witnessTimeout = time.Second
 	// suspectWatchTime is how long a suspect that answers is still watched. An agent that shuts down closes its
@@ -258,8 +260,8 @@ func (p *Pool) Visit(name string) {
 // probe is Probe for a member that has already been silent for some time.
 func (d *detector) probe(m Member, silent time.Duration) {
 	d.launch(func() {
-		if !d.pingWithin(m, suspectPingInterval) {
-			d.suspect(m.Name, silent+suspectPingInterval, 0) // no need to keep watching: the next probe comes soon
+		if !d.pingWithin(m, probeTimeout) {
+			d.suspect(m.Name, silent+probeTimeout, 0) // no need to keep watching: the next probe comes soon
 		}
 	})
 }

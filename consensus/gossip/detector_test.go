@@ -1,78 +1,84 @@
 package gossip
 
 import (
-	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
 // When a server suspects a dead client, all members mark it failed long before memberlist's probes would.
 func TestSuspectDeadMember(t *testing.T) {
-	pools := form(t, agent("s1", server, defaultTiming), agent("s2", server, defaultTiming), agent("c1", defaultTiming), agent("c2", defaultTiming))
-	began := time.Now()
-	stop(t, pools[3])
-	pools[0].Doubt("c2", 0)
-	for _, p := range pools[:3] {
-		awaitStatus(t, p, "c2", Failed)
-	}
-	t.Logf("failed for all after %v", time.Since(began))
-	back := start(t, agent("c2", defaultTiming))
-	join(t, back, pools[0])
-	for _, p := range pools[:3] {
-		awaitStatus(t, p, "c2", Alive)
-	}
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("s1", server, defaultTiming), network.agent("s2", server, defaultTiming), network.agent("c1", defaultTiming), network.agent("c2", defaultTiming))
+		began := time.Now()
+		stop(t, pools[3])
+		pools[0].Doubt("c2", 0)
+		for _, p := range pools[:3] {
+			awaitStatus(t, p, "c2", Failed)
+		}
+		t.Logf("failed for all after %v", time.Since(began))
+		back := start(t, network.agent("c2", defaultTiming))
+		join(t, back, pools[0])
+		for _, p := range pools[:3] {
+			awaitStatus(t, p, "c2", Alive)
+		}
+	})
 }
 
 // A member that restarts and dies again is detected as fast, even while its first failure is still being announced.
 func TestSuspectMemberThatDiesAgain(t *testing.T) {
-	pools := form(t, agent("s1", server, defaultTiming), agent("s2", server, defaultTiming), agent("c1", defaultTiming))
-	pools[0].detector.suspectsMu.Lock()
-	pools[0].detector.suspectRuns["c1"] = byName(pools[0])["c1"].Run - 1
-	pools[0].detector.suspectsMu.Unlock()
-	began := time.Now()
-	stop(t, pools[2])
-	pools[0].Doubt("c1", 0)
-	for _, p := range pools[:2] {
-		awaitStatus(t, p, "c1", Failed)
-	}
-	if took := time.Since(began); took > 5*time.Second { // probes alone need more than 6 s
-		t.Errorf("it was found after %v", took)
-	}
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("s1", server, defaultTiming), network.agent("s2", server, defaultTiming), network.agent("c1", defaultTiming))
+		pools[0].detector.suspectsMu.Lock()
+		pools[0].detector.suspectRuns["c1"] = byName(pools[0])["c1"].Run - 1
+		pools[0].detector.suspectsMu.Unlock()
+		began := time.Now()
+		stop(t, pools[2])
+		pools[0].Doubt("c1", 0)
+		for _, p := range pools[:2] {
+			awaitStatus(t, p, "c1", Failed)
+		}
+		if took := time.Since(began); took > 2*time.Second { // probes alone need more than 5 s
+			t.Errorf("it was found after %v", took)
+		}
+	})
 }
 
 // Suspecting a live member does not fail it.
 func TestSuspectLiveMember(t *testing.T) {
-	pools := form(t, agent("s1", server, defaultTiming), agent("s2", server, defaultTiming), agent("c1", defaultTiming))
-	failures := recordFailures(pools)
-	pools[0].Doubt("c1", 0)
-	pools[0].Doubt("c1", 0) // a duplicate
-	pools[0].Doubt("s1", 0) // itself
-	pools[0].Doubt("nobody", 0)
-	until(t, "the doubt to end", func() bool {
-		pools[0].detector.suspectsMu.Lock()
-		defer pools[0].detector.suspectsMu.Unlock()
-		return len(pools[0].detector.suspectRuns)+len(pools[0].detector.suspicions) == 0
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("s1", server, defaultTiming), network.agent("s2", server, defaultTiming), network.agent("c1", defaultTiming))
+		failures := recordFailures(pools)
+		pools[0].Doubt("c1", 0)
+		pools[0].Doubt("c1", 0) // a duplicate
+		pools[0].Doubt("s1", 0) // itself
+		pools[0].Doubt("nobody", 0)
+		testwait.Until(t, "the doubt to end", func() bool {
+			pools[0].detector.suspectsMu.Lock()
+			defer pools[0].detector.suspectsMu.Unlock()
+			return len(pools[0].detector.suspectRuns)+len(pools[0].detector.suspicions) == 0
+		})
+		if failed := failures(); len(failed) > 0 {
+			t.Errorf("declared failed: %v", failed)
+		}
 	})
-	if failed := failures(); len(failed) > 0 {
-		t.Errorf("declared failed: %v", failed)
-	}
 }
 
 // A member that is wrongly declared dead refutes it.
 func TestWrongDeathIsRefuted(t *testing.T) {
-	pools := form(t, agent("s1", server, defaultTiming), agent("s2", server, defaultTiming), agent("c1", defaultTiming))
-	before := byName(pools[0])["c1"]
-	pools[0].declareDead(before)
-	await(t, pools[0], "c1 to be alive again", func(all map[string]Member) bool {
-		return all["c1"].Status == Alive && all["c1"].Since.After(before.Since)
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("s1", server, defaultTiming), network.agent("s2", server, defaultTiming), network.agent("c1", defaultTiming))
+		before := byName(pools[0])["c1"]
+		pools[0].declareDead(before)
+		await(t, pools[0], "c1 to be alive again", func(all map[string]Member) bool {
+			return all["c1"].Status == Alive && all["c1"].Since.After(before.Since)
+		})
+		awaitStatus(t, pools[1], "c1", Alive) // it may have seen the refutation first
 	})
-	awaitStatus(t, pools[1], "c1", Alive) // it may have seen the refutation first
 }
 
 func TestWatchList(t *testing.T) {
@@ -185,111 +191,6 @@ func TestRaftContactIsRemembered(t *testing.T) {
 	}
 }
 
-// rough is a transport between sockets and a pool that delays and drops packets,
-// both ways, and delays streams: what an agent short of processor time looks like.
-type rough struct {
-	*Sockets
-	starved atomic.Bool
-	delay   time.Duration // at most
-	drop    float64
-	packets chan *Packet
-	streams chan net.Conn
-	done    chan struct{}
-	once    sync.Once
-	hits    atomic.Int64 // packets delayed or dropped
-}
-
-func newRough(t testing.TB, delay time.Duration, drop float64) *rough {
-	t.Helper()
-	s, err := Listen(loopback, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &rough{Sockets: s, delay: delay, drop: drop, packets: make(chan *Packet), streams: make(chan net.Conn), done: make(chan struct{})}
-	s.work.Go(func() {
-		for {
-			select {
-			case p := <-s.PacketCh():
-				r.pass(func() {
-					select {
-					case r.packets <- p:
-					case <-r.done:
-					}
-				})
-			case <-r.done:
-				return
-			}
-		}
-	})
-	s.work.Go(func() {
-		for {
-			select {
-			case c := <-s.StreamCh():
-				s.work.Go(func() {
-					if r.starved.Load() && !r.wait() {
-						return
-					}
-					select {
-					case r.streams <- c:
-					case <-r.done: // Shutdown closes it
-					}
-				})
-			case <-r.done:
-				return
-			}
-		}
-	})
-	return r
-}
-
-// pass does f now, or late, or never.
-func (r *rough) pass(f func()) {
-	if !r.starved.Load() {
-		f()
-		return
-	}
-	r.hits.Add(1)
-	if rand.Float64() < r.drop {
-		return
-	}
-	r.work.Go(func() {
-		if r.wait() {
-			f()
-		}
-	})
-}
-
-func (r *rough) wait() bool {
-	select {
-	case <-time.After(rand.N(r.delay + 1)):
-		return true
-	case <-r.done:
-		return false
-	}
-}
-
-func (r *rough) PacketCh() <-chan *Packet { return r.packets }
-
-func (r *rough) StreamCh() <-chan net.Conn { return r.streams }
-
-func (r *rough) WriteTo(b []byte, addr string) (time.Time, error) {
-	b = slices.Clone(b)
-	r.pass(func() { _, _ = r.Sockets.WriteTo(b, addr) })
-	return time.Now(), nil
-}
-
-func (r *rough) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	if r.starved.Load() && !r.wait() {
-		return nil, errors.New("shut down")
-	}
-	return r.Sockets.DialTimeout(addr, timeout)
-}
-
-func (r *rough) Shutdown() error {
-	r.once.Do(func() { close(r.done) })
-	return r.Sockets.Shutdown()
-}
-
 // recordFailures records each time that a pool declares a member failed. The returned function stops it and returns the
 // list.
 func recordFailures(pools []*Pool) func() []string {
@@ -325,59 +226,61 @@ func recordFailures(pools []*Pool) func() []string {
 	}
 }
 
-// An agent whose packets come up to 400 ms late, or not at all, both ways, is not declared failed, and declares nobody failed.
+// An agent whose packets are delayed by up to 400 ms or dropped, in both directions, is not declared failed. Nor does
+// it declare others failed.
 func TestStarved(t *testing.T) {
-	if flaps, hits := starve(t, 5, 400*time.Millisecond, 0.25, 6*time.Second); len(flaps) > 0 || hits == 0 {
-		t.Errorf("declared failed: %v, with %d packets delayed or dropped", flaps, hits)
-	}
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		s := &starvation{maxDelay: 400 * time.Millisecond, drop: 0.25}
+		if failed := starve(t, network, s, 6*time.Second); len(failed) > 0 || s.hits.Load() == 0 {
+			t.Errorf("declared failed: %v, with %d packets delayed or dropped", failed, s.hits.Load())
+		}
+	})
 }
 
-func starve(t testing.TB, size int, delay time.Duration, drop float64, span time.Duration) (flaps []string, hits int64) {
-	slow := newRough(t, delay, drop)
-	cfgs := []Config{agent("starved", server, defaultTiming, func(c *Config) { c.Transport = slow })}
-	for i := range size - 1 {
-		cfgs = append(cfgs, agent(fmt.Sprint("n", i), server, defaultTiming))
+// starve starves one of five servers for a time, and returns the failures that were declared.
+func starve(t testing.TB, network *memoryNet, s *starvation, span time.Duration) []string {
+	var cfgs []Config
+	for i := range 5 {
+		cfgs = append(cfgs, network.agent(fmt.Sprint("n", i), server, defaultTiming))
 	}
 	pools := form(t, cfgs...)
-	stop := recordFailures(pools)
-	slow.starved.Store(true)
-	<-time.After(span)
-	slow.starved.Store(false)
-	flaps = stop()
-	for _, p := range pools { // not at the end of a benchmark of many rounds
-		if err := p.Close(); err != nil {
-			t.Error(err)
-		}
+	failures := recordFailures(pools)
+	pools[0].transport.(*port).starved.Store(s)
+	time.Sleep(span)
+	failed := failures()
+	for _, p := range pools { // now, because a benchmark runs many rounds before its cleanup
+		stop(t, p)
 	}
-	return flaps, slow.hits.Load()
+	return failed
 }
 
 // BenchmarkStarved counts false failures: go test -bench Starved -benchtime 10x.
 func BenchmarkStarved(b *testing.B) {
 	for _, delay := range []time.Duration{400 * time.Millisecond, 800 * time.Millisecond} {
 		b.Run(delay.String(), func(b *testing.B) {
-			flaps := 0
+			failures := 0
 			for range b.N {
-				found, _ := starve(b, 5, delay, 0.25, 5*time.Second)
-				flaps += len(found)
+				failures += len(starve(b, newMemoryNet(0), &starvation{maxDelay: delay, drop: 0.25}, 5*time.Second))
 			}
-			b.ReportMetric(float64(flaps)/float64(b.N), "failures/op")
+			b.ReportMetric(float64(failures)/float64(b.N), "failures/op")
 		})
 	}
 }
 
 // A killed agent is found failed by all others within seconds. BenchmarkDetection measures it.
 func TestDetection(t *testing.T) {
-	took := kill(t, 5, 3)
-	t.Logf("found failed by all after %v", took)
-	if slices.Max(took) > 5*time.Second {
-		t.Errorf("took %v", took)
-	}
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		took := kill(t, network.agent, 5, 3)
+		t.Logf("found failed by all after %v", took)
+		if slices.Max(took) > 2*time.Second {
+			t.Errorf("took %v", took)
+		}
+	})
 }
 
 // kill ends servers of a pool of some size without a word, one after the other, and
 // returns how long it took until all others had found it failed.
-func kill(t testing.TB, size, times int) (took []time.Duration) {
+func kill(t testing.TB, agent func(string, ...func(*Config)) Config, size, times int) (took []time.Duration) {
 	var cfgs []Config
 	for i := range size {
 		cfgs = append(cfgs, agent(fmt.Sprint("n", i), server, defaultTiming))
@@ -406,7 +309,7 @@ func kill(t testing.TB, size, times int) (took []time.Duration) {
 func BenchmarkDetection(b *testing.B) {
 	for _, size := range []int{3, 5, 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
-			took := kill(b, size, b.N)
+			took := kill(b, agent, size, b.N)
 			slices.Sort(took)
 			b.ReportMetric(took[len(took)/2].Seconds(), "p50-s")
 			b.ReportMetric(took[len(took)*99/100].Seconds(), "p99-s")

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
 // skipWithoutIPv6 skips a test where the loopback has no IPv6 address.
@@ -29,12 +31,14 @@ func wildcard(advertise string) func(*Config) {
 
 // Agents that listen on all addresses form a pool, whichever IP family each advertises.
 func TestMixedIPFamilies(t *testing.T) {
+	t.Parallel()
 	skipWithoutIPv6(t)
 	form(t, agent("a", wildcard("127.0.0.1")), agent("b", wildcard("::1")), agent("c", wildcard("127.0.0.2")))
 }
 
 // Agents that each listen on one address of either family reach each other over UDP, and log no network fault.
 func TestMoveToIPv6(t *testing.T) {
+	t.Parallel()
 	skipWithoutIPv6(t)
 	var j logBuffer
 	six := func(c *Config) { c.Bind = netip.MustParseAddrPort("[::1]:0") }
@@ -57,9 +61,10 @@ func TestMoveToIPv6(t *testing.T) {
 			if other == p {
 				continue
 			}
-			if _, err := p.running().Ping(other.cfg.Name, other.transport.(*Sockets).tcp.Addr()); err != nil {
-				t.Errorf("%s does not reach %s: %v", p.cfg.Name, other.cfg.Name, err)
-			}
+			testwait.NoError(t, p.cfg.Name+" to reach "+other.cfg.Name, func() error {
+				_, err := p.running().Ping(other.cfg.Name, other.transport.(*Sockets).tcp.Addr())
+				return err
+			})
 		}
 	}
 	if lines := j.lines("misconfigured"); lines != nil {
@@ -117,6 +122,7 @@ func TestFallbackAddr(t *testing.T) {
 
 // A relay forwards packets only to members.
 func TestRelay(t *testing.T) {
+	t.Parallel()
 	skipWithoutIPv6(t)
 	var j logBuffer
 	pools := form(t, agent("a"), agent("b", func(c *Config) { c.Tags = map[string]string{TagAltAddr: "::1"} }), agent("c", withLog(&j)))
@@ -141,11 +147,7 @@ func TestRelay(t *testing.T) {
 	pass(wrapForRelay(wrapForRelay([]byte{odd}, c.Addr()), c.Addr()), "::1")
 	pass(wrapForRelay([]byte{even}, c.Addr()), "127.0.0.9") // an IPv4 sender needs no relay
 	pass(wrapForRelay([]byte{odd}, c.Addr()), "::1")
-	for deadline := time.Now().Add(patience); j.lines("(200)") == nil; <-time.After(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("nothing was passed on: ", j.lines(""))
-		}
-	}
+	testwait.Until(t, "the forwarded packet", func() bool { return j.lines("(200)") != nil })
 	if j.lines("(201)") != nil {
 		t.Error("a packet was passed on within one family")
 	}
@@ -159,6 +161,7 @@ func TestRelay(t *testing.T) {
 
 // An agent on all addresses restarts and advertises another one. The others switch to it, although it answers at both.
 func TestAdvertiseOtherFamily(t *testing.T) {
+	t.Parallel()
 	skipWithoutIPv6(t)
 	var j logBuffer
 	at := func(advertise, alt string) func(*Config) {

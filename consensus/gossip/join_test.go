@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
 func TestSplitAddress(t *testing.T) {
@@ -27,6 +29,7 @@ func TestSplitAddress(t *testing.T) {
 
 // A name stands for all its addresses. Dead addresses and this agent's own do not fail the join.
 func TestJoinNames(t *testing.T) {
+	t.Parallel()
 	dead, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -70,30 +73,32 @@ func TestJoinNames(t *testing.T) {
 }
 
 func TestJoinForever(t *testing.T) {
-	var j logBuffer
-	a, b := start(t, agent("a", withLog(&j))), start(t, agent("b"))
-	var asked atomic.Int32
-	addrs := func() []string {
-		if asked.Add(1) < 20 {
-			return []string{"127.0.0.1:1"}
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		var j logBuffer
+		a, b := start(t, network.agent("a", withLog(&j))), start(t, network.agent("b"))
+		var asked atomic.Int32
+		addrs := func() []string {
+			if asked.Add(1) < 20 {
+				return []string{"127.0.0.1:1"}
+			}
+			return []string{b.Addr().String()}
 		}
-		return []string{b.Addr().String()}
-	}
-	if err := a.JoinForever(t.Context(), addrs, time.Millisecond, 3); err == nil || !strings.Contains(err.Error(), "gave up after 3 tries") || asked.Load() != 3 {
-		t.Errorf("%v after %d tries", err, asked.Load())
-	}
-	if err := a.JoinForever(t.Context(), addrs, time.Millisecond, 0); err != nil || asked.Load() != 20 {
-		t.Errorf("%v after %d tries", err, asked.Load())
-	}
-	awaitStatus(t, b, "a", Alive)
-	if n := len(j.lines("cannot join yet")); n == 0 || n > 2 {
-		t.Errorf("%d lines tell of 19 failures", n)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	never := func() []string { cancel(); return []string{"127.0.0.1:1"} }
-	if err := a.JoinForever(ctx, never, time.Hour, 0); !errors.Is(err, context.Canceled) {
-		t.Errorf("cancelled: %v", err)
-	}
+		if err := a.JoinForever(t.Context(), addrs, time.Millisecond, 3); err == nil || !strings.Contains(err.Error(), "gave up after 3 tries") || asked.Load() != 3 {
+			t.Errorf("%v after %d tries", err, asked.Load())
+		}
+		if err := a.JoinForever(t.Context(), addrs, time.Millisecond, 0); err != nil || asked.Load() != 20 {
+			t.Errorf("%v after %d tries", err, asked.Load())
+		}
+		awaitStatus(t, b, "a", Alive)
+		if n := len(j.lines("cannot join yet")); n == 0 || n > 2 {
+			t.Errorf("%d lines tell of 19 failures", n)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		never := func() []string { cancel(); return []string{"127.0.0.1:1"} }
+		if err := a.JoinForever(ctx, never, time.Hour, 0); !errors.Is(err, context.Canceled) {
+			t.Errorf("cancelled: %v", err)
+		}
+	})
 }
 
 // Join returns when its context ends, and Close cancels the attempt, even if the peer never answers.
@@ -104,7 +109,9 @@ func TestJoinSilentPeer(t *testing.T) {
 	}
 	defer mute.Close()
 	a := start(t, agent("a", func(c *Config) { c.Timing.StreamTimeout = time.Hour }))
-	if _, err := a.Join(within(t, 50*time.Millisecond), []string{mute.Addr().String()}); !errors.Is(err, context.DeadlineExceeded) {
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if _, err := a.Join(ctx, []string{mute.Addr().String()}); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("%v", err)
 	}
 	stop(t, a)
@@ -112,43 +119,47 @@ func TestJoinSilentPeer(t *testing.T) {
 
 // Two agents may not share a name or an ID. The second one's Join fails, and the first keeps it.
 func TestNameConflict(t *testing.T) {
-	var j logBuffer
-	pools := form(t, agent("a", withLog(&j)), agent("b"))
-	for name, cfg := range map[string]Config{
-		"name": agent("a", func(c *Config) { c.ID = "thief" }),
-		"id":   agent("thief", func(c *Config) { c.ID = "id-of-a" }),
-	} {
-		thief := start(t, cfg)
-		for _, p := range pools {
-			if n, err := thief.Join(t.Context(), []string{p.Addr().String()}); n != 0 || !errors.Is(err, ErrNameTaken) || !strings.Contains(err.Error(), "id-of-a") || !strings.Contains(err.Error(), "thief") {
-				t.Errorf("same %s: %d, %v", name, n, err)
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		var j logBuffer
+		pools := form(t, network.agent("a", withLog(&j)), network.agent("b"))
+		for name, cfg := range map[string]Config{
+			"name": network.agent("a", func(c *Config) { c.ID = "thief" }),
+			"id":   network.agent("thief", func(c *Config) { c.ID = "id-of-a" }),
+		} {
+			thief := start(t, cfg)
+			for _, p := range pools {
+				if n, err := thief.Join(t.Context(), []string{p.Addr().String()}); n != 0 || !errors.Is(err, ErrNameTaken) || !strings.Contains(err.Error(), "id-of-a") || !strings.Contains(err.Error(), "thief") {
+					t.Errorf("same %s: %d, %v", name, n, err)
+				}
 			}
-		}
-		for _, p := range pools {
-			if m := byName(p); len(m) != 2 || m["a"].ID != "id-of-a" || m["a"].Port != pools[0].Addr().Port() {
-				t.Errorf("same %s: %s has %+v", name, p.cfg.Name, m)
+			for _, p := range pools {
+				if m := byName(p); len(m) != 2 || m["a"].ID != "id-of-a" || m["a"].Port != pools[0].Addr().Port() {
+					t.Errorf("same %s: %s has %+v", name, p.cfg.Name, m)
+				}
 			}
+			stop(t, thief)
 		}
-		stop(t, thief)
-	}
-	until(t, "one line of the conflict", func() bool { return len(j.lines("gossip member refused", "id-of-a", "thief")) == 1 })
+		testwait.Until(t, "one line of the conflict", func() bool { return len(j.lines("gossip member refused", "id-of-a", "thief")) == 1 })
 
-	stop(t, pools[0]) // the name is free
-	awaitStatus(t, pools[1], "a", Failed)
-	heir := start(t, agent("a", func(c *Config) { c.ID = "heir" }))
-	join(t, heir, pools[1])
-	await(t, pools[1], "the heir", func(m map[string]Member) bool { return m["a"].ID == "heir" && m["a"].Status == Alive })
+		stop(t, pools[0]) // the name is free
+		awaitStatus(t, pools[1], "a", Failed)
+		heir := start(t, network.agent("a", func(c *Config) { c.ID = "heir" }))
+		join(t, heir, pools[1])
+		await(t, pools[1], "the heir", func(m map[string]Member) bool { return m["a"].ID == "heir" && m["a"].Status == Alive })
+	})
 }
 
 // An agent restarts at another address before its failure is detected.
 func TestMoved(t *testing.T) {
-	pools := form(t, agent("a"), agent("b"), agent("c"))
-	stop(t, pools[2])
-	moved := start(t, agent("c"))
-	join(t, moved, pools[0])
-	for _, p := range []*Pool{moved, pools[0], pools[1]} {
-		await(t, p, "c at its new address", func(m map[string]Member) bool { return all(m, Alive) && m["c"].Port == moved.Addr().Port() })
-	}
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("a"), network.agent("b"), network.agent("c"))
+		stop(t, pools[2])
+		moved := start(t, network.agent("c"))
+		join(t, moved, pools[0])
+		for _, p := range []*Pool{moved, pools[0], pools[1]} {
+			await(t, p, "c at its new address", func(m map[string]Member) bool { return all(m, Alive) && m["c"].Port == moved.Addr().Port() })
+		}
+	})
 }
 
 // A pool refuses agents of another datacenter and of the other kind of pool.
@@ -184,21 +195,23 @@ func TestWrongPoolIsRefused(t *testing.T) {
 
 // An agent that has lost all its peers logs how to rejoin them.
 func TestJoinLogsRemedy(t *testing.T) {
-	var j logBuffer
-	a, b := start(t, agent("a", withLog(&j))), start(t, agent("b"))
-	nobody := func() []string { return []string{"127.0.0.1:1"} }
-	_ = a.JoinForever(t.Context(), nobody, time.Millisecond, 3)
-	if len(j.lines("remedy")) > 0 {
-		t.Error("a remedy for an agent that has never met anybody")
-	}
-	if _, err := a.Join(t.Context(), []string{b.Addr().String()}); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
-	awaitStatus(t, a, "b", Failed)
-	if !a.lostAll() {
-		t.Error("the only other agent is dead")
-	}
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		var j logBuffer
+		a, b := start(t, network.agent("a", withLog(&j))), start(t, network.agent("b"))
+		nobody := func() []string { return []string{"127.0.0.1:1"} }
+		_ = a.JoinForever(t.Context(), nobody, time.Millisecond, 3)
+		if len(j.lines("remedy")) > 0 {
+			t.Error("a remedy for an agent that has never met anybody")
+		}
+		if _, err := a.Join(t.Context(), []string{b.Addr().String()}); err != nil {
+			t.Fatal(err)
+		}
+		if err := b.Close(); err != nil {
+			t.Fatal(err)
+		}
+		awaitStatus(t, a, "b", Failed)
+		if !a.lostAll() {
+			t.Error("the only other agent is dead")
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/catalog/pkg/testwait"
 	"muster/metrics"
 )
 
@@ -25,6 +26,7 @@ var stages = []struct {
 
 // Agents in the same or in adjacent stages exchange packets and streams, and refuse nothing.
 func TestAdjacentEncryptionStages(t *testing.T) {
+	t.Parallel()
 	for i := range stages {
 		for _, j := range []int{i, i + 1} {
 			if j == len(stages) {
@@ -73,52 +75,55 @@ func TestMismatches(t *testing.T) {
 		{name: "two keys", x: other, y: stages[3].change, ofX: OtherKey, ofY: OtherKey},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			x, y := start(t, agent("x", tc.x...)), start(t, agent("y", tc.y...))
-			for _, p := range []struct {
-				pool, other *Pool
-				name        string
-				want        Mismatch
-			}{{x, y, "y", tc.ofY}, {y, x, "x", tc.ofX}} {
-				// They knew each other before the keys were changed.
-				p.pool.members.markAlive(p.name, p.other.addr, p.other.selfMeta())
-				p.pool.members.markDead(p.name)
-				await(t, p.pool, p.name+": "+string(p.want), func(m map[string]Member) bool { return m[p.name].Mismatch == p.want })
-			}
-			stop(t, x)
-			await(t, y, "x is dead", func(m map[string]Member) bool { return m["x"].Mismatch == "" && m["x"].Status == Failed })
+			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+				x, y := start(t, network.agent("x", tc.x...)), start(t, network.agent("y", tc.y...))
+				for _, p := range []struct {
+					pool, other *Pool
+					name        string
+					want        Mismatch
+				}{{x, y, "y", tc.ofY}, {y, x, "x", tc.ofX}} {
+					// They knew each other before the keys were changed.
+					p.pool.members.markAlive(p.name, p.other.addr, p.other.selfMeta())
+					p.pool.members.markDead(p.name)
+					await(t, p.pool, p.name+": "+string(p.want), func(m map[string]Member) bool { return m[p.name].Mismatch == p.want })
+				}
+				stop(t, x)
+				await(t, y, "x is dead", func(m map[string]Member) bool { return m["x"].Mismatch == "" && m["x"].Status == Failed })
+			})
 		})
 	}
 }
 
 // While plaintext is accepted, keys are neither sent nor changed, because anybody could read or send the messages.
 func TestKeysWhilePlainTextIsAccepted(t *testing.T) {
-	pools := form(t, agent("a", withKeys(key1), sendPlain), agent("b", withKeys(key1), sendPlain), agent("odd", withKeys(key2), sendPlain), agent("none"))
-	report, err := pools[0].ListKeys(within(t, patience))
-	want := KeyReport{
-		Members: 4, Replies: 4, Keys: map[string]int{base64Key(key1): 2}, Primary: map[string]int{base64Key(key1): 2},
-		Errors: map[string]string{"odd": string(OtherKey), "none": ErrNotEncrypted.Error()},
-	}
-	if err == nil || !reflect.DeepEqual(report, want) {
-		t.Errorf("%+v, %v, want %+v", report, err, want)
-	}
-	for name, do := range map[string]func() (KeyReport, error){
-		"install": func() (KeyReport, error) { return pools[0].InstallKey(within(t, patience), key3) },
-		"use":     func() (KeyReport, error) { return pools[0].UseKey(within(t, patience), key1) },
-		"remove":  func() (KeyReport, error) { return pools[0].RemoveKey(within(t, patience), key3) },
-	} {
-		if _, err := do(); !errors.Is(err, ErrPlainAccepted) {
-			t.Errorf("%s: %v", name, err)
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("a", withKeys(key1), sendPlain), network.agent("b", withKeys(key1), sendPlain), network.agent("odd", withKeys(key2), sendPlain), network.agent("none"))
+		report, err := pools[0].ListKeys(testwait.Context(t))
+		want := KeyReport{
+			Members: 4, Replies: 4, Keys: map[string]int{base64Key(key1): 2}, Primary: map[string]int{base64Key(key1): 2},
+			Errors: map[string]string{"odd": string(OtherKey), "none": ErrNotEncrypted.Error()},
 		}
-	}
-	for op := keyInstall; op <= keyNotPrimary; op++ {
-		if r := pools[1].keyManager.apply(keyRequest{Op: op, Key: key3}); r.Err != ErrPlainAccepted.Error() {
-			t.Errorf("%s, asked by another: %q", op, r.Err)
+		if err == nil || !reflect.DeepEqual(report, want) {
+			t.Errorf("%+v, %v, want %+v", report, err, want)
 		}
-	}
-	r := pools[1].keyManager.apply(keyRequest{Op: keyList})
-	r.hideKeys()
-	if strings.Contains(string(r.encode()), string(key1)) {
-		t.Error("a reply in plain text holds the key")
-	}
+		for name, do := range map[string]func() (KeyReport, error){
+			"install": func() (KeyReport, error) { return pools[0].InstallKey(testwait.Context(t), key3) },
+			"use":     func() (KeyReport, error) { return pools[0].UseKey(testwait.Context(t), key1) },
+			"remove":  func() (KeyReport, error) { return pools[0].RemoveKey(testwait.Context(t), key3) },
+		} {
+			if _, err := do(); !errors.Is(err, ErrPlainAccepted) {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		for op := keyInstall; op <= keyNotPrimary; op++ {
+			if r := pools[1].keyManager.apply(keyRequest{Op: op, Key: key3}); r.Err != ErrPlainAccepted.Error() {
+				t.Errorf("%s, asked by another: %q", op, r.Err)
+			}
+		}
+		r := pools[1].keyManager.apply(keyRequest{Op: keyList})
+		r.hideKeys()
+		if strings.Contains(string(r.encode()), string(key1)) {
+			t.Error("a reply in plain text holds the key")
+		}
+	})
 }

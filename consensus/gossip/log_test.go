@@ -59,10 +59,9 @@ func TestPersistentLibraryWarning(t *testing.T) {
 
 // An agent whose UDP port is blocked logs the warning that the manual describes.
 func TestBlockedUDPIsLogged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
 		var j logBuffer
-		network := newMemoryNet(t, 0)
-		form(t, agent("a", network.attach, defaultTiming, withLog(&j)), agent("b", network.attach, defaultTiming))
+		form(t, network.agent("a", defaultTiming, withLog(&j)), network.agent("b", defaultTiming))
 		network.mute.Store(true)
 		time.Sleep(15 * time.Second)
 		if lines := j.lines("level=WARN", "gossip trouble", "network may be misconfigured"); len(lines) != 1 {

@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -14,13 +13,15 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"muster/catalog/pkg/testwait"
 )
 
 // TestMain checks for leaked goroutines. memberlist's last probe can outlive Shutdown by several intervals.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	var err error
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for end := time.Now().Add(testwait.Timeout); time.Now().Before(end); {
 		if err = goleak.Find(); err == nil {
 			break
 		}
@@ -31,9 +32,6 @@ func TestMain(m *testing.M) {
 	}
 	os.Exit(code)
 }
-
-// patience is how long a test waits for what it expects; nothing takes that long but on a machine that is stuck.
-const patience = 30 * time.Second
 
 var loopback = netip.MustParseAddrPort("127.0.0.1:0")
 
@@ -58,14 +56,25 @@ func withDir(dir string) func(*Config) { return func(c *Config) { c.Dir, c.KeepK
 
 func withKeys(keys ...[]byte) func(*Config) { return func(c *Config) { c.Keys = keys } }
 
-// start runs an agent until the end of the test.
-func start(t testing.TB, cfg Config) *Pool {
+// newPool creates an agent that is closed at the end of the test.
+func newPool(t testing.TB, cfg Config) *Pool {
 	t.Helper()
+	if u, ok := cfg.Transport.(unplugged); ok {
+		p := u.net.plug(cfg.Bind)
+		cfg.Bind, cfg.Transport = p.addr, p
+	}
 	p, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { stop(t, p) })
+	return p
+}
+
+// start runs an agent until the end of the test.
+func start(t testing.TB, cfg Config) *Pool {
+	t.Helper()
+	p := newPool(t, cfg)
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +137,7 @@ func all(members map[string]Member, s Status) bool {
 // await waits until a pool's members satisfy ok.
 func await(t testing.TB, p *Pool, what string, ok func(map[string]Member) bool) {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testwait.Timeout)
 	for {
 		changed := p.Changed()
 		if ok(byName(p)) {
@@ -137,7 +146,7 @@ func await(t testing.TB, p *Pool, what string, ok func(map[string]Member) bool) 
 		select {
 		case <-changed:
 		case <-deadline:
-			t.Fatalf("%s waited for %s in vain, has %+v", p.cfg.Name, what, p.Members())
+			t.Fatalf("%s timed out waiting for %s; its members are %+v", p.cfg.Name, what, p.Members())
 		}
 	}
 }
@@ -146,20 +155,6 @@ func await(t testing.TB, p *Pool, what string, ok func(map[string]Member) bool) 
 func awaitStatus(t testing.TB, p *Pool, name string, s Status) {
 	t.Helper()
 	await(t, p, name+" to be "+string(s), func(m map[string]Member) bool { return m[name].Status == s && !m[name].Remembered })
-}
-
-// until waits for what no channel tells of.
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.After(patience); !ok(); {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited for %s in vain", what)
-		}
-	}
 }
 
 // logBuffer collects log output. It is safe for concurrent use.
@@ -192,10 +187,4 @@ next:
 
 func withLog(j *logBuffer) func(*Config) {
 	return func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(j, nil)) }
-}
-
-func within(t testing.TB, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
 }

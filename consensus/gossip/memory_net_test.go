@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -31,6 +32,7 @@ type port struct {
 	packets chan *Packet
 	streams chan net.Conn
 	state   atomic.Int32
+	starved atomic.Pointer[starvation] // nil if it runs normally
 	sent    traffic
 }
 
@@ -44,16 +46,31 @@ const (
 	backlog = 256
 )
 
-// newMemoryNet returns a network that loses the given share of packets. It must be created before its agents.
-func newMemoryNet(t *testing.T, loss float64) *memoryNet {
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // runs after the pools have closed: lets memberlist's last probes end
+// newMemoryNet returns a network that loses the given share of packets.
+func newMemoryNet(loss float64) *memoryNet {
 	return &memoryNet{loss: loss, delay: time.Millisecond, ports: map[string]*port{}, random: rand.New(rand.NewPCG(1, 2))}
 }
 
-// attach is a config option that connects an agent to the network, at a new address.
-func (n *memoryNet) attach(c *Config) {
-	p := n.plug(int(n.attached.Add(1)))
-	c.Bind, c.Transport = p.addr, p
+// inVirtualTime runs a test in a synctest bubble, with a network that loses nothing.
+func inVirtualTime(t *testing.T, test func(*testing.T, *memoryNet)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // runs after the pools have closed: lets memberlist's last probes end
+		test(t, newMemoryNet(0))
+	})
+}
+
+// unplugged is a placeholder Transport. newPool replaces it with a new port, so that a Config can be started twice.
+type unplugged struct {
+	Transport
+	net *memoryNet
+}
+
+// agent returns the configuration of a test agent on this network.
+func (n *memoryNet) agent(name string, change ...func(*Config)) Config {
+	cfg := agent(name, change...)
+	cfg.Transport = unplugged{net: n}
+	return cfg
 }
 
 // float returns a seeded random number in [0, 1).
@@ -63,16 +80,34 @@ func (n *memoryNet) float() float64 {
 	return n.random.Float64()
 }
 
-// plug creates the port with a number.
-func (n *memoryNet) plug(i int) *port {
-	p := &port{
-		net: n, addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), 8301),
-		packets: make(chan *Packet, backlog), streams: make(chan net.Conn, backlog),
+// plug creates a port at an address. Port 0 picks an unused one.
+func (n *memoryNet) plug(addr netip.AddrPort) *port {
+	if addr.Port() == 0 {
+		addr = netip.AddrPortFrom(addr.Addr(), uint16(10_000+n.attached.Add(1)))
 	}
+	p := &port{net: n, addr: addr, packets: make(chan *Packet, backlog), streams: make(chan net.Conn, backlog)}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ports[p.addr.String()] = p
+	n.ports[addr.String()] = p
 	return p
+}
+
+// starvation delays and drops a port's packets in both directions, and delays its streams. That is how an agent
+// without enough CPU time looks to others.
+type starvation struct {
+	maxDelay time.Duration
+	drop     float64
+	hits     atomic.Int64 // packets delayed or dropped
+}
+
+// starve returns the extra delay at a port, and whether it drops a packet.
+func (p *port) starve() (delay time.Duration, drop bool) {
+	s := p.starved.Load()
+	if s == nil {
+		return 0, false
+	}
+	s.hits.Add(1)
+	return time.Duration(p.net.float() * float64(s.maxDelay)), p.net.float() < s.drop
 }
 
 func (n *memoryNet) find(addr string) *port {
@@ -109,8 +144,13 @@ func (p *port) WriteTo(b []byte, addr string) (time.Time, error) {
 	if to == nil || p.net.mute.Load() || p.net.float() < p.net.loss {
 		return now, nil
 	}
+	out, lostOut := p.starve()
+	in, lostIn := to.starve()
+	if lostOut || lostIn {
+		return now, nil
+	}
 	b = slices.Clone(b)
-	time.AfterFunc(p.net.lag(), func() {
+	time.AfterFunc(out+p.net.lag()+in, func() {
 		if to.state.Load() != running {
 			return
 		}
@@ -132,6 +172,9 @@ func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 		time.Sleep(timeout)
 		return nil, errors.New("connection timed out")
 	}
+	out, _ := p.starve()
+	in, _ := to.starve()
+	time.Sleep(out + in)
 	near, far := net.Pipe()
 	select {
 	case to.streams <- countedConn{far, &to.sent}:

@@ -26,17 +26,17 @@ func TestMeta(t *testing.T) {
 		{"least", func(m *meta) { *m = meta{ID: "i", Datacenter: "d"} }, ""},
 		{"no id", func(m *meta) { m.ID = "" }, "id is not set"},
 		{"no datacenter", func(m *meta) { m.Datacenter = "" }, "datacenter is not set"},
-		{"datacenter with a space", func(m *meta) { m.Datacenter = "d c" }, "holds a space"},
-		{"long build", func(m *meta) { m.Build = strings.Repeat("b", 129) }, "above 128"},
-		{"expect", func(m *meta) { m.Expect = -1 }, "above 65536"},
+		{"datacenter with a space", func(m *meta) { m.Datacenter = "d c" }, "contains a space"},
+		{"long build", func(m *meta) { m.Build = strings.Repeat("b", 129) }, "limit of 128"},
+		{"expect", func(m *meta) { m.Expect = -1 }, "limit of 65536"},
 		{"large tag", func(m *meta) { m.Tags = map[string]string{"k": strings.Repeat("v", 500)} }, "the limit is 512"},
 		{"many tags", func(m *meta) {
 			m.Tags = map[string]string{}
 			for i := range 33 {
 				m.Tags[fmt.Sprint(i)] = ""
 			}
-		}, "above 32"},
-		{"tag that is no text", func(m *meta) { m.Tags = map[string]string{"k": "\xff"} }, "not text"},
+		}, "limit of 32"},
+		{"tag that is no text", func(m *meta) { m.Tags = map[string]string{"k": "\xff"} }, "not valid text"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			m := fullMeta
@@ -77,17 +77,17 @@ func TestForeignMeta(t *testing.T) {
 	}
 }
 
-var sampleRecords = []tombstone{
+var sampleTombstones = []tombstone{
 	{Name: "a.dc1", Addr: netip.MustParseAddrPort("10.0.0.1:8301"), Meta: fullMeta, Left: true, Pruned: true, Age: time.Hour},
 	{Name: "b", Addr: netip.MustParseAddrPort("[fd00::1]:8301"), Meta: meta{ID: "i", Datacenter: "d"}},
 }
 
 func TestMessages(t *testing.T) {
-	data, err := encodeTombstones(sampleRecords)
+	data, err := encodeTombstones(sampleTombstones)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := decodeTombstones(data); err != nil || !reflect.DeepEqual(got, sampleRecords) {
+	if got, err := decodeTombstones(data); err != nil || !reflect.DeepEqual(got, sampleTombstones) {
 		t.Errorf("records: %+v, %v", got, err)
 	}
 	d := departure{Name: "n", ID: "i", Run: 7, Prune: true}
@@ -139,7 +139,7 @@ func FuzzMeta(f *testing.F) {
 
 // FuzzDelegate passes its input to every function that parses data from peers.
 func FuzzDelegate(f *testing.F) {
-	records, err := encodeTombstones(sampleRecords)
+	records, err := encodeTombstones(sampleTombstones)
 	if err != nil {
 		f.Fatal(err)
 	}

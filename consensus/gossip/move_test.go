@@ -11,6 +11,7 @@ import (
 
 // An agent that restarts with another advertised address is soon known by it, although the old one still reaches it.
 func TestAdvertisedAddressChanges(t *testing.T) {
+	t.Parallel()
 	wan := func(dc string) func(*Config) {
 		return func(c *Config) {
 			server(c)
@@ -38,11 +39,7 @@ func TestAdvertisedAddressChanges(t *testing.T) {
 
 // Until memberlist knows this agent, messages about its earlier runs are refused.
 func TestEarlierSelfIsRefused(t *testing.T) {
-	p, err := New(agent("a"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { stop(t, p) })
+	p := newPool(t, agent("a"))
 	news := func(run uint64, at netip.AddrPort) error {
 		m := p.selfMeta()
 		m.Run = run

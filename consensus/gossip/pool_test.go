@@ -12,11 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/metrics"
 )
 
 // All members learn each member's metadata, including tags that are set later.
 func TestFormation(t *testing.T) {
+	t.Parallel()
 	reg := metrics.New(metrics.Build{})
 	pools := form(t,
 		agent("s1", server, func(c *Config) { c.Metrics = reg.Gossip.LAN }),
@@ -29,7 +31,7 @@ func TestFormation(t *testing.T) {
 		Server: true, Datacenter: "dc1", RPC: netip.MustParseAddrPort("127.0.0.1:8300"), Build: "1.2.3", Protocol: Protocol, Level: pingRequestLevel, Expect: 3,
 		Tags: map[string]string{"raft": "1"}, Encryption: EncryptionOff,
 	}
-	if !reflect.DeepEqual(got, want) || time.Since(got.Since) > patience {
+	if !reflect.DeepEqual(got, want) || time.Since(got.Since) > testwait.Timeout {
 		t.Errorf("s2 is\n%+v, want\n%+v", got, want)
 	}
 	if c := byName(pools[0])["c1"]; c.Server || c.RPC.IsValid() {
@@ -46,7 +48,7 @@ func TestFormation(t *testing.T) {
 	if err := pools[0].SetTags(map[string]string{"k": strings.Repeat("v", 600)}); err == nil {
 		t.Error("tags that do not fit were taken")
 	}
-	until(t, "metrics", func() bool { return metricValue(t, reg, "muster_gossip_members", "alive") == 3 })
+	testwait.Until(t, "metrics", func() bool { return metricValue(t, reg, "muster_gossip_members", "alive") == 3 })
 	if n := metricValue(t, reg, "muster_gossip_joins_total", ""); n != 2 {
 		t.Errorf("%v joins are counted", n)
 	}
@@ -69,62 +71,66 @@ func metricValue(t *testing.T, reg *metrics.Registry, name, label string) float6
 
 // A member that leaves is never marked failed, and one that dies is. Both can rejoin.
 func TestLeaveAndFailure(t *testing.T) {
-	cfgs := []Config{agent("a"), agent("b"), agent("leaves"), agent("dies")}
-	pools := form(t, cfgs...)
-	failures := recordFailures(pools[:2])
-	if err := pools[2].Leave(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if err := pools[2].Leave(t.Context()); err != nil {
-		t.Errorf("second leave: %v", err)
-	}
-	for _, p := range pools[:3] {
-		awaitStatus(t, p, "leaves", Left)
-	}
-	stop(t, pools[2])
-	stop(t, pools[3])
-	for _, p := range pools[:2] {
-		awaitStatus(t, p, "dies", Failed)
-		if s := byName(p)["leaves"].Status; s != Left {
-			t.Errorf("%s takes the one that left for %s", p.cfg.Name, s)
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		cfgs := []Config{network.agent("a"), network.agent("b"), network.agent("leaves"), network.agent("dies")}
+		pools := form(t, cfgs...)
+		failures := recordFailures(pools[:2])
+		if err := pools[2].Leave(t.Context()); err != nil {
+			t.Error(err)
 		}
-	}
-	if got := failures(); len(got) != 2 || strings.Contains(fmt.Sprint(got), "leaves by") {
-		t.Errorf("declared failed: %v", got)
-	}
-	back := start(t, cfgs[3])
-	left := start(t, cfgs[2])
-	join(t, back, pools[1])
-	join(t, left, pools[1])
-	for _, p := range []*Pool{pools[0], pools[1], back, left} {
-		await(t, p, "both to be back", func(m map[string]Member) bool { return len(m) == 4 && all(m, Alive) })
-	}
+		if err := pools[2].Leave(t.Context()); err != nil {
+			t.Errorf("second leave: %v", err)
+		}
+		for _, p := range pools[:3] {
+			awaitStatus(t, p, "leaves", Left)
+		}
+		stop(t, pools[2])
+		stop(t, pools[3])
+		for _, p := range pools[:2] {
+			awaitStatus(t, p, "dies", Failed)
+			if s := byName(p)["leaves"].Status; s != Left {
+				t.Errorf("%s takes the one that left for %s", p.cfg.Name, s)
+			}
+		}
+		if got := failures(); len(got) != 2 || strings.Contains(fmt.Sprint(got), "leaves by") {
+			t.Errorf("declared failed: %v", got)
+		}
+		back := start(t, cfgs[3])
+		left := start(t, cfgs[2])
+		join(t, back, pools[1])
+		join(t, left, pools[1])
+		for _, p := range []*Pool{pools[0], pools[1], back, left} {
+			await(t, p, "both to be back", func(m map[string]Member) bool { return len(m) == 4 && all(m, Alive) })
+		}
+	})
 }
 
 // Leave does not wait if the agent is alone or its context has ended.
 func TestLeaveAlone(t *testing.T) {
-	p := start(t, agent("a"))
-	if err := p.Leave(t.Context()); err != nil {
-		t.Error(err)
-	}
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	pools := form(t, agent("b"), agent("c"))
-	_ = pools[0].Leave(ended)
-	if n, err := New(agent("d")); err != nil {
-		t.Error(err)
-	} else {
-		if err := n.Leave(t.Context()); !errors.Is(err, errNotRunning) {
-			t.Errorf("leave before the start: %v", err)
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		p := start(t, network.agent("a"))
+		if err := p.Leave(t.Context()); err != nil {
+			t.Error(err)
 		}
-		stop(t, n)
-		if err := n.Start(); err == nil {
-			t.Error("started after Close")
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		pools := form(t, network.agent("b"), network.agent("c"))
+		_ = pools[0].Leave(ended)
+		if n, err := New(agent("d")); err != nil {
+			t.Error(err)
+		} else {
+			if err := n.Leave(t.Context()); !errors.Is(err, errNotRunning) {
+				t.Errorf("leave before the start: %v", err)
+			}
+			stop(t, n)
+			if err := n.Start(); err == nil {
+				t.Error("started after Close")
+			}
+			if _, err := n.Join(t.Context(), []string{"127.0.0.1:1"}); !errors.Is(err, errNotRunning) {
+				t.Errorf("join after the end: %v", err)
+			}
 		}
-		if _, err := n.Join(t.Context(), []string{"127.0.0.1:1"}); !errors.Is(err, errNotRunning) {
-			t.Errorf("join after the end: %v", err)
-		}
-	}
+	})
 }
 
 // A restarted agent rejoins its saved members from another port. After a leave it does so only with RejoinAfterLeave.
@@ -139,30 +145,32 @@ func TestRejoinFromDisk(t *testing.T) {
 		{"left, to come back", true, true, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			dir := filepath.Join(t.TempDir(), "gossip")
-			cfg := agent("a", withDir(dir), func(c *Config) { c.RejoinAfterLeave = tc.rejoin })
-			pools := form(t, agent("b"), agent("c"), cfg)
-			if tc.leave {
-				if err := pools[2].Leave(t.Context()); err != nil {
-					t.Fatal(err)
+			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+				dir := filepath.Join(t.TempDir(), "gossip")
+				cfg := network.agent("a", withDir(dir), func(c *Config) { c.RejoinAfterLeave = tc.rejoin })
+				pools := form(t, network.agent("b"), network.agent("c"), cfg)
+				if tc.leave {
+					if err := pools[2].Leave(t.Context()); err != nil {
+						t.Fatal(err)
+					}
 				}
-			}
-			stop(t, pools[2])
-			if info, err := os.Stat(filepath.Join(dir, membersFileName)); err != nil || info.Mode().Perm() != 0o600 {
-				t.Errorf("%v, %v", info, err)
-			}
-			again := start(t, cfg)
-			if !tc.back {
-				if n := len(again.Members()); n != 1 {
-					t.Errorf("knows %d members", n)
+				stop(t, pools[2])
+				if info, err := os.Stat(filepath.Join(dir, membersFileName)); err != nil || info.Mode().Perm() != 0o600 {
+					t.Errorf("%v, %v", info, err)
 				}
-				return
-			}
-			for _, p := range []*Pool{again, pools[0], pools[1]} {
-				await(t, p, "the agent at its new port", func(m map[string]Member) bool {
-					return len(m) == 3 && all(m, Alive) && m["a"].Port == again.Addr().Port()
-				})
-			}
+				again := start(t, cfg)
+				if !tc.back {
+					if n := len(again.Members()); n != 1 {
+						t.Errorf("knows %d members", n)
+					}
+					return
+				}
+				for _, p := range []*Pool{again, pools[0], pools[1]} {
+					await(t, p, "the agent at its new port", func(m map[string]Member) bool {
+						return len(m) == 3 && all(m, Alive) && m["a"].Port == again.Addr().Port()
+					})
+				}
+			})
 		})
 	}
 }
@@ -170,96 +178,106 @@ func TestRejoinFromDisk(t *testing.T) {
 // Saved members are listed as remembered at the start, and fail if they stay silent. A damaged file does not prevent
 // the start.
 func TestRemembered(t *testing.T) {
-	dir := t.TempDir()
-	pools := form(t, agent("a", withDir(dir)), agent("gone"))
-	stop(t, pools[0])
-	stop(t, pools[1])
-	again := start(t, agent("a", withDir(dir)))
-	if m := byName(again)["gone"]; m.Status != Alive || !m.Remembered {
-		t.Errorf("at the start: %+v", m)
-	}
-	awaitStatus(t, again, "gone", Failed)
-	stop(t, again)
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		dir := t.TempDir()
+		pools := form(t, network.agent("a", withDir(dir)), network.agent("gone"))
+		stop(t, pools[0])
+		stop(t, pools[1])
+		again := start(t, network.agent("a", withDir(dir)))
+		if m := byName(again)["gone"]; m.Status != Alive || !m.Remembered {
+			t.Errorf("at the start: %+v", m)
+		}
+		awaitStatus(t, again, "gone", Failed)
+		stop(t, again)
 
-	if err := os.WriteFile(filepath.Join(dir, membersFileName), []byte(`{"Version":1,"Sum":"00","Body":{}}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	var j logBuffer
-	if p := start(t, agent("a", withDir(dir), withLog(&j))); len(p.Members()) != 1 || len(j.lines("damaged")) != 1 {
-		t.Errorf("with a damaged file: %v, %v", p.Members(), j.lines())
-	}
+		if err := os.WriteFile(filepath.Join(dir, membersFileName), []byte(`{"Version":1,"Sum":"00","Body":{}}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var j logBuffer
+		if p := start(t, network.agent("a", withDir(dir), withLog(&j))); len(p.Members()) != 1 || len(j.lines("damaged")) != 1 {
+			t.Errorf("with a damaged file: %v, %v", p.Members(), j.lines())
+		}
+	})
 }
 
 // An agent that lost its data directory is contacted by the members that knew it.
 func TestReconnect(t *testing.T) {
-	pools := form(t, agent("a"), agent("b"), agent("c"))
-	at := pools[2].Addr()
-	stop(t, pools[2])
-	awaitStatus(t, pools[0], "c", Failed)
-	awaitStatus(t, pools[1], "c", Failed)
-	back := start(t, agent("c", func(c *Config) { c.Bind, c.ID = at, "new-id" }))
-	for _, p := range []*Pool{back, pools[0], pools[1]} {
-		await(t, p, "the wiped agent", func(m map[string]Member) bool { return len(m) == 3 && all(m, Alive) && m["c"].ID == "new-id" })
-	}
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("a"), network.agent("b"), network.agent("c"))
+		at := pools[2].Addr()
+		stop(t, pools[2])
+		awaitStatus(t, pools[0], "c", Failed)
+		awaitStatus(t, pools[1], "c", Failed)
+		back := start(t, network.agent("c", func(c *Config) { c.Bind, c.ID = at, "new-id" }))
+		for _, p := range []*Pool{back, pools[0], pools[1]} {
+			await(t, p, "the wiped agent", func(m map[string]Member) bool { return len(m) == 3 && all(m, Alive) && m["c"].ID == "new-id" })
+		}
+	})
 }
 
 func TestReap(t *testing.T) {
-	pools := form(t, agent("a", func(c *Config) { c.ReconnectTimeout = time.Second }), agent("b", func(c *Config) { c.LeftTimeout = time.Second }), agent("dies"), agent("leaves"))
-	if err := pools[3].Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	stop(t, pools[2])
-	await(t, pools[0], "the failed one to be forgotten", func(m map[string]Member) bool { _, ok := m["dies"]; return !ok && m["leaves"].Status == Left })
-	await(t, pools[1], "the one that left to be forgotten", func(m map[string]Member) bool { _, ok := m["leaves"]; return !ok && m["dies"].Status == Failed })
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("a", func(c *Config) { c.ReconnectTimeout = time.Second }), network.agent("b", func(c *Config) { c.LeftTimeout = time.Second }), network.agent("dies"), network.agent("leaves"))
+		if err := pools[3].Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		stop(t, pools[2])
+		await(t, pools[0], "the failed one to be forgotten", func(m map[string]Member) bool { _, ok := m["dies"]; return !ok && m["leaves"].Status == Left })
+		await(t, pools[1], "the one that left to be forgotten", func(m map[string]Member) bool { _, ok := m["leaves"]; return !ok && m["dies"].Status == Failed })
+	})
 }
 
 func TestForceLeave(t *testing.T) {
-	pools := form(t, agent("a"), agent("b"), agent("c"), agent("x"), agent("y"))
-	stop(t, pools[3])
-	stop(t, pools[4])
-	for _, p := range pools[:3] {
-		awaitStatus(t, p, "x", Failed)
-		awaitStatus(t, p, "y", Failed)
-	}
-	if err := pools[0].ForceLeave("nobody", false); !errors.Is(err, ErrUnknownMember) {
-		t.Errorf("of a member that nobody knows: %v", err)
-	}
-	if err := pools[0].ForceLeave("a", false); err != nil {
-		t.Errorf("of itself: %v", err)
-	}
-	if err := errors.Join(pools[0].ForceLeave("x", false), pools[1].ForceLeave("y", true)); err != nil {
-		t.Fatal(err)
-	}
-	for _, p := range pools[:3] {
-		awaitStatus(t, p, "x", Left)
-		await(t, p, "y to be pruned", func(m map[string]Member) bool { _, ok := m["y"]; return !ok })
-	}
-	late := start(t, agent("late"))
-	join(t, late, pools[2])
-	awaitStatus(t, late, "x", Left)
-	if m, ok := byName(late)["y"]; ok {
-		t.Errorf("a newcomer hears of the pruned %+v", m)
-	}
-	back := start(t, agent("y"))
-	join(t, back, pools[0])
-	for _, p := range []*Pool{late, back, pools[0], pools[1], pools[2]} {
-		awaitStatus(t, p, "y", Alive)
-	}
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("a"), network.agent("b"), network.agent("c"), network.agent("x"), network.agent("y"))
+		stop(t, pools[3])
+		stop(t, pools[4])
+		for _, p := range pools[:3] {
+			awaitStatus(t, p, "x", Failed)
+			awaitStatus(t, p, "y", Failed)
+		}
+		if err := pools[0].ForceLeave("nobody", false); !errors.Is(err, ErrUnknownMember) {
+			t.Errorf("of a member that nobody knows: %v", err)
+		}
+		if err := pools[0].ForceLeave("a", false); err != nil {
+			t.Errorf("of itself: %v", err)
+		}
+		if err := errors.Join(pools[0].ForceLeave("x", false), pools[1].ForceLeave("y", true)); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range pools[:3] {
+			awaitStatus(t, p, "x", Left)
+			await(t, p, "y to be pruned", func(m map[string]Member) bool { _, ok := m["y"]; return !ok })
+		}
+		late := start(t, network.agent("late"))
+		join(t, late, pools[2])
+		awaitStatus(t, late, "x", Left)
+		if m, ok := byName(late)["y"]; ok {
+			t.Errorf("a newcomer hears of the pruned %+v", m)
+		}
+		back := start(t, network.agent("y"))
+		join(t, back, pools[0])
+		for _, p := range []*Pool{late, back, pools[0], pools[1], pools[2]} {
+			awaitStatus(t, p, "y", Alive)
+		}
+	})
 }
 
 // A live member refutes a force-leave, with or without prune.
 func TestForceLeaveIsRefuted(t *testing.T) {
-	pools := form(t, agent("a"), agent("b"), agent("c"))
-	for _, prune := range []bool{false, true} {
-		_, run, _ := pools[0].members.find("c")
-		if err := pools[0].ForceLeave("c", prune); err != nil {
-			t.Fatal(err)
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("a"), network.agent("b"), network.agent("c"))
+		for _, prune := range []bool{false, true} {
+			_, run, _ := pools[0].members.find("c")
+			if err := pools[0].ForceLeave("c", prune); err != nil {
+				t.Fatal(err)
+			}
+			for _, p := range pools {
+				await(t, p, "c to object", func(m map[string]Member) bool {
+					_, now, _ := p.members.find("c")
+					return now > run && len(m) == 3 && all(m, Alive)
+				})
+			}
 		}
-		for _, p := range pools {
-			await(t, p, "c to object", func(m map[string]Member) bool {
-				_, now, _ := p.members.find("c")
-				return now > run && len(m) == 3 && all(m, Alive)
-			})
-		}
-	}
+	})
 }

@@ -32,11 +32,7 @@ func TestLongSimulationWithPreviousRelease(t *testing.T) {
 // pings every 50 ms, until the broadcast has been sent often enough.
 func startPrevious(t *testing.T, cfg Config) *Pool {
 	cfg.Timing = Timing{ProbeInterval: 2 * time.Second, ProbeTimeout: 500 * time.Millisecond, SuspicionMult: 2, GossipInterval: 5 * time.Second}
-	p, err := New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { stop(t, p) })
+	p := newPool(t, cfg)
 	p.push = nil // turns the pool's own immediate pings off
 	p.launch(func() {
 		for changed := p.Changed(); wait.SleepOrWake(p.ctx, time.Hour, changed) == nil; {

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -63,7 +62,7 @@ func simulate(t *testing.T, size int, startAgent func(t *testing.T, i int, cfg C
 		t.Skip("takes seconds")
 	}
 	s := &simulation{startAgent: startAgent}
-	synctest.Test(t, func(t *testing.T) { s.run(t, size) })
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) { s.run(t, network, size) })
 	t.Logf("%d agents: %v", size, s)
 	limit := 2 * time.Second
 	if size > 100 {
@@ -91,7 +90,7 @@ type simulation struct {
 	dead   map[string]int // how many members have marked each victim failed
 	last   time.Time      // when the last of them did
 	wrong  int            // how often a live member was marked failed
-	over   bool
+	ended  bool
 	killed []time.Duration
 	cutOff []time.Duration
 	spread []time.Duration // until all members knew of a new tag
@@ -104,22 +103,20 @@ func (s *simulation) String() string {
 		s.killed, s.cutOff, s.spread, s.wrong, s.packets, s.bytes)
 }
 
-func (s *simulation) run(t *testing.T, size int) {
+func (s *simulation) run(t *testing.T, network *memoryNet, size int) {
 	s.dead = map[string]int{}
-	network := newMemoryNet(t, simulatedLoss)
+	network.loss = simulatedLoss
 	stop := make(chan struct{})
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer close(stop)
 	for i := range size {
-		p := network.plug(i)
-		cfg := agent(fmt.Sprint("n", i), defaultTiming, func(c *Config) {
-			c.Bind, c.Transport, c.Logger = p.addr, p, slog.New(&failureLog{s: s})
-		})
+		cfg := network.agent(fmt.Sprint("n", i), defaultTiming, func(c *Config) { c.Logger = slog.New(&failureLog{s: s}) })
 		if i < simulatedServers {
 			server(&cfg)
 		}
-		s.ports, s.pools = append(s.ports, p), append(s.pools, s.startAgent(t, i, cfg))
+		p := s.startAgent(t, i, cfg)
+		s.ports, s.pools = append(s.ports, p.transport.(*port)), append(s.pools, p)
 	}
 	s.form(t, network)
 	for i := range simulatedServers {
@@ -144,7 +141,7 @@ func (s *simulation) run(t *testing.T, size int) {
 // end closes all pools at once and stops counting failures.
 func (s *simulation) end() {
 	s.mu.Lock()
-	s.over = true
+	s.ended = true
 	s.mu.Unlock()
 	var closing sync.WaitGroup
 	for i, p := range s.pools {
@@ -283,7 +280,7 @@ func (a *failureLog) Handle(_ context.Context, r slog.Record) error {
 		defer a.s.mu.Unlock()
 		_, dead := a.s.dead[attr.Value.String()]
 		switch {
-		case a.s.over:
+		case a.s.ended:
 		case dead:
 			a.s.dead[attr.Value.String()]++
 			a.s.last = time.Now()
