@@ -140,8 +140,8 @@ func TestReadBehindEntriesTheStateNeverSees(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if r.settled.Load() < commit {
-			t.Errorf("settled at %d of %d", r.settled.Load(), commit)
+		if r.appliedMark.Load() < commit {
+			t.Errorf("settled at %d of %d", r.appliedMark.Load(), commit)
 		}
 		expectKeys(t, st, "k")
 	}
@@ -152,17 +152,17 @@ func TestReadWaitsForTheState(t *testing.T) {
 	put(t, r, "k")
 	next := st.Applied() + 1
 	// An entry that is committed but on its way to the state.
-	if err := r.stores.Load().logs.StoreLog(&raft.Log{Index: next, Type: raft.LogCommand}); err != nil {
+	if err := r.stores.Load().Log.StoreLog(&raft.Log{Index: next, Type: raft.LogCommand}); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(within(t))
 	waiting := make(chan error)
-	go func() { waiting <- r.reach(ctx, next) }()
+	go func() { waiting <- r.awaitApplied(ctx, next) }()
 	cancel()
 	if err := <-waiting; !errors.Is(err, context.Canceled) {
 		t.Fatalf("reach: %v", err)
 	}
-	go func() { waiting <- r.reach(within(t), next) }()
+	go func() { waiting <- r.awaitApplied(within(t), next) }()
 	st.Advance(next)
 	if err := <-waiting; err != nil {
 		t.Fatalf("reach: %v", err)
@@ -172,7 +172,7 @@ func TestReadWaitsForTheState(t *testing.T) {
 func TestLeadingHoldsTheLatest(t *testing.T) {
 	r := unstarted(t)
 	for _, v := range []bool{true, false, true, true} { // nobody listens, nothing blocks
-		r.announce(v)
+		r.publishLeadership(v)
 	}
 	if !<-r.Leading() {
 		t.Error("the latest was true")
@@ -182,7 +182,7 @@ func TestLeadingHoldsTheLatest(t *testing.T) {
 		t.Errorf("then came %v", v)
 	default:
 	}
-	r.announce(false)
+	r.publishLeadership(false)
 	if <-r.Leading() {
 		t.Error("the latest was false")
 	}
@@ -231,7 +231,7 @@ func TestHaltedFSM(t *testing.T) {
 		{Index: 4, Data: good},
 	})
 	for i, ok := range []bool{true, true, false, false} {
-		if _, fine := got[i].(outcome); fine != ok {
+		if _, fine := got[i].(applyResult); fine != ok {
 			t.Errorf("response %d is %#v", i, got[i])
 		}
 	}

@@ -10,29 +10,30 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// currency knows when the state was last current, which means that it held everything
-// committed at that time. Hearing from the leader is not enough: a follower that catches
-// up hears from its leader all the time, and its state may be hours old.
-type currency struct {
-	mu      sync.Mutex
-	last    time.Time // since the start; zero: not yet
-	before  time.Time // before the start, by the wall clock; zero: unknown
-	started time.Time
+// freshnessTracker records when the state was last current, meaning that it held every entry committed at that time.
+// Contact with the leader does not prove that: a follower that is catching up hears from the leader constantly, yet its
+// state can be hours old.
+type freshnessTracker struct {
+	mu          sync.Mutex
+	last        time.Time // last time it was current in this process; zero if never
+	beforeStart time.Time // the same for the previous process, by the wall clock; zero if unknown
+	started     time.Time
 
-	// What a leader said last. The state was current at that time, once it has reached the commit index.
-	commit uint64
-	said   time.Time
+	// A pendingCommit index that the leader reported, and when. Once the state reaches that index, it counts as current at
+	// that time.
+	pendingCommit uint64
+	pendingAt     time.Time
 }
 
-// begin sets the time at which the state that was loaded at the start was current.
-func (c *currency) begin(before time.Time) {
+// start sets the time at which the state loaded from disk was last current.
+func (c *freshnessTracker) start(before time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.before, c.started = before.Round(0), time.Now()
+	c.beforeStart, c.started = before.Round(0), time.Now()
 }
 
-// note records that the state was current at a time.
-func (c *currency) note(at time.Time) {
+// markCurrent records that the state was current at the given time.
+func (c *freshnessTracker) markCurrent(at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if at.After(c.last) {
@@ -40,120 +41,120 @@ func (c *currency) note(at time.Time) {
 	}
 }
 
-// heard records a commit index that a leader has just told. held is a commit index that the state
-// holds for sure. It reports whether the state is current.
-func (c *currency) heard(commit, held uint64) bool {
+// observeCommit records a commit index just received from the leader and reports whether the state is current. The
+// state holds all entries up to held.
+func (c *freshnessTracker) observeCommit(commit, held uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.reach(held)
+	c.advanceLocked(held)
 	now := time.Now()
 	if held >= commit {
 		c.last = now
 		return true
 	}
-	if c.said.IsZero() { // an earlier one is reached sooner
-		c.commit, c.said = commit, now
+	if c.pendingAt.IsZero() { // keep an earlier target, which is reached sooner
+		c.pendingCommit, c.pendingAt = commit, now
 	}
 	return false
 }
 
-// waiting returns the commit index that the state has to reach, 0 for none, and when a leader said it.
-func (c *currency) waiting() (commit uint64, said time.Time) {
+// pending returns the commit index that the state has yet to reach, or 0, and when the leader reported it.
+func (c *freshnessTracker) pending() (commit uint64, said time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.commit, c.said
+	return c.pendingCommit, c.pendingAt
 }
 
-// reached records that the state holds all entries up to a commit index.
-func (c *currency) reached(held uint64) {
+// advance records that the state holds all entries up to held.
+func (c *freshnessTracker) advance(held uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.reach(held)
+	c.advanceLocked(held)
 }
 
-func (c *currency) reach(held uint64) {
-	if c.said.IsZero() || held < c.commit {
+func (c *freshnessTracker) advanceLocked(held uint64) {
+	if c.pendingAt.IsZero() || held < c.pendingCommit {
 		return
 	}
-	if c.said.After(c.last) {
-		c.last = c.said
+	if c.pendingAt.After(c.last) {
+		c.last = c.pendingAt
 	}
-	c.commit, c.said = 0, time.Time{}
+	c.pendingCommit, c.pendingAt = 0, time.Time{}
 }
 
-// at returns when the state was last current, on the wall clock; zero: unknown.
-func (c *currency) at() time.Time {
+// currentAt returns the wall-clock time at which the state was last current, or zero if that is unknown.
+func (c *freshnessTracker) currentAt() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.last.IsZero() {
-		return c.before
+		return c.beforeStart
 	}
 	return c.last.Round(0)
 }
 
-// age is how long ago that was. The machine may have been off before the start, so the
-// wall clock counts for that time. If it was set back since, the time since the start is all that is known.
-func (c *currency) age() time.Duration {
+// age returns how long ago the state was last current. Time before this process started is measured by the wall clock,
+// because the machine may have been off. If the clock was set back, age is the time since the start.
+func (c *freshnessTracker) age() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.last.IsZero() {
 		return time.Since(c.last)
 	}
 	since := time.Since(c.started)
-	if c.before.IsZero() {
+	if c.beforeStart.IsZero() {
 		return since
 	}
-	return max(since, time.Now().Round(0).Sub(c.before))
+	return max(since, time.Now().Round(0).Sub(c.beforeStart))
 }
 
-// Age is how long ago the state was last known to be current; 0 on the leader. A time from
-// before the last start counts.
+// Age returns how long ago the state was last known to be current, across restarts. It is 0 on the leader.
 func (r *Replica) Age() time.Duration {
-	if m := r.raft.Load(); m != nil && r.leads(m) {
+	if m := r.raft.Load(); m != nil && r.isEstablishedLeader(m) {
 		return 0
 	}
-	r.currency.reached(r.held())
-	return r.currency.age()
+	r.freshness.advance(r.appliedThrough())
+	return r.freshness.age()
 }
 
-// currentAt is when the state was last known to be current, on the wall clock; zero: unknown. A leader
-// may have been cut off, and another elected, for as long as a heartbeat timeout.
+// currentAt returns the wall-clock time at which the state was last known to be current, or zero. A leader subtracts a
+// heartbeat timeout, because it can have been partitioned and replaced for that long without noticing.
 func (r *Replica) currentAt() time.Time {
-	if m := r.raft.Load(); m != nil && r.leads(m) {
+	if m := r.raft.Load(); m != nil && r.isEstablishedLeader(m) {
 		return time.Now().Round(0).Add(-r.cfg.HeartbeatTimeout)
 	}
-	r.currency.reached(r.held())
-	return r.currency.at()
+	r.freshness.advance(r.appliedThrough())
+	return r.freshness.currentAt()
 }
 
-// held is a commit index up to which the state holds all entries. It may hold more.
-func (r *Replica) held() uint64 { return max(r.state.Applied(), r.settled.Load()) }
+// appliedThrough returns a committed index up to which the state holds all entries. The state may hold more.
+func (r *Replica) appliedThrough() uint64 { return max(r.state.Applied(), r.appliedMark.Load()) }
 
-// compareAfter is how long the state may take to reach what a leader called committed
-// before the log is searched for entries that the state never sees.
-const compareAfter = 20 * time.Millisecond
+// resolveDelay is how long the state may lag behind the leader's commit index before resolvePendingCommit reads the
+// log.
+const resolveDelay = 20 * time.Millisecond
 
-// compare finds out whether the state is current when it ends below the commit index
-// because raft keeps the last entries to itself.
-func (r *Replica) compare(m *raft.Raft) {
-	commit, said := r.currency.waiting()
-	if commit == 0 || time.Since(said) < compareAfter || max(r.commitIndex(m), m.AppliedIndex()) < commit {
+// resolvePendingCommit marks the state as current if the only committed entries that it lacks are no-ops and barriers,
+// which raft never passes to the FSM.
+func (r *Replica) resolvePendingCommit(m *raft.Raft) {
+	commit, said := r.freshness.pending()
+	if commit == 0 || time.Since(said) < resolveDelay || max(r.commitIndex(m), m.AppliedIndex()) < commit {
 		return
 	}
-	if last, err := r.lastSeenByState(commit); err == nil && r.state.Applied() >= last {
-		r.settle(commit)
-		r.currency.reached(commit)
+	if last, err := r.lastFSMIndex(commit); err == nil && r.state.Applied() >= last {
+		r.markAppliedThrough(commit)
+		r.freshness.advance(commit)
 	}
 }
 
-// resign ends this replica's own term as the leader. Its state was current until a quorum last followed it.
-func (r *Replica) resign(m *raft.Raft) {
-	if term := r.led.Swap(0); term > 0 {
-		r.currency.note(r.followedAt(m, term))
+// clearLeaderTerm ends this replica's established leadership. Its state was current until its last contact with a
+// quorum.
+func (r *Replica) clearLeaderTerm(m *raft.Raft) {
+	if term := r.leaderTerm.Swap(0); term > 0 {
+		r.freshness.markCurrent(r.quorumContact(m, term))
 	}
 }
 
-// snapshotTime is when a snapshot was written, by its id: term, index and milliseconds. Zero: it does not tell.
+// snapshotTime parses the creation time from a snapshot ID (term-index-milliseconds). It returns zero for other IDs.
 func snapshotTime(id string) time.Time {
 	_, text, _ := strings.Cut(id, "-")
 	_, text, _ = strings.Cut(text, "-")

@@ -11,10 +11,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Apply commits a command and returns what it came to once it is on disk and
-// in the state. Errors of the command itself carry the catalog's codes. Any other
-// error is Unavailable: this replica does not lead, it stopped, or ctx ended before
-// the outcome was known; it wraps [catalog.ErrNothingWritten] or [catalog.ErrOutcomeUnknown].
+// Apply commits a command and returns its result once it is on disk and applied.
+//
+// Errors of the command itself carry the catalog's codes. All other errors are Unavailable: this replica is not the
+// leader, it has stopped, or ctx ended first. They wrap [catalog.ErrNothingWritten] or [catalog.ErrOutcomeUnknown].
 func (r *Replica) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
 	data, err := catalog.EncodeEntry(c)
 	if err != nil {
@@ -30,16 +30,16 @@ func (r *Replica) Apply(ctx context.Context, c catalog.Command) (catalog.Result,
 	return response.result, response.err
 }
 
-// commit passes an encoded command through raft.
-func (r *Replica) commit(ctx context.Context, data []byte) (outcome, error) {
+// commit replicates an encoded command and waits until it is applied.
+func (r *Replica) commit(ctx context.Context, data []byte) (applyResult, error) {
 	if ctx.Err() != nil {
-		return outcome{}, notCommitted(catalog.ErrNothingWritten, context.Cause(ctx))
+		return applyResult{}, notCommitted(catalog.ErrNothingWritten, context.Cause(ctx))
 	}
-	if err := r.outsider(); err != nil {
-		return outcome{}, notCommitted(catalog.ErrNothingWritten, err)
+	if err := r.fenceErr(); err != nil {
+		return applyResult{}, notCommitted(catalog.ErrNothingWritten, err)
 	}
-	wait := queueTime(ctx)
-	var response any // written before await gets the answer, and read only then
+	wait := enqueueTimeout(ctx)
+	var response any // read only after the callback has returned
 	err := r.write(ctx, func(m *raft.Raft) error {
 		f := m.Apply(data, wait)
 		if err := f.Error(); err != nil {
@@ -49,20 +49,20 @@ func (r *Replica) commit(ctx context.Context, data []byte) (outcome, error) {
 		return nil
 	})
 	if err != nil {
-		return outcome{}, notCommitted(certainty(err), err)
+		return applyResult{}, notCommitted(classifyOutcome(err), err)
 	}
 	switch response := response.(type) {
-	case outcome:
+	case applyResult:
 		return response, nil
-	case error: // committed, but the fsm has halted in front of it
-		return outcome{}, notCommitted(catalog.ErrOutcomeUnknown, response)
+	case error: // committed, but the FSM halted before it
+		return applyResult{}, notCommitted(catalog.ErrOutcomeUnknown, response)
 	default:
-		return outcome{}, fmt.Errorf("raft answered with a %T", response)
+		return applyResult{}, fmt.Errorf("raft answered with a %T", response)
 	}
 }
 
-// queueTime is how long a call may wait for a place in raft's queue; 0 is no limit.
-func queueTime(ctx context.Context) time.Duration {
+// enqueueTimeout returns how long a call may wait for space in raft's queue. Zero means no limit.
+func enqueueTimeout(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return 0
@@ -70,15 +70,14 @@ func queueTime(ctx context.Context) time.Duration {
 	return max(time.Until(deadline), time.Nanosecond)
 }
 
-func notCommitted(certainty, cause error) error {
-	return catalog.Errorf(catalog.Unavailable, "%w: %w", certainty, cause)
+func notCommitted(outcome, cause error) error {
+	return catalog.Errorf(catalog.Unavailable, "%w: %w", outcome, cause)
 }
 
-// certainty says whether an error of raft leaves the outcome open. The errors listed here come
-// before raft writes the command to its log. After any other error the command may still be in the
-// log of some server, and a later leader may commit it. That includes a command that raft aborts
-// because of a restore: the restore itself may fail, or its leader may die before others have it.
-func certainty(err error) error {
+// classifyOutcome maps an error to ErrNothingWritten or ErrOutcomeUnknown. The listed errors occur before raft appends
+// the command. After any other error, the command may be in some server's log, and a later leader may commit it. That
+// includes commands aborted by a restore: the restore can fail, or its leader can die before replicating it.
+func classifyOutcome(err error) error {
 	for _, before := range []error{
 		errNotStarted, errFailed, errClosing, errStalled, errPaused,
 		raft.ErrNotLeader, raft.ErrEnqueueTimeout, raft.ErrLeadershipTransferInProgress,

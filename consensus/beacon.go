@@ -2,50 +2,48 @@ package consensus
 
 import "sync"
 
-// beacon shows who leads, and tells of changes. It is told to look again by
-// whoever changed something, in any order: what it shows is what it finds when it looks.
-type beacon struct {
+// leaderNotifier holds the current leader status and signals changes. refresh reads the status under the lock, so
+// concurrent callers cannot publish a stale value.
+type leaderNotifier struct {
 	mu      sync.Mutex
-	shown   sight
+	status  leaderStatus
 	changed chan struct{}
 }
 
-// sight is what there is to see of leadership.
-type sight struct {
-	leader string // host:port, "" if unknown
-	serves bool   // this replica leads and may serve reads
+type leaderStatus struct {
+	leader      string // host:port, or "" if unknown
+	established bool   // this replica is the established leader
 }
 
-func newBeacon() *beacon { return &beacon{changed: make(chan struct{})} }
+func newBeacon() *leaderNotifier { return &leaderNotifier{changed: make(chan struct{})} }
 
-func (b *beacon) look(now func() sight) {
+func (b *leaderNotifier) refresh(now func() leaderStatus) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if s := now(); s != b.shown {
-		b.shown = s
+	if s := now(); s != b.status {
+		b.status = s
 		close(b.changed)
 		b.changed = make(chan struct{})
 	}
 }
 
-func (b *beacon) see() (sight, <-chan struct{}) {
+func (b *leaderNotifier) watch() (leaderStatus, <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.shown, b.changed
+	return b.status, b.changed
 }
 
-// look brings the beacon up to date. It may be called from raft's goroutines.
-func (r *Replica) look() {
-	r.beacon.look(func() sight {
+// refreshLeaderStatus publishes the current leader status. It may be called from raft's goroutines.
+func (r *Replica) refreshLeaderStatus() {
+	r.leaderStatus.refresh(func() leaderStatus {
 		m := r.raft.Load()
-		return sight{leader: r.Leader(), serves: m != nil && r.leads(m)}
+		return leaderStatus{leader: r.Leader(), established: m != nil && r.isEstablishedLeader(m)}
 	})
 }
 
-// LeaderWatch returns the leader's host:port, "" while none is known, and a channel
-// that is closed at the next change. It may close early. Nothing is missed by who
-// takes the next channel before acting on the address it came with.
+// LeaderWatch returns the leader's host:port, or "" if it is unknown, and a channel that is closed at the next change.
+// The channel may also close without a change of address. A caller that calls again each time it closes misses nothing.
 func (r *Replica) LeaderWatch() (addr string, changed <-chan struct{}) {
-	s, changed := r.beacon.see()
+	s, changed := r.leaderStatus.watch()
 	return s.leader, changed
 }

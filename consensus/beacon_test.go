@@ -7,7 +7,7 @@ import (
 
 func TestBeacon(t *testing.T) {
 	b := newBeacon()
-	show := func(s sight) { b.look(func() sight { return s }) }
+	show := func(s leaderStatus) { b.refresh(func() leaderStatus { return s }) }
 	isClosed := func(c <-chan struct{}) bool {
 		select {
 		case <-c:
@@ -16,27 +16,27 @@ func TestBeacon(t *testing.T) {
 			return false
 		}
 	}
-	before, changed := b.see()
-	if before != (sight{}) {
+	before, changed := b.watch()
+	if before != (leaderStatus{}) {
 		t.Errorf("a new beacon shows %+v", before)
 	}
 	for _, tc := range []struct {
-		to    sight
+		to    leaderStatus
 		tells bool
 	}{
-		{sight{}, false},
-		{sight{"a:1", false}, true},
-		{sight{"a:1", false}, false},
-		{sight{"a:1", true}, true},
-		{sight{"b:1", false}, true},
-		{sight{"", false}, true},
+		{leaderStatus{}, false},
+		{leaderStatus{"a:1", false}, true},
+		{leaderStatus{"a:1", false}, false},
+		{leaderStatus{"a:1", true}, true},
+		{leaderStatus{"b:1", false}, true},
+		{leaderStatus{"", false}, true},
 	} {
 		show(tc.to)
 		if got := isClosed(changed); got != tc.tells {
 			t.Errorf("shown %+v: told %v", tc.to, got)
 		}
-		var now sight
-		if now, changed = b.see(); now != tc.to {
+		var now leaderStatus
+		if now, changed = b.watch(); now != tc.to {
 			t.Errorf("shows %+v, want %+v", now, tc.to)
 		}
 	}
@@ -48,7 +48,7 @@ func TestBeaconMissesNothing(t *testing.T) {
 	var work sync.WaitGroup
 	for range 4 {
 		work.Go(func() {
-			for s, changed := b.see(); s.leader != "end:1"; s, changed = b.see() {
+			for s, changed := b.watch(); s.leader != "end:1"; s, changed = b.watch() {
 				<-changed
 			}
 		})
@@ -61,7 +61,7 @@ func TestBeaconMissesNothing(t *testing.T) {
 				mu.Lock()
 				truth += "x"
 				mu.Unlock()
-				b.look(func() sight { mu.Lock(); defer mu.Unlock(); return sight{leader: truth} })
+				b.refresh(func() leaderStatus { mu.Lock(); defer mu.Unlock(); return leaderStatus{leader: truth} })
 			}
 			mu.Lock()
 			over := len(truth) == 4*500
@@ -69,7 +69,7 @@ func TestBeaconMissesNothing(t *testing.T) {
 				truth = "end:1"
 			}
 			mu.Unlock()
-			b.look(func() sight { mu.Lock(); defer mu.Unlock(); return sight{leader: truth} })
+			b.refresh(func() leaderStatus { mu.Lock(); defer mu.Unlock(); return leaderStatus{leader: truth} })
 		})
 	}
 	work.Wait()

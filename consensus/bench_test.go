@@ -46,11 +46,11 @@ func BenchmarkApply(b *testing.B) {
 					cfg.Dir = b.TempDir()
 				}
 				st := catalog.New()
-				r, err := open(cfg, st, func(logger hclog.Logger) (*stores, error) {
+				r, err := open(cfg, st, func(logger hclog.Logger) (*Backend, error) {
 					if dir {
-						return openDisk(cfg.Dir, disk, logger)
+						return OpenDiskBackend(cfg.Dir, disk, logger)
 					}
-					return openMemory(), nil
+					return NewMemoryBackend(), nil
 				})
 				if err != nil {
 					b.Fatal(err)

@@ -10,12 +10,12 @@ import (
 
 // Keys in the stable store.
 const (
-	keyID        = disk.KeyID        // whose directory this is
-	keyBootstrap = disk.KeyBootstrap // begun or done; absent if this member never bootstrapped
-	keyRaftTerm  = "CurrentTerm"     // raft's own
+	keyID        = disk.KeyID
+	keyBootstrap = disk.KeyBootstrap // "begun" or "done"; absent if this server never bootstrapped
+	keyRaftTerm  = "CurrentTerm"     // written by raft
 )
 
-// notFound is how the in-memory store puts it; raft compares the same way.
+// notFound is the in-memory store's error text for a missing key. Raft compares the text too.
 const notFound = "not found"
 
 const (
@@ -23,34 +23,33 @@ const (
 	bootstrapDone  = disk.BootstrapDone
 )
 
-// claim makes sure that a directory belongs to this node: votes given under one
-// id must not be forgotten under another.
-func claim(cfg Config, s *stores) error {
-	existing, err := raft.HasExistingState(s.logs, s.stable, s.snapshots)
+// claim binds the directory to a node ID, or checks the ID it is bound to. Votes cast under one ID must not be reused
+// or forgotten under another.
+func claim(cfg Config, s *Backend) error {
+	existing, err := raft.HasExistingState(s.Log, s.Stable, s.Snapshots)
 	if err != nil {
 		return fmt.Errorf("read raft state of %s: %w", cfg.Dir, err)
 	}
-	id, err := note(s.stable, keyID)
+	id, err := note(s.Stable, keyID)
 	switch {
 	case err != nil:
 		return fmt.Errorf("read node id of %s: %w", cfg.Dir, err)
 	case id == "" && existing:
 		return fmt.Errorf("data directory %s holds raft state without a node id: it was not written by muster, or only in part", cfg.Dir)
 	case id == "":
-		return s.stable.Set([]byte(keyID), []byte(cfg.ID))
+		return s.Stable.Set([]byte(keyID), []byte(cfg.ID))
 	case id != cfg.ID:
 		return fmt.Errorf("data directory %s belongs to node id %s, but this node's id is %s: restore the former node id or use another directory", cfg.Dir, id, cfg.ID)
 	}
 	return nil
 }
 
-// bootstrap makes this node the only member of a new cluster if that is asked for and
-// the stores hold no state.
-func bootstrap(cfg Config, s *stores) error {
-	if err := settleBootstrap(s); err != nil {
+// bootstrap creates a single-server cluster if cfg.Bootstrap is set and there is no raft state yet.
+func bootstrap(cfg Config, s *Backend) error {
+	if err := repairInterruptedBootstrap(s); err != nil {
 		return err
 	}
-	existing, err := raft.HasExistingState(s.logs, s.stable, s.snapshots)
+	existing, err := raft.HasExistingState(s.Log, s.Stable, s.Snapshots)
 	switch {
 	case err != nil:
 		return err
@@ -60,10 +59,10 @@ func bootstrap(cfg Config, s *stores) error {
 		cfg.Logger.Info("no raft state and no bootstrap: waiting to be added to a cluster", "dir", cfg.Dir)
 		return nil
 	}
-	mark := func(val string) error { return s.stable.Set([]byte(keyBootstrap), []byte(val)) }
-	return marked(mark, func() error {
+	mark := func(val string) error { return s.Stable.Set([]byte(keyBootstrap), []byte(val)) }
+	return withBootstrapMarks(mark, func() error {
 		alone := configurationOf([]Server{{ID: cfg.ID, Address: cfg.Address, Voter: true}})
-		if err := raft.BootstrapCluster(cfg.raft(bridge(cfg.Logger)), s.logs, s.stable, s.snapshots, nil, alone); err != nil {
+		if err := raft.BootstrapCluster(cfg.raftConfig(bridge(cfg.Logger)), s.Log, s.Stable, s.Snapshots, nil, alone); err != nil {
 			return err
 		}
 		cfg.Logger.Info("new cluster bootstrapped", "id", cfg.ID, "address", cfg.Address)
@@ -71,9 +70,9 @@ func bootstrap(cfg Config, s *stores) error {
 	})
 }
 
-// marked runs a bootstrap. Raft bootstraps in two writes, term and log; our marks around
-// them let the next start undo what a crash in between has left.
-func marked(mark func(string) error, bootstrap func() error) error {
+// withBootstrapMarks runs bootstrap between two marks in the stable store. Raft bootstraps with two writes, term and
+// log. The marks let the next start undo a bootstrap that crashed between them.
+func withBootstrapMarks(mark func(string) error, bootstrap func() error) error {
 	if err := mark(bootstrapBegun); err != nil {
 		return err
 	}
@@ -83,32 +82,32 @@ func marked(mark func(string) error, bootstrap func() error) error {
 	return mark(bootstrapDone)
 }
 
-// settleBootstrap ends a bootstrap that a crash has cut short: it was done if the log was
-// written, else it never was. The term it writes is 1, in which nobody ever votes; a later
-// term is that of a cluster this member has met since, and stays.
-func settleBootstrap(s *stores) error {
-	mark, err := note(s.stable, keyBootstrap)
+// repairInterruptedBootstrap completes an interrupted bootstrap if the log was written, and undoes it otherwise. A
+// bootstrap writes term 1, in which nobody votes. A later term comes from a cluster that this server has met since, and
+// is kept.
+func repairInterruptedBootstrap(s *Backend) error {
+	mark, err := note(s.Stable, keyBootstrap)
 	if err != nil || mark != bootstrapBegun {
 		return err
 	}
-	last, err := s.logs.LastIndex()
+	last, err := s.Log.LastIndex()
 	if err != nil {
 		return err
 	}
 	if last > 0 {
-		return s.stable.Set([]byte(keyBootstrap), []byte(bootstrapDone))
+		return s.Stable.Set([]byte(keyBootstrap), []byte(bootstrapDone))
 	}
-	term, err := number(s.stable, keyRaftTerm)
+	term, err := number(s.Stable, keyRaftTerm)
 	if err != nil {
 		return err
 	}
 	if term > 1 {
 		return nil
 	}
-	return s.stable.SetUint64([]byte(keyRaftTerm), 0)
+	return s.Stable.SetUint64([]byte(keyRaftTerm), 0)
 }
 
-// note reads a value of ours from the stable store, "" if there is none.
+// Value reads a string from the stable store. It returns "" for a missing key.
 func note(s raft.StableStore, key string) (string, error) {
 	val, err := s.Get([]byte(key))
 	if err != nil && err.Error() == notFound {
@@ -117,7 +116,7 @@ func note(s raft.StableStore, key string) (string, error) {
 	return string(val), err
 }
 
-// number reads a number from the stable store, 0 if there is none.
+// Number reads a number from the stable store. It returns 0 for a missing key.
 func number(s raft.StableStore, key string) (uint64, error) {
 	n, err := s.GetUint64([]byte(key))
 	if err != nil && err.Error() != notFound {

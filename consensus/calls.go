@@ -10,85 +10,86 @@ import (
 )
 
 const (
-	// drainTime bounds how long the end of raft waits for raft to answer calls. Raft answers
-	// within a lease timeout; it does not when the disk hangs.
-	drainTime = 5 * time.Second
-	// restoreTime is the same while a Restore is under way: raft panics when it is shut down amidst.
-	restoreTime = time.Minute
-	// partingTime is how long raft's goroutines may talk to other members after it was told to end.
-	partingTime = time.Second
+	// drainTimeout bounds the wait for calls in flight at shutdown. Raft answers them within a lease timeout unless the
+	// disk hangs.
+	drainTimeout = 5 * time.Second
+	// restoreDrainTimeout replaces drainTimeout during a Restore, because raft panics if it is shut down in the middle
+	// of one.
+	restoreDrainTimeout = time.Minute
+	// shutdownGrace is how long raft's goroutines may keep using their connections after shutdown has begun.
+	shutdownGrace = time.Second
 )
 
-// halt stops raft for good, once, and waits for its end.
+// halt stops raft permanently and waits until it has stopped. It is idempotent.
 func (r *Replica) halt() {
 	r.haltOnce.Do(func() {
 		r.calls.Lock()
 		r.closing = true
 		r.calls.Unlock()
 		if m := r.raft.Load(); m != nil {
-			r.endRaft(m)
-			r.wire.Close() // always nil
-			r.wire.CloseStreams()
+			r.stopRaft(m)
+			r.transport.Close() // always nil
+			r.transport.CloseStreams()
 		}
-		close(r.dead)
-		r.look()
+		close(r.halted)
+		r.refreshLeaderStatus()
 	})
 }
 
-// endRaft ends one run of raft, which takes in no more calls. It lets calls in flight finish first: raft
-// never answers some of those it finds on its way out.
-func (r *Replica) endRaft(m *raft.Raft) {
+// stopRaft shuts down one raft instance. New calls must already be refused. It drains calls in flight first, because
+// raft never answers some of the calls that are pending at shutdown.
+func (r *Replica) stopRaft(m *raft.Raft) {
 	r.calls.Lock()
 	inflight := r.inflight
 	r.calls.Unlock()
 	drained := make(chan struct{})
 	go func() { inflight.Wait(); close(drained) }()
-	patience := drainTime
+	timeout := drainTimeout
 	if r.restoring.Load() > 0 {
-		patience = restoreTime
+		timeout = restoreDrainTimeout
 	}
 	select {
 	case <-drained:
-	case <-time.After(patience):
-		r.log.Warn("raft did not answer in time, stopping without it", "waited", patience)
+	case <-time.After(timeout):
+		r.log.Warn("raft did not answer in time, stopping without it", "waited", timeout)
 	}
-	parting := time.AfterFunc(partingTime, r.stream.cut) // a peer may be silent for longer
-	m.Shutdown().Error()                                 // always nil; waits
-	parting.Stop()
-	_ = r.fuse.writer.flush() // the fuse has told of an error
+	disconnect := time.AfterFunc(shutdownGrace, r.stream.Disconnect) // an unresponsive peer must not delay shutdown
+	m.Shutdown().Error()                                             // blocks until raft has stopped; always nil
+	disconnect.Stop()
+	_ = r.fuse.writer.flush() // the store has already reported any error
 }
 
-// fail records why the replica cannot go on. The first reason counts. It is
-// called from raft's goroutines, so stopping raft is left to watch.
+// fail records why the replica cannot continue. The first error wins. Raft's goroutines call it, so it leaves stopping
+// raft to run.
 func (r *Replica) fail(err error) {
 	r.failOnce.Do(func() {
 		r.err = err
 		close(r.failed)
-		r.look()
+		r.refreshLeaderStatus()
 		r.log.Error("replica has stopped: it takes no more writes and does not lead until the agent is restarted", "error", err)
 	})
 }
 
-// quarantine is the reason to stop of a replica whose data differs from the cluster's.
-type quarantine struct{ error }
+// quarantineError is the failure of a replica whose data has diverged from the cluster's.
+type quarantineError struct{ error }
 
-// Quarantine stops the replica because its data differs from the cluster's. State and files stay as they are,
-// and stale reads still work, so that an operator can export them.
-func (r *Replica) Quarantine(cause error) { r.fail(quarantine{cause}) }
+// Quarantine stops the replica permanently because its data has diverged from the cluster's. The state and the files
+// are kept and stale reads still work, so that an operator can export the data.
+func (r *Replica) Quarantine(cause error) { r.fail(quarantineError{cause}) }
 
-// Quarantined returns why the replica is in quarantine, nil if it is not.
+// Quarantined returns why the replica is in quarantine, or nil.
 func (r *Replica) Quarantined() error {
-	if q, ok := errors.AsType[quarantine](r.Err()); ok {
+	if q, ok := errors.AsType[quarantineError](r.Err()); ok {
 		return q.error
 	}
 	return nil
 }
 
-// Failed is closed when the replica has stopped for good: its disk failed, the
-// log holds what this version cannot read, or it is in quarantine. Stale reads still work.
+// Failed returns a channel that is closed when the replica has stopped permanently: its disk failed, the log has an
+// entry that this version cannot decode, or it is in quarantine. Stale reads still work.
 func (r *Replica) Failed() <-chan struct{} { return r.failed }
 
-// Err says why the replica has stopped; nil while it has not.
+// Err returns why the replica has failed, or nil.
 func (r *Replica) Err() error {
 	select {
 	case <-r.failed:
@@ -98,40 +99,40 @@ func (r *Replica) Err() error {
 	}
 }
 
-// Reasons why a call was not passed on to raft.
+// Errors for calls that never reached raft.
 var (
 	errNotStarted = errors.New("the replica has not been started")
 	errClosing    = errors.New("the replica is shutting down")
 	errFailed     = errors.New("the replica has stopped")
 	errStalled    = errors.New("the disk of this server does not answer")
-	errPaused     = errors.New("this server cannot write to its disk") // the cause follows
+	errPaused     = errors.New("this server cannot write to its disk") // wrapped together with the cause
 )
 
-// The fate of calls that raft took in and did not answer.
+// Errors for calls that raft accepted but did not answer.
 var (
-	errUnanswered = errors.New("raft ended before it answered")
-	errOverdue    = errors.New("the disk of this server has not answered in time")
+	errUnanswered  = errors.New("raft ended before it answered")
+	errDiskTimeout = errors.New("the disk of this server has not answered in time")
 )
 
-// unfit says why this replica takes no calls; nil if it does.
-func (r *Replica) unfit() error {
+// checkHealthy returns why this replica accepts no calls, or nil.
+func (r *Replica) checkHealthy() error {
 	if err := r.Err(); err != nil {
 		return fmt.Errorf("%w: %w", errFailed, err)
 	}
 	if err := r.Paused(); err != nil {
 		return err
 	}
-	if r.watchdog.isStalled() {
+	if r.watchdog.Stalled() {
 		return errStalled
 	}
 	return nil
 }
 
-// enter admits a call to raft. The caller calls done when raft has answered it.
-func (r *Replica) enter() (m *raft.Raft, done func(), err error) {
+// beginCall registers a call to raft. The caller must call done once raft has answered.
+func (r *Replica) beginCall() (m *raft.Raft, done func(), err error) {
 	r.calls.Lock()
 	defer r.calls.Unlock()
-	if err := r.unfit(); err != nil {
+	if err := r.checkHealthy(); err != nil {
 		return nil, nil, err
 	}
 	m = r.raft.Load()
@@ -145,12 +146,11 @@ func (r *Replica) enter() (m *raft.Raft, done func(), err error) {
 	return m, r.inflight.Done, nil
 }
 
-// await asks raft something and waits for the answer, for the end of ctx, for the
-// end of raft, or for the disk to stall, which may be for good. Raft's futures know of no
-// context, hence the goroutine.
-func (r *Replica) await(ctx context.Context, ask func(*raft.Raft) error) error {
-	stalled := r.watchdog.onStall()
-	m, done, err := r.enter()
+// call runs ask and waits until it returns, ctx ends, raft stops or the disk stalls, which can last forever. It needs a
+// goroutine because raft's futures take no context.
+func (r *Replica) call(ctx context.Context, ask func(*raft.Raft) error) error {
+	stalled := r.watchdog.StallSignal()
+	m, done, err := r.beginCall()
 	if err != nil {
 		return err
 	}
@@ -166,12 +166,12 @@ func (r *Replica) await(ctx context.Context, ask func(*raft.Raft) error) error {
 		return context.Cause(ctx)
 	case <-stalled:
 		if p := r.paused(); p != nil {
-			return p.cause // its outcome is unknown, unlike that of a call after the pause began
+			return p.cause // outcome unknown, unlike a call refused with errPaused
 		}
-		return errOverdue
-	case <-r.dead:
+		return errDiskTimeout
+	case <-r.halted:
 		select {
-		case err := <-answer: // both were there
+		case err := <-answer: // prefer the answer if both are ready
 			return err
 		default:
 			return errUnanswered

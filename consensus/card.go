@@ -9,41 +9,44 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// card is what a server tells a peer about itself before any raft message. Raft compares only index and term of
-// log entries. Two clusters that began separately have entries with equal index and term and different content.
-type card struct {
+// Handshake is what a server tells a peer about itself before any raft RPC. Raft compares entries only by index and
+// term, and those can be equal in two unrelated clusters.
+//
+// The field names are JSON keys on the wire.
+type Handshake struct {
 	ID      string
 	History catalog.History
 	Last    uint64 // index of the last log entry
-	Commit  uint64 // highest index that it knows to be committed
+	Commit  uint64 // highest index known to be committed
 	Term    uint64
-	Leader  bool // it knows a live leader, or is one
+	Leader  bool // the sender knows a live leader, or is the leader
 
-	// Older servers send neither of these.
+	// Older releases omit these two fields.
 	CommitTerm uint64 `json:",omitempty"` // term of the entry at Commit
-	Leads      bool   `json:",omitempty"` // it is the leader
+	Leads      bool   `json:",omitempty"` // the sender is the leader
 }
 
-// committed returns the last entry that the server knows to be committed. The term is an upper bound.
-func (c card) committed() position { return position{c.Commit, cmp.Or(c.CommitTerm, c.Term)} }
+// Committed returns the last entry that the sender knows to be committed. The term is an upper bound.
+func (c Handshake) Committed() Position { return Position{c.Commit, cmp.Or(c.CommitTerm, c.Term)} }
 
-// overruled reports whether a peer still has the history that this server left by a restore, and was elected after that restore.
-func overruled(own, peer card) bool {
+// restoreWasLost reports whether the peer was elected leader after this server's restore, but has the history from
+// before that restore.
+func restoreWasLost(own, peer Handshake) bool {
 	_, left := own.History.From(peer.History.Lineage)
-	return left && peer.Leads && peer.Term > own.committed().term
+	return left && peer.Leads && peer.Term > own.Committed().Term
 }
 
-// Separation is the reason why two servers must not exchange raft messages.
-type Separation struct {
-	Peer   string // its node id
+// HistoryConflict is the reason why this server must not exchange raft RPCs with a peer.
+type HistoryConflict struct {
+	Peer   string // node ID
 	Reason string
 }
 
-func (s *Separation) Error() string { return s.Reason }
+func (s *HistoryConflict) Error() string { return s.Reason }
 
-// compare returns nil if two servers share one history, or if one of them only missed a restore or a recovery.
-// The first card is this server's. Histories are known from level 1 on; older servers are not compared.
-func compare(own, peer card) *Separation {
+// compareHistories returns nil if two servers share a history, or if one of them merely missed a restore or recovery.
+// Histories exist from level 1 on, so servers at level 0 never conflict.
+func compareHistories(own, peer Handshake) *HistoryConflict {
 	ours, theirs := own.History, peer.History
 	if ours.Level == 0 || theirs.Level == 0 || ours.Lineage == theirs.Lineage {
 		return nil
@@ -52,24 +55,24 @@ func compare(own, peer card) *Separation {
 		if own.Commit <= at {
 			return nil
 		}
-		return &Separation{peer.ID, fmt.Sprintf("the cluster was restored or recovered (history %.8s) without committed entries %d to %d, which only this server holds (history %.8s)",
+		return &HistoryConflict{peer.ID, fmt.Sprintf("the cluster was restored or recovered (history %.8s) without committed entries %d to %d, which only this server holds (history %.8s)",
 			theirs.Lineage, at+1, own.Commit, ours.Lineage)}
 	}
 	if at, ok := ours.From(theirs.Lineage); ok {
 		if peer.Commit <= at {
 			return nil
 		}
-		return &Separation{peer.ID, fmt.Sprintf("it holds committed entries %d to %d of history %.8s, which the cluster has lost (history %.8s)",
+		return &HistoryConflict{peer.ID, fmt.Sprintf("it holds committed entries %d to %d of history %.8s, which the cluster has lost (history %.8s)",
 			at+1, peer.Commit, theirs.Lineage, ours.Lineage)}
 	}
-	return &Separation{peer.ID, fmt.Sprintf("it has the data of another cluster: its history is %.8s, that of this server is %.8s", theirs.Lineage, ours.Lineage)}
+	return &HistoryConflict{peer.ID, fmt.Sprintf("it has the data of another cluster: its history is %.8s, that of this server is %.8s", theirs.Lineage, ours.Lineage)}
 }
 
-// card returns what this server tells its peers now. It waits until the state is loaded: before that, the server would
-// claim to have no committed entries, and the leader of a later history would overwrite them.
-func (r *Replica) card() card {
+// Local implements [raftnet.Handshaker]. It waits until the state is loaded. Before that, the server would claim to
+// have no committed entries, and the leader of a later history would overwrite them.
+func (r *Replica) Local() Handshake {
 	<-r.launched
-	c := card{ID: r.cfg.ID}
+	c := Handshake{ID: r.cfg.ID}
 	if h := r.history.Load(); h != nil {
 		c.History = *h
 	}
@@ -77,17 +80,17 @@ func (r *Replica) card() card {
 	if m == nil {
 		return c
 	}
-	c.Last, c.Commit, c.Term = m.LastIndex(), r.confirmedIndex(m), m.CurrentTerm()
+	c.Last, c.Commit, c.Term = m.LastIndex(), r.knownCommitIndex(m), m.CurrentTerm()
 	c.CommitTerm, c.Leader, c.Leads = r.termAt(c.Commit), r.Leader() != "", m.State() == raft.Leader
 	return c
 }
 
-// confirmedIndex is the highest index that this server knows to be committed. After a start, the state knows more than raft.
-func (r *Replica) confirmedIndex(m *raft.Raft) uint64 {
+// knownCommitIndex returns the highest index known to be committed. After a restart, the state can be ahead of raft.
+func (r *Replica) knownCommitIndex(m *raft.Raft) uint64 {
 	return max(r.commitIndex(m), r.state.Applied())
 }
 
-// termAt returns the term of a log entry, or that of the snapshot that covers it. It returns 0 if there is neither.
+// termAt returns the term of a log entry, or of the snapshot that covers it. It returns 0 if there is neither.
 func (r *Replica) termAt(index uint64) uint64 {
 	var l raft.Log
 	if index == 0 || r.entry(index, &l) == nil {
@@ -99,8 +102,8 @@ func (r *Replica) termAt(index uint64) uint64 {
 	return 0
 }
 
-// lastEntry returns where this server's log ends.
-func (r *Replica) lastEntry(m *raft.Raft) position {
+// lastEntry returns the position of the last entry in this server's log.
+func (r *Replica) lastEntry(m *raft.Raft) Position {
 	index := m.LastIndex()
-	return position{index, r.termAt(index)}
+	return Position{index, r.termAt(index)}
 }

@@ -12,140 +12,136 @@ import (
 	"time"
 )
 
-// committedFile remembers across restarts which log entries are committed, and when the
-// state was last current. Raft itself forgets both: after a start it applies nothing
-// until a leader tells it the commit index.
+// commitFile remembers across restarts which entries are committed and when the state was last current. Raft forgets
+// both, and applies nothing until a leader sends the commit index.
 //
-// The file is a hint. Each update is one small write without fsync, which survives a
-// killed process but perhaps not a power cut. A missing, old or damaged file means only
-// that less of the log is applied at the start.
-//
-// It holds two records, each with one writer, so that neither waits for the other.
-type committedFile struct {
-	file    *os.File // nil: nothing is kept
-	log     *slog.Logger
-	begun   atomic.Bool // there is a record in the first slot
-	failing atomic.Bool // the last write failed, and that was logged
+// The file is only a hint. Each update is one small write without fsync, which survives a killed process but not
+// necessarily a power loss. If the file is missing, old or damaged, less of the log is replayed at startup. It holds
+// two records with one writer each, so neither waits for the other.
+type commitFile struct {
+	file       *os.File // nil if nothing is persisted
+	log        *slog.Logger
+	hasApplied atomic.Bool // appliedSlot holds a record
+	failing    atomic.Bool // the last write failed and was logged
 }
 
-// committed is a record: the state that holds all entries up to a position was current at a time.
-type committed struct {
-	position
-	current time.Time // zero: unknown
+// CommitRecord says that the state held all entries up to a position, and when it was last current.
+type CommitRecord struct {
+	Position
+	CurrentAt time.Time // zero if unknown
 }
 
-// Where the records are in the file.
+// Offsets of the two records.
 const (
-	appliedSlot = 0  // written when entries were applied
-	seenSlot    = 64 // written from time to time, for when nothing is applied
+	appliedSlot = 0  // written after each applied batch
+	currentSlot = 64 // written periodically, so that an idle server's time advances too
 )
 
 const (
-	committedMagic = "muster-c\x00\x00\x00\x01" // the last byte is the format version
-	committedBytes = len(committedMagic) + 3*8 + 4
+	recordMagic = "muster-c\x00\x00\x00\x01" // the last byte is the format version
+	recordBytes = len(recordMagic) + 3*8 + 4
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// openCommitted opens or makes the file in a raft directory. Without a directory, or when
-// that fails, the replica works without the file.
-func openCommitted(dir string, log *slog.Logger) *committedFile {
-	f := &committedFile{log: log}
+// openCommitFile opens or creates the file in dir. If dir is empty or the file cannot be opened, nothing is persisted.
+func openCommitFile(dir string, log *slog.Logger) *commitFile {
+	f := &commitFile{log: log}
 	if dir == "" {
 		return f
 	}
 	var err error
 	if f.file, err = os.OpenFile(filepath.Join(dir, "committed"), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
-		f.complain(err)
+		f.warnOnce(err)
 	}
 	return f
 }
 
-// read returns what the file says; the zero value if it says nothing that can be used.
-func (f *committedFile) read() committed {
+// read returns the saved record, or the zero value if there is no usable one.
+func (f *commitFile) read() CommitRecord {
 	if f.file == nil {
-		return committed{}
+		return CommitRecord{}
 	}
-	var buf [seenSlot + committedBytes]byte
+	var buf [currentSlot + recordBytes]byte
 	n, err := f.file.ReadAt(buf[:], 0)
 	if n == 0 && errors.Is(err, io.EOF) {
-		return committed{} // a new file
+		return CommitRecord{} // a new file
 	}
-	var applied committed
+	var applied CommitRecord
 	if err == nil || errors.Is(err, io.EOF) {
-		applied, err = decodeCommitted(buf[appliedSlot:n])
+		applied, err = decodeCommitRecord(buf[appliedSlot:n])
 	}
 	if err != nil {
 		f.log.Warn("file is damaged and not used: until there is a leader, this server may answer from an older state", "file", f.file.Name(), "error", err)
-		return committed{}
+		return CommitRecord{}
 	}
-	f.begun.Store(true)
-	if n <= seenSlot {
+	f.hasApplied.Store(true)
+	if n <= currentSlot {
 		return applied
 	}
-	seen, err := decodeCommitted(buf[seenSlot:n])
-	if err == nil && seen.index <= applied.index && seen.current.After(applied.current) {
-		applied.current = seen.current
+	seen, err := decodeCommitRecord(buf[currentSlot:n])
+	if err == nil && seen.Index <= applied.Index && seen.CurrentAt.After(applied.CurrentAt) {
+		applied.CurrentAt = seen.CurrentAt
 	}
 	return applied
 }
 
-// save writes a record. Nothing but its own writer may write to a slot.
-func (f *committedFile) save(slot int64, c committed) error {
+// save writes a record. Each slot must have a single writer.
+func (f *commitFile) save(slot int64, c CommitRecord) error {
 	if f.file == nil {
 		return nil
 	}
 	_, err := f.file.WriteAt(c.encode(), slot)
 	if err != nil {
-		f.complain(err)
+		f.warnOnce(err)
 		return err
 	}
 	f.failing.Store(false)
 	if slot == appliedSlot {
-		f.begun.Store(true)
+		f.hasApplied.Store(true)
 	}
 	return nil
 }
 
-// complain logs the first of several failures in a row.
-func (f *committedFile) complain(err error) {
+// warnOnce logs the first of consecutive failures.
+func (f *commitFile) warnOnce(err error) {
 	if !f.failing.Swap(true) {
 		f.log.Warn("commit index is not saved: after a restart without a leader, this server may answer from an older state", "error", err)
 	}
 }
 
-func (f *committedFile) close() error {
+func (f *commitFile) close() error {
 	if f == nil || f.file == nil {
 		return nil
 	}
 	return f.file.Close()
 }
 
-func (c committed) encode() []byte {
-	b := make([]byte, 0, committedBytes)
-	b = append(b, committedMagic...)
-	b = binary.BigEndian.AppendUint64(b, c.index)
-	b = binary.BigEndian.AppendUint64(b, c.term)
+func (c CommitRecord) encode() []byte {
+	b := make([]byte, 0, recordBytes)
+	b = append(b, recordMagic...)
+	b = binary.BigEndian.AppendUint64(b, c.Index)
+	b = binary.BigEndian.AppendUint64(b, c.Term)
 	var nanos int64
-	if !c.current.IsZero() {
-		nanos = c.current.UnixNano()
+	if !c.CurrentAt.IsZero() {
+		nanos = c.CurrentAt.UnixNano()
 	}
 	b = binary.BigEndian.AppendUint64(b, uint64(nanos))
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-func decodeCommitted(b []byte) (committed, error) {
-	if len(b) < committedBytes || string(b[:len(committedMagic)]) != committedMagic {
-		return committed{}, errors.New("cut short, or of another version")
+func decodeCommitRecord(b []byte) (CommitRecord, error) {
+	if len(b) < recordBytes || string(b[:len(recordMagic)]) != recordMagic {
+		return CommitRecord{}, errors.New("cut short, or of another version")
 	}
-	body, sum := b[:committedBytes-4], binary.BigEndian.Uint32(b[committedBytes-4:])
+	body, sum := b[:recordBytes-4], binary.BigEndian.Uint32(b[recordBytes-4:])
 	if crc32.Checksum(body, castagnoli) != sum {
-		return committed{}, errors.New("checksum does not match")
+		return CommitRecord{}, errors.New("checksum does not match")
 	}
-	number := func(i int) uint64 { return binary.BigEndian.Uint64(body[len(committedMagic)+8*i:]) }
-	c := committed{position: position{index: number(0), term: number(1)}}
+	number := func(i int) uint64 { return binary.BigEndian.Uint64(body[len(recordMagic)+8*i:]) }
+	c := CommitRecord{Position: Position{Index: number(0), Term: number(1)}}
 	if nanos := int64(number(2)); nanos != 0 {
-		c.current = time.Unix(0, nanos)
+		c.CurrentAt = time.Unix(0, nanos)
 	}
 	return c, nil
 }

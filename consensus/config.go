@@ -15,60 +15,57 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Transport is raft's share of the server port. Accepted connections speak raft
-// from their first byte on; Dial reaches the same share of another server. Close
-// must end Accept and every connection it gave.
-type Transport interface {
+// Port is raft's share of the server port. Accepted connections carry raft from their first byte, and Dial reaches the
+// same share on another server. Close must unblock Accept and close all connections.
+type Port interface {
 	net.Listener
 	Dial(addr string, timeout time.Duration) (net.Conn, error)
 }
 
-// Config describes a replica.
+// Config configures a Replica.
 type Config struct {
-	// Dir holds log, votes and snapshots; it is made if missing and belongs to the
-	// replica alone. Empty keeps everything in memory, to be lost at Close.
+	// Dir holds the log, votes and snapshots. It is created if missing, and the replica locks it. If Dir is empty,
+	// everything is kept in memory and lost at Close.
 	Dir string
-	// ID is the node's UUID. A Dir belongs to the first ID it was opened with.
+	// ID is the node's UUID. A Dir is bound to the first ID that opens it.
 	ID string
-	// Address is the host:port at which other servers reach Transport. It may change between starts.
+	// Address is the host:port at which other servers reach Transport. It may change between restarts.
 	Address string
-	// Transport carries raft's connections. Close closes it.
-	Transport Transport
-	// Locate returns the host:port at which the server with an id is now, "" if that is not
-	// known: then the address in the raft configuration is tried. It is called for each
-	// connection and must not block. Nil: it is never known.
+	// Transport carries raft's connections. The replica closes it.
+	Transport Port
+	// Locate returns the current host:port of the server with the given ID. If it is nil or returns "", the address in
+	// the raft configuration is used. It is called for each connection and must not block.
 	Locate func(id string) string
-	// Level returns the newest level of rules that the server with an id knows, 0 if it is of an older build or not
-	// known. It must not block. Nil: all servers are of this build.
+	// Level returns the highest feature level that the server with the given ID supports, or 0 for an older release or
+	// an unknown server. It must not block. If it is nil, all servers are assumed to run this build.
 	Level func(id string) int
-	// Bootstrap makes this replica the first member of a new cluster, if Dir holds
-	// no state. It is ignored ever after.
+	// Bootstrap makes this replica the first member of a new cluster. It is ignored if Dir already holds state.
 	Bootstrap bool
-	// Logger may be nil: then nothing is logged.
+	// Logger may be nil, which discards the log.
 	Logger *slog.Logger
-	// Metrics may be nil: then nothing is measured.
+	// Metrics may be nil, which discards the metrics.
 	Metrics *metrics.Raft
 
-	// HeartbeatTimeout is how long a follower waits for its leader before it stands
-	// for election. Less finds a dead leader sooner and suspects a slow one more often. 0: 600 ms.
+	// HeartbeatTimeout is how long a follower waits for its leader before it starts an election. A lower value detects
+	// a dead leader sooner, and replaces a slow one more often. The default is 600 ms.
 	HeartbeatTimeout time.Duration
-	// DiskTimeout is how long a write of log, term or vote may take before this replica
-	// withdraws: it breaks off all contact until the write returns, so that another
-	// member can take over. Less finds a hanging disk sooner and takes a slow one for
-	// hanging more often. A disk that is slow all the time gets longer. 0: 1.5 s.
+	// DiskTimeout is how long a write of the log, term or vote may take before the replica disconnects from its peers,
+	// so that another server can take over. It reconnects when the write returns. A lower value detects a hung disk
+	// sooner, and mistakes a slow one for hung more often. The limit grows for a consistently slow disk. The default is
+	// 1.5 s.
 	DiskTimeout time.Duration
-	// SnapshotInterval is how often the number of log entries is compared with SnapshotThreshold. 0: 30 s.
+	// SnapshotInterval is how often the number of log entries is compared with SnapshotThreshold. The default is 30 s.
 	SnapshotInterval time.Duration
-	// SnapshotThreshold is how many log entries since the last snapshot call for a
-	// new one. Less means a quicker start and more writing. 0: 16384.
+	// SnapshotThreshold is the number of log entries since the last snapshot that triggers a new one. A lower value
+	// means faster startup and more disk writes. The default is 16384.
 	SnapshotThreshold uint64
-	// LogBytes is how many bytes of log entries since the last snapshot call for a new one at
-	// once. It is the size of that snapshot if that is more. Less means less disk space and more
-	// writing. 0: 64 MiB.
+	// LogBytes is the size of the log entries since the last snapshot that triggers a new one immediately. If the last
+	// snapshot is larger, its size applies instead. A lower value means less disk space and more disk writes. The
+	// default is 64 MiB.
 	LogBytes int64
-	// TrailingLogs is how many entries stay in the log behind a snapshot, for followers that
-	// lag, unless they have more than LogBytes. All that came after the snapshot before it stay
-	// in any case: a server can then start from that one when the newest is damaged. 0: 10240.
+	// TrailingLogs is how many entries are kept after a snapshot for lagging followers, up to LogBytes in size. Entries
+	// after the previous snapshot are always kept, so that the server can start from it if the newest one is damaged.
+	// The default is 10240.
 	TrailingLogs uint64
 }
 
@@ -112,30 +109,29 @@ func (c Config) withDefaults() (Config, error) {
 	if c.TrailingLogs == 0 {
 		c.TrailingLogs = 10240
 	}
-	if len(c.ID) > maxID {
-		missing = append(missing, fmt.Errorf("consensus: ID has %d bytes, %d at most", len(c.ID), maxID))
+	if len(c.ID) > MaxIDLength {
+		missing = append(missing, fmt.Errorf("consensus: ID has %d bytes, %d at most", len(c.ID), MaxIDLength))
 	}
 	return c, errors.Join(missing...)
 }
 
-// lease is how long nobody else can have been elected after a message that a quorum
-// answers was sent: a follower waits a heartbeat timeout before it forgets its leader. What is
-// missing to that is for clocks that do not run at the same speed.
+// lease returns how long no other leader can be elected after this one sent a message that a quorum answered. A
+// follower waits a heartbeat timeout before it gives up on its leader. The remaining fifth allows for clock drift.
 func (c Config) lease() time.Duration { return c.HeartbeatTimeout * 4 / 5 }
 
-// raft returns the library's view of the configuration.
-func (c Config) raft(logger hclog.Logger) *raft.Config {
+// raftConfig returns the configuration for the raft library.
+func (c Config) raftConfig(logger hclog.Logger) *raft.Config {
 	rc := raft.DefaultConfig()
 	rc.LocalID = raft.ServerID(c.ID)
 	rc.Logger = logger
 	rc.HeartbeatTimeout = c.HeartbeatTimeout
-	rc.ElectionTimeout = c.HeartbeatTimeout + kick // never less than the former, see lookAtClock
-	// Reads have a lease of their own. A leader need not resign before others may stand for election.
+	rc.ElectionTimeout = c.HeartbeatTimeout + timeoutBump // must not be below the heartbeat timeout; see forceTimeoutCheck
+	// Reads have their own lease, so a leader need not step down before its followers may start an election.
 	rc.LeaderLeaseTimeout = c.HeartbeatTimeout
-	// Raft counts entries, not bytes. See keepShort.
+	// Raft counts only entries, not bytes, so snapshotLoop decides when to snapshot and compact.
 	rc.SnapshotThreshold, rc.TrailingLogs = math.MaxUint64, math.MaxUint64
 	rc.NoLegacyTelemetry = true
-	// Raft must not stop behind the replica's back; leaving is the replica's decision.
+	// Only the replica decides when raft stops.
 	rc.ShutdownOnRemove = false
 	return rc
 }

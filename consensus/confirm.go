@@ -12,16 +12,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ReadIndex is for reads elsewhere: a server whose state has applied the index it returns
-// is as fresh as a Read of that mode here, and every server gets to apply it. For
-// stale that is 0. The error is Unavailable where Read's is.
+// ReadIndex supports reads on other servers. A server that has applied the returned index is as fresh as a Read in the
+// same mode on this one, and every server eventually applies that index. It returns 0 for stale reads. It fails with
+// Unavailable when Read would.
 func (r *Replica) ReadIndex(ctx context.Context, mode catalog.Consistency) (uint64, error) {
 	if mode == catalog.Stale {
 		return 0, nil
 	}
-	index, err := r.confirmed(ctx, mode)
+	index, err := r.confirmedCommitIndex(ctx, mode)
 	if err == nil {
-		index, err = r.lastSeenByState(index)
+		index, err = r.lastFSMIndex(index)
 	}
 	if err != nil {
 		return 0, catalog.Errorf(catalog.Unavailable, "%w", err)
@@ -29,39 +29,39 @@ func (r *Replica) ReadIndex(ctx context.Context, mode catalog.Consistency) (uint
 	return index, nil
 }
 
-// confirmed returns an index with everything at or below it that was acknowledged
-// before the call, once leadership is as sure as a mode wants it.
-func (r *Replica) confirmed(ctx context.Context, mode catalog.Consistency) (uint64, error) {
+// confirmedCommitIndex confirms leadership as the mode requires. It returns an index that covers every write
+// acknowledged before the call.
+func (r *Replica) confirmedCommitIndex(ctx context.Context, mode catalog.Consistency) (uint64, error) {
 	began := time.Now()
-	if err := r.lead(ctx); err != nil {
+	if err := r.awaitLeadership(ctx); err != nil {
 		return 0, err
 	}
 	m := r.raft.Load()
-	index, term := r.commitIndex(m), r.led.Load()
+	index, term := r.commitIndex(m), r.leaderTerm.Load()
 	since := began
-	if mode == catalog.Default && r.hasty.Load() != term {
+	if mode == catalog.Default && r.leaseVoidTerm.Load() != term {
 		since = began.Add(-r.cfg.lease())
 	}
-	// Raft counts answers to messages sent before the question, too, and those may be old.
-	for !r.followed(m, term, since) {
-		if r.led.Load() != term {
-			return 0, r.leaderless()
+	// Loop, because VerifyLeader also counts responses to messages sent before the call.
+	for !r.quorumRespondedSince(m, term, since) {
+		if r.leaderTerm.Load() != term {
+			return 0, r.notLeaderError()
 		}
-		if err := r.await(ctx, func(m *raft.Raft) error { return m.VerifyLeader().Error() }); err != nil {
+		if err := r.call(ctx, func(m *raft.Raft) error { return m.VerifyLeader().Error() }); err != nil {
 			return 0, fmt.Errorf("leadership not confirmed: %w", err)
 		}
 	}
 	return index, nil
 }
 
-// followed reports whether a quorum has answered messages that this replica sent as the leader of a term, since a time.
-func (r *Replica) followed(m *raft.Raft, term uint64, since time.Time) bool {
-	return !r.followedAt(m, term).Before(since)
+// quorumRespondedSince reports whether a quorum has answered messages that this replica sent in term, at or after
+// since.
+func (r *Replica) quorumRespondedSince(m *raft.Raft, term uint64, since time.Time) bool {
+	return !r.quorumContact(m, term).Before(since)
 }
 
-// followedAt returns when the newest message was sent that a quorum has answered to the
-// leader of a term; now if no answer is needed.
-func (r *Replica) followedAt(m *raft.Raft, term uint64) time.Time {
+// quorumContact returns the latest send time for which a quorum has responded in term. For the only voter it is now.
+func (r *Replica) quorumContact(m *raft.Raft, term uint64) time.Time {
 	now := time.Now()
 	var sent []time.Time
 	for _, s := range m.GetConfiguration().Configuration().Servers {
@@ -70,7 +70,7 @@ func (r *Replica) followedAt(m *raft.Raft, term uint64) time.Time {
 		case s.ID == raft.ServerID(r.cfg.ID):
 			sent = append(sent, now)
 		default:
-			sent = append(sent, r.wire.contacts.last(s.ID, term))
+			sent = append(sent, r.transport.contacts.LastContact(s.ID, term))
 		}
 	}
 	if len(sent) == 0 {
@@ -80,13 +80,13 @@ func (r *Replica) followedAt(m *raft.Raft, term uint64) time.Time {
 	return sent[len(sent)/2]
 }
 
-// lead returns once this replica may serve as the leader. It waits only when this
-// replica has been elected and is about to be established.
-func (r *Replica) lead(ctx context.Context) error {
+// awaitLeadership returns nil once this replica is the established leader. It waits only between election and
+// establishment, and otherwise fails immediately.
+func (r *Replica) awaitLeadership(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err := r.outsider(); err != nil {
+	if err := r.fenceErr(); err != nil {
 		return err
 	}
 	m := r.raft.Load()
@@ -94,16 +94,16 @@ func (r *Replica) lead(ctx context.Context) error {
 		return errNotStarted
 	}
 	for {
-		_, changed := r.beacon.see()
-		if r.leads(m) {
+		_, changed := r.leaderStatus.watch()
+		if r.isEstablishedLeader(m) {
 			return nil
 		}
-		if err := r.unfit(); err != nil {
+		if err := r.checkHealthy(); err != nil {
 			return err
 		}
 		switch {
-		case m.State() != raft.Leader || r.handing.Load() > 0:
-			return r.leaderless()
+		case m.State() != raft.Leader || r.transfers.Load() > 0:
+			return r.notLeaderError()
 		}
 		select {
 		case <-changed:
@@ -111,14 +111,14 @@ func (r *Replica) lead(ctx context.Context) error {
 			return context.Cause(ctx)
 		case <-r.failed:
 			return fmt.Errorf("%w: %w", errFailed, r.err)
-		case <-r.dead:
+		case <-r.halted:
 			return errUnanswered
 		}
 	}
 }
 
-// leaderless says why this replica cannot serve as the leader.
-func (r *Replica) leaderless() error {
+// notLeaderError returns the error for a call that needs the leader.
+func (r *Replica) notLeaderError() error {
 	if leader := r.Leader(); leader != "" && leader != r.cfg.Address {
 		return fmt.Errorf("this server does not lead, the leader is %s", leader)
 	}

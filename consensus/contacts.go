@@ -7,14 +7,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// contacts remembers what each follower has answered in the newest term: when the last answered
-// message was sent, and up to which entry the follower's log is the leader's. The time of sending counts
-// because the follower's promise to wait began after it; an answer can be under way for long.
-type contacts struct {
-	mu    sync.Mutex
-	term  uint64
-	began time.Time // of the term: when its first answer came
-	of    map[raft.ServerID]contact
+// Contacts tracks each follower's responses in the newest term: when the last answered message was sent, and how far
+// the follower's log matches the leader's. It uses the send time because a response can be delayed, whereas the
+// follower's election timer was certainly reset after the send.
+type Contacts struct {
+	mu            sync.Mutex
+	term          uint64
+	firstResponse time.Time // when the first response of the term arrived
+	followers     map[raft.ServerID]contact
 }
 
 type contact struct {
@@ -22,61 +22,61 @@ type contact struct {
 	match uint64
 }
 
-// note records that a follower accepted a message of the leader of a term, and has the leader's log up to an index.
-func (c *contacts) note(id raft.ServerID, term uint64, sent time.Time, match uint64) {
+// record notes that a follower accepted a message sent in term, and that its log matches up to match.
+func (c *Contacts) record(id raft.ServerID, term uint64, sent time.Time, match uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if term > c.term {
-		c.term, c.began, c.of = term, time.Now(), map[raft.ServerID]contact{}
+		c.term, c.firstResponse, c.followers = term, time.Now(), map[raft.ServerID]contact{}
 	}
 	if term != c.term {
 		return
 	}
-	k := c.of[id]
+	k := c.followers[id]
 	if sent.After(k.sent) {
 		k.sent = sent
 	}
 	k.match = max(k.match, match)
-	c.of[id] = k
+	c.followers[id] = k
 }
 
-// since reports whether a follower has answered a message of a term that was not sent before t.
-func (c *contacts) since(id raft.ServerID, term uint64, t time.Time) bool {
+// RespondedSince reports whether a follower has answered a message of term that was sent at or after t.
+func (c *Contacts) RespondedSince(id raft.ServerID, term uint64, t time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return term == c.term && !c.of[id].sent.Before(t)
+	return term == c.term && !c.followers[id].sent.Before(t)
 }
 
-// silence is how long ago the last message was sent that a follower has answered. Without any it counts
-// from the first answer of others in that term, and is 0 before that.
-func (c *contacts) silence(id raft.ServerID, term uint64) time.Duration {
+// Silence returns how long ago the last message was sent that the follower answered in term. If it has answered none,
+// Silence counts from the first response of any follower, and is 0 before that.
+func (c *Contacts) Silence(id raft.ServerID, term uint64) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch k, known := c.of[id]; {
+	switch k, known := c.followers[id]; {
 	case term != c.term:
 		return 0
 	case known:
 		return time.Since(k.sent)
 	}
-	return time.Since(c.began)
+	return time.Since(c.firstResponse)
 }
 
-// match is the last entry that a follower is known to have of the log of a term's leader; 0 if none is known.
-func (c *contacts) match(id raft.ServerID, term uint64) uint64 {
+// MatchIndex returns the last index at which the follower's log is known to match the leader's in term, or 0.
+func (c *Contacts) MatchIndex(id raft.ServerID, term uint64) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if term != c.term {
 		return 0
 	}
-	return c.of[id].match
+	return c.followers[id].match
 }
 
-// last returns when the newest message of a term was sent that a follower has answered; zero: none was.
-func (c *contacts) last(id raft.ServerID, term uint64) time.Time {
+// LastContact returns the send time of the last message that the follower answered in term, or zero.
+func (c *Contacts) LastContact(id raft.ServerID, term uint64) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if term != c.term {
 		return time.Time{}
 	}
-	return c.of[id].sent
+	return c.followers[id].sent
 }

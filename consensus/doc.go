@@ -1,5 +1,6 @@
-// Package consensus is one raft member: it turns commands into entries of a
-// replicated log on disk, and applies what is committed to a [catalog.State].
-// It is the only importer of hashicorp/raft. DESIGN.md says what raft owns, how
-// the indexes relate, and why the log is stored as it is.
+// Package consensus runs one member of a raft cluster. A [Replica] turns commands into entries of a replicated log and
+// applies the committed ones to the catalog's state.
+//
+// Package logstore is its storage and package raftnet its network transport. The types of hashicorp/raft do not appear
+// in this package's API. DESIGN.md lists the invariants.
 package consensus

@@ -156,13 +156,13 @@ func TestPartitionedLeader(t *testing.T) {
 func TestLeaseEnds(t *testing.T) {
 	c := form(t, 3, calm)
 	l := c.leader()
-	m, term := l.raft.Load(), l.led.Load()
+	m, term := l.raft.Load(), l.leaderTerm.Load()
 	lease := l.Replica.cfg.lease()
-	if !l.followed(m, term, time.Now().Add(-lease)) {
+	if !l.quorumRespondedSince(m, term, time.Now().Add(-lease)) {
 		t.Error("it has no lease while all is well")
 	}
 	c.isolate(l, true)
-	until(t, "the lease ends", func() bool { return !l.followed(m, term, time.Now().Add(-lease)) })
+	until(t, "the lease ends", func() bool { return !l.quorumRespondedSince(m, term, time.Now().Add(-lease)) })
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	t.Logf("leads still: %v", l.IsLeader())
@@ -256,9 +256,9 @@ func TestFollowersHearOfCommits(t *testing.T) {
 	l := c.leader()
 	for _, m := range c.others(l) {
 		until(t, "replication runs through a pipeline", func() bool {
-			l.wire.mu.Lock()
-			defer l.wire.mu.Unlock()
-			return len(l.wire.lines) == 2 && m.Ready()
+			l.transport.mu.Lock()
+			defer l.transport.mu.Unlock()
+			return len(l.transport.pipelines) == 2 && m.Ready()
 		})
 	}
 	var worst, sum time.Duration

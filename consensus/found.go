@@ -9,22 +9,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// HasState reports whether this replica belongs to a cluster already, or did once: it
-// was bootstrapped, added, or asked for its vote. Such a one never bootstraps. It
-// reports true as well when its disk cannot tell.
+// HasState reports whether this replica belongs or once belonged to a cluster: it was bootstrapped, added, or asked for
+// its vote. Such a replica never bootstraps. HasState also returns true if the disk cannot be read.
 func (r *Replica) HasState() bool {
 	if m := r.raft.Load(); m != nil {
 		return m.LastIndex() > 0 || m.CurrentTerm() > 0
 	}
-	existing, err := raft.HasExistingState(r.stores.Load().logs, r.stores.Load().stable, r.stores.Load().snapshots)
+	existing, err := raft.HasExistingState(r.stores.Load().Log, r.stores.Load().Stable, r.stores.Load().Snapshots)
 	return existing || err != nil
 }
 
-// Bootstrap makes this replica a member of a new cluster, before or after Start. It is
-// called on one of the first servers, or with the same list on several of them; the list
-// gives this replica a vote. Servers without state give theirs to whoever asks, so one that is called on
-// suffices once a majority runs. It fails with Conflict when there is state already, with
-// Invalid when the list is no configuration. A crash leaves all of it or nothing.
+// Bootstrap makes this replica a member of a new cluster, before or after Start. The list must include this replica as
+// a voter. Call it on one server, or with the same list on several. One is enough once a majority is running, because
+// servers without state vote for the first candidate.
+//
+// It fails with Conflict if there is state already, and with Invalid for a bad list. It is atomic across a crash.
 func (r *Replica) Bootstrap(servers []Server) error {
 	if err := checkServers(servers, r.cfg.ID); err != nil {
 		return err
@@ -33,10 +32,10 @@ func (r *Replica) Bootstrap(servers []Server) error {
 		return errHasState()
 	}
 	mark := func(val string) error {
-		return r.fuse.write("mark bootstrap", func() error { return r.stores.Load().stable.Set([]byte(keyBootstrap), []byte(val)) })
+		return r.fuse.write("mark bootstrap", func() error { return r.stores.Load().Stable.Set([]byte(keyBootstrap), []byte(val)) })
 	}
 	configuration := configurationOf(servers)
-	err := marked(mark, func() error { return r.found(configuration) })
+	err := withBootstrapMarks(mark, func() error { return r.writeFirstConfiguration(configuration) })
 	switch {
 	case errors.Is(err, raft.ErrCantBootstrap):
 		return errHasState()
@@ -45,25 +44,24 @@ func (r *Replica) Bootstrap(servers []Server) error {
 	}
 	r.log.Info("new cluster bootstrapped", "servers", len(servers))
 	if m := r.raft.Load(); m != nil {
-		return r.electAtOnce(m)
+		return r.electImmediately(m)
 	}
 	return nil
 }
 
-// found writes the first configuration, by way of raft if that has been started.
-func (r *Replica) found(c raft.Configuration) error {
+// writeFirstConfiguration bootstraps the stores directly, or through raft if it is running.
+func (r *Replica) writeFirstConfiguration(c raft.Configuration) error {
 	if r.raft.Load() == nil {
-		return raft.BootstrapCluster(r.cfg.raft(r.hc.Named("raft")), r.fuse, r.fuse, r.stores.Load().snapshots, nil, c)
+		return raft.BootstrapCluster(r.cfg.raftConfig(r.raftLog.Named("raft")), r.fuse, r.fuse, r.stores.Load().Snapshots, nil, c)
 	}
-	return r.await(context.Background(), func(m *raft.Raft) error { return m.BootstrapCluster(c).Error() })
+	return r.call(context.Background(), func(m *raft.Raft) error { return m.BootstrapCluster(c).Error() })
 }
 
 func errHasState() error {
 	return catalog.Errorf(catalog.Conflict, "this server belongs to a cluster already")
 }
 
-// checkServers tells what is wrong with a list of servers as a configuration to which
-// the server with an id belongs.
+// checkServers validates servers as a raft configuration in which id is a voter.
 func checkServers(servers []Server, id string) error {
 	ids, addresses := map[string]bool{}, map[string]bool{}
 	voters, member := 0, false
@@ -92,7 +90,6 @@ func checkServers(servers []Server, id string) error {
 	return nil
 }
 
-// configurationOf is a list of servers as raft has it.
 func configurationOf(servers []Server) raft.Configuration {
 	var c raft.Configuration
 	for _, s := range servers {

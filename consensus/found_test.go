@@ -135,8 +135,8 @@ func TestInterruptedClusterBootstrap(t *testing.T) {
 			cfg.Bootstrap = false
 			snapshots := raft.NewInmemSnapshotStore()
 			reopen := func() *Replica {
-				r, err := open(cfg, catalog.New(), func(hclog.Logger) (*stores, error) {
-					return &stores{logs: f, stable: f, snapshots: snapshots, close: func() error { return nil }}, nil
+				r, err := open(cfg, catalog.New(), func(hclog.Logger) (*Backend, error) {
+					return &Backend{Log: f, Stable: f, Snapshots: snapshots, Close: func() error { return nil }}, nil
 				})
 				if err != nil {
 					t.Fatal(err)
@@ -168,14 +168,14 @@ func TestInterruptedClusterBootstrap(t *testing.T) {
 // A member whose bootstrap was cut short may have given its vote to another since.
 func TestSettleBootstrapKeepsVotes(t *testing.T) {
 	for _, tc := range []struct{ term, want uint64 }{{0, 0}, {1, 0}, {2, 2}, {7, 7}} {
-		s := openMemory()
-		if err := errors.Join(s.stable.Set([]byte(keyBootstrap), []byte(bootstrapBegun)), s.stable.SetUint64([]byte(keyRaftTerm), tc.term)); err != nil {
+		s := NewMemoryBackend()
+		if err := errors.Join(s.Stable.Set([]byte(keyBootstrap), []byte(bootstrapBegun)), s.Stable.SetUint64([]byte(keyRaftTerm), tc.term)); err != nil {
 			t.Fatal(err)
 		}
-		if err := settleBootstrap(s); err != nil {
+		if err := repairInterruptedBootstrap(s); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := s.stable.GetUint64([]byte(keyRaftTerm)); got != tc.want || err != nil {
+		if got, err := s.Stable.GetUint64([]byte(keyRaftTerm)); got != tc.want || err != nil {
 			t.Errorf("term %d became %d, %v", tc.term, got, err)
 		}
 	}

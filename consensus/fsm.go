@@ -11,56 +11,54 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fsm feeds committed log entries to the state. Raft calls it from one goroutine.
+// fsm applies committed log entries to the state. Raft calls it from one goroutine.
 //
-// A command that cannot be decoded was written by another version, or the log is
-// damaged. Going on without it would make this replica differ from the others for
-// ever, so the fsm halts in front of it: nothing more is applied, and no snapshot is
-// taken that would claim otherwise.
+// A command that cannot be decoded comes from another version or a damaged log. Skipping it would make this replica
+// diverge permanently, so the FSM halts before it: it applies nothing more and refuses snapshots.
 type fsm struct {
-	state     *catalog.State
-	fail      func(error)
-	committed func(position)           // told of the last entry of each batch, before it is applied; may be nil
-	admit     func(index uint64) error // asked before a snapshot is loaded; nil admits all
-	restoring func() bool              // a snapshot comes from Restore; nil: none does
-	applied   func()                   // called after the state has changed; may be nil
-	installed func(index uint64) error // called after a snapshot was loaded; may be nil
-	refusal   error                    // the last error of admit
-	written   func(index uint64) error // waits until an entry is on disk; may be nil
-	reached   func(position)           // told of the last entry that is in the state, before anybody gets the result; may be nil
+	state         *catalog.State
+	fail          func(error)
+	onCommit      func(Position)           // optional; gets the last entry of each batch before it is applied
+	checkSnapshot func(index uint64) error // optional; may veto loading a snapshot
+	restoring     func() bool              // optional; reports whether a user's restore is in progress
+	onChange      func()                   // optional; called after the state has changed
+	onSnapshot    func(index uint64) error // optional; called after a snapshot was loaded
+	snapshotErr   error                    // the last result of checkSnapshot
+	waitDurable   func(index uint64) error // optional; waits until an entry is on the local disk
+	onApplied     func(Position)           // optional; gets the last applied entry before any caller gets a result
 
-	configured atomic.Uint64 // the index of the last raft configuration in the state
+	configIndex atomic.Uint64 // index of the last applied raft configuration
 
-	mu     sync.Mutex // held while the state changes
-	given  position   // how far raft has led the state; the term is 0 if that was a snapshot
-	loaded bool       // the state was a snapshot once
-	err    error      // why the fsm has halted
+	mu          sync.Mutex // held while the state changes
+	delivered   Position   // the last entry that raft delivered; the term is 0 after a snapshot
+	hasSnapshot bool       // a snapshot has been loaded
+	err         error      // why the FSM has halted
 }
 
-// outcome is what became of a command.
-type outcome struct {
+// applyResult is the FSM's response to one command.
+type applyResult struct {
 	result catalog.Result
-	err    error // the command's own
+	err    error // the command's own error
 }
 
-// ApplyBatch implements raft.BatchingFSM. Each response is an outcome, or an
-// error when the fsm has halted. Raft keeps its no-op and barrier entries to itself.
+// ApplyBatch implements raft.BatchingFSM. Each response is an applyResult, or an error if the FSM has halted. Raft does
+// not pass no-op and barrier entries.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	last := logs[len(logs)-1]
 	var unwritten error
-	if f.written != nil {
-		unwritten = f.written(last.Index)
+	if f.waitDurable != nil {
+		unwritten = f.waitDurable(last.Index)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.err == nil {
-		f.err = unwritten // the fuse has told the replica
+		f.err = unwritten // the store has already reported it
 	}
 	responses := make([]any, len(logs))
-	if unwritten == nil && f.committed != nil {
-		f.committed(position{last.Index, last.Term})
+	if unwritten == nil && f.onCommit != nil {
+		f.onCommit(Position{last.Index, last.Term})
 	}
-	// The state may hold the first ones since the start, see recall. Nobody waits for their outcome.
+	// Skip entries that replayCommitted applied at startup. Nobody waits for their results.
 	known := 0
 	for known < len(logs) && logs[known].Index <= f.state.Applied() {
 		known++
@@ -69,21 +67,21 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		var results []catalog.Applied
 		results, f.err = f.apply(logs[known:])
 		for i, a := range results {
-			responses[known+i] = outcome{a.Result, a.Err}
+			responses[known+i] = applyResult{a.Result, a.Err}
 		}
-		if n := len(results); n > 0 && f.reached != nil {
+		if n := len(results); n > 0 && f.onApplied != nil {
 			end := logs[known+n-1]
-			f.reached(position{end.Index, end.Term})
+			f.onApplied(Position{end.Index, end.Term})
 		}
-		if f.applied != nil {
-			f.applied()
+		if f.onChange != nil {
+			f.onChange()
 		}
 		if f.err != nil {
 			f.fail(f.err)
 		}
 	}
 	if f.err == nil {
-		f.given = position{last.Index, last.Term}
+		f.delivered = Position{last.Index, last.Term}
 	}
 	for i := range responses {
 		if responses[i] == nil {
@@ -93,27 +91,27 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
-// apply brings entries into the state, up to the first that cannot be decoded.
+// apply applies entries up to the first that cannot be decoded.
 func (f *fsm) apply(logs []*raft.Log) ([]catalog.Applied, error) {
 	steps, err := decode(logs)
-	return f.take(logs, steps), err
+	return f.applySteps(logs, steps), err
 }
 
-// take brings the steps of the first entries into the state.
-func (f *fsm) take(logs []*raft.Log, steps []catalog.Step) []catalog.Applied {
+// applySteps applies steps, which were decoded from a prefix of logs.
+func (f *fsm) applySteps(logs []*raft.Log, steps []catalog.Step) []catalog.Applied {
 	if len(steps) == 0 {
 		return nil
 	}
 	results := f.state.ApplyAll(steps)
 	for _, l := range logs[:len(steps)] {
 		if l.Type == raft.LogConfiguration {
-			f.configured.Store(l.Index)
+			f.configIndex.Store(l.Index)
 		}
 	}
 	return results
 }
 
-// decode returns the steps up to the first that cannot be decoded, and why that cannot.
+// decode decodes entries up to the first bad one, and returns that entry's error.
 func decode(logs []*raft.Log) ([]catalog.Step, error) {
 	steps := make([]catalog.Step, 0, len(logs))
 	for _, l := range logs {
@@ -140,23 +138,23 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	switch {
 	case f.err != nil:
 		return nil, f.err
-	case f.given.index < f.state.Applied():
+	case f.delivered.Index < f.state.Applied():
 		return nil, errAhead
 	}
 	return fsmSnapshot{f.state.Snapshot()}, nil
 }
 
-// errAhead refuses a snapshot soon after the start. Raft would label it with the index that it
-// has reached itself, and a server that got it would apply some entries twice.
+// errAhead refuses a snapshot while the state is ahead of raft after a restart. Raft would label the snapshot with its
+// own lower index, and a server that installed it would apply some entries twice.
 var errAhead = errors.New("raft is still going through entries that were applied at the start")
 
-// fsmSnapshot is the state at one index, on its way to disk.
+// fsmSnapshot is an immutable view of the state that raft writes to disk.
 type fsmSnapshot struct{ view *catalog.Snapshot }
 
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.view.Persist(sink); err != nil {
-		sink.Cancel() // the first error is the one to tell
+		sink.Cancel() // the first error is the one to report
 		return err
 	}
 	return sink.Close()

@@ -12,15 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fuse stands between raft and its log and stable store. It blows at the first
-// write that fails, and lets no write through until the stores have been opened anew.
-//
-// After a failed fsync nobody knows what is on disk: the kernel may have dropped
-// the pages and report success next time. Raft by itself would stand for election
-// again and go on writing, so that later entries could be acknowledged on top of a hole.
 type fuse struct {
-	stores    func() *stores // those of now
-	watchdog  *watchdog
+	stores    func() *Backend // those of now
+	watchdog  *Watchdog
 	blow      func(error) // called once, from the writing goroutine
 	wroteVote func()      // called after a term or a vote was written
 	// live is set once raft's goroutines use the store; see setOrQuit.
@@ -30,11 +24,11 @@ type fuse struct {
 	limit int64
 	bytes int64 // since then; of the writing goroutine
 
-	writer *writer
+	writer *asyncWriter
 
 	mu     sync.Mutex
 	err    error
-	extent extent // of the log
+	extent logEnd // of the log
 }
 
 // grow counts what was written to the log.
@@ -57,7 +51,7 @@ func (f *fuse) grow(logs []*raft.Log) {
 func (f *fuse) mend(logs raft.LogStore) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	found, err := f.extent.settle(logs)
+	found, err := f.extent.reconcile(logs)
 	if err != nil {
 		return err
 	}
@@ -84,7 +78,7 @@ func (f *fuse) write(op string, do func() error) error {
 	return nil
 }
 
-// burn keeps the first error and tells of it.
+// fail keeps the first error and reports it to OnError.
 func (f *fuse) burn(err error) error {
 	f.mu.Lock()
 	first := f.err == nil
@@ -118,33 +112,33 @@ func (f *fuse) setOrQuit(do func() error) error {
 
 // Set implements raft.StableStore.
 func (f *fuse) Set(key, val []byte) error {
-	return f.setOrQuit(func() error { return f.stores().stable.Set(key, val) })
+	return f.setOrQuit(func() error { return f.stores().Stable.Set(key, val) })
 }
 
 // SetUint64 implements raft.StableStore. Raft writes an unchanged term at each start and after each lost election. That
 // needs no write, and so a full disk does not keep it from starting.
 func (f *fuse) SetUint64(key []byte, val uint64) error {
-	if known, err := f.stores().stable.GetUint64(key); err == nil && known == val {
+	if known, err := f.stores().Stable.GetUint64(key); err == nil && known == val {
 		return nil
 	}
-	return f.setOrQuit(func() error { return f.stores().stable.SetUint64(key, val) })
+	return f.setOrQuit(func() error { return f.stores().Stable.SetUint64(key, val) })
 }
 
 // Get implements raft.StableStore.
-func (f *fuse) Get(key []byte) ([]byte, error) { return f.stores().stable.Get(key) }
+func (f *fuse) Get(key []byte) ([]byte, error) { return f.stores().Stable.Get(key) }
 
 // GetUint64 implements raft.StableStore.
-func (f *fuse) GetUint64(key []byte) (uint64, error) { return f.stores().stable.GetUint64(key) }
+func (f *fuse) GetUint64(key []byte) (uint64, error) { return f.stores().Stable.GetUint64(key) }
 
 // FirstIndex implements raft.LogStore.
-func (f *fuse) FirstIndex() (uint64, error) { return f.stores().logs.FirstIndex() }
+func (f *fuse) FirstIndex() (uint64, error) { return f.stores().Log.FirstIndex() }
 
 // LastIndex implements raft.LogStore.
 func (f *fuse) LastIndex() (uint64, error) {
 	if last := f.writer.last(); last != 0 {
 		return last, nil
 	}
-	return f.stores().logs.LastIndex()
+	return f.stores().Log.LastIndex()
 }
 
 // GetLog implements raft.LogStore. Raft panics when it cannot read an entry that it wants to
@@ -153,7 +147,7 @@ func (f *fuse) GetLog(index uint64, l *raft.Log) error {
 	if f.writer.get(index, l) {
 		return nil
 	}
-	err := f.stores().logs.GetLog(index, l)
+	err := f.stores().Log.GetLog(index, l)
 	if _, damaged := errors.AsType[*disk.Damage](err); damaged && f.live.Load() {
 		f.burn(fmt.Errorf("read log: %w", err))
 		runtime.Goexit()
@@ -166,7 +160,7 @@ func (f *fuse) StoreLog(l *raft.Log) error { return f.StoreLogs([]*raft.Log{l}) 
 
 // StoreLogs implements raft.LogStore. It returns at once if the [writer] may write later.
 func (f *fuse) StoreLogs(logs []*raft.Log) error {
-	if f.writer.takes(logs) {
+	if f.writer.accepts(logs) {
 		return f.writer.add(logs)
 	}
 	if err := f.writer.flush(); err != nil {
@@ -176,12 +170,12 @@ func (f *fuse) StoreLogs(logs []*raft.Log) error {
 }
 
 func (f *fuse) store(logs []*raft.Log) error {
-	err := f.write("write log", func() error { return f.stores().logs.StoreLogs(logs) })
+	err := f.write("write log", func() error { return f.stores().Log.StoreLogs(logs) })
 	if err == nil && len(logs) > 0 {
 		f.grow(logs)
 		last := logs[len(logs)-1]
 		f.mu.Lock()
-		f.extent = extent{position{last.Index, last.Term}, last.Index}
+		f.extent = logEnd{Position{last.Index, last.Term}, last.Index}
 		f.mu.Unlock()
 	}
 	return err
@@ -193,12 +187,12 @@ func (f *fuse) DeleteRange(first, last uint64) error {
 		return err
 	}
 	f.mu.Lock()
-	if last >= f.extent.end.index {
-		f.extent.least = 0 // whether it fails or not: raft needs none of these entries any more
-		if oldest, err := f.stores().logs.FirstIndex(); err == nil && oldest < first {
-			f.extent.least = first - 1
+	if last >= f.extent.last.Index {
+		f.extent.minIndex = 0 // whether it fails or not: raft needs none of these entries any more
+		if oldest, err := f.stores().Log.FirstIndex(); err == nil && oldest < first {
+			f.extent.minIndex = first - 1
 		}
 	}
 	f.mu.Unlock()
-	return f.write("truncate log", func() error { return f.stores().logs.DeleteRange(first, last) })
+	return f.write("truncate log", func() error { return f.stores().Log.DeleteRange(first, last) })
 }

@@ -70,11 +70,11 @@ func (f brokenFile) Sync() error {
 func onDisk(t *testing.T, cfg Config, disk *brokenDisk) (*Replica, *catalog.State) {
 	t.Helper()
 	st := catalog.New()
-	r, err := open(cfg, st, func(logger hclog.Logger) (*stores, error) {
+	r, err := open(cfg, st, func(logger hclog.Logger) (*Backend, error) {
 		if disk.shut.Load() {
 			return nil, syscall.ENOSPC
 		}
-		return openDisk(cfg.Dir, disk, logger)
+		return OpenDiskBackend(cfg.Dir, disk, logger)
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -209,9 +209,9 @@ func (f *flaky) Set(k, v []byte) error {
 func inMemory(t *testing.T, cfg Config, f *flaky) (*Replica, *catalog.State) {
 	t.Helper()
 	st := catalog.New()
-	r, err := open(cfg, st, func(hclog.Logger) (*stores, error) {
-		s := openMemory()
-		s.logs, s.stable = f, f
+	r, err := open(cfg, st, func(hclog.Logger) (*Backend, error) {
+		s := NewMemoryBackend()
+		s.Log, s.Stable = f, f
 		return s, nil
 	})
 	if err != nil {
@@ -332,7 +332,7 @@ func (damagedLog) GetLog(uint64, *raft.Log) error { return &disk.Damage{File: "f
 // TestDamagedEntryEndsRaft reads a damaged entry as raft's goroutines do. They would panic.
 func TestDamagedEntryEndsRaft(t *testing.T) {
 	told := make(chan error, 1)
-	f := &fuse{stores: func() *stores { return &stores{logs: damagedLog{}} }, blow: func(err error) { told <- err }, writer: newWriter(nil, nil)}
+	f := &fuse{stores: func() *Backend { return &Backend{Log: damagedLog{}} }, blow: func(err error) { told <- err }, writer: newAsyncWriter(nil, nil)}
 	var l raft.Log
 	if err := f.GetLog(7, &l); err == nil {
 		t.Error("a damaged entry is read") // before raft runs this is an error like any other

@@ -8,34 +8,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// gate holds back writes while leadership is handed over: the next leader must have every entry.
-// The zero value is open.
-type gate struct {
-	mu     sync.Mutex
-	inside int           // writes under way
-	shut   chan struct{} // closed when the gate opens; nil: it is open
+// writeGate blocks writes during a leadership transfer, so that the target can get every entry. The zero value is open.
+type writeGate struct {
+	mu       sync.Mutex
+	inFlight int           // writes in progress
+	reopened chan struct{} // closed when the gate reopens; nil while it is open
 }
 
-// close shuts the gate until open is called. ok is false if it is shut already.
-func (g *gate) close() (open func(), ok bool) {
+// close closes the gate until open is called. ok is false if it is already closed.
+func (g *writeGate) close() (open func(), ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.shut != nil {
+	if g.reopened != nil {
 		return nil, false
 	}
-	g.shut = make(chan struct{})
+	g.reopened = make(chan struct{})
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		close(g.shut)
-		g.shut = nil
+		close(g.reopened)
+		g.reopened = nil
 	}, true
 }
 
-// wait returns when the gate is open, or with an error when ctx ends.
-func (g *gate) wait(ctx context.Context) error {
+// wait blocks until the gate is open or ctx ends.
+func (g *writeGate) wait(ctx context.Context) error {
 	g.mu.Lock()
-	shut := g.shut
+	shut := g.reopened
 	g.mu.Unlock()
 	if shut == nil {
 		return nil
@@ -48,37 +47,37 @@ func (g *gate) wait(ctx context.Context) error {
 	}
 }
 
-// enter lets a write in, unless the gate is shut. The caller calls leave when it is answered.
-func (g *gate) enter() bool {
+// enter admits a write unless the gate is closed. The caller calls leave when the write is done.
+func (g *writeGate) enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.shut != nil {
+	if g.reopened != nil {
 		return false
 	}
-	g.inside++
+	g.inFlight++
 	return true
 }
 
-func (g *gate) leave() {
+func (g *writeGate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.inside--
+	g.inFlight--
 }
 
-// idle reports whether no write is under way.
-func (g *gate) idle() bool {
+// idle reports whether no write is in progress.
+func (g *writeGate) idle() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.inside == 0
+	return g.inFlight == 0
 }
 
-// write is await for calls that append to the log. They wait while leadership is handed over.
+// write is like call, for calls that append to the log. It waits for a leadership transfer to end.
 func (r *Replica) write(ctx context.Context, ask func(*raft.Raft) error) error {
 	if err := r.gate.wait(ctx); err != nil {
 		return fmt.Errorf("%w: %w", raft.ErrLeadershipTransferInProgress, err)
 	}
-	return r.await(ctx, func(m *raft.Raft) error {
-		if !r.gate.enter() { // it was shut just now
+	return r.call(ctx, func(m *raft.Raft) error {
+		if !r.gate.enter() { // closed since the wait above
 			return raft.ErrLeadershipTransferInProgress
 		}
 		defer r.gate.leave()

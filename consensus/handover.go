@@ -11,26 +11,28 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TransferLeadership hands leadership to another server that has a vote, with an empty id to
-// the first that is up to date, and returns when this replica no longer leads. Writes wait
-// meanwhile, for a heartbeat timeout or two at most. The error is NotFound for an unknown id, Conflict for a server that
-// cannot lead, and Unavailable when this replica does not lead, or the other one does not answer, lags, or did not
-// take over in time. Then this replica continues to lead.
+// TransferLeadership transfers leadership to the voter with the given ID, or to the first up-to-date voter if id is
+// empty. It returns once this replica is no longer the leader. Writes wait meanwhile, for at most two heartbeat
+// timeouts.
 //
-// Raft has such a call, too. It is not used: it waits without limit for the goroutine that
-// sends entries to the other server, and raft refuses all writes meanwhile.
+// It fails with NotFound for an unknown ID and with Conflict for a server that cannot become leader. It fails with
+// Unavailable if this replica is not the leader, or if the target is unreachable, lags or does not take over in time. A
+// leader then stays leader.
+//
+// Raft's own LeadershipTransfer is not used. It waits without limit for the target's replication goroutine, and raft
+// refuses all writes meanwhile.
 func (r *Replica) TransferLeadership(ctx context.Context, id string) error {
-	if err := r.mustLead(ctx); err != nil {
+	if err := r.requireLeader(ctx); err != nil {
 		return err
 	}
-	heirs, err := r.heirs(id)
+	targets, err := r.transferTargets(id)
 	if err != nil {
 		return err
 	}
-	m, done, err := r.enter()
+	m, done, err := r.beginCall()
 	if err == nil {
 		defer done()
-		err = r.handOver(ctx, m, heirs)
+		err = r.transfer(ctx, m, targets)
 	}
 	if err != nil {
 		return catalog.Errorf(catalog.Unavailable, "leadership not handed over: %w", err)
@@ -38,8 +40,8 @@ func (r *Replica) TransferLeadership(ctx context.Context, id string) error {
 	return nil
 }
 
-// heirs returns the server to hand over to; all that could lead if id is empty.
-func (r *Replica) heirs(id string) ([]Server, error) {
+// transferTargets returns the server with the given ID, or all other voters if id is empty.
+func (r *Replica) transferTargets(id string) ([]Server, error) {
 	var all []Server
 	for _, s := range r.Servers() {
 		switch {
@@ -63,11 +65,11 @@ func (r *Replica) heirs(id string) ([]Server, error) {
 	return all, nil
 }
 
-// handOver makes another server the leader in three steps, each bounded by a heartbeat
-// timeout. Writes go on during the first.
-func (r *Replica) handOver(ctx context.Context, m *raft.Raft, heirs []Server) error {
+// transfer has three steps, each bounded by about a heartbeat timeout: find an up-to-date target, drain writes, and
+// trigger the target's election. Writes continue during the first.
+func (r *Replica) transfer(ctx context.Context, m *raft.Raft, targets []Server) error {
 	term := m.CurrentTerm()
-	heir, err := r.prepare(ctx, m, term, heirs)
+	target, err := r.awaitTarget(ctx, m, term, targets)
 	if err != nil {
 		return err
 	}
@@ -76,77 +78,77 @@ func (r *Replica) handOver(ctx context.Context, m *raft.Raft, heirs []Server) er
 		return errors.New("it is being handed over already")
 	}
 	defer open()
-	calm, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, errors.New("writes under way did not end in time"))
+	drainCtx, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, errors.New("writes under way did not end in time"))
 	defer cancel()
-	to := raft.ServerID(heir.ID)
-	if err := poll(calm, func() bool { return r.gate.idle() && r.wire.contacts.match(to, term) >= m.LastIndex() }); err != nil {
+	to := raft.ServerID(target.ID)
+	if err := poll(drainCtx, func() bool { return r.gate.idle() && r.transport.contacts.MatchIndex(to, term) >= m.LastIndex() }); err != nil {
 		return err
 	}
-	return r.handTo(ctx, m, term, to, raft.ServerAddress(heir.Address))
+	return r.triggerElection(ctx, m, term, to, raft.ServerAddress(target.Address))
 }
 
-// prepare returns the first of some servers that has answered a message sent from now on, and has all entries there are now.
-func (r *Replica) prepare(ctx context.Context, m *raft.Raft, term uint64, heirs []Server) (Server, error) {
+// awaitTarget returns the first target that answers a message sent from now on and has all current entries.
+func (r *Replica) awaitTarget(ctx context.Context, m *raft.Raft, term uint64, targets []Server) (Server, error) {
 	began, last := time.Now(), m.LastIndex()
-	ctx, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, errLags)
+	ctx, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, errTargetLags)
 	defer cancel()
 	var ready *Server
 	var why error
 	err := poll(ctx, func() bool {
 		silent := 0
-		for i, s := range heirs {
+		for i, s := range targets {
 			id := raft.ServerID(s.ID)
-			match := r.wire.contacts.match(id, term)
-			switch answers := r.wire.contacts.since(id, term, began); {
+			match := r.transport.contacts.MatchIndex(id, term)
+			switch answers := r.transport.contacts.RespondedSince(id, term, began); {
 			case answers && match >= last:
-				ready = &heirs[i]
+				ready = &targets[i]
 				return true
 			case answers:
 				why = fmt.Errorf("server %s lags by %d log entries, try again when it has caught up", id, last-match)
-			case !r.answers(id, term):
+			case !r.isResponsive(id, term):
 				silent++
 			}
 		}
-		return silent == len(heirs)
+		return silent == len(targets)
 	})
 	switch {
 	case ready != nil:
 		return *ready, nil
-	case err != nil && !errors.Is(err, errLags):
+	case err != nil && !errors.Is(err, errTargetLags):
 		return Server{}, err
 	case why != nil:
 		return Server{}, why
-	case len(heirs) == 1:
-		return Server{}, fmt.Errorf("server %s does not answer", heirs[0].ID)
+	case len(targets) == 1:
+		return Server{}, fmt.Errorf("server %s does not answer", targets[0].ID)
 	}
 	return Server{}, errors.New("no other server answers")
 }
 
-// errLags ends the wait for a server that does not catch up.
-var errLags = errors.New("it lags")
+// errTargetLags ends the wait for a target that does not catch up.
+var errTargetLags = errors.New("it lags")
 
-// answers reports whether a follower has answered a message that was sent within the last heartbeat timeout.
-func (r *Replica) answers(id raft.ServerID, term uint64) bool {
-	return r.wire.contacts.silence(id, term) <= r.cfg.HeartbeatTimeout
+// isResponsive reports whether a follower has answered a message sent within the last heartbeat timeout.
+func (r *Replica) isResponsive(id raft.ServerID, term uint64) bool {
+	return r.transport.contacts.Silence(id, term) <= r.cfg.HeartbeatTimeout
 }
 
-// handTo tells another server to take over and returns when it has.
-func (r *Replica) handTo(ctx context.Context, m *raft.Raft, term uint64, to raft.ServerID, address raft.ServerAddress) error {
-	// The other server is elected in spite of the lease, so reads may not rely on the lease any more.
-	r.handing.Add(1)
-	r.look()
-	defer r.look()
-	defer r.handing.Add(-1)
-	told := make(chan error, 1)
-	r.wire.work.Go(func() { // a frozen server does not answer for callTime
-		told <- r.wire.TimeoutNow(to, address, &raft.TimeoutNowRequest{RPCHeader: r.header()}, &raft.TimeoutNowResponse{})
+// triggerElection tells the target to start an election, and waits until this replica has lost leadership.
+func (r *Replica) triggerElection(ctx context.Context, m *raft.Raft, term uint64, to raft.ServerID, address raft.ServerAddress) error {
+	// The target's election ignores the lease, so reads must stop relying on it.
+	r.transfers.Add(1)
+	r.refreshLeaderStatus()
+	defer r.refreshLeaderStatus()
+	defer r.transfers.Add(-1)
+	sent := make(chan error, 1)
+	r.transport.work.Go(func() { // a frozen server does not answer for callTime
+		sent <- r.transport.TimeoutNow(to, address, &raft.TimeoutNowRequest{RPCHeader: r.header()}, &raft.TimeoutNowResponse{})
 	})
 	ctx, cancel := context.WithTimeoutCause(ctx, r.electionTimeout(), fmt.Errorf("server %s did not take over in time", to))
 	defer cancel()
 	var refusal error
 	err := poll(ctx, func() bool {
 		select {
-		case refusal = <-told:
+		case refusal = <-sent:
 		default:
 		}
 		return refusal != nil || m.State() != raft.Leader || m.CurrentTerm() != term
@@ -154,7 +156,7 @@ func (r *Replica) handTo(ctx context.Context, m *raft.Raft, term uint64, to raft
 	if m.State() != raft.Leader || m.CurrentTerm() != term {
 		return nil
 	}
-	r.hasty.Store(term) // the other server may have the message, and stand for election at any time
+	r.leaseVoidTerm.Store(term) // the target may have got the message, and can start its election at any time
 	if refusal != nil {
 		return fmt.Errorf("server %s: %w", to, refusal)
 	}
@@ -165,14 +167,14 @@ func (r *Replica) handTo(ctx context.Context, m *raft.Raft, term uint64, to raft
 func (r *Replica) header() raft.RPCHeader {
 	return raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax,
-		ID:              []byte(r.cfg.ID), Addr: r.wire.EncodePeer(raft.ServerID(r.cfg.ID), r.wire.LocalAddr()),
+		ID:              []byte(r.cfg.ID), Addr: r.transport.EncodePeer(raft.ServerID(r.cfg.ID), r.transport.LocalAddr()),
 	}
 }
 
-// pollInterval is how often a hand-over looks at raft.
+// pollInterval is how often a transfer checks its progress.
 const pollInterval = 2 * time.Millisecond
 
-// poll returns nil when ready, or why ctx ended.
+// poll waits until ready returns true or ctx ends.
 func poll(ctx context.Context, ready func() bool) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()

@@ -51,7 +51,7 @@ func TestTransferToAServerThatCannotLead(t *testing.T) {
 			m := c.others(l)[0]
 			heal := tc.hurt(c, m, disks[m.cfg.ID])
 			if !tc.slow {
-				until(t, "it is silent", func() bool { return !l.answers(raft.ServerID(m.cfg.ID), l.led.Load()) })
+				until(t, "it is silent", func() bool { return !l.isResponsive(raft.ServerID(m.cfg.ID), l.leaderTerm.Load()) })
 			}
 			stop := writing(t, l)
 			for range 2 {
@@ -117,7 +117,7 @@ func TestWritesDuringHandOver(t *testing.T) {
 				}
 			}()
 		}
-		until(t, "there is load", func() bool { l.gate.mu.Lock(); defer l.gate.mu.Unlock(); return l.gate.inside > 0 })
+		until(t, "there is load", func() bool { l.gate.mu.Lock(); defer l.gate.mu.Unlock(); return l.gate.inFlight > 0 })
 		began := time.Now()
 		if err := l.TransferLeadership(within(t), ""); err != nil {
 			t.Fatal(err)

@@ -16,8 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// slogged is an hclog.Logger that writes to a slog.Logger. Levels are the
-// slog.Logger's to decide; SetLevel does nothing. Warnings and errors are throttled.
+// logger is an hclog.Logger that writes to a slog.Logger. The slog.Logger decides the level, so SetLevel does nothing.
 type slogged struct {
 	to       *slog.Logger
 	throttle *throttle
@@ -25,37 +24,37 @@ type slogged struct {
 	implied  []any
 }
 
-// bridge lets raft and its stores log where the replica logs.
+// New returns an hclog.Logger that writes to the given logger.
 func bridge(to *slog.Logger) hclog.Logger { return &slogged{to: to, throttle: newThrottle()} }
 
-// routine is how raft begins what it says at Warn or Error of things that come to pass in
-// every election, and whenever a member is behind, or away: of that outages tells.
-var routine = []string{
+// routinePrefixes start the warnings and errors that raft logs in every election, and whenever a peer lags or is down.
+// Package raftnet logs an unreachable peer once. If raft rewords a message, it is merely logged at its own level.
+var routinePrefixes = []string{
 	"heartbeat timeout reached", "rejecting vote request", "rejecting pre-vote request", "duplicate requestVote",
 	"new leader elected, stepping down", "peer has newer term",
 	"failed to get previous log", "previous log term mis-match", "appendEntries rejected", "clearing log suffix",
 	"failed to make requestVote RPC", "failed to heartbeat to", "failed to appendEntries to",
 	"failed to start pipeline replication to", "failed to pipeline appendEntries", "failed to send snapshot to",
-	"failed to commit logs", "failed to append to logs", "failed to clear log suffix", // the replica says so itself
+	"failed to commit logs", "failed to append to logs", "failed to clear log suffix", // the replica logs these itself
 }
 
-// isRoutine reports whether there is nothing to be done about a complaint.
+// isRoutine reports whether a warning or error needs no action from an operator.
 func isRoutine(msg string, args []any) bool {
 	switch msg {
-	case "failed to contact": // of one member; that of a quorum is said in more words
+	case "failed to contact": // one peer; losing the quorum has a longer message
 		return true
-	case "failed to get log": // it was compacted, and is sent as a snapshot
+	case "failed to get log": // compacted; raft sends a snapshot instead
 		err, _ := valueAt(args, "error").(error)
 		return errors.Is(err, raft.ErrLogNotFound)
 	case "failed to decode incoming command", "failed to flush response":
-		var cut *net.OpError // the connection is gone; what cannot be understood is another error
+		var cut *net.OpError // a closed connection is routine, a malformed message is not
 		err, _ := valueAt(args, "error").(error)
 		return errors.As(err, &cut) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrUnexpectedEOF)
 	}
-	return slices.ContainsFunc(routine, func(begin string) bool { return strings.HasPrefix(msg, begin) })
+	return slices.ContainsFunc(routinePrefixes, func(begin string) bool { return strings.HasPrefix(msg, begin) })
 }
 
-// valueAt returns the value of a key among log arguments, nil if it is not there.
+// valueAt returns the value of key in a list of log arguments, or nil.
 func valueAt(args []any, key string) any {
 	for i := 0; i+1 < len(args); i += 2 {
 		if args[i] == key {
@@ -65,7 +64,7 @@ func valueAt(args []any, key string) any {
 	return nil
 }
 
-// levelOf makes raft's Info, which retells its inner life, our Debug.
+// levelOf maps raft's levels to ours. Raft's Info describes its internals, so it becomes Debug.
 func levelOf(level hclog.Level, msg string, args []any) slog.Level {
 	switch {
 	case level >= hclog.Warn && isRoutine(msg, args):
@@ -89,7 +88,7 @@ func (s *slogged) Log(level hclog.Level, msg string, args ...any) {
 	}
 	plain := make([]any, 0, len(args)+4)
 	if at >= slog.LevelWarn {
-		held, ok := s.throttle.pass(complaintOf(s.name, msg, args), time.Now())
+		held, ok := s.throttle.pass(throttleKey(s.name, msg, args), time.Now())
 		if !ok {
 			return
 		}
@@ -109,8 +108,8 @@ func (s *slogged) Log(level hclog.Level, msg string, args ...any) {
 	s.to.Log(context.Background(), at, msg, plain...)
 }
 
-// complaintOf tells complaints apart: by what is said, and of whom.
-func complaintOf(name, msg string, args []any) string {
+// throttleKey identifies a repeated message by logger name, text and peer.
+func throttleKey(name, msg string, args []any) string {
 	key := name + "\x00" + msg
 	for i := 0; i+1 < len(args); i += 2 {
 		switch args[i] {
@@ -121,8 +120,8 @@ func complaintOf(name, msg string, args []any) string {
 	return key
 }
 
-// valueOf makes a log argument fit for any slog handler: hclog prints lazily, and
-// some arguments are raft's live objects, which a JSON handler would look into.
+// valueOf makes a log argument safe for any slog handler. Some arguments are lazy formats, and some are raft's live
+// objects, which a JSON handler would read without a lock.
 func valueOf(arg any) any {
 	switch a := arg.(type) {
 	case time.Duration, time.Time:

@@ -6,7 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Heard tells when other servers last gave a sign of life to this one, by id: all others to the leader, the leader to all others.
+// PeerContacts returns the time of the last contact with other servers, by ID. The leader reports its followers, and a
+// follower reports the leader.
 func (r *Replica) Heard() (leads bool, heard map[string]time.Time) {
 	m := r.raft.Load()
 	if m == nil {
@@ -21,7 +22,7 @@ func (r *Replica) Heard() (leads bool, heard map[string]time.Time) {
 	heard = map[string]time.Time{}
 	term := m.CurrentTerm()
 	for _, s := range r.Servers() {
-		if at := r.wire.contacts.last(raft.ServerID(s.ID), term); !at.IsZero() {
+		if at := r.transport.contacts.LastContact(raft.ServerID(s.ID), term); !at.IsZero() {
 			heard[s.ID] = at
 		}
 	}

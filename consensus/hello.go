@@ -11,56 +11,56 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Each connection between raft members begins with a hello that names the server it is meant for. Raft knows its peers
-// by id and reaches them by address, and trusts whoever answers there. Without the hello, two servers that exchange their
-// addresses could get two votes, or vote for themselves in another's name.
+// Every raft connection starts with a hello that names the server it is meant for. Raft identifies peers by ID but
+// dials them by address, and trusts whoever answers. Without the hello, two servers that swap addresses could get two
+// votes, or vote for themselves in another's name.
 //
-// The first form, helloMark, is all that 46c727c knows: mark, length of the id, id. The second form goes on with the
-// sender's card, and the peer answers with a verdict and its own card before raft's first byte.
+// Version 1 is the marker, the ID's length in one byte, and the ID. It is all that release 46c727c knows. Version 2
+// appends the sender's Handshake. The peer answers it with a helloReply before any raft data.
 const (
-	helloMark  = 0xA1 // neither a message type of raft nor the first byte of a protocol that connects by mistake
-	helloMark2 = 0xA2
-	maxID      = 255
-	maxCard    = 16 << 10
+	helloV1           = 0xA1 // neither a raft RPC type nor the first byte of a common protocol
+	helloV2           = 0xA2
+	MaxIDLength       = 255
+	maxHandshakeBytes = 16 << 10
 )
 
-// greeting is the beginning of a connection.
-type greeting struct {
-	to   string // id of the server that is meant
-	card *card  // of the sender; nil in the first form
-	ask  bool   // the sender only wants the answer; no raft messages follow
+// hello is the first message on a connection.
+type hello struct {
+	to        string     // ID of the intended server
+	handshake *Handshake // the sender's; nil in version 1
+	queryOnly bool       // the sender only wants the reply; no RPCs follow
 }
 
-// reply answers a greeting of the second form.
-type reply struct {
-	Refused string `json:",omitempty"` // why no raft messages are accepted; empty: they are
-	Card    card
+// helloReply answers a version 2 hello. The field names are JSON keys on the wire.
+type helloReply struct {
+	Refused string `json:",omitempty"` // why RPCs are refused; empty if they are accepted
+	Card    Handshake
 }
 
-// sentCard is a card on the wire.
-type sentCard struct {
-	card
+// helloBody is the JSON part of a version 2 hello.
+type helloBody struct {
+	Handshake
 	Ask bool `json:",omitempty"`
 }
 
-// hello returns a greeting of the first form.
-func hello(id string) []byte { return append([]byte{helloMark, byte(len(id))}, id...) }
+// encodeHelloV1 returns a version 1 hello for the server with the given ID.
+func encodeHelloV1(id string) []byte { return append([]byte{helloV1, byte(len(id))}, id...) }
 
-// encode returns a greeting of the second form.
-func (g greeting) encode() ([]byte, error) {
-	return appendSized(append([]byte{helloMark2, byte(len(g.to))}, g.to...), sentCard{*g.card, g.ask})
+// encode returns a version 2 hello.
+func (g hello) encode() ([]byte, error) {
+	return appendSized(append([]byte{helloV2, byte(len(g.to))}, g.to...), helloBody{*g.handshake, g.queryOnly})
 }
 
-// errNoHello tells of a connection that is not raft's at all.
+// errNoHello reports a connection that does not start with a hello.
 var errNoHello = errors.New("it does not speak raft")
 
-// readHello reads the beginning of a connection.
-func readHello(from io.Reader) (g greeting, err error) {
+// readHello reads a hello of either version.
+func readHello(from io.Reader) (g hello, err error) {
 	var head [2]byte
 	if _, err := io.ReadFull(from, head[:1]); err != nil {
 		return g, err
 	}
-	if head[0] != helloMark && head[0] != helloMark2 {
+	if head[0] != helloV1 && head[0] != helloV2 {
 		return g, errNoHello
 	}
 	if _, err := io.ReadFull(from, head[1:]); err != nil {
@@ -71,36 +71,36 @@ func readHello(from io.Reader) (g greeting, err error) {
 		return g, err
 	}
 	g.to = string(id)
-	if head[0] == helloMark2 {
-		var sent sentCard
+	if head[0] == helloV2 {
+		var sent helloBody
 		if err := readSized(from, &sent); err != nil {
 			return g, err
 		}
-		g.card, g.ask = &sent.card, sent.Ask
+		g.handshake, g.queryOnly = &sent.Handshake, sent.Ask
 	}
 	return g, nil
 }
 
-// appendSized appends a value as JSON behind its length.
+// appendSized appends a value as JSON, prefixed by its length in two bytes.
 func appendSized(b []byte, value any) ([]byte, error) {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return nil, err
 	}
-	if len(text) > maxCard {
-		return nil, fmt.Errorf("a card of %d bytes, the limit is %d", len(text), maxCard)
+	if len(text) > maxHandshakeBytes {
+		return nil, fmt.Errorf("a card of %d bytes, the limit is %d", len(text), maxHandshakeBytes)
 	}
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(text))), text...), nil
 }
 
-// readSized is the inverse of appendSized. Fields that later versions add are skipped.
+// readSized is the inverse of appendSized. It ignores unknown fields, so that later versions can add some.
 func readSized(from io.Reader, into any) error {
 	var size [2]byte
 	if _, err := io.ReadFull(from, size[:]); err != nil {
 		return err
 	}
 	n := binary.BigEndian.Uint16(size[:])
-	if n > maxCard {
+	if n > maxHandshakeBytes {
 		return fmt.Errorf("%w: a card of %d bytes", errNoHello, n)
 	}
 	text := make([]byte, n)
@@ -110,26 +110,26 @@ func readSized(from io.Reader, into any) error {
 	return json.Unmarshal(text, into)
 }
 
-// meant is a member's address as raft hands it to the stream. The id stands before it, so
-// that raft does not reuse a connection to another server at the same address.
-func meant(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
+// joinTarget returns the "id@address" that raft passes to Stream.Dial. Raft pools connections by this string, so it
+// never reuses a connection to another server at the same address.
+func joinTarget(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(string(id) + "@" + string(addr))
 }
 
-// whom undoes meant.
-func whom(target raft.ServerAddress) (id, addr string, err error) {
+// splitTarget is the inverse of joinTarget.
+func splitTarget(target raft.ServerAddress) (id, addr string, err error) {
 	at := strings.LastIndexByte(string(target), '@')
-	if at < 1 || at > maxID {
+	if at < 1 || at > MaxIDLength {
 		return "", "", fmt.Errorf("raft peer %s: no id, or too long a one", target)
 	}
 	return string(target[:at]), string(target[at+1:]), nil
 }
 
-// Nowhere is the address to list a server under when another server has its address: an address
-// belongs to one server only. Such a server is found by [Config.Locate] alone.
-func Nowhere(id string) string { return id + nowhere }
+// PlaceholderAddress returns the address to configure for a server whose own address was taken by another, since raft
+// requires addresses to be unique. Such a server can be reached only through [StreamConfig.Locate].
+func PlaceholderAddress(id string) string { return id + placeholderSuffix }
 
-// nowhere ends in a name that never resolves (RFC 6761, section 6.4).
-const nowhere = ".moved.invalid:1"
+// placeholderSuffix ends in a name that never resolves (RFC 6761, section 6.4).
+const placeholderSuffix = ".moved.invalid:1"
 
-var errNowhere = errors.New("the present address of this server is unknown")
+var errUnknownAddress = errors.New("the present address of this server is unknown")

@@ -10,13 +10,13 @@ import (
 )
 
 func TestReadHello(t *testing.T) {
-	long := strings.Repeat("i", maxID)
+	long := strings.Repeat("i", MaxIDLength)
 	for _, tc := range []struct {
 		name, sent, id string
 		err            error
 	}{
-		{"an id", string(hello("me")) + "rest", "me", nil},
-		{"the longest", string(hello(long)), long, nil},
+		{"an id", string(encodeHelloV1("me")) + "rest", "me", nil},
+		{"the longest", string(encodeHelloV1(long)), long, nil},
 		{"nothing", "", "", io.EOF},
 		{"cut short", "\xa1\x03me", "", io.ErrUnexpectedEOF},
 		{"no length", "\xa1", "", io.EOF},
@@ -73,7 +73,7 @@ func TestMembersExchangeAddresses(t *testing.T) {
 
 			leader := c.leader()
 			for _, m := range c.members {
-				if err := leader.AddServer(t.Context(), Server{ID: m.cfg.ID, Address: Nowhere(m.cfg.ID)}); err != nil {
+				if err := leader.AddServer(t.Context(), Server{ID: m.cfg.ID, Address: PlaceholderAddress(m.cfg.ID)}); err != nil {
 					t.Fatal(err)
 				}
 			}

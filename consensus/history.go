@@ -10,11 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// keyHistory holds the history of the state in the stable store. A server must know it before its state is complete,
-// because it may be asked for its vote before that.
+// keyHistory holds the state's history in the stable store. A server needs it before its state is loaded, because it
+// can be asked for its vote earlier.
 const keyHistory = "muster/history"
 
-// loadHistory reads the history that was kept.
 func loadHistory(s raft.StableStore) (*catalog.History, error) {
 	text, err := note(s, keyHistory)
 	if err != nil || text == "" {
@@ -27,105 +26,105 @@ func loadHistory(s raft.StableStore) (*catalog.History, error) {
 	return h, nil
 }
 
-// History returns the history that this replica knew last. After a start, the state may still be behind it.
+// History returns the last history that this replica saved. After a restart, the state may not have reached it yet.
 func (r *Replica) History() catalog.History { return *r.history.Load() }
 
-// keepHistory brings the kept history in line with the state. The fsm calls it after each change.
-// Survivors of a recovery share a lineage, but each has its own origin until it installs the leader's snapshot.
-func (r *Replica) keepHistory() {
+// saveHistory saves the state's history if it has changed. The FSM calls it after each change. Origins are compared
+// too: survivors of a recovery share a lineage, but each has its own origin until it installs the leader's snapshot.
+func (r *Replica) saveHistory() {
 	now := r.state.Snapshot().History()
 	if was := r.history.Load(); now.Level == 0 || was != nil && was.Level == now.Level && was.Lineage == now.Lineage && slices.Equal(was.Origins, now.Origins) {
 		return
 	}
 	text, err := json.Marshal(now)
 	if err == nil {
-		err = r.fuse.write("write history", func() error { return r.stores.Load().stable.Set([]byte(keyHistory), text) })
+		err = r.fuse.write("write history", func() error { return r.stores.Load().Stable.Set([]byte(keyHistory), text) })
 	}
 	if err != nil {
-		r.log.Error("history not kept", "error", err) // the fuse has stopped the replica
+		r.log.Error("history not kept", "error", err) // the store has already stopped or paused the replica
 		return
 	}
 	r.history.Store(&now)
 }
 
-// speaks reports whether a peer knows the second form of the hello.
-func (r *Replica) speaks(id string) bool {
+// Supported implements [raftnet.Handshaker].
+func (r *Replica) Supported(id string) bool {
 	return r.cfg.Level(id) > 0 || r.history.Load().Level > 0
 }
 
-// old returns why a peer that tells nothing of its history is refused. Until every server of the cluster
-// knows about histories, nobody is.
-func (r *Replica) old() error {
+// CheckLegacyPeer implements [raftnet.Handshaker]. Such peers are accepted until the cluster reaches level 1.
+func (r *Replica) CheckLegacyPeer() error {
 	if r.history.Load().Level == 0 {
 		return nil
 	}
 	return fmt.Errorf("a server of an older version, which does not tell its history")
 }
 
-// judge decides whether raft messages may be exchanged with a peer, and notes it.
-func (r *Replica) judge(peer card) (own card, apart *Separation) {
-	own = r.card()
-	apart = compare(own, peer)
-	r.separate(peer.ID, apart)
-	if apart != nil && overruled(own, peer) && r.isVoter(peer.ID) {
+// Verify implements [raftnet.Handshaker]. It also records the result for HistoryConflicts.
+func (r *Replica) Verify(peer Handshake) (own Handshake, conflict *HistoryConflict) {
+	own = r.Local()
+	conflict = compareHistories(own, peer)
+	r.recordConflict(peer.ID, conflict)
+	if conflict != nil && restoreWasLost(own, peer) && r.isVoter(peer.ID) {
 		r.Quarantine(fmt.Errorf("the other servers elected a leader without the restore that this server holds (history %.8s)", own.History.Lineage))
 	}
-	return own, apart
+	return own, conflict
 }
 
-// isVoter reports whether a server has a vote in this server's configuration.
+// isVoter reports whether id is a voter in this server's raft configuration.
 func (r *Replica) isVoter(id string) bool {
 	return slices.ContainsFunc(r.Servers(), func(s Server) bool { return s.ID == id && s.Voter })
 }
 
-// separate notes that a peer must be kept apart from this server, or with nil that it need not.
-func (r *Replica) separate(peer string, apart *Separation) {
-	r.apartMu.Lock()
-	was := r.apart[peer]
-	if apart == nil {
-		delete(r.apart, peer)
+// recordConflict records a conflict with a peer, or clears it if conflict is nil. It logs each change.
+func (r *Replica) recordConflict(peer string, conflict *HistoryConflict) {
+	r.conflictsMu.Lock()
+	was := r.conflicts[peer]
+	if conflict == nil {
+		delete(r.conflicts, peer)
 	} else {
-		r.apart[peer] = *apart
+		r.conflicts[peer] = *conflict
 	}
-	n := len(r.apart)
-	r.apartMu.Unlock()
+	n := len(r.conflicts)
+	r.conflictsMu.Unlock()
 	r.cfg.Metrics.Separated(n)
 	switch {
-	case apart != nil && was.Reason != apart.Reason:
-		r.log.Error("server has another history: no votes and no log entries are exchanged with it", "id", peer, "reason", apart.Reason, "remedy", Remedy)
-	case apart == nil && was.Reason != "":
+	case conflict != nil && was.Reason != conflict.Reason:
+		r.log.Error("server has another history: no votes and no log entries are exchanged with it", "id", peer, "reason", conflict.Reason, "remedy", ConflictRemedy)
+	case conflict == nil && was.Reason != "":
 		r.log.Info("server shares the history of this one again", "id", peer)
 	}
 }
 
-// Remedy says how a server with another history joins the cluster.
-const Remedy = "on the server whose data you can do without: save what you need (muster snapshot save -stale FILE, muster kv export -stale), " +
+// ConflictRemedy tells an operator how a server with another history can join the cluster.
+const ConflictRemedy = "on the server whose data you can do without: save what you need (muster snapshot save -stale FILE, muster kv export -stale), " +
 	"stop the agent, move the directory raft out of its data directory, start the agent; it then joins with the cluster's data"
 
-// Separations returns the servers that this one exchanges no raft messages with, and why.
-func (r *Replica) Separations() []Separation {
-	r.apartMu.Lock()
-	defer r.apartMu.Unlock()
-	var all []Separation
-	for _, s := range r.apart {
+// HistoryConflicts returns the peers that this server exchanges no raft RPCs with, and why.
+func (r *Replica) Separations() []HistoryConflict {
+	r.conflictsMu.Lock()
+	defer r.conflictsMu.Unlock()
+	var all []HistoryConflict
+	for _, s := range r.conflicts {
 		all = append(all, s)
 	}
 	return all
 }
 
-// SetAside has this replica refuse fresh reads and writes for a reason, and serve them again with nil. The agent calls it when most servers
-// have another history. Stale reads go on, so that the data can be saved.
+// Fence makes this replica refuse writes and non-stale reads with the given error. Fence(nil) lifts that. Raft keeps
+// running, and stale reads still work so that the data can be exported. The agent calls it while most servers have
+// another history.
 func (r *Replica) SetAside(reason error) {
 	if reason == nil {
-		r.aside.Store(nil)
+		r.fence.Store(nil)
 		return
 	}
-	r.aside.Store(&reason)
+	r.fence.Store(&reason)
 }
 
-// outsider returns why this replica was set aside, nil if it was not.
-func (r *Replica) outsider() error {
-	if reason := r.aside.Load(); reason != nil {
+// fenceErr returns the error set by Fence, or nil.
+func (r *Replica) fenceErr() error {
+	if reason := r.fence.Load(); reason != nil {
 		return *reason
 	}
 	return nil

@@ -17,50 +17,50 @@ func TestCompareHistories(t *testing.T) {
 	restored := ours.Branch(catalog.Lineage{2}, 100)
 	for _, tc := range []struct {
 		name      string
-		own, peer card
+		own, peer Handshake
 		want      string // "": raft messages are exchanged
 	}{
-		{"same history", card{History: ours}, card{History: ours}, ""},
-		{"an empty server", card{History: ours}, card{}, ""},
-		{"another cluster", card{History: ours}, card{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}}, "data of another cluster"},
-		{"another cluster, before level 1", card{History: ours}, card{History: catalog.History{Lineage: catalog.Lineage{3}}}, ""},
-		{"the peer missed a restore", card{History: restored}, card{History: ours, Commit: 100}, ""},
-		{"we missed a restore", card{History: ours, Commit: 90}, card{History: restored}, ""},
-		{"the peer has entries that were lost", card{History: restored}, card{History: ours, Commit: 105}, "entries 101 to 105"},
-		{"we have entries that were lost", card{History: ours, Commit: 101}, card{History: restored}, "entries 101 to 101"},
+		{"same history", Handshake{History: ours}, Handshake{History: ours}, ""},
+		{"an empty server", Handshake{History: ours}, Handshake{}, ""},
+		{"another cluster", Handshake{History: ours}, Handshake{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}}, "data of another cluster"},
+		{"another cluster, before level 1", Handshake{History: ours}, Handshake{History: catalog.History{Lineage: catalog.Lineage{3}}}, ""},
+		{"the peer missed a restore", Handshake{History: restored}, Handshake{History: ours, Commit: 100}, ""},
+		{"we missed a restore", Handshake{History: ours, Commit: 90}, Handshake{History: restored}, ""},
+		{"the peer has entries that were lost", Handshake{History: restored}, Handshake{History: ours, Commit: 105}, "entries 101 to 105"},
+		{"we have entries that were lost", Handshake{History: ours, Commit: 101}, Handshake{History: restored}, "entries 101 to 101"},
 	} {
-		apart := compare(tc.own, tc.peer)
-		if (apart == nil) != (tc.want == "") || apart != nil && !strings.Contains(apart.Reason, tc.want) {
-			t.Errorf("%s: %v, want %q", tc.name, apart, tc.want)
+		conflict := compareHistories(tc.own, tc.peer)
+		if (conflict == nil) != (tc.want == "") || conflict != nil && !strings.Contains(conflict.Reason, tc.want) {
+			t.Errorf("%s: %v, want %q", tc.name, conflict, tc.want)
 		}
 	}
 }
 
 func TestBallot(t *testing.T) {
-	committed := position{index: 50, term: 3}
+	committed := Position{Index: 50, Term: 3}
 	for _, tc := range []struct {
 		name      string
 		term      uint64   // of the other servers at the start
-		last      position // of the voter's log
-		candidate request
+		last      Position // of the voter's log
+		candidate candidate
 		want      string
 	}{
-		{name: "complete candidate", term: 3, last: committed, candidate: request{4, committed}},
-		{name: "short log of the same term", last: position{10, 3}, candidate: request{4, position{49, 3}}, want: "50 is committed"},
-		{name: "short log of an earlier term", last: position{10, 2}, candidate: request{4, position{49, 2}}, want: "50 is committed"},
-		{name: "short log of a later term", last: position{10, 2}, candidate: request{5, position{20, 4}}},
-		{name: "voter may have forgotten its vote", term: 4, last: position{10, 3}, candidate: request{4, position{60, 3}}, want: "may have voted in term 4"},
-		{name: "but not in a new term", term: 4, last: position{10, 3}, candidate: request{5, position{60, 3}}},
+		{name: "complete candidate", term: 3, last: committed, candidate: candidate{4, committed}},
+		{name: "short log of the same term", last: Position{10, 3}, candidate: candidate{4, Position{49, 3}}, want: "50 is committed"},
+		{name: "short log of an earlier term", last: Position{10, 2}, candidate: candidate{4, Position{49, 2}}, want: "50 is committed"},
+		{name: "short log of a later term", last: Position{10, 2}, candidate: candidate{5, Position{20, 4}}},
+		{name: "voter may have forgotten its vote", term: 4, last: Position{10, 3}, candidate: candidate{4, Position{60, 3}}, want: "may have voted in term 4"},
+		{name: "but not in a new term", term: 4, last: Position{10, 3}, candidate: candidate{5, Position{60, 3}}},
 	} {
-		b := newBallot()
+		b := newVoteGuard()
 		b.require("peer", committed)
-		b.require("lagging peer", position{5, 1})
-		b.sawTerm(tc.term)
-		err := b.refuse(tc.candidate, tc.last)
+		b.require("lagging peer", Position{5, 1})
+		b.observeTerm(tc.term)
+		err := b.checkVote(tc.candidate, tc.last)
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
 		}
-		if err := b.stand(tc.candidate.last); (err != nil) != strings.Contains(tc.want, "is committed") {
+		if err := b.checkCandidacy(tc.candidate.last); (err != nil) != strings.Contains(tc.want, "is committed") {
 			t.Errorf("%s: may the candidate stand? %v", tc.name, err)
 		}
 	}
@@ -68,18 +68,18 @@ func TestBallot(t *testing.T) {
 
 func TestOverruled(t *testing.T) {
 	before := catalog.History{Level: 1, Lineage: catalog.Lineage{1}}
-	restored := card{History: before.Branch(catalog.Lineage{2}, 300), Commit: 300, CommitTerm: 2, Term: 3}
+	restored := Handshake{History: before.Branch(catalog.Lineage{2}, 300), Commit: 300, CommitTerm: 2, Term: 3}
 	for _, tc := range []struct {
 		name string
-		peer card
+		peer Handshake
 		want bool
 	}{
-		{"leader of a later term without the restore", card{History: before, Term: 3, Leads: true}, true},
-		{"its follower", card{History: before, Term: 3, Leader: true}, false},
-		{"leader from before the restore", card{History: before, Term: 1, Leads: true}, false},
-		{"leader of another cluster", card{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}, Term: 9, Leads: true}, false},
+		{"leader of a later term without the restore", Handshake{History: before, Term: 3, Leads: true}, true},
+		{"its follower", Handshake{History: before, Term: 3, Leader: true}, false},
+		{"leader from before the restore", Handshake{History: before, Term: 1, Leads: true}, false},
+		{"leader of another cluster", Handshake{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}, Term: 9, Leads: true}, false},
 	} {
-		if got := overruled(restored, tc.peer); got != tc.want {
+		if got := restoreWasLost(restored, tc.peer); got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
 		}
 	}
@@ -260,14 +260,14 @@ func TestEmptiedDirectory(t *testing.T) {
 // TestVoteAfterAddressExchange has two candidates ask for the vote of one term under the same address.
 func TestVoteAfterAddressExchange(t *testing.T) {
 	vote := func(id, addr string) *raft.RequestVoteRequest {
-		rpc := named(raft.RPC{Command: &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(id), Addr: []byte(addr)}}})
+		rpc := withCandidateID(raft.RPC{Command: &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(id), Addr: []byte(addr)}}})
 		return rpc.Command.(*raft.RequestVoteRequest)
 	}
 	first, second := vote("a", "10.0.0.1:8300"), vote("b", "10.0.0.1:8300")
 	if string(first.Addr) == string(second.Addr) {
 		t.Error("raft takes both for one candidate")
 	}
-	if addr := (&wire{}).DecodePeer(first.Addr); addr != "10.0.0.1:8300" {
+	if addr := (&Transport{}).DecodePeer(first.Addr); addr != "10.0.0.1:8300" {
 		t.Errorf("raft sees the address %s", addr)
 	}
 }
@@ -281,7 +281,7 @@ func TestCommitEndsWithTheMessage(t *testing.T) {
 	m, other := old.raft.Load(), c.others(old)[0]
 	agreed := old.state.Applied()
 	answer := make(chan raft.RPCResponse, 1)
-	old.wire.pass(raft.RPC{RespChan: answer, Command: &raft.AppendEntriesRequest{
+	old.transport.dispatch(raft.RPC{RespChan: answer, Command: &raft.AppendEntriesRequest{
 		RPCHeader: other.header(), Term: m.CurrentTerm() + 1,
 		PrevLogEntry: agreed, PrevLogTerm: old.termAt(agreed), LeaderCommitIndex: m.LastIndex(),
 	}})

@@ -9,138 +9,136 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// statusInterval is how often metrics follow raft, and a leader is looked at that
-// could not be established at once.
+// statusInterval is how often metrics are updated and a failed attempt to establish leadership is retried.
 const statusInterval = time.Second
 
-// run looks after raft until Close, and pauses it whenever the disk has no room.
+// run supervises raft until Close or a failure. It pauses raft whenever the disk is full.
 func (r *Replica) run(m *raft.Raft) {
 	for m != nil {
-		r.watch(m)
+		r.monitor(m)
 		if r.paused() == nil {
 			break
 		}
-		m = r.sitOut(m)
+		m = r.waitForSpace(m)
 	}
 	if r.Err() != nil {
 		r.halt()
-		r.announce(false)
-		r.measure(r.raft.Load())
+		r.publishLeadership(false)
+		r.updateMetrics(r.raft.Load())
 	}
 }
 
-// watch follows leadership and failure until Close, or until raft has to pause.
-func (r *Replica) watch(m *raft.Raft) {
+// monitor handles the events of one raft instance until Close, a failure or a pause.
+func (r *Replica) monitor(m *raft.Raft) {
 	tick := beat.NewTicker(statusInterval)
 	defer tick.Stop()
-	r.silence.Reset(r.cfg.HeartbeatTimeout)
-	defer r.silence.Stop()
+	r.leaderTimer.Reset(r.cfg.HeartbeatTimeout)
+	defer r.leaderTimer.Stop()
 	for {
 		select {
 		case leading := <-m.LeaderCh():
-			r.silence.Reset(r.cfg.HeartbeatTimeout)
-			// The channel holds the latest change only; after a quick loss and gain
-			// it is true twice, and the term tells that the barrier is due again.
+			r.leaderTimer.Reset(r.cfg.HeartbeatTimeout)
+			// The channel keeps only the latest value, so a quick loss and gain shows as true twice. syncLeadership
+			// compares terms to see that a new barrier is needed.
 			if !leading {
-				r.resign(m)
+				r.clearLeaderTerm(m)
 			}
-			r.follow(m)
-		case <-r.leaders:
+			r.syncLeadership(m)
+		case <-r.leaderChanges:
 			r.cfg.Metrics.LeaderChanged()
-		case <-r.turned: // the disk stalled or came back
+		case <-r.stallChanged:
 			if r.paused() != nil {
 				return
 			}
-			r.follow(m)
+			r.syncLeadership(m)
 		case <-r.progress:
-			r.catchUp(m)
-			r.compare(m)
+			r.checkReady(m)
+			r.resolvePendingCommit(m)
 			continue
-		case <-r.silence.C:
-			r.silence.Reset(r.attend(m))
+		case <-r.leaderTimer.C:
+			r.leaderTimer.Reset(r.checkLeaderTimeout(m))
 			continue
 		case <-tick.C:
 			tick.Again()
-			r.silence.Reset(r.attend(m)) // turns may have changed
-			r.watchDisk(m)
-			r.regain(m)
-			r.catchUp(m)
-			r.follow(m)
+			r.leaderTimer.Reset(r.checkLeaderTimeout(m)) // the election rank may have changed
+			r.checkDiskSpeed(m)
+			r.clearLostIndex(m)
+			r.checkReady(m)
+			r.syncLeadership(m)
 		case <-r.failed:
 			return
 		case <-r.stop:
 			return
 		}
-		r.measure(m)
+		r.updateMetrics(m)
 	}
 }
 
-// follow has this replica serve as the leader once raft made it that, and stop when it is not any more.
-func (r *Replica) follow(m *raft.Raft) {
-	fresh := m.State() == raft.Leader && !r.leads(m) && r.establish(m)
-	r.look()
-	r.announce(r.leads(m))
+// syncLeadership establishes leadership if raft has elected this replica, and publishes the result.
+func (r *Replica) syncLeadership(m *raft.Raft) {
+	fresh := m.State() == raft.Leader && !r.isEstablishedLeader(m) && r.establish(m)
+	r.refreshLeaderStatus()
+	r.publishLeadership(r.isEstablishedLeader(m))
 	if fresh {
-		r.readdress(m)
+		r.updateOwnAddress(m)
 	}
 }
 
-// establish makes a fresh leader fit to serve: everything of earlier terms is
-// applied before anybody is told. It may fail; the next event or tick tries again, if it should.
+// establish commits a barrier, so that all entries of earlier terms are applied before this replica acts as leader. If
+// it fails, the next event or tick retries.
 func (r *Replica) establish(m *raft.Raft) bool {
 	term, stalls := m.CurrentTerm(), r.watchdog.stalls.Load()
-	if err := r.await(context.Background(), func(m *raft.Raft) error { return m.Barrier(0).Error() }); err != nil {
+	if err := r.call(context.Background(), func(m *raft.Raft) error { return m.Barrier(0).Error() }); err != nil {
 		r.log.Debug("leadership not established", "term", term, "error", err)
 		return false
 	}
-	// Raft answers barriers also behind an fsm that has halted.
+	// Raft answers barriers even if the FSM has halted.
 	if r.Err() != nil || m.State() != raft.Leader || m.CurrentTerm() != term {
 		return false
 	}
-	r.led.Store(term)
+	r.leaderTerm.Store(term)
 	if r.watchdog.stalls.Load() != stalls {
-		r.led.Store(0) // see withdraw
+		r.leaderTerm.Store(0) // see onDiskStall
 		return false
 	}
 	r.ready.Store(true)
 	return true
 }
 
-// withdraw breaks off contact with the other members while the disk does not answer,
-// and takes it up again when it does. A leader must then be established anew: another
-// may have led meanwhile, and raft has yet to look at its lease.
-func (r *Replica) withdraw(stalled bool) {
+// onDiskStall disconnects from all peers while the disk is stalled, and reconnects afterwards. A leader must then be
+// established again: another may have been elected, and raft has not checked its lease yet.
+func (r *Replica) onDiskStall(stalled bool) {
 	if stalled {
 		if m := r.raft.Load(); m != nil {
-			r.resign(m)
+			r.clearLeaderTerm(m)
 		}
-		r.stream.cut()
+		r.stream.Disconnect()
 	} else {
-		r.stream.mend()
+		r.stream.Reconnect()
 	}
 	switch {
-	case r.paused() != nil: // the disk answered: that it is full
+	case r.paused() != nil: // full, not hung; onWriteError logs that
 	case stalled:
-		r.log.Error("disk does not answer: this server withdraws from the cluster until it does", "dir", r.cfg.Dir, "limit", r.watchdog.limit())
+		r.log.Error("disk does not answer: this server withdraws from the cluster until it does", "dir", r.cfg.Dir, "limit", r.watchdog.Timeout())
 	default:
 		r.log.Warn("disk answers again: this server rejoins the cluster")
 	}
 	r.cfg.Metrics.DiskStalled(stalled && r.paused() == nil)
-	r.look()
+	r.refreshLeaderStatus()
 	select {
-	case r.turned <- struct{}{}:
+	case r.stallChanged <- struct{}{}:
 	default:
 	}
 }
 
-// readdress tells the cluster where this member is now, if that has changed
-// since it was added. A member that leads alone must do it, nobody else can.
-func (r *Replica) readdress(m *raft.Raft) {
+// updateOwnAddress updates this server's address in the raft configuration if it has changed. In a single-server
+// cluster, nobody else can.
+func (r *Replica) updateOwnAddress(m *raft.Raft) {
 	for _, s := range m.GetConfiguration().Configuration().Servers {
 		if s.ID != raft.ServerID(r.cfg.ID) || s.Address == raft.ServerAddress(r.cfg.Address) {
 			continue
 		}
-		err := r.await(context.Background(), func(m *raft.Raft) error {
+		err := r.call(context.Background(), func(m *raft.Raft) error {
 			return m.AddVoter(s.ID, raft.ServerAddress(r.cfg.Address), 0, 0).Error()
 		})
 		if err != nil {
@@ -149,16 +147,16 @@ func (r *Replica) readdress(m *raft.Raft) {
 	}
 }
 
-// leads reports whether this replica leads in the current term, has applied all earlier
-// ones, and is neither handing over nor cut off by its own disk.
-func (r *Replica) leads(m *raft.Raft) bool {
-	return m.State() == raft.Leader && r.led.Load() == m.CurrentTerm() && r.handing.Load() == 0 &&
-		!r.watchdog.isStalled() && r.Err() == nil
+// isEstablishedLeader reports whether this replica is the leader of the current term, has applied all earlier terms, is
+// not transferring leadership, and has a working disk.
+func (r *Replica) isEstablishedLeader(m *raft.Raft) bool {
+	return m.State() == raft.Leader && r.leaderTerm.Load() == m.CurrentTerm() && r.transfers.Load() == 0 &&
+		!r.watchdog.Stalled() && r.Err() == nil
 }
 
-// serves reports whether this replica leads a term with a server as its follower. Raft
-// may have elected it before Start gets to know of it.
-func (r *Replica) serves(term uint64, follower raft.ServerID) bool {
+// replicatesTo reports whether this replica is raft's leader in term and follower is in its configuration. Raft can
+// call it before Start has stored the raft instance.
+func (r *Replica) replicatesTo(term uint64, follower raft.ServerID) bool {
 	m := r.raft.Load()
 	if m == nil || m.State() != raft.Leader || m.CurrentTerm() != term {
 		return false
@@ -171,33 +169,32 @@ func (r *Replica) serves(term uint64, follower raft.ServerID) bool {
 	return false
 }
 
-// announce offers the latest leadership on the channel of Leading. It never
-// blocks: it alone sends, so that after taking back what nobody took there is room.
-// watch calls it, and Close when watch has ended.
-func (r *Replica) announce(leading bool) {
-	if r.said == leading {
+// publishLeadership puts the latest value on the Leading channel. It never blocks, because it is the only sender and
+// first removes any unread value. Only run calls it, and Close after run has returned.
+func (r *Replica) publishLeadership(leading bool) {
+	if r.published == leading {
 		return
 	}
-	r.said = leading
+	r.published = leading
 	select {
 	case <-r.leading:
 	default:
 	}
 	r.leading <- leading
 	if leading {
-		r.log.Info("leadership gained", "term", r.led.Load())
+		r.log.Info("leadership gained", "term", r.leaderTerm.Load())
 	} else {
 		r.log.Info("leadership ended")
 	}
 }
 
-// Leading tells of leadership gained (everything committed before is applied) and
-// lost, always the latest news: what a slow reader missed in between is gone. It is
-// for one reader, is silent until leadership is first gained, and never closed.
+// Leading returns a channel that reports when leadership is gained or lost. When it reports true, all earlier commits
+// are applied. It keeps only the latest value, supports one reader, sends nothing until leadership is first gained, and
+// is never closed.
 func (r *Replica) Leading() <-chan bool { return r.leading }
 
-// IsLeader reports whether this replica leads and serves default reads.
+// IsLeader reports whether this replica is the leader and serves default reads.
 func (r *Replica) IsLeader() bool {
 	m := r.raft.Load()
-	return m != nil && r.leads(m)
+	return m != nil && r.isEstablishedLeader(m)
 }

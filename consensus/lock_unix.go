@@ -13,9 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockDir takes a directory for this replica until the file is closed; the
-// kernel gives it back when the process dies. The file itself stays: removing it
-// would let two processes hold locks on two files of one name.
+// lockDir locks dir until the returned file is closed or the process dies. The lock file is never removed, because two
+// processes could then lock two different files of the same name.
 func lockDir(dir string) (io.Closer, error) {
 	path := filepath.Join(dir, "lock")
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -27,7 +26,7 @@ func lockDir(dir string) (io.Closer, error) {
 		if !errors.Is(err, unix.EWOULDBLOCK) {
 			return nil, fmt.Errorf("lock %s: %w", path, err)
 		}
-		holder, _ := io.ReadAll(io.LimitReader(f, 32)) // only to say more; the lock is what counts
+		holder, _ := io.ReadAll(io.LimitReader(f, 32)) // only for the error message
 		return nil, fmt.Errorf("data directory %s is in use by another agent (process %s)", dir, strings.TrimSpace(string(holder)))
 	}
 	if err := writePID(f); err != nil {
@@ -36,7 +35,7 @@ func lockDir(dir string) (io.Closer, error) {
 	return f, nil
 }
 
-// writePID replaces what is in a file. It keeps the file's block, because a full disk may have no other.
+// writePID overwrites the file in place. It keeps the file's block, because a full disk may have no other.
 func writePID(f *os.File) error {
 	n, err := fmt.Fprintf(f, "%d\n", os.Getpid())
 	return errors.Join(err, f.Truncate(int64(n)))

@@ -11,12 +11,12 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// stores is where a replica keeps what it must not forget.
-type stores struct {
-	logs      raft.LogStore
-	stable    raft.StableStore
-	snapshots raft.SnapshotStore
-	close     func() error
+// Backend is where a replica keeps what it must not forget.
+type Backend struct {
+	Log       raft.LogStore
+	Stable    raft.StableStore
+	Snapshots raft.SnapshotStore
+	Close     func() error
 }
 
 // sized is a log that knows how many bytes its entries have. Those for tests need not.
@@ -26,25 +26,25 @@ type sized interface {
 }
 
 // sizes returns the sizes of the log.
-func (s *stores) sizes() sized {
-	if logs, ok := s.logs.(sized); ok {
+func (s *Backend) sizes() sized {
+	if logs, ok := s.Log.(sized); ok {
 		return logs
 	}
 	return &disk.Sizes{}
 }
 
-func openMemory() *stores {
+func NewMemoryBackend() *Backend {
 	s := disk.NewMemory()
-	return &stores{logs: s, stable: s, snapshots: raft.NewInmemSnapshotStore(), close: func() error { return nil }}
+	return &Backend{Log: s, Stable: s, Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}
 }
 
-// openDisk opens or makes the stores under dir: wal/ and snapshots/. The file
+// OpenDiskBackend opens or makes the stores under dir: wal/ and snapshots/. The file
 // system is an argument for the sake of tests that break it.
-func openDisk(dir string, files types.VFS, logger hclog.Logger) (*stores, error) {
-	_, err := os.Stat(filepath.Join(dir, peersFile))
+func OpenDiskBackend(dir string, files types.VFS, logger hclog.Logger) (*Backend, error) {
+	_, err := os.Stat(filepath.Join(dir, PeersFile))
 	log, snapshots, err := disk.Open(dir, disk.Options{Files: files, Logger: logger, AcceptLoss: err == nil})
 	if err != nil {
 		return nil, err
 	}
-	return &stores{logs: log, stable: log, snapshots: snapshots, close: log.Close}, nil
+	return &Backend{Log: log, Stable: log, Snapshots: snapshots, Close: log.Close}, nil
 }

@@ -14,11 +14,11 @@ import (
 type Server struct {
 	ID      string // node UUID
 	Address string // host:port
-	Voter   bool   // it counts for quorums and may lead
-	Leader  bool   // it leads, as far as this replica knows; ignored on input
+	Voter   bool   // counts toward the quorum and can become leader
+	Leader  bool   // is the leader, as far as this replica knows; ignored on input
 }
 
-// Leader is the host:port of the leader as this replica knows it, "" for none.
+// Leader returns the host:port of the leader as this replica knows it, or "".
 func (r *Replica) Leader() string {
 	addr, _ := r.leaderWithID()
 	return string(addr)
@@ -32,28 +32,28 @@ func (r *Replica) leaderWithID() (raft.ServerAddress, raft.ServerID) {
 	if p := r.paused(); p != nil {
 		return p.leaderWithID(3 * r.cfg.HeartbeatTimeout)
 	}
-	if r.watchdog.isStalled() && m.State() == raft.Leader {
-		return "", "" // it withdrew, and cannot hear who took over
+	if r.watchdog.Stalled() && m.State() == raft.Leader {
+		return "", "" // disconnected, so it cannot know who took over
 	}
 	return m.LeaderWithID()
 }
 
-// Peers are the host:port of all servers in the raft configuration, those without a vote and this one included.
+// Peers returns the host:port of every server in the raft configuration, including non-voters and this one.
 func (r *Replica) Peers() []string {
 	m := r.raft.Load()
 	if m == nil {
 		return nil
 	}
 	servers := m.GetConfiguration().Configuration().Servers
-	peers := make([]string, len(servers)) // each write asks
+	peers := make([]string, len(servers)) // called for every write
 	for i, s := range servers {
 		peers[i] = string(s.Address)
 	}
 	return peers
 }
 
-// Servers returns the newest raft configuration that this replica knows, which may
-// not be committed yet. It is empty before Start and in a member of nothing.
+// Servers returns the newest raft configuration that this replica knows, which may be uncommitted. It is empty before
+// Start and before the replica joins a cluster.
 func (r *Replica) Servers() []Server {
 	m := r.raft.Load()
 	if m == nil {
@@ -69,24 +69,23 @@ func (r *Replica) Servers() []Server {
 	return servers
 }
 
-// AddServer makes the configuration hold a server: it adds a new one, gives a known one
-// its new address, and gives a non-voter its vote. It never takes a vote away; for
-// that, remove the server and add it again. When nothing would change it returns at once.
+// AddServer adds a server, updates a known server's address, or promotes a non-voter. It never demotes a voter, and it
+// does nothing if nothing would change.
 //
-// A new server has to be sent the whole log before it can confirm a write, so one that
-// joins a cluster that lives should first be added without a vote, and get it when it
-// has caught up. A server that lost its disk has forgotten its votes and what
-// it confirmed: it must come as a new member. When it returns under a new ID,
-// call RemoveServer for the old ID first, because an address belongs to one server
-// only (Conflict); when it returns under the same ID, RemoveServer all the same, and
-// then AddServer without a vote.
+// A new server cannot acknowledge writes until it has the whole log. So add it to a live cluster as a non-voter, and
+// promote it once it has caught up.
 //
-// The error is Unavailable unless this replica leads; then the change may still come about.
+// A server that lost its disk has forgotten its votes and acknowledgements, and must rejoin as a new member. Call
+// RemoveServer for its old ID first, even if the ID is unchanged. Otherwise a new ID at the old address fails with
+// Conflict.
+//
+// The error is Unavailable if this replica is not the leader or loses leadership. The change may then still take
+// effect.
 func (r *Replica) AddServer(ctx context.Context, s Server) error {
 	if err := s.validate(); err != nil {
 		return err
 	}
-	if err := r.mustLead(ctx); err != nil {
+	if err := r.requireLeader(ctx); err != nil {
 		return err
 	}
 	for _, known := range r.Servers() {
@@ -105,11 +104,10 @@ func (r *Replica) AddServer(ctx context.Context, s Server) error {
 	})
 }
 
-// RemoveServer takes a server out of the configuration. Removing the leader itself makes
-// it step down. It fails with NotFound when there is no such server, with Conflict when it is the
-// last that has a vote, and with Unavailable unless this replica leads.
+// RemoveServer removes a server from the configuration. A leader that removes itself steps down. It fails with NotFound
+// for an unknown ID, with Conflict for the last voter, and with Unavailable if this replica is not the leader.
 func (r *Replica) RemoveServer(ctx context.Context, id string) error {
-	if err := r.mustLead(ctx); err != nil {
+	if err := r.requireLeader(ctx); err != nil {
 		return err
 	}
 	found, others := false, 0
@@ -131,10 +129,10 @@ func (r *Replica) RemoveServer(ctx context.Context, id string) error {
 	})
 }
 
-// DemoteServer takes the vote of a server, which then only follows. It does nothing if there is
-// no such server or it has no vote; the errors are those of RemoveServer otherwise.
+// DemoteServer makes a voter a non-voter. It does nothing for an unknown ID or a non-voter. Its other errors are those
+// of RemoveServer.
 func (r *Replica) DemoteServer(ctx context.Context, id string) error {
-	if err := r.mustLead(ctx); err != nil {
+	if err := r.requireLeader(ctx); err != nil {
 		return err
 	}
 	votes, others := false, 0
@@ -158,18 +156,18 @@ func (r *Replica) DemoteServer(ctx context.Context, id string) error {
 	})
 }
 
-// reconfigure makes one change of the configuration and waits until it is committed.
+// reconfigure makes one configuration change and waits until it is committed.
 func (r *Replica) reconfigure(ctx context.Context, change func(*raft.Raft, time.Duration) raft.IndexFuture) error {
-	wait := queueTime(ctx)
+	wait := enqueueTimeout(ctx)
 	if err := r.write(ctx, func(m *raft.Raft) error { return change(m, wait).Error() }); err != nil {
 		return catalog.Errorf(catalog.Unavailable, "change of the raft configuration: %w", err)
 	}
 	return nil
 }
 
-// mustLead fails unless this replica leads.
-func (r *Replica) mustLead(ctx context.Context) error {
-	if err := r.lead(ctx); err != nil {
+// requireLeader fails with Unavailable unless this replica is the leader.
+func (r *Replica) requireLeader(ctx context.Context) error {
+	if err := r.awaitLeadership(ctx); err != nil {
 		return catalog.Errorf(catalog.Unavailable, "%w", err)
 	}
 	return nil

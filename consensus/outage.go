@@ -9,46 +9,46 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// outages tells once of a member that does not answer, and once when it does again. Raft
-// would say so at each try, of which there are several a second.
-type outages struct {
+// outageLog logs once when a peer becomes unreachable and once when it is back. Raft would log every attempt, several
+// times a second.
+type outageLog struct {
 	log *slog.Logger
 
-	mu  sync.Mutex
-	out map[raft.ServerID]bool
+	mu   sync.Mutex
+	down map[raft.ServerID]bool
 }
 
-func newOutages(log *slog.Logger) *outages {
-	return &outages{log: log, out: map[raft.ServerID]bool{}}
+func newOutageLog(log *slog.Logger) *outageLog {
+	return &outageLog{log: log, down: map[raft.ServerID]bool{}}
 }
 
-// note takes down what became of a message to a member.
-func (o *outages) note(id raft.ServerID, addr raft.ServerAddress, err error) {
+// record notes the result of an RPC to a peer.
+func (o *outageLog) record(id raft.ServerID, addr raft.ServerAddress, err error) {
 	switch {
 	case err == nil:
-		if o.turned(id, false) {
+		if o.setDown(id, false) {
 			o.log.Info("server answers again", "id", string(id), "address", string(addr))
 		}
 	case errors.Is(err, errStalled), errors.Is(err, raft.ErrTransportShutdown), errors.Is(err, net.ErrClosed):
-		// the fault is on this side: the replica has withdrawn, or is about to stop
+		// not the peer's fault: this server is disconnected or shutting down
 	default:
-		if o.turned(id, true) {
+		if o.setDown(id, true) {
 			o.log.Warn("server does not answer", "id", string(id), "address", string(addr), "error", err)
 		}
 	}
 }
 
-// turned sets whether a member is out and reports whether that is new.
-func (o *outages) turned(id raft.ServerID, out bool) bool {
+// setDown records whether a peer is down and reports whether that has changed.
+func (o *outageLog) setDown(id raft.ServerID, out bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.out[id] == out {
+	if o.down[id] == out {
 		return false
 	}
 	if out {
-		o.out[id] = true
+		o.down[id] = true
 	} else {
-		delete(o.out, id)
+		delete(o.down, id)
 	}
 	return true
 }

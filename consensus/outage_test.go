@@ -12,7 +12,7 @@ import (
 
 func TestOutages(t *testing.T) {
 	log := &logged{}
-	o := newOutages(log.logger())
+	o := newOutageLog(log.logger())
 	dead := errors.New("connection refused")
 	for i, tc := range []struct {
 		id   string
@@ -30,7 +30,7 @@ func TestOutages(t *testing.T) {
 		{"a", dead, `{"level":"WARN","msg":"server does not answer","id":"a","address":"at-a","error":"connection refused"}`},
 	} {
 		before := len(log.String())
-		o.note(raft.ServerID(tc.id), raft.ServerAddress("at-"+tc.id), tc.err)
+		o.record(raft.ServerID(tc.id), raft.ServerAddress("at-"+tc.id), tc.err)
 		if got := strings.TrimSpace(log.String()[before:]); got != tc.want {
 			t.Errorf("%d: %s", i, got)
 		}

@@ -14,34 +14,33 @@ import (
 )
 
 const (
-	// Bounds of the time between two attempts to open the log again.
+	// Bounds of the delay between attempts to reopen the log.
 	minRetry = time.Second
 	maxRetry = 5 * time.Second
 )
 
-// pause is a time without raft, because the disk has no room. The replica closes its stores and keeps the
-// state for stale reads. It takes no part in the cluster, but hears who leads. When there is room
-// it opens the stores again.
+// pause is a period in which raft is stopped because the disk is full. The stores are closed, and the state remains
+// available for stale reads. The replica rejects all RPCs, but learns from them who the leader is.
 type pause struct {
-	cause  error  // why a write failed
-	need   string // what has to come true for the log to be opened again
-	since  time.Time
-	leader atomic.Pointer[sighting]
+	cause     error  // the write error
+	condition string // what must be true before the log can be reopened, as text
+	since     time.Time
+	leader    atomic.Pointer[knownLeader]
 }
 
-// sighting is the last that was heard of a leader.
-type sighting struct {
+// knownLeader is the leader that a paused replica last heard from.
+type knownLeader struct {
 	address raft.ServerAddress
 	id      raft.ServerID
 	term    uint64
 	at      time.Time
 }
 
-// paused returns the pause that this replica is in; nil while raft runs.
+// paused returns the current pause, or nil while raft is running.
 func (r *Replica) paused() *pause { return r.pause.Load() }
 
-// Paused says why this replica cannot write to its disk for now; nil if it can. It goes on by itself
-// when that has passed. Stale reads work.
+// Paused returns why this replica temporarily cannot write to its disk, or nil. It resumes by itself once the cause is
+// gone. Stale reads still work.
 func (r *Replica) Paused() error {
 	if p := r.paused(); p != nil {
 		return p.err()
@@ -49,59 +48,60 @@ func (r *Replica) Paused() error {
 	return nil
 }
 
-func (p *pause) err() error { return fmt.Errorf("%w until %s: %w", errPaused, p.need, p.cause) }
+func (p *pause) err() error { return fmt.Errorf("%w until %s: %w", errPaused, p.condition, p.cause) }
 
-// writeFailed is told of the first write that failed. It is called from raft's goroutines.
-func (r *Replica) writeFailed(err error) {
+// onWriteError pauses the replica after a transient write error and fails it after any other. Raft's goroutines call
+// it.
+func (r *Replica) onWriteError(err error) {
 	switch {
-	case r.paused() != nil: // resume will see it
+	case r.paused() != nil: // endPause checks for it
 		return
-	case !canPass(err) || !r.fuse.live.Load():
+	case !IsTransient(err) || !r.fuse.live.Load():
 		r.fail(err)
 		return
 	}
-	p := &pause{cause: err, need: needOf(err, r.cfg.Dir), since: time.Now()}
+	p := &pause{cause: err, condition: ResumeCondition(err, r.cfg.Dir), since: time.Now()}
 	if m := r.raft.Load(); m != nil && m.State() != raft.Leader {
 		address, id := m.LeaderWithID()
-		p.see(address, id, m.CurrentTerm())
+		p.observeLeader(address, id, m.CurrentTerm())
 	}
 	r.pause.Store(p)
-	r.watchdog.hold()
+	r.watchdog.Hold()
 	r.cfg.Metrics.DiskFull(true)
-	r.log.Error("log cannot be written: this server leaves the cluster until "+p.need+", and answers from what it knows", "error", err)
+	r.log.Error("log cannot be written: this server leaves the cluster until "+p.condition+", and answers from what it knows", "error", err)
 }
 
-// sitOut ends a run of raft, waits until the disk has room, and starts the next run. It returns nil when the
-// replica closes or cannot go on.
-func (r *Replica) sitOut(m *raft.Raft) *raft.Raft {
+// waitForSpace stops raft, waits until the log is writable, and returns a new raft instance. It returns nil if the
+// replica is closed or fails.
+func (r *Replica) waitForSpace(m *raft.Raft) *raft.Raft {
 	p := r.paused()
-	r.announce(false)
-	r.endRaft(m)
+	r.publishLeadership(false)
+	r.stopRaft(m)
 	if last := m.LastContact(); !last.IsZero() {
-		r.contact.Store(last.UnixNano())
+		r.priorContact.Store(last.UnixNano())
 	}
-	if err := r.stores.Load().close(); err != nil {
+	if err := r.stores.Load().Close(); err != nil {
 		r.log.Warn("log not closed", "error", err)
 	}
-	r.stream.mend() // to hear who leads
-	for wait := minRetry; r.listen(m, p, wait); wait = min(2*wait, maxRetry) {
+	r.stream.Reconnect() // to learn who the leader is
+	for wait := minRetry; r.rejectRPCs(m, p, wait); wait = min(2*wait, maxRetry) {
 		next, err := r.resume()
 		switch {
 		case err == nil:
 			return next
-		case !canPass(err):
+		case !IsTransient(err):
 			r.fail(fmt.Errorf("the log cannot be used again after the disk was full: %w", err))
 			return nil
 		}
-		r.hc.Warn("log still cannot be written", "error", err) // said less and less often
+		r.raftLog.Warn("log still cannot be written", "error", err) // throttled
 	}
 	return nil
 }
 
-// resume opens the stores anew, checks the end of the log, and starts raft.
+// resume reopens the store and starts raft.
 func (r *Replica) resume() (*raft.Raft, error) {
 	if r.cfg.Dir != "" {
-		if err := disk.Renew(filepath.Join(r.cfg.Dir, "wal"), fs.New()); err != nil {
+		if err := disk.PrepareReopen(filepath.Join(r.cfg.Dir, "wal"), fs.New()); err != nil {
 			return nil, err
 		}
 	}
@@ -109,49 +109,48 @@ func (r *Replica) resume() (*raft.Raft, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.fuse.mend(s.logs); err != nil {
-		return nil, errors.Join(err, s.close())
+	if err := r.fuse.mend(s.Log); err != nil {
+		return nil, errors.Join(err, s.Close())
 	}
 	r.stores.Store(s)
-	r.began = time.Now()
+	r.raftStarted = time.Now()
 	m, err := r.launch()
 	if err != nil {
-		return nil, errors.Join(err, s.close())
+		return nil, errors.Join(err, s.Close())
 	}
-	r.rejoin()
-	if err := r.electAtOnce(m); err != nil {
+	r.endPause()
+	if err := r.electImmediately(m); err != nil {
 		r.log.Warn("election not hastened", "error", err)
 	}
 	return m, nil
 }
 
-// rejoin ends the pause.
-func (r *Replica) rejoin() {
-	r.watchdog.release()
+func (r *Replica) endPause() {
+	r.watchdog.Release()
 	p := r.pause.Swap(nil)
 	r.cfg.Metrics.DiskFull(false)
-	r.look()
+	r.refreshLeaderStatus()
 	r.log.Warn("log can be written again: this server rejoins the cluster", "after", time.Since(p.since).Round(time.Millisecond))
-	if err := r.fuse.blown(); err != nil { // that was while the pause kept writeFailed from acting
-		r.writeFailed(err)
+	if err := r.fuse.blown(); err != nil { // onWriteError ignored it during the pause
+		r.onWriteError(err)
 	}
 }
 
-// listen answers other members for a while. It returns false when the replica closes.
-func (r *Replica) listen(m *raft.Raft, p *pause, wait time.Duration) bool {
-	answer := func(rpc raft.RPC) { p.answer(rpc); r.look() }
-	r.wire.SetHeartbeatHandler(answer)
+// rejectRPCs rejects incoming RPCs for the given time. It returns false if the replica is closed.
+func (r *Replica) rejectRPCs(m *raft.Raft, p *pause, wait time.Duration) bool {
+	answer := func(rpc raft.RPC) { p.reject(rpc); r.refreshLeaderStatus() }
+	r.transport.SetHeartbeatHandler(answer)
 	tick := time.NewTicker(r.cfg.HeartbeatTimeout)
 	defer tick.Stop()
 	over := time.NewTimer(wait)
 	defer over.Stop()
 	for {
 		select {
-		case rpc := <-r.wire.Consumer():
+		case rpc := <-r.transport.Consumer():
 			answer(rpc)
 		case <-tick.C:
-			r.look() // a leader that is silent is forgotten
-			r.measure(m)
+			r.refreshLeaderStatus() // forget a silent leader
+			r.updateMetrics(m)
 		case <-over.C:
 			return true
 		case <-r.stop:
@@ -160,15 +159,15 @@ func (r *Replica) listen(m *raft.Raft, p *pause, wait time.Duration) bool {
 	}
 }
 
-// answer refuses a message of another member. Those of a leader tell who leads.
-func (p *pause) answer(rpc raft.RPC) {
+// reject answers an RPC with the pause's error, and notes the sender if it is a leader.
+func (p *pause) reject(rpc raft.RPC) {
 	var reply any
 	switch m := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		p.see(raft.ServerAddress(m.Addr), raft.ServerID(m.ID), m.Term)
+		p.observeLeader(raft.ServerAddress(m.Addr), raft.ServerID(m.ID), m.Term)
 		reply = &raft.AppendEntriesResponse{}
 	case *raft.InstallSnapshotRequest:
-		p.see(raft.ServerAddress(m.Addr), raft.ServerID(m.ID), m.Term)
+		p.observeLeader(raft.ServerAddress(m.Addr), raft.ServerID(m.ID), m.Term)
 		reply = &raft.InstallSnapshotResponse{}
 	case *raft.RequestVoteRequest:
 		reply = &raft.RequestVoteResponse{}
@@ -180,17 +179,16 @@ func (p *pause) answer(rpc raft.RPC) {
 	rpc.Respond(reply, p.err())
 }
 
-// see takes note of a leader.
-func (p *pause) see(address raft.ServerAddress, id raft.ServerID, term uint64) {
+func (p *pause) observeLeader(address raft.ServerAddress, id raft.ServerID, term uint64) {
 	if known := p.leader.Load(); address != "" && (known == nil || term >= known.term) {
-		p.leader.Store(&sighting{address, id, term, time.Now()})
+		p.leader.Store(&knownLeader{address, id, term, time.Now()})
 	}
 }
 
-// leaderWithID is who leads, unless nothing was heard of it for some time.
-func (p *pause) leaderWithID(patience time.Duration) (raft.ServerAddress, raft.ServerID) {
+// leaderWithID returns the last known leader, unless it has been silent for longer than timeout.
+func (p *pause) leaderWithID(timeout time.Duration) (raft.ServerAddress, raft.ServerID) {
 	known := p.leader.Load()
-	if known == nil || time.Since(known.at) > patience {
+	if known == nil || time.Since(known.at) > timeout {
 		return "", ""
 	}
 	return known.address, known.id

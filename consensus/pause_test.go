@@ -106,14 +106,14 @@ func TestFullDisk(t *testing.T) {
 func fullCluster(t *testing.T, adjust func(*Config)) (*cluster, map[string]*flaky) {
 	disks := map[string]*flaky{}
 	c := newCluster(t, adjust)
-	c.stores = func(id string) (*stores, error) {
+	c.stores = func(id string) (*Backend, error) {
 		if disks[id] == nil {
 			disks[id] = &flaky{InmemStore: raft.NewInmemStore()}
 		}
 		if err := disks[id].logErr.Load(); err != nil {
 			return nil, *err
 		}
-		return &stores{logs: disks[id], stable: disks[id], snapshots: raft.NewInmemSnapshotStore(), close: func() error { return nil }}, nil
+		return &Backend{Log: disks[id], Stable: disks[id], Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
 	}
 	for range 3 {
 		c.add("")
@@ -169,25 +169,25 @@ func TestEndOfAnOpenedLog(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		name string
-		want extent
+		want logEnd
 		has  int
 		last uint64 // 0: it is refused
 	}{
-		{"all is there", extent{position{5, 2}, 5}, 5, 5},
-		{"the failed write arrived", extent{position{5, 2}, 5}, 7, 5},
-		{"the end is lost", extent{position{5, 2}, 5}, 4, 0},
-		{"other entries", extent{position{5, 3}, 5}, 5, 0},
-		{"all is lost", extent{position{5, 2}, 5}, 0, 0},
-		{"the truncation failed", extent{position{5, 2}, 3}, 5, 5},
-		{"the truncation arrived", extent{position{5, 2}, 3}, 3, 3},
-		{"the truncation took too much", extent{position{5, 2}, 3}, 2, 0},
+		{"all is there", logEnd{Position{5, 2}, 5}, 5, 5},
+		{"the failed write arrived", logEnd{Position{5, 2}, 5}, 7, 5},
+		{"the end is lost", logEnd{Position{5, 2}, 5}, 4, 0},
+		{"other entries", logEnd{Position{5, 3}, 5}, 5, 0},
+		{"all is lost", logEnd{Position{5, 2}, 5}, 0, 0},
+		{"the truncation failed", logEnd{Position{5, 2}, 3}, 5, 5},
+		{"the truncation arrived", logEnd{Position{5, 2}, 3}, 3, 3},
+		{"the truncation took too much", logEnd{Position{5, 2}, 3}, 2, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			found, err := tc.want.settle(log(tc.has))
+			found, err := tc.want.reconcile(log(tc.has))
 			if lost := errors.Is(err, errLostEntries); lost != (tc.last == 0) || err != nil && !lost {
 				t.Errorf("error %v", err)
 			}
-			if err == nil && (found.end.index != tc.last || found.least != tc.last) {
+			if err == nil && (found.last.Index != tc.last || found.minIndex != tc.last) {
 				t.Errorf("the log ends at %+v, want %d", found, tc.last)
 			}
 		})

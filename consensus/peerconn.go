@@ -9,105 +9,103 @@ import (
 	"time"
 )
 
-// helloTime is how long the peer may take for its hello. Members
-// connect when they have something to say.
-const helloTime = 10 * time.Second
+// helloTimeout is how long a peer may take to send its hello. Peers connect only when they have something to send.
+const helloTimeout = 10 * time.Second
 
-// peerConn is a connection that the stream knows until it is closed. An incoming one is
-// checked before raft reads from it: raft would log whatever a
-// scanner sends, and wait for ever for a silent peer.
+// peerConn is a connection that the Stream tracks until it is closed. An inbound one is checked before raft reads from
+// it. Otherwise raft would log whatever a port scanner sends, and wait forever for a silent peer.
 type peerConn struct {
 	net.Conn
-	stream *stream
-	silent bool   // nothing was read yet; for the reading goroutine
-	hello  []byte // to be written first; for the writing goroutine
-	once   sync.Once
-	err    error
+	stream       *Stream
+	needHello    bool   // the peer's hello is still unread; used only by the reader
+	pendingHello []byte // sent with the first write; used only by the writer
+	once         sync.Once
+	err          error
 }
 
-// Read implements net.Conn. Raft takes io.EOF for a connection that was closed.
+// Read implements net.Conn. It returns io.EOF for a refused connection, which raft treats as a normal close.
 func (c *peerConn) Read(b []byte) (int, error) {
-	if !c.silent || len(b) == 0 {
+	if !c.needHello || len(b) == 0 {
 		return c.Conn.Read(b)
 	}
-	c.SetDeadline(time.Now().Add(helloTime)) // fails only on a closed connection; so does Read
-	if err := c.welcome(); err != nil {
+	c.SetDeadline(time.Now().Add(helloTimeout)) // fails only on a closed connection, and then Read fails too
+	if err := c.acceptHello(); err != nil {
 		return 0, io.EOF
 	}
-	c.silent = false
+	c.needHello = false
 	c.SetDeadline(time.Time{})
 	return c.Conn.Read(b)
 }
 
-// errAnswered ends a connection that only asked for a card.
-var errAnswered = errors.New("the question is answered")
+// errQueryAnswered ends a connection that only asked for the handshake.
+var errQueryAnswered = errors.New("the question is answered")
 
-// welcome reads the hello of an incoming connection and returns nil if raft messages may follow.
-func (c *peerConn) welcome() error {
+// acceptHello reads and answers the hello of an inbound connection. It returns nil if RPCs may follow.
+func (c *peerConn) acceptHello() error {
 	g, err := readHello(c.Conn)
 	switch {
 	case errors.Is(err, errNoHello):
-		c.stream.refused(c.RemoteAddr(), err.Error())
+		c.stream.onRefused(c.RemoteAddr(), err.Error())
 		return err
 	case err != nil:
 		return err
 	case g.to != c.stream.id:
 		err := fmt.Errorf("it is meant for server %q, this is %s", g.to, c.stream.id)
-		c.stream.refused(c.RemoteAddr(), err.Error())
+		c.stream.onRefused(c.RemoteAddr(), err.Error())
 		return err
-	case g.card == nil:
-		return c.stream.greet.old()
+	case g.handshake == nil:
+		return c.stream.handshaker.CheckLegacyPeer()
 	}
-	own, apart := c.stream.greet.judge(*g.card)
-	answer := reply{Card: own}
-	if apart != nil {
-		answer.Refused = apart.Reason
+	own, conflict := c.stream.handshaker.Verify(*g.handshake)
+	answer := helloReply{Card: own}
+	if conflict != nil {
+		answer.Refused = conflict.Reason
 	}
-	sent, err := appendSized([]byte{helloMark2}, answer)
+	sent, err := appendSized([]byte{helloV2}, answer)
 	if err == nil {
 		_, err = c.Conn.Write(sent)
 	}
 	switch {
 	case err != nil:
 		return err
-	case apart != nil:
-		return apart
-	case g.ask:
-		return errAnswered
+	case conflict != nil:
+		return conflict
+	case g.queryOnly:
+		return errQueryAnswered
 	}
 	return nil
 }
 
-// present sends a greeting of the second form on an outgoing connection and returns the peer's answer.
-func present(c net.Conn, g greeting, timeout time.Duration) (reply, error) {
-	c.SetDeadline(time.Now().Add(timeout)) // fails only on a closed connection; so does Write
+// exchangeHello sends a version 2 hello on an outbound connection and returns the reply.
+func exchangeHello(c net.Conn, g hello, timeout time.Duration) (helloReply, error) {
+	c.SetDeadline(time.Now().Add(timeout)) // fails only on a closed connection, and then Write fails too
 	defer c.SetDeadline(time.Time{})
 	sent, err := g.encode()
 	if err != nil {
-		return reply{}, err
+		return helloReply{}, err
 	}
 	if _, err := c.Write(sent); err != nil {
-		return reply{}, err
+		return helloReply{}, err
 	}
 	var mark [1]byte
 	if _, err := io.ReadFull(c, mark[:]); err != nil {
-		return reply{}, fmt.Errorf("no answer to the greeting: %w", err)
+		return helloReply{}, fmt.Errorf("no answer to the greeting: %w", err)
 	}
-	var answer reply
+	var answer helloReply
 	if err := readSized(c, &answer); err != nil {
-		return reply{}, fmt.Errorf("answer to the greeting: %w", err)
+		return helloReply{}, fmt.Errorf("answer to the greeting: %w", err)
 	}
 	return answer, nil
 }
 
 // Write implements net.Conn.
 func (c *peerConn) Write(b []byte) (int, error) {
-	if c.hello == nil {
+	if c.pendingHello == nil {
 		return c.Conn.Write(b)
 	}
-	first := len(c.hello)
-	n, err := c.Conn.Write(append(c.hello, b...))
-	c.hello = nil
+	first := len(c.pendingHello)
+	n, err := c.Conn.Write(append(c.pendingHello, b...))
+	c.pendingHello = nil
 	return max(n-first, 0), err
 }
 

@@ -8,66 +8,66 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// nudgeDelay is how long the news of a commit waits for a message of raft's own that
-// carries it, so that a leader with much to write sends next to no nudges.
+// nudgeDelay is how long a nudge waits for one of raft's own messages to carry the commit index. A busy leader
+// therefore sends almost no nudges.
 const nudgeDelay = time.Millisecond
 
-// pipeline is a pipeline of raft's to one follower. Raft tells followers of a commit with
-// the next entries, or after a commit timeout, which must not be short because it
-// costs a message each time whether there is news or not. The pipeline sends a nudge in
-// between: what raft would send next if it had no entries.
+// pipeline wraps raft's replication pipeline to one follower.
 //
-// It also closes itself when the follower refuses a message. Raft stops reading
-// answers then, and might wait for ever to send the next message, beyond its own shutdown.
+// Raft sends a new commit index with the next entries, or after its commit timeout. That timeout must be long, because
+// it costs a message even when nothing has changed. So the pipeline sends a nudge after each commit: the empty
+// AppendEntries request that raft would send next.
+//
+// The pipeline also closes itself when the follower rejects a request. Raft stops reading responses at that point, and
+// could block forever on its next send, even during shutdown.
 type pipeline struct {
 	raft.AppendPipeline
-	to      raft.ServerID
-	wire    *wire
-	answers chan raft.AppendFuture
-	news    chan struct{}
-	done    chan struct{}
-	once    sync.Once
-	err     error
+	to        raft.ServerID
+	transport *Transport
+	responses chan raft.AppendFuture
+	committed chan struct{}
+	done      chan struct{}
+	once      sync.Once
+	err       error
 
 	mu   sync.Mutex
-	next raft.AppendEntriesRequest // see after
+	next raft.AppendEntriesRequest // the empty request that follows the last one sent
 }
 
-// newPipeline returns the pipeline to a follower, with what comes next there.
-func newPipeline(inner raft.AppendPipeline, to raft.ServerID, w *wire, next raft.AppendEntriesRequest) *pipeline {
+// newPipeline wraps inner. next is the empty request that follows what the follower has already accepted.
+func newPipeline(inner raft.AppendPipeline, to raft.ServerID, w *Transport, next raft.AppendEntriesRequest) *pipeline {
 	p := &pipeline{
-		AppendPipeline: inner, to: to, wire: w, next: next,
-		answers: make(chan raft.AppendFuture), news: make(chan struct{}, 1), done: make(chan struct{}),
+		AppendPipeline: inner, to: to, transport: w, next: next,
+		responses: make(chan raft.AppendFuture), committed: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	w.work.Go(p.relay)
-	w.work.Go(p.nudges)
+	w.work.Go(p.nudgeLoop)
 	return p
 }
 
-// maxBacklog is how many entries a follower may lack behind a message of a pipeline. Raft sends one
-// message per write or commit timeout there, of 64 entries at most: a follower that had hung would catch up by some 400
-// entries a second. Without a pipeline raft sends one message after the other.
+// maxBacklog is how many unsent entries make raft leave the pipeline. In a pipeline, raft sends at most 64 entries per
+// write or commit timeout, so a backlog drains slowly. Outside of one, it sends batches back to back.
 const maxBacklog = 512
 
 var errBacklog = errors.New("the follower lags too far behind for a pipeline")
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if p.wire.last() > lastOf(req)+maxBacklog {
+	if p.transport.last() > lastIndexOf(req)+maxBacklog {
 		return nil, errBacklog
 	}
-	req.LeaderCommitIndex = p.wire.safe(req.LeaderCommitIndex)
+	req.LeaderCommitIndex = p.transport.safe(req.LeaderCommitIndex)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f, err := p.AppendPipeline.AppendEntries(req, resp)
 	if err == nil {
-		p.next = after(req)
+		p.next = emptyRequestAfter(req)
 	}
 	return f, err
 }
 
-// after returns the message that follows another if there are no more entries.
-func after(req *raft.AppendEntriesRequest) raft.AppendEntriesRequest {
+// emptyRequestAfter returns the request that follows req if there are no more entries.
+func emptyRequestAfter(req *raft.AppendEntriesRequest) raft.AppendEntriesRequest {
 	next := *req
 	next.Entries = nil
 	if n := len(req.Entries); n > 0 {
@@ -77,19 +77,19 @@ func after(req *raft.AppendEntriesRequest) raft.AppendEntriesRequest {
 }
 
 // Consumer implements raft.AppendPipeline.
-func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
-// relay hands raft the answers.
+// relay records responses and passes them to raft.
 func (p *pipeline) relay() {
 	for {
 		select {
 		case f := <-p.AppendPipeline.Consumer():
 			good := f.Response().Success
 			if good {
-				p.wire.contacts.note(p.to, f.Request().Term, f.Start(), lastOf(f.Request()))
+				p.transport.contacts.record(p.to, f.Request().Term, f.Start(), lastIndexOf(f.Request()))
 			}
 			select {
-			case p.answers <- f:
+			case p.responses <- f:
 			case <-p.done:
 				return
 			}
@@ -103,12 +103,12 @@ func (p *pipeline) relay() {
 	}
 }
 
-func (p *pipeline) nudges() {
+func (p *pipeline) nudgeLoop() {
 	delay := time.NewTimer(0)
 	defer delay.Stop()
 	for {
 		select {
-		case <-p.news:
+		case <-p.committed:
 		case <-p.done:
 			return
 		}
@@ -122,29 +122,30 @@ func (p *pipeline) nudges() {
 	}
 }
 
-// nudge tells the follower of the newest commit unless it knows.
+// nudge sends the newest commit index, unless the follower already has it.
 func (p *pipeline) nudge() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	req, ok := following(&p.next, *p.wire.newest.Load())
+	req, ok := nudgeRequest(&p.next, *p.transport.lastCommit.Load())
 	if !ok {
 		return
 	}
 	if _, err := p.AppendPipeline.AppendEntries(req, &raft.AppendEntriesResponse{}); err == nil {
 		p.next = *req
-	} // else the pipeline is broken, as raft's next message will find
+	} // on error the pipeline is broken, and raft's next send finds out
 }
 
-// following returns the message that tells of a commit to a follower that has been sent
-// all up to next. The entry must be of the pipeline's own term: then this replica made it and
-// the follower was sent the very same. A pipeline may outlive its term for a moment, and
-// what was committed later need not be what stands in that follower's log.
-func following(next *raft.AppendEntriesRequest, commit position) (*raft.AppendEntriesRequest, bool) {
-	if commit.term != next.Term || commit.index <= next.LeaderCommitIndex || commit.index > next.PrevLogEntry {
+// nudgeRequest returns the request that announces a commit, or false if none is needed or safe.
+//
+// The committed entry must have been sent already and must be from the pipeline's term. Then this server created it,
+// and the follower got that very entry. A pipeline can briefly outlive its term, and an entry committed later may
+// differ from the one in the follower's log.
+func nudgeRequest(next *raft.AppendEntriesRequest, commit Position) (*raft.AppendEntriesRequest, bool) {
+	if commit.Term != next.Term || commit.Index <= next.LeaderCommitIndex || commit.Index > next.PrevLogEntry {
 		return nil, false
 	}
 	req := *next
-	req.LeaderCommitIndex = commit.index
+	req.LeaderCommitIndex = commit.Index
 	return &req, true
 }
 
@@ -152,7 +153,7 @@ func following(next *raft.AppendEntriesRequest, commit position) (*raft.AppendEn
 func (p *pipeline) Close() error {
 	p.once.Do(func() {
 		close(p.done)
-		p.wire.forget(p)
+		p.transport.removePipeline(p)
 		p.err = p.AppendPipeline.Close()
 	})
 	return p.err

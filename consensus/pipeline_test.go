@@ -14,25 +14,25 @@ func TestFollowing(t *testing.T) {
 		name        string
 		term        uint64 // of the pipeline
 		told, sent  uint64 // the commit index and the last entry the follower was sent
-		commit      position
+		commit      Position
 		wantMessage bool
 	}{
-		{"news", 3, 10, 12, position{12, 3}, true},
-		{"news of an entry before the last", 3, 10, 12, position{11, 3}, true},
-		{"no news", 3, 12, 12, position{12, 3}, false},
-		{"old news", 3, 12, 12, position{11, 3}, false},
-		{"the entry was not sent yet", 3, 10, 12, position{13, 3}, false},
-		{"an entry of an earlier term", 3, 10, 12, position{12, 2}, false},
-		{"the pipeline outlived its term", 3, 10, 12, position{12, 4}, false},
-		{"nothing is committed or sent", 0, 0, 0, position{}, false},
+		{"news", 3, 10, 12, Position{12, 3}, true},
+		{"news of an entry before the last", 3, 10, 12, Position{11, 3}, true},
+		{"no news", 3, 12, 12, Position{12, 3}, false},
+		{"old news", 3, 12, 12, Position{11, 3}, false},
+		{"the entry was not sent yet", 3, 10, 12, Position{13, 3}, false},
+		{"an entry of an earlier term", 3, 10, 12, Position{12, 2}, false},
+		{"the pipeline outlived its term", 3, 10, 12, Position{12, 4}, false},
+		{"nothing is committed or sent", 0, 0, 0, Position{}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			next := &raft.AppendEntriesRequest{Term: tc.term, LeaderCommitIndex: tc.told, PrevLogEntry: tc.sent, PrevLogTerm: tc.term}
-			req, ok := following(next, tc.commit)
+			req, ok := nudgeRequest(next, tc.commit)
 			if ok != tc.wantMessage {
 				t.Fatalf("message: %v", ok)
 			}
-			if ok && (req.LeaderCommitIndex != tc.commit.index || req.PrevLogEntry != tc.sent || req.Term != tc.term || next.LeaderCommitIndex != tc.told) {
+			if ok && (req.LeaderCommitIndex != tc.commit.Index || req.PrevLogEntry != tc.sent || req.Term != tc.term || next.LeaderCommitIndex != tc.told) {
 				t.Errorf("message %+v after %+v", req, next)
 			}
 		})
@@ -72,12 +72,12 @@ func (f *fakePipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.App
 func (f *fakePipeline) Consumer() <-chan raft.AppendFuture { return f.answers }
 func (f *fakePipeline) Close() error                       { close(f.closed); return nil }
 
-func fakeLine() (*fakePipeline, *pipeline, *wire) {
+func fakeLine() (*fakePipeline, *pipeline, *Transport) {
 	inner := &fakePipeline{make(chan *raft.AppendEntriesRequest), make(chan raft.AppendFuture), make(chan struct{})}
-	w := &wire{lines: map[*pipeline]struct{}{}, last: func() uint64 { return 7 }, safe: func(commit uint64) uint64 { return commit }}
-	w.newest.Store(&position{})
+	w := &Transport{pipelines: map[*pipeline]struct{}{}, last: func() uint64 { return 7 }, safe: func(commit uint64) uint64 { return commit }}
+	w.lastCommit.Store(&Position{})
 	p := newPipeline(inner, "f", w, raft.AppendEntriesRequest{})
-	w.lines[p] = struct{}{}
+	w.pipelines[p] = struct{}{}
 	return inner, p, w
 }
 
@@ -105,22 +105,22 @@ func TestNudge(t *testing.T) {
 			}
 		}
 		send(4, entries(2, 5, 6, 7))
-		w.committed(position{6, 2})
+		w.NotifyCommit(Position{6, 2})
 		began := time.Now()
 		if req := <-inner.sent; req.LeaderCommitIndex != 6 || req.PrevLogEntry != 7 || req.PrevLogTerm != 2 || len(req.Entries) != 0 || time.Since(began) > nudgeDelay {
 			t.Errorf("after %v: %+v", time.Since(began), req)
 		}
-		w.committed(position{6, 2})
+		w.NotifyCommit(Position{6, 2})
 		quiet("the follower knows")
-		w.committed(position{7, 2})
+		w.NotifyCommit(Position{7, 2})
 		send(7, nil)
 		quiet("raft was quicker")
 		for range 2 {
-			if err := p.Close(); err != nil || len(w.lines) != 0 {
+			if err := p.Close(); err != nil || len(w.pipelines) != 0 {
 				t.Errorf("the wire keeps a closed pipeline (%v)", err)
 			}
 		}
-		w.committed(position{8, 2})
+		w.NotifyCommit(Position{8, 2})
 		w.work.Wait()
 	})
 }
@@ -131,7 +131,7 @@ func TestRefusalClosesThePipeline(t *testing.T) {
 		inner, p, w := fakeLine()
 		sent := time.Now()
 		inner.answers <- &fakeFuture{req: &raft.AppendEntriesRequest{Term: 2}, success: true, start: sent}
-		if f := <-p.Consumer(); !f.Response().Success || !w.contacts.since("f", 2, sent) {
+		if f := <-p.Consumer(); !f.Response().Success || !w.contacts.RespondedSince("f", 2, sent) {
 			t.Error("a good answer was lost")
 		}
 		blocked := make(chan error)
@@ -141,7 +141,7 @@ func TestRefusalClosesThePipeline(t *testing.T) {
 		}()
 		<-time.After(time.Second) // it is under way by then
 		inner.answers <- &fakeFuture{req: &raft.AppendEntriesRequest{Term: 2}, start: time.Now()}
-		if f := <-p.Consumer(); f.Response().Success || w.contacts.since("f", 2, time.Now()) {
+		if f := <-p.Consumer(); f.Response().Success || w.contacts.RespondedSince("f", 2, time.Now()) {
 			t.Error("a refusal counts as a contact")
 		}
 		if err := <-blocked; err != errFakeClosed {

@@ -10,11 +10,11 @@ import (
 )
 
 // unreached is the wire of a leader of term 3 whose follower "f" was last heard at this moment.
-func unreached() (w *wire, leads *atomic.Bool) {
+func unreached() (w *Transport, leads *atomic.Bool) {
 	leads = &atomic.Bool{}
 	leads.Store(true)
-	w = &wire{done: make(chan struct{}), leads: func(term uint64, f raft.ServerID) bool { return leads.Load() && term == 3 && f == "f" }}
-	w.contacts.note("f", 3, time.Now(), 0)
+	w = &Transport{done: make(chan struct{}), leads: func(term uint64, f raft.ServerID) bool { return leads.Load() && term == 3 && f == "f" }}
+	w.contacts.record("f", 3, time.Now(), 0)
 	return w, leads
 }
 
@@ -22,11 +22,11 @@ func TestUntilReached(t *testing.T) {
 	const after = 2 * time.Second
 	for _, tc := range []struct {
 		name string
-		end  func(w *wire, leads *atomic.Bool)
+		end  func(w *Transport, leads *atomic.Bool)
 	}{
-		{"a heartbeat gets through", func(w *wire, _ *atomic.Bool) { w.contacts.note("f", 3, time.Now(), 0) }},
-		{"the term is over", func(_ *wire, leads *atomic.Bool) { leads.Store(false) }},
-		{"raft has ended", func(w *wire, _ *atomic.Bool) { close(w.done) }},
+		{"a heartbeat gets through", func(w *Transport, _ *atomic.Bool) { w.contacts.record("f", 3, time.Now(), 0) }},
+		{"the term is over", func(_ *Transport, leads *atomic.Bool) { leads.Store(false) }},
+		{"raft has ended", func(w *Transport, _ *atomic.Bool) { close(w.done) }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -35,11 +35,11 @@ func TestUntilReached(t *testing.T) {
 				<-time.After(time.Second)
 				go func() {
 					<-time.After(after)
-					w.contacts.note("other", 3, time.Now(), 0)
-					w.contacts.note("f", 2, time.Now(), 0)
+					w.contacts.record("other", 3, time.Now(), 0)
+					w.contacts.record("f", 2, time.Now(), 0)
 				}()
 				time.AfterFunc(2*after, func() { tc.end(w, leads) })
-				w.untilReached("f", 3)
+				w.awaitReachable("f", 3)
 				if took := time.Since(began); took < 2*after || took > 2*after+2*time.Second {
 					t.Errorf("it took %v", took)
 				}
@@ -56,7 +56,7 @@ func TestFailuresAreFew(t *testing.T) {
 		failures, longest := 0, time.Duration(0)
 		for began := time.Now(); time.Since(began) < time.Hour; failures++ {
 			call := time.Now()
-			w.untilReached("f", 3)
+			w.awaitReachable("f", 3)
 			longest = max(longest, time.Since(call))
 		}
 		if failures > 10 || longest > time.Hour {

@@ -11,42 +11,41 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Read returns once the state is fresh enough for a mode; the caller then takes
-// a snapshot of the state. Stale returns at once, and fails only while there is no state: see
-// [Replica.Loaded]. Default needs this replica to lead and to have sent, within the length of a lease, messages that a
-// quorum has answered. Consistent has a quorum confirm leadership after the call.
-// The error is Unavailable when there is no leader here, the replica has stopped or ctx ended.
+// Read returns once the state is fresh enough for the given mode. The caller then takes a snapshot of the state.
+//
+// Stale returns immediately, and fails only if no state is loaded; see [Replica.Loaded]. Default requires leadership
+// and a valid lease. Consistent has a quorum confirm leadership after the call starts.
+//
+// The error is Unavailable if this replica is not the leader, has stopped, or ctx ends.
 func (r *Replica) Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error) {
 	if mode == catalog.Stale {
 		if !r.Loaded() {
 			return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "%w", errNotLoaded)
 		}
-		return r.freshness(), nil
+		return r.staleFreshness(), nil
 	}
-	if err := r.freshen(ctx, mode); err != nil {
+	if err := r.awaitFresh(ctx, mode); err != nil {
 		return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "%w", err)
 	}
 	return catalog.Freshness{KnownLeader: true}, nil
 }
 
-func (r *Replica) freshen(ctx context.Context, mode catalog.Consistency) error {
-	index, err := r.confirmed(ctx, mode)
+func (r *Replica) awaitFresh(ctx context.Context, mode catalog.Consistency) error {
+	index, err := r.confirmedCommitIndex(ctx, mode)
 	if err != nil {
 		return err
 	}
-	return r.reach(ctx, index)
+	return r.awaitApplied(ctx, index)
 }
 
-// reach waits until the state holds every command up to a committed index.
-//
-// Raft keeps its no-op and barrier entries to itself, so the state's applied index
-// can stay below the committed one for ever. What counts is the last entry at or
-// below index that the state gets to see.
-func (r *Replica) reach(ctx context.Context, index uint64) error {
-	if r.held() >= index {
+// awaitApplied waits until the state holds every command up to a committed index. Raft never passes no-ops and barriers
+// to the FSM, so the state's index can stay below the commit index forever. It therefore waits for the last entry that
+// does reach the FSM.
+func (r *Replica) awaitApplied(ctx context.Context, index uint64) error {
+	if r.appliedThrough() >= index {
 		return nil
 	}
-	target, err := r.lastSeenByState(index)
+	target, err := r.lastFSMIndex(index)
 	if err != nil {
 		return err
 	}
@@ -57,30 +56,30 @@ func (r *Replica) reach(ctx context.Context, index uint64) error {
 			return context.Cause(ctx)
 		case <-r.failed:
 			return fmt.Errorf("%w: %w", errFailed, r.err)
-		case <-r.dead:
+		case <-r.halted:
 			return errUnanswered
 		}
 	}
-	r.settle(index)
+	r.markAppliedThrough(index)
 	return nil
 }
 
-// settle remembers that the state holds all entries up to a committed index.
-func (r *Replica) settle(index uint64) {
-	for old := r.settled.Load(); old < index && !r.settled.CompareAndSwap(old, index); {
-		old = r.settled.Load()
+// markAppliedThrough records that the state holds all entries up to a committed index.
+func (r *Replica) markAppliedThrough(index uint64) {
+	for old := r.appliedMark.Load(); old < index && !r.appliedMark.CompareAndSwap(old, index); {
+		old = r.appliedMark.Load()
 	}
 }
 
-// lastSeenByState returns the index of the last entry at or below a committed
-// index that raft passes to the fsm, or what has been applied already if there is none above that.
-func (r *Replica) lastSeenByState(index uint64) (uint64, error) {
-	applied := r.held()
+// lastFSMIndex returns the index of the last entry at or below a committed index that raft passes to the FSM. If all
+// such entries are applied, it returns the state's index.
+func (r *Replica) lastFSMIndex(index uint64) (uint64, error) {
+	applied := r.appliedThrough()
 	for ; index > applied; index-- {
 		var l raft.Log
-		err := r.stores.Load().logs.GetLog(index, &l)
+		err := r.stores.Load().Log.GetLog(index, &l)
 		if errors.Is(err, raft.ErrLogNotFound) {
-			break // a snapshot covers it, and the state was in it
+			break // compacted, so the state already has it
 		}
 		if err != nil {
 			return 0, fmt.Errorf("read log entry %d: %w", index, err)
@@ -92,15 +91,15 @@ func (r *Replica) lastSeenByState(index uint64) (uint64, error) {
 	return r.state.Applied(), nil
 }
 
-// freshness describes what a stale read sees.
-func (r *Replica) freshness() catalog.Freshness {
+// staleFreshness describes how old the result of a stale read can be.
+func (r *Replica) staleFreshness() catalog.Freshness {
 	f := catalog.Freshness{KnownLeader: r.Leader() != "", LastContact: r.Age()}
 	m := r.raft.Load()
-	if m == nil || !r.leads(m) {
+	if m == nil || !r.isEstablishedLeader(m) {
 		return f
 	}
-	// While a lease lasts nobody else can have been elected. After that, another may have led and written.
-	if silent := time.Since(r.followedAt(m, r.led.Load())); silent > r.cfg.lease() {
+	// Once the lease has expired, another leader may have been elected and accepted writes.
+	if silent := time.Since(r.quorumContact(m, r.leaderTerm.Load())); silent > r.cfg.lease() {
 		f.LastContact = silent
 	}
 	return f

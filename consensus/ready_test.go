@@ -55,13 +55,13 @@ func TestCatchUp(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r.ready.Store(false)
-			r.goal.Store(0)
-			r.heard(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal})
-			r.heard(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal + 100}) // the first counts
+			r.readyIndex.Store(0)
+			r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal})
+			r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal + 100}) // the first counts
 			if tc.goal == 0 {
-				r.goal.Store(0)
+				r.readyIndex.Store(0)
 			}
-			r.catchUp(m)
+			r.checkReady(m)
 			if r.Ready() != tc.want {
 				t.Errorf("ready: %v", r.Ready())
 			}
@@ -79,11 +79,11 @@ func TestBehind(t *testing.T) {
 	if n := r.Behind(); n != 0 {
 		t.Errorf("a leader that has applied all is behind by %d", n)
 	}
-	r.heard(&raft.AppendEntriesRequest{LeaderCommitIndex: st.Applied() + 100}) // as from another leader
+	r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: st.Applied() + 100}) // as from another leader
 	if n := r.Behind(); n != 100 {
 		t.Errorf("behind by %d, want 100", n)
 	}
-	r.heard(&raft.AppendEntriesRequest{LeaderCommitIndex: 1})
+	r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: 1})
 	if n := r.Behind(); n != 0 {
 		t.Errorf("behind by %d what was committed long ago", n)
 	}

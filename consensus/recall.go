@@ -11,66 +11,66 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// recall applies the entries behind the snapshot that this server knew to be committed
-// before it was stopped. Without it, a server that finds no majority has no state to answer from.
+// replayCommitted applies the entries after the snapshot that were known to be committed before the restart. Without
+// it, a server that finds no quorum would have no state to serve. Raft delivers these entries again later, and the FSM
+// skips them.
 //
-// Raft's own way to do this, RestoreCommittedLogs, cannot be used in version 1.8.0: the
-// server then starts without the raft configuration of these entries, and hangs when there
-// are more than 8192 of them. Raft delivers the entries again once a leader has
-// confirmed them, and the fsm skips those.
-func (r *Replica) recall(machine *fsm) {
-	began, known, current := time.Now(), r.committed.read(), r.snapshotTime()
-	last, err := machine.replay(r.stores.Load().logs, known.position)
+// Raft's RestoreCommittedLogs is unusable in version 1.8.0: it ignores raft configurations in the restored entries, and
+// hangs if there are more than 8192 entries.
+func (r *Replica) replayCommitted(machine *fsm) {
+	began, known, current := time.Now(), r.committed.read(), r.newestSnapshotTime()
+	last, err := machine.replay(r.stores.Load().Log, known.Position)
 	if last != nil {
 		current = last.AppendedAt
 	}
 	if err != nil {
 		r.log.Warn("raft log is not applied as far as it was committed: until there is a leader, this server answers from an older state",
-			"committed", known.index, "error", err)
-	} else if !known.current.IsZero() {
-		current = known.current
+			"committed", known.Index, "error", err)
+	} else if !known.CurrentAt.IsZero() {
+		current = known.CurrentAt
 	}
-	r.currency.begin(current)
-	r.keepHistory()
-	if machine.keep(r.keepApplied, known.index == 0 || err != nil) || last != nil {
-		r.recalled.Store(true)
+	r.freshness.start(current)
+	r.saveHistory()
+	if machine.trackApplied(r.saveApplied, known.Index == 0 || err != nil) || last != nil {
+		r.replayed.Store(true)
 		r.log.Info("state loaded from disk", "index", r.state.Applied(), "age", r.Age().Round(time.Millisecond), "took", time.Since(began).Round(time.Millisecond))
 	}
 }
 
-// snapshotTime is when the newest snapshot was written; zero: there is none.
-func (r *Replica) snapshotTime() time.Time {
-	all, err := r.stores.Load().snapshots.List()
+// newestSnapshotTime returns when the newest snapshot was written, or zero if there is none.
+func (r *Replica) newestSnapshotTime() time.Time {
+	all, err := r.stores.Load().Snapshots.List()
 	if err != nil || len(all) == 0 {
 		return time.Time{}
 	}
 	return snapshotTime(all[0].ID)
 }
 
-// replayBatch is how many entries are applied together. A batch copies what it changes once, so many small ones take several times as long.
+// replayBatch is how many entries are applied together. Each batch copies what it changes once, so small batches are
+// several times slower.
 const (
 	replayBatch = 1024
-	replayBytes = 4 << 20 // from where on a batch takes no further entry
+	replayBytes = 4 << 20 // a batch also ends at this size
 )
 
-// replay applies the entries of a log that follow the state, up to a committed one, and returns
-// the last that it applied. It applies nothing if the log has another entry in the place of the committed one.
-func (f *fsm) replay(logs raft.LogStore, to position) (last *raft.Log, err error) {
+// replay applies the log entries after the state's index, up to the committed entry to. It returns the last entry
+// applied. It applies nothing if the log has a different term at that index.
+func (f *fsm) replay(logs raft.LogStore, to Position) (last *raft.Log, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	next := max(f.given.index, f.state.Applied()) + 1
-	if to.index < next {
+	next := max(f.delivered.Index, f.state.Applied()) + 1
+	if to.Index < next {
 		return nil, nil
 	}
 	var end raft.Log
-	if err := logs.GetLog(to.index, &end); err != nil {
-		return nil, fmt.Errorf("log entry %d: %w", to.index, err)
+	if err := logs.GetLog(to.Index, &end); err != nil {
+		return nil, fmt.Errorf("log entry %d: %w", to.Index, err)
 	}
-	if end.Term != to.term {
-		return nil, fmt.Errorf("log entry %d is of term %d, the committed one was of term %d", to.index, end.Term, to.term)
+	if end.Term != to.Term {
+		return nil, fmt.Errorf("log entry %d is of term %d, the committed one was of term %d", to.Index, end.Term, to.Term)
 	}
-	for b := range readEntries(logs, next, to.index) {
-		if n := len(f.take(b.logs, b.steps)); n > 0 {
+	for b := range readEntries(logs, next, to.Index) {
+		if n := len(f.applySteps(b.logs, b.steps)); n > 0 {
 			last = b.logs[n-1]
 		}
 		err = b.err
@@ -78,14 +78,15 @@ func (f *fsm) replay(logs raft.LogStore, to position) (last *raft.Log, err error
 	return last, err
 }
 
-// batch is some entries of a log.
+// batch is a run of consecutive log entries and their decoded form.
 type batch struct {
 	logs  []*raft.Log
-	steps []catalog.Step // of the first of them, all if there is no error
-	err   error          // why there are no more
+	steps []catalog.Step // a prefix of logs if err is set
+	err   error          // why reading stopped
 }
 
-// readEntries reads and decodes entries of a log while those before are applied. It ends with the first error.
+// readEntries reads and decodes entries in a goroutine, while the caller applies earlier ones. It stops at the first
+// error.
 func readEntries(logs raft.LogStore, next, last uint64) <-chan batch {
 	decoded := make(chan batch, 2)
 	go func() {
@@ -97,7 +98,7 @@ func readEntries(logs raft.LogStore, next, last uint64) <-chan batch {
 				l := new(raft.Log)
 				if b.err = logs.GetLog(next, l); b.err != nil {
 					b.err = fmt.Errorf("log entry %d: %w", next, b.err)
-				} else if seenByState(l) {
+				} else if reachesFSM(l) {
 					b.logs = append(b.logs, l)
 					size += len(l.Data)
 				}
@@ -114,39 +115,39 @@ func readEntries(logs raft.LogStore, next, last uint64) <-chan batch {
 	return decoded
 }
 
-// keep has each position that the state reaches written down from now on, and the present one at once if
-// due. It reports whether a snapshot was loaded.
-func (f *fsm) keep(reached func(position), due bool) (loaded bool) {
+// trackApplied sets the onApplied callback. If now is set, it also calls it with the current position. It reports
+// whether a snapshot was loaded.
+func (f *fsm) trackApplied(reached func(Position), due bool) (loaded bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.reached = reached
-	if due && f.given.index > 0 {
-		reached(f.given)
+	f.onApplied = reached
+	if due && f.delivered.Index > 0 {
+		reached(f.delivered)
 	}
-	return f.loaded
+	return f.hasSnapshot
 }
 
-// seenByState reports whether raft passes an entry to the fsm. It keeps others to itself.
-func seenByState(l *raft.Log) bool {
+// reachesFSM reports whether raft passes an entry to the FSM.
+func reachesFSM(l *raft.Log) bool {
 	return l.Type == raft.LogCommand || l.Type == raft.LogConfiguration
 }
 
-// ageInterval is how often the time at which the state was last current is written down.
+// ageInterval is how often the time at which the state was last current is saved.
 const ageInterval = time.Second
 
-// keepApplied writes down the last entry that the state holds.
-func (r *Replica) keepApplied(at position) {
-	_ = r.watchdog.guard(func() error { // complained of already
-		return r.committed.save(appliedSlot, committed{at, r.currentAt()})
+// saveApplied saves the position of the last applied entry.
+func (r *Replica) saveApplied(at Position) {
+	_ = r.watchdog.watch(func() error { // complained of already
+		return r.committed.save(appliedSlot, CommitRecord{at, r.currentAt()})
 	})
 }
 
-// keepAge writes down when the state was last current, until Close.
-func (r *Replica) keepAge() {
-	defer close(r.aged)
+// saveAgeLoop periodically saves when the state was last current, until Close.
+func (r *Replica) saveAgeLoop() {
+	defer close(r.ageLoopDone)
 	tick := beat.NewTicker(ageInterval)
 	defer tick.Stop()
-	var last committed
+	var last CommitRecord
 	for over := false; !over; {
 		select {
 		case <-tick.C:
@@ -154,22 +155,22 @@ func (r *Replica) keepAge() {
 		case <-r.stop:
 			over = true
 		}
-		// The time is read first: the state may be newer than it, but not older.
-		now := committed{current: r.currentAt()}
-		now.index = r.state.Applied()
-		if now.current.After(last.current) && r.committed.begun.Load() && r.committed.save(seenSlot, now) == nil {
+		// Read the time before the index: the state may be newer than the saved time, but never older.
+		now := CommitRecord{CurrentAt: r.currentAt()}
+		now.Index = r.state.Applied()
+		if now.CurrentAt.After(last.CurrentAt) && r.committed.hasApplied.Load() && r.committed.save(currentSlot, now) == nil {
 			last = now
 		}
 	}
 }
 
-// awaitAge waits for the end of keepAge, but not for a disk that hangs.
-func (r *Replica) awaitAge() {
-	if r.aged == nil {
+// awaitAgeLoop waits for saveAgeLoop to end, but gives up if the disk hangs.
+func (r *Replica) awaitAgeLoop() {
+	if r.ageLoopDone == nil {
 		return
 	}
 	select {
-	case <-r.aged:
-	case <-time.After(partingTime):
+	case <-r.ageLoopDone:
+	case <-time.After(shutdownGrace):
 	}
 }

@@ -86,16 +86,16 @@ func TestDamagedCommitIndex(t *testing.T) {
 		"emptied":              {true, change(func([]byte) []byte { return nil }), "", true},
 		"cut short":            {true, change(func(b []byte) []byte { return b[:20] }), "cut short", true},
 		"zeroed":               {true, change(func(b []byte) []byte { return make([]byte, len(b)) }), "cut short, or of another version", true},
-		"one bit":              {true, change(func(b []byte) []byte { b[len(committedMagic)+7] ^= 1; return b }), "checksum does not match", true},
+		"one bit":              {true, change(func(b []byte) []byte { b[len(recordMagic)+7] ^= 1; return b }), "checksum does not match", true},
 		"other term": {true, change(func(b []byte) []byte {
-			c, _ := decodeCommitted(b)
-			c.term++
-			return append(c.encode(), b[committedBytes:]...)
+			c, _ := decodeCommitRecord(b)
+			c.Term++
+			return append(c.encode(), b[recordBytes:]...)
 		}), "is of term", true},
 		"beyond the log": {true, change(func(b []byte) []byte {
-			c, _ := decodeCommitted(b)
-			c.index += 1000
-			return append(c.encode(), b[committedBytes:]...)
+			c, _ := decodeCommitRecord(b)
+			c.Index += 1000
+			return append(c.encode(), b[recordBytes:]...)
 		}), "log not found", true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -124,19 +124,19 @@ func TestAgeSurvivesARestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		applied, err := decodeCommitted(data)
+		applied, err := decodeCommitRecord(data)
 		if err != nil {
 			t.Fatal(err)
 		}
-		seen, err := decodeCommitted(data[seenSlot:])
+		seen, err := decodeCommitRecord(data[currentSlot:])
 		if err != nil {
 			t.Fatal(err)
 		}
-		if time.Since(seen.current) > patience {
-			t.Errorf("the state was current at %v", seen.current)
+		if time.Since(seen.CurrentAt) > patience {
+			t.Errorf("the state was current at %v", seen.CurrentAt)
 		}
-		applied.current, seen.current = time.Now().Add(-3*time.Hour), time.Now().Add(-2*time.Hour)
-		data = append(append(applied.encode(), make([]byte, seenSlot-committedBytes)...), seen.encode()...)
+		applied.CurrentAt, seen.CurrentAt = time.Now().Add(-3*time.Hour), time.Now().Add(-2*time.Hour)
+		data = append(append(applied.encode(), make([]byte, currentSlot-recordBytes)...), seen.encode()...)
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -185,23 +185,23 @@ func persistedState(t *testing.T, s *catalog.State) []byte {
 
 // A follower that catches up hears from its leader all the time. Its state is old all the same.
 func TestAgeWhileCatchingUp(t *testing.T) {
-	var c currency
-	c.begin(time.Now().Add(-time.Hour))
-	if c.heard(100, 50) {
+	var c freshnessTracker
+	c.start(time.Now().Add(-time.Hour))
+	if c.observeCommit(100, 50) {
 		t.Error("a state at 50 of 100 is called current")
 	}
 	if age := c.age(); age < time.Hour {
 		t.Errorf("age %v while catching up", age)
 	}
-	c.reached(99)
+	c.advance(99)
 	if age := c.age(); age < time.Hour {
 		t.Errorf("age %v one entry before the end", age)
 	}
-	c.reached(100)
+	c.advance(100)
 	if age := c.age(); age > time.Minute {
 		t.Errorf("age %v when complete", age)
 	}
-	if !c.heard(100, 100) {
+	if !c.observeCommit(100, 100) {
 		t.Error("a complete state is not current")
 	}
 }

@@ -17,24 +17,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// peersFile is how an operator gives a cluster that has lost its quorum for good a new configuration.
-const peersFile = "peers.json"
+// PeersFile is the file in which an operator gives a new raft configuration to a cluster that has permanently lost its
+// quorum.
+const PeersFile = "peers.json"
 
-// peer is a server in a peers file, as Consul has it.
+// peer is one server in peers.json, in Consul's format.
 type peer struct {
 	ID       string `json:"id"`
 	Address  string `json:"address"`
 	NonVoter bool   `json:"non_voter"`
 }
 
-// recoverCluster forces the configuration of a peers file in the data directory upon
-// its raft state, if there is one. All that stands in the log counts as committed from then on.
-// The file is kept under another name; a crash before that repeats the whole, to the same effect.
-func recoverCluster(cfg Config, s *stores) error {
+// recoverCluster forces the configuration in peers.json onto the raft state, if that file exists. Every entry in the
+// log then counts as committed. The file is renamed last, so a crash repeats the recovery with the same result.
+func recoverCluster(cfg Config, s *Backend) error {
 	if cfg.Dir == "" {
 		return nil
 	}
-	path := filepath.Join(cfg.Dir, peersFile)
+	path := filepath.Join(cfg.Dir, PeersFile)
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -50,7 +50,7 @@ func recoverCluster(cfg Config, s *stores) error {
 		return fmt.Errorf("recovery: %s: %w", path, err)
 	}
 	cfg.Logger.Warn("peers.json found: forcing a new raft configuration", "file", path, "servers", fmt.Sprint(servers))
-	if err := force(cfg, s, configurationOf(servers)); err != nil {
+	if err := forceConfiguration(cfg, s, configurationOf(servers)); err != nil {
 		return fmt.Errorf("recovery by %s: %w", path, err)
 	}
 	done := path + ".done"
@@ -61,24 +61,24 @@ func recoverCluster(cfg Config, s *stores) error {
 	return nil
 }
 
-// A recovery raises the index. The lost servers may have given out higher indexes than the survivors have seen, and
-// clients compare indexes in blocking queries. At 20,000 writes a second, recoveryGap entries take a year and a half.
+// A recovery raises the index, because the lost servers may have issued higher indexes than the survivors saw, and
+// blocking queries compare indexes. At 20,000 writes a second, recoveryGap entries take a year and a half.
 //
-// Each survivor raises its own index. termGap orders the results as raft orders logs: by term, then by index.
-// So the survivor that raft elects has the highest index, and the others install its snapshot.
+// Each survivor raises its own index. termGap orders the results as raft orders logs: by term, then by index. So the
+// survivor that raft elects has the highest index, and the others install its snapshot.
 const (
 	recoveryGap = 1_000_000_000_000
-	termGap     = 1_000_000 // more than the uncommitted entries of a deposed leader
+	termGap     = 1_000_000 // more than a deposed leader can have uncommitted
 )
 
-// recoveredIndex returns the index of the snapshot that replaces a log with this last entry.
-func recoveredIndex(last position) uint64 { return last.index + recoveryGap + last.term*termGap }
+// recoveredIndex returns the index of the snapshot that replaces a log ending at last.
+func recoveredIndex(last Position) uint64 { return last.Index + recoveryGap + last.Term*termGap }
 
-// force replaces the raft state by a snapshot of all that it holds, with another configuration. The snapshot begins
-// a new history, because entries may be missing that only the lost servers had. Every server that is recovered with the same
-// members gets the same lineage.
-func force(cfg Config, s *stores, c raft.Configuration) error {
-	existing, err := raft.HasExistingState(s.logs, s.stable, s.snapshots)
+// forceConfiguration replaces the raft state by a snapshot of its contents with configuration c. The snapshot starts a
+// new history, because entries that only the lost servers had may be missing. All servers recovered with the same
+// members get the same lineage.
+func forceConfiguration(cfg Config, s *Backend, c raft.Configuration) error {
+	existing, err := raft.HasExistingState(s.Log, s.Stable, s.Snapshots)
 	if err != nil {
 		return err
 	}
@@ -86,68 +86,68 @@ func force(cfg Config, s *stores, c raft.Configuration) error {
 		return errors.New("there is no initial state to recover")
 	}
 	st := catalog.New()
-	last, err := replay(st, s)
+	last, err := loadAll(st, s)
 	if err != nil {
 		return err
 	}
 	if h := st.Snapshot().History(); !justRecovered(h, last, c) {
-		next := h.Branch(recovered(h.Lineage, c), last.index)
-		last.index = recoveredIndex(last)
-		if err := st.Continue(last.index, next); err != nil {
+		next := h.Branch(recoveredLineage(h.Lineage, c), last.Index)
+		last.Index = recoveredIndex(last)
+		if err := st.Continue(last.Index, next); err != nil {
 			return err
 		}
 	}
-	if err := writeSnapshot(s.snapshots, st, last, c, cfg.Address); err != nil {
+	if err := writeSnapshot(s.Snapshots, st, last, c, cfg.Address); err != nil {
 		return err
 	}
-	return trimLog(s.logs, last.index)
+	return TrimLog(s.Log, last.Index)
 }
 
-// justRecovered reports whether a state is the result of a recovery with the same members, and no entry has followed.
-// The agent crashed during that recovery, or the operator corrects an address. The history then stays, so that it remains
-// that of the other survivors.
-func justRecovered(h catalog.History, last position, c raft.Configuration) bool {
+// justRecovered reports whether the state comes from a recovery with the same members and has no later entries. That
+// happens when the agent crashed during the recovery, or the operator corrects an address. The history must then stay
+// the same, to match the other survivors.
+func justRecovered(h catalog.History, last Position, c raft.Configuration) bool {
 	if len(h.Origins) == 0 {
 		return false
 	}
 	from := h.Origins[len(h.Origins)-1]
-	return h.Lineage == recovered(from.Lineage, c) && last.index == recoveredIndex(position{from.Index, last.term})
+	return h.Lineage == recoveredLineage(from.Lineage, c) && last.Index == recoveredIndex(Position{from.Index, last.Term})
 }
 
-// replay loads the newest snapshot and all log entries into a state and returns the position of the last entry.
-func replay(st *catalog.State, s *stores) (last position, err error) {
-	machine := &fsm{state: st, admit: complete(s), fail: func(error) {}}
-	all, err := s.snapshots.List()
+// loadAll loads the newest readable snapshot and all later log entries, and returns the last position.
+func loadAll(st *catalog.State, s *Backend) (last Position, err error) {
+	machine := &fsm{state: st, checkSnapshot: complete(s), fail: func(error) {}}
+	all, err := s.Snapshots.List()
 	if err != nil {
 		return last, err
 	}
 	for _, meta := range all {
-		_, source, err := s.snapshots.Open(meta.ID)
+		_, source, err := s.Snapshots.Open(meta.ID)
 		if err == nil {
 			err = machine.Restore(source)
 		}
-		if machine.refusal != nil {
-			return last, fmt.Errorf("raft state %w", machine.refusal)
+		if machine.snapshotErr != nil {
+			return last, fmt.Errorf("raft state %w", machine.snapshotErr)
 		}
 		if err == nil {
-			last = position{meta.Index, meta.Term}
+			last = Position{meta.Index, meta.Term}
 			break
 		}
 	}
-	if len(all) > 0 && last.index == 0 {
+	if len(all) > 0 && last.Index == 0 {
 		return last, errors.New("none of the snapshots can be read")
 	}
-	end, err := s.logs.LastIndex()
+	end, err := s.Log.LastIndex()
 	if err != nil {
 		return last, err
 	}
-	for index := last.index + 1; index <= end; index++ {
+	for index := last.Index + 1; index <= end; index++ {
 		var entry raft.Log
-		if err := s.logs.GetLog(index, &entry); err != nil {
+		if err := s.Log.GetLog(index, &entry); err != nil {
 			return last, fmt.Errorf("log entry %d: %w", index, err)
 		}
-		if entry.Term < last.term {
-			break // uncommitted entries that a later leader's snapshot has superseded
+		if entry.Term < last.Term {
+			break // uncommitted entries that a later leader's snapshot replaced
 		}
 		if entry.Type == raft.LogCommand {
 			machine.Apply(&entry)
@@ -155,13 +155,13 @@ func replay(st *catalog.State, s *stores) (last position, err error) {
 		if machine.err != nil {
 			return last, machine.err
 		}
-		last = position{entry.Index, entry.Term}
+		last = Position{entry.Index, entry.Term}
 	}
 	return last, nil
 }
 
-// recovered returns the lineage of a history that begins when certain servers are left of an earlier one.
-func recovered(was catalog.Lineage, c raft.Configuration) (l catalog.Lineage) {
+// recoveredLineage derives the new lineage from the old one and the IDs of the surviving servers.
+func recoveredLineage(was catalog.Lineage, c raft.Configuration) (l catalog.Lineage) {
 	ids := make([]string, len(c.Servers))
 	for i, s := range c.Servers {
 		ids[i] = string(s.ID)
@@ -172,17 +172,17 @@ func recovered(was catalog.Lineage, c raft.Configuration) (l catalog.Lineage) {
 	return l
 }
 
-// writeSnapshot stores a state as the raft snapshot at a position.
-func writeSnapshot(to raft.SnapshotStore, st *catalog.State, at position, c raft.Configuration, address string) error {
+// writeSnapshot stores the state as a raft snapshot at the given position.
+func writeSnapshot(to raft.SnapshotStore, st *catalog.State, at Position, c raft.Configuration, address string) error {
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(address))
-	sink, err := to.Create(raft.SnapshotVersionMax, at.index, at.term, c, at.index, trans)
+	sink, err := to.Create(raft.SnapshotVersionMax, at.Index, at.Term, c, at.Index, trans)
 	if err != nil {
 		return err
 	}
 	return fsmSnapshot{st.Snapshot()}.Persist(sink)
 }
 
-// parsePeers reads a JSON list of peers. Errors name line and column.
+// parsePeers parses peers.json. Errors give line and column.
 func parsePeers(data []byte) ([]Server, error) {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
@@ -207,11 +207,11 @@ func parsePeers(data []byte) ([]Server, error) {
 	return servers, nil
 }
 
-// offsetOf is where in size bytes of JSON an error is; fallback if it does not say.
+// offsetOf returns the offset of a JSON error in an input of size bytes, or fallback if the error has none.
 func offsetOf(err error, fallback int64, size int) int64 {
 	at := fallback
 	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
-		at = e.Offset - 1 // it counts the offending byte
+		at = e.Offset - 1 // Offset includes the offending byte
 	} else if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		at = e.Offset - 1
 	} else if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -220,7 +220,7 @@ func offsetOf(err error, fallback int64, size int) int64 {
 	return max(0, min(at, int64(size)))
 }
 
-// syncDir makes a rename within a directory last.
+// syncDir makes renames in a directory durable.
 func syncDir(path string) error {
 	d, err := os.Open(path)
 	if err != nil {

@@ -47,7 +47,7 @@ func TestParsePeers(t *testing.T) {
 
 func writePeers(t *testing.T, dir, text string) string {
 	t.Helper()
-	path := filepath.Join(dir, peersFile)
+	path := filepath.Join(dir, PeersFile)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -125,10 +125,10 @@ func TestRecoveryFromLostQuorum(t *testing.T) {
 	if got := last.Servers(); len(got) != 1 || !got[0].Leader {
 		t.Errorf("configuration is %+v", got)
 	}
-	if _, err := os.Stat(filepath.Join(last.cfg.Dir, peersFile)); !os.IsNotExist(err) {
+	if _, err := os.Stat(filepath.Join(last.cfg.Dir, PeersFile)); !os.IsNotExist(err) {
 		t.Errorf("peers.json is still there: %v", err)
 	}
-	if _, err := os.Stat(filepath.Join(last.cfg.Dir, peersFile+".done")); err != nil {
+	if _, err := os.Stat(filepath.Join(last.cfg.Dir, PeersFile+".done")); err != nil {
 		t.Error(err)
 	}
 	if !strings.Contains(last.log.String(), "recovery done") {
@@ -172,7 +172,7 @@ func TestSecondRecoveryKeepsWrites(t *testing.T) {
 		c.put(nil, keys(round, 20)...)
 		written = append(written, keys(round, 20)...)
 		// dd41eac left this mark after a recovery, and took it as a reason to skip the next snapshot.
-		if err := m.stores.Load().stable.Set([]byte("muster/recovered"), []byte(m.History().Lineage.String())); err != nil {
+		if err := m.stores.Load().Stable.Set([]byte("muster/recovered"), []byte(m.History().Lineage.String())); err != nil {
 			t.Fatal(err)
 		}
 		c.stop(m)
@@ -213,7 +213,7 @@ func TestRecoveryIsRepeated(t *testing.T) {
 func TestLostServerIsRefusedWhileItStarts(t *testing.T) {
 	c := formOnDisk(t, 1)
 	m := c.members[0]
-	recovered := card{ID: "survivor", History: m.History().Branch(catalog.NewLineage(), m.state.Applied())}
+	recovered := Handshake{ID: "survivor", History: m.History().Branch(catalog.NewLineage(), m.state.Applied())}
 	c.put(nil, keys("only-here", 20)...)
 	c.stop(m)
 	m.cfg.Transport = &port{Listener: c.listen(m.cfg.Address), net: c.net}
@@ -221,11 +221,11 @@ func TestLostServerIsRefusedWhileItStarts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dialed, verdict := make(chan struct{}), make(chan *Separation, 1)
+	dialed, verdict := make(chan struct{}), make(chan *HistoryConflict, 1)
 	go func() {
 		close(dialed)
-		_, apart := r.judge(recovered)
-		verdict <- apart
+		_, conflict := r.Verify(recovered)
+		verdict <- conflict
 	}()
 	<-dialed
 	run(t, r)
@@ -248,7 +248,7 @@ func TestLostServersElectNoSecondLeader(t *testing.T) {
 	awaitLead(t, survivor.Replica, true)
 	for _, m := range lost {
 		c.start(m)
-		until(t, "it does not stand for election", func() bool { return errors.Is(m.stand(m.lastEntry(m.raft.Load())), errSuperseded) })
+		until(t, "it does not stand for election", func() bool { return errors.Is(m.CheckCandidacy(m.lastEntry(m.raft.Load())), errExcluded) })
 		if !m.Superseded() {
 			t.Error("it does not tell the agent")
 		}
@@ -259,7 +259,7 @@ func TestLostServersElectNoSecondLeader(t *testing.T) {
 	c.restart(lost[0])
 	c.put([]*member{survivor}, "after")
 	c.expect(lost, "lost/2", "after")
-	until(t, "the other may lead again", func() bool { return !lost[1].ballot.superseded.Load() })
+	until(t, "the other may lead again", func() bool { return !lost[1].votes.excluded.Load() })
 }
 
 // Of two survivors, one has the longer log and the other the later term. The later term counts.

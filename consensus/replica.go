@@ -19,52 +19,52 @@ import (
 
 // Replica is one raft member with its copy of the state. Its methods are safe for concurrent use.
 type Replica struct {
-	cfg    Config // with defaults
-	log    *slog.Logger
-	hc     hclog.Logger // the same, for the libraries
-	state  *catalog.State
-	stores atomic.Pointer[stores] // replaced when they are opened anew
-	fuse   *fuse
-	lock   io.Closer // of Dir; nil in memory
-	reopen func() (*stores, error)
+	cfg     Config // with defaults
+	log     *slog.Logger
+	raftLog hclog.Logger // the same, for the libraries
+	state   *catalog.State
+	stores  atomic.Pointer[Backend] // replaced when they are opened anew
+	fuse    *fuse
+	lock    io.Closer // of Dir; nil in memory
+	reopen  func() (*Backend, error)
 
-	fsm       atomic.Pointer[fsm] // nil before Start
-	committed *committedFile      // what survives a restart of what raft knew to be committed
-	recalled  atomic.Bool         // the state holds what it held before the start
-	currency  currency
-	aged      chan struct{} // closed when keepAge has ended; nil before Start
+	fsm         atomic.Pointer[fsm] // nil before Start
+	committed   *commitFile         // what survives a restart of what raft knew to be committed
+	replayed    atomic.Bool         // the state holds what it held before the start
+	freshness   freshnessTracker
+	ageLoopDone chan struct{} // closed when keepAge has ended; nil before Start
 
-	raft     atomic.Pointer[raft.Raft] // nil before Start
-	stream   *stream
-	wire     *wire // nil before Start
-	watchdog *watchdog
-	pause    atomic.Pointer[pause] // nil while raft runs
-	contact  atomic.Int64          // when the state was current before this run of raft, in Unix nanoseconds
-	began    time.Time             // this run of raft; for watch
-	silence  *time.Timer           // fires when the leader has been silent for longer than patience; nil before Start
-	voteTime atomic.Int64          // nanoseconds that the last answered vote request took; 0 while there is a leader
-	launched chan struct{}         // closed when the first start of raft has ended
+	raft         atomic.Pointer[raft.Raft] // nil before Start
+	stream       *Stream
+	transport    *Transport // nil before Start
+	watchdog     *Watchdog
+	pause        atomic.Pointer[pause] // nil while raft runs
+	priorContact atomic.Int64          // when the state was current before this run of raft, in Unix nanoseconds
+	raftStarted  time.Time             // this run of raft; for watch
+	leaderTimer  *time.Timer           // fires when the leader has been silent for longer than patience; nil before Start
+	voteTime     atomic.Int64          // nanoseconds that the last answered vote request took; 0 while there is a leader
+	launched     chan struct{}         // closed when the first start of raft has ended
 
-	led      atomic.Uint64 // the term in which this replica leads and has applied all earlier terms; 0: none
-	handing  atomic.Int32  // hand-overs of leadership in which another server was told to take over
-	hasty    atomic.Uint64 // the last term in which one failed: that server may still be elected in spite of the lease
-	gate     gate          // shut during a hand-over
-	beacon   *beacon
-	turned   chan struct{}         // the disk has stalled, or answers again
-	leaders  chan raft.Observation // of who leads
-	ready    atomic.Bool
-	goal     atomic.Uint64 // index to be ready at; 0: not known yet
-	told     atomic.Uint64 // commit index in the last message of a leader
-	progress chan struct{} // the goal may have been reached
-	settled  atomic.Uint64 // see reach
-	leading  chan bool     // holds the latest value nobody has taken yet; sent to by announce only
-	said     bool          // what announce said last
+	leaderTerm    atomic.Uint64 // the term in which this replica leads and has applied all earlier terms; 0: none
+	transfers     atomic.Int32  // hand-overs of leadership in which another server was told to take over
+	leaseVoidTerm atomic.Uint64 // the last term in which one failed: that server may still be elected in spite of the lease
+	gate          writeGate     // shut during a hand-over
+	leaderStatus  *leaderNotifier
+	stallChanged  chan struct{}         // the disk has stalled, or answers again
+	leaderChanges chan raft.Observation // of who leads
+	ready         atomic.Bool
+	readyIndex    atomic.Uint64 // index to be ready at; 0: not known yet
+	leaderCommit  atomic.Uint64 // commit index in the last message of a leader
+	progress      chan struct{} // the goal may have been reached
+	appliedMark   atomic.Uint64 // see reach
+	leading       chan bool     // holds the latest value nobody has taken yet; sent to by announce only
+	published     bool          // what announce said last
 
-	history atomic.Pointer[catalog.History] // of the state, as kept on disk
-	aside   atomic.Pointer[error]           // see SetAside
-	ballot  *ballot
-	apartMu sync.Mutex
-	apart   map[string]Separation // by node id
+	history     atomic.Pointer[catalog.History] // of the state, as kept on disk
+	fence       atomic.Pointer[error]           // see SetAside
+	votes       *voteGuard
+	conflictsMu sync.Mutex
+	conflicts   map[string]HistoryConflict // by node id
 
 	restoring atomic.Int32 // calls of Restore that raft has taken in
 
@@ -76,9 +76,9 @@ type Replica struct {
 	closing   bool
 	inflight  *sync.WaitGroup // calls that this run of raft has taken in and not answered
 	stop      chan struct{}   // closed by Close
-	watching  sync.WaitGroup
+	loops     sync.WaitGroup
 	haltOnce  sync.Once
-	dead      chan struct{} // closed when raft has ended
+	halted    chan struct{} // closed when raft has ended
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -86,26 +86,26 @@ type Replica struct {
 // New opens the stores, and bootstraps or recovers when that is asked for and due. The
 // state must be empty; from now on only the replica may change it.
 func New(cfg Config, st *catalog.State) (*Replica, error) {
-	return open(cfg, st, func(logger hclog.Logger) (*stores, error) {
+	return open(cfg, st, func(logger hclog.Logger) (*Backend, error) {
 		if cfg.Dir == "" {
-			return openMemory(), nil
+			return NewMemoryBackend(), nil
 		}
-		return openDisk(cfg.Dir, fs.New(), logger)
+		return OpenDiskBackend(cfg.Dir, fs.New(), logger)
 	})
 }
 
-func open(cfg Config, st *catalog.State, openStores func(hclog.Logger) (*stores, error)) (*Replica, error) {
+func open(cfg Config, st *catalog.State, openStores func(hclog.Logger) (*Backend, error)) (*Replica, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	r := &Replica{
-		cfg: cfg, log: cfg.Logger, hc: bridge(cfg.Logger), state: st,
-		beacon: newBeacon(), launched: make(chan struct{}), turned: make(chan struct{}, 1), leaders: make(chan raft.Observation, 16), progress: make(chan struct{}, 1),
-		leading: make(chan bool, 1), failed: make(chan struct{}), stop: make(chan struct{}), dead: make(chan struct{}),
+		cfg: cfg, log: cfg.Logger, raftLog: bridge(cfg.Logger), state: st,
+		leaderStatus: newBeacon(), launched: make(chan struct{}), stallChanged: make(chan struct{}, 1), leaderChanges: make(chan raft.Observation, 16), progress: make(chan struct{}, 1),
+		leading: make(chan bool, 1), failed: make(chan struct{}), stop: make(chan struct{}), halted: make(chan struct{}),
 	}
-	r.apart, r.ballot = map[string]Separation{}, newBallot()
-	r.watchdog = newWatchdog(cfg.DiskTimeout, r.withdraw)
+	r.conflicts, r.votes = map[string]HistoryConflict{}, newVoteGuard()
+	r.watchdog = newWatchdog(cfg.DiskTimeout, r.onDiskStall)
 	if cfg.Dir != "" {
 		if err := disk.PrivateDir(cfg.Dir); err != nil {
 			return nil, fmt.Errorf("data directory: %w", err)
@@ -114,13 +114,13 @@ func open(cfg Config, st *catalog.State, openStores func(hclog.Logger) (*stores,
 			return nil, err
 		}
 	}
-	r.reopen = func() (*stores, error) {
-		s, err := openStores(r.hc)
+	r.reopen = func() (*Backend, error) {
+		s, err := openStores(r.raftLog)
 		if err != nil {
 			return nil, err
 		}
-		s.snapshots = labelled{s.snapshots, r.isRestoring}
-		s.close = sync.OnceValue(s.close)
+		s.Snapshots = indexedSnapshots{s.Snapshots, r.isRestoring}
+		s.Close = sync.OnceValue(s.Close)
 		return s, nil
 	}
 	s, err := r.reopen()
@@ -137,19 +137,19 @@ func open(cfg Config, st *catalog.State, openStores func(hclog.Logger) (*stores,
 	if err := recoverCluster(cfg, s); err != nil {
 		return nil, errors.Join(err, r.release())
 	}
-	history, err := loadHistory(s.stable)
+	history, err := loadHistory(s.Stable)
 	if err != nil {
 		return nil, errors.Join(err, r.release())
 	}
 	r.history.Store(history)
-	if err := r.ballot.loadLost(s.stable); err != nil {
+	if err := r.votes.loadLostIndex(s.Stable); err != nil {
 		return nil, errors.Join(err, r.release())
 	}
-	r.committed = openCommitted(cfg.Dir, cfg.Logger)
-	r.stream = newStream(cfg, r.refused, r)
-	r.fuse = &fuse{stores: r.stores.Load, watchdog: r.watchdog, blow: r.writeFailed, wroteVote: r.adaptElection, grown: make(chan struct{}, 1), limit: cfg.LogBytes}
-	r.fuse.writer = newWriter(r.fuse.store, r.hasFollowers)
-	if r.fuse.extent, err = extentOf(s.logs); err != nil {
+	r.committed = openCommitFile(cfg.Dir, cfg.Logger)
+	r.stream = newStream(cfg, r.logRefused, r)
+	r.fuse = &fuse{stores: r.stores.Load, watchdog: r.watchdog, blow: r.onWriteError, wroteVote: r.updateElectionTimeout, grown: make(chan struct{}, 1), limit: cfg.LogBytes}
+	r.fuse.writer = newAsyncWriter(r.fuse.store, r.hasFollowers)
+	if r.fuse.extent, err = readLogEnd(s.Log); err != nil {
 		return nil, errors.Join(fmt.Errorf("raft log of %s: %w", cfg.Dir, err), r.release())
 	}
 	return r, nil
@@ -159,7 +159,7 @@ func open(cfg Config, st *catalog.State, openStores func(hclog.Logger) (*stores,
 func (r *Replica) release() error {
 	errs := []error{r.committed.close()}
 	if s := r.stores.Load(); s != nil {
-		errs = append(errs, s.close())
+		errs = append(errs, s.Close())
 	}
 	if r.lock != nil {
 		errs = append(errs, r.lock.Close())
@@ -172,10 +172,10 @@ func (r *Replica) release() error {
 func (r *Replica) Close() error {
 	r.closeOnce.Do(func() {
 		close(r.stop)
-		r.awaitAge()
+		r.awaitAgeLoop()
 		r.halt()
-		r.watching.Wait()
-		r.announce(false)
+		r.loops.Wait()
+		r.publishLeadership(false)
 		r.closeErr = errors.Join(r.stream.Close(), r.release())
 	})
 	return r.closeErr

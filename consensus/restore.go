@@ -11,53 +11,53 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// restoredMagic begins a raft snapshot that a user asked to be restored. What
-// follows is a state to be loaded as a new fact at the snapshot's index; any other
-// snapshot is a state to be loaded as it is.
+// restoredMagic starts a raft snapshot created by a user's restore. The state that follows is loaded as a change at the
+// snapshot's index. Any other snapshot is loaded with its indexes unchanged.
 const restoredMagic = "muster restored\x01"
 
-// continuedMagic is the same from level 1 on. The history that the state gets, as readSized reads it, stands before the state.
+// continuedMagic replaces restoredMagic from level 1 on. The new history precedes the state, as JSON prefixed by its
+// length in two bytes.
 const continuedMagic = "muster restored\x02"
 
-// maxRestoredIndex keeps a forged index from leaving raft no indexes to go on with.
+// maxRestoredIndex keeps a forged snapshot from exhausting raft's index space.
 const maxRestoredIndex = 1 << 62
 
-// Restore replaces the state of the whole cluster by one that [catalog.Snapshot.Persist]
-// wrote, and returns when a quorum has it. Input that is damaged, truncated or foreign is
-// refused with Invalid before anything changes. Indexes do not
-// run back: to readers it looks as if all had changed at once. Writes under way fail with an unknown
-// outcome. The error is Unavailable unless this replica leads, and when the outcome is unknown.
+// Restore replaces the state of the whole cluster by a persisted state, and returns once a quorum has it. Indexes never
+// go backwards: to readers, everything changes at once. Writes in flight fail with an unknown outcome.
+//
+// Damaged, truncated or foreign input is refused with Invalid before anything changes. The error is Unavailable if this
+// replica is not the leader or the outcome is unknown.
 func (r *Replica) Restore(ctx context.Context, saved io.Reader) error {
-	if err := r.mustLead(ctx); err != nil {
+	if err := r.requireLeader(ctx); err != nil {
 		return err
 	}
 	now := r.state.Snapshot()
-	head, err := restoredHead(now.History().Branch(catalog.NewLineage(), 0))
+	head, err := restoreHeader(now.History().Branch(catalog.NewLineage(), 0))
 	if err != nil {
 		return err
 	}
-	all, err := r.spool(head)
+	all, err := r.openSpool(head)
 	if err != nil {
 		return err
 	}
-	defer all.close()
-	index, err := examine(saved, all, now.Level())
+	defer all.Close()
+	index, err := spoolAndVerify(saved, all, now.Level())
 	if err != nil {
 		return err
 	}
-	return r.replace(ctx, all, index)
+	return r.installSnapshot(ctx, all, index)
 }
 
-// replace has raft install a snapshot, at an index above the given one, on all servers.
-func (r *Replica) replace(ctx context.Context, snapshot *spool, index uint64) error {
+// installSnapshot has raft install a snapshot on all servers, at an index above the given one.
+func (r *Replica) installSnapshot(ctx context.Context, snapshot *Spool, index uint64) error {
 	err := r.write(ctx, func(m *raft.Raft) error {
 		r.restoring.Add(1)
 		defer r.restoring.Add(-1)
 		meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: index, Size: snapshot.size}
-		return m.Restore(meta, snapshot.reader(), 0)
+		return m.Restore(meta, snapshot.Reader(), 0)
 	})
 	if err == nil {
-		err = r.Err() // the fsm halts when it cannot load what was examined before
+		err = r.Err() // the FSM halts if it cannot load the verified snapshot
 	}
 	if err != nil {
 		return catalog.Errorf(catalog.Unavailable, "restore: %w", err)
@@ -67,20 +67,20 @@ func (r *Replica) replace(ctx context.Context, snapshot *spool, index uint64) er
 
 func (r *Replica) isRestoring() bool { return r.restoring.Load() > 0 }
 
-// restoredHead returns the beginning of a raft snapshot that restores a state as one of a history.
-func restoredHead(h catalog.History) ([]byte, error) {
+// restoreHeader returns the header of a raft snapshot that restores a state into history h.
+func restoreHeader(h catalog.History) ([]byte, error) {
 	if h.Level == 0 {
 		return []byte(restoredMagic), nil
 	}
 	return appendSized([]byte(continuedMagic), h)
 }
 
-// spool returns a spool that begins with something.
-func (r *Replica) spool(head []byte) (*spool, error) {
-	s, err := newSpool(r.cfg.Dir)
+// openSpool returns a spool that starts with head.
+func (r *Replica) openSpool(head []byte) (*Spool, error) {
+	s, err := NewSpool(r.cfg.Dir)
 	if err == nil {
 		if _, err = s.Write(head); err != nil {
-			s.close()
+			s.Close()
 		}
 	}
 	if err != nil {
@@ -89,12 +89,13 @@ func (r *Replica) spool(head []byte) (*spool, error) {
 	return s, nil
 }
 
-// examine copies a persisted state, decodes it for a test on the way, and returns its index. The state must not need rules above a level.
-func examine(saved io.Reader, into *spool, level int) (index uint64, err error) {
+// spoolAndVerify copies a persisted state to the spool, checks that it decodes, and returns its index. It refuses a
+// state that needs a higher feature level.
+func spoolAndVerify(saved io.Reader, into *Spool, level int) (index uint64, err error) {
 	found, err := catalog.Examine(io.TeeReader(saved, into), nil)
 	switch {
-	case into.failed != nil:
-		return 0, catalog.Errorf(catalog.Unavailable, "restore: %w", into.failed)
+	case into.err != nil:
+		return 0, catalog.Errorf(catalog.Unavailable, "restore: %w", into.err)
 	case err != nil:
 		return 0, catalog.Errorf(catalog.Invalid, "restore: %w", err)
 	case found.Level > level:
@@ -105,9 +106,8 @@ func examine(saved io.Reader, into *spool, level int) (index uint64, err error) 
 	return found.Index, nil
 }
 
-// Restore implements raft.FSM. What was Persist'ed here keeps its own index, which may lie
-// a little below the snapshot's: entries that raft keeps to itself are no part of the
-// state, and every replica's state must have the same index.
+// Restore implements raft.FSM. An ordinary snapshot keeps the index in its own header, which can be slightly below
+// raft's. No-ops and barriers are not part of the state, and all replicas must end up at the same index.
 func (f *fsm) Restore(rc io.ReadCloser) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -116,11 +116,12 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 		return f.err
 	}
 	err := f.load(rc)
-	if err == nil && f.applied != nil {
-		f.applied()
+	if err == nil && f.onChange != nil {
+		f.onChange()
 	}
 	if err != nil && f.restoring != nil && f.restoring() {
-		// Raft would panic. It may go on instead: nothing more is applied, and it is about to be stopped.
+		// Raft would panic on an error. It is safe to return nil: nothing more is applied, and raft is about to be
+		// stopped.
 		f.err = fmt.Errorf("restore: %w", err)
 		f.fail(f.err)
 		return nil
@@ -129,37 +130,37 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 }
 
 func (f *fsm) load(rc io.ReadCloser) error {
-	index, err := indexOf(rc)
+	index, err := SnapshotIndex(rc)
 	if err != nil {
 		return err
 	}
-	if f.admit != nil {
-		if f.refusal = f.admit(index); f.refusal != nil {
-			return f.refusal
+	if f.checkSnapshot != nil {
+		if f.snapshotErr = f.checkSnapshot(index); f.snapshotErr != nil {
+			return f.snapshotErr
 		}
 	}
-	if f.given.index == 0 && index <= f.state.Applied() {
-		f.given, f.loaded = position{index: index}, true // raft starts again under a state that is ahead of it
+	if f.delivered.Index == 0 && index <= f.state.Applied() {
+		f.delivered, f.hasSnapshot = Position{Index: index}, true // raft restarts after a pause, and the state is already ahead
 		return nil
 	}
-	if err := f.replace(bufio.NewReader(rc), index); err != nil {
+	if err := f.restoreState(bufio.NewReader(rc), index); err != nil {
 		return err
 	}
-	f.given, f.loaded = position{index: index}, true
-	if f.reached != nil {
-		f.reached(f.given)
+	f.delivered, f.hasSnapshot = Position{Index: index}, true
+	if f.onApplied != nil {
+		f.onApplied(f.delivered)
 	}
-	if f.installed != nil {
-		return f.installed(index)
+	if f.onSnapshot != nil {
+		return f.onSnapshot(index)
 	}
 	return nil
 }
 
-// replace makes the state that of a snapshot at an index.
-func (f *fsm) replace(in *bufio.Reader, index uint64) error {
+// restoreState replaces the state by the snapshot at index.
+func (f *fsm) restoreState(in *bufio.Reader, index uint64) error {
 	head, err := in.Peek(len(restoredMagic))
 	switch {
-	case err != nil: // Restore knows what to say of a short read
+	case err != nil: // Restore reports a short read
 	case string(head) == restoredMagic:
 		in.Discard(len(head))
 		return f.state.RestoreAt(in, index)

@@ -7,36 +7,38 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// attend has raft look at its clock when the leader has been silent for a heartbeat
-// timeout, and returns when to attend again. Raft by itself looks at random moments, and finds out
-// after one to three timeouts. Followers of one leader take turns, so that they do not stand
-// for election at once and split the vote.
-func (r *Replica) attend(m *raft.Raft) time.Duration {
+// checkLeaderTimeout makes raft start an election as soon as the leader has been silent for a heartbeat timeout. It
+// returns when to check again.
+//
+// Raft alone checks at random times and notices after one to three timeouts. Followers are staggered by rank, so that
+// they do not split the vote.
+func (r *Replica) checkLeaderTimeout(m *raft.Raft) time.Duration {
 	_, leader := m.LeaderWithID()
 	limit := r.cfg.HeartbeatTimeout
 	if m.State() == raft.Leader {
-		return time.Minute // the loss of leadership ends that
+		return time.Minute // losing leadership resets the timer
 	}
-	turn := turnOf(r.cfg.ID, string(leader), r.Servers())
+	turn := electionRank(r.cfg.ID, string(leader), r.Servers())
 	if turn < 0 || m.State() != raft.Follower {
 		return limit
 	}
 	limit += time.Duration(turn) * r.cfg.HeartbeatTimeout / 5
 	last := m.LastContact()
-	if last.Before(r.began) {
-		last = r.began
+	if last.Before(r.raftStarted) {
+		last = r.raftStarted
 	}
 	if silent := time.Since(last); silent < limit {
 		return limit - silent
 	}
-	if err := r.lookAtClock(m); err != nil {
+	if err := r.forceTimeoutCheck(m); err != nil {
 		r.log.Warn("election not hastened", "error", err)
 	}
 	return limit
 }
 
-// turnOf is the place of a server among those with a vote that are not the leader, in the order of ids; -1 if it is not one of them.
-func turnOf(id, leader string, servers []Server) int {
+// electionRank returns the position of id, in ID order, among the voters other than the leader. It returns -1 if id is
+// not one of them.
+func electionRank(id, leader string, servers []Server) int {
 	turn, found := 0, false
 	for _, s := range servers {
 		if !s.Voter || s.ID == leader {
@@ -53,19 +55,18 @@ func turnOf(id, leader string, servers []Server) int {
 	return turn
 }
 
-// kick is what lookAtClock adds to the heartbeat timeout and takes off again.
-const kick = time.Millisecond
+// timeoutBump is what forceTimeoutCheck briefly adds to the heartbeat timeout.
+const timeoutBump = time.Millisecond
 
-// lookAtClock makes raft compare the time of its last contact with the heartbeat timeout
-// now, as it does when that is lowered.
-func (r *Replica) lookAtClock(m *raft.Raft) error {
-	return errors.Join(r.setTimeouts(m, r.cfg.HeartbeatTimeout+kick), r.setTimeouts(m, r.cfg.HeartbeatTimeout))
+// forceTimeoutCheck makes raft check its last leader contact now. Raft does that whenever its heartbeat timeout is
+// lowered.
+func (r *Replica) forceTimeoutCheck(m *raft.Raft) error {
+	return errors.Join(r.setTimeouts(m, r.cfg.HeartbeatTimeout+timeoutBump), r.setTimeouts(m, r.cfg.HeartbeatTimeout))
 }
 
-// electAtOnce spares a cluster the wait for a leader that cannot exist: one with a
-// single member, and one just founded, where the first by id stands for election. The
-// last contact was never.
-func (r *Replica) electAtOnce(m *raft.Raft) error {
+// electImmediately skips the wait for a leader that cannot exist. That applies to the only voter, and to the first
+// voter by ID of a cluster that was just bootstrapped.
+func (r *Replica) electImmediately(m *raft.Raft) error {
 	servers := r.Servers()
 	voters := 0
 	for _, s := range servers {
@@ -73,8 +74,8 @@ func (r *Replica) electAtOnce(m *raft.Raft) error {
 			voters++
 		}
 	}
-	if turnOf(r.cfg.ID, "", servers) != 0 || voters > 1 && m.LastIndex() != 1 {
+	if electionRank(r.cfg.ID, "", servers) != 0 || voters > 1 && m.LastIndex() != 1 {
 		return nil
 	}
-	return r.lookAtClock(m)
+	return r.forceTimeoutCheck(m)
 }

@@ -22,7 +22,7 @@ func TestTurnOf(t *testing.T) {
 		{"nobody", "a", "", nil, -1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			if got := turnOf(tc.id, tc.leader, tc.servers); got != tc.want {
+			if got := electionRank(tc.id, tc.leader, tc.servers); got != tc.want {
 				t.Errorf("turn %d, want %d", got, tc.want)
 			}
 		})
@@ -38,7 +38,7 @@ func TestLookAtClockHarmsNobody(t *testing.T) {
 		raft := m.raft.Load()
 		before := raft.ReloadableConfig().HeartbeatTimeout
 		for range 20 {
-			if err := m.lookAtClock(raft); err != nil {
+			if err := m.forceTimeoutCheck(raft); err != nil {
 				t.Fatal(err)
 			}
 		}

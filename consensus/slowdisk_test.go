@@ -37,15 +37,15 @@ func TestElectionOnSlowDisks(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.DiskTimeout = 250*time.Millisecond, 250*time.Millisecond })
 			for _, takes := range disks {
-				c.stores = func(string) (*stores, error) {
+				c.stores = func(string) (*Backend, error) {
 					s := slowStore{raft.NewInmemStore(), takes}
-					return &stores{logs: s, stable: s, snapshots: raft.NewInmemSnapshotStore(), close: func() error { return nil }}, nil
+					return &Backend{Log: s, Stable: s, Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
 				}
 				c.add("")
 			}
 			for _, m := range c.members {
 				// The first writes are overdue, so the call fails. The bootstrap goes on, or another server's has reached this one.
-				if err := m.Bootstrap(c.servers()); err != nil && !errors.Is(err, errOverdue) && catalog.CodeOf(err) != catalog.Unavailable && catalog.CodeOf(err) != catalog.Conflict {
+				if err := m.Bootstrap(c.servers()); err != nil && !errors.Is(err, errDiskTimeout) && catalog.CodeOf(err) != catalog.Unavailable && catalog.CodeOf(err) != catalog.Conflict {
 					t.Fatal(err)
 				}
 			}
@@ -62,13 +62,13 @@ func TestVoteIsStoredWhole(t *testing.T) {
 	r, _ := leader(t, cfg)
 	term := r.Term()
 	r.Close()
-	s, err := openDisk(cfg.Dir, fs.New(), hclog.NewNullLogger())
+	s, err := OpenDiskBackend(cfg.Dir, fs.New(), hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.close()
-	voted, err := number(s.stable, "LastVoteTerm")
-	if candidate, _ := note(s.stable, "LastVoteCand"); err != nil || voted != term || candidate != cfg.Address {
+	defer s.Close()
+	voted, err := number(s.Stable, "LastVoteTerm")
+	if candidate, _ := note(s.Stable, "LastVoteCand"); err != nil || voted != term || candidate != cfg.Address {
 		t.Errorf("vote for %q in term %d (%v), want %q in term %d", candidate, voted, err, cfg.Address, term)
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Snapshot writes a snapshot now and shortens the log behind it. It succeeds
-// when there is nothing new to write. When ctx ends first the snapshot may still come about.
+// Snapshot takes a snapshot now and compacts the log. It also succeeds if there is nothing new to write. If ctx ends
+// first, the snapshot may still complete.
 func (r *Replica) Snapshot(ctx context.Context) error {
-	err := r.await(ctx, func(m *raft.Raft) error {
+	err := r.call(ctx, func(m *raft.Raft) error {
 		if err := m.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return err
 		}
@@ -26,11 +26,11 @@ func (r *Replica) Snapshot(ctx context.Context) error {
 	return nil
 }
 
-// shorten removes log entries that only servers far behind would need; those get a snapshot.
-// What came after the older of two snapshots stays, so that a server can start from that one.
+// Compact removes old entries. It keeps the newest maxEntries for lagging followers, up to maxBytes in size. It always
+// keeps the entries after the older of two snapshots, so that the server can start from that one.
 func (r *Replica) shorten() error {
 	s := r.stores.Load()
-	snapshots, err := s.snapshots.List()
+	snapshots, err := s.Snapshots.List()
 	if err != nil || len(snapshots) == 0 {
 		return err
 	}
@@ -38,7 +38,7 @@ func (r *Replica) shorten() error {
 		return nil
 	}
 	older := snapshots[len(snapshots)-1].Index
-	last, err := s.logs.LastIndex()
+	last, err := s.Log.LastIndex()
 	if err != nil {
 		return err
 	}
@@ -46,12 +46,12 @@ func (r *Replica) shorten() error {
 	if last > r.cfg.TrailingLogs {
 		keep = max(keep, last-r.cfg.TrailingLogs+1)
 	}
-	return trimLog(r.fuse, min(keep-1, older))
+	return TrimLog(r.fuse, min(keep-1, older))
 }
 
-// keepShort takes snapshots when they are due. Raft would look at the number of log entries
-// only, and at long intervals: large values fill a disk in between.
-func (r *Replica) keepShort() {
+// snapshotLoop takes snapshots when they are due. Raft would only count entries, and at long intervals, so large values
+// could fill the disk in between.
+func (r *Replica) snapshotLoop() {
 	every := min(3*time.Second, r.cfg.SnapshotInterval)
 	tick := beat.NewTicker(every)
 	defer tick.Stop()
@@ -67,13 +67,13 @@ func (r *Replica) keepShort() {
 			return
 		}
 		if !r.Ready() || r.Paused() != nil {
-			continue // it is still applying what it has, or the disk is full
+			continue // still catching up, or the disk is full
 		}
 		s := r.stores.Load()
 		due := s.sizes().After(newest.Index) >= max(r.cfg.LogBytes, newest.Size)
 		if !due && time.Now().After(count) {
 			count = time.Now().Add(r.cfg.SnapshotInterval)
-			last, err := s.logs.LastIndex()
+			last, err := s.Log.LastIndex()
 			due = err == nil && last >= newest.Index+r.cfg.SnapshotThreshold
 		}
 		if !due {
@@ -88,17 +88,17 @@ func (r *Replica) keepShort() {
 	}
 }
 
-// newestSnapshot describes the newest snapshot; without one its index is 0.
+// NewestSnapshot returns the metadata of the newest snapshot. Its index is 0 if there is none.
 func (r *Replica) newestSnapshot() raft.SnapshotMeta {
-	all, err := r.stores.Load().snapshots.List()
+	all, err := r.stores.Load().Snapshots.List()
 	if err != nil || len(all) == 0 {
-		return raft.SnapshotMeta{} // the next snapshot tells of an error
+		return raft.SnapshotMeta{} // the next attempt to take a snapshot reports the error
 	}
 	return *all[0]
 }
 
-// trimLog removes the entries up to the index of a stored snapshot.
-func trimLog(logs raft.LogStore, snapshot uint64) error {
+// TrimLog removes the entries that a stored snapshot covers.
+func TrimLog(logs raft.LogStore, snapshot uint64) error {
 	first, err := logs.FirstIndex()
 	if err != nil || first == 0 || first > snapshot {
 		return err
@@ -110,12 +110,12 @@ func trimLog(logs raft.LogStore, snapshot uint64) error {
 	return logs.DeleteRange(first, min(last, snapshot))
 }
 
-// installed trims the log after a snapshot has come from a leader or a restore. Later entries stay: raft remembers where
-// the log ends, and replaces entries only if it finds them. That is why the store does not claim to be a
+// onSnapshotInstalled trims the log after a snapshot from a leader or a restore. Later entries stay, because raft
+// remembers the old end of the log and replaces entries only if it finds them. For the same reason the store is not a
 // [raft.MonotonicLogStore], whose whole log raft would delete here.
-func (r *Replica) installed(snapshot uint64) error {
+func (r *Replica) onSnapshotInstalled(snapshot uint64) error {
 	if !r.fuse.live.Load() {
-		return nil // raft loads its own snapshot at the start
+		return nil // raft is loading its own snapshot at startup
 	}
-	return trimLog(r.fuse, snapshot)
+	return TrimLog(r.fuse, snapshot)
 }

@@ -8,40 +8,38 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// labelled is a snapshot store whose snapshots know their index, which raft does not
-// tell the fsm.
-type labelled struct {
+// indexedSnapshots is a snapshot store whose readers carry the snapshot's index, which raft does not pass to the FSM.
+type indexedSnapshots struct {
 	raft.SnapshotStore
 	restoring func() bool
 }
 
-// snapshotReader is an open snapshot.
 type snapshotReader struct {
 	io.ReadCloser
 	index uint64
 }
 
 // Open implements raft.SnapshotStore.
-func (l labelled) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (l indexedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, rc, err := l.SnapshotStore.Open(id)
 	if err != nil {
 		if !l.restoring() {
 			return nil, nil, err
 		}
-		// Raft would panic; the fsm knows what to do when it cannot read.
-		return &raft.SnapshotMeta{ID: id}, snapshotReader{io.NopCloser(brokenReader{err}), 0}, nil
+		// Raft would panic on an error during a restore. Let the FSM see it as a read error instead.
+		return &raft.SnapshotMeta{ID: id}, snapshotReader{io.NopCloser(errReader{err}), 0}, nil
 	}
 	return meta, snapshotReader{rc, meta.Index}, nil
 }
 
-// brokenReader fails with an error.
-type brokenReader struct{ err error }
+// errReader fails every read.
+type errReader struct{ err error }
 
 // Read implements io.Reader.
-func (b brokenReader) Read([]byte) (int, error) { return 0, b.err }
+func (b errReader) Read([]byte) (int, error) { return 0, b.err }
 
-// indexOf returns the index of a snapshot out of a labelled store, which raft has wrapped.
-func indexOf(rc io.ReadCloser) (uint64, error) {
+// SnapshotIndex returns the index of the snapshot that raft passes to the FSM's Restore method.
+func SnapshotIndex(rc io.ReadCloser) (uint64, error) {
 	for {
 		switch r := rc.(type) {
 		case snapshotReader:
@@ -54,31 +52,31 @@ func indexOf(rc io.ReadCloser) (uint64, error) {
 	}
 }
 
-// errGap is what to do about a log that does not reach back to the newest snapshot that can be read.
-var errGap = errors.New("has a gap between the newest readable snapshot and the log: restore the directory from a backup, " +
+// ErrGap reports a log that does not reach back to the newest readable snapshot. Its text follows a subject, such as
+// "raft state".
+var ErrGap = errors.New("has a gap between the newest readable snapshot and the log: restore the directory from a backup, " +
 	"or, if other servers hold the data, remove this server from the cluster and let it come back with an empty directory and a new node id")
 
-// complete returns a function that admits a snapshot at an index only if nothing is
-// missing between it and what the stores once held. Raft falls back on an older
-// snapshot when the newest is unreadable. It must not forget by that what this
-// member has confirmed: others count on it.
-func complete(s *stores) func(index uint64) error {
+// CheckNoGap returns ErrGap if starting from the snapshot at index would lose entries. Raft falls back to an older
+// snapshot when the newest is unreadable. The log must then cover the difference, because peers rely on what this
+// server has acknowledged.
+func complete(s *Backend) func(index uint64) error {
 	return func(index uint64) error {
-		all, err := s.snapshots.List()
+		all, err := s.Snapshots.List()
 		if err != nil {
 			return err
 		}
-		first, err := s.logs.FirstIndex()
+		first, err := s.Log.FirstIndex()
 		if err != nil {
 			return err
 		}
-		last, err := s.logs.LastIndex()
+		last, err := s.Log.LastIndex()
 		if err != nil {
 			return err
 		}
 		for _, meta := range all {
 			if meta.Index > index && (first == 0 || first > index+1 || last < meta.Index) {
-				return errGap
+				return ErrGap
 			}
 		}
 		return nil

@@ -11,10 +11,10 @@ import (
 
 func TestIndexOf(t *testing.T) {
 	inner := snapshotReader{io.NopCloser(strings.NewReader("")), 7}
-	if got, err := indexOf(wrapped{wrapped{inner}}); got != 7 || err != nil {
+	if got, err := SnapshotIndex(wrapped{wrapped{inner}}); got != 7 || err != nil {
 		t.Errorf("%d, %v", got, err)
 	}
-	if _, err := indexOf(io.NopCloser(strings.NewReader(""))); err == nil {
+	if _, err := SnapshotIndex(io.NopCloser(strings.NewReader(""))); err == nil {
 		t.Error("a plain reader has an index")
 	}
 }
@@ -40,13 +40,13 @@ func TestComplete(t *testing.T) {
 		{"the older, no log", []uint64{10, 20}, 0, 0, 10, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := &stores{logs: raft.NewInmemStore(), snapshots: listing(tc.snapshots)}
+			s := &Backend{Log: raft.NewInmemStore(), Snapshots: listing(tc.snapshots)}
 			for i := tc.first; i > 0 && i <= tc.last; i++ {
-				if err := s.logs.StoreLog(&raft.Log{Index: i}); err != nil {
+				if err := s.Log.StoreLog(&raft.Log{Index: i}); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if err := complete(s)(tc.index); (err == nil) != tc.ok || err != nil && err != errGap {
+			if err := complete(s)(tc.index); (err == nil) != tc.ok || err != nil && err != ErrGap {
 				t.Errorf("%v", err)
 			}
 		})

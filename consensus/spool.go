@@ -7,18 +7,18 @@ import (
 	"os"
 )
 
-// spool holds a raft snapshot until raft has it: in a file that no directory lists, so that nothing
-// stays behind whatever happens, or in memory for a replica without a directory.
-type spool struct {
-	file   *os.File // nil: memory has it
+// Spool buffers a snapshot until raft has read it. It uses an unlinked file, so that a crash leaves nothing behind, or
+// memory if there is no directory.
+type Spool struct {
+	file   *os.File // nil if the data is in memory
 	memory bytes.Buffer
 	size   int64
-	failed error // the first failure to write
+	err    error // the first write error
 }
 
-func newSpool(dir string) (*spool, error) {
+func NewSpool(dir string) (*Spool, error) {
 	if dir == "" {
-		return &spool{}, nil
+		return &Spool{}, nil
 	}
 	file, err := os.CreateTemp(dir, "restore-*") // mode 0600
 	if err != nil {
@@ -27,33 +27,33 @@ func newSpool(dir string) (*spool, error) {
 	if err := os.Remove(file.Name()); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return &spool{file: file}, nil
+	return &Spool{file: file}, nil
 }
 
 // Write implements io.Writer.
-func (s *spool) Write(b []byte) (n int, err error) {
+func (s *Spool) Write(b []byte) (n int, err error) {
 	if s.file != nil {
 		n, err = s.file.Write(b)
 	} else {
 		n, err = s.memory.Write(b)
 	}
 	s.size += int64(n)
-	if s.failed == nil {
-		s.failed = err
+	if s.err == nil {
+		s.err = err
 	}
 	return n, err
 }
 
-// reader returns a reader of all that was written.
-func (s *spool) reader() io.Reader {
+// Reader returns a reader of everything written so far.
+func (s *Spool) Reader() io.Reader {
 	if s.file != nil {
 		return io.NewSectionReader(s.file, 0, s.size)
 	}
 	return bytes.NewReader(s.memory.Bytes())
 }
 
-// close gives back the space. What could go wrong loses nothing.
-func (s *spool) close() {
+// Close frees the space. It ignores errors, because the data is no longer needed.
+func (s *Spool) Close() {
 	if s.file != nil {
 		_ = s.file.Close()
 	}

@@ -38,9 +38,9 @@ func (s *icy) SetUint64(k []byte, v uint64) error {
 func iceCluster(t *testing.T, adjust func(*Config)) (*cluster, map[string]*icy) {
 	disks := map[string]*icy{}
 	c := newCluster(t, adjust)
-	c.stores = func(id string) (*stores, error) {
+	c.stores = func(id string) (*Backend, error) {
 		disks[id] = &icy{InmemStore: raft.NewInmemStore()}
-		return &stores{logs: disks[id], stable: disks[id], snapshots: raft.NewInmemSnapshotStore(), close: func() error { return nil }}, nil
+		return &Backend{Log: disks[id], Stable: disks[id], Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
 	}
 	for range 3 {
 		c.add("")
@@ -65,7 +65,7 @@ func TestFrozenDiskOfTheLeader(t *testing.T) {
 
 	// The write that finds the disk frozen is not waited for any longer than the disk is.
 	began := time.Now()
-	if _, err := old.Apply(within(t), set("hung")); !errors.Is(err, catalog.ErrOutcomeUnknown) || !errors.Is(err, errOverdue) || catalog.CodeOf(err) != catalog.Unavailable {
+	if _, err := old.Apply(within(t), set("hung")); !errors.Is(err, catalog.ErrOutcomeUnknown) || !errors.Is(err, errDiskTimeout) || catalog.CodeOf(err) != catalog.Unavailable {
 		t.Errorf("Apply on the frozen leader: %v", err)
 	}
 	<-changed
@@ -108,7 +108,7 @@ func TestBriefStall(t *testing.T) {
 	c, disks := iceCluster(t, nil)
 	l := c.leader()
 	thaw := freeze(t, disks[l.cfg.ID])
-	if _, err := l.Apply(within(t), set("hung")); !errors.Is(err, errOverdue) {
+	if _, err := l.Apply(within(t), set("hung")); !errors.Is(err, errDiskTimeout) {
 		t.Fatalf("Apply: %v", err)
 	}
 	thaw()
@@ -125,7 +125,7 @@ func TestFrozenDiskOfAFollower(t *testing.T) {
 	f := c.others(l)[0]
 	thaw := freeze(t, disks[f.cfg.ID])
 	put(t, l.Replica, keys("a", 20)...)
-	until(t, "the follower withdraws", f.watchdog.isStalled)
+	until(t, "the follower withdraws", f.watchdog.Stalled)
 	if f.Leader() != l.cfg.Address {
 		t.Errorf("it has forgotten the leader, for %q", f.Leader())
 	}

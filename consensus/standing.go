@@ -2,7 +2,7 @@ package consensus
 
 import "github.com/hashicorp/raft"
 
-// LastIndex is the index of the last entry in this server's log, committed or not; 0 before Start.
+// LastIndex returns the index of the last entry in the local log, committed or not. It is 0 before Start.
 func (r *Replica) LastIndex() uint64 {
 	m := r.raft.Load()
 	if m == nil {
@@ -11,25 +11,25 @@ func (r *Replica) LastIndex() uint64 {
 	return m.LastIndex()
 }
 
-// ServersIndex is the index in the log of the configuration that Servers tells; 0 before Start.
-// Raft knows it and does not tell.
+// ServersIndex returns the log index of the configuration that Servers returns, which raft does not expose. It is 0
+// before Start.
 func (r *Replica) ServersIndex() uint64 {
 	m := r.raft.Load()
 	if m == nil {
 		return 0
 	}
-	// The newest configuration counts, committed or not.
+	// An uncommitted configuration counts too.
 	for i := m.LastIndex(); i > r.commitIndex(m); i-- {
 		var l raft.Log
 		if err := r.entry(i, &l); err != nil {
-			break // a snapshot covers it
+			break // compacted
 		}
 		if l.Type == raft.LogConfiguration {
 			return i
 		}
 	}
-	index := r.fsm.Load().configured.Load()
-	if all, err := r.stores.Load().snapshots.List(); err == nil && len(all) > 0 {
+	index := r.fsm.Load().configIndex.Load()
+	if all, err := r.stores.Load().Snapshots.List(); err == nil && len(all) > 0 {
 		index = max(index, all[0].ConfigurationIndex)
 	}
 	return index

@@ -9,33 +9,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Start loads the newest snapshot into the state and joins in. It is called
-// once and before Close; after an error only Close remains. A replica that is its cluster's only
-// member leads moments later.
+// Start loads the newest snapshot and starts raft. Call it once, before Close. After an error, only Close may be
+// called. The only voter of a cluster becomes leader within milliseconds.
 func (r *Replica) Start() error {
-	r.began = time.Now()
-	r.contact.Store(r.began.UnixNano()) // not since then, at any rate
-	r.wire = newWire(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: r.stream, MaxPool: 3, Timeout: callTime, Logger: r.hc.Named("net"),
-	}), r.log, r.heard, r.serves, r)
-	r.wire.hangUp, r.wire.last, r.wire.safe = r.stream.hangUp, r.LastIndex, r.fuse.writer.safe
-	r.silence = time.NewTimer(r.cfg.HeartbeatTimeout)
-	r.wire.voted = r.voted
+	r.raftStarted = time.Now()
+	r.priorContact.Store(r.raftStarted.UnixNano()) // a lower bound for the time without contact
+	r.transport = newWire(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: r.stream, MaxPool: 3, Timeout: rpcTimeout, Logger: r.raftLog.Named("net"),
+	}), r.log, r.observeAppendEntries, r.replicatesTo, r)
+	r.transport.hangUp, r.transport.last, r.transport.safe = r.stream.closePeer, r.LastIndex, r.fuse.writer.clampCommit
+	r.leaderTimer = time.NewTimer(r.cfg.HeartbeatTimeout)
+	r.transport.voted = r.recordVoteTime
 	m, err := r.launch()
 	close(r.launched)
 	if err != nil {
-		r.wire.Close()
+		r.transport.Close()
 		return err
 	}
-	r.aged = make(chan struct{})
-	go r.keepAge()
-	r.watching.Go(func() { r.run(m) })
-	r.watching.Go(r.keepShort)
-	r.watching.Go(func() { r.survey(m) })
-	return r.electAtOnce(m)
+	r.ageLoopDone = make(chan struct{})
+	go r.saveAgeLoop()
+	r.loops.Go(func() { r.run(m) })
+	r.loops.Go(r.snapshotLoop)
+	r.loops.Go(func() { r.queryVoters(m) })
+	return r.electImmediately(m)
 }
 
-// launch starts raft on the stores and lets calls in.
+// launch starts a raft instance and lets calls through to it.
 func (r *Replica) launch() (*raft.Raft, error) {
 	m, err := r.startRaft()
 	if err != nil {
@@ -48,25 +47,25 @@ func (r *Replica) launch() (*raft.Raft, error) {
 		r.raft.Store(m)
 	}
 	r.calls.Unlock()
-	if closing { // halt has not seen it
+	if closing { // halt has missed this instance
 		m.Shutdown().Error()
 		return nil, errClosing
 	}
-	m.RegisterObserver(raft.NewObserver(r.leaders, false, func(o *raft.Observation) bool {
+	m.RegisterObserver(raft.NewObserver(r.leaderChanges, false, func(o *raft.Observation) bool {
 		l, ok := o.Data.(raft.LeaderObservation)
 		if ok {
-			r.look()
+			r.refreshLeaderStatus()
 		}
 		return ok && l.LeaderID != ""
 	}))
-	r.look()
+	r.refreshLeaderStatus()
 	return m, nil
 }
 
 // lent is the wire as one run of raft has it. Raft closes its transport when it ends, but the
 // wire serves the next run, too.
 type lent struct {
-	*wire
+	*Transport
 	begin func() // called when raft has loaded its state, before its goroutines start
 }
 
@@ -76,12 +75,12 @@ func (lent) Close() error { return nil }
 // SetHeartbeatHandler implements raft.Transport.
 func (l lent) SetHeartbeatHandler(handle func(raft.RPC)) {
 	l.begin()
-	l.wire.SetHeartbeatHandler(handle)
+	l.Transport.SetHeartbeatHandler(handle)
 }
 
-// startRaft turns raft's panic over what it cannot load into an error.
+// startRaft creates a raft instance. It turns raft's panic on unloadable state into an error.
 func (r *Replica) startRaft() (m *raft.Raft, err error) {
-	machine := r.machine()
+	machine := r.newFSM()
 	r.fsm.Store(machine)
 	defer func() {
 		p := recover()
@@ -90,30 +89,29 @@ func (r *Replica) startRaft() (m *raft.Raft, err error) {
 		}
 		err = fmt.Errorf("raft state of %s cannot be loaded: %v", r.cfg.Dir, p)
 		if cause, ok := p.(error); ok && errors.Is(cause, raft.ErrLogNotFound) {
-			err = fmt.Errorf("raft state of %s %w", r.cfg.Dir, errGap)
+			err = fmt.Errorf("raft state of %s %w", r.cfg.Dir, ErrGap)
 		}
 	}()
-	transport := lent{r.wire, func() { r.fuse.live.Store(true) }}
-	m, err = raft.NewRaft(r.cfg.raft(r.hc.Named("raft")), machine, r.fuse, r.fuse, r.stores.Load().snapshots, transport)
+	transport := lent{r.transport, func() { r.fuse.live.Store(true) }}
+	m, err = raft.NewRaft(r.cfg.raftConfig(r.raftLog.Named("raft")), machine, r.fuse, r.fuse, r.stores.Load().Snapshots, transport)
 	switch {
-	case err != nil && machine.refusal != nil:
-		return nil, fmt.Errorf("raft state of %s %w", r.cfg.Dir, machine.refusal)
+	case err != nil && machine.snapshotErr != nil:
+		return nil, fmt.Errorf("raft state of %s %w", r.cfg.Dir, machine.snapshotErr)
 	case err != nil:
 		return nil, fmt.Errorf("raft state of %s: %w", r.cfg.Dir, err)
 	}
-	r.recall(machine)
+	r.replayCommitted(machine)
 	return m, nil
 }
 
-// machine is the fsm of this replica.
-func (r *Replica) machine() *fsm {
+func (r *Replica) newFSM() *fsm {
 	whole := complete(r.stores.Load())
 	return &fsm{
 		state: r.state, fail: r.fail, restoring: r.isRestoring,
-		committed: r.wire.committed, applied: r.keepHistory, written: r.fuse.writer.wait, installed: r.installed,
-		admit: func(index uint64) error {
+		onCommit: r.transport.NotifyCommit, onChange: r.saveHistory, waitDurable: r.fuse.writer.wait, onSnapshot: r.onSnapshotInstalled,
+		checkSnapshot: func(index uint64) error {
 			if r.fuse.live.Load() {
-				return nil // it comes from the leader
+				return nil // sent by the leader
 			}
 			return whole(index)
 		},

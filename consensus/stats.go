@@ -10,22 +10,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Stats describes the replica for people: raft's own figures (state, term,
-// commit_index, applied_index, last_log_index, last_snapshot_index, num_peers,
-// latest_configuration, last_contact and more), and of ours leader, catalog_index,
-// ready, disk_stalled and, when there is one, the cause of a disk_full and of a failure for good. It is empty before Start.
+// Stats returns diagnostics for operators. It has raft's own keys (state, term, commit_index and so on), plus leader,
+// catalog_index, ready and disk_stalled. The keys disk_full and failure are present only with their cause. It is empty
+// before Start.
 func (r *Replica) Stats() map[string]string {
 	m := r.raft.Load()
 	if m == nil {
 		return map[string]string{}
 	}
 	s := m.Stats()
-	s["latest_configuration_index"] = strconv.FormatUint(r.ServersIndex(), 10) // raft's own is always 0
+	s["latest_configuration_index"] = strconv.FormatUint(r.ServersIndex(), 10) // raft always reports 0
 	s["leader"] = r.Leader()
 	s["catalog_index"] = strconv.FormatUint(r.state.Applied(), 10)
 	s["ready"] = strconv.FormatBool(r.Ready())
 	p := r.paused()
-	s["disk_stalled"] = strconv.FormatBool(p == nil && r.watchdog.isStalled())
+	s["disk_stalled"] = strconv.FormatBool(p == nil && r.watchdog.Stalled())
 	if p != nil {
 		s["disk_full"] = p.err().Error()
 	}
@@ -35,21 +34,21 @@ func (r *Replica) Stats() map[string]string {
 	return s
 }
 
-// LastContact is how long ago the leader was heard last; 0 on the leader and before Start. One that never
-// heard a leader counts from its start. The state may be older than that: see Age.
+// LastContact returns the time since the last contact with the leader, or since Start if there was none. It is 0 on the
+// leader and before Start. The state can be older than that; see [Replica.Age].
 func (r *Replica) LastContact() time.Duration {
 	m := r.raft.Load()
-	if m == nil || r.leads(m) {
+	if m == nil || r.isEstablishedLeader(m) {
 		return 0
 	}
 	last := m.LastContact()
 	if last.IsZero() {
-		last = time.Unix(0, r.contact.Load())
+		last = time.Unix(0, r.priorContact.Load())
 	}
 	return time.Since(last)
 }
 
-// Term is the newest raft term this replica knows of, 0 before Start.
+// Term returns the newest raft term that this replica knows. It is 0 before Start.
 func (r *Replica) Term() uint64 {
 	if m := r.raft.Load(); m != nil {
 		return m.CurrentTerm()
@@ -57,7 +56,7 @@ func (r *Replica) Term() uint64 {
 	return 0
 }
 
-// CommitIndex is the last index that this replica knows to be committed, 0 before Start.
+// CommitIndex returns the last index that this replica knows to be committed. It is 0 before Start.
 func (r *Replica) CommitIndex() uint64 {
 	if m := r.raft.Load(); m != nil {
 		return r.commitIndex(m)
@@ -65,16 +64,16 @@ func (r *Replica) CommitIndex() uint64 {
 	return 0
 }
 
-// Behind is by how many entries the state is behind what is committed as far as this replica has
-// heard, from a leader or as one; 0 before Start. Entries that raft keeps to itself count only among others.
+// Behind returns how many known committed entries the state has not applied yet. Trailing no-ops and barriers do not
+// count. It is 0 before Start.
 func (r *Replica) Behind() uint64 {
 	m := r.raft.Load()
 	if m == nil {
 		return 0
 	}
-	goal := max(r.told.Load(), r.commitIndex(m))
+	goal := max(r.leaderCommit.Load(), r.commitIndex(m))
 	if goal <= m.LastIndex() {
-		if seen, err := r.lastSeenByState(goal); err == nil {
+		if seen, err := r.lastFSMIndex(goal); err == nil {
 			goal = seen
 		}
 	}
@@ -82,13 +81,12 @@ func (r *Replica) Behind() uint64 {
 	return max(goal, applied) - applied
 }
 
-// refused logs a connection that came to raft's share of the port and was not let in.
-func (r *Replica) refused(remote net.Addr, reason string) {
-	r.hc.Warn("raft connection refused", "remote", remote, "reason", reason)
+// logRefused logs an inbound raft connection that was refused.
+func (r *Replica) logRefused(remote net.Addr, reason string) {
+	r.raftLog.Warn("raft connection refused", "remote", remote, "reason", reason)
 }
 
-// measure brings the metrics up to date.
-func (r *Replica) measure(m *raft.Raft) {
+func (r *Replica) updateMetrics(m *raft.Raft) {
 	voters := 0
 	for _, s := range m.GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
@@ -100,7 +98,7 @@ func (r *Replica) measure(m *raft.Raft) {
 		Commit:  r.commitIndex(m),
 		Applied: m.AppliedIndex(),
 		Last:    m.LastIndex(),
-		Leader:  r.leads(m),
+		Leader:  r.isEstablishedLeader(m),
 		Peers:   voters,
 		Contact: r.LastContact(),
 	})

@@ -10,96 +10,95 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// stream is the transport as raft wants it. Its address is the advertised one,
+// Stream is the transport as raft wants it. Its address is the advertised one,
 // because raft tells it to the other members as its own. It can be cut, and mended again.
-type stream struct {
-	transport Transport
-	id        string // of this member
-	address   advertised
-	locate    func(id string) string               // where a member is now, "" if not known
-	refused   func(remote net.Addr, reason string) // a connection that was not let in
-	greet     greeter
-	once      sync.Once
-	err       error
-	done      chan struct{} // closed by Close
+type Stream struct {
+	port       Port
+	id         string // of this member
+	address    advertisedAddr
+	locate     func(id string) string               // where a member is now, "" if not known
+	onRefused  func(remote net.Addr, reason string) // a connection that was not let in
+	handshaker Handshaker
+	once       sync.Once
+	err        error
+	done       chan struct{} // closed by Close
 
 	mu    sync.Mutex
 	down  bool
 	conns map[*peerConn]string // with the member they were dialed to; "": they came in
 }
 
-// greeter knows about the histories of this server and its peers. The replica implements it.
-type greeter interface {
-	// speaks reports whether a peer tells its history, and expects to be told ours.
-	speaks(id string) bool
-	card() card
-	// judge returns the card of this server, and why no messages may be exchanged with a peer.
-	judge(peer card) (own card, apart *Separation)
-	// old returns why a peer that does not tell its history is refused.
-	old() error
+// Handshaker supplies this server's handshake and checks those of its peers. Its methods are called concurrently.
+type Handshaker interface {
+	// Supported reports whether a peer tells its history, and expects to be told ours.
+	Supported(id string) bool
+	Local() Handshake
+	// Verify returns the card of this server, and why no messages may be exchanged with a peer.
+	Verify(peer Handshake) (own Handshake, conflict *HistoryConflict)
+	// CheckLegacyPeer returns why a peer that does not tell its history is refused.
+	CheckLegacyPeer() error
 }
 
-func newStream(cfg Config, refused func(net.Addr, string), greet greeter) *stream {
-	return &stream{
-		greet:     greet,
-		transport: cfg.Transport, id: cfg.ID, address: advertised(cfg.Address), locate: cfg.Locate, refused: refused,
+func newStream(cfg Config, refused func(net.Addr, string), greet Handshaker) *Stream {
+	return &Stream{
+		handshaker: greet,
+		port:       cfg.Transport, id: cfg.ID, address: advertisedAddr(cfg.Address), locate: cfg.Locate, onRefused: refused,
 		done: make(chan struct{}), conns: map[*peerConn]string{},
 	}
 }
 
-// Accept implements net.Listener. When the server port was closed before the
-// replica it waits for the replica: raft would try, and log, again and again.
-func (s *stream) Accept() (net.Conn, error) {
+// Accept implements net.Listener. If the port was closed first, it blocks until the stream is closed too. Otherwise
+// raft would retry and log in a loop.
+func (s *Stream) Accept() (net.Conn, error) {
 	for {
-		c, err := s.transport.Accept()
+		c, err := s.port.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			<-s.done
 		}
 		if err != nil {
 			return nil, err
 		}
-		if c := (&peerConn{Conn: c, silent: true}); s.adopt(c, "") {
+		if c := (&peerConn{Conn: c, needHello: true}); s.track(c, "") {
 			return c, nil
 		}
 	}
 }
 
 // Addr implements net.Listener.
-func (s *stream) Addr() net.Addr { return s.address }
+func (s *Stream) Addr() net.Addr { return s.address }
 
-// Close implements net.Listener. Raft and the replica both call it.
-func (s *stream) Close() error {
+// Close implements net.Listener. It is idempotent.
+func (s *Stream) Close() error {
 	s.once.Do(func() {
-		s.err = s.transport.Close()
+		s.err = s.port.Close()
 		if errors.Is(s.err, net.ErrClosed) {
-			s.err = nil // the server port was closed first
+			s.err = nil // the port was closed first
 		}
 		close(s.done)
-		s.cut()
+		s.Disconnect()
 	})
 	return s.err
 }
 
-// Dial implements raft.StreamLayer, for targets that [meant] made. The member is looked for
-// where it is now; the address raft has of it may be older.
-func (s *stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	id, addr, err := whom(target)
+// Dial implements raft.StreamLayer for targets made by joinTarget.
+func (s *Stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	id, addr, err := splitTarget(target)
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.reach(id, addr, timeout)
+	c, err := s.connect(id, addr, timeout)
 	if err != nil {
 		return nil, err
 	}
-	if !s.greet.speaks(id) {
-		c.hello = hello(id)
+	if !s.handshaker.Supported(id) {
+		c.pendingHello = encodeHelloV1(id)
 		return c, nil
 	}
-	own := s.greet.card()
-	answer, err := present(c, greeting{to: id, card: &own}, timeout)
+	own := s.handshaker.Local()
+	answer, err := exchangeHello(c, hello{to: id, handshake: &own}, timeout)
 	if err == nil {
-		if _, apart := s.greet.judge(answer.Card); apart != nil {
-			err = apart
+		if _, conflict := s.handshaker.Verify(answer.Card); conflict != nil {
+			err = conflict
 		} else if answer.Refused != "" {
 			err = fmt.Errorf("the server refuses messages of this one: %s", answer.Refused)
 		}
@@ -112,38 +111,38 @@ func (s *stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Con
 }
 
 // ask returns the answer of a peer to a greeting on a connection of its own.
-func (s *stream) ask(id, addr string, g greeting, timeout time.Duration) (reply, error) {
-	c, err := s.reach(id, addr, timeout)
+func (s *Stream) ask(id, addr string, g hello, timeout time.Duration) (helloReply, error) {
+	c, err := s.connect(id, addr, timeout)
 	if err != nil {
-		return reply{}, err
+		return helloReply{}, err
 	}
 	defer c.Close()
-	return present(c, g, timeout)
+	return exchangeHello(c, g, timeout)
 }
 
-// reach connects to the server with an id.
-func (s *stream) reach(id, addr string, timeout time.Duration) (*peerConn, error) {
+// connect dials the server with the given ID. It prefers the address from Locate, because raft's may be outdated.
+func (s *Stream) connect(id, addr string, timeout time.Duration) (*peerConn, error) {
 	if s.isDown() {
-		return nil, s.refusal()
+		return nil, s.downError()
 	}
 	if at := s.locate(id); at != "" {
 		addr = at
-	} else if addr == Nowhere(id) {
-		return nil, errNowhere
+	} else if addr == PlaceholderAddress(id) {
+		return nil, errUnknownAddress
 	}
-	raw, err := s.transport.Dial(addr, timeout)
+	raw, err := s.port.Dial(addr, timeout)
 	if err != nil {
 		return nil, err
 	}
 	c := &peerConn{Conn: raw}
-	if !s.adopt(c, id) {
-		return nil, s.refusal()
+	if !s.track(c, id) {
+		return nil, s.downError()
 	}
 	return c, nil
 }
 
-// refusal says why the stream is cut.
-func (s *stream) refusal() error {
+// downError returns why the stream makes no connections.
+func (s *Stream) downError() error {
 	select {
 	case <-s.done:
 		return net.ErrClosed
@@ -152,21 +151,21 @@ func (s *stream) refusal() error {
 	}
 }
 
-// cut closes all connections and refuses new ones, in both directions.
-func (s *stream) cut() {
+// Disconnect closes all connections and refuses new ones in both directions, until Reconnect.
+func (s *Stream) Disconnect() {
 	s.mu.Lock()
 	s.down = true
 	s.mu.Unlock()
-	s.close(func(string) bool { return true })
+	s.closeMatching(func(string) bool { return true })
 }
 
-// hangUp closes the connections that were dialed to a member, and so ends every call to it. "" closes the incoming ones.
-func (s *stream) hangUp(id string) {
-	s.close(func(to string) bool { return to == id })
+// closePeer closes the connections dialed to a peer, which ends all RPCs to it.
+func (s *Stream) closePeer(id string) {
+	s.closeMatching(func(to string) bool { return to == id })
 }
 
-// close closes the connections to some members; what came in is to "".
-func (s *stream) close(which func(to string) bool) {
+// closeMatching closes connections by peer ID. Inbound connections have the ID "".
+func (s *Stream) closeMatching(which func(to string) bool) {
 	s.mu.Lock()
 	var chosen []*peerConn
 	for c, to := range s.conns {
@@ -180,21 +179,21 @@ func (s *stream) close(which func(to string) bool) {
 	}
 }
 
-// mend undoes cut, but for the connections that are lost.
-func (s *stream) mend() {
+// Reconnect allows new connections after Disconnect.
+func (s *Stream) Reconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.down = false
 }
 
-func (s *stream) isDown() bool {
+func (s *Stream) isDown() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.down
 }
 
-// adopt takes responsibility for a connection that came in, or was dialed to a member, or closes it while the stream is cut.
-func (s *stream) adopt(c *peerConn, to string) bool {
+// track registers a connection. While the stream is disconnected, it closes the connection and returns false.
+func (s *Stream) track(c *peerConn, to string) bool {
 	c.stream = s
 	s.mu.Lock()
 	if !s.down {
@@ -207,10 +206,10 @@ func (s *stream) adopt(c *peerConn, to string) bool {
 	return false
 }
 
-// advertised is a host:port that others connect to.
-type advertised string
+// advertisedAddr is the host:port that peers connect to.
+type advertisedAddr string
 
 // Network implements net.Addr.
-func (a advertised) Network() string { return "tcp" }
+func (a advertisedAddr) Network() string { return "tcp" }
 
-func (a advertised) String() string { return string(a) }
+func (a advertisedAddr) String() string { return string(a) }

@@ -30,7 +30,7 @@ func (p *pipes) Accept() (net.Conn, error) {
 		return nil, net.ErrClosed
 	}
 }
-func (p *pipes) Addr() net.Addr { return advertised("pipes") }
+func (p *pipes) Addr() net.Addr { return advertisedAddr("pipes") }
 func (p *pipes) Close() error   { close(p.closed); return nil }
 func (p *pipes) Dial(string, time.Duration) (net.Conn, error) {
 	near, far := net.Pipe()
@@ -90,7 +90,7 @@ func TestStreamIsCutAndMended(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := <-transport.dialed
-	s.cut()
+	s.Disconnect()
 	if !dead(first) {
 		t.Error("a connection outlives the cut")
 	}
@@ -104,7 +104,7 @@ func TestStreamIsCutAndMended(t *testing.T) {
 	if !dead(far) {
 		t.Error("a connection came in during the cut")
 	}
-	s.mend()
+	s.Reconnect()
 	near, far = net.Pipe()
 	transport.in <- near
 	in := <-accepted
@@ -138,8 +138,8 @@ func TestStreamFindsMembers(t *testing.T) {
 		{"at raft's address", "b@b:1", "", "b:1", "\xa1\x01bhi"},
 		{"where it moved to", "b@b:1", "c:1", "c:1", "\xa1\x01bhi"},
 		{"an id of any kind", "x@y@[::1]:1", "", "[::1]:1", "\xa1\x03x@yhi"},
-		{"listed nowhere, and found", string(meant("b", raft.ServerAddress(Nowhere("b")))), "c:1", "c:1", "\xa1\x01bhi"},
-		{"listed nowhere", string(meant("b", raft.ServerAddress(Nowhere("b")))), "", "", ""},
+		{"listed nowhere, and found", string(joinTarget("b", raft.ServerAddress(PlaceholderAddress("b")))), "c:1", "c:1", "\xa1\x01bhi"},
+		{"listed nowhere", string(joinTarget("b", raft.ServerAddress(PlaceholderAddress("b")))), "", "", ""},
 		{"no id", "b:1", "", "", ""},
 	} {
 		transport, dialed := newPipes(), ""
@@ -179,7 +179,7 @@ func (d dialNotes) Dial(addr string, timeout time.Duration) (net.Conn, error) {
 // noHistory greets as servers of the first release do.
 type noHistory struct{}
 
-func (noHistory) speaks(string) bool             { return false }
-func (noHistory) card() card                     { return card{} }
-func (noHistory) judge(card) (card, *Separation) { return card{}, nil }
-func (noHistory) old() error                     { return nil }
+func (noHistory) Supported(string) bool                          { return false }
+func (noHistory) Local() Handshake                               { return Handshake{} }
+func (noHistory) Verify(Handshake) (Handshake, *HistoryConflict) { return Handshake{}, nil }
+func (noHistory) CheckLegacyPeer() error                         { return nil }

@@ -74,7 +74,7 @@ func TestDirectoryOfAnOlderVersion(t *testing.T) {
 			}
 		}
 		put(t, r, "written by this version")
-		if v, err := r.stores.Load().stable.Get([]byte(disk.KeyOwed)); v != nil || err != nil {
+		if v, err := r.stores.Load().Stable.Get([]byte(disk.KeyLostIndex)); v != nil || err != nil {
 			t.Errorf("it owes %v, %v", v, err)
 		}
 		r.Close()

@@ -7,58 +7,57 @@ import (
 	"time"
 )
 
-// watchdog notices writes that do not return: a disk may hang without failing. Raft by
-// itself would go on telling its followers that it is well, from goroutines
-// that need no disk, and nobody could take its place.
-type watchdog struct {
-	least  time.Duration      // the limit of a fast disk
-	usual  atomic.Int64       // see writeTime
-	turned func(stalled bool) // called in order, with mu held
-	down   atomic.Bool        // a write is overdue
-	stalls atomic.Uint64
+// Watchdog detects writes that hang instead of failing. Raft sends heartbeats from goroutines that do not touch the
+// disk, so a leader with a hung disk would otherwise never be replaced.
+type Watchdog struct {
+	minTimeout time.Duration      // the timeout for a fast disk
+	median     atomic.Int64       // see WriteTime
+	onChange   func(stalled bool) // called in order, with mu held
+	down       atomic.Bool        // a write is overdue
+	stalls     atomic.Uint64
 
 	mu      sync.Mutex
 	overdue int
-	stalled chan struct{}   // closed while a write is overdue, then replaced
-	times   []time.Duration // of the latest measured writes, the newest last
+	signal  chan struct{}   // closed while a write is overdue, then replaced
+	times   []time.Duration // durations of the latest writes, oldest first
 }
 
-func newWatchdog(limit time.Duration, turned func(bool)) *watchdog {
-	return &watchdog{least: limit, turned: turned, stalled: make(chan struct{})}
+func newWatchdog(limit time.Duration, turned func(bool)) *Watchdog {
+	return &Watchdog{minTimeout: limit, onChange: turned, signal: make(chan struct{})}
 }
 
 const (
 	measuredWrites = 5
-	// limitFactor allows for the write that begins a new log file, which takes up to nine fsyncs.
-	limitFactor = 10
-	maxLimit    = 30 * time.Second
+	// timeoutFactor allows for the write that starts a new segment, which takes up to nine fsyncs.
+	timeoutFactor = 10
+	maxTimeout    = 30 * time.Second
 )
 
-// writeTime returns how long a write usually takes: the median of the latest ones. One stall does not move it.
-func (w *watchdog) writeTime() time.Duration { return time.Duration(w.usual.Load()) }
+// WriteTime returns the median duration of the latest writes. A single stall does not change it.
+func (w *Watchdog) WriteTime() time.Duration { return time.Duration(w.median.Load()) }
 
-// limit returns when a write is overdue.
-func (w *watchdog) limit() time.Duration {
-	return max(w.least, min(limitFactor*w.writeTime(), maxLimit))
+// Timeout returns how long a write may take before the disk counts as stalled.
+func (w *Watchdog) Timeout() time.Duration {
+	return max(w.minTimeout, min(timeoutFactor*w.WriteTime(), maxTimeout))
 }
 
-// measure guards a write that waits for the disk, and records how long it took.
-func (w *watchdog) measure(write func() error) error {
+// measure is like watch, and also records the duration. It is for writes that sync.
+func (w *Watchdog) measure(write func() error) error {
 	began := time.Now()
-	err := w.guard(write)
+	err := w.watch(write)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.times = append(w.times[max(0, len(w.times)+1-measuredWrites):], time.Since(began))
 	if len(w.times) > 1 {
-		w.usual.Store(int64(slices.Sorted(slices.Values(w.times))[(len(w.times)-1)/2]))
+		w.median.Store(int64(slices.Sorted(slices.Values(w.times))[(len(w.times)-1)/2]))
 	}
 	return err
 }
 
-// guard runs a write.
-func (w *watchdog) guard(write func() error) error {
-	var done, late bool // under mu
-	alarm := time.AfterFunc(w.limit(), func() {
+// watch runs write, and counts the disk as stalled from the timeout until write returns.
+func (w *Watchdog) watch(write func() error) error {
+	var done, late bool // guarded by mu
+	alarm := time.AfterFunc(w.Timeout(), func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if !done {
@@ -78,42 +77,42 @@ func (w *watchdog) guard(write func() error) error {
 	return err
 }
 
-func (w *watchdog) begin() {
+func (w *Watchdog) begin() {
 	if w.overdue++; w.overdue == 1 {
 		w.stalls.Add(1)
 		w.down.Store(true)
-		close(w.stalled)
-		w.turned(true)
+		close(w.signal)
+		w.onChange(true)
 	}
 }
 
-func (w *watchdog) end() {
+func (w *Watchdog) end() {
 	if w.overdue--; w.overdue == 0 {
-		w.stalled = make(chan struct{})
+		w.signal = make(chan struct{})
 		w.down.Store(false)
-		w.turned(false)
+		w.onChange(false)
 	}
 }
 
-// hold has the disk count as one that does not answer, until release.
-func (w *watchdog) hold() {
+// Hold counts the disk as stalled until Release.
+func (w *Watchdog) Hold() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.begin()
 }
 
-func (w *watchdog) release() {
+func (w *Watchdog) Release() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.end()
 }
 
-// isStalled reports whether a write is overdue.
-func (w *watchdog) isStalled() bool { return w.down.Load() }
+// Stalled reports whether a write is overdue or the watchdog is held.
+func (w *Watchdog) Stalled() bool { return w.down.Load() }
 
-// onStall returns a channel that is closed once a write is overdue, or is so already.
-func (w *watchdog) onStall() <-chan struct{} {
+// StallSignal returns a channel that is closed when the disk stalls, or is closed already if it is stalled.
+func (w *Watchdog) StallSignal() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.stalled
+	return w.signal
 }

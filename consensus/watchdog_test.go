@@ -26,9 +26,9 @@ func TestWatchdog(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				var turns []time.Duration
-				var w *watchdog
+				var w *Watchdog
 				w = newWatchdog(100, func(stalled bool) {
-					if stalled != (len(turns)%2 == 0) || w.isStalled() != stalled {
+					if stalled != (len(turns)%2 == 0) || w.Stalled() != stalled {
 						t.Errorf("turn %d is %v", len(turns), stalled)
 					}
 					turns = append(turns, time.Since(began))
@@ -37,7 +37,7 @@ func TestWatchdog(t *testing.T) {
 				for _, write := range tc.writes {
 					go func() {
 						<-time.After(write.at)
-						if err := w.guard(func() error { <-time.After(write.takes); return failed }); err != failed {
+						if err := w.watch(func() error { <-time.After(write.takes); return failed }); err != failed {
 							t.Errorf("guard: %v", err)
 						}
 					}()
@@ -57,14 +57,14 @@ func TestOnStall(t *testing.T) {
 		w := newWatchdog(100, func(bool) {})
 		told := func() bool {
 			select {
-			case <-w.onStall():
+			case <-w.StallSignal():
 				return true
 			default:
 				return false
 			}
 		}
-		early := w.onStall()
-		go w.guard(func() error { <-time.After(200); return nil })
+		early := w.StallSignal()
+		go w.watch(func() error { <-time.After(200); return nil })
 		<-early
 		if !told() {
 			t.Error("who asks during a stall is not told")
@@ -96,7 +96,7 @@ func TestLimitFollowsTheDisk(t *testing.T) {
 			for _, takes := range tc.writes {
 				_ = w.measure(func() error { <-time.After(takes); return nil })
 			}
-			if got := w.limit(); got != tc.want {
+			if got := w.Timeout(); got != tc.want {
 				t.Errorf("%s: the limit is %v, want %v", tc.name, got, tc.want)
 			}
 		})

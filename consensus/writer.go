@@ -8,53 +8,54 @@ import (
 )
 
 const (
-	// maxUnwritten and maxUnwrittenBytes are how many entries a leader sends to its followers before they are on its own disk.
+	// maxUnwritten and maxUnwrittenBytes bound how far replication may run ahead of the leader's own disk.
 	maxUnwritten      = 4096
 	maxUnwrittenBytes = 16 << 20
 )
 
-// writer writes the entries of a leader to its log while raft sends them to the followers. Raft alone does one after the
-// other, and does nothing else meanwhile.
+// asyncWriter writes a leader's entries to disk while raft replicates them. Raft alone would write first and replicate
+// afterwards.
 //
-// Raft then counts the leader's own copy before it is on disk. So nobody may hear of a commit that depends on it: the state and the
-// followers get to see commits only up to [writer.safe]. Whatever else depends on the log being whole, such as a new term or
-// vote, waits in [writer.flush].
-type writer struct {
-	store     func([]*raft.Log) error
-	replicate func() bool // whether raft sends the log of this replica to others
+// Raft now counts the leader's copy before it is durable, so a commit must stay hidden until it is. The FSM and the
+// followers see commits only up to clampCommit. Anything else that relies on a complete log, such as a new term or
+// vote, waits in flush.
+type asyncWriter struct {
+	store       func([]*raft.Log) error
+	replicating func() bool // reports whether this server is replicating to followers
 
-	first atomic.Uint64 // the first entry that is not on disk; 0: all are
+	first atomic.Uint64 // the first entry that is not on disk, or 0
 
-	mu      sync.Mutex
-	turned  sync.Cond   // the queue has become shorter, or err is set
-	queue   []*raft.Log // what is not on disk
-	bytes   int
-	running bool
-	err     error // of the write that failed; nothing is written after that
+	mu       sync.Mutex
+	progress sync.Cond   // signaled when the queue shrinks or err is set
+	queue    []*raft.Log // entries that are not on disk yet
+	bytes    int
+	running  bool
+	err      error // the first write error; nothing is written after it
 }
 
-func newWriter(store func([]*raft.Log) error, replicate func() bool) *writer {
-	w := &writer{store: store, replicate: replicate}
-	w.turned.L = &w.mu
+func newAsyncWriter(store func([]*raft.Log) error, replicate func() bool) *asyncWriter {
+	w := &asyncWriter{store: store, replicating: replicate}
+	w.progress.L = &w.mu
 	return w
 }
 
-// takes reports whether entries may be written later: commands of a leader with followers. Raft itself acts on the others.
-func (w *writer) takes(logs []*raft.Log) bool {
+// accepts reports whether logs may be written asynchronously. Only commands on a leader with followers may, because
+// raft itself acts on the other entry types.
+func (w *asyncWriter) accepts(logs []*raft.Log) bool {
 	for _, l := range logs {
 		if l.Type != raft.LogCommand {
 			return false
 		}
 	}
-	return len(logs) > 0 && w.replicate()
+	return len(logs) > 0 && w.replicating()
 }
 
-// add takes in entries. It waits while there are too many.
-func (w *writer) add(logs []*raft.Log) error {
+// add queues entries. It blocks while the queue is full.
+func (w *asyncWriter) add(logs []*raft.Log) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.err == nil && (len(w.queue) >= maxUnwritten || w.bytes >= maxUnwrittenBytes) {
-		w.turned.Wait()
+		w.progress.Wait()
 	}
 	if w.err != nil {
 		return w.err
@@ -73,8 +74,8 @@ func (w *writer) add(logs []*raft.Log) error {
 	return nil
 }
 
-// run writes until there is nothing left.
-func (w *writer) run() {
+// run writes until the queue is empty or a write fails.
+func (w *asyncWriter) run() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.err == nil && len(w.queue) > 0 {
@@ -83,15 +84,15 @@ func (w *writer) run() {
 		err := w.store(batch)
 		w.mu.Lock()
 		if w.err = err; err == nil {
-			w.written(len(batch))
+			w.dequeue(len(batch))
 		}
-		w.turned.Broadcast()
+		w.progress.Broadcast()
 	}
 	w.running = false
 }
 
-// written removes the first n entries of the queue.
-func (w *writer) written(n int) {
+// dequeue removes the first n entries from the queue. The caller holds mu.
+func (w *asyncWriter) dequeue(n int) {
 	for _, l := range w.queue[:n] {
 		w.bytes -= len(l.Data)
 	}
@@ -103,46 +104,46 @@ func (w *writer) written(n int) {
 	w.first.Store(0)
 }
 
-// safe returns how far a commit counts that raft has found: up to the last entry that is on disk.
-func (w *writer) safe(commit uint64) uint64 {
+// clampCommit lowers a commit index to the last entry that is on disk.
+func (w *asyncWriter) clampCommit(commit uint64) uint64 {
 	if first := w.first.Load(); first != 0 && commit >= first {
 		return first - 1
 	}
 	return commit
 }
 
-// wait waits until an entry is on disk.
-func (w *writer) wait(index uint64) error {
-	if w.safe(index) == index {
+// wait blocks until an entry is on disk.
+func (w *asyncWriter) wait(index uint64) error {
+	if w.clampCommit(index) == index {
 		return nil
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for w.err == nil && w.safe(index) < index {
-		w.turned.Wait()
+	for w.err == nil && w.clampCommit(index) < index {
+		w.progress.Wait()
 	}
-	if w.safe(index) == index {
+	if w.clampCommit(index) == index {
 		return nil
 	}
 	return w.err
 }
 
-// flush waits until all entries are on disk.
-func (w *writer) flush() error {
+// flush blocks until all entries are on disk.
+func (w *asyncWriter) flush() error {
 	if w.first.Load() == 0 {
 		return nil
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.err == nil && len(w.queue) > 0 {
-		w.turned.Wait()
+		w.progress.Wait()
 	}
 	return w.err
 }
 
-// get reads an entry that is not on disk.
-func (w *writer) get(index uint64, l *raft.Log) bool {
-	if w.safe(index) == index {
+// get reads an entry from the queue, and reports whether it was there.
+func (w *asyncWriter) get(index uint64, l *raft.Log) bool {
+	if w.clampCommit(index) == index {
 		return false
 	}
 	w.mu.Lock()
@@ -154,8 +155,8 @@ func (w *writer) get(index uint64, l *raft.Log) bool {
 	return true
 }
 
-// last returns the index of the last entry that is not on disk, 0 if there is none.
-func (w *writer) last() uint64 {
+// last returns the index of the last queued entry, or 0.
+func (w *asyncWriter) last() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.queue) == 0 {
@@ -164,28 +165,28 @@ func (w *writer) last() uint64 {
 	return w.queue[len(w.queue)-1].Index
 }
 
-// reset forgets what could not be written. Raft has ended.
-func (w *writer) reset() {
+// reset drops the queue and the error. Raft must be stopped.
+func (w *asyncWriter) reset() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.queue, w.bytes, w.err = nil, 0, nil
 	w.first.Store(0)
 }
 
-// commitIndex returns the last entry that is committed for sure, as far as this replica knows.
-func (r *Replica) commitIndex(m *raft.Raft) uint64 { return r.fuse.writer.safe(m.CommitIndex()) }
+// commitIndex returns raft's commit index, limited to what is on the local disk.
+func (r *Replica) commitIndex(m *raft.Raft) uint64 { return r.fuse.writer.clampCommit(m.CommitIndex()) }
 
 // entry reads an entry of the log, whether it is on disk yet or not.
 func (r *Replica) entry(index uint64, l *raft.Log) error {
 	if r.fuse.writer.get(index, l) {
 		return nil
 	}
-	return r.stores.Load().logs.GetLog(index, l)
+	return r.stores.Load().Log.GetLog(index, l)
 }
 
-// hasFollowers reports whether this replica leads and sends its log to others. It does not while raft stores entries of another
-// leader: raft ceases to lead before that.
+// hasFollowers reports whether this replica is the leader and is replicating. It is false while raft stores another
+// leader's entries, because raft steps down before that.
 func (r *Replica) hasFollowers() bool {
 	m := r.raft.Load()
-	return m != nil && m.State() == raft.Leader && r.wire.hasLines()
+	return m != nil && m.State() == raft.Leader && r.transport.hasLines()
 }

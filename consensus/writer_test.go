@@ -20,7 +20,7 @@ func TestWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		written := make(chan error)
 		var stored []uint64
-		w := newWriter(func(logs []*raft.Log) error {
+		w := newAsyncWriter(func(logs []*raft.Log) error {
 			err := <-written
 			for _, l := range logs {
 				stored = append(stored, l.Index)
@@ -33,7 +33,7 @@ func TestWriter(t *testing.T) {
 			if got := w.last(); got != last {
 				t.Errorf("last entry that is not on disk: %d, want %d", got, last)
 			}
-			if got := w.safe(9); got != safe {
+			if got := w.clampCommit(9); got != safe {
 				t.Errorf("of commit 9, %d is safe, want %d", got, safe)
 			}
 		}
@@ -87,7 +87,7 @@ func TestWriter(t *testing.T) {
 		if err := w.wait(9); err != nil {
 			t.Errorf("an entry that is on disk: %v", err)
 		}
-		if got := w.safe(10); got != 9 {
+		if got := w.clampCommit(10); got != 9 {
 			t.Errorf("after a failure, %d is safe", got)
 		}
 		w.reset()
@@ -99,7 +99,7 @@ func TestWriter(t *testing.T) {
 func TestWriterWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := make(chan struct{})
-		w := newWriter(func([]*raft.Log) error { <-free; return nil }, nil)
+		w := newAsyncWriter(func([]*raft.Log) error { <-free; return nil }, nil)
 		added := false
 		go func() {
 			_ = w.add(commands(1, maxUnwritten))

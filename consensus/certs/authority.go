@@ -14,25 +14,24 @@ import (
 	"time"
 )
 
-// skew is how far validity reaches back, for machines whose clocks differ.
+// skew is how far certificates are backdated, to allow for clock skew.
 const skew = 5 * time.Minute
 
-// PEM is a certificate and its key.
+// PEM is a PEM-encoded certificate and its key.
 type PEM struct {
 	Cert, Key []byte
 	NotAfter  time.Time
 }
 
-// AuthorityOptions describe a new CA.
+// AuthorityOptions describes a new CA.
 type AuthorityOptions struct {
-	CommonName string        // empty: "Muster Agent CA"
-	Lifetime   time.Duration // from now on
-	// OnlyDomains, unless empty, are all that certificates of this CA can be about
-	// (X.509 name constraints), names below them included.
+	CommonName string        // default "Muster Agent CA"
+	Lifetime   time.Duration // counted from now
+	// OnlyDomains, if set, restricts the CA to these domains and their subdomains (X.509 name constraints).
 	OnlyDomains []string
 }
 
-// NewAuthority makes a CA with a P-256 key that signs certificates of agents, but no further CAs.
+// NewAuthority creates a CA with a P-256 key. It can sign agent certificates but no intermediate CAs.
 func NewAuthority(o AuthorityOptions) (PEM, error) {
 	if o.CommonName == "" {
 		o.CommonName = "Muster Agent CA"
@@ -53,13 +52,13 @@ func NewAuthority(o AuthorityOptions) (PEM, error) {
 	return sign(t, nil, nil)
 }
 
-// Authority is a CA that can sign.
+// Authority is a CA with its private key.
 type Authority struct {
 	cert *x509.Certificate
 	key  crypto.Signer
 }
 
-// ReadAuthority reads a CA and its key from PEM files, in any form of key that Go knows.
+// ReadAuthority reads a CA and its key from PEM files. It accepts every key format that crypto/tls does.
 func ReadAuthority(certFile, keyFile string) (*Authority, error) {
 	certPEM, err := os.ReadFile(certFile)
 	if err != nil {
@@ -76,7 +75,7 @@ func ReadAuthority(certFile, keyFile string) (*Authority, error) {
 	case !pair.Leaf.IsCA:
 		return nil, fmt.Errorf("%s is not the certificate of a CA", certFile)
 	case time.Now().After(pair.Leaf.NotAfter):
-		return nil, fmt.Errorf("%s expired at %s", certFile, stamp(pair.Leaf.NotAfter))
+		return nil, fmt.Errorf("%s expired at %s", certFile, formatTime(pair.Leaf.NotAfter))
 	}
 	key, ok := pair.PrivateKey.(crypto.Signer)
 	if !ok {
@@ -85,10 +84,10 @@ func ReadAuthority(certFile, keyFile string) (*Authority, error) {
 	return &Authority{cert: pair.Leaf, key: key}, nil
 }
 
-// Expiry is when the CA expires.
+// Expiry returns when the CA expires.
 func (a *Authority) Expiry() time.Time { return a.cert.NotAfter }
 
-// sign makes a certificate with a key of its own; without a parent it signs itself.
+// sign creates a certificate with a new key. Without a parent, it is self-signed.
 func sign(t, parent *x509.Certificate, by crypto.Signer) (PEM, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -97,7 +96,7 @@ func sign(t, parent *x509.Certificate, by crypto.Signer) (PEM, error) {
 	if parent == nil {
 		parent, by = t, key
 	}
-	// A nil serial number is drawn at random by CreateCertificate, as key ids are computed.
+	// CreateCertificate generates the serial number and the key IDs.
 	der, err := x509.CreateCertificate(rand.Reader, t, parent, key.Public(), by)
 	if err != nil {
 		return PEM{}, fmt.Errorf("sign a certificate: %w", err)
@@ -113,8 +112,8 @@ func sign(t, parent *x509.Certificate, by crypto.Signer) (PEM, error) {
 	}, nil
 }
 
-// Save writes a certificate, readable by everyone, and its key, readable by its
-// owner alone, to files that must not exist yet. It writes both or neither.
+// Save writes the certificate (world-readable) and the key (owner only). Neither file may exist yet. It writes both or
+// neither.
 func (p PEM) Save(certFile, keyFile string) error {
 	if err := create(keyFile, p.Key, 0o600); err != nil {
 		return err

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// checkChain warns of a certificate that peers with the same CA would refuse.
-// That need not be a mistake: both sides may have CAs of their own.
+// checkChain warns if peers with the same CA would reject this agent's certificate. It is not an error, because the
+// peers may use another CA.
 func (m *material) checkChain(now time.Time) {
 	for _, use := range []struct {
 		usage x509.ExtKeyUsage
@@ -22,13 +22,13 @@ func (m *material) checkChain(now time.Time) {
 	}
 }
 
-func (m *material) verifyOptions(between *x509.CertPool, usage x509.ExtKeyUsage, now time.Time) x509.VerifyOptions {
-	return x509.VerifyOptions{Roots: m.pool, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
+func (m *material) verifyOptions(chain *x509.CertPool, usage x509.ExtKeyUsage, now time.Time) x509.VerifyOptions {
+	return x509.VerifyOptions{Roots: m.pool, Intermediates: chain, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
 }
 
-// ends is when this agent's certificate stops to be of use: when it or the last
-// CA that vouches for it expires.
-func (m *material) ends(now time.Time) time.Time {
+// chainExpiry returns when this agent's certificate, or the last chain that validates it, expires. Without a
+// certificate, it returns when the last CA expires.
+func (m *material) chainExpiry(now time.Time) time.Time {
 	if m.own == nil {
 		var latest time.Time
 		for _, c := range m.cas {
@@ -42,7 +42,7 @@ func (m *material) ends(now time.Time) time.Time {
 	}
 	chains, err := m.own.Leaf.Verify(m.verifyOptions(intermediates(m.own), x509.ExtKeyUsageAny, now))
 	if err != nil {
-		return end // a warning has told of it
+		return end // checkChain has warned about it
 	}
 	var longest time.Time
 	for _, chain := range chains {
@@ -58,11 +58,11 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// intermediates are the certificates behind the first.
+// intermediates returns the certificates after the leaf.
 func intermediates(own *tls.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
 	for _, der := range own.Certificate[1:] {
-		if c, err := x509.ParseCertificate(der); err == nil { // load has parsed them all
+		if c, err := x509.ParseCertificate(der); err == nil { // load has already parsed them all
 			pool.AddCert(c)
 		}
 	}

@@ -1,7 +1,7 @@
-// Package certs loads the certificates an agent shows and trusts, swaps them
-// while it runs, and makes new ones. What a certificate's owner is, stands in its
-// DNS names: "server.<datacenter>.<domain>" is a server of that datacenter, and
-// nobody else may speak raft.
+// Package certs loads, reloads and issues an agent's TLS certificates.
+//
+// A certificate's DNS names give its role. Only "server.<datacenter>.<domain>" identifies a server of that datacenter,
+// and only servers may use raft.
 package certs
 
 import (
@@ -11,51 +11,48 @@ import (
 	"strings"
 )
 
-// Config names the files of one door (the server port, or HTTPS) and says how
-// much they are relied on. The zero Config is TLS turned off; see On. The fields
-// are the keys of Consul's tls stanza, by which their tags name them.
+// Config is the TLS configuration of one listener, such as the server port or HTTPS. The zero value disables TLS; see
+// On. The tags are the keys of Consul's tls block.
 type Config struct {
-	// CAFile holds the PEM certificates that peers must be signed by. CAPath is a
-	// directory of such files, added to it; names that begin with a dot are passed over.
+	// CAFile holds the trusted CA certificates in PEM. CAPath is a directory of more such files; names that start with
+	// a dot are skipped.
 	CAFile string `key:"ca_file"`
 	CAPath string `key:"ca_path"`
-	// CertFile and KeyFile hold this agent's PEM certificate, followed by its
-	// intermediates if any, and its key. Both or neither.
+	// CertFile holds this agent's PEM certificate followed by any intermediates, and KeyFile its key. Set both or
+	// neither.
 	CertFile string `key:"cert_file"`
 	KeyFile  string `key:"key_file"`
 
-	// VerifyIncoming refuses connections without TLS, and those without a
-	// certificate signed by the CA. It needs a CA and an own certificate.
+	// VerifyIncoming refuses plaintext connections and peers without a certificate signed by the CA. It requires a CA
+	// and a CertFile.
 	VerifyIncoming bool `key:"verify_incoming"`
-	// VerifyOutgoing dials with TLS, and refuses servers without a certificate
-	// signed by the CA. It needs a CA. Without it connections go out in plain text.
+	// VerifyOutgoing dials with TLS and refuses servers without a certificate signed by the CA. It requires a CA.
+	// Without it, outbound connections are plaintext.
 	VerifyOutgoing bool `key:"verify_outgoing"`
-	// VerifyServerHostname refuses servers that are not called
-	// server.<datacenter>.<domain>. It implies VerifyOutgoing. Together with
-	// VerifyIncoming it keeps everyone but servers from speaking raft.
+	// VerifyServerHostname refuses servers whose certificate lacks the name server.<datacenter>.<domain>. It implies
+	// VerifyOutgoing. Together with VerifyIncoming, it restricts raft to servers.
 	VerifyServerHostname bool `key:"verify_server_hostname"`
 
-	// Server says that this agent is a server, and must be called so itself when
-	// VerifyServerHostname is set.
+	// Server is set on servers. With VerifyServerHostname, their own certificate must have the server name.
 	Server bool
-	// Datacenter and Domain of this agent; a dot at the end of Domain does not count.
+	// Datacenter and Domain are this agent's. A trailing dot in Domain is ignored.
 	Datacenter, Domain string
 
-	// MinVersion is the least version of TLS that HTTPS speaks: tls.VersionTLS12
-	// or tls.VersionTLS13. 0: 1.2. The server port speaks 1.3 whatever this says.
+	// MinVersion is the lowest TLS version for HTTPS: tls.VersionTLS12 (the default) or tls.VersionTLS13. The server
+	// port always uses TLS 1.3.
 	MinVersion Version `key:"tls_min_version"`
 }
 
-// Version is a version of TLS as crypto/tls numbers it; 0: the default.
+// Version is a TLS version as numbered by crypto/tls. Zero means the default.
 type Version uint16
 
-// On reports whether the configuration asks for TLS at all.
+// On reports whether any TLS setting is present.
 func (c Config) On() bool {
 	return c.CAFile != "" || c.CAPath != "" || c.CertFile != "" || c.KeyFile != "" ||
 		c.VerifyIncoming || c.VerifyOutgoing || c.VerifyServerHostname
 }
 
-// ServerName is the DNS name in the certificates of a datacenter's servers.
+// ServerName returns the DNS name in the certificates of a datacenter's servers.
 func ServerName(datacenter, domain string) string {
 	return roleName("server", datacenter, domain)
 }
@@ -68,8 +65,7 @@ func bareDomain(domain string) string {
 	return strings.ToLower(strings.TrimSuffix(domain, "."))
 }
 
-// ParseVersion reads a tls_min_version as Consul writes it, in its present or
-// its former way ("TLSv1_2", "tls12"). Empty means the default, 0.
+// ParseVersion parses tls_min_version in Consul's current or former spelling ("TLSv1_2", "tls12"). It returns 0 for "".
 func ParseVersion(text string) (Version, error) {
 	switch text {
 	case "":
@@ -84,8 +80,8 @@ func ParseVersion(text string) (Version, error) {
 	return 0, fmt.Errorf("%q is neither TLSv1_2 nor TLSv1_3", text)
 }
 
-// settle makes explicit what settings imply.
-func (c Config) settle() Config {
+// withDefaults fills in default and implied settings.
+func (c Config) withDefaults() Config {
 	c.VerifyOutgoing = c.VerifyOutgoing || c.VerifyServerHostname
 	if c.MinVersion == 0 {
 		c.MinVersion = tls.VersionTLS12
@@ -93,7 +89,7 @@ func (c Config) settle() Config {
 	return c
 }
 
-// check finds settings that contradict each other, all of them, without a look at any file.
+// check returns all contradictions among the settings. It reads no files.
 func (c Config) check() error {
 	var errs []error
 	hasCA, hasOwn := c.CAFile != "" || c.CAPath != "", c.CertFile != "" && c.KeyFile != ""

@@ -12,28 +12,28 @@ import (
 	"time"
 )
 
-// Role is what the owner of a certificate is.
+// Role is the kind of holder that a certificate identifies.
 type Role string
 
-// The roles that certificates are made for.
+// The roles for which certificates are issued.
 const (
-	RoleServer Role = "server" // may speak raft
-	RoleClient Role = "client" // an agent that is no server
-	RoleCLI    Role = "cli"    // somebody who asks over HTTPS; cannot serve
+	RoleServer Role = "server" // may use raft
+	RoleClient Role = "client" // a client agent
+	RoleCLI    Role = "cli"    // an HTTPS client; not valid for serving
 )
 
-// IssueOptions describe a new certificate.
+// IssueOptions describes a new certificate.
 type IssueOptions struct {
 	Role               Role
-	Datacenter, Domain string // both needed
-	Node               string // of a server: adds NODE.server.DATACENTER.DOMAIN; empty: no such name
+	Datacenter, Domain string // required
+	Node               string // optional, for servers: adds the name NODE.server.DATACENTER.DOMAIN
 	DNSNames           []string
 	Addresses          []netip.Addr
-	Lifetime           time.Duration // from now on; must end before the CA does
+	Lifetime           time.Duration // counted from now; must end before the CA expires
 }
 
-// Issue makes a certificate with a P-256 key of its own. It is named
-// ROLE.DATACENTER.DOMAIN, and but for the CLI's, also localhost and 127.0.0.1.
+// Issue creates a certificate with a new P-256 key, named ROLE.DATACENTER.DOMAIN. Agent certificates are also valid for
+// localhost and 127.0.0.1.
 func (a *Authority) Issue(o IssueOptions) (PEM, error) {
 	if err := o.check(); err != nil {
 		return PEM{}, err
@@ -50,7 +50,7 @@ func (a *Authority) Issue(o IssueOptions) (PEM, error) {
 		DNSNames:              []string{name},
 	}
 	if t.NotAfter.After(a.cert.NotAfter) {
-		return PEM{}, fmt.Errorf("the certificate would outlive its CA, which expires at %s", stamp(a.cert.NotAfter))
+		return PEM{}, fmt.Errorf("the certificate would outlive its CA, which expires at %s", formatTime(a.cert.NotAfter))
 	}
 	if o.Node != "" {
 		t.DNSNames = append(t.DNSNames, strings.ToLower(o.Node)+"."+name)
@@ -68,14 +68,14 @@ func (a *Authority) Issue(o IssueOptions) (PEM, error) {
 	for _, addr := range o.Addresses {
 		t.IPAddresses = append(t.IPAddresses, addr.AsSlice())
 	}
-	made, err := sign(t, a.cert, a.key)
+	issued, err := sign(t, a.cert, a.key)
 	if err != nil {
 		return PEM{}, err
 	}
-	if err := a.vouches(made, o.Role); err != nil {
+	if err := a.verifyIssued(issued, o.Role); err != nil {
 		return PEM{}, err
 	}
-	return made, nil
+	return issued, nil
 }
 
 func (o IssueOptions) check() error {
@@ -96,17 +96,16 @@ func (o IssueOptions) check() error {
 	return nil
 }
 
-// isServerName reports whether a name is that of the servers of any datacenter.
+// isServerName reports whether name is the server name of any datacenter.
 func isServerName(name, domain string) bool {
 	rest, isServer := strings.CutPrefix(strings.ToLower(name), "server.")
 	dc, inDomain := strings.CutSuffix(rest, "."+bareDomain(domain))
 	return isServer && inDomain && !strings.Contains(dc, ".")
 }
 
-// vouches finds out whether a fresh certificate passes under its CA, which may
-// have been made for other names only.
-func (a *Authority) vouches(made PEM, role Role) error {
-	found, err := parseCertificates(made.Cert)
+// verifyIssued checks a new certificate against its CA, whose name constraints may exclude it.
+func (a *Authority) verifyIssued(issued PEM, role Role) error {
+	found, err := parseCertificates(issued.Cert)
 	if err != nil {
 		return err
 	}

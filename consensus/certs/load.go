@@ -15,21 +15,22 @@ import (
 	"time"
 )
 
-// material is everything that was read at one time. It does not change.
+// material is the immutable result of loading one configuration.
 type material struct {
-	cfg      Config              // settled
-	pool     *x509.CertPool      // whom to trust; nil: no CA was given
-	cas      []*x509.Certificate // the same
-	own      *tls.Certificate    // nil: none was given
+	cfg      Config              // with defaults
+	pool     *x509.CertPool      // the trusted CAs; nil if none are configured
+	cas      []*x509.Certificate // the contents of pool
+	own      *tls.Certificate    // nil if no certificate is configured
 	expiry   time.Time
-	expired  error // which file had expired when it was read; nil: none
+	expired  error // names the files that had expired when loaded; nil if none
 	warnings []string
-	sum      [sha256.Size]byte // of all files, to tell whether a later read differs
+	sum      [sha256.Size]byte // hash of all files, to detect changes
 }
 
-// load reads and checks the files as of now. Expiry is no error: an agent must start and answer DNS with expired certificates.
+// load reads and validates the files as of now. Expiry is not an error, because an agent must still start and answer
+// DNS with expired certificates.
 func load(cfg Config, now time.Time) (*material, error) {
-	m := &material{cfg: cfg.settle()}
+	m := &material{cfg: cfg.withDefaults()}
 	if err := m.cfg.check(); err != nil {
 		return nil, err
 	}
@@ -44,7 +45,7 @@ func load(cfg Config, now time.Time) (*material, error) {
 	if m.own != nil && m.pool != nil {
 		m.checkChain(now)
 	}
-	m.expiry = m.ends(now)
+	m.expiry = m.chainExpiry(now)
 	return m, nil
 }
 
@@ -52,7 +53,7 @@ func (m *material) warn(format string, args ...any) {
 	m.warnings = append(m.warnings, fmt.Sprintf(format, args...))
 }
 
-// expire records that the certificates are of no use since a time.
+// expire records that a required certificate expired at the given time.
 func (m *material) expire(at time.Time, format string, args ...any) {
 	if m.expired == nil || at.Before(m.expiry) {
 		m.expiry = at
@@ -73,7 +74,7 @@ func (m *material) loadCAs(now time.Time, sum hash.Hash) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.key, err)
 		}
-		_, _ = sum.Write(data) // never fails (hash.Hash)
+		_, _ = sum.Write(data) // a hash never fails
 		found, err := parseCertificates(data)
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", f.key, f.path, err)
@@ -82,7 +83,7 @@ func (m *material) loadCAs(now time.Time, sum hash.Hash) error {
 			last = later(last, c.NotAfter)
 			switch {
 			case now.After(c.NotAfter):
-				m.warn("%s %s: the certificate %q expired at %s and is not used", f.key, f.path, c.Subject, stamp(c.NotAfter))
+				m.warn("%s %s: the certificate %q expired at %s and is not used", f.key, f.path, c.Subject, formatTime(c.NotAfter))
 				continue
 			case c.BasicConstraintsValid && !c.IsCA:
 				m.warn("%s %s: the certificate %q is not that of a CA", f.key, f.path, c.Subject)
@@ -97,7 +98,7 @@ func (m *material) loadCAs(now time.Time, sum hash.Hash) error {
 	return nil
 }
 
-// caFile is a file of CA certificates and the setting that led to it.
+// caFile is a CA file and the config key that named it.
 type caFile struct{ key, path string }
 
 func (m *material) caFiles() ([]caFile, error) {
@@ -116,7 +117,7 @@ func (m *material) caFiles() ([]caFile, error) {
 	for _, e := range entries {
 		path := filepath.Join(m.cfg.CAPath, e.Name())
 		if strings.HasPrefix(e.Name(), ".") {
-			continue // such as the ..data of Kubernetes
+			continue // such as Kubernetes' ..data
 		}
 		info, err := os.Stat(path) // entries may be symbolic links
 		if err != nil {
@@ -145,7 +146,7 @@ func (m *material) loadOwn(now time.Time, sum hash.Hash) error {
 	if err != nil {
 		return fmt.Errorf("key_file: %w", err)
 	}
-	_, _ = sum.Write(certPEM) // never fails (hash.Hash)
+	_, _ = sum.Write(certPEM) // a hash never fails
 	_, _ = sum.Write(keyPEM)
 	if _, err := parseCertificates(certPEM); err != nil {
 		return fmt.Errorf("cert_file %s: %w", m.cfg.CertFile, err)
@@ -156,11 +157,11 @@ func (m *material) loadOwn(now time.Time, sum hash.Hash) error {
 	}
 	leaf := own.Leaf
 	if now.After(leaf.NotAfter) {
-		m.expire(leaf.NotAfter, "cert_file %s: expired at %s", m.cfg.CertFile, stamp(leaf.NotAfter))
+		m.expire(leaf.NotAfter, "cert_file %s: expired at %s", m.cfg.CertFile, formatTime(leaf.NotAfter))
 	}
 	switch name := m.ownServerName(); {
 	case now.Before(leaf.NotBefore):
-		return fmt.Errorf("cert_file %s: not valid before %s", m.cfg.CertFile, stamp(leaf.NotBefore))
+		return fmt.Errorf("cert_file %s: not valid before %s", m.cfg.CertFile, formatTime(leaf.NotBefore))
 	case m.cfg.Server && m.cfg.VerifyServerHostname && !hasName(leaf, name):
 		return fmt.Errorf("cert_file %s: a server needs the DNS name %s with verify_server_hostname; the certificate has %s",
 			m.cfg.CertFile, name, orNone(leaf.DNSNames))
@@ -172,7 +173,7 @@ func (m *material) loadOwn(now time.Time, sum hash.Hash) error {
 	return nil
 }
 
-// parseCertificates reads all PEM certificates; there must be at least one.
+// parseCertificates parses all PEM certificates in data. It fails if there are none.
 func parseCertificates(data []byte) ([]*x509.Certificate, error) {
 	var found []*x509.Certificate
 	for rest := bytes.TrimSpace(data); len(rest) > 0; {
@@ -195,7 +196,7 @@ func parseCertificates(data []byte) ([]*x509.Certificate, error) {
 	return found, nil
 }
 
-// keyPair joins a certificate and its key.
+// keyPair parses a certificate and its key.
 func keyPair(certPEM, keyPEM []byte) (tls.Certificate, error) {
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
@@ -204,7 +205,7 @@ func keyPair(certPEM, keyPEM []byte) (tls.Certificate, error) {
 	return pair, nil
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 func orNone(names []string) string {
 	if len(names) == 0 {

@@ -145,7 +145,7 @@ func TestExpiryOfTheChain(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.own.Leaf.NotAfter = m.own.Leaf.NotAfter.Add(100 * day) // as one from elsewhere may
-	if got := m.ends(time.Now()); !got.Equal(m.cas[0].NotAfter) {
+	if got := m.chainExpiry(time.Now()); !got.Equal(m.cas[0].NotAfter) {
 		t.Errorf("ends %v, want %v, when its CA does", got, m.cas[0].NotAfter)
 	}
 }

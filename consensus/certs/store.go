@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// Store holds the certificates of one door. It is safe for concurrent use; new
-// certificates show on the next connection, and open ones are left alone.
+// Store holds the certificates of one listener. It is safe for concurrent use. New certificates apply to new
+// connections and leave open ones alone.
 type Store struct {
 	current atomic.Pointer[material]
 }
 
-// New reads and checks the files. The error names each setting or file that is
-// wrong, and what about it. Expired certificates are accepted; see Expired. A configuration that is not On is refused.
+// New loads and validates the files. The error lists every bad setting or file. Expired certificates are accepted; see
+// Expired. A configuration that is not On is refused.
 func New(cfg Config) (*Store, error) {
 	s := &Store{}
 	change, err := s.Prepare(cfg)
@@ -25,14 +25,14 @@ func New(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// Change is a set of certificates that has been read and checked but is not used yet.
+// Change is a validated set of certificates that is not in use yet.
 type Change struct {
 	store *Store
 	next  *material
 }
 
-// Prepare reads and checks the files of a configuration, which may name others
-// than before. Nothing is changed before Commit. Expired certificates never replace valid ones.
+// Prepare loads and validates a configuration, which may name different files. Nothing changes until Commit. Expired
+// certificates never replace valid ones.
 func (s *Store) Prepare(cfg Config) (*Change, error) {
 	if !cfg.On() {
 		return nil, errors.New("tls: nothing is set")
@@ -53,13 +53,13 @@ func (c *Change) Any() bool {
 	return old == nil || old.cfg != c.next.cfg || old.sum != c.next.sum
 }
 
-// Warnings are about what is odd but not refused, in sentences for people.
+// Warnings returns messages about problems that do not prevent the change.
 func (c *Change) Warnings() []string { return slices.Clone(c.next.warnings) }
 
-// Commit puts the change to use, all of it at once.
+// Commit applies the change atomically.
 func (c *Change) Commit() { c.store.current.Store(c.next) }
 
-// Reload reads the same files again. When any of them is wrong everything stays as it was.
+// Reload reads the same files again. If any is invalid, nothing changes.
 func (s *Store) Reload() error {
 	change, err := s.Prepare(s.current.Load().cfg)
 	if err != nil {
@@ -69,12 +69,12 @@ func (s *Store) Reload() error {
 	return nil
 }
 
-// Warnings are about what is odd in the certificates in use, in sentences for people.
+// Warnings returns messages about non-fatal problems with the certificates in use.
 func (s *Store) Warnings() []string { return slices.Clone(s.current.Load().warnings) }
 
-// Expiry is when this agent's certificate, or all that vouches for it, expires.
-// Without an own certificate it is when the last CA does.
+// Expiry returns when this agent's certificate or its chain expires. Without a certificate, it returns when the last CA
+// expires.
 func (s *Store) Expiry() time.Time { return s.current.Load().expiry }
 
-// Expired reports whether the time of Expiry has passed.
+// Expired reports whether Expiry has passed.
 func (s *Store) Expired() bool { return time.Now().After(s.Expiry()) }

@@ -16,9 +16,8 @@ func (s *Store) VerifyIncoming() bool { return s.current.Load().cfg.VerifyIncomi
 // VerifyOutgoing reports whether connections must be dialed with TLS.
 func (s *Store) VerifyOutgoing() bool { return s.current.Load().cfg.VerifyOutgoing }
 
-// ServerConfig is for one incoming connection to the server port: TLS 1.3, with a
-// certificate asked of the peer when VerifyIncoming is set. It is nil when this
-// agent has no certificate to show.
+// ServerConfig returns the configuration for one inbound connection to the server port. It uses TLS 1.3 and requires a
+// client certificate if VerifyIncoming is set. It is nil if this agent has no certificate.
 func (s *Store) ServerConfig() *tls.Config {
 	m := s.current.Load()
 	if m.own == nil {
@@ -29,12 +28,12 @@ func (s *Store) ServerConfig() *tls.Config {
 	return c
 }
 
-// HTTPSConfig is for a listener: it serves HTTP/2 and HTTP/1.1 and looks up the
-// certificates anew for every connection.
+// HTTPSConfig returns a listener configuration for HTTP/2 and HTTP/1.1. It looks up the current certificates for every
+// connection.
 func (s *Store) HTTPSConfig() (*tls.Config, error) { return s.listenerConfig(false, "h2", "http/1.1") }
 
-// DNSConfig is HTTPSConfig for a listener of DNS, which speaks the protocols given (ALPN). Clients of DNS come back
-// every few seconds, so they may resume a session unless they have to show a certificate.
+// DNSConfig is like HTTPSConfig for a DNS listener with the given ALPN protocols. DNS clients reconnect often, so
+// sessions can be resumed unless client certificates are required.
 func (s *Store) DNSConfig(protocols ...string) (*tls.Config, error) {
 	return s.listenerConfig(true, protocols...)
 }
@@ -63,8 +62,7 @@ func (s *Store) listenerConfig(resume bool, protocols ...string) (*tls.Config, e
 func (m *material) serverConfig() *tls.Config {
 	c := &tls.Config{
 		Certificates: []tls.Certificate{*m.own},
-		// A resumed session would carry a peer's certificate over a reload that
-		// has stopped to trust it.
+		// A resumed session would keep a peer authenticated after a reload that distrusts its certificate.
 		SessionTicketsDisabled: true,
 	}
 	if m.cfg.VerifyIncoming {
@@ -73,10 +71,9 @@ func (m *material) serverConfig() *tls.Config {
 	return c
 }
 
-// ClientConfig is for one connection to a server of a datacenter, "" being this
-// agent's own: TLS 1.3, with this agent's certificate if the server asks for one.
-// The server must have a certificate of the CA, and with VerifyServerHostname the
-// name of a server of that datacenter.
+// ClientConfig returns the configuration for one connection to a server in datacenter, where "" is the local one. It
+// uses TLS 1.3 and presents this agent's certificate on request. The server's certificate must be signed by the CA.
+// With VerifyServerHostname, it must also have that datacenter's server name.
 func (s *Store) ClientConfig(datacenter string) *tls.Config {
 	m := s.current.Load()
 	if datacenter == "" {
@@ -86,13 +83,13 @@ func (s *Store) ClientConfig(datacenter string) *tls.Config {
 	c := &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		ServerName: name,
-		// VerifyConnection does the whole verification: crypto/tls cannot check
-		// the chain without the name, and would take a wildcard for a server.
+		// VerifyConnection does all the verification. crypto/tls cannot check the chain without the name, and would
+		// accept a wildcard as a server name.
 		InsecureSkipVerify: true,
 		VerifyConnection:   func(state tls.ConnectionState) error { return m.verifyServer(state, name) },
 	}
 	if m.own != nil {
-		// Shown whatever CAs the server lists, so that it can say what is wrong with it.
+		// Present it even if the server lists other CAs, so that the server can log what is wrong.
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return m.own, nil }
 	}
 	return c
@@ -102,12 +99,12 @@ func (m *material) verifyServer(state tls.ConnectionState, name string) error {
 	if m.pool == nil {
 		return errors.New("there is no ca_file or ca_path to verify the server by")
 	}
-	between := x509.NewCertPool()
-	for _, c := range state.PeerCertificates[1:] { // a server always sends one
-		between.AddCert(c)
+	chain := x509.NewCertPool()
+	for _, c := range state.PeerCertificates[1:] { // a server always sends its leaf
+		chain.AddCert(c)
 	}
 	leaf := state.PeerCertificates[0]
-	if _, err := leaf.Verify(m.verifyOptions(between, x509.ExtKeyUsageServerAuth, time.Now())); err != nil {
+	if _, err := leaf.Verify(m.verifyOptions(chain, x509.ExtKeyUsageServerAuth, time.Now())); err != nil {
 		return err
 	}
 	if m.cfg.VerifyServerHostname && !hasName(leaf, name) {
@@ -116,9 +113,9 @@ func (m *material) verifyServer(state tls.ConnectionState, name string) error {
 	return nil
 }
 
-// AuthorizeRaft reports why the peer of an incoming TLS connection may not speak
-// raft, nil if it may. Only servers of this datacenter may when both
-// VerifyIncoming and VerifyServerHostname are set, else everyone who got so far.
+// AuthorizeRaft returns why the peer of an inbound TLS connection may not use raft, or nil. If VerifyIncoming and
+// VerifyServerHostname are both set, only servers of this datacenter may. Otherwise every peer that completed the
+// handshake may.
 func (s *Store) AuthorizeRaft(state tls.ConnectionState) error {
 	m := s.current.Load()
 	if !m.cfg.VerifyIncoming || !m.cfg.VerifyServerHostname {
@@ -141,8 +138,8 @@ func (s *Store) IsServer(state tls.ConnectionState) bool {
 
 func (m *material) ownServerName() string { return ServerName(m.cfg.Datacenter, m.cfg.Domain) }
 
-// hasName reports whether a certificate has exactly this DNS name. A wildcard
-// does not do: it would make a server of every client of the datacenter.
+// hasName reports whether a certificate has exactly this DNS name. Wildcards do not match, because they would let every
+// client in the datacenter pose as a server.
 func hasName(c *x509.Certificate, name string) bool {
 	return slices.ContainsFunc(c.DNSNames, func(n string) bool { return strings.EqualFold(n, name) })
 }

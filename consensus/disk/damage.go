@@ -9,17 +9,17 @@ import (
 
 var errChecksum = errors.New("the checksum does not match")
 
-// unreadable reports whether an error of the file system tells of damage. Others pass, or are
-// for somebody to settle: too many open files, no permission.
+// unreadable reports whether a file system error means that data is lost. Other errors, such as too many open files or
+// missing permission, are temporary or can be fixed by an operator.
 func unreadable(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO)
 }
 
-// Damage says what cannot be read any more although it was safely on disk once.
+// Damage reports data that was once durable and can no longer be read.
 type Damage struct {
 	File   string
-	Offset int64  // 0: unknown
-	Index  uint64 // of the first log entry that is lost; 0: unknown
+	Offset int64  // 0 if unknown
+	Index  uint64 // the first lost log entry; 0 if unknown
 	Cause  error
 }
 

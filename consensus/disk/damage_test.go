@@ -175,17 +175,17 @@ func TestDamage(t *testing.T) {
 					}
 					defer log.Close()
 					end, err := last(log, snapshots)
-					owed, owedErr := log.GetUint64([]byte(KeyOwed))
+					lostIndex, lostErr := log.GetUint64([]byte(KeyLostIndex))
 					term, termErr := log.GetUint64([]byte("CurrentTerm"))
-					if err := errors.Join(err, owedErr, termErr); err != nil || term != 7 {
+					if err := errors.Join(err, lostErr, termErr); err != nil || term != 7 {
 						t.Fatalf("term %d, %v", term, err)
 					}
 					switch {
-					case end == 40 && owed == 0:
-					case segment && len(voters) > 1 && end >= 20 && end < 40 && owed == 40:
+					case end == 40 && lostIndex == 0:
+					case segment && len(voters) > 1 && end >= 20 && end < 40 && lostIndex == 40:
 						lost++
 					default:
-						t.Errorf("it has entries up to %d and owes those up to %d", end, owed)
+						t.Errorf("it has entries up to %d and owes those up to %d", end, lostIndex)
 					}
 					if err := log.StoreLog(&raft.Log{Index: end + 1, Term: 8}); err != nil {
 						t.Error(err)
@@ -209,8 +209,8 @@ func TestAcceptedLoss(t *testing.T) {
 	}
 	defer log.Close()
 	end, err := last(log, snapshots)
-	if owed, _ := log.GetUint64([]byte(KeyOwed)); err != nil || end < 30 || end == 40 || owed != 0 {
-		t.Errorf("it has entries up to %d and owes those up to %d: %v", end, owed, err)
+	if lostIndex, _ := log.GetUint64([]byte(KeyLostIndex)); err != nil || end < 30 || end == 40 || lostIndex != 0 {
+		t.Errorf("it has entries up to %d and owes those up to %d: %v", end, lostIndex, err)
 	}
 	if sets, _ := filepath.Glob(filepath.Join(dir, damagedPrefix+"*", "wal", "*.wal")); len(sets) != 1 {
 		t.Errorf("set aside: %v", sets)
@@ -242,8 +242,8 @@ func TestBothSnapshotsDamaged(t *testing.T) {
 			t.Fatal(err)
 		}
 		end, err := last(log, snapshots)
-		if owed, _ := log.GetUint64([]byte(KeyOwed)); err != nil || end != 0 || owed != 40 {
-			t.Errorf("it has entries up to %d and owes those up to %d: %v", end, owed, err)
+		if lostIndex, _ := log.GetUint64([]byte(KeyLostIndex)); err != nil || end != 0 || lostIndex != 40 {
+			t.Errorf("it has entries up to %d and owes those up to %d: %v", end, lostIndex, err)
 		}
 		log.Close()
 	}
@@ -252,7 +252,7 @@ func TestBothSnapshotsDamaged(t *testing.T) {
 // TestCutLogOfAnOlderVersion cuts a log that nothing tells the length of, within what a snapshot covers.
 func TestCutLogOfAnOlderVersion(t *testing.T) {
 	files := use(t, members("a"))
-	delete(files, "wal/"+reachFile)
+	delete(files, "wal/"+highWaterFile)
 	dir := files.write(t, "wal/00000000000000000001-0000000000000000.wal", func(b []byte) []byte { return b[:len(b)/4] })
 	if _, _, err := Open(dir, Options{Files: walfs.New(), Logger: hclog.NewNullLogger()}); err == nil {
 		t.Error("nothing is said of the rest")

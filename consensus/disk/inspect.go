@@ -12,37 +12,36 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// piece is a part of the log that can be read: entries of one segment without a gap.
+// piece is a readable run of consecutive entries in one segment.
 type piece struct {
 	info types.SegmentInfo
 	run
 }
 
-// findings are what the check of a log at start has found.
-type findings struct {
+// scanReport is the result of verifying the log at startup.
+type scanReport struct {
 	pieces []piece
-	runs   map[uint64]run // by segment id, for segments without damage
-	last   uint64         // the last entry that the log held
-	// endless is set if it held more, and nobody knows how many.
-	endless bool
-	tail    mark    // the last entry of a log without damage
-	damage  *Damage // the first; nil: everything can be read
-	// full is set if the last segment is full, but another was not begun yet.
+	runs   map[uint64]run // by segment ID, for undamaged segments
+	last   uint64         // the last entry that the log is known to have held
+	// endUnknown is set if the log held an unknown number of entries after last.
+	endUnknown bool
+	tail       mark    // the last entry, if the log is undamaged
+	damage     *Damage // the first damage found, or nil
+	// full is set if the last segment is full and the next one was not created yet.
 	full *types.SegmentInfo
 }
 
-// inspector checks the segments of a log.
+// inspector verifies the segments of a log.
 type inspector struct {
 	dir   string
 	files types.VFS
-	mark  mark // how far the log got
+	mark  mark // the saved high-water mark
 	log   hclog.Logger
 }
 
-// inspect reads the whole log and compares every checksum. It removes a torn last write,
-// which nobody was told of.
-func (in *inspector) inspect(segments []types.SegmentInfo) (findings, error) {
-	f := findings{runs: map[uint64]run{}}
+// inspect reads the whole log and verifies every checksum. It removes a torn last write, which was never acknowledged.
+func (in *inspector) inspect(segments []types.SegmentInfo) (scanReport, error) {
+	f := scanReport{runs: map[uint64]run{}}
 	var buf []byte
 	for _, info := range segments {
 		var err error
@@ -57,9 +56,9 @@ func (in *inspector) path(info types.SegmentInfo) string {
 	return filepath.Join(in.dir, segment.FileName(info))
 }
 
-// segment adds a segment to the findings. The buffer is for its content.
-func (in *inspector) segment(f *findings, info types.SegmentInfo, buf []byte) ([]byte, error) {
-	data, missing := in.read(info, buf) // what comes before an error counts
+// segment verifies one segment and adds it to the report. It reads into buf and returns it for reuse.
+func (in *inspector) segment(f *scanReport, info types.SegmentInfo, buf []byte) ([]byte, error) {
+	data, missing := in.read(info, buf) // data before a read error is still used
 	if missing != nil && !unreadable(missing) {
 		return buf, missing
 	}
@@ -67,13 +66,13 @@ func (in *inspector) segment(f *findings, info types.SegmentInfo, buf []byte) ([
 	if tail {
 		var cut bool
 		last, cut = in.lastOfTail(info, found, len(data))
-		f.endless = f.endless || cut
+		f.endUnknown = f.endUnknown || cut
 	}
 	f.last = max(f.last, last)
 	if last == 0 {
-		last = info.MinIndex - 1 // it is empty
+		last = info.MinIndex - 1 // the segment is empty
 	}
-	next := info.MinIndex // the first entry that is not found yet
+	next := info.MinIndex // the first entry not found yet
 	for _, r := range found.runs {
 		from, to := max(r.first, info.MinIndex), min(r.next()-1, last)
 		if from > to {
@@ -86,27 +85,27 @@ func (in *inspector) segment(f *findings, info types.SegmentInfo, buf []byte) ([
 	}
 	switch {
 	case next <= last:
-		f.blame(in.locate(info, found, next, missing))
-	case tail && len(found.runs) > 1: // only in entries that are not needed any more
-		f.blame(in.locate(info, found, 0, nil))
+		f.addDamage(in.locate(info, found, next, missing))
+	case tail && len(found.runs) > 1: // the damage is only in entries that are no longer needed
+		f.addDamage(in.locate(info, found, 0, nil))
 	default:
 		f.runs[info.ID] = found.table(info.BaseIndex)
 		if tail {
-			return data, in.finish(f, info, found, last)
+			return data, in.finishTail(f, info, found, last)
 		}
 	}
 	return data, nil
 }
 
-// blame keeps the first damage.
-func (f *findings) blame(d *Damage) {
+// addDamage keeps the first damage.
+func (f *scanReport) addDamage(d *Damage) {
 	if f.damage == nil {
 		f.damage = d
 	}
 }
 
-// finish looks at what follows the last entry.
-func (in *inspector) finish(f *findings, info types.SegmentInfo, found scanned, last uint64) error {
+// finishTail records the end of the log and removes a torn write after it.
+func (in *inspector) finishTail(f *scanReport, info types.SegmentInfo, found segmentScan, last uint64) error {
 	if len(found.runs) > 0 {
 		f.tail = mark{info.ID, last}
 	}
@@ -115,23 +114,23 @@ func (in *inspector) finish(f *findings, info types.SegmentInfo, found scanned, 
 		f.full = &info
 	}
 	if found.torn > 0 {
-		return in.cut(info, found)
+		return in.zeroTornWrite(info, found)
 	}
 	return nil
 }
 
-// lastOfTail is the last entry that the segment at the end of the log held; 0: none. cut is
-// set if there were more, and nobody knows how many.
-func (in *inspector) lastOfTail(info types.SegmentInfo, found scanned, size int) (last uint64, cut bool) {
+// lastOfTail returns the last entry that the final segment held, or 0. cut is set if it held an unknown number of later
+// entries.
+func (in *inspector) lastOfTail(info types.SegmentInfo, found segmentScan, size int) (last uint64, cut bool) {
 	if n := len(found.runs); n > 0 {
 		last = found.runs[n-1].next() - 1
 	}
 	if in.mark.index > 0 && in.mark.segment == info.ID {
 		return max(last, in.mark.index), false
 	}
-	// An older version left no mark. It made a segment in its full size: if the content ends
-	// where a smaller file ends, the rest was cut off. And when entries are removed from the
-	// beginning of the last segment, one stays at least.
+	// Older releases wrote no high-water mark, so use two hints. Segments are preallocated, so a short file whose
+	// content reaches its end was truncated. And removing entries from the start of the final segment always leaves at
+	// least one.
 	short := last > 0 && size < int(info.SizeLimit) && size-found.end()-found.torn < frameHeader
 	if short || info.MinIndex > info.BaseIndex && last < info.MinIndex {
 		return max(last+1, info.MinIndex), true
@@ -148,8 +147,8 @@ func (in *inspector) read(info types.SegmentInfo, buf []byte) ([]byte, error) {
 	return data, errors.Join(err, file.Close())
 }
 
-// locate describes the first damage in a segment, whose first lost entry is given.
-func (in *inspector) locate(info types.SegmentInfo, found scanned, lost uint64, err error) *Damage {
+// locate describes the first damage in a segment. lost is the first lost entry.
+func (in *inspector) locate(info types.SegmentInfo, found segmentScan, lost uint64, err error) *Damage {
 	d := &Damage{File: in.path(info), Index: lost, Cause: errChecksum}
 	if err != nil {
 		d.Cause = err
@@ -164,9 +163,9 @@ func (in *inspector) locate(info types.SegmentInfo, found scanned, lost uint64, 
 	return d
 }
 
-// cut overwrites a torn last write with zeros. What the wal left there could be taken for
-// entries once shorter ones lie before it.
-func (in *inspector) cut(info types.SegmentInfo, found scanned) error {
+// zeroTornWrite overwrites a torn last write with zeros. Otherwise its remains could be mistaken for entries after a
+// shorter append.
+func (in *inspector) zeroTornWrite(info types.SegmentInfo, found segmentScan) error {
 	in.log.Info("last write was torn by a crash and is removed: it was never confirmed",
 		"file", in.path(info), "offset", found.end(), "bytes", found.torn)
 	file, err := in.files.OpenWriter(in.dir, segment.FileName(info))
@@ -177,7 +176,7 @@ func (in *inspector) cut(info types.SegmentInfo, found scanned) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// each reads the entries of the pieces between two indexes.
+// each calls do for every entry of the pieces with an index in [from, to].
 func (in *inspector) each(pieces []piece, from, to uint64, do func(*raft.Log) error) error {
 	var codec wal.BinaryCodec
 	for _, p := range pieces {

@@ -16,31 +16,31 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// segmentBytes is the size a log file is made with. A smaller one is sealed and
-// replaced more often, a larger one is disk space that an idle agent holds.
+// segmentBytes is the preallocated size of a segment. Smaller segments rotate more often, and larger ones waste disk
+// space on an idle server.
 const segmentBytes = 16 << 20
 
-// Log is the raft log on disk, with raft's stable store beside it.
+// Log is the raft log and stable store on disk.
 type Log struct {
 	*wal.WAL
-	meta  *metaStore
-	reach *reach
-	files *privateFiles
+	meta      *metaStore
+	highWater *highWater
+	files     *privateFiles
 	Sizes
-	recent    recent
+	cache     entryCache
 	snapshots *Snapshots // may be nil
 }
 
-// checked is a log whose files were checked, and that is not open yet.
-type checked struct {
+// checkedLog is a log whose files are verified but not yet opened by raft-wal.
+type checkedLog struct {
 	inspector
-	findings
-	meta  *metaStore
-	reach *reach
+	scanReport
+	meta      *metaStore
+	highWater *highWater
 }
 
-// check opens or makes the files of a log and reads all of them.
-func check(dir string, files types.VFS, logger hclog.Logger) (c checked, err error) {
+// check opens or creates the files of a log and verifies all of them.
+func check(dir string, files types.VFS, logger hclog.Logger) (c checkedLog, err error) {
 	if err := PrivateDir(dir); err != nil {
 		return c, err
 	}
@@ -55,28 +55,28 @@ func check(dir string, files types.VFS, logger hclog.Logger) (c checked, err err
 			err = errors.Join(err, c.close())
 		}
 	}()
-	if c.reach, err = openReach(dir, logger); err != nil {
+	if c.highWater, err = openHighWater(dir, logger); err != nil {
 		return c, err
 	}
-	c.inspector = inspector{dir: dir, files: files, mark: c.reach.mark, log: logger}
-	c.findings, err = c.inspect(c.meta.facts.State.Segments)
+	c.inspector = inspector{dir: dir, files: files, mark: c.highWater.mark, log: logger}
+	c.scanReport, err = c.inspect(c.meta.data.State.Segments)
 	return c, err
 }
 
-// close closes the files. It may be called again.
-func (c *checked) close() error {
+// close closes the files. It is idempotent.
+func (c *checkedLog) close() error {
 	err := c.meta.Close()
-	if c.reach != nil {
-		err = errors.Join(err, c.reach.Close())
-		c.reach = nil
+	if c.highWater != nil {
+		err = errors.Join(err, c.highWater.Close())
+		c.highWater = nil
 	}
 	return err
 }
 
-// open opens a log without damage.
-func (c checked) open() (*Log, error) {
-	if c.tail.index > 0 && c.tail != c.reach.mark {
-		if err := c.reach.set(c.tail); err != nil {
+// open opens an undamaged log.
+func (c checkedLog) open() (*Log, error) {
+	if c.tail.index > 0 && c.tail != c.highWater.mark {
+		if err := c.highWater.set(c.tail); err != nil {
 			return nil, errors.Join(err, c.close())
 		}
 	}
@@ -89,14 +89,14 @@ func (c checked) open() (*Log, error) {
 	log, err := wal.Open(c.dir,
 		wal.WithMetaStore(c.meta),
 		wal.WithSegmentFiler(&segmentFiles{
-			Filer: segment.NewFiler(c.dir, private), dir: c.dir, files: private, found: c.runs, reach: c.reach,
+			Filer: segment.NewFiler(c.dir, private), dir: c.dir, files: private, found: c.runs, highWater: c.highWater,
 		}),
 		wal.WithSegmentSize(segmentBytes),
 		wal.WithLogger(c.log))
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("raft log %s: %w", c.dir, err), c.close())
 	}
-	l := &Log{WAL: log, meta: c.meta, reach: c.reach, files: private}
+	l := &Log{WAL: log, meta: c.meta, highWater: c.highWater, files: private}
 	for _, p := range c.pieces {
 		for i, e := range p.entries {
 			l.add(p.first+uint64(i), int(e.size))
@@ -105,10 +105,10 @@ func (c checked) open() (*Log, error) {
 	return l, nil
 }
 
-// seal does what the wal does after an append that fills a segment: it begins another. A
-// crash before that leaves a log that the wal, up to version 0.4.0, cannot write to.
-func (c *checked) seal(full types.SegmentInfo) error {
-	s := c.meta.facts.State
+// seal seals a full segment and adds the next, as raft-wal does after the append that fills it. If a crash prevents
+// that, raft-wal 0.4.0 can never write to the log again.
+func (c *checkedLog) seal(full types.SegmentInfo) error {
+	s := c.meta.data.State
 	full.SealTime = time.Now()
 	segments := append([]types.SegmentInfo(nil), s.Segments[:len(s.Segments)-1]...)
 	s.Segments = append(segments, full, types.SegmentInfo{
@@ -120,19 +120,19 @@ func (c *checked) seal(full types.SegmentInfo) error {
 }
 
 // Close closes the log and the stable store.
-func (l *Log) Close() error { return errors.Join(l.WAL.Close(), l.meta.Close(), l.reach.Close()) }
+func (l *Log) Close() error { return errors.Join(l.WAL.Close(), l.meta.Close(), l.highWater.Close()) }
 
-// GetLog implements raft.LogStore. When the log begins right after a snapshot, the last entry in
-// that is given without its content: a follower compares its term with what the leader sends.
-// Raft, up to version 1.8.0, would refuse entries that the leader sends twice, for ever.
+// GetLog implements raft.LogStore. If the log starts right after a snapshot, it returns a stub for the snapshot's last
+// entry, because a follower compares that entry's term with the leader's. Without the stub, raft 1.8.0 would reject
+// resent entries forever.
 func (l *Log) GetLog(index uint64, log *raft.Log) error {
-	if l.recent.get(index, log) {
+	if l.cache.get(index, log) {
 		return nil
 	}
 	first, err := l.FirstIndex()
 	switch {
 	case err != nil:
-	case index < first: // the wal still returns entries that were removed from the start of its last segment
+	case index < first: // raft-wal still returns entries removed from the start of its last segment
 		err = raft.ErrLogNotFound
 	default:
 		err = l.WAL.GetLog(index, log)
@@ -140,7 +140,7 @@ func (l *Log) GetLog(index uint64, log *raft.Log) error {
 	if !errors.Is(err, raft.ErrLogNotFound) || l.snapshots == nil {
 		return err
 	}
-	// The first entry of all is the only one that a leader sends without looking at the one before.
+	// No stub for entry 1: a leader sends it without reading the entry before, so it would replicate the stub.
 	if last := l.snapshots.newest.Load(); last != nil && last.index == index && index > 1 {
 		*log = raft.Log{Index: index, Term: last.term, Type: raft.LogNoop}
 		return nil
@@ -151,9 +151,8 @@ func (l *Log) GetLog(index uint64, log *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (l *Log) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs implements raft.LogStore. It adds the cause to an error: when there is no
-// room for the next segment the wal says so in its log only, and fails the next append
-// because it has no segment.
+// StoreLogs implements raft.LogStore. It adds the root cause to an error. When raft-wal cannot create the next segment,
+// it only logs why, and the next append fails for lack of a segment.
 func (l *Log) StoreLogs(logs []*raft.Log) error {
 	err := l.WAL.StoreLogs(logs)
 	if cause := l.files.failure.Load(); err != nil && cause != nil && !errors.Is(err, *cause) {
@@ -162,7 +161,7 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	if err != nil {
 		return err
 	}
-	l.recent.add(logs)
+	l.cache.add(logs)
 	var members *raft.Log
 	for _, e := range logs {
 		l.add(e.Index, len(e.Data))
@@ -173,12 +172,12 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	if members == nil {
 		return nil
 	}
-	return l.Set([]byte(keyMembers), membersNote(members.Index, members.Data))
+	return l.Set([]byte(keyMembers), encodeMembers(members.Index, members.Data))
 }
 
 // DeleteRange implements raft.LogStore.
 func (l *Log) DeleteRange(first, last uint64) error {
-	l.recent.clear()
+	l.cache.clear()
 	if err := l.WAL.DeleteRange(first, last); err != nil {
 		return err
 	}
@@ -186,7 +185,7 @@ func (l *Log) DeleteRange(first, last uint64) error {
 	return nil
 }
 
-// privateFiles gives the log's files to their owner alone, and remembers why one could not be made.
+// privateFiles creates segments that only their owner can read, and remembers the last error in creating one.
 type privateFiles struct {
 	types.VFS
 	failure atomic.Pointer[error]
@@ -199,7 +198,7 @@ func (p *privateFiles) Create(dir, name string, size uint64) (types.WritableFile
 		if err = ownerOnly(filepath.Join(dir, name)); err == nil {
 			return f, nil
 		}
-		f.Close() // the error to tell is the first
+		f.Close() // the first error is the one to report
 	}
 	err = fmt.Errorf("make log file %s: %w", name, err)
 	p.failure.Store(&err)

@@ -41,7 +41,7 @@ func TestTornOrDamaged(t *testing.T) {
 	const appended = frameHeader + 24 + frameHeader
 	end := func(data []byte) int { return len(trimZeros(data)) }
 	noMark := func(t *testing.T, dir string) {
-		if err := os.Remove(filepath.Join(dir, "wal", reachFile)); err != nil {
+		if err := os.Remove(filepath.Join(dir, "wal", highWaterFile)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -155,7 +155,7 @@ func TestDamageUnderAnOpenLog(t *testing.T) {
 	if _, err := f.WriteAt([]byte{0xff}, segmentHeader+frameHeader+4); err != nil {
 		t.Fatal(err)
 	}
-	log.recent.clear()
+	log.cache.clear()
 	var l raft.Log
 	damage, ok := errors.AsType[*Damage](log.GetLog(1, &l))
 	if !ok || damage.File != path || damage.Index != 1 {

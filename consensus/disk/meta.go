@@ -20,41 +20,41 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// metaCopy lies beside wal-meta.db and holds the same, with a checksum.
+// metaCopy is a checksummed copy of the contents of wal-meta.db, in the same directory.
 const metaCopy = "wal-meta.copy"
 
-// facts are what wal-meta.db holds: the segments of the log, and the stable store with
-// the term, the vote and our own keys.
-type facts struct {
+// metadata is the contents of wal-meta.db: the list of segments, and the stable store with the term, the vote and our
+// own keys. The field names are JSON keys in metaCopy.
+type metadata struct {
 	State  types.PersistentState
 	Stable map[string][]byte
-	// TxID is the number of the transaction that wrote the facts.
+	// TxID is the ID of the database transaction that wrote this metadata.
 	TxID int
-	// Sum is the checksum of wal-meta.db as it was after that.
+	// Sum is the checksum of wal-meta.db after that transaction.
 	Sum uint32
 }
 
-// metaStore keeps the facts in wal-meta.db, as the wal does, and in a copy. The database has
-// no checksum over its contents, and its library may crash the process over a damaged
-// file. So the file is opened only if it is, byte for byte, what was written last.
+// metaStore keeps the metadata in wal-meta.db, in raft-wal's format, and in a copy. The database has no content
+// checksum, and bbolt can crash the process on a damaged file. So it is opened for writing only if it matches the
+// checksum in the copy, and is rebuilt otherwise.
 type metaStore struct {
 	dir string
 	log hclog.Logger
 
-	mu    sync.Mutex // guards writing
-	db    *bbolt.DB
-	facts facts
-	// voteTerm is the first half of a vote, which is written together with the second.
+	mu   sync.Mutex // serializes writes
+	db   *bbolt.DB
+	data metadata
+	// voteTerm is the first half of a vote. It is written together with the second.
 	voteTerm []byte
-	stable   atomic.Pointer[map[string][]byte] // what readers see
+	stable   atomic.Pointer[map[string][]byte] // immutable view for readers
 }
 
-// errNoMeta tells that term and vote are lost.
+// errNoMeta reports that the term and vote are lost.
 var errNoMeta = errors.New("neither it nor its copy " + metaCopy + " can be read, so the terms and votes of this server are lost. " +
 	"Restore the data directory from a backup; or, if other servers hold the data, remove this server from the cluster " +
 	"(muster operator raft remove-peer) and start it with an empty data directory")
 
-// openMeta opens the store in a directory, or makes it. Of a damaged file and its copy the good one counts.
+// openMeta opens or creates the store in dir. If the database or its copy is damaged, the other one is used.
 func openMeta(dir string, log hclog.Logger) (*metaStore, error) {
 	path := filepath.Join(dir, metadb.FileName)
 	file, err := os.ReadFile(path)
@@ -62,24 +62,24 @@ func openMeta(dir string, log hclog.Logger) (*metaStore, error) {
 		return nil, err
 	}
 	copied, copyErr := readCopy(filepath.Join(dir, metaCopy))
-	m := &metaStore{dir: dir, log: log, facts: copied}
+	m := &metaStore{dir: dir, log: log, data: copied}
 	if copyErr == nil && err == nil && checksum(file) == copied.Sum {
 		return m, m.open()
 	}
 	missing := errors.Is(err, fs.ErrNotExist)
-	var own facts
+	var own metadata
 	if !missing {
 		own, err = readDB(path)
 	}
 	switch {
 	case err == nil && copyErr != nil:
-		// The copy is missing in a directory of an older version.
+		// Directories of older releases have no copy.
 		if !errors.Is(copyErr, fs.ErrNotExist) {
 			log.Warn("damaged file is written again, nothing is lost", "file", filepath.Join(dir, metaCopy), "error", copyErr)
 		}
-		m.facts = own
+		m.data = own
 	case err == nil && own.TxID > copied.TxID:
-		m.facts = own // an older version wrote to it, or the copy was not written any more
+		m.data = own // an older release wrote the database, or the copy is outdated
 	case copyErr == nil:
 		if err == nil {
 			err = errChecksum
@@ -89,14 +89,14 @@ func openMeta(dir string, log hclog.Logger) (*metaStore, error) {
 		if err := expectNoSegments(dir); err != nil {
 			return nil, err
 		}
-		m.facts = facts{}
+		m.data = metadata{}
 	default:
 		return nil, &Damage{File: path, Cause: errNoMeta}
 	}
 	return m, m.rewrite()
 }
 
-// expectNoSegments fails if there is a log: the wal would remove it for want of a list of its segments.
+// expectNoSegments fails if dir has segments. Without metadata that lists them, raft-wal would delete them.
 func expectNoSegments(dir string) error {
 	segments, err := filepath.Glob(filepath.Join(dir, "*.wal"))
 	if err == nil && len(segments) > 0 {
@@ -105,16 +105,16 @@ func expectNoSegments(dir string) error {
 	return err
 }
 
-// rewrite makes a new database of the facts. The copy is written first, so that a crash
-// at any point leaves one file with all of them.
+// rewrite creates a new database from the metadata. It writes the copy first, so that a crash at any point leaves one
+// complete file.
 func (m *metaStore) rewrite() error {
-	if m.facts.TxID > 0 {
+	if m.data.TxID > 0 {
 		if err := m.writeCopy(atomicfile.Replace); err != nil {
 			return err
 		}
 	}
 	path := filepath.Join(m.dir, metadb.FileName)
-	if err := writeDB(path, m.facts); err != nil {
+	if err := writeDB(path, m.data); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	if err := m.open(); err != nil {
@@ -124,7 +124,7 @@ func (m *metaStore) rewrite() error {
 }
 
 func (m *metaStore) open() (err error) {
-	m.stable.Store(&m.facts.Stable)
+	m.stable.Store(&m.data.Stable)
 	m.db, err = bbolt.Open(filepath.Join(m.dir, metadb.FileName), 0o600, nil)
 	if err != nil {
 		return fmt.Errorf("open %s: %w", metadb.FileName, err)
@@ -132,14 +132,14 @@ func (m *metaStore) open() (err error) {
 	return nil
 }
 
-// fileWriter replaces a file.
+// fileWriter replaces a file atomically.
 type fileWriter func(path string, data []byte) error
 
-// update changes the database, then the copy. The caller has changed the facts. A copy that
-// cannot be written is only behind: the database counts while its transaction is newer.
+// update writes a change to the database and then the copy. The caller has already changed m.data. Failing to write the
+// copy is harmless, because a database with a newer transaction takes precedence.
 func (m *metaStore) update(write fileWriter, change func(*bbolt.Tx) error) error {
 	err := m.db.Update(func(tx *bbolt.Tx) error {
-		m.facts.TxID = tx.ID()
+		m.data.TxID = tx.ID()
 		return change(tx)
 	})
 	if err != nil {
@@ -156,29 +156,29 @@ func (m *metaStore) writeCopy(write fileWriter) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	m.facts.Sum = checksum(file)
-	data, err := json.Marshal(m.facts)
+	m.data.Sum = checksum(file)
+	data, err := json.Marshal(m.data)
 	if err != nil {
 		return err
 	}
 	return write(filepath.Join(m.dir, metaCopy), seal(data))
 }
 
-func readCopy(path string) (facts, error) {
+func readCopy(path string) (metadata, error) {
 	file, err := os.ReadFile(path)
 	if err != nil {
-		return facts{}, err
+		return metadata{}, err
 	}
 	data, err := unseal(file)
 	if err != nil {
-		return facts{}, err
+		return metadata{}, err
 	}
-	var f facts
+	var f metadata
 	return f, json.Unmarshal(data, &f)
 }
 
 // Load implements types.MetaStore.
-func (m *metaStore) Load(string) (types.PersistentState, error) { return m.facts.State, nil }
+func (m *metaStore) Load(string) (types.PersistentState, error) { return m.data.State, nil }
 
 // CommitState implements types.MetaStore.
 func (m *metaStore) CommitState(s types.PersistentState) error {
@@ -188,7 +188,7 @@ func (m *metaStore) CommitState(s types.PersistentState) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.facts.State = s
+	m.data.State = s
 	return m.update(atomicfile.Replace, func(tx *bbolt.Tx) error {
 		return tx.Bucket([]byte(metadb.MetaBucket)).Put([]byte(metadb.MetaKey), data)
 	})
@@ -199,14 +199,14 @@ func (m *metaStore) GetStable(key []byte) ([]byte, error) {
 	return bytes.Clone((*m.stable.Load())[string(key)]), nil
 }
 
-// Raft stores a vote under these keys, in this order, and grants it after the second.
+// Raft writes a vote under these keys, in this order, and grants it after the second.
 const (
 	keyVoteTerm      = "LastVoteTerm"
 	keyVoteCandidate = "LastVoteCand"
 )
 
-// SetStable implements types.MetaStore. An election waits for these writes, so they cost few fsyncs: a vote is
-// one transaction, and the copy is not synced. After a power cut the copy may be old or empty, and the database counts.
+// SetStable implements types.MetaStore. Elections wait for these writes, so it saves fsyncs: a vote is one transaction,
+// and the copy is not synced. After a power loss the copy may be old or empty, and the database takes precedence.
 func (m *metaStore) SetStable(key, value []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -221,10 +221,10 @@ func (m *metaStore) SetStable(key, value []byte) error {
 		}
 	}
 	stable := map[string][]byte{}
-	maps.Copy(stable, m.facts.Stable)
+	maps.Copy(stable, m.data.Stable)
 	maps.Copy(stable, changes)
 	maps.DeleteFunc(stable, func(_ string, v []byte) bool { return v == nil })
-	m.facts.Stable = stable
+	m.data.Stable = stable
 	err := m.update(atomicfile.ReplaceUnsynced, func(tx *bbolt.Tx) (err error) {
 		b := tx.Bucket([]byte(metadb.StableBucket))
 		for k, v := range changes {

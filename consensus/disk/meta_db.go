@@ -13,21 +13,21 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// readDB reads the facts from a database that may be damaged. The library panics over
-// some damage, and touches memory behind the end of a file that was cut short.
-func readDB(path string) (f facts, err error) {
+// readDB reads the metadata from a database that may be damaged. bbolt panics on some damage, and faults when it reads
+// past the end of a truncated file.
+func readDB(path string) (f metadata, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			f, err = facts{}, fmt.Errorf("database cannot be read: %v", p)
+			f, err = metadata{}, fmt.Errorf("database cannot be read: %v", p)
 		}
 	}()
 	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
-		return facts{}, errors.Join(err, errors.New("file is empty")) // the library would make a new one of it
+		return metadata{}, errors.Join(err, errors.New("file is empty")) // bbolt would initialize it
 	}
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
-		return facts{}, err
+		return metadata{}, err
 	}
 	defer db.Close()
 	f.Stable = map[string][]byte{}
@@ -50,8 +50,8 @@ func readDB(path string) (f facts, err error) {
 	return f, err
 }
 
-// writeDB replaces a database by a new one that holds the facts.
-func writeDB(path string, f facts) error {
+// writeDB atomically replaces the database by a new one with the given metadata.
+func writeDB(path string, f metadata) error {
 	temp := path + ".tmp"
 	if err := os.RemoveAll(temp); err != nil {
 		return err
@@ -91,7 +91,7 @@ func writeDB(path string, f facts) error {
 	return errors.Join(os.Rename(temp, path), syncDir(filepath.Dir(path)))
 }
 
-// syncDir makes the renames in a directory durable.
+// syncDir makes renames in a directory durable.
 func syncDir(path string) error {
 	d, err := os.Open(path)
 	if err != nil {

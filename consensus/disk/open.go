@@ -1,5 +1,5 @@
-// Package disk keeps what a raft member must not forget: its log, terms and votes, and
-// snapshots. All of it has checksums. See the chapter on damage in ../DESIGN.md.
+// Package disk implements the files that hold a raft server's log, term, vote and snapshots. It verifies their
+// checksums and repairs damage where no data is at risk. DESIGN.md has the rules.
 package disk
 
 import (
@@ -14,58 +14,58 @@ import (
 
 // Keys in the stable store.
 const (
-	// KeyID holds the node id of the server that a directory belongs to.
+	// KeyID holds the node ID that the directory is bound to.
 	KeyID = "muster/id"
-	// KeyOwed holds, as a number, the last log entry that this server held before it lost
-	// some. It may have confirmed them to a leader.
-	KeyOwed = "muster/owed"
-	// KeyBootstrap holds BootstrapDone if this server wrote the first configuration of its
-	// cluster to its log.
+	// KeyLostIndex holds the last log index that this server had before a repair lost entries. It may have acknowledged
+	// those entries to a leader.
+	KeyLostIndex = "muster/owed"
+	// KeyBootstrap holds BootstrapDone once this server has written its cluster's first configuration to its log.
 	KeyBootstrap  = "muster/bootstrap"
 	BootstrapDone = "done"
-	// keyMembers holds the newest raft configuration, after its index in 8 bytes. It tells
-	// whether there are other servers when the log cannot.
+	// keyMembers holds the index (8 bytes) and contents of the newest raft configuration. It shows whether there are
+	// other voters when the log is unreadable.
 	keyMembers = "muster/members"
 )
 
-// Options say how to open a directory.
+// Options configures Open.
 type Options struct {
-	Files  types.VFS // an argument for the sake of tests that break it
+	Files  types.VFS // the file system for segments; tests inject faults here
 	Logger hclog.Logger
-	// AcceptLoss opens the only voter of a cluster with what can be read.
+	// AcceptLoss lets the only voter of a cluster start with whatever is readable.
 	AcceptLoss bool
 }
 
-// Open opens or makes the log and the snapshots under dir: wal/ and snapshots/. It reads all
-// of them and compares their checksums. A last write that a crash has torn is removed. What
-// is damaged and needed is lost: a server that is not the only voter goes on with what came
-// before it, and owes the rest (see KeyOwed). The only voter gets an error that says what can be done.
+// Open opens or creates the log in dir/wal and the snapshots in dir/snapshots. It verifies their checksums and removes
+// a last write torn by a crash.
+//
+// If needed entries are damaged, a server that is not the only voter keeps what precedes them and records the loss
+// under KeyLostIndex. The only voter gets an error that lists the remedies.
 func Open(dir string, o Options) (*Log, *Snapshots, error) {
 	if err := finishRepair(dir); err != nil {
 		return nil, nil, err
 	}
 	for attempt := 0; ; attempt++ {
-		r, err := survey(dir, o)
+		r, err := inspectDir(dir, o)
 		if err != nil {
 			return nil, nil, err
 		}
-		if r.sound() {
+		if r.intact() {
 			log, err := r.open()
 			return log, r.snapshots.Snapshots, err
 		}
 		if attempt > 0 {
 			err = errors.New("it did not help")
-		} else if err = r.mayLose(); err == nil {
+		} else if err = r.checkLossAllowed(); err == nil {
 			err = r.run()
 		}
 		if err != nil {
-			return nil, nil, errors.Join(fmt.Errorf("%w: %w", r.first(), err), r.log.close())
+			return nil, nil, errors.Join(fmt.Errorf("%w: %w", r.firstDamage(), err), r.log.close())
 		}
 	}
 }
 
-// survey reads everything in a directory.
-func survey(dir string, o Options) (r *repair, err error) {
+// inspectDir verifies everything in dir and works out what a repair would keep.
+func inspectDir(dir string, o Options) (r *repair, err error) {
 	r = &repair{dir: dir, options: o}
 	if r.snapshots, err = openSnapshots(dir, o.Logger.Named("snapshot")); err != nil {
 		return nil, err
@@ -77,20 +77,20 @@ func survey(dir string, o Options) (r *repair, err error) {
 	for _, d := range r.snapshots.damaged {
 		r.need = max(r.need, d.Index)
 	}
-	if r.log.endless {
+	if r.log.endUnknown {
 		r.need = max(r.need, r.snapshots.newest+1)
 	}
-	if r.snapshots.newest == 0 && string(r.log.meta.facts.Stable[KeyBootstrap]) == BootstrapDone {
+	if r.snapshots.newest == 0 && string(r.log.meta.data.Stable[KeyBootstrap]) == BootstrapDone {
 		r.need = max(r.need, 1) // the first configuration
 	}
-	r.kept, r.whole = choose(r.log.pieces, r.snapshots.newest, r.need)
+	r.kept, r.whole = usableSpan(r.log.pieces, r.snapshots.newest, r.need)
 	return r, nil
 }
 
-// open opens a log without damage.
+// open opens an undamaged log.
 func (r *repair) open() (*Log, error) {
-	if r.log.meta.facts.Stable[keyMembers] == nil && r.need > 0 { // an older version wrote it
-		if err := r.noteMembers(); err != nil {
+	if r.log.meta.data.Stable[keyMembers] == nil && r.need > 0 { // written by an older release
+		if err := r.saveMembers(); err != nil {
 			return nil, errors.Join(err, r.log.close())
 		}
 	}
@@ -99,8 +99,8 @@ func (r *repair) open() (*Log, error) {
 		log.snapshots = r.snapshots.Snapshots
 	}
 	if err == nil && r.kept.empty() {
-		// A crash may come between a snapshot from the leader and the end of the old log.
-		// The next entry does not follow the old ones.
+		// The server may have crashed after installing a snapshot and before trimming the log. The next entry would not
+		// follow the old ones.
 		if err = log.clear(); err != nil {
 			err = errors.Join(err, log.Close())
 		}
@@ -118,14 +118,14 @@ func (l *Log) clear() error {
 	return l.DeleteRange(first, last)
 }
 
-// span is the log from one index to another.
+// span is an inclusive range of log indexes.
 type span struct{ first, last uint64 }
 
 func (s span) empty() bool { return s.first == 0 }
 
-// choose returns the entries to go on with after a snapshot at base, 0 without one: those
-// without a gap that follow it. whole is set if they reach to the last one needed.
-func choose(pieces []piece, base, need uint64) (kept span, whole bool) {
+// usableSpan returns the consecutive entries that continue from the snapshot at base, which is 0 without a snapshot.
+// whole is set if snapshot and entries reach the index need.
+func usableSpan(pieces []piece, base, need uint64) (kept span, whole bool) {
 	var s span
 	for _, p := range pieces {
 		if s.empty() || p.first != s.last+1 {
@@ -139,7 +139,7 @@ func choose(pieces []piece, base, need uint64) (kept span, whole bool) {
 	return kept, max(base, kept.last) >= need
 }
 
-// PrivateDir makes a directory for the owner alone, or makes an existing one so.
+// PrivateDir creates a directory if needed, and makes it accessible only to its owner.
 func PrivateDir(path string) error {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return err

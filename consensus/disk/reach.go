@@ -12,29 +12,29 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// reach remembers how far the log got, in a file of its own. It is written after each
-// append and not synced: it may be behind the log after a power cut, never ahead. Without
-// it a log that lost its last entries looks like one whose last write was torn.
+// highWater records the last appended entry in a separate file. Without it, a log that lost its last entries would look
+// like one whose last write was torn. It is written after each append without fsync, so after a power loss it can be
+// behind the log but never ahead.
 //
-// It says that a segment held an entry. That stays true whatever happens to the log
-// later, also when an older version writes to it: entries are never taken out of a segment.
-type reach struct {
+// The mark says that a given segment contained a given entry. That stays true whatever happens to the log later, even
+// under an older release, because entries are never removed from a segment file.
+type highWater struct {
 	mu   sync.Mutex
 	file *os.File
 	mark mark
 }
 
-// mark is a segment and the last entry in it.
+// mark is a segment ID and the index of its last entry.
 type mark struct{ segment, index uint64 }
 
 const (
-	reachFile = "reach"
-	markSize  = 20
+	highWaterFile = "reach"
+	markSize      = 20
 )
 
-// openReach opens the mark of a log. There is none when the file is missing or damaged.
-func openReach(dir string, log hclog.Logger) (*reach, error) {
-	path := filepath.Join(dir, reachFile)
+// openHighWater opens the mark of the log in dir. The mark is zero if the file is missing or damaged.
+func openHighWater(dir string, log hclog.Logger) (*highWater, error) {
+	path := filepath.Join(dir, highWaterFile)
 	old, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -43,7 +43,7 @@ func openReach(dir string, log hclog.Logger) (*reach, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reach{file: f}
+	r := &highWater{file: f}
 	if r.mark, err = parseMark(old); err != nil && len(old) > 0 {
 		log.Warn("damaged file is written again, nothing is lost", "file", path, "error", err)
 		return r, f.Truncate(0)
@@ -58,8 +58,8 @@ func parseMark(b []byte) (mark, error) {
 	return mark{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}, nil
 }
 
-// set remembers that a segment holds an entry.
-func (r *reach) set(m mark) error {
+// set records that a segment contains an entry.
+func (r *highWater) set(m mark) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var b [markSize]byte
@@ -73,5 +73,5 @@ func (r *reach) set(m mark) error {
 	return nil
 }
 
-// Close makes the mark durable.
-func (r *reach) Close() error { return errors.Join(r.file.Sync(), r.file.Close()) }
+// Close syncs and closes the file.
+func (r *highWater) Close() error { return errors.Join(r.file.Sync(), r.file.Close()) }

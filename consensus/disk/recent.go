@@ -7,20 +7,20 @@ import (
 )
 
 const (
-	// recentEntries is how many entries are kept in memory. Raft reads each one again soon after it was
-	// written: to send it to every follower, and to apply it.
+	// recentEntries is how many entries are cached. Raft reads each entry soon after writing it, once per follower and
+	// once to apply it.
 	recentEntries = 256
-	// recentBytes is the largest entry that is kept. With [raft.LogCache], entries of any size would stay.
+	// recentBytes is the size of the largest cached entry. [raft.LogCache] has no such limit.
 	recentBytes = 4 << 10
 )
 
-// recent holds the newest entries of the log, if they are small.
-type recent struct {
+// entryCache holds the newest small log entries.
+type entryCache struct {
 	mu      sync.RWMutex
-	entries [recentEntries]raft.Log // by the last digits of their indexes
+	entries [recentEntries]raft.Log // ring buffer, by index modulo its size
 }
 
-func (r *recent) add(logs []*raft.Log) {
+func (r *entryCache) add(logs []*raft.Log) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range logs {
@@ -31,7 +31,7 @@ func (r *recent) add(logs []*raft.Log) {
 	}
 }
 
-func (r *recent) get(index uint64, l *raft.Log) bool {
+func (r *entryCache) get(index uint64, l *raft.Log) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	slot := &r.entries[index%recentEntries]
@@ -42,8 +42,7 @@ func (r *recent) get(index uint64, l *raft.Log) bool {
 	return true
 }
 
-// clear forgets all entries. They are read from the disk then.
-func (r *recent) clear() {
+func (r *entryCache) clear() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.entries[:])

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// members returns the newest raft configuration that can be read, and its index; 0: none.
+// members returns the newest readable raft configuration and its index. The index is 0 if there is none.
 func (r *repair) members() (c raft.Configuration, index uint64) {
 	c, index = r.snapshots.members, r.snapshots.membersAt
 	learn := func(at uint64, data []byte) {
@@ -16,7 +16,7 @@ func (r *repair) members() (c raft.Configuration, index uint64) {
 			c, index = raft.DecodeConfiguration(data), at
 		}
 	}
-	if v := r.log.meta.facts.Stable[keyMembers]; len(v) > 8 {
+	if v := r.log.meta.data.Stable[keyMembers]; len(v) > 8 {
 		learn(binary.BigEndian.Uint64(v), v[8:])
 	}
 	err := r.log.each(r.log.pieces, 1, r.need, func(l *raft.Log) error {
@@ -31,25 +31,25 @@ func (r *repair) members() (c raft.Configuration, index uint64) {
 	return c, index
 }
 
-// noteMembers writes the configuration to the stable store, where it outlives the log.
-func (r *repair) noteMembers() error {
+// saveMembers copies the raft configuration to the stable store, where it survives a loss of the log.
+func (r *repair) saveMembers() error {
 	c, index := r.members()
 	if index == 0 {
 		return nil
 	}
-	return r.log.meta.SetStable([]byte(keyMembers), membersNote(index, raft.EncodeConfiguration(c)))
+	return r.log.meta.SetStable([]byte(keyMembers), encodeMembers(index, raft.EncodeConfiguration(c)))
 }
 
-func membersNote(index uint64, configuration []byte) []byte {
+func encodeMembers(index uint64, configuration []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(nil, index), configuration...)
 }
 
-// mayLose returns an error if no other server can have what is lost here.
-func (r *repair) mayLose() error {
+// checkLossAllowed returns an error if entries are lost and no other voter can have them.
+func (r *repair) checkLossAllowed() error {
 	if r.whole || r.options.AcceptLoss {
 		return nil
 	}
-	self := raft.ServerID(r.log.meta.facts.Stable[KeyID])
+	self := raft.ServerID(r.log.meta.data.Stable[KeyID])
 	c, index := r.members()
 	for _, s := range c.Servers {
 		if s.Suffrage == raft.Voter && s.ID != self {
@@ -61,7 +61,7 @@ func (r *repair) mayLose() error {
 		why = "nothing is left that names other servers with the data"
 	}
 	readable := "nothing before that can be read"
-	if last := r.readable(); last > 0 {
+	if last := r.lastReadable(); last > 0 {
 		readable = fmt.Sprintf("entries up to %d of %d can be read", last, r.need)
 	}
 	return fmt.Errorf("the agent does not start: %s. Restore the data directory from a backup; "+

@@ -13,11 +13,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Directories of a repair. A new log is made in one, gets the second name when it is
-// whole, and the name wal when the old one is out of the way.
+// Directories used by a repair. The new log is built in buildingDir and renamed to repairedDir when it is complete. It
+// becomes wal once the old log has been moved away.
 const (
-	growing = "wal.new"
-	ready   = "wal.repaired"
+	buildingDir = "wal.new"
+	repairedDir = "wal.repaired"
 )
 
 // retainDamaged is how many sets of damaged files are kept.
@@ -25,24 +25,24 @@ const retainDamaged = 2
 
 const damagedPrefix = "damaged-"
 
-// repair replaces damaged files by what can be read of them.
+// repair replaces damaged files by their readable contents.
 type repair struct {
 	dir       string
 	options   Options
-	snapshots shelf
-	log       checked
-	need      uint64 // the last entry that this server held
-	kept      span   // the entries that can be read and follow the newest snapshot
-	whole     bool   // nothing is lost by that
+	snapshots snapshotReport
+	log       checkedLog
+	need      uint64 // the last entry that this server had
+	kept      span   // the readable entries that continue from the newest snapshot
+	whole     bool   // no entry is lost
 }
 
-// sound reports whether there is nothing to repair.
-func (r *repair) sound() bool {
+// intact reports whether there is nothing to repair.
+func (r *repair) intact() bool {
 	return r.whole && r.log.damage == nil && len(r.snapshots.damaged) == 0
 }
 
-// first is the damage to tell of.
-func (r *repair) first() error {
+// firstDamage returns the damage to report.
+func (r *repair) firstDamage() error {
 	if r.log.damage != nil {
 		return r.log.damage
 	}
@@ -52,15 +52,15 @@ func (r *repair) first() error {
 	return &Damage{File: r.snapshots.dir, Index: r.snapshots.newest + 1, Cause: errors.New("a snapshot or the log is missing")}
 }
 
-// run sets all damaged files aside, and makes a new log if the old one is of no use as it
-// is. A crash at any point leaves the old log or the new one.
+// run moves all damaged files aside, and rebuilds the log if necessary. A crash at any point leaves either the old log
+// or the new one.
 func (r *repair) run() error {
 	aside := filepath.Join(r.dir, damagedPrefix+time.Now().UTC().Format("20060102T150405.000Z"))
-	if log := r.options.Logger.With("kept_in", aside, "error", r.first()); r.whole {
+	if log := r.options.Logger.With("kept_in", aside, "error", r.firstDamage()); r.whole {
 		log.Warn("damaged files are set aside, nothing is lost")
 	} else {
 		log.Error("damaged files are set aside: this server has lost log entries and gets them from the others",
-			"last_readable", r.readable(), "last_held", r.need)
+			"last_readable", r.lastReadable(), "last_held", r.need)
 	}
 	if err := PrivateDir(aside); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (r *repair) run() error {
 			return err
 		}
 	}
-	// The new log comes first: it holds what this server owes.
+	// Install the new log before moving snapshots away, because it holds KeyLostIndex.
 	if err := finishRepair(r.dir); err != nil {
 		return err
 	}
@@ -87,30 +87,30 @@ func (r *repair) run() error {
 			return err
 		}
 	}
-	return forget(r.dir)
+	return pruneDamaged(r.dir)
 }
 
-// readable is the last entry that can be read.
-func (r *repair) readable() uint64 { return max(r.snapshots.newest, r.kept.last) }
+// lastReadable returns the last index that the snapshot or the kept entries cover.
+func (r *repair) lastReadable() uint64 { return max(r.snapshots.newest, r.kept.last) }
 
-// rebuild makes a new log with the entries that stay, and all of the stable store.
+// rebuild creates a new log with the kept entries and the whole stable store.
 func (r *repair) rebuild() error {
-	stable := maps.Clone(r.log.meta.facts.Stable)
+	stable := maps.Clone(r.log.meta.data.Stable)
 	if !r.whole && !r.options.AcceptLoss {
-		owed := r.need
-		if v := stable[KeyOwed]; len(v) == 8 {
-			owed = max(owed, binary.LittleEndian.Uint64(v))
+		lostIndex := r.need
+		if v := stable[KeyLostIndex]; len(v) == 8 {
+			lostIndex = max(lostIndex, binary.LittleEndian.Uint64(v))
 		}
-		stable[KeyOwed] = binary.LittleEndian.AppendUint64(nil, owed) // as SetUint64 of the wal has it
+		stable[KeyLostIndex] = binary.LittleEndian.AppendUint64(nil, lostIndex) // the encoding of raft-wal's SetUint64
 	}
-	if r.readable() == 0 {
-		delete(stable, KeyBootstrap) // an empty log is right from now on
+	if r.lastReadable() == 0 {
+		delete(stable, KeyBootstrap) // an empty log no longer indicates a loss
 	}
-	path := filepath.Join(r.dir, growing)
+	path := filepath.Join(r.dir, buildingDir)
 	if err := PrivateDir(path); err != nil {
 		return err
 	}
-	meta := &metaStore{dir: path, log: r.options.Logger, facts: facts{Stable: stable}}
+	meta := &metaStore{dir: path, log: r.options.Logger, data: metadata{Stable: stable}}
 	if err := errors.Join(meta.rewrite(), meta.Close()); err != nil {
 		return err
 	}
@@ -125,10 +125,10 @@ func (r *repair) rebuild() error {
 	if err := errors.Join(r.copyTo(log), log.Close()); err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(path, filepath.Join(r.dir, ready)), syncDir(r.dir))
+	return errors.Join(os.Rename(path, filepath.Join(r.dir, repairedDir)), syncDir(r.dir))
 }
 
-// copyTo copies the entries that stay.
+// copyTo copies the kept entries.
 func (r *repair) copyTo(log *Log) error {
 	if r.kept.empty() {
 		return nil
@@ -150,19 +150,19 @@ func (r *repair) copyTo(log *Log) error {
 	if err := errors.Join(err, flush()); err != nil {
 		return err
 	}
-	// The log has noted the configurations it was given, but there may be a newer one.
-	return log.Set([]byte(keyMembers), r.log.meta.facts.Stable[keyMembers])
+	// StoreLogs has saved the last copied configuration, but the old stable store may know a newer one.
+	return log.Set([]byte(keyMembers), r.log.meta.data.Stable[keyMembers])
 }
 
-// finishRepair ends a repair that a crash has cut short.
+// finishRepair completes or rolls back a repair, including one interrupted by a crash.
 func finishRepair(dir string) error {
-	if err := os.RemoveAll(filepath.Join(dir, growing)); err != nil {
+	if err := os.RemoveAll(filepath.Join(dir, buildingDir)); err != nil {
 		return err
 	}
-	from, to := filepath.Join(dir, ready), filepath.Join(dir, "wal")
+	from, to := filepath.Join(dir, repairedDir), filepath.Join(dir, "wal")
 	switch _, err := os.Stat(to); {
 	case err == nil:
-		return os.RemoveAll(from) // the old log is still in its place: the repair begins anew
+		return os.RemoveAll(from) // the old log is still in place, so the repair starts over
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
@@ -174,9 +174,9 @@ func finishRepair(dir string) error {
 	return syncDir(dir)
 }
 
-// forget removes the oldest sets of damaged files.
-func forget(dir string) error {
-	sets, err := filepath.Glob(filepath.Join(dir, damagedPrefix+"*")) // sorted, and so by time
+// pruneDamaged removes the oldest sets of damaged files.
+func pruneDamaged(dir string) error {
+	sets, err := filepath.Glob(filepath.Join(dir, damagedPrefix+"*")) // sorted by name, which is by time
 	if err != nil {
 		return err
 	}

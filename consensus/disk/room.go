@@ -12,16 +12,18 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// RoomBytes is how much space [Renew] asks for: that of a log file, and a little more.
-const RoomBytes = segmentBytes + 1<<20
+// MinFreeBytes is the free space that [PrepareReopen] requires: one segment plus a margin.
+const MinFreeBytes = segmentBytes + 1<<20
 
-// Renew prepares a log for being opened again after a write has failed. It fails while there is no
-// room for another log file. It copies the file of terms and votes to a new one: after a failed fsync
-// the kernel may show pages that never reached the disk, and does not write them again. Log files
-// need no copy if the caller cuts off what was not confirmed, because later entries go to new pages.
-func Renew(dir string, files types.VFS) error {
-	const probe = ".tmp-muster-room" // swept at the next start if the process dies now
-	f, err := files.Create(dir, probe, RoomBytes)
+// PrepareReopen prepares a log for reopening after a failed write. It fails while there is no space for another
+// segment.
+//
+// It copies wal-meta.db to a new file: after a failed fsync, the kernel can serve pages that never reached the disk and
+// will not write them again. Segments need no copy if the caller truncates the failed entries, because later entries go
+// to new pages.
+func PrepareReopen(dir string, files types.VFS) error {
+	const probe = ".tmp-muster-room" // removed at the next start if the process dies now
+	f, err := files.Create(dir, probe, MinFreeBytes)
 	if err == nil {
 		err = f.Close()
 	}

@@ -10,9 +10,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// The format of a segment, as raft-wal writes it: a header, then frames padded to 8 bytes.
-// Each append ends with a commit frame, which holds the checksum of all that was written
-// since the previous commit. The wal checks the last of them only.
+// raft-wal's segment format is a header followed by frames padded to 8 bytes. Each append ends with a commit frame that
+// holds the checksum of everything since the previous commit. raft-wal verifies only the last one.
 const (
 	segmentHeader = 32
 	frameHeader   = 8
@@ -22,42 +21,42 @@ const (
 	frameCommit = 3
 )
 
-// entry is what is known of a log entry in a segment.
+// entry is the location and checksum of a log entry in a segment.
 type entry struct {
 	offset, size uint32 // of its data
 	sum          uint32
 }
 
-// run is a part of a segment that can be read.
+// run is a sequence of consecutive readable entries in a segment.
 type run struct {
 	first   uint64 // index of its first entry
 	entries []entry
-	end     int // offset behind its last commit
+	end     int // offset after its last commit frame
 }
 
-// next is the index after the last entry of a run.
+// next returns the index after the run's last entry.
 func (r *run) next() uint64 { return r.first + uint64(len(r.entries)) }
 
-// scanned is the content of a segment.
-type scanned struct {
-	runs []run // a segment without damage has one, or none while it is empty
-	// indexStart is where the wal's index of a full segment begins; 0: it is not full.
+// segmentScan is the readable content of a segment.
+type segmentScan struct {
+	runs []run // an undamaged segment has one, or none if it is empty
+	// indexStart is the offset of raft-wal's index in a full segment, and 0 in any other.
 	indexStart int
-	// torn is how many bytes of something follow the last run.
+	// torn is the number of bytes of data after the last run.
 	torn int
 }
 
-// scan finds everything in a segment that has a valid checksum. A segment that does not
-// begin with the entry at base begins with damage.
-func scan(data []byte, base uint64) scanned {
+// scan finds every append with a valid checksum in a segment. If the first is not the entry at base, the segment starts
+// with damage.
+func scan(data []byte, base uint64) segmentScan {
 	data = trimZeros(data)
-	var found scanned
-	at, from, next := segmentHeader, 0, base // from is where the next checksum begins
+	var found segmentScan
+	at, from, next := segmentHeader, 0, base // from is where the next checksummed range starts
 	for {
 		batch, indexStart, ok := readBatch(data, from, at, next)
 		if !ok {
-			// Damage ends where a later append is whole. A torn append is the last one.
-			if from, next, ok = resume(data, at, next); !ok {
+			// A later valid append means that this is damage. A torn append is always the last.
+			if from, next, ok = findNextBatch(data, at, next); !ok {
 				break
 			}
 			found.runs = append(found.runs, run{first: next})
@@ -81,16 +80,16 @@ func scan(data []byte, base uint64) scanned {
 	return found
 }
 
-// end is the offset behind the last commit.
-func (s *scanned) end() int {
+// end returns the offset after the last commit frame.
+func (s *segmentScan) end() int {
 	if len(s.runs) == 0 {
 		return 0
 	}
 	return s.runs[len(s.runs)-1].end
 }
 
-// table is all entries from an index on. Those that cannot be read are empty.
-func (s *scanned) table(base uint64) run {
+// table returns all entries from base on as one run. Unreadable entries are zero.
+func (s *segmentScan) table(base uint64) run {
 	t := run{first: base}
 	for _, r := range s.runs {
 		t.entries = append(t.entries, make([]entry, r.first-t.next())...)
@@ -101,7 +100,7 @@ func (s *scanned) table(base uint64) run {
 
 var zeros [64 << 10]byte
 
-// trimZeros cuts off the room that a file was made with, in units of 8 bytes as frames have them.
+// trimZeros removes a segment's unused preallocated space, in multiples of the 8-byte frame alignment.
 func trimZeros(data []byte) []byte {
 	for _, unit := range []int{len(zeros), 8} {
 		for n := len(data) - unit; n >= 0 && bytes.Equal(data[n:], zeros[:unit]); n = len(data) - unit {
@@ -111,8 +110,8 @@ func trimZeros(data []byte) []byte {
 	return data
 }
 
-// readBatch reads one append, whose frames begin at an offset and whose checksum begins at
-// from. It must begin with the entry at an index.
+// readBatch reads one append. Its frames start at offset at, its checksummed range starts at from, and its first entry
+// must have the index first.
 func readBatch(data []byte, from, at int, first uint64) (batch run, indexStart int, ok bool) {
 	batch.first = first
 	for at+frameHeader <= len(data) {
@@ -143,8 +142,8 @@ func readBatch(data []byte, from, at int, first uint64) (batch run, indexStart i
 	return run{}, 0, false
 }
 
-// resume looks for the next whole append after damage. It begins behind a commit frame.
-func resume(data []byte, at int, after uint64) (from int, first uint64, ok bool) {
+// findNextBatch searches for the next valid append after damage. An append starts right after a commit frame.
+func findNextBatch(data []byte, at int, after uint64) (from int, first uint64, ok bool) {
 	for ; at+2*frameHeader < len(data); at += 8 {
 		if binary.LittleEndian.Uint32(data[at:]) != frameCommit || data[at+frameHeader] != frameEntry {
 			continue
@@ -161,7 +160,7 @@ func resume(data []byte, at int, after uint64) (from int, first uint64, ok bool)
 	return 0, 0, false
 }
 
-// readAll reads a file from its beginning to its end into a buffer.
+// readAll reads a whole file into buf, growing it as needed.
 func readAll(f types.ReadableFile, buf []byte) ([]byte, error) {
 	buf = buf[:cap(buf)]
 	at := 0

@@ -10,15 +10,14 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// segmentFiles are the files of the log. Every read is compared with the checksum that
-// the entry had when it was written, or when the whole file was checked at start. The wal
-// itself compares nothing, and panics over some damaged entries.
+// segmentFiles opens the log's segments. Every read is verified against the checksum taken when the entry was written
+// or scanned at startup. raft-wal verifies nothing on reads, and panics on some damaged entries.
 type segmentFiles struct {
 	*segment.Filer
-	dir   string
-	files types.VFS
-	found map[uint64]run // by segment id: what the check at start has found
-	reach *reach
+	dir       string
+	files     types.VFS
+	found     map[uint64]run // result of the startup scan, by segment ID
+	highWater *highWater
 }
 
 // Create implements types.SegmentFiler.
@@ -27,7 +26,7 @@ func (f *segmentFiles) Create(info types.SegmentInfo) (types.SegmentWriter, erro
 	if err != nil {
 		return nil, err
 	}
-	return &tail{SegmentWriter: w, info: info, path: f.path(info), reach: f.reach}, nil
+	return &tailSegment{SegmentWriter: w, info: info, path: f.path(info), highWater: f.highWater}, nil
 }
 
 // RecoverTail implements types.SegmentFiler.
@@ -37,43 +36,42 @@ func (f *segmentFiles) RecoverTail(info types.SegmentInfo) (types.SegmentWriter,
 		return nil, err
 	}
 	found := f.found[info.ID]
-	t := &tail{SegmentWriter: w, info: info, path: f.path(info), reach: f.reach, entries: found.entries}
+	t := &tailSegment{SegmentWriter: w, info: info, path: f.path(info), highWater: f.highWater, entries: found.entries}
 	if want := found.next() - 1; len(found.entries) > 0 && w.LastIndex() != want {
 		return nil, errors.Join(fmt.Errorf("%s: last entry is %d, not %d", t.path, w.LastIndex(), want), w.Close())
 	}
 	return t, nil
 }
 
-// Open implements types.SegmentFiler. The index that the wal writes at the end of a full
-// segment is not used: up to version 0.4.0 the wal writes none when it cuts entries off the
-// end of the log, and then cannot read that segment after a restart (raft-wal issue 31).
+// Open implements types.SegmentFiler. It ignores the index at the end of a sealed segment. raft-wal 0.4.0 writes none
+// when it truncates the end of the log, and then cannot read that segment after a restart (raft-wal issue 31).
 func (f *segmentFiles) Open(info types.SegmentInfo) (types.SegmentReader, error) {
 	file, err := f.files.OpenReader(f.dir, segment.FileName(info))
 	if err != nil {
 		return nil, err
 	}
-	return &full{ReadableFile: file, info: info, path: f.path(info), entries: f.found[info.ID].entries}, nil
+	return &sealedSegment{ReadableFile: file, info: info, path: f.path(info), entries: f.found[info.ID].entries}, nil
 }
 
 func (f *segmentFiles) path(info types.SegmentInfo) string {
 	return filepath.Join(f.dir, segment.FileName(info))
 }
 
-// tail is the segment that is written to.
-type tail struct {
+// tailSegment is the segment that takes appends.
+type tailSegment struct {
 	types.SegmentWriter
-	info  types.SegmentInfo
-	path  string
-	reach *reach
+	info      types.SegmentInfo
+	path      string
+	highWater *highWater
 
 	mu      sync.RWMutex
 	entries []entry
 }
 
 // Append implements types.SegmentWriter.
-func (t *tail) Append(logs []types.LogEntry) error {
+func (t *tailSegment) Append(logs []types.LogEntry) error {
 	t.mu.Lock()
-	// What a failed append has left goes.
+	// Discard the remains of a failed append.
 	t.entries = t.entries[:logs[0].Index-t.info.BaseIndex]
 	for _, l := range logs {
 		t.entries = append(t.entries, entry{size: uint32(len(l.Data)), sum: checksum(l.Data)})
@@ -82,11 +80,11 @@ func (t *tail) Append(logs []types.LogEntry) error {
 	if err := t.SegmentWriter.Append(logs); err != nil {
 		return err
 	}
-	return t.reach.set(mark{t.info.ID, logs[len(logs)-1].Index})
+	return t.highWater.set(mark{t.info.ID, logs[len(logs)-1].Index})
 }
 
 // GetLog implements types.SegmentReader.
-func (t *tail) GetLog(index uint64) (*types.PooledBuffer, error) {
+func (t *tailSegment) GetLog(index uint64) (*types.PooledBuffer, error) {
 	b, err := t.SegmentWriter.GetLog(index)
 	if errors.Is(err, types.ErrNotFound) {
 		return nil, types.ErrNotFound
@@ -104,8 +102,8 @@ func (t *tail) GetLog(index uint64) (*types.PooledBuffer, error) {
 	return b, nil
 }
 
-// full is a segment that is only read.
-type full struct {
+// sealedSegment is a read-only segment.
+type sealedSegment struct {
 	types.ReadableFile
 	info    types.SegmentInfo
 	path    string
@@ -113,7 +111,7 @@ type full struct {
 }
 
 // GetLog implements types.SegmentReader.
-func (f *full) GetLog(index uint64) (*types.PooledBuffer, error) {
+func (f *sealedSegment) GetLog(index uint64) (*types.PooledBuffer, error) {
 	if index < f.info.MinIndex || index > f.info.MaxIndex {
 		return nil, types.ErrNotFound
 	}

@@ -6,14 +6,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Sizes is how many bytes the entries of a log have.
+// Sizes tracks the size of each log entry.
 type Sizes struct {
 	mu    sync.Mutex
 	first uint64
 	bytes []uint32
 }
 
-// add notes an entry at the end of the log.
+// add records an entry at the end of the log.
 func (s *Sizes) add(index uint64, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -25,7 +25,7 @@ func (s *Sizes) add(index uint64, size int) {
 	s.bytes = append(s.bytes, uint32(size))
 }
 
-// remove forgets entries at the beginning or the end of the log.
+// remove drops entries at the start or the end of the log.
 func (s *Sizes) remove(first, last uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,7 +41,7 @@ func (s *Sizes) remove(first, last uint64) {
 	}
 }
 
-// After is how many bytes the entries after an index have.
+// After returns the total size of the entries after index.
 func (s *Sizes) After(index uint64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,7 +52,7 @@ func (s *Sizes) After(index uint64) int64 {
 	return sum
 }
 
-// Within returns the first index from which on the entries have no more than a number of bytes.
+// Within returns the first index of the longest log suffix that fits into limit bytes.
 func (s *Sizes) Within(limit int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +63,7 @@ func (s *Sizes) Within(limit int64) uint64 {
 	return s.first + uint64(i)
 }
 
-// Memory is a log in memory, to be lost with the process.
+// Memory is an in-memory log and stable store.
 type Memory struct {
 	*raft.InmemStore
 	Sizes

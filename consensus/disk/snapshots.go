@@ -21,51 +21,49 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// retainSnapshots is how many snapshots are kept: the newest, and one to fall
-// back on should the newest be unreadable.
+// retainSnapshots is how many snapshots are kept: the newest, and a fallback in case it is unreadable.
 const retainSnapshots = 2
 
 const (
 	metaFile     = "meta.json"
-	metaFileCopy = "meta.copy" // the same with a checksum: raft has one for state.bin only
+	metaFileCopy = "meta.copy" // checksummed copy of meta.json; raft checksums only state.bin
 	stateFile    = "state.bin"
 	unfinished   = ".tmp"
 )
 
-// Snapshots is raft's snapshot store. Its files are for their owner alone, and all of them have checksums.
+// Snapshots is raft's file snapshot store, with owner-only permissions and a checksum for every file.
 type Snapshots struct {
 	*raft.FileSnapshotStore
 	dir string
 	log hclog.Logger
 
-	mu      sync.Mutex
-	checked string // the id of a snapshot whose checksum was right moments ago
+	mu       sync.Mutex
+	verified string // ID of the snapshot just verified at startup
 
 	newest atomic.Pointer[position] // the last entry in the newest snapshot
 }
 
-// position is an index in the log, and the term of the entry there.
+// position is the index and term of a log entry.
 type position struct{ index, term uint64 }
 
-// shelf is what the check of the snapshots at start has found.
-type shelf struct {
+// snapshotReport is the result of verifying the snapshots at startup.
+type snapshotReport struct {
 	*Snapshots
-	newest  uint64 // index of the newest that can be read; 0: none
+	newest  uint64 // index of the newest readable snapshot, or 0
 	damaged []*Damage
-	// members is the newest raft configuration in a snapshot, and its index.
+	// members is the newest raft configuration in any snapshot, and membersAt its index.
 	members   raft.Configuration
 	membersAt uint64
 }
 
-// openSnapshots opens or makes the directory snapshots/ below dir, and looks for the newest
-// snapshot that can be read.
-func openSnapshots(dir string, log hclog.Logger) (found shelf, err error) {
+// openSnapshots opens or creates dir/snapshots and finds the newest readable snapshot.
+func openSnapshots(dir string, log hclog.Logger) (found snapshotReport, err error) {
 	s := &Snapshots{dir: filepath.Join(dir, "snapshots"), log: log}
 	found.Snapshots = s
 	if err := PrivateDir(s.dir); err != nil {
 		return found, err
 	}
-	if err := s.tidy(); err != nil {
+	if err := s.removeUnfinished(); err != nil {
 		return found, fmt.Errorf("snapshots %s: %w", s.dir, err)
 	}
 	if s.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, log); err != nil {
@@ -76,12 +74,12 @@ func openSnapshots(dir string, log hclog.Logger) (found shelf, err error) {
 		return found, err
 	}
 	for _, id := range ids {
-		meta, err := s.describe(id)
+		meta, err := s.readMeta(id)
 		if err == nil && meta.ConfigurationIndex > found.membersAt {
 			found.members, found.membersAt = meta.Configuration, meta.ConfigurationIndex
 		}
 		if err == nil && found.newest == 0 {
-			err = s.verify(id, meta.CRC) // older ones are not read while there is a good one
+			err = s.verify(id, meta.CRC) // older snapshots are not read once a good one is found
 		}
 		if errno, ok := errors.AsType[syscall.Errno](err); ok && !unreadable(errno) {
 			return found, err
@@ -89,15 +87,15 @@ func openSnapshots(dir string, log hclog.Logger) (found shelf, err error) {
 		if err != nil {
 			found.damaged = append(found.damaged, &Damage{File: filepath.Join(s.dir, id), Index: indexOf(id), Cause: err})
 		} else if found.newest == 0 {
-			found.newest, s.checked = meta.Index, id
+			found.newest, s.verified = meta.Index, id
 			s.newest.Store(&position{meta.Index, meta.Term})
 		}
 	}
 	return found, nil
 }
 
-// tidy removes snapshots that a crash has cut short.
-func (s *Snapshots) tidy() error {
+// removeUnfinished removes snapshots that a crash left incomplete.
+func (s *Snapshots) removeUnfinished() error {
 	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinished))
 	if err != nil {
 		return err
@@ -111,7 +109,7 @@ func (s *Snapshots) tidy() error {
 	return nil
 }
 
-// ids are the snapshots there are, the newest first.
+// ids returns the IDs of all snapshots, newest first.
 func (s *Snapshots) ids() ([]string, error) {
 	list, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -127,23 +125,23 @@ func (s *Snapshots) ids() ([]string, error) {
 	return ids, nil
 }
 
-// indexOf is the log index in the name of a snapshot.
+// indexOf parses the log index from a snapshot ID.
 func indexOf(id string) uint64 {
 	var term, index uint64
-	fmt.Sscanf(id, "%d-%d-", &term, &index) // 0 is for unknown
+	fmt.Sscanf(id, "%d-%d-", &term, &index) // on error the index stays 0, meaning unknown
 	return index
 }
 
-// description is what meta.json holds.
-type description struct {
+// snapshotMeta is the contents of meta.json.
+type snapshotMeta struct {
 	raft.SnapshotMeta
 	CRC []byte
 }
 
-// describe reads what a snapshot is. A damaged meta.json is replaced by its copy.
-func (s *Snapshots) describe(id string) (d description, err error) {
+// readMeta reads a snapshot's metadata. It first repairs a damaged meta.json from its copy.
+func (s *Snapshots) readMeta(id string) (d snapshotMeta, err error) {
 	dir := filepath.Join(s.dir, id)
-	if err := s.mendMeta(dir); err != nil {
+	if err := s.repairMeta(dir); err != nil {
 		return d, err
 	}
 	data, err := os.ReadFile(filepath.Join(dir, metaFile))
@@ -159,7 +157,7 @@ func (s *Snapshots) describe(id string) (d description, err error) {
 	return d, nil
 }
 
-// verify compares the state in a snapshot with its checksum.
+// verify checks a snapshot's state against its checksum.
 func (s *Snapshots) verify(id string, want []byte) error {
 	state, err := os.Open(filepath.Join(s.dir, id, stateFile))
 	if err != nil {
@@ -176,8 +174,8 @@ func (s *Snapshots) verify(id string, want []byte) error {
 	return nil
 }
 
-// mendMeta makes meta.json and its copy the same. The copy counts when it has the right checksum.
-func (s *Snapshots) mendMeta(dir string) error {
+// repairMeta makes meta.json and its copy agree. The copy wins if its checksum is valid.
+func (s *Snapshots) repairMeta(dir string) error {
 	path := filepath.Join(dir, metaFile)
 	data, err := os.ReadFile(path)
 	if err != nil && !unreadable(err) {
@@ -195,17 +193,16 @@ func (s *Snapshots) mendMeta(dir string) error {
 		}
 		return nil
 	case err != nil || bytes.Equal(good, data):
-		return nil // describe tells what is wrong
+		return nil // readMeta reports any problem
 	}
 	s.log.Warn("damaged file is replaced by its copy, nothing is lost", "file", path)
 	return atomicfile.Replace(path, good)
 }
 
-// Create implements raft.SnapshotStore. A snapshot lies in a directory with the
-// suffix .tmp, which it loses when complete.
+// Create implements raft.SnapshotStore. The snapshot's directory has the suffix .tmp until it is complete.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	if err := PrivateDir(s.dir); err != nil { // somebody may have removed it
+	if err := PrivateDir(s.dir); err != nil { // it may have been deleted
 		return nil, err
 	}
 	created, err := s.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
@@ -235,23 +232,23 @@ func (s *sink) Close() error {
 		return err
 	}
 	s.store.newest.Store(&s.last)
-	return s.store.mendMeta(s.dir)
+	return s.store.repairMeta(s.dir)
 }
 
 // List implements raft.SnapshotStore.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
-	if err := PrivateDir(s.dir); err != nil { // somebody may have removed it
+	if err := PrivateDir(s.dir); err != nil { // it may have been deleted
 		return nil, err
 	}
 	return s.FileSnapshotStore.List()
 }
 
-// Open implements raft.SnapshotStore. Raft reads the whole file for its checksum, which was
-// done already for the snapshot that a server starts with.
+// Open implements raft.SnapshotStore. For the snapshot just verified at startup, it skips raft's checksum pass over the
+// whole file.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
-	checked := s.checked == id
-	s.checked = ""
+	checked := s.verified == id
+	s.verified = ""
 	s.mu.Unlock()
 	if !checked {
 		return s.FileSnapshotStore.Open(id)

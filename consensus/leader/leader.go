@@ -219,7 +219,7 @@ func (d *Leader) do(ctx context.Context, todo deeds) error {
 		}
 	}
 	for _, name := range todo.foreign {
-		d.cfg.Logger.Error("server not added to raft: it has the data of another cluster", "server", name, "remedy", consensus.Remedy)
+		d.cfg.Logger.Error("server not added to raft: it has the data of another cluster", "server", name, "remedy", consensus.ConflictRemedy)
 	}
 	for _, name := range todo.tooOld {
 		d.cfg.Logger.Warn("server not added to raft: its version of muster is too old for this cluster, upgrade it", "server", name)

@@ -85,7 +85,7 @@ func (s *situation) vacate(d *deeds, address string, in *consensus.Server, liste
 			d.remove = append(d.remove, old.ID) // it lost its disk, and came back under another id
 			continue
 		}
-		old.Address = consensus.Nowhere(old.ID)
+		old.Address = consensus.PlaceholderAddress(old.ID)
 		d.put = append(d.put, *old)
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// errSilent is a peer that just connected and hung up, as a probe of the port does.
+// errSilent reports a peer that connected and closed without sending anything, as a port check does.
 var errSilent = errors.New("it closed the connection without sending anything")
 
-// admit reads which protocol a fresh connection speaks, behind a TLS handshake if
-// there is one, and returns why the peer may not. It runs in the connection's own goroutine.
+// admit performs the TLS handshake if the peer asks for one, reads the protocol byte, and checks that the peer may use
+// that protocol. It runs in the connection's own goroutine.
 func (m *Mux) admit(c *conn) (proto byte, err error) {
 	if proto, err = m.readProto(c); err != nil {
 		if errors.Is(err, io.EOF) {
@@ -21,16 +21,16 @@ func (m *Mux) admit(c *conn) (proto byte, err error) {
 		}
 		return 0, err
 	}
-	guard := m.cfg.TLS
+	policy := m.cfg.TLS
 	switch {
-	case proto != ProtoTLS && guard != nil && guard.VerifyIncoming():
+	case proto != ProtoTLS && policy != nil && policy.VerifyIncoming():
 		return 0, errors.New("it does not speak TLS, which verify_incoming asks for")
 	case proto != ProtoTLS:
 		return proto, nil
-	case guard == nil:
+	case policy == nil:
 		return 0, errors.New("it uses TLS, which is not configured here")
 	}
-	config := guard.ServerConfig()
+	config := policy.ServerConfig()
 	if config == nil {
 		return 0, errors.New("it uses TLS, but this agent has no certificate")
 	}
@@ -43,17 +43,17 @@ func (m *Mux) admit(c *conn) (proto byte, err error) {
 		return 0, err
 	}
 	if proto == ProtoRaft {
-		if err := guard.AuthorizeRaft(secure.ConnectionState()); err != nil {
+		if err := policy.AuthorizeRaft(secure.ConnectionState()); err != nil {
 			return 0, fmt.Errorf("it may not speak raft: %w", err)
 		}
 	}
 	return proto, nil
 }
 
-// readProto reads the byte that names a protocol.
+// readProto reads the protocol byte.
 func (m *Mux) readProto(c *conn) (byte, error) {
 	var first [1]byte
-	_ = c.SetReadDeadline(time.Now().Add(m.cfg.FirstByteTimeout)) // fails only on a closed connection; so does Read
+	_ = c.SetReadDeadline(time.Now().Add(m.cfg.FirstByteTimeout)) // fails only on a closed connection, and then Read fails too
 	if _, err := io.ReadFull(c, first[:]); err != nil {
 		return 0, fmt.Errorf("it did not name a protocol: %w", err)
 	}
@@ -61,7 +61,7 @@ func (m *Mux) readProto(c *conn) (byte, error) {
 	return first[0], nil
 }
 
-// handshake performs a TLS handshake within a time, on either side.
+// handshake performs a client or server TLS handshake with a timeout.
 func handshake(ctx context.Context, c *tls.Conn, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -8,53 +8,52 @@ import (
 	"time"
 )
 
-// The protocols of the server port. The values are part of the wire protocol.
-// They are not letters, so that a stray HTTP or TLS client is recognised and refused.
+// The first byte of a connection selects one of these protocols. The values are not letters, so that stray HTTP and TLS
+// clients are recognized and refused.
 const (
 	ProtoRaft byte = 0x01
 	ProtoRPC  byte = 0x02
-	// ProtoTLS begins a TLS handshake; the byte of the true protocol follows inside.
+	// ProtoTLS starts a TLS handshake. The real protocol byte follows inside TLS.
 	ProtoTLS byte = 0x03
 )
 
-// TLS decides who may come and go, and with which certificates. It is asked anew
-// for every connection, so that reloaded certificates show at once. Its methods
-// must be safe for concurrent use and must not block.
+// TLS supplies certificates and TLS policy. It is consulted for every connection, so reloaded certificates take effect
+// immediately. Its methods must be safe for concurrent use and must not block.
 type TLS interface {
 	// VerifyIncoming reports whether connections without TLS are refused.
 	VerifyIncoming() bool
 	// VerifyOutgoing reports whether connections are dialed with TLS.
 	VerifyOutgoing() bool
-	// ServerConfig is for one incoming connection; nil: there is no certificate to
-	// show, and connections with TLS are refused. The transport does not change it.
+	// ServerConfig returns the configuration for one inbound connection. Nil means that there is no certificate, and
+	// TLS connections are refused. The transport does not modify it.
 	ServerConfig() *tls.Config
-	// ClientConfig is for one connection to a server of a datacenter, "" being the
-	// agent's own. The transport does not change it.
+	// ClientConfig returns the configuration for one connection to a server in datacenter, where "" is the local one.
+	// The transport does not modify it.
 	ClientConfig(datacenter string) *tls.Config
-	// AuthorizeRaft returns why the peer of an incoming connection may not speak raft, nil if it may.
+	// AuthorizeRaft returns why the peer of an inbound connection may not use raft, or nil.
 	AuthorizeRaft(tls.ConnectionState) error
 	// IsServer reports whether the peer of an incoming connection proved that it is a server of this datacenter.
 	IsServer(tls.ConnectionState) bool
-	// Expiry is when this agent's certificate expires.
+	// Expiry returns when this agent's certificate expires.
 	Expiry() time.Time
 }
 
-// Config says where to listen and whom to refuse.
+// Config configures a Mux or a Dialer.
 type Config struct {
-	// Addr is the host:port to bind; port 0 takes a free one.
+	// Addr is the host:port to bind. Port 0 picks a free port.
 	Addr string
-	// Logger gets one line per ten seconds at most about refused connections. Nil discards.
+	// Logger gets at most one line every ten seconds about refused connections. Nil discards them.
 	Logger *slog.Logger
-	// TLS guards the connections. Nil: all of them are in plain text.
+	// TLS secures the connections. If it is nil, all connections are plaintext.
 	TLS TLS
-	// FirstByteTimeout is how long a connection may take to name its protocol, with
-	// TLS once before and once after the handshake. 0: 5 s.
+	// FirstByteTimeout is how long a peer may take to send its protocol byte. With TLS it applies both before and after
+	// the handshake. The default is 5 s.
 	FirstByteTimeout time.Duration
-	// HandshakeTimeout is how long a TLS handshake may take, on either side. 0: 5 s.
+	// HandshakeTimeout bounds a TLS handshake on either side. The default is 5 s.
 	HandshakeTimeout time.Duration
-	// MaxPerSource is how many connections one IP address may hold open at a time. 0: 200.
+	// MaxPerSource limits the open connections from one IP address. The default is 200.
 	MaxPerSource int
-	// Dial makes the TCP connections that go out, for tests that cut them. Nil: net.Dialer.
+	// Dial makes outbound TCP connections. Tests replace it to inject faults. The default is a net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 

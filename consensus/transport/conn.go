@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// conn is a connection the mux knows of until it is closed.
+// conn is a connection that the mux tracks until it is closed.
 type conn struct {
-	net.Conn          // what is read and written: TLS, or raw itself; only its owner touches it
-	raw      net.Conn // the TCP connection below
+	net.Conn          // TLS, or raw itself; used only by the connection's owner
+	raw      net.Conn // the underlying TCP connection
 	mux      *Mux
-	source   string      // IP address of an inbound connection, "" for a dialed one
-	layer    *Layer      // under mux.mu; nil until its protocol is known
-	expiry   *time.Timer // under mux.mu; cuts the connection when a certificate expires
-	silent   atomic.Bool
+	source   string      // the peer's IP address if inbound, else ""
+	layer    *Layer      // guarded by mux.mu; nil until the protocol is known
+	expiry   *time.Timer // guarded by mux.mu; aborts the connection when a certificate expires
+	timedOut atomic.Bool
 	once     sync.Once
 	err      error
 }
@@ -26,8 +26,8 @@ func newConn(raw net.Conn, m *Mux) *conn {
 	return &conn{Conn: raw, raw: raw, mux: m}
 }
 
-// secure switches to TLS after the handshake. The connection ends when one of its certificates expires, and the next handshake
-// decides again. Otherwise a feed would keep a copy current while every new connection, and so every write, fails.
+// secure switches to TLS after the handshake, and aborts the connection when one of its certificates expires. Otherwise
+// a long-lived feed would keep a client's catalog current while every new connection, and so every write, fails.
 func (c *conn) secure(t *tls.Conn) {
 	c.Conn = t
 	state := t.ConnectionState()
@@ -35,15 +35,15 @@ func (c *conn) secure(t *tls.Conn) {
 	for _, cert := range append(slices.Concat(state.VerifiedChains...), state.PeerCertificates...) {
 		ends = append(ends, cert.NotAfter)
 	}
-	ends = slices.DeleteFunc(ends, time.Now().After) // the handshake did not depend on these
+	ends = slices.DeleteFunc(ends, time.Now().After) // already expired, so the handshake did not rely on them
 	c.mux.mu.Lock()
 	defer c.mux.mu.Unlock()
 	if _, open := c.mux.conns[c]; open && len(ends) > 0 {
-		c.expiry = time.AfterFunc(time.Until(slices.MinFunc(ends, time.Time.Compare)), c.cut)
+		c.expiry = time.AfterFunc(time.Until(slices.MinFunc(ends, time.Time.Compare)), c.abort)
 	}
 }
 
-// Certified reports whether the peer has shown a certificate that the CA has signed.
+// Certified reports whether the peer presented a certificate signed by the CA.
 func (c *conn) Certified() bool {
 	secure, is := c.Conn.(*tls.Conn)
 	return is && len(secure.ConnectionState().VerifiedChains) > 0
@@ -63,14 +63,13 @@ func (c *conn) MaySpeakRaft() bool {
 	return c.mux.cfg.TLS == nil || !c.mux.cfg.TLS.VerifyIncoming()
 }
 
-// Close closes the connection and gives its place to the next of its source.
+// Close closes the connection and frees its slot in the per-source limit.
 func (c *conn) Close() error { return c.end(func() error { return c.Conn.Close() }) }
 
-// cut closes the connection without the farewell of TLS, for which a peer that
-// does not read could make us wait.
-func (c *conn) cut() { _ = c.end(func() error { return c.raw.Close() }) }
+// abort closes the connection without TLS's close_notify, which can block if the peer is not reading.
+func (c *conn) abort() { _ = c.end(func() error { return c.raw.Close() }) }
 
-func (c *conn) end(how func() error) error {
+func (c *conn) end(closeConn func() error) error {
 	c.once.Do(func() {
 		m := c.mux
 		m.mu.Lock()
@@ -84,7 +83,7 @@ func (c *conn) end(how func() error) error {
 			}
 		}
 		m.mu.Unlock()
-		c.err = how()
+		c.err = closeConn()
 	})
 	return c.err
 }

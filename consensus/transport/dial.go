@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// Dial connects to the same protocol of the server at addr (host:port), which
-// belongs to this agent's own datacenter. timeout bounds all of it; 0 bounds only
-// the TLS handshake.
+// Dial connects to this layer's protocol on the server at addr (host:port), in the local datacenter. timeout bounds the
+// whole setup. If it is 0, only the TLS handshake is bounded.
 func (l *Layer) Dial(addr string, timeout time.Duration) (net.Conn, error) {
 	ctx := context.Background()
 	if timeout > 0 {
@@ -21,11 +20,11 @@ func (l *Layer) Dial(addr string, timeout time.Duration) (net.Conn, error) {
 	return l.DialContext(ctx, "", addr)
 }
 
-// DialContext connects to the same protocol of the server at addr (host:port).
-// dc is the datacenter the server must belong to, "" being this agent's own. ctx
-// bounds connecting alone, not the life of the connection. After Close the error
-// is net.ErrClosed. A peer that refuses our certificate says so only when the
-// connection is first read (TLS 1.3).
+// DialContext connects to this layer's protocol on the server at addr (host:port). The server must belong to datacenter
+// dc, where "" is the local one. ctx bounds only the setup, not the life of the connection. After Close, the error is
+// net.ErrClosed.
+//
+// With TLS 1.3, a rejection of our certificate shows only at the first read.
 func (l *Layer) DialContext(ctx context.Context, dc, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -46,28 +45,28 @@ func (l *Layer) dial(ctx context.Context, dc, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	c := newConn(raw, l.mux)
-	if !l.adopt(c) {
-		c.cut()
+	if !l.track(c) {
+		c.abort()
 		return nil, net.ErrClosed
 	}
-	if err := l.mux.introduce(ctx, c, dc, l.proto); err != nil {
-		c.cut()
+	if err := l.mux.sendProto(ctx, c, dc, l.proto); err != nil {
+		c.abort()
 		return nil, err
 	}
 	return c, nil
 }
 
-// introduce names the protocol to the server, behind a TLS handshake if need be.
-func (m *Mux) introduce(ctx context.Context, c *conn, dc string, proto byte) error {
+// sendProto sends the protocol byte, after a TLS handshake if one is required.
+func (m *Mux) sendProto(ctx context.Context, c *conn, dc string, proto byte) error {
 	if deadline, ok := ctx.Deadline(); ok {
-		_ = c.raw.SetWriteDeadline(deadline) // fails only on a closed connection; so does Write
+		_ = c.raw.SetWriteDeadline(deadline) // fails only on a closed connection, and then Write fails too
 		defer c.raw.SetWriteDeadline(time.Time{})
 	}
-	if guard := m.cfg.TLS; guard != nil && guard.VerifyOutgoing() {
+	if policy := m.cfg.TLS; policy != nil && policy.VerifyOutgoing() {
 		if _, err := c.raw.Write([]byte{ProtoTLS}); err != nil {
 			return err
 		}
-		secure := tls.Client(c.raw, guard.ClientConfig(dc))
+		secure := tls.Client(c.raw, policy.ClientConfig(dc))
 		if err := handshake(ctx, secure, m.cfg.HandshakeTimeout); err != nil {
 			return err
 		}
@@ -77,23 +76,21 @@ func (m *Mux) introduce(ctx context.Context, c *conn, dc string, proto byte) err
 	return err
 }
 
-// Dialer is what an agent that is no server has of the server port: it dials
-// those of others, and listens to none.
+// Dialer connects a client agent to server ports. It does not listen.
 type Dialer struct{ layer *Layer }
 
-// NewDialer makes a dialer for the RPC protocol. Of the configuration only TLS,
-// HandshakeTimeout and Dial count.
+// NewDialer returns a dialer for the RPC protocol. It uses only TLS, HandshakeTimeout and Dial from cfg.
 func NewDialer(cfg Config) *Dialer { return &Dialer{layer: newMux(nil, cfg).Layer(ProtoRPC)} }
 
-// Dial is [Layer.Dial].
+// Dial is like [Layer.Dial].
 func (d *Dialer) Dial(addr string, timeout time.Duration) (net.Conn, error) {
 	return d.layer.Dial(addr, timeout)
 }
 
-// DialContext is [Layer.DialContext].
+// DialContext is like [Layer.DialContext].
 func (d *Dialer) DialContext(ctx context.Context, dc, addr string) (net.Conn, error) {
 	return d.layer.DialContext(ctx, dc, addr)
 }
 
-// Close ends dialing and closes every connection that was dialed.
+// Close aborts dials in progress and closes all dialed connections.
 func (d *Dialer) Close() error { return d.layer.mux.Close() }

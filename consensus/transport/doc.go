@@ -1,6 +1,6 @@
-// Package transport lets two protocols share the server port, in plain text or
-// behind TLS. The first byte of a connection names its protocol; after it the
-// connection belongs to that protocol's [Layer], which is a net.Listener with a
-// Dial. With TLS the first byte says so, and the byte of the protocol is the first
-// one inside.
+// Package transport multiplexes raft and RPC on the server port, in plaintext or over TLS.
+//
+// The first byte of a connection selects the protocol. The connection then belongs to that protocol's [Layer], a
+// net.Listener that can also dial. With TLS, the first byte announces TLS, and the protocol byte is the first one
+// inside it.
 package transport

@@ -10,7 +10,7 @@ type Layer struct {
 	mux    *Mux
 	proto  byte
 	in     chan *conn
-	ctx    context.Context // ends when the layer or its mux closes
+	ctx    context.Context // canceled when the layer or its mux is closed
 	cancel context.CancelFunc
 }
 
@@ -20,8 +20,8 @@ func newLayer(m *Mux, proto byte) *Layer {
 	return l
 }
 
-// Accept returns the next connection of this protocol, its first byte consumed.
-// After Close it fails with net.ErrClosed.
+// Accept returns the next connection of this protocol, with the protocol byte consumed. After Close it returns
+// net.ErrClosed.
 func (l *Layer) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.in:
@@ -31,33 +31,32 @@ func (l *Layer) Accept() (net.Conn, error) {
 	}
 }
 
-// Addr is the address the mux is bound to.
+// Addr returns the address that the mux is bound to.
 func (l *Layer) Addr() net.Addr { return l.mux.Addr() }
 
-// Close ends Accept and Dial and closes every connection of this layer. Peers
-// that still come are cut off; the other layers go on.
+// Close ends Accept and Dial, and closes all connections of this layer. Later connections for it are dropped. Other
+// layers are unaffected.
 func (l *Layer) Close() error {
 	l.cancel()
 	l.mux.closeConns(func(c *conn) bool { return c.layer == l })
 	return nil
 }
 
-// deliver waits for Accept to take an inbound connection.
+// deliver blocks until Accept takes an inbound connection.
 func (l *Layer) deliver(c *conn) {
-	if !l.adopt(c) {
-		c.cut()
+	if !l.track(c) {
+		c.abort()
 		return
 	}
 	select {
 	case l.in <- c:
 	case <-l.ctx.Done():
-		c.cut()
+		c.abort()
 	}
 }
 
-// adopt makes a connection one of this layer's, so that Close finds it. It
-// reports false when the layer has been closed already.
-func (l *Layer) adopt(c *conn) bool {
+// track assigns a connection to this layer, so that Close finds it. It returns false if the layer is closed.
+func (l *Layer) track(c *conn) bool {
 	l.mux.mu.Lock()
 	defer l.mux.mu.Unlock()
 	if l.ctx.Err() != nil {

@@ -10,16 +10,15 @@ import (
 	"time"
 )
 
-// Mux owns the listener of the server port and every connection that came in
-// through it or was dialed by one of its layers.
+// Mux owns the server port's listener and all connections accepted on it or dialed by its layers.
 type Mux struct {
 	cfg     Config
-	ln      net.Listener // nil: it only dials
+	ln      net.Listener // nil for a Dialer
 	refused *refusals
 
-	ctx    context.Context // ends at Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
-	work   sync.WaitGroup // the accept loop and connections that have not been handed to a layer
+	work   sync.WaitGroup // the accept loop, and connections not yet handed to a layer
 
 	mu      sync.Mutex
 	started bool
@@ -31,7 +30,7 @@ type Mux struct {
 
 // Listen binds the port. No connection is served before Start.
 func Listen(cfg Config) (*Mux, error) {
-	ln, err := net.Listen("tcp", strings.TrimPrefix(cfg.Addr, "[::]")) // without a host: all families that the system has
+	ln, err := net.Listen("tcp", strings.TrimPrefix(cfg.Addr, "[::]")) // an empty host binds all available address families
 	if err != nil {
 		return nil, fmt.Errorf("server port: %w", err)
 	}
@@ -48,11 +47,11 @@ func newMux(ln net.Listener, cfg Config) *Mux {
 	return m
 }
 
-// Addr is the address that was bound.
+// Addr returns the bound address.
 func (m *Mux) Addr() net.Addr { return m.ln.Addr() }
 
-// Layer returns the share of the port that belongs to a protocol, the same one
-// each time. Connections of a protocol nobody has asked for are refused.
+// Layer returns the layer for a protocol, and creates it on first use. Connections for protocols without a layer are
+// refused.
 func (m *Mux) Layer(proto byte) *Layer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -64,7 +63,7 @@ func (m *Mux) Layer(proto byte) *Layer {
 	return l
 }
 
-// Start begins to accept connections. Calls after the first, or after Close, do nothing.
+// Start starts accepting connections. It does nothing if called again or after Close.
 func (m *Mux) Start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -75,8 +74,7 @@ func (m *Mux) Start() {
 	m.work.Go(m.accept)
 }
 
-// Close stops listening, closes every layer and every connection, and returns
-// when the mux's goroutines have ended.
+// Close stops listening, closes all layers and connections, and waits for the mux's goroutines.
 func (m *Mux) Close() error {
 	m.mu.Lock()
 	first := !m.closed
@@ -92,9 +90,8 @@ func (m *Mux) Close() error {
 	return err
 }
 
-// accept hands connections to goroutines until the mux closes. Errors other than
-// that are taken to pass (out of descriptors, a connection reset before it was
-// accepted): giving up would leave a running server that nobody can reach.
+// accept accepts connections until the mux is closed. It retries all other errors, such as running out of file
+// descriptors, because giving up would leave a running server unreachable.
 func (m *Mux) accept() {
 	const least, most = 5 * time.Millisecond, time.Second
 	delay := least
@@ -118,14 +115,14 @@ func (m *Mux) accept() {
 	}
 }
 
-// serve admits a fresh connection and reads its protocol in a goroutine of its
-// own, so that a peer that says nothing keeps nobody else waiting.
+// serve applies the per-source limit, and then reads the protocol in a new goroutine so that a silent peer blocks
+// nobody.
 func (m *Mux) serve(raw net.Conn) {
 	c := newConn(raw, m)
 	c.source = sourceOf(raw)
 	m.mu.Lock()
-	closed, many := m.closed, m.sources[c.source] >= m.cfg.MaxPerSource
-	if closed || many {
+	closed, overLimit := m.closed, m.sources[c.source] >= m.cfg.MaxPerSource
+	if closed || overLimit {
 		m.mu.Unlock()
 		if !closed {
 			m.refused.log("connection refused: too many from this address", "remote", raw.RemoteAddr(), "limit", m.cfg.MaxPerSource)
@@ -139,14 +136,14 @@ func (m *Mux) serve(raw net.Conn) {
 	m.mu.Unlock()
 }
 
-// route finds out the protocol and hands the connection to its layer.
+// route reads the protocol and hands the connection to its layer.
 func (m *Mux) route(c *conn) {
 	proto, err := m.admit(c)
 	if err != nil {
 		if m.ctx.Err() == nil && !errors.Is(err, errSilent) {
 			m.refused.log("connection refused", "remote", c.RemoteAddr(), "reason", err)
 		}
-		c.cut()
+		c.abort()
 		return
 	}
 	m.mu.Lock()
@@ -154,24 +151,24 @@ func (m *Mux) route(c *conn) {
 	m.mu.Unlock()
 	if l == nil {
 		m.refused.log("connection refused: unknown protocol", "remote", c.RemoteAddr(), "first_byte", proto)
-		c.cut()
+		c.abort()
 		return
 	}
 	l.deliver(c)
 }
 
-// closeConns cuts the connections that match.
+// closeConns aborts the matching connections.
 func (m *Mux) closeConns(match func(*conn) bool) {
 	m.mu.Lock()
-	var doomed []*conn
+	var matched []*conn
 	for c := range m.conns {
 		if match(c) {
-			doomed = append(doomed, c)
+			matched = append(matched, c)
 		}
 	}
 	m.mu.Unlock()
-	for _, c := range doomed {
-		c.cut()
+	for _, c := range matched {
+		c.abort()
 	}
 }
 

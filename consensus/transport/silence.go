@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// LimitSilence has the connection end when its peer's host acknowledges nothing for so long, although there is something to acknowledge.
-func (c *conn) LimitSilence(limit time.Duration) error { return limitSilence(c.raw, limit) }
+// LimitSilence makes the connection fail if sent data stays unacknowledged for longer than limit.
+func (c *conn) LimitSilence(limit time.Duration) error { return setUserTimeout(c.raw, limit) }
 
-// FellSilent reports whether the connection ended for that reason.
-func (c *conn) FellSilent() bool { return c.silent.Load() }
+// FellSilent reports whether the connection failed because of that limit.
+func (c *conn) FellSilent() bool { return c.timedOut.Load() }
 
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if err != nil && errors.Is(err, syscall.ETIMEDOUT) {
-		c.silent.Store(true)
+		c.timedOut.Store(true)
 	}
 	return n, err
 }

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitSilence has the kernel end a connection when what was sent is not acknowledged for some time.
-func limitSilence(c net.Conn, limit time.Duration) error {
+// setUserTimeout sets TCP_USER_TIMEOUT, if c is a socket.
+func setUserTimeout(c net.Conn, limit time.Duration) error {
 	t, is := c.(syscall.Conn)
 	if !is {
 		return nil

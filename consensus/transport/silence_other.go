@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// limitSilence does nothing: only Linux can be told. Gossip finds a silent host, later.
-func limitSilence(net.Conn, time.Duration) error { return nil }
+// setUserTimeout does nothing, because only Linux has TCP_USER_TIMEOUT. Gossip detects a dead host later.
+func setUserTimeout(net.Conn, time.Duration) error { return nil }

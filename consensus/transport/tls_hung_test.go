@@ -61,7 +61,7 @@ func TestDialingTheDead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ln.Close()
-	guard := s.store("client", func(c *certs.Config) { c.VerifyOutgoing = true })
+	policy := s.store("client", func(c *certs.Config) { c.VerifyOutgoing = true })
 	for _, tc := range []struct {
 		name string
 		cfg  Config
@@ -83,7 +83,7 @@ func TestDialingTheDead(t *testing.T) {
 		}, net.ErrClosed},
 		{"closed", Config{}, func(d *Dialer) error { d.Close(); _, err := d.Dial(ln.Addr().String(), 0); return err }, net.ErrClosed},
 	} {
-		tc.cfg.TLS = guard
+		tc.cfg.TLS = policy
 		d := NewDialer(tc.cfg)
 		done := make(chan error, 1)
 		go func() { done <- tc.dial(d) }()
@@ -105,10 +105,10 @@ func TestDialingTheDead(t *testing.T) {
 // hold up the farewell of TLS.
 func TestDialerCloseEndsConnections(t *testing.T) {
 	s := newShop(t)
-	guard := s.store("server", verifyAll)
-	m, _ := start(t, Config{TLS: guard})
+	policy := s.store("server", verifyAll)
+	m, _ := start(t, Config{TLS: policy})
 	l := m.Layer(ProtoRPC)
-	d := NewDialer(Config{TLS: guard})
+	d := NewDialer(Config{TLS: policy})
 	c, err := d.DialContext(t.Context(), "dc1", m.Addr().String())
 	if err != nil {
 		t.Fatal(err)

@@ -166,9 +166,9 @@ func TestDialingInPlainText(t *testing.T) {
 
 func TestServersTalkBehindTLS(t *testing.T) {
 	s := newShop(t)
-	guard := s.store("server", verifyAll)
-	a, _ := start(t, Config{TLS: guard})
-	b, _ := start(t, Config{TLS: guard})
+	policy := s.store("server", verifyAll)
+	a, _ := start(t, Config{TLS: policy})
+	b, _ := start(t, Config{TLS: policy})
 	for proto, tag := range map[byte]string{ProtoRaft: "raft:", ProtoRPC: "rpc:"} {
 		echo(t, b.Layer(proto), tag)
 		c, err := a.Layer(proto).Dial(b.Addr().String(), patience)
@@ -189,8 +189,8 @@ func TestServersTalkBehindTLS(t *testing.T) {
 func TestReloadUnderLiveConnections(t *testing.T) {
 	s := newShop(t)
 	s.issue("ca", "mine", certs.RoleServer, "dc1", time.Hour)
-	guard := s.store("mine", verifyAll)
-	m, _ := start(t, Config{TLS: guard})
+	policy := s.store("mine", verifyAll)
+	m, _ := start(t, Config{TLS: policy})
 	echo(t, m.Layer(ProtoRaft), "r>")
 	old, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), patience)
 	if err != nil {
@@ -218,7 +218,7 @@ func TestReloadUnderLiveConnections(t *testing.T) {
 		}
 	}
 	try("before", map[*tls.Certificate]string{&server: "r>", &newcomer: "", &stranger: ""})
-	if err := guard.Reload(); err != nil {
+	if err := policy.Reload(); err != nil {
 		t.Fatal(err)
 	}
 	try("after", map[*tls.Certificate]string{&server: "", &newcomer: "r>", &stranger: ""})

@@ -41,7 +41,7 @@ func (a *Agent) watchHistories(ctx context.Context) {
 			err := fmt.Errorf("this server has the data of another cluster (history %.8s) than %s: `muster doctor` says what to do", snap.Lineage(), others)
 			a.replica.SetAside(err)
 			a.outsider.Store(true)
-			a.logs.Error("this server withdraws: DNS and consistent reads fail until it has the cluster's data", "error", err, "remedy", consensus.Remedy)
+			a.logs.Error("this server withdraws: DNS and consistent reads fail until it has the cluster's data", "error", err, "remedy", consensus.ConflictRemedy)
 		}
 		rest(ctx, outsiderEvery)
 		if others == "" {
