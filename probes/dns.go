@@ -4,200 +4,213 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
-	"io"
-	"math/rand/v2"
-	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
-	"golang.org/x/net/dns/dnsmessage"
+	"github.com/miekg/dns"
 
 	"muster/catalog"
 )
 
-// openDNS readies a check of a name server. It keeps nothing between probes.
+// maxUDPReply is the read buffer for UDP. Queries carry no EDNS, so only a server that ignores the 512-byte limit fills it.
+const maxUDPReply = 4096
+
+// openDNS prepares a DNS check. It keeps no state between probes.
 func openDNS(_ *catalog.CheckDefinition, g guard) (probe, func()) {
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		return probeDNS(ctx, def, g)
 	}, func() {}
 }
 
-// probeDNS asks a name server one question, over UDP and when the answer is cut
-// short over TCP, and holds the answer against what the definition expects.
+// probeDNS sends one query over UDP, repeats it over TCP if the reply is truncated, and evaluates the reply.
 func probeDNS(ctx context.Context, def *catalog.CheckDefinition, g guard) Result {
-	ask, err := questionOf(def)
-	if err != nil {
-		return failure(ctx, "DNS "+def.DNS, err)
-	}
-	what := fmt.Sprintf("DNS %s %s at %s", ask.Questions[0].Name, strings.ToUpper(cmp.Or(def.DNSType, "A")), def.DNS)
-	reply, err := exchange(ctx, g, "udp", def.DNS, ask)
+	name, typeName := strings.TrimSuffix(def.DNSName, ".")+".", strings.ToUpper(cmp.Or(def.DNSType, "A"))
+	qtype := catalog.DNSTypes()[typeName]
+	what := fmt.Sprintf("DNS %s %s at %s", name, typeName, def.DNS)
+	query := new(dns.Msg).SetQuestion(strings.ReplaceAll(name, `\`, `\\`), qtype) // definitions have no escapes
+	reply, err := exchange(ctx, g, "udp", def.DNS, query)
 	if err == nil && reply.Truncated {
-		reply, err = exchange(ctx, g, "tcp", def.DNS, ask)
+		reply, err = exchange(ctx, g, "tcp", def.DNS, query)
 	}
 	if err != nil {
 		return failure(ctx, what, err)
 	}
-	status, text := judgeReply(def, ask.Questions[0].Type, reply)
+	status, text := evaluateReply(def, qtype, reply)
 	return Result{status, what + ": " + text}
 }
 
-func questionOf(def *catalog.CheckDefinition) (*dnsmessage.Message, error) {
-	name, err := dnsmessage.NewName(strings.TrimSuffix(def.DNSName, ".") + ".")
+// exchange sends a query and returns its reply. It skips replies to other queries.
+func exchange(ctx context.Context, g guard, network, address string, query *dns.Msg) (*dns.Msg, error) {
+	raw, err := g.dialer().DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
-	return &dnsmessage.Message{
-		Header: dnsmessage.Header{ID: uint16(rand.Uint32()), RecursionDesired: true},
-		Questions: []dnsmessage.Question{{
-			Name:  name,
-			Type:  dnsmessage.Type(catalog.DNSTypes()[strings.ToUpper(cmp.Or(def.DNSType, "A"))]),
-			Class: dnsmessage.ClassINET,
-		}},
-	}, nil
-}
-
-// exchange sends a query and returns its answer; what answers another is passed over.
-func exchange(ctx context.Context, g guard, network, address string, ask *dnsmessage.Message) (*dnsmessage.Message, error) {
-	packet, err := ask.Pack()
-	if err != nil {
+	defer raw.Close()
+	defer bounded(ctx, raw)()
+	conn := &dns.Conn{Conn: raw}
+	if err := conn.WriteMsg(query); err != nil {
 		return nil, err
 	}
-	conn, err := g.dialer().DialContext(ctx, network, address)
-	if err != nil {
-		return nil, err
+	size := maxUDPReply
+	if network == "tcp" {
+		size = dns.MaxMsgSize
 	}
-	defer conn.Close()
-	defer bounded(ctx, conn)()
-	read := readDatagram
-	if network == "tcp" { // RFC 1035, 4.2.2: length first
-		packet = append(binary.BigEndian.AppendUint16(nil, uint16(len(packet))), packet...)
-		read = readFramed
-	}
-	if _, err := conn.Write(packet); err != nil {
-		return nil, err
-	}
-	for {
-		text, err := read(conn)
+	for buf := make([]byte, size); ; {
+		n, err := conn.Read(buf)
 		if err != nil {
 			return nil, err
 		}
-		reply := &dnsmessage.Message{}
-		err = reply.Unpack(text)
-		if len(text) < 2 || binary.BigEndian.Uint16(text) != ask.ID {
+		if n < 2 || binary.BigEndian.Uint16(buf) != query.Id {
 			continue
 		}
+		reply, err := unpackReply(buf[:n])
 		if err != nil {
 			return nil, fmt.Errorf("the answer is no DNS message: %w", err)
 		}
-		if answersTo(reply, ask) {
+		if isReplyTo(reply, query) {
 			return reply, nil
 		}
 	}
 }
 
-func readDatagram(conn net.Conn) ([]byte, error) {
-	buf := make([]byte, 4096) // we ask without EDNS, so 512 would do for servers that keep to it
-	n, err := conn.Read(buf)
-	return buf[:n], err
-}
-
-func readFramed(conn net.Conn) ([]byte, error) {
-	var size [2]byte
-	if _, err := io.ReadFull(conn, size[:]); err != nil {
+// unpackReply parses a message. The library accepts a message that ends before its last record, and records without
+// data. A server that sends those is not healthy, so both are errors here.
+func unpackReply(packet []byte) (*dns.Msg, error) {
+	m := new(dns.Msg)
+	if err := m.Unpack(packet); err != nil {
 		return nil, err
 	}
-	buf := make([]byte, binary.BigEndian.Uint16(size[:]))
-	_, err := io.ReadFull(conn, buf)
-	return buf, err
+	const firstCount = 4 // offset of QDCOUNT, RFC 1035 section 4.1.1
+	for i, n := range []int{len(m.Question), len(m.Answer), len(m.Ns), len(m.Extra)} {
+		if n != int(binary.BigEndian.Uint16(packet[firstCount+2*i:])) {
+			return nil, errors.New("it has fewer records than its header announces")
+		}
+	}
+	if slices.ContainsFunc(m.Answer, lacksData) {
+		return nil, errors.New("a record has no data")
+	}
+	m.Rcode &= 0xf // the query had no EDNS, so extended codes do not apply
+	return m, nil
 }
 
-// answersTo reports whether a message with the right id answers a query. One that
-// could not read the query may leave the question out.
-func answersTo(reply, ask *dnsmessage.Message) bool {
+// lacksData reports whether a record ends before the address or name that its type requires.
+func lacksData(rr dns.RR) bool {
+	switch rr := rr.(type) {
+	case *dns.A, *dns.AAAA, *dns.CNAME, *dns.NS, *dns.PTR:
+		return rr.Header().Rdlength == 0
+	case *dns.MX:
+		return rr.Mx == ""
+	case *dns.SRV:
+		return rr.Target == ""
+	case *dns.SOA:
+		return rr.Mbox == ""
+	}
+	return false
+}
+
+// isReplyTo reports whether a message with the right ID answers the query. An error reply may omit the question.
+func isReplyTo(reply, query *dns.Msg) bool {
 	if !reply.Response {
 		return false
 	}
-	if len(reply.Questions) == 0 {
-		return reply.RCode != dnsmessage.RCodeSuccess
+	if len(reply.Question) == 0 {
+		return reply.Rcode != dns.RcodeSuccess
 	}
-	got, want := reply.Questions[0], ask.Questions[0]
-	return len(reply.Questions) == 1 && got.Type == want.Type && got.Class == want.Class &&
-		catalog.EqualFold(got.Name.String(), want.Name.String())
+	got, want := reply.Question[0], query.Question[0]
+	return len(reply.Question) == 1 && got.Qtype == want.Qtype && got.Qclass == want.Qclass &&
+		catalog.EqualFold(unescape(got.Name), unescape(want.Name))
 }
 
-// judgeReply holds an answer against what is expected: the rcode, all of the
-// records, and where neither is stated at least one record of the type.
-func judgeReply(def *catalog.CheckDefinition, asked dnsmessage.Type, reply *dnsmessage.Message) (catalog.Status, string) {
-	wanted := strings.ToUpper(cmp.Or(def.DNSRcode, "NOERROR"))
-	got := rcodeName(reply.RCode)
+// evaluateReply requires the expected rcode and all expected records. If the definition names no rcode, it also
+// requires at least one record of the queried type.
+func evaluateReply(def *catalog.CheckDefinition, qtype uint16, reply *dns.Msg) (catalog.Status, string) {
+	wantRcode, rcode := strings.ToUpper(cmp.Or(def.DNSRcode, "NOERROR")), rcodeName(reply.Rcode)
 	var records []string
-	for _, r := range reply.Answers {
-		if r.Header.Type == asked {
-			records = append(records, recordData(r.Body))
+	for _, rr := range reply.Answer {
+		if rr.Header().Rrtype == qtype {
+			records = append(records, unescape(recordData(rr)))
 		}
 	}
-	said := got
+	output := rcode
 	if len(records) > 0 {
-		said += " " + strings.Join(records, ", ")
+		output += " " + strings.Join(records, ", ")
 	}
-	if got != wanted {
-		return catalog.Critical, said + "; expected " + wanted
+	if rcode != wantRcode {
+		return catalog.Critical, output + "; expected " + wantRcode
 	}
 	for _, want := range def.DNSRecords {
 		if !hasRecord(records, want) {
-			return catalog.Critical, fmt.Sprintf("%s; expected %q", said, want)
+			return catalog.Critical, fmt.Sprintf("%s; expected %q", output, want)
 		}
 	}
 	if def.DNSRcode == "" && len(records) == 0 {
-		return catalog.Critical, said + "; no record of the type"
+		return catalog.Critical, output + "; no record of the type"
 	}
-	return catalog.Passing, said
+	return catalog.Passing, output
 }
 
-func rcodeName(code dnsmessage.RCode) string {
+func rcodeName(code int) string {
 	for name, number := range catalog.DNSRcodes() {
-		if uint16(code) == number {
+		if code == int(number) {
 			return name
 		}
 	}
 	return fmt.Sprintf("RCODE%d", code)
 }
 
-// hasRecord looks for data without regard to case and to a dot at the end. IPv6 addresses can be written in many ways.
+// hasRecord compares record data. It ignores case, a trailing dot, and how an IP address is written.
 func hasRecord(records []string, want string) bool {
 	if a, err := netip.ParseAddr(want); err == nil {
 		want = a.Unmap().String()
 	}
-	for _, r := range records {
-		if catalog.EqualFold(strings.TrimSuffix(r, "."), strings.TrimSuffix(want, ".")) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(records, func(r string) bool {
+		return catalog.EqualFold(strings.TrimSuffix(r, "."), strings.TrimSuffix(want, "."))
+	})
 }
 
-// recordData is a record's data as zone files have it. The strings of a TXT record are joined, without quotes.
-func recordData(body dnsmessage.ResourceBody) string {
-	switch b := body.(type) {
-	case *dnsmessage.AResource:
-		return net.IP(b.A[:]).String()
-	case *dnsmessage.AAAAResource:
-		return net.IP(b.AAAA[:]).String()
-	case *dnsmessage.CNAMEResource:
-		return b.CNAME.String()
-	case *dnsmessage.NSResource:
-		return b.NS.String()
-	case *dnsmessage.PTRResource:
-		return b.PTR.String()
-	case *dnsmessage.MXResource:
-		return fmt.Sprintf("%d %s", b.Pref, b.MX)
-	case *dnsmessage.SRVResource:
-		return fmt.Sprintf("%d %d %d %s", b.Priority, b.Weight, b.Port, b.Target)
-	case *dnsmessage.SOAResource:
-		return fmt.Sprintf("%s %s %d %d %d %d %d", b.NS, b.MBox, b.Serial, b.Refresh, b.Retry, b.Expire, b.MinTTL)
-	case *dnsmessage.TXTResource:
-		return strings.Join(b.TXT, "")
+// recordData formats a record's data as in a zone file, except that TXT strings are joined without quotes.
+func recordData(rr dns.RR) string {
+	switch rr := rr.(type) {
+	case *dns.A:
+		return rr.A.String()
+	case *dns.AAAA:
+		return rr.AAAA.String()
+	case *dns.CNAME:
+		return rr.Target
+	case *dns.NS:
+		return rr.Ns
+	case *dns.PTR:
+		return rr.Ptr
+	case *dns.MX:
+		return fmt.Sprintf("%d %s", rr.Preference, rr.Mx)
+	case *dns.SRV:
+		return fmt.Sprintf("%d %d %d %s", rr.Priority, rr.Weight, rr.Port, rr.Target)
+	case *dns.SOA:
+		return fmt.Sprintf("%s %s %d %d %d %d %d", rr.Ns, rr.Mbox, rr.Serial, rr.Refresh, rr.Retry, rr.Expire, rr.Minttl)
+	case *dns.TXT:
+		return strings.Join(rr.Txt, "")
 	}
 	return "(unknown data)"
+}
+
+// unescape removes the zone file escapes \X and \DDD that the library adds. Definitions and outputs hold raw bytes.
+func unescape(s string) string {
+	out := make([]byte, 0, len(s))
+	for i := 0; i < len(s); i++ {
+		c := s[i]
+		switch {
+		case c != '\\' || i+1 == len(s):
+		case i+3 < len(s) && '0' <= s[i+1] && s[i+1] <= '9':
+			c = (s[i+1]-'0')*100 + (s[i+2]-'0')*10 + s[i+3] - '0'
+			i += 3
+		default:
+			i++
+			c = s[i]
+		}
+		out = append(out, c)
+	}
+	return string(out)
 }

@@ -9,55 +9,51 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/net/dns/dnsmessage"
+	"github.com/miekg/dns"
 
 	"muster/catalog"
 )
 
-// zone answers queries as a name server would that knows a few names.
-func zone(t *testing.T, packet []byte) *dnsmessage.Message {
-	var m dnsmessage.Message
-	if err := m.Unpack(packet); err != nil || len(m.Questions) != 1 || !m.RecursionDesired {
+// zone answers a query from a few fixed records.
+func zone(t *testing.T, packet []byte) *dns.Msg {
+	m := &dns.Msg{Compress: true}
+	if err := m.Unpack(packet); err != nil || len(m.Question) != 1 || !m.RecursionDesired {
 		t.Errorf("the query is %v, error %v", m, err)
-		return &m
+		return m
 	}
-	q := m.Questions[0]
+	q := m.Question[0]
+	records, known := map[string][]string{
+		"web.example. A":      {"CNAME Host.Example.", "A 10.0.0.1", "A 10.0.0.2"},
+		"web.example. AAAA":   {"AAAA fd00::1"},
+		"web.example. CNAME":  {"CNAME Host.Example."},
+		"web.example. MX":     {"MX 10 Host.Example."},
+		"web.example. NS":     {"NS Host.Example."},
+		"web.example. PTR":    {"PTR Host.Example."},
+		"web.example. SRV":    {"SRV 1 2 80 Host.Example."},
+		"web.example. SOA":    {"SOA Host.Example. Host.Example. 1 2 3 4 5"},
+		"web.example. TXT":    {`TXT "v=1 " "all"`},
+		"odd.example. TXT":    {`TXT "\"a\" \\1 \195\169"`},
+		`a\ \\b.example. PTR`: {`PTR My\ Printer\@\195\169.example.`},
+		"empty.example. A":    {},
+	}[q.Name+" "+dns.TypeToString[q.Qtype]]
 	m.Response = true
-	add := func(body dnsmessage.ResourceBody, kind dnsmessage.Type) {
-		m.Answers = append(m.Answers, dnsmessage.Resource{Header: dnsmessage.ResourceHeader{Name: q.Name, Type: kind, Class: q.Class}, Body: body})
+	for _, text := range records {
+		rr, err := dns.NewRR(q.Name + " 0 IN " + text)
+		if err != nil {
+			t.Error(err)
+			continue
+		}
+		m.Answer = append(m.Answer, rr)
 	}
-	name := dnsmessage.MustNewName("Host.Example.")
-	switch q.Name.String() + " " + q.Type.String() {
-	case "web.example. TypeA":
-		add(&dnsmessage.CNAMEResource{CNAME: name}, dnsmessage.TypeCNAME)
-		add(&dnsmessage.AResource{A: [4]byte{10, 0, 0, 1}}, dnsmessage.TypeA)
-		add(&dnsmessage.AResource{A: [4]byte{10, 0, 0, 2}}, dnsmessage.TypeA)
-	case "web.example. TypeAAAA":
-		add(&dnsmessage.AAAAResource{AAAA: [16]byte{0xfd, 15: 1}}, dnsmessage.TypeAAAA)
-	case "web.example. TypeCNAME":
-		add(&dnsmessage.CNAMEResource{CNAME: name}, dnsmessage.TypeCNAME)
-	case "web.example. TypeMX":
-		add(&dnsmessage.MXResource{Pref: 10, MX: name}, dnsmessage.TypeMX)
-	case "web.example. TypeNS":
-		add(&dnsmessage.NSResource{NS: name}, dnsmessage.TypeNS)
-	case "web.example. TypePTR":
-		add(&dnsmessage.PTRResource{PTR: name}, dnsmessage.TypePTR)
-	case "web.example. TypeSRV":
-		add(&dnsmessage.SRVResource{Priority: 1, Weight: 2, Port: 80, Target: name}, dnsmessage.TypeSRV)
-	case "web.example. TypeSOA":
-		add(&dnsmessage.SOAResource{NS: name, MBox: name, Serial: 1, Refresh: 2, Retry: 3, Expire: 4, MinTTL: 5}, dnsmessage.TypeSOA)
-	case "web.example. TypeTXT":
-		add(&dnsmessage.TXTResource{TXT: []string{"v=1 ", "all"}}, dnsmessage.TypeTXT)
-	case "empty.example. TypeA":
-	case "no.example. TypeA":
-		m.RCode = dnsmessage.RCodeNameError
-	default:
-		m.RCode, m.Questions = dnsmessage.RCodeFormatError, nil
+	if q.Name == "no.example." {
+		m.Rcode = dns.RcodeNameError
+	} else if !known {
+		m.Rcode, m.Question = dns.RcodeFormatError, nil
 	}
-	return &m
+	return m
 }
 
-func packed(t *testing.T, m *dnsmessage.Message) []byte {
+func packed(t *testing.T, m *dns.Msg) []byte {
 	t.Helper()
 	packet, err := m.Pack()
 	if err != nil {
@@ -88,6 +84,8 @@ func TestDNS(t *testing.T) {
 		{ask("web.example", "SRV", "", "1 2 80 host.example"), catalog.Passing, "1 2 80 Host.Example."},
 		{ask("web.example", "SOA", "", "host.example. host.example. 1 2 3 4 5"), catalog.Passing, "1 2 3 4 5"},
 		{ask("web.example", "TXT", "", "v=1 all"), catalog.Passing, "v=1 all"},
+		{ask("odd.example", "TXT", "", `"a" \1 é`), catalog.Passing, `NOERROR "a" \1 é`},
+		{ask(`a \b.example`, "PTR", "", "my printer@é.example"), catalog.Passing, `DNS a \b.example. PTR at ` + at + ": NOERROR My Printer@é.example."},
 		{ask("empty.example", "", ""), catalog.Critical, "NOERROR; no record of the type"},
 		{ask("empty.example", "", "NOERROR"), catalog.Passing, "NOERROR"},
 		{ask("no.example", "", ""), catalog.Critical, "NXDOMAIN; expected NOERROR"},
@@ -105,7 +103,7 @@ func TestDNS(t *testing.T) {
 }
 
 func TestDNSServersThatMisbehave(t *testing.T) {
-	changed := func(change func(*dnsmessage.Message)) string {
+	changed := func(change func(*dns.Msg)) string {
 		return datagrams(t, func(p []byte) []byte {
 			m := zone(t, p)
 			change(m)
@@ -124,12 +122,18 @@ func TestDNSServersThatMisbehave(t *testing.T) {
 	}{
 		{"nobody", gone.LocalAddr().String(), long, "refused"},
 		{"silent", datagrams(t, silent), soon, "no answer within 200ms"},
-		{"answers another query", changed(func(m *dnsmessage.Message) { m.ID++ }), soon, "no answer within 200ms"},
-		{"answers another question", changed(func(m *dnsmessage.Message) { m.Questions[0].Name = dnsmessage.MustNewName("x.") }), soon, "no answer"},
+		{"answers another query", changed(func(m *dns.Msg) { m.Id++ }), soon, "no answer within 200ms"},
+		{"answers another question", changed(func(m *dns.Msg) { m.Question[0].Name = "x." }), soon, "no answer"},
 		{"sends the query back", datagrams(t, func(p []byte) []byte { return p }), soon, "no answer within 200ms"},
 		{"half a message", datagrams(t, func(p []byte) []byte { return packed(t, zone(t, p))[:30] }), long, "no DNS message"},
+		{"ends after a record", datagrams(t, func(p []byte) []byte {
+			const lastRecord = 16 // bytes of an A record with a compressed name
+			full := packed(t, zone(t, p))
+			return full[:len(full)-lastRecord]
+		}), long, "no DNS message"},
+		{"record without data", changed(func(m *dns.Msg) { m.Answer[1].(*dns.A).A = nil }), long, "no DNS message"},
 		{"a byte", datagrams(t, func([]byte) []byte { return []byte{1} }), soon, "no answer"},
-		{"cuts short and takes no TCP", changed(func(m *dnsmessage.Message) { m.Truncated = true }), long, "refused"},
+		{"cuts short and takes no TCP", changed(func(m *dns.Msg) { m.Truncated = true }), long, "refused"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			res := lookOnce(t, openDNS, catalog.CheckDefinition{DNS: c.at, DNSName: "web.example"}, c.timeout)
@@ -161,7 +165,7 @@ func TestDNSOverTCP(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			at := datagrams(t, func(p []byte) []byte {
 				m := zone(t, p)
-				m.Truncated, m.Answers = true, nil
+				m.Truncated, m.Answer = true, nil
 				return packed(t, m)
 			})
 			l, err := net.Listen("tcp", at)

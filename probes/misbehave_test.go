@@ -17,8 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/net/dns/dnsmessage"
-
 	"muster/catalog"
 )
 
@@ -163,10 +161,7 @@ func TestDNSServersThatAreHuge(t *testing.T) {
 	at := datagrams(t, func(p []byte) []byte {
 		m := zone(t, p)
 		for range 1000 {
-			m.Answers = append(m.Answers, dnsmessage.Resource{
-				Header: dnsmessage.ResourceHeader{Name: m.Questions[0].Name, Class: dnsmessage.ClassINET},
-				Body:   &dnsmessage.AResource{},
-			})
+			m.Answer = append(m.Answer, m.Answer[1])
 		}
 		return packed(t, m)
 	})
