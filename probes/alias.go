@@ -10,12 +10,12 @@ import (
 	"muster/catalog"
 )
 
-// aliasRetry is how soon an alias check says its status again when nobody took it.
+// aliasRetry is the delay before an alias check repeats a report that failed.
 const aliasRetry = time.Second
 
-// followAlias keeps a check at the status of another node or instance, as the
-// catalog has it. It sleeps on the mark of the node, so it reacts at once and asks for nothing in between.
-func followAlias(ctx context.Context, c *check) {
+// runAlias mirrors the status that another node or instance has in the catalog. It waits for changes of that node and
+// does not poll.
+func runAlias(ctx context.Context, c *check) {
 	if current := c.runner.cfg.Current; current != nil {
 		select {
 		case <-ctx.Done():
@@ -24,18 +24,18 @@ func followAlias(ctx context.Context, c *check) {
 		}
 	}
 	node := cmp.Or(c.def.AliasNode, c.runner.cfg.Node)
-	var told *Result // what the owner knows; nil: nothing, or it holds something else
+	var reported *Result // the last result that was reported; nil: report again
 	for {
 		start := time.Now()
 		snap := c.runner.cfg.Snapshot()
 		changed, rules := snap.NodeMark(node).Changed, snap.ACLChanged()
-		res := c.guarded(func() Result { return c.aliasResult(snap, node) })
+		res := c.recoverPanic(func() Result { return c.aliasResult(snap, node) })
 		var retry <-chan time.Time
-		if told == nil || *told != res {
-			c.count(res, time.Since(start))
-			told = &res
-			if !c.settle(res, time.Now()) {
-				told, retry = nil, time.After(aliasRetry)
+		if reported == nil || *reported != res {
+			c.recordMetrics(res, time.Since(start))
+			reported = &res
+			if !c.setStatus(res, time.Now()) {
+				reported, retry = nil, time.After(aliasRetry)
 			}
 		}
 		select {
@@ -43,32 +43,32 @@ func followAlias(ctx context.Context, c *check) {
 			return
 		case <-changed:
 		case <-rules:
-		case <-c.repeat:
-			told = nil
+		case <-c.resend:
+			reported = nil
 		case <-retry:
 		}
 	}
 }
 
-// aliasResult has the target's status whatever the check's token may read, so that a missing permission takes no service out of DNS.
-// The output describes the target only if the token may read it.
+// aliasResult returns the target's status regardless of the check's token, so that a missing permission does not take a
+// service out of DNS. The output describes the target only if the token may read it.
 func (c *check) aliasResult(snap *catalog.Snapshot, node string) Result {
 	cfg := &c.runner.cfg
-	res := aliased(snap, node, cfg.Node, &c.def)
+	res := aliasTargetResult(snap, node, cfg.Node, &c.def)
 	if cfg.Visible == nil {
 		return res
 	}
 	visible := cfg.Visible(snap, c.def.ID)
-	if aliased(visible, node, cfg.Node, &c.def); visible.Omitted() {
+	if aliasTargetResult(visible, node, cfg.Node, &c.def); visible.Omitted() {
 		res.Output = fmt.Sprintf("the target is %s; for details, the token of this check needs node:read and service:read on it", res.Status)
 	}
 	return res
 }
 
-// aliased is what an alias check on node self sees of its target on node: the worst of
-// the node's own checks and, for an instance, of the instance's. An alias does not see itself,
-// nor other aliases of the node, which might see it in turn and so hold each other critical for ever.
-func aliased(s *catalog.Snapshot, node, self string, def *catalog.CheckDefinition) Result {
+// aliasTargetResult returns the worst status among the checks of node and, if the alias names one, of its instance.
+// self is the node of the alias. The alias ignores itself and the node-level aliases of the target, because two aliases
+// could otherwise keep each other critical forever.
+func aliasTargetResult(s *catalog.Snapshot, node, self string, def *catalog.CheckDefinition) Result {
 	if s.Node(node) == nil {
 		return Result{catalog.Critical, fmt.Sprintf("there is no node %q", node)}
 	}

@@ -10,13 +10,13 @@ import (
 	"muster/catalog"
 )
 
-// world is a catalog that tests write to directly.
-type world struct {
+// testCatalog is a catalog that tests write to directly.
+type testCatalog struct {
 	*catalog.State
 	index uint64
 }
 
-func (w *world) apply(t *testing.T, commands ...catalog.Command) {
+func (w *testCatalog) apply(t *testing.T, commands ...catalog.Command) {
 	t.Helper()
 	for _, c := range commands {
 		w.index++
@@ -26,9 +26,9 @@ func (w *world) apply(t *testing.T, commands ...catalog.Command) {
 	}
 }
 
-// newWorld has a node n1 with instance web and checks on both, all passing, and a bare node n2.
-func newWorld(t *testing.T) *world {
-	w := &world{State: catalog.New()}
+// newTestCatalog creates node n1 with instance web, both with passing checks, and an empty node n2.
+func newTestCatalog(t *testing.T) *testCatalog {
+	w := &testCatalog{State: catalog.New()}
 	w.apply(t,
 		&catalog.Register{
 			Node:     catalog.Node{Name: "n1", Address: "10.0.0.1"},
@@ -52,7 +52,7 @@ func add(service string, c catalog.Check) catalog.Command {
 	return &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{&c}}
 }
 
-func TestAliased(t *testing.T) {
+func TestAliasTargetResult(t *testing.T) {
 	type cmds = []catalog.Command
 	for _, c := range []struct {
 		name          string
@@ -76,10 +76,10 @@ func TestAliased(t *testing.T) {
 		{"but aliases of the instance", cmds{add("web", catalog.Check{ID: "you", Name: "You", Status: catalog.Critical, Type: "alias"})}, "n1", "web", catalog.Critical, `"You"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newTestCatalog(t)
 			w.apply(t, c.first...)
 			def := catalog.CheckDefinition{ID: "me", AliasNode: c.node, AliasService: c.service}
-			res := aliased(w.Snapshot(), c.node, "n1", &def)
+			res := aliasTargetResult(w.Snapshot(), c.node, "n1", &def)
 			if res.Status != c.status || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 			}
@@ -89,7 +89,7 @@ func TestAliased(t *testing.T) {
 
 func TestAliasReactsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, w := &owner{}, newWorld(t)
+		o, w := &recorder{}, newTestCatalog(t)
 		r := newRunner(t, o, w.State, nil)
 		r.Reconcile([]catalog.CheckDefinition{{ID: "a", AliasService: "web"}}, nil)
 		began := time.Now()
@@ -97,10 +97,10 @@ func TestAliasReactsAtOnce(t *testing.T) {
 			do   catalog.Command
 			want string
 		}{
-			{status("n2", "none", catalog.Passing), "passing"}, // fails; only the first look is heard
+			{status("n2", "none", catalog.Passing), "passing"}, // the command fails; only the initial status is reported
 			{status("n1", "http", catalog.Critical), "critical"},
-			{add("web", catalog.Check{ID: "port", Name: "Port", Status: catalog.Critical}), ""}, // nothing new for the alias
-			{status("n1", "http", catalog.Passing), "critical"},                                 // now by the other check
+			{add("web", catalog.Check{ID: "port", Name: "Port", Status: catalog.Critical}), ""}, // no change for the alias
+			{status("n1", "http", catalog.Passing), "critical"},                                 // now because of the other check
 			{status("n1", "port", catalog.Warning), "warning"},
 			{status("n1", "port", catalog.Passing), "passing"},
 			{&catalog.Deregister{Node: "n1", ServiceID: "web"}, "critical"},
@@ -121,15 +121,15 @@ func TestAliasReactsAtOnce(t *testing.T) {
 	})
 }
 
-func TestAliasSaysItAgain(t *testing.T) {
+func TestAliasRepeatsReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, w := &owner{refuse: errors.New("not now")}, newWorld(t)
+		o, w := &recorder{err: errors.New("not now")}, newTestCatalog(t)
 		r := newRunner(t, o, w.State, nil)
 		defs := []catalog.CheckDefinition{{ID: "a", AliasService: "web"}}
 		r.Reconcile(defs, nil)
-		pass(aliasRetry / 2)
-		o.setRefuse(nil)
-		pass(5 * aliasRetry)
+		advance(aliasRetry / 2)
+		o.setErr(nil)
+		advance(5 * aliasRetry)
 		if got := o.statuses(); got != "passing passing" {
 			t.Errorf("heard %q, want the refused report and one more", got)
 		}
@@ -147,20 +147,20 @@ func TestAliasSaysItAgain(t *testing.T) {
 	})
 }
 
-// TestAliasWaitsForTheCatalog starts an agent whose copy of the catalog is still that of long ago.
+// TestAliasWaitsForTheCatalog starts with an outdated copy of the catalog.
 func TestAliasWaitsForTheCatalog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, o, current := newWorld(t), &owner{}, make(chan struct{})
+		w, o, current := newTestCatalog(t), &recorder{}, make(chan struct{})
 		w.apply(t, status("n1", "http", catalog.Critical))
 		r := newRunner(t, o, w.State, func(c *Config) { c.Current = current })
 		r.Reconcile([]catalog.CheckDefinition{{ID: "alias", AliasService: "web"}}, map[string]catalog.Status{"alias": catalog.Passing})
-		pass(time.Minute)
+		advance(time.Minute)
 		if got := o.statuses(); got != "" {
 			t.Errorf("it judged by an old catalog: %s", got)
 		}
 		w.apply(t, status("n1", "http", catalog.Passing))
 		close(current)
-		pass(time.Second)
+		advance(time.Second)
 		if got := o.statuses(); got != "passing" {
 			t.Errorf("by the current one: %s", got)
 		}

@@ -2,23 +2,22 @@ package probes
 
 import "sync/atomic"
 
-// budget is how many more connections the checks of a Runner may hold open.
-type budget struct{ left atomic.Int64 }
+// connBudget limits how many connections the checks of a Runner hold open.
+type connBudget struct{ remaining atomic.Int64 }
 
-func newBudget(n int) *budget {
-	b := &budget{}
-	b.left.Store(int64(n))
+func newConnBudget(n int) *connBudget {
+	b := &connBudget{}
+	b.remaining.Store(int64(n))
 	return b
 }
 
-// take takes one connection out of the budget, or returns false if none is left.
-func (b *budget) take() bool {
-	if b.left.Add(-1) >= 0 {
+// tryAcquire reserves one connection. It returns false if none is left.
+func (b *connBudget) tryAcquire() bool {
+	if b.remaining.Add(-1) >= 0 {
 		return true
 	}
-	b.left.Add(1)
+	b.remaining.Add(1)
 	return false
 }
 
-// give puts one back.
-func (b *budget) give() { b.left.Add(1) }
+func (b *connBudget) release() { b.remaining.Add(1) }

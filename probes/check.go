@@ -15,59 +15,59 @@ import (
 	"muster/catalog/pkg/restartstate"
 )
 
-// loggedOutput is how many bytes of output go into a log line.
+// loggedOutput is the maximum number of output bytes in a log line.
 const loggedOutput = 256
 
-// check is one definition being watched.
+// A check is the running state of one check definition.
 type check struct {
-	def        catalog.CheckDefinition
-	thresholds thresholds
-	runner     *Runner
-	log        *slog.Logger
-	ctx        context.Context
-	cancel     context.CancelFunc // of ctx
-	crowd      int                // how many other checks started with it
-	edited     bool               // it replaces a check with the same id
-	// repeat asks a check that speaks up on change only to say its status once more.
-	repeat   chan struct{}
-	waker    *waker         // probing checks only
-	listener *listenerWatch // nil: the target's socket is not watched
-	dark     bool           // the last probe saw nothing, and that was logged; of the goroutine that probes
-	print    string         // fingerprint of what is probed
-	anew     chan struct{}  // the service was registered again: look soon
+	def         catalog.CheckDefinition
+	thresholds  thresholds
+	runner      *Runner
+	log         *slog.Logger
+	ctx         context.Context
+	cancel      context.CancelFunc
+	startedWith int  // how many other checks started at the same time
+	edited      bool // it replaced a check with the same ID
+	// resend asks a check that reports only changes to report its status again.
+	resend       chan struct{}
+	waker        *waker         // used by periodic checks only
+	listener     *listenerWatch // nil if the target's socket is not watched
+	inconclusive bool           // the last probe was inconclusive; owned by the probing goroutine
+	fingerprint  string         // of the fields that affect probing
+	reregistered chan struct{}  // signals that the service was registered again
 
-	// mu is held over each report: reports of one check keep their order, and none follows stop.
-	mu        sync.Mutex
-	stopped   bool
-	verdict   verdict
-	kept      progress       // what the journal has
-	succeeded bool           // a probe did, ever
-	heard     catalog.Status // what the owner took last; empty: nothing yet
-	unheard   bool           // the owner refused the last report, and that was logged
-	lastBeat  beat           // ttl only
-	next      atomic.Int64   // when the next probe is due, in Unix nanoseconds; 0: not known
+	// mu is held during each report, so reports keep their order and none follows stop.
+	mu           sync.Mutex
+	stopped      bool
+	state        checkState
+	saved        savedCheck     // the state last written to the journal
+	succeeded    bool           // at least one probe has succeeded
+	reported     catalog.Status // the last status that Report accepted; empty before the first
+	reportFailed bool           // the last report failed, and the error was logged
+	ttl          ttlState       // TTL checks only
+	next         atomic.Int64   // when the next probe is due, in Unix nanoseconds; 0 if unknown
 }
 
 func newCheck(r *Runner, def catalog.CheckDefinition, status catalog.Status) *check {
 	t := thresholdsOf(&def)
 	c := &check{
 		def: def, thresholds: t, runner: r,
-		log:     r.cfg.Logger.With("check", def.ID, "kind", string(def.Kind())),
-		repeat:  make(chan struct{}, 1),
-		waker:   newWaker(),
-		print:   restartstate.Fingerprint(probedPart(def)),
-		anew:    make(chan struct{}, 1),
-		verdict: startFrom(status, t),
+		log:          r.cfg.Logger.With("check", def.ID, "kind", string(def.Kind())),
+		resend:       make(chan struct{}, 1),
+		waker:        newWaker(),
+		fingerprint:  restartstate.Fingerprint(probeFields(def)),
+		reregistered: make(chan struct{}, 1),
+		state:        initialState(status, t),
 	}
 	c.ctx, c.cancel = context.WithCancel(r.ctx)
 	if r.listeners != nil && hasListener(def.Kind()) {
 		c.listener = r.listeners.newWatch()
 	}
-	c.recall(status)
+	c.restore(status)
 	return c
 }
 
-// stop ends the check. Once it returns, no report of it comes any more; its goroutine ends soon after.
+// stop cancels the check. No report follows once it returns. The goroutine ends soon after.
 func (c *check) stop() {
 	c.cancel()
 	c.mu.Lock()
@@ -75,127 +75,126 @@ func (c *check) stop() {
 	c.stopped = true
 }
 
-// remind compares what the owner holds with what it was told last. A probe at
-// intervals says its status again anyway; checks of other kinds are asked to. Until
-// the first verdict the check goes on from what the owner holds.
-func (c *check) remind(held catalog.Status) {
+// syncStatus compares the caller's status for the check with the last one reported. Before the first report, the check
+// adopts the caller's status. After it, a difference makes TTL and alias checks report again. Periodic checks do that
+// at every probe anyway.
+func (c *check) syncStatus(held catalog.Status) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.heard == "" && c.verdict.status != held {
-		c.verdict = startFrom(held, c.thresholds)
+	if c.reported == "" && c.state.status != held {
+		c.state = initialState(held, c.thresholds)
 	}
-	if c.heard == "" || c.heard == held {
+	if c.reported == "" || c.reported == held {
 		return
 	}
-	signal(c.repeat)
+	signal(c.resend)
 }
 
-// judge brings a probe's result into the verdict and tells the owner. It reports whether
-// the result counted towards the thresholds, which that of an extra probe may not.
-func (c *check) judge(res Result, seen time.Time, extra bool) (counted bool) {
+// applyResult updates the state with a probe result and reports the new status. It returns whether the result counted
+// toward the thresholds, which that of an extra probe may not.
+func (c *check) applyResult(res Result, seen time.Time, extra bool) (counted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
 		return false
 	}
 	if extra {
-		c.verdict, counted = c.verdict.afterExtra(res.Status, seen, c.thresholds)
+		c.state, counted = c.state.applyExtra(res.Status, seen, c.thresholds)
 	} else {
-		c.verdict, counted = c.verdict.after(res.Status, seen, c.thresholds), true
+		c.state, counted = c.state.apply(res.Status, seen, c.thresholds), true
 	}
 	c.succeeded = c.succeeded || res.Status != catalog.Critical
-	c.remember()
-	c.tell(c.verdict.words(res, c.thresholds, outputLimit(&c.def)), seen)
+	c.save()
+	c.reportOrLog(c.state.output(res, c.thresholds, outputLimit(&c.def)), seen)
 	return counted
 }
 
-// status is the check's verdict now.
 func (c *check) status() catalog.Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.verdict.status
+	return c.state.status
 }
 
-// settle makes a result the verdict, where thresholds have no say, and tells the
-// owner. It reports whether there is nothing left to tell.
-func (c *check) settle(res Result, seen time.Time) bool {
+// setStatus sets and reports a status without applying thresholds. It returns false if the report must be repeated.
+func (c *check) setStatus(res Result, seen time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
 		return true
 	}
-	c.verdict = verdict{status: res.Status}
-	return c.tell(res.Output, seen)
+	c.state = checkState{status: res.Status}
+	return c.reportOrLog(res.Output, seen)
 }
 
-// tell reports the verdict and whether the owner took it. The first refusal in a row is logged. mu is held.
-func (c *check) tell(output string, seen time.Time) bool {
+// reportOrLog reports the status and returns whether that succeeded. It logs only the first of consecutive errors. The
+// caller holds mu.
+func (c *check) reportOrLog(output string, seen time.Time) bool {
 	err := c.report(output, seen)
-	if err != nil && !c.unheard {
-		c.log.Error("verdict of check not taken", "status", c.verdict.status, "error", err)
+	if err != nil && !c.reportFailed {
+		c.log.Error("verdict of check not taken", "status", c.state.status, "error", err)
 	}
-	c.unheard = err != nil
+	c.reportFailed = err != nil
 	return err == nil
 }
 
-// report hands the verdict to the owner. mu is held.
+// report passes the status to Config.Report and logs status changes. The caller holds mu.
 func (c *check) report(output string, seen time.Time) error {
-	s := c.verdict.status
-	output = head(output, outputLimit(&c.def))
+	s := c.state.status
+	output = truncate(output, outputLimit(&c.def))
 	if err := c.runner.cfg.Report(c.def.ID, s, output, seen); err != nil {
 		return err
 	}
 	switch {
-	case s == c.heard:
+	case s == c.reported:
 	case s == catalog.Passing:
-		c.log.Info("check passes", "was", c.heard)
+		c.log.Info("check passes", "was", c.reported)
 	default:
-		c.log.Warn("check does not pass", "status", s, "was", c.heard, "output", head(output, loggedOutput))
+		c.log.Warn("check does not pass", "status", s, "was", c.reported, "output", truncate(output, loggedOutput))
 	}
-	c.heard = s
+	c.reported = s
 	return nil
 }
 
-// count records one probe in the metrics.
-func (c *check) count(res Result, took time.Duration) {
+func (c *check) recordMetrics(res Result, took time.Duration) {
 	c.runner.cfg.Metrics.Probed(string(c.def.Kind()), cmp.Or(string(res.Status), "none"), took)
 }
 
-// blind reports whether a probe saw nothing. The first in a row is logged; the verdict stays.
-func (c *check) blind(res Result) bool {
-	dark := res.Status == ""
-	if dark && !c.dark {
+// handleInconclusive returns whether a result has no status. It passes such a result to Config.Blind and logs the first
+// in a row. The check's status does not change.
+func (c *check) handleInconclusive(res Result) bool {
+	inconclusive := res.Status == ""
+	if inconclusive && !c.inconclusive {
 		c.log.Error("agent cannot probe", "error", res.Output)
 	}
-	c.dark = dark
-	if dark && c.runner.cfg.Blind != nil {
+	c.inconclusive = inconclusive
+	if inconclusive && c.runner.cfg.Blind != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if !c.stopped {
-			c.runner.cfg.Blind(c.def.ID, head(res.Output, outputLimit(&c.def)))
+			c.runner.cfg.Blind(c.def.ID, truncate(res.Output, outputLimit(&c.def)))
 		}
 	}
-	return dark
+	return inconclusive
 }
 
-// guarded calls look; if that panics, the check fails rather than the agent.
-func (c *check) guarded(look func() Result) (res Result) {
+// recoverPanic calls run and turns a panic into a critical result, so that the agent keeps running.
+func (c *check) recoverPanic(run func() Result) (res Result) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.log.Error("probe panicked", "panic", p, "stack", string(debug.Stack()))
 			res = Result{catalog.Critical, fmt.Sprintf("the probe itself broke, see the agent's log: %v", p)}
 		}
 	}()
-	return look()
+	return run()
 }
 
-// sameProbe reports whether two definitions are probed alike. What only others
-// read is left out by name: a field that this list does not know restarts the check.
+// sameProbe reports whether two definitions are probed in the same way. Fields that do not affect probing are excluded
+// by name, so a change of any new field restarts the check.
 func sameProbe(a, b *catalog.CheckDefinition) bool {
-	return reflect.DeepEqual(probedPart(*a), probedPart(*b))
+	return reflect.DeepEqual(probeFields(*a), probeFields(*b))
 }
 
-func probedPart(d catalog.CheckDefinition) catalog.CheckDefinition {
+func probeFields(d catalog.CheckDefinition) catalog.CheckDefinition {
 	d.Name, d.Notes, d.ServiceID, d.Status = "", "", "", ""
 	d.DeregisterCriticalServiceAfter = 0
 	if len(d.Header) == 0 {

@@ -13,10 +13,10 @@ import (
 	"muster/catalog"
 )
 
-// dial connects to a check's target, with TLS and one of protos agreed on (none: any) when secure. A
-// host name is tried at all its addresses, both families side by side (RFC 8305).
-func dial(ctx context.Context, def *catalog.CheckDefinition, g guard, address string, secure bool, protos ...string) (net.Conn, error) {
-	dialer := g.dialer()
+// dial connects to a check's target. If secure is set, it uses TLS and offers protos by ALPN. It tries all addresses of
+// a host name, both IP families in parallel (RFC 8305).
+func dial(ctx context.Context, def *catalog.CheckDefinition, policy egressPolicy, address string, secure bool, protos ...string) (net.Conn, error) {
+	dialer := policy.dialer()
 	if watch := watchOf(ctx); watch != nil {
 		allow := dialer.Control
 		dialer.Control = func(network, address string, c syscall.RawConn) error {
@@ -41,12 +41,12 @@ func dialTLS(ctx context.Context, dialer *net.Dialer, def *catalog.CheckDefiniti
 	return (&tls.Dialer{NetDialer: dialer, Config: cfg}).DialContext(ctx, "tcp", address)
 }
 
-// tlsConfig is how a check's probes speak TLS. An empty server name means the
-// host of the target. The files are read anew each time: certificates are renewed under the same names.
+// tlsConfig returns the TLS settings of a probe. An empty server name means the target's host. The files are read on
+// every call, because certificates are renewed in place.
 func tlsConfig(def *catalog.CheckDefinition, protos ...string) (*tls.Config, error) {
 	cfg := &tls.Config{
 		ServerName:         def.TLSServerName,
-		InsecureSkipVerify: def.TLSSkipVerify, // the owner of the check asked for it
+		InsecureSkipVerify: def.TLSSkipVerify, // set by the check definition
 		MinVersion:         tls.VersionTLS12,
 		NextProtos:         protos,
 	}
@@ -70,11 +70,10 @@ func tlsConfig(def *catalog.CheckDefinition, protos ...string) (*tls.Config, err
 	return cfg, nil
 }
 
-// bounded makes reads and writes of a connection end with ctx. What it returns is to be called when they are over.
-func bounded(ctx context.Context, conn net.Conn) (release func() bool) {
+// interruptOnCancel aborts reads and writes on conn when ctx ends. Call release when they are done.
+func interruptOnCancel(ctx context.Context, conn net.Conn) (release func() bool) {
 	return context.AfterFunc(ctx, func() {
-		// In the past: whatever waits now stops waiting. If the connection is
-		// closed already, nothing waits.
+		// A deadline in the past wakes pending calls. It fails only on a closed connection, which has none.
 		conn.SetDeadline(time.Unix(1, 0))
 	})
 }

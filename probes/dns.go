@@ -19,37 +19,37 @@ import (
 const maxUDPReply = 4096
 
 // openDNS prepares a DNS check. It keeps no state between probes.
-func openDNS(_ *catalog.CheckDefinition, g guard) (probe, func()) {
+func openDNS(_ *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		return probeDNS(ctx, def, g)
+		return probeDNS(ctx, def, policy)
 	}, func() {}
 }
 
 // probeDNS sends one query over UDP, repeats it over TCP if the reply is truncated, and evaluates the reply.
-func probeDNS(ctx context.Context, def *catalog.CheckDefinition, g guard) Result {
+func probeDNS(ctx context.Context, def *catalog.CheckDefinition, policy egressPolicy) Result {
 	name, typeName := strings.TrimSuffix(def.DNSName, ".")+".", strings.ToUpper(cmp.Or(def.DNSType, "A"))
 	qtype := catalog.DNSTypes()[typeName]
 	what := fmt.Sprintf("DNS %s %s at %s", name, typeName, def.DNS)
 	query := new(dns.Msg).SetQuestion(strings.ReplaceAll(name, `\`, `\\`), qtype) // definitions have no escapes
-	reply, err := exchange(ctx, g, "udp", def.DNS, query)
+	reply, err := exchange(ctx, policy, "udp", def.DNS, query)
 	if err == nil && reply.Truncated {
-		reply, err = exchange(ctx, g, "tcp", def.DNS, query)
+		reply, err = exchange(ctx, policy, "tcp", def.DNS, query)
 	}
 	if err != nil {
-		return failure(ctx, what, err)
+		return errorResult(ctx, what, err)
 	}
 	status, text := evaluateReply(def, qtype, reply)
 	return Result{status, what + ": " + text}
 }
 
 // exchange sends a query and returns its reply. It skips replies to other queries.
-func exchange(ctx context.Context, g guard, network, address string, query *dns.Msg) (*dns.Msg, error) {
-	raw, err := g.dialer().DialContext(ctx, network, address)
+func exchange(ctx context.Context, policy egressPolicy, network, address string, query *dns.Msg) (*dns.Msg, error) {
+	raw, err := policy.dialer().DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
 	defer raw.Close()
-	defer bounded(ctx, raw)()
+	defer interruptOnCancel(ctx, raw)()
 	conn := &dns.Conn{Conn: raw}
 	if err := conn.WriteMsg(query); err != nil {
 		return nil, err

@@ -63,7 +63,7 @@ func packed(t *testing.T, m *dns.Msg) []byte {
 }
 
 func TestDNS(t *testing.T) {
-	at := datagrams(t, func(p []byte) []byte { return packed(t, zone(t, p)) })
+	at := serveUDP(t, func(p []byte) []byte { return packed(t, zone(t, p)) })
 	ask := func(name, kind, rcode string, records ...string) catalog.CheckDefinition {
 		return catalog.CheckDefinition{DNS: at, DNSName: name, DNSType: kind, DNSRcode: rcode, DNSRecords: records}
 	}
@@ -94,7 +94,7 @@ func TestDNS(t *testing.T) {
 		{ask("other.example", "", ""), catalog.Critical, "FORMERR; expected NOERROR"}, // without a question
 	} {
 		t.Run(c.def.DNSName+" "+c.def.DNSType+" "+c.def.DNSRcode, func(t *testing.T) {
-			res := lookOnce(t, openDNS, c.def, long)
+			res := runProbe(t, openDNS, c.def, longTimeout)
 			if res.Status != c.status || !strings.HasSuffix(res.Output, c.want) {
 				t.Errorf("got %s %q, want %s, ending in %q", res.Status, res.Output, c.status, c.want)
 			}
@@ -102,9 +102,9 @@ func TestDNS(t *testing.T) {
 	}
 }
 
-func TestDNSServersThatMisbehave(t *testing.T) {
+func TestDNSFaultyServers(t *testing.T) {
 	changed := func(change func(*dns.Msg)) string {
-		return datagrams(t, func(p []byte) []byte {
+		return serveUDP(t, func(p []byte) []byte {
 			m := zone(t, p)
 			change(m)
 			return packed(t, m)
@@ -120,23 +120,23 @@ func TestDNSServersThatMisbehave(t *testing.T) {
 		timeout  time.Duration
 		want     string
 	}{
-		{"nobody", gone.LocalAddr().String(), long, "refused"},
-		{"silent", datagrams(t, silent), soon, "no answer within 200ms"},
-		{"answers another query", changed(func(m *dns.Msg) { m.Id++ }), soon, "no answer within 200ms"},
-		{"answers another question", changed(func(m *dns.Msg) { m.Question[0].Name = "x." }), soon, "no answer"},
-		{"sends the query back", datagrams(t, func(p []byte) []byte { return p }), soon, "no answer within 200ms"},
-		{"half a message", datagrams(t, func(p []byte) []byte { return packed(t, zone(t, p))[:30] }), long, "no DNS message"},
-		{"ends after a record", datagrams(t, func(p []byte) []byte {
+		{"nobody", gone.LocalAddr().String(), longTimeout, "refused"},
+		{"silent", serveUDP(t, silent), shortTimeout, "no answer within 200ms"},
+		{"answers another query", changed(func(m *dns.Msg) { m.Id++ }), shortTimeout, "no answer within 200ms"},
+		{"answers another question", changed(func(m *dns.Msg) { m.Question[0].Name = "x." }), shortTimeout, "no answer"},
+		{"sends the query back", serveUDP(t, func(p []byte) []byte { return p }), shortTimeout, "no answer within 200ms"},
+		{"half a message", serveUDP(t, func(p []byte) []byte { return packed(t, zone(t, p))[:30] }), longTimeout, "no DNS message"},
+		{"ends after a record", serveUDP(t, func(p []byte) []byte {
 			const lastRecord = 16 // bytes of an A record with a compressed name
 			full := packed(t, zone(t, p))
 			return full[:len(full)-lastRecord]
-		}), long, "no DNS message"},
-		{"record without data", changed(func(m *dns.Msg) { m.Answer[1].(*dns.A).A = nil }), long, "no DNS message"},
-		{"a byte", datagrams(t, func([]byte) []byte { return []byte{1} }), soon, "no answer"},
-		{"cuts short and takes no TCP", changed(func(m *dns.Msg) { m.Truncated = true }), long, "refused"},
+		}), longTimeout, "no DNS message"},
+		{"record without data", changed(func(m *dns.Msg) { m.Answer[1].(*dns.A).A = nil }), longTimeout, "no DNS message"},
+		{"a byte", serveUDP(t, func([]byte) []byte { return []byte{1} }), shortTimeout, "no answer"},
+		{"cuts short and takes no TCP", changed(func(m *dns.Msg) { m.Truncated = true }), longTimeout, "refused"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			res := lookOnce(t, openDNS, catalog.CheckDefinition{DNS: c.at, DNSName: "web.example"}, c.timeout)
+			res := runProbe(t, openDNS, catalog.CheckDefinition{DNS: c.at, DNSName: "web.example"}, c.timeout)
 			if res.Status != catalog.Critical || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want critical, saying %q", res.Status, res.Output, c.want)
 			}
@@ -144,7 +144,7 @@ func TestDNSServersThatMisbehave(t *testing.T) {
 	}
 }
 
-// TestDNSOverTCP has a server on one port for both that answers in full over TCP only, as it is.
+// TestDNSOverTCP uses a server that truncates every UDP reply and answers over TCP on the same port.
 func TestDNSOverTCP(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -163,7 +163,7 @@ func TestDNSOverTCP(t *testing.T) {
 		}, catalog.Critical, "no DNS message"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			at := datagrams(t, func(p []byte) []byte {
+			at := serveUDP(t, func(p []byte) []byte {
 				m := zone(t, p)
 				m.Truncated, m.Answer = true, nil
 				return packed(t, m)
@@ -186,7 +186,7 @@ func TestDNSOverTCP(t *testing.T) {
 				io.ReadFull(conn, query)
 				conn.Write(c.frame(packed(t, zone(t, query))))
 			}()
-			res := lookOnce(t, openDNS, catalog.CheckDefinition{DNS: at, DNSName: "web.example"}, long)
+			res := runProbe(t, openDNS, catalog.CheckDefinition{DNS: at, DNSName: "web.example"}, longTimeout)
 			l.Close()
 			<-done
 			if res.Status != c.status || !strings.Contains(res.Output, c.want) {

@@ -1,11 +1,9 @@
-// Package probes finds out whether what a check watches is well.
+// Package probes runs health checks. [Runner] keeps one goroutine per check and reports each status to its caller.
 //
-// Each kind of check has a file and a place in the table of kinds. A kind that
-// looks at its target (http, tcp, script) is a plain function from a definition
-// to a [Result], run at the check's interval; a kind that is told (ttl) or that
-// follows the catalog (alias) reacts by itself. Results in a row become a status
-// by a pure function, the verdict, and [Runner] hands every verdict to its owner.
+// Periodic kinds (HTTP, TCP, script and others) are plain functions from a definition to a [Result], listed in one
+// table. A pure state machine applies thresholds and flap damping to consecutive results. TTL checks react to
+// heartbeats, and alias checks to changes of the catalog.
 //
-// Between intervals a check is probed at once when its target's listening socket closes or opens, when
-// a held connection ends, or when a watched process exits. Such an event is never a result itself.
+// A check is also probed between intervals when its target's listening socket closes or opens, a held connection ends,
+// or a watched process exits. Such an event only triggers a probe. It never changes the status by itself.
 package probes

@@ -7,35 +7,35 @@ import (
 	"muster/catalog"
 )
 
-// retryFirst is the first pause after a failure of a check that has never succeeded. It is
-// doubled with each, up to the interval: a program that is about to listen is found soon.
-const retryFirst = time.Second
+// initialRetry is the first retry delay of a check that has never succeeded. It doubles up to the interval, so that a
+// service that is about to listen is noticed soon.
+const initialRetry = time.Second
 
-// pacer says when a check is probed next. It belongs to the goroutine that probes.
+// pacer computes the delays between regular probes. The probing goroutine owns it.
 type pacer struct {
 	interval time.Duration
-	retry    time.Duration // next pause of a check that has yet to succeed; 0: it has
-	shift    time.Duration // taken off the next pause, once
+	retry    time.Duration // next retry delay; 0 once the check has succeeded
+	shift    time.Duration // subtracted once from the next interval
 }
 
-// newPacer returns a pacer. crowd is how many other checks started with this one.
-func newPacer(interval time.Duration, succeeded bool, crowd int) pacer {
+// newPacer returns a pacer for a check that started at the same time as startedWith other checks.
+func newPacer(interval time.Duration, succeeded bool, startedWith int) pacer {
 	p := pacer{interval: interval}
 	if !succeeded {
-		p.retry = retryFirst
+		p.retry = initialRetry
 	}
-	// Many checks that start together are probed together at first, and then all over the interval.
+	// The first probes of a large batch run together. The shift spreads later ones over the interval.
 	const few, apart = 100, 10 * time.Millisecond
-	if spread := min(interval, time.Duration(crowd-few)*apart); spread > 0 {
+	if spread := min(interval, time.Duration(startedWith-few)*apart); spread > 0 {
 		p.shift = rand.N(spread)
 	}
 	return p
 }
 
-// after returns the time from the start of a probe to that of the next one, given what the probe
-// saw and the status of the check. One that does not fail yet is not hurried to do so.
-func (p *pacer) after(saw, status catalog.Status) time.Duration {
-	if saw != "" && saw != catalog.Critical {
+// nextDelay returns the time from the start of a probe to the start of the next. A check that is not critical yet gets
+// no quick retries, because they would make it reach its failure threshold early.
+func (p *pacer) nextDelay(result, status catalog.Status) time.Duration {
+	if result != "" && result != catalog.Critical {
 		p.retry = 0
 	}
 	if p.retry > 0 && p.retry < p.interval && status == catalog.Critical {
@@ -48,14 +48,14 @@ func (p *pacer) after(saw, status catalog.Status) time.Duration {
 	return pause
 }
 
-// Registered tells the Runner that somebody registered a service again, as programs do when they
-// start. Those of its checks that fail are probed soon, as if they were new.
+// Registered tells the Runner that a service was registered again, which usually means that it restarted. Its failing
+// checks are probed soon, like new ones.
 func (r *Runner) Registered(serviceID string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range r.checks {
 		if c.def.ServiceID == serviceID {
-			signal(c.anew)
+			signal(c.reregistered)
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"muster/catalog"
 )
 
-// TestProgramIsFoundSoonAfterItListens registers services before their programs listen.
-func TestProgramIsFoundSoonAfterItListens(t *testing.T) {
+// TestNewCheckRetriesQuickly registers services before they listen.
+func TestNewCheckRetriesQuickly(t *testing.T) {
 	const sec = time.Second
 	for _, c := range []struct {
 		interval, listens time.Duration
@@ -25,8 +25,8 @@ func TestProgramIsFoundSoonAfterItListens(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began, s := time.Now(), &spy{}
-			r := newRunner(t, &owner{}, nil, nil)
-			r.pretend(func(ctx context.Context, def *catalog.CheckDefinition) Result {
+			r := newRunner(t, &recorder{}, nil, nil)
+			r.stubProbe(func(ctx context.Context, def *catalog.CheckDefinition) Result {
 				res := s.probe(ctx, def)
 				if time.Since(began) < c.listens {
 					res.Status = catalog.Critical
@@ -34,7 +34,7 @@ func TestProgramIsFoundSoonAfterItListens(t *testing.T) {
 				return res
 			})
 			r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", c.interval)}, nil)
-			pass(110 * time.Second)
+			advance(110 * time.Second)
 			r.Close()
 			gaps := s.gaps()
 			if slices.Max(gaps) > c.interval {
@@ -48,43 +48,43 @@ func TestProgramIsFoundSoonAfterItListens(t *testing.T) {
 	}
 }
 
-// TestRegisteredAgainIsLookedAtSoon has a program that failed come back and say so.
-func TestRegisteredAgainIsLookedAtSoon(t *testing.T) {
+// TestRegisteredAgainIsProbedSoon registers a failed service again.
+func TestRegisteredAgainIsProbedSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &owner{}
+		o := &recorder{}
 		r := newRunner(t, o, nil, nil)
-		r.pretend(scripted("PCCP"))
+		r.stubProbe(scripted("PCCP"))
 		def := tcpCheck("c", 30*time.Second)
 		def.ServiceID = "web"
 		r.Reconcile([]catalog.CheckDefinition{def}, nil)
-		pass(35 * time.Second)
+		advance(35 * time.Second)
 		if got := o.statuses(); got != "passing critical" {
 			t.Fatalf("at first: %s", got)
 		}
 		r.Registered("other")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		if got := o.statuses(); got != "" {
 			t.Errorf("after another service came: %s", got)
 		}
 		r.Registered("web")
-		pass(1600 * time.Millisecond)
+		advance(1600 * time.Millisecond)
 		if got := o.statuses(); got != "critical passing" {
 			t.Errorf("after it was registered again: %s", got)
 		}
 		r.Registered("web")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		if got := o.statuses(); got != "" {
 			t.Errorf("a check that passes was hastened: %s", got)
 		}
 	})
 }
 
-// TestLoadOfManyChecksIsSpread counts the probes of each second once all have had their first.
+// TestLoadOfManyChecksIsSpread counts the probes per second after the first round.
 func TestLoadOfManyChecksIsSpread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, seconds, mu := time.Now(), make([]int, 21), sync.Mutex{}
-		r := newRunner(t, &owner{}, nil, nil)
-		r.pretend(func(context.Context, *catalog.CheckDefinition) Result {
+		r := newRunner(t, &recorder{}, nil, nil)
+		r.stubProbe(func(context.Context, *catalog.CheckDefinition) Result {
 			mu.Lock()
 			defer mu.Unlock()
 			seconds[int(time.Since(began)/time.Second)]++
@@ -95,7 +95,7 @@ func TestLoadOfManyChecksIsSpread(t *testing.T) {
 			defs = append(defs, tcpCheck(fmt.Sprint(i), 10*time.Second))
 		}
 		r.Reconcile(defs, nil)
-		pass(20 * time.Second)
+		advance(20 * time.Second)
 		r.Close()
 		if most := slices.Max(seconds[11:20]); most > 200 {
 			t.Errorf("probes by second: %v, want about 100 in each", seconds)

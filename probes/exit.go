@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// AwaitExit returns nil when the process with an id has exited. Once that process is held, is tells whether it is the one
-// that is meant: the id may have passed on to another. An error tells why it cannot be watched.
-func AwaitExit(ctx context.Context, pid int, is func() bool) error {
+// AwaitExit returns nil when the process pid has exited, or an error if it cannot be watched. Process IDs are reused,
+// so it opens a handle first and then calls verify to confirm that this is the intended process.
+func AwaitExit(ctx context.Context, pid int, verify func() bool) error {
 	p, err := openProcess(pid)
 	if err != nil {
 		return fmt.Errorf("process %d: %w", pid, err)
 	}
 	defer p.Close()
-	if !is() {
+	if !verify() {
 		return fmt.Errorf("process %d is another one", pid)
 	}
 	for {

@@ -13,11 +13,11 @@ func TestAwaitExit(t *testing.T) {
 	held := make(chan struct{})
 	go func() { ended <- AwaitExit(t.Context(), pid, func() bool { close(held); return true }) }()
 	<-held
-	end(false) // dead, and not reaped yet
+	end(false) // now a zombie
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if err := AwaitExit(t.Context(), pid, yes); !errors.Is(err, errGone) {
+	if err := AwaitExit(t.Context(), pid, yes); !errors.Is(err, errNoProcess) {
 		t.Errorf("a dead process: %v", err)
 	}
 	other, _ := sleeper(t)

@@ -8,8 +8,8 @@ import (
 	"muster/catalog"
 )
 
-// readUntil reads until pattern matches what was read, at most MaxCheckOutput
-// bytes. The error says why it does not match yet, if it does not.
+// readUntil reads until the data matches pattern, up to MaxCheckOutput bytes. Without a match, the error gives the
+// reason.
 func readUntil(r io.Reader, pattern *regexp.Regexp) (got []byte, err error) {
 	buf := make([]byte, catalog.MaxCheckOutput)
 	for n := 0; ; {
@@ -28,17 +28,16 @@ func readUntil(r io.Reader, pattern *regexp.Regexp) (got []byte, err error) {
 	}
 }
 
-// withOutput adds what the target said, if anything.
-func withOutput(text string, said []byte) string {
-	if len(said) == 0 {
+// withOutput appends the target's response, if any, to text.
+func withOutput(text string, output []byte) string {
+	if len(output) == 0 {
 		return text
 	}
-	return text + " Output: " + string(said)
+	return text + " Output: " + string(output)
 }
 
-// pattern compiles what a definition expects, nil when it expects nothing. A
-// definition that is valid compiles.
-func pattern(text string) *regexp.Regexp {
+// compilePattern compiles a regular expression of a validated definition. It returns nil for an empty one.
+func compilePattern(text string) *regexp.Regexp {
 	if text == "" {
 		return nil
 	}

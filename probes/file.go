@@ -9,10 +9,10 @@ import (
 	"muster/catalog"
 )
 
-// openFile readies a check that a file is there and not too old. A file system
-// that hangs keeps one goroutine at most: the next probe waits for the same answer.
-func openFile(*catalog.CheckDefinition, guard) (probe, func()) {
-	var pending chan Result // of a look that outlived its probe
+// openFile prepares a check that a file exists and is not too old. A hung file system blocks at most one goroutine,
+// because the next probe waits for the same call.
+func openFile(*catalog.CheckDefinition, egressPolicy) (probe, func()) {
+	var pending chan Result // set while a stat call is in progress
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		if pending == nil {
 			pending = make(chan Result, 1)
@@ -23,7 +23,7 @@ func openFile(*catalog.CheckDefinition, guard) (probe, func()) {
 			pending = nil
 			return res
 		case <-ctx.Done():
-			return failure(ctx, fmt.Sprintf("file %q", def.File), ctx.Err())
+			return errorResult(ctx, fmt.Sprintf("file %q", def.File), ctx.Err())
 		}
 	}, func() {}
 }
@@ -33,7 +33,7 @@ func fileResult(def *catalog.CheckDefinition, now time.Time) Result {
 	if err != nil {
 		return Result{catalog.Critical, fmt.Sprintf("file %q: %v", def.File, err)}
 	}
-	age := max(0, now.Sub(info.ModTime())) // a clock may have been set back
+	age := max(0, now.Sub(info.ModTime())) // the clock may have been set back
 	text := fmt.Sprintf("file %q: %d bytes, changed %v ago", def.File, info.Size(), age.Round(time.Millisecond))
 	if def.MaxAge > 0 && age > def.MaxAge {
 		return Result{catalog.Critical, fmt.Sprintf("%s, which is over %v", text, def.MaxAge)}

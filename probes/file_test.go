@@ -21,7 +21,7 @@ func TestFile(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		file   string
-		old    time.Duration // what the file is made to be
+		old    time.Duration // age of the file
 		maxAge time.Duration
 		status catalog.Status
 		want   string
@@ -38,7 +38,7 @@ func TestFile(t *testing.T) {
 			if err := os.Chtimes(name, at, at); err != nil {
 				t.Fatal(err)
 			}
-			res := lookOnce(t, openFile, catalog.CheckDefinition{File: c.file, MaxAge: c.maxAge}, long)
+			res := runProbe(t, openFile, catalog.CheckDefinition{File: c.file, MaxAge: c.maxAge}, longTimeout)
 			if res.Status != c.status || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 			}
@@ -46,19 +46,19 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// A probe whose time is up leaves, and the next one gets the answer that came late.
-func TestFileThatTakesLong(t *testing.T) {
+// A probe that times out returns, and the next one gets the late result.
+func TestFileSlowStat(t *testing.T) {
 	def := catalog.CheckDefinition{File: t.TempDir()}
-	look, done := openFile(&def, nil)
+	run, done := openFile(&def, nil)
 	defer done()
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	for range 100 { // either may be first
-		if res := look(over, &def); res.Status == catalog.Critical {
+	for range 100 { // the result may win the race against the canceled context
+		if res := run(over, &def); res.Status == catalog.Critical {
 			break
 		}
 	}
-	if res := look(t.Context(), &def); res.Status != catalog.Passing {
+	if res := run(t.Context(), &def); res.Status != catalog.Passing {
 		t.Error(res)
 	}
 }

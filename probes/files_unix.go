@@ -4,12 +4,12 @@ package probes
 
 import "syscall"
 
-// defaultKept leaves half of the files that this process may open to all else.
-func defaultKept() int {
-	const most = 50_000
+// defaultMaxHeld returns half of the open file limit, which leaves the rest for other uses.
+func defaultMaxHeld() int {
+	const maxHeld = 50_000
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		return 256 // half of what POSIX systems commonly allow at least
+		return 256 // half of the lowest common limit
 	}
-	return int(min(limit.Cur/2, most))
+	return int(min(limit.Cur/2, maxHeld))
 }

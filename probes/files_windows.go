@@ -1,4 +1,4 @@
 package probes
 
-// defaultKept is what a Unix system without a known limit gets.
-func defaultKept() int { return 256 }
+// defaultMaxHeld returns the same value as on a Unix system whose limit is unknown.
+func defaultMaxHeld() int { return 256 }

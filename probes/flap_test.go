@@ -8,8 +8,8 @@ import (
 	"muster/catalog"
 )
 
-// TestFlappingTranscripts has one result a second. A capital is the status told, as in letters;
-// H is critical because it is held.
+// TestFlappingTranscripts applies one result per second. Each letter is a reported status; H is critical because of
+// flapping.
 func TestFlappingTranscripts(t *testing.T) {
 	flappy := func(limit int, window time.Duration) catalog.CheckDefinition {
 		return catalog.CheckDefinition{TCP: "127.0.0.1:1", Interval: time.Second, FlapLimit: limit, FlapWindow: window}
@@ -38,11 +38,11 @@ func TestFlappingTranscripts(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			th := thresholdsOf(&c.def)
-			v := startFrom(letters[c.from[0]], th)
+			v := initialState(letters[c.from[0]], th)
 			start := time.Now()
 			var got strings.Builder
 			for i := range len(c.saw) {
-				v = v.after(letters[c.saw[i]], start.Add(time.Duration(i)*time.Second), th)
+				v = v.apply(letters[c.saw[i]], start.Add(time.Duration(i)*time.Second), th)
 				letter := strings.ToUpper(string(v.status[:1]))
 				if v.flaps.held {
 					if v.status != catalog.Critical {
@@ -59,10 +59,10 @@ func TestFlappingTranscripts(t *testing.T) {
 	}
 }
 
-func TestFlappingIsSaid(t *testing.T) {
+func TestFlappingOutput(t *testing.T) {
 	def := catalog.CheckDefinition{TCP: "127.0.0.1:1", Interval: time.Second, FlapLimit: 1, FlapWindow: 30 * time.Second, SuccessBeforePassing: 2}
 	th := thresholdsOf(&def)
-	v := startFrom(catalog.Passing, th)
+	v := initialState(catalog.Passing, th)
 	start := time.Now()
 	const held = "flapping: 2 changes in 30s, held critical until 10s without a failure\n"
 	for i, c := range []struct {
@@ -75,12 +75,12 @@ func TestFlappingIsSaid(t *testing.T) {
 		{catalog.Critical, held + "saw"},
 		{catalog.Passing, held + "saw\n(critical: success 1 of 2 in a row)"},
 	} {
-		v = v.after(c.saw, start.Add(time.Duration(i)*time.Second), th)
-		if got := v.words(Result{c.saw, "saw"}, th, 1000); got != c.want {
+		v = v.apply(c.saw, start.Add(time.Duration(i)*time.Second), th)
+		if got := v.output(Result{c.saw, "saw"}, th, 1000); got != c.want {
 			t.Errorf("result %d: %q, want %q", i, got, c.want)
 		}
 	}
-	if got, want := v.words(Result{catalog.Passing, strings.Repeat("x", 200)}, th, 120), 120; len(got) != want || !strings.HasSuffix(got, "in a row)") {
+	if got, want := v.output(Result{catalog.Passing, strings.Repeat("x", 200)}, th, 120), 120; len(got) != want || !strings.HasSuffix(got, "in a row)") {
 		t.Errorf("cut to %d bytes: %q", len(got), got)
 	}
 }

@@ -17,28 +17,27 @@ import (
 	"muster/catalog"
 )
 
-// openGRPC prepares a check that asks a server for its health by gRPC's health protocol.
-func openGRPC(def *catalog.CheckDefinition, g guard) (probe, func()) {
+// openGRPC prepares a check that uses the gRPC health protocol.
+func openGRPC(def *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
 	address, service, _ := strings.Cut(def.GRPC, "/")
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		var refused atomic.Pointer[refusal]
-		conn, err := newGRPC(ctx, def, g, address, &refused)
+		var denied atomic.Pointer[deniedError]
+		conn, err := newGRPC(ctx, def, policy, address, &denied)
 		if err != nil {
-			return failure(ctx, "gRPC "+def.GRPC, err)
+			return errorResult(ctx, "gRPC "+def.GRPC, err)
 		}
 		defer conn.Close()
 		res := probeGRPC(ctx, conn, def.GRPC, service)
-		if err := refused.Load(); err != nil && res.Status == catalog.Critical {
-			return failure(ctx, "gRPC "+def.GRPC, err)
+		if err := denied.Load(); err != nil && res.Status == catalog.Critical {
+			return errorResult(ctx, "gRPC "+def.GRPC, err)
 		}
 		return res
 	}, func() {}
 }
 
-// newGRPC returns a client for the probe that ctx belongs to. It follows no
-// proxies of the environment and no configuration the target may offer. As it
-// makes text of errors, it notes one that is a refusal.
-func newGRPC(ctx context.Context, def *catalog.CheckDefinition, g guard, address string, refused *atomic.Pointer[refusal]) (*grpc.ClientConn, error) {
+// newGRPC returns a client for one probe. It ignores proxy variables and service configs. gRPC flattens dial errors to
+// text, so an egress denial is also stored in denied.
+func newGRPC(ctx context.Context, def *catalog.CheckDefinition, policy egressPolicy, address string, denied *atomic.Pointer[deniedError]) (*grpc.ClientConn, error) {
 	creds := insecure.NewCredentials()
 	if def.GRPCUseTLS {
 		cfg, err := tlsConfig(def)
@@ -50,9 +49,9 @@ func newGRPC(ctx context.Context, def *catalog.CheckDefinition, g guard, address
 	return grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(creds),
 		grpc.WithContextDialer(func(_ context.Context, address string) (net.Conn, error) {
-			conn, err := dial(ctx, def, g, address, false)
-			if why, ok := errors.AsType[*refusal](err); ok {
-				refused.Store(why)
+			conn, err := dial(ctx, def, policy, address, false)
+			if why, ok := errors.AsType[*deniedError](err); ok {
+				denied.Store(why)
 			}
 			return conn, err
 		}),
@@ -64,13 +63,13 @@ func newGRPC(ctx context.Context, def *catalog.CheckDefinition, g guard, address
 	)
 }
 
-// probeGRPC asks for the health of one service, or with an empty name of the server as a whole.
+// probeGRPC queries the health of a service. An empty name means the whole server.
 func probeGRPC(ctx context.Context, conn *grpc.ClientConn, what, service string) Result {
 	what = "gRPC " + what
 	resp, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{Service: service})
 	if err != nil {
 		s := grpcstatus.Convert(err)
-		return failure(ctx, what, fmt.Errorf("%v: %s", s.Code(), s.Message()))
+		return errorResult(ctx, what, fmt.Errorf("%v: %s", s.Code(), s.Message()))
 	}
 	if resp.Status != healthpb.HealthCheckResponse_SERVING {
 		return Result{catalog.Critical, what + ": " + resp.Status.String()}

@@ -16,13 +16,13 @@ import (
 	"muster/catalog"
 )
 
-// counted is a listener that counts the connections it handed out.
-type counted struct {
+// countingListener counts accepted connections.
+type countingListener struct {
 	net.Listener
 	n atomic.Int64
 }
 
-func (l *counted) Accept() (net.Conn, error) {
+func (l *countingListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err == nil {
 		l.n.Add(1)
@@ -30,14 +30,14 @@ func (l *counted) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// serveGRPC starts a gRPC server with a health service, or one of its own when h is not nil.
-func serveGRPC(t *testing.T, h healthpb.HealthServer, opts ...grpc.ServerOption) *counted {
+// serveGRPC starts a gRPC server. It has the health service h, unless h is nil.
+func serveGRPC(t *testing.T, h healthpb.HealthServer, opts ...grpc.ServerOption) *countingListener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &counted{Listener: l}
+	c := &countingListener{Listener: l}
 	serveGRPCAt(t, c, h, opts...)
 	return c
 }
@@ -82,24 +82,24 @@ func TestGRPC(t *testing.T) {
 		status  catalog.Status
 		want    string
 	}{
-		{"server", catalog.CheckDefinition{GRPC: at}, long, catalog.Passing, "gRPC " + at + ": SERVING"},
-		{"service", catalog.CheckDefinition{GRPC: at + "/good"}, long, catalog.Passing, "SERVING"},
-		{"service that is not well", catalog.CheckDefinition{GRPC: at + "/bad"}, long, catalog.Critical, "NOT_SERVING"},
-		{"no such service", catalog.CheckDefinition{GRPC: at + "/none"}, long, catalog.Critical, "NotFound"},
-		{"no health protocol", catalog.CheckDefinition{GRPC: mute.Addr().String()}, long, catalog.Critical, "Unimplemented"},
-		{"slow", catalog.CheckDefinition{GRPC: slow.Addr().String()}, soon, catalog.Critical, ""},
-		{"never accepted", catalog.CheckDefinition{GRPC: listen(t, nil)}, soon, catalog.Critical, "no answer within 200ms"},
-		{"nobody listens", catalog.CheckDefinition{GRPC: nobody(t)}, long, catalog.Critical, "refused"},
-		{"reset", catalog.CheckDefinition{GRPC: listen(t, reset)}, long, catalog.Critical, "Unavailable"},
-		{"HTTP/1", catalog.CheckDefinition{GRPC: listen(t, answers("HTTP/1.1 400 Bad Request\r\n\r\n"))}, long, catalog.Critical, "Unavailable"},
-		{"TLS, not verified", catalog.CheckDefinition{GRPC: secure + "/good", GRPCUseTLS: true, TLSSkipVerify: true}, long, catalog.Passing, "SERVING"},
-		{"TLS of an authority in a file", catalog.CheckDefinition{GRPC: secure, GRPCUseTLS: true, TLSCAFile: authorityOf(t, web)}, long, catalog.Passing, "SERVING"},
-		{"TLS that nobody trusts", catalog.CheckDefinition{GRPC: secure, GRPCUseTLS: true}, long, catalog.Critical, "certificate"},
-		{"TLS, a file that is missing", catalog.CheckDefinition{GRPC: secure, GRPCUseTLS: true, TLSCAFile: "/none"}, long, catalog.Critical, "tls_ca_file"},
-		{"plain to a TLS server", catalog.CheckDefinition{GRPC: secure}, long, catalog.Critical, "Unavailable"},
+		{"server", catalog.CheckDefinition{GRPC: at}, longTimeout, catalog.Passing, "gRPC " + at + ": SERVING"},
+		{"service", catalog.CheckDefinition{GRPC: at + "/good"}, longTimeout, catalog.Passing, "SERVING"},
+		{"service that is not well", catalog.CheckDefinition{GRPC: at + "/bad"}, longTimeout, catalog.Critical, "NOT_SERVING"},
+		{"no such service", catalog.CheckDefinition{GRPC: at + "/none"}, longTimeout, catalog.Critical, "NotFound"},
+		{"no health protocol", catalog.CheckDefinition{GRPC: mute.Addr().String()}, longTimeout, catalog.Critical, "Unimplemented"},
+		{"slow", catalog.CheckDefinition{GRPC: slow.Addr().String()}, shortTimeout, catalog.Critical, ""},
+		{"never accepted", catalog.CheckDefinition{GRPC: listen(t, nil)}, shortTimeout, catalog.Critical, "no answer within 200ms"},
+		{"nobody listens", catalog.CheckDefinition{GRPC: closedPort(t)}, longTimeout, catalog.Critical, "refused"},
+		{"reset", catalog.CheckDefinition{GRPC: listen(t, reset)}, longTimeout, catalog.Critical, "Unavailable"},
+		{"HTTP/1", catalog.CheckDefinition{GRPC: listen(t, answers("HTTP/1.1 400 Bad Request\r\n\r\n"))}, longTimeout, catalog.Critical, "Unavailable"},
+		{"TLS, not verified", catalog.CheckDefinition{GRPC: secure + "/good", GRPCUseTLS: true, TLSSkipVerify: true}, longTimeout, catalog.Passing, "SERVING"},
+		{"TLS of an authority in a file", catalog.CheckDefinition{GRPC: secure, GRPCUseTLS: true, TLSCAFile: caFileOf(t, web)}, longTimeout, catalog.Passing, "SERVING"},
+		{"TLS that nobody trusts", catalog.CheckDefinition{GRPC: secure, GRPCUseTLS: true}, longTimeout, catalog.Critical, "certificate"},
+		{"TLS, a file that is missing", catalog.CheckDefinition{GRPC: secure, GRPCUseTLS: true, TLSCAFile: "/none"}, longTimeout, catalog.Critical, "tls_ca_file"},
+		{"plain to a TLS server", catalog.CheckDefinition{GRPC: secure}, longTimeout, catalog.Critical, "Unavailable"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			res := lookOnce(t, openGRPC, c.def, c.timeout)
+			res := runProbe(t, openGRPC, c.def, c.timeout)
 			if res.Status != c.status || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 			}
@@ -110,10 +110,10 @@ func TestGRPC(t *testing.T) {
 func TestEveryGRPCProbeOpensAConnection(t *testing.T) {
 	l := serveGRPC(t, health.NewServer())
 	def := catalog.CheckDefinition{GRPC: l.Addr().String(), Interval: time.Second}
-	look, done := openGRPC(&def, nil)
+	run, done := openGRPC(&def, nil)
 	defer done()
 	for i := range int64(3) {
-		if res := look(t.Context(), &def); res.Status != catalog.Passing || l.n.Load() != i+1 {
+		if res := run(t.Context(), &def); res.Status != catalog.Passing || l.n.Load() != i+1 {
 			t.Errorf("probe %d: %+v over connection %d", i+1, res, l.n.Load())
 		}
 	}

@@ -6,35 +6,35 @@ import (
 	"syscall"
 )
 
-// guard tells why the probes of a Runner must not send to an address; see [Config.Allow]. Nil: they may send to any.
-type guard func(netip.Addr) error
+// egressPolicy returns an error for addresses that probes must not contact; see [Config.Allow]. Nil allows all.
+type egressPolicy func(netip.Addr) error
 
-// refusal is why an address was not sent to. A probe that meets it has seen nothing of its target.
-type refusal struct{ error }
+// deniedError marks an address that the agent may not contact. It makes the probe inconclusive, not critical.
+type deniedError struct{ error }
 
-func (r *refusal) Unwrap() error { return r.error }
+func (r *deniedError) Unwrap() error { return r.error }
 
-func (g guard) allow(a netip.Addr) error {
-	if g == nil {
+func (policy egressPolicy) allow(a netip.Addr) error {
+	if policy == nil {
 		return nil
 	}
-	if err := g(a.Unmap().WithZone("")); err != nil {
-		return &refusal{err}
+	if err := policy(a.Unmap().WithZone("")); err != nil {
+		return &deniedError{err}
 	}
 	return nil
 }
 
-// dialer asks for every address that a name leads to, when it is about to be connected
-// to: names, redirects and answers that change between two look-ups make no way around it.
-func (g guard) dialer() *net.Dialer {
-	if g == nil {
+// dialer returns a dialer that checks each resolved address just before it connects. Host names, redirects and DNS
+// rebinding therefore cannot bypass the policy.
+func (policy egressPolicy) dialer() *net.Dialer {
+	if policy == nil {
 		return &net.Dialer{}
 	}
 	return &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
 		at, err := netip.ParseAddrPort(address)
 		if err != nil {
-			return &refusal{err}
+			return &deniedError{err}
 		}
-		return g.allow(at.Addr())
+		return policy.allow(at.Addr())
 	}}
 }

@@ -12,12 +12,11 @@ import (
 	"muster/catalog"
 )
 
-// Whatever the kind and however the address is written, a target that is not allowed
-// is not sent to, and nothing is said of its health.
-func TestGuard(t *testing.T) {
+// No kind of probe contacts a denied address, however it is written, and the result is inconclusive.
+func TestEgressPolicy(t *testing.T) {
 	asked := map[netip.Addr]bool{}
 	no := func(a netip.Addr) error { asked[a] = true; return errors.New("not allowed here") }
-	at, heard := forbidden(t)
+	at, heard := forbiddenListener(t)
 	for name, def := range map[string]catalog.CheckDefinition{
 		"http":  {HTTP: "http://" + at + "/"},
 		"https": {HTTP: "https://" + at + "/"},
@@ -37,9 +36,9 @@ func TestGuard(t *testing.T) {
 				catalog.KindHTTP: openHTTP, catalog.KindTCP: openTCP, catalog.KindUDP: openUDP,
 				catalog.KindGRPC: openGRPC, catalog.KindDNS: openDNS, catalog.KindICMP: openICMP,
 			}[def.Kind()]
-			look, done := open(&def, no)
+			run, done := open(&def, no)
 			defer done()
-			if res := look(t.Context(), &def); res.Status != "" || !strings.Contains(res.Output, "not allowed here") {
+			if res := run(t.Context(), &def); res.Status != "" || !strings.Contains(res.Output, "not allowed here") {
 				t.Errorf("%+v", res)
 			}
 		})
@@ -52,8 +51,8 @@ func TestGuard(t *testing.T) {
 	}
 }
 
-// forbidden listens where nobody is to come, and tells how many did.
-func forbidden(t *testing.T) (at string, heard func() int) {
+// forbiddenListener returns an address that nobody may dial, and a function that counts the connections.
+func forbiddenListener(t *testing.T) (at string, heard func() int) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -13,38 +13,38 @@ import (
 )
 
 const (
-	// holdDial is how long opening a connection to hold may take.
-	holdDial = 10 * time.Second
-	// holdEnough is how long a connection lasts whose end is news. Targets that hang up
-	// sooner are not held without a pause.
-	holdEnough = 3 * time.Second
-	// holdPause is the longest such pause.
-	holdPause = time.Minute
-	// holdRenew is after how long a connection makes place for a new one, for the target may have moved.
-	holdRenew = 5 * time.Minute
-	// holdHears is how many bytes a target may say before it is no idle connection.
-	holdHears = 64 << 10
+	// holdDialTimeout limits the dial of a held connection.
+	holdDialTimeout = 10 * time.Second
+	// holdMinLifetime is how long a held connection must last to reset the backoff.
+	holdMinLifetime = 3 * time.Second
+	// holdMaxBackoff is the longest delay before redialing a target that keeps closing connections early.
+	holdMaxBackoff = time.Minute
+	// holdRenewAfter is the age at which a connection is replaced, because the target's name may resolve differently by
+	// then.
+	holdRenewAfter = 5 * time.Minute
+	// holdMaxRead is how many bytes a target may send before the connection no longer counts as idle.
+	holdMaxRead = 64 << 10
 )
 
-// hold keeps a connection to the target open while it is well, and wakes the
-// check when the other side ends it. How connections end never is a verdict: targets close idle ones as they like.
+// hold keeps an idle connection to a healthy target, and wakes the check when the target closes it. The close itself
+// never changes the status, because servers may close idle connections at any time.
 func (c *check) hold(ctx context.Context) {
-	if !c.runner.kept.take() {
+	if !c.runner.held.tryAcquire() {
 		c.log.Warn("connection not held: the process may not open as many files")
 		return
 	}
-	defer c.runner.kept.give()
-	quick := 0 // connections in a row that ended soon though the target was well
+	defer c.runner.held.release()
+	earlyCloses := 0 // consecutive connections that a healthy target closed early
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.waker.well:
+		case <-c.waker.healthy:
 		}
-		if c.waker.ill.Swap(false) {
-			quick = 0 // the last end was a true alarm
+		if c.waker.failed.Swap(false) {
+			earlyCloses = 0 // the target really failed after the last close
 		}
-		if !pause(ctx, holdBack(quick)) {
+		if !pause(ctx, holdBack(earlyCloses)) {
 			return
 		}
 		began := time.Now()
@@ -52,25 +52,23 @@ func (c *check) hold(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if quick++; time.Since(began) >= holdEnough {
-			quick = 0
+		if earlyCloses++; time.Since(began) >= holdMinLifetime {
+			earlyCloses = 0
 		}
-		c.waker.forget()
+		c.waker.reset()
 		if lost {
 			c.wake(wokenByConnection)
 		}
 	}
 }
 
-// holdBack is how long to wait before holding again.
-func holdBack(quick int) time.Duration {
-	if quick < 2 { // one may be a restart
+func holdBack(earlyCloses int) time.Duration {
+	if earlyCloses < 2 {
 		return 0
 	}
-	return min(time.Second<<min(quick-2, 10), holdPause)
+	return min(time.Second<<min(earlyCloses-2, 10), holdMaxBackoff)
 }
 
-// pause waits, and returns false when ctx ended first.
 func pause(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -82,12 +80,12 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// holdUntilLost holds one connection after the other until the target ends one
-// or takes none, and then returns true. False: the target talks all the time.
+// holdUntilLost holds and renews a connection. It returns true when the target closes or refuses one, and false when
+// the target keeps sending data.
 func (c *check) holdUntilLost(ctx context.Context) bool {
 	for {
 		err := c.holdOnce(ctx)
-		if errors.Is(err, errTalks) {
+		if errors.Is(err, errNotIdle) {
 			return false
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) || ctx.Err() != nil {
@@ -96,44 +94,44 @@ func (c *check) holdUntilLost(ctx context.Context) bool {
 	}
 }
 
-var errTalks = errors.New("the target talks on a connection that was to be idle")
+var errNotIdle = errors.New("the target talks on a connection that was to be idle")
 
-// holdOnce returns why a connection ended; a deadline exceeded if it is time for another one.
+// holdOnce holds one connection and returns why it ended. os.ErrDeadlineExceeded means that it is due for renewal.
 func (c *check) holdOnce(ctx context.Context) error {
-	conn, err := c.openHeld(ctx)
+	conn, err := c.dialHeld(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if err := conn.SetReadDeadline(time.Now().Add(holdRenew)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(holdRenewAfter)); err != nil {
 		return err
 	}
-	defer bounded(ctx, conn)()
-	var buf [256]byte // small, for it lasts as long as the connection
-	for heard := 0; heard < holdHears; {
+	defer interruptOnCancel(ctx, conn)()
+	var buf [256]byte // small, because it lives as long as the connection
+	for heard := 0; heard < holdMaxRead; {
 		n, err := conn.Read(buf[:])
 		heard += n
 		if err != nil {
 			return err
 		}
 	}
-	return errTalks
+	return errNotIdle
 }
 
-func (c *check) openHeld(ctx context.Context) (net.Conn, error) {
-	within, cancel := context.WithTimeoutCause(ctx, holdDial, errors.New("no connection in time"))
+func (c *check) dialHeld(ctx context.Context) (net.Conn, error) {
+	timeoutCtx, cancel := context.WithTimeoutCause(ctx, holdDialTimeout, errors.New("no connection in time"))
 	defer cancel()
-	address, secure, protos := heldAt(&c.def)
-	conn, err := dial(within, &c.def, c.runner.cfg.Allow, address, secure, protos...)
+	address, secure, protos := holdTarget(&c.def)
+	conn, err := dial(timeoutCtx, &c.def, c.runner.cfg.Allow, address, secure, protos...)
 	if err != nil {
-		// Not wrapped: a deadline here is not the one that says it is time for another connection.
+		// Do not wrap: a dial timeout must not look like the renewal deadline.
 		return nil, errors.New(err.Error())
 	}
 	return conn, nil
 }
 
-// heldAt says where the connection to hold goes, and how it is opened.
-func heldAt(def *catalog.CheckDefinition) (address string, secure bool, protos []string) {
+// holdTarget returns the address and TLS settings of the held connection.
+func holdTarget(def *catalog.CheckDefinition) (address string, secure bool, protos []string) {
 	switch def.Kind() {
 	case catalog.KindGRPC:
 		address, _, _ = strings.Cut(def.GRPC, "/")
@@ -141,7 +139,7 @@ func heldAt(def *catalog.CheckDefinition) (address string, secure bool, protos [
 	case catalog.KindHTTP:
 		u, err := url.Parse(def.HTTP)
 		if err != nil {
-			panic(err) // the definition is valid
+			panic(err) // the definition was validated
 		}
 		port := u.Port()
 		if secure = u.Scheme == "https"; port == "" {

@@ -17,14 +17,14 @@ import (
 	"muster/catalog"
 )
 
-// rack is a listener whose connections can be ended from outside.
-type rack struct {
+// crashableListener is a listener that can close all its connections.
+type crashableListener struct {
 	net.Listener
 	mu    sync.Mutex
 	conns []net.Conn
 }
 
-func (r *rack) Accept() (net.Conn, error) {
+func (r *crashableListener) Accept() (net.Conn, error) {
 	c, err := r.Listener.Accept()
 	if err == nil {
 		r.mu.Lock()
@@ -34,15 +34,15 @@ func (r *rack) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// accepted is how many connections there were.
-func (r *rack) accepted() int {
+// accepted returns the number of connections so far.
+func (r *crashableListener) accepted() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.conns)
 }
 
-// crash is the end of a process: the listener goes, then all connections, by FIN or RST.
-func (r *rack) crash(reset bool) {
+// crash simulates a process exit: it closes the listener, then all connections with FIN or RST.
+func (r *crashableListener) crash(reset bool) {
 	r.Listener.Close()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -54,19 +54,19 @@ func (r *rack) crash(reset bool) {
 	}
 }
 
-func newRack(t *testing.T) *rack {
+func newCrashableListener(t *testing.T) *crashableListener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rack{Listener: l}
+	r := &crashableListener{Listener: l}
 	t.Cleanup(func() { r.crash(false) })
 	return r
 }
 
-// accept serves connections by doing nothing with them.
-func accept(t *testing.T, r *rack) {
+// accept accepts connections and leaves them idle.
+func accept(t *testing.T, r *crashableListener) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
@@ -78,7 +78,7 @@ func accept(t *testing.T, r *rack) {
 	t.Cleanup(func() { r.Close(); wg.Wait() })
 }
 
-func serveHTTPAt(t *testing.T, r *rack, tls bool) *httptest.Server {
+func serveHTTPAt(t *testing.T, r *crashableListener, tls bool) *httptest.Server {
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	s.Listener.Close()
 	s.Listener = r
@@ -92,33 +92,33 @@ func serveHTTPAt(t *testing.T, r *rack, tls bool) *httptest.Server {
 	return s
 }
 
-func TestHoldDropsAtOnce(t *testing.T) {
+func TestHeldConnectionCloseWakes(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		serve func(t *testing.T, r *rack) // on the rack
+		serve func(t *testing.T, r *crashableListener)
 		def   func(at string) catalog.CheckDefinition
 	}{
 		{"tcp", accept, func(at string) catalog.CheckDefinition { return catalog.CheckDefinition{TCP: at} }},
-		{"tcp with TLS", func(t *testing.T, r *rack) { serveHTTPAt(t, r, true) },
+		{"tcp with TLS", func(t *testing.T, r *crashableListener) { serveHTTPAt(t, r, true) },
 			func(at string) catalog.CheckDefinition {
 				return catalog.CheckDefinition{TCP: at, TCPUseTLS: true, TLSSkipVerify: true}
 			}},
-		{"http", func(t *testing.T, r *rack) { serveHTTPAt(t, r, false) },
+		{"http", func(t *testing.T, r *crashableListener) { serveHTTPAt(t, r, false) },
 			func(at string) catalog.CheckDefinition { return catalog.CheckDefinition{HTTP: "http://" + at} }},
-		{"https", func(t *testing.T, r *rack) { serveHTTPAt(t, r, true) },
+		{"https", func(t *testing.T, r *crashableListener) { serveHTTPAt(t, r, true) },
 			func(at string) catalog.CheckDefinition {
 				return catalog.CheckDefinition{HTTP: "https://" + at, TLSSkipVerify: true}
 			}},
-		{"grpc", func(t *testing.T, r *rack) { serveGRPCAt(t, r, health.NewServer()) },
+		{"grpc", func(t *testing.T, r *crashableListener) { serveGRPCAt(t, r, health.NewServer()) },
 			func(at string) catalog.CheckDefinition { return catalog.CheckDefinition{GRPC: at} }},
 	} {
 		for _, reset := range []bool{false, true} {
 			t.Run(c.name+map[bool]string{false: ", FIN", true: ", RST"}[reset], func(t *testing.T) {
 				t.Parallel()
-				r := newRack(t)
+				r := newCrashableListener(t)
 				c.serve(t, r)
-				o := &owner{}
-				run := newRunner(t, o, nil, func(cfg *Config) { cfg.FirstWithin = time.Millisecond })
+				o := &recorder{}
+				run := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxInitialDelay = time.Millisecond })
 				def := c.def(r.Addr().String())
 				def.ID, def.Interval, def.Hold = "c", time.Hour, true
 				run.Reconcile([]catalog.CheckDefinition{def}, nil)
@@ -134,9 +134,8 @@ func TestHoldDropsAtOnce(t *testing.T) {
 	}
 }
 
-// A target that is well, whatever it does with connections that idle, is neither
-// failed nor probed all the time.
-func TestHoldOfTargetsThatDoNotHold(t *testing.T) {
+// A healthy target that closes or writes to idle connections is neither failed nor redialed constantly.
+func TestHoldBacksOff(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		serve func(*net.TCPConn)
@@ -155,8 +154,8 @@ func TestHoldOfTargetsThatDoNotHold(t *testing.T) {
 				accepted.Add(1)
 				c.serve(conn)
 			})
-			o := &owner{}
-			run := newRunner(t, o, nil, func(cfg *Config) { cfg.FirstWithin = time.Millisecond })
+			o := &recorder{}
+			run := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxInitialDelay = time.Millisecond })
 			run.Reconcile([]catalog.CheckDefinition{{ID: "c", TCP: at, Interval: 100 * time.Millisecond, Hold: true}}, nil)
 			eventually(t, "held twice and given a pause", func() bool { return accepted.Load() >= 20 })
 			run.Close()
@@ -166,7 +165,7 @@ func TestHoldOfTargetsThatDoNotHold(t *testing.T) {
 					t.Errorf("reported %v", s)
 				}
 			}
-			// Half a connection on hold for each probe would be a hold at every interval.
+			// Without backoff there would be about one held connection per probe.
 			if held := int(accepted.Load()) - len(got); held > len(got)/2 {
 				t.Errorf("%d connections on hold beside %d probes", held, len(got))
 			}
@@ -175,20 +174,20 @@ func TestHoldOfTargetsThatDoNotHold(t *testing.T) {
 }
 
 func TestHoldBack(t *testing.T) {
-	for quick, want := range map[int]time.Duration{
+	for earlyCloses, want := range map[int]time.Duration{
 		0: 0, 1: 0, 2: time.Second, 3: 2 * time.Second, 6: 16 * time.Second, 8: time.Minute, 1000: time.Minute,
 	} {
-		if got := holdBack(quick); got != want {
-			t.Errorf("after %d quick ends %v, want %v", quick, got, want)
+		if got := holdBack(earlyCloses); got != want {
+			t.Errorf("after %d quick ends %v, want %v", earlyCloses, got, want)
 		}
 	}
 }
 
-func TestHoldKeepsToTheBudget(t *testing.T) {
-	r := newRack(t)
+func TestHoldRespectsBudget(t *testing.T) {
+	r := newCrashableListener(t)
 	accept(t, r)
-	o := &owner{}
-	run := newRunner(t, o, nil, func(cfg *Config) { cfg.FirstWithin, cfg.MaxKept = time.Millisecond, 1 })
+	o := &recorder{}
+	run := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxInitialDelay, cfg.MaxHeld = time.Millisecond, 1 })
 	var defs []catalog.CheckDefinition
 	for _, id := range []string{"a", "b", "c"} {
 		defs = append(defs, catalog.CheckDefinition{ID: id, TCP: r.Addr().String(), Interval: time.Hour, Hold: true})
@@ -196,14 +195,14 @@ func TestHoldKeepsToTheBudget(t *testing.T) {
 	run.Reconcile(defs, nil)
 	eventually(t, "three probes and one connection on hold", func() bool { return r.accepted() == 4 })
 	run.Reconcile(nil, nil)
-	eventually(t, "the budget is whole again", func() bool { return run.kept.left.Load() == 1 })
+	eventually(t, "the budget is whole again", func() bool { return run.held.remaining.Load() == 1 })
 	run.Close()
 	if n := r.accepted(); n != 4 {
 		t.Errorf("%d connections, want 4", n)
 	}
 }
 
-func TestHeldAt(t *testing.T) {
+func TestHoldTarget(t *testing.T) {
 	for _, c := range []struct {
 		def  catalog.CheckDefinition
 		want string
@@ -214,7 +213,7 @@ func TestHeldAt(t *testing.T) {
 		{catalog.CheckDefinition{GRPC: "h:1/s", GRPCUseTLS: true}, "h:1 true [h2]"},
 		{catalog.CheckDefinition{TCP: "h:1", TCPUseTLS: true}, "h:1 true []"},
 	} {
-		at, secure, protos := heldAt(&c.def)
+		at, secure, protos := holdTarget(&c.def)
 		if got := strings.TrimSpace(strings.Join([]string{at, map[bool]string{false: "false", true: "true"}[secure], "[" + strings.Join(protos, " ") + "]"}, " ")); got != c.want {
 			t.Errorf("%+v: %q, want %q", c.def, got, c.want)
 		}

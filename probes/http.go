@@ -19,36 +19,36 @@ import (
 )
 
 const (
-	// maxHeaderBytes bounds the header of an answer.
+	// maxHeaderBytes limits the response header.
 	maxHeaderBytes = 64 << 10
-	// A probe reads a body to its end, because services log an error when a client hangs up early.
-	// maxBodyBytes and bodyWait bound that for bodies that do not end.
+	// A probe reads the whole body, because services log an error when a client disconnects early. maxBodyBytes and
+	// bodyWait limit that for endless bodies.
 	maxBodyBytes = 8 << 20
 	bodyWait     = time.Second
 )
 
 // openHTTP prepares a check that sends one request over a new connection.
-func openHTTP(def *catalog.CheckDefinition, g guard) (probe, func()) {
-	wanted, follow, note := expectations(def), follows(def), proxyNote(def)
+func openHTTP(def *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
+	wanted, follow, note := expectationOf(def), followsRedirects(def), proxyNote(def)
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		t := newTransport(def, g)
-		defer t.CloseIdleConnections() // also ends a dial that outlives the probe
+		t := newTransport(def, policy)
+		defer t.CloseIdleConnections() // also cancels a dial that outlives the probe
 		client := &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 		if follow {
-			h := &hops{def: def, guard: g, first: t, at: hopOf}
+			h := &redirectTransport{def: def, policy: policy, first: t, peer: hopOf}
 			defer h.close()
 			client.Transport, client.CheckRedirect = h, checkRedirect
 		}
 		res := probeHTTP(ctx, client, def, wanted)
 		if res.Status == catalog.Critical && note != "" {
-			res.Output = head(res.Output, max(0, outputLimit(def)-len(note))) + note
+			res.Output = truncate(res.Output, max(0, outputLimit(def)-len(note))) + note
 		}
 		return res
 	}, func() {}
 }
 
-// proxyNote says that a check ignores the proxy which the environment sets for its URL. It is empty if
-// there is none. It names the variable and not the proxy, whose URL may contain a password.
+// proxyNote returns a hint that checks ignore the proxy that the environment sets for this URL, or "" if there is none.
+// It names the variable and not the proxy, whose URL may contain a password.
 func proxyNote(def *catalog.CheckDefinition) string {
 	u, err := url.Parse(def.HTTP)
 	if err != nil {
@@ -60,15 +60,15 @@ func proxyNote(def *catalog.CheckDefinition) string {
 	return fmt.Sprintf("\n(%s_PROXY is set, but checks connect directly)", strings.ToUpper(u.Scheme))
 }
 
-// newTransport returns the transport of one probe. It uses no proxy. It asks for no compression, so
-// the body arrives as it is shown.
-func newTransport(def *catalog.CheckDefinition, g guard) *http.Transport {
+// newTransport returns the transport of one probe. It uses no proxy and requests no compression, so the body is
+// readable as it arrives.
+func newTransport(def *catalog.CheckDefinition, policy egressPolicy) *http.Transport {
 	t := &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return dial(ctx, def, g, address, false)
+			return dial(ctx, def, policy, address, false)
 		},
 		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return dial(ctx, def, g, address, true, protocols(def)...)
+			return dial(ctx, def, policy, address, true, protocols(def)...)
 		},
 		DisableCompression:     true,
 		DisableKeepAlives:      true,
@@ -99,24 +99,24 @@ func methodOf(def *catalog.CheckDefinition) string {
 	return strings.ToUpper(cmp.Or(def.Method, http.MethodGet))
 }
 
-// answer is what makes an HTTP answer a good one.
-type answer struct {
-	codes catalog.Codes  // empty: those of httpStatus
-	body  *regexp.Regexp // nil: any
+// httpExpectation describes a healthy HTTP response.
+type httpExpectation struct {
+	codes catalog.Codes  // empty: httpStatus decides
+	body  *regexp.Regexp // nil matches any body
 }
 
-func expectations(def *catalog.CheckDefinition) answer {
+func expectationOf(def *catalog.CheckDefinition) httpExpectation {
 	codes, err := catalog.ParseCodes(def.ExpectStatus)
 	if err != nil {
-		panic(err) // the definition is valid
+		panic(err) // the definition was validated
 	}
-	return answer{codes, pattern(def.ExpectBody)}
+	return httpExpectation{codes, compilePattern(def.ExpectBody)}
 }
 
-// probeHTTP sends one request and judges the answer.
-func probeHTTP(ctx context.Context, client *http.Client, def *catalog.CheckDefinition, wanted answer) Result {
-	request, hangUp := context.WithCancel(ctx)
-	defer hangUp()
+// probeHTTP sends one request and evaluates the response.
+func probeHTTP(ctx context.Context, client *http.Client, def *catalog.CheckDefinition, wanted httpExpectation) Result {
+	request, abort := context.WithCancel(ctx)
+	defer abort()
 	req, err := newRequest(request, def)
 	if err != nil {
 		return Result{catalog.Critical, fmt.Sprintf("HTTP %s: %v", methodOf(def), err)}
@@ -125,28 +125,28 @@ func probeHTTP(ctx context.Context, client *http.Client, def *catalog.CheckDefin
 	resp, err := client.Do(req)
 	if err != nil {
 		if u, ok := errors.AsType[*url.Error](err); ok {
-			err = u.Err // what already names method and URL
+			err = u.Err // the output already has the method and URL
 		}
-		return failure(ctx, what, err)
+		return errorResult(ctx, what, err)
 	}
 	defer resp.Body.Close()
-	// The transport does not end the body of a "101 Switching Protocols" with the request.
+	// Canceling the request does not close the body of a "101 Switching Protocols" response.
 	defer context.AfterFunc(request, func() { resp.Body.Close() })()
-	body, err := wanted.read(resp.Body, hangUp)
+	body, err := wanted.read(resp.Body, abort)
 	if err != nil {
-		return failure(ctx, what+": "+resp.Status+", then the body broke off", err)
+		return errorResult(ctx, what+": "+resp.Status+", then the body broke off", err)
 	}
-	status, reason := wanted.judge(resp, body, def.HTTP2)
-	return Result{status, what + ": " + resp.Status + reason + " Output: " + explain(resp, body)}
+	status, reason := wanted.evaluate(resp, body, def.HTTP2)
+	return Result{status, what + ": " + resp.Status + reason + " Output: " + bodyOrRedirect(resp, body)}
 }
 
-// read returns the start of a body, and discards the rest. It fails only if the start is
-// incomplete and must match a pattern: otherwise the status code decides. hangUp ends a read.
-func (a answer) read(body io.Reader, hangUp func()) ([]byte, error) {
-	limit := time.AfterFunc(bodyWait, hangUp)
+// read returns the start of a body and discards the rest. It fails only if a pattern is expected and the start is
+// incomplete. Otherwise the status code decides. abort interrupts a read.
+func (a httpExpectation) read(body io.Reader, abort func()) ([]byte, error) {
+	limit := time.AfterFunc(bodyWait, abort)
 	defer limit.Stop()
 	if a.body != nil {
-		limit.Stop() // the start of the body has all of the probe's time
+		limit.Stop() // the start may take the probe's whole timeout
 	}
 	start, err := io.ReadAll(io.LimitReader(body, catalog.MaxCheckOutput))
 	if a.body != nil {
@@ -160,7 +160,7 @@ func (a answer) read(body io.Reader, hangUp func()) ([]byte, error) {
 }
 
 func newRequest(ctx context.Context, def *catalog.CheckDefinition) (*http.Request, error) {
-	req, err := http.NewRequestWithContext(context.WithValue(ctx, trailKey{}, &trail{}), methodOf(def), def.HTTP, strings.NewReader(def.Body))
+	req, err := http.NewRequestWithContext(context.WithValue(ctx, trailKey{}, &redirectTrail{}), methodOf(def), def.HTTP, strings.NewReader(def.Body))
 	if err != nil {
 		return nil, err
 	}
@@ -173,13 +173,14 @@ func newRequest(ctx context.Context, def *catalog.CheckDefinition) (*http.Reques
 		req.Header[http.CanonicalHeaderKey(name)] = values
 	}
 	if host := req.Header.Get("Host"); host != "" {
-		req.Host = host // the transport reads it here and nowhere else
+		req.Host = host // the transport ignores the Host header field
 	}
 	return req, nil
 }
 
-// judge returns the status an answer makes, and what is wrong with one whose code alone would do.
-func (a answer) judge(resp *http.Response, body []byte, http2 bool) (status catalog.Status, reason string) {
+// evaluate returns the status for a response. reason is set if something other than the default rule for status codes
+// makes it critical.
+func (a httpExpectation) evaluate(resp *http.Response, body []byte, http2 bool) (status catalog.Status, reason string) {
 	if a.codes == nil {
 		status = httpStatus(resp.StatusCode)
 	} else if status = catalog.Passing; !a.codes.Has(resp.StatusCode) {
@@ -195,8 +196,7 @@ func (a answer) judge(resp *http.Response, body []byte, http2 bool) (status cata
 	return status, ""
 }
 
-// httpStatus is what an answer means where its owner does not say: 2xx is passing,
-// 429 (too many requests) a warning, anything else critical.
+// httpStatus is the default rule for status codes: 2xx is passing, 429 is a warning, and all others are critical.
 func httpStatus(code int) catalog.Status {
 	switch {
 	case code >= 200 && code <= 299:
@@ -208,8 +208,8 @@ func httpStatus(code int) catalog.Status {
 	}
 }
 
-// explain is the body, or for a redirect why it was not followed.
-func explain(resp *http.Response, body []byte) string {
+// bodyOrRedirect returns the body or, for a redirect, why it was not followed.
+func bodyOrRedirect(resp *http.Response, body []byte) string {
 	if to := resp.Header.Get("Location"); to != "" && resp.StatusCode/100 == 3 {
 		return fmt.Sprintf("redirect to %q not followed, as the definition asks", catalog.HideURLTokens(to))
 	}

@@ -35,14 +35,14 @@ func TestHTTPExpectations(t *testing.T) {
 		{429, "200", "", catalog.Critical, "not expected"},
 		{200, "", "state: (good|fair)", catalog.Passing, "200 OK Output"},
 		{200, "", "state: bad", catalog.Critical, `but the body does not match "state: bad". Output: state: good`},
-		{200, "", "late", catalog.Critical, "does not match"}, // behind what is read
+		{200, "", "late", catalog.Critical, "does not match"}, // beyond the part that is read
 		{429, "", "good", catalog.Warning, "429"},
 		{429, "", "bad", catalog.Critical, "does not match"},
 		{500, "", "good", catalog.Critical, "500 Internal Server Error Output"},
 		{500, "500", "good", catalog.Passing, "500"},
 	} {
 		def := catalog.CheckDefinition{HTTP: fmt.Sprintf("%s/%d", s.URL, c.code), ExpectStatus: c.status, ExpectBody: c.body}
-		res := lookOnce(t, openHTTP, def, long)
+		res := runProbe(t, openHTTP, def, longTimeout)
 		if res.Status != c.want || !strings.Contains(res.Output, c.says) {
 			t.Errorf("%d, expected %q %q: %s %.200q, want %s, saying %q", c.code, c.status, c.body, res.Status, res.Output, c.want, c.says)
 		}
@@ -86,7 +86,7 @@ func TestHTTP2(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			for _, interval := range []time.Duration{time.Second, time.Minute} {
 				def := catalog.CheckDefinition{HTTP: c.url, HTTP2: c.http2, TLSSkipVerify: true, Interval: interval}
-				res := lookOnce(t, openHTTP, def, enough)
+				res := runProbe(t, openHTTP, def, enough)
 				if res.Status != c.status || !strings.Contains(res.Output, c.want) {
 					t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 				}
@@ -103,7 +103,7 @@ func TestHTTPTLSFiles(t *testing.T) {
 	s.TLS = &tls.Config{ClientAuth: tls.RequestClientCert}
 	s.StartTLS()
 	t.Cleanup(s.Close)
-	ca, key := authorityOf(t, s), keyOf(t, s)
+	ca, key := caFileOf(t, s), keyFileOf(t, s)
 	for _, c := range []struct {
 		name          string
 		ca, cert, key string
@@ -118,7 +118,7 @@ func TestHTTPTLSFiles(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			def := catalog.CheckDefinition{HTTP: s.URL, TLSCAFile: c.ca, TLSCertFile: c.cert, TLSKeyFile: c.key}
-			res := lookOnce(t, openHTTP, def, long)
+			res := runProbe(t, openHTTP, def, longTimeout)
 			if res.Status != c.status || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 			}
@@ -126,15 +126,15 @@ func TestHTTPTLSFiles(t *testing.T) {
 	}
 }
 
-// Many checks open a bounded number of connections at once, and keep none.
+// Many checks open a limited number of connections at once, and keep none open.
 func TestHTTPManyChecks(t *testing.T) {
-	var open, most atomic.Int64
+	var open, peak atomic.Int64
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
 		switch state {
 		case http.StateNew:
 			for n := open.Add(1); ; {
-				if old := most.Load(); n <= old || most.CompareAndSwap(old, n) {
+				if old := peak.Load(); n <= old || peak.CompareAndSwap(old, n) {
 					break
 				}
 			}
@@ -144,7 +144,7 @@ func TestHTTPManyChecks(t *testing.T) {
 	}
 	s.Start()
 	defer s.Close()
-	o := &owner{}
+	o := &recorder{}
 	r := newRunner(t, o, nil, func(c *Config) { c.MaxConcurrent = 20 })
 	var defs []catalog.CheckDefinition
 	for i := range 1000 {
@@ -163,8 +163,8 @@ func TestHTTPManyChecks(t *testing.T) {
 			t.Errorf("check %s does not pass", id)
 		}
 	}
-	// Connections that were just closed here may still be open there.
-	if n := most.Load(); n > 100+3*20 {
+	// The server may not have noticed yet that some connections are closed.
+	if n := peak.Load(); n > 100+3*20 {
 		t.Errorf("%d connections were open at once, want about 20", n)
 	}
 	eventually(t, "none stays open", func() bool { return open.Load() == 0 })

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	soon   = 200 * time.Millisecond // timeout of probes that get no answer at all
-	enough = 2 * time.Second        // timeout of probes that get half of one, on a slow machine too
-	long   = 20 * time.Second       // timeout of probes that are not to run out of time
+	shortTimeout = 200 * time.Millisecond // for probes that must time out and get no response
+	enough       = 2 * time.Second
+	longTimeout  = 20 * time.Second // for probes that must not time out
 )
 
 func TestHTTPStatusCodes(t *testing.T) {
@@ -39,7 +39,7 @@ func TestHTTPStatusCodes(t *testing.T) {
 		300: catalog.Critical, 304: catalog.Critical, 400: catalog.Critical, 404: catalog.Critical, 500: catalog.Critical, 503: catalog.Critical,
 	} {
 		url := fmt.Sprintf("%s/%d", s.URL, code)
-		res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: url}, long)
+		res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: url}, longTimeout)
 		if res.Status != want {
 			t.Errorf("%d: %s, want %s", code, res.Status, want)
 		}
@@ -47,13 +47,13 @@ func TestHTTPStatusCodes(t *testing.T) {
 			t.Errorf("output %q does not begin with %q", res.Output, begin)
 		}
 	}
-	res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL + "/200"}, long)
+	res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL + "/200"}, longTimeout)
 	if want := "HTTP GET " + s.URL + "/200: 200 OK Output: this is 200"; res.Output != want {
 		t.Errorf("output %q, want %q", res.Output, want)
 	}
 }
 
-func TestHTTPSendsWhatTheDefinitionSays(t *testing.T) {
+func TestHTTPRequest(t *testing.T) {
 	s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		user, _, _ := r.BasicAuth()
@@ -72,7 +72,7 @@ func TestHTTPSendsWhatTheDefinitionSays(t *testing.T) {
 		{"user of the url", catalog.CheckDefinition{HTTP: "http://joe:secret@" + addr}, "GET|" + addr + "|muster-probe||joe|"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			res := lookOnce(t, openHTTP, c.def, long)
+			res := runProbe(t, openHTTP, c.def, longTimeout)
 			if _, got, _ := strings.Cut(res.Output, "Output: "); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
@@ -83,7 +83,7 @@ func TestHTTPSendsWhatTheDefinitionSays(t *testing.T) {
 	}
 }
 
-func TestHTTPTargetsThatMisbehave(t *testing.T) {
+func TestHTTPFaultyTargets(t *testing.T) {
 	slow := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 	})
@@ -95,23 +95,23 @@ func TestHTTPTargetsThatMisbehave(t *testing.T) {
 		timeout time.Duration
 		want    string // part of the output
 	}{
-		{"nobody listens", "http://" + nobody(t), long, "refused"},
-		{"no such host", "http://no-such-host.invalid/", long, "no-such-host.invalid"},
-		{"no answer to the request", slow.URL, soon, "no answer within 200ms"},
-		{"connected, never accepted", "http://" + listen(t, nil), soon, "no answer within 200ms"},
-		{"TLS handshake never answered", "https://" + listen(t, nil), soon, "no answer within 200ms"},
-		{"reset at once", "http://" + listen(t, reset), long, ""},
-		{"closed without an answer", "http://" + listen(t, answers("")), long, ""},
-		{"not HTTP", "http://" + listen(t, answers("SSH-2.0-OpenSSH_9.6\r\n")), long, "malformed HTTP"},
-		{"endless header", "http://" + listen(t, answers("HTTP/1.1 200 OK\r\nX: "+strings.Repeat("x", 200<<10))), long, "exceeded"},
-		{"certificate nobody trusts", secure.URL, long, "certificate"},
-		{"TLS to a plain server", strings.Replace(plain.URL, "http", "https", 1), long, "HTTPS client"},
-		{"plain to a TLS server", strings.Replace(secure.URL, "https", "http", 1), long, "400"},
-		{"another scheme", "file:///etc/passwd", long, "neither http nor https"},
-		{"no URL", "http://[::1", long, "missing ']'"},
+		{"nobody listens", "http://" + closedPort(t), longTimeout, "refused"},
+		{"no such host", "http://no-such-host.invalid/", longTimeout, "no-such-host.invalid"},
+		{"no answer to the request", slow.URL, shortTimeout, "no answer within 200ms"},
+		{"connected, never accepted", "http://" + listen(t, nil), shortTimeout, "no answer within 200ms"},
+		{"TLS handshake never answered", "https://" + listen(t, nil), shortTimeout, "no answer within 200ms"},
+		{"reset at once", "http://" + listen(t, reset), longTimeout, ""},
+		{"closed without an answer", "http://" + listen(t, answers("")), longTimeout, ""},
+		{"not HTTP", "http://" + listen(t, answers("SSH-2.0-OpenSSH_9.6\r\n")), longTimeout, "malformed HTTP"},
+		{"endless header", "http://" + listen(t, answers("HTTP/1.1 200 OK\r\nX: "+strings.Repeat("x", 200<<10))), longTimeout, "exceeded"},
+		{"certificate nobody trusts", secure.URL, longTimeout, "certificate"},
+		{"TLS to a plain server", strings.Replace(plain.URL, "http", "https", 1), longTimeout, "HTTPS client"},
+		{"plain to a TLS server", strings.Replace(secure.URL, "https", "http", 1), longTimeout, "400"},
+		{"another scheme", "file:///etc/passwd", longTimeout, "neither http nor https"},
+		{"no URL", "http://[::1", longTimeout, "missing ']'"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: c.url, Interval: time.Second}, c.timeout)
+			res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: c.url, Interval: time.Second}, c.timeout)
 			if res.Status != catalog.Critical || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want critical, saying %q", res.Status, res.Output, c.want)
 			}
@@ -138,10 +138,10 @@ func TestHTTPStatusDecidesOverABrokenBody(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: url}, time.Hour); res.Status != catalog.Passing || !strings.HasSuffix(res.Output, "Output: half") {
+			if res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: url}, time.Hour); res.Status != catalog.Passing || !strings.HasSuffix(res.Output, "Output: half") {
 				t.Errorf("got %+v, want passing", res)
 			}
-			res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: url, ExpectBody: "whole"}, enough)
+			res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: url, ExpectBody: "whole"}, enough)
 			if res.Status != catalog.Critical || !strings.Contains(res.Output, "200 OK, then the body broke off") {
 				t.Errorf("with expect_body: got %+v, want critical", res)
 			}
@@ -151,7 +151,7 @@ func TestHTTPStatusDecidesOverABrokenBody(t *testing.T) {
 
 func TestHTTPBodyIsReadToItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, wanted := range []answer{{}, {body: pattern("x")}} {
+		for _, wanted := range []httpExpectation{{}, {body: compilePattern("x")}} {
 			body := strings.NewReader(strings.Repeat("x", 1<<20))
 			start, err := wanted.read(body, func() { t.Error("hung up") })
 			if err != nil || len(start) != catalog.MaxCheckOutput || body.Len() != 0 {
@@ -173,7 +173,7 @@ func TestHTTPHugeBodyIsNotRead(t *testing.T) {
 			}
 		}
 	})
-	res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL}, long)
+	res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL}, longTimeout)
 	if res.Status != catalog.Passing || len(res.Output) > catalog.MaxCheckOutput+200 {
 		t.Errorf("got %s with %d bytes of output", res.Status, len(res.Output))
 	}
@@ -191,7 +191,7 @@ func TestHTTPTLSOptions(t *testing.T) {
 		defer mu.Unlock()
 		names = append(names, r.TLS.ServerName)
 	})
-	res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL, TLSSkipVerify: true, TLSServerName: "web.example"}, long)
+	res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL, TLSSkipVerify: true, TLSServerName: "web.example"}, longTimeout)
 	if res.Status != catalog.Passing || !slices.Equal(names, []string{"web.example"}) {
 		t.Errorf("got %s %q with server names %q", res.Status, res.Output, names)
 	}
@@ -205,10 +205,10 @@ func TestHTTPIgnoresProxiesOfTheEnvironment(t *testing.T) {
 	t.Setenv("HTTP_PROXY", s.URL)
 	t.Setenv("http_proxy", s.URL)
 	t.Setenv("NO_PROXY", "direct.invalid")
-	for url, applies := range map[string]bool{"http://no-such-host.invalid/": true, "http://direct.invalid/": false, "http://" + nobody(t): false} {
+	for url, applies := range map[string]bool{"http://no-such-host.invalid/": true, "http://direct.invalid/": false, "http://" + closedPort(t): false} {
 		def := catalog.CheckDefinition{HTTP: url}
-		look, done := openHTTP(&def, nil)
-		res := look(t.Context(), &def)
+		run, done := openHTTP(&def, nil)
+		res := run(t.Context(), &def)
 		done()
 		if res.Status != catalog.Critical || strings.Contains(res.Output, "HTTP_PROXY is set") != applies {
 			t.Errorf("%s: %+v", url, res)
@@ -233,10 +233,10 @@ func TestEveryHTTPProbeOpensAConnection(t *testing.T) {
 		s.StartTLS()
 		defer s.Close()
 		def := catalog.CheckDefinition{HTTP: s.URL, TLSSkipVerify: true, Interval: time.Second}
-		look, done := openHTTP(&def, nil)
+		run, done := openHTTP(&def, nil)
 		defer done()
 		for i := range int64(3) {
-			if res := look(t.Context(), &def); res.Status != catalog.Passing || opened.Load() != i+1 {
+			if res := run(t.Context(), &def); res.Status != catalog.Passing || opened.Load() != i+1 {
 				t.Errorf("HTTP/2 %t, probe %d: %+v over connection %d", http2, i+1, res, opened.Load())
 			}
 			eventually(t, "the connection is closed", func() bool { return open.Load() == 0 })

@@ -16,7 +16,7 @@ func TestHTTPOutputHidesToken(t *testing.T) {
 		}
 	}))
 	defer target.Close()
-	res := probeHTTP(t.Context(), target.Client(), &catalog.CheckDefinition{HTTP: target.URL + "/?token=s3cret"}, answer{})
+	res := probeHTTP(t.Context(), target.Client(), &catalog.CheckDefinition{HTTP: target.URL + "/?token=s3cret"}, httpExpectation{})
 	if res.Status != catalog.Passing || !strings.Contains(res.Output, "?token=<hidden>") || strings.Contains(res.Output, "s3cret") {
 		t.Errorf("%s: %s", res.Status, res.Output)
 	}

@@ -14,13 +14,13 @@ import (
 	"muster/catalog"
 )
 
-// inOwnNetwork calls do in a network of its own, which has a loopback and nothing else.
-func inOwnNetwork(t *testing.T, do func()) {
+// inNetworkNamespace calls do in a new network namespace that has only a loopback interface.
+func inNetworkNamespace(t *testing.T, do func()) {
 	t.Helper()
 	done := make(chan string)
 	go func() {
 		defer close(done)
-		runtime.LockOSThread() // and never unlock it: the thread ends with this goroutine
+		runtime.LockOSThread() // never unlocked, so the thread ends with this goroutine
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			done <- "NO NETWORK NAMESPACES HERE: " + err.Error()
 			return
@@ -50,8 +50,8 @@ func loopbackUp() error {
 	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, lo)
 }
 
-// linkLocal gives the loopback, the first interface, fe80::1.
-func linkLocal(t *testing.T) {
+// addLinkLocal adds fe80::1 to the loopback interface.
+func addLinkLocal(t *testing.T) {
 	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_DGRAM, 0)
 	if err != nil {
 		t.Error(err)
@@ -67,8 +67,8 @@ func linkLocal(t *testing.T) {
 		t.Error(errno)
 		return
 	}
-	// The kernel takes up the address in its own time, and drops packets to it until then. It cannot be bound either.
-	for deadline := time.Now().Add(long); ; <-time.After(time.Millisecond) {
+	// The address becomes usable asynchronously. Until then, packets to it are dropped and binding fails.
+	for deadline := time.Now().Add(longTimeout); ; <-time.After(time.Millisecond) {
 		c, err := net.ListenPacket("udp6", "[fe80::1%lo]:0")
 		if err == nil {
 			_ = c.Close()
@@ -81,7 +81,7 @@ func linkLocal(t *testing.T) {
 	}
 }
 
-// sysctl sets what holds in the network of the calling thread.
+// sysctl sets a value in the network namespace of the calling thread.
 func sysctl(t *testing.T, name, value string) {
 	if err := os.WriteFile("/proc/sys/net/ipv4/"+name, []byte(value), 0); err != nil {
 		t.Errorf("%s: %v", name, err)
@@ -89,27 +89,27 @@ func sysctl(t *testing.T, name, value string) {
 }
 
 func TestICMP(t *testing.T) {
-	inOwnNetwork(t, func() {
-		linkLocal(t)
+	inNetworkNamespace(t, func() {
+		addLinkLocal(t)
 		for _, c := range []struct {
 			name, host string
-			groups     string // who may ping
-			mute       string // 1: the kernel answers none
+			groups     string // groups that may ping
+			mute       string // 1: the kernel ignores echo requests
 			timeout    time.Duration
 			status     catalog.Status
 			want       string
 		}{
-			{"not allowed", "127.0.0.1", "1 0", "0", long, catalog.Critical, "net.ipv4.ping_group_range"},
-			{"alive", "127.0.0.1", "0 2147483647", "0", long, catalog.Passing, "ICMP echo 127.0.0.1: answer from 127.0.0.1 in"},
-			{"alive, IPv6", "::1", "0 2147483647", "0", long, catalog.Passing, "answer from ::1 in"},
-			{"on a link", "fe80::1%lo", "0 2147483647", "0", long, catalog.Passing, "answer from fe80::1%lo in"},
-			{"silent", "127.0.0.1", "0 2147483647", "1", soon, catalog.Critical, "no answer within 200ms"},
-			{"no way there", "192.0.2.1", "0 2147483647", "0", long, catalog.Critical, "unreachable"},
-			{"no such host", "no-such-host.invalid", "0 2147483647", "0", long, catalog.Critical, "no-such-host.invalid"},
+			{"not allowed", "127.0.0.1", "1 0", "0", longTimeout, catalog.Critical, "net.ipv4.ping_group_range"},
+			{"alive", "127.0.0.1", "0 2147483647", "0", longTimeout, catalog.Passing, "ICMP echo 127.0.0.1: answer from 127.0.0.1 in"},
+			{"alive, IPv6", "::1", "0 2147483647", "0", longTimeout, catalog.Passing, "answer from ::1 in"},
+			{"on a link", "fe80::1%lo", "0 2147483647", "0", longTimeout, catalog.Passing, "answer from fe80::1%lo in"},
+			{"silent", "127.0.0.1", "0 2147483647", "1", shortTimeout, catalog.Critical, "no answer within 200ms"},
+			{"no way there", "192.0.2.1", "0 2147483647", "0", longTimeout, catalog.Critical, "unreachable"},
+			{"no such host", "no-such-host.invalid", "0 2147483647", "0", longTimeout, catalog.Critical, "no-such-host.invalid"},
 		} {
 			sysctl(t, "ping_group_range", c.groups)
 			sysctl(t, "icmp_echo_ignore_all", c.mute)
-			res := lookOnce(t, openICMP, catalog.CheckDefinition{ICMP: c.host}, c.timeout)
+			res := runProbe(t, openICMP, catalog.CheckDefinition{ICMP: c.host}, c.timeout)
 			if res.Status != c.status || !strings.Contains(res.Output, c.want) {
 				t.Errorf("%s: got %s %q, want %s, saying %q", c.name, res.Status, res.Output, c.status, c.want)
 			}

@@ -10,63 +10,64 @@ import (
 	"muster/catalog"
 )
 
-// Result is what one probe saw.
+// Result is the outcome of one probe.
 type Result struct {
-	Status catalog.Status // Passing, Warning or Critical; empty: nothing was seen, so there is nothing to judge
-	Output string         // for people; capped later, may hold any bytes
+	Status catalog.Status // Passing, Warning or Critical; empty if the probe was inconclusive
+	Output string         // for humans; may hold any bytes, and is truncated later
 }
 
-// probe looks at a check's target once. It returns soon after ctx is done, and
-// calls for one check never overlap.
+// A probe tests a check's target once. It returns soon after ctx ends. Calls for one check never overlap.
 type probe func(ctx context.Context, def *catalog.CheckDefinition) Result
 
-// opener prepares what the probes of one check share, such as compiled patterns. Probes share no
-// connection: an old one says nothing about whether the target accepts new ones.
-// It is called once per check with a valid definition, close once after the last probe.
-type opener func(def *catalog.CheckDefinition, g guard) (p probe, close func())
+// An opener prepares what the probes of one check share, such as compiled patterns. It is called once per check with a
+// valid definition, and close is called after the last probe. Probes never share a connection, because an old one does
+// not show that the target accepts new ones.
+type opener func(def *catalog.CheckDefinition, policy egressPolicy) (p probe, close func())
 
-// succeeded reports whether a probe got a good answer. A warning counts as one.
-func succeeded(saw catalog.Status) bool { return saw == catalog.Passing || saw == catalog.Warning }
+// succeeded reports whether a result is passing or warning.
+func succeeded(result catalog.Status) bool {
+	return result == catalog.Passing || result == catalog.Warning
+}
 
-// behaviour runs one check until ctx is done.
-type behaviour func(ctx context.Context, c *check)
+// A runFunc runs one check until ctx ends.
+type runFunc func(ctx context.Context, c *check)
 
-// kinds is how every kind of check is run. A new kind is a file and a line here.
-func kinds() map[catalog.Kind]behaviour {
-	return map[catalog.Kind]behaviour{
-		catalog.KindHTTP:      atIntervals(10*time.Second, openHTTP),
-		catalog.KindTCP:       atIntervals(10*time.Second, openTCP),
-		catalog.KindUDP:       atIntervals(time.Second, openUDP),
-		catalog.KindGRPC:      atIntervals(10*time.Second, openGRPC),
-		catalog.KindDNS:       atIntervals(10*time.Second, openDNS),
-		catalog.KindICMP:      atIntervals(time.Second, openICMP),
-		catalog.KindScript:    followScript,
-		catalog.KindOSService: atIntervals(10*time.Second, sharesNothing(probeOSService(systemBus))),
-		catalog.KindFile:      atIntervals(10*time.Second, openFile),
-		catalog.KindTTL:       expectHeartbeats,
-		catalog.KindAlias:     followAlias,
+// kinds maps each kind of check to the function that runs it.
+func kinds() map[catalog.Kind]runFunc {
+	return map[catalog.Kind]runFunc{
+		catalog.KindHTTP:      periodic(10*time.Second, openHTTP),
+		catalog.KindTCP:       periodic(10*time.Second, openTCP),
+		catalog.KindUDP:       periodic(time.Second, openUDP),
+		catalog.KindGRPC:      periodic(10*time.Second, openGRPC),
+		catalog.KindDNS:       periodic(10*time.Second, openDNS),
+		catalog.KindICMP:      periodic(time.Second, openICMP),
+		catalog.KindScript:    runScript,
+		catalog.KindOSService: periodic(10*time.Second, stateless(probeOSService(systemBus))),
+		catalog.KindFile:      periodic(10*time.Second, openFile),
+		catalog.KindTTL:       runTTL,
+		catalog.KindAlias:     runAlias,
 	}
 }
 
-// sharesNothing is the opener of a probe that keeps nothing between its calls.
-func sharesNothing(p probe) opener {
-	return func(*catalog.CheckDefinition, guard) (probe, func()) { return p, func() {} }
+// stateless returns an opener for a probe that keeps no state.
+func stateless(p probe) opener {
+	return func(*catalog.CheckDefinition, egressPolicy) (probe, func()) { return p, func() {} }
 }
 
-// failure is the result of a probe that got err instead of an answer. When the
-// probe ran out of time, that is said in place of err, which only hints at it. An
-// agent that is out of files or memory has seen nothing of its targets: it must not fail them all.
-func failure(ctx context.Context, what string, err error) Result {
+// errorResult turns a probe's error into a result. After a timeout it reports the context's cause, which is clearer
+// than err. Egress denials and local shortages of files or memory are inconclusive: they say nothing about the target,
+// and must not fail every check at once.
+func errorResult(ctx context.Context, what string, err error) Result {
 	for _, own := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
 		if errors.Is(err, own) {
 			return Result{Output: fmt.Sprintf("%s: %v", what, err)}
 		}
 	}
-	if why, ok := errors.AsType[*refusal](err); ok {
+	if why, ok := errors.AsType[*deniedError](err); ok {
 		return Result{Output: fmt.Sprintf("%s: %v", what, why)}
 	}
 	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
-		<-ctx.Done() // dialers and gRPC notice the deadline a moment before ctx does
+		<-ctx.Done() // dialers and gRPC notice the deadline just before ctx does
 	}
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// listenerPoll is how often listening sockets are looked up. The kernel can also report closed
-	// sockets as events, but that slows down every TCP connection of the host.
+	// listenerPoll is the interval between socket lookups. The kernel can also report closed sockets as events, but
+	// that slows down every TCP connection on the host.
 	listenerPoll = 200 * time.Millisecond
-	// lookupRetry is the pause after a lookup that failed.
+	// lookupRetry is the delay after a failed lookup.
 	lookupRetry = 30 * time.Second
-	// hostAddressesFor is how long the list of this host's addresses is cached.
-	hostAddressesFor = 10 * time.Second
+	// hostAddressesTTL is how long this host's addresses are cached.
+	hostAddressesTTL = 10 * time.Second
 )
 
-// socketID identifies a listening socket. 0: there is none.
+// socketID identifies a listening socket. 0 means none.
 type socketID uint64
 
 // socketTable looks up listening sockets. Calls never overlap.
@@ -35,52 +35,52 @@ type socketTable interface {
 	close()
 }
 
-// listeners polls the listening sockets behind the targets of all checks of a Runner.
-type listeners struct {
+// listenerPoller polls the listening sockets of all local targets of a Runner.
+type listenerPoller struct {
 	log       *slog.Logger
-	addresses func() ([]net.Addr, error) // of this host
+	addresses func() ([]net.Addr, error) // lists this host's addresses
 
 	mu        sync.Mutex
-	timer     *time.Timer // of the next poll; nil: there are no targets
+	timer     *time.Timer // starts the next poll; nil without targets
 	table     socketTable
 	broken    bool      // the last lookup failed
-	retryAt   time.Time // if broken
-	targets   map[netip.AddrPort]*target
-	polled    []netip.AddrPort // the keys of targets; nil: not listed since they changed
-	ids       []socketID       // buffer for the lookup of polled
+	retryAt   time.Time // set while broken
+	targets   map[netip.AddrPort]*listenTarget
+	polled    []netip.AddrPort // cached keys of targets; nil after a change
+	ids       []socketID       // lookup results for polled
 	host      []net.Addr
 	hostUntil time.Time
 }
 
-// target is a local address that probes connect to.
-type target struct {
-	socket  socketID
-	former  []socketID // the last sockets, since the port was last closed
-	watches map[*listenerWatch]bool
+// listenTarget is a local address that probes connect to.
+type listenTarget struct {
+	socket   socketID
+	previous []socketID // recent sockets since the port was last closed
+	watches  map[*listenerWatch]bool
 }
 
-// update records the current socket, and reports whether that is news. A socket that was there before is
-// not: with SO_REUSEPORT the kernel may pick another socket of a group at each lookup.
-func (t *target) update(id socketID) bool {
+// update records the current socket and reports whether it is a change. A socket seen before is not, because with
+// SO_REUSEPORT each lookup may return another socket of the group.
+func (t *listenTarget) update(id socketID) bool {
 	const kept = 256
 	was := t.socket
 	switch t.socket = id; {
-	case id == was || slices.Contains(t.former, id):
+	case id == was || slices.Contains(t.previous, id):
 		return false
 	case id == 0:
-		t.former = nil
+		t.previous = nil
 	default:
-		t.former = append(t.former[max(0, len(t.former)-kept+1):], id)
+		t.previous = append(t.previous[max(0, len(t.previous)-kept+1):], id)
 	}
 	return true
 }
 
-func newListeners(table socketTable, log *slog.Logger) *listeners {
-	return &listeners{log: log, addresses: net.InterfaceAddrs, table: table, targets: map[netip.AddrPort]*target{}}
+func newListenerPoller(table socketTable, log *slog.Logger) *listenerPoller {
+	return &listenerPoller{log: log, addresses: net.InterfaceAddrs, table: table, targets: map[netip.AddrPort]*listenTarget{}}
 }
 
-// poll looks up all targets, and sets the timer again while there are any.
-func (l *listeners) poll() {
+// poll looks up all targets and rearms the timer while there are any.
+func (l *listenerPoller) poll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.targets) == 0 {
@@ -94,8 +94,8 @@ func (l *listeners) poll() {
 	l.timer.Reset(listenerPoll)
 }
 
-// close releases the socket table. All watches are closed.
-func (l *listeners) close() {
+// close releases the socket table. All watches must be closed first.
+func (l *listenerPoller) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.timer != nil {
@@ -104,8 +104,8 @@ func (l *listeners) close() {
 	l.table.close()
 }
 
-// refresh looks up targets, and notifies the watches of those whose socket changed. mu is held.
-func (l *listeners) refresh(addresses []netip.AddrPort, ids []socketID) {
+// refresh looks up addresses and notifies the watches of those whose socket changed. The caller holds mu.
+func (l *listenerPoller) refresh(addresses []netip.AddrPort, ids []socketID) {
 	if l.broken && time.Now().Before(l.retryAt) {
 		return
 	}
@@ -129,13 +129,13 @@ func (l *listeners) refresh(addresses []netip.AddrPort, ids []socketID) {
 	}
 }
 
-// isLocal reports whether an address belongs to this host. mu is held.
-func (l *listeners) isLocal(ip netip.Addr) bool {
+// isLocal reports whether an address belongs to this host. The caller holds mu.
+func (l *listenerPoller) isLocal(ip netip.Addr) bool {
 	if ip.IsLoopback() {
 		return true
 	}
 	if now := time.Now(); now.After(l.hostUntil) {
-		l.hostUntil = now.Add(hostAddressesFor)
+		l.hostUntil = now.Add(hostAddressesTTL)
 		if host, err := l.addresses(); err == nil {
 			l.host = host
 		} else {
@@ -151,21 +151,21 @@ func (l *listeners) isLocal(ip netip.Addr) bool {
 // listenerWatch follows the listening sockets of one check. It watches the addresses that the last
 // probe dialed, so host names need no lookup of their own. A nil watch does nothing.
 type listenerWatch struct {
-	all     *listeners
+	poller  *listenerPoller
 	changed chan struct{} // a socket opened, closed or was replaced
 
-	// all.mu guards the rest.
-	dialed map[netip.AddrPort]bool // the watched addresses; true: the running probe dialed it
+	// poller.mu guards the fields below.
+	dialed map[netip.AddrPort]bool // watched addresses; true if the current probe dialed it
 	remote bool                    // a probe dialed another host
 	hidden bool                    // a probe succeeded without a visible socket
 	closed bool
 }
 
-func (l *listeners) newWatch() *listenerWatch {
-	return &listenerWatch{all: l, changed: make(chan struct{}, 1), dialed: map[netip.AddrPort]bool{}}
+func (l *listenerPoller) newWatch() *listenerWatch {
+	return &listenerWatch{poller: l, changed: make(chan struct{}, 1), dialed: map[netip.AddrPort]bool{}}
 }
 
-// listenerWatchKey marks the context of a probe with its listenerWatch.
+// listenerWatchKey is the context key of a probe's listenerWatch.
 type listenerWatchKey struct{}
 
 // watchOf returns the watch of the probe that ctx belongs to, or nil.
@@ -174,7 +174,7 @@ func watchOf(ctx context.Context) *listenerWatch {
 	return w
 }
 
-// changes signals each change of a watched socket.
+// changes returns a channel that signals changes of the watched sockets.
 func (w *listenerWatch) changes() <-chan struct{} {
 	if w == nil {
 		return nil
@@ -182,13 +182,13 @@ func (w *listenerWatch) changes() <-chan struct{} {
 	return w.changed
 }
 
-// dialing watches an IP address and port. It runs before the probe connects, so no change after the connect is missed.
+// dialing starts watching an IP address and port. It runs before the probe connects, so no later change is missed.
 func (w *listenerWatch) dialing(address string) {
 	at, ok := destination(address)
 	if w == nil || !ok {
 		return
 	}
-	l := w.all
+	l := w.poller
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if w.closed { // a dial can outlive its probe
@@ -199,7 +199,7 @@ func (w *listenerWatch) dialing(address string) {
 		return
 	}
 	if l.targets[at] == nil {
-		l.targets[at], l.polled = &target{watches: map[*listenerWatch]bool{}}, nil
+		l.targets[at], l.polled = &listenTarget{watches: map[*listenerWatch]bool{}}, nil
 		l.refresh([]netip.AddrPort{at}, make([]socketID, 1))
 	}
 	if l.timer == nil {
@@ -224,70 +224,68 @@ func destination(address string) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(ip, at.Port()), err == nil
 }
 
-// probed ends a probe, and stops watching the addresses that it did not dial.
-func (w *listenerWatch) probed(saw catalog.Status) {
+// probed is called after each probe. It stops watching the addresses that the probe did not dial.
+func (w *listenerWatch) probed(result catalog.Status) {
 	if w == nil {
 		return
 	}
-	w.all.mu.Lock()
-	defer w.all.mu.Unlock()
+	w.poller.mu.Lock()
+	defer w.poller.mu.Unlock()
 	for at, dialed := range w.dialed {
-		if w.dialed[at] = false; !dialed && saw != "" {
+		if w.dialed[at] = false; !dialed && result != "" {
 			w.drop(at)
 		}
 	}
-	if !succeeded(saw) || len(w.dialed) == 0 {
+	if !succeeded(result) || len(w.dialed) == 0 {
 		return
 	}
 	if !w.visible() { // the socket may have opened since the last poll
-		w.all.refresh(slices.Collect(maps.Keys(w.dialed)), make([]socketID, len(w.dialed)))
+		w.poller.refresh(slices.Collect(maps.Keys(w.dialed)), make([]socketID, len(w.dialed)))
 	}
-	w.hidden = !w.visible() && len(w.changed) == 0 // a waiting signal: it closed during the probe
+	w.hidden = !w.visible() && len(w.changed) == 0 // a pending signal means that it closed during the probe
 }
 
-// close stops watching.
 func (w *listenerWatch) close() {
 	if w == nil {
 		return
 	}
-	w.all.mu.Lock()
-	defer w.all.mu.Unlock()
+	w.poller.mu.Lock()
+	defer w.poller.mu.Unlock()
 	w.closed = true
 	for at := range w.dialed {
 		w.drop(at)
 	}
 }
 
-// drop stops watching one address. all.mu is held.
+// drop stops watching one address. The caller holds poller.mu.
 func (w *listenerWatch) drop(at netip.AddrPort) {
 	delete(w.dialed, at)
-	t := w.all.targets[at]
+	t := w.poller.targets[at]
 	if delete(t.watches, w); len(t.watches) == 0 {
-		delete(w.all.targets, at)
-		w.all.polled = nil
+		delete(w.poller.targets, at)
+		w.poller.polled = nil
 	}
 }
 
-// visible reports whether a socket listens at a watched address. all.mu is held.
+// visible reports whether a socket listens at a watched address. The caller holds poller.mu.
 func (w *listenerWatch) visible() bool {
 	for at := range w.dialed {
-		if w.all.targets[at].socket != 0 {
+		if w.poller.targets[at].socket != 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// state returns what the watch sees.
 func (w *listenerWatch) state() catalog.Listener {
-	w.all.mu.Lock()
-	defer w.all.mu.Unlock()
+	w.poller.mu.Lock()
+	defer w.poller.mu.Unlock()
 	switch {
 	case len(w.dialed) == 0 && w.remote:
 		return catalog.ListenerRemote
 	case len(w.dialed) == 0:
 		return ""
-	case w.all.broken:
+	case w.poller.broken:
 		return catalog.ListenerUnavailable
 	case w.visible():
 		return catalog.ListenerWatched

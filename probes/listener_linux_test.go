@@ -78,7 +78,7 @@ func TestClosedListenerIsNoticed(t *testing.T) {
 			for _, target := range []*string{&def.TCP, &def.HTTP, &def.GRPC} {
 				*target = strings.Replace(*target, "PORT", port, 1)
 			}
-			r := newRunner(t, &owner{}, nil, func(c *Config) { c.FirstWithin, c.WatchListeners = 1, true })
+			r := newRunner(t, &recorder{}, nil, func(c *Config) { c.MaxInitialDelay, c.WatchListeners = 1, true })
 			r.Reconcile([]catalog.CheckDefinition{def}, nil)
 			await := func(status catalog.Status, listener catalog.Listener) {
 				t.Helper()

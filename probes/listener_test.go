@@ -14,10 +14,10 @@ import (
 	"muster/catalog"
 )
 
-// fakeHost is a host at 192.0.2.1 with one service. It is the socket table and the probe of a Runner.
+// fakeHost is a host at 192.0.2.1 with one service. It acts as the socket table and the probe of a Runner.
 type fakeHost struct {
 	mu      sync.Mutex
-	sockets []socketID // lookups return them in turn; empty: none listens
+	sockets []socketID // lookups cycle through them; empty: nothing listens
 	status  catalog.Status
 	err     error
 	lookups int
@@ -59,14 +59,14 @@ func (h *fakeHost) counts() (probes, lookups int) {
 	return probes, lookups
 }
 
-// run starts a check with the id "c", and lets it probe once.
+// run starts a check with the ID "c" and lets it probe once.
 func (h *fakeHost) run(t *testing.T, def catalog.CheckDefinition) *Runner {
-	r := newRunner(t, &owner{}, nil, func(c *Config) { c.FirstWithin = 1 })
-	r.listeners = newListeners(h, r.cfg.Logger)
+	r := newRunner(t, &recorder{}, nil, func(c *Config) { c.MaxInitialDelay = 1 })
+	r.listeners = newListenerPoller(h, r.cfg.Logger)
 	r.listeners.addresses = func() ([]net.Addr, error) { return []net.Addr{&net.IPNet{IP: net.ParseIP("192.0.2.1")}}, nil }
-	r.pretend(h.probe)
+	r.stubProbe(h.probe)
 	r.Reconcile([]catalog.CheckDefinition{def}, map[string]catalog.Status{"c": catalog.Passing})
-	pass(time.Second)
+	advance(time.Second)
 	h.counts()
 	return r
 }
@@ -78,7 +78,7 @@ func TestListenerTranscripts(t *testing.T) {
 		answer catalog.Status
 		lasts  time.Duration
 		want   catalog.Status
-		probes int // the most
+		probes int // at most
 	}
 	for _, c := range []struct {
 		name                string
@@ -104,7 +104,7 @@ func TestListenerTranscripts(t *testing.T) {
 				r := h.run(t, def)
 				for i, s := range c.steps {
 					h.set(s.answer, s.socket)
-					pass(s.lasts)
+					advance(s.lasts)
 					probes, _ := h.counts()
 					if got := r.check("c").status(); got != s.want || probes > s.probes {
 						t.Errorf("step %d: %s after %d probes, want %s after at most %d", i, got, probes, s.want, s.probes)
@@ -138,7 +138,7 @@ func TestListenerStates(t *testing.T) {
 					t.Errorf("listener %q, status %s, want %q", got, r.check("c").status(), c.want)
 				}
 				r.Reconcile(nil, nil)
-				pass(time.Minute)
+				advance(time.Minute)
 				if _, lookups := c.host.counts(); lookups != 0 {
 					t.Errorf("%d lookups without a check", lookups)
 				}
@@ -151,14 +151,14 @@ func TestFailedLookupIsRetriedSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &fakeHost{status: catalog.Passing, sockets: []socketID{1}, err: errors.ErrUnsupported}
 		r := h.run(t, tcpCheck("c", time.Second))
-		pass(lookupRetry)
+		advance(lookupRetry)
 		if _, lookups := h.counts(); lookups != 1 {
 			t.Errorf("%d lookups in %v", lookups, lookupRetry)
 		}
 		h.mu.Lock()
 		h.err = nil
 		h.mu.Unlock()
-		pass(lookupRetry)
+		advance(lookupRetry)
 		if got := r.Listener("c"); got != catalog.ListenerWatched {
 			t.Errorf("listener %q after the lookup works again", got)
 		}
@@ -166,8 +166,8 @@ func TestFailedLookupIsRetriedSlowly(t *testing.T) {
 }
 
 func TestListenerOff(t *testing.T) {
-	r := newRunner(t, &owner{}, nil, nil)
-	r.pretend(scripted("P"))
+	r := newRunner(t, &recorder{}, nil, nil)
+	r.stubProbe(scripted("P"))
 	r.Reconcile([]catalog.CheckDefinition{tcpCheck("tcp", time.Hour), {ID: "ttl", TTL: time.Hour}}, nil)
 	got := []catalog.Listener{r.Listener("tcp"), r.Listener("ttl"), r.Listener("unknown")}
 	if want := []catalog.Listener{catalog.ListenerOff, "", ""}; !slices.Equal(got, want) {
@@ -179,9 +179,9 @@ func TestSocketsOfOneGroupCauseNoProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &fakeHost{status: catalog.Passing, sockets: []socketID{1, 2, 3}}
 		h.run(t, tcpCheck("c", time.Hour))
-		pass(time.Second) // each socket is news once
+		advance(time.Second) // each socket counts as a change once
 		h.counts()
-		pass(time.Minute)
+		advance(time.Minute)
 		if probes, _ := h.counts(); probes != 0 {
 			t.Errorf("%d extra probes", probes)
 		}
@@ -189,7 +189,7 @@ func TestSocketsOfOneGroupCauseNoProbes(t *testing.T) {
 }
 
 func TestWatchFollowsTheDialedAddress(t *testing.T) {
-	l := newListeners(&fakeHost{}, nil)
+	l := newListenerPoller(&fakeHost{}, nil)
 	defer l.close()
 	w := l.newWatch()
 	defer w.close()

@@ -17,36 +17,36 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// said is one report a Runner made.
-type said struct {
+// report is one call of Config.Report.
+type report struct {
 	id     string
 	status catalog.Status
 	output string
 	seen   time.Time
 }
 
-// owner takes reports. refuse, if set, is what it answers.
-type owner struct {
+// recorder records reports, and returns err for each.
+type recorder struct {
 	mu      sync.Mutex
-	reports []said
-	refuse  error
+	reports []report
+	err     error
 }
 
-func (o *owner) report(id string, s catalog.Status, output string, seen time.Time) error {
+func (o *recorder) report(id string, s catalog.Status, output string, seen time.Time) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.reports = append(o.reports, said{id, s, output, seen})
-	return o.refuse
+	o.reports = append(o.reports, report{id, s, output, seen})
+	return o.err
 }
 
-func (o *owner) setRefuse(err error) {
+func (o *recorder) setErr(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.refuse = err
+	o.err = err
 }
 
 // take returns the reports since the last call.
-func (o *owner) take() []said {
+func (o *recorder) take() []report {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	out := o.reports
@@ -54,8 +54,8 @@ func (o *owner) take() []said {
 	return out
 }
 
-// statuses returns the statuses reported since the last call of take or statuses, as "passing critical".
-func (o *owner) statuses() string {
+// statuses is like take, but returns only the statuses, as in "passing critical".
+func (o *recorder) statuses() string {
 	var out string
 	for i, s := range o.take() {
 		if i > 0 {
@@ -66,8 +66,8 @@ func (o *owner) statuses() string {
 	return out
 }
 
-// newRunner returns a Runner that ends with the test. state may be nil.
-func newRunner(t *testing.T, o *owner, state *catalog.State, change func(*Config)) *Runner {
+// newRunner returns a Runner that is closed when the test ends. state may be nil.
+func newRunner(t *testing.T, o *recorder, state *catalog.State, change func(*Config)) *Runner {
 	t.Helper()
 	if state == nil {
 		state = catalog.New()
@@ -85,33 +85,32 @@ func newRunner(t *testing.T, o *owner, state *catalog.State, change func(*Config
 	return r
 }
 
-// pretend makes p the probe of all tcp checks.
-func (r *Runner) pretend(p probe) {
-	r.kinds[catalog.KindTCP] = atIntervals(10*time.Second, sharesNothing(p))
+// stubProbe makes p the probe of all TCP checks.
+func (r *Runner) stubProbe(p probe) {
+	r.kinds[catalog.KindTCP] = periodic(10*time.Second, stateless(p))
 }
 
-// tcpCheck is a definition for a pretended probe.
+// tcpCheck returns a definition for use with stubProbe.
 func tcpCheck(id string, interval time.Duration) catalog.CheckDefinition {
 	return catalog.CheckDefinition{ID: id, Name: id, TCP: "127.0.0.1:1", Interval: interval}
 }
 
-// pass lets time go by in a synctest bubble, and what is due happen.
-func pass(d time.Duration) {
+// advance moves the synctest clock forward and waits for the work that is due.
+func advance(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
-// lookOnce runs one probe as the schedule would.
-func lookOnce(t *testing.T, open opener, def catalog.CheckDefinition, timeout time.Duration) Result {
+// runProbe runs one probe with a timeout, as the schedule does.
+func runProbe(t *testing.T, open opener, def catalog.CheckDefinition, timeout time.Duration) Result {
 	t.Helper()
-	look, done := open(&def, nil)
+	run, done := open(&def, nil)
 	defer done()
 	ctx, cancel := context.WithTimeoutCause(t.Context(), timeout, fmt.Errorf("no answer within %v", timeout))
 	defer cancel()
-	return look(ctx, &def)
+	return run(ctx, &def)
 }
 
-// eventually fails the test unless ok becomes true.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)

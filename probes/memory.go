@@ -8,93 +8,93 @@ import (
 	"muster/catalog/pkg/restartstate"
 )
 
-// memory is what a Runner keeps for the agent's next life.
-type memory struct {
-	away     time.Duration // how long no agent ran before this one
-	progress restartstate.Section[progress]
-	beats    restartstate.Section[heartbeat]
+// savedState is the part of the journal in which a Runner keeps state across agent restarts.
+type savedState struct {
+	downtime   time.Duration // how long the agent was down before this start
+	checks     restartstate.Section[savedCheck]
+	heartbeats restartstate.Section[savedHeartbeat]
 }
 
-func newMemory(j *restartstate.Journal) memory {
-	return memory{away: j.Away(), progress: restartstate.In[progress](j, "progress"), beats: restartstate.In[heartbeat](j, "heartbeat")}
+func newSavedState(j *restartstate.Journal) savedState {
+	return savedState{downtime: j.Away(), checks: restartstate.In[savedCheck](j, "progress"), heartbeats: restartstate.In[savedHeartbeat](j, "heartbeat")}
 }
 
-// progress is how far a check has counted. Values are never modified.
-type progress struct {
+// savedCheck holds the counters of a check. Its field names are JSON keys on disk. Values are never modified.
+type savedCheck struct {
 	Probe     string // fingerprint of the definition
 	Status    catalog.Status
 	Earned    catalog.Status `json:",omitempty"`
 	Successes int            `json:",omitempty"`
 	Failures  int            `json:",omitempty"`
-	Succeeded bool           `json:",omitempty"` // once at least
+	Succeeded bool           `json:",omitempty"` // at least once
 	Turns     []time.Time    `json:",omitempty"`
 	Failed    time.Time      `json:",omitzero"`
 	Held      bool           `json:",omitempty"`
-	Output    string         `json:",omitempty"` // ttl only: the last heartbeat's
+	Output    string         `json:",omitempty"` // of the last heartbeat; TTL checks only
 }
 
-func (p *progress) equal(q *progress) bool {
+func (p *savedCheck) equal(q *savedCheck) bool {
 	return p.Probe == q.Probe && p.Status == q.Status && p.Earned == q.Earned && p.Successes == q.Successes && p.Failures == q.Failures &&
 		p.Succeeded == q.Succeeded && slices.Equal(p.Turns, q.Turns) && p.Failed.Equal(q.Failed) && p.Held == q.Held && p.Output == q.Output
 }
 
-// heartbeat is when a ttl check was last heard.
-type heartbeat struct {
+// savedHeartbeat holds the deadline of a TTL check. Its field names are JSON keys on disk.
+type savedHeartbeat struct {
 	Deadline time.Time
-	Every    time.Duration `json:",omitempty"` // time between the last two; 0: there was one at most
+	Every    time.Duration `json:",omitempty"` // time between the last two heartbeats; 0 if unknown
 }
 
-// recall continues what the former process counted, if it was about the same probe. Counts go on
-// from the status they led to: they say nothing about another one.
-func (c *check) recall(status catalog.Status) {
-	p, ok := c.runner.memory.progress.Recall(c.def.ID)
-	if !ok || p.Probe != c.print {
+// restore loads the state that the previous process saved for the same probe. Counters are restored only if the status
+// is still the one they led to.
+func (c *check) restore(status catalog.Status) {
+	p, ok := c.runner.saved.checks.Recall(c.def.ID)
+	if !ok || p.Probe != c.fingerprint {
 		return
 	}
-	c.kept = p
+	c.saved = p
 	c.succeeded = p.Succeeded
-	c.lastBeat.output = p.Output
+	c.ttl.output = p.Output
 	if p.Status == status {
-		c.verdict.earned, c.verdict.successes, c.verdict.failures = p.Earned, p.Successes, p.Failures
-		c.verdict.flaps = flaps{turns: p.Turns, failed: p.Failed, held: p.Held}
+		c.state.undamped, c.state.successes, c.state.failures = p.Earned, p.Successes, p.Failures
+		c.state.flaps = flapState{transitions: p.Turns, lastFailure: p.Failed, held: p.Held}
 	}
 }
 
-// remember keeps what was counted, if it differs from what is kept. mu is held.
-func (c *check) remember() {
-	v := c.verdict
-	p := progress{
-		Probe: c.print, Status: v.status, Earned: v.earned, Succeeded: c.succeeded,
-		// More than it takes makes no difference.
+// save writes the state to the journal if it changed. The caller holds mu.
+func (c *check) save() {
+	v := c.state
+	p := savedCheck{
+		Probe: c.fingerprint, Status: v.status, Earned: v.undamped, Succeeded: c.succeeded,
+		// Counts above the thresholds have no effect. Capping them avoids a write per probe.
 		Successes: min(v.successes, c.thresholds.successes), Failures: min(v.failures, max(c.thresholds.criticals, c.thresholds.warnings)),
-		Turns: v.flaps.turns, Failed: v.flaps.failed, Held: v.flaps.held, Output: c.lastBeat.output,
+		Turns: v.flaps.transitions, Failed: v.flaps.lastFailure, Held: v.flaps.held, Output: c.ttl.output,
 	}
-	if !p.equal(&c.kept) {
-		c.kept = p
-		c.runner.memory.progress.Keep(c.def.ID, p)
+	if !p.equal(&c.saved) {
+		c.saved = p
+		c.runner.saved.checks.Keep(c.def.ID, p)
 	}
 }
 
-// forget removes what is kept of a check that is gone.
-func (c *check) forget() {
-	c.runner.memory.progress.Forget(c.def.ID)
+// deleteSaved removes a deleted check from the journal.
+func (c *check) deleteSaved() {
+	c.runner.saved.checks.Forget(c.def.ID)
 	if c.def.Kind() == catalog.KindTTL {
-		c.runner.memory.beats.Forget(c.def.ID)
+		c.runner.saved.heartbeats.Forget(c.def.ID)
 	}
 }
 
-// longAway is for how long an agent may be away until silence in that time counts.
-const longAway = time.Minute
+// maxDowntime is the downtime of the agent from which a deadline that passed meanwhile counts as missed.
+const maxDowntime = time.Minute
 
-// resumed returns when a heartbeat of the former process expires. Nobody could hear one while
-// the agent was away, so the program gets the time that it takes to send the next one.
-func (h heartbeat) resumed(now time.Time, ttl, away time.Duration) time.Time {
+// resumedDeadline returns the deadline of a TTL check after a restart. Heartbeats were lost while the agent was down,
+// so the service gets time to send its next one.
+func (h savedHeartbeat) resumedDeadline(now time.Time, ttl, downtime time.Duration) time.Time {
 	next := h.Every + h.Every/4
 	if !h.Deadline.After(now) {
-		if away >= longAway {
+		if downtime >= maxDowntime {
 			return now
 		}
-		next = ttl // the deadline was met when the agent ended
+		next = ttl // the deadline passed during a short downtime
 	}
 	deadline := now.Add(min(next, ttl))
 	if h.Deadline.After(deadline) {

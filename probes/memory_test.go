@@ -11,9 +11,9 @@ import (
 	"muster/catalog/pkg/restartstate"
 )
 
-// reborn returns a Runner that goes on from a directory, and one to be called when it is
-// killed, which returns the directory as its successor finds it.
-func reborn(t *testing.T, dir string, o *owner, p probe) (r *Runner, kill func() string) {
+// restartable returns a Runner that uses the journal in dir. kill simulates a crash and returns the directory that the
+// next process finds.
+func restartable(t *testing.T, dir string, o *recorder, p probe) (r *Runner, kill func() string) {
 	t.Helper()
 	j, err := restartstate.Open(dir, "boot1", slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -21,7 +21,7 @@ func reborn(t *testing.T, dir string, o *owner, p probe) (r *Runner, kill func()
 	}
 	t.Cleanup(func() { j.Close() })
 	r = newRunner(t, o, nil, func(c *Config) { c.Journal = j })
-	r.pretend(p)
+	r.stubProbe(p)
 	return r, func() string {
 		next := t.TempDir()
 		if err := os.CopyFS(next, os.DirFS(dir)); err != nil {
@@ -33,14 +33,14 @@ func reborn(t *testing.T, dir string, o *owner, p probe) (r *Runner, kill func()
 	}
 }
 
-// TestCountsOutliveTheAgent restarts the agent between two probes.
-func TestCountsOutliveTheAgent(t *testing.T) {
+// TestCountsSurviveRestart restarts the agent between two probes.
+func TestCountsSurviveRestart(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		change        func(*catalog.CheckDefinition)
-		status        catalog.Status // before
-		before, after string         // what probes see
-		want          string         // what the first probe after the restart makes of it
+		status        catalog.Status // initial
+		before, after string         // probe results
+		want          string         // status after the first probe of the new process
 	}{
 		{"successes", func(d *catalog.CheckDefinition) { d.SuccessBeforePassing = 3 }, catalog.Critical, "PP", "P", "passing"},
 		{"failures", func(d *catalog.CheckDefinition) { d.FailuresBeforeCritical = 3 }, catalog.Passing, "CC", "C", "critical"},
@@ -50,15 +50,15 @@ func TestCountsOutliveTheAgent(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				def := tcpCheck("c", 5*time.Second)
 				c.change(&def)
-				o := &owner{}
-				r, kill := reborn(t, t.TempDir(), o, scripted(c.before))
+				o := &recorder{}
+				r, kill := restartable(t, t.TempDir(), o, scripted(c.before))
 				r.Reconcile([]catalog.CheckDefinition{def}, map[string]catalog.Status{"c": c.status})
-				pass(time.Duration(len(c.before))*5*time.Second - 4*time.Second)
+				advance(time.Duration(len(c.before))*5*time.Second - 4*time.Second)
 				last := o.take()
 				now := last[len(last)-1].status
-				r, kill = reborn(t, kill(), o, scripted(c.after))
+				r, kill = restartable(t, kill(), o, scripted(c.after))
 				r.Reconcile([]catalog.CheckDefinition{def}, map[string]catalog.Status{"c": now})
-				pass(500 * time.Millisecond)
+				advance(500 * time.Millisecond)
 				if got := o.statuses(); got != c.want {
 					t.Errorf("after %s and a restart: %s, want %s", now, got, c.want)
 				}
@@ -68,8 +68,8 @@ func TestCountsOutliveTheAgent(t *testing.T) {
 	}
 }
 
-// TestDeadlineOutlivesTheAgent has a program of a 10 s TTL send heartbeats, and the agent restart.
-func TestDeadlineOutlivesTheAgent(t *testing.T) {
+// TestDeadlineSurvivesRestart restarts the agent while a check with a TTL of 10 s gets heartbeats.
+func TestDeadlineSurvivesRestart(t *testing.T) {
 	const sec = time.Second
 	for _, c := range []struct {
 		name  string
@@ -86,22 +86,22 @@ func TestDeadlineOutlivesTheAgent(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				began, o := time.Now(), &owner{}
+				began, o := time.Now(), &recorder{}
 				defs := []catalog.CheckDefinition{{ID: "t", TTL: 10 * sec}}
-				r, kill := reborn(t, t.TempDir(), o, nil)
+				r, kill := restartable(t, t.TempDir(), o, nil)
 				r.Reconcile(defs, nil)
 				for _, at := range c.beats {
-					pass(time.Until(began.Add(at)))
+					advance(time.Until(began.Add(at)))
 					if err := r.Update("t", catalog.Passing, "ok"); err != nil {
 						t.Fatal(err)
 					}
 				}
-				pass(time.Until(began.Add(c.dies)))
+				advance(time.Until(began.Add(c.dies)))
 				dir := kill()
-				pass(time.Until(began.Add(c.back)))
-				r, _ = reborn(t, dir, o, nil)
+				advance(time.Until(began.Add(c.back)))
+				r, _ = restartable(t, dir, o, nil)
 				r.Reconcile(defs, map[string]catalog.Status{"t": catalog.Passing})
-				pass(5 * time.Minute)
+				advance(5 * time.Minute)
 				got := o.take()
 				if len(got) != 1 || got[0].seen.Sub(began) != c.want || got[0].output != "TTL expired: no update within 10s. Last output: ok" {
 					t.Errorf("heard %+v, want one failure after %v", got, c.want)

@@ -20,8 +20,8 @@ import (
 	"muster/catalog"
 )
 
-// issue makes a certificate for a name that signs itself, and a file with it for those who are to trust it.
-func issue(t *testing.T, name string, until time.Time) (tls.Certificate, string) {
+// selfSigned returns a self-signed certificate for a name, and a CA file that contains it.
+func selfSigned(t *testing.T, name string, until time.Time) (tls.Certificate, string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -38,35 +38,35 @@ func issue(t *testing.T, name string, until time.Time) (tls.Certificate, string)
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pemFile(t, "CERTIFICATE", der)
 }
 
-// shakes serves a TLS handshake, and then answers nothing until the other side hangs up.
-func shakes(cfg *tls.Config) func(*net.TCPConn) {
+// handshakeOnly completes a TLS handshake and then discards input.
+func handshakeOnly(cfg *tls.Config) func(*net.TCPConn) {
 	return func(c *net.TCPConn) {
-		_, _ = io.Copy(io.Discard, tls.Server(c, cfg)) // the prober may not like it
+		_, _ = io.Copy(io.Discard, tls.Server(c, cfg)) // the probe may reject the handshake
 	}
 }
 
-// TestBadTLS has every kind that speaks TLS meet the same peers.
+// TestBadTLS runs every kind of probe that uses TLS against the same faulty servers.
 func TestBadTLS(t *testing.T) {
 	later, before := time.Now().Add(time.Hour), time.Now().Add(-time.Hour)
-	good, trusted := issue(t, "web.example", later)
-	old, expired := issue(t, "web.example", before)
+	good, trusted := selfSigned(t, "web.example", later)
+	old, expired := selfSigned(t, "web.example", before)
 	for _, peer := range []struct {
 		name    string
 		serve   func(*net.TCPConn)
 		ca      string
-		server  string // name expected
+		server  string // expected server name
 		timeout time.Duration
 		want    string
 	}{
-		{"certificate of another", shakes(&tls.Config{Certificates: []tls.Certificate{good}}), trusted, "db.example", long, "not db.example"},
-		{"certificate that has expired", shakes(&tls.Config{Certificates: []tls.Certificate{old}}), expired, "web.example", long, "expired"},
-		{"certificate nobody trusts", shakes(&tls.Config{Certificates: []tls.Certificate{good}}), expired, "web.example", long, "certificate"},
-		{"version of long ago", shakes(&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}),
-			trusted, "web.example", long, "protocol version"},
-		{"handshake never answered", nil, trusted, "web.example", soon, "no answer within 200ms"},
-		{"reset", reset, trusted, "web.example", long, ""},
-		{"something else", answers("220 mail ESMTP\r\n"), trusted, "web.example", long, ""},
-		{"half a handshake", answers("\x16\x03\x03\x40\x00"), trusted, "web.example", long, "EOF"},
+		{"certificate of another", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{good}}), trusted, "db.example", longTimeout, "not db.example"},
+		{"certificate that has expired", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{old}}), expired, "web.example", longTimeout, "expired"},
+		{"certificate nobody trusts", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{good}}), expired, "web.example", longTimeout, "certificate"},
+		{"version of long ago", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}),
+			trusted, "web.example", longTimeout, "protocol version"},
+		{"handshake never answered", nil, trusted, "web.example", shortTimeout, "no answer within 200ms"},
+		{"reset", reset, trusted, "web.example", longTimeout, ""},
+		{"something else", answers("220 mail ESMTP\r\n"), trusted, "web.example", longTimeout, ""},
+		{"half a handshake", answers("\x16\x03\x03\x40\x00"), trusted, "web.example", longTimeout, "EOF"},
 	} {
 		at := listen(t, peer.serve)
 		base := catalog.CheckDefinition{TLSCAFile: peer.ca, TLSServerName: peer.server}
@@ -83,7 +83,7 @@ func TestBadTLS(t *testing.T) {
 			"grpc": {openGRPC, func(d catalog.CheckDefinition) catalog.CheckDefinition { d.GRPC, d.GRPCUseTLS = at, true; return d }},
 		} {
 			t.Run(kind+", "+peer.name, func(t *testing.T) {
-				res := lookOnce(t, probe.open, probe.def(base), peer.timeout)
+				res := runProbe(t, probe.open, probe.def(base), peer.timeout)
 				if res.Status != catalog.Critical || !strings.Contains(res.Output, peer.want) {
 					t.Errorf("got %s %q, want critical, saying %q", res.Status, res.Output, peer.want)
 				}
@@ -92,7 +92,7 @@ func TestBadTLS(t *testing.T) {
 	}
 }
 
-func TestHTTPTargetsThatLie(t *testing.T) {
+func TestHTTPMalformedResponses(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"two lengths", "HTTP/1.1 200 OK\r\nContent-Length: 3\r\nContent-Length: 5\r\n\r\nabcde", "Content-Length"},
 		{"a status that is none", "HTTP/1.1 2000 OK\r\n\r\n", "malformed HTTP status code"},
@@ -100,7 +100,7 @@ func TestHTTPTargetsThatLie(t *testing.T) {
 		{"HTTP/2 unasked", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "malformed HTTP"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: "http://" + listen(t, answers(c.text))}, long)
+			res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: "http://" + listen(t, answers(c.text))}, longTimeout)
 			if res.Status != catalog.Critical || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want critical, saying %q", res.Status, res.Output, c.want)
 			}
@@ -108,14 +108,14 @@ func TestHTTPTargetsThatLie(t *testing.T) {
 	}
 }
 
-// TestGRPCServersThatLie has servers that speak HTTP/2 well and gRPC badly.
-func TestGRPCServersThatLie(t *testing.T) {
-	// A message is led by a byte for compression and four for its length.
+// TestGRPCMalformedResponses uses servers with correct HTTP/2 and broken gRPC.
+func TestGRPCMalformedResponses(t *testing.T) {
+	// A message starts with a compression flag and four length bytes.
 	message := func(length uint32, body string) string {
 		return string(binary.BigEndian.AppendUint32([]byte{0}, length)) + body
 	}
 	for _, c := range []struct {
-		name, kind, body, status string // status: of the trailer; empty: none
+		name, kind, body, status string // status is the trailer; empty: none
 		want                     string
 	}{
 		{"well", "application/grpc", message(2, "\x08\x01"), "0", ""},
@@ -135,7 +135,7 @@ func TestGRPCServersThatLie(t *testing.T) {
 				if c.status != "" {
 					w.Header().Set("Trailer", "Grpc-Status")
 				}
-				_, _ = io.WriteString(w, c.body) // the prober may hang up
+				_, _ = io.WriteString(w, c.body) // the probe may disconnect
 				if c.status != "" {
 					w.Header().Set("Grpc-Status", c.status)
 				}
@@ -145,7 +145,7 @@ func TestGRPCServersThatLie(t *testing.T) {
 			s.StartTLS()
 			defer s.Close()
 			def := catalog.CheckDefinition{GRPC: s.Listener.Addr().String(), GRPCUseTLS: true, TLSSkipVerify: true}
-			res := lookOnce(t, openGRPC, def, long)
+			res := runProbe(t, openGRPC, def, longTimeout)
 			want := catalog.Critical
 			if c.want == "" {
 				want = catalog.Passing
@@ -157,22 +157,22 @@ func TestGRPCServersThatLie(t *testing.T) {
 	}
 }
 
-func TestDNSServersThatAreHuge(t *testing.T) {
-	at := datagrams(t, func(p []byte) []byte {
+func TestDNSOversizedReply(t *testing.T) {
+	at := serveUDP(t, func(p []byte) []byte {
 		m := zone(t, p)
 		for range 1000 {
 			m.Answer = append(m.Answer, m.Answer[1])
 		}
 		return packed(t, m)
 	})
-	res := lookOnce(t, openDNS, catalog.CheckDefinition{DNS: at, DNSName: "web.example"}, long)
+	res := runProbe(t, openDNS, catalog.CheckDefinition{DNS: at, DNSName: "web.example"}, longTimeout)
 	if res.Status != catalog.Critical || !strings.Contains(res.Output, "no DNS message") {
 		t.Errorf("got %s %q", res.Status, res.Output)
 	}
 }
 
-// TestUDPAnswerOfAnother has somebody else answer, whom the probe must not believe.
-func TestUDPAnswerOfAnother(t *testing.T) {
+// TestUDPReplyFromOtherAddress checks that a reply from another socket is ignored.
+func TestUDPReplyFromOtherAddress(t *testing.T) {
 	other, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -196,7 +196,7 @@ func TestUDPAnswerOfAnother(t *testing.T) {
 			}
 		}
 	}()
-	res := lookOnce(t, openUDP, catalog.CheckDefinition{UDP: target.LocalAddr().String(), Send: "ping", Expect: "pong"}, soon)
+	res := runProbe(t, openUDP, catalog.CheckDefinition{UDP: target.LocalAddr().String(), Send: "ping", Expect: "pong"}, shortTimeout)
 	if res.Status != catalog.Critical || !strings.Contains(res.Output, "no answer within 200ms") {
 		t.Errorf("got %s %q", res.Status, res.Output)
 	}

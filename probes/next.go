@@ -6,9 +6,9 @@ import (
 	"muster/catalog"
 )
 
-// Next returns when a check is looked at next or, of a ttl check, when it turns critical
-// unless an update comes. Something may happen earlier: a probe that is woken, an
-// update. Zero: not known, as of a check that was not probed yet, follows another, or does not exist.
+// Next returns when a check is due for its next probe, or when a TTL check expires. A wake-up or heartbeat may come
+// earlier. It returns the zero time for unknown checks, aliases, expired TTL checks, and checks that were not probed
+// yet.
 func (r *Runner) Next(checkID string) time.Time {
 	c := r.check(checkID)
 	if c == nil {
@@ -20,10 +20,10 @@ func (r *Runner) Next(checkID string) time.Time {
 	case catalog.KindTTL:
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.lastBeat.expired {
+		if c.ttl.expired {
 			return time.Time{}
 		}
-		return c.lastBeat.deadline
+		return c.ttl.deadline
 	}
 	if next := c.next.Load(); next != 0 {
 		return time.Unix(0, next)

@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// systemBus is the socket at which D-Bus is found on systems with systemd.
+	// systemBus is the D-Bus socket on systems with systemd.
 	systemBus = "/run/dbus/system_bus_socket"
 
 	systemdName = "org.freedesktop.systemd1"
 	unitName    = "org.freedesktop.systemd1.Unit"
 )
 
-// probeOSService is the probe that asks systemd for the state of a unit, over the
-// D-Bus socket at a path: no program is started for it.
+// probeOSService returns a probe that asks systemd for the state of a unit. It uses the D-Bus socket and starts no
+// program.
 func probeOSService(socket string) probe {
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		unit := def.OSService
@@ -32,26 +32,26 @@ func probeOSService(socket string) probe {
 		what := "unit " + unit
 		conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
 		if err != nil {
-			return failure(ctx, what+": os_service checks need systemd and its D-Bus", err)
+			return errorResult(ctx, what+": os_service checks need systemd and its D-Bus", err)
 		}
-		bus, err := dbus.NewConn(conn, dbus.WithContext(ctx)) // which closes conn, also when ctx is done
+		bus, err := dbus.NewConn(conn, dbus.WithContext(ctx)) // bus closes conn, also when ctx ends
 		if err != nil {
 			conn.Close()
-			return failure(ctx, what, err)
+			return errorResult(ctx, what, err)
 		}
 		defer bus.Close()
-		state, err := askSystemd(ctx, bus, unit)
+		state, err := queryUnit(ctx, bus, unit)
 		if err != nil {
-			return failure(ctx, what, err)
+			return errorResult(ctx, what, err)
 		}
 		return Result{state.status(), what + ": " + state.String()}
 	}
 }
 
-// unitState is what systemd says of a unit, in its words.
+// unitState holds systemd's LoadState, ActiveState and SubState of a unit.
 type unitState struct{ load, active, sub string }
 
-func askSystemd(ctx context.Context, bus *dbus.Conn, unit string) (s unitState, err error) {
+func queryUnit(ctx context.Context, bus *dbus.Conn, unit string) (s unitState, err error) {
 	me := strconv.Itoa(os.Geteuid())
 	if err := bus.Auth([]dbus.Auth{dbus.AuthExternal(me)}); err != nil {
 		return s, fmt.Errorf("D-Bus: %w", err)
@@ -83,7 +83,8 @@ func askSystemd(ctx context.Context, bus *dbus.Conn, unit string) (s unitState, 
 	return s, nil
 }
 
-// status judges the state: on the way up is a warning, for such a unit may serve already.
+// status maps the state to a health status. A unit that is starting or reloading is a warning, because it may already
+// serve.
 func (s unitState) status() catalog.Status {
 	switch s.active {
 	case "active":
@@ -95,7 +96,7 @@ func (s unitState) status() catalog.Status {
 	}
 }
 
-// String says the state for people.
+// String formats the state for the check's output.
 func (s unitState) String() string {
 	if s.load != "loaded" {
 		return s.active + " (" + s.load + ")"

@@ -18,7 +18,7 @@ import (
 	"muster/catalog"
 )
 
-// serveBus returns the path of a socket at which serve meets each client.
+// serveBus returns the path of a socket whose connections serve handles.
 func serveBus(t *testing.T, serve func(net.Conn)) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "bus")
@@ -43,7 +43,7 @@ func serveBus(t *testing.T, serve func(net.Conn)) string {
 	return path
 }
 
-// systemd is a bus with a manager that knows units by load, active and sub state.
+// systemd returns a fake bus with a manager that knows the given units.
 func systemd(units map[string]unitState) func(net.Conn) {
 	return func(c net.Conn) {
 		in := bufio.NewReader(c)
@@ -87,7 +87,7 @@ func answerCall(units map[string]unitState, m *dbus.Message) *dbus.Message {
 		if string(path) == "/unit/"+strings.ReplaceAll(name, ".", "_") {
 			value := map[any]any{"LoadState": s.load, "ActiveState": s.active, "SubState": s.sub}[m.Body[1]]
 			if s.active == "" {
-				value = uint32(7) // no string
+				value = uint32(7) // not a string
 			}
 			return reply(dbus.TypeMethodReply, dbus.MakeVariant(value))
 		}
@@ -110,26 +110,26 @@ func TestOSService(t *testing.T) {
 		status          catalog.Status
 		want            string
 	}{
-		{"active", good, "nginx", long, catalog.Passing, "unit nginx.service: active (running)"},
-		{"with its suffix", good, "nginx.service", long, catalog.Passing, "active"},
-		{"on its way", good, "b", long, catalog.Warning, "activating (start-pre)"},
-		{"no service", good, "c.socket", long, catalog.Warning, "unit c.socket: reloading"},
-		{"failed", good, "d", long, catalog.Critical, "failed (failed)"},
-		{"unknown to systemd", good, "e", long, catalog.Critical, "inactive (not-found)"},
-		{"a state that is none", good, "f", long, catalog.Critical, "LoadState"},
-		{"an error", good, "none", long, catalog.Critical, "systemd: the manager is out of order"},
-		{"no bus", filepath.Join(t.TempDir(), "none"), "nginx", long, catalog.Critical, "os_service checks need systemd and its D-Bus"},
-		{"a bus that is silent", serveBus(t, func(c net.Conn) { io.Copy(io.Discard, c) }), "nginx", soon, catalog.Critical, "no answer within 200ms"},
+		{"active", good, "nginx", longTimeout, catalog.Passing, "unit nginx.service: active (running)"},
+		{"with its suffix", good, "nginx.service", longTimeout, catalog.Passing, "active"},
+		{"on its way", good, "b", longTimeout, catalog.Warning, "activating (start-pre)"},
+		{"no service", good, "c.socket", longTimeout, catalog.Warning, "unit c.socket: reloading"},
+		{"failed", good, "d", longTimeout, catalog.Critical, "failed (failed)"},
+		{"unknown to systemd", good, "e", longTimeout, catalog.Critical, "inactive (not-found)"},
+		{"a state that is none", good, "f", longTimeout, catalog.Critical, "LoadState"},
+		{"an error", good, "none", longTimeout, catalog.Critical, "systemd: the manager is out of order"},
+		{"no bus", filepath.Join(t.TempDir(), "none"), "nginx", longTimeout, catalog.Critical, "os_service checks need systemd and its D-Bus"},
+		{"a bus that is silent", serveBus(t, func(c net.Conn) { io.Copy(io.Discard, c) }), "nginx", shortTimeout, catalog.Critical, "no answer within 200ms"},
 		{"a manager that is silent", serveBus(t, func(c net.Conn) {
 			io.WriteString(c, "REJECTED EXTERNAL\r\nOK 0123\r\n")
 			io.Copy(io.Discard, c)
-		}), "nginx", soon, catalog.Critical, "no answer within 200ms"},
-		{"a bus that hangs up", serveBus(t, func(net.Conn) {}), "nginx", long, catalog.Critical, "D-Bus"},
-		{"a bus that lets nobody in", serveBus(t, answersUnix("REJECTED OTHER\r\n")), "nginx", long, catalog.Critical, "authentication failed"},
-		{"no bus at all", serveBus(t, answersUnix("HTTP/1.1 200 OK\r\n\r\n")), "nginx", long, catalog.Critical, "D-Bus"},
+		}), "nginx", shortTimeout, catalog.Critical, "no answer within 200ms"},
+		{"a bus that hangs up", serveBus(t, func(net.Conn) {}), "nginx", longTimeout, catalog.Critical, "D-Bus"},
+		{"a bus that lets nobody in", serveBus(t, answersUnix("REJECTED OTHER\r\n")), "nginx", longTimeout, catalog.Critical, "authentication failed"},
+		{"no bus at all", serveBus(t, answersUnix("HTTP/1.1 200 OK\r\n\r\n")), "nginx", longTimeout, catalog.Critical, "D-Bus"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			res := lookOnce(t, sharesNothing(probeOSService(c.bus)), catalog.CheckDefinition{OSService: c.unit}, c.timeout)
+			res := runProbe(t, stateless(probeOSService(c.bus)), catalog.CheckDefinition{OSService: c.unit}, c.timeout)
 			if res.Status != c.status || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 			}
@@ -137,7 +137,7 @@ func TestOSService(t *testing.T) {
 	}
 }
 
-// answersUnix reads what there is and writes text, until the client leaves.
+// answersUnix reads once, writes text, and waits for the client to disconnect.
 func answersUnix(text string) func(net.Conn) {
 	return func(c net.Conn) {
 		c.Read(make([]byte, 64))
@@ -146,8 +146,8 @@ func answersUnix(text string) func(net.Conn) {
 	}
 }
 
-// TestOSServiceOfARealBus has D-Bus but no systemd.
-func TestOSServiceOfARealBus(t *testing.T) {
+// TestOSServiceWithRealBus uses a real D-Bus without systemd.
+func TestOSServiceWithRealBus(t *testing.T) {
 	daemon, err := exec.LookPath("dbus-daemon")
 	if err != nil {
 		t.Skip("NO dbus-daemon(1) HERE: the real D-Bus is not tested")
@@ -172,7 +172,7 @@ func TestOSServiceOfARealBus(t *testing.T) {
 		}
 		return err == nil
 	})
-	res := lookOnce(t, sharesNothing(probeOSService(socket)), catalog.CheckDefinition{OSService: "x"}, long)
+	res := runProbe(t, stateless(probeOSService(socket)), catalog.CheckDefinition{OSService: "x"}, longTimeout)
 	if res.Status != catalog.Critical || !strings.Contains(res.Output, "systemd: ") || !strings.Contains(res.Output, "org.freedesktop.systemd1") {
 		t.Errorf("got %s %q", res.Status, res.Output)
 	}

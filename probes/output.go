@@ -7,7 +7,7 @@ import (
 	"muster/catalog"
 )
 
-// outputLimit is how many bytes of output a check keeps.
+// outputLimit returns how many bytes of output a check keeps.
 func outputLimit(def *catalog.CheckDefinition) int {
 	if n := def.OutputMaxSize; n > 0 && n < catalog.MaxCheckOutput {
 		return n
@@ -15,8 +15,8 @@ func outputLimit(def *catalog.CheckDefinition) int {
 	return catalog.MaxCheckOutput
 }
 
-// head returns s as valid UTF-8, cut to its first n bytes or a little less.
-func head(s string, n int) string {
+// truncate returns s as valid UTF-8 of at most n bytes.
+func truncate(s string, n int) string {
 	s = strings.ToValidUTF8(s, string(utf8.RuneError))
 	if len(s) <= n {
 		return s

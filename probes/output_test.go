@@ -20,7 +20,7 @@ func TestOutputIsCutAtCharacters(t *testing.T) {
 		{"a\xffz", 9, "a\uFFFDz"},
 		{"\xff\xfe", 2, ""}, // becomes one character of three bytes
 	} {
-		if got := head(c.in, c.n); got != c.want {
+		if got := truncate(c.in, c.n); got != c.want {
 			t.Errorf("head(%q, %d) = %q, want %q", c.in, c.n, got, c.want)
 		}
 	}

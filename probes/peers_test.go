@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// serveHTTP starts a web server that is quiet about handshakes that fail.
+// serveHTTP starts a web server that does not log failed handshakes.
 func serveHTTP(t *testing.T, tls bool, h http.HandlerFunc) *httptest.Server {
 	t.Helper()
 	s := httptest.NewUnstartedServer(h)
@@ -28,9 +28,8 @@ func serveHTTP(t *testing.T, tls bool, h http.HandlerFunc) *httptest.Server {
 	return s
 }
 
-// listen returns the address of a listener that hands every connection to serve
-// and closes it after the test. With a nil serve it never even accepts: the
-// kernel completes the handshake and then nobody answers.
+// listen starts a listener that passes each connection to serve, and returns its address. With a nil serve it never
+// accepts: the kernel completes the TCP handshake, and nothing answers.
 func listen(t *testing.T, serve func(*net.TCPConn)) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -65,7 +64,7 @@ func reset(c *net.TCPConn) {
 	c.Close()
 }
 
-// answers reads a request and then writes text.
+// answers returns a handler that reads a request and writes text.
 func answers(text string) func(*net.TCPConn) {
 	return func(c *net.TCPConn) {
 		c.Read(make([]byte, 64<<10))
@@ -73,8 +72,8 @@ func answers(text string) func(*net.TCPConn) {
 	}
 }
 
-// nobody returns an address at which nothing listens.
-func nobody(t *testing.T) string {
+// closedPort returns an address at which nothing listens.
+func closedPort(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -84,14 +83,14 @@ func nobody(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// authorityOf returns a PEM file with the certificate of a server, which signed itself.
-func authorityOf(t *testing.T, s *httptest.Server) string {
+// caFileOf returns a PEM file with a server's self-signed certificate.
+func caFileOf(t *testing.T, s *httptest.Server) string {
 	t.Helper()
 	return pemFile(t, "CERTIFICATE", s.Certificate().Raw)
 }
 
-// keyOf returns a PEM file with the key to it.
-func keyOf(t *testing.T, s *httptest.Server) string {
+// keyFileOf returns a PEM file with a server's private key.
+func keyFileOf(t *testing.T, s *httptest.Server) string {
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(s.TLS.Certificates[0].PrivateKey)
 	if err != nil {

@@ -12,14 +12,13 @@ import (
 	"time"
 )
 
-// pidFileEvery is how often a pid file is looked at. Until then a process that
-// was started anew is not watched, only probed.
-const pidFileEvery = time.Second
+// pidFileInterval is how often a PID file is read. A restarted process is not watched until the next read.
+const pidFileInterval = time.Second
 
-// errGone is the error of a process that is there no more, or is dead and not yet reaped.
-var errGone = errors.New("no such process")
+// errNoProcess means that the process does not exist or is a zombie.
+var errNoProcess = errors.New("no such process")
 
-// watchProcess wakes the check when the process it names exits.
+// watchProcess wakes the check when its process exits.
 func (c *check) watchProcess(ctx context.Context) {
 	w := &processWatch{
 		wake: func() { c.wake(wokenByProcess) },
@@ -28,7 +27,7 @@ func (c *check) watchProcess(ctx context.Context) {
 	if c.def.PidFile != "" {
 		w.pid = func() (int, error) { return readPidFile(c.def.PidFile) }
 	}
-	defer w.letGo()
+	defer w.release()
 	for told := ""; ; {
 		err := w.step(ctx)
 		text := fmt.Sprint(err)
@@ -38,73 +37,73 @@ func (c *check) watchProcess(ctx context.Context) {
 		case err != nil && text != told:
 			c.log.Warn("process not watched", "error", err)
 		case c.def.PidFile == "" && w.dead != 0:
-			return // a process does not come back
+			return // a fixed PID does not come back
 		}
 		told = text
-		if w.seen == nil && !pause(ctx, pidFileEvery) {
+		if w.proc == nil && !pause(ctx, pidFileInterval) {
 			return
 		}
 	}
 }
 
-// processWatch follows the process that pid names.
+// processWatch follows the process whose ID pid returns.
 type processWatch struct {
 	wake func()
 	pid  func() (int, error)
-	seen *process // nil: none is watched
-	dead int      // the process last found dead, of which the check was told; 0: none
+	proc *process // nil if no process is watched
+	dead int      // the last dead PID that woke the check, or 0
 }
 
-// step finds a process to watch, or watches it until it exits or it is time to
-// ask for its id again. An error says why none is watched; that it is dead is none.
+// step opens the current process and waits until it exits or the PID is due to be read again. It returns an error if it
+// cannot watch. A dead process is not an error.
 func (w *processWatch) step(ctx context.Context) error {
 	pid, err := w.pid()
-	if w.seen != nil && (err != nil || pid != w.seen.pid) {
-		w.letGo()
+	if w.proc != nil && (err != nil || pid != w.proc.pid) {
+		w.release()
 	}
 	if err != nil {
 		return err
 	}
-	if w.seen == nil {
+	if w.proc == nil {
 		p, err := openProcess(pid)
-		if errors.Is(err, errGone) {
-			w.died(pid)
+		if errors.Is(err, errNoProcess) {
+			w.wakeOnce(pid)
 			return nil
 		}
 		if err != nil {
 			return fmt.Errorf("process %d: %w", pid, err)
 		}
-		w.seen, w.dead = p, 0
+		w.proc, w.dead = p, 0
 	}
-	exited, err := w.seen.wait(ctx, pidFileEvery)
+	exited, err := w.proc.wait(ctx, pidFileInterval)
 	if err == nil && !exited {
 		return nil
 	}
-	w.letGo()
+	w.release()
 	if exited {
-		w.died(pid)
+		w.wakeOnce(pid)
 	}
 	return err
 }
 
-func (w *processWatch) letGo() {
-	if w.seen != nil {
-		w.seen.Close()
-		w.seen = nil
+func (w *processWatch) release() {
+	if w.proc != nil {
+		w.proc.Close()
+		w.proc = nil
 	}
 }
 
-// died wakes the check once for each process. A pid file may name one that is dead for long.
-func (w *processWatch) died(pid int) {
+// wakeOnce wakes the check once per dead process, because a stale PID file names the same one at every read.
+func (w *processWatch) wakeOnce(pid int) {
 	if w.dead != pid {
 		w.dead = pid
 		w.wake()
 	}
 }
 
-// readPidFile returns the process id that a file begins with. What else it holds is not shown to anyone.
+// readPidFile returns the process ID on the first line of a file. Errors never reveal the file's content.
 func readPidFile(name string) (int, error) {
-	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // opening a pipe would wait
+	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // opening a FIFO would block
 	if err != nil {
 		return 0, err
 	}

@@ -10,19 +10,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// process is a process being watched. The kernel's handle (pidfd_open(2)) stands for
-// this one, also when its id is given to another.
+// process is a handle from pidfd_open(2). It refers to the same process even after its ID is reused.
 type process struct {
 	pid  int
 	file *os.File
 	raw  syscall.RawConn
 }
 
-// openProcess returns a process that runs; errGone if it does not.
+// openProcess opens a running process, or returns errNoProcess.
 func openProcess(pid int) (*process, error) {
 	fd, err := unix.PidfdOpen(pid, unix.PIDFD_NONBLOCK)
 	if errors.Is(err, unix.ESRCH) {
-		return nil, errGone
+		return nil, errNoProcess
 	}
 	if err != nil {
 		return nil, os.NewSyscallError("pidfd_open", err)
@@ -30,7 +29,7 @@ func openProcess(pid int) (*process, error) {
 	p := &process{pid: pid, file: os.NewFile(uintptr(fd), "pidfd")}
 	if p.raw, err = p.file.SyscallConn(); err == nil {
 		if readable(uintptr(fd)) {
-			err = errGone
+			err = errNoProcess
 		}
 	}
 	if err != nil {
@@ -40,7 +39,7 @@ func openProcess(pid int) (*process, error) {
 	return p, nil
 }
 
-// wait waits at most for a time. It keeps no thread busy: the runtime polls the handle.
+// wait waits up to timeout for the process to exit. The runtime polls the handle, so no thread blocks.
 func (p *process) wait(ctx context.Context, most time.Duration) (exited bool, err error) {
 	if err := p.file.SetReadDeadline(time.Now().Add(most)); err != nil {
 		return false, err
@@ -56,10 +55,10 @@ func (p *process) wait(ctx context.Context, most time.Duration) (exited bool, er
 	return exited, err
 }
 
-// Close lets go of the handle. The process does not notice.
+// Close releases the handle. It does not affect the process.
 func (p *process) Close() { p.file.Close() }
 
-// readable reports whether a pidfd says that its process has exited.
+// readable reports whether a pidfd is readable, which means that its process has exited.
 func readable(fd uintptr) bool {
 	poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 	n, err := unix.Poll(poll, 0)

@@ -15,7 +15,7 @@ import (
 	"muster/catalog"
 )
 
-// sleeper starts a process that does nothing. end kills it, and reaps it when asked to.
+// sleeper starts an idle process. end kills it and optionally reaps it.
 func sleeper(t *testing.T) (pid int, end func(reap bool)) {
 	t.Helper()
 	cmd := exec.Command("sleep", "1000")
@@ -40,11 +40,11 @@ func writePid(t *testing.T, name string, pid int) {
 	}
 }
 
-// watched runs a check of an hour's interval whose probes see P, then C.
-func watched(t *testing.T, change func(*catalog.CheckDefinition)) (*Runner, *owner) {
-	o := &owner{}
-	r := newRunner(t, o, nil, func(cfg *Config) { cfg.FirstWithin = time.Millisecond })
-	r.pretend(scripted("PC"))
+// startWatched runs a check with an interval of an hour. Its first probe passes and later ones fail.
+func startWatched(t *testing.T, change func(*catalog.CheckDefinition)) (*Runner, *recorder) {
+	o := &recorder{}
+	r := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxInitialDelay = time.Millisecond })
+	r.stubProbe(scripted("PC"))
 	def := tcpCheck("c", time.Hour)
 	change(&def)
 	r.Reconcile([]catalog.CheckDefinition{def}, nil)
@@ -54,8 +54,8 @@ func watched(t *testing.T, change func(*catalog.CheckDefinition)) (*Runner, *own
 func TestPidWakes(t *testing.T) {
 	for _, reap := range []bool{false, true} {
 		pid, end := sleeper(t)
-		r, o := watched(t, func(d *catalog.CheckDefinition) { d.Pid = pid })
-		var got []said
+		r, o := startWatched(t, func(d *catalog.CheckDefinition) { d.Pid = pid })
+		var got []report
 		eventually(t, "the first probe", func() bool { got = append(got, o.take()...); return len(got) == 1 })
 		end(reap)
 		eventually(t, "a probe, an hour early", func() bool { got = append(got, o.take()...); return len(got) == 2 })
@@ -67,12 +67,12 @@ func TestPidWakes(t *testing.T) {
 	}
 }
 
-func TestPidThatIsDeadAlready(t *testing.T) {
+func TestDeadPidWakes(t *testing.T) {
 	pid, end := sleeper(t)
 	end(true)
-	o := &owner{}
-	r := newRunner(t, o, nil, func(cfg *Config) { cfg.FirstWithin = time.Hour })
-	r.pretend(scripted("C"))
+	o := &recorder{}
+	r := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxInitialDelay = time.Hour })
+	r.stubProbe(scripted("C"))
 	def := tcpCheck("c", time.Hour)
 	def.Pid = pid
 	r.Reconcile([]catalog.CheckDefinition{def}, nil)
@@ -83,7 +83,7 @@ func TestPidThatIsDeadAlready(t *testing.T) {
 func TestPidFileIsFollowed(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "pid")
 	count := 0
-	r, o := watched(t, func(d *catalog.CheckDefinition) { d.PidFile = name })
+	r, o := startWatched(t, func(d *catalog.CheckDefinition) { d.PidFile = name })
 	probed := func(want int) func() bool {
 		return func() bool { count += len(o.take()); return count >= want }
 	}
@@ -91,7 +91,7 @@ func TestPidFileIsFollowed(t *testing.T) {
 	for round := 2; round <= 3; round++ {
 		pid, end := sleeper(t)
 		writePid(t, name, pid)
-		eventually(t, "the process of the file is open", func() bool { return opened(t, pid) })
+		eventually(t, "the process of the file is open", func() bool { return hasPidfd(t, pid) })
 		end(true)
 		eventually(t, "a probe for each process", probed(round))
 	}
@@ -101,8 +101,8 @@ func TestPidFileIsFollowed(t *testing.T) {
 	}
 }
 
-// opened reports whether this test's process has a handle of another one.
-func opened(t *testing.T, pid int) bool {
+// hasPidfd reports whether this process holds a pidfd for pid.
+func hasPidfd(t *testing.T, pid int) bool {
 	t.Helper()
 	infos, err := filepath.Glob("/proc/self/fdinfo/*")
 	if err != nil {
@@ -117,14 +117,14 @@ func opened(t *testing.T, pid int) bool {
 	return false
 }
 
-// A process that is dead but not reaped, or whose file was left behind, is told of once.
-func TestProcessWatchTellsOnce(t *testing.T) {
+// A zombie, or a PID from a stale file, wakes the check only once.
+func TestProcessWatchWakesOnce(t *testing.T) {
 	pid, end := sleeper(t)
 	other, endOther := sleeper(t)
 	endOther(true)
 	current, wakes := pid, 0
 	w := &processWatch{wake: func() { wakes++ }, pid: func() (int, error) { return current, nil }}
-	defer w.letGo()
+	defer w.release()
 	steps := func(want int) {
 		t.Helper()
 		for range 3 {
@@ -137,14 +137,14 @@ func TestProcessWatchTellsOnce(t *testing.T) {
 		}
 	}
 	end(false)
-	steps(1) // dead, not reaped
+	steps(1) // zombie
 	end(true)
 	steps(1) // reaped
 	current = other
 	steps(2)
 	current = os.Getpid()
 	steps(2)
-	if w.seen == nil || w.seen.pid != os.Getpid() {
+	if w.proc == nil || w.proc.pid != os.Getpid() {
 		t.Error("a process that runs is not watched")
 	}
 }
@@ -152,12 +152,12 @@ func TestProcessWatchTellsOnce(t *testing.T) {
 func TestProcessNotWatchedIsLogged(t *testing.T) {
 	var log bytes.Buffer
 	var mu sync.Mutex
-	o := &owner{}
+	o := &recorder{}
 	r := newRunner(t, o, nil, func(cfg *Config) {
-		cfg.FirstWithin = time.Millisecond
-		cfg.Logger = slog.New(slog.NewTextHandler(&locked{mu: &mu, to: &log}, nil))
+		cfg.MaxInitialDelay = time.Millisecond
+		cfg.Logger = slog.New(slog.NewTextHandler(&lockedWriter{mu: &mu, to: &log}, nil))
 	})
-	r.pretend(scripted("P"))
+	r.stubProbe(scripted("P"))
 	def := tcpCheck("c", time.Hour)
 	def.PidFile = filepath.Join(t.TempDir(), "none")
 	r.Reconcile([]catalog.CheckDefinition{def}, nil)
@@ -172,13 +172,13 @@ func TestProcessNotWatchedIsLogged(t *testing.T) {
 	}
 }
 
-// locked is a writer for several goroutines.
-type locked struct {
+// lockedWriter is a writer that is safe for concurrent use.
+type lockedWriter struct {
 	mu *sync.Mutex
 	to *bytes.Buffer
 }
 
-func (l *locked) Write(p []byte) (int, error) {
+func (l *lockedWriter) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.to.Write(p)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// process cannot be watched here; definitions that ask for it are refused.
+// process is a stub. On this system, validation rejects definitions that watch a process.
 type process struct{ pid int }
 
 func openProcess(int) (*process, error) { return nil, errors.ErrUnsupported }

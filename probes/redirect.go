@@ -15,18 +15,19 @@ import (
 	"muster/catalog"
 )
 
-// maxHops is how many redirects a probe follows.
-const maxHops = 10
+// maxRedirects is how many redirects a probe follows.
+const maxRedirects = 10
 
-// follows reports whether a check's redirects are followed: as in Consul, unless its owner says otherwise or expects one.
-func follows(def *catalog.CheckDefinition) bool {
+// followsRedirects reports whether a check follows redirects. As in Consul it does, unless the definition disables them
+// or expects a 3xx code.
+func followsRedirects(def *catalog.CheckDefinition) bool {
 	if def.DisableRedirects || def.FollowRedirects != nil {
 		return !def.DisableRedirects && *def.FollowRedirects
 	}
-	return !expectations(def).expectsRedirect()
+	return !expectationOf(def).expectsRedirect()
 }
 
-func (a answer) expectsRedirect() bool {
+func (a httpExpectation) expectsRedirect() bool {
 	for code := 300; code < 400; code++ {
 		if a.codes.Has(code) {
 			return true
@@ -35,47 +36,47 @@ func (a answer) expectsRedirect() bool {
 	return false
 }
 
-// hops sends the first request of a probe to the check's target. It sends redirected requests only
-// where [hop.leadsTo] allows.
-type hops struct {
-	def   *catalog.CheckDefinition
-	guard guard
-	first *http.Transport
-	later *http.Transport    // made for the first redirect
-	at    func(net.Conn) hop // whom a connection leads to
+// redirectTransport sends the first request of a probe to the check's target. It sends redirected requests only where
+// [hop.allowRedirect] permits.
+type redirectTransport struct {
+	def    *catalog.CheckDefinition
+	policy egressPolicy
+	first  *http.Transport
+	later  *http.Transport    // created at the first redirect
+	peer   func(net.Conn) hop // returns the peer of a connection
 }
 
-// redirected returns the transport of requests that a redirect leads to.
-func (h *hops) redirected() *http.Transport {
+// redirected returns the transport for redirected requests.
+func (h *redirectTransport) redirected() *http.Transport {
 	if h.later != nil {
 		return h.later
 	}
-	h.later = newTransport(h.def, h.guard)
+	h.later = newTransport(h.def, h.policy)
 	h.later.DialContext = h.dialer().DialContext
 	target, err := url.Parse(h.def.HTTP)
 	if err != nil {
-		panic(err) // the definition is valid
+		panic(err) // the definition was validated
 	}
 	h.later.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
 		def := *h.def
 		if host, _, err := net.SplitHostPort(address); err != nil || !strings.EqualFold(host, target.Hostname()) {
-			def.TLSServerName, def.TLSCertFile, def.TLSKeyFile = "", "", "" // they belong to the check's own target
+			def.TLSServerName, def.TLSCertFile, def.TLSKeyFile = "", "", "" // they apply only to the check's own host
 		}
 		return dialTLS(ctx, h.dialer(), &def, address, protocols(&def)...)
 	}
 	return h.later
 }
 
-// close ends a dial of a redirected request that outlives the probe.
-func (h *hops) close() {
+// close cancels a redirected dial that outlives the probe.
+func (h *redirectTransport) close() {
 	if h.later != nil {
 		h.later.CloseIdleConnections()
 	}
 }
 
-// dialer asks for every address, like that of the guard, whether the redirect may lead there.
-func (h *hops) dialer() *net.Dialer {
-	d := h.guard.dialer()
+// dialer returns a dialer that checks each resolved address against the redirect rule and the egress policy.
+func (h *redirectTransport) dialer() *net.Dialer {
+	d := h.policy.dialer()
 	control := d.Control
 	d.Control = nil
 	d.ControlContext = func(ctx context.Context, network, address string, c syscall.RawConn) error {
@@ -83,7 +84,7 @@ func (h *hops) dialer() *net.Dialer {
 		if err != nil {
 			return err
 		}
-		if err := ctx.Value(hopKey{}).(hop).leadsTo(to.Addr()); err != nil || control == nil {
+		if err := ctx.Value(hopKey{}).(hop).allowRedirect(to.Addr()); err != nil || control == nil {
 			return err
 		}
 		return control(network, address, c)
@@ -91,56 +92,56 @@ func (h *hops) dialer() *net.Dialer {
 	return d
 }
 
-// hopKey marks the context of a request with the hop that its redirect came from.
+// hopKey is the context key of the hop that sent the redirect.
 type hopKey struct{}
 
 // RoundTrip implements http.RoundTripper.
-func (h *hops) RoundTrip(r *http.Request) (*http.Response, error) {
-	trail := r.Context().Value(trailKey{}).(*trail)
-	ctx := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { trail.last = h.at(c.Conn) }})
+func (h *redirectTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	trail := r.Context().Value(trailKey{}).(*redirectTrail)
+	ctx := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { trail.last = h.peer(c.Conn) }})
 	if r.Response == nil {
 		return h.first.RoundTrip(r.WithContext(ctx))
 	}
 	return h.redirected().RoundTrip(r.WithContext(context.WithValue(ctx, hopKey{}, trail.last)))
 }
 
-// trailKey marks the context of a probe with its trail.
+// trailKey is the context key of a probe's redirectTrail.
 type trailKey struct{}
 
-// trail is where a probe has come to.
-type trail struct{ last hop }
+// redirectTrail holds the last hop of a probe.
+type redirectTrail struct{ last hop }
 
-// hop is an address that answered a probe.
+// A hop is an address that responded to a probe.
 type hop struct {
-	addr netip.Addr
-	here bool // on this machine
+	addr  netip.Addr
+	local bool // it is on this machine
 }
 
-// hopOf tells whom a connection leads to. One from an address to itself does not leave the machine.
+// hopOf returns the peer of a connection. A connection from an address to itself stays on this machine.
 func hopOf(c net.Conn) hop {
 	to, _ := netip.ParseAddrPort(c.RemoteAddr().String())
 	from, _ := netip.ParseAddrPort(c.LocalAddr().String())
 	a := to.Addr().Unmap()
-	return hop{addr: a, here: a.IsLoopback() || a.IsValid() && a == from.Addr().Unmap()}
+	return hop{addr: a, local: a.IsLoopback() || a.IsValid() && a == from.Addr().Unmap()}
 }
 
-// leadsTo returns why a redirect must not lead from here to an address. What a check prints stands in the catalog for
-// everyone to read, so its target must not choose to show what only this machine can see.
-func (h hop) leadsTo(to netip.Addr) error {
+// allowRedirect returns an error if h must not redirect a probe to the address. Anyone can read check output in the
+// catalog, so a remote target must not expose what only this machine can reach.
+func (h hop) allowRedirect(to netip.Addr) error {
 	to = to.Unmap().WithZone("")
 	what := catalog.Guarded(to, nil)
-	if what == "" || to == h.addr.WithZone("") || h.here && (to.IsLoopback() || to.IsUnspecified()) {
+	if what == "" || to == h.addr.WithZone("") || h.local && (to.IsLoopback() || to.IsUnspecified()) {
 		return nil
 	}
 	return fmt.Errorf("redirect not followed: %v is %s", to, what)
 }
 
-// checkRedirect is an http.Client's CheckRedirect.
+// checkRedirect implements http.Client.CheckRedirect.
 func checkRedirect(r *http.Request, before []*http.Request) error {
 	switch {
 	case r.URL.Scheme != "http" && r.URL.Scheme != "https":
 		return fmt.Errorf("redirect not followed: scheme %q is neither http nor https", r.URL.Scheme)
-	case len(before) >= maxHops:
+	case len(before) >= maxRedirects:
 		return errors.New("stopped after 10 redirects")
 	}
 	return nil

@@ -45,16 +45,16 @@ func TestHTTPRedirects(t *testing.T) {
 		{"/nowhere", catalog.CheckDefinition{}, catalog.Critical, "302 Found"},
 	} {
 		c.def.HTTP = s.URL + c.path
-		if res := lookOnce(t, openHTTP, c.def, long); res.Status != c.status || !strings.Contains(res.Output, c.want) {
+		if res := runProbe(t, openHTTP, c.def, longTimeout); res.Status != c.status || !strings.Contains(res.Output, c.want) {
 			t.Errorf("%s %+v: got %s %q, want %s, saying %q", c.path, c.def, res.Status, res.Output, c.status, c.want)
 		}
 	}
 }
 
-// TestRedirectsLeadNobodyHome: a target elsewhere cannot have its probe show what only this machine can see. The server
-// is on loopback; that its connections lead elsewhere is made up.
-func TestRedirectsLeadNobodyHome(t *testing.T) {
-	home, heard := forbidden(t)
+// A remote target cannot redirect a probe to this machine. The server is on loopback, and the test fakes a remote peer
+// address.
+func TestRemoteTargetCannotRedirectToLoopback(t *testing.T) {
+	home, heard := forbiddenListener(t)
 	for _, scheme := range []string{"http", "https"} {
 		s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, scheme+"://"+strings.Replace(home, "127.0.0.1", "localhost", 1)+"/secret", http.StatusFound)
@@ -62,8 +62,8 @@ func TestRedirectsLeadNobodyHome(t *testing.T) {
 		def := catalog.CheckDefinition{HTTP: s.URL}
 		first := newTransport(&def, nil)
 		elsewhere := func(net.Conn) hop { return hop{addr: netip.MustParseAddr("192.0.2.7")} }
-		client := &http.Client{Transport: &hops{def: &def, first: first, at: elsewhere}, CheckRedirect: checkRedirect}
-		res := probeHTTP(t.Context(), client, &def, expectations(&def))
+		client := &http.Client{Transport: &redirectTransport{def: &def, first: first, peer: elsewhere}, CheckRedirect: checkRedirect}
+		res := probeHTTP(t.Context(), client, &def, expectationOf(&def))
 		if res.Status != catalog.Critical || !strings.Contains(res.Output, "redirect not followed: ") || !strings.Contains(res.Output, "this agent's own loopback") {
 			t.Errorf("%s: %+v", scheme, res)
 		}
@@ -73,7 +73,7 @@ func TestRedirectsLeadNobodyHome(t *testing.T) {
 	}
 }
 
-func TestWhereRedirectsMayLead(t *testing.T) {
+func TestAllowRedirect(t *testing.T) {
 	for _, c := range []struct {
 		from string
 		here bool
@@ -97,8 +97,8 @@ func TestWhereRedirectsMayLead(t *testing.T) {
 		{"fe80::1", false, "fe80::1%eth0", true}, // to itself
 		{"198.51.100.1", false, "198.51.100.2", true},
 	} {
-		h := hop{addr: netip.MustParseAddr(c.from), here: c.here}
-		if err := h.leadsTo(netip.MustParseAddr(c.to)); (err == nil) != c.may {
+		h := hop{addr: netip.MustParseAddr(c.from), local: c.here}
+		if err := h.allowRedirect(netip.MustParseAddr(c.to)); (err == nil) != c.may {
 			t.Errorf("from %s (here: %v) to %s: %v", c.from, c.here, c.to, err)
 		}
 	}

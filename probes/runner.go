@@ -13,97 +13,95 @@ import (
 	"muster/metrics"
 )
 
-// Config is what a Runner needs. Report, Snapshot, Logger and Metrics have no default.
+// Config configures a Runner. Report, Snapshot, Logger and Metrics are required.
 type Config struct {
-	// Report takes a verdict: after every probe, every heartbeat, and every change an
-	// alias sees, whether or not the status differs from the one before. output is valid
-	// UTF-8 within the check's limit; seen is when the target was last looked at.
-	// It is called by many goroutines, for one check one call at a time, and must not call the Runner.
-	// After an error the status is offered again, at the next probe or within a second or a TTL.
+	// Report receives the status after every probe, heartbeat and change of an alias target, even if the status is
+	// unchanged. output is valid UTF-8 within the check's limit, and seen is the time of the observation. Calls for
+	// different checks are concurrent; calls for one check are not. Report must not call the Runner. After an error,
+	// the status is reported again at the next probe, after a second (alias) or after a TTL.
 	Report func(checkID string, s catalog.Status, output string, seen time.Time) error
-	// Snapshot returns the catalog as it is now. A mark of an earlier snapshot must be
-	// closed whenever a later one differs.
+	// Snapshot returns the current catalog. The change channels of an older snapshot must close when the data changes.
 	Snapshot func() *catalog.Snapshot
-	// Visible returns the part of a snapshot that the token of a check may read. A nil func: all of it.
+	// Visible returns the part of a snapshot that a check's token may read. Nil means all of it.
 	Visible func(snap *catalog.Snapshot, checkID string) *catalog.Snapshot
-	// Current is closed once Snapshot shows the catalog as it is, not as it was before the agent
-	// started. Aliases wait for it. Nil: it always does.
+	// Current is closed once Snapshot no longer returns data from before the agent started. Aliases wait for it. Nil
+	// means that Snapshot is always current.
 	Current <-chan struct{}
-	// Node is the name of this agent's node, the target of aliases that name none.
+	// Node is the name of this agent's node, and the default target of aliases.
 	Node string
-	// FirstWithin bounds the random delay of a check's first probe, beside its interval. 0: 500 ms.
-	FirstWithin time.Duration
-	// MaxConcurrent is how many probes run at once, of all kinds; more wait for their turn. 0: 512.
-	// An eighth as many come on top for checks that something woke.
+	// MaxInitialDelay limits the random delay before a check's first probe. The interval also limits it. 0 means 500
+	// ms.
+	MaxInitialDelay time.Duration
+	// MaxConcurrent limits how many probes run at once. 0 means 512. Extra probes between intervals have an eighth as
+	// many additional slots.
 	MaxConcurrent int
-	// MaxKept is how many connections checks with hold keep open; further checks hold none.
-	// 0: half of the files that the process may open.
-	MaxKept int
+	// MaxHeld limits how many connections checks with "hold" keep open. Further checks hold none. 0 means half of the
+	// open file limit.
+	MaxHeld int
 	// WatchListeners probes a check at once when the listening socket of its target on this host
 	// closes or opens. It has an effect only on Linux.
 	WatchListeners bool
-	// Allow tells why probes must not send to an address, of those that connect or send to
-	// one. A check whose target is not one of the allowed is not judged. Nil: they may send to any.
+	// Allow returns an error for addresses that probes must not contact. Such a probe is inconclusive. Nil allows all.
 	Allow func(netip.Addr) error
-	// Blind is told of each probe that saw nothing, with the reason, under the terms of Report. Nil: nobody.
+	// Blind receives the reason for each inconclusive probe. The rules of Report apply. It may be nil.
 	Blind func(checkID, reason string)
-	// Journal keeps what was counted over a restart of the agent. Nil: checks start anew.
+	// Journal keeps counters and deadlines across agent restarts. With nil, checks start from scratch.
 	Journal *restartstate.Journal
 	Logger  *slog.Logger
 	Metrics *metrics.Checks
 }
 
-// Runner watches checks. Its methods are safe for concurrent use.
+// Runner runs a set of checks. Its methods are safe for concurrent use.
 type Runner struct {
-	cfg       Config
-	kinds     map[catalog.Kind]behaviour
-	slots     chan struct{} // one token per probe in flight
-	spare     chan struct{} // likewise, of those that were woken
-	kept      *budget
-	listeners *listeners // nil: none are watched
-	memory    memory
-	ctx       context.Context
-	end       context.CancelFunc
-	wg        sync.WaitGroup // one per check that was started
+	cfg        Config
+	kinds      map[catalog.Kind]runFunc
+	slots      chan struct{} // one token per running probe
+	extraSlots chan struct{} // additional tokens for extra probes
+	held       *connBudget
+	listeners  *listenerPoller // nil if sockets are not watched
+	saved      savedState
+	ctx        context.Context
+	cancel     context.CancelFunc
+	wg         sync.WaitGroup // counts the goroutines of checks
 
 	mu     sync.Mutex
-	checks map[string]*check // by id; nil once closed
+	checks map[string]*check // by ID; nil after Close
 }
 
-// New returns a Runner that watches nothing yet.
+// New returns a Runner without checks.
 func New(cfg Config) *Runner {
-	cfg.FirstWithin = cmp.Or(cfg.FirstWithin, 500*time.Millisecond)
+	cfg.MaxInitialDelay = cmp.Or(cfg.MaxInitialDelay, 500*time.Millisecond)
 	cfg.MaxConcurrent = cmp.Or(cfg.MaxConcurrent, 512)
-	if cfg.MaxKept == 0 {
-		cfg.MaxKept = defaultKept()
+	if cfg.MaxHeld == 0 {
+		cfg.MaxHeld = defaultMaxHeld()
 	}
 	r := &Runner{
-		cfg: cfg, kinds: kinds(), kept: newBudget(cfg.MaxKept), checks: map[string]*check{},
-		memory: newMemory(cfg.Journal),
-		slots:  make(chan struct{}, cfg.MaxConcurrent), spare: make(chan struct{}, max(1, cfg.MaxConcurrent/8)),
+		cfg: cfg, kinds: kinds(), held: newConnBudget(cfg.MaxHeld), checks: map[string]*check{},
+		saved: newSavedState(cfg.Journal),
+		slots: make(chan struct{}, cfg.MaxConcurrent), extraSlots: make(chan struct{}, max(1, cfg.MaxConcurrent/8)),
 	}
-	r.ctx, r.end = context.WithCancel(context.Background())
+	r.ctx, r.cancel = context.WithCancel(context.Background())
 	if table := newSocketTable(); cfg.WatchListeners && table != nil {
-		r.listeners = newListeners(table, cfg.Logger)
+		r.listeners = newListenerPoller(table, cfg.Logger)
 	}
 	return r
 }
 
-// check returns the check with an id, or nil.
+// check returns the check with the ID, or nil.
 func (r *Runner) check(id string) *check {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.checks[id]
 }
 
-// Reconcile makes the Runner watch exactly defs, which are valid, normalised and not modified
-// hereafter. Checks whose probing is the same go on undisturbed, with their schedule and the results
-// they have counted; others stop, start again and are probed at once. Once it returns, nothing is reported of a check that is
-// gone, nor by the old definition of one that changed. Definitions
-// without a probe, and further ones with the same id, are passed over.
+// Reconcile makes the Runner run exactly defs, which must be valid and normalized and must not be modified later. It
+// skips definitions without a probe, and repeated IDs.
 //
-// last holds the status the owner has for each check, from which its verdicts go on; a
-// check that is missing there starts as its definition says.
+// A check whose probe is unchanged keeps its schedule and counters. A changed check restarts and is probed at once.
+// After Reconcile returns, removed checks and old definitions report nothing.
+//
+// last holds the caller's status of each check, from which the check continues. A check without an entry starts with
+// the initial status of its definition.
 func (r *Runner) Reconcile(defs []catalog.CheckDefinition, last map[string]catalog.Status) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,7 +121,7 @@ func (r *Runner) Reconcile(defs []catalog.CheckDefinition, last map[string]catal
 		if c != nil {
 			delete(r.checks, def.ID)
 			if sameProbe(&c.def, def) {
-				c.remind(status)
+				c.syncStatus(status)
 				kept[def.ID] = c
 				continue
 			}
@@ -135,18 +133,17 @@ func (r *Runner) Reconcile(defs []catalog.CheckDefinition, last map[string]catal
 	}
 	for _, c := range r.checks {
 		c.stop()
-		c.forget()
+		c.deleteSaved()
 	}
 	r.checks = kept
 	for _, c := range started {
-		c.crowd = len(started) - 1
+		c.startedWith = len(started) - 1
 		r.wg.Go(func() { r.kinds[c.def.Kind()](c.ctx, c) })
 	}
 }
 
-// Update is a heartbeat of a ttl check: it reports the status and puts the check's
-// expiry off. It fails with Invalid for a status no check can have and for checks of
-// other kinds, NotFound for an unknown check, Unavailable after Close, and with the error of Report.
+// Update records a heartbeat of a TTL check: it reports the status and extends the deadline. It returns Invalid for a
+// bad status or another kind of check, NotFound for an unknown check, Unavailable after Close, or the error of Report.
 func (r *Runner) Update(checkID string, s catalog.Status, output string) error {
 	if !s.Valid() {
 		return catalog.Errorf(catalog.Invalid, "status %q is not one of passing, warning, critical", string(s))
@@ -158,22 +155,22 @@ func (r *Runner) Update(checkID string, s catalog.Status, output string) error {
 	case closed:
 		return catalog.Errorf(catalog.Unavailable, "check %q: this agent is shutting down", checkID)
 	case c == nil:
-		return unknown(checkID)
+		return errUnknownCheck(checkID)
 	case c.def.Kind() != catalog.KindTTL:
 		return catalog.Errorf(catalog.Invalid, "CheckID %q does not have associated TTL: it is probed (%s)", checkID, c.def.Kind())
 	}
 	return c.update(s, output, time.Now())
 }
 
-// unknown is the error of an id without a check. Clients of Consul tell it, and that
-// of a check without a TTL, by how they begin.
-func unknown(checkID string) error {
+// errUnknownCheck returns the error for an unknown ID. Consul clients match the start of this text, and of the one for
+// a check without a TTL.
+func errUnknownCheck(checkID string) error {
 	return catalog.Errorf(catalog.NotFound, "Unknown check ID %q: this agent has none by that id; a check's name is not its id", checkID)
 }
 
-// Close stops all checks, kills scripts that still run, and returns once every goroutine has ended.
+// Close stops all checks, kills running scripts, and waits for all goroutines.
 func (r *Runner) Close() {
-	r.end()
+	r.cancel()
 	r.mu.Lock()
 	for _, c := range r.checks {
 		c.stop()

@@ -35,7 +35,7 @@ func TestEveryKindIsRun(t *testing.T) {
 	}
 }
 
-// scripted is a probe whose results are letters, one per call; the last one lasts.
+// scripted returns a probe whose results are given by one letter per call. The last one repeats.
 func scripted(results string) probe {
 	var calls atomic.Int64
 	return func(context.Context, *catalog.CheckDefinition) Result {
@@ -44,16 +44,16 @@ func scripted(results string) probe {
 	}
 }
 
-func TestVerdictsAreReported(t *testing.T) {
+func TestStatusesAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &owner{}
+		o := &recorder{}
 		r := newRunner(t, o, nil, nil)
-		r.pretend(scripted("CCC"))
+		r.stubProbe(scripted("CCC"))
 		def := tcpCheck("c", time.Second)
 		def.FailuresBeforeCritical = 3
 		r.Reconcile([]catalog.CheckDefinition{def}, map[string]catalog.Status{"c": catalog.Passing})
-		pass(2900 * time.Millisecond)
-		want := []said{
+		advance(2900 * time.Millisecond)
+		want := []report{
 			{"c", catalog.Passing, "saw C\n(passing: failure 1 of 3 in a row)", time.Time{}},
 			{"c", catalog.Passing, "saw C\n(passing: failure 2 of 3 in a row)", time.Time{}},
 			{"c", catalog.Critical, "saw C", time.Time{}},
@@ -78,8 +78,8 @@ func TestVerdictsAreReported(t *testing.T) {
 func TestReconcile(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		change func(*catalog.CheckDefinition) // what becomes of the definition after two failures
-		want   string                         // reported from then on, one a second
+		change func(*catalog.CheckDefinition) // applied after two failures
+		want   string                         // the following reports, one per second
 	}{
 		{"the same", func(*catalog.CheckDefinition) {}, "critical critical"},
 		{"only what people read", func(d *catalog.CheckDefinition) {
@@ -93,20 +93,20 @@ func TestReconcile(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				o := &owner{}
-				r := newRunner(t, o, nil, func(cfg *Config) { cfg.FirstWithin = time.Nanosecond })
-				r.pretend(scripted("C"))
+				o := &recorder{}
+				r := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxInitialDelay = time.Nanosecond })
+				r.stubProbe(scripted("C"))
 				def := tcpCheck("c", time.Second)
 				def.FailuresBeforeCritical = 3
 				last := map[string]catalog.Status{"c": catalog.Passing, "other": catalog.Passing}
 				r.Reconcile([]catalog.CheckDefinition{def}, last)
-				pass(1500 * time.Millisecond)
+				advance(1500 * time.Millisecond)
 				if got := o.statuses(); got != "passing passing" {
 					t.Fatalf("two failures were reported as %q", got)
 				}
 				c.change(&def)
 				r.Reconcile([]catalog.CheckDefinition{def, def}, last)
-				pass(1999 * time.Millisecond)
+				advance(1999 * time.Millisecond)
 				if got := o.statuses(); got != c.want {
 					t.Errorf("then came %q, want %q", got, c.want)
 				}
@@ -116,19 +116,19 @@ func TestReconcile(t *testing.T) {
 	}
 }
 
-func TestNothingIsReportedOfAGoneCheck(t *testing.T) {
+func TestRemovedCheckIsNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &owner{}
+		o := &recorder{}
 		r := newRunner(t, o, nil, nil)
 		deaf := func(context.Context, *catalog.CheckDefinition) Result {
 			<-time.After(5 * time.Second)
 			return Result{catalog.Passing, "too late"}
 		}
-		r.pretend(deaf)
+		r.stubProbe(deaf)
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", 10*time.Second)}, nil)
-		pass(time.Second)
+		advance(time.Second)
 		r.Reconcile(nil, nil)
-		pass(time.Minute)
+		advance(time.Minute)
 		if got := o.take(); len(got) > 0 {
 			t.Errorf("reported %v", got)
 		}
@@ -137,18 +137,18 @@ func TestNothingIsReportedOfAGoneCheck(t *testing.T) {
 
 func TestClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, s := &owner{}, &spy{takes: time.Hour}
+		o, s := &recorder{}, &spy{takes: time.Hour}
 		r := newRunner(t, o, nil, nil)
-		r.pretend(s.probe)
+		r.stubProbe(s.probe)
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", time.Second), {ID: "t", TTL: time.Second}}, nil)
-		pass(600 * time.Millisecond)
+		advance(600 * time.Millisecond)
 		r.Close()
 		r.Close()
 		if s.running != 0 {
 			t.Error("a probe outlived Close")
 		}
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("d", time.Second)}, nil)
-		pass(time.Minute)
+		advance(time.Minute)
 		if got := o.take(); len(got) > 0 {
 			t.Errorf("reported after Close: %v", got)
 		}
@@ -161,11 +161,11 @@ func TestClose(t *testing.T) {
 func TestPanicsBecomeCritical(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		o := &owner{}
+		o := &recorder{}
 		r := newRunner(t, o, nil, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-		r.pretend(func(context.Context, *catalog.CheckDefinition) Result { panic("index out of range") })
+		r.stubProbe(func(context.Context, *catalog.CheckDefinition) Result { panic("index out of range") })
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", time.Second)}, nil)
-		pass(1900 * time.Millisecond)
+		advance(1900 * time.Millisecond)
 		r.Close()
 		got := o.take()
 		if len(got) != 2 || got[1].status != catalog.Critical || !strings.Contains(got[1].output, "index out of range") {
@@ -177,22 +177,22 @@ func TestPanicsBecomeCritical(t *testing.T) {
 	})
 }
 
-// An agent without files has seen nothing of its targets: what they were they stay.
-func TestNothingSeenIsNoVerdict(t *testing.T) {
+// When the agent runs out of file descriptors, checks keep their status.
+func TestInconclusiveProbeKeepsStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		o := &owner{}
+		o := &recorder{}
 		r := newRunner(t, o, nil, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		var calls atomic.Int64
-		r.pretend(func(ctx context.Context, def *catalog.CheckDefinition) Result {
+		r.stubProbe(func(ctx context.Context, def *catalog.CheckDefinition) Result {
 			if n := calls.Add(1); n == 1 || n == 5 {
 				return Result{catalog.Passing, ""}
 			}
-			return failure(ctx, "TCP", fmt.Errorf("dial: %w", os.NewSyscallError("socket", syscall.EMFILE)))
+			return errorResult(ctx, "TCP", fmt.Errorf("dial: %w", os.NewSyscallError("socket", syscall.EMFILE)))
 		})
 		def := tcpCheck("c", time.Second)
 		r.Reconcile([]catalog.CheckDefinition{def}, nil)
-		pass(9900 * time.Millisecond)
+		advance(9900 * time.Millisecond)
 		r.Close()
 		if got := o.statuses(); got != "passing passing" {
 			t.Errorf("ten probes of which two saw something: heard %q", got)
@@ -203,18 +203,18 @@ func TestNothingSeenIsNoVerdict(t *testing.T) {
 	})
 }
 
-func TestRefusedReportsAreLoggedOncePerRow(t *testing.T) {
+func TestFailedReportsAreLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		o := &owner{refuse: errors.New("disk is full")}
+		o := &recorder{err: errors.New("disk is full")}
 		r := newRunner(t, o, nil, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-		r.pretend(scripted("P"))
+		r.stubProbe(scripted("P"))
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", time.Second)}, nil)
 		for range 2 {
-			o.setRefuse(errors.New("disk is full"))
-			pass(5 * time.Second)
-			o.setRefuse(nil)
-			pass(5 * time.Second)
+			o.setErr(errors.New("disk is full"))
+			advance(5 * time.Second)
+			o.setErr(nil)
+			advance(5 * time.Second)
 		}
 		r.Close()
 		if n := strings.Count(log.String(), "disk is full"); n != 2 {
@@ -225,20 +225,20 @@ func TestRefusedReportsAreLoggedOncePerRow(t *testing.T) {
 
 func TestOutputIsCapped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &owner{}
+		o := &recorder{}
 		r := newRunner(t, o, nil, nil)
-		r.pretend(func(context.Context, *catalog.CheckDefinition) Result {
+		r.stubProbe(func(context.Context, *catalog.CheckDefinition) Result {
 			return Result{catalog.Critical, strings.Repeat("\xffx", 9000)}
 		})
 		tiny := tcpCheck("tiny", time.Minute)
 		tiny.OutputMaxSize, tiny.Status, tiny.FailuresBeforeCritical = 50, catalog.Passing, 2
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("full", time.Minute), tiny}, nil)
-		pass(500 * time.Millisecond)
+		advance(500 * time.Millisecond)
 		for _, s := range o.take() {
 			want := strings.Repeat("\uFFFDx", catalog.MaxCheckOutput/4)
 			if s.id == "tiny" {
 				note := "\n(passing: failure 1 of 2 in a row)"
-				want = head(strings.Repeat("\uFFFDx", 50), 50-len(note)) + note
+				want = truncate(strings.Repeat("\uFFFDx", 50), 50-len(note)) + note
 			}
 			if s.output != want {
 				t.Errorf("%s: output has %d bytes, ends in %q", s.id, len(s.output), s.output[max(0, len(s.output)-40):])

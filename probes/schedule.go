@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// A service often listens before it is ready. For startupFor after its socket opens, a
-	// failed probe is repeated after startupRetry.
-	startupFor   = 30 * time.Second
-	startupRetry = 250 * time.Millisecond
+	// A service often listens before it is ready. During startupWindow after its socket opens, a failed probe is
+	// retried after startupRetry.
+	startupWindow = 30 * time.Second
+	startupRetry  = 250 * time.Millisecond
 )
 
-// atIntervals is the behaviour of a kind that probes its target. fallback is the timeout of checks that state none.
-func atIntervals(fallback time.Duration, open opener) behaviour {
+// periodic returns the runFunc of a kind that probes its target at an interval. fallback is the default timeout.
+func periodic(fallback time.Duration, open opener) runFunc {
 	return func(ctx context.Context, c *check) {
-		look, done := open(&c.def, c.runner.cfg.Allow)
+		run, done := open(&c.def, c.runner.cfg.Allow)
 		defer done()
 		defer c.startWakers(ctx)()
 		defer c.listener.close()
@@ -29,41 +29,41 @@ func atIntervals(fallback time.Duration, open opener) behaviour {
 		defer s.timer.Stop()
 		for s.wait(ctx) {
 			extra := time.Now().Before(s.due)
-			start, res, ok := c.once(ctx, look, fallback, extra)
+			start, res, ok := c.probeOnce(ctx, run, fallback, extra)
 			if !ok {
 				return
 			}
 			counted := !extra
-			if !c.blind(res) {
-				counted = c.judge(res, time.Now(), extra)
-				c.waker.saw(res.Status)
+			if !c.handleInconclusive(res) {
+				counted = c.applyResult(res, time.Now(), extra)
+				c.waker.observe(res.Status)
 			}
 			s.probed(start, res.Status, counted)
 		}
 	}
 }
 
-// schedule decides when a check is probed. It belongs to the goroutine that probes.
+// schedule decides when a check is probed. The probing goroutine owns it, so probes never overlap.
 //
-// A regular probe starts an interval after the last probe that counted, or at once if that one took
-// longer. Until a check has succeeded once, the pauses are shorter; see [pacer]. Extra probes run in
-// between: when something wakes the check, and while its service starts. Probes never overlap.
+// A regular probe starts one interval after the start of the last counted probe, or at once if that one took longer.
+// Delays are shorter until the first success; see [pacer]. Extra probes run in between, after a wake-up and while the
+// service starts.
 type schedule struct {
-	check    *check
-	pace     pacer
-	limit    *rate.Limiter // of probes that are woken
-	timer    *time.Timer
-	due      time.Time      // of the next regular probe
-	starting time.Time      // until when the service may be starting
-	saw      catalog.Status // by the last probe; empty: nothing
+	check      *check
+	pace       pacer
+	limit      *rate.Limiter // limits probes caused by wake-ups
+	timer      *time.Timer
+	due        time.Time      // time of the next regular probe
+	starting   time.Time      // end of the startup window
+	lastResult catalog.Status // of the last probe; empty if inconclusive
 }
 
 func newSchedule(c *check) *schedule {
 	s := &schedule{
-		check: c, pace: newPacer(max(c.def.Interval, catalog.MinInterval), c.succeeded, c.crowd),
+		check: c, pace: newPacer(max(c.def.Interval, catalog.MinInterval), c.succeeded, c.startedWith),
 		limit: rate.NewLimiter(rate.Every(catalog.MinInterval), wakeBurst), due: time.Now(),
 	}
-	if !c.edited { // an edited check still has the status of its old target
+	if !c.edited { // an edited check still has its old target's status, so probe it at once
 		s.due = s.soon()
 	}
 	s.timer = time.NewTimer(time.Until(s.due))
@@ -72,10 +72,10 @@ func newSchedule(c *check) *schedule {
 
 // soon returns a random time in the near future, so that checks registered together spread out.
 func (s *schedule) soon() time.Time {
-	return time.Now().Add(rand.N(min(s.pace.interval, s.check.runner.cfg.FirstWithin)))
+	return time.Now().Add(rand.N(min(s.pace.interval, s.check.runner.cfg.MaxInitialDelay)))
 }
 
-// wait returns true when it is time for a probe, and false when ctx is done.
+// wait returns true when a probe is due, and false when ctx ends.
 func (s *schedule) wait(ctx context.Context) bool {
 	c := s.check
 	for {
@@ -89,32 +89,32 @@ func (s *schedule) wait(ctx context.Context) bool {
 		case <-c.listener.changes():
 			s.starting = time.Time{}
 			if c.listener.state() == catalog.ListenerWatched {
-				s.starting = time.Now().Add(startupFor)
+				s.starting = time.Now().Add(startupWindow)
 			}
 			c.wake(wokenByListener)
-		case <-c.anew:
-			if s.saw == catalog.Critical {
-				s.pace.retry, s.due = retryFirst, s.soon()
-				s.set(time.Now())
+		case <-c.reregistered:
+			if s.lastResult == catalog.Critical {
+				s.pace.retry, s.due = initialRetry, s.soon()
+				s.arm(time.Now())
 			}
 		}
 	}
 }
 
 // probed schedules the probe after one that began at start.
-func (s *schedule) probed(start time.Time, saw catalog.Status, counted bool) {
-	s.saw = saw
+func (s *schedule) probed(start time.Time, result catalog.Status, counted bool) {
+	s.lastResult = result
 	if counted {
-		s.due = start.Add(s.pace.after(saw, s.check.status()))
+		s.due = start.Add(s.pace.nextDelay(result, s.check.status()))
 	}
-	if succeeded(saw) {
+	if succeeded(result) {
 		s.starting = time.Time{}
 	}
-	s.set(start)
+	s.arm(start)
 }
 
-// set sets the timer to the next regular probe or, while the service starts, to a retry after last.
-func (s *schedule) set(last time.Time) {
+// arm sets the timer to the next regular probe or, during the startup window, to a retry after last.
+func (s *schedule) arm(last time.Time) {
 	next := s.due
 	if retry := last.Add(startupRetry); retry.Before(s.starting) && retry.Before(next) {
 		next = retry
@@ -123,10 +123,9 @@ func (s *schedule) set(last time.Time) {
 	s.timer.Reset(time.Until(next))
 }
 
-// once waits for a slot and probes the target. It returns when the probe
-// started, and false if ctx ended first: a probe cut short has seen nothing.
-func (c *check) once(ctx context.Context, look probe, fallback time.Duration, extra bool) (start time.Time, res Result, ok bool) {
-	release, ok := c.runner.slot(ctx, extra)
+// probeOnce waits for a slot and runs one probe. ok is false if ctx ended, in which case the result is meaningless.
+func (c *check) probeOnce(ctx context.Context, run probe, fallback time.Duration, extra bool) (start time.Time, res Result, ok bool) {
+	release, ok := c.runner.acquireSlot(ctx, extra)
 	if !ok {
 		return start, res, false
 	}
@@ -135,36 +134,36 @@ func (c *check) once(ctx context.Context, look probe, fallback time.Duration, ex
 	if c.def.Timeout == 0 && timeout < fallback {
 		note = " (the default timeout is cut to the interval; set timeout to wait longer)"
 	}
-	within, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v%s", timeout, note))
+	timeoutCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v%s", timeout, note))
 	defer cancel()
-	res = c.guarded(func() Result { return look(context.WithValue(within, listenerWatchKey{}, c.listener), &c.def) })
+	res = c.recoverPanic(func() Result { return run(context.WithValue(timeoutCtx, listenerWatchKey{}, c.listener), &c.def) })
 	release()
 	if ctx.Err() != nil {
 		return start, res, false
 	}
-	c.count(res, time.Since(start))
+	c.recordMetrics(res, time.Since(start))
 	c.listener.probed(res.Status)
 	return start, res, true
 }
 
-// slot waits for leave to probe; release gives it back. An extra probe
-// has further slots, so that slow targets do not keep it waiting. False: ctx ended.
-func (r *Runner) slot(ctx context.Context, extra bool) (release func(), ok bool) {
-	var spare chan struct{} // nil is never ready
+// acquireSlot waits for a probe slot, and returns false if ctx ends first. Extra probes may also use extraSlots, so
+// that slow targets do not delay them.
+func (r *Runner) acquireSlot(ctx context.Context, extra bool) (release func(), ok bool) {
+	var spare chan struct{} // a nil channel is never ready
 	if extra {
-		spare = r.spare
+		spare = r.extraSlots
 	}
 	select {
 	case r.slots <- struct{}{}:
 		return func() { <-r.slots }, true
 	case spare <- struct{}{}:
-		return func() { <-r.spare }, true
+		return func() { <-r.extraSlots }, true
 	case <-ctx.Done():
 		return nil, false
 	}
 }
 
-// timeoutOf is how long a probe may take: what the definition states, else fallback but not over the interval.
+// timeoutOf returns the timeout of the definition. The default is fallback, capped at the interval.
 func timeoutOf(def *catalog.CheckDefinition, fallback time.Duration) time.Duration {
 	if def.Timeout > 0 {
 		return def.Timeout

@@ -13,14 +13,14 @@ import (
 	"muster/catalog"
 )
 
-// spy is a probe that notes when it is called and how many calls overlap.
+// spy is a probe that records when it is called and how many calls overlap.
 type spy struct {
-	takes time.Duration // unless its time runs out first
+	takes time.Duration // unless it times out first
 
 	mu      sync.Mutex
 	starts  []time.Time
 	running int
-	most    int
+	peak    int
 }
 
 func (s *spy) probe(ctx context.Context, _ *catalog.CheckDefinition) Result {
@@ -30,7 +30,7 @@ func (s *spy) probe(ctx context.Context, _ *catalog.CheckDefinition) Result {
 	case <-time.After(s.takes):
 		return Result{catalog.Passing, "ok"}
 	case <-ctx.Done():
-		return failure(ctx, "spy", ctx.Err())
+		return errorResult(ctx, "spy", ctx.Err())
 	}
 }
 
@@ -39,7 +39,7 @@ func (s *spy) enter() {
 	defer s.mu.Unlock()
 	s.starts = append(s.starts, time.Now())
 	s.running++
-	s.most = max(s.most, s.running)
+	s.peak = max(s.peak, s.running)
 }
 
 func (s *spy) leave() {
@@ -75,21 +75,21 @@ func TestSchedule(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				began, o, s := time.Now(), &owner{}, &spy{takes: c.takes}
+				began, o, s := time.Now(), &recorder{}, &spy{takes: c.takes}
 				r := newRunner(t, o, nil, nil)
-				r.pretend(s.probe)
+				r.stubProbe(s.probe)
 				def := tcpCheck("c", c.interval)
 				def.Timeout = c.timeout
 				r.Reconcile([]catalog.CheckDefinition{def}, nil)
-				pass(34*sec + 900*time.Millisecond)
+				advance(34*sec + 900*time.Millisecond)
 				if got := s.gaps(); !slices.Equal(got, c.gaps) {
 					t.Errorf("probes came after %v, want %v", got, c.gaps)
 				}
 				if first := s.starts[0].Sub(began); first >= 500*time.Millisecond {
 					t.Errorf("the first probe came after %v", first)
 				}
-				if s.most != 1 {
-					t.Errorf("%d probes of one check overlapped", s.most)
+				if s.peak != 1 {
+					t.Errorf("%d probes of one check overlapped", s.peak)
 				}
 				r.Close()
 			})
@@ -105,8 +105,8 @@ func TestFirstProbesSpreadOut(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began, s, known := time.Now(), &spy{}, sync.Map{}
-			r := newRunner(t, &owner{}, nil, func(cfg *Config) { cfg.FirstWithin = c.firstWithin })
-			r.pretend(func(ctx context.Context, def *catalog.CheckDefinition) Result {
+			r := newRunner(t, &recorder{}, nil, func(cfg *Config) { cfg.MaxInitialDelay = c.firstWithin })
+			r.stubProbe(func(ctx context.Context, def *catalog.CheckDefinition) Result {
 				if _, again := known.LoadOrStore(def.ID, true); again {
 					return Result{catalog.Passing, "ok"}
 				}
@@ -117,7 +117,7 @@ func TestFirstProbesSpreadOut(t *testing.T) {
 				defs = append(defs, tcpCheck(fmt.Sprint(i), c.interval))
 			}
 			r.Reconcile(defs, nil)
-			pass(c.want)
+			advance(c.want)
 			r.Close()
 			first, last := s.starts[0].Sub(began), s.starts[999].Sub(began)
 			if first > c.want/10 || last < c.want*9/10 || last > c.want {
@@ -129,34 +129,34 @@ func TestFirstProbesSpreadOut(t *testing.T) {
 
 func TestProbesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, s := &owner{}, &spy{takes: 10 * time.Millisecond}
+		o, s := &recorder{}, &spy{takes: 10 * time.Millisecond}
 		r := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxConcurrent = 7 })
-		r.pretend(s.probe)
+		r.stubProbe(s.probe)
 		var defs []catalog.CheckDefinition
 		for i := range 5000 {
 			defs = append(defs, tcpCheck(fmt.Sprint(i), 20*time.Second))
 		}
 		r.Reconcile(defs, nil)
-		pass(20 * time.Second)
+		advance(20 * time.Second)
 		seen := map[string]bool{}
 		for _, s := range o.take() {
 			seen[s.id] = s.status == catalog.Passing
 		}
-		if len(seen) != 5000 || s.most != 7 {
-			t.Errorf("%d of 5000 checks were probed, %d at once, want 7", len(seen), s.most)
+		if len(seen) != 5000 || s.peak != 7 {
+			t.Errorf("%d of 5000 checks were probed, %d at once, want 7", len(seen), s.peak)
 		}
 		r.Close()
 	})
 }
 
-// TestWaitingForASlotIsNoTimeout keeps a probe that had to queue from failing for it.
+// Time spent waiting for a slot does not count toward the timeout.
 func TestWaitingForASlotIsNoTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, s := &owner{}, &spy{takes: 900 * time.Millisecond}
+		o, s := &recorder{}, &spy{takes: 900 * time.Millisecond}
 		r := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxConcurrent = 1 })
-		r.pretend(s.probe)
+		r.stubProbe(s.probe)
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("a", time.Second), tcpCheck("b", time.Second), tcpCheck("c", time.Second)}, nil)
-		pass(10 * time.Second)
+		advance(10 * time.Second)
 		r.Close()
 		if got := o.statuses(); strings.Contains(got, "critical") || !strings.Contains(got, "passing") {
 			t.Errorf("got %s, want passing only", got)
@@ -188,12 +188,12 @@ func TestTimeoutCutToTheIntervalIsNamed(t *testing.T) {
 		{0, time.Minute, "spy: no answer within 10s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			o, def := &owner{}, tcpCheck("c", c.interval)
+			o, def := &recorder{}, tcpCheck("c", c.interval)
 			def.Timeout = c.stated
 			r := newRunner(t, o, nil, nil)
-			r.pretend((&spy{takes: time.Hour}).probe)
+			r.stubProbe((&spy{takes: time.Hour}).probe)
 			r.Reconcile([]catalog.CheckDefinition{def}, nil)
-			pass(11 * time.Second)
+			advance(11 * time.Second)
 			if got := o.take()[0].output; got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
@@ -203,11 +203,11 @@ func TestTimeoutCutToTheIntervalIsNamed(t *testing.T) {
 
 func TestChangedTargetIsProbedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, def := &owner{}, tcpCheck("c", time.Hour)
+		o, def := &recorder{}, tcpCheck("c", time.Hour)
 		r := newRunner(t, o, nil, nil)
-		r.pretend(scripted("PC"))
+		r.stubProbe(scripted("PC"))
 		r.Reconcile([]catalog.CheckDefinition{def}, nil)
-		pass(time.Second)
+		advance(time.Second)
 		def.TCP = "127.0.0.1:2"
 		r.Reconcile([]catalog.CheckDefinition{def}, map[string]catalog.Status{"c": catalog.Passing})
 		synctest.Wait()

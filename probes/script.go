@@ -10,44 +10,41 @@ import (
 	"muster/probes/child"
 )
 
-// script probes one check by a program, without a shell.
+// script probes one check by running a program without a shell.
 type script struct {
-	log  *slog.Logger
-	told bool // that the program leaves processes behind
+	log    *slog.Logger
+	warned bool // about processes left in the background
 }
 
-func followScript(ctx context.Context, c *check) {
+func runScript(ctx context.Context, c *check) {
 	s := &script{log: c.log}
-	atIntervals(30*time.Second, sharesNothing(s.probe))(ctx, c)
+	periodic(30*time.Second, stateless(s.probe))(ctx, c)
 }
 
-// probe runs the program. Exit status 0 is passing, 1 a warning, any other end critical.
-//
-// The program and all it started are killed when time is up, and also once it has ended: processes
-// left in the background would pile up with every interval.
+// probe runs the program. Exit status 0 is passing, 1 is a warning, and anything else is critical. The whole process
+// group is killed on timeout and after the program exits, because background processes would pile up.
 func (s *script) probe(ctx context.Context, def *catalog.CheckDefinition) Result {
-	said := &child.Tail{Keep: outputLimit(def)}
-	end, err := child.Run(ctx, child.Command{Args: def.Args, Stdout: said, Stderr: said})
-	if err == nil && end.Killed != "" && !s.told {
-		s.told = true
+	output := &child.Tail{Keep: outputLimit(def)}
+	end, err := child.Run(ctx, child.Command{Args: def.Args, Stdout: output, Stderr: output})
+	if err == nil && end.Killed != "" && !s.warned {
+		s.warned = true
 		s.log.Warn("the script leaves processes in the background, they are killed after every run", "processes", end.Killed)
 	}
 	if err != nil && ctx.Err() == nil {
-		return failure(ctx, fmt.Sprintf("script %q", def.Args[0]), err)
+		return errorResult(ctx, fmt.Sprintf("script %q", def.Args[0]), err)
 	}
-	return scriptResult(err, end, said.String())
+	return scriptResult(err, end, output.String())
 }
 
-// scriptResult judges how a script ended and what it said until then. killed says
-// why it was not given more time, nil when it ended by itself.
-func scriptResult(killed error, end child.End, output string) Result {
+// scriptResult evaluates a script's exit and output. killed is the reason it was killed, or nil.
+func scriptResult(killed error, end child.Exit, output string) Result {
 	switch {
-	case killed != nil && !end.Success(): // else it ended while its time did
+	case killed != nil && !end.Success(): // a script that succeeds just as it times out passes
 		return Result{catalog.Critical, fmt.Sprintf("killed: %v. Output: %s", killed, output)}
 	case end.Code() == 0:
 		return Result{catalog.Passing, output}
 	case end.Signal() != 0, output == "":
-		output = fmt.Sprintf("%v. Output: %s", end, output) // the script itself did not get to say what happened
+		output = fmt.Sprintf("%v. Output: %s", end, output) // the output alone does not explain the failure
 	}
 	if end.Code() == 1 {
 		return Result{catalog.Warning, output}

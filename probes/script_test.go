@@ -21,7 +21,7 @@ import (
 )
 
 func openScript(log io.Writer) opener {
-	return sharesNothing((&script{log: slog.New(slog.NewTextHandler(log, nil))}).probe)
+	return stateless((&script{log: slog.New(slog.NewTextHandler(log, nil))}).probe)
 }
 
 func TestScript(t *testing.T) {
@@ -31,25 +31,25 @@ func TestScript(t *testing.T) {
 		args    []string
 		timeout time.Duration
 		status  catalog.Status
-		want    string // the output, or its beginning if it ends in "..."
+		want    string // the output, or its prefix if it ends in "..."
 	}{
-		{"exit 0", sh("echo fine"), long, catalog.Passing, "fine\n"},
-		{"exit 1", sh("echo hot; exit 1"), long, catalog.Warning, "hot\n"},
-		{"exit 2", sh("echo down; exit 2"), long, catalog.Critical, "down\n"},
-		{"exit 255", sh("exit 255"), long, catalog.Critical, "exit status 255. Output: "},
-		{"both streams, in order", sh("echo a; echo b >&2; echo c"), long, catalog.Passing, "a\nb\nc\n"},
-		{"killed by a signal", sh("echo oh; kill -TERM $$"), long, catalog.Critical, "signal: terminated. Output: oh\n"},
-		{"arguments are not for a shell", []string{"/bin/echo", "$HOME", "; exit 2"}, long, catalog.Passing, "$HOME ; exit 2\n"},
-		{"standard input is empty", []string{"/bin/cat"}, long, catalog.Passing, ""},
-		{"no such program", []string{"/no/such/program"}, long, catalog.Critical, `script "/no/such/program": ...`},
+		{"exit 0", sh("echo fine"), longTimeout, catalog.Passing, "fine\n"},
+		{"exit 1", sh("echo hot; exit 1"), longTimeout, catalog.Warning, "hot\n"},
+		{"exit 2", sh("echo down; exit 2"), longTimeout, catalog.Critical, "down\n"},
+		{"exit 255", sh("exit 255"), longTimeout, catalog.Critical, "exit status 255. Output: "},
+		{"both streams, in order", sh("echo a; echo b >&2; echo c"), longTimeout, catalog.Passing, "a\nb\nc\n"},
+		{"killed by a signal", sh("echo oh; kill -TERM $$"), longTimeout, catalog.Critical, "signal: terminated. Output: oh\n"},
+		{"arguments are not for a shell", []string{"/bin/echo", "$HOME", "; exit 2"}, longTimeout, catalog.Passing, "$HOME ; exit 2\n"},
+		{"standard input is empty", []string{"/bin/cat"}, longTimeout, catalog.Passing, ""},
+		{"no such program", []string{"/no/such/program"}, longTimeout, catalog.Critical, `script "/no/such/program": ...`},
 		{"out of time", sh("echo begun; sleep 1000"), enough, catalog.Critical, "killed: no answer within 2s. Output: begun\n"},
 		{"deaf to polite signals", sh("trap '' TERM INT; echo begun; while :; do sleep 1; done"), enough, catalog.Critical, "killed: ..."},
-		{"much output", sh("head -c 100000 /dev/zero | tr '\\0' x; echo END"), long, catalog.Passing, "(the end of 100004 bytes)\nxxx..."},
-		{"no text", sh(`printf 'a\377b'`), long, catalog.Passing, "a\uFFFDb"},
+		{"much output", sh("head -c 100000 /dev/zero | tr '\\0' x; echo END"), longTimeout, catalog.Passing, "(the end of 100004 bytes)\nxxx..."},
+		{"no text", sh(`printf 'a\377b'`), longTimeout, catalog.Passing, "a\uFFFDb"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			res := lookOnce(t, openScript(io.Discard), catalog.CheckDefinition{Args: c.args}, c.timeout)
+			res := runProbe(t, openScript(io.Discard), catalog.CheckDefinition{Args: c.args}, c.timeout)
 			begin, open := strings.CutSuffix(c.want, "...")
 			if res.Status != c.status || !strings.HasPrefix(res.Output, begin) || !open && res.Output != c.want {
 				t.Errorf("got %s %q, want %s %q", res.Status, res.Output, c.status, c.want)
@@ -69,15 +69,15 @@ func TestScriptLeavesNothingBehind(t *testing.T) {
 		status  catalog.Status
 	}{
 		{"child of a script that ran out of time", "sleep 1000 & echo $!; wait", enough, catalog.Critical},
-		{"child that outlives its parent and holds the pipe", "sleep 1000 & echo $!", long, catalog.Passing},
-		{"child that outlives its parent and let go of the pipe", "sleep 1000 >/dev/null 2>&1 & echo $!", long, catalog.Passing},
+		{"child that outlives its parent and holds the pipe", "sleep 1000 & echo $!", longTimeout, catalog.Passing},
+		{"child that outlives its parent and let go of the pipe", "sleep 1000 >/dev/null 2>&1 & echo $!", longTimeout, catalog.Passing},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			start := time.Now()
 			var log bytes.Buffer
-			res := lookOnce(t, openScript(&log), catalog.CheckDefinition{Args: []string{"/bin/sh", "-c", c.script}}, c.timeout)
-			if res.Status != c.status || time.Since(start) > long/2 {
+			res := runProbe(t, openScript(&log), catalog.CheckDefinition{Args: []string{"/bin/sh", "-c", c.script}}, c.timeout)
+			if res.Status != c.status || time.Since(start) > longTimeout/2 {
 				t.Errorf("got %s %q after %v, want %s soon", res.Status, res.Output, time.Since(start), c.status)
 			}
 			if told := strings.Contains(log.String(), "sleep ("); told != (c.status == catalog.Passing) {
@@ -92,7 +92,7 @@ func TestScriptLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// TestScriptChildThatLeftTheGroup cannot be killed with its group, and must not hold up the probe.
+// A child that left the process group survives the kill, but must not block the probe.
 func TestScriptChildThatLeftTheGroup(t *testing.T) {
 	setsid, err := exec.LookPath("setsid")
 	if err != nil {
@@ -102,8 +102,8 @@ func TestScriptChildThatLeftTheGroup(t *testing.T) {
 	script := fmt.Sprintf(`%s /bin/sh -c 'echo $$ >%s.new; mv %s.new %s; exec sleep 1000' & while [ ! -s %s ]; do sleep 0.01; done; echo begun`,
 		setsid, file, file, file, file)
 	start := time.Now()
-	res := lookOnce(t, openScript(io.Discard), catalog.CheckDefinition{Args: []string{"/bin/sh", "-c", script}}, long)
-	if res.Status != catalog.Passing || res.Output != "begun\n" || time.Since(start) > long/2 {
+	res := runProbe(t, openScript(io.Discard), catalog.CheckDefinition{Args: []string{"/bin/sh", "-c", script}}, longTimeout)
+	if res.Status != catalog.Passing || res.Output != "begun\n" || time.Since(start) > longTimeout/2 {
 		t.Errorf("got %s %q after %v", res.Status, res.Output, time.Since(start))
 	}
 	if err := syscall.Kill(readPid(t, file), syscall.SIGKILL); err != nil {
@@ -111,13 +111,13 @@ func TestScriptChildThatLeftTheGroup(t *testing.T) {
 	}
 }
 
-// A script may end at the very moment its time does: what counts is that it succeeded.
-func TestScriptEndsWithItsTime(t *testing.T) {
+// A script that succeeds just as it times out passes.
+func TestScriptSucceedsAtTimeout(t *testing.T) {
 	done, err := child.Run(t.Context(), child.Command{Args: []string{"true"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for end, want := range map[child.End]catalog.Status{done: catalog.Passing, {}: catalog.Critical} {
+	for end, want := range map[child.Exit]catalog.Status{done: catalog.Passing, {}: catalog.Critical} {
 		if got := scriptResult(context.DeadlineExceeded, end, ""); got.Status != want {
 			t.Errorf("%v: %s, want %s", end, got.Status, want)
 		}
@@ -126,8 +126,8 @@ func TestScriptEndsWithItsTime(t *testing.T) {
 
 func TestCloseKillsScripts(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "pid")
-	o := &owner{}
-	r := newRunner(t, o, nil, func(c *Config) { c.FirstWithin = time.Millisecond })
+	o := &recorder{}
+	r := newRunner(t, o, nil, func(c *Config) { c.MaxInitialDelay = time.Millisecond })
 	r.Reconcile([]catalog.CheckDefinition{{
 		ID: "s", Interval: time.Hour,
 		Args: []string{"/bin/sh", "-c", fmt.Sprintf("sleep 1000 & echo $! >%s.new; mv %s.new %s; wait", file, file, file)},
@@ -153,7 +153,7 @@ func readPid(t *testing.T, file string) int {
 	return pid
 }
 
-// waitGone waits until a process is dead. One that nobody reaps is dead too.
+// waitGone waits until a process has exited. A zombie counts as exited.
 func waitGone(t *testing.T, text string) {
 	t.Helper()
 	pid, err := strconv.Atoi(strings.TrimSpace(text))

@@ -8,19 +8,18 @@ import (
 	"muster/catalog"
 )
 
-// beat is what a ttl check was last told.
-type beat struct {
-	at       time.Time     // zero: there was none in this process
-	every    time.Duration // between the last two; 0: not known
-	deadline time.Time     // when silence turns it critical
-	expired  bool          // it did, and the owner knows
+// ttlState holds the last heartbeat of a TTL check.
+type ttlState struct {
+	at       time.Time     // zero if this process has received none
+	every    time.Duration // between the last two heartbeats; 0 if unknown
+	deadline time.Time     // when the check turns critical
+	expired  bool          // the expiry has been reported
 	output   string
 }
 
-// expectHeartbeats turns a check critical when no update came for its TTL. The
-// timer is not moved by updates: when it goes off early it is set to what is
-// left. It goes off at least once per TTL, so never later than a deadline.
-func expectHeartbeats(ctx context.Context, c *check) {
+// runTTL turns a check critical when no heartbeat arrives within its TTL. Heartbeats do not move the timer. It fires at
+// least once per TTL, and is reset to the remaining time if it fires early.
+func runTTL(ctx context.Context, c *check) {
 	timer := time.NewTimer(c.startTTL(time.Now()))
 	defer timer.Stop()
 	for {
@@ -29,8 +28,8 @@ func expectHeartbeats(ctx context.Context, c *check) {
 			return
 		case <-timer.C:
 			timer.Reset(c.expire(time.Now()))
-		case <-c.repeat:
-			c.repeatTTL(time.Now())
+		case <-c.resend:
+			c.resendTTL(time.Now())
 		}
 	}
 }
@@ -39,19 +38,18 @@ func expectHeartbeats(ctx context.Context, c *check) {
 func (c *check) startTTL(now time.Time) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.lastBeat.deadline.IsZero() { // an update may have come before this goroutine ran
-		c.lastBeat.deadline = now.Add(c.def.TTL)
-		if h, ok := c.runner.memory.beats.Recall(c.def.ID); ok && c.kept.Probe == c.print {
-			c.lastBeat.deadline, c.lastBeat.every = h.resumed(now, c.def.TTL, c.runner.memory.away), h.Every
+	if c.ttl.deadline.IsZero() { // a heartbeat may arrive before this goroutine runs
+		c.ttl.deadline = now.Add(c.def.TTL)
+		if h, ok := c.runner.saved.heartbeats.Recall(c.def.ID); ok && c.saved.Probe == c.fingerprint {
+			c.ttl.deadline, c.ttl.every = h.resumedDeadline(now, c.def.TTL, c.runner.saved.downtime), h.Every
 		}
-		c.remember()
-		c.runner.memory.beats.KeepLater(c.def.ID, heartbeat{c.lastBeat.deadline, c.lastBeat.every})
+		c.save()
+		c.runner.saved.heartbeats.KeepLater(c.def.ID, savedHeartbeat{c.ttl.deadline, c.ttl.every})
 	}
-	return c.lastBeat.deadline.Sub(now)
+	return c.ttl.deadline.Sub(now)
 }
 
-// RestartTTL gives a ttl check that was registered again its full TTL. The status stays.
-// It does nothing for other checks.
+// RestartTTL gives a TTL check that was registered again a full TTL, and keeps its status. It ignores other checks.
 func (r *Runner) RestartTTL(checkID string) {
 	c := r.check(checkID)
 	if c == nil || c.def.Kind() != catalog.KindTTL {
@@ -60,73 +58,73 @@ func (r *Runner) RestartTTL(checkID string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.stopped {
-		c.lastBeat.deadline = time.Now().Add(c.def.TTL)
-		c.remember()
-		r.memory.beats.KeepLater(checkID, heartbeat{c.lastBeat.deadline, c.lastBeat.every})
+		c.ttl.deadline = time.Now().Add(c.def.TTL)
+		c.save()
+		r.saved.heartbeats.KeepLater(checkID, savedHeartbeat{c.ttl.deadline, c.ttl.every})
 	}
 }
 
-// expire turns the check critical if its time is up and returns how long to wait before asking again.
+// expire turns the check critical if its deadline has passed. It returns the delay until the next call.
 func (c *check) expire(now time.Time) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if left := c.lastBeat.deadline.Sub(now); left > 0 {
+	if left := c.ttl.deadline.Sub(now); left > 0 {
 		return left
 	}
-	if !c.stopped && !c.lastBeat.expired {
-		c.verdict = verdict{status: catalog.Critical}
-		c.count(Result{Status: catalog.Critical}, 0)
-		c.remember()
-		c.lastBeat.expired = c.tell(c.silence(), now) // else it is said again
+	if !c.stopped && !c.ttl.expired {
+		c.state = checkState{status: catalog.Critical}
+		c.recordMetrics(Result{Status: catalog.Critical}, 0)
+		c.save()
+		c.ttl.expired = c.reportOrLog(c.expiredOutput(), now) // a failed report is repeated at the next call
 	}
 	return c.def.TTL
 }
 
-// silence is the output of a check whose heartbeat did not come. mu is held.
-func (c *check) silence() string {
+// expiredOutput returns the output of an expired check. The caller holds mu.
+func (c *check) expiredOutput() string {
 	text := fmt.Sprintf("TTL expired: no update within %v", c.def.TTL)
-	if c.lastBeat.output != "" {
-		text += ". Last output: " + c.lastBeat.output
+	if c.ttl.output != "" {
+		text += ". Last output: " + c.ttl.output
 	}
 	return text
 }
 
-// repeatTTL reports the check's status once more, to an owner that holds another.
-func (c *check) repeatTTL(now time.Time) {
+// resendTTL reports the current status again.
+func (c *check) resendTTL(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
 		return
 	}
-	output := c.lastBeat.output
-	if c.lastBeat.expired {
-		output = c.silence()
+	output := c.ttl.output
+	if c.ttl.expired {
+		output = c.expiredOutput()
 	}
-	c.tell(output, now)
+	c.reportOrLog(output, now)
 }
 
-// update is a heartbeat: it reports status and output as they are and puts the
-// deadline off. One that the owner refuses has no effect.
+// update handles a heartbeat: it reports the status and output, and extends the deadline. If the report fails, nothing
+// changes.
 func (c *check) update(s catalog.Status, output string, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
-		return unknown(c.def.ID)
+		return errUnknownCheck(c.def.ID)
 	}
-	was := c.verdict
-	c.verdict = verdict{status: s}
+	was := c.state
+	c.state = checkState{status: s}
 	if err := c.report(output, now); err != nil {
-		c.verdict = was
+		c.state = was
 		return err
 	}
-	c.unheard = false
-	every := c.lastBeat.every
-	if !c.lastBeat.at.IsZero() {
-		every = now.Sub(c.lastBeat.at)
+	c.reportFailed = false
+	every := c.ttl.every
+	if !c.ttl.at.IsZero() {
+		every = now.Sub(c.ttl.at)
 	}
-	c.lastBeat = beat{at: now, every: every, deadline: now.Add(c.def.TTL), output: head(output, outputLimit(&c.def))}
-	c.remember()
-	c.runner.memory.beats.KeepLater(c.def.ID, heartbeat{c.lastBeat.deadline, every})
-	c.count(Result{Status: s}, 0)
+	c.ttl = ttlState{at: now, every: every, deadline: now.Add(c.def.TTL), output: truncate(output, outputLimit(&c.def))}
+	c.save()
+	c.runner.saved.heartbeats.KeepLater(c.def.ID, savedHeartbeat{c.ttl.deadline, every})
+	c.recordMetrics(Result{Status: s}, 0)
 	return nil
 }

@@ -9,38 +9,38 @@ import (
 	"muster/catalog"
 )
 
-// at is something that happens to a ttl check of 10 s, and what is heard of it.
-type at struct {
+// ttlStep is one event for a check with a TTL of 10 s, and the expected reports.
+type ttlStep struct {
 	sec    int            // seconds since the start
 	update catalog.Status // empty: none
 	output string
-	want   string // statuses and outputs reported since the step before
+	want   string // statuses and outputs reported since the previous step
 }
 
 func TestTTLTranscripts(t *testing.T) {
 	const expired = "critical TTL expired: no update within 10s"
 	for _, c := range []struct {
 		name  string
-		steps []at
+		steps []ttlStep
 	}{
-		{"silence turns it critical, once", []at{{9, "", "", ""}, {11, "", "", expired}, {60, "", "", ""}}},
-		{"a heartbeat puts it off", []at{
+		{"silence turns it critical, once", []ttlStep{{9, "", "", ""}, {11, "", "", expired}, {60, "", "", ""}}},
+		{"a heartbeat puts it off", []ttlStep{
 			{9, catalog.Passing, "ok", "passing ok"}, {18, "", "", ""}, {20, "", "", expired + ". Last output: ok"}}},
-		{"many heartbeats", []at{
+		{"many heartbeats", []ttlStep{
 			{3, catalog.Passing, "a", "passing a"}, {12, catalog.Passing, "b", "passing b"}, {21, catalog.Warning, "c", "warning c"},
 			{30, "", "", ""}, {32, "", "", expired + ". Last output: c"}}},
-		{"it comes back, and goes again", []at{
+		{"it comes back, and goes again", []ttlStep{
 			{13, catalog.Passing, "back", expired + "; passing back"}, {22, "", "", ""}, {24, "", "", expired + ". Last output: back"}}},
-		{"a failure told is told as it is", []at{
+		{"a failure told is told as it is", []ttlStep{
 			{1, catalog.Critical, "down", "critical down"}, {12, "", "", expired + ". Last output: down"}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				began, o := time.Now(), &owner{}
+				began, o := time.Now(), &recorder{}
 				r := newRunner(t, o, nil, nil)
 				r.Reconcile([]catalog.CheckDefinition{{ID: "t", TTL: 10 * time.Second}}, nil)
 				for _, s := range c.steps {
-					pass(time.Until(began.Add(time.Duration(s.sec) * time.Second)))
+					advance(time.Until(began.Add(time.Duration(s.sec) * time.Second)))
 					if s.update != "" {
 						if err := r.Update("t", s.update, s.output); err != nil {
 							t.Fatal(err)
@@ -65,20 +65,20 @@ func TestTTLTranscripts(t *testing.T) {
 
 func TestTTLKeepsItsDeadlineOverReconcile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &owner{}
+		o := &recorder{}
 		r := newRunner(t, o, nil, nil)
 		def := catalog.CheckDefinition{ID: "t", TTL: 10 * time.Second}
 		r.Reconcile([]catalog.CheckDefinition{def}, map[string]catalog.Status{"t": catalog.Passing})
-		pass(6 * time.Second)
+		advance(6 * time.Second)
 		def.Notes = "new"
 		r.Reconcile([]catalog.CheckDefinition{def}, map[string]catalog.Status{"t": catalog.Passing})
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		if got := o.statuses(); got != "critical" {
 			t.Errorf("11 s after the start: %q, want critical", got)
 		}
-		// The owner lost what it was told: it hears it again, though nothing changed.
+		// A failed report of the expiry is repeated, although nothing changed.
 		r.Reconcile([]catalog.CheckDefinition{def}, map[string]catalog.Status{"t": catalog.Passing})
-		pass(time.Millisecond)
+		advance(time.Millisecond)
 		if got := o.statuses(); got != "critical" {
 			t.Errorf("reminded: %q, want critical", got)
 		}
@@ -86,14 +86,14 @@ func TestTTLKeepsItsDeadlineOverReconcile(t *testing.T) {
 	})
 }
 
-func TestTTLExpiryIsSaidAgainIfRefused(t *testing.T) {
+func TestTTLExpiryReportIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &owner{refuse: errors.New("not now")}
+		o := &recorder{err: errors.New("not now")}
 		r := newRunner(t, o, nil, nil)
 		r.Reconcile([]catalog.CheckDefinition{{ID: "t", TTL: 10 * time.Second}}, nil)
-		pass(11 * time.Second)
-		o.setRefuse(nil)
-		pass(20 * time.Second)
+		advance(11 * time.Second)
+		o.setErr(nil)
+		advance(20 * time.Second)
 		if got := o.statuses(); got != "critical critical" {
 			t.Errorf("heard %q, want the refused report and one more", got)
 		}
@@ -103,11 +103,11 @@ func TestTTLExpiryIsSaidAgainIfRefused(t *testing.T) {
 
 func TestUpdateErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &owner{}
+		o := &recorder{}
 		r := newRunner(t, o, nil, nil)
-		r.pretend(scripted("P"))
+		r.stubProbe(scripted("P"))
 		r.Reconcile([]catalog.CheckDefinition{{ID: "t", TTL: 10 * time.Second}, tcpCheck("tcp", time.Hour)}, nil)
-		refused := catalog.Errorf(catalog.Internal, "disk is full")
+		denied := catalog.Errorf(catalog.Internal, "disk is full")
 		for _, c := range []struct {
 			id     string
 			status catalog.Status
@@ -118,22 +118,22 @@ func TestUpdateErrors(t *testing.T) {
 			{"t", "maintenance", nil, catalog.Invalid},
 			{"nope", catalog.Passing, nil, catalog.NotFound},
 			{"tcp", catalog.Passing, nil, catalog.Invalid},
-			{"t", catalog.Passing, refused, catalog.Internal},
+			{"t", catalog.Passing, denied, catalog.Internal},
 		} {
-			o.setRefuse(c.refuse)
+			o.setErr(c.refuse)
 			if err := r.Update(c.id, c.status, "x"); catalog.CodeOf(err) != c.want {
 				t.Errorf("Update(%q, %q): %v, want code %q", c.id, c.status, err, c.want)
 			}
 		}
-		o.setRefuse(nil)
-		pass(9 * time.Second)
-		o.setRefuse(refused)
+		o.setErr(nil)
+		advance(9 * time.Second)
+		o.setErr(denied)
 		if err := r.Update("t", catalog.Passing, "y"); err == nil {
 			t.Error("a refused heartbeat was taken")
 		}
-		o.setRefuse(nil)
+		o.setErr(nil)
 		o.take()
-		pass(2 * time.Second)
+		advance(2 * time.Second)
 		if got := o.take(); len(got) != 1 || got[0].output != "TTL expired: no update within 10s. Last output: x" {
 			t.Errorf("a refused heartbeat had an effect: %v", got)
 		}
@@ -143,7 +143,7 @@ func TestUpdateErrors(t *testing.T) {
 
 func TestRestartTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &owner{}
+		o := &recorder{}
 		r := newRunner(t, o, nil, nil)
 		r.Reconcile([]catalog.CheckDefinition{{ID: "t", TTL: 10 * time.Second}}, map[string]catalog.Status{"t": catalog.Passing})
 		for _, step := range []struct {
@@ -151,7 +151,7 @@ func TestRestartTTL(t *testing.T) {
 			want  string
 		}{{9 * time.Second, ""}, {9 * time.Second, ""}, {10 * time.Second, "critical"}, {time.Minute, ""}} {
 			r.RestartTTL("t")
-			pass(step.lasts)
+			advance(step.lasts)
 			if got := o.statuses(); got != step.want {
 				t.Errorf("%v after a restart: %q, want %q", step.lasts, got, step.want)
 			}

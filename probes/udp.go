@@ -11,21 +11,20 @@ import (
 	"muster/catalog"
 )
 
-// openUDP readies a check that sends one datagram. Any answer is passing, or only
-// one that matches what is expected. Where nothing is expected silence passes
-// too: then nobody refused it (ICMP port unreachable) in all the time the probe had.
-func openUDP(def *catalog.CheckDefinition, g guard) (probe, func()) {
-	expect := pattern(def.Expect)
+// openUDP prepares a check that sends one datagram. With def.Expect, only a matching reply passes. Without it, any
+// reply passes, and so does silence until the timeout, because no ICMP port unreachable arrived.
+func openUDP(def *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
+	expect := compilePattern(def.Expect)
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		what := "UDP " + def.UDP
-		conn, err := g.dialer().DialContext(ctx, "udp", def.UDP)
+		conn, err := policy.dialer().DialContext(ctx, "udp", def.UDP)
 		if err != nil {
-			return failure(ctx, what, err)
+			return errorResult(ctx, what, err)
 		}
 		defer conn.Close()
-		defer bounded(ctx, conn)()
+		defer interruptOnCancel(ctx, conn)()
 		if _, err := io.WriteString(conn, def.Send); err != nil {
-			return failure(ctx, what+": send", err)
+			return errorResult(ctx, what+": send", err)
 		}
 		buf := make([]byte, catalog.MaxCheckOutput)
 		n, err := conn.Read(buf)
@@ -39,6 +38,6 @@ func openUDP(def *catalog.CheckDefinition, g guard) (probe, func()) {
 		case expect == nil && errors.Is(err, os.ErrDeadlineExceeded) && errors.Is(ctx.Err(), context.DeadlineExceeded):
 			return Result{catalog.Passing, what + ": not refused"}
 		}
-		return failure(ctx, what, err)
+		return errorResult(ctx, what, err)
 	}, func() {}
 }

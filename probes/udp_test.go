@@ -10,9 +10,8 @@ import (
 	"muster/catalog"
 )
 
-// datagrams returns the address of a socket at which answer is asked for a reply
-// to each datagram; nil: there is none.
-func datagrams(t *testing.T, answer func(packet []byte) []byte) string {
+// serveUDP starts a UDP server and returns its address. answer returns the reply to a datagram, or nil for none.
+func serveUDP(t *testing.T, answer func(packet []byte) []byte) string {
 	t.Helper()
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -46,7 +45,7 @@ func TestUDP(t *testing.T) {
 		t.Fatal(err)
 	}
 	closed.Close()
-	echo := datagrams(t, func(p []byte) []byte { return append([]byte("got:"), p...) })
+	echo := serveUDP(t, func(p []byte) []byte { return append([]byte("got:"), p...) })
 	for _, c := range []struct {
 		name    string
 		def     catalog.CheckDefinition
@@ -54,18 +53,18 @@ func TestUDP(t *testing.T) {
 		status  catalog.Status
 		want    string
 	}{
-		{"refused", catalog.CheckDefinition{UDP: closed.LocalAddr().String()}, long, catalog.Critical, "refused, nothing listens"},
-		{"refused, though an answer is expected", catalog.CheckDefinition{UDP: closed.LocalAddr().String(), Send: "a", Expect: "a"}, long, catalog.Critical, "refused"},
-		{"silence", catalog.CheckDefinition{UDP: datagrams(t, silent)}, soon, catalog.Passing, "not refused"},
-		{"silence where an answer is expected", catalog.CheckDefinition{UDP: datagrams(t, silent), Expect: "a"}, soon, catalog.Critical, "no answer within 200ms"},
-		{"an empty datagram is sent", catalog.CheckDefinition{UDP: echo}, long, catalog.Passing, "Success Output: got:"},
-		{"answer", catalog.CheckDefinition{UDP: echo, Send: "x", Expect: "^got:x$"}, long, catalog.Passing, "Output: got:x"},
-		{"another answer", catalog.CheckDefinition{UDP: echo, Send: "x", Expect: "^x"}, long, catalog.Critical, `does not match "^x". Output: got:x`},
-		{"huge answer", catalog.CheckDefinition{UDP: datagrams(t, func([]byte) []byte { return make([]byte, 60000) }), Expect: "x"}, long, catalog.Critical, "does not match"},
-		{"no such host", catalog.CheckDefinition{UDP: "no-such-host.invalid:1"}, long, catalog.Critical, "no-such-host.invalid"},
+		{"refused", catalog.CheckDefinition{UDP: closed.LocalAddr().String()}, longTimeout, catalog.Critical, "refused, nothing listens"},
+		{"refused, though an answer is expected", catalog.CheckDefinition{UDP: closed.LocalAddr().String(), Send: "a", Expect: "a"}, longTimeout, catalog.Critical, "refused"},
+		{"silence", catalog.CheckDefinition{UDP: serveUDP(t, silent)}, shortTimeout, catalog.Passing, "not refused"},
+		{"silence where an answer is expected", catalog.CheckDefinition{UDP: serveUDP(t, silent), Expect: "a"}, shortTimeout, catalog.Critical, "no answer within 200ms"},
+		{"an empty datagram is sent", catalog.CheckDefinition{UDP: echo}, longTimeout, catalog.Passing, "Success Output: got:"},
+		{"answer", catalog.CheckDefinition{UDP: echo, Send: "x", Expect: "^got:x$"}, longTimeout, catalog.Passing, "Output: got:x"},
+		{"another answer", catalog.CheckDefinition{UDP: echo, Send: "x", Expect: "^x"}, longTimeout, catalog.Critical, `does not match "^x". Output: got:x`},
+		{"huge answer", catalog.CheckDefinition{UDP: serveUDP(t, func([]byte) []byte { return make([]byte, 60000) }), Expect: "x"}, longTimeout, catalog.Critical, "does not match"},
+		{"no such host", catalog.CheckDefinition{UDP: "no-such-host.invalid:1"}, longTimeout, catalog.Critical, "no-such-host.invalid"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			res := lookOnce(t, openUDP, c.def, c.timeout)
+			res := runProbe(t, openUDP, c.def, c.timeout)
 			if res.Status != c.status || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 			}

@@ -7,9 +7,9 @@ import (
 	"muster/catalog"
 )
 
-// thresholds say how many results in a row it takes to change a status. All are at least 1.
+// thresholds are the numbers of consecutive results that change a status. All are at least 1.
 type thresholds struct {
-	successes int // until a passing or warning result counts
+	successes int // until a passing or warning result takes effect
 	warnings  int // failures until passing becomes warning
 	criticals int // failures until critical
 	damping   damping
@@ -28,90 +28,87 @@ func thresholdsOf(def *catalog.CheckDefinition) thresholds {
 	return t
 }
 
-// verdict is a check's status and the run of like results that it rests on. A
-// warning counts as a success, as it does for Consul: the target did answer.
-type verdict struct {
+// checkState is a check's status and the streak of results behind it. As in Consul, a warning counts as a success.
+type checkState struct {
 	status    catalog.Status
-	earned    catalog.Status // what status would be if flapping were not damped
-	successes int            // in a row, up to now
-	failures  int            // in a row, up to now
-	flaps     flaps
+	undamped  catalog.Status // the status without flap damping
+	successes int            // consecutive
+	failures  int            // consecutive
+	flaps     flapState
 }
 
-// startFrom is the verdict of a check that has a status but no results yet. A
-// passing check has earned it, so that a first warning is not held back.
-func startFrom(status catalog.Status, t thresholds) verdict {
-	v := verdict{status: status, earned: status}
+// initialState returns the state of a check that has a status but no results. A passing check starts at its success
+// threshold, so that a first warning takes effect at once.
+func initialState(status catalog.Status, t thresholds) checkState {
+	v := checkState{status: status, undamped: status}
 	if status == catalog.Passing {
 		v.successes = t.successes
 	}
 	return v
 }
 
-// after returns the verdict once one more result is in, which was seen at a time.
-func (v verdict) after(saw catalog.Status, at time.Time, t thresholds) verdict {
-	was := v.earned
-	v = v.counting(saw, t)
-	v.flaps = v.flaps.after(was, v.earned, saw, at, t.damping)
-	v.status = v.earned
+// apply returns the state after one more result.
+func (v checkState) apply(result catalog.Status, at time.Time, t thresholds) checkState {
+	was := v.undamped
+	v = v.applyThresholds(result, t)
+	v.flaps = v.flaps.apply(was, v.undamped, result, at, t.damping)
+	v.status = v.undamped
 	if v.flaps.held {
 		v.status = catalog.Critical
 	}
 	return v
 }
 
-// afterExtra is after for a probe between intervals. Its result can start a row of failures or
-// successes, but does not lengthen one: thresholds count probes that are an interval apart.
-func (v verdict) afterExtra(saw catalog.Status, at time.Time, t thresholds) (next verdict, counted bool) {
+// applyExtra is apply for a probe between intervals. Its result can start a streak but not extend one, because
+// thresholds count probes that are an interval apart.
+func (v checkState) applyExtra(result catalog.Status, at time.Time, t thresholds) (next checkState, counted bool) {
 	switch {
-	case saw == catalog.Critical && v.failures > 0:
+	case result == catalog.Critical && v.failures > 0:
 		v.failures-- // the result replaces the last one
-	case saw != catalog.Critical && v.successes > 0:
+	case result != catalog.Critical && v.successes > 0:
 		v.successes--
 	default:
 		counted = true
 	}
-	return v.after(saw, at, t), counted
+	return v.apply(result, at, t), counted
 }
 
-// counting brings in one more result. A failure never makes a status better:
-// critical does not turn to warning because failures_before_warning is reached
-// again after a lone success.
-func (v verdict) counting(saw catalog.Status, t thresholds) verdict {
-	if saw != catalog.Critical {
+// applyThresholds counts one result. A failure never improves the status: after a single success, reaching
+// failures_before_warning again does not turn critical into warning.
+func (v checkState) applyThresholds(result catalog.Status, t thresholds) checkState {
+	if result != catalog.Critical {
 		v.successes, v.failures = v.successes+1, 0
 		if v.successes >= t.successes {
-			v.earned = saw
+			v.undamped = result
 		}
 		return v
 	}
 	v.successes, v.failures = 0, v.failures+1
 	switch {
 	case v.failures >= t.criticals:
-		v.earned = catalog.Critical
-	case v.failures >= t.warnings && v.earned == catalog.Passing:
-		v.earned = catalog.Warning
+		v.undamped = catalog.Critical
+	case v.failures >= t.warnings && v.undamped == catalog.Passing:
+		v.undamped = catalog.Warning
 	}
 	return v
 }
 
-// words is the check's output, in at most limit bytes: what was seen, and why the
-// status is not what that alone would make it. That a check is flapping comes
-// first: it is why it is critical, whatever was seen.
-func (v verdict) words(saw Result, t thresholds, limit int) string {
-	flapping, held := v.flaps.says(t.damping), v.held(saw.Status, t)
+// output returns the check's output in at most limit bytes. It adds notes if the status differs from the result. The
+// flapping note comes first, because it overrides any result.
+func (v checkState) output(result Result, t thresholds, limit int) string {
+	flapping, held := v.flaps.note(t.damping), v.thresholdNote(result.Status, t)
 	room := max(0, limit-len(flapping)-len(held))
-	return flapping + head(saw.Output, room) + held
+	return flapping + truncate(result.Output, room) + held
 }
 
-// held says how many more results like the last one it takes; empty when it takes none.
-func (v verdict) held(saw catalog.Status, t thresholds) string {
+// thresholdNote describes the progress toward a threshold. It is empty if the status matches the result.
+func (v checkState) thresholdNote(result catalog.Status, t thresholds) string {
 	switch {
-	case v.earned == saw:
+	case v.undamped == result:
 		return ""
-	case saw == catalog.Critical:
-		return fmt.Sprintf("\n(%s: failure %d of %d in a row)", v.earned, v.failures, t.criticals)
+	case result == catalog.Critical:
+		return fmt.Sprintf("\n(%s: failure %d of %d in a row)", v.undamped, v.failures, t.criticals)
 	default:
-		return fmt.Sprintf("\n(%s: success %d of %d in a row)", v.earned, v.successes, t.successes)
+		return fmt.Sprintf("\n(%s: success %d of %d in a row)", v.undamped, v.successes, t.successes)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 var letters = map[byte]catalog.Status{'P': catalog.Passing, 'W': catalog.Warning, 'C': catalog.Critical}
 
-func TestVerdictTranscripts(t *testing.T) {
+func TestThresholdTranscripts(t *testing.T) {
 	type def = catalog.CheckDefinition
 	for _, c := range []struct {
 		name string
@@ -38,10 +38,10 @@ func TestVerdictTranscripts(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			th := thresholdsOf(&c.def)
-			v := startFrom(letters[c.from[0]], th)
+			v := initialState(letters[c.from[0]], th)
 			var got strings.Builder
 			for i := range len(c.saw) {
-				v = v.after(letters[c.saw[i]], time.Now(), th)
+				v = v.apply(letters[c.saw[i]], time.Now(), th)
 				got.WriteString(strings.ToUpper(string(v.status[:1])))
 			}
 			if got.String() != c.want {
@@ -51,7 +51,7 @@ func TestVerdictTranscripts(t *testing.T) {
 	}
 }
 
-func TestVerdictSaysWhatItHolds(t *testing.T) {
+func TestThresholdNote(t *testing.T) {
 	th := thresholds{successes: 2, warnings: 3, criticals: 3}
 	for _, c := range []struct {
 		saw, from catalog.Status
@@ -62,7 +62,7 @@ func TestVerdictSaysWhatItHolds(t *testing.T) {
 		{catalog.Passing, catalog.Passing, ""},
 		{catalog.Critical, catalog.Critical, ""},
 	} {
-		if got := startFrom(c.from, th).after(c.saw, time.Now(), th).held(c.saw, th); got != c.want {
+		if got := initialState(c.from, th).apply(c.saw, time.Now(), th).thresholdNote(c.saw, th); got != c.want {
 			t.Errorf("%s after %s: got %q, want %q", c.saw, c.from, got, c.want)
 		}
 	}

@@ -8,46 +8,44 @@ import (
 	"muster/catalog"
 )
 
-// wakeBurst is how many probes may be woken in a row; after that there is one
-// per catalog.MinInterval. More than one, because a target that is going down may still be
-// reachable when the first of its connections ends.
+// wakeBurst is how many wake-ups may cause probes in a row. After that, the limit is one per catalog.MinInterval. It is
+// more than 1 because a target that is shutting down may still accept connections when the first one closes.
 const wakeBurst = 3
 
-// What can wake a check; the labels of a metric.
+// Causes of a wake-up. They are metric labels.
 const (
 	wokenByConnection = "connection"
 	wokenByProcess    = "process"
 	wokenByListener   = "listener"
 )
 
-// waker asks for a probe between intervals. To be woken is not a verdict: what
-// happened to a connection or a process is only a reason to look.
+// waker requests probes between intervals. A wake-up never changes the status by itself.
 type waker struct {
-	woken chan struct{}
-	well  chan struct{} // a probe was not critical
-	ill   atomic.Bool   // a probe was critical
+	woken   chan struct{}
+	healthy chan struct{} // signals a result that was not critical
+	failed  atomic.Bool   // set by a critical result
 }
 
 func newWaker() *waker {
-	return &waker{woken: make(chan struct{}, 1), well: make(chan struct{}, 1)}
+	return &waker{woken: make(chan struct{}, 1), healthy: make(chan struct{}, 1)}
 }
 
-// wake asks for a probe now, or right after the one that is in flight.
+// wake requests a probe now, or right after the running one.
 func (c *check) wake(by string) {
 	select {
 	case c.waker.woken <- struct{}{}:
 		c.runner.cfg.Metrics.Woken(by)
-	default: // asked already
+	default: // already requested
 	}
 }
 
-// saw notes what a probe found.
-func (w *waker) saw(status catalog.Status) {
+// observe records the status of a probe.
+func (w *waker) observe(status catalog.Status) {
 	if status == catalog.Critical {
-		w.ill.Store(true)
+		w.failed.Store(true)
 		return
 	}
-	signal(w.well)
+	signal(w.healthy)
 }
 
 // signal sends on a channel with a buffer of one, unless a signal is already waiting.
@@ -58,17 +56,17 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// forget forgets what was noted up to now.
-func (w *waker) forget() {
-	w.ill.Store(false)
+// reset discards the results observed so far.
+func (w *waker) reset() {
+	w.failed.Store(false)
 	select {
-	case <-w.well:
+	case <-w.healthy:
 	default:
 	}
 }
 
-// startWakers starts what the definition asks for. The function it returns waits
-// until all of it has ended, which it does when ctx is done.
+// startWakers starts the connection hold and process watch that the definition requests. They run until ctx ends, and
+// the returned function waits for them.
 func (c *check) startWakers(ctx context.Context) (wait func()) {
 	var wg sync.WaitGroup
 	if c.def.Hold {

@@ -9,12 +9,12 @@ import (
 	"muster/catalog"
 )
 
-func TestWakesAreProbesAtOnce(t *testing.T) {
+func TestWakeProbesAtOnce(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		every time.Duration // between wakes
 		n     int
-		least int // probes within ten seconds, beside the first
+		least int // probes within ten seconds, not counting the first
 		most  int
 	}{
 		{"none", time.Second, 0, 0, 0},
@@ -26,10 +26,10 @@ func TestWakesAreProbesAtOnce(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &spy{}
-				r := newRunner(t, &owner{}, nil, func(cfg *Config) { cfg.FirstWithin = 1 })
-				r.pretend(s.probe)
+				r := newRunner(t, &recorder{}, nil, func(cfg *Config) { cfg.MaxInitialDelay = 1 })
+				r.stubProbe(s.probe)
 				r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", time.Hour)}, nil)
-				pass(time.Second)
+				advance(time.Second)
 				end := time.Now().Add(10 * time.Second)
 				for range c.n {
 					s.mu.Lock()
@@ -43,12 +43,12 @@ func TestWakesAreProbesAtOnce(t *testing.T) {
 					s.mu.Unlock()
 					<-time.After(c.every)
 				}
-				pass(time.Until(end))
+				advance(time.Until(end))
 				if n := len(s.starts) - 1; n < c.least || n > c.most {
 					t.Errorf("%d probes, want %d to %d", n, c.least, c.most)
 				}
-				if s.most > 1 {
-					t.Errorf("%d probes overlapped", s.most)
+				if s.peak > 1 {
+					t.Errorf("%d probes overlapped", s.peak)
 				}
 				r.Close()
 			})
@@ -56,18 +56,18 @@ func TestWakesAreProbesAtOnce(t *testing.T) {
 	}
 }
 
-// What happens while a probe is on its way may have happened after it looked.
+// An event during a probe may have happened after the probe tested the target.
 func TestWakeDuringAProbeIsNotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &spy{takes: 10 * time.Second}
-		r := newRunner(t, &owner{}, nil, func(cfg *Config) { cfg.FirstWithin = 1 })
-		r.pretend(s.probe)
+		r := newRunner(t, &recorder{}, nil, func(cfg *Config) { cfg.MaxInitialDelay = 1 })
+		r.stubProbe(s.probe)
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", time.Hour)}, nil)
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		r.check("c").wake(wokenByConnection)
-		pass(6 * time.Second)
-		if len(s.starts) != 2 || s.most != 1 {
-			t.Errorf("%d probes, %d at once, want 2 and 1", len(s.starts), s.most)
+		advance(6 * time.Second)
+		if len(s.starts) != 2 || s.peak != 1 {
+			t.Errorf("%d probes, %d at once, want 2 and 1", len(s.starts), s.peak)
 		}
 		r.Close()
 	})
@@ -75,23 +75,23 @@ func TestWakeDuringAProbeIsNotLost(t *testing.T) {
 
 func TestWokenProbesDoNotWaitForSlowOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &owner{}
-		r := newRunner(t, o, nil, func(cfg *Config) { cfg.FirstWithin, cfg.MaxConcurrent = 1, 1 })
-		r.pretend(func(ctx context.Context, def *catalog.CheckDefinition) Result {
+		o := &recorder{}
+		r := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxInitialDelay, cfg.MaxConcurrent = 1, 1 })
+		r.stubProbe(func(ctx context.Context, def *catalog.CheckDefinition) Result {
 			if def.ID == "slow" {
 				<-ctx.Done()
 			}
 			return Result{catalog.Passing, ""}
 		})
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("quick", time.Hour)}, nil)
-		pass(time.Second)
+		advance(time.Second)
 		slow := tcpCheck("slow", time.Hour)
 		slow.Timeout = time.Hour
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("quick", time.Hour), slow}, nil)
-		pass(time.Second)
+		advance(time.Second)
 		o.take()
 		r.check("quick").wake(wokenByConnection)
-		pass(time.Millisecond)
+		advance(time.Millisecond)
 		if got := o.take(); len(got) != 1 || got[0].id != "quick" {
 			t.Errorf("reported %v, want the quick check", got)
 		}
@@ -100,17 +100,17 @@ func TestWokenProbesDoNotWaitForSlowOnes(t *testing.T) {
 }
 
 func TestBudget(t *testing.T) {
-	b := newBudget(2)
+	b := newConnBudget(2)
 	for i, want := range []bool{true, true, false, false} {
-		if b.take() != want {
+		if b.tryAcquire() != want {
 			t.Errorf("take %d: not %v", i, want)
 		}
 	}
-	b.give()
-	if !b.take() || b.take() {
+	b.release()
+	if !b.tryAcquire() || b.tryAcquire() {
 		t.Error("what was given back is not there, or twice")
 	}
-	if n := defaultKept(); n < 16 || n > 50_000 {
+	if n := defaultMaxHeld(); n < 16 || n > 50_000 {
 		t.Errorf("%d connections may be kept by default", n)
 	}
 }

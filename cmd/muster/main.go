@@ -10,8 +10,8 @@ import (
 )
 
 func main() {
-	if child.IsGuard(os.Args) {
-		os.Exit(child.Guard(os.Args))
+	if child.IsSupervisor(os.Args) {
+		os.Exit(child.Supervise(os.Args))
 	}
 	os.Exit(program.Run(context.Background(), os.Args, os.Stdin, os.Stdout, os.Stderr, os.Getenv))
 }

@@ -44,8 +44,8 @@ func binary(t *testing.T) string {
 }
 
 func TestMain(m *testing.M) {
-	if child.IsGuard(os.Args) { // this is the executable that `muster lock` runs as a guard
-		os.Exit(child.Guard(os.Args))
+	if child.IsSupervisor(os.Args) { // this is the executable that `muster lock` runs as a guard
+		os.Exit(child.Supervise(os.Args))
 	}
 	code := m.Run()
 	if built.dir != "" {

@@ -1,4 +1,4 @@
-// Package child runs a program for somebody who has to be able to end it with all it started.
+// Package child runs a program so that it can be terminated together with the processes it started.
 package child
 
 import (
@@ -10,39 +10,38 @@ import (
 	"time"
 )
 
-// Command is a program to run, in a process group of its own.
+// Command is a program to run in its own process group.
 type Command struct {
-	Args []string // program and arguments; no shell looks at them
-	Env  []string // "NAME=value", beside the environment of this process
-	// Stdin is copied to the program until it ends. It may be read beyond that, once. Nil: nothing.
+	Args []string // program and arguments; no shell is involved
+	Env  []string // "NAME=value", added to the environment of this process
+	// Stdin is copied to the program. One more read may happen after the program exits. Nil means no input.
 	Stdin io.Reader
-	// Stdout and Stderr take what the program writes. They may be the same, which is then
-	// written to by one goroutine. Nil: it is lost.
+	// Stdout and Stderr receive the output. If they are the same writer, one goroutine writes to it. Nil discards.
 	Stdout, Stderr io.Writer
-	// Grace is how long after SIGTERM the group is killed. 0: it is killed at once.
+	// Grace is the time between SIGTERM and SIGKILL. With 0, the group is killed at once.
 	Grace time.Duration
-	// LeaveRunning lets processes live that the program leaves in the background when it ends by
-	// itself. What they write from then on is lost. False: they are killed.
+	// LeaveRunning keeps background processes alive when the program exits by itself, and discards their later output.
+	// By default they are killed.
 	LeaveRunning bool
 }
 
-// Run runs a program to its end, or until ctx ends: the group then gets SIGTERM, and after the
-// grace SIGKILL. It returns how the program ended. The error is that it could not be started, or why ctx ended.
-func Run(ctx context.Context, c Command) (end End, err error) {
+// Run runs a program and returns how it exited. If ctx ends first, the group gets SIGTERM, and SIGKILL after c.Grace.
+// The error is a failure to start, or the cause of ctx.
+func Run(ctx context.Context, c Command) (exit Exit, err error) {
 	cmd := exec.Command(c.Args[0], c.Args[1:]...)
 	cmd.Env = append(os.Environ(), c.Env...)
 	cmd.SysProcAttr = ownGroup()
 	out, err := attach(cmd, c)
 	if err != nil {
-		return End{}, err
+		return Exit{}, err
 	}
 	left := false
 	defer func() { out.finish(left) }()
 	if err := ctx.Err(); err != nil {
-		return End{}, context.Cause(ctx)
+		return Exit{}, context.Cause(ctx)
 	}
 	if err := out.start(cmd, c.Stdin); err != nil {
-		return End{}, err
+		return Exit{}, err
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
@@ -53,15 +52,15 @@ func Run(ctx context.Context, c Command) (end End, err error) {
 		err = context.Cause(ctx)
 		stop(cmd, c.Grace, ended)
 	}
-	end = End{state: cmd.ProcessState}
+	exit = Exit{state: cmd.ProcessState}
 	if !left && kill(cmd, 0) == nil {
-		end.Killed = names(inGroup(cmd.Process.Pid))
+		exit.Killed = names(inGroup(cmd.Process.Pid))
 		_ = kill(cmd, syscall.SIGKILL)
 	}
-	return end, err
+	return exit, err
 }
 
-// stop ends the group and returns when the program has ended.
+// stop terminates the group and waits for the program to exit.
 func stop(cmd *exec.Cmd, grace time.Duration, ended <-chan error) {
 	if grace > 0 {
 		_ = kill(cmd, syscall.SIGTERM)
@@ -77,16 +76,16 @@ func stop(cmd *exec.Cmd, grace time.Duration, ended <-chan error) {
 	<-ended
 }
 
-// End is how a program ended. Zero: it was not started.
-type End struct {
+// Exit describes how a program ended. The zero value means that it was not started.
+type Exit struct {
 	state *os.ProcessState
-	// Killed names the processes that were left in the background and killed, where the system tells.
+	// Killed names the background processes that were killed, on systems that can list them.
 	Killed string
 }
 
-// Code is the exit code, 128 and the signal's number for a program that ended by a signal, as a shell
-// has it, and 0 for one that was not started.
-func (e End) Code() int {
+// Code returns the exit code. As in a shell, it is 128 plus the signal number if a signal ended the program. It is 0 if
+// the program was not started.
+func (e Exit) Code() int {
 	switch sig := e.Signal(); {
 	case e.state == nil:
 		return 0
@@ -97,10 +96,10 @@ func (e End) Code() int {
 }
 
 // Success reports whether the program was started and ended with exit code 0.
-func (e End) Success() bool { return e.state != nil && e.state.Success() }
+func (e Exit) Success() bool { return e.state != nil && e.state.Success() }
 
-// Signal is the signal that ended the program, 0 if none did.
-func (e End) Signal() syscall.Signal {
+// Signal returns the signal that ended the program, or 0.
+func (e Exit) Signal() syscall.Signal {
 	if e.state == nil {
 		return 0
 	}
@@ -110,5 +109,5 @@ func (e End) Signal() syscall.Signal {
 	return 0
 }
 
-// String says it in words: "exit status 3", "signal: killed".
-func (e End) String() string { return e.state.String() }
+// String returns a text such as "exit status 3" or "signal: killed".
+func (e Exit) String() string { return e.state.String() }

@@ -16,8 +16,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if IsGuard(os.Args) {
-		os.Exit(Guard(os.Args))
+	if IsSupervisor(os.Args) {
+		os.Exit(Supervise(os.Args))
 	}
 	goleak.VerifyTestMain(m)
 }
@@ -41,9 +41,9 @@ func TestRun(t *testing.T) {
 		if tc.stdin != "" {
 			c.Stdin = strings.NewReader(tc.stdin)
 		}
-		end, err := Run(t.Context(), c)
-		if err != nil || end.Code() != tc.code || out.String() != tc.out || errs.String() != tc.errs {
-			t.Errorf("%s: code %d, out %q, err %q, %v", tc.script, end.Code(), &out, &errs, err)
+		exit, err := Run(t.Context(), c)
+		if err != nil || exit.Code() != tc.code || out.String() != tc.out || errs.String() != tc.errs {
+			t.Errorf("%s: code %d, out %q, err %q, %v", tc.script, exit.Code(), &out, &errs, err)
 		}
 	}
 }
@@ -54,8 +54,8 @@ func TestRunCannotStart(t *testing.T) {
 	}
 }
 
-// TestRunEnded ends a program that has children, one that obeys SIGTERM and one that does not.
-func TestRunEnded(t *testing.T) {
+// TestRunCanceled cancels programs with children: one that obeys SIGTERM and one that ignores it.
+func TestRunCanceled(t *testing.T) {
 	for _, tc := range []struct {
 		trap string
 		code int
@@ -69,16 +69,16 @@ func TestRunEnded(t *testing.T) {
 		go func() {
 			defer close(done)
 			script := tc.trap + "sleep 600 & echo $! > " + pidFile + ".new; mv " + pidFile + ".new " + pidFile + "; wait; sleep 600"
-			end, err := Run(ctx, Command{Args: []string{"/bin/sh", "-c", script}, Stdout: &out, Stderr: &out, Grace: 200 * time.Millisecond})
-			if end.Code() != tc.code || !errors.Is(err, cause) {
-				t.Errorf("%q: code %d, %v", tc.trap, end.Code(), err)
+			exit, err := Run(ctx, Command{Args: []string{"/bin/sh", "-c", script}, Stdout: &out, Stderr: &out, Grace: 200 * time.Millisecond})
+			if exit.Code() != tc.code || !errors.Is(err, cause) {
+				t.Errorf("%q: code %d, %v", tc.trap, exit.Code(), err)
 			}
 		}()
 		pid := waitForPid(t, pidFile)
 		cancel(cause)
 		<-done
-		for end := time.Now().Add(10 * time.Second); alive(pid); {
-			if time.Now().After(end) {
+		for exit := time.Now().Add(10 * time.Second); alive(pid); {
+			if time.Now().After(exit) {
 				t.Fatalf("%q: a child outlived its group", tc.trap)
 			}
 		}
@@ -91,12 +91,12 @@ func alive(pid int) bool {
 		return syscall.Kill(pid, 0) == nil && !os.IsNotExist(err)
 	}
 	_, state, _ := strings.Cut(string(stat), ") ")
-	return !strings.HasPrefix(state, "Z") // dead, and its parent has yet to notice
+	return !strings.HasPrefix(state, "Z") // a zombie
 }
 
 func waitForPid(t *testing.T, file string) int {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); {
+	for exit := time.Now().Add(10 * time.Second); time.Now().Before(exit); {
 		if text, err := os.ReadFile(file); err == nil {
 			pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
 			if err != nil {
@@ -109,16 +109,17 @@ func waitForPid(t *testing.T, file string) int {
 	return 0
 }
 
-// TestRunLeaves lets a process live that a program left in the background and that goes on writing, or kills it.
-func TestRunLeaves(t *testing.T) {
+// TestRunLeaveRunning checks that a background process that keeps writing survives with LeaveRunning, and is killed
+// without it.
+func TestRunLeaveRunning(t *testing.T) {
 	for _, leave := range []bool{true, false} {
 		dir := t.TempDir()
 		pidFile, writes := filepath.Join(dir, "pid"), filepath.Join(dir, "writes")
 		script := "(while echo x; do echo x >> " + writes + "; sleep 0.01; done) & echo $! > " + pidFile
 		var out Tail
-		end, err := Run(t.Context(), Command{Args: []string{"/bin/sh", "-c", script}, Stdout: &out, Stderr: &out, LeaveRunning: leave})
-		if err != nil || !end.Success() || leave != (end.Killed == "") {
-			t.Fatalf("left running %v: %v, killed %q, %v", leave, end, end.Killed, err)
+		exit, err := Run(t.Context(), Command{Args: []string{"/bin/sh", "-c", script}, Stdout: &out, Stderr: &out, LeaveRunning: leave})
+		if err != nil || !exit.Success() || leave != (exit.Killed == "") {
+			t.Fatalf("left running %v: %v, killed %q, %v", leave, exit, exit.Killed, err)
 		}
 		pid := waitForPid(t, pidFile)
 		if !leave {

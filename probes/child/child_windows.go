@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// Windows has process groups only for Ctrl-C. Here [Run] ends the program itself, and what that started goes on.
+// ownGroup creates a process group, which Windows uses only for Ctrl-C. [Run] kills the program, but not its children.
 
 func ownGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }
 
-// kill ends the program, whatever the signal. Signal 0 only asks who is left.
+// kill kills the program for any signal. Signal 0, the existence test, is not supported.
 func kill(cmd *exec.Cmd, sig syscall.Signal) error {
 	if sig == 0 {
 		return errors.ErrUnsupported
@@ -22,19 +22,19 @@ func kill(cmd *exec.Cmd, sig syscall.Signal) error {
 	return cmd.Process.Kill()
 }
 
-// processes finds nothing.
+// processes is not supported on Windows.
 func processes() []process { return nil }
 
-// ErrExpired says that a guarded program was ended because its time was not extended.
+// ErrExpired means that a supervised program was terminated because its deadline passed.
 var ErrExpired = errors.New("the time of the program was not extended")
 
-// IsGuard reports that no process is a guard here.
-func IsGuard([]string) bool { return false }
+// IsSupervisor always returns false on Windows.
+func IsSupervisor([]string) bool { return false }
 
-// Guard is never called here.
-func Guard([]string) int { return 1 }
+// Supervise is never called on Windows.
+func Supervise([]string) int { return 1 }
 
-// RunGuarded refuses: nothing here ends a program and all it started for certain.
-func RunGuarded(context.Context, Command, func() time.Time) (End, error) {
-	return End{}, errors.New("Windows cannot end a command with everything it has started; run this on Linux, macOS or FreeBSD")
+// RunSupervised fails, because Windows cannot reliably terminate a program with all its descendants.
+func RunSupervised(context.Context, Command, func() time.Time) (Exit, error) {
+	return Exit{}, errors.New("Windows cannot end a command with everything it has started; run this on Linux, macOS or FreeBSD")
 }

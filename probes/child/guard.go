@@ -14,164 +14,167 @@ import (
 	"time"
 )
 
-// guardName is the name that a guard runs by. It does not contain "muster", so that `killall -9 muster` spares it.
-const guardName = "lock-guard"
+// supervisorName is the process name of a supervisor. It does not contain "muster", so `killall -9 muster` spares it.
+const supervisorName = "lock-guard"
 
-// IsGuard reports whether this process was started by [RunGuarded]. It must then do nothing but call [Guard].
-func IsGuard(args []string) bool { return len(args) > 2 && args[0] == guardName }
+// IsSupervisor reports whether [RunSupervised] started this process. If so, it must only call [Supervise].
+func IsSupervisor(args []string) bool { return len(args) > 2 && args[0] == supervisorName }
 
-// guard is the process between a program and whoever runs it.
-type guard struct {
-	pid    int // of the program, which leads a process group
-	grace  time.Duration
-	status syscall.WaitStatus // of the program, once ended is closed
-	ended  chan struct{}      // closed when the program has ended
-	gone   chan struct{}      // closed when everything it started has, too
+// supervisor is the state of the process between a program and its caller.
+type supervisor struct {
+	pid       int // of the program, which is a process group leader
+	grace     time.Duration
+	status    syscall.WaitStatus // of the program; valid once exited is closed
+	exited    chan struct{}      // closed when the program has exited
+	allExited chan struct{}      // closed when all its descendants have exited too
 }
 
-// Guard does the work of a guard process and returns its exit code, which is the program's.
-// File 3 brings, line by line, for how many milliseconds the program may still run. It closes when the
-// program has to end. File 4 takes the report for [RunGuarded].
-func Guard(args []string) int {
-	runtime.LockOSThread() // the program gets a signal when the thread that started it ends
-	orders, report := os.NewFile(3, "orders"), os.NewFile(4, "report")
+// Supervise is the main function of a supervisor process, and returns the program's exit code. Each line on file
+// descriptor 3 gives the milliseconds that the program may still run, and EOF means that it must stop. File descriptor
+// 4 takes the report for [RunSupervised].
+func Supervise(args []string) int {
+	runtime.LockOSThread() // Pdeathsig fires when the thread that started the program ends
+	deadlines, report := os.NewFile(3, "orders"), os.NewFile(4, "report")
 	syscall.CloseOnExec(3)
 	syscall.CloseOnExec(4)
 	signals := make(chan os.Signal, 4)
-	signal.Notify(signals, EndSignals()...)
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // whoever read our messages may be dead
+	signal.Notify(signals, TerminationSignals()...)
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the reader of our messages may be dead
 	extended := make(chan time.Duration)
-	go follow(orders, extended)
+	go readDeadlines(deadlines, extended)
 	left, ok := <-extended
 	if !ok {
-		return 0 // the caller is gone already
+		return 0 // the caller has already exited
 	}
 	expires := time.NewTimer(left)
-	g := &guard{ended: make(chan struct{}), gone: make(chan struct{})}
-	if err := g.start(args[1], args[2:]); err != nil {
+	s := &supervisor{exited: make(chan struct{}), allExited: make(chan struct{})}
+	if err := s.start(args[1], args[2:]); err != nil {
 		fmt.Fprintln(report, err)
 		return 127
 	}
-	fmt.Fprintf(report, "started %d\n", g.pid)
+	fmt.Fprintf(report, "started %d\n", s.pid)
 	for {
 		select {
-		case <-g.ended:
-			return g.clean()
+		case <-s.exited:
+			return s.cleanUp()
 		case left, ok := <-extended:
 			if !ok {
-				return g.end()
+				return s.terminate()
 			}
 			expires.Reset(left)
 		case <-expires.C:
 			fmt.Fprintln(report, "expired")
-			return g.end()
+			return s.terminate()
 		case <-signals:
-			return g.end()
+			return s.terminate()
 		}
 	}
 }
 
-// follow passes on what the caller writes, until it dies or closes the pipe.
-func follow(orders *os.File, extended chan<- time.Duration) {
+// readDeadlines forwards the caller's time limits until it dies or closes the pipe.
+func readDeadlines(deadlines *os.File, extended chan<- time.Duration) {
 	defer close(extended)
-	for lines := bufio.NewScanner(orders); lines.Scan(); {
+	for lines := bufio.NewScanner(deadlines); lines.Scan(); {
 		if ms, err := strconv.Atoi(lines.Text()); err == nil {
 			extended <- time.Duration(ms) * time.Millisecond
 		}
 	}
 }
 
-func (g *guard) start(grace string, args []string) (err error) {
-	if g.grace, err = time.ParseDuration(grace); err != nil {
+func (s *supervisor) start(grace string, args []string) (err error) {
+	if s.grace, err = time.ParseDuration(grace); err != nil {
 		return err
 	}
-	if err := adopt(); err != nil {
+	if err := becomeSubreaper(); err != nil {
 		return fmt.Errorf("prctl: %w", err)
 	}
 	path, err := exec.LookPath(args[0])
 	if err != nil {
 		return err
 	}
-	g.pid, err = syscall.ForkExec(path, args, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: bound()})
+	s.pid, err = syscall.ForkExec(path, args, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: supervisedAttr()})
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	go g.reap()
+	go s.reap()
 	return nil
 }
 
-// reap takes note of every process that ended: the program, and those it left to us.
-func (g *guard) reap() {
-	defer close(g.gone)
+// reap waits for the program and for the orphans that this process adopts.
+func (s *supervisor) reap() {
+	defer close(s.allExited)
 	for {
 		var status syscall.WaitStatus
 		pid, err := syscall.Wait4(-1, &status, 0, nil)
 		switch {
 		case err == syscall.EINTR:
-		case err != nil: // nobody is left to wait for
-			for !lists && len(g.left()) > 0 {
+		case err != nil: // no children are left
+			for !canListProcesses && len(s.remaining()) > 0 {
 				time.Sleep(20 * time.Millisecond)
 			}
 			return
-		case pid == g.pid:
-			g.status = status
-			close(g.ended)
+		case pid == s.pid:
+			s.status = status
+			close(s.exited)
 		}
 	}
 }
 
-// clean ends what the program left in the background. Processes that are about to end, such as those
-// that write its output somewhere, have a moment for it.
-func (g *guard) clean() int {
+// cleanUp terminates what the program left in the background. Processes that are about to exit, such as output filters,
+// get a moment first.
+func (s *supervisor) cleanUp() int {
 	select {
-	case <-g.gone:
+	case <-s.allExited:
 	case <-time.After(outputGrace):
-		left := g.left()
+		left := s.remaining()
 		signalAll(left, syscall.SIGTERM)
-		say("ending what the command left in the background: %s", names(left))
+		warn("ending what the command left in the background: %s", names(left))
 	}
-	return g.finish()
+	return s.finish()
 }
 
-// end ends the program and everything below it.
-func (g *guard) end() int {
-	signalAll(g.left(), syscall.SIGTERM)
-	return g.finish()
+// terminate stops the program and all its descendants.
+func (s *supervisor) terminate() int {
+	signalAll(s.remaining(), syscall.SIGTERM)
+	return s.finish()
 }
 
-// finish waits until nothing is left, with SIGKILL after the grace, and returns the program's exit code.
-func (g *guard) finish() int {
-	kill := time.NewTimer(g.grace)
+// finish waits until all processes have exited, sends SIGKILL after the grace period, and returns the program's exit
+// code.
+func (s *supervisor) finish() int {
+	kill := time.NewTimer(s.grace)
 	for tries := 0; ; tries++ {
 		select {
-		case <-g.gone:
-			if g.status.Signaled() {
-				return 128 + int(g.status.Signal())
+		case <-s.allExited:
+			if s.status.Signaled() {
+				return 128 + int(s.status.Signal())
 			}
-			return g.status.ExitStatus()
+			return s.status.ExitStatus()
 		case <-kill.C:
 		}
-		left := g.left()
+		left := s.remaining()
 		signalAll(left, syscall.SIGKILL)
 		if tries == 10 {
-			say("waiting for processes that cannot be killed: %s", names(left))
+			warn("waiting for processes that cannot be killed: %s", names(left))
 		}
-		kill.Reset(100 * time.Millisecond) // for what was started meanwhile
+		kill.Reset(100 * time.Millisecond) // catch processes that started meanwhile
 	}
 }
 
-// left returns what runs of the program. Where the system does not list processes that is the group as a whole.
-func (g *guard) left() []process {
-	if lists {
-		return below(os.Getpid(), g.pid)
+// remaining returns the program's running processes. On systems that cannot list them, it returns the group as one
+// entry.
+func (s *supervisor) remaining() []process {
+	if canListProcesses {
+		return descendants(os.Getpid(), s.pid)
 	}
-	if syscall.Kill(-g.pid, 0) != nil {
+	if syscall.Kill(-s.pid, 0) != nil {
 		return nil
 	}
-	return []process{{pid: -g.pid, name: "process group"}}
+	return []process{{pid: -s.pid, name: "process group"}}
 }
 
-// signalAll sends a signal, and wakes processes that are stopped. An error means that a process is gone or another user's.
+// signalAll sends a signal and resumes stopped processes. It ignores errors: the process has exited or belongs to
+// another user.
 func signalAll(list []process, sig syscall.Signal) {
 	for _, p := range list {
 		_ = syscall.Kill(p.pid, sig)
@@ -179,8 +182,8 @@ func signalAll(list []process, sig syscall.Signal) {
 	}
 }
 
-// say writes to the user, but does not wait for a reader that hangs.
-func say(format string, args ...any) {
+// warn prints to standard error, but does not wait long for a blocked reader.
+func warn(format string, args ...any) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

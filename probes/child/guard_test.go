@@ -16,10 +16,10 @@ import (
 
 func forever() time.Time { return time.Now().Add(time.Hour) }
 
-func TestRunGuarded(t *testing.T) {
+func TestRunSupervised(t *testing.T) {
 	for _, tc := range []struct {
 		script, stdin string
-		out, errs     string // a part of what it writes to standard error
+		out, errs     string // errs is a substring of standard error
 		code          int
 	}{
 		{script: "echo out; echo err >&2", out: "out\n", errs: "err\n"},
@@ -36,41 +36,41 @@ func TestRunGuarded(t *testing.T) {
 		if tc.stdin != "" {
 			c.Stdin = strings.NewReader(tc.stdin)
 		}
-		end, err := RunGuarded(t.Context(), c, forever)
-		if err != nil || end.Code() != tc.code || out.String() != tc.out || !strings.Contains(errs.String(), tc.errs) || tc.errs == "" && errs.Len() > 0 {
-			t.Errorf("%s: code %d, out %q, err %q, %v", tc.script, end.Code(), &out, &errs, err)
+		exit, err := RunSupervised(t.Context(), c, forever)
+		if err != nil || exit.Code() != tc.code || out.String() != tc.out || !strings.Contains(errs.String(), tc.errs) || tc.errs == "" && errs.Len() > 0 {
+			t.Errorf("%s: code %d, out %q, err %q, %v", tc.script, exit.Code(), &out, &errs, err)
 		}
 	}
 }
 
-func TestRunGuardedCannotStart(t *testing.T) {
-	_, err := RunGuarded(t.Context(), Command{Args: []string{"/no/such/program"}}, forever)
+func TestRunSupervisedCannotStart(t *testing.T) {
+	_, err := RunSupervised(t.Context(), Command{Args: []string{"/no/such/program"}}, forever)
 	if err == nil || !strings.Contains(err.Error(), "no such file") {
 		t.Errorf("error %v", err)
 	}
 }
 
-// tree is a script whose processes are in three groups. It writes the id of the one that is hardest to find.
-func tree(dir string) (script, pidFile string) {
+// processTree returns a script whose processes are in three groups. It writes the PID of the innermost one.
+func processTree(dir string) (script, pidFile string) {
 	pidFile = filepath.Join(dir, "pid")
 	return "timeout 600 sh -c 'setsid sh -c \"echo \\$\\$ > " + pidFile + ".new; mv " + pidFile + ".new " + pidFile + "; sleep 600; true\"; true'; true", pidFile
 }
 
 func waitForEnd(t *testing.T, pid int) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); alive(pid); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
+	for exit := time.Now().Add(10 * time.Second); alive(pid); time.Sleep(time.Millisecond) {
+		if time.Now().After(exit) {
 			t.Fatal("a process outlived the permission to run")
 		}
 	}
 }
 
-// TestRunGuardedEnds lets the permission to run end in each way that RunGuarded itself sees.
-func TestRunGuardedEnds(t *testing.T) {
+// TestRunSupervisedEnds stops a program by the context and by the deadline.
+func TestRunSupervisedEnds(t *testing.T) {
 	cause := errors.New("enough")
 	for name, want := range map[string]error{"ctx ends": cause, "time passes": ErrExpired} {
 		t.Run(name, func(t *testing.T) {
-			script, pidFile := tree(t.TempDir())
+			script, pidFile := processTree(t.TempDir())
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			var passed atomic.Bool
@@ -83,9 +83,9 @@ func TestRunGuardedEnds(t *testing.T) {
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
-				end, err := RunGuarded(ctx, Command{Args: []string{"/bin/sh", "-c", script}, Grace: 5 * time.Second}, until)
-				if !errors.Is(err, want) || end.Code() != 128+15 {
-					t.Errorf("code %d, %v", end.Code(), err)
+				exit, err := RunSupervised(ctx, Command{Args: []string{"/bin/sh", "-c", script}, Grace: 5 * time.Second}, until)
+				if !errors.Is(err, want) || exit.Code() != 128+15 {
+					t.Errorf("code %d, %v", exit.Code(), err)
 				}
 			}()
 			pid := waitForPid(t, pidFile)
@@ -102,11 +102,11 @@ func TestRunGuardedEnds(t *testing.T) {
 	}
 }
 
-// TestGuardOutlivesItsCaller ends or stops the process that called RunGuarded.
-func TestGuardOutlivesItsCaller(t *testing.T) {
+// TestSupervisorOutlivesItsCaller kills or stops the process that called RunSupervised.
+func TestSupervisorOutlivesItsCaller(t *testing.T) {
 	for name, sig := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "stopped": syscall.SIGSTOP} {
 		t.Run(name, func(t *testing.T) {
-			script, pidFile := tree(t.TempDir())
+			script, pidFile := processTree(t.TempDir())
 			caller := exec.Command("/proc/self/exe", "-test.run=^TestCaller$")
 			caller.Env = append(os.Environ(), "MUSTER_TEST_SCRIPT="+script)
 			if err := caller.Start(); err != nil {
@@ -125,12 +125,12 @@ func TestGuardOutlivesItsCaller(t *testing.T) {
 	}
 }
 
-// TestCaller is the process that TestGuardOutlivesItsCaller starts.
+// TestCaller is the helper process of TestSupervisorOutlivesItsCaller.
 func TestCaller(t *testing.T) {
 	script := os.Getenv("MUSTER_TEST_SCRIPT")
 	if script == "" {
 		t.Skip("runs in a process of its own")
 	}
-	end, err := RunGuarded(t.Context(), Command{Args: []string{"/bin/sh", "-c", script}, Grace: time.Second}, func() time.Time { return time.Now().Add(3 * time.Second) })
-	t.Errorf("the program ended before its caller: code %d, %v", end.Code(), err)
+	exit, err := RunSupervised(t.Context(), Command{Args: []string{"/bin/sh", "-c", script}, Grace: time.Second}, func() time.Time { return time.Now().Add(3 * time.Second) })
+	t.Errorf("the program ended before its caller: code %d, %v", exit.Code(), err)
 }

@@ -14,57 +14,58 @@ import (
 	"time"
 )
 
-// ErrExpired says that a guarded program was ended because its time was not extended.
+// ErrExpired means that a supervised program was terminated because its deadline passed.
 var ErrExpired = errors.New("the time of the program was not extended")
 
-// extendEvery is how often a guard hears until when its program may run.
-const extendEvery = time.Second
+// extendInterval is how often the supervisor receives the current deadline.
+const extendInterval = time.Second
 
-// RunGuarded runs a program that must not outlive its permission. A guard process, which is this executable
-// again (see [Guard]), starts the program and ends it with everything that it started, in any process group:
-//   - when the program ends by itself, and when ctx ends;
-//   - when this process dies, even by SIGKILL;
-//   - when the time passes that until returns. It is asked every second, so this also holds while this process is stopped.
+// RunSupervised runs a program that must not outlive a deadline. It starts this executable again as a supervisor (see
+// [Supervise]), which starts the program.
 //
-// Processes get SIGTERM, and SIGKILL after c.Grace. RunGuarded returns when all of them have ended.
-func RunGuarded(ctx context.Context, c Command, until func() time.Time) (end End, err error) {
+// The supervisor terminates the program and all its descendants, in any process group, when the program exits, when ctx
+// ends, when this process dies (even by SIGKILL), or when the time returned by until passes. It receives that time
+// every second, so the deadline also holds while this process is stopped.
+//
+// Processes get SIGTERM, and SIGKILL after c.Grace. RunSupervised returns when all have exited.
+func RunSupervised(ctx context.Context, c Command, until func() time.Time) (exit Exit, err error) {
 	if ctx.Err() != nil {
-		return End{}, context.Cause(ctx)
+		return Exit{}, context.Cause(ctx)
 	}
 	path, err := executable()
 	if err != nil {
-		return End{}, err
+		return Exit{}, err
 	}
-	orders, control, err := os.Pipe()
+	deadlines, control, err := os.Pipe()
 	if err != nil {
-		return End{}, err
+		return Exit{}, err
 	}
 	defer control.Close()
-	defer orders.Close()
+	defer deadlines.Close()
 	report, reporter, err := os.Pipe()
 	if err != nil {
-		return End{}, err
+		return Exit{}, err
 	}
 	defer report.Close()
 	defer reporter.Close()
 	cmd := &exec.Cmd{
-		Path: path, Args: append([]string{guardName, c.Grace.String()}, c.Args...), Env: append(os.Environ(), c.Env...),
-		ExtraFiles: []*os.File{orders, reporter}, SysProcAttr: ownGroup(),
+		Path: path, Args: append([]string{supervisorName, c.Grace.String()}, c.Args...), Env: append(os.Environ(), c.Env...),
+		ExtraFiles: []*os.File{deadlines, reporter}, SysProcAttr: ownGroup(),
 	}
 	out, err := attach(cmd, c)
 	if err != nil {
-		return End{}, err
+		return Exit{}, err
 	}
 	defer out.finish(false)
-	extend := func() { _, _ = fmt.Fprintln(control, time.Until(until()).Milliseconds()) } // a guard that is gone has ended the program
+	extend := func() { _, _ = fmt.Fprintln(control, time.Until(until()).Milliseconds()) } // a supervisor that has exited has stopped the program
 	extend()
 	if err := out.start(cmd, c.Stdin); err != nil {
-		return End{}, err
+		return Exit{}, err
 	}
-	_, _ = orders.Close(), reporter.Close() // the guard has its own
+	_, _ = deadlines.Close(), reporter.Close() // the supervisor has its own copies
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	tick := time.NewTicker(extendEvery)
+	tick := time.NewTicker(extendInterval)
 	defer tick.Stop()
 	for running := true; running; {
 		select {
@@ -74,29 +75,30 @@ func RunGuarded(ctx context.Context, c Command, until func() time.Time) (end End
 			extend()
 		case <-ctx.Done():
 			err = context.Cause(ctx)
-			_ = control.Close() // which tells the guard
+			_ = control.Close() // tells the supervisor to stop the program
 			<-ended
 			running = false
 		}
 	}
-	end = End{state: cmd.ProcessState}
-	said, readErr := io.ReadAll(report)
-	return end, errors.Join(err, readErr, judge(string(said), end))
+	exit = Exit{state: cmd.ProcessState}
+	text, readErr := io.ReadAll(report)
+	return exit, errors.Join(err, readErr, reportError(string(text), exit))
 }
 
-// judge reads what a guard reported: the id of the program, then why it ended it, or why it could not start it.
-func judge(report string, end End) error {
+// reportError interprets a supervisor's report. The first line has the program's PID or a start error. An optional
+// second line says why the program was terminated.
+func reportError(report string, exit Exit) error {
 	first, second, _ := strings.Cut(report, "\n")
 	var pid int
 	if _, err := fmt.Sscanf(first, "started %d", &pid); err != nil {
 		if first == "" {
-			first = "the guard of the program did not start: " + end.String()
+			first = "the guard of the program did not start: " + exit.String()
 		}
 		return errors.New(first)
 	}
-	if end.Signal() != 0 { // somebody killed the guard, and the kernel only the program itself
+	if exit.Signal() != 0 { // the supervisor was killed, and Pdeathsig reached only the program itself
 		_ = syscall.Kill(-pid, syscall.SIGKILL)
-		return fmt.Errorf("the guard of the program was ended: %v", end)
+		return fmt.Errorf("the guard of the program was ended: %v", exit)
 	}
 	if strings.TrimSpace(second) == "expired" {
 		return ErrExpired

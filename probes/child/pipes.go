@@ -8,10 +8,12 @@ import (
 	"time"
 )
 
-// outputGrace is how long output may stay open once the group is gone. Only a process that left it can hold it that long.
+// outputGrace is how long output is still read after the group has exited. Only a process that left the group can keep
+// a pipe open that long.
 const outputGrace = 250 * time.Millisecond
 
-// pipes carry output. Files rather than writers of package exec: Wait then returns when the program ends, whoever holds them.
+// pipes carries the program's output. exec.Cmd gets files instead of writers, so that Wait returns when the program
+// exits, even if other processes still hold them.
 type pipes struct {
 	ours, theirs []*os.File
 	to           []io.Writer
@@ -65,19 +67,19 @@ func (p *pipes) start(cmd *exec.Cmd, stdin io.Reader) error {
 	}
 	if in != nil {
 		go func() {
-			_, _ = io.Copy(in, stdin) // a program need not read all it is given
+			_, _ = io.Copy(in, stdin) // a program need not read all its input
 			_ = in.Close()
 		}()
 	}
 	for _, w := range p.theirs {
-		_ = w.Close() // the program has its own
+		_ = w.Close() // the program has its own copy
 	}
 	p.theirs = nil
 	for i, r := range p.ours {
 		p.started++
 		go func() {
 			if _, err := io.Copy(p.to[i], r); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-				_, _ = io.Copy(io.Discard, r) // a writer that fails must not hold up the program
+				_, _ = io.Copy(io.Discard, r) // a failing writer must not block the program
 			}
 			p.copied <- struct{}{}
 		}()
@@ -85,8 +87,8 @@ func (p *pipes) start(cmd *exec.Cmd, stdin io.Reader) error {
 	return nil
 }
 
-// finish waits for the rest of the output and closes everything. Processes that were left
-// running would die of a closed pipe: what they still write is read and dropped.
+// finish waits for the remaining output and closes the pipes. If processes are left running, it keeps draining the
+// pipes instead, because SIGPIPE would kill them.
 func (p *pipes) finish(left bool) {
 	for _, r := range p.ours {
 		_ = r.SetReadDeadline(time.Now().Add(outputGrace))
@@ -99,15 +101,15 @@ func (p *pipes) finish(left bool) {
 	}
 	for _, r := range p.ours {
 		if left {
-			go drop(r)
+			go drain(r)
 		} else {
 			_ = r.Close()
 		}
 	}
 }
 
-// drop reads r until nobody writes to it any more.
-func drop(r *os.File) {
+// drain discards the data of r until all writers have closed it.
+func drain(r *os.File) {
 	_ = r.SetReadDeadline(time.Time{})
 	_, _ = io.Copy(io.Discard, r)
 	_ = r.Close()

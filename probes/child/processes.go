@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// process is one that runs; those that have ended and wait for their parent are left out.
+// process is a running process. Zombies are never listed.
 type process struct {
 	pid, parent, group int
 	name               string
@@ -21,8 +21,8 @@ func inGroup(group int) (found []process) {
 	return found
 }
 
-// below returns the processes that descend from pid, or are in a group.
-func below(pid, group int) (found []process) {
+// descendants returns the processes that descend from pid or belong to group.
+func descendants(pid, group int) (found []process) {
 	all := processes()
 	for parents := map[int]bool{pid: true}; ; {
 		before := len(parents)
@@ -43,7 +43,7 @@ func below(pid, group int) (found []process) {
 	}
 }
 
-// names lists processes for people.
+// names formats processes for a message.
 func names(list []process) string {
 	var names []string
 	for _, p := range list {

@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// processes reads /proc. One that cannot be read there has just ended, or belongs to others.
+// processes lists /proc. It skips unreadable entries, which have just exited or belong to other users.
 func processes() (found []process) {
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil
 	}
 	defer dir.Close()
-	entries, _ := dir.Readdirnames(-1) // what could be read is returned beside an error
+	entries, _ := dir.Readdirnames(-1) // a partial list is returned with the error
 	for _, name := range entries {
 		pid, err := strconv.Atoi(name)
 		if err != nil {
@@ -28,31 +28,31 @@ func processes() (found []process) {
 			continue
 		}
 		// The name is in parentheses and may hold any character.
-		open, end := strings.IndexByte(string(text), '('), strings.LastIndexByte(string(text), ')')
-		if open < 0 || end < open {
+		open, exit := strings.IndexByte(string(text), '('), strings.LastIndexByte(string(text), ')')
+		if open < 0 || exit < open {
 			continue
 		}
-		p, state := process{pid: pid, name: string(text[open+1 : end])}, ""
-		if _, err := fmt.Sscan(string(text[end+1:]), &state, &p.parent, &p.group); err == nil && state != "Z" && state != "X" {
+		p, state := process{pid: pid, name: string(text[open+1 : exit])}, ""
+		if _, err := fmt.Sscan(string(text[exit+1:]), &state, &p.parent, &p.group); err == nil && state != "Z" && state != "X" {
 			found = append(found, p)
 		}
 	}
 	return found
 }
 
-// lists tells that processes finds some.
-const lists = true
+// canListProcesses reports whether processes works on this system.
+const canListProcesses = true
 
-// adopt makes this process the parent of all processes below it whose own parent ends.
-func adopt() error {
-	_ = os.WriteFile("/proc/self/comm", []byte(guardName), 0) // a name for people, and for killall
+// becomeSubreaper makes this process adopt its orphaned descendants.
+func becomeSubreaper() error {
+	_ = os.WriteFile("/proc/self/comm", []byte(supervisorName), 0) // the name that ps and killall see
 	return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 }
 
-// bound has a program lead a group of its own, and end if its guard is killed.
-func bound() *syscall.SysProcAttr {
+// supervisedAttr gives the program its own process group, and kills it if the supervisor dies.
+func supervisedAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// executable is the program of this process, even after its file was replaced.
+// executable returns a path to the running binary that works even after the file was replaced.
 func executable() (string, error) { return "/proc/self/exe", nil }

@@ -7,13 +7,13 @@ import (
 	"syscall"
 )
 
-const lists = false
+const canListProcesses = false
 
-// processes finds nothing: only groups are known here.
+// processes is not supported on this system.
 func processes() []process { return nil }
 
-func adopt() error { return nil }
+func becomeSubreaper() error { return nil }
 
-func bound() *syscall.SysProcAttr { return ownGroup() }
+func supervisedAttr() *syscall.SysProcAttr { return ownGroup() }
 
 func executable() (string, error) { return os.Executable() }

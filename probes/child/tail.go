@@ -7,10 +7,10 @@ import (
 	"unicode/utf8"
 )
 
-// Tail is a writer that takes everything and keeps the last bytes, where programs say what went
-// wrong. It is safe for concurrent use.
+// Tail is a writer that keeps only the last bytes, where programs usually print their errors. It is safe for concurrent
+// use.
 type Tail struct {
-	Keep int // bytes kept
+	Keep int // number of bytes to keep
 
 	mu    sync.Mutex
 	buf   []byte
@@ -29,7 +29,7 @@ func (t *Tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// String returns the end of what was written as valid UTF-8, in at most Keep bytes that say so when there was more.
+// String returns the end of the output as valid UTF-8 of at most Keep bytes, including a note if it was truncated.
 func (t *Tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -38,13 +38,13 @@ func (t *Tail) String() string {
 		note = fmt.Sprintf("(the end of %d bytes)\n", t.total)
 	}
 	if len(note) > t.Keep/2 {
-		note = "" // a tiny limit is better spent on the output itself
+		note = "" // a tiny limit has no space for the note
 	}
-	return note + end(string(t.buf), t.Keep-len(note))
+	return note + lastBytes(string(t.buf), t.Keep-len(note))
 }
 
-// end returns s as valid UTF-8, cut to its last n bytes or a little less.
-func end(s string, n int) string {
+// lastBytes returns the end of s as valid UTF-8 of at most n bytes.
+func lastBytes(s string, n int) string {
 	s = strings.ToValidUTF8(s, string(utf8.RuneError))
 	from := max(0, len(s)-n)
 	for from < len(s) && !utf8.RuneStart(s[from]) {

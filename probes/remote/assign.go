@@ -4,21 +4,19 @@ import (
 	"muster/catalog"
 )
 
-// Assign says which agents observe which checks. Every agent that has the same rows comes to the
-// same result, so nobody has to tell anybody.
+// Assign calls each for every pair of a check and one of its observers. Agents with the same rows compute the same
+// pairs, so they need no coordination. checks and observers must be in catalog order.
 //
-// Each check ranks the observers by a hash of its own and theirs (rendezvous hashing) and takes the
-// first ones that have room. So checks spread evenly; when an observer goes only what it had
-// moves, and when one comes it takes its share and nothing else moves, as long as there is room. The
-// agent of a check's node, which owned tells of, is one of its observers anyway and takes none of this.
+// It uses rendezvous hashing: each check ranks the observers and takes the first ones with free capacity. Checks spread
+// evenly and, while capacity lasts, only the share of a leaving or joining observer moves.
 //
-// checks and observers are in the order of the catalog. short is how many assignments
-// found no room, or nobody.
+// If owned reports that a check's node has an agent, that agent counts as one observer and uses no capacity. short is
+// the number of assignments that failed because capacity ran out or there are no observers.
 func Assign(checks []*catalog.Check, observers []*catalog.Node, owned func(node string) bool, each func(check, observer int)) (short int) {
-	room := make([]int, len(observers))
+	capacity := make([]int, len(observers))
 	names := make([]uint64, len(observers))
 	for i, o := range observers {
-		room[i], names[i] = o.Observes(), hash(fnvBasis, catalog.Fold(o.Name))
+		capacity[i], names[i] = o.Observes(), hash(fnvBasis, catalog.Fold(o.Name))
 	}
 	scores := make([]uint64, len(observers))
 	for k, c := range checks {
@@ -31,8 +29,8 @@ func Assign(checks []*catalog.Check, observers []*catalog.Node, owned func(node 
 		}
 		of := hash(hash(hash(fnvBasis, catalog.Fold(c.Node)), "\x00"), c.ID)
 		for i, o := range observers {
-			scores[i] = 0 // not to be taken
-			if room[i] > 0 && !catalog.EqualFold(o.Name, c.Node) {
+			scores[i] = 0 // not eligible
+			if capacity[i] > 0 && !catalog.EqualFold(o.Name, c.Node) {
 				scores[i] = mix(names[i]^mix(of)) | 1
 			}
 		}
@@ -42,17 +40,17 @@ func Assign(checks []*catalog.Check, observers []*catalog.Node, owned func(node 
 				break
 			}
 			scores[best] = 0
-			room[best]--
+			capacity[best]--
 			each(k, best)
 		}
-		if len(observers) == 0 || wanted > 0 && full(room) {
+		if len(observers) == 0 || wanted > 0 && anyFull(capacity) {
 			short += wanted
 		}
 	}
 	return short
 }
 
-// highest returns the place of the highest score, the first among equals; -1: all are 0.
+// highest returns the index of the first highest score, or -1 if all are 0.
 func highest(scores []uint64) int {
 	best := -1
 	for i, s := range scores {
@@ -63,9 +61,9 @@ func highest(scores []uint64) int {
 	return best
 }
 
-// full reports whether an observer has no room any more, so that it is not for want of agents that one is short.
-func full(room []int) bool {
-	for _, r := range room {
+// anyFull reports whether an observer has no capacity left. Otherwise a shortage only means that there are few agents.
+func anyFull(capacity []int) bool {
+	for _, r := range capacity {
 		if r == 0 {
 			return true
 		}
@@ -78,7 +76,7 @@ const (
 	fnvPrime = 1099511628211
 )
 
-// hash goes on with FNV-1a. It must never change: agents of two versions would disagree.
+// hash continues an FNV-1a hash. It must never change, or agents of different versions would disagree.
 func hash(h uint64, s string) uint64 {
 	for i := range len(s) {
 		h = (h ^ uint64(s[i])) * fnvPrime
@@ -86,7 +84,8 @@ func hash(h uint64, s string) uint64 {
 	return h
 }
 
-// mix spreads each bit of a hash over all of it, as names that differ in the last letter need.
+// mix diffuses the bits of a hash, so that names that differ only in the last letter rank independently. It must never
+// change either.
 func mix(h uint64) uint64 {
 	h ^= h >> 30
 	h *= 0xbf58476d1ce4e5b9

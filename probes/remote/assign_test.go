@@ -10,10 +10,10 @@ import (
 	"muster/catalog"
 )
 
-func fleet(room int, names ...string) []*catalog.Node {
+func fleet(capacity int, names ...string) []*catalog.Node {
 	var out []*catalog.Node
 	for _, name := range names {
-		out = append(out, &catalog.Node{Name: name, Meta: map[string]string{catalog.MetaObserves: strconv.Itoa(room)}})
+		out = append(out, &catalog.Node{Name: name, Meta: map[string]string{catalog.MetaObserves: strconv.Itoa(capacity)}})
 	}
 	return out
 }
@@ -33,7 +33,7 @@ func targets(n, observers int) []*catalog.Check {
 	return out
 }
 
-// assigned returns the names of the observers of each check, in order of their names.
+// assigned returns the sorted observer names of each check.
 func assigned(t *testing.T, checks []*catalog.Check, observers []*catalog.Node, owned ...string) (map[string][]string, int) {
 	t.Helper()
 	out := map[string][]string{}
@@ -75,7 +75,7 @@ func TestAssignSpreadsEvenly(t *testing.T) {
 	}
 }
 
-// When an agent goes what it had moves, and nothing else; when it comes back all is as before.
+// Only the checks of a leaving agent move, and they return when it comes back.
 func TestAssignMovesLittle(t *testing.T) {
 	for _, observers := range []int{1, 3} {
 		names := agents(10)
@@ -125,7 +125,7 @@ func TestAssignLimits(t *testing.T) {
 			got.assigned, got.most = got.assigned+n, max(got.most, n)
 		}
 		if name == "one is full" {
-			got.most = 4 // which of them b has is the hash's affair
+			got.most = 4 // the hash decides which of them b gets
 		}
 		if got != c.want {
 			t.Errorf("%s: %+v, want %+v: %v", name, got, c.want, by)
@@ -133,8 +133,8 @@ func TestAssignLimits(t *testing.T) {
 	}
 }
 
-// Agents of all versions must come to the same result: these are for ever.
-func TestAssignIsForEver(t *testing.T) {
+// Agents of all versions must compute the same assignment, so the expected values must never change.
+func TestAssignIsStable(t *testing.T) {
 	by, _ := assigned(t, targets(6, 1), fleet(9, "agent-a", "agent-b", "agent-c"))
 	mixed, _ := assigned(t, targets(6, 1), fleet(9, "AGENT-A", "Agent-B", "agent-c"))
 	for at, names := range mixed {
@@ -165,5 +165,5 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// golden is who observes what, by the first version.
+// golden is the assignment of the first release.
 var golden = map[string]string{}

@@ -1,3 +1,3 @@
-// Package remote has an agent look at what no agent owns, or at what several are to look
-// at: which checks are its to probe, and how its verdicts get into the catalog.
+// Package remote runs external probes: checks of nodes without an agent, and checks that ask for several observers. It
+// decides which checks this agent probes, and writes its results to the catalog.
 package remote

@@ -9,20 +9,22 @@ import (
 	"muster/catalog"
 )
 
-// assign finds out what this agent is to observe, if that may have changed, and has it probed. It
-// returns what is to be registered for the sake of that.
+// assign recomputes this agent's targets if the catalog's checks or observers changed, and passes them to the prober.
+// It returns the commands that add or remove the ping checks of external nodes.
 func (o *Observer) assign(snap *catalog.Snapshot) []catalog.Command {
-	if o.assigned != nil {
+	if o.assignmentChanged != nil {
 		select {
-		case <-o.assigned:
+		case <-o.assignmentChanged:
 		default:
 			return nil
 		}
 	}
 	began := time.Now()
-	defer func() { o.settle = min(max(settleTime, settleShare*time.Since(began)), soonEvery) }()
+	defer func() {
+		o.reassignDelay = min(max(minReassignDelay, reassignDelayFactor*time.Since(began)), busyInterval)
+	}()
 	all, changed := snap.Observed()
-	o.assigned = changed
+	o.assignmentChanged = changed
 	checks := slices.DeleteFunc(all, func(c *catalog.Check) bool { return !probeable(c.Definition) })
 	observers := snap.Observers()
 	targets, taken := map[string]target{}, make([]bool, len(checks))
@@ -36,7 +38,7 @@ func (o *Observer) assign(snap *catalog.Snapshot) []catalog.Command {
 	})
 	o.cfg.Metrics.SetTargets(len(targets), short)
 	o.targets = targets
-	o.probe(snap)
+	o.reconcile(snap)
 	return nodeChecks(snap, func(c *catalog.Check) (mine bool) {
 		Assign([]*catalog.Check{c}, observers, snap.HasAgent, func(_, observer int) {
 			mine = mine || catalog.EqualFold(observers[observer].Name, o.cfg.Node)
@@ -45,8 +47,8 @@ func (o *Observer) assign(snap *catalog.Snapshot) []catalog.Command {
 	})
 }
 
-// probe has the targets probed, and forgets what is none any more.
-func (o *Observer) probe(snap *catalog.Snapshot) {
+// reconcile passes the targets to the prober and drops the state of former targets.
+func (o *Observer) reconcile(snap *catalog.Snapshot) {
 	defs, last := make([]catalog.CheckDefinition, 0, len(o.targets)), map[string]catalog.Status{}
 	for _, id := range slices.Sorted(maps.Keys(o.targets)) {
 		t := o.targets[id]
@@ -54,29 +56,29 @@ func (o *Observer) probe(snap *catalog.Snapshot) {
 		if seen := snap.Observation(t.check.Node, t.check.ID, o.cfg.Node); seen != nil && seen.Status != "" {
 			last[id] = seen.Status
 		} else {
-			last[id] = t.check.Status // it goes on from where others were
+			last[id] = t.check.Status // continue from the other observers' status
 		}
 	}
-	o.remember(last)
+	o.reconcileHistories(last)
 	o.cfg.Prober.Reconcile(defs, last)
 	o.mu.Lock()
-	maps.DeleteFunc(o.verdicts, func(id string, _ verdict) bool { _, is := o.targets[id]; return !is })
+	maps.DeleteFunc(o.results, func(id string, _ result) bool { _, is := o.targets[id]; return !is })
 	o.mu.Unlock()
-	maps.DeleteFunc(o.sent, func(id string, _ sentVerdict) bool { _, is := o.targets[id]; return !is })
+	maps.DeleteFunc(o.sent, func(id string, _ sentResult) bool { _, is := o.targets[id]; return !is })
 	maps.DeleteFunc(o.critical, func(id string, _ time.Time) bool { _, is := o.targets[id]; return !is })
 }
 
-// news returns the commands that make the catalog know what this agent sees, failures
-// first, and whether something will be left to do soon.
-func (o *Observer) news(snap *catalog.Snapshot, now time.Time) (commands []catalog.Command, waiting bool) {
+// pendingCommands returns the commands that bring the catalog up to date with this agent's results, failures first.
+// waiting is set if a deregistration will be due.
+func (o *Observer) pendingCommands(snap *catalog.Snapshot, now time.Time) (commands []catalog.Command, waiting bool) {
 	o.mu.Lock()
-	verdicts := maps.Clone(o.verdicts)
+	results := maps.Clone(o.results)
 	o.mu.Unlock()
 	outputs := now.Sub(o.flushed) >= o.cfg.UpdateInterval
 	if outputs {
 		o.flushed = now
 	}
-	var news []*catalog.Observe
+	var observations []*catalog.Observe
 	dissent := 0
 	mine := map[[2]string]bool{}
 	for _, id := range slices.Sorted(maps.Keys(o.targets)) {
@@ -84,36 +86,36 @@ func (o *Observer) news(snap *catalog.Snapshot, now time.Time) (commands []catal
 		mine[[2]string{catalog.Fold(t.check.Node), t.check.ID}] = true
 		row := snap.Check(t.check.Node, t.check.ID)
 		if row == nil || row.DefinedIndex != t.check.DefinedIndex {
-			continue // about to be seen
+			continue // the next sync sees the change
 		}
-		v, looked := verdicts[id]
-		if err := o.permit(snap, o.says(&t, v)); err != nil { // abstaining needs less, and `muster why` shows the reason
-			v = verdict{"", err.Error()}
+		v, probed := results[id]
+		if err := o.permit(snap, o.observation(&t, v)); err != nil { // abstaining needs fewer permissions, and `muster why` shows the reason
+			v = result{"", err.Error()}
 		}
-		if looked && o.due(snap, &t, v, outputs, now) {
-			o.sent[id] = sentVerdict{v, now}
-			news = append(news, o.says(&t, v))
+		if probed && o.due(snap, &t, v, outputs, now) {
+			o.sent[id] = sentResult{v, now}
+			observations = append(observations, o.observation(&t, v))
 		}
-		if looked && v.status != "" && v.status != row.Status {
+		if probed && v.status != "" && v.status != row.Status {
 			dissent++
 		}
-		command, soon := o.expired(&t, row, now)
+		command, soon := o.deregisterIfExpired(&t, row, now)
 		if command != nil {
 			commands = append(commands, command)
 		}
 		waiting = waiting || soon
 	}
 	o.cfg.Metrics.SetDissent(dissent)
-	news = append(news, o.overdue(snap, mine)...)
-	slices.SortStableFunc(news, func(a, b *catalog.Observe) int { return cmp.Compare(urgency(a), urgency(b)) })
-	for _, n := range news {
+	observations = append(observations, o.cleanupCommands(snap, mine)...)
+	slices.SortStableFunc(observations, func(a, b *catalog.Observe) int { return cmp.Compare(priority(a), priority(b)) })
+	for _, n := range observations {
 		commands = append(commands, n)
 	}
 	return commands, waiting
 }
 
-// urgency orders what is said: who must not be asked any more comes first.
-func urgency(o *catalog.Observe) int {
+// priority orders observations. Failures have the lowest value and are sent first.
+func priority(o *catalog.Observe) int {
 	switch {
 	case o.Withdraw:
 		return 3
@@ -125,61 +127,61 @@ func urgency(o *catalog.Observe) int {
 	return 2
 }
 
-func (o *Observer) says(t *target, v verdict) *catalog.Observe {
+func (o *Observer) observation(t *target, v result) *catalog.Observe {
 	return &catalog.Observe{
 		Node: t.check.Node, CheckID: t.check.ID, Observer: o.cfg.Node, Defined: t.check.DefinedIndex, Status: v.status, Output: v.output,
 	}
 }
 
-// due reports whether a verdict is to be sent: the catalog does not have it and it is not on its way, or
-// the catalog would come to another status if it heard it again.
-func (o *Observer) due(snap *catalog.Snapshot, t *target, v verdict, outputs bool, now time.Time) bool {
+// due reports whether a result must be sent. It must if the catalog lacks it and it is not in flight, or if applying it
+// again would change the check's status.
+func (o *Observer) due(snap *catalog.Snapshot, t *target, v result, outputs bool, now time.Time) bool {
 	has := snap.Observation(t.check.Node, t.check.ID, o.cfg.Node)
 	sent, was := o.sent[t.id]
 	switch {
 	case has != nil && has.Status == v.status && has.Output == v.output:
 		delete(o.sent, t.id)
 		return snap.Unsettled(snap.Check(t.check.Node, t.check.ID))
-	case was && now.Sub(sent.at) < soonEvery && (sent.verdict == v || sent.status == v.status && !outputs):
+	case was && now.Sub(sent.at) < busyInterval && (sent.result == v || sent.status == v.status && !outputs):
 		return false
 	}
 	return has == nil || has.Status != v.status || outputs
 }
 
-// overdue returns what is left to be said of checks that are not this agent's to observe: that it does so no
-// more, and on behalf of its own node what an observer that went without a word left undecided.
-func (o *Observer) overdue(snap *catalog.Snapshot, mine map[[2]string]bool) []*catalog.Observe {
+// cleanupCommands returns observations for checks that are not assigned to this agent. It withdraws from former
+// targets. For its own node's checks, it repeats its result if a vanished observer left the status undecided.
+func (o *Observer) cleanupCommands(snap *catalog.Snapshot, mine map[[2]string]bool) []*catalog.Observe {
 	var out []*catalog.Observe
 	for _, seen := range snap.ObservationsBy(o.cfg.Node) {
-		say := &catalog.Observe{Node: seen.Node, CheckID: seen.CheckID, Observer: o.cfg.Node}
+		observe := &catalog.Observe{Node: seen.Node, CheckID: seen.CheckID, Observer: o.cfg.Node}
 		switch own := catalog.EqualFold(seen.Node, o.cfg.Node); {
 		case own:
 			if c := snap.Check(seen.Node, seen.CheckID); c != nil && snap.Unsettled(c) {
-				say.Status, say.Output = seen.Status, seen.Output
-				out = append(out, say)
+				observe.Status, observe.Output = seen.Status, seen.Output
+				out = append(out, observe)
 			}
 		case !mine[[2]string{catalog.Fold(seen.Node), seen.CheckID}]:
-			say.Withdraw = true
-			out = append(out, say)
+			observe.Withdraw = true
+			out = append(out, observe)
 		}
 	}
 	return out
 }
 
-// expired returns the command that removes the service of a check which was critical for too
-// long, if this agent is the one to give it, and whether it has to look again soon.
-func (o *Observer) expired(t *target, row *catalog.Check, now time.Time) (remove catalog.Command, soon bool) {
+// deregisterIfExpired returns the command that removes a service whose check was critical for too long. Only the
+// check's first observer sends it. soon is set while the timeout is running.
+func (o *Observer) deregisterIfExpired(t *target, row *catalog.Check, now time.Time) (remove catalog.Command, soon bool) {
 	after := max(t.check.Definition.DeregisterCriticalServiceAfter, 0)
 	if after == 0 || row.ServiceID == "" || !t.first || row.Status != catalog.Critical {
 		if _, known := o.critical[t.id]; known {
 			delete(o.critical, t.id)
-			o.memory.critical.Forget(t.id)
+			o.saved.critical.Forget(t.id)
 		}
 		return nil, false
 	}
 	since, known := o.critical[t.id]
 	if !known {
-		since = o.memory.criticalSince(t.id, now)
+		since = o.saved.criticalSince(t.id, now)
 		o.critical[t.id] = since
 	}
 	if now.Sub(since) < max(after, catalog.MinDeregisterAfter) {

@@ -7,48 +7,48 @@ import (
 	"muster/catalog/pkg/restartstate"
 )
 
-// memory keeps what this agent saw of its targets for its next life. Their status needs no
-// keeping: the catalog has each agent's observation.
-type memory struct {
-	away     time.Duration // how long no agent ran before this one
-	pasts    restartstate.Section[keptPast]
-	critical restartstate.Section[time.Time] // since when a target is critical, where that removes its service
+// savedState keeps the history of targets across agent restarts. Their status is not needed, because the catalog has
+// each agent's observation.
+type savedState struct {
+	downtime  time.Duration // how long the agent was down before this start
+	histories restartstate.Section[savedHistory]
+	critical  restartstate.Section[time.Time] // since when a target is critical, if that deregisters its service
 }
 
-func newMemory(j *restartstate.Journal) memory {
-	return memory{j.Away(), restartstate.In[keptPast](j, "past"), restartstate.In[time.Time](j, "critical")}
+func newSavedState(j *restartstate.Journal) savedState {
+	return savedState{j.Away(), restartstate.In[savedHistory](j, "past"), restartstate.In[time.Time](j, "critical")}
 }
 
-type keptPast struct {
+type savedHistory struct {
 	Status  catalog.Status
 	Since   time.Time
 	History []catalog.Transition `json:",omitempty"`
 }
 
-// recall returns the past of a target as the former process left it, if it had the same status.
-func (m memory) recall(id string, status catalog.Status) (past, bool) {
-	k, ok := m.pasts.Recall(id)
+// restore returns the history that the previous process saved for a target, if the status is the same.
+func (m savedState) restore(id string, status catalog.Status) (history, bool) {
+	k, ok := m.histories.Recall(id)
 	if !ok || k.Status != status {
-		return past{}, false
+		return history{}, false
 	}
-	return past{status: k.Status, since: k.Since, history: k.History}, true
+	return history{status: k.Status, since: k.Since, transitions: k.History}, true
 }
 
-func (m memory) keep(id string, p past) {
-	m.pasts.KeepLater(id, keptPast{p.status, p.since, p.history})
+func (m savedState) save(id string, p history) {
+	m.histories.KeepLater(id, savedHistory{p.status, p.since, p.transitions})
 }
 
-// criticalSince returns since when a target has been critical, which it is now. Time without an agent does not count.
-func (m memory) criticalSince(id string, now time.Time) time.Time {
+// criticalSince returns since when a critical target has been critical. The agent's downtime does not count.
+func (m savedState) criticalSince(id string, now time.Time) time.Time {
 	since := now
-	if kept, ok := m.critical.Recall(id); ok && kept.Add(m.away).Before(now) {
-		since = kept.Add(m.away)
+	if kept, ok := m.critical.Recall(id); ok && kept.Add(m.downtime).Before(now) {
+		since = kept.Add(m.downtime)
 	}
 	m.critical.KeepLater(id, since)
 	return since
 }
 
-func (m memory) forget(id string) {
-	m.pasts.Forget(id)
+func (m savedState) delete(id string) {
+	m.histories.Forget(id)
 	m.critical.Forget(id)
 }

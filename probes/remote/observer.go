@@ -11,105 +11,106 @@ import (
 	"muster/metrics"
 )
 
-// Applier puts a command into the raft log; an error leaves open whether it has been or will be.
+// Applier writes a command to the raft log. After an error, the command may or may not be applied.
 type Applier interface {
 	Apply(ctx context.Context, c catalog.Command) (catalog.Result, error)
 }
 
-// Prober watches exactly the checks it was told last, and goes on from the status that each has. It calls
-// Report and Blind of an Observer, from any goroutine.
+// Prober runs exactly the checks of the last Reconcile call, each starting from its status in last. It calls the
+// Observer's Report and Blind from any goroutine.
 type Prober interface {
 	Reconcile(defs []catalog.CheckDefinition, last map[string]catalog.Status)
 }
 
-// Config is what an Observer needs. All but Permit, UpdateInterval and Journal is required.
+// Config configures an Observer. Permit, UpdateInterval and Journal are optional.
 type Config struct {
 	Node     string // name of this agent's node
 	Prober   Prober
 	Applier  Applier
-	Snapshot func() *catalog.Snapshot // the catalog as this agent knows it
-	// Permit returns why the servers would refuse a command of this agent, or nil. A nil func permits everything.
+	Snapshot func() *catalog.Snapshot // this agent's copy of the catalog
+	// Permit returns an error if the servers' ACLs would refuse a command from this agent. Nil permits everything.
 	Permit func(*catalog.Snapshot, catalog.Command) error
-	// UpdateInterval is how often outputs are sent while the status stays the same. 0: at once.
+	// UpdateInterval is how often output changes are sent while the status stays the same. With 0 they are sent at
+	// once.
 	UpdateInterval time.Duration
-	// Journal keeps the past of targets over a restart of the agent. Nil: it is forgotten.
+	// Journal keeps the history of targets across agent restarts. It may be nil.
 	Journal *restartstate.Journal
 	Logger  *slog.Logger
 	Metrics *metrics.Observers
 }
 
-// Observer has this agent probe the checks that are its to observe, and records what it
-// sees. Whether there are any depends on the meta of its node's row; see [catalog.MetaObserves].
+// Observer probes the checks that are assigned to this agent, and records the results in the catalog. The agent gets
+// checks only if its node has the meta key [catalog.MetaObserves].
 type Observer struct {
 	cfg    Config
-	memory memory
-	urgent chan struct{} // capacity 1: there is something the catalog must learn at once
+	saved  savedState
+	urgent chan struct{} // capacity 1; signals a result that must be sent at once
 
-	mu       sync.Mutex
-	verdicts map[string]verdict // by id of the target
-	pasts    map[string]past    // likewise
+	mu        sync.Mutex
+	results   map[string]result  // by target ID
+	histories map[string]history // by target ID
 
-	// Of the goroutine that runs.
-	targets  map[string]target
-	assigned <-chan struct{} // closed when targets may be others; nil: they were never looked for
-	settle   time.Duration   // how long to wait after that for further changes
-	sent     map[string]sentVerdict
-	critical map[string]time.Time // since when a target's check is, as far as is known here
-	flushed  time.Time            // when outputs were last sent for their own sake
-	rules    <-chan struct{}      // closed when permissions may have changed
-	refusal  error                // the first one of this look
-	refused  bool                 // the last look had one
-	trouble  int                  // failures in a row
+	// The Run goroutine owns the fields below.
+	targets           map[string]target
+	assignmentChanged <-chan struct{} // closed when the assignment may have changed; nil before the first
+	reassignDelay     time.Duration   // how long to collect further changes before reassigning
+	sent              map[string]sentResult
+	critical          map[string]time.Time // since when this agent has seen a target's check critical
+	flushed           time.Time            // when output-only changes were last sent
+	aclChanged        <-chan struct{}      // closed when permissions may have changed
+	refusal           error                // the first ACL error of this sync
+	refused           bool                 // the previous sync had an ACL error
+	trouble           int
 }
 
-// verdict is what a probe made of a target. No status: it could not look.
-type verdict struct {
+// result is the prober's latest report for a target. An empty status means that this agent abstains.
+type result struct {
 	status catalog.Status
 	output string
 }
 
-// sentVerdict is one on its way: this agent's copy of the catalog may take a while to show it.
-type sentVerdict struct {
-	verdict
+// sentResult is a result in flight. This agent's copy of the catalog may take a while to show it.
+type sentResult struct {
+	result
 	at time.Time
 }
 
 const (
-	coalesce     = 3 * time.Millisecond   // how long a verdict waits for company
-	lookEvery    = time.Minute            // at least
-	soonEvery    = time.Second            // while something is on its way, or to be removed in time
-	settleTime   = 20 * time.Millisecond  // between two looks at who observes what, at least
-	settleShare  = 20                     // times as long as a look takes: it grows with the number of nodes
-	applyTimeout = 5 * time.Second        // after which a command is sent again
-	minPause     = 100 * time.Millisecond // after a failure; doubled with each
-	maxPause     = 2 * time.Second
-	maxCommands  = 256 // in one log entry
+	batchDelay          = 3 * time.Millisecond   // how long a result waits to be batched with others
+	idleInterval        = time.Minute            // longest time between syncs
+	busyInterval        = time.Second            // time between syncs while a result or deregistration is pending
+	minReassignDelay    = 20 * time.Millisecond  // shortest delay before a reassignment
+	reassignDelayFactor = 20                     // the delay is this many times the duration of an assignment, which grows with the cluster
+	applyTimeout        = 5 * time.Second        // after this, a command is sent again
+	minBackoff          = 100 * time.Millisecond // after a failed sync
+	maxBackoff          = 2 * time.Second
+	maxCommands         = 256 // per log entry
 )
 
-// New returns an Observer; Run runs it.
+// New returns an Observer. Call Run to start it.
 func New(cfg Config) *Observer {
 	return &Observer{
-		cfg: cfg, memory: newMemory(cfg.Journal), urgent: make(chan struct{}, 1), verdicts: map[string]verdict{}, pasts: map[string]past{},
-		targets: map[string]target{}, sent: map[string]sentVerdict{}, critical: map[string]time.Time{},
+		cfg: cfg, saved: newSavedState(cfg.Journal), urgent: make(chan struct{}, 1), results: map[string]result{}, histories: map[string]history{},
+		targets: map[string]target{}, sent: map[string]sentResult{}, critical: map[string]time.Time{},
 	}
 }
 
-// Report takes a verdict from the prober. Its error is always nil.
+// Report receives a result from the prober. It always returns nil.
 func (o *Observer) Report(id string, status catalog.Status, output string, seen time.Time) error {
-	o.note(id, verdict{status, output}, seen)
+	o.record(id, result{status, output}, seen)
 	return nil
 }
 
-// Blind takes from the prober why it could not look at a target: this agent then abstains.
-func (o *Observer) Blind(id, reason string) { o.note(id, verdict{"", reason}, time.Time{}) }
+// Blind receives the reason for an inconclusive probe. This agent then abstains for that target.
+func (o *Observer) Blind(id, reason string) { o.record(id, result{"", reason}, time.Time{}) }
 
-func (o *Observer) note(id string, v verdict, seen time.Time) {
+func (o *Observer) record(id string, v result, seen time.Time) {
 	o.mu.Lock()
-	old, known := o.verdicts[id]
-	o.verdicts[id] = v
-	if p, is := o.pasts[id]; is && v.status != "" && v.status != p.status {
-		o.pasts[id] = p.with(v, seen)
-		o.memory.keep(id, o.pasts[id])
+	old, known := o.results[id]
+	o.results[id] = v
+	if p, is := o.histories[id]; is && v.status != "" && v.status != p.status {
+		o.histories[id] = p.with(v, seen)
+		o.saved.save(id, o.histories[id])
 	}
 	o.mu.Unlock()
 	if !known || old.status != v.status || o.cfg.UpdateInterval == 0 && old != v {
@@ -120,52 +121,52 @@ func (o *Observer) note(id string, v verdict, seen time.Time) {
 	}
 }
 
-// Run looks at once, whenever who observes what may have changed, and when there is
-// a verdict to be sent, until ctx ends. Call it once.
+// Run syncs with the catalog until ctx ends: at once, when the assignment may have changed, and when there is a result
+// to send. Call it only once.
 func (o *Observer) Run(ctx context.Context) {
 	o.flushed = time.Now()
 	for ctx.Err() == nil {
 		snap := o.cfg.Snapshot()
-		o.rules = snap.ACLChanged()
+		o.aclChanged = snap.ACLChanged()
 		commands := o.assign(snap)
 		now := time.Now()
-		news, waiting := o.news(snap, now)
-		err := o.send(ctx, o.permitted(snap, append(commands, news...)))
+		observations, waiting := o.pendingCommands(snap, now)
+		err := o.send(ctx, o.permitted(snap, append(commands, observations...)))
 		if ctx.Err() != nil {
 			return
 		}
-		pause := lookEvery
-		if waiting || len(news) > 0 {
-			pause = soonEvery
+		delay := idleInterval
+		if waiting || len(observations) > 0 {
+			delay = busyInterval
 		}
 		o.logRefusal()
-		o.rest(ctx, o.takeNote(err, pause), err == nil)
+		o.waitForWork(ctx, o.takeNote(err, delay), err == nil)
 	}
 }
 
-// takeNote returns how long to rest after a look that ended in err, which would otherwise be pause.
-func (o *Observer) takeNote(err error, pause time.Duration) time.Duration {
+func (o *Observer) takeNote(err error, delay time.Duration) time.Duration {
 	if err == nil {
 		o.trouble = 0
-		return pause
+		return delay
 	}
 	if o.trouble == 0 {
 		o.cfg.Logger.Warn("what this agent observes could not be recorded, trying again", "error", err)
 	}
-	pause = min(minPause<<min(o.trouble, 16), maxPause)
+	delay = min(minBackoff<<min(o.trouble, 16), maxBackoff)
 	o.trouble++
-	return pause
+	return delay
 }
 
-// rest waits for the end of a pause or, if woken is set, for something to do and then for company.
-func (o *Observer) rest(ctx context.Context, pause time.Duration, woken bool) {
-	timer := time.NewTimer(pause)
+// waitForWork sleeps for delay. If wakeable is set, it returns sooner after an event, with a short delay to batch
+// further ones.
+func (o *Observer) waitForWork(ctx context.Context, delay time.Duration, wakeable bool) {
+	timer := time.NewTimer(delay)
 	defer timer.Stop()
-	var urgent, assigned, rules <-chan struct{}
-	if woken { // else a change makes a failing catalog no better
-		urgent, assigned = o.urgent, o.assigned
+	var urgent, assigned, aclChanged <-chan struct{}
+	if wakeable { // during a backoff, events must not cause more attempts
+		urgent, assigned = o.urgent, o.assignmentChanged
 		if len(o.targets) > 0 {
-			rules = o.rules
+			aclChanged = o.aclChanged
 		}
 	}
 	for {
@@ -173,21 +174,21 @@ func (o *Observer) rest(ctx context.Context, pause time.Duration, woken bool) {
 		case <-ctx.Done():
 			return
 		case <-urgent:
-			urgent, assigned, rules = nil, nil, nil
-			timer.Reset(coalesce)
+			urgent, assigned, aclChanged = nil, nil, nil
+			timer.Reset(batchDelay)
 		case <-assigned:
-			assigned, rules = nil, nil
-			timer.Reset(o.settle)
-		case <-rules:
-			assigned, rules = nil, nil
-			timer.Reset(o.settle)
+			assigned, aclChanged = nil, nil
+			timer.Reset(o.reassignDelay)
+		case <-aclChanged:
+			assigned, aclChanged = nil, nil
+			timer.Reset(o.reassignDelay)
 		case <-timer.C:
 			return
 		}
 	}
 }
 
-// send applies commands in order. The first refusal is returned when all have been sent.
+// send applies commands in order. If the catalog rejects some, it sends the rest and returns the first such error.
 func (o *Observer) send(ctx context.Context, commands []catalog.Command) error {
 	var refused error
 	for len(commands) > 0 {
@@ -200,7 +201,7 @@ func (o *Observer) send(ctx context.Context, commands []catalog.Command) error {
 			return err
 		}
 		for _, out := range res.Batch {
-			// One that is not found is gone; one that does not match was defined anew. Either is about to be seen here.
+			// NotFound means that the check was removed, and a mismatch that it was redefined. The next sync sees both.
 			if out.Err != nil && catalog.CodeOf(out.Err) != catalog.NotFound && refused == nil {
 				refused = out.Err
 			}

@@ -21,15 +21,15 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// raft is a log of one, in a bubble.
-type raft struct {
+// fakeRaft applies commands directly to a catalog.
+type fakeRaft struct {
 	state *catalog.State
 	mu    sync.Mutex
 	down  bool
 	count int
 }
 
-func (r *raft) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (r *fakeRaft) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.down {
@@ -39,7 +39,7 @@ func (r *raft) Apply(_ context.Context, c catalog.Command) (catalog.Result, erro
 	return r.state.Apply(r.state.Applied()+1, c)
 }
 
-func (r *raft) do(t *testing.T, commands ...catalog.Command) {
+func (r *fakeRaft) do(t *testing.T, commands ...catalog.Command) {
 	t.Helper()
 	for _, c := range commands {
 		if _, err := r.Apply(t.Context(), c); err != nil {
@@ -48,10 +48,10 @@ func (r *raft) do(t *testing.T, commands ...catalog.Command) {
 	}
 }
 
-func (r *raft) fail(down bool) { r.mu.Lock(); defer r.mu.Unlock(); r.down = down }
-func (r *raft) applied() int   { r.mu.Lock(); defer r.mu.Unlock(); return r.count }
+func (r *fakeRaft) fail(down bool) { r.mu.Lock(); defer r.mu.Unlock(); r.down = down }
+func (r *fakeRaft) applied() int   { r.mu.Lock(); defer r.mu.Unlock(); return r.count }
 
-// prober remembers what it is told to watch.
+// prober records the checks that it is asked to run.
 type prober struct {
 	mu   sync.Mutex
 	defs []catalog.CheckDefinition
@@ -73,20 +73,20 @@ func (p *prober) watched() (ids []string) {
 	return ids
 }
 
-// bench is a catalog with some observers in a bubble.
-type bench struct {
-	*raft
+// testCluster is a catalog with some observers in a synctest bubble.
+type testCluster struct {
+	*fakeRaft
 	t       *testing.T
 	by      map[string]*Observer
 	probers map[string]*prober
 	stop    map[string]func()
-	journal *restartstate.Journal // of observers started from now on
+	journal *restartstate.Journal // for observers that start later
 }
 
-func inBubble(t *testing.T, names []string, f func(*bench)) {
+func inBubble(t *testing.T, names []string, f func(*testCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bench{raft: &raft{state: catalog.New()}, t: t, by: map[string]*Observer{}, probers: map[string]*prober{}, stop: map[string]func(){}}
+		b := &testCluster{fakeRaft: &fakeRaft{state: catalog.New()}, t: t, by: map[string]*Observer{}, probers: map[string]*prober{}, stop: map[string]func(){}}
 		for _, name := range names {
 			b.do(t, agentRow(name, catalog.Passing))
 			b.start(name)
@@ -101,10 +101,10 @@ func inBubble(t *testing.T, names []string, f func(*bench)) {
 	})
 }
 
-func (b *bench) start(name string) {
+func (b *testCluster) start(name string) {
 	p := &prober{}
 	o := New(Config{
-		Node: name, Prober: p, Applier: b.raft, Snapshot: b.state.Snapshot, UpdateInterval: 5 * time.Minute, Journal: b.journal,
+		Node: name, Prober: p, Applier: b.fakeRaft, Snapshot: b.state.Snapshot, UpdateInterval: 5 * time.Minute, Journal: b.journal,
 		Logger: slog.New(slog.DiscardHandler), Metrics: metrics.New(metrics.Build{}).Observers,
 	})
 	ctx, cancel := context.WithCancel(b.t.Context())
@@ -113,12 +113,12 @@ func (b *bench) start(name string) {
 	b.by[name], b.probers[name], b.stop[name] = o, p, func() { cancel(); <-done }
 }
 
-func (b *bench) wait() { b.pass(2 * settleTime) }
+func (b *testCluster) wait() { b.advance(2 * minReassignDelay) }
 
-func (b *bench) pass(d time.Duration) { time.Sleep(d); synctest.Wait() }
+func (b *testCluster) advance(d time.Duration) { time.Sleep(d); synctest.Wait() }
 
-// of returns who watches a target now.
-func (b *bench) of(node string) (names []string) {
+// observersOf returns the agents that currently probe a node.
+func (b *testCluster) observersOf(node string) (names []string) {
 	for name, p := range b.probers {
 		if slices.ContainsFunc(p.watched(), func(id string) bool { return strings.HasPrefix(id, node+"/") }) {
 			names = append(names, name)
@@ -128,8 +128,8 @@ func (b *bench) of(node string) (names []string) {
 	return names
 }
 
-// see has an observer see a status of all that it watches on a node.
-func (b *bench) see(name, node string, s catalog.Status) {
+// report makes an observer report a status for all its targets on a node.
+func (b *testCluster) report(name, node string, s catalog.Status) {
 	for _, id := range b.probers[name].watched() {
 		if strings.HasPrefix(id, node+"/") {
 			b.by[name].Report(id, s, name+" says so", time.Now())
@@ -137,7 +137,7 @@ func (b *bench) see(name, node string, s catalog.Status) {
 	}
 }
 
-func (b *bench) status(node, check string) catalog.Status {
+func (b *testCluster) status(node, check string) catalog.Status {
 	if c := b.state.Snapshot().Check(node, check); c != nil {
 		return c.Status
 	}
@@ -161,9 +161,9 @@ func externalRow(name string, d catalog.CheckDefinition) *catalog.Register {
 
 var three = []string{"a1", "a2", "a3"}
 
-// Each target is one agent's, and at once another's when that one dies.
+// Each target belongs to one agent, and moves to another as soon as that one dies.
 func TestDeathMovesTargets(t *testing.T) {
-	inBubble(t, three, func(b *bench) {
+	inBubble(t, three, func(b *testCluster) {
 		for i := range 30 {
 			b.do(t, externalRow(fmt.Sprintf("ext%02d", i), catalog.CheckDefinition{}))
 		}
@@ -171,12 +171,12 @@ func TestDeathMovesTargets(t *testing.T) {
 		owner := map[string]string{}
 		for i := range 30 {
 			node := fmt.Sprintf("ext%02d", i)
-			by := b.of(node)
+			by := b.observersOf(node)
 			if len(by) != 1 {
 				t.Fatalf("%s is watched by %v", node, by)
 			}
 			owner[node] = by[0]
-			b.see(by[0], node, catalog.Passing)
+			b.report(by[0], node, catalog.Passing)
 		}
 		b.wait()
 		if b.status("ext00", "up") != catalog.Passing {
@@ -186,9 +186,9 @@ func TestDeathMovesTargets(t *testing.T) {
 		delete(b.stop, "a2")
 		delete(b.probers, "a2")
 		b.do(t, agentRow("a2", catalog.Critical))
-		b.pass(settleTime + coalesce)
+		b.advance(minReassignDelay + batchDelay)
 		for node, was := range owner {
-			by := b.of(node)
+			by := b.observersOf(node)
 			if len(by) != 1 || was != "a2" && by[0] != was {
 				t.Errorf("%s was %s's and is now watched by %v", node, was, by)
 			}
@@ -202,10 +202,10 @@ func TestDeathMovesTargets(t *testing.T) {
 						t.Errorf("%s begins as %s", id, last)
 					}
 				}
-				b.see(by[0], node, catalog.Critical)
+				b.report(by[0], node, catalog.Critical)
 			}
 		}
-		b.pass(2 * coalesce)
+		b.advance(2 * batchDelay)
 		for node, was := range owner {
 			if got := b.status(node, "up"); (got == catalog.Critical) != (was == "a2") {
 				t.Errorf("%s, once %s's, is %s", node, was, got)
@@ -214,35 +214,35 @@ func TestDeathMovesTargets(t *testing.T) {
 	})
 }
 
-// One of three that lies, or is cut off from the target, changes nothing.
-func TestLiar(t *testing.T) {
-	inBubble(t, three, func(b *bench) {
+// One wrong or partitioned observer of three does not change the status.
+func TestOneWrongObserver(t *testing.T) {
+	inBubble(t, three, func(b *testCluster) {
 		b.do(t, externalRow("ext", catalog.CheckDefinition{Observers: 3}))
 		b.wait()
-		if by := b.of("ext"); len(by) != 3 {
+		if by := b.observersOf("ext"); len(by) != 3 {
 			t.Fatalf("watched by %v", by)
 		}
-		b.see("a1", "ext", catalog.Critical) // the liar is first
+		b.report("a1", "ext", catalog.Critical) // the wrong observer reports first
 		b.wait()
-		b.see("a2", "ext", catalog.Passing)
-		b.see("a3", "ext", catalog.Passing)
-		b.pass(2 * coalesce)
+		b.report("a2", "ext", catalog.Passing)
+		b.report("a3", "ext", catalog.Passing)
+		b.advance(2 * batchDelay)
 		if got := b.status("ext", "up"); got != catalog.Passing {
 			t.Errorf("it is %s", got)
 		}
-		b.see("a1", "ext", catalog.Passing)
-		b.see("a2", "ext", catalog.Critical)
-		b.see("a3", "ext", catalog.Critical)
-		b.pass(2 * coalesce)
+		b.report("a1", "ext", catalog.Passing)
+		b.report("a2", "ext", catalog.Critical)
+		b.report("a3", "ext", catalog.Critical)
+		b.advance(2 * batchDelay)
 		if got := b.status("ext", "up"); got != catalog.Critical {
 			t.Errorf("all but the liar see it fail, it is %s", got)
 		}
 	})
 }
 
-// What nothing is new about costs no log entries, and a storm of verdicts few.
+// Unchanged results cause no log entries, and a burst of results only a few.
 func TestCoalesced(t *testing.T) {
-	inBubble(t, []string{"a1"}, func(b *bench) {
+	inBubble(t, []string{"a1"}, func(b *testCluster) {
 		for i := range 90 {
 			b.do(t, externalRow(fmt.Sprintf("ext%02d", i), catalog.CheckDefinition{}))
 		}
@@ -251,18 +251,18 @@ func TestCoalesced(t *testing.T) {
 		for round := range 10 {
 			s := []catalog.Status{catalog.Passing, catalog.Critical}[round%2]
 			for i := range 90 {
-				b.see("a1", fmt.Sprintf("ext%02d", i), s)
+				b.report("a1", fmt.Sprintf("ext%02d", i), s)
 			}
-			b.pass(100 * time.Millisecond)
+			b.advance(100 * time.Millisecond)
 		}
 		if n := b.applied() - before; n > 20 {
 			t.Errorf("900 verdicts took %d entries", n)
 		}
-		b.pass(time.Minute)
+		b.advance(time.Minute)
 		before = b.applied()
 		for range 600 {
-			b.see("a1", "ext00", catalog.Critical)
-			b.pass(time.Second)
+			b.report("a1", "ext00", catalog.Critical)
+			b.advance(time.Second)
 		}
 		if n := b.applied() - before; n > 4 {
 			t.Errorf("ten minutes of the same verdict took %d entries", n)
@@ -270,51 +270,51 @@ func TestCoalesced(t *testing.T) {
 	})
 }
 
-func TestTroubleIsOver(t *testing.T) {
-	inBubble(t, []string{"a1"}, func(b *bench) {
+func TestRecoversFromApplyErrors(t *testing.T) {
+	inBubble(t, []string{"a1"}, func(b *testCluster) {
 		b.do(t, externalRow("ext", catalog.CheckDefinition{}))
 		b.wait()
 		b.fail(true)
-		b.see("a1", "ext", catalog.Passing)
-		b.pass(time.Minute)
+		b.report("a1", "ext", catalog.Passing)
+		b.advance(time.Minute)
 		b.fail(false)
-		b.pass(2 * maxPause)
+		b.advance(2 * maxBackoff)
 		if got := b.status("ext", "up"); got != catalog.Passing {
 			t.Errorf("it is %s", got)
 		}
 	})
 }
 
-// An observer that was waited for and dies without a word leaves the others' word to count.
+// If an awaited observer dies without reporting, the results of the others decide.
 func TestSilentObservers(t *testing.T) {
-	inBubble(t, three, func(b *bench) {
+	inBubble(t, three, func(b *testCluster) {
 		b.do(t, externalRow("ext", catalog.CheckDefinition{Observers: 3}))
 		b.wait()
-		b.see("a1", "ext", catalog.Passing)
-		b.pass(time.Second)
+		b.report("a1", "ext", catalog.Passing)
+		b.advance(time.Second)
 		if got := b.status("ext", "up"); got != catalog.Critical {
 			t.Errorf("the first word of three made it %s", got)
 		}
 		b.do(t, agentRow("a2", catalog.Critical), agentRow("a3", catalog.Critical))
-		b.pass(2 * soonEvery)
+		b.advance(2 * busyInterval)
 		if got := b.status("ext", "up"); got != catalog.Passing {
 			t.Errorf("the one that is left sees it pass, it is %s", got)
 		}
 	})
 }
 
-// A target that moves to another agent has one opinion again soon, and what was seen of a former definition counts for nothing.
+// A target that moves soon has exactly one observation again. Results for an old definition do not count.
 func TestWithdrawn(t *testing.T) {
-	inBubble(t, []string{"a1"}, func(b *bench) {
+	inBubble(t, []string{"a1"}, func(b *testCluster) {
 		for i := range 20 {
 			b.do(t, externalRow(fmt.Sprintf("ext%02d", i), catalog.CheckDefinition{}))
 			b.wait()
-			b.see("a1", fmt.Sprintf("ext%02d", i), catalog.Passing)
+			b.report("a1", fmt.Sprintf("ext%02d", i), catalog.Passing)
 		}
 		b.wait()
 		b.do(t, agentRow("a2", catalog.Passing))
 		b.start("a2")
-		b.pass(time.Second)
+		b.advance(time.Second)
 		snap := b.state.Snapshot()
 		if n := len(snap.ObservationsBy("a1")); n == 0 || n == 20 {
 			t.Errorf("a1 still has an opinion on %d of 20", n)
@@ -326,20 +326,20 @@ func TestWithdrawn(t *testing.T) {
 	})
 }
 
-// A node that asks to be probed gets a check, and loses it when it no longer asks.
+// A node gets a ping check while it asks to be probed.
 func TestExternalProbe(t *testing.T) {
 	meta := map[string]string{catalog.MetaExternalNode: "true", catalog.MetaExternalProbe: "true"}
-	inBubble(t, three, func(b *bench) {
+	inBubble(t, three, func(b *testCluster) {
 		node := catalog.Node{Name: "ext", Address: "192.0.2.1", Meta: meta}
 		b.do(t, &catalog.Register{Node: node})
 		b.wait()
 		b.wait()
 		c := b.state.Snapshot().Check("ext", catalog.ExternalNodeHealth)
-		if c == nil || c.Status != catalog.Passing || len(b.of("ext")) != 1 {
-			t.Fatalf("check %+v, watched by %v", c, b.of("ext"))
+		if c == nil || c.Status != catalog.Passing || len(b.observersOf("ext")) != 1 {
+			t.Fatalf("check %+v, watched by %v", c, b.observersOf("ext"))
 		}
-		by := b.of("ext")[0]
-		b.see(by, "ext", catalog.Critical)
+		by := b.observersOf("ext")[0]
+		b.report(by, "ext", catalog.Critical)
 		b.wait()
 		if got := b.status("ext", catalog.ExternalNodeHealth); got != catalog.Critical {
 			t.Error(got)
@@ -354,9 +354,9 @@ func TestExternalProbe(t *testing.T) {
 	})
 }
 
-// What asks for more than is to be given is not probed, whoever registered it.
+// A definition that is not allowed as an external probe is not run, even if it was registered.
 func TestProbeable(t *testing.T) {
-	inBubble(t, []string{"a1"}, func(b *bench) {
+	inBubble(t, []string{"a1"}, func(b *testCluster) {
 		for i, d := range []catalog.CheckDefinition{
 			{Args: []string{"/bin/true"}, Interval: time.Second}, {File: "/etc/passwd", Interval: time.Second},
 			{TCP: "h:1", TLSKeyFile: "/k", TLSCertFile: "/c", Interval: time.Second}, {TCP: "h:1"}, {},
@@ -372,29 +372,29 @@ func TestProbeable(t *testing.T) {
 }
 
 func TestDeregisteredWhenCriticalForLong(t *testing.T) {
-	inBubble(t, three, func(b *bench) {
+	inBubble(t, three, func(b *testCluster) {
 		b.do(t, externalRow("ext", catalog.CheckDefinition{Observers: 3, DeregisterCriticalServiceAfter: 2 * time.Minute}))
 		b.wait()
-		b.pass(time.Minute)
+		b.advance(time.Minute)
 		if b.state.Snapshot().Instance("ext", "db") == nil {
 			t.Fatal("went too soon")
 		}
-		b.pass(2 * time.Minute)
+		b.advance(2 * time.Minute)
 		if b.state.Snapshot().Instance("ext", "db") != nil {
 			t.Error("is still there")
 		}
 	})
 }
 
-// One that may not look says so, and is not counted.
+// An observer that may not probe the target abstains, and is not counted.
 func TestAbstains(t *testing.T) {
-	inBubble(t, three, func(b *bench) {
+	inBubble(t, three, func(b *testCluster) {
 		b.do(t, externalRow("ext", catalog.CheckDefinition{Observers: 3}))
 		b.wait()
 		for _, name := range []string{"a1", "a2"} {
 			b.by[name].Blind(b.probers[name].watched()[0], "not allowed")
 		}
-		b.see("a3", "ext", catalog.Passing)
+		b.report("a3", "ext", catalog.Passing)
 		b.wait()
 		if got := b.status("ext", "up"); got != catalog.Passing {
 			t.Errorf("it is %s", got)

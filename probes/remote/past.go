@@ -6,57 +6,57 @@ import (
 	"muster/catalog"
 )
 
-// past is how a target came to what this agent sees. Values are never modified.
-type past struct {
-	status   catalog.Status // the last that was seen, or what the agent began with
-	since    time.Time
-	orBefore bool // since is when the agent began to look
-	history  []catalog.Transition
+// history holds the status transitions that this agent saw for a target. Values are never modified.
+type history struct {
+	status      catalog.Status // the last one seen, or the initial one
+	since       time.Time
+	orBefore    bool // since is only the time when this agent began to probe
+	transitions []catalog.Transition
 }
 
-// with is the past after a verdict that was seen at a time.
-func (p past) with(v verdict, seen time.Time) past {
+// with returns the history after one more result.
+func (p history) with(v result, seen time.Time) history {
 	if v.status == p.status {
 		return p
 	}
-	return past{status: v.status, since: seen, history: catalog.Remember(p.history, seen, p.status, v.status, v.output)}
+	return history{status: v.status, since: seen, transitions: catalog.Remember(p.transitions, seen, p.status, v.status, v.output)}
 }
 
-// remember begins a past for what is now a target, of the status that it goes on from, and forgets that of what is none any more.
-func (o *Observer) remember(last map[string]catalog.Status) {
+// reconcileHistories starts a history for each new target, from its status in last, and drops those of former targets.
+func (o *Observer) reconcileHistories(last map[string]catalog.Status) {
 	now := time.Now()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for id := range o.pasts {
+	for id := range o.histories {
 		if _, is := last[id]; !is {
-			delete(o.pasts, id)
-			o.memory.forget(id)
+			delete(o.histories, id)
+			o.saved.delete(id)
 		}
 	}
 	for id, status := range last {
-		if _, is := o.pasts[id]; is {
+		if _, is := o.histories[id]; is {
 			continue
 		}
-		p, ok := o.memory.recall(id, status)
+		p, ok := o.saved.restore(id, status)
 		if !ok {
-			p = past{status: status, since: now, orBefore: true}
+			p = history{status: status, since: now, orBefore: true}
 		}
-		o.pasts[id] = p
+		o.histories[id] = p
 	}
 }
 
-// Standing returns how a check stands as this agent sees it, if it is one of its targets. While the
-// agent cannot look there is no status, and the output says why.
+// Standing returns the state of a check as this agent sees it. ok is false if the check is not one of its targets.
+// While the agent abstains, the status is empty and the output gives the reason.
 func (o *Observer) Standing(c *catalog.Check) (standing catalog.Standing, ok bool) {
 	id := targetOf(c).id
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	p, ok := o.pasts[id]
+	p, ok := o.histories[id]
 	if !ok {
 		return catalog.Standing{}, false
 	}
-	standing = catalog.Standing{Status: p.status, Since: p.since, OrBefore: p.orBefore, Transitions: p.history}
-	if v, looked := o.verdicts[id]; looked {
+	standing = catalog.Standing{Status: p.status, Since: p.since, OrBefore: p.orBefore, Transitions: p.transitions}
+	if v, probed := o.results[id]; probed {
 		standing.Status, standing.Output = v.status, v.output
 	}
 	return standing, true

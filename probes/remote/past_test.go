@@ -9,9 +9,9 @@ import (
 	"muster/catalog/pkg/restartstate"
 )
 
-// What an observer saw of a target is remembered as long as it is one: every change of the status, with its time and reason.
+// An observer keeps each status change of a target, with time and reason, while the target is assigned to it.
 func TestHistory(t *testing.T) {
-	inBubble(t, []string{"a1"}, func(b *bench) {
+	inBubble(t, []string{"a1"}, func(b *testCluster) {
 		o := b.by["a1"]
 		b.do(t, externalRow("ext", catalog.CheckDefinition{})) // registered as critical
 		b.wait()
@@ -22,7 +22,7 @@ func TestHistory(t *testing.T) {
 			t.Errorf("before the first look: %+v, %v", s, ok)
 		}
 		report := func(s catalog.Status, output string) {
-			b.pass(time.Minute)
+			b.advance(time.Minute)
 			if err := o.Report(b.probers["a1"].watched()[0], s, output, time.Now()); err != nil {
 				t.Fatal(err)
 			}
@@ -59,15 +59,15 @@ func TestHistory(t *testing.T) {
 		old := row()
 		b.do(t, &catalog.Deregister{Node: "ext"})
 		b.wait()
-		if s, ok := o.Standing(old); ok || len(o.pasts) != 0 {
-			t.Errorf("of what is no target any more: %+v, %d pasts", s, len(o.pasts))
+		if s, ok := o.Standing(old); ok || len(o.histories) != 0 {
+			t.Errorf("of what is no target any more: %+v, %d pasts", s, len(o.histories))
 		}
 	})
 }
 
-// TestPastOutlivesTheAgent restarts an observer whose target is critical and to be removed.
-func TestPastOutlivesTheAgent(t *testing.T) {
-	inBubble(t, []string{"a1"}, func(b *bench) {
+// TestHistorySurvivesRestart restarts an observer whose target is critical and due for deregistration.
+func TestHistorySurvivesRestart(t *testing.T) {
+	inBubble(t, []string{"a1"}, func(b *testCluster) {
 		b.stop["a1"]()
 		dir := t.TempDir()
 		restart := func() *restartstate.Journal {
@@ -83,11 +83,11 @@ func TestPastOutlivesTheAgent(t *testing.T) {
 		j := restart()
 		b.do(t, externalRow("ext", catalog.CheckDefinition{DeregisterCriticalServiceAfter: 10 * time.Minute}))
 		b.wait()
-		b.see("a1", "ext", catalog.Passing)
-		b.see("a1", "ext", catalog.Critical)
+		b.report("a1", "ext", catalog.Passing)
+		b.report("a1", "ext", catalog.Critical)
 		failed := time.Now()
 		for range 9 {
-			b.pass(time.Minute)
+			b.advance(time.Minute)
 			b.stop["a1"]()
 			j.Close()
 			j = restart()
@@ -99,7 +99,7 @@ func TestPastOutlivesTheAgent(t *testing.T) {
 		if s, _ := b.by["a1"].Standing(row); len(s.Transitions) != 2 || s.OrBefore || failed.Sub(s.Since) > time.Second {
 			t.Errorf("after the restarts: %+v", s)
 		}
-		b.pass(time.Minute + 2*time.Second)
+		b.advance(time.Minute + 2*time.Second)
 		if b.state.Snapshot().Check("ext", "up") != nil {
 			t.Error("the time before a restart does not count")
 		}

@@ -6,7 +6,7 @@ import (
 	"muster/catalog"
 )
 
-// permit returns why the servers would refuse a command, and keeps the first such error for the log.
+// permit returns an error if the servers would refuse a command, and keeps the first such error for the log.
 func (o *Observer) permit(snap *catalog.Snapshot, c catalog.Command) error {
 	if o.cfg.Permit == nil {
 		return nil
@@ -18,12 +18,12 @@ func (o *Observer) permit(snap *catalog.Snapshot, c catalog.Command) error {
 	return err
 }
 
-// permitted leaves out the commands that the servers would refuse. One of them fails its whole batch.
+// permitted removes the commands that the servers would refuse, because one of them would fail the whole batch.
 func (o *Observer) permitted(snap *catalog.Snapshot, commands []catalog.Command) []catalog.Command {
 	return slices.DeleteFunc(commands, func(c catalog.Command) bool { return o.permit(snap, c) != nil })
 }
 
-// logRefusal warns when refusals begin. Call it at the end of each look.
+// logRefusal warns when refusals begin. Call it at the end of each sync.
 func (o *Observer) logRefusal() {
 	if o.refusal != nil && !o.refused {
 		o.cfg.Logger.Warn("the agent's token lacks a permission for external probes; some results are not recorded", "error", o.refusal)

@@ -8,11 +8,11 @@ import (
 	"muster/catalog"
 )
 
-// Policy is where an agent may probe on behalf of others: anywhere but where it
-// would find what is its own, save for the networks that its operator names.
+// Policy restricts where an agent sends external probes. It denies the addresses that [catalog.Guarded] lists, such as
+// loopback and link-local ones, unless they are in Networks.
 type Policy struct{ Networks []netip.Prefix }
 
-// Allow returns why an address must not be probed, or nil.
+// Allow returns an error if the address must not be probed.
 func (p Policy) Allow(a netip.Addr) error {
 	what := catalog.Guarded(a, func(a netip.Addr) bool {
 		return slices.ContainsFunc(p.Networks, func(n netip.Prefix) bool { return n.Contains(a) })

@@ -7,48 +7,49 @@ import (
 	"muster/catalog"
 )
 
-// target is a check that this agent is to observe. Values are never modified.
+// target is a check that is assigned to this agent. Values are never modified.
 type target struct {
-	id    string // by which the prober knows it
+	id    string // the check ID for the prober
 	check *catalog.Check
-	first bool // this agent is the first of its observers
+	first bool // this agent is the check's first observer
 }
 
-// targetOf names a target by its definition too, so that a verdict is never taken for one on another.
+// targetOf returns the target for a check. The ID includes the definition's index, so a result for an old definition
+// never counts for a new one.
 func targetOf(c *catalog.Check) target {
 	return target{id: fmt.Sprintf("%s/%s#%d", catalog.Fold(c.Node), c.ID, c.DefinedIndex), check: c}
 }
 
-// definition is how the prober is told of it.
+// definition returns the definition for the prober.
 func (t *target) definition() catalog.CheckDefinition {
 	d := *t.check.Definition
 	d.ID, d.Name = t.id, t.check.Name
 	return d
 }
 
-// probeable reports whether a definition is one that may be probed for others. What is registered is valid;
-// this agent does not have to trust those who registered it.
+// probeable reports whether a definition is allowed as an external probe. Registration already validates it, but this
+// agent does not rely on that.
 func probeable(d *catalog.CheckDefinition) bool {
 	named := *d
 	named.ID = "x"
 	return len(named.Validate(false)) == 0 && len(d.ValidateObserved()) == 0 && d.Kind() != catalog.KindNone && d.Kind() != catalog.KindForeign
 }
 
-// pingEvery is how often a node is pinged that says of itself that it is to be.
-const pingEvery = 10 * time.Second
+// pingInterval is the interval of the ping check of an external node.
+const pingInterval = 10 * time.Second
 
-// pinged returns the check of a node that says of itself that it has no agent and is to be
-// probed. It passes until it is seen to fail: agents may lack the system's leave to ping.
-func pinged(n *catalog.Node) *catalog.Check {
-	d := &catalog.CheckDefinition{ICMP: n.Address, Interval: pingEvery, FailuresBeforeCritical: 3}
+// pingCheck returns the check of an external node that asks to be probed. It starts as passing, because agents may not
+// be allowed to ping.
+func pingCheck(n *catalog.Node) *catalog.Check {
+	d := &catalog.CheckDefinition{ICMP: n.Address, Interval: pingInterval, FailuresBeforeCritical: 3}
 	return &catalog.Check{
 		Node: n.Name, ID: catalog.ExternalNodeHealth, Name: "External Node Status", Status: catalog.Passing,
-		Type: string(catalog.KindICMP), Interval: pingEvery.String(), Definition: d.Probe(),
+		Type: string(catalog.KindICMP), Interval: pingInterval.String(), Definition: d.Probe(),
 	}
 }
 
-// nodeChecks returns the commands that are missing for the checks of nodes which are, or no longer
-// are, to be pinged. mine reports whether this agent is the one to give them for a check.
+// nodeChecks returns the commands that add, update or remove the ping checks of external nodes. mine reports whether
+// this agent is responsible for a check.
 func nodeChecks(snap *catalog.Snapshot, mine func(*catalog.Check) bool) []catalog.Command {
 	var out []catalog.Command
 	nodes, _ := snap.Nodes()
@@ -58,7 +59,7 @@ func nodeChecks(snap *catalog.Snapshot, mine func(*catalog.Check) bool) []catalo
 		if !want && have == nil { // most nodes
 			continue
 		}
-		switch ping := pinged(n); {
+		switch ping := pingCheck(n); {
 		case want && (have == nil || !have.SameProbe(ping)):
 			if probeable(ping.Definition) && mine(ping) {
 				out = append(out, &catalog.Register{Node: catalog.Node{Name: n.Name}, SkipNodeUpdate: true, Checks: []*catalog.Check{ping}})

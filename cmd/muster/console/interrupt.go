@@ -20,7 +20,7 @@ var errUnread = errors.New("nobody reads the output any more")
 // Interruptible returns a context that ends when the user ends the command: by a signal, by closing the
 // terminal, or by closing the pipe that the command writes to. The command then cleans up, and returns.
 func (con *Console) Interruptible(c *cli.Context) (context.Context, context.CancelFunc) {
-	ctx, stop := signal.NotifyContext(c.Context, child.EndSignals()...)
+	ctx, stop := signal.NotifyContext(c.Context, child.TerminationSignals()...)
 	ctx, cancel := context.WithCancelCause(ctx)
 	if out, is := con.Stdout.(*latchedWriter); is {
 		out.unread = func() { cancel(errUnread) }

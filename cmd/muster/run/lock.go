@@ -121,7 +121,7 @@ func (s *shell) locked(c *cli.Context, session *heldSession, l *lock, wait time.
 	if c.Bool("pass-stdin") {
 		run.Stdin = s.Stdin
 	}
-	end, err := child.RunGuarded(ctx, run, session.certainUntil)
+	end, err := child.RunSupervised(ctx, run, session.certainUntil)
 	cause := context.Cause(ctx)
 	lose(nil)
 	<-watched
