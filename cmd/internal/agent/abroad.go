@@ -16,37 +16,36 @@ import (
 	"muster/dns"
 )
 
-// abroad is the catalogs of other datacenters, as views that this agent keeps from when it first hears
-// of one until all servers of the datacenter have left. A view outlives the way to its datacenter.
+// Views keeps a view of the catalog of every remote datacenter. A view is opened when the datacenter is first seen and
+// closed when all its servers have left. It stays available while the datacenter is unreachable.
 type abroad struct {
 	own string
-	// informed reports whether known can tell. Until it could once, nobody can say that a datacenter does not exist.
+	// ready reports whether known is reliable. Until it has been true once, no datacenter is reported as nonexistent.
 	informed func() bool
-	known    func() (names []string, all bool) // the others, and whether no further one exists
-	saved    []string                          // have a copy on disk from before the start; they count until all are known
+	known    func() (names []string, all bool) // the remote datacenters, and whether that list is complete
+	saved    []string                          // datacenters with a copy on disk from an earlier run; followed until the list is complete
 	open     func(dc string) (*view.View, error)
 	fail     func(dc, what string, err error)
-	// fedBy is told, now and then, which server feeds the view of a datacenter.
+	// checkServer is called periodically with the server that feeds a datacenter's view.
 	fedBy func(dc, server string)
-	// stopped reports whether an operator took a datacenter out of failover here.
+	// stopped reports whether an operator of this datacenter has excluded a datacenter from failover.
 	stopped func(dc string) bool
-	// maxAge is failover_max_age.
-	maxAge func() time.Duration
-	// remote is source, and nearest the order in which to fail over. They are values, for DNS asks for them with each batch of packets.
+	// maxAge returns failover_max_age.
+	maxAge  func() time.Duration
 	remote  func(dc string) (dns.View, bool)
 	nearest func() []string
 
 	mu     sync.Mutex
-	looked bool                 // known has told
+	looked bool                 // ready has been true
 	views  map[string]*followed // by folded name
-	failed map[string]bool      // by folded name; those that have been told of
+	failed map[string]bool      // by folded name; the failure has been logged
 }
 
-// followed is a datacenter that this agent follows.
+// follower runs the view of one remote datacenter.
 type followed struct {
-	view *view.View // nil while its copy is loaded from the disk
+	view *view.View // nil while the saved copy is loading
 	stop context.CancelFunc
-	done chan struct{} // closed when the view is no longer fed
+	done chan struct{} // closed when the view has stopped
 }
 
 func newAbroad(a *Agent, cfg *config.Config) *abroad {
@@ -60,16 +59,16 @@ func newAbroad(a *Agent, cfg *config.Config) *abroad {
 	}
 	b.remote, b.nearest = b.source, a.nearestDatacenters
 	b.informed = a.ready
-	if a.replica == nil { // a server has the list in its log
+	if a.replica == nil { // a server has the list in its raft log
 		b.informed = a.catalogIsCurrent
 		b.saved = savedViews(under(cfg.DataDir, viewDir), cfg.Datacenter)
 	}
 	return b
 }
 
-// savedViews returns the other datacenters that there are copies of in a directory.
+// savedViews returns the remote datacenters that have a saved copy in dir.
 func savedViews(dir, own string) []string {
-	files, _ := os.ReadDir(dir) // without one nothing was saved
+	files, _ := os.ReadDir(dir) // a missing directory means that nothing was saved
 	var names []string
 	for _, f := range files {
 		if name := f.Name(); filepath.Ext(name) == "" && name != own && catalog.ValidServiceName(name) == nil {
@@ -81,16 +80,16 @@ func savedViews(dir, own string) []string {
 
 const (
 	lookAbroadEvery = 250 * time.Millisecond
-	// lookAroundEvery is for agents that follow no other datacenter and know that there is none.
+	// idlePollInterval applies when the agent knows that there are no remote datacenters.
 	lookAroundEvery = 2 * time.Second
-	// maxAbroad bounds how many datacenters a stray member of the WAN can have this agent follow.
+	// maxViews limits how many datacenters a stray WAN member can make this agent follow.
 	maxAbroad = catalog.MaxDatacenters
 )
 
-// run follows every other datacenter until ctx ends.
+// Run follows all remote datacenters until ctx ends.
 func (b *abroad) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		informed := b.informed() // first: what it tells next may be older
+		informed := b.informed() // before known, or a stale list could count as reliable
 		names, all := b.known()
 		if all {
 			b.saved = nil
@@ -106,19 +105,19 @@ func (b *abroad) run(ctx context.Context) {
 		}
 		rest(ctx, beat.Next(pause))
 	}
-	for _, f := range b.all() { // their contexts have ended with ctx
+	for _, f := range b.all() { // ctx has cancelled them
 		<-f.done
 	}
 }
 
-// all returns what is followed, by folded name.
+// all returns the followers by folded name.
 func (b *abroad) all() map[string]*followed {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return maps.Clone(b.views)
 }
 
-// check tells with which servers the views are.
+// checkServers passes the server of each connected view to checkServer.
 func (b *abroad) check() {
 	for dc, f := range b.all() {
 		if s := f.view.Status(); s.Connected {
@@ -127,14 +126,14 @@ func (b *abroad) check() {
 	}
 }
 
-// begin follows a datacenter that was admitted.
+// follow starts the view of an admitted datacenter.
 func (b *abroad) begin(ctx context.Context, dc string) {
-	v, err := b.open(dc) // which takes its time with a large copy: nobody must wait for it
+	v, err := b.open(dc) // slow for a large copy, so the lock is not held
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err != nil {
 		delete(b.views, dc)
-		if !b.failed[dc] { // it is tried again all the time
+		if !b.failed[dc] { // log once: every poll retries
 			b.failed[dc] = true
 			b.fail(dc, "datacenter is not followed", err)
 		}
@@ -150,7 +149,7 @@ func (b *abroad) begin(ctx context.Context, dc string) {
 	}()
 }
 
-// admit gives places to the datacenters that are new, unless there are too many, and returns their folded names.
+// admit reserves a follower for each new datacenter, up to maxViews, and returns their folded names.
 func (b *abroad) admit(names []string, informed bool) (admitted []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -168,7 +167,7 @@ func (b *abroad) admit(names []string, informed bool) (admitted []string) {
 	return admitted
 }
 
-// leave forgets all datacenters but some, with their copies on disk.
+// retain drops all datacenters except the given ones, and deletes their saved copies.
 func (b *abroad) leave(but []string) {
 	b.mu.Lock()
 	gone := map[string]*followed{}
@@ -188,13 +187,13 @@ func (b *abroad) leave(but []string) {
 	}
 }
 
-// view returns the view of a datacenter, if it has been heard of and its copy is loaded.
+// View returns the view of a datacenter, if the datacenter is known and its saved copy is loaded.
 func (b *abroad) view(dc string) (*view.View, bool) {
 	v, _ := b.find(dc)
 	return v, v != nil
 }
 
-// find returns the view of a datacenter, nil while there is none, and whether the datacenter is known or may be.
+// find returns the view of a datacenter, or nil if it has none yet, and whether the datacenter may exist.
 func (b *abroad) find(dc string) (v *view.View, known bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"muster/dns"
 )
 
-// snapshot is what prepared queries are answered from for a datacenter, over HTTP. However old that
-// is, it is all that this agent knows.
+// Snapshot returns a remote datacenter's catalog for prepared queries over HTTP. It returns the data regardless of its
+// age, because the agent has nothing newer.
 func (b *abroad) snapshot(dc string) (*catalog.Snapshot, error) {
 	v, known := b.find(dc)
 	switch {
@@ -20,7 +20,7 @@ func (b *abroad) snapshot(dc string) (*catalog.Snapshot, error) {
 	return v.State().Snapshot(), nil
 }
 
-// source is what DNS answers from for a datacenter.
+// DNSView returns what DNS answers from for a remote datacenter, and whether the datacenter may exist.
 func (b *abroad) source(dc string) (dns.View, bool) {
 	v, known := b.find(dc)
 	if v == nil {
@@ -30,7 +30,7 @@ func (b *abroad) source(dc string) (dns.View, bool) {
 	return dns.View{Snapshot: v.State().Snapshot(), Ready: s.Ready, Age: s.Age, Stopped: b.outOfFailover(dc, v)}, true
 }
 
-// copy tells how good what this agent holds of a datacenter is.
+// Freshness describes the age and usability of this agent's copy of a remote datacenter.
 func (b *abroad) copy(dc string) httpapi.Copy {
 	v, _ := b.view(dc)
 	if v == nil {
@@ -38,7 +38,7 @@ func (b *abroad) copy(dc string) httpapi.Copy {
 	}
 	s := v.Status()
 	c := httpapi.Copy{Age: s.Age, Missing: !s.Ready, Old: s.Age > b.maxAge()}
-	c.KnownLeader = s.Connected && s.Leader != "" && !c.Old // a client's server goes on naming the last one
+	c.KnownLeader = s.Connected && s.Leader != "" && !c.Old // a client's server keeps reporting the last known leader
 	c.Reason, _ = v.Datacenters().StoppedFor(dc)
 	switch {
 	case b.outOfFailover(dc, v):
@@ -49,7 +49,7 @@ func (b *abroad) copy(dc string) httpapi.Copy {
 	return c
 }
 
-// outOfFailover reports whether a datacenter was taken out of failover, for this one or by itself for all.
+// outOfFailover reports whether a datacenter is excluded from failover, either here or by its own operator.
 func (b *abroad) outOfFailover(dc string, v *view.View) bool {
 	_, byItself := v.Datacenters().StoppedFor(dc)
 	return byItself || b.stopped(dc)

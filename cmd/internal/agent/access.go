@@ -12,23 +12,23 @@ import (
 	"muster/metrics"
 )
 
-// access decides who may do what at an agent with ACLs.
+// Enforcer authorizes requests on an agent that has ACLs enabled. It is safe for concurrent use.
 type access struct {
 	resolver *acl.Resolver
-	settings acl.Config // without tokens, which change
+	settings acl.Config // its tokens are not used, because they change
 	tokens   *ownTokens
 	snapshot func() *catalog.Snapshot
-	// standing is how long ago the tables of this agent were current, and whether it has any. Nil on servers, whose tables are their own.
+	// viewAge returns the age of this agent's ACL tables, and whether it has any. It is nil on servers.
 	standing func() (since time.Duration, loaded bool)
-	nodeName func(id string) string // of a member
+	nodeName func(id string) string // of a gossip member
 	older    func(node string) bool
 	dns      dnsMemory
-	everyone map[acl.Level]*acl.Authorizer // of down_policy; the same each time, so that who waits need not start again
+	everyone map[acl.Level]*acl.Authorizer // for down_policy; the pointers are stable, so blocking queries need not restart
 	log      *slog.Logger
 	metrics  *metrics.ACL
 }
 
-// buildAccess leaves a.access nil when ACLs are off. A client then follows the mode of the servers.
+// buildACL sets a.acl if ACLs are enabled. Otherwise a client applies the mode that the servers announce.
 func (a *Agent) buildAccess(cfg *config.Config) {
 	log := a.logs.With("component", "acl")
 	if !cfg.ACL.Enabled {
@@ -57,15 +57,14 @@ func (a *Agent) buildAccess(cfg *config.Config) {
 	}
 }
 
-// config returns the settings with the tokens in use.
+// Config returns the ACL settings with the tokens currently in use.
 func (x *access) config() acl.Config {
 	c := x.settings
 	c.Tokens = *x.tokens.current()
 	return c
 }
 
-// Resolve implements httpapi.Resolver: it is that of [acl.Resolver], or what down_policy says while no server tells what has
-// become of the tokens.
+// Resolve implements httpapi.Resolver. While the servers are unreachable, down_policy decides instead of the token.
 func (x *access) Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error) {
 	if who, cutOff := x.cutOff(); cutOff {
 		return who, nil
@@ -81,7 +80,7 @@ func (x *access) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (
 	return x.resolver.ResolveHash(t, hash, now)
 }
 
-// cutOff returns who everybody is while down_policy decides.
+// downCaller returns the identity of every caller while down_policy applies.
 func (x *access) cutOff() (who acl.Caller, is bool) {
 	if x.standing == nil {
 		return acl.Caller{}, false
@@ -93,8 +92,8 @@ func (x *access) cutOff() (who acl.Caller, is bool) {
 	return acl.Caller{AccessorID: acl.DownPolicyID, Authorizer: x.everyone[everybody]}, true
 }
 
-// judge returns why whoever a context is on behalf of may not do something, or nil. In report-only mode that is told to the log alone,
-// except for tokens and policies: whoever got at those would keep what they took.
+// authorize checks an action for the token in ctx. In report-only mode a refusal is only logged, except for tokens and
+// policies: access to those would outlast the mode.
 func (x *access) judge(ctx context.Context, what string, may func(*catalog.Snapshot, acl.Caller) error) error {
 	snap := x.snapshot()
 	secret, _ := acl.SecretIn(ctx)
@@ -110,7 +109,7 @@ func (x *access) judge(ctx context.Context, what string, may func(*catalog.Snaps
 	return x.refused(what, may(snap, who))
 }
 
-// refused counts and logs a refusal. It returns nil for one that is only reported.
+// refused counts and logs a refusal. It returns nil if the refusal is only reported.
 func (x *access) refused(what string, err error) error {
 	if err == nil {
 		return nil
@@ -127,14 +126,14 @@ func (x *access) refused(what string, err error) error {
 	return catalog.Errorf(catalog.Denied, "%w", err)
 }
 
-// permit returns why whoever a context is on behalf of may not commit a command.
+// Permit returns an error unless the token in ctx may commit the command.
 func (x *access) permit(ctx context.Context, c catalog.Command) error {
 	return x.judge(ctx, "write", func(snap *catalog.Snapshot, who acl.Caller) error {
 		return catalog.PermitAgent(c, snap, who, x.older)
 	})
 }
 
-// secret is the agent's token for what it does on nobody's behalf.
+// Secret returns the token for the agent's own requests. dc names a remote datacenter, or is empty for the local one.
 func (x *access) secret(dc string) string {
 	t := x.tokens.current()
 	if dc != "" && t.Replication != "" {
@@ -143,7 +142,7 @@ func (x *access) secret(dc string) string {
 	return t.ForAgent()
 }
 
-// forPort is what the server port asks, nil when ACLs are off.
+// RPCAccess returns the checks for the server port. It returns nil if x is nil, which means that ACLs are off.
 func (x *access) forPort() *rpc.Access {
 	if x == nil {
 		return nil
@@ -151,7 +150,8 @@ func (x *access) forPort() *rpc.Access {
 	return &rpc.Access{Mode: x.settings.Mode(), Judge: x.judge, Permit: x.permit, NodeName: x.nodeName}
 }
 
-// ownApplier writes what the agent itself has to say, with the permissions that it has. Other servers check that; the leader has to do so here.
+// agentApplier commits the agent's own writes with the agent's token. A write that is forwarded is authorized by the
+// leader's server port. The leader's own writes bypass that port, so they are authorized here.
 type ownApplier struct{ *Agent }
 
 func (a ownApplier) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {

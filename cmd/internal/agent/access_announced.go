@@ -15,10 +15,11 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// modeFile keeps the ACL mode that the servers announced, in the data directory. The saved copy of the catalog needs it after a restart.
+// modeFile, in the data directory, stores the ACL mode that the servers announced. After a restart it protects the
+// saved copy of the catalog.
 const modeFile = "acl-mode"
 
-// announcedACL applies the servers' ACL mode to the catalog data of a client whose own ACLs are off.
+// Announced applies the servers' ACL mode to the catalog data of a client whose own ACLs are off.
 type announcedACL struct {
 	file  string // empty: the mode is not saved
 	log   *slog.Logger
@@ -27,7 +28,7 @@ type announcedACL struct {
 	now   atomic.Pointer[acl.Mode]
 
 	mu    sync.Mutex // held while the mode changes
-	saved acl.Mode   // what the file has
+	saved acl.Mode   // the content of the file
 }
 
 func newAnnouncedACL(datacenter, file string, log *slog.Logger) *announcedACL {
@@ -48,7 +49,7 @@ func newAnnouncedACL(datacenter, file string, log *slog.Logger) *announcedACL {
 
 func (x *announcedACL) mode() acl.Mode { return *x.now.Load() }
 
-// set applies and saves the mode that a server announces.
+// Set applies and saves the mode that a server announces.
 func (x *announcedACL) set(mode acl.Mode) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -84,7 +85,7 @@ func (x *announcedACL) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.T
 	return x.resolver().ResolveHash(t, hash, now)
 }
 
-// announcedDeps is aclDeps for a client whose own ACLs are off.
+// AnnouncedACL is like [ACL], for a client whose own ACLs are off.
 func (a *Agent) announcedDeps() *httpapi.ACL {
 	x := a.announced
 	return &httpapi.ACL{

@@ -7,7 +7,7 @@ import (
 	"muster/catalog/acl"
 )
 
-// visibleToCheck returns the catalog as the token of a check may read it. A token that is not valid reads nothing.
+// visibleToCheck returns the catalog as the token of a check may read it. An invalid token reads nothing.
 func (a *Agent) visibleToCheck(snap *catalog.Snapshot, checkID string) *catalog.Snapshot {
 	var who acl.Caller
 	var err error

@@ -12,10 +12,11 @@ import (
 	"muster/consensus/gossip"
 )
 
-// bootstrapReset is where an operator of the leader writes the reset index to allow one more bootstrap, as with Consul.
+// bootstrapResetFile is where an operator writes the reset index on the leader to allow another bootstrap, as in
+// Consul.
 const bootstrapReset = "acl-bootstrap-reset"
 
-// aclDeps is what the HTTP API needs to ask who may do what.
+// ACL returns the HTTP API's ACL dependencies for an agent with ACLs enabled.
 func (a *Agent) aclDeps(cfg *config.Config) *httpapi.ACL {
 	deps := &httpapi.ACL{
 		Resolver: a.access, Config: a.access.config, ResetFile: under(cfg.DataDir, bootstrapReset), OlderServers: a.olderServers,
@@ -24,7 +25,7 @@ func (a *Agent) aclDeps(cfg *config.Config) *httpapi.ACL {
 		SetToken: func(kind, secret string) error {
 			err := a.access.tokens.replace(kind, secret)
 			if err == nil {
-				a.store.Hasten() // what was refused may be allowed now
+				a.store.Hasten() // refused registrations may be allowed now
 			}
 			return err
 		},
@@ -37,7 +38,8 @@ func (a *Agent) aclDeps(cfg *config.Config) *httpapi.ACL {
 
 func (a *Agent) countRefusal(r httpapi.Refusal) { a.metrics.ACL.Refused(r.What, r.Level, r.Reported) }
 
-// askAboutToken resolves a secret at a server while this client has no feed. A feed needs the agent's token, and setting that needs a token.
+// resolveAtServer resolves a secret on a server while this client has no change feed. This breaks a cycle: the feed
+// needs the agent's token, and setting that token needs a resolved token.
 func (a *Agent) askAboutToken(ctx context.Context, secret string) (acl.Caller, error) {
 	if s := a.view.Status(); s.Connected && s.Ready {
 		return acl.Caller{}, catalog.Errorf(catalog.Unavailable, "no server is asked: the feed brings the tokens")
@@ -49,14 +51,14 @@ func (a *Agent) askAboutToken(ctx context.Context, secret string) (acl.Caller, e
 	return a.access.resolver.ResolveExpanded(token)
 }
 
-// runsOlderRelease reports whether a node has a running agent that does not tell its ACL mode.
+// RunsOlderRelease reports whether a node has a live agent that does not publish its ACL mode.
 func (a *Agent) runsOlderRelease(node string) bool {
 	return slices.ContainsFunc(a.lan.Members(), func(m gossip.Member) bool {
 		return catalog.EqualFold(m.Name, node) && m.Status == gossip.Alive && m.Tags[api.TagACL] == ""
 	})
 }
 
-// olderServers names the servers of this datacenter that do not know ACLs yet.
+// ServersWithoutACL returns the sorted names of the local servers whose release has no ACLs.
 func (a *Agent) olderServers() []string {
 	var out []string
 	for _, m := range a.lan.Members() {
@@ -68,7 +70,6 @@ func (a *Agent) olderServers() []string {
 	return out
 }
 
-// ownTokens returns the agent's tokens for what it registers, nil when ACLs are off.
 func (a *Agent) ownTokens() func() acl.AgentTokens {
 	if a.access == nil {
 		return nil

@@ -14,13 +14,14 @@ import (
 type need struct {
 	resource acl.Resource
 	level    acl.Level
-	name     string // empty: for all names
+	name     string // empty: all names
 }
 
 var needsOfDNS = []need{{acl.Node, acl.Read, ""}, {acl.Service, acl.Read, ""}}
 
-// stats are figures of `muster info` about the agent's own tokens, by the names that acl.tokens has for them: the accessor, what
-// the token lacks, when it expires, and why it cannot be used; and the registrations that ACLs refuse. `muster doctor` judges them.
+// Stats describes the agent's own tokens for `muster info`, under their names in acl.tokens: accessor, missing
+// permissions, expiry and errors. It also lists the registrations that ACLs refuse. `muster doctor` evaluates the
+// result.
 func (x *access) stats(s *catalog.Snapshot, node string, refused []local.Refusal) map[string]string {
 	out, tables, secrets := map[string]string{}, s.ACL(), x.tokens.current()
 	add := func(kind string, who acl.Caller, err error, needs ...need) {
@@ -61,7 +62,7 @@ func (x *access) stats(s *catalog.Snapshot, node string, refused []local.Refusal
 	return out
 }
 
-// lacking lists the permissions that a caller does not have.
+// missingPermissions lists the needs that a caller does not meet.
 func lacking(who acl.Caller, needs []need) string {
 	var out []string
 	for _, n := range needs {

@@ -15,12 +15,12 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// tokensFile keeps tokens that were set over HTTP, in the data directory. It is Consul's, in name and form.
+// tokensFile, in the data directory, stores the tokens that were set over HTTP. Its name and format are Consul's.
 const tokensFile = "acl-tokens.json"
 
-// ownTokens are the tokens that an agent itself uses: those of its configuration, below those that were set over HTTP.
+// tokenStore holds the agent's own tokens. Tokens set over HTTP override those of the configuration.
 type ownTokens struct {
-	file string // empty: what is set over HTTP lasts until the next reload
+	file string // empty: tokens set over HTTP last until the next reload
 	log  *slog.Logger
 	now  atomic.Pointer[acl.AgentTokens]
 
@@ -47,10 +47,9 @@ func newOwnTokens(stated acl.AgentTokens, file string, log *slog.Logger) *ownTok
 	return t
 }
 
-// current returns the tokens in use.
 func (t *ownTokens) current() *acl.AgentTokens { return t.now.Load() }
 
-// configure takes the tokens of a configuration. Those that are kept in the file go on to override them.
+// configure applies the tokens of a configuration. Tokens saved in the file still override them.
 func (t *ownTokens) configure(stated acl.AgentTokens) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -67,7 +66,8 @@ func (t *ownTokens) configure(stated acl.AgentTokens) {
 	t.now.Store(&next)
 }
 
-// replace sets the token of one kind; see [acl.AgentTokens.Set]. An empty one brings back that of the configuration after a restart.
+// replace sets the token of one kind; see [acl.AgentTokens.Set]. After an empty secret, the next restart uses the
+// configured token again.
 func (t *ownTokens) replace(kind, secret string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,6 +1,5 @@
-// Package agent is one muster agent: it reads configuration, wires the rooms of
-// the program together, and starts and stops them in order. Several agents can
-// live in one process.
+// Package agent wires the components of a muster agent together, and starts, reloads and stops them in order. Several
+// agents can run in one process.
 package agent
 
 import (
@@ -36,35 +35,35 @@ import (
 	"muster/probes/remote"
 )
 
-// Options is what an agent needs beside its configuration.
+// Options holds what an agent needs besides its configuration.
 type Options struct {
 	Version   string
-	Revision  string // of the source; may be empty
+	Revision  string // source revision; may be empty
 	BuildDate string // RFC 3339; may be empty
-	// LogOutput takes the log. Only a [LogBuffer] keeps a reader that hangs from holding up the agent, and
-	// tells of lost lines. LogColour colours the log, for a terminal.
+	// LogOutput receives the log. Use a [logging.Buffer] so that a blocked reader cannot stall the agent. LogColour
+	// enables colours for a terminal.
 	LogOutput io.Writer
 	LogColour bool
 	// LogJournal is set when journald reads the log.
 	LogJournal bool
-	// LoadConfig reads the configuration again for Reload. Nil: Reload fails.
+	// LoadConfig reads the configuration again for Reload. If it is nil, Reload fails.
 	LoadConfig func() (config.Config, error)
-	// Sockets were opened by the service manager, for DNS: see [dns.Deps]. They stay
-	// their owner's, who may close them after New.
+	// Sockets are DNS sockets from the service manager; see [dns.Deps]. The caller owns them and may close them after
+	// New.
 	Sockets []*os.File
-	// ControlSocket is [httpapi.Config.ControlSocket]. Empty: none.
+	// ControlSocket is [httpapi.Config.ControlSocket]. Empty means none.
 	ControlSocket string
 
 	network network
 }
 
-// network is the ways to other agents, which tests cut. Zero: the machine's own.
+// network lets tests replace the connections to other agents. The zero value uses the host's network.
 type network struct {
 	dial   func(ctx context.Context, network, addr string) (net.Conn, error) // to server ports
 	gossip func(bind netip.AddrPort, log *slog.Logger) gossip.Transport
 }
 
-// Agent is the daemon. New binds its ports, Start sets it to work, Close ends it.
+// Agent is the daemon. New binds its ports, Start starts its goroutines, and Close stops it.
 type Agent struct {
 	opts    Options
 	started time.Time
@@ -128,14 +127,14 @@ type Agent struct {
 	failure    error // why the agent cannot go on; set before done is closed
 }
 
-// Done is closed when the agent has to end by itself: someone told it over HTTP to
-// leave, or it cannot go on, such as after a failed write to its log. Its owner then calls Close.
+// Done is closed when the agent must stop: it has left the cluster, or it has failed, for example on a write to the
+// raft log. The caller then calls Close.
 func (a *Agent) Done() <-chan struct{} { return a.done }
 
-// finish closes Done.
+// finish closes Done without an error.
 func (a *Agent) finish() { a.fail(nil) }
 
-// fail closes Done because of an error, which Close then returns.
+// fail closes Done. Close then returns err.
 func (a *Agent) fail(err error) {
 	a.finishOnce.Do(func() {
 		a.failure = err
@@ -143,10 +142,10 @@ func (a *Agent) fail(err error) {
 	})
 }
 
-// Logger is the agent's log, for its owner.
+// Logger returns the agent's logger.
 func (a *Agent) Logger() *slog.Logger { return a.logs.Logger }
 
-// DNSAddrs are the addresses DNS is bound to, none when it is off.
+// DNSAddrs returns the addresses that DNS is bound to, or none if DNS is off.
 func (a *Agent) DNSAddrs() []netip.AddrPort {
 	if a.dns == nil {
 		return nil
@@ -154,13 +153,13 @@ func (a *Agent) DNSAddrs() []netip.AddrPort {
 	return a.dns.Addrs()
 }
 
-// HTTPAddrs are the addresses the HTTP API is bound to, none when it is off.
+// HTTPAddrs returns the addresses that the HTTP API is bound to, or none if it is off.
 func (a *Agent) HTTPAddrs() []net.Addr { return a.http.Addrs() }
 
-// Start sets every room to work. It is called once; after an error only Close remains.
+// Start starts all components. Call it once. After an error, only Close may be called.
 func (a *Agent) Start() error {
-	// What answers other agents comes first: they may need it to meet this one.
-	// Everything else reads what the replica or the view has loaded.
+	// Raft and the server port start first, because other agents may need them to join this one. Everything else reads
+	// what the replica or the view has loaded.
 	start := a.startClient
 	if a.replica != nil {
 		start, a.comparison = a.startServer, a.newComparison()
@@ -183,7 +182,7 @@ func (a *Agent) Start() error {
 		}
 	}
 	a.background("other datacenters", a.abroad.run)
-	// The doors open last, when there is something behind them.
+	// The listeners start last, when there is data to serve.
 	a.background("witness", a.witness.run)
 	if a.dns != nil && a.access != nil {
 		a.background("dns access", a.sayWhatDNSTells)
@@ -193,7 +192,7 @@ func (a *Agent) Start() error {
 	}
 	a.background("brake watch", a.watchBrakes)
 	a.background("catalog watch", a.followCatalog)
-	// Before the catalog is told: heartbeats may have expired while the agent was away.
+	// Probes start before the first sync, because TTL checks may have expired while the agent was down.
 	a.watchProbes()
 	containersKnown := a.startContainers()
 	a.background("local sync", func(ctx context.Context) {
@@ -239,7 +238,7 @@ func (a *Agent) Start() error {
 	return nil
 }
 
-// background runs f until the agent closes, which waits for it.
+// background runs f in a goroutine. Close cancels it and waits for it.
 func (a *Agent) background(name string, f func(context.Context)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -250,14 +249,13 @@ func (a *Agent) background(name string, f func(context.Context)) {
 	a.closers.add(name, func() error { cancel(); <-done; return nil })
 }
 
-// Close stops everything, in the reverse order of its start, and returns when
-// all of it has ended. The error tells also why an agent that could not go on did
-// not. It may be called more than once, and without Start.
+// Close stops all components in the reverse order of their start, and waits for them. If the agent had failed, the
+// error includes the cause. Close may be called more than once, and without Start.
 func (a *Agent) Close() error {
 	a.closeOnce.Do(func() {
 		var failed error
 		if a.replica != nil && a.replica.Quarantined() == nil {
-			failed = a.replica.Err() // closing is no failure
+			failed = a.replica.Err() // read before the replica is closed, which also sets an error
 		}
 		select {
 		case <-a.done:

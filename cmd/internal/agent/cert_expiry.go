@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	// expiryWarning is how long before its expiry the log mentions a certificate, once a day. After expiry it does so once an hour.
+	// expiryWarning is how long before a certificate's expiry the daily warnings begin. After the expiry, an error is
+	// logged every hour.
 	expiryWarning = 30 * 24 * time.Hour
 	renewHint     = "create a new one with muster tls cert create, replace the files, and run muster reload"
 )
 
-// watchCertificates logs certificates that expire soon or have expired, until ctx ends.
+// watchExpiry logs certificates that expire soon or have expired, until ctx ends.
 func (a *Agent) watchCertificates(ctx context.Context) {
 	notices := make([]expiryNotice, len(certDoors))
 	for ctx.Err() == nil {
@@ -28,7 +29,7 @@ func (a *Agent) watchCertificates(ctx context.Context) {
 	}
 }
 
-// expiryNotice is the last line in the log about one certificate.
+// expiryNotice records the last log line about one certificate.
 type expiryNotice struct {
 	at      time.Time
 	expired bool
@@ -48,13 +49,13 @@ func (n *expiryNotice) log(log *slog.Logger, door string, expiry, now time.Time)
 	n.at, n.expired = now, left < 0
 }
 
-// lockedOut returns an error if an expired certificate keeps this agent from the servers.
+// CertError returns an error if an expired certificate prevents this agent from reaching the servers.
 func (a *Agent) lockedOut() error {
 	c := a.rpcCerts
 	switch {
 	case c == nil, !c.Expired(), !c.VerifyOutgoing() && !c.VerifyIncoming():
 		return nil
-	case a.view != nil && a.view.Status().Connected: // servers without verify_incoming do not ask for it
+	case a.view != nil && a.view.Status().Connected: // servers without verify_incoming do not ask for the certificate
 		return nil
 	}
 	return fmt.Errorf("the certificate of the server port expired at %s; %s", c.Expiry().UTC().Format(time.RFC3339), renewHint)

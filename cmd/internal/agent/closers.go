@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// closers unwinds what was started, last first, each exactly once.
+// closers runs cleanup functions in reverse order, each exactly once.
 type closers struct {
 	list []namedCloser
 }
@@ -19,7 +19,7 @@ func (c *closers) add(name string, close func() error) {
 	c.list = append(c.list, namedCloser{name, close})
 }
 
-// closeAll runs every closer, also after one failed, and joins their errors.
+// closeAll runs every closer, even after a failure, and joins their errors.
 func (c *closers) closeAll() error {
 	var errs []error
 	for i := len(c.list) - 1; i >= 0; i-- {

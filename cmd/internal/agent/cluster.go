@@ -11,19 +11,19 @@ import (
 	"muster/consensus/leader"
 )
 
-// members returns who gossip has met in this datacenter, this agent and those that were pruned included, and a
-// channel that is closed when that changes.
+// Members returns the LAN members seen since the start, including this agent and pruned members, and a channel that is
+// closed when they change.
 func (a *Agent) members() ([]gossip.Member, <-chan struct{}) {
-	changed := a.lan.Changed() // first, so that no change is missed
+	changed := a.lan.Changed() // before the read, so that no change is missed
 	known := a.lan.MembersAndPruned()
 	return slices.DeleteFunc(known, func(m gossip.Member) bool { return m.Remembered }), changed
 }
 
-// servers returns the server ports of this datacenter's servers that gossip thinks alive.
-// If none is alive, it returns those that failed: the agent that cannot be
-// reached may be this one, and after a cut it takes gossip a while to find the others. Servers with other data are left out.
+// ServerAddrs returns the RPC addresses of the local servers that gossip considers alive. If none is alive, it returns
+// the failed ones: this agent may be the one that was cut off, and gossip is slow to recover from a partition. Servers
+// with another history are left out.
 func (a *Agent) servers() []string {
-	own := "" // a client goes with most servers
+	own := "" // a client follows the majority of the servers
 	if a.replica != nil {
 		own = historyID(a.state.Snapshot())
 	}
@@ -43,13 +43,13 @@ func (a *Agent) servers() []string {
 
 func isAlive(m gossip.Member) bool { return m.Status == gossip.Alive }
 
-// levelOf returns the newest level of the catalog's rules that the server with an id knows, 0 if gossip has not met it.
+// LevelOf returns the newest catalog level that a server supports, or 0 if gossip does not know the server.
 func (a *Agent) levelOf(id string) int {
 	m, _ := a.lan.Holder(id)
 	return m.Level
 }
 
-// nameOf returns the name of the member with an id, "" if there is none.
+// NameOf returns the name of the member with the given node ID, or "" if there is none.
 func (a *Agent) nameOf(id string) string {
 	if m := a.memberByID(id); m != nil {
 		return m.Name
@@ -61,7 +61,7 @@ func (a *Agent) memberByID(id string) *gossip.Member {
 	return leader.Holders(a.lan.Members())[catalog.Fold(id)]
 }
 
-// whereabouts returns the server port of the server with an id, "" if gossip does not hear it.
+// ServerAddr returns the RPC address of a server, or "" if gossip does not consider it alive.
 func (a *Agent) whereabouts(id string) string {
 	m, known := a.lan.Holder(id)
 	if !known || !m.Server || m.Status != gossip.Alive {
@@ -70,21 +70,21 @@ func (a *Agent) whereabouts(id string) string {
 	return m.RPC.String()
 }
 
-// leaderOfView is who leads as far as a client knows. What it knows comes from its
-// view, which tells of no change by itself.
+// LeaderFromView returns the leader's address on a client. The view does not signal changes, so the channel is closed
+// on membership changes instead.
 func (a *Agent) leaderOfView() (string, <-chan struct{}) {
 	return a.view.Status().Leader, a.lan.Changed()
 }
 
-// knowsLeader reports whether this agent knows who leads. A client knows it only while a server feeds it.
+// KnowsLeader reports whether this agent knows the leader. A client does so only while its feed is connected.
 func (a *Agent) knowsLeader() bool {
 	return a.forwarder.Leader() != "" && (a.view == nil || a.view.Status().Connected)
 }
 
-// isLeader reports whether this agent leads.
+// IsLeader reports whether this agent is the raft leader.
 func (a *Agent) isLeader() bool { return a.replica != nil && a.replica.IsLeader() }
 
-// ready reports whether this agent has a catalog to answer from.
+// Ready reports whether this agent has a catalog to answer from.
 func (a *Agent) ready() bool {
 	if a.replica != nil {
 		return a.replica.Loaded()
@@ -92,7 +92,7 @@ func (a *Agent) ready() bool {
 	return a.view.Status().Ready
 }
 
-// age is how long ago this agent's catalog was last known to be current.
+// Age returns the time since this agent's catalog was last known to be current.
 func (a *Agent) age() time.Duration {
 	if a.replica == nil {
 		return a.view.Status().Age
@@ -100,7 +100,7 @@ func (a *Agent) age() time.Duration {
 	return a.replica.Age()
 }
 
-// behind is by how many entries this agent's catalog is behind the leader's, as far as it has heard.
+// Behind returns how many entries this agent's catalog is known to lag behind the leader's.
 func (a *Agent) behind() uint64 {
 	if a.replica == nil {
 		return a.view.Status().Behind
@@ -108,7 +108,7 @@ func (a *Agent) behind() uint64 {
 	return a.replica.Behind()
 }
 
-// datacenters returns the names of all known datacenters, this one first.
+// Datacenters returns the names of the datacenters that gossip knows, the local one first.
 func (a *Agent) datacenters() []string {
 	own := a.config().Datacenter
 	names := []string{own}
@@ -137,8 +137,8 @@ func (a *Agent) datacenters() []string {
 	return names
 }
 
-// remoteServers returns the server ports of another datacenter's servers that gossip
-// thinks alive. Servers alone know; clients follow other datacenters through theirs.
+// RemoteServers returns the RPC addresses of a remote datacenter's live servers. It returns nil on clients, which reach
+// remote datacenters through their local servers.
 func (a *Agent) remoteServers(dc string) []string {
 	if a.wan == nil {
 		return nil

@@ -18,14 +18,15 @@ import (
 	"muster/consensus"
 )
 
-// consulSync keeps the catalog in line with a running Consul while this server leads, by the settings of the moment.
+// consulSync synchronizes the catalog with a running Consul while this server is the leader. It restarts when its
+// settings change.
 type consulSync struct {
 	*Agent
 	mu      sync.Mutex
 	changed chan struct{} // closed when the settings change
 }
 
-// set takes in new settings.
+// reconfigure restarts the sync if the Consul settings differ, and reports whether they do.
 func (s *consulSync) set(old, next *config.Config) (news bool) {
 	if reflect.DeepEqual(old.Consul, next.Consul) {
 		return false
@@ -37,7 +38,7 @@ func (s *consulSync) set(old, next *config.Config) (news bool) {
 	return true
 }
 
-// run works for one term of this leader.
+// run synchronizes for one term of leadership.
 func (s *consulSync) run(term context.Context) {
 	for term.Err() == nil {
 		s.mu.Lock()
@@ -82,7 +83,7 @@ func (s *consulSync) mirror(ctx context.Context, cfg *config.Config) {
 	}).Run(ctx)
 }
 
-// consulClient returns a client of the agent of Consul that the settings name.
+// consulClient returns a client for the configured Consul agent.
 func consulClient(c *config.Consul) (*client.Client, error) {
 	trust := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: c.ServerName}
 	if c.CAFile != "" {
@@ -113,8 +114,8 @@ func consulClient(c *config.Consul) (*client.Client, error) {
 	return client.New(client.Config{Addr: c.Address, TLS: trust, Token: token, MaxConns: consul.MaxConns})
 }
 
-// writes is this server's raft member for all but the sync with Consul: it refuses to write keys that Consul owns. They would be
-// overwritten, and a lock on them could be held on both sides.
+// consulKeyFilter wraps the replica for every writer except the Consul sync, and refuses writes to keys that Consul
+// owns. The sync would overwrite such writes, and both systems could grant the same lock.
 type writes struct {
 	*consensus.Replica
 	config func() *config.Config

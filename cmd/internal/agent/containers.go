@@ -17,26 +17,27 @@ import (
 	"muster/probes"
 )
 
-// engineWait is how long an agent that starts waits for the list of containers before it brings the catalog in line. Their
-// services are on no disk, and would otherwise be gone for a moment.
+// engineWait is how long the first sync waits for the list of containers. Their services are not saved on disk, so an
+// earlier sync would briefly deregister them.
 const engineWait = 3 * time.Second
 
-// copier registers the services of this host's containers.
+// containerSync registers the services of this host's containers.
 type copier struct {
 	agent  *Agent
 	log    *slog.Logger
 	source *source.Source
 	rules  docker.Rules
-	heard  func() // called once the engine has been heard of, or cannot be
+	heard  func() // called when the engine has answered or failed
 
 	mu       sync.Mutex
-	services []docker.Service // as told last
-	current  bool             // likewise
-	labels   []error          // what was wrong with them then
-	problems map[string]bool  // in the log
+	services []docker.Service // from the last update
+	current  bool             // from the last update
+	labels   []error          // label errors of the last update
+	problems map[string]bool  // already logged
 }
 
-// startContainers begins to watch the container engine. The channel closes once its containers are known, or it does not answer.
+// startContainers starts watching the container engine. The returned channel is closed when the containers are known or
+// the engine has failed to answer.
 func (a *Agent) startContainers() <-chan struct{} {
 	known := make(chan struct{})
 	cfg := a.config().Containers
@@ -57,7 +58,7 @@ func (a *Agent) startContainers() <-chan struct{} {
 	return known
 }
 
-// containerExited returns when a process has exited that belongs to a container.
+// containerExited waits until a container's process has exited.
 func containerExited(ctx context.Context, container string, pid int) error {
 	return probes.AwaitExit(ctx, pid, func() bool {
 		groups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
@@ -65,7 +66,7 @@ func containerExited(ctx context.Context, container string, pid int) error {
 	})
 }
 
-// tell takes the containers that run.
+// update receives the running containers.
 func (c *copier) tell(all map[string]*docker.Container, engine string, current bool) {
 	c.source.SetName(engine)
 	rules := c.rules
@@ -78,7 +79,7 @@ func (c *copier) tell(all map[string]*docker.Container, engine string, current b
 	c.heard()
 }
 
-// again registers once more what was told last, because what other IDs belong to may have changed.
+// refresh registers the last update again, because a conflicting service ID may have become free. c may be nil.
 func (c *copier) again() {
 	if c == nil {
 		return
@@ -90,7 +91,7 @@ func (c *copier) again() {
 	}
 }
 
-// register has the store hold the services, and logs what is new among the problems.
+// register loads the services into the store and logs new problems. The caller holds mu.
 func (c *copier) register() {
 	defs := make([]catalog.ServiceDefinition, len(c.services))
 	var told []local.Verdict

@@ -7,8 +7,8 @@ import (
 	"muster/catalog/source/docker"
 )
 
-// ContainersDoor returns a handler through which an agent without privileges may watch the container engine behind the first
-// of some sockets that takes connections, see [containers.Door]. Call end when it serves no more.
+// ContainersDoor returns a socket proxy that lets an unprivileged agent watch the container engine. It uses the first
+// of the sockets that accepts connections. Call end after the last request.
 func ContainersDoor(sockets []string, log *slog.Logger) (door http.Handler, end func()) {
 	engine := docker.NewEngine(sockets...)
 	return docker.Door(engine, log), engine.Close

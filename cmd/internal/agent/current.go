@@ -7,8 +7,8 @@ import (
 	"muster/catalog"
 )
 
-// catalogIsCurrent reports whether this agent's catalog is the one of the cluster, rather than the
-// one from before the agent started.
+// IsCurrent reports whether this agent's catalog has caught up with the cluster, as opposed to being the copy from
+// before the start.
 func (a *Agent) catalogIsCurrent() bool {
 	if a.replica == nil {
 		s := a.view.Status()
@@ -17,7 +17,7 @@ func (a *Agent) catalogIsCurrent() bool {
 	return a.replica.Ready() && a.replica.Leader() != "" && a.replica.Behind() == 0
 }
 
-// followCatalog closes current once the catalog is that of the cluster.
+// watchCurrent closes a.current when the catalog has caught up with the cluster.
 func (a *Agent) followCatalog(ctx context.Context) {
 	const first, most = 2 * time.Millisecond, 100 * time.Millisecond
 	for pause := first; ctx.Err() == nil; pause = min(pause+pause/8, most) {
@@ -29,19 +29,19 @@ func (a *Agent) followCatalog(ctx context.Context) {
 	}
 }
 
-// A client that was restarted lets questions wait for the current catalog until currentTime after its start. If it took
-// longer than that to load a large copy, a server still has leastCurrentTime to complete it.
+// A restarted client delays DNS queries until its catalog is current, for at most currentTimeout after its start. If
+// loading a large copy took longer than that, a server still gets minCurrentTimeout to update it.
 const (
 	currentTime      = 500 * time.Millisecond
 	leastCurrentTime = 200 * time.Millisecond
 )
 
-// loadTime bounds how long questions wait while there is no catalog at all, to be answered SERVFAIL then.
+// loadTimeout limits how long DNS queries wait while there is no catalog at all. After that they get SERVFAIL.
 const loadTime = 2 * time.Second
 
-// startDNS begins to answer DNS. Questions wait in the sockets until the catalog is loaded, so that a restart fails none.
-// A client's copy on disk lacks the last seconds before a restart, so they also wait until a server has completed it, if
-// one may be in reach.
+// startDNS starts answering DNS. Queries wait in the sockets until the catalog is loaded, so that a restart fails none.
+// A client's saved copy lacks the last seconds before the restart, so it also waits for an update if a server may be
+// reachable.
 func (a *Agent) startDNS(ctx context.Context) {
 	if a.replica == nil {
 		a.awaitCurrent(ctx, max(leastCurrentTime, currentTime-time.Since(a.started)))
@@ -52,7 +52,7 @@ func (a *Agent) startDNS(ctx context.Context) {
 	a.dns.Start()
 }
 
-// awaitCurrent waits until a server has completed the catalog, for no longer than a limit, and not at all if no agent can be joined.
+// awaitCurrent waits at most limit for the catalog to become current. It returns early if joining has failed.
 func (a *Agent) awaitCurrent(ctx context.Context, limit time.Duration) {
 	for began := time.Now(); time.Since(began) < limit && a.lan.JoinError() == nil; {
 		select {
@@ -65,12 +65,11 @@ func (a *Agent) awaitCurrent(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// adoptTime bounds how long the first sync after an upgrade waits for the current catalog.
+// adoptTimeout limits how long the first sync after an upgrade waits for the current catalog.
 const adoptTime = 2 * time.Second
 
-// adoptStatuses has the checks go on from the statuses in the catalog, since the release that ran before
-// kept none. It does so only if the others have not missed this agent: then the host was
-// not rebooted meanwhile, and the programs still run.
+// adoptStatuses initializes the checks from the catalog after an upgrade from a release that saved no check state. It
+// does so only if the node's serfHealth still passes: then the host was not rebooted, and the programs still run.
 func (a *Agent) adoptStatuses(ctx context.Context) {
 	if len(a.store.Checks()) == 0 {
 		return

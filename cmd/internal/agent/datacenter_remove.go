@@ -10,11 +10,11 @@ import (
 	"muster/consensus/gossip"
 )
 
-// removeTime is how long the leader may take to see that all servers of a datacenter are given up.
+// removeTimeout is how long the leader gets to notice that all servers of a datacenter have left.
 const removeTime = 3 * time.Second
 
-// removeDatacenter gives up all servers of a datacenter, none of which may be alive. Those that gossip has forgotten
-// cannot be given up one by one; then the datacenter is taken off the list.
+// Remove forces all servers of a datacenter to leave. None of them may be alive. If gossip has already forgotten some
+// of them, it deletes the datacenter from the replicated list instead.
 func (a *Agent) removeDatacenter(ctx context.Context, dc string) error {
 	if a.wan == nil {
 		return catalog.Errorf(catalog.Invalid, "this agent is in no WAN pool: ask a server that has a serf_wan port")

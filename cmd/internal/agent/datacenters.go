@@ -10,8 +10,8 @@ import (
 	"muster/consensus/leader"
 )
 
-// agreed returns what the servers of this datacenter agree on about datacenters. It is nil while they do not: until all of them
-// run a version that knows of it, and on a client until a server has told it.
+// Replicated returns the list of datacenters in the local catalog. It is nil until all servers run a release that has
+// the list, and on a client until a server has sent it.
 func (a *Agent) agreed() *catalog.Datacenters {
 	if a.replica == nil {
 		return a.view.Datacenters()
@@ -20,8 +20,8 @@ func (a *Agent) agreed() *catalog.Datacenters {
 	return d
 }
 
-// otherDatacenters returns the names of all other datacenters, the nearest first as far as is known, and whether there
-// can be no further one. Else gossip tells, which forgets.
+// remotes returns the names of the remote datacenters, nearest first, and whether the list is complete. Without the
+// replicated list it falls back to gossip, which forgets datacenters.
 func (a *Agent) otherDatacenters() (names []string, all bool) {
 	list := a.agreed()
 	if list == nil {
@@ -39,13 +39,13 @@ func (a *Agent) otherDatacenters() (names []string, all bool) {
 	}
 	for _, m := range met {
 		if dc := catalog.Fold(m.Datacenter); m.Server && m.Status == gossip.Alive && !m.Remembered && dc != own && !slices.Contains(names, dc) {
-			names = append(names, dc) // the leader has yet to hear of it
+			names = append(names, dc) // the leader has not recorded it yet
 		}
 	}
 	return names, true
 }
 
-// haveLeft reports whether all servers of a datacenter have left, which the leader is about to find out as well.
+// haveLeft reports whether all servers of a datacenter have left. The leader is then about to remove it.
 func haveLeft(d *catalog.Datacenter, members []gossip.Member) bool {
 	left := 0
 	for _, m := range members {
@@ -56,23 +56,23 @@ func haveLeft(d *catalog.Datacenter, members []gossip.Member) bool {
 	return left > 0 && left == len(d.Servers)
 }
 
-// nearestDatacenters returns the names of all known datacenters: this one, then the others, the nearest first. The order
-// is the same on all agents of the datacenter.
+// Nearest returns the names of all known datacenters: the local one, then the others by distance. All agents of a
+// datacenter use the same order.
 func (a *Agent) nearestDatacenters() []string {
 	others, _ := a.otherDatacenters()
 	return append([]string{a.config().Datacenter}, others...)
 }
 
-// nearestMet returns the names of the datacenters that gossip knows: this one, then the others by distance, those
-// without an estimate last, by name.
+// nearestByGossip returns the datacenters that gossip knows: the local one, then the others by distance. Those without
+// an estimate come last, by name.
 func (a *Agent) nearestMet() []string {
 	names, distances := a.datacenters(), a.distances()
 	slices.SortStableFunc(names[1:], func(x, y string) int { return cmp.Compare(distanceOf(distances, x), distanceOf(distances, y)) })
 	return names
 }
 
-// ways returns the server ports of another datacenter's servers that gossip thinks alive, but for those of another cluster
-// that uses its name.
+// Servers returns the RPC addresses of a remote datacenter's live servers, except those of another cluster that uses
+// the same datacenter name.
 func (a *Agent) ways(dc string) []string {
 	at := a.remoteServers(dc)
 	d := a.agreed().Find(dc)
@@ -88,7 +88,8 @@ func (a *Agent) ways(dc string) []string {
 	return slices.DeleteFunc(at, func(addr string) bool { return others[addr] })
 }
 
-// leaveOther has the view of a datacenter follow another server if the present one belongs to another cluster of that name.
+// checkFeedServer moves a datacenter's feed to another server if the current one belongs to another cluster with the
+// same datacenter name.
 func (a *Agent) leaveOther(dc, server string) {
 	if d := a.agreed().Find(dc); a.wan != nil && d != nil && len(d.Others) > 0 &&
 		slices.Contains(a.remoteServers(dc), server) && !slices.Contains(a.ways(dc), server) {
@@ -96,14 +97,14 @@ func (a *Agent) leaveOther(dc, server string) {
 	}
 }
 
-// leaderAbroad is how this server sees other datacenters while it leads; nil: it gossips with none.
+// LeaderConfig returns what the leader needs to track remote datacenters, or nil if this server is not in the WAN pool.
 func (a *Agent) leaderAbroad() *leader.Abroad {
 	if a.wan == nil {
 		return nil
 	}
 	return &leader.Abroad{
 		Members: func() ([]gossip.Member, <-chan struct{}) {
-			changed := a.wan.Changed() // first, so that no change is missed
+			changed := a.wan.Changed() // before the read, so that no change is missed
 			return a.wan.MembersAndPruned(), changed
 		},
 		Distances: a.distances, Greet: a.forwarder.Peek,
@@ -117,7 +118,7 @@ func (a *Agent) leaderAbroad() *leader.Abroad {
 	}
 }
 
-// remote returns what serves a request in another datacenter, for [httpapi.Places].
+// Proxy returns a handler that forwards requests to a remote datacenter, and whether the datacenter may exist.
 func (a *Agent) remote(dc string) (http.Handler, bool) {
 	dc = catalog.Fold(dc)
 	if _, known := a.abroad.find(dc); !known && len(a.ways(dc)) == 0 {

@@ -11,13 +11,14 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// consulsState is what Consul keeps below its data directory, servers and clients alike, and muster never does.
+// consulFiles exist in the data directory of a Consul server or client, and never in muster's.
 var consulsState = []string{"raft/raft.db", "serf/local.snapshot"}
 
-// prepareDataDir makes the data directory, or takes the one that is there with the
-// mode that somebody gave it. All in it is for this agent alone, whatever that is.
-// One of Consul's is refused: its state would be left unread, and an agent that was to
-// take over would begin with an empty catalog, in between the files that lead back.
+// Prepare creates the data directory, or accepts an existing one with its mode. The files in it are always private. An
+// empty dir means that the agent runs in memory.
+//
+// Prepare refuses a data directory of Consul. The agent would ignore that state, start with an empty catalog, and mix
+// its files with those needed for a rollback.
 func prepareDataDir(dir string, log *slog.Logger) error {
 	if dir == "" {
 		return nil
@@ -34,7 +35,7 @@ func prepareDataDir(dir string, log *slog.Logger) error {
 			return fmt.Errorf("data directory: %s holds state of Consul's (%s), which muster does not read: give it a directory of its own (data_dir, or -data-dir, which overrides the files)", dir, name)
 		}
 	}
-	// Not refused: volumes of containers come like this, and nobody else is in there.
+	// This is only a warning, because container volumes often have this mode and no other users.
 	if mode := info.Mode().Perm(); mode&0o022 != 0 {
 		log.Warn("data directory can be written to by others, who may replace what this agent trusts",
 			"directory", dir, "mode", fmt.Sprintf("%04o", mode), "remedy", "chmod go-w")
@@ -42,8 +43,8 @@ func prepareDataDir(dir string, log *slog.Logger) error {
 	return endWithdrawalForRecovery(dir, log)
 }
 
-// writable makes a directory if it is missing, and fails if this process may not write there: volumes of
-// containers often belong to root. What else may be wrong with the disk is told by the first write.
+// ensureWritable creates dir if it is missing, and fails if this process may not write to it. Container volumes often
+// belong to root. Other disk errors surface at the first real write.
 func writable(dir string) error {
 	err := atomicfile.Dir(dir)
 	if err == nil {

@@ -8,8 +8,8 @@ import (
 	"muster/consensus/gossip"
 )
 
-// dial connects to the server port of another agent. A host without IPv6 reaches one that tells an IPv6 address by its IPv4 address,
-// if it has said that it has one, and the other way round.
+// dial connects to another agent's server port. If the host has no route to the address's family, it tries the agent's
+// address of the other family, if that agent advertises one.
 func (a *Agent) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	dial := a.opts.network.dial
 	if dial == nil {

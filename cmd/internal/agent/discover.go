@@ -20,34 +20,33 @@ import (
 )
 
 const (
-	// discoverer is the program that asks clouds for addresses: cmd/discover of hashicorp/go-discover, which is larger than
-	// the agent; see contrib/package/build.sh.
+	// helperName is the program that queries cloud providers. It is cmd/discover of hashicorp/go-discover, which is
+	// larger than the agent; see contrib/package/build.sh.
 	discoverer = "muster-discover"
-	// discoverEvery spares the clouds, which limit how often they are asked.
+	// cacheTime limits the query rate, because cloud APIs are rate-limited.
 	discoverEvery = 30 * time.Second
-	// discoverTime bounds one answer.
+	// queryTimeout limits one run of the helper.
 	discoverTime = 30 * time.Second
-	// maxDiscovered bounds what an answer may hold, in bytes.
+	// maxOutput limits the helper's output, in bytes.
 	maxDiscovered = 64 << 10
 )
 
-// discovery turns lists of agents to join into addresses: what names a cloud is asked there.
+// Resolver expands join lists into addresses. It is safe for concurrent use.
 type discovery struct {
 	ask func(ctx context.Context, query string) ([]string, error)
 	log *slog.Logger
 
-	mu    sync.Mutex // held while a cloud is asked: whoever else wants to know waits for the answer
+	mu    sync.Mutex // held during a query, so that concurrent callers share its result
 	known map[string]discovered
 }
 
-// discovered is the last answer to a query.
+// result is the last answer to a query.
 type discovered struct {
 	addresses []string
 	asked     time.Time
 }
 
-// addresses returns the list with the addresses that clouds have for it now. A cloud that does not answer leaves what it
-// said last.
+// Addresses replaces each cloud query in list by its addresses. If a query fails, its previous result is used.
 func (d *discovery) addresses(ctx context.Context, list []string) []string {
 	var out []string
 	for _, text := range list {
@@ -84,7 +83,7 @@ func (d *discovery) cloud(ctx context.Context, query string) []string {
 	return found
 }
 
-// askCloud runs the program that asks clouds. It stands beside this one, or in PATH.
+// runHelper runs a query with the helper, which is next to this executable or in PATH.
 func askCloud(ctx context.Context, query string) ([]string, error) {
 	program, err := findDiscoverer()
 	if err != nil {
@@ -119,7 +118,7 @@ func findDiscoverer() (string, error) {
 	return program, nil
 }
 
-// limitedBuffer keeps the beginning of what is written.
+// limitedBuffer keeps the first maxOutput bytes.
 type limitedBuffer struct{ bytes.Buffer }
 
 // Write implements io.Writer.

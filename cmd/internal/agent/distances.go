@@ -12,8 +12,7 @@ import (
 	"muster/consensus/gossip"
 )
 
-// coordinatesAbroad is where the servers of all datacenters are that this server has
-// pinged, itself among them.
+// Coordinates returns the WAN coordinates of this server and of the servers it has pinged, by datacenter.
 func (a *Agent) coordinatesAbroad() []api.CoordinateDatacenter {
 	if a.wan == nil {
 		return nil
@@ -38,7 +37,7 @@ func (a *Agent) coordinatesAbroad() []api.CoordinateDatacenter {
 	return out
 }
 
-// distances returns the median round trip from this server to those of each datacenter, by folded name.
+// distances returns the median round-trip time from this server to each datacenter's servers, by folded name.
 func (a *Agent) distances() map[string]time.Duration {
 	if a.wan == nil {
 		return nil
@@ -50,7 +49,7 @@ func (a *Agent) distances() map[string]time.Duration {
 	return medians((*catalog.Coordinate)(&own), a.coordinatesAbroad())
 }
 
-// medians returns the median round trip from a place to the servers of each datacenter, by folded name.
+// medians returns the median round-trip time from a coordinate to each datacenter's servers, by folded name.
 func medians(from *catalog.Coordinate, to []api.CoordinateDatacenter) map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for _, dc := range to {

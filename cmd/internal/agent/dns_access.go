@@ -13,13 +13,13 @@ import (
 	"muster/dns"
 )
 
-// dnsMemory remembers what DNS may tell: it asks at every batch of queries.
+// dnsCache caches the access of DNS, which asks for it with every batch of queries.
 type dnsMemory struct {
 	last     atomic.Pointer[dnsAccess]
 	settling sync.Mutex // held while last is replaced
 }
 
-// dnsAccess is what DNS may tell, and what that was made of.
+// dnsAccess is what DNS may answer, with the inputs it was computed from.
 type dnsAccess struct {
 	tables acl.Tables
 	secret string
@@ -31,14 +31,14 @@ type dnsAccess struct {
 	may     *dns.Access // nil: everything, because refusals are only reported
 }
 
-// downRule says how to decide: by the tables, or in one way for everybody because no server was heard of for too long.
+// downRule says whether the local ACL tables decide, or down_policy gives everybody the same level.
 type downRule struct {
 	everybody acl.Level
 	byCopy    bool
 }
 
-// forDNS returns what DNS may tell from a snapshot that was last known to be current some time ago. It is the same
-// as before for as long as the token may read the same.
+// DNSAccess returns what DNS may answer from a snapshot of the given age. It returns the same pointer, without
+// allocating, for as long as the DNS token's permissions are unchanged.
 func (x *access) forDNS(s *catalog.Snapshot, age time.Duration) *dns.Access {
 	tables, secret, rule := s.ACL(), x.tokens.current().ForDNS(), downRule{byCopy: true}
 	if x.standing != nil {
@@ -70,7 +70,8 @@ func (x *access) forDNS(s *catalog.Snapshot, age time.Duration) *dns.Access {
 	return now.may
 }
 
-// captured returns what a prepared query may read by its own token, nil if it has none. A token that is not known may read nothing.
+// captured returns what a prepared query may read with its own token, or nil if it has none. An unknown token may read
+// nothing.
 func (x *access) captured(q *catalog.PreparedQuery) *dns.Access {
 	hash := q.Captured()
 	if hash == nil {
@@ -83,7 +84,7 @@ func (x *access) captured(q *catalog.PreparedQuery) *dns.Access {
 	return own
 }
 
-// sayWhatDNSTells has the log say it once the catalog is there, and not only when somebody asks.
+// logAccess logs the permissions of DNS as soon as the catalog is current, instead of at the first query.
 func (a *Agent) sayWhatDNSTells(ctx context.Context) {
 	select {
 	case <-a.current:
@@ -92,14 +93,14 @@ func (a *Agent) sayWhatDNSTells(ctx context.Context) {
 	}
 }
 
-// holds reports whether nothing has changed that the access was made of.
+// valid reports whether the inputs are unchanged and the token has not expired.
 func (d *dnsAccess) holds(tables acl.Tables, secret string, rule downRule) bool {
 	return d != nil && d.tables == tables && d.secret == secret && d.rule == rule && (d.expires.IsZero() || time.Now().Before(d.expires))
 }
 
 var errNoServer = errors.New("no contact with a server for longer than acl.token_ttl, and acl.down_policy is deny")
 
-// callerOfDNS returns as whom DNS answers.
+// dnsCaller returns the identity that DNS answers with.
 func (x *access) callerOfDNS(t acl.Tables, secret string, rule downRule) (acl.Caller, error) {
 	switch {
 	case !rule.byCopy && rule.everybody == acl.Deny:
@@ -109,13 +110,13 @@ func (x *access) callerOfDNS(t acl.Tables, secret string, rule downRule) (acl.Ca
 	}
 	who, err := x.resolver.ResolveDNS(t, secret, time.Now())
 	if errors.Is(err, acl.ErrNotBootstrapped) {
-		// Agents get their tokens before these exist when a cluster is switched over. Nobody has restricted anything yet.
+		// When ACLs are being turned on, agents get their tokens before the tokens exist. Nothing is restricted yet.
 		return x.resolver.ResolveDNS(t, "", time.Now())
 	}
 	return who, err
 }
 
-// tell says in the log what DNS does from now on. A token that lacks something is a warning, with the text given.
+// log describes the new access of DNS. If the token is unusable or lacks a permission, it warns with the given message.
 func (d *dnsAccess) tell(log *slog.Logger, refuses string) {
 	lacks := ""
 	if d.err == nil {
@@ -131,7 +132,7 @@ func (d *dnsAccess) tell(log *slog.Logger, refuses string) {
 	}
 }
 
-// expiryOf returns when the token of a caller ends, zero for never.
+// expiryOf returns when a caller's token expires, or zero for never.
 func expiryOf(t acl.Tables, who acl.Caller) time.Time {
 	if token, _ := t.Token(who.AccessorID); token.ExpirationTime != nil {
 		return *token.ExpirationTime

@@ -8,7 +8,8 @@ import (
 	"muster/consensus/rpc"
 )
 
-// answerMessage answers a DNS message that another agent passed on to this server, or an update that came to itself while it leads.
+// answerMessage answers a DNS message that another agent forwarded to this server, or an update that this server
+// received as the leader.
 func (a *Agent) answerMessage(ctx context.Context, m rpc.Message) ([]byte, error) {
 	if m.Update {
 		return a.updater.Answer(ctx, m.Client, m.Wire)
@@ -21,7 +22,7 @@ func (a *Agent) answerMessage(ctx context.Context, m rpc.Message) ([]byte, error
 	return w.reply, nil
 }
 
-// passedMessage takes the reply to a message that was passed on.
+// forwardedMessage collects the reply to a forwarded message.
 type passedMessage struct {
 	rpc.Message
 	reply []byte

@@ -2,11 +2,10 @@ package agent
 
 import "muster/dns"
 
-// answers is an agent as its DNS server's source: the catalog that raft or a view
-// feeds, and how long ago that was last known to be current.
+// dnsSource gives the DNS server the catalog, its age, the permissions of DNS and the signing keys.
 type answers Agent
 
-// View implements dns.Source.
+// View implements dns.Source. It is on the hot path and must not allocate.
 func (s *answers) View() dns.View {
 	a := (*Agent)(s)
 	v := dns.View{
@@ -16,7 +15,7 @@ func (s *answers) View() dns.View {
 	if a.view != nil {
 		v.Serial, v.Told = a.view.Serial()
 	}
-	if a.access != nil && v.Ready { // else there may be no tokens yet
+	if a.access != nil && v.Ready { // before that, the tokens may be missing
 		v.Access = a.access.forDNS(v.Snapshot, v.Age)
 	}
 	if v.Ready {

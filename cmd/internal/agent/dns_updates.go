@@ -11,20 +11,21 @@ import (
 	"muster/dns"
 )
 
-// passUpdate has the leader answer a dynamic update that this agent received.
+// forwardUpdate has the leader answer a dynamic update that this agent received.
 func (a *Agent) passUpdate(ctx context.Context, client netip.Addr, udp bool, wire []byte) ([]byte, error) {
 	reply, err := a.forwarder.Message(ctx, rpc.Message{Client: client, UDP: udp, Wire: wire, Update: true})
 	switch {
 	case errors.Is(err, rpc.ErrOldServer):
 		return nil, dns.ErrNoUpdates
-	case errors.Is(err, catalog.ErrOutcomeUnknown): // the client asks again, which a refusal would keep it from
+	case errors.Is(err, catalog.ErrOutcomeUnknown): // send no reply, so that the client retries; a refusal would be final
 		a.logs.With("component", "dns").Warn("dns update without an answer: it may have been made", "client", client, "error", err)
 		return nil, nil
 	}
 	return reply, err
 }
 
-// buildUpdater makes what answers updates while this server leads. A server whose own DNS is off needs it too: it may come to lead.
+// buildUpdater builds the handler of dynamic updates. Every server needs one, even with DNS off, because it may become
+// the leader.
 func (a *Agent) buildUpdater(cfg *config.Config) error {
 	if a.replica == nil {
 		return nil

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// drainMargin is for a change to come to all agents, beside what answers may be cached for.
+// drainMargin is the time for a change to reach all agents. It is added to the DNS TTL.
 const drainMargin = time.Second
 
-// drainTime is how long others may hold answers that name an instance of this node or, with an
-// empty id, any, after it was taken out of them. Other agents are taken to be configured as this one.
+// drainTime returns how long DNS answers may still name a service instance after its removal. An empty serviceID means
+// any instance of this node. It assumes that other agents have the same TTLs.
 func (a *Agent) drainTime(serviceID string) time.Duration {
 	cfg := a.config().DNSConfig()
 	var longest time.Duration
@@ -21,8 +21,8 @@ func (a *Agent) drainTime(serviceID string) time.Duration {
 	return longest + drainMargin
 }
 
-// drain takes this node out of answers and waits until nobody need hold an older one. Of
-// the time some may have gone by since an operator drained it: it returns since when.
+// drainNode removes this node from DNS answers and waits until cached answers have expired. It returns when the drain
+// began, which is earlier if an operator has already drained the node.
 func (a *Agent) drain(ctx context.Context) (since time.Time, err error) {
 	if since, err = a.store.Drain("", "leaving"); err != nil {
 		return since, err
@@ -36,7 +36,7 @@ func (a *Agent) drain(ctx context.Context) (since time.Time, err error) {
 	return since, nil
 }
 
-// LeaveTime is how long Leave takes at most beyond what telling the others takes.
+// LeaveTime returns the longest time that Leave spends draining.
 func (a *Agent) LeaveTime() time.Duration {
 	if !a.config().DrainOnLeave {
 		return 0

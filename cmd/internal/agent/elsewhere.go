@@ -10,7 +10,7 @@ import (
 	"muster/consensus/gossip"
 )
 
-// datacentersSeen is how the other datacenters stand, by name, as far as this agent sees.
+// Datacenters returns the state of the remote datacenters as this agent sees it, by name.
 func (a *Agent) datacentersSeen() map[string]api.OtherDatacenter {
 	var members []gossip.Member
 	if a.wan != nil {
@@ -27,8 +27,8 @@ func (a *Agent) datacentersSeen() map[string]api.OtherDatacenter {
 	return out
 }
 
-// judgeDatacenter is how one stands, by the servers that gossip knows and the copy of its catalog. It is lost
-// since the copy was current, when that is longer ago than staleAfter. Without a copy it was never in reach since began.
+// datacenterState summarizes a datacenter from its gossip members and the local copy of its catalog. It counts as lost
+// when the copy is older than staleAfter. Without a copy, the age is measured from began.
 func judgeDatacenter(dc string, members []gossip.Member, copied view.Status, staleAfter time.Duration, began time.Time) api.OtherDatacenter {
 	var out api.OtherDatacenter
 	for _, m := range members {
@@ -52,7 +52,7 @@ func judgeDatacenter(dc string, members []gossip.Member, copied view.Status, sta
 	return out
 }
 
-// ages is how old the catalogs are that this agent answers from, by datacenter; NaN for one that it has none of.
+// ages returns the age of each datacenter's catalog in seconds, or NaN if this agent has no copy.
 func (a *Agent) ages() map[string]float64 {
 	out := map[string]float64{a.config().Datacenter: a.age().Seconds()}
 	for _, dc := range a.nearestDatacenters()[1:] {

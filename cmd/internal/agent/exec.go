@@ -16,30 +16,26 @@ import (
 	"muster/catalog/client"
 )
 
-// Remote execution goes as Consul's does. Whoever asks makes a session, locks PREFIX/SESSION/job with what to run and
-// fires an event that names both. Agents that it means lock PREFIX/SESSION/NODE/ack, out/00000 and on,
-// and exit. The keys end with the session, and with it what still runs.
-
-// execJob is what to run.
+// job describes what to run. Its JSON form is Consul's.
 type execJob struct {
-	Command string        `json:",omitempty"` // a line for a shell
+	Command string        `json:",omitempty"` // a shell command line
 	Args    []string      `json:",omitempty"` // or a program with its arguments
-	Script  []byte        `json:",omitempty"` // or a file to run
+	Script  []byte        `json:",omitempty"` // or a script
 	Wait    time.Duration // Consul's; unused
-	Timeout time.Duration `json:",omitempty"` // 0: execTimeout
-	User    string        `json:",omitempty"` // who asks, as they say
+	Timeout time.Duration `json:",omitempty"` // 0: defaultTimeout
+	User    string        `json:",omitempty"` // claimed by the caller, not verified
 }
 
 const (
 	execTimeout    = 10 * time.Minute
 	maxExecTimeout = 24 * time.Hour
-	maxExecs       = 16 // at once on one agent
+	maxExecs       = 16 // concurrent jobs per agent
 	execRetry      = time.Second
-	execPatience   = 30 * time.Second // with servers that do not answer
+	execPatience   = 30 * time.Second // how long to retry while the servers do not answer
 )
 
-// followExec performs what is asked of this agent, until ctx ends. Events from before it began are
-// past, and one whose session has ended, or that this node acknowledged before a restart, is not performed.
+// Run executes the requests for this node until ctx ends, and then waits for running jobs. It skips events from before
+// its start, events whose session has ended, and events that this node acknowledged before a restart.
 func (a *Agent) followExec(ctx context.Context) {
 	known := map[string]bool{}
 	slots := make(chan struct{}, maxExecs)
@@ -73,12 +69,12 @@ func (a *Agent) followExec(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-	for range maxExecs { // until all have ended
+	for range maxExecs { // wait for the running jobs
 		slots <- struct{}{}
 	}
 }
 
-// exec performs one request.
+// handle executes one request.
 func (a *Agent) exec(ctx context.Context, node string, payload []byte) {
 	log := a.logs.With("component", "exec")
 	var trigger struct{ Prefix, Session string }
@@ -118,7 +114,7 @@ func (a *Agent) exec(ctx context.Context, node string, payload []byte) {
 	log.Info("remote execution ended", "exit_code", code, "error", err)
 }
 
-// text is what is run, for the log.
+// text describes the job for the log.
 func (j *execJob) text() string {
 	switch {
 	case len(j.Args) > 0:
@@ -136,8 +132,8 @@ func (j *execJob) timeout() time.Duration {
 	return min(j.Timeout, maxExecTimeout)
 }
 
-// allowed reports whether a list of commands has one. Its words have to be the same; a last
-// word "*" stands for any further ones.
+// allowed reports whether args matches a command of the allow list word for word. A final "*" matches any further
+// arguments.
 func allowed(list []string, args []string) bool {
 	return slices.ContainsFunc(list, func(line string) bool {
 		words := strings.Fields(line)
@@ -153,7 +149,7 @@ var (
 	errExecSeen = errors.New("this node has acknowledged it before")
 )
 
-// execution is a request on this node.
+// execution is one request on this node.
 type execution struct {
 	client        *client.Client
 	session, base string
@@ -162,7 +158,7 @@ type execution struct {
 
 func (e *execution) key(name string) string { return path.Join(e.base, e.node, name) }
 
-// put writes a key that ends with the session.
+// put writes a key that is deleted with the session.
 func (e *execution) put(ctx context.Context, name string, value []byte) error {
 	ok, err := e.client.AcquireKey(ctx, e.key(name), value, 0, e.session)
 	if err == nil && !ok {
@@ -171,7 +167,7 @@ func (e *execution) put(ctx context.Context, name string, value []byte) error {
 	return err
 }
 
-// fetch returns the job after it was acknowledged.
+// fetch reads and acknowledges the job.
 func (e *execution) fetch(ctx context.Context) (*execJob, error) {
 	for end := time.Now().Add(execPatience); ; {
 		job, err := e.tryFetch(ctx)
@@ -197,7 +193,7 @@ func (e *execution) tryFetch(ctx context.Context) (*execJob, error) {
 	if err := json.Unmarshal(text, &job); err != nil {
 		return nil, fmt.Errorf("%w: %w", errExecGone, err)
 	}
-	// Nobody else writes this key, but this agent before a restart.
+	// If the key exists, this agent wrote it before a restart.
 	_, err = e.client.Key(ctx, e.key("ack"), client.Query{})
 	if err == nil {
 		return nil, errExecSeen
@@ -208,8 +204,8 @@ func (e *execution) tryFetch(ctx context.Context) (*execJob, error) {
 	return &job, e.put(ctx, "ack", nil)
 }
 
-// job returns the job's key once it is newer than an index. The session holds that key until it ends, so the agent
-// needs no permission on sessions.
+// readJob returns the job's key once it is newer than index. The session holds that key until it ends, so the agent
+// needs no permission to read sessions.
 func (e *execution) job(ctx context.Context, index uint64) (text []byte, at uint64, err error) {
 	body, at, err := e.client.Blocking(ctx, client.Read{Path: "/v1/kv/", Key: path.Join(e.base, "job")}, index)
 	var pairs []api.Pair
@@ -225,7 +221,7 @@ func (e *execution) job(ctx context.Context, index uint64) (text []byte, at uint
 	return pairs[0].Value, at, nil
 }
 
-// caller returns the node of the session, for the log. It is "unknown" if the agent's token may not read the session.
+// caller returns the session's node for the log, or "unknown" if the agent's token may not read the session.
 func (e *execution) caller(ctx context.Context) string {
 	var sessions []api.Session
 	body, _, err := e.client.Blocking(ctx, client.Read{Path: "/v1/session/info/", Name: e.session}, 0)
@@ -235,8 +231,8 @@ func (e *execution) caller(ctx context.Context) string {
 	return sessions[0].Node
 }
 
-// refuse tells the caller why nothing is run, with the exit code that shells have for what may not be run.
+// refuse reports why the job does not run, with the shell's exit code for "cannot execute".
 func (e *execution) refuse(ctx context.Context, why error) {
-	_ = e.put(ctx, "out/00000", []byte(why.Error()+"\n")) // if that cannot be said, the exit code can
-	_ = e.put(ctx, "exit", []byte("126"))                 // or nothing can, and the caller waits in vain
+	_ = e.put(ctx, "out/00000", []byte(why.Error()+"\n")) // if this fails, the exit code still tells
+	_ = e.put(ctx, "exit", []byte("126"))                 // if this fails too, the caller times out
 }

@@ -17,11 +17,11 @@ const (
 	execGrace     = 5 * time.Second
 	execFlush     = 250 * time.Millisecond
 	execChunk     = 32 << 10
-	maxExecOutput = 256 << 10 // of one node: all of it goes through the log of the servers
+	maxExecOutput = 256 << 10 // per node; all output goes through the raft log
 )
 
-// argv is how a job is run, and what is to be done afterwards. An allow list has programs with
-// their arguments; what a shell or a script would do cannot be held against it.
+// argv returns the job's command line and a cleanup function. With an allow list, shell commands and scripts are
+// refused, because they cannot be matched against it.
 func (j *execJob) argv(allow []string) (argv []string, cleanup func(), err error) {
 	cleanup = func() {}
 	switch {
@@ -37,13 +37,13 @@ func (j *execJob) argv(allow []string) (argv []string, cleanup func(), err error
 	return []string{"/bin/sh", "-c", j.Command}, cleanup, nil
 }
 
-// script puts a script where it can be run, by the program that its first line names or else by a shell.
+// script writes the script to a temporary file. A script without a #! line runs with /bin/sh.
 func (j *execJob) script() (argv []string, cleanup func(), err error) {
 	f, err := os.CreateTemp("", "muster-exec-")
 	if err != nil {
 		return nil, func() {}, err
 	}
-	cleanup = func() { _ = os.Remove(f.Name()) } // what is left is for whoever cleans up there
+	cleanup = func() { _ = os.Remove(f.Name()) } // best effort: the file is in the temporary directory
 	_, err = f.Write(j.Script)
 	if err = errors.Join(err, f.Chmod(0o700), f.Close()); err != nil {
 		cleanup()
@@ -55,8 +55,8 @@ func (j *execJob) script() (argv []string, cleanup func(), err error) {
 	return []string{"/bin/sh", f.Name()}, cleanup, nil
 }
 
-// run runs a program until it ends, its time is up, or the caller has gone, and tells the caller. What the
-// program leaves in the background when it ends by itself goes on, as after ssh.
+// run runs a program until it exits, times out, or the session ends, and reports the result to the caller. If the
+// program exits by itself, its background processes keep running, as after ssh.
 func (e *execution) run(ctx context.Context, argv []string, timeout time.Duration) (code int, err error) {
 	running, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("killed after %v", timeout)) })
@@ -70,11 +70,11 @@ func (e *execution) run(ctx context.Context, argv []string, timeout time.Duratio
 	helpers.Wait()
 	code = end.Code()
 	if errors.Is(err, errExecGone) {
-		return code, err // nobody is left to tell
+		return code, err // the caller is gone
 	}
 	if err != nil {
 		if code == 0 {
-			code = 127 // it was not started
+			code = 127 // the program did not start
 		}
 		_, _ = fmt.Fprintf(out, "%v\n", err)
 	}
@@ -82,7 +82,7 @@ func (e *execution) run(ctx context.Context, argv []string, timeout time.Duratio
 	return code, errors.Join(err, out.err, e.put(ctx, "exit", []byte(strconv.Itoa(code))))
 }
 
-// whileWanted ends a run when its session does, or when nobody can say for long.
+// watchSession cancels the run when the session ends or cannot be checked for retryTimeout.
 func (e *execution) whileWanted(ctx context.Context, cancel context.CancelCauseFunc) {
 	last := time.Now()
 	for index := uint64(0); ctx.Err() == nil; {
@@ -101,7 +101,7 @@ func (e *execution) whileWanted(ctx context.Context, cancel context.CancelCauseF
 	}
 }
 
-// execOutput writes output into keys, piece by piece.
+// output writes a program's output to keys in chunks.
 type execOutput struct {
 	put func(name string, text []byte) error
 
@@ -109,10 +109,10 @@ type execOutput struct {
 	buf   []byte
 	total int
 	next  int
-	err   error // why no more is written
+	err   error // the write error that ended the output
 }
 
-// Write implements io.Writer. It takes everything, and drops what is over the limit.
+// Write implements io.Writer. It never fails, and drops output beyond maxOutput.
 func (o *execOutput) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -144,7 +144,7 @@ func (o *execOutput) flush() {
 	}
 }
 
-// flushing writes what there is now and then.
+// flushPeriodically flushes until ctx ends.
 func (o *execOutput) flushing(ctx context.Context) {
 	tick := time.NewTicker(execFlush)
 	defer tick.Stop()

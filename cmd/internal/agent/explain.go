@@ -12,10 +12,10 @@ import (
 	"muster/dns/update"
 )
 
-// explainer is an agent as one who explains its DNS answers over HTTP.
+// Explainer implements httpapi.Explainer: it explains this agent's DNS answers.
 type explainer Agent
 
-// Explain implements httpapi.Explainer. A name without a dot is short for a service of ours.
+// Explain implements httpapi.Explainer. A name without a dot is short for a service in the agent's domain.
 func (x *explainer) Explain(name, qtype string, tcp bool) (api.Explanation, error) {
 	cfg := x.cfg.Load()
 	if !strings.Contains(name, ".") {
@@ -118,9 +118,9 @@ func urlAddresses(i *catalog.Instance) []string {
 	return slices.DeleteFunc(slices.Compact(all), func(a string) bool { return !catalog.IsURL(a) })
 }
 
-// check adds to a check of this agent its newest output, since when it has its
-// status and how it came to it; to one that it observes for others, the last two as it sees them. Of all
-// others nobody here knows: the catalog's rows carry indexes, no times.
+// check describes a check. For a check of this node it adds the latest output, the time of the last status change, and
+// the transitions. For a check that this agent observes it adds the last two. For other checks they are unknown,
+// because catalog rows have indexes but no times.
 func (x *explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 	out := api.ExplainedCheck{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, Status: string(c.Status), OfNode: c.ServiceID == "", Against: against,
@@ -137,7 +137,8 @@ func (x *explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 	}
 	out.Transitions = httpapi.ShapeTransitions(now.Transitions)
 	out.Listener, out.ListenerWhy = string(now.Listener), now.Listener.Describe()
-	// A verdict that is still on its way to the catalog, or is not that of most observers, is not the one answered from.
+	// The local result may differ from the catalog: it may not be committed yet, or most observers may disagree. DNS
+	// answers from the catalog.
 	if now.Status == c.Status {
 		out.Since, out.OrBefore = &now.Since, now.OrBefore
 		if own {

@@ -7,7 +7,7 @@ import (
 	"muster/catalog/httpapi"
 )
 
-// face is an agent as its HTTP API shows it.
+// Agent implements httpapi.Agent.
 type face Agent
 
 // Self implements httpapi.Agent.

@@ -15,10 +15,10 @@ import (
 	"muster/consensus/gossip"
 )
 
-// keyTime bounds how long members may take to answer for their keys.
+// keyTimeout limits how long members may take to answer a keyring request.
 const keyTime = 10 * time.Second
 
-// Keys implements httpapi.Operator. All rings are asked at once: one that does not answer uses up the time.
+// Keys implements httpapi.Operator. It queries all pools concurrently, because one silent pool uses up the timeout.
 func (o *operator) Keys(ctx context.Context, localOnly bool) ([]httpapi.KeyRing, error) {
 	a := (*Agent)(o)
 	ctx, cancel := context.WithTimeout(ctx, keyTime)
@@ -42,7 +42,7 @@ func (o *operator) Keys(ctx context.Context, localOnly bool) ([]httpapi.KeyRing,
 	return append(out, abroad...), nil
 }
 
-// ring tells which keys the members of a pool hold.
+// ring lists the keys that the members of a pool hold.
 func (a *Agent) ring(ctx context.Context, pool *gossip.Pool) (httpapi.KeyRing, error) {
 	r, err := pool.ListKeys(ctx)
 	if r.Members == 0 && err != nil {
@@ -61,11 +61,12 @@ func (a *Agent) pools(localOnly bool) []*gossip.Pool {
 	return []*gossip.Pool{a.wan, a.lan}
 }
 
-// keyChange is a change of keys, for a pool of this agent and for another datacenter.
+// keyChange is a keyring operation, for a local pool and for a remote datacenter.
 type keyChange struct {
 	here  func(*gossip.Pool, context.Context, []byte) (gossip.KeyReport, error)
 	there func(*client.Client, context.Context, string, client.KeyringOptions) error
-	// forbids tells why the members of a pool are not ready for it, "" if they are. Nil: it does no harm if some miss it.
+	// blocker returns why a pool is not ready for the change, or "" if it is. It is nil if members may safely miss the
+	// change.
 	forbids func(r *httpapi.KeyRing, key string) string
 }
 
@@ -94,8 +95,8 @@ func (o *operator) RemoveKey(ctx context.Context, key string, localOnly bool) er
 	}})
 }
 
-// change changes the keys of all datacenters, or with localOnly those of this one's agents. Nothing changes anywhere
-// unless all are ready.
+// change applies a keyring operation to all datacenters, or with localOnly to the LAN pool. Across datacenters, nothing
+// changes unless all pools are ready.
 func (o *operator) change(ctx context.Context, key string, localOnly bool, c keyChange) error {
 	raw, err := base64.StdEncoding.DecodeString(key)
 	if err != nil {
@@ -142,7 +143,7 @@ func (o *operator) change(ctx context.Context, key string, localOnly bool, c key
 	return nil
 }
 
-// keyError gives an error of the keyring its code.
+// keyError adds an error code to a keyring error.
 func keyError(err error) error {
 	switch {
 	case errors.Is(err, gossip.ErrNotEncrypted):

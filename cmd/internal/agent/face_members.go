@@ -14,10 +14,9 @@ import (
 	"muster/consensus/leader"
 )
 
-// protocolVersion is what agents that run together must agree on.
+// protocolVersion must be the same on all agents of a cluster.
 const protocolVersion = "1"
 
-// pool returns a gossip pool of this agent.
 func (f *face) pool(wan bool) (*gossip.Pool, error) {
 	switch {
 	case !wan:
@@ -31,7 +30,7 @@ func (f *face) pool(wan bool) (*gossip.Pool, error) {
 // Members implements httpapi.Agent.
 func (f *face) Members(wan bool) ([]httpapi.Member, error) {
 	if wan && f.wan == nil {
-		return nil, nil // as Consul's clients say, which are not in that pool either
+		return nil, nil // like a Consul client, which is not in the WAN pool either
 	}
 	pool, err := f.pool(wan)
 	if err != nil {
@@ -44,7 +43,7 @@ func (f *face) Members(wan bool) ([]httpapi.Member, error) {
 	return out, nil
 }
 
-// shownMember is a member with the tags that Consul's clients look for.
+// apiMember converts a member and adds the tags that Consul's clients expect.
 func shownMember(m *gossip.Member) httpapi.Member {
 	tags := map[string]string{"role": "node", "dc": m.Datacenter, "id": m.ID, "vsn": protocolVersion, "acls": "0"}
 	for _, own := range []string{leader.TagNoServer, tagTLS, api.TagACL} {
@@ -64,7 +63,7 @@ func shownMember(m *gossip.Member) httpapi.Member {
 		if m.Expect > 0 {
 			tags["expect"] = strconv.Itoa(m.Expect)
 		}
-		if h := m.Tags[leader.TagHistory]; strings.Contains(h, ".") { // else the server is still loading its data
+		if h := m.Tags[leader.TagHistory]; strings.Contains(h, ".") { // otherwise the server is still loading its data
 			tags[leader.TagHistory] = h
 		}
 		if _, port, err := net.SplitHostPort(m.Tags[tagWAN]); err == nil {
@@ -88,14 +87,14 @@ func (f *face) Join(ctx context.Context, address string, wan bool) error {
 		return err
 	}
 	switch _, err := pool.Join(ctx, []string{address}); {
-	case err == nil, errors.Is(err, gossip.ErrOnlySelf): // it has met itself, as Consul's agents do
+	case err == nil, errors.Is(err, gossip.ErrOnlySelf): // joining oneself succeeds, as in Consul
 		return nil
 	default:
 		return catalog.Errorf(catalog.Unavailable, "join %s: %w", address, err)
 	}
 }
 
-// ForceLeave implements httpapi.Agent. In the WAN pool it knows servers as NODE.DC.
+// ForceLeave implements httpapi.Agent. Servers in the WAN pool are named NODE.DC.
 func (f *face) ForceLeave(_ context.Context, name string, prune, wan bool) error {
 	pool, err := f.pool(wan)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"muster/consensus/leader"
 )
 
-// operator is an agent as the one who administers its cluster.
+// Operator implements httpapi.Operator.
 type operator Agent
 
 // RaftServers implements httpapi.Operator.

@@ -8,13 +8,13 @@ import (
 	"muster/consensus/leader"
 )
 
-// looksAround reports whether a server that makes a cluster alone first asks the agents it is to join. If there is a
-// cluster, it belongs to that one: its configuration was copied, or its disk was lost.
+// joinsBeforeBootstrap reports whether a server with bootstrap set first tries its join addresses. If it finds a
+// cluster, it joins that one: its configuration was copied, or it has lost its disk.
 func looksAround(cfg *config.Config) bool {
 	return cfg.Bootstrap && !cfg.DevMode && len(cfg.Gossip.LAN.Join) > 0
 }
 
-// founders is how many servers make a cluster once they have met, 0 if this agent has no part in that.
+// bootstrapExpect returns how many servers must meet to bootstrap a cluster, or 0 if this agent takes no part in that.
 func founders(cfg *config.Config) int {
 	if looksAround(cfg) {
 		return 1
@@ -22,10 +22,10 @@ func founders(cfg *config.Config) int {
 	return cfg.BootstrapExpect
 }
 
-// lookTime bounds how long a server looks for a cluster before it makes one alone.
+// bootstrapJoinTimeout limits how long a server looks for a cluster before it bootstraps alone.
 const lookTime = 5 * time.Second
 
-// startFounder makes a cluster when enough servers have met. Gossip runs by then.
+// startBootstrap bootstraps a cluster once enough servers have met. Gossip must be running.
 func (a *Agent) startFounder() {
 	cfg := a.config()
 	if founders(cfg) == 0 {
@@ -38,7 +38,7 @@ func (a *Agent) startFounder() {
 	a.background("founder", func(ctx context.Context) {
 		if looksAround(cfg) && !a.replica.HasState() {
 			look, cancel := context.WithTimeout(ctx, lookTime)
-			_, _ = a.lan.Join(look, a.discovery.addresses(look, cfg.Gossip.LAN.Join)) // the join in the background tells why nobody answers
+			_, _ = a.lan.Join(look, a.discovery.addresses(look, cfg.Gossip.LAN.Join)) // the background join logs failures
 			cancel()
 		}
 		f.Run(ctx)

@@ -7,7 +7,7 @@ import (
 	"muster/catalog"
 )
 
-// watchBrakes tells the log of brakes that come on and end. Every agent does: each answers by them.
+// watchBrakes logs brakes that engage and end. Every agent does so, because brakes affect its answers.
 func (a *Agent) watchBrakes(ctx context.Context) {
 	known := map[string]catalog.Brake{}
 	for {
@@ -21,7 +21,7 @@ func (a *Agent) watchBrakes(ctx context.Context) {
 	}
 }
 
-// tellBrakes tells in what way brakes differ from those known before, and returns them.
+// logBrakes logs how brakes differ from the known ones, and returns them by service.
 func tellBrakes(known map[string]catalog.Brake, brakes []*catalog.Brake, log *slog.Logger, engaged func()) map[string]catalog.Brake {
 	now := make(map[string]catalog.Brake, len(brakes))
 	for _, b := range brakes {
@@ -47,7 +47,6 @@ func tellBrakes(known map[string]catalog.Brake, brakes []*catalog.Brake, log *sl
 	return now
 }
 
-// measureGuards brings the gauges of guards up to date.
 func (a *Agent) measureGuards(snap *catalog.Snapshot) {
 	on, lifted, fallen, starting := 0, 0, 0, 0
 	brakes, _ := snap.Brakes()

@@ -12,15 +12,15 @@ import (
 	"muster/consensus/leader"
 )
 
-// maxPeers bounds how many servers a server of an unknown history names.
+// maxPeers limits how many peers a server with an unknown history lists in its tags.
 const maxPeers = 9
 
 // withdrawnSuffix ends the history tag of a server that other agents must not use.
 const withdrawnSuffix = ".withdrawn"
 
-// tellHistory sets what a server tells others of its history.
+// addHistoryTags adds the gossip tags that describe this server's history.
 func (a *Agent) tellHistory(tags map[string]string) {
-	if a.sidelined() { // a group of its own, which agents of every release leave out
+	if a.sidelined() { // a history of its own, so agents of every release avoid this server
 		tags[leader.TagHistory] = fmt.Sprintf("%.8s%s", a.state.Snapshot().Lineage(), withdrawnSuffix)
 		return
 	}
@@ -28,7 +28,7 @@ func (a *Agent) tellHistory(tags map[string]string) {
 		tags[leader.TagHistory] = id
 		return
 	}
-	// After a start, the state may be behind what the server knew.
+	// After a start, the state may still lag behind the raft log.
 	if h := a.replica.History(); h.Level > 0 {
 		tags[leader.TagHistory] = fmt.Sprintf("%.8s", h.Lineage)
 		return
@@ -44,8 +44,8 @@ func (a *Agent) tellHistory(tags map[string]string) {
 	tags[leader.TagHistory], tags[leader.TagPeers] = leader.UnknownHistory, strings.Join(peers, " ")
 }
 
-// historyID names the history of a server's data, "" before level 1. The part before the dot is the lineage as logs
-// show it. The part behind it tells apart servers whose data got mixed under an older version.
+// HistoryID identifies the history of a server's data, or is "" before level 1. The part before the dot is the lineage
+// as logs show it. The part after it distinguishes servers whose data got mixed under an older release.
 func historyID(s *catalog.Snapshot) string {
 	if s.Level() == 0 {
 		return ""
@@ -53,9 +53,9 @@ func historyID(s *catalog.Snapshot) string {
 	return fmt.Sprintf("%.8s.%04x", s.Lineage(), uint16(s.MixTag()))
 }
 
-// sameHistory returns the servers that hold the same data as an agent does. If there is none, because the cluster was restored
-// or the agent has no data yet, it returns the largest group that agrees, of those with a server alive. Servers without data
-// belong to every group. So do old ones, which do not tell their history, unless they are most.
+// sameHistory returns the servers whose history is own. If there is none, because the cluster was restored or the agent
+// has no data yet, it returns the largest group with a common history and a live server. Servers without data belong to
+// every group. So do older servers that publish no history, unless they are the largest group.
 func sameHistory(servers []gossip.Member, own string) []gossip.Member {
 	groups, alive := map[string]int{}, map[string]bool{}
 	for _, m := range servers {

@@ -17,15 +17,15 @@ import (
 	"muster/consensus"
 )
 
-// The id of a node is in node-id, as plain text. node-id.copy holds it again, with a checksum:
-// one changed digit would otherwise make the node another one.
+// The node ID is stored in node-id as plain text. node-id.copy repeats it with a checksum, because one damaged digit
+// would turn the node into another one.
 const (
 	nodeIDFile     = "node-id"
 	nodeIDCopyFile = "node-id.copy"
 )
 
-// nodeID returns the UUID of this node: the configured one, the one in dir, or a new
-// one that it writes there. Without dir each start has its own.
+// NodeID returns this node's UUID: the configured one, the one saved in dir, or a new one, which it saves. With an
+// empty dir, every start gets a new ID.
 func nodeID(dir, configured string, log *slog.Logger) (string, error) {
 	switch {
 	case dir == "" && configured == "":
@@ -53,7 +53,7 @@ func nodeID(dir, configured string, log *slog.Logger) (string, error) {
 	case err == nil && id == copied:
 		return id, nil
 	case err == nil:
-		return writeNodeID(dir, id) // an earlier release wrote it, or an operator
+		return writeNodeID(dir, id) // written by an earlier release or an operator
 	case missing && known != "":
 		log.Warn("node-id is missing; restored it from a copy", "id", known)
 	case known != "":
@@ -69,9 +69,8 @@ func nodeID(dir, configured string, log *slog.Logger) (string, error) {
 	return writeNodeID(dir, known)
 }
 
-// knownNodeID returns the id that the data directory has beside node-id, "" for none. A client
-// whose node-id was deleted gets a new one: that is how operators tell clones apart. A server keeps
-// the id under which it has voted.
+// knownNodeID returns the ID recorded outside node-id, or "" if there is none. A client whose node-id was deleted gets
+// a new ID: that is how operators separate cloned hosts. A server keeps the ID under which it has voted.
 func knownNodeID(dir, copied string, deleted bool) (string, error) {
 	raftDir := filepath.Join(dir, "raft")
 	if _, err := os.Stat(raftDir); errors.Is(err, fs.ErrNotExist) && deleted {
@@ -87,7 +86,7 @@ func knownNodeID(dir, copied string, deleted bool) (string, error) {
 	return id, nil
 }
 
-// differsByDamage tells a few changed digits from another id.
+// differsByDamage reports whether two IDs differ in so few digits that one is a damaged copy of the other.
 func differsByDamage(a, b string) bool {
 	const few = 4
 	n := 0
@@ -111,7 +110,7 @@ func readUUID(path string) (string, error) {
 	return id.String(), nil
 }
 
-// readNodeIDCopy returns the id of the copy, "" if that is missing or damaged.
+// readNodeIDCopy returns the ID in node-id.copy, or "" if the file is missing or damaged.
 func readNodeIDCopy(dir string, log *slog.Logger) string {
 	path := filepath.Join(dir, nodeIDCopyFile)
 	data, err := os.ReadFile(path)
@@ -138,7 +137,7 @@ func newUUID() (string, error) {
 	return id.String(), nil
 }
 
-// writeNodeID keeps id in dir and returns it as it is written there.
+// writeNodeID saves id in dir and returns it in lower case.
 func writeNodeID(dir, id string) (string, error) {
 	id = strings.ToLower(id)
 	for name, text := range map[string]string{nodeIDFile: id + "\n", nodeIDCopyFile: nodeIDCopy(id)} {

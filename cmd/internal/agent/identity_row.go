@@ -2,7 +2,7 @@ package agent
 
 import "muster/catalog"
 
-// nodeRow is this node as it should stand in the catalog.
+// Row returns this node's catalog row as the configuration defines it.
 func (a *Agent) nodeRow() catalog.Node {
 	cfg := a.config()
 	n := catalog.Node{
@@ -11,7 +11,7 @@ func (a *Agent) nodeRow() catalog.Node {
 		Meta:            nodeMeta(cfg),
 	}
 	if cfg.Locality != (catalog.Locality{}) {
-		n.Locality = &cfg.Locality // the settings are replaced, not changed
+		n.Locality = &cfg.Locality // safe to share: a reload replaces the configuration
 	}
 	return n
 }

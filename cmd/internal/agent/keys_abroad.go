@@ -16,7 +16,7 @@ import (
 	"muster/consensus/gossip"
 )
 
-// eachAbroad asks the servers of every other datacenter about the keys of its agents, all at once, and returns what they said, by name.
+// eachRemote calls ask concurrently for every remote datacenter, and returns the results ordered by datacenter name.
 func eachAbroad[T any](a *Agent, ask func(dc string, keys *client.Client) T) []T {
 	names := slices.Sorted(slices.Values(a.nearestDatacenters()[1:]))
 	out := make([]T, len(names))
@@ -28,21 +28,21 @@ func eachAbroad[T any](a *Agent, ask func(dc string, keys *client.Client) T) []T
 	return out
 }
 
-// keysOf returns a client for the keys of another datacenter's agents. Releases that do not know the header
-// change the pool of all datacenters again, which does no harm.
+// keyringClient returns a client for a remote datacenter's LAN keyring. Releases that ignore the header also repeat the
+// change in the WAN pool, which is harmless.
 func (a *Agent) keysOf(dc string) *client.Client {
 	there := a.forwarder.ProxyTo(dc, func() []string { return a.remoteServers(dc) })
 	c, _ := client.New(client.Config{Timeout: keyTime, Via: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Set(api.KeysHeader, api.KeysOfDatacenter)
-		if a.access != nil { // the caller may change keys here, and has no token there
+		if a.access != nil { // the caller is authorized here, but has no token in that datacenter
 			r.Header.Set("X-Consul-Token", a.access.secret(dc))
 		}
 		there.ServeHTTP(w, r)
-	})}) // the error is about an address, and there is none
+	})}) // New only fails on a bad address, and there is none
 	return c
 }
 
-// ringsAbroad tells which keys the agents of other datacenters hold.
+// remoteRings lists the keys that the agents of remote datacenters hold.
 func (a *Agent) ringsAbroad(ctx context.Context) []httpapi.KeyRing {
 	return slices.Concat(eachAbroad(a, func(dc string, keys *client.Client) (out []httpapi.KeyRing) {
 		rings, err := keys.GossipKeys(ctx, client.KeyringOptions{LocalOnly: true})
@@ -56,7 +56,7 @@ func (a *Agent) ringsAbroad(ctx context.Context) []httpapi.KeyRing {
 	})...)
 }
 
-// silentRing is the ring of a datacenter that does not tell its keys, with the reason for each server that is known there.
+// failedRing describes a datacenter that did not list its keys, with the error for each of its known servers.
 func (a *Agent) silentRing(dc string, err error) httpapi.KeyRing {
 	why := saidAbroad(err)
 	if strings.Contains(why, gossip.ErrNotEncrypted.Error()) {
@@ -68,14 +68,14 @@ func (a *Agent) silentRing(dc string, err error) httpapi.KeyRing {
 			r.Messages[m.Name] = why
 		}
 	}
-	if len(r.Messages) == 0 { // gossip has forgotten them
+	if len(r.Messages) == 0 { // gossip has forgotten its servers
 		r.Messages[dc] = why
 	}
 	r.Members = len(r.Messages)
 	return r
 }
 
-// saidAbroad is an error of another datacenter's servers, without the words of the client.
+// remoteMessage returns a remote server's error text without the client's prefix.
 func saidAbroad(err error) string {
 	if e, answered := errors.AsType[*client.Error](err); answered {
 		return e.Message
@@ -83,7 +83,7 @@ func saidAbroad(err error) string {
 	return err.Error()
 }
 
-// changeAbroad makes a change in all other datacenters. It returns why, for each where it failed.
+// changeRemote applies a change in all remote datacenters, and returns one message for each failure.
 func (a *Agent) changeAbroad(ctx context.Context, key string, change keyChange) []string {
 	said := eachAbroad(a, func(dc string, keys *client.Client) string {
 		if err := change.there(keys, ctx, key, client.KeyringOptions{}); err != nil {
@@ -94,9 +94,9 @@ func (a *Agent) changeAbroad(ctx context.Context, key string, change keyChange) 
 	return slices.DeleteFunc(said, func(text string) bool { return text == "" })
 }
 
-// allReady returns an error unless the members of all rings answer and are ready for a change.
+// allReady returns an error unless all members of all rings have answered and are ready for the change.
 func (c keyChange) allReady(rings []httpapi.KeyRing, key string) error {
-	if len(rings) > 0 && rings[0].WAN { // it comes last, so that a datacenter that is out of reach is named as such
+	if len(rings) > 0 && rings[0].WAN { // check the WAN pool last, so that the error names the unreachable datacenter
 		rings = append(rings[1:len(rings):len(rings)], rings[0])
 	}
 	for _, r := range rings {

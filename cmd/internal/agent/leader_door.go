@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// leaderRecheck bounds how late a leader is noticed when no change told of it: its disk may be well again.
+// leaderRecheck is the polling interval for changes that are not signalled, such as the recovery of the leader's disk.
 const leaderRecheck = 100 * time.Millisecond
 
-// leaderDoor finds who serves requests that only the leader can.
+// leaderRouter routes requests that only the leader can serve.
 type leaderDoor struct {
 	own   string // this server's host:port
 	leads func() bool
 	watch func() (addr string, changed <-chan struct{}) // the leader's host:port
-	to    http.Handler                                  // passes a request to the leader
+	to    http.Handler                                  // forwards a request to the leader
 }
 
-// find waits until this server leads and is ready, or another leads; there is nil when ctx ends
-// first. A server that was just elected has itself for the leader before it may serve reads: to pass a
-// request on to that one would bring it back here.
+// find waits until this server is a ready leader, or until another server leads and it can return the proxy. It returns
+// nil and false if ctx ends first. A newly elected server names itself as the leader before it may serve reads;
+// forwarding to it would loop.
 func (d leaderDoor) find(ctx context.Context) (there http.Handler, leads bool) {
 	for {
 		leader, changed := d.watch()

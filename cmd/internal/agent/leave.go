@@ -14,10 +14,9 @@ import (
 	"muster/consensus/rpc"
 )
 
-// Leave withdraws this node from the cluster for good and asks the agent's owner to
-// close it: a server leaves raft, all leave gossip, and the leader removes the node
-// from the catalog. What the node registered is kept on its disk and comes back with it. A Conflict says
-// that the other servers need this one; then nothing has changed.
+// Leave removes this node from the cluster permanently and closes Done. A server leaves raft, every agent leaves
+// gossip, and the leader removes the node from the catalog. The node's registrations stay on its disk and return if it
+// rejoins. A Conflict error means that the other servers need this one for a quorum; then nothing has changed.
 func (a *Agent) Leave(ctx context.Context) error {
 	if a.replica != nil {
 		if err := a.leaveRaft(ctx, rpc.LeaveAsk); err != nil {
@@ -39,7 +38,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 			}
 		}
 	}
-	resume := a.sync.pause() // or the syncer would register again what the leader removes
+	resume := a.sync.pause() // otherwise the syncer would re-register what the leader removes
 	if err := a.leaveCluster(ctx); err != nil {
 		undrain()
 		resume()
@@ -55,7 +54,7 @@ func (a *Agent) leaveCluster(ctx context.Context) error {
 			return err
 		}
 	} else if a.alone() {
-		// Nobody will remove this node when it is gone.
+		// No other agent is left to deregister this node.
 		_, err := ownApplier{a}.Apply(ctx, &catalog.Deregister{Node: a.config().NodeName})
 		return err
 	}
@@ -68,7 +67,7 @@ func (a *Agent) leaveCluster(ctx context.Context) error {
 	if a.alone() {
 		return nil
 	}
-	// Whoever asks this agent until its clients have turned elsewhere is answered.
+	// Keep serving until this agent's clients have moved elsewhere.
 	rest(ctx, a.config().LeaveDrainTime)
 	if a.replica != nil && a.remains() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
@@ -80,8 +79,8 @@ func (a *Agent) leaveCluster(ctx context.Context) error {
 	return nil
 }
 
-// leaveGossip leaves both pools at once: news of other datacenters travels slowly, and would use up the time
-// that a signal leaves for both.
+// leaveGossip leaves both pools concurrently. WAN gossip is slow and would use up the time that a signal allows for
+// both.
 func (a *Agent) leaveGossip(ctx context.Context) error {
 	var abroad sync.WaitGroup
 	if a.wan != nil {
@@ -95,8 +94,8 @@ func (a *Agent) leaveGossip(ctx context.Context) error {
 	return a.lan.Leave(ctx)
 }
 
-// leaveRaft has the leader do a step for this server. A leader hands over before it gives up its vote, unless it is
-// the last server. leaveRaft waits for a leader until ctx ends, and for removalTime at most.
+// leaveRaft asks the leader to perform one step of this server's removal. A leader transfers leadership before it gives
+// up its vote, unless it is the last server. leaveRaft waits for a leader for at most removalTimeout.
 func (a *Agent) leaveRaft(ctx context.Context, step rpc.LeaveStep) error {
 	ctx, cancel := context.WithTimeout(ctx, removalTime)
 	defer cancel()
@@ -107,7 +106,7 @@ func (a *Agent) leaveRaft(ctx context.Context, step rpc.LeaveStep) error {
 			a.logs.Warn("the leader does not take this server out of raft at its request: the token acl.tokens.agent may not write this node. It does so later", "error", err)
 			return nil
 		case errors.Is(err, rpc.ErrOldServer):
-			return nil // it removes this server when gossip tells that it left
+			return nil // an older leader removes this server when gossip reports that it left
 		case catalog.CodeOf(err) != catalog.Unavailable:
 			return err
 		}
@@ -131,17 +130,17 @@ func (a *Agent) askLeader(ctx context.Context, step rpc.LeaveStep) error {
 	return a.leader.Release(ctx, a.id, step)
 }
 
-// lastServer reports whether no other server has a vote.
+// IsLastVoter reports whether no other server has a vote.
 func (a *Agent) lastServer() bool {
 	return !slices.ContainsFunc(a.replica.Servers(), func(s consensus.Server) bool { return s.Voter && s.ID != a.id })
 }
 
-// remains reports whether raft's configuration still has this server beside others that vote.
+// AwaitsRemoval reports whether this server is still in the raft configuration while other voters exist.
 func (a *Agent) remains() bool {
 	return !a.lastServer() && slices.ContainsFunc(a.replica.Servers(), func(s consensus.Server) bool { return s.ID == a.id })
 }
 
-// expel has the others take a server of this datacenter that failed for one that left.
+// Expel marks a failed local server as left, in both gossip pools.
 func (a *Agent) expel(name string) error {
 	err := a.lan.ForceLeave(name, false)
 	if a.wan == nil {
@@ -149,16 +148,16 @@ func (a *Agent) expel(name string) error {
 	}
 	abroad := a.wan.ForceLeave(name+"."+a.config().Datacenter, false)
 	if errors.Is(abroad, gossip.ErrUnknownMember) {
-		abroad = nil // it took no part there
+		abroad = nil // it was not in the WAN pool
 	}
 	return errors.Join(err, abroad)
 }
 
-// removalTime bounds how long a server that leaves waits to be removed from raft.
+// removalTimeout limits how long a leaving server waits for its removal from raft.
 const removalTime = 5 * time.Second
 
-// awaitRemoval waits until this server has no vote, so that it is not counted in a quorum that
-// it will never answer. Only a leader of an older version has yet to remove it.
+// awaitRemoval waits until this server has lost its vote, so that no quorum counts on it. Only a leader of an older
+// release has not taken the vote yet.
 func (a *Agent) awaitRemoval(ctx context.Context) {
 	if a.lastServer() {
 		return
@@ -178,7 +177,7 @@ func (a *Agent) awaitRemoval(ctx context.Context) {
 	a.logs.Warn("still has a vote; the leader removes this server later")
 }
 
-// alone reports whether no other agent of this datacenter is alive.
+// Alone reports whether no other agent of this datacenter is alive.
 func (a *Agent) alone() bool {
 	for _, m := range a.lan.Members() {
 		if m.Status == gossip.Alive && m.ID != a.id {
@@ -188,14 +187,13 @@ func (a *Agent) alone() bool {
 	return true
 }
 
-// abandon ends an agent as a crash would: the others are told nothing.
+// abandon stops the agent as a crash would, without telling other agents. It is for tests.
 func (a *Agent) abandon() {
 	a.crashed.Store(true)
-	_ = a.Close() // what is wrong with the dead is of no interest
+	_ = a.Close() // errors do not matter after a crash
 }
 
-// handOver gives leadership away before this server stops, so that writes need not
-// wait for the others to notice.
+// handOver transfers leadership before this server stops, so that writes need not wait for an election timeout.
 func (a *Agent) handOver() error {
 	if a.crashed.Load() || !a.isLeader() || a.alone() {
 		return nil

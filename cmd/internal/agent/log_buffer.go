@@ -11,44 +11,44 @@ import (
 )
 
 const (
-	// logBacklog is how many bytes of log wait for a reader that does not keep up.
+	// maxBuffered is how many bytes can wait for a slow reader.
 	logBacklog = 4 << 20
-	// logFarewell is how long the end of the process waits for that reader.
+	// closeTimeout is how long Close waits for the reader.
 	logFarewell = time.Second
 )
 
-// LogBuffer stands between an agent and the reader of its log, which may hang: a full pipe, a terminal
-// that is stopped, a slow disk. Write never waits. Lines are lost only when the buffer is full, or when
-// they cannot be written. They are counted, and the log says so as soon as it can be written again.
+// Buffer decouples an agent from the reader of its log, which may block: a full pipe, a stopped terminal, a slow disk.
+// Write never blocks. Lines are lost only if the buffer is full or a write fails. Lost lines are counted, and reported
+// in the log as soon as it is writable again.
 type LogBuffer struct {
 	w     io.Writer
 	limit int
 	wake  chan struct{}
-	done  chan struct{} // closed when all is written after Close
+	done  chan struct{} // closed when everything is written after Close
 
 	mu      sync.Mutex
-	lines   []byte // that are to be written next
+	lines   []byte // waiting to be written
 	closed  bool
-	lost    int // lines that the log does not tell of yet
+	lost    int // lost lines not yet reported
 	log     *slog.Logger
-	metrics *metrics.Log // both nil until report
+	metrics *metrics.Log // both nil until ReportTo
 }
 
-// NewLogBuffer returns a buffer that writes to w from a goroutine of its own, until Close.
+// NewBuffer returns a buffer that writes to w from its own goroutine until Close.
 func NewLogBuffer(w io.Writer) *LogBuffer {
 	b := &LogBuffer{w: w, limit: logBacklog, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	go b.run()
 	return b
 }
 
-// report says where to tell of lost lines.
+// ReportTo sets where lost lines are reported.
 func (b *LogBuffer) report(log *slog.Logger, m *metrics.Log) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.log, b.metrics = log, m
 }
 
-// Write takes whole lines. It never fails.
+// Write buffers whole lines. It never fails.
 func (b *LogBuffer) Write(lines []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -64,18 +64,18 @@ func (b *LogBuffer) Write(lines []byte) (int, error) {
 func (b *LogBuffer) rouse() {
 	select {
 	case b.wake <- struct{}{}:
-	default: // it is going to look anyway
+	default: // a wake-up is already pending
 	}
 }
 
-// lose counts lines that nobody will read. The caller holds mu.
+// drop counts lost lines. The caller holds mu.
 func (b *LogBuffer) lose(lines []byte) {
 	n := bytes.Count(lines, []byte("\n"))
 	b.lost += n
 	b.metrics.Lost(n)
 }
 
-// Close writes what is left, but gives up after a second.
+// Close writes the remaining lines, but gives up after a second.
 func (b *LogBuffer) Close() {
 	b.mu.Lock()
 	b.closed = true
@@ -106,23 +106,23 @@ func (b *LogBuffer) run() {
 			n, err := b.w.Write(batch)
 			b.wrote(batch, n, err)
 			if spare = batch; cap(spare) > logBacklog/16 {
-				spare = nil // memory for a burst is given back
+				spare = nil // release the memory after a burst
 			}
 		}
 	}
 }
 
-// wrote notes that n bytes of a batch were written.
+// wrote records the result of writing a batch.
 func (b *LogBuffer) wrote(batch []byte, n int, err error) {
 	b.mu.Lock()
 	if err != nil {
 		b.lose(batch[n:])
-		if n > 0 && batch[n-1] != '\n' { // the next line must not continue half a one
+		if n > 0 && batch[n-1] != '\n' { // terminate the partial line
 			b.lines = append([]byte("\n"), b.lines...)
 		}
 	}
 	lost, log := b.lost, b.log
-	tell := err == nil && log != nil && lost > 0 && len(b.lines) <= b.limit/2 // else there may be no room for it
+	tell := err == nil && log != nil && lost > 0 && len(b.lines) <= b.limit/2 // otherwise the report might not fit
 	if tell {
 		b.lost = 0
 	}

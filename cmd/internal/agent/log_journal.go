@@ -6,11 +6,11 @@ import (
 	"log/slog"
 )
 
-// journalLines writes each line behind its priority, as journald reads it from standard error. Without that all entries
-// have priority 6, and `journalctl -p warning` shows none.
-type journalLines []slog.Handler // one for each of journalPriorities
+// journalHandler prefixes each line with its syslog priority, which journald reads from standard error. Without it all
+// entries have priority 6, and `journalctl -p warning` shows none.
+type journalLines []slog.Handler // one per entry of journalPriorities
 
-// journalPriorities are the prefixes of lines, and the levels from which they count. The last is the lowest.
+// journalPriorities maps minimum levels to line prefixes, highest first.
 var journalPriorities = []struct {
 	from   slog.Level
 	prefix string
@@ -24,7 +24,7 @@ func newJournalLines(w io.Writer, level slog.Leveler, json bool) slog.Handler {
 	return h
 }
 
-// prefixed begins each write, which is a line, with a prefix.
+// prefixWriter prefixes each write, which is one line.
 type prefixed struct {
 	w      io.Writer
 	prefix string

@@ -14,8 +14,7 @@ import (
 	"muster/catalog"
 )
 
-// logs is the agent's logger and the place where `monitor` listens in. Its level
-// can be changed while it runs; a listener has a level of its own.
+// Logger is the agent's logger. Its level can change at run time. Each subscriber has a level of its own.
 type logs struct {
 	*slog.Logger
 	level slog.LevelVar
@@ -44,13 +43,13 @@ func lineHandler(w io.Writer, level slog.Leveler, json, colour bool) slog.Handle
 	return tint.NewTextHandler(w, &tint.Options{Level: level, TimeFormat: time.RFC3339, NoColor: !colour})
 }
 
-// listener gets a copy of every line at its level or above.
+// subscriber gets a copy of every line at or above its level.
 type listener struct {
 	lines chan []byte
 	out   slog.Handler
 }
 
-// Write takes one line from the listener's handler. A listener that does not keep up loses lines: logging never waits.
+// Write queues one line. It never blocks: a slow subscriber loses lines.
 func (l *listener) Write(line []byte) (int, error) {
 	select {
 	case l.lines <- bytes.Clone(line):
@@ -59,10 +58,10 @@ func (l *listener) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// listenerBacklog is how many lines a listener may fall behind.
+// subscriberBacklog is how many lines a subscriber may fall behind.
 const listenerBacklog = 512
 
-// Subscribe returns the log lines from now on, at level or above, until ctx ends; the channel is then closed.
+// Subscribe returns future log lines at or above level. The channel is closed when ctx ends.
 func (l *logs) Subscribe(ctx context.Context, level slog.Level, json bool) <-chan []byte {
 	li := &listener{lines: make(chan []byte, listenerBacklog)}
 	if li.out = newConsulLines(li, level); json {
@@ -80,11 +79,11 @@ func (l *logs) Subscribe(ctx context.Context, level slog.Level, json bool) <-cha
 	return li.lines
 }
 
-// fanout hands each record to the agent's own output and to every listener.
+// fanout passes each record to the main output and to every subscriber.
 type fanout struct {
 	logs *logs
 	out  slog.Handler
-	with []func(slog.Handler) slog.Handler // attributes and groups, for listeners that come later
+	with []func(slog.Handler) slog.Handler // attributes and groups, replayed for each subscriber
 }
 
 // Enabled implements slog.Handler.
@@ -119,12 +118,12 @@ func (f *fanout) Handle(ctx context.Context, r slog.Record) error {
 		for _, with := range f.with {
 			h = with(h)
 		}
-		_ = h.Handle(ctx, r) // a listener's Write cannot fail
+		_ = h.Handle(ctx, r) // a subscriber's Write cannot fail
 	}
 	return err
 }
 
-// withoutTokens hides tokens in URLs. Errors of net/http quote the whole URL, so any line may have one.
+// withoutTokens redacts tokens in URLs. Errors of net/http quote the whole URL, so any line may contain one.
 func withoutTokens(r slog.Record) slog.Record {
 	clean := slog.NewRecord(r.Time, r.Level, catalog.HideURLTokens(r.Message), r.PC)
 	r.Attrs(func(a slog.Attr) bool {

@@ -8,7 +8,7 @@ import (
 	"muster/consensus/certs"
 )
 
-// measure brings the gauges that nobody keeps up to date to the present.
+// UpdateGauges refreshes the gauges that are computed on demand. Call it before metrics are gathered.
 func (a *Agent) measure() {
 	snap := a.state.Snapshot()
 	n := snap.Counts()
@@ -20,7 +20,7 @@ func (a *Agent) measure() {
 	a.metrics.Cluster.DataDiffers(a.difference() != "", a.withdrawn())
 	a.metrics.Cluster.NotLeading()
 	if a.replica != nil && a.isLeader() {
-		if servers, err := (*operator)(a).Health(); err == nil { // else it has just lost the lead
+		if servers, err := (*operator)(a).Health(); err == nil { // an error means that leadership was just lost
 			a.metrics.Cluster.Autopilot(httpapi.Tolerance(servers))
 		}
 	}

@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// consulLines writes log lines as Consul's agents do, because programs that follow agent/monitor parse them:
-// "TIME [INFO]  agent.http: message: key=value".
+// consulHandler writes lines in Consul's format, because clients of agent/monitor parse them: "TIME [INFO] agent.http:
+// message: key=value".
 type consulLines struct {
 	log    hclog.Logger
-	prefix string // of keys, by groups
+	prefix string // key prefix from groups
 }
 
 func newConsulLines(w io.Writer, level slog.Level) slog.Handler {
@@ -49,7 +49,7 @@ func (c *consulLines) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// WithAttrs implements slog.Handler. The part of the agent that speaks becomes part of the logger's name.
+// WithAttrs implements slog.Handler. The "component" attribute becomes part of the logger's name.
 func (c *consulLines) WithAttrs(attrs []slog.Attr) slog.Handler {
 	next := *c
 	for _, a := range attrs {

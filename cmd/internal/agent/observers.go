@@ -12,8 +12,8 @@ import (
 	"muster/probes/remote"
 )
 
-// buildObserver makes what looks at checks of other nodes. Its probes are apart from
-// those of this agent's own checks, which they must not hold up, and go only where policy lets them.
+// buildObserver builds the observer, which probes the checks of other nodes. It has its own runner, so that it cannot
+// delay this agent's checks, and it only connects where the egress policy allows.
 func (a *Agent) buildObserver(cfg *config.Config) error {
 	seen, err := restartstate.Open(under(cfg.DataDir, "observer"), restartstate.Life("/proc"), a.logs.With("component", "observer"))
 	if err != nil {
@@ -42,8 +42,9 @@ func (a *Agent) buildObserver(cfg *config.Config) error {
 	return nil
 }
 
-// foreseeRefusal returns why the servers would refuse a command with the agent's token. If this agent does not know the token, it
-// leaves the decision to them.
+// PredictRefusal returns the error that the servers would return for a command with the agent's token. It returns nil
+// if ACLs are off (x is nil) or only reported. If this agent does not know the token, it leaves the decision to the
+// servers.
 func (a *Agent) foreseeRefusal(snap *catalog.Snapshot, c catalog.Command) error {
 	if a.access == nil || a.access.settings.ReportOnly {
 		return nil
@@ -54,10 +55,10 @@ func (a *Agent) foreseeRefusal(snap *catalog.Snapshot, c catalog.Command) error 
 	return nil
 }
 
-// externalConcurrent is how many probes for others run at once.
+// maxExternalProbes limits the concurrent probes for other nodes.
 const externalConcurrent = 128
 
-// nodeMeta is the meta of this node's row: what its operator set, and whether it observes for others.
+// nodeMeta returns the configured node meta, plus the keys that the agent sets itself.
 func nodeMeta(cfg *config.Config) map[string]string {
 	meta := map[string]string{"consul-version": cfg.HTTP.ConsulVersion, "consul-network-segment": ""}
 	maps.Copy(meta, cfg.NodeMeta)

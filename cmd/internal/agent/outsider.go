@@ -13,19 +13,20 @@ import (
 )
 
 const (
-	// outsiderTime is how long most servers must have had another history before this one steps aside. After a restore, servers
-	// tell their new history one after the other.
+	// outsiderDelay is how long most servers must have had another history before this one steps aside. After a
+	// restore, servers publish their new history one by one.
 	outsiderTime  = 5 * time.Second
 	outsiderEvery = time.Second
 )
 
-// watchHistories has this server step aside while most servers of the datacenter have the data of another cluster. Its answers would
-// differ from those of all other agents. DNS then fails, fresh reads and writes are refused, and stale reads go on.
+// WatchHistories sets this server aside while most local servers have the data of another cluster, because its answers
+// would differ from those of all other agents. DNS then fails, consistent reads and writes are refused, and stale reads
+// still work. It returns when ctx ends.
 func (a *Agent) watchHistories(ctx context.Context) {
 	defer a.replica.SetAside(nil)
 	since := time.Time{}
 	for ctx.Err() == nil {
-		met := a.lan.Changed() // first, so that no change is missed
+		met := a.lan.Changed() // before the read, so that no change is missed
 		snap := a.state.Snapshot()
 		others := outnumbered(a.lan.Members(), a.config().Datacenter, snap.History())
 		switch {
@@ -54,8 +55,8 @@ func (a *Agent) watchHistories(ctx context.Context) {
 	}
 }
 
-// outnumbered returns the servers that have the data of another cluster, if they are more than those with this history; otherwise "". Servers
-// that only missed a restore or a recovery do not count.
+// outnumbered names the servers with another cluster's data if they outnumber those with this history, and returns ""
+// otherwise. Servers that only missed a restore or a recovery do not count.
 func outnumbered(members []gossip.Member, datacenter string, own catalog.History) string {
 	if own.Level == 0 {
 		return ""

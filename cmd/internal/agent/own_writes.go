@@ -6,12 +6,12 @@ import (
 	"muster/catalog"
 )
 
-// ownWriteTime is how long a call to the agent waits until the catalog shows what it changed. Then it succeeds all the
-// same: the change is kept here and follows later.
+// ownWriteTimeout is how long a registration call waits for its change to appear in the catalog. After that the call
+// still succeeds: the change is saved locally and synced later.
 const ownWriteTime = 2 * time.Second
 
-// awaitService waits until this agent's copy of the catalog, and so its DNS, has a service as it was registered here,
-// or no longer has it. "" is the node with its checks. Programs register and look at once.
+// awaitService waits until this agent's catalog, and so its DNS, matches the local registration of a service. An empty
+// id means the node and its checks. Programs often query right after they register.
 func (a *Agent) awaitService(id string) {
 	a.awaitOwn(func(snap *catalog.Snapshot) bool { return a.store.ShowsService(snap, id) })
 }

@@ -5,16 +5,16 @@ import (
 	"sync"
 )
 
-// pausable is work in the background that can be interrupted. The zero value is not paused.
+// pausable runs background work that can be paused. The zero value is not paused.
 type pausable struct {
 	mu      sync.Mutex
 	paused  bool
-	end     context.CancelFunc // of the work under way; nil: none is
-	ended   chan struct{}      // closed when that has returned
+	end     context.CancelFunc // cancels the running work; nil if none has started
+	ended   chan struct{}      // closed when that work has returned
 	resumed chan struct{}      // closed by resume; nil unless paused
 }
 
-// run does the work again and again until ctx ends, except while it is paused.
+// run repeats work until ctx ends, except while paused.
 func (p *pausable) run(ctx context.Context, work func(context.Context)) {
 	for ctx.Err() == nil {
 		p.mu.Lock()
@@ -37,7 +37,7 @@ func (p *pausable) run(ctx context.Context, work func(context.Context)) {
 	}
 }
 
-// pause ends the work, waits for that, and keeps it from starting again until resume is called.
+// pause cancels the work, waits for it, and keeps it stopped until resume is called.
 func (p *pausable) pause() (resume func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

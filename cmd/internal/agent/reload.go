@@ -11,11 +11,12 @@ import (
 	"muster/consensus/certs"
 )
 
-// Reload reads the configuration again and takes in what can change while the
-// agent runs: services and checks, all of DNS but its addresses, the log level,
-// node meta, locality. Checks keep their status. Keys that take a restart
-// keep their running values. Reload returns in a line for people what changed, which keys wait
-// for a restart, and which files it skipped. After an error nothing has changed; it lists every problem of the configuration.
+// Reload reads the configuration again and applies what can change at run time, such as services and checks, DNS
+// settings other than addresses, the log level, node meta and locality. Checks keep their status. Keys that need a
+// restart keep their running values.
+//
+// It returns one line for the operator: what changed, which keys wait for a restart, and which files were skipped.
+// After an error nothing has changed, and the error lists every problem of the configuration.
 func (a *Agent) Reload() (string, error) {
 	a.reload.Lock()
 	defer a.reload.Unlock()
@@ -40,7 +41,7 @@ func (a *Agent) Reload() (string, error) {
 	if _, err := loadCerts(&coming); err != nil && len(next.Waiting) > 0 {
 		return "", catalog.Errorf(catalog.Invalid, "reload: the agent would not start again with this configuration: %w", err)
 	}
-	// What can still fail goes first; DNS is put back if the services then fail.
+	// Steps that can fail come first. If the services fail to load, DNS is rolled back.
 	if a.dns != nil {
 		if err := a.dns.Reload(a.dnsConfig(&next)); err != nil {
 			return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
@@ -54,14 +55,14 @@ func (a *Agent) Reload() (string, error) {
 	diff, err := a.store.LoadConfig(next.Services, next.Checks)
 	if err != nil {
 		if a.dns != nil {
-			_ = a.dns.Reload(a.dnsConfig(old)) // it was running a moment ago
+			_ = a.dns.Reload(a.dnsConfig(old)) // cannot fail: this configuration was just running
 		}
 		if a.transfer != nil {
 			_ = a.transfer.Reload(a.dnsConfig(old))
 		}
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
-	newCerts := slices.ContainsFunc(certificates, (*certs.Change).Any) // compared with those in use until now
+	newCerts := slices.ContainsFunc(certificates, (*certs.Change).Any) // before Commit, which replaces what they are compared with
 	for _, c := range certificates {
 		c.Commit()
 	}
@@ -69,11 +70,11 @@ func (a *Agent) Reload() (string, error) {
 	a.cfg.Store(&next)
 	if a.access != nil && old.ACL.Tokens != next.ACL.Tokens {
 		a.access.tokens.configure(next.ACL.Tokens)
-		a.store.Hasten() // what was refused may be allowed now
+		a.store.Hasten() // refused registrations may be allowed now
 	}
 	a.http.AllowHosts(allowedHosts(&next))
 	a.logs.level.Set(next.LogLevel)
-	a.copier.again() // an ID may have become free
+	a.copier.again() // a service ID may have become free
 	a.watchProbes()
 	a.watches.set(next.Watches)
 	for _, w := range next.Warnings {
@@ -119,7 +120,7 @@ func (a *Agent) Reload() (string, error) {
 		changed = append(changed, "locality")
 	}
 	if len(changed) == 0 {
-		changed = append(changed, diff.String()) // says that nothing did
+		changed = append(changed, diff.String()) // "nothing changed"
 	}
 	line := strings.Join(changed, ", ")
 	if len(next.Waiting) == 0 {

@@ -15,15 +15,14 @@ import (
 	"muster/dns/dnssec"
 )
 
-// signingMemory remembers what was made of the keys of the DNS zones: DNS asks for it at every batch of queries.
 type signingMemory struct{ last atomic.Pointer[loadedKeys] }
 
 type loadedKeys struct {
 	set     *zonekeys.Set
-	signing *dns.Signing // nil: the zones are not signed, or the keys cannot be used
+	signing *dns.Signing // nil: the zones are unsigned, or the keys are unusable
 }
 
-// signing returns how DNS signs answers. It is the same as before for as long as the keys are.
+// signing returns how DNS signs answers. It returns the same pointer while the keys are unchanged.
 func (a *Agent) signing(s *catalog.Snapshot) *dns.Signing {
 	set := s.ZoneKeySet()
 	if a.replica == nil {
@@ -49,12 +48,12 @@ func (a *Agent) signing(s *catalog.Snapshot) *dns.Signing {
 	return now.signing
 }
 
-// askSigned has a server answer a DNS query with signatures, because this agent has no private keys.
+// querySigned has a server answer a query with signatures, because a client has no private keys.
 func (a *Agent) askSigned(ctx context.Context, query []byte) ([]byte, error) {
 	return a.forwarder.Message(ctx, rpc.Message{Client: netip.IPv6Loopback(), Wire: query})
 }
 
-// zoneSigner is an agent as the one who makes keys for the DNS zones.
+// ZoneSigner implements httpapi.ZoneSigner.
 type zoneSigner Agent
 
 // NewKey implements httpapi.ZoneSigner.
@@ -78,11 +77,11 @@ func (z *zoneSigner) Anchors(set *zonekeys.Set) ([]api.DNSSECZone, error) {
 	return out, nil
 }
 
-// keysBackTime is how long the leader may take to raise the level of the restored state's rules.
+// keyRestoreTimeout is how long the leader may take to raise the catalog level of a restored state.
 const keysBackTime = 30 * time.Second
 
-// keepZoneKeys puts the keys back with which the zones were signed before a snapshot was restored: resolvers hold them as trust anchors.
-// That must not depend on whether the client waits for it.
+// keepZoneKeys reinstates the zone keys from before a restore, because resolvers hold them as trust anchors. It
+// continues even if the client disconnects.
 func (l *librarian) keepZoneKeys(ctx context.Context, before *zonekeys.Set) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), keysBackTime)
 	defer cancel()
@@ -91,7 +90,7 @@ func (l *librarian) keepZoneKeys(ctx context.Context, before *zonekeys.Set) erro
 		if now := l.state.Snapshot().ZoneKeySet(); now != nil {
 			index = now.ModifyIndex
 		}
-		// The restored state may follow older rules, until the leader has raised their level.
+		// This fails until the leader has raised the level of a state restored from an older release.
 		res, err := l.replica.Apply(ctx, &catalog.SetZoneKeys{Keys: before, Index: index})
 		if err == nil && res.OK {
 			return nil

@@ -10,7 +10,7 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// librarian is an agent as the keeper of its cluster's snapshots.
+// Snapshotter implements httpapi.Snapshotter. It is only used on servers.
 type librarian Agent
 
 // About implements httpapi.Snapshotter.
@@ -31,7 +31,7 @@ func (l *librarian) Restore(ctx context.Context, state io.Reader) error {
 // Spool implements httpapi.Snapshotter.
 func (l *librarian) Spool() string { return under(l.cfg.Load().DataDir, "spool") }
 
-// buildSnapshots makes the place for snapshots that arrive, and what makes some by itself.
+// buildSnapshots creates the spool directory for uploaded snapshots, and the keeper of periodic snapshots.
 func (a *Agent) buildSnapshots(cfg *config.Config) error {
 	if a.replica == nil {
 		return nil

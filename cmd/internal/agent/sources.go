@@ -7,8 +7,8 @@ import (
 	"muster/metrics"
 )
 
-// sourceOf names where an instance comes from. "agent" stands for a file or the HTTP API of
-// another agent, which alone knows which of them.
+// Of returns the source of an instance. "agent" means a file or the HTTP API of another agent; only that agent knows
+// which.
 func (a *Agent) sourceOf(i *catalog.Instance) string {
 	if s := i.Source(); s != "" {
 		return s
@@ -24,7 +24,7 @@ func (a *Agent) sourceOf(i *catalog.Instance) string {
 	return "agent"
 }
 
-// sourcesSeen lists where this agent's services come from, and how that stands.
+// List returns the sources of this agent's services, with their sync state.
 func (a *Agent) sourcesSeen() []api.AgentSource {
 	out := []api.AgentSource{
 		{Name: local.SourceFile, Kind: local.SourceFile, Current: true, Since: a.started},

@@ -7,9 +7,8 @@ import (
 	"muster/dns"
 )
 
-// Standing is how the agent stands, in a line for people. It asks every part that
-// answers others, and waits for their locks: what hangs in one of them keeps it from
-// returning. The error is why the agent cannot go on.
+// StatusLine describes the agent's state in one line. It calls into every component that serves requests and takes
+// their locks, so it blocks if one of them hangs. It returns an error if the agent has failed.
 func (a *Agent) Standing() (string, error) {
 	select {
 	case <-a.done:
@@ -24,7 +23,7 @@ func (a *Agent) Standing() (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("ask for the zone: %w", err)
 		}
-		_ = a.dns.Explain(q) // that it returns is what counts: the answer may well be that there is no view
+		_ = a.dns.Explain(q) // only checks that DNS does not hang; any answer will do
 	}
 	role, place := "client", "no server in reach"
 	if cfg.Server {

@@ -9,8 +9,7 @@ import (
 	"muster/consensus/gossip"
 )
 
-// stats are the figures of `muster info`, by group. Groups and figures have Consul's
-// names where it has them.
+// Stats returns the figures of `muster info`, by group. They use Consul's names where those exist.
 func (a *Agent) stats() map[string]map[string]string {
 	cfg := a.config()
 	index := a.state.Applied()
@@ -20,7 +19,7 @@ func (a *Agent) stats() map[string]map[string]string {
 			"checks":   strconv.Itoa(len(a.store.Checks())),
 		},
 		"build": {"version": a.opts.Version, "revision": a.opts.Revision, "built": a.opts.BuildDate},
-		"consul": { // the name that tools look under
+		"consul": { // the group name that tools expect
 			"server":            strconv.FormatBool(cfg.Server),
 			"bootstrap":         strconv.FormatBool(cfg.Bootstrap),
 			"leader":            strconv.FormatBool(a.isLeader()),
@@ -42,7 +41,7 @@ func (a *Agent) stats() map[string]map[string]string {
 	}
 	if a.replica != nil {
 		out["raft"] = a.replica.Stats()
-		out["catalog"]["level"] = strconv.Itoa(a.state.Snapshot().Level()) // from 1 on there is no way back to the release before
+		out["catalog"]["level"] = strconv.Itoa(a.state.Snapshot().Level()) // from level 1 on, a downgrade to the previous release is impossible
 	} else {
 		s := a.view.Status()
 		out["view"] = map[string]string{

@@ -13,22 +13,21 @@ import (
 	"muster/consensus/leader"
 )
 
-// What agents tell of themselves in gossip.
+// Gossip tags that the agent publishes, besides those of the leader and gossip packages.
 const (
-	// tagTLS is "1" or not there: this agent uses TLS to reach servers.
+	// TagTLS is "1" if the agent uses TLS to reach servers, and absent otherwise.
 	tagTLS = "tls"
-	// tagDatacenters is the other datacenters that a server has met, with blanks
-	// between them, for clients, who are not in the pool of all datacenters.
+	// tagDatacenters lists the remote datacenters that a server knows, separated by spaces. It is for clients, which
+	// are not in the WAN pool.
 	tagDatacenters = "datacenters"
-	// tagWAN is where a server gossips with those of other datacenters, as host:port; not
-	// there: it does not.
+	// TagWAN is a server's WAN gossip address as host:port. It is absent if the server is not in the WAN pool.
 	tagWAN = "wan"
 )
 
-// maxDatacentersTag bounds the length of that tag: all that an agent tells has to fit a packet.
+// maxDatacentersTag limits the length of that tag, because all tags must fit in one packet.
 const maxDatacentersTag = 192
 
-// inLine is whether the catalog is in line with what this agent registered. The zero value: no.
+// SyncState records whether the catalog matches this agent's registrations. The zero value is not in sync.
 type inLine struct {
 	mu      sync.Mutex
 	is      bool
@@ -45,7 +44,7 @@ func (l *inLine) set(is bool) {
 	}
 }
 
-// get returns whether it is, and a channel that is closed when that changes.
+// Get returns the state, and a channel that the next Set closes.
 func (l *inLine) get() (bool, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,14 +55,14 @@ func (l *inLine) get() (bool, <-chan struct{}) {
 }
 
 const (
-	// provingTime bounds how long checks that are taken to pass until they are probed
-	// hold up their node. Most probes come within half a second.
+	// firstProbeTimeout limits how long checks that start as passing can delay their node's return. Most first probes
+	// finish within half a second.
 	provingTime = 10 * time.Second
-	// tagsRetry is the pause after the others could not be told.
+	// tagsRetry is the delay after a failure to publish tags.
 	tagsRetry = time.Second
 )
 
-// keepTags tells others of the state this agent is in, for as long as ctx lasts.
+// Publish keeps the LAN gossip tags up to date until ctx ends.
 func (a *Agent) keepTags(ctx context.Context) {
 	told := map[string]string{}
 	p := proof{unproven: a.store.Unproven, changed: a.store.Changed, arrived: a.verdictsArrived}
@@ -92,11 +91,11 @@ func (a *Agent) keepTags(ctx context.Context) {
 				retry = time.After(tagsRetry)
 			}
 		}
-		if !proven && is || a.replica != nil && a.replica.Leader() == "" { // a server without a leader may learn that it is superseded
+		if !proven && is || a.replica != nil && a.replica.Leader() == "" { // a server without a leader may find out that it is superseded
 			retry = time.After(tagsRetry)
 		}
 		if retry == nil && (a.view != nil || a.rpcCerts != nil) {
-			retry = time.After(beat.Next(leader.NoServerTime)) // nothing tells when the servers are lost
+			retry = time.After(beat.Next(leader.NoServerTime)) // losing the servers is not signalled
 		}
 		select {
 		case <-ctx.Done():
@@ -111,7 +110,7 @@ func (a *Agent) keepTags(ctx context.Context) {
 	}
 }
 
-// tags are what this agent tells others about the state it is in.
+// Current returns the tags that describe this agent's state.
 func (a *Agent) tags(inLine bool) map[string]string {
 	t := map[string]string{api.TagACL: a.config().ACL.Mode().String()}
 	if a.replica != nil && a.replica.HasState() {
@@ -141,7 +140,7 @@ func (a *Agent) tags(inLine bool) map[string]string {
 	return t
 }
 
-// tellable joins as many names as there is room for.
+// joinDatacenters joins as many names as fit in the tag.
 func (a *Agent) tellable(names []string) string {
 	n := len(names)
 	for n > 0 && len(strings.Join(names[:n], " ")) > maxDatacentersTag {
@@ -153,23 +152,22 @@ func (a *Agent) tellable(names []string) string {
 	return strings.Join(names[:n], " ")
 }
 
-// proof decides when the rows in the catalog can be gone by: when it is in line with
-// this agent, and no check passes only because it is to until it is probed. Checks
-// that start as critical, as they do unless told otherwise, keep their instances out
-// of answers by themselves, so nobody needs to wait for them.
+// probeGate decides when this node's catalog rows can be trusted: the catalog is in sync, and no check passes only
+// because of its initial status. Checks start as critical by default. Those keep their instances out of answers anyway,
+// so the gate does not wait for them.
 type proof struct {
 	unproven func() []string
 	changed  func() <-chan struct{} // closed when unproven may have changed
-	// arrived reports whether the catalog has what the probes said, and if not,
-	// returns a channel that is closed when it may have.
+	// arrived reports whether the catalog has the probe results. If not, it returns a channel that is closed when it
+	// may have them.
 	arrived func() (bool, <-chan struct{})
 
-	since time.Time // first in line; zero: not yet
-	done  bool      // what starts later is not waited for
+	since time.Time // when the catalog was first in sync; zero: not yet
+	done  bool      // checks added later are not waited for
 }
 
-// of returns whether the rows can be gone by, given whether they are in line, and if
-// only a probe is missing a channel that is closed when it may have come.
+// open reports whether the rows can be trusted. If only a probe result is missing, it also returns a channel that is
+// closed when the result may have arrived.
 func (p *proof) of(inLine bool, now time.Time) (bool, <-chan struct{}) {
 	if !inLine || p.done {
 		return inLine, nil
@@ -179,7 +177,7 @@ func (p *proof) of(inLine bool, now time.Time) (bool, <-chan struct{}) {
 	}
 	changed := p.changed()
 	if len(p.unproven()) == 0 {
-		// The last verdict may still be on its way: what was in line was so before it.
+		// The last result may still be in flight, because the sync state predates it.
 		p.done, changed = p.arrived()
 	}
 	if p.done = p.done || now.Sub(p.since) >= provingTime; p.done {
@@ -188,8 +186,8 @@ func (p *proof) of(inLine bool, now time.Time) (bool, <-chan struct{}) {
 	return false, changed
 }
 
-// verdictsArrived reports whether this agent's copy of the catalog has the status of each
-// of its checks, and if not, returns a channel that is closed when it may have.
+// resultsArrived reports whether this agent's catalog has the current status of each local check. If not, it returns a
+// channel that is closed when it may have them.
 func (a *Agent) verdictsArrived() (bool, <-chan struct{}) {
 	snap, node := a.state.Snapshot(), a.config().NodeName
 	changed := snap.NodeMark(node).Changed

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/internal/hostdns"
 )
 
-// portHint adds to a failed listen what its operator needs to know: which flag sets the port, and who has it.
+// portHint adds advice to a listen error: which process has the port, and which flag sets it.
 func portHint(err error, ports config.Ports) error {
 	failed, _ := errors.AsType[*net.OpError](err)
 	switch {
@@ -25,7 +25,7 @@ func portHint(err error, ports config.Ports) error {
 		return err
 	}
 	at, parseErr := netip.ParseAddrPort(failed.Addr.String())
-	if parseErr != nil { // a unix socket, or all addresses
+	if parseErr != nil { // a unix socket, or the wildcard address
 		_, port, _ := net.SplitHostPort(failed.Addr.String())
 		if at, parseErr = netip.ParseAddrPort("[::]:" + port); parseErr != nil {
 			return err
@@ -39,7 +39,7 @@ func portHint(err error, ports config.Ports) error {
 	return fmt.Errorf("%s: %w", hint, err)
 }
 
-// holder names the process that keeps others from an address, as far as the system tells.
+// portOwner names the process that is bound to an address, if the system reveals it.
 func holder(network string, at netip.AddrPort) string {
 	all, err := hostdns.Listeners(at.Port())
 	if err != nil {
@@ -53,9 +53,9 @@ func holder(network string, at netip.AddrPort) string {
 	return "another process"
 }
 
-// portFlag is the flag that sets a port.
+// portFlag returns the flag that sets a port.
 func portFlag(network string, port int, p config.Ports) string {
-	if port == p.DNSQUIC && strings.HasPrefix(network, "udp") { // a port that DNS over TLS usually has, too
+	if port == p.DNSQUIC && strings.HasPrefix(network, "udp") { // DNS over TLS usually has the same port number on TCP
 		return "-dns-quic-port"
 	}
 	for _, f := range []struct {

@@ -11,7 +11,8 @@ import (
 	"muster/metrics"
 )
 
-// buildTransfer makes what serves copies of the DNS zones. It looks after their settings even if it serves none, and where DNS is off.
+// buildTransfer builds the zone transfer server. Every server has one, even with DNS or transfers off, because it also
+// maintains the zone settings.
 func (a *Agent) buildTransfer(cfg *config.Config) (err error) {
 	a.transfer, err = transfer.New(a.dnsConfig(cfg), transfer.Deps{
 		State: a.state, Ready: a.answersDNS, Raft: a.forwarder,
@@ -20,7 +21,6 @@ func (a *Agent) buildTransfer(cfg *config.Config) (err error) {
 	return err
 }
 
-// measureSecondaries tells how far secondary DNS servers are.
 func (a *Agent) measureSecondaries() {
 	if a.transfer == nil {
 		return
@@ -32,7 +32,7 @@ func (a *Agent) measureSecondaries() {
 	a.metrics.Secondaries.Set(all)
 }
 
-// zoneStats tells of the DNS zones and their secondaries, for `muster info` and doctor.
+// zoneStats describes the DNS zones and their secondaries.
 func (a *Agent) zoneStats() map[string]string {
 	out := map[string]string{}
 	if serial, ok := a.state.Snapshot().ZoneSerial(); ok {

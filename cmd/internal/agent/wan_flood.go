@@ -9,17 +9,16 @@ import (
 
 const (
 	floodRetry = 10 * time.Second
-	// floodRest is the least time between two looks: news of members come in bursts.
+	// floodInterval is the minimum time between two passes, because membership changes come in bursts.
 	floodRest = 250 * time.Millisecond
 )
 
-// meetAbroad has this server meet those of its own datacenter in the pool of all
-// datacenters, too, until ctx ends. So it is enough that one of them joins servers
-// elsewhere: whoever is in a pool knows all who are in it.
+// FloodJoin joins the local servers to each other in the WAN pool until ctx ends. It is then enough for one of them to
+// join a remote server.
 func (a *Agent) meetAbroad(ctx context.Context) {
 	failing := false
 	for ctx.Err() == nil {
-		home, abroad := a.lan.Changed(), a.wan.Changed() // first, so that no change is missed
+		home, abroad := a.lan.Changed(), a.wan.Changed() // before the read, so that no change is missed
 		var retry <-chan time.Time
 		if missing := unmet(a.lan.Members(), a.wan.Members(), a.id); len(missing) > 0 {
 			_, err := a.wan.Join(ctx, missing)
@@ -39,12 +38,11 @@ func (a *Agent) meetAbroad(ctx context.Context) {
 	}
 }
 
-// unmet returns the addresses of those servers that are alive in the pool of this
-// datacenter and have not been met in that of all.
+// missingFromWAN returns the WAN addresses of the servers that are alive in the LAN pool but not in the WAN pool.
 func unmet(home, abroad []gossip.Member, self string) []string {
-	met := map[string]bool{} // by node id
+	met := map[string]bool{} // by node ID
 	for _, m := range abroad {
-		// Who is leaving is about to do so at home.
+		// A server that is leaving the WAN pool is about to leave the LAN pool too.
 		met[m.ID] = met[m.ID] || m.Status == gossip.Leaving || m.Status == gossip.Alive && !m.Remembered
 	}
 	var out []string

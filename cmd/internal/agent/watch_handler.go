@@ -16,7 +16,7 @@ import (
 	"muster/probes/child"
 )
 
-// watchHandler tells a script or a server of changes, one after another.
+// handler passes changes to a script or an HTTP endpoint, one at a time.
 type watchHandler struct {
 	def  config.Watch
 	http *http.Client
@@ -24,21 +24,21 @@ type watchHandler struct {
 }
 
 const (
-	maxHandlerOutput = 4 << 10 // bytes of a handler's output, or answer, in the log
+	maxHandlerOutput = 4 << 10 // bytes of a handler's output or response that are logged
 	handlerGrace     = 5 * time.Second
 )
 
 func newWatchHandler(def config.Watch, log *slog.Logger) *watchHandler {
 	return &watchHandler{def: def, log: log, http: &http.Client{
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: def.HTTP.TLSSkipVerify}},
-		// Where to tell is for the configuration to say, not for whoever answers.
+		// Only the configuration decides where changes are sent, so redirects are not followed.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }
 
 func (h *watchHandler) close() { h.http.CloseIdleConnections() }
 
-// handle tells of one change. That the handler failed is logged, and no reason to stop watching.
+// handle delivers one change. A failure is logged and does not stop the watch.
 func (h *watchHandler) handle(ctx context.Context, index uint64, news json.RawMessage) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, h.def.Timeout, fmt.Errorf("it took longer than %v", h.def.Timeout))
 	defer cancel()

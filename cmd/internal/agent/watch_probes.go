@@ -7,8 +7,8 @@ import (
 	"muster/catalog"
 )
 
-// registrar is the store with probes that follow it at once: a check that
-// was just registered can be reported on as soon as the call returns.
+// registrar implements httpapi.Registrations. It keeps the probes in step with the local store, so that a check accepts
+// updates as soon as its registration returns.
 type registrar struct {
 	store
 	agent *Agent
@@ -20,7 +20,7 @@ type store interface {
 	Changed() <-chan struct{}
 }
 
-// Instances implements httpapi.Registrations. Tags that others may change are those of the catalog.
+// Instances implements httpapi.Registrations. Instances with EnableTagOverride have the tags from the catalog.
 func (r registrar) Instances() []*catalog.Instance {
 	all := r.agent.store.Instances()
 	snap := r.agent.state.Snapshot()
@@ -130,7 +130,7 @@ func (r registrar) Observed(node, checkID string) (catalog.Standing, bool) {
 // Next implements httpapi.Registrations.
 func (r registrar) Next(checkID string) time.Time { return r.agent.runner.Next(checkID) }
 
-// watchProbes has the runner watch what the store defines now.
+// syncProbes makes the runner probe the checks that the store defines now.
 func (a *Agent) watchProbes() {
 	a.watching.Lock()
 	defer a.watching.Unlock()
@@ -142,11 +142,11 @@ func (a *Agent) watchProbes() {
 	a.runner.Reconcile(defs, last)
 }
 
-// followEvery is the least time between two looks of followStore: the store also
-// changes with every probe that has something new to say.
+// followInterval is the minimum time between two passes of followStore. The store also changes with every new probe
+// result.
 const followEvery = 100 * time.Millisecond
 
-// followStore keeps the runner in line with changes that no call of this file made, such as reaping.
+// followStore updates the probes after store changes that bypass the registrar, such as reaping.
 func (a *Agent) followStore(ctx context.Context) {
 	for {
 		changed := a.store.Changed()
@@ -164,7 +164,7 @@ func (a *Agent) followStore(ctx context.Context) {
 	}
 }
 
-// report takes a probe's verdict to the store.
+// report passes a probe result to the store.
 func (a *Agent) report(checkID string, status catalog.Status, output string, seen time.Time) error {
 	a.witness.saw(checkID, status, seen)
 	if a.config().DiscardCheckOutput {

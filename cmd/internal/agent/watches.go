@@ -17,9 +17,9 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// watches runs the watches of the configuration. Those that a reload leaves as they are go on undisturbed.
+// Manager runs the configured watches. It is safe for concurrent use.
 type watches struct {
-	dir  string // where what was handed over is kept; empty: nowhere
+	dir  string // where each watch saves what it has handled; empty: nothing is saved
 	read func(token acl.Secret) watch.Reader
 	log  *slog.Logger
 
@@ -28,12 +28,12 @@ type watches struct {
 }
 
 type runningWatch struct {
-	token  acl.Secret // it reads with
+	token  acl.Secret // the token it reads with
 	cancel context.CancelFunc
 	done   chan struct{}
 }
 
-// watchDebounce is how long a watch waits for further changes before its handler runs.
+// debounce is how long a watch waits for further changes before its handler runs.
 const watchDebounce = 100 * time.Millisecond
 
 // buildWatches prepares the directory of watches. They read as clients of this agent do.
@@ -63,12 +63,13 @@ func (a *Agent) buildWatches(cfg *config.Config) error {
 	return nil
 }
 
-// self returns a client that asks this agent's own HTTP API, in process, with a token.
+// selfClient returns an in-process client of this agent's HTTP API.
 func (a *Agent) self(token string) (*client.Client, error) {
 	return client.New(client.Config{Via: a.http.Passed(), Token: token})
 }
 
-// set brings what runs in line with a configuration. It waits for handlers of watches that are no more.
+// Set starts and stops watches to match a configuration. Unchanged watches keep running. Set waits for the handlers of
+// removed watches.
 func (w *watches) set(wanted []config.Watch) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -91,7 +92,7 @@ func (w *watches) set(wanted []config.Watch) {
 	w.forget(next)
 }
 
-// close ends all of them.
+// Close stops all watches and waits for their handlers.
 func (w *watches) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -112,7 +113,7 @@ func (w *watches) start(name string, def config.Watch) *runningWatch {
 	run := watch.Watch{
 		Plan: def.Plan, Read: w.read(def.Token), Handle: handler.handle, Debounce: watchDebounce,
 		Failed: func(err error, times int) error {
-			if times == 1 { // then it goes on trying
+			if times == 1 { // log only the first of a series of failures
 				log.Warn("watch failed, trying again", "error", err)
 			}
 			return nil
@@ -127,12 +128,12 @@ func (w *watches) start(name string, def config.Watch) *runningWatch {
 	go func() {
 		defer close(r.done)
 		defer handler.close()
-		_ = run.Run(ctx) // neither handler nor Failed end it
+		_ = run.Run(ctx) // neither Handle nor Failed returns an error
 	}()
 	return r
 }
 
-// forget removes what was kept of watches that are no more.
+// removeStale deletes the saved state of watches that are no longer configured.
 func (w *watches) forget(wanted map[string]config.Watch) {
 	if w.dir == "" {
 		return

@@ -13,20 +13,19 @@ import (
 	"muster/probes"
 )
 
-// New builds an agent from a valid configuration and binds all its ports.
-// Whatever fails, everything already bound or opened is released again.
+// New builds an agent from a valid configuration and binds all its ports. On failure it releases everything it has
+// opened.
 func New(cfg config.Config, opts Options) (*Agent, error) {
 	a := &Agent{opts: opts, started: time.Now(), done: make(chan struct{}), current: make(chan struct{})}
 	a.cfg.Store(&cfg)
 	if err := a.build(&cfg); err != nil {
-		_ = a.closers.closeAll() // the first error is the one that tells
+		_ = a.closers.closeAll() // the build error is the one that matters
 		return nil, err
 	}
 	return a, nil
 }
 
-// build is the wiring: one block for each room, in the order of dependence.
-// What is added to closers is closed in the reverse order.
+// build creates the components in dependency order. Closers run in the reverse order.
 func (a *Agent) build(cfg *config.Config) error {
 	// The log comes first: everyone else writes to it.
 	a.logs = newLogs(a.opts.LogOutput, cfg.LogLevel, cfg.LogJSON, a.opts.LogColour)
@@ -141,7 +140,7 @@ func (a *Agent) build(cfg *config.Config) error {
 	return a.buildWatches(cfg) // they ask the HTTP API
 }
 
-// under returns a directory below dir, or nothing when everything stays in memory.
+// Path returns the path of name in the data directory, or "" if the agent runs in memory.
 func under(dir, name string) string {
 	if dir == "" {
 		return ""

@@ -12,7 +12,7 @@ import (
 	"muster/consensus/transport"
 )
 
-// buildClient makes the view of the servers' catalog that a client answers from.
+// buildClient builds a client's view of the servers' catalog.
 func (a *Agent) buildClient(cfg *config.Config) error {
 	dialer := transport.NewDialer(a.transportConfig(cfg, ""))
 	a.closers.add("dialer", dialer.Close)
@@ -27,7 +27,7 @@ func (a *Agent) buildClient(cfg *config.Config) error {
 	return nil
 }
 
-// clientChanges is how many bytes of recent changes a client keeps. No agent follows it, only readers of its streams do.
+// clientChanges is how many bytes of recent changes a client keeps. It is small, because only HTTP streams read them.
 const clientChanges = 1 << 20
 
 // startClient begins to follow the servers.
@@ -51,14 +51,14 @@ func prepareViews(dataDir string) error {
 	return nil
 }
 
-// newView makes a view of a datacenter's catalog, with a copy on disk.
+// newView returns a view of a datacenter's catalog that is saved on disk.
 func (a *Agent) newView(cfg *config.Config, dc string) (*view.View, error) {
 	file := ""
 	if cfg.DataDir != "" {
 		file = filepath.Join(cfg.DataDir, viewDir, dc)
 	}
 	return view.New(view.Config{
-		File: file, Datacenter: dc, // how stale is too stale, DNS decides
+		File: file, Datacenter: dc, // no maximum age: DNS decides what is too stale
 		Open: func(ctx context.Context, since uint64, copied bool) (io.ReadCloser, error) {
 			return a.forwarder.Feed(ctx, dc, since, copied)
 		},

@@ -28,7 +28,7 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 	if a.dnsCerts != nil {
 		for _, way := range []struct {
 			to        **tls.Config
-			protocols []string // their names in ALPN
+			protocols []string // ALPN names
 		}{{&deps.TLS, []string{"dot"}}, {&deps.HTTPS, []string{"h2", "http/1.1"}}, {&deps.QUIC, []string{"doq"}}} {
 			if *way.to, err = a.dnsCerts.DNSConfig(way.protocols...); err != nil {
 				return fmt.Errorf("tls of dns: %w", err)
@@ -103,20 +103,20 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 	return nil
 }
 
-// allowedHosts are the names by which clients may reach this agent: its own, those that its DNS answers, and what the
-// configuration adds.
+// allowedHosts returns the host names that the HTTP API accepts: the agent's own, those in its DNS domains, and the
+// configured ones.
 func allowedHosts(cfg *config.Config) []string {
 	names := append([]string{cfg.NodeName, "." + cfg.DNS.Domain}, cfg.HTTP.AllowedHosts...)
 	if cfg.DNS.AltDomain != "" {
 		names = append(names, "."+cfg.DNS.AltDomain)
 	}
-	if host, err := os.Hostname(); err == nil { // else it is unknown to clients, too
+	if host, err := os.Hostname(); err == nil { // without a host name, clients cannot use one either
 		names = append(names, host)
 	}
 	return names
 }
 
-// places are the other agents of the cluster, as the HTTP API passes requests to them.
+// Places returns how the HTTP API forwards requests to other agents.
 func (a *Agent) places() httpapi.Places {
 	p := httpapi.Places{Datacenters: a.nearestDatacenters, Copy: a.abroad.copy}
 	if a.replica == nil {

@@ -9,8 +9,7 @@ import (
 	"muster/consensus/gossip"
 )
 
-// buildGossip makes the pool of this datacenter's agents, and on servers that of
-// the servers of all datacenters.
+// buildGossip builds the LAN pool and, on servers, the WAN pool.
 func (a *Agent) buildGossip(cfg *config.Config) error {
 	lan, err := gossip.New(a.poolConfig(cfg, false))
 	if err != nil {
@@ -31,7 +30,7 @@ func (a *Agent) buildGossip(cfg *config.Config) error {
 	return nil
 }
 
-// tellEncryption warns while gossip is only on its way to encryption, and names the next step.
+// warnPartialEncryption warns while gossip encryption is being rolled out, and names the next step.
 func (a *Agent) tellEncryption() {
 	const line = "gossip is not fully encrypted"
 	switch a.lan.Encryption() {
@@ -78,7 +77,7 @@ func (a *Agent) poolConfig(cfg *config.Config, wan bool) gossip.Config {
 	return c
 }
 
-// startGossip begins to gossip and goes to meet the others.
+// startGossip starts the pools and joins the configured addresses in the background.
 func (a *Agent) startGossip() error {
 	cfg := a.config()
 	for _, p := range []struct {
@@ -116,8 +115,8 @@ func (a *Agent) startGossip() error {
 	return nil
 }
 
-// hasMet reports whether this agent has met any other since its start: by gossip, or as a server that
-// follows a leader. It waits for members known from before until they have answered or count as failed.
+// HasMetOthers reports whether this agent has met another one since its start, by gossip or by following a raft leader.
+// It waits until members remembered from an earlier run have answered or failed.
 func (a *Agent) hasMet(ctx context.Context) bool {
 	for {
 		changed := a.lan.Changed()

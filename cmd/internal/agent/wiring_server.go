@@ -17,14 +17,14 @@ import (
 	"muster/consensus/transport"
 )
 
-// buildServer makes the server port, the raft member behind it, and what answers other agents.
+// buildServer builds the server port, the raft replica and the RPC server.
 func (a *Agent) buildServer(cfg *config.Config) error {
 	mux, err := transport.Listen(a.transportConfig(cfg, cfg.ServerListen()))
 	if err != nil {
 		return portHint(err, cfg.Ports)
 	}
 	a.closers.add("server port", mux.Close)
-	// The port is known only now if the configuration left it to the kernel.
+	// The port is only known now if the configuration asked for port 0.
 	port := mux.Addr().(*net.TCPAddr).Port
 	a.raftAddr = netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port))
 	a.state = catalog.New()
@@ -67,10 +67,10 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 	return nil
 }
 
-// heartbeatTimeout is that of raft with a raft_multiplier of 1.
+// heartbeatTimeout is raft's heartbeat timeout at a raft_multiplier of 1.
 const heartbeatTimeout = 600 * time.Millisecond
 
-// buildForwarder makes the way to other servers.
+// buildForwarder builds the RPC client for the servers.
 func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
 	f := rpc.ForwarderConfig{
 		Node: a.id, Name: cfg.NodeName, Datacenter: cfg.Datacenter,
@@ -95,7 +95,7 @@ func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
 	a.closers.add("forwarder", a.forwarder.Close)
 }
 
-// feedSource is what followers of a datacenter get from this server.
+// feedSource returns the source of this server's change feed for a datacenter.
 func (a *Agent) feedSource(dc string) (view.Source, bool) {
 	if !catalog.EqualFold(dc, a.config().Datacenter) {
 		v, known := a.abroad.view(dc)
@@ -107,7 +107,7 @@ func (a *Agent) feedSource(dc string) (view.Source, bool) {
 	return view.Source{State: a.state, Age: a.age, Leader: a.replica.Leader, Ready: a.replica.Ready, Datacenters: a.agreed}, true
 }
 
-// startServer sets raft to work and what depends on it.
+// startServer starts raft and the components that depend on it.
 func (a *Agent) startServer() error {
 	if err := a.replica.Start(); err != nil {
 		return fmt.Errorf("start raft: %w", err)
@@ -134,7 +134,7 @@ func (a *Agent) startServer() error {
 	return nil
 }
 
-// leaderConfig is what this server's duties as the leader need.
+// leaderConfig returns the dependencies of the leader's duties.
 func (a *Agent) leaderConfig() leader.Config {
 	cfg := a.config()
 	var initial func() string
@@ -151,7 +151,7 @@ func (a *Agent) leaderConfig() leader.Config {
 	}
 }
 
-// standing is how far this server's log is.
+// LogPosition reports this server's raft position and health to the leader.
 func (a *Agent) standing() rpc.Standing {
 	return rpc.Standing{
 		Term: a.replica.Term(), LastIndex: a.replica.LastIndex(), LastContact: a.replica.LastContact(), Ready: a.replica.Ready(),

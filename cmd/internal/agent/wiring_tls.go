@@ -8,7 +8,7 @@ import (
 	"muster/consensus/transport"
 )
 
-// certDoors are the doors that can have certificates, in the order in which they are told of.
+// tlsListeners are the listeners that can have certificates, in the order of [certStores.all].
 var certDoors = []struct {
 	name string
 	open func(*config.Config) bool
@@ -37,7 +37,7 @@ func (a *Agent) buildCerts(cfg *config.Config) error {
 	return nil
 }
 
-// loadCerts reads the certificates of each of the certDoors, nil for one that has none.
+// loadCerts reads the certificates of all listeners.
 func loadCerts(cfg *config.Config) ([]*certs.Store, error) {
 	stores := make([]*certs.Store, len(certDoors))
 	for i, d := range certDoors {
@@ -53,8 +53,7 @@ func loadCerts(cfg *config.Config) ([]*certs.Store, error) {
 	return stores, nil
 }
 
-// prepareCerts reads the certificates of a new configuration. They are used when
-// the changes returned are committed.
+// prepare reads the certificates of a new configuration. They take effect when the returned changes are committed.
 func (a *Agent) prepareCerts(next *config.Config) ([]*certs.Change, error) {
 	var changes []*certs.Change
 	for i, store := range []*certs.Store{a.rpcCerts, a.httpsCerts, a.dnsCerts} {

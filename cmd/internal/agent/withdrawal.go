@@ -14,8 +14,9 @@ import (
 	"muster/consensus/leader"
 )
 
-// withdrawalFile says why a server has withdrawn. Without it a restart would let the server answer, vote and lead again until the next
-// comparison, and a leader's snapshot could replace its data. It lies among the raft files, so it goes when they do.
+// withdrawalFile records why a server has withdrawn. Without it, a restarted server would answer, vote and lead until
+// the next comparison, and a leader's snapshot could replace its data. It is in the raft directory, so that deleting
+// the raft data also deletes it.
 const withdrawalFile = "raft/withdrawn"
 
 // newComparison makes what compares this server's data with that of the others.
@@ -26,7 +27,8 @@ func (a *Agent) newComparison() *leader.Comparison {
 	}
 }
 
-// withdraw takes this server out of the cluster, unless it is set to alert only. Its data stays as it is.
+// Withdraw takes this server out of the cluster and keeps its data. It returns false if the server is configured to
+// alert only.
 func (a *Agent) withdraw(cause error) bool {
 	if !a.config().WithdrawIfDataDiffers {
 		return false
@@ -36,7 +38,7 @@ func (a *Agent) withdraw(cause error) bool {
 	return true
 }
 
-// saveWithdrawal makes a withdrawal outlast a restart. The first cause stays.
+// SaveWithdrawal makes a withdrawal survive a restart. The first cause is kept.
 func (a *Agent) saveWithdrawal(cause error) {
 	path := under(a.config().DataDir, withdrawalFile)
 	if _, err := os.Stat(path); path == "" || err == nil {
@@ -52,7 +54,8 @@ func (a *Agent) quarantine(cause string) {
 	a.logs.Error("this server withdraws: it answers no DNS and feeds no clients, and keeps its data", "cause", cause, "remedy", leader.DifferenceRemedy)
 }
 
-// resumeWithdrawal keeps a server withdrawn across a restart, unless it is now set to alert only. It is called before raft starts.
+// Resume restores a withdrawal after a restart, unless the server is now configured to alert only. Call it before raft
+// starts.
 func (a *Agent) resumeWithdrawal() error {
 	path := under(a.config().DataDir, withdrawalFile)
 	text, err := os.ReadFile(path)
@@ -69,12 +72,13 @@ func (a *Agent) resumeWithdrawal() error {
 	return nil
 }
 
-// endWithdrawalForRecovery ends a withdrawal if an operator has chosen this server's data by a peers.json. It is called before raft renames that file.
+// EndWithdrawalForRecovery ends a withdrawal if an operator has chosen this server's data by writing a peers.json. Call
+// it before the replica is built, which renames that file.
 func endWithdrawalForRecovery(dataDir string, log *slog.Logger) error {
 	path := under(dataDir, withdrawalFile)
 	for _, needed := range []string{path, under(dataDir, "raft/peers.json")} {
 		if _, err := os.Stat(needed); err != nil {
-			return nil // whoever reads the file reports why it cannot
+			return nil // the reader of the file reports any other error
 		}
 	}
 	return endWithdrawal(path, "the cluster is recovered from its data", log)
@@ -85,13 +89,13 @@ func endWithdrawal(path, why string, log *slog.Logger) error {
 	return atomicfile.Remove(path)
 }
 
-// withdrawn reports whether this is a server that has withdrawn.
+// Withdrawn reports whether this is a server that has withdrawn.
 func (a *Agent) withdrawn() bool { return a.replica != nil && a.replica.Quarantined() != nil }
 
-// sidelined reports whether this server has withdrawn, or was left behind by a recovery. Other agents must not use it.
+// sidelined reports whether this server has withdrawn, or was superseded by a recovery. Other agents must not use it.
 func (a *Agent) sidelined() bool { return a.withdrawn() || a.replica != nil && a.replica.Superseded() }
 
-// unfit returns why this agent should get no traffic even if it has a catalog.
+// Unfit returns why this agent should get no traffic even though it has a catalog, or nil.
 func (a *Agent) unfit() error {
 	if a.sidelined() || a.outsider.Load() {
 		return errors.New("this server has withdrawn, because its data differs from that of the others: run `muster doctor` on it")
@@ -99,10 +103,11 @@ func (a *Agent) unfit() error {
 	return a.lockedOut()
 }
 
-// answersDNS reports whether this agent has a catalog, and no reason to doubt that it is the cluster's.
+// CanAnswerDNS reports whether this agent has a catalog, and no sign that it differs from the cluster's.
 func (a *Agent) answersDNS() bool { return a.ready() && !a.outsider.Load() && !a.sidelined() }
 
-// difference says how the data of this server differs from that of the others, "" if it does not or this is a client.
+// Difference describes how this server's data differs from that of the other servers. It is "" if the data is the same,
+// and on clients.
 func (a *Agent) difference() string {
 	if a.comparison == nil {
 		return ""
@@ -113,7 +118,7 @@ func (a *Agent) difference() string {
 	return a.comparison.Difference()
 }
 
-// differenceStats are the figures of `muster info` about this agent's data, and its copies of catalogs.
+// differenceStats reports differences found in this server's data and in this agent's copies of catalogs.
 func (a *Agent) differenceStats() map[string]string {
 	out := map[string]string{}
 	if a.replica != nil {

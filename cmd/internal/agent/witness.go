@@ -8,15 +8,14 @@ import (
 	"muster/catalog"
 )
 
-// witness measures how long failures take to reach this agent's answers: from
-// the verdict of one of its probes to the catalog its DNS server reads.
+// failureTimer measures how long a failed probe takes to appear in the catalog that this agent's DNS reads.
 type witness struct {
 	node     string
 	snapshot func() *catalog.Snapshot
 	observe  func(time.Duration)
 
 	mu      sync.Mutex
-	pending map[string]time.Time // check id -> when its failure was seen
+	pending map[string]time.Time // by check ID: when the failure was seen
 	wake    chan struct{}        // capacity 1
 }
 
@@ -24,7 +23,7 @@ func newWitness(node string, snapshot func() *catalog.Snapshot, observe func(tim
 	return &witness{node: node, snapshot: snapshot, observe: observe, pending: map[string]time.Time{}, wake: make(chan struct{}, 1)}
 }
 
-// saw notes a verdict before it sets out for the catalog.
+// record notes a probe result before it is sent to the catalog.
 func (w *witness) saw(checkID string, status catalog.Status, seen time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -36,7 +35,7 @@ func (w *witness) saw(checkID string, status catalog.Status, seen time.Time) {
 		return
 	}
 	if c := w.snapshot().Check(w.node, checkID); c != nil && c.Status == catalog.Critical {
-		return // no news
+		return // already critical
 	}
 	w.pending[checkID] = seen
 	select {
@@ -45,7 +44,7 @@ func (w *witness) saw(checkID string, status catalog.Status, seen time.Time) {
 	}
 }
 
-// run observes until ctx ends.
+// run measures until ctx ends.
 func (w *witness) run(ctx context.Context) {
 	for {
 		snap := w.snapshot()
@@ -62,10 +61,10 @@ func (w *witness) run(ctx context.Context) {
 	}
 }
 
-// giveUp ends the wait for a failure that never arrives: its check was removed meanwhile.
+// maxFailureWait ends the wait for a failure that never arrives because its check was removed.
 const giveUp = time.Minute
 
-// settle observes every pending failure that the snapshot shows, and returns how many still wait.
+// collect measures the pending failures that the snapshot shows, and returns how many are still pending.
 func (w *witness) settle(snap *catalog.Snapshot) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
