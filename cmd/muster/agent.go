@@ -15,6 +15,7 @@ import (
 
 	"muster/cmd/internal/agent"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/logging"
 	"muster/cmd/muster/console"
 )
 
@@ -49,7 +50,7 @@ func (s *shell) runAgent(ctx context.Context, from config.LoadOptions) error {
 		return fmt.Errorf("the configuration cannot be used:\n%w", err)
 	}
 	colour := s.Colour(s.Stderr)
-	s.LogTo(agent.NewLogBuffer(s.Stderr)) // also the error that ends the agent
+	s.LogTo(logging.NewBuffer(s.Stderr)) // also the error that ends the agent
 	// An agent outlives the reader of its log.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	signals := make(chan os.Signal, 4)

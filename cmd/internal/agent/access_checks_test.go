@@ -73,7 +73,7 @@ func TestObserverNeedsTheService(t *testing.T) {
 	a.showsRoot("/v1/catalog/observers/ext", `lacks permission 'service:read' on \"db\"`)
 	a.showsRoot("/v1/health/checks/db", `"Status":"warning"`)
 	verdict := &catalog.Observe{Node: "ext", CheckID: "db", Observer: "n1", Status: catalog.Critical}
-	if _, err := (ownApplier{a.Agent}).Apply(t.Context(), verdict); catalog.CodeOf(err) != catalog.Denied {
+	if _, err := (agentApplier{a.node, a.enforcer}).Apply(t.Context(), verdict); catalog.CodeOf(err) != catalog.Denied {
 		t.Errorf("a verdict on db: %v", err)
 	}
 	if !strings.Contains(a.log.String(), "lacks a permission for external probes") {
@@ -99,7 +99,7 @@ func TestQueryQuotaOfParallelRequests(t *testing.T) {
 		})
 	}
 	requests.Wait()
-	if all, _ := a.state.Snapshot().PreparedQueries(); len(all) != 31 {
+	if all, _ := a.node.State.Snapshot().PreparedQueries(); len(all) != 31 {
 		t.Errorf("%d queries of 32 KiB are stored", len(all))
 	}
 }

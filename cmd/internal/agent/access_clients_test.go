@@ -71,7 +71,7 @@ func TestFirstTokenAndRevokedToken(t *testing.T) {
 		}
 		client.makes(as(rootToken, "/v1/agent/check/fail/up"), "")
 		await(t, "the failure arrives", func() error {
-			if k := server.state.Snapshot().Check("c1", "up"); k.Status != catalog.Critical {
+			if k := server.node.State.Snapshot().Check("c1", "up"); k.Status != catalog.Critical {
 				return fmt.Errorf("the check is %s", k.Status)
 			}
 			return nil
@@ -116,7 +116,7 @@ func TestClientFollowsAnnouncedMode(t *testing.T) {
 		server.setup.files = ca.files("s1")
 		maps.Copy(server.setup.files, files)
 		server = c.restartInPlace(server)
-		eventually(t, "the client's mode", mode, func() string { return client.announced.mode().String() })
+		eventually(t, "the client's mode", mode, func() string { return client.announced.Mode().String() })
 		client.resolves("DNS in mode "+mode, "web.service.consul", "192.0.2.1")
 	}
 	turn(aclFile(denyWithRoot+`, "report_only": true`), "deny+report")

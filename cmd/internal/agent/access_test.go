@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -62,7 +61,7 @@ func (a *testAgent) makes(path, body string) {
 func (a *testAgent) hasRoot() {
 	a.t.Helper()
 	await(a.t, "the management token", func() error {
-		if !a.state.Snapshot().ACL().HasSecret(rootToken) {
+		if !a.node.State.Snapshot().ACL().HasSecret(rootToken) {
 			return fmt.Errorf("is missing")
 		}
 		return nil
@@ -182,17 +181,17 @@ func TestServerPortWithACLs(t *testing.T) {
 		{"a token that is said to be checked", rootToken, &checked, catalog.Denied},
 		{"the same within a batch", rootToken, &catalog.Batch{Commands: []catalog.Command{&checked}}, catalog.Denied},
 	} {
-		_, err := client.forwarder.Apply(acl.WithSecret(t.Context(), tc.secret), tc.write)
+		_, err := client.node.Forwarder.Apply(acl.WithSecret(t.Context(), tc.secret), tc.write)
 		if got := catalog.CodeOf(err); got != tc.want {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
 		}
 	}
-	if server.state.Snapshot().Node("n7") != nil {
+	if server.node.State.Snapshot().Node("n7") != nil {
 		t.Error("a part of a batch was written that was refused")
 	}
 
 	for secret, allowed := range map[string]bool{"": false, "unknown": false, webToken: false, agentToken: true, rootToken: true} {
-		feed, err := client.forwarder.Feed(acl.WithSecret(t.Context(), secret), "", 0, false)
+		feed, err := client.node.Forwarder.Feed(acl.WithSecret(t.Context(), secret), "", 0, false)
 		if (err == nil) != allowed {
 			t.Errorf("the feed with token %q: %v", secret, err)
 		}
@@ -208,7 +207,7 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	server, client := c.by["s1"], c.by["c1"]
 	server.hasRoot()
 	server.makeTokens()
-	feed, err := client.forwarder.Feed(acl.WithSecret(t.Context(), agentToken), "", 0, false)
+	feed, err := client.node.Forwarder.Feed(acl.WithSecret(t.Context(), agentToken), "", 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -253,7 +252,7 @@ func TestRegistrationsWithACLs(t *testing.T) {
 	has := func(service string, want bool) {
 		t.Helper()
 		await(t, service, func() error {
-			if got := a.state.Snapshot().Instance("n1", service) != nil; got != want {
+			if got := a.node.State.Snapshot().Instance("n1", service) != nil; got != want {
 				return fmt.Errorf("registered: %v", got)
 			}
 			return nil
@@ -312,43 +311,6 @@ func TestReportOnly(t *testing.T) {
 	}
 }
 
-// standingOf is what a client agent knows of its copy: its age in seconds, and whether there is one.
-type standingOf struct {
-	seconds int
-	loaded  bool
-}
-
-func (s standingOf) tell() (time.Duration, bool) {
-	return time.Duration(s.seconds) * time.Second, s.loaded
-}
-
-// TestDownPolicy holds what a client agent decides against how long ago it heard of a server.
-func TestDownPolicy(t *testing.T) {
-	// Each is a policy and what a key may be then: after a second, after an hour, and without ever having had a copy.
-	for policy, want := range map[string][3]acl.Level{
-		"extend-cache": {acl.Read, acl.Read, acl.Deny},
-		"allow":        {acl.Read, acl.Write, acl.Write},
-		"deny":         {acl.Read, acl.Deny, acl.Deny},
-	} {
-		a := startAgent(t, "", aclFile(`, "default_policy": "deny", "down_policy": "`+policy+`", "tokens": {"initial_management": "`+rootToken+`"}`))
-		a.followsAllRules()
-		a.hasRoot()
-		a.makes(as(rootToken, "/v1/acl/policy"), `{"Name": "p", "Rules": "key_prefix \"\" { policy = \"read\" }"}`)
-		a.makes(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+webToken+`", "Policies": [{"Name": "p"}]}`)
-		for i, s := range []standingOf{{1, true}, {3600, true}, {3600, false}} {
-			of := a.access
-			x := access{
-				resolver: of.resolver, settings: of.settings, tokens: of.tokens, snapshot: of.snapshot, standing: s.tell,
-				everyone: of.everyone, log: of.log, metrics: of.metrics,
-			}
-			who, err := x.Resolve(a.state.Snapshot().ACL(), webToken, a.started)
-			if err != nil || who.Decide(acl.Key, "k").Level != want[i] {
-				t.Errorf("%s, case %d: %v, %v", policy, i, who.Decide(acl.Key, "k"), err)
-			}
-		}
-	}
-}
-
 // TestOwnTokens: tokens set over HTTP override those of the configuration, after reloads and restarts only with persistence.
 func TestOwnTokens(t *testing.T) {
 	for _, keeps := range []bool{true, false} {
@@ -356,7 +318,7 @@ func TestOwnTokens(t *testing.T) {
 		a := startAgent(t, t.TempDir(), files)
 		a.hasRoot()
 		a.makes(as(rootToken, "/v1/agent/token/dns"), `{"Token": "set"}`)
-		if got := a.access.config().Tokens.DNS; got != "set" {
+		if got := a.enforcer.Config().Tokens.DNS; got != "set" {
 			t.Errorf("after it was set: %q", string(got))
 		}
 		want := acl.Secret("again")
@@ -367,10 +329,10 @@ func TestOwnTokens(t *testing.T) {
 		if line, err := a.Reload(); err != nil || line != "tokens of the agent" {
 			t.Errorf("reload: %q, %v", line, err)
 		}
-		if got := a.access.config().Tokens.DNS; got != want {
+		if got := a.enforcer.Config().Tokens.DNS; got != want {
 			t.Errorf("after a reload, persistence %v: %q", keeps, string(got))
 		}
-		info, err := os.Stat(filepath.Join(a.dataDir, tokensFile))
+		info, err := os.Stat(filepath.Join(a.dataDir, "acl-tokens.json"))
 		if (err == nil) != keeps || keeps && info.Mode().Perm() != 0o600 {
 			t.Errorf("the file, persistence %v: %v, %v", keeps, info, err)
 		}
@@ -380,7 +342,7 @@ func TestOwnTokens(t *testing.T) {
 // TestNoACLs: without them nobody is asked, and nothing of them is there.
 func TestNoACLs(t *testing.T) {
 	a := startAgent(t, "", nil)
-	if a.access != nil || a.leaderConfig().InitialManagement != nil || a.ownTokens() != nil || a.access.forPort() != nil {
+	if a.enforcer != nil || a.leaderConfig().InitialManagement != nil || a.ownTokens() != nil || a.enforcer.RPCAccess() != nil {
 		t.Error("something asks for permissions")
 	}
 	if a.status("PUT", as("unknown", "/v1/kv/a"), "1") != 200 {

@@ -15,7 +15,7 @@ func TestBootstrapInSecondaryDatacenter(t *testing.T) {
 	if code, text := a.call("PUT", "/v1/acl/bootstrap", ""); code != 403 || !strings.Contains(text, "acl-bootstrap-reset") {
 		t.Errorf("without the file: %d %s", code, text)
 	}
-	if err := os.WriteFile(filepath.Join(a.dataDir, bootstrapReset), []byte("0\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(a.dataDir, "acl-bootstrap-reset"), []byte("0\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	a.makes("/v1/acl/bootstrap", "")

@@ -21,10 +21,14 @@ import (
 	"muster/catalog/local"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/source"
-	"muster/catalog/view"
+	"muster/cmd/internal/agent/internal/apibackend"
+	"muster/cmd/internal/agent/internal/auth"
+	"muster/cmd/internal/agent/internal/autojoin"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/federation"
+	"muster/cmd/internal/agent/internal/watches"
 	"muster/cmd/internal/config"
-	"muster/consensus"
-	"muster/consensus/certs"
+	"muster/cmd/internal/logging"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 	"muster/consensus/rpc"
@@ -65,66 +69,74 @@ type network struct {
 
 // Agent is the daemon. New binds its ports, Start starts its goroutines, and Close stops it.
 type Agent struct {
-	opts    Options
-	started time.Time
-	cfg     atomic.Pointer[config.Config] // replaced by Reload
-	id      string                        // node UUID
-	logs    *logs
-	metrics *metrics.Registry
-	access  *access // nil: ACLs are off
-	// announced is set instead of access on a client whose own ACLs are off.
-	announced *announcedACL
+	opts      Options
+	started   time.Time
+	cfg       atomic.Pointer[config.Config] // replaced by Reload
+	logs      *logging.Logger
+	metrics   *metrics.Registry
+	certs     certStores
+	enforcer  *auth.Enforcer  // nil: ACLs are off
+	announced *auth.Announced // set instead of enforcer on a client whose own ACLs are off
 
-	rpcCerts   *certs.Store // of the server port; nil: plain text
-	httpsCerts *certs.Store // nil: no HTTPS
-	dnsCerts   *certs.Store // nil: DNS in plain text alone
+	// The local datacenter and the remote ones.
+	node        *cluster.Node
+	integrity   *cluster.Integrity
+	tags        *cluster.Tags
+	autojoin    *autojoin.Resolver
+	directory   *federation.Directory
+	remoteViews *federation.Views
+	current     chan struct{} // closed when the catalog has caught up with the cluster
 
-	// A server has a raft member that feeds its state, a client a view that does.
-	state      *catalog.State
-	replica    *consensus.Replica // nil on clients
-	view       *view.View         // nil on servers
-	rpc        *rpc.Server        // nil on clients
-	raftAddr   netip.AddrPort     // where others reach this server; zero on clients
-	forwarder  *rpc.Forwarder
-	lan        *gossip.Pool
-	wan        *gossip.Pool // nil on clients, and where it is off
-	abroad     *abroad
-	discovery  discovery // of agents to join
-	promises   leader.Promises
-	comparison *leader.Comparison // nil on clients, and before Start
-	outsider   atomic.Bool        // see watchHistories
-	keeper     *archive.Keeper    // nil: no snapshots are made by the clock
+	// These are nil on clients.
+	rpc      *rpc.Server
+	leader   *leader.Leader // set by Start
+	consul   *consulSync    // set by Start
+	sessions *leader.SessionClock
+	updater  *dns.Updater
+	transfer *transfer.Server
+	keeper   *archive.Keeper // also nil without periodic snapshots
+	promises leader.Promises
 
-	journal   *restartstate.Journal // what is known of this node's checks, for the next start
-	current   chan struct{}         // closed once the catalog is that of the cluster
-	store     *local.Store
-	syncer    *local.Syncer
-	sync      pausable // runs the syncer
-	inLine    inLine
-	copier    *copier // nil: containers are not watched
-	runner    *probes.Runner
-	observer  *remote.Observer
-	sources   source.Board
-	dns       *dns.Server // nil: off
-	signed    signingMemory
-	updater   *dns.Updater     // nil on clients
-	http      *httpapi.Server  // without addresses when it is off
-	transfer  *transfer.Server // nil on clients
-	watches   *watches
-	leader    *leader.Leader       // nil on clients
-	sessions  *leader.SessionClock // nil on clients
-	consul    *consulSync          // nil on clients
-	witness   *witness
-	closers   closers
-	closeOnce sync.Once
-	closeErr  error
+	// This node's services and checks.
+	journal     *restartstate.Journal // saves the state of checks for the next start
+	store       *local.Store
+	registrar   *registrar
+	syncer      *local.Syncer
+	sync        pausable // runs the syncer
+	syncState   cluster.SyncState
+	runner      *probes.Runner
+	failures    *failureTimer
+	observer    *remote.Observer
+	containers  *containerSync // nil: containers are not watched
+	sourceBoard source.Board
 
-	watching   sync.Mutex // held while probes are brought in line with the store
-	reload     sync.Mutex // one at a time
+	// The listeners, and what they serve.
+	dnsSource *dnsSource
+	dns       *dns.Server     // nil: off
+	http      *httpapi.Server // has no addresses if it is off
+	reporter  *apibackend.Reporter
+	watches   *watches.Manager
+
+	reloadMu   sync.Mutex // serializes Reload
+	closers    closers
+	closeOnce  sync.Once
+	closeErr   error
 	done       chan struct{}
 	finishOnce sync.Once
-	crashed    atomic.Bool
-	failure    error // why the agent cannot go on; set before done is closed
+	failure    error       // why the agent must stop; set before done is closed
+	crashed    atomic.Bool // set by abandon
+}
+
+// New builds an agent from a valid configuration and binds all its ports. On failure it releases everything it has
+// opened.
+func New(cfg config.Config, opts Options) (*Agent, error) {
+	a := &Agent{opts: opts, started: time.Now(), done: make(chan struct{}), current: make(chan struct{})}
+	a.cfg.Store(&cfg)
+	if err := a.build(&cfg); err != nil {
+		_ = a.closers.closeAll() // the build error is the one that matters
+		return nil, err
+	}
+	return a, nil
 }
 
 // Done is closed when the agent must stop: it has left the cluster, or it has failed, for example on a write to the
@@ -156,106 +168,13 @@ func (a *Agent) DNSAddrs() []netip.AddrPort {
 // HTTPAddrs returns the addresses that the HTTP API is bound to, or none if it is off.
 func (a *Agent) HTTPAddrs() []net.Addr { return a.http.Addrs() }
 
-// Start starts all components. Call it once. After an error, only Close may be called.
-func (a *Agent) Start() error {
-	// Raft and the server port start first, because other agents may need them to join this one. Everything else reads
-	// what the replica or the view has loaded.
-	start := a.startClient
-	if a.replica != nil {
-		start, a.comparison = a.startServer, a.newComparison()
-		if err := a.resumeWithdrawal(); err != nil {
-			return err
-		}
-	}
-	if err := start(); err != nil {
-		return err
-	}
-	if err := a.startGossip(); err != nil {
-		return fmt.Errorf("gossip: %w", err)
-	}
-	a.background("tags", a.keepTags)
-	if a.replica != nil {
-		a.startFounder()
-		a.background("histories", a.watchHistories)
-		if !a.withdrawn() {
-			a.background("comparison", a.comparison.Run)
-		}
-	}
-	a.background("other datacenters", a.abroad.run)
-	// The listeners start last, when there is data to serve.
-	a.background("witness", a.witness.run)
-	if a.dns != nil && a.access != nil {
-		a.background("dns access", a.sayWhatDNSTells)
-	}
-	if a.rpcCerts != nil || a.httpsCerts != nil || a.dnsCerts != nil {
-		a.background("certificate watch", a.watchCertificates)
-	}
-	a.background("brake watch", a.watchBrakes)
-	a.background("catalog watch", a.followCatalog)
-	// Probes start before the first sync, because TTL checks may have expired while the agent was down.
-	a.watchProbes()
-	containersKnown := a.startContainers()
-	a.background("local sync", func(ctx context.Context) {
-		select {
-		case <-containersKnown:
-		case <-time.After(engineWait):
-		case <-ctx.Done():
-			return
-		}
-		if a.journal.First() {
-			a.adoptStatuses(ctx)
-		}
-		a.sync.run(ctx, a.syncer.Run)
-	})
-	a.background("probe watch", a.followStore)
-	a.background("observer", a.observer.Run)
-	a.closers.add("probes", func() error { a.runner.Close(); return nil })
-	if a.dns != nil {
-		a.background("dns start", a.startDNS)
-	}
-	for _, addr := range a.DNSAddrs() {
-		a.logs.Info("listening", "protocol", "dns", "address", addr.String())
-	}
-	if a.dns != nil {
-		overTLS, overHTTPS := a.dns.SecureAddrs()
-		for _, addr := range overTLS {
-			a.logs.Info("listening", "protocol", "dns-tls", "address", addr.String())
-		}
-		for _, addr := range overHTTPS {
-			a.logs.Info("listening", "protocol", "dns-https", "address", addr.String())
-		}
-		for _, addr := range a.dns.QUICAddrs() {
-			a.logs.Info("listening", "protocol", "dns-quic", "address", addr.String())
-		}
-	}
-	a.http.Start()
-	a.closers.add("watches", func() error { a.watches.close(); return nil })
-	a.watches.set(a.config().Watches)
-	a.background("remote execution", a.followExec)
-	for _, addr := range a.HTTPAddrs() {
-		a.logs.Info("listening", "protocol", "http", "address", addr.String())
-	}
-	return nil
-}
-
-// background runs f in a goroutine. Close cancels it and waits for it.
-func (a *Agent) background(name string, f func(context.Context)) {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		f(ctx)
-	}()
-	a.closers.add(name, func() error { cancel(); <-done; return nil })
-}
-
 // Close stops all components in the reverse order of their start, and waits for them. If the agent had failed, the
 // error includes the cause. Close may be called more than once, and without Start.
 func (a *Agent) Close() error {
 	a.closeOnce.Do(func() {
 		var failed error
-		if a.replica != nil && a.replica.Quarantined() == nil {
-			failed = a.replica.Err() // read before the replica is closed, which also sets an error
+		if a.node.Replica != nil && a.node.Replica.Quarantined() == nil {
+			failed = a.node.Replica.Err() // read before the replica is closed, which also sets an error
 		}
 		select {
 		case <-a.done:
@@ -268,3 +187,125 @@ func (a *Agent) Close() error {
 }
 
 func (a *Agent) config() *config.Config { return a.cfg.Load() }
+
+// abandon stops the agent as a crash would, without telling other agents. It is for tests.
+func (a *Agent) abandon() {
+	a.crashed.Store(true)
+	_ = a.Close() // errors do not matter after a crash
+}
+
+// Standing describes the agent's state in one line. It calls into every component that serves requests and takes
+// their locks, so it blocks if one of them hangs. It returns an error if the agent has failed.
+func (a *Agent) Standing() (string, error) {
+	select {
+	case <-a.done:
+		if a.failure != nil {
+			return "", a.failure
+		}
+	default:
+	}
+	cfg := a.config()
+	if a.dns != nil {
+		q, err := dns.NewQuestion(cfg.DNS.Domain, "SOA", true)
+		if err != nil {
+			return "", fmt.Errorf("ask for the zone: %w", err)
+		}
+		_ = a.dns.Explain(q) // only checks that DNS does not hang; any answer will do
+	}
+	role, place := "client", "no server in reach"
+	if cfg.Server {
+		role, place = "server", "no leader"
+	}
+	switch leader := a.node.Forwarder.Leader(); {
+	case a.node.IsLeader():
+		place = "leads"
+	case leader != "":
+		place = "follows " + leader
+	}
+	critical, checks := 0, a.store.Checks()
+	for _, c := range checks {
+		if c.Status == catalog.Critical {
+			critical++
+		}
+	}
+	return fmt.Sprintf("%s of %s, %s; index %d; %d services, %d checks (%d critical) of its own",
+		role, cfg.Datacenter, place, a.node.State.Snapshot().Index, len(a.store.Instances()), len(checks), critical), nil
+}
+
+// closers runs cleanup functions in reverse order, each exactly once.
+type closers struct {
+	list []namedCloser
+}
+
+type namedCloser struct {
+	name  string
+	close func() error
+}
+
+func (c *closers) add(name string, close func() error) {
+	c.list = append(c.list, namedCloser{name, close})
+}
+
+// closeAll runs every closer, even after a failure, and joins their errors.
+func (c *closers) closeAll() error {
+	var errs []error
+	for i := len(c.list) - 1; i >= 0; i-- {
+		if err := c.list[i].close(); err != nil {
+			errs = append(errs, fmt.Errorf("close %s: %w", c.list[i].name, err))
+		}
+	}
+	c.list = nil
+	return errors.Join(errs...)
+}
+
+// pausable runs background work that can be paused. The zero value is not paused.
+type pausable struct {
+	mu      sync.Mutex
+	paused  bool
+	end     context.CancelFunc // cancels the running work; nil if none has started
+	ended   chan struct{}      // closed when that work has returned
+	resumed chan struct{}      // closed by resume; nil unless paused
+}
+
+// run repeats work until ctx ends, except while paused.
+func (p *pausable) run(ctx context.Context, work func(context.Context)) {
+	for ctx.Err() == nil {
+		p.mu.Lock()
+		if p.paused {
+			resumed := p.resumed
+			p.mu.Unlock()
+			select {
+			case <-resumed:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		inner, cancel := context.WithCancel(ctx)
+		ended := make(chan struct{})
+		p.end, p.ended = cancel, ended
+		p.mu.Unlock()
+		work(inner)
+		cancel()
+		close(ended)
+	}
+}
+
+// pause cancels the work, waits for it, and keeps it stopped until resume is called.
+func (p *pausable) pause() (resume func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.paused {
+		return func() {}
+	}
+	p.paused, p.resumed = true, make(chan struct{})
+	if p.end != nil {
+		p.end()
+		<-p.ended
+	}
+	return sync.OnceFunc(func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.paused = false
+		close(p.resumed)
+	})
+}

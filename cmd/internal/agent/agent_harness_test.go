@@ -99,9 +99,9 @@ func (s setup) make(t *testing.T) (*testAgent, error) {
 		flags["retry_join"] = s.join
 	}
 	if s.after != nil {
-		flags["ports.serf_lan"], flags["ports.server"] = s.after.lan.Addr().Port(), s.after.raftAddr.Port()
-		if s.after.wan != nil {
-			flags["ports.serf_wan"] = s.after.wan.Addr().Port()
+		flags["ports.serf_lan"], flags["ports.server"] = s.after.node.LAN.Addr().Port(), s.after.node.RaftAddr.Port()
+		if s.after.node.WAN != nil {
+			flags["ports.serf_wan"] = s.after.node.WAN.Addr().Port()
 		}
 	}
 	if s.dc != "" {
@@ -225,7 +225,7 @@ func (a *testAgent) want(method, path, body string, status int, text string) {
 func (a *testAgent) followsAllRules() {
 	a.t.Helper()
 	await(a.t, "the newest rules", func() error {
-		if got := a.state.Snapshot().Level(); got != catalog.Level {
+		if got := a.node.State.Snapshot().Level(); got != catalog.Level {
 			return fmt.Errorf("level %d", got)
 		}
 		return nil

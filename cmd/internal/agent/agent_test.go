@@ -44,8 +44,8 @@ func TestServerIsInItsCatalog(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &checks); err != nil || len(checks) != 1 || checks[0].CheckID != "serfHealth" || checks[0].Status != "passing" {
 		t.Errorf("checks of the node: %s (%v)", body, err)
 	}
-	a.want("GET", "/v1/status/leader", "", 200, fmt.Sprintf("%q", a.raftAddr))
-	a.want("GET", "/v1/status/peers", "", 200, fmt.Sprintf("[%q]", a.raftAddr))
+	a.want("GET", "/v1/status/leader", "", 200, fmt.Sprintf("%q", a.node.RaftAddr))
+	a.want("GET", "/v1/status/peers", "", 200, fmt.Sprintf("[%q]", a.node.RaftAddr))
 }
 
 // TestProbeDecidesAnswers breaks and mends what a probe watches.
@@ -119,7 +119,7 @@ func TestReload(t *testing.T) {
 // A key that needs a restart keeps its running value, and holds up nothing else.
 func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
-	running := a.config().Settings(a.id)
+	running := a.config().Settings(a.node.ID)
 	a.write("b.json", `{"datacenter": "dc2", "retry_join": ["192.0.2.9"], "log_json": true, "enable_local_script_checks": true, "node_meta": {"rack": "7"},
 		"services": [{"name": "new", "address": "192.0.2.7"}, {"name": "scripted", "address": "192.0.2.8", "check": {"args": ["true"], "interval": "1s"}}]}`)
 	const waiting = "datacenter, retry_join, log_json, enable_local_script_checks"
@@ -131,7 +131,7 @@ func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	a.resolves("new", "new.service.consul", "192.0.2.7")
 	a.resolves("new, in the running datacenter", "new.service.dc1.consul", "192.0.2.7")
 	a.resolves("a script that may not run yet", "scripted.service.consul", "")
-	now := a.config().Settings(a.id)
+	now := a.config().Settings(a.node.ID)
 	if got := strings.Join(now["RestartNeededFor"].([]string), ", "); got != waiting {
 		t.Errorf("waiting are %s", got)
 	}
@@ -161,8 +161,8 @@ func TestRestart(t *testing.T) {
 	b.resolves("from the files", "web.service.consul", "192.0.2.1")
 	b.resolves("from the data directory", "kept.service.consul", "192.0.2.3")
 	b.want("GET", "/v1/kv/k?raw", "", 200, "v")
-	if a.id != b.id {
-		t.Errorf("node id was %s, is %s", a.id, b.id)
+	if a.node.ID != b.node.ID {
+		t.Errorf("node id was %s, is %s", a.node.ID, b.node.ID)
 	}
 }
 

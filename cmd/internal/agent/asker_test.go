@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/wait"
 	"muster/dns/client"
 )
 
@@ -57,7 +58,7 @@ func (q *asker) begin(agents ...*testAgent) {
 		asking.Go(func() {
 			for ctx.Err() == nil {
 				q.once(ctx, a)
-				rest(ctx, 2*time.Millisecond)
+				_ = wait.Sleep(ctx, 2*time.Millisecond)
 			}
 		})
 		end := func() { cancel(); asking.Wait() }

@@ -66,7 +66,7 @@ func (c *testCluster) addresses() []string {
 	var out []string
 	for _, a := range c.by {
 		if !a.dead {
-			out = append(out, a.lan.Addr().String())
+			out = append(out, a.node.LAN.Addr().String())
 		}
 	}
 	return out
@@ -96,7 +96,7 @@ func (c *testCluster) settled() {
 			return err
 		}
 		voters := 0
-		for _, s := range leader.replica.Servers() {
+		for _, s := range leader.node.Replica.Servers() {
 			if s.Voter {
 				voters++
 			}
@@ -109,7 +109,7 @@ func (c *testCluster) settled() {
 				if got := a.lookup(b.name + ".node.consul"); got != b.config().AdvertiseAddr.String() {
 					return fmt.Errorf("%s resolves %s to %q", a.name, b.name, got)
 				}
-				if m := a.memberByID(b.id); m == nil || m.Status != gossip.Alive {
+				if m := a.node.MemberByID(b.node.ID); m == nil || m.Status != gossip.Alive {
 					return fmt.Errorf("%s says of %s: %+v", a.name, b.name, m)
 				}
 			}
@@ -125,7 +125,7 @@ func (c *testCluster) agreed() (*testAgent, error) { return agree(c.running()) }
 func agree(agents []*testAgent) (*testAgent, error) {
 	var leader *testAgent
 	for _, a := range agents {
-		if !a.isLeader() {
+		if !a.node.IsLeader() {
 			continue
 		}
 		if leader != nil {
@@ -137,8 +137,8 @@ func agree(agents []*testAgent) (*testAgent, error) {
 		return nil, fmt.Errorf("no leader")
 	}
 	for _, a := range agents {
-		if got := a.forwarder.Leader(); got != leader.raftAddr.String() {
-			return nil, fmt.Errorf("%s takes %q for the leader, which is %s", a.name, got, leader.raftAddr)
+		if got := a.node.Forwarder.Leader(); got != leader.node.RaftAddr.String() {
+			return nil, fmt.Errorf("%s takes %q for the leader, which is %s", a.name, got, leader.node.RaftAddr)
 		}
 	}
 	return leader, nil
@@ -204,7 +204,7 @@ func (c *testCluster) noticed(node string) {
 	c.t.Helper()
 	c.await(node+" is seen to be dead", func() error {
 		for _, a := range c.running() {
-			if k := a.state.Snapshot().Check(node, catalog.SerfHealth); k == nil || k.Status != catalog.Critical {
+			if k := a.node.State.Snapshot().Check(node, catalog.SerfHealth); k == nil || k.Status != catalog.Critical {
 				return fmt.Errorf("%s says %+v", a.name, k)
 			}
 		}
@@ -219,7 +219,7 @@ func (c *testCluster) equal() {
 		var first []byte
 		for i, a := range c.running() {
 			var rows bytes.Buffer
-			if err := a.state.Snapshot().PersistDiscovery(&rows); err != nil {
+			if err := a.node.State.Snapshot().PersistDiscovery(&rows); err != nil {
 				return err
 			}
 			if i == 0 {
@@ -245,13 +245,13 @@ func (c *testCluster) joinWAN(others ...*testCluster) {
 	c.t.Helper()
 	all := c.servers()
 	for _, o := range others {
-		all[0].want("PUT", "/v1/agent/join/"+o.servers()[0].wan.Addr().String()+"?wan", "", 200, "")
+		all[0].want("PUT", "/v1/agent/join/"+o.servers()[0].node.WAN.Addr().String()+"?wan", "", 200, "")
 		all = append(all, o.servers()...)
 	}
 	c.await("all servers in the WAN pool", func() error {
 		for _, a := range all {
 			alive := 0
-			for _, m := range a.wan.Members() {
+			for _, m := range a.node.WAN.Members() {
 				if m.Status == gossip.Alive {
 					alive++
 				}

@@ -89,7 +89,7 @@ func TestLeaveIsForGood(t *testing.T) {
 	c.settled()
 	c.await("the others forget it", func() error {
 		for _, a := range c.running() {
-			if a.state.Snapshot().Node(gone.name) != nil {
+			if a.node.State.Snapshot().Node(gone.name) != nil {
 				return fmt.Errorf("%s knows %s", a.name, gone.name)
 			}
 		}
@@ -109,7 +109,7 @@ func TestClientRebootsAlone(t *testing.T) {
 	}
 	alone := client.setup.start(t)
 	alone.resolves("with no server in reach", "web.service.consul", "192.0.2.1")
-	if s := alone.view.Status(); !s.FromDisk || s.Connected {
+	if s := alone.node.View.Status(); !s.FromDisk || s.Connected {
 		t.Errorf("status %+v", s)
 	}
 	if code, body := alone.call("GET", "/v1/kv/k", ""); code != http.StatusInternalServerError {

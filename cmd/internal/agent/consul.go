@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"log/slog"
 	"os"
 	"reflect"
 	"strings"
@@ -12,8 +13,10 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/source"
 	"muster/catalog/source/consul"
+	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/config"
 	"muster/consensus"
 )
@@ -21,29 +24,26 @@ import (
 // consulSync synchronizes the catalog with a running Consul while this server is the leader. It restarts when its
 // settings change.
 type consulSync struct {
-	*Agent
-	mu      sync.Mutex
-	changed chan struct{} // closed when the settings change
+	node     *cluster.Node
+	sources  *source.Board
+	log      *slog.Logger
+	settings notify.Notifier // notified when the Consul settings change
 }
 
 // reconfigure restarts the sync if the Consul settings differ, and reports whether they do.
-func (s *consulSync) set(old, next *config.Config) (news bool) {
+func (s *consulSync) reconfigure(old, next *config.Config) bool {
 	if reflect.DeepEqual(old.Consul, next.Consul) {
 		return false
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	close(s.changed)
-	s.changed = make(chan struct{})
+	s.settings.Notify()
 	return true
 }
 
 // run synchronizes for one term of leadership.
 func (s *consulSync) run(term context.Context) {
 	for term.Err() == nil {
-		s.mu.Lock()
-		changed, cfg := s.changed, s.config()
-		s.mu.Unlock()
+		changed := s.settings.Changed() // before the read, so that no change is missed
+		cfg := s.node.Config()
 		ctx, stop := context.WithCancel(term)
 		var work sync.WaitGroup
 		if cfg.Consul.Address != "" {
@@ -59,13 +59,12 @@ func (s *consulSync) run(term context.Context) {
 }
 
 func (s *consulSync) mirror(ctx context.Context, cfg *config.Config) {
-	source := s.sources.Add(source.Consul, "consul")
-	defer s.sources.Remove(source)
-	log := s.logs.With("component", "consul")
+	src := s.sources.Add(source.Consul, "consul")
+	defer s.sources.Remove(src)
 	api, err := consulClient(&cfg.Consul)
 	if err != nil {
-		source.Behind(err)
-		log.Error("services and keys are not copied from and to Consul", "error", err)
+		src.Behind(err)
+		s.log.Error("services and keys are not copied from and to Consul", "error", err)
 		<-ctx.Done()
 		return
 	}
@@ -78,8 +77,8 @@ func (s *consulSync) mirror(ctx context.Context, cfg *config.Config) {
 		keys = append(keys, consul.KeyPrefix{Prefix: p, Owner: consul.OwnerMuster})
 	}
 	consul.New(consul.Config{
-		Consul: api, ConsulDatacenter: cfg.Consul.Datacenter, Datacenter: cfg.Datacenter, Raft: s.replica, Snapshot: s.state.Snapshot,
-		Keep: cfg.Consul.Keep, Keys: keys, Source: source, Logger: log,
+		Consul: api, ConsulDatacenter: cfg.Consul.Datacenter, Datacenter: cfg.Datacenter, Raft: s.node.Replica, Snapshot: s.node.State.Snapshot,
+		Keep: cfg.Consul.Keep, Keys: keys, Source: src, Logger: s.log,
 	}).Run(ctx)
 }
 
@@ -116,16 +115,16 @@ func consulClient(c *config.Consul) (*client.Client, error) {
 
 // consulKeyFilter wraps the replica for every writer except the Consul sync, and refuses writes to keys that Consul
 // owns. The sync would overwrite such writes, and both systems could grant the same lock.
-type writes struct {
+type consulKeyFilter struct {
 	*consensus.Replica
 	config func() *config.Config
 }
 
-func (w writes) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
-	consulVar := w.config().Consul
-	if consulVar.Address != "" {
-		if prefix, is := consul.Writes(c, consulVar.KeysOfConsul); is {
-			return catalog.Result{}, catalog.Errorf(catalog.Denied, "keys below %q belong to Consul (consul.keys_of_consul): write them at %s", prefix, consulVar.Address)
+func (w consulKeyFilter) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+	cfg := w.config().Consul
+	if cfg.Address != "" {
+		if prefix, is := consul.Writes(c, cfg.KeysOfConsul); is {
+			return catalog.Result{}, catalog.Errorf(catalog.Denied, "keys below %q belong to Consul (consul.keys_of_consul): write them at %s", prefix, cfg.Address)
 		}
 	}
 	return w.Replica.Apply(ctx, c)

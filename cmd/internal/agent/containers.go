@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"muster/catalog/local"
 	"muster/catalog/source"
 	"muster/catalog/source/docker"
+	"muster/cmd/internal/agent/internal/cluster"
 	"muster/probes"
 )
 
@@ -22,18 +24,20 @@ import (
 const engineWait = 3 * time.Second
 
 // containerSync registers the services of this host's containers.
-type copier struct {
-	agent  *Agent
-	log    *slog.Logger
-	source *source.Source
-	rules  docker.Rules
-	heard  func() // called when the engine has answered or failed
+type containerSync struct {
+	node      *cluster.Node
+	store     *local.Store
+	registrar *registrar
+	log       *slog.Logger
+	source    *source.Source
+	rules     docker.Rules
+	answered  func() // called when the engine has answered or failed
 
-	mu       sync.Mutex
-	services []docker.Service // from the last update
-	current  bool             // from the last update
-	labels   []error          // label errors of the last update
-	problems map[string]bool  // already logged
+	mu          sync.Mutex
+	services    []docker.Service // from the last update
+	current     bool             // from the last update
+	labelErrors []error          // label errors of the last update
+	problems    map[string]bool  // already logged
 }
 
 // startContainers starts watching the container engine. The returned channel is closed when the containers are known or
@@ -45,14 +49,15 @@ func (a *Agent) startContainers() <-chan struct{} {
 		close(known)
 		return known
 	}
-	c := &copier{
-		agent: a, log: a.logs.With("component", "containers"), source: a.sources.Add(source.Containers, ""),
-		heard: sync.OnceFunc(func() { close(known) }),
-		rules: docker.Rules{Host: a.config().NodeName, Internal: cfg.Internal, Explicit: cfg.Explicit, Names: cfg.Names},
+	c := &containerSync{
+		node: a.node, store: a.store, registrar: a.registrar,
+		log: a.logs.With("component", "containers"), source: a.sourceBoard.Add(source.Containers, ""),
+		answered: sync.OnceFunc(func() { close(known) }),
+		rules:    docker.Rules{Host: a.config().NodeName, Internal: cfg.Internal, Explicit: cfg.Explicit, Names: cfg.Names},
 	}
-	a.copier = c
+	a.containers = c
 	watcher := docker.NewWatcher(docker.Watching{
-		Engine: docker.NewEngine(cfg.Sockets()...), Tell: c.tell, Behind: c.behind, Exited: containerExited, Logger: c.log,
+		Engine: docker.NewEngine(cfg.Sockets()...), Tell: c.update, Behind: c.behind, Exited: containerExited, Logger: c.log,
 	})
 	a.background("containers", watcher.Run)
 	return known
@@ -67,20 +72,20 @@ func containerExited(ctx context.Context, container string, pid int) error {
 }
 
 // update receives the running containers.
-func (c *copier) tell(all map[string]*docker.Container, engine string, current bool) {
+func (c *containerSync) update(all map[string]*docker.Container, engine string, current bool) {
 	c.source.SetName(engine)
 	rules := c.rules
-	rules.Source, rules.Address = engine, c.agent.nodeRow().Address
+	rules.Source, rules.Address = engine, c.node.Row().Address
 	services, problems := rules.Services(all)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.services, c.labels, c.current = services, problems, current
+	c.services, c.labelErrors, c.current = services, problems, current
 	c.register()
-	c.heard()
+	c.answered()
 }
 
 // refresh registers the last update again, because a conflicting service ID may have become free. c may be nil.
-func (c *copier) again() {
+func (c *containerSync) refresh() {
 	if c == nil {
 		return
 	}
@@ -92,25 +97,25 @@ func (c *copier) again() {
 }
 
 // register loads the services into the store and logs new problems. The caller holds mu.
-func (c *copier) register() {
+func (c *containerSync) register() {
 	defs := make([]catalog.ServiceDefinition, len(c.services))
-	var told []local.Verdict
+	var verdicts []local.Verdict
 	for i, s := range c.services {
 		defs[i] = s.ServiceDefinition
 		if h := s.Health; h != nil {
 			v := local.Verdict(*h)
-			if c.agent.config().DiscardCheckOutput {
+			if c.node.Config().DiscardCheckOutput {
 				v.Output = ""
 			}
-			told = append(told, v)
+			verdicts = append(verdicts, v)
 		}
 	}
-	refused, err := c.agent.store.LoadCopies(defs, told)
+	refused, err := c.store.LoadCopies(defs, verdicts)
 	if err != nil {
 		c.log.Error("services of containers could not be registered", "error", err)
 		return
 	}
-	problems := slices.Clone(c.labels)
+	problems := slices.Clone(c.labelErrors)
 	for id, why := range refused {
 		problems = append(problems, fmt.Errorf("service %s is not registered: %w", id, why))
 	}
@@ -122,19 +127,26 @@ func (c *copier) register() {
 		}
 	}
 	c.problems = now
-	c.agent.watchProbes()
+	c.registrar.syncProbes()
 	c.source.Holds(len(defs) - len(refused))
 	if c.current && c.source.Current(len(defs)-len(refused)) {
 		c.log.Info("watching containers", "services", len(defs)-len(refused))
 	}
 }
 
-func (c *copier) behind(why error) {
+func (c *containerSync) behind(why error) {
 	c.mu.Lock()
 	c.current = false
 	c.mu.Unlock()
-	c.heard()
+	c.answered()
 	if c.source.Behind(why) {
 		c.log.Warn("cannot watch the container engine: running containers stay registered until their processes end", "error", why)
 	}
+}
+
+// ContainersDoor returns a socket proxy that lets an unprivileged agent watch the container engine. It uses the first
+// of the sockets that accepts connections. Call end after the last request.
+func ContainersDoor(sockets []string, log *slog.Logger) (door http.Handler, end func()) {
+	engine := docker.NewEngine(sockets...)
+	return docker.Door(engine, log), engine.Close
 }

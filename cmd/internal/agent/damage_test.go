@@ -141,8 +141,8 @@ func TestDamagedFiles(t *testing.T) {
 					if others := len(a.store.Instances()) + len(a.store.Checks()); others < 4 {
 						t.Errorf("only %d registrations are left", others)
 					}
-					if kept := a.id == role.id; kept == (file == "node-id" && damage == "missing" && s.client) {
-						t.Errorf("its id is %s, was %s", a.id, role.id)
+					if kept := a.node.ID == role.id; kept == (file == "node-id" && damage == "missing" && s.client) {
+						t.Errorf("its id is %s, was %s", a.node.ID, role.id)
 					}
 				})
 			}
@@ -220,7 +220,7 @@ func writtenDirs(t *testing.T) (written []writtenDir) {
 		}
 	}
 	for _, a := range all {
-		written = append(written, writtenDir{a.setup, a.id})
+		written = append(written, writtenDir{a.setup, a.node.ID})
 		written[len(written)-1].join = nil
 	}
 	return written

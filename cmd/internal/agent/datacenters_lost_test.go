@@ -122,7 +122,7 @@ func TestDatacenterIsRemoved(t *testing.T) {
 	dc1.settled()
 	s2 := dc1.by["s2"]
 	await(t, "the dead are noticed", func() error {
-		for _, m := range s2.wan.Members() {
+		for _, m := range s2.node.WAN.Members() {
 			if strings.HasPrefix(m.Name, "s1.") && m.Datacenter != "dc1" && m.Status != "failed" {
 				return fmt.Errorf("%+v", m)
 			}
@@ -153,7 +153,7 @@ func TestDatacenterIsRemoved(t *testing.T) {
 	}
 
 	back := us.restart(us.by["s1"])
-	back.want("PUT", "/v1/agent/join/"+s2.wan.Addr().String()+"?wan", "", 200, "")
+	back.want("PUT", "/v1/agent/join/"+s2.node.WAN.Addr().String()+"?wan", "", 200, "")
 	dc1.everywhere("it returns", "web.service.us.consul", "192.0.2.2")
 }
 
@@ -188,7 +188,7 @@ func TestOrderIsTheSame(t *testing.T) {
 			if _, got := a.call("GET", "/v1/catalog/datacenters", ""); got != first || strings.Count(got, ",") != 2 {
 				return fmt.Errorf("%s has %s, s1 %s", a.name, got, first)
 			}
-			if got := a.nearestDatacenters(); !slices.Equal(got, dc1.by["s1"].nearestDatacenters()) {
+			if got := a.directory.Nearest(); !slices.Equal(got, dc1.by["s1"].directory.Nearest()) {
 				return fmt.Errorf("%s fails over to %v", a.name, got)
 			}
 		}
@@ -203,7 +203,7 @@ func TestSecondClusterOfTheName(t *testing.T) {
 	dc1, _, _ := threeDatacenters(t, nil, setup{})
 	second := setup{dc: "us"}.startCluster(t, nil, 1, 0, "s9")
 	second.external("web", "192.0.2.66")
-	dc1.by["s1"].want("PUT", "/v1/agent/join/"+second.by["s9"].wan.Addr().String()+"?wan", "", 200, "")
+	dc1.by["s1"].want("PUT", "/v1/agent/join/"+second.by["s9"].node.WAN.Addr().String()+"?wan", "", 200, "")
 	for _, a := range dc1.servers() {
 		await(t, a.name+" tells of it", func() error {
 			_, body := a.call("GET", "/v1/operator/datacenters", "")

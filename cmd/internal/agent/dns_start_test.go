@@ -24,7 +24,7 @@ func TestQuestionsWaitForTheCatalog(t *testing.T) {
 	if got := alone.lookup("web.service.consul"); got == "" || got == "192.0.2.1" {
 		t.Errorf("a client that has met nobody says %q", got)
 	}
-	if took := time.Since(began); took > 10*loadTime {
+	if took := time.Since(began); took > 10*loadTimeout {
 		t.Errorf("that took %v", took)
 	}
 }

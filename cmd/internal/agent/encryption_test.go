@@ -76,7 +76,7 @@ func TestEncryptionIsSwitchedOn(t *testing.T) {
 		}
 		eventually(t, when+", as members show it", strings.Repeat(step.is+" ", 5), func() string {
 			out := ""
-			for _, m := range c.by["c1"].lan.Members() {
+			for _, m := range c.by["c1"].node.LAN.Members() {
 				out += m.Encryption.String() + " "
 			}
 			return out

@@ -18,9 +18,9 @@ func TestDeletedRowsReturn(t *testing.T) {
 			"service": `{"Node":"` + name + `","ServiceID":"web-` + name + `"}`,
 			"node":    `{"Node":"` + name + `"}`,
 		} {
-			before := c.by["s1"].state.Applied()
+			before := c.by["s1"].node.State.Applied()
 			c.by["s1"].want("PUT", "/v1/catalog/deregister", body, 200, "true")
-			if c.by["s1"].state.Applied() == before {
+			if c.by["s1"].node.State.Applied() == before {
 				t.Errorf("nothing was deleted with the %s of %s", what, name)
 			}
 			c.everywhere(what+" deleted", "web-"+name+".service.consul", "192.0.2.1")
@@ -45,14 +45,14 @@ func TestDuplicateName(t *testing.T) {
 	s.files = map[string]string{"web.json": `{"service": {"name": "web", "address": "192.0.2.66"}}`}
 	thief := s.start(t)
 	eventually(t, "the thief is told", "true", func() string {
-		return strconv.FormatBool(strings.Contains(thief.log.String(), "name or id is taken") && strings.Contains(thief.log.String(), owner.id))
+		return strconv.FormatBool(strings.Contains(thief.log.String(), "name or id is taken") && strings.Contains(thief.log.String(), owner.node.ID))
 	})
 	c.everywhere("while its owner lives", "web.service.consul", "192.0.2.1")
 	for _, a := range c.running() {
-		if n := a.state.Snapshot().Node("c1"); n == nil || n.ID != owner.id {
+		if n := a.node.State.Snapshot().Node("c1"); n == nil || n.ID != owner.node.ID {
 			t.Errorf("%s has c1 as %+v", a.name, n)
 		}
-		if m := a.memberByID(thief.id); m != nil {
+		if m := a.node.MemberByID(thief.node.ID); m != nil {
 			t.Errorf("%s has let in %+v", a.name, m)
 		}
 	}
@@ -60,7 +60,7 @@ func TestDuplicateName(t *testing.T) {
 	c.by["c1"] = thief
 	c.everywhere("when its owner is dead", "web.service.consul", "192.0.2.66")
 	c.settled()
-	if n := c.by["s1"].state.Snapshot().Node("c1"); n.ID != thief.id {
+	if n := c.by["s1"].node.State.Snapshot().Node("c1"); n.ID != thief.node.ID {
 		t.Errorf("c1 is %+v", n)
 	}
 }

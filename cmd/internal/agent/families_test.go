@@ -36,7 +36,7 @@ func TestFamilies(t *testing.T) {
 	skipWithoutIPv6(t)
 	t.Parallel()
 	six := setup{name: "six", dataDir: t.TempDir(), tweak: on("::1", nil)}.start(t)
-	join := []string{six.lan.Addr().String()}
+	join := []string{six.node.LAN.Addr().String()}
 	four := setup{name: "four", dataDir: t.TempDir(), client: true, join: join, tweak: on("127.0.0.1", nil)}.start(t)
 	both := setup{name: "both", dataDir: t.TempDir(), client: true, join: join, tweak: on("127.0.0.2", func(c *config.Config) {
 		c.AdvertiseIPv6 = netip.IPv6Loopback()
@@ -87,8 +87,8 @@ func TestServersMoveToIPv6(t *testing.T) {
 		c.start(s)
 		c.settled()
 		c.await(name+" is at its new address", func() error {
-			for _, s := range c.leader().replica.Servers() {
-				if s.ID == old.id && !strings.HasPrefix(s.Address, "[::1]:") {
+			for _, s := range c.leader().node.Replica.Servers() {
+				if s.ID == old.node.ID && !strings.HasPrefix(s.Address, "[::1]:") {
 					return fmt.Errorf("listed at %s", s.Address)
 				}
 			}

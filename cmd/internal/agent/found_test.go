@@ -25,7 +25,7 @@ func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
 	c.votes(server("s2"))
 	c.votes(server("s3"))
 	c.settled()
-	eventually(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.stats()["catalog"]["level"] })
+	eventually(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.reporter.Stats()["catalog"]["level"] })
 
 	c.kill(first)
 	c.votes(c.wipe(first))
@@ -33,7 +33,7 @@ func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
 	c.keysAre("k", 5)
 	c.equal()
 
-	nobody := first.lan.Addr().String()
+	nobody := first.node.LAN.Addr().String()
 	for _, a := range c.running() {
 		c.kill(a)
 	}

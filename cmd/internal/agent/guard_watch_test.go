@@ -26,7 +26,7 @@ func TestBrakesAreLogged(t *testing.T) {
 		{nil, "brake ended"},
 	} {
 		out.Reset()
-		known = tellBrakes(known, tt.brakes, log, func() { engaged++ })
+		known = logBrakes(known, tt.brakes, log, func() { engaged++ })
 		if got := out.String(); tt.want == "" && got != "" || !strings.Contains(got, tt.want) {
 			t.Errorf("%v: %q, want %q", tt.brakes, got, tt.want)
 		}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -203,7 +204,7 @@ func (c *historyClient) learn(o *operation, status int, body string) {
 func (c *historyClient) work(ctx context.Context) {
 	for ctx.Err() == nil {
 		c.act(int(time.Since(c.began) / generation))
-		rest(ctx, time.Duration(c.rng.IntN(12))*time.Millisecond)
+		_ = wait.Sleep(ctx, time.Duration(c.rng.IntN(12))*time.Millisecond)
 	}
 	c.http.CloseIdleConnections()
 }

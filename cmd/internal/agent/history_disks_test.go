@@ -29,7 +29,7 @@ func (v *adversary) oldCopy() bool {
 	v.c.settled()
 	a = v.c.by[a.name]
 	v.pause(1000)
-	ahead := a.state.Applied()
+	ahead := a.node.State.Applied()
 	v.crash(a)
 	dir := filepath.Join(a.dataDir, "raft")
 	if err := os.RemoveAll(dir); err != nil {
@@ -92,7 +92,7 @@ func (v *adversary) stranger() bool {
 	s.network = v.c.net.of(s.name)
 	alone := s.start(v.c.t)
 	await(v.c.t, "a cluster of one", func() error {
-		if alone.state.Snapshot().Level() < catalog.Level {
+		if alone.node.State.Snapshot().Level() < catalog.Level {
 			return fmt.Errorf("it has no history yet")
 		}
 		return nil
@@ -103,10 +103,10 @@ func (v *adversary) stranger() bool {
 	defer joined.abandon()
 	v.c.net.place(joined)
 	v.pause(1500)
-	for _, server := range v.c.leader().replica.Servers() {
-		if server.ID == joined.id {
+	for _, server := range v.c.leader().node.Replica.Servers() {
+		if server.ID == joined.node.ID {
 			v.c.t.Error("a server with other data was added to raft")
 		}
 	}
-	return len(joined.lan.Members()) > 1
+	return len(joined.node.LAN.Members()) > 1
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
 )
 
@@ -119,15 +120,15 @@ func (v *adversary) run(ctx context.Context, patience time.Duration) {
 
 // kill ends an agent amidst what it is doing, and starts it again some time later.
 func (v *adversary) kill(a *testAgent) bool {
-	led, term := a.isLeader(), uint64(0)
+	led, term := a.node.IsLeader(), uint64(0)
 	if led {
-		term = a.replica.Term()
+		term = a.node.Replica.Term()
 	}
 	v.crash(a)
 	next := v.c.leader()
 	v.pause(500)
 	v.reopen(a)
-	return !led || next.name != a.name && next.replica.Term() > term
+	return !led || next.name != a.name && next.node.Replica.Term() > term
 }
 
 // crash ends an agent as the end of its host would.
@@ -146,7 +147,7 @@ func (v *adversary) crash(a *testAgent) {
 // that moment: it remembers no leader, and elects another while the old one may still lean on what it said.
 func (v *adversary) forget() bool {
 	leader, other := v.c.leader(), v.follower()
-	term := leader.replica.Term()
+	term := leader.node.Replica.Term()
 	v.c.net.set(func(from, to string) bool {
 		return (from == leader.name || to == leader.name) && from != other.name && to != other.name
 	})
@@ -158,7 +159,7 @@ func (v *adversary) forget() bool {
 	others := slices.DeleteFunc(v.c.running(), func(a *testAgent) bool { return a == leader })
 	v.c.await("a leader without the old one", func() error { _, err := agree(others); return err })
 	v.pause(500)
-	return leader.replica.Term() == term
+	return leader.node.Replica.Term() == term
 }
 
 // reopen starts an agent again.
@@ -181,7 +182,7 @@ func (v *adversary) cutOff(agents ...*testAgent) bool {
 // handOver makes another server lead.
 func (v *adversary) handOver() bool {
 	old := v.c.leader()
-	if err := old.replica.TransferLeadership(v.c.t.Context(), ""); err != nil {
+	if err := old.node.Replica.TransferLeadership(v.c.t.Context(), ""); err != nil {
 		return false
 	}
 	return v.c.leader() != old
@@ -190,18 +191,18 @@ func (v *adversary) handOver() bool {
 // cutInHandOver has another server elected in spite of the old leader's lease, and no word of it come to that one.
 func (v *adversary) cutInHandOver() bool {
 	old := v.c.leader()
-	term := old.replica.Term()
+	term := old.node.Replica.Term()
 	others := slices.DeleteFunc(v.c.running(), func(a *testAgent) bool { return a == old })
 	v.c.net.set(func(from, to string) bool { return to == old.name }) // it can still give its orders
 	defer v.c.net.mend()
 	handing, stop := context.WithCancel(v.c.t.Context())
 	var transfer sync.WaitGroup
-	transfer.Go(func() { _ = old.replica.TransferLeadership(handing, "") }) // it never learns whether it did
+	transfer.Go(func() { _ = old.node.Replica.TransferLeadership(handing, "") }) // it never learns whether it did
 	defer transfer.Wait()
 	defer stop()
 	v.c.await("an heir", func() error {
 		for _, s := range others {
-			if s.replica != nil && s.replica.Term() > term {
+			if s.node.Replica != nil && s.node.Replica.Term() > term {
 				return nil
 			}
 		}
@@ -210,12 +211,12 @@ func (v *adversary) cutInHandOver() bool {
 	v.c.net.split(old.name)
 	v.c.await("a leader without the old one", func() error { _, err := agree(others); return err })
 	v.pause(1500)
-	return old.replica.Term() == term
+	return old.node.Replica.Term() == term
 }
 
 // pause lets up to so many ms pass.
 func (v *adversary) pause(longest int) {
-	rest(context.Background(), time.Duration(v.rng.IntN(longest))*time.Millisecond)
+	_ = wait.Sleep(context.Background(), time.Duration(v.rng.IntN(longest))*time.Millisecond)
 }
 
 // breakReplies has connections between agents break now and then in the moment when

@@ -88,12 +88,12 @@ func TestKeysAreRotated(t *testing.T) {
 			return fmt.Sprint(strings.Contains(stranger.log.String(), "cannot join yet"))
 		})
 		for _, a := range c.running() {
-			if m := a.memberByID(stranger.id); m != nil {
+			if m := a.node.MemberByID(stranger.node.ID); m != nil {
 				t.Errorf("%s let in %+v", a.name, m)
 			}
 		}
-		for _, m := range stranger.lan.Members() {
-			if m.ID != stranger.id && m.Status == gossip.Alive {
+		for _, m := range stranger.node.LAN.Members() {
+			if m.ID != stranger.node.ID && m.Status == gossip.Alive {
 				t.Errorf("%s has met %+v", what, m)
 			}
 		}

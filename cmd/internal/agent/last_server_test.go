@@ -30,8 +30,8 @@ func TestLastServerLeaves(t *testing.T) {
 	}
 	last.dead = true
 	dc1.await("it left", func() error {
-		for _, m := range dc1.by["s1"].wan.Members() {
-			if m.ID == last.id && m.Status != gossip.Left {
+		for _, m := range dc1.by["s1"].node.WAN.Members() {
+			if m.ID == last.node.ID && m.Status != gossip.Left {
 				return fmt.Errorf("%+v", m)
 			}
 		}

@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	"muster/catalog"
-	"muster/consensus"
-	"muster/consensus/gossip"
+	"muster/catalog/pkg/wait"
 	"muster/consensus/rpc"
 )
 
@@ -18,7 +16,7 @@ import (
 // gossip, and the leader removes the node from the catalog. The node's registrations stay on its disk and return if it
 // rejoins. A Conflict error means that the other servers need this one for a quorum; then nothing has changed.
 func (a *Agent) Leave(ctx context.Context) error {
-	if a.replica != nil {
+	if a.node.Replica != nil {
 		if err := a.leaveRaft(ctx, rpc.LeaveAsk); err != nil {
 			return fmt.Errorf("leave: %w", err)
 		}
@@ -26,7 +24,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 	undrain := func() {}
 	if a.config().DrainOnLeave {
 		began := time.Now()
-		since, err := a.drain(ctx)
+		since, err := a.registrar.drainNode(ctx)
 		if err != nil {
 			return fmt.Errorf("drain: %w", err)
 		}
@@ -48,28 +46,36 @@ func (a *Agent) Leave(ctx context.Context) error {
 	return nil
 }
 
+// LeaveTime returns the longest time that Leave spends draining.
+func (a *Agent) LeaveTime() time.Duration {
+	if !a.config().DrainOnLeave {
+		return 0
+	}
+	return a.registrar.drainTime("")
+}
+
 func (a *Agent) leaveCluster(ctx context.Context) error {
-	if a.replica != nil {
+	if a.node.Replica != nil {
 		if err := a.leaveRaft(ctx, rpc.LeaveVote); err != nil {
 			return err
 		}
-	} else if a.alone() {
+	} else if a.node.Alone() {
 		// No other agent is left to deregister this node.
-		_, err := ownApplier{a}.Apply(ctx, &catalog.Deregister{Node: a.config().NodeName})
+		_, err := agentApplier{a.node, a.enforcer}.Apply(ctx, &catalog.Deregister{Node: a.config().NodeName})
 		return err
 	}
 	if err := a.leaveGossip(ctx); err != nil {
 		return err
 	}
-	if a.replica != nil {
+	if a.node.Replica != nil {
 		a.awaitRemoval(ctx)
 	}
-	if a.alone() {
+	if a.node.Alone() {
 		return nil
 	}
 	// Keep serving until this agent's clients have moved elsewhere.
-	rest(ctx, a.config().LeaveDrainTime)
-	if a.replica != nil && a.remains() {
+	_ = wait.Sleep(ctx, a.config().LeaveDrainTime)
+	if a.node.Replica != nil && a.node.AwaitsRemoval() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
 		if err := a.leaveRaft(ctx, rpc.LeaveRaft); err != nil {
@@ -82,22 +88,22 @@ func (a *Agent) leaveCluster(ctx context.Context) error {
 // leaveGossip leaves both pools concurrently. WAN gossip is slow and would use up the time that a signal allows for
 // both.
 func (a *Agent) leaveGossip(ctx context.Context) error {
-	var abroad sync.WaitGroup
-	if a.wan != nil {
-		abroad.Go(func() {
-			if err := a.wan.Leave(ctx); err != nil {
+	var wan sync.WaitGroup
+	if a.node.WAN != nil {
+		wan.Go(func() {
+			if err := a.node.WAN.Leave(ctx); err != nil {
 				a.logs.Warn("could not tell other datacenters that this server leaves", "error", err)
 			}
 		})
 	}
-	defer abroad.Wait()
-	return a.lan.Leave(ctx)
+	defer wan.Wait()
+	return a.node.LAN.Leave(ctx)
 }
 
 // leaveRaft asks the leader to perform one step of this server's removal. A leader transfers leadership before it gives
 // up its vote, unless it is the last server. leaveRaft waits for a leader for at most removalTimeout.
 func (a *Agent) leaveRaft(ctx context.Context, step rpc.LeaveStep) error {
-	ctx, cancel := context.WithTimeout(ctx, removalTime)
+	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
 	for {
 		err := a.askLeader(ctx, step)
@@ -110,7 +116,7 @@ func (a *Agent) leaveRaft(ctx context.Context, step rpc.LeaveStep) error {
 		case catalog.CodeOf(err) != catalog.Unavailable:
 			return err
 		}
-		rest(ctx, 50*time.Millisecond)
+		_ = wait.Sleep(ctx, 50*time.Millisecond)
 		if ctx.Err() != nil {
 			return fmt.Errorf("no leader has answered; stop the agent without leaving, or try again when there is one: %w", err)
 		}
@@ -118,102 +124,53 @@ func (a *Agent) leaveRaft(ctx context.Context, step rpc.LeaveStep) error {
 }
 
 func (a *Agent) askLeader(ctx context.Context, step rpc.LeaveStep) error {
-	if !a.isLeader() {
-		return a.forwarder.Leave(ctx, a.id, step)
+	if !a.node.IsLeader() {
+		return a.node.Forwarder.Leave(ctx, a.node.ID, step)
 	}
-	if step == rpc.LeaveVote && !a.lastServer() {
-		if err := a.replica.TransferLeadership(ctx, ""); err != nil {
+	if step == rpc.LeaveVote && !a.node.IsLastVoter() {
+		if err := a.node.Replica.TransferLeadership(ctx, ""); err != nil {
 			return fmt.Errorf("hand over leadership: %w", err)
 		}
-		return a.forwarder.Leave(ctx, a.id, step)
+		return a.node.Forwarder.Leave(ctx, a.node.ID, step)
 	}
-	return a.leader.Release(ctx, a.id, step)
-}
-
-// IsLastVoter reports whether no other server has a vote.
-func (a *Agent) lastServer() bool {
-	return !slices.ContainsFunc(a.replica.Servers(), func(s consensus.Server) bool { return s.Voter && s.ID != a.id })
-}
-
-// AwaitsRemoval reports whether this server is still in the raft configuration while other voters exist.
-func (a *Agent) remains() bool {
-	return !a.lastServer() && slices.ContainsFunc(a.replica.Servers(), func(s consensus.Server) bool { return s.ID == a.id })
-}
-
-// Expel marks a failed local server as left, in both gossip pools.
-func (a *Agent) expel(name string) error {
-	err := a.lan.ForceLeave(name, false)
-	if a.wan == nil {
-		return err
-	}
-	abroad := a.wan.ForceLeave(name+"."+a.config().Datacenter, false)
-	if errors.Is(abroad, gossip.ErrUnknownMember) {
-		abroad = nil // it was not in the WAN pool
-	}
-	return errors.Join(err, abroad)
+	return a.leader.Release(ctx, a.node.ID, step)
 }
 
 // removalTimeout limits how long a leaving server waits for its removal from raft.
-const removalTime = 5 * time.Second
+const removalTimeout = 5 * time.Second
 
 // awaitRemoval waits until this server has lost its vote, so that no quorum counts on it. Only a leader of an older
 // release has not taken the vote yet.
 func (a *Agent) awaitRemoval(ctx context.Context) {
-	if a.lastServer() {
+	if a.node.IsLastVoter() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, removalTime)
+	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
 		in := false
-		for _, s := range a.replica.Servers() {
-			in = in || s.Voter && s.ID == a.id
+		for _, s := range a.node.Replica.Servers() {
+			in = in || s.Voter && s.ID == a.node.ID
 		}
 		if !in {
 			return
 		}
-		rest(ctx, 50*time.Millisecond)
+		_ = wait.Sleep(ctx, 50*time.Millisecond)
 	}
 	a.logs.Warn("still has a vote; the leader removes this server later")
 }
 
-// Alone reports whether no other agent of this datacenter is alive.
-func (a *Agent) alone() bool {
-	for _, m := range a.lan.Members() {
-		if m.Status == gossip.Alive && m.ID != a.id {
-			return false
-		}
-	}
-	return true
-}
-
-// abandon stops the agent as a crash would, without telling other agents. It is for tests.
-func (a *Agent) abandon() {
-	a.crashed.Store(true)
-	_ = a.Close() // errors do not matter after a crash
-}
-
 // handOver transfers leadership before this server stops, so that writes need not wait for an election timeout.
 func (a *Agent) handOver() error {
-	if a.crashed.Load() || !a.isLeader() || a.alone() {
+	if a.crashed.Load() || !a.node.IsLeader() || a.node.Alone() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	if err := a.replica.TransferLeadership(ctx, ""); err != nil {
+	if err := a.node.Replica.TransferLeadership(ctx, ""); err != nil {
 		a.logs.Warn("leadership not handed over, the others will elect a leader", "error", err)
 	}
 	return nil
-}
-
-// rest waits for a time, or for the end of ctx.
-func rest(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }
 
 // release is that of the leader's duties, for other servers.

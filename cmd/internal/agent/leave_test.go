@@ -22,13 +22,13 @@ func TestServersLeave(t *testing.T) {
 		if code, text := a.call("PUT", "/v1/agent/leave", ""); code != 409 || !strings.Contains(text, "First start "+dead.name) {
 			t.Errorf("%s leaves: %d %s", a.name, code, text)
 		}
-		if code, text := leader.call("DELETE", "/v1/operator/raft/peer?id="+a.id, ""); code != 409 || !strings.Contains(text, "First start "+dead.name) {
+		if code, text := leader.call("DELETE", "/v1/operator/raft/peer?id="+a.node.ID, ""); code != 409 || !strings.Contains(text, "First start "+dead.name) {
 			t.Errorf("%s is removed: %d %s", a.name, code, text)
 		}
 	}
 	leader = c.leader()
 	leader.want("PUT", "/v1/kv/k", "x", 200, "true")
-	leader.want("DELETE", "/v1/operator/raft/peer?id="+dead.id, "", 200, "")
+	leader.want("DELETE", "/v1/operator/raft/peer?id="+dead.node.ID, "", 200, "")
 	for _, a := range c.servers() {
 		a.want("PUT", "/v1/agent/leave", "", 200, "")
 		<-a.Done()
@@ -73,7 +73,7 @@ func TestLeavingAgentStaysAway(t *testing.T) {
 		if got := <-writes; len(got) != 2 {
 			t.Errorf("the node of %s was there and gone by turns: %q", a.name, got)
 		}
-		if servers := leader.replica.Servers(); a == follower && len(servers) != 2 {
+		if servers := leader.node.Replica.Servers(); a == follower && len(servers) != 2 {
 			t.Errorf("raft still has %+v", servers)
 		}
 		leader.resolves("after", "web.service.consul", "")
@@ -88,7 +88,7 @@ func TestLeavingAgentStaysAway(t *testing.T) {
 func presence(ctx context.Context, a *testAgent, node string) []string {
 	var seen []string
 	for {
-		snap := a.state.Snapshot()
+		snap := a.node.State.Snapshot()
 		changed := snap.NodeMark(node).Changed
 		now := fmt.Sprintf("node %t, %d services", snap.Node(node) != nil, len(snap.InstancesOn(node)))
 		if len(seen) == 0 || seen[len(seen)-1] != now {

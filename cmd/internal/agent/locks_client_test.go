@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -67,7 +69,7 @@ func (c *contender) work(ctx context.Context) {
 		if c.fresh() {
 			c.contend(ctx, fmt.Sprintf("locks/%d", c.rng.IntN(lockKeys)))
 		}
-		rest(ctx, time.Duration(c.rng.IntN(25))*time.Millisecond)
+		_ = wait.Sleep(ctx, time.Duration(c.rng.IntN(25))*time.Millisecond)
 	}
 	c.destroy()
 	c.http.CloseIdleConnections()
@@ -134,7 +136,7 @@ func (c *contender) destroy() {
 		} else if status != 0 {
 			c.odd = append(c.odd, fmt.Sprintf("destroy: %d %s", status, text))
 		}
-		rest(context.Background(), 20*time.Millisecond)
+		_ = wait.Sleep(context.Background(), 20*time.Millisecond)
 	}
 	c.session = nil
 }
@@ -210,12 +212,12 @@ func (c *contender) keep(ctx context.Context, h *hold) {
 			if c.since() > s.renewed+s.ttl.Nanoseconds() {
 				c.session = nil
 			}
-			rest(ctx, 20*time.Millisecond)
+			_ = wait.Sleep(ctx, 20*time.Millisecond)
 		}
 		if c.session == nil {
 			return
 		}
-		rest(ctx, time.Duration(c.rng.IntN(40))*time.Millisecond)
+		_ = wait.Sleep(ctx, time.Duration(c.rng.IntN(40))*time.Millisecond)
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // lockBugs are what the judge of lock histories must find, with who of it must.
@@ -125,7 +127,7 @@ func TestLocksFindPlantedBugs(t *testing.T) {
 				working.Go(func() { k.work(ctx) })
 			}
 			for taken.Load() < 80 && ctx.Err() == nil {
-				rest(ctx, 10*time.Millisecond)
+				_ = wait.Sleep(ctx, 10*time.Millisecond)
 			}
 			stop()
 			working.Wait()

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // contendersPerAgent contend at the same time.
@@ -61,7 +63,7 @@ func TestLocks(t *testing.T) {
 	working.Go(func() {
 		// Locks that went to the session that had them before are no hand-overs, but few.
 		for taken.Load() < int64(want+want/4) && ctx.Err() == nil {
-			rest(ctx, 50*time.Millisecond)
+			_ = wait.Sleep(ctx, 50*time.Millisecond)
 		}
 		over()
 	})
@@ -69,7 +71,7 @@ func TestLocks(t *testing.T) {
 	c.net.lose(nil)
 	if mute.Swap(false) {
 		// Each new leader gave the sessions that nobody renews their whole time anew. Now they end.
-		rest(ctx, 2*lockTTL)
+		_ = wait.Sleep(ctx, 2*lockTTL)
 	}
 	finish()
 	c.settled()

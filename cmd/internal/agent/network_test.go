@@ -57,12 +57,12 @@ func (n *testNetwork) place(a *testAgent) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	name := a.setup.wireName()
-	n.owner[a.lan.Addr().String()] = name
-	if a.wan != nil {
-		n.owner[a.wan.Addr().String()] = name
+	n.owner[a.node.LAN.Addr().String()] = name
+	if a.node.WAN != nil {
+		n.owner[a.node.WAN.Addr().String()] = name
 	}
-	if a.replica != nil {
-		n.owner[a.raftAddr.String()] = name
+	if a.node.Replica != nil {
+		n.owner[a.node.RaftAddr.String()] = name
 	}
 }
 

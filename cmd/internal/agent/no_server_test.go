@@ -6,6 +6,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/cmd/internal/agent/internal/apibackend"
+	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/certs"
 	"muster/consensus/leader"
 )
@@ -31,18 +33,18 @@ func TestClientThatReachesNoServer(t *testing.T) {
 	forgotten.setup.files = nil
 	forgotten = c.restartInPlace(forgotten)
 	await(t, "the leader knows", func() error {
-		if h := server.state.Snapshot().Check("c1", catalog.SerfHealth); h.Output != catalog.NoServer {
+		if h := server.node.State.Snapshot().Check("c1", catalog.SerfHealth); h.Output != catalog.NoServer {
 			return fmt.Errorf("%s: %s", h.Status, h.Output)
 		}
 		return nil
 	})
 	server.resolves("one of them may have died", "web.service.consul", "192.0.2.2")
-	members, err := (*face)(server.Agent).Members(false)
+	members, err := (&apibackend.Agent{Node: server.node}).Members(false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range members {
-		if lost, tls := m.Tags[leader.TagNoServer] == "1", m.Tags[tagTLS] == "1"; lost != (m.Name == "c1") || lost == tls || m.Status != api.MemberAlive {
+		if lost, tls := m.Tags[leader.TagNoServer] == "1", m.Tags[cluster.TagTLS] == "1"; lost != (m.Name == "c1") || lost == tls || m.Status != api.MemberAlive {
 			t.Errorf("%s is shown as %v with %v", m.Name, m.Status, m.Tags)
 		}
 	}

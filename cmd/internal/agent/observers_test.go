@@ -64,7 +64,7 @@ func (c *testCluster) observing(name string, want int) (by []string) {
 	c.t.Helper()
 	c.await(fmt.Sprintf("%s is observed by %d", name, want), func() error {
 		by = nil
-		for _, o := range c.running()[0].state.Snapshot().Observations("ext-"+name, "up") {
+		for _, o := range c.running()[0].node.State.Snapshot().Observations("ext-"+name, "up") {
 			by = append(by, o.Observer)
 		}
 		if len(by) != want {
@@ -106,7 +106,7 @@ func TestTargetsOutliveTheirObserver(t *testing.T) {
 	// Who sees it knows how it came about, and only who does.
 	by := c.observing("t0", 1)[0]
 	for _, a := range c.running() {
-		now, sees := registrar{a.store, a.Agent}.Observed("ext-t0", "up")
+		now, sees := a.registrar.Observed("ext-t0", "up")
 		if sees != (a == c.by[by]) {
 			t.Errorf("%s knows of the target: %v; %s observes it", a.config().NodeName, sees, by)
 		}
@@ -130,7 +130,7 @@ func TestOneObserverLies(t *testing.T) {
 		t.Helper()
 		c.await("s1 and s2 see it "+string(s), func() error {
 			for _, name := range []string{"s1", "s2"} {
-				if o := c.by[name].state.Snapshot().Observation("ext-db", "up", name); o == nil || o.Status != s {
+				if o := c.by[name].node.State.Snapshot().Observation("ext-db", "up", name); o == nil || o.Status != s {
 					return fmt.Errorf("%s: %+v", name, o)
 				}
 			}
@@ -140,17 +140,17 @@ func TestOneObserverLies(t *testing.T) {
 	honest(catalog.Passing)
 	c.observing("db", 3)
 	liar := c.by["s3"]
-	defined := liar.state.Snapshot().Check("ext-db", "up").DefinedIndex
+	defined := liar.node.State.Snapshot().Check("ext-db", "up").DefinedIndex
 	lie := func(s catalog.Status) {
 		t.Helper()
 		say := &catalog.Observe{Node: "ext-db", CheckID: "up", Observer: "s3", Defined: defined, Status: s, Output: "believe me"}
-		if res, err := liar.forwarder.Apply(t.Context(), say); err != nil || !res.OK {
+		if res, err := liar.node.Forwarder.Apply(t.Context(), say); err != nil || !res.OK {
 			t.Fatalf("%+v %v", res, err)
 		}
-		told := c.leader().state.Applied()
+		told := c.leader().node.State.Applied()
 		c.await("everybody has heard it", func() error {
 			for _, a := range c.running() {
-				if at := a.state.Applied(); at < told {
+				if at := a.node.State.Applied(); at < told {
 					return fmt.Errorf("%s is at %d of %d", a.name, at, told)
 				}
 			}
@@ -158,8 +158,8 @@ func TestOneObserverLies(t *testing.T) {
 		})
 	}
 	lie(catalog.Critical)
-	if said := liar.explain("name=db.service.consul"); !strings.Contains(fmt.Sprint(said.Names[0].Considered[0].Checks[0].Observers), "{s3 critical believe me true}") {
-		t.Errorf("its dissent does not show: %+v", said.Names[0].Considered[0].Checks[0].Observers)
+	if output := liar.explain("name=db.service.consul"); !strings.Contains(fmt.Sprint(output.Names[0].Considered[0].Checks[0].Observers), "{s3 critical believe me true}") {
+		t.Errorf("its dissent does not show: %+v", output.Names[0].Considered[0].Checks[0].Observers)
 	}
 	for range 20 {
 		lie(catalog.Critical)
@@ -190,7 +190,7 @@ func TestOthersObserveToo(t *testing.T) {
 		"Check": {"TCP": %q, "Interval": "100ms", "Observers": 3}}`, end.Addr()), 200, "")
 	c.everywhere("it passes", "web.service.consul", "192.0.2.8")
 	c.await("all three say what they see", func() error {
-		if n := len(c.by["s2"].state.Snapshot().Observations("s1", "service:web")); n != 3 {
+		if n := len(c.by["s2"].node.State.Snapshot().Observations("s1", "service:web")); n != 3 {
 			return fmt.Errorf("%d do", n)
 		}
 		return nil
@@ -208,13 +208,13 @@ func TestProbingForOthersIsOptIn(t *testing.T) {
 	away := startAgent(t, "", probing(""))
 	away.put("/v1/catalog/register", register)
 	await(t, "the agent says why it does not look", func() error {
-		if o := away.state.Snapshot().Observation("ext", "up", "n1"); o == nil || o.Status != "" || o.Output == "" {
+		if o := away.node.State.Snapshot().Observation("ext", "up", "n1"); o == nil || o.Status != "" || o.Output == "" {
 			return fmt.Errorf("it says %+v", o)
 		}
 		return nil
 	})
 	for _, a := range []*testAgent{off, away} {
-		if k := a.state.Snapshot().Check("ext", "up"); k.Status != catalog.Critical {
+		if k := a.node.State.Snapshot().Check("ext", "up"); k.Status != catalog.Critical {
 			t.Errorf("the check is %s", k.Status)
 		}
 	}

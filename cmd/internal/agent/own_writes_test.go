@@ -48,7 +48,7 @@ func TestRegisterWithoutLeader(t *testing.T) {
 	c.kill(c.by["s1"])
 	began := time.Now()
 	client.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`, 200, "")
-	if took := time.Since(began); took > ownWriteTime+3*time.Second {
+	if took := time.Since(began); took > ownWriteTimeout+3*time.Second {
 		t.Errorf("took %v", took)
 	}
 	c.restart(c.by["s1"])

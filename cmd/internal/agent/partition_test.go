@@ -36,7 +36,7 @@ func TestLeaderIsCutOff(t *testing.T) {
 	for _, a := range majority {
 		a.resolves("beyond the cut", "db.service.consul", "192.0.2.2")
 		eventually(t, a.name+" on c1", "critical", func() string {
-			return string(a.state.Snapshot().Check("c1", catalog.SerfHealth).Status)
+			return string(a.node.State.Snapshot().Check("c1", catalog.SerfHealth).Status)
 		})
 	}
 	for _, a := range minority {
@@ -70,7 +70,7 @@ func TestEveryServerIsAlone(t *testing.T) {
 	n.set(func(from, to string) bool { return true })
 	c.await("nobody leads", func() error {
 		for _, a := range all {
-			if a.isLeader() {
+			if a.node.IsLeader() {
 				return fmt.Errorf("%s leads", a.name)
 			}
 		}
@@ -102,7 +102,7 @@ func TestOnlyTheLeaderIsOutOfReach(t *testing.T) {
 	eventually(t, "a key is written", "true", func() string { _, body := client.call("PUT", "/v1/kv/k", "v"); return body })
 	other.want("GET", "/v1/kv/k?raw&consistent", "", 200, "v")
 	other.want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.9","Service":{"Service":"db"}}`, 200, "true")
-	if _, err := client.forwarder.Read(t.Context(), catalog.Consistent); err != nil {
+	if _, err := client.node.Forwarder.Read(t.Context(), catalog.Consistent); err != nil {
 		t.Error(err)
 	}
 	if got := client.lookup("db.service.consul"); got != "192.0.2.9" {

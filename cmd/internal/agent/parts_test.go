@@ -1,10 +1,8 @@
 package agent
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -38,47 +36,6 @@ func TestClosersUnwindInReverse(t *testing.T) {
 	}
 }
 
-func TestLogsFanOut(t *testing.T) {
-	var out bytes.Buffer
-	l := newLogs(&out, slog.LevelInfo, false, false)
-	log := l.With("component", "dns").WithGroup("q")
-	ctx, cancel := context.WithCancel(t.Context())
-	debug := l.Subscribe(ctx, slog.LevelDebug, true)
-	warn := l.Subscribe(ctx, slog.LevelWarn, false)
-	log.Debug("asked", "name", "a")
-	log.Warn("odd", "name", "b")
-	if got := out.String(); strings.Contains(got, "asked") || !strings.Contains(got, "component=dns q.name=b") {
-		t.Errorf("agent's own log: %q", got)
-	}
-	if line := string(<-debug); !strings.Contains(line, `"msg":"asked","component":"dns","q":{"name":"a"}`) {
-		t.Errorf("debug listener got %q", line)
-	}
-	if line := string(<-warn); !strings.Contains(line, "odd") {
-		t.Errorf("warn listener got %q", line)
-	}
-	cancel()
-	for range debug { // ends when the channel is closed
-	}
-	for range warn {
-	}
-	l.level.Set(slog.LevelDebug)
-	log.Debug("now seen")
-	if !strings.Contains(out.String(), "now seen") {
-		t.Error("the level cannot be changed while running")
-	}
-}
-
-func TestSlowListenerLosesLines(t *testing.T) {
-	l := newLogs(&bytes.Buffer{}, slog.LevelInfo, false, false)
-	lines := l.Subscribe(t.Context(), slog.LevelInfo, false)
-	for range listenerBacklog + 50 {
-		l.Info("line") // must not block
-	}
-	if len(lines) != listenerBacklog {
-		t.Errorf("%d lines wait, want %d", len(lines), listenerBacklog)
-	}
-}
-
 func TestWitness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := catalog.New()
@@ -95,20 +52,20 @@ func TestWitness(t *testing.T) {
 		set("a", catalog.Passing)
 		set("b", catalog.Critical)
 		var seen []time.Duration
-		w := newWitness("n1", state.Snapshot, func(d time.Duration) { seen = append(seen, d) })
+		w := newFailureTimer("n1", state.Snapshot, func(d time.Duration) { seen = append(seen, d) })
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { w.run(ctx); close(done) }()
-		w.saw("b", catalog.Critical, time.Now()) // is critical already: no news
-		w.saw("a", catalog.Critical, time.Now())
-		w.saw("gone", catalog.Critical, time.Now())
+		w.record("b", catalog.Critical, time.Now()) // is critical already: no news
+		w.record("a", catalog.Critical, time.Now())
+		w.record("gone", catalog.Critical, time.Now())
 		time.Sleep(30 * time.Millisecond) // in the bubble's own time
 		set("a", catalog.Critical)
 		synctest.Wait()
 		if len(seen) != 1 || seen[0] != 30*time.Millisecond {
 			t.Errorf("observed %v, want one failure of 30ms", seen)
 		}
-		time.Sleep(2 * giveUp)
+		time.Sleep(2 * maxFailureWait)
 		set("b", catalog.Passing)
 		synctest.Wait()
 		if len(w.pending) != 0 {

@@ -121,7 +121,7 @@ func TestBrakeInACluster(t *testing.T) {
 		t.Helper()
 		for _, a := range c.running() {
 			eventually(t, when+": brakes at "+a.name, want, func() string {
-				brakes, _ := a.state.Snapshot().Brakes()
+				brakes, _ := a.node.State.Snapshot().Brakes()
 				var out []string
 				for _, b := range brakes {
 					out = append(out, fmt.Sprintf("%s %d/%d lifted %t", b.Service, b.Failed, b.Of, b.Lifted))

@@ -34,19 +34,19 @@ func TestServersExchangeAddresses(t *testing.T) {
 				delete(c.by, a.name)
 				s := a.setup
 				s.after = dead[(i+1)%len(dead)]
-				if got := c.start(s); got.id != a.id {
+				if got := c.start(s); got.node.ID != a.node.ID {
 					t.Fatalf("%s has another id", a.name)
 				}
 			}
 			c.settled()
 			c.await("every server is listed where it is", func() error {
 				listed := map[string]string{}
-				for _, s := range c.leader().replica.Servers() {
+				for _, s := range c.leader().node.Replica.Servers() {
 					listed[s.ID] = s.Address
 				}
 				for _, a := range c.servers() {
-					if listed[a.id] != a.raftAddr.String() {
-						return fmt.Errorf("%s is at %s, listed at %s", a.name, a.raftAddr, listed[a.id])
+					if listed[a.node.ID] != a.node.RaftAddr.String() {
+						return fmt.Errorf("%s is at %s, listed at %s", a.name, a.node.RaftAddr, listed[a.node.ID])
 					}
 				}
 				return nil

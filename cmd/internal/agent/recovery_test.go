@@ -26,9 +26,9 @@ func forgetful(cfg *config.Config) {
 func (c *testCluster) votes(a *testAgent) {
 	c.t.Helper()
 	c.await(a.name+" votes", func() error {
-		servers := c.leader().replica.Servers()
+		servers := c.leader().node.Replica.Servers()
 		for _, r := range servers {
-			if r.ID == a.id && r.Voter {
+			if r.ID == a.node.ID && r.Voter {
 				return nil
 			}
 		}
@@ -53,7 +53,7 @@ func TestWipedServerComesBack(t *testing.T) {
 	if log := back.log.String(); !strings.Contains(log, "nstalled remote snapshot") {
 		t.Error("the wiped server was not sent a snapshot")
 	}
-	if back.id == wiped.id {
+	if back.node.ID == wiped.node.ID {
 		t.Error("the node id outlived the disk")
 	}
 	c.settled()
@@ -125,7 +125,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 	for _, p := range paths {
 		before[p] = client.index(p)
 	}
-	resyncs := client.view.Status().Resyncs
+	resyncs := client.node.View.Status().Resyncs
 
 	leader := c.leader()
 	follower := c.servers()[0]
@@ -152,7 +152,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 			}
 		}
 	}
-	if now := client.view.Status().Resyncs; now == resyncs {
+	if now := client.node.View.Status().Resyncs; now == resyncs {
 		t.Error("the client's view was not sent the restored rows")
 	}
 	c.writeKeys("again", 5)
@@ -173,12 +173,12 @@ func TestDeadServerIsReplaced(t *testing.T) {
 	next := c.start(fourth)
 	c.await("the dead one is removed", func() error {
 		in := map[string]consensus.Server{}
-		for _, s := range c.leader().replica.Servers() {
+		for _, s := range c.leader().node.Replica.Servers() {
 			in[s.ID] = s
 		}
-		_, there := in[dead.id]
+		_, there := in[dead.node.ID]
 		switch {
-		case !there && !in[next.id].Voter:
+		case !there && !in[next.node.ID].Voter:
 			t.Fatal("removed before another had its vote")
 		case there:
 			return fmt.Errorf("%+v", in)
@@ -187,7 +187,7 @@ func TestDeadServerIsReplaced(t *testing.T) {
 	})
 	c.await("its rows are gone everywhere", func() error {
 		for _, a := range c.running() {
-			if n := a.state.Snapshot().Node(dead.name); n != nil {
+			if n := a.node.State.Snapshot().Node(dead.name); n != nil {
 				return fmt.Errorf("%s has %+v", a.name, n)
 			}
 		}
@@ -214,7 +214,7 @@ func TestRestoreOfAPrunedClient(t *testing.T) {
 	c.kill(client)
 	c.noticed(client.name)
 	leader.want("PUT", "/v1/agent/force-leave/c1?prune", "", 200, "")
-	gone := func() string { return fmt.Sprint(leader.state.Snapshot().Node(client.name) == nil) }
+	gone := func() string { return fmt.Sprint(leader.node.State.Snapshot().Node(client.name) == nil) }
 	eventually(t, "the client is gone", "true", gone)
 	if code, body := leader.call("PUT", "/v1/snapshot", saved); code != http.StatusOK {
 		t.Fatalf("restore: %d %s", code, body)
@@ -234,7 +234,7 @@ func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	server, client := c.leader(), c.by["c1"]
 	server.followsAllRules()
-	lineage, old := server.state.Snapshot().Lineage(), t.TempDir()
+	lineage, old := server.node.State.Snapshot().Lineage(), t.TempDir()
 	c.kill(server)
 	if err := os.CopyFS(old, os.DirFS(server.dataDir)); err != nil {
 		t.Fatal(err)
@@ -244,7 +244,7 @@ func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 		server.put(fmt.Sprint("/v1/kv/lost", i), "v")
 	}
 	c.external("lost", "192.0.2.1")
-	ahead := client.state.Applied()
+	ahead := client.node.State.Applied()
 	c.kill(server)
 	server.setup.dataDir = old
 	server = c.restartInPlace(server)
@@ -254,7 +254,7 @@ func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 	}
 	c.equal()
 	c.keysAre("new", 20)
-	if now := server.state.Snapshot(); now.Lineage() != lineage || now.Index >= ahead {
+	if now := server.node.State.Snapshot(); now.Lineage() != lineage || now.Index >= ahead {
 		t.Errorf("the server is at index %d of history %s; the client was at %d of history %s", now.Index, now.Lineage(), ahead, lineage)
 	}
 	client.want("GET", fmt.Sprint("/v1/catalog/service/lost?wait=10m&index=", ahead), "", http.StatusOK, "[]")

@@ -18,8 +18,8 @@ import (
 // It returns one line for the operator: what changed, which keys wait for a restart, and which files were skipped.
 // After an error nothing has changed, and the error lists every problem of the configuration.
 func (a *Agent) Reload() (string, error) {
-	a.reload.Lock()
-	defer a.reload.Unlock()
+	a.reloadMu.Lock()
+	defer a.reloadMu.Unlock()
 	if a.opts.LoadConfig == nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: this agent was not started from files")
 	}
@@ -27,18 +27,18 @@ func (a *Agent) Reload() (string, error) {
 	if err != nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
-	old, coming := a.config(), next
+	old, asWritten := a.config(), next
 	next.Waiting = config.KeepFixed(old, &next)
 	if !next.Server && next.TLS.RPC.VerifyServerHostname && !catalog.EqualFold(old.DNS.Domain, next.DNS.Domain) {
 		return "", catalog.Errorf(catalog.Invalid, "reload: domain: this agent only trusts servers with a certificate for %s, because of verify_server_hostname. "+
 			"If the certificate of every server also has the name %s, restart this agent; otherwise set domain back to %q",
 			certs.ServerName(old.Datacenter, old.DNS.Domain), certs.ServerName(next.Datacenter, next.DNS.Domain), old.DNS.Domain)
 	}
-	certificates, err := a.prepareCerts(&next)
+	certificates, err := a.certs.prepare(&next, a.logs.Logger)
 	if err != nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
-	if _, err := loadCerts(&coming); err != nil && len(next.Waiting) > 0 {
+	if _, err := loadCerts(&asWritten); err != nil && len(next.Waiting) > 0 {
 		return "", catalog.Errorf(catalog.Invalid, "reload: the agent would not start again with this configuration: %w", err)
 	}
 	// Steps that can fail come first. If the services fail to load, DNS is rolled back.
@@ -68,15 +68,15 @@ func (a *Agent) Reload() (string, error) {
 	}
 	a.store.SetGuard(next.DefaultGuard())
 	a.cfg.Store(&next)
-	if a.access != nil && old.ACL.Tokens != next.ACL.Tokens {
-		a.access.tokens.configure(next.ACL.Tokens)
+	if a.enforcer != nil && old.ACL.Tokens != next.ACL.Tokens {
+		a.enforcer.ConfigureTokens(next.ACL.Tokens)
 		a.store.Hasten() // refused registrations may be allowed now
 	}
 	a.http.AllowHosts(allowedHosts(&next))
-	a.logs.level.Set(next.LogLevel)
-	a.copier.again() // a service ID may have become free
-	a.watchProbes()
-	a.watches.set(next.Watches)
+	a.logs.SetLevel(next.LogLevel)
+	a.containers.refresh() // a service ID may have become free
+	a.registrar.syncProbes()
+	a.watches.Set(next.Watches)
 	for _, w := range next.Warnings {
 		if !slices.Contains(old.Warnings, w) {
 			a.logs.Warn("configuration", "warning", w)
@@ -95,7 +95,7 @@ func (a *Agent) Reload() (string, error) {
 	if old.DisableRemoteExec != next.DisableRemoteExec || !reflect.DeepEqual(old.RemoteExecAllow, next.RemoteExecAllow) {
 		changed = append(changed, "remote execution")
 	}
-	if a.consul != nil && a.consul.set(old, &next) {
+	if a.consul != nil && a.consul.reconfigure(old, &next) {
 		changed = append(changed, "sync with Consul")
 	}
 	if old.Guard != next.Guard {

@@ -91,7 +91,7 @@ func TestRestartDropsNoHealthyInstance(t *testing.T) {
 	victim = c.restart(victim)
 	ask(victim)
 	await(t, "first sync and first probes", func() error {
-		if is, _ := victim.inLine.get(); !is || well.asked.Load() < asked+2 {
+		if is, _ := victim.syncState.Get(); !is || well.asked.Load() < asked+2 {
 			return fmt.Errorf("in line: %v, probes: %d", is, well.asked.Load()-asked)
 		}
 		return nil
@@ -112,7 +112,7 @@ func TestRestartDropsNoHealthyInstance(t *testing.T) {
 			t.Errorf("the lock of %s was lost: %s", name, entry)
 		}
 	}
-	if k := server.state.Snapshot().Check("c1", "heartbeat"); k.Status != catalog.Passing || k.Output != "fine" {
+	if k := server.node.State.Snapshot().Check("c1", "heartbeat"); k.Status != catalog.Passing || k.Output != "fine" {
 		t.Errorf("a heartbeat was lost: %+v", k)
 	}
 }
@@ -157,7 +157,7 @@ func TestUpgradeFromAReleaseThatKeptNothing(t *testing.T) {
 	victim = c.restart(victim)
 	q.begin(victim)
 	await(t, "the first sync", func() error {
-		if is, _ := victim.inLine.get(); !is {
+		if is, _ := victim.syncState.Get(); !is {
 			return fmt.Errorf("not in line")
 		}
 		return nil

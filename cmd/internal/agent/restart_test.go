@@ -1,6 +1,8 @@
 package agent
 
-import "testing"
+import (
+	"testing"
+)
 
 // TestRollingRestart restarts one agent after the other, without a word of leaving,
 // and asks all others all the while.

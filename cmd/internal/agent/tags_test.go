@@ -5,49 +5,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"time"
 
 	"muster/catalog"
 )
-
-func TestProof(t *testing.T) {
-	start := time.Now()
-	type look struct {
-		after    time.Duration
-		inLine   bool
-		unproven int // -1: none, and the last verdict is still on its way
-		want     bool
-	}
-	for name, looks := range map[string][]look{
-		"not in line":                     {{0, false, 0, false}, {time.Hour, false, 0, false}},
-		"nothing to wait for":             {{0, true, 0, true}},
-		"a probe comes":                   {{0, true, 2, false}, {time.Second, true, 1, false}, {2 * time.Second, true, 0, true}},
-		"its verdict is on its way":       {{0, true, 1, false}, {1, true, -1, false}, {2, true, 0, true}},
-		"a probe does not come":           {{0, true, 1, false}, {provingTime - 1, true, 1, false}, {provingTime, true, 1, true}},
-		"out of line again":               {{0, true, 0, true}, {1, false, 0, false}, {2, true, 0, true}},
-		"later checks are not waited for": {{0, true, 0, true}, {1, false, 1, false}, {2, true, 1, true}},
-		"out of line while waiting":       {{0, true, 1, false}, {1, false, 1, false}, {2, true, 1, false}, {3, true, 0, true}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			unproven := 0
-			changed := make(chan struct{})
-			p := proof{unproven: func() []string { return make([]string, max(unproven, 0)) }, changed: func() <-chan struct{} { return changed }}
-			p.arrived = func() (bool, <-chan struct{}) {
-				if unproven < 0 {
-					return false, changed
-				}
-				return true, nil
-			}
-			for i, l := range looks {
-				unproven = l.unproven
-				got, progress := p.of(l.inLine, start.Add(l.after))
-				if got != l.want || (progress != nil) != (l.inLine && !l.want) {
-					t.Errorf("look %d: %t, to be woken: %t; want %t", i, got, progress != nil, l.want)
-				}
-			}
-		})
-	}
-}
 
 // TestReturnWaitsForTheFirstProbe has a node die with an instance that passed, and come back
 // with the instance broken. Its probe is slow to find out.
@@ -84,14 +44,14 @@ func TestReturnWaitsForTheFirstProbe(t *testing.T) {
 	victim = c.restart(victim)
 	<-arrived // the first probe is under way
 	health := func() string {
-		if k := server.state.Snapshot().Check("c1", catalog.SerfHealth); k != nil {
+		if k := server.node.State.Snapshot().Check("c1", catalog.SerfHealth); k != nil {
 			return k.Output
 		}
 		return ""
 	}
 	eventually(t, "health of the node", "Agent is back and has not reported its services yet", health)
 	await(t, "the first sync", func() error {
-		if is, _ := victim.inLine.get(); !is {
+		if is, _ := victim.syncState.Get(); !is {
 			return fmt.Errorf("not in line")
 		}
 		return nil

@@ -94,12 +94,12 @@ func TestClusterWithTLS(t *testing.T) {
 	other.issue("x", certs.RoleServer)
 	for what, files := range map[string]map[string]string{"plain": nil, "foreign": other.files("x")} {
 		a := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses(), tweak: impatient}.start(t)
-		eventually(t, what+" has met the others", "true", func() string { return fmt.Sprint(a.memberByID(c.by["s1"].id) != nil) })
+		eventually(t, what+" has met the others", "true", func() string { return fmt.Sprint(a.node.MemberByID(c.by["s1"].node.ID) != nil) })
 		if code, body := a.call("PUT", "/v1/kv/from-"+what, "x"); code == 200 {
 			t.Errorf("%s wrote: %s", what, body)
 		}
-		if a.view.Status().Ready || a.lookup("web.service.consul") == "192.0.2.1" {
-			t.Errorf("%s has a view: %+v", what, a.view.Status())
+		if a.node.View.Status().Ready || a.lookup("web.service.consul") == "192.0.2.1" {
+			t.Errorf("%s has a view: %+v", what, a.node.View.Status())
 		}
 		if err := a.Close(); err != nil {
 			t.Error(err)
@@ -123,12 +123,12 @@ func TestClientCertificateSpeaksNoRaft(t *testing.T) {
 	impostor := cfg.start(t)
 	c.await("the leader refuses it", func() error {
 		if log := c.leader().log.String(); !strings.Contains(log, "the certificate is not that of server.dc1.consul") {
-			return fmt.Errorf("servers are %+v", c.leader().replica.Servers())
+			return fmt.Errorf("servers are %+v", c.leader().node.Replica.Servers())
 		}
 		return nil
 	})
-	if impostor.replica.LastIndex() > 0 || impostor.ready() {
-		t.Errorf("the impostor got a log up to %d", impostor.replica.LastIndex())
+	if impostor.node.Replica.LastIndex() > 0 || impostor.node.Ready() {
+		t.Errorf("the impostor got a log up to %d", impostor.node.Replica.LastIndex())
 	}
 	mux, err := transport.Listen(impostor.transportConfig(impostor.config(), "127.0.0.1:0"))
 	if err != nil {
@@ -136,7 +136,7 @@ func TestClientCertificateSpeaksNoRaft(t *testing.T) {
 	}
 	defer mux.Close()
 	c.await("a server refuses it", func() error {
-		conn, err := mux.Layer(transport.ProtoRaft).Dial(c.by["s1"].raftAddr.String(), time.Second)
+		conn, err := mux.Layer(transport.ProtoRaft).Dial(c.by["s1"].node.RaftAddr.String(), time.Second)
 		if err != nil {
 			return err
 		}
@@ -146,8 +146,8 @@ func TestClientCertificateSpeaksNoRaft(t *testing.T) {
 		}
 		return nil
 	})
-	for _, s := range c.leader().replica.Servers() {
-		if s.ID == impostor.id && s.Voter {
+	for _, s := range c.leader().node.Replica.Servers() {
+		if s.ID == impostor.node.ID && s.Voter {
 			t.Error("the impostor votes")
 		}
 	}

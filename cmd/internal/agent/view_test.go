@@ -16,11 +16,11 @@ func TestViewIsResumed(t *testing.T) {
 	c := startCluster(t, 3, 2)
 	c.external("web", "192.0.2.1")
 	client := c.by["c1"]
-	before := client.view.Status()
+	before := client.node.View.Status()
 	server := c.following(client)
-	if server.isLeader() {
+	if server.node.IsLeader() {
 		// The feed is what is tested here, not the election.
-		if err := server.replica.TransferLeadership(t.Context(), ""); err != nil {
+		if err := server.node.Replica.TransferLeadership(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
 		c.settled()
@@ -30,7 +30,7 @@ func TestViewIsResumed(t *testing.T) {
 	begun := time.Now()
 	c.kill(server)
 	c.await("another server", func() error {
-		if s := client.view.Status(); !s.Connected || s.Server == server.raftAddr.String() {
+		if s := client.node.View.Status(); !s.Connected || s.Server == server.node.RaftAddr.String() {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil
@@ -38,7 +38,7 @@ func TestViewIsResumed(t *testing.T) {
 	took := time.Since(begun)
 	c.running()[0].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
 	client.resolves("from another server", "db.service.consul", "192.0.2.2")
-	after := client.view.Status()
+	after := client.node.View.Status()
 	t.Logf("another server after %v, the kill included", took)
 	if took > 3*time.Second || after.Resyncs != before.Resyncs || after.Index <= before.Index {
 		t.Errorf("after %v: %+v, was %+v", took, after, before)
@@ -52,9 +52,9 @@ func (c *testCluster) following(client *testAgent) *testAgent {
 	c.t.Helper()
 	var server *testAgent
 	c.await(client.name+" follows a server", func() error {
-		s := client.view.Status()
+		s := client.node.View.Status()
 		for _, a := range c.servers() {
-			if s.Connected && s.Server == a.raftAddr.String() {
+			if s.Connected && s.Server == a.node.RaftAddr.String() {
 				server = a
 				return nil
 			}
@@ -71,18 +71,18 @@ func TestFrozenFeed(t *testing.T) {
 	c := setup{}.startCluster(t, n, 3, 1)
 	c.external("web", "192.0.2.1")
 	client := c.by["c1"]
-	before := client.view.Status()
+	before := client.node.View.Status()
 	server := c.following(client)
 	n.cutBetween("c1", server.name)
 	c.await("another server", func() error {
-		if s := client.view.Status(); !s.Connected || s.Server == server.raftAddr.String() {
+		if s := client.node.View.Status(); !s.Connected || s.Server == server.node.RaftAddr.String() {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil
 	})
 	c.leader().want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
 	client.resolves("from another server", "db.service.consul", "192.0.2.2")
-	if after := client.view.Status(); after.Resyncs != before.Resyncs {
+	if after := client.node.View.Status(); after.Resyncs != before.Resyncs {
 		t.Errorf("%+v, was %+v", after, before)
 	}
 }
@@ -96,7 +96,7 @@ func TestChangesShowEverywhere(t *testing.T) {
 	took := map[string][]time.Duration{}
 	for i := range changes {
 		address := fmt.Sprintf("192.0.2.%d", i+1)
-		_, err := leader.forwarder.Apply(t.Context(), &catalog.Register{
+		_, err := leader.node.Forwarder.Apply(t.Context(), &catalog.Register{
 			Node: catalog.Node{Name: "x", Address: address}, Instance: &catalog.Instance{Name: "web", ID: "web", Weights: catalog.DefaultWeights},
 		})
 		if err != nil {

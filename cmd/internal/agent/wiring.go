@@ -2,68 +2,73 @@ package agent
 
 import (
 	"fmt"
-	"path/filepath"
 	"runtime"
 	"time"
 
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/archive"
+	"muster/catalog/client"
 	"muster/catalog/local"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/view"
+	"muster/cmd/internal/agent/internal/apibackend"
+	"muster/cmd/internal/agent/internal/autojoin"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/datadir"
+	"muster/cmd/internal/agent/internal/federation"
+	"muster/cmd/internal/agent/internal/watches"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/logging"
 	"muster/metrics"
 	"muster/probes"
+	"muster/probes/remote"
 )
-
-// New builds an agent from a valid configuration and binds all its ports. On failure it releases everything it has
-// opened.
-func New(cfg config.Config, opts Options) (*Agent, error) {
-	a := &Agent{opts: opts, started: time.Now(), done: make(chan struct{}), current: make(chan struct{})}
-	a.cfg.Store(&cfg)
-	if err := a.build(&cfg); err != nil {
-		_ = a.closers.closeAll() // the build error is the one that matters
-		return nil, err
-	}
-	return a, nil
-}
 
 // build creates the components in dependency order. Closers run in the reverse order.
 func (a *Agent) build(cfg *config.Config) error {
-	// The log comes first: everyone else writes to it.
-	a.logs = newLogs(a.opts.LogOutput, cfg.LogLevel, cfg.LogJSON, a.opts.LogColour)
-	if a.opts.LogJournal {
-		a.logs.journal(a.opts.LogOutput, cfg.LogJSON)
-	}
+	// The log comes first, because everything else writes to it.
+	a.logs = logging.New(a.opts.LogOutput, logging.Options{Level: cfg.LogLevel, JSON: cfg.LogJSON, Colour: a.opts.LogColour, Journal: a.opts.LogJournal})
 	for _, w := range cfg.Warnings {
 		a.logs.Warn("configuration", "warning", w)
 	}
 
-	// The series exist from the start; sizes are counted when somebody looks.
 	a.metrics = metrics.New(metrics.Build{Version: a.opts.Version, Revision: a.opts.Revision, GoVersion: runtime.Version(), Datacenter: cfg.Datacenter})
 	a.metrics.ConsulNames = cfg.ConsulMetrics
-	a.metrics.BeforeGather(a.measure)
-	if b, is := a.opts.LogOutput.(*LogBuffer); is {
-		b.report(a.logs.Logger, a.metrics.Log)
+	if b, is := a.opts.LogOutput.(*logging.Buffer); is {
+		b.ReportTo(a.logs.Logger, a.metrics.Log)
 	}
 
-	// Who this node is must be known before it can be a raft member.
+	// The components below get the node now, and it is filled in as they are built.
+	a.node = &cluster.Node{Config: a.config}
+	a.integrity = &cluster.Integrity{Node: a.node, Logger: a.logs.Logger}
+	a.tags = &cluster.Tags{Node: a.node, Integrity: a.integrity, Logger: a.logs.Logger}
+	a.directory = &federation.Directory{Node: a.node}
+
+	// Raft and gossip need the node ID.
 	dir := cfg.DataDir
-	err := prepareDataDir(dir, a.logs.Logger)
+	err := datadir.Prepare(dir, a.logs.Logger)
 	if err != nil {
 		return err
 	}
-	if a.id, err = nodeID(dir, cfg.NodeID, a.logs.Logger); err != nil {
+	if err := cluster.EndWithdrawalForRecovery(dir, a.logs.Logger); err != nil {
+		return err
+	}
+	if a.node.ID, err = datadir.NodeID(dir, cfg.NodeID, a.logs.Logger); err != nil {
 		return err
 	}
 
-	// Who may do what, if anybody is asked.
-	a.buildAccess(cfg)
+	a.buildACL(cfg)
 
-	// The catalog, and the way to whoever writes to it: raft on servers, a view of
-	// theirs on clients. It is closed last, for everyone above may still want to
+	// The catalog comes from raft on servers and from a view on clients. It is closed last, because other components may
+	// still write while they stop.
 	// write while stopping.
-	if err := a.buildCerts(cfg); err != nil {
+	if a.certs, err = loadCerts(cfg); err != nil {
 		return err
 	}
-	if err := prepareViews(dir); err != nil {
+	a.certs.logWarnings(a.logs.Logger)
+	a.node.Certs = a.certs.rpc
+	if err := datadir.MakeDir(dir, viewDir); err != nil {
 		return err
 	}
 	role := a.buildClient
@@ -74,21 +79,21 @@ func (a *Agent) build(cfg *config.Config) error {
 		return err
 	}
 
-	a.discovery = discovery{ask: askCloud, log: a.logs.With("component", "join")}
-	// Who else there is, and what other datacenters hold.
+	a.autojoin = autojoin.NewResolver(a.logs.With("component", "join"))
+	// Membership, and the catalogs of remote datacenters.
 	if err := a.buildGossip(cfg); err != nil {
 		return err
 	}
-	a.abroad = newAbroad(a, cfg)
+	a.remoteViews = federation.NewViews(a.directory, datadir.Path(dir, viewDir), func(dc string) (*view.View, error) { return a.newView(cfg, dc) }, a.logs.Logger)
 
-	// What this node registers, and the loop that brings the catalog in line.
-	if a.journal, err = restartstate.Open(under(dir, "local"), restartstate.Life("/proc"), a.logs.With("component", "local")); err != nil {
+	// This node's registrations, and the loop that syncs them to the catalog.
+	if a.journal, err = restartstate.Open(datadir.Path(dir, "local"), restartstate.Life("/proc"), a.logs.With("component", "local")); err != nil {
 		return err
 	}
 	a.closers.add("journal", a.journal.Close)
 	a.store, err = local.New(local.Config{
-		Node:              a.nodeRow,
-		Dir:               under(dir, "local"),
+		Node:              a.node.Row,
+		Dir:               datadir.Path(dir, "local"),
 		ScriptsFromConfig: cfg.EnableScriptChecks || cfg.EnableLocalScriptChecks,
 		ScriptsFromHTTP:   cfg.EnableScriptChecks,
 		UpdateInterval:    cfg.CheckUpdateInterval,
@@ -104,18 +109,19 @@ func (a *Agent) build(cfg *config.Config) error {
 	}
 	a.store.SetGuard(cfg.DefaultGuard())
 	a.syncer = local.NewSyncer(local.SyncConfig{
-		Store: a.store, Applier: ownApplier{a}, Snapshot: a.state.Snapshot, Tokens: a.ownTokens(),
-		Agents:  func() int { return len(a.lan.Members()) },
+		Store: a.store, Applier: agentApplier{a.node, a.enforcer}, Snapshot: a.node.State.Snapshot, Tokens: a.ownTokens(),
+		Agents:  func() int { return len(a.node.LAN.Members()) },
 		Logger:  a.logs.With("component", "sync"),
 		Observe: a.metrics.Checks.Applied,
-		InLine:  a.inLine.set,
+		InLine:  a.syncState.Set,
 	})
 
-	// Probes report to the store; the witness times what becomes of failures.
-	a.witness = newWitness(cfg.NodeName, a.state.Snapshot, a.metrics.Checks.Answered)
+	// Probes report to the store through the registrar.
+	a.failures = newFailureTimer(cfg.NodeName, a.node.State.Snapshot, a.metrics.Checks.Answered)
+	a.registrar = &registrar{node: a.node, store: a.store, failures: a.failures, done: a.done, log: a.logs.Logger}
 	a.runner = probes.New(probes.Config{
-		Report:   a.report,
-		Snapshot: a.state.Snapshot, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
+		Report:   a.registrar.report,
+		Snapshot: a.node.State.Snapshot, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
 		WatchListeners: !cfg.DisableListenerWatch,
 		Logger:         a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
 	})
@@ -123,8 +129,9 @@ func (a *Agent) build(cfg *config.Config) error {
 	if err := a.buildObserver(cfg); err != nil {
 		return err
 	}
+	a.registrar.runner, a.registrar.observer = a.runner, a.observer
 
-	// The doors: DNS, then HTTP.
+	// The listeners: DNS, then HTTP.
 	if err := a.buildSnapshots(cfg); err != nil {
 		return err
 	}
@@ -137,13 +144,81 @@ func (a *Agent) build(cfg *config.Config) error {
 	if err := a.buildHTTP(cfg); err != nil {
 		return err
 	}
-	return a.buildWatches(cfg) // they ask the HTTP API
+	a.metrics.BeforeGather(a.reporter.UpdateGauges)
+	return a.buildWatches(cfg) // watches read from the HTTP API
 }
 
-// Path returns the path of name in the data directory, or "" if the agent runs in memory.
-func under(dir, name string) string {
-	if dir == "" {
-		return ""
+// buildObserver builds the observer, which probes the checks of other nodes. It has its own runner, so that it cannot
+// delay this agent's checks, and it only connects where the egress policy allows.
+func (a *Agent) buildObserver(cfg *config.Config) error {
+	seen, err := restartstate.Open(datadir.Path(cfg.DataDir, "observer"), restartstate.Life("/proc"), a.logs.With("component", "observer"))
+	if err != nil {
+		return err
 	}
-	return filepath.Join(dir, name)
+	a.closers.add("observer's journal", seen.Close)
+	policy := remote.Policy{Networks: cfg.ExternalProbes.AllowNetworks}
+	prober := probes.New(probes.Config{
+		Report: func(id string, s catalog.Status, output string, seen time.Time) error {
+			if a.config().DiscardCheckOutput {
+				output = ""
+			}
+			return a.observer.Report(id, s, output, seen)
+		},
+		Blind: func(id, reason string) { a.observer.Blind(id, reason) },
+		Allow: policy.Allow, Snapshot: a.node.State.Snapshot, Node: cfg.NodeName, MaxConcurrent: maxExternalProbes,
+		Current: a.current, Journal: seen,
+		Logger: a.logs.With("component", "external probes"), Metrics: a.metrics.Checks,
+	})
+	a.closers.add("external probes", func() error { prober.Close(); return nil })
+	a.observer = remote.New(remote.Config{
+		Node: cfg.NodeName, Prober: prober, Applier: agentApplier{a.node, a.enforcer}, Permit: a.enforcer.PredictRefusal, Snapshot: a.node.State.Snapshot,
+		UpdateInterval: cfg.CheckUpdateInterval, Journal: seen,
+		Logger: a.logs.With("component", "observer"), Metrics: a.metrics.Observers,
+	})
+	return nil
+}
+
+// maxExternalProbes limits the concurrent probes for other nodes.
+const maxExternalProbes = 128
+
+// buildSnapshots creates the spool directory for uploaded snapshots, and the keeper of periodic snapshots.
+func (a *Agent) buildSnapshots(cfg *config.Config) error {
+	if a.node.Replica == nil {
+		return nil
+	}
+	if err := datadir.MakeDir(cfg.DataDir, apibackend.SpoolDir); err != nil {
+		return err
+	}
+	if cfg.SnapshotAgent.Interval <= 0 {
+		return nil
+	}
+	var err error
+	a.keeper, err = archive.NewKeeper(archive.KeeperConfig{
+		Dir: cfg.SnapshotAgent.Directory, Interval: cfg.SnapshotAgent.Interval, Retain: cfg.SnapshotAgent.Retain,
+		Snapshot: a.node.State.Snapshot, Leading: a.node.IsLeader, About: a.snapshotter().About,
+		Failed: a.metrics.Cluster.BackupFailed,
+		Logger: a.logs.With("component", "snapshots"),
+	})
+	return err
+}
+
+func (a *Agent) snapshotter() *apibackend.Snapshotter {
+	return &apibackend.Snapshotter{Version: a.opts.Version, Node: a.node}
+}
+
+// buildWatches builds the watch manager. A watch without a token reads with the agent's default token.
+func (a *Agent) buildWatches(cfg *config.Config) error {
+	const dir = "watches"
+	a.watches = watches.New(datadir.Path(cfg.DataDir, dir), func(token acl.Secret) (*client.Client, error) {
+		if token == "" && a.enforcer != nil {
+			token = a.enforcer.Tokens().Default
+		}
+		return a.selfClient(string(token))
+	}, a.logs.With("component", "watch"))
+	return datadir.MakeDir(cfg.DataDir, dir)
+}
+
+// selfClient returns an in-process client of this agent's HTTP API.
+func (a *Agent) selfClient(token string) (*client.Client, error) {
+	return client.New(client.Config{Via: a.http.Passed(), Token: token})
 }

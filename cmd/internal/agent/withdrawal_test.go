@@ -24,18 +24,18 @@ func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 	if odd == first {
 		odd = c.by["s2"]
 	}
-	if _, err := odd.state.Apply(odd.state.Applied(), &catalog.SetKey{Key: []byte("only-here"), Value: []byte("v")}); err != nil {
+	if _, err := odd.node.State.Apply(odd.node.State.Applied(), &catalog.SetKey{Key: []byte("only-here"), Value: []byte("v")}); err != nil {
 		t.Fatal(err)
 	}
-	if err := first.replica.TransferLeadership(t.Context(), odd.id); err != nil {
+	if err := first.node.Replica.TransferLeadership(t.Context(), odd.node.ID); err != nil {
 		t.Fatal(err)
 	}
 	c.await("the others know of the withdrawal", func() error {
 		if _, health, err := client.try("GET", "/v1/operator/autopilot/health", ""); !strings.Contains(health, "has withdrawn") {
 			return fmt.Errorf("%s, %v", health, err)
 		}
-		if s := client.view.Status(); !s.Connected || s.Server == odd.raftAddr.String() || len(client.servers()) != 2 {
-			return fmt.Errorf("the client asks %v: %+v", client.servers(), s)
+		if s := client.node.View.Status(); !s.Connected || s.Server == odd.node.RaftAddr.String() || len(client.node.ServerAddrs()) != 2 {
+			return fmt.Errorf("the client asks %v: %+v", client.node.ServerAddrs(), s)
 		}
 		return nil
 	})
@@ -47,13 +47,13 @@ func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 		t.Errorf("its DNS answers %q", got)
 	}
 	for _, a := range c.running() {
-		if a != odd && a.difference() != "" {
-			t.Errorf("%s: %s", a.name, a.difference())
+		if a != odd && a.integrity.Difference() != "" {
+			t.Errorf("%s: %s", a.name, a.integrity.Difference())
 		}
 	}
 
 	c.kill(odd)
-	if odd = c.restart(odd); !odd.withdrawn() || odd.answersDNS() {
+	if odd = c.restart(odd); !odd.integrity.Withdrawn() || odd.integrity.CanAnswerDNS() {
 		t.Error("a restart ends the withdrawal")
 	}
 	c.kill(odd)
@@ -68,13 +68,13 @@ func TestQuarantineOutlastsRestart(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 0)
 	a := c.leader()
-	a.replica.Quarantine(fmt.Errorf("the leader's log lacks entries"))
+	a.node.Replica.Quarantine(fmt.Errorf("the leader's log lacks entries"))
 	c.await("the withdrawal is saved", func() error {
-		_, err := os.Stat(filepath.Join(a.dataDir, withdrawalFile))
+		_, err := os.Stat(filepath.Join(a.dataDir, "raft/withdrawn"))
 		return err
 	})
 	c.kill(a)
-	if got, want := c.restart(a).difference(), "this server has withdrawn: the leader's log lacks entries"; got != want {
+	if got, want := c.restart(a).integrity.Difference(), "this server has withdrawn: the leader's log lacks entries"; got != want {
 		t.Errorf("after a restart the difference is %q, want %q", got, want)
 	}
 }
@@ -85,7 +85,7 @@ func TestOperatorEndsWithdrawal(t *testing.T) {
 	for name, choose := range map[string]func(*testAgent){
 		"alert only": func(a *testAgent) { a.tweak = func(cfg *config.Config) { cfg.WithdrawIfDataDiffers = false } },
 		"recovery": func(a *testAgent) {
-			peers := fmt.Sprintf(`[{"id": %q, "address": %q}]`, a.id, a.raftAddr)
+			peers := fmt.Sprintf(`[{"id": %q, "address": %q}]`, a.node.ID, a.node.RaftAddr)
 			if err := os.WriteFile(filepath.Join(a.dataDir, "raft", "peers.json"), []byte(peers), 0o600); err != nil {
 				a.t.Fatal(err)
 			}
@@ -96,17 +96,17 @@ func TestOperatorEndsWithdrawal(t *testing.T) {
 			c := startCluster(t, 1, 0)
 			a := c.leader()
 			a.want("PUT", "/v1/kv/k", "v", http.StatusOK, "true")
-			if !a.withdraw(fmt.Errorf("its data differs")) {
+			if !a.integrity.Withdraw(fmt.Errorf("its data differs")) {
 				t.Fatal("it does not withdraw by default")
 			}
 			c.kill(a)
 			choose(a)
 			a = c.restart(a)
 			c.leader().want("GET", "/v1/kv/k?consistent&raw", "", http.StatusOK, "v")
-			if _, err := os.Stat(filepath.Join(a.dataDir, withdrawalFile)); err == nil {
+			if _, err := os.Stat(filepath.Join(a.dataDir, "raft/withdrawn")); err == nil {
 				t.Error("the next restart withdraws it again")
 			}
-			if name == "alert only" && a.withdraw(fmt.Errorf("its data differs")) {
+			if name == "alert only" && a.integrity.Withdraw(fmt.Errorf("its data differs")) {
 				t.Error("it withdraws again")
 			}
 		})

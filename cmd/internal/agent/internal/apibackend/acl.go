@@ -1,0 +1,71 @@
+package apibackend
+
+import (
+	"context"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/httpapi"
+	"muster/catalog/local"
+	"muster/cmd/internal/agent/internal/auth"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/datadir"
+	"muster/metrics"
+)
+
+// bootstrapResetFile is where an operator writes the reset index on the leader to allow another bootstrap, as in Consul.
+const bootstrapResetFile = "acl-bootstrap-reset"
+
+// ACL returns the HTTP API's ACL dependencies for an agent with ACLs enabled.
+func ACL(x *auth.Enforcer, node *cluster.Node, store *local.Store, m *metrics.ACL) *httpapi.ACL {
+	cfg := node.Config()
+	deps := &httpapi.ACL{
+		Resolver:     x,
+		Config:       x.Config,
+		ResetFile:    datadir.Path(cfg.DataDir, bootstrapResetFile),
+		OlderServers: node.ServersWithoutACL,
+		ReportOnly:   func() bool { return cfg.ACL.ReportOnly },
+		Refused:      countRefusals(m),
+		SetToken: func(kind, secret string) error {
+			err := x.SetToken(kind, secret)
+			if err == nil {
+				store.Hasten() // refused registrations may be allowed now
+			}
+			return err
+		},
+	}
+	if !cfg.Server {
+		deps.AskServer = func(ctx context.Context, secret string) (acl.Caller, error) {
+			return resolveAtServer(ctx, x, node, secret)
+		}
+	}
+	return deps
+}
+
+// AnnouncedACL is like [ACL], for a client whose own ACLs are off.
+func AnnouncedACL(x *auth.Announced, m *metrics.ACL) *httpapi.ACL {
+	return &httpapi.ACL{
+		Announced:  x.Mode,
+		Resolver:   x,
+		Refused:    countRefusals(m),
+		Config:     func() acl.Config { return x.Mode().Config() },
+		ReportOnly: func() bool { return x.Mode().ReportOnly },
+	}
+}
+
+func countRefusals(m *metrics.ACL) func(httpapi.Refusal) {
+	return func(r httpapi.Refusal) { m.Refused(r.What, r.Level, r.Reported) }
+}
+
+// resolveAtServer resolves a secret on a server while this client has no change feed. This breaks a cycle: the feed
+// needs the agent's token, and setting that token needs a resolved token.
+func resolveAtServer(ctx context.Context, x *auth.Enforcer, node *cluster.Node, secret string) (acl.Caller, error) {
+	if s := node.View.Status(); s.Connected && s.Ready {
+		return acl.Caller{}, catalog.Errorf(catalog.Unavailable, "no server is asked: the feed brings the tokens")
+	}
+	token, err := node.Forwarder.Token(ctx, secret)
+	if err != nil {
+		return acl.Caller{}, err
+	}
+	return x.ResolveExpanded(token)
+}

@@ -1,0 +1,142 @@
+// Package apibackend implements the interfaces that package httpapi declares, on top of the agent's components. Each
+// type lists the components it uses; the agent's wiring fills them in.
+package apibackend
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/httpapi"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/consensus/gossip"
+	"muster/consensus/leader"
+)
+
+// Build identifies the running program.
+type Build struct{ Version, Revision, Date string }
+
+// Agent implements httpapi.Agent.
+type Agent struct {
+	Node     *cluster.Node
+	Reporter *Reporter
+	OnReload func() (string, error)
+	OnLeave  func(context.Context) error
+}
+
+// Self implements httpapi.Agent.
+func (a *Agent) Self() httpapi.Self {
+	cfg, build := a.Node.Config(), a.Reporter.Build
+	self := httpapi.Self{
+		Node: a.Node.Row(), Server: cfg.Server, Version: build.Version, Revision: build.Revision, BuildDate: build.Date,
+		Stats: a.Reporter.Stats(), Datacenters: a.Reporter.datacenters(),
+	}
+	self.Settings = cfg.Settings(self.Node.ID)
+	if c, ok := a.Node.LAN.Coordinate(); ok {
+		self.Coord = (*catalog.Coordinate)(&c)
+	}
+	return self
+}
+
+// Reload implements httpapi.Agent.
+func (a *Agent) Reload(context.Context) (string, error) { return a.OnReload() }
+
+// Leave implements httpapi.Agent.
+func (a *Agent) Leave(ctx context.Context) error { return a.OnLeave(ctx) }
+
+// protocolVersion must be the same on all agents of a cluster.
+const protocolVersion = "1"
+
+func (a *Agent) pool(wan bool) (*gossip.Pool, error) {
+	switch {
+	case !wan:
+		return a.Node.LAN, nil
+	case a.Node.WAN == nil:
+		return nil, catalog.Errorf(catalog.Invalid, "this agent is in no WAN pool: ask a server that has a serf_wan port")
+	}
+	return a.Node.WAN, nil
+}
+
+// Members implements httpapi.Agent.
+func (a *Agent) Members(wan bool) ([]httpapi.Member, error) {
+	if wan && a.Node.WAN == nil {
+		return nil, nil // like a Consul client, which is not in the WAN pool either
+	}
+	pool, err := a.pool(wan)
+	if err != nil {
+		return nil, err
+	}
+	var out []httpapi.Member
+	for _, m := range pool.Members() {
+		out = append(out, apiMember(&m))
+	}
+	return out, nil
+}
+
+// apiMember converts a member and adds the tags that Consul's clients expect.
+func apiMember(m *gossip.Member) httpapi.Member {
+	tags := map[string]string{"role": "node", "dc": m.Datacenter, "id": m.ID, "vsn": protocolVersion, "acls": "0"}
+	for _, own := range []string{leader.TagNoServer, cluster.TagTLS, api.TagACL} {
+		if m.Tags[own] != "" {
+			tags[own] = m.Tags[own]
+		}
+	}
+	if e := m.Encryption.String(); e != "" {
+		tags[api.TagEncryption] = e
+	}
+	if m.Mismatch != "" {
+		tags[api.TagMismatch] = string(m.Mismatch)
+	}
+	if m.Server {
+		tags["role"] = "consul"
+		tags["port"] = strconv.Itoa(int(m.RPC.Port()))
+		if m.Expect > 0 {
+			tags["expect"] = strconv.Itoa(m.Expect)
+		}
+		if h := m.Tags[leader.TagHistory]; strings.Contains(h, ".") { // otherwise the server is still loading its data
+			tags[leader.TagHistory] = h
+		}
+		if _, port, err := net.SplitHostPort(m.Tags[cluster.TagWAN]); err == nil {
+			tags["wan_join_port"] = port
+		}
+	}
+	return httpapi.Member{
+		Name: m.Name, Address: m.Addr.String(), Port: m.Port, Status: memberStatus[m.Status], Version: m.Build, Tags: tags,
+	}
+}
+
+var memberStatus = map[gossip.Status]api.MemberStatus{
+	gossip.Alive: api.MemberAlive, gossip.Leaving: api.MemberLeaving,
+	gossip.Left: api.MemberLeft, gossip.Failed: api.MemberFailed,
+}
+
+// Join implements httpapi.Agent.
+func (a *Agent) Join(ctx context.Context, address string, wan bool) error {
+	pool, err := a.pool(wan)
+	if err != nil {
+		return err
+	}
+	switch _, err := pool.Join(ctx, []string{address}); {
+	case err == nil, errors.Is(err, gossip.ErrOnlySelf): // joining oneself succeeds, as in Consul
+		return nil
+	default:
+		return catalog.Errorf(catalog.Unavailable, "join %s: %w", address, err)
+	}
+}
+
+// ForceLeave implements httpapi.Agent. Servers in the WAN pool are named NODE.DC.
+func (a *Agent) ForceLeave(_ context.Context, name string, prune, wan bool) error {
+	pool, err := a.pool(wan)
+	if err != nil {
+		return err
+	}
+	err = pool.ForceLeave(name, prune)
+	if errors.Is(err, gossip.ErrUnknownMember) {
+		return catalog.Errorf(catalog.NotFound, "no member is named %q", name)
+	}
+	return err
+}

@@ -1,0 +1,21 @@
+package apibackend
+
+import (
+	"net/netip"
+	"testing"
+
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/consensus/gossip"
+)
+
+// The port of a server's gossip with other datacenters shows among its tags, as Consul's does.
+func TestShownMemberTellsOfTheWANPort(t *testing.T) {
+	m := gossip.Member{Server: true, RPC: netip.MustParseAddrPort("10.0.0.1:8300"), Tags: map[string]string{cluster.TagWAN: "[2001:db8::1]:8402"}}
+	if got := apiMember(&m).Tags["wan_join_port"]; got != "8402" {
+		t.Errorf("port %q", got)
+	}
+	m.Tags = nil
+	if got, has := apiMember(&m).Tags["wan_join_port"]; has {
+		t.Errorf("port %q where it is off", got)
+	}
+}

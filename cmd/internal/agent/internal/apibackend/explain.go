@@ -1,0 +1,160 @@
+package apibackend
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/httpapi"
+	"muster/catalog/local"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/dns"
+	"muster/dns/update"
+	"muster/probes/remote"
+)
+
+// Explainer implements httpapi.Explainer: it explains this agent's DNS answers.
+type Explainer struct {
+	Version       string
+	Node          *cluster.Node
+	DNS           *dns.Server
+	Syncer        *local.Syncer
+	Observer      *remote.Observer
+	Registrations httpapi.Registrations
+	Sources       *Sources
+}
+
+// Explain implements httpapi.Explainer. A name without a dot is short for a service in the agent's domain.
+func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, error) {
+	cfg := x.Node.Config()
+	if !strings.Contains(name, ".") {
+		name += ".service." + cfg.DNS.Domain
+	}
+	q, err := dns.NewQuestion(name, qtype, !tcp)
+	if err != nil {
+		return api.Explanation{}, err
+	}
+	e := x.DNS.Explain(q)
+	ans := &e.Answer
+	out := api.Explanation{
+		Name: q.Name, Type: q.TypeName(), TCP: tcp, Rcode: ans.RcodeName(),
+		Answer: dns.ZoneText(ans.Answer), Authority: dns.ZoneText(ans.Ns), Additional: dns.ZoneText(ans.Extra),
+		Reason: ans.Reason.String(), ErrorCode: int(ans.Reason.Code()), Stale: ans.Stale,
+		Names:     make([]api.ExplainedName, len(e.Steps)),
+		Recursors: append([]string{}, e.Recursors...),
+		Message:   api.ExplainedMessage(e.Message),
+		Agent: api.ExplainedAgent{
+			Node: cfg.NodeName, Datacenter: cfg.Datacenter, Version: x.Version,
+			CopyOf: ans.Copy.Datacenter, Ready: e.Ready, Index: e.Index, Age: e.Age.String(),
+		},
+	}
+	for i, s := range e.Steps {
+		out.Names[i] = x.name(s)
+	}
+	return out, nil
+}
+
+func (x *Explainer) name(s *dns.Step) api.ExplainedName {
+	out := api.ExplainedName{
+		Name: s.Name, Zone: s.Zone, ReadAs: s.Reading.String(),
+		Form: s.Form, Service: s.Service, Tag: s.Tag, Node: s.Node, Query: s.Query, Address: s.Address, Datacenter: s.Datacenter,
+		TTL: make([]api.ExplainedTTL, len(s.TTLs)), Kept: s.Cut.Kept, Of: s.Cut.Of,
+		Near: s.Preference.From, LocalKept: s.Preference.Kept, LocalOf: s.Preference.Of, LocalWithin: s.Preference.Within,
+		Considered: make([]api.ExplainedInstance, len(s.Considered)),
+	}
+	if s.Brake != nil {
+		out.Brake = httpapi.ShapeBrake(s.Brake)
+	}
+	for _, r := range s.Written.Records {
+		out.Written = append(out.Written, httpapi.ShapeDNSRecord(r, update.Text))
+	}
+	out.HiddenBy = s.Written.HiddenBy
+	for _, r := range x.Syncer.Refusals() {
+		if s.Service != "" && catalog.EqualFold(r.Service, s.Service) {
+			out.Refused = append(out.Refused, fmt.Sprintf("this agent cannot register instance %q: %s", r.ServiceID, r.Reason))
+		}
+	}
+	if s.Withheld != nil {
+		out.Withheld = s.Withheld.String()
+	}
+	for i, ttl := range s.TTLs {
+		out.TTL[i] = api.ExplainedTTL(ttl)
+	}
+	for i, c := range s.Considered {
+		out.Considered[i] = x.considered(c)
+	}
+	return out
+}
+
+func (x *Explainer) considered(c *dns.Considered) api.ExplainedInstance {
+	out := api.ExplainedInstance{
+		Node: c.Node.Name, Tags: []string{}, Addresses: append([]string{}, c.Addresses...),
+		Status: string(c.Status), In: c.Verdict.In(), Verdict: c.Verdict.Code(), Why: c.Verdict.String(),
+		Checks: make([]api.ExplainedCheck, len(c.Checks)),
+	}
+	switch {
+	case c.Kept != dns.NotKept:
+		out.Guard, out.GuardWhy = c.Kept.Code(), c.Kept.String()
+	case c.Ramp > 0:
+		out.Guard, out.GuardWhy = "slow-start", fmt.Sprintf("came back lately, has %d %% of its weight", c.Ramp)
+	}
+	if i := c.Instance; i != nil {
+		out.ID, out.Service, out.Port, out.Source = i.ID, i.Name, i.Port, x.Sources.Of(i)
+		out.Tags = append(out.Tags, i.Tags...)
+		out.URLs = urlAddresses(i)
+		where := (&catalog.Entry{Node: c.Node, Instance: i}).Locality()
+		out.Region, out.Zone = where.Region, where.Zone
+	}
+	if c.RTT != nil {
+		out.RTT = c.RTT.String()
+	}
+	if c.Weighed {
+		out.Weight = &c.Weight
+	}
+	for i, check := range c.Checks {
+		out.Checks[i] = x.check(check, c.Against(check))
+	}
+	return out
+}
+
+// urlAddresses returns the address and the tagged addresses of an instance that are URLs, sorted.
+func urlAddresses(i *catalog.Instance) []string {
+	all := []string{i.Address}
+	for _, tagged := range i.TaggedAddresses {
+		all = append(all, tagged.Address)
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(a string) bool { return !catalog.IsURL(a) })
+}
+
+// check describes a check. For a check of this node it adds the latest output, the time of the last status change, and
+// the transitions. For a check that this agent observes it adds the last two. For other checks they are unknown,
+// because catalog rows have indexes but no times.
+func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
+	out := api.ExplainedCheck{
+		CheckID: c.ID, Name: c.Name, Type: c.Type, Status: string(c.Status), OfNode: c.ServiceID == "", Against: against,
+		Output: c.Output, Notes: c.Notes, ModifyIndex: c.ModifyIndex,
+		Observers: httpapi.ShapeObservers(x.Node.State.Snapshot(), c),
+	}
+	own := catalog.EqualFold(c.Node, x.Node.Config().NodeName)
+	now, ok := x.Observer.Standing(c)
+	if own {
+		now, ok = x.Registrations.Standing(c.ID)
+	}
+	if !ok {
+		return out
+	}
+	out.Transitions = httpapi.ShapeTransitions(now.Transitions)
+	out.Listener, out.ListenerWhy = string(now.Listener), now.Listener.Describe()
+	// The local result may differ from the catalog: it may not be committed yet, or most observers may disagree. DNS
+	// answers from the catalog.
+	if now.Status == c.Status {
+		out.Since, out.OrBefore = &now.Since, now.OrBefore
+		if own {
+			out.Output = now.Output
+		}
+	}
+	return out
+}

@@ -1,0 +1,99 @@
+package apibackend
+
+import (
+	"math"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/httpapi"
+	"muster/consensus/certs"
+	"muster/metrics"
+)
+
+// UpdateGauges refreshes the gauges that are computed on demand. Call it before metrics are gathered.
+func (rp *Reporter) UpdateGauges() {
+	snap := rp.Node.State.Snapshot()
+	n := snap.Counts()
+	rp.Metrics.Catalog.Set(n.Nodes, n.Instances, n.Checks, n.Keys, snap.Index)
+	rp.Metrics.Catalog.Behind(rp.Node.Behind(), rp.Node.Age())
+	rp.Metrics.Datacenters.Set(rp.ages())
+	rp.updateSecondaryGauges()
+	rp.Metrics.Cluster.LeaderKnown(rp.Node.KnowsLeader())
+	rp.Metrics.Cluster.DataDiffers(rp.Integrity.Difference() != "", rp.Integrity.Withdrawn())
+	rp.Metrics.Cluster.NotLeading()
+	if rp.Node.Replica != nil && rp.Node.IsLeader() {
+		if servers, err := rp.Operator.Health(); err == nil { // an error means that leadership was just lost
+			rp.Metrics.Cluster.Autopilot(httpapi.Tolerance(servers))
+		}
+	}
+	var expiry [3]time.Time // zero for a listener without certificates
+	for i, store := range []*certs.Store{rp.Node.Certs, rp.HTTPSCerts, rp.DNSCerts} {
+		if store != nil {
+			expiry[i] = store.Expiry()
+		}
+	}
+	rp.Metrics.Certs.Set(expiry[0], expiry[1], expiry[2])
+	byStatus := map[catalog.Status]int{}
+	for _, c := range rp.Store.Checks() {
+		byStatus[c.Status]++
+	}
+	rp.updateGuardGauges(snap)
+	rp.updateSourceGauges()
+	rp.Metrics.ACL.SetRefusedRegistrations(len(rp.Syncer.Refusals()))
+	rp.Metrics.Checks.Set(byStatus[catalog.Passing], byStatus[catalog.Warning], byStatus[catalog.Critical])
+}
+
+func (rp *Reporter) updateGuardGauges(snap *catalog.Snapshot) {
+	on, lifted, fallen, starting := 0, 0, 0, 0
+	brakes, _ := snap.Brakes()
+	for _, b := range brakes {
+		if b.Lifted {
+			lifted++
+		} else {
+			on++
+		}
+	}
+	turns, _ := snap.Turns()
+	for _, r := range turns {
+		if r.Fell {
+			fallen++
+		} else {
+			starting++
+		}
+	}
+	rp.Metrics.Guards.Set(on, lifted, fallen, starting)
+}
+
+func (rp *Reporter) updateSourceGauges() {
+	all := map[string]metrics.SourceReading{}
+	for _, s := range rp.Sources.List() {
+		r, more := all[s.Kind]
+		all[s.Kind] = metrics.SourceReading{Current: s.Current && (r.Current || !more), Services: r.Services + s.Services}
+	}
+	rp.Metrics.Sources.Set(all)
+}
+
+func (rp *Reporter) updateSecondaryGauges() {
+	if rp.Transfer == nil {
+		return
+	}
+	var all []metrics.Secondary
+	for _, s := range rp.Transfer.Secondaries() {
+		all = append(all, s.Secondary)
+	}
+	rp.Metrics.Secondaries.Set(all)
+}
+
+// reporterXages returns the age of each datacenter's catalog in seconds, or NaN if this agent has no copy.
+func (rp *Reporter) ages() map[string]float64 {
+	out := map[string]float64{rp.Node.Config().Datacenter: rp.Node.Age().Seconds()}
+	for _, dc := range rp.Directory.Nearest()[1:] {
+		out[dc] = math.NaN()
+		if v, held := rp.Views.View(dc); held {
+			if s := v.Status(); s.Ready {
+				out[dc] = s.Age.Seconds()
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,263 @@
+package apibackend
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/catalog/httpapi"
+	"muster/consensus/gossip"
+)
+
+// keyTimeout limits how long members may take to answer a keyring request.
+const keyTimeout = 10 * time.Second
+
+// Keys implements httpapi.Operator. It queries all pools concurrently, because one silent pool uses up the timeout.
+func (o *Operator) Keys(ctx context.Context, localOnly bool) ([]httpapi.KeyRing, error) {
+	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
+	defer cancel()
+	pools := o.pools(localOnly)
+	out, errs := make([]httpapi.KeyRing, len(pools)), make([]error, len(pools))
+	var remoteRings []httpapi.KeyRing
+	var wg sync.WaitGroup
+	for i, pool := range pools {
+		wg.Go(func() { out[i], errs[i] = o.ring(ctx, pool) })
+	}
+	if !localOnly {
+		wg.Go(func() { remoteRings = o.remoteRings(ctx) })
+	}
+	wg.Wait()
+	for _, err := range errs {
+		if err != nil {
+			return nil, keyError(err)
+		}
+	}
+	return append(out, remoteRings...), nil
+}
+
+// ring lists the keys that the members of a pool hold.
+func (o *Operator) ring(ctx context.Context, pool *gossip.Pool) (httpapi.KeyRing, error) {
+	r, err := pool.ListKeys(ctx)
+	if r.Members == 0 && err != nil {
+		return httpapi.KeyRing{}, err
+	}
+	return httpapi.KeyRing{
+		WAN: pool == o.Node.WAN, Datacenter: o.Node.Config().Datacenter,
+		Messages: r.Errors, Keys: r.Keys, Primary: r.Primary, Members: r.Members,
+	}, nil
+}
+
+func (o *Operator) pools(localOnly bool) []*gossip.Pool {
+	if localOnly || o.Node.WAN == nil {
+		return []*gossip.Pool{o.Node.LAN}
+	}
+	return []*gossip.Pool{o.Node.WAN, o.Node.LAN}
+}
+
+// keyChange is a keyring operation, for a local pool and for a remote datacenter.
+type keyChange struct {
+	local  func(*gossip.Pool, context.Context, []byte) (gossip.KeyReport, error)
+	remote func(*client.Client, context.Context, string, client.KeyringOptions) error
+	// blocker returns why a pool is not ready for the change, or "" if it is. It is nil if members may safely miss the
+	// change.
+	blocker func(r *httpapi.KeyRing, key string) string
+}
+
+// InstallKey implements httpapi.Operator.
+func (o *Operator) InstallKey(ctx context.Context, key string, localOnly bool) error {
+	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).InstallKey, (*client.Client).InstallKey, nil})
+}
+
+// UseKey implements httpapi.Operator.
+func (o *Operator) UseKey(ctx context.Context, key string, localOnly bool) error {
+	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).UseKey, (*client.Client).UseKey, func(r *httpapi.KeyRing, key string) string {
+		if n := r.Keys[key]; n < r.Members {
+			return fmt.Sprintf("%d of %d members have the key: install it first", n, r.Members)
+		}
+		return ""
+	}})
+}
+
+// RemoveKey implements httpapi.Operator.
+func (o *Operator) RemoveKey(ctx context.Context, key string, localOnly bool) error {
+	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).RemoveKey, (*client.Client).RemoveKey, func(r *httpapi.KeyRing, key string) string {
+		if n := r.Primary[key]; n > 0 {
+			return fmt.Sprintf("%d of %d members encrypt with the key: use another first", n, r.Members)
+		}
+		return ""
+	}})
+}
+
+// change applies a keyring operation to all datacenters, or with localOnly to the LAN pool. Across datacenters, nothing
+// changes unless all pools are ready.
+func (o *Operator) change(ctx context.Context, key string, localOnly bool, c keyChange) error {
+	raw, err := base64.StdEncoding.DecodeString(key)
+	if err != nil {
+		return catalog.Errorf(catalog.Invalid, "Key: not base64")
+	}
+	switch o.Node.LAN.Encryption() {
+	case gossip.EncryptionRequired:
+	case gossip.EncryptionOff:
+		return keyError(gossip.ErrNotEncrypted)
+	default:
+		return keyError(gossip.ErrPlainAccepted)
+	}
+	if !localOnly && c.blocker != nil {
+		rings, err := o.Keys(ctx, false)
+		if err != nil {
+			return err
+		}
+		if err := c.allReady(rings, key); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
+	defer cancel()
+	pools := o.pools(localOnly)
+	errs := make([]error, len(pools))
+	var failed []string
+	var wg sync.WaitGroup
+	for i, pool := range pools {
+		wg.Go(func() { _, errs[i] = c.local(pool, ctx, raw) })
+	}
+	if !localOnly {
+		wg.Go(func() { failed = o.changeRemote(ctx, key, c) })
+	}
+	wg.Wait()
+	for _, err := range errs {
+		if err != nil {
+			failed = append(failed, err.Error())
+		}
+	}
+	if len(failed) > 0 {
+		return catalog.Errorf(catalog.Unavailable, "some have not changed their keys: %s. Repeat the command when they answer", strings.Join(failed, "; "))
+	}
+	return nil
+}
+
+// keyError adds an error code to a keyring error.
+func keyError(err error) error {
+	switch {
+	case errors.Is(err, gossip.ErrNotEncrypted):
+		return catalog.Errorf(catalog.Invalid, "%w: this agent has no key (encrypt)", err)
+	case errors.Is(err, gossip.ErrPlainAccepted):
+		return catalog.Errorf(catalog.Conflict, "%w", err)
+	}
+	return catalog.Errorf(catalog.Unavailable, "keyring: %w", err)
+}
+
+// eachRemote calls ask concurrently for every remote datacenter, and returns the results ordered by datacenter name.
+func eachRemote[T any](o *Operator, ask func(dc string, keys *client.Client) T) []T {
+	names := slices.Sorted(slices.Values(o.Directory.Nearest()[1:]))
+	out := make([]T, len(names))
+	var wg sync.WaitGroup
+	for i, dc := range names {
+		wg.Go(func() { out[i] = ask(dc, o.keyringClient(dc)) })
+	}
+	wg.Wait()
+	return out
+}
+
+// keyringClient returns a client for a remote datacenter's LAN keyring. Releases that ignore the header also repeat the
+// change in the WAN pool, which is harmless.
+func (o *Operator) keyringClient(dc string) *client.Client {
+	proxy := o.Node.Forwarder.ProxyTo(dc, func() []string { return o.Node.RemoteServers(dc) })
+	c, _ := client.New(client.Config{Timeout: keyTimeout, Via: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Set(api.KeysHeader, api.KeysOfDatacenter)
+		if o.Enforcer != nil { // the caller is authorized here, but has no token in that datacenter
+			r.Header.Set("X-Consul-Token", o.Enforcer.Secret(dc))
+		}
+		proxy.ServeHTTP(w, r)
+	})}) // New only fails on a bad address, and proxy is none
+	return c
+}
+
+// remoteRings lists the keys that the agents of remote datacenters hold.
+func (o *Operator) remoteRings(ctx context.Context) []httpapi.KeyRing {
+	return slices.Concat(eachRemote(o, func(dc string, keys *client.Client) (out []httpapi.KeyRing) {
+		rings, err := keys.GossipKeys(ctx, client.KeyringOptions{LocalOnly: true})
+		if err != nil {
+			return []httpapi.KeyRing{o.failedRing(dc, err)}
+		}
+		for _, r := range rings {
+			out = append(out, httpapi.KeyRing{Datacenter: r.Datacenter, Messages: r.Messages, Keys: r.Keys, Primary: r.PrimaryKeys, Members: r.NumNodes})
+		}
+		return out
+	})...)
+}
+
+// failedRing describes a datacenter that did not list its keys, with the error for each of its known servers.
+func (o *Operator) failedRing(dc string, err error) httpapi.KeyRing {
+	why := remoteMessage(err)
+	if strings.Contains(why, gossip.ErrNotEncrypted.Error()) {
+		why = gossip.ErrNotEncrypted.Error()
+	}
+	r := httpapi.KeyRing{Datacenter: dc, Messages: map[string]string{}}
+	for _, m := range o.Node.WAN.Members() {
+		if catalog.EqualFold(m.Datacenter, dc) && m.Status != gossip.Left {
+			r.Messages[m.Name] = why
+		}
+	}
+	if len(r.Messages) == 0 { // gossip has forgotten its servers
+		r.Messages[dc] = why
+	}
+	r.Members = len(r.Messages)
+	return r
+}
+
+// remoteMessage returns a remote server's error text without the client's prefix.
+func remoteMessage(err error) string {
+	if e, answered := errors.AsType[*client.Error](err); answered {
+		return e.Message
+	}
+	return err.Error()
+}
+
+// changeRemote applies a change in all remote datacenters, and returns one message for each failure.
+func (o *Operator) changeRemote(ctx context.Context, key string, change keyChange) []string {
+	failures := eachRemote(o, func(dc string, keys *client.Client) string {
+		if err := change.remote(keys, ctx, key, client.KeyringOptions{}); err != nil {
+			return "datacenter " + dc + ": " + remoteMessage(err)
+		}
+		return ""
+	})
+	return slices.DeleteFunc(failures, func(text string) bool { return text == "" })
+}
+
+// allReady returns an error unless all members of all rings have answered and are ready for the change.
+func (c keyChange) allReady(rings []httpapi.KeyRing, key string) error {
+	if len(rings) > 0 && rings[0].WAN { // check the WAN pool last, so that the error names the unreachable datacenter
+		rings = append(rings[1:len(rings):len(rings)], rings[0])
+	}
+	for _, r := range rings {
+		if len(r.Messages) > 0 {
+			names := slices.Sorted(maps.Keys(r.Messages))
+			return catalog.Errorf(catalog.Unavailable, "no key was changed: %s does not answer in full: %s: %s. "+
+				"Repeat the command when it does, or remove servers that are gone for good: muster force-leave -wan -prune SERVER.DATACENTER",
+				ringName(&r), strings.Join(names, ", "), r.Messages[names[0]])
+		}
+	}
+	for _, r := range rings {
+		if why := c.blocker(&r, key); why != "" {
+			return catalog.Errorf(catalog.Unavailable, "no key was changed: in %s %s", ringName(&r), why)
+		}
+	}
+	return nil
+}
+
+func ringName(r *httpapi.KeyRing) string {
+	if r.WAN {
+		return "the pool of all datacenters"
+	}
+	return "datacenter " + r.Datacenter
+}

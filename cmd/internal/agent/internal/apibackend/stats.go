@@ -1,0 +1,222 @@
+package apibackend
+
+import (
+	"fmt"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/local"
+	"muster/catalog/view"
+	"muster/cmd/internal/agent/internal/auth"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/federation"
+	"muster/consensus/certs"
+	"muster/consensus/gossip"
+	"muster/dns/transfer"
+	"muster/metrics"
+)
+
+// Reporter gathers the state of the agent's components for `muster info`, `muster doctor` and the metrics.
+type Reporter struct {
+	Build                Build
+	Started              time.Time
+	Node                 *cluster.Node
+	Integrity            *cluster.Integrity
+	Directory            *federation.Directory
+	Views                *federation.Views
+	Store                *local.Store
+	Syncer               *local.Syncer
+	Sources              *Sources
+	Operator             *Operator
+	Transfer             *transfer.Server // nil on clients
+	Enforcer             *auth.Enforcer   // nil: ACLs are off
+	HTTPSCerts, DNSCerts *certs.Store     // nil: none
+	Metrics              *metrics.Registry
+}
+
+// Stats returns the figures of `muster info`, by group. They use Consul's names where those exist.
+func (rp *Reporter) Stats() map[string]map[string]string {
+	cfg := rp.Node.Config()
+	index := rp.Node.State.Applied()
+	out := map[string]map[string]string{
+		"agent": {
+			"services": strconv.Itoa(len(rp.Store.Instances())),
+			"checks":   strconv.Itoa(len(rp.Store.Checks())),
+		},
+		"build": {"version": rp.Build.Version, "revision": rp.Build.Revision, "built": rp.Build.Date},
+		"consul": { // the group name that tools expect
+			"server":            strconv.FormatBool(cfg.Server),
+			"bootstrap":         strconv.FormatBool(cfg.Bootstrap),
+			"leader":            strconv.FormatBool(rp.Node.IsLeader()),
+			"leader_addr":       rp.Node.Forwarder.Leader(),
+			"known_datacenters": strconv.Itoa(len(rp.Node.Datacenters())),
+		},
+		"catalog": {
+			"index": strconv.FormatUint(index, 10),
+			"ready": strconv.FormatBool(rp.Node.Ready()),
+			"age":   rp.Node.Age().Round(time.Millisecond).String(),
+		},
+		"differences": rp.differenceStats(),
+		"serf_lan":    memberStats(rp.Node.LAN),
+		"runtime": {
+			"arch": runtime.GOARCH, "os": runtime.GOOS, "version": runtime.Version(),
+			"cpu_count": strconv.Itoa(runtime.NumCPU()), "goroutines": strconv.Itoa(runtime.NumGoroutine()),
+			"uptime": time.Since(rp.Started).Round(time.Second).String(),
+		},
+	}
+	if rp.Node.Replica != nil {
+		out["raft"] = rp.Node.Replica.Stats()
+		out["catalog"]["level"] = strconv.Itoa(rp.Node.State.Snapshot().Level()) // from level 1 on, a downgrade to the previous release is impossible
+	} else {
+		s := rp.Node.View.Status()
+		out["view"] = map[string]string{
+			"server": s.Server, "connected": strconv.FormatBool(s.Connected),
+			"from_disk": strconv.FormatBool(s.FromDisk), "resyncs": strconv.FormatUint(s.Resyncs, 10),
+		}
+		if s.Trouble != nil {
+			out["view"]["error"] = s.Trouble.Error()
+		}
+	}
+	if rp.Transfer != nil {
+		out["dns_zone"] = rp.zoneStats()
+	}
+	if rp.Enforcer != nil {
+		out["acl"] = rp.Enforcer.Stats(rp.Node.State.Snapshot(), cfg.NodeName, rp.Syncer.Refusals())
+	}
+	if rp.Node.WAN != nil {
+		out["serf_wan"] = memberStats(rp.Node.WAN)
+	}
+	tls := map[string]string{}
+	for listener, store := range map[string]*certs.Store{"server_port": rp.Node.Certs, "https": rp.HTTPSCerts, "dns": rp.DNSCerts} {
+		if store != nil {
+			tls[listener+"_expires"] = store.Expiry().UTC().Format(time.RFC3339)
+		}
+	}
+	if len(tls) > 0 {
+		out["tls"] = tls
+	}
+	return out
+}
+
+// reporterXzoneStats describes the DNS zones and their secondaries.
+func (rp *Reporter) zoneStats() map[string]string {
+	out := map[string]string{}
+	if serial, ok := rp.Node.State.Snapshot().ZoneSerial(); ok {
+		out["serial"] = strconv.FormatUint(uint64(serial), 10)
+	}
+	if keys := rp.Transfer.Differing(); len(keys) > 0 {
+		out["settings_differ"] = strings.Join(keys, ", ")
+	}
+	for _, s := range rp.Transfer.Secondaries() {
+		text := fmt.Sprintf("serial %d, up to date", s.Serial)
+		switch {
+		case s.Err != nil:
+			text = "error: " + s.Err.Error()
+		case s.Lag > 0:
+			text = fmt.Sprintf("serial %d, behind for %s", s.Serial, time.Duration(s.Lag*float64(time.Second)).Round(time.Millisecond))
+		}
+		out["secondary "+s.Address+" "+s.Zone] = text
+	}
+	return out
+}
+
+// reporterXdifferenceStats reports differences found in this server's data and in this agent's copies of catalogs.
+func (rp *Reporter) differenceStats() map[string]string {
+	out := map[string]string{}
+	if rp.Node.Replica != nil {
+		out["withdrawn"] = strconv.FormatBool(rp.Integrity.Withdrawn())
+		if how := rp.Integrity.Difference(); how != "" {
+			out["server"] = how
+		}
+	}
+	var count uint64
+	var last time.Time
+	for i, dc := range rp.Node.Datacenters() {
+		v := rp.Node.View
+		if i > 0 {
+			v, _ = rp.Views.View(dc)
+		}
+		if v == nil {
+			continue
+		}
+		s := v.Status()
+		if count += s.Differences; s.LastDifference.After(last) {
+			last = s.LastDifference
+			out["last_copy"], out["last_copy_age"] = dc, time.Since(last).Round(time.Second).String()
+		}
+		if s.Difference != nil {
+			out["copy"] = fmt.Sprintf("%s: %v", dc, s.Difference)
+		}
+	}
+	out["copies"] = strconv.FormatUint(count, 10)
+	return out
+}
+
+// datacenters returns the state of the remote datacenters as this agent sees it, by name.
+func (rp *Reporter) datacenters() map[string]api.OtherDatacenter {
+	var members []gossip.Member
+	if rp.Node.WAN != nil {
+		members = rp.Node.WAN.Members()
+	}
+	out := map[string]api.OtherDatacenter{}
+	for _, dc := range rp.Directory.Nearest()[1:] {
+		var copied view.Status
+		if v, held := rp.Views.View(dc); held {
+			copied = v.Status()
+		}
+		out[dc] = datacenterState(dc, members, copied, rp.Node.Config().DNSConfig().StaleAfter, rp.Started)
+	}
+	return out
+}
+
+// datacenterState summarizes a datacenter from its gossip members and the local copy of its catalog. It counts as lost
+// when the copy is older than staleAfter. Without a copy, the age is measured from began.
+func datacenterState(dc string, members []gossip.Member, copied view.Status, staleAfter time.Duration, began time.Time) api.OtherDatacenter {
+	var out api.OtherDatacenter
+	for _, m := range members {
+		if !catalog.EqualFold(m.Datacenter, dc) || m.Status == gossip.Left {
+			continue
+		}
+		out.Servers++
+		if m.Status == gossip.Alive {
+			out.Alive++
+		}
+	}
+	since := began
+	if copied.Ready {
+		out.CopyIndex, out.CopyAge = copied.Index, copied.Age.Round(time.Millisecond).String()
+		since = time.Now().Add(-copied.Age)
+	}
+	if time.Since(since) > staleAfter {
+		since = since.Round(time.Second).UTC()
+		out.LostSince = &since
+	}
+	return out
+}
+
+func memberStats(p *gossip.Pool) map[string]string {
+	count := map[gossip.Status]int{}
+	members := p.Members()
+	for _, m := range members {
+		count[m.Status]++
+	}
+	out := map[string]string{
+		"members": strconv.Itoa(len(members)), "alive": strconv.Itoa(count[gossip.Alive]),
+		"failed": strconv.Itoa(count[gossip.Failed]), "left": strconv.Itoa(count[gossip.Left]),
+	}
+	if err := p.JoinError(); err != nil {
+		out["join_error"] = err.Error()
+	}
+	if a := p.Away(); a != nil {
+		kind := "refused_client"
+		if a.Server {
+			kind = "refused_server"
+		}
+		out[kind] = a.Reason
+	}
+	return out
+}

@@ -1,0 +1,131 @@
+package auth
+
+import (
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/dns"
+)
+
+// dnsCache caches the access of DNS, which asks for it with every batch of queries.
+type dnsCache struct {
+	last atomic.Pointer[dnsAccess]
+	mu   sync.Mutex // held while last is replaced
+}
+
+// dnsAccess is what DNS may answer, with the inputs it was computed from.
+type dnsAccess struct {
+	tables acl.Tables
+	secret string
+	rule   downRule
+
+	who     acl.Caller
+	err     error
+	expires time.Time   // zero: never
+	access  *dns.Access // nil: everything, because refusals are only reported
+}
+
+// downRule says whether the local ACL tables decide, or down_policy gives everybody the same level.
+type downRule struct {
+	everybody acl.Level
+	useTables bool
+}
+
+// DNSAccess returns what DNS may answer from a snapshot of the given age. It returns the same pointer, without
+// allocating, for as long as the DNS token's permissions are unchanged.
+func (x *Enforcer) DNSAccess(s *catalog.Snapshot, age time.Duration) *dns.Access {
+	tables, secret, rule := s.ACL(), x.tokens.current().ForDNS(), downRule{useTables: true}
+	if x.viewAge != nil {
+		rule.everybody, rule.useTables = x.settings.CutOff(age, true)
+	}
+	if last := x.dns.last.Load(); last.valid(tables, secret, rule) {
+		return last.access
+	}
+	x.dns.mu.Lock()
+	defer x.dns.mu.Unlock()
+	last := x.dns.last.Load()
+	if last.valid(tables, secret, rule) {
+		return last.access
+	}
+	now := &dnsAccess{tables: tables, secret: secret, rule: rule}
+	now.who, now.err = x.dnsCaller(tables, secret, rule)
+	now.expires = expiryOf(tables, now.who)
+	switch {
+	case last != nil && last.who == now.who && last.err == now.err:
+		now.access = last.access
+	case x.settings.ReportOnly:
+		now.log(x.log, "DNS would refuse names")
+	default:
+		now.access = dns.NewAccess(now.who, now.err)
+		now.access.Captured = x.captured
+		now.log(x.log, "DNS refuses names")
+	}
+	x.dns.last.Store(now)
+	return now.access
+}
+
+// captured returns what a prepared query may read with its own token, or nil if it has none. An unknown token may read
+// nothing.
+func (x *Enforcer) captured(q *catalog.PreparedQuery) *dns.Access {
+	hash := q.Captured()
+	if hash == nil {
+		return nil
+	}
+	tables := x.snapshot().ACL()
+	who, err := x.ResolveHash(tables, *hash, time.Now())
+	own := dns.NewAccess(who, err)
+	own.Expires = expiryOf(tables, who)
+	return own
+}
+
+// valid reports whether the inputs are unchanged and the token has not expired.
+func (d *dnsAccess) valid(tables acl.Tables, secret string, rule downRule) bool {
+	return d != nil && d.tables == tables && d.secret == secret && d.rule == rule && (d.expires.IsZero() || time.Now().Before(d.expires))
+}
+
+var errNoServer = errors.New("no contact with a server for longer than acl.token_ttl, and acl.down_policy is deny")
+
+// dnsCaller returns the identity that DNS answers with.
+func (x *Enforcer) dnsCaller(t acl.Tables, secret string, rule downRule) (acl.Caller, error) {
+	switch {
+	case !rule.useTables && rule.everybody == acl.Deny:
+		return acl.Caller{}, errNoServer
+	case !rule.useTables:
+		return acl.Caller{AccessorID: acl.AnonymousID, Authorizer: x.everyone[rule.everybody]}, nil
+	}
+	who, err := x.resolver.ResolveDNS(t, secret, time.Now())
+	if errors.Is(err, acl.ErrNotBootstrapped) {
+		// When ACLs are being turned on, agents get their tokens before the tokens exist. Nothing is restricted yet.
+		return x.resolver.ResolveDNS(t, "", time.Now())
+	}
+	return who, err
+}
+
+// log describes the new access of DNS. If the token is unusable or lacks a permission, it warns with the given message.
+func (d *dnsAccess) log(log *slog.Logger, warning string) {
+	lacks := ""
+	if d.err == nil {
+		lacks = missingPermissions(d.who, dnsNeeds)
+	}
+	switch {
+	case d.err != nil:
+		log.Warn(warning, "reason", "the token in acl.tokens.dns, else acl.tokens.default, cannot be used", "error", d.err)
+	case lacks != "":
+		log.Warn(warning, "accessor", d.who.AccessorID, "lacks", lacks)
+	case d.who.AccessorID == acl.AnonymousID:
+		log.Info("everyone who can reach DNS sees all names and addresses; acl.tokens.dns restricts this")
+	}
+}
+
+// expiryOf returns when a caller's token expires, or zero for never.
+func expiryOf(t acl.Tables, who acl.Caller) time.Time {
+	if token, _ := t.Token(who.AccessorID); token.ExpirationTime != nil {
+		return *token.ExpirationTime
+	}
+	return time.Time{}
+}

@@ -1,0 +1,87 @@
+package auth
+
+import (
+	"fmt"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/dns"
+)
+
+func aclID(n int) string { return fmt.Sprintf("10000000-0000-4000-8000-%012d", n) }
+
+// policy and token are changes that make such things. A token's secret is "secret" and its number.
+func policy(n int, rules string) *catalog.ChangeACL {
+	return &catalog.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: aclID(n), Name: fmt.Sprint("p", n), Rules: rules}}}
+}
+
+func token(n, policy int, expires *time.Time) *catalog.ChangeACL {
+	return &catalog.ChangeACL{Change: acl.Change{SetToken: &acl.Token{
+		AccessorID: aclID(n), SecretID: fmt.Sprint("secret", n), ExpirationTime: expires,
+		Grants: acl.Grants{Policies: []acl.Link{{ID: aclID(policy)}}},
+	}}}
+}
+
+// TestAccessOfDNS changes one thing after the other. What DNS may tell is the same value as long as it is the same.
+func TestAccessOfDNS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := catalog.New()
+		log := slog.New(slog.DiscardHandler)
+		x := &Enforcer{
+			resolver: acl.NewResolver("dc1", acl.Deny), settings: acl.DefaultConfig(), tokens: newTokenStore(acl.AgentTokens{}, "", log), log: log,
+			viewAge: func() (time.Duration, bool) { return 0, true },
+		}
+		x.settings.DownPolicy = "deny"
+		tomorrow := time.Now().Add(24 * time.Hour)
+		var last *dns.Access
+		for _, step := range []struct {
+			name    string
+			do      catalog.Command
+			secrets *acl.AgentTokens
+			wait    time.Duration
+			age     time.Duration
+			changes bool
+			want    string
+		}{
+			{name: "no token", changes: true, want: acl.AnonymousID},
+			{name: "a level", do: &catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}}, want: acl.AnonymousID},
+			{name: "a secret before there are tokens", secrets: &acl.AgentTokens{Default: "secret2"}, want: acl.AnonymousID},
+			{name: "the policy", do: policy(1, `service_prefix "" { policy = "read" }`), want: acl.AnonymousID},
+			{name: "the bootstrap", do: &catalog.ChangeACL{Change: acl.InitialToken("root", acl.Fresh{Now: time.Now(), ID: aclID(9)})}, changes: true, want: "ACL not found"},
+			{name: "the token", do: token(2, 1, &tomorrow), changes: true, want: aclID(2)},
+			{name: "another token", do: token(3, 1, nil), want: aclID(2)},
+			{name: "acl.tokens.dns", secrets: &acl.AgentTokens{Default: "secret2", DNS: "secret3"}, changes: true, want: aclID(3)},
+			{name: "and back", secrets: &acl.AgentTokens{Default: "secret2"}, changes: true, want: aclID(2)},
+			{name: "no server for long", age: time.Minute, changes: true, want: errNoServer.Error()},
+			{name: "a server again", changes: true, want: aclID(2)},
+			{name: "time", wait: time.Hour, want: aclID(2)},
+			{name: "the end of the token", wait: 23 * time.Hour, changes: true, want: "ACL not found"},
+		} {
+			if step.do != nil {
+				if _, err := state.Apply(state.Applied()+1, step.do); err != nil {
+					t.Fatal(step.name, err)
+				}
+			}
+			if step.secrets != nil {
+				x.tokens.configure(*step.secrets)
+			}
+			time.Sleep(step.wait)
+			access := x.DNSAccess(state.Snapshot(), step.age)
+			got := x.dns.last.Load().who.AccessorID
+			if err := x.dns.last.Load().err; err != nil {
+				got = err.Error()
+			}
+			if got != step.want || (access != last) != step.changes {
+				t.Errorf("%s: %s, changed %t; want %s, %t", step.name, got, access != last, step.want, step.changes)
+			}
+			if n := testing.AllocsPerRun(10, func() { x.DNSAccess(state.Snapshot(), step.age) }); n > 0 {
+				t.Errorf("%s: %v allocations", step.name, n)
+			}
+			last = access
+		}
+	})
+}

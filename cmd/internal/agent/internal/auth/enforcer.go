@@ -1,0 +1,186 @@
+// Package auth applies ACLs on one agent: it holds the agent's own tokens, applies down_policy and report-only mode, and
+// decides what DNS may answer. Package acl has the rules themselves.
+//
+// An agent with ACLs enabled has an [Enforcer]. A client without them has an [Announced], which follows the servers.
+package auth
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/cmd/internal/agent/internal/datadir"
+	"muster/consensus/rpc"
+	"muster/metrics"
+)
+
+// Enforcer authorizes requests on an agent that has ACLs enabled. It is safe for concurrent use.
+type Enforcer struct {
+	resolver *acl.Resolver
+	settings acl.Config // its tokens are not used, because they change
+	tokens   *tokenStore
+	snapshot func() *catalog.Snapshot
+	// viewAge returns the age of this agent's ACL tables, and whether it has any. It is nil on servers.
+	viewAge      func() (since time.Duration, loaded bool)
+	nodeName     func(id string) string // of a gossip member
+	olderRelease func(node string) bool
+	dns          dnsCache
+	everyone     map[acl.Level]*acl.Authorizer // for down_policy; the pointers are stable, so blocking queries need not restart
+	log          *slog.Logger
+	metrics      *metrics.ACL
+}
+
+// Config holds the settings and dependencies of an Enforcer.
+type Config struct {
+	ACL        acl.Config
+	Datacenter string
+	DataDir    string // empty: tokens are not saved
+	Snapshot   func() *catalog.Snapshot
+	// ViewAge returns the age of a client's catalog, and whether it has one. It is nil on servers.
+	ViewAge func() (age time.Duration, loaded bool)
+	// NodeName returns the name of the gossip member with a node ID.
+	NodeName func(id string) string
+	// OlderRelease reports whether a node runs a release without ACLs.
+	OlderRelease func(node string) bool
+	Logger       *slog.Logger
+	Metrics      *metrics.ACL
+}
+
+// NewEnforcer returns an Enforcer, with the saved tokens if token persistence is enabled.
+func NewEnforcer(cfg Config) *Enforcer {
+	file := ""
+	if cfg.ACL.EnableTokenPersistence {
+		file = datadir.Path(cfg.DataDir, tokensFile)
+	}
+	return &Enforcer{
+		resolver:     acl.NewResolver(cfg.Datacenter, cfg.ACL.Fallback()),
+		settings:     cfg.ACL,
+		tokens:       newTokenStore(cfg.ACL.Tokens, file, cfg.Logger),
+		snapshot:     cfg.Snapshot,
+		viewAge:      cfg.ViewAge,
+		nodeName:     cfg.NodeName,
+		olderRelease: cfg.OlderRelease,
+		everyone:     map[acl.Level]*acl.Authorizer{acl.Deny: acl.Compile(acl.Deny), acl.Write: acl.Compile(acl.Write)},
+		log:          cfg.Logger,
+		metrics:      cfg.Metrics,
+	}
+}
+
+// Config returns the ACL settings with the tokens currently in use.
+func (x *Enforcer) Config() acl.Config {
+	c := x.settings
+	c.Tokens = *x.tokens.current()
+	return c
+}
+
+// Resolve implements httpapi.Resolver. While the servers are unreachable, down_policy decides instead of the token.
+func (x *Enforcer) Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error) {
+	if who, down := x.downCaller(); down {
+		return who, nil
+	}
+	return x.resolver.Resolve(t, secret, now)
+}
+
+// ResolveHash implements httpapi.Resolver.
+func (x *Enforcer) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error) {
+	if who, down := x.downCaller(); down {
+		return who, nil
+	}
+	return x.resolver.ResolveHash(t, hash, now)
+}
+
+// downCaller returns the identity of every caller while down_policy applies.
+func (x *Enforcer) downCaller() (who acl.Caller, is bool) {
+	if x.viewAge == nil {
+		return acl.Caller{}, false
+	}
+	everybody, useTables := x.settings.CutOff(x.viewAge())
+	if useTables {
+		return acl.Caller{}, false
+	}
+	return acl.Caller{AccessorID: acl.DownPolicyID, Authorizer: x.everyone[everybody]}, true
+}
+
+// authorize checks an action for the token in ctx. In report-only mode a refusal is only logged, except for tokens and
+// policies: access to those would outlast the mode.
+func (x *Enforcer) authorize(ctx context.Context, what string, may func(*catalog.Snapshot, acl.Caller) error) error {
+	snap := x.snapshot()
+	secret, _ := acl.SecretIn(ctx)
+	who, err := x.Resolve(snap.ACL(), secret, time.Now())
+	if err != nil {
+		if err = x.refused(what, err); err == nil {
+			who, err = x.Resolve(snap.ACL(), "", time.Now())
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return x.refused(what, may(snap, who))
+}
+
+// refused counts and logs a refusal. It returns nil if the refusal is only reported.
+func (x *Enforcer) refused(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	r, ok := acl.RefusalOf(err, x.settings.ReportOnly)
+	if !ok {
+		return err
+	}
+	x.metrics.Refused(r.What, r.Level, r.Reported)
+	x.log.Info("request of an agent lacks a permission", "request", what, "let_through", r.Reported, "error", err, "reason", r.Reason)
+	if r.Reported {
+		return nil
+	}
+	return catalog.Errorf(catalog.Denied, "%w", err)
+}
+
+// Permit returns an error unless the token in ctx may commit the command.
+func (x *Enforcer) Permit(ctx context.Context, c catalog.Command) error {
+	return x.authorize(ctx, "write", func(snap *catalog.Snapshot, who acl.Caller) error {
+		return catalog.PermitAgent(c, snap, who, x.olderRelease)
+	})
+}
+
+// RPCAccess returns the checks for the server port. It returns nil if x is nil, which means that ACLs are off.
+func (x *Enforcer) RPCAccess() *rpc.Access {
+	if x == nil {
+		return nil
+	}
+	return &rpc.Access{Mode: x.settings.Mode(), Judge: x.authorize, Permit: x.Permit, NodeName: x.nodeName}
+}
+
+// ResolveExpanded returns the caller for a token that a server has resolved.
+func (x *Enforcer) ResolveExpanded(token acl.ExpandedToken) (acl.Caller, error) {
+	return x.resolver.ResolveExpanded(token)
+}
+
+// PredictRefusal returns the error that the servers would return for a command with the agent's token. It returns nil if
+// ACLs are off (x is nil) or only reported. If this agent does not know the token, it leaves the decision to the servers.
+func (x *Enforcer) PredictRefusal(snap *catalog.Snapshot, c catalog.Command) error {
+	if x == nil || x.settings.ReportOnly {
+		return nil
+	}
+	if who, err := x.resolver.Resolve(snap.ACL(), x.Secret(""), time.Now()); err == nil {
+		return catalog.Permit(c, snap, who)
+	}
+	return nil
+}
+
+// Visible returns the catalog as a token may read it, regardless of down_policy. An invalid token reads nothing.
+func (x *Enforcer) Visible(snap *catalog.Snapshot, secret string) *catalog.Snapshot {
+	if x.settings.ReportOnly {
+		return snap
+	}
+	return visible(snap, x.resolver, secret)
+}
+
+func visible(snap *catalog.Snapshot, r *acl.Resolver, secret string) *catalog.Snapshot {
+	who, err := r.Resolve(snap.ACL(), secret, time.Now())
+	if err != nil {
+		who = acl.Caller{Authorizer: acl.Compile(acl.Deny)}
+	}
+	return snap.As(who)
+}

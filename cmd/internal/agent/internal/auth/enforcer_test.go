@@ -1,0 +1,47 @@
+package auth
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+)
+
+// The down policy decides once a client's catalog is too old, or while it has none.
+func TestDownPolicy(t *testing.T) {
+	store := catalog.New()
+	for _, c := range []catalog.Command{
+		&catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
+		&catalog.ChangeACL{Change: acl.InitialToken("root", acl.Fresh{Now: time.Now(), ID: aclID(9)})},
+		policy(1, `key_prefix "" { policy = "read" }`),
+		token(2, 1, nil),
+	} {
+		if _, err := store.Apply(store.Applied()+1, c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	views := []struct {
+		age    time.Duration
+		loaded bool
+	}{{time.Second, true}, {time.Hour, true}, {time.Hour, false}}
+	for downPolicy, want := range map[string][3]acl.Level{ // the access to a key, for each of the views
+		"extend-cache": {acl.Read, acl.Read, acl.Deny},
+		"allow":        {acl.Read, acl.Write, acl.Write},
+		"deny":         {acl.Read, acl.Deny, acl.Deny},
+	} {
+		settings := acl.DefaultConfig()
+		settings.Enabled, settings.DefaultPolicy, settings.DownPolicy = true, "deny", downPolicy
+		for i, v := range views {
+			x := NewEnforcer(Config{
+				ACL: settings, Datacenter: "dc1", Logger: slog.New(slog.DiscardHandler),
+				ViewAge: func() (time.Duration, bool) { return v.age, v.loaded },
+			})
+			who, err := x.Resolve(store.Snapshot().ACL(), "secret2", time.Now())
+			if err != nil || who.Decide(acl.Key, "k").Level != want[i] {
+				t.Errorf("%s, view %+v: %v, %v", downPolicy, v, who.Decide(acl.Key, "k"), err)
+			}
+		}
+	}
+}

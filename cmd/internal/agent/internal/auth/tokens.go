@@ -1,0 +1,183 @@
+package auth
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/local"
+	"muster/catalog/pkg/atomicfile"
+)
+
+// tokensFile, in the data directory, stores the tokens that were set over HTTP. Its name and format are Consul's.
+const tokensFile = "acl-tokens.json"
+
+// Tokens returns the agent's own tokens.
+func (x *Enforcer) Tokens() acl.AgentTokens { return *x.tokens.current() }
+
+// SetToken replaces the agent's token of one kind, and saves it if token persistence is enabled.
+func (x *Enforcer) SetToken(kind, secret string) error { return x.tokens.replace(kind, secret) }
+
+// ConfigureTokens applies the tokens of a reloaded configuration. Saved tokens still override them.
+func (x *Enforcer) ConfigureTokens(tokens acl.AgentTokens) { x.tokens.configure(tokens) }
+
+// Secret returns the token for the agent's own requests. dc names a remote datacenter, or is empty for the local one.
+func (x *Enforcer) Secret(dc string) string {
+	t := x.tokens.current()
+	if dc != "" && t.Replication != "" {
+		return string(t.Replication)
+	}
+	return t.ForAgent()
+}
+
+// tokenStore holds the agent's own tokens. Tokens set over HTTP override those of the configuration.
+type tokenStore struct {
+	file   string // empty: tokens set over HTTP last until the next reload
+	log    *slog.Logger
+	active atomic.Pointer[acl.AgentTokens]
+
+	mu         sync.Mutex
+	configured acl.AgentTokens
+	set        map[string]string // by name
+}
+
+func newTokenStore(configured acl.AgentTokens, file string, log *slog.Logger) *tokenStore {
+	t := &tokenStore{file: file, log: log, set: map[string]string{}}
+	if file != "" {
+		data, err := os.ReadFile(file)
+		if err == nil {
+			if err = json.Unmarshal(data, &t.set); err != nil {
+				err = fmt.Errorf("damaged: %w", err)
+			}
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			t.set = map[string]string{}
+			atomicfile.GiveUp(log, file, "the tokens that were set with muster acl set-agent-token; set them again", err)
+		}
+	}
+	t.configure(configured)
+	return t
+}
+
+func (t *tokenStore) current() *acl.AgentTokens { return t.active.Load() }
+
+// configure applies the tokens of a configuration. Tokens saved in the file still override them.
+func (t *tokenStore) configure(configured acl.AgentTokens) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.configured = configured
+	if t.file == "" {
+		clear(t.set)
+	}
+	next := configured
+	for name, secret := range t.set {
+		if _, err := next.Set(name, secret); err != nil {
+			t.log.Warn("a saved token is not used", "file", t.file, "kind", name, "error", err)
+		}
+	}
+	t.active.Store(&next)
+}
+
+// replace sets the token of one kind; see [acl.AgentTokens.Set]. After an empty secret, the next restart uses the
+// configured token again.
+func (t *tokenStore) replace(kind, secret string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	next := *t.current()
+	name, err := next.Set(kind, secret)
+	if err != nil {
+		return err
+	}
+	set := maps.Clone(t.set)
+	if set[name] = secret; secret == "" {
+		delete(set, name)
+	}
+	if t.file != "" {
+		data, err := json.Marshal(set)
+		if err == nil {
+			err = atomicfile.Replace(t.file, data)
+		}
+		if err != nil {
+			return fmt.Errorf("keep the token: %w", err)
+		}
+	}
+	t.set = set
+	t.active.Store(&next)
+	return nil
+}
+
+// need is a permission that one of the agent's own tokens should have.
+type need struct {
+	resource acl.Resource
+	level    acl.Level
+	name     string // empty: all names
+}
+
+var dnsNeeds = []need{{acl.Node, acl.Read, ""}, {acl.Service, acl.Read, ""}}
+
+// Stats describes the agent's own tokens for `muster info`, under their names in acl.tokens: accessor, missing
+// permissions, expiry and errors. It also lists the registrations that ACLs refuse. `muster doctor` evaluates the
+// result.
+func (x *Enforcer) Stats(s *catalog.Snapshot, node string, refused []local.Refusal) map[string]string {
+	out, tables, secrets := map[string]string{}, s.ACL(), x.tokens.current()
+	add := func(kind string, who acl.Caller, err error, needs ...need) {
+		if err != nil {
+			out[kind+"_error"] = err.Error()
+			return
+		}
+		out[kind+"_accessor"] = who.AccessorID
+		if who.AccessorID == acl.AnonymousID {
+			out[kind+"_accessor"] = "anonymous"
+		}
+		if lacks := missingPermissions(who, needs); lacks != "" {
+			out[kind+"_lacks"] = lacks
+		}
+		if at := expiryOf(tables, who); !at.IsZero() {
+			out[kind+"_expires"] = at.UTC().Format(time.RFC3339)
+		}
+	}
+	who, err := x.dnsCaller(tables, secrets.ForDNS(), downRule{useTables: true})
+	add("dns", who, err, dnsNeeds...)
+	who, err = x.resolver.Resolve(tables, secrets.ForAgent(), time.Now())
+	add("agent", who, err, need{acl.Node, acl.Write, node})
+	for kind, secret := range map[string]acl.Secret{
+		"default": secrets.Default, "config_file_service_registration": secrets.ConfigFileServiceRegistration,
+	} {
+		if secret != "" {
+			who, err = x.resolver.Resolve(tables, string(secret), time.Now())
+			add(kind, who, err)
+		}
+	}
+	for _, r := range refused {
+		what := "the node or its checks"
+		if r.ServiceID != "" {
+			what = "service " + r.ServiceID
+		}
+		out["refused "+what] = r.Reason
+	}
+	return out
+}
+
+// missingPermissions lists the needs that a caller does not meet.
+func missingPermissions(who acl.Caller, needs []need) string {
+	var out []string
+	for _, n := range needs {
+		switch {
+		case n.name == "" && who.RequireBelow(n.resource, n.level, "") != nil:
+			out = append(out, fmt.Sprintf("%v:%v on all names", n.resource, n.level))
+		case n.name != "" && who.Require(n.resource, n.level, n.name) != nil:
+			out = append(out, fmt.Sprintf("%v:%v on %q", n.resource, n.level, n.name))
+		}
+	}
+	return strings.Join(out, ", ")
+}

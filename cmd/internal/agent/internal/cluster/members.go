@@ -1,0 +1,183 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/consensus/gossip"
+	"muster/consensus/leader"
+)
+
+// Members returns the LAN members seen since the start, including this agent and pruned members, and a channel that is
+// closed when they change.
+func (n *Node) Members() ([]gossip.Member, <-chan struct{}) {
+	changed := n.LAN.Changed() // before the read, so that no change is missed
+	known := n.LAN.MembersAndPruned()
+	return slices.DeleteFunc(known, func(m gossip.Member) bool { return m.Remembered }), changed
+}
+
+// ServerAddrs returns the RPC addresses of the local servers that gossip considers alive. If none is alive, it returns
+// the failed ones: this agent may be the one that was cut off, and gossip is slow to recover from a partition. Servers
+// with another history are left out.
+func (n *Node) ServerAddrs() []string {
+	own := "" // a client follows the majority of the servers
+	if n.Replica != nil {
+		own = HistoryID(n.State.Snapshot())
+	}
+	known := slices.DeleteFunc(n.LAN.Members(), func(m gossip.Member) bool {
+		return !m.Server || !m.RPC.IsValid() || m.Status != gossip.Alive && m.Status != gossip.Failed
+	})
+	known = sameHistory(known, own)
+	if slices.ContainsFunc(known, isAlive) {
+		known = slices.DeleteFunc(known, func(m gossip.Member) bool { return !isAlive(m) })
+	}
+	var ports []string
+	for _, m := range known {
+		ports = append(ports, m.RPC.String())
+	}
+	return ports
+}
+
+func isAlive(m gossip.Member) bool { return m.Status == gossip.Alive }
+
+// LevelOf returns the newest catalog level that a server supports, or 0 if gossip does not know the server.
+func (n *Node) LevelOf(id string) int {
+	m, _ := n.LAN.Holder(id)
+	return m.Level
+}
+
+// NameOf returns the name of the member with the given node ID, or "" if there is none.
+func (n *Node) NameOf(id string) string {
+	if m := n.MemberByID(id); m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// MemberByID returns the LAN member with a node ID, or nil.
+func (n *Node) MemberByID(id string) *gossip.Member {
+	return leader.Holders(n.LAN.Members())[catalog.Fold(id)]
+}
+
+// ServerAddr returns the RPC address of a server, or "" if gossip does not consider it alive.
+func (n *Node) ServerAddr(id string) string {
+	m, known := n.LAN.Holder(id)
+	if !known || !m.Server || m.Status != gossip.Alive {
+		return ""
+	}
+	return m.RPC.String()
+}
+
+// Datacenters returns the names of the datacenters that gossip knows, the local one first.
+func (n *Node) Datacenters() []string {
+	own := n.Config().Datacenter
+	names := []string{own}
+	add := func(name string) {
+		if name = catalog.Fold(name); name != catalog.Fold(own) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	switch {
+	case n.WAN != nil:
+		for _, m := range n.WAN.Members() {
+			if m.Status != gossip.Left {
+				add(m.Datacenter)
+			}
+		}
+	case n.Replica == nil:
+		for _, m := range n.LAN.Members() {
+			if m.Server && m.Status != gossip.Left {
+				for _, name := range strings.Fields(m.Tags[tagDatacenters]) {
+					add(name)
+				}
+			}
+		}
+	}
+	slices.SortFunc(names[1:], cmp.Compare[string])
+	return names
+}
+
+// RemoteServers returns the RPC addresses of a remote datacenter's live servers. It returns nil on clients, which reach
+// remote datacenters through their local servers.
+func (n *Node) RemoteServers(dc string) []string {
+	if n.WAN == nil {
+		return nil
+	}
+	var out []string
+	for _, m := range n.WAN.Members() {
+		if m.Server && m.Status == gossip.Alive && m.RPC.IsValid() && catalog.EqualFold(m.Datacenter, dc) {
+			out = append(out, m.RPC.String())
+		}
+	}
+	return out
+}
+
+// RunsOlderRelease reports whether a node has a live agent that does not publish its ACL mode.
+func (n *Node) RunsOlderRelease(node string) bool {
+	return slices.ContainsFunc(n.LAN.Members(), func(m gossip.Member) bool {
+		return catalog.EqualFold(m.Name, node) && m.Status == gossip.Alive && m.Tags[api.TagACL] == ""
+	})
+}
+
+// ServersWithoutACL returns the sorted names of the local servers whose release has no ACLs.
+func (n *Node) ServersWithoutACL() []string {
+	var out []string
+	for _, m := range n.LAN.Members() {
+		if m.Server && m.Status != gossip.Left && !catalog.KnowsACL(m.Level) {
+			out = append(out, m.Name)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// Alone reports whether no other agent of this datacenter is alive.
+func (n *Node) Alone() bool {
+	for _, m := range n.LAN.Members() {
+		if m.Status == gossip.Alive && m.ID != n.ID {
+			return false
+		}
+	}
+	return true
+}
+
+// HasMetOthers reports whether this agent has met another one since its start, by gossip or by following a raft leader.
+// It waits until members remembered from an earlier run have answered or failed.
+func (n *Node) HasMetOthers(ctx context.Context) bool {
+	for {
+		changed := n.LAN.Changed()
+		met, waiting := n.LAN.Met()
+		if n.WAN != nil && !met {
+			met, _ = n.WAN.Met()
+		}
+		if met || n.Replica != nil && !n.IsLeader() && n.Replica.Leader() != "" {
+			return true
+		}
+		if !waiting {
+			return false
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// Expel marks a failed local server as left, in both gossip pools.
+func (n *Node) Expel(name string) error {
+	err := n.LAN.ForceLeave(name, false)
+	if n.WAN == nil {
+		return err
+	}
+	wanErr := n.WAN.ForceLeave(name+"."+n.Config().Datacenter, false)
+	if errors.Is(wanErr, gossip.ErrUnknownMember) {
+		wanErr = nil // it was not in the WAN pool
+	}
+	return errors.Join(err, wanErr)
+}

@@ -1,0 +1,137 @@
+// Package cluster tracks this agent's place in its datacenter: its role, leader and fellow members ([Node]), whether its
+// data agrees with theirs ([Integrity]), and what it publishes about itself in gossip ([Tags]).
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/view"
+	"muster/cmd/internal/config"
+	"muster/consensus"
+	"muster/consensus/certs"
+	"muster/consensus/gossip"
+	"muster/consensus/rpc"
+)
+
+// Node is this agent as a member of its datacenter. It hides the difference between a server, whose catalog comes from
+// raft, and a client, whose catalog comes from a view.
+//
+// The agent's wiring sets the fields one by one, because the components call back into the Node. They do not change once
+// the agent is built.
+type Node struct {
+	ID     string                // UUID
+	Config func() *config.Config // returns the current configuration
+
+	State     *catalog.State
+	Replica   *consensus.Replica // nil on clients
+	View      *view.View         // nil on servers
+	RaftAddr  netip.AddrPort     // the advertised server port; zero on clients
+	Forwarder *rpc.Forwarder
+	Certs     *certs.Store // of the server port; nil: plaintext
+
+	LAN *gossip.Pool
+	WAN *gossip.Pool // nil on clients, and where it is off
+}
+
+// Row returns this node's catalog row as the configuration defines it.
+func (n *Node) Row() catalog.Node {
+	cfg := n.Config()
+	row := catalog.Node{
+		ID: n.ID, Name: cfg.NodeName, Address: cfg.AdvertiseAddr.String(), Datacenter: cfg.Datacenter,
+		TaggedAddresses: cfg.TaggedAddresses(),
+		Meta:            nodeMeta(cfg),
+	}
+	if cfg.Locality != (catalog.Locality{}) {
+		row.Locality = &cfg.Locality // safe to share: a reload replaces the configuration
+	}
+	return row
+}
+
+// nodeMeta returns the configured node meta, plus the keys that the agent sets itself.
+func nodeMeta(cfg *config.Config) map[string]string {
+	meta := map[string]string{"consul-version": cfg.HTTP.ConsulVersion, "consul-network-segment": ""}
+	maps.Copy(meta, cfg.NodeMeta)
+	if cfg.ExternalProbes.Enabled {
+		meta[catalog.MetaObserves] = strconv.Itoa(cfg.ExternalProbes.MaxTargets)
+	}
+	return meta
+}
+
+// Ready reports whether this agent has a catalog to answer from.
+func (n *Node) Ready() bool {
+	if n.Replica != nil {
+		return n.Replica.Loaded()
+	}
+	return n.View.Status().Ready
+}
+
+// IsCurrent reports whether this agent's catalog has caught up with the cluster, as opposed to being the copy from
+// before the start.
+func (n *Node) IsCurrent() bool {
+	if n.Replica == nil {
+		s := n.View.Status()
+		return s.Ready && s.Connected && !s.FromDisk && s.Behind == 0
+	}
+	return n.Replica.Ready() && n.Replica.Leader() != "" && n.Replica.Behind() == 0
+}
+
+// Age returns the time since this agent's catalog was last known to be current.
+func (n *Node) Age() time.Duration {
+	if n.Replica == nil {
+		return n.View.Status().Age
+	}
+	return n.Replica.Age()
+}
+
+// Behind returns how many entries this agent's catalog is known to lag behind the leader's.
+func (n *Node) Behind() uint64 {
+	if n.Replica == nil {
+		return n.View.Status().Behind
+	}
+	return n.Replica.Behind()
+}
+
+// IsLeader reports whether this agent is the raft leader.
+func (n *Node) IsLeader() bool { return n.Replica != nil && n.Replica.IsLeader() }
+
+// KnowsLeader reports whether this agent knows the leader. A client does so only while its feed is connected.
+func (n *Node) KnowsLeader() bool {
+	return n.Forwarder.Leader() != "" && (n.View == nil || n.View.Status().Connected)
+}
+
+// LeaderFromView returns the leader's address on a client. The view does not signal changes, so the channel is closed
+// on membership changes instead.
+func (n *Node) LeaderFromView() (string, <-chan struct{}) {
+	return n.View.Status().Leader, n.LAN.Changed()
+}
+
+// IsLastVoter reports whether no other server has a vote.
+func (n *Node) IsLastVoter() bool {
+	return !slices.ContainsFunc(n.Replica.Servers(), func(s consensus.Server) bool { return s.Voter && s.ID != n.ID })
+}
+
+// AwaitsRemoval reports whether this server is still in the raft configuration while other voters exist.
+func (n *Node) AwaitsRemoval() bool {
+	return !n.IsLastVoter() && slices.ContainsFunc(n.Replica.Servers(), func(s consensus.Server) bool { return s.ID == n.ID })
+}
+
+// RenewHint tells an operator how to replace a certificate.
+const RenewHint = "create a new one with muster tls cert create, replace the files, and run muster reload"
+
+// CertError returns an error if an expired certificate prevents this agent from reaching the servers.
+func (n *Node) CertError() error {
+	c := n.Certs
+	switch {
+	case c == nil, !c.Expired(), !c.VerifyOutgoing() && !c.VerifyIncoming():
+		return nil
+	case n.View != nil && n.View.Status().Connected: // servers without verify_incoming do not ask for the certificate
+		return nil
+	}
+	return fmt.Errorf("the certificate of the server port expired at %s; %s", c.Expiry().UTC().Format(time.RFC3339), RenewHint)
+}

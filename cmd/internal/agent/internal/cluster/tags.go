@@ -1,0 +1,200 @@
+package cluster
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"muster/catalog/api"
+	"muster/catalog/local"
+	"muster/catalog/pkg/notify"
+	"muster/consensus/gossip"
+	"muster/consensus/leader"
+)
+
+// Gossip tags that the agent publishes, besides those of the leader and gossip packages.
+const (
+	// TagTLS is "1" if the agent uses TLS to reach servers, and absent otherwise.
+	TagTLS = "tls"
+	// tagDatacenters lists the remote datacenters that a server knows, separated by spaces. It is for clients, which
+	// are not in the WAN pool.
+	tagDatacenters = "datacenters"
+	// TagWAN is a server's WAN gossip address as host:port. It is absent if the server is not in the WAN pool.
+	TagWAN = "wan"
+)
+
+// maxDatacentersTag limits the length of that tag, because all tags must fit in one packet.
+const maxDatacentersTag = 192
+
+const (
+	// firstProbeTimeout limits how long checks that start as passing can delay their node's return. Most first probes
+	// finish within half a second.
+	firstProbeTimeout = 10 * time.Second
+	// tagsRetry is the delay after a failure to publish tags.
+	tagsRetry = time.Second
+)
+
+// Tags computes and publishes this agent's gossip tags.
+type Tags struct {
+	Node      *Node
+	Integrity *Integrity
+	Logger    *slog.Logger
+}
+
+// Publish keeps the LAN gossip tags up to date until ctx ends.
+func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncState) {
+	published := map[string]string{}
+	p := probeGate{unproven: store.Unproven, changed: store.Changed, arrived: func() (bool, <-chan struct{}) { return resultsArrived(tg.Node, store) }}
+	for ctx.Err() == nil {
+		var leaderChanged, wanChanged, restored, withdrawn <-chan struct{} // nil on clients
+		if tg.Node.Replica != nil {
+			_, leaderChanged = tg.Node.Replica.LeaderWatch()
+			restored = tg.Node.State.Snapshot().HistoryChanged()
+			if tg.Node.Replica.Err() == nil {
+				withdrawn = tg.Node.Replica.Failed()
+			}
+		}
+		if tg.Node.WAN != nil {
+			wanChanged = tg.Node.WAN.Changed()
+		}
+		inSync, changed := synced.Get()
+		trusted, progress := p.open(inSync, time.Now())
+		var retry <-chan time.Time
+		if next := tg.Current(trusted); !maps.Equal(next, published) {
+			if err := tg.Node.LAN.SetTags(next); err == nil {
+				published = next
+			} else {
+				if ctx.Err() == nil {
+					tg.Logger.Warn("cannot send this agent's state to others, trying again", "error", err)
+				}
+				retry = time.After(tagsRetry)
+			}
+		}
+		if !trusted && inSync || tg.Node.Replica != nil && tg.Node.Replica.Leader() == "" { // a server without a leader may find out that it is superseded
+			retry = time.After(tagsRetry)
+		}
+		if retry == nil && (tg.Node.View != nil || tg.Node.Certs != nil) {
+			retry = time.After(leader.NoServerTime) // losing the servers is not signalled
+		}
+		select {
+		case <-ctx.Done():
+		case <-leaderChanged:
+		case <-restored:
+		case <-withdrawn:
+		case <-wanChanged:
+		case <-changed:
+		case <-progress:
+		case <-retry:
+		}
+	}
+}
+
+// Current returns the tags that describe this agent's state.
+func (tg *Tags) Current(inSync bool) map[string]string {
+	t := map[string]string{api.TagACL: tg.Node.Config().ACL.Mode().String()}
+	if tg.Node.Replica != nil && tg.Node.Replica.HasState() {
+		t[leader.TagState] = "1"
+		tg.Integrity.addHistoryTags(t)
+	}
+	if inSync {
+		t[leader.TagInLine] = "1"
+	}
+	if tg.Node.View != nil && tg.Node.View.Disconnected() >= leader.NoServerTime || tg.Node.Replica != nil && !tg.Node.IsLeader() && tg.Node.CertError() != nil {
+		t[leader.TagNoServer] = "1"
+	}
+	if tg.Node.Certs != nil && tg.Node.Certs.VerifyOutgoing() {
+		t[TagTLS] = "1"
+	}
+	if further := tg.Node.Config().Further; further.IsValid() {
+		t[gossip.TagFurther] = further.String()
+	}
+	if tg.Node.WAN != nil {
+		t[TagWAN] = tg.Node.WAN.Addr().String()
+	}
+	if tg.Node.Replica != nil {
+		if others := tg.joinDatacenters(tg.Node.Datacenters()[1:]); others != "" {
+			t[tagDatacenters] = others
+		}
+	}
+	return t
+}
+
+// joinDatacenters joins as many names as fit in the tag.
+func (tg *Tags) joinDatacenters(names []string) string {
+	n := len(names)
+	for n > 0 && len(strings.Join(names[:n], " ")) > maxDatacentersTag {
+		n--
+	}
+	if n < len(names) {
+		tg.Logger.Warn("clients get only the first datacenters, because the list of all names is too long", "datacenters", len(names), "told", n)
+	}
+	return strings.Join(names[:n], " ")
+}
+
+// SyncState records whether the catalog matches this agent's registrations. The zero value is not in sync.
+type SyncState struct {
+	inSync  atomic.Bool
+	changes notify.Notifier
+}
+
+// Set records the state.
+func (s *SyncState) Set(inSync bool) {
+	s.inSync.Store(inSync)
+	s.changes.Notify()
+}
+
+// Get returns the state, and a channel that the next Set closes.
+func (s *SyncState) Get() (bool, <-chan struct{}) {
+	changed := s.changes.Changed()
+	return s.inSync.Load(), changed
+}
+
+// probeGate decides when this node's catalog rows can be trusted: the catalog is in sync, and no check passes only
+// because of its initial status. Checks start as critical by default. Those keep their instances out of answers anyway,
+// so the gate does not wait for them.
+type probeGate struct {
+	unproven func() []string
+	changed  func() <-chan struct{} // closed when unproven may have changed
+	// arrived reports whether the catalog has the probe results. If not, it returns a channel that is closed when it
+	// may have them.
+	arrived func() (bool, <-chan struct{})
+
+	since time.Time // when the catalog was first in sync; zero: not yet
+	done  bool      // checks added later are not waited for
+}
+
+// open reports whether the rows can be trusted. If only a probe result is missing, it also returns a channel that is
+// closed when the result may have arrived.
+func (p *probeGate) open(inSync bool, now time.Time) (bool, <-chan struct{}) {
+	if !inSync || p.done {
+		return inSync, nil
+	}
+	if p.since.IsZero() {
+		p.since = now
+	}
+	changed := p.changed()
+	if len(p.unproven()) == 0 {
+		// The last result may still be in flight, because the sync state predates it.
+		p.done, changed = p.arrived()
+	}
+	if p.done = p.done || now.Sub(p.since) >= firstProbeTimeout; p.done {
+		return true, nil
+	}
+	return false, changed
+}
+
+// resultsArrived reports whether this agent's catalog has the current status of each local check. If not, it returns a
+// channel that is closed when it may have them.
+func resultsArrived(n *Node, store *local.Store) (bool, <-chan struct{}) {
+	snap, node := n.State.Snapshot(), n.Config().NodeName
+	changed := snap.NodeMark(node).Changed
+	for _, c := range store.Checks() {
+		if row := snap.Check(node, c.ID); row == nil || snap.AsSeenBy(node, row).Status != c.Status {
+			return false, changed
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,203 @@
+// Package federation connects an agent to remote datacenters. A [Directory] knows which of them exist and how to reach
+// them, and [Views] keeps a copy of each one's catalog.
+package federation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/pkg/wait"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/consensus/gossip"
+)
+
+// Directory knows which datacenters exist, how far away they are, and which of their servers to use.
+type Directory struct{ Node *cluster.Node }
+
+// Replicated returns the list of datacenters in the local catalog. It is nil until all servers run a release that has
+// the list, and on a client until a server has sent it.
+func (dir *Directory) Replicated() *catalog.Datacenters {
+	if dir.Node.Replica == nil {
+		return dir.Node.View.Datacenters()
+	}
+	d, _ := dir.Node.State.Snapshot().Datacenters()
+	return d
+}
+
+// remotes returns the names of the remote datacenters, nearest first, and whether the list is complete. Without the
+// replicated list it falls back to gossip, which forgets datacenters.
+func (dir *Directory) remotes() (names []string, all bool) {
+	list := dir.Replicated()
+	if list == nil {
+		return dir.nearestByGossip()[1:], false
+	}
+	own := catalog.Fold(dir.Node.Config().Datacenter)
+	var met []gossip.Member // none on a client
+	if dir.Node.WAN != nil {
+		met = dir.Node.WAN.MembersAndPruned()
+	}
+	for i := range list.Known {
+		if d := &list.Known[i]; d.Name != own && !haveLeft(d, met) {
+			names = append(names, d.Name)
+		}
+	}
+	for _, m := range met {
+		if dc := catalog.Fold(m.Datacenter); m.Server && m.Status == gossip.Alive && !m.Remembered && dc != own && !slices.Contains(names, dc) {
+			names = append(names, dc) // the leader has not recorded it yet
+		}
+	}
+	return names, true
+}
+
+// haveLeft reports whether all servers of a datacenter have left. The leader is then about to remove it.
+func haveLeft(d *catalog.Datacenter, members []gossip.Member) bool {
+	left := 0
+	for _, m := range members {
+		if m.Status == gossip.Left && slices.Contains(d.Servers, m.Name) {
+			left++
+		}
+	}
+	return left > 0 && left == len(d.Servers)
+}
+
+// Nearest returns the names of all known datacenters: the local one, then the others by distance. All agents of a
+// datacenter use the same order.
+func (dir *Directory) Nearest() []string {
+	others, _ := dir.remotes()
+	return append([]string{dir.Node.Config().Datacenter}, others...)
+}
+
+// nearestByGossip returns the datacenters that gossip knows: the local one, then the others by distance. Those without
+// an estimate come last, by name.
+func (dir *Directory) nearestByGossip() []string {
+	names, distances := dir.Node.Datacenters(), dir.distances()
+	slices.SortStableFunc(names[1:], func(x, y string) int { return cmp.Compare(distanceOf(distances, x), distanceOf(distances, y)) })
+	return names
+}
+
+// Servers returns the RPC addresses of a remote datacenter's live servers, except those of another cluster that uses
+// the same datacenter name.
+func (dir *Directory) Servers(dc string) []string {
+	at := dir.Node.RemoteServers(dc)
+	d := dir.Replicated().Find(dc)
+	if d == nil || len(d.Others) == 0 {
+		return at
+	}
+	others := map[string]bool{}
+	for _, m := range dir.Node.WAN.Members() {
+		if slices.ContainsFunc(d.Others, func(o catalog.OtherServer) bool { return o.Name == m.Name }) {
+			others[m.RPC.String()] = true
+		}
+	}
+	return slices.DeleteFunc(at, func(addr string) bool { return others[addr] })
+}
+
+// checkFeedServer moves a datacenter's feed to another server if the current one belongs to another cluster with the
+// same datacenter name.
+func (dir *Directory) checkFeedServer(dc, server string) {
+	if d := dir.Replicated().Find(dc); dir.Node.WAN != nil && d != nil && len(d.Others) > 0 &&
+		slices.Contains(dir.Node.RemoteServers(dc), server) && !slices.Contains(dir.Servers(dc), server) {
+		dir.Node.Forwarder.Refollow(dc)
+	}
+}
+
+// removeTimeout is how long the leader gets to notice that all servers of a datacenter have left.
+const removeTimeout = 3 * time.Second
+
+// Remove forces all servers of a datacenter to leave. None of them may be alive. If gossip has already forgotten some
+// of them, it deletes the datacenter from the replicated list instead.
+func (dir *Directory) Remove(ctx context.Context, dc string) error {
+	if dir.Node.WAN == nil {
+		return catalog.Errorf(catalog.Invalid, "this agent is in no WAN pool: ask a server that has a serf_wan port")
+	}
+	for _, m := range dir.Node.WAN.Members() {
+		if !catalog.EqualFold(m.Datacenter, dc) || m.Status == gossip.Left {
+			continue
+		}
+		if m.Status != gossip.Failed && !m.Remembered {
+			return catalog.Errorf(catalog.Conflict, "%s is alive: stop the servers of %s first", m.Name, dc)
+		}
+		if err := dir.Node.WAN.ForceLeave(m.Name, true); err != nil && !errors.Is(err, gossip.ErrUnknownMember) {
+			return err
+		}
+	}
+	for end := time.Now().Add(removeTimeout); ctx.Err() == nil; _ = wait.Sleep(ctx, 50*time.Millisecond) {
+		list := dir.Replicated()
+		if list.Find(dc) == nil {
+			return nil
+		}
+		if time.Now().Before(end) {
+			continue
+		}
+		known := slices.DeleteFunc(slices.Clone(list.Known), func(d catalog.Datacenter) bool { return catalog.EqualFold(d.Name, dc) })
+		if _, err := dir.Node.Forwarder.Apply(ctx, &catalog.SetDatacenters{Known: known, Index: list.ModifyIndex}); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// Coordinates returns the WAN coordinates of this server and of the servers it has pinged, by datacenter.
+func (dir *Directory) Coordinates() []api.CoordinateDatacenter {
+	if dir.Node.WAN == nil {
+		return nil
+	}
+	at := dir.Node.WAN.Coordinates()
+	var out []api.CoordinateDatacenter
+	members := dir.Node.WAN.Members()
+	slices.SortStableFunc(members, func(x, y gossip.Member) int { return cmp.Compare(x.Datacenter, y.Datacenter) })
+	for _, m := range members {
+		c, known := at[m.Name]
+		if !known || m.Status == gossip.Left {
+			continue
+		}
+		if len(out) == 0 || out[len(out)-1].Datacenter != m.Datacenter {
+			out = append(out, api.CoordinateDatacenter{Datacenter: m.Datacenter, AreaID: "wan"})
+		}
+		last := &out[len(out)-1]
+		last.Coordinates = append(last.Coordinates, api.CoordinateEntry{
+			Node: strings.TrimSuffix(m.Name, "."+m.Datacenter), Coord: (*catalog.Coordinate)(&c),
+		})
+	}
+	return out
+}
+
+// directoryXdistances returns the median round-trip time from this server to each datacenter's servers, by folded name.
+func (dir *Directory) distances() map[string]time.Duration {
+	if dir.Node.WAN == nil {
+		return nil
+	}
+	own, ok := dir.Node.WAN.Coordinate()
+	if !ok {
+		return nil
+	}
+	return medians((*catalog.Coordinate)(&own), dir.Coordinates())
+}
+
+// medians returns the median round-trip time from a coordinate to each datacenter's servers, by folded name.
+func medians(from *catalog.Coordinate, to []api.CoordinateDatacenter) map[string]time.Duration {
+	out := map[string]time.Duration{}
+	for _, dc := range to {
+		var trips []time.Duration
+		for _, server := range dc.Coordinates {
+			trips = append(trips, from.RTT(server.Coord))
+		}
+		slices.Sort(trips)
+		out[catalog.Fold(dc.Datacenter)] = trips[len(trips)/2]
+	}
+	return out
+}
+
+func distanceOf(distances map[string]time.Duration, dc string) time.Duration {
+	if d, known := distances[catalog.Fold(dc)]; known {
+		return d
+	}
+	return math.MaxInt64
+}

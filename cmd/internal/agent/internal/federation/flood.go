@@ -1,0 +1,58 @@
+package federation
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"muster/catalog/pkg/wait"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/consensus/gossip"
+)
+
+const (
+	floodRetry = 10 * time.Second
+	// floodInterval is the minimum time between two passes, because membership changes come in bursts.
+	floodInterval = 250 * time.Millisecond
+)
+
+// FloodJoin joins the local servers to each other in the WAN pool until ctx ends. It is then enough for one of them to
+// join a remote server.
+func FloodJoin(ctx context.Context, node *cluster.Node, log *slog.Logger) {
+	failing := false
+	for ctx.Err() == nil {
+		lanChanged, wanChanged := node.LAN.Changed(), node.WAN.Changed() // before the read, so that no change is missed
+		var retry <-chan time.Time
+		if missing := missingFromWAN(node.LAN.Members(), node.WAN.Members(), node.ID); len(missing) > 0 {
+			_, err := node.WAN.Join(ctx, missing)
+			if err != nil && ctx.Err() == nil && !failing {
+				log.Warn("servers of this datacenter cannot be met in the pool of all datacenters, trying again", "tried", missing, "error", err)
+			}
+			failing = err != nil
+			retry = time.After(floodRetry)
+		}
+		_ = wait.Sleep(ctx, floodInterval)
+		select {
+		case <-ctx.Done():
+		case <-lanChanged:
+		case <-wanChanged:
+		case <-retry:
+		}
+	}
+}
+
+// missingFromWAN returns the WAN addresses of the servers that are alive in the LAN pool but not in the WAN pool.
+func missingFromWAN(lan, wan []gossip.Member, self string) []string {
+	met := map[string]bool{} // by node ID
+	for _, m := range wan {
+		// A server that is leaving the WAN pool is about to leave the LAN pool too.
+		met[m.ID] = met[m.ID] || m.Status == gossip.Leaving || m.Status == gossip.Alive && !m.Remembered
+	}
+	var out []string
+	for _, m := range lan {
+		if at := m.Tags[cluster.TagWAN]; at != "" && m.ID != self && m.Server && m.Status == gossip.Alive && !m.Remembered && !met[m.ID] {
+			out = append(out, at)
+		}
+	}
+	return out
+}

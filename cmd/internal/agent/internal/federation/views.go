@@ -1,0 +1,291 @@
+package federation
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/httpapi"
+	"muster/catalog/pkg/wait"
+	"muster/catalog/view"
+	"muster/consensus/gossip"
+	"muster/consensus/leader"
+	"muster/dns"
+)
+
+// Views keeps a view of the catalog of every remote datacenter. A view is opened when the datacenter is first seen and
+// closed when all its servers have left. It stays available while the datacenter is unreachable.
+type Views struct {
+	directory *Directory
+	own       string
+	// ready reports whether known is reliable. Until it has been true once, no datacenter is reported as nonexistent.
+	ready func() bool
+	known func() (names []string, all bool) // the remote datacenters, and whether that list is complete
+	saved []string                          // datacenters with a copy on disk from an earlier run; followed until the list is complete
+	open  func(dc string) (*view.View, error)
+	fail  func(dc, what string, err error)
+	// checkServer is called periodically with the server that feeds a datacenter's view.
+	checkServer func(dc, server string)
+	// stopped reports whether an operator of this datacenter has excluded a datacenter from failover.
+	stopped func(dc string) bool
+	// maxAge returns failover_max_age.
+	maxAge func() time.Duration
+
+	mu        sync.Mutex
+	wasReady  bool                 // ready has been true
+	followers map[string]*follower // by folded name
+	failed    map[string]bool      // by folded name; the failure has been logged
+}
+
+// follower runs the view of one remote datacenter.
+type follower struct {
+	view *view.View // nil while the saved copy is loading
+	stop context.CancelFunc
+	done chan struct{} // closed when the view has stopped
+}
+
+// NewViews returns views that Run opens with open. savedDir holds the copies saved by an earlier run, and may be empty.
+func NewViews(dir *Directory, savedDir string, open func(dc string) (*view.View, error), log *slog.Logger) *Views {
+	node := dir.Node
+	vs := &Views{
+		directory:   dir,
+		own:         node.Config().Datacenter,
+		ready:       node.Ready,
+		known:       dir.remotes,
+		open:        open,
+		fail:        func(dc, what string, err error) { log.Error(what, "datacenter", dc, "error", err) },
+		checkServer: dir.checkFeedServer,
+		stopped:     func(dc string) bool { _, stopped := dir.Replicated().StoppedFor(dc); return stopped },
+		maxAge:      func() time.Duration { return node.Config().DNS.FailoverMaxAge },
+		followers:   map[string]*follower{},
+		failed:      map[string]bool{},
+	}
+	if node.Replica == nil { // a server has the list in its raft log
+		vs.ready = node.IsCurrent
+		vs.saved = savedViews(savedDir, vs.own)
+	}
+	return vs
+}
+
+// savedViews returns the remote datacenters that have a saved copy in dir.
+func savedViews(dir, own string) []string {
+	files, _ := os.ReadDir(dir) // a missing directory means that nothing was saved
+	var names []string
+	for _, f := range files {
+		if name := f.Name(); filepath.Ext(name) == "" && name != own && catalog.ValidServiceName(name) == nil {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+const (
+	pollInterval = 250 * time.Millisecond
+	// idlePollInterval applies when the agent knows that there are no remote datacenters.
+	idlePollInterval = 2 * time.Second
+	// maxViews limits how many datacenters a stray WAN member can make this agent follow.
+	maxViews = catalog.MaxDatacenters
+)
+
+// Run follows all remote datacenters until ctx ends.
+func (vs *Views) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		ready := vs.ready() // before known, or a stale list could count as reliable
+		names, all := vs.known()
+		if all {
+			vs.saved = nil
+			vs.retain(names)
+		}
+		for _, dc := range vs.admit(slices.Concat(names, vs.saved), ready) {
+			vs.follow(ctx, dc)
+		}
+		vs.checkServers()
+		pause := pollInterval
+		if all && ready && len(vs.all()) == 0 {
+			pause = idlePollInterval
+		}
+		_ = wait.Sleep(ctx, pause)
+	}
+	for _, f := range vs.all() { // ctx has cancelled them
+		<-f.done
+	}
+}
+
+// all returns the followers by folded name.
+func (vs *Views) all() map[string]*follower {
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	return maps.Clone(vs.followers)
+}
+
+// checkServers passes the server of each connected view to checkServer.
+func (vs *Views) checkServers() {
+	for dc, f := range vs.all() {
+		if s := f.view.Status(); s.Connected {
+			vs.checkServer(dc, s.Server)
+		}
+	}
+}
+
+// follow starts the view of an admitted datacenter.
+func (vs *Views) follow(ctx context.Context, dc string) {
+	v, err := vs.open(dc) // slow for a large copy, so the lock is not held
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	if err != nil {
+		delete(vs.followers, dc)
+		if !vs.failed[dc] { // log once: every poll retries
+			vs.failed[dc] = true
+			vs.fail(dc, "datacenter is not followed", err)
+		}
+		return
+	}
+	delete(vs.failed, dc)
+	f := vs.followers[dc]
+	f.view, f.done = v, make(chan struct{})
+	ctx, f.stop = context.WithCancel(ctx)
+	go func() {
+		defer close(f.done)
+		v.Run(ctx)
+	}()
+}
+
+// admit reserves a follower for each new datacenter, up to maxViews, and returns their folded names.
+func (vs *Views) admit(names []string, ready bool) (admitted []string) {
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	for _, dc := range names {
+		dc = catalog.Fold(dc)
+		switch {
+		case dc == catalog.Fold(vs.own), vs.followers[dc] != nil, catalog.ValidServiceName(dc) != nil:
+		case len(vs.followers)+len(vs.failed) >= maxViews && !vs.failed[dc]:
+		default:
+			vs.followers[dc] = &follower{}
+			admitted = append(admitted, dc)
+		}
+	}
+	vs.wasReady = vs.wasReady || ready
+	return admitted
+}
+
+// retain drops all datacenters except the given ones, and deletes their saved copies.
+func (vs *Views) retain(but []string) {
+	vs.mu.Lock()
+	gone := map[string]*follower{}
+	for dc, f := range vs.followers {
+		if !slices.ContainsFunc(but, func(name string) bool { return catalog.EqualFold(name, dc) }) {
+			gone[dc] = f
+			delete(vs.followers, dc)
+		}
+	}
+	vs.mu.Unlock()
+	for dc, f := range gone {
+		f.stop()
+		<-f.done
+		if err := f.view.Discard(); err != nil {
+			vs.fail(dc, "the copy of a datacenter that was removed stays on the disk", err)
+		}
+	}
+}
+
+// View returns the view of a datacenter, if the datacenter is known and its saved copy is loaded.
+func (vs *Views) View(dc string) (*view.View, bool) {
+	v, _ := vs.find(dc)
+	return v, v != nil
+}
+
+// find returns the view of a datacenter, or nil if it has none yet, and whether the datacenter may exist.
+func (vs *Views) find(dc string) (v *view.View, known bool) {
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	f := vs.followers[catalog.Fold(dc)]
+	if f == nil {
+		return nil, !vs.wasReady
+	}
+	return f.view, true
+}
+
+// Snapshot returns a remote datacenter's catalog for prepared queries over HTTP. It returns the data regardless of its
+// age, because the agent has nothing newer.
+func (vs *Views) Snapshot(dc string) (*catalog.Snapshot, error) {
+	v, known := vs.find(dc)
+	switch {
+	case !known:
+		return nil, catalog.Errorf(catalog.NotFound, "no datacenter %q", dc)
+	case v == nil || !v.Status().Ready:
+		return nil, catalog.Errorf(catalog.Unavailable, "nothing is known of datacenter %q yet", dc)
+	}
+	return v.State().Snapshot(), nil
+}
+
+// DNSView returns what DNS answers from for a remote datacenter, and whether the datacenter may exist.
+func (vs *Views) DNSView(dc string) (dns.View, bool) {
+	v, known := vs.find(dc)
+	if v == nil {
+		return dns.View{}, known
+	}
+	s := v.Status()
+	return dns.View{Snapshot: v.State().Snapshot(), Ready: s.Ready, Age: s.Age, Stopped: vs.outOfFailover(dc, v)}, true
+}
+
+// Freshness describes the age and usability of this agent's copy of a remote datacenter.
+func (vs *Views) Freshness(dc string) httpapi.Copy {
+	v, _ := vs.View(dc)
+	if v == nil {
+		return httpapi.Copy{Missing: true}
+	}
+	s := v.Status()
+	c := httpapi.Copy{Age: s.Age, Missing: !s.Ready, Old: s.Age > vs.maxAge()}
+	c.KnownLeader = s.Connected && s.Leader != "" && !c.Old // a client's server keeps reporting the last known leader
+	c.Reason, _ = v.Datacenters().StoppedFor(dc)
+	switch {
+	case vs.outOfFailover(dc, v):
+		c.Fitness = catalog.Stopped
+	case c.Old:
+		c.Fitness = catalog.Lost
+	}
+	return c
+}
+
+// outOfFailover reports whether a datacenter is excluded from failover, either here or by its own operator.
+func (vs *Views) outOfFailover(dc string, v *view.View) bool {
+	_, byItself := v.Datacenters().StoppedFor(dc)
+	return byItself || vs.stopped(dc)
+}
+
+// LeaderConfig returns what the leader needs to track remote datacenters, or nil if this server is not in the WAN pool.
+func (vs *Views) LeaderConfig() *leader.Abroad {
+	if vs.directory.Node.WAN == nil {
+		return nil
+	}
+	return &leader.Abroad{
+		Members: func() ([]gossip.Member, <-chan struct{}) {
+			changed := vs.directory.Node.WAN.Changed() // before the read, so that no change is missed
+			return vs.directory.Node.WAN.MembersAndPruned(), changed
+		},
+		Distances: vs.directory.distances, Greet: vs.directory.Node.Forwarder.Peek,
+		Held: func(dc string) catalog.Lineage {
+			v, held := vs.View(dc)
+			if !held {
+				return catalog.Lineage{}
+			}
+			return v.State().Snapshot().Lineage()
+		},
+	}
+}
+
+// Proxy returns a handler that forwards requests to a remote datacenter, and whether the datacenter may exist.
+func (vs *Views) Proxy(dc string) (http.Handler, bool) {
+	dc = catalog.Fold(dc)
+	if _, known := vs.find(dc); !known && len(vs.directory.Servers(dc)) == 0 {
+		return nil, false
+	}
+	return vs.directory.Node.Forwarder.ProxyTo(dc, func() []string { return vs.directory.Servers(dc) }), true
+}

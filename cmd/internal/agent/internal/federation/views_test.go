@@ -1,0 +1,83 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"muster/catalog/view"
+)
+
+// newTestAbroad follows datacenters whose servers are never in reach.
+func newTestAbroad(t *testing.T, broken *bool) (b *Views, told *int) {
+	told = new(int)
+	return &Views{
+		own: "DC1", followers: map[string]*follower{}, failed: map[string]bool{},
+		open: func(dc string) (*view.View, error) {
+			if *broken {
+				return nil, errors.New("the disk is broken")
+			}
+			return view.New(view.Config{
+				Logger: slog.New(slog.DiscardHandler),
+				Open:   func(context.Context, uint64, bool) (io.ReadCloser, error) { return nil, errors.New("nobody there") },
+			})
+		},
+		fail: func(string, string, error) { *told++ },
+	}, told
+}
+
+// TestAbroadTellsOfFailuresOnce has views that cannot be opened, which is tried all the
+// time, and more datacenters than are followed.
+func TestAbroadTellsOfFailuresOnce(t *testing.T) {
+	broken := true
+	b, told := newTestAbroad(t, &broken)
+	ctx, cancel := context.WithCancel(t.Context())
+	follow := func(names ...string) {
+		for _, dc := range b.admit(names, true) {
+			b.follow(ctx, dc)
+		}
+	}
+	if _, known := b.find("dc5"); !known {
+		t.Error("a datacenter does not exist before anybody could tell")
+	}
+	for range 3 {
+		for i := range 2 * maxViews {
+			follow(fmt.Sprintf("dc%d", i))
+		}
+	}
+	if _, known := b.find("dc5"); known {
+		t.Error("a datacenter that is not followed is known")
+	}
+	if *told != maxViews || len(b.failed) != maxViews || len(b.followers) > 0 {
+		t.Errorf("told %d times of %d, at most %d are to be followed", *told, len(b.failed), maxViews)
+	}
+	broken = false
+	follow("dc1", "DC2", "dc2", "../dc3")
+	if v, known := b.find("Dc2"); len(b.followers) != 1 || v == nil || !known {
+		t.Error("one is followed when it can be, once; the own one never")
+	}
+	cancel()
+	<-b.followers["dc2"].done
+}
+
+// TestSavedViews: what a client has on disk counts until a server says which datacenters there are.
+func TestSavedViews(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"dc1", "dc1.seen", "us", "us.seen", "ap.damaged", "a b"} {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := savedViews(dir, "dc1"); !slices.Equal(got, []string{"us"}) {
+		t.Error(got)
+	}
+	if got := savedViews("", "dc1"); got != nil {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,216 @@
+// Package remoteexec runs the commands of `muster exec` on this node, using Consul's protocol.
+//
+// The caller creates a session, locks PREFIX/SESSION/job with the job, and fires an event that names the prefix and the
+// session. Each matching agent locks PREFIX/SESSION/NODE/ack, then out/00000 and so on, and finally exit. When the
+// session ends, the keys are deleted and running commands are killed.
+package remoteexec
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"path"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
+)
+
+// Config holds the dependencies of Run.
+type Config struct {
+	Node     string
+	Snapshot func() *catalog.Snapshot
+	Policy   func() Policy // called for each request, so that a reload takes effect
+	// Client returns a client of this agent's HTTP API with the agent's token.
+	Client func() (*client.Client, error)
+	Logger *slog.Logger
+}
+
+// Policy limits what may be executed.
+type Policy struct {
+	Disabled bool
+	Allow    []string // remote_exec_allow; empty allows every command
+}
+
+const (
+	defaultTimeout = 10 * time.Minute
+	maxTimeout     = 24 * time.Hour
+	maxJobs        = 16 // concurrent jobs per agent
+	retryInterval  = time.Second
+	retryTimeout   = 30 * time.Second // how long to retry while the servers do not answer
+)
+
+// Run executes the requests for this node until ctx ends, and then waits for running jobs. It skips events from before
+// its start, events whose session has ended, and events that this node acknowledged before a restart.
+func Run(ctx context.Context, cfg Config) {
+	known := map[string]bool{}
+	slots := make(chan struct{}, maxJobs)
+	for first := true; ctx.Err() == nil; first = false {
+		snap, node := cfg.Snapshot(), cfg.Node
+		on := snap.InstancesOn(node)
+		events, mark := snap.Events(func(e *catalog.Event) bool { return e.Name == catalog.ExecEvent })
+		present := make(map[string]bool, len(events))
+		for _, e := range events {
+			present[e.ID] = true
+			if known[e.ID] || first || !e.Concerns(node, on) {
+				continue
+			}
+			if cfg.Policy().Disabled {
+				cfg.Logger.Debug("remote execution is off, request ignored", "event", e.ID)
+				continue
+			}
+			select {
+			case slots <- struct{}{}:
+			case <-ctx.Done():
+				return
+			}
+			go func() {
+				defer func() { <-slots }()
+				handle(ctx, cfg, e.Payload)
+			}()
+		}
+		known = present
+		select {
+		case <-mark.Changed:
+		case <-ctx.Done():
+		}
+	}
+	for range maxJobs { // wait for the running jobs
+		slots <- struct{}{}
+	}
+}
+
+// handle executes one request.
+func handle(ctx context.Context, cfg Config, payload []byte) {
+	log := cfg.Logger
+	var trigger struct{ Prefix, Session string }
+	if err := json.Unmarshal(payload, &trigger); err != nil || trigger.Prefix == "" || trigger.Session == "" || strings.Contains(trigger.Session, "/") {
+		log.Warn("remote execution: the event cannot be understood", "error", err)
+		return
+	}
+	self, err := cfg.Client()
+	if err != nil {
+		log.Warn("remote execution: not performed", "error", err)
+		return
+	}
+	e := &execution{client: self, session: trigger.Session, base: path.Join(trigger.Prefix, trigger.Session), node: cfg.Node}
+	job, err := e.fetch(ctx)
+	switch {
+	case errors.Is(err, errGone), errors.Is(err, errAcknowledged):
+		log.Debug("remote execution: not performed", "session", trigger.Session, "error", err)
+		return
+	case err != nil:
+		log.Warn("remote execution: not performed", "session", trigger.Session, "error", err)
+		return
+	}
+	log = log.With("session", trigger.Session, "from", e.caller(ctx), "user", job.User, "command", job.text())
+	argv, cleanup, err := job.argv(cfg.Policy().Allow)
+	if err != nil {
+		log.Warn("remote execution refused", "error", err)
+		e.refuse(ctx, err)
+		return
+	}
+	defer cleanup()
+	log.Info("remote execution begins")
+	code, err := e.run(ctx, argv, job.timeout())
+	log.Info("remote execution ended", "exit_code", code, "error", err)
+}
+
+var (
+	errGone         = errors.New("the request is no more")
+	errAcknowledged = errors.New("this node has acknowledged it before")
+)
+
+// execution is one request on this node.
+type execution struct {
+	client        *client.Client
+	session, base string
+	node          string
+}
+
+func (e *execution) key(name string) string { return path.Join(e.base, e.node, name) }
+
+// put writes a key that is deleted with the session.
+func (e *execution) put(ctx context.Context, name string, value []byte) error {
+	ok, err := e.client.AcquireKey(ctx, e.key(name), value, 0, e.session)
+	if err == nil && !ok {
+		err = errGone
+	}
+	return err
+}
+
+// fetch reads and acknowledges the job.
+func (e *execution) fetch(ctx context.Context) (*job, error) {
+	for end := time.Now().Add(retryTimeout); ; {
+		job, err := e.tryFetch(ctx)
+		final := err == nil || errors.Is(err, errGone) || errors.Is(err, errAcknowledged) || isForbidden(err)
+		if final || ctx.Err() != nil || time.Now().After(end) {
+			return job, err
+		}
+		_ = wait.Sleep(ctx, retryInterval)
+	}
+}
+
+func isForbidden(err error) bool {
+	refusal, is := errors.AsType[*client.Error](err)
+	return is && refusal.Status == http.StatusForbidden
+}
+
+func (e *execution) tryFetch(ctx context.Context) (*job, error) {
+	text, _, err := e.readJob(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	var j job
+	if err := json.Unmarshal(text, &j); err != nil {
+		return nil, fmt.Errorf("%w: %w", errGone, err)
+	}
+	// If the key exists, this agent wrote it before a restart.
+	_, err = e.client.Key(ctx, e.key("ack"), client.Query{})
+	if err == nil {
+		return nil, errAcknowledged
+	}
+	if !client.IsNotFound(err) {
+		return nil, err
+	}
+	return &j, e.put(ctx, "ack", nil)
+}
+
+// readJob returns the job's key once it is newer than index. The session holds that key until it ends, so the agent
+// needs no permission to read sessions.
+func (e *execution) readJob(ctx context.Context, index uint64) (text []byte, at uint64, err error) {
+	body, at, err := e.client.Blocking(ctx, client.Read{Path: "/v1/kv/", Key: path.Join(e.base, "job")}, index)
+	var pairs []api.Pair
+	if err == nil && body != nil {
+		err = json.Unmarshal(body, &pairs)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	if len(pairs) == 0 || pairs[0].Session != e.session {
+		return nil, 0, errGone
+	}
+	return pairs[0].Value, at, nil
+}
+
+// caller returns the session's node for the log, or "unknown" if the agent's token may not read the session.
+func (e *execution) caller(ctx context.Context) string {
+	var sessions []api.Session
+	body, _, err := e.client.Blocking(ctx, client.Read{Path: "/v1/session/info/", Name: e.session}, 0)
+	if err != nil || json.Unmarshal(body, &sessions) != nil || len(sessions) == 0 {
+		return "unknown"
+	}
+	return sessions[0].Node
+}
+
+// refuse reports why the job does not run, with the shell's exit code for "cannot execute".
+func (e *execution) refuse(ctx context.Context, why error) {
+	_ = e.put(ctx, "out/00000", []byte(why.Error()+"\n")) // if this fails, the exit code still tells
+	_ = e.put(ctx, "exit", []byte("126"))                 // if this fails too, the caller times out
+}
