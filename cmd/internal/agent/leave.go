@@ -4,22 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	"muster/catalog"
-	"muster/consensus"
-	"muster/consensus/gossip"
+	"muster/catalog/pkg/wait"
 	"muster/consensus/rpc"
 )
 
-// Leave withdraws this node from the cluster for good and asks the agent's owner to
-// close it: a server leaves raft, all leave gossip, and the leader removes the node
-// from the catalog. What the node registered is kept on its disk and comes back with it. A Conflict says
-// that the other servers need this one; then nothing has changed.
+// Leave removes this node from the cluster permanently and closes Done. A server leaves raft, every agent leaves
+// gossip, and the leader removes the node from the catalog. The node's registrations stay on its disk and return if it
+// rejoins. A Conflict error means that the other servers need this one for a quorum; then nothing has changed.
 func (a *Agent) Leave(ctx context.Context) error {
-	if a.replica != nil {
+	if a.node.Replica != nil {
 		if err := a.leaveRaft(ctx, rpc.LeaveAsk); err != nil {
 			return fmt.Errorf("leave: %w", err)
 		}
@@ -27,7 +24,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 	undrain := func() {}
 	if a.config().DrainOnLeave {
 		began := time.Now()
-		since, err := a.drain(ctx)
+		since, err := a.registrar.drainNode(ctx)
 		if err != nil {
 			return fmt.Errorf("drain: %w", err)
 		}
@@ -39,7 +36,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 			}
 		}
 	}
-	resume := a.sync.pause() // or the syncer would register again what the leader removes
+	resume := a.sync.pause() // otherwise the syncer would re-register what the leader removes
 	if err := a.leaveCluster(ctx); err != nil {
 		undrain()
 		resume()
@@ -49,28 +46,36 @@ func (a *Agent) Leave(ctx context.Context) error {
 	return nil
 }
 
+// LeaveTime returns the longest time that Leave spends draining.
+func (a *Agent) LeaveTime() time.Duration {
+	if !a.config().DrainOnLeave {
+		return 0
+	}
+	return a.registrar.drainTime("")
+}
+
 func (a *Agent) leaveCluster(ctx context.Context) error {
-	if a.replica != nil {
+	if a.node.Replica != nil {
 		if err := a.leaveRaft(ctx, rpc.LeaveVote); err != nil {
 			return err
 		}
-	} else if a.alone() {
-		// Nobody will remove this node when it is gone.
-		_, err := ownApplier{a}.Apply(ctx, &catalog.Deregister{Node: a.config().NodeName})
+	} else if a.node.Alone() {
+		// No other agent is left to deregister this node.
+		_, err := agentApplier{a.node, a.enforcer}.Apply(ctx, &catalog.Deregister{Node: a.config().NodeName})
 		return err
 	}
 	if err := a.leaveGossip(ctx); err != nil {
 		return err
 	}
-	if a.replica != nil {
+	if a.node.Replica != nil {
 		a.awaitRemoval(ctx)
 	}
-	if a.alone() {
+	if a.node.Alone() {
 		return nil
 	}
-	// Whoever asks this agent until its clients have turned elsewhere is answered.
-	rest(ctx, a.config().LeaveDrainTime)
-	if a.replica != nil && a.remains() {
+	// Keep serving until this agent's clients have moved elsewhere.
+	_ = wait.Sleep(ctx, a.config().LeaveDrainTime)
+	if a.node.Replica != nil && a.node.AwaitsRemoval() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
 		if err := a.leaveRaft(ctx, rpc.LeaveRaft); err != nil {
@@ -80,25 +85,25 @@ func (a *Agent) leaveCluster(ctx context.Context) error {
 	return nil
 }
 
-// leaveGossip leaves both pools at once: news of other datacenters travels slowly, and would use up the time
-// that a signal leaves for both.
+// leaveGossip leaves both pools concurrently. WAN gossip is slow and would use up the time that a signal allows for
+// both.
 func (a *Agent) leaveGossip(ctx context.Context) error {
-	var abroad sync.WaitGroup
-	if a.wan != nil {
-		abroad.Go(func() {
-			if err := a.wan.Leave(ctx); err != nil {
+	var wan sync.WaitGroup
+	if a.node.WAN != nil {
+		wan.Go(func() {
+			if err := a.node.WAN.Leave(ctx); err != nil {
 				a.logs.Warn("could not tell other datacenters that this server leaves", "error", err)
 			}
 		})
 	}
-	defer abroad.Wait()
-	return a.lan.Leave(ctx)
+	defer wan.Wait()
+	return a.node.LAN.Leave(ctx)
 }
 
-// leaveRaft has the leader do a step for this server. A leader hands over before it gives up its vote, unless it is
-// the last server. leaveRaft waits for a leader until ctx ends, and for removalTime at most.
+// leaveRaft asks the leader to perform one step of this server's removal. A leader transfers leadership before it gives
+// up its vote, unless it is the last server. leaveRaft waits for a leader for at most removalTimeout.
 func (a *Agent) leaveRaft(ctx context.Context, step rpc.LeaveStep) error {
-	ctx, cancel := context.WithTimeout(ctx, removalTime)
+	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
 	for {
 		err := a.askLeader(ctx, step)
@@ -107,11 +112,11 @@ func (a *Agent) leaveRaft(ctx context.Context, step rpc.LeaveStep) error {
 			a.logs.Warn("the leader does not take this server out of raft at its request: the token acl.tokens.agent may not write this node. It does so later", "error", err)
 			return nil
 		case errors.Is(err, rpc.ErrOldServer):
-			return nil // it removes this server when gossip tells that it left
+			return nil // an older leader removes this server when gossip reports that it left
 		case catalog.CodeOf(err) != catalog.Unavailable:
 			return err
 		}
-		rest(ctx, 50*time.Millisecond)
+		_ = wait.Sleep(ctx, 50*time.Millisecond)
 		if ctx.Err() != nil {
 			return fmt.Errorf("no leader has answered; stop the agent without leaving, or try again when there is one: %w", err)
 		}
@@ -119,103 +124,53 @@ func (a *Agent) leaveRaft(ctx context.Context, step rpc.LeaveStep) error {
 }
 
 func (a *Agent) askLeader(ctx context.Context, step rpc.LeaveStep) error {
-	if !a.isLeader() {
-		return a.forwarder.Leave(ctx, a.id, step)
+	if !a.node.IsLeader() {
+		return a.node.Forwarder.Leave(ctx, a.node.ID, step)
 	}
-	if step == rpc.LeaveVote && !a.lastServer() {
-		if err := a.replica.TransferLeadership(ctx, ""); err != nil {
+	if step == rpc.LeaveVote && !a.node.IsLastVoter() {
+		if err := a.node.Replica.TransferLeadership(ctx, ""); err != nil {
 			return fmt.Errorf("hand over leadership: %w", err)
 		}
-		return a.forwarder.Leave(ctx, a.id, step)
+		return a.node.Forwarder.Leave(ctx, a.node.ID, step)
 	}
-	return a.leader.Release(ctx, a.id, step)
+	return a.leader.Release(ctx, a.node.ID, step)
 }
 
-// lastServer reports whether no other server has a vote.
-func (a *Agent) lastServer() bool {
-	return !slices.ContainsFunc(a.replica.Servers(), func(s consensus.Server) bool { return s.Voter && s.ID != a.id })
-}
+// removalTimeout limits how long a leaving server waits for its removal from raft.
+const removalTimeout = 5 * time.Second
 
-// remains reports whether raft's configuration still has this server beside others that vote.
-func (a *Agent) remains() bool {
-	return !a.lastServer() && slices.ContainsFunc(a.replica.Servers(), func(s consensus.Server) bool { return s.ID == a.id })
-}
-
-// expel has the others take a server of this datacenter that failed for one that left.
-func (a *Agent) expel(name string) error {
-	err := a.lan.ForceLeave(name, false)
-	if a.wan == nil {
-		return err
-	}
-	abroad := a.wan.ForceLeave(name+"."+a.config().Datacenter, false)
-	if errors.Is(abroad, gossip.ErrUnknownMember) {
-		abroad = nil // it took no part there
-	}
-	return errors.Join(err, abroad)
-}
-
-// removalTime bounds how long a server that leaves waits to be removed from raft.
-const removalTime = 5 * time.Second
-
-// awaitRemoval waits until this server has no vote, so that it is not counted in a quorum that
-// it will never answer. Only a leader of an older version has yet to remove it.
+// awaitRemoval waits until this server has lost its vote, so that no quorum counts on it. Only a leader of an older
+// release has not taken the vote yet.
 func (a *Agent) awaitRemoval(ctx context.Context) {
-	if a.lastServer() {
+	if a.node.IsLastVoter() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, removalTime)
+	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
 		in := false
-		for _, s := range a.replica.Servers() {
-			in = in || s.Voter && s.ID == a.id
+		for _, s := range a.node.Replica.Servers() {
+			in = in || s.Voter && s.ID == a.node.ID
 		}
 		if !in {
 			return
 		}
-		rest(ctx, 50*time.Millisecond)
+		_ = wait.Sleep(ctx, 50*time.Millisecond)
 	}
 	a.logs.Warn("still has a vote; the leader removes this server later")
 }
 
-// alone reports whether no other agent of this datacenter is alive.
-func (a *Agent) alone() bool {
-	for _, m := range a.lan.Members() {
-		if m.Status == gossip.Alive && m.ID != a.id {
-			return false
-		}
-	}
-	return true
-}
-
-// abandon ends an agent as a crash would: the others are told nothing.
-func (a *Agent) abandon() {
-	a.crashed.Store(true)
-	_ = a.Close() // what is wrong with the dead is of no interest
-}
-
-// handOver gives leadership away before this server stops, so that writes need not
-// wait for the others to notice.
+// handOver transfers leadership before this server stops, so that writes need not wait for an election timeout.
 func (a *Agent) handOver() error {
-	if a.crashed.Load() || !a.isLeader() || a.alone() {
+	if a.crashed.Load() || !a.node.IsLeader() || a.node.Alone() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	if err := a.replica.TransferLeadership(ctx, ""); err != nil {
+	if err := a.node.Replica.TransferLeadership(ctx, ""); err != nil {
 		a.logs.Warn("leadership not handed over, the others will elect a leader", "error", err)
 	}
 	return nil
-}
-
-// rest waits for a time, or for the end of ctx.
-func rest(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }
 
 // release is that of the leader's duties, for other servers.
