@@ -152,7 +152,7 @@ func TestReadWaitsForTheState(t *testing.T) {
 	put(t, r, "k")
 	next := st.Applied() + 1
 	// An entry that is committed but on its way to the state.
-	if err := r.stores.Load().Log.StoreLog(&raft.Log{Index: next, Type: raft.LogCommand}); err != nil {
+	if err := r.store.Backend().Log.StoreLog(&raft.Log{Index: next, Type: raft.LogCommand}); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(within(t))

@@ -88,3 +88,13 @@ func classifyOutcome(err error) error {
 	}
 	return catalog.ErrOutcomeUnknown
 }
+
+// commitIndex returns raft's commit index, limited to what is on the local disk.
+func (r *Replica) commitIndex(m *raft.Raft) uint64 { return r.store.ClampCommit(m.CommitIndex()) }
+
+// hasFollowers reports whether this replica is the leader and is replicating. It is false while raft stores another
+// leader's entries, because raft steps down before that.
+func (r *Replica) hasFollowers() bool {
+	m := r.raft.Load()
+	return m != nil && m.State() == raft.Leader && r.transport.Pipelines() > 0
+}

@@ -7,9 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/consensus/disk"
-
 	"github.com/hashicorp/raft"
+
+	"muster/consensus/disk"
+	"muster/consensus/logstore"
+	"muster/consensus/raftnet"
 )
 
 // voteGuard prevents the election of a leader that lacks committed entries.
@@ -21,7 +23,7 @@ type voteGuard struct {
 	mu sync.Mutex
 	// required holds the entries that a leader must have, keyed by the ID of the server that reported them. Their terms
 	// are upper bounds.
-	required    map[string]Position
+	required    map[string]logstore.Position
 	maxPeerTerm uint64        // this server may have cast and forgotten votes up to this term
 	allowed     chan struct{} // closed when this server may vote
 	isAllowed   bool          // allowed is closed
@@ -35,15 +37,11 @@ type voteGuard struct {
 const lostEntriesKey = ""
 
 func newVoteGuard() *voteGuard {
-	return &voteGuard{required: map[string]Position{}, allowed: make(chan struct{})}
+	return &voteGuard{required: map[string]logstore.Position{}, allowed: make(chan struct{})}
 }
 
-// Lacks reports whether a log that ends at p cannot contain the given committed entry. A log that ends in a later term
-// contains every entry committed before that term, however short it is.
-func (p Position) Lacks(entry Position) bool { return p.Index < entry.Index && p.Term <= entry.Term }
-
 // require records that a leader must have an entry. It replaces the previous report from the same source.
-func (b *voteGuard) require(source string, entry Position) {
+func (b *voteGuard) require(source string, entry logstore.Position) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.required[source] = entry
@@ -57,7 +55,7 @@ func (b *voteGuard) observeTerm(term uint64) {
 }
 
 // highestMissing returns the highest required index that a log ending at last lacks, or 0. The caller holds mu.
-func (b *voteGuard) highestMissing(last Position) (index uint64) {
+func (b *voteGuard) highestMissing(last logstore.Position) (index uint64) {
 	for _, entry := range b.required {
 		if last.Lacks(entry) {
 			index = max(index, entry.Index)
@@ -67,18 +65,18 @@ func (b *voteGuard) highestMissing(last Position) (index uint64) {
 }
 
 // loadLostIndex requires the entries that this server lost in a log repair, because it may have acknowledged them.
-func (b *voteGuard) loadLostIndex(s raft.StableStore) error {
-	index, err := number(s, disk.KeyLostIndex)
+func (b *voteGuard) loadLostIndex(s *logstore.Backend) error {
+	index, err := s.Number(disk.KeyLostIndex)
 	if err != nil {
 		return err
 	}
-	term, err := number(s, keyRaftTerm)
-	b.require(lostEntriesKey, Position{index, term})
+	term, err := s.Number(keyRaftTerm)
+	b.require(lostEntriesKey, logstore.Position{Index: index, Term: term})
 	return err
 }
 
 // lostEntry returns the last entry lost in a log repair. Its index is 0 if nothing is missing.
-func (b *voteGuard) lostEntry() Position {
+func (b *voteGuard) lostEntry() logstore.Position {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.required[lostEntriesKey]
@@ -91,12 +89,12 @@ func (r *Replica) clearLostIndex(m *raft.Raft) {
 	if lost.Index == 0 {
 		return
 	}
-	if last := r.lastEntry(m); last.Index == 0 || last.Lacks(lost) && last != (Position{r.leaderCommit.Load(), m.CurrentTerm()}) {
+	if last := r.lastEntry(m); last.Index == 0 || last.Lacks(lost) && last != (logstore.Position{Index: r.leaderCommit.Load(), Term: m.CurrentTerm()}) {
 		return
 	}
-	err := r.fuse.write("record that the log is complete", func() error { return r.stores.Load().Stable.Set([]byte(disk.KeyLostIndex), nil) })
+	err := r.store.SetValue("record that the log is complete", disk.KeyLostIndex, nil)
 	if err == nil { // the store reports write errors
-		r.votes.require(lostEntriesKey, Position{})
+		r.votes.require(lostEntriesKey, logstore.Position{})
 		r.log.Info("the repaired log has all committed entries again", "last_lost", lost.Index)
 	}
 }
@@ -113,11 +111,11 @@ func (b *voteGuard) allowVoting() {
 // candidate holds the relevant fields of a vote request.
 type candidate struct {
 	term uint64
-	last Position // end of its log
+	last logstore.Position // end of its log
 }
 
 // checkVote returns why a server whose log ends at last must refuse its vote to c. Nil leaves the decision to raft.
-func (b *voteGuard) checkVote(c candidate, last Position) error {
+func (b *voteGuard) checkVote(c candidate, last logstore.Position) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if index := b.highestMissing(c.last); index > 0 {
@@ -136,7 +134,7 @@ var errExcluded = errors.New("this server does not stand for election: the clust
 func (r *Replica) Superseded() bool { return r.votes.excluded.Load() && r.Leader() == "" }
 
 // checkCandidacy returns why a server whose log ends at last must not become leader, or nil.
-func (b *voteGuard) checkCandidacy(last Position) error {
+func (b *voteGuard) checkCandidacy(last logstore.Position) error {
 	if b.excluded.Load() {
 		return errExcluded
 	}
@@ -175,7 +173,7 @@ func (r *Replica) queryVoters(m *raft.Raft) {
 	for len(missing) > 0 && !r.Ready() {
 		type answer struct {
 			id   string
-			card *Handshake
+			card *raftnet.Handshake
 		}
 		answers := make(chan answer, len(missing))
 		for id, addr := range missing {
@@ -188,7 +186,7 @@ func (r *Replica) queryVoters(m *raft.Raft) {
 			}
 			delete(missing, a.id)
 			peerHasLeader = peerHasLeader || a.card.Leader
-			own := r.Local()
+			own := r.handshake()
 			if compareHistories(own, *a.card) == nil {
 				r.votes.require(a.id, a.card.Committed())
 				r.votes.observeTerm(a.card.Term)
@@ -214,65 +212,17 @@ func (r *Replica) queryVoters(m *raft.Raft) {
 }
 
 // queryPeer returns a peer's handshake, or nil if the peer is unreachable or too old to send one.
-func (r *Replica) queryPeer(id, addr string) *Handshake {
-	if !r.Supported(id) {
+func (r *Replica) queryPeer(id, addr string) *raftnet.Handshake {
+	if !r.supportsHandshake(id) {
 		return nil
 	}
-	own := r.Local()
-	answer, err := r.stream.ask(id, addr, hello{to: id, handshake: &own, queryOnly: true}, queryTimeout)
+	own := r.handshake()
+	peer, err := r.stream.Query(id, addr, own, queryTimeout)
 	if err != nil {
 		return nil
 	}
-	r.recordConflict(id, compareHistories(own, answer.Card))
-	return &answer.Card
-}
-
-// AdmitVoteRequest implements [raftnet.RPCFilter].
-func (r *Replica) AdmitVoteRequest(rpc raft.RPC) bool {
-	c, transfer, refuse := parseVoteRequest(rpc)
-	if refuse == nil {
-		return true
-	}
-	if !transfer {
-		select {
-		case <-r.votes.allowed:
-		case <-r.stop:
-			return true // raft answers it while shutting down
-		}
-	}
-	m := r.raft.Load()
-	if m == nil {
-		return true
-	}
-	err := r.votes.checkVote(c, r.lastEntry(m))
-	if err == nil && m.LastIndex() == 0 {
-		err = r.checkEmptyLogVote(c)
-	}
-	if err != nil {
-		logf := r.raftLog.Warn
-		if m.LastIndex() > c.last.Index { // routine: raft would refuse this vote too
-			logf = r.raftLog.Info
-		}
-		logf("vote refused", "reason", err)
-		refuse(m.CurrentTerm())
-		return false
-	}
-	return true
-}
-
-// parseVoteRequest reads a vote or pre-vote request. refuse answers it negatively, and is nil for other RPCs.
-func parseVoteRequest(rpc raft.RPC) (c candidate, transfer bool, refuse func(term uint64)) {
-	switch req := rpc.Command.(type) {
-	case *raft.RequestVoteRequest:
-		return candidate{req.Term, Position{req.LastLogIndex, req.LastLogTerm}}, req.LeadershipTransfer, func(term uint64) {
-			rpc.Respond(&raft.RequestVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, nil)
-		}
-	case *raft.RequestPreVoteRequest:
-		return candidate{req.Term, Position{req.LastLogIndex, req.LastLogTerm}}, false, func(term uint64) {
-			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, nil)
-		}
-	}
-	return candidate{}, false, nil
+	r.recordConflict(id, compareHistories(own, peer))
+	return &peer
 }
 
 // keyFirstVote marks a server that first voted during its cluster's bootstrap, when it had nothing to forget.
@@ -281,8 +231,7 @@ const keyFirstVote = "muster/founding"
 // checkEmptyLogVote returns why a server with an empty log must not vote. Such servers elect the first leader of a new
 // cluster. At any later time, a voter with an empty log has lost its entries and its votes.
 func (r *Replica) checkEmptyLogVote(c candidate) error {
-	stable := r.stores.Load().Stable
-	mark, err := note(stable, keyFirstVote)
+	mark, err := r.store.Backend().Value(keyFirstVote)
 	switch {
 	case err != nil:
 		return fmt.Errorf("read %s: %w", keyFirstVote, err)
@@ -291,5 +240,5 @@ func (r *Replica) checkEmptyLogVote(c candidate) error {
 	case c.last.Index > 1:
 		return errors.New("this server has no data: it votes once it has caught up with a leader")
 	}
-	return r.fuse.write("mark first vote", func() error { return stable.Set([]byte(keyFirstVote), []byte("1")) })
+	return r.store.SetValue("mark first vote", keyFirstVote, []byte("1"))
 }

@@ -1,13 +1,17 @@
 package consensus
 
-import "sync"
+import (
+	"sync"
+
+	"muster/catalog/pkg/notify"
+)
 
 // leaderNotifier holds the current leader status and signals changes. refresh reads the status under the lock, so
 // concurrent callers cannot publish a stale value.
 type leaderNotifier struct {
 	mu      sync.Mutex
 	status  leaderStatus
-	changed chan struct{}
+	changed notify.Notifier
 }
 
 type leaderStatus struct {
@@ -15,22 +19,19 @@ type leaderStatus struct {
 	established bool   // this replica is the established leader
 }
 
-func newBeacon() *leaderNotifier { return &leaderNotifier{changed: make(chan struct{})} }
-
-func (b *leaderNotifier) refresh(now func() leaderStatus) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if s := now(); s != b.status {
-		b.status = s
-		close(b.changed)
-		b.changed = make(chan struct{})
+func (n *leaderNotifier) refresh(now func() leaderStatus) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if s := now(); s != n.status {
+		n.status = s
+		n.changed.Notify()
 	}
 }
 
-func (b *leaderNotifier) watch() (leaderStatus, <-chan struct{}) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.status, b.changed
+func (n *leaderNotifier) watch() (leaderStatus, <-chan struct{}) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.status, n.changed.Changed()
 }
 
 // refreshLeaderStatus publishes the current leader status. It may be called from raft's goroutines.

@@ -6,7 +6,7 @@ import (
 )
 
 func TestBeacon(t *testing.T) {
-	b := newBeacon()
+	b := new(leaderNotifier)
 	show := func(s leaderStatus) { b.refresh(func() leaderStatus { return s }) }
 	isClosed := func(c <-chan struct{}) bool {
 		select {
@@ -44,7 +44,7 @@ func TestBeacon(t *testing.T) {
 
 // Whoever takes channel and value together, and waits for the channel, ends up with the last value.
 func TestBeaconMissesNothing(t *testing.T) {
-	b := newBeacon()
+	b := new(leaderNotifier)
 	var work sync.WaitGroup
 	for range 4 {
 		work.Go(func() {

@@ -7,11 +7,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog"
+	"muster/consensus/logstore"
 )
 
 // countedDisk counts the log's fsyncs.
@@ -46,11 +47,11 @@ func BenchmarkApply(b *testing.B) {
 					cfg.Dir = b.TempDir()
 				}
 				st := catalog.New()
-				r, err := open(cfg, st, func(logger hclog.Logger) (*Backend, error) {
+				r, err := open(cfg, st, func(logger hclog.Logger) (*logstore.Backend, error) {
 					if dir {
-						return OpenDiskBackend(cfg.Dir, disk, logger)
+						return logstore.OpenDiskBackend(cfg.Dir, disk, logger)
 					}
-					return NewMemoryBackend(), nil
+					return logstore.NewMemoryBackend(), nil
 				})
 				if err != nil {
 					b.Fatal(err)

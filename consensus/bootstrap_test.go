@@ -6,10 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/consensus/logstore"
 )
 
 func TestBootstrapsOnce(t *testing.T) {
@@ -39,7 +40,7 @@ func TestBootstrapsOnce(t *testing.T) {
 		// The port is another one each time, and the cluster hears of it.
 		until(t, "the address is up to date", func() bool { return len(r.Peers()) == 1 && r.Peers()[0] == cfg.Address })
 		var first raft.Log
-		if err := r.stores.Load().Log.GetLog(1, &first); err != nil || first.Type != raft.LogConfiguration || first.Term != 1 {
+		if err := r.store.Backend().Log.GetLog(1, &first); err != nil || first.Type != raft.LogConfiguration || first.Term != 1 {
 			t.Errorf("log begins with %v of term %d, %v", first.Type, first.Term, err)
 		}
 		r.Close()
@@ -62,11 +63,11 @@ func TestDirectoryBelongsToOneNode(t *testing.T) {
 }
 
 func TestStateWithoutNodeID(t *testing.T) {
-	s := NewMemoryBackend()
+	s := logstore.NewMemoryBackend()
 	if err := s.Stable.SetUint64([]byte(keyRaftTerm), 7); err != nil {
 		t.Fatal(err)
 	}
-	_, err := open(config(t, ""), catalog.New(), func(hclog.Logger) (*Backend, error) { return s, nil })
+	_, err := open(config(t, ""), catalog.New(), func(hclog.Logger) (*logstore.Backend, error) { return s, nil })
 	if err == nil || !strings.Contains(err.Error(), "without a node id") {
 		t.Fatalf("open: %v", err)
 	}
@@ -96,8 +97,8 @@ func TestInterruptedBootstrap(t *testing.T) {
 			f := &flaky{InmemStore: raft.NewInmemStore()}
 			tc.fail(f)
 			snapshots := raft.NewInmemSnapshotStore()
-			reopen := func(hclog.Logger) (*Backend, error) {
-				return &Backend{Log: f, Stable: f, Snapshots: snapshots, Close: func() error { return nil }}, nil
+			reopen := func(hclog.Logger) (*logstore.Backend, error) {
+				return &logstore.Backend{Log: f, Stable: f, Snapshots: snapshots, Close: func() error { return nil }}, nil
 			}
 			if _, err := open(config(t, ""), catalog.New(), reopen); !errors.Is(err, crash) && !strings.Contains(err.Error(), crash.Error()) {
 				t.Fatalf("open: %v", err)

@@ -56,7 +56,7 @@ func (r *Replica) stopRaft(m *raft.Raft) {
 	disconnect := time.AfterFunc(shutdownGrace, r.stream.Disconnect) // an unresponsive peer must not delay shutdown
 	m.Shutdown().Error()                                             // blocks until raft has stopped; always nil
 	disconnect.Stop()
-	_ = r.fuse.writer.flush() // the store has already reported any error
+	_ = r.store.Flush() // the store has already reported any error
 }
 
 // fail records why the replica cannot continue. The first error wins. Raft's goroutines call it, so it leaves stopping

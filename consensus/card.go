@@ -1,37 +1,17 @@
 package consensus
 
 import (
-	"cmp"
 	"fmt"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/consensus/logstore"
+	"muster/consensus/raftnet"
 )
-
-// Handshake is what a server tells a peer about itself before any raft RPC. Raft compares entries only by index and
-// term, and those can be equal in two unrelated clusters.
-//
-// The field names are JSON keys on the wire.
-type Handshake struct {
-	ID      string
-	History catalog.History
-	Last    uint64 // index of the last log entry
-	Commit  uint64 // highest index known to be committed
-	Term    uint64
-	Leader  bool // the sender knows a live leader, or is the leader
-
-	// Older releases omit these two fields.
-	CommitTerm uint64 `json:",omitempty"` // term of the entry at Commit
-	Leads      bool   `json:",omitempty"` // the sender is the leader
-}
-
-// Committed returns the last entry that the sender knows to be committed. The term is an upper bound.
-func (c Handshake) Committed() Position { return Position{c.Commit, cmp.Or(c.CommitTerm, c.Term)} }
 
 // restoreWasLost reports whether the peer was elected leader after this server's restore, but has the history from
 // before that restore.
-func restoreWasLost(own, peer Handshake) bool {
+func restoreWasLost(own, peer raftnet.Handshake) bool {
 	_, left := own.History.From(peer.History.Lineage)
 	return left && peer.Leads && peer.Term > own.Committed().Term
 }
@@ -46,7 +26,7 @@ func (s *HistoryConflict) Error() string { return s.Reason }
 
 // compareHistories returns nil if two servers share a history, or if one of them merely missed a restore or recovery.
 // Histories exist from level 1 on, so servers at level 0 never conflict.
-func compareHistories(own, peer Handshake) *HistoryConflict {
+func compareHistories(own, peer raftnet.Handshake) *HistoryConflict {
 	ours, theirs := own.History, peer.History
 	if ours.Level == 0 || theirs.Level == 0 || ours.Lineage == theirs.Lineage {
 		return nil
@@ -68,11 +48,11 @@ func compareHistories(own, peer Handshake) *HistoryConflict {
 	return &HistoryConflict{peer.ID, fmt.Sprintf("it has the data of another cluster: its history is %.8s, that of this server is %.8s", theirs.Lineage, ours.Lineage)}
 }
 
-// Local implements [raftnet.Handshaker]. It waits until the state is loaded. Before that, the server would claim to
+// handshake returns what this server tells its peers. It waits until the state is loaded. Before that, the server would claim to
 // have no committed entries, and the leader of a later history would overwrite them.
-func (r *Replica) Local() Handshake {
+func (r *Replica) handshake() raftnet.Handshake {
 	<-r.launched
-	c := Handshake{ID: r.cfg.ID}
+	c := raftnet.Handshake{ID: r.cfg.ID}
 	if h := r.history.Load(); h != nil {
 		c.History = *h
 	}
@@ -93,17 +73,17 @@ func (r *Replica) knownCommitIndex(m *raft.Raft) uint64 {
 // termAt returns the term of a log entry, or of the snapshot that covers it. It returns 0 if there is neither.
 func (r *Replica) termAt(index uint64) uint64 {
 	var l raft.Log
-	if index == 0 || r.entry(index, &l) == nil {
+	if index == 0 || r.store.Entry(index, &l) == nil {
 		return l.Term
 	}
-	if s := r.newestSnapshot(); s.Index >= index {
+	if s := r.store.Backend().NewestSnapshot(); s.Index >= index {
 		return s.Term
 	}
 	return 0
 }
 
 // lastEntry returns the position of the last entry in this server's log.
-func (r *Replica) lastEntry(m *raft.Raft) Position {
+func (r *Replica) lastEntry(m *raft.Raft) logstore.Position {
 	index := m.LastIndex()
-	return Position{index, r.termAt(index)}
+	return logstore.Position{Index: index, Term: r.termAt(index)}
 }

@@ -12,9 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
+
+	"muster/catalog"
+	"muster/consensus/logstore"
 )
 
 // network connects members of a test over loopback, and parts them by pairs of addresses.
@@ -130,9 +131,9 @@ type cluster struct {
 	t       testing.TB
 	net     *network
 	members []*member
-	pause   sync.RWMutex                      // held while members are replaced
-	adjust  func(*Config)                     // of each new member; may be nil
-	stores  func(id string) (*Backend, error) // of each new member; nil: as the Config says
+	pause   sync.RWMutex                               // held while members are replaced
+	adjust  func(*Config)                              // of each new member; may be nil
+	stores  func(id string) (*logstore.Backend, error) // of each new member; nil: as the Config says
 }
 
 func newCluster(t testing.TB, adjust func(*Config)) *cluster {
@@ -211,7 +212,7 @@ func (c *cluster) start(m *member) {
 	if c.stores == nil {
 		m.Replica, err = New(m.cfg, m.state)
 	} else {
-		m.Replica, err = open(m.cfg, m.state, func(hclog.Logger) (*Backend, error) { return c.stores(m.cfg.ID) })
+		m.Replica, err = open(m.cfg, m.state, func(hclog.Logger) (*logstore.Backend, error) { return c.stores(m.cfg.ID) })
 	}
 	if err != nil {
 		c.t.Fatal(err)

@@ -5,22 +5,15 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"net"
 	"time"
-
-	"muster/catalog"
-	"muster/metrics"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-)
 
-// Port is raft's share of the server port. Accepted connections carry raft from their first byte, and Dial reaches the
-// same share on another server. Close must unblock Accept and close all connections.
-type Port interface {
-	net.Listener
-	Dial(addr string, timeout time.Duration) (net.Conn, error)
-}
+	"muster/catalog"
+	"muster/consensus/raftnet"
+	"muster/metrics"
+)
 
 // Config configures a Replica.
 type Config struct {
@@ -32,7 +25,7 @@ type Config struct {
 	// Address is the host:port at which other servers reach Transport. It may change between restarts.
 	Address string
 	// Transport carries raft's connections. The replica closes it.
-	Transport Port
+	Transport raftnet.Port
 	// Locate returns the current host:port of the server with the given ID. If it is nil or returns "", the address in
 	// the raft configuration is used. It is called for each connection and must not block.
 	Locate func(id string) string
@@ -109,8 +102,8 @@ func (c Config) withDefaults() (Config, error) {
 	if c.TrailingLogs == 0 {
 		c.TrailingLogs = 10240
 	}
-	if len(c.ID) > MaxIDLength {
-		missing = append(missing, fmt.Errorf("consensus: ID has %d bytes, %d at most", len(c.ID), MaxIDLength))
+	if len(c.ID) > raftnet.MaxIDLength {
+		missing = append(missing, fmt.Errorf("consensus: ID has %d bytes, %d at most", len(c.ID), raftnet.MaxIDLength))
 	}
 	return c, errors.Join(missing...)
 }

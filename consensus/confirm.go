@@ -70,7 +70,7 @@ func (r *Replica) quorumContact(m *raft.Raft, term uint64) time.Time {
 		case s.ID == raft.ServerID(r.cfg.ID):
 			sent = append(sent, now)
 		default:
-			sent = append(sent, r.transport.contacts.LastContact(s.ID, term))
+			sent = append(sent, r.transport.Contacts().LastContact(s.ID, term))
 		}
 	}
 	if len(sent) == 0 {

@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/consensus/disk"
+	"muster/consensus/logstore"
 )
 
 // filesBelow are the files in a directory, by their path in it.
@@ -72,7 +73,7 @@ func TestDamageOfTheOnlyVoter(t *testing.T) {
 		t.Fatal(err)
 	}
 	peers := fmt.Appendf(nil, `[{"id": %q, "address": %q}]`, cfg.ID, cfg.Address)
-	if err := os.WriteFile(filepath.Join(cfg.Dir, PeersFile), peers, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(cfg.Dir, logstore.PeersFile), peers, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	r, st := leader(t, cfg)
@@ -139,7 +140,7 @@ func TestRepairOfUncommittedEntries(t *testing.T) {
 	}
 	c.expect(c.members, "acknowledged")
 	until(t, "the server owes nothing", func() bool {
-		index, err := number(old.stores.Load().Stable, disk.KeyLostIndex)
+		index, err := old.store.Backend().Number(disk.KeyLostIndex)
 		return err == nil && index == 0
 	})
 	gone := c.leader()

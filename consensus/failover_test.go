@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
 )
 
 // kill ends a member as its death would: all its connections break at once.
@@ -256,9 +257,7 @@ func TestFollowersHearOfCommits(t *testing.T) {
 	l := c.leader()
 	for _, m := range c.others(l) {
 		until(t, "replication runs through a pipeline", func() bool {
-			l.transport.mu.Lock()
-			defer l.transport.mu.Unlock()
-			return len(l.transport.pipelines) == 2 && m.Ready()
+			return l.transport.Pipelines() == 2 && m.Ready()
 		})
 	}
 	var worst, sum time.Duration
@@ -341,5 +340,23 @@ func TestReturnedFollowerIsCurrent(t *testing.T) {
 	}
 	if shortest >= 500*time.Millisecond {
 		t.Errorf("it took %v at least", shortest)
+	}
+}
+
+// The death of a leader is one line on each of the others that asks it for anything.
+func TestLeaderDeathIsToldOnce(t *testing.T) {
+	c := form(t, 3, nil)
+	dead := c.leader()
+	if err := dead.Close(); err != nil {
+		t.Fatal(err)
+	}
+	c.put([]*member{dead}, "after")
+	for _, m := range c.others(dead) {
+		if n := strings.Count(m.log.String(), `"level":"WARN"`) + strings.Count(m.log.String(), `"level":"ERROR"`); n > 1 {
+			t.Errorf("%d complaints of %s:\n%s", n, m.cfg.ID, m.log)
+		}
+	}
+	if leader := c.leader(dead); strings.Count(leader.log.String(), "server does not answer") != 1 {
+		t.Errorf("the new leader does not say that the former one is away:\n%s", leader.log)
 	}
 }

@@ -15,7 +15,7 @@ func (r *Replica) HasState() bool {
 	if m := r.raft.Load(); m != nil {
 		return m.LastIndex() > 0 || m.CurrentTerm() > 0
 	}
-	existing, err := raft.HasExistingState(r.stores.Load().Log, r.stores.Load().Stable, r.stores.Load().Snapshots)
+	existing, err := r.store.Backend().HasState()
 	return existing || err != nil
 }
 
@@ -32,7 +32,7 @@ func (r *Replica) Bootstrap(servers []Server) error {
 		return errHasState()
 	}
 	mark := func(val string) error {
-		return r.fuse.write("mark bootstrap", func() error { return r.stores.Load().Stable.Set([]byte(keyBootstrap), []byte(val)) })
+		return r.store.SetValue("mark bootstrap", keyBootstrap, []byte(val))
 	}
 	configuration := configurationOf(servers)
 	err := withBootstrapMarks(mark, func() error { return r.writeFirstConfiguration(configuration) })
@@ -52,7 +52,7 @@ func (r *Replica) Bootstrap(servers []Server) error {
 // writeFirstConfiguration bootstraps the stores directly, or through raft if it is running.
 func (r *Replica) writeFirstConfiguration(c raft.Configuration) error {
 	if r.raft.Load() == nil {
-		return raft.BootstrapCluster(r.cfg.raftConfig(r.raftLog.Named("raft")), r.fuse, r.fuse, r.stores.Load().Snapshots, nil, c)
+		return raft.BootstrapCluster(r.cfg.raftConfig(r.raftLog.Named("raft")), r.store, r.store, r.store.Backend().Snapshots, nil, c)
 	}
 	return r.call(context.Background(), func(m *raft.Raft) error { return m.BootstrapCluster(c).Error() })
 }

@@ -5,10 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/consensus/logstore"
 )
 
 func TestCheckServers(t *testing.T) {
@@ -135,8 +136,8 @@ func TestInterruptedClusterBootstrap(t *testing.T) {
 			cfg.Bootstrap = false
 			snapshots := raft.NewInmemSnapshotStore()
 			reopen := func() *Replica {
-				r, err := open(cfg, catalog.New(), func(hclog.Logger) (*Backend, error) {
-					return &Backend{Log: f, Stable: f, Snapshots: snapshots, Close: func() error { return nil }}, nil
+				r, err := open(cfg, catalog.New(), func(hclog.Logger) (*logstore.Backend, error) {
+					return &logstore.Backend{Log: f, Stable: f, Snapshots: snapshots, Close: func() error { return nil }}, nil
 				})
 				if err != nil {
 					t.Fatal(err)
@@ -168,7 +169,7 @@ func TestInterruptedClusterBootstrap(t *testing.T) {
 // A member whose bootstrap was cut short may have given its vote to another since.
 func TestSettleBootstrapKeepsVotes(t *testing.T) {
 	for _, tc := range []struct{ term, want uint64 }{{0, 0}, {1, 0}, {2, 2}, {7, 7}} {
-		s := NewMemoryBackend()
+		s := logstore.NewMemoryBackend()
 		if err := errors.Join(s.Stable.Set([]byte(keyBootstrap), []byte(bootstrapBegun)), s.Stable.SetUint64([]byte(keyRaftTerm), tc.term)); err != nil {
 			t.Fatal(err)
 		}

@@ -6,9 +6,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/consensus/logstore"
 )
 
 // fsm applies committed log entries to the state. Raft calls it from one goroutine.
@@ -18,21 +19,21 @@ import (
 type fsm struct {
 	state         *catalog.State
 	fail          func(error)
-	onCommit      func(Position)           // optional; gets the last entry of each batch before it is applied
+	onCommit      func(logstore.Position)  // optional; gets the last entry of each batch before it is applied
 	checkSnapshot func(index uint64) error // optional; may veto loading a snapshot
 	restoring     func() bool              // optional; reports whether a user's restore is in progress
 	onChange      func()                   // optional; called after the state has changed
 	onSnapshot    func(index uint64) error // optional; called after a snapshot was loaded
 	snapshotErr   error                    // the last result of checkSnapshot
 	waitDurable   func(index uint64) error // optional; waits until an entry is on the local disk
-	onApplied     func(Position)           // optional; gets the last applied entry before any caller gets a result
+	onApplied     func(logstore.Position)  // optional; gets the last applied entry before any caller gets a result
 
 	configIndex atomic.Uint64 // index of the last applied raft configuration
 
-	mu          sync.Mutex // held while the state changes
-	delivered   Position   // the last entry that raft delivered; the term is 0 after a snapshot
-	hasSnapshot bool       // a snapshot has been loaded
-	err         error      // why the FSM has halted
+	mu          sync.Mutex        // held while the state changes
+	delivered   logstore.Position // the last entry that raft delivered; the term is 0 after a snapshot
+	hasSnapshot bool              // a snapshot has been loaded
+	err         error             // why the FSM has halted
 }
 
 // applyResult is the FSM's response to one command.
@@ -56,7 +57,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	responses := make([]any, len(logs))
 	if unwritten == nil && f.onCommit != nil {
-		f.onCommit(Position{last.Index, last.Term})
+		f.onCommit(logstore.PositionOf(last))
 	}
 	// Skip entries that replayCommitted applied at startup. Nobody waits for their results.
 	known := 0
@@ -71,7 +72,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		if n := len(results); n > 0 && f.onApplied != nil {
 			end := logs[known+n-1]
-			f.onApplied(Position{end.Index, end.Term})
+			f.onApplied(logstore.PositionOf(end))
 		}
 		if f.onChange != nil {
 			f.onChange()
@@ -81,7 +82,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 	}
 	if f.err == nil {
-		f.delivered = Position{last.Index, last.Term}
+		f.delivered = logstore.PositionOf(last)
 	}
 	for i := range responses {
 		if responses[i] == nil {

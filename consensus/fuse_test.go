@@ -12,13 +12,13 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/catalog"
-	"muster/consensus/disk"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog"
+	"muster/consensus/logstore"
 )
 
 // brokenDisk is a file system whose fsync fails once it has been told to, and
@@ -70,11 +70,11 @@ func (f brokenFile) Sync() error {
 func onDisk(t *testing.T, cfg Config, disk *brokenDisk) (*Replica, *catalog.State) {
 	t.Helper()
 	st := catalog.New()
-	r, err := open(cfg, st, func(logger hclog.Logger) (*Backend, error) {
+	r, err := open(cfg, st, func(logger hclog.Logger) (*logstore.Backend, error) {
 		if disk.shut.Load() {
 			return nil, syscall.ENOSPC
 		}
-		return OpenDiskBackend(cfg.Dir, disk, logger)
+		return logstore.OpenDiskBackend(cfg.Dir, disk, logger)
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -209,8 +209,8 @@ func (f *flaky) Set(k, v []byte) error {
 func inMemory(t *testing.T, cfg Config, f *flaky) (*Replica, *catalog.State) {
 	t.Helper()
 	st := catalog.New()
-	r, err := open(cfg, st, func(hclog.Logger) (*Backend, error) {
-		s := NewMemoryBackend()
+	r, err := open(cfg, st, func(hclog.Logger) (*logstore.Backend, error) {
+		s := logstore.NewMemoryBackend()
 		s.Log, s.Stable = f, f
 		return s, nil
 	})
@@ -322,32 +322,4 @@ func TestApplyGivesUpOnASlowDisk(t *testing.T) {
 		p, _ := st.Snapshot().Pair("slow")
 		return p != nil
 	})
-}
-
-// damagedLog cannot read its entries.
-type damagedLog struct{ raft.LogStore }
-
-func (damagedLog) GetLog(uint64, *raft.Log) error { return &disk.Damage{File: "f", Index: 7} }
-
-// TestDamagedEntryEndsRaft reads a damaged entry as raft's goroutines do. They would panic.
-func TestDamagedEntryEndsRaft(t *testing.T) {
-	told := make(chan error, 1)
-	f := &fuse{stores: func() *Backend { return &Backend{Log: damagedLog{}} }, blow: func(err error) { told <- err }, writer: newAsyncWriter(nil, nil)}
-	var l raft.Log
-	if err := f.GetLog(7, &l); err == nil {
-		t.Error("a damaged entry is read") // before raft runs this is an error like any other
-	}
-	f.live.Store(true)
-	ended := make(chan bool, 1)
-	go func() {
-		defer close(ended)
-		f.GetLog(7, &l)
-		ended <- true
-	}()
-	if <-ended {
-		t.Error("raft goes on")
-	}
-	if err := <-told; !strings.Contains(err.Error(), "f is damaged, log entry 7") {
-		t.Errorf("told of %v", err)
-	}
 }

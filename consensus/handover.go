@@ -81,7 +81,7 @@ func (r *Replica) transfer(ctx context.Context, m *raft.Raft, targets []Server) 
 	drainCtx, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, errors.New("writes under way did not end in time"))
 	defer cancel()
 	to := raft.ServerID(target.ID)
-	if err := poll(drainCtx, func() bool { return r.gate.idle() && r.transport.contacts.MatchIndex(to, term) >= m.LastIndex() }); err != nil {
+	if err := poll(drainCtx, func() bool { return r.gate.idle() && r.transport.Contacts().MatchIndex(to, term) >= m.LastIndex() }); err != nil {
 		return err
 	}
 	return r.triggerElection(ctx, m, term, to, raft.ServerAddress(target.Address))
@@ -98,8 +98,8 @@ func (r *Replica) awaitTarget(ctx context.Context, m *raft.Raft, term uint64, ta
 		silent := 0
 		for i, s := range targets {
 			id := raft.ServerID(s.ID)
-			match := r.transport.contacts.MatchIndex(id, term)
-			switch answers := r.transport.contacts.RespondedSince(id, term, began); {
+			match := r.transport.Contacts().MatchIndex(id, term)
+			switch answers := r.transport.Contacts().RespondedSince(id, term, began); {
 			case answers && match >= last:
 				ready = &targets[i]
 				return true
@@ -129,7 +129,7 @@ var errTargetLags = errors.New("it lags")
 
 // isResponsive reports whether a follower has answered a message sent within the last heartbeat timeout.
 func (r *Replica) isResponsive(id raft.ServerID, term uint64) bool {
-	return r.transport.contacts.Silence(id, term) <= r.cfg.HeartbeatTimeout
+	return r.transport.Contacts().Silence(id, term) <= r.cfg.HeartbeatTimeout
 }
 
 // triggerElection tells the target to start an election, and waits until this replica has lost leadership.
@@ -139,10 +139,7 @@ func (r *Replica) triggerElection(ctx context.Context, m *raft.Raft, term uint64
 	r.refreshLeaderStatus()
 	defer r.refreshLeaderStatus()
 	defer r.transfers.Add(-1)
-	sent := make(chan error, 1)
-	r.transport.work.Go(func() { // a frozen server does not answer for callTime
-		sent <- r.transport.TimeoutNow(to, address, &raft.TimeoutNowRequest{RPCHeader: r.header()}, &raft.TimeoutNowResponse{})
-	})
+	sent := r.transport.RequestElection(to, address)
 	ctx, cancel := context.WithTimeoutCause(ctx, r.electionTimeout(), fmt.Errorf("server %s did not take over in time", to))
 	defer cancel()
 	var refusal error
@@ -161,14 +158,6 @@ func (r *Replica) triggerElection(ctx context.Context, m *raft.Raft, term uint64
 		return fmt.Errorf("server %s: %w", to, refusal)
 	}
 	return err
-}
-
-// header is what raft puts before its own messages.
-func (r *Replica) header() raft.RPCHeader {
-	return raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax,
-		ID:              []byte(r.cfg.ID), Addr: r.transport.EncodePeer(raft.ServerID(r.cfg.ID), r.transport.LocalAddr()),
-	}
 }
 
 // pollInterval is how often a transfer checks its progress.

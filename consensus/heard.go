@@ -22,7 +22,7 @@ func (r *Replica) Heard() (leads bool, heard map[string]time.Time) {
 	heard = map[string]time.Time{}
 	term := m.CurrentTerm()
 	for _, s := range r.Servers() {
-		if at := r.transport.contacts.LastContact(raft.ServerID(s.ID), term); !at.IsZero() {
+		if at := r.transport.Contacts().LastContact(raft.ServerID(s.ID), term); !at.IsZero() {
 			heard[s.ID] = at
 		}
 	}

@@ -6,16 +6,16 @@ import (
 	"slices"
 
 	"muster/catalog"
-
-	"github.com/hashicorp/raft"
+	"muster/consensus/logstore"
+	"muster/consensus/raftnet"
 )
 
 // keyHistory holds the state's history in the stable store. A server needs it before its state is loaded, because it
 // can be asked for its vote earlier.
 const keyHistory = "muster/history"
 
-func loadHistory(s raft.StableStore) (*catalog.History, error) {
-	text, err := note(s, keyHistory)
+func loadHistory(s *logstore.Backend) (*catalog.History, error) {
+	text, err := s.Value(keyHistory)
 	if err != nil || text == "" {
 		return &catalog.History{}, err
 	}
@@ -38,37 +38,13 @@ func (r *Replica) saveHistory() {
 	}
 	text, err := json.Marshal(now)
 	if err == nil {
-		err = r.fuse.write("write history", func() error { return r.stores.Load().Stable.Set([]byte(keyHistory), text) })
+		err = r.store.SetValue("write history", keyHistory, text)
 	}
 	if err != nil {
 		r.log.Error("history not kept", "error", err) // the store has already stopped or paused the replica
 		return
 	}
 	r.history.Store(&now)
-}
-
-// Supported implements [raftnet.Handshaker].
-func (r *Replica) Supported(id string) bool {
-	return r.cfg.Level(id) > 0 || r.history.Load().Level > 0
-}
-
-// CheckLegacyPeer implements [raftnet.Handshaker]. Such peers are accepted until the cluster reaches level 1.
-func (r *Replica) CheckLegacyPeer() error {
-	if r.history.Load().Level == 0 {
-		return nil
-	}
-	return fmt.Errorf("a server of an older version, which does not tell its history")
-}
-
-// Verify implements [raftnet.Handshaker]. It also records the result for HistoryConflicts.
-func (r *Replica) Verify(peer Handshake) (own Handshake, conflict *HistoryConflict) {
-	own = r.Local()
-	conflict = compareHistories(own, peer)
-	r.recordConflict(peer.ID, conflict)
-	if conflict != nil && restoreWasLost(own, peer) && r.isVoter(peer.ID) {
-		r.Quarantine(fmt.Errorf("the other servers elected a leader without the restore that this server holds (history %.8s)", own.History.Lineage))
-	}
-	return own, conflict
 }
 
 // isVoter reports whether id is a voter in this server's raft configuration.
@@ -128,4 +104,40 @@ func (r *Replica) fenceErr() error {
 		return *reason
 	}
 	return nil
+}
+
+// supportsHandshake reports whether a peer understands the handshake with histories.
+func (r *Replica) supportsHandshake(id string) bool {
+	return r.cfg.Level(id) > 0 || r.history.Load().Level > 0
+}
+
+// handshaker is the replica's policy for new raft connections.
+type handshaker struct{ *Replica }
+
+// Supported implements [raftnet.Handshaker].
+func (h handshaker) Supported(id string) bool { return h.supportsHandshake(id) }
+
+// Local implements [raftnet.Handshaker].
+func (h handshaker) Local() raftnet.Handshake { return h.handshake() }
+
+// Verify implements [raftnet.Handshaker]. It also records the result for HistoryConflicts.
+func (h handshaker) Verify(peer raftnet.Handshake) (raftnet.Handshake, error) {
+	own := h.handshake()
+	conflict := compareHistories(own, peer)
+	h.recordConflict(peer.ID, conflict)
+	if conflict == nil {
+		return own, nil
+	}
+	if restoreWasLost(own, peer) && h.isVoter(peer.ID) {
+		h.Quarantine(fmt.Errorf("the other servers elected a leader without the restore that this server holds (history %.8s)", own.History.Lineage))
+	}
+	return own, conflict
+}
+
+// CheckLegacyPeer implements [raftnet.Handshaker]. Such peers are accepted until the cluster reaches level 1.
+func (h handshaker) CheckLegacyPeer() error {
+	if h.history.Load().Level == 0 {
+		return nil
+	}
+	return fmt.Errorf("a server of an older version, which does not tell its history")
 }

@@ -7,9 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/consensus/logstore"
+	"muster/consensus/raftnet"
 )
 
 func TestCompareHistories(t *testing.T) {
@@ -17,17 +20,17 @@ func TestCompareHistories(t *testing.T) {
 	restored := ours.Branch(catalog.Lineage{2}, 100)
 	for _, tc := range []struct {
 		name      string
-		own, peer Handshake
+		own, peer raftnet.Handshake
 		want      string // "": raft messages are exchanged
 	}{
-		{"same history", Handshake{History: ours}, Handshake{History: ours}, ""},
-		{"an empty server", Handshake{History: ours}, Handshake{}, ""},
-		{"another cluster", Handshake{History: ours}, Handshake{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}}, "data of another cluster"},
-		{"another cluster, before level 1", Handshake{History: ours}, Handshake{History: catalog.History{Lineage: catalog.Lineage{3}}}, ""},
-		{"the peer missed a restore", Handshake{History: restored}, Handshake{History: ours, Commit: 100}, ""},
-		{"we missed a restore", Handshake{History: ours, Commit: 90}, Handshake{History: restored}, ""},
-		{"the peer has entries that were lost", Handshake{History: restored}, Handshake{History: ours, Commit: 105}, "entries 101 to 105"},
-		{"we have entries that were lost", Handshake{History: ours, Commit: 101}, Handshake{History: restored}, "entries 101 to 101"},
+		{"same history", raftnet.Handshake{History: ours}, raftnet.Handshake{History: ours}, ""},
+		{"an empty server", raftnet.Handshake{History: ours}, raftnet.Handshake{}, ""},
+		{"another cluster", raftnet.Handshake{History: ours}, raftnet.Handshake{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}}, "data of another cluster"},
+		{"another cluster, before level 1", raftnet.Handshake{History: ours}, raftnet.Handshake{History: catalog.History{Lineage: catalog.Lineage{3}}}, ""},
+		{"the peer missed a restore", raftnet.Handshake{History: restored}, raftnet.Handshake{History: ours, Commit: 100}, ""},
+		{"we missed a restore", raftnet.Handshake{History: ours, Commit: 90}, raftnet.Handshake{History: restored}, ""},
+		{"the peer has entries that were lost", raftnet.Handshake{History: restored}, raftnet.Handshake{History: ours, Commit: 105}, "entries 101 to 105"},
+		{"we have entries that were lost", raftnet.Handshake{History: ours, Commit: 101}, raftnet.Handshake{History: restored}, "entries 101 to 101"},
 	} {
 		conflict := compareHistories(tc.own, tc.peer)
 		if (conflict == nil) != (tc.want == "") || conflict != nil && !strings.Contains(conflict.Reason, tc.want) {
@@ -37,24 +40,24 @@ func TestCompareHistories(t *testing.T) {
 }
 
 func TestBallot(t *testing.T) {
-	committed := Position{Index: 50, Term: 3}
+	committed := logstore.Position{Index: 50, Term: 3}
 	for _, tc := range []struct {
 		name      string
-		term      uint64   // of the other servers at the start
-		last      Position // of the voter's log
+		term      uint64            // of the other servers at the start
+		last      logstore.Position // of the voter's log
 		candidate candidate
 		want      string
 	}{
 		{name: "complete candidate", term: 3, last: committed, candidate: candidate{4, committed}},
-		{name: "short log of the same term", last: Position{10, 3}, candidate: candidate{4, Position{49, 3}}, want: "50 is committed"},
-		{name: "short log of an earlier term", last: Position{10, 2}, candidate: candidate{4, Position{49, 2}}, want: "50 is committed"},
-		{name: "short log of a later term", last: Position{10, 2}, candidate: candidate{5, Position{20, 4}}},
-		{name: "voter may have forgotten its vote", term: 4, last: Position{10, 3}, candidate: candidate{4, Position{60, 3}}, want: "may have voted in term 4"},
-		{name: "but not in a new term", term: 4, last: Position{10, 3}, candidate: candidate{5, Position{60, 3}}},
+		{name: "short log of the same term", last: logstore.Position{Index: 10, Term: 3}, candidate: candidate{4, logstore.Position{Index: 49, Term: 3}}, want: "50 is committed"},
+		{name: "short log of an earlier term", last: logstore.Position{Index: 10, Term: 2}, candidate: candidate{4, logstore.Position{Index: 49, Term: 2}}, want: "50 is committed"},
+		{name: "short log of a later term", last: logstore.Position{Index: 10, Term: 2}, candidate: candidate{5, logstore.Position{Index: 20, Term: 4}}},
+		{name: "voter may have forgotten its vote", term: 4, last: logstore.Position{Index: 10, Term: 3}, candidate: candidate{4, logstore.Position{Index: 60, Term: 3}}, want: "may have voted in term 4"},
+		{name: "but not in a new term", term: 4, last: logstore.Position{Index: 10, Term: 3}, candidate: candidate{5, logstore.Position{Index: 60, Term: 3}}},
 	} {
 		b := newVoteGuard()
 		b.require("peer", committed)
-		b.require("lagging peer", Position{5, 1})
+		b.require("lagging peer", logstore.Position{Index: 5, Term: 1})
 		b.observeTerm(tc.term)
 		err := b.checkVote(tc.candidate, tc.last)
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
@@ -68,16 +71,16 @@ func TestBallot(t *testing.T) {
 
 func TestOverruled(t *testing.T) {
 	before := catalog.History{Level: 1, Lineage: catalog.Lineage{1}}
-	restored := Handshake{History: before.Branch(catalog.Lineage{2}, 300), Commit: 300, CommitTerm: 2, Term: 3}
+	restored := raftnet.Handshake{History: before.Branch(catalog.Lineage{2}, 300), Commit: 300, CommitTerm: 2, Term: 3}
 	for _, tc := range []struct {
 		name string
-		peer Handshake
+		peer raftnet.Handshake
 		want bool
 	}{
-		{"leader of a later term without the restore", Handshake{History: before, Term: 3, Leads: true}, true},
-		{"its follower", Handshake{History: before, Term: 3, Leader: true}, false},
-		{"leader from before the restore", Handshake{History: before, Term: 1, Leads: true}, false},
-		{"leader of another cluster", Handshake{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}, Term: 9, Leads: true}, false},
+		{"leader of a later term without the restore", raftnet.Handshake{History: before, Term: 3, Leads: true}, true},
+		{"its follower", raftnet.Handshake{History: before, Term: 3, Leader: true}, false},
+		{"leader from before the restore", raftnet.Handshake{History: before, Term: 1, Leads: true}, false},
+		{"leader of another cluster", raftnet.Handshake{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}, Term: 9, Leads: true}, false},
 	} {
 		if got := restoreWasLost(restored, tc.peer); got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
@@ -257,21 +260,6 @@ func TestEmptiedDirectory(t *testing.T) {
 	c.expect(c.members, append(keys("b", 20), "after")...)
 }
 
-// TestVoteAfterAddressExchange has two candidates ask for the vote of one term under the same address.
-func TestVoteAfterAddressExchange(t *testing.T) {
-	vote := func(id, addr string) *raft.RequestVoteRequest {
-		rpc := withCandidateID(raft.RPC{Command: &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(id), Addr: []byte(addr)}}})
-		return rpc.Command.(*raft.RequestVoteRequest)
-	}
-	first, second := vote("a", "10.0.0.1:8300"), vote("b", "10.0.0.1:8300")
-	if string(first.Addr) == string(second.Addr) {
-		t.Error("raft takes both for one candidate")
-	}
-	if addr := (&Transport{}).DecodePeer(first.Addr); addr != "10.0.0.1:8300" {
-		t.Errorf("raft sees the address %s", addr)
-	}
-}
-
 // A message without entries calls an index committed that the follower has from a deposed leader. It must not apply those entries.
 func TestCommitEndsWithTheMessage(t *testing.T) {
 	c := formOnDisk(t, 3)
@@ -280,13 +268,21 @@ func TestCommitEndsWithTheMessage(t *testing.T) {
 	c.start(old)
 	m, other := old.raft.Load(), c.others(old)[0]
 	agreed := old.state.Applied()
-	answer := make(chan raft.RPCResponse, 1)
-	old.transport.dispatch(raft.RPC{RespChan: answer, Command: &raft.AppendEntriesRequest{
-		RPCHeader: other.header(), Term: m.CurrentTerm() + 1,
-		PrevLogEntry: agreed, PrevLogTerm: old.termAt(agreed), LeaderCommitIndex: m.LastIndex(),
-	}})
-	if got := <-answer; got.Error != nil || !got.Response.(*raft.AppendEntriesResponse).Success {
-		t.Fatalf("the message is refused: %+v", got)
+	// A second transport of another member gets past the partition.
+	stream := raftnet.NewStream(raftnet.StreamConfig{
+		Port: &port{Listener: c.listen(""), net: c.net}, ID: other.cfg.ID, Address: other.cfg.Address,
+		Locate: other.Replica.cfg.Locate, Handshaker: handshaker{other.Replica},
+	})
+	sender := raft.NewNetworkTransportWithLogger(stream, 1, patience, hclog.NewNullLogger())
+	defer stream.Close()
+	defer sender.Close()
+	var resp raft.AppendEntriesResponse
+	err := sender.AppendEntries("", raft.ServerAddress(old.cfg.ID+"@"+old.cfg.Address), &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(other.cfg.ID), Addr: []byte(other.cfg.Address)},
+		Term:      m.CurrentTerm() + 1, PrevLogEntry: agreed, PrevLogTerm: old.termAt(agreed), LeaderCommitIndex: m.LastIndex(),
+	}, &resp)
+	if err != nil || !resp.Success {
+		t.Fatalf("the request was refused: %+v, %v", resp, err)
 	}
 	if m.CommitIndex() != agreed {
 		t.Errorf("the commit index is %d, want %d", m.CommitIndex(), agreed)

@@ -87,7 +87,7 @@ func (r *Replica) syncLeadership(m *raft.Raft) {
 // establish commits a barrier, so that all entries of earlier terms are applied before this replica acts as leader. If
 // it fails, the next event or tick retries.
 func (r *Replica) establish(m *raft.Raft) bool {
-	term, stalls := m.CurrentTerm(), r.watchdog.stalls.Load()
+	term, stalls := m.CurrentTerm(), r.watchdog.Stalls()
 	if err := r.call(context.Background(), func(m *raft.Raft) error { return m.Barrier(0).Error() }); err != nil {
 		r.log.Debug("leadership not established", "term", term, "error", err)
 		return false
@@ -97,7 +97,7 @@ func (r *Replica) establish(m *raft.Raft) bool {
 		return false
 	}
 	r.leaderTerm.Store(term)
-	if r.watchdog.stalls.Load() != stalls {
+	if r.watchdog.Stalls() != stalls {
 		r.leaderTerm.Store(0) // see onDiskStall
 		return false
 	}

@@ -3,14 +3,12 @@ package consensus
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
-	"muster/consensus/disk"
-
 	"github.com/hashicorp/raft"
-	"github.com/hashicorp/raft-wal/fs"
+
+	"muster/consensus/logstore"
 )
 
 const (
@@ -56,11 +54,11 @@ func (r *Replica) onWriteError(err error) {
 	switch {
 	case r.paused() != nil: // endPause checks for it
 		return
-	case !IsTransient(err) || !r.fuse.live.Load():
+	case !logstore.IsTransient(err) || !r.store.RaftRunning():
 		r.fail(err)
 		return
 	}
-	p := &pause{cause: err, condition: ResumeCondition(err, r.cfg.Dir), since: time.Now()}
+	p := &pause{cause: err, condition: logstore.ResumeCondition(err, r.cfg.Dir), since: time.Now()}
 	if m := r.raft.Load(); m != nil && m.State() != raft.Leader {
 		address, id := m.LeaderWithID()
 		p.observeLeader(address, id, m.CurrentTerm())
@@ -80,7 +78,7 @@ func (r *Replica) waitForSpace(m *raft.Raft) *raft.Raft {
 	if last := m.LastContact(); !last.IsZero() {
 		r.priorContact.Store(last.UnixNano())
 	}
-	if err := r.stores.Load().Close(); err != nil {
+	if err := r.store.CloseBackend(); err != nil {
 		r.log.Warn("log not closed", "error", err)
 	}
 	r.stream.Reconnect() // to learn who the leader is
@@ -89,7 +87,7 @@ func (r *Replica) waitForSpace(m *raft.Raft) *raft.Raft {
 		switch {
 		case err == nil:
 			return next
-		case !IsTransient(err):
+		case !logstore.IsTransient(err):
 			r.fail(fmt.Errorf("the log cannot be used again after the disk was full: %w", err))
 			return nil
 		}
@@ -100,23 +98,13 @@ func (r *Replica) waitForSpace(m *raft.Raft) *raft.Raft {
 
 // resume reopens the store and starts raft.
 func (r *Replica) resume() (*raft.Raft, error) {
-	if r.cfg.Dir != "" {
-		if err := disk.PrepareReopen(filepath.Join(r.cfg.Dir, "wal"), fs.New()); err != nil {
-			return nil, err
-		}
-	}
-	s, err := r.reopen()
-	if err != nil {
+	if err := r.store.Reopen(); err != nil {
 		return nil, err
 	}
-	if err := r.fuse.mend(s.Log); err != nil {
-		return nil, errors.Join(err, s.Close())
-	}
-	r.stores.Store(s)
 	r.raftStarted = time.Now()
 	m, err := r.launch()
 	if err != nil {
-		return nil, errors.Join(err, s.Close())
+		return nil, errors.Join(err, r.store.CloseBackend())
 	}
 	r.endPause()
 	if err := r.electImmediately(m); err != nil {
@@ -131,7 +119,7 @@ func (r *Replica) endPause() {
 	r.cfg.Metrics.DiskFull(false)
 	r.refreshLeaderStatus()
 	r.log.Warn("log can be written again: this server rejoins the cluster", "after", time.Since(p.since).Round(time.Millisecond))
-	if err := r.fuse.blown(); err != nil { // onWriteError ignored it during the pause
+	if err := r.store.Err(); err != nil { // onWriteError ignored it during the pause
 		r.onWriteError(err)
 	}
 }

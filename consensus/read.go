@@ -77,7 +77,7 @@ func (r *Replica) lastFSMIndex(index uint64) (uint64, error) {
 	applied := r.appliedThrough()
 	for ; index > applied; index-- {
 		var l raft.Log
-		err := r.stores.Load().Log.GetLog(index, &l)
+		err := r.store.Backend().Log.GetLog(index, &l)
 		if errors.Is(err, raft.ErrLogNotFound) {
 			break // compacted, so the state already has it
 		}

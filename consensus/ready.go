@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/hashicorp/raft"
+
+	"muster/consensus/logstore"
 )
 
 // Ready reports whether the state holds everything that was committed when this replica first became leader or first
@@ -24,7 +26,7 @@ func (r *Replica) observeAppendEntries(req *raft.AppendEntriesRequest) {
 	}
 	r.leaderCommit.Store(commit)
 	r.votes.excluded.Store(false)
-	r.votes.require(string(req.ID), Position{commit, req.Term})
+	r.votes.require(string(req.ID), logstore.Position{Index: commit, Term: req.Term})
 	if r.freshness.observeCommit(commit, r.appliedThrough()) && r.ready.Load() {
 		return
 	}

@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"muster/catalog"
 	"muster/catalog/beat"
-
-	"github.com/hashicorp/raft"
+	"muster/consensus/logstore"
 )
 
 // replayCommitted applies the entries after the snapshot that were known to be committed before the restart. Without
@@ -18,8 +19,8 @@ import (
 // Raft's RestoreCommittedLogs is unusable in version 1.8.0: it ignores raft configurations in the restored entries, and
 // hangs if there are more than 8192 entries.
 func (r *Replica) replayCommitted(machine *fsm) {
-	began, known, current := time.Now(), r.committed.read(), r.newestSnapshotTime()
-	last, err := machine.replay(r.stores.Load().Log, known.Position)
+	began, known, current := time.Now(), r.store.LoadCommitted(), snapshotTime(r.store.Backend().NewestSnapshot().ID)
+	last, err := machine.replay(r.store.Backend().Log, known.Position)
 	if last != nil {
 		current = last.AppendedAt
 	}
@@ -37,15 +38,6 @@ func (r *Replica) replayCommitted(machine *fsm) {
 	}
 }
 
-// newestSnapshotTime returns when the newest snapshot was written, or zero if there is none.
-func (r *Replica) newestSnapshotTime() time.Time {
-	all, err := r.stores.Load().Snapshots.List()
-	if err != nil || len(all) == 0 {
-		return time.Time{}
-	}
-	return snapshotTime(all[0].ID)
-}
-
 // replayBatch is how many entries are applied together. Each batch copies what it changes once, so small batches are
 // several times slower.
 const (
@@ -55,7 +47,7 @@ const (
 
 // replay applies the log entries after the state's index, up to the committed entry to. It returns the last entry
 // applied. It applies nothing if the log has a different term at that index.
-func (f *fsm) replay(logs raft.LogStore, to Position) (last *raft.Log, err error) {
+func (f *fsm) replay(logs raft.LogStore, to logstore.Position) (last *raft.Log, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	next := max(f.delivered.Index, f.state.Applied()) + 1
@@ -117,7 +109,7 @@ func readEntries(logs raft.LogStore, next, last uint64) <-chan batch {
 
 // trackApplied sets the onApplied callback. If now is set, it also calls it with the current position. It reports
 // whether a snapshot was loaded.
-func (f *fsm) trackApplied(reached func(Position), due bool) (loaded bool) {
+func (f *fsm) trackApplied(reached func(logstore.Position), due bool) (loaded bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.onApplied = reached
@@ -136,10 +128,8 @@ func reachesFSM(l *raft.Log) bool {
 const ageInterval = time.Second
 
 // saveApplied saves the position of the last applied entry.
-func (r *Replica) saveApplied(at Position) {
-	_ = r.watchdog.watch(func() error { // complained of already
-		return r.committed.save(appliedSlot, CommitRecord{at, r.currentAt()})
-	})
+func (r *Replica) saveApplied(at logstore.Position) {
+	r.store.SaveApplied(logstore.CommitRecord{Position: at, CurrentAt: r.currentAt()})
 }
 
 // saveAgeLoop periodically saves when the state was last current, until Close.
@@ -147,7 +137,7 @@ func (r *Replica) saveAgeLoop() {
 	defer close(r.ageLoopDone)
 	tick := beat.NewTicker(ageInterval)
 	defer tick.Stop()
-	var last CommitRecord
+	var last logstore.CommitRecord
 	for over := false; !over; {
 		select {
 		case <-tick.C:
@@ -156,9 +146,9 @@ func (r *Replica) saveAgeLoop() {
 			over = true
 		}
 		// Read the time before the index: the state may be newer than the saved time, but never older.
-		now := CommitRecord{CurrentAt: r.currentAt()}
+		now := logstore.CommitRecord{CurrentAt: r.currentAt()}
 		now.Index = r.state.Applied()
-		if now.CurrentAt.After(last.CurrentAt) && r.committed.hasApplied.Load() && r.committed.save(currentSlot, now) == nil {
+		if now.CurrentAt.After(last.CurrentAt) && r.store.SaveCurrent(now) {
 			last = now
 		}
 	}

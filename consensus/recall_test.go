@@ -2,12 +2,16 @@ package consensus
 
 import (
 	"bytes"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"muster/catalog"
+	"muster/consensus/logstore"
 )
 
 // alone forms a cluster of three on disk that holds keys, and restarts one member while the others are down.
@@ -75,6 +79,15 @@ func TestDamagedCommitIndex(t *testing.T) {
 			}
 		}
 	}
+	edit := func(f func(*logstore.CommitRecord)) func(string) {
+		return func(path string) {
+			withStore(path, func(s *logstore.Store) {
+				c := s.LoadCommitted()
+				f(&c)
+				s.SaveApplied(c)
+			})
+		}
+	}
 	for name, tc := range map[string]struct {
 		snapshot bool
 		damage   func(string)
@@ -86,17 +99,9 @@ func TestDamagedCommitIndex(t *testing.T) {
 		"emptied":              {true, change(func([]byte) []byte { return nil }), "", true},
 		"cut short":            {true, change(func(b []byte) []byte { return b[:20] }), "cut short", true},
 		"zeroed":               {true, change(func(b []byte) []byte { return make([]byte, len(b)) }), "cut short, or of another version", true},
-		"one bit":              {true, change(func(b []byte) []byte { b[len(recordMagic)+7] ^= 1; return b }), "checksum does not match", true},
-		"other term": {true, change(func(b []byte) []byte {
-			c, _ := decodeCommitRecord(b)
-			c.Term++
-			return append(c.encode(), b[recordBytes:]...)
-		}), "is of term", true},
-		"beyond the log": {true, change(func(b []byte) []byte {
-			c, _ := decodeCommitRecord(b)
-			c.Index += 1000
-			return append(c.encode(), b[recordBytes:]...)
-		}), "log not found", true},
+		"one bit":              {true, change(func(b []byte) []byte { b[19] ^= 1; return b }), "checksum does not match", true},
+		"other term":           {true, edit(func(c *logstore.CommitRecord) { c.Term++ }), "is of term", true},
+		"beyond the log":       {true, edit(func(c *logstore.CommitRecord) { c.Index += 1000 }), "log not found", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := alone(t, tc.snapshot, tc.damage, "after it")
@@ -120,26 +125,16 @@ func TestDamagedCommitIndex(t *testing.T) {
 // The age of the state counts from when it was last current, not from the start or the last contact.
 func TestAgeSurvivesARestart(t *testing.T) {
 	m := alone(t, false, func(path string) {
-		data, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		applied, err := decodeCommitRecord(data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		seen, err := decodeCommitRecord(data[currentSlot:])
-		if err != nil {
-			t.Fatal(err)
-		}
-		if time.Since(seen.CurrentAt) > patience {
-			t.Errorf("the state was current at %v", seen.CurrentAt)
-		}
-		applied.CurrentAt, seen.CurrentAt = time.Now().Add(-3*time.Hour), time.Now().Add(-2*time.Hour)
-		data = append(append(applied.encode(), make([]byte, currentSlot-recordBytes)...), seen.encode()...)
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		withStore(path, func(s *logstore.Store) {
+			c := s.LoadCommitted()
+			if time.Since(c.CurrentAt) > patience {
+				t.Errorf("the state was current at %v", c.CurrentAt)
+			}
+			c.CurrentAt = time.Now().Add(-3 * time.Hour)
+			s.SaveApplied(c)
+			c.CurrentAt = time.Now().Add(-2 * time.Hour)
+			s.SaveCurrent(c)
+		})
 	}, "k")
 	if age := m.Age(); age < 2*time.Hour || age > 2*time.Hour+time.Minute {
 		t.Errorf("age %v, want two hours", age)
@@ -204,4 +199,17 @@ func TestAgeWhileCatchingUp(t *testing.T) {
 	if !c.observeCommit(100, 100) {
 		t.Error("a complete state is not current")
 	}
+}
+
+// withStore opens the store of the first member, which is stopped, given the path of its commit file.
+func withStore(path string, use func(*logstore.Store)) {
+	s, err := logstore.Open(logstore.Config{
+		Dir: filepath.Dir(path), NodeID: id(0), DiskTimeout: time.Hour,
+		Logger: slog.New(slog.DiscardHandler), RaftLogger: hclog.NewNullLogger(),
+	})
+	if err != nil {
+		panic(err)
+	}
+	defer s.Close()
+	use(s)
 }

@@ -12,14 +12,11 @@ import (
 	"slices"
 	"strings"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
-)
 
-// PeersFile is the file in which an operator gives a new raft configuration to a cluster that has permanently lost its
-// quorum.
-const PeersFile = "peers.json"
+	"muster/catalog"
+	"muster/consensus/logstore"
+)
 
 // peer is one server in peers.json, in Consul's format.
 type peer struct {
@@ -30,11 +27,11 @@ type peer struct {
 
 // recoverCluster forces the configuration in peers.json onto the raft state, if that file exists. Every entry in the
 // log then counts as committed. The file is renamed last, so a crash repeats the recovery with the same result.
-func recoverCluster(cfg Config, s *Backend) error {
+func recoverCluster(cfg Config, s *logstore.Backend) error {
 	if cfg.Dir == "" {
 		return nil
 	}
-	path := filepath.Join(cfg.Dir, PeersFile)
+	path := filepath.Join(cfg.Dir, logstore.PeersFile)
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -72,13 +69,15 @@ const (
 )
 
 // recoveredIndex returns the index of the snapshot that replaces a log ending at last.
-func recoveredIndex(last Position) uint64 { return last.Index + recoveryGap + last.Term*termGap }
+func recoveredIndex(last logstore.Position) uint64 {
+	return last.Index + recoveryGap + last.Term*termGap
+}
 
 // forceConfiguration replaces the raft state by a snapshot of its contents with configuration c. The snapshot starts a
 // new history, because entries that only the lost servers had may be missing. All servers recovered with the same
 // members get the same lineage.
-func forceConfiguration(cfg Config, s *Backend, c raft.Configuration) error {
-	existing, err := raft.HasExistingState(s.Log, s.Stable, s.Snapshots)
+func forceConfiguration(cfg Config, s *logstore.Backend, c raft.Configuration) error {
+	existing, err := s.HasState()
 	if err != nil {
 		return err
 	}
@@ -100,23 +99,23 @@ func forceConfiguration(cfg Config, s *Backend, c raft.Configuration) error {
 	if err := writeSnapshot(s.Snapshots, st, last, c, cfg.Address); err != nil {
 		return err
 	}
-	return TrimLog(s.Log, last.Index)
+	return logstore.TrimLog(s.Log, last.Index)
 }
 
 // justRecovered reports whether the state comes from a recovery with the same members and has no later entries. That
 // happens when the agent crashed during the recovery, or the operator corrects an address. The history must then stay
 // the same, to match the other survivors.
-func justRecovered(h catalog.History, last Position, c raft.Configuration) bool {
+func justRecovered(h catalog.History, last logstore.Position, c raft.Configuration) bool {
 	if len(h.Origins) == 0 {
 		return false
 	}
 	from := h.Origins[len(h.Origins)-1]
-	return h.Lineage == recoveredLineage(from.Lineage, c) && last.Index == recoveredIndex(Position{from.Index, last.Term})
+	return h.Lineage == recoveredLineage(from.Lineage, c) && last.Index == recoveredIndex(logstore.Position{Index: from.Index, Term: last.Term})
 }
 
 // loadAll loads the newest readable snapshot and all later log entries, and returns the last position.
-func loadAll(st *catalog.State, s *Backend) (last Position, err error) {
-	machine := &fsm{state: st, checkSnapshot: complete(s), fail: func(error) {}}
+func loadAll(st *catalog.State, s *logstore.Backend) (last logstore.Position, err error) {
+	machine := &fsm{state: st, checkSnapshot: s.CheckNoGap, fail: func(error) {}}
 	all, err := s.Snapshots.List()
 	if err != nil {
 		return last, err
@@ -130,7 +129,7 @@ func loadAll(st *catalog.State, s *Backend) (last Position, err error) {
 			return last, fmt.Errorf("raft state %w", machine.snapshotErr)
 		}
 		if err == nil {
-			last = Position{meta.Index, meta.Term}
+			last = logstore.Position{Index: meta.Index, Term: meta.Term}
 			break
 		}
 	}
@@ -155,7 +154,7 @@ func loadAll(st *catalog.State, s *Backend) (last Position, err error) {
 		if machine.err != nil {
 			return last, machine.err
 		}
-		last = Position{entry.Index, entry.Term}
+		last = logstore.Position{Index: entry.Index, Term: entry.Term}
 	}
 	return last, nil
 }
@@ -173,7 +172,7 @@ func recoveredLineage(was catalog.Lineage, c raft.Configuration) (l catalog.Line
 }
 
 // writeSnapshot stores the state as a raft snapshot at the given position.
-func writeSnapshot(to raft.SnapshotStore, st *catalog.State, at Position, c raft.Configuration, address string) error {
+func writeSnapshot(to raft.SnapshotStore, st *catalog.State, at logstore.Position, c raft.Configuration, address string) error {
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(address))
 	sink, err := to.Create(raft.SnapshotVersionMax, at.Index, at.Term, c, at.Index, trans)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/consensus/logstore"
+	"muster/consensus/raftnet"
 )
 
 func TestParsePeers(t *testing.T) {
@@ -47,7 +49,7 @@ func TestParsePeers(t *testing.T) {
 
 func writePeers(t *testing.T, dir, text string) string {
 	t.Helper()
-	path := filepath.Join(dir, PeersFile)
+	path := filepath.Join(dir, logstore.PeersFile)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -125,10 +127,10 @@ func TestRecoveryFromLostQuorum(t *testing.T) {
 	if got := last.Servers(); len(got) != 1 || !got[0].Leader {
 		t.Errorf("configuration is %+v", got)
 	}
-	if _, err := os.Stat(filepath.Join(last.cfg.Dir, PeersFile)); !os.IsNotExist(err) {
+	if _, err := os.Stat(filepath.Join(last.cfg.Dir, logstore.PeersFile)); !os.IsNotExist(err) {
 		t.Errorf("peers.json is still there: %v", err)
 	}
-	if _, err := os.Stat(filepath.Join(last.cfg.Dir, PeersFile+".done")); err != nil {
+	if _, err := os.Stat(filepath.Join(last.cfg.Dir, logstore.PeersFile+".done")); err != nil {
 		t.Error(err)
 	}
 	if !strings.Contains(last.log.String(), "recovery done") {
@@ -172,7 +174,7 @@ func TestSecondRecoveryKeepsWrites(t *testing.T) {
 		c.put(nil, keys(round, 20)...)
 		written = append(written, keys(round, 20)...)
 		// dd41eac left this mark after a recovery, and took it as a reason to skip the next snapshot.
-		if err := m.stores.Load().Stable.Set([]byte("muster/recovered"), []byte(m.History().Lineage.String())); err != nil {
+		if err := m.store.Backend().Stable.Set([]byte("muster/recovered"), []byte(m.History().Lineage.String())); err != nil {
 			t.Fatal(err)
 		}
 		c.stop(m)
@@ -213,7 +215,7 @@ func TestRecoveryIsRepeated(t *testing.T) {
 func TestLostServerIsRefusedWhileItStarts(t *testing.T) {
 	c := formOnDisk(t, 1)
 	m := c.members[0]
-	recovered := Handshake{ID: "survivor", History: m.History().Branch(catalog.NewLineage(), m.state.Applied())}
+	recovered := raftnet.Handshake{ID: "survivor", History: m.History().Branch(catalog.NewLineage(), m.state.Applied())}
 	c.put(nil, keys("only-here", 20)...)
 	c.stop(m)
 	m.cfg.Transport = &port{Listener: c.listen(m.cfg.Address), net: c.net}
@@ -221,10 +223,10 @@ func TestLostServerIsRefusedWhileItStarts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dialed, verdict := make(chan struct{}), make(chan *HistoryConflict, 1)
+	dialed, verdict := make(chan struct{}), make(chan error, 1)
 	go func() {
 		close(dialed)
-		_, conflict := r.Verify(recovered)
+		_, conflict := handshaker{r}.Verify(recovered)
 		verdict <- conflict
 	}()
 	<-dialed
@@ -248,7 +250,7 @@ func TestLostServersElectNoSecondLeader(t *testing.T) {
 	awaitLead(t, survivor.Replica, true)
 	for _, m := range lost {
 		c.start(m)
-		until(t, "it does not stand for election", func() bool { return errors.Is(m.CheckCandidacy(m.lastEntry(m.raft.Load())), errExcluded) })
+		until(t, "it does not stand for election", func() bool { return errors.Is(m.votes.checkCandidacy(m.lastEntry(m.raft.Load())), errExcluded) })
 		if !m.Superseded() {
 			t.Error("it does not tell the agent")
 		}

@@ -3,172 +3,159 @@ package consensus
 import (
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
-	"muster/consensus/disk"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	"github.com/hashicorp/raft-wal/fs"
+
+	"muster/catalog"
+	"muster/consensus/internal/raftlog"
+	"muster/consensus/logstore"
+	"muster/consensus/raftnet"
 )
 
-// Replica is one raft member with its copy of the state. Its methods are safe for concurrent use.
+// Replica is one raft member with its copy of the state. It is safe for concurrent use.
 type Replica struct {
 	cfg     Config // with defaults
 	log     *slog.Logger
-	raftLog hclog.Logger // the same, for the libraries
+	raftLog hclog.Logger // like log, but throttles repeated warnings
 	state   *catalog.State
-	stores  atomic.Pointer[Backend] // replaced when they are opened anew
-	fuse    *fuse
-	lock    io.Closer // of Dir; nil in memory
-	reopen  func() (*Backend, error)
 
-	fsm         atomic.Pointer[fsm] // nil before Start
-	committed   *commitFile         // what survives a restart of what raft knew to be committed
-	replayed    atomic.Bool         // the state holds what it held before the start
-	freshness   freshnessTracker
-	ageLoopDone chan struct{} // closed when keepAge has ended; nil before Start
+	store     *logstore.Store
+	watchdog  *logstore.Watchdog // the store's
+	stream    *raftnet.Stream
+	transport *raftnet.Transport // nil before Start
 
-	raft         atomic.Pointer[raft.Raft] // nil before Start
-	stream       *Stream
-	transport    *Transport // nil before Start
-	watchdog     *Watchdog
-	pause        atomic.Pointer[pause] // nil while raft runs
-	priorContact atomic.Int64          // when the state was current before this run of raft, in Unix nanoseconds
-	raftStarted  time.Time             // this run of raft; for watch
-	leaderTimer  *time.Timer           // fires when the leader has been silent for longer than patience; nil before Start
-	voteTime     atomic.Int64          // nanoseconds that the last answered vote request took; 0 while there is a leader
-	launched     chan struct{}         // closed when the first start of raft has ended
+	// The current raft instance. It is nil before Start, and replaced after each pause.
+	raft         atomic.Pointer[raft.Raft]
+	fsm          atomic.Pointer[fsm]
+	raftStarted  time.Time             // used only by Start and run
+	pause        atomic.Pointer[pause] // nil while raft is running
+	priorContact atomic.Int64          // last leader contact before this instance, in Unix nanoseconds
+	launched     chan struct{}         // closed when the first instance has started or failed to
+	restoring    atomic.Int32          // Restore calls that raft is working on
 
-	leaderTerm    atomic.Uint64 // the term in which this replica leads and has applied all earlier terms; 0: none
-	transfers     atomic.Int32  // hand-overs of leadership in which another server was told to take over
-	leaseVoidTerm atomic.Uint64 // the last term in which one failed: that server may still be elected in spite of the lease
-	gate          writeGate     // shut during a hand-over
-	leaderStatus  *leaderNotifier
-	stallChanged  chan struct{}         // the disk has stalled, or answers again
-	leaderChanges chan raft.Observation // of who leads
-	ready         atomic.Bool
-	readyIndex    atomic.Uint64 // index to be ready at; 0: not known yet
-	leaderCommit  atomic.Uint64 // commit index in the last message of a leader
-	progress      chan struct{} // the goal may have been reached
-	appliedMark   atomic.Uint64 // see reach
-	leading       chan bool     // holds the latest value nobody has taken yet; sent to by announce only
-	published     bool          // what announce said last
+	// Elections and leadership.
+	votes         *voteGuard
+	voteTime      atomic.Int64  // nanoseconds that the last granted vote took; 0 while there is a leader
+	leaderTimer   *time.Timer   // schedules checkLeaderTimeout
+	leaderTerm    atomic.Uint64 // the term in which this replica is the established leader, or 0
+	leaderStatus  leaderNotifier
+	leaderChanges chan raft.Observation
+	stallChanged  chan struct{} // signaled when the disk stalls or recovers
+	leading       chan bool     // see Leading
+	published     bool          // the last value sent on leading
 
-	history     atomic.Pointer[catalog.History] // of the state, as kept on disk
-	fence       atomic.Pointer[error]           // see SetAside
-	votes       *voteGuard
+	// Leadership transfers.
+	gate          writeGate
+	transfers     atomic.Int32  // transfers whose target has been told to start an election
+	leaseVoidTerm atomic.Uint64 // the last term in which one failed; its target may still be elected despite the lease
+
+	// Progress of the state.
+	replayed     atomic.Bool // the state was loaded from disk at startup
+	ready        atomic.Bool
+	readyIndex   atomic.Uint64 // the first commit index received from a leader, or 0
+	leaderCommit atomic.Uint64 // the latest one
+	appliedMark  atomic.Uint64 // see markAppliedThrough
+	progress     chan struct{} // signaled when readiness or freshness may have changed
+	freshness    freshnessTracker
+	ageLoopDone  chan struct{} // closed when saveAgeLoop has returned; nil before Start
+
+	// Histories.
+	history     atomic.Pointer[catalog.History] // as saved in the stable store
+	fence       atomic.Pointer[error]           // see Fence
 	conflictsMu sync.Mutex
-	conflicts   map[string]HistoryConflict // by node id
+	conflicts   map[string]HistoryConflict // by node ID
 
-	restoring atomic.Int32 // calls of Restore that raft has taken in
-
-	failOnce sync.Once
-	failed   chan struct{} // closed when err is set
-	err      error
-
-	calls     sync.Mutex // guards closing, and inflight.Add against its Wait
+	// Failure and shutdown.
+	failOnce  sync.Once
+	failed    chan struct{} // closed when err is set
+	err       error
+	calls     sync.Mutex // guards closing, and orders inflight.Add before inflight.Wait
 	closing   bool
-	inflight  *sync.WaitGroup // calls that this run of raft has taken in and not answered
+	inflight  *sync.WaitGroup // unanswered calls to the current raft instance
 	stop      chan struct{}   // closed by Close
 	loops     sync.WaitGroup
 	haltOnce  sync.Once
-	halted    chan struct{} // closed when raft has ended
+	halted    chan struct{} // closed when raft has stopped for good
 	closeOnce sync.Once
 	closeErr  error
 }
 
-// New opens the stores, and bootstraps or recovers when that is asked for and due. The
-// state must be empty; from now on only the replica may change it.
-func New(cfg Config, st *catalog.State) (*Replica, error) {
-	return open(cfg, st, func(logger hclog.Logger) (*Backend, error) {
-		if cfg.Dir == "" {
-			return NewMemoryBackend(), nil
-		}
-		return OpenDiskBackend(cfg.Dir, fs.New(), logger)
-	})
-}
+// New opens the data directory, and bootstraps or recovers the cluster if that is requested. The state must be empty,
+// and from now on only the replica may change it.
+func New(cfg Config, st *catalog.State) (*Replica, error) { return open(cfg, st, nil) }
 
-func open(cfg Config, st *catalog.State, openStores func(hclog.Logger) (*Backend, error)) (*Replica, error) {
+// open is New with a replaceable backend, for tests.
+func open(cfg Config, st *catalog.State, openBackend func(hclog.Logger) (*logstore.Backend, error)) (*Replica, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	r := &Replica{
-		cfg: cfg, log: cfg.Logger, raftLog: bridge(cfg.Logger), state: st,
-		leaderStatus: newBeacon(), launched: make(chan struct{}), stallChanged: make(chan struct{}, 1), leaderChanges: make(chan raft.Observation, 16), progress: make(chan struct{}, 1),
-		leading: make(chan bool, 1), failed: make(chan struct{}), stop: make(chan struct{}), halted: make(chan struct{}),
+		cfg:           cfg,
+		log:           cfg.Logger,
+		raftLog:       raftlog.New(cfg.Logger),
+		state:         st,
+		launched:      make(chan struct{}),
+		votes:         newVoteGuard(),
+		leaderChanges: make(chan raft.Observation, 16),
+		stallChanged:  make(chan struct{}, 1),
+		leading:       make(chan bool, 1),
+		progress:      make(chan struct{}, 1),
+		conflicts:     map[string]HistoryConflict{},
+		failed:        make(chan struct{}),
+		stop:          make(chan struct{}),
+		halted:        make(chan struct{}),
 	}
-	r.conflicts, r.votes = map[string]HistoryConflict{}, newVoteGuard()
-	r.watchdog = newWatchdog(cfg.DiskTimeout, r.onDiskStall)
-	if cfg.Dir != "" {
-		if err := disk.PrivateDir(cfg.Dir); err != nil {
-			return nil, fmt.Errorf("data directory: %w", err)
-		}
-		if r.lock, err = lockDir(cfg.Dir); err != nil {
-			return nil, err
-		}
-	}
-	r.reopen = func() (*Backend, error) {
-		s, err := openStores(r.raftLog)
-		if err != nil {
-			return nil, err
-		}
-		s.Snapshots = indexedSnapshots{s.Snapshots, r.isRestoring}
-		s.Close = sync.OnceValue(s.Close)
-		return s, nil
-	}
-	s, err := r.reopen()
+	r.store, err = logstore.Open(logstore.Config{
+		Dir:         cfg.Dir,
+		NodeID:      cfg.ID,
+		Logger:      r.log,
+		RaftLogger:  r.raftLog,
+		DiskTimeout: cfg.DiskTimeout,
+		GrowthBytes: cfg.LogBytes,
+		OpenBackend: openBackend,
+		Prepare: func(b *logstore.Backend) error {
+			if err := bootstrap(cfg, b); err != nil {
+				return fmt.Errorf("bootstrap: %w", err)
+			}
+			return recoverCluster(cfg, b)
+		},
+		OnError:     r.onWriteError,
+		OnStall:     r.onDiskStall,
+		OnVote:      r.updateElectionTimeout,
+		Replicating: r.hasFollowers,
+		Restoring:   r.isRestoring,
+	})
 	if err != nil {
-		return nil, errors.Join(err, r.release())
+		return nil, err
 	}
-	r.stores.Store(s)
-	if err := claim(cfg, s); err != nil {
-		return nil, errors.Join(err, r.release())
+	r.watchdog = r.store.Watchdog()
+	history, err := loadHistory(r.store.Backend())
+	if err == nil {
+		err = r.votes.loadLostIndex(r.store.Backend())
 	}
-	if err := bootstrap(cfg, s); err != nil {
-		return nil, errors.Join(fmt.Errorf("bootstrap: %w", err), r.release())
-	}
-	if err := recoverCluster(cfg, s); err != nil {
-		return nil, errors.Join(err, r.release())
-	}
-	history, err := loadHistory(s.Stable)
 	if err != nil {
-		return nil, errors.Join(err, r.release())
+		return nil, errors.Join(err, r.store.Close())
 	}
 	r.history.Store(history)
-	if err := r.votes.loadLostIndex(s.Stable); err != nil {
-		return nil, errors.Join(err, r.release())
-	}
-	r.committed = openCommitFile(cfg.Dir, cfg.Logger)
-	r.stream = newStream(cfg, r.logRefused, r)
-	r.fuse = &fuse{stores: r.stores.Load, watchdog: r.watchdog, blow: r.onWriteError, wroteVote: r.updateElectionTimeout, grown: make(chan struct{}, 1), limit: cfg.LogBytes}
-	r.fuse.writer = newAsyncWriter(r.fuse.store, r.hasFollowers)
-	if r.fuse.extent, err = readLogEnd(s.Log); err != nil {
-		return nil, errors.Join(fmt.Errorf("raft log of %s: %w", cfg.Dir, err), r.release())
-	}
+	r.stream = raftnet.NewStream(raftnet.StreamConfig{
+		Port:       cfg.Transport,
+		ID:         cfg.ID,
+		Address:    cfg.Address,
+		Locate:     cfg.Locate,
+		Handshaker: handshaker{r},
+		OnRefused:  r.logRefused,
+	})
 	return r, nil
 }
 
-// release closes the stores and gives the directory back.
-func (r *Replica) release() error {
-	errs := []error{r.committed.close()}
-	if s := r.stores.Load(); s != nil {
-		errs = append(errs, s.Close())
-	}
-	if r.lock != nil {
-		errs = append(errs, r.lock.Close())
-	}
-	return errors.Join(errs...)
-}
-
-// Close lets calls that are under way finish, stops raft, and closes transport
-// and stores. It may be called more than once, and without Start.
+// Close waits for calls in flight, stops raft, and closes the transport and the store. It is idempotent, and may be
+// called without Start.
 func (r *Replica) Close() error {
 	r.closeOnce.Do(func() {
 		close(r.stop)
@@ -176,7 +163,7 @@ func (r *Replica) Close() error {
 		r.halt()
 		r.loops.Wait()
 		r.publishLeadership(false)
-		r.closeErr = errors.Join(r.stream.Close(), r.release())
+		r.closeErr = errors.Join(r.stream.Close(), r.store.Close())
 	})
 	return r.closeErr
 }

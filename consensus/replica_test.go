@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"strings"
@@ -12,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"go.uber.org/goleak"
+
+	"muster/catalog"
 )
 
 func TestMain(m *testing.M) {
@@ -280,4 +281,31 @@ func TestConfigNamesAllThatIsMissing(t *testing.T) {
 			t.Errorf("no word of %s: %v", name, err)
 		}
 	}
+}
+
+// logged is a JSON log of every level that several goroutines write.
+type logged struct {
+	mu  sync.Mutex
+	buf bytes.Buffer
+}
+
+func (l *logged) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.buf.Write(p)
+}
+
+func (l *logged) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.buf.String()
+}
+
+func (l *logged) logger() *slog.Logger {
+	return slog.New(slog.NewJSONHandler(l, &slog.HandlerOptions{Level: slog.LevelDebug - 4, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey {
+			return slog.Attr{}
+		}
+		return a
+	}}))
 }

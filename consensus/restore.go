@@ -3,12 +3,15 @@ package consensus
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"io"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/consensus/logstore"
 )
 
 // restoredMagic starts a raft snapshot created by a user's restore. The state that follows is loaded as a change at the
@@ -18,6 +21,9 @@ const restoredMagic = "muster restored\x01"
 // continuedMagic replaces restoredMagic from level 1 on. The new history precedes the state, as JSON prefixed by its
 // length in two bytes.
 const continuedMagic = "muster restored\x02"
+
+// maxHistoryBytes is the size of the largest history that all releases can read there.
+const maxHistoryBytes = 16 << 10
 
 // maxRestoredIndex keeps a forged snapshot from exhausting raft's index space.
 const maxRestoredIndex = 1 << 62
@@ -49,11 +55,11 @@ func (r *Replica) Restore(ctx context.Context, saved io.Reader) error {
 }
 
 // installSnapshot has raft install a snapshot on all servers, at an index above the given one.
-func (r *Replica) installSnapshot(ctx context.Context, snapshot *Spool, index uint64) error {
+func (r *Replica) installSnapshot(ctx context.Context, snapshot *logstore.Spool, index uint64) error {
 	err := r.write(ctx, func(m *raft.Raft) error {
 		r.restoring.Add(1)
 		defer r.restoring.Add(-1)
-		meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: index, Size: snapshot.size}
+		meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: index, Size: snapshot.Size()}
 		return m.Restore(meta, snapshot.Reader(), 0)
 	})
 	if err == nil {
@@ -72,12 +78,33 @@ func restoreHeader(h catalog.History) ([]byte, error) {
 	if h.Level == 0 {
 		return []byte(restoredMagic), nil
 	}
-	return appendSized([]byte(continuedMagic), h)
+	text, err := json.Marshal(h)
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > maxHistoryBytes {
+		return nil, fmt.Errorf("the history has %d bytes, the limit is %d", len(text), maxHistoryBytes)
+	}
+	return append(binary.BigEndian.AppendUint16([]byte(continuedMagic), uint16(len(text))), text...), nil
+}
+
+// readHistory reads the history that follows continuedMagic.
+func readHistory(in io.Reader) (h catalog.History, err error) {
+	var size uint16
+	if err := binary.Read(in, binary.BigEndian, &size); err != nil {
+		return h, err
+	}
+	text := make([]byte, size)
+	if _, err := io.ReadFull(in, text); err != nil {
+		return h, err
+	}
+	err = json.Unmarshal(text, &h)
+	return h, err
 }
 
 // openSpool returns a spool that starts with head.
-func (r *Replica) openSpool(head []byte) (*Spool, error) {
-	s, err := NewSpool(r.cfg.Dir)
+func (r *Replica) openSpool(head []byte) (*logstore.Spool, error) {
+	s, err := logstore.NewSpool(r.cfg.Dir)
 	if err == nil {
 		if _, err = s.Write(head); err != nil {
 			s.Close()
@@ -91,11 +118,11 @@ func (r *Replica) openSpool(head []byte) (*Spool, error) {
 
 // spoolAndVerify copies a persisted state to the spool, checks that it decodes, and returns its index. It refuses a
 // state that needs a higher feature level.
-func spoolAndVerify(saved io.Reader, into *Spool, level int) (index uint64, err error) {
+func spoolAndVerify(saved io.Reader, into *logstore.Spool, level int) (index uint64, err error) {
 	found, err := catalog.Examine(io.TeeReader(saved, into), nil)
 	switch {
-	case into.err != nil:
-		return 0, catalog.Errorf(catalog.Unavailable, "restore: %w", into.err)
+	case into.Err() != nil:
+		return 0, catalog.Errorf(catalog.Unavailable, "restore: %w", into.Err())
 	case err != nil:
 		return 0, catalog.Errorf(catalog.Invalid, "restore: %w", err)
 	case found.Level > level:
@@ -130,7 +157,7 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 }
 
 func (f *fsm) load(rc io.ReadCloser) error {
-	index, err := SnapshotIndex(rc)
+	index, err := logstore.SnapshotIndex(rc)
 	if err != nil {
 		return err
 	}
@@ -140,13 +167,13 @@ func (f *fsm) load(rc io.ReadCloser) error {
 		}
 	}
 	if f.delivered.Index == 0 && index <= f.state.Applied() {
-		f.delivered, f.hasSnapshot = Position{Index: index}, true // raft restarts after a pause, and the state is already ahead
+		f.delivered, f.hasSnapshot = logstore.Position{Index: index}, true // raft restarts after a pause, and the state is already ahead
 		return nil
 	}
 	if err := f.restoreState(bufio.NewReader(rc), index); err != nil {
 		return err
 	}
-	f.delivered, f.hasSnapshot = Position{Index: index}, true
+	f.delivered, f.hasSnapshot = logstore.Position{Index: index}, true
 	if f.onApplied != nil {
 		f.onApplied(f.delivered)
 	}
@@ -166,8 +193,8 @@ func (f *fsm) restoreState(in *bufio.Reader, index uint64) error {
 		return f.state.RestoreAt(in, index)
 	case string(head) == continuedMagic:
 		in.Discard(len(head))
-		var h catalog.History
-		if err := readSized(in, &h); err != nil {
+		h, err := readHistory(in)
+		if err != nil {
 			return fmt.Errorf("history of the snapshot: %w", err)
 		}
 		return f.state.RestoreAs(in, index, h)

@@ -11,13 +11,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
-
-	"muster/catalog"
-	"muster/consensus/disk"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/consensus/disk"
+	"muster/consensus/logstore"
 )
 
 func TestRestoreReachesEveryMember(t *testing.T) {
@@ -137,7 +139,7 @@ func TestDamagedRestoreChangesNothing(t *testing.T) {
 		{"truncated", bytes.NewReader(good[:len(good)-5])},
 		{"a bit is wrong", bytes.NewReader(flipped)},
 		{"another index", bytes.NewReader(forged)},
-		{"the upload breaks off", io.MultiReader(bytes.NewReader(good[:20]), errReader{errors.New("reset")})},
+		{"the upload breaks off", io.MultiReader(bytes.NewReader(good[:20]), iotest.ErrReader(errors.New("reset")))},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if err := r.Restore(within(t), tc.in); catalog.CodeOf(err) != catalog.Invalid {
@@ -155,7 +157,7 @@ func TestDamagedRestoreChangesNothing(t *testing.T) {
 func TestRestoreRefusesIndexesOutOfRange(t *testing.T) {
 	s := catalog.New()
 	s.Advance(maxRestoredIndex + 1)
-	if _, err := spoolAndVerify(bytes.NewReader(dump(t, s)), &Spool{}, catalog.Level); catalog.CodeOf(err) != catalog.Invalid || !strings.Contains(err.Error(), "out of range") {
+	if _, err := spoolAndVerify(bytes.NewReader(dump(t, s)), &logstore.Spool{}, catalog.Level); catalog.CodeOf(err) != catalog.Invalid || !strings.Contains(err.Error(), "out of range") {
 		t.Errorf("examine: %v", err)
 	}
 }
@@ -173,7 +175,7 @@ func (s *sink) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	meta, rc, err := s.SnapshotStore.Open(id)
 	if err == nil && s.read != nil {
-		rc = io.NopCloser(errReader{s.read})
+		rc = io.NopCloser(iotest.ErrReader(s.read))
 	}
 	return meta, rc, err
 }
@@ -185,8 +187,8 @@ func TestUnreadableRestoreStopsTheReplicaOnly(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, func(cfg *Config) { cfg.Bootstrap = true })
 			store := &sink{SnapshotStore: raft.NewInmemSnapshotStore()}
-			c.stores = func(string) (*Backend, error) {
-				s := NewMemoryBackend()
+			c.stores = func(string) (*logstore.Backend, error) {
+				s := logstore.NewMemoryBackend()
 				s.Snapshots = store
 				return s, nil
 			}
@@ -216,12 +218,12 @@ func snapshotCluster(t *testing.T) (c *cluster, dirs map[string]string) {
 		calm(cfg)
 		cfg.SnapshotInterval, cfg.SnapshotThreshold, cfg.TrailingLogs = 10*time.Millisecond, 20, 5
 	})
-	c.stores = func(id string) (*Backend, error) {
+	c.stores = func(id string) (*logstore.Backend, error) {
 		if logs[id] == nil {
 			logs[id], dirs[id] = disk.NewMemory(), t.TempDir()
 		}
 		snapshots, err := raft.NewFileSnapshotStoreWithLogger(dirs[id], 2, hclog.NewNullLogger())
-		return &Backend{Log: logs[id], Stable: logs[id], Snapshots: snapshots, Close: func() error { return nil }}, err
+		return &logstore.Backend{Log: logs[id], Stable: logs[id], Snapshots: snapshots, Close: func() error { return nil }}, err
 	}
 	for range 3 {
 		c.add("")
@@ -237,7 +239,7 @@ func (c *cluster) behind(l *member, prefix string) []string {
 	names := keys(prefix, 100)
 	put(c.t, l.Replica, names...)
 	until(c.t, "a snapshot shortens the log", func() bool {
-		first, err := l.Replica.stores.Load().Log.FirstIndex()
+		first, err := l.Replica.store.Backend().Log.FirstIndex()
 		return err == nil && first > was+1
 	})
 	return names
@@ -284,12 +286,12 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 	c.expect([]*member{f}, all...)
 	c.kill(f)
 	f.Close()
-	list, err := f.Replica.stores.Load().Snapshots.List()
+	list, err := f.Replica.store.Backend().Snapshots.List()
 	if err != nil || len(list) < 2 {
 		t.Fatalf("%d snapshots, %v", len(list), err)
 	}
 	// As right after a snapshot was installed: no log.
-	if err := TrimLog(f.Replica.stores.Load().Log, math.MaxUint64); err != nil {
+	if err := logstore.TrimLog(f.Replica.store.Backend().Log, math.MaxUint64); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dirs[f.cfg.ID], "snapshots", list[0].ID, "state.bin"), []byte("rubbish"), 0o600); err != nil {
@@ -298,11 +300,11 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 
 	refused := f.cfg
 	refused.Transport = listen(t)
-	r, err := open(refused, catalog.New(), func(hclog.Logger) (*Backend, error) { return c.stores(f.cfg.ID) })
+	r, err := open(refused, catalog.New(), func(hclog.Logger) (*logstore.Backend, error) { return c.stores(f.cfg.ID) })
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Start(); !errors.Is(err, ErrGap) {
+	if err := r.Start(); !errors.Is(err, logstore.ErrGap) {
 		t.Errorf("Start: %v", err)
 	}
 	r.Close()

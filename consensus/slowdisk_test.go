@@ -6,11 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/fs"
+
+	"muster/catalog"
+	"muster/consensus/logstore"
 )
 
 // slowStore is a store in memory whose writes take time.
@@ -37,9 +38,9 @@ func TestElectionOnSlowDisks(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.DiskTimeout = 250*time.Millisecond, 250*time.Millisecond })
 			for _, takes := range disks {
-				c.stores = func(string) (*Backend, error) {
+				c.stores = func(string) (*logstore.Backend, error) {
 					s := slowStore{raft.NewInmemStore(), takes}
-					return &Backend{Log: s, Stable: s, Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
+					return &logstore.Backend{Log: s, Stable: s, Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
 				}
 				c.add("")
 			}
@@ -62,13 +63,13 @@ func TestVoteIsStoredWhole(t *testing.T) {
 	r, _ := leader(t, cfg)
 	term := r.Term()
 	r.Close()
-	s, err := OpenDiskBackend(cfg.Dir, fs.New(), hclog.NewNullLogger())
+	s, err := logstore.OpenDiskBackend(cfg.Dir, fs.New(), hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	voted, err := number(s.Stable, "LastVoteTerm")
-	if candidate, _ := note(s.Stable, "LastVoteCand"); err != nil || voted != term || candidate != cfg.Address {
+	voted, err := s.Number("LastVoteTerm")
+	if candidate, _ := s.Value("LastVoteCand"); err != nil || voted != term || candidate != cfg.Address {
 		t.Errorf("vote for %q in term %d (%v), want %q in term %d", candidate, voted, err, cfg.Address, term)
 	}
 }

@@ -27,7 +27,7 @@ func TestSnapshotShortensTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if at, err := r.stores.Load().Log.FirstIndex(); err != nil || at < 100 {
+	if at, err := r.store.Backend().Log.FirstIndex(); err != nil || at < 100 {
 		t.Fatalf("log begins at %d, %v", at, err)
 	}
 	put(t, r, "b")
@@ -76,7 +76,7 @@ func TestSnapshotsAreTakenWhenDue(t *testing.T) {
 	r, _ := leader(t, cfg)
 	until(t, "a second snapshot shortens the log", func() bool {
 		put(t, r, keys("a", 10)...)
-		first, err := r.stores.Load().Log.FirstIndex()
+		first, err := r.store.Backend().Log.FirstIndex()
 		return err == nil && first > 50
 	})
 }
@@ -94,7 +94,7 @@ func TestLargeValues(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	until(t, "the log is short", func() bool { return r.stores.Load().sizes().After(0) <= 3*cfg.LogBytes })
+	until(t, "the log is short", func() bool { return r.store.Backend().BytesAfter(0) <= 3*cfg.LogBytes })
 	until(t, "the directory is small", func() bool { return diskUsage(t, cfg.Dir) < 64<<20 })
 	before := dump(t, st)
 	r.Close()
@@ -137,7 +137,7 @@ func TestUnreadableSnapshot(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			newest, err := r.stores.Load().Snapshots.List()
+			newest, err := r.store.Backend().Snapshots.List()
 			if err != nil || len(newest) != 2 {
 				t.Fatalf("%d snapshots, %v", len(newest), err)
 			}
@@ -171,7 +171,7 @@ func TestSnapshotsDirectoryComesBack(t *testing.T) {
 	if err := r.Snapshot(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	if all, err := r.stores.Load().Snapshots.List(); len(all) != 1 {
+	if all, err := r.store.Backend().Snapshots.List(); len(all) != 1 {
 		t.Errorf("%d snapshots, %v", len(all), err)
 	}
 	expectPrivate(t, cfg.Dir)

@@ -7,9 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/consensus/logstore"
 )
 
 // icy is a store in memory whose writes hang while it is frozen.
@@ -38,9 +39,9 @@ func (s *icy) SetUint64(k []byte, v uint64) error {
 func iceCluster(t *testing.T, adjust func(*Config)) (*cluster, map[string]*icy) {
 	disks := map[string]*icy{}
 	c := newCluster(t, adjust)
-	c.stores = func(id string) (*Backend, error) {
+	c.stores = func(id string) (*logstore.Backend, error) {
 		disks[id] = &icy{InmemStore: raft.NewInmemStore()}
-		return &Backend{Log: disks[id], Stable: disks[id], Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
+		return &logstore.Backend{Log: disks[id], Stable: disks[id], Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
 	}
 	for range 3 {
 		c.add("")
@@ -159,7 +160,39 @@ func TestSlowDiskOfTheLeader(t *testing.T) {
 			}
 		}
 	}
-	if n := l.watchdog.stalls.Load(); n != 0 {
+	if n := l.watchdog.Stalls(); n != 0 {
 		t.Errorf("it withdrew %d times", n)
 	}
+}
+
+// TestCommitNeedsTheLeadersDisk: followers have an entry before the leader's disk has, and nobody sees it before that.
+func TestCommitNeedsTheLeadersDisk(t *testing.T) {
+	c, disks := iceCluster(t, func(c *Config) { c.DiskTimeout = time.Minute })
+	c.put(nil, "before")
+	c.expect(c.members, "before")
+	l := c.leader()
+	last := l.LastIndex()
+	thaw := freeze(t, disks[l.cfg.ID])
+	done := make(chan error, 1)
+	go func() {
+		_, err := l.Apply(within(t), set("early"))
+		done <- err
+	}()
+	for _, m := range c.others(l) {
+		until(t, "a follower has the entry", func() bool { return m.LastIndex() > last })
+	}
+	seen := func(m *member) bool {
+		p, _ := m.state.Snapshot().Pair("early")
+		return p != nil
+	}
+	for _, m := range c.members {
+		if seen(m) || m.CommitIndex() > last {
+			t.Errorf("%s takes an entry for committed that its leader could lose: commit index %d, want %d", m.cfg.ID, m.CommitIndex(), last)
+		}
+	}
+	thaw()
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	c.expect(c.members, "early")
 }

@@ -21,16 +21,12 @@ func (r *Replica) ServersIndex() uint64 {
 	// An uncommitted configuration counts too.
 	for i := m.LastIndex(); i > r.commitIndex(m); i-- {
 		var l raft.Log
-		if err := r.entry(i, &l); err != nil {
+		if err := r.store.Entry(i, &l); err != nil {
 			break // compacted
 		}
 		if l.Type == raft.LogConfiguration {
 			return i
 		}
 	}
-	index := r.fsm.Load().configIndex.Load()
-	if all, err := r.stores.Load().Snapshots.List(); err == nil && len(all) > 0 {
-		index = max(index, all[0].ConfigurationIndex)
-	}
-	return index
+	return max(r.fsm.Load().configIndex.Load(), r.store.Backend().NewestSnapshot().ConfigurationIndex)
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/consensus/logstore"
+	"muster/consensus/raftnet"
 )
 
 // Start loads the newest snapshot and starts raft. Call it once, before Close. After an error, only Close may be
@@ -14,12 +17,17 @@ import (
 func (r *Replica) Start() error {
 	r.raftStarted = time.Now()
 	r.priorContact.Store(r.raftStarted.UnixNano()) // a lower bound for the time without contact
-	r.transport = newWire(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: r.stream, MaxPool: 3, Timeout: rpcTimeout, Logger: r.raftLog.Named("net"),
-	}), r.log, r.observeAppendEntries, r.replicatesTo, r)
-	r.transport.hangUp, r.transport.last, r.transport.safe = r.stream.closePeer, r.LastIndex, r.fuse.writer.clampCommit
+	r.transport = raftnet.NewTransport(r.stream, raftnet.Config{
+		Logger:          r.log,
+		RaftLogger:      r.raftLog.Named("net"),
+		Filter:          rpcFilter{r},
+		OnAppendEntries: r.observeAppendEntries,
+		OnVoteGranted:   r.recordVoteTime,
+		ReplicatesTo:    r.replicatesTo,
+		LastIndex:       r.LastIndex,
+		ClampCommit:     r.store.ClampCommit,
+	})
 	r.leaderTimer = time.NewTimer(r.cfg.HeartbeatTimeout)
-	r.transport.voted = r.recordVoteTime
 	m, err := r.launch()
 	close(r.launched)
 	if err != nil {
@@ -62,22 +70,6 @@ func (r *Replica) launch() (*raft.Raft, error) {
 	return m, nil
 }
 
-// lent is the wire as one run of raft has it. Raft closes its transport when it ends, but the
-// wire serves the next run, too.
-type lent struct {
-	*Transport
-	begin func() // called when raft has loaded its state, before its goroutines start
-}
-
-// Close implements raft.WithClose.
-func (lent) Close() error { return nil }
-
-// SetHeartbeatHandler implements raft.Transport.
-func (l lent) SetHeartbeatHandler(handle func(raft.RPC)) {
-	l.begin()
-	l.Transport.SetHeartbeatHandler(handle)
-}
-
 // startRaft creates a raft instance. It turns raft's panic on unloadable state into an error.
 func (r *Replica) startRaft() (m *raft.Raft, err error) {
 	machine := r.newFSM()
@@ -89,11 +81,11 @@ func (r *Replica) startRaft() (m *raft.Raft, err error) {
 		}
 		err = fmt.Errorf("raft state of %s cannot be loaded: %v", r.cfg.Dir, p)
 		if cause, ok := p.(error); ok && errors.Is(cause, raft.ErrLogNotFound) {
-			err = fmt.Errorf("raft state of %s %w", r.cfg.Dir, ErrGap)
+			err = fmt.Errorf("raft state of %s %w", r.cfg.Dir, logstore.ErrGap)
 		}
 	}()
-	transport := lent{r.transport, func() { r.fuse.live.Store(true) }}
-	m, err = raft.NewRaft(r.cfg.raftConfig(r.raftLog.Named("raft")), machine, r.fuse, r.fuse, r.stores.Load().Snapshots, transport)
+	transport := r.transport.Borrow(r.store.MarkRaftRunning)
+	m, err = raft.NewRaft(r.cfg.raftConfig(r.raftLog.Named("raft")), machine, r.store, r.store, r.store.Backend().Snapshots, transport)
 	switch {
 	case err != nil && machine.snapshotErr != nil:
 		return nil, fmt.Errorf("raft state of %s %w", r.cfg.Dir, machine.snapshotErr)
@@ -105,15 +97,20 @@ func (r *Replica) startRaft() (m *raft.Raft, err error) {
 }
 
 func (r *Replica) newFSM() *fsm {
-	whole := complete(r.stores.Load())
+	backend := r.store.Backend()
 	return &fsm{
-		state: r.state, fail: r.fail, restoring: r.isRestoring,
-		onCommit: r.transport.NotifyCommit, onChange: r.saveHistory, waitDurable: r.fuse.writer.wait, onSnapshot: r.onSnapshotInstalled,
+		state:       r.state,
+		fail:        r.fail,
+		restoring:   r.isRestoring,
+		waitDurable: r.store.WaitDurable,
+		onCommit:    r.transport.NotifyCommit,
+		onChange:    r.saveHistory,
+		onSnapshot:  r.onSnapshotInstalled,
 		checkSnapshot: func(index uint64) error {
-			if r.fuse.live.Load() {
+			if r.store.RaftRunning() {
 				return nil // sent by the leader
 			}
-			return whole(index)
+			return backend.CheckNoGap(index)
 		},
 	}
 }

@@ -74,7 +74,7 @@ func TestDirectoryOfAnOlderVersion(t *testing.T) {
 			}
 		}
 		put(t, r, "written by this version")
-		if v, err := r.stores.Load().Stable.Get([]byte(disk.KeyLostIndex)); v != nil || err != nil {
+		if v, err := r.store.Backend().Stable.Get([]byte(disk.KeyLostIndex)); v != nil || err != nil {
 			t.Errorf("it owes %v, %v", v, err)
 		}
 		r.Close()

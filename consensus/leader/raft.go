@@ -7,6 +7,7 @@ import (
 	"muster/catalog"
 	"muster/consensus"
 	"muster/consensus/gossip"
+	"muster/consensus/raftnet"
 )
 
 // raft compares the server members with the raft configuration.
@@ -85,7 +86,7 @@ func (s *situation) vacate(d *deeds, address string, in *consensus.Server, liste
 			d.remove = append(d.remove, old.ID) // it lost its disk, and came back under another id
 			continue
 		}
-		old.Address = consensus.PlaceholderAddress(old.ID)
+		old.Address = raftnet.PlaceholderAddress(old.ID)
 		d.put = append(d.put, *old)
 	}
 }

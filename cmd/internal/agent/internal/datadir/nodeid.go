@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"muster/catalog/pkg/atomicfile"
-	"muster/consensus"
+	"muster/consensus/logstore"
 )
 
 // The node ID is stored in node-id as plain text. node-id.copy repeats it with a checksum, because one damaged digit
@@ -79,7 +79,7 @@ func knownNodeID(dir, copied string, deleted bool) (string, error) {
 	if copied != "" {
 		return copied, nil
 	}
-	id, err := consensus.Owner(raftDir)
+	id, err := logstore.Owner(raftDir)
 	if err != nil {
 		return "", fmt.Errorf("read node id: %w", atomicfile.Explain(err))
 	}

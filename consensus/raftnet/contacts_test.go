@@ -1,0 +1,60 @@
+package raftnet
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+func TestContacts(t *testing.T) {
+	start := time.Now()
+	at := func(n int) time.Time { return start.Add(time.Duration(n)) }
+	var c Contacts
+	type asked struct {
+		id   raft.ServerID
+		term uint64
+		at   int
+		want bool
+	}
+	for i, step := range []struct {
+		note func()
+		ask  []asked
+	}{
+		{func() {}, []asked{{"a", 0, 1, false}, {"a", 1, 1, false}}},
+		{func() { c.record("a", 3, at(10), 7) }, []asked{{"a", 3, 10, true}, {"a", 3, 9, true}, {"a", 3, 11, false}, {"b", 3, 1, false}, {"a", 2, 1, false}, {"a", 4, 1, false}}},
+		{func() { c.record("a", 3, at(5), 7) }, []asked{{"a", 3, 10, true}}},                                          // an answer that was long under way
+		{func() { c.record("b", 2, at(50), 7) }, []asked{{"b", 3, 1, false}, {"b", 2, 1, false}}},                     // to a leader deposed
+		{func() { c.record("b", 4, at(20), 7) }, []asked{{"b", 4, 20, true}, {"a", 4, 1, false}, {"a", 3, 1, false}}}, // elected again
+	} {
+		step.note()
+		for _, q := range step.ask {
+			if got := c.RespondedSince(q.id, q.term, at(q.at)); got != q.want {
+				t.Errorf("step %d: %s in term %d since %d: %v", i, q.id, q.term, q.at, got)
+			}
+		}
+	}
+}
+
+func TestContactsMatchAndSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Contacts
+		expect := func(id raft.ServerID, term uint64, silence time.Duration, match uint64) {
+			t.Helper()
+			if s, m := c.Silence(id, term), c.MatchIndex(id, term); s != silence || m != match {
+				t.Errorf("%s in term %d: silent for %v, has %d; want %v, %d", id, term, s, m, silence, match)
+			}
+		}
+		expect("a", 1, 0, 0)
+		c.record("a", 1, time.Now(), 12)
+		<-time.After(time.Second)
+		c.record("a", 1, time.Now(), 0) // a heartbeat
+		<-time.After(time.Second)
+		expect("a", 1, time.Second, 12)
+		expect("b", 1, 2*time.Second, 0)
+		c.record("b", 2, time.Now(), 9)
+		expect("a", 1, 0, 0)
+		expect("a", 2, 0, 0)
+	})
+}

@@ -1,0 +1,123 @@
+package consensus
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"muster/consensus/logstore"
+)
+
+// rpcFilter is the replica's policy for raft RPCs.
+type rpcFilter struct{ *Replica }
+
+// CheckCandidacy implements [raftnet.RPCFilter].
+func (f rpcFilter) CheckCandidacy(last logstore.Position) error { return f.votes.checkCandidacy(last) }
+
+// AdmitVoteRequest implements [raftnet.RPCFilter].
+func (f rpcFilter) AdmitVoteRequest(rpc raft.RPC) bool {
+	c, transfer, refuse := parseVoteRequest(rpc)
+	if refuse == nil {
+		return true
+	}
+	if !transfer {
+		select {
+		case <-f.votes.allowed:
+		case <-f.stop:
+			return true // raft answers it while shutting down
+		}
+	}
+	m := f.raft.Load()
+	if m == nil {
+		return true
+	}
+	err := f.votes.checkVote(c, f.lastEntry(m))
+	if err == nil && m.LastIndex() == 0 {
+		err = f.checkEmptyLogVote(c)
+	}
+	if err != nil {
+		logf := f.raftLog.Warn
+		if m.LastIndex() > c.last.Index { // routine: raft would refuse this vote too
+			logf = f.raftLog.Info
+		}
+		logf("vote refused", "reason", err)
+		refuse(m.CurrentTerm())
+		return false
+	}
+	return true
+}
+
+// parseVoteRequest reads a vote or pre-vote request. refuse answers it negatively, and is nil for other RPCs.
+func parseVoteRequest(rpc raft.RPC) (c candidate, transfer bool, refuse func(term uint64)) {
+	switch req := rpc.Command.(type) {
+	case *raft.RequestVoteRequest:
+		return candidate{req.Term, logstore.Position{Index: req.LastLogIndex, Term: req.LastLogTerm}}, req.LeadershipTransfer, func(term uint64) {
+			rpc.Respond(&raft.RequestVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, nil)
+		}
+	case *raft.RequestPreVoteRequest:
+		return candidate{req.Term, logstore.Position{Index: req.LastLogIndex, Term: req.LastLogTerm}}, false, func(term uint64) {
+			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, nil)
+		}
+	}
+	return candidate{}, false, nil
+}
+
+// CheckLeaderRPC implements [raftnet.RPCFilter]. It rejects a leader whose log contradicts an entry that this server
+// has applied. Raft would delete the entry from the log but not from the state, and the servers would diverge
+// permanently. If that leader is a voter of this cluster, this server goes into quarantine.
+func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
+	leader, term, entries := leadersEntries(rpc)
+	if len(entries) == 0 {
+		return nil
+	}
+	<-f.launched // wait until the state is loaded
+	m := f.raft.Load()
+	if m == nil || term < m.CurrentTerm() {
+		return nil
+	}
+	commit := f.knownCommitIndex(m)
+	// Logs that agree on an entry agree on all earlier ones, so it is enough to check the last one committed here.
+	entries = slices.DeleteFunc(entries, func(e logstore.Position) bool { return e.Index > commit })
+	if len(entries) == 0 || !f.contradicts(entries[len(entries)-1]) {
+		return nil
+	}
+	conflict := &HistoryConflict{leader, fmt.Sprintf("the leader's log lacks entries from %d on, which are committed on this server up to %d", entries[len(entries)-1].Index, commit)}
+	f.recordConflict(conflict.Peer, conflict)
+	if f.isVoter(leader) {
+		f.Quarantine(conflict)
+	} else { // a recovery removed the sender; make it reconnect and compare histories again
+		f.stream.CloseInbound()
+	}
+	return conflict
+}
+
+// leadersEntries returns the sender and the term of a leader's message, and the entries that it shows to be in the leader's log, in order.
+func leadersEntries(rpc raft.RPC) (leader string, term uint64, entries []logstore.Position) {
+	switch req := rpc.Command.(type) {
+	case *raft.InstallSnapshotRequest:
+		return string(req.ID), req.Term, []logstore.Position{{req.LastLogIndex, req.LastLogTerm}}
+	case *raft.AppendEntriesRequest:
+		if req.PrevLogEntry > 0 {
+			entries = append(entries, logstore.Position{Index: req.PrevLogEntry, Term: req.PrevLogTerm})
+		}
+		for _, l := range req.Entries {
+			entries = append(entries, logstore.Position{Index: l.Index, Term: l.Term})
+		}
+		return string(req.ID), req.Term, entries
+	}
+	return "", 0, nil
+}
+
+// contradicts reports whether this server has a different entry at the index of a leader's entry.
+func (f rpcFilter) contradicts(entry logstore.Position) bool {
+	var own raft.Log
+	found := f.store.Entry(entry.Index, &own) == nil
+	if found && own.Term == entry.Term {
+		return false
+	}
+	if s := f.store.Backend().NewestSnapshot(); entry.Index <= s.Index {
+		return entry.Term > s.Term // terms never decrease along a log
+	}
+	return found
+}
