@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"muster/catalog/httpapi/internal/endpoint"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -23,11 +24,11 @@ func (a *access) refuse(r *http.Request) error {
 	}
 	for _, prefix := range a.blocked {
 		if begins(path, prefix) || begins(plain, prefix) {
-			return failf(http.StatusForbidden, "this path is blocked by the agent's configuration (http_config.block_endpoints)")
+			return endpoint.Errorf(http.StatusForbidden, "this path is blocked by the agent's configuration (http_config.block_endpoints)")
 		}
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead && !a.mayWrite(r) {
-		return failf(http.StatusForbidden, "writes are not accepted from here (http_config.allow_write_http_from)")
+		return endpoint.Errorf(http.StatusForbidden, "writes are not accepted from here (http_config.allow_write_http_from)")
 	}
 	return nil
 }
@@ -45,7 +46,7 @@ func begins(path, prefix string) bool {
 // mayWrite reports whether writes are accepted from where a request comes from. Who may use a unix
 // socket is said by the mode of its file.
 func (a *access) mayWrite(r *http.Request) bool {
-	if len(a.writers) == 0 || overUnixSocket(r) {
+	if len(a.writers) == 0 || endpoint.OverUnixSocket(r) {
 		return true
 	}
 	from, err := netip.ParseAddrPort(r.RemoteAddr)

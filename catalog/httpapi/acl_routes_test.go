@@ -28,14 +28,14 @@ type aclFixture struct {
 func newACLFixture(t *testing.T) *aclFixture {
 	a := &aclFixture{config: acl.DefaultConfig(), tokens: map[string]acl.Token{}, set: map[string]string{}, resetFile: filepath.Join(t.TempDir(), "acl-bootstrap-reset")}
 	a.config.DefaultPolicy = "deny"
-	a.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL = a.deps() })
+	a.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL = a.aclDeps() })
 	if _, err := a.consensus.Apply(t.Context(), &catalog.SetLevel{Level: 2}); err != nil {
 		t.Fatal(err)
 	}
 	return a
 }
 
-func (a *aclFixture) deps() *ACL {
+func (a *aclFixture) aclDeps() *ACL {
 	return &ACL{
 		Resolver: acl.NewResolver("dc1", a.config.Fallback()), Config: func() acl.Config { return a.config }, ResetFile: a.resetFile,
 		SetToken:     func(kind, secret string) error { a.set[kind] = secret; return nil },
@@ -87,13 +87,13 @@ func TestACLRoutesAsk(t *testing.T) {
 		"PUT /v1/acl/bootstrap": "nothing", "GET /v1/acl/replication": "nothing", "GET /v1/acl/token/self": "a token", "/v1/acl/{path}": "nothing", "PUT /v1/agent/token/{kind}": "agent:write",
 	}
 	checked := 0
-	for _, rt := range a.aclRoutes() {
-		for method := range maps.Keys(rt.methods) {
-			if open[method+" "+rt.template] != "" || open[rt.template] != "" {
+	for _, rt := range a.routesUnder("/v1/acl/", "/v1/agent/token/") {
+		for method := range maps.Keys(rt.Methods) {
+			if open[method+" "+rt.Template] != "" || open[rt.Template] != "" {
 				continue
 			}
 			checked++
-			path := regexp.MustCompile(`{\w+}`).ReplaceAllString(rt.template, "x")
+			path := regexp.MustCompile(`{\w+}`).ReplaceAllString(rt.Template, "x")
 			writes := method != http.MethodGet && !strings.Contains(path, "preview")
 			level := map[bool]string{true: "write", false: "read"}[writes]
 			for who, want := range map[string]string{
@@ -281,7 +281,7 @@ func TestBootstrapAgain(t *testing.T) {
 // TestACLDuringUpgrade: a command that older servers cannot read does not get into the log.
 func TestACLDuringUpgrade(t *testing.T) {
 	a := &aclFixture{config: acl.DefaultConfig()}
-	a.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL = a.deps() })
+	a.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL = a.aclDeps() })
 	r := a.by("", "PUT", "/v1/acl/bootstrap", "")
 	if r.status != 500 || !strings.Contains(r.body, `upgrade ["n7"]`) || a.consensus.applied() != 0 {
 		t.Errorf("%d %s, %d commands", r.status, r.body, a.consensus.applied())
@@ -325,7 +325,7 @@ func TestACLThroughClient(t *testing.T) {
 	manager := a.tokens["manager"]
 	a.config.Tokens.Default = acl.Secret(manager.SecretID) // of the server: of no use to who asks the client
 	client := &aclFixture{config: acl.DefaultConfig(), tokens: a.tokens, set: map[string]string{}}
-	client.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL, d.Elsewhere = client.deps(), proxyTo(a.fixture) })
+	client.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL, d.Elsewhere = client.aclDeps(), proxyTo(a.fixture) })
 	for _, tt := range []struct {
 		own, who, path string
 		status         int

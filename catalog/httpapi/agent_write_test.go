@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"muster/catalog/httpapi/internal/endpoint"
 	"strings"
 	"testing"
 
@@ -51,7 +52,7 @@ func TestAgentWrites(t *testing.T) {
 		{check, `{"Name":"c","TCP":"host"}`, 200, "", []string{"foreign tcp"}},
 		{check, `{"Name":"c","H2PING":"x:1"}`, 200, "", []string{"foreign h2ping"}},
 		{check, `{"Name":"c","Connect":{"a":1},"TTL":"1s"}`, 200, "", []string{"TTL:1s"}}, // no key of a check
-		{check, `{"Name":"` + strings.Repeat("x", maxJSONBytes) + `"}`, 413, "limit", nil},
+		{check, `{"Name":"` + strings.Repeat("x", endpoint.MaxJSONBytes) + `"}`, 413, "limit", nil},
 
 		{"/v1/agent/service/deregister/web%2F1", "", 200, "", []string{"deregister web/1"}},
 		{"/v1/agent/service/deregister/a/b", "", 200, "", []string{"deregister a/b"}},
@@ -133,10 +134,10 @@ func TestAgentRefusals(t *testing.T) {
 func TestAgentMethods(t *testing.T) {
 	f, a := newAgentFixture(t)
 	a.set(twoInstances())
-	for _, rt := range f.agentRoutes() {
-		path := strings.NewReplacer("{id}", "web-1", "{name}", "web", "{address}", "x", "{node}", "x").Replace(rt.template)
+	for _, rt := range f.routesUnder("/v1/agent/") {
+		path := strings.NewReplacer("{id}", "web-1", "{name}", "web", "{address}", "x", "{node}", "x").Replace(rt.Template)
 		for _, method := range []string{"GET", "POST", "PUT", "DELETE"} {
-			if _, known := rt.methods[method]; known {
+			if _, known := rt.Methods[method]; known {
 				continue
 			}
 			// GET service/register is no service of that id: the literal path wins.

@@ -8,6 +8,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"muster/catalog/archive"
+	"muster/catalog/httpapi/internal/endpoint"
 )
 
 // badRequest is a row of badRequests.
@@ -69,30 +72,30 @@ func TestEveryRouteRefuses(t *testing.T) {
 	unharmed(t, f, o, func() {
 		for _, b := range rows {
 			path, _, _ := strings.Cut(b.path, "?")
-			if rt := f.routes.match(strings.TrimPrefix(path, "/"), true, map[string]string{}); rt != nil {
-				tried[b.method+" "+rt.template] = true
+			if rt, _ := f.router.Match(path); rt != nil {
+				tried[b.method+" "+rt.Template] = true
 			}
 			r := f.do(b.method, b.path, b.body)
 			if r.status != b.status || b.line != "" && strings.ReplaceAll(r.body, "`", "'") != b.line {
 				t.Errorf("%v\n got %d %s\nwant %d %s", b, r.status, r.body, b.status, b.line)
 			}
-			if b.status >= 400 && (strings.ContainsAny(r.body, "\r\n") || r.header.Get("Content-Type") != plainText) {
+			if b.status >= 400 && (strings.ContainsAny(r.body, "\r\n") || r.header.Get("Content-Type") != endpoint.PlainText) {
 				t.Errorf("%v: not a line of plain text: %q, %q", b, r.body, r.header.Get("Content-Type"))
 			}
 		}
 	})
-	for _, rt := range f.table() {
-		for method := range rt.methods {
-			if !tried[method+" "+rt.template] {
-				t.Errorf("badRequests has no row for %s %s", method, rt.template)
+	for _, rt := range f.routes {
+		for method := range rt.Methods {
+			if !tried[method+" "+rt.Template] {
+				t.Errorf("badRequests has no row for %s %s", method, rt.Template)
 			}
 		}
 	}
 }
 
-// concrete is a path of a route.
-func (rt *route) concrete() string {
-	segments := strings.Split(rt.template, "/")
+// concretePath is a path of a route.
+func concretePath(rt endpoint.Route) string {
+	segments := strings.Split(rt.Template, "/")
 	for i, s := range segments {
 		if strings.HasPrefix(s, "{") {
 			segments[i] = "x"
@@ -105,11 +108,11 @@ func (rt *route) concrete() string {
 func TestAllRoutesRefuse(t *testing.T) {
 	f, o := newWholeFixture(t)
 	unharmed(t, f, o, func() {
-		for _, rt := range f.table() {
-			path := rt.concrete()
+		for _, rt := range f.routes {
+			path := concretePath(rt)
 			for _, method := range []string{"GET", "PUT", "POST", "DELETE", "PATCH", "OPTIONS"} {
-				if _, known := rt.methods[method]; !known {
-					if r := f.do(method, path, ""); r.status != 405 || r.header.Get("Allow") != rt.allow() {
+				if _, known := rt.Methods[method]; !known {
+					if r := f.do(method, path, ""); r.status != 405 || r.header.Get("Allow") != rt.Allow() {
 						t.Errorf("%s %s: %d, Allow %q", method, path, r.status, r.header.Get("Allow"))
 					}
 					continue
@@ -118,10 +121,10 @@ func TestAllRoutesRefuse(t *testing.T) {
 					t.Errorf("%s %s?a;b: %d %s", method, path, r.status, r.body)
 				}
 				size := int64(2 << 30)
-				if rt.streams {
-					size = maxSnapshotBytes + 1
+				if rt.StreamsBody {
+					size = archive.MaxStateBytes + 1
 				}
-				if rt.streams && method == "GET" {
+				if rt.StreamsBody && method == "GET" {
 					continue // whose body nobody reads
 				}
 				status, line := f.raw(fmt.Sprintf("%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n{", method, path, size))
@@ -137,17 +140,17 @@ func TestAllRoutesRefuse(t *testing.T) {
 func TestPathTricks(t *testing.T) {
 	f, o := newWholeFixture(t)
 	unharmed(t, f, o, func() {
-		for _, rt := range f.table() {
-			path, ok := strings.CutPrefix(rt.concrete(), "/v1/")
+		for _, rt := range f.routes {
+			path, ok := strings.CutPrefix(concretePath(rt), "/v1/")
 			if !ok {
 				continue
 			}
-			for method := range rt.methods {
+			for method := range rt.Methods {
 				for _, trick := range []string{
 					"/v1//" + path, "/%2e%2e/v1/" + path, "/v1/%2e%2e/v1/" + path, "/v1/./" + path,
 					"/v1%2f" + path, "/v1%00/" + path, "/v1/" + path + "/../../x%00",
 				} {
-					if strings.HasSuffix(trick, "%00") && slices.Contains([]string{"/v1/kv/{key}", "/v1/acl/{path}", "/v1/agent/token/{kind}"}, rt.template) {
+					if strings.HasSuffix(trick, "%00") && slices.Contains([]string{"/v1/kv/{key}", "/v1/acl/{path}", "/v1/agent/token/{kind}"}, rt.Template) {
 						continue // keys are bytes, of which this is some; whatever is asked of ACLs, there are none
 					}
 					if r := f.do(method, trick, ""); r.status != 404 && r.status != 400 && r.status != 405 || strings.ContainsAny(r.body, "\r\n") {
@@ -176,7 +179,7 @@ func TestDeepJSON(t *testing.T) {
 	unharmed(t, f, o, func() {
 		for _, b := range decoding {
 			for _, unit := range []string{`{"Node":`, `[`, `{"a":[`} {
-				if r := f.do(b.method, b.path, strings.Repeat(unit, maxJSONBytes/len(unit))); r.status != 400 || len(r.body) > 1000 || strings.ContainsAny(r.body, "\r\n") {
+				if r := f.do(b.method, b.path, strings.Repeat(unit, endpoint.MaxJSONBytes/len(unit))); r.status != 400 || len(r.body) > 1000 || strings.ContainsAny(r.body, "\r\n") {
 					t.Errorf("%v, %s repeated: %d %.300s", b, unit, r.status, r.body)
 				}
 			}

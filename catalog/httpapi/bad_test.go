@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"muster/catalog/httpapi/internal/endpoint"
 	"strconv"
 	"strings"
 	"syscall"
@@ -79,7 +80,7 @@ func TestBadRequests(t *testing.T) {
 		{"PUT", create, "nonsense", 400, ""},
 		{"PUT", create, "[]", 400, "body:1:1: wants an object, has a list"},
 		{"PUT", create, strings.Repeat(`{"Name":`, 100_000/8), 400, ""},
-		{"PUT", create, `{"Name": "` + strings.Repeat("x", maxJSONBytes) + `"}`, 413, "too large: JSON body has 262156 bytes, the limit is 262144"},
+		{"PUT", create, `{"Name": "` + strings.Repeat("x", endpoint.MaxJSONBytes) + `"}`, 413, "too large: JSON body has 262156 bytes, the limit is 262144"},
 		{"PUT", create, `{"TTL": 10}`, 400, "body:1:9: TTL: wants a string, has a number"},
 		{"PUT", create, `{"TTL": "soon"}`, 400, `TTL: invalid duration "soon", write it as "30s"`},
 		{"PUT", create, `{"TTL": "9s"}`, 500, "Invalid Session TTL '9000000000', must be between [10s=24h0m0s]"},
@@ -144,7 +145,7 @@ func TestBadRequests(t *testing.T) {
 		{"PUT", register, `{"Node": "n", "Address": "1.2.3.4", "Check": {"Name": "c", "Node": "m"}}`, 400,
 			`Check.Node: "m" is not the node that is being registered, "n"`},
 		{"PUT", register, `{"Node": "n", "Address": "1.2.3.4", "Check": {"CheckID": "a\u0000b"}}`, 400, "Check.CheckID: contains a control character"},
-		{"PUT", register, `{"Note": "` + strings.Repeat("x", maxJSONBytes) + `"}`, 413, "too large: JSON body has 262156 bytes, the limit is 262144"},
+		{"PUT", register, `{"Note": "` + strings.Repeat("x", endpoint.MaxJSONBytes) + `"}`, 413, "too large: JSON body has 262156 bytes, the limit is 262144"},
 
 		{"PUT", "/v1/catalog/deregister", `{}`, 400, "Node: is missing"},
 		{"PUT", "/v1/catalog/deregister", `{"Node": "n1\u0000web"}`, 400, "Node: contains a control character"},
@@ -198,7 +199,7 @@ func TestFailures(t *testing.T) {
 	}{
 		{catalog.Errorf(catalog.Unavailable, "no leader"), 500, "no leader"},
 		{catalog.Errorf(catalog.Denied, "not you"), 403, "not you"},
-		{catalog.Errorf(catalog.Internal, "disk /secret/path is broken"), 500, internalText},
+		{catalog.Errorf(catalog.Internal, "disk /secret/path is broken"), 500, endpoint.InternalErrorText},
 	} {
 		f.consensus.fail(c.failure)
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
@@ -223,7 +224,7 @@ func TestFailures(t *testing.T) {
 
 // manyChecks is one check more than a session may need.
 func manyChecks() string {
-	ids := make([]string, maxSessionChecks+1)
+	ids := make([]string, 65)
 	for i := range ids {
 		ids[i] = strconv.Quote("c" + strconv.Itoa(i))
 	}

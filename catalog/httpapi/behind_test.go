@@ -29,7 +29,7 @@ func TestReadsGoToACurrentServer(t *testing.T) {
 		}
 	}
 	// It was passed on already: the agent that did so tries the next server.
-	r := f.do("GET", "/v1/kv/a", "", passedHeader+": 3")
+	r := f.do("GET", "/v1/kv/a", "", hopHeader+": 3")
 	if r.status < 500 || r.header.Get(behindHeader) == "" || !strings.Contains(r.body, "is behind") {
 		t.Errorf("passed on before: %d %v %s", r.status, r.header, r.body)
 	}

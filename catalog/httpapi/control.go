@@ -1,9 +1,10 @@
 package httpapi
 
 import (
-	"net"
 	"net/http"
 	"slices"
+
+	"muster/catalog/httpapi/internal/endpoint"
 )
 
 // controlPaths are what the control socket serves.
@@ -23,15 +24,10 @@ func (s *Server) listenControl() {
 	s.plain = append(s.plain, ln)
 }
 
-// overControl reports whether a request came over the control socket, which lets in the agent's own user and root.
-func (s *Server) overControl(r *http.Request) bool {
-	return s.cfg.ControlSocket != "" && overUnixSocket(r) && r.Context().Value(http.LocalAddrContextKey).(net.Addr).String() == s.cfg.ControlSocket
-}
-
 // guardControl takes the place of guard there: http_config does not bind the agent's own user.
-func guardControl(rt *route) error {
-	if rt == nil || !slices.Contains(controlPaths, rt.template) {
-		return failf(http.StatusForbidden, "the control socket serves only %v", controlPaths)
+func guardControl(rt *endpoint.Route) error {
+	if rt == nil || !slices.Contains(controlPaths, rt.Template) {
+		return endpoint.Errorf(http.StatusForbidden, "the control socket serves only %v", controlPaths)
 	}
 	return nil
 }

@@ -2,10 +2,12 @@ package httpapi
 
 import (
 	"encoding/json"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/httpapi/internal/endpoint"
 )
 
 // TestShapeOfDNS registers what an owner asks of DNS and reads it wherever instances are shown;
@@ -31,13 +33,21 @@ func TestShapeOfDNS(t *testing.T) {
 		}
 		// What the agent shows may be sent to it again.
 		var def catalog.ServiceDefinition
-		if err := decodeText(`{"name": "web", "dns": `+want+`}`, &def); err != nil || !def.DNS.Equal(f.state.Snapshot().Instance("n1", "web").DNS) {
+		if err := f.decodeText(`{"name": "web", "dns": `+want+`}`, &def); err != nil || !def.DNS.Equal(f.state.Snapshot().Instance("n1", "web").DNS) {
 			t.Errorf("%s sent again is %+v (%v)", want, def.DNS, err)
 		}
 	}
 }
 
-func decodeText(text string, into any) error { return (&request{body: []byte(text)}).decode(into) }
+// decodeText decodes JSON as the body of a request.
+func (f *fixture) decodeText(text string, into any) (err error) {
+	rt := endpoint.NewRoute("/", endpoint.Local, endpoint.Put(endpoint.Public, func(r *endpoint.Request) (endpoint.Response, error) {
+		err = r.Decode(into)
+		return endpoint.Response{}, nil
+	}))
+	f.dispatcher.Serve(httptest.NewRecorder(), httptest.NewRequest("PUT", "/", strings.NewReader(text)), &rt, nil)
+	return err
+}
 
 func TestClientSendsDNS(t *testing.T) {
 	text, err := json.Marshal(catalog.ServiceDefinition{Name: "web", DNS: &catalog.InstanceDNS{Priority: 0, ALPN: []string{"h2"}}})
@@ -45,7 +55,7 @@ func TestClientSendsDNS(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got catalog.ServiceDefinition
-	if err := decodeText(string(text), &got); err != nil || got.DNS == nil || got.DNS.Priority != 0 || got.DNS.TTL != nil || len(got.DNS.ALPN) != 1 {
+	if err := newFixture(t, nil).decodeText(string(text), &got); err != nil || got.DNS == nil || got.DNS.Priority != 0 || got.DNS.TTL != nil || len(got.DNS.ALPN) != 1 {
 		t.Errorf("%s decodes as %+v (%v)", text, got.DNS, err)
 	}
 }
@@ -65,7 +75,7 @@ func TestShapeOfGuard(t *testing.T) {
 		}
 	}
 	var def catalog.ServiceDefinition
-	if err := decodeText(`{"name": "web", "guard": `+want+`}`, &def); err != nil || !def.Guard.Equal(row.Guard) {
+	if err := f.decodeText(`{"name": "web", "guard": `+want+`}`, &def); err != nil || !def.Guard.Equal(row.Guard) {
 		t.Errorf("%s sent again is %+v (%v)", want, def.Guard, err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"muster/catalog/httpapi/internal/endpoint"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -19,22 +20,24 @@ import (
 // TestRoutesDeclare: every method of every route says what it takes, and one that does not is closed.
 func TestRoutesDeclare(t *testing.T) {
 	g := newGuarded(t, nil)
-	for _, rt := range g.table() {
-		for name, m := range rt.methods {
-			if m.by == undeclared || m.by == byRule && m.level == acl.Deny {
-				t.Errorf("%s %s declares no permission", name, rt.template)
+	for _, rt := range g.routes {
+		for name, m := range rt.Methods {
+			if !m.Permission.Declared() {
+				t.Errorf("%s %s declares no permission", name, rt.Template)
 			}
 		}
 	}
-	forgotten := &route{template: "/forgotten", methods: get(permission{}, func(*request) (answer, error) { return answer{}, nil })}
+	forgotten := endpoint.NewRoute("/forgotten", endpoint.Local, endpoint.Get(endpoint.Permission{}, doNothing))
 	r := httptest.NewRequest("GET", "/forgotten", nil)
 	r.Header.Set("X-Consul-Token", g.tokens["manager"].SecretID)
-	if _, _, err := g.dispatch(httptest.NewRecorder(), r, forgotten, nil); catalog.CodeOf(err) != catalog.Denied {
-		t.Errorf("a route without a permission: %v", err)
+	w := httptest.NewRecorder()
+	if g.dispatcher.Serve(w, r, &forgotten, nil); w.Code != http.StatusForbidden {
+		t.Errorf("a route without a permission: %d %s", w.Code, w.Body)
 	}
 	off := newFixture(t, nil)
-	if _, _, err := off.dispatch(httptest.NewRecorder(), r, forgotten, nil); err != nil {
-		t.Errorf("without ACLs: %v", err)
+	w = httptest.NewRecorder()
+	if off.dispatcher.Serve(w, r, &forgotten, nil); w.Code != http.StatusOK {
+		t.Errorf("without ACLs: %d %s", w.Code, w.Body)
 	}
 }
 
@@ -192,7 +195,7 @@ func TestNewTokenThroughLaggingAgent(t *testing.T) {
 	client := g.newClient()
 	g.grant("new", `service "web" { policy = "read" }`)
 	late := &lateFeed{serverPort: serverPort{g}, arrives: func() { client.follow(g) }}
-	client.Server.deps.Consensus = late
+	client.dispatcher.Consensus = late
 	if r := client.by("new", "GET", "/v1/agent/service/web-1", ""); r.status != 200 || late.asked != 1 {
 		t.Errorf("%d %s, asked %d times", r.status, r.body, late.asked)
 	}
@@ -219,7 +222,7 @@ func TestPassedTokens(t *testing.T) {
 	g := newGuarded(t, nil)
 	client := g.newClient()
 	var got *http.Request
-	client.Server.deps.Elsewhere = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r })
+	client.dispatcher.Cluster.Elsewhere = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r })
 	client.config.Tokens.Default = "own"
 	for _, tt := range []struct{ path, header, want string }{
 		{"/v1/kv/a?token=t&raw", "X-Consul-Token: u", "t"},
@@ -243,7 +246,7 @@ func TestAllowedByDefault(t *testing.T) {
 		c.EnableDebug = true
 		d.Registrations, d.Agent, d.Logs, d.Operator = &o.fakeAgent, &o.fakeAgent, &o.fakeAgent, o
 		d.Series, d.DNS, d.Snapshots = metrics.New(metrics.Build{}), webExplained{}, &fakeSnapshots{}
-		d.ACL = (&aclFixture{config: acl.DefaultConfig(), set: map[string]string{}}).deps()
+		d.ACL = (&aclFixture{config: acl.DefaultConfig(), set: map[string]string{}}).aclDeps()
 	})
 	twoWebs(f)
 	for line := range strings.Lines(strings.TrimSpace(matrix)) {

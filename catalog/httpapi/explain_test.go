@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"errors"
+	"muster/catalog/httpapi/internal/endpoint"
 	"strings"
 	"testing"
 
@@ -53,7 +54,7 @@ func TestExplainBadRequests(t *testing.T) {
 		{"GET", "name=a&dc=dc2", nil, 400, "dc: an agent explains its own answers only; ask one of that datacenter"},
 		{"GET", "name=%zz", nil, 400, "the query string is malformed"},
 		{"GET", "name=a..b", catalog.Errorf(catalog.Invalid, "no name"), 400, "no name"},
-		{"GET", "name=a", errors.New("secret"), 500, internalText},
+		{"GET", "name=a", errors.New("secret"), 500, endpoint.InternalErrorText},
 		{"PUT", "name=a", nil, 405, `method "PUT" is not allowed here, only GET, HEAD`},
 	} {
 		e.failure = c.failure

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"net"
 	"net/http"
 	"net/netip"
@@ -9,6 +8,7 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/catalog/httpapi/internal/endpoint"
 )
 
 // hostList holds the names a Host header may carry. A browser lured to a hostile
@@ -57,35 +57,26 @@ func (l *hostList) permits(host string) bool {
 	return err == nil
 }
 
-// passedKey marks the context of requests that other agents pass on.
-type passedKey struct{}
-
 // Passed serves requests that other agents of the cluster pass on, which come in
 // where no browser can speak. They carry the Host and Origin that the first agent
 // has judged by its own rules.
 func (s *Server) Passed() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), passedKey{}, true)))
+		s.ServeHTTP(w, endpoint.MarkFromAgent(r))
 	})
 }
 
 // guard refuses what only a browser acting for a foreign page would send, and what the configuration closes.
 func (s *Server) guard(r *http.Request) error {
-	if r.Context().Value(passedKey{}) != nil {
+	if endpoint.FromAgent(r) {
 		return nil
 	}
-	if !overUnixSocket(r) && !s.hosts.Load().permits(r.Host) {
-		return failf(http.StatusMisdirectedRequest,
+	if !endpoint.OverUnixSocket(r) && !s.hosts.Load().permits(r.Host) {
+		return endpoint.Errorf(http.StatusMisdirectedRequest,
 			"this agent does not answer to the host name %.100q; use an IP address or localhost, or add the name to http_config.allowed_hosts", r.Host)
 	}
 	if err := s.csrf.Check(r); err != nil {
-		return failf(http.StatusForbidden, "cross-site %s refused", r.Method)
+		return endpoint.Errorf(http.StatusForbidden, "cross-site %s refused", r.Method)
 	}
 	return s.access.refuse(r)
-}
-
-// overUnixSocket reports whether a request came through the file system, where no browser is.
-func overUnixSocket(r *http.Request) bool {
-	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	return local != nil && local.Network() == "unix"
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,7 +16,15 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/httpapi/internal/endpoint"
 	"muster/metrics"
+)
+
+// Headers between agents. The tests spell them out, because released versions depend on them.
+const (
+	hopHeader       = "X-Muster-Passed"
+	behindHeader    = "X-Muster-Behind"
+	translateHeader = "X-Muster-From-Afar"
 )
 
 // patience is how long tests wait for what must happen; only failures take that long.
@@ -105,6 +114,7 @@ func (l *lockedBuffer) String() string {
 // fixture is a server on loopback with a real state behind it.
 type fixture struct {
 	*Server
+	deps      Deps
 	t         *testing.T
 	state     *catalog.State
 	consensus *fakeConsensus
@@ -133,7 +143,7 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Server = s
+	f.Server, f.deps = s, deps
 	transport := &http.Transport{DisableCompression: true}
 	f.client = &http.Client{Transport: transport, Timeout: patience, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
@@ -264,4 +274,11 @@ func expectJSON(t *testing.T, what, got, want string) {
 	if want = strings.Join(lines, ""); got != want {
 		t.Errorf("%s:\n got %s\nwant %s", what, got, want)
 	}
+}
+
+// routesUnder returns the routes whose templates have one of the prefixes.
+func (f *fixture) routesUnder(prefixes ...string) []endpoint.Route {
+	return slices.DeleteFunc(slices.Clone(f.routes), func(rt endpoint.Route) bool {
+		return !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(rt.Template, p) })
+	})
 }

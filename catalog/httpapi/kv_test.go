@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"muster/catalog/httpapi/internal/endpoint"
 	"net/url"
 	"strconv"
 	"strings"
@@ -127,9 +128,9 @@ func TestSlashesTooMany(t *testing.T) {
 
 func TestValueLimit(t *testing.T) {
 	f := newFixture(t, nil)
-	f.put("/v1/kv/full", strings.Repeat("x", maxBodyBytes))
+	f.put("/v1/kv/full", strings.Repeat("x", endpoint.MaxBodyBytes))
 	before := f.consensus.applied()
-	if r := f.do("PUT", "/v1/kv/over", strings.Repeat("x", maxBodyBytes+1)); r.status != 413 || !strings.Contains(r.body, "too large") {
+	if r := f.do("PUT", "/v1/kv/over", strings.Repeat("x", endpoint.MaxBodyBytes+1)); r.status != 413 || !strings.Contains(r.body, "too large") {
 		t.Errorf("one byte over: %d %s", r.status, r.body)
 	}
 	// Neither a length that is only announced nor one that is not.

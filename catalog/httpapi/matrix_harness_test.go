@@ -54,7 +54,7 @@ func newGuarded(t *testing.T, adjust func(*Config, *Deps)) *guarded {
 	g.fixture = newFixture(t, func(c *Config, d *Deps) {
 		c.EnableDebug = true
 		d.Registrations, d.Agent, d.Logs, d.Operator = &g.agent.fakeAgent, &g.agent.fakeAgent, &g.agent.fakeAgent, g.agent
-		d.Series, d.DNS, d.Snapshots, d.ACL = metrics.New(metrics.Build{}), webExplained{}, &fakeSnapshots{}, g.deps()
+		d.Series, d.DNS, d.Snapshots, d.ACL = metrics.New(metrics.Build{}), webExplained{}, &fakeSnapshots{}, g.aclDeps()
 		if adjust != nil {
 			adjust(c, d)
 		}
@@ -102,7 +102,7 @@ func (g *guarded) newClient() *guarded {
 	c.fixture = newFixture(g.t, func(cfg *Config, d *Deps) {
 		cfg.EnableDebug = true
 		d.Registrations, d.Agent, d.Logs, d.Operator = &g.agent.fakeAgent, &g.agent.fakeAgent, &g.agent.fakeAgent, g.agent
-		d.Series, d.DNS, d.ACL = metrics.New(metrics.Build{}), webExplained{}, c.deps()
+		d.Series, d.DNS, d.ACL = metrics.New(metrics.Build{}), webExplained{}, c.aclDeps()
 		d.Elsewhere, d.Consensus = g.Passed(), serverPort{g}
 	})
 	c.follow(g)
@@ -127,7 +127,7 @@ type serverPort struct{ *guarded }
 func (p serverPort) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
 	snap := p.state.Snapshot()
 	secret, known := acl.SecretIn(ctx)
-	who, err := p.deps().Resolver.Resolve(snap.ACL(), secret, time.Now())
+	who, err := p.aclDeps().Resolver.Resolve(snap.ACL(), secret, time.Now())
 	if err == nil && known {
 		err = catalog.Permit(c, snap, who)
 	}

@@ -18,8 +18,8 @@ func TestMatrix(t *testing.T) {
 		request, body, _ := strings.Cut(request, " < ")
 		method, path, _ := strings.Cut(request, " ")
 		bare, _, _ := strings.Cut(path, "?")
-		if rt := g.routes.match(strings.TrimPrefix(bare, "/"), true, map[string]string{}); rt != nil {
-			tried[strings.Replace(method, "HEAD", "GET", 1)+" "+rt.template] = true
+		if rt, _ := g.router.Match(bare); rt != nil {
+			tried[strings.Replace(method, "HEAD", "GET", 1)+" "+rt.Template] = true
 		}
 		for name, agent := range map[string]*guarded{"server": g, "client": client} {
 			got := ""
@@ -34,10 +34,10 @@ func TestMatrix(t *testing.T) {
 			}
 		}
 	}
-	for _, rt := range g.table() {
-		for method := range rt.methods {
-			if !tried[method+" "+rt.template] {
-				t.Errorf("the matrix has no row for %s %s", method, rt.template)
+	for _, rt := range g.routes {
+		for method := range rt.Methods {
+			if !tried[method+" "+rt.Template] {
+				t.Errorf("the matrix has no row for %s %s", method, rt.Template)
 			}
 		}
 	}

@@ -50,25 +50,6 @@ func TestOperatorShapes(t *testing.T) {
 	silent(t, f.log.String())
 }
 
-func TestTolerance(t *testing.T) {
-	server := map[byte]ServerHealth{'V': {Voter: true, Healthy: true}, 'v': {Voter: true}, 'N': {Healthy: true}, 'n': {}}
-	for servers, want := range map[string]struct {
-		healthy bool
-		spare   int
-	}{
-		"": {false, 0}, "V": {true, 0}, "VV": {true, 0}, "VVV": {true, 1}, "VVv": {false, 0}, "Vvv": {false, 0},
-		"VVVN": {true, 1}, "VVVn": {false, 1}, "VVVVV": {true, 2}, "VVVVv": {false, 1}, "VVVVVV": {true, 2},
-	} {
-		var list []ServerHealth
-		for i := range len(servers) {
-			list = append(list, server[servers[i]])
-		}
-		if healthy, spare := Tolerance(list); healthy != want.healthy || spare != want.spare {
-			t.Errorf("%q: healthy %v, tolerance %d, want %+v", servers, healthy, spare, want)
-		}
-	}
-}
-
 // TestOperatorWrites: what each request tells the operator. An empty told means that
 // nothing may reach it; line is then what the client is told.
 func TestOperatorWrites(t *testing.T) {

@@ -2,11 +2,15 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
+
+	"muster/catalog/httpapi/internal/endpoint"
 )
 
 // placement says where each request is served, by the role of the agent that was
@@ -133,25 +137,41 @@ PUT /v1/snapshot                                here      leader    server
 PUT /v1/snapshot?stale                          here      leader    server
 `
 
-// roles are the servers of the table's columns: what each knows of the others.
+// roles returns an agent for each column of the table. The other agents answer with their role and the hop they got.
 func roles(t *testing.T) map[string]*fixture {
-	there := http.NotFoundHandler()
-	remote := func(string) (http.Handler, bool) { return there, true }
+	named := func(name, hop string) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if got := r.Header.Get(hopHeader); got != hop {
+				t.Errorf("%s got hop %q, want %q", name, got, hop)
+			}
+			fmt.Fprint(w, name)
+		})
+	}
+	remote := func(string) (http.Handler, bool) { return named("remote", "2"), true }
 	out := map[string]*fixture{}
 	for role, places := range map[string]Places{
 		"leader":   {Remote: remote, Leader: func(context.Context) (http.Handler, bool) { return nil, true }},
-		"follower": {Remote: remote, Leader: func(context.Context) (http.Handler, bool) { return there, false }},
-		"client":   {Elsewhere: there},
+		"follower": {Remote: remote, Leader: func(context.Context) (http.Handler, bool) { return named("leader", "3"), false }},
+		"client":   {Elsewhere: named("server", "1")},
 	} {
 		out[role] = newFixture(t, func(_ *Config, d *Deps) { d.Places = places })
 	}
 	return out
 }
 
+func doNothing(*endpoint.Request) (endpoint.Response, error) { return endpoint.Text("here"), nil }
+
+// servedAt returns who serves a request for a route with the given placement.
+func (f *fixture) servedAt(p endpoint.Placement, method, target string) string {
+	rt := endpoint.NewRoute("/", p, endpoint.Method{Name: strings.Replace(method, "HEAD", "GET", 1), Permission: endpoint.Public, Handler: doNothing})
+	w := httptest.NewRecorder()
+	f.dispatcher.Serve(w, httptest.NewRequest(method, target, nil), &rt, nil)
+	return w.Body.String()
+}
+
 func TestPlacement(t *testing.T) {
 	servers := roles(t)
-	names := [...]string{here: "here", anyServer: "server", otherDatacenter: "remote", theLeader: "leader"}
-	placed := map[*route]map[string]bool{} // by method, of the leader's routes
+	placed := map[*endpoint.Route]map[string]bool{} // by method, of the leader's routes
 	var columns []string
 	for line := range strings.Lines(placement) {
 		cells := strings.Fields(line)
@@ -169,14 +189,12 @@ func TestPlacement(t *testing.T) {
 		}
 		for i, role := range columns {
 			s := servers[role]
-			rt := s.routes.match(strings.TrimPrefix(u.Path, "/"), true, map[string]string{})
+			rt, _ := s.router.Match(u.Path)
 			if rt == nil {
 				t.Fatalf("%s: there is no such route", line)
 			}
-			r := &request{Request: &http.Request{Method: method, URL: u}, query: u.Query()}
-			to, there := s.where(rt.place, r, u.Query().Get("dc"))
-			if names[to] != where[i] || (to != here) != (there != nil) {
-				t.Errorf("%s on the %s: %s (handler %v), want %s", line, role, names[to], there, where[i])
+			if got := s.servedAt(rt.Placement, method, cells[1]); got != where[i] {
+				t.Errorf("%s on the %s: %s, want %s", line, role, got, where[i])
 			}
 			if role == "leader" {
 				if placed[rt] == nil {
@@ -186,15 +204,15 @@ func TestPlacement(t *testing.T) {
 			}
 		}
 	}
-	for _, rt := range servers["leader"].table() {
-		if rt.place == ofAgent {
+	for _, rt := range servers["leader"].routes {
+		if rt.Placement == endpoint.Local {
 			continue
 		}
-		path := strings.NewReplacer("{", "", "}", "").Replace(strings.TrimPrefix(rt.template, "/"))
-		at := servers["leader"].routes.match(path, true, map[string]string{})
-		for method := range rt.methods {
+		path := strings.NewReplacer("{", "", "}", "").Replace(strings.TrimPrefix(rt.Template, "/"))
+		at, _ := servers["leader"].router.Match(path)
+		for method := range rt.Methods {
 			if !placed[at][method] {
-				t.Errorf("%s %s stands in no line of the table", method, rt.template)
+				t.Errorf("%s %s stands in no line of the table", method, rt.Template)
 			}
 		}
 	}
@@ -203,17 +221,16 @@ func TestPlacement(t *testing.T) {
 // TestOfAgent: what speaks of the agent that was asked is never passed on.
 func TestOfAgent(t *testing.T) {
 	servers := roles(t)
-	for _, rt := range servers["client"].table() {
-		own := !strings.HasPrefix(rt.template, "/v1/") || strings.HasPrefix(rt.template, "/v1/agent/") ||
-			strings.HasPrefix(rt.template, "/v1/acl/") ||
-			slices.Contains([]string{"/v1/dns/explain", "/v1/health/live", "/v1/health/ready", "/v1/events/stream", "/v1/event/list", "/v1/query/{id}/execute", "/v1/query/{id}/explain"}, rt.template)
-		if own != (rt.place == ofAgent) {
-			t.Errorf("%s: is of place %d", rt.template, rt.place)
+	for _, rt := range servers["client"].routes {
+		own := !strings.HasPrefix(rt.Template, "/v1/") || strings.HasPrefix(rt.Template, "/v1/agent/") ||
+			strings.HasPrefix(rt.Template, "/v1/acl/") ||
+			slices.Contains([]string{"/v1/dns/explain", "/v1/health/live", "/v1/health/ready", "/v1/events/stream", "/v1/event/list", "/v1/query/{id}/execute", "/v1/query/{id}/explain"}, rt.Template)
+		if own != (rt.Placement == endpoint.Local) {
+			t.Errorf("%s: is of place %d", rt.Template, rt.Placement)
 		}
 		for role, s := range servers {
-			r := &request{Request: &http.Request{Method: "GET"}, query: url.Values{"dc": {"dc2"}}}
-			if to, _ := s.where(rt.place, r, "dc2"); own && to != here {
-				t.Errorf("%s on the %s: %d", rt.template, role, to)
+			if at := s.servedAt(rt.Placement, "GET", "/?dc=dc2"); own && at != "here" {
+				t.Errorf("%s on the %s: %s", rt.Template, role, at)
 			}
 		}
 	}

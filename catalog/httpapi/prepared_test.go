@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/json"
 	"fmt"
+	"muster/catalog/httpapi/internal/endpoint"
 	"net/http"
 	"slices"
 	"strings"
@@ -199,7 +200,7 @@ func TestBadPreparedRequests(t *testing.T) {
 		{"POST", "/v1/query", "nonsense", 400, ""},
 		{"POST", "/v1/query", "[]", 400, "body:1:1: wants an object, has a list"},
 		{"POST", "/v1/query", strings.Repeat(`{"Service":`, 20_000), 400, ""},
-		{"POST", "/v1/query", `{"Name": "` + strings.Repeat("x", maxJSONBytes) + `"}`, 413, ""},
+		{"POST", "/v1/query", `{"Name": "` + strings.Repeat("x", endpoint.MaxJSONBytes) + `"}`, 413, ""},
 		{"POST", "/v1/query", `{"ID": "` + id + `", "Service": {"Service": "web"}}`, 400, "ID: must be empty; a new query is given one"},
 		{"POST", "/v1/query", `{"Name": "x"}`, 400, "Service.Service: is missing"},
 		{"POST", "/v1/query", `{"Service": "web"}`, 400, "body:1:13: Service: wants an object, has a string"},

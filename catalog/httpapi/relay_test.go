@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"muster/catalog/httpapi/internal/endpoint"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -25,7 +26,7 @@ func proxyTo(f *fixture) http.Handler {
 // told is a handler that says what reached it.
 func told(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	fmt.Fprintf(w, "%s %s step=%s token=%s body=%s", r.Method, r.URL.RequestURI(), r.Header.Get(passedHeader), r.Header.Get("X-Consul-Token"), body)
+	fmt.Fprintf(w, "%s %s step=%s token=%s body=%s", r.Method, r.URL.RequestURI(), r.Header.Get(hopHeader), r.Header.Get("X-Consul-Token"), body)
 }
 
 // newClientAgent is the API of a client agent whose server is there.
@@ -38,7 +39,7 @@ func TestPassedOnWhole(t *testing.T) {
 	for _, c := range []struct{ method, path, body, want string }{
 		{"GET", "/v1/kv/a%2Fb//c?raw&dc=dc2&token=t", "", "GET /v1/kv/a%2Fb//c?raw&dc=dc2&token=t step=1 token=s3 body="},
 		{"PUT", "/v1/operator/keyring", `{"Key":"k"}`, `PUT /v1/operator/keyring step=1 token=s3 body={"Key":"k"}`},
-		{"PUT", "/v1/kv/a?dc=dc2", strings.Repeat("x", maxBodyBytes+1), "PUT /v1/kv/a?dc=dc2 step=1 token=s3 body=" + strings.Repeat("x", maxBodyBytes+1)},
+		{"PUT", "/v1/kv/a?dc=dc2", strings.Repeat("x", endpoint.MaxBodyBytes+1), "PUT /v1/kv/a?dc=dc2 step=1 token=s3 body=" + strings.Repeat("x", endpoint.MaxBodyBytes+1)},
 		{"PUT", "/v1/catalog/register", `{"Datacenter":"DC2","Node":7}`, `body:1:28: Node: wants a string, has a number`},
 		{"PUT", "/v1/catalog/register", `{"Datacenter":"DC2"}`, `PUT /v1/catalog/register step=1 token=s3 body={"Datacenter":"DC2"}`},
 		{"PUT", "/v1/catalog/deregister", `{"Datacenter":"dc2"}`, `PUT /v1/catalog/deregister step=1 token=s3 body={"Datacenter":"dc2"}`},
@@ -136,7 +137,7 @@ func TestSteps(t *testing.T) {
 		f := newFixture(t, func(_ *Config, d *Deps) { d.Places = c.places })
 		var headers []string
 		if c.step != "" {
-			headers = append(headers, passedHeader+": "+c.step)
+			headers = append(headers, hopHeader+": "+c.step)
 		}
 		r := f.do("GET", c.path, "", headers...)
 		if got := fmt.Sprint(r.status, " ", r.body); !strings.HasPrefix(got, c.want) {
@@ -178,15 +179,6 @@ func TestDatacentersKnown(t *testing.T) {
 	expectJSON(t, "datacenters", f.get("/v1/catalog/datacenters"), `["dc1","far","a"]`)
 }
 
-func TestHoldTimeout(t *testing.T) {
-	if got := (&Server{}).hold(); got != DefaultHoldTimeout {
-		t.Errorf("unset: %v", got)
-	}
-	if got := (&Server{cfg: Config{HoldTimeout: 7}}).hold(); got != 7 {
-		t.Errorf("set: %v", got)
-	}
-}
-
 // TestRelayDeadlines: each piece that arrives or leaves has its time, and between them there is no hurry.
 func TestRelayDeadlines(t *testing.T) {
 	f := newClientAgent(t, http.HandlerFunc(told))
@@ -194,11 +186,11 @@ func TestRelayDeadlines(t *testing.T) {
 	r := httptest.NewRequest("PUT", "http://localhost/v1/operator/keyring", strings.NewReader("body"))
 	begin := time.Now()
 	f.ServeHTTP(w, r)
-	if n := len(w.read); n < 3 || w.read[n-2].Before(begin.Add(bodyTimeout)) || !w.read[n-1].IsZero() {
+	if n := len(w.read); n < 3 || w.read[n-2].Before(begin.Add(endpoint.BodyTimeout)) || !w.read[n-1].IsZero() {
 		t.Errorf("reading: %v", w.read)
 	}
 	// At its beginning, when it may have to wait, and round each write.
-	if n := len(w.write); n < 4 || !w.write[1].IsZero() || w.write[n-2].Before(begin.Add(writeTimeout)) || !w.write[n-1].IsZero() {
+	if n := len(w.write); n < 4 || !w.write[1].IsZero() || w.write[n-2].Before(begin.Add(endpoint.WriteTimeout)) || !w.write[n-1].IsZero() {
 		t.Errorf("writing: %v", w.write)
 	}
 }
@@ -257,12 +249,12 @@ func TestFromAfar(t *testing.T) {
 			"/v1/catalog/node/far": service, "/v1/catalog/node-services/far": node,
 		} {
 			// The header of whoever asks counts for nothing.
-			if r := f.do("GET", path+"?dc=dc2", "", afarHeader+": 1"); !strings.Contains(r.body, want) {
+			if r := f.do("GET", path+"?dc=dc2", "", translateHeader+": 1"); !strings.Contains(r.body, want) {
 				t.Errorf("translate %v: %s: %d %s, want %s", translate, path, r.status, r.body, want)
 			}
 		}
 	}
-	if r := there.do("GET", "/v1/catalog/nodes", "", afarHeader+": 1"); !strings.Contains(r.body, `"Address":"10.9.0.1"`) {
+	if r := there.do("GET", "/v1/catalog/nodes", "", translateHeader+": 1"); !strings.Contains(r.body, `"Address":"10.9.0.1"`) {
 		t.Errorf("in its own datacenter: %s", r.body)
 	}
 }

@@ -24,11 +24,11 @@ func TestRoutesAreDocumented(t *testing.T) {
 			}
 		}
 	}
-	for _, rt := range (&Server{cfg: Config{EnableDebug: true}}).table() {
-		if !told[rt.template] {
-			t.Errorf("http.md does not tell of %s", rt.template)
+	for _, rt := range newFixture(t, func(c *Config, _ *Deps) { c.EnableDebug = true }).routes {
+		if !told[rt.Template] {
+			t.Errorf("http.md does not tell of %s", rt.Template)
 		}
-		delete(told, rt.template)
+		delete(told, rt.Template)
 	}
 	for path := range told {
 		t.Errorf("http.md tells of %s, which is not served", path)
@@ -41,11 +41,11 @@ func TestParametersAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := filepath.Glob("*.go")
+	files, err := filepath.Glob("internal/*/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	read := regexp.MustCompile(`\b(?:query\.Get|r\.has|r\.flag|r\.uint|r\.session|q\.has)\("([a-z-]+)"\)|\.query\["([a-z-]+)"\]`)
+	read := regexp.MustCompile(`\b(?:[qQ]uery\.Get\(|r\.Has\(|r\.Flag\(|r\.Uint\(|session(?:Param)?\(r, )"([a-z-]+)"\)|\.Query\["([a-z-]+)"\]`)
 	found := 0
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") {

@@ -52,7 +52,7 @@ func TestForeignRows(t *testing.T) {
 		{"/v1/txn", `[{"KV": {"Verb": "set", "Key": "a", "Namespace": "team"}}]`, "[0].KV.Namespace"},
 	} {
 		r := f.do("PUT", c.path, c.body)
-		if r.status != http.StatusBadRequest || !strings.Contains(r.body, " "+c.key+": "+foreignServiceText) {
+		if r.status != http.StatusBadRequest || !strings.Contains(r.body, " "+c.key+": "+"belongs to Consul's enterprise features, which muster does not have") {
 			t.Errorf("%s %s: %d %s", c.path, c.body, r.status, r.body)
 		}
 	}

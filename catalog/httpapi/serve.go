@@ -1,27 +1,28 @@
 package httpapi
 
 import (
-	"errors"
 	"net/http"
 	"runtime/debug"
 	"strings"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/httpapi/internal/endpoint"
 )
+
+// unmatched names paths without a route in metrics and logs.
+const unmatched = "unmatched"
 
 // ServeHTTP serves one request, whatever happens in its handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	start := time.Now()
 	r = withoutLeadingSlashes(r)
-	s.deps.Metrics.Started()
-	args := map[string]string{}
-	rt := s.routes.match(strings.TrimPrefix(r.URL.EscapedPath(), "/"), true, args)
+	s.metrics.Started()
+	rt, args := s.router.Match(r.URL.EscapedPath())
 	template := unmatched
 	if rt != nil {
-		template = rt.template
+		template = rt.Template
 	}
-	if r.Context().Value(passedKey{}) == nil {
+	if !endpoint.FromAgent(r) {
 		for name, value := range s.cfg.ResponseHeaders {
 			w.Header().Set(name, value)
 		}
@@ -34,7 +35,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			s.panicked(out, template, p)
 		}
 		took := time.Since(start)
-		s.deps.Metrics.Served(template, out.code(), took, waited)
+		s.metrics.Served(template, out.code(), took, waited)
 		s.log.Debug("http request", "method", r.Method, "route", template, "status", out.code(), "took", took, "from", r.RemoteAddr)
 		if p != nil && out.aborted {
 			panic(http.ErrAbortHandler) // net/http then cuts the connection, so that half an answer does not pass for one
@@ -65,108 +66,29 @@ func (s *Server) panicked(w *recorder, template string, p any) {
 		return
 	}
 	s.log.Error("http handler panicked", "route", template, "panic", p, "stack", string(debug.Stack()))
-	s.sendError(w, failf(http.StatusInternalServerError, internalText))
+	if w.status == 0 {
+		s.dispatcher.SendError(w, endpoint.Errorf(http.StatusInternalServerError, endpoint.InternalErrorText))
+	}
 }
 
 // serve answers a request and reports whether it blocked or streamed.
-func (s *Server) serve(w *recorder, r *http.Request, rt *route, args map[string]string) (waited bool) {
+func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *endpoint.Route, args map[string]string) (blocked bool) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	setDeadlines(w, r)
-	a, q, err := s.answer(w, r, rt, args)
-	if err != nil {
-		if r.Context().Err() != nil {
-			err = errClientGone // whatever else it was, that is why
-		}
-		s.sendError(w, err)
-		return a.waited
-	}
-	if a.serve != nil {
-		a.serve.ServeHTTP(w, r)
-		return a.waited
-	}
-	body, kind, err := a.content(q.has("pretty"))
-	if err != nil {
-		s.sendError(w, err)
-		return a.waited
-	}
-	s.tellPolicy(w.Header())
-	if q.omitted && q.who.secret != "" {
-		w.Header().Set("X-Consul-Results-Filtered-By-Acls", "true")
-	}
-	a.send(w, body, kind, takesGzip(r))
-	return a.waited
-}
-
-// setDeadlines bounds what this request may take of its connection, whose former
-// deadlines may have passed. A body that nobody reads is bounded too: net/http
-// reads on to its end before the next request.
-func setDeadlines(w http.ResponseWriter, r *http.Request) {
-	control, now := http.NewResponseController(w), time.Now()
-	_ = control.SetWriteDeadline(now.Add(bodyTimeout + writeTimeout))
-	if r.ContentLength != 0 {
-		_ = control.SetReadDeadline(now.Add(bodyTimeout))
-	}
-}
-
-// answer finds out what to say.
-func (s *Server) answer(w http.ResponseWriter, r *http.Request, rt *route, args map[string]string) (answer, *request, error) {
-	var refused error
-	if s.overControl(r) {
-		refused = guardControl(rt)
+	endpoint.SetDeadlines(w, r)
+	var err error
+	if s.dispatcher.OverControlSocket(r) {
+		err = guardControl(rt)
 	} else {
-		refused = s.guard(r)
+		err = s.guard(r)
 	}
-	if refused != nil {
-		return answer{}, nil, refused
+	if err == nil && rt == nil {
+		err = endpoint.ErrNoRoute
 	}
-	if rt == nil {
-		return answer{}, nil, errNoRoute
+	if err != nil {
+		s.dispatcher.Reject(w, r, err)
+		return false
 	}
-	return s.dispatch(w, r, rt, args)
-}
-
-// sendError is where errors meet the wire: one line of plain text. Failures of
-// muster itself go to the log, and the client is told no more than that.
-func (s *Server) sendError(w *recorder, err error) {
-	if w.status != 0 {
-		return // the answer has begun; nothing can be added
-	}
-	a := answer{kind: "text/plain; charset=utf-8"}
-	var f *failure
-	switch {
-	case errors.As(err, &f):
-		a.status, a.raw = f.status, []byte(f.text)
-		if f.allow != "" {
-			a.header = http.Header{"Allow": {f.allow}}
-		}
-	case catalog.CodeOf(err) == catalog.Internal:
-		s.log.Error("http request failed", "error", err)
-		a.status, a.raw = http.StatusInternalServerError, []byte(internalText)
-	default:
-		a.status, a.raw = catalog.CodeOf(err).HTTPStatus(), []byte(worded(err))
-	}
-	s.tellPolicy(w.Header())
-	a.send(w, a.raw, a.kind, false)
-}
-
-// worded is the text of an error as clients get it. Terraform's and OpenTofu's backends split a state only if
-// the answer says that it is too large.
-func worded(err error) string {
-	text := oneLine(err.Error())
-	if catalog.CodeOf(err) == catalog.TooLarge && !strings.Contains(text, "too large") {
-		text = "too large: " + text
-	}
-	return text
-}
-
-// oneLine keeps an error that quotes its input on one line.
-func oneLine(text string) string {
-	return strings.Map(func(c rune) rune {
-		if c < ' ' || c == 0x7f {
-			return ' '
-		}
-		return c
-	}, text)
+	return s.dispatcher.Serve(w, r, rt, args)
 }
 
 // recorder remembers the status code that was sent.

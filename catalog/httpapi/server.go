@@ -13,28 +13,19 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
-	"muster/catalog/api"
-	"muster/catalog/dynamic"
-	"muster/catalog/pkg/decode"
+	"muster/catalog/httpapi/internal/endpoint"
 	"muster/metrics"
 )
 
 const (
 	// headerTimeout bounds the arrival of a request's header.
 	headerTimeout = 5 * time.Second
-	// bodyTimeout bounds the arrival of a request's body.
-	bodyTimeout = 30 * time.Second
-	// writeTimeout bounds the departure of an answer, counted from its first byte.
-	writeTimeout = 60 * time.Second
 	// idleTimeout is how long a connection may wait for its next request.
 	idleTimeout = 2 * time.Minute
 	// drainTimeout is how long Close lets requests finish before it cuts them.
 	drainTimeout = 5 * time.Second
 	// maxHeaderBytes is what net/http is told; it allows itself 4 KiB more, which makes 16 KiB.
 	maxHeaderBytes = 12 << 10
-	// maxBodyBytes is the largest request body: that of the largest KV value.
-	maxBodyBytes = catalog.MaxValueBytes
 	// DefaultMaxConnsPerClient is http_max_conns_per_client when nobody sets it.
 	DefaultMaxConnsPerClient = 200
 )
@@ -82,72 +73,20 @@ type Config struct {
 	EnableDebug bool
 }
 
-// State is where reads look.
-type State interface {
-	Snapshot() *catalog.Snapshot
-	Changes() *catalog.Changes
-}
-
-// Consensus is how writes reach the log and reads become fresh. All methods are
-// safe for concurrent use; errors carry catalog codes.
-type Consensus interface {
-	// Apply commits a command. When ctx ends first the outcome is unknown.
-	Apply(ctx context.Context, c catalog.Command) (catalog.Result, error)
-	// Read returns once the local state is as fresh as the mode asks.
-	Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error)
-	// Leader is the leader's host:port, "" while none is known.
-	Leader() string
-	// Peers are the host:port of all voters.
-	Peers() []string
-}
-
-// Deps are what the server serves from. All but DNS, UI and Places are needed, and
-// Operator and Zones on servers only.
-type Deps struct {
-	State          State
-	Consensus      Consensus
-	Registrations  Registrations
-	Agent          Agent
-	Sources        func() []api.AgentSource                   // where this agent's services come from; nil: not known
-	SourceOf       func(*catalog.Instance) string             // the one among them of an instance; nil: not known
-	Operator       Operator                                   // what administers the cluster; called on servers alone
-	Places                                                    // the other agents of the cluster; the zero value knows none
-	Sessions       Sessions                                   // nil on client agents
-	Abroad         Abroad                                     // nil: there is no other datacenter
-	ACL            *ACL                                       // nil: ACLs are off
-	Snapshots      Snapshotter                                // nil: no snapshots are served
-	DNS            Explainer                                  // nil: DNS is off
-	Zones          ZoneSigner                                 // makes keys of the DNS zones; called on servers alone
-	RecordText     func(*dynamic.Record) (rtype, data string) // of dynamic updates, as zone files have it
-	Ready          func() bool                                // whether this agent may be sent traffic
-	Unfit          func() error                               // why this agent is not ready even with a catalog. May be nil itself
-	Paused         func() error                               // why this agent, which answers, cannot write for now; nil if it can. May be nil itself
-	Metrics        *metrics.HTTP
-	MetricsHandler http.Handler // serves /metrics
-	Series         Series       // for agent/metrics as JSON
-	Logs           Logs         // for agent/monitor
-	UI             http.Handler // serves /ui/; nil: the UI is off
-	Logger         *slog.Logger
-}
-
 // Server serves the API on all its addresses.
 type Server struct {
-	queryQuota sync.Mutex // held from the check of a prepared query's quota to its commit
-
-	cfg       Config
-	deps      Deps
-	log       *slog.Logger
-	routes    *routeNode
-	hosts     atomic.Pointer[hostList]
-	access    access
-	plain     []net.Listener
-	secure    []net.Listener // still without TLS
-	http      *http.Server
-	csrf      *http.CrossOriginProtection
-	shapes    decode.Shapes // of what bodies decode into
-	intervals *intervals    // of agent/metrics
-
-	meshOnce sync.Once // warns of registrations for a mesh
+	cfg        Config
+	metrics    *metrics.HTTP
+	log        *slog.Logger
+	routes     []endpoint.Route
+	router     *endpoint.Router
+	dispatcher *endpoint.Dispatcher
+	hosts      atomic.Pointer[hostList]
+	access     access
+	plain      []net.Listener
+	secure     []net.Listener // still without TLS
+	http       *http.Server
+	csrf       *http.CrossOriginProtection
 
 	closing  chan struct{} // closed when blocking queries and streams must end
 	stopOnce sync.Once
@@ -165,13 +104,19 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		cfg.MaxConnsPerClient = DefaultMaxConnsPerClient
 	}
 	s := &Server{
-		cfg: cfg, deps: deps, log: deps.Logger,
+		cfg: cfg, metrics: deps.Metrics, log: deps.Logger,
 		access:  access{blocked: cfg.BlockedPaths, writers: cfg.WritesFrom},
 		csrf:    http.NewCrossOriginProtection(),
-		closing: make(chan struct{}), intervals: newIntervals(deps.Series, time.Now()),
+		closing: make(chan struct{}),
 	}
 	s.AllowHosts(cfg.AllowedHosts)
-	s.routes = newRouter(s.table(), deps.Metrics)
+	s.dispatcher = newDispatcher(cfg, deps, s.closing)
+	s.routes = routes(cfg, deps, s.closing)
+	s.router = endpoint.NewRouter(s.routes)
+	for _, rt := range s.routes {
+		s.metrics.Route(rt.Template)
+	}
+	s.metrics.Route(unmatched)
 	s.http = s.newHTTPServer()
 	limit := newConnLimit(cfg.MaxConnsPerClient)
 	var err error

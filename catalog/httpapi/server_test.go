@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/httpapi/internal/endpoint"
 )
 
 func TestServesEveryAddress(t *testing.T) {
@@ -174,7 +174,7 @@ func TestPanicIsOneRequestsFailure(t *testing.T) {
 		t.Errorf("half an answer passed for a whole one: %+v", r)
 	}
 	r := f.do("GET", "/metrics?token=geheim", "", "X-Consul-Token: geheim", "Authorization: Bearer geheim")
-	if r.status != 500 || r.body != internalText {
+	if r.status != 500 || r.body != endpoint.InternalErrorText {
 		t.Errorf("%d %s", r.status, r.body)
 	}
 	log := f.log.String()
@@ -291,29 +291,6 @@ type deadlines struct {
 
 func (d *deadlines) SetReadDeadline(at time.Time) error  { d.read = append(d.read, at); return nil }
 func (d *deadlines) SetWriteDeadline(at time.Time) error { d.write = append(d.write, at); return nil }
-
-func TestDeadlines(t *testing.T) {
-	w := &deadlines{ResponseWriter: httptest.NewRecorder()}
-	begin := time.Now()
-	r := httptest.NewRequest("PUT", "/", strings.NewReader("body"))
-	setDeadlines(w, r)
-	q, err := newRequest(w, r, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if body, err := readBody(w, r); err != nil || string(body) != "body" {
-		t.Fatalf("%q, %v", body, err)
-	}
-	if len(w.read) != 2 || w.read[0].Before(begin.Add(bodyTimeout)) || !w.read[1].IsZero() {
-		t.Errorf("reading a body: %v", w.read)
-	}
-	q.wait()
-	a := reply(true)
-	a.send(w, []byte("true"), "application/json", false)
-	if len(w.write) != 3 || w.write[0].IsZero() || !w.write[1].IsZero() || w.write[2].Before(begin.Add(writeTimeout)) {
-		t.Errorf("beginning, waiting and answering: %v", w.write)
-	}
-}
 
 func TestStatusTable(t *testing.T) {
 	for code, want := range map[catalog.Code]int{

@@ -3,12 +3,10 @@ package httpapi
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -17,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/archive"
+	"muster/catalog/httpapi/internal/endpoint"
 )
 
 // fakeSnapshots restores into one state.
@@ -104,7 +103,7 @@ func TestSnapshotIsSentAndTakenBack(t *testing.T) {
 	}
 
 	f.put("/v1/kv/later", "x")
-	if len(r.body) <= maxBodyBytes {
+	if len(r.body) <= endpoint.MaxBodyBytes {
 		t.Fatalf("the archive has %d bytes, which any body may have", len(r.body))
 	}
 	if r := f.do("PUT", "/v1/snapshot", r.body); r.status != 200 || r.body != "" {
@@ -176,7 +175,7 @@ func TestSnapshotFailures(t *testing.T) {
 		t.Errorf("without a leader: %+v", r)
 	}
 	snapshots.dir = filepath.Join(snapshots.dir, "none")
-	if r := f.do("PUT", "/v1/snapshot", good); r.status != 500 || r.body != internalText || !strings.Contains(f.log.String(), "none/muster-restore-") {
+	if r := f.do("PUT", "/v1/snapshot", good); r.status != 500 || r.body != endpoint.InternalErrorText || !strings.Contains(f.log.String(), "none/muster-restore-") {
 		t.Errorf("without a place to put it: %+v", r)
 	}
 	f.consensus.fail(catalog.Errorf(catalog.Unavailable, "no leader"))
@@ -185,7 +184,7 @@ func TestSnapshotFailures(t *testing.T) {
 	}
 	without := newFixture(t, nil)
 	for _, method := range []string{"GET", "PUT"} {
-		if r := without.do(method, "/v1/snapshot", good); r.status != 501 || r.body != errNoSnapshots.Error() {
+		if r := without.do(method, "/v1/snapshot", good); r.status != 501 || r.body != "this agent serves no snapshots" {
 			t.Errorf("%s where there are no snapshots: %+v", method, r)
 		}
 	}
@@ -208,33 +207,3 @@ func TestSnapshotsThroughAClientAgent(t *testing.T) {
 		t.Error("restored to another state")
 	}
 }
-
-func TestSpool(t *testing.T) {
-	dir := t.TempDir()
-	for _, tc := range []struct {
-		body io.Reader
-		code catalog.Code
-	}{
-		{strings.NewReader("12345678"), ""},
-		{strings.NewReader("123456789"), catalog.TooLarge},
-		{io.MultiReader(strings.NewReader("1234"), brokenBody{}), catalog.Invalid},
-	} {
-		file, err := spool(dir, tc.body, 8)
-		if catalog.CodeOf(err) != tc.code {
-			t.Errorf("%v, want %q", err, tc.code)
-		}
-		if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
-			t.Errorf("the directory lists %v, %v", left, err)
-		}
-		if err == nil {
-			if text, err := io.ReadAll(file); err != nil || string(text) != "12345678" {
-				t.Errorf("read back %q, %v", text, err)
-			}
-			_ = file.Close()
-		}
-	}
-}
-
-type brokenBody struct{}
-
-func (brokenBody) Read([]byte) (int, error) { return 0, errors.New("connection reset") }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"github.com/google/uuid"
 	"io"
 	"net/http"
 	"strings"
@@ -47,7 +48,7 @@ func (w *watchedState) waitsAfter(reads int) bool {
 func (g *guarded) waiting(who, path string) <-chan response {
 	g.t.Helper()
 	done, index := make(chan response, 1), g.by("manager", "GET", path, "").index()
-	seen, reads := g.Server.deps.State.(*watchedState), g.consensus.readCount()
+	seen, reads := g.deps.State.(*watchedState), g.consensus.readCount()
 	go func() {
 		r, err := g.try(g.t.Context(), "GET", path+"?wait=5m&index="+index, "", "X-Consul-Token: "+g.tokens[who].SecretID)
 		if err != nil {
@@ -79,7 +80,7 @@ func TestWaitEndsWithPermission(t *testing.T) {
 		{"/v1/health/service/web", strip, 200, "[]"},
 		{"/v1/kv/app/a", nil, 403, "ACL not found"},
 	} {
-		victim := acl.Token{AccessorID: newRow().ID, SecretID: newRow().Secret}
+		victim := acl.Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString()}
 		if tt.change == nil {
 			soon := time.Now().Add(300 * time.Millisecond)
 			victim.ExpirationTime = &soon

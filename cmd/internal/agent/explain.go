@@ -7,7 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
-	"muster/catalog/httpapi"
+	"muster/catalog/httpapi/convert"
 	"muster/dns"
 	"muster/dns/update"
 )
@@ -54,10 +54,10 @@ func (x *explainer) name(s *dns.Step) api.ExplainedName {
 		Considered: make([]api.ExplainedInstance, len(s.Considered)),
 	}
 	if s.Brake != nil {
-		out.Brake = httpapi.ShapeBrake(s.Brake)
+		out.Brake = convert.Brake(s.Brake)
 	}
 	for _, r := range s.Written.Records {
-		out.Written = append(out.Written, httpapi.ShapeDNSRecord(r, update.Text))
+		out.Written = append(out.Written, convert.DNSRecord(r, update.Text))
 	}
 	out.HiddenBy = s.Written.HiddenBy
 	for _, r := range x.syncer.Refusals() {
@@ -125,7 +125,7 @@ func (x *explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 	out := api.ExplainedCheck{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, Status: string(c.Status), OfNode: c.ServiceID == "", Against: against,
 		Output: c.Output, Notes: c.Notes, ModifyIndex: c.ModifyIndex,
-		Observers: httpapi.ShapeObservers(x.state.Snapshot(), c),
+		Observers: convert.Observers(x.state.Snapshot(), c),
 	}
 	own := catalog.EqualFold(c.Node, x.cfg.Load().NodeName)
 	now, ok := x.observer.Standing(c)
@@ -135,7 +135,7 @@ func (x *explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 	if !ok {
 		return out
 	}
-	out.Transitions = httpapi.ShapeTransitions(now.Transitions)
+	out.Transitions = convert.Transitions(now.Transitions)
 	out.Listener, out.ListenerWhy = string(now.Listener), now.Listener.Describe()
 	// A verdict that is still on its way to the catalog, or is not that of most observers, is not the one answered from.
 	if now.Status == c.Status {

@@ -1,0 +1,263 @@
+// Package convert turns catalog rows into the JSON types of package api. The results share maps and slices with the
+// rows, so those must not be modified.
+package convert
+
+import (
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/dynamic"
+)
+
+func Node(n *catalog.Node) *api.Node {
+	return &api.Node{
+		ID: n.ID, Node: n.Name, Address: n.Address, Datacenter: n.Datacenter,
+		TaggedAddresses: NonNilMap(n.TaggedAddresses), Meta: NonNilMap(n.Meta), Locality: n.Locality,
+		CreateIndex: n.CreateIndex, ModifyIndex: n.ModifyIndex,
+	}
+}
+
+func CatalogService(n *catalog.Node, i *catalog.Instance) *api.CatalogService {
+	kind, socket, proxy, connect := shapeMesh(i.Mesh)
+	return &api.CatalogService{
+		ID: n.ID, Node: n.Name, Address: n.Address, Datacenter: n.Datacenter,
+		TaggedAddresses: NonNilMap(n.TaggedAddresses), NodeMeta: NonNilMap(n.Meta),
+		ServiceID: i.ID, ServiceName: i.Name, ServiceTags: NonNil(i.Tags),
+		ServiceAddress: i.Address, ServiceTaggedAddresses: Addresses(i.TaggedAddresses),
+		ServiceWeights: api.Weights(i.Weights), ServiceMeta: NonNilMap(i.Meta), ServicePort: i.Port, ServicePorts: i.Ports,
+		ServiceKind: kind, ServiceSocketPath: socket, ServiceProxy: proxy, ServiceConnect: connect,
+		ServiceEnableTagOverride: i.EnableTagOverride, ServiceDNS: ServiceDNS(i.DNS), ServiceLocality: i.Locality, ServiceGuard: Guard(i.Guard),
+		CreateIndex: i.CreateIndex, ModifyIndex: i.ModifyIndex,
+	}
+}
+
+func Service(i *catalog.Instance) *api.NodeService {
+	kind, socket, proxy, connect := shapeMesh(i.Mesh)
+	return &api.NodeService{
+		ID: i.ID, Service: i.Name, Tags: NonNil(i.Tags), Address: i.Address,
+		TaggedAddresses: Addresses(i.TaggedAddresses), Meta: NonNilMap(i.Meta), Port: i.Port, Ports: i.Ports,
+		Kind: kind, SocketPath: socket, Proxy: proxy, Connect: connect,
+		Weights: api.Weights(i.Weights), EnableTagOverride: i.EnableTagOverride, DNS: ServiceDNS(i.DNS), Locality: i.Locality, Guard: Guard(i.Guard),
+		CreateIndex: i.CreateIndex, ModifyIndex: i.ModifyIndex,
+	}
+}
+
+func Check(c *catalog.Check) *api.HealthCheck {
+	return &api.HealthCheck{
+		Node: c.Node, CheckID: c.ID, Name: c.Name, Status: string(c.Status), Notes: c.Notes, Output: c.Output,
+		ServiceID: c.ServiceID, ServiceName: c.ServiceName, ServiceTags: NonNil(c.ServiceTags),
+		Type: c.Type, Interval: c.Interval, Timeout: c.Timeout, Definition: shapeDefinition(c.Definition),
+		CreateIndex: c.CreateIndex, ModifyIndex: c.ModifyIndex,
+	}
+}
+
+func Entry(e catalog.Entry) *api.ServiceEntry {
+	return &api.ServiceEntry{Node: Node(e.Node), Service: Service(e.Instance), Checks: Each(e.Checks, Check)}
+}
+
+func Addresses(m map[string]catalog.ServiceAddress) map[string]api.ServiceAddress {
+	out := make(map[string]api.ServiceAddress, len(m))
+	for name, a := range m {
+		out[name] = api.ServiceAddress(a)
+	}
+	return out
+}
+
+func ServiceDNS(d *catalog.InstanceDNS) *api.ServiceDNS {
+	if d == nil {
+		return nil
+	}
+	out := &api.ServiceDNS{Priority: d.Priority, ALPN: d.ALPN}
+	if d.TTL != nil {
+		out.TTL = d.TTL.String()
+	}
+	return out
+}
+
+func Guard(g *catalog.Guard) *api.ServiceGuard {
+	if g == nil {
+		return nil
+	}
+	return &api.ServiceGuard{
+		WhenAllCritical: string(g.WhenAllCritical), BrakePercent: g.BrakePercent,
+		BrakeWindow: OptionalDuration(g.BrakeWindow), SlowStart: OptionalDuration(g.SlowStart),
+	}
+}
+
+// durationText writes a duration that may be left out.
+func OptionalDuration(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return d.String()
+}
+
+// each converts a list; the result is empty rather than nil.
+func Each[A, B any](rows []A, shape func(A) B) []B {
+	out := make([]B, len(rows))
+	for i, row := range rows {
+		out[i] = shape(row)
+	}
+	return out
+}
+
+func NonNil[T any](s []T) []T {
+	if s == nil {
+		return []T{}
+	}
+	return s
+}
+
+func NonNilMap[V any](m map[string]V) map[string]V {
+	if m == nil {
+		return map[string]V{}
+	}
+	return m
+}
+
+func shapeDefinition(d *catalog.CheckDefinition) api.CheckDefinition {
+	if d == nil {
+		return api.CheckDefinition{}
+	}
+	out := api.CheckDefinition{
+		HTTP: d.HTTP, Header: d.Header, Method: d.Method, Body: d.Body, TLSServerName: d.TLSServerName, TLSSkipVerify: d.TLSSkipVerify,
+		TCP: d.TCP, TCPUseTLS: d.TCPUseTLS, UDP: d.UDP, GRPC: d.GRPC, GRPCUseTLS: d.GRPCUseTLS,
+		Interval: OptionalDuration(d.Interval), Timeout: OptionalDuration(d.Timeout), DeregisterCriticalServiceAfter: OptionalDuration(d.DeregisterCriticalServiceAfter),
+		DNS: d.DNS, DNSName: d.DNSName, ICMP: d.ICMP, Observers: d.Observers,
+	}
+	if d.Foreign != nil {
+		out.NotProbed = d.Foreign.Why
+	}
+	return out
+}
+
+// shapeMesh returns what an instance says for a mesh; the zero values if that is nothing.
+func shapeMesh(m *catalog.Mesh) (kind, socket string, p api.Proxy, c api.Connect) {
+	if m == nil {
+		return
+	}
+	return m.Kind, m.SocketPath, api.NewProxy(m.Proxy), api.NewConnect(m.Connect)
+}
+
+func Pair(p *catalog.Pair) *api.Pair {
+	out := &api.Pair{
+		LockIndex: p.LockIndex, Key: p.Key, Flags: p.Flags,
+		Session: p.Session, CreateIndex: p.CreateIndex, ModifyIndex: p.ModifyIndex,
+	}
+	if len(p.Value) > 0 {
+		out.Value = p.Value
+	}
+	return out
+}
+
+// ShapeBrake makes a row what clients see of it.
+func Brake(b *catalog.Brake) *api.Brake {
+	return &api.Brake{Service: b.Service, Index: b.Index, Percent: b.Percent, Failed: b.Failed, Of: b.Of, Lifted: b.Lifted}
+}
+
+// ShapeObservers returns who observes a check and what they see, in the order of their
+// names; nil where nobody but its owner is to.
+func Observers(snap *catalog.Snapshot, c *catalog.Check) []api.CheckObserver {
+	if c.Definition == nil {
+		return nil
+	}
+	return Each(snap.Observations(c.Node, c.ID), func(o *catalog.Observation) api.CheckObserver {
+		return api.CheckObserver{
+			Node: o.Observer, Status: string(o.Status), Output: o.Output, Dissents: o.Status != "" && o.Status != c.Status,
+		}
+	})
+}
+
+// ShapeTransitions returns transitions in the form of the API, oldest first, never nil.
+func Transitions(history []catalog.Transition) []api.CheckTransition {
+	return Each(history, func(t catalog.Transition) api.CheckTransition {
+		return api.CheckTransition{At: t.At, From: string(t.From), To: string(t.To), Reason: t.Reason}
+	})
+}
+
+// ShapeDNSRecord returns a record for clients. Text says what type it has, and its data as zone files have them.
+func DNSRecord(r *dynamic.Record, text func(*dynamic.Record) (rtype, data string)) api.DNSRecord {
+	out := api.DNSRecord{
+		Name: r.Owner.String(), TTL: r.TTL, Key: r.Key, Written: r.Written, CreateIndex: r.CreateIndex, ModifyIndex: r.ModifyIndex,
+	}
+	out.Type, out.Data = text(r)
+	if r.Lifetime > 0 {
+		ends := r.Ends()
+		out.Ends = &ends
+	}
+	return out
+}
+
+// The samples are rows on which a ?filter is tried before it is used. Each list
+// has one element, so that a selector which leads through it is tried too.
+
+func SampleNode() *api.Node { return &api.Node{} }
+
+func SampleCatalogService() *api.CatalogService {
+	return &api.CatalogService{ServiceTags: []string{""}}
+}
+
+func SampleService() *api.NodeService { return &api.NodeService{Tags: []string{""}} }
+
+func SampleCheck() *api.HealthCheck { return &api.HealthCheck{ServiceTags: []string{""}} }
+
+func SampleEntry() *api.ServiceEntry {
+	return &api.ServiceEntry{Node: SampleNode(), Service: SampleService(), Checks: []*api.HealthCheck{SampleCheck()}}
+}
+
+// fromAfar replaces the addresses of nodes and instances in an answer by those that other datacenters reach them at.
+func UseWANAddresses(value any) {
+	switch v := value.(type) {
+	case []*api.Node:
+		for _, n := range v {
+			translateNode(n)
+		}
+	case []*api.CatalogService:
+		for _, c := range v {
+			if wan := c.TaggedAddresses["wan"]; wan != "" {
+				c.Address = wan
+			}
+			c.ServiceAddress, c.ServicePort = serviceFromAfar(c.ServiceAddress, c.ServicePort, c.ServiceTaggedAddresses)
+		}
+	case []*api.ServiceEntry:
+		for _, e := range v {
+			translateNode(e.Node)
+			translateService(e.Service)
+		}
+	case *api.NodeServices:
+		translateNode(v.Node)
+		for _, i := range v.Services {
+			translateService(i)
+		}
+	case *api.NodeServiceList:
+		translateNode(v.Node)
+		for _, i := range v.Services {
+			translateService(i)
+		}
+	}
+}
+
+func translateNode(n *api.Node) {
+	if n != nil && n.TaggedAddresses["wan"] != "" {
+		n.Address = n.TaggedAddresses["wan"]
+	}
+}
+
+func translateService(i *api.NodeService) {
+	i.Address, i.Port = serviceFromAfar(i.Address, i.Port, i.TaggedAddresses)
+}
+
+func serviceFromAfar(address string, port int, tagged map[string]api.ServiceAddress) (string, int) {
+	seen := (&catalog.Instance{Address: address, Port: port, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": catalog.ServiceAddress(tagged["wan"])}}).FromAfar()
+	return seen.Address, seen.Port
+}
+
+// Version returns the version that clients are told for an agent: consulVersion if it is set, else the agent's own. It
+// returns "" if the agent's version is unknown.
+func Version(consulVersion, own string) string {
+	if own == "" || consulVersion == "" {
+		return own
+	}
+	return consulVersion
+}

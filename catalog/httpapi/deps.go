@@ -1,0 +1,125 @@
+package httpapi
+
+import (
+	"log/slog"
+	"net/http"
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/dynamic"
+	"muster/catalog/httpapi/internal/acl"
+	"muster/catalog/httpapi/internal/agent"
+	"muster/catalog/httpapi/internal/discovery"
+	"muster/catalog/httpapi/internal/dnsadmin"
+	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/httpapi/internal/kv"
+	"muster/catalog/httpapi/internal/operator"
+	"muster/metrics"
+)
+
+// Deps are what the server serves from. All but DNS, UI and Places are needed, and
+// Operator and Zones on servers only.
+type Deps struct {
+	State          State
+	Consensus      Consensus
+	Registrations  Registrations
+	Agent          Agent
+	Sources        func() []api.AgentSource                   // where this agent's services come from; nil: not known
+	SourceOf       func(*catalog.Instance) string             // the one among them of an instance; nil: not known
+	Operator       Operator                                   // what administers the cluster; called on servers alone
+	Places                                                    // the other agents of the cluster; the zero value knows none
+	Sessions       Sessions                                   // nil on client agents
+	Abroad         Abroad                                     // nil: there is no other datacenter
+	ACL            *ACL                                       // nil: ACLs are off
+	Snapshots      Snapshotter                                // nil: no snapshots are served
+	DNS            Explainer                                  // nil: DNS is off
+	Zones          ZoneSigner                                 // makes keys of the DNS zones; called on servers alone
+	RecordText     func(*dynamic.Record) (rtype, data string) // of dynamic updates, as zone files have it
+	Ready          func() bool                                // whether this agent may be sent traffic
+	Unfit          func() error                               // why this agent is not ready even with a catalog. May be nil itself
+	Paused         func() error                               // why this agent, which answers, cannot write for now; nil if it can. May be nil itself
+	Metrics        *metrics.HTTP
+	MetricsHandler http.Handler // serves /metrics
+	Series         Series       // for agent/metrics as JSON
+	Logs           Logs         // for agent/monitor
+	UI             http.Handler // serves /ui/; nil: the UI is off
+	Logger         *slog.Logger
+}
+
+// Consensus commits writes, waits for reads to be fresh, and names the members of raft.
+type Consensus interface {
+	endpoint.Consensus
+	operator.RaftStatus
+}
+
+// Abroad returns this agent's replica of another datacenter's catalog. The error is NotFound for an unknown datacenter,
+// and Unavailable while the replica is missing or too old.
+type Abroad func(dc string) (*catalog.Snapshot, error)
+
+// The packages that call these interfaces declare and document them.
+type (
+	State    = endpoint.State
+	Places   = endpoint.Cluster
+	Copy     = endpoint.ReplicaStatus
+	ACL      = endpoint.ACL
+	Resolver = endpoint.Resolver
+	Refusal  = endpoint.Refusal
+
+	Agent         = agent.Agent
+	Self          = agent.Self
+	Member        = agent.Member
+	Registrations = agent.Registrations
+	Series        = agent.Series
+	Logs          = agent.Logs
+
+	Operator     = operator.Operator
+	RaftServer   = operator.RaftServer
+	ServerHealth = operator.ServerHealth
+	KeyRing      = operator.KeyRing
+	Snapshotter  = operator.Snapshotter
+
+	Explainer  = dnsadmin.Explainer
+	ZoneSigner = dnsadmin.ZoneSigner
+	Sessions   = kv.Sessions
+)
+
+// DefaultHoldTimeout is the default of Config.HoldTimeout.
+const DefaultHoldTimeout = endpoint.DefaultHoldTimeout
+
+// Tolerance reports whether all servers are healthy, and how many healthy voters can fail without losing the quorum.
+func Tolerance(servers []ServerHealth) (healthy bool, spare int) { return operator.Tolerance(servers) }
+
+func newDispatcher(cfg Config, d Deps, closing <-chan struct{}) *endpoint.Dispatcher {
+	return &endpoint.Dispatcher{
+		Datacenter: cfg.Datacenter, Node: cfg.Node, ControlSocket: cfg.ControlSocket, TranslateWAN: cfg.TranslateWAN, HoldTimeout: cfg.HoldTimeout,
+		State: d.State, Consensus: d.Consensus, Cluster: d.Places, ACL: d.ACL, Log: d.Logger, Closing: closing,
+	}
+}
+
+// routes gives each handler package what it uses, and returns all routes.
+func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
+	return slices.Concat(
+		acl.Routes(acl.Deps{Datacenter: cfg.Datacenter, Node: cfg.Node, ACL: d.ACL, Log: d.Logger}),
+		agent.Routes(agent.Deps{
+			Datacenter: cfg.Datacenter, Node: cfg.Node, ConsulVersion: cfg.ConsulVersion, EnableDebug: cfg.EnableDebug,
+			Agent: d.Agent, Registrations: d.Registrations, Sources: d.Sources, SourceOf: d.SourceOf,
+			Ready: d.Ready, Unfit: d.Unfit, Paused: d.Paused,
+			Series: d.Series, MetricsHandler: d.MetricsHandler, Logs: d.Logs, UI: d.UI,
+			ACL: d.ACL, Log: d.Logger, Closing: closing,
+		}),
+		discovery.Routes(discovery.Deps{
+			Datacenter: cfg.Datacenter, Node: cfg.Node, ClientAgent: d.Elsewhere != nil, TranslateWAN: cfg.TranslateWAN,
+			Changes: d.State.Changes, RemoteCatalog: d.Abroad, Datacenters: d.Datacenters, ReplicaStatus: d.Copy, Coordinates: d.Coordinates,
+			ACL: d.ACL, Log: d.Logger, Closing: closing,
+		}),
+		dnsadmin.Routes(dnsadmin.Deps{DNS: d.DNS, Zones: d.Zones, RecordText: d.RecordText}),
+		kv.Routes(kv.Deps{Node: cfg.Node, Sessions: d.Sessions, ACL: d.ACL, Closing: closing}),
+		operator.Routes(operator.Deps{
+			Datacenter: cfg.Datacenter, ConsulVersion: cfg.ConsulVersion,
+			Operator: d.Operator, Raft: d.Consensus, Snapshots: d.Snapshots,
+			RemoteCatalog: d.Abroad, Datacenters: d.Datacenters, ReplicaStatus: d.Copy, RemoveDatacenter: d.Remove,
+			Log: d.Logger,
+		}),
+	)
+}

@@ -1,0 +1,178 @@
+package agent
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/shirou/gopsutil/v4/cpu"
+	"github.com/shirou/gopsutil/v4/disk"
+	"github.com/shirou/gopsutil/v4/host"
+	"github.com/shirou/gopsutil/v4/mem"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/convert"
+	"muster/catalog/httpapi/filter"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+func (h *handlers) agentSelf(*endpoint.Request) (endpoint.Response, error) {
+	self := h.Agent.Self()
+	out := api.AgentSelf{
+		Config: api.AgentConfig{
+			Datacenter: h.Datacenter, PrimaryDatacenter: h.Datacenter,
+			NodeName: self.Node.Name, NodeID: self.Node.ID, Server: self.Server,
+			Version: convert.Version(h.ConsulVersion, self.Version), MusterVersion: self.Version, Revision: self.Revision, BuildDate: self.BuildDate,
+		},
+		DebugConfig: convert.NonNilMap(self.Settings),
+		Coord:       self.Coord,
+		Member:      api.AgentMember{Tags: map[string]string{}},
+		Meta:        convert.NonNilMap(self.Node.Meta),
+		Stats:       self.Stats,
+		Datacenters: self.Datacenters,
+	}
+	if out.Stats == nil {
+		out.Stats = map[string]map[string]string{}
+	}
+	if build := out.Stats["build"]; build != nil {
+		build["version"], build["muster"] = convert.Version(h.ConsulVersion, self.Version), self.Version
+	}
+	members, err := h.Agent.Members(false)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	for _, m := range members {
+		if m.Name == self.Node.Name {
+			out.Member = h.shapeMember(m)
+		}
+	}
+	return endpoint.JSON(out), nil
+}
+
+func (h *handlers) agentVersion(*endpoint.Request) (endpoint.Response, error) {
+	self := h.Agent.Self()
+	return endpoint.JSON(api.AgentVersion{SHA: self.Revision, BuildDate: self.BuildDate, HumanVersion: strings.TrimPrefix(convert.Version(h.ConsulVersion, self.Version), "v"), MusterVersion: self.Version}), nil
+}
+
+// allSegments is what Consul's clients call the agents of all network segments, of which there are none.
+const allSegments = "_all"
+
+// shapeMember gives a member the tags that every agent of Consul has.
+func (h *handlers) shapeMember(m Member) api.AgentMember {
+	tags := maps.Clone(convert.NonNilMap(m.Tags))
+	tags["segment"] = ""
+	if m.Version != "" {
+		tags["build"], tags[api.TagVersion] = convert.Version(h.ConsulVersion, m.Version)+":"+m.Version, m.Version
+	}
+	return api.AgentMember{
+		Name: m.Name, Addr: m.Address, Port: m.Port, Tags: tags, Status: int(m.Status),
+		ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2,
+		DelegateMin: 2, DelegateMax: 5, DelegateCur: 4,
+	}
+}
+
+func sampleMember() api.AgentMember { return api.AgentMember{Tags: map[string]string{}} }
+
+// agentMembers lists the agents of this datacenter, with ?wan the servers of all
+// of them under the names they go by there.
+func (h *handlers) agentMembers(r *endpoint.Request) (endpoint.Response, error) {
+	wan, err := r.Flag("wan")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	if segment := r.Query.Get("segment"); segment != "" && segment != allSegments {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "segment: %.40q does not exist; there are no segments", segment)
+	}
+	keep, err := filter.New(r.Query.Get("filter"), sampleMember)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	known, err := h.Agent.Members(wan)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	known = endpoint.Readable(r, known, func(m Member) error {
+		node := m.Name
+		if wan {
+			node = strings.TrimSuffix(node, "."+m.Tags["dc"])
+		}
+		return r.Check(acl.Node, acl.Read, node)
+	})
+	members, err := keep.Only(convert.Each(known, h.shapeMember))
+	return endpoint.JSON(members), err
+}
+
+func (h *handlers) agentHost(r *endpoint.Request) (endpoint.Response, error) {
+	out := api.AgentHost{CollectionTime: time.Now().UnixNano(), Errors: []string{}}
+	note := func(what string, err error) {
+		if err != nil {
+			out.Errors = append(out.Errors, fmt.Sprintf("%s: %v", what, err))
+		}
+	}
+	var err error
+	out.Memory, err = mem.VirtualMemoryWithContext(r.Context())
+	note("memory", err)
+	out.CPU, err = cpu.InfoWithContext(r.Context())
+	note("cpu", err)
+	out.Host, err = host.InfoWithContext(r.Context())
+	note("host", err)
+	out.Disk, err = disk.UsageWithContext(r.Context(), "/")
+	note("disk", err)
+	return endpoint.JSON(out), nil
+}
+
+// agentSources lists the sources of this agent.
+func (h *handlers) agentSources(*endpoint.Request) (endpoint.Response, error) {
+	sources := []api.AgentSource{}
+	if h.Sources != nil {
+		sources = append(sources, h.Sources()...)
+	}
+	return endpoint.JSON(sources), nil
+}
+
+// agentReload reads the configuration again and answers with what changed, in words.
+func (h *handlers) agentReload(r *endpoint.Request) (endpoint.Response, error) {
+	changed, err := h.Agent.Reload(r.Context())
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return endpoint.Text(endpoint.OneLine(changed)), nil
+}
+
+// agentLeave takes this agent out of the cluster and ends it.
+func (h *handlers) agentLeave(r *endpoint.Request) (endpoint.Response, error) {
+	return endpoint.Response{}, h.Agent.Leave(r.Context())
+}
+
+// agentJoin makes this agent known to a cluster, with ?wan to another datacenter.
+func (h *handlers) agentJoin(r *endpoint.Request) (endpoint.Response, error) {
+	address, err := r.PathName("address")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	wan, err := r.Flag("wan")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return endpoint.Response{}, h.Agent.Join(r.Context(), address, wan)
+}
+
+// agentForceLeave has a failed member count as left, with ?prune be forgotten at once.
+func (h *handlers) agentForceLeave(r *endpoint.Request) (endpoint.Response, error) {
+	name, err := r.PathName("node")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	prune, err := r.Flag("prune")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	wan, err := r.Flag("wan")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return endpoint.Response{}, h.Agent.ForceLeave(r.Context(), name, prune, wan)
+}

@@ -1,0 +1,262 @@
+package discovery
+
+import (
+	"slices"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/convert"
+	"muster/catalog/httpapi/filter"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+func (h *handlers) catalogRoutes() []endpoint.Route {
+	return []endpoint.Route{
+		endpoint.NewRoute("/v1/catalog/datacenters", endpoint.ServerData, endpoint.Get(endpoint.Public, h.datacenters)),
+		endpoint.NewRoute("/v1/catalog/nodes", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.catalogNodes)),
+		endpoint.NewRoute("/v1/catalog/services", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.catalogServices)),
+		endpoint.NewRoute("/v1/catalog/service/{service}", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.catalogService)),
+		endpoint.NewRoute("/v1/catalog/node/{node}", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.catalogNode)),
+		endpoint.NewRoute("/v1/catalog/observers/{node}", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.catalogObservers)),
+		endpoint.NewRoute("/v1/catalog/node-services/{node}", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.catalogNodeServices)),
+		endpoint.NewRoute("/v1/catalog/register", endpoint.ViewData, endpoint.Put(endpoint.PerObject, h.register)),
+		endpoint.NewRoute("/v1/catalog/deregister", endpoint.ViewData, endpoint.Put(endpoint.PerObject, h.deregister)),
+	}
+}
+
+// datacenters lists the known ones, the nearest first.
+func (h *handlers) datacenters(*endpoint.Request) (endpoint.Response, error) {
+	if h.Datacenters == nil {
+		return endpoint.JSON([]string{h.Datacenter}), nil
+	}
+	return endpoint.JSON(convert.NonNil(h.Datacenters())), nil
+}
+
+func (h *handlers) catalogNodes(r *endpoint.Request) (endpoint.Response, error) {
+	keep, err := filter.New(r.Query.Get("filter"), convert.SampleNode)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	meta, near := nodeMeta(r), r.Near()
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		rows, mark := snap.Nodes()
+		nodes := []*api.Node{}
+		for _, n := range rows {
+			if hasMeta(n, meta) {
+				nodes = append(nodes, convert.Node(n))
+			}
+		}
+		nodes, err := keep.Only(nodes)
+		sortNear(snap, near, nodes, func(n *api.Node) string { return n.Node })
+		return endpoint.Result{Value: nodes, Mark: mark}, err
+	})
+}
+
+// catalogServices maps every service to the tags of its instances. ?filter and
+// ?node-meta choose among the instances.
+func (h *handlers) catalogServices(r *endpoint.Request) (endpoint.Response, error) {
+	keep, err := filter.New(r.Query.Get("filter"), convert.SampleCatalogService)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	meta := nodeMeta(r)
+	if keep == nil && meta == nil {
+		return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+			services, mark := snap.Services()
+			for name, tags := range services {
+				services[name] = convert.NonNil(tags)
+			}
+			return endpoint.Result{Value: services, Mark: mark}, nil
+		})
+	}
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		_, nodes := snap.Nodes()
+		f := endpoint.Result{Mark: snap.InstancesMark(), Also: nodes}
+		rows := []*api.CatalogService{}
+		for i := range snap.Instances {
+			if n := snap.Node(i.Node); hasMeta(n, meta) {
+				rows = append(rows, convert.CatalogService(n, i))
+			}
+		}
+		rows, err := keep.Only(rows)
+		f.Value = tagsByService(rows)
+		return f, err
+	})
+}
+
+// tagsByService maps each service to the tags of its instances, sorted.
+func tagsByService(rows []*api.CatalogService) map[string][]string {
+	out := map[string][]string{}
+	for _, row := range rows {
+		tags := append(convert.NonNil(out[row.ServiceName]), row.ServiceTags...)
+		slices.Sort(tags)
+		out[row.ServiceName] = slices.Compact(tags)
+	}
+	return out
+}
+
+// catalogService lists the instances of a service, whatever their health.
+func (h *handlers) catalogService(r *endpoint.Request) (endpoint.Response, error) {
+	service, err := r.PathName("service")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	keep, err := filter.New(r.Query.Get("filter"), convert.SampleCatalogService)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	tags, meta, near := r.Query["tag"], nodeMeta(r), r.Near()
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		rows := []*api.CatalogService{}
+		for _, i := range snap.InstancesOf(service) {
+			if n := snap.Node(i.Node); hasTags(i, tags) && hasMeta(n, meta) {
+				rows = append(rows, convert.CatalogService(n, i))
+			}
+		}
+		rows, err := keep.Only(rows)
+		sortNear(snap, near, rows, func(c *api.CatalogService) string { return c.Node })
+		return endpoint.Result{Value: rows, Mark: snap.ServiceMark(service)}, err
+	})
+}
+
+// catalogNode shows a node with its instances; null for an unknown one, as Consul.
+func (h *handlers) catalogNode(r *endpoint.Request) (endpoint.Response, error) {
+	return h.readNode(r, func(n *api.Node, services []*api.NodeService) any {
+		if n == nil {
+			return (*api.NodeServices)(nil)
+		}
+		out := &api.NodeServices{Node: n, Services: make(map[string]*api.NodeService, len(services))}
+		for _, service := range services {
+			out.Services[service.ID] = service
+		}
+		return out
+	})
+}
+
+// catalogNodeServices shows the same as catalogNode with a list instead of a map.
+func (h *handlers) catalogNodeServices(r *endpoint.Request) (endpoint.Response, error) {
+	return h.readNode(r, func(n *api.Node, services []*api.NodeService) any {
+		return &api.NodeServiceList{Node: n, Services: services}
+	})
+}
+
+// readNode reads a node (nil: unknown) and those of its instances that the filter keeps.
+func (h *handlers) readNode(r *endpoint.Request, shape func(*api.Node, []*api.NodeService) any) (endpoint.Response, error) {
+	name, err := r.PathName("node")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	keep, err := filter.New(r.Query.Get("filter"), convert.SampleService)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		var node *api.Node
+		if n := snap.Node(name); n != nil {
+			node = convert.Node(n)
+		}
+		services, err := keep.Only(convert.Each(snap.InstancesOn(name), convert.Service))
+		return endpoint.Result{Value: shape(node, services), Mark: snap.NodeMark(name)}, err
+	})
+}
+
+// hasTags reports whether an instance carries all tags.
+func hasTags(i *catalog.Instance, tags []string) bool {
+	for _, tag := range tags {
+		if !i.HasTag(tag) {
+			return false
+		}
+	}
+	return true
+}
+
+// nodeMeta reads ?node-meta=key:value, which may be repeated: a node must have all of them.
+func nodeMeta(r *endpoint.Request) map[string]string {
+	var want map[string]string
+	for _, pair := range r.Query["node-meta"] {
+		if want == nil {
+			want = map[string]string{}
+		}
+		key, value, _ := strings.Cut(pair, ":")
+		want[key] = value
+	}
+	return want
+}
+
+// hasMeta reports whether a node carries every wanted key with its value.
+func hasMeta(n *catalog.Node, want map[string]string) bool {
+	for key, value := range want {
+		if have, ok := n.Meta[key]; !ok || have != value {
+			return false
+		}
+	}
+	return true
+}
+
+// sortNear orders rows by their distance from the node that ?near names.
+func sortNear[T any](snap *catalog.Snapshot, near string, rows []T, nodeOf func(T) string) {
+	if near != "" {
+		catalog.SortNear(snap, near, rows, nodeOf)
+	}
+}
+
+func sampleNodeInfo() *api.NodeInfo {
+	return &api.NodeInfo{Services: []*api.NodeService{convert.SampleService()}, Checks: []*api.HealthCheck{convert.SampleCheck()}}
+}
+
+// internalUINodes lists all nodes with all that is on them, which is the whole catalog at
+// one index. Consul's UI asks it so, and so do ours and muster top.
+func (h *handlers) internalUINodes(r *endpoint.Request) (endpoint.Response, error) {
+	keep, err := filter.New(r.Query.Get("filter"), sampleNodeInfo)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	meta, near := nodeMeta(r), r.Near()
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		rows, _ := snap.Nodes()
+		nodes := []*api.NodeInfo{}
+		for _, n := range rows {
+			if hasMeta(n, meta) {
+				nodes = append(nodes, shapeNodeInfo(snap, n))
+			}
+		}
+		nodes, err := keep.Only(nodes)
+		sortNear(snap, near, nodes, func(n *api.NodeInfo) string { return n.Node })
+		return endpoint.Result{Value: nodes, Mark: snap.RowsMark()}, err
+	})
+}
+
+func shapeNodeInfo(snap *catalog.Snapshot, n *catalog.Node) *api.NodeInfo {
+	return &api.NodeInfo{
+		ID: n.ID, Node: n.Name, Address: n.Address, Datacenter: n.Datacenter,
+		TaggedAddresses: convert.NonNilMap(n.TaggedAddresses), Meta: convert.NonNilMap(n.Meta), Locality: n.Locality,
+		Services: convert.Each(snap.InstancesOn(n.Name), convert.Service), Checks: convert.Each(snap.ChecksOn(n.Name), convert.Check),
+		CreateIndex: n.CreateIndex, ModifyIndex: n.ModifyIndex,
+	}
+}
+
+// catalogObservers lists the checks of a node that others than its agent observe, in the order of their ids.
+func (h *handlers) catalogObservers(r *endpoint.Request) (endpoint.Response, error) {
+	name, err := r.PathName("node")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		if err := r.Check(acl.Node, acl.Read, name); err != nil {
+			return endpoint.Result{}, err
+		}
+		checks := []api.ObservedCheck{}
+		for _, c := range snap.ChecksOn(name) {
+			if c.Definition == nil {
+				continue
+			}
+			checks = append(checks, api.ObservedCheck{
+				Node: c.Node, CheckID: c.ID, Name: c.Name, ServiceID: c.ServiceID, Status: string(c.Status),
+				Asked: max(c.Definition.Observers, 1), Observers: convert.Observers(snap, c),
+			})
+		}
+		return endpoint.Result{Value: checks, Mark: snap.NodeMark(name)}, nil
+	})
+}

@@ -1,0 +1,97 @@
+package discovery
+
+import (
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/convert"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+func (h *handlers) coordinateRoutes() []endpoint.Route {
+	return []endpoint.Route{
+		endpoint.NewRoute("/v1/coordinate/nodes", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.coordinateNodes)),
+		endpoint.NewRoute("/v1/coordinate/node/{node}", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.coordinateNode)),
+		endpoint.NewRoute("/v1/coordinate/datacenters", endpoint.ServerData, endpoint.Get(endpoint.Public, h.coordinateDatacenters)),
+		endpoint.NewRoute("/v1/coordinate/update", endpoint.ViewData, endpoint.Put(endpoint.PerObject, h.coordinateUpdate)),
+	}
+}
+
+func shapeCoordinate(c *catalog.NodeCoordinate) api.CoordinateEntry {
+	return api.CoordinateEntry{Node: c.Node, Coord: &c.Coord}
+}
+
+// coordinateNodes lists where the nodes of this datacenter are.
+func (h *handlers) coordinateNodes(r *endpoint.Request) (endpoint.Response, error) {
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		rows, mark := snap.Coordinates()
+		if r.Query.Get("segment") != "" { // there are no others than that without a name
+			rows = nil
+		}
+		return endpoint.Result{Value: convert.Each(rows, shapeCoordinate), Mark: mark}, nil
+	})
+}
+
+// coordinateNode is a list of one, or 404.
+func (h *handlers) coordinateNode(r *endpoint.Request) (endpoint.Response, error) {
+	node, err := r.PathName("node")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		if err := r.Check(acl.Node, acl.Read, node); err != nil {
+			return endpoint.Result{}, err
+		}
+		row, mark := snap.Coordinate(node)
+		if row == nil || r.Query.Get("segment") != "" {
+			return endpoint.Result{Mark: mark, Missing: true}, nil
+		}
+		return endpoint.Result{Value: []api.CoordinateEntry{shapeCoordinate(row)}, Mark: mark}, nil
+	})
+}
+
+func (h *handlers) coordinateDatacenters(*endpoint.Request) (endpoint.Response, error) {
+	if h.Coordinates == nil {
+		return endpoint.JSON([]api.CoordinateDatacenter{}), nil
+	}
+	return endpoint.JSON(convert.NonNil(h.Coordinates())), nil
+}
+
+// coordinateBody is the body of coordinate/update.
+type coordinateBody struct {
+	Datacenter string
+	Node       string
+	Segment    string
+	Coord      *catalog.Coordinate
+}
+
+// coordinateUpdate says where a node is that no agent runs on. Of a node that is not
+// registered nothing is kept, and nothing said, as with Consul.
+func (h *handlers) coordinateUpdate(r *endpoint.Request) (endpoint.Response, error) {
+	var body coordinateBody
+	if err := r.DecodeWith(&body, endpoint.RejectScopeKeys); err != nil {
+		return endpoint.Response{}, err
+	}
+	if a, passed, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); passed || err != nil {
+		return a, err
+	}
+	switch {
+	case body.Node == "":
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Node: is missing")
+	case body.Segment != "":
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Segment: %.40q does not exist; there are no segments", body.Segment)
+	case body.Coord == nil:
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Coord: is missing")
+	}
+	if err := endpoint.ValidName("Node", body.Node); err != nil {
+		return endpoint.Response{}, err
+	}
+	if err := body.Coord.Validate(); err != nil {
+		return endpoint.Response{}, err
+	}
+	update := catalog.NodeCoordinate{Node: body.Node, Coord: *body.Coord}
+	if _, err := r.Apply(&catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{update}}); err != nil {
+		return endpoint.Response{}, err
+	}
+	return endpoint.Response{}, nil
+}

@@ -1,0 +1,49 @@
+// Package discovery serves the catalog: nodes, services, health, coordinates, events, prepared queries, transactions and
+// the change stream.
+package discovery
+
+import (
+	"log/slog"
+	"slices"
+	"sync"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+// Deps is what the handlers need.
+type Deps struct {
+	Datacenter   string
+	Node         string
+	ClientAgent  bool // this agent is not a server, so it holds no keys
+	TranslateWAN bool // show instances of other datacenters with their WAN addresses
+
+	Changes func() *catalog.Changes
+	// RemoteCatalog returns this agent's replica of another datacenter's catalog. It may be nil.
+	RemoteCatalog func(dc string) (*catalog.Snapshot, error)
+	// The next three may be nil. See [endpoint.Cluster].
+	Datacenters   func() []string
+	ReplicaStatus func(dc string) endpoint.ReplicaStatus
+	Coordinates   func() []api.CoordinateDatacenter
+
+	ACL     *endpoint.ACL // nil: ACLs are disabled
+	Log     *slog.Logger
+	Closing <-chan struct{} // closed when streams must end
+}
+
+type handlers struct {
+	Deps
+	queryQuota sync.Mutex // held from the quota check of a prepared query until its commit
+}
+
+// Routes returns the routes of the catalog.
+func Routes(d Deps) []endpoint.Route {
+	h := &handlers{Deps: d}
+	return slices.Concat(h.catalogRoutes(), h.healthRoutes(), h.meshRoutes(), h.coordinateRoutes(), h.eventRoutes(), h.preparedRoutes(), []endpoint.Route{
+		endpoint.NewRoute("/v1/txn", endpoint.ServerData, endpoint.Put(endpoint.PerObject, h.txn)),
+		endpoint.NewRoute("/v1/events/stream", endpoint.Local, endpoint.Get(endpoint.PerObject, h.eventStream)),
+		endpoint.NewRoute("/v1/prometheus/sd", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.prometheusSD)),
+		endpoint.NewRoute("/v1/internal/ui/nodes", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.internalUINodes)),
+	})
+}

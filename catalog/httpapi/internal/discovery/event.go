@@ -1,0 +1,101 @@
+package discovery
+
+import (
+	"math/rand/v2"
+	"regexp"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/convert"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+func (h *handlers) eventRoutes() []endpoint.Route {
+	return []endpoint.Route{
+		endpoint.NewRoute("/v1/event/fire/{name}", endpoint.ServerData, endpoint.Put(endpoint.PerObject, h.fireEvent)),
+		endpoint.NewRoute("/v1/event/list", endpoint.Local, endpoint.Get(endpoint.PerObject, h.listEvents)),
+	}
+}
+
+func shapeEvent(e *catalog.Event) *api.Event {
+	return &api.Event{
+		ID: e.ID, Name: e.Name, Payload: e.Payload,
+		NodeFilter: e.NodeFilter, ServiceFilter: e.ServiceFilter, TagFilter: e.TagFilter, Version: 1, LTime: e.Index,
+	}
+}
+
+// fireEvent makes an event of the body, which is its payload.
+func (h *handlers) fireEvent(r *endpoint.Request) (endpoint.Response, error) {
+	name, err := r.PathName("name")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	if internal(name) && name != catalog.ExecEvent {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "name: %.40q begins with an underscore, which is for events that agents fire themselves", name)
+	}
+	c := &catalog.FireEvent{
+		Name: name, NodeFilter: r.Query.Get("node"), ServiceFilter: r.Query.Get("service"), TagFilter: r.Query.Get("tag"),
+		Seed: rand.Uint64(),
+	}
+	if len(r.Body) > 0 {
+		c.Payload = r.Body
+	}
+	if err := c.Validate(); err != nil {
+		return endpoint.Response{}, err
+	}
+	res, err := r.Apply(c)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return endpoint.JSON(&api.Event{
+		ID: res.EventID(), Name: c.Name, Payload: c.Payload,
+		NodeFilter: c.NodeFilter, ServiceFilter: c.ServiceFilter, TagFilter: c.TagFilter, Version: 1,
+	}), nil
+}
+
+// internal reports whether an event is for agents, not for people.
+func internal(name string) bool { return strings.HasPrefix(name, "_") }
+
+// listEvents lists the events that mean this agent. Every agent holds them all and
+// decides by its own name and what is registered on its node.
+func (h *handlers) listEvents(r *endpoint.Request) (endpoint.Response, error) {
+	wanted, err := eventFilter(r)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		on := r.UnfilteredSnapshot().InstancesOn(h.Node) // also those that the caller may not read
+		events, mark := snap.Events(func(e *catalog.Event) bool { return wanted(e) && e.Concerns(h.Node, on) })
+		return endpoint.Result{Value: convert.Each(events, shapeEvent), Mark: mark}, nil
+	})
+}
+
+// eventFilter reads ?name, the very name of an event, and ?node, ?service and ?tag, regular
+// expressions that the event's own filters must match.
+func eventFilter(r *endpoint.Request) (func(*catalog.Event) bool, error) {
+	var filters [3]*regexp.Regexp
+	for i, param := range []string{"node", "service", "tag"} {
+		text := r.Query.Get(param)
+		if text == "" {
+			continue
+		}
+		re, err := catalog.Pattern(param, text)
+		if err != nil {
+			return nil, err
+		}
+		filters[i] = re
+	}
+	name := r.Query.Get("name")
+	return func(e *catalog.Event) bool {
+		if internal(e.Name) || name != "" && e.Name != name {
+			return false
+		}
+		for i, text := range []string{e.NodeFilter, e.ServiceFilter, e.TagFilter} {
+			if filters[i] != nil && !filters[i].MatchString(text) {
+				return false
+			}
+		}
+		return true
+	}, nil
+}

@@ -1,0 +1,146 @@
+package discovery
+
+import (
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/convert"
+	"muster/catalog/httpapi/filter"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+func (h *handlers) healthRoutes() []endpoint.Route {
+	return []endpoint.Route{
+		endpoint.NewRoute("/v1/health/node/{node}", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.healthNode)),
+		endpoint.NewRoute("/v1/health/checks/{service}", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.healthChecks)),
+		endpoint.NewRoute("/v1/health/service/{service}", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.healthService)),
+		endpoint.NewRoute("/v1/health/state/{state}", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.healthState)),
+	}
+}
+
+// healthNode lists all checks on a node, those of its instances included.
+func (h *handlers) healthNode(r *endpoint.Request) (endpoint.Response, error) {
+	node, err := r.PathName("node")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return h.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.Mark) {
+		return snap.ChecksOn(node), snap.NodeMark(node)
+	})
+}
+
+// healthChecks lists the checks of a service's instances.
+func (h *handlers) healthChecks(r *endpoint.Request) (endpoint.Response, error) {
+	service, err := r.PathName("service")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return h.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.Mark) {
+		return snap.ChecksOfService(service), snap.ServiceMark(service)
+	})
+}
+
+// healthState lists the checks that have a status, or with "any" all of them.
+func (h *handlers) healthState(r *endpoint.Request) (endpoint.Response, error) {
+	state := catalog.Status(r.Args["state"])
+	if state != "any" && !state.Valid() {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "state %.40q is not one of any, passing, warning, critical", string(state))
+	}
+	return h.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.Mark) {
+		return snap.ChecksIn(state)
+	})
+}
+
+// readChecks reads checks and applies ?filter, ?node-meta and ?near.
+func (h *handlers) readChecks(r *endpoint.Request, find func(*catalog.Snapshot) ([]*catalog.Check, catalog.Mark)) (endpoint.Response, error) {
+	keep, err := filter.New(r.Query.Get("filter"), convert.SampleCheck)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	meta, near := nodeMeta(r), r.Near()
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		rows, mark := find(snap)
+		f := endpoint.Result{Mark: mark}
+		if meta != nil {
+			_, f.Also = snap.Nodes()
+		}
+		checks := []*api.HealthCheck{}
+		for _, c := range rows {
+			if meta == nil || hasMeta(snap.Node(c.Node), meta) {
+				checks = append(checks, convert.Check(c))
+			}
+		}
+		checks, err := keep.Only(checks)
+		sortNear(snap, near, checks, func(c *api.HealthCheck) string { return c.Node })
+		f.Value = checks
+		return f, err
+	})
+}
+
+// healthService lists the instances of a service with their nodes and checks;
+// ?passing leaves out those with any check, of the node or their own, that is not passing.
+func (h *handlers) healthService(r *endpoint.Request) (endpoint.Response, error) {
+	service, err := r.PathName("service")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	passing, err := r.Flag("passing")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	keep, err := filter.New(r.Query.Get("filter"), convert.SampleEntry)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	tags, meta, near := r.Query["tag"], nodeMeta(r), r.Near()
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		entries := []*api.ServiceEntry{}
+		for _, e := range snap.Entries(service) {
+			if hasTags(e.Instance, tags) && hasMeta(e.Node, meta) && (!passing || e.Status() == catalog.Passing) {
+				entries = append(entries, convert.Entry(e))
+			}
+		}
+		entries, err := keep.Only(entries)
+		sortNear(snap, near, entries, func(e *api.ServiceEntry) string { return e.Node.Node })
+		return endpoint.Result{Value: entries, Mark: snap.ServiceMark(service)}, err
+	})
+}
+
+// meshRoutes are Consul's lists of who takes part in its service mesh. There is none, so
+// they are empty, as those of a Consul that nothing of a mesh is registered with: programs that look there beside the
+// plain lists go on. What would configure a mesh is no path of ours.
+func (h *handlers) meshRoutes() []endpoint.Route {
+	return []endpoint.Route{
+		endpoint.NewRoute("/v1/health/connect/{service}", endpoint.ViewData, endpoint.Get(endpoint.Requires(acl.Service, acl.Read, "service"), emptyList("service", convert.SampleEntry))),
+		endpoint.NewRoute("/v1/health/ingress/{service}", endpoint.ViewData, endpoint.Get(endpoint.Requires(acl.Service, acl.Read, "service"), emptyList("service", convert.SampleEntry))),
+		endpoint.NewRoute("/v1/catalog/connect/{service}", endpoint.ViewData, endpoint.Get(endpoint.Requires(acl.Service, acl.Read, "service"), emptyList("service", convert.SampleCatalogService))),
+		endpoint.NewRoute("/v1/catalog/gateway-services/{gateway}", endpoint.ViewData, endpoint.Get(endpoint.Requires(acl.Service, acl.Read, "gateway"), emptyList[any]("gateway", nil))),
+		endpoint.NewRoute("/v1/agent/connect/ca/roots", endpoint.Local, endpoint.Get(endpoint.Public, caRoots)),
+	}
+}
+
+// caRoots names an active root without a certificate. Consul's test kits wait for one before they begin.
+func caRoots(*endpoint.Request) (endpoint.Response, error) {
+	const id = "none"
+	return endpoint.JSON(api.CARoots{ActiveRootID: id, TrustDomain: "none.consul", Roots: []api.CARoot{{
+		ID: id, Name: "muster has no service mesh", Active: true, CreateIndex: 1, ModifyIndex: 1,
+	}}}), nil
+}
+
+// emptyList is a list that nothing ever gets into, with the parameters of the list that it stands beside: ?filter, too,
+// where there is a sample of its rows. One who waits for a change waits the whole time.
+func emptyList[T any](param string, sample func() T) endpoint.Handler {
+	return func(r *endpoint.Request) (endpoint.Response, error) {
+		if _, err := r.PathName(param); err != nil {
+			return endpoint.Response{}, err
+		}
+		if sample != nil {
+			if _, err := filter.New(r.Query.Get("filter"), sample); err != nil {
+				return endpoint.Response{}, err
+			}
+		}
+		return r.Read(func(*catalog.Snapshot) (endpoint.Result, error) {
+			return endpoint.Result{Value: []struct{}{}, Mark: catalog.Mark{Index: 1}}, nil
+		})
+	}
+}

@@ -1,0 +1,162 @@
+package dnsadmin
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/zonekeys"
+)
+
+// ZoneSigner makes keys for the DNS zones, and trust anchors of them.
+type ZoneSigner interface {
+	NewKey() (zonekeys.Key, error)
+	Anchors(*zonekeys.Set) ([]api.DNSSECZone, error)
+}
+
+// dnssecRoutes are the paths about the keys of the DNS zones.
+func (h *handlers) dnssecRoutes() []endpoint.Route {
+	return []endpoint.Route{
+		endpoint.NewRoute("/v1/operator/dnssec", endpoint.OnServer,
+			endpoint.Get(endpoint.OperatorRead, h.dnssec), endpoint.Put(endpoint.OperatorWrite, h.changeDNSSEC),
+		),
+		endpoint.NewRoute("/v1/operator/dnssec/keys", endpoint.OnServer,
+			endpoint.Get(endpoint.OperatorWrite, h.exportZoneKeys), endpoint.Put(endpoint.OperatorWrite, h.importZoneKeys),
+		),
+	}
+}
+
+func (h *handlers) dnssec(r *endpoint.Request) (endpoint.Response, error) {
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		out := api.DNSSEC{Keys: []api.DNSSECKey{}, Zones: []api.DNSSECZone{}}
+		set, mark := snap.ZoneKeys()
+		if set == nil {
+			return endpoint.Result{Value: out, Mark: mark}, nil
+		}
+		zones, err := h.Zones.Anchors(set)
+		if err != nil {
+			return endpoint.Result{}, catalog.Errorf(catalog.Internal, "keys of the DNS zones: %w", err)
+		}
+		out = api.DNSSEC{
+			Signed: true, HoldDown: set.HoldDown.String(), Keys: out.Keys, Zones: zones, ModifyIndex: set.ModifyIndex,
+			AwaitsConfirmation: !set.Timed && !set.Confirmed && (set.Find(zonekeys.Coming) != nil || set.Find(zonekeys.Leaving) != nil),
+			Restored:           snap.ZoneKeysRestored(),
+		}
+		for i := range set.Keys {
+			k := &set.Keys[i]
+			shown := api.DNSSECKey{KeyTag: k.Tag(), State: string(k.State), Since: k.Since, Created: k.Created}
+			if at, known := set.Due(k); known {
+				shown.Next = &at
+			}
+			out.Keys = append(out.Keys, shown)
+		}
+		return endpoint.Result{Value: out, Mark: mark}, nil
+	})
+}
+
+// dnssecBody says what is to become of the signatures.
+type dnssecBody struct {
+	Action   string
+	HoldDown time.Duration
+	Timed    bool
+}
+
+func (h *handlers) changeDNSSEC(r *endpoint.Request) (endpoint.Response, error) {
+	var body dnssecBody
+	if err := r.Decode(&body); err != nil {
+		return endpoint.Response{}, err
+	}
+	if !slices.Contains([]string{"enable", "roll", "confirm", "disable"}, body.Action) {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Action: %.40q is not one of enable, roll, confirm and disable", body.Action)
+	}
+	snap := r.UnfilteredSnapshot()
+	if err := snap.TakesZoneKeys(); err != nil {
+		return endpoint.Response{}, err
+	}
+	was := snap.ZoneKeySet()
+	if was == nil && body.Action != "enable" {
+		return endpoint.Response{}, catalog.Errorf(catalog.Conflict, "the DNS zones are not signed")
+	}
+	next, err := h.nextZoneKeys(was, &body)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return h.setZoneKeys(r, was, next)
+}
+
+// nextZoneKeys returns the keys after an action, nil for none.
+func (h *handlers) nextZoneKeys(was *zonekeys.Set, body *dnssecBody) (next *zonekeys.Set, err error) {
+	now := time.Now().UTC()
+	switch body.Action {
+	case "enable", "roll":
+		if was != nil && body.Action == "enable" {
+			return nil, catalog.Errorf(catalog.Conflict, "the DNS zones are signed already")
+		}
+		key, err := h.Zones.NewKey()
+		if err != nil {
+			return nil, err
+		}
+		if was == nil {
+			next := zonekeys.New(key, cmp.Or(body.HoldDown, zonekeys.DefaultHoldDown), now)
+			if err := next.Valid(); err != nil {
+				return nil, catalog.Errorf(catalog.Invalid, "HoldDown: %w", err)
+			}
+			return next, nil
+		}
+		next, err = was.Roll(key, body.Timed, now)
+		if err != nil {
+			return nil, catalog.Errorf(catalog.Conflict, "%w", err)
+		}
+	case "confirm":
+		if next, err = was.Confirm(); err != nil {
+			return nil, catalog.Errorf(catalog.Conflict, "%w", err)
+		}
+	}
+	return next, nil // none to disable
+}
+
+func (h *handlers) setZoneKeys(r *endpoint.Request, was, next *zonekeys.Set) (endpoint.Response, error) {
+	c := &catalog.SetZoneKeys{Keys: next}
+	if was != nil {
+		c.Index = was.ModifyIndex
+	}
+	res, err := r.Apply(c)
+	if err == nil && !res.OK {
+		err = catalog.Errorf(catalog.Conflict, "the keys of the DNS zones have just changed; look at them and try again")
+	}
+	return endpoint.Response{}, err
+}
+
+// exportZoneKeys answers with the private keys, for another datacenter or a name server that signs the zones by itself.
+func (h *handlers) exportZoneKeys(r *endpoint.Request) (endpoint.Response, error) {
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		set, mark := snap.ZoneKeys()
+		if set == nil {
+			return endpoint.Result{}, catalog.Errorf(catalog.NotFound, "the DNS zones are not signed")
+		}
+		return endpoint.Result{Value: set, Mark: mark}, nil
+	})
+}
+
+// importZoneKeys replaces the keys by those of another datacenter.
+func (h *handlers) importZoneKeys(r *endpoint.Request) (endpoint.Response, error) {
+	next := new(zonekeys.Set)
+	if err := json.Unmarshal(r.Body, next); err != nil {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "the body is not what muster dnssec export prints: %w", err)
+	}
+	if err := next.Valid(); err != nil {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
+	}
+	if _, err := h.Zones.Anchors(next); err != nil {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
+	}
+	snap := r.UnfilteredSnapshot()
+	if err := snap.TakesZoneKeys(); err != nil {
+		return endpoint.Response{}, err
+	}
+	return h.setZoneKeys(r, snap.ZoneKeySet(), next)
+}

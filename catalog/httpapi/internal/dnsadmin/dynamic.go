@@ -1,0 +1,180 @@
+package dnsadmin
+
+import (
+	"crypto/rand"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/dynamic"
+	"muster/catalog/httpapi/convert"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+// updateRoutes are the paths of keys and records of dynamic updates. Servers alone have the keys.
+func (h *handlers) updateRoutes() []endpoint.Route {
+	return []endpoint.Route{
+		endpoint.NewRoute("/v1/dns/keys", endpoint.OnServer, endpoint.Get(endpoint.OperatorRead, h.listDNSKeys)),
+		endpoint.NewRoute("/v1/dns/key/{name}", endpoint.OnServer,
+			endpoint.Put(endpoint.OperatorWrite, h.setDNSKey), endpoint.Delete(endpoint.OperatorWrite, h.deleteDNSKey),
+		),
+		endpoint.NewRoute("/v1/dns/records", endpoint.OnServer,
+			endpoint.Get(endpoint.OperatorRead, h.listDNSRecords), endpoint.Delete(endpoint.OperatorWrite, h.deleteDNSRecords),
+		),
+	}
+}
+
+// changeDNS commits a command, once all servers know it.
+func (h *handlers) changeDNS(r *endpoint.Request, c catalog.Command) error {
+	if err := r.UnfilteredSnapshot().TakesDNS(); err != nil {
+		return err
+	}
+	_, err := r.Apply(c)
+	return err
+}
+
+func shapeDNSKey(snap *catalog.Snapshot, k *dynamic.Key) api.DNSKey {
+	out := api.DNSKey{
+		Name: k.Name, Algorithm: k.Algorithm, Transfer: k.Transfer, Names: append([]string{}, k.Names...), Records: snap.RecordUsage(k.Name).Records,
+		CreateIndex: k.CreateIndex, ModifyIndex: k.ModifyIndex,
+	}
+	if k.Lifetime > 0 {
+		out.Lifetime = k.Lifetime.String()
+	}
+	return out
+}
+
+func (h *handlers) listDNSKeys(r *endpoint.Request) (endpoint.Response, error) {
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		keys, mark := snap.TSIGKeys()
+		out := make([]api.DNSKey, len(keys))
+		for i, k := range keys {
+			out[i] = shapeDNSKey(snap, k)
+		}
+		return endpoint.Result{Value: out, Mark: mark, Also: snap.RecordsMark()}, nil
+	})
+}
+
+// setDNSKey makes a key, or with ?update changes one. Without a secret a new key gets a random one, and an old one keeps its own.
+func (h *handlers) setDNSKey(r *endpoint.Request) (endpoint.Response, error) {
+	name, err := r.PathName("name")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	update, err := r.Flag("update")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	var in api.DNSKey
+	if err := r.Decode(&in); err != nil {
+		return endpoint.Response{}, err
+	}
+	k := dynamic.Key{Name: dynamic.KeyName(name), Algorithm: in.Algorithm, Secret: in.Secret, Transfer: in.Transfer, Names: in.Names}
+	if in.Name != "" && dynamic.KeyName(in.Name) != k.Name {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Name: %q is not the name in the path, %q", in.Name, name)
+	}
+	if in.Lifetime != "" {
+		if k.Lifetime, err = time.ParseDuration(in.Lifetime); err != nil {
+			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Lifetime: %q is not a duration such as 24h", in.Lifetime)
+		}
+	}
+	if !update {
+		if k.Algorithm == "" {
+			k.Algorithm = dynamic.Algorithms[0]
+		}
+		if len(k.Secret) == 0 {
+			k.Secret = make([]byte, 32)
+			if k.Algorithm != dynamic.Algorithms[0] {
+				k.Secret = make([]byte, 64)
+			}
+			_, _ = rand.Read(k.Secret) // it never fails
+		}
+		if err := k.Check(); err != nil {
+			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
+		}
+	}
+	if err := h.changeDNS(r, &catalog.SetTSIGKey{Key: k, Update: update}); err != nil {
+		return endpoint.Response{}, err
+	}
+	snap := r.UnfilteredSnapshot()
+	stored := snap.TSIGKey(k.Name)
+	if stored == nil {
+		return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "it was written, but somebody has deleted it since")
+	}
+	out := shapeDNSKey(snap, stored)
+	out.Secret = k.Secret // what the request brought or made
+	return endpoint.JSON(out), nil
+}
+
+// deleteDNSKey deletes a key. The answer is how many records it leaves.
+func (h *handlers) deleteDNSKey(r *endpoint.Request) (endpoint.Response, error) {
+	name, err := r.PathName("name")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	name = dynamic.KeyName(name)
+	left := r.UnfilteredSnapshot().RecordUsage(name).Records
+	if err := h.changeDNS(r, &catalog.DeleteTSIGKey{Name: name}); err != nil {
+		return endpoint.Response{}, err
+	}
+	return endpoint.JSON(struct{ Records int }{left}), nil
+}
+
+// recordsWanted returns the records that ?key, ?name and ?type mean; a name stands for those below it, too, if it begins with "*.".
+func (h *handlers) recordsWanted(r *endpoint.Request, snap *catalog.Snapshot) ([]*dynamic.Record, catalog.Mark, error) {
+	key, name, rtype := dynamic.KeyName(r.Query.Get("key")), r.Query.Get("name"), r.Query.Get("type")
+	all, mark := snap.Records(key)
+	given := name != ""
+	name, below := strings.CutPrefix(name, "*.")
+	var owner dynamic.Name
+	if given {
+		var err error
+		if owner, err = dynamic.ParseName(name); err != nil {
+			return nil, mark, catalog.Errorf(catalog.Invalid, "name: %w", err)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(row *dynamic.Record) bool {
+		if given && row.Owner != owner && (!below || row.Owner.Absolute() != owner.Absolute() || !strings.HasPrefix(string(row.Owner), string(owner))) {
+			return true
+		}
+		if rtype == "" {
+			return false
+		}
+		is, _ := h.RecordText(row)
+		return !strings.EqualFold(is, rtype)
+	}), mark, nil
+}
+
+func (h *handlers) listDNSRecords(r *endpoint.Request) (endpoint.Response, error) {
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		rows, mark, err := h.recordsWanted(r, snap)
+		out := make([]api.DNSRecord, len(rows))
+		for i, row := range rows {
+			out[i] = convert.DNSRecord(row, h.RecordText)
+		}
+		return endpoint.Result{Value: out, Mark: mark}, err
+	})
+}
+
+// deleteDNSRecords deletes the records that ?key, ?name and ?type mean. The answer is how many these were.
+func (h *handlers) deleteDNSRecords(r *endpoint.Request) (endpoint.Response, error) {
+	if r.Query.Get("key") == "" && r.Query.Get("name") == "" {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "name: say which records, such as name=host.dhcp or key=dhcp")
+	}
+	rows, _, err := h.recordsWanted(r, r.UnfilteredSnapshot())
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	for part := range slices.Chunk(rows, dynamic.MaxChanges) {
+		drop := &catalog.DropRecords{}
+		for _, row := range part {
+			drop.Records = append(drop.Records, catalog.DroppedRecord{ID: row.ID, ModifyIndex: row.ModifyIndex})
+		}
+		if err := h.changeDNS(r, drop); err != nil {
+			return endpoint.Response{}, err
+		}
+	}
+	return endpoint.JSON(struct{ Records int }{len(rows)}), nil
+}

@@ -1,0 +1,101 @@
+package dnsadmin
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+// Explainer tells what this agent's DNS server answers, and why. Explain does not
+// wait, asks nobody else, and may be called by many at once.
+type Explainer interface {
+	// Explain takes a question of class IN as people write it. A name or type that
+	// DNS cannot carry is Invalid.
+	Explain(name, qtype string, tcp bool) (api.Explanation, error)
+}
+
+// explain takes ?name, ?type (A when left out) and ?tcp.
+func (h *handlers) explain(r *endpoint.Request) (endpoint.Response, error) {
+	if h.DNS == nil {
+		return endpoint.Response{}, endpoint.Errorf(http.StatusNotFound, "DNS is off on this agent")
+	}
+	name, qtype := r.Query.Get("name"), r.Query.Get("type")
+	if name == "" {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "name: say which name, such as name=web.service.consul")
+	}
+	if err := endpoint.ValidName("name", name); err != nil {
+		return endpoint.Response{}, err
+	}
+	if qtype == "" {
+		qtype = "A"
+	}
+	tcp, err := r.Flag("tcp")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	if !r.IsLocalDatacenter(r.Query.Get("dc")) {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "dc: an agent explains its own answers only; ask one of that datacenter")
+	}
+	e, err := h.DNS.Explain(name, qtype, tcp)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	if err := h.mayExplain(r, &e); err != nil {
+		return endpoint.Response{}, err
+	}
+	if len(e.Answer) == 0 {
+		if why := h.notInDNS(r, name); why != "" {
+			e.Reason = why
+		}
+	}
+	return endpoint.JSON(e), nil
+}
+
+// mayExplain returns why the caller may not see an explanation: it tells of all services and nodes that were considered.
+func (h *handlers) mayExplain(r *endpoint.Request, e *api.Explanation) error {
+	if r.Caller().Authorizer == nil {
+		return nil
+	}
+	read := func(service, node string) (err error) {
+		if service != "" {
+			err = r.Check(acl.Service, acl.Read, service)
+		}
+		if err == nil && node != "" {
+			err = r.Check(acl.Node, acl.Read, node)
+		}
+		return err
+	}
+	for i := range e.Names {
+		name := &e.Names[i]
+		err := read(name.Service, name.Node)
+		for j := 0; err == nil && j < len(name.Considered); j++ {
+			err = read(name.Considered[j].Service, name.Considered[j].Node)
+		}
+		if err != nil {
+			return r.Enforce(err)
+		}
+	}
+	return nil
+}
+
+// notInDNS tells of a service or node that is in the catalog under a name that DNS cannot carry.
+func (h *handlers) notInDNS(r *endpoint.Request, name string) string {
+	snap, err := r.VisibleSnapshot()
+	if err != nil {
+		return ""
+	}
+	service, _, _ := strings.Cut(name, ".service.")
+	if err := catalog.ValidServiceName(service); err != nil && snap.HasService(service) {
+		return fmt.Sprintf("the service %q is registered, but its name is not valid in DNS. Programs can find it over HTTP", service)
+	}
+	node, _, _ := strings.Cut(name, ".node.")
+	if err := catalog.ValidNodeName(node); err != nil && snap.Node(node) != nil {
+		return fmt.Sprintf("the node %q is registered, but its name is not valid in DNS. Programs can find it over HTTP", node)
+	}
+	return ""
+}

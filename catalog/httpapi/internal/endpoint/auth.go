@@ -1,0 +1,344 @@
+package endpoint
+
+import (
+	"context"
+	"crypto/subtle"
+	"net/http"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+)
+
+// ACL is what the agent provides for enforcement and for the ACL routes.
+type ACL struct {
+	// Announced is set on a client agent whose own configuration disables ACLs. It returns the servers' mode, which then
+	// applies to catalog data only. SetToken, ResetFile, OlderServers and AskServer are unused in that case.
+	Announced func() acl.Mode
+	Resolver  Resolver
+	// AskServer resolves a secret at a server, for a client agent whose copy cannot decide. The error is Unavailable if
+	// no server was asked or none answered. It is nil on servers.
+	AskServer func(ctx context.Context, secret string) (acl.Caller, error)
+	// Config returns the current configuration. A reload replaces the agent's own tokens.
+	Config func() acl.Config
+	// SetToken replaces one of the agent's own tokens. See [acl.AgentTokens.Set].
+	SetToken func(kind, secret string) error
+	// ResetFile is where an operator writes the reset index to allow one more bootstrap.
+	ResetFile string
+	// OlderServers names the servers that do not support ACLs yet.
+	OlderServers func() []string
+	// ReportOnly reports whether denials are only logged and counted, and the requests allowed. It may be nil.
+	ReportOnly func() bool
+	// Refused counts a denial. It must not block, and it may be nil.
+	Refused func(Refusal)
+}
+
+// Configured reports whether this agent's own configuration enables ACLs. The receiver may be nil.
+func (a *ACL) Configured() bool { return a != nil && a.Announced == nil }
+
+func (a *ACL) count(r Refusal) {
+	if a.Refused != nil {
+		a.Refused(r)
+	}
+}
+
+// Resolver maps secrets to callers. See [acl.Resolver.Resolve]. An agent that reaches no server applies its down policy.
+type Resolver interface {
+	Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error)
+	// ResolveHash resolves the token of a prepared query. Client agents have only its hash.
+	ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error)
+}
+
+// Refusal describes a denied request, or a denied part of one.
+type Refusal struct {
+	Route string // the route's template
+	// What is the resource, such as "key". It is "token" for an unknown token, and "results" for a list that would be
+	// filtered in report-only mode.
+	What     string
+	Level    string // the missing access level, such as "write"; empty for an unknown token
+	Reported bool   // report-only mode allowed the request
+}
+
+// authState is what is known about the caller of a request.
+type authState struct {
+	// caller has no authorizer unless enforced is set.
+	caller acl.Caller
+	// enforced is false if ACLs are disabled, the route is public, or the request came over the control socket.
+	enforced bool
+	secret   string     // the token that applies; empty: none
+	tables   acl.Tables // the tables in which caller was resolved
+	// followsServers means that the servers' ACL mode decides enforced. mode is the one that was applied last.
+	followsServers bool
+	mode           acl.Mode
+}
+
+// Caller returns who makes the request. Its Authorizer is nil if the request may do everything.
+func (r *Request) Caller() acl.Caller { return r.auth.caller }
+
+// Enforced reports whether ACLs apply to the request.
+func (r *Request) Enforced() bool { return r.auth.enforced }
+
+// Secret returns the token that applies to the request, or "" if there is none.
+func (r *Request) Secret() string { return r.auth.secret }
+
+// ReportOnly reports whether denials are only logged. ACLs must be enabled.
+func (r *Request) ReportOnly() bool { return r.d.ACL.ReportOnly != nil && r.d.ACL.ReportOnly() }
+
+// FollowACLMode applies the ACL mode that the servers announce now, and reports whether it has changed. If it has, the
+// request must be authenticated again.
+func (r *Request) FollowACLMode() (changed bool) {
+	if !r.auth.followsServers {
+		return false
+	}
+	mode := r.d.ACL.Announced()
+	if mode == r.auth.mode {
+		return false
+	}
+	r.auth = authState{enforced: mode.Enabled, secret: r.auth.secret, followsServers: true, mode: mode}
+	return true
+}
+
+// secretOf returns the token of a request. The default token replaces a missing one only at the agent that the client
+// asked. Otherwise anyone who connects to the server port would get that server's permissions.
+func (d *Dispatcher) secretOf(r *Request) string {
+	secret := acl.Presented(r.Query.Get("token"), r.Header.Get("X-Consul-Token"), r.Header.Get("Authorization"))
+	if secret == "" && !FromAgent(r.Request) && !r.Forwarded() {
+		secret = string(d.ACL.Config().Tokens.Default)
+	}
+	return secret
+}
+
+// unknownTokenTimeout limits the wait for a newer state that may contain an unknown token.
+const unknownTokenTimeout = 2 * time.Second
+
+// authenticate resolves the caller and checks the route's permission. The error is Unavailable if the token is unknown
+// here and this agent cannot catch up with the leader.
+func (d *Dispatcher) authenticate(r *Request) error {
+	if !r.auth.enforced {
+		return nil
+	}
+	tables := d.State.Snapshot().ACL()
+	caller, err := d.resolve(r.auth.secret, tables)
+	if d.needsServer(r, caller, err) {
+		ctx, cancel := context.WithTimeout(r.Context(), unknownTokenTimeout)
+		defer cancel()
+		if remote, err := d.ACL.AskServer(ctx, r.auth.secret); err == nil || acl.CodeOf(err) == acl.Denied {
+			return d.admit(r, tables, remote, err)
+		}
+	}
+	if acl.CodeOf(err) == acl.Denied {
+		// The token may be too new to have reached this agent.
+		ctx, cancel := context.WithTimeout(r.Context(), unknownTokenTimeout)
+		defer cancel()
+		_, behind := d.waitFresh(ctx, catalog.Default)
+		tables = d.State.Snapshot().ACL()
+		caller, err = d.resolve(r.auth.secret, tables)
+		if behind != nil && acl.CodeOf(err) == acl.Denied && !r.ReportOnly() {
+			return catalog.Errorf(catalog.Unavailable, "this agent does not know the token and cannot ask the leader: %w", behind)
+		}
+	}
+	return d.admit(r, tables, caller, err)
+}
+
+// needsServer reports whether a token might be denied only because this agent's copy is missing or outdated.
+func (d *Dispatcher) needsServer(r *Request, caller acl.Caller, err error) bool {
+	if d.ACL.AskServer == nil || r.auth.secret == "" {
+		return false
+	}
+	return acl.CodeOf(err) == acl.Denied || caller.AccessorID == acl.DownPolicyID && caller.RequireAny(acl.Agent, acl.Write) != nil
+}
+
+// Reauthenticate resolves the caller in the given tables and checks the route's permission again. It does nothing if
+// the tables have not changed.
+func (r *Request) Reauthenticate(tables acl.Tables) error {
+	if !r.auth.enforced || r.auth.caller.Authorizer != nil && r.auth.tables == tables {
+		return nil
+	}
+	caller, err := r.d.resolve(r.auth.secret, tables)
+	return r.d.admit(r, tables, caller, err)
+}
+
+func (d *Dispatcher) resolve(secret string, tables acl.Tables) (acl.Caller, error) {
+	recovery := d.ACL.Config().Tokens.AgentRecovery
+	if recovery != "" && subtle.ConstantTimeCompare([]byte(recovery), []byte(secret)) == 1 {
+		return acl.Recovery(d.Node), nil
+	}
+	return d.ACL.Resolver.Resolve(tables, secret, time.Now())
+}
+
+// admit takes the result of resolving a token. It records the caller and checks the route's permission.
+func (d *Dispatcher) admit(r *Request, tables acl.Tables, caller acl.Caller, err error) error {
+	if err != nil {
+		if err := r.Enforce(err); err != nil {
+			return err
+		}
+		// In report-only mode, an unknown token counts as the anonymous one.
+		if caller, err = d.resolve("", tables); err != nil {
+			return ACLError(err)
+		}
+	}
+	r.auth.caller, r.auth.tables = caller, tables
+	if r.permission.openUntilBootstrap && tables.Bootstrapped() == 0 && d.ACL.Config().Fallback() == acl.Write {
+		return nil
+	}
+	return r.Enforce(r.permission.check(caller, r.Args, d.Node))
+}
+
+// Check returns an error if the caller lacks access to an object. It logs nothing. Return the error from a QueryFunc,
+// or pass it to Enforce.
+func (r *Request) Check(resource acl.Resource, level acl.Level, name string) error {
+	if r.auth.caller.Authorizer == nil {
+		return nil
+	}
+	return r.auth.caller.Require(resource, level, name)
+}
+
+// Authorize is Check followed by Enforce. Handlers use it outside of a QueryFunc.
+func (r *Request) Authorize(resource acl.Resource, level acl.Level, name string) error {
+	return r.Enforce(r.Check(resource, level, name))
+}
+
+// Enforce logs and counts a denial, and returns the error for the client. It returns nil if err is nil, or if
+// report-only mode allows the request.
+func (r *Request) Enforce(err error) error {
+	if err == nil {
+		return nil
+	}
+	refusal, ok := acl.RefusalOf(err, r.ReportOnly())
+	if !ok {
+		return ACLError(err)
+	}
+	text := "http request refused"
+	if refusal.Reported {
+		text = "http request would be refused"
+	}
+	r.d.ACL.count(Refusal{Route: r.route, What: refusal.What, Level: refusal.Level, Reported: refusal.Reported})
+	r.d.Log.Info(text, "method", r.Method, "route", r.route, "from", r.RemoteAddr, "error", err, "reason", refusal.Reason)
+	if refusal.Reported {
+		return nil
+	}
+	return catalog.Errorf(catalog.Denied, "%w", err)
+}
+
+// WaiveFiltering is called when a list has entries that the caller may not read. In report-only mode it logs that and
+// returns true, and the caller gets the whole list.
+func (r *Request) WaiveFiltering() bool {
+	if !r.ReportOnly() {
+		return false
+	}
+	r.d.ACL.count(Refusal{Route: r.route, What: "results", Level: acl.Read.String(), Reported: true})
+	r.d.Log.Info("http request would get only part of the results", "method", r.Method, "route", r.route, "from", r.RemoteAddr, "accessor", r.auth.caller.AccessorID)
+	return true
+}
+
+// Readable returns the rows for which check returns nil. It is for the agent's own data; Request.Read filters the catalog.
+func Readable[T any](r *Request, rows []T, check func(T) error) []T {
+	if r.auth.caller.Authorizer == nil {
+		return rows
+	}
+	kept := make([]T, 0, len(rows))
+	for _, row := range rows {
+		if check(row) == nil {
+			kept = append(kept, row)
+		}
+	}
+	if len(kept) == len(rows) || r.WaiveFiltering() {
+		return rows
+	}
+	r.Filtered = true
+	return kept
+}
+
+// ACLError gives an error of package acl the catalog code that Consul's clients expect. A conflict with other rows
+// counts as bad input.
+func ACLError(err error) error {
+	code := catalog.CodeOf(err)
+	if code == catalog.Internal {
+		code = catalog.Code(acl.CodeOf(err))
+	}
+	switch code {
+	case "":
+		return nil
+	case catalog.Conflict:
+		code = catalog.Invalid
+	}
+	return catalog.Errorf(code, "%w", err)
+}
+
+// setDefaultPolicyHeader reports the default policy. Clients use it to decide whether results may be hidden.
+func (d *Dispatcher) setDefaultPolicyHeader(h http.Header) {
+	policy := acl.DefaultConfig().DefaultPolicy
+	if d.ACL != nil {
+		policy = d.ACL.Config().DefaultPolicy
+	}
+	h.Set("X-Consul-Default-Acl-Policy", policy)
+}
+
+// tokenWatch tells a request that blocks or streams when to check its token again. Without ACLs it never fires.
+type tokenWatch struct {
+	r       *Request
+	changed <-chan struct{} // closed when tokens or policies change
+	expiry  *time.Timer     // nil if the token does not expire
+}
+
+// recheck authenticates the request again and rearms the watch. It fails if the token is gone or has lost the route's
+// permission.
+func (w *tokenWatch) recheck() error {
+	if !w.r.auth.enforced {
+		return nil
+	}
+	w.stop()
+	snap := w.r.d.State.Snapshot()
+	tables := snap.ACL()
+	if token, _ := tables.Token(w.r.auth.caller.AccessorID); token.ExpirationTime != nil {
+		left := time.Until(*token.ExpirationTime)
+		if left <= 0 {
+			w.r.auth.tables = acl.Tables{} // expiry does not change the tables, so force a new lookup
+		}
+		w.expiry = time.NewTimer(left)
+	}
+	w.changed = snap.ACLChanged()
+	return w.r.Reauthenticate(tables)
+}
+
+func (w *tokenWatch) expired() <-chan time.Time {
+	if w.expiry == nil {
+		return nil
+	}
+	return w.expiry.C
+}
+
+func (w *tokenWatch) stop() {
+	if w.expiry != nil {
+		w.expiry.Stop()
+		w.expiry = nil
+	}
+}
+
+// whileAuthorized ends a stream when its caller loses the route's permission.
+func whileAuthorized(req *Request, stream http.Handler) http.Handler {
+	watched := *req // a copy, because the stream uses req concurrently
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithCancel(r.Context())
+		done := make(chan struct{})
+		defer func() {
+			cancel()
+			<-done
+		}()
+		go func() {
+			defer close(done)
+			defer cancel()
+			token := tokenWatch{r: &watched}
+			defer token.stop()
+			for token.recheck() == nil {
+				select {
+				case <-token.changed:
+				case <-token.expired():
+				case <-ctx.Done():
+					return
+				}
+			}
+		}()
+		stream.ServeHTTP(w, r.WithContext(ctx))
+	})
+}

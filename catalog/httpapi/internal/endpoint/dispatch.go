@@ -1,0 +1,216 @@
+// Package endpoint is the framework that all HTTP handlers share: routes, requests, responses, permissions, blocking
+// reads and forwarding.
+//
+// A Dispatcher takes each request through these steps, in this order:
+//
+//  1. Find the route's method and parse the query string.
+//  2. Forward the request if another agent must serve it (see Placement).
+//  3. Resolve the token and check the Permission that the route declares.
+//  4. Read the body, with limits on size and time.
+//  5. Call the Handler, and send its Response or error.
+//
+// Handlers reach the catalog through their Request. Request.Read shows only what the caller may read, and
+// Request.Apply authorizes each command. A request that blocks or streams is authorized again whenever tokens or
+// policies change.
+package endpoint
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/httpapi/convert"
+	"muster/catalog/pkg/decode"
+)
+
+const (
+	// BodyTimeout limits the time to receive a request body.
+	BodyTimeout = 30 * time.Second
+	// WriteTimeout limits the time to send a response, counted from its first byte.
+	WriteTimeout = 60 * time.Second
+	// DefaultHoldTimeout is how long a request waits for a leader and a quorum by default.
+	DefaultHoldTimeout = 10 * time.Second
+)
+
+// State is the agent's copy of the catalog.
+type State interface {
+	Snapshot() *catalog.Snapshot
+	Changes() *catalog.Changes
+}
+
+// Consensus commits writes and waits for reads to be fresh. Its methods are safe for concurrent use, and its errors
+// carry catalog codes.
+type Consensus interface {
+	// Apply commits a command. If ctx ends first, the outcome is unknown.
+	Apply(ctx context.Context, c catalog.Command) (catalog.Result, error)
+	// Read returns once the local state is as fresh as the mode requires.
+	Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error)
+}
+
+// A Dispatcher serves requests for routes. Its fields must not change while it serves.
+type Dispatcher struct {
+	Datacenter    string
+	Node          string
+	ControlSocket string        // path of the socket on which requests need no token; empty: none
+	TranslateWAN  bool          // ask other datacenters for their WAN addresses
+	HoldTimeout   time.Duration // longest wait for a leader and a quorum; 0: DefaultHoldTimeout
+
+	State     State
+	Consensus Consensus
+	Cluster   Cluster
+	ACL       *ACL // nil: ACLs are disabled
+	Log       *slog.Logger
+	Closing   <-chan struct{} // closed when blocking queries and streams must end
+
+	shapes decode.Shapes // caches the layout of the types that bodies decode into
+}
+
+// Serve answers a request for a route. It reports whether the request blocked or streamed.
+func (d *Dispatcher) Serve(w http.ResponseWriter, r *http.Request, rt *Route, args map[string]string) (blocked bool) {
+	res, req, err := d.dispatch(w, r, rt, args)
+	switch {
+	case err != nil:
+		d.Reject(w, r, err)
+	case res.Handler != nil:
+		res.Handler.ServeHTTP(w, r)
+	default:
+		req.send(w, &res, acceptsGzip(r))
+	}
+	return res.Blocked
+}
+
+// dispatch returns the response of the route's handler, or one that forwards the request.
+func (d *Dispatcher) dispatch(w http.ResponseWriter, r *http.Request, rt *Route, args map[string]string) (Response, *Request, error) {
+	m, err := rt.method(r.Method)
+	if err != nil {
+		return Response{}, nil, err
+	}
+	req, err := d.newRequest(w, r, args)
+	if err != nil {
+		return Response{}, nil, err
+	}
+	if err := rejectScopes(req); err != nil {
+		return Response{}, nil, err
+	}
+	req.cached = req.wantsCached(rt.Placement)
+	req.route, req.permission = rt.Template, m.Permission
+	if d.ACL != nil {
+		req.auth.secret = d.secretOf(req)
+		req.auth.enforced = m.Permission.kind != public && !d.OverControlSocket(r)
+		if !d.ACL.Configured() {
+			req.auth.enforced, req.auth.followsServers = false, req.auth.enforced && rt.servesCatalog(m)
+			req.FollowACLMode()
+		}
+	}
+	res, forwarded, err := req.Forward(rt.Placement, req.Query.Get("dc"))
+	if forwarded || err != nil {
+		return res, req, err
+	}
+	if err := d.authenticate(req); err != nil {
+		if rt.Placement != Local {
+			res, err = d.forwardIfBehind(req, res, err)
+		}
+		return res, req, err
+	}
+	if !rt.StreamsBody {
+		if req.Body, err = readBody(w, r); err != nil {
+			return Response{}, nil, err
+		}
+	}
+	res, err = m.Handler(req)
+	if req.auth.enforced && res.Blocked && res.Handler != nil && !res.forwarded && req.isRead() {
+		res.Handler = whileAuthorized(req, res.Handler)
+	}
+	if wantsWANAddresses(req) {
+		convert.UseWANAddresses(res.JSON)
+	}
+	res, err = d.forwardIfBehind(req, res, err)
+	return res, req, err
+}
+
+// Reject answers a request with an error. If the client has disconnected, that is reported as the cause instead.
+func (d *Dispatcher) Reject(w http.ResponseWriter, r *http.Request, err error) {
+	if r.Context().Err() != nil {
+		err = ErrClientGone
+	}
+	d.SendError(w, err)
+}
+
+// SendError sends an error as one line of plain text. Internal errors are logged, and the client gets no details.
+func (d *Dispatcher) SendError(w http.ResponseWriter, err error) {
+	var res Response
+	var text string
+	withStatus, hasStatus := errors.AsType[*statusError](err)
+	switch {
+	case hasStatus:
+		res.Status, text = withStatus.status, withStatus.text
+		if withStatus.allow != "" {
+			res.Header = http.Header{"Allow": {withStatus.allow}}
+		}
+	case catalog.CodeOf(err) == catalog.Internal:
+		d.Log.Error("http request failed", "error", err)
+		res.Status, text = http.StatusInternalServerError, InternalErrorText
+	default:
+		res.Status, text = catalog.CodeOf(err).HTTPStatus(), errorText(err)
+	}
+	d.setDefaultPolicyHeader(w.Header())
+	res.write(w, []byte(text), PlainText, false)
+}
+
+// errorText returns the text that clients get. The Terraform and OpenTofu backends split a large state only if the
+// text contains "too large".
+func errorText(err error) string {
+	text := OneLine(err.Error())
+	if catalog.CodeOf(err) == catalog.TooLarge && !strings.Contains(text, "too large") {
+		text = "too large: " + text
+	}
+	return text
+}
+
+// SetDeadlines gives a request new deadlines, because those of the connection's last request may have passed. A body
+// that no handler reads needs one too: net/http drains it before the next request.
+func SetDeadlines(w http.ResponseWriter, r *http.Request) {
+	control, now := http.NewResponseController(w), time.Now()
+	_ = control.SetWriteDeadline(now.Add(BodyTimeout + WriteTimeout))
+	if r.ContentLength != 0 {
+		_ = control.SetReadDeadline(now.Add(BodyTimeout))
+	}
+}
+
+// OverUnixSocket reports whether a request arrived on a unix socket.
+func OverUnixSocket(r *http.Request) bool {
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	return local != nil && local.Network() == "unix"
+}
+
+// OverControlSocket reports whether a request arrived on the control socket, which only the agent's user and root can
+// open.
+func (d *Dispatcher) OverControlSocket(r *http.Request) bool {
+	return d.ControlSocket != "" && OverUnixSocket(r) && r.Context().Value(http.LocalAddrContextKey).(net.Addr).String() == d.ControlSocket
+}
+
+func (d *Dispatcher) holdTimeout() time.Duration { return cmp.Or(d.HoldTimeout, DefaultHoldTimeout) }
+
+// untilClosing returns a context that also ends when the server closes. The caller must call release.
+func (d *Dispatcher) untilClosing(ctx context.Context) (_ context.Context, release func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		select {
+		case <-d.Closing:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() {
+		cancel()
+		<-done
+	}
+}

@@ -1,0 +1,344 @@
+package endpoint
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+)
+
+// Headers between agents. Released versions send and read them, so their names and values are fixed.
+const (
+	// hopHeader carries the last hop of a forwarded request.
+	hopHeader = "X-Muster-Passed"
+	// behindHeader tells the agent that forwarded a read to try the next server.
+	behindHeader = "X-Muster-Behind"
+	// translateHeader asks a remote datacenter for WAN addresses.
+	translateHeader = "X-Muster-From-Afar"
+)
+
+// Placement says which agents can serve a route.
+type Placement int
+
+const (
+	// Local is about the agent that was asked. It ignores ?dc, as in Consul.
+	Local Placement = iota
+	// ViewData is data that every agent holds: nodes, services and checks. A client agent's view lags, so it serves only
+	// ?stale and ?cached reads. Any agent submits writes as commands.
+	ViewData
+	// ServerData is data that only servers hold. Any agent submits writes as commands.
+	ServerData
+	// OnServer is served by a server, for both reads and writes.
+	OnServer
+	// OnLeader is served by the leader.
+	OnLeader
+	// OnLeaderUnlessStale is served by the leader, but any server serves a ?stale read.
+	OnLeaderUnlessStale
+)
+
+// Cluster provides access to the other agents. Each handler serves a whole request at another agent. The zero value
+// describes a single server that is the leader.
+type Cluster struct {
+	// Elsewhere forwards to a server of this datacenter. It is set on client agents and nil on servers.
+	Elsewhere http.Handler
+	// Current forwards to another server of this datacenter whose state is current. A server uses it for reads while its
+	// own state is behind. It may be nil.
+	Current http.Handler
+	// Leader reports whether this server is the leader, and otherwise returns a handler that forwards to the leader. It
+	// may wait for an election until ctx ends, and then returns a nil handler. If Leader is nil, this server is the leader.
+	Leader func(ctx context.Context) (leader http.Handler, isLeader bool)
+	// Remote returns a handler that forwards to a server of another datacenter. The name is case-insensitive. Client
+	// agents do not use it; they forward to a local server.
+	Remote func(dc string) (server http.Handler, known bool)
+	// Datacenters returns the names of all known datacenters, including this one, nearest first. If it is nil, there is
+	// only this one.
+	Datacenters func() []string
+	// Copy describes this agent's replica of another datacenter's catalog. If it is nil, replicas count as current.
+	Copy func(dc string) ReplicaStatus
+	// Remove forgets another datacenter. It is called only on servers. The error is Conflict if one of that datacenter's
+	// servers is alive.
+	Remove func(ctx context.Context, dc string) error
+	// Coordinates returns the WAN coordinates of all servers, sorted by datacenter and node. It is called only on
+	// servers, and it may be nil.
+	Coordinates func() []api.CoordinateDatacenter
+}
+
+// ReplicaStatus describes an agent's replica of another datacenter's catalog.
+type ReplicaStatus struct {
+	Age         time.Duration // since it was last known to be current
+	KnownLeader bool          // that datacenter is believed to have a leader
+	Missing     bool          // nothing has been received yet
+	Old         bool          // Age exceeds failover_max_age
+	Fitness     catalog.Fitness
+	Reason      string // why that datacenter took itself out of failover
+}
+
+// hop is where a request is served. A request is only ever forwarded to a greater hop, so it cannot loop even if agents
+// disagree about each other's roles.
+type hop int
+
+const (
+	thisAgent hop = iota
+	anyServer
+	remoteDatacenter
+	theLeader
+)
+
+// fromAgentKey marks the context of requests that other agents forward.
+type fromAgentKey struct{}
+
+// MarkFromAgent marks a request as received on the server port.
+func MarkFromAgent(r *http.Request) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), fromAgentKey{}, true))
+}
+
+// FromAgent reports whether a request was received on the server port. HTTP clients cannot forge this.
+func FromAgent(r *http.Request) bool { return r.Context().Value(fromAgentKey{}) != nil }
+
+// Forwarded reports whether the request's headers say that another agent forwarded it. Any client can send that header,
+// so use the result only to restrict a request.
+func (r *Request) Forwarded() bool { return r.Header.Get(hopHeader) != "" }
+
+// FromRemoteDatacenter is like Forwarded, for a request whose last hop crossed datacenters.
+func (r *Request) FromRemoteDatacenter() bool {
+	return r.Header.Get(hopHeader) == strconv.Itoa(int(remoteDatacenter))
+}
+
+// IsLocalDatacenter reports whether dc is empty or names this datacenter.
+func (r *Request) IsLocalDatacenter(dc string) bool {
+	return dc == "" || catalog.EqualFold(dc, r.d.Datacenter)
+}
+
+// wantsCached reports whether the request reads ViewData with ?cached. Other requests ignore that parameter.
+func (r *Request) wantsCached(p Placement) bool {
+	return p == ViewData && r.isRead() && r.Has("cached")
+}
+
+// Forward returns a response that forwards the request, unless this agent can serve it. An empty dc means this datacenter.
+func (r *Request) Forward(p Placement, dc string) (res Response, forwarded bool, err error) {
+	to, next := r.d.nextHop(r, p, dc)
+	if to == thisAgent {
+		return Response{}, false, nil
+	}
+	if err := checkHop(r, to, next); err != nil {
+		return Response{}, false, err
+	}
+	return r.d.forward(r, to, next), true, nil
+}
+
+// ForwardByBody is like Forward, for writes whose body can name the datacenter.
+func (r *Request) ForwardByBody(p Placement, dc string) (res Response, forwarded bool, err error) {
+	if param := r.Query.Get("dc"); dc != "" && param != "" && !catalog.EqualFold(param, dc) {
+		return Response{}, false, catalog.Errorf(catalog.Invalid, "Datacenter: %.40q is not the %.40q of ?dc", dc, param)
+	}
+	return r.Forward(p, dc)
+}
+
+// nextHop decides where a request is served. It is the only place that does.
+func (d *Dispatcher) nextHop(r *Request, p Placement, dc string) (hop, http.Handler) {
+	read := r.isRead()
+	stale := read && r.Has("stale") || r.wantsCached(p)
+	client := d.Cluster.Elsewhere != nil
+	switch {
+	case p == Local:
+		return thisAgent, nil
+	case client && !r.IsLocalDatacenter(dc):
+		return anyServer, d.Cluster.Elsewhere
+	case !r.IsLocalDatacenter(dc):
+		return remoteDatacenter, d.remote(dc)
+	case client && (p == ViewData && stale || !read && p <= ServerData):
+		return thisAgent, nil
+	case client:
+		return anyServer, d.Cluster.Elsewhere
+	case p == OnLeader || p == OnLeaderUnlessStale && !stale:
+		return d.leader(r.Context())
+	}
+	return thisAgent, nil
+}
+
+// IsLeader reports whether this server is the leader. It waits for an election until ctx ends.
+func (r *Request) IsLeader(ctx context.Context) bool {
+	to, _ := r.d.leader(ctx)
+	return to == thisAgent
+}
+
+func (d *Dispatcher) leader(ctx context.Context) (hop, http.Handler) {
+	if d.Cluster.Leader == nil {
+		return thisAgent, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.holdTimeout())
+	defer cancel()
+	ctx, release := d.untilClosing(ctx)
+	defer release()
+	leader, isLeader := d.Cluster.Leader(ctx)
+	if isLeader {
+		return thisAgent, nil
+	}
+	return theLeader, leader
+}
+
+// remote returns the handler for another datacenter, or nil if that is unknown.
+func (d *Dispatcher) remote(dc string) http.Handler {
+	if d.Cluster.Remote == nil {
+		return nil
+	}
+	server, known := d.Cluster.Remote(dc)
+	if !known {
+		return nil
+	}
+	return server
+}
+
+// checkHop returns an error if the request cannot be forwarded to the hop.
+func checkHop(r *Request, to hop, next http.Handler) error {
+	if next == nil && to == remoteDatacenter {
+		return ErrNoDatacenter
+	}
+	if next == nil {
+		return catalog.Errorf(catalog.Unavailable, "no leader is known; try again when one is elected")
+	}
+	text := r.Header.Get(hopHeader)
+	if text == "" {
+		return nil
+	}
+	last, err := strconv.Atoi(text)
+	if err != nil || last < int(anyServer) || last > int(theLeader) {
+		return catalog.Errorf(catalog.Invalid, "%s: %.20q is not one of 1, 2, 3", hopHeader, text)
+	}
+	if to <= hop(last) {
+		return catalog.Errorf(catalog.Unavailable, "this agent was taken for another and cannot serve the request; try again")
+	}
+	return nil
+}
+
+// forward returns a response that proxies the whole request. It lasts as long as data flows or a blocking query waits,
+// and ends when the server closes.
+func (d *Dispatcher) forward(req *Request, to hop, next http.Handler) Response {
+	return Response{Blocked: req.Has("index"), forwarded: true, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, release := d.untilClosing(r.Context())
+		defer release()
+		r = r.Clone(ctx)
+		forwardNear(req, to, r.URL)
+		r.Header.Set(hopHeader, strconv.Itoa(int(to)))
+		d.setTranslateHeader(req, r.Header)
+		d.forwardToken(req, r)
+		switch {
+		case req.Body != nil: // already read for a handler
+			r.Body = io.NopCloser(bytes.NewReader(req.Body))
+		case r.ContentLength != 0:
+			r.Body = StreamBody(w, r.Body)
+		}
+		req.ClearWriteDeadline()
+		next.ServeHTTP(StreamWriter(w), r)
+	})}
+}
+
+// forwardToken puts the token that applies here into the header of the outgoing request. It removes ?token, because
+// URLs end up in logs.
+func (d *Dispatcher) forwardToken(req *Request, out *http.Request) {
+	if d.ACL == nil {
+		return
+	}
+	out.Header.Del("Authorization")
+	out.Header.Del("X-Consul-Token")
+	if req.auth.secret != "" {
+		out.Header.Set("X-Consul-Token", req.auth.secret)
+	}
+	if query := out.URL.Query(); query.Has("token") {
+		query.Del("token")
+		u := *out.URL
+		u.RawQuery = query.Encode()
+		out.URL = &u
+	}
+}
+
+// setTranslateHeader asks a remote datacenter for WAN addresses, if configured. The agent that the client asked decides.
+func (d *Dispatcher) setTranslateHeader(req *Request, h http.Header) {
+	if FromAgent(req.Request) {
+		return
+	}
+	h.Del(translateHeader)
+	if d.TranslateWAN && !req.IsLocalDatacenter(req.Query.Get("dc")) {
+		h.Set(translateHeader, "1")
+	}
+}
+
+func wantsWANAddresses(r *Request) bool {
+	return FromAgent(r.Request) && r.Header.Get(translateHeader) != ""
+}
+
+// forwardIfBehind forwards a request that failed because this agent's state is behind. A server with a current state
+// then serves all of it. That is safe because a handler that fails this way has changed nothing.
+func (d *Dispatcher) forwardIfBehind(r *Request, res Response, err error) (Response, error) {
+	if !errors.Is(err, catalog.ErrBehind) {
+		return res, err
+	}
+	to, next := theLeader, d.Cluster.Current
+	if d.Cluster.Elsewhere != nil {
+		to, next = anyServer, d.Cluster.Elsewhere
+	}
+	if next == nil || checkHop(r, to, next) != nil {
+		res = Text(err.Error() + "; try again")
+		res.Status, res.Header = http.StatusInternalServerError, http.Header{behindHeader: {"1"}}
+		return res, nil
+	}
+	shortenWait(r)
+	return d.forward(r, to, next), nil
+}
+
+// shortenWait sets ?wait to the time that a blocking query has left.
+func shortenWait(r *Request) {
+	if r.waitEnd.IsZero() {
+		return
+	}
+	query := r.URL.Query()
+	query.Set("wait", max(time.Until(r.waitEnd), time.Millisecond).Round(time.Millisecond).String())
+	u := *r.URL
+	u.RawQuery = query.Encode()
+	r.URL = &u
+}
+
+// Special values of ?near.
+const (
+	nearAgent = "_agent" // the agent that was asked
+	nearIP    = "_ip"    // the node at the client's address
+)
+
+// Near returns the node that ?near names, or "" if there is none.
+func (r *Request) Near() string {
+	switch near := r.Query.Get("near"); near {
+	case nearAgent:
+		return r.d.Node
+	case nearIP:
+		from, _ := netip.ParseAddrPort(r.RemoteAddr) // unix sockets have no address
+		if nodes := r.d.State.Snapshot().NodesAt(from.Addr()); len(nodes) > 0 {
+			return nodes[0].Name
+		}
+		return ""
+	default:
+		return near
+	}
+}
+
+// forwardNear replaces a special ?near value by the node's name, because the next agent would resolve it differently.
+// It removes the value for a remote datacenter, which has no coordinates of local nodes.
+func forwardNear(r *Request, to hop, u *url.URL) {
+	if near := r.Query.Get("near"); near != nearAgent && near != nearIP {
+		return
+	}
+	query := u.Query()
+	if near := r.Near(); near == "" || to == remoteDatacenter || !r.IsLocalDatacenter(query.Get("dc")) {
+		query.Del("near")
+	} else {
+		query.Set("near", near)
+	}
+	u.RawQuery = query.Encode()
+}

@@ -1,0 +1,203 @@
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/pkg/decode"
+)
+
+const (
+	// MaxBodyBytes is the largest request body, which is the size of the largest KV value.
+	MaxBodyBytes = catalog.MaxValueBytes
+	// MaxJSONBytes is the largest JSON body. Decoding needs about 60 times its size in memory.
+	MaxJSONBytes = 256 << 10
+	// maxReportedProblems is how many problems of a body the error lists.
+	maxReportedProblems = 5
+)
+
+// A Request is what a handler receives. It is not safe for concurrent use.
+type Request struct {
+	*http.Request
+	Args  map[string]string // decoded path parameters
+	Query url.Values
+	Body  []byte // nil if the route streams its body
+	// Filtered records that the response omits something that the caller may not read.
+	Filtered bool
+
+	d          *Dispatcher
+	control    *http.ResponseController
+	route      string // the route's template
+	permission Permission
+	auth       authState
+	cached     bool      // see wantsCached
+	waitEnd    time.Time // when a blocking query times out; zero until it has waited
+}
+
+func (d *Dispatcher) newRequest(w http.ResponseWriter, r *http.Request, args map[string]string) (*Request, error) {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		// The parser's error would quote the query, which may contain a token.
+		return nil, catalog.Errorf(catalog.Invalid, "the query string is malformed")
+	}
+	return &Request{Request: r, Args: args, Query: query, d: d, control: http.NewResponseController(w)}, nil
+}
+
+// ClearWriteDeadline must be called before a handler blocks or streams.
+func (r *Request) ClearWriteDeadline() { _ = r.control.SetWriteDeadline(time.Time{}) }
+
+// WithHoldTimeout returns the request's context, limited to the time that it may wait for a leader and a quorum.
+func (r *Request) WithHoldTimeout() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(r.Context(), r.d.holdTimeout())
+}
+
+func (r *Request) isRead() bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+// Has reports whether a query parameter is present. Consul ignores the value of flags such as ?recurse.
+func (r *Request) Has(param string) bool { return r.Query.Has(param) }
+
+// Flag parses a boolean query parameter. It is true if the parameter is present without a value.
+func (r *Request) Flag(param string) (bool, error) {
+	text := r.Query.Get(param)
+	if text == "" {
+		return r.Has(param), nil
+	}
+	on, err := strconv.ParseBool(text)
+	if err != nil {
+		return false, catalog.Errorf(catalog.Invalid, "%s: %.40q is neither true nor false", param, text)
+	}
+	return on, nil
+}
+
+// Uint parses an unsigned query parameter. It returns 0 if the parameter is absent.
+func (r *Request) Uint(param string) (uint64, error) {
+	text := r.Query.Get(param)
+	if text == "" && !r.Has(param) {
+		return 0, nil
+	}
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return 0, catalog.Errorf(catalog.Invalid, "%s: %.40q is not a number in 0..18446744073709551615", param, text)
+	}
+	return n, nil
+}
+
+// PathName returns a path parameter that names a row. It must not be empty or contain control characters.
+func (r *Request) PathName(param string) (string, error) {
+	name := r.Args[param]
+	if name == "" {
+		return "", catalog.Errorf(catalog.Invalid, "%s is missing from the path", param)
+	}
+	return name, ValidName(param, name)
+}
+
+// ValidName rejects control characters in the name of a row. The state joins names into keys, so a NUL could address
+// other rows.
+func ValidName(field, value string) error {
+	if strings.ContainsFunc(value, isControl) {
+		return catalog.Errorf(catalog.Invalid, "%s: contains a control character", field)
+	}
+	return nil
+}
+
+func isControl(c rune) bool { return c < ' ' || c == 0x7f }
+
+// readBody reads the whole body and clears the read deadline. net/http notices a disconnected client only after the
+// body has been read.
+func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	if r.ContentLength == 0 {
+		return nil, nil
+	}
+	if r.ContentLength > MaxBodyBytes {
+		return nil, errBodyTooLarge
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBodyBytes))
+	if err == nil {
+		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
+		return body, nil
+	}
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return nil, errBodyTooLarge
+	}
+	return nil, catalog.Errorf(catalog.Invalid, "the request body did not arrive whole: %w", err)
+}
+
+var errBodyTooLarge = catalog.Errorf(catalog.TooLarge, "request body is too large, the limit is %d bytes", MaxBodyBytes)
+
+// A KeyCheck classifies a JSON key that the target type lacks. See [decode.Options].
+type KeyCheck = func(decode.ForeignKey) (refusal string, known bool)
+
+// Decode decodes the JSON body. Keys match regardless of case and underscores, and unknown keys are ignored. Durations
+// are strings or nanoseconds.
+func (r *Request) Decode(into any) error { return r.DecodeWith(into, nil) }
+
+// DecodeWith is like Decode, but passes unknown keys to check.
+func (r *Request) DecodeWith(into any, check KeyCheck) error {
+	return r.DecodeUpTo(MaxJSONBytes, into, check)
+}
+
+// DecodeUpTo is like DecodeWith, with another size limit.
+func (r *Request) DecodeUpTo(limit int, into any, check KeyCheck) error {
+	if len(r.Body) > limit {
+		return catalog.Errorf(catalog.TooLarge, "JSON body has %d bytes, the limit is %d", len(r.Body), limit)
+	}
+	problems := decode.Decode("body", r.Body, into, decode.Options{AllowUnknown: true, Known: check, Shapes: &r.d.shapes})
+	if len(problems) == 0 {
+		return nil
+	}
+	more := ""
+	if len(problems) > maxReportedProblems {
+		problems, more = problems[:maxReportedProblems], "; and more"
+	}
+	return catalog.Errorf(catalog.Invalid, "%s", strings.TrimSpace(problems.Join("; ")+more))
+}
+
+// Consul's clients can address a namespace, partition or peer. muster has none of these. Ignoring such a scope would
+// read or write other data than the client meant, so it is rejected.
+var (
+	scopeParams = [...]struct{ name, what string }{
+		{"ns", "namespaces"}, {"namespace", "namespaces"},
+		{"partition", "partitions"}, {"ap", "partitions"},
+		{"peer", "peers"},
+		{"sameness-group", "sameness groups"}, {"sg", "sameness groups"},
+	}
+	scopeHeaders = [...]struct{ name, what string }{
+		{"X-Consul-Namespace", "namespaces"}, {"X-Consul-Partition", "partitions"},
+	}
+	scopeKeys = map[string]bool{"namespace": true, "partition": true, "peername": true}
+)
+
+// rejectScopes rejects a request whose query or headers name a scope. Empty values are accepted.
+func rejectScopes(r *Request) error {
+	for _, s := range scopeParams {
+		if r.Query.Get(s.name) != "" {
+			return catalog.Errorf(catalog.Invalid, "%s: there are no %s", s.name, s.what)
+		}
+	}
+	for _, s := range scopeHeaders {
+		if r.Header.Get(s.name) != "" {
+			return catalog.Errorf(catalog.Invalid, "%s: there are no %s", s.name, s.what)
+		}
+	}
+	return nil
+}
+
+// RejectScopeKeys is a KeyCheck that rejects a namespace, partition or peer at any depth of the body.
+func RejectScopeKeys(key decode.ForeignKey) (refusal string, known bool) {
+	return RejectEnterpriseKey(scopeKeys, key.Path[strings.LastIndexByte(key.Path, '.')+1:], key.Idle)
+}
+
+// RejectEnterpriseKey is the common part of a KeyCheck. It rejects a key that is in the set, unless its value is empty.
+func RejectEnterpriseKey(set map[string]bool, name string, empty bool) (refusal string, known bool) {
+	if !set[name] || empty {
+		return "", set[name]
+	}
+	return "belongs to Consul's enterprise features, which muster does not have", true
+}

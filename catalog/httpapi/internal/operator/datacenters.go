@@ -1,0 +1,189 @@
+package operator
+
+import (
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/convert"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+// datacenterRoutes are the paths about all datacenters.
+func (h *handlers) datacenterRoutes() []endpoint.Route {
+	return []endpoint.Route{
+		endpoint.NewRoute("/v1/operator/datacenters", endpoint.OnServer, endpoint.Get(endpoint.OperatorRead, h.listDatacenters)),
+		endpoint.NewRoute("/v1/operator/datacenter", endpoint.OnServer, endpoint.Delete(endpoint.OperatorWrite, h.removeDatacenter)),
+		endpoint.NewRoute("/v1/operator/datacenter/maintenance", endpoint.OnServer, endpoint.Put(endpoint.OperatorWrite, h.setDatacenterMaintenance)),
+	}
+}
+
+// listDatacenters lists this datacenter and then the others, in the order of failover.
+func (h *handlers) listDatacenters(r *endpoint.Request) (endpoint.Response, error) {
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		agreed, mark := snap.Datacenters()
+		names := []string{h.Datacenter}
+		if h.Datacenters != nil {
+			names = h.Datacenters()
+		}
+		out := make([]api.Datacenter, len(names))
+		for i, name := range names {
+			out[i] = h.datacenter(r, name, agreed)
+		}
+		return endpoint.Result{Value: out, Mark: mark}, nil
+	})
+}
+
+func (h *handlers) datacenter(r *endpoint.Request, name string, agreed *catalog.Datacenters) api.Datacenter {
+	d := api.Datacenter{Name: name, Others: []api.OtherServer{}}
+	d.MaintenanceReason, d.Maintenance = agreed.StoppedFor(name)
+	if r.IsLocalDatacenter(name) {
+		return d
+	}
+	if h.ReplicaStatus != nil {
+		held := h.ReplicaStatus(name)
+		if held.Fitness == catalog.Stopped && !d.Maintenance { // it says so itself
+			d.Maintenance, d.MaintenanceReason = true, held.Reason
+		}
+		if d.Lost = held.Missing || held.Old; !held.Missing {
+			d.Age = held.Age.Round(time.Millisecond).String()
+		}
+		if held.Old {
+			since := time.Now().Add(-held.Age).UTC().Round(time.Second)
+			d.LostSince = &since
+		}
+	}
+	k := agreed.Find(name)
+	if k == nil {
+		return d
+	}
+	d.Servers = k.Servers
+	if k.RTT > 0 {
+		d.RTT = k.RTT.String()
+	}
+	if k.Lineage != (catalog.Lineage{}) {
+		d.History = k.Lineage.String()[:8]
+	}
+	for _, o := range k.Others {
+		d.Others = append(d.Others, api.OtherServer{Name: o.Name, History: o.Lineage.String()[:8], Leader: o.Leader})
+	}
+	return d
+}
+
+// namedDatacenter returns the datacenter that ?name means.
+func (h *handlers) namedDatacenter(r *endpoint.Request) (string, error) {
+	name := r.Query.Get("name")
+	if name == "" {
+		return "", catalog.Errorf(catalog.Invalid, "name: say which datacenter, such as name=dc2")
+	}
+	agreed, _ := r.UnfilteredSnapshot().Datacenters()
+	switch {
+	case agreed == nil:
+		return "", catalog.Errorf(catalog.Conflict, "all servers of this datacenter must run this version of muster and have a leader")
+	case !r.IsLocalDatacenter(name) && agreed.Find(name) == nil:
+		return "", catalog.Errorf(catalog.NotFound, "no datacenter %.80q", name)
+	}
+	return name, nil
+}
+
+// setDatacenterMaintenance takes the datacenter of ?name out of failover, or with ?enable=false puts it back.
+func (h *handlers) setDatacenterMaintenance(r *endpoint.Request) (endpoint.Response, error) {
+	if r.Query.Get("enable") == "" {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "enable: set enable=true or enable=false")
+	}
+	on, err := r.Flag("enable")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	name, err := h.namedDatacenter(r)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return r.ApplyAndReply(&catalog.SetFailover{Datacenter: name, Stopped: on, Reason: r.Query.Get("reason")})
+}
+
+// removeDatacenter forgets the datacenter of ?name, which has no server alive.
+func (h *handlers) removeDatacenter(r *endpoint.Request) (endpoint.Response, error) {
+	name, err := h.namedDatacenter(r)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	if r.IsLocalDatacenter(name) || h.RemoveDatacenter == nil {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "name: %q is the datacenter of this agent", name)
+	}
+	return endpoint.Response{}, h.RemoveDatacenter(r.Context(), name)
+}
+
+// meshKinds are the kinds of instances that Consul counts apart.
+var meshKinds = [...]string{"api-gateway", "connect-native", "connect-proxy", "ingress-gateway", "mesh-gateway", "terminating-gateway"}
+
+// usage counts this datacenter, with ?global all that are known. Of others it is what
+// this server holds of them; one of which it holds nothing makes the answer an error.
+func (h *handlers) usage(r *endpoint.Request) (endpoint.Response, error) {
+	global, err := r.Flag("global")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		all := map[string]api.DatacenterUsage{h.Datacenter: usageOf(snap)}
+		if global && h.Datacenters != nil {
+			if err := h.usageAbroad(r, all); err != nil {
+				return endpoint.Result{}, err
+			}
+		}
+		_, nodes := snap.Nodes()
+		return endpoint.Result{Value: api.Usage{Usage: all}, Mark: snap.InstancesMark(), Also: nodes}, nil
+	})
+}
+
+// usageAbroad adds the datacenters that are not there yet.
+func (h *handlers) usageAbroad(r *endpoint.Request, all map[string]api.DatacenterUsage) error {
+	for _, dc := range h.Datacenters() {
+		if r.IsLocalDatacenter(dc) {
+			continue
+		}
+		if h.RemoteCatalog == nil {
+			return endpoint.ErrNoDatacenter
+		}
+		snap, err := h.RemoteCatalog(dc)
+		if err != nil {
+			return err
+		}
+		all[dc] = usageOf(snap)
+	}
+	return nil
+}
+
+func usageOf(snap *catalog.Snapshot) api.DatacenterUsage {
+	counts := snap.Counts()
+	u := api.DatacenterUsage{Nodes: counts.Nodes, ServiceInstances: counts.Instances, ConnectServiceInstances: map[string]int{}}
+	for _, kind := range meshKinds {
+		u.ConnectServiceInstances[kind] = 0
+	}
+	names := map[string]bool{}
+	for i := range snap.Instances {
+		names[catalog.Fold(i.Name)] = true
+		if i.Name != catalog.ServersService {
+			u.BillableServiceInstances++
+		}
+	}
+	u.Services = len(names)
+	return u
+}
+
+// brakes lists the services that are braked.
+func (h *handlers) brakes(r *endpoint.Request) (endpoint.Response, error) {
+	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		rows, mark := snap.Brakes()
+		return endpoint.Result{Mark: mark, Value: convert.Each(rows, convert.Brake)}, nil
+	})
+}
+
+// liftBrake has answers leave out the failing instances of ?service.
+func (h *handlers) liftBrake(r *endpoint.Request) (endpoint.Response, error) {
+	service := r.Query.Get("service")
+	if service == "" {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "service: say which service, such as service=web")
+	}
+	return r.ApplyAndReply(&catalog.LiftBrake{Service: service})
+}

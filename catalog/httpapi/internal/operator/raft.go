@@ -1,0 +1,137 @@
+package operator
+
+import (
+	"context"
+	"encoding/base64"
+	"net/http"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/convert"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+func shapeRaftServer(r RaftServer) api.RaftPeer {
+	name := r.Name
+	if name == "" {
+		name = "(unknown)" // as Consul says; tools look for it
+	}
+	return api.RaftPeer{
+		ID: r.ID, Node: name, Address: r.Address, Leader: r.Leader, ProtocolVersion: "3", Voter: r.Voter, LastIndex: r.LastIndex,
+	}
+}
+
+func (h *handlers) raftConfiguration(*endpoint.Request) (endpoint.Response, error) {
+	servers, index, err := h.Operator.RaftServers()
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return endpoint.JSON(api.RaftConfiguration{Servers: convert.Each(servers, shapeRaftServer), Index: index}), nil
+}
+
+// removeRaftPeer takes a server, named by ?id or ?address, out of the configuration.
+func (h *handlers) removeRaftPeer(r *endpoint.Request) (endpoint.Response, error) {
+	id, address := r.Query.Get("id"), r.Query.Get("address")
+	switch {
+	case id == "" && address == "":
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "say which server: id=ID or address=IP:PORT")
+	case id != "" && address != "":
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "id and address cannot be combined")
+	case id == "":
+		servers, _, err := h.Operator.RaftServers()
+		if err != nil {
+			return endpoint.Response{}, err
+		}
+		if id = idAt(servers, address); id == "" {
+			return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "address: no server of the raft configuration is at %.100q", address)
+		}
+	}
+	ctx, cancel := r.WithHoldTimeout()
+	defer cancel()
+	return endpoint.Response{}, h.Operator.RemoveServer(ctx, id)
+}
+
+// idAt returns the id of the server at an address, "" when there is none.
+func idAt(servers []RaftServer, address string) string {
+	for _, server := range servers {
+		if server.Address == address {
+			return server.ID
+		}
+	}
+	return ""
+}
+
+// transferLeader hands leadership to the server with ?id, or without it to the fittest.
+func (h *handlers) transferLeader(r *endpoint.Request) (endpoint.Response, error) {
+	ctx, cancel := r.WithHoldTimeout()
+	defer cancel()
+	if err := h.Operator.TransferLeader(ctx, r.Query.Get("id")); err != nil {
+		return endpoint.Response{}, err
+	}
+	return endpoint.JSON(api.RaftTransfer{Success: true}), nil
+}
+
+func shapeKeyRing(k KeyRing) api.Keyring {
+	out := api.Keyring{WAN: k.WAN, Datacenter: k.Datacenter, Messages: k.Messages, Keys: k.Keys, PrimaryKeys: k.Primary, NumNodes: k.Members}
+	for _, keys := range []*map[string]int{&out.Keys, &out.PrimaryKeys} {
+		if *keys == nil {
+			*keys = map[string]int{}
+		}
+	}
+	return out
+}
+
+// maxRelayFactor is the most that Consul takes.
+const maxRelayFactor = 5
+
+// keyringOptions reads ?local-only and checks ?relay-factor, which is for pools of
+// another make: members here answer over paths of their own.
+func keyringOptions(r *endpoint.Request) (localOnly bool, err error) {
+	relays, err := r.Uint("relay-factor")
+	if err != nil {
+		return false, err
+	}
+	if relays > maxRelayFactor {
+		return false, catalog.Errorf(catalog.Invalid, "relay-factor: %d is outside 0..%d", relays, maxRelayFactor)
+	}
+	localOnly, err = r.Flag("local-only")
+	if err == nil && localOnly && r.Method != http.MethodGet {
+		err = catalog.Errorf(catalog.Invalid, "local-only: works only for listing keys, because changes apply to all datacenters")
+	}
+	return localOnly, err
+}
+
+func (h *handlers) listKeys(r *endpoint.Request) (endpoint.Response, error) {
+	localOnly, err := keyringOptions(r)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	rings, err := h.Operator.Keys(r.Context(), localOnly)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	return endpoint.JSON(convert.Each(rings, shapeKeyRing)), nil
+}
+
+// changeKeys makes the handler of one change of the keys of all members.
+func (h *handlers) changeKeys(change func(o Operator, ctx context.Context, key string, localOnly bool) error) endpoint.Handler {
+	return func(r *endpoint.Request) (endpoint.Response, error) {
+		if _, err := keyringOptions(r); err != nil {
+			return endpoint.Response{}, err
+		}
+		var body struct{ Key string }
+		if err := r.Decode(&body); err != nil {
+			return endpoint.Response{}, err
+		}
+		if !validKey(body.Key) { // which the error does not show
+			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Key: is not 16, 24 or 32 bytes in base64, such as `muster keygen` prints")
+		}
+		return endpoint.Response{}, change(h.Operator, r.Context(), body.Key, r.Header.Get(api.KeysHeader) == api.KeysOfDatacenter)
+	}
+}
+
+// validKey reports whether a key is one of AES, in base64.
+func validKey(key string) bool {
+	raw, err := base64.StdEncoding.DecodeString(key)
+	return err == nil && (len(raw) == 16 || len(raw) == 24 || len(raw) == 32)
+}

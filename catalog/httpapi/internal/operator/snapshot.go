@@ -1,0 +1,176 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/archive"
+	"muster/catalog/httpapi/internal/endpoint"
+)
+
+// Snapshotter is what snapshots need beside the state. Its methods are called on
+// servers alone, Restore on the one that leads.
+type Snapshotter interface {
+	// About is what the state does not know of itself. Created is filled in.
+	About() archive.About
+	// Restore replaces the state of the whole cluster by one that
+	// [catalog.Snapshot.Persist] wrote, and returns when it holds. It reads at once
+	// and to the end; an error of the reader changes nothing. Errors carry catalog codes.
+	Restore(ctx context.Context, state io.Reader) error
+	// Spool is the directory where snapshots wait while they arrive; "": the system's for temporary files.
+	Spool() string
+}
+
+// errNoSnapshots answers where no snapshots are served.
+var errNoSnapshots = endpoint.Errorf(http.StatusNotImplemented, "this agent serves no snapshots")
+
+func (h *handlers) snapshotRoutes() []endpoint.Route {
+	rt := endpoint.NewRoute("/v1/snapshot", endpoint.OnLeaderUnlessStale, endpoint.Get(endpoint.AllSecrets, h.getSnapshot), endpoint.Put(endpoint.AllSecrets, h.putSnapshot))
+	rt.StreamsBody = true
+	return []endpoint.Route{rt}
+}
+
+// getSnapshot sends the state as an archive, a quorum vouching that it is current unless ?stale says not to ask.
+func (h *handlers) getSnapshot(r *endpoint.Request) (endpoint.Response, error) {
+	if h.Snapshots == nil {
+		return endpoint.Response{}, errNoSnapshots
+	}
+	opts, err := r.ReadOptions()
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	if opts.Mode == catalog.Default {
+		opts.Mode = catalog.Consistent
+	}
+	fresh, err := r.WaitFresh(opts.Mode)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	r.ClearWriteDeadline() // the first byte comes when all rows were counted
+	return endpoint.Response{Blocked: true, Handler: http.HandlerFunc(func(w http.ResponseWriter, download *http.Request) {
+		snap := r.UnfilteredSnapshot()
+		(&endpoint.QueryMeta{Index: snap.Index, Freshness: fresh, Mode: opts.Mode}).SetHeaders(w.Header())
+		w.Header().Set("Content-Type", "application/x-gzip")
+		if r.Method != http.MethodHead {
+			h.sendSnapshot(w, download, snap, fresh.LastContact)
+		}
+	})}, nil
+}
+
+// sendSnapshot streams an archive of a state that was current some time ago. One that fails is cut off, so that half of it does not pass for all.
+func (h *handlers) sendSnapshot(w http.ResponseWriter, r *http.Request, snap *catalog.Snapshot, age time.Duration) {
+	about := h.Snapshots.About()
+	about.Created = time.Now()
+	if age > 0 {
+		about.Current = about.Created.Add(-age)
+	}
+	_, err := archive.Write(endpoint.StreamWriter(w), snap, about)
+	if err == nil {
+		return
+	}
+	if r.Context().Err() == nil {
+		h.Log.Error("snapshot was not sent", "error", err)
+	}
+	panic(http.ErrAbortHandler)
+}
+
+// maxSnapshotBytes is the largest archive that is taken in, as it is sent. A state is text, so its archive is smaller than it.
+const maxSnapshotBytes = archive.MaxStateBytes
+
+// putSnapshot makes the archive that is the body the state of the cluster.
+func (h *handlers) putSnapshot(r *endpoint.Request) (endpoint.Response, error) {
+	switch {
+	case h.Snapshots == nil:
+		return endpoint.Response{}, errNoSnapshots
+	case r.ContentLength > maxSnapshotBytes:
+		return endpoint.Response{}, snapshotTooLarge(maxSnapshotBytes)
+	}
+	r.ClearWriteDeadline()
+	return endpoint.Response{Blocked: true, Handler: http.HandlerFunc(func(w http.ResponseWriter, upload *http.Request) {
+		warning, err := h.restoreFrom(upload.Context(), endpoint.StreamBody(w, upload.Body))
+		if upload.Context().Err() != nil {
+			err = endpoint.ErrClientGone
+		}
+		r.Finish(w, warning, err)
+	})}, nil
+}
+
+// restoreFrom takes in an archive, verifies all of it, and only then touches the state. It returns what the operator should know.
+func (h *handlers) restoreFrom(ctx context.Context, body io.Reader) (warning string, err error) {
+	file, err := spool(h.Snapshots.Spool(), body, maxSnapshotBytes)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close() // a file that has no name any more has nothing to lose
+	meta, err := archive.Verify(file, nil)
+	if err != nil {
+		return "", notTaken(err)
+	}
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return "", err
+	}
+	_, state, err := archive.Open(file)
+	if err != nil {
+		return "", notTaken(err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, api.RestoreTimeout)
+	defer cancel()
+	if err := h.Snapshots.Restore(ctx, state); err != nil {
+		return "", err
+	}
+	h.Log.Warn("the state was replaced by a snapshot", "index", meta.Index, "created", meta.Created, "datacenter", meta.Datacenter, "node", meta.Node)
+	if meta.Datacenter != "" && !catalog.EqualFold(meta.Datacenter, h.Datacenter) {
+		warning = fmt.Sprintf("the snapshot is of datacenter %s, and was restored into %s; nodes without an agent here count as failed, and are removed after ten minutes", meta.Datacenter, h.Datacenter)
+		h.Log.Warn("the snapshot is of another datacenter", "snapshot", meta.Datacenter, "here", h.Datacenter)
+	}
+	return warning, nil
+}
+
+// notTaken is the error for an archive that is not taken; a disk that fails is not the client's fault.
+func notTaken(err error) error {
+	if _, disk := errors.AsType[*fs.PathError](err); disk {
+		return err
+	}
+	return catalog.Errorf(catalog.Invalid, "snapshot refused, nothing was changed: %w", err)
+}
+
+// spool puts what arrives into a file that no directory lists, so that nothing
+// stays behind whatever happens, and returns it at its beginning.
+func spool(dir string, body io.Reader, limit int64) (_ *os.File, err error) {
+	file, err := os.CreateTemp(dir, "muster-restore-*") // mode 0600
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, file.Close())
+		}
+	}()
+	if err := os.Remove(file.Name()); err != nil {
+		return nil, err
+	}
+	n, err := io.Copy(file, io.LimitReader(body, limit+1))
+	if err != nil {
+		if _, disk := errors.AsType[*fs.PathError](err); disk {
+			return nil, err
+		}
+		return nil, catalog.Errorf(catalog.Invalid, "the snapshot did not arrive whole: %w", err)
+	}
+	if n > limit {
+		return nil, snapshotTooLarge(limit)
+	}
+	_, err = file.Seek(0, io.SeekStart)
+	return file, err
+}
+
+func snapshotTooLarge(limit int64) error {
+	return catalog.Errorf(catalog.TooLarge, "snapshot is over the limit of %d bytes", limit)
+}
