@@ -18,18 +18,18 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) agentCommand() *cli.Command {
+func (s *commandSet) agentCommand() *cli.Command {
 	paths := &pathList{}
 	return &cli.Command{
 		Name:        "agent",
 		Usage:       "run an agent",
 		Description: "SIGHUP reloads the configuration. SIGINT and SIGTERM stop the agent; a second one stops it immediately.",
-		Flags:       agentOnlyFlags(paths),
+		Flags:       agentFlags(paths),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 0); err != nil {
+			if err := console.CheckArgs(c, 0, 0); err != nil {
 				return err
 			}
-			flags, err := settings(c)
+			flags, err := flagSettings(c)
 			if err != nil {
 				return err
 			}
@@ -38,8 +38,8 @@ func (s *shell) agentCommand() *cli.Command {
 	}
 }
 
-// runAgent runs an agent until a signal, someone over HTTP, or ctx ends it.
-func (s *shell) runAgent(ctx context.Context, from config.LoadOptions) error {
+// runAgent runs an agent until it gets a signal, is told over HTTP to leave, or ctx ends.
+func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) error {
 	if runtime.GOOS == "windows" {
 		return errors.New("agents run on Linux, macOS and FreeBSD; on Windows, muster talks to an agent elsewhere: set -http-addr")
 	}
@@ -49,8 +49,8 @@ func (s *shell) runAgent(ctx context.Context, from config.LoadOptions) error {
 		return fmt.Errorf("the configuration cannot be used:\n%w", err)
 	}
 	colour := s.Colour(s.Stderr)
-	s.LogTo(agent.NewLogBuffer(s.Stderr)) // also the error that ends the agent
-	// An agent outlives the reader of its log.
+	s.LogTo(agent.NewLogBuffer(s.Stderr)) // the fatal error also goes to the log
+	// Ignore SIGPIPE, so that the agent survives when the reader of its log exits.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -67,7 +67,7 @@ func (s *shell) runAgent(ctx context.Context, from config.LoadOptions) error {
 		return err
 	}
 	sup.log = a.Logger()
-	sup.manager = newManager(sup.log)
+	sup.manager = newServiceManager(sup.log)
 	if cfg.DevMode {
 		s.printHints(a, &cfg)
 	}
@@ -77,10 +77,10 @@ func (s *shell) runAgent(ctx context.Context, from config.LoadOptions) error {
 	return errors.Join(sup.run(ctx), pidFile(cfg.PidFile).remove())
 }
 
-// startAgent makes an agent that runs and has written its pid file, or none.
-func (s *shell) startAgent(cfg config.Config, load func() (config.Config, error), colour bool) (*agent.Agent, error) {
+// startAgent starts an agent and writes its pid file. On error no agent is left running.
+func (s *commandSet) startAgent(cfg config.Config, load func() (config.Config, error), colour bool) (*agent.Agent, error) {
 	build := readBuildInfo()
-	sockets := activation.Files(true) // scripts that we start are not to think that these are theirs
+	sockets := activation.Files(true) // unsets LISTEN_*, so that child processes do not claim the sockets
 	defer func() {
 		for _, f := range sockets {
 			_ = f.Close()

@@ -23,9 +23,8 @@ func (p *pathList) Set(path string) error {
 // String implements cli.Generic.
 func (p *pathList) String() string { return strings.Join(*p, " ") }
 
-// agentOnlyFlags are the flags of the agent command. Config files and directories
-// are collected in paths.
-func agentOnlyFlags(paths *pathList) []cli.Flag {
+// agentFlags returns the flags of the agent command. Config files and directories are collected in paths.
+func agentFlags(paths *pathList) []cli.Flag {
 	flags := []cli.Flag{
 		console.SwitchFlag("dev", "run a server on loopback that keeps everything in memory, with the UI"),
 		&cli.GenericFlag{Name: "config-file", Value: paths, Usage: "read settings, services and checks from `FILE` (repeatable; later ones override)"},
@@ -46,7 +45,7 @@ func agentOnlyFlags(paths *pathList) []cli.Flag {
 	return append(flags, &cli.StringSliceFlag{Name: "hcl", Usage: "configuration as `TEXT`, in HCL or JSON; overrides files (repeatable)"})
 }
 
-// settingFlag returns the flag of a setting, and what reads its value.
+// settingFlag returns the flag for a setting and a function that reads its value.
 func settingFlag(f config.Flag) (flag cli.Flag, value func(c *cli.Context) any) {
 	name, aliases := f.Name(), strings.Fields(f.Names)[1:]
 	switch t := f.Type(); {
@@ -66,8 +65,8 @@ func settingFlag(f config.Flag) (flag cli.Flag, value func(c *cli.Context) any) 
 		func(c *cli.Context) any { return c.StringSlice(name) }
 }
 
-// settings returns the values of the flags that were given, by config key.
-func settings(c *cli.Context) (map[string]any, error) {
+// flagSettings returns the values of the flags that were set, by config key.
+func flagSettings(c *cli.Context) (map[string]any, error) {
 	given := map[string]any{}
 	for _, f := range config.Flags {
 		if !c.IsSet(f.Name()) {

@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// Every setting that the command line can give is set by its flag, by each name of it, and no other is.
+// Each name of each flag sets its own setting and no other.
 func TestEverySettingHasItsFlag(t *testing.T) {
 	samples := map[reflect.Type]struct {
 		text  string
@@ -31,8 +31,8 @@ func TestEverySettingHasItsFlag(t *testing.T) {
 		if !known {
 			t.Fatalf("no sample for -%s: %v", f.Name(), f.Type())
 		}
-		for _, name := range consoletest.Words(f.Names) {
-			got, err := flagged("-" + name + "=" + sample.text)
+		for _, name := range consoletest.SplitArgs(f.Names) {
+			got, err := parseAgentFlags("-" + name + "=" + sample.text)
 			if want := map[string]any{f.Key: sample.value}; err != nil || !reflect.DeepEqual(got, want) {
 				t.Errorf("-%s=%s: %v, want %v, error %v", name, sample.text, got, want, err)
 			}
@@ -40,19 +40,19 @@ func TestEverySettingHasItsFlag(t *testing.T) {
 	}
 }
 
-// flagged returns the settings that a command line gives.
-func flagged(args ...string) (given map[string]any, err error) {
-	app := &cli.App{HideHelp: true, DisableSliceFlagSeparator: true, Flags: agentOnlyFlags(&pathList{}), Action: func(c *cli.Context) error {
-		given, err = settings(c)
+// parseAgentFlags returns the settings that a command line sets.
+func parseAgentFlags(args ...string) (given map[string]any, err error) {
+	app := &cli.App{HideHelp: true, DisableSliceFlagSeparator: true, Flags: agentFlags(&pathList{}), Action: func(c *cli.Context) error {
+		given, err = flagSettings(c)
 		return err
 	}}
 	err = app.Run(append([]string{"agent"}, args...))
 	return given, err
 }
 
-// TestFlagsOfConsul: those that muster has no setting for are judged as their keys in files are.
-func TestFlagsOfConsul(t *testing.T) {
-	given, err := flagged("-protocol=3", "-disable-host-node-id", "-grpc-port=8502", "-syslog")
+// Consul's flags that muster has no setting for are treated like the same keys in a file.
+func TestConsulFlags(t *testing.T) {
+	given, err := parseAgentFlags("-protocol=3", "-disable-host-node-id", "-grpc-port=8502", "-syslog")
 	if err != nil {
 		t.Fatal(err)
 	}

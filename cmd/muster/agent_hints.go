@@ -9,28 +9,28 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// bound is an agent with its doors open.
-type bound interface {
+// listenerAddrs gives the addresses that a running agent listens on.
+type listenerAddrs interface {
 	DNSAddrs() []netip.AddrPort
 	HTTPAddrs() []net.Addr
 }
 
-// printHints tells a newcomer what to try with the agent that has just started.
-func (s *shell) printHints(a bound, cfg *config.Config) {
-	service := "consul" // the servers themselves; always there
+// printHints prints commands that a new user can try against the agent.
+func (s *commandSet) printHints(a listenerAddrs, cfg *config.Config) {
+	service := "consul" // the servers' own service always exists
 	if len(cfg.Services) > 0 {
 		service = cfg.Services[0].Name
 	}
 	var lines []string
 	if dns := a.DNSAddrs(); len(dns) > 0 {
 		name := service + ".service." + strings.TrimSuffix(cfg.DNS.Domain, ".")
-		dig := fmt.Sprintf("dig @%s -p %d %s", here(dns[0]).Addr(), dns[0].Port(), name)
+		dig := fmt.Sprintf("dig @%s -p %d %s", localAddr(dns[0]).Addr(), dns[0].Port(), name)
 		lines = append(lines, dig, dig+" SRV")
 	}
 	http := ""
 	for _, addr := range a.HTTPAddrs() {
 		if tcp, ok := addr.(*net.TCPAddr); ok && http == "" {
-			http = "http://" + here(tcp.AddrPort()).String()
+			http = "http://" + localAddr(tcp.AddrPort()).String()
 		}
 	}
 	if http != "" {
@@ -48,8 +48,8 @@ func (s *shell) printHints(a bound, cfg *config.Config) {
 	fmt.Fprintf(s.Stdout, "Metrics: %s/metrics\n\n", http)
 }
 
-// here is where this machine reaches a listener: nobody can open 0.0.0.0 in a browser.
-func here(at netip.AddrPort) netip.AddrPort {
+// localAddr replaces a wildcard address by loopback, because a browser cannot open 0.0.0.0.
+func localAddr(at netip.AddrPort) netip.AddrPort {
 	if !at.Addr().IsUnspecified() {
 		return at
 	}

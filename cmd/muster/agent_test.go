@@ -23,9 +23,9 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// inProcess runs "muster agent" in this process until the test ends, and returns
-// the address of its HTTP API and a channel with its exit code.
-func inProcess(t *testing.T, args ...string) (addr string, ended <-chan int) {
+// startInProcess runs "muster agent" in this process until the test ends. It returns the HTTP address and a channel
+// with the exit code.
+func startInProcess(t *testing.T, args ...string) (addr string, ended <-chan int) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	log, stderr := io.Pipe()
@@ -52,18 +52,18 @@ func inProcess(t *testing.T, args ...string) (addr string, ended <-chan int) {
 	if !ok {
 		t.Fatalf("the agent ended at once with exit code %d", <-code)
 	}
-	if addr == "" { // else the commands would ask whoever listens at the usual address
+	if addr == "" { // otherwise the commands would reach whatever listens on the default address
 		t.Fatal("the log does not tell where the agent listens")
 	}
 	return addr, code
 }
 
-// Every command does against a real agent what it does against canned answers.
+// The commands work against a real agent as they do against the fake one.
 func TestCommandsAgainstAnAgent(t *testing.T) {
 	dir := consoletest.WriteFiles(t, map[string]string{"db.json": `{"service": {"name": "db", "port": 5432, "check": {"ttl": "10m", "status": "passing"}}}`})
 	service := filepath.Join(consoletest.WriteFiles(t, map[string]string{"web.json": `{"service": {"name": "web", "id": "w/1", "port": 80, "check": {"ttl": "30s"}}}`}), "web.json")
 	pid := filepath.Join(t.TempDir(), "pid")
-	addr, ended := inProcess(t, "-dev", "-node", "n1", "-config-dir", dir, "-pid-file", pid)
+	addr, ended := startInProcess(t, "-dev", "-node", "n1", "-config-dir", dir, "-pid-file", pid)
 	for _, tc := range []struct {
 		args, stdin string
 		stdout      string // a regular expression
@@ -109,7 +109,7 @@ func TestCommandsAgainstAnAgent(t *testing.T) {
 		{args: "operator usage instances", stdout: "^DC   Nodes  Services  Service instances\ndc1  1 "},
 		{args: "reload", stdout: "^Configuration reloaded"},
 	} {
-		stdout, stderr, code := consoletest.Run(t, program, tc.stdin, map[string]string{"MUSTER_HTTP_ADDR": addr}, consoletest.Words(tc.args)...)
+		stdout, stderr, code := consoletest.Run(t, program, tc.stdin, map[string]string{"MUSTER_HTTP_ADDR": addr}, consoletest.SplitArgs(tc.args)...)
 		if code != tc.code || !regexp.MustCompile(tc.stdout).MatchString(stdout) || (code == 0) != (stderr == "") {
 			t.Errorf("%s: exit code %d, want %d\n%s\nwant %s\nstderr: %s", tc.args, code, tc.code, stdout, tc.stdout, stderr)
 		}
@@ -149,7 +149,7 @@ func TestAgentThatCannotStart(t *testing.T) {
 		"agent -dev extra":           `unexpected argument "extra"`,
 		"agent -dev -log-level loud": "-log-level",
 	} {
-		_, stderr, code := consoletest.Run(t, program, "", nil, consoletest.Words(args)...)
+		_, stderr, code := consoletest.Run(t, program, "", nil, consoletest.SplitArgs(args)...)
 		if code == 0 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: exit code %d, stderr %s, want %s", args, code, stderr, want)
 		}
@@ -159,11 +159,11 @@ func TestAgentThatCannotStart(t *testing.T) {
 func TestAgentFlags(t *testing.T) {
 	paths := &pathList{}
 	var got map[string]any
-	app := &cli.App{HideHelp: true, DisableSliceFlagSeparator: true, Flags: agentOnlyFlags(paths), Action: func(c *cli.Context) (err error) {
-		got, err = settings(c)
+	app := &cli.App{HideHelp: true, DisableSliceFlagSeparator: true, Flags: agentFlags(paths), Action: func(c *cli.Context) (err error) {
+		got, err = flagSettings(c)
 		return err
 	}}
-	args := consoletest.Words("agent --config-file b.json -config-dir d1 -config-file=a.json -conf-dir d2 -server=false -bootstrap-expect 3 -recursor 9.9.9.9 " +
+	args := consoletest.SplitArgs("agent --config-file b.json -config-dir d1 -config-file=a.json -conf-dir d2 -server=false -bootstrap-expect 3 -recursor 9.9.9.9 " +
 		"-recursor [::1]:53 -node-meta a:b:c -node-meta d: -web-ui /ui -http-port -1 -client 127.0.0.1_::1")
 	if err := app.Run(args); err != nil {
 		t.Fatal(err)
@@ -180,20 +180,22 @@ func TestAgentFlags(t *testing.T) {
 	}
 }
 
-// doors are bound addresses without an agent.
-type doors struct{ dns, http string }
+// fakeListeners holds listen addresses without an agent.
+type fakeListeners struct{ dns, http string }
 
-func (d doors) DNSAddrs() []netip.AddrPort { return []netip.AddrPort{netip.MustParseAddrPort(d.dns)} }
+func (d fakeListeners) DNSAddrs() []netip.AddrPort {
+	return []netip.AddrPort{netip.MustParseAddrPort(d.dns)}
+}
 
-func (d doors) HTTPAddrs() []net.Addr {
+func (d fakeListeners) HTTPAddrs() []net.Addr {
 	return []net.Addr{&net.UnixAddr{Name: "/run/m.sock", Net: "unix"}, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(d.http))}
 }
 
 func TestHints(t *testing.T) {
-	for _, open := range []doors{{"127.0.0.1:8600", "127.0.0.1:8500"}, {"0.0.0.0:8600", "[::]:8500"}} {
+	for _, open := range []fakeListeners{{"127.0.0.1:8600", "127.0.0.1:8500"}, {"0.0.0.0:8600", "[::]:8500"}} {
 		var out bytes.Buffer
 		cfg := config.DevConfig()
-		(&shell{&console.Console{Stdout: &out}}).printHints(open, &cfg)
+		(&commandSet{&console.Console{Stdout: &out}}).printHints(open, &cfg)
 		for _, want := range []string{
 			"    dig @127.0.0.1 -p 8600 consul.service.consul SRV\n", "    curl http://127.0.0.1:8500/v1/health/service/consul\n",
 			"http://127.0.0.1:8500/ui/\n", "http://127.0.0.1:8500/metrics\n",

@@ -19,17 +19,17 @@ import (
 	"muster/cmd/muster/tls"
 )
 
-// program is what this binary does.
+// program is the command tree of this binary.
 var program = console.Program{Usage: "service discovery with DNS in front", Version: printVersion, Commands: commands}
 
-// shell is the console, for the methods that are commands.
-type shell struct{ *console.Console }
+// commandSet implements the top-level commands.
+type commandSet struct{ *console.Console }
 
 func commands(c *console.Console) []*cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	all := slices.Concat(
 		[]*cli.Command{
-			s.agentCommand(), s.completionCommand(), s.consulCommand(), s.containersDoorCommand(), s.debugCommand(), s.doctorCommand(),
+			s.agentCommand(), s.completionCommand(), s.consulCommand(), s.containerProxyCommand(), s.debugCommand(), s.doctorCommand(),
 			s.manCommand(), s.monitorCommand(), s.queryCommand(), s.topCommand(), s.validateCommand(), s.versionCommand(),
 			acl.Command(c), dns.Command(c), dns.DNSSECCommand(c), kv.Command(c), operator.Command(c), resolver.Command(c), snapshot.Command(c),
 			tls.Command(c),

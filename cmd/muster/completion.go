@@ -12,12 +12,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// completions are what shells read. Each script asks "completion words" what fits.
+// completions holds one script per shell. Each script calls "completion words" to get the candidates.
 //
 //go:embed completion
 var completions embed.FS
 
-func (s *shell) completionCommand() *cli.Command {
+func (s *commandSet) completionCommand() *cli.Command {
 	out := &cli.Command{
 		Name:  "completion",
 		Usage: "print the shell completion script",
@@ -30,7 +30,7 @@ func (s *shell) completionCommand() *cli.Command {
 		out.Subcommands = append(out.Subcommands, &cli.Command{
 			Name: name, Usage: "print the script for " + name,
 			Action: func(c *cli.Context) error {
-				if err := console.Arguments(c, 0, 0); err != nil {
+				if err := console.CheckArgs(c, 0, 0); err != nil {
 					return err
 				}
 				script, err := fs.ReadFile(completions, "completion/"+name)
@@ -45,20 +45,19 @@ func (s *shell) completionCommand() *cli.Command {
 	return out
 }
 
-func (s *shell) completeWords(c *cli.Context) error {
-	for _, w := range fitting(c.App.Commands, c.Args().Slice()) {
-		fmt.Fprintf(s.Stdout, "%s\t%s\n", w.text, w.means)
+func (s *commandSet) completeWords(c *cli.Context) error {
+	for _, w := range complete(c.App.Commands, c.Args().Slice()) {
+		fmt.Fprintf(s.Stdout, "%s\t%s\n", w.text, w.description)
 	}
 	return nil
 }
 
-// word is a way to go on, and what it means.
-type word struct{ text, means string }
+// candidate is one possible completion.
+type candidate struct{ text, description string }
 
-// fitting returns what the last of words may become: a command, a flag or, behind a
-// flag that has a choice, its value. There is nothing where a file, or something of the
-// catalog, may stand.
-func fitting(commands []*cli.Command, words []string) []word {
+// complete returns the candidates for the last of words: commands, flags, or the values of a flag with a fixed choice.
+// It returns none where a file name or a name from the catalog is expected.
+func complete(commands []*cli.Command, words []string) []candidate {
 	if len(words) == 0 {
 		return nil
 	}
@@ -66,7 +65,7 @@ func fitting(commands []*cli.Command, words []string) []word {
 	if len(before) > 0 && before[0] == "help" {
 		before = before[1:]
 	}
-	var at *cli.Command // nil: the program itself
+	var command *cli.Command // nil at the top level
 	valueOf, inCommands := "", true
 	for _, w := range before {
 		switch {
@@ -75,7 +74,7 @@ func fitting(commands []*cli.Command, words []string) []word {
 		case w == "--":
 			return nil
 		case len(w) > 1 && w[0] == '-':
-			if at != nil && console.TakesNext(at, w) {
+			if command != nil && console.TakesValue(command, w) {
 				valueOf = strings.TrimLeft(w, "-")
 			}
 		case inCommands:
@@ -83,46 +82,46 @@ func fitting(commands []*cli.Command, words []string) []word {
 			if i < 0 {
 				return nil
 			}
-			at, commands = commands[i], commands[i].Subcommands
+			command, commands = commands[i], commands[i].Subcommands
 			inCommands = len(commands) > 0
 		}
 	}
-	var all []word
+	var all []candidate
 	switch {
 	case valueOf == "format":
-		all = []word{{"json", "for programs"}, {"pretty", "for people"}}
+		all = []candidate{{"json", "for programs"}, {"pretty", "for people"}}
 	case valueOf != "":
 	case strings.HasPrefix(last, "-"):
-		all = flagWords(at, strings.HasPrefix(last, "--"))
+		all = flagCandidates(command, strings.HasPrefix(last, "--"))
 	case inCommands:
 		for _, c := range commands {
 			if !c.Hidden {
-				all = append(all, word{c.Name, c.Usage})
+				all = append(all, candidate{c.Name, c.Usage})
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(w word) bool { return !strings.HasPrefix(w.text, last) })
+	return slices.DeleteFunc(all, func(w candidate) bool { return !strings.HasPrefix(w.text, last) })
 }
 
-// flagWords lists the flags of a command, with one dash or two.
-func flagWords(c *cli.Command, two bool) []word {
+// flagCandidates lists the flags of a command, with one dash or two.
+func flagCandidates(c *cli.Command, twoDashes bool) []candidate {
 	flags := []cli.Flag{console.HelpFlag()}
 	if c != nil {
 		flags = c.VisibleFlags()
 	}
 	dash := "-"
-	if two {
+	if twoDashes {
 		dash = "--"
 	}
-	var out []word
+	var out []candidate
 	for _, f := range flags {
-		means := ""
+		description := ""
 		if doc, ok := f.(cli.DocGenerationFlag); ok {
-			means = strings.ReplaceAll(doc.GetUsage(), "`", "")
+			description = strings.ReplaceAll(doc.GetUsage(), "`", "")
 		}
 		for _, name := range f.Names() {
 			if len(name) > 1 {
-				out = append(out, word{dash + name, means})
+				out = append(out, candidate{dash + name, description})
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func TestCompletionWords(t *testing.T) {
 		"kv get --ba":                "--base64",
 		"kv get -separator get -rec": "-recurse",
 		"kv get -format js":          "json",
-		"agent -conf":                "-config-dir -config-file", // a hidden one is not offered
+		"agent -conf":                "-config-dir -config-file", // hidden flags are not offered
 		"agent -config-dir v":        "",                         // a file
 		"validate -quiet c":          "",
 		"kv get -- -b":               "",
@@ -63,7 +63,7 @@ func TestCompletionInShells(t *testing.T) {
 	}
 }
 
-// TestManPage: every command has its section, and no line is taken for a request of roff that is none.
+// Every command has a section, and roff cannot mistake any line of text for a request.
 func TestManPage(t *testing.T) {
 	page, _, code := consoletest.Run(t, program, "", nil, "man")
 	for _, want := range []string{".TH MUSTER 1", "\n.SS muster kv get [options] [KEY or PREFIX]\n", "\n.TP\n\\fB\\-retry\\-join\\fR \\fIADDRESS\\fR\n", "\n.SS muster keyring"} {

@@ -30,7 +30,7 @@ func TestValidate(t *testing.T) {
 		{Args: "validate", Code: 2, Stderr: "PATH is missing"},
 		{Args: "validate -format json " + at("empty.json"), Stdout: "{\n    \"Valid\": true,\n    \"Warnings\": [],\n    \"Problems\": []\n}\n"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 	stdout, _, code := consoletest.Run(t, program, "", nil, "validate", "-format=json", at("bad.json"))
 	if code != 1 || !strings.Contains(stdout, `"Valid": false`) || strings.Count(stdout, `"Message"`) != 2 || !strings.Contains(stdout, `"Line": 2`) {
@@ -48,19 +48,19 @@ func TestServicesRegisterAndDeregister(t *testing.T) {
 	at := func(name string) string { return filepath.Join(dir, name) }
 	const gone = "PUT /v1/agent/service/deregister/"
 	for _, e := range []consoletest.Example{
-		{Args: "services deregister -id w/1", Answers: map[string]string{gone + "w%2F1": "200 "}, Asks: gone + "w%2F1", Stdout: "Deregistered service: w/1\n"},
-		{Args: "services deregister " + at("web.json"), Answers: map[string]string{gone + "w1": "200 ", gone + "db": "200 "}, Asks: gone + "w1\n" + gone + "db",
+		{Args: "services deregister -id w/1", Responses: map[string]string{gone + "w%2F1": "200 "}, Requests: gone + "w%2F1", Stdout: "Deregistered service: w/1\n"},
+		{Args: "services deregister " + at("web.json"), Responses: map[string]string{gone + "w1": "200 ", gone + "db": "200 "}, Requests: gone + "w1\n" + gone + "db",
 			Stdout: "Deregistered service: w1\nDeregistered service: db\n"},
-		{Args: "services deregister " + at("web.json"), Answers: map[string]string{gone + "w1": "404 no service with id \"w1\""}, Asks: gone + "w1",
+		{Args: "services deregister " + at("web.json"), Responses: map[string]string{gone + "w1": "404 no service with id \"w1\""}, Requests: gone + "w1",
 			Code: 1, Stderr: `deregister service "w1" (0 of 2 are gone): the agent answered 404: no service with id "w1"`},
-		{Args: "services register " + at("web.hcl"), Answers: map[string]string{"PUT /v1/agent/service/register": "200 "},
-			Asks: `PUT /v1/agent/service/register <- {"ID":"","Name":"web","Tags":null,"Address":"","Port":0,"Ports":null,"TaggedAddresses":null,"Meta":null,"Weights":null,` +
+		{Args: "services register " + at("web.hcl"), Responses: map[string]string{"PUT /v1/agent/service/register": "200 "},
+			Requests: `PUT /v1/agent/service/register <- {"ID":"","Name":"web","Tags":null,"Address":"","Port":0,"Ports":null,"TaggedAddresses":null,"Meta":null,"Weights":null,` +
 				`"EnableTagOverride":false,"DNS":null,"Locality":null,"Guard":null,"Check":{"Args":["/bin/sh","-c","true"],"Interval":10000000000},"Checks":null}`,
 			Stdout: "Registered service: web\n", Stderr: "Warning: " + at("web.hcl") + `:3:11: service.check.script: is "args" now`},
 		{Args: "services register " + at("none.json"), Code: 1, Stderr: "no service is defined in"},
 		{Args: "services register " + at("bad.json"), Code: 1, Stderr: `bad.json:1:14: service.nam: unknown key, did you mean "name"?`},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 	agent := consoletest.NewAgent(t, map[string]string{"PUT /v1/agent/service/register": "200 "})
 	for args, want := range map[string][]string{
@@ -69,9 +69,9 @@ func TestServicesRegisterAndDeregister(t *testing.T) {
 		"services register " + at("web.hcl"):  {`"Name":"web"`, `"Args":["/bin/sh","-c","true"]`},
 		"services register " + at("web.json"): {`"ID":"w1"`, `"TTL":30000000000`, `"Name":"db"`},
 	} {
-		agent.Asked = nil
-		_, stderr, code := consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": agent.Addr}, consoletest.Words(args)...)
-		asked := strings.Join(agent.Asked, "\n")
+		agent.Requests = nil
+		_, stderr, code := consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": agent.Addr}, consoletest.SplitArgs(args)...)
+		asked := strings.Join(agent.Requests, "\n")
 		for _, part := range want {
 			if code != 0 || !strings.Contains(asked, part) {
 				t.Errorf("%s: exit code %d, stderr %q, asked %s, want %s", args, code, stderr, asked, part)

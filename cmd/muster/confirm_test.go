@@ -15,7 +15,7 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// openTerminal returns both ends of a new terminal: what the user sits at, and what programs get.
+// openTerminal returns both ends of a new pseudo-terminal.
 func openTerminal(t *testing.T) (user, program *os.File) {
 	t.Helper()
 	user, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
@@ -38,11 +38,11 @@ func openTerminal(t *testing.T) (user, program *os.File) {
 	return user, program
 }
 
-// TestDrasticCommandsAsk types commands that stop an agent or delete all keys, at a terminal.
-func TestDrasticCommandsAsk(t *testing.T) {
+// Commands that stop an agent or delete all keys ask for confirmation on a terminal.
+func TestDestructiveCommandsConfirm(t *testing.T) {
 	for _, tc := range []struct {
 		args, answer string
-		asked        bool // whether the user is
+		asked        bool // the prompt appears
 		does         bool
 	}{
 		{args: "drain", answer: "\n", asked: true},
@@ -64,16 +64,16 @@ func TestDrasticCommandsAsk(t *testing.T) {
 			if _, err := user.WriteString(tc.answer); err != nil {
 				t.Fatal(err)
 			}
-			cmd := exec.Command(binary(t), consoletest.Words(tc.args)...)
+			cmd := exec.Command(binary(t), consoletest.SplitArgs(tc.args)...)
 			cmd.Env = append(os.Environ(), "CONSUL_HTTP_ADDR="+agent.Addr)
 			var stderr bytes.Buffer
 			cmd.Stdin, cmd.Stdout, cmd.Stderr = program, program, &stderr
 			err := cmd.Run()
-			if (err == nil) != tc.does || (len(agent.Asked) > 0) != tc.does {
-				t.Errorf("%v, asked the agent for %q, said %s", err, agent.Asked, &stderr)
+			if (err == nil) != tc.does || (len(agent.Requests) > 0) != tc.does {
+				t.Errorf("%v, asked the agent for %q, said %s", err, agent.Requests, &stderr)
 			}
 			program.Close()
-			seen, _ := io.ReadAll(user) // it ends with an error once nobody has the terminal open
+			seen, _ := io.ReadAll(user) // fails once the other end is closed
 			if asked := strings.Contains(string(seen), "Go on? [y/N]"); asked != tc.asked {
 				t.Errorf("the terminal shows %q", seen)
 			}

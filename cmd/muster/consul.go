@@ -15,7 +15,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) consulCommand() *cli.Command {
+func (s *commandSet) consulCommand() *cli.Command {
 	return &cli.Command{
 		Name: "consul", Usage: "move from a running Consul",
 		Subcommands: []*cli.Command{s.consulCompareCommand(), s.consulRemoveCopiesCommand()},
@@ -29,9 +29,9 @@ func consulFlags(own ...cli.Flag) []cli.Flag {
 	)...)
 }
 
-// consul returns a client of the agent of Consul that the flags name. What they say of TLS holds for both.
-func (s *shell) consul(c *cli.Context) (*client.Client, error) {
-	trust, err := s.TLS(c)
+// consul returns a client for the Consul agent that the flags name. The TLS flags apply to both muster and Consul.
+func (s *commandSet) consul(c *cli.Context) (*client.Client, error) {
+	tlsConfig, err := s.TLS(c)
 	if err != nil {
 		return nil, err
 	}
@@ -43,14 +43,14 @@ func (s *shell) consul(c *cli.Context) (*client.Client, error) {
 		}
 		token = strings.TrimSpace(string(text))
 	}
-	api, err := client.New(client.Config{Addr: c.String("consul-addr"), Token: token, TLS: trust, MaxConns: consul.MaxConns})
+	api, err := client.New(client.Config{Addr: c.String("consul-addr"), Token: token, TLS: tlsConfig, MaxConns: consul.MaxConns})
 	if err != nil {
 		return nil, console.Usagef(c, "-consul-addr: %v", err)
 	}
 	return api, nil
 }
 
-func (s *shell) consulCompareCommand() *cli.Command {
+func (s *commandSet) consulCompareCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "compare",
 		Usage: "print what clients would see differently in muster and in Consul",
@@ -64,8 +64,8 @@ func (s *shell) consulCompareCommand() *cli.Command {
 	}
 }
 
-func (s *shell) consulCompare(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) consulCompare(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	muster, err := s.Agent(c)
@@ -79,15 +79,15 @@ func (s *shell) consulCompare(c *cli.Context) error {
 	if muster.Addr() == other.Addr() {
 		return console.Usagef(c, "muster and Consul are both at %s: set -http-addr to that of muster, and -consul-addr to that of Consul", muster.Addr())
 	}
-	ours, theirs := &compared{api: muster}, &compared{api: other}
-	for _, side := range []*compared{theirs, ours} {
+	ours, theirs := &compareSide{api: muster}, &compareSide{api: other}
+	for _, side := range []*compareSide{theirs, ours} {
 		if err := side.read(c.Context, c.String("prefix")); err != nil {
 			return err
 		}
 	}
 	out := append(consul.CompareServices(theirs.hosts, ours.hosts), consul.Compare("key ", theirs.keys, ours.keys)...)
 	names := consul.Names(theirs.hosts, ours.hosts)
-	answers, err := askBoth(c.Context, names, theirs, ours)
+	answers, err := resolveOnAll(c.Context, names, theirs, ours)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func printDifferences(w io.Writer, all []consul.Difference, keys, names int) {
 	console.Table(w, rows)
 }
 
-func (s *shell) consulRemoveCopiesCommand() *cli.Command {
+func (s *commandSet) consulRemoveCopiesCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "remove-copies",
 		Usage: "remove from Consul all that muster has copied to it",
@@ -121,7 +121,7 @@ func (s *shell) consulRemoveCopiesCommand() *cli.Command {
 			"With -in muster, Consul's services are removed from muster instead.",
 		Flags: consulFlags(&cli.StringFlag{Name: "in", Usage: "remove copies from `SIDE`: consul or muster", Value: "consul"}, console.DatacenterFlag()),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 0); err != nil {
+			if err := console.CheckArgs(c, 0, 0); err != nil {
 				return err
 			}
 			side := map[string]func(*cli.Context) (*client.Client, error){"consul": s.consul, "muster": s.Agent}[c.String("in")]

@@ -17,8 +17,8 @@ import (
 	"muster/catalog/source/consul"
 )
 
-// compared is what one side has to compare.
-type compared struct {
+// compareSide holds the data of one side of a comparison, muster or Consul.
+type compareSide struct {
 	api    *client.Client
 	hosts  []consul.Host
 	keys   map[string]string
@@ -26,7 +26,7 @@ type compared struct {
 	domain string
 }
 
-func (s *compared) read(ctx context.Context, prefix string) (err error) {
+func (s *compareSide) read(ctx context.Context, prefix string) (err error) {
 	if s.hosts, err = consul.Read(ctx, s.api); err != nil {
 		return fmt.Errorf("%s: %w", s.api.Addr(), err)
 	}
@@ -56,8 +56,8 @@ func (s *compared) read(ctx context.Context, prefix string) (err error) {
 	return fmt.Errorf("%s: the agent serves no DNS", s.api.Addr())
 }
 
-// reachable replaces an address that stands for all by that of the HTTP API.
-func (s *compared) reachable(address string) string {
+// reachable replaces a wildcard address by the host of the HTTP API.
+func (s *compareSide) reachable(address string) string {
 	at, err := netip.ParseAddrPort(address)
 	api, urlErr := url.Parse(s.api.Addr())
 	if err != nil || urlErr != nil || !at.Addr().IsUnspecified() || api.Hostname() == "" {
@@ -67,28 +67,28 @@ func (s *compared) reachable(address string) string {
 }
 
 const (
-	dnsAskers  = 16 // names at once
-	dnsTimeout = 5 * time.Second
+	maxDNSLookups = 16 // names resolved concurrently
+	dnsTimeout    = 5 * time.Second
 )
 
-// askBoth returns the answers of both sides by name.
-func askBoth(ctx context.Context, names []string, sides ...*compared) ([]map[string]string, error) {
+// resolveOnAll resolves names on each side, and returns one map from name to answer per side.
+func resolveOnAll(ctx context.Context, names []string, sides ...*compareSide) ([]map[string]string, error) {
 	out := make([]map[string]string, len(sides))
 	for n, side := range sides {
 		r := &net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return (&net.Dialer{Timeout: dnsTimeout}).DialContext(ctx, "tcp", side.dns) // whole answers
+			return (&net.Dialer{Timeout: dnsTimeout}).DialContext(ctx, "tcp", side.dns) // TCP avoids truncation
 		}}
 		answers, errs := make([]string, len(names)), make([]error, len(names))
-		var asking sync.WaitGroup
-		turn := make(chan struct{}, dnsAskers)
+		var wg sync.WaitGroup
+		slots := make(chan struct{}, maxDNSLookups)
 		for i, name := range names {
-			turn <- struct{}{}
-			asking.Go(func() {
-				defer func() { <-turn }()
-				answers[i], errs[i] = ask(ctx, r, name+side.domain)
+			slots <- struct{}{}
+			wg.Go(func() {
+				defer func() { <-slots }()
+				answers[i], errs[i] = resolveName(ctx, r, name+side.domain)
 			})
 		}
-		asking.Wait()
+		wg.Wait()
 		if err := errors.Join(errs...); err != nil {
 			return nil, fmt.Errorf("DNS of %s at %s: %w", side.api.Addr(), side.dns, err)
 		}
@@ -100,13 +100,13 @@ func askBoth(ctx context.Context, names []string, sides ...*compared) ([]map[str
 	return out, nil
 }
 
-// ask returns the addresses of a name, and the ports of a service.
-func ask(ctx context.Context, r *net.Resolver, name string) (string, error) {
+// resolveName returns the sorted addresses of a name, followed by the SRV ports if it names a service.
+func resolveName(ctx context.Context, r *net.Resolver, name string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, dnsTimeout)
 	defer cancel()
 	var parts []string
 	addresses, err := r.LookupNetIP(ctx, "ip", name)
-	if err != nil && !noSuchName(err) {
+	if err != nil && !isNotFound(err) {
 		return "", err
 	}
 	for _, a := range addresses {
@@ -118,7 +118,7 @@ func ask(ctx context.Context, r *net.Resolver, name string) (string, error) {
 		return strings.Join(parts, " "), nil
 	}
 	_, records, err := r.LookupSRV(ctx, "", "", name)
-	if err != nil && !noSuchName(err) {
+	if err != nil && !isNotFound(err) {
 		return "", err
 	}
 	var ports []string
@@ -129,7 +129,7 @@ func ask(ctx context.Context, r *net.Resolver, name string) (string, error) {
 	return strings.Join(append(parts, ports...), " "), nil
 }
 
-func noSuchName(err error) bool {
+func isNotFound(err error) bool {
 	e, is := errors.AsType[*net.DNSError](err)
 	return is && e.IsNotFound
 }

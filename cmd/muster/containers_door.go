@@ -18,7 +18,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) containersDoorCommand() *cli.Command {
+func (s *commandSet) containerProxyCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "containers-door",
 		Usage: "let an agent without privileges watch the container engine",
@@ -29,30 +29,30 @@ func (s *shell) containersDoorCommand() *cli.Command {
 			&cli.StringFlag{Name: "engine", Usage: "`SOCKET` of the engine", DefaultText: "that of Docker, else that of Podman"},
 			&cli.StringFlag{Name: "socket", Usage: "`SOCKET` to make for the agent", Value: config.EngineSockets[0]},
 		},
-		Action: s.containersDoor,
+		Action: s.containerProxy,
 	}
 }
 
-func (s *shell) containersDoor(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) containerProxy(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	sockets, at := config.EngineSockets[1:], c.String("socket")
 	if engine := c.String("engine"); engine != "" {
 		sockets = []string{engine}
 	}
-	ln, err := doorSocket(at)
+	ln, err := listenProxySocket(at)
 	if err != nil {
 		return err
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
 	log := slog.New(slog.NewTextHandler(s.Stderr, nil))
-	door, end := agent.ContainersDoor(sockets, log)
+	proxy, end := agent.ContainersDoor(sockets, log)
 	defer end()
 	server := &http.Server{
-		Handler: door, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10,
-		BaseContext: func(net.Listener) context.Context { return ctx }, // streams end with the command
+		Handler: proxy, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10,
+		BaseContext: func(net.Listener) context.Context { return ctx }, // ends event streams when the command ends
 		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	context.AfterFunc(ctx, func() { _ = server.Close() })
@@ -63,8 +63,8 @@ func (s *shell) containersDoor(c *cli.Context) error {
 	return nil
 }
 
-// doorSocket listens at a path for the owner and the group. It takes the place of a socket that nobody listens at any more.
-func doorSocket(path string) (net.Listener, error) {
+// listenProxySocket listens on a Unix socket that only the owner and the group can open. It replaces a stale socket.
+func listenProxySocket(path string) (net.Listener, error) {
 	if conn, err := net.Dial("unix", path); err == nil {
 		conn.Close()
 		return nil, fmt.Errorf("%s: another program listens there", path)
@@ -74,15 +74,15 @@ func doorSocket(path string) (net.Listener, error) {
 			return nil, err
 		}
 	}
-	// The mode is right before anybody can find the socket.
-	making := filepath.Join(filepath.Dir(path), fmt.Sprintf(".%s.%d", filepath.Base(path), os.Getpid()))
-	ln, err := net.ListenUnix("unix", &net.UnixAddr{Name: making, Net: "unix"})
+	// Listen under a temporary name, so that the mode is set before anyone can find the socket.
+	tempPath := filepath.Join(filepath.Dir(path), fmt.Sprintf(".%s.%d", filepath.Base(path), os.Getpid()))
+	ln, err := net.ListenUnix("unix", &net.UnixAddr{Name: tempPath, Net: "unix"})
 	if err != nil {
 		return nil, err
 	}
 	ln.SetUnlinkOnClose(false)
-	if err := errors.Join(os.Chmod(making, 0o660), os.Rename(making, path)); err != nil {
-		return nil, errors.Join(err, ln.Close(), os.Remove(making))
+	if err := errors.Join(os.Chmod(tempPath, 0o660), os.Rename(tempPath, path)); err != nil {
+		return nil, errors.Join(err, ln.Close(), os.Remove(tempPath))
 	}
 	return ln, nil
 }

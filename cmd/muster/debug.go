@@ -18,7 +18,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) debugCommand() *cli.Command {
+func (s *commandSet) debugCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "debug",
 		Usage: "collect diagnostics of an agent in a .tar.gz, without secrets",
@@ -34,14 +34,13 @@ func (s *shell) debugCommand() *cli.Command {
 	}
 }
 
-// bundleEnding is what files of bundles end with.
-const bundleEnding = ".tar.gz"
+const bundleSuffix = ".tar.gz"
 
-func (s *shell) debug(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) debug(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
-	name := strings.TrimSuffix(c.String("output"), bundleEnding)
+	name := strings.TrimSuffix(c.String("output"), bundleSuffix)
 	if name == "" {
 		name = "muster-debug-" + time.Now().UTC().Format("20060102T150405Z")
 	}
@@ -58,8 +57,8 @@ func (s *shell) debug(c *cli.Context) error {
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second Ctrl-C ends it at once
-	index, err := s.collect(ctx, name+bundleEnding, cfg)
+	context.AfterFunc(ctx, stop) // a second Ctrl-C exits immediately
+	index, err := s.writeBundle(ctx, name+bundleSuffix, cfg)
 	if err != nil {
 		return err
 	}
@@ -70,20 +69,20 @@ func (s *shell) debug(c *cli.Context) error {
 	if index.Interrupted {
 		how = "Interrupted; saved what there was of"
 	}
-	fmt.Fprintf(s.Stdout, "%s debug bundle: %s\n", how, name+bundleEnding)
+	fmt.Fprintf(s.Stdout, "%s debug bundle: %s\n", how, name+bundleSuffix)
 	return nil
 }
 
-// unfinished is what the name of a bundle ends with while it is written.
-const unfinished = ".unfinished"
+// unfinishedSuffix is appended to a bundle's name while it is being written.
+const unfinishedSuffix = ".unfinished"
 
-// collect writes a bundle to a file that nobody else may read, or leaves none.
-func (s *shell) collect(ctx context.Context, file string, cfg bundle.Config) (bundle.Index, error) {
+// writeBundle writes a bundle to a file that only the owner can read. On error it leaves no file.
+func (s *commandSet) writeBundle(ctx context.Context, file string, cfg bundle.Config) (bundle.Index, error) {
 	if _, err := os.Lstat(file); err == nil {
 		return bundle.Index{}, fmt.Errorf("-output: open %s: %w", file, syscall.EEXIST)
 	}
-	_ = os.Remove(file + unfinished) // of a run that was killed
-	f, err := os.OpenFile(file+unfinished, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	_ = os.Remove(file + unfinishedSuffix) // left by a run that was killed
+	f, err := os.OpenFile(file+unfinishedSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return bundle.Index{}, fmt.Errorf("-output: %w", err)
 	}

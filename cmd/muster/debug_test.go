@@ -17,7 +17,7 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// unpackBundle returns the files of a bundle by their names below its directory. Those that are compressed themselves are not any more.
+// unpackBundle returns the files of a bundle by relative name. It also decompresses nested gzip files.
 func unpackBundle(t *testing.T, file string) map[string]string {
 	t.Helper()
 	f, err := os.Open(file)
@@ -55,12 +55,12 @@ func unpackBundle(t *testing.T, file string) map[string]string {
 	}
 }
 
-// What an agent knows of secrets, wherever it knows them from, is in no file of a bundle.
+// No file of a bundle contains a secret, wherever the agent got it from.
 func TestDebugWithoutSecrets(t *testing.T) {
-	binary(t) // is built in the directory of the package
+	binary(t) // build before leaving the package's directory
 	t.Chdir(t.TempDir())
-	consoletest.Must(t, program, "tls ca create", "tls cert create -server -node n1")
-	// The target of a check sends back what it was sent, so that it becomes the check's output.
+	consoletest.MustRun(t, program, "tls ca create", "tls cert create -server -node n1")
+	// The check's target echoes the request, so that the secrets end up in the check's output.
 	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusTeapot)
 		body, _ := io.ReadAll(r.Body)
@@ -140,17 +140,17 @@ func TestDebug(t *testing.T) {
 	}
 	self := map[string]string{"GET /v1/agent/self": `200 {"Config":{"NodeName":"n1"},"DebugConfig":{},"Stats":{}}`, "GET /v1/agent/members": "200 []"}
 	for _, e := range []consoletest.Example{
-		{Args: "debug -capture members -capture pprof -output made.tar.gz", Answers: self, Asks: "GET /v1/agent/self\nGET /v1/agent/members",
+		{Args: "debug -capture members -capture pprof -output made.tar.gz", Responses: self, Requests: "GET /v1/agent/self\nGET /v1/agent/members",
 			Stdout: "Saved debug bundle: made.tar.gz\n", Stderr: "Warning: pprof: the agent gives no profiles: enable_debug is not set\n"},
-		{Args: "debug -capture host -output host", Answers: self, Asks: "GET /v1/agent/self\nGET /v1/agent/host", Stdout: "Saved debug bundle: host.tar.gz\n",
+		{Args: "debug -capture host -output host", Responses: self, Requests: "GET /v1/agent/self\nGET /v1/agent/host", Stdout: "Saved debug bundle: host.tar.gz\n",
 			Stderr: "Warning: host: the agent answered 500: no answer for GET /v1/agent/host\n"},
 		{Args: "debug -output there", Code: 1, Stderr: "-output: open there.tar.gz: file exists"},
-		{Args: "debug -output none", Asks: "GET /v1/agent/self", Code: 1, Stderr: "the agent answered 500"},
+		{Args: "debug -output none", Requests: "GET /v1/agent/self", Code: 1, Stderr: "the agent answered 500"},
 		{Args: "debug -capture all", Code: 2, Stderr: `-capture "all" is not one of agent, `},
 		{Args: "debug -interval 10ms", Code: 2, Stderr: "-interval 10ms is under a second"},
 		{Args: "debug x", Code: 2, Stderr: `unexpected argument "x"`},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 	if _, err := os.Stat("none.tar.gz"); err == nil {
 		t.Error("a bundle of an agent that does not answer is there")

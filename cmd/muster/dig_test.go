@@ -13,8 +13,7 @@ import (
 	"testing"
 )
 
-// TestProbeToDig starts the real binary with three service files, asks with the
-// real dig, breaks and mends what a probe watches, reloads, and stops it.
+// TestProbeToDig queries the real binary with dig while a probed service fails and recovers, and across a reload.
 func TestProbeToDig(t *testing.T) {
 	if _, err := exec.LookPath("dig"); err != nil {
 		t.Skip("SKIPPED: dig is not installed (Debian: bind9-dnsutils)")
@@ -37,38 +36,38 @@ func TestProbeToDig(t *testing.T) {
 	}
 	p := startProcess(t, "-dev", "-config-dir", dir)
 
-	p.digs("both instances", "192.0.2.1 192.0.2.2", "web.service.consul", "+short")
-	p.digs("over TCP", "192.0.2.1 192.0.2.2", "web.service.consul", "+short", "+tcp")
-	p.digs("the set of SRV", "1 1 80 c0000201.addr.dc1.consul. 1 1 81 c0000202.addr.dc1.consul.", "web.service.consul", "SRV", "+short")
-	p.digs("a tag", "192.0.2.1", "v1.web.service.consul", "+short")
-	p.digs("the other case", "192.0.2.1", "V1.Web.SERVICE.consul", "+short")
-	p.digs("a check that never passed", "NXDOMAIN", "db.service.consul", "AAAA")
+	p.waitForDig("both instances", "192.0.2.1 192.0.2.2", "web.service.consul", "+short")
+	p.waitForDig("over TCP", "192.0.2.1 192.0.2.2", "web.service.consul", "+short", "+tcp")
+	p.waitForDig("the set of SRV", "1 1 80 c0000201.addr.dc1.consul. 1 1 81 c0000202.addr.dc1.consul.", "web.service.consul", "SRV", "+short")
+	p.waitForDig("a tag", "192.0.2.1", "v1.web.service.consul", "+short")
+	p.waitForDig("the other case", "192.0.2.1", "V1.Web.SERVICE.consul", "+short")
+	p.waitForDig("a check that never passed", "NXDOMAIN", "db.service.consul", "AAAA")
 
 	address := target.Addr().String()
 	target.Close()
-	p.digs("after the break", "192.0.2.1", "web.service.consul", "+short")
+	p.waitForDig("after the break", "192.0.2.1", "web.service.consul", "+short")
 	if target, err = net.Listen("tcp", address); err != nil {
 		t.Fatal(err)
 	}
-	p.digs("after the mending", "192.0.2.1 192.0.2.2", "web.service.consul", "+short")
+	p.waitForDig("after the mending", "192.0.2.1 192.0.2.2", "web.service.consul", "+short")
 
 	p.putOK("/v1/agent/check/pass/service:db")
-	p.digs("after a heartbeat", "2001:db8::1", "db.service.consul", "AAAA", "+short")
+	p.waitForDig("after a heartbeat", "2001:db8::1", "db.service.consul", "AAAA", "+short")
 
 	if err := os.WriteFile(filepath.Join(dir, "4-new.json"), []byte(`{"service": {"name": "new", "address": "192.0.2.9"}}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	p.signal(syscall.SIGHUP)
-	p.digs("after a reload", "192.0.2.9", "new.service.consul", "+short")
-	p.digs("state kept over the reload", "2001:db8::1", "db.service.consul", "AAAA", "+short")
+	p.waitForDig("after a reload", "192.0.2.9", "new.service.consul", "+short")
+	p.waitForDig("state kept over the reload", "2001:db8::1", "db.service.consul", "AAAA", "+short")
 
 	if code := p.stop(syscall.SIGTERM); code != 0 {
 		t.Errorf("exit code %d after SIGTERM", code)
 	}
 }
 
-// digs asks until the answer is want: the short answers sorted, or the response code without +short.
-func (p *process) digs(what, want string, args ...string) {
+// waitForDig repeats a query until the result is want. That is the sorted answer with +short, and otherwise the rcode.
+func (p *process) waitForDig(what, want string, args ...string) {
 	p.t.Helper()
 	host, port, err := net.SplitHostPort(p.dns)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) doctorCommand() *cli.Command {
+func (s *commandSet) doctorCommand() *cli.Command {
 	paths := &pathList{}
 	return &cli.Command{
 		Name:  "doctor",
@@ -30,8 +30,8 @@ func (s *shell) doctorCommand() *cli.Command {
 	}
 }
 
-func (s *shell) doctor(c *cli.Context, paths []string) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) doctor(c *cli.Context, paths []string) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	agent, err := s.Agent(c)
@@ -40,13 +40,13 @@ func (s *shell) doctor(c *cli.Context, paths []string) error {
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
-	found := doctor.Examine(ctx, doctor.Patient{Agent: agent, Version: readBuildInfo().Version, Paths: paths})
+	found := doctor.Run(ctx, doctor.Target{Agent: agent, Version: readBuildInfo().Version, Paths: paths})
 	if err := ctx.Err(); err != nil {
 		return errors.New("interrupted")
 	}
 	if err := s.ShowRaw(c, found, func(w io.Writer) {
 		printFindings(w, found, s.Colour(s.Stdout))
-		fmt.Fprint(w, runbook(agent.Addr(), found))
+		fmt.Fprint(w, runbookHint(agent.Addr(), found))
 	}); err != nil {
 		return err
 	}
@@ -56,19 +56,20 @@ func (s *shell) doctor(c *cli.Context, paths []string) error {
 	return nil
 }
 
-// runbook names the page with fixes, if anything is wrong. An agent that does not answer does not show it either.
-func runbook(agent string, found []doctor.Finding) string {
+// runbookHint points to the runbook if any check warned or failed. It leaves out the address of an agent that cannot
+// serve the page.
+func runbookHint(agent string, found []doctor.Finding) string {
 	if !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Level == doctor.Fail || f.Level == doctor.Warn }) {
 		return ""
 	}
-	silent := slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Check == "agent" && f.Level == doctor.Fail })
-	if silent || !strings.HasPrefix(agent, "http") {
+	agentDown := slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Check == "agent" && f.Level == doctor.Fail })
+	if agentDown || !strings.HasPrefix(agent, "http") {
 		return "\nRunbook: /ui/docs/runbook.md on any agent\n"
 	}
 	return "\nRunbook: " + agent + "/ui/docs/runbook.md\n"
 }
 
-// levelColours are those of ANSI terminals.
+// levelColours holds ANSI colour codes.
 var levelColours = map[doctor.Level]string{doctor.OK: "32", doctor.Warn: "33", doctor.Fail: "1;31", doctor.Skip: "2"}
 
 func printFindings(w io.Writer, found []doctor.Finding, colour bool) {

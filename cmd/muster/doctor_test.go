@@ -12,8 +12,8 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// diagnose runs the doctor and returns its findings by check, those of one check as lines.
-func diagnose(t *testing.T, args ...string) (found map[string]string, code int) {
+// runDoctor returns doctor's findings by check, one per line.
+func runDoctor(t *testing.T, args ...string) (found map[string]string, code int) {
 	t.Helper()
 	stdout, stderr, code := consoletest.Run(t, program, "", nil, append([]string{"doctor", "-format", "json"}, args...)...)
 	var list []doctor.Finding
@@ -36,7 +36,7 @@ func wantFindings(t *testing.T, found, want map[string]string) {
 	}
 }
 
-// A real agent that runs, one that does not, and one whose port somebody else has.
+// TestDoctor checks a running agent, a stopped one, and one with an invalid config file.
 func TestDoctor(t *testing.T) {
 	data, config := t.TempDir(), t.TempDir()
 	const fixed = `{"ports": {"serf_lan": 17392, "serf_wan": 17393}, "server": true, "bootstrap": true, "bind_addr": "127.88.9.1", "node_name": "n1",
@@ -49,14 +49,14 @@ func TestDoctor(t *testing.T) {
 	var found map[string]string
 	eventually(t, "a leader", func() (bool, string) {
 		var code int
-		found, code = diagnose(t, "-http-addr", agent.http, "-config-dir", config)
+		found, code = runDoctor(t, "-http-addr", agent.http, "-config-dir", config)
 		return code == 0, found["quorum"]
 	})
 	wantFindings(t, found, map[string]string{
 		"agent": "ok n1, a server in dc1, version " + readBuildInfo().Version, "catalog": "ok index ", "quorum": "warn 1 server with a vote, none may fail",
 		"members": "ok 1 alive, 1 server among them", "datacenters": "ok no other is known", "versions": "ok all members are " + readBuildInfo().Version,
 		"ports": "ok 6 ports, all the agent's", "gossip": "ok no other member is alive", "keyring": "ok WAN: 1 member, the same key on all\nok LAN",
-		"certificates": "ok none are in use", "resolver": "warn ", // in other words where the machine has no resolver
+		"certificates": "ok none are in use", "resolver": "warn ", // the text depends on the machine's resolver
 		"config": "ok no mistake in ", "snapshots": "warn the servers make none",
 	})
 	if got := found["clock"]; !strings.Contains(got, "the agent's machine agrees") {
@@ -72,7 +72,7 @@ func TestDoctor(t *testing.T) {
 	if err := os.Chmod(file, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	found, code := diagnose(t, "-http-addr", agent.http, "-config-dir", config)
+	found, code := runDoctor(t, "-http-addr", agent.http, "-config-dir", config)
 	if code != 1 {
 		t.Errorf("exit code %d with no agent", code)
 	}
@@ -83,11 +83,11 @@ func TestDoctor(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`{"datacentre": "x"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	found, _ = diagnose(t, "-http-addr", agent.http, "-config-dir", config)
+	found, _ = runDoctor(t, "-http-addr", agent.http, "-config-dir", config)
 	wantFindings(t, found, map[string]string{"config": "FAIL 1 mistake: " + file + ":1:2: datacentre", "ports": "skip the agent's settings are not known"})
 }
 
-func TestRunbook(t *testing.T) {
+func TestRunbookHint(t *testing.T) {
 	const any = "\nRunbook: /ui/docs/runbook.md on any agent\n"
 	for _, c := range []struct {
 		agent string
@@ -99,7 +99,7 @@ func TestRunbook(t *testing.T) {
 		{"http://127.0.0.1:8500", doctor.Finding{Check: "agent", Level: doctor.Fail}, any},
 		{"unix:///run/muster.sock", doctor.Finding{Check: "disk", Level: doctor.Fail}, any},
 	} {
-		if got := runbook(c.agent, []doctor.Finding{c.found}); got != c.want {
+		if got := runbookHint(c.agent, []doctor.Finding{c.found}); got != c.want {
 			t.Errorf("%v: %q, want %q", c, got, c.want)
 		}
 	}
@@ -116,5 +116,5 @@ func TestPrintFindings(t *testing.T) {
 			t.Errorf("%q, want %q", out.String(), want)
 		}
 	}
-	consoletest.Example{Args: "doctor extra", Code: 2, Stderr: `unexpected argument "extra"`}.Try(t, program)
+	consoletest.Example{Args: "doctor extra", Code: 2, Stderr: `unexpected argument "extra"`}.Check(t, program)
 }

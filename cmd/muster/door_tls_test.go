@@ -17,9 +17,9 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// secureAgent answers over TLS with the leader's address to whoever shows a
-// certificate. Files cert, key and ca/cert of the directory hold its own.
-func secureAgent(t *testing.T) (addr, dir string) {
+// startTLSAgent serves HTTPS and answers with the number of client certificates. dir holds the server's certificate and
+// key as cert, ca/cert and key.
+func startTLSAgent(t *testing.T) (addr, dir string) {
 	t.Helper()
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = fmt.Fprintf(w, `["%d certificates"]`, len(r.TLS.PeerCertificates))
@@ -47,15 +47,15 @@ func secureAgent(t *testing.T) (addr, dir string) {
 	return srv.URL, dir
 }
 
-func TestTLSDoor(t *testing.T) {
-	addr, dir := secureAgent(t)
+func TestTLSFlags(t *testing.T) {
+	addr, dir := startTLSAgent(t)
 	bare := strings.TrimPrefix(addr, "https://")
 	for _, tc := range []struct {
 		flags  string // DIR is the directory
 		env    map[string]string
 		code   int
 		stdout string
-		stderr string // a part of it
+		stderr string // a substring
 	}{
 		{"-http-addr ADDR -ca-file DIR/cert", nil, 0, "0 certificates\n", ""},
 		{"-http-addr ADDR -ca-path DIR/ca -client-cert DIR/cert -client-key DIR/key", nil, 0, "1 certificates\n", ""},

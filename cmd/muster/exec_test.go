@@ -17,7 +17,7 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// execCluster is a server and a client agent that run what they are asked to, and a client that does not.
+// execCluster starts a server and a client that allow remote execution, and a client that does not.
 func execCluster(t *testing.T) (server, worker *process) {
 	t.Helper()
 	config := func(text string) string {
@@ -53,12 +53,12 @@ func execCluster(t *testing.T) (server, worker *process) {
 	return server, worker
 }
 
-// TestExec runs commands over a cluster, and has the answers as people see them.
+// TestExec runs commands on a cluster and checks their output.
 func TestExec(t *testing.T) {
 	server, client := execCluster(t)
 	for _, tc := range []struct {
 		args, stdin string
-		want        []string // sorted lines of output
+		want        []string // lines of the output
 		code        int
 		stderr      string
 	}{
@@ -94,7 +94,7 @@ func TestExec(t *testing.T) {
 	}
 }
 
-// TestExecNodeDies does not wait for a node that will never answer.
+// exec does not wait for a node that has failed.
 func TestExecNodeDies(t *testing.T) {
 	server, client := execCluster(t)
 	type end struct {
@@ -122,7 +122,7 @@ func TestExecNodeDies(t *testing.T) {
 	}
 }
 
-// TestExecInterrupted ends the command on its node when the caller goes.
+// The remote command is killed when the caller is interrupted.
 func TestExecInterrupted(t *testing.T) {
 	server, client := execCluster(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -151,7 +151,7 @@ func TestExecInterrupted(t *testing.T) {
 	})
 }
 
-// TestExecWithConsulsPolicies gives the agent and the caller no more than Consul needs.
+// exec works with no more permissions than it needs in Consul.
 func TestExecWithConsulsPolicies(t *testing.T) {
 	const root, agent, caller = "10000000-0000-4000-8000-000000000001", "10000000-0000-4000-8000-000000000002", "10000000-0000-4000-8000-000000000003"
 	const keys = `key_prefix "_rexec" { policy = "write" } `

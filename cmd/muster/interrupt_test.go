@@ -16,13 +16,13 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// runs reports whether a process runs; one that has ended and waits for its parent does not.
-func runs(pid int) bool {
+// isRunning reports whether a process exists and is not a zombie.
+func isRunning(pid int) bool {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	return err == nil && !strings.Contains(string(text), ") Z ")
 }
 
-// background is a command of the real binary that runs another one, which has told its process id.
+// background is a muster command with a running child process.
 type background struct {
 	t      *testing.T
 	cmd    *exec.Cmd
@@ -30,7 +30,8 @@ type background struct {
 	pid    int
 }
 
-// startBackground runs muster with args, where PID stands for a script that tells its id and then waits for long.
+// startBackground runs muster with args. PID in an argument stands for a script that reports a process ID and then
+// sleeps.
 func startBackground(t *testing.T, agent string, stdout *os.File, args ...string) *background {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "pid")
@@ -58,11 +59,11 @@ func startBackground(t *testing.T, agent string, stdout *os.File, args ...string
 	return b
 }
 
-// wait returns the exit code as a shell has it, once the command of the command has ended, too.
+// wait waits for muster and its child to end. It returns the exit code as a shell reports it.
 func (b *background) wait() int {
 	b.t.Helper()
-	_ = b.cmd.Wait() // the state tells
-	eventually(b.t, "the command", func() (bool, string) { return !runs(b.pid), "running" })
+	_ = b.cmd.Wait() // the exit code is in ProcessState
+	eventually(b.t, "the command", func() (bool, string) { return !isRunning(b.pid), "running" })
 	state := b.cmd.ProcessState.Sys().(syscall.WaitStatus)
 	if state.Signaled() {
 		return 128 + int(state.Signal())
@@ -70,9 +71,9 @@ func (b *background) wait() int {
 	return state.ExitStatus()
 }
 
-// TestCommandsEndTogether ends commands that run others in every way that users have.
-func TestCommandsEndTogether(t *testing.T) {
-	hup := make(chan os.Signal, 1) // under nohup, commands would inherit that it is ignored
+// The child of lock and watch ends with them, whichever signal stops them.
+func TestChildEndsWithCommand(t *testing.T) {
+	hup := make(chan os.Signal, 1) // under nohup, the commands would inherit an ignored SIGHUP
 	signal.Notify(hup, syscall.SIGHUP)
 	defer signal.Stop(hup)
 	l := newLocker(t)
@@ -106,8 +107,8 @@ func TestCommandsEndTogether(t *testing.T) {
 	}
 }
 
-// TestOutputUnread closes the pipe that a command writes to.
-func TestOutputUnread(t *testing.T) {
+// A command ends when the pipe that it writes to is closed.
+func TestBrokenPipe(t *testing.T) {
 	l := newLocker(t)
 	for _, args := range [][]string{{"lock", "app", "(while sleep 0.01; do echo x; done) & PID"}, {"watch", "-type", "nodes", "(while sleep 0.01; do echo x; done) & PID"}} {
 		t.Run(args[0], func(t *testing.T) {
@@ -117,14 +118,14 @@ func TestOutputUnread(t *testing.T) {
 			}
 			b := startBackground(t, l.env["CONSUL_HTTP_ADDR"], w, args...)
 			_, _ = w.Close(), r.Close()
-			if code := b.wait(); code != console.ExitUnread || b.stderr.Len() > 0 {
+			if code := b.wait(); code != console.ExitBrokenPipe || b.stderr.Len() > 0 {
 				t.Errorf("exit code %d, said %q", code, &b.stderr)
 			}
 		})
 	}
 }
 
-// TestLockNohup: a closed terminal does not end what was started by nohup.
+// Under nohup, SIGHUP does not end lock.
 func TestLockNohup(t *testing.T) {
 	l := newLocker(t)
 	file := filepath.Join(t.TempDir(), "file")
@@ -142,7 +143,7 @@ func TestLockNohup(t *testing.T) {
 	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
-	<-time.After(200 * time.Millisecond) // in which the signal would end it
+	<-time.After(200 * time.Millisecond) // gives the signal time to take effect
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}

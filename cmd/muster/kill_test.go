@@ -32,7 +32,7 @@ func TestKillUnderWriteLoad(t *testing.T) {
 			}
 		}
 		limit := 100 + random.Int32N(200)
-		acked, lost := p.writeUntil(round, writers, limit)
+		acked, lost := p.writeUntilKilled(round, writers, limit)
 		if len(acked) < int(limit) {
 			t.Fatalf("round %d: only %d of %d writes were acknowledged before the kill", round, len(acked), limit)
 		}
@@ -50,10 +50,9 @@ func TestKillUnderWriteLoad(t *testing.T) {
 	}
 }
 
-// writeUntil writes keys from several clients and kills the process after limit
-// acknowledgements, with the clients still writing. It returns what was
-// acknowledged and how many writes got no answer.
-func (p *process) writeUntil(round, writers int, limit int32) (acked map[string]string, lost int) {
+// writeUntilKilled writes keys from several clients, and kills the process after limit acknowledgements while they
+// still write. It returns the acknowledged writes and the number of unanswered ones.
+func (p *process) writeUntilKilled(round, writers int, limit int32) (acked map[string]string, lost int) {
 	acked = map[string]string{}
 	var (
 		mu    sync.Mutex

@@ -39,20 +39,20 @@ func newLocker(t *testing.T) *locker {
 
 func (l *locker) run(want int, args string) (stdout, stderr string) {
 	l.t.Helper()
-	stdout, stderr, code := consoletest.Run(l.t, program, "fed", l.env, consoletest.Words(args)...)
+	stdout, stderr, code := consoletest.Run(l.t, program, "fed", l.env, consoletest.SplitArgs(args)...)
 	if code != want {
 		l.t.Errorf("%s: exit code %d, want %d; %s", args, code, want, stderr)
 	}
 	return stdout, stderr
 }
 
-// begin runs a command that sleeps under a lock, and returns when it has the lock.
-func (l *locker) begin(args string) (ended chan string) {
+// hold starts a command that sleeps under a lock, and returns once it has the lock.
+func (l *locker) hold(args string) (ended chan string) {
 	l.t.Helper()
 	file := filepath.Join(l.t.TempDir(), "up")
 	ended = make(chan string, 1)
 	go func() {
-		_, stderr, _ := consoletest.Run(l.t, program, "", l.env, append(consoletest.Words(args), "touch "+file+"; sleep 600")...)
+		_, stderr, _ := consoletest.Run(l.t, program, "", l.env, append(consoletest.SplitArgs(args), "touch "+file+"; sleep 600")...)
 		ended <- stderr
 	}()
 	eventually(l.t, args, func() (bool, string) {
@@ -62,7 +62,7 @@ func (l *locker) begin(args string) (ended chan string) {
 	return ended
 }
 
-// lose ends the session that holds a key.
+// lose destroys the session of a lock and expects its command to end.
 func (l *locker) lose(session string, ended chan string) {
 	l.t.Helper()
 	if err := l.agent.DestroySession(l.t.Context(), session); err != nil || session == "" {
@@ -87,7 +87,7 @@ func TestLock(t *testing.T) {
 	if _, err := l.agent.Key(t.Context(), "app/.lock", client.Query{}); !client.IsNotFound(err) {
 		t.Errorf("the key of a lock that nobody holds is left: %v", err)
 	}
-	ended := l.begin("lock app")
+	ended := l.hold("lock app")
 	held, err := l.agent.Key(t.Context(), "app/.lock", client.Query{})
 	if err != nil || held.Flags != 0x2ddccbc058a50c18 || held.Session == "" {
 		t.Fatalf("held %+v, %v", held, err)
@@ -101,10 +101,10 @@ func TestLock(t *testing.T) {
 	l.lose(held.Session, ended)
 }
 
-func TestLockSeveral(t *testing.T) {
+func TestSemaphore(t *testing.T) {
 	l := newLocker(t)
-	first := l.begin("lock -n 2 app")
-	l.begin("lock -n 2 app")
+	first := l.hold("lock -n 2 app")
+	l.hold("lock -n 2 app")
 	if _, stderr := l.run(1, "lock -n 2 -try 300ms app echo no"); !strings.Contains(stderr, "not be acquired in time") {
 		t.Errorf("stderr %q", stderr)
 	}
@@ -132,7 +132,7 @@ func TestLockSeveral(t *testing.T) {
 	if len(sessions) != 2 {
 		t.Fatalf("contenders %v of %+v", sessions, pairs)
 	}
-	for _, id := range sessions { // whichever of them was the first
+	for _, id := range sessions { // one of them belongs to the first command
 		if err := l.agent.DestroySession(t.Context(), id); err != nil {
 			t.Fatal(err)
 		}

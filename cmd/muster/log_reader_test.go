@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// TestLogReaderHangs: nobody reads the agent's log any more, or its reader has died. The agent works on, and stops when it is told to.
+// The agent keeps working, and stops when told to, if the reader of its log hangs or exits.
 func TestLogReaderHangs(t *testing.T) {
 	for _, dies := range []bool{false, true} {
 		r, w, err := os.Pipe()
@@ -49,7 +49,7 @@ func TestLogReaderHangs(t *testing.T) {
 		if dies {
 			_ = r.Close()
 		} else {
-			go func() { _, _ = w.Write(make([]byte, 1<<20)) }() // more than fits
+			go func() { _, _ = w.Write(make([]byte, 1<<20)) }() // fills the pipe
 		}
 		client := http.Client{Timeout: 10 * time.Second}
 		names := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {

@@ -10,13 +10,13 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// manCommand prints what packages ship as muster(1). It is made of the commands
-// themselves, so it cannot differ from them.
-func (s *shell) manCommand() *cli.Command {
+// manCommand prints the muster(1) page that packages ship. The page is generated from the commands, so it is never out
+// of date.
+func (s *commandSet) manCommand() *cli.Command {
 	return &cli.Command{
 		Name: "man", Usage: "print the manual page, muster(1), in roff", Hidden: true,
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 0); err != nil {
+			if err := console.CheckArgs(c, 0, 0); err != nil {
 				return err
 			}
 			writeMan(s.Stdout, c.App)
@@ -27,12 +27,12 @@ func (s *shell) manCommand() *cli.Command {
 
 func writeMan(w io.Writer, app *cli.App) {
 	fmt.Fprintf(w, ".TH MUSTER 1 \"\" \"muster %s\" \"muster\"\n", readBuildInfo().Version)
-	fmt.Fprintf(w, ".SH NAME\nmuster \\- %s\n", roff(app.Usage))
+	fmt.Fprintf(w, ".SH NAME\nmuster \\- %s\n", escapeRoff(app.Usage))
 	fmt.Fprint(w, ".SH SYNOPSIS\n.B muster\n.I COMMAND\n[options] [arguments]\n")
-	fmt.Fprintf(w, ".SH DESCRIPTION\n%s\n.PP\nCommands talk to the agent at 127.0.0.1:8500, or to the one that\n.B \\-http\\-addr\nor the environment names.\n", roff(app.Description))
+	fmt.Fprintf(w, ".SH DESCRIPTION\n%s\n.PP\nCommands talk to the agent at 127.0.0.1:8500, or to the one that\n.B \\-http\\-addr\nor the environment names.\n", escapeRoff(app.Description))
 	fmt.Fprint(w, ".SH COMMANDS\n")
 	for _, c := range app.Commands {
-		manOf(w, c, "muster")
+		writeManCommand(w, c, "muster")
 	}
 	fmt.Fprint(w, ".SH EXIT STATUS\n0 for success, 1 if the agent refuses, cannot be reached, or does not have what was requested, 2 for a wrong command line.\n")
 	fmt.Fprint(w, ".SH ENVIRONMENT\n")
@@ -43,27 +43,27 @@ func writeMan(w io.Writer, app *cli.App) {
 		{"MUSTER_HTTP_TOKEN_FILE, CONSUL_HTTP_TOKEN_FILE", "the file with the token to send"},
 		{"NO_COLOR", "no colours"},
 	} {
-		fmt.Fprintf(w, ".TP\n.B %s\n%s\n", e[0], roff(e[1]))
+		fmt.Fprintf(w, ".TP\n.B %s\n%s\n", e[0], escapeRoff(e[1]))
 	}
 	fmt.Fprint(w, ".SH FILES\n.TP\n.I /etc/muster.d/*.json\nthe configuration of the service\n.TP\n.I /var/lib/muster\nits state\n.TP\n.I /usr/share/doc/muster\nthe documentation: configuration.md lists every key, operations.md is for those who run a cluster\n")
 }
 
-// manOf writes what there is to say of a command, and of those below it.
-func manOf(w io.Writer, c *cli.Command, parent string) {
+// writeManCommand writes the section of a command, or those of its subcommands.
+func writeManCommand(w io.Writer, c *cli.Command, parent string) {
 	if c.Hidden {
 		return
 	}
 	name := parent + " " + c.Name
 	if len(c.Subcommands) > 0 {
 		for _, sub := range c.Subcommands {
-			manOf(w, sub, name)
+			writeManCommand(w, sub, name)
 		}
 		return
 	}
-	fmt.Fprintf(w, ".SS %s\n", roff(strings.Join(strings.Fields(name+" [options] "+c.ArgsUsage), " ")))
-	fmt.Fprintf(w, "%s.\n", roff(sentence(c.Usage)))
+	fmt.Fprintf(w, ".SS %s\n", escapeRoff(strings.Join(strings.Fields(name+" [options] "+c.ArgsUsage), " ")))
+	fmt.Fprintf(w, "%s.\n", escapeRoff(capitalize(c.Usage)))
 	if c.Description != "" {
-		fmt.Fprintf(w, ".PP\n%s\n", roff(c.Description))
+		fmt.Fprintf(w, ".PP\n%s\n", escapeRoff(c.Description))
 	}
 	for _, f := range c.VisibleFlags() {
 		doc, ok := f.(cli.DocGenerationFlag)
@@ -72,25 +72,25 @@ func manOf(w io.Writer, c *cli.Command, parent string) {
 		}
 		usage, value := doc.GetUsage(), ""
 		if parts := strings.Split(usage, "`"); len(parts) == 3 && doc.TakesValue() {
-			value, usage = " \\fI"+roff(parts[1])+"\\fR", strings.Join(parts, "")
+			value, usage = " \\fI"+escapeRoff(parts[1])+"\\fR", strings.Join(parts, "")
 		}
-		fmt.Fprintf(w, ".TP\n\\fB%s\\fR%s\n%s", roff("-"+strings.Join(f.Names(), ", -")), value, roff(usage))
+		fmt.Fprintf(w, ".TP\n\\fB%s\\fR%s\n%s", escapeRoff("-"+strings.Join(f.Names(), ", -")), value, escapeRoff(usage))
 		if d := doc.GetDefaultText(); d != "" && doc.TakesValue() {
-			fmt.Fprintf(w, " (default: %s)", roff(strings.Trim(d, `"`)))
+			fmt.Fprintf(w, " (default: %s)", escapeRoff(strings.Trim(d, `"`)))
 		}
 		fmt.Fprintln(w)
 	}
 }
 
-func sentence(text string) string {
+func capitalize(text string) string {
 	if text == "" {
 		return ""
 	}
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// roff writes plain text so that roff prints it as it stands.
-func roff(text string) string {
+// escapeRoff escapes text so that roff prints it literally.
+func escapeRoff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`).Replace(text)
 	lines := strings.Split(text, "\n")
 	for i, l := range lines {

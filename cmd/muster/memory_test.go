@@ -21,8 +21,8 @@ func TestMemoryLimit(t *testing.T) {
 		name     string
 		env      string
 		provider memlimit.Provider
-		want     int64  // -1: as before
-		log      string // "": nothing is logged
+		want     int64  // -1 means unchanged
+		log      string // empty means that nothing is logged
 	}{
 		{"limited", "", memlimit.Limit(256 * mib), 256 * mib / 10 * 9, "limit_mib=230"},
 		{"not limited", "", func() (uint64, error) { return 0, memlimit.ErrNoLimit }, -1, ""},

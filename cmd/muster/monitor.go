@@ -11,7 +11,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) monitorCommand() *cli.Command {
+func (s *commandSet) monitorCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "monitor",
 		Usage: "follow the agent's log",
@@ -29,8 +29,8 @@ func (s *shell) monitorCommand() *cli.Command {
 	}
 }
 
-func (s *shell) monitor(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) monitor(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	agent, err := s.Agent(c)

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// interrupter ends a command's context once it has printed something, as Ctrl-C does.
+// interrupter cancels a command's context on its first output, as Ctrl-C would.
 type interrupter struct {
 	bytes.Buffer
 	interrupt context.CancelFunc
@@ -35,7 +35,7 @@ func TestMonitorStreamsUntilInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	out := &interrupter{interrupt: cancel}
 	var stderr bytes.Buffer
-	code := program.Run(ctx, consoletest.Words("muster monitor -log-level=DEBUG -log-json -http-addr "+srv.URL), nil, out, &stderr, func(string) string { return "" })
+	code := program.Run(ctx, consoletest.SplitArgs("muster monitor -log-level=DEBUG -log-json -http-addr "+srv.URL), nil, out, &stderr, func(string) string { return "" })
 	if code != 0 || out.String() != "one line\n" || stderr.Len() > 0 {
 		t.Errorf("exit code %d, stdout %q, stderr %q", code, out, &stderr)
 	}
@@ -44,7 +44,7 @@ func TestMonitorStreamsUntilInterrupted(t *testing.T) {
 	}
 }
 
-func TestMonitorTellsThatTheAgentWentAway(t *testing.T) {
+func TestMonitorReportsEndOfLog(t *testing.T) {
 	agent := consoletest.NewAgent(t, map[string]string{"GET /v1/agent/monitor?loglevel=info": "200 last words\n"})
 	stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": agent.Addr}, "monitor")
 	if code != 1 || stdout != "last words\n" || !strings.Contains(stderr, "ended the log") {

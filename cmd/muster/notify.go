@@ -7,34 +7,33 @@ import (
 	systemd "github.com/coreos/go-systemd/v22/daemon"
 )
 
-// statusEvery is how often the service manager hears how the agent stands, where
-// it keeps no watchdog that asks for more.
-const statusEvery = 10 * time.Second
+// statusInterval is how often the agent's status is polled for systemd. A watchdog can shorten it.
+const statusInterval = 10 * time.Second
 
-// manager is the service manager that started this process, systemd, and is told
-// what goes on (sd_notify(3)). Nobody listens when the process was started otherwise.
-type manager struct {
-	send  func(state string) (sent bool, err error)
-	every time.Duration // between two looks at the agent
-	guard bool          // the manager kills an agent that is silent for too long
-	log   *slog.Logger
+// serviceManager reports the agent's state to systemd; see sd_notify(3). It does nothing if systemd did not start the
+// process.
+type serviceManager struct {
+	send     func(state string) (sent bool, err error)
+	interval time.Duration // between status polls
+	watchdog bool          // systemd kills an agent that stops sending keep-alives
+	log      *slog.Logger
 }
 
-// newManager finds the manager that the environment names.
-func newManager(log *slog.Logger) *manager {
-	m := &manager{every: statusEvery, log: log, send: func(state string) (bool, error) { return systemd.SdNotify(false, state) }}
+// newServiceManager reads systemd's settings from the environment.
+func newServiceManager(log *slog.Logger) *serviceManager {
+	m := &serviceManager{interval: statusInterval, log: log, send: func(state string) (bool, error) { return systemd.SdNotify(false, state) }}
 	limit, err := systemd.SdWatchdogEnabled(false)
 	if err != nil {
 		log.Warn("the service manager's watchdog is not served", "error", err)
 	}
 	if limit > 0 {
-		m.guard, m.every = true, min(limit/3, statusEvery)
+		m.watchdog, m.interval = true, min(limit/3, statusInterval)
 	}
 	return m
 }
 
-// tell sends assignments, one a line, and reports whether there is a manager. One that cannot be told is no reason to stop.
-func (m *manager) tell(state string) (there bool) {
+// notify sends assignments, one per line, and reports whether there is a service manager. A failure is only logged.
+func (m *serviceManager) notify(state string) (present bool) {
 	sent, err := m.send(state)
 	if err != nil {
 		m.log.Warn("cannot notify the service manager", "error", err)
@@ -42,35 +41,36 @@ func (m *manager) tell(state string) (there bool) {
 	return sent || err != nil
 }
 
-func (m *manager) ready()    { m.tell(systemd.SdNotifyReady) }
-func (m *manager) stopping() { m.tell(systemd.SdNotifyStopping + "\nSTATUS=stopping") }
-func (m *manager) reloading() {
-	m.tell(systemd.SdNotifyReloading + "\n" + systemd.SdNotifyMonotonicUsec())
+func (m *serviceManager) ready()    { m.notify(systemd.SdNotifyReady) }
+func (m *serviceManager) stopping() { m.notify(systemd.SdNotifyStopping + "\nSTATUS=stopping") }
+func (m *serviceManager) reloading() {
+	m.notify(systemd.SdNotifyReloading + "\n" + systemd.SdNotifyMonotonicUsec())
 }
 
-// watch tells how the agent stands until stop is closed. standing returns that in a
-// line, and is not asked again if there is no manager. It is asked for real each time: while it does not return, or fails, nothing is
-// sent, and the manager's watchdog bites.
-func (m *manager) watch(stop <-chan struct{}, standing func() (string, error)) {
-	tick := time.NewTicker(m.every)
+// reportStatus sends the agent's status line and the watchdog's keep-alives until stop is closed. It returns early if
+// there is no service manager.
+//
+// Each keep-alive needs a successful call of status. So systemd restarts an agent for which status hangs or fails.
+func (m *serviceManager) reportStatus(stop <-chan struct{}, status func() (string, error)) {
+	tick := time.NewTicker(m.interval)
 	defer tick.Stop()
-	for said := ""; ; {
-		line, err := standing()
+	for lastLine := ""; ; {
+		line, err := status()
 		state := ""
 		switch {
 		case err != nil:
 			m.log.Error("the agent is unhealthy", "error", err)
-		case line != said:
+		case line != lastLine:
 			state = "STATUS=" + line
 		}
-		if err == nil && m.guard {
+		if err == nil && m.watchdog {
 			state = systemd.SdNotifyWatchdog + "\n" + state
 		}
 		if state != "" {
-			if !m.tell(state) {
+			if !m.notify(state) {
 				return
 			}
-			said = line
+			lastLine = line
 		}
 		select {
 		case <-stop:

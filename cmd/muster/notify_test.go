@@ -17,20 +17,20 @@ import (
 	"time"
 )
 
-// nobody is a service manager that does not exist.
-func nobody() *manager {
-	return &manager{every: time.Hour, log: slog.New(slog.DiscardHandler), send: func(string) (bool, error) { return false, nil }}
+// noServiceManager returns a serviceManager without systemd.
+func noServiceManager() *serviceManager {
+	return &serviceManager{interval: time.Hour, log: slog.New(slog.DiscardHandler), send: func(string) (bool, error) { return false, nil }}
 }
 
-// TestWatchdogIsServedByTheLiving: pings end while the agent hangs or fails, and not before.
-func TestWatchdogIsServedByTheLiving(t *testing.T) {
+// Keep-alives stop while the agent hangs or fails, and only then.
+func TestWatchdogNeedsHealthyAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sent []string
-		m := nobody()
-		m.every, m.guard = 10*time.Second, true
+		m := noServiceManager()
+		m.interval, m.watchdog = 10*time.Second, true
 		m.send = func(state string) (bool, error) { sent = append(sent, state); return true, nil }
 		hang, stop, looks := make(chan struct{}), make(chan struct{}), 0
-		go m.watch(stop, func() (string, error) {
+		go m.reportStatus(stop, func() (string, error) {
 			switch looks++; looks {
 			case 3:
 				return "", errors.New("disk broken")
@@ -50,8 +50,8 @@ func TestWatchdogIsServedByTheLiving(t *testing.T) {
 	})
 }
 
-// TestTellsSystemd runs an agent as systemd would, and reads what it says.
-func TestTellsSystemd(t *testing.T) {
+// TestNotifiesSystemd starts an agent as systemd would, and reads its notifications.
+func TestNotifiesSystemd(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
@@ -99,7 +99,7 @@ func TestTellsSystemd(t *testing.T) {
 	}
 }
 
-// TestSocketActivation hands the real binary the two sockets of an address, as systemd does.
+// TestSocketActivation passes a TCP and a UDP socket to the real binary, as systemd does.
 func TestSocketActivation(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -111,7 +111,7 @@ func TestSocketActivation(t *testing.T) {
 		t.Skipf("the port is not free over UDP: %v", err)
 	}
 	defer c.Close()
-	// Who is started learns from its own number that the sockets are meant for it.
+	// LISTEN_PID must be the ID of the process that gets the sockets.
 	cmd := exec.Command("sh", "-c", `LISTEN_PID=$$ LISTEN_FDS=2 LISTEN_FDNAMES=dns:dns exec "$0" "$@"`, binary(t),
 		"agent", "-dev", "-http-port", "0", "-dns-port", "0", "-server-port", "0", "-serf-lan-port", "0", "-serf-wan-port", "0")
 	for _, s := range []interface{ File() (*os.File, error) }{l.(*net.TCPListener), c.(*net.UDPConn)} {

@@ -10,8 +10,8 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// answering runs a command against an agent that gives every request the same answer, and returns all that it printed.
-func answering(t *testing.T, args, body string, header map[string]string) string {
+// runWithResponse runs a command against an agent that gives every request the same response. It returns all output.
+func runWithResponse(t *testing.T, args, body string, header map[string]string) string {
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		for name, value := range header {
 			w.Header().Set(name, value)
@@ -35,7 +35,7 @@ func TestOutputHasNoEscapeSequences(t *testing.T) {
 		"dns records list":          `[{"Data": TEXT}]`,
 		"members":                   `[{"Name": TEXT}]`,
 	} {
-		got := answering(t, args, strings.ReplaceAll(body, "TEXT", `"\u001b[2J\u009b\r\u0007mark"`), nil)
+		got := runWithResponse(t, args, strings.ReplaceAll(body, "TEXT", `"\u001b[2J\u009b\r\u0007mark"`), nil)
 		if strings.ContainsAny(got, "\x1b\u009b\r\a") || !strings.Contains(got, "mark") {
 			t.Errorf("%s: %q", args, got)
 		}
@@ -48,7 +48,7 @@ func TestOutputKeepsData(t *testing.T) {
 		{"kv get -keys", `["a\u00a0b\u200dc", "two\nlines"]`, "a\u00a0b\u200dc\ntwo lines\n"},
 		{"catalog services -tags", `{"web": ["a\tb\nc"]}`, "web  a b c\n"},
 	} {
-		if got := answering(t, tt.args, tt.body, nil); got != tt.want {
+		if got := runWithResponse(t, tt.args, tt.body, nil); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.args, got, tt.want)
 		}
 	}
@@ -67,7 +67,7 @@ func TestEmptyListsNameACLs(t *testing.T) {
 			{" -token a", map[string]string{policy: "deny"}, false},
 			{" -token a", map[string]string{policy: "deny", filtered: "true"}, true},
 		} {
-			if got := answering(t, command+tt.flags, empty, tt.header); got == "" || strings.Contains(got, "ACLs hide results") != tt.hidden {
+			if got := runWithResponse(t, command+tt.flags, empty, tt.header); got == "" || strings.Contains(got, "ACLs hide results") != tt.hidden {
 				t.Errorf("%s%s with %v: %q", command, tt.flags, tt.header, got)
 			}
 		}

@@ -9,11 +9,10 @@ import (
 	"strings"
 )
 
-// pidFile tells others which process the agent is. An empty path is no file.
+// pidFile is the path of the agent's pid file. An empty path means no file.
 type pidFile string
 
-// write puts this process's id into the file, in place of whatever a process
-// that was killed left there.
+// write stores the ID of this process. It replaces a file left by a killed process.
 func (f pidFile) write() error {
 	if f == "" {
 		return nil
@@ -24,7 +23,7 @@ func (f pidFile) write() error {
 	return nil
 }
 
-// remove takes the file away unless another process has put itself there since.
+// remove deletes the file, unless another process has written its own ID there.
 func (f pidFile) remove() error {
 	if f == "" {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"muster/probes/child"
 )
 
-// built is the real binary, made by the first test that needs it.
+// built is the real binary. The first test that needs it builds it.
 var built struct {
 	once sync.Once
 	dir  string
@@ -44,7 +44,7 @@ func binary(t *testing.T) string {
 }
 
 func TestMain(m *testing.M) {
-	if child.IsGuard(os.Args) { // this is the executable that `muster lock` runs as a guard
+	if child.IsGuard(os.Args) { // `muster lock` runs this executable as its guard process
 		os.Exit(child.Guard(os.Args))
 	}
 	code := m.Run()
@@ -54,7 +54,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// process is the real binary, running as an agent on ports of the kernel's choice.
+// process is the real binary, running as an agent on ephemeral ports.
 type process struct {
 	t    *testing.T
 	cmd  *exec.Cmd
@@ -100,7 +100,7 @@ func startProcess(t *testing.T, args ...string) *process {
 	return p
 }
 
-// follow reads the log, picks the addresses out of it, and reaps the process at its end.
+// follow reads the log, extracts the listen addresses, and reaps the process.
 func (p *process) follow(out io.Reader, up chan struct{}) {
 	defer close(p.gone)
 	for lines := bufio.NewScanner(out); lines.Scan(); {
@@ -127,7 +127,7 @@ func (p *process) follow(out io.Reader, up chan struct{}) {
 
 func (p *process) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 
-// stop sends a signal and waits for the end; it returns the exit code, -1 for a kill.
+// stop sends a signal and waits for the process to end. It returns the exit code, or -1 if it was killed.
 func (p *process) stop(s syscall.Signal) int {
 	p.t.Helper()
 	p.signal(s)
@@ -139,7 +139,7 @@ func (p *process) stop(s syscall.Signal) int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// get returns status and body of a GET, or status 0 while nothing answers.
+// get returns the status and body of a GET request. The status is 0 if the request fails.
 func (p *process) get(path string) (int, string) {
 	resp, err := http.Get("http://" + p.http + path)
 	if err != nil {

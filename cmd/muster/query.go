@@ -15,7 +15,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) queryCommand() *cli.Command {
+func (s *commandSet) queryCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "query",
 		Usage:     "query a DNS server and print its reply",
@@ -36,8 +36,8 @@ func (s *shell) queryCommand() *cli.Command {
 	}
 }
 
-func (s *shell) query(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 2, "NAME", "TYPE"); err != nil {
+func (s *commandSet) query(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 2, "NAME", "TYPE"); err != nil {
 		return err
 	}
 	name, qtype := c.Args().Get(0), c.Args().Get(1)
@@ -75,7 +75,7 @@ func (s *shell) query(c *cli.Context) error {
 	return s.Show(c, r, func(w io.Writer) { printReply(w, r) })
 }
 
-// printReply writes a reply for people: header, EDNS, sections, and where it came from.
+// printReply prints a DNS reply as text: header, EDNS, sections and server.
 func printReply(w io.Writer, r *agent.DNSReply) {
 	fmt.Fprintf(w, "%s, %s, id %d\n", r.Rcode, r.Opcode, r.ID)
 	fmt.Fprintf(w, "flags: %s; answer: %d, authority: %d, additional: %d\n",

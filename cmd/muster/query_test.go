@@ -23,11 +23,11 @@ func TestQueryUsage(t *testing.T) {
 		{Args: "query a..b", Code: 1, Stderr: `"a..b" is not a domain name`},
 		{Args: "query a bogus", Code: 1, Stderr: `"bogus" is not a record type`},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
-// TestWhyAndQuery asks the real binary, as an agent, from the command line.
+// TestWhyAndQuery runs both commands against a real agent.
 func TestWhyAndQuery(t *testing.T) {
 	dir := t.TempDir()
 	var crowd []string

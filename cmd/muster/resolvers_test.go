@@ -15,10 +15,10 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// TestResolversForReal has real resolvers, set up below a directory, ask a real agent, and forget it again.
-func TestResolversForReal(t *testing.T) {
+// TestRealResolvers configures real resolvers below a directory to forward to a real agent, and undoes that.
+func TestRealResolvers(t *testing.T) {
 	for _, r := range []struct {
-		program, main, text string // of its configuration: the root, its address, its port
+		program, main, text string // text is the main config file, a format for root, address and port
 		args                []string
 	}{
 		{"unbound", "/etc/unbound/unbound.conf", `server:
@@ -93,7 +93,7 @@ bogus-priv
 	}
 }
 
-// startResolver runs a program until the test ends, or what it returns is called.
+// startResolver runs a program until the test ends or stop is called.
 func startResolver(t *testing.T, program string, args []string) (stop func()) {
 	t.Helper()
 	cmd := exec.Command(program, args...)

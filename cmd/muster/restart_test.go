@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// TestLocksOutliveAnAgentRestart kills a client agent and starts it again after 3 s. Its sessions and locks stay, also
-// those that need the checks of a service, although nobody reports the TTL check again.
+// Sessions and locks survive when a client agent is killed and started again after 3 s. That includes sessions that
+// depend on service checks, although nobody updates the TTL check again.
 func TestLocksOutliveAnAgentRestart(t *testing.T) {
 	server := startProcess(t, "-server", "-bootstrap", "-node", "s1", "-bind", "127.0.0.1", "-data-dir", t.TempDir(), "-serf-lan-port", "0", "-serf-wan-port", "0")
 	var members []struct{ Port int }
@@ -34,7 +34,7 @@ func TestLocksOutliveAnAgentRestart(t *testing.T) {
 			"-retry-join", fmt.Sprint("127.0.0.1:", members[0].Port))
 	}
 	agent := client()
-	agent.write(t, "/v1/agent/check/pass/beat", "")
+	agent.mustPut(t, "/v1/agent/check/pass/beat", "")
 	healthy := func() (bool, string) {
 		_, body := server.get("/v1/health/service/db?passing")
 		return strings.Contains(body, `"beat"`), body
@@ -44,10 +44,10 @@ func TestLocksOutliveAnAgentRestart(t *testing.T) {
 	var locks []string
 	for _, needs := range []string{`{}`, `{"ServiceChecks": [{"ID": "beat"}]}`, `{"ServiceChecks": [{"ID": "probe"}]}`} {
 		var made struct{ ID string }
-		if body := agent.write(t, "/v1/session/create", needs); json.Unmarshal([]byte(body), &made) != nil {
+		if body := agent.mustPut(t, "/v1/session/create", needs); json.Unmarshal([]byte(body), &made) != nil {
 			t.Fatalf("create %s: %s", needs, body)
 		}
-		if got := agent.write(t, fmt.Sprintf("/v1/kv/lock/%d?acquire=%s", len(locks), made.ID), "mine"); got != "true" {
+		if got := agent.mustPut(t, fmt.Sprintf("/v1/kv/lock/%d?acquire=%s", len(locks), made.ID), "mine"); got != "true" {
 			t.Fatalf("acquire: %s", got)
 		}
 		locks = append(locks, made.ID)
@@ -58,14 +58,14 @@ func TestLocksOutliveAnAgentRestart(t *testing.T) {
 	time.Sleep(3 * time.Second)
 	client()
 	eventually(t, "a healthy service after the restart", healthy)
-	time.Sleep(6 * time.Second) // beyond the grace period, had the agent not come back
+	time.Sleep(6 * time.Second) // longer than the grace period for an agent that does not return
 	if _, after := server.get("/v1/kv/lock/?recurse"); after != before {
 		t.Errorf("the locks %v changed:\n%s\n%s", locks, before, after)
 	}
 }
 
-// write sends a PUT that must succeed and returns the answer.
-func (p *process) write(t *testing.T, path, body string) string {
+// mustPut sends a PUT request that must succeed, and returns the response body.
+func (p *process) mustPut(t *testing.T, path, body string) string {
 	t.Helper()
 	req, err := http.NewRequest(http.MethodPut, "http://"+p.http+path, strings.NewReader(body))
 	if err != nil {

@@ -51,13 +51,13 @@ func TestCommandLines(t *testing.T) {
 		{Args: "top -interval 1ms", Code: 2, Stderr: "-interval 1ms is under 100ms"},
 		{Args: "monitor -log-level loud", Code: 2, Stderr: `-log-level "loud" is not one of`},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
 func TestHelpNeedsNoAgentAndSucceeds(t *testing.T) {
 	for _, args := range []string{"-h", "--help", "help", "kv -h", "help kv", "kv get -h", "kv get --help", "help kv get", "kv get key -h", "agent -h", "validate -h"} {
-		stdout, stderr, code := consoletest.Run(t, program, "", nil, consoletest.Words(args)...)
+		stdout, stderr, code := consoletest.Run(t, program, "", nil, consoletest.SplitArgs(args)...)
 		if code != 0 || stderr != "" || !strings.HasPrefix(stdout, "NAME:\n   muster") {
 			t.Errorf("%s: exit code %d, stderr %q, stdout %q", args, code, stderr, stdout)
 		}
@@ -78,14 +78,14 @@ func TestAgentNotRunning(t *testing.T) {
 		"join a", "force-leave a", "keyring -list", "keyring -format json -list", "operator raft list-peers", "operator raft remove-peer -id a", "operator raft transfer-leader",
 		"operator autopilot get-config", "operator autopilot set-config -min-quorum 1", "operator autopilot health", "operator autopilot state", "operator usage instances", "operator brake list", "operator brake lift web",
 	} {
-		stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": addr}, consoletest.Words(args)...)
+		stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": addr}, consoletest.SplitArgs(args)...)
 		if code != 1 || stdout != "" || stderr != want {
 			t.Errorf("%s: exit code %d, stdout %q, stderr %q", args, code, stdout, stderr)
 		}
 	}
 }
 
-func TestWhoseAddressAndTokenCount(t *testing.T) {
+func TestAddressAndTokenPrecedence(t *testing.T) {
 	var token string
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		token = r.Header.Get("X-Consul-Token")
@@ -102,14 +102,14 @@ func TestWhoseAddressAndTokenCount(t *testing.T) {
 		{"", map[string]string{"MUSTER_HTTP_ADDR": srv.URL, "CONSUL_HTTP_ADDR": wrong, "MUSTER_HTTP_TOKEN": "b", "CONSUL_HTTP_TOKEN": "c"}, "b"},
 		{"", map[string]string{"CONSUL_HTTP_ADDR": srv.URL, "CONSUL_HTTP_TOKEN": "c"}, "c"},
 	} {
-		stdout, stderr, code := consoletest.Run(t, program, "", tc.env, consoletest.Words("catalog datacenters "+tc.flags)...)
+		stdout, stderr, code := consoletest.Run(t, program, "", tc.env, consoletest.SplitArgs("catalog datacenters "+tc.flags)...)
 		if code != 0 || stdout != "dc1\n" || token != tc.token {
 			t.Errorf("%s %v: exit code %d, token %q, stdout %q, stderr %q", tc.flags, tc.env, code, token, stdout, stderr)
 		}
 	}
 }
 
-// TestTokenFile: a file overrides a value, for every command.
+// A token file overrides a token.
 func TestTokenFile(t *testing.T) {
 	dir := consoletest.WriteFiles(t, map[string]string{"a": "from-a\n", "b": "from-b", "empty": "\n"})
 	var sent string
@@ -133,20 +133,20 @@ func TestTokenFile(t *testing.T) {
 			env["CONSUL_HTTP_TOKEN_FILE"] = filepath.Join(dir, tt.file)
 		}
 		sent = ""
-		if _, stderr, code := consoletest.Run(t, program, "", env, consoletest.Words("catalog datacenters "+tt.args)...); sent != tt.want || (code == 0) != (tt.want != "") {
+		if _, stderr, code := consoletest.Run(t, program, "", env, consoletest.SplitArgs("catalog datacenters "+tt.args)...); sent != tt.want || (code == 0) != (tt.want != "") {
 			t.Errorf("%s with %v: sends %q, want %q; exit code %d, %s", tt.args, env, sent, tt.want, code, stderr)
 		}
 	}
 }
 
-// brokenPipe fails as a full disk does.
-type brokenPipe struct{}
+// fullDisk is a writer that always fails.
+type fullDisk struct{}
 
-func (brokenPipe) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
+func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
 
 func TestLostOutputIsFailure(t *testing.T) {
 	var stderr bytes.Buffer
-	code := program.Run(t.Context(), []string{"consul", "version"}, nil, brokenPipe{}, &stderr, func(string) string { return "" })
+	code := program.Run(t.Context(), []string{"consul", "version"}, nil, fullDisk{}, &stderr, func(string) string { return "" })
 	if code != 1 || !strings.Contains(stderr.String(), "no space left") {
 		t.Errorf("exit code %d, stderr %q", code, &stderr)
 	}

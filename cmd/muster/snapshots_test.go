@@ -7,12 +7,12 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// What was saved from a real agent comes back to it, and what is damaged does not.
-func TestSnapshotsOfAnAgent(t *testing.T) {
+// A snapshot that was saved from a real agent can be restored to it.
+func TestSnapshotRoundTrip(t *testing.T) {
 	t.Chdir(t.TempDir())
-	addr, _ := inProcess(t, "-dev", "-node", "n1")
+	addr, _ := startInProcess(t, "-dev", "-node", "n1")
 	do := func(args string) (string, int) {
-		stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": addr}, consoletest.Words(args)...)
+		stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": addr}, consoletest.SplitArgs(args)...)
 		return stdout + stderr, code
 	}
 	eventually(t, "a leader", func() (bool, string) {
@@ -20,7 +20,7 @@ func TestSnapshotsOfAnAgent(t *testing.T) {
 		return code == 0, out
 	})
 	for _, step := range []struct {
-		args, want string // a part of the output
+		args, want string // a substring of the output
 		code       int
 	}{
 		{"snapshot save a.snap", "Saved and verified snapshot to index ", 0},

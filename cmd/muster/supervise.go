@@ -13,79 +13,79 @@ import (
 )
 
 const (
-	// stopWithin is how long an agent may take to stop once it was told to.
-	stopWithin = 10 * time.Second
-	// leaveWithin is how much of that leaving the cluster may take.
-	leaveWithin = 3 * time.Second
+	// stopTimeout limits the whole shutdown.
+	stopTimeout = 10 * time.Second
+	// leaveTimeout is the part of stopTimeout that leaving the cluster may take.
+	leaveTimeout = 3 * time.Second
 )
 
-// daemon is an agent that has been started.
+// daemon is a running agent.
 type daemon interface {
-	// Reload reads the configuration again, all or nothing, and logs what changed.
+	// Reload applies the configuration again, all or nothing, and logs what changed.
 	Reload() (string, error)
-	// Leave takes the agent out of the cluster for good.
+	// Leave removes the agent from the cluster permanently.
 	Leave(ctx context.Context) error
-	// LeaveTime is how long Leave may take beyond leaveWithin.
+	// LeaveTime returns how much longer than leaveTimeout Leave may take.
 	LeaveTime() time.Duration
-	// Done is closed when the agent has to end by itself: it was told over HTTP to leave, or cannot go on.
+	// Done is closed when the agent must exit: it was told over HTTP to leave, or it had a fatal error.
 	Done() <-chan struct{}
-	// Standing is how the agent stands, in a line; see [agent.Agent.Standing].
+	// Standing returns a one-line status, or an error if the agent is unhealthy.
 	Standing() (string, error)
-	// Close stops the agent and returns when it has stopped. The error tells also why it could not go on.
+	// Close stops the agent and waits for it. The result includes any fatal error.
 	Close() error
 }
 
-// supervisor drives a daemon by signals: SIGHUP reloads, any other stops, and a
-// second one does not wait for that.
+// supervisor controls a daemon by signals. SIGHUP reloads it, and any other signal stops it. A second stop signal exits
+// without waiting.
 type supervisor struct {
 	daemon  daemon // nil before start
 	signals <-chan os.Signal
-	early   []os.Signal          // that came before the daemon had started
-	leaves  func(os.Signal) bool // whether a signal that stops means to leave the cluster, too
+	pending []os.Signal          // signals received during startup
+	leaves  func(os.Signal) bool // reports whether a stop signal also means leaving the cluster
 	log     *slog.Logger
-	manager *manager
+	manager *serviceManager
 }
 
-// errAtOnce is the end of an agent that was told twice to stop.
-var errAtOnce = errors.New("stopped at once, at the second signal")
+// errSecondSignal means that a second stop signal cut the shutdown short.
+var errSecondSignal = errors.New("stopped at once, at the second signal")
 
-// start performs begin, which may take its time. Signals that come meanwhile are
-// obeyed once the daemon runs. After errAtOnce begin may not have ended.
+// start calls begin, which may be slow. Signals that arrive meanwhile are queued for run. If start returns
+// errSecondSignal, begin may still be running.
 func (s *supervisor) start(begin func() (daemon, error)) error {
 	type outcome struct {
 		daemon daemon
 		err    error
 	}
-	begun := make(chan outcome, 1)
+	started := make(chan outcome, 1)
 	go func() {
 		d, err := begin()
-		begun <- outcome{d, err}
+		started <- outcome{d, err}
 	}()
 	for {
 		select {
-		case o := <-begun:
+		case o := <-started:
 			s.daemon = o.daemon
 			return o.err
 		case sig := <-s.signals:
-			if sig != syscall.SIGHUP && slices.ContainsFunc(s.early, func(e os.Signal) bool { return e != syscall.SIGHUP }) {
-				return errAtOnce
+			if sig != syscall.SIGHUP && slices.ContainsFunc(s.pending, func(e os.Signal) bool { return e != syscall.SIGHUP }) {
+				return errSecondSignal
 			}
-			s.early = append(s.early, sig)
+			s.pending = append(s.pending, sig)
 		}
 	}
 }
 
-// run returns when the daemon has stopped; the end of ctx stops it, too. After an
-// error the daemon may still be stopping, and the process is to end.
+// run handles signals until the daemon has stopped. It also stops the daemon when ctx ends. After an error the daemon
+// may still be stopping, and the process must exit.
 func (s *supervisor) run(ctx context.Context) error {
 	s.manager.ready()
-	stop := make(chan struct{}) // ends the watch, which nobody waits for: it may be what hangs
+	stop := make(chan struct{}) // ends reportStatus; run does not wait for it, because it may hang
 	defer close(stop)
-	go s.manager.watch(stop, s.daemon.Standing)
+	go s.manager.reportStatus(stop, s.daemon.Standing)
 	for {
 		var sig os.Signal
-		if len(s.early) > 0 {
-			sig, s.early = s.early[0], s.early[1:]
+		if len(s.pending) > 0 {
+			sig, s.pending = s.pending[0], s.pending[1:]
 		} else {
 			select {
 			case <-ctx.Done():
@@ -115,17 +115,17 @@ func (s *supervisor) reload() {
 	}
 }
 
-// stop closes the daemon, after it has left if the signal means that.
+// stop closes the daemon. It leaves the cluster first if the signal asks for that.
 func (s *supervisor) stop(sig os.Signal) error {
 	s.manager.stopping()
 	stopped := make(chan error, 1)
-	leaves, within := sig != nil && s.leaves(sig), stopWithin
+	leaves, timeout := sig != nil && s.leaves(sig), stopTimeout
 	if leaves {
-		within += s.daemon.LeaveTime()
+		timeout += s.daemon.LeaveTime()
 	}
 	go func() {
 		if leaves {
-			ctx, cancel := context.WithTimeout(context.Background(), within-stopWithin+leaveWithin)
+			ctx, cancel := context.WithTimeout(context.Background(), timeout-stopTimeout+leaveTimeout)
 			defer cancel()
 			if err := s.daemon.Leave(ctx); err != nil {
 				s.log.Warn("stopping without leaving the cluster", "error", err)
@@ -133,17 +133,17 @@ func (s *supervisor) stop(sig os.Signal) error {
 		}
 		stopped <- s.daemon.Close()
 	}()
-	limit := time.NewTimer(within)
+	limit := time.NewTimer(timeout)
 	defer limit.Stop()
 	for {
 		select {
 		case err := <-stopped:
 			return err
 		case <-limit.C:
-			return fmt.Errorf("the agent did not stop within %v", within)
+			return fmt.Errorf("the agent did not stop within %v", timeout)
 		case sig := <-s.signals:
 			if sig != syscall.SIGHUP {
-				return errAtOnce
+				return errSecondSignal
 			}
 		}
 	}

@@ -13,26 +13,26 @@ import (
 	"time"
 )
 
-// fakeDaemon remembers what it was told and takes its time to stop.
+// fakeDaemon records the calls that it gets, and can be slow to stop.
 type fakeDaemon struct {
-	did    []string
-	reload error
-	stops  time.Duration
-	done   chan struct{}
-	drains time.Duration
+	calls     []string
+	reload    error
+	closeTime time.Duration
+	done      chan struct{}
+	drainTime time.Duration
 }
 
-func (d *fakeDaemon) LeaveTime() time.Duration { return d.drains }
+func (d *fakeDaemon) LeaveTime() time.Duration { return d.drainTime }
 
 func (d *fakeDaemon) Reload() (string, error) {
-	d.did = append(d.did, "reload")
+	d.calls = append(d.calls, "reload")
 	return "", d.reload
 }
 
 func (d *fakeDaemon) Leave(ctx context.Context) error {
-	d.did = append(d.did, "leave")
-	if d.drains > 0 {
-		<-time.After(d.drains)
+	d.calls = append(d.calls, "leave")
+	if d.drainTime > 0 {
+		<-time.After(d.drainTime)
 		return ctx.Err()
 	}
 	return errors.New("no leader")
@@ -43,8 +43,8 @@ func (d *fakeDaemon) Standing() (string, error) { return "well", nil }
 func (d *fakeDaemon) Done() <-chan struct{} { return d.done }
 
 func (d *fakeDaemon) Close() error {
-	d.did = append(d.did, "close")
-	<-time.After(d.stops) // on the bubble's clock
+	d.calls = append(d.calls, "close")
+	<-time.After(d.closeTime) // virtual time
 	select {
 	case <-d.done:
 		return errors.New("disk broken")
@@ -58,7 +58,7 @@ func TestSupervise(t *testing.T) {
 		name    string
 		starts  time.Duration
 		signals []os.Signal // one second apart
-		ends    bool        // by itself
+		ends    bool        // the daemon exits without a signal
 		stops   time.Duration
 		reload  error
 		did     string
@@ -79,31 +79,31 @@ func TestSupervise(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := &fakeDaemon{stops: tc.stops, reload: tc.reload, done: make(chan struct{})}
+				d := &fakeDaemon{closeTime: tc.stops, reload: tc.reload, done: make(chan struct{})}
 				if tc.ends {
 					close(d.done)
 				}
 				signals := make(chan os.Signal, 1)
 				go func() {
 					for _, s := range tc.signals {
-						<-time.After(time.Second) // on the bubble's clock
+						<-time.After(time.Second) // virtual time
 						signals <- s
 					}
 				}()
 				var log bytes.Buffer
 				s := &supervisor{
 					signals: signals, log: slog.New(slog.NewTextHandler(&log, nil)),
-					leaves: func(s os.Signal) bool { return s == os.Interrupt }, manager: nobody(),
+					leaves: func(s os.Signal) bool { return s == os.Interrupt }, manager: noServiceManager(),
 				}
 				err := s.start(func() (daemon, error) { <-time.After(tc.starts); return d, nil })
 				if err == nil {
 					err = s.run(t.Context())
 				}
-				<-time.After(tc.starts + tc.stops) // for what was not waited for
+				<-time.After(tc.starts + tc.stops) // lets abandoned goroutines finish
 				if (err == nil) != (tc.err == "") || err != nil && !strings.Contains(err.Error(), tc.err) {
 					t.Errorf("got %v, want %q", err, tc.err)
 				}
-				if got := strings.Join(d.did, " "); got != tc.did {
+				if got := strings.Join(d.calls, " "); got != tc.did {
 					t.Errorf("did %s, want %s", got, tc.did)
 				}
 				if !strings.Contains(log.String(), tc.logged) {
@@ -114,16 +114,16 @@ func TestSupervise(t *testing.T) {
 	}
 }
 
-// TestSuperviseDrains: an agent that drains has the time for it, and leaves nevertheless.
+// An agent that drains gets extra time for that, and still leaves the cluster.
 func TestSuperviseDrains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		d := &fakeDaemon{done: make(chan struct{}), drains: time.Minute, stops: 9 * time.Second}
+		d := &fakeDaemon{done: make(chan struct{}), drainTime: time.Minute, closeTime: 9 * time.Second}
 		signals := make(chan os.Signal, 1)
-		s := supervisor{daemon: d, signals: signals, manager: nobody(), leaves: func(os.Signal) bool { return true }, log: slog.New(slog.NewTextHandler(&log, nil))}
+		s := supervisor{daemon: d, signals: signals, manager: noServiceManager(), leaves: func(os.Signal) bool { return true }, log: slog.New(slog.NewTextHandler(&log, nil))}
 		signals <- syscall.SIGTERM
-		if err := s.run(context.Background()); err != nil || strings.Join(d.did, " ") != "leave close" || strings.Contains(log.String(), "without leaving") {
-			t.Errorf("%v, did %q, logged %s", err, d.did, log.String())
+		if err := s.run(context.Background()); err != nil || strings.Join(d.calls, " ") != "leave close" || strings.Contains(log.String(), "without leaving") {
+			t.Errorf("%v, did %q, logged %s", err, d.calls, log.String())
 		}
 	})
 }

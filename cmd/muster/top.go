@@ -10,10 +10,10 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// leastInterval is how often an agent may be asked for its figures.
-const leastInterval = 100 * time.Millisecond
+// minTopInterval limits how often top polls the agent's metrics.
+const minTopInterval = 100 * time.Millisecond
 
-func (s *shell) topCommand() *cli.Command {
+func (s *commandSet) topCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "top",
 		Usage: "show the cluster live",
@@ -22,8 +22,8 @@ func (s *shell) topCommand() *cli.Command {
 		Flags: console.AgentFlags(
 			&cli.DurationFlag{Name: "interval", Value: time.Second, Usage: "`TIME` between two updates of the figures",
 				Action: func(c *cli.Context, d time.Duration) error {
-					if d < leastInterval {
-						return console.Usagef(c, "-interval %v is under %v", d, leastInterval)
+					if d < minTopInterval {
+						return console.Usagef(c, "-interval %v is under %v", d, minTopInterval)
 					}
 					return nil
 				}},
@@ -34,8 +34,8 @@ func (s *shell) topCommand() *cli.Command {
 	}
 }
 
-func (s *shell) top(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) top(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	terminal := s.Terminal(s.Stdout)
@@ -50,7 +50,7 @@ func (s *shell) top(c *cli.Context) error {
 	if once {
 		return s.topOnce(c, agent)
 	}
-	if _, err := agent.Self(c.Context); err != nil { // said before the screen is taken
+	if _, err := agent.Self(c.Context); err != nil { // fail before taking over the screen
 		return err
 	}
 	return top.Run(c.Context, top.Config{
@@ -58,7 +58,7 @@ func (s *shell) top(c *cli.Context) error {
 	})
 }
 
-func (s *shell) topOnce(c *cli.Context, agent top.Agent) error {
+func (s *commandSet) topOnce(c *cli.Context, agent top.Agent) error {
 	model, err := top.Once(c.Context, agent, c.Duration("interval"))
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) validateCommand() *cli.Command {
+func (s *commandSet) validateCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "validate",
 		Usage:     "find every mistake in config files and directories",
@@ -23,7 +23,7 @@ func (s *shell) validateCommand() *cli.Command {
 	}
 }
 
-func (s *shell) validate(c *cli.Context) error {
+func (s *commandSet) validate(c *cli.Context) error {
 	if c.NArg() == 0 {
 		return console.Usagef(c, "PATH is missing")
 	}

@@ -11,34 +11,33 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// protocol is the one version of the protocol between agents that this program
-// speaks, as "members" lists it.
+// protocol is the version of the protocol between agents, as "muster members" shows it.
 const protocol = 1
 
-// buildInfo is what "version -format json" prints. Keys are Consul's, for the
-// tools that run "consul version -format=json".
+// buildInfo is the output of "version -format json". It has Consul's keys, for tools that run "consul version
+// -format=json".
 type buildInfo struct {
 	Version    string
-	Revision   string // of the source; empty when it was not built from a checkout
+	Revision   string // commit hash; empty if unknown
 	Prerelease string
-	BuildDate  string // of the revision, RFC 3339
+	BuildDate  string // time of the commit, RFC 3339
 	RPC        struct{ Default, Min, Max int }
 }
 
 func readBuildInfo() buildInfo {
-	info, _ := debug.ReadBuildInfo() // nil where there is none
-	b := describeBuild(release, cmp.Or(source, archived), info)
+	info, _ := debug.ReadBuildInfo() // nil if the binary has none
+	b := describeBuild(release, cmp.Or(source, archiveSource), info)
 	b.RPC.Default, b.RPC.Min, b.RPC.Max = protocol, protocol, protocol
 	return b
 }
 
-func (s *shell) versionCommand() *cli.Command {
+func (s *commandSet) versionCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "version",
 		Usage: "print the version",
 		Flags: []cli.Flag{console.FormatFlag()},
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 0); err != nil {
+			if err := console.CheckArgs(c, 0, 0); err != nil {
 				return err
 			}
 			return printVersion(s.Console, c)

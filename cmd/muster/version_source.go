@@ -8,29 +8,29 @@ import (
 	"time"
 )
 
-// upcoming is the release that this tree becomes. Raise it after each release.
-const upcoming = "0.2.0"
+// nextRelease is the version that this tree will be released as. Raise it after each release.
+const nextRelease = "0.2.0"
 
 // Builds from a git checkout take their version from what Go records. Other builds can set these two by
 // -ldflags "-X main.release=0.2.0 -X 'main.source=$(git log -1 --format='%H %cI %D')'".
 var (
 	release string // the version
-	source  string // the commit, its time, and the names that git has for it
+	source  string // the commit's hash, time and ref names
 )
 
-// archived is the same as source. "git archive" writes it into the file; in a checkout it is a placeholder.
+// archiveSource has the format of source. "git archive" fills in the file; in a checkout it holds a placeholder.
 //
 //go:embed source.txt
-var archived string
+var archiveSource string
 
 var (
 	sourceText = regexp.MustCompile(`^([0-9a-f]{40,}) (\S+) ?(.*)`)
 	releaseTag = regexp.MustCompile(`(?:^|, )tag: v(\d+\.\d+\.\d+[-.0-9a-z]*)`)
-	untagged   = regexp.MustCompile(`^v0\.0\.0-\d{14}-`) // what Go calls a commit when no tag comes before it
+	untagged   = regexp.MustCompile(`^v0\.0\.0-\d{14}-`) // Go's pseudo-version for a commit with no tag before it
 )
 
-// describeBuild returns the version and where it comes from. A release is named by its tag. Any other commit is
-// named by the upcoming release, the time of the commit, and its hash, so that later ones compare as newer.
+// describeBuild derives the version and the revision. A release has the version of its tag. Any other commit gets
+// nextRelease plus the commit's time and hash, so that later builds compare as newer.
 func describeBuild(release, source string, info *debug.BuildInfo) buildInfo {
 	b, changed := buildInfo{Version: strings.TrimPrefix(release, "v")}, false
 	if found := sourceText.FindStringSubmatch(source); found != nil {
@@ -55,7 +55,7 @@ func describeBuild(release, source string, info *debug.BuildInfo) buildInfo {
 	}
 	b.Revision = b.Revision[:min(len(b.Revision), 12)]
 	if b.Version == "" {
-		b.Version = upcoming + "-dev"
+		b.Version = nextRelease + "-dev"
 		if at, err := time.Parse(time.RFC3339, b.BuildDate); err == nil && b.Revision != "" {
 			b.Version += at.UTC().Format(".200601021504") + "+" + b.Revision[:min(len(b.Revision), 7)]
 			if changed {

@@ -11,7 +11,7 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// TestWatchProcess runs a handler for each change that a real agent sees, until the watch is interrupted.
+// watch runs the handler for each change on a real agent, until it is interrupted.
 func TestWatchProcess(t *testing.T) {
 	p := startProcess(t, "-dev", "-node", "n1")
 	env := map[string]string{"CONSUL_HTTP_ADDR": p.http}

@@ -1,4 +1,4 @@
-// Package bundle gathers what helps others to understand an agent, as a .tar.gz without secrets.
+// Package bundle collects an agent's diagnostics in a .tar.gz file, with secrets removed.
 package bundle
 
 import (
@@ -14,20 +14,20 @@ import (
 	"muster/cmd/internal/doctor"
 )
 
-// Config says what to gather.
+// Config says what to collect.
 type Config struct {
 	Agent    *client.Client
-	Version  string        // of the program that gathers
-	Duration time.Duration // how long the log is listened to, and metrics are read
-	Interval time.Duration // from one reading of metrics to the next
-	Captures []string      // what to gather, of [Captures]; empty: everything
-	Name     string        // of the directory that all files are in
+	Version  string        // of this program
+	Duration time.Duration // how long to record the log and the metrics
+	Interval time.Duration // between two readings of the metrics
+	Captures []string      // a subset of [Captures]; empty means all
+	Name     string        // of the top directory in the archive
 }
 
-// maxRounds bounds the readings of metrics.
+// maxRounds limits how often the metrics are read.
 const maxRounds = 3600
 
-// Validate finds what cannot be done. It names flags.
+// Validate checks the configuration. Its errors name the flags of "muster debug".
 func (c *Config) Validate() error {
 	for _, name := range c.Captures {
 		if !slices.Contains(Captures(), name) {
@@ -49,38 +49,39 @@ func (c *Config) wants(capture string) bool {
 	return len(c.Captures) == 0 || slices.Contains(c.Captures, capture)
 }
 
-// Collect writes a bundle to w. It ends after the duration, or when ctx does: what there is by
-// then is in the bundle, and the index tells that it was interrupted. The error is that
-// the agent does not answer at all, and nothing was written, or that w failed.
+// Collect writes a bundle to w. It returns after cfg.Duration. If ctx ends earlier, the bundle has what was collected
+// so far, and its index is marked as interrupted.
+//
+// Collect fails if the agent does not answer at all, in which case nothing is written, or if w fails.
 func Collect(ctx context.Context, w io.Writer, cfg Config) (Index, error) {
 	self, err := cfg.Agent.Self(ctx)
 	if err != nil {
 		return Index{}, err
 	}
-	g := &gathering{cfg: cfg, out: newWriter(w, cfg.Name), profiled: self.DebugConfig["EnableDebug"] == true}
-	g.index.about(self, &cfg)
-	during, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	g.out.failed = func(err error) { end(err) } // nothing more is of use
-	g.gather(during)
+	g := &collector{cfg: cfg, out: newWriter(w, cfg.Name), hasProfiles: self.DebugConfig["EnableDebug"] == true}
+	g.index.describe(self, &cfg)
+	runCtx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	g.out.onError = func(err error) { cancel(err) } // stop collecting once the output fails
+	g.run(runCtx)
 	g.index.Ended = time.Now().UTC()
 	g.index.Interrupted = ctx.Err() != nil
 	slices.SortStableFunc(g.index.Captures, Captured.compare)
 	return g.index, errors.Join(g.out.index(&g.index), g.out.close())
 }
 
-// gathering is a bundle that is being made.
-type gathering struct {
-	cfg      Config
-	out      *writer
-	profiled bool // the agent gives profiles
+// collector holds the state of one call of Collect.
+type collector struct {
+	cfg         Config
+	out         *writer
+	hasProfiles bool // the agent serves profiles
 
 	mu    sync.Mutex
 	index Index
 }
 
-// gather captures everything that is wanted, side by side where it takes time.
-func (g *gathering) gather(ctx context.Context) {
+// run collects the selected captures. The slow ones run concurrently.
+func (g *collector) run(ctx context.Context) {
 	var work sync.WaitGroup
 	if g.cfg.wants("logs") {
 		work.Go(func() { g.logs(ctx) })
@@ -88,11 +89,11 @@ func (g *gathering) gather(ctx context.Context) {
 	if g.cfg.wants("doctor") {
 		work.Go(func() { g.doctor(ctx) })
 	}
-	if g.cfg.wants("pprof") && !g.profiled {
-		g.note(Captured{Capture: "pprof", At: time.Now().UTC(), Error: "the agent gives no profiles: enable_debug is not set"})
+	if g.cfg.wants("pprof") && !g.hasProfiles {
+		g.record(Captured{Capture: "pprof", At: time.Now().UTC(), Error: "the agent gives no profiles: enable_debug is not set"})
 	}
 	for _, s := range sources {
-		if s.when == during {
+		if s.when == concurrent {
 			work.Go(func() { g.fetch(ctx, s, s.file) })
 		}
 	}
@@ -105,15 +106,15 @@ func (g *gathering) gather(ctx context.Context) {
 	work.Wait()
 }
 
-// rounds captures what is captured again and again.
-func (g *gathering) rounds(ctx context.Context) {
-	if !g.cfg.wants("metrics") && (!g.cfg.wants("pprof") || !g.profiled) {
+// rounds fetches the periodic sources once per interval.
+func (g *collector) rounds(ctx context.Context) {
+	if !g.cfg.wants("metrics") && (!g.cfg.wants("pprof") || !g.hasProfiles) {
 		return
 	}
 	began := time.Now()
 	for i := 0; ; i++ {
 		for _, s := range sources {
-			if s.when == always {
+			if s.when == periodic {
 				g.fetch(ctx, s, fmt.Sprintf("%04d/%s", i, s.file))
 			}
 		}
@@ -129,23 +130,23 @@ func (g *gathering) rounds(ctx context.Context) {
 	}
 }
 
-// fetch captures one source, if it is wanted.
-func (g *gathering) fetch(ctx context.Context, s source, file string) {
-	if !g.cfg.wants(s.capture) || s.profile && !g.profiled {
+// fetch captures one source, if it is selected.
+func (g *collector) fetch(ctx context.Context, s source, file string) {
+	if !g.cfg.wants(s.capture) || s.profile && !g.hasProfiles {
 		return
 	}
 	g.capture(ctx, s.capture, file, func() ([]byte, bool, error) {
 		a, err := g.cfg.Agent.Raw(ctx, s.path, s.query(&g.cfg), maxFile)
-		if err != nil || s.clean == nil {
+		if err != nil || s.redact == nil {
 			return a.Body, a.Cut, err
 		}
-		clean, err := s.clean(a.Body)
+		clean, err := s.redact(a.Body)
 		return clean, a.Cut, err
 	})
 }
 
-// capture runs one capture, puts what it gives into the bundle and notes it.
-func (g *gathering) capture(ctx context.Context, name, file string, take func() (data []byte, cut bool, err error)) {
+// capture runs one capture, adds its data to the bundle, and records it in the index.
+func (g *collector) capture(ctx context.Context, name, file string, take func() (data []byte, cut bool, err error)) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -160,24 +161,24 @@ func (g *gathering) capture(ctx context.Context, name, file string, take func() 
 		c.File = ""
 	}
 	if err != nil {
-		c.Error = text(err.Error())
+		c.Error = redactText(err.Error())
 	}
-	g.note(c)
+	g.record(c)
 }
 
-func (g *gathering) note(c Captured) {
+func (g *collector) record(c Captured) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.index.Captures = append(g.index.Captures, c)
 }
 
-// doctor captures what the doctor finds.
-func (g *gathering) doctor(ctx context.Context) {
+// doctor captures the findings of "muster doctor".
+func (g *collector) doctor(ctx context.Context) {
 	g.capture(ctx, "doctor", "doctor.json", func() ([]byte, bool, error) {
-		found := doctor.Examine(ctx, doctor.Patient{Agent: g.cfg.Agent, Version: g.cfg.Version})
+		found := doctor.Run(ctx, doctor.Target{Agent: g.cfg.Agent, Version: g.cfg.Version})
 		data, err := encode(found)
 		if err == nil {
-			data, err = cleanJSON(data) // findings may quote an error, or a line of the configuration
+			data, err = redactJSON(data) // findings may quote an error or a line of the configuration
 		}
 		return data, false, err
 	})

@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fakeAgent answers every path of a table, and its log until the client goes.
+// fakeAgent answers requests from a table by path, and serves its log with monitor.
 func fakeAgent(t *testing.T, answers map[string]string, monitor func(http.ResponseWriter, *http.Request)) *client.Client {
 	t.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -45,8 +45,8 @@ func fakeAgent(t *testing.T, answers map[string]string, monitor func(http.Respon
 	return c
 }
 
-// logging writes a line and holds the stream open.
-func logging(w http.ResponseWriter, r *http.Request) {
+// logOneLine writes one line and keeps the stream open.
+func logOneLine(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, "INF a line\n")
 	_ = http.NewResponseController(w).Flush()
 	<-r.Context().Done()
@@ -94,10 +94,10 @@ func TestCollect(t *testing.T) {
 		"/v1/agent/self": self(true), "/v1/agent/host": `{}`, "/v1/agent/members": `[]`, "/v1/agent/checks/standing": `[{"Output":"token=hunter2"}]`,
 		"/v1/agent/metrics": "a 1\n", "/debug/pprof/heap": "h", "/debug/pprof/goroutine": "g", "/debug/pprof/profile": "p", "/debug/pprof/trace": "t",
 	}
-	agent := fakeAgent(t, answers, logging)
+	agent := fakeAgent(t, answers, logOneLine)
 	var out bytes.Buffer
 	const each = 100 * time.Millisecond
-	told, err := Collect(t.Context(), &out, Config{Agent: agent, Version: "1", Duration: 2 * each, Interval: each, Name: "b",
+	result, err := Collect(t.Context(), &out, Config{Agent: agent, Version: "1", Duration: 2 * each, Interval: each, Name: "b",
 		Captures: []string{"agent", "host", "members", "checks", "operator", "metrics", "logs", "pprof"}})
 	if err != nil {
 		t.Fatal(err)
@@ -114,7 +114,7 @@ func TestCollect(t *testing.T) {
 	if strings.Contains(files["checks.json"], "hunter2") || !strings.Contains(files["checks.json"], hidden) {
 		t.Errorf("checks: %s", files["checks.json"])
 	}
-	if index.Interrupted || index.Agent.Node != "n1" || index.Version != "1" || index.Ended.Before(index.Began) || len(index.Captures) != len(told.Captures) {
+	if index.Interrupted || index.Agent.Node != "n1" || index.Version != "1" || index.Ended.Before(index.Began) || len(index.Captures) != len(result.Captures) {
 		t.Errorf("index %+v", index)
 	}
 	if got := fmt.Sprint(index.Errors()); got != "[operator: the agent answered 404: no such thing]" {
@@ -125,7 +125,7 @@ func TestCollect(t *testing.T) {
 	}
 }
 
-// Without enable_debug no profile is asked for, and the index says why there is none.
+// Without enable_debug no profile is requested, and the index says why.
 func TestCollectWithoutProfiles(t *testing.T) {
 	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false)}, nil)
 	var out bytes.Buffer
@@ -138,7 +138,7 @@ func TestCollectWithoutProfiles(t *testing.T) {
 	}
 }
 
-// Whoever interrupts gets what there is.
+// An interrupted run keeps what it has collected.
 func TestCollectInterrupted(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false), "/v1/agent/metrics": "a 1\n"}, func(w http.ResponseWriter, r *http.Request) {
@@ -158,7 +158,7 @@ func TestCollectInterrupted(t *testing.T) {
 	}
 }
 
-// A log, or all files together, that are too much are cut, and the index is there all the same.
+// The log and the whole bundle are limited in size. The index is always written.
 func TestCollectBounded(t *testing.T) {
 	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false)}, func(w http.ResponseWriter, r *http.Request) {
 		line := bytes.Repeat([]byte("a line\n"), 1<<14)
@@ -190,20 +190,20 @@ func TestCollectBounded(t *testing.T) {
 	}
 }
 
-// full fails as a full disk does.
-type full struct{ room int }
+// fullDisk is a writer that fails after some bytes.
+type fullDisk struct{ free int }
 
-func (f *full) Write(p []byte) (int, error) {
-	if f.room -= len(p); f.room < 0 {
+func (f *fullDisk) Write(p []byte) (int, error) {
+	if f.free -= len(p); f.free < 0 {
 		return 0, errors.New("no space left")
 	}
 	return len(p), nil
 }
 
-// A disk that is full ends everything at once, and is told of once.
+// A full disk stops all captures and is reported once.
 func TestCollectOnFullDisk(t *testing.T) {
-	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false), "/v1/agent/metrics": "a 1\n"}, logging)
-	_, err := Collect(t.Context(), &full{20}, Config{Agent: agent, Duration: time.Hour, Interval: time.Minute, Name: "b", Captures: []string{"logs", "metrics"}})
+	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false), "/v1/agent/metrics": "a 1\n"}, logOneLine)
+	_, err := Collect(t.Context(), &fullDisk{20}, Config{Agent: agent, Duration: time.Hour, Interval: time.Minute, Name: "b", Captures: []string{"logs", "metrics"}})
 	if err == nil || strings.Count(err.Error(), "no space left") != 1 {
 		t.Errorf("%v", err)
 	}

@@ -10,11 +10,11 @@ import (
 	"sync"
 )
 
-// hidden stands for what was taken out.
+// hidden replaces each secret.
 const hidden = "(hidden)"
 
-// secretKeys are whole names of what is never shown, secretWords what such names have in them: in lower case
-// and without "-", "_" and ".".
+// A JSON key is secret if it equals one of secretKeys or contains one of secretWords. Keys are compared in lower case,
+// without "-", "_" and ".".
 var (
 	secretKeys  = []string{"authorization", "cookie", "encrypt", "header", "headers", "notes", "tokens"}
 	secretWords = []string{"password", "passwd", "passphrase", "secret", "token", "credential", "apikey", "accesskey", "privatekey"}
@@ -25,94 +25,95 @@ func secretKey(name string) bool {
 	return slices.Contains(secretKeys, name) || slices.ContainsFunc(secretWords, func(word string) bool { return strings.Contains(name, word) })
 }
 
-// cleanJSON takes secrets out of a document, which keeps its form.
-func cleanJSON(document []byte) ([]byte, error) {
+// redactJSON removes secrets from a JSON document and keeps its structure.
+func redactJSON(document []byte) ([]byte, error) {
 	dec := json.NewDecoder(bytes.NewReader(document))
 	dec.UseNumber()
 	var v any
 	if err := dec.Decode(&v); err != nil {
 		return nil, fmt.Errorf("left out, since it is no JSON that secrets could be taken out of: %w", err)
 	}
-	return encode(clean(v))
+	return encode(redactValue(v))
 }
 
-func clean(v any) any {
+func redactValue(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
 		for name, inner := range v {
 			if _, flag := inner.(bool); secretKey(name) && inner != nil && inner != "" && !flag {
 				v[name] = hidden
 			} else {
-				v[name] = clean(inner)
+				v[name] = redactValue(inner)
 			}
 		}
 	case []any:
 		for i := range v {
-			v[i] = clean(v[i])
+			v[i] = redactValue(v[i])
 		}
 	case string:
-		return text(v)
+		return redactText(v)
 	}
 	return v
 }
 
-// rules find secrets in lines that anybody may have written: outputs of checks, log lines, errors.
-// Each is tried where one of its words is, in lower case: logs are long.
+// rules finds secrets in free text: check output, log lines and errors. Logs are long, so a rule runs only on lines
+// that contain one of its lower-case words.
 var rules = sync.OnceValue(func() []rule {
 	return append([]rule{
-		// user:password@ of a URL, to the last "@": a password may have one, and quotes
+		// user:password@ in a URL, up to the last "@": a password may contain "@" and quotes
 		{[]string{"://"}, regexp.MustCompile(`://[^/\s"]*@`), "://" + hidden + "@"},
 		// values in the query of a URL
 		{[]string{"?", "&"}, regexp.MustCompile(`([?&][\w.~%\[\]-]+=)[^&\s"'\\#<>)]+`), "${1}" + hidden},
-		// header lines, whose values may be of several words
+		// header lines, whose values may have several words
 		{[]string{"authorization", "cookie"}, regexp.MustCompile(`(?i)\b((?:proxy-)?authorization|(?:set-)?cookie)(\\?["']?\s*[:=]\s*)[^\r\n"'\\]+`), "${1}${2}" + hidden},
 		{[]string{"bearer", "basic"}, regexp.MustCompile(`(?i)\b(bearer|basic)\s+[A-Za-z0-9+/._~=-]{8,}`), "${1} " + hidden},
 	}, slices.Concat(
-		values(secretHints, secretName+`\\?["']?\s*[:=]\s*`),      // names with a value
-		values(secretHints, `--?[\w-]*`+secretName+`\\?["']?\s+`), // arguments of commands
-		values([]string{"-p"}, argument+`-p\\?["']?\s+`),          // as in: sshpass -p PASSWORD. Ports are hidden, too
+		valueRules(secretHints, secretName+`\\?["']?\s*[:=]\s*`),      // name=value and name: value
+		valueRules(secretHints, `--?[\w-]*`+secretName+`\\?["']?\s+`), // arguments of commands
+		valueRules([]string{"-p"}, argumentStart+`-p\\?["']?\s+`),     // as in: sshpass -p PASSWORD. Ports are hidden, too
 		[]rule{
-			{[]string{"mysql", "mariadb"}, regexp.MustCompile(`(` + argument + `-p)[^\s"'\\(][^\s"'\\]*`), "${1}" + hidden},
-			{[]string{"-u", "--user"}, regexp.MustCompile(`(` + argument + `(?:-u|--user)\\?["']?[\s=]+\\?["']?[^\s"'\\:]+:)[^\s"'\\(][^\s"'\\]*`), "${1}" + hidden},
+			{[]string{"mysql", "mariadb"}, regexp.MustCompile(`(` + argumentStart + `-p)[^\s"'\\(][^\s"'\\]*`), "${1}" + hidden},
+			{[]string{"-u", "--user"}, regexp.MustCompile(`(` + argumentStart + `(?:-u|--user)\\?["']?[\s=]+\\?["']?[^\s"'\\:]+:)[^\s"'\\(][^\s"'\\]*`), "${1}" + hidden},
 		},
 	)...)
 })
 
-// argument is what stands before an argument of a command.
-const argument = `(?:^|[\s"'\[])`
+// argumentStart matches what precedes an argument of a command.
+const argumentStart = `(?:^|[\s"'\[])`
 
-// rule puts something in the place of what it finds.
+// rule replaces the matches of a pattern.
 type rule struct {
-	words []string
-	find  *regexp.Regexp
-	put   string
+	words       []string
+	pattern     *regexp.Regexp
+	replacement string
 }
 
-// secretName is a name of what is secret, or its end.
+// secretName matches the name of a secret, or the end of such a name.
 const secretName = `(?i:password|passwd|passphrase|secret|token|credentials?|(?:api|access|private|secret)[_-]?key|encrypt)[\w-]*`
 
-// secretHints are in every line that has a secretName.
+// secretHints has at least one word for every match of secretName.
 var secretHints = []string{"passw", "passphrase", "secret", "token", "key", "credential", "encrypt"}
 
-// values are the rules for what stands behind a name: in quotes, which may be escaped, or up to the next space.
-func values(hints []string, name string) (out []rule) {
+// valueRules returns the rules for the value after a name. The value is quoted, possibly with escaped quotes, or runs
+// to the next space.
+func valueRules(hints []string, name string) (out []rule) {
 	for _, value := range []string{`\\")[^"\\]*`, `")[^"]*`, `')[^']*`, `)[^\s"'\\(][^\s"'\\]*`} {
 		out = append(out, rule{hints, regexp.MustCompile(`(` + name + value), "${1}" + hidden})
 	}
 	return out
 }
 
-// privateKey is one in PEM, or what there is of it.
+// privateKey matches a PEM private key, even a truncated one.
 var privateKey = regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`)
 
-// text takes secrets out of a text as far as they can be told from all else.
-func text(s string) string {
+// redactText removes the secrets that it can recognize from free text.
+func redactText(s string) string {
 	var out strings.Builder
 	for line := range strings.Lines(privateKey.ReplaceAllString(s, hidden)) {
 		lower := strings.ToLower(line)
 		for _, r := range rules() {
 			if slices.ContainsFunc(r.words, func(word string) bool { return strings.Contains(lower, word) }) {
-				line = r.find.ReplaceAllString(line, r.put)
+				line = r.pattern.ReplaceAllString(line, r.replacement)
 			}
 		}
 		out.WriteString(line)

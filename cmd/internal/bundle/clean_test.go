@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestText(t *testing.T) {
+func TestRedactText(t *testing.T) {
 	for in, want := range map[string]string{
 		"Get \"http://u:hunter2@h:80/x?a=hunter2&b=hunter2#f\": refused": "Get \"http://(hidden)@h:80/x?a=(hidden)&b=(hidden)#f\": refused",
 		"http://h/path?x=1 next":                                                      "http://h/path?x=(hidden) next",
@@ -32,14 +32,14 @@ func TestText(t *testing.T) {
 		"tar --preserve -path x":                                                      "tar --preserve -path x",
 		"INF member failed node=web-1 took=3ms":                                       "INF member failed node=web-1 took=3ms",
 	} {
-		if got := text(in); got != want {
+		if got := redactText(in); got != want {
 			t.Errorf("%s\nbecame %s\nwant   %s", in, got, want)
 		}
 	}
 }
 
-func TestCleanJSON(t *testing.T) {
-	got, err := cleanJSON([]byte(`{"Header":{"X-A":["hunter2"]},"token":"hunter2","Encrypt":"","n":12345678901234567890,
+func TestRedactJSON(t *testing.T) {
+	got, err := redactJSON([]byte(`{"Header":{"X-A":["hunter2"]},"token":"hunter2","Encrypt":"","n":12345678901234567890,
 		"list":[{"Output":"http://u:hunter2@h/","Api_Key":"hunter2"}],"none":null,"Token":null,
 		"NodeMeta":{"db_password":"hunter2","vault_token":"hunter2","client.secret":"hunter2","rack":"r1"},"token_set":true,"Notes":"the password is hunter2"}`))
 	if err != nil {
@@ -50,7 +50,7 @@ func TestCleanJSON(t *testing.T) {
 	if compact != want {
 		t.Errorf("%s\nwant %s", compact, want)
 	}
-	if _, err := cleanJSON([]byte("token hunter2")); err == nil || strings.Contains(err.Error(), "hunter2") {
+	if _, err := redactJSON([]byte("token hunter2")); err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("no JSON: %v", err)
 	}
 }

@@ -8,19 +8,19 @@ import (
 	"muster/catalog/api"
 )
 
-// Index tells what is in a bundle, and what is missing.
+// Index lists what a bundle contains and what is missing. It is stored as index.json.
 type Index struct {
-	Version     string // of the program that gathered
+	Version     string // of the program that collected the bundle
 	Agent       Agent
 	Began       time.Time
 	Ended       time.Time
-	Duration    string // that was asked for; Interrupted: it was less
+	Duration    string // as requested; an interrupted run is shorter
 	Interval    string
 	Interrupted bool
 	Captures    []Captured
 }
 
-// Agent is whom a bundle is about.
+// Agent identifies the agent that a bundle describes.
 type Agent struct {
 	Node, NodeID, Datacenter string
 	Server                   bool
@@ -28,14 +28,14 @@ type Agent struct {
 	BuildDate                string // RFC 3339
 }
 
-// Captured is one capture.
+// Captured is the result of one capture.
 type Captured struct {
 	Capture string
-	File    string `json:",omitempty"` // empty: there is nothing of it
+	File    string `json:",omitempty"` // empty if there is no data
 	At      time.Time
 	Took    string `json:",omitempty"`
 	Bytes   int
-	Cut     bool   `json:",omitempty"` // there was more of it
+	Cut     bool   `json:",omitempty"` // the data was truncated
 	Error   string `json:",omitempty"`
 }
 
@@ -43,7 +43,7 @@ func (c Captured) compare(o Captured) int {
 	return cmp.Or(cmp.Compare(c.Capture, o.Capture), cmp.Compare(c.File, o.File))
 }
 
-// Errors are the captures that failed, each error once.
+// Errors returns the distinct errors of the captures.
 func (i *Index) Errors() []string {
 	var out []string
 	seen := map[string]bool{}
@@ -57,7 +57,7 @@ func (i *Index) Errors() []string {
 	return out
 }
 
-func (i *Index) about(self *api.AgentSelf, cfg *Config) {
+func (i *Index) describe(self *api.AgentSelf, cfg *Config) {
 	a := &self.Config
 	i.Version, i.Began = cfg.Version, time.Now().UTC()
 	i.Duration, i.Interval = cfg.Duration.String(), cfg.Interval.String()

@@ -7,8 +7,8 @@ import (
 	"io"
 )
 
-// logs listens to the agent's log for the duration.
-func (g *gathering) logs(ctx context.Context) {
+// logs records the agent's log for the duration.
+func (g *collector) logs(ctx context.Context) {
 	g.capture(ctx, "logs", "muster.log", func() ([]byte, bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, g.cfg.Duration)
 		defer cancel()
@@ -23,10 +23,10 @@ func (g *gathering) logs(ctx context.Context) {
 		case n == maxFile:
 			err = nil
 		case ctx.Err() != nil:
-			err = nil // it was enough, by the clock or by whoever interrupts
+			err = nil // the duration is over, or the user interrupted
 		case err == nil || errors.Is(err, io.EOF):
 			err = errors.New("the agent ended its log")
 		}
-		return []byte(text(log.String())), n == maxFile, err
+		return []byte(redactText(log.String())), n == maxFile, err
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Bounds of what is in a bundle before it is compressed.
+// Size limits, before compression.
 const (
 	maxFile  = 16 << 20
 	maxTotal = 256 << 20
@@ -21,14 +21,14 @@ const (
 
 // writer writes the files of a bundle. It is safe for concurrent use.
 type writer struct {
-	dir    string
-	failed func(error) // told once the output fails
+	dir     string
+	onError func(error) // called on the first output error
 
 	mu   sync.Mutex
 	zip  *gzip.Writer
 	tar  *tar.Writer
-	left int64 // of maxTotal
-	err  error // of the output
+	left int64 // remaining bytes of maxTotal
+	err  error // first output error
 }
 
 func newWriter(w io.Writer, dir string) *writer {
@@ -58,16 +58,16 @@ func (w *writer) write(name string, data []byte) error {
 		_, err = w.tar.Write(data)
 	}
 	if err == nil {
-		err = errors.Join(w.tar.Flush(), w.zip.Flush()) // so that whoever watches sees it grow
+		err = errors.Join(w.tar.Flush(), w.zip.Flush()) // so that the progress display moves
 	}
 	if err != nil {
 		w.err = fmt.Errorf("write the bundle: %w", err)
-		w.failed(w.err)
+		w.onError(w.err)
 	}
 	return w.err
 }
 
-// index writes the index, however full the bundle is.
+// index writes the index, even if the size limit is reached.
 func (w *writer) index(i *Index) error {
 	data, err := encode(i)
 	if err != nil {
@@ -82,7 +82,7 @@ func (w *writer) close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.err != nil {
-		return nil // it was told
+		return nil // already reported
 	}
 	return errors.Join(w.tar.Close(), w.zip.Close())
 }

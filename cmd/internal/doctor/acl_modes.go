@@ -7,8 +7,9 @@ import (
 	"muster/catalog/api"
 )
 
-// judgeACLModes names the living members whose ACL mode is not that of the servers. Older releases do not tell their mode.
-func judgeACLModes(members []api.AgentMember) []Finding {
+// evaluateACLModes reports alive members whose ACL mode differs from that of most servers. Older releases do not
+// advertise their mode.
+func evaluateACLModes(members []api.AgentMember) []Finding {
 	all, servers := map[string][]string{}, map[string]int{}
 	for _, m := range members {
 		if mode := m.Tags[api.TagACL]; mode != "" && api.MemberStatus(m.Status) == api.MemberAlive {
@@ -30,7 +31,7 @@ func judgeACLModes(members []api.AgentMember) []Finding {
 			report, remedy = fail, remedy+". Until then the servers refuse their registrations and check results"
 		}
 		slices.Sort(all[mode])
-		out = append(out, report(remedy, "ACL modes differ: it is %q on %s, and %q on the servers", mode, some(all[mode]), common)...)
+		out = append(out, report(remedy, "ACL modes differ: it is %q on %s, and %q on the servers", mode, shortList(all[mode]), common)...)
 	}
 	return out
 }

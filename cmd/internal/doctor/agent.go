@@ -11,7 +11,7 @@ import (
 	"muster/catalog/client"
 )
 
-func lookAtAgent(_ context.Context, c *chart) []Finding {
+func checkAgent(_ context.Context, c *agentInfo) []Finding {
 	if c.self != nil {
 		cfg, role := &c.self.Config, "client"
 		if cfg.Server {
@@ -19,32 +19,33 @@ func lookAtAgent(_ context.Context, c *chart) []Finding {
 		}
 		found := ok("%s, a %s in %s, version %s, up for %s, answers at %s",
 			cfg.NodeName, role, cfg.Datacenter, cfg.Own(), c.stat("runtime", "uptime"), c.Agent.Addr())
-		if waiting := c.set.RestartNeededFor; len(waiting) > 0 {
+		if waiting := c.settings.RestartNeededFor; len(waiting) > 0 {
 			found = append(found, warn("restart the agent at a convenient time", "the config files have new values that need a restart: %s", strings.Join(waiting, ", "))...)
 		}
 		return found
 	}
-	return judgeSilence(c.silence, c.Agent.Addr(), len(c.Paths) > 0, c.set.HTTPAddrs)
+	return evaluateAgentError(c.agentErr, c.Agent.Addr(), len(c.Paths) > 0, c.settings.HTTPAddrs)
 }
 
-// judgeSilence is about an agent that does not answer at an address. Its files, if they are known, name others.
-func judgeSilence(silence error, at string, known bool, filed []string) []Finding {
+// evaluateAgentError explains why the agent at an address does not answer. If its config files are known, configured
+// holds their HTTP addresses.
+func evaluateAgentError(agentErr error, at string, known bool, configured []string) []Finding {
 	remedy := "start it, or choose another agent with -http-addr"
-	switch other := slices.DeleteFunc(slices.Clone(filed), func(url string) bool {
+	switch other := slices.DeleteFunc(slices.Clone(configured), func(url string) bool {
 		return strings.TrimPrefix(url, "tcp://") == strings.TrimPrefix(at, "http://")
 	}); {
 	case !known:
 		remedy += "; with -config-dir, doctor also checks its configuration"
-	case len(other) > 0 && len(other) == len(filed):
+	case len(other) > 0 && len(other) == len(configured):
 		remedy = "start it; its files have it answer at " + strings.TrimPrefix(other[0], "tcp://") + ", which -http-addr is to name"
 	}
-	if refusal, is := errors.AsType[*client.Error](silence); is && refusal.Status == http.StatusForbidden {
+	if refusal, is := errors.AsType[*client.Error](agentErr); is && refusal.Status == http.StatusForbidden {
 		why, _, _ := strings.Cut(refusal.Message, ". ")
 		return fail("give doctor a token with agent:read, in -token or CONSUL_HTTP_TOKEN", "it runs, but refuses the request: %s", why)
 	}
-	unreachable, isThat := errors.AsType[*client.UnreachableError](silence)
+	unreachable, isThat := errors.AsType[*client.UnreachableError](agentErr)
 	if isThat && errors.Is(unreachable, syscall.ECONNREFUSED) {
 		return fail(remedy, "nothing listens at %s", at)
 	}
-	return fail(remedy, "%v", silence)
+	return fail(remedy, "%v", agentErr)
 }

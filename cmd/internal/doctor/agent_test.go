@@ -14,28 +14,28 @@ import (
 	"muster/catalog/client"
 )
 
-func TestJudgeSilence(t *testing.T) {
+func TestEvaluateAgentError(t *testing.T) {
 	refused := &client.UnreachableError{Addr: "http://127.0.0.1:8500", Err: syscall.ECONNREFUSED}
 	for _, tc := range []struct {
-		verdict
+		findingsCase
 		remedy string
 	}{
-		{verdict{"nothing known", judgeSilence(refused, refused.Addr, false, nil), "FAIL nothing listens at http://127.0.0.1:8500"},
+		{findingsCase{"nothing known", evaluateAgentError(refused, refused.Addr, false, nil), "FAIL nothing listens at http://127.0.0.1:8500"},
 			"start it, or choose another agent with -http-addr; with -config-dir, doctor also checks its configuration"},
-		{verdict{"right address", judgeSilence(refused, refused.Addr, true, []string{"tcp://127.0.0.1:8500"}), "FAIL nothing listens at http://127.0.0.1:8500"},
+		{findingsCase{"right address", evaluateAgentError(refused, refused.Addr, true, []string{"tcp://127.0.0.1:8500"}), "FAIL nothing listens at http://127.0.0.1:8500"},
 			"start it, or choose another agent with -http-addr"},
-		{verdict{"another address", judgeSilence(errors.New("timeout"), refused.Addr, true, []string{"tcp://10.0.0.1:8500"}), "FAIL timeout"},
+		{findingsCase{"another address", evaluateAgentError(errors.New("timeout"), refused.Addr, true, []string{"tcp://10.0.0.1:8500"}), "FAIL timeout"},
 			"start it; its files have it answer at 10.0.0.1:8500, which -http-addr is to name"},
 	} {
-		tc.try(t)
+		tc.check(t)
 		if got := tc.found[0].Remedy; got != tc.remedy {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.remedy)
 		}
 	}
 }
 
-// The files of an agent that hangs are looked at all the same.
-func TestNewChartOfHungAgent(t *testing.T) {
+// The config files are read even if the agent hangs.
+func TestCollectInfoFromHungAgent(t *testing.T) {
 	release := make(chan struct{})
 	srv := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
 	defer srv.Close()
@@ -50,14 +50,14 @@ func TestNewChartOfHungAgent(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "a.json"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := newChart(t.Context(), Patient{Agent: agent, Limit: time.Second, Paths: []string{filepath.Join(dir, "a.json")}})
-	if c.silence == nil || c.unusable != nil || c.cfg == nil || c.set.NodeName != "n7" {
-		t.Errorf("silence %v, unusable %v, settings %+v", c.silence, c.unusable, c.set)
+	c := collectInfo(t.Context(), Target{Agent: agent, Timeout: time.Second, Paths: []string{filepath.Join(dir, "a.json")}})
+	if c.agentErr == nil || c.loadErr != nil || c.cfg == nil || c.settings.NodeName != "n7" {
+		t.Errorf("silence %v, unusable %v, settings %+v", c.agentErr, c.loadErr, c.settings)
 	}
 }
 
-// An agent on another machine is told apart by the name of that, and what it says of itself is read.
-func TestNewChart(t *testing.T) {
+// collectInfo decodes the agent's settings, and recognizes a remote agent by its host name.
+func TestCollectInfo(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body := `{"Config":{"NodeName":"n9"},"DebugConfig":{"NodeName":"n9","ServerMode":true,"DNSAddrs":["tcp://127.0.0.1:53","udp://127.0.0.1:53"],
 			"RestartNeededFor":["encrypt","retry_join"],
@@ -73,14 +73,14 @@ func TestNewChart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer agent.Close()
-	c := newChart(t.Context(), Patient{Agent: agent, Limit: limit})
-	if c.silence != nil || !c.known || c.here || !c.set.ServerMode || len(c.set.ports()) != 2 || c.set.SnapshotAgent.Interval != "1h0m0s" || c.stat("raft", "leader") != "x" {
+	c := collectInfo(t.Context(), Target{Agent: agent, Timeout: defaultTimeout})
+	if c.agentErr != nil || !c.hasSettings || c.local || !c.settings.ServerMode || len(c.settings.ports()) != 2 || c.settings.SnapshotAgent.Interval != "1h0m0s" || c.stat("raft", "leader") != "x" {
 		t.Errorf("%+v", c)
 	}
-	if c.ahead > -24*365 {
-		t.Errorf("a clock of 1970 is %v ahead", c.ahead)
+	if c.clockOffset > -24*365 {
+		t.Errorf("a clock of 1970 is %v ahead", c.clockOffset)
 	}
-	found := told(Examine(t.Context(), Patient{Agent: agent}))
+	found := formatFindings(Run(t.Context(), Target{Agent: agent}))
 	for _, want := range []string{"skip the agent runs on another machine", "FAIL the clock of the agent's machine is", "FAIL not loaded yet",
 		"warn the config files have new values that need a restart: encrypt, retry_join"} {
 		if !strings.Contains(found, want) {

@@ -10,21 +10,23 @@ import (
 	"muster/consensus/certs"
 )
 
-// door is a port with certificates.
-type door struct {
-	name string // as people call it
-	// used is when the agent's certificate, or what vouches for it, expires; zero: it uses none, or does not run.
-	used time.Time
-	// filed is the same of the files; zero: they name none, or are not known.
-	filed    time.Time
-	broken   error // why the files cannot be used
-	warnings []string
+// tlsPort is a port that can use certificates.
+type tlsPort struct {
+	name string // for messages
+	// inUseExpiry is when the certificate chain that the agent uses expires. It is zero if there is none, or if the
+	// agent does not run.
+	inUseExpiry time.Time
+	// fileExpiry is when the chain in the configured files expires. It is zero if there are none, or if they are
+	// unknown.
+	fileExpiry time.Time
+	loadErr    error // why the files cannot be used
+	warnings   []string
 }
 
-func lookAtCertificates(_ context.Context, c *chart) []Finding {
-	server, https, dns := door{name: "server port"}, door{name: "https"}, door{name: "dns"}
+func checkCertificates(_ context.Context, c *agentInfo) []Finding {
+	server, https, dns := tlsPort{name: "server port"}, tlsPort{name: "https"}, tlsPort{name: "dns"}
 	for _, d := range []struct {
-		*door
+		*tlsPort
 		stat string
 	}{{&server, "server_port_expires"}, {&https, "https_expires"}, {&dns, "dns_expires"}} {
 		if text := c.stat("tls", d.stat); text != "" {
@@ -32,44 +34,44 @@ func lookAtCertificates(_ context.Context, c *chart) []Finding {
 			if err != nil {
 				return fail("", "%s: the agent reports %q as the expiry of its certificate", d.name, text)
 			}
-			d.used = at
+			d.inUseExpiry = at
 		}
 	}
 	if c.cfg != nil {
-		server.open(c.cfg.RPCCerts())
+		server.load(c.cfg.RPCCerts())
 		if len(c.cfg.HTTPSListen()) > 0 {
-			https.open(c.cfg.HTTPSCerts())
+			https.load(c.cfg.HTTPSCerts())
 		}
 		if c.cfg.EncryptsDNS() {
-			dns.open(c.cfg.DNSCerts())
+			dns.load(c.cfg.DNSCerts())
 		}
 	}
-	return judgeDoors([]door{server, https, dns}, time.Now())
+	return evaluateTLSPorts([]tlsPort{server, https, dns}, time.Now())
 }
 
-// open reads the files that a door's settings name.
-func (d *door) open(cfg certs.Config) {
+// load reads the certificate files that cfg names.
+func (d *tlsPort) load(cfg certs.Config) {
 	if !cfg.On() {
 		return
 	}
 	store, err := certs.New(cfg)
 	if err != nil {
-		d.broken = err
+		d.loadErr = err
 		return
 	}
-	d.filed, d.warnings = store.Expiry(), store.Warnings()
+	d.fileExpiry, d.warnings = store.Expiry(), store.Warnings()
 }
 
 const (
-	soon    = 30 * 24 * time.Hour // a certificate that expires by then is warned of
-	tooSoon = 3 * 24 * time.Hour  // and is a failure by then
-	dayForm = "2006-01-02"
+	expiryWarning = 30 * 24 * time.Hour // warn if the expiry is closer than this
+	expiryFailure = 3 * 24 * time.Hour  // fail if the expiry is closer than this
+	dayForm       = "2006-01-02"
 )
 
-func judgeDoors(doors []door, now time.Time) []Finding {
+func evaluateTLSPorts(ports []tlsPort, now time.Time) []Finding {
 	var out []Finding
-	for _, d := range doors {
-		out = append(out, d.judge(now)...)
+	for _, d := range ports {
+		out = append(out, d.evaluate(now)...)
 	}
 	if len(out) == 0 {
 		return ok("none are in use: the server port uses plain text")
@@ -77,23 +79,23 @@ func judgeDoors(doors []door, now time.Time) []Finding {
 	return out
 }
 
-func (d door) judge(now time.Time) []Finding {
+func (d tlsPort) evaluate(now time.Time) []Finding {
 	const renew = "create new ones (`muster tls cert create`), replace the old files, and run `muster reload`"
 	var out []Finding
 	for _, w := range d.warnings {
 		out = append(out, warn("", "%s: %s", d.name, w)...)
 	}
-	if errors.Is(d.broken, fs.ErrPermission) { // a key is for the agent's user alone, who may read it
-		out = append(out, warn("run doctor as root, or as the agent's user", "%s: the files cannot be read: %v", d.name, d.broken)...)
-		d.broken = nil
+	if errors.Is(d.loadErr, fs.ErrPermission) { // normal: only the agent's user can read the key
+		out = append(out, warn("run doctor as root, or as the agent's user", "%s: the files cannot be read: %v", d.name, d.loadErr)...)
+		d.loadErr = nil
 	}
-	at := d.used
+	at := d.inUseExpiry
 	switch {
-	case d.broken != nil:
-		return append(out, fail("correct this before the next restart or reload", "%s: %v", d.name, d.broken)...)
+	case d.loadErr != nil:
+		return append(out, fail("correct this before the next restart or reload", "%s: %v", d.name, d.loadErr)...)
 	case at.IsZero():
-		at = d.filed
-	case d.filed.After(d.used):
+		at = d.fileExpiry
+	case d.fileExpiry.After(d.inUseExpiry):
 		out = append(out, warn("`muster reload`", "%s: the files hold newer certificates than the agent uses", d.name)...)
 	}
 	if at.IsZero() {
@@ -104,9 +106,9 @@ func (d door) judge(now time.Time) []Finding {
 	switch {
 	case left <= 0:
 		return append(out, fail(renew, "%s: expired on %s", d.name, day)...)
-	case left < tooSoon:
+	case left < expiryFailure:
 		return append(out, fail(renew, "%s: expires in %s, on %s", d.name, left.Round(time.Minute), day)...)
-	case left < soon:
+	case left < expiryWarning:
 		return append(out, warn(renew, "%s: expires on %s, in %s", d.name, day, terminal.Count(int(left.Hours()/24), "day"))...)
 	}
 	return append(out, ok("%s: until %s", d.name, day)...)

@@ -13,30 +13,30 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// chart is what all checks begin with.
-type chart struct {
-	Patient
-	self    *api.AgentSelf // nil: the agent does not answer
-	silence error          // why it does not
-	ahead   time.Duration  // of the agent's clock before this one, by what it answered
-	blur    time.Duration  // how far ahead may be wrong
-	here    bool           // the agent runs on this machine, or would
+// agentInfo is the input of all checks. It is collected once, before they start.
+type agentInfo struct {
+	Target
+	self        *api.AgentSelf // nil if the agent does not answer
+	agentErr    error          // why the agent does not answer
+	clockOffset time.Duration  // how far the agent's clock is ahead of this one
+	clockError  time.Duration  // maximum error of clockOffset
+	local       bool           // the agent runs on this machine, or is assumed to
 
-	set   settings // of the agent, else of its files
-	known bool     // set was found out
+	settings    settings // from the agent, or else from its files
+	hasSettings bool     // settings is valid
 
-	papers
+	configFiles
 }
 
-// papers are what the files say. All empty: none were named.
-type papers struct {
-	cfg      *config.Config // nil: an agent cannot start from them alone
-	unusable error          // why it cannot
+// configFiles is the result of reading the config files. It is zero if none were given.
+type configFiles struct {
+	cfg      *config.Config // nil if an agent cannot start from the files alone
+	loadErr  error          // why cfg is nil
 	warnings []string
 	problems decode.Problems
 }
 
-// settings are the ones that checks look at, by the names that agent/self has for them.
+// settings holds the settings that checks use. The field names are keys of DebugConfig in /v1/agent/self.
 type settings struct {
 	NodeName, Datacenter, DNSDomain, DataDir string
 	ServerMode, DevMode                      bool
@@ -44,65 +44,66 @@ type settings struct {
 	BootstrapExpect                          int
 
 	DNSAddrs, HTTPAddrs, HTTPSAddrs               []string // "tcp://127.0.0.1:8600"
-	DNSTLSAddrs, DNSHTTPSAddrs, DNSQUICAddrs      []string // likewise; none when off
+	DNSTLSAddrs, DNSHTTPSAddrs, DNSQUICAddrs      []string // same form; empty when off
 	DNSRecursors                                  []string // "10.0.0.2" or "10.0.0.2:53"
-	RPCBindAddr, SerfBindAddrLAN, SerfBindAddrWAN string   // likewise; empty: does not listen
+	RPCBindAddr, SerfBindAddrLAN, SerfBindAddrWAN string   // same form as DNSAddrs; empty if not listening
 
-	RestartNeededFor []string // keys
+	RestartNeededFor []string // config keys
 
 	SnapshotAgent struct{ Interval, Directory string }
 }
 
-// newChart asks the agent and reads its files, both at once: an agent that hangs leaves the files their time.
-func newChart(ctx context.Context, p Patient) chart {
-	c := chart{Patient: p, here: true}
-	ctx, cancel := context.WithTimeout(ctx, p.Limit)
+// collectInfo queries the agent and reads its files concurrently, so that a hung agent does not use up the time for the
+// files.
+func collectInfo(ctx context.Context, p Target) agentInfo {
+	c := agentInfo{Target: p, local: true}
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	filed := make(chan papers, 1)
+	files := make(chan configFiles, 1)
 	go func() {
 		if len(p.Paths) == 0 {
-			filed <- papers{}
+			files <- configFiles{}
 			return
 		}
-		filed <- read(ctx, p.Paths)
+		files <- readConfigFiles(ctx, p.Paths)
 	}()
-	c.ask(ctx)
-	c.papers = <-filed
-	if c.cfg != nil && !c.known {
-		c.unusable = c.adopt(c.cfg.Settings(c.cfg.NodeID))
+	c.queryAgent(ctx)
+	c.configFiles = <-files
+	if c.cfg != nil && !c.hasSettings {
+		c.loadErr = c.decodeSettings(c.cfg.Settings(c.cfg.NodeID))
 	}
 	return c
 }
 
-// ask has the agent tell of itself and of its machine.
-func (c *chart) ask(ctx context.Context) {
-	if c.self, c.silence = c.Agent.Self(ctx); c.silence != nil {
+// queryAgent fetches the agent's settings and the name and clock of its host.
+func (c *agentInfo) queryAgent(ctx context.Context) {
+	if c.self, c.agentErr = c.Agent.Self(ctx); c.agentErr != nil {
 		c.self = nil
 		return
 	}
-	if c.silence = c.adopt(c.self.DebugConfig); c.silence != nil {
+	if c.agentErr = c.decodeSettings(c.self.DebugConfig); c.agentErr != nil {
 		c.self = nil
 		return
 	}
 	sent := time.Now()
 	host, err := c.Agent.Host(ctx)
 	if err != nil || host.Host == nil {
-		return // then it is taken to be this one
+		return // assume that the agent is local
 	}
-	c.blur = time.Since(sent) / 2
-	c.ahead = time.Unix(0, host.CollectionTime).Sub(sent) - c.blur
+	c.clockError = time.Since(sent) / 2
+	c.clockOffset = time.Unix(0, host.CollectionTime).Sub(sent) - c.clockError
 	name, err := os.Hostname()
-	c.here = err != nil || host.Host.Hostname == name
+	c.local = err != nil || host.Host.Hostname == name
 }
 
-// read takes in what files say; it waits for a dead disk no longer than for all else.
-func read(ctx context.Context, paths []string) papers {
-	result := make(chan papers, 1)
+// readConfigFiles validates and loads the files. It gives up when ctx ends, even if the disk hangs.
+func readConfigFiles(ctx context.Context, paths []string) configFiles {
+	result := make(chan configFiles, 1)
 	go func() {
-		var p papers
+		var p configFiles
 		if p.warnings, p.problems = config.Validate(paths); len(p.problems) == 0 {
 			cfg, err := config.Load(config.LoadOptions{Paths: paths})
-			if p.unusable = err; err == nil {
+			if p.loadErr = err; err == nil {
 				p.cfg = &cfg
 			}
 		}
@@ -112,25 +113,25 @@ func read(ctx context.Context, paths []string) papers {
 	case p := <-result:
 		return p
 	case <-ctx.Done():
-		return papers{unusable: errors.New("they could not be read in time")}
+		return configFiles{loadErr: errors.New("they could not be read in time")}
 	}
 }
 
-// adopt reads settings in the form of agent/self.
-func (c *chart) adopt(from map[string]any) error {
+// decodeSettings decodes settings in the form of DebugConfig.
+func (c *agentInfo) decodeSettings(from map[string]any) error {
 	text, err := json.Marshal(from)
 	if err == nil {
-		err = json.Unmarshal(text, &c.set)
+		err = json.Unmarshal(text, &c.settings)
 	}
 	if err != nil {
 		return fmt.Errorf("its settings cannot be read: %w", err)
 	}
-	c.known = true
+	c.hasSettings = true
 	return nil
 }
 
-// stat is a figure of `muster info`, "" when there is none.
-func (c *chart) stat(group, name string) string {
+// stat returns a value of `muster info`, or "" if it is missing.
+func (c *agentInfo) stat(group, name string) string {
 	if c.self == nil {
 		return ""
 	}

@@ -9,105 +9,105 @@ import (
 	"time"
 )
 
-// clockFacts are how clocks differ from that of this machine.
+// clockFacts describes how other clocks differ from that of this machine.
 type clockFacts struct {
-	agent    *difference // of the machine the agent runs on; nil: not known
-	leader   *difference // nil: not known
+	agent    *offsetRange // of the agent's machine; nil if unknown
+	leader   *offsetRange // nil if unknown
 	synced   syncState
-	maxError time.Duration // as the kernel estimates it; meaningless unless synced
+	maxError time.Duration // the kernel's estimate; valid only if synchronized
 }
 
-// difference is by how much a clock is ahead, somewhere within least and most.
-type difference struct{ least, most time.Duration }
+// offsetRange holds the bounds on how far a clock is ahead.
+type offsetRange struct{ low, high time.Duration }
 
-// off is the least that a clock must differ by, whatever it was blurred by.
-func (d difference) off() time.Duration {
+// minOffset returns the smallest absolute offset within the bounds.
+func (d offsetRange) minOffset() time.Duration {
 	switch {
-	case d.least > 0:
-		return d.least
-	case d.most < 0:
-		return -d.most
+	case d.low > 0:
+		return d.low
+	case d.high < 0:
+		return -d.high
 	}
 	return 0
 }
 
-func (d difference) String() string {
-	if d.least > 0 {
-		return fmt.Sprintf("%s ahead of this one", rounded(d.least))
+func (d offsetRange) String() string {
+	if d.low > 0 {
+		return fmt.Sprintf("%s ahead of this one", roundOffset(d.low))
 	}
-	return fmt.Sprintf("%s behind this one", rounded(-d.most))
+	return fmt.Sprintf("%s behind this one", roundOffset(-d.high))
 }
 
-func rounded(d time.Duration) time.Duration {
+func roundOffset(d time.Duration) time.Duration {
 	if d > time.Second {
 		return d.Round(100 * time.Millisecond)
 	}
 	return d.Round(time.Millisecond)
 }
 
-// syncState is what the kernel knows of its clock.
+// syncState says whether the kernel's clock is synchronized.
 type syncState int
 
 const (
-	syncUnknown syncState = iota // this system does not tell
-	syncLost                     // nobody keeps it right
-	syncKept
+	syncUnknown syncState = iota // the system does not report it
+	syncOff
+	syncOn
 )
 
-func lookAtClock(ctx context.Context, c *chart) []Finding {
+func checkClock(ctx context.Context, c *agentInfo) []Finding {
 	var f clockFacts
-	if c.self != nil && c.blur > 0 {
-		f.agent = &difference{c.ahead - c.blur, c.ahead + c.blur}
+	if c.self != nil && c.clockError > 0 {
+		f.agent = &offsetRange{c.clockOffset - c.clockError, c.clockOffset + c.clockError}
 		f.leader = leaderClock(ctx, c)
 	}
-	f.synced, f.maxError = synced()
-	return f.judge()
+	f.synced, f.maxError = clockSync()
+	return f.evaluate()
 }
 
-// leaderClock asks something that the leader alone answers, whoever is asked, and reads when it did.
-// That is in whole seconds.
-func leaderClock(ctx context.Context, c *chart) *difference {
+// leaderClock reads the Date header of a request that only the leader answers. The header has a resolution of one
+// second.
+func leaderClock(ctx context.Context, c *agentInfo) *offsetRange {
 	sent := time.Now()
 	answer, err := c.Agent.Raw(ctx, "/v1/operator/raft/configuration", url.Values{}, 1<<20)
 	if err != nil {
-		return nil // that there is no leader is for another check to tell
+		return nil // the quorum check reports a missing leader
 	}
 	at, err := http.ParseTime(answer.Header.Get("Date"))
 	if err != nil {
 		return nil
 	}
-	return &difference{time.Until(at), at.Add(time.Second).Sub(sent)}
+	return &offsetRange{time.Until(at), at.Add(time.Second).Sub(sent)}
 }
 
 const (
-	clockOff = 2 * time.Second // a difference that makes logs and ages hard to read
-	clockBad = time.Minute     // and one by which certificates are not valid yet, or no longer
+	clockWarnOffset = 2 * time.Second // makes logs and ages hard to compare
+	clockFailOffset = time.Minute     // makes certificates appear expired or not yet valid
 )
 
-func (f clockFacts) judge() []Finding {
+func (f clockFacts) evaluate() []Finding {
 	const remedy = "synchronize all clocks with chrony or systemd-timesyncd"
 	var seen []string
 	for _, d := range []struct {
 		whose string
-		*difference
+		*offsetRange
 	}{{"the agent's machine", f.agent}, {"the leader's machine", f.leader}} {
 		switch {
-		case d.difference == nil:
-		case d.off() >= clockBad:
+		case d.offsetRange == nil:
+		case d.minOffset() >= clockFailOffset:
 			return fail(remedy, "the clock of %s is %s", d.whose, d)
-		case d.off() >= clockOff:
+		case d.minOffset() >= clockWarnOffset:
 			return warn(remedy, "the clock of %s is %s", d.whose, d)
-		case d.off() > 0:
+		case d.minOffset() > 0:
 			seen = append(seen, fmt.Sprintf("%s is %s", d.whose, d))
 		default:
 			seen = append(seen, d.whose+" agrees")
 		}
 	}
 	switch f.synced {
-	case syncLost:
+	case syncOff:
 		return warn(remedy, "%s", strings.Join(append(seen, "this machine does not synchronize its clock"), "; "))
-	case syncKept:
-		seen = append(seen, fmt.Sprintf("synchronized to %s", rounded(f.maxError)))
+	case syncOn:
+		seen = append(seen, fmt.Sprintf("synchronized to %s", roundOffset(f.maxError)))
 	}
 	if len(seen) == 0 {
 		return skip("neither the agent nor the system reports it")

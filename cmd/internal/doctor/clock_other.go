@@ -4,5 +4,5 @@ package doctor
 
 import "time"
 
-// synced knows only Linux.
-func synced() (syncState, time.Duration) { return syncUnknown, 0 }
+// clockSync is implemented only on Linux.
+func clockSync() (syncState, time.Duration) { return syncUnknown, 0 }

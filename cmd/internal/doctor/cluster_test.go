@@ -19,7 +19,7 @@ func member(name string, status api.MemberStatus, build string) api.AgentMember 
 	return m
 }
 
-// server is a member that is alive and tells the history of its data.
+// server returns an alive member that advertises a history.
 func server(name, history string) api.AgentMember {
 	m := member(name, api.MemberAlive, "1")
 	m.Tags["history"] = history
@@ -32,110 +32,110 @@ func tagged(m api.AgentMember, tag, value string) api.AgentMember {
 	return m
 }
 
-func TestJudgeMembers(t *testing.T) {
+func TestEvaluateMembers(t *testing.T) {
 	const alive, failed, left = api.MemberAlive, api.MemberFailed, api.MemberLeft
-	for _, v := range []verdict{
-		{"well", judgeMembers([]api.AgentMember{member("s1", alive, "1"), member("c1", alive, "1"), member("c2", left, "1")}, nil), "ok 2 alive, 1 server among them"},
-		{"one history", judgeHistories([]api.AgentMember{server("s1", "1.a"), server("s2", "1.a"), server("new", "")}), "ok all servers have the same history"},
-		{"a stranger", judgeHistories([]api.AgentMember{server("s3", "2.b"), server("s1", "1.a"), server("s2", "1.a")}), "FAIL servers hold different data: s1, s2 (1.a), but s3 (2.b)"},
-		{"forgotten in the change to TLS", judgeMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), tagged(member("c1", alive, "1"), "no-server", "1"), member("c2", alive, "0")}, nil),
+	for _, v := range []findingsCase{
+		{"well", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("c1", alive, "1"), member("c2", left, "1")}, nil), "ok 2 alive, 1 server among them"},
+		{"one history", evaluateHistories([]api.AgentMember{server("s1", "1.a"), server("s2", "1.a"), server("new", "")}), "ok all servers have the same history"},
+		{"a stranger", evaluateHistories([]api.AgentMember{server("s3", "2.b"), server("s1", "1.a"), server("s2", "1.a")}), "FAIL servers hold different data: s1, s2 (1.a), but s3 (2.b)"},
+		{"forgotten in the change to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), tagged(member("c1", alive, "1"), "no-server", "1"), member("c2", alive, "0")}, nil),
 			"warn alive, but without a connection to any server, so the health of their services is unknown: c1\n" +
 				"warn some agents use TLS to reach servers, these do not: c1"},
-		{"half way to TLS", judgeMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), member("c1", alive, "1"), member("c2", alive, "0")}, nil),
+		{"half way to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), member("c1", alive, "1"), member("c2", alive, "0")}, nil),
 			"warn some agents use TLS to reach servers, these do not: c1"},
-		{"one of two failed ones answers", judgeMembers([]api.AgentMember{member("s1", alive, "1"), member("s2", failed, "1"), member("s3", failed, "1")}, []string{"s3"}),
+		{"one of two failed ones answers", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("s2", failed, "1"), member("s3", failed, "1")}, []string{"s3"}),
 			"FAIL s3: gossip fails, although an agent there answers over TCP\nwarn 1 of 3 failed: s2"},
-		{"without a key", judgeMembers([]api.AgentMember{member("s1", alive, "1"), tagged(member("c1", failed, "1"), api.TagMismatch, string(gossip.NoKeyThere))}, []string{"c1"}),
+		{"without a key", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), tagged(member("c1", failed, "1"), api.TagMismatch, string(gossip.NoKeyThere))}, []string{"c1"}),
 			"FAIL c1: gossip fails, although the agent there runs: the other agent has no gossip key, and this one encrypts"},
-		{"two failed", judgeMembers([]api.AgentMember{member("s1", alive, "1"), member("s3", failed, "1"), member("s2", failed, "1")}, nil), "warn 2 of 3 failed: s2, s3"},
+		{"two failed", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("s3", failed, "1"), member("s2", failed, "1")}, nil), "warn 2 of 3 failed: s2, s3"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-func TestJudgeVersions(t *testing.T) {
+func TestEvaluateVersions(t *testing.T) {
 	const alive, failed = api.MemberAlive, api.MemberFailed
 	same := []api.AgentMember{member("s1", alive, "1"), member("s2", alive, "1"), member("s3", failed, "0")}
-	for _, v := range []verdict{
-		{"same", judgeVersions(same, "1", "1"), "ok all members are 1"},
-		{"new program in place", judgeVersions(same, "1", "2"), "warn the agent is 1, this program is 2"},
-		{"half way", judgeVersions(append(same, member("c1", alive, "2")), "1", "1"), "warn members run different versions: 1 on s1, s2, 2 on c1"},
+	for _, v := range []findingsCase{
+		{"same", evaluateVersions(same, "1", "1"), "ok all members are 1"},
+		{"new program in place", evaluateVersions(same, "1", "2"), "warn the agent is 1, this program is 2"},
+		{"half way", evaluateVersions(append(same, member("c1", alive, "2")), "1", "1"), "warn members run different versions: 1 on s1, s2, 2 on c1"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-func TestJudgeQuorum(t *testing.T) {
+func TestEvaluateQuorum(t *testing.T) {
 	server := func(name string, healthy, voter bool, index uint64) api.AutopilotServerHealth {
 		return api.AutopilotServerHealth{Name: name, Healthy: healthy, Voter: voter, LastIndex: index, SerfStatus: "alive", LastContact: "12.3456ms"}
 	}
 	of := func(spare int, servers ...api.AutopilotServerHealth) quorumFacts {
 		return quorumFacts{leader: "10.0.0.1:8300", health: &api.AutopilotHealth{FailureTolerance: spare, Servers: servers}}
 	}
-	ill := server("s3", false, true, 5)
-	ill.SerfStatus, ill.LastContact = "failed", "-1ns"
+	unhealthy := server("s3", false, true, 5)
+	unhealthy.SerfStatus, unhealthy.LastContact = "failed", "-1ns"
 	slow := server("s3", true, true, 9)
 	slow.SlowDisk = "400ms"
 	dev := of(0, server("s1", true, true, 9))
 	dev.dev = true
 	const state = " with a vote, none may fail, the leader is 10.0.0.1:8300"
-	for _, v := range []verdict{
-		{"three", of(1, server("s1", true, true, 9), server("s2", true, true, 9), server("s3", true, true, 7)).judge(),
+	for _, v := range []findingsCase{
+		{"three", of(1, server("s1", true, true, 9), server("s2", true, true, 9), server("s3", true, true, 7)).evaluate(),
 			"ok 3 servers with a vote, 1 may fail, the leader is 10.0.0.1:8300; the slowest is 2 entries behind"},
-		{"slow disk", of(1, server("s1", true, true, 9), slow).judgeDisks(), "warn slow disk: s3 (a write takes 400ms)"},
-		{"two ill", of(0, server("s1", true, true, 9), server("s2", false, true, 9), ill).judge(), "FAIL 3 servers" + state + "; not healthy: s2 (alive, last heard 12ms ago), s3 (failed)"},
-		{"one joins", of(0, server("s1", true, true, 9), server("s2", true, true, 9), server("s3", true, false, 9)).judge(), "warn 2 servers" + state + "; without a vote yet: s3"},
-		{"one", of(0, server("s1", true, true, 9)).judge(), "warn 1 server" + state},
-		{"one for trying things out", dev.judge(), "ok 1 server" + state},
-		{"two", of(0, server("s1", true, true, 9), server("s2", true, true, 9)).judge(), "warn 2 servers" + state},
-		{"no leader", quorumFacts{expect: 1}.judge(), "FAIL there is no leader: writes fail"},
-		{"waits for others", quorumFacts{expect: 3}.judge(), "FAIL there is no leader (bootstrap_expect is 3)"},
-		{"leader out of reach", quorumFacts{leader: "10.0.0.1:8300", healthErr: errors.New("timeout")}.judge(),
+		{"slow disk", of(1, server("s1", true, true, 9), slow).evaluateDisks(), "warn slow disk: s3 (a write takes 400ms)"},
+		{"two ill", of(0, server("s1", true, true, 9), server("s2", false, true, 9), unhealthy).evaluate(), "FAIL 3 servers" + state + "; not healthy: s2 (alive, last heard 12ms ago), s3 (failed)"},
+		{"one joins", of(0, server("s1", true, true, 9), server("s2", true, true, 9), server("s3", true, false, 9)).evaluate(), "warn 2 servers" + state + "; without a vote yet: s3"},
+		{"one", of(0, server("s1", true, true, 9)).evaluate(), "warn 1 server" + state},
+		{"one for trying things out", dev.evaluate(), "ok 1 server" + state},
+		{"two", of(0, server("s1", true, true, 9), server("s2", true, true, 9)).evaluate(), "warn 2 servers" + state},
+		{"no leader", quorumFacts{expect: 1}.evaluate(), "FAIL there is no leader: writes fail"},
+		{"waits for others", quorumFacts{expect: 3}.evaluate(), "FAIL there is no leader (bootstrap_expect is 3)"},
+		{"leader out of reach", quorumFacts{leader: "10.0.0.1:8300", healthErr: errors.New("timeout")}.evaluate(),
 			"FAIL the leader, 10.0.0.1:8300, does not report the servers' health: timeout"},
-		{"full disk", quorumFacts{full: "this server cannot write to its disk until /d has room"}.judge(), "FAIL this server cannot write to its disk until /d has room"},
-		{"disk", quorumFacts{leader: "10.0.0.1:8300", stalled: true}.judge(), "FAIL this server's disk does not answer, so the server has withdrawn from the cluster"},
-		{"stopped", quorumFacts{failure: "log: EIO"}.judge(), "FAIL this server has stopped: log: EIO"},
+		{"full disk", quorumFacts{full: "this server cannot write to its disk until /d has room"}.evaluate(), "FAIL this server cannot write to its disk until /d has room"},
+		{"disk", quorumFacts{leader: "10.0.0.1:8300", stalled: true}.evaluate(), "FAIL this server's disk does not answer, so the server has withdrawn from the cluster"},
+		{"stopped", quorumFacts{failure: "log: EIO"}.evaluate(), "FAIL this server has stopped: log: EIO"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-func TestJudgeCatalog(t *testing.T) {
-	for _, v := range []verdict{
-		{"server", catalogFacts{ready: true, index: "9", age: "12ms"}.judge(), "ok index 9, current 12ms ago"},
-		{"client", catalogFacts{ready: true, index: "9", age: "12ms", server: "10.0.0.1:8300"}.judge(), "ok index 9, current 12ms ago, updated by 10.0.0.1:8300"},
-		{"empty", catalogFacts{age: "0s"}.judge(), "FAIL not loaded yet: DNS answers SERVFAIL"},
-		{"kept", catalogFacts{ready: true, index: "9", age: "1h0m0s", fromDisk: true}.judge(),
+func TestEvaluateCatalog(t *testing.T) {
+	for _, v := range []findingsCase{
+		{"server", catalogFacts{ready: true, index: "9", age: "12ms"}.evaluate(), "ok index 9, current 12ms ago"},
+		{"client", catalogFacts{ready: true, index: "9", age: "12ms", server: "10.0.0.1:8300"}.evaluate(), "ok index 9, current 12ms ago, updated by 10.0.0.1:8300"},
+		{"empty", catalogFacts{age: "0s"}.evaluate(), "FAIL not loaded yet: DNS answers SERVFAIL"},
+		{"kept", catalogFacts{ready: true, index: "9", age: "1h0m0s", fromDisk: true}.evaluate(),
 			"warn answers come from the copy on disk, index 9: no server has updated this client since it started"},
-		{"cut off", catalogFacts{ready: true, index: "9", age: "31.2s"}.judge(), "warn index 9, last current 31s ago: answers are stale"},
+		{"cut off", catalogFacts{ready: true, index: "9", age: "31.2s"}.evaluate(), "warn index 9, last current 31s ago: answers are stale"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-func TestJudgeGossip(t *testing.T) {
-	for _, v := range []verdict{
-		{"well", gossipFacts{asked: 3, alive: 3, measured: true, met: true, uptime: time.Hour}.judge(), "ok TCP reaches 3 ports of other members, and UDP works, strain 0 of 7"},
-		{"alone", gossipFacts{alive: 1, unmet: true, uptime: time.Hour}.judge(), "ok no other member is alive"},
-		{"blocked", gossipFacts{asked: 3, alive: 3, closed: []string{"s2 gossip (timeout)"}}.judge(), "FAIL TCP from this machine does not reach s2 gossip (timeout)"},
-		{"no UDP", gossipFacts{asked: 3, alive: 3, unmet: true, uptime: time.Hour}.judge(), "warn TCP reaches 3 ports of other members, but none has ever answered the agent over UDP"},
-		{"young", gossipFacts{asked: 1, alive: 2, unmet: true, uptime: time.Second}.judge(), "ok TCP reaches 1 port of other members, strain 0 of 7"},
-		{"slow", gossipFacts{asked: 1, alive: 2, strain: 5, measured: true}.judge(), "warn TCP reaches 1 port of other members, but the agent falls behind: strain 5 of 7"},
+func TestEvaluateGossip(t *testing.T) {
+	for _, v := range []findingsCase{
+		{"well", gossipFacts{dialled: 3, alive: 3, hasLag: true, udpAnswered: true, uptime: time.Hour}.evaluate(), "ok TCP reaches 3 ports of other members, and UDP works, strain 0 of 7"},
+		{"alone", gossipFacts{alive: 1, udpNeverAnswered: true, uptime: time.Hour}.evaluate(), "ok no other member is alive"},
+		{"blocked", gossipFacts{dialled: 3, alive: 3, unreachable: []string{"s2 gossip (timeout)"}}.evaluate(), "FAIL TCP from this machine does not reach s2 gossip (timeout)"},
+		{"no UDP", gossipFacts{dialled: 3, alive: 3, udpNeverAnswered: true, uptime: time.Hour}.evaluate(), "warn TCP reaches 3 ports of other members, but none has ever answered the agent over UDP"},
+		{"young", gossipFacts{dialled: 1, alive: 2, udpNeverAnswered: true, uptime: time.Second}.evaluate(), "ok TCP reaches 1 port of other members, strain 0 of 7"},
+		{"slow", gossipFacts{dialled: 1, alive: 2, lag: 5, hasLag: true}.evaluate(), "warn TCP reaches 1 port of other members, but the agent falls behind: strain 5 of 7"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-func TestJudgeEncryption(t *testing.T) {
+func TestEvaluateEncryption(t *testing.T) {
 	of := func(steps ...string) []Finding {
 		var members []api.AgentMember
 		for i, step := range steps {
 			members = append(members, tagged(member(fmt.Sprintf("s%d", i+1), api.MemberAlive, "1"), api.TagEncryption, step))
 		}
-		return judgeEncryption(members)
+		return evaluateEncryption(members)
 	}
 	const left = "warn gossip is not fully encrypted "
-	for _, v := range []verdict{
+	for _, v := range []findingsCase{
 		{"plain", of("off", "", "off"), ""},
 		{"encrypted", of("required", "", "required"), ""},
 		{"old release", of("accepted", "", "off"), left + "(step 1 of 3): there is an older release on s2"},
@@ -143,23 +143,23 @@ func TestJudgeEncryption(t *testing.T) {
 		{"keys for all", of("accepted", "accepted", "sent"), left + "(step 2 of 3): plain text is sent by s1, s2"},
 		{"all encrypt", of("sent", "required"), left + "(step 3 of 3): plain text is accepted by s1"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-func TestJudgeDatacenters(t *testing.T) {
+func TestEvaluateDatacenters(t *testing.T) {
 	since := time.Date(2026, 12, 23, 16, 0, 0, 0, time.UTC)
-	for _, v := range []verdict{
-		{"none", judgeDatacenters(nil), "ok no other is known"},
-		{"in reach", judgeDatacenters(map[string]api.OtherDatacenter{"us": {CopyAge: "2ms"}, "ap": {}}), "ok 2 others in reach: ap, us"},
-		{"lost", judgeDatacenters(map[string]api.OtherDatacenter{"us": {CopyAge: "1m5s", LostSince: &since}, "ap": {}, "eu": {LostSince: &since}}),
+	for _, v := range []findingsCase{
+		{"none", evaluateDatacenters(nil), "ok no other is known"},
+		{"in reach", evaluateDatacenters(map[string]api.OtherDatacenter{"us": {CopyAge: "2ms"}, "ap": {}}), "ok 2 others in reach: ap, us"},
+		{"lost", evaluateDatacenters(map[string]api.OtherDatacenter{"us": {CopyAge: "1m5s", LostSince: &since}, "ap": {}, "eu": {LostSince: &since}}),
 			"warn out of reach, so answers about it are stale: eu since 2026-12-23T16:00:00Z (there is no copy of its catalog); us since 2026-12-23T16:00:00Z (the copy of its catalog is 1m5s old)"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-func TestJudgeKeyring(t *testing.T) {
+func TestEvaluateKeyring(t *testing.T) {
 	const old, new = "b2xkb2xkb2xkb2xkb2xkbw==", "bmV3bmV3bmV3bmV3bmV3bg=="
 	ring := func(primary map[string]int, keys map[string]int) api.Keyring {
 		return api.Keyring{NumNodes: 4, Keys: keys, PrimaryKeys: primary}
@@ -172,24 +172,24 @@ func TestJudgeKeyring(t *testing.T) {
 	of := func(dc, primary string) api.Keyring {
 		return api.Keyring{Datacenter: dc, NumNodes: 1, PrimaryKeys: map[string]int{primary: 1}}
 	}
-	for _, v := range []verdict{
-		{"another key", judgeRing(odd, ""), "FAIL LAN: s4 and this agent have different gossip keys: they will not understand each other once gossip is encrypted"},
-		{"no key yet", judgeRing(half, ""), ""},
-		{"same", judgeRing(ring(map[string]int{old: 4}, map[string]int{old: 4}), ""), "ok LAN: 4 members, the same key on all"},
-		{"differ", judgeRing(ring(map[string]int{old: 3, new: 1}, map[string]int{old: 4, new: 4}), ""), "FAIL LAN: members encrypt with 2 different keys"},
-		{"half way", judgeRing(ring(map[string]int{old: 4}, map[string]int{old: 4, new: 2}), ""), "warn LAN: not every key is on every member: one is on 2 of 4"},
-		{"left over", judgeRing(ring(map[string]int{new: 4}, map[string]int{old: 4, new: 4}), ""), "warn LAN: 2 keys are installed"},
-		{"silent", judgeRing(silent, ""), "warn WAN: 1 of 4 members do not report their keys: s4"},
-		{"a lost datacenter", judgeRing(lost, "dc1"), "warn LAN of dc2: no member reports its keys: no server is known"},
-		{"datacenters differ", judgeRings([]api.Keyring{of("dc1", new), lost, of("dc3", old), of("dc4", new)}), "FAIL datacenters encrypt with different keys: LAN of dc1, LAN of dc4 against LAN of dc3"},
-		{"datacenters agree", judgeRings([]api.Keyring{of("dc3", old), lost, of("dc4", old)}), ""},
-		{"filed", judgeFiled([]byte("newnewnewnewnewn"), []api.Keyring{ring(map[string]int{new: 4}, nil)}), ""},
-		{"filed and forgotten", judgeFiled([]byte("oldoldoldoldoldo"), []api.Keyring{ring(map[string]int{new: 4}, nil)}), "warn the key in the files is not the one that members use"},
-		{"not filed", judgeFiled(nil, []api.Keyring{ring(map[string]int{new: 4}, nil)}), ""},
-		{"plain", judgePlain("10.0.0.1"), "warn gossip is not encrypted: anyone who can reach port 8301 can join as a server"},
-		{"plain at home", judgePlain("127.0.0.1"), "ok gossip is not encrypted, but does not leave this machine"},
+	for _, v := range []findingsCase{
+		{"another key", evaluateRing(odd, ""), "FAIL LAN: s4 and this agent have different gossip keys: they will not understand each other once gossip is encrypted"},
+		{"no key yet", evaluateRing(half, ""), ""},
+		{"same", evaluateRing(ring(map[string]int{old: 4}, map[string]int{old: 4}), ""), "ok LAN: 4 members, the same key on all"},
+		{"differ", evaluateRing(ring(map[string]int{old: 3, new: 1}, map[string]int{old: 4, new: 4}), ""), "FAIL LAN: members encrypt with 2 different keys"},
+		{"half way", evaluateRing(ring(map[string]int{old: 4}, map[string]int{old: 4, new: 2}), ""), "warn LAN: not every key is on every member: one is on 2 of 4"},
+		{"left over", evaluateRing(ring(map[string]int{new: 4}, map[string]int{old: 4, new: 4}), ""), "warn LAN: 2 keys are installed"},
+		{"silent", evaluateRing(silent, ""), "warn WAN: 1 of 4 members do not report their keys: s4"},
+		{"a lost datacenter", evaluateRing(lost, "dc1"), "warn LAN of dc2: no member reports its keys: no server is known"},
+		{"datacenters differ", evaluateRings([]api.Keyring{of("dc1", new), lost, of("dc3", old), of("dc4", new)}), "FAIL datacenters encrypt with different keys: LAN of dc1, LAN of dc4 against LAN of dc3"},
+		{"datacenters agree", evaluateRings([]api.Keyring{of("dc3", old), lost, of("dc4", old)}), ""},
+		{"filed", evaluateConfiguredKey([]byte("newnewnewnewnewn"), []api.Keyring{ring(map[string]int{new: 4}, nil)}), ""},
+		{"filed and forgotten", evaluateConfiguredKey([]byte("oldoldoldoldoldo"), []api.Keyring{ring(map[string]int{new: 4}, nil)}), "warn the key in the files is not the one that members use"},
+		{"not filed", evaluateConfiguredKey(nil, []api.Keyring{ring(map[string]int{new: 4}, nil)}), ""},
+		{"plain", evaluateUnencrypted("10.0.0.1"), "warn gossip is not encrypted: anyone who can reach port 8301 can join as a server"},
+		{"plain at home", evaluateUnencrypted("127.0.0.1"), "ok gossip is not encrypted, but does not leave this machine"},
 	} {
-		v.try(t)
+		v.check(t)
 		for _, f := range v.found {
 			if text := fmt.Sprint(f); strings.Contains(text, old) || strings.Contains(text, new) {
 				t.Errorf("%s shows a key: %s", v.name, text)

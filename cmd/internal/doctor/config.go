@@ -12,19 +12,19 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// configFacts are what the config files are like.
+// configFacts describes the config files.
 type configFacts struct {
 	paths    []string
 	problems []string
-	unusable error // no agent can start from them without flags; nil: one can
+	loadErr  error // why no agent can start from them without flags, or nil
 	warnings []string
-	exposed  []string // files with the key of gossip that everyone may read, and how
+	exposed  []string // world-readable files with the gossip key, and their modes
 }
 
-func lookAtConfig(_ context.Context, c *chart) []Finding {
+func checkConfig(_ context.Context, c *agentInfo) []Finding {
 	f := configFacts{paths: c.Paths, warnings: c.warnings}
-	if c.self == nil { // else its flags add what the files lack, as those of the packaged service do
-		f.unusable = c.unusable
+	if c.self == nil { // a running agent has flags that complete the files, as the packaged service does
+		f.loadErr = c.loadErr
 	}
 	for _, p := range c.problems {
 		f.problems = append(f.problems, p.Error())
@@ -34,19 +34,19 @@ func lookAtConfig(_ context.Context, c *chart) []Finding {
 		return fail("run doctor as a user who may read them", "cannot be read: %v", err)
 	}
 	f.exposed = exposed
-	return f.judge()
+	return f.evaluate()
 }
 
-func (f configFacts) judge() []Finding {
+func (f configFacts) evaluate() []Finding {
 	if len(f.problems) > 0 {
 		return fail("`muster validate "+strings.Join(f.paths, " ")+"` lists all", "%s: %s", terminal.Count(len(f.problems), "mistake"), f.problems[0])
 	}
 	var out []Finding
 	if len(f.exposed) > 0 {
-		out = append(out, warn("chmod o-r", "everyone may read the gossip key: %s", some(f.exposed))...)
+		out = append(out, warn("chmod o-r", "everyone may read the gossip key: %s", shortList(f.exposed))...)
 	}
-	if f.unusable != nil {
-		first, _, _ := strings.Cut(f.unusable.Error(), "\n")
+	if f.loadErr != nil {
+		first, _, _ := strings.Cut(f.loadErr.Error(), "\n")
 		out = append(out, warn("this is fine if the agent's flags set it", "the agent cannot start with these files alone: %s", first)...)
 	}
 	for _, w := range f.warnings {
@@ -58,10 +58,10 @@ func (f configFacts) judge() []Finding {
 	return out
 }
 
-// maxConfig bounds what is read of a file to look for a key in it.
-const maxConfig = 1 << 20
+// maxConfigSize is the size of the largest file that is searched for a key.
+const maxConfigSize = 1 << 20
 
-// exposedKeys lists the config files that set encrypt and can be read by everyone.
+// exposedKeys lists the world-readable config files that set encrypt.
 func exposedKeys(paths []string) ([]string, error) {
 	var out []string
 	for _, path := range paths {
@@ -95,12 +95,12 @@ func exposedKeys(paths []string) ([]string, error) {
 
 func exposedKey(name string) (mode fs.FileMode, exposed bool, err error) {
 	info, err := os.Stat(name)
-	if err != nil || !info.Mode().IsRegular() || info.Size() > maxConfig || info.Mode().Perm()&0o004 == 0 {
+	if err != nil || !info.Mode().IsRegular() || info.Size() > maxConfigSize || info.Mode().Perm()&0o004 == 0 {
 		return 0, false, err
 	}
 	text, err := os.ReadFile(name)
 	return info.Mode().Perm(), setsKey.Match(text), err
 }
 
-// setsKey finds the key of gossip in JSON and HCL.
+// setsKey matches the gossip key setting in JSON and HCL.
 var setsKey = regexp.MustCompile(`(^|[\s{,])"?encrypt"?\s*[:=]`)

@@ -9,18 +9,18 @@ import (
 	"muster/consensus/gossip"
 )
 
-// lookAtConnections tells why an agent does not get to the others, from the errors that it has met.
-func lookAtConnections(_ context.Context, c *chart) []Finding {
+// checkConnections explains, from the agent's last errors, why it cannot reach the others.
+func checkConnections(_ context.Context, c *agentInfo) []Finding {
 	join, feed := c.stat("serf_lan", "join_error"), c.stat("view", "error")
-	if found := judgeAway(c.stat("serf_lan", "refused_server"), c.stat("serf_lan", "refused_client"), feed); found != nil && join == "" {
+	if found := evaluateWrongDatacenter(c.stat("serf_lan", "refused_server"), c.stat("serf_lan", "refused_client"), feed); found != nil && join == "" {
 		return found
 	}
-	return judgeConnections(join, feed, len(c.self.Stats["tls"]) > 0)
+	return evaluateConnections(join, feed, len(c.self.Stats["tls"]) > 0)
 }
 
-// judgeAway tells of agents that run on with another datacenter than those they know, as when one is forgotten when the
-// datacenter gets another name.
-func judgeAway(server, client, feed string) []Finding {
+// evaluateWrongDatacenter reports agents whose datacenter differs from that of their peers. This happens when an agent
+// is missed while a datacenter is renamed.
+func evaluateWrongDatacenter(server, client, feed string) []Finding {
 	switch {
 	case server != "" && feed != "":
 		return fail("correct datacenter, and restart", "its datacenter is not that of the servers it knows (%s)", server)
@@ -30,10 +30,10 @@ func judgeAway(server, client, feed string) []Finding {
 	return nil
 }
 
-// causes are what the errors of an agent that is set up otherwise than the others have in them.
-var causes = []struct {
+// misconfigurations maps substrings of connection errors to the settings that cause them.
+var misconfigurations = []struct {
 	sign, text, remedy string
-	plain, encrypted   bool // it means that only for an agent without TLS, or with it
+	plain, encrypted   bool // applies only to an agent without TLS, or only to one with it
 }{
 	{sign: "is of datacenter", text: "its datacenter is not that of the agents in retry_join", remedy: "correct datacenter or retry_join, and restart"},
 	{sign: "the certificate is not that of", text: "its domain or datacenter is not the one in the servers' certificates", remedy: "correct domain or datacenter, and restart"},
@@ -45,12 +45,12 @@ var causes = []struct {
 		remedy: "set tls.internal_rpc as on the other agents, and restart", plain: true},
 }
 
-func judgeConnections(join, feed string, usesTLS bool) []Finding {
+func evaluateConnections(join, feed string, usesTLS bool) []Finding {
 	if why := gossip.MismatchIn(join); why != "" {
-		return fail(mismatches[why], "it has not joined the others: %s (%s)", why, join)
+		return fail(mismatchRemedies[why], "it has not joined the others: %s (%s)", why, join)
 	}
 	for _, err := range []string{join, feed} {
-		for _, c := range causes {
+		for _, c := range misconfigurations {
 			if strings.Contains(err, c.sign) && !(c.plain && usesTLS) && !(c.encrypted && !usesTLS) {
 				return fail(c.remedy, "%s (%s)", c.text, err)
 			}
@@ -65,22 +65,22 @@ func judgeConnections(join, feed string, usesTLS bool) []Finding {
 	return ok("no errors between this agent and the others")
 }
 
-// lookAtChecks looks at the checks that the agent runs itself.
-func lookAtChecks(ctx context.Context, c *chart) []Finding {
+// checkHealthChecks reports on the health checks that the agent runs itself.
+func checkHealthChecks(ctx context.Context, c *agentInfo) []Finding {
 	checks, err := c.Agent.AgentChecks(ctx, client.Query{})
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	critical := 0 // maintenance included
+	critical := 0 // includes maintenance
 	for _, k := range checks {
 		if k.Status == "critical" {
 			critical++
 		}
 	}
-	return judgeChecks(critical, len(checks))
+	return evaluateHealthChecks(critical, len(checks))
 }
 
-func judgeChecks(critical, all int) []Finding {
+func evaluateHealthChecks(critical, all int) []Finding {
 	state := fmt.Sprintf("%d of %d are critical", critical, all)
 	switch {
 	case all == 0:

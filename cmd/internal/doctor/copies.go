@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// recentDifference is for how long a copy that was repaired is worth a warning.
+// recentDifference is how long doctor warns after a copy was repaired.
 const recentDifference = time.Hour
 
 // rejoinRemedy explains how to replace a server's data without losing writes that only it holds. Callers put the
@@ -14,12 +14,12 @@ const rejoinRemedy = "may hold acknowledged writes that the others lack. Export 
 	"`muster kv export -stale > keys.json` and `muster snapshot save -stale old.snap`. " +
 	"Then stop the agent, move the directory raft out of its data directory, and start the agent: it joins with the cluster's data"
 
-func lookAtCopies(_ context.Context, c *chart) []Finding {
-	return judgeCopies(c.self.Stats["differences"])
+func checkCopies(_ context.Context, c *agentInfo) []Finding {
+	return evaluateCopies(c.self.Stats["differences"])
 }
 
-// judgeCopies looks at what an agent found when it compared its data with that of the servers.
-func judgeCopies(stats map[string]string) []Finding {
+// evaluateCopies reports what the agent found when it compared its data with that of the servers.
+func evaluateCopies(stats map[string]string) []Finding {
 	const remedy = "run `muster doctor` on the servers. A server may have been started from an old copy of its data directory, and have lost writes"
 	age, err := time.ParseDuration(stats["last_copy_age"])
 	switch {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestJudgeCopies(t *testing.T) {
+func TestEvaluateCopies(t *testing.T) {
 	for _, tc := range []struct {
 		stats map[string]string
 		level Level
@@ -19,7 +19,7 @@ func TestJudgeCopies(t *testing.T) {
 		{map[string]string{"copies": "2", "last_copy": "dc2", "last_copy_age": "5m0s"}, Warn, "dc2 differed"},
 		{map[string]string{"copies": "2", "last_copy": "dc2", "last_copy_age": "5h0m0s"}, OK, "no difference"},
 	} {
-		if got := judgeCopies(tc.stats)[0]; got.Level != tc.level || !strings.Contains(got.String(), tc.says) {
+		if got := evaluateCopies(tc.stats)[0]; got.Level != tc.level || !strings.Contains(got.String(), tc.says) {
 			t.Errorf("%v: %s %v", tc.stats, got.Level, got)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// LostDatacenters says of each datacenter that is out of reach since when, and how old the copy of its catalog is.
+// LostDatacenters describes each unreachable datacenter: since when, and the age of the local copy of its catalog.
 func LostDatacenters(others map[string]api.OtherDatacenter) []string {
 	var out []string
 	for _, dc := range slices.Sorted(maps.Keys(others)) {
@@ -27,11 +27,11 @@ func LostDatacenters(others map[string]api.OtherDatacenter) []string {
 	return out
 }
 
-func lookAtDatacenters(_ context.Context, c *chart) []Finding {
-	return judgeDatacenters(c.self.Datacenters)
+func checkDatacenters(_ context.Context, c *agentInfo) []Finding {
+	return evaluateDatacenters(c.self.Datacenters)
 }
 
-func judgeDatacenters(others map[string]api.OtherDatacenter) []Finding {
+func evaluateDatacenters(others map[string]api.OtherDatacenter) []Finding {
 	if lost := LostDatacenters(others); len(lost) > 0 {
 		return warn("check that its servers run, and can be reached on port 8302 (TCP and UDP) and 8300 (TCP). "+
 			"If it is gone for good: `muster force-leave -wan -prune SERVER.DATACENTER` for each of its servers, which `muster members -wan` lists",
@@ -40,5 +40,5 @@ func judgeDatacenters(others map[string]api.OtherDatacenter) []Finding {
 	if len(others) == 0 {
 		return ok("no other is known")
 	}
-	return ok("%s in reach: %s", terminal.Count(len(others), "other"), some(slices.Sorted(maps.Keys(others))))
+	return ok("%s in reach: %s", terminal.Count(len(others), "other"), shortList(slices.Sorted(maps.Keys(others))))
 }

@@ -14,38 +14,38 @@ import (
 	"github.com/shirou/gopsutil/v4/disk"
 )
 
-// diskFacts are what the data directory is like.
+// diskFacts describes the data directory.
 type diskFacts struct {
-	dir       string
-	err       error // it could not be looked into
-	mode      fs.FileMode
-	strangers []string // what is in it and belongs to another user than the directory itself
-	free      uint64   // bytes
-	size      uint64   // of the file system; 0: not known
-	syncs     []time.Duration
-	syncErr   error // nothing could be written
+	dir     string
+	err     error // the directory could not be read
+	mode    fs.FileMode
+	foreign []string // files whose owner differs from that of the directory
+	free    uint64   // bytes
+	size    uint64   // of the file system; 0 if unknown
+	syncs   []time.Duration
+	syncErr error // the test write failed
 }
 
-func lookAtDisk(ctx context.Context, c *chart) []Finding {
+func checkDisk(ctx context.Context, c *agentInfo) []Finding {
 	dir, why := c.dataDir()
 	if why != "" {
 		return skip("%s", why)
 	}
-	return seeDisk(ctx, dir).judge()
+	return inspectDisk(ctx, dir).evaluate()
 }
 
-// dataDir is the agent's data directory, or why it cannot be looked at.
-func (c *chart) dataDir() (dir, why string) {
+// dataDir returns the agent's data directory, or the reason why it cannot be checked.
+func (c *agentInfo) dataDir() (dir, why string) {
 	switch {
-	case c.set.DataDir == "":
+	case c.settings.DataDir == "":
 		return "", "everything is kept in memory"
-	case c.self != nil && !filepath.IsAbs(c.set.DataDir):
-		return "", fmt.Sprintf("the agent's data_dir, %s, is relative to where it was started", c.set.DataDir)
+	case c.self != nil && !filepath.IsAbs(c.settings.DataDir):
+		return "", fmt.Sprintf("the agent's data_dir, %s, is relative to where it was started", c.settings.DataDir)
 	}
-	return c.set.DataDir, ""
+	return c.settings.DataDir, ""
 }
 
-func seeDisk(ctx context.Context, dir string) diskFacts {
+func inspectDisk(ctx context.Context, dir string) diskFacts {
 	f := diskFacts{dir: dir}
 	info, err := os.Stat(dir)
 	if err != nil {
@@ -53,7 +53,7 @@ func seeDisk(ctx context.Context, dir string) diskFacts {
 		return f
 	}
 	f.mode = info.Mode().Perm()
-	f.strangers, f.err = strangers(dir, info)
+	f.foreign, f.err = foreignFiles(dir, info)
 	if usage, err := disk.UsageWithContext(ctx, dir); err == nil {
 		f.free, f.size = usage.Free, usage.Total
 	}
@@ -61,8 +61,8 @@ func seeDisk(ctx context.Context, dir string) diskFacts {
 	return f
 }
 
-// strangers lists what another user owns, down to the files of registrations.
-func strangers(dir string, of fs.FileInfo) ([]string, error) {
+// foreignFiles lists the files that another user owns. It goes three levels deep, which covers saved registrations.
+func foreignFiles(dir string, of fs.FileInfo) ([]string, error) {
 	owner, known := ownerOf(of)
 	if !known {
 		return nil, nil
@@ -76,7 +76,7 @@ func strangers(dir string, of fs.FileInfo) ([]string, error) {
 		for _, name := range names {
 			info, err := os.Lstat(name)
 			if errors.Is(err, fs.ErrNotExist) {
-				continue // the agent is at work
+				continue // the agent has just removed it
 			}
 			if err != nil {
 				return nil, err
@@ -94,8 +94,8 @@ const (
 	syncBytes  = 4 << 10
 )
 
-// timeSyncs writes as raft does, a little and then all the way to the disk, to a file that it deletes
-// before: none stays behind when the disk hangs, or doctor is ended.
+// timeSyncs measures small writes with fsync, as raft makes them. It unlinks the file first, so that none remains if
+// the disk hangs or doctor is killed.
 func timeSyncs(ctx context.Context, dir string) (took []time.Duration, err error) {
 	f, err := os.CreateTemp(dir, ".doctor-*")
 	if err != nil {
@@ -107,7 +107,7 @@ func timeSyncs(ctx context.Context, dir string) (took []time.Duration, err error
 	}
 	for range syncWrites {
 		if ctx.Err() != nil {
-			return took, nil // what was seen until now says enough
+			return took, nil // the samples so far are enough
 		}
 		began := time.Now()
 		if _, err := f.Write(make([]byte, syncBytes)); err != nil {
@@ -128,7 +128,7 @@ const (
 	stuckSync = 1500 * time.Millisecond // a server withdraws when a write takes that long
 )
 
-func (f diskFacts) judge() []Finding {
+func (f diskFacts) evaluate() []Finding {
 	switch {
 	case errors.Is(f.err, fs.ErrNotExist):
 		return warn("the agent creates it at its first start, if it has permission", "%s does not exist", f.dir)
@@ -142,9 +142,9 @@ func (f diskFacts) judge() []Finding {
 		return fail("check the disk", "%s cannot be written to: %v", f.dir, f.syncErr)
 	}
 	var out []Finding
-	if len(f.strangers) > 0 {
+	if len(f.foreign) > 0 {
 		out = append(out, warn("chown them to the owner of "+f.dir+": the agent may not be able to write them",
-			"other users own %s", some(f.strangers))...)
+			"other users own %s", shortList(f.foreign))...)
 	}
 	if f.mode&0o022 != 0 {
 		out = append(out, warn("chmod go-w "+f.dir, "other users may write to %s (mode %04o), and replace files that the agent trusts", f.dir, f.mode)...)
@@ -152,13 +152,13 @@ func (f diskFacts) judge() []Finding {
 	switch {
 	case f.size == 0:
 	case f.free < noSpace:
-		out = append(out, fail("free some space", "%s has %s left", f.dir, mebibytes(f.free))...)
+		out = append(out, fail("free some space", "%s has %s left", f.dir, formatSize(f.free))...)
 	case f.free < lowSpace || f.free < f.size/20:
-		out = append(out, warn("free some space", "%s has %s left of %s", f.dir, mebibytes(f.free), mebibytes(f.size))...)
+		out = append(out, warn("free some space", "%s has %s left of %s", f.dir, formatSize(f.free), formatSize(f.size))...)
 	}
-	out = append(out, f.judgeSyncs()...)
+	out = append(out, f.evaluateSyncs()...)
 	if len(out) == 0 {
-		return ok("%s has %s left, a write takes %s", f.dir, mebibytes(f.free), f.median().Round(10*time.Microsecond))
+		return ok("%s has %s left, a write takes %s", f.dir, formatSize(f.free), f.median().Round(10*time.Microsecond))
 	}
 	return out
 }
@@ -170,7 +170,7 @@ func (f diskFacts) median() time.Duration {
 	return slices.Sorted(slices.Values(f.syncs))[len(f.syncs)/2]
 }
 
-func (f diskFacts) judgeSyncs() []Finding {
+func (f diskFacts) evaluateSyncs() []Finding {
 	if len(f.syncs) == 0 {
 		return nil
 	}
@@ -184,8 +184,8 @@ func (f diskFacts) judgeSyncs() []Finding {
 	return nil
 }
 
-// mebibytes writes a number of bytes for people.
-func mebibytes(n uint64) string {
+// formatSize formats a number of bytes in MiB or GiB.
+func formatSize(n uint64) string {
 	if n >= 10<<30 {
 		return fmt.Sprintf("%d GiB", n>>30)
 	}

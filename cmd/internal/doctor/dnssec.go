@@ -12,11 +12,11 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// lookAtDNSSEC has nothing to say while the DNS zones are not signed.
-func lookAtDNSSEC(ctx context.Context, c *chart) []Finding {
+// checkDNSSEC reports nothing while the zones are not signed.
+func checkDNSSEC(ctx context.Context, c *agentInfo) []Finding {
 	status, err := c.Agent.DNSSEC(ctx, client.Query{Stale: true})
 	if refused, is := errors.AsType[*client.Error](err); is && refused.Status == http.StatusNotFound {
-		return nil // the servers are of an older version
+		return nil // older servers do not support DNSSEC
 	}
 	if err != nil {
 		return skip("not known: %v", err)
@@ -26,23 +26,23 @@ func lookAtDNSSEC(ctx context.Context, c *chart) []Finding {
 	}
 	health, err := c.Agent.AutopilotHealth(ctx, client.Query{})
 	if err != nil {
-		health = &api.AutopilotHealth{} // for another check to tell
+		health = &api.AutopilotHealth{} // the quorum check reports the error
 	}
-	return judgeDNSSEC(status, health.Servers, time.Now())
+	return evaluateDNSSEC(status, health.Servers, time.Now())
 }
 
-// judgeDNSSEC warns of what makes resolvers reject answers, before it does.
-func judgeDNSSEC(status *api.DNSSEC, servers []api.AutopilotServerHealth, now time.Time) []Finding {
+// evaluateDNSSEC warns early of conditions that make resolvers reject answers.
+func evaluateDNSSEC(status *api.DNSSEC, servers []api.AutopilotServerHealth, now time.Time) []Finding {
 	var out []Finding
 	for _, s := range servers {
 		off, err := time.ParseDuration(s.ClockOffset)
-		if err == nil && off.Abs() >= clockOff {
+		if err == nil && off.Abs() >= clockWarnOffset {
 			finding := warn
-			if off.Abs() >= clockBad {
+			if off.Abs() >= clockFailOffset {
 				finding = fail
 			}
 			out = append(out, finding("synchronize all clocks with chrony or systemd-timesyncd",
-				"the clock of server %s differs from the leader's by %s, and signatures are valid only for a limited time", s.Name, rounded(off.Abs()))...)
+				"the clock of server %s differs from the leader's by %s, and signatures are valid only for a limited time", s.Name, roundOffset(off.Abs()))...)
 		}
 	}
 	if status.Restored {
@@ -55,7 +55,7 @@ func judgeDNSSEC(status *api.DNSSEC, servers []api.AutopilotServerHealth, now ti
 		case k.Next == nil:
 			out = append(out, warn("give all resolvers the anchors that `muster dnssec ds` prints, then run `muster dnssec roll -confirm`",
 				"a rollover has been waiting for you since %s", k.Since.UTC().Format(time.DateOnly))...)
-		case k.Next.Sub(now) < soon:
+		case k.Next.Sub(now) < expiryWarning:
 			out = append(out, warn("make sure that all resolvers have the new key that `muster dnssec ds` prints",
 				"key %d is revoked at %s. Resolvers that trust no other then reject all answers", k.KeyTag, k.Next.UTC().Format(time.RFC3339))...)
 		}

@@ -1,6 +1,7 @@
-// Package doctor looks at an agent, and at the machine it runs on, for what is wrong or soon
-// will be, and says what to do about it. It changes nothing but for a file that it writes to the
-// data directory, to see how fast the disk is, and deletes.
+// Package doctor checks an agent and its machine for current and imminent problems, and suggests remedies.
+//
+// Most checks have two parts: checkX gathers facts, and a pure evaluate function turns them into findings. doctor
+// changes nothing. Its only write is a temporary file in the data directory, which measures the disk.
 package doctor
 
 import (
@@ -19,20 +20,20 @@ type Level string
 // The levels of findings.
 const (
 	OK   Level = "ok"
-	Warn Level = "warn" // it works, but not as it should, or not for long
+	Warn Level = "warn" // works, but not well or not for long
 	Fail Level = "FAIL"
-	Skip Level = "skip" // it cannot be looked at from here
+	Skip Level = "skip" // cannot be checked from here
 )
 
-// Finding is what one check came to.
+// Finding is one result of a check.
 type Finding struct {
-	Check  string // its name
+	Check  string // name of the check
 	Level  Level
 	Text   string // what was seen
 	Remedy string `json:",omitempty"` // what to do
 }
 
-// String is the finding as a line for people, without its level.
+// String formats the finding as one line, without its level.
 func (f Finding) String() string {
 	text := f.Check + ": " + f.Text
 	if f.Remedy != "" {
@@ -41,108 +42,106 @@ func (f Finding) String() string {
 	return text
 }
 
-// Patient is an agent to look at.
-type Patient struct {
+// Target is the agent to check.
+type Target struct {
 	Agent   *client.Client
-	Version string        // of the program that looks
-	Paths   []string      // the agent's config files and directories; empty: they are not known
-	Limit   time.Duration // of each check; 0: five seconds
+	Version string        // of this program
+	Paths   []string      // the agent's config files and directories; empty if unknown
+	Timeout time.Duration // for each check; zero means five seconds
 }
 
-// limit is how long a check may take unless the patient says otherwise.
-const limit = 5 * time.Second
+const defaultTimeout = 5 * time.Second
 
-// check is one thing to look at.
+// check is one named diagnostic.
 type check struct {
-	name  string
-	needs []need
-	look  func(context.Context, *chart) []Finding
+	name     string
+	needs    []precondition
+	diagnose func(context.Context, *agentInfo) []Finding
 }
 
-// need tells why a check cannot look, "" when it can.
-type need func(*chart) string
+// precondition returns the reason to skip a check, or "" if it can run.
+type precondition func(*agentInfo) string
 
-// table is every check, in the order in which findings are told.
-var table = []check{
-	{name: "agent", look: lookAtAgent},
-	{name: "config", needs: []need{files}, look: lookAtConfig},
-	{name: "catalog", needs: []need{answer, takesPart}, look: lookAtCatalog},
-	{name: "connections", needs: []need{answer}, look: lookAtConnections},
-	{name: "services", needs: []need{answer}, look: lookAtServices},
-	{name: "sources", needs: []need{answer}, look: lookAtSources},
-	{name: "checks", needs: []need{answer}, look: lookAtChecks},
-	{name: "names", needs: []need{answer}, look: lookAtNames},
-	{name: "quorum", needs: []need{answer, takesPart}, look: lookAtQuorum},
-	{name: "members", needs: []need{answer}, look: lookAtMembers},
-	{name: "histories", needs: []need{answer}, look: lookAtHistories},
-	{name: "copies", needs: []need{answer}, look: lookAtCopies},
-	{name: "datacenters", needs: []need{answer}, look: lookAtDatacenters},
-	{name: "versions", needs: []need{answer}, look: lookAtVersions},
-	{name: "ports", needs: []need{settled, machine}, look: lookAtPorts},
-	{name: "gossip", needs: []need{answer, machine}, look: lookAtGossip},
-	{name: "keyring", needs: []need{answer}, look: lookAtKeyring},
-	{name: "tokens", look: lookAtTokens},
-	{name: "certificates", needs: []need{settled}, look: lookAtCertificates},
-	{name: "clock", look: lookAtClock},
-	{name: "dnssec", needs: []need{answer}, look: lookAtDNSSEC},
-	{name: "resolver", needs: []need{answer, machine}, look: lookAtResolver},
-	{name: "recursors", needs: []need{settled, machine}, look: lookAtRecursors},
-	{name: "secondaries", needs: []need{answer}, look: lookAtSecondaries},
-	{name: "disk", needs: []need{settled, machine}, look: lookAtDisk},
-	{name: "files", needs: []need{settled, machine}, look: lookAtFiles},
-	{name: "descriptors", needs: []need{answer}, look: lookAtDescriptors},
-	{name: "snapshots", needs: []need{settled}, look: lookAtSnapshots},
+// allChecks lists the checks in the order of the output.
+var allChecks = []check{
+	{name: "agent", diagnose: checkAgent},
+	{name: "config", needs: []precondition{needsConfigFiles}, diagnose: checkConfig},
+	{name: "catalog", needs: []precondition{needsAgent, needsActiveServer}, diagnose: checkCatalog},
+	{name: "connections", needs: []precondition{needsAgent}, diagnose: checkConnections},
+	{name: "services", needs: []precondition{needsAgent}, diagnose: checkServices},
+	{name: "sources", needs: []precondition{needsAgent}, diagnose: checkSources},
+	{name: "checks", needs: []precondition{needsAgent}, diagnose: checkHealthChecks},
+	{name: "names", needs: []precondition{needsAgent}, diagnose: checkNames},
+	{name: "quorum", needs: []precondition{needsAgent, needsActiveServer}, diagnose: checkQuorum},
+	{name: "members", needs: []precondition{needsAgent}, diagnose: checkMembers},
+	{name: "histories", needs: []precondition{needsAgent}, diagnose: checkHistories},
+	{name: "copies", needs: []precondition{needsAgent}, diagnose: checkCopies},
+	{name: "datacenters", needs: []precondition{needsAgent}, diagnose: checkDatacenters},
+	{name: "versions", needs: []precondition{needsAgent}, diagnose: checkVersions},
+	{name: "ports", needs: []precondition{needsSettings, needsLocalAgent}, diagnose: checkPorts},
+	{name: "gossip", needs: []precondition{needsAgent, needsLocalAgent}, diagnose: checkGossip},
+	{name: "keyring", needs: []precondition{needsAgent}, diagnose: checkKeyring},
+	{name: "tokens", diagnose: checkTokens},
+	{name: "certificates", needs: []precondition{needsSettings}, diagnose: checkCertificates},
+	{name: "clock", diagnose: checkClock},
+	{name: "dnssec", needs: []precondition{needsAgent}, diagnose: checkDNSSEC},
+	{name: "resolver", needs: []precondition{needsAgent, needsLocalAgent}, diagnose: checkResolver},
+	{name: "recursors", needs: []precondition{needsSettings, needsLocalAgent}, diagnose: checkRecursors},
+	{name: "secondaries", needs: []precondition{needsAgent}, diagnose: checkSecondaries},
+	{name: "disk", needs: []precondition{needsSettings, needsLocalAgent}, diagnose: checkDisk},
+	{name: "files", needs: []precondition{needsSettings, needsLocalAgent}, diagnose: checkFiles},
+	{name: "descriptors", needs: []precondition{needsAgent}, diagnose: checkDescriptors},
+	{name: "snapshots", needs: []precondition{needsSettings}, diagnose: checkSnapshots},
 }
 
-func answer(c *chart) string {
+func needsAgent(c *agentInfo) string {
 	if c.self == nil {
 		return "the agent does not answer"
 	}
 	return ""
 }
 
-func takesPart(c *chart) string {
+func needsActiveServer(c *agentInfo) string {
 	if c.stat("differences", "withdrawn") == "true" {
 		return "this server has withdrawn: see copies"
 	}
 	return ""
 }
 
-func machine(c *chart) string {
-	if !c.here {
+func needsLocalAgent(c *agentInfo) string {
+	if !c.local {
 		return "the agent runs on another machine"
 	}
 	return ""
 }
 
-func settled(c *chart) string {
-	if !c.known {
+func needsSettings(c *agentInfo) string {
+	if !c.hasSettings {
 		return "the agent's settings are not known"
 	}
 	return ""
 }
 
-func files(c *chart) string {
+func needsConfigFiles(c *agentInfo) string {
 	if len(c.Paths) == 0 {
 		return "-config-dir is not set"
 	}
 	return ""
 }
 
-// Examine makes every check at once, none longer than the patient's limit, and returns what they
-// found in the order of the table.
-func Examine(ctx context.Context, p Patient) []Finding {
-	p.Limit = cmp.Or(p.Limit, limit)
-	c := newChart(ctx, p)
-	return examine(ctx, &c, table)
+// Run runs all checks concurrently, each within the target's timeout, and returns their findings in a fixed order.
+func Run(ctx context.Context, p Target) []Finding {
+	p.Timeout = cmp.Or(p.Timeout, defaultTimeout)
+	c := collectInfo(ctx, p)
+	return runChecks(ctx, &c, allChecks)
 }
 
-func examine(ctx context.Context, c *chart, checks []check) []Finding {
-	ctx, cancel := context.WithTimeout(ctx, c.Limit)
+func runChecks(ctx context.Context, c *agentInfo, checks []check) []Finding {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	results := make([]chan []Finding, len(checks))
 	for i, k := range checks {
-		results[i] = make(chan []Finding, 1) // nobody waits for one that is late: a dead disk holds it for ever
+		results[i] = make(chan []Finding, 1) // buffered: a late check is abandoned, because a dead disk can block it forever
 		go func() { results[i] <- k.run(ctx, c) }()
 	}
 	var out []Finding
@@ -155,7 +154,7 @@ func examine(ctx context.Context, c *chart, checks []check) []Finding {
 	return out
 }
 
-// grace is what a check has to tell of what it saw once its time is over.
+// grace is the time after the timeout in which a check can still return partial findings.
 const grace = 500 * time.Millisecond
 
 func await(ctx context.Context, result <-chan []Finding) []Finding {
@@ -172,13 +171,13 @@ func await(ctx context.Context, result <-chan []Finding) []Finding {
 	}
 }
 
-func (k check) run(ctx context.Context, c *chart) []Finding {
+func (k check) run(ctx context.Context, c *agentInfo) []Finding {
 	for _, missing := range k.needs {
 		if why := missing(c); why != "" {
 			return skip("%s", why)
 		}
 	}
-	return k.look(ctx, c)
+	return k.diagnose(ctx, c)
 }
 
 func ok(format string, args ...any) []Finding {
@@ -197,11 +196,11 @@ func skip(format string, args ...any) []Finding {
 	return []Finding{{Level: Skip, Text: fmt.Sprintf(format, args...)}}
 }
 
-// some lists the first few of many for people.
-func some(items []string) string {
-	const most = 5
-	if len(items) <= most {
+// shortList joins the first few items and counts the rest.
+func shortList(items []string) string {
+	const maxItems = 5
+	if len(items) <= maxItems {
 		return strings.Join(items, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(items[:most], ", "), len(items)-most)
+	return fmt.Sprintf("%s and %d more", strings.Join(items[:maxItems], ", "), len(items)-maxItems)
 }

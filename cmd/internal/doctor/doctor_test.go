@@ -12,8 +12,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// told writes findings as tests compare them: a level and a text each.
-func told(found []Finding) string {
+// formatFindings returns the level and text of each finding, one per line.
+func formatFindings(found []Finding) string {
 	var lines []string
 	for _, f := range found {
 		lines = append(lines, string(f.Level)+" "+f.Text)
@@ -21,16 +21,16 @@ func told(found []Finding) string {
 	return strings.Join(lines, "\n")
 }
 
-// verdict is what facts are judged to be.
-type verdict struct {
+// findingsCase holds the findings of one test case and the expected ones.
+type findingsCase struct {
 	name  string
 	found []Finding
-	want  string // of told
+	want  string // in the form of formatFindings
 }
 
-func (v verdict) try(t *testing.T) {
+func (v findingsCase) check(t *testing.T) {
 	t.Helper()
-	if got := told(v.found); got != v.want {
+	if got := formatFindings(v.found); got != v.want {
 		t.Errorf("%s:\n%s\nwant:\n%s", v.name, got, v.want)
 	}
 	for _, f := range v.found {
@@ -40,13 +40,13 @@ func (v verdict) try(t *testing.T) {
 	}
 }
 
-// Checks run at once, are told in the order of the table, and one that hangs holds nobody up.
-func TestExamine(t *testing.T) {
+// Checks run concurrently and are reported in order. One that hangs does not block the others.
+func TestRunChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)
-		slow := func(wait time.Duration) func(context.Context, *chart) []Finding {
-			return func(ctx context.Context, _ *chart) []Finding {
+		slow := func(wait time.Duration) func(context.Context, *agentInfo) []Finding {
+			return func(ctx context.Context, _ *agentInfo) []Finding {
 				select {
 				case <-time.After(wait):
 					return ok("after %v", wait)
@@ -56,16 +56,16 @@ func TestExamine(t *testing.T) {
 			}
 		}
 		checks := []check{
-			{name: "hangs", look: func(context.Context, *chart) []Finding { <-release; return nil }},
-			{name: "long", look: slow(time.Hour)},
-			{name: "short", look: slow(time.Second)},
-			{name: "two", look: func(context.Context, *chart) []Finding { return append(ok("a"), ok("b")...) }},
-			{name: "away", needs: []need{answer, machine}, look: slow(0)},
-			{name: "there", needs: []need{machine}, look: slow(0)},
+			{name: "hangs", diagnose: func(context.Context, *agentInfo) []Finding { <-release; return nil }},
+			{name: "long", diagnose: slow(time.Hour)},
+			{name: "short", diagnose: slow(time.Second)},
+			{name: "two", diagnose: func(context.Context, *agentInfo) []Finding { return append(ok("a"), ok("b")...) }},
+			{name: "away", needs: []precondition{needsAgent, needsLocalAgent}, diagnose: slow(0)},
+			{name: "there", needs: []precondition{needsLocalAgent}, diagnose: slow(0)},
 		}
 		began := time.Now()
-		found := examine(t.Context(), &chart{Patient: Patient{Limit: limit}, here: true}, checks)
-		if took := time.Since(began); took > limit+2*grace {
+		found := runChecks(t.Context(), &agentInfo{Target: Target{Timeout: defaultTimeout}, local: true}, checks)
+		if took := time.Since(began); took > defaultTimeout+2*grace {
 			t.Errorf("it took %v", took)
 		}
 		var names []string
@@ -75,7 +75,7 @@ func TestExamine(t *testing.T) {
 		if got, want := strings.Join(names, " "), "hangs long short two two away there"; got != want {
 			t.Errorf("order %s, want %s", got, want)
 		}
-		verdict{"all", found, "warn this check did not end in time\nwarn gave up\nok after 1s\nok a\nok b\nskip the agent does not answer\nok after 0s"}.try(t)
+		findingsCase{"all", found, "warn this check did not end in time\nwarn gave up\nok after 1s\nok a\nok b\nskip the agent does not answer\nok after 0s"}.check(t)
 	})
 }
 
@@ -88,7 +88,7 @@ func TestFindingString(t *testing.T) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
-	if got := some([]string{"a", "b", "c", "d", "e", "f", "g"}); got != "a, b, c, d, e and 2 more" {
+	if got := shortList([]string{"a", "b", "c", "d", "e", "f", "g"}); got != "a, b, c, d, e and 2 more" {
 		t.Error(got)
 	}
 }

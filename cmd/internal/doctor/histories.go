@@ -8,16 +8,16 @@ import (
 	"muster/catalog/client"
 )
 
-func lookAtHistories(ctx context.Context, c *chart) []Finding {
+func checkHistories(ctx context.Context, c *agentInfo) []Finding {
 	members, err := c.Agent.Members(ctx, false, "")
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return judgeHistories(members)
+	return evaluateHistories(members)
 }
 
-// judgeHistories looks for servers whose data is not that of the cluster.
-func judgeHistories(members []api.AgentMember) []Finding {
+// evaluateHistories finds servers whose raft history differs from the cluster's.
+func evaluateHistories(members []api.AgentMember) []Finding {
 	groups := client.Histories(members)
 	if len(groups) < 2 {
 		return ok("all servers have the same history")

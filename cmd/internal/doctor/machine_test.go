@@ -20,7 +20,7 @@ func listener(network, at string, pid int, program string) hostdns.Listener {
 	return hostdns.Listener{Protocol: network, Addr: netip.MustParseAddrPort(at), User: "root", PID: pid, Program: program}
 }
 
-func TestJudgePorts(t *testing.T) {
+func TestEvaluatePorts(t *testing.T) {
 	s := settings{
 		DNSAddrs:    []string{"tcp://127.0.0.1:53", "udp://127.0.0.1:53"},
 		HTTPAddrs:   []string{"tcp://127.0.0.1:8500", "unix:///run/muster.sock", "tcp://127.0.0.1:0"},
@@ -36,20 +36,20 @@ func TestJudgePorts(t *testing.T) {
 		hidden[i] = hostdns.Listener{Protocol: l.Protocol, Addr: l.Addr, User: "muster"}
 	}
 	stolen := append([]hostdns.Listener{listener("udp", "0.0.0.0:8301", 9, "consul")}, own[:5]...)
-	for _, v := range []verdict{
-		{"all its own", judgeServed(wanted, own), "ok 6 ports, all the agent's"},
-		{"of another user", judgeServed(wanted, hidden), "ok 6 ports, all the agent's"},
-		{"none listens", judgeServed(wanted, own[1:]), "FAIL nothing listens on tcp 127.0.0.1:53 (ports.dns)"},
-		{"another does", judgeServed(wanted, stolen), "FAIL consul (pid 9) uses udp 10.0.0.1:8301 (ports.serf_lan)"},
-		{"free", judgeFree(wanted, nil), "ok 6 ports to listen on, all free"},
-		{"taken", judgeFree(wanted, []hostdns.Listener{listener("udp", "127.0.0.1:53", 9, "dnsmasq"), listener("tcp", "[::]:8300", 0, "")}),
+	for _, v := range []findingsCase{
+		{"all its own", evaluateServedPorts(wanted, own), "ok 6 ports, all the agent's"},
+		{"of another user", evaluateServedPorts(wanted, hidden), "ok 6 ports, all the agent's"},
+		{"none listens", evaluateServedPorts(wanted, own[1:]), "FAIL nothing listens on tcp 127.0.0.1:53 (ports.dns)"},
+		{"another does", evaluateServedPorts(wanted, stolen), "FAIL consul (pid 9) uses udp 10.0.0.1:8301 (ports.serf_lan)"},
+		{"free", evaluateFreePorts(wanted, nil), "ok 6 ports to listen on, all free"},
+		{"taken", evaluateFreePorts(wanted, []hostdns.Listener{listener("udp", "127.0.0.1:53", 9, "dnsmasq"), listener("tcp", "[::]:8300", 0, "")}),
 			"FAIL a process of user root (only root sees which) uses tcp 10.0.0.1:8300 (ports.server)\nFAIL dnsmasq (pid 9) uses udp 127.0.0.1:53 (ports.dns)"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-func TestHolds(t *testing.T) {
+func TestListenerBlocks(t *testing.T) {
 	for _, tc := range []struct {
 		have, want string
 		holds      bool
@@ -65,7 +65,7 @@ func TestHolds(t *testing.T) {
 	}
 }
 
-func TestClosed(t *testing.T) {
+func TestUnreachableAddrs(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -76,48 +76,48 @@ func TestClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = gone.Close()
-	got := closed(t.Context(), []address{{"a", l.Addr().String()}, {"b", gone.Addr().String()}, {"c", l.Addr().String()}})
+	got := unreachableAddrs(t.Context(), []address{{"a", l.Addr().String()}, {"b", gone.Addr().String()}, {"c", l.Addr().String()}})
 	if len(got) != 1 || got[0][0] != 'b' {
 		t.Errorf("%q", got)
 	}
 }
 
-func TestJudgeClock(t *testing.T) {
-	at := func(least, most time.Duration) *difference { return &difference{least, most} }
+func TestEvaluateClock(t *testing.T) {
+	at := func(least, most time.Duration) *offsetRange { return &offsetRange{least, most} }
 	near := at(-500*time.Millisecond, 500*time.Millisecond)
-	for _, v := range []verdict{
-		{"well", clockFacts{agent: near, leader: near, synced: syncKept, maxError: 3 * time.Millisecond}.judge(),
+	for _, v := range []findingsCase{
+		{"well", clockFacts{agent: near, leader: near, synced: syncOn, maxError: 3 * time.Millisecond}.evaluate(),
 			"ok the agent's machine agrees; the leader's machine agrees; synchronized to 3ms"},
-		{"a little", clockFacts{agent: near, leader: at(200*time.Millisecond, 1200*time.Millisecond)}.judge(),
+		{"a little", clockFacts{agent: near, leader: at(200*time.Millisecond, 1200*time.Millisecond)}.evaluate(),
 			"ok the agent's machine agrees; the leader's machine is 200ms ahead of this one"},
-		{"off", clockFacts{agent: near, leader: at(-9*time.Second, -8*time.Second)}.judge(), "warn the clock of the leader's machine is 8s behind this one"},
-		{"bad", clockFacts{agent: at(time.Hour, time.Hour+time.Second)}.judge(), "FAIL the clock of the agent's machine is 1h0m0s ahead of this one"},
-		{"not kept", clockFacts{agent: near, synced: syncLost}.judge(), "warn the agent's machine agrees; this machine does not synchronize its clock"},
-		{"alone", clockFacts{synced: syncKept, maxError: time.Millisecond}.judge(), "ok synchronized to 1ms"},
-		{"nothing", clockFacts{}.judge(), "skip neither the agent nor the system reports it"},
+		{"off", clockFacts{agent: near, leader: at(-9*time.Second, -8*time.Second)}.evaluate(), "warn the clock of the leader's machine is 8s behind this one"},
+		{"bad", clockFacts{agent: at(time.Hour, time.Hour+time.Second)}.evaluate(), "FAIL the clock of the agent's machine is 1h0m0s ahead of this one"},
+		{"not kept", clockFacts{agent: near, synced: syncOff}.evaluate(), "warn the agent's machine agrees; this machine does not synchronize its clock"},
+		{"alone", clockFacts{synced: syncOn, maxError: time.Millisecond}.evaluate(), "ok synchronized to 1ms"},
+		{"nothing", clockFacts{}.evaluate(), "skip neither the agent nor the system reports it"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-func TestJudgeLookups(t *testing.T) {
+func TestEvaluateLookups(t *testing.T) {
 	const name, at = "n1.node.dc1.consul.", "127.0.0.1:53"
 	one, two := lookup{addresses: []string{"10.0.0.1"}}, lookup{addresses: []string{"10.0.0.2"}}
 	none := lookup{err: &net.DNSError{Err: "no such host", IsNotFound: true}}
 	broken := lookup{err: &net.DNSError{Err: "timeout", Name: name, Server: at, IsTimeout: true}}
-	for _, v := range []verdict{
-		{"well", judgeLookups(name, at, one, one), "ok " + name + " is 10.0.0.1, from the machine's resolver and from the agent"},
-		{"not forwarded", judgeLookups(name, at, one, none), "warn the machine's resolver does not find " + name + ", but the agent at " + at + " does"},
-		{"no resolver", judgeLookups(name, at, one, broken), "warn the machine's resolver does not answer for " + name + ": timeout"},
-		{"another cluster", judgeLookups(name, at, one, two), "FAIL for " + name + ", the machine's resolver answers 10.0.0.2, and the agent 10.0.0.1"},
-		{"deaf agent", judgeLookups(name, at, broken, one), "FAIL " + at + " does not answer: timeout"},
-		{"not registered", judgeLookups(name, at, none, none), "warn the agent does not know its own name, " + name},
+	for _, v := range []findingsCase{
+		{"well", evaluateLookups(name, at, one, one), "ok " + name + " is 10.0.0.1, from the machine's resolver and from the agent"},
+		{"not forwarded", evaluateLookups(name, at, one, none), "warn the machine's resolver does not find " + name + ", but the agent at " + at + " does"},
+		{"no resolver", evaluateLookups(name, at, one, broken), "warn the machine's resolver does not answer for " + name + ": timeout"},
+		{"another cluster", evaluateLookups(name, at, one, two), "FAIL for " + name + ", the machine's resolver answers 10.0.0.2, and the agent 10.0.0.1"},
+		{"deaf agent", evaluateLookups(name, at, broken, one), "FAIL " + at + " does not answer: timeout"},
+		{"not registered", evaluateLookups(name, at, none, none), "warn the agent does not know its own name, " + name},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-func TestJudgeDisk(t *testing.T) {
+func TestEvaluateDisk(t *testing.T) {
 	syncs := func(each ...time.Duration) []time.Duration { return each }
 	const ms, gib = time.Millisecond, 1 << 30
 	of := func(f diskFacts) diskFacts {
@@ -127,22 +127,22 @@ func TestJudgeDisk(t *testing.T) {
 		}
 		return f
 	}
-	for _, v := range []verdict{
-		{"well", of(diskFacts{free: 20 * gib, size: 40 * gib}).judge(), "ok /d has 20 GiB left, a write takes 3ms"},
-		{"slow", of(diskFacts{free: 20 * gib, size: 40 * gib, syncs: syncs(60*ms, 70*ms, 80*ms)}).judge(), "warn a write takes 70ms"},
-		{"stuck", of(diskFacts{free: 20 * gib, size: 40 * gib, syncs: syncs(ms, ms, 2000*ms)}).judge(),
+	for _, v := range []findingsCase{
+		{"well", of(diskFacts{free: 20 * gib, size: 40 * gib}).evaluate(), "ok /d has 20 GiB left, a write takes 3ms"},
+		{"slow", of(diskFacts{free: 20 * gib, size: 40 * gib, syncs: syncs(60*ms, 70*ms, 80*ms)}).evaluate(), "warn a write takes 70ms"},
+		{"stuck", of(diskFacts{free: 20 * gib, size: 40 * gib, syncs: syncs(ms, ms, 2000*ms)}).evaluate(),
 			"FAIL a write took 2s: a server whose disk is that slow withdraws from the cluster"},
-		{"filling", of(diskFacts{free: 900 << 20, size: 4 * gib}).judge(), "warn /d has 900 MiB left of 4096 MiB"},
-		{"full", of(diskFacts{free: 10 << 20, size: 4 * gib}).judge(), "FAIL /d has 10 MiB left"},
-		{"open", of(diskFacts{mode: 0o777}).judge(), "warn other users may write to /d (mode 0777), and replace files that the agent trusts"},
-		{"root once", of(diskFacts{strangers: []string{"/d/raft"}}).judge(), "warn other users own /d/raft"},
-		{"new", of(diskFacts{err: fs.ErrNotExist}).judge(), "warn /d does not exist"},
-		{"not for us", of(diskFacts{err: fs.ErrPermission}).judge(), "warn /d cannot be read"},
-		{"not to write", of(diskFacts{syncErr: fs.ErrPermission}).judge(), "warn /d cannot be read"},
-		{"no space", of(diskFacts{syncErr: syscall.ENOSPC}).judge(), "FAIL /d is full: no space left on device"},
-		{"broken", of(diskFacts{syncErr: errors.New("EIO")}).judge(), "FAIL /d cannot be written to: EIO"},
+		{"filling", of(diskFacts{free: 900 << 20, size: 4 * gib}).evaluate(), "warn /d has 900 MiB left of 4096 MiB"},
+		{"full", of(diskFacts{free: 10 << 20, size: 4 * gib}).evaluate(), "FAIL /d has 10 MiB left"},
+		{"open", of(diskFacts{mode: 0o777}).evaluate(), "warn other users may write to /d (mode 0777), and replace files that the agent trusts"},
+		{"root once", of(diskFacts{foreign: []string{"/d/raft"}}).evaluate(), "warn other users own /d/raft"},
+		{"new", of(diskFacts{err: fs.ErrNotExist}).evaluate(), "warn /d does not exist"},
+		{"not for us", of(diskFacts{err: fs.ErrPermission}).evaluate(), "warn /d cannot be read"},
+		{"not to write", of(diskFacts{syncErr: fs.ErrPermission}).evaluate(), "warn /d cannot be read"},
+		{"no space", of(diskFacts{syncErr: syscall.ENOSPC}).evaluate(), "FAIL /d is full: no space left on device"},
+		{"broken", of(diskFacts{syncErr: errors.New("EIO")}).evaluate(), "FAIL /d cannot be written to: EIO"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
@@ -154,24 +154,24 @@ func TestDamagedFilesAreFound(t *testing.T) {
 	}
 	found, err := damagedFiles(dir)
 	_, missing := damagedFiles(filepath.Join(dir, "missing"))
-	for _, v := range []verdict{
-		{"two", judgeFiles("/d", found, err), "warn the agent found 3 damaged files in /d, and runs without: node-id.damaged, raft/damaged-20261219T194500.000Z, view/dc1.damaged"},
-		{"none", judgeFiles("/d", nil, nil), "ok the agent found no damaged file in /d"},
-		{"new", judgeFiles("/d", nil, missing), "skip /d does not exist yet"},
-		{"locked", judgeFiles("/d", nil, fs.ErrPermission), "warn not known: permission denied"},
+	for _, v := range []findingsCase{
+		{"two", evaluateFiles("/d", found, err), "warn the agent found 3 damaged files in /d, and runs without: node-id.damaged, raft/damaged-20261219T194500.000Z, view/dc1.damaged"},
+		{"none", evaluateFiles("/d", nil, nil), "ok the agent found no damaged file in /d"},
+		{"new", evaluateFiles("/d", nil, missing), "skip /d does not exist yet"},
+		{"locked", evaluateFiles("/d", nil, fs.ErrPermission), "warn not known: permission denied"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-// What is seen of a real directory, which is left as it was.
-func TestSeeDisk(t *testing.T) {
+// inspectDisk measures a real directory and leaves it unchanged.
+func TestInspectDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "raft", "wal"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	f := seeDisk(t.Context(), dir)
-	if f.err != nil || f.syncErr != nil || len(f.syncs) != syncWrites || f.size == 0 || len(f.strangers) != 0 {
+	f := inspectDisk(t.Context(), dir)
+	if f.err != nil || f.syncErr != nil || len(f.syncs) != syncWrites || f.size == 0 || len(f.foreign) != 0 {
 		t.Errorf("%+v", f)
 	}
 	left, err := os.ReadDir(dir)
@@ -180,30 +180,30 @@ func TestSeeDisk(t *testing.T) {
 	}
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	if f := seeDisk(over, dir); f.syncErr != nil || len(f.syncs) != 0 {
+	if f := inspectDisk(over, dir); f.syncErr != nil || len(f.syncs) != 0 {
 		t.Errorf("when its time is over: %+v", f)
 	}
-	if f := seeDisk(t.Context(), filepath.Join(dir, strconv.Itoa(1))); !errors.Is(f.err, fs.ErrNotExist) {
+	if f := inspectDisk(t.Context(), filepath.Join(dir, strconv.Itoa(1))); !errors.Is(f.err, fs.ErrNotExist) {
 		t.Errorf("where there is none: %+v", f)
 	}
 }
 
-func TestJudgeDescriptors(t *testing.T) {
-	for _, v := range []verdict{
-		{"well", judgeDescriptors(20, 65536), "ok 20 of 65536 are open"},
-		{"few", judgeDescriptors(20, 1024), "warn the agent may open only 1024"},
-		{"many", judgeDescriptors(60000, 65536), "warn 60000 of 65536 are open"},
-		{"all", judgeDescriptors(65530, 65536), "FAIL 65530 of 65536 are open: connections are about to be refused"},
+func TestEvaluateDescriptors(t *testing.T) {
+	for _, v := range []findingsCase{
+		{"well", evaluateDescriptors(20, 65536), "ok 20 of 65536 are open"},
+		{"few", evaluateDescriptors(20, 1024), "warn the agent may open only 1024"},
+		{"many", evaluateDescriptors(60000, 65536), "warn 60000 of 65536 are open"},
+		{"all", evaluateDescriptors(65530, 65536), "FAIL 65530 of 65536 are open: connections are about to be refused"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 	text := []byte("# HELP a b\nprocess_max_fds 1.048576e+06\nx{pool=\"lan\"} 2\nx{pool=\"wan\"} 3\n")
 	for series, want := range map[string]float64{"process_max_fds": 1048576, `x{pool="wan"}`: 3} {
-		if got, known := figure(text, series); !known || got != want {
+		if got, known := metricValue(text, series); !known || got != want {
 			t.Errorf("%s is %v, %v", series, got, known)
 		}
 	}
-	if _, known := figure(text, "process_max"); known {
+	if _, known := metricValue(text, "process_max"); known {
 		t.Error("a part of a name was taken for it")
 	}
 }

@@ -12,19 +12,20 @@ import (
 	"muster/consensus/gossip"
 )
 
-func lookAtMembers(ctx context.Context, c *chart) []Finding {
+func checkMembers(ctx context.Context, c *agentInfo) []Finding {
 	members, err := c.Agent.Members(ctx, false, "")
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
 	var answering []string
-	if c.here {
+	if c.local {
 		answering = answeringFailed(ctx, members)
 	}
-	return append(judgeMembers(members, answering), judgeACLModes(members)...)
+	return append(evaluateMembers(members, answering), evaluateACLModes(members)...)
 }
 
-// answeringFailed are the names of failed members at whose address an agent answers by TCP, and not under another name.
+// answeringFailed returns the failed members whose gossip address accepts TCP connections and does not belong to an
+// alive member.
 func answeringFailed(ctx context.Context, members []api.AgentMember) []string {
 	taken := map[string]bool{}
 	for _, m := range members {
@@ -41,15 +42,15 @@ func answeringFailed(ctx context.Context, members []api.AgentMember) []string {
 	var out []string
 	for i, err := range dial(ctx, failed) {
 		if err == nil {
-			out = append(out, failed[i].who)
+			out = append(out, failed[i].label)
 		}
 	}
 	return out
 }
 
-// judgeMembers looks for members that failed, that reach no server, and that still speak plain text. answering are failed
-// ones where an agent answers nevertheless.
-func judgeMembers(members []api.AgentMember, answering []string) []Finding {
+// evaluateMembers reports members that failed, reach no server, or do not use TLS yet. answering lists the failed
+// members that still accept TCP connections.
+func evaluateMembers(members []api.AgentMember, answering []string) []Finding {
 	failed := map[gossip.Mismatch][]string{}
 	var gone, unheard []string
 	alive, servers := 0, 0
@@ -73,22 +74,22 @@ func judgeMembers(members []api.AgentMember, answering []string) []Finding {
 	}
 	slices.Sort(gone)
 	slices.Sort(unheard)
-	out := judgeMismatches(failed)
+	out := evaluateMismatches(failed)
 	if len(unheard) > 0 {
 		out = append(out, fail("allow UDP and TCP on port 8301 in both directions, and see the agent's log there",
-			"%s: gossip fails, although an agent there answers over TCP", some(unheard))...)
+			"%s: gossip fails, although an agent there answers over TCP", shortList(unheard))...)
 	}
 	if len(gone) > 0 {
 		out = append(out, warn("check them. `muster force-leave NODE` removes one that is gone for good",
-			"%s of %d failed: %s", many(len(gone)), len(members), some(gone))...)
+			"%s of %d failed: %s", countOrNone(len(gone)), len(members), shortList(gone))...)
 	}
 	if names := client.NoServer(members); len(names) > 0 {
 		out = append(out, warn("run `muster doctor` there: most often TLS is missing, or a firewall blocks the server port; do not use force-leave",
-			"alive, but without a connection to any server, so the health of their services is unknown: %s", some(names))...)
+			"alive, but without a connection to any server, so the health of their services is unknown: %s", shortList(names))...)
 	}
 	if names := client.PlainText(members); len(names) > 0 {
 		out = append(out, warn("set verify_outgoing there before you set verify_incoming on servers, which then refuse them",
-			"some agents use TLS to reach servers, these do not: %s", some(names))...)
+			"some agents use TLS to reach servers, these do not: %s", shortList(names))...)
 	}
 	if len(out) > 0 {
 		return out
@@ -96,19 +97,19 @@ func judgeMembers(members []api.AgentMember, answering []string) []Finding {
 	return ok("%d alive, %s among them", alive, terminal.Count(servers, "server"))
 }
 
-// isServer reports whether a member is a server, by the role that Consul gives one.
+// isServer reports whether a member has Consul's role tag for servers.
 func isServer(m api.AgentMember) bool { return m.Tags["role"] == "consul" }
 
-func lookAtVersions(ctx context.Context, c *chart) []Finding {
+func checkVersions(ctx context.Context, c *agentInfo) []Finding {
 	members, err := c.Agent.Members(ctx, false, "")
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return judgeVersions(members, c.self.Config.Own(), c.Version)
+	return evaluateVersions(members, c.self.Config.Own(), c.Version)
 }
 
-// judgeVersions compares the builds of the members that are there, of the agent that was asked, and of the program that asks.
-func judgeVersions(members []api.AgentMember, agent, own string) []Finding {
+// evaluateVersions compares the versions of the alive members, the agent and this program.
+func evaluateVersions(members []api.AgentMember, agent, own string) []Finding {
 	by := map[string][]string{}
 	for _, m := range members {
 		if api.MemberStatus(m.Status) == api.MemberAlive {
@@ -120,10 +121,10 @@ func judgeVersions(members []api.AgentMember, agent, own string) []Finding {
 		var groups []string
 		for build, names := range by {
 			slices.Sort(names)
-			groups = append(groups, fmt.Sprintf("%s on %s", cmp.Or(build, "unknown"), some(names)))
+			groups = append(groups, fmt.Sprintf("%s on %s", cmp.Or(build, "unknown"), shortList(names)))
 		}
 		slices.Sort(groups)
-		out = warn("finish the upgrade", "members run different versions: %s", some(groups))
+		out = warn("finish the upgrade", "members run different versions: %s", shortList(groups))
 	}
 	if own != agent {
 		out = append(out, warn("restart the agent if you have installed a new program", "the agent is %s, this program is %s", agent, own)...)

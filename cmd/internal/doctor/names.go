@@ -10,8 +10,8 @@ import (
 	"muster/catalog/client"
 )
 
-// lookAtNames looks for services and nodes that DNS has no name for.
-func lookAtNames(ctx context.Context, c *chart) []Finding {
+// checkNames finds services and nodes whose names are not valid in DNS.
+func checkNames(ctx context.Context, c *agentInfo) []Finding {
 	services, err := c.Agent.Services(ctx, client.Query{})
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
@@ -20,10 +20,10 @@ func lookAtNames(ctx context.Context, c *chart) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return judgeNames(slices.Sorted(maps.Keys(services)), nodes)
+	return evaluateNames(slices.Sorted(maps.Keys(services)), nodes)
 }
 
-func judgeNames(services []string, nodes []api.Node) []Finding {
+func evaluateNames(services []string, nodes []api.Node) []Finding {
 	var bad []string
 	for _, name := range services {
 		if catalog.ValidServiceName(name) != nil {
@@ -36,7 +36,7 @@ func judgeNames(services []string, nodes []api.Node) []Finding {
 		}
 	}
 	if len(bad) > 0 {
-		return warn("to find them by DNS, give them names of letters, digits, - and _", "these names are not valid in DNS, so only HTTP has them: %s", some(bad))
+		return warn("to find them by DNS, give them names of letters, digits, - and _", "these names are not valid in DNS, so only HTTP has them: %s", shortList(bad))
 	}
 	return ok("DNS has a name for every service and node")
 }

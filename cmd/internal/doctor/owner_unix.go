@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// ownerOf returns the user that owns a file, if the system tells.
+// ownerOf returns the user ID of a file's owner, if the system reports it.
 func ownerOf(info fs.FileInfo) (uid uint32, known bool) {
 	s, known := info.Sys().(*syscall.Stat_t)
 	if !known {

@@ -2,5 +2,5 @@ package doctor
 
 import "io/fs"
 
-// ownerOf knows no owner: Windows has no user ids.
+// ownerOf never knows the owner, because Windows has no user IDs.
 func ownerOf(fs.FileInfo) (uid uint32, known bool) { return 0, false }

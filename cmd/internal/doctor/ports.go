@@ -12,17 +12,17 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// port is one that the agent is to listen on.
+// port is an address that the agent is configured to listen on.
 type port struct {
-	key     string // of the configuration
+	key     string // config key
 	network string // tcp or udp
 	at      netip.AddrPort
 }
 
 func (p port) String() string { return fmt.Sprintf("%s %s (%s)", p.network, p.at, p.key) }
 
-func lookAtPorts(_ context.Context, c *chart) []Finding {
-	wanted := c.set.ports()
+func checkPorts(_ context.Context, c *agentInfo) []Finding {
+	wanted := c.settings.ports()
 	if len(wanted) == 0 {
 		return skip("the configuration sets no fixed port")
 	}
@@ -35,18 +35,18 @@ func lookAtPorts(_ context.Context, c *chart) []Finding {
 		return skip("cannot see which processes listen: %v", err)
 	}
 	if c.self != nil {
-		return judgeServed(wanted, all)
+		return evaluateServedPorts(wanted, all)
 	}
-	return judgeFree(wanted, all)
+	return evaluateFreePorts(wanted, all)
 }
 
-// ports lists the ports that are given by number.
+// ports lists the configured addresses that have a fixed port.
 func (s settings) ports() []port {
 	var out []port
 	add := func(key string, urls ...string) {
 		for _, url := range urls {
 			network, at, _ := strings.Cut(url, "://")
-			if a, err := netip.ParseAddrPort(at); err == nil && a.Port() != 0 { // else a unix socket, or any port
+			if a, err := netip.ParseAddrPort(at); err == nil && a.Port() != 0 { // skips Unix sockets and port 0
 				out = append(out, port{key, network, a})
 			}
 		}
@@ -64,13 +64,13 @@ func (s settings) ports() []port {
 	return out
 }
 
-// holdersOf are those that a port is held by.
+// holdersOf returns the listeners that occupy a port.
 func holdersOf(p port, all []hostdns.Listener) []hostdns.Listener {
 	return slices.DeleteFunc(slices.Clone(all), func(l hostdns.Listener) bool { return !l.Blocks(p.network, p.at) })
 }
 
-// judgeFree finds what is in the way of an agent that does not run.
-func judgeFree(wanted []port, all []hostdns.Listener) []Finding {
+// evaluateFreePorts finds ports that would keep a stopped agent from starting.
+func evaluateFreePorts(wanted []port, all []hostdns.Listener) []Finding {
 	lost := map[string][]string{}
 	for _, p := range wanted {
 		if holders := holdersOf(p, all); len(holders) > 0 {
@@ -83,17 +83,17 @@ func judgeFree(wanted []port, all []hostdns.Listener) []Finding {
 	}
 	var out []Finding
 	for _, holder := range slices.Sorted(maps.Keys(lost)) {
-		out = append(out, fail("stop that process, or give the agent other ports or addresses", "%s uses %s", holder, some(lost[holder]))...)
+		out = append(out, fail("stop that process, or give the agent other ports or addresses", "%s uses %s", holder, shortList(lost[holder]))...)
 	}
 	return out
 }
 
-// systemd is the name of the process that may hold ports for the agent.
+// systemd is the process that holds the agent's ports under socket activation.
 const systemd = "systemd"
 
-// judgeServed finds ports that somebody else than the agent listens on, or nobody.
-func judgeServed(wanted []port, all []hostdns.Listener) []Finding {
-	agent := whoAnswers(wanted, all)
+// evaluateServedPorts finds ports of a running agent that another process holds, or none.
+func evaluateServedPorts(wanted []port, all []hostdns.Listener) []Finding {
+	agent := agentPID(wanted, all)
 	var out []Finding
 	for _, p := range wanted {
 		holders := holdersOf(p, all)
@@ -113,8 +113,9 @@ func judgeServed(wanted []port, all []hostdns.Listener) []Finding {
 	return out
 }
 
-// whoAnswers is the process of the agent: the one that has the HTTP port, since the agent has answered there; 0: not known.
-func whoAnswers(wanted []port, all []hostdns.Listener) int {
+// agentPID returns the process that holds the HTTP port, or 0 if unknown. That must be the agent, which has just
+// answered there.
+func agentPID(wanted []port, all []hostdns.Listener) int {
 	for _, p := range wanted {
 		if !strings.HasPrefix(p.key, "ports.http") {
 			continue

@@ -12,21 +12,21 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// quorumFacts are what is known of the servers.
+// quorumFacts describes the servers.
 type quorumFacts struct {
-	leader    string // host:port; empty: none
-	expect    int    // servers that are to make a cluster, as this one was told; 0: it was not
+	leader    string // host:port; empty if there is none
+	expect    int    // bootstrap_expect; 0 if not set
 	dev       bool
 	stalled   bool   // this server's disk does not answer
-	full      string // why this server cannot write to its disk, and until when; empty: it can
-	failure   string // why this server's replica has stopped; empty: it has not
+	full      string // why this server cannot write to its disk, and until when; empty if it can
+	failure   string // why this server's replica has stopped; empty if it runs
 	health    *api.AutopilotHealth
 	healthErr error
 }
 
-func lookAtQuorum(ctx context.Context, c *chart) []Finding {
+func checkQuorum(ctx context.Context, c *agentInfo) []Finding {
 	f := quorumFacts{
-		expect: c.set.BootstrapExpect, dev: c.set.DevMode,
+		expect: c.settings.BootstrapExpect, dev: c.settings.DevMode,
 		stalled: c.stat("raft", "disk_stalled") == "true", failure: c.stat("raft", "failure"),
 		full: c.stat("raft", "disk_full"),
 	}
@@ -37,10 +37,10 @@ func lookAtQuorum(ctx context.Context, c *chart) []Finding {
 	if f.leader != "" {
 		f.health, f.healthErr = c.Agent.AutopilotHealth(ctx, client.Query{})
 	}
-	return f.judge()
+	return f.evaluate()
 }
 
-func (f quorumFacts) judge() []Finding {
+func (f quorumFacts) evaluate() []Finding {
 	switch {
 	case f.failure != "":
 		return fail("check the disk, then start the agent again", "this server has stopped: %s", f.failure)
@@ -56,11 +56,11 @@ func (f quorumFacts) judge() []Finding {
 	case f.healthErr != nil:
 		return fail("make sure that a majority of the servers runs, and that they reach each other on port 8300", "the leader, %s, does not report the servers' health: %v", f.leader, f.healthErr)
 	}
-	return append(f.judgeServers(), f.judgeDisks()...)
+	return append(f.evaluateServers(), f.evaluateDisks()...)
 }
 
-// judgeDisks names the servers that have measured their disk as slow.
-func (f quorumFacts) judgeDisks() []Finding {
+// evaluateDisks names the servers that report a slow disk.
+func (f quorumFacts) evaluateDisks() []Finding {
 	var slow []string
 	for _, s := range f.health.Servers {
 		if s.SlowDisk != "" {
@@ -70,16 +70,16 @@ func (f quorumFacts) judgeDisks() []Finding {
 	if len(slow) == 0 {
 		return nil
 	}
-	return warn("give servers a faster disk: writes and elections wait for it", "slow disk: %s", some(slow))
+	return warn("give servers a faster disk: writes and elections wait for it", "slow disk: %s", shortList(slow))
 }
 
-func (f quorumFacts) judgeServers() []Finding {
+func (f quorumFacts) evaluateServers() []Finding {
 	voters, least, most := 0, ^uint64(0), uint64(0)
-	var ill, joining []string
+	var unhealthy, joining []string
 	for _, s := range f.health.Servers {
 		switch {
 		case !s.Healthy:
-			ill = append(ill, fmt.Sprintf("%s (%s)", s.Name, cmp.Or(s.Problem, s.SerfStatus+lastHeard(s.LastContact))))
+			unhealthy = append(unhealthy, fmt.Sprintf("%s (%s)", s.Name, cmp.Or(s.Problem, s.SerfStatus+lastHeard(s.LastContact))))
 		case !s.Voter:
 			joining = append(joining, s.Name)
 		}
@@ -89,10 +89,10 @@ func (f quorumFacts) judgeServers() []Finding {
 		}
 	}
 	tolerance := f.health.FailureTolerance
-	state := fmt.Sprintf("%s with a vote, %s may fail, the leader is %s", terminal.Count(voters, "server"), many(tolerance), f.leader)
+	state := fmt.Sprintf("%s with a vote, %s may fail, the leader is %s", terminal.Count(voters, "server"), countOrNone(tolerance), f.leader)
 	switch {
-	case len(ill) > 0:
-		return fail("check them and the network between them. Replace servers that are gone for good", "%s; not healthy: %s", state, some(ill))
+	case len(unhealthy) > 0:
+		return fail("check them and the network between them. Replace servers that are gone for good", "%s; not healthy: %s", state, shortList(unhealthy))
 	case len(joining) > 0:
 		return warn("that takes ten seconds", "%s; without a vote yet: %s", state, strings.Join(joining, ", "))
 	case f.dev:
@@ -105,14 +105,14 @@ func (f quorumFacts) judgeServers() []Finding {
 	return ok("%s; the slowest is %d entries behind", state, most-least)
 }
 
-func many(n int) string {
+func countOrNone(n int) string {
 	if n == 0 {
 		return "none"
 	}
 	return fmt.Sprint(n)
 }
 
-// lastHeard says when the leader heard a server, of those that it did.
+// lastHeard describes the leader's last contact with a server. It returns "" if there was none.
 func lastHeard(ago string) string {
 	d, err := time.ParseDuration(ago)
 	if err != nil || d < 0 {

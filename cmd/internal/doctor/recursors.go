@@ -9,19 +9,19 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// lookAtRecursors asks each upstream resolver of the agent for the name servers of the root, which all know.
-func lookAtRecursors(ctx context.Context, c *chart) []Finding {
-	results := make([]lookup, len(c.set.DNSRecursors))
-	var asking sync.WaitGroup
-	for i, at := range c.set.DNSRecursors {
-		asking.Go(func() { results[i] = askRecursor(ctx, at) })
+// checkRecursors asks each recursor for the NS records of the root, which every resolver knows.
+func checkRecursors(ctx context.Context, c *agentInfo) []Finding {
+	results := make([]lookup, len(c.settings.DNSRecursors))
+	var wg sync.WaitGroup
+	for i, at := range c.settings.DNSRecursors {
+		wg.Go(func() { results[i] = queryRecursor(ctx, at) })
 	}
-	asking.Wait()
-	return judgeRecursors(c.set.DNSRecursors, results)
+	wg.Wait()
+	return evaluateRecursors(c.settings.DNSRecursors, results)
 }
 
-func askRecursor(ctx context.Context, at string) lookup {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+func queryRecursor(ctx context.Context, at string) lookup {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if _, _, err := net.SplitHostPort(at); err != nil {
 		at = net.JoinHostPort(at, "53")
@@ -33,11 +33,11 @@ func askRecursor(ctx context.Context, at string) lookup {
 	return lookup{err: err}
 }
 
-func judgeRecursors(all []string, results []lookup) []Finding {
+func evaluateRecursors(all []string, results []lookup) []Finding {
 	var dead []string
 	for i, r := range results {
-		if r.err != nil && !r.missing() {
-			dead = append(dead, all[i]+" ("+r.why()+")")
+		if r.err != nil && !r.notFound() {
+			dead = append(dead, all[i]+" ("+r.reason()+")")
 		}
 	}
 	slices.Sort(dead)
@@ -46,9 +46,9 @@ func judgeRecursors(all []string, results []lookup) []Finding {
 	case len(all) == 0:
 		return ok("none are set: names outside the zones are refused")
 	case len(dead) == len(all):
-		return fail(remedy, "no recursor answers, and names outside the zones get SERVFAIL: %s", some(dead))
+		return fail(remedy, "no recursor answers, and names outside the zones get SERVFAIL: %s", shortList(dead))
 	case len(dead) > 0:
-		return warn(remedy, "%d of %s do not answer: %s", len(dead), terminal.Count(len(all), "recursor"), some(dead))
+		return warn(remedy, "%d of %s do not answer: %s", len(dead), terminal.Count(len(all), "recursor"), shortList(dead))
 	}
 	return ok("%s answer", terminal.Count(len(all), "recursor"))
 }

@@ -10,28 +10,28 @@ import (
 	"time"
 )
 
-// lookup is what came of looking a name up.
+// lookup is the result of resolving a name.
 type lookup struct {
 	addresses []string // sorted
-	err       error    // nil with addresses
+	err       error
 }
 
-func (l lookup) missing() bool {
+func (l lookup) notFound() bool {
 	e, isDNS := errors.AsType[*net.DNSError](l.err)
 	return isDNS && e.IsNotFound
 }
 
-// why is the error without the name and the server in it.
-func (l lookup) why() string {
+// reason returns the error text without the name and the server.
+func (l lookup) reason() string {
 	if e, isDNS := errors.AsType[*net.DNSError](l.err); isDNS {
 		return e.Err
 	}
 	return l.err.Error()
 }
 
-func lookAtResolver(ctx context.Context, c *chart) []Finding {
+func checkResolver(ctx context.Context, c *agentInfo) []Finding {
 	var at string
-	for _, url := range c.set.DNSAddrs {
+	for _, url := range c.settings.DNSAddrs {
 		if address, isUDP := strings.CutPrefix(url, "udp://"); isUDP {
 			at = address
 			break
@@ -43,15 +43,15 @@ func lookAtResolver(ctx context.Context, c *chart) []Finding {
 	case strings.HasSuffix(at, ":0"):
 		return skip("the agent's DNS has no fixed port")
 	}
-	name := fmt.Sprintf("%s.node.%s.%s", c.set.NodeName, c.set.Datacenter, c.set.DNSDomain)
+	name := fmt.Sprintf("%s.node.%s.%s", c.settings.NodeName, c.settings.Datacenter, c.settings.DNSDomain)
 	direct := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, asked(at))
+		return new(net.Dialer).DialContext(ctx, network, dialAddr(at))
 	}}
-	return judgeLookups(name, at, look(ctx, direct, name), look(ctx, net.DefaultResolver, name))
+	return evaluateLookups(name, at, lookupHost(ctx, direct, name), lookupHost(ctx, net.DefaultResolver, name))
 }
 
-// asked is where to ask a server that listens at an address, which may stand for all of the machine's.
-func asked(at string) string {
+// dialAddr replaces a wildcard listen address by one that reaches this machine.
+func dialAddr(at string) string {
 	host, port, err := net.SplitHostPort(at)
 	if ip := net.ParseIP(host); err == nil && ip.IsUnspecified() {
 		return net.JoinHostPort("", port)
@@ -59,32 +59,32 @@ func asked(at string) string {
 	return at
 }
 
-// lookTime leaves time to tell what came of it: servers that do not answer are tried again and again.
-const lookTime = 2 * time.Second
+// lookupTimeout ends the resolver's retries early enough to report the result.
+const lookupTimeout = 2 * time.Second
 
-func look(ctx context.Context, by *net.Resolver, name string) lookup {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+func lookupHost(ctx context.Context, by *net.Resolver, name string) lookup {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	addresses, err := by.LookupHost(ctx, name)
 	slices.Sort(addresses)
 	return lookup{addresses, err}
 }
 
-// judgeLookups compares what the agent says of a name with what programs of this machine get to hear.
-func judgeLookups(name, at string, direct, system lookup) []Finding {
+// evaluateLookups compares the agent's answer for a name with that of the machine's resolver.
+func evaluateLookups(name, at string, direct, system lookup) []Finding {
 	const forward = "set the machine's resolver to forward the zone to the agent: `muster resolver plan` shows how"
 	switch {
-	case direct.missing():
+	case direct.notFound():
 		return warn("wait until the agent has registered itself. This needs a leader", "the agent does not know its own name, %s", name)
 	case direct.err != nil:
-		return fail("see the agent's log", "%s does not answer: %s", at, direct.why())
-	case system.missing():
+		return fail("see the agent's log", "%s does not answer: %s", at, direct.reason())
+	case system.notFound():
 		return warn(forward, "the machine's resolver does not find %s, but the agent at %s does", name, at)
 	case system.err != nil:
-		return warn(forward, "the machine's resolver does not answer for %s: %s", name, system.why())
+		return warn(forward, "the machine's resolver does not answer for %s: %s", name, system.reason())
 	case !slices.Equal(direct.addresses, system.addresses):
 		return fail("check which server the machine's resolver asks for the zone", "for %s, the machine's resolver answers %s, and the agent %s",
-			name, some(system.addresses), some(direct.addresses))
+			name, shortList(system.addresses), shortList(direct.addresses))
 	}
-	return ok("%s is %s, from the machine's resolver and from the agent", name, some(direct.addresses))
+	return ok("%s is %s, from the machine's resolver and from the agent", name, shortList(direct.addresses))
 }

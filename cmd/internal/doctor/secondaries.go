@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// lookAtSecondaries tells how far other DNS servers are that copy the zones. Only the leader asks them.
-func lookAtSecondaries(_ context.Context, c *chart) []Finding {
-	return judgeSecondaries(c.self.Stats["dns_zone"], c.stat("consul", "leader") == "true", c.stat("consul", "leader_addr"))
+// checkSecondaries reports whether the secondary DNS servers are up to date. Only the leader polls them.
+func checkSecondaries(_ context.Context, c *agentInfo) []Finding {
+	return evaluateSecondaries(c.self.Stats["dns_zone"], c.stat("consul", "leader") == "true", c.stat("consul", "leader_addr"))
 }
 
-func judgeSecondaries(stats map[string]string, leads bool, leader string) []Finding {
+func evaluateSecondaries(stats map[string]string, isLeader bool, leader string) []Finding {
 	var out []Finding
 	if keys := stats["settings_differ"]; keys != "" {
 		out = warn("give all servers the same values, and reload those that differ from the leader", "this server refuses zone transfers, because its settings differ from the leader's: %s", keys)
@@ -31,12 +31,12 @@ func judgeSecondaries(stats map[string]string, leads bool, leader string) []Find
 	switch {
 	case len(late) > 0:
 		out = append(out, warn("see that server's log. It must accept NOTIFY from the leader, and be able to copy the zone from every server",
-			"not up to date: %s", some(late))...)
+			"not up to date: %s", shortList(late))...)
 	case len(fine) > 0:
-		out = append(out, ok("serial %s; up to date: %s", stats["serial"], some(fine))...)
+		out = append(out, ok("serial %s; up to date: %s", stats["serial"], shortList(fine))...)
 	case len(out) == 0 && stats["serial"] == "":
 		return ok("this agent provides no copies of the zones")
-	case len(out) == 0 && !leads:
+	case len(out) == 0 && !isLeader:
 		return ok("serial %s; run doctor on the leader, %s, to see the secondaries", stats["serial"], leader)
 	case len(out) == 0:
 		return ok("serial %s; none are listed", stats["serial"])

@@ -11,16 +11,16 @@ import (
 	"muster/catalog/client"
 )
 
-func lookAtServices(ctx context.Context, c *chart) []Finding {
+func checkServices(ctx context.Context, c *agentInfo) []Finding {
 	services, err := c.Agent.AgentServices(ctx, client.Query{})
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return judgeServices(services)
+	return evaluateServices(services)
 }
 
-// judgeServices finds addresses that DNS has no answer for. It says nothing when there are none.
-func judgeServices(services map[string]api.AgentService) []Finding {
+// evaluateServices finds mistyped addresses, which DNS leaves out. It reports nothing if there are none.
+func evaluateServices(services map[string]api.AgentService) []Finding {
 	var bad []string
 	for id, s := range services {
 		if catalog.MistypedIP(s.Address) {

@@ -13,7 +13,7 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-func lookAtSources(ctx context.Context, c *chart) []Finding {
+func checkSources(ctx context.Context, c *agentInfo) []Finding {
 	sources, err := c.Agent.Sources(ctx)
 	if refusal, is := errors.AsType[*client.Error](err); is && refusal.Status == http.StatusNotFound {
 		return skip("the agent's version does not report its sources")
@@ -21,11 +21,11 @@ func lookAtSources(ctx context.Context, c *chart) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return judgeSources(sources)
+	return evaluateSources(sources)
 }
 
-// judgeSources tells how many services came from where, and which sources the catalog does not follow.
-func judgeSources(sources []api.AgentSource) []Finding {
+// evaluateSources counts the services of each source, and warns of sources that are out of date.
+func evaluateSources(sources []api.AgentSource) []Finding {
 	var counts []string
 	var found []Finding
 	for _, s := range sources {
@@ -36,28 +36,28 @@ func judgeSources(sources []api.AgentSource) []Finding {
 		case "http":
 			counts = append(counts, count+"the HTTP API")
 		default:
-			counts = append(counts, count+nameOf(s))
+			counts = append(counts, count+sourceName(s))
 		}
 		if !s.Current {
 			why := s.Error
 			if why == "" {
 				why = "it has not answered yet"
 			}
-			found = append(found, warn(remedies[s.Kind], "no contact with %s since %s, so its services may be out of date: %s",
-				nameOf(s), s.Since.UTC().Format(time.RFC3339), why)...)
+			found = append(found, warn(sourceRemedies[s.Kind], "no contact with %s since %s, so its services may be out of date: %s",
+				sourceName(s), s.Since.UTC().Format(time.RFC3339), why)...)
 		}
 	}
 	return append(ok("%s", strings.Join(counts, ", ")), found...)
 }
 
-// remedies say what to do about a source that is not followed, by its kind.
-var remedies = map[string]string{
+// sourceRemedies holds the remedy for an out-of-date source, by kind.
+var sourceRemedies = map[string]string{
 	"containers": "check that the engine runs, and that the agent may open its socket; `systemctl enable --now muster-containers` gives it one of its own",
 	"consul":     "check that Consul runs, and that the agent can reach it (consul.address)",
 }
 
-// nameOf is the name of a source with its kind, unless they are the same.
-func nameOf(s api.AgentSource) string {
+// sourceName returns a source's kind, and its name if that differs.
+func sourceName(s api.AgentSource) string {
 	if s.Name == "" || s.Name == s.Kind {
 		return s.Kind
 	}

@@ -10,10 +10,10 @@ import (
 
 // ownToken is a token that the agent itself uses.
 type ownToken struct {
-	name    string // in what `muster info` has
-	keys    string // of the configuration, where its secret stands
-	without string // what happens without it
-	remedy  string // if it lacks something
+	name        string // prefix of its entries in `muster info`
+	keys        string // config keys that set it
+	consequence string // what fails without it
+	remedy      string // for missing permissions
 }
 
 var ownTokens = []ownToken{
@@ -23,29 +23,29 @@ var ownTokens = []ownToken{
 	{"config_file_service_registration", "acl.tokens.config_file_service_registration", "services in config files are not registered", ""},
 }
 
-// lookAtTokens has nothing to say while ACLs are off.
-func lookAtTokens(_ context.Context, c *chart) []Finding {
+// checkTokens reports nothing while ACLs are off.
+func checkTokens(_ context.Context, c *agentInfo) []Finding {
 	if c.self == nil || c.self.Stats["acl"] == nil {
 		return nil
 	}
-	return judgeTokens(c.self.Stats["acl"], time.Now())
+	return evaluateTokens(c.self.Stats["acl"], time.Now())
 }
 
-// judgeTokens judges what `muster info` has about the agent's own tokens.
-func judgeTokens(stats map[string]string, now time.Time) []Finding {
+// evaluateTokens checks the agent's own tokens, from the acl group of `muster info`.
+func evaluateTokens(stats map[string]string, now time.Time) []Finding {
 	var out []Finding
 	for _, t := range ownTokens {
-		out = append(out, t.judge(stats, now)...)
+		out = append(out, t.evaluate(stats, now)...)
 	}
-	out = append(out, judgeRefusals(stats)...)
+	out = append(out, evaluateRefusals(stats)...)
 	if len(out) == 0 {
 		return ok("ACLs are on, and the agent's own tokens have the permissions that they need")
 	}
 	return out
 }
 
-// judgeRefusals names the registrations that ACLs refuse, by reason.
-func judgeRefusals(stats map[string]string) []Finding {
+// evaluateRefusals lists the registrations that ACLs refuse, grouped by reason.
+func evaluateRefusals(stats map[string]string) []Finding {
 	byReason := map[string][]string{}
 	for _, key := range slices.Sorted(maps.Keys(stats)) {
 		if what, is := strings.CutPrefix(key, "refused "); is {
@@ -55,27 +55,27 @@ func judgeRefusals(stats map[string]string) []Finding {
 	var out []Finding
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		out = append(out, fail("register it again with a token that may write it; for services in files, set token or acl.tokens.config_file_service_registration",
-			"ACLs refuse the registration of %s: %s", some(byReason[reason]), reason)...)
+			"ACLs refuse the registration of %s: %s", shortList(byReason[reason]), reason)...)
 	}
 	return out
 }
 
-func (t ownToken) judge(stats map[string]string, now time.Time) []Finding {
+func (t ownToken) evaluate(stats map[string]string, now time.Time) []Finding {
 	if why := stats[t.name+"_error"]; why != "" {
-		return fail("set a token that is valid", "%s: the token in %s cannot be used: %s", t.without, t.keys, why)
+		return fail("set a token that is valid", "%s: the token in %s cannot be used: %s", t.consequence, t.keys, why)
 	}
 	var out []Finding
 	accessor := stats[t.name+"_accessor"]
 	if lacks := stats[t.name+"_lacks"]; lacks != "" {
-		out = warn(t.remedy, "%s: the token in %s (%s) lacks %s", t.without, t.keys, accessor, lacks)
+		out = warn(t.remedy, "%s: the token in %s (%s) lacks %s", t.consequence, t.keys, accessor, lacks)
 	}
 	if text := stats[t.name+"_expires"]; text != "" {
 		at, err := time.Parse(time.RFC3339, text)
 		switch {
 		case err != nil:
 			out = append(out, fail("use the version of muster that the agent has", "the agent reports %q as the expiry of token %s", text, accessor)...)
-		case at.Sub(now) < soon:
-			out = append(out, warn("set one that does not expire", "the token in %s (%s) expires at %s. From then on %s", t.keys, accessor, text, t.without)...)
+		case at.Sub(now) < expiryWarning:
+			out = append(out, warn("set one that does not expire", "the token in %s (%s) expires at %s. From then on %s", t.keys, accessor, text, t.consequence)...)
 		}
 	}
 	return out

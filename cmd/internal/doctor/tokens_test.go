@@ -10,40 +10,40 @@ import (
 	"muster/catalog/client"
 )
 
-func TestJudgeTokens(t *testing.T) {
+func TestEvaluateTokens(t *testing.T) {
 	now := time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
-	for _, v := range []verdict{
-		{"well", judgeTokens(map[string]string{"dns_accessor": "d", "agent_accessor": "a", "agent_expires": "2027-06-01T00:00:00Z"}, now),
+	for _, v := range []findingsCase{
+		{"well", evaluateTokens(map[string]string{"dns_accessor": "d", "agent_accessor": "a", "agent_expires": "2027-06-01T00:00:00Z"}, now),
 			"ok ACLs are on, and the agent's own tokens have the permissions that they need"},
-		{"no permissions", judgeTokens(map[string]string{
+		{"no permissions", evaluateTokens(map[string]string{
 			"dns_accessor": "d", "dns_lacks": "service:read on all names", "agent_accessor": "anonymous", "agent_lacks": `node:write on "n1"`,
 		}, now), "warn DNS refuses names: the token in acl.tokens.dns or acl.tokens.default (d) lacks service:read on all names\n" +
 			`warn the agent cannot keep its own node in the catalog: the token in acl.tokens.agent or acl.tokens.default (anonymous) lacks node:write on "n1"`},
-		{"deleted", judgeTokens(map[string]string{"dns_error": "ACL not found"}, now),
+		{"deleted", evaluateTokens(map[string]string{"dns_error": "ACL not found"}, now),
 			"FAIL DNS refuses names: the token in acl.tokens.dns or acl.tokens.default cannot be used: ACL not found"},
-		{"not for long", judgeTokens(map[string]string{"default_accessor": "x", "default_expires": "2026-12-25T00:00:00Z"}, now),
+		{"not for long", evaluateTokens(map[string]string{"default_accessor": "x", "default_expires": "2026-12-25T00:00:00Z"}, now),
 			"warn the token in acl.tokens.default (x) expires at 2026-12-25T00:00:00Z. From then on HTTP requests without a token are refused"},
-		{"refused registrations", judgeTokens(map[string]string{"refused service a": "ACL not found", "refused service b": "ACL not found"}, now),
+		{"refused registrations", evaluateTokens(map[string]string{"refused service a": "ACL not found", "refused service b": "ACL not found"}, now),
 			"FAIL ACLs refuse the registration of service a, service b: ACL not found"},
-		{"the same mode, or an older release", modes("deny", "deny", ""), ""},
-		{"a client without ACLs", modes("deny", "off"), `FAIL ACL modes differ: it is "off" on n1, and "deny" on the servers`},
-		{"during the switch", modes("deny+report", "deny", "off"), `warn ACL modes differ: it is "deny" on n1, and "deny+report" on the servers` + "\n" +
+		{"the same mode, or an older release", evaluateModes("deny", "deny", ""), ""},
+		{"a client without ACLs", evaluateModes("deny", "off"), `FAIL ACL modes differ: it is "off" on n1, and "deny" on the servers`},
+		{"during the switch", evaluateModes("deny+report", "deny", "off"), `warn ACL modes differ: it is "deny" on n1, and "deny+report" on the servers` + "\n" +
 			`warn ACL modes differ: it is "off" on n2, and "deny+report" on the servers`},
-		{"ACLs off", lookAtTokens(t.Context(), &chart{self: &api.AgentSelf{}}), ""},
-		{"no agent", lookAtTokens(t.Context(), &chart{}), ""},
-		{"doctor itself has no token", judgeSilence(&client.Error{Status: http.StatusForbidden, Message: "Permission denied: anonymous token. The anonymous token is used"}, "", false, nil),
+		{"ACLs off", checkTokens(t.Context(), &agentInfo{self: &api.AgentSelf{}}), ""},
+		{"no agent", checkTokens(t.Context(), &agentInfo{}), ""},
+		{"doctor itself has no token", evaluateAgentError(&client.Error{Status: http.StatusForbidden, Message: "Permission denied: anonymous token. The anonymous token is used"}, "", false, nil),
 			"FAIL it runs, but refuses the request: Permission denied: anonymous token"},
 	} {
-		v.try(t)
+		v.check(t)
 	}
 }
 
-// modes judges a server and clients with ACL modes.
-func modes(all ...string) []Finding {
+// evaluateModes evaluates a cluster in which the server has the first ACL mode and clients have the others.
+func evaluateModes(all ...string) []Finding {
 	var members []api.AgentMember
 	for i, mode := range all {
 		members = append(members, tagged(member(fmt.Sprint("n", i), api.MemberAlive, "1"), api.TagACL, mode))
 	}
 	members[0].Tags["role"] = "consul"
-	return judgeACLModes(members)
+	return evaluateACLModes(members)
 }

@@ -8,24 +8,24 @@ import (
 	"strings"
 )
 
-// Anchor is a key that a validating resolver trusts for a zone.
+// Anchor is a DNSSEC trust anchor for a zone.
 type Anchor struct {
-	Zone string // without the last dot
-	DS   string // the data of the key's DS record: tag, algorithm, digest type and digest
+	Zone string // without the trailing dot
+	DS   string // data of the DS record: key tag, algorithm, digest type and digest
 }
 
-// Unbound is the line for unbound, in a section "server:".
+// Unbound returns the line for the "server:" section of unbound.
 func (a Anchor) Unbound() string { return fmt.Sprintf("trust-anchor: \"%s. DS %s\"", a.Zone, a.DS) }
 
-// Resolved is the line for systemd-resolved, in a file *.positive. It is the DS record.
+// Resolved returns the line for a *.positive file of systemd-resolved, which is a plain DS record.
 func (a Anchor) Resolved() string { return fmt.Sprintf("%s. IN DS %s", a.Zone, a.DS) }
 
-// Dnsmasq is the line for dnsmasq.
+// Dnsmasq returns the line for dnsmasq.
 func (a Anchor) Dnsmasq() string {
 	return fmt.Sprintf("trust-anchor=%s,%s", a.Zone, strings.Join(strings.Fields(a.DS), ","))
 }
 
-// valid reports whether an anchor can stand in any configuration file.
+// valid reports whether the anchor is well-formed, and so safe to write into a configuration file.
 func (a Anchor) valid() bool {
 	f := strings.Fields(a.DS)
 	if !isZone(a.Zone) || len(f) != 4 {
@@ -38,7 +38,7 @@ func (a Anchor) valid() bool {
 	})
 }
 
-// Trust takes over those of some anchors that are of the target's zones.
+// Trust sets t.Anchors to those of anchors that belong to the target's zones. If one is malformed, it sets none.
 func (t *Target) Trust(anchors []Anchor) error {
 	zones := t.names()
 	t.Anchors = nil
@@ -55,7 +55,6 @@ func (t *Target) Trust(anchors []Anchor) error {
 	return nil
 }
 
-// anchorsOf are the anchors of one zone.
 func (t *Target) anchorsOf(zone string) []Anchor {
 	var of []Anchor
 	for _, a := range t.Anchors {
@@ -66,7 +65,7 @@ func (t *Target) anchorsOf(zone string) []Anchor {
 	return of
 }
 
-// anchorLines are the anchors of all zones that the resolver asks muster for, in one form.
+// anchorLines formats the anchors of all forwarded zones, one per line.
 func (t *Target) anchorLines(form func(Anchor) string) string {
 	var b strings.Builder
 	for _, zone := range t.names() {
@@ -77,8 +76,8 @@ func (t *Target) anchorLines(form func(Anchor) string) string {
 	return b.String()
 }
 
-// unboundTrust has unbound validate a zone, or take its answers unsigned: without either it believes the root, which says
-// that there is no such zone.
+// unboundTrust returns the lines that make unbound validate a zone or accept it unsigned. Without either, unbound
+// believes the root's proof that the zone does not exist.
 func (t *Target) unboundTrust(zone string) string {
 	anchors := t.anchorsOf(zone)
 	if len(anchors) == 0 {
@@ -91,7 +90,8 @@ func (t *Target) unboundTrust(zone string) string {
 	return b.String()
 }
 
-// dnsmasqTrust has dnsmasq validate the zones, if it validates anything. Not every dnsmasq is built to know the option.
+// dnsmasqTrust returns the trust anchors for dnsmasq, but only if one of files enables DNSSEC. Some builds of dnsmasq
+// do not know the option.
 func (p *Plan) dnsmasqTrust(h *Host, files ...string) string {
 	for _, file := range files {
 		for line := range strings.Lines(h.text(file)) {
@@ -112,10 +112,10 @@ func (p *Plan) resolvedTrust(h *Host) error {
 		return nil
 	}
 	p.note("systemd-resolved checks signatures only with DNSSEC=yes or allow-downgrade, which holds for all names")
-	return p.file(h, anchorsPath, lines)
+	return p.addFile(h, anchorsPath, lines)
 }
 
-// DropsAnchors reports whether a file in place has trust anchors, while the plan has none.
+// DropsAnchors reports whether the plan would remove trust anchors from an existing file and write none.
 func (p *Plan) DropsAnchors(h *Host) bool {
 	return len(p.Anchors) == 0 && slices.ContainsFunc(p.Files, func(f File) bool {
 		return (f.Action == Replace || f.Action == Remove) && (f.Path == anchorsPath || strings.Contains(h.text(f.Path), "trust-anchor"))

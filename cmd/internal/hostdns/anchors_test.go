@@ -10,8 +10,8 @@ const (
 	reverseDS = "6013 13 2 0cd157211068"
 )
 
-// signed is muster when it signs its zones.
-func signed(t *testing.T) Target {
+// signedTarget returns a target with trust anchors.
+func signedTarget(t *testing.T) Target {
 	t.Helper()
 	target := withReverse()
 	target.Zones = []string{"consul", "unsigned.example"}
@@ -21,7 +21,7 @@ func signed(t *testing.T) Target {
 	return target
 }
 
-// TestPlanOfSignedZones has resolvers validate what muster signs, and nothing else.
+// Resolvers validate exactly the zones that muster signs.
 func TestPlanOfSignedZones(t *testing.T) {
 	dropped := map[string]string{anchorsPath: fileText(anchorsPath, "old\n")}
 	for name, tc := range map[string]struct {
@@ -29,34 +29,34 @@ func TestPlanOfSignedZones(t *testing.T) {
 		files  map[string]string
 		target Target
 		path   string
-		want   string // in the file, or the action of one without text
+		want   string // a substring of the file, or its action
 		lacks  string
 		drops  bool
 	}{
-		"unbound": {Unbound, map[string]string{unboundMain: debianUnbound}, signed(t), "/etc/unbound/unbound.conf.d/muster.conf",
+		"unbound": {Unbound, map[string]string{unboundMain: debianUnbound}, signedTarget(t), "/etc/unbound/unbound.conf.d/muster.conf",
 			`  trust-anchor: "consul. DS 6013 13 2 1d8a1ea4e277"
   private-domain: "consul"
   domain-insecure: "unsigned.example"
   private-domain: "unsigned.example"
 `, `domain-insecure: "consul"`, false},
-		"unbound, reverse": {Unbound, map[string]string{unboundMain: debianUnbound}, signed(t), "/etc/unbound/unbound.conf.d/muster.conf",
+		"unbound, reverse": {Unbound, map[string]string{unboundMain: debianUnbound}, signedTarget(t), "/etc/unbound/unbound.conf.d/muster.conf",
 			`  local-zone: "10.in-addr.arpa." transparent
   trust-anchor: "10.in-addr.arpa. DS 6013 13 2 0cd157211068"
 `, `domain-insecure: "10`, false},
-		"unbound, no longer signed": {Unbound, map[string]string{unboundMain: debianUnbound, "/etc/unbound/unbound.conf.d/muster.conf": withHeader("server:\n  trust-anchor: x\n")}, usual(),
+		"unbound, no longer signed": {Unbound, map[string]string{unboundMain: debianUnbound, "/etc/unbound/unbound.conf.d/muster.conf": withHeader("server:\n  trust-anchor: x\n")}, defaultTarget(),
 			"/etc/unbound/unbound.conf.d/muster.conf", `domain-insecure: "consul"`, "trust-anchor", true},
-		"resolved": {Resolved, nil, signed(t), anchorsPath,
+		"resolved": {Resolved, nil, signedTarget(t), anchorsPath,
 			"\nconsul. IN DS 6013 13 2 1d8a1ea4e277\n10.in-addr.arpa. IN DS 6013 13 2 0cd157211068\n", "#", false},
-		"resolved, in place":         {Resolved, map[string]string{anchorsPath: fileText(anchorsPath, "consul. IN DS 6013 13 2 1d8a1ea4e277\n10.in-addr.arpa. IN DS 6013 13 2 0cd157211068\n")}, signed(t), anchorsPath, "keep", "", false},
-		"resolved, no longer signed": {Resolved, dropped, usual(), anchorsPath, "remove", "", true},
-		"dnsmasq that validates": {Dnsmasq, map[string]string{dnsmasqMain: fedoraDnsmasq, "/etc/dnsmasq.d/a.conf": "dnssec # all names\n"}, signed(t), "/etc/dnsmasq.d/muster.conf",
+		"resolved, in place":         {Resolved, map[string]string{anchorsPath: fileText(anchorsPath, "consul. IN DS 6013 13 2 1d8a1ea4e277\n10.in-addr.arpa. IN DS 6013 13 2 0cd157211068\n")}, signedTarget(t), anchorsPath, "keep", "", false},
+		"resolved, no longer signed": {Resolved, dropped, defaultTarget(), anchorsPath, "remove", "", true},
+		"dnsmasq that validates": {Dnsmasq, map[string]string{dnsmasqMain: fedoraDnsmasq, "/etc/dnsmasq.d/a.conf": "dnssec # all names\n"}, signedTarget(t), "/etc/dnsmasq.d/muster.conf",
 			"\ntrust-anchor=consul,6013,13,2,1d8a1ea4e277\ntrust-anchor=10.in-addr.arpa,6013,13,2,0cd157211068\n", "", false},
-		"dnsmasq that does not": {Dnsmasq, map[string]string{dnsmasqMain: fedoraDnsmasq + "#dnssec\n"}, signed(t), "/etc/dnsmasq.d/muster.conf", "server=/consul/", "trust-anchor", false},
-		"dnsmasq of NetworkManager": {NetworkManager, map[string]string{"/etc/NetworkManager/NetworkManager.conf": "[main]\ndns=dnsmasq\n", "/etc/NetworkManager/dnsmasq.d/a": "dnssec\n"}, signed(t), nmDnsmasqPath,
+		"dnsmasq that does not": {Dnsmasq, map[string]string{dnsmasqMain: fedoraDnsmasq + "#dnssec\n"}, signedTarget(t), "/etc/dnsmasq.d/muster.conf", "server=/consul/", "trust-anchor", false},
+		"dnsmasq of NetworkManager": {NetworkManager, map[string]string{"/etc/NetworkManager/NetworkManager.conf": "[main]\ndns=dnsmasq\n", "/etc/NetworkManager/dnsmasq.d/a": "dnssec\n"}, signedTarget(t), nmDnsmasqPath,
 			"\ntrust-anchor=consul,", "", false},
 	} {
-		h := tree(t, tc.files)
-		p, err := NewPlan(h, &Found{Kind: tc.kind}, tc.target, nil)
+		h := newHost(t, tc.files)
+		p, err := NewPlan(h, &Detection{Kind: tc.kind}, tc.target, nil)
 		if err != nil || p.Refused != "" {
 			t.Errorf("%s: %+v, %v", name, p, err)
 			continue
@@ -79,18 +79,18 @@ func TestPlanOfSignedZones(t *testing.T) {
 
 func TestTrust(t *testing.T) {
 	for _, ds := range []string{"", "1 13 2", "1 13 2 xyz", "1 13 2 ab cd", "70000 13 2 ab", "1 13 2 ab\"\nserver:"} {
-		target := usual()
+		target := defaultTarget()
 		if err := target.Trust([]Anchor{{"consul", anchorDS}, {"consul", ds}}); err == nil || len(target.Anchors) > 0 {
 			t.Errorf("%q passes as a trust anchor", ds)
 		}
 	}
 }
 
-// TestAnchorsAreTakenBack has undo find the file whose comments begin otherwise.
-func TestAnchorsAreTakenBack(t *testing.T) {
+// Undo finds the trust anchor file, although its comments start with a semicolon.
+func TestUndoRemovesAnchors(t *testing.T) {
 	text := fileText(anchorsPath, "consul. IN DS 1 13 2 ab\n")
 	for want, text := range map[Action]string{Remove: text, Refuse: text + "x. IN DS 1 13 2 ab\n"} {
-		found, err := PlanUndo(tree(t, map[string]string{anchorsPath: text}), Resolved)
+		found, err := PlanUndo(newHost(t, map[string]string{anchorsPath: text}), Resolved)
 		if err != nil || len(found) != 1 || found[0].Path != anchorsPath || found[0].Action != want {
 			t.Errorf("%+v, %v, want to %s %s", found, err, want, anchorsPath)
 		}

@@ -7,26 +7,26 @@ import (
 	"strings"
 )
 
-// Runner runs a program and returns what it printed, both streams. An error means that it was not found,
-// or could not be run to its end; another exit code than 0 is none.
+// Runner runs a program and returns its combined output and exit code. An error means that the program was not found or
+// did not finish. A non-zero exit code is not an error.
 type Runner func(ctx context.Context, args ...string) (output string, code int, err error)
 
-// ErrNoProgram is a Runner's for a program that is not installed.
+// ErrNoProgram is returned by a Runner if the program is not installed.
 var ErrNoProgram = errors.New("is not installed")
 
-// RefusedError is a plan that cannot be carried out. Nothing was changed, or all was taken back.
+// RefusedError means that a plan cannot be applied. Nothing was changed, or all changes were rolled back.
 type RefusedError struct{ Why string }
 
 func (e *RefusedError) Error() string { return e.Why }
 
-// Apply writes the files of a plan and has the program that reads them judge them: if it refuses them, all
-// is as it was before, and likewise if ctx ends. It returns whether anything changed, and what to tell beside that.
-func (p *Plan) Apply(ctx context.Context, h *Host, run Runner) (changed bool, said []string, err error) {
+// Apply writes the plan's files and runs the resolver's config checker on them. If the checker rejects them or ctx
+// ends, it rolls all changes back. It reports whether anything changed, and returns notes for the user.
+func (p *Plan) Apply(ctx context.Context, h *Host, run Runner) (changed bool, notes []string, err error) {
 	if p.Refused != "" {
 		return false, nil, &RefusedError{p.Refused}
 	}
 	var written []func() error
-	takeBack := func(why error) error {
+	rollBack := func(why error) error {
 		for _, undo := range written {
 			why = errors.Join(why, undo())
 		}
@@ -43,25 +43,25 @@ func (p *Plan) Apply(ctx context.Context, h *Host, run Runner) (changed bool, sa
 			undo, err = h.put(f)
 		}
 		if err != nil {
-			return false, nil, takeBack(err)
+			return false, nil, rollBack(err)
 		}
 		written = append(written, undo)
 	}
 	if len(written) == 0 {
 		return false, nil, nil
 	}
-	said, err = p.judge(ctx, run)
-	if ctx.Err() != nil { // a checker that got the signal, too, has not judged
+	notes, err = p.runChecker(ctx, run)
+	if ctx.Err() != nil { // the signal may have killed the checker too, so ignore its result
 		err = fmt.Errorf("the previous files are restored: %w", context.Cause(ctx))
 	}
 	if err != nil {
-		return false, nil, takeBack(err)
+		return false, nil, rollBack(err)
 	}
-	return true, said, nil
+	return true, notes, nil
 }
 
-// judge asks the checker of the program, where there is one.
-func (p *Plan) judge(ctx context.Context, run Runner) (said []string, err error) {
+// runChecker runs the resolver's config checker, if it has one.
+func (p *Plan) runChecker(ctx context.Context, run Runner) (notes []string, err error) {
 	if len(p.check) == 0 {
 		return nil, nil
 	}
@@ -77,41 +77,41 @@ func (p *Plan) judge(ctx context.Context, run Runner) (said []string, err error)
 	return nil, nil
 }
 
-// Undoing is a file that muster wrote and would remove, with whom it was for.
-type Undoing struct {
+// UndoFile is a file that muster wrote, and the resolver that it was for.
+type UndoFile struct {
 	File
 	Resolver Kind
 }
 
-// PlanUndo finds what muster wrote for a kind of resolver, or for all (""). Files of others in the
-// same places are no part of it; such that were changed since are refused.
-func PlanUndo(h *Host, kind Kind) ([]Undoing, error) {
+// PlanUndo finds the files that muster wrote for one kind of resolver, or for all if kind is "". It ignores files that
+// others wrote. Files that were edited since get the action Refuse.
+func PlanUndo(h *Host, kind Kind) ([]UndoFile, error) {
 	kinds := Kinds()
 	if kind != "" {
 		kinds = []Kind{kind}
 	}
-	var out []Undoing
+	var out []UndoFile
 	for _, k := range kinds {
 		for _, path := range h.paths(k) {
-			now, err := h.look(path)
+			now, err := h.inspect(path)
 			if err != nil {
 				return nil, err
 			}
 			if _, ours := bodyOf(now.text); !ours {
 				continue
 			}
-			f := File{Path: path, Action: Remove, Why: now.alien}
+			f := File{Path: path, Action: Remove, Why: now.refusal}
 			if f.Why != "" {
 				f.Action = Refuse
 			}
-			out = append(out, Undoing{f, k})
+			out = append(out, UndoFile{f, k})
 		}
 	}
 	return out, nil
 }
 
-// Undo removes a file that PlanUndo found, unless that would not.
-func (h *Host) Undo(u Undoing) error {
+// Undo removes a file that PlanUndo found. It refuses one that was edited.
+func (h *Host) Undo(u UndoFile) error {
 	_, err := h.remove(u.Path)
 	return err
 }

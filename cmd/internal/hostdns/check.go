@@ -8,37 +8,37 @@ import (
 	"strings"
 )
 
-// Reply is what a DNS server says to a question for the addresses of a name.
+// Reply is a DNS server's reply to a query for addresses.
 type Reply struct {
 	Rcode string // "NOERROR", "NXDOMAIN", ...
 	Addrs []netip.Addr
 }
 
-// Checker follows a question from muster outward to the programs of a host.
+// Checker follows a name from muster through the host's resolver to its programs.
 type Checker struct {
 	Host   *Host
-	Port53 []Listener // who listens there on this machine
-	// Ask asks a server for the addresses of a name; an error means that it did not reply.
-	Ask func(ctx context.Context, server netip.AddrPort, name string) (Reply, error)
-	// Distrusts reports whether a server that answers SERVFAIL has addresses, and rejects them because of DNSSEC.
-	Distrusts func(ctx context.Context, server netip.AddrPort, name string) bool
-	// Lookup asks as a program of this machine would, and says how. No address and no error: it found none.
+	Port53 []Listener // listeners on port 53 of this machine
+	// Query asks a server for the addresses of a name. An error means that it did not reply.
+	Query func(ctx context.Context, server netip.AddrPort, name string) (Reply, error)
+	// FailsValidation reports whether a server answers SERVFAIL because of DNSSEC: it has addresses, but rejects them.
+	FailsValidation func(ctx context.Context, server netip.AddrPort, name string) bool
+	// Lookup resolves a name as programs on this machine do, and names the method. A missing name is not an error.
 	Lookup func(ctx context.Context, name string) (addrs []netip.Addr, how string, err error)
 
-	remedy string // for one that distrusts muster
+	remedy string // for a resolver that fails to validate muster's answers
 }
 
-// Hop is a station on the way of a question.
+// Hop is the result of one step of a lookup.
 type Hop struct {
 	Hop  string // "muster", "resolver", "resolv.conf", "program"
 	OK   bool
 	Text string
 }
 
-// Report is what a check saw.
+// Report is the result of Checker.Check.
 type Report struct {
 	Name string
-	OK   bool // every hop is
+	OK   bool // all hops are OK
 	Hops []Hop
 }
 
@@ -47,11 +47,11 @@ func (r *Report) add(hop string, ok bool, format string, args ...any) {
 	r.OK = ok && (r.OK || len(r.Hops) == 1)
 }
 
-// DefaultName is a name in a zone that has an answer wherever there is a server.
+// DefaultName returns a name in zone that has an answer in every cluster with a server.
 func DefaultName(zone string) string { return "consul.service." + zone }
 
-// Check asks muster for a name, then the resolver, then as resolv.conf says, then as programs do, and compares.
-// What comes first is what the rest hangs on: without an answer of muster's it goes no further.
+// Check resolves a name at muster, at the resolver, at the first server of resolv.conf, and as programs do. It compares
+// each answer with muster's. If muster has no answer, it stops there.
 func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver netip.AddrPort, name string) (*Report, error) {
 	rc, err := c.Host.resolvConf()
 	if err != nil {
@@ -61,7 +61,7 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 		c.remedy = `sign the zone with "muster dnssec enable", then run "muster resolver apply"`
 	}
 	r := &Report{Name: name}
-	ours, err := c.Ask(ctx, t.Server, name)
+	ours, err := c.Query(ctx, t.Server, name)
 	switch {
 	case err != nil:
 		r.add("muster", false, "muster does not answer at %s: %v", t.Server, err)
@@ -70,7 +70,7 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 		r.add("muster", false, "muster itself answers %s, without an address: check a name that has one", ours.Rcode)
 		return r, nil
 	}
-	r.add("muster", true, "muster at %s answers %s", t.Server, listed(ours.Addrs))
+	r.add("muster", true, "muster at %s answers %s", t.Server, formatAddrs(ours.Addrs))
 	first := rc.first()
 	if kind == Resolvconf {
 		c.hop(ctx, r, "resolv.conf", fmt.Sprintf("%s, which %s asks,", first, resolvConfPath), netip.AddrPortFrom(first, 53), ours)
@@ -88,10 +88,10 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 	return r, nil
 }
 
-// local asks the resolver of this machine, unless another program is seen in its place.
+// local queries the resolver on this machine. The hop fails if another program listens at its address.
 func (c *Checker) local(ctx context.Context, r *Report, kind Kind, at netip.AddrPort, ours Reply) {
 	for _, l := range c.Port53 {
-		if l.PID != 0 && l.Addr.Port() == at.Port() && l.takes(at.Addr()) && !ofKind(l.Program, kind) {
+		if l.PID != 0 && l.Addr.Port() == at.Port() && l.covers(at.Addr()) && !isKind(l.Program, kind) {
 			r.add("resolver", false, "%s should be %s, but is %s", at, kind.Title(), &l)
 			return
 		}
@@ -99,8 +99,8 @@ func (c *Checker) local(ctx context.Context, r *Report, kind Kind, at netip.Addr
 	c.hop(ctx, r, "resolver", kind.Title()+" at "+at.String(), at, ours)
 }
 
-// ofKind reports whether a program is the one that listens for a kind.
-func ofKind(program string, kind Kind) bool {
+// isKind reports whether program is the one that listens for the given kind of resolver.
+func isKind(program string, kind Kind) bool {
 	if kind == NetworkManager {
 		kind = Dnsmasq
 	}
@@ -108,24 +108,24 @@ func ofKind(program string, kind Kind) bool {
 	return known && k == kind
 }
 
-// hop asks a server, and compares its reply with muster's.
+// hop queries a server and compares its reply with muster's.
 func (c *Checker) hop(ctx context.Context, r *Report, hop, who string, server netip.AddrPort, ours Reply) {
-	theirs, err := c.Ask(ctx, server, r.Name)
+	theirs, err := c.Query(ctx, server, r.Name)
 	switch {
 	case err != nil:
 		r.add(hop, false, "%s does not answer: %v", who, err)
-	case theirs.Rcode == "SERVFAIL" && c.Distrusts(ctx, server, r.Name):
+	case theirs.Rcode == "SERVFAIL" && c.FailsValidation(ctx, server, r.Name):
 		r.add(hop, false, "%s validates, and rejects muster's answer: %s", who, c.remedy)
 	case len(theirs.Addrs) == 0:
 		r.add(hop, false, "%s answers %s: it does not ask muster", who, theirs.Rcode)
-	case !shared(theirs.Addrs, ours.Addrs):
-		r.add(hop, false, "%s answers %s: it asks another server", who, listed(theirs.Addrs))
+	case !overlap(theirs.Addrs, ours.Addrs):
+		r.add(hop, false, "%s answers %s: it asks another server", who, formatAddrs(theirs.Addrs))
 	default:
-		r.add(hop, true, "%s answers %s", who, listed(theirs.Addrs))
+		r.add(hop, true, "%s answers %s", who, formatAddrs(theirs.Addrs))
 	}
 }
 
-// program looks the name up as programs do.
+// program resolves the name as programs do.
 func (c *Checker) program(ctx context.Context, r *Report, ours Reply) {
 	addrs, how, err := c.Lookup(ctx, r.Name)
 	switch {
@@ -133,23 +133,23 @@ func (c *Checker) program(ctx context.Context, r *Report, ours Reply) {
 		r.add("program", false, "a lookup by %s fails: %v", how, err)
 	case len(addrs) == 0:
 		r.add("program", false, "a lookup by %s finds nothing", how)
-	case !shared(addrs, ours.Addrs):
-		r.add("program", false, "a lookup by %s finds %s, which is not muster's answer", how, listed(addrs))
+	case !overlap(addrs, ours.Addrs):
+		r.add("program", false, "a lookup by %s finds %s, which is not muster's answer", how, formatAddrs(addrs))
 	default:
-		r.add("program", true, "a lookup by %s finds %s", how, listed(addrs))
+		r.add("program", true, "a lookup by %s finds %s", how, formatAddrs(addrs))
 	}
 }
 
-// shared reports whether two answers have an address in common. Where muster draws a few of many
-// instances no two answers need be the same.
-func shared(a, b []netip.Addr) bool {
+// overlap reports whether two answers share an address. They need not be equal, because muster may pick a random subset
+// of the instances.
+func overlap(a, b []netip.Addr) bool {
 	return slices.ContainsFunc(a, func(x netip.Addr) bool { return slices.Contains(b, x) })
 }
 
-// shownAddrs is how many addresses a line shows.
+// shownAddrs limits the addresses in one message.
 const shownAddrs = 4
 
-func listed(addrs []netip.Addr) string {
+func formatAddrs(addrs []netip.Addr) string {
 	texts := make([]string, 0, shownAddrs+1)
 	for i, a := range addrs {
 		if i == shownAddrs {
@@ -161,14 +161,14 @@ func listed(addrs []netip.Addr) string {
 	return strings.Join(texts, ", ")
 }
 
-// Listens is where a resolver of this machine takes questions: where it was seen to, or else where such a one does by default.
-func Listens(kind Kind, listeners []Listener) netip.AddrPort {
+// ListenAddr returns the address of a resolver on this machine: the one that it listens on, or else its default.
+func ListenAddr(kind Kind, listeners []Listener) netip.AddrPort {
 	at := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	if kind == Resolved {
 		at = netip.AddrFrom4([4]byte{127, 0, 0, 53})
 	}
 	for _, l := range listeners {
-		if ofKind(l.Program, kind) && l.Protocol == "udp" && !l.Addr.Addr().IsUnspecified() {
+		if isKind(l.Program, kind) && l.Protocol == "udp" && !l.Addr.Addr().IsUnspecified() {
 			at = l.Addr.Addr()
 			break
 		}

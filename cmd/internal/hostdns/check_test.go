@@ -23,8 +23,8 @@ func TestCheck(t *testing.T) {
 	for name, tc := range map[string]struct {
 		conf    string
 		kind    Kind
-		answers map[string]Reply // by server; others do not answer
-		program Reply            // what programs get; "": a failure
+		answers map[string]Reply // by server; other servers do not answer
+		program Reply            // the result of Lookup; an empty Rcode means an error
 		want    string           // "ok HOP" or "FAIL HOP", joined by commas
 		says    string
 	}{
@@ -45,17 +45,17 @@ func TestCheck(t *testing.T) {
 		"one far away":     {"nameserver 192.0.2.1\n", Resolvconf, map[string]Reply{muster: good, far: good}, good, "ok muster, ok resolv.conf, ok program", ""},
 		"another program":  {"nameserver 127.0.0.53\n", Unbound, map[string]Reply{muster: good, stub: good}, good, "ok muster, FAIL resolver, ok resolv.conf, ok program", "127.0.0.53:53 should be unbound, but is systemd-resolve (pid 5)"},
 	} {
-		h := tree(t, map[string]string{"/etc/resolv.conf": tc.conf})
-		h.runs = true
+		h := newHost(t, map[string]string{"/etc/resolv.conf": tc.conf})
+		h.forceLive = true
 		c := &Checker{
 			Host: h, Port53: []Listener{{Protocol: "udp", Addr: netip.MustParseAddrPort(stub), PID: 5, Program: "systemd-resolve"}},
-			Ask: func(_ context.Context, server netip.AddrPort, asked string) (Reply, error) {
+			Query: func(_ context.Context, server netip.AddrPort, asked string) (Reply, error) {
 				if r, ok := tc.answers[server.String()]; ok && asked == "web.service.consul" {
 					return r, nil
 				}
 				return Reply{}, gone
 			},
-			Distrusts: func(_ context.Context, server netip.AddrPort, _ string) bool { return server.String() == stub },
+			FailsValidation: func(_ context.Context, server netip.AddrPort, _ string) bool { return server.String() == stub },
 			Lookup: func(context.Context, string) ([]netip.Addr, string, error) {
 				if tc.program.Rcode == "" {
 					return nil, "getaddrinfo", gone
@@ -63,7 +63,7 @@ func TestCheck(t *testing.T) {
 				return tc.program.Addrs, "getaddrinfo", nil
 			},
 		}
-		target := usual()
+		target := defaultTarget()
 		r, err := c.Check(t.Context(), &target, tc.kind, netip.MustParseAddrPort(stub), "web.service.consul")
 		if err != nil {
 			t.Fatal(err)
@@ -85,14 +85,14 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestListens(t *testing.T) {
+func TestListenAddr(t *testing.T) {
 	seen := []Listener{
 		{Protocol: "udp", Addr: netip.MustParseAddrPort("0.0.0.0:53"), Program: "dnsmasq"},
 		{Protocol: "tcp", Addr: netip.MustParseAddrPort("127.0.0.8:53"), Program: "unbound"},
 		{Protocol: "udp", Addr: netip.MustParseAddrPort("127.0.0.9:53"), Program: "unbound"},
 	}
 	for kind, want := range map[Kind]string{Unbound: "127.0.0.9:53", Dnsmasq: "127.0.0.1:53", NetworkManager: "127.0.0.1:53", Resolved: "127.0.0.53:53"} {
-		if got := Listens(kind, seen); got.String() != want {
+		if got := ListenAddr(kind, seen); got.String() != want {
 			t.Errorf("%s: %s, want %s", kind, got, want)
 		}
 	}

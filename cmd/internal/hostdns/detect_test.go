@@ -15,7 +15,7 @@ func TestDetect(t *testing.T) {
 	for name, tc := range map[string]struct {
 		files     map[string]string
 		listeners []Listener
-		want      Kind // empty: it is unclear
+		want      Kind // empty means ErrUnclear
 		why       string
 	}{
 		"the stub's link":           {map[string]string{"/etc/resolv.conf": stubLink}, nil, Resolved, "a link to /run/systemd/resolve/stub-resolv.conf"},
@@ -39,7 +39,7 @@ func TestDetect(t *testing.T) {
 		"an image with a unit":      {map[string]string{"/etc/systemd/system/sysinit.target.wants/systemd-resolved.service": "-> /lib/systemd/system/systemd-resolved.service"}, nil, Resolved, "sysinit.target.wants"},
 		"an empty image":            {nil, nil, "", ""},
 	} {
-		h := tree(t, tc.files)
+		h := newHost(t, tc.files)
 		got, err := Detect(h, tc.listeners)
 		switch {
 		case tc.want == "":
@@ -62,15 +62,15 @@ func TestSystemdVersion(t *testing.T) {
 		"/lib/systemd/libsystemd-shared-241.so":                241,
 		"/usr/lib/systemd/libsystemd-core-258.so":              0,
 	} {
-		if got := tree(t, map[string]string{file: ""}).systemdVersion(); got != want {
+		if got := newHost(t, map[string]string{file: ""}).systemdVersion(); got != want {
 			t.Errorf("%s: %d, want %d", file, got, want)
 		}
 	}
 }
 
-// TestLinksThatLead reads through links that a careless reader would follow out of the tree, or for ever.
-func TestLinksThatLead(t *testing.T) {
-	h := tree(t, map[string]string{
+// Symbolic links resolve within the tree, and loops end.
+func TestReadFollowsLinksWithinRoot(t *testing.T) {
+	h := newHost(t, map[string]string{
 		"/etc/hostname": "-> /inside", "/inside": "in the tree",
 		"/loop": "-> /loop", "/up": "-> ../../../../inside",
 	})

@@ -6,26 +6,26 @@ import (
 )
 
 const (
-	unboundMain  = "/etc/unbound/unbound.conf"
-	dnsmasqMain  = "/etc/dnsmasq.conf"
-	dnsmasqStart = "/etc/default/dnsmasq" // what Debian starts it with
-	nmDnsmasqPID = "/run/NetworkManager/dnsmasq.pid"
-	dropIn       = "muster.conf"
+	unboundMain     = "/etc/unbound/unbound.conf"
+	dnsmasqMain     = "/etc/dnsmasq.conf"
+	dnsmasqDefaults = "/etc/default/dnsmasq" // Debian's startup options
+	nmDnsmasqPID    = "/run/NetworkManager/dnsmasq.pid"
+	dropIn          = "muster.conf"
 )
 
 func unboundPIDs() []string { return []string{"/run/unbound.pid", "/run/unbound/unbound.pid"} }
 
-// unboundDirs are where distributions have unbound look for files of others.
+// unboundDirs returns the drop-in directories that distributions use for unbound.
 func unboundDirs() []string { return []string{"/etc/unbound/unbound.conf.d", "/etc/unbound/conf.d"} }
 
-// unboundDir is the one of them that unbound's configuration includes; empty: none.
+// unboundDir returns the drop-in directory that unbound's configuration includes, or "".
 func (h *Host) unboundDir() string {
 	var patterns []string
 	for line := range strings.Lines(h.text(unboundMain)) {
 		line, _, _ = strings.Cut(line, "#")
 		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		if key == "include" || key == "include-toplevel" {
-			patterns = append(patterns, h.seen(strings.Trim(strings.TrimSpace(value), `"'`)))
+			patterns = append(patterns, h.hostPath(strings.Trim(strings.TrimSpace(value), `"'`)))
 		}
 	}
 	for _, dir := range unboundDirs() {
@@ -38,20 +38,20 @@ func (h *Host) unboundDir() string {
 	return ""
 }
 
-// dnsmasqDir is the directory of files of others that dnsmasq reads. Where only its command line says so,
-// onCommandLine is that value of --conf-dir. dir is empty if it reads none.
+// dnsmasqDir returns the drop-in directory that dnsmasq reads, or "". If only its command line names the directory,
+// onCommandLine is the value of --conf-dir.
 func (h *Host) dnsmasqDir() (dir, onCommandLine string) {
 	for line := range strings.Lines(h.text(dnsmasqMain)) {
 		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "conf-dir="); ok {
-			if dir := h.takesConf(value); dir != "" {
+			if dir := h.parseConfDir(value); dir != "" {
 				return dir, ""
 			}
 		}
 	}
-	for line := range strings.Lines(h.text(dnsmasqStart)) {
+	for line := range strings.Lines(h.text(dnsmasqDefaults)) {
 		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "CONFIG_DIR="); ok {
 			value = strings.Trim(value, `"'`)
-			if dir := h.takesConf(value); dir != "" {
+			if dir := h.parseConfDir(value); dir != "" {
 				return dir, value
 			}
 		}
@@ -59,9 +59,9 @@ func (h *Host) dnsmasqDir() (dir, onCommandLine string) {
 	return "", ""
 }
 
-// takesConf returns the directory of a --conf-dir in which files called *.conf are read; empty: they are not.
-// Behind the directory stand ends of names that are left out, or with a star the only ones that are not.
-func (h *Host) takesConf(value string) string {
+// parseConfDir returns the directory of a conf-dir value, or "" if dnsmasq would skip *.conf files there. Suffixes may
+// follow the directory: plain ones are excluded, and those with a star are the only ones included.
+func (h *Host) parseConfDir(value string) string {
 	dir, ends, _ := strings.Cut(value, ",")
 	only, listed := false, false
 	for end := range strings.SplitSeq(ends, ",") {
@@ -77,5 +77,5 @@ func (h *Host) takesConf(value string) string {
 	if dir == "" || only && !listed {
 		return ""
 	}
-	return h.seen(filepath.Clean(strings.TrimSpace(dir)))
+	return h.hostPath(filepath.Clean(strings.TrimSpace(dir)))
 }

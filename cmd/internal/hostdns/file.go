@@ -13,20 +13,19 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// What stands above the text of each file that muster writes: by it undo knows what is muster's own,
-// and that nobody changed it since.
+// Every file that muster writes starts with this header. It shows that the file is muster's, and the checksum shows
+// that nobody has edited it.
 const (
 	headerLine = "# Written by \"muster resolver apply\"; \"muster resolver undo\" removes it.\n"
 	headerSum  = "# sha256 of the lines below: "
 )
 
-// withHeader is what is written for a text.
 func withHeader(body string) string {
 	sum := sha256.Sum256([]byte(body))
 	return headerLine + headerSum + hex.EncodeToString(sum[:]) + "\n" + body
 }
 
-// fileText is what stands in a file with a body. The comments of trust anchors begin with a semicolon.
+// fileText returns the full content of a file. In the trust anchor file, comments start with a semicolon.
 func fileText(path, body string) string {
 	text := withHeader(body)
 	if path == anchorsPath {
@@ -35,7 +34,7 @@ func fileText(path, body string) string {
 	return text
 }
 
-// bodyOf takes the header away again. ours says that there is one.
+// bodyOf strips the header. ours reports whether there was one.
 func bodyOf(text string) (body string, ours bool) {
 	rest, ours := strings.CutPrefix(text, headerLine)
 	if !ours {
@@ -48,10 +47,10 @@ func bodyOf(text string) (body string, ours bool) {
 	return body, true
 }
 
-// Action is what becomes of a file.
+// Action is what a plan does with a file.
 type Action string
 
-// The actions. Refuse is for a file that is not muster's, or no longer.
+// The actions. Refuse is for a file that muster did not write, or that was edited since.
 const (
 	Write   Action = "write"
 	Replace Action = "replace"
@@ -60,74 +59,75 @@ const (
 	Refuse  Action = "refuse"
 )
 
-// File is one that muster has, or would have, in the configuration of a resolver.
+// File is a file of muster's in the configuration of a resolver.
 type File struct {
 	Path   string
 	Action Action
-	Why    string `json:",omitempty"` // of a refusal
-	Text   string `json:",omitempty"` // all that is to stand in it
+	Why    string `json:",omitempty"` // the reason for Refuse
+	Text   string `json:",omitempty"` // the full content to write
 }
 
-// found is what stands in a file's place.
-type found struct {
-	there bool
-	text  string
-	alien string // why muster may not touch it; empty: it may
+// fileState describes what exists at a file's path.
+type fileState struct {
+	exists  bool
+	text    string
+	refusal string // why muster must not touch it; empty if it may
 }
 
-// look looks at what stands in the place of a file. Symbolic links are nobody's but their maker's.
-func (h *Host) look(path string) (found, error) {
+// inspect returns the state of a path. A symbolic link never counts as muster's file.
+func (h *Host) inspect(path string) (fileState, error) {
 	info, err := os.Lstat(h.path(path))
 	if errors.Is(err, fs.ErrNotExist) {
-		return found{}, nil
+		return fileState{}, nil
 	}
 	if err != nil {
-		return found{}, err
+		return fileState{}, err
 	}
 	if !info.Mode().IsRegular() {
-		return found{there: true, alien: "it is not a regular file"}, nil
+		return fileState{exists: true, refusal: "it is not a regular file"}, nil
 	}
 	data, err := os.ReadFile(h.path(path))
 	if err != nil {
-		return found{}, err
+		return fileState{}, err
 	}
-	f := found{there: true, text: string(data)}
+	f := fileState{exists: true, text: string(data)}
 	if body, ours := bodyOf(f.text); !ours {
-		f.alien = "muster did not write it"
+		f.refusal = "muster did not write it"
 	} else if fileText(path, body) != f.text {
-		f.alien = "it was changed since muster wrote it"
+		f.refusal = "it was changed since muster wrote it"
 	}
 	return f, nil
 }
 
-// planned decides what becomes of a file that is to have a body.
-func (h *Host) planned(path, body string) (File, error) {
+// planFile decides which action gives a file the wanted body.
+func (h *Host) planFile(path, body string) (File, error) {
 	f := File{Path: path, Action: Write, Text: fileText(path, body)}
-	now, err := h.look(path)
+	now, err := h.inspect(path)
 	switch {
 	case err != nil:
 		return f, err
-	case now.alien != "":
-		f.Action, f.Why = Refuse, now.alien
+	case now.refusal != "":
+		f.Action, f.Why = Refuse, now.refusal
 	case now.text == f.Text:
 		f.Action = Keep
-	case now.there:
+	case now.exists:
 		f.Action = Replace
 	}
 	return f, nil
 }
 
-// put writes a file for everybody to read, as resolvers seldom run as root, and returns what takes it back.
-func (h *Host) put(f File) (takeBack func() error, err error) {
-	now, err := h.look(f.Path)
+// put writes a world-readable file, because resolvers rarely run as root. It returns a function that rolls the write
+// back.
+func (h *Host) put(f File) (rollBack func() error, err error) {
+	now, err := h.inspect(f.Path)
 	if err != nil {
 		return nil, err
 	}
-	if now.alien != "" {
-		return nil, &RefusedError{fmt.Sprintf("%s is not changed: %s", f.Path, now.alien)}
+	if now.refusal != "" {
+		return nil, &RefusedError{fmt.Sprintf("%s is not changed: %s", f.Path, now.refusal)}
 	}
 	dir := filepath.Dir(h.path(f.Path))
-	if err := h.confined(dir); err != nil {
+	if err := h.checkInsideRoot(dir); err != nil {
 		return nil, err
 	}
 	if err := makeDirs(dir); err != nil {
@@ -139,8 +139,8 @@ func (h *Host) put(f File) (takeBack func() error, err error) {
 	return h.restore(f.Path, now), nil
 }
 
-// makeDirs makes a directory, and what is missing above it, for everybody to look into: by the umask alone
-// the resolver might be shut out. Directories that are there already stay as they are.
+// makeDirs creates a directory and its missing parents with mode 0755, whatever the umask, so that the resolver can
+// enter them. It leaves existing directories unchanged.
 func makeDirs(dir string) error {
 	var missing []string
 	for d := dir; d != filepath.Dir(d); d = filepath.Dir(d) {
@@ -160,16 +160,16 @@ func makeDirs(dir string) error {
 	return nil
 }
 
-// remove removes a file of muster's, and returns what takes that back.
-func (h *Host) remove(path string) (takeBack func() error, err error) {
-	now, err := h.look(path)
+// remove deletes a file of muster's. It returns a function that rolls the deletion back.
+func (h *Host) remove(path string) (rollBack func() error, err error) {
+	now, err := h.inspect(path)
 	if err != nil {
 		return nil, err
 	}
-	if now.alien != "" {
-		return nil, &RefusedError{fmt.Sprintf("%s is not changed: %s", path, now.alien)}
+	if now.refusal != "" {
+		return nil, &RefusedError{fmt.Sprintf("%s is not changed: %s", path, now.refusal)}
 	}
-	if err := h.confined(filepath.Dir(h.path(path))); err != nil {
+	if err := h.checkInsideRoot(filepath.Dir(h.path(path))); err != nil {
 		return nil, err
 	}
 	if err := atomicfile.Remove(h.path(path)); err != nil {
@@ -178,19 +178,19 @@ func (h *Host) remove(path string) (takeBack func() error, err error) {
 	return h.restore(path, now), nil
 }
 
-// restore makes a file again what it was.
-func (h *Host) restore(path string, was found) func() error {
+// restore returns a function that puts a file back into its previous state.
+func (h *Host) restore(path string, was fileState) func() error {
 	return func() error {
-		if was.there {
+		if was.exists {
 			return atomicfile.Publish(h.path(path), []byte(was.text))
 		}
 		return atomicfile.Remove(h.path(path))
 	}
 }
 
-// confined makes sure that no symbolic link in the tree of a host leads out of it. Of a directory that is
-// not there its parent counts.
-func (h *Host) confined(dir string) error {
+// checkInsideRoot fails if a symbolic link leads dir out of the host's root. If dir does not exist, it checks the
+// parent.
+func (h *Host) checkInsideRoot(dir string) error {
 	if h.Root == "" {
 		return nil
 	}
@@ -200,7 +200,7 @@ func (h *Host) confined(dir string) error {
 	}
 	real, err := filepath.EvalSymlinks(dir)
 	if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
-		return h.confined(filepath.Dir(dir))
+		return h.checkInsideRoot(filepath.Dir(dir))
 	}
 	if err != nil {
 		return err

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// tree makes a host of files by path; a text "-> PATH" is a symbolic link.
-func tree(t *testing.T, files map[string]string) *Host {
+// newHost creates a directory tree from files by path. The content "-> PATH" makes a symbolic link.
+func newHost(t *testing.T, files map[string]string) *Host {
 	t.Helper()
 	h := &Host{Root: t.TempDir()}
 	for name, text := range files {
@@ -30,18 +30,18 @@ func tree(t *testing.T, files map[string]string) *Host {
 	return h
 }
 
-// usual is muster as it is by default.
-func usual() Target {
+// defaultTarget returns the target for muster's default settings.
+func defaultTarget() Target {
 	return Target{Server: netip.MustParseAddrPort("127.0.0.1:8600"), Zones: []string{"consul"}}
 }
 
 func withReverse() Target {
-	t := usual()
+	t := defaultTarget()
 	t.Reverse = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	return t
 }
 
-// What distributions ship, as far as it matters here.
+// The relevant parts of the files that distributions ship.
 const (
 	stubLink      = "-> ../run/systemd/resolve/stub-resolv.conf"
 	debianUnbound = "# comment\ninclude-toplevel: \"/etc/unbound/unbound.conf.d/*.conf\"\n"

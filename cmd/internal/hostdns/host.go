@@ -9,30 +9,30 @@ import (
 	"strings"
 )
 
-// Host is the machine that is set up, or the tree of one. Paths are as it sees them itself.
+// Host is the machine to configure, or the directory tree of an image. Its methods take paths as the host sees them.
 type Host struct {
-	Root string // the directory that is its "/", from the root of this machine; empty: this machine, as it runs
+	Root string // absolute path of the host's "/"; empty for this machine
 
-	runs bool // tests: it runs, whatever its root
+	forceLive bool // for tests: treat it as running, whatever Root is
 }
 
-// Live reports whether the host is this machine, whose programs can be asked and told.
-func (h *Host) Live() bool { return h.Root == "" || h.runs }
+// Live reports whether the host is this machine, so that its programs can be queried and reloaded.
+func (h *Host) Live() bool { return h.Root == "" || h.forceLive }
 
-// path is where a path of the host is for this process.
+// path converts a path on the host to one for this process.
 func (h *Host) path(name string) string { return filepath.Join("/", h.Root, name) }
 
-// linksFollowed bounds chains of symbolic links.
-const linksFollowed = 10
+// maxSymlinks limits a chain of symbolic links.
+const maxSymlinks = 10
 
-// read returns a file's text, and the path that its symbolic links lead to, which is known for a file
-// that is not there, too: in the tree of a machine that does not run /run is empty.
+// read returns a file's content and the path that its symbolic links lead to. The path is set even if the file is
+// missing, as files below /run are in an image.
 func (h *Host) read(name string) (text, real string, err error) {
 	real = name
-	for range linksFollowed {
+	for range maxSymlinks {
 		target, err := os.Readlink(h.path(real))
 		if err != nil {
-			data, err := os.ReadFile(h.path(real)) // no link, or not there
+			data, err := os.ReadFile(h.path(real)) // not a link, or missing
 			return string(data), real, err
 		}
 		if !filepath.IsAbs(target) {
@@ -43,7 +43,7 @@ func (h *Host) read(name string) (text, real string, err error) {
 	return "", real, &fs.PathError{Op: "read", Path: name, Err: errors.New("too many symbolic links")}
 }
 
-// text is a file's text, or nothing.
+// text returns a file's content, or "" if it cannot be read.
 func (h *Host) text(name string) string {
 	text, _, err := h.read(name)
 	if err != nil {
@@ -52,13 +52,13 @@ func (h *Host) text(name string) string {
 	return text
 }
 
-// exists reports whether there is such a file; a dangling link is none.
+// exists reports whether a file exists. A dangling link does not count.
 func (h *Host) exists(name string) bool {
 	_, real, err := h.read(name)
 	if err == nil {
 		return true
 	}
-	_, err = os.Stat(h.path(real)) // a directory cannot be read
+	_, err = os.Stat(h.path(real)) // it may be a directory
 	return err == nil
 }
 
@@ -72,27 +72,27 @@ func (h *Host) firstOf(names ...string) (string, bool) {
 	return "", false
 }
 
-// glob returns what matches a pattern, in order.
+// glob returns the paths on the host that match a pattern, sorted.
 func (h *Host) glob(pattern string) []string {
 	found, err := filepath.Glob(h.path(pattern))
-	if err != nil { // of a pattern that is none
+	if err != nil { // only for a malformed pattern
 		return nil
 	}
 	for i, name := range found {
-		found[i] = h.seen(name)
+		found[i] = h.hostPath(name)
 	}
 	return found
 }
 
-// seen is how the host sees a path of this process.
-func (h *Host) seen(name string) string {
+// hostPath is the inverse of path.
+func (h *Host) hostPath(name string) string {
 	if rest, below := strings.CutPrefix(name, filepath.Clean("/"+h.Root)); below && h.Root != "" {
 		return filepath.Join("/", rest)
 	}
 	return name
 }
 
-// pid reads the first of some pid files whose process is there and has a name. It returns 0 for none.
+// pid returns the first ID in the pid files that belongs to a running process with the given name, or 0.
 func (h *Host) pid(program string, files ...string) int {
 	if !h.Live() {
 		return 0
@@ -106,7 +106,8 @@ func (h *Host) pid(program string, files ...string) int {
 	return 0
 }
 
-// programOf is the name of a process as the kernel has it, no more than 15 characters; empty: there is none.
+// programOf returns the name of a process, which the kernel cuts to 15 characters. It returns "" if there is no such
+// process.
 func programOf(proc string, pid int) string {
 	comm, err := os.ReadFile(filepath.Join(proc, strconv.Itoa(pid), "comm"))
 	if err != nil {
@@ -115,7 +116,7 @@ func programOf(proc string, pid int) string {
 	return strings.TrimSpace(string(comm))
 }
 
-// systemdVersion is the number of the host's systemd; 0: there is none, or it does not show.
+// systemdVersion returns the version of the host's systemd, or 0 if it has none or the version is unknown.
 func (h *Host) systemdVersion() int {
 	const library = "/systemd/libsystemd-shared-"
 	for _, dir := range []string{"/usr/lib", "/usr/lib64", "/usr/lib/*", "/lib", "/lib/*"} {

@@ -17,18 +17,18 @@ import (
 	"strings"
 )
 
-// Listener is a socket that waits at a port of this machine.
+// Listener is a listening socket on this machine.
 type Listener struct {
 	Protocol string // "udp" or "tcp"
 	Addr     netip.AddrPort
-	User     string // whose it is; a number where the user has no name
-	PID      int    // 0: this process may not see whose it is
-	Program  string // as the kernel has it, no more than 15 characters
+	User     string // the owner's name, or the user ID if it has none
+	PID      int    // 0 if this process lacks the permission to see it
+	Program  string // at most 15 characters
 
 	inode string
 }
 
-// String reads like "systemd-resolve (pid 512)".
+// String returns text such as "systemd-resolve (pid 512)".
 func (l *Listener) String() string {
 	if l.PID == 0 {
 		return "a process of user " + l.User + " (only root sees which)"
@@ -36,13 +36,13 @@ func (l *Listener) String() string {
 	return fmt.Sprintf("%s (pid %d)", cmp.Or(l.Program, "a process"), l.PID)
 }
 
-// takes reports whether a socket has an address for itself, or as part of all.
-func (l *Listener) takes(a netip.Addr) bool {
+// covers reports whether the socket is bound to the address, or to a wildcard that includes it.
+func (l *Listener) covers(a netip.Addr) bool {
 	own := l.Addr.Addr()
 	return own == a || own.IsUnspecified() && (own.Is6() || a.Is4())
 }
 
-// Blocks reports whether nobody can listen on an address beside this socket. network is udp or tcp.
+// Blocks reports whether this socket prevents listening on an address. network is "udp" or "tcp".
 func (l *Listener) Blocks(network string, at netip.AddrPort) bool {
 	if l.Protocol != network || l.Addr.Port() != at.Port() {
 		return false
@@ -52,12 +52,12 @@ func (l *Listener) Blocks(network string, at netip.AddrPort) bool {
 	case have == want:
 		return true
 	case have.IsUnspecified():
-		return have.Is6() || want.Is4() // [::] takes IPv4, too
+		return have.Is6() || want.Is4() // [::] includes IPv4
 	}
 	return want.IsUnspecified() && (want.Is6() || have.Is4())
 }
 
-// Listeners returns who waits at ports of this machine, over UDP or TCP.
+// Listeners returns the UDP and TCP sockets that listen on the given ports of this machine.
 func Listeners(ports ...uint16) ([]Listener, error) { return listeners("/proc", ports...) }
 
 func listeners(proc string, ports ...uint16) ([]Listener, error) {
@@ -65,7 +65,7 @@ func listeners(proc string, ports ...uint16) ([]Listener, error) {
 	for _, table := range []string{"udp", "udp6", "tcp", "tcp6"} {
 		name := filepath.Join(proc, "net", table)
 		text, err := os.ReadFile(name)
-		if errors.Is(err, fs.ErrNotExist) { // a kernel without IPv6, or one that is not Linux
+		if errors.Is(err, fs.ErrNotExist) { // no IPv6, or not Linux
 			continue
 		}
 		if err != nil {
@@ -78,19 +78,20 @@ func listeners(proc string, ports ...uint16) ([]Listener, error) {
 			}
 		}
 	}
-	nameOwners(proc, found)
+	findOwners(proc, found)
 	slices.SortStableFunc(found, func(a, b Listener) int {
 		return cmp.Or(a.Addr.Compare(b.Addr), cmp.Compare(a.PID, b.PID), cmp.Compare(a.User, b.User))
 	})
-	return slices.CompactFunc(found, func(a, b Listener) bool { // servers open several for one address
+	return slices.CompactFunc(found, func(a, b Listener) bool { // servers open several sockets for one address
 		a.inode = b.inode
 		return a == b
 	}), nil
 }
 
-// parseSocket reads a line of /proc/net/udp and the like (proc_net(5)); ok is false for the heading and for sockets that do not wait.
+// parseSocket parses a line of /proc/net/udp or a similar table; see proc_net(5). ok is false for the heading and for
+// sockets that do not listen.
 func parseSocket(line, protocol string) (l Listener, ok bool) {
-	const closed, listen = "07", "0A" // TCP_CLOSE is what an unconnected UDP socket is in
+	const closed, listen = "07", "0A" // an unconnected UDP socket has the state TCP_CLOSE
 	f := strings.Fields(line)
 	if len(f) < 10 || f[3] != map[string]string{"udp": closed, "tcp": listen}[protocol] {
 		return l, false
@@ -102,7 +103,7 @@ func parseSocket(line, protocol string) (l Listener, ok bool) {
 		return l, false
 	}
 	for word := range slices.Chunk(raw, 4) {
-		if len(word) == 4 { // each is printed as a number of the machine's byte order
+		if len(word) == 4 { // the kernel prints each word in host byte order
 			binary.NativeEndian.PutUint32(word, binary.BigEndian.Uint32(word))
 		}
 	}
@@ -120,14 +121,14 @@ func userName(id string) string {
 	return id
 }
 
-// nameOwners finds the processes that hold the sockets, as far as this process may look at others.
-func nameOwners(proc string, found []Listener) {
+// findOwners fills in the process of each socket, as far as this process has the permission.
+func findOwners(proc string, found []Listener) {
 	if len(found) == 0 {
 		return
 	}
 	links, err := filepath.Glob(filepath.Join(proc, "[0-9]*", "fd", "*"))
 	if err != nil {
-		return // only for a pattern that is none
+		return // only for a malformed pattern
 	}
 	for _, link := range links {
 		target, err := os.Readlink(link)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestListenersOfThisProcess finds sockets of its own in the kernel's tables.
+// TestListenersOfThisProcess finds its own sockets in the kernel's tables.
 func TestListenersOfThisProcess(t *testing.T) {
 	if _, err := os.Stat("/proc/net/udp"); err != nil {
 		t.Skipf("SKIPPED: %v", err)
@@ -49,7 +49,7 @@ func TestListenersOfThisProcess(t *testing.T) {
 	}
 }
 
-// TestListenersOfOthers reads tables as the kernel of a little-endian machine writes them, and has no right to see the owner of one.
+// TestListenersOfOthers parses tables from a little-endian kernel. The owner of one socket is not visible.
 func TestListenersOfOthers(t *testing.T) {
 	proc := t.TempDir()
 	const head = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n"

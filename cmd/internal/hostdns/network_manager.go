@@ -2,19 +2,19 @@ package hostdns
 
 import "strings"
 
-// What NetworkManager may do about DNS (NetworkManager.conf(5), "dns").
+// Values of NetworkManager's "dns" setting; see NetworkManager.conf(5).
 const (
-	nmDefault  = "default"          // it writes the servers of its links into resolv.conf
-	nmDnsmasq  = "dnsmasq"          // it runs a dnsmasq of its own
-	nmResolved = "systemd-resolved" // it hands the servers of each link to systemd-resolved
+	nmDefault  = "default"          // writes the servers of its links into resolv.conf
+	nmDnsmasq  = "dnsmasq"          // runs its own dnsmasq
+	nmResolved = "systemd-resolved" // passes the servers of each link to systemd-resolved
 )
 
-// nmMode returns what NetworkManager does about DNS, and the file that says so, if one does. A file
-// that muster wrote does not count: what it says is what is to be decided.
+// nmMode returns NetworkManager's "dns" setting and the file that sets it, if any. It ignores muster's own file, whose
+// content is being decided.
 func (h *Host) nmMode(rc *resolvConf) (mode, from string) {
 	mode = nmDefault
-	if rc.ofResolved() {
-		mode = nmResolved // what it then chooses by itself
+	if rc.managedByResolved() {
+		mode = nmResolved // NetworkManager's default in this case
 	}
 	files := h.glob("/usr/lib/NetworkManager/conf.d/*.conf")
 	files = append(files, h.glob("/run/NetworkManager/conf.d/*.conf")...)
@@ -33,7 +33,7 @@ func (h *Host) nmMode(rc *resolvConf) (mode, from string) {
 	return mode, from
 }
 
-// keyFileValue is the last value of a key in a section of a file such as those of NetworkManager and systemd.
+// keyFileValue returns the last value of a key in a section of an INI-style file.
 func keyFileValue(text, section, key string) (value string) {
 	in := ""
 	for line := range strings.Lines(text) {

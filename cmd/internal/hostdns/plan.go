@@ -5,33 +5,34 @@ import (
 	"slices"
 )
 
-// Plan is what makes a host's resolver ask muster.
+// Plan lists the changes that make a host's resolver forward to muster. It is printed as JSON.
 type Plan struct {
 	Resolver Kind
-	Why      string // what says that the host uses it
+	Why      string // evidence that the host uses this resolver
 	Target
 	Files   []File
-	Notes   []string // what is good to know
-	Refused string   // why nothing will be written; empty: all can be
-	Steps   []string // what its owner can do then, in this order
-	Reload  string   // the command after which the files count; empty: there is none
+	Notes   []string // information for the user
+	Refused string   // why nothing will be written; empty if the plan can be applied
+	Steps   []string // what the user can do instead, in order
+	Reload  string   // the command that activates the files, or empty
 	Port53  []Listener
 
-	check []string // the program that judges the files, with its arguments; empty: there is none
+	check []string // command line of the resolver's config checker, or empty
 }
 
-// NewPlan plans for a resolver. listeners are those at port 53 of this machine. The errors are of files that cannot be read.
-func NewPlan(h *Host, use *Found, t Target, listeners []Listener) (*Plan, error) {
+// NewPlan makes the plan for a resolver. listeners are those on port 53 of this machine. It fails only if a file cannot
+// be read.
+func NewPlan(h *Host, detected *Detection, t Target, listeners []Listener) (*Plan, error) {
 	rc, err := h.resolvConf()
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Resolver: use.Kind, Why: use.Why, Target: t, Files: []File{}, Notes: []string{}, Steps: []string{}, Port53: listeners}
-	if use.Kind == NetworkManager {
-		p.throughNetworkManager(h, rc)
+	p := &Plan{Resolver: detected.Kind, Why: detected.Why, Target: t, Files: []File{}, Notes: []string{}, Steps: []string{}, Port53: listeners}
+	if detected.Kind == NetworkManager {
+		p.chooseNMResolver(h, rc)
 	}
 	if p.Refused == "" {
-		p.withoutTLS()
+		p.requireTLS()
 	}
 	if p.Refused == "" {
 		switch p.Resolver {
@@ -48,12 +49,12 @@ func NewPlan(h *Host, use *Found, t Target, listeners []Listener) (*Plan, error)
 		}
 	}
 	if err == nil && p.Refused == "" {
-		err = p.outdated(h)
+		err = p.removeOutdated(h)
 	}
 	if err != nil {
 		return nil, err
 	}
-	p.Reload = reloads(p.Resolver).command
+	p.Reload = reloadMethodFor(p.Resolver).command
 	for _, f := range p.Files {
 		if f.Action == Refuse && p.Refused == "" {
 			p.Refused = fmt.Sprintf("%s is there: %s", f.Path, f.Why)
@@ -62,8 +63,8 @@ func NewPlan(h *Host, use *Found, t Target, listeners []Listener) (*Plan, error)
 	return p, nil
 }
 
-// withoutTLS refuses resolvers that speak no TLS, if that is what muster is to be asked over.
-func (p *Plan) withoutTLS() {
+// requireTLS refuses the plan if the target needs TLS and the resolver does not support it.
+func (p *Plan) requireTLS() {
 	if p.TLSName == "" || p.Resolver == Resolved || p.Resolver == Unbound {
 		return
 	}
@@ -74,25 +75,25 @@ func (p *Plan) withoutTLS() {
 	p.Steps = []string{"run an agent on this host, so that queries never leave it, or use systemd-resolved or unbound"}
 }
 
-// outdated has files go that muster wrote for this resolver when it was another version, or was set up differently.
-func (p *Plan) outdated(h *Host) error {
+// removeOutdated plans the removal of files that muster wrote for an earlier version or configuration of the resolver.
+func (p *Plan) removeOutdated(h *Host) error {
 	for _, path := range h.paths(p.Resolver) {
 		if slices.ContainsFunc(p.Files, func(f File) bool { return f.Path == path }) {
 			continue
 		}
-		now, err := h.look(path)
+		now, err := h.inspect(path)
 		if err != nil {
 			return err
 		}
-		if now.there && now.alien == "" {
+		if now.exists && now.refusal == "" {
 			p.Files = append(p.Files, File{Path: path, Action: Remove})
 		}
 	}
 	return nil
 }
 
-func (p *Plan) file(h *Host, path, body string) error {
-	f, err := h.planned(path, body)
+func (p *Plan) addFile(h *Host, path, body string) error {
+	f, err := h.planFile(path, body)
 	if err != nil {
 		return err
 	}
@@ -104,7 +105,7 @@ func (p *Plan) note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
 
-// systemdWithDelegates and systemdWithPorts are the versions that first had what their names say.
+// The first versions of systemd that support dns-delegate files, and ports in DNS=.
 const (
 	systemdWithDelegates = 258
 	systemdWithPorts     = 246
@@ -117,7 +118,7 @@ func (p *Plan) resolved(h *Host, rc *resolvConf) error {
 		p.Steps = []string{`let muster answer on port 53: {"ports": {"dns": 53}}`}
 		return nil
 	}
-	if rc.there && rc.ofResolved() && !slices.ContainsFunc(rc.servers, resolvedStub) {
+	if rc.exists && rc.managedByResolved() && !slices.ContainsFunc(rc.servers, resolvedStub) {
 		p.note("%s lists the servers of the links, so programs that read it do not use systemd-resolved; "+
 			"make it a link to /run/systemd/resolve/stub-resolv.conf", resolvConfPath)
 	}
@@ -129,16 +130,16 @@ func (p *Plan) resolved(h *Host, rc *resolvConf) error {
 	}
 	if version >= systemdWithDelegates {
 		if p.TLSName != "" {
-			if err := p.file(h, resolvedPath, "[Resolve]\n"+resolvedTLS); err != nil {
+			if err := p.addFile(h, resolvedPath, "[Resolve]\n"+resolvedTLS); err != nil {
 				return err
 			}
 		}
-		return p.file(h, delegatePath, resolvedText(&p.Target, "Delegate"))
+		return p.addFile(h, delegatePath, resolvedText(&p.Target, "Delegate"))
 	}
 	if len(p.Recursors) == 0 {
 		p.note("systemd-resolved will also ask muster for names that no link has a server for. muster refuses them unless it has recursors")
 	}
-	return p.file(h, resolvedPath, resolvedText(&p.Target, "Resolve"))
+	return p.addFile(h, resolvedPath, resolvedText(&p.Target, "Resolve"))
 }
 
 const (
@@ -148,7 +149,7 @@ const (
 	nmDnsmasqPath = "/etc/NetworkManager/dnsmasq.d/" + dropIn
 )
 
-// paths are where muster may have written for a kind.
+// paths returns every file that muster may have written for a kind of resolver.
 func (h *Host) paths(kind Kind) []string {
 	switch kind {
 	case Resolved:
@@ -172,7 +173,7 @@ func (h *Host) paths(kind Kind) []string {
 func (p *Plan) dnsmasq(h *Host) error {
 	dir, onCommandLine := h.dnsmasqDir()
 	if dir == "" {
-		p.Refused = fmt.Sprintf("neither %s nor %s includes a directory of configuration files", dnsmasqMain, dnsmasqStart)
+		p.Refused = fmt.Sprintf("neither %s nor %s includes a directory of configuration files", dnsmasqMain, dnsmasqDefaults)
 		p.Steps = []string{fmt.Sprintf("add the line conf-dir=/etc/dnsmasq.d/,*.conf to %s", dnsmasqMain)}
 		return nil
 	}
@@ -184,7 +185,7 @@ func (p *Plan) dnsmasq(h *Host) error {
 			p.check = append(p.check, "--conf-dir="+onCommandLine)
 		}
 	}
-	return p.file(h, path, dnsmasqText(&p.Target)+p.dnsmasqTrust(h, append(h.glob(dir+"/*"), dnsmasqMain)...))
+	return p.addFile(h, path, dnsmasqText(&p.Target)+p.dnsmasqTrust(h, append(h.glob(dir+"/*"), dnsmasqMain)...))
 }
 
 func (p *Plan) unbound(h *Host) error {
@@ -202,5 +203,5 @@ func (p *Plan) unbound(h *Host) error {
 	if h.Live() {
 		p.check[1] = unboundMain
 	}
-	return p.file(h, path, unboundText(&p.Target))
+	return p.addFile(h, path, unboundText(&p.Target))
 }

@@ -8,40 +8,40 @@ import (
 	"strings"
 )
 
-// throughNetworkManager decides what to do on a host where NetworkManager looks after DNS: it resolves
-// nothing itself, so the files are for the program that does.
-func (p *Plan) throughNetworkManager(h *Host, rc *resolvConf) {
+// chooseNMResolver decides which resolver to configure on a host where NetworkManager manages DNS. NetworkManager
+// resolves nothing itself.
+func (p *Plan) chooseNMResolver(h *Host, rc *resolvConf) {
 	mode, from := h.nmMode(rc)
-	said := ""
+	origin := ""
 	if from != "" {
-		said = fmt.Sprintf(" (dns=%s in %s)", mode, from)
+		origin = fmt.Sprintf(" (dns=%s in %s)", mode, from)
 	}
 	switch mode {
 	case nmResolved:
 		p.Resolver = Resolved
-		p.note("NetworkManager passes the servers of each link to systemd-resolved%s. So the file is for systemd-resolved, which then also asks muster", said)
+		p.note("NetworkManager passes the servers of each link to systemd-resolved%s. So the file is for systemd-resolved, which then also asks muster", origin)
 	case nmDnsmasq:
-		p.note("NetworkManager runs its own dnsmasq%s, which reads this directory. The service dnsmasq is not used", said)
+		p.note("NetworkManager runs its own dnsmasq%s, which reads this directory. The service dnsmasq is not used", origin)
 	case nmDefault:
-		if _, there := h.firstOf("/usr/sbin/dnsmasq", "/usr/bin/dnsmasq", "/sbin/dnsmasq"); !there {
-			p.Refused = "NetworkManager writes the servers of its links into resolv.conf" + said + ", which cannot select a server for one zone without dnsmasq"
+		if _, exists := h.firstOf("/usr/sbin/dnsmasq", "/usr/bin/dnsmasq", "/sbin/dnsmasq"); !exists {
+			p.Refused = "NetworkManager writes the servers of its links into resolv.conf" + origin + ", which cannot select a server for one zone without dnsmasq"
 			p.Steps = []string{"install dnsmasq (dnsmasq-base is enough), which NetworkManager then runs itself, or enable systemd-resolved"}
 			return
 		}
-		p.note("NetworkManager writes the servers of its links into resolv.conf%s. With the first file, it runs its own dnsmasq at 127.0.0.1:53 instead, and uses that", said)
-		if _, there := bodyOf(h.text(nmPath)); !there { // else it is that very dnsmasq that has the port
-			p.portFree()
+		p.note("NetworkManager writes the servers of its links into resolv.conf%s. With the first file, it runs its own dnsmasq at 127.0.0.1:53 instead, and uses that", origin)
+		if _, exists := bodyOf(h.text(nmPath)); !exists { // otherwise that same dnsmasq holds the port
+			p.requireFreePort()
 		}
 	default:
-		p.Refused = "NetworkManager leaves DNS to others" + said
+		p.Refused = "NetworkManager leaves DNS to others" + origin
 		p.Steps = []string{"choose the program that resolves names here: -with resolved, dnsmasq, unbound or resolvconf"}
 	}
 }
 
-// portFree refuses the plan if the place of NetworkManager's dnsmasq is taken.
-func (p *Plan) portFree() {
+// requireFreePort refuses the plan if another program holds the address that NetworkManager's dnsmasq needs.
+func (p *Plan) requireFreePort() {
 	for _, l := range p.Port53 {
-		if l.takes(netip.AddrFrom4([4]byte{127, 0, 0, 1})) {
+		if l.covers(netip.AddrFrom4([4]byte{127, 0, 0, 1})) {
 			p.Refused = fmt.Sprintf("port 53 of 127.0.0.1, which NetworkManager's dnsmasq needs, is in use over %s by %s", l.Protocol, &l)
 			p.Steps = []string{"let that program listen elsewhere, or configure it instead of NetworkManager: -with dnsmasq, unbound or resolvconf"}
 			return
@@ -56,15 +56,15 @@ func (p *Plan) networkManager(h *Host) error {
 		return err
 	}
 	if mode, _ := h.nmMode(rc); mode != nmDnsmasq {
-		if err := p.file(h, nmPath, networkManagerText()); err != nil {
+		if err := p.addFile(h, nmPath, networkManagerText()); err != nil {
 			return err
 		}
 	}
-	return p.file(h, nmDnsmasqPath, dnsmasqText(&p.Target)+p.dnsmasqTrust(h, h.glob(filepath.Dir(nmDnsmasqPath)+"/*")...))
+	return p.addFile(h, nmDnsmasqPath, dnsmasqText(&p.Target)+p.dnsmasqTrust(h, h.glob(filepath.Dir(nmDnsmasqPath)+"/*")...))
 }
 
-// resolvConf plans for a host without a resolver of its own. resolv.conf is no place for files of others, is
-// often rewritten by the one who wrote it, and knows no ports: so its owner is told what to do.
+// resolvConf plans for a host without a local resolver. It only lists manual steps: resolv.conf has no drop-in files
+// and no ports, and its owner often rewrites it.
 func (p *Plan) resolvConf(h *Host, rc *resolvConf) {
 	p.Refused = "resolv.conf cannot select a server for one zone, has no ports, and belongs to another program: muster does not write to it"
 	server := p.Server.Addr()
@@ -74,11 +74,11 @@ func (p *Plan) resolvConf(h *Host, rc *resolvConf) {
 	for _, l := range p.Port53 {
 		own := l.Program == "muster" || l.PID == 0 && p.Server.Port() == 53
 		step := fmt.Sprintf("free port 53 of %s, which %s uses", server, &l)
-		if l.takes(server) && !own && !slices.Contains(p.Steps, step) {
+		if l.covers(server) && !own && !slices.Contains(p.Steps, step) {
 			p.Steps = append(p.Steps, step)
 		}
 	}
-	if rc.there && rc.first() == server {
+	if rc.exists && rc.first() == server {
 		p.note("%s asks %s first already", resolvConfPath, server)
 		return
 	}
@@ -88,13 +88,13 @@ func (p *Plan) resolvConf(h *Host, rc *resolvConf) {
 		return
 	}
 	how := "put this line before the others in " + resolvConfPath + ": " + line
-	if rc.ofNetworkManager() {
+	if rc.managedByNetworkManager() {
 		how = fmt.Sprintf("set %s as ipv4.dns, with ipv4.ignore-auto-dns, in the connections of NetworkManager, which writes %s", server, resolvConfPath)
 	}
 	p.Steps = append(p.Steps, how)
 }
 
-// portAndRecursors is the configuration that muster needs to answer in a resolver's place.
+// portAndRecursors returns the configuration that muster needs to replace a resolver.
 func (p *Plan) portAndRecursors(rc *resolvConf) string {
 	recursors := p.Recursors
 	if len(recursors) == 0 {
@@ -110,8 +110,8 @@ func (p *Plan) portAndRecursors(rc *resolvConf) string {
 	return fmt.Sprintf(`{"ports": {"dns": 53}, "recursors": ["%s"]}`, strings.Join(recursors, `", "`))
 }
 
-// resolvconfTool is the program that merges parts of resolv.conf, of openresolv or Debian. resolvectl, which
-// goes by that name on some hosts, is another.
+// resolvconfTool finds the resolvconf program of openresolv or Debian. It ignores resolvectl, which some hosts install
+// under that name.
 func (h *Host) resolvconfTool() (string, bool) {
 	for _, name := range []string{"/usr/sbin/resolvconf", "/sbin/resolvconf", "/usr/bin/resolvconf"} {
 		if _, real, err := h.read(name); err == nil && !strings.HasSuffix(real, "/resolvectl") {

@@ -14,9 +14,9 @@ func TestReloadBySystemd(t *testing.T) {
 	for name, tc := range map[string]struct {
 		kind      Kind
 		active    int // the exit code of is-active
-		code      int // and of the reload
+		code      int // the exit code of the reload
 		err       error
-		ran, want string // commands by commas; what is said, or part of the error
+		ran, want string // the commands, joined by commas; a substring of the result or the error
 		fails     bool
 	}{
 		"resolved":       {Resolved, 0, 0, nil, "is-active --quiet systemd-resolved, reload-or-restart systemd-resolved", "ran systemctl reload-or-restart systemd-resolved", false},
@@ -27,8 +27,8 @@ func TestReloadBySystemd(t *testing.T) {
 		"no systemctl":   {Unbound, 0, 0, ErrNoProgram, "is-active --quiet unbound", "send unbound a SIGHUP", true},
 		"nothing to do":  {Resolvconf, 0, 0, nil, "", "nothing to reload", true},
 	} {
-		h := tree(t, map[string]string{"/run/systemd/system/x": ""})
-		h.runs = true
+		h := newHost(t, map[string]string{"/run/systemd/system/x": ""})
+		h.forceLive = true
 		var ran []string
 		did, err := Reload(t.Context(), h, tc.kind, func(_ context.Context, args ...string) (string, int, error) {
 			ran = append(ran, strings.Join(args[1:], " "))
@@ -46,7 +46,7 @@ func TestReloadBySystemd(t *testing.T) {
 	}
 }
 
-// TestReloadBySignal follows pid files to the program that they name, and to no other.
+// A pid file is used only if its process has the expected name.
 func TestReloadBySignal(t *testing.T) {
 	never := func(context.Context, ...string) (string, int, error) {
 		return "", 0, errors.New("nothing is to be run")
@@ -59,8 +59,8 @@ func TestReloadBySignal(t *testing.T) {
 	go func() { defer close(ended); _ = cmd.Wait() }()
 	defer func() { _ = cmd.Process.Kill(); <-ended }()
 	pid := strconv.Itoa(cmd.Process.Pid)
-	h := tree(t, map[string]string{"/run/unbound.pid": pid + "\n"})
-	h.runs = true
+	h := newHost(t, map[string]string{"/run/unbound.pid": pid + "\n"})
+	h.forceLive = true
 	if did, err := Reload(t.Context(), h, Unbound, never); err == nil || !strings.Contains(err.Error(), "send unbound a SIGHUP") {
 		t.Errorf("another program under that pid: %q, %v", did, err)
 	}

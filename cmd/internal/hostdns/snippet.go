@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// What the resolvers read. With the values that muster has by default it is what contrib ships, which a
-// test holds against this and .ci/downstreams asks muster through.
+// The functions below generate the resolvers' configuration. With muster's defaults it equals the files in contrib,
+// which a test compares and CI runs with real resolvers.
 
-// resolvedText is for systemd-resolved: its section is "Resolve" in a drop-in and "Delegate" in a dns-delegate file.
+// resolvedText returns the configuration for systemd-resolved. section is "Resolve" for a drop-in, or "Delegate" for a
+// dns-delegate file.
 func resolvedText(t *Target, section string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "[%s]\nDNS=%s", section, t.Server)
@@ -25,7 +26,7 @@ func resolvedText(t *Target, section string) string {
 	return b.String()
 }
 
-// resolvedTLS has systemd-resolved speak TLS, or nothing. It has no such setting for one server alone.
+// resolvedTLS makes systemd-resolved require TLS. It has no such setting for a single server.
 const resolvedTLS = "DNSOverTLS=yes\n"
 
 func dnsmasqText(t *Target) string {
@@ -64,12 +65,12 @@ func unboundText(t *Target) string {
 	}
 	for _, n := range t.Reverse {
 		zone := ReverseZone(n)
-		// Transparent, as a network within one that unbound denies by default must be let out of that.
+		// "transparent" exempts the zone if it lies within one that unbound blocks by default.
 		fmt.Fprintf(&b, "server:\n  local-zone: \"%s.\" transparent\n%s", zone, t.unboundTrust(zone))
 		stub(zone)
 	}
 	return b.String()
 }
 
-// networkManagerText has NetworkManager run dnsmasq and point resolv.conf to it.
+// networkManagerText returns the configuration that makes NetworkManager run dnsmasq and point resolv.conf to it.
 func networkManagerText() string { return "[main]\ndns=dnsmasq\n" }

@@ -16,28 +16,28 @@ import (
 )
 
 const (
-	runLimit    = 30 * time.Second // of a checker or a reload
-	outputLimit = 16 << 10         // of what they say
+	runTimeout  = 30 * time.Second // for a config checker or a reload
+	outputLimit = 16 << 10         // bytes of their output to keep
 )
 
-// Run runs a program of this machine: it is a Runner.
+// Run is the Runner for programs on this machine.
 func Run(ctx context.Context, args ...string) (string, int, error) {
 	path, err := exec.LookPath(args[0])
 	if errors.Is(err, exec.ErrNotFound) {
-		path, err = exec.LookPath("/usr/sbin/" + args[0]) // which is not in the path of everybody
+		path, err = exec.LookPath("/usr/sbin/" + args[0]) // not in every user's PATH
 	}
 	if err != nil {
 		return "", 0, fmt.Errorf("%s %w", args[0], ErrNoProgram)
 	}
-	ctx, cancel := context.WithTimeout(ctx, runLimit)
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	out := &child.Tail{Keep: outputLimit}
 	end, err := child.Run(ctx, child.Command{Args: append([]string{path}, args[1:]...), Stdout: out, Stderr: out})
 	return out.String(), end.Code(), err
 }
 
-// Lookup looks a name up as programs do: by getaddrinfo, which getent asks, or where there is no
-// getent by the resolver of Go, which reads resolv.conf alone.
+// Lookup resolves a name as programs do, with getaddrinfo through getent. Without getent it uses Go's resolver, which
+// reads only resolv.conf.
 func Lookup(ctx context.Context, name string) (addrs []netip.Addr, how string, err error) {
 	const notFound = 2 // getent(1)
 	path, err := exec.LookPath("getent")

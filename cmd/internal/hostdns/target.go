@@ -1,6 +1,7 @@
-// Package hostdns sets up the resolver of a host so that it asks muster for muster's zones. It finds
-// out which program resolves names there, writes files into the directories where that program
-// takes files of others, and follows a question along the way that those of programs go.
+// Package hostdns configures a host's resolver to forward muster's zones to muster. It detects the resolver, writes
+// files into its drop-in directories, and checks each hop of a lookup.
+//
+// It never changes a file that muster did not write, or that was edited since.
 package hostdns
 
 import (
@@ -11,10 +12,10 @@ import (
 	"strings"
 )
 
-// Kind is a way in which a host resolves names.
+// Kind identifies a resolver program.
 type Kind string
 
-// The kinds. Resolvconf is a /etc/resolv.conf that names no resolver of this host.
+// The kinds. Resolvconf means that /etc/resolv.conf names no local resolver.
 const (
 	Resolved       Kind = "resolved"
 	NetworkManager Kind = "networkmanager"
@@ -26,7 +27,7 @@ const (
 // Kinds returns all kinds, in the order of the documentation.
 func Kinds() []Kind { return []Kind{Resolved, NetworkManager, Dnsmasq, Unbound, Resolvconf} }
 
-// Title is what people call it.
+// Title returns the name to use in messages.
 func (k Kind) Title() string {
 	switch k {
 	case Resolved:
@@ -39,19 +40,19 @@ func (k Kind) Title() string {
 	return string(k)
 }
 
-// Target is what a resolver is to ask muster for, and where.
+// Target says which zones to forward, and to which server.
 type Target struct {
-	Server    netip.AddrPort // of muster's DNS
-	Zones     []string       // at least one; without the last dot
-	Reverse   []netip.Prefix // networks whose reverse zones muster has; they end on a label
-	Recursors []string       `json:",omitempty"` // whom muster asks for the rest; nil: nobody, or it is not known
-	// TLSName has the server asked over TLS: it is the name in its certificate. Empty: it is asked in plain text.
+	Server    netip.AddrPort // muster's DNS address
+	Zones     []string       // at least one; without the trailing dot
+	Reverse   []netip.Prefix // networks whose reverse zones muster serves; each ends on a label boundary
+	Recursors []string       `json:",omitempty"` // muster's recursors; nil if it has none, or if they are unknown
+	// TLSName is the name in the server's certificate. If it is set, queries use TLS.
 	TLSName string `json:",omitempty"`
-	// Anchors are set by [Target.Trust]. None: muster does not sign the zones, or that is not known.
+	// Anchors is set by [Target.Trust]. It is empty if the zones are not signed, or if that is unknown.
 	Anchors []Anchor `json:",omitempty"`
 }
 
-// Validate says what is wrong with a target. What it lets pass can stand in any configuration file.
+// Validate checks the target. A valid target is safe to write into any configuration file.
 func (t *Target) Validate() error {
 	server := t.Server.Addr()
 	if !t.Server.IsValid() || t.Server.Port() == 0 || server.IsUnspecified() || server.Zone() != "" {
@@ -76,7 +77,7 @@ func (t *Target) Validate() error {
 	return nil
 }
 
-// isZone reports whether a name is of letters, digits, hyphens and underscores, as zones of hosts are.
+// isZone reports whether name is a domain name of letters, digits, hyphens and underscores.
 func isZone(name string) bool {
 	if len(name) > 253 {
 		return false
@@ -95,7 +96,7 @@ func isZone(name string) bool {
 	return true
 }
 
-// names are all zones, the reverse ones too.
+// names returns all zones, including the reverse zones.
 func (t *Target) names() []string {
 	names := slices.Clone(t.Zones)
 	for _, n := range t.Reverse {
@@ -104,7 +105,7 @@ func (t *Target) names() []string {
 	return names
 }
 
-// labelBits is how many bits of an address a label of its reverse name stands for.
+// labelBits returns how many address bits one label of a reverse name covers.
 func labelBits(a netip.Addr) int {
 	if a.Is4() {
 		return 8
@@ -112,7 +113,7 @@ func labelBits(a netip.Addr) int {
 	return 4
 }
 
-// ReverseZone is the name of a network's reverse zone (RFC 1035 section 3.5, RFC 3596 section 2.5).
+// ReverseZone returns the name of a network's reverse zone (RFC 1035 section 3.5, RFC 3596 section 2.5).
 func ReverseZone(n netip.Prefix) string {
 	raw := n.Addr().AsSlice()
 	labels := []string{"arpa", "in-addr"}

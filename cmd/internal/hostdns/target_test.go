@@ -27,7 +27,7 @@ func TestValidate(t *testing.T) {
 		server  string
 		zone    string
 		network string
-		want    string // part of the error; empty: none
+		want    string // a substring of the error; empty for none
 	}{
 		{"127.0.0.1:8600", "consul", "10.0.0.0/8", ""},
 		{"[::1]:53", "dc1.example-1.com", "2001:db8::/36", ""},
@@ -56,8 +56,8 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// TestSnippetsAreContribs holds what is written by default against what contrib ships for people to copy.
-func TestSnippetsAreContribs(t *testing.T) {
+// With default settings, the generated files equal the examples in contrib.
+func TestSnippetsMatchContrib(t *testing.T) {
 	target := withReverse()
 	for _, tc := range []struct {
 		got   string
@@ -86,7 +86,7 @@ func TestSnippetsAreContribs(t *testing.T) {
 	}
 }
 
-func TestSnippetsOfOthers(t *testing.T) {
+func TestSnippetsForOtherTargets(t *testing.T) {
 	target := Target{Server: netip.MustParseAddrPort("[2001:db8::53]:8600"), Zones: []string{"consul", "dc.example"}, Reverse: []netip.Prefix{netip.MustParsePrefix("2001:db8::/32")}}
 	for name, tc := range map[string]struct{ got, want string }{
 		"resolved": {resolvedText(&target, "Resolve"), "[Resolve]\nDNS=[2001:db8::53]:8600\nDomains=~consul\nDomains=~dc.example\nDomains=~8.b.d.0.1.0.0.2.ip6.arpa\n"},

@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// TestPlanOverTLS has resolvers ask muster across a network.
+// TestPlanOverTLS makes plans for a remote agent with DNS over TLS.
 func TestPlanOverTLS(t *testing.T) {
 	target := Target{Server: netip.MustParseAddrPort("192.0.2.7:853"), Zones: []string{"consul"}, TLSName: "dns.example.com"}
 	const v258 = library + "258.so"
 	for name, tc := range map[string]struct {
 		kind    Kind
 		files   map[string]string
-		want    map[string]string // what the files have in them
+		want    map[string]string // a substring of each file
 		refused string
 	}{
 		"systemd-resolved": {Resolved, nil, map[string]string{resolvedPath: "[Resolve]\nDNS=192.0.2.7:853#dns.example.com\nDNSOverTLS=yes\nDomains=~consul\n"}, ""},
@@ -23,7 +23,7 @@ func TestPlanOverTLS(t *testing.T) {
 			"/etc/unbound/unbound.conf.d/muster.conf": "  stub-addr: 192.0.2.7@853#dns.example.com\n  stub-tls-upstream: yes\n"}, ""},
 		"dnsmasq": {Dnsmasq, map[string]string{dnsmasqMain: fedoraDnsmasq}, nil, "dnsmasq does not support TLS"},
 	} {
-		p, err := NewPlan(tree(t, tc.files), &Found{Kind: tc.kind}, target, nil)
+		p, err := NewPlan(newHost(t, tc.files), &Detection{Kind: tc.kind}, target, nil)
 		if err != nil || p.Refused != tc.refused || len(p.Files) != len(tc.want) {
 			t.Errorf("%s: %+v, %v", name, p, err)
 			continue

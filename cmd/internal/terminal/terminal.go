@@ -1,4 +1,4 @@
-// Package terminal makes text fit for a terminal: without what could command it, and cut to its cells.
+// Package terminal prepares text for a terminal. It removes control characters and fits text to a width in cells.
 package terminal
 
 import (
@@ -9,7 +9,8 @@ import (
 	"charm.land/lipgloss/v2"
 )
 
-// Printable blanks out what could command a terminal, in text that came from anywhere. Lines stay lines.
+// Printable replaces all unprintable characters except newlines by spaces, so that untrusted text cannot control the
+// terminal.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\n' || unicode.IsPrint(r) {
@@ -19,8 +20,8 @@ func Printable(text string) string {
 	}, text)
 }
 
-// WithoutControls is Printable for output that scripts read, too. It blanks out only control characters other than tab and
-// newline, and those that reverse the direction of text.
+// WithoutControls is like Printable, for output that scripts also read. It replaces only control characters other than
+// tab and newline, and characters that change the direction of text.
 func WithoutControls(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r != '\n' && r != '\t' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) {
@@ -30,10 +31,10 @@ func WithoutControls(text string) string {
 	}, text)
 }
 
-// OneLine is Printable for text that must forge no lines.
+// OneLine is like Printable, but also replaces newlines, so that the text cannot forge lines.
 func OneLine(text string) string { return strings.ReplaceAll(Printable(text), "\n", " ") }
 
-// Count writes how many of something there are, whose name takes an "s" for more than one.
+// Count formats n with a noun, and adds "s" unless n is 1.
 func Count(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
@@ -41,23 +42,23 @@ func Count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// Width is how many cells printable text of one line takes. A wide character takes two.
+// Width returns the number of cells that one line of printable text takes. A wide character takes two.
 func Width(text string) int {
-	if plain(text) {
+	if printableASCII(text) {
 		return len(text)
 	}
 	return lipgloss.Width(text)
 }
 
-// Cut parts printable text of one line behind as many characters as fit into width cells, and no less than
-// one where there is any.
+// Cut splits one line of printable text after the characters that fit into width cells. Unless the text is empty, head
+// has at least one character.
 func Cut(text string, width int) (head, rest string) {
-	if plain(text) {
+	if printableASCII(text) {
 		n := min(max(width, 1), len(text))
 		return text[:n], text[n:]
 	}
 	head = lipgloss.NewStyle().Inline(true).MaxWidth(max(width, 1)).Render(text)
-	if head == "" || !strings.HasPrefix(text, head) { // a wide character and one cell
+	if head == "" || !strings.HasPrefix(text, head) { // a wide character in a width of one
 		for i := range text {
 			if i > 0 {
 				return text[:i], text[i:]
@@ -68,7 +69,7 @@ func Cut(text string, width int) (head, rest string) {
 	return head, text[len(head):]
 }
 
-// Clip cuts printable text of one line to at most width cells; the last of them says that something is missing.
+// Clip shortens one line of printable text to at most width cells. An ellipsis marks the cut.
 func Clip(text string, width int) string {
 	switch {
 	case Width(text) <= width:
@@ -85,8 +86,8 @@ func Clip(text string, width int) string {
 	return head + "…"
 }
 
-// Pad makes printable text of one line width cells wide: longer is clipped, shorter is filled with
-// blanks, in front of it when right is set.
+// Pad clips or pads one line of printable text to exactly width cells. If right is set, it aligns the text to the
+// right.
 func Pad(text string, width int, right bool) string {
 	text = Clip(text, width)
 	blanks := strings.Repeat(" ", max(width-Width(text), 0))
@@ -96,8 +97,8 @@ func Pad(text string, width int, right bool) string {
 	return text + blanks
 }
 
-// plain reports whether every octet is a character of one cell.
-func plain(text string) bool {
+// printableASCII reports whether text has only printable ASCII, so that each byte takes one cell.
+func printableASCII(text string) bool {
 	for i := range len(text) {
 		if text[i] < ' ' || text[i] > '~' {
 			return false

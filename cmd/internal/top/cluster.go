@@ -9,41 +9,42 @@ import (
 	"muster/catalog/api"
 )
 
-// cluster is the catalog as far as top shows it. A change costs what it touches, however much there is.
+// cluster is the part of the catalog that top shows. The cost of a change depends on the rows that it touches, not on
+// the size of the catalog.
 type cluster struct {
-	nodes    map[string]*node    // by folded name
-	services map[string]*service // by folded name
-	count    [levels]int         // of instances
-	now      turn                // of the change that is applied
-	seen     func(event)         // told of what happens; nil: of nothing
+	nodes    map[string]*node    // by lower-case name
+	services map[string]*service // by lower-case name
+	count    [numLevels]int      // instances per level
+	now      changeTime          // of the change being applied
+	onEvent  func(event)         // receives events; may be nil
 }
 
-// event is a change that people may want to know of.
+// event is a change for the list of recent changes.
 type event struct {
 	at             time.Time
-	service        string // empty: a check of the node
+	service        string // empty for a node check
 	node, instance string
-	check          string // empty: the instance itself came or went
-	from, to       string // levels, or what else there is to say
+	check          string // empty if the instance was registered or removed
+	from, to       string // levels, or "registered" or "gone"
 	output         string
-	level          level // after it
+	level          level // after the change
 }
 
-func newCluster(seen func(event)) *cluster {
-	return &cluster{nodes: map[string]*node{}, services: map[string]*service{}, seen: seen}
+func newCluster(onEvent func(event)) *cluster {
+	return &cluster{nodes: map[string]*node{}, services: map[string]*service{}, onEvent: onEvent}
 }
 
-// fold is under what name something goes that is told apart without regard to case.
+// fold returns the map key for a case-insensitive name.
 func fold(name string) string { return strings.ToLower(name) }
 
-func (c *cluster) tell(e event) {
-	if c.seen != nil {
+func (c *cluster) emit(e event) {
+	if c.onEvent != nil {
 		e.at = c.now.at
-		c.seen(e)
+		c.onEvent(e)
 	}
 }
 
-// node returns a node, which it makes if there is none.
+// node returns the named node, and creates it if needed.
 func (c *cluster) node(name string) *node {
 	n := c.nodes[fold(name)]
 	if n == nil {
@@ -53,12 +54,12 @@ func (c *cluster) node(name string) *node {
 	return n
 }
 
-// apply brings in a change that was seen at a time.
+// apply applies a change that was received at the given time.
 func (c *cluster) apply(change *api.CatalogChange, at time.Time) {
-	c.now = turn{change.Index, at}
+	c.now = changeTime{change.Index, at}
 	for _, row := range change.Nodes {
 		if n := c.nodes[fold(row.Node)]; n != nil && row.CreateIndex > n.created {
-			c.remove(api.GoneRow{Node: row.Node}) // it went, and another came, within what one change tells
+			c.remove(api.GoneRow{Node: row.Node}) // the node was deleted and created again within this change
 		}
 		n := c.node(row.Node)
 		n.address, n.created = row.Address, row.CreateIndex
@@ -85,17 +86,17 @@ func (c *cluster) putInstance(n *node, row *api.NodeService) {
 		i.service = nil
 	}
 	if i == nil {
-		i = &instance{node: n, id: row.ID, checks: map[string]*check{}, level: n.level, turn: c.now}
+		i = &instance{node: n, id: row.ID, checks: map[string]*check{}, level: n.level, changeTime: c.now}
 		n.instances[row.ID] = i
 	}
 	i.address, i.port, i.created = row.Address, row.Port, row.CreateIndex
 	if i.service == nil {
 		c.join(i, row.Service)
-		c.tell(event{service: row.Service, node: n.name, instance: i.id, to: "registered", level: i.level})
+		c.emit(event{service: row.Service, node: n.name, instance: i.id, to: "registered", level: i.level})
 	}
 }
 
-// join makes an instance one of a service.
+// join adds an instance to a service.
 func (c *cluster) join(i *instance, name string) {
 	s := c.services[fold(name)]
 	if s == nil {
@@ -104,16 +105,16 @@ func (c *cluster) join(i *instance, name string) {
 	}
 	i.service = s
 	s.instances[i] = true
-	s.moved(c.now)
+	s.advance(c.now)
 	s.count[i.level]++
 	c.count[i.level]++
 }
 
-// leave takes an instance out of its service.
+// leave removes an instance from its service.
 func (c *cluster) leave(i *instance) {
 	s := i.service
 	delete(s.instances, i)
-	s.moved(c.now)
+	s.advance(c.now)
 	s.count[i.level]--
 	c.count[i.level]--
 	if len(s.instances) == 0 {
@@ -124,7 +125,7 @@ func (c *cluster) leave(i *instance) {
 func (c *cluster) putCheck(n *node, k *check) {
 	old := n.checks[k.id]
 	if old != nil && old.index > k.index {
-		return // what is read as a whole may be ahead of what is told of
+		return // a full read can be ahead of the stream
 	}
 	if old != nil && old.serviceID != k.serviceID {
 		c.dropCheck(n, old)
@@ -135,57 +136,57 @@ func (c *cluster) putCheck(n *node, k *check) {
 	}
 	if k.serviceID == "" {
 		n.checks[k.id], n.own[k.id] = k, k
-		c.weighNode(n)
+		c.updateNodeLevel(n)
 	} else {
 		i := n.instances[k.serviceID]
 		if i == nil {
-			return // went meanwhile, which we shall be told
+			return // already removed; the stream will report that
 		}
 		n.checks[k.id], i.checks[k.id] = k, k
 		e.service = i.service.name
-		c.weigh(i)
+		c.updateLevel(i)
 	}
 	if e.from != e.to && (old != nil || k.level > passing) {
-		c.tell(e)
+		c.emit(e)
 	}
 }
 
-// dropCheck takes a check out. What hangs on it is weighed anew.
+// dropCheck removes a check and updates the levels that depend on it.
 func (c *cluster) dropCheck(n *node, k *check) {
 	delete(n.checks, k.id)
 	if k.serviceID == "" {
 		delete(n.own, k.id)
-		c.weighNode(n)
+		c.updateNodeLevel(n)
 	} else if i := n.instances[k.serviceID]; i != nil {
 		delete(i.checks, k.id)
-		c.weigh(i)
+		c.updateLevel(i)
 	}
 }
 
-func (c *cluster) weighNode(n *node) {
+func (c *cluster) updateNodeLevel(n *node) {
 	before := n.level
 	n.level = worst(passing, n.own)
 	if n.level == before {
 		return
 	}
 	for _, i := range n.instances {
-		c.weigh(i)
+		c.updateLevel(i)
 	}
 }
 
-// weigh brings up to date how bad an instance is.
-func (c *cluster) weigh(i *instance) {
+// updateLevel recomputes an instance's level and the counts that include it.
+func (c *cluster) updateLevel(i *instance) {
 	now := worst(i.node.level, i.checks)
 	if now == i.level {
 		return
 	}
-	for _, count := range []*[levels]int{&i.service.count, &c.count} {
+	for _, count := range []*[numLevels]int{&i.service.count, &c.count} {
 		count[i.level]--
 		count[now]++
 	}
 	i.level = now
-	i.moved(c.now)
-	i.service.moved(c.now)
+	i.advance(c.now)
+	i.service.advance(c.now)
 }
 
 func (c *cluster) remove(gone api.GoneRow) {
@@ -204,7 +205,7 @@ func (c *cluster) remove(gone api.GoneRow) {
 		if i := n.instances[k.serviceID]; i != nil {
 			e.service = i.service.name
 		}
-		c.tell(e)
+		c.emit(e)
 	case gone.ServiceID != "":
 		c.removeInstance(n.instances[gone.ServiceID])
 	default:
@@ -215,7 +216,7 @@ func (c *cluster) remove(gone api.GoneRow) {
 	}
 }
 
-// removeInstance takes an instance out, with its checks. Nil is none.
+// removeInstance removes an instance and its checks. i may be nil.
 func (c *cluster) removeInstance(i *instance) {
 	if i == nil {
 		return
@@ -225,5 +226,5 @@ func (c *cluster) removeInstance(i *instance) {
 		delete(i.node.checks, id)
 	}
 	delete(i.node.instances, i.id)
-	c.tell(event{service: i.service.name, node: i.node.name, instance: i.id, from: i.level.String(), to: "gone"})
+	c.emit(event{service: i.service.name, node: i.node.name, instance: i.id, from: i.level.String(), to: "gone"})
 }

@@ -11,14 +11,14 @@ import (
 	"muster/catalog/api"
 )
 
-// world is a catalog that changes at random, as a whole and as told of.
-type world struct {
+// randomCatalog is a catalog that changes at random. It offers both full reads and a stream of changes.
+type randomCatalog struct {
 	rng   *rand.Rand
 	index uint64
 	nodes map[string]*api.NodeInfo
 }
 
-func (w *world) all() []api.NodeInfo {
+func (w *randomCatalog) all() []api.NodeInfo {
 	var out []api.NodeInfo
 	for _, name := range slices.Sorted(maps.Keys(w.nodes)) {
 		n := *w.nodes[name]
@@ -28,8 +28,8 @@ func (w *world) all() []api.NodeInfo {
 	return out
 }
 
-// step changes something and tells of it as the stream does.
-func (w *world) step() *api.CatalogChange {
+// step makes one random change and returns it as the stream would.
+func (w *randomCatalog) step() *api.CatalogChange {
 	w.index++
 	c := &api.CatalogChange{Index: w.index}
 	name := fmt.Sprintf("N%d", w.rng.IntN(4))
@@ -54,7 +54,7 @@ func (w *world) step() *api.CatalogChange {
 		k := w.rng.IntN(len(n.Checks))
 		c.Gone = append(c.Gone, api.GoneRow{Node: folded, CheckID: n.Checks[k].CheckID})
 		n.Checks = slices.Delete(n.Checks, k, k+1)
-	case what == 10: // it goes and comes in one change
+	case what == 10: // the node is deleted and created again in one change
 		w.nodes[name] = &api.NodeInfo{Node: name, CreateIndex: w.index}
 		c.Nodes = []*api.Node{{Node: name, CreateIndex: w.index}}
 	case what <= 4 || at < 0 || what == 11:
@@ -62,7 +62,7 @@ func (w *world) step() *api.CatalogChange {
 		switch {
 		case at < 0:
 			n.Services = append(n.Services, row)
-		case what == 11: // so does it, without its checks
+		case what == 11: // the instance is created again, without its checks
 			n.Checks = slices.DeleteFunc(n.Checks, func(k *api.HealthCheck) bool { return k.ServiceID == id })
 			n.Services[at] = row
 		default:
@@ -82,13 +82,13 @@ func (w *world) step() *api.CatalogChange {
 	return c
 }
 
-// told writes a cluster down.
-func told(c *cluster) string {
+// dump returns a cluster as text, for comparison.
+func dump(c *cluster) string {
 	var out []string
 	for _, s := range c.services {
 		out = append(out, fmt.Sprintf("%s %v", s.key(), s.count))
 		for i := range s.instances {
-			out = append(out, fmt.Sprintf("%s %q %v %d", s.key(), i.key(), i.level, len(i.listed())))
+			out = append(out, fmt.Sprintf("%s %q %v %d", s.key(), i.key(), i.level, len(i.sorted())))
 		}
 	}
 	for _, n := range c.nodes {
@@ -98,30 +98,30 @@ func told(c *cluster) string {
 	return fmt.Sprint(c.count, out)
 }
 
-// TestChangesMakeTheWhole: who follows changes sees what one sees who reads everything.
-func TestChangesMakeTheWhole(t *testing.T) {
+// Applying the stream of changes gives the same cluster as a full read.
+func TestStreamMatchesFullRead(t *testing.T) {
 	for seed := range uint64(50) {
-		w := &world{rng: rand.New(rand.NewPCG(seed, 1)), nodes: map[string]*api.NodeInfo{}}
-		c := read(nil, nil, time.Time{}, nil)
+		w := &randomCatalog{rng: rand.New(rand.NewPCG(seed, 1)), nodes: map[string]*api.NodeInfo{}}
+		c := loadCluster(nil, nil, time.Time{}, nil)
 		for i := range 300 {
 			c.apply(w.step(), time.Time{})
-			whole := read(w.all(), nil, time.Time{}, nil)
-			if told(c) != told(whole) {
-				t.Fatalf("seed %d, step %d:\nfollowed %s\nread     %s", seed, i, told(c), told(whole))
+			whole := loadCluster(w.all(), nil, time.Time{}, nil)
+			if dump(c) != dump(whole) {
+				t.Fatalf("seed %d, step %d:\nfollowed %s\nread     %s", seed, i, dump(c), dump(whole))
 			}
 		}
 	}
 }
 
-// TestReadAnewKeepsTimes: what has not changed keeps its time, what has gets the present, and both are told of.
-func TestReadAnewKeepsTimes(t *testing.T) {
-	w := &world{rng: rand.New(rand.NewPCG(7, 7)), nodes: map[string]*api.NodeInfo{}}
-	c := read(nil, nil, time.Time{}, nil)
+// After a full read, unchanged services keep their change time. Changed ones get the current time and cause events.
+func TestFullReadKeepsChangeTimes(t *testing.T) {
+	w := &randomCatalog{rng: rand.New(rand.NewPCG(7, 7)), nodes: map[string]*api.NodeInfo{}}
+	c := loadCluster(nil, nil, time.Time{}, nil)
 	for range 60 {
 		c.apply(w.step(), time.Unix(1, 0))
 	}
 	silent := 0
-	again := read(w.all(), c, time.Unix(2, 0), func(event) { silent++ })
+	again := loadCluster(w.all(), c, time.Unix(2, 0), func(event) { silent++ })
 	for _, s := range again.services {
 		if !s.at.Equal(c.services[s.key()].at) {
 			t.Errorf("%s changed at %v", s.name, s.at)
@@ -134,7 +134,7 @@ func TestReadAnewKeepsTimes(t *testing.T) {
 		w.step()
 	}
 	events := 0
-	later := read(w.all(), again, time.Unix(3, 0), func(event) { events++ })
+	later := loadCluster(w.all(), again, time.Unix(3, 0), func(event) { events++ })
 	for _, s := range later.services {
 		before := again.services[s.key()]
 		same := before != nil && before.count == s.count && len(before.instances) == len(s.instances)

@@ -10,167 +10,166 @@ import (
 	"muster/catalog/client"
 )
 
-// Agent is who is asked; [client.Client] is one.
+// Agent is the part of [client.Client] that top uses.
 type Agent interface {
 	Self(context.Context) (*api.AgentSelf, error)
 	Metrics(context.Context) ([]byte, error)
 	RaftConfiguration(context.Context, client.Query) (*api.RaftConfiguration, error)
 	NodeInfos(context.Context, client.Query) ([]api.NodeInfo, error)
-	// Changes has the messages of the stream behind a place taken in turn. It returns when the stream has ended, with the reason.
+	// Changes calls take for each message of the change stream after since. It returns the error that ended the stream.
 	Changes(ctx context.Context, since client.Place, take func(client.Change) error) error
 }
 
 const (
 	sampleTimeout = 5 * time.Second
-	raftTimeout   = time.Second            // of the part of a sample that hangs on servers
-	firstRetry    = 250 * time.Millisecond // doubled from one to the next
-	lastRetry     = 5 * time.Second
-	together      = 100 * time.Millisecond // messages within it are sent on as one
+	raftTimeout   = time.Second            // for the part of a sample that needs a server
+	minRetryDelay = 250 * time.Millisecond // doubles with each failure
+	maxRetryDelay = 5 * time.Second
+	batchDelay    = 100 * time.Millisecond // messages within this time are sent as one batch
 )
 
-// Feed asks an agent for what a model shows.
+// Feed reads from an agent and produces the messages for a Model.
 type Feed struct {
 	agent    Agent
 	interval time.Duration
 	messages chan any
 
-	mu     sync.Mutex
-	anew   bool               // the next stream begins with everything
-	hangUp context.CancelFunc // ends the present stream
+	mu           sync.Mutex
+	reload       bool               // the next stream starts with a full read
+	cancelStream context.CancelFunc // ends the current stream
 }
 
-// NewFeed makes the feed of an agent that is asked for its figures at intervals.
+// NewFeed returns a feed that samples the agent's metrics at the given interval.
 func NewFeed(agent Agent, interval time.Duration) *Feed {
 	return &Feed{agent: agent, interval: interval, messages: make(chan any, 64)}
 }
 
-// Run asks until ctx ends, and has send called with messages for the model, by one goroutine.
+// Run reads from the agent until ctx ends. It calls send with each message, always from the same goroutine.
 func (f *Feed) Run(ctx context.Context, send func(any)) {
 	var parts sync.WaitGroup
 	parts.Go(func() { f.follow(ctx) })
-	parts.Go(func() { f.watch(ctx) })
-	f.pass(ctx, send)
+	parts.Go(func() { f.poll(ctx) })
+	f.forward(ctx, send)
 	parts.Wait()
 }
 
-// Reload has everything read anew. Any goroutine may call it.
+// Reload makes the feed read the whole catalog again. It is safe for concurrent use.
 func (f *Feed) Reload() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.anew = true
-	if f.hangUp != nil {
-		f.hangUp()
+	f.reload = true
+	if f.cancelStream != nil {
+		f.cancelStream()
 	}
 }
 
-// tell puts a message on its way.
-func (f *Feed) tell(ctx context.Context, message any) {
+func (f *Feed) enqueue(ctx context.Context, message any) {
 	select {
 	case f.messages <- message:
 	case <-ctx.Done():
 	}
 }
 
-// pass sends messages on, those that come together as one, so that a screen is not drawn for each of them.
-func (f *Feed) pass(ctx context.Context, send func(any)) {
+// forward sends queued messages in batches, so that the screen is not redrawn for each one.
+func (f *Feed) forward(ctx context.Context, send func(any)) {
 	second := time.NewTicker(time.Second)
 	defer second.Stop()
 	send(Clock{time.Now()})
 	var batch Batch
-	var ripe <-chan time.Time
+	var flush <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case message := <-f.messages:
-			if batch = append(batch, message); ripe == nil {
-				ripe = time.After(together)
+			if batch = append(batch, message); flush == nil {
+				flush = time.After(batchDelay)
 			}
-		case <-ripe:
+		case <-flush:
 			send(append(batch, Clock{time.Now()}))
-			batch, ripe = nil, nil
+			batch, flush = nil, nil
 		case now := <-second.C:
 			send(Clock{now})
 		}
 	}
 }
 
-// follow keeps hold of the stream of changes, and takes it up again where it broke.
+// follow reads the change stream. After a failure it resumes from the last position.
 func (f *Feed) follow(ctx context.Context) {
-	since, retry := client.Place{}, firstRetry
+	since, retry := client.Place{}, minRetryDelay
 	for ctx.Err() == nil {
-		stream, hangUp := context.WithCancel(ctx)
+		stream, cancel := context.WithCancel(ctx)
 		f.mu.Lock()
-		if f.anew {
-			f.anew, since = false, client.Place{}
+		if f.reload {
+			f.reload, since = false, client.Place{}
 		}
-		f.hangUp = hangUp
+		f.cancelStream = cancel
 		f.mu.Unlock()
-		heard := false
+		connected := false
 		err := f.agent.Changes(stream, since, func(c client.Change) error {
-			if err := f.took(stream, c, heard); err != nil {
+			if err := f.handleChange(stream, c, connected); err != nil {
 				return err
 			}
-			heard, retry = true, firstRetry
+			connected, retry = true, minRetryDelay
 			if c.Event != "" {
-				since = c.At // whose index falls when the catalog is another
+				since = c.At // the index can go down when the catalog is replaced
 			}
 			since.Index = max(c.At.Index, since.Index)
 			return nil
 		})
-		wanted := stream.Err() != nil
-		hangUp()
-		if wanted {
+		cancelled := stream.Err() != nil
+		cancel()
+		if cancelled {
 			continue
 		}
-		f.tell(ctx, Lost{time.Now(), err})
-		pause(ctx, retry-rand.N(retry/4)) // so that many do not come back as one
-		retry = min(2*retry, lastRetry)
+		f.enqueue(ctx, Disconnected{time.Now(), err})
+		pause(ctx, retry-rand.N(retry/4)) // jitter, so that many clients do not reconnect together
+		retry = min(2*retry, maxRetryDelay)
 	}
 }
 
-// took passes a message of the stream on. The first of a stream says that there is one.
-func (f *Feed) took(ctx context.Context, c client.Change, heard bool) error {
+// handleChange queues a message of the stream. The first message of a stream also reports the connection.
+func (f *Feed) handleChange(ctx context.Context, c client.Change, connected bool) error {
 	switch c.Event {
 	case "begin", "reset":
-		// What is read now, and the changes that wait in the stream meanwhile, make a whole.
+		// This read and the changes that wait in the stream together give the complete state.
 		nodes, err := f.agent.NodeInfos(ctx, client.Query{Stale: true})
 		if err != nil {
 			return err
 		}
-		f.tell(ctx, Loaded{time.Now(), nodes})
+		f.enqueue(ctx, Loaded{time.Now(), nodes})
 		return nil
 	}
-	if !heard {
-		f.tell(ctx, Linked{})
+	if !connected {
+		f.enqueue(ctx, Connected{})
 	}
 	if c.Event == "change" {
-		f.tell(ctx, Changed{time.Now(), c.Change})
+		f.enqueue(ctx, Changed{time.Now(), c.Change})
 	}
 	return nil
 }
 
-// watch samples the agent's figures.
-func (f *Feed) watch(ctx context.Context) {
+// poll samples the agent's metrics. It backs off while that fails.
+func (f *Feed) poll(ctx context.Context) {
 	retry := f.interval
 	for ctx.Err() == nil {
 		began := time.Now()
-		s := Look(ctx, f.agent)
+		s := TakeSample(ctx, f.agent)
 		if ctx.Err() != nil {
 			return
 		}
-		f.tell(ctx, s)
+		f.enqueue(ctx, s)
 		if s.Err == nil {
 			retry = f.interval
 		} else {
-			retry = max(f.interval, min(2*retry, lastRetry))
+			retry = max(f.interval, min(2*retry, maxRetryDelay))
 		}
 		pause(ctx, retry-time.Since(began))
 	}
 }
 
-// Look takes a sample. Its Err says that the agent did not answer.
-func Look(ctx context.Context, agent Agent) Sample {
+// TakeSample reads the agent's status and metrics once. The sample's Err is set if the agent did not answer.
+func TakeSample(ctx context.Context, agent Agent) Sample {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
 	self, err := agent.Self(ctx)
@@ -178,10 +177,10 @@ func Look(ctx context.Context, agent Agent) Sample {
 		return Sample{At: time.Now(), Err: err}
 	}
 	text, err := agent.Metrics(ctx)
-	s := Sample{At: time.Now(), Self: self, Figures: ReadFigures(text), Err: err}
+	s := Sample{At: time.Now(), Self: self, Metrics: ParseMetrics(text), Err: err}
 	ctx, cancel = context.WithTimeout(ctx, raftTimeout)
 	defer cancel()
-	if raft, err := agent.RaftConfiguration(ctx, client.Query{Stale: true}); err == nil { // no server in reach is no fault of the agent's
+	if raft, err := agent.RaftConfiguration(ctx, client.Query{Stale: true}); err == nil { // the sample is valid even if no server is reachable
 		s.Raft = raft
 	}
 	return s

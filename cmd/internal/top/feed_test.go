@@ -14,15 +14,15 @@ import (
 	"muster/catalog/client"
 )
 
-// fakeAgent answers as it is told to.
+// fakeAgent is an Agent with scripted responses.
 type fakeAgent struct {
 	mu        sync.Mutex
-	err       error // of all but the stream
+	err       error // for all calls except Changes
 	raftErr   error
-	noServers bool // whoever asks for them waits for as long as he likes
+	noServers bool // RaftConfiguration blocks until its context ends
 	asked     int
-	since     []client.Place                                                         // of streams
-	stream    func(ctx context.Context, n int, take func(client.Change) error) error // the nth; it ends when that returns
+	since     []client.Place                                                         // the start position of each stream
+	stream    func(ctx context.Context, n int, take func(client.Change) error) error // runs the nth stream
 	metrics   string
 	nodes     []api.NodeInfo
 }
@@ -66,35 +66,35 @@ func (f *fakeAgent) Changes(ctx context.Context, since client.Place, take func(c
 	return f.stream(ctx, n, take)
 }
 
-// place is one in the history of the fake agent; 0: none.
-func place(index uint64) client.Place {
+// position returns a position in the fake agent's stream. Index 0 is the zero position.
+func position(index uint64) client.Place {
 	if index == 0 {
 		return client.Place{}
 	}
 	return client.Place{Index: index, Lineage: "line"}
 }
 
-// seen writes down what a feed sends but for the time and figures.
-func seen(message any, into *[]string) {
+// record appends the feed's messages to into, except for clock ticks and samples.
+func record(message any, into *[]string) {
 	switch msg := message.(type) {
 	case Batch:
 		for _, one := range msg {
-			seen(one, into)
+			record(one, into)
 		}
 	case Loaded:
 		*into = append(*into, fmt.Sprintf("loaded %d", len(msg.Nodes)))
 	case Changed:
 		*into = append(*into, fmt.Sprintf("changed %d", msg.Change.Index))
-	case Linked:
+	case Connected:
 		*into = append(*into, "linked")
-	case Lost:
+	case Disconnected:
 		*into = append(*into, fmt.Sprint("lost: ", msg.Err))
 	}
 }
 
-// TestFeedGoesOn: a stream that breaks is taken up where it was, later and later while nobody
-// answers, and from the beginning when that is asked for.
-func TestFeedGoesOn(t *testing.T) {
+// The feed resumes a broken stream at its last position, and backs off while that fails. Reload starts from the
+// beginning.
+func TestFeedResumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -102,16 +102,16 @@ func TestFeedGoesOn(t *testing.T) {
 		var began []time.Duration
 		start := time.Now()
 		change := func(index uint64) client.Change {
-			return client.Change{Event: "change", At: place(index), Change: &api.CatalogChange{Index: index}}
+			return client.Change{Event: "change", At: position(index), Change: &api.CatalogChange{Index: index}}
 		}
 		a := &fakeAgent{nodes: make([]api.NodeInfo, 3)}
 		a.stream = func(ctx context.Context, n int, take func(client.Change) error) error {
 			began = append(began, time.Since(start))
 			script := map[int][]client.Change{
-				1:  {{Event: "begin", At: place(10)}, change(11), {At: client.Place{Index: 15}}},
+				1:  {{Event: "begin", At: position(10)}, change(11), {At: client.Place{Index: 15}}},
 				9:  {{}, change(16)},
-				10: {{Event: "reset", At: place(4)}, change(5)},
-				11: {{Event: "begin", At: place(6)}},
+				10: {{Event: "reset", At: position(4)}, change(5)},
+				11: {{Event: "begin", At: position(6)}},
 			}[n]
 			for _, c := range script {
 				if err := take(c); err != nil {
@@ -126,7 +126,7 @@ func TestFeedGoesOn(t *testing.T) {
 		}
 		var got []string
 		f := NewFeed(a, time.Second)
-		go f.Run(ctx, func(m any) { seen(m, &got) })
+		go f.Run(ctx, func(m any) { record(m, &got) })
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		f.Reload()
@@ -142,13 +142,13 @@ func TestFeedGoesOn(t *testing.T) {
 		}
 		var since []client.Place
 		for _, index := range []uint64{0, 15, 15, 15, 15, 15, 15, 15, 15, 16, 0} {
-			since = append(since, place(index))
+			since = append(since, position(index))
 		}
 		if !slices.Equal(a.since, since) {
 			t.Errorf("streams since %v, want %v", a.since, since)
 		}
 		for i := 2; i < 9; i++ {
-			if gap := began[i] - began[i-1]; gap < firstRetry*3/4 || gap > lastRetry {
+			if gap := began[i] - began[i-1]; gap < minRetryDelay*3/4 || gap > maxRetryDelay {
 				t.Errorf("stream %d begins %v after the one before", i+1, gap)
 			}
 		}
@@ -158,33 +158,33 @@ func TestFeedGoesOn(t *testing.T) {
 	})
 }
 
-// TestFeedWhereNothingCanBeRead: a stream is of no use without what it goes on from.
-func TestFeedWhereNothingCanBeRead(t *testing.T) {
+// The feed starts the stream over if the full read fails.
+func TestFeedRetriesFullRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		a := &fakeAgent{err: errors.New("no answer")}
 		a.stream = func(ctx context.Context, _ int, take func(client.Change) error) error {
-			if err := take(client.Change{Event: "begin", At: place(10)}); err != nil {
+			if err := take(client.Change{Event: "begin", At: position(10)}); err != nil {
 				return err
 			}
 			<-ctx.Done()
 			return ctx.Err()
 		}
 		var got []string
-		go NewFeed(a, time.Second).Run(ctx, func(m any) { seen(m, &got) })
+		go NewFeed(a, time.Second).Run(ctx, func(m any) { record(m, &got) })
 		time.Sleep(300 * time.Millisecond)
 		a.fail(nil)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if len(got) < 3 || got[0] != "lost: no answer" || !slices.Contains(got, "loaded 0") || a.since[0] != place(0) || a.since[1] != place(0) {
+		if len(got) < 3 || got[0] != "lost: no answer" || !slices.Contains(got, "loaded 0") || a.since[0] != position(0) || a.since[1] != position(0) {
 			t.Errorf("sent %q, streams since %v", got, a.since)
 		}
 	})
 }
 
-// TestFeedSendsTogether: a burst of changes is one message.
-func TestFeedSendsTogether(t *testing.T) {
+// A burst of changes is sent as one batch.
+func TestFeedBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -200,7 +200,7 @@ func TestFeedSendsTogether(t *testing.T) {
 		}
 		var got []string
 		sent := 0
-		go NewFeed(a, time.Second).Run(ctx, func(m any) { sent++; seen(m, &got) })
+		go NewFeed(a, time.Second).Run(ctx, func(m any) { sent++; record(m, &got) })
 		time.Sleep(500 * time.Millisecond)
 		synctest.Wait()
 		if len(got) != 1001 || sent > 3 {
@@ -209,20 +209,20 @@ func TestFeedSendsTogether(t *testing.T) {
 	})
 }
 
-func TestLook(t *testing.T) {
+func TestTakeSample(t *testing.T) {
 	a := &fakeAgent{metrics: "muster_raft_term 7\n", raftErr: errors.New("no server in reach")}
-	if s := Look(t.Context(), a); s.Err != nil || s.Figures.Term != 7 || s.Raft != nil {
+	if s := TakeSample(t.Context(), a); s.Err != nil || s.Metrics.Term != 7 || s.Raft != nil {
 		t.Errorf("%+v", s)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		b := &fakeAgent{metrics: a.metrics, noServers: true}
-		if s := Look(t.Context(), b); s.Err != nil || s.Figures.Term != 7 || s.Raft != nil || time.Since(start) != raftTimeout {
+		if s := TakeSample(t.Context(), b); s.Err != nil || s.Metrics.Term != 7 || s.Raft != nil || time.Since(start) != raftTimeout {
 			t.Errorf("after %v: %+v", time.Since(start), s)
 		}
 	})
 	a.fail(errors.New("gone"))
-	if s := Look(t.Context(), a); s.Err == nil {
+	if s := TakeSample(t.Context(), a); s.Err == nil {
 		t.Errorf("%+v", s)
 	}
 }

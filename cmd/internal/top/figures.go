@@ -9,46 +9,46 @@ import (
 	"muster/catalog/api"
 )
 
-// Sample is what an agent told of itself at one moment.
+// Sample is an agent's status and metrics at one moment.
 type Sample struct {
-	At   time.Time // when it had answered
+	At   time.Time // when the agent answered
 	Self *api.AgentSelf
-	// Raft is who the servers are; nil when nobody says.
+	// Raft lists the servers. It is nil if no server answered.
 	Raft    *api.RaftConfiguration
-	Figures Figures
-	// Err is why there is nothing of the above.
+	Metrics Metrics
+	// Err is set if the sample failed.
 	Err error
 }
 
-// Figures are the metrics of an agent that are shown.
-type Figures struct {
-	Queries map[string]float64 // questions answered since its start, by rcode
-	Cached  float64            // of these from the cache
-	Buckets []Bucket           // of how long they took, by rising bounds
-	Alive   float64            // members of the LAN pool
-	Failed  float64
-	Term    float64 // of raft; 0 on client agents
-	Last    float64 // index of the log
-	Index   float64 // of the catalog
-	Entries float64 // that the catalog is behind
-	Seconds float64
+// Metrics holds the agent's metrics that top shows.
+type Metrics struct {
+	Queries       map[string]float64 // queries answered since the agent started, by rcode
+	Cached        float64            // queries answered from the cache
+	Buckets       []Bucket           // latency histogram, by increasing bound
+	Alive         float64            // members of the LAN pool
+	Failed        float64
+	Term          float64 // raft term; 0 on clients
+	LastIndex     float64 // of the raft log
+	CatalogIndex  float64 // catalog index
+	BehindEntries float64 // how far the catalog is behind
+	BehindSeconds float64
 }
 
-// Bucket is how many questions took no longer than a time.
+// Bucket counts the queries that took at most Seconds.
 type Bucket struct {
 	Seconds float64 // +Inf in the last one
 	Count   float64
 }
 
-// ReadFigures reads metrics in Prometheus' text format. Lines that are not understood are passed over.
-func ReadFigures(text []byte) Figures {
-	f := Figures{Queries: map[string]float64{}}
+// ParseMetrics parses the Prometheus text format. It skips lines that it does not understand.
+func ParseMetrics(text []byte) Metrics {
+	f := Metrics{Queries: map[string]float64{}}
 	single := map[string]*float64{
-		"muster_raft_term": &f.Term, "muster_raft_last_index": &f.Last, "muster_catalog_index": &f.Index,
-		"muster_catalog_behind_entries": &f.Entries, "muster_catalog_behind_seconds": &f.Seconds,
+		"muster_raft_term": &f.Term, "muster_raft_last_index": &f.LastIndex, "muster_catalog_index": &f.CatalogIndex,
+		"muster_catalog_behind_entries": &f.BehindEntries, "muster_catalog_behind_seconds": &f.BehindSeconds,
 	}
 	for line := range strings.Lines(string(text)) {
-		name, labels, value, ok := series(strings.TrimSuffix(line, "\n"))
+		name, labels, value, ok := parseSeries(strings.TrimSuffix(line, "\n"))
 		if !ok {
 			continue
 		}
@@ -78,8 +78,8 @@ func ReadFigures(text []byte) Figures {
 	return f
 }
 
-// series takes a line of metrics apart. Values of labels are taken as they stand: those of ours need no escapes.
-func series(line string) (name string, labels map[string]string, value float64, ok bool) {
+// parseSeries splits one line of metrics. It does not unescape label values, because muster's need no escapes.
+func parseSeries(line string) (name string, labels map[string]string, value float64, ok bool) {
 	if !strings.HasPrefix(line, "muster_") {
 		return "", nil, 0, false
 	}

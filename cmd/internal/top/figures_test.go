@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestFiguresOfAnAgent reads what an agent really writes.
-func TestFiguresOfAnAgent(t *testing.T) {
+// TestParseMetrics parses the output of a real agent, with some malformed lines.
+func TestParseMetrics(t *testing.T) {
 	text := `# HELP muster_raft_term Current raft term.
 # TYPE muster_raft_term gauge
 muster_raft_term 3
@@ -31,8 +31,8 @@ muster_raft_term{
 muster_broken
 muster_raft_term x
 `
-	f := ReadFigures([]byte(text))
-	if f.Term != 3 || f.Last != 1234000 || f.Index != 1234 || f.Entries != 2 || f.Seconds != 0.25 || f.Alive != 5 || f.Failed != 1 || f.Cached != 90 {
+	f := ParseMetrics([]byte(text))
+	if f.Term != 3 || f.LastIndex != 1234000 || f.CatalogIndex != 1234 || f.BehindEntries != 2 || f.BehindSeconds != 0.25 || f.Alive != 5 || f.Failed != 1 || f.Cached != 90 {
 		t.Errorf("%+v", f)
 	}
 	if len(f.Queries) != 2 || f.Queries["NOERROR"] != 90 || f.Queries["NXDOMAIN"] != 10 {
@@ -46,9 +46,9 @@ muster_raft_term x
 func TestRates(t *testing.T) {
 	at := time.Unix(1000, 0)
 	sample := func(after time.Duration, noerror, servfail, cached float64, counts ...float64) *Sample {
-		s := &Sample{At: at.Add(after), Figures: Figures{Queries: map[string]float64{"NOERROR": noerror, "SERVFAIL": servfail}, Cached: cached}}
+		s := &Sample{At: at.Add(after), Metrics: Metrics{Queries: map[string]float64{"NOERROR": noerror, "SERVFAIL": servfail}, Cached: cached}}
 		for i, n := range counts {
-			s.Figures.Buckets = append(s.Figures.Buckets, Bucket{[]float64{0.001, 0.01, math.Inf(1)}[i], n})
+			s.Metrics.Buckets = append(s.Metrics.Buckets, Bucket{[]float64{0.001, 0.01, math.Inf(1)}[i], n})
 		}
 		return s
 	}
@@ -65,12 +65,12 @@ func TestRates(t *testing.T) {
 		"no time":               {sample(0, 200, 10, 50, 100, 110, 110), false, 0, 0, 0, 0},
 		"another kind of agent": {sample(time.Second, 200, 10, 50, 100), false, 0, 0, 0, 0},
 	} {
-		r, ok := between(from, tt.to)
+		r, ok := ratesBetween(from, tt.to)
 		if ok != tt.ok || ok && (!near(r.Queries, tt.queries) || !near(r.Cached, tt.cached) || !near(r.P50, tt.p50) || !near(r.P99, tt.p99)) {
 			t.Errorf("%s: %+v, %t", name, r, ok)
 		}
 	}
-	if r, _ := between(from, sample(2*time.Second, 290, 20, 200, 200, 310, 310)); r.ByRcode["NOERROR"] != 95 || r.ByRcode["SERVFAIL"] != 5 {
+	if r, _ := ratesBetween(from, sample(2*time.Second, 290, 20, 200, 200, 310, 310)); r.ByRcode["NOERROR"] != 95 || r.ByRcode["SERVFAIL"] != 5 {
 		t.Errorf("by rcode %v", r.ByRcode)
 	}
 }

@@ -14,57 +14,58 @@ import (
 )
 
 const (
-	clock        = "15:04:05"
+	timeLayout   = "15:04:05"
 	servfail     = "SERVFAIL"
-	staleSeconds = 2 // the leader is heard several times a second
+	staleSeconds = 2 // normally the leader is heard from much more often
 )
 
-// head is what there is to say of the agent and its cluster, the most important first.
-func (m *Model) head() []piece {
-	pieces := append([]piece{{"muster top", title}}, m.standing()...)
+// header returns the header's segments, the most important first.
+func (m *Model) header() []segment {
+	segments := append([]segment{{"muster top", title}}, m.connectionStatus()...)
 	if m.shown == nil {
-		return pieces
+		return segments
 	}
-	return slices.Concat(pieces, m.shown.agent(), m.shown.cluster(), m.shown.catalog())
+	return slices.Concat(segments, m.shown.agent(), m.shown.cluster(), m.shown.catalog())
 }
 
-// standing is whether what is seen is how things are.
-func (m *Model) standing() []piece {
-	var out []piece
+// connectionStatus says whether the display is live, paused or disconnected.
+func (m *Model) connectionStatus() []segment {
+	var out []segment
 	switch {
-	case m.lost.err != nil:
-		out = append(out, piece{fmt.Sprintf("not reachable since %s (%s): %s", m.lost.since.Format(clock), span(m.now.Sub(m.lost.since)), terminal.OneLine(m.lost.err.Error())), bad})
-	case m.unwell.err != nil:
-		out = append(out, piece{fmt.Sprintf("no figures since %s: %s", m.unwell.since.Format(clock), terminal.OneLine(m.unwell.err.Error())), bad})
+	case m.streamOutage.err != nil:
+		out = append(out, segment{fmt.Sprintf("not reachable since %s (%s): %s", m.streamOutage.since.Format(timeLayout), formatAge(m.now.Sub(m.streamOutage.since)), terminal.OneLine(m.streamOutage.err.Error())), bad})
+	case m.sampleOutage.err != nil:
+		out = append(out, segment{fmt.Sprintf("no figures since %s: %s", m.sampleOutage.since.Format(timeLayout), terminal.OneLine(m.sampleOutage.err.Error())), bad})
 	case m.cluster == nil:
-		out = append(out, piece{"reading the catalog", fair})
+		out = append(out, segment{"reading the catalog", caution})
 	case !m.paused:
-		out = append(out, piece{"live", good})
+		out = append(out, segment{"live", good})
 	}
 	if m.paused {
 		text := "PAUSED"
 		switch n := len(m.held); {
-		case m.heavy > maxHeldRows:
+		case m.heldRows > maxHeldRows:
 			text += ", too many changes to keep"
 		case n > 0:
 			text += fmt.Sprintf(", %d behind", n)
 		}
-		out = append(out, piece{text, fair})
+		out = append(out, segment{text, caution})
 	}
 	return out
 }
 
-// agent says who is asked.
-func (s *Sample) agent() []piece {
+// agent describes the agent that top is connected to.
+func (s *Sample) agent() []segment {
 	c := s.Self.Config
 	role := "client"
 	if c.Server {
 		role = "server"
 	}
-	return []piece{{terminal.OneLine(fmt.Sprintf("%s, %s in %s, %s", c.NodeName, role, c.Datacenter, c.Own())), title}}
+	return []segment{{terminal.OneLine(fmt.Sprintf("%s, %s in %s, %s", c.NodeName, role, c.Datacenter, c.Own())), title}}
 }
 
-// leader returns the name of the leader if it is known, and its address. Empty: there is none.
+// leader returns the leader's name and address. An unknown name is replaced by the address. Both are empty if there is
+// no leader.
 func (s *Sample) leader() (name, address string) {
 	address = s.Self.Stats["consul"]["leader_addr"]
 	if address == "" || s.Raft == nil {
@@ -77,7 +78,7 @@ func (s *Sample) leader() (name, address string) {
 	return s.Raft.Servers[i].Node, address
 }
 
-// servers counts them, and those that vote. Raft must be there.
+// servers counts the servers and the voters. s.Raft must not be nil.
 func (s *Sample) servers() (all, voters int) {
 	for _, p := range s.Raft.Servers {
 		if p.Voter {
@@ -87,50 +88,50 @@ func (s *Sample) servers() (all, voters int) {
 	return len(s.Raft.Servers), voters
 }
 
-// cluster says who leads it, and who is there.
-func (s *Sample) cluster() []piece {
-	lead := piece{"no leader", bad}
+// cluster describes the leader, the servers and the members.
+func (s *Sample) cluster() []segment {
+	lead := segment{"no leader", bad}
 	if name, _ := s.leader(); name != "" {
-		lead = piece{"leader " + terminal.OneLine(name), normal}
+		lead = segment{"leader " + terminal.OneLine(name), normal}
 	}
-	if f := s.Figures; f.Term > 0 {
-		lead.text += fmt.Sprintf(", term %.0f, last index %.0f", f.Term, f.Last)
+	if f := s.Metrics; f.Term > 0 {
+		lead.text += fmt.Sprintf(", term %.0f, last index %.0f", f.Term, f.LastIndex)
 	}
-	out := []piece{lead}
+	out := []segment{lead}
 	if s.Raft != nil {
 		servers, voters := s.servers()
-		out = append(out, piece{terminal.Count(servers, "server") + ", " + terminal.Count(voters, "voter"), normal})
+		out = append(out, segment{terminal.Count(servers, "server") + ", " + terminal.Count(voters, "voter"), normal})
 	}
-	members := piece{fmt.Sprintf("members: %.0f alive, %.0f failed", s.Figures.Alive, s.Figures.Failed), normal}
-	if s.Figures.Failed > 0 {
-		members.tone = bad
+	members := segment{fmt.Sprintf("members: %.0f alive, %.0f failed", s.Metrics.Alive, s.Metrics.Failed), normal}
+	if s.Metrics.Failed > 0 {
+		members.style = bad
 	}
 	return append(out, members)
 }
 
-// catalog says how old what the agent knows is.
-func (s *Sample) catalog() []piece {
-	f := s.Figures
-	p := piece{fmt.Sprintf("catalog at %.0f, %s old", f.Index, span(time.Duration(f.Seconds*float64(time.Second)))), normal}
-	if f.Entries > 0 {
-		p.text += fmt.Sprintf(", %.0f entries behind", f.Entries)
+// catalog describes the index and age of the agent's catalog.
+func (s *Sample) catalog() []segment {
+	f := s.Metrics
+	p := segment{fmt.Sprintf("catalog at %.0f, %s old", f.CatalogIndex, formatAge(time.Duration(f.BehindSeconds*float64(time.Second)))), normal}
+	if f.BehindEntries > 0 {
+		p.text += fmt.Sprintf(", %.0f entries behind", f.BehindEntries)
 	}
-	if f.Entries > 0 || f.Seconds > staleSeconds {
-		p.tone = fair
+	if f.BehindEntries > 0 || f.BehindSeconds > staleSeconds {
+		p.style = caution
 	}
-	return []piece{p}
+	return []segment{p}
 }
 
-// dns says what was asked of the agent lately.
-func (m *Model) dns() []piece {
-	if !m.rated {
-		return []piece{{"DNS -", title}}
+// dns describes the DNS queries between the last two samples.
+func (m *Model) dns() []segment {
+	if !m.hasRates {
+		return []segment{{"DNS -", title}}
 	}
 	r := &m.rates
-	out := []piece{{"DNS " + perSecond(r.Queries), title}}
+	out := []segment{{"DNS " + perSecond(r.Queries), title}}
 	weight := func(rcode string) float64 {
 		if rcode == servfail {
-			return math.Inf(1) // must not be missed where lines are short
+			return math.Inf(1) // first, so that a narrow screen still shows it
 		}
 		return r.ByRcode[rcode]
 	}
@@ -139,16 +140,16 @@ func (m *Model) dns() []piece {
 	})
 	for _, rcode := range rcodes {
 		if n := r.ByRcode[rcode]; n > 0 {
-			p := piece{terminal.OneLine(rcode) + " " + perSecond(n), normal}
+			p := segment{terminal.OneLine(rcode) + " " + perSecond(n), normal}
 			if rcode == servfail {
-				p.tone = bad
+				p.style = bad
 			}
 			out = append(out, p)
 		}
 	}
 	if !math.IsNaN(r.Cached) {
-		out = append(out, piece{fmt.Sprintf("cached %.0f %%", r.Cached*100), normal},
-			piece{"p50 " + took(r.P50) + ", p99 " + took(r.P99), normal})
+		out = append(out, segment{fmt.Sprintf("cached %.0f %%", r.Cached*100), normal},
+			segment{"p50 " + formatLatency(r.P50) + ", p99 " + formatLatency(r.P99), normal})
 	}
 	return out
 }

@@ -7,18 +7,18 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// maxFilter bounds what is typed, in octets.
+// maxFilter limits the length of the filter, in bytes.
 const maxFilter = 100
 
-// key does what a key stands for.
-func (m *Model) key(k Key) Action {
+// handleKey handles a key press.
+func (m *Model) handleKey(k Key) Action {
 	switch {
 	case k.Name == "ctrl+c":
 		return Quit
 	case k.Name == "ctrl+z":
 		return Suspend
 	case m.typing:
-		m.typed(k)
+		m.editFilter(k)
 		return Nothing
 	case m.help:
 		m.help = false
@@ -37,12 +37,12 @@ func (m *Model) key(k Key) Action {
 		}
 		m.paused = true
 	case "f":
-		if m.page != ofChecks {
-			m.failing = !m.failing
+		if m.page != checksPage {
+			m.onlyFailing = !m.onlyFailing
 			m.dirty = true
 		}
 	case "/":
-		m.typing = m.page != ofChecks
+		m.typing = m.page != checksPage
 	case "enter", "right", "l":
 		m.open()
 	case "esc", "backspace", "left", "h":
@@ -53,11 +53,11 @@ func (m *Model) key(k Key) Action {
 	return Nothing
 }
 
-// filter is what the rows of the page are chosen by.
-func (m *Model) filter() *string { return &m.filters[min(m.page, ofInstances)] }
+// filter returns the filter of the current page.
+func (m *Model) filter() *string { return &m.filters[min(m.page, instancesPage)] }
 
-// typed edits the filter.
-func (m *Model) typed(k Key) {
+// editFilter handles a key press while the user types the filter.
+func (m *Model) editFilter(k Key) {
 	f := m.filter()
 	switch k.Name {
 	case "enter":
@@ -80,25 +80,25 @@ func (m *Model) typed(k Key) {
 	m.dirty = true
 }
 
-// open goes into what is under the cursor.
+// open opens the row under the cursor.
 func (m *Model) open() {
 	m.arrange()
 	switch {
-	case m.page == ofServices && len(m.rows) > 0:
-		m.of = m.rows[m.services.cursor].key()
-		m.page, m.instances, m.filters[ofInstances] = ofInstances, list{}, ""
-	case m.page == ofInstances && len(m.members) > 0:
-		i := m.members[m.instances.cursor]
-		m.instances.key = i.key() // and not whatever comes to the top
-		m.page, m.scroll, m.onNode, m.onID = ofChecks, 0, fold(i.node.name), i.id
+	case m.page == servicesPage && len(m.serviceRows) > 0:
+		m.openService = m.serviceRows[m.services.cursor].key()
+		m.page, m.instances, m.filters[instancesPage] = instancesPage, list{}, ""
+	case m.page == instancesPage && len(m.instanceRows) > 0:
+		i := m.instanceRows[m.instances.cursor]
+		m.instances.key = i.key() // pin the cursor to this row, even at the top
+		m.page, m.scroll, m.selectedNode, m.selectedID = checksPage, 0, fold(i.node.name), i.id
 	}
 	m.dirty = true
 }
 
-// back goes back to where we came from; at the beginning everything is shown again.
+// back clears the filter if one is set, and otherwise returns to the previous page.
 func (m *Model) back() {
 	switch {
-	case m.page == ofServices || m.page == ofInstances && *m.filter() != "":
+	case m.page == servicesPage || m.page == instancesPage && *m.filter() != "":
 		*m.filter() = ""
 	default:
 		m.page--
@@ -106,7 +106,7 @@ func (m *Model) back() {
 	m.dirty = true
 }
 
-// move moves the cursor, or on the page of checks the text.
+// move moves the cursor, or scrolls the checks page.
 func (m *Model) move(key string) {
 	full := m.body()
 	by := map[string]int{
@@ -118,25 +118,25 @@ func (m *Model) move(key string) {
 	}
 	m.arrange()
 	switch m.page {
-	case ofServices:
-		m.services.to(m.services.cursor+by, len(m.rows), m.serviceKey)
-	case ofInstances:
-		m.instances.to(m.instances.cursor+by, len(m.members), m.instanceKey)
-	case ofChecks:
-		m.scroll = max(m.scroll+by, 0) // drawing bounds it below
+	case servicesPage:
+		m.services.moveTo(m.services.cursor+by, len(m.serviceRows), m.serviceKey)
+	case instancesPage:
+		m.instances.moveTo(m.instances.cursor+by, len(m.instanceRows), m.instanceKey)
+	case checksPage:
+		m.scroll = max(m.scroll+by, 0) // drawing applies the upper limit
 	}
 }
 
-// selected is the instance that is looked at; nil: there is none.
+// selected returns the selected instance, or nil.
 func (m *Model) selected() *instance {
 	switch {
 	case m.cluster == nil:
-	case m.page == ofChecks: // it may have gone, and another be under the cursor
-		if n := m.cluster.nodes[m.onNode]; n != nil {
-			return n.instances[m.onID]
+	case m.page == checksPage: // look it up by name: it may be gone, with another under the cursor
+		if n := m.cluster.nodes[m.selectedNode]; n != nil {
+			return n.instances[m.selectedID]
 		}
-	case m.instances.cursor < len(m.members):
-		return m.members[m.instances.cursor]
+	case m.instances.cursor < len(m.instanceRows):
+		return m.instanceRows[m.instances.cursor]
 	}
 	return nil
 }

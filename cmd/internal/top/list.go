@@ -1,15 +1,15 @@
 package top
 
-// list is where the cursor stands in rows that move below it. The cursor stays on its row, wherever that goes;
-// at the very top, to begin with, it stays at the top.
+// list is the cursor in a list whose rows get reordered. The cursor follows its row, except at the very top, where it
+// stays in place.
 type list struct {
 	cursor int
-	first  int    // row on the screen
-	key    string // of the row under the cursor; empty: whatever is at the top
+	first  int    // first visible row
+	key    string // of the row under the cursor; empty at the top
 }
 
-// settle puts the cursor where its row is among n.
-func (l *list) settle(n int, key func(int) string) {
+// followRow moves the cursor to the new position of its row among n rows.
+func (l *list) followRow(n int, key func(int) string) {
 	if l.key == "" {
 		l.cursor = 0
 		return
@@ -20,11 +20,11 @@ func (l *list) settle(n int, key func(int) string) {
 			return
 		}
 	}
-	l.to(l.cursor, n, key) // the row is gone: what came in its place
+	l.moveTo(l.cursor, n, key) // the row is gone, so keep the position
 }
 
-// to puts the cursor on a row, or as near as there is one.
-func (l *list) to(row, n int, key func(int) string) {
+// moveTo puts the cursor on a row, or on the nearest one that exists.
+func (l *list) moveTo(row, n int, key func(int) string) {
 	l.cursor = max(min(row, n-1), 0)
 	l.key = ""
 	if l.cursor > 0 {
@@ -32,8 +32,8 @@ func (l *list) to(row, n int, key func(int) string) {
 	}
 }
 
-// window returns the rows to show where there is room for some, the cursor's among them.
-func (l *list) window(n, room int) (from, to int) {
-	l.first = max(min(l.first, l.cursor, n-room), l.cursor-room+1, 0)
-	return l.first, min(l.first+room, n)
+// window returns the range of at most height rows to show. It includes the cursor.
+func (l *list) window(n, height int) (from, to int) {
+	l.first = max(min(l.first, l.cursor, n-height), l.cursor-height+1, 0)
+	return l.first, min(l.first+height, n)
 }

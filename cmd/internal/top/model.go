@@ -5,74 +5,74 @@ import (
 )
 
 const (
-	maxEvents   = 200    // changes that are kept
-	maxHeldRows = 20_000 // rows of changes that are put off while paused
+	maxEvents   = 200    // recent changes to keep
+	maxHeldRows = 20_000 // changed rows to queue while paused
 )
 
-// page is what the screen is about.
+// page is one of the three screens.
 type page int
 
 const (
-	ofServices page = iota
-	ofInstances
-	ofChecks
+	servicesPage page = iota
+	instancesPage
+	checksPage
 )
 
-// Model is what is seen. It is for one goroutine.
+// Model is the state of the display. It is not safe for concurrent use.
 type Model struct {
 	paint         painter
 	width, height int
 	now           time.Time
 
-	cluster *cluster // nil: not read yet
-	events  []event  // newest last
-	lost    trouble  // with changes
-	unwell  trouble  // with samples
-	sample  *Sample  // the last good one; nil: none yet
-	shown   *Sample  // what the head tells of; not that of sample while paused
-	rates   Rates
-	rated   bool
+	cluster      *cluster // nil before the first read
+	events       []event  // newest last
+	streamOutage outage   // failure of the change stream
+	sampleOutage outage   // failure of sampling
+	sample       *Sample  // the last good sample, or nil
+	shown        *Sample  // the sample in the header; older than sample while paused
+	rates        Rates
+	hasRates     bool
 
-	page      page
-	services  list
-	instances list
-	scroll    int // lines of the page of checks above the screen
-	rows      []*service
-	of        string // key of the service whose instances are listed
-	onNode    string // folded, and onID: the instance whose checks are shown
-	onID      string
-	members   []*instance
-	dirty     bool // rows and members may be out of order
+	page         page
+	services     list
+	instances    list
+	scroll       int // lines scrolled off the top of the checks page
+	serviceRows  []*service
+	openService  string // key of the service whose instances are listed
+	selectedNode string // in lower case; with selectedID, the instance whose checks are shown
+	selectedID   string
+	instanceRows []*instance
+	dirty        bool // serviceRows and instanceRows must be rebuilt
 
-	filters [2]string // of services and of instances
-	typing  bool
-	failing bool
-	help    bool
+	filters     [2]string // for services and for instances
+	typing      bool
+	onlyFailing bool
+	help        bool
 
-	paused bool
-	held   []any // changes that came since
-	heavy  int   // rows in held; over maxHeldRows: too many came, held is not whole
+	paused   bool
+	held     []any // changes queued while paused
+	heldRows int   // rows in held; above maxHeldRows, held was dropped
 }
 
-// trouble is since when something does not work, and why.
-type trouble struct {
+// outage records since when something fails, and the last error.
+type outage struct {
 	since time.Time
-	err   error // nil: it works
+	err   error // nil while it works
 }
 
-func (t *trouble) begin(at time.Time, err error) {
+func (t *outage) begin(at time.Time, err error) {
 	if t.err == nil {
 		t.since = at
 	}
 	t.err = err
 }
 
-// New makes a model that has seen nothing yet, with or without colours.
+// New returns an empty model.
 func New(colour bool) *Model {
 	return &Model{paint: newPainter(colour), width: 80, height: 24}
 }
 
-// Update brings the model forward.
+// Update applies a message to the model.
 func (m *Model) Update(message any) Action {
 	switch msg := message.(type) {
 	case Batch:
@@ -82,50 +82,50 @@ func (m *Model) Update(message any) Action {
 		}
 		return action
 	case Loaded:
-		m.lost = trouble{}
-		m.take(msg)
+		m.streamOutage = outage{}
+		m.receive(msg)
 	case Changed:
-		m.take(msg)
-	case Linked:
-		m.lost = trouble{}
-	case Lost:
-		m.lost.begin(msg.At, msg.Err)
+		m.receive(msg)
+	case Connected:
+		m.streamOutage = outage{}
+	case Disconnected:
+		m.streamOutage.begin(msg.At, msg.Err)
 	case Sample:
-		m.sampled(&msg)
+		m.addSample(&msg)
 	case Clock:
 		m.now = msg.Now
 	case Size:
 		m.width, m.height = msg.Width, msg.Height
 	case Key:
-		return m.key(msg)
+		return m.handleKey(msg)
 	}
 	return Nothing
 }
 
-// take brings in what is told of the catalog, later if the model is paused.
-func (m *Model) take(message any) {
+// receive applies a catalog message, or queues it while the model is paused.
+func (m *Model) receive(message any) {
 	if !m.paused {
-		m.bring(message)
+		m.apply(message)
 		return
 	}
 	switch msg := message.(type) {
 	case Loaded:
-		m.held, m.heavy = nil, 0
+		m.held, m.heldRows = nil, 0
 	case Changed:
-		m.heavy += len(msg.Change.Nodes) + len(msg.Change.Services) + len(msg.Change.Checks) + len(msg.Change.Gone)
+		m.heldRows += len(msg.Change.Nodes) + len(msg.Change.Services) + len(msg.Change.Checks) + len(msg.Change.Gone)
 	}
-	if m.heavy > maxHeldRows {
+	if m.heldRows > maxHeldRows {
 		m.held = nil
 		return
 	}
 	m.held = append(m.held, message)
 }
 
-func (m *Model) bring(message any) {
+func (m *Model) apply(message any) {
 	m.dirty = true
 	switch msg := message.(type) {
 	case Loaded:
-		m.cluster = read(msg.Nodes, m.cluster, msg.At, m.saw)
+		m.cluster = loadCluster(msg.Nodes, m.cluster, msg.At, m.addEvent)
 	case Changed:
 		if m.cluster != nil {
 			m.cluster.apply(msg.Change, msg.At)
@@ -133,33 +133,32 @@ func (m *Model) bring(message any) {
 	}
 }
 
-// resume brings in what came during a pause.
+// resume applies the messages that were queued during a pause.
 func (m *Model) resume() Action {
-	held, heavy := m.held, m.heavy
-	m.paused, m.held, m.heavy, m.shown = false, nil, 0, m.sample
-	if heavy > maxHeldRows {
+	held, heldRows := m.held, m.heldRows
+	m.paused, m.held, m.heldRows, m.shown = false, nil, 0, m.sample
+	if heldRows > maxHeldRows {
 		return Reload
 	}
 	for _, message := range held {
-		m.bring(message)
+		m.apply(message)
 	}
 	return Nothing
 }
 
-// saw remembers an event.
-func (m *Model) saw(e event) {
+func (m *Model) addEvent(e event) {
 	m.events = append(m.events, e)
 	if len(m.events) >= 2*maxEvents {
 		m.events = append([]event(nil), m.events[maxEvents:]...)
 	}
 }
 
-func (m *Model) sampled(s *Sample) {
+func (m *Model) addSample(s *Sample) {
 	if s.Err != nil {
-		m.unwell.begin(s.At, s.Err)
+		m.sampleOutage.begin(s.At, s.Err)
 		return
 	}
-	m.unwell = trouble{}
+	m.sampleOutage = outage{}
 	last := m.sample
 	m.sample = s
 	if m.paused {
@@ -167,24 +166,24 @@ func (m *Model) sampled(s *Sample) {
 	}
 	m.shown = s
 	if last != nil {
-		m.rates, m.rated = between(last, s)
+		m.rates, m.hasRates = ratesBetween(last, s)
 	}
 }
 
-// arrange puts the rows of the page in order if they may be out of it.
+// arrange filters and sorts the rows of the current page, if they are out of date.
 func (m *Model) arrange() {
-	if !m.dirty || m.cluster == nil || m.page == ofChecks {
+	if !m.dirty || m.cluster == nil || m.page == checksPage {
 		return
 	}
 	m.dirty = false
-	if m.page == ofServices {
-		m.rows = m.cluster.listed(matcher(m.filters[ofServices]), m.failing)
-		m.services.settle(len(m.rows), m.serviceKey)
+	if m.page == servicesPage {
+		m.serviceRows = m.cluster.sorted(matcher(m.filters[servicesPage]), m.onlyFailing)
+		m.services.followRow(len(m.serviceRows), m.serviceKey)
 		return
 	}
-	m.members = m.cluster.services[m.of].listed(matcher(m.filters[ofInstances]), m.failing)
-	m.instances.settle(len(m.members), m.instanceKey)
+	m.instanceRows = m.cluster.services[m.openService].sorted(matcher(m.filters[instancesPage]), m.onlyFailing)
+	m.instances.followRow(len(m.instanceRows), m.instanceKey)
 }
 
-func (m *Model) serviceKey(i int) string  { return m.rows[i].key() }
-func (m *Model) instanceKey(i int) string { return m.members[i].key() }
+func (m *Model) serviceKey(i int) string  { return m.serviceRows[i].key() }
+func (m *Model) instanceKey(i int) string { return m.instanceRows[i].key() }

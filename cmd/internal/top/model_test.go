@@ -8,7 +8,7 @@ import (
 	"muster/catalog/api"
 )
 
-func TestKeysThatAct(t *testing.T) {
+func TestKeyActions(t *testing.T) {
 	for _, tt := range []struct {
 		keys []string
 		want Action
@@ -16,11 +16,11 @@ func TestKeysThatAct(t *testing.T) {
 		{[]string{"q"}, Quit},
 		{[]string{"ctrl+c"}, Quit},
 		{[]string{"/", "ctrl+c"}, Quit},
-		{[]string{"/", "q"}, Nothing}, // is written
+		{[]string{"/", "q"}, Nothing}, // typed into the filter
 		{[]string{"?", "q"}, Quit},
 		{[]string{"?", "x"}, Nothing},
 		{[]string{"ctrl+z"}, Suspend},
-		{[]string{"enter", "enter", "esc", "esc", "G", "p", "f1"}, Nothing}, // with nothing there
+		{[]string{"enter", "enter", "esc", "esc", "G", "p", "f1"}, Nothing}, // on an empty model
 	} {
 		m, got := New(false), Nothing
 		for _, k := range tt.keys {
@@ -33,9 +33,9 @@ func TestKeysThatAct(t *testing.T) {
 	}
 }
 
-// TestLongPause: more changes than are kept for later make everything be read anew, and none of them is held.
-func TestLongPause(t *testing.T) {
-	m := crowd()
+// If too many changes arrive during a pause, the model drops them and asks for a full read.
+func TestPauseOverflow(t *testing.T) {
+	m := largeModel()
 	m.Update(Key{Name: "p"})
 	for round := range maxHeldRows/1000 + 1 {
 		flap(m, round, 1000)
@@ -50,13 +50,13 @@ func TestLongPause(t *testing.T) {
 	for round := range 30 {
 		flap(m, round, 1000)
 	}
-	m.Update(Loaded{time.Unix(5, 0), []api.NodeInfo{}}) // is all there is to know
+	m.Update(Loaded{time.Unix(5, 0), []api.NodeInfo{}}) // replaces everything that was queued
 	if got := m.Update(Key{Name: "p"}); got != Nothing || len(m.cluster.services) != 0 {
 		t.Errorf("action %d, %d services", got, len(m.cluster.services))
 	}
 }
 
-// TestFilterIsBounded: what is pasted is one line, without what could command a terminal.
+// Pasted text becomes one line without control characters, and has a length limit.
 func TestFilterIsBounded(t *testing.T) {
 	m := New(false)
 	m.Update(Key{Name: "/", Text: "/"})

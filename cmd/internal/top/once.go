@@ -10,43 +10,43 @@ import (
 	"muster/catalog/client"
 )
 
-// Report is what there is to see at one moment, for programs.
+// Report is the output of "top -once -format json".
 type Report struct {
 	Agent    ReportedAgent
 	DNS      ReportedDNS
-	Services []ReportedService // the worst first
+	Services []ReportedService // worst first
 }
 
-// ReportedAgent is the agent that was asked, and what it knows of its cluster.
+// ReportedAgent describes the agent and its view of the cluster.
 type ReportedAgent struct {
 	Node, Datacenter, Version string
 	Server                    bool
-	Leader                    string // name of its node, or its address where no server says; empty: there is none
+	Leader                    string // node name, or the address if no server answered; empty if there is no leader
 	LeaderAddress             string // host:port
-	Term, LastIndex           uint64 // of raft; 0 on client agents
-	Servers, Voters           *int   // null: no server says
+	Term, LastIndex           uint64 // raft term; 0 on clients
+	Servers, Voters           *int   // null if no server answered
 	Alive, Failed             int    // members
 	CatalogIndex              uint64
-	CatalogAge                float64 // seconds since the catalog was last known to be the leader's
-	CatalogBehind             uint64  // entries of the log
+	CatalogAge                float64 // seconds since the catalog was last known to be current
+	CatalogBehind             uint64  // log entries
 }
 
-// ReportedDNS is what was asked of the agent between two looks at it.
+// ReportedDNS describes the DNS queries between two samples.
 type ReportedDNS struct {
-	Seconds  float64            // from one to the other; 0: the agent was started between them, nothing is known
-	Queries  float64            // by second
-	ByRcode  map[string]float64 // of them
-	Cached   *float64           // share of the answers that came from the cache; null: there were none
-	P50, P99 *float64           // seconds from question to answer
+	Seconds  float64            // between the samples; 0 if the agent restarted, so that nothing is known
+	Queries  float64            // per second
+	ByRcode  map[string]float64 // per second
+	Cached   *float64           // share of answers from the cache; null without queries
+	P50, P99 *float64           // latency in seconds
 }
 
-// ReportedService is a service with its instances by their health.
+// ReportedService counts the instances of a service by health.
 type ReportedService struct {
 	Name                       string
 	Passing, Warning, Critical int
 }
 
-// Once looks at an agent twice, an interval apart, and returns a model of it.
+// Once reads the catalog, takes two samples an interval apart, and returns the resulting model.
 func Once(ctx context.Context, agent Agent, interval time.Duration) (*Model, error) {
 	m := New(false)
 	nodes, err := agent.NodeInfos(ctx, client.Query{Stale: true})
@@ -58,7 +58,7 @@ func Once(ctx context.Context, agent Agent, interval time.Duration) (*Model, err
 		if i > 0 {
 			pause(ctx, interval)
 		}
-		s := Look(ctx, agent)
+		s := TakeSample(ctx, agent)
 		if s.Err != nil {
 			return nil, s.Err
 		}
@@ -67,20 +67,20 @@ func Once(ctx context.Context, agent Agent, interval time.Duration) (*Model, err
 	return m, nil
 }
 
-// printWidth is how wide lines of the head are that are printed.
+// printWidth is the width at which Print wraps the header.
 const printWidth = 100
 
-// Print writes what there is to see, all services in full, as plain text.
+// Print writes the header and all services as plain text.
 func (m *Model) Print(w io.Writer) {
 	m.arrange()
-	for _, pieces := range [][]piece{m.shown.agent(), append(m.shown.cluster(), m.shown.catalog()...), m.dns()} {
-		for _, line := range m.paint.flow(pieces, printWidth, math.MaxInt) {
+	for _, segments := range [][]segment{m.shown.agent(), append(m.shown.cluster(), m.shown.catalog()...), m.dns()} {
+		for _, line := range m.paint.flow(segments, printWidth, math.MaxInt) {
 			fmt.Fprintln(w, line)
 		}
 	}
 	fmt.Fprintln(w)
 	var rows [][]string
-	for _, s := range m.rows {
+	for _, s := range m.serviceRows {
 		rows = append(rows, m.serviceCells(s)[:len(printColumns)])
 	}
 	for _, line := range table(printColumns, rows, 0) {
@@ -88,20 +88,20 @@ func (m *Model) Print(w io.Writer) {
 	}
 }
 
-// printColumns leave out what is known only to those who keep looking.
+// printColumns leaves out CHANGED, which only a live view knows.
 var printColumns = serviceColumns[:4]
 
-// Report returns what there is to see, all services in full.
+// Report returns the header's data and all services.
 func (m *Model) Report() *Report {
 	m.arrange()
 	s := m.shown
-	c, f := s.Self.Config, s.Figures
+	c, f := s.Self.Config, s.Metrics
 	name, address := s.leader()
 	r := &Report{
 		Agent: ReportedAgent{
 			Node: c.NodeName, Datacenter: c.Datacenter, Version: c.Own(), Server: c.Server, Leader: name, LeaderAddress: address,
-			Term: uint64(f.Term), LastIndex: uint64(f.Last), Alive: int(f.Alive), Failed: int(f.Failed),
-			CatalogIndex: uint64(f.Index), CatalogAge: f.Seconds, CatalogBehind: uint64(f.Entries),
+			Term: uint64(f.Term), LastIndex: uint64(f.LastIndex), Alive: int(f.Alive), Failed: int(f.Failed),
+			CatalogIndex: uint64(f.CatalogIndex), CatalogAge: f.BehindSeconds, CatalogBehind: uint64(f.BehindEntries),
 		},
 		DNS:      ReportedDNS{ByRcode: map[string]float64{}},
 		Services: []ReportedService{},
@@ -110,20 +110,20 @@ func (m *Model) Report() *Report {
 		servers, voters := s.servers()
 		r.Agent.Servers, r.Agent.Voters = &servers, &voters
 	}
-	if m.rated {
+	if m.hasRates {
 		r.DNS = ReportedDNS{
-			Seconds: m.rates.Took.Seconds(), Queries: m.rates.Queries, ByRcode: m.rates.ByRcode,
-			Cached: number(m.rates.Cached), P50: number(m.rates.P50), P99: number(m.rates.P99),
+			Seconds: m.rates.Elapsed.Seconds(), Queries: m.rates.Queries, ByRcode: m.rates.ByRcode,
+			Cached: nilIfNaN(m.rates.Cached), P50: nilIfNaN(m.rates.P50), P99: nilIfNaN(m.rates.P99),
 		}
 	}
-	for _, s := range m.rows {
+	for _, s := range m.serviceRows {
 		r.Services = append(r.Services, ReportedService{s.name, s.count[passing], s.count[warning], s.count[critical]})
 	}
 	return r
 }
 
-// number is a number, or nil for none.
-func number(f float64) *float64 {
+// nilIfNaN returns nil for NaN, which JSON cannot encode.
+func nilIfNaN(f float64) *float64 {
 	if math.IsNaN(f) {
 		return nil
 	}

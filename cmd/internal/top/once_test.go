@@ -62,7 +62,7 @@ a-very-long-name-of-a-service-that-is-not-cut-off [2J     1     0     0
 	})
 }
 
-func TestOnceOfNobody(t *testing.T) {
+func TestOnceWithoutAgent(t *testing.T) {
 	refused := errors.New("refused")
 	if _, err := Once(t.Context(), &fakeAgent{err: refused}, time.Millisecond); !errors.Is(err, refused) {
 		t.Errorf("%v", err)

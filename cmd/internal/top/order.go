@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// worstFirst orders by how bad things are, then by how lately they changed, then by name.
-func worstFirst(a, b level, at, bt turn, names int) int {
+// worstFirst orders by level, then by most recent change, then by name.
+func worstFirst(a, b level, at, bt changeTime, names int) int {
 	return cmp.Or(cmp.Compare(b, a), bt.at.Compare(at.at), cmp.Compare(bt.index, at.index), names)
 }
 
-// listed returns the services that a filter leaves, in order.
-func (c *cluster) listed(keep func(string) bool, failing bool) []*service {
+// sorted returns the services that pass the filters, worst first.
+func (c *cluster) sorted(keep func(string) bool, failing bool) []*service {
 	out := make([]*service, 0, len(c.services))
 	for _, s := range c.services {
 		if (!failing || s.level() > passing) && keep(s.name) {
@@ -20,13 +20,13 @@ func (c *cluster) listed(keep func(string) bool, failing bool) []*service {
 		}
 	}
 	slices.SortFunc(out, func(a, b *service) int {
-		return worstFirst(a.level(), b.level(), a.turn, b.turn, strings.Compare(a.name, b.name))
+		return worstFirst(a.level(), b.level(), a.changeTime, b.changeTime, strings.Compare(a.name, b.name))
 	})
 	return out
 }
 
-// listed returns the instances that a filter leaves, in order. Nil has none.
-func (s *service) listed(keep func(string) bool, failing bool) []*instance {
+// sorted returns the instances that pass the filters, worst first. s may be nil.
+func (s *service) sorted(keep func(string) bool, failing bool) []*instance {
 	if s == nil {
 		return nil
 	}
@@ -37,13 +37,13 @@ func (s *service) listed(keep func(string) bool, failing bool) []*instance {
 		}
 	}
 	slices.SortFunc(out, func(a, b *instance) int {
-		return worstFirst(a.level, b.level, a.turn, b.turn, cmp.Or(strings.Compare(a.node.name, b.node.name), strings.Compare(a.id, b.id)))
+		return worstFirst(a.level, b.level, a.changeTime, b.changeTime, cmp.Or(strings.Compare(a.node.name, b.node.name), strings.Compare(a.id, b.id)))
 	})
 	return out
 }
 
-// listed returns the checks that an instance's health hangs on, in order.
-func (i *instance) listed() []*check {
+// sorted returns the checks of an instance and of its node, worst first.
+func (i *instance) sorted() []*check {
 	var out []*check
 	for _, of := range []map[string]*check{i.checks, i.node.own} {
 		for _, c := range of {
@@ -54,7 +54,7 @@ func (i *instance) listed() []*check {
 	return out
 }
 
-// matcher keeps texts that have each of the words, whatever their case.
+// matcher returns a function that reports whether a text contains all the words, ignoring case.
 func matcher(words string) func(string) bool {
 	wanted := strings.Fields(strings.ToLower(words))
 	return func(text string) bool {

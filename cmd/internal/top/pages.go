@@ -8,47 +8,47 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// mark stands before the row under the cursor.
-const mark = "> "
+// cursorMark precedes the row under the cursor.
+const cursorMark = "> "
 
 var (
 	serviceColumns = []column{
-		{head: "SERVICE", least: 12, fill: true}, {head: "PASS", right: true, drop: 3}, {head: "WARN", right: true, drop: 2},
-		{head: "CRIT", right: true, drop: 1}, {head: "CHANGED", right: true, drop: 4},
+		{heading: "SERVICE", minWidth: 12, fill: true}, {heading: "PASS", right: true, drop: 3}, {heading: "WARN", right: true, drop: 2},
+		{heading: "CRIT", right: true, drop: 1}, {heading: "CHANGED", right: true, drop: 4},
 	}
 	instanceColumns = []column{
-		{head: "STATUS"}, {head: "INSTANCE", least: 10, fill: true}, {head: "NODE", least: 8, most: 30, drop: 1},
-		{head: "ADDRESS", least: 8, most: 40, drop: 2}, {head: "CHANGED", right: true, drop: 3},
+		{heading: "STATUS"}, {heading: "INSTANCE", minWidth: 10, fill: true}, {heading: "NODE", minWidth: 8, maxWidth: 30, drop: 1},
+		{heading: "ADDRESS", minWidth: 8, maxWidth: 40, drop: 2}, {heading: "CHANGED", right: true, drop: 3},
 	}
 	eventColumns = []column{
-		{head: "TIME"}, {head: "SERVICE", least: 8, most: 24}, {head: "INSTANCE", least: 8, most: 32, drop: 2},
-		{head: "CHECK", least: 6, most: 28, drop: 3}, {head: "CHANGE"}, {head: "OUTPUT", least: 12, fill: true, drop: 4},
+		{heading: "TIME"}, {heading: "SERVICE", minWidth: 8, maxWidth: 24}, {heading: "INSTANCE", minWidth: 8, maxWidth: 32, drop: 2},
+		{heading: "CHECK", minWidth: 6, maxWidth: 28, drop: 3}, {heading: "CHANGE"}, {heading: "OUTPUT", minWidth: 12, fill: true, drop: 4},
 	}
 )
 
-// titleLine is above a list: what it is of, what is left out, and how bad it is.
+// titleLine returns the line above a list: its subject, the active filters and the health counts.
 func (m *Model) titleLine(text, health string) string {
-	pieces := []piece{{text, title}}
-	if m.failing {
-		pieces = append(pieces, piece{"only failing ones", fair})
+	segments := []segment{{text, title}}
+	if m.onlyFailing {
+		segments = append(segments, segment{"only failing ones", caution})
 	}
 	if f := *m.filter(); f != "" && !m.typing {
-		pieces = append(pieces, piece{"/" + f, fair})
+		segments = append(segments, segment{"/" + f, caution})
 	}
-	pieces = append(pieces, piece{health, normal})
-	return strings.Join(m.paint.flow(pieces, m.width, 1), "")
+	segments = append(segments, segment{health, normal})
+	return strings.Join(m.paint.flow(segments, m.width, 1), "")
 }
 
-// serviceLines is the list of services: title, head, and the rows around the cursor.
-func (m *Model) serviceLines(room int) []string {
+// serviceLines draws the list of services: title, column headings, and the rows around the cursor.
+func (m *Model) serviceLines(height int) []string {
 	if m.cluster == nil {
 		return nil
 	}
 	text := terminal.Count(len(m.cluster.services), "service")
-	if len(m.rows) != len(m.cluster.services) {
-		text = fmt.Sprintf("%d of %s", len(m.rows), text)
+	if len(m.serviceRows) != len(m.cluster.services) {
+		text = fmt.Sprintf("%d of %s", len(m.serviceRows), text)
 	}
-	health := tally(m.cluster.count)
+	health := formatCounts(m.cluster.count)
 	if health != "" {
 		all := 0
 		for _, n := range m.cluster.count {
@@ -56,69 +56,69 @@ func (m *Model) serviceLines(room int) []string {
 		}
 		health = terminal.Count(all, "instance") + ": " + health
 	}
-	from, to := m.services.window(len(m.rows), room)
+	from, to := m.services.window(len(m.serviceRows), height)
 	var cells [][]string
-	for _, s := range m.rows[from:to] {
+	for _, s := range m.serviceRows[from:to] {
 		cells = append(cells, m.serviceCells(s))
 	}
-	return append([]string{m.titleLine(text, health)}, m.list(serviceColumns, cells, m.services.cursor-from, func(i int) tone { return toneOf(m.rows[from+i].level()) })...)
+	return append([]string{m.titleLine(text, health)}, m.list(serviceColumns, cells, m.services.cursor-from, func(i int) style { return styleOf(m.serviceRows[from+i].level()) })...)
 }
 
 func (m *Model) serviceCells(s *service) []string {
-	return []string{terminal.OneLine(s.name), strconv.Itoa(s.count[passing]), strconv.Itoa(s.count[warning]), strconv.Itoa(s.count[critical]), m.ago(s.turn)}
+	return []string{terminal.OneLine(s.name), strconv.Itoa(s.count[passing]), strconv.Itoa(s.count[warning]), strconv.Itoa(s.count[critical]), m.ago(s.changeTime)}
 }
 
-// list draws the visible rows of a list below their head.
-func (m *Model) list(columns []column, cells [][]string, cursor int, toneOf func(int) tone) []string {
+// list draws the column headings and the visible rows of a list.
+func (m *Model) list(columns []column, cells [][]string, cursor int, rowStyle func(int) style) []string {
 	if len(cells) == 0 {
 		return []string{m.paint.draw(faint, terminal.Clip("  none", m.width))}
 	}
-	lines := table(columns, cells, m.width-len(mark))
+	lines := table(columns, cells, m.width-len(cursorMark))
 	for i, line := range lines {
 		switch at := i - 1; {
 		case i == 0:
 			lines[i] = m.paint.draw(faint, terminal.Clip("  "+line, m.width))
 		case at == cursor:
-			lines[i] = m.paint.draw(chosen, terminal.Pad(mark+line, m.width, false))
-			if m.paint[chosen] == nil {
-				lines[i] = terminal.Clip(mark+line, m.width)
+			lines[i] = m.paint.draw(highlight, terminal.Pad(cursorMark+line, m.width, false))
+			if m.paint[highlight] == nil {
+				lines[i] = terminal.Clip(cursorMark+line, m.width)
 			}
 		default:
-			lines[i] = m.paint.draw(toneOf(at), terminal.Clip("  "+line, m.width))
+			lines[i] = m.paint.draw(rowStyle(at), terminal.Clip("  "+line, m.width))
 		}
 	}
 	return lines
 }
 
-// instanceLines is the list of a service's instances.
-func (m *Model) instanceLines(room int) []string {
+// instanceLines draws the list of a service's instances.
+func (m *Model) instanceLines(height int) []string {
 	if m.cluster == nil {
 		return nil
 	}
-	s := m.cluster.services[m.of]
+	s := m.cluster.services[m.openService]
 	if s == nil {
-		return []string{m.titleLine(terminal.OneLine(m.of)+" has no instances any more", "")}
+		return []string{m.titleLine(terminal.OneLine(m.openService)+" has no instances any more", "")}
 	}
 	text := terminal.OneLine(s.name) + ", " + terminal.Count(len(s.instances), "instance")
-	if len(m.members) != len(s.instances) {
-		text = fmt.Sprintf("%s, %d of %s", terminal.OneLine(s.name), len(m.members), terminal.Count(len(s.instances), "instance"))
+	if len(m.instanceRows) != len(s.instances) {
+		text = fmt.Sprintf("%s, %d of %s", terminal.OneLine(s.name), len(m.instanceRows), terminal.Count(len(s.instances), "instance"))
 	}
-	from, to := m.instances.window(len(m.members), room)
+	from, to := m.instances.window(len(m.instanceRows), height)
 	var cells [][]string
-	for _, i := range m.members[from:to] {
-		cells = append(cells, []string{i.level.String(), terminal.OneLine(i.id), terminal.OneLine(i.node.name), terminal.OneLine(i.endpoint()), m.ago(i.turn)})
+	for _, i := range m.instanceRows[from:to] {
+		cells = append(cells, []string{i.level.String(), terminal.OneLine(i.id), terminal.OneLine(i.node.name), terminal.OneLine(i.endpoint()), m.ago(i.changeTime)})
 	}
-	return append([]string{m.titleLine(text, tally(s.count))}, m.list(instanceColumns, cells, m.instances.cursor-from, func(i int) tone { return toneOf(m.members[from+i].level) })...)
+	return append([]string{m.titleLine(text, formatCounts(s.count))}, m.list(instanceColumns, cells, m.instances.cursor-from, func(i int) style { return styleOf(m.instanceRows[from+i].level) })...)
 }
 
-// eventLines is the pane of changes, the latest first.
-func (m *Model) eventLines(room int) []string {
-	if room == 0 {
+// eventLines draws the pane of changes, newest first.
+func (m *Model) eventLines(height int) []string {
+	if height == 0 {
 		return nil
 	}
 	lines := []string{m.rule("changes")}
 	var shown []event
-	for i := len(m.events) - 1; i >= 0 && len(shown) < room-1; i-- {
+	for i := len(m.events) - 1; i >= 0 && len(shown) < height-1; i-- {
 		shown = append(shown, m.events[i])
 	}
 	var cells [][]string
@@ -127,7 +127,7 @@ func (m *Model) eventLines(room int) []string {
 	}
 	for i, line := range table(eventColumns, cells, m.width) {
 		if i > 0 {
-			lines = append(lines, m.paint.draw(toneOf(shown[i-1].level), line))
+			lines = append(lines, m.paint.draw(styleOf(shown[i-1].level), line))
 		}
 	}
 	if len(shown) == 0 {
@@ -148,39 +148,39 @@ func (e *event) cells() []string {
 	if e.from != "" {
 		change = e.from + " → " + e.to
 	}
-	return []string{e.at.Format(clock), terminal.OneLine(service), terminal.OneLine(where), terminal.OneLine(e.check), change, firstLine(e.output)}
+	return []string{e.at.Format(timeLayout), terminal.OneLine(service), terminal.OneLine(where), terminal.OneLine(e.check), change, firstLine(e.output)}
 }
 
-// checkPane is the pane of the checks of the instance under the cursor.
-func (m *Model) checkPane(room int) []string {
+// checkPane draws the pane with the checks of the instance under the cursor.
+func (m *Model) checkPane(height int) []string {
 	i := m.selected()
-	if room == 0 || i == nil {
+	if height == 0 || i == nil {
 		return nil
 	}
-	lines := m.checkLines(i, room)
-	if len(lines) > room-1 {
-		lines[room-2] = m.paint.draw(faint, terminal.Clip("more: enter", m.width))
+	lines := m.checkLines(i, height)
+	if len(lines) > height-1 {
+		lines[height-2] = m.paint.draw(faint, terminal.Clip("more: enter", m.width))
 	}
 	return append([]string{m.rule("checks of " + terminal.OneLine(i.node.name+"/"+i.id))}, lines...)
 }
 
-// checkPage is the page of the checks of an instance: a title, and as much of the text as there is room for.
-func (m *Model) checkPage(room int) []string {
+// checkPage draws the checks page: a title and as many lines as fit.
+func (m *Model) checkPage(height int) []string {
 	i := m.selected()
 	if i == nil {
-		return []string{m.paint.draw(bad, terminal.Clip(terminal.OneLine(m.onNode+"/"+m.onID)+" is gone", m.width))}
+		return []string{m.paint.draw(bad, terminal.Clip(terminal.OneLine(m.selectedNode+"/"+m.selectedID)+" is gone", m.width))}
 	}
 	text := fmt.Sprintf("%s on %s, %s: %v", i.id, i.node.name, i.endpoint(), i.level)
-	lines := m.checkLines(i, m.scroll+room)
-	m.scroll = max(min(m.scroll, len(lines)-room), 0)
+	lines := m.checkLines(i, m.scroll+height)
+	m.scroll = max(min(m.scroll, len(lines)-height), 0)
 	return append([]string{m.paint.draw(title, terminal.Clip(terminal.OneLine(text), m.width))}, lines[m.scroll:]...)
 }
 
-// checkLines has the checks of an instance with all they say, wrapped, and no more than limit lines.
+// checkLines returns an instance's checks with their wrapped output, in at most limit lines.
 func (m *Model) checkLines(i *instance, limit int) []string {
 	const indent = "    "
 	var lines []string
-	for _, c := range i.listed() {
+	for _, c := range i.sorted() {
 		text := fmt.Sprintf("%-8v  %s", c.level, terminal.OneLine(c.label()))
 		if c.id != c.label() {
 			text += " (" + terminal.OneLine(c.id) + ")"
@@ -188,7 +188,7 @@ func (m *Model) checkLines(i *instance, limit int) []string {
 		if c.serviceID == "" {
 			text += ", of the node"
 		}
-		lines = append(lines, m.paint.draw(toneOf(c.level), terminal.Clip(text, m.width)))
+		lines = append(lines, m.paint.draw(styleOf(c.level), terminal.Clip(text, m.width)))
 		for line := range strings.Lines(strings.TrimSpace(terminal.Printable(c.output))) {
 			for rest := strings.TrimRight(line, " \n"); rest != "" && len(lines) < limit; {
 				var head string

@@ -8,62 +8,62 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// tone is how a piece of text stands out.
-type tone int
+// style is the emphasis of a piece of text.
+type style int
 
 const (
-	normal tone = iota
+	normal style = iota
 	title
 	faint
 	good
-	fair
+	caution
 	bad
-	chosen
-	tones
+	highlight
+	numStyles
 )
 
-// toneOf is the tone of a level. What passes needs no attention.
-func toneOf(l level) tone { return [...]tone{normal, fair, bad}[l] }
+// styleOf returns the style for a level. Passing rows are not highlighted.
+func styleOf(l level) style { return [...]style{normal, caution, bad}[l] }
 
-// painter draws tones; without colours they all look the same.
-type painter [tones]*lipgloss.Style
+// painter renders styles. Without colours it leaves text unchanged.
+type painter [numStyles]*lipgloss.Style
 
 func newPainter(colour bool) painter {
 	if !colour {
 		return painter{}
 	}
-	style := func(s lipgloss.Style) *lipgloss.Style { return &s }
-	ink := func(c string) *lipgloss.Style { return style(lipgloss.NewStyle().Foreground(lipgloss.Color(c))) }
+	ptr := func(s lipgloss.Style) *lipgloss.Style { return &s }
+	foreground := func(c string) *lipgloss.Style { return ptr(lipgloss.NewStyle().Foreground(lipgloss.Color(c))) }
 	return painter{
-		title: style(lipgloss.NewStyle().Bold(true)), faint: style(lipgloss.NewStyle().Faint(true)),
-		good: ink("2"), fair: ink("3"), bad: ink("1"), // of the terminal's own sixteen
-		chosen: style(lipgloss.NewStyle().Reverse(true)),
+		title: ptr(lipgloss.NewStyle().Bold(true)), faint: ptr(lipgloss.NewStyle().Faint(true)),
+		good: foreground("2"), caution: foreground("3"), bad: foreground("1"), // from the terminal's own palette
+		highlight: ptr(lipgloss.NewStyle().Reverse(true)),
 	}
 }
 
-func (p *painter) draw(t tone, text string) string {
+func (p *painter) draw(t style, text string) string {
 	if p[t] == nil {
 		return text
 	}
 	return p[t].Render(text)
 }
 
-// piece is a piece of a line, in printable text.
-type piece struct {
-	text string
-	tone tone
+// segment is a part of a line. Its text must be printable.
+type segment struct {
+	text  string
+	style style
 }
 
-// flow fills lines of width cells with pieces, none of which is parted; what the lines have no room for is left out.
-func (p *painter) flow(pieces []piece, width, lines int) []string {
+// flow fills lines of the given width with segments, without splitting any. It drops the segments that do not fit.
+func (p *painter) flow(segments []segment, width, lines int) []string {
 	var out []string
 	var line strings.Builder
 	used := 0
-	for _, piece := range pieces {
-		if piece.text == "" {
+	for _, seg := range segments {
+		if seg.text == "" {
 			continue
 		}
-		text := terminal.Clip(piece.text, width)
+		text := terminal.Clip(seg.text, width)
 		cells := terminal.Width(text)
 		if used > 0 && used+len(gap)+cells > width {
 			out = append(out, line.String())
@@ -77,7 +77,7 @@ func (p *painter) flow(pieces []piece, width, lines int) []string {
 			line.WriteString(gap)
 			used += len(gap)
 		}
-		line.WriteString(p.draw(piece.tone, text))
+		line.WriteString(p.draw(seg.style, text))
 		used += cells
 	}
 	if used > 0 {

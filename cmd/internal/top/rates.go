@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// Rates are what happened between two samples.
+// Rates describes the queries between two samples.
 type Rates struct {
-	Took     time.Duration // from one to the other
-	Queries  float64       // by second
+	Elapsed  time.Duration // time between the samples
+	Queries  float64       // per second
 	ByRcode  map[string]float64
-	Cached   float64 // share of the answers that came from the cache; NaN: there were none
-	P50, P99 float64 // seconds from question to answer; NaN: there were none
+	Cached   float64 // share of answers from the cache; NaN without queries
+	P50, P99 float64 // latency in seconds; NaN without queries
 }
 
-// between returns what happened from a to b; not ok when they cannot be compared, as after a restart.
-func between(a, b *Sample) (Rates, bool) {
+// ratesBetween returns the rates from a to b. It returns false if the samples cannot be compared, as after a restart.
+func ratesBetween(a, b *Sample) (Rates, bool) {
 	took := b.At.Sub(a.At)
-	if took <= 0 || len(a.Figures.Buckets) != len(b.Figures.Buckets) {
+	if took <= 0 || len(a.Metrics.Buckets) != len(b.Metrics.Buckets) {
 		return Rates{}, false
 	}
-	r := Rates{Took: took, ByRcode: map[string]float64{}}
+	r := Rates{Elapsed: took, ByRcode: map[string]float64{}}
 	seconds, total := took.Seconds(), 0.0
-	for rcode, n := range b.Figures.Queries {
-		since := n - a.Figures.Queries[rcode]
+	for rcode, n := range b.Metrics.Queries {
+		since := n - a.Metrics.Queries[rcode]
 		if since < 0 {
 			return Rates{}, false
 		}
@@ -31,17 +31,17 @@ func between(a, b *Sample) (Rates, bool) {
 		r.ByRcode[rcode] = since / seconds
 	}
 	r.Queries = total / seconds
-	r.Cached = (b.Figures.Cached - a.Figures.Cached) / total // NaN of none
-	buckets := make([]Bucket, len(b.Figures.Buckets))
-	for i, u := range b.Figures.Buckets {
-		buckets[i] = Bucket{u.Seconds, u.Count - a.Figures.Buckets[i].Count}
+	r.Cached = (b.Metrics.Cached - a.Metrics.Cached) / total // NaN without queries
+	buckets := make([]Bucket, len(b.Metrics.Buckets))
+	for i, u := range b.Metrics.Buckets {
+		buckets[i] = Bucket{u.Seconds, u.Count - a.Metrics.Buckets[i].Count}
 	}
 	r.P50, r.P99 = quantile(buckets, 0.5), quantile(buckets, 0.99)
 	return r, true
 }
 
-// quantile estimates from a histogram, as if observations lay evenly within their bucket. Of the
-// last one, which has no end, it is where that begins.
+// quantile estimates a quantile from a histogram by linear interpolation. In the last, unbounded bucket it returns the
+// lower bound.
 func quantile(buckets []Bucket, q float64) float64 {
 	if len(buckets) == 0 || buckets[len(buckets)-1].Count <= 0 {
 		return math.NaN()

@@ -6,18 +6,18 @@ import (
 	"muster/catalog/api"
 )
 
-// read makes a cluster of everything there is. What differs from old, which may be nil, counts as having
-// changed now; without one nothing is known to have.
-func read(nodes []api.NodeInfo, old *cluster, at time.Time, seen func(event)) *cluster {
+// loadCluster builds a cluster from a full read of the catalog. Whatever differs from old counts as changed at the
+// given time. If old is nil, no change times are known.
+func loadCluster(nodes []api.NodeInfo, old *cluster, at time.Time, onEvent func(event)) *cluster {
 	c := newCluster(nil)
 	for i := range nodes {
-		c.readNode(&nodes[i])
+		c.loadNode(&nodes[i])
 	}
-	c.seen = seen
+	c.onEvent = onEvent
 	if old == nil {
 		return c
 	}
-	c.now = turn{at: at}
+	c.now = changeTime{at: at}
 	for _, s := range c.services {
 		c.compare(s, old.services[s.key()])
 	}
@@ -26,15 +26,15 @@ func read(nodes []api.NodeInfo, old *cluster, at time.Time, seen func(event)) *c
 			c.compareChecks(n, before)
 		}
 	}
-	c.tellGone(old)
+	c.emitRemoved(old)
 	return c
 }
 
-// readNode brings in a node that is not there yet. The indexes of its rows say when things last changed.
-func (c *cluster) readNode(row *api.NodeInfo) {
+// loadNode adds a new node. The indexes of its rows give the order of the last changes.
+func (c *cluster) loadNode(row *api.NodeInfo) {
 	n := c.node(row.Node)
 	n.address, n.created = row.Address, row.CreateIndex
-	c.now = turn{}
+	c.now = changeTime{}
 	for _, k := range row.Checks {
 		if k.ServiceID == "" {
 			c.now.index = max(c.now.index, k.ModifyIndex)
@@ -50,13 +50,13 @@ func (c *cluster) readNode(row *api.NodeInfo) {
 		if i := n.instances[k.ServiceID]; i != nil {
 			c.putCheck(n, checkOf(k))
 			c.now.index = k.ModifyIndex
-			i.moved(c.now)
-			i.service.moved(c.now)
+			i.advance(c.now)
+			i.service.advance(c.now)
 		}
 	}
 }
 
-// compare keeps for a service and its instances when they changed last, where they have not since.
+// compare carries over the change times of a service and its instances, where they did not change.
 func (c *cluster) compare(s, old *service) {
 	if old == nil || len(old.instances) != len(s.instances) {
 		s.at = c.now.at
@@ -78,12 +78,12 @@ func (c *cluster) compare(s, old *service) {
 		}
 		i.at, s.at = c.now.at, c.now.at
 		if was == nil {
-			c.tell(event{service: s.name, node: i.node.name, instance: i.id, to: "registered", level: i.level})
+			c.emit(event{service: s.name, node: i.node.name, instance: i.id, to: "registered", level: i.level})
 		}
 	}
 }
 
-// compareChecks tells of the checks of a node that have turned.
+// compareChecks emits an event for each check of a node whose status changed.
 func (c *cluster) compareChecks(n, before *node) {
 	for id, k := range n.checks {
 		was := before.checks[id]
@@ -94,17 +94,17 @@ func (c *cluster) compareChecks(n, before *node) {
 		if i := n.instances[k.serviceID]; i != nil {
 			e.service = i.service.name
 		}
-		c.tell(e)
+		c.emit(e)
 	}
 }
 
-// tellGone tells of the instances that are no more.
-func (c *cluster) tellGone(old *cluster) {
+// emitRemoved emits an event for each instance that no longer exists.
+func (c *cluster) emitRemoved(old *cluster) {
 	for key, before := range old.nodes {
 		n := c.nodes[key]
 		for id, i := range before.instances {
 			if n == nil || n.instances[id] == nil {
-				c.tell(event{service: i.service.name, node: before.name, instance: id, from: i.level.String(), to: "gone"})
+				c.emit(event{service: i.service.name, node: before.name, instance: id, from: i.level.String(), to: "gone"})
 			}
 		}
 	}

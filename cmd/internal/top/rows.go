@@ -8,19 +8,19 @@ import (
 	"muster/catalog/api"
 )
 
-// level is how bad a status is.
+// level is the severity of a status.
 type level int
 
 const (
 	passing level = iota
 	warning
 	critical
-	levels
+	numLevels
 )
 
 func (l level) String() string { return [...]string{"passing", "warning", "critical"}[l] }
 
-// levelOf reads a status. One that is not known counts as the worst.
+// levelOf parses a status. An unknown one counts as critical.
 func levelOf(status string) level {
 	switch status {
 	case "passing":
@@ -31,50 +31,50 @@ func levelOf(status string) level {
 	return critical
 }
 
-// turn is the last time the health of something changed.
-type turn struct {
-	index uint64    // of the catalog
-	at    time.Time // when it was seen; zero: before we looked
+// changeTime says when the health of something last changed.
+type changeTime struct {
+	index uint64    // catalog index
+	at    time.Time // when top saw it; zero if that was before top started
 }
 
-func (t *turn) moved(to turn) {
+func (t *changeTime) advance(to changeTime) {
 	if to.index >= t.index {
 		*t = to
 	}
 }
 
-// node is a node and what is on it.
+// node is a node with its instances and checks.
 type node struct {
 	name, address string
-	created       uint64               // its index, which another of that name does not share
-	instances     map[string]*instance // by id
-	checks        map[string]*check    // by id, those of instances included
+	created       uint64               // create index; tells it from an earlier node of the same name
+	instances     map[string]*instance // by ID
+	checks        map[string]*check    // by ID, including those of instances
 	own           map[string]*check    // of the node itself
 	level         level                // of the node itself
 }
 
 // instance is an instance of a service.
 type instance struct {
-	turn
+	changeTime
 	node    *node
 	service *service
 	id      string
-	created uint64 // its index
-	address string // its own; empty: the node's
+	created uint64 // create index
+	address string // empty if it uses the node's
 	port    int
-	checks  map[string]*check // its own
+	checks  map[string]*check // without those of its node
 	level   level             // the worst of its checks and its node's
 }
 
-// key names an instance among all there are.
+// key identifies an instance in the cluster.
 func (i *instance) key() string { return fold(i.node.name) + "\x00" + i.id }
 
 // service is all instances of one name.
 type service struct {
-	turn
+	changeTime
 	name      string
 	instances map[*instance]bool
-	count     [levels]int // of instances
+	count     [numLevels]int // instances per level
 }
 
 func (s *service) key() string { return fold(s.name) }
@@ -88,10 +88,10 @@ func (s *service) level() level {
 	return passing
 }
 
-// check is a check of a node or of an instance.
+// check is a health check of a node or of an instance.
 type check struct {
 	id, name, output string
-	serviceID        string // empty: of the node
+	serviceID        string // empty for a node check
 	level            level
 	index            uint64
 }
@@ -107,7 +107,7 @@ func checkOf(row *api.HealthCheck) *check {
 	return &check{id: row.CheckID, name: row.Name, output: row.Output, serviceID: row.ServiceID, level: levelOf(row.Status), index: row.ModifyIndex}
 }
 
-// worst is the worst level of checks, at least that of from.
+// worst returns the worst level among from and checks.
 func worst(from level, checks map[string]*check) level {
 	for _, c := range checks {
 		from = max(from, c.level)
@@ -115,7 +115,7 @@ func worst(from level, checks map[string]*check) level {
 	return from
 }
 
-// endpoint is where an instance answers.
+// endpoint returns an instance's address, with its port if it has one.
 func (i *instance) endpoint() string {
 	host := i.address
 	if host == "" {

@@ -10,21 +10,21 @@ import (
 	tea "charm.land/bubbletea/v2"
 )
 
-// Config says what to show where.
+// Config configures Run.
 type Config struct {
 	Agent    Agent
-	Interval time.Duration // between two looks at the agent's figures
+	Interval time.Duration // between two samples of the agent's metrics
 	Colour   bool
-	Input    io.Reader // keys; nil: standard input, or if that is no terminal, the one of the process
+	Input    io.Reader // nil means standard input, or the controlling terminal if that is redirected
 	Output   io.Writer // the terminal
 }
 
-// Run shows an agent on a terminal until somebody quits, a signal says so, or ctx ends.
+// Run shows the live view until the user quits, a signal arrives, or ctx ends.
 func Run(ctx context.Context, cfg Config) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	feed := NewFeed(cfg.Agent, cfg.Interval)
-	options := []tea.ProgramOption{tea.WithContext(ctx), tea.WithOutput(cfg.Output), tea.WithWindowSize(80, 24)} // where a terminal does not say
+	options := []tea.ProgramOption{tea.WithContext(ctx), tea.WithOutput(cfg.Output), tea.WithWindowSize(80, 24)} // used if the terminal reports no size
 	if cfg.Input != nil {
 		options = append(options, tea.WithInput(cfg.Input))
 	}
@@ -41,7 +41,7 @@ func Run(ctx context.Context, cfg Config) error {
 	return err
 }
 
-// screen is a model as bubbletea wants it.
+// screen adapts a Model to bubbletea.
 type screen struct {
 	model *Model
 	feed  *Feed

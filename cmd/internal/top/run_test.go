@@ -13,25 +13,25 @@ import (
 	"muster/catalog/client"
 )
 
-// written is what a terminal was sent.
-type written struct {
+// fakeTerminal records its output. It is safe for concurrent use.
+type fakeTerminal struct {
 	mu sync.Mutex
 	bytes.Buffer
 }
 
-func (w *written) Write(p []byte) (int, error) {
+func (w *fakeTerminal) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.Buffer.Write(p)
 }
 
-func (w *written) has(text string) bool {
+func (w *fakeTerminal) has(text string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return strings.Contains(w.Buffer.String(), text)
 }
 
-// TestRun draws, takes keys, and leaves nothing behind, whether somebody quits or it is told to end.
+// Run draws, handles keys, and leaks no goroutine, whether the user quits or the context ends.
 func TestRun(t *testing.T) {
 	for name, end := range map[string]func(keys io.Writer, cancel context.CancelFunc){
 		"q":      func(keys io.Writer, _ context.CancelFunc) { _, _ = io.WriteString(keys, "q") },
@@ -43,7 +43,7 @@ func TestRun(t *testing.T) {
 			defer cancel()
 			a := &fakeAgent{nodes: []api.NodeInfo{{Node: "n1", Services: []*api.NodeService{{ID: "a", Service: "shopping-cart"}}}}}
 			a.stream = func(ctx context.Context, _ int, take func(client.Change) error) error {
-				if err := take(client.Change{Event: "begin", At: place(1)}); err != nil {
+				if err := take(client.Change{Event: "begin", At: position(1)}); err != nil {
 					return err
 				}
 				<-ctx.Done()
@@ -51,7 +51,7 @@ func TestRun(t *testing.T) {
 			}
 			input, keys := io.Pipe()
 			defer keys.Close()
-			out := &written{}
+			out := &fakeTerminal{}
 			over := make(chan error, 1)
 			go func() {
 				over <- Run(ctx, Config{Agent: a, Interval: 50 * time.Millisecond, Input: input, Output: out})

@@ -8,8 +8,8 @@ import (
 	"muster/catalog/api"
 )
 
-// crowd is a model of 1,000 services with 10,000 instances on 100 nodes.
-func crowd() *Model {
+// largeModel returns a model of 1,000 services with 10,000 instances on 100 nodes.
+func largeModel() *Model {
 	m := New(true)
 	m.Update(Size{160, 50})
 	nodes := make([]api.NodeInfo, 100)
@@ -24,7 +24,7 @@ func crowd() *Model {
 	return m
 }
 
-// flap turns n checks.
+// flap changes the status of n checks.
 func flap(m *Model, round, n int) {
 	c := &api.CatalogChange{Index: uint64(round + 1)}
 	for j := range n {
@@ -38,16 +38,16 @@ func flap(m *Model, round, n int) {
 }
 
 func BenchmarkFrame(b *testing.B) {
-	m := crowd()
+	m := largeModel()
 	b.ReportAllocs()
 	for b.Loop() {
 		_ = m.View()
 	}
 }
 
-// BenchmarkFrameOfChanges draws a tenth of a second of 500 checks that turn every second.
+// BenchmarkFrameOfChanges applies 50 changes per frame. At ten frames a second, that is 500 changes a second.
 func BenchmarkFrameOfChanges(b *testing.B) {
-	m := crowd()
+	m := largeModel()
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		flap(m, i, 50)
@@ -55,8 +55,8 @@ func BenchmarkFrameOfChanges(b *testing.B) {
 	}
 }
 
-// TestFrameCostsWhatIsSeen: a frame of very many rows takes no more than one of some.
-func TestFrameCostsWhatIsSeen(t *testing.T) {
+// The allocations of a frame depend on the visible rows, not on the size of the catalog.
+func TestFrameCostIsBounded(t *testing.T) {
 	few := New(true)
 	few.Update(Size{160, 50})
 	nodes := []api.NodeInfo{{Node: "n"}}
@@ -64,7 +64,7 @@ func TestFrameCostsWhatIsSeen(t *testing.T) {
 		nodes[0].Services = append(nodes[0].Services, &api.NodeService{ID: fmt.Sprint(i), Service: fmt.Sprintf("svc-%d", i)})
 	}
 	few.Update(Loaded{time.Unix(1, 0), nodes})
-	many := crowd()
+	many := largeModel()
 	allocs := func(m *Model) float64 {
 		_ = m.View()
 		return testing.AllocsPerRun(20, func() { _ = m.View() })

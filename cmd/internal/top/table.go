@@ -6,22 +6,23 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// column is how a column of a table behaves where there is little room.
+// column describes a table column and how it gives way on a narrow screen.
 type column struct {
-	head  string
-	right bool // aligned
-	least int  // cells it is shrunk to at most; 0: it is not
-	most  int  // cells it takes of its own accord; 0: what its texts need
-	drop  int  // the columns with the highest are left out first; 0: never
-	fill  bool // takes what the others leave
+	heading  string
+	right    bool // align to the right
+	minWidth int  // narrowest width; 0 means that it never shrinks
+	maxWidth int  // widest natural width; 0 means no limit
+	drop     int  // the column with the highest value is dropped first; 0 means never
+	fill     bool // takes the remaining width
 }
 
-// gap is between columns.
+// gap separates columns.
 const gap = "  "
 
-// table lays rows of printable cells out in width cells, or with 0 in what they need. The head is the first line.
+// table lays out rows of printable text in the given width, or in their natural width if that is 0. The first line has
+// the headings.
 func table(columns []column, rows [][]string, width int) []string {
-	widths := natural(columns, rows)
+	widths := naturalWidths(columns, rows)
 	shown := make([]bool, len(columns))
 	for i := range shown {
 		shown[i] = true
@@ -43,37 +44,37 @@ func table(columns []column, rows [][]string, width int) []string {
 		}
 		lines = append(lines, text)
 	}
-	line(func(i int) string { return columns[i].head })
+	line(func(i int) string { return columns[i].heading })
 	for _, row := range rows {
 		line(func(i int) string { return row[i] })
 	}
 	return lines
 }
 
-// natural is how wide columns are if there is room.
-func natural(columns []column, rows [][]string) []int {
+// naturalWidths returns the widths of the columns on a screen that is wide enough.
+func naturalWidths(columns []column, rows [][]string) []int {
 	widths := make([]int, len(columns))
 	for i, c := range columns {
-		widths[i] = terminal.Width(c.head)
+		widths[i] = terminal.Width(c.heading)
 		for _, row := range rows {
 			widths[i] = max(widths[i], terminal.Width(row[i]))
 		}
-		if c.most > 0 {
-			widths[i] = min(widths[i], c.most)
+		if c.maxWidth > 0 {
+			widths[i] = min(widths[i], c.maxWidth)
 		}
 	}
 	return widths
 }
 
-// floor is what a column cannot do without, of what it would like to have.
+// floor returns how far the column can shrink from the given width.
 func (c column) floor(width int) int {
-	if c.least == 0 {
+	if c.minWidth == 0 {
 		return width
 	}
-	return min(width, c.least)
+	return min(width, c.minWidth)
 }
 
-// fit leaves columns out and changes the widths of others until all fill width, as far as can be.
+// fit drops and resizes columns so that the table fills width, as far as possible.
 func fit(columns []column, widths []int, shown []bool, width int) {
 	for {
 		needs, last := -len(gap), -1
@@ -94,7 +95,7 @@ func fit(columns []column, widths []int, shown []bool, width int) {
 	spread(columns, widths, shown, width)
 }
 
-// spread shrinks the columns that have the most to give, and gives what is left to the one that fills.
+// spread shrinks the columns with the most spare width, and gives any remainder to the fill column.
 func spread(columns []column, widths []int, shown []bool, width int) {
 	left := width + len(gap)
 	for i := range columns {

@@ -9,14 +9,14 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// firstLine is the first line of an output that says something.
+// firstLine returns the first non-empty line of a check's output.
 func firstLine(output string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(output), "\n")
 	return terminal.Printable(line)
 }
 
-// span writes a time that has passed, for people: "12 s", "3 min", "5 h", "2 d".
-func span(d time.Duration) string {
+// formatAge formats a duration as "12 s", "3 min", "5 h" or "2 d".
+func formatAge(d time.Duration) string {
 	switch d = max(d, 0); {
 	case d < time.Minute:
 		return fmt.Sprintf("%d s", d/time.Second)
@@ -28,16 +28,16 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%d d", d/(24*time.Hour))
 }
 
-// ago is when something was seen to change; "-" when it was before we looked.
-func (m *Model) ago(t turn) string {
+// ago formats the time since a change, or "-" if the change was before top started.
+func (m *Model) ago(t changeTime) string {
 	if t.at.IsZero() {
 		return "-"
 	}
-	return span(m.now.Sub(t.at)) + " ago"
+	return formatAge(m.now.Sub(t.at)) + " ago"
 }
 
-// took writes how long a question took; "-" for not a number.
-func took(seconds float64) string {
+// formatLatency formats the latency of a query, or "-" for NaN.
+func formatLatency(seconds float64) string {
 	switch {
 	case math.IsNaN(seconds):
 		return "-"
@@ -49,8 +49,8 @@ func took(seconds float64) string {
 	return fmt.Sprintf("%.1f s", seconds)
 }
 
-// tally says how many instances pass and how many do not.
-func tally(counts [levels]int) string {
+// formatCounts formats the number of instances per level, worst first.
+func formatCounts(counts [numLevels]int) string {
 	var parts []string
 	for l := critical; l >= passing; l-- {
 		if counts[l] > 0 {

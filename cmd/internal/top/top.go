@@ -1,8 +1,9 @@
-// Package top shows what changes in a cluster, live in a terminal: services by their health, the changes as
-// they come, and how the agent that is asked is doing.
+// Package top implements the live terminal view of a cluster: services by health, changes as they happen, and the
+// status of the agent.
 //
-// [Model] is all there is to see: it is brought forward by messages and drawn as text, and knows neither clock, nor agent, nor
-// terminal. [Feed] has an agent's words sent to it, [Run] puts it on a terminal, [Once] prints it.
+// [Model] holds the state of the display. Messages update it and it renders as text; it uses no clock, agent or
+// terminal. [Feed] reads from an agent and produces the messages. [Run] connects both to a terminal, and [Once] builds
+// a model for printing.
 package top
 
 import (
@@ -11,45 +12,45 @@ import (
 	"muster/catalog/api"
 )
 
-// The messages of a model.
+// The messages that Model.Update accepts.
 type (
-	// Loaded is everything there is.
+	// Loaded carries a full read of the catalog.
 	Loaded struct {
 		At    time.Time
 		Nodes []api.NodeInfo
 	}
-	// Changed is what has changed since.
+	// Changed carries one change of the catalog.
 	Changed struct {
 		At     time.Time
 		Change *api.CatalogChange
 	}
-	// Linked says that changes are heard of, after they were not.
-	Linked struct{}
-	// Lost says that changes are not heard of any more.
-	Lost struct {
+	// Connected reports that the change stream works again.
+	Connected struct{}
+	// Disconnected reports that the change stream has failed.
+	Disconnected struct {
 		At  time.Time
 		Err error
 	}
-	// Clock is what time it is.
+	// Clock carries the current time.
 	Clock struct{ Now time.Time }
-	// Size is how large the terminal is, in cells.
+	// Size carries the size of the terminal, in cells.
 	Size struct{ Width, Height int }
-	// Key is a key that was pressed.
+	// Key is a key press.
 	Key struct {
 		Name string // such as "a", "up", "ctrl+c"
-		Text string // what it writes; empty: nothing
+		Text string // the text that it types, if any
 	}
-	// Batch is messages in order.
+	// Batch is a sequence of messages.
 	Batch []any
 )
 
-// Action is what a message asks of those who sent it.
+// Action is what the caller of Model.Update must do next.
 type Action int
 
 // The actions.
 const (
 	Nothing Action = iota
 	Quit
-	Suspend // the process, as Ctrl-Z does
-	Reload  // read everything anew
+	Suspend // suspend the process, as Ctrl-Z does
+	Reload  // read the whole catalog again
 )

@@ -14,8 +14,8 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// TestTranscripts plays the files of testdata: messages, and after "frame" what is then on the screen, each
-// line behind a bar. With UPDATE=1 in the environment the frames are written anew.
+// TestTranscripts replays the files in testdata. They list messages, and after "frame" the expected screen, with "|"
+// before each line. Set UPDATE=1 to rewrite the frames.
 func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) < 5 {
@@ -43,18 +43,18 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
-// player plays a transcript.
+// player replays a transcript.
 type player struct {
 	t      *testing.T
 	model  *Model
 	now    time.Time
 	index  uint64
-	nodes  map[string]*api.NodeInfo // everything there is, for "load"
+	nodes  map[string]*api.NodeInfo // the whole catalog, for "load"
 	names  []string
-	silent bool // changes are not told of
+	silent bool // do not send changes to the model
 }
 
-// play returns the transcript as it should be.
+// play returns the transcript with the actual frames.
 func (p *player) play(text string) string {
 	var out strings.Builder
 	for line := range strings.Lines(text) {
@@ -76,7 +76,7 @@ func (p *player) play(text string) string {
 	return out.String()
 }
 
-// frame draws the screen, and sees that it fits into it.
+// frame draws the screen and checks that it fits the terminal.
 func (p *player) frame() []string {
 	lines := strings.Split(p.model.View(), "\n")
 	if len(lines) > p.model.height {
@@ -91,7 +91,7 @@ func (p *player) frame() []string {
 	return lines
 }
 
-// step plays a line. Underscores in its words stand for blanks.
+// step runs one line. Underscores in its words stand for spaces.
 func (p *player) step(command string, words []string, line string) {
 	for i := range words {
 		words[i] = strings.ReplaceAll(words[i], "_", " ")
@@ -113,9 +113,9 @@ func (p *player) step(command string, words []string, line string) {
 	case "load":
 		p.load()
 	case "lost":
-		p.model.Update(Lost{p.now, errors.New(strings.Join(words, " "))})
+		p.model.Update(Disconnected{p.now, errors.New(strings.Join(words, " "))})
 	case "linked":
-		p.model.Update(Linked{})
+		p.model.Update(Connected{})
 	case "key":
 		p.press(words)
 	case "type":
@@ -127,7 +127,7 @@ func (p *player) step(command string, words []string, line string) {
 	}
 }
 
-// change plays a line that changes the catalog.
+// change runs a line that changes the catalog.
 func (p *player) change(command string, words []string, line string) {
 	change := &api.CatalogChange{Index: p.index}
 	place := append(strings.Split(words[0], "/"), "", "")
@@ -160,7 +160,7 @@ func (p *player) change(command string, words []string, line string) {
 	}
 }
 
-// load has everything read that there ever was; transcripts that take rows away do not load afterwards.
+// load sends a full read. It includes removed rows, so transcripts do not use it after "gone".
 func (p *player) load() {
 	p.silent = false
 	var nodes []api.NodeInfo
@@ -201,9 +201,9 @@ func (p *player) put(row *api.HealthCheck) {
 	n.Checks = append(n.Checks, row)
 }
 
-// sample has words such as leader=s1, or NOERROR=100 for questions answered so far.
+// sample sends a sample from words such as leader=s1, or NOERROR=100 for the queries answered so far.
 func (p *player) sample(words []string) {
-	s := Sample{At: p.now, Self: &api.AgentSelf{Stats: map[string]map[string]string{"consul": {}}}, Figures: Figures{Queries: map[string]float64{}}}
+	s := Sample{At: p.now, Self: &api.AgentSelf{Stats: map[string]map[string]string{"consul": {}}}, Metrics: Metrics{Queries: map[string]float64{}}}
 	s.Self.Config = api.AgentConfig{NodeName: "web1", Datacenter: "dc1", Version: "1.2.3", Server: true}
 	for _, w := range words {
 		name, value, _ := strings.Cut(w, "=")
@@ -217,21 +217,21 @@ func (p *player) sample(words []string) {
 			s.Raft = &api.RaftConfiguration{Servers: []api.RaftPeer{{Node: value, Address: value + ":8300", Voter: true}, {Node: "s9", Address: "s9:8300"}}}
 		default:
 			fields := map[string]*float64{
-				"alive": &s.Figures.Alive, "failed": &s.Figures.Failed, "term": &s.Figures.Term, "last": &s.Figures.Last,
-				"index": &s.Figures.Index, "behind": &s.Figures.Entries, "age": &s.Figures.Seconds, "cached": &s.Figures.Cached,
+				"alive": &s.Metrics.Alive, "failed": &s.Metrics.Failed, "term": &s.Metrics.Term, "last": &s.Metrics.LastIndex,
+				"index": &s.Metrics.CatalogIndex, "behind": &s.Metrics.BehindEntries, "age": &s.Metrics.BehindSeconds, "cached": &s.Metrics.Cached,
 			}
 			if to := fields[name]; to != nil {
 				*to = float64(p.number(value))
 			} else {
-				s.Figures.Queries[name] = float64(p.number(value))
+				s.Metrics.Queries[name] = float64(p.number(value))
 			}
 		}
 	}
 	total := 0.0
-	for _, n := range s.Figures.Queries {
+	for _, n := range s.Metrics.Queries {
 		total += n
 	}
-	s.Figures.Buckets = []Bucket{{0.0001, total / 2}, {0.001, total}}
+	s.Metrics.Buckets = []Bucket{{0.0001, total / 2}, {0.001, total}}
 	p.model.Update(s)
 }
 

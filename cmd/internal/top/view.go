@@ -6,15 +6,15 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// layout is how the lines of the screen are shared out.
+// layout divides the lines of the screen.
 type layout struct {
-	head []string // of the screen
-	body int      // rows of the list or lines of the text, below a title and, with a list, its head
-	pane int      // lines below, their title included; 0: none
-	foot int
+	header []string // the rendered header
+	body   int      // rows of the list or lines of text, without the title and the column headings
+	pane   int      // lines of the lower pane, including its title; 0 for no pane
+	footer int
 }
 
-// layout shares the screen out. What is low has no pane, and less of a head.
+// layout computes the layout. A short screen gets no pane and a smaller header.
 func (m *Model) layout() layout {
 	lines := 2
 	switch {
@@ -23,33 +23,33 @@ func (m *Model) layout() layout {
 	case m.height >= 14:
 		lines = 3
 	}
-	l := layout{head: m.paint.flow(m.head(), m.width, lines)}
+	l := layout{header: m.paint.flow(m.header(), m.width, lines)}
 	if m.height >= 8 {
-		l.head = append(l.head, m.paint.flow(m.dns(), m.width, 1)...)
+		l.header = append(l.header, m.paint.flow(m.dns(), m.width, 1)...)
 	}
 	if m.typing || m.height >= 14 {
-		l.foot = 1
+		l.footer = 1
 	}
 	if m.height >= 16 {
 		switch m.page {
-		case ofServices:
+		case servicesPage:
 			l.pane = m.height / 3
-		case ofInstances:
+		case instancesPage:
 			l.pane = m.height * 2 / 5
 		}
 	}
-	l.body = m.height - len(l.head) - 1 - l.pane - l.foot
-	if m.page != ofChecks {
-		l.body-- // the head of the list
+	l.body = m.height - len(l.header) - 1 - l.pane - l.footer
+	if m.page != checksPage {
+		l.body-- // the column headings
 	}
 	l.body = max(l.body, 1)
 	return l
 }
 
-// body is how many rows there is room for.
+// body returns how many rows fit on the screen.
 func (m *Model) body() int { return m.layout().body }
 
-// View draws the screen: lines parted by newlines, as many as there is room for, none longer than that.
+// View renders the screen as lines separated by newlines. It never exceeds the terminal's size.
 func (m *Model) View() string {
 	m.arrange()
 	lines := m.helpLines()
@@ -67,54 +67,54 @@ func (m *Model) lines() []string {
 	var body, pane []string
 	heading := 1
 	switch m.page {
-	case ofServices:
+	case servicesPage:
 		body, pane = m.serviceLines(l.body), m.eventLines(l.pane)
 		heading++
-	case ofInstances:
+	case instancesPage:
 		body, pane = m.instanceLines(l.body), m.checkPane(l.pane)
 		heading++
-	case ofChecks:
+	case checksPage:
 		body = m.checkPage(l.body)
 	}
-	lines := append(l.head, filled(body, l.body+heading)...)
-	lines = append(lines, filled(pane, l.pane)...)
-	if l.foot > 0 {
-		lines = append(lines, m.foot())
+	lines := append(l.header, padLines(body, l.body+heading)...)
+	lines = append(lines, padLines(pane, l.pane)...)
+	if l.footer > 0 {
+		lines = append(lines, m.footer())
 	}
 	return lines
 }
 
-// filled makes lines n lines.
-func filled(lines []string, n int) []string {
+// padLines pads or truncates lines to exactly n.
+func padLines(lines []string, n int) []string {
 	for len(lines) < n {
 		lines = append(lines, "")
 	}
 	return lines[:n]
 }
 
-// rule is a title over what follows.
+// rule draws a horizontal line with a title.
 func (m *Model) rule(text string) string {
 	text = terminal.Clip("── "+text+" ", m.width)
 	return m.paint.draw(faint, text+strings.Repeat("─", max(m.width-terminal.Width(text), 0)))
 }
 
-// foot is the filter as it is typed, or what keys there are.
-func (m *Model) foot() string {
+// footer draws the filter while it is being typed, and otherwise the key hints.
+func (m *Model) footer() string {
 	if m.typing {
 		text := "/" + *m.filter()
-		if over := terminal.Width(text) + 1 - m.width; over > 0 { // its end is what is typed
+		if over := terminal.Width(text) + 1 - m.width; over > 0 { // keep the end visible, where the user types
 			_, text = terminal.Cut(text, over)
 		}
-		return m.paint.draw(title, text) + m.paint.draw(chosen, "_")
+		return m.paint.draw(title, text) + m.paint.draw(highlight, "_")
 	}
 	keys := "q quit  ? help  / filter  f failing  p pause  enter open"
-	if m.page != ofServices {
+	if m.page != servicesPage {
 		keys = "esc back  " + keys
 	}
 	return m.paint.draw(faint, terminal.Clip(keys, m.width))
 }
 
-// helpLines is the page of help.
+// helpLines returns the help page.
 func (m *Model) helpLines() []string {
 	text := `muster top: the worst first
 

@@ -1,4 +1,4 @@
-// Package acl has the commands that manage tokens, policies and roles: "muster acl".
+// Package acl implements "muster acl", which manages tokens, policies and roles.
 package acl
 
 import (
@@ -13,12 +13,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Command returns "muster acl".
 func Command(c *console.Console) *cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "acl",
 		Usage: "manage tokens, policies and roles",
@@ -33,26 +33,26 @@ func Command(c *console.Console) *cli.Command {
 	}
 }
 
-// asksACL is [console.Console.AskAgent] for what a command does with ACLs. Scripts look for the words of a refusal, which are Consul's.
-func (s *shell) asksACL(doing string, what func(*cli.Context, *client.Client) error) cli.ActionFunc {
-	return s.AskAgent(func(c *cli.Context, agent *client.Client) error { return refused(doing, what(c, agent)) })
+// aclAction is like [console.Console.AgentAction], but words API errors as Consul does, because scripts match them.
+func (s *commandSet) aclAction(operation string, what func(*cli.Context, *client.Client) error) cli.ActionFunc {
+	return s.AgentAction(func(c *cli.Context, agent *client.Client) error { return consulError(operation, what(c, agent)) })
 }
 
-func refused(doing string, err error) error {
+func consulError(operation string, err error) error {
 	if e, ok := errors.AsType[*client.Error](err); ok {
-		return fmt.Errorf("%s: Unexpected response code: %d (%s)", "Failed to "+doing, e.Status, e.Message)
+		return fmt.Errorf("%s: Unexpected response code: %d (%s)", "Failed to "+operation, e.Status, e.Message)
 	}
 	return err
 }
 
-// showACL prints a row as -format says.
-func (s *shell) showACL(c *cli.Context, row any, text string) error {
+// showACL prints an ACL object in the format that -format selects.
+func (s *commandSet) showACL(c *cli.Context, row any, text string) error {
 	return s.Show(c, row, func(w io.Writer) { fmt.Fprintln(w, strings.TrimRight(text, "\n")) })
 }
 
 func metaFlag() cli.Flag { return console.SwitchFlag("meta", "print hashes and indexes too") }
 
-func (s *shell) bootstrapCommand() *cli.Command {
+func (s *commandSet) bootstrapCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "bootstrap",
 		Usage:       "create the first management token",
@@ -60,7 +60,7 @@ func (s *shell) bootstrapCommand() *cli.Command {
 		Description: "The secret is random unless FILE holds one, a UUID; \"-\" reads it from standard input. This works once.",
 		Flags:       console.AgentFlags(console.FormatFlag()),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 1, "FILE"); err != nil {
+			if err := console.CheckArgs(c, 0, 1, "FILE"); err != nil {
 				return err
 			}
 			secret := ""
@@ -79,14 +79,14 @@ func (s *shell) bootstrapCommand() *cli.Command {
 			}
 			token, err := agent.Bootstrap(c.Context, secret)
 			if err != nil {
-				return refused("bootstrap ACLs", err)
+				return consulError("bootstrap ACLs", err)
 			}
 			return s.showACL(c, token, token.Text(false))
 		},
 	}
 }
 
-func (s *shell) setAgentTokenCommand() *cli.Command {
+func (s *commandSet) setAgentTokenCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "set-agent-token",
 		Usage:     "replace a token that the agent uses for its own requests",
@@ -95,7 +95,7 @@ func (s *shell) setAgentTokenCommand() *cli.Command {
 			"TOKEN \"-\" is read from standard input, so that other users cannot see it in the process list.",
 		Flags: console.AgentFlags(),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 2, 2, "KIND", "TOKEN"); err != nil {
+			if err := console.CheckArgs(c, 2, 2, "KIND", "TOKEN"); err != nil {
 				return err
 			}
 			kind, secret := c.Args().Get(0), c.Args().Get(1)
@@ -111,7 +111,7 @@ func (s *shell) setAgentTokenCommand() *cli.Command {
 				return err
 			}
 			if err := agent.SetAgentToken(c.Context, kind, secret); err != nil {
-				return refused("set the token "+kind, err)
+				return consulError("set the token "+kind, err)
 			}
 			fmt.Fprintf(s.Stdout, "ACL token %q set successfully\n", kind)
 			return nil

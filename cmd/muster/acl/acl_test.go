@@ -19,12 +19,12 @@ import (
 
 var program = consoletest.Program(Command)
 
-// aclAgent is the HTTP API of an agent with ACLs on.
+// aclAgent is the HTTP API of an agent with ACLs enabled.
 type aclAgent struct {
 	t     *testing.T
 	state *catalog.State
 	env   map[string]string
-	set   map[string]string // tokens of the agent itself
+	set   map[string]string // the agent's own tokens
 }
 
 func (a *aclAgent) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
@@ -66,14 +66,14 @@ func newACLAgent(t *testing.T) *aclAgent {
 // run expects a command line to succeed, and returns what it prints.
 func (a *aclAgent) run(line string) string {
 	a.t.Helper()
-	stdout, stderr, code := consoletest.Run(a.t, program, `key "" { policy = "read" }`, a.env, consoletest.Words("acl "+line)...)
+	stdout, stderr, code := consoletest.Run(a.t, program, `key "" { policy = "read" }`, a.env, consoletest.SplitArgs("acl "+line)...)
 	if code != 0 || stderr != "" {
 		a.t.Fatalf("acl %s: exit code %d, %s", line, code, stderr)
 	}
 	return stdout
 }
 
-// field returns a value as scripts do: awk '/NAME/{print $2}'.
+// field extracts a value as scripts do: awk '/NAME/{print $2}'.
 func field(text, name string) string {
 	for line := range strings.Lines(text) {
 		if words := strings.Fields(line); strings.Contains(line, name) && len(words) > 1 {
@@ -83,7 +83,8 @@ func field(text, name string) string {
 	return ""
 }
 
-// TestACLCommands plays the life of tokens, policies and roles. Of what is printed, IDs count as ID, times as TIME.
+// TestACLCommands creates, changes and deletes tokens, policies and roles. IDs and times in the output are replaced by
+// ID and TIME.
 func TestACLCommands(t *testing.T) {
 	a := newACLAgent(t)
 	file := filepath.Join(t.TempDir(), "secret")
@@ -144,8 +145,8 @@ func TestACLCommands(t *testing.T) {
 	}
 }
 
-// TestACLCommandsRefuse: what the agent refuses is told in the words that scripts look for.
-func TestACLCommandsRefuse(t *testing.T) {
+// Errors use Consul's wording, which scripts match.
+func TestACLCommandErrors(t *testing.T) {
 	a := newACLAgent(t)
 	a.run("bootstrap")
 	for _, tt := range []struct {
@@ -164,7 +165,7 @@ func TestACLCommandsRefuse(t *testing.T) {
 		{"token create -templated-policy x -var a:b", `-var "a:b": templates have one variable, write name:VALUE`, 2},
 		{"set-agent-token dns", "TOKEN is missing", 2},
 	} {
-		stdout, stderr, code := consoletest.Run(t, program, "", a.env, consoletest.Words("acl "+tt.line)...)
+		stdout, stderr, code := consoletest.Run(t, program, "", a.env, consoletest.SplitArgs("acl "+tt.line)...)
 		if code != tt.code || stdout != "" || !strings.Contains(stderr, tt.want) {
 			t.Errorf("acl %s: exit code %d\n%s%s\nwant %s", tt.line, code, stdout, stderr, tt.want)
 		}

@@ -11,7 +11,8 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// grantFlags are the flags for what a token or role is allowed. With the prefix "append-" they add to what there is.
+// grantFlags returns the flags that give permissions to a token or role. With the prefix "append-" they add to the
+// existing ones.
 func grantFlags(prefix string, roles bool) []cli.Flag {
 	how := "allow"
 	if prefix != "" {
@@ -36,8 +37,8 @@ func variableFlag() cli.Flag {
 	return &cli.StringSliceFlag{Name: "var", Usage: "`NAME:VALUE` of a variable of the template, such as name:web"}
 }
 
-// granted returns what the flags of one prefix say, as the token that has it.
-func granted(c *cli.Context, agent *client.Client, prefix string) (t acl.Token, err error) {
+// parseGrants returns a token with the permissions that the flags with the given prefix name.
+func parseGrants(c *cli.Context, agent *client.Client, prefix string) (t acl.Token, err error) {
 	if t.Policies, err = links(c, agent, policyKind, prefix); err != nil {
 		return t, err
 	}
@@ -60,7 +61,7 @@ func granted(c *cli.Context, agent *client.Client, prefix string) (t acl.Token, 
 		t.NodeIdentities = append(t.NodeIdentities, acl.NodeIdentity{NodeName: name, Datacenter: datacenter})
 	}
 	if name := c.String(prefix + "templated-policy"); name != "" {
-		variables, err := variables(c)
+		variables, err := templateVariables(c)
 		if err != nil {
 			return t, err
 		}
@@ -69,14 +70,14 @@ func granted(c *cli.Context, agent *client.Client, prefix string) (t acl.Token, 
 	return t, nil
 }
 
-// links returns links to the policies or roles that flags name.
+// links returns links to the policies or roles that the flags name.
 func links[T any](c *cli.Context, agent *client.Client, k kind[T], prefix string) ([]acl.Link, error) {
 	var list []acl.Link
 	for _, name := range c.StringSlice(prefix + k.name + "-name") {
 		list = append(list, acl.Link{Name: name})
 	}
-	for _, begin := range c.StringSlice(prefix + k.name + "-id") {
-		id, err := k.whole(c, agent, begin)
+	for _, idPrefix := range c.StringSlice(prefix + k.name + "-id") {
+		id, err := k.expandID(c, agent, idPrefix)
 		if err != nil {
 			return nil, err
 		}
@@ -85,8 +86,8 @@ func links[T any](c *cli.Context, agent *client.Client, k kind[T], prefix string
 	return list, nil
 }
 
-// variables returns the values for a template, nil for none.
-func variables(c *cli.Context) (*acl.TemplateVariables, error) {
+// templateVariables parses -var. It returns nil if the flag is not set.
+func templateVariables(c *cli.Context) (*acl.TemplateVariables, error) {
 	var values *acl.TemplateVariables
 	for _, text := range c.StringSlice("var") {
 		name, value, ok := strings.Cut(text, ":")
@@ -101,8 +102,8 @@ func variables(c *cli.Context) (*acl.TemplateVariables, error) {
 	return values, nil
 }
 
-// replaced returns a list after an update: what is set takes the place of the old, unless that is kept, and what is added comes behind it.
-func replaced[T any](keep bool, old, set, add []T) []T {
+// updateList returns a list after an update. A non-empty set replaces old, unless keep is true. Then add is appended.
+func updateList[T any](keep bool, old, set, add []T) []T {
 	if len(set) > 0 && !keep {
 		old = nil
 	}

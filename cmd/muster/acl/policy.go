@@ -10,7 +10,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) policyCommands() []*cli.Command {
+func (s *commandSet) policyCommands() []*cli.Command {
 	own := []cli.Flag{
 		&cli.StringFlag{Name: "description", Usage: "`TEXT` that describes the policy"},
 		&cli.StringFlag{Name: "rules", Usage: "`RULES` in HCL or JSON; @FILE reads them from a file, - from standard input"},
@@ -45,8 +45,8 @@ func noMergeFlag() cli.Flag {
 	return console.SwitchFlag("no-merge", "replace everything, instead of only the settings that have a flag")
 }
 
-// changePolicy sets what flags say but for the name.
-func (s *shell) changePolicy(c *cli.Context, p *acl.Policy) error {
+// changePolicy applies all flags except -name.
+func (s *commandSet) changePolicy(c *cli.Context, p *acl.Policy) error {
 	if c.IsSet("description") {
 		p.Description = c.String("description")
 	}

@@ -10,7 +10,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) roleCommands() []*cli.Command {
+func (s *commandSet) roleCommands() []*cli.Command {
 	own := append(grantFlags("", false), variableFlag(), &cli.StringFlag{Name: "description", Usage: "`TEXT` that describes the role"})
 	return []*cli.Command{
 		roleKind.create(s, "create a role", append([]cli.Flag{&cli.StringFlag{Name: "name", Usage: "`NAME` of the role"}}, own...),
@@ -38,12 +38,12 @@ func (s *shell) roleCommands() []*cli.Command {
 	}
 }
 
-// changeRole sets the description and adds what flags grant.
+// changeRole sets the description and adds the permissions that the flags name.
 func changeRole(c *cli.Context, agent *client.Client, r *acl.Role) error {
 	if c.IsSet("description") {
 		r.Description = c.String("description")
 	}
-	add, err := granted(c, agent, "")
+	add, err := parseGrants(c, agent, "")
 	r.Policies = append(r.Policies, add.Policies...)
 	r.ServiceIdentities = append(r.ServiceIdentities, add.ServiceIdentities...)
 	r.NodeIdentities = append(r.NodeIdentities, add.NodeIdentities...)

@@ -14,14 +14,14 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) templateCommands() []*cli.Command {
+func (s *commandSet) templateCommands() []*cli.Command {
 	name := func() cli.Flag {
 		return &cli.StringFlag{Name: "name", Usage: "the template `NAME`, such as builtin/service"}
 	}
 	return []*cli.Command{
 		{
 			Name: "list", Usage: "list the templates", Flags: console.ReadFlags(),
-			Action: s.asksACL("list the templates", func(c *cli.Context, agent *client.Client) error {
+			Action: s.aclAction("list the templates", func(c *cli.Context, agent *client.Client) error {
 				all, err := agent.Templates(c.Context, console.Query(c))
 				if err != nil {
 					return err
@@ -35,7 +35,7 @@ func (s *shell) templateCommands() []*cli.Command {
 		},
 		{
 			Name: "read", Usage: "print a template", Flags: console.ReadFlags(name()),
-			Action: s.asksACL("read the template", func(c *cli.Context, agent *client.Client) error {
+			Action: s.aclAction("read the template", func(c *cli.Context, agent *client.Client) error {
 				if c.String("name") == "" {
 					return console.Usagef(c, "-name is missing")
 				}
@@ -48,8 +48,8 @@ func (s *shell) templateCommands() []*cli.Command {
 		},
 		{
 			Name: "preview", Usage: "print the policy that a template produces", Flags: console.ReadFlags(name(), variableFlag(), metaFlag()),
-			Action: s.asksACL("preview the template", func(c *cli.Context, agent *client.Client) error {
-				values, err := variables(c)
+			Action: s.aclAction("preview the template", func(c *cli.Context, agent *client.Client) error {
+				values, err := templateVariables(c)
 				switch {
 				case err != nil:
 					return err

@@ -10,7 +10,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) tokenCommands() []*cli.Command {
+func (s *commandSet) tokenCommands() []*cli.Command {
 	return []*cli.Command{
 		tokenKind.create(s, "make a token", slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "description", Usage: "`TEXT` that describes the token"},
@@ -33,44 +33,44 @@ func (s *shell) tokenCommands() []*cli.Command {
 }
 
 func newToken(c *cli.Context, agent *client.Client) (acl.Token, error) {
-	t, err := granted(c, agent, "")
+	t, err := parseGrants(c, agent, "")
 	t.AccessorID, t.SecretID, t.Description = c.String("accessor"), c.String("secret"), c.String("description")
 	t.Local, t.ExpirationTTL = c.Bool("local"), c.Duration("expires-ttl")
 	return t, err
 }
 
 func changeToken(c *cli.Context, agent *client.Client, t *acl.Token) error {
-	set, err := granted(c, agent, "")
+	set, err := parseGrants(c, agent, "")
 	if err != nil {
 		return err
 	}
-	add, err := granted(c, agent, "append-")
+	add, err := parseGrants(c, agent, "append-")
 	if err != nil {
 		return err
 	}
 	if c.IsSet("description") {
 		t.Description = c.String("description")
 	}
-	t.Policies = replaced(c.Bool("merge-policies"), t.Policies, set.Policies, add.Policies)
-	t.Roles = replaced(c.Bool("merge-roles"), t.Roles, set.Roles, add.Roles)
-	t.ServiceIdentities = replaced(c.Bool("merge-service-identities"), t.ServiceIdentities, set.ServiceIdentities, add.ServiceIdentities)
-	t.NodeIdentities = replaced(c.Bool("merge-node-identities"), t.NodeIdentities, set.NodeIdentities, add.NodeIdentities)
-	t.TemplatedPolicies = replaced(false, t.TemplatedPolicies, set.TemplatedPolicies, add.TemplatedPolicies)
+	t.Policies = updateList(c.Bool("merge-policies"), t.Policies, set.Policies, add.Policies)
+	t.Roles = updateList(c.Bool("merge-roles"), t.Roles, set.Roles, add.Roles)
+	t.ServiceIdentities = updateList(c.Bool("merge-service-identities"), t.ServiceIdentities, set.ServiceIdentities, add.ServiceIdentities)
+	t.NodeIdentities = updateList(c.Bool("merge-node-identities"), t.NodeIdentities, set.NodeIdentities, add.NodeIdentities)
+	t.TemplatedPolicies = updateList(false, t.TemplatedPolicies, set.TemplatedPolicies, add.TemplatedPolicies)
 	return nil
 }
 
-func (s *shell) tokenReadCommand() *cli.Command {
+func (s *commandSet) tokenReadCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "read",
 		Usage: "print a token",
 		Flags: console.ReadFlags(tokenKind.idFlags(metaFlag(),
 			console.SwitchFlag("self", "the token that this command uses"),
 			console.SwitchFlag("expanded", "print the rules of all its policies"))...),
-		Action: s.asksACL("read the token", func(c *cli.Context, agent *client.Client) error {
+		Action: s.aclAction("read the token", func(c *cli.Context, agent *client.Client) error {
 			accessor := "self"
 			if !c.Bool("self") {
 				var err error
-				if accessor, err = tokenKind.which(c, agent); err != nil {
+				if accessor, err = tokenKind.selectedID(c, agent); err != nil {
 					return err
 				}
 			}
@@ -90,14 +90,14 @@ func (s *shell) tokenReadCommand() *cli.Command {
 	}
 }
 
-func (s *shell) tokenCloneCommand() *cli.Command {
+func (s *commandSet) tokenCloneCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "clone",
 		Usage: "copy a token",
 		Flags: console.AgentFlags(tokenKind.idFlags(console.DatacenterFlag(), metaFlag(), console.FormatFlag(),
 			&cli.StringFlag{Name: "description", Usage: "`TEXT` that describes the new token", DefaultText: "that of the original"})...),
-		Action: s.asksACL("clone the token", func(c *cli.Context, agent *client.Client) error {
-			accessor, err := tokenKind.which(c, agent)
+		Action: s.aclAction("clone the token", func(c *cli.Context, agent *client.Client) error {
+			accessor, err := tokenKind.selectedID(c, agent)
 			if err != nil {
 				return err
 			}

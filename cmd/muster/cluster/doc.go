@@ -1,4 +1,5 @@
-// Package cluster has the commands about agents and how they find each other: members, joining and leaving, gossip keys, distances and events.
+// Package cluster implements the commands for agents and their membership: members, joining and leaving, gossip keys,
+// round-trip times and events.
 package cluster
 
 import (
@@ -7,12 +8,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Commands returns the commands of this package.
 func Commands(c *console.Console) []*cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return []*cli.Command{
 		s.eventCommand(), s.forceLeaveCommand(), s.infoCommand(), s.joinCommand(), s.keygenCommand(), s.keyringCommand(), s.leaveCommand(),
 		s.membersCommand(), s.readyCommand(), s.reloadCommand(), s.rttCommand(),

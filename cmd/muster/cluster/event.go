@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) eventCommand() *cli.Command {
+func (s *commandSet) eventCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "event",
 		Usage:     "send an event to all agents, or some",
@@ -27,8 +27,8 @@ func (s *shell) eventCommand() *cli.Command {
 	}
 }
 
-func (s *shell) event(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 1, "PAYLOAD"); err != nil {
+func (s *commandSet) event(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 1, "PAYLOAD"); err != nil {
 		return err
 	}
 	e := client.Event{

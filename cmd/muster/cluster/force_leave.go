@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) forceLeaveCommand() *cli.Command {
+func (s *commandSet) forceLeaveCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "force-leave",
 		Usage:       "mark a failed member as left",
@@ -23,8 +23,8 @@ func (s *shell) forceLeaveCommand() *cli.Command {
 	}
 }
 
-func (s *shell) forceLeave(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 1, "NODE"); err != nil {
+func (s *commandSet) forceLeave(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "NODE"); err != nil {
 		return err
 	}
 	agent, err := s.Agent(c)

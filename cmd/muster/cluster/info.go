@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) infoCommand() *cli.Command {
+func (s *commandSet) infoCommand() *cli.Command {
 	return &cli.Command{
 		Name:   "info",
 		Usage:  "print the agent's internal state",
@@ -21,8 +21,8 @@ func (s *shell) infoCommand() *cli.Command {
 	}
 }
 
-func (s *shell) info(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) info(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	agent, err := s.Agent(c)
@@ -40,7 +40,7 @@ func (s *shell) info(c *cli.Context) error {
 			for _, key := range slices.Sorted(maps.Keys(self.Stats[group])) {
 				fmt.Fprintf(tw, "    %s\t= %s\n", key, self.Stats[group][key])
 			}
-			_ = tw.Flush() // fails only as w does, which w remembers
+			_ = tw.Flush() // fails only if w does, and Run reports that
 		}
 	})
 }

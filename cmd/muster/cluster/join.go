@@ -10,7 +10,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) joinCommand() *cli.Command {
+func (s *commandSet) joinCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "join",
 		Usage:       "make the agent join a cluster",
@@ -21,7 +21,7 @@ func (s *shell) joinCommand() *cli.Command {
 	}
 }
 
-func (s *shell) join(c *cli.Context) error {
+func (s *commandSet) join(c *cli.Context) error {
 	if c.NArg() == 0 {
 		return console.Usagef(c, "ADDRESS is missing")
 	}

@@ -14,13 +14,13 @@ import (
 // keyBytes is the length of an AES-256 key.
 const keyBytes = 32
 
-func (s *shell) keygenCommand() *cli.Command {
+func (s *commandSet) keygenCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "keygen",
 		Usage: "print a new key for gossip encryption",
 		Flags: []cli.Flag{console.FormatFlag()},
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 0); err != nil {
+			if err := console.CheckArgs(c, 0, 0); err != nil {
 				return err
 			}
 			key := make([]byte, keyBytes)

@@ -16,7 +16,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) keyringCommand() *cli.Command {
+func (s *commandSet) keyringCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "keyring",
 		Usage: "list and change the keys that encrypt gossip",
@@ -36,10 +36,10 @@ func (s *shell) keyringCommand() *cli.Command {
 	}
 }
 
-// keyChange is what one flag of the keyring command does.
+// keyChange is the operation behind one flag of the keyring command.
 type keyChange struct {
-	flag, doing string
-	change      func(*client.Client, *cli.Context, string, client.KeyringOptions) error
+	flag, message string
+	change        func(*client.Client, *cli.Context, string, client.KeyringOptions) error
 }
 
 var keyChanges = [...]keyChange{
@@ -54,8 +54,8 @@ var keyChanges = [...]keyChange{
 	}},
 }
 
-func (s *shell) keyring(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) keyring(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	var changes []keyChange
@@ -84,7 +84,7 @@ func (s *shell) keyring(c *cli.Context) error {
 	return s.changeKeys(c, agent, changes[0], k)
 }
 
-func (s *shell) changeKeys(c *cli.Context, agent *client.Client, change keyChange, k client.KeyringOptions) error {
+func (s *commandSet) changeKeys(c *cli.Context, agent *client.Client, change keyChange, k client.KeyringOptions) error {
 	key := c.String(change.flag)
 	if key == "-" {
 		text, err := io.ReadAll(io.LimitReader(s.Stdin, 1<<10))
@@ -96,11 +96,11 @@ func (s *shell) changeKeys(c *cli.Context, agent *client.Client, change keyChang
 	if key == "" {
 		return console.Usagef(c, "-%s: KEY is empty (`%s keygen` makes one)", change.flag, s.Name)
 	}
-	fmt.Fprintf(s.Stdout, "==> %s\n", change.doing)
+	fmt.Fprintf(s.Stdout, "==> %s\n", change.message)
 	return change.change(agent, c, key, k)
 }
 
-func (s *shell) listKeys(c *cli.Context, agent *client.Client, k client.KeyringOptions) error {
+func (s *commandSet) listKeys(c *cli.Context, agent *client.Client, k client.KeyringOptions) error {
 	rings, err := agent.GossipKeys(c.Context, k)
 	if err != nil {
 		return err
@@ -121,7 +121,7 @@ func (s *shell) listKeys(c *cli.Context, agent *client.Client, k client.KeyringO
 	if err != nil {
 		return err
 	}
-	return s.failedMembers(rings)
+	return s.reportFailedMembers(rings)
 }
 
 func poolName(ring api.Keyring) string {
@@ -131,8 +131,8 @@ func poolName(ring api.Keyring) string {
 	return ring.Datacenter + " (LAN)"
 }
 
-// failedMembers tells which members did not say what keys they hold; with any, the list is not whole.
-func (s *shell) failedMembers(rings []api.Keyring) error {
+// reportFailedMembers prints the members that did not report their keys. It returns an error if there are any.
+func (s *commandSet) reportFailedMembers(rings []api.Keyring) error {
 	failed := false
 	for _, ring := range rings {
 		if len(ring.Messages) == 0 {

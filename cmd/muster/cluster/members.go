@@ -20,7 +20,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) membersCommand() *cli.Command {
+func (s *commandSet) membersCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "members",
 		Usage: "list the members of the cluster",
@@ -35,8 +35,8 @@ func (s *shell) membersCommand() *cli.Command {
 	}
 }
 
-func (s *shell) members(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) members(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	status, err := regexp.Compile("^(?:" + c.String("status") + ")$")
@@ -66,9 +66,9 @@ func (s *shell) members(c *cli.Context) error {
 	slices.SortFunc(members, func(a, b api.AgentMember) int { return cmp.Compare(a.Name, b.Name) })
 	return s.Show(c, members, func(w io.Writer) {
 		if c.Bool("detailed") {
-			console.Table(w, memberTags(members))
+			console.Table(w, memberTagRows(members))
 		} else {
-			console.Table(w, memberColumns(members))
+			console.Table(w, memberRows(members))
 		}
 		if names := client.NoServer(members); len(names) > 0 {
 			fmt.Fprintf(w, "\nAlive, but without a connection to any server: %s. `muster doctor` says what to do.\n", strings.Join(names, ", "))
@@ -82,7 +82,7 @@ func (s *shell) members(c *cli.Context) error {
 	})
 }
 
-// segmentFlag is of Consul's enterprise edition; here is one segment, so only what names all is taken.
+// segmentFlag returns a flag of Consul Enterprise. muster has no segments, so it accepts only "_all".
 func segmentFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "segment", Value: "_all", Usage: "accepted for compatibility with Consul: `_all`", Hidden: true,
@@ -95,7 +95,7 @@ func segmentFlag() cli.Flag {
 	}
 }
 
-func memberColumns(members []api.AgentMember) [][]string {
+func memberRows(members []api.AgentMember) [][]string {
 	rows := [][]string{{"Node", "Address", "Status", "Type", "Build", "Protocol", "DC"}}
 	for _, m := range members {
 		rows = append(rows, []string{m.Name, memberAddress(m), statusName(m.Status), memberType(m.Tags["role"]), m.Version(), m.Tags["vsn"], m.Tags["dc"]})
@@ -103,7 +103,7 @@ func memberColumns(members []api.AgentMember) [][]string {
 	return rows
 }
 
-func memberTags(members []api.AgentMember) [][]string {
+func memberTagRows(members []api.AgentMember) [][]string {
 	rows := [][]string{{"Node", "Address", "Status", "Tags"}}
 	for _, m := range members {
 		var tags []string
@@ -119,7 +119,7 @@ func memberAddress(m api.AgentMember) string {
 	return net.JoinHostPort(m.Addr, strconv.Itoa(int(m.Port)))
 }
 
-// memberType names a role as Consul's clients know it: servers carry the role "consul".
+// memberType translates Consul's role tag, in which servers are "consul".
 func memberType(role string) string {
 	switch role {
 	case "consul":

@@ -17,23 +17,23 @@ func TestMembers(t *testing.T) {
 		"eu": {"LostSince": "2026-12-23T15:00:00Z"}}}`}
 	const abroad = "GET /v1/agent/members?wan=1\nGET /v1/agent/self"
 	for _, e := range []consoletest.Example{
-		{Args: "members", Answers: both, Asks: "GET /v1/agent/members", Stdout: `
+		{Args: "members", Responses: both, Requests: "GET /v1/agent/members", Stdout: `
 Node   Address         Status  Type    Build  Protocol  DC
 alpha  [fd00::1]:8301  alive   server  0.1.0  2         dc1
 zed    10.0.0.9:8301   failed  client  0.1.0  2         dc1
 `},
-		{Args: "members --status=fail.*|left -wan", Answers: both, Asks: abroad, Stdout: `
+		{Args: "members --status=fail.*|left -wan", Responses: both, Requests: abroad, Stdout: `
 Node  Address        Status  Type    Build  Protocol  DC
 zed   10.0.0.9:8301  failed  client  0.1.0  2         dc1
 
 Out of reach: eu since 2026-12-23T15:00:00Z (there is no copy of its catalog); us since 2026-12-23T16:00:00Z (the copy of its catalog is 1m5s old). ` + "`muster doctor`" + ` says what to do.
 `},
-		{Args: "members -detailed -status alive", Answers: both, Asks: "GET /v1/agent/members", Stdout: `
+		{Args: "members -detailed -status alive", Responses: both, Requests: "GET /v1/agent/members", Stdout: `
 Node   Address         Status  Tags
 alpha  [fd00::1]:8301  alive   build=0.1.0,dc=dc1,role=consul,vsn=2
 `},
-		{Args: "members -status left", Answers: both, Asks: "GET /v1/agent/members", Code: 1, Stderr: `no member matches -status "left"`},
-		{Args: "members -status=alive -format=json", Answers: both, Asks: "GET /v1/agent/members", Stdout: `
+		{Args: "members -status left", Responses: both, Requests: "GET /v1/agent/members", Code: 1, Stderr: `no member matches -status "left"`},
+		{Args: "members -status=alive -format=json", Responses: both, Requests: "GET /v1/agent/members", Stdout: `
 [
     {
         "Name": "alpha",
@@ -56,21 +56,21 @@ alpha  [fd00::1]:8301  alive   build=0.1.0,dc=dc1,role=consul,vsn=2
 ]
 `},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
 func TestInfo(t *testing.T) {
 	self := map[string]string{"GET /v1/agent/self": `200 {"Config":{"Datacenter":"dc1"},"Stats":{"raft":{"term":"2","last_log_index":"17"},"agent":{"checks":"3"}}}`}
 	for _, e := range []consoletest.Example{
-		{Args: "info", Answers: self, Asks: "GET /v1/agent/self", Stdout: `
+		{Args: "info", Responses: self, Requests: "GET /v1/agent/self", Stdout: `
 agent:
     checks = 3
 raft:
     last_log_index = 17
     term           = 2
 `},
-		{Args: "info -format json", Answers: self, Asks: "GET /v1/agent/self", Stdout: `
+		{Args: "info -format json", Responses: self, Requests: "GET /v1/agent/self", Stdout: `
 {
     "agent": {
         "checks": "3"
@@ -82,20 +82,20 @@ raft:
 }
 `},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
 func TestReloadAndLeave(t *testing.T) {
 	for _, e := range []consoletest.Example{
-		{Args: "reload", Answers: map[string]string{"PUT /v1/agent/reload": "200 +2 services, ~1 check"}, Asks: "PUT /v1/agent/reload",
+		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "200 +2 services, ~1 check"}, Requests: "PUT /v1/agent/reload",
 			Stdout: "Configuration reloaded: +2 services, ~1 check\n"},
-		{Args: "reload", Answers: map[string]string{"PUT /v1/agent/reload": "200 "}, Asks: "PUT /v1/agent/reload", Stdout: "Configuration reloaded\n"},
-		{Args: "reload", Answers: map[string]string{"PUT /v1/agent/reload": "503 web.json:3:5: unknown key"}, Asks: "PUT /v1/agent/reload",
+		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "200 "}, Requests: "PUT /v1/agent/reload", Stdout: "Configuration reloaded\n"},
+		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "503 web.json:3:5: unknown key"}, Requests: "PUT /v1/agent/reload",
 			Code: 1, Stderr: "web.json:3:5: unknown key"},
-		{Args: "leave", Answers: map[string]string{"PUT /v1/agent/leave": "200 "}, Asks: "PUT /v1/agent/leave", Stdout: "Graceful leave complete\n"},
+		{Args: "leave", Responses: map[string]string{"PUT /v1/agent/leave": "200 "}, Requests: "PUT /v1/agent/leave", Stdout: "Graceful leave complete\n"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 

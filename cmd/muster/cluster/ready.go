@@ -7,12 +7,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) readyCommand() *cli.Command {
+func (s *commandSet) readyCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "ready",
 		Usage: "exit with 0 if the agent is ready, with 1 if not: for health checks",
 		Flags: console.AgentFlags(),
-		Action: s.Controls(func(c *cli.Context, agent *client.Client) error {
+		Action: s.ControlAction(func(c *cli.Context, agent *client.Client) error {
 			return agent.Ready(c.Context)
 		}),
 	}

@@ -9,12 +9,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) reloadCommand() *cli.Command {
+func (s *commandSet) reloadCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "reload",
 		Usage: "reload the agent's configuration",
 		Flags: console.AgentFlags(),
-		Action: s.Controls(func(c *cli.Context, agent *client.Client) error {
+		Action: s.ControlAction(func(c *cli.Context, agent *client.Client) error {
 			changes, err := agent.Reload(c.Context)
 			if err != nil {
 				return err

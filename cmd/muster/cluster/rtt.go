@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) rttCommand() *cli.Command {
+func (s *commandSet) rttCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "rtt",
 		Usage:     "estimate the round trip between two nodes",
@@ -25,8 +25,8 @@ func (s *shell) rttCommand() *cli.Command {
 	}
 }
 
-func (s *shell) rtt(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 2, "NODE1", "NODE2"); err != nil {
+func (s *commandSet) rtt(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 2, "NODE1", "NODE2"); err != nil {
 		return err
 	}
 	agent, err := s.Agent(c)
@@ -45,26 +45,26 @@ func (s *shell) rtt(c *cli.Context) error {
 		}
 		nodes = append(nodes, own)
 	}
-	find, source := placesInLAN, "LAN"
+	find, source := lanCoordinates, "LAN"
 	if wan {
 		for _, n := range nodes {
 			if node, dc, _ := strings.Cut(n, "."); node == "" || dc == "" {
 				return console.Usagef(c, "%q: with -wan a server is written NODE.DATACENTER", n)
 			}
 		}
-		find, source = placesInWAN, "WAN"
+		find, source = wanCoordinates, "WAN"
 	}
-	places, err := find(c.Context, agent)
+	coordinates, err := find(c.Context, agent)
 	if err != nil {
 		return err
 	}
 	var ends [2]api.CoordinateEntry
 	for i, name := range nodes {
-		at := slices.IndexFunc(places, func(e api.CoordinateEntry) bool { return strings.EqualFold(e.Node, name) })
+		at := slices.IndexFunc(coordinates, func(e api.CoordinateEntry) bool { return strings.EqualFold(e.Node, name) })
 		if at < 0 {
 			return fmt.Errorf("there is no coordinate of %q", name)
 		}
-		ends[i] = places[at]
+		ends[i] = coordinates[at]
 	}
 	rtt, err := ends[0].RTT(ends[1])
 	if err != nil {
@@ -74,13 +74,13 @@ func (s *shell) rtt(c *cli.Context) error {
 	return nil
 }
 
-// placesInLAN returns where the nodes of the agent's datacenter are.
-func placesInLAN(ctx context.Context, agent *client.Client) ([]api.CoordinateEntry, error) {
+// lanCoordinates returns the coordinates of the nodes in the agent's datacenter.
+func lanCoordinates(ctx context.Context, agent *client.Client) ([]api.CoordinateEntry, error) {
 	return agent.Coordinates(ctx, client.Query{})
 }
 
-// placesInWAN returns where the servers of all datacenters are, as NODE.DATACENTER.
-func placesInWAN(ctx context.Context, agent *client.Client) ([]api.CoordinateEntry, error) {
+// wanCoordinates returns the coordinates of the servers of all datacenters, named NODE.DATACENTER.
+func wanCoordinates(ctx context.Context, agent *client.Client) ([]api.CoordinateEntry, error) {
 	datacenters, err := agent.CoordinateDatacenters(ctx)
 	var out []api.CoordinateEntry
 	for _, dc := range datacenters {

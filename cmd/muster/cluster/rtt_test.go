@@ -21,16 +21,16 @@ func TestRTT(t *testing.T) {
 		"GET /v1/agent/self": self, "GET /v1/coordinate/nodes": nodes, "GET /v1/coordinate/datacenters": datacenters,
 	}
 	for _, e := range []consoletest.Example{
-		{Args: "rtt n2", Asks: own + lan, Stdout: "\nEstimated n2 <-> n1 rtt: 0.710 ms (using LAN coordinates)\n"},
-		{Args: "rtt N1 n2", Asks: lan, Stdout: "\nEstimated N1 <-> n2 rtt: 0.710 ms (using LAN coordinates)\n"},
-		{Args: "rtt -wan n1.dc2", Asks: own + wan, Stdout: "\nEstimated n1.dc2 <-> n1.dc1 rtt: 50.000 ms (using WAN coordinates)\n"},
-		{Args: "rtt n1.dc2 -wan n1.DC2", Asks: wan, Stdout: "\nEstimated n1.dc2 <-> n1.DC2 rtt: 0.000 ms (using WAN coordinates)\n"},
-		{Args: "rtt n1 n3", Asks: lan, Code: 1, Stderr: `there is no coordinate of "n3"`},
-		{Args: "rtt n1 odd", Asks: lan, Code: 1, Stderr: "Vec has 1 numbers, not 8"},
-		{Args: "rtt -wan n1", Asks: "GET /v1/agent/self", Code: 2, Stderr: "a server is written NODE.DATACENTER"},
+		{Args: "rtt n2", Requests: own + lan, Stdout: "\nEstimated n2 <-> n1 rtt: 0.710 ms (using LAN coordinates)\n"},
+		{Args: "rtt N1 n2", Requests: lan, Stdout: "\nEstimated N1 <-> n2 rtt: 0.710 ms (using LAN coordinates)\n"},
+		{Args: "rtt -wan n1.dc2", Requests: own + wan, Stdout: "\nEstimated n1.dc2 <-> n1.dc1 rtt: 50.000 ms (using WAN coordinates)\n"},
+		{Args: "rtt n1.dc2 -wan n1.DC2", Requests: wan, Stdout: "\nEstimated n1.dc2 <-> n1.DC2 rtt: 0.000 ms (using WAN coordinates)\n"},
+		{Args: "rtt n1 n3", Requests: lan, Code: 1, Stderr: `there is no coordinate of "n3"`},
+		{Args: "rtt n1 odd", Requests: lan, Code: 1, Stderr: "Vec has 1 numbers, not 8"},
+		{Args: "rtt -wan n1", Requests: "GET /v1/agent/self", Code: 2, Stderr: "a server is written NODE.DATACENTER"},
 		{Args: "rtt", Code: 2, Stderr: "NODE1"},
 	} {
-		e.Answers = answers
-		e.Try(t, program)
+		e.Responses = answers
+		e.Check(t, program)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"muster/catalog/client"
 )
 
-// AgentFlags are the flags of every command that talks to an agent, followed by the command's own.
+// AgentFlags returns a command's own flags, followed by those for connecting to an agent.
 func AgentFlags(own ...cli.Flag) []cli.Flag {
 	return append(append(own, TLSFlags("-http-addr")...),
 		&cli.StringFlag{Name: "http-addr", Usage: "`ADDRESS` of the agent: host:port, http(s)://host:port or unix:///path (or MUSTER_HTTP_ADDR, CONSUL_HTTP_ADDR)", DefaultText: "127.0.0.1:8500"},
@@ -18,7 +18,7 @@ func AgentFlags(own ...cli.Flag) []cli.Flag {
 	)
 }
 
-// ReadFlags are the flags of commands that read shared state.
+// ReadFlags is like AgentFlags, and adds the flags of commands that read replicated state.
 func ReadFlags(own ...cli.Flag) []cli.Flag {
 	return AgentFlags(append(own, DatacenterFlag(),
 		SwitchFlag("stale", "let any server answer; the data may be old"),
@@ -26,37 +26,37 @@ func ReadFlags(own ...cli.Flag) []cli.Flag {
 	)...)
 }
 
-// FilterFlag is the flag of commands whose results the agent can filter.
+// FilterFlag returns -filter, for commands whose results the agent can filter.
 func FilterFlag() cli.Flag {
 	return &cli.StringFlag{Name: "filter", Usage: "list only what matches `EXPRESSION`, such as 'Meta.rack == \"r1\"'"}
 }
 
-// DatacenterFlag names another datacenter than the agent's own.
+// DatacenterFlag returns -datacenter.
 func DatacenterFlag() cli.Flag {
 	return &cli.StringFlag{Name: "datacenter", Usage: "send the request to datacenter `DC`", DefaultText: "the agent's own"}
 }
 
-// Query returns what ReadFlags ask for.
+// Query returns the query options that ReadFlags set.
 func Query(c *cli.Context) client.Query {
 	return client.Query{Datacenter: c.String("datacenter"), Stale: c.Bool("stale")}
 }
 
-// Agent returns a client of the agent that flags and environment name.
+// Agent returns a client for the agent that the flags and the environment name.
 func (con *Console) Agent(c *cli.Context) (*client.Client, error) {
 	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
 	token, err := con.token(c)
 	if err != nil {
 		return nil, err
 	}
-	secure, err := con.switched(c, "HTTP_SSL", false)
+	secure, err := con.boolEnv(c, "HTTP_SSL", false)
 	if err != nil {
 		return nil, err
 	}
-	trust, err := con.TLS(c)
+	tlsConfig, err := con.TLS(c)
 	if err != nil {
 		return nil, err
 	}
-	api, err := client.New(client.Config{Addr: addr, Token: token, Secure: secure, TLS: trust})
+	api, err := client.New(client.Config{Addr: addr, Token: token, Secure: secure, TLS: tlsConfig})
 	if err != nil {
 		return nil, Usagef(c, "%s: %v", from, err)
 	}
@@ -64,21 +64,21 @@ func (con *Console) Agent(c *cli.Context) (*client.Client, error) {
 	return api, nil
 }
 
-// AskAgent is the action of a command that takes no arguments and asks the agent something.
-func (con *Console) AskAgent(what func(*cli.Context, *client.Client) error) cli.ActionFunc {
+// AgentAction returns the action for a command that takes no arguments and needs a client for the agent.
+func (con *Console) AgentAction(action func(*cli.Context, *client.Client) error) cli.ActionFunc {
 	return func(c *cli.Context) error {
-		if err := Arguments(c, 0, 0); err != nil {
+		if err := CheckArgs(c, 0, 0); err != nil {
 			return err
 		}
 		agent, err := con.Agent(c)
 		if err != nil {
 			return err
 		}
-		return what(c, agent)
+		return action(c, agent)
 	}
 }
 
-// NoResults returns what to say about an empty list: text, unless ACLs may have hidden what is there.
+// NoResults returns the message for an empty list. That is text, unless ACLs may have hidden results.
 func (con *Console) NoResults(text string) string {
 	if con.client == nil || !con.client.ResultsHidden() {
 		return text
@@ -86,8 +86,8 @@ func (con *Console) NoResults(text string) string {
 	return "ACLs hide results that this request may not read, and nothing else matches. Use a token that may read them: -token-file or CONSUL_HTTP_TOKEN."
 }
 
-// unreachable says what to do about an agent that does not answer.
-func unreachable(e *client.UnreachableError) string {
+// unreachableMessage explains what to do about an agent that cannot be reached.
+func unreachableMessage(e *client.UnreachableError) string {
 	cause := ""
 	if !errors.Is(e, syscall.ECONNREFUSED) {
 		cause = fmt.Sprintf(" (%v)", e.Err)

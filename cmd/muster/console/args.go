@@ -15,21 +15,19 @@ func expandHelp(args []string) []string {
 	return slices.Concat(args[:1], args[2:], []string{"-h"})
 }
 
-// reorder moves the flags of a command before its arguments, since the flag
-// parser stops at the first argument: "kv get web/ -recurse" means what it says.
-// What follows "--" is never a flag.
+// reorder moves a command's flags in front of its arguments, because the flag parser stops at the first argument. So
+// "kv get web/ -recurse" works. Nothing after "--" is a flag.
 //
-// "kv put" keeps its order. A value may look like a flag ("kv put offset -5"),
-// and a value must never be lost to a guess. Nor do commands that run others:
-// what follows the first argument is for these.
+// Some commands keep their order. The value of "kv put" may look like a flag, as in "kv put offset -5", and must never
+// be mistaken for one. Commands that run another program pass everything after their first argument to it.
 func reorder(commands []*cli.Command, args []string) []string {
-	command, at := find(commands, args)
+	command, at := findCommand(commands, args)
 	switch {
 	case command == nil:
 		return args
 	case at+1 < len(args) && isHelp(args[at+1]):
 		return args[:at+2]
-	case args[at-1] == "kv" && command.Name == "put", at == 1 && slices.Contains(runsOthers(), command.Name):
+	case args[at-1] == "kv" && command.Name == "put", at == 1 && slices.Contains(wrapperCommands(), command.Name):
 		return args
 	}
 	var flags, rest []string
@@ -39,12 +37,12 @@ func reorder(commands []*cli.Command, args []string) []string {
 			rest = append(rest, args[i+1:]...)
 			i = len(args)
 		case isHelp(arg):
-			return append(args[:at+1:at+1], arg) // the library would look for a topic among the arguments
+			return append(args[:at+1:at+1], arg) // the library would treat the arguments as a help topic
 		case len(arg) < 2 || arg[0] != '-':
 			rest = append(rest, arg)
-		case TakesNext(command, arg):
+		case TakesValue(command, arg):
 			if i+1 == len(args) {
-				return args // the parser says that the value is missing
+				return args // the parser reports the missing value
 			}
 			flags = append(flags, arg, args[i+1])
 			i++
@@ -55,15 +53,15 @@ func reorder(commands []*cli.Command, args []string) []string {
 	return slices.Concat(args[:at+1], flags, []string{"--"}, rest)
 }
 
-// runsOthers are the commands whose arguments are a command of their own.
-func runsOthers() []string { return []string{"exec", "lock", "watch"} }
+// wrapperCommands returns the commands whose arguments are another command line.
+func wrapperCommands() []string { return []string{"exec", "lock", "watch"} }
 
 func isHelp(arg string) bool {
 	return slices.Contains([]string{"-h", "--h", "-help", "--help"}, arg)
 }
 
-// find returns the command without subcommands that args name, and where its name stands.
-func find(commands []*cli.Command, args []string) (*cli.Command, int) {
+// findCommand returns the leaf command that args name, and the index of its name.
+func findCommand(commands []*cli.Command, args []string) (*cli.Command, int) {
 	for i := 1; i < len(args); i++ {
 		at := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(args[i]) })
 		if at < 0 {
@@ -77,8 +75,8 @@ func find(commands []*cli.Command, args []string) (*cli.Command, int) {
 	return nil, 0
 }
 
-// TakesNext reports whether a flag's value is the argument that follows it.
-func TakesNext(c *cli.Command, arg string) bool {
+// TakesValue reports whether the flag arg takes the next argument as its value.
+func TakesValue(c *cli.Command, arg string) bool {
 	name := strings.TrimPrefix(arg[1:], "-")
 	for _, f := range c.Flags {
 		if slices.Contains(f.Names(), name) {

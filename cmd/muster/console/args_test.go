@@ -8,7 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// someCommands have flags with a value and without one.
+// someCommands returns commands with boolean flags and flags that take a value.
 func someCommands(*Console) []*cli.Command {
 	text := func(name string) cli.Flag { return &cli.StringFlag{Name: name} }
 	return []*cli.Command{

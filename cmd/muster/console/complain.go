@@ -9,11 +9,11 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// complain writes the error that ends a command.
-func (con *Console) complain(format string, args ...any) {
+// printError prints the error that ends a command.
+func (con *Console) printError(format string, args ...any) {
 	text := terminal.WithoutControls(fmt.Sprintf("Error: "+format, args...))
 	if ToJournal() {
-		text = "<3>" + strings.ReplaceAll(text, "\n", "\n<3>") // the priority of errors; without one it is information
+		text = "<3>" + strings.ReplaceAll(text, "\n", "\n<3>") // journald's error priority; the default is info
 	}
 	fmt.Fprintln(con.Stderr, text)
 }
@@ -21,5 +21,5 @@ func (con *Console) complain(format string, args ...any) {
 // ToJournal reports whether journald reads the standard error of this process.
 func ToJournal() bool {
 	yes, err := journal.StderrIsJournalStream()
-	return err == nil && yes // with an error, JOURNAL_STREAM is not journald's
+	return err == nil && yes // on error, JOURNAL_STREAM was not set by journald
 }

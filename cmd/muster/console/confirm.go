@@ -14,10 +14,11 @@ import (
 
 var errDeclined = errors.New("nothing was changed")
 
-// YesFlag is for commands that call Confirm.
+// YesFlag returns -yes, for commands that call Confirm.
 func YesFlag() cli.Flag { return SwitchFlag("yes", "do not ask for confirmation") }
 
-// Confirm asks whoever sits at a terminal whether to go on, after it has said what happens then. Scripts are not asked.
+// Confirm prints what is about to happen and asks the user whether to continue. It does not ask with -yes, or without a
+// terminal.
 func (con *Console) Confirm(c *cli.Context, what string) error {
 	if c.Bool("yes") || !isTerminal(con.Stdin) || !isTerminal(con.Stdout) {
 		return nil
@@ -35,8 +36,8 @@ func (con *Console) Confirm(c *cli.Context, what string) error {
 }
 
 func isTerminal(stream any) bool {
-	if latched, is := stream.(*latchedWriter); is {
-		stream = latched.w
+	if sticky, is := stream.(*stickyErrWriter); is {
+		stream = sticky.w
 	}
 	f, is := stream.(*os.File)
 	return is && term.IsTerminal(int(f.Fd()))

@@ -6,23 +6,23 @@ import (
 	"muster/catalog/client"
 )
 
-// ControlEnv names the socket on which an agent is reloaded and says whether it is ready, wherever its HTTP API
-// listens. The agent opens it, and the commands for that ask there unless they are told another address.
+// ControlEnv is the environment variable with the path of the control socket. The agent serves reload and readiness
+// there, wherever its HTTP API listens.
 const ControlEnv = "MUSTER_CONTROL_SOCKET"
 
-// Controls is the action of a command for which the control socket is enough.
-func (con *Console) Controls(what func(*cli.Context, *client.Client) error) cli.ActionFunc {
-	return con.AskAgent(func(c *cli.Context, agent *client.Client) error {
+// ControlAction is like AgentAction, but uses the control socket if one is set and no HTTP address is.
+func (con *Console) ControlAction(action func(*cli.Context, *client.Client) error) cli.ActionFunc {
+	return con.AgentAction(func(c *cli.Context, agent *client.Client) error {
 		addr, _ := con.Setting(c, "http-addr", "HTTP_ADDR")
 		path := con.Env(ControlEnv)
 		if addr != "" || path == "" {
-			return what(c, agent)
+			return action(c, agent)
 		}
 		local, err := client.New(client.Config{Addr: "unix://" + path})
 		if err != nil {
 			return err
 		}
 		defer local.Close()
-		return what(c, local)
+		return action(c, local)
 	})
 }

@@ -13,14 +13,14 @@ import (
 
 // Exit codes.
 const (
-	exitOK      = 0
-	exitFailure = 1                          // the agent cannot be reached, refuses, or has not what was asked for
-	exitUsage   = 2                          // the command line cannot be understood
-	exitChild   = 2                          // "lock -child-exit-code": the command failed
-	ExitUnread  = 128 + int(syscall.SIGPIPE) // what a shell says of a program that wrote to a closed pipe
+	exitOK         = 0
+	exitFailure    = 1                          // the agent is unreachable, refuses the request, or lacks what was requested
+	exitUsage      = 2                          // the command line is invalid
+	exitChild      = 2                          // "lock -child-exit-code": the command failed
+	ExitBrokenPipe = 128 + int(syscall.SIGPIPE) // what a shell reports for a program that wrote to a closed pipe
 )
 
-// usageError is a command line that cannot be understood.
+// usageError is an invalid command line.
 type usageError struct {
 	command string // as typed, with the program's name
 	text    string
@@ -28,12 +28,12 @@ type usageError struct {
 
 func (e *usageError) Error() string { return e.text }
 
-// Usagef is the error of a command line that cannot be understood. The program then ends with exit code 2.
+// Usagef returns an error for an invalid command line. The program then exits with code 2.
 func Usagef(c *cli.Context, format string, args ...any) error {
 	return &usageError{command: c.Command.HelpName, text: fmt.Sprintf(format, args...)}
 }
 
-// onUsageError words what the flag parser refuses.
+// onUsageError rewords the errors of the flag parser.
 func onUsageError(c *cli.Context, err error, _ bool) error {
 	text := err.Error()
 	if name, unknown := strings.CutPrefix(text, "flag provided but not defined: -"); unknown {
@@ -42,17 +42,17 @@ func onUsageError(c *cli.Context, err error, _ bool) error {
 	return Usagef(c, "%s", text)
 }
 
-// ErrReported ends a command that failed and has said why on its own.
+// ErrReported fails a command that has already printed the reason.
 var ErrReported = errors.New("the command has said why it failed")
 
-// ChildError is that of a program that a command has run, where its failure is to be told by exit code 2.
+// ChildError is the failure of a program that a command ran. muster then exits with code 2.
 type ChildError struct{ Code int }
 
 func (e *ChildError) Error() string {
 	return fmt.Sprintf("the command ended with exit code %d", e.Code)
 }
 
-// exit tells of an error and returns the exit code it stands for.
+// exit prints err and returns the exit code for it.
 func (con *Console) exit(err error) int {
 	if err == nil {
 		return exitOK
@@ -61,14 +61,14 @@ func (con *Console) exit(err error) int {
 		return exitFailure
 	}
 	if usage, ok := errors.AsType[*usageError](err); ok {
-		con.complain("%s\nRun \"%s -h\" for help.", usage.text, usage.command)
+		con.printError("%s\nRun \"%s -h\" for help.", usage.text, usage.command)
 		return exitUsage
 	}
 	if u, ok := errors.AsType[*client.UnreachableError](err); ok {
-		con.complain("%s", unreachable(u))
+		con.printError("%s", unreachableMessage(u))
 		return exitFailure
 	}
-	con.complain("%v%s", err, UntrustedHint(err))
+	con.printError("%v%s", err, UntrustedHint(err))
 	if _, ok := errors.AsType[*ChildError](err); ok {
 		return exitChild
 	}

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// ReadArgument returns what an argument stands for: itself, @FILE a file's content, - standard input.
+// ReadArgument returns the data of an argument: a file's content for @FILE, standard input for "-", or else the
+// argument itself.
 func (con *Console) ReadArgument(arg string) ([]byte, error) {
 	if arg == "-" {
 		data, err := io.ReadAll(con.Stdin)
@@ -22,7 +23,7 @@ func (con *Console) ReadArgument(arg string) ([]byte, error) {
 	return []byte(arg), nil
 }
 
-// ReadFile returns what a file holds, "-" being standard input.
+// ReadFile returns the content of a file, or standard input for "-".
 func (con *Console) ReadFile(file string) (string, error) {
 	read := func() ([]byte, error) { return os.ReadFile(file) }
 	if file == "-" {

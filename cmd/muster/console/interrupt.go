@@ -14,16 +14,16 @@ import (
 	"muster/probes/child"
 )
 
-// errUnread ends a command whose output has no reader any more, as in `muster monitor | head`.
-var errUnread = errors.New("nobody reads the output any more")
+// errBrokenPipe ends a command whose output is no longer read, as in `muster monitor | head`.
+var errBrokenPipe = errors.New("nobody reads the output any more")
 
-// Interruptible returns a context that ends when the user ends the command: by a signal, by closing the
-// terminal, or by closing the pipe that the command writes to. The command then cleans up, and returns.
+// Interruptible returns a context that is cancelled on a signal, when the terminal closes, or when the output pipe
+// closes. The command should then clean up and return.
 func (con *Console) Interruptible(c *cli.Context) (context.Context, context.CancelFunc) {
 	ctx, stop := signal.NotifyContext(c.Context, child.EndSignals()...)
 	ctx, cancel := context.WithCancelCause(ctx)
-	if out, is := con.Stdout.(*latchedWriter); is {
-		out.unread = func() { cancel(errUnread) }
+	if out, is := con.Stdout.(*stickyErrWriter); is {
+		out.onBrokenPipe = func() { cancel(errBrokenPipe) }
 	}
 	// Without this, a write to a closed pipe would end the process before it has cleaned up.
 	pipes := make(chan os.Signal, 1)
@@ -35,7 +35,7 @@ func (con *Console) Interruptible(c *cli.Context) (context.Context, context.Canc
 	}
 }
 
-// UnlessInterrupted returns err, or nil when the user ended what failed.
+// UnlessInterrupted returns err, or nil if ctx was cancelled.
 func UnlessInterrupted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil
@@ -43,20 +43,20 @@ func UnlessInterrupted(ctx context.Context, err error) error {
 	return err
 }
 
-// latchedWriter remembers the first failure, so that output lost to a full disk is not success.
-type latchedWriter struct {
-	w      io.Writer
-	err    error
-	unread func() // called when the reader has gone; may be nil
+// stickyErrWriter records the first write error, so that a command whose output was lost does not exit with 0.
+type stickyErrWriter struct {
+	w            io.Writer
+	err          error
+	onBrokenPipe func() // called on EPIPE; may be nil
 }
 
-func (l *latchedWriter) Write(p []byte) (int, error) {
+func (l *stickyErrWriter) Write(p []byte) (int, error) {
 	n, err := l.w.Write(p)
 	if l.err == nil {
 		l.err = err
 	}
-	if errors.Is(err, syscall.EPIPE) && l.unread != nil {
-		l.unread()
+	if errors.Is(err, syscall.EPIPE) && l.onBrokenPipe != nil {
+		l.onBrokenPipe()
 	}
 	return n, err
 }

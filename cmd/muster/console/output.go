@@ -13,7 +13,7 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// FormatFlag chooses what Show prints.
+// FormatFlag returns -format, which selects what Show prints.
 func FormatFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "format", Value: "pretty", Usage: "`FORMAT` of the output: pretty or json",
@@ -26,13 +26,13 @@ func FormatFlag() cli.Flag {
 	}
 }
 
-// SwitchFlag is a flag that is off unless it is there.
+// SwitchFlag returns a boolean flag that is off by default.
 func SwitchFlag(name, usage string, aliases ...string) cli.Flag {
 	return &cli.BoolFlag{Name: name, Aliases: aliases, Usage: usage, DisableDefaultText: true}
 }
 
-// Show prints data as -format says: as JSON, or as pretty writes it for people. Other users write much of that data, so
-// control characters are blanked out.
+// Show prints data as JSON or calls pretty, as -format selects. It blanks out control characters, because other users
+// wrote much of the data.
 func (con *Console) Show(c *cli.Context, data any, pretty func(w io.Writer)) error {
 	return con.ShowRaw(c, data, func(w io.Writer) {
 		var text strings.Builder
@@ -41,7 +41,7 @@ func (con *Console) Show(c *cli.Context, data any, pretty func(w io.Writer)) err
 	})
 }
 
-// ShowRaw is Show for output with colours or exact bytes. pretty must clean the text of other users itself.
+// ShowRaw is like Show, for output with colours or exact bytes. pretty must sanitize untrusted text itself.
 func (con *Console) ShowRaw(c *cli.Context, data any, pretty func(w io.Writer)) error {
 	if c.String("format") == "json" {
 		return con.ShowJSON(data, "    ")
@@ -50,7 +50,7 @@ func (con *Console) ShowRaw(c *cli.Context, data any, pretty func(w io.Writer)) 
 	return nil
 }
 
-// ShowJSON prints data as JSON, each level further in by indent.
+// ShowJSON prints data as indented JSON.
 func (con *Console) ShowJSON(data any, indent string) error {
 	var text, out strings.Builder
 	enc := json.NewEncoder(&text)
@@ -60,7 +60,7 @@ func (con *Console) ShowJSON(data any, indent string) error {
 		return fmt.Errorf("encode output: %w", err)
 	}
 	for _, r := range text.String() {
-		if r > '~' && unicode.IsControl(r) { // encoding/json escapes only those of ASCII
+		if r > '~' && unicode.IsControl(r) { // encoding/json escapes only ASCII controls
 			fmt.Fprintf(&out, `\u%04x`, r)
 		} else {
 			out.WriteRune(r)
@@ -70,12 +70,12 @@ func (con *Console) ShowJSON(data any, indent string) error {
 	return nil
 }
 
-// Cell returns text that cannot command a terminal, nor begin another line or column.
+// Cell replaces control characters, newlines and tabs by spaces.
 func Cell(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(terminal.WithoutControls(text), "\n", " "), "\t", " ")
 }
 
-// Table prints rows of cells in aligned columns, two spaces apart, without blanks at the ends of lines.
+// Table prints rows in aligned columns, two spaces apart, without trailing spaces.
 func Table(w io.Writer, rows [][]string) {
 	var text strings.Builder
 	tw := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -86,22 +86,22 @@ func Table(w io.Writer, rows [][]string) {
 		}
 		fmt.Fprintln(tw, strings.Join(cells, "\t"))
 	}
-	_ = tw.Flush() // a Builder takes everything
+	_ = tw.Flush() // writing to a Builder cannot fail
 	for line := range strings.Lines(text.String()) {
 		fmt.Fprintln(w, strings.TrimRight(line, " \n"))
 	}
 }
 
-// Arguments checks how many arguments a command was given. what names them in order.
-func Arguments(c *cli.Context, least, most int, what ...string) error {
+// CheckArgs returns a usage error if a command has too few or too many arguments. what names them in order.
+func CheckArgs(c *cli.Context, minArgs, maxArgs int, what ...string) error {
 	n := c.NArg()
 	switch {
-	case n < least:
+	case n < minArgs:
 		return Usagef(c, "%s is missing", what[n])
-	case n > most && most == 0:
+	case n > maxArgs && maxArgs == 0:
 		return Usagef(c, "unexpected argument %q", c.Args().First())
-	case n > most:
-		return Usagef(c, "unexpected argument %q after %s", c.Args().Get(most), what[most-1])
+	case n > maxArgs:
+		return Usagef(c, "unexpected argument %q after %s", c.Args().Get(maxArgs), what[maxArgs-1])
 	}
 	return nil
 }

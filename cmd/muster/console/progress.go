@@ -10,21 +10,21 @@ import (
 	"github.com/schollz/progressbar/v3"
 )
 
-// progressEvery is how far apart lines of progress are where there is no terminal.
-const progressEvery = 5 * time.Second
+// progressInterval is the time between progress lines when there is no terminal.
+const progressInterval = 5 * time.Second
 
-// Progress tells how far long work is: with a bar on a terminal, which is wiped out
-// in the end, elsewhere with a line every five seconds. What is written to it is counted and goes nowhere.
+// Progress reports the progress of a long transfer. On a terminal it draws a bar, which End erases. Otherwise it prints
+// a line every five seconds. It counts and discards the bytes written to it.
 type Progress struct {
 	what   string
-	total  int64 // bytes; negative: not known
+	total  int64 // bytes; negative if unknown
 	done   atomic.Int64
-	bar    *progressbar.ProgressBar // nil: lines
+	bar    *progressbar.ProgressBar // nil without a terminal
 	End    func()
 	finish sync.WaitGroup
 }
 
-// Progress begins to tell of work on standard error. Callers end it before they write anything else.
+// Progress starts reporting on standard error. Call End before you write anything else.
 func (con *Console) Progress(what string, total int64) *Progress {
 	return newProgress(con.Stderr, con.Terminal(con.Stderr) != nil, what, total)
 }
@@ -34,13 +34,13 @@ func newProgress(w io.Writer, terminal bool, what string, total int64) *Progress
 	if terminal {
 		p.bar = progressbar.NewOptions64(total, progressbar.OptionSetWriter(w), progressbar.OptionSetDescription(what),
 			progressbar.OptionShowBytes(true), progressbar.OptionUseIECUnits(true), progressbar.OptionThrottle(100*time.Millisecond),
-			progressbar.OptionSetWidth(30), progressbar.OptionSetSpinnerChangeInterval(0)) // the bar moves when the work does, not by itself
+			progressbar.OptionSetWidth(30), progressbar.OptionSetSpinnerChangeInterval(0)) // redraw only on progress
 		p.End = func() { _ = p.bar.Clear() }
 		return p
 	}
-	over := make(chan struct{})
-	p.finish.Go(func() { p.lines(w, over) })
-	p.End = sync.OnceFunc(func() { close(over); p.finish.Wait() })
+	stop := make(chan struct{})
+	p.finish.Go(func() { p.lines(w, stop) })
+	p.End = sync.OnceFunc(func() { close(stop); p.finish.Wait() })
 	return p
 }
 
@@ -48,17 +48,17 @@ func newProgress(w io.Writer, terminal bool, what string, total int64) *Progress
 func (p *Progress) Write(b []byte) (int, error) {
 	p.done.Add(int64(len(b)))
 	if p.bar != nil {
-		_ = p.bar.Add(len(b)) // a bar that cannot be drawn, or that has more to tell than was promised, is no reason to fail
+		_ = p.bar.Add(len(b)) // a failed redraw or an exceeded total must not fail the transfer
 	}
 	return len(b), nil
 }
 
-func (p *Progress) lines(w io.Writer, over <-chan struct{}) {
-	tick := time.NewTicker(progressEvery)
+func (p *Progress) lines(w io.Writer, stop <-chan struct{}) {
+	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()
 	for {
 		select {
-		case <-over:
+		case <-stop:
 			return
 		case <-tick.C:
 			fmt.Fprintln(w, p.line())
@@ -77,14 +77,14 @@ func (p *Progress) line() string {
 	}
 }
 
-// FormatSize writes a number of bytes for people.
+// FormatSize formats a number of bytes in binary units.
 func FormatSize(n int64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%d B", n)
 	}
 	f, units := float64(n), "KMGTPE"
 	unit := -1
-	for f >= 1023.95 { // what would be written as 1024.0
+	for f >= 1023.95 { // larger values would print as 1024.0
 		f /= 1024
 		unit++
 	}

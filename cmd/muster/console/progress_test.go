@@ -52,7 +52,7 @@ func TestProgressBar(t *testing.T) {
 	for _, total := range []int64{4096, -1} {
 		var out bytes.Buffer
 		p := newProgress(&out, true, "Saving", total)
-		for range 4 { // the bar takes no more than it was promised
+		for range 4 { // more than the total
 			if n, err := p.Write(make([]byte, 2048)); n != 2048 || err != nil {
 				t.Fatal(n, err)
 			}
@@ -65,7 +65,7 @@ func TestProgressBar(t *testing.T) {
 	}
 }
 
-func TestSize(t *testing.T) {
+func TestFormatSize(t *testing.T) {
 	for n, want := range map[int64]string{
 		0: "0 B", 1023: "1023 B", 1024: "1.0 KiB", 1536: "1.5 KiB", 1<<20 - 1: "1.0 MiB", 1 << 20: "1.0 MiB", 5 << 30: "5.0 GiB", 1<<63 - 1: "8.0 EiB",
 	} {

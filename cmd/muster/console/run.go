@@ -1,6 +1,5 @@
-// Package console runs command lines. It has what the commands of muster share:
-// the program's streams and environment, the flags that name an agent and a
-// client of it, and the forms of output.
+// Package console runs a command line. It provides what all commands share: streams and environment, the flags and the
+// client for an agent, output formats, and exit codes.
 package console
 
 import (
@@ -18,44 +17,43 @@ import (
 
 // Program is a tree of commands.
 type Program struct {
-	Usage    string // what it is for
+	Usage    string // one-line description
 	Commands func(*Console) []*cli.Command
-	Version  func(*Console, *cli.Context) error // prints it, for -version
+	Version  func(*Console, *cli.Context) error // handles -version
 }
 
-// Console is the part of the world that commands may touch.
+// Console gives commands their streams and environment. Tests supply their own.
 type Console struct {
 	Stdin  io.Reader
 	Stdout io.Writer
 	Stderr io.Writer
 	Env    func(string) string
-	Name   string         // the name it was called by
-	client *client.Client // of the agent spoken to; nil: none yet
-	log    logWriter      // in place of standard error; nil: none
+	Name   string         // the name that the program was called by
+	client *client.Client // the last client that Agent returned, or nil
+	log    logWriter      // replaces standard error, or nil
 }
 
-// logWriter may write later what it is given. Close waits for that.
+// logWriter may buffer writes. Close flushes them.
 type logWriter interface {
 	io.Writer
 	Close()
 }
 
-// LogTo sends what is for standard error to a log from now on, also the error that ends the program.
+// LogTo redirects standard error to log, including the error that ends the program.
 func (con *Console) LogTo(log logWriter) { con.Stderr, con.log = log, log }
 
-// Run performs one command line, args[0] being the program's name, and returns
-// its exit code. It touches nothing of the process but what it is handed,
-// and, in the agent command, its signals.
+// Run runs one command line and returns its exit code. args[0] is the program's name. Apart from signal handlers, it
+// uses only the streams and the environment that it is given.
 func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, env func(string) string) int {
-	out := &latchedWriter{w: stdout}
+	out := &stickyErrWriter{w: stdout}
 	con := &Console{Stdin: stdin, Stdout: out, Stderr: stderr, Env: env, Name: filepath.Base(args[0])}
 	app := p.app(con)
 	err := app.RunContext(ctx, reorder(app.Commands, expandHelp(args)))
 	if con.client != nil {
 		con.client.Close()
 	}
-	if errors.Is(out.err, syscall.EPIPE) && (err == nil || errors.Is(err, errUnread)) {
-		return ExitUnread
+	if errors.Is(out.err, syscall.EPIPE) && (err == nil || errors.Is(err, errBrokenPipe)) {
+		return ExitBrokenPipe
 	}
 	if err == nil && out.err != nil {
 		err = fmt.Errorf("write output: %w", out.err)
@@ -67,9 +65,8 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	return code
 }
 
-// app makes the tree of commands. The library's own help and version flags and
-// help command are left out: they are package variables of the library that it
-// changes as it runs, and a help command would take "kv get help" for itself.
+// app builds the command tree. It leaves out the library's help and version flags, which are package variables that the
+// library modifies. It also leaves out the library's help command, which would capture "kv get help".
 func (p Program) app(con *Console) *cli.App {
 	app := &cli.App{
 		Name:                      con.Name,
@@ -92,16 +89,16 @@ func (p Program) app(con *Console) *cli.App {
 	return app
 }
 
-// root runs when no command was named, or one that does not exist.
+// root runs when the command is missing or unknown.
 func (p Program) root(con *Console, c *cli.Context) error {
 	if c.Bool("version") {
 		return p.Version(con, c)
 	}
-	return choose(c, c.App.Commands)
+	return requireSubcommand(c, c.App.Commands)
 }
 
-// choose is the action of everything that only leads to other commands.
-func choose(c *cli.Context, commands []*cli.Command) error {
+// requireSubcommand is the action of a command that only groups other commands.
+func requireSubcommand(c *cli.Context, commands []*cli.Command) error {
 	if name := c.Args().First(); name != "" {
 		return unknownCommand(c, name, commands)
 	}
@@ -109,24 +106,24 @@ func choose(c *cli.Context, commands []*cli.Command) error {
 	if c.Command.Name == c.App.Name {
 		_ = cli.ShowAppHelp(c) // always nil
 	} else {
-		_ = cli.ShowSubcommandHelp(c) // nil unless c is
+		_ = cli.ShowSubcommandHelp(c) // nil unless c is nil
 	}
 	return Usagef(c, "a command is missing")
 }
 
-// HelpFlag is there on every command.
+// HelpFlag returns -help, which every command has.
 func HelpFlag() cli.Flag {
 	return SwitchFlag("help", "show help", "h")
 }
 
-// prepare gives every command below parent what all of them have.
+// prepare adds the help flag and the error handling to commands and their subcommands.
 func prepare(commands []*cli.Command, parent string) {
 	for _, c := range commands {
 		c.HideHelp = true
 		c.Flags = append(c.Flags, HelpFlag())
 		c.OnUsageError = onUsageError
 		if len(c.Subcommands) > 0 {
-			c.Action = func(ctx *cli.Context) error { return choose(ctx, ctx.Command.Subcommands) }
+			c.Action = func(ctx *cli.Context) error { return requireSubcommand(ctx, ctx.Command.Subcommands) }
 			name := parent + " " + c.Name
 			c.UsageText = name + " COMMAND [options] [arguments]"
 			prepare(c.Subcommands, name)

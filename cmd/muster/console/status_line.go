@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// StatusLine says how far work is: in the last line of a terminal, elsewhere with a line every five seconds.
+// StatusLine shows a progress message. On a terminal it rewrites the last line. Otherwise it prints a line every five
+// seconds.
 type StatusLine struct {
 	w        io.Writer
 	terminal bool
 	shown    bool
-	last     time.Time // that a line was written, elsewhere
+	last     time.Time // when the last line was printed, without a terminal
 }
 
-// StatusLine begins a line on standard error.
+// StatusLine returns a status line on standard error.
 func (con *Console) StatusLine() *StatusLine {
 	return &StatusLine{w: con.Stderr, terminal: con.Terminal(con.Stderr) != nil, last: time.Now()}
 }
@@ -25,13 +26,13 @@ func (l *StatusLine) Set(text string) {
 	case l.terminal:
 		fmt.Fprintf(l.w, "\r\x1b[K%s", text)
 		l.shown = true
-	case time.Since(l.last) >= progressEvery:
+	case time.Since(l.last) >= progressInterval:
 		fmt.Fprintln(l.w, text)
 		l.last = time.Now()
 	}
 }
 
-// Clear takes the line away, so that other text can be written.
+// Clear erases the line, so that other text can be printed.
 func (l *StatusLine) Clear() {
 	if l.shown {
 		fmt.Fprint(l.w, "\r\x1b[K")

@@ -10,8 +10,8 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// instead says what muster offers in place of commands that Consul has and muster does not.
-var instead = map[string]string{
+// consulAlternatives maps each Consul command that muster lacks to advice on what to use instead.
+var consulAlternatives = map[string]string{
 	"config":           "muster has no config entries. Settings are in the agent's configuration files; check them with \"muster validate\"",
 	"connect":          "muster has no service mesh. Programs find each other by DNS; \"muster why NAME\" shows the answer and the reasons",
 	"intention":        "muster has no service mesh, so it has no intentions. Firewalls limit who may connect; ACL policies limit who may look up a service (\"muster acl policy\")",
@@ -29,10 +29,10 @@ var instead = map[string]string{
 	"services export":  "muster has no peerings. Connected datacenters see each other's services: \"muster join -wan\"",
 }
 
-// unknownCommand is the error for a command that does not exist.
+// unknownCommand returns the usage error for an unknown command.
 func unknownCommand(c *cli.Context, name string, commands []*cli.Command) error {
 	_, group, _ := strings.Cut(c.Command.HelpName, " ")
-	if text := instead[strings.TrimSpace(group+" "+name)]; text != "" {
+	if text := consulAlternatives[strings.TrimSpace(group+" "+name)]; text != "" {
 		return Usagef(c, "there is no command %q. %s", name, text)
 	}
 	var names []string
@@ -44,7 +44,7 @@ func unknownCommand(c *cli.Context, name string, commands []*cli.Command) error 
 	return Usagef(c, "there is no command %q%s", name, didYouMean("", name, names))
 }
 
-// unknownFlag is the text about a flag that a command does not have.
+// unknownFlag returns the message for an unknown flag.
 func unknownFlag(c *cli.Context, name string) string {
 	commands := c.Command.Subcommands
 	if c.Command.Name == c.App.Name {
@@ -56,9 +56,9 @@ func unknownFlag(c *cli.Context, name string) string {
 	return "there is no flag -" + name + didYouMean("-", name, flagNames(c.Command))
 }
 
-// commandWith returns a command line to a command that has a flag, "" if none does.
+// commandWith returns the path of a command that has the flag, or "" if none does.
 func commandWith(commands []*cli.Command, name string) string {
-	common := []string{"list", "get", "members"} // good examples come first
+	common := []string{"list", "get", "members"} // prefer these as examples
 	commands = slices.SortedStableFunc(slices.Values(commands), func(a, b *cli.Command) int {
 		return slices.Index(common, b.Name) - slices.Index(common, a.Name)
 	})
@@ -85,7 +85,7 @@ func flagNames(c *cli.Command) []string {
 	return names
 }
 
-// didYouMean names the word that a mistyped one resembles. It is empty when there is none.
+// didYouMean suggests the known word that is closest to a mistyped one. It returns "" if none is close.
 func didYouMean(prefix, typed string, known []string) string {
 	near := decode.Suggest(typed, known)
 	if near == "" {

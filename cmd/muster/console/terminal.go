@@ -7,10 +7,10 @@ import (
 	"golang.org/x/term"
 )
 
-// Terminal returns the terminal that w is; nil: it is none, or one that can only be written to.
+// Terminal returns the terminal behind w. It returns nil if w is not a terminal, or if TERM is "dumb".
 func (con *Console) Terminal(w io.Writer) *os.File {
-	if latched, is := w.(*latchedWriter); is {
-		w = latched.w
+	if sticky, is := w.(*stickyErrWriter); is {
+		w = sticky.w
 	}
 	f, isFile := w.(*os.File)
 	if !isFile || con.Env("TERM") == "dumb" || !term.IsTerminal(int(f.Fd())) {

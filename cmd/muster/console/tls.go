@@ -12,7 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// TLSFlags are the flags of every command that may talk to an agent over TLS. host is the flag that names it.
+// TLSFlags returns the flags for connecting to an agent over TLS. host is the name of the flag with the agent's
+// address.
 func TLSFlags(host string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "ca-file", Usage: "trust the CA certificates in `FILE` (or MUSTER_CACERT, CONSUL_CACERT)", DefaultText: "the system's"},
@@ -23,8 +24,7 @@ func TLSFlags(host string) []cli.Flag {
 	}
 }
 
-// Setting returns a flag's value, or else that of the variable MUSTER_name or
-// CONSUL_name, and where it is from.
+// Setting returns the value of a flag, or else of the variable MUSTER_name or CONSUL_name. from names the source.
 func (con *Console) Setting(c *cli.Context, flag, name string) (value, from string) {
 	if value := c.String(flag); value != "" {
 		return value, "-" + flag
@@ -37,12 +37,11 @@ func (con *Console) Setting(c *cli.Context, flag, name string) (value, from stri
 	return "", "-" + flag
 }
 
-// switched returns a variable that is true or false, otherwise when neither
-// MUSTER_name nor CONSUL_name is set.
-func (con *Console) switched(c *cli.Context, name string, otherwise bool) (bool, error) {
+// boolEnv parses the variable MUSTER_name or CONSUL_name. It returns fallback if neither is set.
+func (con *Console) boolEnv(c *cli.Context, name string, fallback bool) (bool, error) {
 	text, from := con.Setting(c, "", name)
 	if text == "" {
-		return otherwise, nil
+		return fallback, nil
 	}
 	on, err := strconv.ParseBool(text)
 	if err != nil {
@@ -51,16 +50,16 @@ func (con *Console) switched(c *cli.Context, name string, otherwise bool) (bool,
 	return on, nil
 }
 
-// TLS returns what flags and environment say of TLS.
+// TLS returns the TLS configuration from the flags and the environment.
 func (con *Console) TLS(c *cli.Context) (*tls.Config, error) {
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
 	cfg.ServerName, _ = con.Setting(c, "tls-server-name", "TLS_SERVER_NAME")
-	verify, err := con.switched(c, "HTTP_SSL_VERIFY", true)
+	verify, err := con.boolEnv(c, "HTTP_SSL_VERIFY", true)
 	if err != nil {
 		return nil, err
 	}
-	cfg.InsecureSkipVerify = !verify // only ever by the user's own word
-	if cfg.RootCAs, err = con.authorities(c); err != nil {
+	cfg.InsecureSkipVerify = !verify // only if the user asks for it
+	if cfg.RootCAs, err = con.rootCAs(c); err != nil {
 		return nil, err
 	}
 	cert, certFrom := con.Setting(c, "client-cert", "CLIENT_CERT")
@@ -79,8 +78,8 @@ func (con *Console) TLS(c *cli.Context) (*tls.Config, error) {
 	return cfg, nil
 }
 
-// authorities returns whom to trust, nil for whom the system trusts.
-func (con *Console) authorities(c *cli.Context) (*x509.CertPool, error) {
+// rootCAs returns the CAs to trust, or nil for those of the system.
+func (con *Console) rootCAs(c *cli.Context) (*x509.CertPool, error) {
 	file, from := con.Setting(c, "ca-file", "CACERT")
 	files := []string{file}
 	if file == "" {
@@ -108,7 +107,7 @@ func (con *Console) authorities(c *cli.Context) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// filesIn lists the files of a directory; links count as what they lead to.
+// filesIn lists the regular files of a directory. It follows symbolic links.
 func filesIn(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -124,7 +123,7 @@ func filesIn(dir string) ([]string, error) {
 	return out, nil
 }
 
-// UntrustedHint says what to do about an agent whose certificate does not convince, "" for other errors.
+// UntrustedHint returns advice for a certificate verification error, and "" for any other error.
 func UntrustedHint(err error) string {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return " (name its authority with -ca-file or MUSTER_CACERT; its name, if it has another, with -tls-server-name)"

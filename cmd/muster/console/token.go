@@ -12,7 +12,8 @@ func tokenFileFlag() cli.Flag {
 	return &cli.StringFlag{Name: "token-file", Usage: "read the token from `FILE`; overrides -token (or MUSTER_HTTP_TOKEN_FILE, CONSUL_HTTP_TOKEN_FILE)"}
 }
 
-// token returns the token to send. A file overrides a value, wherever the two are from, as with Consul.
+// token returns the token to send. As in Consul, a token file overrides a token, whether they come from flags or
+// variables.
 func (con *Console) token(c *cli.Context) (string, error) {
 	file, from := con.Setting(c, "token-file", "HTTP_TOKEN_FILE")
 	if file == "" {

@@ -1,4 +1,4 @@
-// Package dns has the commands about dynamic updates and signed zones: "muster dns" and "muster dnssec".
+// Package dns implements "muster dns" and "muster dnssec", which manage dynamic updates and signed zones.
 package dns
 
 import (
@@ -7,12 +7,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Command returns "muster dns".
 func Command(c *console.Console) *cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "dns",
 		Usage: "keys and records of dynamic DNS updates",

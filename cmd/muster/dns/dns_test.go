@@ -11,15 +11,15 @@ var program = consoletest.Program(Command, DNSSECCommand)
 func TestDNS(t *testing.T) {
 	const create = "PUT /v1/dns/key/acme"
 	for _, e := range []consoletest.Example{
-		{Args: "dns keys create acme -name acme-challenge -for lego", Answers: map[string]string{create: `200 {"Name":"acme","Algorithm":"hmac-sha256","Secret":"c2VjcmV0"}`},
-			Asks:   create + ` <- {"Name":"acme","Algorithm":"","Transfer":false,"Names":["acme-challenge"],"Lifetime":"","Records":0,"CreateIndex":0,"ModifyIndex":0}`,
-			Stdout: "RFC2136_TSIG_KEY=acme\nRFC2136_TSIG_ALGORITHM=hmac-sha256.\nRFC2136_TSIG_SECRET=c2VjcmV0\n"},
+		{Args: "dns keys create acme -name acme-challenge -for lego", Responses: map[string]string{create: `200 {"Name":"acme","Algorithm":"hmac-sha256","Secret":"c2VjcmV0"}`},
+			Requests: create + ` <- {"Name":"acme","Algorithm":"","Transfer":false,"Names":["acme-challenge"],"Lifetime":"","Records":0,"CreateIndex":0,"ModifyIndex":0}`,
+			Stdout:   "RFC2136_TSIG_KEY=acme\nRFC2136_TSIG_ALGORITHM=hmac-sha256.\nRFC2136_TSIG_SECRET=c2VjcmV0\n"},
 		{Args: "dns keys create", Code: 2, Stderr: "the name of the key is missing"},
-		{Args: "dns records delete -key acme -type TXT", Answers: map[string]string{"DELETE /v1/dns/records?key=acme&type=TXT": `200 {"Records":2}`},
-			Asks: "DELETE /v1/dns/records?key=acme&type=TXT", Stdout: "Deleted 2 records\n"},
+		{Args: "dns records delete -key acme -type TXT", Responses: map[string]string{"DELETE /v1/dns/records?key=acme&type=TXT": `200 {"Records":2}`},
+			Requests: "DELETE /v1/dns/records?key=acme&type=TXT", Stdout: "Deleted 2 records\n"},
 		{Args: "dns records delete", Code: 2, Stderr: "choose the records: a name, -key, or both"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
@@ -28,12 +28,12 @@ func TestDNSSEC(t *testing.T) {
 	unsigned := map[string]string{path: `200 {"Signed":false}`}
 	signed := map[string]string{path: `200 {"Signed":true,"Zones":[{"Name":"consul.","Anchors":[{"DS":"1 13 2 ab"}]}]}`}
 	for _, e := range []consoletest.Example{
-		{Args: "dnssec status", Answers: unsigned, Asks: path, Stdout: "The DNS zones are not signed.\n"},
-		{Args: "dnssec ds", Answers: unsigned, Asks: path, Code: 1, Stderr: "the DNS zones are not signed"},
-		{Args: "dnssec ds -for bind", Answers: signed, Asks: path, Stdout: "    consul. static-ds 1 13 2 \"ab\";\n"},
+		{Args: "dnssec status", Responses: unsigned, Requests: path, Stdout: "The DNS zones are not signed.\n"},
+		{Args: "dnssec ds", Responses: unsigned, Requests: path, Code: 1, Stderr: "the DNS zones are not signed"},
+		{Args: "dnssec ds -for bind", Responses: signed, Requests: path, Stdout: "    consul. static-ds 1 13 2 \"ab\";\n"},
 		{Args: "dnssec ds -for x", Code: 2, Stderr: `-for "x" is not one of ds, unbound`},
 		{Args: "dnssec roll -confirm -timed", Code: 2, Stderr: "use either -confirm or -timed"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }

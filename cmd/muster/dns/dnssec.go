@@ -16,7 +16,7 @@ import (
 
 // DNSSECCommand returns "muster dnssec".
 func DNSSECCommand(c *console.Console) *cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return &cli.Command{
 		Name: "dnssec", Usage: "sign the DNS zones, so that resolvers notice changed answers",
 		Subcommands: []*cli.Command{
@@ -26,7 +26,7 @@ func DNSSECCommand(c *console.Console) *cli.Command {
 	}
 }
 
-func (s *shell) dnssecEnableCommand() *cli.Command {
+func (s *commandSet) dnssecEnableCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "enable",
 		Usage: "make a key and sign the zones",
@@ -36,7 +36,7 @@ func (s *shell) dnssecEnableCommand() *cli.Command {
 			&cli.DurationFlag{Name: "hold-down", Usage: "resolvers that follow RFC 5011 trust a new key after `TIME`", Value: zonekeys.DefaultHoldDown},
 			console.DatacenterFlag(),
 		),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			if err := agent.EnableDNSSEC(c.Context, c.Duration("hold-down"), c.String("datacenter")); err != nil {
 				return err
 			}
@@ -46,12 +46,12 @@ func (s *shell) dnssecEnableCommand() *cli.Command {
 	}
 }
 
-func (s *shell) dnssecStatusCommand() *cli.Command {
+func (s *commandSet) dnssecStatusCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "status",
 		Usage: "list the keys, and what happens to them next",
 		Flags: console.ReadFlags(),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			status, err := agent.DNSSEC(c.Context, console.Query(c))
 			if err != nil {
 				return err
@@ -86,12 +86,12 @@ func printDNSSEC(w io.Writer, d *api.DNSSEC) {
 	}
 }
 
-// nextStates says what becomes of a key by time.
+// nextStates maps a key's state to the one that it enters on schedule.
 var nextStates = map[string]string{
 	string(zonekeys.Coming): "active", string(zonekeys.Leaving): "revoked", string(zonekeys.Revoked): "deleted",
 }
 
-func (s *shell) dnssecRollCommand() *cli.Command {
+func (s *commandSet) dnssecRollCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "roll",
 		Usage: "replace the key step by step, without an interruption",
@@ -102,7 +102,7 @@ func (s *shell) dnssecRollCommand() *cli.Command {
 			console.SwitchFlag("timed", "all resolvers follow RFC 5011: remove the old key automatically"),
 			console.DatacenterFlag(),
 		),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			switch {
 			case c.Bool("confirm") && c.Bool("timed"):
 				return console.Usagef(c, "use either -confirm or -timed")
@@ -122,14 +122,14 @@ func (s *shell) dnssecRollCommand() *cli.Command {
 	}
 }
 
-func (s *shell) dnssecDisableCommand() *cli.Command {
+func (s *commandSet) dnssecDisableCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "disable",
 		Usage: "stop signing the zones, once no resolver has a trust anchor",
 		Description: "Resolvers that still have a trust anchor then reject all answers. So this command first prints what to remove, and changes nothing " +
 			"without -anchors-removed.",
 		Flags: console.AgentFlags(console.SwitchFlag("anchors-removed", "no resolver has a trust anchor any more, and no parent zone a DS record"), console.DatacenterFlag()),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			dc := c.String("datacenter")
 			if c.Bool("anchors-removed") {
 				if err := agent.DisableDNSSEC(c.Context, dc); err != nil {

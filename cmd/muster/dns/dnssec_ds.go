@@ -15,8 +15,8 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// anchorForms are how resolvers want to be told what to trust.
-var anchorForms = []struct {
+// anchorFormats lists the trust anchor syntax of each resolver.
+var anchorFormats = []struct {
 	name, where string
 	line        func(zone string, a api.DNSSECAnchor) string
 }{
@@ -35,16 +35,16 @@ var anchorForms = []struct {
 	}},
 }
 
-// anchorLine is a line that muster writes for a resolver itself, too.
+// anchorLine adapts a format that "muster resolver apply" also writes.
 func anchorLine(form func(hostdns.Anchor) string) func(string, api.DNSSECAnchor) string {
 	return func(zone string, a api.DNSSECAnchor) string {
 		return form(hostdns.Anchor{Zone: strings.TrimSuffix(zone, "."), DS: a.DS})
 	}
 }
 
-func (s *shell) dnssecDSCommand() *cli.Command {
-	names := make([]string, len(anchorForms))
-	for i, f := range anchorForms {
+func (s *commandSet) dnssecDSCommand() *cli.Command {
+	names := make([]string, len(anchorFormats))
+	for i, f := range anchorFormats {
 		names[i] = f.name
 	}
 	return &cli.Command{
@@ -52,7 +52,7 @@ func (s *shell) dnssecDSCommand() *cli.Command {
 		Usage:       "print the DS records, and the trust anchors in the formats of resolvers",
 		Description: "With -for, print only the lines, for a file.",
 		Flags:       append(console.ReadFlags(), &cli.StringFlag{Name: "for", Usage: "print only the lines for `RESOLVER`: " + strings.Join(names, ", ")}),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			only := c.String("for")
 			if only != "" && !slices.Contains(names, only) {
 				return console.Usagef(c, "-for %q is not one of %s", only, strings.Join(names, ", "))
@@ -69,9 +69,9 @@ func (s *shell) dnssecDSCommand() *cli.Command {
 	}
 }
 
-// printAnchors prints the trust anchors of all zones in each form, or in one alone.
+// printAnchors prints the trust anchors of all zones in every format, or in the one named by only.
 func printAnchors(w io.Writer, zones []api.DNSSECZone, only string) {
-	for _, f := range anchorForms {
+	for _, f := range anchorFormats {
 		if only != "" && f.name != only {
 			continue
 		}

@@ -18,14 +18,14 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) dnssecExportCommand() *cli.Command {
+func (s *commandSet) dnssecExportCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "export",
 		Usage: "print the keys with their private parts",
 		Description: "For `muster dnssec import` in another datacenter with the same domain. Anyone with the keys can forge answers.\n" +
 			"With -bind, write them to files for name servers that sign the zones themselves: BIND, and Knot DNS with `keymgr ZONE import-bind`.",
 		Flags: console.AgentFlags(&cli.StringFlag{Name: "bind", Usage: "write K*.key and K*.private for each zone to `DIR`"}, console.DatacenterFlag()),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			q := client.Query{Datacenter: c.String("datacenter")}
 			set, err := agent.ExportZoneKeys(c.Context, q)
 			if err != nil {
@@ -55,7 +55,7 @@ func (s *shell) dnssecExportCommand() *cli.Command {
 	}
 }
 
-// writeBindKey writes a key in the two files that dnssec-keygen makes.
+// writeBindKey writes a key as the two files that dnssec-keygen creates.
 func writeBindKey(dir, zone string, k *zonekeys.Key) error {
 	parsed, err := x509.ParsePKCS8PrivateKey(k.Private)
 	if err != nil {
@@ -80,7 +80,7 @@ func writeBindKey(dir, zone string, k *zonekeys.Key) error {
 	return os.WriteFile(base+".private", []byte(secret), 0o600)
 }
 
-func (s *shell) dnssecImportCommand() *cli.Command {
+func (s *commandSet) dnssecImportCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "import",
 		Usage:     "sign the zones with the keys of another datacenter",
@@ -89,7 +89,7 @@ func (s *shell) dnssecImportCommand() *cli.Command {
 			"During a rollover, import them within a day after its start, before the new key starts to sign.",
 		Flags: console.AgentFlags(console.DatacenterFlag()),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 1, 1, "the file with the keys"); err != nil {
+			if err := console.CheckArgs(c, 1, 1, "the file with the keys"); err != nil {
 				return err
 			}
 			keys, err := s.ReadFile(c.Args().First())

@@ -16,7 +16,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) keyCreateCommand() *cli.Command {
+func (s *commandSet) keyCreateCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "create",
 		Usage:     "create a key, and print it in the format of the program that will use it",
@@ -38,8 +38,8 @@ func (s *shell) keyCreateCommand() *cli.Command {
 	}
 }
 
-func (s *shell) createDNSKey(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 1, "the name of the key"); err != nil {
+func (s *commandSet) createDNSKey(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "the name of the key"); err != nil {
 		return err
 	}
 	write, known := keyWriters[c.String("for")]
@@ -63,19 +63,19 @@ func (s *shell) createDNSKey(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	made, err := agent.SetDNSKey(c.Context, key, c.Bool("update"), c.String("datacenter"))
+	created, err := agent.SetDNSKey(c.Context, key, c.Bool("update"), c.String("datacenter"))
 	if err != nil {
 		return err
 	}
-	if len(made.Secret) == 0 {
-		fmt.Fprintf(s.Stdout, "Key %q is changed\n", made.Name)
+	if len(created.Secret) == 0 {
+		fmt.Fprintf(s.Stdout, "Key %q is changed\n", created.Name)
 		return nil
 	}
-	write(s.Stdout, &made, base64.StdEncoding.EncodeToString(made.Secret))
+	write(s.Stdout, &created, base64.StdEncoding.EncodeToString(created.Secret))
 	return nil
 }
 
-// keyWriters print a key as programs read it.
+// keyWriters print a TSIG key in the format of each program.
 var keyWriters = map[string]func(w io.Writer, k *api.DNSKey, secret string){
 	"nsupdate": writeKeyFile, "dhcpd": writeKeyFile, "bind": writeKeyFile, "knot": writeKnotKey, "nsd": writeNSDKey,
 	"kea": func(w io.Writer, k *api.DNSKey, secret string) {
@@ -89,7 +89,6 @@ var keyWriters = map[string]func(w io.Writer, k *api.DNSKey, secret string){
 	},
 }
 
-// The programs of the zone's secondaries read keys in formats of their own.
 func writeKnotKey(w io.Writer, k *api.DNSKey, secret string) {
 	fmt.Fprintf(w, "key:\n  - id: %s\n    algorithm: %s\n    secret: %s\n", k.Name, k.Algorithm, secret)
 }
@@ -106,10 +105,10 @@ func keyPrograms() []string {
 	return []string{"nsupdate", "dhcpd", "bind", "knot", "nsd", "kea", "lego", "certbot"}
 }
 
-func (s *shell) keyListCommand() *cli.Command {
+func (s *commandSet) keyListCommand() *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list keys", Flags: console.ReadFlags(),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			keys, err := agent.DNSKeys(c.Context, console.Query(c))
 			if err != nil {
 				return err
@@ -129,11 +128,11 @@ func (s *shell) keyListCommand() *cli.Command {
 	}
 }
 
-func (s *shell) keyDeleteCommand() *cli.Command {
+func (s *commandSet) keyDeleteCommand() *cli.Command {
 	return &cli.Command{
 		Name: "delete", Usage: "delete a key; its records stay", ArgsUsage: "KEY", Flags: console.AgentFlags(console.DatacenterFlag()),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 1, 1, "the name of the key"); err != nil {
+			if err := console.CheckArgs(c, 1, 1, "the name of the key"); err != nil {
 				return err
 			}
 			agent, err := s.Agent(c)

@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// recordFlags say which records are meant.
+// recordFlags returns the flags that select records.
 func recordFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "key", Usage: "only what `KEY` wrote"},
@@ -21,24 +21,24 @@ func recordFlags() []cli.Flag {
 	}
 }
 
-func recordsOf(c *cli.Context) client.DNSRecords {
+func selectedRecords(c *cli.Context) client.DNSRecords {
 	return client.DNSRecords{Key: c.String("key"), Type: c.String("type"), Name: c.Args().First()}
 }
 
-func (s *shell) recordListCommand() *cli.Command {
+func (s *commandSet) recordListCommand() *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list records", ArgsUsage: "[NAME]",
 		Description: "NAME is relative to the domain, such as host.dhcp; *.dhcp means all below dhcp.",
 		Flags:       console.ReadFlags(recordFlags()...),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 1, "the name"); err != nil {
+			if err := console.CheckArgs(c, 0, 1, "the name"); err != nil {
 				return err
 			}
 			agent, err := s.Agent(c)
 			if err != nil {
 				return err
 			}
-			records, err := agent.DNSRecords(c.Context, recordsOf(c), console.Query(c))
+			records, err := agent.DNSRecords(c.Context, selectedRecords(c), console.Query(c))
 			if err != nil {
 				return err
 			}
@@ -59,16 +59,16 @@ func printDNSRecords(w io.Writer, records []api.DNSRecord) {
 	console.Table(w, rows)
 }
 
-func (s *shell) recordDeleteCommand() *cli.Command {
+func (s *commandSet) recordDeleteCommand() *cli.Command {
 	return &cli.Command{
 		Name: "delete", Usage: "delete records", ArgsUsage: "[NAME]",
 		Description: "Name the records, their key, or both. *.dhcp means all below dhcp.",
 		Flags:       console.AgentFlags(append(recordFlags(), console.DatacenterFlag())...),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 1, "the name"); err != nil {
+			if err := console.CheckArgs(c, 0, 1, "the name"); err != nil {
 				return err
 			}
-			which := recordsOf(c)
+			which := selectedRecords(c)
 			if which.Name == "" && which.Key == "" {
 				return console.Usagef(c, "choose the records: a name, -key, or both")
 			}
@@ -76,11 +76,11 @@ func (s *shell) recordDeleteCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			gone, err := agent.DeleteDNSRecords(c.Context, which, c.String("datacenter"))
+			deleted, err := agent.DeleteDNSRecords(c.Context, which, c.String("datacenter"))
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(s.Stdout, "Deleted %d records\n", gone)
+			fmt.Fprintf(s.Stdout, "Deleted %d records\n", deleted)
 			return nil
 		},
 	}

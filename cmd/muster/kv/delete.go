@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) deleteCommand() *cli.Command {
+func (s *commandSet) deleteCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "delete",
 		Usage:     "remove a key, or all under a prefix",
@@ -22,8 +22,8 @@ func (s *shell) deleteCommand() *cli.Command {
 	}
 }
 
-func (s *shell) delete(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 1, "KEY"); err != nil {
+func (s *commandSet) delete(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 1, "KEY"); err != nil {
 		return err
 	}
 	key, cas, index := keyArgument(c), c.Bool("cas"), c.Uint64("modify-index")

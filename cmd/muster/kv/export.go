@@ -6,14 +6,14 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// exportedKey is a key as Consul's export writes it.
+// exportedKey is a key in the format of "consul kv export".
 type exportedKey struct {
 	Key   string `json:"key"`
 	Flags uint64 `json:"flags"`
 	Value []byte `json:"value"` // base64 in JSON
 }
 
-func (s *shell) exportCommand() *cli.Command {
+func (s *commandSet) exportCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "export",
 		Usage:     "print the keys that begin with PREFIX as JSON, for kv import",
@@ -24,8 +24,8 @@ func (s *shell) exportCommand() *cli.Command {
 	}
 }
 
-func (s *shell) export(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 1, "PREFIX"); err != nil {
+func (s *commandSet) export(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 1, "PREFIX"); err != nil {
 		return err
 	}
 	agent, err := s.Agent(c)
@@ -40,7 +40,7 @@ func (s *shell) export(c *cli.Context) error {
 	for i, p := range pairs {
 		out[i] = exportedKey{Key: p.Key, Flags: p.Flags, Value: p.Value}
 		if out[i].Value == nil {
-			out[i].Value = []byte{} // "", as an import of Consul's wants it
+			out[i].Value = []byte{} // "consul kv import" needs "", not null
 		}
 	}
 	return s.ShowJSON(out, "\t")

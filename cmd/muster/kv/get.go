@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) getCommand() *cli.Command {
+func (s *commandSet) getCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "get",
 		Usage:     "print a key's value, or all under a prefix",
@@ -29,8 +29,8 @@ func (s *shell) getCommand() *cli.Command {
 	}
 }
 
-func (s *shell) get(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 1, "KEY"); err != nil {
+func (s *commandSet) get(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 1, "KEY"); err != nil {
 		return err
 	}
 	key := keyArgument(c)
@@ -66,7 +66,7 @@ func (s *shell) get(c *cli.Context) error {
 	})
 }
 
-func (s *shell) printKeys(c *cli.Context, prefix string) error {
+func (s *commandSet) printKeys(c *cli.Context, prefix string) error {
 	agent, err := s.Agent(c)
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (s *shell) printKeys(c *cli.Context, prefix string) error {
 	})
 }
 
-func (s *shell) printKeyNames(c *cli.Context, prefix, separator string) error {
+func (s *commandSet) printKeyNames(c *cli.Context, prefix, separator string) error {
 	agent, err := s.Agent(c)
 	if err != nil {
 		return err
@@ -106,8 +106,8 @@ func (s *shell) printKeyNames(c *cli.Context, prefix, separator string) error {
 	})
 }
 
-// showValues gives files and pipes the exact bytes of values, and terminals no control characters.
-func (s *shell) showValues(c *cli.Context, data any, pretty func(io.Writer)) error {
+// showValues prints values unchanged to files and pipes, and without control characters to terminals.
+func (s *commandSet) showValues(c *cli.Context, data any, pretty func(io.Writer)) error {
 	if s.Terminal(s.Stdout) != nil {
 		return s.Show(c, data, pretty)
 	}
@@ -121,7 +121,7 @@ func valueText(p *api.Pair, inBase64 bool) string {
 	return string(p.Value)
 }
 
-// printPair writes all of a pair. The value comes last and outside the columns: it may hold tabs and lines.
+// printPair prints all fields of a pair. The value comes last, because it may contain tabs and newlines.
 func printPair(w io.Writer, p *api.Pair, inBase64 bool) {
 	fmt.Fprintf(w, "CreateIndex  %d\nFlags        %d\nKey          %s\nLockIndex    %d\nModifyIndex  %d\nSession      %s\nValue        %s\n",
 		p.CreateIndex, p.Flags, console.Cell(p.Key), p.LockIndex, p.ModifyIndex, cmp.Or(p.Session, "-"), valueText(p, inBase64))

@@ -11,7 +11,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) importCommand() *cli.Command {
+func (s *commandSet) importCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "import",
 		Usage:     "write the keys that kv export printed",
@@ -23,8 +23,8 @@ func (s *shell) importCommand() *cli.Command {
 	}
 }
 
-func (s *shell) importKeys(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 1, "the data (JSON, @FILE or -)"); err != nil {
+func (s *commandSet) importKeys(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "the data (JSON, @FILE or -)"); err != nil {
 		return err
 	}
 	data, err := s.ReadArgument(c.Args().First())
@@ -56,7 +56,7 @@ func (s *shell) importKeys(c *cli.Context) error {
 	return nil
 }
 
-// parseExport reads all of an export before anything of it is written.
+// parseExport validates the whole export, so that nothing is written from a malformed one.
 func parseExport(data []byte) ([]exportedKey, error) {
 	var keys []exportedKey
 	if err := json.Unmarshal(data, &keys); err != nil {

@@ -1,4 +1,4 @@
-// Package kv has the commands that read and write keys: "muster kv".
+// Package kv implements "muster kv", which reads and writes keys.
 package kv
 
 import (
@@ -9,12 +9,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Command returns "muster kv".
 func Command(c *console.Console) *cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "kv",
 		Usage: "read and write the key/value store",
@@ -25,13 +25,13 @@ func Command(c *console.Console) *cli.Command {
 	}
 }
 
-// keyArgument returns the key or prefix a command was given. Keys that begin with
-// a slash do not name what people mean by them, so one is taken away.
+// keyArgument returns the key or prefix argument. It removes one leading slash, which users rarely mean as part of the
+// key.
 func keyArgument(c *cli.Context) string {
 	return strings.TrimPrefix(c.Args().First(), "/")
 }
 
-// casFlags are the flags of conditional writes.
+// casFlags returns the flags for check-and-set writes.
 func casFlags() []cli.Flag {
 	return []cli.Flag{
 		console.SwitchFlag("cas", "check and set: write only if the key's ModifyIndex equals -modify-index"),

@@ -15,10 +15,10 @@ const pairA = `{"LockIndex":0,"Key":"web/a","Flags":7,"Value":"dGVzdA==","Create
 func TestKVGet(t *testing.T) {
 	one := map[string]string{"GET /v1/kv/web/a": "200 [" + pairA + "]"}
 	for _, e := range []consoletest.Example{
-		{Args: "kv get web/a", Answers: one, Asks: "GET /v1/kv/web/a", Stdout: "test\n"},
-		{Args: "kv get /web/a", Answers: one, Asks: "GET /v1/kv/web/a", Stdout: "test\n"},
-		{Args: "kv get -base64 web/a", Answers: one, Asks: "GET /v1/kv/web/a", Stdout: "dGVzdA==\n"},
-		{Args: "kv get web/a --detailed", Answers: one, Asks: "GET /v1/kv/web/a", Stdout: `
+		{Args: "kv get web/a", Responses: one, Requests: "GET /v1/kv/web/a", Stdout: "test\n"},
+		{Args: "kv get /web/a", Responses: one, Requests: "GET /v1/kv/web/a", Stdout: "test\n"},
+		{Args: "kv get -base64 web/a", Responses: one, Requests: "GET /v1/kv/web/a", Stdout: "dGVzdA==\n"},
+		{Args: "kv get web/a --detailed", Responses: one, Requests: "GET /v1/kv/web/a", Stdout: `
 CreateIndex  12
 Flags        7
 Key          web/a
@@ -27,7 +27,7 @@ ModifyIndex  14
 Session      -
 Value        test
 `},
-		{Args: "kv get -format json web/a", Answers: one, Asks: "GET /v1/kv/web/a", Stdout: `
+		{Args: "kv get -format json web/a", Responses: one, Requests: "GET /v1/kv/web/a", Stdout: `
 {
     "LockIndex": 0,
     "Key": "web/a",
@@ -37,22 +37,22 @@ Value        test
     "ModifyIndex": 14
 }
 `},
-		{Args: "kv get help", Answers: map[string]string{"GET /v1/kv/help": "404 "}, Asks: "GET /v1/kv/help", Code: 1, Stderr: `there is no key "help"`},
-		{Args: "kv get -- -odd", Answers: map[string]string{"GET /v1/kv/-odd": "404 "}, Asks: "GET /v1/kv/-odd", Code: 1, Stderr: `there is no key "-odd"`},
-		{Args: "kv get -stale -datacenter dc2 a", Answers: map[string]string{"GET /v1/kv/a?dc=dc2&stale=": "500 No path to datacenter"},
-			Asks: "GET /v1/kv/a?dc=dc2&stale=", Code: 1, Stderr: "No path to datacenter"},
+		{Args: "kv get help", Responses: map[string]string{"GET /v1/kv/help": "404 "}, Requests: "GET /v1/kv/help", Code: 1, Stderr: `there is no key "help"`},
+		{Args: "kv get -- -odd", Responses: map[string]string{"GET /v1/kv/-odd": "404 "}, Requests: "GET /v1/kv/-odd", Code: 1, Stderr: `there is no key "-odd"`},
+		{Args: "kv get -stale -datacenter dc2 a", Responses: map[string]string{"GET /v1/kv/a?dc=dc2&stale=": "500 No path to datacenter"},
+			Requests: "GET /v1/kv/a?dc=dc2&stale=", Code: 1, Stderr: "No path to datacenter"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
 func TestKVGetMany(t *testing.T) {
 	tree := map[string]string{"GET /v1/kv/web/?recurse=": "200 [" + pairA + `,{"Key":"web/b","Value":null,"LockIndex":3,"Session":"abc"}]`}
 	for _, e := range []consoletest.Example{
-		{Args: "kv get -recurse web/", Answers: tree, Asks: "GET /v1/kv/web/?recurse=", Stdout: "web/a:test\nweb/b:\n"},
-		{Args: "kv get web/ -recurse", Answers: tree, Asks: "GET /v1/kv/web/?recurse=", Stdout: "web/a:test\nweb/b:\n"},
-		{Args: "kv get -recurse -base64 web/", Answers: tree, Asks: "GET /v1/kv/web/?recurse=", Stdout: "web/a:dGVzdA==\nweb/b:\n"},
-		{Args: "kv get -recurse -detailed -base64 web/", Answers: tree, Asks: "GET /v1/kv/web/?recurse=", Stdout: `
+		{Args: "kv get -recurse web/", Responses: tree, Requests: "GET /v1/kv/web/?recurse=", Stdout: "web/a:test\nweb/b:\n"},
+		{Args: "kv get web/ -recurse", Responses: tree, Requests: "GET /v1/kv/web/?recurse=", Stdout: "web/a:test\nweb/b:\n"},
+		{Args: "kv get -recurse -base64 web/", Responses: tree, Requests: "GET /v1/kv/web/?recurse=", Stdout: "web/a:dGVzdA==\nweb/b:\n"},
+		{Args: "kv get -recurse -detailed -base64 web/", Responses: tree, Requests: "GET /v1/kv/web/?recurse=", Stdout: `
 CreateIndex  12
 Flags        7
 Key          web/a
@@ -68,15 +68,15 @@ LockIndex    3
 ModifyIndex  0
 Session      abc
 ` + "Value        \n"},
-		{Args: "kv get -recurse none", Answers: map[string]string{"GET /v1/kv/none?recurse=": "404 "}, Asks: "GET /v1/kv/none?recurse="},
-		{Args: "kv get -recurse -format=json none", Answers: map[string]string{"GET /v1/kv/none?recurse=": "404 "}, Asks: "GET /v1/kv/none?recurse=", Stdout: "[]\n"},
-		{Args: "kv get -keys", Answers: map[string]string{"GET /v1/kv/?keys=&separator=%2F": `200 ["web/"]`}, Asks: "GET /v1/kv/?keys=&separator=%2F", Stdout: "web/\n"},
-		{Args: "kv get -keys -separator . a", Answers: map[string]string{"GET /v1/kv/a?keys=&separator=.": `200 ["a.","a/b"]`}, Asks: "GET /v1/kv/a?keys=&separator=.", Stdout: "a.\na/b\n"},
-		{Args: "kv get -keys -recurse", Answers: map[string]string{"GET /v1/kv/?keys=": `200 ["web/a","web/b"]`}, Asks: "GET /v1/kv/?keys=", Stdout: "web/a\nweb/b\n"},
-		{Args: "kv list web", Answers: map[string]string{"GET /v1/kv/web?keys=": `200 ["web/a","web/b"]`}, Asks: "GET /v1/kv/web?keys=", Stdout: "web/a\nweb/b\n"},
-		{Args: "kv list -format json none", Answers: map[string]string{"GET /v1/kv/none?keys=": "404 "}, Asks: "GET /v1/kv/none?keys=", Stdout: "[]\n"},
+		{Args: "kv get -recurse none", Responses: map[string]string{"GET /v1/kv/none?recurse=": "404 "}, Requests: "GET /v1/kv/none?recurse="},
+		{Args: "kv get -recurse -format=json none", Responses: map[string]string{"GET /v1/kv/none?recurse=": "404 "}, Requests: "GET /v1/kv/none?recurse=", Stdout: "[]\n"},
+		{Args: "kv get -keys", Responses: map[string]string{"GET /v1/kv/?keys=&separator=%2F": `200 ["web/"]`}, Requests: "GET /v1/kv/?keys=&separator=%2F", Stdout: "web/\n"},
+		{Args: "kv get -keys -separator . a", Responses: map[string]string{"GET /v1/kv/a?keys=&separator=.": `200 ["a.","a/b"]`}, Requests: "GET /v1/kv/a?keys=&separator=.", Stdout: "a.\na/b\n"},
+		{Args: "kv get -keys -recurse", Responses: map[string]string{"GET /v1/kv/?keys=": `200 ["web/a","web/b"]`}, Requests: "GET /v1/kv/?keys=", Stdout: "web/a\nweb/b\n"},
+		{Args: "kv list web", Responses: map[string]string{"GET /v1/kv/web?keys=": `200 ["web/a","web/b"]`}, Requests: "GET /v1/kv/web?keys=", Stdout: "web/a\nweb/b\n"},
+		{Args: "kv list -format json none", Responses: map[string]string{"GET /v1/kv/none?keys=": "404 "}, Requests: "GET /v1/kv/none?keys=", Stdout: "[]\n"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
@@ -88,34 +88,34 @@ func TestKVPut(t *testing.T) {
 	put := map[string]string{"PUT /v1/kv/a": "200 true"}
 	done := "Success! Data written to: a\n"
 	for _, e := range []consoletest.Example{
-		{Args: "kv put a b", Answers: put, Asks: "PUT /v1/kv/a <- b", Stdout: done},
-		{Args: "kv put a", Answers: put, Asks: "PUT /v1/kv/a", Stdout: done},
-		{Args: "kv put a -5", Answers: put, Asks: "PUT /v1/kv/a <- -5", Stdout: done},
-		{Args: "kv put a -cas", Answers: put, Asks: "PUT /v1/kv/a <- -cas", Stdout: done},
-		{Args: "kv put a -", Stdin: "piped\n", Answers: put, Asks: "PUT /v1/kv/a <- piped\n", Stdout: done},
-		{Args: "kv put a @" + file, Answers: put, Asks: "PUT /v1/kv/a <- from file\n", Stdout: done},
+		{Args: "kv put a b", Responses: put, Requests: "PUT /v1/kv/a <- b", Stdout: done},
+		{Args: "kv put a", Responses: put, Requests: "PUT /v1/kv/a", Stdout: done},
+		{Args: "kv put a -5", Responses: put, Requests: "PUT /v1/kv/a <- -5", Stdout: done},
+		{Args: "kv put a -cas", Responses: put, Requests: "PUT /v1/kv/a <- -cas", Stdout: done},
+		{Args: "kv put a -", Stdin: "piped\n", Responses: put, Requests: "PUT /v1/kv/a <- piped\n", Stdout: done},
+		{Args: "kv put a @" + file, Responses: put, Requests: "PUT /v1/kv/a <- from file\n", Stdout: done},
 		{Args: "kv put a @/none/such", Code: 1, Stderr: "open /none/such"},
-		{Args: "kv put -base64 a YmVl", Answers: put, Asks: "PUT /v1/kv/a <- bee", Stdout: done},
+		{Args: "kv put -base64 a YmVl", Responses: put, Requests: "PUT /v1/kv/a <- bee", Stdout: done},
 		{Args: "kv put -base64 a ?", Code: 1, Stderr: "not base64"},
-		{Args: "kv put -flags=42 a b", Answers: map[string]string{"PUT /v1/kv/a?flags=42": "200 true"}, Asks: "PUT /v1/kv/a?flags=42 <- b", Stdout: done},
-		{Args: "kv put -cas a b", Answers: map[string]string{"PUT /v1/kv/a?cas=0": "200 true"}, Asks: "PUT /v1/kv/a?cas=0 <- b", Stdout: done},
-		{Args: "kv put -cas -modify-index=9 a b", Answers: map[string]string{"PUT /v1/kv/a?cas=9": "200 false"}, Asks: "PUT /v1/kv/a?cas=9 <- b",
+		{Args: "kv put -flags=42 a b", Responses: map[string]string{"PUT /v1/kv/a?flags=42": "200 true"}, Requests: "PUT /v1/kv/a?flags=42 <- b", Stdout: done},
+		{Args: "kv put -cas a b", Responses: map[string]string{"PUT /v1/kv/a?cas=0": "200 true"}, Requests: "PUT /v1/kv/a?cas=0 <- b", Stdout: done},
+		{Args: "kv put -cas -modify-index=9 a b", Responses: map[string]string{"PUT /v1/kv/a?cas=9": "200 false"}, Requests: "PUT /v1/kv/a?cas=9 <- b",
 			Code: 1, Stderr: "did not write to a: CAS failed"},
-		{Args: "kv put a b", Answers: map[string]string{"PUT /v1/kv/a": "503 no leader"}, Asks: "PUT /v1/kv/a <- b", Code: 1, Stderr: "the agent answered 503: no leader"},
+		{Args: "kv put a b", Responses: map[string]string{"PUT /v1/kv/a": "503 no leader"}, Requests: "PUT /v1/kv/a <- b", Code: 1, Stderr: "the agent answered 503: no leader"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
 func TestKVDelete(t *testing.T) {
 	for _, e := range []consoletest.Example{
-		{Args: "kv delete a", Answers: map[string]string{"DELETE /v1/kv/a": "200 true"}, Asks: "DELETE /v1/kv/a", Stdout: "Success! Deleted key: a\n"},
-		{Args: "kv delete -recurse a/", Answers: map[string]string{"DELETE /v1/kv/a/?recurse=": "200 true"}, Asks: "DELETE /v1/kv/a/?recurse=",
+		{Args: "kv delete a", Responses: map[string]string{"DELETE /v1/kv/a": "200 true"}, Requests: "DELETE /v1/kv/a", Stdout: "Success! Deleted key: a\n"},
+		{Args: "kv delete -recurse a/", Responses: map[string]string{"DELETE /v1/kv/a/?recurse=": "200 true"}, Requests: "DELETE /v1/kv/a/?recurse=",
 			Stdout: "Success! Deleted keys with prefix: a/\n"},
-		{Args: "kv delete a -cas -modify-index 3", Answers: map[string]string{"DELETE /v1/kv/a?cas=3": "200 false"}, Asks: "DELETE /v1/kv/a?cas=3",
+		{Args: "kv delete a -cas -modify-index 3", Responses: map[string]string{"DELETE /v1/kv/a?cas=3": "200 false"}, Requests: "DELETE /v1/kv/a?cas=3",
 			Code: 1, Stderr: "did not delete a: CAS failed"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
@@ -136,19 +136,19 @@ func TestKVExportAndImport(t *testing.T) {
 `
 	both := map[string]string{"PUT /v1/kv/web/a?flags=7": "200 true", "PUT /v1/kv/web/b": "200 true"}
 	for _, e := range []consoletest.Example{
-		{Args: "kv export web", Answers: map[string]string{"GET /v1/kv/web?recurse=": "200 [" + pairA + `,{"Key":"web/b","Value":null,"LockIndex":3,"Session":"abc"}]`},
-			Asks: "GET /v1/kv/web?recurse=", Stdout: exported},
-		{Args: "kv export", Answers: map[string]string{"GET /v1/kv/?recurse=": "404 "}, Asks: "GET /v1/kv/?recurse=", Stdout: "[]\n"},
-		{Args: "kv import -", Stdin: exported, Answers: both, Asks: "PUT /v1/kv/web/a?flags=7 <- test\nPUT /v1/kv/web/b", Stdout: "Imported: web/a\nImported: web/b\n"},
-		{Args: "kv import -prefix /old/ -", Stdin: `[{"key":"k/","flags":0,"value":"dg=="}]`, Answers: map[string]string{"PUT /v1/kv/old/k/": "200 true"},
-			Asks: "PUT /v1/kv/old/k/ <- v", Stdout: "Imported: old/k/\n"},
-		{Args: "kv import -", Stdin: exported, Answers: map[string]string{"PUT /v1/kv/web/a?flags=7": "200 true", "PUT /v1/kv/web/b": "503 no leader"},
-			Asks: "PUT /v1/kv/web/a?flags=7 <- test\nPUT /v1/kv/web/b", Stdout: "Imported: web/a\n", Code: 1, Stderr: "import web/b (1 of 2 keys are written)"},
+		{Args: "kv export web", Responses: map[string]string{"GET /v1/kv/web?recurse=": "200 [" + pairA + `,{"Key":"web/b","Value":null,"LockIndex":3,"Session":"abc"}]`},
+			Requests: "GET /v1/kv/web?recurse=", Stdout: exported},
+		{Args: "kv export", Responses: map[string]string{"GET /v1/kv/?recurse=": "404 "}, Requests: "GET /v1/kv/?recurse=", Stdout: "[]\n"},
+		{Args: "kv import -", Stdin: exported, Responses: both, Requests: "PUT /v1/kv/web/a?flags=7 <- test\nPUT /v1/kv/web/b", Stdout: "Imported: web/a\nImported: web/b\n"},
+		{Args: "kv import -prefix /old/ -", Stdin: `[{"key":"k/","flags":0,"value":"dg=="}]`, Responses: map[string]string{"PUT /v1/kv/old/k/": "200 true"},
+			Requests: "PUT /v1/kv/old/k/ <- v", Stdout: "Imported: old/k/\n"},
+		{Args: "kv import -", Stdin: exported, Responses: map[string]string{"PUT /v1/kv/web/a?flags=7": "200 true", "PUT /v1/kv/web/b": "503 no leader"},
+			Requests: "PUT /v1/kv/web/a?flags=7 <- test\nPUT /v1/kv/web/b", Stdout: "Imported: web/a\n", Code: 1, Stderr: "import web/b (1 of 2 keys are written)"},
 		{Args: "kv import -", Stdin: `[{"key":"a","value":"dg=="},{"value":"dg=="}]`, Code: 1, Stderr: "entry 2 has no key"},
 		{Args: "kv import -", Stdin: `[{"key":"a","value":"?"}]`, Code: 1, Stderr: "not what kv export prints"},
 		{Args: "kv import", Code: 2, Stderr: "the data (JSON, @FILE or -) is missing"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
@@ -156,12 +156,12 @@ func TestKVEchoesKeysWithoutEscapeSequences(t *testing.T) {
 	const key, put, del = "a\x1b[2J", "PUT /v1/kv/a%1B%5B2J", "DELETE /v1/kv/a%1B%5B2J"
 	answers := map[string]string{put: "200 true", del: "200 true", del + "?recurse=": "200 true"}
 	for _, e := range []consoletest.Example{
-		{Args: "kv put " + key, Asks: put, Stdout: "Success! Data written to: a [2J\n"},
-		{Args: "kv delete " + key, Asks: del, Stdout: "Success! Deleted key: a [2J\n"},
-		{Args: "kv delete -recurse " + key, Asks: del + "?recurse=", Stdout: "Success! Deleted keys with prefix: a [2J\n"},
-		{Args: "kv import -", Stdin: `[{"key":"a\u001b[2J"}]`, Asks: put, Stdout: "Imported: a [2J\n"},
+		{Args: "kv put " + key, Requests: put, Stdout: "Success! Data written to: a [2J\n"},
+		{Args: "kv delete " + key, Requests: del, Stdout: "Success! Deleted key: a [2J\n"},
+		{Args: "kv delete -recurse " + key, Requests: del + "?recurse=", Stdout: "Success! Deleted keys with prefix: a [2J\n"},
+		{Args: "kv import -", Stdin: `[{"key":"a\u001b[2J"}]`, Requests: put, Stdout: "Imported: a [2J\n"},
 	} {
-		e.Answers = answers
-		e.Try(t, program)
+		e.Responses = answers
+		e.Check(t, program)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) listCommand() *cli.Command {
+func (s *commandSet) listCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "list",
 		Usage:     "print the names of the keys that begin with PREFIX",
@@ -15,7 +15,7 @@ func (s *shell) listCommand() *cli.Command {
 			&cli.StringFlag{Name: "separator", Usage: "print names only up to the next `STRING`", DefaultText: "none, whole names"},
 		),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 1, "PREFIX"); err != nil {
+			if err := console.CheckArgs(c, 0, 1, "PREFIX"); err != nil {
 				return err
 			}
 			return s.printKeyNames(c, keyArgument(c), c.String("separator"))

@@ -11,7 +11,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) putCommand() *cli.Command {
+func (s *commandSet) putCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "put",
 		Usage:     "write a key",
@@ -26,8 +26,8 @@ func (s *shell) putCommand() *cli.Command {
 	}
 }
 
-func (s *shell) put(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 2, "KEY", "the value (flags go before KEY)"); err != nil {
+func (s *commandSet) put(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 2, "KEY", "the value (flags go before KEY)"); err != nil {
 		return err
 	}
 	key := keyArgument(c)

@@ -14,12 +14,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) autopilotGetCommand() *cli.Command {
+func (s *commandSet) autopilotGetCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "get-config",
 		Usage: "print the autopilot settings",
 		Flags: console.ReadFlags(),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			cfg, err := agent.AutopilotConfig(c.Context, console.Query(c))
 			if err != nil {
 				return err
@@ -34,7 +34,7 @@ func (s *shell) autopilotGetCommand() *cli.Command {
 	}
 }
 
-func (s *shell) autopilotSetCommand() *cli.Command {
+func (s *commandSet) autopilotSetCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "set-config",
 		Usage:       "change the autopilot settings",
@@ -50,8 +50,8 @@ func (s *shell) autopilotSetCommand() *cli.Command {
 	}
 }
 
-func (s *shell) autopilotSet(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) autopilotSet(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(autopilotSettings[:], c.IsSet) {
@@ -81,12 +81,12 @@ func (s *shell) autopilotSet(c *cli.Context) error {
 	return nil
 }
 
-// autopilotSettings are the flags that each change one setting.
+// autopilotSettings lists the flags of set-config that each change one setting.
 var autopilotSettings = [...]string{
 	"cleanup-dead-servers", "last-contact-threshold", "max-trailing-logs", "min-quorum", "server-stabilization-time",
 }
 
-// setAutopilot changes the setting of one flag.
+// setAutopilot copies the value of one flag into cfg.
 func setAutopilot(c *cli.Context, cfg *api.AutopilotConfig, flag string) {
 	switch flag {
 	case "cleanup-dead-servers":
@@ -102,13 +102,13 @@ func setAutopilot(c *cli.Context, cfg *api.AutopilotConfig, flag string) {
 	}
 }
 
-func (s *shell) autopilotHealthCommand() *cli.Command {
+func (s *commandSet) autopilotHealthCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "health",
 		Usage:       "print the health of the servers as the leader sees it",
 		Description: "The exit code is 0 when all are healthy, 1 when some are not.",
 		Flags:       console.ReadFlags(),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			health, err := agent.AutopilotHealth(c.Context, console.Query(c))
 			if err != nil {
 				return err
@@ -130,7 +130,7 @@ func printHealth(w io.Writer, health *api.AutopilotHealth) {
 	for _, h := range health.Servers {
 		rows = append(rows, []string{
 			h.Name, h.ID, h.Address, h.SerfStatus, fmt.Sprint(h.Leader), fmt.Sprint(h.Voter), fmt.Sprint(h.Healthy),
-			contact(h.LastContact), h.StableSince.Format(time.RFC3339),
+			formatLastContact(h.LastContact), h.StableSince.Format(time.RFC3339),
 		})
 	}
 	console.Table(w, rows)
@@ -141,8 +141,8 @@ func printHealth(w io.Writer, health *api.AutopilotHealth) {
 	}
 }
 
-// contact words how long ago the leader heard a server.
-func contact(text string) string {
+// formatLastContact prints a negative duration as "never".
+func formatLastContact(text string) string {
 	if d, err := time.ParseDuration(text); err == nil && d < 0 {
 		return "never"
 	}

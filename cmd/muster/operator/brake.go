@@ -11,13 +11,13 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) brakeListCommand() *cli.Command {
+func (s *commandSet) brakeListCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "list",
 		Usage:       "list the services with an active brake",
 		Description: "The brake keeps failing instances in DNS answers when too many fail at once.",
 		Flags:       console.ReadFlags(),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			brakes, err := agent.Brakes(c.Context, console.Query(c))
 			if err != nil {
 				return err
@@ -40,7 +40,7 @@ func (s *shell) brakeListCommand() *cli.Command {
 	}
 }
 
-func (s *shell) brakeLiftCommand() *cli.Command {
+func (s *commandSet) brakeLiftCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "lift",
 		Usage:       "release the brake: DNS leaves out the failing instances of a service",
@@ -48,7 +48,7 @@ func (s *shell) brakeLiftCommand() *cli.Command {
 		Description: "The brake stays off until the service has recovered.",
 		Flags:       console.AgentFlags(console.DatacenterFlag()),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 1, 1, "the name of a service"); err != nil {
+			if err := console.CheckArgs(c, 1, 1, "the name of a service"); err != nil {
 				return err
 			}
 			agent, err := s.Agent(c)

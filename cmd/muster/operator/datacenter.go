@@ -13,20 +13,20 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) datacenterCommand() *cli.Command {
+func (s *commandSet) datacenterCommand() *cli.Command {
 	return &cli.Command{
 		Name: "datacenter", Usage: "list and manage other datacenters, for failover",
 		Subcommands: []*cli.Command{s.datacenterListCommand(), s.datacenterMaintCommand(), s.datacenterRemoveCommand()},
 	}
 }
 
-func (s *shell) datacenterListCommand() *cli.Command {
+func (s *commandSet) datacenterListCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "list",
 		Usage:       "list the datacenters in the order of failover",
 		Description: "An unreachable datacenter is used only if no other has a healthy instance. One in maintenance is never used.",
 		Flags:       console.ReadFlags(),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			all, err := agent.DatacenterStates(c.Context, console.Query(c))
 			if err != nil {
 				return err
@@ -64,7 +64,7 @@ func printDatacenters(w io.Writer, all []api.Datacenter) {
 	}
 }
 
-func (s *shell) datacenterMaintCommand() *cli.Command {
+func (s *commandSet) datacenterMaintCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "maint",
 		Usage:       "take a datacenter out of failover, or put it back",
@@ -84,7 +84,7 @@ func (s *shell) datacenterMaintCommand() *cli.Command {
 			case c.String("reason") != "" && !enable:
 				return console.Usagef(c, "-reason needs -enable")
 			}
-			if err := console.Arguments(c, 1, 1, "the name of a datacenter"); err != nil {
+			if err := console.CheckArgs(c, 1, 1, "the name of a datacenter"); err != nil {
 				return err
 			}
 			agent, err := s.Agent(c)
@@ -105,7 +105,7 @@ func (s *shell) datacenterMaintCommand() *cli.Command {
 	}
 }
 
-func (s *shell) datacenterRemoveCommand() *cli.Command {
+func (s *commandSet) datacenterRemoveCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "remove",
 		Usage:       "remove a datacenter that is gone for good",
@@ -113,7 +113,7 @@ func (s *shell) datacenterRemoveCommand() *cli.Command {
 		Description: "Stop its servers first. All datacenters then treat them as left.",
 		Flags:       console.AgentFlags(console.DatacenterFlag()),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 1, 1, "the name of a datacenter"); err != nil {
+			if err := console.CheckArgs(c, 1, 1, "the name of a datacenter"); err != nil {
 				return err
 			}
 			agent, err := s.Agent(c)

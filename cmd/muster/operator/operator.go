@@ -1,4 +1,4 @@
-// Package operator has the commands that manage the servers of a cluster: "muster operator".
+// Package operator implements "muster operator", which manages the servers of a cluster.
 package operator
 
 import (
@@ -7,12 +7,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Command returns "muster operator".
 func Command(c *console.Console) *cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "operator",
 		Usage: "manage the servers of a cluster",

@@ -12,13 +12,13 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) raftListCommand() *cli.Command {
+func (s *commandSet) raftListCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "list-peers",
 		Usage:       "list the servers of the raft configuration",
 		Description: "If there is no leader, use -stale.",
 		Flags:       console.ReadFlags(),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			raft, err := agent.RaftConfiguration(c.Context, console.Query(c))
 			if err != nil {
 				return err
@@ -44,13 +44,13 @@ func peerRows(peers []api.RaftPeer) [][]string {
 		if p.LastIndex > 0 {
 			index = strconv.FormatUint(p.LastIndex, 10)
 		}
-		rows = append(rows, []string{p.Node, p.ID, p.Address, state, strconv.FormatBool(p.Voter), p.ProtocolVersion, index, trails(p, leader)})
+		rows = append(rows, []string{p.Node, p.ID, p.Address, state, strconv.FormatBool(p.Voter), p.ProtocolVersion, index, formatLag(p, leader)})
 	}
 	return rows
 }
 
-// trails tells how many entries a server's log lacks of the leader's.
-func trails(p api.RaftPeer, leader uint64) string {
+// formatLag prints how many entries a server's log is behind the leader's.
+func formatLag(p api.RaftPeer, leader uint64) string {
 	switch {
 	case p.Leader || p.LastIndex == 0 || leader == 0:
 		return "-"
@@ -60,7 +60,7 @@ func trails(p api.RaftPeer, leader uint64) string {
 	return fmt.Sprintf("%d commits", max(leader, p.LastIndex)-p.LastIndex)
 }
 
-func (s *shell) raftRemoveCommand() *cli.Command {
+func (s *commandSet) raftRemoveCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "remove-peer",
 		Usage: "remove a server that is gone for good from the raft configuration",
@@ -74,11 +74,11 @@ func (s *shell) raftRemoveCommand() *cli.Command {
 	}
 }
 
-func (s *shell) raftRemove(c *cli.Context) error {
+func (s *commandSet) raftRemove(c *cli.Context) error {
 	id, address, dc := c.String("id"), c.String("address"), c.String("datacenter")
 	switch {
 	case c.NArg() > 0:
-		return console.Arguments(c, 0, 0)
+		return console.CheckArgs(c, 0, 0)
 	case id == "" && address == "":
 		return console.Usagef(c, "-id or -address is missing (list-peers shows them)")
 	case id != "" && address != "":
@@ -102,12 +102,12 @@ func (s *shell) raftRemove(c *cli.Context) error {
 	return nil
 }
 
-func (s *shell) raftTransferCommand() *cli.Command {
+func (s *commandSet) raftTransferCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "transfer-leader",
 		Usage: "transfer the leadership to another server",
 		Flags: console.AgentFlags(console.DatacenterFlag(), &cli.StringFlag{Name: "id", Usage: "the server with `ID`", DefaultText: "the most up to date"}),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			if err := agent.TransferLeader(c.Context, c.String("id"), c.String("datacenter")); err != nil {
 				return err
 			}

@@ -14,12 +14,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) autopilotStateCommand() *cli.Command {
+func (s *commandSet) autopilotStateCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "state",
 		Usage: "print everything the leader knows about the servers",
 		Flags: console.ReadFlags(),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			state, err := agent.AutopilotState(c.Context, console.Query(c))
 			if err != nil {
 				return err
@@ -54,7 +54,7 @@ func printServer(w io.Writer, server api.AutopilotServer) {
 		{"Node Type", server.NodeType},
 		{"Node Status", server.NodeStatus},
 		{"Healthy", fmt.Sprint(server.Healthy)},
-		{"Last Contact", contact(server.LastContact)},
+		{"Last Contact", formatLastContact(server.LastContact)},
 		{"Last Term", fmt.Sprint(server.LastTerm)},
 		{"Last Index", fmt.Sprint(server.LastIndex)},
 	} {

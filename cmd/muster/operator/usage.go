@@ -12,12 +12,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) usageInstancesCommand() *cli.Command {
+func (s *commandSet) usageInstancesCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "instances",
 		Usage: "count nodes, services and their instances",
 		Flags: console.ReadFlags(console.SwitchFlag("all-datacenters", "include all known datacenters")),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			q := console.Query(c)
 			q.Global = c.Bool("all-datacenters")
 			usage, err := agent.Usage(c.Context, q)

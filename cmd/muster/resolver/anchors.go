@@ -13,11 +13,11 @@ import (
 	"muster/cmd/internal/hostdns"
 )
 
-// anchorsTimeout is how long a plan waits for the trust anchors. It is good without them, too.
+// anchorsTimeout limits the wait for the trust anchors. A plan can be made without them.
 const anchorsTimeout = 3 * time.Second
 
-// trustAnchors asks the agent for the trust anchors of the target's zones. The error says why they are not known.
-func (s *shell) trustAnchors(c *cli.Context, t *hostdns.Target) error {
+// trustAnchors fetches the trust anchors of the target's zones from the agent. An error means that they are unknown.
+func (s *commandSet) trustAnchors(c *cli.Context, t *hostdns.Target) error {
 	if c.Bool("no-trust-anchors") {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (s *shell) trustAnchors(c *cli.Context, t *hostdns.Target) error {
 	defer cancel()
 	status, err := agent.DNSSEC(ctx, client.Query{Stale: true})
 	if refused, is := errors.AsType[*client.Error](err); is && refused.Status == http.StatusNotFound {
-		return nil // the servers are of an older version, which signs nothing
+		return nil // older servers do not support DNSSEC
 	}
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// TestResolverOfSignedZones sets up unbound below a directory while the agent says this and that of its keys.
+// TestResolverOfSignedZones configures unbound below a directory, for each DNSSEC status that the agent can report.
 func TestResolverOfSignedZones(t *testing.T) {
 	root := t.TempDir()
 	const conf = "/etc/unbound/unbound.conf"
@@ -26,9 +26,9 @@ func TestResolverOfSignedZones(t *testing.T) {
 	)
 	for _, step := range []struct {
 		args   string
-		answer string // of the agent; empty: there is none
-		says   string // it prints this, and
-		holds  string // has this in the file, or planned
+		answer string // the agent's response; empty means no agent
+		says   string // a substring of the output
+		holds  string // a substring of the written or planned file
 		code   int
 	}{
 		{"plan", "", "", insecure, 0},
@@ -50,7 +50,7 @@ func TestResolverOfSignedZones(t *testing.T) {
 		}
 		args := append(strings.Fields("resolver "+step.args), "-root", root, "-with", "unbound", "-domain", "consul", "-dns-addr", "127.0.0.1:8600")
 		stdout, stderr, code := consoletest.Run(t, program, "", env, args...)
-		text := strings.ReplaceAll(stdout, "\n    ", "\n") // the plan shows a file with an indent
+		text := strings.ReplaceAll(stdout, "\n    ", "\n") // the plan indents the file
 		if !strings.HasPrefix(step.args, "plan") {
 			file, err := os.ReadFile(root + "/etc/unbound/unbound.conf.d/muster.conf")
 			if err != nil {

@@ -15,15 +15,15 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) apply(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) apply(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	h, p, err := s.makePlan(c)
 	if err != nil {
 		return err
 	}
-	at, err := listens(c, p.Resolver, p.Port53)
+	at, err := resolverAddr(c, p.Resolver, p.Port53)
 	if err != nil {
 		return err
 	}
@@ -31,29 +31,29 @@ func (s *shell) apply(c *cli.Context) error {
 		printPlan(s.Stdout, p)
 		return nil
 	}
-	if p.guessed && p.Refused == "" && slices.ContainsFunc(p.Files, func(f hostdns.File) bool { return f.Action == hostdns.Replace || f.Action == hostdns.Remove }) {
-		// What is in place was most likely an agent's word.
+	if p.defaulted && p.Refused == "" && slices.ContainsFunc(p.Files, func(f hostdns.File) bool { return f.Action == hostdns.Replace || f.Action == hostdns.Remove }) {
+		// The existing files were most likely written from a running agent's settings.
 		return errors.New("no agent answers, and what muster wrote here before differs from the defaults: start the agent, or give both -domain and -dns-addr")
 	}
-	if p.unknown != nil && p.DropsAnchors(h) {
-		return fmt.Errorf("the resolver has trust anchors, and it is not known whether muster still signs the zones: %v; -no-trust-anchors removes them all the same", p.unknown)
+	if p.anchorsErr != nil && p.DropsAnchors(h) {
+		return fmt.Errorf("the resolver has trust anchors, and it is not known whether muster still signs the zones: %v; -no-trust-anchors removes them all the same", p.anchorsErr)
 	}
-	ctx, stop := s.Interruptible(c) // what is written is then taken back, unless it was judged
+	ctx, stop := s.Interruptible(c) // an interrupt must not leave the files half changed
 	defer stop()
-	changed, said, err := p.Apply(ctx, h, hostdns.Run)
+	changed, notes, err := p.Apply(ctx, h, hostdns.Run)
 	if err != nil {
 		printSteps(s.Stderr, p.Steps)
 		if refused, ok := errors.AsType[*hostdns.RefusedError](err); ok {
-			refused.Why = terminal.Printable(refused.Why) // a checker shows lines of any file
+			refused.Why = terminal.Printable(refused.Why) // the checker's output can quote any file
 		}
 		return err
 	}
 	for _, f := range p.Files {
-		say(s.Stdout, "%s %s\n", done(f.Action), f.Path)
+		safePrintf(s.Stdout, "%s %s\n", pastTense(f.Action), f.Path)
 	}
 	if changed {
-		for _, line := range append(said, p.Notes...) {
-			say(s.Stdout, "Note: %s.\n", line)
+		for _, line := range append(notes, p.Notes...) {
+			safePrintf(s.Stdout, "Note: %s.\n", line)
 		}
 	}
 	if !h.Live() {
@@ -66,35 +66,35 @@ func (s *shell) apply(c *cli.Context) error {
 		}
 		fmt.Fprintln(s.Stdout, did)
 	}
-	return s.checkUntilGood(ctx, h, p.Plan, at)
+	return s.checkUntilOK(ctx, h, p.Plan, at)
 }
 
-// done is an action in the past.
-func done(a hostdns.Action) string {
+// pastTense returns the word that reports a completed action.
+func pastTense(a hostdns.Action) string {
 	return map[hostdns.Action]string{
 		hostdns.Write: "wrote", hostdns.Replace: "replaced", hostdns.Keep: "in place:", hostdns.Remove: "removed",
 	}[a]
 }
 
 const (
-	checkFor   = 10 * time.Second // a resolver that was restarted may take this long
-	checkEvery = 250 * time.Millisecond
+	checkTimeout  = 10 * time.Second // a restarted resolver may need this long
+	checkInterval = 250 * time.Millisecond
 )
 
-// checkUntilGood checks until all is well, or the time is up, and shows the last report.
-func (s *shell) checkUntilGood(parent context.Context, h *hostdns.Host, p *hostdns.Plan, at netip.AddrPort) error {
-	ctx, cancel := context.WithTimeout(parent, checkFor)
+// checkUntilOK repeats the check until it passes or checkTimeout is over, and prints the last report.
+func (s *commandSet) checkUntilOK(parent context.Context, h *hostdns.Host, p *hostdns.Plan, at netip.AddrPort) error {
+	ctx, cancel := context.WithTimeout(parent, checkTimeout)
 	defer cancel()
-	again := time.NewTicker(checkEvery)
-	defer again.Stop()
+	retry := time.NewTicker(checkInterval)
+	defer retry.Stop()
 	for {
-		report, err := checker(h, nil, &p.Target).Check(parent, &p.Target, p.Resolver, at, hostdns.DefaultName(p.Zones[0]))
+		report, err := newChecker(h, nil, &p.Target).Check(parent, &p.Target, p.Resolver, at, hostdns.DefaultName(p.Zones[0]))
 		if err != nil {
 			return err
 		}
 		if !report.OK && report.Hops[0].OK {
 			select {
-			case <-again.C:
+			case <-retry.C:
 				continue
 			case <-ctx.Done():
 			}
@@ -110,11 +110,11 @@ func (s *shell) checkUntilGood(parent context.Context, h *hostdns.Host, p *hostd
 	}
 }
 
-func (s *shell) undo(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) undo(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
-	h, err := host(c)
+	h, err := selectHost(c)
 	if err != nil {
 		return err
 	}
@@ -128,24 +128,24 @@ func (s *shell) undo(c *cli.Context) error {
 	}
 	if c.Bool("dry-run") {
 		for _, f := range files {
-			say(s.Stdout, "%s %s%s\n", f.Action, f.Path, because(f.Why))
+			safePrintf(s.Stdout, "%s %s%s\n", f.Action, f.Path, reasonSuffix(f.Why))
 		}
 		return nil
 	}
-	ctx, stop := s.Interruptible(c) // what is written is then taken back, unless it was judged
+	ctx, stop := s.Interruptible(c) // an interrupt must not leave the files half changed
 	defer stop()
 	return s.removeFiles(ctx, h, files)
 }
 
-func because(why string) string {
+func reasonSuffix(why string) string {
 	if why == "" {
 		return ""
 	}
 	return ": " + why
 }
 
-// removeFiles removes files, and has each program that read some read again.
-func (s *shell) removeFiles(ctx context.Context, h *hostdns.Host, files []hostdns.Undoing) error {
+// removeFiles removes files and reloads each resolver that used one.
+func (s *commandSet) removeFiles(ctx context.Context, h *hostdns.Host, files []hostdns.UndoFile) error {
 	var failed error
 	touched := map[hostdns.Kind]bool{}
 	for _, f := range files {
@@ -157,7 +157,7 @@ func (s *shell) removeFiles(ctx context.Context, h *hostdns.Host, files []hostdn
 			failed = errors.Join(failed, err)
 			continue
 		}
-		say(s.Stdout, "%s %s\n", done(f.Action), f.Path)
+		safePrintf(s.Stdout, "%s %s\n", pastTense(f.Action), f.Path)
 		touched[f.Resolver] = true
 	}
 	for _, k := range hostdns.Kinds() {

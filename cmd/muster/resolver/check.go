@@ -17,15 +17,15 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) check(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 1, "NAME"); err != nil {
+func (s *commandSet) check(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 1, "NAME"); err != nil {
 		return err
 	}
 	h, p, err := s.makePlan(c)
 	if err != nil {
 		return err
 	}
-	at, err := listens(c, p.Resolver, p.Port53)
+	at, err := resolverAddr(c, p.Resolver, p.Port53)
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (s *shell) check(c *cli.Context) error {
 	if name == "" {
 		name = hostdns.DefaultName(p.Zones[0])
 	}
-	report, err := checker(h, p.Port53, &p.Target).Check(c.Context, &p.Target, p.Resolver, at, strings.TrimSuffix(name, "."))
+	report, err := newChecker(h, p.Port53, &p.Target).Check(c.Context, &p.Target, p.Resolver, at, strings.TrimSuffix(name, "."))
 	if err != nil {
 		return err
 	}
@@ -46,38 +46,38 @@ func (s *shell) check(c *cli.Context) error {
 	return nil
 }
 
-// listens is where the resolver takes questions, as -at says or as it looks.
-func listens(c *cli.Context, kind hostdns.Kind, listeners []hostdns.Listener) (netip.AddrPort, error) {
+// resolverAddr returns the resolver's address: that of -at, or else the detected one.
+func resolverAddr(c *cli.Context, kind hostdns.Kind, listeners []hostdns.Listener) (netip.AddrPort, error) {
 	if !c.IsSet("at") {
-		return hostdns.Listens(kind, listeners), nil
+		return hostdns.ListenAddr(kind, listeners), nil
 	}
-	at, err := addrPort(c.String("at"), 53)
+	at, err := parseAddrPort(c.String("at"), 53)
 	if err != nil {
 		return at, console.Usagef(c, "-at: %v", err)
 	}
 	return at, nil
 }
 
-// hopTimeout is how long a hop may take to answer.
+// hopTimeout limits the query to each hop.
 const hopTimeout = 2 * time.Second
 
-func checker(h *hostdns.Host, port53 []hostdns.Listener, t *hostdns.Target) *hostdns.Checker {
+func newChecker(h *hostdns.Host, port53 []hostdns.Listener, t *hostdns.Target) *hostdns.Checker {
 	ask := func(ctx context.Context, server netip.AddrPort, name string) (hostdns.Reply, error) {
 		o := agent.DNSOptions{Timeout: hopTimeout}
 		if t.TLSName != "" && server == t.Server {
-			o.TLS = &tls.Config{ServerName: t.TLSName} // trusts whom the resolver trusts: the system's CAs
+			o.TLS = &tls.Config{ServerName: t.TLSName} // uses the system's CAs, as the resolver does
 		}
-		return askAddresses(ctx, server, name, o)
+		return queryAddresses(ctx, server, name, o)
 	}
-	distrusts := func(ctx context.Context, server netip.AddrPort, name string) bool {
-		r, err := askAddresses(ctx, server, name, agent.DNSOptions{Timeout: hopTimeout, Unvalidated: true})
+	failsValidation := func(ctx context.Context, server netip.AddrPort, name string) bool {
+		r, err := queryAddresses(ctx, server, name, agent.DNSOptions{Timeout: hopTimeout, Unvalidated: true})
 		return err == nil && len(r.Addrs) > 0
 	}
-	return &hostdns.Checker{Host: h, Port53: port53, Ask: ask, Distrusts: distrusts, Lookup: hostdns.Lookup}
+	return &hostdns.Checker{Host: h, Port53: port53, Query: ask, FailsValidation: failsValidation, Lookup: hostdns.Lookup}
 }
 
-// askAddresses asks a server for the addresses of a name, of both families.
-func askAddresses(ctx context.Context, server netip.AddrPort, name string, o agent.DNSOptions) (hostdns.Reply, error) {
+// queryAddresses asks a server for the A and AAAA records of a name.
+func queryAddresses(ctx context.Context, server netip.AddrPort, name string, o agent.DNSOptions) (hostdns.Reply, error) {
 	var out hostdns.Reply
 	for _, qtype := range []string{"A", "AAAA"} {
 		r, err := agent.QueryDNS(ctx, server.String(), name, qtype, o)
@@ -99,7 +99,7 @@ func askAddresses(ctx context.Context, server netip.AddrPort, name string, o age
 	return out, nil
 }
 
-// printReport writes a report for people, one hop a line.
+// printReport prints a report as text, one hop per line.
 func printReport(w io.Writer, r *hostdns.Report) {
 	rows := [][]string{}
 	for _, hop := range r.Hops {
@@ -112,5 +112,5 @@ func printReport(w io.Writer, r *hostdns.Report) {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s\n", r.Name)
 	console.Table(&text, rows)
-	say(w, "%s", text.String())
+	safePrintf(w, "%s", text.String())
 }

@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// TestResolverPage replays what contrib/docs/resolver.md shows of an image.
+// TestResolverPage replays the examples for an image in contrib/docs/resolver.md.
 func TestResolverPage(t *testing.T) {
 	page, err := os.ReadFile("../../../contrib/docs/resolver.md")
 	if err != nil {

@@ -15,17 +15,17 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// planned is a plan, and where its target is from.
-type planned struct {
+// hostPlan is a plan together with the origin of its target. Exported fields appear in the JSON output.
+type hostPlan struct {
 	*hostdns.Plan
 	From string
 
-	guessed bool  // where it is from is nobody's word
-	unknown error // why the trust anchors are not known; nil: they are
+	defaulted  bool  // no agent answered, so the target has default values
+	anchorsErr error // why the trust anchors are unknown; nil if they are known
 }
 
-func (s *shell) plan(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) plan(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	_, p, err := s.makePlan(c)
@@ -41,18 +41,18 @@ func (s *shell) plan(c *cli.Context) error {
 	return nil
 }
 
-// makePlan looks at the host and plans for what resolves names there.
-func (s *shell) makePlan(c *cli.Context) (*hostdns.Host, *planned, error) {
-	t, said, err := s.target(c)
+// makePlan inspects the host and makes a plan for its resolver.
+func (s *commandSet) makePlan(c *cli.Context) (*hostdns.Host, *hostPlan, error) {
+	t, settings, err := s.target(c)
 	if err != nil {
 		return nil, nil, err
 	}
-	h, err := host(c)
+	h, err := selectHost(c)
 	if err != nil {
 		return nil, nil, err
 	}
-	unknown := s.trustAnchors(c, &t)
-	use, listeners, err := detected(c, h)
+	anchorsErr := s.trustAnchors(c, &t)
+	use, listeners, err := detectResolver(c, h)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -60,22 +60,22 @@ func (s *shell) makePlan(c *cli.Context) (*hostdns.Host, *planned, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if text := said.offer(); text != "" && t.TLSName == "" {
+	if text := settings.tlsHint(); text != "" && t.TLSName == "" {
 		p.Notes = append(p.Notes, text)
 	}
-	if _, gone := errors.AsType[*client.UnreachableError](unknown); unknown != nil && !gone && p.Refused == "" {
-		p.Notes = append(p.Notes, fmt.Sprintf("no trust anchors are written, as the agent does not tell whether muster signs the zones: %v", unknown))
+	if _, gone := errors.AsType[*client.UnreachableError](anchorsErr); anchorsErr != nil && !gone && p.Refused == "" {
+		p.Notes = append(p.Notes, fmt.Sprintf("no trust anchors are written, as the agent does not tell whether muster signs the zones: %v", anchorsErr))
 	}
-	return h, &planned{p, said.from, said.guessed, unknown}, nil
+	return h, &hostPlan{p, settings.from, settings.defaulted, anchorsErr}, nil
 }
 
-// host is what -root names, or this machine.
-func host(c *cli.Context) (*hostdns.Host, error) {
+// selectHost returns the directory tree that -root names, or else this machine.
+func selectHost(c *cli.Context) (*hostdns.Host, error) {
 	root := c.String("root")
 	switch {
 	case !c.IsSet("root"):
 		return &hostdns.Host{}, nil
-	case root == "": // an unset variable of a script must not mean this machine
+	case root == "": // an unset variable in a script must not select this machine
 		return nil, console.Usagef(c, "-root names no directory")
 	}
 	root, err := filepath.Abs(root)
@@ -85,8 +85,8 @@ func host(c *cli.Context) (*hostdns.Host, error) {
 	return &hostdns.Host{Root: root}, nil
 }
 
-// detected is the resolver that -with names, or else the one that the host shows, and who listens at port 53.
-func detected(c *cli.Context, h *hostdns.Host) (*hostdns.Found, []hostdns.Listener, error) {
+// detectResolver returns the resolver that -with names or the host uses, and the listeners on port 53.
+func detectResolver(c *cli.Context, h *hostdns.Host) (*hostdns.Detection, []hostdns.Listener, error) {
 	var listeners []hostdns.Listener
 	var err error
 	if h.Live() {
@@ -95,7 +95,7 @@ func detected(c *cli.Context, h *hostdns.Host) (*hostdns.Found, []hostdns.Listen
 		}
 	}
 	if c.IsSet("with") {
-		return &hostdns.Found{Kind: hostdns.Kind(c.String("with")), Why: "as stated"}, listeners, nil
+		return &hostdns.Detection{Kind: hostdns.Kind(c.String("with")), Why: "as stated"}, listeners, nil
 	}
 	use, err := hostdns.Detect(h, listeners)
 	if errors.Is(err, hostdns.ErrUnclear) {
@@ -104,19 +104,19 @@ func detected(c *cli.Context, h *hostdns.Host) (*hostdns.Found, []hostdns.Listen
 	return use, listeners, err
 }
 
-// printPlan writes a plan for people.
-func printPlan(w io.Writer, p *planned) {
+// printPlan prints a plan as text.
+func printPlan(w io.Writer, p *hostPlan) {
 	var text strings.Builder
 	writePlan(&text, p)
-	say(w, "%s", text.String())
+	safePrintf(w, "%s", text.String())
 }
 
-// say prints for people what has in it texts of others: names of agents and programs, and those of an image.
-func say(w io.Writer, format string, args ...any) {
+// safePrintf prints without control characters. Names of agents and programs, and the files of an image, are untrusted.
+func safePrintf(w io.Writer, format string, args ...any) {
 	fmt.Fprint(w, terminal.Printable(fmt.Sprintf(format, args...)))
 }
 
-func writePlan(w io.Writer, p *planned) {
+func writePlan(w io.Writer, p *hostPlan) {
 	rows := [][]string{
 		{"Resolver:", fmt.Sprintf("%s (%s)", p.Resolver.Title(), p.Why)},
 		{"Zones:", strings.Join(p.Zones, ", ")},
@@ -153,7 +153,7 @@ func overTLS(name string) string {
 	return " over TLS, as " + name
 }
 
-// portRows tell who listens, a line for each address and program.
+// portRows lists the listeners, one row per address and program.
 func portRows(listeners []hostdns.Listener) [][]string {
 	var rows [][]string
 	head := "Port 53:"
@@ -170,6 +170,6 @@ func portRows(listeners []hostdns.Listener) [][]string {
 
 func printSteps(w io.Writer, steps []string) {
 	for i, step := range steps {
-		say(w, "  %d. %s\n", i+1, step)
+		safePrintf(w, "  %d. %s\n", i+1, step)
 	}
 }

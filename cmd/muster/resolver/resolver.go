@@ -1,4 +1,4 @@
-// Package resolver has the commands that make this host's resolver ask muster: "muster resolver".
+// Package resolver implements "muster resolver", which makes this host's resolver forward muster's zones to muster.
 package resolver
 
 import (
@@ -11,12 +11,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Command returns "muster resolver".
 func Command(c *console.Console) *cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return &cli.Command{
 		Name:        "resolver",
 		Usage:       "set up this host's resolver to ask muster for its zones",
@@ -24,28 +24,28 @@ func Command(c *console.Console) *cli.Command {
 	}
 }
 
-func (s *shell) planCommand() *cli.Command {
+func (s *commandSet) planCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "plan",
 		Usage:       "show what apply would write",
 		Description: "The exit code is 0 if apply can do it or has nothing to do, and 1 if you must do it by hand.",
-		Flags:       console.AgentFlags(append(targetFlags(), withFlag(), rootFlag(), unsignedFlag(), console.FormatFlag())...),
+		Flags:       console.AgentFlags(append(targetFlags(), withFlag(), rootFlag(), noAnchorsFlag(), console.FormatFlag())...),
 		Action:      s.plan,
 	}
 }
 
-func (s *shell) applyCommand() *cli.Command {
+func (s *commandSet) applyCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "apply",
 		Usage: "write the resolver's configuration, reload the resolver, and check",
 		Description: "apply never touches files that muster did not write, or that someone has edited since. It reverts what the resolver's own checker rejects.\n" +
 			"The exit code is 0 if muster answers at every hop.",
-		Flags:  console.AgentFlags(append(targetFlags(), withFlag(), atFlag(), rootFlag(), unsignedFlag(), console.SwitchFlag("dry-run", "show the plan, and write nothing"))...),
+		Flags:  console.AgentFlags(append(targetFlags(), withFlag(), atFlag(), rootFlag(), noAnchorsFlag(), console.SwitchFlag("dry-run", "show the plan, and write nothing"))...),
 		Action: s.apply,
 	}
 }
 
-func (s *shell) checkCommand() *cli.Command {
+func (s *commandSet) checkCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "check",
 		Usage:     "look up a name as programs do, and show where the lookup fails",
@@ -57,7 +57,7 @@ func (s *shell) checkCommand() *cli.Command {
 	}
 }
 
-func (s *shell) undoCommand() *cli.Command {
+func (s *commandSet) undoCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "undo",
 		Usage:       "remove what apply wrote, and reload the resolver",
@@ -67,7 +67,7 @@ func (s *shell) undoCommand() *cli.Command {
 	}
 }
 
-// targetFlags say what the resolver is to ask muster for.
+// targetFlags returns the flags that choose the zones to forward and the server to forward them to.
 func targetFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "domain", Usage: "`ZONE` to ask muster for (repeatable)", DefaultText: "those of the agent"},
@@ -77,7 +77,7 @@ func targetFlags() []cli.Flag {
 	}
 }
 
-func unsignedFlag() cli.Flag {
+func noAnchorsFlag() cli.Flag {
 	return console.SwitchFlag("no-trust-anchors", "leave out the zones' trust anchors, before \"muster dnssec disable\"")
 }
 

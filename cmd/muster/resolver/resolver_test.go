@@ -24,16 +24,16 @@ func TestResolverUsage(t *testing.T) {
 		{Args: "resolver plan -domain a -dns-addr here", Code: 2, Stderr: "-dns-addr: "},
 		{Args: "resolver plan -domain a -dns-addr 127.0.0.1 -reverse 10", Code: 2, Stderr: `"10" is not a network`},
 		{Args: "resolver plan -domain a -dns-addr 127.0.0.1 -reverse 172.16.0.0/12", Code: 2, Stderr: "multiple of 8 bits"},
-		{Args: "resolver check -domain a -dns-addr 127.0.0.1 -with unbound -at there", Asks: "GET /v1/operator/dnssec?stale=", Code: 2, Stderr: "-at: "},
+		{Args: "resolver check -domain a -dns-addr 127.0.0.1 -with unbound -at there", Requests: "GET /v1/operator/dnssec?stale=", Code: 2, Stderr: "-at: "},
 		{Args: "resolver undo -root=", Code: 2, Stderr: "-root names no directory"},
 		{Args: "resolver check a b", Code: 2, Stderr: `unexpected argument "b" after NAME`},
 		{Args: "resolver undo -root /nonexistent", Stdout: "There is nothing that muster wrote.\n"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
-// image is the tree of a machine with systemd-resolved.
+// image returns the directory tree of a machine with systemd-resolved.
 func image(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
@@ -46,7 +46,7 @@ func image(t *testing.T) string {
 	return root
 }
 
-// TestResolverOfAnImage plans, applies and takes back, with what an agent says and with what flags do.
+// TestResolverOfAnImage plans, applies and undoes, with settings from an agent and from flags.
 func TestResolverOfAnImage(t *testing.T) {
 	root := image(t)
 	const path = "/etc/systemd/resolved.conf.d/muster.conf"
@@ -74,8 +74,8 @@ func TestResolverOfAnImage(t *testing.T) {
 		"Zones:     corp, consul\n           1.10.in-addr.arpa (10.1.0.0/16)\n", "Ask:       127.0.0.1:8601 (as agent n1 says)\n",
 		"\nwrite "+path+"\n    # Written by", "    [Resolve]\n    DNS=127.0.0.1:8601\n    Domains=~corp\n    Domains=~consul\n    Domains=~1.10.in-addr.arpa\n",
 		"\nThen: systemctl reload-or-restart systemd-resolved\n")
-	if again := muster(0, "apply", "-dry-run"); again != plan {
-		t.Errorf("apply -dry-run shows\n%s\nand plan\n%s", again, plan)
+	if retry := muster(0, "apply", "-dry-run"); retry != plan {
+		t.Errorf("apply -dry-run shows\n%s\nand plan\n%s", retry, plan)
 	}
 	if _, err := os.Stat(root + path); err == nil {
 		t.Error("a dry run wrote the file")
@@ -116,7 +116,7 @@ func TestResolverOfAnImage(t *testing.T) {
 	has(muster(0, "undo"), "There is nothing that muster wrote.")
 }
 
-// TestResolverPrintable has names of others command the terminal, or forge lines of a plan or a report.
+// Untrusted names cannot control the terminal, or forge lines of a plan or a report.
 func TestResolverPrintable(t *testing.T) {
 	agent := consoletest.NewAgent(t, map[string]string{"GET /v1/agent/self": `200 {"Config": {"NodeName": "n\u001b[2J\nWrite: 1"}, "DebugConfig": {
 		"DNSDomain": "consul.", "DNSAddrs": ["udp://127.0.0.1:8600"]}}`})
@@ -135,37 +135,37 @@ func TestResolverPrintable(t *testing.T) {
 	}
 }
 
-// TestDNSOfAgentElsewhere has an agent's DNS asked from another machine: its loopback is not this one's.
-func TestDNSOfAgentElsewhere(t *testing.T) {
-	away := []netip.Addr{netip.MustParseAddr("192.0.2.7")}
+// The loopback addresses of an agent on another machine are never chosen.
+func TestRemoteAgentAddress(t *testing.T) {
+	remote := []netip.Addr{netip.MustParseAddr("192.0.2.7")}
 	for _, tc := range []struct {
 		addrs string
 		away  []netip.Addr
-		want  string // part of the error, too
+		want  string // a substring of the address or the error
 	}{
 		{"udp://127.0.0.1:8600", nil, "127.0.0.1:8600"},
 		{"udp://0.0.0.0:8600", nil, "127.0.0.1:8600"},
 		{"udp://10.0.0.1:8600 udp://127.0.0.1:8600", nil, "127.0.0.1:8600"},
-		{"udp://0.0.0.0:8600", away, "192.0.2.7:8600"},
-		{"udp://0.0.0.0:8600", []netip.Addr{netip.IPv6Unspecified().Next(), away[0]}, "192.0.2.7:8600"},
-		{"udp://127.0.0.1:53 udp://10.0.0.1:8600", away, "10.0.0.1:8600"},
-		{"udp://127.0.0.1:8600 udp://[::1]:8600", away, "only on its loopback: choose an agent on this machine"},
-		{"tcp://127.0.0.1:8600", away, "the agent has no DNS"},
+		{"udp://0.0.0.0:8600", remote, "192.0.2.7:8600"},
+		{"udp://0.0.0.0:8600", []netip.Addr{netip.IPv6Unspecified().Next(), remote[0]}, "192.0.2.7:8600"},
+		{"udp://127.0.0.1:53 udp://10.0.0.1:8600", remote, "10.0.0.1:8600"},
+		{"udp://127.0.0.1:8600 udp://[::1]:8600", remote, "only on its loopback: choose an agent on this machine"},
+		{"tcp://127.0.0.1:8600", remote, "the agent has no DNS"},
 	} {
-		d := dnsSettings{DNSAddrs: strings.Fields(tc.addrs), away: tc.away}
+		d := dnsSettings{DNSAddrs: strings.Fields(tc.addrs), remote: tc.away}
 		got, err := d.server()
 		if text := fmt.Sprint(got, err); !strings.Contains(text, tc.want) {
 			t.Errorf("%s from %v: %s, want %s", tc.addrs, tc.away, text, tc.want)
 		}
 	}
 	for at, want := range map[string]int{"http://127.0.0.1:8500": 0, "http://[::1]:8500": 0, "unix:///run/muster.sock": 0, "http://192.0.2.7:8500": 1} {
-		if got, err := elsewhere(t.Context(), at); err != nil || len(got) != want {
+		if got, err := remoteAddrs(t.Context(), at); err != nil || len(got) != want {
 			t.Errorf("%s: %v, %v, want %d", at, got, err, want)
 		}
 	}
 }
 
-func TestResolverUndoLeavesChanged(t *testing.T) {
+func TestResolverUndoKeepsEditedFile(t *testing.T) {
 	root := image(t)
 	t.Chdir(filepath.Dir(root))
 	path := root + "/etc/systemd/resolved.conf.d/muster.conf"

@@ -18,19 +18,19 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// dnsSettings are what an agent tells of its DNS.
+// dnsSettings holds an agent's DNS settings. Exported fields are keys of DebugConfig in /v1/agent/self.
 type dnsSettings struct {
 	DNSDomain, DNSAltDomain                    string
 	DNSAddrs, DNSRecursors, DNSReverseNetworks []string
 	DNSTLSAddrs                                []string
-	from                                       string // who says so
+	from                                       string // origin of the settings, for messages
 
-	guessed bool         // nobody does: they are those of most
-	away    []netip.Addr // of the agent, if it runs on another machine
+	defaulted bool         // no agent answered, so these are the defaults
+	remote    []netip.Addr // the agent's addresses if it runs on another machine
 }
 
-// target is what flags say, and else the agent. d tells whose word it is.
-func (s *shell) target(c *cli.Context) (t hostdns.Target, d *dnsSettings, err error) {
+// target builds the target from the flags, and asks the agent for what they leave out. d records the origin.
+func (s *commandSet) target(c *cli.Context) (t hostdns.Target, d *dnsSettings, err error) {
 	d = &dnsSettings{from: "as stated"}
 	if !c.IsSet("domain") || !c.IsSet("dns-addr") {
 		if d, err = s.dnsSettings(c); err != nil {
@@ -68,18 +68,18 @@ func (s *shell) target(c *cli.Context) (t hostdns.Target, d *dnsSettings, err er
 	return t, d, nil
 }
 
-// dnsSettings asks the agent. One of this machine that does not run is taken to have the settings of most.
-func (s *shell) dnsSettings(c *cli.Context) (*dnsSettings, error) {
+// dnsSettings fetches the settings from the agent. If a local agent does not answer, it returns the defaults.
+func (s *commandSet) dnsSettings(c *cli.Context) (*dnsSettings, error) {
 	agent, err := s.Agent(c)
 	if err != nil {
 		return nil, err
 	}
 	self, err := agent.Self(c.Context)
 	if gone, ok := errors.AsType[*client.UnreachableError](err); ok {
-		if away, lost := elsewhere(c.Context, agent.Addr()); lost != nil || len(away) > 0 {
-			return nil, err // nothing is known of the agent of this machine
+		if remote, lookupErr := remoteAddrs(c.Context, agent.Addr()); lookupErr != nil || len(remote) > 0 {
+			return nil, err // the defaults apply only to an agent on this machine
 		}
-		return &dnsSettings{DNSDomain: "consul", DNSAddrs: []string{"udp://127.0.0.1:8600"}, from: "by default, as no agent answers at " + gone.Addr, guessed: true}, nil
+		return &dnsSettings{DNSDomain: "consul", DNSAddrs: []string{"udp://127.0.0.1:8600"}, from: "by default, as no agent answers at " + gone.Addr, defaulted: true}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -92,14 +92,14 @@ func (s *shell) dnsSettings(c *cli.Context) (*dnsSettings, error) {
 	if err := json.Unmarshal(text, d); err != nil {
 		return nil, fmt.Errorf("read the agent's DNS settings: %w", err)
 	}
-	if d.away, err = elsewhere(c.Context, agent.Addr()); err != nil {
+	if d.remote, err = remoteAddrs(c.Context, agent.Addr()); err != nil {
 		return nil, fmt.Errorf("find the machine of the agent: %w", err)
 	}
 	return d, nil
 }
 
-// elsewhere returns the addresses of the machine in an agent's URL, none when it is this one.
-func elsewhere(ctx context.Context, at string) ([]netip.Addr, error) {
+// remoteAddrs returns the addresses of the host in an agent's URL. It returns none if that is this machine.
+func remoteAddrs(ctx context.Context, at string) ([]netip.Addr, error) {
 	u, err := url.Parse(at)
 	if err != nil || u.Scheme == "unix" {
 		return nil, err
@@ -125,14 +125,14 @@ func elsewhere(ctx context.Context, at string) ([]netip.Addr, error) {
 	return found, nil
 }
 
-// dnsServer is where muster's DNS is asked from this machine.
+// dnsServer returns the address at which this machine can query muster.
 func dnsServer(c *cli.Context, d *dnsSettings) (netip.AddrPort, error) {
 	if c.IsSet("dns-addr") {
 		port := uint16(8600)
 		if c.IsSet("dns-tls-name") {
 			port = 853
 		}
-		server, err := addrPort(c.String("dns-addr"), port)
+		server, err := parseAddrPort(c.String("dns-addr"), port)
 		if err != nil {
 			return server, console.Usagef(c, "-dns-addr: %v", err)
 		}
@@ -144,9 +144,9 @@ func dnsServer(c *cli.Context, d *dnsSettings) (netip.AddrPort, error) {
 	return d.server()
 }
 
-// offer says what is better than plain text across a network, if the agent has it; empty: nothing.
-func (d *dnsSettings) offer() string {
-	if len(d.away) == 0 {
+// tlsHint suggests DNS over TLS if the agent is remote and offers it. Otherwise it returns "".
+func (d *dnsSettings) tlsHint() string {
+	if len(d.remote) == 0 {
 		return ""
 	}
 	at, err := d.serverAt("tcp://", d.DNSTLSAddrs, "", "")
@@ -156,15 +156,15 @@ func (d *dnsSettings) offer() string {
 	return fmt.Sprintf("queries to that machine are not encrypted. Its agent also answers over TLS at %s: add -dns-tls-name and the name in its certificate", at)
 }
 
-// server is one of the agent's addresses: on loopback if it can be, which is the agent's alone if that runs elsewhere.
+// server returns one of the agent's plain DNS addresses. It prefers loopback, unless the agent is remote.
 func (d *dnsSettings) server() (netip.AddrPort, error) {
 	return d.serverAt("udp://", d.DNSAddrs, "DNS", "ports.dns")
 }
 
-// serverAt is server for one form of DNS, whose port is that of a key.
+// serverAt is like server for any protocol. form and key name the protocol and its port setting in errors.
 func (d *dnsSettings) serverAt(prefix string, addrs []string, form, key string) (netip.AddrPort, error) {
 	var best netip.AddrPort
-	shut := false
+	loopbackOnly := false
 	for _, text := range addrs {
 		rest, ours := strings.CutPrefix(text, prefix)
 		a, err := netip.ParseAddrPort(rest)
@@ -172,16 +172,16 @@ func (d *dnsSettings) serverAt(prefix string, addrs []string, form, key string) 
 			continue
 		}
 		switch {
-		case a.Addr().IsUnspecified() && len(d.away) > 0:
-			i := slices.IndexFunc(d.away, func(at netip.Addr) bool { return at.Is4() || a.Addr().Is6() }) // [::] takes both
+		case a.Addr().IsUnspecified() && len(d.remote) > 0:
+			i := slices.IndexFunc(d.remote, func(at netip.Addr) bool { return at.Is4() || a.Addr().Is6() }) // [::] accepts both families
 			if i < 0 {
 				continue
 			}
-			a = netip.AddrPortFrom(d.away[i], a.Port())
+			a = netip.AddrPortFrom(d.remote[i], a.Port())
 		case a.Addr().IsUnspecified():
 			a = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), a.Port())
-		case a.Addr().IsLoopback() && len(d.away) > 0:
-			shut = true
+		case a.Addr().IsLoopback() && len(d.remote) > 0:
+			loopbackOnly = true
 			continue
 		}
 		if !best.IsValid() || a.Addr().IsLoopback() && !best.Addr().IsLoopback() {
@@ -189,7 +189,7 @@ func (d *dnsSettings) serverAt(prefix string, addrs []string, form, key string) 
 		}
 	}
 	switch {
-	case !best.IsValid() && shut:
+	case !best.IsValid() && loopbackOnly:
 		return best, fmt.Errorf("the agent runs on another machine, and answers %s only on its loopback: choose an agent on this machine with -http-addr, or set -dns-addr", form)
 	case !best.IsValid():
 		return best, fmt.Errorf("the agent has no %s: set %s, or choose another agent with -dns-addr", form, key)
@@ -199,9 +199,9 @@ func (d *dnsSettings) serverAt(prefix string, addrs []string, form, key string) 
 	return best, nil
 }
 
-// addrPort reads an address, with or without a port.
-func addrPort(text string, port uint16) (netip.AddrPort, error) {
-	at, err := netip.ParseAddrPort(text) // first: "[fe80::1%eth0]:53" would also do as an address in the zone "eth0]:53"
+// parseAddrPort parses an address with an optional port.
+func parseAddrPort(text string, port uint16) (netip.AddrPort, error) {
+	at, err := netip.ParseAddrPort(text) // try this first: "[fe80::1%eth0]:53" also parses as an address in the zone "eth0]:53"
 	if err == nil {
 		return at, nil
 	}

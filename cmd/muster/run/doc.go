@@ -1,4 +1,4 @@
-// Package run has the commands that run other programs: on many hosts, under a lock, or at each change.
+// Package run implements the commands that run other programs: on many nodes, under a lock, or on each change.
 package run
 
 import (
@@ -7,11 +7,11 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Commands returns the commands of this package.
 func Commands(c *console.Console) []*cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return []*cli.Command{s.execCommand(), s.lockCommand(), s.watchCommand()}
 }

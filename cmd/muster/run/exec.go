@@ -17,7 +17,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) execCommand() *cli.Command {
+func (s *commandSet) execCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "exec",
 		Usage:     "run a command on all nodes, or some",
@@ -44,11 +44,11 @@ func (s *shell) execCommand() *cli.Command {
 }
 
 const (
-	execPrefix = "_rexec" // where Consul has its keys of remote execution
+	execPrefix = "_rexec" // the same prefix as Consul's
 	execEvent  = "_rexec"
 )
 
-// execJob is what agents read.
+// execJob is the job description that agents read from the KV store.
 type execJob struct {
 	Command string        `json:",omitempty"`
 	Args    []string      `json:",omitempty"`
@@ -58,8 +58,8 @@ type execJob struct {
 	User    string
 }
 
-// job makes a job of the command line.
-func (s *shell) job(c *cli.Context) (*execJob, error) {
+// job builds the job from the command line.
+func (s *commandSet) job(c *cli.Context) (*execJob, error) {
 	args := c.Args().Slice()
 	job := &execJob{Wait: c.Duration("wait"), Timeout: c.Duration("timeout"), User: whoami()}
 	switch {
@@ -88,7 +88,7 @@ func (s *shell) job(c *cli.Context) (*execJob, error) {
 	return job, nil
 }
 
-// whoami says who asks, for the logs of the nodes. It is what they are told, and proves nothing.
+// whoami returns user@host for the logs of the nodes. The value is not authenticated.
 func whoami() string {
 	name, host := "unknown", "unknown"
 	if u, err := user.Current(); err == nil {
@@ -100,7 +100,7 @@ func whoami() string {
 	return name + "@" + host
 }
 
-func (s *shell) exec(c *cli.Context) error {
+func (s *commandSet) exec(c *cli.Context) error {
 	job, err := s.job(c)
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func (s *shell) exec(c *cli.Context) error {
 		agent: agent, base: path.Join(strings.Trim(c.String("prefix"), "/"), session.id), wait: job.Wait, timeout: job.Timeout, verbose: c.Bool("verbose"),
 		stdout: s.Stdout, status: s.StatusLine(), nodes: map[string]*execNode{}, seen: map[string]bool{},
 	}
-	err = s.ask(session.ctx, c, agent, job, session.id)
+	err = s.submitJob(session.ctx, c, agent, job, session.id)
 	if err == nil {
 		err = r.follow(session.ctx)
 	}
@@ -127,14 +127,14 @@ func (s *shell) exec(c *cli.Context) error {
 	if cause := context.Cause(session.ctx); cause != nil {
 		err = fmt.Errorf("%w: nodes that still run the command kill it", cause)
 	}
-	if ended := session.end(); ended != nil && err == nil { // which deletes the keys
-		err = fmt.Errorf("the session could not be ended, and will expire: %w", ended)
+	if endErr := session.end(); endErr != nil && err == nil { // this also deletes the job's keys
+		err = fmt.Errorf("the session could not be ended, and will expire: %w", endErr)
 	}
 	return err
 }
 
-// ask writes the job down and tells nodes of it.
-func (s *shell) ask(ctx context.Context, c *cli.Context, agent *client.Client, job *execJob, session string) error {
+// submitJob writes the job to the KV store and announces it with an event.
+func (s *commandSet) submitJob(ctx context.Context, c *cli.Context, agent *client.Client, job *execJob, session string) error {
 	text, err := json.Marshal(job)
 	if err != nil {
 		return fmt.Errorf("encode job: %w", err)

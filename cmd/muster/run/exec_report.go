@@ -19,35 +19,35 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// execReport tells of what nodes answer, as they do.
+// execReport prints the replies of the nodes as they arrive.
 type execReport struct {
-	agent         *client.Client
-	base          string // of the keys
-	wait, timeout time.Duration
-	verbose       bool
-	stdout        io.Writer
-	status        *console.StatusLine
-	nodes         map[string]*execNode
-	seen          map[string]bool // keys
-	done, failed  int
-	looked        time.Time // for nodes that are gone
+	agent          *client.Client
+	base           string // prefix of the job's keys
+	wait, timeout  time.Duration
+	verbose        bool
+	stdout         io.Writer
+	status         *console.StatusLine
+	nodes          map[string]*execNode
+	seen           map[string]bool // keys already handled
+	done, failed   int
+	membersChecked time.Time // last check for failed nodes
 }
 
-// execNode is what is known of a node that has acknowledged.
+// execNode is the state of a node that has acknowledged the job.
 type execNode struct {
-	partial string // a line that has yet to end
+	partial string // incomplete last line of output
 	done    bool
-	gone    bool // from the cluster, when that was last looked at
+	gone    bool // not an alive member at the last check
 }
 
-// execSlack is how much longer than the command may take nodes are waited for: they kill it, and tell.
+// execSlack is the wait beyond the command's timeout, in which nodes kill the command and report that.
 const execSlack = 20 * time.Second
 
-// follow reads answers until all nodes that acknowledged have ended and none came for a while.
+// follow reads replies until every node that acknowledged has finished and nothing new has arrived for r.wait.
 func (r *execReport) follow(ctx context.Context) error {
-	deadline, quiet := time.Now().Add(r.timeout+execSlack), time.Now()
+	deadline, lastReply := time.Now().Add(r.timeout+execSlack), time.Now()
 	for index := uint64(0); ; {
-		names, at, err := r.names(ctx, index, min(r.wait, time.Second))
+		names, at, err := r.listKeys(ctx, index, min(r.wait, time.Second))
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -55,43 +55,43 @@ func (r *execReport) follow(ctx context.Context) error {
 		case err != nil:
 			return err
 		default:
-			news, err := r.take(ctx, names)
+			found, err := r.handleKeys(ctx, names)
 			if err != nil {
 				return err
 			}
-			if index = at; news {
-				quiet = time.Now()
+			if index = at; found {
+				lastReply = time.Now()
 			}
 		}
 		outstanding := len(r.nodes) - r.done
 		if outstanding > 0 {
-			if err := r.look(ctx); err != nil {
+			if err := r.checkMembers(ctx); err != nil {
 				return err
 			}
 		}
-		if time.Since(quiet) >= r.wait && outstanding == len(r.lost()) || time.Now().After(deadline) {
-			// Time in which nothing could be read is not silence.
-			names, _, err := r.names(ctx, 0, execRead)
+		if time.Since(lastReply) >= r.wait && outstanding == len(r.lost()) || time.Now().After(deadline) {
+			// Read once more: the silence may come from reads that timed out.
+			names, _, err := r.listKeys(ctx, 0, finalReadTimeout)
 			if err != nil {
 				return err
 			}
-			if news, err := r.take(ctx, names); err != nil {
+			if found, err := r.handleKeys(ctx, names); err != nil {
 				return err
-			} else if !news {
+			} else if !found {
 				return r.end(outstanding)
 			}
-			quiet = time.Now()
+			lastReply = time.Now()
 		}
 		r.status.Set(fmt.Sprintf("%d / %d node(s) completed / acknowledged", r.done, len(r.nodes)))
 	}
 }
 
-// execLook is how often outstanding nodes are looked after.
-const execLook = 2 * time.Second
+// memberCheckInterval is how often the member list is checked for failed nodes.
+const memberCheckInterval = 2 * time.Second
 
-// look finds out which nodes are gone.
-func (r *execReport) look(ctx context.Context) error {
-	if time.Since(r.looked) < execLook {
+// checkMembers marks the nodes that failed or left.
+func (r *execReport) checkMembers(ctx context.Context) error {
+	if time.Since(r.membersChecked) < memberCheckInterval {
 		return nil
 	}
 	members, err := r.agent.Members(ctx, false, "")
@@ -102,15 +102,16 @@ func (r *execReport) look(ctx context.Context) error {
 	for _, m := range members {
 		alive[m.Name] = api.MemberStatus(m.Status) == api.MemberAlive
 	}
-	r.looked = time.Now()
+	r.membersChecked = time.Now()
 	for name, n := range r.nodes {
 		is, listed := alive[name]
-		n.gone = !is && (listed || !r.agent.ResultsHidden()) // the caller needs no permission on nodes
+		n.gone = !is && (listed || !r.agent.ResultsHidden()) // ACLs may hide nodes from the caller
 	}
 	return nil
 }
 
-// lost names the nodes that went before they had ended. One that only seemed to go may still answer while others are waited for.
+// lost returns the nodes that failed or left before they finished. A node that was wrongly declared failed can still
+// reply while others are outstanding.
 func (r *execReport) lost() (names []string) {
 	for name, n := range r.nodes {
 		if n.gone && !n.done {
@@ -121,11 +122,12 @@ func (r *execReport) lost() (names []string) {
 	return names
 }
 
-// execRead is how long the last look for answers may take: longer than an election.
-const execRead = 10 * time.Second
+// finalReadTimeout limits the last read of the replies. It is longer than an election.
+const finalReadTimeout = 10 * time.Second
 
-// names returns the names of the keys when there are newer ones than of an index, or an error of time when there are none for so long.
-func (r *execReport) names(ctx context.Context, index uint64, limit time.Duration) (names []string, at uint64, err error) {
+// listKeys blocks until the job's keys change after index, and returns them. After limit it returns
+// context.DeadlineExceeded.
+func (r *execReport) listKeys(ctx context.Context, index uint64, limit time.Duration) (names []string, at uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	read := client.Read{Path: "/v1/kv/", Key: r.base + "/", Query: url.Values{"keys": {""}}}
@@ -136,8 +138,8 @@ func (r *execReport) names(ctx context.Context, index uint64, limit time.Duratio
 	return names, at, err
 }
 
-// take tells of keys that were not seen. They are in the order of their names: of each node ack, exit, out.
-func (r *execReport) take(ctx context.Context, names []string) (news bool, err error) {
+// handleKeys prints the replies in new keys. The keys are sorted, so those of a node come in the order ack, exit, out.
+func (r *execReport) handleKeys(ctx context.Context, names []string) (news bool, err error) {
 	var exits []string
 	for _, name := range names {
 		node, what, found := strings.Cut(strings.TrimPrefix(name, r.base+"/"), "/")
@@ -148,7 +150,7 @@ func (r *execReport) take(ctx context.Context, names []string) (news bool, err e
 		if r.nodes[node] == nil {
 			r.nodes[node] = &execNode{}
 			if r.verbose {
-				r.say("==> %s: acknowledged", node)
+				r.printLine("==> %s: acknowledged", node)
 			}
 		}
 		switch {
@@ -162,7 +164,7 @@ func (r *execReport) take(ctx context.Context, names []string) (news bool, err e
 			r.output(node, string(pair.Value))
 		}
 	}
-	for _, node := range exits { // after all output
+	for _, node := range exits { // print exit codes after all output
 		pair, err := r.agent.Key(ctx, r.base+"/"+node+"/exit", client.Query{})
 		if err != nil {
 			return news, err
@@ -172,13 +174,13 @@ func (r *execReport) take(ctx context.Context, names []string) (news bool, err e
 	return news, nil
 }
 
-// output prints the lines of a piece of output that have ended.
+// output prints the complete lines of a chunk of output and keeps the rest.
 func (r *execReport) output(node, text string) {
 	n := r.nodes[node]
 	lines := strings.Split(n.partial+text, "\n")
 	n.partial = lines[len(lines)-1]
 	for _, line := range lines[:len(lines)-1] {
-		r.say("%s: %s", node, strings.ReplaceAll(line, "\t", "    "))
+		r.printLine("%s: %s", node, strings.ReplaceAll(line, "\t", "    "))
 	}
 }
 
@@ -196,17 +198,17 @@ func (r *execReport) exit(node, value string) {
 	}
 	n.done = true
 	r.done++
-	r.say("==> %s: finished with exit code %s", node, value)
+	r.printLine("==> %s: finished with exit code %s", node, value)
 }
 
-func (r *execReport) say(format string, args ...any) {
+func (r *execReport) printLine(format string, args ...any) {
 	r.status.Clear()
 	fmt.Fprintln(r.stdout, terminal.Printable(fmt.Sprintf(format, args...)))
 }
 
-// end tells the sum.
+// end prints the summary. It returns an error unless the command succeeded on every node.
 func (r *execReport) end(outstanding int) error {
-	r.say("%d / %d node(s) completed / acknowledged", r.done, len(r.nodes))
+	r.printLine("%d / %d node(s) completed / acknowledged", r.done, len(r.nodes))
 	lost := r.lost()
 	switch {
 	case len(r.nodes) == 0:

@@ -15,6 +15,6 @@ func TestExecCommandLine(t *testing.T) {
 		{Args: "exec - x", Code: 2, Stderr: `unexpected argument "x" after -`},
 		{Args: "exec -", Code: 1, Stderr: "the script is empty"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"muster/probes/child"
 )
 
-func (s *shell) lockCommand() *cli.Command {
+func (s *commandSet) lockCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "lock",
 		Usage:     "run a command while holding a lock",
@@ -39,15 +39,15 @@ func (s *shell) lockCommand() *cli.Command {
 	}
 }
 
-const monitorPause = 2 * time.Second
+const monitorRetryDelay = 2 * time.Second
 
 var (
 	errLockLost  = errors.New("the lock was lost")
 	errNotLocked = errors.New("the lock could not be acquired in time")
 )
 
-func (s *shell) lock(c *cli.Context) error {
-	wait := max(c.Duration("try"), c.Duration("timeout"))
+func (s *commandSet) lock(c *cli.Context) error {
+	delay := max(c.Duration("try"), c.Duration("timeout"))
 	prefix := strings.Trim(c.Args().First(), "/")
 	switch {
 	case prefix == "":
@@ -58,7 +58,7 @@ func (s *shell) lock(c *cli.Context) error {
 		return console.Usagef(c, "-n must be at least 1")
 	case c.IsSet("try") && c.IsSet("timeout"):
 		return console.Usagef(c, "-try and -timeout are the same")
-	case (c.IsSet("try") || c.IsSet("timeout")) && wait <= 0:
+	case (c.IsSet("try") || c.IsSet("timeout")) && delay <= 0:
 		return console.Usagef(c, "-try and -timeout must be more than 0")
 	case c.Int("monitor-retry") < 0:
 		return console.Usagef(c, "-monitor-retry is negative")
@@ -69,7 +69,7 @@ func (s *shell) lock(c *cli.Context) error {
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
-	agent, node, err := locksIn(ctx, agent, c.String("datacenter"))
+	agent, node, err := lockClient(ctx, agent, c.String("datacenter"))
 	if err != nil {
 		return err
 	}
@@ -83,28 +83,28 @@ func (s *shell) lock(c *cli.Context) error {
 		return err
 	}
 	l := &lock{agent: agent, prefix: prefix, limit: c.Int("n"), session: session.id}
-	err = s.locked(c, session, l, wait, s.argv(c, command))
-	bye, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell)
+	err = s.runLocked(c, session, l, delay, s.argv(c, command))
+	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	if released := l.release(bye); released != nil && err == nil {
-		err = fmt.Errorf("the lock could not be released, but its session will end: %w", released)
+	if releaseErr := l.release(cleanupCtx); releaseErr != nil && err == nil {
+		err = fmt.Errorf("the lock could not be released, but its session will end: %w", releaseErr)
 	}
-	if ended := session.end(); ended != nil && err == nil {
-		err = fmt.Errorf("the session could not be ended, and will expire: %w", ended)
+	if endErr := session.end(); endErr != nil && err == nil {
+		err = fmt.Errorf("the session could not be ended, and will expire: %w", endErr)
 	}
 	return err
 }
 
-// locked waits for the lock and runs the command under it.
-func (s *shell) locked(c *cli.Context, session *heldSession, l *lock, wait time.Duration, argv []string) error {
+// runLocked waits for the lock and runs the command while holding it.
+func (s *commandSet) runLocked(c *cli.Context, session *heldSession, l *lock, delay time.Duration, argv []string) error {
 	ctx := session.ctx
-	patience, cancel := ctx, context.CancelFunc(func() {})
-	if wait > 0 {
-		patience, cancel = context.WithTimeoutCause(ctx, wait, errNotLocked)
+	acquireCtx, cancel := ctx, context.CancelFunc(func() {})
+	if delay > 0 {
+		acquireCtx, cancel = context.WithTimeoutCause(ctx, delay, errNotLocked)
 	}
 	defer cancel()
-	if err := l.acquire(patience); err != nil {
-		if cause := context.Cause(patience); cause != nil {
+	if err := l.acquire(acquireCtx); err != nil {
+		if cause := context.Cause(acquireCtx); cause != nil {
 			return cause
 		}
 		return err
@@ -121,7 +121,7 @@ func (s *shell) locked(c *cli.Context, session *heldSession, l *lock, wait time.
 	if c.Bool("pass-stdin") {
 		run.Stdin = s.Stdin
 	}
-	end, err := child.RunGuarded(ctx, run, session.certainUntil)
+	end, err := child.RunGuarded(ctx, run, session.validUntil)
 	cause := context.Cause(ctx)
 	lose(nil)
 	<-watched
@@ -134,11 +134,11 @@ func (s *shell) locked(c *cli.Context, session *heldSession, l *lock, wait time.
 	return err
 }
 
-// monitor returns true when the lock is lost, false when ctx ends.
+// monitor returns true when the lock is lost, or false when ctx ends.
 func (l *lock) monitor(ctx context.Context, retries int) (lost bool) {
 	failed := 0
 	for index := uint64(0); ctx.Err() == nil; {
-		pairs, at, err := l.look(ctx, index)
+		pairs, at, err := l.read(ctx, index)
 		switch {
 		case ctx.Err() != nil:
 			return false
@@ -146,11 +146,11 @@ func (l *lock) monitor(ctx context.Context, retries int) (lost bool) {
 			return true
 		case err != nil:
 			failed, index = failed+1, 0
-			_ = console.Pause(ctx, monitorPause) // the loop ends with ctx
+			_ = console.Pause(ctx, monitorRetryDelay) // the loop ends with ctx
 		case !l.held(pairs):
 			return true
 		case at == index:
-			_ = console.Pause(ctx, 200*time.Millisecond) // an agent that stops answers at once
+			_ = console.Pause(ctx, 200*time.Millisecond) // a stopping agent answers immediately
 			fallthrough
 		default:
 			failed, index = 0, at

@@ -8,9 +8,9 @@ import (
 	"muster/catalog/client"
 )
 
-// locksIn returns who to ask for locks of a datacenter, and the node that their session is to be on; "" is the agent's
-// own. A session needs a node of its datacenter, where this agent has none.
-func locksIn(ctx context.Context, agent *client.Client, dc string) (there *client.Client, node string, err error) {
+// lockClient returns the client for locks in a datacenter, and the node for their session. An empty node means the
+// agent's own. A session needs a node in its datacenter, so a remote lock uses one of the servers there.
+func lockClient(ctx context.Context, agent *client.Client, dc string) (remote *client.Client, node string, err error) {
 	if dc == "" {
 		return agent, "", nil
 	}
@@ -21,13 +21,13 @@ func locksIn(ctx context.Context, agent *client.Client, dc string) (there *clien
 	if strings.EqualFold(self.Config.Datacenter, dc) {
 		return agent, "", nil
 	}
-	there = agent.In(dc)
-	servers, err := there.Health(ctx, "consul", true, client.Query{})
+	remote = agent.In(dc)
+	servers, err := remote.Health(ctx, "consul", true, client.Query{})
 	if err != nil {
 		return nil, "", fmt.Errorf("datacenter %s: %w", dc, err)
 	}
 	if len(servers) == 0 {
 		return nil, "", fmt.Errorf("datacenter %s has no healthy server", dc)
 	}
-	return there, servers[0].Node.Node, nil
+	return remote, servers[0].Node.Node, nil
 }

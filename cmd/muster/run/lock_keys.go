@@ -13,16 +13,17 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// Consul's clients mark the keys of their locks by these flags.
+// Consul's clients mark the keys of their locks with these flags.
 const (
 	lockFlags      = 0x2ddccbc058a50c18
 	semaphoreFlags = 0xe0f69a2baa414de0
 	lockName       = ".lock"
 )
 
-// lock is one of limit places below a prefix, as Consul's clients keep them. With a limit of 1 the key
-// PREFIX/.lock is locked. Otherwise PREFIX/.lock lists the sessions that have a place, and
-// each session that wants one locks PREFIX/SESSION to show that it lives.
+// lock is a lock or a semaphore under a prefix, stored as Consul's clients store it.
+//
+// With a limit of 1, the holder acquires the key PREFIX/.lock. Otherwise that key lists the sessions that hold a slot,
+// and each contender acquires PREFIX/SESSION to show that it is alive.
 type lock struct {
 	agent   *client.Client
 	prefix  string
@@ -30,14 +31,14 @@ type lock struct {
 	session string
 }
 
-// lockDelayPause is between tries while the lock is nobody's, and too young to be taken.
-const lockDelayPause = time.Second
+// lockDelayRetry is the wait between attempts while the lock is free but its lock delay has not passed.
+const lockDelayRetry = time.Second
 
 func (l *lock) key() string       { return path.Join(l.prefix, lockName) }
 func (l *lock) contender() string { return path.Join(l.prefix, l.session) }
 
-// look reads what the lock consists of, when it is newer than an index.
-func (l *lock) look(ctx context.Context, index uint64) (pairs map[string]api.Pair, at uint64, err error) {
+// read blocks until the lock's keys change after index, and returns them.
+func (l *lock) read(ctx context.Context, index uint64) (pairs map[string]api.Pair, at uint64, err error) {
 	read := client.Read{Path: "/v1/kv/", Key: l.key()}
 	if l.limit > 1 {
 		read.Key, read.Query = l.prefix+"/", url.Values{"recurse": {""}}
@@ -57,7 +58,7 @@ func (l *lock) look(ctx context.Context, index uint64) (pairs map[string]api.Pai
 	return pairs, at, nil
 }
 
-// acquire waits until there is a place, and takes it.
+// acquire waits for a free slot and takes it.
 func (l *lock) acquire(ctx context.Context) error {
 	if l.limit > 1 {
 		ok, err := l.agent.AcquireKey(ctx, l.contender(), nil, semaphoreFlags, l.session)
@@ -69,25 +70,25 @@ func (l *lock) acquire(ctx context.Context) error {
 		}
 	}
 	for index := uint64(0); ; {
-		pairs, at, err := l.look(ctx, index)
+		pairs, at, err := l.read(ctx, index)
 		if err != nil {
 			return err
 		}
-		taken, free, err := l.take(ctx, pairs)
+		taken, free, err := l.tryAcquire(ctx, pairs)
 		if err != nil || taken {
 			return err
 		}
-		if index = at; free { // nothing will change by itself
+		if index = at; free { // the end of a lock delay does not wake a blocking query
 			index = 0
-			if err := console.Pause(ctx, lockDelayPause); err != nil {
+			if err := console.Pause(ctx, lockDelayRetry); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// take tries to have a place. free tells that there was one.
-func (l *lock) take(ctx context.Context, pairs map[string]api.Pair) (taken, free bool, err error) {
+// tryAcquire makes one attempt to take a slot. If it fails with free set, the lock delay is in the way.
+func (l *lock) tryAcquire(ctx context.Context, pairs map[string]api.Pair) (taken, free bool, err error) {
 	at, exists := pairs[l.key()]
 	if l.limit == 1 {
 		switch {
@@ -101,32 +102,32 @@ func (l *lock) take(ctx context.Context, pairs map[string]api.Pair) (taken, free
 		taken, err = l.agent.AcquireKey(ctx, l.key(), nil, lockFlags, l.session)
 		return taken, true, err
 	}
-	places, err := l.places(pairs)
+	sem, err := l.liveHolders(pairs)
 	if err != nil {
 		return false, false, err
 	}
-	if len(places.Holders) >= l.limit && !places.Holders[l.session] {
+	if len(sem.Holders) >= l.limit && !sem.Holders[l.session] {
 		return false, false, nil
 	}
-	places.Holders[l.session] = true
-	taken, err = l.write(ctx, places, at.ModifyIndex)
-	return taken, false, err // a try that failed was a race: the index has moved
+	sem.Holders[l.session] = true
+	taken, err = l.write(ctx, sem, at.ModifyIndex)
+	return taken, false, err // a failed write lost a race, so the index has moved
 }
 
-// places is the value of a semaphore's key.
-type places struct {
+// semaphore is the JSON value of a semaphore's key.
+type semaphore struct {
 	Limit   int
 	Holders map[string]bool
 }
 
-// places reads who has a place, without those whose session has ended.
-func (l *lock) places(pairs map[string]api.Pair) (places, error) {
-	out := places{Limit: l.limit, Holders: map[string]bool{}}
+// liveHolders decodes the semaphore and drops the holders whose session has ended.
+func (l *lock) liveHolders(pairs map[string]api.Pair) (semaphore, error) {
+	out := semaphore{Limit: l.limit, Holders: map[string]bool{}}
 	at, exists := pairs[l.key()]
 	if !exists {
 		return out, nil
 	}
-	var was places
+	var was semaphore
 	if at.Flags != semaphoreFlags || json.Unmarshal(at.Value, &was) != nil {
 		return out, fmt.Errorf("key %q is not a lock for several holders", l.key())
 	}
@@ -141,7 +142,7 @@ func (l *lock) places(pairs map[string]api.Pair) (places, error) {
 	return out, nil
 }
 
-func (l *lock) write(ctx context.Context, p places, index uint64) (bool, error) {
+func (l *lock) write(ctx context.Context, p semaphore, index uint64) (bool, error) {
 	text, err := json.Marshal(p)
 	if err != nil {
 		return false, fmt.Errorf("encode lock: %w", err)
@@ -149,29 +150,29 @@ func (l *lock) write(ctx context.Context, p places, index uint64) (bool, error) 
 	return l.agent.SetKey(ctx, l.key(), text, semaphoreFlags, client.Write{CAS: true, Index: index})
 }
 
-// held reports whether the lock is still ours.
+// held reports whether this session still holds the lock.
 func (l *lock) held(pairs map[string]api.Pair) bool {
 	if l.limit == 1 {
 		return pairs[l.key()].Session == l.session
 	}
-	p, err := l.places(pairs)
+	p, err := l.liveHolders(pairs)
 	return err == nil && p.Holders[l.session]
 }
 
-// release gives the place back, and removes what nobody uses any more.
+// release gives up the slot and deletes the keys that are no longer used.
 func (l *lock) release(ctx context.Context) error {
 	if l.limit == 1 {
 		if _, err := l.agent.ReleaseKey(ctx, l.key(), nil, lockFlags, l.session); err != nil {
 			return err
 		}
-		return l.clear(ctx)
+		return l.deleteIfUnused(ctx)
 	}
 	for taken := true; taken; {
-		pairs, _, err := l.look(ctx, 0)
+		pairs, _, err := l.read(ctx, 0)
 		if err != nil {
 			return err
 		}
-		p, err := l.places(pairs)
+		p, err := l.liveHolders(pairs)
 		if err != nil {
 			return err
 		}
@@ -185,12 +186,12 @@ func (l *lock) release(ctx context.Context) error {
 	if _, err := l.agent.DeleteKey(ctx, l.contender(), client.Write{}); err != nil {
 		return err
 	}
-	return l.clear(ctx)
+	return l.deleteIfUnused(ctx)
 }
 
-// clear removes the lock's key if nobody has it or wants it. Whoever comes in between keeps it.
-func (l *lock) clear(ctx context.Context) error {
-	pairs, _, err := l.look(ctx, 0)
+// deleteIfUnused deletes the lock's key if it has no holder and no contender. Check-and-set protects a new holder.
+func (l *lock) deleteIfUnused(ctx context.Context) error {
+	pairs, _, err := l.read(ctx, 0)
 	if err != nil {
 		return err
 	}

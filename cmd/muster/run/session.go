@@ -13,19 +13,19 @@ import (
 
 const (
 	sessionTTL   = 15 * time.Second
-	sessionRenew = 5 * time.Second // between renewals, and how long one may take
-	sessionRetry = time.Second     // after a renewal that failed
-	// farewell bounds what is done after the end: releasing locks, ending a session.
-	farewell = 5 * time.Second
+	sessionRenew = 5 * time.Second // interval and timeout of renewals
+	sessionRetry = time.Second     // after a failed renewal
+	// cleanupTimeout limits releasing a lock or destroying a session.
+	cleanupTimeout = 5 * time.Second
 )
 
-// errSessionLost ends what was done under a session.
+// errSessionLost is the cause with which a lost session cancels its context.
 var errSessionLost = errors.New("the session has ended")
 
-// heldSession is a session that is renewed until end is called, also while an interrupted command cleans up.
+// heldSession is a session that is renewed until end is called, even while an interrupted command cleans up.
 type heldSession struct {
 	id    string
-	ctx   context.Context // ends with the session, errSessionLost being the cause
+	ctx   context.Context // cancelled with errSessionLost if the session is lost
 	agent *client.Client
 	until atomic.Pointer[time.Time]
 	lose  context.CancelCauseFunc
@@ -35,13 +35,13 @@ type heldSession struct {
 
 func holdSession(ctx context.Context, agent *client.Client, s client.Session) (*heldSession, error) {
 	s.TTL = sessionTTL
-	asked := time.Now()
+	sent := time.Now()
 	id, err := agent.CreateSession(ctx, s)
 	if err != nil {
 		return nil, fmt.Errorf("create a session: %w", err)
 	}
 	h := &heldSession{id: id, agent: agent, done: make(chan struct{})}
-	h.extend(asked)
+	h.extend(sent)
 	h.ctx, h.lose = context.WithCancelCause(ctx)
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	h.stop = stop
@@ -49,43 +49,44 @@ func holdSession(ctx context.Context, agent *client.Client, s client.Session) (*
 	return h, nil
 }
 
-// extend notes a renewal. The servers count from its arrival, which is after it was asked for.
-func (h *heldSession) extend(asked time.Time) {
-	until := asked.Add(sessionTTL)
+// extend records a renewal by the time it was sent. The servers count the TTL from its arrival, which is later.
+func (h *heldSession) extend(sent time.Time) {
+	until := sent.Add(sessionTTL)
 	h.until.Store(&until)
 }
 
-// certainUntil returns until when the session is certain to live.
-func (h *heldSession) certainUntil() time.Time { return *h.until.Load() }
+// validUntil returns the earliest time at which the session can expire.
+func (h *heldSession) validUntil() time.Time { return *h.until.Load() }
 
-// renew keeps the session until ctx ends. It counts as lost when the agent says so, and when it is not certain to live any more.
+// renew renews the session until ctx ends. The session is lost if the agent no longer knows it, or if validUntil
+// passes.
 func (h *heldSession) renew(ctx context.Context) {
 	defer close(h.done)
-	for wait := sessionRenew; console.Pause(ctx, wait) == nil; {
-		asked := time.Now()
-		try, cancel := context.WithTimeout(ctx, min(sessionRenew, h.certainUntil().Sub(asked)))
+	for delay := sessionRenew; console.Pause(ctx, delay) == nil; {
+		sent := time.Now()
+		try, cancel := context.WithTimeout(ctx, min(sessionRenew, h.validUntil().Sub(sent)))
 		err := h.agent.RenewSession(try, h.id)
 		cancel()
-		left := time.Until(h.certainUntil())
+		left := time.Until(h.validUntil())
 		switch {
 		case err == nil && left > 0:
-			h.extend(asked)
-			wait = sessionRenew
+			h.extend(sent)
+			delay = sessionRenew
 		case left <= 0, client.IsNotFound(err):
 			h.lose(errSessionLost)
 			return
 		default:
-			wait = min(sessionRetry, left)
+			delay = min(sessionRetry, left)
 		}
 	}
 }
 
-// end ends the session.
+// end stops the renewals and destroys the session.
 func (h *heldSession) end() error {
 	h.stop()
 	<-h.done
 	h.lose(nil)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), farewell)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), cleanupTimeout)
 	defer cancel()
 	return h.agent.DestroySession(ctx, h.id)
 }

@@ -17,7 +17,7 @@ import (
 	"muster/probes/child"
 )
 
-func (s *shell) watchCommand() *cli.Command {
+func (s *commandSet) watchCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "watch",
 		Usage:     "run a command for each change",
@@ -50,7 +50,7 @@ func shellFlag() cli.Flag {
 // watchDebounce is how long a watch waits for further changes.
 const watchDebounce = 100 * time.Millisecond
 
-func (s *shell) watch(c *cli.Context) error {
+func (s *commandSet) watch(c *cli.Context) error {
 	plan := watch.Plan{
 		Type: c.String("type"), Key: c.String("key"), Prefix: c.String("prefix"), Service: c.String("service"), Tags: c.StringSlice("tag"),
 		PassingOnly: c.Bool("passingonly"), State: c.String("state"), Name: c.String("name"), Filter: c.String("filter"),
@@ -64,17 +64,17 @@ func (s *shell) watch(c *cli.Context) error {
 		return err
 	}
 	if c.NArg() == 0 {
-		return s.watchOnce(c, plan, reader(agent))
+		return s.watchOnce(c, plan, watchReader(agent))
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
 	argv := s.argv(c, c.Args().Slice())
 	reached := false
 	w := watch.Watch{
-		Plan: plan, Read: reader(agent), Debounce: watchDebounce,
-		Handle: func(ctx context.Context, index uint64, news json.RawMessage) error {
+		Plan: plan, Read: watchReader(agent), Debounce: watchDebounce,
+		Handle: func(ctx context.Context, index uint64, result json.RawMessage) error {
 			reached = true
-			return s.handle(ctx, argv, index, news)
+			return s.handle(ctx, argv, index, result)
 		},
 		Failed: func(err error, times int) error {
 			if !reached && times == 1 {
@@ -87,8 +87,8 @@ func (s *shell) watch(c *cli.Context) error {
 	return console.UnlessInterrupted(ctx, w.Run(ctx))
 }
 
-// watchOnce prints what a handler would get.
-func (s *shell) watchOnce(c *cli.Context, plan watch.Plan, read watch.Reader) error {
+// watchOnce prints the current state, as a handler would receive it.
+func (s *commandSet) watchOnce(c *cli.Context, plan watch.Plan, read watch.Reader) error {
 	now, _, err := watch.Once(c.Context, plan, read)
 	if err != nil {
 		return err
@@ -96,22 +96,22 @@ func (s *shell) watchOnce(c *cli.Context, plan watch.Plan, read watch.Reader) er
 	return s.ShowJSON(now, "    ")
 }
 
-// reader has a client read for watches.
-func reader(agent *client.Client) watch.Reader {
+// watchReader adapts a client to watch.Reader.
+func watchReader(agent *client.Client) watch.Reader {
 	return func(ctx context.Context, r watch.Request, index uint64) ([]byte, uint64, error) {
 		return agent.Blocking(ctx, client.Read{Path: r.Path, Name: r.Name, Key: r.Key, Query: r.Query}, index)
 	}
 }
 
-// handlerGrace is how long a handler may take to end when the watch does.
+// handlerGrace is the time between SIGTERM and SIGKILL for a handler or a command under a lock.
 const handlerGrace = 5 * time.Second
 
 // handle runs a handler for one change.
-func (s *shell) handle(ctx context.Context, argv []string, index uint64, news json.RawMessage) error {
+func (s *commandSet) handle(ctx context.Context, argv []string, index uint64, result json.RawMessage) error {
 	end, err := child.Run(ctx, child.Command{
 		Args: argv, Env: []string{"CONSUL_INDEX=" + strconv.FormatUint(index, 10)},
-		Stdin: bytes.NewReader(append(news, '\n')), Stdout: s.Stdout, Stderr: s.Stderr, Grace: handlerGrace,
-		LeaveRunning: true, // a handler may restart a program
+		Stdin: bytes.NewReader(append(result, '\n')), Stdout: s.Stdout, Stderr: s.Stderr, Grace: handlerGrace,
+		LeaveRunning: true, // a handler may restart a daemon
 	})
 	switch {
 	case err != nil:
@@ -122,8 +122,8 @@ func (s *shell) handle(ctx context.Context, argv []string, index uint64, news js
 	return nil
 }
 
-// argv is how to run a command line: by a shell if -shell says so.
-func (s *shell) argv(c *cli.Context, command []string) []string {
+// argv returns the arguments that run a command, through a shell if -shell is set.
+func (s *commandSet) argv(c *cli.Context, command []string) []string {
 	if !c.Bool("shell") {
 		return command
 	}

@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) catalogCommand() *cli.Command {
+func (s *commandSet) catalogCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "catalog",
 		Usage: "list datacenters, nodes and services",
@@ -23,12 +23,12 @@ func (s *shell) catalogCommand() *cli.Command {
 	}
 }
 
-func (s *shell) catalogDatacentersCommand() *cli.Command {
+func (s *commandSet) catalogDatacentersCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "datacenters",
 		Usage: "list the known datacenters, the nearest first",
 		Flags: console.ReadFlags(),
-		Action: s.AskAgent(func(c *cli.Context, agent *client.Client) error {
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			names, err := agent.Datacenters(c.Context, console.Query(c))
 			if err != nil {
 				return err
@@ -46,8 +46,8 @@ func nodeMetaFlag() cli.Flag {
 	return &cli.StringSliceFlag{Name: "node-meta", Usage: "list only nodes with this `KEY=VALUE` in their meta (repeatable)"}
 }
 
-// pairs splits the KEY=VALUE arguments of a flag.
-func pairs(c *cli.Context, flag string) (map[string]string, error) {
+// keyValues parses the KEY=VALUE arguments of a flag.
+func keyValues(c *cli.Context, flag string) (map[string]string, error) {
 	out := map[string]string{}
 	for _, text := range c.StringSlice(flag) {
 		key, value, ok := strings.Cut(text, "=")
@@ -59,9 +59,9 @@ func pairs(c *cli.Context, flag string) (map[string]string, error) {
 	return out, nil
 }
 
-// nodeMeta returns -node-meta as the API wants it.
+// nodeMeta returns the values of -node-meta in the API's form, KEY:VALUE.
 func nodeMeta(c *cli.Context) ([]string, error) {
-	meta, err := pairs(c, "node-meta")
+	meta, err := keyValues(c, "node-meta")
 	if err != nil {
 		return nil, err
 	}
@@ -72,8 +72,8 @@ func nodeMeta(c *cli.Context) ([]string, error) {
 	return out, nil
 }
 
-// joined prints a map on one line, in the order of its keys.
-func joined(m map[string]string) string {
+// formatMap prints a map on one line, sorted by key.
+func formatMap(m map[string]string) string {
 	var out []string
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		out = append(out, key+"="+m[key])

@@ -10,7 +10,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) catalogNodesCommand() *cli.Command {
+func (s *commandSet) catalogNodesCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "nodes",
 		Usage: "list the nodes of the catalog",
@@ -24,8 +24,8 @@ func (s *shell) catalogNodesCommand() *cli.Command {
 	}
 }
 
-func (s *shell) catalogNodes(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) catalogNodes(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	q := console.Query(c)
@@ -66,7 +66,7 @@ func nodeRows(nodes []api.Node, detailed bool) [][]string {
 	for _, n := range nodes {
 		row := []string{n.Node, n.ID, n.Address, n.Datacenter}
 		if detailed {
-			row = append(row, joined(n.TaggedAddresses), joined(n.Meta))
+			row = append(row, formatMap(n.TaggedAddresses), formatMap(n.Meta))
 		} else if len(n.ID) > shortID {
 			row[1] = n.ID[:shortID]
 		}

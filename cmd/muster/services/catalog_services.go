@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) catalogServicesCommand() *cli.Command {
+func (s *commandSet) catalogServicesCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "services",
 		Usage: "list the services of the catalog",
@@ -25,8 +25,8 @@ func (s *shell) catalogServicesCommand() *cli.Command {
 	}
 }
 
-func (s *shell) catalogServices(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) catalogServices(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	tags, err := s.serviceTags(c)
@@ -50,8 +50,8 @@ func (s *shell) catalogServices(c *cli.Context) error {
 	})
 }
 
-// serviceTags returns the services asked for, each with its tags in order.
-func (s *shell) serviceTags(c *cli.Context) (map[string][]string, error) {
+// serviceTags returns the tags of the selected services, by service name.
+func (s *commandSet) serviceTags(c *cli.Context) (map[string][]string, error) {
 	q := console.Query(c)
 	q.Filter = c.String("filter")
 	var err error

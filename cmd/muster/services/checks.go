@@ -14,7 +14,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) checksCommand() *cli.Command {
+func (s *commandSet) checksCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "checks",
 		Usage: "list the agent's checks and their status, worst first",
@@ -31,11 +31,11 @@ func (s *shell) checksCommand() *cli.Command {
 	}
 }
 
-// severities are the statuses of checks, the worst first.
+// severities lists the check statuses, worst first.
 var severities = [...]string{"critical", "warning", "passing"}
 
-func (s *shell) checks(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) checks(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	service, status := c.String("service"), c.String("status")
@@ -61,11 +61,11 @@ func (s *shell) checks(c *cli.Context) error {
 			fmt.Fprintln(s.Stderr, s.NoResults("No checks match."))
 			return
 		}
-		console.Table(w, withoutEmpty(checkColumns(checks)))
+		console.Table(w, dropEmptyColumns(checkRows(checks)))
 	})
 }
 
-func checkColumns(checks []api.CheckStanding) [][]string {
+func checkRows(checks []api.CheckStanding) [][]string {
 	rows := [][]string{{"Check", "Service", "Kind", "Interval", "Listener", "Status", "Age", "Next", "Changes", "Output"}}
 	for _, k := range checks {
 		age := k.Age
@@ -77,24 +77,24 @@ func checkColumns(checks []api.CheckStanding) [][]string {
 			next = "now"
 		}
 		rows = append(rows, []string{
-			k.CheckID, k.ServiceID, k.Type, k.Interval, k.Listener, k.Status, age, next, strconv.Itoa(k.LastHour), lastWords(&k),
+			k.CheckID, k.ServiceID, k.Type, k.Interval, k.Listener, k.Status, age, next, strconv.Itoa(k.LastHour), outputSummary(&k),
 		})
 	}
 	return rows
 }
 
-// lastWords is what there is to say of a check in one line: what its last probe did, or its reason.
-func lastWords(k *api.CheckStanding) string {
-	said := firstLines(k.Output)
-	if said == nil {
-		said = firstLines(k.Notes)
+// outputSummary returns the first line of a check's output or, if it has none, of its notes.
+func outputSummary(k *api.CheckStanding) string {
+	output := firstLines(k.Output)
+	if output == nil {
+		output = firstLines(k.Notes)
 	}
 	const width = 100
 	switch {
-	case said == nil:
+	case output == nil:
 		return ""
-	case len([]rune(said[0])) > width:
-		return string([]rune(said[0])[:width]) + "..."
+	case len([]rune(output[0])) > width:
+		return string([]rune(output[0])[:width]) + "..."
 	}
-	return said[0]
+	return output[0]
 }

@@ -17,23 +17,23 @@ func TestChecks(t *testing.T) {
 	const asks = "GET /v1/agent/checks/standing"
 	answers := map[string]string{asks: list, asks + "?filter=x": "400 filter: what is x", "GET /none": ""}
 	for _, e := range []consoletest.Example{
-		{Args: "checks", Answers: answers, Asks: asks, Stdout: `
+		{Args: "checks", Responses: answers, Requests: asks, Stdout: `
 Check              Service  Kind    Interval  Listener  Status    Age      Next  Changes  Output
 service:web1       web1     http    10s       closed    critical  1m30s    4.2s  7         [31m` + strings.Repeat("x", 95) + `...
 _node_maintenance                                       critical  5s+            0        new disk
 service:web2       web2     ttl                         warning   3s       now   1
 disk                        script  1m0s                passing   2h0m0s+        0        42% used
 `},
-		{Args: "checks -service WEB -status warning", Answers: answers, Asks: asks, Stdout: `
+		{Args: "checks -service WEB -status warning", Responses: answers, Requests: asks, Stdout: `
 Check         Service  Kind  Status   Age  Next  Changes
 service:web2  web2     ttl   warning  3s   now   1
 `},
-		{Args: "checks -service web1 -format json", Answers: map[string]string{asks: `200 [{"CheckID": "a", "ServiceID": "web2"}]`}, Asks: asks, Stdout: "[]\n"},
-		{Args: "checks -service nope", Answers: answers, Asks: asks, Stderr: "No checks match."},
-		{Args: "checks -filter x", Answers: answers, Asks: asks + "?filter=x", Code: 1, Stderr: "what is x"},
+		{Args: "checks -service web1 -format json", Responses: map[string]string{asks: `200 [{"CheckID": "a", "ServiceID": "web2"}]`}, Requests: asks, Stdout: "[]\n"},
+		{Args: "checks -service nope", Responses: answers, Requests: asks, Stderr: "No checks match."},
+		{Args: "checks -filter x", Responses: answers, Requests: asks + "?filter=x", Code: 1, Stderr: "what is x"},
 		{Args: "checks -status bad", Code: 2, Stderr: `-status "bad" is not one of passing, warning, critical`},
 		{Args: "checks web", Code: 2, Stderr: `unexpected argument "web"`},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }

@@ -1,5 +1,5 @@
-// Package services has the commands about services and their checks: what is registered, what DNS answers, and how to take a
-// service out of the answers.
+// Package services implements the commands for services and their checks. They show what is registered and what DNS
+// answers, and take services out of the answers.
 package services
 
 import (
@@ -8,12 +8,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Commands returns the commands of this package.
 func Commands(c *console.Console) []*cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return []*cli.Command{
 		s.catalogCommand(), s.checksCommand(), s.drainCommand(), s.maintCommand(), s.servicesCommand(), s.whyCommand(),
 	}

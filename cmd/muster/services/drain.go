@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) drainCommand() *cli.Command {
+func (s *commandSet) drainCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "drain",
 		Usage: "take the agent's node, or an instance on it, out of DNS before it stops",
@@ -31,8 +31,8 @@ func (s *shell) drainCommand() *cli.Command {
 	}
 }
 
-func (s *shell) drain(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) drain(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	if c.Duration("wait") < 0 {

@@ -14,13 +14,13 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// The checks that maintenance makes, as Consul's clients know them.
+// IDs of the maintenance checks. They are the same as Consul's.
 const (
 	nodeMaintenance    = "_node_maintenance"
-	serviceMaintenance = "_service_maintenance:" // followed by the instance's id
+	serviceMaintenance = "_service_maintenance:" // followed by the instance ID
 )
 
-func (s *shell) maintCommand() *cli.Command {
+func (s *commandSet) maintCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "maint",
 		Usage:       "take the agent's node, or an instance on it, out of service",
@@ -37,11 +37,11 @@ func (s *shell) maintCommand() *cli.Command {
 	}
 }
 
-func (s *shell) maint(c *cli.Context) error {
+func (s *commandSet) maint(c *cli.Context) error {
 	enable, disable, service := c.Bool("enable"), c.Bool("disable"), c.String("service")
 	switch {
 	case c.NArg() > 0:
-		return console.Arguments(c, 0, 0)
+		return console.CheckArgs(c, 0, 0)
 	case enable && disable:
 		return console.Usagef(c, "-enable and -disable cannot be combined")
 	case c.String("reason") != "" && !enable:
@@ -75,7 +75,7 @@ func (s *shell) maint(c *cli.Context) error {
 	return nil
 }
 
-func (s *shell) maintList(c *cli.Context, agent *client.Client) error {
+func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 	checks, err := agent.AgentChecks(c.Context, client.Query{})
 	if err != nil {
 		return err

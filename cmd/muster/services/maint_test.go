@@ -12,7 +12,7 @@ func TestMaint(t *testing.T) {
 		"_node_maintenance":{"Node":"n1","CheckID":"_node_maintenance","Notes":"kernel"},
 		"other":{"CheckID":"other"}}`}
 	for _, e := range []consoletest.Example{
-		{Args: "maint", Answers: checks, Asks: "GET /v1/agent/checks", Stdout: `
+		{Args: "maint", Responses: checks, Requests: "GET /v1/agent/checks", Stdout: `
 Node:
   Name:    n1
   Reason:  kernel
@@ -21,19 +21,19 @@ Service:
   ID:      web
   Reason:  disk
 `},
-		{Args: "maint", Answers: map[string]string{"GET /v1/agent/checks": "200 {}"}, Asks: "GET /v1/agent/checks", Stdout: "Nothing is in maintenance.\n"},
-		{Args: "maint -format json", Answers: map[string]string{"GET /v1/agent/checks": "200 {}"}, Asks: "GET /v1/agent/checks", Stdout: "[]\n"},
-		{Args: "maint -enable -reason new_disk", Answers: map[string]string{"PUT /v1/agent/maintenance?enable=true&reason=new+disk": "200 "},
-			Asks: "PUT /v1/agent/maintenance?enable=true&reason=new+disk", Stdout: "Node maintenance is now enabled\n"},
-		{Args: "maint -enable -for 10m -service web", Answers: map[string]string{"PUT /v1/agent/service/maintenance/web?enable=true&expires=10m0s": "200 "},
-			Asks: "PUT /v1/agent/service/maintenance/web?enable=true&expires=10m0s", Stdout: "Maintenance of service \"web\" is now enabled for 10m0s\n"},
+		{Args: "maint", Responses: map[string]string{"GET /v1/agent/checks": "200 {}"}, Requests: "GET /v1/agent/checks", Stdout: "Nothing is in maintenance.\n"},
+		{Args: "maint -format json", Responses: map[string]string{"GET /v1/agent/checks": "200 {}"}, Requests: "GET /v1/agent/checks", Stdout: "[]\n"},
+		{Args: "maint -enable -reason new_disk", Responses: map[string]string{"PUT /v1/agent/maintenance?enable=true&reason=new+disk": "200 "},
+			Requests: "PUT /v1/agent/maintenance?enable=true&reason=new+disk", Stdout: "Node maintenance is now enabled\n"},
+		{Args: "maint -enable -for 10m -service web", Responses: map[string]string{"PUT /v1/agent/service/maintenance/web?enable=true&expires=10m0s": "200 "},
+			Requests: "PUT /v1/agent/service/maintenance/web?enable=true&expires=10m0s", Stdout: "Maintenance of service \"web\" is now enabled for 10m0s\n"},
 		{Args: "maint -disable -for 10m", Code: 2, Stderr: "-for needs -enable"},
 		{Args: "maint -enable -for -1s", Code: 2, Stderr: "-for needs -enable"},
-		{Args: "maint -disable -service web/1", Answers: map[string]string{"PUT /v1/agent/service/maintenance/web%2F1?enable=false": "200 "},
-			Asks: "PUT /v1/agent/service/maintenance/web%2F1?enable=false", Stdout: "Maintenance of service \"web/1\" is now disabled\n"},
-		{Args: "maint -enable -service none", Answers: map[string]string{"PUT /v1/agent/service/maintenance/none?enable=true": "404 no service with id \"none\""},
-			Asks: "PUT /v1/agent/service/maintenance/none?enable=true", Code: 1, Stderr: `no service with id "none"`},
+		{Args: "maint -disable -service web/1", Responses: map[string]string{"PUT /v1/agent/service/maintenance/web%2F1?enable=false": "200 "},
+			Requests: "PUT /v1/agent/service/maintenance/web%2F1?enable=false", Stdout: "Maintenance of service \"web/1\" is now disabled\n"},
+		{Args: "maint -enable -service none", Responses: map[string]string{"PUT /v1/agent/service/maintenance/none?enable=true": "404 no service with id \"none\""},
+			Requests: "PUT /v1/agent/service/maintenance/none?enable=true", Code: 1, Stderr: `no service with id "none"`},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }

@@ -10,13 +10,13 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// servicesIn returns the services that config files define, in order. It warns of what the files say, and not of what
-// only matters to an agent that runs with them.
-func (s *shell) servicesIn(paths []string) ([]client.Service, error) {
+// loadServices returns the services that config files define, in order. It prints only the warnings that refer to those
+// files.
+func (s *commandSet) loadServices(paths []string) ([]client.Service, error) {
 	cfg, err := config.Load(config.LoadOptions{
-		Dev:   true, // asks for nothing that files with services only lack
+		Dev:   true, // so that files with only services are a complete configuration
 		Paths: paths,
-		// The services are another agent's: this host does not matter.
+		// The services may be for an agent on another host, so do not inspect this one.
 		Hostname:  func() (string, error) { return "localhost", nil },
 		HostAddrs: func() ([]netip.Addr, error) { return nil, nil },
 	})

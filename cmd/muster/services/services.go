@@ -2,7 +2,7 @@ package services
 
 import "github.com/urfave/cli/v2"
 
-func (s *shell) servicesCommand() *cli.Command {
+func (s *commandSet) servicesCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "services",
 		Usage:       "register and deregister services at the agent",

@@ -8,7 +8,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) servicesDeregisterCommand() *cli.Command {
+func (s *commandSet) servicesDeregisterCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "deregister",
 		Usage:       "remove services from the agent",
@@ -19,13 +19,13 @@ func (s *shell) servicesDeregisterCommand() *cli.Command {
 	}
 }
 
-func (s *shell) servicesDeregister(c *cli.Context) error {
+func (s *commandSet) servicesDeregister(c *cli.Context) error {
 	ids := []string{c.String("id")}
 	switch {
 	case c.IsSet("id") && c.NArg() > 0:
 		return console.Usagef(c, "use either -id or files, not both")
 	case c.NArg() > 0:
-		services, err := s.servicesIn(c.Args().Slice())
+		services, err := s.loadServices(c.Args().Slice())
 		if err != nil {
 			return err
 		}

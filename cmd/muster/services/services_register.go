@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) servicesRegisterCommand() *cli.Command {
+func (s *commandSet) servicesRegisterCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "register",
 		Usage:     "register services at the agent",
@@ -31,8 +31,8 @@ func (s *shell) servicesRegisterCommand() *cli.Command {
 	}
 }
 
-func (s *shell) servicesRegister(c *cli.Context) error {
-	services, err := s.statedServices(c)
+func (s *commandSet) servicesRegister(c *cli.Context) error {
+	services, err := s.servicesToRegister(c)
 	if err != nil {
 		return err
 	}
@@ -49,8 +49,8 @@ func (s *shell) servicesRegister(c *cli.Context) error {
 	return nil
 }
 
-// statedServices returns the services that the flags or the files state.
-func (s *shell) statedServices(c *cli.Context) ([]client.Service, error) {
+// servicesToRegister returns the services that the flags or the files define.
+func (s *commandSet) servicesToRegister(c *cli.Context) ([]client.Service, error) {
 	flagged := false
 	for _, name := range []string{"name", "id", "address", "port", "tag", "meta"} {
 		flagged = flagged || c.IsSet(name)
@@ -59,11 +59,11 @@ func (s *shell) statedServices(c *cli.Context) ([]client.Service, error) {
 	case flagged && c.NArg() > 0:
 		return nil, console.Usagef(c, "use either flags or files, not both")
 	case c.NArg() > 0:
-		return s.servicesIn(c.Args().Slice())
+		return s.loadServices(c.Args().Slice())
 	case c.String("name") == "":
 		return nil, console.Usagef(c, "-name or a FILE is missing")
 	}
-	meta, err := pairs(c, "meta")
+	meta, err := keyValues(c, "meta")
 	if err != nil {
 		return nil, err
 	}

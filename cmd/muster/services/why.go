@@ -8,7 +8,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) whyCommand() *cli.Command {
+func (s *commandSet) whyCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "why",
 		Usage:     "explain what DNS answers for a name, and why",
@@ -24,8 +24,8 @@ func (s *shell) whyCommand() *cli.Command {
 	}
 }
 
-func (s *shell) why(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 2, "NAME", "TYPE"); err != nil {
+func (s *commandSet) why(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 2, "NAME", "TYPE"); err != nil {
 		return err
 	}
 	agent, err := s.Agent(c)

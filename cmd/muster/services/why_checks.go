@@ -11,8 +11,8 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// printChecks writes the checks that speak against an instance, with their last
-// words, unless it is out for another reason; with verbose all of its checks.
+// printChecks prints an instance's failing and disputed checks with their output. It prints nothing for an instance
+// that is left out for a reason other than health. With verbose it prints all checks.
 func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 	if !verbose && !c.In && !slices.Contains([]string{"critical", "maintenance", "not-passing"}, c.Verdict) {
 		return
@@ -25,15 +25,15 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 		if !check.Against && !verbose && !disputed(&check) {
 			continue
 		}
-		state, said := stateOf(&check), check.Output
+		state, output := describeCheck(&check), check.Output
 		if c.Status == "maintenance" && check.Against {
-			state, said = "in maintenance", check.Notes
+			state, output = "in maintenance", check.Notes
 			if check.OfNode {
 				state = "the node is in maintenance"
 			}
 		}
-		fmt.Fprintf(w, "\n%s: %s%s, last changed at index %d\n", who, state, since(&check), check.ModifyIndex)
-		for _, line := range firstLines(said) {
+		fmt.Fprintf(w, "\n%s: %s%s, last changed at index %d\n", who, state, sinceText(&check), check.ModifyIndex)
+		for _, line := range firstLines(output) {
 			fmt.Fprintf(w, "    %s\n", line)
 		}
 		if check.ListenerWhy != "" {
@@ -44,13 +44,13 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 	}
 }
 
-// disputed reports whether observers of a check disagree.
+// disputed reports whether the observers of a check disagree.
 func disputed(c *api.ExplainedCheck) bool {
 	return slices.ContainsFunc(c.Observers, func(o api.CheckObserver) bool { return o.Dissents })
 }
 
-// printObservers writes who observes a check: those who agree with what decided in a line, the
-// others with what they see or why they cannot tell; with verbose so all of them.
+// printObservers prints the observers of a check. Those that agree with its status share one line, and each other one
+// gets a line with its result. With verbose every observer gets a line.
 func printObservers(w io.Writer, c *api.ExplainedCheck, verbose bool) {
 	var agree []string
 	for _, o := range c.Observers {
@@ -73,18 +73,18 @@ func printObservers(w io.Writer, c *api.ExplainedCheck, verbose bool) {
 		if o.Status == "" {
 			text = o.Node + " cannot tell"
 		}
-		if said := firstLines(o.Output); said != nil {
-			text += ": " + said[0]
+		if output := firstLines(o.Output); output != nil {
+			text += ": " + output[0]
 		}
 		fmt.Fprintf(w, "      %s\n", text)
 	}
 }
 
-// shownTransitions is how many of the last changes of a status are shown.
+// shownTransitions is how many recent status changes are printed without -verbose.
 const shownTransitions = 3
 
-// printTransitions writes how a check came to its status. A single change is that
-// to the present one, of which all has been said.
+// printTransitions prints a check's recent status changes. Without verbose it skips a single change, which would only
+// repeat the current status.
 func printTransitions(w io.Writer, history []api.CheckTransition, verbose bool) {
 	if !verbose {
 		if len(history) < 2 {
@@ -97,15 +97,15 @@ func printTransitions(w io.Writer, history []api.CheckTransition, verbose bool) 
 	}
 	for _, t := range history {
 		text := fmt.Sprintf("%s  %s to %s", t.At.Format("2006-01-02T15:04:05.000Z07:00"), t.From, t.To)
-		if said := firstLines(t.Reason); said != nil {
-			text += ": " + said[0]
+		if output := firstLines(t.Reason); output != nil {
+			text += ": " + output[0]
 		}
 		fmt.Fprintf(w, "      %s\n", text)
 	}
 }
 
-// stateOf reads like `node check "disk" (script) is critical`.
-func stateOf(c *api.ExplainedCheck) string {
+// describeCheck returns text such as `node check "disk" (script) is critical`.
+func describeCheck(c *api.ExplainedCheck) string {
 	text := fmt.Sprintf("check %q", c.CheckID)
 	if c.OfNode {
 		text = "node " + text
@@ -116,7 +116,7 @@ func stateOf(c *api.ExplainedCheck) string {
 	return text + " is " + c.Status
 }
 
-func since(c *api.ExplainedCheck) string {
+func sinceText(c *api.ExplainedCheck) string {
 	if c.Since == nil {
 		return ""
 	}
@@ -127,13 +127,13 @@ func since(c *api.ExplainedCheck) string {
 	return text
 }
 
-// Most of a check's output that is shown; JSON has the whole.
+// Limits on how much of a check's output is printed as text. JSON has all of it.
 const (
 	shownLines = 5
 	shownWidth = 160
 )
 
-// firstLines returns the beginning of a probe's output.
+// firstLines returns the first lines of a probe's output, made printable and shortened.
 func firstLines(text string) []string {
 	clean := terminal.Printable(strings.TrimSpace(text))
 	if clean == "" {

@@ -57,7 +57,7 @@ func TestWhy(t *testing.T) {
 	unready := `200 {"Name": "a.", "Type": "A", "Rcode": "SERVFAIL", "Reason": "the catalog is not loaded yet", "Agent": {"Node": "n1", "Datacenter": "dc1", "Age": "0s"}}`
 	const asksA = "GET /v1/dns/explain?name=a"
 	for _, e := range []consoletest.Example{
-		{Args: "why web", Answers: map[string]string{"GET /v1/dns/explain?name=web": healthy}, Asks: "GET /v1/dns/explain?name=web", Stdout: `
+		{Args: "why web", Responses: map[string]string{"GET /v1/dns/explain?name=web": healthy}, Requests: "GET /v1/dns/explain?name=web", Stdout: `
 web.service.consul. A: NOERROR, 2 records
     web.service.consul. 5 IN A 192.0.2.1
     web.service.consul. 5 IN A 192.0.2.2
@@ -90,7 +90,7 @@ w6 on n3: the node is in maintenance since 2026-11-23T10:00:00Z or before, last 
 
 Agent:  n1 in dc1, from index 42 of the catalog, current
 `},
-		{Args: "why near", Answers: map[string]string{"GET /v1/dns/explain?name=near": near}, Asks: "GET /v1/dns/explain?name=near", Stdout: `
+		{Args: "why near", Responses: map[string]string{"GET /v1/dns/explain?name=near": near}, Requests: "GET /v1/dns/explain?name=near", Stdout: `
 near.service.consul. A: NOERROR, 1 record
     x
 
@@ -107,7 +107,7 @@ out  c         n3    us           passing  elsewhere
 
 Agent:  n1 in dc1, from index 42 of the catalog, current
 `},
-		{Args: "why a", Answers: map[string]string{asksA: alias}, Asks: asksA, Stdout: `
+		{Args: "why a", Responses: map[string]string{asksA: alias}, Requests: asksA, Stdout: `
 a.service.consul. A: NOERROR, 2 records
     x
     y
@@ -123,7 +123,7 @@ Recursors:  192.0.2.53 get all other queries; muster why does not ask them
 Message:    1 of 2 records fit into 1232 octets; TC is set, so clients ask again over TCP
 Agent:      n1 in dc1, from index 42 of its copy of the catalog of us, last known to be current 1m0s ago: stale
 `},
-		{Args: "why f", Answers: map[string]string{"GET /v1/dns/explain?name=f": flapping}, Asks: "GET /v1/dns/explain?name=f", Code: 1, Stdout: `
+		{Args: "why f", Responses: map[string]string{"GET /v1/dns/explain?name=f": flapping}, Requests: "GET /v1/dns/explain?name=f", Code: 1, Stdout: `
 f. A: NXDOMAIN
 
 Zone:     consul.
@@ -142,7 +142,7 @@ f1 on n1: check "b" is critical, last changed at index 8
 
 Agent:  n1 in dc1, from index 42 of the catalog, current
 `},
-		{Args: "why -verbose f", Answers: map[string]string{"GET /v1/dns/explain?name=f": flapping}, Asks: "GET /v1/dns/explain?name=f", Code: 1, Stdout: `
+		{Args: "why -verbose f", Responses: map[string]string{"GET /v1/dns/explain?name=f": flapping}, Requests: "GET /v1/dns/explain?name=f", Code: 1, Stdout: `
 f. A: NXDOMAIN
 
 Zone:     consul.
@@ -167,7 +167,7 @@ f1 on n1: check "c" is passing, last changed at index 9
 
 Agent:  n1 in dc1, from index 42 of the catalog, current
 `},
-		{Args: "why o", Answers: map[string]string{"GET /v1/dns/explain?name=o": observed}, Asks: "GET /v1/dns/explain?name=o", Code: 1, Stdout: `
+		{Args: "why o", Responses: map[string]string{"GET /v1/dns/explain?name=o": observed}, Requests: "GET /v1/dns/explain?name=o", Code: 1, Stdout: `
 o. A: NOERROR
 
 Zone:     consul.
@@ -184,13 +184,13 @@ o1 on ext: check "up" (tcp) is passing, last changed at index 7
 
 Agent:  n1 in dc1, from index 42 of the catalog, current
 `},
-		{Args: "why nope. srv -tcp", Answers: map[string]string{"GET /v1/dns/explain?name=nope.&tcp=&type=srv": nothing},
-			Asks: "GET /v1/dns/explain?name=nope.&tcp=&type=srv", Code: 1, Stdout: `
+		{Args: "why nope. srv -tcp", Responses: map[string]string{"GET /v1/dns/explain?name=nope.&tcp=&type=srv": nothing},
+			Requests: "GET /v1/dns/explain?name=nope.&tcp=&type=srv", Code: 1, Stdout: `
 nope. SRV: NXDOMAIN: no service "nope"
 
 Agent:  n1 in dc1, from index 42 of the catalog, current
 `},
-		{Args: "why a", Answers: map[string]string{asksA: withheld}, Asks: asksA, Stdout: `
+		{Args: "why a", Responses: map[string]string{asksA: withheld}, Requests: asksA, Stdout: `
 web. A: NOERROR, 1 record
     x
 
@@ -200,16 +200,16 @@ Held back:  some instances, because token a1 lacks node:read on nodes of service
 
 Agent:  n1 in dc1, from index 42 of the catalog, current
 `},
-		{Args: "why a", Answers: map[string]string{asksA: unready}, Asks: asksA, Code: 1, Stdout: `
+		{Args: "why a", Responses: map[string]string{asksA: unready}, Requests: asksA, Code: 1, Stdout: `
 a. A: SERVFAIL: the catalog is not loaded yet
 
 Agent:  n1 in dc1, the catalog is not loaded yet
 `},
-		{Args: "why a", Answers: map[string]string{asksA: "404 DNS is off on this agent"}, Asks: asksA, Code: 1, Stderr: "DNS is off on this agent"},
+		{Args: "why a", Responses: map[string]string{asksA: "404 DNS is off on this agent"}, Requests: asksA, Code: 1, Stderr: "DNS is off on this agent"},
 		{Args: "why", Code: 2, Stderr: "NAME is missing"},
 		{Args: "why a b c", Code: 2, Stderr: `unexpected argument "c" after TYPE`},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 

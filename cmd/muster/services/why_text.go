@@ -13,10 +13,10 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// printExplanation writes an explanation for people: the answer, how it came about, and who was considered.
-// With verbose it speaks of checks, too, that nothing hangs on.
+// printExplanation prints an explanation as text: the answer, how it was built, and the instances considered. With
+// verbose it also prints checks that do not affect the answer.
 func printExplanation(w io.Writer, e *api.Explanation, verbose bool) {
-	fmt.Fprintf(w, "%s %s: %s\n", e.Name, e.Type, verdict(e))
+	fmt.Fprintf(w, "%s %s: %s\n", e.Name, e.Type, answerSummary(e))
 	for _, record := range e.Answer {
 		fmt.Fprintf(w, "    %s\n", record)
 	}
@@ -25,11 +25,11 @@ func printExplanation(w io.Writer, e *api.Explanation, verbose bool) {
 		printName(w, &e.Names[i], i > 0, verbose)
 	}
 	fmt.Fprintln(w)
-	console.Table(w, slices.Concat(aroundAnswer(e), [][]string{{"Agent:", answeredBy(e)}}))
+	console.Table(w, slices.Concat(deliveryRows(e), [][]string{{"Agent:", answeredBy(e)}}))
 }
 
-// verdict is the answer in a few words.
-func verdict(e *api.Explanation) string {
+// answerSummary returns the rcode, the number of records and the reason.
+func answerSummary(e *api.Explanation) string {
 	text := e.Rcode
 	switch n := len(e.Answer); {
 	case n == 1:
@@ -43,7 +43,7 @@ func verdict(e *api.Explanation) string {
 	return text
 }
 
-// answeredBy says whose knowledge the answer is, and how old.
+// answeredBy names the agent that answered, and gives the index and age of its catalog.
 func answeredBy(e *api.Explanation) string {
 	a := &e.Agent
 	text, which := fmt.Sprintf("%s in %s, ", a.Node, a.Datacenter), "the catalog"
@@ -56,7 +56,7 @@ func answeredBy(e *api.Explanation) string {
 	text += fmt.Sprintf("from index %d of %s, ", a.Index, which)
 	age := a.Age
 	switch d, err := time.ParseDuration(age); {
-	case err != nil: // it is shown as it came
+	case err != nil: // print it unchanged
 	case d == 0:
 		return text + "current"
 	default:
@@ -69,8 +69,8 @@ func answeredBy(e *api.Explanation) string {
 	return text
 }
 
-// aroundAnswer is what becomes of the answer after it was decided.
-func aroundAnswer(e *api.Explanation) [][]string {
+// deliveryRows describes what happens after the lookup: forwarding to recursors, and truncation.
+func deliveryRows(e *api.Explanation) [][]string {
 	var rows [][]string
 	if len(e.Recursors) > 0 {
 		rows = append(rows, []string{"Recursors:", strings.Join(e.Recursors, ", ") + " get all other queries; muster why does not ask them"})
@@ -123,13 +123,13 @@ func printName(w io.Writer, n *api.ExplainedName, alias, verbose bool) {
 		return
 	}
 	fmt.Fprintln(w)
-	console.Table(w, consideredColumns(n))
+	console.Table(w, consideredRows(n))
 	for i := range n.Considered {
 		printChecks(w, &n.Considered[i], verbose)
 	}
 }
 
-// urlRows say that DNS leaves out addresses that are URLs, and name the first.
+// urlRows reports that DNS leaves out addresses that are URLs, and names the first.
 func urlRows(n *api.ExplainedName) [][]string {
 	var all []string
 	for _, c := range n.Considered {
@@ -147,7 +147,7 @@ func urlRows(n *api.ExplainedName) [][]string {
 	return [][]string{{"Left out:", text}}
 }
 
-// writtenRows say who wrote records at the name, and when.
+// writtenRows lists the records from dynamic updates, with the key that wrote each and the time.
 func writtenRows(n *api.ExplainedName) [][]string {
 	var rows [][]string
 	for _, r := range n.Written {
@@ -163,7 +163,7 @@ func writtenRows(n *api.ExplainedName) [][]string {
 	return rows
 }
 
-// brakeText says what a brake came of, and how to be rid of it.
+// brakeText explains why a brake is active and how to lift it.
 func brakeText(b *api.Brake) string {
 	text := fmt.Sprintf("since index %d: %d of %d healthy instances failed together, more than %d %%", b.Index, b.Failed, b.Of, b.Percent)
 	if b.Lifted {
@@ -172,7 +172,7 @@ func brakeText(b *api.Brake) string {
 	return text + `; "muster operator brake lift ` + b.Service + `" has failing ones left out`
 }
 
-func consideredColumns(n *api.ExplainedName) [][]string {
+func consideredRows(n *api.ExplainedName) [][]string {
 	rows := [][]string{{"", "Instance", "Node", "Address", "Port", "Weight", "Zone", "RTT", "Status", "Source", "Tags", "Why"}}
 	for _, c := range n.Considered {
 		port, weight := "", ""
@@ -188,10 +188,10 @@ func consideredColumns(n *api.ExplainedName) [][]string {
 		}
 		rows = append(rows, row)
 	}
-	return withoutEmpty(rows)
+	return dropEmptyColumns(rows)
 }
 
-// zoneText is where an instance runs, as REGION/ZONE.
+// zoneText returns an instance's locality as REGION/ZONE.
 func zoneText(c *api.ExplainedInstance) string {
 	if c.Zone == "" {
 		return c.Region
@@ -199,8 +199,8 @@ func zoneText(c *api.ExplainedInstance) string {
 	return c.Region + "/" + c.Zone
 }
 
-// withoutEmpty takes out the columns that hold nothing below their head.
-func withoutEmpty(rows [][]string) [][]string {
+// dropEmptyColumns removes the columns that have nothing below their heading.
+func dropEmptyColumns(rows [][]string) [][]string {
 	out := make([][]string, len(rows))
 	for column := range rows[0] {
 		if !slices.ContainsFunc(rows[1:], func(r []string) bool { return r[column] != "" }) {

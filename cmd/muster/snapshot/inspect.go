@@ -14,7 +14,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) inspectCommand() *cli.Command {
+func (s *commandSet) inspectCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "inspect",
 		Usage:     "print the contents of a snapshot; needs no agent",
@@ -29,7 +29,7 @@ func (s *shell) inspectCommand() *cli.Command {
 	}
 }
 
-// inspection is what snapshot inspect finds. As JSON it has the names that Consul gives them, and more.
+// inspection is the result of "snapshot inspect". Its JSON keys are a superset of Consul's.
 type inspection struct {
 	Meta        inspectedMeta
 	Stats       []inspectedRows
@@ -40,26 +40,26 @@ type inspection struct {
 
 type inspectedMeta struct {
 	ID         string
-	Size       int64 // of the state, unpacked
+	Size       int64 // of the uncompressed state
 	FileSize   int64
 	Index      uint64
 	Term       uint64
-	Version    int // of the format
+	Version    int // of the snapshot format
 	Created    time.Time
 	Datacenter string
 	Node       string
 	Build      string
 }
 
-// inspectedRows are rows that have something in common.
+// inspectedRows sums up one group of rows.
 type inspectedRows struct {
 	Name  string
 	Count int
 	Size  int64
 }
 
-func (s *shell) inspect(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 1, "FILE"); err != nil {
+func (s *commandSet) inspect(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
 		return err
 	}
 	for _, flag := range []string{"kvdepth", "kvfilter"} {

@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) restoreCommand() *cli.Command {
+func (s *commandSet) restoreCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "restore",
 		Usage:     "replace the state of the cluster by the one in FILE",
@@ -19,8 +19,8 @@ func (s *shell) restoreCommand() *cli.Command {
 	}
 }
 
-func (s *shell) restore(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 1, "FILE"); err != nil {
+func (s *commandSet) restore(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
 		return err
 	}
 	agent, err := s.Agent(c)
@@ -35,7 +35,7 @@ func (s *shell) restore(c *cli.Context) error {
 	}
 	defer f.Close()
 	p := s.Progress("Verifying", f.size)
-	_, err = f.verify(ctx, p) // the agent does so too, but a long way off
+	_, err = f.verify(ctx, p) // the server verifies too, but only after the upload
 	p.End()
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-func (s *shell) saveCommand() *cli.Command {
+func (s *commandSet) saveCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "save",
 		Usage:     "write the state of the cluster to FILE, replacing it",
@@ -23,11 +23,11 @@ func (s *shell) saveCommand() *cli.Command {
 	}
 }
 
-// staleAge is how old the state in a snapshot may be without a warning.
+// staleAge is the age of the saved state above which save prints a warning.
 const staleAge = 5 * time.Second
 
-func (s *shell) save(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 1, "FILE"); err != nil {
+func (s *commandSet) save(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
 		return err
 	}
 	agent, err := s.Agent(c)

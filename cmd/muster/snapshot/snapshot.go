@@ -1,4 +1,4 @@
-// Package snapshot has the commands that save, restore and inspect the state of a cluster: "muster snapshot".
+// Package snapshot implements "muster snapshot", which saves, restores and inspects the state of a cluster.
 package snapshot
 
 import (
@@ -13,12 +13,12 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Command returns "muster snapshot".
 func Command(c *console.Console) *cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "snapshot",
 		Usage: "save, restore and inspect the state of the cluster",
@@ -44,18 +44,18 @@ func open(path string) (*file, error) {
 		err = fmt.Errorf("%s is not a plain file", path)
 	}
 	if err != nil {
-		_ = f.Close() // the first error tells
+		_ = f.Close() // the first error is the one to report
 		return nil, err
 	}
 	return &file{f, info.Size()}, nil
 }
 
-// reader reads the file until ctx ends, and lets p know.
+// reader returns a reader for the file that reports progress to p and fails once ctx ends.
 func (f *file) reader(ctx context.Context, p *console.Progress) io.Reader {
-	return &watched{ctx, io.TeeReader(f, p)}
+	return &contextReader{ctx, io.TeeReader(f, p)}
 }
 
-// verify reads all of the file and goes back to its beginning.
+// verify checks the whole file and rewinds it.
 func (f *file) verify(ctx context.Context, p *console.Progress) (archive.Meta, error) {
 	m, err := archive.Verify(f.reader(ctx, p), nil)
 	if err == nil {
@@ -67,21 +67,21 @@ func (f *file) verify(ctx context.Context, p *console.Progress) (archive.Meta, e
 	return m, nil
 }
 
-// watched is a reader that fails when its context has ended.
-type watched struct {
+// contextReader is a reader that fails once its context ends.
+type contextReader struct {
 	ctx context.Context
 	r   io.Reader
 }
 
 // Read implements io.Reader.
-func (w *watched) Read(b []byte) (int, error) {
+func (w *contextReader) Read(b []byte) (int, error) {
 	if w.ctx.Err() != nil {
 		return 0, context.Cause(w.ctx)
 	}
 	return w.r.Read(b)
 }
 
-func (s *shell) verifyCommand() *cli.Command {
+func (s *commandSet) verifyCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "verify",
 		Usage:     "check that a snapshot can be restored; needs no agent",
@@ -90,8 +90,8 @@ func (s *shell) verifyCommand() *cli.Command {
 	}
 }
 
-func (s *shell) verify(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 1, "FILE"); err != nil {
+func (s *commandSet) verify(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
 		return err
 	}
 	ctx, stop := s.Interruptible(c)

@@ -20,7 +20,7 @@ import (
 
 var program = consoletest.Program(Command)
 
-// snapshotOf is the archive of a state with a node, two services and keys.
+// snapshotOf returns the snapshot of a state with one node, two instances and the given keys.
 func snapshotOf(t *testing.T, keys ...string) string {
 	t.Helper()
 	state := catalog.New()
@@ -54,21 +54,21 @@ func TestSnapshotSave(t *testing.T) {
 		consoletest.Example
 		file, want string // what the file holds afterwards
 	}{
-		{consoletest.Example{Args: "snapshot save new", Answers: map[string]string{"GET /v1/snapshot": "200 " + fresh}, Asks: "GET /v1/snapshot",
+		{consoletest.Example{Args: "snapshot save new", Responses: map[string]string{"GET /v1/snapshot": "200 " + fresh}, Requests: "GET /v1/snapshot",
 			Stdout: "Saved and verified snapshot to index 3\n"}, "new", fresh},
-		{consoletest.Example{Args: "snapshot save -stale -datacenter dc2 old", Answers: map[string]string{"GET /v1/snapshot?dc=dc2&stale=": "200 " + fresh},
-			Asks: "GET /v1/snapshot?dc=dc2&stale=", Stdout: "Saved and verified snapshot to index 3\n"}, "old", fresh},
-		{consoletest.Example{Args: "snapshot save old", Answers: map[string]string{"GET /v1/snapshot": "503 no leader"}, Asks: "GET /v1/snapshot",
+		{consoletest.Example{Args: "snapshot save -stale -datacenter dc2 old", Responses: map[string]string{"GET /v1/snapshot?dc=dc2&stale=": "200 " + fresh},
+			Requests: "GET /v1/snapshot?dc=dc2&stale=", Stdout: "Saved and verified snapshot to index 3\n"}, "old", fresh},
+		{consoletest.Example{Args: "snapshot save old", Responses: map[string]string{"GET /v1/snapshot": "503 no leader"}, Requests: "GET /v1/snapshot",
 			Code: 1, Stderr: "Error: the agent answered 503: no leader\n"}, "old", fresh},
-		{consoletest.Example{Args: "snapshot save old", Answers: map[string]string{"GET /v1/snapshot": "200 " + old[:len(old)-1]}, Asks: "GET /v1/snapshot",
+		{consoletest.Example{Args: "snapshot save old", Responses: map[string]string{"GET /v1/snapshot": "200 " + old[:len(old)-1]}, Requests: "GET /v1/snapshot",
 			Code: 1, Stderr: "unexpected EOF"}, "old", fresh},
-		{consoletest.Example{Args: "snapshot save none", Answers: map[string]string{"GET /v1/snapshot": "200 <html>"}, Asks: "GET /v1/snapshot",
+		{consoletest.Example{Args: "snapshot save none", Responses: map[string]string{"GET /v1/snapshot": "200 <html>"}, Requests: "GET /v1/snapshot",
 			Code: 1, Stderr: "this is not a snapshot"}, "none", ""},
-		{consoletest.Example{Args: "snapshot save no/such/directory", Answers: map[string]string{"GET /v1/snapshot": "200 " + fresh}, Asks: "GET /v1/snapshot",
+		{consoletest.Example{Args: "snapshot save no/such/directory", Responses: map[string]string{"GET /v1/snapshot": "200 " + fresh}, Requests: "GET /v1/snapshot",
 			Code: 1, Stderr: "no such file or directory"}, "no", ""},
 		{consoletest.Example{Args: "snapshot save", Code: 2, Stderr: "FILE is missing"}, "none", ""},
 	} {
-		tc.Try(t, program)
+		tc.Check(t, program)
 		if got, _ := os.ReadFile(tc.file); string(got) != tc.want {
 			t.Errorf("%s: %s holds something else", tc.Args, tc.file)
 		}
@@ -78,16 +78,16 @@ func TestSnapshotSave(t *testing.T) {
 	}
 }
 
-// TestSnapshotSaveTellsOfLosses: a snapshot of less than the file held, and of a state that is old.
-func TestSnapshotSaveTellsOfLosses(t *testing.T) {
+// save warns if the file held a newer snapshot, and if the saved state is old.
+func TestSnapshotSaveWarnings(t *testing.T) {
 	t.Chdir(t.TempDir())
 	old, fresh := snapshotOf(t), snapshotOf(t, "k")
 	if err := os.WriteFile("file", []byte(fresh), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	consoletest.Example{Args: "snapshot save file", Answers: map[string]string{"GET /v1/snapshot": "200 " + old}, Asks: "GET /v1/snapshot",
+	consoletest.Example{Args: "snapshot save file", Responses: map[string]string{"GET /v1/snapshot": "200 " + old}, Requests: "GET /v1/snapshot",
 		Stdout: "Saved and verified snapshot to index 2\n",
-		Stderr: "Warning: file held a snapshot to index 3, which has more than this one: it is kept as file.20261123T093000Z\n"}.Try(t, program)
+		Stderr: "Warning: file held a snapshot to index 3, which has more than this one: it is kept as file.20261123T093000Z\n"}.Check(t, program)
 	if kept, err := os.ReadFile("file.20261123T093000Z"); err != nil || string(kept) != fresh {
 		t.Errorf("the better snapshot is lost: %v", err)
 	}
@@ -96,9 +96,9 @@ func TestSnapshotSaveTellsOfLosses(t *testing.T) {
 	if _, err := archive.Write(&b, catalog.New().Snapshot(), about); err != nil {
 		t.Fatal(err)
 	}
-	consoletest.Example{Args: "snapshot save -stale stale", Answers: map[string]string{"GET /v1/snapshot?stale=": "200 " + b.String()}, Asks: "GET /v1/snapshot?stale=",
+	consoletest.Example{Args: "snapshot save -stale stale", Responses: map[string]string{"GET /v1/snapshot?stale=": "200 " + b.String()}, Requests: "GET /v1/snapshot?stale=",
 		Stdout: "Saved and verified snapshot to index 0\n",
-		Stderr: "Warning: n1 has had no contact with a leader for 1h0m0s: what was written since then is missing\n"}.Try(t, program)
+		Stderr: "Warning: n1 has had no contact with a leader for 1h0m0s: what was written since then is missing\n"}.Check(t, program)
 }
 
 func TestSnapshotRestore(t *testing.T) {
@@ -114,11 +114,11 @@ func TestSnapshotRestore(t *testing.T) {
 	}
 	asks := "PUT /v1/snapshot <- " + good
 	for _, e := range []consoletest.Example{
-		{Args: "snapshot restore good", Answers: map[string]string{"PUT /v1/snapshot": "200 "}, Asks: asks, Stdout: "Restored snapshot\n"},
-		{Args: "snapshot restore good", Answers: map[string]string{"PUT /v1/snapshot": "200 it is of another datacenter"}, Asks: asks, Stdout: "Restored snapshot\n",
+		{Args: "snapshot restore good", Responses: map[string]string{"PUT /v1/snapshot": "200 "}, Requests: asks, Stdout: "Restored snapshot\n"},
+		{Args: "snapshot restore good", Responses: map[string]string{"PUT /v1/snapshot": "200 it is of another datacenter"}, Requests: asks, Stdout: "Restored snapshot\n",
 			Stderr: "Warning: it is of another datacenter\n"},
-		{Args: "snapshot restore good", Answers: map[string]string{"PUT /v1/snapshot": "503 no leader"}, Asks: asks, Code: 1, Stderr: "Error: the agent answered 503: no leader\n"},
-		// What is refused here is not even sent.
+		{Args: "snapshot restore good", Responses: map[string]string{"PUT /v1/snapshot": "503 no leader"}, Requests: asks, Code: 1, Stderr: "Error: the agent answered 503: no leader\n"},
+		// An invalid file is not sent to the agent.
 		{Args: "snapshot restore cut", Code: 1, Stderr: "Error: cut: read snapshot: "},
 		{Args: "snapshot restore foreign", Code: 1, Stderr: "this is not a snapshot"},
 		{Args: "snapshot restore empty", Code: 1, Stderr: "this is not a snapshot"},
@@ -131,7 +131,7 @@ func TestSnapshotRestore(t *testing.T) {
 		{Args: "snapshot verify none", Code: 1, Stderr: "open none: no such file"},
 		{Args: "snapshot", Code: 2, Stderr: "a command is missing"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
@@ -141,9 +141,9 @@ func TestSnapshotInspect(t *testing.T) {
 		t.Fatal(err)
 	}
 	sizes := regexp.MustCompile(`[\d.]+ (B|KiB)`)
-	stdout, stderr, code := consoletest.Run(t, program, "", nil, consoletest.Words("snapshot inspect -kvdetails -kvdepth 1 a.snap")...)
+	stdout, stderr, code := consoletest.Run(t, program, "", nil, consoletest.SplitArgs("snapshot inspect -kvdetails -kvdepth 1 a.snap")...)
 	got := strings.TrimSpace(regexp.MustCompile(` +`).ReplaceAllString(sizes.ReplaceAllString(stdout, "~"), " "))
-	got = regexp.MustCompile(`indexes \d+ ~\n`).ReplaceAllString(got, "") // the state's own books
+	got = regexp.MustCompile(`indexes \d+ ~\n`).ReplaceAllString(got, "") // internal bookkeeping rows
 	want := `ID 2-8-1795426200000
 Size ~
 File ~
@@ -175,7 +175,7 @@ Total ~`
 		t.Errorf("exit code %d, stderr %q, printed\n%s\nwant\n%s", code, stderr, got, want)
 	}
 
-	stdout, stderr, code = consoletest.Run(t, program, "", nil, consoletest.Words("snapshot inspect -format json -kvdetails -kvfilter web/ a.snap")...)
+	stdout, stderr, code = consoletest.Run(t, program, "", nil, consoletest.SplitArgs("snapshot inspect -format json -kvdetails -kvfilter web/ a.snap")...)
 	var found inspection
 	if err := json.Unmarshal([]byte(stdout), &found); err != nil || code != 0 || stderr != "" {
 		t.Fatalf("%v, exit code %d, stderr %q", err, code, stderr)
@@ -199,12 +199,12 @@ Total ~`
 		{Args: "snapshot inspect", Code: 2, Stderr: "FILE is missing"},
 		{Args: "snapshot inspect none", Code: 1, Stderr: "open none: no such file"},
 	} {
-		e.Try(t, program)
+		e.Check(t, program)
 	}
 }
 
-// A stream that breaks off leaves neither a file nor a part of one.
-func TestSnapshotSaveOfACutStream(t *testing.T) {
+// A broken stream leaves no file, not even a partial one.
+func TestSnapshotSaveBrokenStream(t *testing.T) {
 	t.Chdir(t.TempDir())
 	good := snapshotOf(t, "k")
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -227,7 +227,7 @@ func TestSnapshotWithoutAnAgent(t *testing.T) {
 	srv := httptest.NewServer(http.NotFoundHandler())
 	srv.Close()
 	for _, args := range []string{"snapshot save b.snap", "snapshot restore a.snap"} {
-		stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": srv.URL}, consoletest.Words(args)...)
+		stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": srv.URL}, consoletest.SplitArgs(args)...)
 		if code != 1 || stdout != "" || !strings.HasPrefix(stderr, "Error: cannot reach an agent at ") {
 			t.Errorf("%s: exit code %d, stdout %q, stderr %q", args, code, stdout, stderr)
 		}

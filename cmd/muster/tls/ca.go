@@ -10,7 +10,7 @@ import (
 	"muster/consensus/certs"
 )
 
-func (s *shell) createCACommand() *cli.Command {
+func (s *commandSet) createCACommand() *cli.Command {
 	return &cli.Command{
 		Name:        "create",
 		Usage:       "create a CA in the current directory",
@@ -27,7 +27,7 @@ func (s *shell) createCACommand() *cli.Command {
 	}
 }
 
-// domainFlag is the domain whose names certificates carry.
+// domainFlag returns the flag for the domain of the names in certificates.
 func domainFlag() cli.Flag {
 	return &cli.StringFlag{Name: "domain", Usage: "the agents' `DOMAIN`; the CA's files are named after it", Value: "consul"}
 }
@@ -36,8 +36,8 @@ func bareDomain(c *cli.Context) string {
 	return strings.ToLower(strings.TrimSuffix(c.String("domain"), "."))
 }
 
-func (s *shell) createCA(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) createCA(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	life, err := lifetime(c)
@@ -52,11 +52,11 @@ func (s *shell) createCA(c *cli.Context) error {
 	case len(more) > 0:
 		return console.Usagef(c, "-additional-name-constraint needs -name-constraint")
 	}
-	made, err := certs.NewAuthority(options)
+	pem, err := certs.NewAuthority(options)
 	if err != nil {
 		return err
 	}
-	files, err := save(made, func(int) (string, string) { return authorityFiles(c) }, 1)
+	files, err := save(pem, func(int) (string, string) { return authorityFiles(c) }, 1)
 	if err != nil {
 		return err
 	}

@@ -10,10 +10,10 @@ import (
 	"muster/consensus/certs"
 )
 
-// maxCertFiles bounds the search for a number that no file has yet.
+// maxCertFiles limits the search for an unused file number.
 const maxCertFiles = 10000
 
-func (s *shell) createCertCommand() *cli.Command {
+func (s *commandSet) createCertCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "create",
 		Usage:       "create a certificate in the current directory",
@@ -36,8 +36,8 @@ func (s *shell) createCertCommand() *cli.Command {
 	}
 }
 
-func (s *shell) createCert(c *cli.Context) error {
-	if err := console.Arguments(c, 0, 0); err != nil {
+func (s *commandSet) createCert(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	options, err := issueOptions(c)
@@ -55,11 +55,11 @@ func (s *shell) createCert(c *cli.Context) error {
 	if err != nil {
 		return fmt.Errorf("the CA (make one with \"%s tls ca create\", or name it with -ca and -key): %w", s.Name, err)
 	}
-	made, err := authority.Issue(options)
+	pem, err := authority.Issue(options)
 	if err != nil {
 		return err
 	}
-	files, err := save(made, func(n int) (string, string) {
+	files, err := save(pem, func(n int) (string, string) {
 		base := fmt.Sprintf("%s-%s-%s-%d", options.Datacenter, options.Role, options.Domain, n)
 		return base + ".pem", base + "-key.pem"
 	}, maxCertFiles)
@@ -72,7 +72,7 @@ func (s *shell) createCert(c *cli.Context) error {
 	return s.showSaved(c, files)
 }
 
-// issueOptions reads the flags about the certificate itself.
+// issueOptions parses the flags that describe the certificate.
 func issueOptions(c *cli.Context) (certs.IssueOptions, error) {
 	o := certs.IssueOptions{
 		Datacenter: c.String("dc"), Domain: bareDomain(c), Node: c.String("node"),

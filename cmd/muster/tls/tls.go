@@ -1,4 +1,4 @@
-// Package tls has the commands that make certificates: "muster tls".
+// Package tls implements "muster tls", which creates certificates.
 package tls
 
 import (
@@ -14,12 +14,12 @@ import (
 	"muster/consensus/certs"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Command returns "muster tls".
 func Command(c *console.Console) *cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "tls",
 		Usage: "create certificates for the server port and HTTPS",
@@ -30,10 +30,10 @@ func Command(c *console.Console) *cli.Command {
 	}
 }
 
-// maxDays keeps -days within what a certificate can say.
+// maxDays keeps -days within the dates that a certificate can hold.
 const maxDays = 36500
 
-// lifetime reads -days.
+// lifetime parses -days.
 func lifetime(c *cli.Context) (time.Duration, error) {
 	days := c.Int("days")
 	if days < 1 || days > maxDays {
@@ -42,7 +42,7 @@ func lifetime(c *cli.Context) (time.Duration, error) {
 	return time.Duration(days) * 24 * time.Hour, nil
 }
 
-// authorityFiles are where the CA of a domain is, unless a flag says otherwise.
+// authorityFiles returns the default file names of the domain's CA.
 func authorityFiles(c *cli.Context) (cert, key string) {
 	prefix := "muster"
 	if c.IsSet("domain") {
@@ -51,29 +51,29 @@ func authorityFiles(c *cli.Context) (cert, key string) {
 	return prefix + "-agent-ca.pem", prefix + "-agent-ca-key.pem"
 }
 
-// savedFiles is what was made, for people and programs.
+// savedFiles is the output of the create commands.
 type savedFiles struct {
 	Certificate string
 	Key         string
 	Expires     time.Time
 }
 
-// save writes a certificate to the first pair of names that is free, from those
-// that name yields for 0, 1, ... most-1. None is ever written over.
-func save(made certs.PEM, name func(n int) (cert, key string), most int) (savedFiles, error) {
+// save writes a certificate and its key to the first unused pair of names from name(0) to name(attempts-1). It never
+// overwrites a file.
+func save(pem certs.PEM, name func(n int) (cert, key string), attempts int) (savedFiles, error) {
 	var cert, key string
-	for n := range most {
+	for n := range attempts {
 		cert, key = name(n)
-		err := made.Save(cert, key)
+		err := pem.Save(cert, key)
 		if errors.Is(err, fs.ErrExist) {
 			continue
 		}
-		return savedFiles{Certificate: cert, Key: key, Expires: made.NotAfter.UTC().Truncate(time.Second)}, err
+		return savedFiles{Certificate: cert, Key: key, Expires: pem.NotAfter.UTC().Truncate(time.Second)}, err
 	}
 	return savedFiles{}, fmt.Errorf("%s or %s exists already, and is not written over", cert, key)
 }
 
-func (s *shell) showSaved(c *cli.Context, files savedFiles) error {
+func (s *commandSet) showSaved(c *cli.Context, files savedFiles) error {
 	return s.Show(c, files, func(w io.Writer) {
 		fmt.Fprintf(w, "==> Saved %s (until %s)\n==> Saved %s\n", files.Certificate, files.Expires.Format(time.DateOnly), files.Key)
 	})

@@ -24,7 +24,7 @@ func TestTLSFiles(t *testing.T) {
 	for _, tc := range []struct {
 		args   string
 		stdout string // without the dates
-		stderr string // a part of it; empty: all of it is empty
+		stderr string // a substring; if empty, stderr must be empty
 		code   int
 	}{
 		{"cert create -server", "", "make one with \"muster tls ca create\"", 1},
@@ -49,7 +49,7 @@ func TestTLSFiles(t *testing.T) {
 		{"ca create extra", "", `unexpected argument "extra"`, 2},
 		{"ca", "", "a command is missing", 2},
 	} {
-		stdout, stderr, code := consoletest.Run(t, program, "", nil, consoletest.Words("tls "+tc.args)...)
+		stdout, stderr, code := consoletest.Run(t, program, "", nil, consoletest.SplitArgs("tls "+tc.args)...)
 		var said strings.Builder
 		for line := range strings.Lines(stdout) {
 			line, _, _ = strings.Cut(strings.TrimSuffix(line, "\n"), " (until ")
@@ -72,8 +72,8 @@ func TestTLSFiles(t *testing.T) {
 
 func TestTLSFilesAsJSON(t *testing.T) {
 	t.Chdir(t.TempDir())
-	consoletest.Must(t, program, "tls ca create -days 30")
-	stdout, stderr, code := consoletest.Run(t, program, "", nil, consoletest.Words("tls cert create -cli -days 2 -format json")...)
+	consoletest.MustRun(t, program, "tls ca create -days 30")
+	stdout, stderr, code := consoletest.Run(t, program, "", nil, consoletest.SplitArgs("tls cert create -cli -days 2 -format json")...)
 	var got savedFiles
 	if err := json.Unmarshal([]byte(stdout), &got); err != nil || code != 0 || stderr != "" {
 		t.Fatalf("%v, exit code %d, stdout %q, stderr %q", err, code, stdout, stderr)
@@ -87,10 +87,10 @@ func TestTLSFilesAsJSON(t *testing.T) {
 	}
 }
 
-// What the commands make, lets a cluster verify everything.
+// The generated certificates work in a cluster with all verification enabled.
 func TestTLSFilesWorkTogether(t *testing.T) {
 	t.Chdir(t.TempDir())
-	consoletest.Must(t, program, "tls ca create", "tls cert create -server -node n1", "tls cert create -client", "tls cert create -server -dc dc2",
+	consoletest.MustRun(t, program, "tls ca create", "tls cert create -server -node n1", "tls cert create -client", "tls cert create -server -dc dc2",
 		"tls ca create -domain other", "tls cert create -server -ca other-agent-ca.pem -key other-agent-ca-key.pem")
 	agent := func(base string, server bool) *certs.Store {
 		s, err := certs.New(certs.Config{
@@ -106,8 +106,8 @@ func TestTLSFilesWorkTogether(t *testing.T) {
 		}
 		return s
 	}
-	port := func(guard *certs.Store) *transport.Mux {
-		m, err := transport.Listen(transport.Config{Addr: "127.0.0.1:0", TLS: guard})
+	port := func(store *certs.Store) *transport.Mux {
+		m, err := transport.Listen(transport.Config{Addr: "127.0.0.1:0", TLS: store})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +143,7 @@ func TestTLSFilesWorkTogether(t *testing.T) {
 		{"dc1-client-consul-0", transport.ProtoRPC, "hello"},
 		{"dc2-server-consul-0", transport.ProtoRaft, ""},
 		{"dc2-server-consul-0", transport.ProtoRPC, "hello"},
-		{"dc1-server-consul-1", transport.ProtoRaft, ""}, // of the other CA
+		{"dc1-server-consul-1", transport.ProtoRaft, ""}, // signed by the other CA
 		{"dc1-server-consul-1", transport.ProtoRPC, ""},
 	} {
 		c, err := port(agent(tc.base, false)).Layer(tc.proto).Dial(m.Addr().String(), 20*time.Second)

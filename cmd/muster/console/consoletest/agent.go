@@ -10,27 +10,27 @@ import (
 	"testing"
 )
 
-// Agent answers requests from a table and remembers them.
+// Agent is a fake agent that answers from a table and records the requests.
 type Agent struct {
-	Addr  string
-	Asked []string // "METHOD URI", with " <- BODY" if there was one
+	Addr     string
+	Requests []string // "METHOD URI", with " <- BODY" if there was one
 
 	mu sync.Mutex
 }
 
-// NewAgent starts an agent that runs until the test ends. answers are those of [Example].
-func NewAgent(t *testing.T, answers map[string]string) *Agent {
+// NewAgent starts an Agent that runs until the test ends. responses has the format of Example.Responses.
+func NewAgent(t *testing.T, responses map[string]string) *Agent {
 	a := &Agent{}
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		line := r.Method + " " + r.URL.RequestURI()
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		status, text, known := strings.Cut(answers[line], " ")
+		status, text, known := strings.Cut(responses[line], " ")
 		if len(body) > 0 {
 			line += " <- " + string(body)
 		}
-		a.Asked = append(a.Asked, line)
+		a.Requests = append(a.Requests, line)
 		w.Header().Set("X-Consul-Index", "7")
 		code, err := strconv.Atoi(status)
 		if err != nil {

@@ -1,4 +1,4 @@
-// Package consoletest tries command lines against an agent that answers as told.
+// Package consoletest runs command lines against a fake agent.
 package consoletest
 
 import (
@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// Program makes a program of commands that are to be tried.
+// Program returns a program with the given commands.
 func Program(commands ...func(*console.Console) *cli.Command) console.Program {
 	return console.Program{Commands: func(c *console.Console) []*cli.Command {
 		var all []*cli.Command
@@ -24,22 +24,22 @@ func Program(commands ...func(*console.Console) *cli.Command) console.Program {
 	}}
 }
 
-// Example is one command line against an agent that answers as told.
+// Example is one command line, the fake agent's responses, and the expected result.
 type Example struct {
-	Args    string // without the program's name, parted by spaces; '_' stands for a space within an argument
-	Stdin   string
-	Answers map[string]string // "METHOD URI" to "STATUS BODY"; what is not there answers 500
-	Asks    string            // the requests, one a line, each followed by " <- BODY" when it has one
-	Stdout  string            // the whole of it, but for leading blank lines
-	Stderr  string            // a part of it; empty: all of it is empty
-	Code    int
+	Args      string // without the program's name; see SplitArgs
+	Stdin     string
+	Responses map[string]string // from "METHOD URI" to "STATUS BODY"; other requests get status 500
+	Requests  string            // one per line, followed by " <- BODY" if there is a body
+	Stdout    string            // all of it; leading newlines are ignored
+	Stderr    string            // a substring; if empty, stderr must be empty
+	Code      int
 }
 
-// Try runs the command line of a program and compares.
-func (e Example) Try(t *testing.T, program console.Program) {
+// Check runs the command line and compares the result with the example.
+func (e Example) Check(t *testing.T, program console.Program) {
 	t.Helper()
-	agent := NewAgent(t, e.Answers)
-	stdout, stderr, code := Run(t, program, e.Stdin, map[string]string{"CONSUL_HTTP_ADDR": agent.Addr}, Words(e.Args)...)
+	agent := NewAgent(t, e.Responses)
+	stdout, stderr, code := Run(t, program, e.Stdin, map[string]string{"CONSUL_HTTP_ADDR": agent.Addr}, SplitArgs(e.Args)...)
 	if want := strings.TrimLeft(e.Stdout, "\n"); stdout != want {
 		t.Errorf("%s\nprinted:\n%s\nwant:\n%s", e.Args, stdout, want)
 	}
@@ -49,13 +49,13 @@ func (e Example) Try(t *testing.T, program console.Program) {
 	if code != e.Code {
 		t.Errorf("%s: exit code %d, want %d", e.Args, code, e.Code)
 	}
-	if got, want := strings.Join(agent.Asked, "\n"), e.Asks; got != want {
+	if got, want := strings.Join(agent.Requests, "\n"), e.Requests; got != want {
 		t.Errorf("%s\nasked:\n%s\nwant:\n%s", e.Args, got, want)
 	}
 }
 
-// Words parts a command line at its spaces, and makes spaces of '_'.
-func Words(args string) []string {
+// SplitArgs splits a command line at spaces. An underscore stands for a space within an argument.
+func SplitArgs(args string) []string {
 	var out []string
 	for w := range strings.FieldsSeq(args) {
 		out = append(out, strings.ReplaceAll(w, "_", " "))
@@ -72,11 +72,11 @@ func Run(t *testing.T, program console.Program, stdin string, env map[string]str
 	return out.String(), errs.String(), code
 }
 
-// Must runs command lines that have to succeed.
-func Must(t *testing.T, program console.Program, lines ...string) {
+// MustRun runs command lines and fails the test if one does not succeed.
+func MustRun(t *testing.T, program console.Program, lines ...string) {
 	t.Helper()
 	for _, line := range lines {
-		if _, stderr, code := Run(t, program, "", nil, Words(line)...); code != 0 {
+		if _, stderr, code := Run(t, program, "", nil, SplitArgs(line)...); code != 0 {
 			t.Fatalf("%s: exit code %d, stderr %q", line, code, stderr)
 		}
 	}
