@@ -45,12 +45,12 @@ func BenchmarkApply(b *testing.B) {
 				if dir {
 					cfg.Dir = b.TempDir()
 				}
-				state := catalog.New()
-				r, err := open(cfg, state, func(logger hclog.Logger) (*stores, error) {
+				st := catalog.New()
+				r, err := open(cfg, st, func(logger hclog.Logger) (*Backend, error) {
 					if dir {
-						return openDisk(cfg.Dir, disk, logger)
+						return OpenDiskBackend(cfg.Dir, disk, logger)
 					}
-					return openMemory(), nil
+					return NewMemoryBackend(), nil
 				})
 				if err != nil {
 					b.Fatal(err)

@@ -72,12 +72,12 @@ func TestDamageOfTheOnlyVoter(t *testing.T) {
 		t.Fatal(err)
 	}
 	peers := fmt.Appendf(nil, `[{"id": %q, "address": %q}]`, cfg.ID, cfg.Address)
-	if err := os.WriteFile(filepath.Join(cfg.Dir, peersFile), peers, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(cfg.Dir, PeersFile), peers, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, state := leader(t, cfg)
-	expectKeys(t, state, keys("a", 2)...)
-	if p, _ := state.Snapshot().Pair(keys("a", 50)[49]); p != nil {
+	r, st := leader(t, cfg)
+	expectKeys(t, st, keys("a", 2)...)
+	if p, _ := st.Snapshot().Pair(keys("a", 50)[49]); p != nil {
 		t.Error("nothing was damaged")
 	}
 	put(t, r, "b")
@@ -139,7 +139,7 @@ func TestRepairOfUncommittedEntries(t *testing.T) {
 	}
 	c.expect(c.members, "acknowledged")
 	until(t, "the server owes nothing", func() bool {
-		index, err := number(old.stores.Load().stable, disk.KeyOwed)
+		index, err := number(old.stores.Load().Stable, disk.KeyLostIndex)
 		return err == nil && index == 0
 	})
 	gone := c.leader()

@@ -15,6 +15,7 @@ import (
 
 	"muster/cmd/internal/agent"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/logging"
 	"muster/cmd/muster/console"
 )
 
@@ -49,7 +50,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) erro
 		return fmt.Errorf("the configuration cannot be used:\n%w", err)
 	}
 	colour := s.Colour(s.Stderr)
-	s.LogTo(agent.NewLogBuffer(s.Stderr)) // the fatal error also goes to the log
+	s.LogTo(logging.NewBuffer(s.Stderr)) // the fatal error also goes to the log
 	// Ignore SIGPIPE, so that the agent survives when the reader of its log exits.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	signals := make(chan os.Signal, 4)

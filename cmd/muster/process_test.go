@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"muster/probes/child"
 	"net/http"
 	"os"
 	"os/exec"
@@ -14,8 +15,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"muster/probes/child"
 )
 
 // built is the real binary. The first test that needs it builds it.
@@ -44,8 +43,8 @@ func binary(t *testing.T) string {
 }
 
 func TestMain(m *testing.M) {
-	if child.IsGuard(os.Args) { // `muster lock` runs this executable as its guard process
-		os.Exit(child.Guard(os.Args))
+	if child.IsSupervisor(os.Args) { // `muster lock` runs this executable as its supervisor process
+		os.Exit(child.Supervise(os.Args))
 	}
 	code := m.Run()
 	if built.dir != "" {

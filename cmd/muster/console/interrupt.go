@@ -20,7 +20,7 @@ var errBrokenPipe = errors.New("nobody reads the output any more")
 // Interruptible returns a context that is cancelled on a signal, when the terminal closes, or when the output pipe
 // closes. The command should then clean up and return.
 func (con *Console) Interruptible(c *cli.Context) (context.Context, context.CancelFunc) {
-	ctx, stop := signal.NotifyContext(c.Context, child.EndSignals()...)
+	ctx, stop := signal.NotifyContext(c.Context, child.TerminationSignals()...)
 	ctx, cancel := context.WithCancelCause(ctx)
 	if out, is := con.Stdout.(*stickyErrWriter); is {
 		out.onBrokenPipe = func() { cancel(errBrokenPipe) }

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
-	"time"
-
 	"github.com/urfave/cli/v2"
-
 	"muster/catalog/client"
 	"muster/cmd/muster/console"
 	"muster/probes/child"
+	"strings"
+	"time"
 )
 
 func (s *commandSet) lockCommand() *cli.Command {
@@ -121,7 +119,7 @@ func (s *commandSet) runLocked(c *cli.Context, session *heldSession, l *lock, de
 	if c.Bool("pass-stdin") {
 		run.Stdin = s.Stdin
 	}
-	end, err := child.RunGuarded(ctx, run, session.validUntil)
+	end, err := child.RunSupervised(ctx, run, session.validUntil)
 	cause := context.Cause(ctx)
 	lose(nil)
 	<-watched
