@@ -7,7 +7,7 @@ import (
 	"muster/catalog/acl"
 )
 
-// Records of ACLs.
+// Record kinds for ACLs.
 const (
 	recordToken     recordKind = 61
 	recordPolicy    recordKind = 62
@@ -15,8 +15,8 @@ const (
 	recordBootstrap recordKind = 64
 )
 
-// persistACL writes tokens, policies and roles, with secrets or with hashes of them. Older versions cannot read these rows, so there are none
-// until something has changed, which takes [levelACL].
+// persistACL writes tokens, policies and roles, with secrets or with their hashes. Older releases cannot read these
+// records, so none is written before the first ACL change, which requires [catalog.LevelACL].
 func (s *Snapshot) persistACL(p *persister, secrets bool) {
 	if s.ACLIndex() == 0 {
 		return
@@ -37,7 +37,7 @@ func (s *Snapshot) persistACL(p *persister, secrets bool) {
 	p.record(recordBootstrap, s.acl.Bootstrapped())
 }
 
-// pileOfACL is decoded rows of ACLs.
+// aclRows holds decoded ACL records.
 type pileOfACL struct {
 	tokens       []*acl.Token
 	policies     []*acl.Policy
@@ -45,7 +45,7 @@ type pileOfACL struct {
 	bootstrapped uint64
 }
 
-// add decodes the row of a record that is not one of the catalog's own.
+// add decodes an ACL record. Any other kind is an error.
 func (p *pileOfACL) add(k recordKind, body []byte) error {
 	switch k {
 	case recordToken:
@@ -60,7 +60,7 @@ func (p *pileOfACL) add(k recordKind, body []byte) error {
 	return fmt.Errorf("unknown kind %d", k)
 }
 
-// aclOf returns the tables of decoded rows.
+// loadACL builds the ACL tables from decoded chunks.
 func aclOf(pieces []*piece) acl.Tables {
 	var all pileOfACL
 	for _, p := range pieces {
@@ -72,7 +72,7 @@ func aclOf(pieces []*piece) acl.Tables {
 	return acl.Load(all.bootstrapped, all.tokens, all.policies, all.roles)
 }
 
-// nameOfACL names a kind of record for people, "" if it is not one of these.
+// aclRecordName returns the display name of an ACL record kind, or "" for other kinds.
 func nameOfACL(k recordKind) string {
 	switch k {
 	case recordToken:

@@ -6,20 +6,21 @@ import (
 	"muster/catalog/acl"
 )
 
-// levelACL is the level of the rules from which tokens, policies and roles can be changed: older servers stop at the command, and at
-// the rows in snapshots.
+// LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
+// records.
 const levelACL = 2
 
-// ChangeACL changes tokens, policies or roles.
+// ChangeACL changes tokens, policies or roles. It requires level 2.
 type ChangeACL struct {
 	acl.Change
-	// Checked says that a server has applied the change. Client agents get it so. They do not know the level.
+	// Checked means that a server has already applied the change. Feed followers get this form, because they do not
+	// know the level.
 	Checked bool `json:",omitempty"`
 }
 
 func (*ChangeACL) kind() kind { return kindChangeACL }
 
-// Resources of tokens, policies and roles. Followers that do not know ACLs do not get them; see [ForLevel].
+// ACL resources. Followers without ACL support do not receive them; see [ForLevel].
 const (
 	prefixOfACL = "acl/"
 	resACL      = prefixOfACL + "any"
@@ -51,7 +52,7 @@ func (c *ChangeACL) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// size estimates what the rows of a change take beyond the least.
+// aclChangeSize estimates the variable part of a change's size in bytes.
 func (c *ChangeACL) size() int {
 	const grant = 64
 	of := func(g *acl.Grants) int {
@@ -68,7 +69,7 @@ func (c *ChangeACL) size() int {
 	return 0
 }
 
-// errorOfACL gives an error of package acl the code that this package has for it.
+// wrapACLError gives an error of package acl the matching catalog code.
 func errorOfACL(err error) error {
 	if e, ok := errors.AsType[*acl.Error](err); ok {
 		return Errorf(Code(e.Code), "%w", err)
@@ -83,30 +84,31 @@ func (t *tables) takesACL() error {
 	return nil
 }
 
-// TakesACL returns why a [ChangeACL] must not get into the log yet, or nil. Servers that do not know the command stop at it, so whoever
-// sends one asks first.
+// RequireACLLevel returns an error while a [command.ChangeACL] must stay out of the log. Senders call it first, because
+// a server stops at a command that it does not know.
 func (s *Snapshot) TakesACL() error { return s.takesACL() }
 
-// ACL returns tokens, policies and roles. Client agents have hashes in place of secrets.
+// ACL returns tokens, policies and roles. Client agents hold hashes instead of secrets.
 func (s *Snapshot) ACL() acl.Tables { return s.acl }
 
-// TokensMark is the mark of all tokens. They show the names of their policies and roles, so it moves with these too.
+// TokensIndex returns the query index of all tokens. Tokens show the names of their policies and roles, so those move
+// it too.
 func (s *Snapshot) TokensMark() Mark { return s.mark(resACL, resRestored) }
 
-// PoliciesMark is the mark of all policies.
+// PoliciesIndex returns the query index of all policies.
 func (s *Snapshot) PoliciesMark() Mark { return s.mark(resPolicies, resRestored) }
 
-// RolesMark is the mark of all roles, which show the names of their policies.
+// RolesIndex returns the query index of all roles. Roles show the names of their policies, so those move it too.
 func (s *Snapshot) RolesMark() Mark {
 	m := s.mark(resRoles, resRestored)
 	return Mark{Index: max(m.Index, s.PoliciesMark().Index), Changed: s.ACLChanged()}
 }
 
-// ACLIndex returns the index at which tokens, policies or roles last changed, 0 if they never did.
+// ACLIndex returns the raft index of the last change to a token, policy or role, or 0.
 func (s *Snapshot) ACLIndex() uint64 {
 	return s.versionIndex(resACL)
 }
 
-// ACLChanged returns a channel that is closed when tokens, policies or roles may have changed. Whoever waits or streams looks then whether it
-// still may.
+// ACLChanged returns a channel that closes when a token, policy or role may have changed. Blocking queries and streams
+// then check their permissions again.
 func (s *Snapshot) ACLChanged() <-chan struct{} { return s.watch(watchResource(resACL)) }

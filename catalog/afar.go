@@ -2,7 +2,7 @@ package catalog
 
 import "maps"
 
-// Tags of addresses by which other datacenters reach a node or an instance, and of those that they take the place of.
+// Keys and key prefixes of tagged addresses for WAN address translation.
 const (
 	taggedWAN = "wan"
 	lanPrefix = "lan_"
@@ -11,8 +11,8 @@ const (
 
 var families = [...]string{"ipv4", "ipv6"}
 
-// FromAfar returns the node as other datacenters reach it (translate_wan_addrs). It is the node itself if they do by the
-// same address.
+// ForWAN returns the node as remote datacenters reach it (translate_wan_addrs). It returns n itself if n has no WAN
+// address.
 func (n *Node) FromAfar() *Node {
 	if n.TaggedAddresses[taggedWAN] == "" {
 		return n
@@ -22,7 +22,7 @@ func (n *Node) FromAfar() *Node {
 	return &out
 }
 
-// FromAfar is like that of a node. An instance without an address of its own is reached at its node's.
+// ForWAN returns the instance as remote datacenters reach it. An instance without an address still uses its node's.
 func (i *Instance) FromAfar() *Instance {
 	wan := i.TaggedAddresses[taggedWAN]
 	if wan.Address == "" && wan.Port == 0 {
@@ -38,7 +38,7 @@ func (i *Instance) FromAfar() *Instance {
 	return &out
 }
 
-// fromAfar replaces the addresses of each family by those for other datacenters, or removes them.
+// wanAddresses replaces each family's LAN address with its WAN address, or removes it if there is none.
 func fromAfar[A any](tagged map[string]A) map[string]A {
 	out := maps.Clone(tagged)
 	for _, family := range families {

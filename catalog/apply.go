@@ -1,29 +1,27 @@
 package catalog
 
-// Step is one entry of the log.
+// LogEntry is one entry of the raft log.
 type Step struct {
 	Index   uint64
-	Command Command // nil for an entry that holds none
+	Command Command // nil for an entry without a command
 }
 
-// Applied is what became of a step.
+// ApplyResult is the outcome of one log entry.
 type Applied struct {
 	Result Result
-	// Err belongs to the command (its author gets it); the state has then not
-	// changed but for its index.
+	// Err goes to the command's sender. After an error only the state's index has changed.
 	Err error
 }
 
-// Apply applies a command that stands in the log at index. About the error see [Applied].
+// Apply applies the command at a raft index. See [ApplyResult] for the error.
 func (s *State) Apply(index uint64, c Command) (Result, error) {
 	a := s.ApplyAll([]Step{{index, c}})[0]
 	return a.Result, a.Err
 }
 
-// ApplyAll applies steps in order, to the same effect as one by one, but readers
-// see all of them or none. One batch for all copies the upper nodes of
-// the indexes once, not once for each step. The state keeps the commands, so
-// nobody may write to them any more.
+// ApplyAll applies entries in order. The effect equals applying them one by one, but readers see all or none. One batch
+// copies the upper tree nodes once instead of once per entry. The state keeps the commands, so the caller must not
+// modify them afterwards.
 func (s *State) ApplyAll(steps []Step) []Applied {
 	if len(steps) == 0 {
 		return nil
@@ -37,7 +35,7 @@ func (s *State) ApplyAll(steps []Step) []Applied {
 			s.noteDigest(t.tables, step.Index, false)
 			continue
 		}
-		// Commands check before they change, so one that fails leaves nothing to undo.
+		// Commands validate before they write, so a failed one leaves nothing to undo.
 		t.index, t.done, t.settled = step.Index, t.done[:0], nil
 		out[i].Result, out[i].Err = t.run(step.Command)
 		zones.take(t)
@@ -54,7 +52,7 @@ func (s *State) ApplyAll(steps []Step) []Applied {
 	return out
 }
 
-// run applies a command and notes it if it is one for [Changes].
+// run applies a command, and queues it for the [ChangeLog] if followers need it.
 func (t *tx) run(c Command) (Result, error) {
 	res, err := c.apply(t)
 	if err != nil {

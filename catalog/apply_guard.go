@@ -36,8 +36,8 @@ func (c *LiftBrake) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// guardCheck tells the guards of the instances that a check belongs to that it changed.
-// The rows have done so by now. Nil: there was no such check, or there is none any more.
+// guardCheck updates the guards of the instances that a changed check covers. The check's row is already written. was
+// is nil for a new check, and is is nil for a removed one.
 func (t *tx) guardCheck(was, is *Check) {
 	k := is
 	if k == nil {
@@ -71,12 +71,12 @@ func (t *tx) guardInstance(i *Instance, was, is *Check) {
 		checks = append(checks, was)
 	}
 	if from := Worst(checks); from != to {
-		// An instance that gets another check, which has yet to pass, has not failed.
+		// A new check that has not passed yet does not count as a failure.
 		t.turned(i, from, to, was == nil)
 	}
 }
 
-// turned takes note of a change of an instance's health; fresh: for a check that is new.
+// recordTransition records a change of an instance's health. newCheck means that a new check caused it.
 func (t *tx) turned(i *Instance, from, to Status, fresh bool) {
 	old := t.turn(i.Node, i.ID)
 	switch {
@@ -87,7 +87,7 @@ func (t *tx) turned(i *Instance, from, to Status, fresh bool) {
 	case from.healthy() == to.healthy() && to != Maintenance:
 		return
 	case to.healthy() && i.Guard.SlowStart > 0 && !(old != nil && old.Fell && t.braked(i.Name)):
-		// One that a brake kept has had its share of the traffic all along.
+		// An instance that a brake kept in the answers never lost its traffic, so it needs no slow start.
 		put(t, &t.turns, &Turn{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index})
 	case old != nil:
 		remove(t, &t.turns, old)
@@ -95,7 +95,7 @@ func (t *tx) turned(i *Instance, from, to Status, fresh bool) {
 	t.release(i.Name)
 }
 
-// engage brakes a service if too many of its instances have failed, of which i is the last.
+// maybeEngageBrake brakes a service if too many of its instances have failed. i is the latest to fail.
 func (t *tx) engage(i *Instance) {
 	percent := i.Guard.BrakePercent
 	if percent <= 0 || t.brake(i.Name) != nil {
@@ -105,15 +105,15 @@ func (t *tx) engage(i *Instance) {
 	if fell < 2 {
 		return
 	}
-	enough := 100*fell/percent + 1 // of which so many are no more than percent
+	enough := 100*fell/percent + 1 // with this many instances, the failures stay within percent
 	if of := fell + t.healthy(i.Name, enough-fell); 100*fell > percent*of {
 		put(t, &t.brakes, &Brake{Service: i.Name, Index: t.index, Percent: percent, Failed: fell, Of: of})
 		t.touch(resBrakes)
 	}
 }
 
-// release ends the brake of a service once the share of those that failed is down to
-// half of what it takes to brake: at the very limit it would come and go.
+// maybeReleaseBrake releases a service's brake once the failed share is down to half the threshold. The gap keeps the
+// brake from flapping.
 func (t *tx) release(service string) {
 	b := t.brake(service)
 	if b == nil {
@@ -127,20 +127,19 @@ func (t *tx) release(service string) {
 	}
 }
 
-// endTurn forgets a turn.
 func (t *tx) endTurn(old *Turn) {
 	remove(t, &t.turns, old)
 	t.release(old.Service)
 }
 
-// dropTurn forgets the turn of an instance that is going, or is to be guarded in another way.
+// removeTransitionOf removes the transition of an instance that is removed or gets another guard.
 func (t *tx) dropTurn(i *Instance) {
 	if old := t.turn(i.Node, i.ID); old != nil {
 		t.endTurn(old)
 	}
 }
 
-// fallen counts the instances of a service that fell.
+// countFailed counts the instances of a service that failed recently.
 func (t *tables) fallen(service string) int {
 	n := 0
 	for turn := range t.turns.rows(turnsByService, turnsOf(service)) {
@@ -151,7 +150,7 @@ func (t *tables) fallen(service string) int {
 	return n
 }
 
-// healthy counts the healthy instances of a service, up to a limit.
+// countHealthy counts the healthy instances of a service, and stops at limit.
 func (t *tables) healthy(service string, limit int) int {
 	n := 0
 	s := &Snapshot{tables: t}
@@ -172,13 +171,13 @@ func (t *tables) healthy(service string, limit int) int {
 	return n
 }
 
-// braked reports whether a service has a brake that nobody lifted.
+// braked reports whether a service has a brake that no operator has lifted.
 func (t *tables) braked(service string) bool {
 	b := t.brake(service)
 	return b != nil && !b.Lifted
 }
 
-// holds reports whether a fall must not be forgotten yet: while it decides what is answered.
+// failurePinned reports whether a failure must be kept, because DNS answers still depend on it.
 func (t *tables) holds(fall *Turn) bool {
 	if t.braked(fall.Service) {
 		return true

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// maxGraves bounds how many deletions are remembered one by one. Beyond it the
-// oldest make place, and the index of every prefix is at least the newest of those.
+// maxTombstones bounds how many deleted keys are remembered. Older tombstones are dropped, and the newest dropped one
+// becomes a floor for the index of every prefix.
 const maxGraves = 8192
 
 func (c *SetKey) apply(t *tx) (Result, error) {
@@ -51,13 +51,13 @@ func (c *SetKey) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// sameKey reports whether writing a key changes nothing. Otherwise a watch whose handler writes the key that it watches would
-// wake itself for ever. Before level 1, every write was a change.
+// sameKey reports whether a write changes nothing. Otherwise a watch whose handler writes the watched key would wake
+// itself forever. Before level 1, every write is a change.
 func (t *tx) sameKey(old, p *Pair) bool {
 	return t.level >= 1 && bytes.Equal(old.Value, p.Value) && old.Flags == p.Flags && old.Session == p.Session
 }
 
-// acquire locks the row that is about to be written, unless somebody else holds it or may have held it just now.
+// acquireLock locks the pending row, unless another session holds the key or a lock delay is running.
 func (t *tx) acquire(p *Pair, session string) bool {
 	switch {
 	case p.Session == session:
@@ -70,7 +70,7 @@ func (t *tx) acquire(p *Pair, session string) bool {
 	return true
 }
 
-// release unlocks the row that is about to be written, if the session holds it.
+// releaseLock unlocks the pending row if the session holds it.
 func release(p *Pair, session string) bool {
 	if p.Session != session {
 		return false
@@ -89,7 +89,7 @@ func (c *DeleteKey) apply(t *tx) (Result, error) {
 	}
 	p := t.pair(key)
 	if p == nil {
-		return Result{OK: true}, nil // whatever index was asked for: the key is as gone as it was to be
+		return Result{OK: true}, nil // the key is already gone, so the CAS index does not matter
 	}
 	if c.CAS && p.ModifyIndex != c.Index {
 		return Result{}, nil
@@ -98,7 +98,7 @@ func (c *DeleteKey) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// bury removes a key and remembers the index of its removal.
+// removeKey deletes a key and leaves a tombstone with the index of the deletion.
 func (t *tx) bury(p *Pair) {
 	remove(t, &t.keys, p)
 	put(t, &t.graves, &grave{Key: p.Key, Index: t.index})

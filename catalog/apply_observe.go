@@ -27,8 +27,8 @@ func (o *Observe) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// registerCheck puts a check that is being registered, by the node's own agent or by
-// another. Once somebody has observed it, what a registration says of its health is no news.
+// registerCheck stores a check from a registration. own means that the node's own agent sent it. Once a check has
+// observations, the status in a registration no longer overrides theirs.
 func (t *tx) registerCheck(c *Check, own bool) {
 	if c.Definition == nil {
 		t.putCheck(c)
@@ -46,10 +46,10 @@ func (t *tx) registerCheck(c *Check, own bool) {
 	}
 }
 
-// observe puts an observation and settles the check.
+// observe stores an observation and aggregates the check's status.
 func (t *tx) observe(o *Observation) {
 	if n := t.node(o.Observer); n != nil {
-		o.Observer = n.Name // not a copy of it
+		o.Observer = n.Name // shares the string's memory
 	}
 	o.ModifyIndex = t.index
 	if old := t.observation(o.Node, o.CheckID, o.Observer); old == nil || old.Status != o.Status || old.Output != o.Output {
@@ -64,7 +64,7 @@ func (t *tx) forgetObservation(o *Observation) {
 	t.touch(resNode(o.Node))
 }
 
-// settle brings the check of an observation to the status that its observers decide.
+// aggregate sets the status of an observation's check to what its observers agree on.
 func (t *tx) settle(o *Observation) {
 	c := t.check(o.Node, o.CheckID)
 	if c == nil || c.Definition == nil {
@@ -78,7 +78,7 @@ func (t *tx) settle(o *Observation) {
 	t.settled = append(t.settled, Touched{Node: c.Node, CheckID: c.ID})
 }
 
-// dropObserver forgets all that an agent has observed, which is no longer there to see it change.
+// dropObserver deletes all observations by an agent that can no longer update them.
 func (t *tx) dropObserver(node string) {
 	for _, o := range slices.Collect(t.observations.rows(byObserver, observationsBy(node))) {
 		t.forgetObservation(o)
@@ -86,8 +86,8 @@ func (t *tx) dropObserver(node string) {
 	}
 }
 
-// define notes since when a check about to replace old, or nothing, is observed as it is. What was seen by
-// another definition is forgotten.
+// setDefinition sets c's DefinedIndex before c replaces old, which may be nil. Observations of a different definition
+// are deleted.
 func (t *tx) define(old, c *Check) {
 	if old != nil && c.SameProbe(old) {
 		c.Definition, c.DefinedIndex = old.Definition, old.DefinedIndex
@@ -105,7 +105,7 @@ func (t *tx) define(old, c *Check) {
 	}
 }
 
-// unobserve forgets what was observed of a check that goes, or by its agent if it was an agent's life.
+// removeObservationsOf deletes a removed check's observations. For serfHealth it also deletes those made by that node.
 func (t *tx) unobserve(c *Check) {
 	if c.ID == SerfHealth {
 		t.dropObserver(c.Node)
@@ -120,7 +120,7 @@ func (t *tx) unobserve(c *Check) {
 	t.tell(watchObserving())
 }
 
-// healthChanged looks after observers when a check changed that may be an agent's life.
+// healthChanged drops a node's observations when its serfHealth check fails, and wakes the observers.
 func (t *tx) healthChanged(old, c *Check) {
 	if c.ID != SerfHealth || old != nil && (old.Status == Critical) == (c.Status == Critical) {
 		return
@@ -131,7 +131,7 @@ func (t *tx) healthChanged(old, c *Check) {
 	t.tell(watchObserving())
 }
 
-// observingChanged looks after observers when a node changed, or one of the two is nil.
+// observingChanged updates the observers after a node changed. old or n may be nil.
 func (t *tx) observingChanged(old, n *Node) {
 	was, is := old.Observes(), n.Observes()
 	if was > 0 && is == 0 && n != nil {

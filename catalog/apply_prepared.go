@@ -5,9 +5,9 @@ import "slices"
 func (c *SetPreparedQuery) apply(t *tx) (Result, error) {
 	q := c.Query
 	if !c.Checked {
-		q.TokenHash = nil // knowing a hash is no proof of having the token
+		q.TokenHash = nil // knowing a hash does not prove possession of the token
 		if t.level < levelACL {
-			q.Token = "" // older servers do not keep it, and all must have the same rows
+			q.Token = "" // older servers drop it, and all servers must store the same row
 		}
 	}
 	if err := q.check(); err != nil {
@@ -28,7 +28,7 @@ func (c *SetPreparedQuery) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// allowed reports why the state does not take a query.
+// checkQueryFits returns an error if the query conflicts with the state.
 func (c *SetPreparedQuery) allowed(t *tx, old *PreparedQuery) error {
 	q := &c.Query
 	if other := t.queryNamed(q.Name, q.Template != nil); other != nil && other.ID != q.ID {
@@ -61,14 +61,14 @@ func (c *DeletePreparedQuery) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// removeQuery removes a query and tells those of it who follow: they do not know why it goes.
+// removeQuery deletes a query and tells the followers. They have no sessions, so they cannot derive the deletion.
 func (t *tx) removeQuery(q *PreparedQuery) {
 	remove(t, &t.queries, q)
 	t.touch(resQueries)
 	t.done = append(t.done, &DeletePreparedQuery{q.ID})
 }
 
-// removeQueriesOf removes the queries of a session that ends.
+// removeQueriesOf deletes the queries of an ending session.
 func (t *tx) removeQueriesOf(session string) {
 	for _, q := range slices.Collect(t.queries.rows(queriesBySession, queriesOf(session))) {
 		t.removeQuery(q)

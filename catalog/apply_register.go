@@ -13,7 +13,7 @@ func (c *Register) apply(t *tx) (Result, error) {
 	if node != nil {
 		t.putNode(node)
 	}
-	// Rows share the node row's copy of its name, as first registered.
+	// Rows use the node's name as it was first registered, and share its memory.
 	name := t.node(c.Node.Name).Name
 	if c.Instance != nil {
 		i := *c.Instance
@@ -28,8 +28,8 @@ func (c *Register) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// plan decides what Register does and whether it may: the node row to write (nil:
-// none) and the row of the same node under a former name (nil: none). It changes nothing.
+// planRegister validates a registration without writing. It returns the node row to write and the same node's row under
+// a former name. Either may be nil.
 func (c *Register) plan(t *tx) (node, renamed *Node, err error) {
 	if c.Node.Name == "" || hasControl(c.Node.Name) {
 		return nil, nil, Errorf(Invalid, "node name %q is missing or has a control character", c.Node.Name)
@@ -65,7 +65,7 @@ func (c *Register) plan(t *tx) (node, renamed *Node, err error) {
 	return node, renamed, nil
 }
 
-// checkOwner refuses a check of an instance that neither exists nor comes with the command.
+// validateCheck rejects a malformed check, and one whose instance is neither stored nor part of the command.
 func (c *Register) checkOwner(t *tx, check *Check) error {
 	switch {
 	case check.ID == "" || hasControl(check.ID):
@@ -122,7 +122,7 @@ func (t *tx) putInstance(i *Instance) {
 	}
 }
 
-// followInstance brings the name and tags that its checks repeat up to date.
+// refreshChecks updates the service name and tags that an instance's checks repeat.
 func (t *tx) followInstance(i *Instance) {
 	for _, c := range slices.Collect(t.checks.rows(checksByOwner, checksOf(i.Node, i.ID))) {
 		k := *c
@@ -130,7 +130,7 @@ func (t *tx) followInstance(i *Instance) {
 	}
 }
 
-// leftService records that a service lost an instance.
+// instanceLeftService records that a service lost an instance.
 func (t *tx) leftService(name string) {
 	for range t.instances.rows(instancesByService, instancesOf(name)) {
 		t.touch(resService(name))
@@ -141,7 +141,7 @@ func (t *tx) leftService(name string) {
 
 func (t *tx) putCheck(c *Check) {
 	if i := t.instance(c.Node, c.ServiceID); i != nil {
-		c.ServiceID, c.ServiceName, c.ServiceTags = i.ID, i.Name, i.Tags // not copies of them
+		c.ServiceID, c.ServiceName, c.ServiceTags = i.ID, i.Name, i.Tags // shares their memory
 	} else {
 		c.ServiceID, c.ServiceName, c.ServiceTags = "", "", nil
 	}
@@ -163,11 +163,11 @@ func (t *tx) putCheck(c *Check) {
 	} else {
 		t.guardCheck(old, c)
 	}
-	t.healthChanged(old, c) // last, for it may change other checks
+	t.healthChanged(old, c) // last, because it may change other checks
 	t.endSessionsOfFailed(c)
 }
 
-// touchCheck records that a check changed or went.
+// touchCheck records that a check changed or was removed.
 func (t *tx) touchCheck(c *Check) {
 	t.touch(resChecks)
 	if c.ServiceID == "" {

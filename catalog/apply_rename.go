@@ -2,10 +2,8 @@ package catalog
 
 import "slices"
 
-// renameNode takes a node out of the state that is about to be registered as now. Its rows and sessions
-// move to the new name. So a renamed host stays in the answers, as one that was only restarted does.
-//
-// Before level 1 they are removed, and the node's agent registers its services again.
+// renameNode moves a node's rows and sessions to the new name and removes the old node. A renamed host therefore stays
+// in the answers, like a restarted one. Before level 1 the rows are deleted, and the node's agent registers them again.
 func (t *tx) renameNode(old, now *Node) {
 	var rows []*Register
 	if t.level >= 1 {
@@ -13,13 +11,13 @@ func (t *tx) renameNode(old, now *Node) {
 		t.moveSessions(old.Name, now.Name)
 	}
 	t.removeNode(old)
-	t.done = append(t.done, &Deregister{Node: old.Name}) // readers of changes do not know whose name it was
+	t.done = append(t.done, &Deregister{Node: old.Name}) // readers of the change log cannot derive the old name
 	for _, r := range rows {
-		_, _ = t.run(r) // not refused: the state has accepted these rows before
+		_, _ = t.run(r) // cannot fail: the state has accepted these rows before
 	}
 }
 
-// registrations returns commands that register on another node what a node has.
+// registrations returns commands that register a node's instances and checks on another node.
 func (t *tx) registrations(name string, on *Node) []*Register {
 	all := []*Register{{Node: *on, Checks: slices.Collect(t.checks.rows(checksByOwner, checksOf(name, "")))}}
 	for i := range t.instances.rows(byID, instancesOn(name)) {

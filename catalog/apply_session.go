@@ -44,7 +44,7 @@ func (c *EndDelays) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// endSession removes a session and takes its keys away from it.
+// endSession removes a session and releases or deletes its keys.
 func (t *tx) endSession(s *Session) {
 	for _, p := range slices.Collect(t.keys.rows(pairsBySession, pairsHeldBy(s.ID))) {
 		if s.LockDelay > 0 {
@@ -69,24 +69,22 @@ func (t *tx) endSession(s *Session) {
 	}
 }
 
-// endSessionsOn ends the sessions of a node that is going.
+// endSessionsOn ends the sessions of a node that is being removed.
 func (t *tx) endSessionsOn(node string) {
 	for _, s := range slices.Collect(t.sessions.rows(sessionsByNode, sessionsOn(node))) {
 		t.endSession(s)
 	}
 }
 
-// endSessionsOfFailed ends the sessions that need a check if that is critical.
-//
-// From level 1 on, sessions outlive the agent of their node for a grace period, so that it can be restarted without
-// losing its locks. The leader ends them by command.
+// endSessionsOfFailed ends the sessions that depend on a critical check. From level 1 on, serfHealth is exempt, so that
+// an agent can restart without losing its locks. The leader ends those sessions by command after a grace period.
 func (t *tx) endSessionsOfFailed(c *Check) {
 	if c.Status == Critical && (c.ID != SerfHealth || t.level < 1) {
 		t.endSessionsWith(c)
 	}
 }
 
-// endSessionsWith ends the sessions that need a check.
+// endSessionsWith ends the sessions that depend on a check.
 func (t *tx) endSessionsWith(c *Check) {
 	for _, s := range slices.Collect(t.sessions.rows(sessionsByNode, sessionsOn(c.Node))) {
 		if s.Needs(c.ID) {
@@ -95,7 +93,7 @@ func (t *tx) endSessionsWith(c *Check) {
 	}
 }
 
-// removeCheck removes a check; whoever calls says what that touches.
+// removeCheck deletes a check. The caller touches the affected resources.
 func (t *tx) removeCheck(c *Check) {
 	remove(t, &t.checks, c)
 	t.unobserve(c)

@@ -2,24 +2,24 @@ package catalog
 
 import "time"
 
-// Autopilot is how the leader looks after the servers. It is replicated, so that
-// each leader does the same. The names are Consul's.
+// Autopilot configures how the leader manages the servers. It is replicated, so every leader behaves alike. The names
+// are Consul's.
 type Autopilot struct {
-	// CleanupDeadServers takes servers that failed out of the cluster once a healthy one has come in their place.
+	// CleanupDeadServers removes a failed server once a healthy one has replaced it.
 	CleanupDeadServers bool `key:"cleanup_dead_servers"`
-	// LastContactThreshold is how long a healthy server may not have heard of the leader.
+	// LastContactThreshold is how long a server may go without leader contact and still count as healthy.
 	LastContactThreshold time.Duration `key:"last_contact_threshold" least:"1ms"`
-	// MaxTrailingLogs is how many log entries a healthy server may lie behind.
+	// MaxTrailingLogs is how many log entries a server may lag and still count as healthy.
 	MaxTrailingLogs uint64 `key:"max_trailing_logs"`
-	// MinQuorum is the number of voters that clean-up never goes below. 0: no such limit.
+	// MinQuorum is the number of voters that cleanup always leaves. 0 means no limit.
 	MinQuorum uint `key:"min_quorum"`
 	// ServerStabilizationTime is how long a new server must be healthy before it votes.
 	ServerStabilizationTime time.Duration `key:"server_stabilization_time" least:"0s"`
-	// CreateIndex and ModifyIndex are raft indexes; 0 while the settings are the defaults.
+	// CreateIndex and ModifyIndex are raft indexes. They are 0 while the defaults apply.
 	CreateIndex, ModifyIndex uint64
 }
 
-// DefaultAutopilot holds until SetAutopilot is applied.
+// DefaultAutopilot returns the settings that apply until an operator changes them.
 func DefaultAutopilot() Autopilot {
 	return Autopilot{
 		CleanupDeadServers:      true,
@@ -29,9 +29,8 @@ func DefaultAutopilot() Autopilot {
 	}
 }
 
-// SetAutopilot replaces the autopilot settings; indexes in Config are not read.
-// With CAS set it does so only if their ModifyIndex is Index (0: if they were
-// never set); otherwise the Result is not OK.
+// SetAutopilot replaces the autopilot settings. The indexes in Config are ignored. With CAS, the stored ModifyIndex
+// must equal Index (0 if never set), or the Result is not OK.
 type SetAutopilot struct {
 	Config Autopilot
 	CAS    bool   `json:",omitempty"`
@@ -60,7 +59,7 @@ func (c *SetAutopilot) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// Autopilot returns the autopilot settings, the defaults if they were never set.
+// Autopilot returns the autopilot settings, or the defaults if they were never set.
 func (s *Snapshot) Autopilot() (Autopilot, Mark) {
 	m := Mark{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchAutopilot())}
 	if s.autopilot == nil {

@@ -6,50 +6,48 @@ import (
 	"sync"
 )
 
-// Bounds of what [Changes] keeps.
+// Limits of a [ChangeLog].
 const (
 	maxChanges     = 16 << 10
-	maxChangeBytes = 16 << 20 // by the estimate of sizeOf, unless [State.KeepChanges] says otherwise
+	maxChangeBytes = 16 << 20 // as estimated by sizeOf; see [State.KeepChanges]
 )
 
-// Changes are the recent steps of a state that may have changed nodes, instances,
-// checks, events or prepared queries, for those who follow it. A [NewCopy] that begins with the rows of
-// [Snapshot.PersistDiscovery] and applies them in order has, at equal indexes, the
-// same of these rows and marks. Commands without success, keys and the like are left out.
+// ChangeLog holds the recent commands that followers need: those that may have changed nodes, instances, checks,
+// events, prepared queries, ACLs or DNS records. Failed commands and KV writes are left out.
 //
-// Nobody who reads Changes holds up the state. Safe for concurrent use.
+// A [NewFollower] state that restores [Snapshot.PersistDiscovery] and applies these changes in order has the same rows
+// and query indexes at equal raft indexes. Readers never block the state. A ChangeLog is safe for concurrent use.
 type Changes struct {
 	mu    sync.Mutex
 	steps []*Change // oldest first
 	bytes int
-	floor uint64    // nothing after it is missing
-	head  *Snapshot // behind the last step
+	floor uint64    // every change after this index is present
+	head  *Snapshot // the state after the last change
 	moved chan struct{}
 	ended bool
-	rows  [Level + 1]*Rows // the last that were begun, by the level of those who follow
+	rows  [Level + 1]*Rows // the latest stream for each follower level
 
 	maxSteps, maxBytes int
 }
 
-// Changes returns the steps kept at present. A Restore ends them: those who follow
-// begin again with new Changes and their Snapshot.
+// Changes returns the current change log. A restore ends it, and followers start over with the new one and its
+// Snapshot.
 func (s *State) Changes() *Changes { return s.changes.Load() }
 
 func newChanges(head *Snapshot, bytes int) *Changes {
 	return &Changes{floor: head.Index, head: head, maxSteps: maxChanges, maxBytes: bytes}
 }
 
-// Snapshot returns the rows at the index that Since leads to. Unlike
-// [State.Snapshot] it is never taken in the midst of a commit: its index is that of its rows.
+// Snapshot returns the rows that Since leads to. Unlike [State.Snapshot], it is never taken during a commit, so its
+// index matches its rows.
 func (c *Changes) Snapshot() *Snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.head
 }
 
-// Since returns the steps after index, in order, and the index that a state has which
-// applied them all; that may lie past the last step, or before index if this
-// state has not come so far. It is not ok if some of the steps are no longer kept, or there was a Restore.
+// Since returns the changes after index, and the index that applying them leads to. That index may lie past the last
+// change, or before index if this state lags. ok is false if some changes were dropped or the state was restored.
 func (c *Changes) Since(index uint64) (steps []*Change, head uint64, ok bool) {
 	steps, rows, ok := c.Follow(index)
 	if !ok {
@@ -58,7 +56,7 @@ func (c *Changes) Since(index uint64) (steps []*Change, head uint64, ok bool) {
 	return steps, rows.Index, true
 }
 
-// Follow is [Changes.Since] with the rows that the steps lead to.
+// Follow is like [ChangeLog.Since], but returns the rows that the changes lead to.
 func (c *Changes) Follow(index uint64) (steps []*Change, head *Snapshot, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,8 +67,8 @@ func (c *Changes) Follow(index uint64) (steps []*Change, head *Snapshot, ok bool
 	return slices.Clone(c.steps[from:]), c.head, true
 }
 
-// Changed returns a channel that is closed by the next step, or a Restore. Take it
-// before Since. An index that moves without a step does not close it; see [State.Reached].
+// Changed returns a channel that the next change or restore closes. Call it before Since. An index that advances
+// without a change does not close it; see [State.Reached].
 func (c *Changes) Changed() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,7 +81,7 @@ func (c *Changes) Changed() <-chan struct{} {
 	return c.moved
 }
 
-// add appends steps that lead to head.
+// add appends changes that lead to head.
 func (c *Changes) add(steps []*Change, head *Snapshot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,13 +94,13 @@ func (c *Changes) add(steps []*Change, head *Snapshot) {
 	}
 	for len(c.steps) > c.maxSteps || c.bytes > c.maxBytes {
 		oldest := c.steps[0]
-		c.steps[0] = nil // the array lives on
+		c.steps[0] = nil // the backing array would keep it alive
 		c.steps, c.bytes, c.floor = c.steps[1:], c.bytes-oldest.size, oldest.Index
 	}
 	c.wake()
 }
 
-// end tells those who follow that the state has other rows now.
+// end tells followers that the state's rows were replaced.
 func (c *Changes) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,21 +115,21 @@ func (c *Changes) wake() {
 	}
 }
 
-// Change is one step of [Changes].
+// Change is one entry of a [ChangeLog].
 type Change struct {
 	Index   uint64
 	size    int
-	settled []Touched      // checks that their observers brought to another status
-	level   int            // from which followers know all of it
-	without [Level]*Change // below that: what a follower of a level knows of it, or nil
-	level1  bool           // it registers what the rules of level 0 drop or refuse
+	settled []Touched      // checks whose aggregated status changed
+	level   int            // the lowest follower level that understands all of it
+	without [Level]*Change // for each lower level, the part that it understands, or nil
+	level1  bool           // it registers something that level 0 drops or rejects
 
 	mu      sync.Mutex
 	command Command // nil once encoded
 	encoded []byte
 }
 
-// newChange returns the change that the successful commands of a step make, or nil.
+// newChange returns the change for a log entry's successful commands, or nil if there are none.
 func newChange(index uint64, done []Command) *Change {
 	if len(done) == 0 {
 		return nil
@@ -143,8 +141,8 @@ func newChange(index uint64, done []Command) *Change {
 	return &Change{Index: index, command: command, size: sizeOf(command), level1: slices.ContainsFunc(done, needsLevel1)}
 }
 
-// Encode returns the command of the step as [Encode] does. It is encoded when it is
-// first asked for; all who ask share the bytes and must not write to them.
+// Encode returns the change's command as [command.Encode] does. The first call encodes it. All callers share the bytes
+// and must not modify them.
 func (c *Change) Encode() ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -158,8 +156,8 @@ func (c *Change) Encode() ([]byte, error) {
 	return c.encoded, nil
 }
 
-// sizeOf estimates what a command takes, in memory or encoded. It errs by a factor of
-// two at most where commands are small, and not by much where they are large.
+// sizeOf estimates a command's size in memory or encoded. It is off by up to a factor of two for small commands, and by
+// little for large ones.
 func sizeOf(c Command) int {
 	const row = 512
 	switch c := c.(type) {

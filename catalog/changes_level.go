@@ -8,13 +8,14 @@ import (
 	"muster/catalog/internal/rowjson"
 )
 
-// Followers of an older version stop at commands and rows that they do not know. Each follower says up to which [Level] it knows the feed,
-// and is given steps and rows without what came later, and everything else at the same indexes.
+// An older follower stops at a command or row that it does not know. So each follower states its [catalog.Level], and
+// receives changes and rows without the later additions, at the same indexes.
 
-// storesLevel1 reports whether registrations keep named ports and what they say for a mesh, and may make a node without an address.
+// storesLevel1 reports whether registrations keep named ports and mesh settings, and may create a node without an
+// address.
 func (t *tx) storesLevel1() bool { return t.level >= 1 || t.copy }
 
-// stored returns a registration without what the rules of the present level did not store.
+// stored returns a registration without the parts that the current level dropped.
 func (t *tx) stored(c *Register) *Register {
 	if t.storesLevel1() || c.Instance == nil {
 		return c
@@ -24,14 +25,15 @@ func (t *tx) stored(c *Register) *Register {
 	return &plain
 }
 
-// needsLevel1 reports whether a command may come out otherwise by the rules of level 0.
+// needsLevel1 reports whether a command may have a different result at level 0.
 func needsLevel1(command Command) bool {
 	c, is := command.(*Register)
 	return is && (c.Node.Address == "" || c.Instance != nil && (len(c.Instance.Ports) > 0 || c.Instance.Mesh != nil))
 }
 
-// WithLevel returns the step for a follower of the release dd41eac that has a lineage. That release applies steps by the rules of level 0 unless
-// it is told otherwise, and forgets the level when it restarts or loads rows. So each step that needs level 1 begins with a [SetLevel].
+// WithLevel adapts a change for a follower of release dd41eac that has a lineage. That release applies changes at level
+// 0 by default, and forgets the level when it restarts or loads rows. So each change that needs level 1 starts with a
+// [command.SetLevel].
 func (c *Change) WithLevel(lineage Lineage) (*Change, error) {
 	if !c.level1 {
 		return c, nil
@@ -47,7 +49,7 @@ func (c *Change) WithLevel(lineage Lineage) (*Change, error) {
 	return newChange(c.Index, append([]Command{&SetLevel{Level: 1, Lineage: lineage}}, parts...)), nil
 }
 
-// feedLevel returns the level from which followers know a command of [Changes], 0 for those that all of them know.
+// feedLevel returns the lowest follower level that understands a command.
 func feedLevel(c Command) int {
 	switch c.(type) {
 	case *ChangeACL:
@@ -58,14 +60,14 @@ func feedLevel(c Command) int {
 	return 0
 }
 
-// versionsFrom are the prefixes of the resources that followers have from a level on.
+// resourcePrefixByLevel holds the prefix of the resources that each level adds to the feed.
 var versionsFrom = [Level + 1]string{levelACL: prefixOfACL, levelDNS: prefixOfRecords}
 
-// newest are the resources that move with all rows of a level which followers get.
+// resourceByLevel holds the resource that changes with any row that a level adds to the feed.
 var newest = [Level + 1]string{levelACL: resACL, levelDNS: resRecords}
 
-// ChangedIndex returns the index at which the rows last changed that followers have from a level on, 0 if they never did.
-// Followers of the release dd41eac compare it with their own, to notice that a version without these rows made their copy.
+// ChangedIndex returns the index of the last change to the rows that a level adds to the feed, or 0. Followers of
+// release dd41eac compare it with their own, to detect a copy that an older release made without these rows.
 func (s *Snapshot) ChangedIndex(level int) uint64 {
 	if newest[level] == "" {
 		return 0
@@ -73,7 +75,7 @@ func (s *Snapshot) ChangedIndex(level int) uint64 {
 	return s.versionIndex(newest[level])
 }
 
-// ForLevel returns steps as followers get them that know the feed up to a level.
+// ForLevel returns the changes as a follower of the given level receives them.
 func ForLevel(steps []*Change, level int) []*Change {
 	kept := make([]*Change, 0, len(steps))
 	for _, c := range steps {
@@ -87,7 +89,7 @@ func ForLevel(steps []*Change, level int) []*Change {
 	return kept
 }
 
-// split notes what remains of a step for followers that do not know all of it.
+// split stores what remains of a change for each level that does not understand all of it.
 func (c *Change) split(done []Command) {
 	for _, command := range done {
 		c.level = max(c.level, feedLevel(command))
@@ -97,8 +99,8 @@ func (c *Change) split(done []Command) {
 	}
 }
 
-// RowsForLevel is [Changes.Rows] for followers that know the feed up to a level. As long as there are no rows of the levels above, all
-// followers share the same.
+// RowsForLevel is [ChangeLog.Rows] for a follower of the given level. All levels share one stream while the higher ones
+// have no rows.
 func (c *Changes) RowsForLevel(level int) *Rows {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +110,7 @@ func (c *Changes) RowsForLevel(level int) *Rows {
 	return c.share(level)
 }
 
-// persistDiscovery is [Snapshot.PersistDiscovery] for followers that know the feed up to a level.
+// persistDiscovery is [Snapshot.PersistDiscovery] for a follower of the given level.
 func (s *Snapshot) persistDiscovery(w io.Writer, level int) error {
 	return s.persist(w, func(p *persister) {
 		s.persistRegistered(p)

@@ -7,13 +7,13 @@ import (
 	"sync"
 )
 
-// rowsPiece is how much of the rows is handed on at a time.
+// streamChunkBytes is the approximate size of a RowStream's chunks.
 const rowsPiece = 256 << 10
 
-// Rows is what [Snapshot.PersistDiscovery] writes, made once for all who begin to
-// read at about the same time: after a restore that is every follower there is.
+// RowStream is the output of [Snapshot.PersistDiscovery]. Followers that start at about the same time share one. After
+// a restore, all of them do.
 type Rows struct {
-	// Index is that of the rows. Since goes on from it.
+	// Index is the raft index of the rows. [ChangeLog.Since] continues from it.
 	Index uint64
 
 	mu      sync.Mutex
@@ -21,19 +21,19 @@ type Rows struct {
 	ended   bool
 	err     error
 	readers int
-	more    chan struct{} // closed and replaced with each piece, closed for good at the end
+	more    chan struct{} // fires after each chunk and at the end
 
 	places places
 }
 
-// errNobodyReads ends rows that are not wanted any more.
+// errNoReaders stops a stream that all readers have closed.
 var errNobodyReads = errors.New("nobody reads the rows")
 
-// Rows returns the rows to begin with. They may be somewhat older than the state if
-// others are reading them, but not so old that the steps behind them are about to go. Close must be called.
+// Rows returns the rows that a new follower starts with. A shared stream may be slightly older than the state, but the
+// changes after it stay available for a while. The caller must call Close.
 func (c *Changes) Rows() *Rows { return c.RowsForLevel(Level) }
 
-// share returns the last rows that were begun for a level, or begins others. The lock is held.
+// share joins the level's latest stream or starts a new one. The caller holds the lock.
 func (c *Changes) share(level int) *Rows {
 	if r := c.rows[level]; r != nil && c.reaches(r.Index) && r.join() {
 		return r
@@ -44,7 +44,7 @@ func (c *Changes) share(level int) *Rows {
 	return r
 }
 
-// reaches reports whether the steps after an index will be kept for a while.
+// retains reports whether the changes after index will be kept for a while.
 func (c *Changes) reaches(index uint64) bool {
 	newer := 0
 	for _, s := range slices.Backward(c.steps) {
@@ -56,7 +56,7 @@ func (c *Changes) reaches(index uint64) bool {
 	return index >= c.floor && newer <= c.maxSteps/2
 }
 
-// join adds a reader, unless the last one has left.
+// join adds a reader, unless the stream has failed or its last reader has left.
 func (r *Rows) join() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,7 +67,7 @@ func (r *Rows) join() bool {
 	return true
 }
 
-// Close says that the caller reads no more. What nobody reads is forgotten.
+// Close releases the stream. The last reader frees its memory.
 func (r *Rows) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,7 +76,7 @@ func (r *Rows) Close() {
 	}
 }
 
-// Copy writes all rows to w, as they are made, in pieces that w must not write to.
+// Copy writes all rows to w as they are encoded. w must not modify the bytes.
 func (r *Rows) Copy(w io.Writer) error {
 	return r.Each(func(p Piece) error {
 		_, err := w.Write(p.Data)
@@ -84,7 +84,7 @@ func (r *Rows) Copy(w io.Writer) error {
 	})
 }
 
-// Each calls a function with all rows, as they are made.
+// Each calls do with every chunk as it is encoded.
 func (r *Rows) Each(do func(Piece) error) error {
 	for i := 0; ; {
 		r.mu.Lock()
@@ -108,7 +108,7 @@ func (r *Rows) Each(do func(Piece) error) error {
 	}
 }
 
-// make makes the pieces. It waits for no reader.
+// encode produces the chunks. It never waits for a reader.
 func (r *Rows) make(of *Snapshot, level int) {
 	m := &pieceMaker{to: r}
 	err := of.pieces(level, m.add)
@@ -124,11 +124,11 @@ func (r *Rows) make(of *Snapshot, level int) {
 	close(r.more)
 }
 
-// pieceMaker makes larger pieces of small ones.
+// chunkJoiner joins small chunks into larger ones.
 type pieceMaker struct {
 	to    *Rows
 	piece Piece
-	large bool // one piece does not hold it all
+	large bool // the stream has more than one chunk
 }
 
 func (m *pieceMaker) add(p Piece) error {

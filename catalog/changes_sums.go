@@ -6,46 +6,48 @@ import (
 	"sync"
 )
 
-// Sums let two agents find out which of their rows differ without sending them. Rows are summed one by one and in ranges. Where a
-// range ends depends on its last row alone, so a row that was added, changed or removed makes other ranges of one or two, and leaves the rest as they were.
+// Checksums let two agents find their differing rows without sending them. There is one for each row and one for each
+// range of rows. A row's own checksum decides whether it ends a range, so adding, changing or removing a row affects
+// only one or two ranges.
 
-// Piece is a part of what [Snapshot.PersistDiscovery] writes.
+// Chunk is a part of the output of [Snapshot.PersistDiscovery].
 type Piece struct {
 	Data   []byte
-	Head   int // bytes before the first row: what stands before all rows, in the first piece
+	Head   int // length of the stream's header; only the first chunk has it
 	Rows   []RowSum
-	Ranges []RangeSum // those that end in it
+	Ranges []RangeSum // the ranges that end in this chunk
 }
 
-// RowSum is about one row. Equal sums mean equal rows, nearly always.
+// RowSum is the checksum of one row.
 type RowSum struct {
 	Size uint32 // bytes
 	Sum  uint64
 }
 
-// RangeSum is about some rows that follow each other.
+// RangeSum is the checksum of consecutive rows.
 type RangeSum struct {
 	Rows uint16
 	Sum  uint64
 }
 
 const (
-	rangeRows    = 64 // in a range, on average
+	rangeRows    = 64 // average rows in a range
 	maxRangeRows = 16 * rangeRows
 )
 
-// Pieces calls a function with all that PersistDiscovery writes, until it returns an error. The piece is good until it returns.
+// Chunks calls do with the output of PersistDiscovery, until do returns an error. A chunk is valid only during the
+// call.
 func (s *Snapshot) Pieces(do func(Piece) error) error { return s.pieces(Level, do) }
 
 func (s *Snapshot) pieces(level int, do func(Piece) error) error {
 	return s.persistDiscovery(&summer{do: do}, level)
 }
 
-// summer sums what a persister is about to hand on.
+// chunkSummer adds row and range checksums to a persister's output.
 type summer struct {
 	do    func(Piece) error
 	piece Piece
-	open  []byte // sums of the rows since the last range
+	open  []byte // checksums of the rows in the open range
 }
 
 func (s *summer) row(record []byte) {
@@ -58,7 +60,7 @@ func (s *summer) row(record []byte) {
 	}
 }
 
-// end ends a range.
+// end closes the open range.
 func (s *summer) end() {
 	if len(s.open) > 0 {
 		sum := sha256.Sum256(s.open)
@@ -67,7 +69,7 @@ func (s *summer) end() {
 	}
 }
 
-// Write implements io.Writer: it hands on what was written, with the sums of its rows.
+// Write passes on the data together with the checksums of its rows.
 func (s *summer) Write(data []byte) (int, error) {
 	s.piece.Data = data
 	err := s.do(s.piece)
@@ -75,21 +77,21 @@ func (s *summer) Write(data []byte) (int, error) {
 	return len(data), err
 }
 
-// Places says where rows stand, by their sums. Rows are numbered in their order.
+// RowPositions maps checksums to row numbers in a stream.
 type Places struct {
 	Count  int
 	Rows   map[uint64]uint32
-	Ranges map[uint64]uint32 // the first row of each
+	Ranges map[uint64]uint32 // the number of each range's first row
 }
 
-// places are made when somebody asks for them.
+// lazyPositions holds RowPositions that are computed on first use.
 type places struct {
 	once sync.Once
 	all  Places
 	err  error
 }
 
-// Places returns the places of all rows, once they are made.
+// Positions returns the positions of all rows. It waits until the stream is complete.
 func (r *Rows) Places() (*Places, error) {
 	r.places.once.Do(func() {
 		var all []Piece

@@ -1,12 +1,11 @@
 package catalog
 
-// Touched names a row: a check where CheckID is set, else an instance where
-// ServiceID is, else the node.
+// RowRef names a check if CheckID is set, else an instance if ServiceID is set, else the node.
 type Touched struct{ Node, ServiceID, CheckID string }
 
-// Touched appends the rows that the step may have changed or removed. An instance stands for
-// its checks too, which carry its name and tags, and a node that is gone for all that was on it.
-// Checks whose observers came to another verdict are among them, though no command names them.
+// Touched appends the rows that the change may have written or deleted. An instance also stands for its checks, which
+// repeat its name and tags. A removed node stands for everything on it. Checks whose aggregated status changed are
+// included, although no command names them.
 func (c *Change) Touched(into []Touched) ([]Touched, error) {
 	command, err := c.decoded()
 	if err != nil {

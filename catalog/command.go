@@ -5,22 +5,20 @@ import (
 	"fmt"
 )
 
-// Command is one change of the shared state. Commands are the only door into
-// [State]; they are encoded into raft log entries by [Encode].
+// Command is one change to the replicated state, and the only way to change it. [Encode] turns it into a raft log
+// entry.
 type Command interface {
 	kind() kind
-	// apply checks first and changes afterwards: a command that fails has changed
-	// nothing, so a batch may go on past it within the same transaction.
 	apply(tx *tx) (Result, error)
 }
 
-// Result is what a command has to say beside its error.
+// Result is what a command returns besides its error.
 type Result struct {
-	// OK is false when a compare-and-set did not match. Other commands set it to true.
+	// OK is false if a compare-and-set did not match. Other commands set it to true.
 	OK bool
 	// Batch holds the outcome of each command of a Batch, in order.
 	Batch []Outcome
-	// Data is what a Txn has to say, in a form of its own; see [Result.Txn].
+	// Data is the encoded output of a Txn or a FireEvent; see [Result.Txn] and [Result.EventID].
 	Data json.RawMessage
 }
 
@@ -30,28 +28,28 @@ type Outcome struct {
 	Err error
 }
 
-// Register creates or replaces a node, and on it one instance and any number of
-// checks. Rows that would not change keep their indexes.
+// Register creates or replaces a node, with at most one instance and any number of checks. Unchanged rows keep their
+// indexes.
 type Register struct {
 	Node Node
-	// SkipNodeUpdate leaves an existing node as it is; only Node.Name is then read.
+	// SkipNodeUpdate leaves an existing node unchanged. Only Node.Name is read then.
 	SkipNodeUpdate bool      `json:",omitempty"`
-	Instance       *Instance `json:",omitempty"` // its Node field is filled in
-	Checks         []*Check  `json:",omitempty"` // their Node fields are filled in
-	// Own is set by the node's own agent: the status of a check that others observe
-	// too is then its verdict, one among theirs. Otherwise it counts until somebody has observed the check.
+	Instance       *Instance `json:",omitempty"` // the state sets its Node field
+	Checks         []*Check  `json:",omitempty"` // the state sets their Node fields
+	// Own is set by the node's own agent. The status of a check with remote observers then counts as one observation.
+	// Without Own, the status holds until the first observation arrives.
 	Own bool `json:",omitempty"`
 }
 
-// Deregister removes an instance (ServiceID set) with its checks, a check
-// (CheckID set), or, with neither, the node and all that is on it. Removing what is not there succeeds.
+// Deregister removes an instance with its checks (ServiceID), a check (CheckID), or the node with everything on it
+// (neither). Removing something that does not exist succeeds.
 type Deregister struct {
 	Node      string
 	ServiceID string `json:",omitempty"`
 	CheckID   string `json:",omitempty"`
 }
 
-// SetStatus records a probe's verdict. It fails with NotFound when the check is not registered.
+// SetStatus records a probe's result. It fails with NotFound if the check is not registered.
 type SetStatus struct {
 	Node    string
 	CheckID string
@@ -59,12 +57,13 @@ type SetStatus struct {
 	Output  string `json:",omitempty"`
 }
 
-// SetKey writes a key. With CAS set it does so only if the key's ModifyIndex is
-// Index, or, with Index 0, if there is no such key. With Acquire, a session's id, it
-// also locks the key, if no other session holds it and no [Delay] is on it; with
-// Release it writes and unlocks it, if that session holds it. Otherwise the Result is
-// not OK. Locks bind only those who acquire: any other write goes through and leaves the lock.
-// To acquire for a session that does not exist is a NotFound error.
+// SetKey writes a key. The Result is not OK if one of these conditions fails:
+//   - CAS: the key's ModifyIndex equals Index. Index 0 means that the key does not exist.
+//   - Acquire: no other session holds the key, and it has no lock delay. The write then locks it.
+//   - Release: the session holds the key. The write then unlocks it.
+//
+// Locks are advisory: any other write succeeds and leaves the lock in place. Acquiring for an unknown session fails
+// with NotFound.
 type SetKey struct {
 	Key   []byte // bytes, because JSON strings cannot carry every key
 	Value []byte
@@ -76,9 +75,8 @@ type SetKey struct {
 	Release string `json:",omitempty"`
 }
 
-// DeleteKey removes a key, with Tree every key that begins with Key, with CAS
-// only if the key's ModifyIndex is Index (0 matches nothing). Removing what is not
-// there succeeds, with CAS too: a client may so repeat what it has no answer to.
+// DeleteKey deletes a key, or with Tree every key with that prefix. With CAS, the key's ModifyIndex must equal Index,
+// and 0 never matches. Deleting a missing key succeeds, also with CAS, so a client can safely retry.
 type DeleteKey struct {
 	Key   []byte
 	Tree  bool   `json:",omitempty"`
@@ -86,14 +84,13 @@ type DeleteKey struct {
 	Index uint64 `json:",omitempty"`
 }
 
-// Batch applies commands in order at one index. Each may fail by itself:
-// a batch saves log entries, it is not a transaction. Batches do not nest, nor
-// hold a Once; a Once may hold a batch.
+// Batch applies commands in order at one index. It saves log entries and is not a transaction: each command may fail
+// alone. A Batch holds no Batch and no Once. A Once may hold a Batch.
 type Batch struct {
 	Commands []Command
 }
 
-// kind is a command's type on the wire. Values are for ever.
+// kind identifies a command's type in the log. The values must never change.
 type kind byte
 
 const (
@@ -215,11 +212,10 @@ func newCommand(k kind) Command {
 	return nil
 }
 
-// commandVersion is the first byte of every encoded command. A replica that
-// meets a newer one must stop rather than guess.
+// formatVersion is the first byte of every encoded command. A server that meets a newer one must stop.
 const commandVersion = 1
 
-// Encode returns a command as it stands in the raft log: version, kind, JSON.
+// Encode returns a command's raft log entry: version, kind, JSON.
 func Encode(c Command) ([]byte, error) {
 	if data, ok := encodePlain(c); ok {
 		return data, nil
@@ -262,7 +258,7 @@ type batchItem struct {
 	Body json.RawMessage
 }
 
-// MarshalJSON keeps the kind of each command beside it.
+// MarshalJSON stores each command with its kind.
 func (b *Batch) MarshalJSON() ([]byte, error) {
 	items := make([]batchItem, len(b.Commands))
 	for i, c := range b.Commands {

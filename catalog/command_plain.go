@@ -7,7 +7,7 @@ import (
 	"muster/catalog/internal/rowjson"
 )
 
-// decodePlain decodes a command of the kinds that logs are full of. If it reports false, encoding/json has to.
+// decodeFast decodes the most frequent commands without reflection. If it returns false, the caller uses encoding/json.
 func decodePlain(k kind, body []byte) (Command, bool) {
 	var r rowjson.Reader
 	r.Begin(body)
@@ -15,7 +15,7 @@ func decodePlain(k kind, body []byte) (Command, bool) {
 	return c, c != nil && r.Plain()
 }
 
-// readCommand reads the fields of a command. It returns nil for one of another kind.
+// readCommand reads a command's fields. It returns nil for a kind that has no fast decoder.
 func readCommand(r *rowjson.Reader, k kind) Command {
 	switch k {
 	case kindRegister:
@@ -105,7 +105,7 @@ func readSetKey(r *rowjson.Reader, c *SetKey) {
 	}
 }
 
-// readOnce reads a Once as it is written: the kind comes before the command.
+// readOnce expects the field order that Encode writes: the kind comes before the body.
 func readOnce(r *rowjson.Reader, c *Once) {
 	k := kind(0)
 	for name := r.Next(); name != nil; name = r.Next() {
@@ -131,7 +131,7 @@ func readOnce(r *rowjson.Reader, c *Once) {
 	}
 }
 
-// readWithin reads the command of a Once.
+// readOnceBody reads the command inside a Once.
 func readWithin(r *rowjson.Reader, k kind) (Command, error) {
 	if k == kindSetKey {
 		r.Object()
@@ -142,7 +142,7 @@ func readWithin(r *rowjson.Reader, k kind) (Command, error) {
 	return decodeBody(k, body)
 }
 
-// encodePlain is the inverse of decodePlain, and writes what encoding/json would. If it reports false, that has to.
+// encodeFast encodes KV writes to the same bytes as encoding/json. If it returns false, the caller uses encoding/json.
 func encodePlain(c Command) ([]byte, bool) {
 	once, isOnce := c.(*Once)
 	set, isSet := c.(*SetKey)

@@ -10,13 +10,14 @@ import (
 const (
 	// MaxCommandBytes is the largest entry of the raft log.
 	MaxCommandBytes = 4 << 20
-	// maxRowBytes bounds a node, an instance, a check and a check's result, each as a command gives it. A stored check joins
-	// parts of all four, and released versions read no stored row over 4 MiB.
+	// maxRowBytes bounds each node, instance, check and check result in a command. A stored check combines parts of all
+	// four, and older releases cannot read a stored row over 4 MiB.
 	maxRowBytes = 1_000_000
 )
 
-// EncodeEntry is [Encode] for a new entry of the log. It refuses, as TooLarge, a command that some reader of the log, of a
-// snapshot or of a feed could not take. The state has no such limit: it applies every entry that older versions accepted.
+// EncodeEntry is [Encode] for a new log entry. It fails with TooLarge if a reader of the log, a snapshot or a feed
+// could not take the command. The state has no such limit, because it must apply every entry that older releases
+// accepted.
 func EncodeEntry(c Command) ([]byte, error) {
 	data, err := Encode(c)
 	switch {

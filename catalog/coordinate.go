@@ -7,24 +7,24 @@ import (
 )
 
 const (
-	// CoordinateDimensions is how many numbers the Vec of a coordinate has.
+	// CoordinateDimensions is the length of a coordinate's Vec.
 	CoordinateDimensions = 8
-	// maxCoordinate bounds, in seconds, every part of a coordinate, so that sums of them are durations.
+	// maxCoordinate bounds each component of a coordinate in seconds, so that their sums fit a time.Duration.
 	maxCoordinate = 1000.0
-	// MaxCoordinateUpdates is how many coordinates one command may bring.
+	// MaxCoordinateUpdates is the most coordinates that one command may carry.
 	MaxCoordinateUpdates = 256
 )
 
-// Coordinate is where a node stands in the network, found by the times that its pings
-// take (Vivaldi): what two nodes are apart estimates a round trip between them.
+// Coordinate is a node's Vivaldi network coordinate. The distance between two coordinates estimates the round-trip time
+// between their nodes.
 type Coordinate struct {
 	Vec        []float64 // seconds; CoordinateDimensions of them
-	Error      float64   // how far it can be trusted: 0 well, 1.5 not at all
-	Adjustment float64   // seconds, to be added for either end; may be negative
-	Height     float64   // seconds, of the way from the node to where the network begins
+	Error      float64   // from 0 (reliable) to 1.5 (unknown)
+	Adjustment float64   // seconds, added at each end; may be negative
+	Height     float64   // seconds on the node's access link
 }
 
-// Validate reports, as an Invalid error, a coordinate that estimates could not be made of.
+// Validate returns an Invalid error for a coordinate that cannot give estimates.
 func (c *Coordinate) Validate() error {
 	if len(c.Vec) != CoordinateDimensions {
 		return Errorf(Invalid, "coordinate: Vec has %d numbers, not %d", len(c.Vec), CoordinateDimensions)
@@ -40,7 +40,7 @@ func (c *Coordinate) Validate() error {
 	return nil
 }
 
-// RTT estimates a round trip between two places. Both must be valid.
+// RTT estimates the round-trip time between two valid coordinates.
 func (c *Coordinate) RTT(o *Coordinate) time.Duration {
 	seconds := apart(c.Vec, o.Vec) + c.Height + o.Height
 	if adjusted := seconds + c.Adjustment + o.Adjustment; adjusted > 0 {
@@ -49,7 +49,7 @@ func (c *Coordinate) RTT(o *Coordinate) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// apart is the distance of two points.
+// distance returns the Euclidean distance between two points.
 func apart(a, b []float64) float64 {
 	sum := 0.0
 	for i := range min(len(a), len(b)) {
@@ -59,19 +59,17 @@ func apart(a, b []float64) float64 {
 }
 
 const (
-	// noticeable is by how much of its distance from the middle of the network a coordinate
-	// moves before that is worth telling, and leastNoticeable by how much in any case, in seconds.
+	// A move is worth reporting when it exceeds both moveFraction of the distance from the origin and minMove seconds.
 	noticeable, leastNoticeable = 0.1, 100e-6
 )
 
-// Moved reports whether estimates made with next would differ noticeably from those made
-// with c. Coordinates never rest: every ping moves them a little.
+// Moved reports whether next gives noticeably different estimates than c. Every ping moves a coordinate a little.
 func (c *Coordinate) Moved(next *Coordinate) bool {
 	by := apart(c.Vec, next.Vec) + math.Abs(c.Height-next.Height) + math.Abs(c.Adjustment-next.Adjustment)
 	return by > max(leastNoticeable, noticeable*(apart(c.Vec, make([]float64, len(c.Vec)))+c.Height))
 }
 
-// equal reports whether two coordinates are the same.
+// Equal reports whether two coordinates are identical.
 func (c *Coordinate) equal(o *Coordinate) bool {
 	return slices.Equal(c.Vec, o.Vec) && c.Error == o.Error && c.Adjustment == o.Adjustment && c.Height == o.Height
 }
@@ -83,8 +81,8 @@ type NodeCoordinate struct {
 	ModifyIndex uint64
 }
 
-// UpdateCoordinates moves nodes. Those that are not registered are left out without an error, for
-// they may have gone meanwhile; ModifyIndex is not read.
+// UpdateCoordinates stores node coordinates. It skips unregistered nodes without an error, because they may have just
+// left. ModifyIndex is ignored.
 type UpdateCoordinates struct {
 	Updates []NodeCoordinate // at most MaxCoordinateUpdates
 }
@@ -116,7 +114,7 @@ func (t *tx) putCoordinate(c *NodeCoordinate) {
 	t.touch(resCoordinates, resCoordinate(c.Node))
 }
 
-// removeCoordinate forgets where a node was that is going.
+// removeCoordinate deletes the coordinate of a node that is being removed.
 func (t *tx) removeCoordinate(node string) {
 	c := t.coordinate(node)
 	if c == nil {

@@ -5,39 +5,39 @@ import (
 	"time"
 )
 
-// Datacenters is what the servers of a datacenter agree on about the others: which there are, in which order
-// they are tried, and which are taken out of failover. The leader keeps Known in line with gossip, an operator
-// sets Stopped. All agents of the datacenter follow the same one. Nobody may change it.
+// Datacenters is the replicated list of remote datacenters and their failover settings. The leader keeps Known in line
+// with gossip, and operators set Stopped. All agents of a datacenter use the same list. It must not be modified.
 type Datacenters struct {
-	// Known are the other datacenters, the nearest first. One that is merely out of reach stays.
+	// Known lists the remote datacenters, nearest first. An unreachable one stays listed.
 	Known []Datacenter
-	// Stopped are taken out of failover. This datacenter may be among them: then the others do not fail over to it.
+	// Stopped lists the datacenters that are excluded from failover. If it includes the local one, the others do not
+	// fail over to it.
 	Stopped []StoppedFailover `json:",omitempty"`
 	// ModifyIndex is the raft index of the last change.
 	ModifyIndex uint64
 }
 
-// Datacenter is another datacenter, as seen from this one.
+// Datacenter describes a remote datacenter.
 type Datacenter struct {
 	Name string
-	// Servers are the members of the WAN pool that have not left, alive or not. The datacenter is removed with
-	// the last of them. Gossip forgets failed members after a while, and this list does not.
+	// Servers lists its WAN pool members that have not left, alive or failed. The datacenter is removed with the last
+	// one. Gossip forgets failed members after a while, but this list keeps them.
 	Servers []string `json:",omitempty"`
-	// RTT is the median round trip from the leader to the servers; 0: not measured yet. Small changes are not recorded,
-	// so that the order is steady.
+	// RTT is the median round-trip time from the leader to the servers, or 0 if not measured yet. Small changes are
+	// ignored, which keeps the order stable.
 	RTT time.Duration `json:",omitempty"`
-	// Lineage is the history of the datacenter's catalog; zero: no server has told it.
+	// Lineage identifies the history of its catalog. It is zero until a server reports it.
 	Lineage Lineage
-	// Others are servers that use the name with the data of another history. Nobody follows or asks them.
+	// Others lists servers that use the name but have a different history. They are neither followed nor queried.
 	Others []OtherServer `json:",omitempty"`
 }
 
-// OtherServer is a server with another history than the datacenter whose name it uses.
+// OtherServer is a server whose history differs from that of the datacenter it claims to belong to.
 type OtherServer struct {
 	Name    string
 	Lineage Lineage
-	// Leader is the leader that the server follows, host:port. With one it belongs to a second cluster that is alive;
-	// without one it is left over from an earlier history.
+	// Leader is the host:port of the server's leader. With a leader, the server belongs to a second live cluster.
+	// Without one, it is left over from an earlier history.
 	Leader string `json:",omitempty"`
 }
 
@@ -47,18 +47,17 @@ type StoppedFailover struct {
 	Reason     string `json:",omitempty"`
 }
 
-// MaxDatacenters bounds how many others a datacenter knows. Anybody in the WAN pool can add some.
+// MaxDatacenters bounds the number of remote datacenters. Any member of the WAN pool can add some.
 const MaxDatacenters = 64
 
-// SetDatacenters replaces the list of known datacenters. It does so only if the present list is the one of Index
-// (0: none was ever set); otherwise the Result is not OK. Who goes is no longer taken out of failover either.
-// It exists from level 2 on.
+// SetDatacenters replaces the list of remote datacenters. The stored list's ModifyIndex must equal Index (0 if never
+// set), or the Result is not OK. A removed datacenter also loses its failover exclusion. It requires level 2.
 type SetDatacenters struct {
 	Known []Datacenter
 	Index uint64
 }
 
-// SetFailover takes a datacenter out of failover, or puts it back. It exists from level 2 on.
+// SetFailover excludes a datacenter from failover, or includes it again. It requires level 2.
 type SetFailover struct {
 	Datacenter string
 	Stopped    bool   `json:",omitempty"`
@@ -94,7 +93,7 @@ func (c *SetFailover) apply(t *tx) (Result, error) {
 		return Result{}, err
 	}
 	old := t.datacenters
-	if old == nil { // a list made here would say that there are no others
+	if old == nil { // a list created here would claim that there are no remote datacenters
 		return Result{}, Errorf(Unavailable, "the leader has not listed the datacenters yet; try again")
 	}
 	stopped := slices.DeleteFunc(slices.Clone(old.Stopped), func(s StoppedFailover) bool { return EqualFold(s.Datacenter, c.Datacenter) })
@@ -113,7 +112,7 @@ func (t *tx) setDatacenters(known []Datacenter, stopped []StoppedFailover) {
 	t.tell(watchDatacenters())
 }
 
-// Datacenters returns what the servers agree on about datacenters, nil if that was never set: before level 2.
+// Datacenters returns the replicated list of remote datacenters. It is nil before level 2.
 func (s *Snapshot) Datacenters() (*Datacenters, Mark) {
 	m := Mark{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchDatacenters())}
 	if s.datacenters != nil {
@@ -122,7 +121,7 @@ func (s *Snapshot) Datacenters() (*Datacenters, Mark) {
 	return s.datacenters, m
 }
 
-// Find returns the known datacenter of a name, or nil.
+// Find returns the remote datacenter with the given name, or nil.
 func (d *Datacenters) Find(name string) *Datacenter {
 	if d != nil {
 		for i := range d.Known {
@@ -134,7 +133,7 @@ func (d *Datacenters) Find(name string) *Datacenter {
 	return nil
 }
 
-// StoppedFor returns why a datacenter is out of failover. It is not ok for one that is not.
+// StoppedFor returns why a datacenter is excluded from failover. ok is false if it is not excluded.
 func (d *Datacenters) StoppedFor(name string) (reason string, ok bool) {
 	if d != nil {
 		for _, s := range d.Stopped {

@@ -11,31 +11,30 @@ import (
 	"muster/catalog/acl"
 )
 
-// ServiceDefinition is a service instance as its owner states it, in a config
-// file or over the agent's HTTP API. Each `key` tag holds the name of the JSON
-// key and then its aliases; keys match without regard to case and underscores.
+// ServiceDefinition is a service instance as written in a config file or sent to the agent's HTTP API. Each `key` tag
+// holds the JSON key and then its aliases. Keys match regardless of case and underscores.
 type ServiceDefinition struct {
 	ID                string                    `key:"id"` // empty: Name
 	Name              string                    `key:"name"`
 	Tags              []string                  `key:"tags"`
 	Address           string                    `key:"address"` // empty: the node's
 	Port              int                       `key:"port"`
-	Ports             []ServicePort             `key:"ports"` // by name; one is the default
+	Ports             []ServicePort             `key:"ports"` // named ports; one is the default
 	TaggedAddresses   map[string]ServiceAddress `key:"tagged_addresses"`
 	Meta              map[string]string         `key:"meta"`
 	Weights           *Weights                  `key:"weights"` // nil: DefaultWeights
 	EnableTagOverride bool                      `key:"enable_tag_override"`
-	DNS               *InstanceDNS              `key:"dns"`      // nil: nothing out of the ordinary
+	DNS               *InstanceDNS              `key:"dns"`      // nil: the defaults
 	Locality          *Locality                 `key:"locality"` // nil: the node's
 	Guard             *Guard                    `key:"guard"`    // nil: the agent's default
 	Check             *CheckDefinition          `key:"check"`
 	Checks            []CheckDefinition         `key:"checks"`
-	Token             acl.Secret                `key:"token" json:"-"`      // to register it with; empty: the agent's. It is no part of any row
-	Mesh              *Mesh                     `key:"-" json:",omitempty"` // nil: nothing
+	Token             acl.Secret                `key:"token" json:"-"`      // registers it; empty: the agent's token. Never stored in a row
+	Mesh              *Mesh                     `key:"-" json:",omitempty"` // nil: none
 }
 
-// Problem is one thing wrong with a definition. Field is a path of keys, such as "checks[1].interval";
-// empty: the definition as a whole.
+// Problem is one error in a definition. Field is a key path such as "checks[1].interval", or empty for the whole
+// definition.
 type Problem struct {
 	Field   string
 	Message string
@@ -49,21 +48,21 @@ func (p Problem) Error() string {
 	return p.Field + ": " + p.Message
 }
 
-// Problems is everything wrong with a definition.
+// Problems lists all errors in a definition.
 type Problems []Problem
 
 func (p *Problems) add(field, format string, args ...any) {
 	*p = append(*p, Problem{Field: field, Message: fmt.Sprintf(format, args...)})
 }
 
-// within prefixes the fields of problems of a part.
+// addNested adds the problems of a nested value, and prefixes their fields.
 func (p *Problems) within(prefix string, part Problems) {
 	for _, q := range part {
 		*p = append(*p, Problem{Field: strings.TrimSuffix(prefix+"."+q.Field, "."), Message: q.Message})
 	}
 }
 
-// Err returns nil when there are no problems, else an Invalid error that lists them on one line.
+// Err returns an Invalid error that lists the problems on one line, or nil if there are none.
 func (p Problems) Err() error {
 	switch len(p) {
 	case 0:
@@ -78,8 +77,8 @@ func (p Problems) Err() error {
 	return Errorf(Invalid, "%s", text)
 }
 
-// Normalize fills in what the owner left out: ids, names, weights, and Checks
-// made of Check and Checks, each bound to the service. The receiver is not changed.
+// Normalize returns a copy with defaults for IDs, names and weights. It merges Check into Checks and binds each check
+// to the service.
 func (d ServiceDefinition) Normalize() ServiceDefinition {
 	if d.ID == "" {
 		d.ID = d.Name
@@ -112,7 +111,7 @@ func (d ServiceDefinition) Normalize() ServiceDefinition {
 	return d
 }
 
-// Instance returns a normalised definition as a row of the catalog, without its node.
+// Instance converts a normalized definition to a catalog row, without its node.
 func (d *ServiceDefinition) Instance() *Instance {
 	return &Instance{
 		ID: d.ID, Name: d.Name, Tags: d.Tags, Address: d.Address, Port: d.Port, Ports: d.Ports, TaggedAddresses: d.TaggedAddresses,
@@ -120,7 +119,7 @@ func (d *ServiceDefinition) Instance() *Instance {
 	}
 }
 
-// Normalize fills in the id of a check that stands alone.
+// Normalize returns a copy of a standalone check with defaults for its ID and name.
 func (d CheckDefinition) Normalize() CheckDefinition {
 	if d.ID == "" {
 		d.ID = d.Name
@@ -131,7 +130,7 @@ func (d CheckDefinition) Normalize() CheckDefinition {
 	return d
 }
 
-// Validate returns everything wrong with a definition as its owner stated it, before Normalize.
+// Validate returns all errors in a definition. Call it before Normalize.
 func (d *ServiceDefinition) Validate() Problems {
 	var p Problems
 	if err := validName(d.Name); err != nil {
@@ -189,14 +188,14 @@ func validWeight(p *Problems, field string, w int) {
 	}
 }
 
-// IsURL reports whether the address of a service is a URL, such as grpc://10.0.0.5:9000. Some frameworks
-// register these for their own clients. The catalog stores them, and DNS leaves them out.
+// IsURL reports whether a service's address is a URL, such as grpc://10.0.0.5:9000. Some frameworks register these for
+// their own clients. The catalog stores them, and DNS leaves them out.
 func IsURL(address string) bool {
 	u, err := url.Parse(address)
 	return err == nil && u.Scheme != "" && strings.HasPrefix(address[len(u.Scheme):], "://")
 }
 
-// validAddress accepts an IP address that can be answered with, a host name or a URL; empty means the node's.
+// validAddress accepts a reachable IP address, a host name or a URL. Empty means the node's address.
 func validAddress(p *Problems, field, address string) {
 	if address == "" || IsURL(address) {
 		return

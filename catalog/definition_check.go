@@ -4,46 +4,46 @@ import "muster/catalog/acl"
 
 import "time"
 
-// CheckDefinition is a check as its owner states it. Exactly one of its kinds'
-// own keys says how to probe; see [CheckDefinition.Kind].
+// CheckDefinition is a check as written in a config file or sent to the agent's HTTP API. Exactly one key selects the
+// probe; see [CheckDefinition.Kind].
 type CheckDefinition struct {
-	ID        string     `key:"id,check_id" json:",omitempty"` // empty: made from the service's id, or Name
-	Name      string     `key:"name" json:",omitempty"`        // empty: made from the service's name
+	ID        string     `key:"id,check_id" json:",omitempty"` // empty: derived from the service's ID, or Name
+	Name      string     `key:"name" json:",omitempty"`        // empty: derived from the service's name
 	ServiceID string     `key:"service_id" json:",omitempty"`  // empty: a check of the node
 	Notes     string     `key:"notes" json:",omitempty"`
-	Token     acl.Secret `key:"token" json:"-"`           // to register it with; empty: that of its service
-	Status    Status     `key:"status" json:",omitempty"` // what it starts as; empty: critical
+	Token     acl.Secret `key:"token" json:"-"`           // registers it; empty: its service's token
+	Status    Status     `key:"status" json:",omitempty"` // initial status; empty: critical
 
 	HTTP             string              `key:"http" json:",omitempty"`   // URL
 	Method           string              `key:"method" json:",omitempty"` // empty: GET
 	Header           map[string][]string `key:"header" json:",omitempty"`
 	Body             string              `key:"body" json:",omitempty"`
-	FollowRedirects  *bool               `key:"follow_redirects" json:",omitempty"`  // nil: unless ExpectStatus has a code of redirects
-	DisableRedirects bool                `key:"disable_redirects" json:",omitempty"` // Consul's key; wins
+	FollowRedirects  *bool               `key:"follow_redirects" json:",omitempty"`  // nil: follow, unless ExpectStatus has a redirect code
+	DisableRedirects bool                `key:"disable_redirects" json:",omitempty"` // Consul's key; overrides FollowRedirects
 	ExpectStatus     string              `key:"expect_status" json:",omitempty"`     // see [ParseCodes]; empty: 2xx, and 429 is a warning
 	ExpectBody       string              `key:"expect_body" json:",omitempty"`       // RE2; empty: any
-	HTTP2            bool                `key:"http2" json:",omitempty"`             // HTTP/2 or nothing; without TLS by prior knowledge
+	HTTP2            bool                `key:"http2" json:",omitempty"`             // require HTTP/2; without TLS, by prior knowledge
 
 	TCP       string `key:"tcp" json:",omitempty"` // host:port
 	TCPUseTLS bool   `key:"tcp_use_tls" json:",omitempty"`
 	UDP       string `key:"udp" json:",omitempty"`    // host:port
-	Send      string `key:"send" json:",omitempty"`   // tcp, udp; empty: nothing, in an empty datagram
-	Expect    string `key:"expect" json:",omitempty"` // tcp, udp: RE2 that the answer matches; empty: none is waited for
+	Send      string `key:"send" json:",omitempty"`   // tcp, udp; empty: nothing, or an empty datagram
+	Expect    string `key:"expect" json:",omitempty"` // tcp, udp: RE2 that the reply must match; empty: expect no reply
 
 	GRPC       string `key:"grpc" json:",omitempty"` // host:port, or host:port/service
 	GRPCUseTLS bool   `key:"grpc_use_tls" json:",omitempty"`
 
 	DNS        string   `key:"dns" json:",omitempty"`         // host:port of a name server
-	DNSName    string   `key:"dns_name" json:",omitempty"`    // what it is asked
+	DNSName    string   `key:"dns_name" json:",omitempty"`    // the name to query
 	DNSType    string   `key:"dns_type" json:",omitempty"`    // empty: A; see [DNSTypes]
 	DNSRcode   string   `key:"dns_rcode" json:",omitempty"`   // empty: NOERROR with records; see [DNSRcodes]
-	DNSRecords []string `key:"dns_records" json:",omitempty"` // data of records that the answer must have, among others
+	DNSRecords []string `key:"dns_records" json:",omitempty"` // record data that the answer must contain
 
 	ICMP      string `key:"icmp" json:",omitempty"`       // host
 	OSService string `key:"os_service" json:",omitempty"` // systemd unit; without a suffix, a service
 
 	File   string        `key:"file" json:",omitempty"`
-	MaxAge time.Duration `key:"max_age" json:",omitempty"` // file; 0: any age will do
+	MaxAge time.Duration `key:"max_age" json:",omitempty"` // file; 0: any age
 
 	TTL          time.Duration `key:"ttl" json:",omitempty"`
 	Args         []string      `key:"args,script_args" json:",omitempty"`
@@ -52,17 +52,17 @@ type CheckDefinition struct {
 
 	TLSServerName string `key:"tls_server_name" json:",omitempty"`
 	TLSSkipVerify bool   `key:"tls_skip_verify" json:",omitempty"`
-	TLSCAFile     string `key:"tls_ca_file" json:",omitempty"`   // empty: the system's authorities
+	TLSCAFile     string `key:"tls_ca_file" json:",omitempty"`   // empty: the system's CAs
 	TLSCertFile   string `key:"tls_cert_file" json:",omitempty"` // client certificate; empty: none
 	TLSKeyFile    string `key:"tls_key_file" json:",omitempty"`
 
-	Hold    bool   `key:"hold" json:",omitempty"`     // tcp, http, grpc: probe at once when a connection held open ends
-	Pid     int    `key:"pid" json:",omitempty"`      // probe at once when this process exits; 0: none
-	PidFile string `key:"pid_file" json:",omitempty"` // the same, of the process whose id a file holds
+	Hold    bool   `key:"hold" json:",omitempty"`     // tcp, http, grpc: hold a connection open, and probe immediately when it ends
+	Pid     int    `key:"pid" json:",omitempty"`      // probe immediately when this process exits; 0: none
+	PidFile string `key:"pid_file" json:",omitempty"` // like Pid, read from a file
 
 	Interval      time.Duration `key:"interval" json:",omitempty"`
-	Timeout       time.Duration `key:"timeout" json:",omitempty"`         // 0: the kind's default, never over Interval
-	OutputMaxSize int           `key:"output_max_size" json:",omitempty"` // bytes; 0: MaxCheckOutput, which is also the most
+	Timeout       time.Duration `key:"timeout" json:",omitempty"`         // 0: the kind's default, at most Interval
+	OutputMaxSize int           `key:"output_max_size" json:",omitempty"` // bytes; 0: MaxCheckOutput, which is also the maximum
 
 	SuccessBeforePassing   int `key:"success_before_passing" json:",omitempty"`   // successes in a row; 0 and 1: the first
 	FailuresBeforeWarning  int `key:"failures_before_warning" json:",omitempty"`  // failures in a row; 0: FailuresBeforeCritical
@@ -71,14 +71,14 @@ type CheckDefinition struct {
 	FlapLimit  int           `key:"flap_limit" json:",omitempty"`  // see [CheckDefinition.Flapping]; 0: off
 	FlapWindow time.Duration `key:"flap_window" json:",omitempty"` // 0: by interval and thresholds
 
-	// Observers is how many agents look, the owner among them; the status is what most of them
-	// see. See [CheckDefinition.ValidateObserved]. 0 and 1: the owner alone, or one agent where no agent owns the check.
+	// Observers is how many agents probe the check, including its owner. The majority decides the status; see
+	// [CheckDefinition.ValidateObserved]. With 0 or 1 the owner probes alone, or one agent if the check has no owner.
 	Observers int `key:"observers" json:",omitempty"`
 
-	// Foreign is a check that only Consul can run. Nil: it is one of muster's kinds.
+	// Foreign is set for a check that only Consul can run.
 	Foreign *ForeignCheck `key:"-" json:",omitempty"`
 
-	// Told is a check that nobody probes, because the engine of its container tells how it stands.
+	// Told marks a check whose status comes from a container engine. No agent probes it.
 	Told bool `key:"-" json:",omitempty"`
 
 	// DeregisterCriticalServiceAfter removes the service once the check has been
@@ -86,7 +86,7 @@ type CheckDefinition struct {
 	DeregisterCriticalServiceAfter time.Duration `key:"deregister_critical_service_after" json:",omitempty"`
 }
 
-// InitialStatus is what the check is before its first verdict: critical unless stated.
+// InitialStatus returns the status before the first result. The default is critical.
 func (d *CheckDefinition) InitialStatus() Status {
 	if d.Status == "" {
 		return Critical
@@ -94,8 +94,8 @@ func (d *CheckDefinition) InitialStatus() Status {
 	return d.Status
 }
 
-// ForeignCheck is a kind of check that muster cannot run. It is critical.
+// ForeignCheck describes a kind of check that muster cannot run. Such a check is critical.
 type ForeignCheck struct {
-	Type string // as Consul calls it
-	Why  string // for its output
+	Type string // Consul's name for the kind
+	Why  string // shown as its output
 }

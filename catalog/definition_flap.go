@@ -2,12 +2,11 @@ package catalog
 
 import "time"
 
-// minFlapWindow is the least window that a check gets which states none.
+// minFlapWindow is the shortest default flap window.
 const minFlapWindow = 30 * time.Second
 
-// Flapping returns how many turns to and from critical a check may take within
-// window before it counts as flapping and is held critical until it had no
-// failure for calm. limit 0: it never counts as that.
+// Flapping returns the settings of flap detection. A check flaps when it enters or leaves critical more than limit
+// times within window. It is then held critical until it has had no failure for calm. A limit of 0 disables detection.
 func (d *CheckDefinition) Flapping() (limit int, window, calm time.Duration) {
 	if d.FlapLimit <= 0 {
 		return 0, 0, 0
@@ -15,14 +14,14 @@ func (d *CheckDefinition) Flapping() (limit int, window, calm time.Duration) {
 	interval := max(d.Interval, MinInterval)
 	window = d.FlapWindow
 	if window == 0 {
-		// Time for twice as many turns, taken as fast as can be.
+		// This fits twice the limit of transitions at the fastest possible rate.
 		downAndUp := max(d.FailuresBeforeCritical, 1) + max(d.SuccessBeforePassing, 1)
 		window = max(minFlapWindow, time.Duration(d.FlapLimit*downAndUp)*interval)
 	}
 	return d.FlapLimit, window, max(window/3, 2*interval)
 }
 
-// maxFlapLimit bounds what is remembered of a check.
+// maxFlapLimit bounds the history that flap detection keeps for a check.
 const maxFlapLimit = 1000
 
 func (d *CheckDefinition) validateFlapping(p *Problems) {

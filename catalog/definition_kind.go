@@ -23,21 +23,22 @@ const (
 	KindFile      Kind = "file"
 	KindTTL       Kind = "ttl"
 	KindAlias     Kind = "alias"
-	// KindForeign is a check that no agent can run, see [ForeignCheck].
+	// KindForeign is a check that no agent can run; see [ForeignCheck].
 	KindForeign Kind = "foreign"
-	// KindContainer is the health check of a container, which its engine runs and tells.
+	// KindContainer is a container's health check, which its engine runs.
 	KindContainer Kind = "container"
-	// KindNone is a check without a probe of its own, such as maintenance: it changes when told to.
+	// KindNone is a check without a probe, such as maintenance. Only requests change it.
 	KindNone Kind = ""
 )
 
-// kindKeys are the keys that make a check one of a kind. A new kind is its constant, a line here, and one in package probes.
+// kindKeys lists the keys that select a check's kind. A new kind needs a constant, a line here and a line in package
+// probes.
 var kindKeys = []struct {
 	key    string
 	kind   Kind
 	set    func(*CheckDefinition) bool
-	valid  func(*CheckDefinition) error // of the key's value; nil: any will do
-	remote bool                         // agents that do not own the check can probe it
+	valid  func(*CheckDefinition) error // validates the key's value; may be nil
+	remote bool                         // remote observers can probe it
 }{
 	{"http", KindHTTP, func(d *CheckDefinition) bool { return d.HTTP != "" }, validURL, true},
 	{"tcp", KindTCP, func(d *CheckDefinition) bool { return d.TCP != "" }, func(d *CheckDefinition) error { return validHostPort(d.TCP) }, true},
@@ -62,13 +63,13 @@ func Kinds() []Kind {
 	return slices.Compact(out)
 }
 
-// Probing reports whether checks of the kind look at their target at intervals,
-// rather than being told (ttl) or following the catalog (alias).
+// Probing reports whether checks of this kind probe their target at an interval. TTL and alias checks, for example, do
+// not.
 func (k Kind) Probing() bool {
 	return k != KindNone && k != KindTTL && k != KindAlias && k != KindForeign && k != KindContainer
 }
 
-// Kind returns how a valid definition is probed.
+// Kind returns the kind of a valid definition.
 func (d *CheckDefinition) Kind() Kind {
 	if d.Foreign != nil {
 		return KindForeign
@@ -84,7 +85,7 @@ func (d *CheckDefinition) Kind() Kind {
 	return KindNone
 }
 
-// Type is what the catalog calls the kind of the check. One that no agent can run keeps the name its owner gave it.
+// Type returns the kind's name in the catalog. A foreign check keeps Consul's name.
 func (d *CheckDefinition) Type() string {
 	if d.Foreign != nil {
 		return d.Foreign.Type
@@ -92,7 +93,7 @@ func (d *CheckDefinition) Type() string {
 	return string(d.Kind())
 }
 
-// validateKind judges the keys that say what is probed.
+// validateKind validates the keys that describe the probe.
 func (d *CheckDefinition) validateKind(p *Problems) {
 	kind := d.Kind()
 	if kind == KindForeign || kind == KindContainer {

@@ -2,16 +2,15 @@ package catalog
 
 import "strings"
 
-// MaxObservers is how many agents may look at one check.
+// MaxObservers is the most agents that may probe one check.
 const MaxObservers = 15
 
-// Probe returns what is needed to probe the check and no more, as agents other than the
-// owner get to know it; see [Check.Definition].
+// Probe returns only the fields that remote observers need; see [Check.Definition].
 func (d *CheckDefinition) Probe() *CheckDefinition {
 	p := *d
 	p.ID, p.Name, p.ServiceID, p.Notes = "", "", "", ""
 	if len(p.Header) == 0 {
-		p.Header = nil // as it comes back from the log
+		p.Header = nil // matches the form that the log returns
 	}
 	if len(p.DNSRecords) == 0 {
 		p.DNSRecords = nil
@@ -22,8 +21,8 @@ func (d *CheckDefinition) Probe() *CheckDefinition {
 	return &p
 }
 
-// ValidateObserved returns why agents other than the owner must not or cannot probe the check: it would
-// have them run programs, read files, or look at what is their own.
+// ValidateObserved returns the reasons why remote observers must not probe the check: they would run programs, read
+// files or probe themselves.
 func (d *CheckDefinition) ValidateObserved() Problems {
 	var p Problems
 	var can []string

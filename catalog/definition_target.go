@@ -9,17 +9,17 @@ import (
 	"strings"
 )
 
-// maxPattern is how long a pattern may be, in bytes. Matching takes time in proportion to it.
+// maxExpectBytes bounds an expect pattern. Matching time grows with its length.
 const maxPattern = 1024
 
-// DNSTypes are the types that a dns check may ask for, with their numbers.
+// DNSTypes returns the record types that a DNS check may query, with their numbers.
 func DNSTypes() map[string]uint16 {
 	return map[string]uint16{
 		"A": 1, "NS": 2, "CNAME": 5, "SOA": 6, "PTR": 12, "MX": 15, "TXT": 16, "AAAA": 28, "SRV": 33,
 	}
 }
 
-// DNSRcodes are the response codes that a dns check may expect, with their numbers.
+// DNSRcodes returns the response codes that a DNS check may expect, with their numbers.
 func DNSRcodes() map[string]uint16 {
 	return map[string]uint16{"NOERROR": 0, "FORMERR": 1, "SERVFAIL": 2, "NXDOMAIN": 3, "NOTIMP": 4, "REFUSED": 5}
 }
@@ -43,8 +43,8 @@ func (d *CheckDefinition) validateQuestion(p *Problems) {
 
 func list(names map[string]uint16) string { return strings.Join(slices.Sorted(maps.Keys(names)), ", ") }
 
-// validateForeign refuses what would have no effect: keys that belong to other kinds.
-// Those that were accepted before and Consul's are let pass, as Consul does.
+// validateUnusedKeys rejects keys that belong to another kind. Consul's keys and those that earlier releases accepted
+// stay allowed.
 func (d *CheckDefinition) validateForeign(p *Problems, k Kind) {
 	for _, f := range []struct {
 		key   string
@@ -113,14 +113,14 @@ func (d *CheckDefinition) validateWakers(p *Problems) {
 }
 
 // Codes is a set of HTTP status codes.
-type Codes [][2]int // ranges, both ends included
+type Codes [][2]int // inclusive ranges
 
 // Has reports whether a code is in the set.
 func (c Codes) Has(code int) bool {
 	return slices.ContainsFunc(c, func(r [2]int) bool { return r[0] <= code && code <= r[1] })
 }
 
-// ParseCodes reads a set of status codes such as "200-299,401". The empty string is the empty set.
+// ParseCodes parses a set of status codes such as "200-299,401". The empty string is the empty set.
 func ParseCodes(s string) (Codes, error) {
 	if s == "" {
 		return nil, nil

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Bounds of a check's times. Under MinInterval a probe is load, not news.
+// Lower limits of a check's durations. Probing faster than MinInterval only adds load.
 const (
 	MinInterval = 100 * time.Millisecond
 	MinTTL      = 100 * time.Millisecond
@@ -14,8 +14,8 @@ const (
 	MinDeregisterAfter = time.Minute
 )
 
-// Validate returns everything wrong with a check definition. Inside a service
-// definition (ofService) the id and the name may be missing.
+// Validate returns all errors in a check definition. Inside a service definition (ofService), the ID and name are
+// optional.
 func (d *CheckDefinition) Validate(ofService bool) Problems {
 	var p Problems
 	if !ofService && d.ID == "" && d.Name == "" {

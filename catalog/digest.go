@@ -12,14 +12,14 @@ import (
 	"muster/catalog/internal/rowjson"
 )
 
-// DigestVersion names the way in which rows are hashed. Digests of two versions cannot be compared.
-// Raise it whenever a row that an earlier release can hold gets another hash; TestDigestIsStable tells.
+// DigestVersion identifies how rows are hashed. Digests of different versions cannot be compared. Raise it whenever a
+// row that an earlier release can hold gets a different hash; TestDigestIsStable detects that.
 const DigestVersion = 1
 
-// A digest is the sum of the hashes of all rows, so their order does not matter and a write costs one hash for each row that comes or goes.
-// It finds accidents. It is no defence against somebody who forges rows.
+// A digest is the sum of all row hashes. Row order does not matter, and a write costs one hash per added or removed
+// row. A digest detects accidents, not forgery.
 
-// audience says who holds a row: all followers that know this [Level] of the feed, or servers alone.
+// audience says who holds a row: followers from this [catalog.Level] on, or servers only.
 type audience int
 
 const (
@@ -27,10 +27,10 @@ const (
 	serversOnly  audience = Level + 1
 )
 
-// rowSums are the sums of the hashes of rows, by audience.
+// rowSums holds the sum of row hashes for each audience.
 type rowSums [serversOnly + 1]uint64
 
-// upTo returns the sum of all rows that an audience holds.
+// upTo returns the sum over all rows that an audience holds.
 func (s *rowSums) upTo(last audience) (sum uint64) {
 	for _, part := range s[:last+1] {
 		sum += part
@@ -38,15 +38,15 @@ func (s *rowSums) upTo(last audience) (sum uint64) {
 	return sum
 }
 
-// FeedDigest returns the digest of the rows that a follower holds which knows the feed up to a level.
+// FeedDigest returns the digest of the rows that a follower of the given level holds.
 func (s *Snapshot) FeedDigest(level int) uint64 { return s.sums.upTo(audience(min(level, Level))) }
 
-// hasher hashes rows, for one goroutine. A nil one does nothing: batches that are only tried out need no digest.
+// hasher hashes rows for one goroutine. A nil hasher does nothing, because trial batches need no digest.
 type hasher struct {
 	w rowjson.Writer
 }
 
-// add counts a row that comes.
+// add includes a row in the sums.
 func (h *hasher) add(to *rowSums, row any) {
 	if h != nil {
 		who, hash := h.hash(row)
@@ -54,7 +54,7 @@ func (h *hasher) add(to *rowSums, row any) {
 	}
 }
 
-// drop counts a row that goes.
+// drop removes a row from the sums.
 func (h *hasher) drop(from *rowSums, row any) {
 	if h != nil {
 		who, hash := h.hash(row)
@@ -62,8 +62,9 @@ func (h *hasher) drop(from *rowSums, row any) {
 	}
 }
 
-// hash returns who holds a row, and the hash of its canonical form. That form is the same in every release and after every snapshot, and on
-// servers and followers: it has hashes in place of secrets, and leaves out what a release words or derives in its own way.
+// hash returns a row's audience and the hash of its canonical form. That form is the same in every release, after every
+// snapshot, and on servers and followers. It has hashes instead of secrets, and omits texts and derived values that may
+// differ between releases.
 func (h *hasher) hash(row any) (audience, uint64) {
 	switch r := row.(type) {
 	case *Node:
@@ -94,7 +95,7 @@ func (h *hasher) hash(row any) (audience, uint64) {
 		return serversOnly, h.plain(recordGrave, r.Key, r.Index)
 	case *Delay:
 		return serversOnly, h.plain(recordDelay, r.Key, uint64(r.Delay), r.Index)
-	case *memory: // without the outcome, which has the texts of errors
+	case *memory: // the outcome is omitted, because error texts differ between releases
 		return serversOnly, h.plain(recordMemory, string(r.ID[:]), r.Index)
 	case *Session:
 		return serversOnly, h.json(recordSession, r)
@@ -110,7 +111,7 @@ func (h *hasher) hash(row any) (audience, uint64) {
 	panic(fmt.Sprintf("catalog: rows of type %T have no canonical form", row))
 }
 
-// audienceOf returns who holds the version of a resource.
+// audienceOf returns who holds a resource's version row.
 func audienceOf(resource string) audience {
 	if !ofDiscovery(resource) {
 		return serversOnly
@@ -123,7 +124,7 @@ func audienceOf(resource string) audience {
 	return allFollowers
 }
 
-// plain hashes a text of any bytes and some numbers.
+// binary hashes arbitrary bytes and some numbers.
 func (h *hasher) plain(k recordKind, text string, numbers ...uint64) uint64 {
 	b := append(h.w.Data[:0], byte(k))
 	for _, n := range numbers {
@@ -133,23 +134,23 @@ func (h *hasher) plain(k recordKind, text string, numbers ...uint64) uint64 {
 	return xxhash.Sum64(h.w.Data)
 }
 
-// json hashes a row as snapshots have it.
+// json hashes a row in its snapshot encoding.
 func (h *hasher) json(k recordKind, row any) uint64 {
 	h.w.Data = append(h.w.Data[:0], byte(k))
-	_ = h.w.Any(row) // rows are made of commands and snapshots, which are JSON
+	_ = h.w.Any(row) // cannot fail: rows come from commands and snapshots, which are JSON
 	return xxhash.Sum64(h.w.Data)
 }
 
-// hashFields is [hasher.json] for rows that have a function which writes their fields.
+// hashFields is [hasher.json] for rows with a fast encoder.
 func hashFields[T any](h *hasher, k recordKind, row *T, write func(*rowjson.Writer, *T)) uint64 {
 	h.w.Data = append(h.w.Data[:0], byte(k))
 	h.w.Begin()
 	write(&h.w, row)
-	_ = h.w.End() // as in json
+	_ = h.w.End() // cannot fail, as in json
 	return xxhash.Sum64(h.w.Data)
 }
 
-// changeACL counts the rows in which two versions of the ACL tables differ.
+// changeACL updates the sums with the rows that differ between two versions of the ACL tables.
 func (h *hasher) changeACL(sums *rowSums, was, now acl.Tables) {
 	if h == nil {
 		return
@@ -158,7 +159,7 @@ func (h *hasher) changeACL(sums *rowSums, was, now acl.Tables) {
 	sums[levelACL] += now.Bootstrapped() - was.Bootstrapped()
 }
 
-// sumOf returns the sums of all rows of a table.
+// sumOf returns the sums over all rows of a table.
 func sumOf[T any](table rowsOf[T]) (sums rowSums) {
 	var h hasher
 	for row := range table.all() {
@@ -179,7 +180,8 @@ func (s *rowSums) drop(other rowSums) {
 	}
 }
 
-// sumOfUnpacked returns the sums of all rows but nodes, instances and checks, which a restore hashes before it packs them.
+// sumOfUnpacked returns the sums over all rows except nodes, instances and checks. A restore hashes those before it
+// packs them.
 func (t *tables) sumOfUnpacked() (sums rowSums) {
 	for _, part := range []rowSums{
 		sumOf(&t.versions), sumOf(&t.coordinates), sumOf(&t.observations), sumOf(&t.turns), sumOf(&t.brakes), sumOf(&t.events), sumOf(&t.queries),

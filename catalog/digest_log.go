@@ -13,7 +13,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Digest stands for all replicated rows of a server at one index.
+// Digest summarizes all replicated rows of a server at one index.
 type Digest struct {
 	Version int // see [DigestVersion]
 	Lineage Lineage
@@ -28,12 +28,12 @@ func (d Digest) Comparable(other Digest) bool {
 	return d == other
 }
 
-// DigestAt returns the digest that the rows had at an index. It is not ok if the state has not reached the index, or if that was before
-// the last restore, the last change of level, or more than 16,384 changes ago. Servers apply entries in batches of their own and at their own
-// pace, so while writes go on they are rarely at the same index together.
+// DigestAt returns the digest at a raft index. Servers apply entries at their own pace, so under load they compare past
+// digests. ok is false if the index is not reached yet, or lies before the last restore, before the last level change
+// or more than 16,384 changes back.
 func (s *State) DigestAt(index uint64) (d Digest, ok bool) { return s.digests.at(index) }
 
-// AwaitDigest is [State.DigestAt] once the state has reached the index, or ctx has ended.
+// AwaitDigest waits until the state reaches index or ctx ends, and then returns [State.DigestAt].
 func (s *State) AwaitDigest(ctx context.Context, index uint64) (d Digest, ok bool) {
 	for s.Applied() < index && ctx.Err() == nil {
 		select {
@@ -44,25 +44,25 @@ func (s *State) AwaitDigest(ctx context.Context, index uint64) (d Digest, ok boo
 	return s.DigestAt(index)
 }
 
-// keptDigests is how many changes back a digest is known, at least: 2 s of the fastest writes.
+// keptDigests is the minimum number of past digests. It covers 2 s at the highest write rate.
 const keptDigests = 16 << 10
 
-// digestLog has the recent digests of a state, all of one lineage and level. The goroutine that applies commands writes it.
+// digestLog holds a state's recent digests, all of one lineage and level. Only the applying goroutine writes it.
 type digestLog struct {
 	mu      sync.Mutex
 	newest  Digest
 	changes []digestChange // oldest first
 
-	// Only for the writer: the hashes of the rows that stand in no table.
+	// Cached hashes of the rows outside any table. Only the writer uses them.
 	autopilot   hashed[Autopilot]
 	datacenters hashed[Datacenters]
 	zoneKeys    hashed[zonekeys.Set]
 }
 
-// digestChange is a sum, and the index from which on the rows had it.
+// digestChange is a sum and the first index at which it held.
 type digestChange struct{ index, sum uint64 }
 
-// hashed is a row with its hash, 0 for none.
+// cachedHash remembers the hash of one row.
 type hashed[T any] struct {
 	row  *T
 	hash uint64
@@ -78,7 +78,7 @@ func (c *hashed[T]) of(h *hasher, k recordKind, row *T) uint64 {
 	return c.hash
 }
 
-// hashZone hashes the row of the DNS zones. Most registrations change it, so it avoids JSON.
+// hashZone hashes the zone row. Most registrations change that row, so it avoids JSON.
 func hashZone(h *hasher, z *Zone) uint64 {
 	if z == nil {
 		return 0
@@ -96,7 +96,7 @@ func hashZone(h *hasher, z *Zone) uint64 {
 	return h.plain(recordZone, "", z.Index, uint64(z.Offset), settings, switches)
 }
 
-// note records the digest of the rows at an index. With restart, the digests before it are of other rows.
+// record stores the digest at an index. restart discards the earlier digests.
 func (l *digestLog) note(h *hasher, t *tables, index uint64, restart bool) {
 	sum := t.sums.upTo(serversOnly) + hashZone(h, t.zone) + l.autopilot.of(h, recordAutopilot, t.autopilot) +
 		l.datacenters.of(h, recordDatacenters, t.datacenters) + l.zoneKeys.of(h, recordZoneKeys, t.zoneKeys)
@@ -126,14 +126,15 @@ func (l *digestLog) at(index uint64) (Digest, bool) {
 	return d, true
 }
 
-// conceal hashes a sum before it leaves the server. The difference of two plain sums is the hash of what was written between them, so
-// whoever saw both could test guesses of a secret value.
+// conceal hashes a sum before it leaves the server. The difference between two raw sums is the hash of the write
+// between them, which would let an observer test guesses of a secret value.
 func conceal(sum uint64) uint64 {
 	hash := sha256.Sum256(binary.BigEndian.AppendUint64(nil, sum))
 	return binary.BigEndian.Uint64(hash[:])
 }
 
-// noteDigest records the digest of the rows at an index. A copy records none: its source tells its digest when both are at the same index.
+// recordDigest stores the digest at an index. A follower stores none, because its server sends a digest only when both
+// are at the same index.
 func (s *State) noteDigest(t *tables, index uint64, restart bool) {
 	if !s.copy {
 		s.digests.note(&s.hasher, t, index, restart)

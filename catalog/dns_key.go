@@ -6,7 +6,8 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// SetTSIGKey creates a key, or with Update changes one, which keeps its secret or algorithm if the command has none. It exists from level 3 on.
+// SetTSIGKey creates a key, or changes one if Update is set. An update without a secret or algorithm keeps the stored
+// one. It requires level 3.
 type SetTSIGKey struct {
 	Key    dynamic.Key
 	Update bool `json:",omitempty"`
@@ -18,13 +19,13 @@ type DeleteTSIGKey struct{ Name string }
 func (*SetTSIGKey) kind() kind    { return kindSetTSIGKey }
 func (*DeleteTSIGKey) kind() kind { return kindDeleteTSIGKey }
 
-// resTSIGKeys is the resource of all keys. Followers do not get them: client agents need no secrets.
+// resTSIGKeys is the resource of all TSIG keys. Followers do not receive it, because client agents need no secrets.
 const resTSIGKeys = "tsig-keys"
 
 func layoutOfTSIGKeys() *layout[dynamic.Key] {
 	return &layout[dynamic.Key]{
 		indexes: []index[dynamic.Key]{{order: func(a, b *dynamic.Key) int { return strings.Compare(a.Name, b.Name) }}},
-		watches: func(*dynamic.Key, func(watchKey)) {}, // by their resource
+		watches: func(*dynamic.Key, func(watchKey)) {}, // watched through their resource
 	}
 }
 
@@ -84,16 +85,16 @@ func (t *tables) takesDNS() error {
 	return nil
 }
 
-// TakesDNS returns why commands about keys and records of DNS must not get into the log yet, or nil. Servers that do not know them stop
-// at them, so whoever sends one asks first.
+// RequireDNSLevel returns an error while commands for TSIG keys and DNS records must stay out of the log. Senders call
+// it first, because a server stops at a command that it does not know.
 func (s *Snapshot) TakesDNS() error { return s.takesDNS() }
 
-// TSIGKey returns the key of a name, without regard to case, or nil. Client agents have none.
+// TSIGKey returns the key with the given name, ignoring case, or nil. Client agents hold no keys.
 func (s *Snapshot) TSIGKey(name string) *dynamic.Key {
 	return s.tsigKeys.first(byID, tsigKeyNamed(dynamic.KeyName(name)))
 }
 
-// TSIGKeys returns all keys, with their secrets, in the order of their names.
+// TSIGKeys returns all keys with their secrets, sorted by name.
 func (s *Snapshot) TSIGKeys() ([]*dynamic.Key, Mark) {
 	return collect(s.tsigKeys.rows(byID, nil)), s.mark(resTSIGKeys, resRestored)
 }

@@ -8,27 +8,28 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// ChangeRecords is what an update of a DNS zone comes to. The leader has checked it against the rows of Basis, which is the index of the
-// last change of any record; if another one came between, the Result is not OK. It exists from level 3 on.
+// ChangeRecords applies a dynamic DNS update. The leader validated it against the records at index Basis. If any record
+// has changed since, the Result is not OK. It requires level 3.
 type ChangeRecords struct {
 	Put    []dynamic.Record `json:",omitempty"`
 	Remove []dynamic.ID     `json:",omitempty"`
 	Basis  uint64           `json:",omitempty"`
-	// Key made the update, and KeyIndex is its ModifyIndex.
+	// Key is the TSIG key that signed the update, and KeyIndex is its ModifyIndex.
 	Key      string `json:",omitempty"`
 	KeyIndex uint64 `json:",omitempty"`
-	// Checked says that a server has applied the change. Client agents get it so. They know neither the level nor the keys.
+	// Checked means that a server has already applied the change. Feed followers get this form, because they know
+	// neither the level nor the keys.
 	Checked bool `json:",omitempty"`
 }
 
-// DropRecords removes records that nobody has written again since their ModifyIndex: they have lived out their time, or an operator
-// removes them. It exists from level 3 on.
+// DropRecords deletes expired records, or those that an operator names. It skips a record that was written after the
+// given ModifyIndex. It requires level 3.
 type DropRecords struct {
 	Records []DroppedRecord
 	Checked bool `json:",omitempty"` // as in ChangeRecords
 }
 
-// DroppedRecord is one of [DropRecords].
+// DroppedRecord names one record for [DropRecords].
 type DroppedRecord struct {
 	dynamic.ID
 	ModifyIndex uint64
@@ -37,7 +38,7 @@ type DroppedRecord struct {
 func (*ChangeRecords) kind() kind { return kindChangeRecords }
 func (*DropRecords) kind() kind   { return kindDropRecords }
 
-// resRecords is the resource of all records.
+// resRecords is the resource of all dynamic DNS records.
 const (
 	prefixOfRecords = "dns/"
 	resRecords      = prefixOfRecords + "records"
@@ -58,7 +59,7 @@ func layoutOfRecords() *layout[dynamic.Record] {
 		},
 		watches: func(r *dynamic.Record, touch func(watchKey)) {
 			touch(watchRecords(r.Owner))
-			for above := range r.Owner.Above { // they exist for the sake of this one
+			for above := range r.Owner.Above { // this record makes them empty non-terminals
 				touch(watchRecords(above))
 			}
 		},
@@ -69,7 +70,7 @@ func layoutOfRecords() *layout[dynamic.Record] {
 func layoutOfUsage() *layout[dynamic.Usage] {
 	return &layout[dynamic.Usage]{
 		indexes: []index[dynamic.Usage]{{order: func(a, b *dynamic.Usage) int { return strings.Compare(a.Key, b.Key) }}},
-		watches: func(*dynamic.Usage, func(watchKey)) {}, // it moves with the records
+		watches: func(*dynamic.Usage, func(watchKey)) {}, // changes only with the records
 	}
 }
 
@@ -83,7 +84,7 @@ func recordsAt(owner dynamic.Name) span[dynamic.Record] {
 	return func(r *dynamic.Record) int { return strings.Compare(string(r.Owner), string(owner)) }
 }
 
-// recordsFrom are those at a name and below it.
+// recordsFrom selects the records at and below a name.
 func recordsFrom(owner dynamic.Name) span[dynamic.Record] {
 	return func(r *dynamic.Record) int {
 		if strings.HasPrefix(string(r.Owner), string(owner)) {
@@ -172,7 +173,7 @@ func (t *tx) removeRecord(r *dynamic.Record) {
 	t.count(r, -1)
 }
 
-// count keeps how much there is of a key and of all.
+// addUsage updates the usage of the record's key and the total usage.
 func (t *tables) count(r *dynamic.Record, by int) {
 	for _, key := range [...]string{"", r.Key} {
 		next := t.usage(key).Add(r, by)
@@ -191,11 +192,11 @@ func (t *tables) usage(key string) dynamic.Usage {
 	return dynamic.Usage{Key: key}
 }
 
-// RecordUsage returns how much a key has written, or with an empty name what all have.
+// RecordUsage returns how much a TSIG key has written. An empty name gives the total.
 func (s *Snapshot) RecordUsage(key string) dynamic.Usage { return s.usage(key) }
 
-// WatchRecords returns the records that updates added at a name, and whether there are others below it. The channel is closed when that may
-// have changed.
+// WatchRecords returns the dynamic records at a name, and whether there are any below it. The channel closes when that
+// may have changed.
 func (s *Snapshot) WatchRecords(owner dynamic.Name) (at []*dynamic.Record, below bool, changed <-chan struct{}) {
 	for r := range s.records.rows(byID, recordsFrom(owner)) {
 		if r.Owner != owner {
@@ -207,12 +208,13 @@ func (s *Snapshot) WatchRecords(owner dynamic.Name) (at []*dynamic.Record, below
 	return at, below, s.watch(watchRecords(owner))
 }
 
-// HasRecords reports whether updates added a record at a name or below it.
+// HasRecords reports whether there is a dynamic record at or below a name.
 func (s *Snapshot) HasRecords(owner dynamic.Name) bool {
 	return s.records.len() > 0 && s.records.first(byID, recordsFrom(owner)) != nil
 }
 
-// Records returns the records that updates added, those of one key or with an empty name all. Names below others follow them.
+// Records returns the dynamic records of one TSIG key, or all of them for an empty name. Each name comes before the
+// names below it.
 func (s *Snapshot) Records(key string) ([]*dynamic.Record, Mark) {
 	m := s.RecordsMark()
 	if key != "" {
@@ -221,11 +223,11 @@ func (s *Snapshot) Records(key string) ([]*dynamic.Record, Mark) {
 	return collect(s.records.rows(byID, nil)), m
 }
 
-// RecordsMark says when any record last changed, and tells when one does.
+// RecordsQueryIndex returns the query index of all dynamic records.
 func (s *Snapshot) RecordsMark() Mark { return s.mark(resRecords, resRestored) }
 
-// EndedRecords returns the command that removes the records which have lived out their time, or some of them, nil without any, and when the
-// next one has. Without a next one that is not ok.
+// ExpiredRecords returns a command that deletes expired records, or nil. It also returns when to call again. ok is
+// false if no other record expires.
 func (s *Snapshot) EndedRecords(now time.Time) (c *DropRecords, next time.Time, ok bool) {
 	for r := range s.records.rows(recordsByEnd, nil) {
 		if r.Ends().After(now) {
@@ -241,7 +243,8 @@ func (s *Snapshot) EndedRecords(now time.Time) (c *DropRecords, next time.Time, 
 	return c, time.Time{}, false
 }
 
-// RecordsIndex is the index of the last change of a record, 0 if there never was one. It is the Basis of a [ChangeRecords].
+// RecordsIndex returns the raft index of the last change to a dynamic record, or 0. It is the Basis of a
+// [command.ChangeRecords].
 func (s *Snapshot) RecordsIndex() uint64 { return s.recordsIndex() }
 
 func (t *tables) recordsIndex() uint64 {

@@ -1,11 +1,7 @@
-// Package catalog is the domain of muster: nodes, service instances, checks and
-// key/value pairs, the commands that change them, and the queries that read them.
+// Package catalog defines muster's domain: nodes, service instances, checks, keys, sessions and the other replicated
+// rows, with their validation and error codes. It does no I/O and reads no clock.
 //
-// [State] is a deterministic machine. [State.Apply] takes a raft index and a
-// [Command] and nothing else: no clock, no randomness, no I/O, so every replica
-// that applies the same log holds the same rows. Readers take a [Snapshot],
-// which never changes under them. DESIGN.md tells how rows and watches are kept.
+// Package catalog/command defines the changes to these rows. Package catalog/state applies them and answers queries.
 //
-// Rows handed out by queries are shared with every other reader and must not be
-// modified; copy a row before changing it.
+// Rows that a query returns are shared with all other readers. Copy a row before you change it.
 package catalog

@@ -5,24 +5,24 @@ import (
 	"fmt"
 )
 
-// Code classifies an error for clients: [Code.HTTPStatus] maps codes to HTTP statuses, and a table in the DNS server maps them to rcodes.
-// The set is closed. Codes travel over RPC, so their text is part of the protocol.
+// Code classifies an error for clients. [Code.HTTPStatus] maps codes to HTTP statuses, and the DNS server maps them to
+// rcodes. The set is closed. Codes travel over RPC, so their text is part of the protocol.
 type Code string
 
 const (
-	// Internal is a failure of muster itself. It is the code of every error that carries none.
+	// Internal is a failure of muster itself. It is also the code of every error without one.
 	Internal Code = "internal"
-	// Invalid is input that can never succeed as sent; the message names the field.
+	// Invalid is input that can never succeed as sent. The message names the field.
 	Invalid Code = "invalid"
 	// NotFound is a reference to a row that does not exist.
 	NotFound Code = "not_found"
-	// Conflict is input that contradicts the state, such as a node name owned by another node id.
+	// Conflict is input that contradicts the state, such as a node name that belongs to another node ID.
 	Conflict Code = "conflict"
-	// Denied is a caller that may not do this.
+	// Denied means that the caller lacks a permission.
 	Denied Code = "denied"
-	// TooLarge is input over a size limit; nothing reached the raft log.
+	// TooLarge is input over a size limit. Nothing was written.
 	TooLarge Code = "too_large"
-	// Unavailable is a state that will pass: no leader, not ready, shutting down. The caller may retry.
+	// Unavailable is a temporary condition: no leader, not ready, shutting down. The caller may retry.
 	Unavailable Code = "unavailable"
 )
 
@@ -32,7 +32,7 @@ type Error struct {
 	err  error // text and causes
 }
 
-// Errorf makes an error with a code. A %w verb keeps its cause for errors.Is and errors.As.
+// Errorf returns an error with a code. A %w verb keeps the cause for errors.Is and errors.As.
 func Errorf(code Code, format string, args ...any) error {
 	return &Error{Code: code, err: fmt.Errorf(format, args...)}
 }
@@ -40,11 +40,10 @@ func Errorf(code Code, format string, args ...any) error {
 // Error implements error.
 func (e *Error) Error() string { return e.err.Error() }
 
-// Unwrap returns the formatted error, and so whatever it wraps.
+// Unwrap returns the formatted error, which wraps any cause.
 func (e *Error) Unwrap() error { return e.err }
 
-// CodeOf returns the code of the outermost Error in err's chain, Internal for an
-// error that has none, and "" for nil.
+// CodeOf returns the code of the outermost Error in err's chain. It returns Internal if there is none, and "" for nil.
 func CodeOf(err error) Code {
 	if err == nil {
 		return ""

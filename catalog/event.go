@@ -7,47 +7,47 @@ import (
 	"slices"
 )
 
-// Event is something that somebody told all agents of a datacenter, or those that the filters
-// name. The state keeps the last [MaxEvents], in the order of the log.
+// Event is a user event for all agents of a datacenter, or for those that match its filters. The state keeps the last
+// [MaxEvents] in log order.
 type Event struct {
 	ID      string // UUID
 	Name    string
 	Payload []byte `json:",omitempty"` // opaque; nil: none
-	// Filters are regular expressions (RE2) that match anywhere in a name; empty: any. An agent is
-	// meant if its node's name matches, and an instance on it is of a service, and with a tag, that match.
+	// The filters are unanchored RE2 patterns, and an empty one matches everything. An agent matches if its node name
+	// does and one of its instances has a matching service and tag.
 	NodeFilter    string `json:",omitempty"`
 	ServiceFilter string `json:",omitempty"`
 	TagFilter     string `json:",omitempty"`
-	Index         uint64 // at which it was fired
+	Index         uint64 // raft index at which it was fired
 
-	filters *eventFilters // compiled; the same for all who look
+	filters *eventFilters // set by Compile and shared by all readers
 }
 
-// ExecEvent is the name of events that ask agents to run something. Others whose names
-// begin with an underscore cannot be fired, and no such event is listed.
+// ExecEvent is the name of remote execution events. No other name that starts with an underscore can be fired, and no
+// such event is listed.
 const ExecEvent = "_rexec"
 
-// Bounds of events.
+// Limits of events.
 const (
 	MaxEvents       = 256
 	MaxEventPayload = 4 << 10
 	maxEventName    = 128
 )
 
-// FireEvent appends an event. Its Result tells the event's id, see [Result.EventID].
+// FireEvent appends an event. [Result.EventID] returns its ID.
 type FireEvent struct {
 	Name          string
 	Payload       []byte `json:",omitempty"`
 	NodeFilter    string `json:",omitempty"`
 	ServiceFilter string `json:",omitempty"`
 	TagFilter     string `json:",omitempty"`
-	// Seed is random; whoever fires the event makes it. Of it and of the index in the log the id is made.
+	// Seed is a random number from the sender. The event's ID is derived from it and the raft index.
 	Seed uint64
 }
 
 func (*FireEvent) kind() kind { return kindFireEvent }
 
-// Validate reports what is wrong with an event, and its filters in particular.
+// Validate returns an error for a malformed event or filter.
 func (c *FireEvent) Validate() error {
 	if err := c.check(); err != nil {
 		return err
@@ -60,7 +60,8 @@ func (c *FireEvent) Validate() error {
 	return nil
 }
 
-// check is Validate but for what may depend on the version of the program: whether filters compile.
+// ValidateFields is Validate without compiling the filters. Its result is the same in every release, so the state can
+// use it.
 func (c *FireEvent) check() error {
 	switch {
 	case c.Name == "" || hasControl(c.Name):
@@ -97,15 +98,15 @@ func (c *FireEvent) apply(t *tx) (Result, error) {
 	return Result{OK: true, Data: id}, err
 }
 
-// EventID returns the id of the event that a FireEvent made; "" if it was lost on the way.
+// EventID returns the ID of the event that a FireEvent created, or "" if the result lost it.
 func (r Result) EventID() string {
 	var id string
-	_ = json.Unmarshal(r.Data, &id) // what cannot be read is lost
+	_ = json.Unmarshal(r.Data, &id) // unreadable data counts as lost
 	return id
 }
 
-// eventID makes a UUID of version 4 whose two halves, taken as numbers, differ by the index: that
-// is how Consul's clients turn an event's id into an index, by which a watch knows what it has seen.
+// eventID returns a version 4 UUID whose two halves XOR to the index. Consul's clients derive an event's index from its
+// ID that way, and watches use it to skip events that they have seen.
 func eventID(seed, index uint64) string {
 	const version, variant = 4 << 12, 1 << 63
 	low := seed&^(0xf<<12|3<<62) | version | variant
@@ -113,14 +114,14 @@ func eventID(seed, index uint64) string {
 	return fmt.Sprintf("%08x-%04x-%04x-%04x-%012x", low>>32, low>>16&0xffff, low&0xffff, high>>48, high&(1<<48-1))
 }
 
-// eventFilters are the filters of an event, each nil if there is none.
+// eventFilters holds an event's compiled filters. An unset filter is nil.
 type eventFilters struct {
 	node, service, tag *regexp.Regexp
-	broken             bool // one does not compile: no agent is meant
+	broken             bool // a filter does not compile, so no agent matches
 }
 
-// compile makes an event's filters. One that another version of the program let pass and this one
-// does not know must not make the rows differ.
+// Compile prepares the filters for Matches. It never fails: a filter that only another release accepts must not make
+// the rows differ.
 func (e *Event) compile() {
 	e.filters = &eventFilters{}
 	for _, f := range []struct {
@@ -138,7 +139,7 @@ func (e *Event) compile() {
 	}
 }
 
-// Concerns reports whether the agent of a node that carries instances is meant.
+// Matches reports whether the event is for the agent of a node with the given instances.
 func (e *Event) Concerns(node string, on []*Instance) bool {
 	f := e.filters
 	switch {
@@ -152,8 +153,8 @@ func (e *Event) Concerns(node string, on []*Instance) bool {
 	})
 }
 
-// Events returns the events that keep says yes to, oldest first. The index of their mark is
-// that of the newest one, so it can fall when keep thinks better of it.
+// Events returns the events that keep accepts, oldest first. The query index is that of the newest one, so it can fall
+// if keep changes its answer.
 func (s *Snapshot) Events(keep func(*Event) bool) ([]*Event, Mark) {
 	m := Mark{Index: max(1, s.versionIndex(resEventFloor)), Changed: s.watch(watchResource(resEvents))}
 	var out []*Event

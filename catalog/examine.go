@@ -9,18 +9,18 @@ import (
 	"io"
 )
 
-// Row is a row of a persisted state, as [Examine] comes by it.
+// Row is one record of a persisted state, as [Inspect] reports it.
 type Row struct {
 	Kind RowKind
-	// Bytes is what the row takes in the stream.
+	// Bytes is the record's size in the stream.
 	Bytes int
 	body  []byte
 }
 
-// RowKind is the kind of a persisted row. Those that no constant names keep the state's own books.
+// RowKind is the kind of a persisted row. Only the kinds that callers treat specially have constants.
 type RowKind byte
 
-// Kinds of rows that others put into the state.
+// Kinds of rows that users create.
 const (
 	RowNode     = RowKind(recordNode)
 	RowInstance = RowKind(recordInstance)
@@ -28,7 +28,7 @@ const (
 	RowKey      = RowKind(recordKey)
 )
 
-// String names a kind for people.
+// String returns the kind's display name.
 func (k RowKind) String() string {
 	switch recordKind(k) {
 	case recordNode:
@@ -81,28 +81,28 @@ func (k RowKind) String() string {
 	return cmp.Or(nameOfACL(recordKind(k)), fmt.Sprintf("kind %d", byte(k)))
 }
 
-// Key returns the key of a row of kind [RowKey], "" of others.
+// Key returns the key of a [RowKey] row, or "" for other kinds.
 func (r Row) Key() string {
 	var pair struct{ Key []byte }
-	if r.Kind != RowKey || json.Unmarshal(r.body, &pair) != nil { // Examine will refuse it
+	if r.Kind != RowKey || json.Unmarshal(r.body, &pair) != nil { // Inspect rejects such a row
 		return ""
 	}
 	return string(pair.Key)
 }
 
-// Content is what a persisted state consists of.
+// Summary describes a persisted state.
 type Content struct {
 	Index  uint64 // raft index of the state
-	Level  int    // see [Level]
+	Level  int    // see [catalog.Level]
 	Counts Counts
 }
 
-// Examine reads what Persist wrote as [State.Restore] does, keeps nothing of it, and
-// calls visit for every row unless it is nil, before it knows that the row is good. What Restore would refuse is an error
-// here, and so is anything that follows behind the end. A Row is valid until visit returns.
+// Inspect verifies a persisted state without keeping it. It fails for everything that [State.Restore] rejects, and for
+// trailing data. If visit is not nil, it is called for each row before the row is verified. A Row is valid only during
+// the call.
 func Examine(r io.Reader, visit func(Row)) (Content, error) {
 	var c Content
-	in := bufio.NewReaderSize(r, 64<<10) // the very one that readPersisted reads from, being large enough for it
+	in := bufio.NewReaderSize(r, 64<<10) // large enough that readPersisted reuses it instead of wrapping it
 	index, pieces, err := readPersisted(in, newDecoder(true), func(k recordKind, body []byte) {
 		c.Counts.add(k)
 		if visit != nil {
@@ -137,7 +137,7 @@ func (c *Counts) add(k recordKind) {
 	}
 }
 
-// atEnd reports anything that follows, or why that cannot be told.
+// expectEOF returns an error unless the input has ended.
 func atEnd(in *bufio.Reader) error {
 	switch _, err := in.Peek(1); err {
 	case io.EOF:

@@ -2,45 +2,42 @@ package catalog
 
 import "time"
 
-// Guard is what the owner of an instance wants answers to do when checks fail in
-// numbers, and when they recover. It guards DNS answers only: the statuses themselves
-// are told as they are. Whoever holds one must not modify it.
+// Guard configures how DNS answers react when many instances fail, and when they recover. It affects only DNS answers:
+// check statuses are always reported as they are. It must not be modified.
 type Guard struct {
-	// WhenAllCritical says whether the instance is answered while the service has
-	// no healthy instance. Empty: [AnswerNone].
+	// WhenAllCritical says whether the instance is answered while its service has no healthy instance. Empty means
+	// [AnswerNone].
 	WhenAllCritical AllCritical `key:"when_all_critical" json:",omitempty"`
-	// BrakePercent is how much of a service may fail within BrakeWindow before the
-	// instance is answered although critical, in percent of those that were healthy.
-	// 0: there is no brake. One instance that fails alone is never kept.
+	// BrakePercent is the share of healthy instances that may fail within BrakeWindow. Beyond it, failed instances stay
+	// in the answers. 0 disables the brake. A single failure never engages it.
 	BrakePercent int `key:"brake_percent" json:",omitempty"`
-	// BrakeWindow is how long a failure counts as one of the same trouble. 0: DefaultBrakeWindow.
+	// BrakeWindow is how long a failure counts toward the brake. 0 means DefaultBrakeWindow.
 	BrakeWindow time.Duration `key:"brake_window" json:",omitempty"`
-	// SlowStart is how long the weight of the instance grows after it came back. 0: it has all of it at once.
+	// SlowStart is how long a recovered instance takes to reach its full weight. 0 means immediately.
 	SlowStart time.Duration `key:"slow_start" json:",omitempty"`
 }
 
-// AllCritical is what is answered of a service without a healthy instance.
+// AllCritical selects the answer for a service without a healthy instance.
 type AllCritical string
 
 const (
-	// AnswerNone answers that there is nothing, as Consul does.
+	// AnswerNone returns no instance, as Consul does.
 	AnswerNone AllCritical = "none"
-	// AnswerLastPassing answers the instances that were the last to fail: those that
-	// did so within BrakeWindow before the last healthy one was gone.
+	// AnswerLastPassing returns the instances that failed last: within BrakeWindow before the last healthy one did.
 	AnswerLastPassing AllCritical = "last_passing"
-	// AnswerAll answers all instances that are not in maintenance.
+	// AnswerAll returns all instances that are not in maintenance.
 	AnswerAll AllCritical = "all"
 )
 
-// Bounds of what a guard may ask for.
+// Default and limits of a guard's durations.
 const (
 	DefaultBrakeWindow = 10 * time.Second
 	maxBrakeWindow     = time.Hour
 	maxSlowStart       = time.Hour
-	minSlowStart       = time.Second // every step of one is an entry of the log
+	minSlowStart       = time.Second // each step is a log entry
 )
 
-// Window is how long a failure counts.
+// Window returns how long a failure counts toward the brake.
 func (g *Guard) Window() time.Duration {
 	if g.BrakeWindow == 0 {
 		return DefaultBrakeWindow
@@ -48,13 +45,13 @@ func (g *Guard) Window() time.Duration {
 	return g.BrakeWindow
 }
 
-// Equal reports whether two of them ask for the same. Nil asks for the same as nil only.
+// Equal reports whether both have the same settings. Nil equals only nil.
 func (g *Guard) Equal(o *Guard) bool { return g == o || g != nil && o != nil && *g == *o }
 
-// remembers reports whether it matters that the instance was healthy lately.
+// TracksFailures reports whether answers depend on recent failures of the instance.
 func (g *Guard) remembers() bool { return g.BrakePercent > 0 || g.WhenAllCritical == AnswerLastPassing }
 
-// Validate returns everything wrong with a guard.
+// Validate returns all errors in a guard.
 func (g *Guard) Validate() Problems {
 	var p Problems
 	switch g.WhenAllCritical {
@@ -74,41 +71,40 @@ func (g *Guard) Validate() Problems {
 	return p
 }
 
-// Turn is an instance with a guard whose health turned not long ago. Time is no part
-// of the state: a turn lasts until [TendTurns], which the leader applies by its clock.
+// HealthTransition records that a guarded instance recently failed or recovered. The state has no clock, so the row
+// stays until the leader's timer commits an AdvanceTransitions command.
 type Turn struct {
 	Node    string
 	ID      string
 	Service string
-	Index   uint64 // at which it turned
-	// Fell tells that it was healthy and turned critical. Otherwise it came back, and
-	// starts slowly.
+	Index   uint64 // raft index of the transition
+	// Failed is true if the instance went from healthy to critical. Otherwise it recovered and is in slow start.
 	Fell bool `json:",omitempty"`
-	// Step is how far a slow start has come, 0 to RampSteps-1; it has (Step+1)/RampSteps of its weight.
+	// Step is the progress of a slow start, from 0 to RampSteps-1. The instance has (Step+1)/RampSteps of its weight.
 	Step int `json:",omitempty"`
 }
 
-// RampSteps is in how many steps a slow start reaches the whole weight.
+// RampSteps is the number of steps in a slow start.
 const RampSteps = 10
 
-// Brake keeps failing instances of a service in answers: those with a turn that Fell.
+// Brake keeps a service's recently failed instances in the answers.
 type Brake struct {
 	Service string
-	Index   uint64 // at which too many had failed
-	Percent int    // that were allowed to
-	Failed  int    // that had failed then
-	Of      int    // that had been healthy before
-	// Lifted tells that an operator would have none of it. It stays until the failures
-	// are forgotten, so that they bring about no other brake.
+	Index   uint64 // raft index at which it engaged
+	Percent int    // the threshold that was exceeded
+	Failed  int    // instances that had failed then
+	Of      int    // instances that were healthy before
+	// Lifted means that an operator has overridden the brake. The row stays until the failures expire, so that they
+	// cannot engage another one.
 	Lifted bool `json:",omitempty"`
 }
 
-// TendTurns forgets falls, and moves slow starts on.
+// AdvanceTransitions expires recorded failures and advances slow starts.
 type TendTurns struct {
 	Turns []TurnOf
 }
 
-// TurnOf names a turn. Where it is a slow start Step is the next one, and RampSteps ends it.
+// TransitionRef names a health transition. For a slow start, Step is the next step, and RampSteps ends it.
 type TurnOf struct {
 	Node  string
 	ID    string
@@ -116,8 +112,8 @@ type TurnOf struct {
 	Step  int `json:",omitempty"`
 }
 
-// LiftBrake has answers leave out failing instances of a service in spite of a
-// brake. It fails with NotFound when there is none.
+// LiftBrake overrides a service's brake, so that answers omit its failed instances. It fails with NotFound if there is
+// no brake.
 type LiftBrake struct {
 	Service string
 }

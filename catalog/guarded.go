@@ -2,8 +2,7 @@ package catalog
 
 import "net/netip"
 
-// guarded are networks where an agent finds what is its own machine's, or what a cloud tells its machines in
-// confidence, credentials among it.
+// restrictedNetworks lead to an agent's own host or to cloud metadata services, which hand out credentials.
 var guarded = []struct {
 	network netip.Prefix
 	what    string
@@ -23,7 +22,7 @@ var guarded = []struct {
 	{netip.MustParsePrefix("ff00::/8"), "multicast"},
 }
 
-// translated are networks whose addresses lead to the IPv4 address at an offset within them.
+// translatedNetworks embed an IPv4 address at a byte offset.
 var translated = []struct {
 	network netip.Prefix
 	at      int
@@ -33,8 +32,9 @@ var translated = []struct {
 	{netip.MustParsePrefix("::/96"), 12},        // RFC 4291, 2.5.5.1
 }
 
-// Guarded returns what an agent would find at an address where nobody but its operator may have it ask; empty when
-// anybody may. Addresses that lead to an IPv4 address count as that, unless open has them or it; nil: it has none.
+// RestrictedAddress describes an address that only the agent's operator may make it contact. It returns "" for an
+// unrestricted address. An address that embeds an IPv4 address is treated as that address. open, which may be nil,
+// exempts addresses in either form.
 func Guarded(a netip.Addr, open func(netip.Addr) bool) (what string) {
 	a = a.Unmap().WithZone("")
 	if open != nil && open(a) {

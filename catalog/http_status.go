@@ -1,9 +1,7 @@
 package catalog
 
-// HTTPStatus is the one table from error codes to HTTP statuses.
-//
-// Unavailable is a 500, not a 503: Consul answers 500 when there is no leader, and 500 is the only status
-// that its official client and Patroni retry.
+// HTTPStatus maps an error code to an HTTP status. Unavailable is 500, not 503: Consul answers 500 without a leader,
+// and its official client and Patroni retry only that status.
 func (c Code) HTTPStatus() int {
 	switch c {
 	case Invalid:

@@ -5,26 +5,25 @@ import (
 	"time"
 )
 
-// DefaultPriority is the priority of an instance that states none, as Consul's SRV records have it.
+// DefaultPriority is the SRV priority of an instance without one. It matches Consul.
 const DefaultPriority = 1
 
-// InstanceDNS is what the owner of an instance asks of DNS. Whoever holds one must not modify it.
+// InstanceDNS holds an instance's DNS settings. It must not be modified.
 type InstanceDNS struct {
-	// Priority is that of the SRV record (RFC 2782): clients use the instances with
-	// the lowest one that they can reach. 0..65535.
+	// Priority is the SRV priority, 0..65535 (RFC 2782). Clients use the reachable instances with the lowest value.
 	Priority int `key:"priority"`
-	// TTL is how long answers that hold the instance may be cached, in whole seconds
-	// and within the bounds of the agent that answers. Nil: as that agent is configured.
+	// TTL is how long answers with this instance may be cached, in whole seconds. The answering agent's limits apply.
+	// Nil means that agent's setting.
 	TTL *time.Duration `key:"ttl" json:",omitempty"`
-	// ALPN lists the protocols spoken at the instance's port, such as "h2" (RFC 7301).
-	// Instances that state any have HTTPS and SVCB records (RFC 9460).
+	// ALPN lists the protocols at the instance's port, such as "h2" (RFC 7301). An instance with any gets HTTPS and
+	// SVCB records (RFC 9460).
 	ALPN []string `key:"alpn" json:",omitempty"`
 }
 
-// Preset makes a priority that is left out the default.
+// Preset sets the default priority before decoding.
 func (d *InstanceDNS) Preset() { *d = InstanceDNS{Priority: DefaultPriority} }
 
-// Equal reports whether two of them ask for the same. Nil asks for the same as nil only.
+// Equal reports whether both have the same settings. Nil equals only nil.
 func (d *InstanceDNS) Equal(o *InstanceDNS) bool {
 	if d == nil || o == nil {
 		return d == o
@@ -39,7 +38,7 @@ func (d *InstanceDNS) Equal(o *InstanceDNS) bool {
 	return d.Priority == o.Priority && slices.Equal(d.ALPN, o.ALPN)
 }
 
-// Priority is the instance's SRV priority.
+// Priority returns the instance's SRV priority.
 func (i *Instance) Priority() int {
 	if i.DNS == nil {
 		return DefaultPriority
@@ -47,7 +46,7 @@ func (i *Instance) Priority() int {
 	return i.DNS.Priority
 }
 
-// Bounds of what an instance may ask of DNS.
+// Limits of an instance's DNS settings.
 const (
 	maxDNSTTL = (1<<31 - 1) * time.Second // RFC 2181 section 8
 	maxALPN   = 16                        // protocols of one instance
@@ -79,6 +78,5 @@ func (d *InstanceDNS) validate() Problems {
 	return p
 }
 
-// unprintable reports whether an octet is not one of the visible ASCII characters,
-// of which all registered ALPN ids are made.
+// unprintable reports whether a byte is outside visible ASCII. All registered ALPN IDs are visible ASCII.
 func unprintable(c byte) bool { return c <= ' ' || c > '~' }

@@ -5,7 +5,7 @@ import (
 	"reflect"
 )
 
-// Mesh is what an owner says of an instance for Consul's service mesh. It is kept and given back, and has no effect.
+// Mesh holds an instance's settings for Consul's service mesh. They are stored and returned, but have no effect.
 type Mesh struct {
 	Kind       string          `json:",omitempty"`
 	SocketPath string          `json:",omitempty"`
@@ -13,10 +13,10 @@ type Mesh struct {
 	Connect    json.RawMessage `json:",omitempty"`
 }
 
-// Equal reports whether two owners say the same.
+// Equal reports whether both have the same settings.
 func (m *Mesh) Equal(o *Mesh) bool { return reflect.DeepEqual(m, o) }
 
-// withoutLevel1 returns an instance without what servers before level 1 do not keep.
+// withoutLevel1 returns a copy of an instance without the fields that level 0 drops.
 func (i *Instance) withoutLevel1() *Instance {
 	old := *i
 	old.Ports, old.Mesh = nil, nil

@@ -9,10 +9,10 @@ import (
 type ServicePort struct {
 	Name    string `key:"name"`
 	Port    int    `key:"port"`
-	Default bool   `key:"default" json:",omitempty"` // for clients that ask for no name; one port is
+	Default bool   `key:"default" json:",omitempty"` // used when a client names no port; exactly one port has it
 }
 
-// NamedPort returns the port with a name, compared as DNS compares names. 0: there is none.
+// NamedPort returns the port with the given name, ignoring ASCII case, or 0.
 func (i *Instance) NamedPort(name string) int {
 	for _, p := range i.Ports {
 		if EqualFold(p.Name, name) {
@@ -22,7 +22,7 @@ func (i *Instance) NamedPort(name string) int {
 	return 0
 }
 
-// defaultPort returns the port for clients that ask for no name.
+// defaultPort returns the port for clients that name none.
 func defaultPort(ports []ServicePort) int {
 	for _, p := range ports {
 		if p.Default {
@@ -32,7 +32,7 @@ func defaultPort(ports []ServicePort) int {
 	return 0
 }
 
-// validatePorts judges named ports. port is the one without a name, which may repeat the default.
+// validatePorts validates named ports. port is the unnamed one, which may repeat the default.
 func validatePorts(p *Problems, port int, ports []ServicePort) {
 	if len(ports) == 0 {
 		return

@@ -4,9 +4,9 @@ package catalog
 type Pair struct {
 	Key         string // any bytes, 1..MaxKeyBytes of them; need not be UTF-8
 	Value       []byte
-	Flags       uint64 // the client's own; muster stores it and no more
-	LockIndex   uint64 // how often the key came into the hands of a session; deleting it begins anew
-	Session     string `json:",omitempty"` // that holds the lock; empty: none
+	Flags       uint64 // opaque to muster
+	LockIndex   uint64 // how often a session has acquired the key; deleting the key resets it
+	Session     string `json:",omitempty"` // holder of the lock; empty: none
 	CreateIndex uint64
 	ModifyIndex uint64
 }

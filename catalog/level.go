@@ -7,33 +7,39 @@ import (
 	"hash/fnv"
 )
 
-// Level is the newest version of the state's rules that this build knows. The rules say how
-// commands change rows. During a rolling upgrade, old and new servers apply the same log,
-// so a server may follow a new rule only once every server knows it. The leader then raises the
-// level of the state with a [SetLevel], and all servers switch at that index.
+// Level is the newest version of the state's rules that this build knows.
 //
-// To add a rule, raise Level and test [tx.level] in the command that follows it. New kinds of commands and of
-// persisted rows need the same test, because older builds stop at what they cannot read. Followers have no level. If the rule is about rows
-// that they hold, [Changes] must carry what was stored: see [tx.stored].
+// During a rolling upgrade, old and new servers apply the same log. So a server may follow a new rule only once every
+// server knows it. The leader then commits a SetLevel command, and all servers switch at that index.
 //
-//	1: SetLevel itself; a lineage that servers compare before they follow each other; no change of a key by
-//	   writing its present value; a grace period for sessions whose node fails; 128 operations in a transaction; a renamed
-//	   node keeps its services, checks and sessions; named ports of an instance, and what it says for a mesh; nodes without
-//	   an address, where a command skips the node.
-//	2: [SetDatacenters] and [SetFailover], with the row that they write; [ChangeACL], with tokens, policies and roles; the token of a prepared query.
-//	3: the serial of the DNS zone; records and keys of dynamic DNS updates; the keys that sign zones.
+// To add a rule, raise Level and check the state's level where the rule applies. New commands and new kinds of
+// persisted rows need the same check, because older builds stop at what they cannot read. Feed followers have no level,
+// so the feed must carry rows as the servers stored them.
+//
+// Level 1 adds:
+//   - SetLevel itself, and a lineage that servers compare before they follow each other
+//   - writing a key's current value is no change
+//   - a grace period for sessions whose node fails
+//   - 128 operations in a transaction
+//   - a renamed node keeps its services, checks and sessions
+//   - named ports and mesh settings of an instance
+//   - nodes without an address, if the command skips the node update
+//
+// Level 2 adds the list of remote datacenters, ACLs, and the token of a prepared query.
+//
+// Level 3 adds the zone serial, dynamic DNS records with their TSIG keys, and DNSSEC keys.
 const Level = 3
 
-// SetLevel raises the level of the state. It never lowers it: then the Result is not OK.
+// SetLevel raises the level of the state. If the state is at that level or higher, the Result is not OK.
 type SetLevel struct {
 	Level int
-	// Lineage is that of the leader. Servers whose histories got mixed before level 1 apply the same log to
-	// different rows. They take this lineage, so that they can go on. Their digests then differ.
+	// Lineage is the leader's. Servers whose histories got mixed before level 1 apply the same log to different rows.
+	// They adopt this lineage so that they can continue, and their digests then differ.
 	Lineage Lineage
 }
 
-// UnmarshalJSON fails for a level that this build does not know. The server then stops, because it cannot
-// apply what follows as the others do.
+// UnmarshalJSON fails for a level that this build does not know. The server then stops, because it would apply later
+// entries differently from the others.
 func (c *SetLevel) UnmarshalJSON(data []byte) error {
 	type plain SetLevel
 	var in plain
@@ -62,14 +68,14 @@ func (c *SetLevel) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// levelRecord is what servers know of their history, on disk.
+// levelRecord is the persisted form of a server's history.
 type levelRecord struct {
 	Level   int
 	MixTag  uint64   `json:"Digest"`
 	Origins []Origin `json:",omitempty"`
 }
 
-// sumForMixTag hashes the rows as the release dd41eac does.
+// computeMixTag hashes the rows as release dd41eac does.
 func (t *tables) sumForMixTag() uint64 {
 	h := fnv.New64a()
 	add := func(index uint64, names ...string) {
@@ -94,9 +100,10 @@ func (t *tables) sumForMixTag() uint64 {
 	return h.Sum64()
 }
 
-// MixTag returns a hash of the rows at the moment the cluster reached level 1, 0 before that. Agents of the release dd41eac take a server
-// that gossips another one for a server with other data, so it must be made and kept as they do. Later ones compare a [Digest].
+// MixTag returns a hash of the rows at the time the cluster reached level 1, or 0 before that. Agents of release
+// dd41eac treat a server that gossips a different tag as having different data, so it must be computed as they do.
+// Later releases compare a [Digest].
 func (s *Snapshot) MixTag() uint64 { return s.mixTag }
 
-// Level returns the version of the rules that commands follow, 0 if it was never raised.
+// Level returns the version of the rules in effect; see [catalog.Level].
 func (s *Snapshot) Level() int { return s.level }

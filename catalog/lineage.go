@@ -7,13 +7,12 @@ import (
 	"fmt"
 )
 
-// Lineage names the history that a state is made by. Two states of one lineage
-// with one index are equal; of two lineages, indexes cannot be compared. A cluster
-// that is built anew has another lineage, so a copy of the old one's state is
-// not taken for an earlier state of the new one. Zero: nobody named it yet.
+// Lineage is the ID of a state's history. Two states with the same lineage and index are equal. Indexes of different
+// lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is not mistaken for an
+// earlier version of the new one. Zero means not set yet.
 type Lineage [16]byte
 
-// SetLineage names a history. The first one in a log counts; the Result of others is not OK.
+// SetLineage sets the history's ID. Only the first one in a log takes effect; the Result of later ones is not OK.
 type SetLineage struct{ Lineage Lineage }
 
 func (c *SetLineage) apply(t *tx) (Result, error) {
@@ -27,11 +26,10 @@ func (c *SetLineage) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// Lineage returns the lineage of the state, zero when none was set.
+// Lineage returns the state's lineage, or zero if none is set.
 func (s *Snapshot) Lineage() Lineage { return s.lineage }
 
-// branch returns the lineage of the history that leaves this one at an index. It is
-// never zero: what is restored has a name, though nobody gave it one.
+// branchLineage derives the lineage of a history that branches from l at index. The result is never zero, even if l is.
 func (l Lineage) branch(index uint64) Lineage {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(l[:], index))
 	return Lineage(sum[:len(l)])

@@ -1,7 +1,7 @@
 package catalog
 
-// Listener says whether an agent watches the listening socket of a check's target. A watched
-// check is probed at once when the socket closes or opens. Empty: not known, or the check has no such socket.
+// ListenerState says whether an agent watches the listening socket of a check's target. A watched check is probed
+// immediately when the socket closes or opens. Empty means unknown, or that the check has no such socket.
 type Listener string
 
 // The states of a listener.
@@ -14,7 +14,7 @@ const (
 	ListenerOff         Listener = "off"
 )
 
-// Describe explains the state to a person.
+// Describe explains the state to an operator.
 func (l Listener) Describe() string {
 	const interval = "The check runs only at its interval: "
 	switch l {

@@ -1,6 +1,6 @@
 package catalog
 
-// Locality is where a node or an instance runs, in the words of whoever runs it. The zero value says nothing.
+// Locality is the region and zone of a node or instance. Operators choose the names. The zero value means unknown.
 type Locality struct {
 	Region string `key:"region"`
 	Zone   string `key:"zone"` // within the region
@@ -9,7 +9,7 @@ type Locality struct {
 // maxLocality bounds either name, in bytes.
 const maxLocality = 128
 
-// Validate returns what is wrong with a locality, with the names of its keys.
+// Validate returns all errors in a locality.
 func (l *Locality) Validate() Problems {
 	var p Problems
 	for _, part := range []struct{ field, name string }{{"region", l.Region}, {"zone", l.Zone}} {
@@ -23,7 +23,7 @@ func (l *Locality) Validate() Problems {
 	return p
 }
 
-// Equal reports whether two of them say the same. Nil says nothing.
+// Equal reports whether both name the same place. Nil equals the zero value.
 func (l *Locality) Equal(o *Locality) bool { return l.said() == o.said() }
 
 func (l *Locality) said() Locality {
@@ -33,7 +33,7 @@ func (l *Locality) said() Locality {
 	return *l
 }
 
-// Tier is how much two places have in common. Lower is nearer.
+// Tier ranks how close two localities are. Lower is nearer.
 type Tier int
 
 // The tiers.
@@ -43,7 +43,7 @@ const (
 	Elsewhere
 )
 
-// To is the tier of another place, as seen from this one. Names differ if a letter's case does.
+// To returns the tier of o as seen from l. Names are case-sensitive.
 func (l Locality) To(o Locality) Tier {
 	switch {
 	case l.Region == "" || l.Region != o.Region:
@@ -54,7 +54,7 @@ func (l Locality) To(o Locality) Tier {
 	return SameZone
 }
 
-// Locality is where the instance runs: where it says, or else where its node does.
+// Locality returns the instance's locality, or else its node's.
 func (e *Entry) Locality() Locality {
 	if own := e.Instance.Locality.said(); own != (Locality{}) {
 		return own

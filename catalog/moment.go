@@ -1,20 +1,19 @@
 package catalog
 
-// Moment is a point in the life of a state. Of two snapshots of one Moment, what was
-// read from the first and watched, and had not moved, holds in the second.
+// Generation identifies a completed commit of a state. If two snapshots have the same Generation, a result from the
+// first is valid in the second as long as its watches have not fired.
 type Moment struct {
 	state   *State
 	version uint64
 }
 
-// Moment returns the moment at which the snapshot was taken.
+// Generation returns the generation at which the snapshot was taken.
 func (s *Snapshot) Moment() Moment { return s.moment }
 
-// SameState reports whether two moments belong to the same state.
+// SameState reports whether two generations belong to the same State.
 func (m Moment) SameState(o Moment) bool { return m.state == o.state }
 
 func (m Moment) next() Moment { return Moment{m.state, m.version + 1} }
 
-// Snapshot returns a consistent view of all rows. While nothing changes it returns
-// the same one over and over, so it costs next to nothing; it needs no release.
+// Snapshot returns a consistent view of all rows. It is one atomic load and needs no release.
 func (s *State) Snapshot() *Snapshot { return s.current.Load() }

@@ -8,17 +8,17 @@ import (
 	"unicode/utf8"
 )
 
-// Longest DNS label and name in octets (RFC 1035 section 2.3.4).
+// Maximum lengths of a DNS label and name in bytes (RFC 1035 section 2.3.4).
 const (
 	maxLabel = 63
 	maxName  = 253
 )
 
-// maxRowName is how long the name of a service or node may be, in bytes, where DNS does not matter.
+// maxRowName is the maximum length of a service or node name in bytes, regardless of DNS.
 const maxRowName = 512
 
-// validName refuses what no service and no node can be called. Other names are found over HTTP, even those that DNS
-// cannot carry: programs register go.micro.server and com.example.Greeter.
+// ValidName rejects names that no service or node can have. It accepts names that DNS cannot carry, because programs
+// register names such as com.example.Greeter and look them up over HTTP.
 func validName(name string) error {
 	switch {
 	case name == "":
@@ -33,17 +33,16 @@ func validName(name string) error {
 	return nil
 }
 
-// ValidNodeRow refuses what no node in the catalog can be called, see [ValidNodeName] for what DNS carries.
+// ValidNodeRow is ValidName.
 func ValidNodeRow(name string) error { return validName(name) }
 
-// ValidServiceName reports, as an Invalid error, why a service name cannot be
-// carried by one DNS label of letters, digits, '-' and '_'. Nil means it can.
+// ValidServiceName returns an Invalid error unless the name fits one DNS label of letters, digits, '-' and '_'.
 func ValidServiceName(name string) error {
 	return validLabel("service name", name)
 }
 
-// ValidNodeName is like ValidServiceName for a node, whose name may be several labels.
-// The limit leaves room for ".node.DC.DOMAIN" to follow.
+// ValidNodeName is like ValidServiceName, but allows several labels. The length limit leaves room for
+// ".node.DC.DOMAIN".
 func ValidNodeName(name string) error {
 	if len(name) > maxName-64 {
 		return Errorf(Invalid, "node name %.20q... has %d octets, DNS leaves it %d", name, len(name), maxName-64)
@@ -78,8 +77,8 @@ func isLDH(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_'
 }
 
-// Fold lower-cases the ASCII letters of s and nothing else, as DNS compares names (RFC 4343).
-// A string without upper-case letters comes back as it is, without an allocation.
+// Fold lower-cases only the ASCII letters of s, as DNS does (RFC 4343). It allocates nothing if s has no upper-case
+// letter.
 func Fold(s string) string {
 	for i := range len(s) {
 		if 'A' <= s[i] && s[i] <= 'Z' {
@@ -98,7 +97,7 @@ func Fold(s string) string {
 // EqualFold reports whether Fold(a) == Fold(b), without an allocation.
 func EqualFold(a, b string) bool { return len(a) == len(b) && compareFold(a, b) == 0 }
 
-// compareFold is strings.Compare of Fold(a) and Fold(b), without an allocation.
+// CompareFold is strings.Compare of Fold(a) and Fold(b), without an allocation.
 func compareFold(a, b string) int {
 	n := min(len(a), len(b))
 	i := 0
@@ -118,7 +117,7 @@ func compareFold(a, b string) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// eightOctets returns the first octets of s as a number. The compiler makes one load of it.
+// load64 returns the first eight bytes of s as a number. It compiles to one load.
 func eightOctets(s string) uint64 {
 	_ = s[7]
 	return uint64(s[0]) | uint64(s[1])<<8 | uint64(s[2])<<16 | uint64(s[3])<<24 |
@@ -132,8 +131,7 @@ func foldOctet(c byte) byte {
 	return c
 }
 
-// ValidHostName reports, as an Invalid error, why a name cannot stand as a host
-// name in a DNS answer. A trailing dot is allowed.
+// ValidHostName returns an Invalid error unless the name can be a host name in a DNS answer. A trailing dot is allowed.
 func ValidHostName(name string) error {
 	name = strings.TrimSuffix(name, ".")
 	if len(name) > maxName {
@@ -147,8 +145,8 @@ func ValidHostName(name string) error {
 	return nil
 }
 
-// MistypedIP reports whether an address can only be a mistyped IP address, such as 10.0.0.256, 10.0.0 or 010.0.0.1: it is
-// none, and no host has a name of nothing but digits (RFC 1123 section 2.1).
+// MistypedIP reports whether an address can only be a mistyped IP address, such as 10.0.0.256, 10.0.0 or 010.0.0.1. No
+// host name consists only of digits (RFC 1123 section 2.1).
 func MistypedIP(address string) bool {
 	if _, err := netip.ParseAddr(address); err == nil || address == "" {
 		return false

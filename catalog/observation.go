@@ -2,44 +2,41 @@ package catalog
 
 import "slices"
 
-// Observation is what one agent sees of a check that several observe, or that belongs to
-// a node without an agent. Those of a check decide its status; see [Observe].
+// Observation is one agent's result for a check that has several observers, or whose node has no agent. A check's
+// observations decide its status.
 type Observation struct {
-	Node        string // of the check
+	Node        string // the check's node
 	CheckID     string
-	Observer    string // name of the node whose agent looks
-	Status      Status `json:",omitempty"` // empty: it abstains, for it may not or cannot look; Output says why
+	Observer    string // name of the observing agent's node
+	Status      Status `json:",omitempty"` // empty: the observer abstains, and Output says why
 	Output      string `json:",omitempty"` // at most MaxCheckOutput bytes
 	ModifyIndex uint64 // raft index of the last change
 }
 
-// Observe records what an observer sees of a check, in place of what it saw before. It
-// is a compare-and-set: when the check's DefinedIndex is not Defined the verdict is on
-// another definition, nothing changes, and the Result is not OK. It fails with NotFound when there is no
-// such check, and with Conflict when the observer is not an agent that is alive and willing.
+// Observe replaces an observer's result for a check. If Defined differs from the check's DefinedIndex, the result is
+// for an old definition: nothing changes and the Result is not OK. It fails with NotFound for an unknown check, and
+// with Conflict if the observer is not a live agent that accepts checks.
 //
-// The status of the check follows, by these rules:
-//
-//   - Observers that abstain do not count. Nor does one whose node failed, was removed or is
-//     no longer willing: its observation goes with it.
-//   - As long as no more than half of the observers that there should be have spoken,
-//     the status stays as it is. There should be as many as were asked for, or as there are.
-//   - Then it is the middle one of theirs, in the order passing, warning, critical: with an odd
-//     number the one that most have, where there is one. Of an even number there are two in the
-//     middle; the status moves no further than it must to lie between them, so a tie changes nothing.
-//   - Its output is that of the node's own agent if it has the same status, else that of the first such observer by name.
+// The check's status follows these rules:
+//   - Abstaining observers do not count. An observer whose node fails, leaves or stops accepting checks loses its
+//     observation.
+//   - The status changes only once more than half of the expected observers have reported. The expected number is the
+//     requested one, or the number available if that is lower.
+//   - The status is the median of the reports, in the order passing, warning, critical. With two middle values, the
+//     status moves only as far as needed to lie between them, so a tie changes nothing.
+//   - The output comes from the node's own agent if it reports that status, else from the first such observer by name.
 type Observe struct {
 	Node     string
 	CheckID  string
 	Observer string
-	Defined  uint64 // the check's DefinedIndex; 0, from the node's own agent only: whichever it is
-	Status   Status `json:",omitempty"` // empty: abstains
+	Defined  uint64 // the check's DefinedIndex; the node's own agent may send 0 to match any
+	Status   Status `json:",omitempty"` // empty: abstain
 	Output   string `json:",omitempty"`
-	Withdraw bool   `json:",omitempty"` // the observer looks no more; Status and Output are not read
+	Withdraw bool   `json:",omitempty"` // the observer has stopped; Status and Output are ignored
 }
 
-// decide is the status of a check that is now something and of which observers say
-// something, those who abstain left out, while there should be a number of them. said is sorted.
+// medianStatus returns a check's next status from its current one, the reports of the observers that do not abstain,
+// and the expected number of reports. It sorts reports in place.
 func decide(now Status, said []Status, expected int) Status {
 	if len(said)*2 <= expected || len(said) == 0 {
 		return now
@@ -55,7 +52,7 @@ func decide(now Status, said []Status, expected int) Status {
 	return now
 }
 
-// decided returns what an observed check should be by what its observers say.
+// aggregatedStatus returns the status and output that a check's observations call for.
 func (t *tables) decided(c *Check) (status Status, output string) {
 	expected := t.expected(c)
 	var said []Status
@@ -79,8 +76,8 @@ func (t *tables) decided(c *Check) (status Status, output string) {
 	return status, output
 }
 
-// expected is how many observers a check should have: as many as it asks for, the
-// node's own agent among them if there is one, or as there are.
+// expectedObservers returns how many observers a check should have, including the node's own agent: the requested
+// number, or the number available if that is lower.
 func (t *tables) expected(c *Check) int {
 	others, n := max(c.Definition.Observers, 1), 0
 	switch health := t.check(c.Node, SerfHealth); {
@@ -107,7 +104,7 @@ func (t *tables) alive(node string) bool {
 	return health != nil && health.Status != Critical
 }
 
-// observes reports whether a node's agent is alive and willing to observe.
+// observes reports whether a node's agent is alive and accepts checks of other nodes.
 func (t *tables) observes(node string) bool {
 	n := t.node(node)
 	return n != nil && n.Observes() > 0 && t.alive(node)

@@ -2,8 +2,8 @@ package catalog
 
 import "muster/catalog/acl"
 
-// observedServices asks for read on every service that an observer's verdict can take out of DNS. The node identity of an agent
-// grants that. Abstaining and withdrawing need nothing, so an observer without the permission can say so.
+// observedServices requires read on every service that an observer's result can remove from DNS. An agent's node
+// identity grants that. Abstaining and withdrawing need nothing, so an observer without the permission can say so.
 func (p permit) observedServices(c *Observe) error {
 	k := p.check(c.Node, c.CheckID)
 	if k == nil || c.Withdraw || c.Status == "" {

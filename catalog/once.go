@@ -6,50 +6,45 @@ import (
 	"fmt"
 )
 
-// Once is a command that is applied once, however often it stands in the log:
-// whoever lost the reply sends it again under the same ID and gets the outcome of
-// the first time. Outcomes are remembered for [RememberedSpan], failures too; of a
-// repeated failure code and text are the same, its causes are gone.
+// Once makes a command idempotent. A sender that lost the reply sends the same ID again and gets the first outcome. The
+// state remembers outcomes, including failures, for state.DedupWindow log entries. A repeated error keeps its code and
+// text but loses its causes.
 //
-// Whoever sends it first also says up to which index it knew the log then. Once an outcome
-// that is not older was forgotten, a Once that is not remembered may be a copy of the one with that outcome, held up on
-// its way. It is then not applied, and fails as Unavailable with [ErrTooLate].
+// Origin protects against a retry that arrives after its outcome was dropped. If the state has dropped an outcome newer
+// than Origin, an unknown ID may be such a retry. It is not applied, and fails as Unavailable with [ErrTooLate].
 type Once struct {
-	ID      [16]byte // the time and a random number, made by whoever sends the command first
-	Origin  uint64   // below the index at which the first copy is applied; 0, or not below it: applied however late it comes
-	Command Command  // anything but a Once; a Batch counts as one command
+	ID      [16]byte // a timestamp and a random number, chosen by the first sender
+	Origin  uint64   // a log index that the sender knew before the first attempt; 0 disables the check
+	Command Command  // anything but a Once
 }
 
-// RememberedSpan is how far the raft index moves before the outcome of a Once is
-// forgotten, counted from the last time that the Once came.
+// DedupWindow is how many log entries the outcome of a Once is kept after its latest attempt.
 //
-// The state has no clock, but an index that moves by D takes time: D/8000 s where a
-// cluster writes as fast as it can, 8,000 entries a second, so this is 8 s at least.
-// A copy of a command follows the one before it within 5.25 s: consensus/rpc gives an attempt
-// up after 5 s, and pauses for a quarter of a second at most. A request that the
-// network holds for longer than that, and brings after its sender gave it up, is refused by its Origin.
+// The state has no clock, but a cluster writes at most about 8,000 entries a second, so the window lasts at least 8 s.
+// A retry follows within 5.25 s: consensus/rpc abandons an attempt after 5 s and pauses for at most 0.25 s. A request
+// that the network delays for longer is rejected by its Origin.
 //
-// An outcome takes 142 bytes (BenchmarkRemembered), so all are 9 MiB where nothing but
-// keys is written, and 5 MiB of a snapshot; see also maxRememberedBytes.
+// An outcome takes 142 bytes (BenchmarkDedupTable). A full window of KV writes takes 9 MiB of memory and 5 MiB of a
+// snapshot; see also maxDedupBytes.
 const RememberedSpan = 1 << 16
 
-// maxRememberedBytes bounds what outcomes are charged with, which is no less than they
-// take: of transactions with results 16,000 fit. The oldest are forgotten first.
+// maxDedupBytes bounds the estimated memory of all outcomes. About 16,000 transaction results fit. The oldest are
+// dropped first.
 const maxRememberedBytes = 64 << 20
 
-// maxForgotten bounds how many outcomes that are out of their span one Once removes,
-// which come together when other commands were all that was written for a while.
+// maxDedupEvictions bounds how many expired outcomes one Once drops. Many expire together after a period with only
+// other commands.
 const maxForgotten = 8
 
-// maxRememberedData is the largest Data of a Result that is kept with it. A repetition of one with more has none.
+// maxDedupData is the largest Result.Data that is remembered. A retry of a larger one gets no data.
 const maxRememberedData = 4 << 10
 
-// memory is the outcome of a Once.
+// dedupEntry is the remembered outcome of a Once.
 type memory struct {
 	ID     [16]byte
-	Index  uint64 // at which it was applied
+	Index  uint64 // raft index of the latest attempt
 	Result Result
-	Err    error // of the command, an *Error or nil
+	Err    error // the command's error: a *catalog.Error or nil
 }
 
 func (c *Once) apply(t *tx) (Result, error) {
@@ -61,7 +56,7 @@ func (c *Once) apply(t *tx) (Result, error) {
 	}
 	if m := t.memory(c.ID); m != nil {
 		again := *m
-		again.Index = t.index // another copy may follow this one as late as this one came
+		again.Index = t.index // restart the window, because another retry may follow
 		put(t, &t.memories, &again)
 		return m.Result, m.Err
 	}
@@ -80,7 +75,7 @@ func (c *Once) apply(t *tx) (Result, error) {
 	return res, err
 }
 
-// forgetOutcomes removes the oldest. What it removes depends on the log alone.
+// evictOutcomes drops the oldest outcomes. Its choice depends only on the log.
 func (t *tx) forgetOutcomes() {
 	for n := 0; ; n++ {
 		oldest := t.memories.first(memoriesByAge, nil)
@@ -94,8 +89,8 @@ func (t *tx) forgetOutcomes() {
 	}
 }
 
-// charge is the memory that an outcome may take. It is the same after a restart, when
-// the text of data may have come back in another form.
+// cost is an upper bound of an outcome's memory. It ignores the length of Data, which may be encoded differently after
+// a restart.
 func (m *memory) charge() int {
 	bytes := 256 + 64*len(m.Result.Batch)
 	if len(m.Result.Data) > 0 {
@@ -104,7 +99,7 @@ func (m *memory) charge() int {
 	return bytes
 }
 
-// onceBody is a Once on the wire.
+// onceBody is the encoded form of a Once.
 type onceBody struct {
 	ID     string // hex
 	Origin uint64 `json:",omitempty"`
@@ -112,7 +107,7 @@ type onceBody struct {
 	Body   json.RawMessage
 }
 
-// MarshalJSON keeps the kind of the command beside it.
+// MarshalJSON stores the command with its kind.
 func (c *Once) MarshalJSON() ([]byte, error) {
 	if c.Command == nil {
 		return nil, fmt.Errorf("a once holds no command")
@@ -156,7 +151,7 @@ func decodeID(text string) (id [16]byte, err error) {
 	return [16]byte(b), nil
 }
 
-// memoryRecord is a memory on disk.
+// dedupRecord is the persisted form of a dedupEntry.
 type memoryRecord struct {
 	ID    string // hex
 	Index uint64
@@ -165,7 +160,7 @@ type memoryRecord struct {
 	Data  json.RawMessage `json:",omitempty"`
 }
 
-// outcomeRecord is an outcome on disk. Of an error it keeps code and text.
+// outcomeRecord is a persisted outcome. It keeps an error's code and text.
 type outcomeRecord struct {
 	OK   bool   `json:",omitempty"`
 	Code Code   `json:",omitempty"` // empty: no error

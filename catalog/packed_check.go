@@ -15,7 +15,7 @@ const (
 	checkOwner
 )
 
-// packCheck keeps the definition as it is: few checks are observed by other agents, and those who do ask for it all the time.
+// packCheck leaves the definition unpacked. Few checks have one, and their observers read it constantly.
 func packCheck(c *Check) *checkRow {
 	var room [packedRoom]byte
 	w := packed.NewWriter(room[:])

@@ -18,7 +18,7 @@ const (
 	instanceIPv6
 )
 
-// packInstance keeps what is said of the service mesh as it is.
+// packInstance leaves the mesh settings unpacked.
 func packInstance(i *Instance) *instanceRow {
 	var room [packedRoom]byte
 	w := packed.NewWriter(room[:])
@@ -56,7 +56,7 @@ func unpackInstance(row *instanceRow) *Instance {
 	return i
 }
 
-// behindKeys returns a reader that stands behind the keys of an instance.
+// afterKeys returns a reader positioned after an instance's keys.
 func behindKeys(row *instanceRow) packed.Reader {
 	r := row.Read()
 	for range instanceIPv6 + 1 {

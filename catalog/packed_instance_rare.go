@@ -8,7 +8,7 @@ import (
 	"muster/catalog/internal/packed"
 )
 
-// Parts that few instances have.
+// Bits for the optional fields that few instances have.
 const (
 	withOverride = 1 << iota
 	withWeights
@@ -19,7 +19,7 @@ const (
 	withGuard
 )
 
-// rare returns which of the parts there are.
+// optionalFields returns the bits of the optional fields that are set.
 func (i *Instance) rare() int {
 	has := 0
 	for _, part := range [...]struct {

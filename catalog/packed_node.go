@@ -16,7 +16,7 @@ const (
 	nodeAddress
 	nodeIPv4 // tagged addresses
 	nodeIPv6
-	nodeObserves // see [MetaObserves]
+	nodeObserves // see [catalog.MetaObserves]
 )
 
 func packNode(n *Node) *nodeRow {

@@ -6,17 +6,18 @@ import (
 	"muster/catalog/internal/packed"
 )
 
-// packedTable is a table whose rows are kept packed, because there are many. It takes and gives whole rows, each time a new one.
+// packedTable stores its rows packed, because there are many. It takes and returns unpacked rows, and each read returns
+// a new one.
 type packedTable[T any] struct {
 	kept table[packed.Row[T]]
 	*packing[T]
 }
 
-// packing says how rows are packed, and what goes with a write. It never changes.
+// packing describes how rows are packed and what a write triggers. It is immutable.
 type packing[T any] struct {
 	pack    func(*T) *packed.Row[T]
 	unpack  func(*packed.Row[T]) *T
-	watches func(row *T, touch func(watchKey)) // as those of a [layout]
+	watches func(row *T, touch func(watchKey)) // as in [layout]
 	zoned   func(t *tx, row *T, gone bool)
 }
 
@@ -24,7 +25,7 @@ func (p *packing[T]) effects() (func(*T, func(watchKey)), func(*tx, *T, bool)) {
 	return p.watches, p.zoned
 }
 
-// packedRoom is what most rows take at most, so that no memory is needed to pack them.
+// packBufferBytes fits most rows, so packing needs no heap buffer.
 const packedRoom = 512
 
 func (t *packedTable[T]) first(index int, s span[packed.Row[T]]) *T {
@@ -56,7 +57,7 @@ func (t *packedTable[T]) remove(batch uint64, row *T) *T {
 	return t.whole(t.kept.remove(batch, t.pack(row)))
 }
 
-// byNodeAndID is the order of rows whose first keys are these.
+// byNodeAndID orders rows whose first two keys are node and ID.
 func byNodeAndID[T any](a, b *packed.Row[T]) int {
 	inA, inB := a.Read(), b.Read()
 	if c := compareFold(inA.Text(), inB.Text()); c != 0 {

@@ -5,14 +5,14 @@ import (
 	"regexp/syntax"
 )
 
-// Bounds of regular expressions that clients send.
+// Limits of regular expressions from clients.
 const (
 	maxPatternBytes = 512
-	maxPatternSize  = 4096 // parts, those that are repeated counted as often
+	maxPatternSize  = 4096 // instructions, with repetitions expanded
 )
 
-// Pattern compiles a regular expression (RE2) that a client sent. The errors are Invalid and begin with
-// the field; what is long, or repeats so much that to compile it costs, is refused.
+// CompilePattern compiles an RE2 pattern from a client. It rejects a pattern that is too long or too costly to compile.
+// Its errors are Invalid and start with field.
 func Pattern(field, text string) (*regexp.Regexp, error) {
 	if len(text) > maxPatternBytes {
 		return nil, Errorf(Invalid, "%s: the regular expression has %d bytes, the limit is %d", field, len(text), maxPatternBytes)
@@ -41,7 +41,7 @@ func PatternSize(text string) (int, error) {
 }
 
 func sizeOfPattern(re *syntax.Regexp) int {
-	const huge = 1 << 20 // over every limit; 1000 repetitions of it still fit 32 bits
+	const huge = 1 << 20 // above every limit, and 1000 times it still fits 32 bits
 	size := 1 + len(re.Rune)
 	for _, sub := range re.Sub {
 		size = min(size+sizeOfPattern(sub), huge)

@@ -6,22 +6,22 @@ import (
 	"muster/catalog/acl"
 )
 
-// permit decides what a caller may write, by the rows of a state and not by what the caller may read of them.
+// authorizer decides what a caller may write. It uses all stored rows, not only those that the caller may read.
 type permit struct {
 	*tables
 	acl.Caller
-	// older reports whether the agent of a node is of a release that removes all checks with the node's token. May be nil.
+	// older reports whether a node's agent is of a release that removes all checks with the node's token. It may be
+	// nil.
 	older func(node string) bool
 }
 
-// Permit returns why a caller may not commit a command, or nil. It asks for a permission on the objects as stored in s and as the
-// command has them. errors.As finds the [acl.PermissionError], and for transactions a [TxnRefusal].
-//
-// The leader and [State] do not call it: they trust the log.
+// Authorize returns an error if the caller may not commit the command. It requires permissions on the objects both as
+// stored in s and as given in the command. The error wraps an [acl.PermissionError], and for a transaction a
+// [TxnDeniedError]. The leader and [State] trust the log and do not call it.
 func Permit(c Command, s *Snapshot, who acl.Caller) error { return PermitAgent(c, s, who, nil) }
 
-// PermitAgent is Permit for a command that an agent sends. Where older reports true for a node, node:write also removes the
-// checks of its services: the agents of earlier releases end a maintenance that way.
+// AuthorizeAgent is Authorize for a command from an agent. If older reports true for a node, node:write also removes
+// the checks of its services. Agents of earlier releases end maintenance that way.
 func PermitAgent(c Command, s *Snapshot, who acl.Caller, older func(node string) bool) error {
 	err := permit{s.tables, who, older}.command(c)
 	if _, lacks := errors.AsType[*acl.PermissionError](err); lacks {
@@ -62,7 +62,7 @@ func (p permit) command(c Command) error {
 		return p.setQuery(c)
 	case *DeletePreparedQuery:
 		return p.storedQuery(c.ID)
-	case *ChangeACL: // also a bootstrap: the leader's HTTP API decides on that, and does not ask here
+	case *ChangeACL: // includes bootstrap, which the leader's HTTP API commits without calling Authorize
 		return p.write(acl.ACL, "")
 	case *SetFailover, *LiftBrake, *SetAutopilot, *SetZoneKeys, *SetTSIGKey, *DeleteTSIGKey, *ChangeRecords, *DropRecords:
 		return p.write(acl.Operator, "")
@@ -75,7 +75,7 @@ func (p permit) command(c Command) error {
 
 func (p permit) write(r acl.Resource, name string) error { return p.Require(r, acl.Write, name) }
 
-// each returns the first error.
+// each returns the first error of check.
 func each[T any](all []T, check func(T) error) error {
 	for _, one := range all {
 		if err := check(one); err != nil {
@@ -92,7 +92,7 @@ func (p permit) deleteKey(c *DeleteKey) error {
 	return p.write(acl.Key, string(c.Key))
 }
 
-// destroySession lets everybody end a session that is not there, which succeeds: clients do so twice.
+// destroySession lets anyone destroy a session that does not exist, because clients often destroy one twice.
 func (p permit) destroySession(c *DestroySession) error {
 	if s := p.session(c.ID); s != nil {
 		return p.write(acl.Session, s.Node)
@@ -100,12 +100,12 @@ func (p permit) destroySession(c *DestroySession) error {
 	return nil
 }
 
-// setQuery asks for the old name and the new one.
+// setQuery requires write on the old and the new name.
 func (p permit) setQuery(c *SetPreparedQuery) error {
-	if c.Query.TokenHash != nil { // client agents know hashes, and must not get at what their tokens may do
+	if c.Query.TokenHash != nil { // client agents know token hashes, and must not gain those tokens' permissions
 		return p.write(acl.ACL, "")
 	}
-	if c.Checked { // a server says so to its followers; it would get around the checks of the state
+	if c.Checked { // meant for the feed only; it would bypass the state's validation
 		return p.write(acl.Operator, "")
 	}
 	if c.Query.hasRule() {
@@ -119,7 +119,7 @@ func (p permit) setQuery(c *SetPreparedQuery) error {
 	return p.queryRoom(&c.Query)
 }
 
-// storedQuery needs no permission for a query without a name: knowing its ID is enough.
+// storedQuery requires no permission for a query without a name. Knowing its ID is enough.
 func (p permit) storedQuery(id string) error {
 	if q := p.query(id); q != nil && q.hasRule() {
 		return p.write(acl.Query, q.Name)

@@ -2,15 +2,15 @@ package catalog
 
 import "cmp"
 
-// Limits of one request, beside MaxKeyBytes, MaxValueBytes and MaxTxnOps.
+// Limits of one request, in addition to MaxKeyBytes, MaxValueBytes and MaxTxnOps.
 const (
 	// maxBatchReports is how many registrations and check results one batch holds. Agents send at most 512.
 	maxBatchReports = 1024
-	// maxOutputBytes allows for JSON, which replaces each byte that is not UTF-8 with three.
+	// maxOutputBytes allows for JSON, which replaces each invalid UTF-8 byte with three bytes.
 	maxOutputBytes = 3 * MaxCheckOutput
 )
 
-// Parts returns the commands that a command consists of, without Once and Batch around them.
+// Parts returns the commands inside a Once or Batch, or else c itself.
 func Parts(c Command) []Command {
 	switch c := c.(type) {
 	case *Once:
@@ -21,7 +21,7 @@ func Parts(c Command) []Command {
 	return []Command{c}
 }
 
-// MadeByLeader reports whether only the leader has a reason to commit a command.
+// LeaderOnly reports whether only the leader has a reason to commit a command.
 func MadeByLeader(c Command) bool {
 	switch c.(type) {
 	case *SetLevel, *SetLineage, *SetDatacenters, *SetZone, *RaiseSerial, *EndDelays, *TendTurns:
@@ -30,8 +30,8 @@ func MadeByLeader(c Command) bool {
 	return false
 }
 
-// WithinRequestLimits returns why a command is more than one HTTP request or one report of an agent can be, or nil.
-// A batch counts as one request. [State] does not call it: entries of older versions must still apply.
+// WithinRequestLimits returns an error if a command exceeds what one HTTP request or one agent report can contain. A
+// batch counts as one request. The state does not call it, because entries from older releases must still apply.
 func WithinRequestLimits(c Command) error {
 	parts := Parts(c)
 	if len(parts) == 0 {
@@ -42,7 +42,7 @@ func WithinRequestLimits(c Command) error {
 		if _, is := part.(*Txn); is && len(parts) > 1 {
 			return Errorf(Invalid, "a transaction cannot be part of a batch")
 		}
-		if _, is := part.(*SetPreparedQuery); is && len(parts) > 1 { // the quota is checked for one at a time
+		if _, is := part.(*SetPreparedQuery); is && len(parts) > 1 { // the quota check handles one query at a time
 			return Errorf(Invalid, "a prepared query cannot be part of a batch")
 		}
 		if err := size.add(part); err != nil {
@@ -117,7 +117,7 @@ func outputSize(output string) error {
 	return atMost(len(output), maxOutputBytes, "the output of a check has %d bytes, the limit is %d")
 }
 
-// atMost returns a TooLarge error if n is over a limit. The format takes both numbers.
+// atMost returns a TooLarge error if n exceeds limit. The format takes both numbers.
 func atMost(n, limit int, format string) error {
 	if n > limit {
 		return Errorf(TooLarge, format, n, limit)

@@ -6,12 +6,12 @@ import (
 	"muster/catalog/acl"
 )
 
-// Rules compare names of nodes and services as the state does, without regard to case. So a requested name stands for the stored one.
+// ACL rules and the state both ignore case in node and service names. So a requested name stands for the stored one.
 
-// register asks for the node if the command adds or changes it, and for every service that it writes to: the one that is named, and
-// the one that an ID belongs to so far.
+// register requires write on the node if the command adds or changes it. It also requires write on the named service,
+// and on the service that currently owns the ID.
 func (p permit) register(c *Register) error {
-	nodes := []string{c.Node.Name} // whose rows the command may replace
+	nodes := []string{c.Node.Name} // nodes whose rows the command may replace
 	if old := p.node(c.Node.Name); old == nil || !c.SkipNodeUpdate && c.changes(old) {
 		if former := p.formerNode(c); former != nil { // its rows move to the new name first
 			nodes = append(nodes, former.Name)
@@ -28,7 +28,7 @@ func (p permit) register(c *Register) error {
 	return each(nodes, func(node string) error { return p.replace(c, node) })
 }
 
-// changes reports whether the command writes to a node that is there.
+// changesNode reports whether a registration modifies an existing node.
 func (c *Register) changes(old *Node) bool {
 	n := c.Node
 	n.Name = old.Name
@@ -49,7 +49,7 @@ func (p permit) formerNode(c *Register) *Node {
 	return nil
 }
 
-// replace asks for the owners of the rows on a node that have IDs of the command, and for those that its checks are to have.
+// replace requires write on the current owners of the command's IDs on a node, and on the new owners of its checks.
 func (p permit) replace(c *Register, node string) error {
 	if c.Instance != nil {
 		if old := p.instance(node, c.Instance.ID); old != nil {
@@ -65,14 +65,14 @@ func (p permit) replace(c *Register, node string) error {
 			}
 		}
 		if c.Instance != nil && k.ServiceID == c.Instance.ID {
-			return nil // its service was asked for
+			return nil // its service is already checked
 		}
 		return p.owner(node, k.ServiceID)
 	})
 }
 
-// owner asks for the service of an instance, or with no ID for the node. The node also stands for an instance that is not there, so
-// that a refusal does not tell whether it is.
+// owner requires write on an instance's service, or on the node if serviceID is empty. A missing instance also falls
+// back to the node, so a denial does not reveal whether it exists.
 func (p permit) owner(node, serviceID string) error {
 	if i := p.instance(node, serviceID); i != nil {
 		return p.write(acl.Service, i.Name)
@@ -80,7 +80,7 @@ func (p permit) owner(node, serviceID string) error {
 	return p.write(acl.Node, node)
 }
 
-// checkOn asks for the owner of a stored check.
+// checkOn requires write on the owner of a stored check.
 func (p permit) checkOn(node, id string) error {
 	if k := p.check(node, id); k != nil {
 		return p.owner(node, k.ServiceID)
@@ -88,8 +88,8 @@ func (p permit) checkOn(node, id string) error {
 	return p.write(acl.Node, node)
 }
 
-// setStatus asks for the owner of the check. The node's token may also report results, so that a service whose token is gone still
-// leaves DNS when it fails. That does not extend to maintenance, nor to a status that observers decide.
+// setStatus requires write on the check's owner. The node's token may also report results, so that a failing service
+// leaves DNS even after its token is revoked. That excludes maintenance, and checks with remote observers.
 func (p permit) setStatus(c *SetStatus) error {
 	err := p.checkOn(c.Node, c.CheckID)
 	if k := p.check(c.Node, c.CheckID); err != nil && k != nil && !k.IsMaintenance() && k.Definition == nil && p.write(acl.Node, c.Node) == nil {
@@ -98,8 +98,8 @@ func (p permit) setStatus(c *SetStatus) error {
 	return err
 }
 
-// deregister asks for the node, or for the service of an instance. Removing only a check puts its instance back into DNS, so that
-// always asks for the check's owner.
+// deregister requires write on the node, or on the instance's service. Removing only a check returns its instance to
+// DNS, so that always requires write on the check's owner.
 func (p permit) deregister(c *Deregister) error {
 	onNode := p.write(acl.Node, c.Node)
 	var err error
@@ -118,13 +118,13 @@ func (p permit) deregister(c *Deregister) error {
 		return err
 	}
 	if lacks, is := errors.AsType[*acl.PermissionError](err); is && !p.Decide(lacks.Resource, lacks.Name).Allows(acl.Read) {
-		return onNode // the other one would tell whose ID it is
+		return onNode // err would reveal which service owns the ID
 	}
 	return err
 }
 
-// observe asks for the node of the observer, in whose name the command speaks. What an agent says of its own node is a status like
-// any other, so the permission on the check is enough.
+// observe requires write on the observer's node. An agent's report about its own node is an ordinary status, so write
+// on the check's owner is also enough.
 func (p permit) observe(c *Observe) error {
 	err := p.write(acl.Node, c.Observer)
 	switch own := EqualFold(c.Observer, c.Node); {

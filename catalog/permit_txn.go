@@ -6,7 +6,7 @@ import (
 	"muster/catalog/acl"
 )
 
-// TxnRefusal is why a caller may not commit a transaction: each operation that is refused.
+// TxnDeniedError lists the operations of a transaction that the caller may not run.
 type TxnRefusal struct {
 	Errors []TxnError
 	first  error
@@ -14,11 +14,11 @@ type TxnRefusal struct {
 
 func (r *TxnRefusal) Error() string { return r.first.Error() }
 
-// Unwrap returns the refusal of the first operation.
+// Unwrap returns the denial of the first operation.
 func (r *TxnRefusal) Unwrap() error { return r.first }
 
-// txn checks every operation against the rows that those before it leave: they may give an ID to another service, or rename a node.
-// Reads are not refused: [Snapshot.TxnRows] leaves out what they found.
+// txn checks each operation against the rows that the earlier ones leave, because those may reassign an ID or rename a
+// node. Reads are not denied; [Snapshot.TxnRows] filters their results.
 func (p permit) txn(c *Txn) error {
 	if err := c.Validate(); err != nil {
 		return err
@@ -31,7 +31,7 @@ func (p permit) txn(c *Txn) error {
 			refusal.Errors = append(refusal.Errors, TxnError{i, err.Error()})
 			refusal.first = cmp.Or(refusal.first, err)
 		} else if v, _ := c.Ops[i].verb(); v.writes {
-			_, _ = v.run(&c.Ops[i], trial) // one that fails leaves the rows as they are
+			_, _ = v.run(&c.Ops[i], trial) // a failed operation changes nothing
 		}
 	}
 	if refusal.first == nil {
@@ -40,8 +40,8 @@ func (p permit) txn(c *Txn) error {
 	return &refusal
 }
 
-// trial returns a batch that nobody commits. Its number is higher than that of any batch of a [State], so it copies all tree nodes
-// that it writes to.
+// trial returns a batch that is never committed. Its number exceeds that of any real batch, so it copies every tree
+// node that it writes.
 func (p permit) trial() *tx {
 	next, batch := *p.tables, uint64(1)<<63
 	next.batch = batch
@@ -62,7 +62,7 @@ func (p permit) op(o *TxnOp) error {
 	return p.command(set)
 }
 
-// kvOp asks for checks, too: whether they hold tells something about the key.
+// kvOp requires read for check operations, because their result reveals something about the key.
 func (p permit) kvOp(kv *TxnKV) error {
 	switch kv.Verb {
 	case "get", "get-or-empty", "get-tree":

@@ -10,18 +10,17 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// A persisted state is a magic, a format version and the raft index, then one
-// record per row, then an end record with the number of rows and the SHA-256 of
-// every byte before the sum. A record is a table byte, a length and JSON.
+// A persisted state has a header (magic, format version, raft index), one record per row, and an end record. A record
+// is a kind byte, a length and JSON. The end record holds the row count and the SHA-256 of all preceding bytes.
 const (
 	persistMagic = "muster\x00\x01" // the last byte is the format version
-	recordHead   = 1 + 4            // table and length
-	// maxRecordBytes holds for writer and reader. It keeps a damaged length from taking all memory, and is over any row that
-	// commands of [MaxCommandBytes] can make together.
+	recordHead   = 1 + 4            // kind and length
+	// maxRecordBytes applies to writer and reader. It keeps a damaged length from exhausting memory, and exceeds any
+	// row that commands of [command.MaxCommandBytes] can build together.
 	maxRecordBytes = 64 << 20
 )
 
-// recordKind is a table on disk. Values are for ever.
+// recordKind identifies a table on disk. The values must never change.
 type recordKind byte
 
 const (
@@ -53,26 +52,26 @@ const (
 	recordDNSRecord     recordKind = 76
 )
 
-// pairRecord is a Pair whose key may be any bytes, which JSON strings cannot carry.
+// Pair is the JSON form of a catalog.Pair. Its key is bytes, because JSON strings cannot carry every key.
 type pairRecord struct {
 	Pair
 	Key []byte
 }
 
-// graveRecord is a grave with its key as bytes.
+// tombstoneRecord is a tombstone with its key as bytes.
 type graveRecord struct {
 	Key   []byte
 	Index uint64
 }
 
-// delayRecord is a Delay with its key as bytes.
+// delayRecord is a lock delay with its key as bytes.
 type delayRecord struct {
 	Key   []byte
 	Delay time.Duration
 	Index uint64
 }
 
-// Persist writes every row, so that Restore on another State makes an equal one.
+// Persist writes every row. [State.Restore] builds an equal state from the output.
 func (s *Snapshot) Persist(w io.Writer) error {
 	return s.persist(w, func(p *persister) {
 		s.persistRegistered(p)
@@ -104,13 +103,13 @@ func (s *Snapshot) Persist(w io.Writer) error {
 	})
 }
 
-// PersistDiscovery writes what [Changes] tells of: nodes, instances and checks with
-// their indexes, events, prepared queries and ACLs without secrets, and the lineage. Restore makes of it a state that has nothing else.
+// PersistDiscovery writes the rows that followers hold: those that a [ChangeLog] covers, without secrets, and the
+// lineage.
 func (s *Snapshot) PersistDiscovery(w io.Writer) error {
 	return s.persistDiscovery(w, Level)
 }
 
-// persistRegistered writes what every agent is to know.
+// persistRegistered writes the rows that followers of every level hold unchanged.
 func (s *Snapshot) persistRegistered(p *persister) {
 	if (s.lineage != Lineage{}) {
 		p.record(recordLineage, s.lineage)

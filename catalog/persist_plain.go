@@ -2,7 +2,7 @@ package catalog
 
 import "muster/catalog/internal/rowjson"
 
-// The counterparts of restore_plain.go. They write what encoding/json would; a test compares them for every field.
+// The functions here read and write the same JSON as encoding/json. A test compares both for every field.
 
 func writeNode(w *rowjson.Writer, n *Node) {
 	w.SomeText("ID", n.ID)
@@ -60,7 +60,7 @@ func writeInstance(w *rowjson.Writer, i *Instance) {
 	w.Uint("ModifyIndex", i.ModifyIndex)
 }
 
-// defaultWeights are DefaultWeights in JSON.
+// defaultWeights is catalog.DefaultWeights in JSON.
 const defaultWeights = `{"Passing":1,"Warning":1}`
 
 func writeCheck(w *rowjson.Writer, c *Check) {

@@ -9,18 +9,18 @@ import (
 	"muster/catalog/internal/rowjson"
 )
 
-// persistedAtOnce is about how many bytes are summed and written together.
+// persistFlushBytes is roughly how many bytes are hashed and written at a time.
 const persistedAtOnce = 64 << 10
 
-// persister writes until the first error and keeps it.
+// persister writes records. It keeps the first error and writes nothing after it.
 type persister struct {
 	w     io.Writer
 	sum   hash.Hash
-	ready rowjson.Writer // what was not written yet
+	ready rowjson.Writer // buffered output
 	rows  uint64
 	err   error
 
-	sums *summer // of rows, if w is one; else nil
+	sums *summer // w, if it is a chunkSummer
 }
 
 func (p *persister) flush() {
@@ -35,7 +35,7 @@ func (p *persister) record(k recordKind, row any) {
 	p.write(k, func(w *rowjson.Writer) error { return w.Any(row) })
 }
 
-// write writes a record whose body is appended by a function.
+// write adds a record whose JSON body appends.
 func (p *persister) write(k recordKind, body func(*rowjson.Writer) error) {
 	if p.err != nil {
 		return
@@ -60,7 +60,7 @@ func (p *persister) write(k recordKind, body func(*rowjson.Writer) error) {
 	}
 }
 
-// fields writes a record whose fields are written by a function.
+// fields adds a record whose fields write appends.
 func (p *persister) fields(k recordKind, write func(*rowjson.Writer)) {
 	p.write(k, func(w *rowjson.Writer) error {
 		w.Begin()
@@ -69,7 +69,7 @@ func (p *persister) fields(k recordKind, write func(*rowjson.Writer)) {
 	})
 }
 
-// persistPlain writes rows that have a function which writes their fields.
+// persistFast writes the rows of a table that has a fast encoder.
 func persistPlain[T any](p *persister, from rowsOf[T], k recordKind, fields func(*rowjson.Writer, *T)) {
 	for row := range from.all() {
 		p.fields(k, func(w *rowjson.Writer) { fields(w, row) })

@@ -10,83 +10,85 @@ import (
 	"muster/catalog/acl"
 )
 
-// PreparedQuery is a question for instances of a service, with all its conditions, kept under a name.
+// PreparedQuery is a stored service lookup with its conditions.
 type PreparedQuery struct {
-	ID      string // UUID, made by whoever asked for it
-	Name    string `json:",omitempty"` // of no other query, in whatever case; empty: known by its id alone
-	Session string `json:",omitempty"` // with whose end it goes; empty: it stays
-	// Token is the secret of the token whose permissions the query has, whoever executes it. Empty: it has those of the caller.
+	ID      string // UUID, chosen by the sender
+	Name    string `json:",omitempty"` // unique, ignoring case; empty: found only by ID
+	Session string `json:",omitempty"` // the query is deleted when this session ends; empty: never
+	// Token is the secret of the token that the query runs with. If it is empty, the query runs with the caller's
+	// token.
 	Token string `json:",omitempty"`
-	// TokenHash takes the place of Token in the copies that client agents have.
+	// TokenHash replaces Token on client agents.
 	TokenHash *acl.SecretHash `json:",omitempty"`
-	// Template makes it one for every name that begins with Name. Nil: it is for Name alone.
+	// Template makes the query match every name that starts with Name. If it is nil, only Name matches.
 	Template    *QueryTemplate `json:",omitempty"`
 	Service     ServiceQuery
-	TTL         string `json:",omitempty"` // of DNS answers, such as "10s"; empty: as the agent is configured
+	TTL         string `json:",omitempty"` // of DNS answers, such as "10s"; empty: the agent's setting
 	CreateIndex uint64
 	ModifyIndex uint64
 
-	re *regexp.Regexp // of the template; nil: none, or one this program cannot read
+	re *regexp.Regexp // the template's; nil if there is none or this release cannot compile it
 }
 
-// QueryTemplate says what of a name goes into the query.
+// QueryTemplate says how a queried name fills in the query.
 type QueryTemplate struct {
-	// Regexp (RE2) is matched against the whole name; ${match(N)} stands for its groups. Empty: there are none.
+	// Regexp is an RE2 pattern that is matched against the whole name. ${match(N)} expands to its groups.
 	Regexp          string `json:",omitempty"`
-	RemoveEmptyTags bool   `json:",omitempty"` // tags that became empty are none
+	RemoveEmptyTags bool   `json:",omitempty"` // drop tags that expand to nothing
 }
 
-// ServiceQuery says which instances are wanted, and in which order. In a template all
-// its texts may hold ${name.full}, ${name.prefix}, ${name.suffix}, ${match(N)} and ${agent.segment}.
+// ServiceQuery selects and orders instances. In a template, every string may contain ${name.full}, ${name.prefix},
+// ${name.suffix}, ${match(N)} and ${agent.segment}.
 type ServiceQuery struct {
 	Service string
-	// Near is a node to begin with, the nearest to it next. "_agent" is the node of the agent that is
-	// asked, "_ip" one with the address of who asks. Empty: the order is random.
+	// Near sorts the result by distance from a node. "_agent" is the node of the queried agent, and "_ip" is the node
+	// with the client's address. Empty means random order.
 	Near           string            `json:",omitempty"`
-	OnlyPassing    bool              `json:",omitempty"` // instances in warning are not wanted
-	IgnoreCheckIDs []string          `json:",omitempty"` // checks that do not count
-	Tags           []string          `json:",omitempty"` // that an instance must have, or with "!" before it must not have
-	NodeMeta       map[string]string `json:",omitempty"` // that its node must have
-	ServiceMeta    map[string]string `json:",omitempty"` // that it must have itself
+	OnlyPassing    bool              `json:",omitempty"` // exclude instances in warning
+	IgnoreCheckIDs []string          `json:",omitempty"` // checks to ignore
+	Tags           []string          `json:",omitempty"` // required tags; a leading "!" excludes a tag
+	NodeMeta       map[string]string `json:",omitempty"` // required node meta
+	ServiceMeta    map[string]string `json:",omitempty"` // required instance meta
 	Failover       QueryFailover     `json:",omitzero"`
 }
 
-// QueryFailover says where to look when there is no healthy instance at home: first in the
-// nearest datacenters, then in those listed, each once; or at the targets.
+// QueryFailover says where to look if the local datacenter has no healthy instance: the nearest datacenters and then
+// the listed ones, each once, or else the targets.
 type QueryFailover struct {
 	NearestN    int           `json:",omitempty"`
 	Datacenters []string      `json:",omitempty"`
-	Targets     []QueryTarget `json:",omitempty"` // excludes the others
+	Targets     []QueryTarget `json:",omitempty"` // excludes the other two fields
 }
 
-// QueryTarget is a service in a datacenter. What is empty is as in the query, and at home.
+// QueryTarget is a service in a datacenter. Empty fields mean the query's service and the local datacenter.
 type QueryTarget struct {
 	Datacenter string `json:",omitempty"`
 	Service    string `json:",omitempty"`
 }
 
-// Bounds of prepared queries.
+// Limits of prepared queries.
 const (
 	MaxPreparedQueries = 8192
-	maxQueryParts      = 64  // in any list or map
-	maxQueryText       = 512 // bytes of any text
+	maxQueryParts      = 64  // entries in any list or map
+	maxQueryText       = 512 // bytes in any string
 )
 
-// SetPreparedQuery creates or, with Update, replaces a query by its id. Indexes in it are not read.
+// SetPreparedQuery creates a query, or replaces the one with its ID if Update is set. The query's indexes are ignored.
 type SetPreparedQuery struct {
 	Query  PreparedQuery
 	Update bool `json:",omitempty"`
-	// Checked says that the state of the servers took it. Followers have no sessions to look for.
+	// Checked means that a server has already applied the command. Feed followers get this form, because they have no
+	// sessions to check.
 	Checked bool `json:",omitempty"`
 }
 
-// DeletePreparedQuery deletes a query; it fails with NotFound when there is none.
+// DeletePreparedQuery deletes a query. It fails with NotFound for an unknown ID.
 type DeletePreparedQuery struct{ ID string }
 
 func (*SetPreparedQuery) kind() kind    { return kindSetPreparedQuery }
 func (*DeletePreparedQuery) kind() kind { return kindDeletePreparedQuery }
 
-// Validate reports, as an Invalid error that names the field, what is wrong with a query by itself.
+// Validate returns an Invalid error that names the field if the query is malformed.
 func (q *PreparedQuery) Validate() error {
 	if err := q.check(); err != nil {
 		return err
@@ -99,7 +101,8 @@ func (q *PreparedQuery) Validate() error {
 	return nil
 }
 
-// check is Validate but for what may depend on the version of the program: whether the regular expression compiles.
+// ValidateFields is Validate without compiling the regular expression. Its result is the same in every release, so the
+// state can use it.
 func (q *PreparedQuery) check() error {
 	s := &q.Service
 	switch {
@@ -109,7 +112,7 @@ func (q *PreparedQuery) check() error {
 		return Errorf(Invalid, "Name: %q has the form of an id", q.Name)
 	case q.Token == acl.Hidden:
 		return Errorf(Invalid, "Token: %s stands for a token that was not shown; send the token itself", acl.Hidden)
-	case len(q.Token) > maxQueryText: // the error must not tell the token
+	case len(q.Token) > maxQueryText: // the error must not contain the token
 		return Errorf(Invalid, "Token: has %d bytes, the limit is %d", len(q.Token), maxQueryText)
 	case s.Service == "":
 		return Errorf(Invalid, "Service.Service: is missing")
@@ -144,7 +147,7 @@ func (q *PreparedQuery) checkTexts() error {
 	for _, m := range []map[string]string{s.NodeMeta, s.ServiceMeta} {
 		texts = slices.AppendSeq(texts, maps.Keys(m))
 	}
-	slices.Sort(texts) // of several faults the same one is told everywhere
+	slices.Sort(texts) // every server must report the same error
 	for _, text := range texts {
 		if err := plainText(text); err != nil {
 			return err
@@ -171,7 +174,8 @@ func plainText(text string) error {
 	return nil
 }
 
-// Captured returns the hash of the query's own token, by which every agent finds it, or nil if it has none.
+// Captured returns the hash of the query's token, or nil if it has none. Servers and clients both look the token up by
+// it.
 func (q *PreparedQuery) Captured() *acl.SecretHash {
 	if q.Token == "" {
 		return q.TokenHash
@@ -180,13 +184,13 @@ func (q *PreparedQuery) Captured() *acl.SecretHash {
 	return &hash
 }
 
-// redact returns the query as client agents get it, without a secret.
+// Redact returns the query without its secret, as client agents receive it.
 func (q PreparedQuery) redact() PreparedQuery {
 	q.Token, q.TokenHash = "", q.Captured()
 	return q
 }
 
-// DNSTTL is the TTL of DNS answers; not ok when the query says nothing of it.
+// DNSTTL returns the TTL of DNS answers. ok is false if the query sets none.
 func (q *PreparedQuery) DNSTTL() (ttl time.Duration, ok bool) {
 	ttl, err := q.ttl()
 	return ttl, q.TTL != "" && err == nil
@@ -203,7 +207,7 @@ func (q *PreparedQuery) ttl() (time.Duration, error) {
 	return ttl, nil
 }
 
-// isUUID reports whether a text has the form of a UUID, by which queries are told from names.
+// IsUUID reports whether text has the form of a UUID.
 func isUUID(text string) bool {
 	if len(text) != 36 {
 		return false
@@ -222,6 +226,6 @@ func isUUID(text string) bool {
 
 func (q *PreparedQuery) compile() {
 	if q.Template != nil && q.Template.Regexp != "" {
-		q.re, _ = Pattern("", q.Template.Regexp) // Validate tells; of what another version let pass nothing matches
+		q.re, _ = Pattern("", q.Template.Regexp) // Validate reports the error; a pattern that only another release accepts never matches
 	}
 }

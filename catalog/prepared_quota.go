@@ -8,19 +8,22 @@ import (
 	"muster/catalog/acl"
 )
 
-// Every agent holds all prepared queries, and one without a name needs no permission. So each token has a quota. The ID of a query
-// tells whose quota it uses: rows have no field for that, and servers of all releases must keep the same rows. The ID is a UUID of
-// version 8, whose last eight digits are a hash of the accessor ID. All other queries share one quota.
+// Every agent holds all prepared queries, and creating one without a name needs no permission. So each token has a
+// quota.
+//
+// A query's ID says whose quota it uses, because rows have no such field and servers of all releases must store the
+// same rows. The ID is a version 8 UUID whose last eight digits hash the accessor ID. All other queries share one
+// quota.
 const (
 	queryQuota    = 1 << 20 // bytes
-	queryOverhead = 256     // what a query costs beside its texts
-	smallQuery    = 4 << 10 // up to which queries of the shared quota may always grow
+	queryOverhead = 256     // bytes that a query costs besides its strings
+	smallQuery    = 4 << 10 // a query in the shared quota may always grow to this size
 
 	uuidVersionAt = 14
 	queryOwnerAt  = 28
 )
 
-// QueryID returns the ID for a new query of a token, made from a random UUID. Without an accessor ID it is that UUID.
+// QueryID derives the ID of a token's new query from a random UUID. Without an accessor ID it returns that UUID.
 func QueryID(random, accessorID string) string {
 	if !isUUID(accessorID) {
 		return random
@@ -33,7 +36,7 @@ func queryOwnerOf(accessorID string) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// owner returns whose quota a query uses, "" for the shared one.
+// queryOwner returns whose quota a query uses, or "" for the shared quota.
 func (q *PreparedQuery) owner() string {
 	if len(q.ID) <= queryOwnerAt || q.ID[uuidVersionAt] != '8' {
 		return ""
@@ -41,7 +44,7 @@ func (q *PreparedQuery) owner() string {
 	return Fold(q.ID[queryOwnerAt:])
 }
 
-// cost estimates the memory of a query in bytes. It is the same on servers and clients.
+// queryCost estimates a query's memory in bytes. It is the same on servers and clients.
 func (q *PreparedQuery) cost() int {
 	const perText = 16
 	s := &q.Service
@@ -65,8 +68,8 @@ func (q *PreparedQuery) cost() int {
 	return n
 }
 
-// queryRoom returns why the caller may not add a query, or make it larger. Operators have no quota, and with a default policy of
-// allow everybody is one.
+// queryQuota returns an error if a new or larger query exceeds the caller's quota. Operators have no quota, and with a
+// default policy of allow everyone is an operator.
 func (p permit) queryRoom(q *PreparedQuery) error {
 	noOperator := p.write(acl.Operator, "")
 	old, owner, used := p.query(q.ID), q.owner(), q.cost()

@@ -7,44 +7,43 @@ import (
 	"strings"
 )
 
-// QueryPlaces is where the instances that a query wants are looked for.
+// QuerySource supplies the instances for a prepared query.
 type QueryPlaces interface {
-	// Entries returns the instances of a service in a datacenter, "" being home. The error is NotFound when
-	// no datacenter is known by that name; any other says that it cannot be told what is there.
+	// Entries returns a service's instances in a datacenter, where "" is the local one. It fails with NotFound for an
+	// unknown datacenter. Any other error means that the instances are unknown.
 	Entries(dc, service string) ([]Entry, error)
-	// Datacenters are the names of the known datacenters, the nearest first; home may be among them.
+	// Datacenters returns the known datacenters, nearest first. The list may include the local one.
 	Datacenters() []string
-	// Fitness reports whether to fail over to another datacenter.
+	// FailoverStatus reports whether to fail over to a remote datacenter.
 	Fitness(dc string) Fitness
 }
 
-// Fitness says whether prepared queries fail over to a datacenter.
+// FailoverStatus says whether prepared queries fail over to a datacenter.
 type Fitness int
 
-// The fitnesses.
+// The failover statuses.
 const (
 	Fit     Fitness = iota
-	Lost            // its copy is too old: it is the last resort
-	Stopped         // an operator took it out of failover
+	Lost            // the copy of its catalog is too old, so it is the last resort
+	Stopped         // an operator excluded it
 )
 
-// QueryAnswer is what a query has found.
+// QueryAnswer is the result of a prepared query.
 type QueryAnswer struct {
-	Datacenter string // where; "" is home
-	Service    string // of which service
-	Failovers  int    // how many other places were asked
+	Datacenter string // where the instances are; "" is the local datacenter
+	Service    string // the service that they belong to
+	Failovers  int    // how many other targets were tried
 	Found      []Entry
-	// Seen are all instances of the place looked at last, those found among them.
+	// Seen holds all instances at the target that the answer is about, including Found.
 	Seen []Entry
-	// Lost says that the datacenter is [Lost], and that no other has an instance.
+	// Lost means that the datacenter is [FailoverLost] and no other has an instance.
 	Lost bool
-	// Unknown is why a place could not be asked, if nothing was found elsewhere: then nobody
-	// can tell that there is no instance.
+	// Unknown is set if nothing was found and a target could not be queried. An empty result is then not certain.
 	Unknown error
 }
 
-// Run looks for the instances that a rendered query wants: at home, and if there is
-// none, in one place after the other, those that are lost last. It is pure; all it asks is places.
+// Run finds the instances for a rendered query. It tries the local datacenter, then each failover target, and lost
+// datacenters last. It reads only from source.
 func (q *PreparedQuery) Run(home string, places QueryPlaces) QueryAnswer {
 	a := QueryAnswer{Service: q.Service.Service}
 	var firstSeen []Entry
@@ -75,12 +74,12 @@ func (q *PreparedQuery) Run(home string, places QueryPlaces) QueryAnswer {
 			firstSeen = entries
 		}
 	}
-	a.Datacenter, a.Service, a.Seen = "", q.Service.Service, firstSeen // what is at home explains best why there is nothing
+	a.Datacenter, a.Service, a.Seen = "", q.Service.Service, firstSeen // the local instances best explain an empty answer
 	return a
 }
 
-// targets lists where to look, in order, each place once, and apart from them the places in datacenters that are lost.
-// Home comes first. Of the nearest datacenters as many are fit as the query asks for, if there are so many.
+// targets lists the targets in order, each once and the local one first. Targets in lost datacenters are listed
+// separately and do not count toward NearestN.
 func (s *ServiceQuery) targets(home string, places QueryPlaces) (fit, lost []QueryTarget) {
 	fit = []QueryTarget{{"", s.Service}}
 	add := func(dc, service string) (to *[]QueryTarget) {
@@ -124,7 +123,7 @@ func (s *ServiceQuery) targets(home string, places QueryPlaces) (fit, lost []Que
 	return fit, lost
 }
 
-// Wants reports whether an instance has what the query asks for, whatever its health.
+// Matches reports whether an instance has the query's tags and meta, regardless of its health.
 func (s *ServiceQuery) Wants(e *Entry) bool {
 	for _, tag := range s.Tags {
 		unwanted, not := strings.CutPrefix(tag, "!")
@@ -144,7 +143,7 @@ func hasPairs(have, want map[string]string) bool {
 	return true
 }
 
-// Status is the worst status of an instance's checks, but for those that the query ignores.
+// Status returns the worst status among the checks that the query does not ignore.
 func (s *ServiceQuery) Status(e *Entry) Status {
 	if len(s.IgnoreCheckIDs) == 0 {
 		return e.Status()
@@ -152,18 +151,18 @@ func (s *ServiceQuery) Status(e *Entry) Status {
 	return Worst(slices.DeleteFunc(slices.Clone(e.Checks), func(c *Check) bool { return slices.Contains(s.IgnoreCheckIDs, c.ID) }))
 }
 
-// Takes reports whether instances of a status are healthy enough.
+// Accepts reports whether a status is healthy enough for the query.
 func (s *ServiceQuery) Takes(status Status) bool {
 	return status == Passing || status == Warning && !s.OnlyPassing
 }
 
-// QueryOrigin is who runs a query, as far as its order depends on it.
+// QueryOrigin identifies who runs a query, for sorting by distance.
 type QueryOrigin struct {
-	Agent  string     // node of the agent that is asked
-	Client netip.Addr // address of who asks; invalid: not known
+	Agent  string     // node of the queried agent
+	Client netip.Addr // the client's address; invalid if unknown
 }
 
-// OrderFrom returns the node whose neighbours come first, "" for none. near is a query's Near or the like.
+// NearNode resolves a near parameter to a node name. It returns "" if there is none.
 func (s *Snapshot) OrderFrom(near string, o QueryOrigin) string {
 	switch near {
 	case "_agent":
@@ -179,8 +178,7 @@ func (s *Snapshot) OrderFrom(near string, o QueryOrigin) string {
 	return near
 }
 
-// Arrange puts what a query found at home into a random order, or, with a node to begin
-// from, by the estimated distance from that. It writes to entries.
+// Arrange shuffles entries in place. If from names a node, it then sorts them by estimated distance from that node.
 func (s *Snapshot) Arrange(entries []Entry, from string, rng *rand.Rand) {
 	rng.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
 	if from != "" {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Render returns the query that a template is for a name, with all variables filled in. Any other query is itself.
+// Render expands a template's variables for a name. It returns any other query unchanged.
 func (q *PreparedQuery) Render(name string) *PreparedQuery {
 	if q.Template == nil {
 		return q
@@ -30,10 +30,10 @@ func (q *PreparedQuery) Render(name string) *PreparedQuery {
 				return groups[n]
 			}
 		}
-		return "" // of agent.segment, too: there is one segment, without a name
+		return "" // also for agent.segment: the only segment has no name
 	}
 	out := *q
-	// What cannot be read was refused when the query was made.
+	// Validation has already rejected strings that cannot be expanded.
 	_ = q.Service.rewritten(func(text string) (string, error) { return interpolate(text, value) }, &out.Service)
 	if q.Template.RemoveEmptyTags {
 		out.Service.Tags = slices.DeleteFunc(out.Service.Tags, func(tag string) bool { return tag == "" || tag == "!" })
@@ -41,7 +41,7 @@ func (q *PreparedQuery) Render(name string) *PreparedQuery {
 	return &out
 }
 
-// rewritten makes into a copy of the query in which by was called for every text that variables may stand in.
+// mapStrings copies the query to into, and passes every string that may hold variables through by.
 func (s *ServiceQuery) rewritten(by func(string) (string, error), into *ServiceQuery) error {
 	out := *s
 	out.IgnoreCheckIDs, out.Tags = slices.Clone(s.IgnoreCheckIDs), slices.Clone(s.Tags)
@@ -75,8 +75,8 @@ func (s *ServiceQuery) rewritten(by func(string) (string, error), into *ServiceQ
 	return nil
 }
 
-// interpolate replaces the ${...} of a text; value is told the variable, and of match which group. "$${" is
-// "${" itself. The errors are Invalid.
+// interpolate expands each ${...} in text by calling value with the variable and, for match, the group. "$${" is a
+// literal "${". Its errors are Invalid.
 func interpolate(text string, value func(variable string, group int) string) (string, error) {
 	var out strings.Builder
 	for {

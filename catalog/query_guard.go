@@ -1,24 +1,24 @@
 package catalog
 
-// Turn returns the turn of an instance, or nil.
+// Transition returns an instance's health transition, or nil.
 func (s *Snapshot) Turn(node, id string) *Turn { return seen(s, s.turn(node, id)) }
 
-// Turns returns all turns in the order of node and id, and a channel that is closed when
-// they, or the brakes, change.
+// Transitions returns all health transitions, sorted by node and ID. The channel closes when a transition or brake
+// changes.
 func (s *Snapshot) Turns() ([]*Turn, <-chan struct{}) {
 	return visible(s, collect(s.turns.rows(byID, nil))), s.watch(watchAnyGuard())
 }
 
-// Held reports whether a fall decides at present what is answered, so that it is not to be forgotten.
+// FailurePinned reports whether a failure must be kept, because DNS answers still depend on it.
 func (s *Snapshot) Held(fall *Turn) bool { return s.holds(fall) }
 
-// Brakes returns the services that are braked, in the order of their names.
+// Brakes returns all brakes, sorted by service.
 func (s *Snapshot) Brakes() ([]*Brake, Mark) {
 	return visible(s, collect(s.brakes.rows(byID, nil))), s.mark(resBrakes)
 }
 
-// WatchBrake returns the brake of a service, nil when there is none. The channel is
-// closed when that or a turn of one of its instances changes.
+// WatchBrake returns a service's brake, or nil. The channel closes when the brake or a transition of the service
+// changes.
 func (s *Snapshot) WatchBrake(service string) (*Brake, <-chan struct{}) {
 	return seen(s, s.brake(service)), s.watch(watchGuards(service))
 }

@@ -2,7 +2,7 @@ package catalog
 
 import "strings"
 
-// Pair returns a key's pair, or nil, and its mark. A key that was deleted keeps the index of its deletion.
+// Pair returns a key's pair, or nil. A deleted key keeps the index of its deletion.
 func (s *Snapshot) Pair(key string) (*Pair, Mark) {
 	m := Mark{Index: 1, Changed: s.watch(watchPair(key))}
 	p := s.pair(key)
@@ -17,7 +17,7 @@ func (s *Snapshot) Pair(key string) (*Pair, Mark) {
 	return nil, m
 }
 
-// Pairs returns every pair whose key begins with prefix, in key order.
+// Pairs returns every pair whose key starts with prefix, sorted by key.
 func (s *Snapshot) Pairs(prefix string) ([]*Pair, Mark) {
 	m := Mark{Index: max(1, s.versionIndex(resGraveFloor)), Changed: s.watch(watchPairs(prefix))}
 	var out []*Pair
@@ -33,8 +33,8 @@ func (s *Snapshot) Pairs(prefix string) ([]*Pair, Mark) {
 	return out, m
 }
 
-// Keys returns the keys that begin with prefix, in order. With a separator, what
-// follows its first occurrence after the prefix is cut off, and equal results are given once.
+// Keys returns the sorted keys that start with prefix. With a separator, each key is cut after its first separator past
+// the prefix, and duplicates are dropped.
 func (s *Snapshot) Keys(prefix, separator string) ([]string, Mark) {
 	pairs, m := s.Pairs(prefix)
 	var out []string
@@ -52,7 +52,7 @@ func (s *Snapshot) Keys(prefix, separator string) ([]string, Mark) {
 	return out, m
 }
 
-// versionIndex returns the index of a resource, 0 if it never changed.
+// versionIndex returns the index of a resource's last change, or 0.
 func (s *Snapshot) versionIndex(resource string) uint64 {
 	if v := s.version(resource); v != nil {
 		return v.Index

@@ -1,7 +1,7 @@
 package catalog
 
-// HasNodeBelow reports whether some node's name ends in "." + suffix, so that a
-// name made of suffix alone has names below it in DNS. It walks the nodes.
+// HasNodeBelow reports whether a node's name ends in "." + suffix, which makes suffix an empty non-terminal in DNS. It
+// scans the nodes.
 func (s *Snapshot) HasNodeBelow(suffix string) bool {
 	for n := range s.nodes.rows(byID, nil) {
 		cut := len(n.Name) - len(suffix)

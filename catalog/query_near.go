@@ -7,32 +7,33 @@ import (
 	"time"
 )
 
-// Coordinates returns the coordinates of all nodes that have one, in the order of their names.
+// Coordinates returns all node coordinates, sorted by node.
 func (s *Snapshot) Coordinates() ([]*NodeCoordinate, Mark) {
 	return visible(s, collect(s.coordinates.rows(byID, nil))), s.mark(resCoordinates)
 }
 
-// Coordinate returns the coordinate of a node, or nil, and its mark.
+// Coordinate returns a node's coordinate, or nil.
 func (s *Snapshot) Coordinate(node string) (*NodeCoordinate, Mark) {
 	return seen(s, s.coordinate(node)), s.mark(resCoordinate(node), resCoordinateGone)
 }
 
-// WatchNear is [Snapshot.Near]. Its channel moves with any coordinate.
+// WatchNear is [Snapshot.Near] with a channel that closes when any coordinate changes.
 func (s *Snapshot) WatchNear(node string) (Near, <-chan struct{}) {
 	return s.Near(node), s.mark(resCoordinates).Changed
 }
 
-// Near estimates round trips from one node.
+// Near estimates round-trip times from one node.
 type Near struct {
 	snap *Snapshot
 	from string
-	at   *NodeCoordinate // nil: not known
+	at   *NodeCoordinate // nil: unknown
 }
 
 // Near returns the estimates from a node, which need not exist.
 func (s *Snapshot) Near(node string) Near { return Near{s, node, s.coordinate(node)} }
 
-// RTT estimates a round trip to a node: none to the node itself. It is not ok if the place of either is not known.
+// RTT estimates the round-trip time to a node, which is 0 for the origin itself. ok is false if either coordinate is
+// unknown.
 func (n Near) RTT(node string) (rtt time.Duration, ok bool) {
 	if EqualFold(n.from, node) {
 		return 0, true
@@ -47,9 +48,8 @@ func (n Near) RTT(node string) (rtt time.Duration, ok bool) {
 	return n.at.Coord.RTT(&there.Coord), true
 }
 
-// SortNear orders rows by the estimated round trip from a node to the nodes that they are of:
-// its own first, then the nearest; those to which there is no estimate come last. Rows of one
-// distance keep their order. The node need not exist: then nothing moves.
+// SortNear stably sorts rows by the estimated round-trip time from a node to their nodes. The node's own rows come
+// first, and rows without an estimate last. If from does not exist, the order stays.
 func SortNear[T any](s *Snapshot, from string, rows []T, nodeOf func(T) string) {
 	type distant struct {
 		row T

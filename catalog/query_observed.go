@@ -5,33 +5,31 @@ import (
 	"strings"
 )
 
-// MetaObserves is the key of a node's meta by which its agent says how many checks of
-// other nodes it is willing to observe, as a decimal number.
+// MetaObserves is the node meta key that holds how many checks of other nodes the agent accepts, in decimal.
 const MetaObserves = "muster-observes"
 
-// Keys of a node's meta by which users of consul-esm say that a node has no agent and is to be
-// looked at all the same, each with the value "true".
+// Node meta keys of consul-esm. Both set to "true" mean that the node has no agent and should be probed anyway.
 const (
 	MetaExternalNode  = "external-node"
 	MetaExternalProbe = "external-probe"
 )
 
-// ExternalNodeHealth is the check that tells whether a node with [MetaExternalProbe] can be reached.
+// ExternalNodeHealth is the check that reports whether a node with [MetaExternalProbe] is reachable.
 const ExternalNodeHealth = "externalNodeHealth"
 
-// Observes is how many checks of other nodes a node's agent is willing to observe. A nil node: none.
+// Observes returns how many checks of other nodes the node's agent accepts. It is 0 for a nil node.
 func (n *Node) Observes() int {
 	if n == nil {
 		return 0
 	}
 	most, err := strconv.Atoi(n.Meta[MetaObserves])
 	if err != nil {
-		return 0 // not by an agent's hand
+		return 0 // no agent wrote this value
 	}
 	return max(most, 0)
 }
 
-// ExternallyProbed reports whether the node says of itself that it has no agent and is to be probed. A nil node: no.
+// ExternallyProbed reports whether the node is marked as agentless and to be probed. It is false for a nil node.
 func (n *Node) ExternallyProbed() bool {
 	return n != nil && n.Meta[MetaExternalNode] == "true" && n.Meta[MetaExternalProbe] == "true"
 }
@@ -67,14 +65,13 @@ func (t *tables) isObserved(c *Check) bool {
 	return t.observations.first(byID, observationsOf(c.Node, c.ID)) != nil
 }
 
-// Observed returns the checks that agents other than their owners are to observe, in the order
-// of node and id, and a channel that is closed when they, their definitions, or the agents that
-// can observe them may have changed.
+// Observed returns the checks that need remote observers, sorted by node and ID. The channel closes when these checks,
+// their definitions or the available observers may have changed.
 func (s *Snapshot) Observed() ([]*Check, <-chan struct{}) {
 	return visible(s, collect(s.checks.rows(checksObserved, nil))), s.watch(watchObserving())
 }
 
-// Observers returns the nodes whose agents are alive and willing to observe, in the order of their names.
+// Observers returns the nodes whose agents are alive and accept checks, sorted by name.
 func (s *Snapshot) Observers() []*Node {
 	var out []*Node
 	for n := range s.nodes.rows(nodesObserving, nil) {
@@ -88,30 +85,30 @@ func (s *Snapshot) Observers() []*Node {
 // HasAgent reports whether a node has an agent, alive or failed.
 func (s *Snapshot) HasAgent(node string) bool { return seen(s, s.check(node, SerfHealth)) != nil }
 
-// Observation returns what an observer sees of a check, or nil.
+// Observation returns one observer's result for a check, or nil.
 func (s *Snapshot) Observation(node, check, observer string) *Observation {
 	return seen(s, s.observation(node, check, observer))
 }
 
-// Observations returns what the observers of a check see, in the order of their names.
+// Observations returns all results for a check, sorted by observer.
 func (s *Snapshot) Observations(node, check string) []*Observation {
 	return visible(s, collect(s.observations.rows(byID, observationsOf(node, check))))
 }
 
-// ObservationsBy returns what an observer sees, in the order of node and check.
+// ObservationsBy returns all results of an observer, sorted by node and check.
 func (s *Snapshot) ObservationsBy(observer string) []*Observation {
 	return visible(s, collect(s.observations.rows(byObserver, observationsBy(observer))))
 }
 
-// Unsettled reports whether an observed check would have another status if its
-// observers spoke now: one of those that there should be went without having spoken.
+// NeedsAggregation reports whether a check's stored status differs from what its observations call for. That happens
+// when an expected observer leaves without having reported.
 func (s *Snapshot) Unsettled(c *Check) bool {
 	status, _ := s.decided(c)
 	return status != c.Status
 }
 
-// AsSeenBy returns a check with the status and output that an observer has
-// recorded, without a status if there are none. A check that nobody else observes is returned as it is.
+// AsSeenBy returns a check with one observer's status and output, which are empty if it has not reported. A check
+// without remote observers is returned unchanged.
 func (s *Snapshot) AsSeenBy(observer string, c *Check) *Check {
 	if c.Definition == nil {
 		return c

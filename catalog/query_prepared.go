@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// PreparedQueries returns all prepared queries in the order of their ids.
+// PreparedQueries returns all prepared queries, sorted by ID.
 func (s *Snapshot) PreparedQueries() ([]*PreparedQuery, Mark) {
 	return visible(s, collect(s.queries.rows(byID, nil))), s.mark(resQueries)
 }
 
-// PreparedQuery returns the query with an id, or nil. The index of the mark is the query's own; its
-// channel moves with any query, of which few change.
+// PreparedQuery returns the query with an ID, or nil. The index is the query's own, but the channel closes for any
+// query.
 func (s *Snapshot) PreparedQuery(id string) (*PreparedQuery, Mark) {
 	q, m := s.query(id), s.mark(resQueries)
 	if q != nil {
@@ -23,19 +23,18 @@ func (s *Snapshot) PreparedQuery(id string) (*PreparedQuery, Mark) {
 	return q, m
 }
 
-// FindPreparedQuery returns the query that an id or a name stands for, or nil: the one of that
-// id; the one of that name; or the template with the longest prefix of it. Case does not matter.
-// The channel is closed when that may have changed.
+// FindPreparedQuery looks up a query by ID, then by name, then by the template with the longest matching prefix. It
+// ignores case, and returns nil if nothing matches. The channel closes when the result may have changed.
 func (s *Snapshot) FindPreparedQuery(name string) (*PreparedQuery, <-chan struct{}) {
 	return s.findQuery(name), s.mark(resQueries).Changed
 }
 
-// HasPreparedQuery is [Snapshot.FindPreparedQuery] without a channel.
+// HasPreparedQuery reports whether [Snapshot.FindPreparedQuery] finds a query.
 func (s *Snapshot) HasPreparedQuery(name string) bool { return s.findQuery(name) != nil }
 
 func (s *Snapshot) findQuery(name string) *PreparedQuery {
 	if isUUID(name) {
-		if q := s.query(name); q != nil && q.Template == nil { // a template is nothing without a name
+		if q := s.query(name); q != nil && q.Template == nil { // a template needs a name to expand
 			return q
 		}
 		return nil
@@ -47,12 +46,12 @@ func (s *Snapshot) findQuery(name string) *PreparedQuery {
 		return q
 	}
 	for key := name; ; {
-		// Templates stand in the reverse order of their prefixes, so this is the last that does not stand behind key.
+		// Templates are sorted in reverse, so this finds the greatest prefix that is not after key.
 		t := s.queries.first(queriesByPrefix, templatesUpTo(key))
 		if t == nil || len(t.Name) <= len(name) && EqualFold(t.Name, name[:len(t.Name)]) {
 			return t
 		}
-		key = key[:commonPrefix(key, t.Name)] // a shorter prefix of the name is one of that, too
+		key = key[:commonPrefix(key, t.Name)] // any shorter match is also a prefix of this
 	}
 }
 
@@ -64,26 +63,25 @@ func commonPrefix(a, b string) int {
 	return n
 }
 
-// HasPreparedQueryBelow reports whether there is a query whose name ends with a dot and the suffix,
-// or may be one by a template that takes dots.
+// HasPreparedQueryBelow reports whether a query's name ends in "." + suffix, or a template could match such a name.
 func (s *Snapshot) HasPreparedQueryBelow(suffix string) bool {
 	if first := s.queries.first(queriesByEnd, nil); first != nil && first.end() == "" {
-		return true // any template that takes dots stands before all others
+		return true // templates that match dots sort first
 	}
 	return s.queries.first(queriesByEnd, queriesEnding("."+suffix)) != nil
 }
 
-// WatchPreparedQueryBelow is [Snapshot.HasPreparedQueryBelow].
+// WatchPreparedQueryBelow is [Snapshot.HasPreparedQueryBelow] with a watch channel.
 func (s *Snapshot) WatchPreparedQueryBelow(suffix string) (bool, <-chan struct{}) {
 	return s.HasPreparedQueryBelow(suffix), s.mark(resQueries).Changed
 }
 
-// takesDots reports whether this is a template that looks as if it were made for names with dots.
+// matchesDots reports whether q is a template that appears to be meant for names with dots.
 func (q *PreparedQuery) takesDots() bool {
 	return q.Template != nil && (strings.Contains(q.Name, ".") || strings.Contains(q.Template.Regexp, `\.`) || strings.Contains(q.Template.Regexp, "[.]"))
 }
 
-// end is what names below others are found by.
+// suffixKey returns a query's key in the index by suffix.
 func (q *PreparedQuery) end() string {
 	if q.takesDots() {
 		return ""
@@ -94,8 +92,8 @@ func (q *PreparedQuery) end() string {
 // Indexes of prepared queries.
 const (
 	queriesByName    = 1
-	queriesByPrefix  = 2 // templates, backwards
-	queriesByEnd     = 3 // those with a dot, by the octets of their ends
+	queriesByPrefix  = 2 // templates, in reverse order
+	queriesByEnd     = 3 // names with a dot, compared from the end
 	queriesBySession = 4
 )
 
@@ -121,11 +119,11 @@ func layoutOfQueries() *layout[PreparedQuery] {
 				holds: func(q *PreparedQuery) bool { return q.Session != "" },
 			},
 		},
-		watches: func(*PreparedQuery, func(watchKey)) {}, // by their resource
+		watches: func(*PreparedQuery, func(watchKey)) {}, // watched through their resource
 	}
 }
 
-// compareEnds compares two names from their ends, without regard to case. With partly, a name that ends with b is equal to it.
+// compareSuffixes compares two names from their ends, ignoring case. With partly, a name that ends with b equals b.
 func compareEnds(a, b string, partly bool) int {
 	for i := 1; i <= min(len(a), len(b)); i++ {
 		if c := cmp.Compare(foldOctet(a[len(a)-i]), foldOctet(b[len(b)-i])); c != 0 {
@@ -150,7 +148,7 @@ func queriesNamed(name string) span[PreparedQuery] {
 	return func(q *PreparedQuery) int { return compareFold(q.Name, name) }
 }
 
-// templatesUpTo is the span of the templates whose prefix does not stand behind a name.
+// templatesUpTo selects the templates whose prefix does not sort after name.
 func templatesUpTo(name string) span[PreparedQuery] {
 	return func(q *PreparedQuery) int {
 		if compareFold(q.Name, name) > 0 {
@@ -166,7 +164,8 @@ func queriesEnding(suffix string) span[PreparedQuery] {
 
 func (t *tables) query(id string) *PreparedQuery { return t.queries.first(byID, queryOf(id)) }
 
-// queryNamed returns the query or template of a name, or, with no name, the template for all names if one is asked for.
+// queryNamed returns the query or template with a name. For an empty name and template set, it returns the catch-all
+// template.
 func (t *tables) queryNamed(name string, template bool) *PreparedQuery {
 	switch {
 	case name != "":

@@ -1,11 +1,10 @@
 package catalog
 
-// ServiceNames returns the names of services in their folded order, each once
-// without regard to case, and no more than limit. It costs a step per name,
-// however many instances there are. The mark is that of [Snapshot.Services].
+// ServiceNames returns up to limit service names, sorted and deduplicated ignoring case. It costs one lookup per name,
+// however many instances there are. The query index is that of [Snapshot.Services].
 func (s *Snapshot) ServiceNames(limit int) ([]string, Mark) {
 	var out []string
-	last := "" // before every name
+	last := "" // sorts before every name
 	for len(out) < limit {
 		i := s.instances.kept.first(instancesByService, instancesPast(last))
 		if i == nil {
@@ -19,7 +18,7 @@ func (s *Snapshot) ServiceNames(limit int) ([]string, Mark) {
 	return out, s.mark(resServiceList)
 }
 
-// EntryOf returns an instance of the snapshot with its node and checks.
+// EntryOf returns an instance of this snapshot together with its node and checks.
 func (s *Snapshot) EntryOf(i *Instance) Entry {
 	checks := append(s.ChecksOfInstance(i.Node, ""), s.ChecksOfInstance(i.Node, i.ID)...)
 	return Entry{Node: s.Node(i.Node), Instance: i, Checks: checks}

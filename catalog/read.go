@@ -5,29 +5,29 @@ import (
 	"time"
 )
 
-// Consistency says which index a read waits for before it looks at the local state.
+// Consistency says which index a read waits for before it reads the local state.
 type Consistency int
 
 const (
-	// Default waits for the leader's index, which the leader vouches for by its lease.
+	// Default waits for the leader's index, trusting the leader's lease.
 	Default Consistency = iota
-	// Stale waits for nothing: any replica answers from what it has.
+	// Stale does not wait. Any agent answers from its own copy.
 	Stale
 	// Consistent waits for the leader's index, confirmed by a quorum.
 	Consistent
 )
 
-// Freshness says how fresh a read was.
+// Freshness describes how current a read was.
 type Freshness struct {
 	KnownLeader bool          // a leader was known when the read was served
-	LastContact time.Duration // since the state was last known to be current; 0 on the leader
+	LastContact time.Duration // time since the state was last known to be current; 0 on the leader
 }
 
-// ErrBehind marks a read that this agent cannot serve soon: its state is older than the read allows. Nothing
-// was done, and a server whose state is current can serve the whole request.
+// ErrBehind means that this agent's state is too old for a read and will not catch up soon. Nothing was done, so the
+// whole request can go to a server that is current.
 var ErrBehind = errors.New("the catalog of this agent is behind")
 
-// Counts are the sizes of the tables.
+// Counts holds the number of rows in the main tables.
 type Counts struct{ Nodes, Instances, Checks, Keys int }
 
 // Counts returns how many rows there are.

@@ -6,27 +6,27 @@ import (
 	"sync/atomic"
 )
 
-// recentRows names the nodes, instances and checks that were written last, for readers who bring up to date what they made of many rows
-// before. Nothing is kept until somebody asks.
+// recentRows lists the most recently written nodes, instances and checks. Readers use it to update large derived
+// results incrementally. It stays empty until the first reader asks.
 type recentRows struct {
 	wanted atomic.Bool
 
 	mu    sync.Mutex
-	rows  []recentRow // the newest last
-	floor uint64      // of later batches nothing is missing
+	rows  []recentRow // newest last
+	floor uint64      // every write of a later batch is present
 	begun bool
 }
 
-// recentRow is an instance or, without an id, a node with all that is on it.
+// recentRow names an instance, or without an ID a node and everything on it.
 type recentRow struct {
 	batch    uint64
 	node, id string
 }
 
-// mostRecent is how many rows are kept, and as many again while there is room.
+// minRecentRows is how many rows are always kept. The list grows to twice that before it is trimmed.
 const mostRecent = 4 << 10
 
-// begin returns the rows for a batch to add to, nil if nobody wants them.
+// begin returns the list for a batch to add to, or nil if no reader has asked yet.
 func (r *recentRows) begin(batch uint64) *recentRows {
 	if !r.wanted.Load() {
 		return nil
@@ -39,7 +39,7 @@ func (r *recentRows) begin(batch uint64) *recentRows {
 	return r
 }
 
-// add takes notice of a row before anybody sees it.
+// add records a row before it is published.
 func (r *recentRows) add(batch uint64, row any) {
 	if r == nil {
 		return
@@ -64,7 +64,7 @@ func (r *recentRows) add(batch uint64, row any) {
 	r.rows = append(r.rows, at)
 }
 
-// forget is called before all rows are replaced by those of a batch.
+// reset is called before a batch replaces all rows.
 func (r *recentRows) forget(batch uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -85,11 +85,12 @@ func (r *recentRows) since(batch uint64) (rows []recentRow, ok bool) {
 	return slices.Clone(r.rows[from:]), true
 }
 
-// Version numbers the rows of a state: later ones have a higher number.
+// Version returns a number that grows with each version of the rows.
 func (s *Snapshot) Version() uint64 { return s.batch }
 
-// ChangedInstances names the instances of a service that may differ from those of an earlier version, whether they still exist or not; some of
-// other services are among them. It is not ok if there may be more than most, if that is not known, or for a snapshot that answers a caller.
+// ChangedInstances names the instances of a service that may have changed or been removed since a [Snapshot.Version].
+// The list may include instances of other services. ok is false if there are more than limit, if the history is too
+// short, or if the snapshot is filtered by ACLs.
 func (s *Snapshot) ChangedInstances(service string, since uint64, most int) (names []Touched, ok bool) {
 	rows, ok := s.moment.state.recent.since(since)
 	if !ok || s.reader != nil {

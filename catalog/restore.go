@@ -11,8 +11,8 @@ import (
 	"io"
 )
 
-// Restore replaces every row by what Persist wrote, and the applied index with
-// it. Input that is damaged, truncated or foreign is refused before any row changes.
+// Restore replaces all rows and the applied index with the output of Persist. It rejects damaged, truncated or foreign
+// input before any row changes.
 func (s *State) Restore(r io.Reader) error {
 	defer s.collectFor()()
 	s.batch++
@@ -26,7 +26,7 @@ func (s *State) Restore(r io.Reader) error {
 	return nil
 }
 
-// readPersisted reads a whole persisted state into empty tables and checks it.
+// readPersisted reads and verifies a persisted state into empty tables.
 func (t *tables) readPersisted(r io.Reader) (index uint64, err error) {
 	index, pieces, err := readPersisted(r, newDecoder(false), func(recordKind, []byte) {})
 	if err == nil {
@@ -35,7 +35,7 @@ func (t *tables) readPersisted(r io.Reader) (index uint64, err error) {
 	return index, err
 }
 
-// readPersisted reads a whole persisted state, checks it, and shows each record before it is decoded.
+// readPersisted reads and verifies a persisted state. It calls visit for each record before decoding it.
 func readPersisted(r io.Reader, d *decoder, visit func(recordKind, []byte)) (index uint64, pieces []*piece, err error) {
 	in := &summed{r: bufio.NewReaderSize(r, 64<<10), sum: sha256.New(), next: make([]byte, 0, 16<<10)}
 	head := make([]byte, len(persistMagic)+8)
@@ -47,13 +47,13 @@ func readPersisted(r io.Reader, d *decoder, visit func(recordKind, []byte)) (ind
 		err = in.records(d, visit)
 	}
 	pieces, bad := d.end()
-	if err = cmp.Or(bad, err); err != nil { // what was read first is told
+	if err = cmp.Or(bad, err); err != nil { // report the error that comes first in the stream
 		return 0, nil, err
 	}
 	return binary.BigEndian.Uint64(head[len(persistMagic):]), pieces, nil
 }
 
-// records reads all records and the end, and has them decoded, until one cannot be.
+// records passes all records to the decoder and verifies the end record. It stops early if decoding fails.
 func (in *summed) records(d *decoder, visit func(recordKind, []byte)) error {
 	for n := uint64(0); !d.failed.Load(); n++ {
 		k, err := in.byte()
@@ -75,14 +75,14 @@ func (in *summed) records(d *decoder, visit func(recordKind, []byte)) error {
 			return fmt.Errorf("row %d: %w", n, err)
 		}
 	}
-	return nil // the decoder knows
+	return nil // the decoder holds the error
 }
 
-// summed reads and sums what it reads.
+// hashingReader hashes everything that it reads.
 type summed struct {
 	r    *bufio.Reader
 	sum  hash.Hash
-	next []byte // what was read and not summed yet: many small pieces take longer than one
+	next []byte // read but not hashed yet; one large write is faster than many small ones
 }
 
 func (in *summed) add(b []byte) {
@@ -97,7 +97,7 @@ func (in *summed) add(b []byte) {
 	in.next = append(in.next, b...)
 }
 
-// total is the sum of all that was read.
+// total returns the hash of everything read so far.
 func (in *summed) total() []byte {
 	in.sum.Write(in.next)
 	in.next = in.next[:0]
@@ -134,7 +134,7 @@ func (in *summed) size() (int, error) {
 	return int(n), nil
 }
 
-// end checks the end record: the number of rows and the sum of all that came before.
+// end verifies the row count and the checksum in the end record.
 func (in *summed) end(rows uint64) error {
 	var count [8]byte
 	if err := in.full(count[:]); err != nil {

@@ -5,14 +5,12 @@ import (
 	"io"
 )
 
-// resRestored is the last RestoreAt, which changed every key.
+// resRestored is the resource of the last RestoreAt, which counts as a change to every key.
 const resRestored = "restored"
 
-// RestoreAt is [State.Restore] of an older state as a new fact: it happens at a raft index
-// that no state here has seen. Rows keep their indexes, but every mark is lifted to
-// index, and so is the applied index: who waits for a change of anything
-// is told of one. What follows is another history than the one that was saved, so the
-// lineage changes. The same bytes at the same index make equal states.
+// RestoreAt restores an older state as a new change at a raft index that no state has reached. Rows keep their indexes,
+// but the applied index and every query index rise to index, so all blocking queries return. The state continues under
+// a new lineage. The same bytes at the same index give equal states.
 func (s *State) RestoreAt(r io.Reader, index uint64) error {
 	return s.restoreAt(r, index, func(t *tables) { t.lineage = t.lineage.branch(index) })
 }
@@ -36,8 +34,8 @@ func (s *State) restoreAt(r io.Reader, index uint64, name func(*tables)) error {
 	return nil
 }
 
-// lift raises the index of every resource, of those that are gone too. No reader
-// has seen the rows yet, so they may be written to.
+// raiseIndexes sets the index of every resource, including removed ones. The rows are not published yet, so they may be
+// modified.
 func (t *tables) lift(index uint64) {
 	t.sums.drop(sumOf(&t.versions))
 	for _, r := range []string{

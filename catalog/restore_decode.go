@@ -10,44 +10,43 @@ import (
 	"muster/catalog/internal/rowjson"
 )
 
-// pieceBytes is about how much of a persisted state is decoded at a time.
+// decodeChunkBytes is roughly how much of a persisted state one worker decodes at a time.
 const pieceBytes = 64 << 10
 
-// decoder makes rows of records on all processors, while the next ones are read. One
-// goroutine adds records and calls end.
+// decoder decodes records on all processors while the next ones are read. One goroutine adds records and calls end.
 type decoder struct {
 	work    chan *piece
-	free    chan *records // they bound what was read and is not decoded
+	free    chan *records // reusable buffers; they bound the undecoded input
 	workers sync.WaitGroup
 	failed  atomic.Bool
-	tried   bool // rows are only tried, not kept
+	tried   bool // decode rows but do not keep them
 
-	pieces []*piece // all, in their order
-	open   *piece   // the last one while records are added to it, or nil
-	count  uint64   // records
+	pieces []*piece // in stream order
+	open   *piece   // the chunk being filled, or nil
+	count  uint64   // records added
 }
 
-// piece is some records that follow each other, and then their rows.
+// decodeChunk holds consecutive records, and after decoding their rows.
 type piece struct {
 	first   uint64   // number of the first record
-	records *records // until they are decoded
+	records *records // nil once decoded
 	rows    pile
 	err     error
 }
 
-// records are several in one buffer.
+// recordBuffer holds several records in one buffer.
 type records struct {
 	data []byte
 	list []record
 }
 
-// record says what stands up to an end, from the end of the record before.
+// record is a record's kind and end offset. It starts where the previous one ends.
 type record struct {
 	kind recordKind
 	end  int
 }
 
-// newDecoder returns a decoder that keeps rows, or only tries whether they can be decoded.
+// newDecoder returns a decoder. With verifyOnly it keeps no rows.
 func newDecoder(tried bool) *decoder {
 	n := runtime.GOMAXPROCS(0)
 	d := &decoder{tried: tried, work: make(chan *piece, n), free: make(chan *records, 2*n+1)}
@@ -76,11 +75,11 @@ func (d *decoder) run() {
 		}
 		r.data, r.list = r.data[:0], r.list[:0]
 		d.free <- r
-		runtime.Gosched() // an agent that is running has questions to answer meanwhile
+		runtime.Gosched() // a running agent must keep answering queries
 	}
 }
 
-// room returns where to write the body of the next record.
+// buffer returns the space for the next record's body.
 func (d *decoder) room(size int) []byte {
 	if d.open != nil && len(d.open.records.data)+size > pieceBytes {
 		d.flush()
@@ -96,7 +95,7 @@ func (d *decoder) room(size int) []byte {
 	return r.data[len(r.data):][:size]
 }
 
-// add takes the record whose body was written into what room returned last.
+// add commits the record whose body was written to the last buffer.
 func (d *decoder) add(k recordKind, body []byte) {
 	r := d.open.records
 	r.data = r.data[:len(r.data)+len(body)]
@@ -111,7 +110,7 @@ func (d *decoder) flush() {
 	}
 }
 
-// end waits for all rows. The error is that of the first record that is no row.
+// end waits for the workers. It returns the error of the first record that could not be decoded.
 func (d *decoder) end() ([]*piece, error) {
 	d.flush()
 	close(d.work)

@@ -8,7 +8,7 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// fill puts rows into empty tables. A row that comes twice counts as it came last.
+// fill loads decoded rows into empty tables. Of duplicate rows, the last one wins.
 func (t *tables) fill(pieces []*piece) {
 	packed := 0 // records of nodes, instances and checks
 	for _, p := range pieces {
@@ -54,8 +54,8 @@ func (t *tables) fill(pieces []*piece) {
 	}
 	gather(&b, &t.sessions, func(p *pile) []*Session { return p.sessions })
 	gather(&b, &t.delays, func(p *pile) []*Delay { return p.delays })
-	t.share()                                                     // needs the first index of each; the others get along with what it does
-	if packed != t.nodes.len()+t.instances.len()+t.checks.len() { // some came twice
+	t.share()                                                     // needs only the primary indexes, and does not change the order of the others
+	if packed != t.nodes.len()+t.instances.len()+t.checks.len() { // there were duplicates
 		t.sums = sumOf(&t.nodes)
 		t.sums.add(sumOf(&t.instances))
 		t.sums.add(sumOf(&t.checks))
@@ -67,8 +67,8 @@ func (t *tables) fill(pieces []*piece) {
 	}
 }
 
-// share lets freshly decoded rows repeat each other's strings without holding
-// copies of them. No reader has seen them yet, so they may still be written to.
+// shareStrings makes decoded observations share their node's name instead of holding copies. The rows are not published
+// yet, so they may be modified.
 func (t *tables) share() {
 	for o := range t.observations.rows(byID, nil) {
 		if n := t.node(o.Observer); n != nil {
@@ -77,14 +77,14 @@ func (t *tables) share() {
 	}
 }
 
-// builder builds indexes, several at a time.
+// indexBuilder builds indexes in parallel.
 type builder struct {
 	batch  uint64
 	pieces []*piece
 	jobs   []func()
 }
 
-// gather puts all rows of a table into its first index, and has the builder make the others.
+// loadTable builds a table's primary index, and queues its other indexes.
 func gather[T any](b *builder, t *table[T], of func(*pile) []*T) []*T {
 	n := 0
 	for _, p := range b.pieces {
@@ -102,7 +102,7 @@ func gather[T any](b *builder, t *table[T], of func(*pile) []*T) []*T {
 	return rows
 }
 
-// run makes the indexes that are left.
+// run builds the queued indexes.
 func (b *builder) run() {
 	work := make(chan func(), len(b.jobs))
 	for _, job := range b.jobs {
@@ -120,8 +120,8 @@ func (b *builder) run() {
 	workers.Wait()
 }
 
-// inOrder returns rows in their order, of those in the same place the one that came
-// last. Persist writes them so; it takes a forged file to make work here.
+// sortUnique sorts rows and keeps the last of any duplicates. Persist writes rows sorted, so only a forged file needs
+// the sort.
 func inOrder[T any](rows []*T, by order[T]) []*T {
 	for i := range len(rows) - 1 {
 		if by(rows[i], rows[i+1]) >= 0 {

@@ -6,10 +6,8 @@ import (
 	"muster/catalog/internal/rowjson"
 )
 
-// The rows that a large catalog consists of are decoded here. A field that is not listed, or that has an unusual value,
-// makes encoding/json decode the row.
-
-// decodeRow decodes a row, which has nothing in it yet, by a function for its kind.
+// decodeRow decodes into an empty row with a fast decoder. It falls back to encoding/json for an unknown field or
+// unusual value.
 func decodeRow[T any](r *rowjson.Reader, body []byte, row *T, read func(*rowjson.Reader, *T)) error {
 	r.Begin(body)
 	read(r, row)

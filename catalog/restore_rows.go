@@ -11,7 +11,7 @@ import (
 	"muster/catalog/zonekeys"
 )
 
-// pile is decoded rows in the order in which they came.
+// decodedRows holds rows in stream order.
 type pile struct {
 	nodes        []*nodeRow
 	instances    []*instanceRow
@@ -40,7 +40,7 @@ type pile struct {
 	sums         rowSums // of nodes, instances and checks
 }
 
-// add decodes the row of a record.
+// add decodes one record.
 func (p *pile) add(r *reading, k recordKind, body []byte) error {
 	switch k {
 	case recordNode:
@@ -121,19 +121,19 @@ func addJSON[T any](to *[]*T, body []byte) error {
 	return json.Unmarshal(body, row)
 }
 
-// reading is what a goroutine needs that decodes rows.
+// rowDecoder holds one worker's reusable state.
 type reading struct {
-	json   rowjson.Reader // gives texts that are good until the next row
-	tried  bool           // rows are only tried, not kept
+	json   rowjson.Reader // its strings are valid only until the next row
+	tried  bool           // decode rows but do not keep them
 	hasher hasher
 
-	// The last row of each kind, which the next one takes the place of.
+	// Scratch rows, overwritten by each record of their kind.
 	node     Node
 	instance Instance
 	check    Check
 }
 
-// addPacked decodes a row of a [packedTable], whose texts are copied when it is packed.
+// addPacked decodes a row of a [packedTable]. Packing copies its strings.
 func addPacked[T any](to *[]*packed.Row[T], sums *rowSums, r *reading, body []byte, row *T, read func(*rowjson.Reader, *T), pack func(*T) *packed.Row[T]) error {
 	*row = *new(T)
 	err := decodeRow(&r.json, body, row, read)
@@ -144,7 +144,7 @@ func addPacked[T any](to *[]*packed.Row[T], sums *rowSums, r *reading, body []by
 	return err
 }
 
-// addCompiled decodes a row of which more is made.
+// addCompiled decodes a row and compiles its patterns.
 func addCompiled[T any](to *[]*T, body []byte, compile func(*T)) error {
 	err := addJSON(to, body)
 	if err == nil {
@@ -153,7 +153,7 @@ func addCompiled[T any](to *[]*T, body []byte, compile func(*T)) error {
 	return err
 }
 
-// addKeyed decodes a row whose record has the key as bytes.
+// addKeyed decodes a row whose record holds the key as bytes.
 func addKeyed[R, T any](to *[]*T, body []byte, convert func(*R) (*T, []byte)) error {
 	var r R
 	if err := json.Unmarshal(body, &r); err != nil {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// sorted returns the rows that an index holds in its order.
+// sorted returns the rows that belong to the index, in its order.
 func (x *index[T]) sorted(rows []*T) []*T {
 	held := make([]*T, 0, len(rows))
 	for _, r := range rows {
@@ -22,7 +22,7 @@ func (x *index[T]) sorted(rows []*T) []*T {
 		slices.SortFunc(held, x.order)
 		return held
 	}
-	// To parse an address for each comparison would take longer than all the rest.
+	// Parsing an address in each comparison would dominate the restore.
 	type ranked struct {
 		address netip.Addr
 		row     *T
@@ -43,12 +43,12 @@ func (x *index[T]) sorted(rows []*T) []*T {
 	return held
 }
 
-// groupBy sorts rows by a text, and keeps the order of those with the same one. Few rows have a text of their own, so this compares a
-// fraction of what sorting does. It returns nil if texts differ in case only: their rows belong among each other.
+// groupBy stably sorts rows by a string. Many rows share a string, so it needs far fewer comparisons than a sort. It
+// returns nil if two strings differ only in case, because their rows must be interleaved.
 func groupBy[T any](rows []*T, text func(*T) string) []*T {
 	type group struct {
 		text   string
-		number int // in the order in which they came
+		number int // in order of first appearance
 		size   int
 	}
 	var groups []group
@@ -65,7 +65,7 @@ func groupBy[T any](rows []*T, text func(*T) string) []*T {
 		of[i] = int32(n)
 	}
 	slices.SortFunc(groups, func(a, b group) int { return compareFold(a.text, b.text) })
-	next, at := make([]int, len(groups)), 0 // where the next row of each goes
+	next, at := make([]int, len(groups)), 0 // the next free position of each group
 	for i, g := range groups {
 		if i > 0 && EqualFold(groups[i-1].text, g.text) {
 			return nil

@@ -10,41 +10,41 @@ import (
 	"muster/catalog/zonekeys"
 )
 
-// tables is a version of all rows. A published one never changes.
+// tables is one version of all rows. It is immutable once published.
 type tables struct {
-	batch        uint64 // that wrote it
+	batch        uint64 // the batch that wrote it
 	nodes        packedTable[Node]
 	instances    packedTable[Instance]
 	checks       packedTable[Check]
 	keys         table[Pair]
-	graves       table[grave]   // deleted keys, so that indexes never run backwards
+	graves       table[grave]   // deleted keys, so that query indexes never fall
 	versions     table[version] // last index of each watched resource
-	memories     table[memory]  // outcomes of Once
+	memories     table[memory]  // outcomes of Once commands
 	sessions     table[Session]
 	delays       table[Delay] // keys that cannot be acquired
 	observations table[Observation]
 	coordinates  table[NodeCoordinate]
-	remembered   int // sum of the charges of memories
+	remembered   int // total cost of the dedup entries
 	turns        table[Turn]
 	brakes       table[Brake]
 	events       table[Event]
 	queries      table[PreparedQuery]
 	tsigKeys     table[dynamic.Key]
 	records      table[dynamic.Record]
-	usages       table[dynamic.Usage] // made of records
+	usages       table[dynamic.Usage] // derived from records
 	acl          acl.Tables
 	autopilot    *Autopilot    // nil: never set
 	datacenters  *Datacenters  // nil: never set
 	zoneKeys     *zonekeys.Set // nil: the DNS zones are not signed
-	zone         *Zone         // nil before levelDNS
+	zone         *Zone         // nil before catalog.LevelDNS
 	lineage      Lineage
-	level        int    // see Level
+	level        int    // see catalog.Level
 	mixTag       uint64 // see MixTag
 	origins      []Origin
-	sums         rowSums // of all rows that stand in a table
+	sums         rowSums // over all rows in tables
 }
 
-// grave remembers when a key was deleted.
+// tombstone records when a key was deleted.
 type grave struct {
 	Key   string
 	Index uint64
@@ -56,9 +56,9 @@ type version struct {
 	Index    uint64
 }
 
-// Indexes. Names are ordered without regard to case where DNS or Consul's clients ignore it.
+// Index numbers. Names are compared ignoring case where DNS or Consul's clients do so.
 const (
-	byID               = 0 // every table has it
+	byID               = 0 // the primary index of every table
 	nodesByUUID        = 1
 	nodesByAddress     = 2
 	instancesByService = 1
@@ -78,7 +78,7 @@ const (
 	turnsByService     = 1
 )
 
-// newTables returns tables without rows.
+// newTables returns empty tables.
 func newTables() *tables {
 	return &tables{
 		acl:       acl.New(),
@@ -102,7 +102,7 @@ func newTables() *tables {
 				{order: func(a, b *grave) int { return strings.Compare(a.Key, b.Key) }},
 				{order: func(a, b *grave) int { return cmp.Or(cmp.Compare(a.Index, b.Index), strings.Compare(a.Key, b.Key)) }},
 			},
-			watches: func(*grave, func(watchKey)) {}, // a key that is buried was touched
+			watches: func(*grave, func(watchKey)) {}, // deleting the key has already notified its watchers
 		}},
 		versions: table[version]{layout: &layout[version]{
 			indexes: []index[version]{{order: func(a, b *version) int { return strings.Compare(a.Resource, b.Resource) }}},
@@ -117,7 +117,7 @@ func newTables() *tables {
 		}},
 		coordinates: table[NodeCoordinate]{layout: &layout[NodeCoordinate]{
 			indexes: []index[NodeCoordinate]{{order: func(a, b *NodeCoordinate) int { return compareFold(a.Node, b.Node) }}},
-			watches: func(*NodeCoordinate, func(watchKey)) {}, // by their resources
+			watches: func(*NodeCoordinate, func(watchKey)) {}, // watched through their resources
 		}},
 		queries:  table[PreparedQuery]{layout: layoutOfQueries()},
 		tsigKeys: table[dynamic.Key]{layout: layoutOfTSIGKeys()},
@@ -127,7 +127,7 @@ func newTables() *tables {
 			indexes: []index[Event]{{order: func(a, b *Event) int {
 				return cmp.Or(cmp.Compare(a.Index, b.Index), strings.Compare(a.ID, b.ID))
 			}}},
-			watches: func(*Event, func(watchKey)) {}, // by their resource
+			watches: func(*Event, func(watchKey)) {}, // watched through their resource
 		}},
 		turns: table[Turn]{layout: layoutOfTurns()},
 		brakes: table[Brake]{layout: &layout[Brake]{
@@ -157,7 +157,7 @@ func layoutOfSessions() *layout[Session] {
 			{order: byName},
 			{order: func(a, b *Session) int { return cmp.Or(compareFold(a.Node, b.Node), byName(a, b)) }},
 		},
-		watches: func(*Session, func(watchKey)) {}, // by their resources
+		watches: func(*Session, func(watchKey)) {}, // watched through their resources
 	}
 }
 
@@ -168,7 +168,7 @@ func layoutOfMemories() *layout[memory] {
 			{order: byBytes},
 			{order: func(a, b *memory) int { return cmp.Or(cmp.Compare(a.Index, b.Index), byBytes(a, b)) }},
 		},
-		watches: func(*memory, func(watchKey)) {}, // nobody asks for them
+		watches: func(*memory, func(watchKey)) {}, // never watched
 	}
 }
 
@@ -182,6 +182,6 @@ func layoutOfObservations() *layout[Observation] {
 			{order: func(a, b *Observation) int { return cmp.Or(ofCheck(a, b), byWhom(a, b)) }},
 			{order: func(a, b *Observation) int { return cmp.Or(byWhom(a, b), ofCheck(a, b)) }},
 		},
-		watches: func(*Observation, func(watchKey)) {}, // by the resource of the node
+		watches: func(*Observation, func(watchKey)) {}, // watched through the node's resource
 	}
 }

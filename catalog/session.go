@@ -5,39 +5,38 @@ import (
 	"time"
 )
 
-// Session is what locks are held by: a claim to be alive that ends with the node it
-// is on, with any of its checks, when it is destroyed, or when nobody renewed it in time.
+// Session holds locks. It ends when its node is removed, one of its checks fails, it is destroyed, or its TTL expires.
 type Session struct {
-	ID            string // UUID, made by whoever asked for it
-	Name          string `json:",omitempty"` // for people
+	ID            string // UUID, chosen by the sender
+	Name          string `json:",omitempty"` // free text
 	Node          string
-	NodeChecks    []string      `json:",omitempty"` // ids of checks of the node that must not be critical
-	ServiceChecks []string      `json:",omitempty"` // ids of checks of instances on the node, likewise
-	LockDelay     time.Duration // how long its keys cannot be acquired after it ended; 0: they can at once
+	NodeChecks    []string      `json:",omitempty"` // IDs of node checks that must not be critical
+	ServiceChecks []string      `json:",omitempty"` // IDs of service checks that must not be critical
+	LockDelay     time.Duration // how long its keys cannot be acquired after it ends
 	Behavior      Behavior
-	TTL           time.Duration // how long it lives at least since it was renewed; 0: for ever
+	TTL           time.Duration // minimum lifetime after a renewal; 0: unlimited
 	CreateIndex   uint64
 	ModifyIndex   uint64
 }
 
-// Behavior is what becomes of the keys of a session that ends.
+// Behavior says what happens to a session's keys when it ends.
 type Behavior string
 
 const (
-	// ReleaseKeys leaves them, unlocked.
+	// ReleaseKeys unlocks them.
 	ReleaseKeys Behavior = "release"
 	// DeleteKeys deletes them.
 	DeleteKeys Behavior = "delete"
 )
 
-// Bounds of a session's times.
+// Limits of a session's durations.
 const (
 	MaxLockDelay  = time.Minute
 	MinSessionTTL = 10 * time.Second
 	MaxSessionTTL = 24 * time.Hour
 )
 
-// Validate reports, as an Invalid error, what is wrong with a session by itself.
+// Validate returns an Invalid error if the session is malformed.
 func (s *Session) Validate() error {
 	switch {
 	case s.ID == "" || hasControl(s.ID):
@@ -54,36 +53,36 @@ func (s *Session) Validate() error {
 	return nil
 }
 
-// Needs reports whether the session ends with a check of its node.
+// Needs reports whether the session depends on a check of its node.
 func (s *Session) Needs(checkID string) bool {
 	return slices.Contains(s.NodeChecks, checkID) || slices.Contains(s.ServiceChecks, checkID)
 }
 
-// Delay keeps a key that a session lost from being acquired. Time is no part of the
-// state: a delay lasts until [EndDelays], which the leader applies by its clock.
+// LockDelay keeps a key from being acquired after its session ended. The state has no clock, so the row stays until the
+// leader's timer commits an EndDelays command.
 type Delay struct {
 	Key   string
-	Delay time.Duration // to be waited from when the leader saw it, or began to lead
-	Index uint64        // at which the session ended
+	Delay time.Duration // counted from when the leader saw the row or took office
+	Index uint64        // raft index at which the session ended
 }
 
-// CreateSession makes a session; indexes in it are not read. It fails with NotFound when the
-// node or a check is not registered and with Conflict when a check is critical.
+// CreateSession creates a session. Its indexes are ignored. It fails with NotFound if the node or a check is not
+// registered, and with Conflict if a check is critical.
 type CreateSession struct {
 	Session Session
 }
 
-// DestroySession ends a session. Ending what is not there succeeds.
+// DestroySession ends a session. Destroying an unknown session succeeds.
 type DestroySession struct {
 	ID string
 }
 
-// EndDelays lets keys be acquired again, each if its delay is still the one of an index.
+// EndDelays ends lock delays. It skips a delay whose index has changed.
 type EndDelays struct {
 	Delays []DelayOf
 }
 
-// DelayOf names a delay.
+// DelayRef names a lock delay.
 type DelayOf struct {
 	Key   []byte // bytes, because JSON strings cannot carry every key
 	Index uint64

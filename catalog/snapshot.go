@@ -5,27 +5,26 @@ import (
 	"slices"
 )
 
-// Snapshot is a consistent read-only view of a State. Its methods are safe for
-// concurrent use, and so are the rows they return; nobody may modify those.
+// Snapshot is a consistent read-only view of a State. It is safe for concurrent use. The rows that it returns must not
+// be modified.
 type Snapshot struct {
 	*tables
-	// Index is the raft index the rows are at, or a little past.
+	// Index is the raft index of the rows. During a commit it may lag behind them.
 	Index  uint64
 	moment Moment
-	reader *reader // nil: everything is answered
+	reader *reader // nil: no ACL filtering
 }
 
-// Mark says how fresh the answer of a query is and when to ask again.
+// QueryIndex says when a query's result last changed, and when to query again.
 type Mark struct {
-	// Index is the raft index at which the answer last changed, at least 1. It
-	// never falls while the state lives, also not when rows are deleted.
+	// Index is the raft index of the last change, at least 1. It never falls, even when rows are deleted.
 	Index uint64
-	// Changed is closed when the answer may have changed. It may close early, so
-	// a blocking query compares Index again and goes on waiting if it has not risen.
+	// Changed closes when the result may have changed. It may close early, so a blocking query compares Index again and
+	// keeps waiting if it has not risen.
 	Changed <-chan struct{}
 }
 
-// mark returns the mark of a resource that exists, or of the first fallback that does.
+// queryIndex returns a resource's query index. If the resource does not exist, it uses the first fallback that does.
 func (s *Snapshot) mark(resource string, fallback ...string) Mark {
 	v := s.version(resource)
 	for _, f := range fallback {
@@ -40,21 +39,20 @@ func (s *Snapshot) mark(resource string, fallback ...string) Mark {
 	return m
 }
 
-// ServiceMark is the mark of everything about one service: its instances, their
-// checks, their nodes and those nodes' checks.
+// ServiceIndex returns the query index of a service: its instances, their checks, their nodes and those nodes' checks.
 func (s *Snapshot) ServiceMark(service string) Mark {
 	return s.mark(resService(service), resServiceGone)
 }
 
-// NodeMark is the mark of everything on one node.
+// NodeIndex returns the query index of a node and everything on it.
 func (s *Snapshot) NodeMark(node string) Mark { return s.mark(resNode(node), resNodeGone) }
 
-// Node returns a node by name, without regard to case; nil when there is none.
+// Node returns a node by name, ignoring case, or nil.
 func (s *Snapshot) Node(name string) *Node {
 	return seen(s, s.node(name))
 }
 
-// NodeByID returns the node with a UUID; nil when there is none.
+// NodeByID returns the node with a UUID, or nil.
 func (s *Snapshot) NodeByID(id string) *Node {
 	if id == "" {
 		return nil
@@ -62,12 +60,12 @@ func (s *Snapshot) NodeByID(id string) *Node {
 	return seen(s, s.nodeByUUID(id))
 }
 
-// Nodes returns all nodes in the order of their names.
+// Nodes returns all nodes, sorted by name.
 func (s *Snapshot) Nodes() ([]*Node, Mark) {
 	return visible(s, collect(s.nodes.rows(byID, nil))), s.mark(resNodes)
 }
 
-// NodesAt returns the nodes whose address is a, then those that have it as lan_ipv4 or lan_ipv6 beside another one.
+// NodesAt returns the nodes whose address is a, followed by those that have it as lan_ipv4 or lan_ipv6.
 func (s *Snapshot) NodesAt(a netip.Addr) []*Node { return visible(s, s.allNodesAt(a)) }
 
 func (t *tables) allNodesAt(a netip.Addr) []*Node {
@@ -75,7 +73,7 @@ func (t *tables) allNodesAt(a netip.Addr) []*Node {
 	return append(collect(t.nodes.rows(nodesByAddress, nodesAt(a))), collect(t.nodes.rows(ofFamily(a, nodesByIPv4, nodesByIPv6), tagged))...)
 }
 
-// InstancesAt returns the instances whose own address is a, in the order of NodesAt.
+// InstancesAt is like NodesAt for instances with their own address.
 func (s *Snapshot) InstancesAt(a netip.Addr) []*Instance {
 	tagged := taggedAt(a, instanceKey(ofFamily(a, instanceIPv4, instanceIPv6)))
 	all := collect(s.instances.rows(instancesByAddress, instancesAt(a)))
@@ -87,17 +85,17 @@ func (s *Snapshot) Instance(node, id string) *Instance {
 	return seen(s, s.instance(node, id))
 }
 
-// InstancesOn returns the instances on a node in the order of their ids.
+// InstancesOn returns a node's instances, sorted by ID.
 func (s *Snapshot) InstancesOn(node string) []*Instance {
 	return visible(s, collect(s.instances.rows(byID, instancesOn(node))))
 }
 
-// InstancesOf returns the instances of a service in the order of node and id.
+// InstancesOf returns a service's instances, sorted by node and ID.
 func (s *Snapshot) InstancesOf(service string) []*Instance {
 	return visible(s, collect(s.instances.rows(instancesByService, instancesOf(service))))
 }
 
-// Instances calls yield for every instance, in the order of node and id.
+// Instances yields every instance, sorted by node and ID.
 func (s *Snapshot) Instances(yield func(*Instance) bool) {
 	if s.reader == nil {
 		s.instances.rows(byID, nil)(yield)
@@ -116,8 +114,8 @@ func (s *Snapshot) HasService(service string) bool {
 	return i != nil && !s.hidesService(i.Key(instanceName))
 }
 
-// Services returns the names of all services, each with the tags of all its
-// instances, sorted. Names that differ in case only stand apart.
+// Services maps each service name to the sorted tags of all its instances. Names that differ only in case are separate
+// entries.
 func (s *Snapshot) Services() (map[string][]string, Mark) {
 	out := map[string][]string{}
 	tags := tagSets{}
@@ -137,12 +135,12 @@ func (s *Snapshot) Check(node, id string) *Check {
 	return seen(s, s.check(node, id))
 }
 
-// ChecksOn returns all checks on a node, those of its instances included, in the order of their ids.
+// ChecksOn returns all checks on a node, including those of its instances, sorted by ID.
 func (s *Snapshot) ChecksOn(node string) []*Check {
 	return visible(s, collect(s.checks.rows(byID, checksOn(node))))
 }
 
-// ChecksOfInstance returns the checks of one instance, or with an empty id those of the node itself.
+// ChecksOfInstance returns an instance's checks. An empty ID gives the node's own checks.
 func (s *Snapshot) ChecksOfInstance(node, id string) []*Check {
 	return visible(s, collect(s.checks.rows(checksByOwner, checksOf(node, id))))
 }
@@ -156,7 +154,7 @@ func (s *Snapshot) ChecksOfService(service string) []*Check {
 	return out
 }
 
-// ChecksIn returns all checks that have a status; "any" returns every check.
+// ChecksIn returns all checks with a status. "any" matches every check.
 func (s *Snapshot) ChecksIn(status Status) ([]*Check, Mark) {
 	var out []*Check
 	for c := range s.checks.rows(byID, nil) {
@@ -167,22 +165,22 @@ func (s *Snapshot) ChecksIn(status Status) ([]*Check, Mark) {
 	return out, s.mark(resChecks)
 }
 
-// Entry is an instance with all that its health depends on.
+// Entry is an instance with the rows that its health depends on.
 type Entry struct {
 	Node     *Node
 	Instance *Instance
-	Checks   []*Check // of the node, then of the instance
+	Checks   []*Check // the node's first, then the instance's
 }
 
-// Status is the worst status of the entry's checks.
+// Status returns the worst status among the entry's checks.
 func (e *Entry) Status() Status { return Worst(e.Checks) }
 
-// Outdated reports whether the entry's agent reaches no server, so that the status may be an old one.
+// Outdated reports whether the entry's agent cannot reach a server, so that its status may be stale.
 func (e *Entry) Outdated() bool {
 	return slices.ContainsFunc(e.Checks, func(c *Check) bool { return c.ID == SerfHealth && c.Output == NoServer })
 }
 
-// Entries returns the instances of a service with their nodes and checks, in the order of node and id.
+// Entries returns a service's instances with their nodes and checks, sorted by node and ID.
 func (s *Snapshot) Entries(service string) []Entry {
 	var out []Entry
 	type host struct {
@@ -192,7 +190,7 @@ func (s *Snapshot) Entries(service string) []Entry {
 	hosts := map[string]host{}
 	for i := range s.instances.rows(instancesByService, instancesOf(service)) {
 		if s.hides(i) {
-			continue // its node and checks are then for the caller, too
+			continue // a caller that may read the instance may also read its node and checks
 		}
 		on, known := hosts[i.Node]
 		if !known {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Spans of the indexes, and the rows that stand there.
+// Spans select ranges of an index. The methods of tables below look up single rows.
 
 func nodeNamed(name string) span[nodeRow] {
 	return func(n *nodeRow) int { return compareFold(n.Key(nodeName), name) }
@@ -40,7 +40,7 @@ func instancesOf(service string) span[instanceRow] {
 	return func(i *instanceRow) int { return compareFold(i.Key(instanceName), service) }
 }
 
-// instancesPast is the span of all services behind one.
+// instancesPast selects the instances of all services that sort after the given one.
 func instancesPast(service string) span[instanceRow] {
 	return func(i *instanceRow) int {
 		if compareFold(i.Key(instanceName), service) <= 0 {
@@ -159,18 +159,18 @@ func (t *tables) version(resource string) *version {
 func (t *tables) memory(id [16]byte) *memory { return t.memories.first(byID, memoryOf(id)) }
 func (t *tables) nodeByUUID(id string) *Node { return t.nodes.first(nodesByUUID, nodeWithUUID(id)) }
 
-// comparePrefix is 0 for the keys that begin with prefix.
+// comparePrefix returns 0 for keys that start with prefix.
 func comparePrefix(key, prefix string) int {
 	return strings.Compare(key[:min(len(key), len(prefix))], prefix)
 }
 
-// addressOf is an address that rows are looked up by; invalid if it is missing or a host name.
+// addressOf parses an address for lookups. The result is invalid for a missing address or a host name.
 func addressOf(address string) netip.Addr {
-	a, _ := netip.ParseAddr(address) // host names are addresses as good as any, but are not looked up
+	a, _ := netip.ParseAddr(address) // host names are valid addresses, but are not indexed
 	return bare(a)
 }
 
-// bare is an address as rows are looked up by it: IPv4 as such, and no zone.
+// canonicalAddr unmaps IPv4 and drops the zone.
 func bare(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
 
 func compareAddresses(a, b string) int {

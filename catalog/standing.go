@@ -6,48 +6,45 @@ import (
 	"unicode/utf8"
 )
 
-// Standing is a check as an agent that looks at it knows it: the one that owns it, or one that observes it for
-// others. The catalog learns of a new
-// status at once, of new output later, and of times never.
+// CheckState is what a probing agent knows about a check. The catalog receives a new status immediately, new output
+// later, and never the times.
 type Standing struct {
 	Status Status
 	Output string
-	// Since is when the status was first seen, or with OrBefore when the check was
-	// registered or, after a restart of the agent, read back.
+	// Since is when the status was first seen. With OrBefore, it is when the check was registered or loaded after a
+	// restart.
 	Since time.Time
-	// OrBefore tells that the status may be older: no verdict has changed it.
+	// OrBefore means that the status may be older than Since, because no result has changed it.
 	OrBefore bool
-	// Transitions are the last changes of the status, oldest first and at most
-	// KeptTransitions. They must not be modified.
+	// Transitions holds up to MaxTransitions recent status changes, oldest first. It must not be modified.
 	Transitions []Transition
 	// Listener says whether the check's own agent watches the listening socket of its target.
 	Listener Listener
 }
 
-// KeptTransitions is how many changes of its status are remembered of a check.
+// MaxTransitions is how many status changes are kept per check.
 const KeptTransitions = 20
 
-// Transition is one change of a check's status, as seen by an agent that looks at it.
+// Transition is one change of a check's status, as a probing agent saw it.
 type Transition struct {
-	At     time.Time // when what made the difference was seen
+	At     time.Time // when the deciding result arrived
 	From   Status
 	To     Status
-	Reason string // first line of the output that came with it; may be empty
+	Reason string // first line of that result's output; may be empty
 }
 
-// reasonBytes bounds the reason of a transition, for people to read in one line.
+// reasonBytes keeps a transition's reason to one readable line.
 const reasonBytes = 200
 
-// Remember returns history with one more transition, made by a verdict that came with output, and without the oldest if
-// there are too many. It does not modify history.
+// AppendTransition returns a copy of history with one more transition, dropping the oldest beyond MaxTransitions.
 func Remember(history []Transition, at time.Time, from, to Status, output string) []Transition {
 	kept := history[max(0, len(history)-KeptTransitions+1):]
 	out := append(make([]Transition, 0, len(kept)+1), kept...)
 	return append(out, Transition{At: at, From: from, To: to, Reason: reason(output)})
 }
 
-// reason returns the first line of an output that says something. It shares no
-// memory with output, which would otherwise live as long as the history.
+// reason returns the first non-empty line of output. It copies the line, so that the history does not keep all of
+// output alive.
 func reason(output string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(output), "\n")
 	line = strings.TrimSpace(line)

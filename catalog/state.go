@@ -5,23 +5,23 @@ import (
 	"sync/atomic"
 )
 
-// State is the replicated state: a deterministic machine that turns commands
-// into rows. Apply and Restore are for one goroutine at a time (raft's); everything else is safe for all.
+// State is the replicated state machine that turns commands into rows. Only one goroutine at a time may call its Apply
+// and Restore methods. All other methods are safe for concurrent use.
 type State struct {
 	current atomic.Pointer[Snapshot]
 	applied atomic.Uint64
 	changes atomic.Pointer[Changes]
-	batch   uint64 // the last one begun, committed or not
+	batch   uint64 // number of the last batch started
 	keeps   int    // see KeepChanges
 	watches watches
 	zones   ZoneJournal
 	recent  recentRows
-	copy    bool // see NewCopy
+	copy    bool // see NewFollower
 	hasher  hasher
 	digests digestLog
 
 	mu      sync.Mutex
-	advance chan struct{} // closed and replaced when applied moves; nil while nobody waits
+	advance chan struct{} // fires when applied changes
 }
 
 // New returns an empty state at index 0.
@@ -32,15 +32,15 @@ func New() *State {
 	return s
 }
 
-// NewCopy returns an empty state that follows another one by its [Changes]. The source has judged these commands by the rules of its level and
-// passes on what it stored. So a copy needs no level: it stores all that a command says.
+// NewFollower returns an empty state that follows another state's [ChangeLog]. The source has already validated the
+// commands at its level and sends only what it stored. So a follower needs no level and stores every field.
 func NewCopy() *State {
 	s := New()
 	s.copy = true
 	return s
 }
 
-// KeepChanges sets how many bytes of [Changes] are kept, about. It is called before anybody reads them.
+// KeepChanges sets the approximate size of the [ChangeLog] in bytes. Call it before anyone reads the log.
 func (s *State) KeepChanges(bytes int) {
 	s.keeps = bytes
 	s.changes.Store(newChanges(s.current.Load(), bytes))
@@ -49,14 +49,13 @@ func (s *State) KeepChanges(bytes int) {
 // Applied returns the raft index of the last command applied, 0 before the first.
 func (s *State) Applied() uint64 { return s.applied.Load() }
 
-// Advance records that index was reached by a log entry that holds no command.
+// Advance moves the applied index past a log entry without a command.
 func (s *State) Advance(index uint64) {
 	s.noteDigest(s.current.Load().tables, index, false)
 	s.advanceTo(index, nil)
 }
 
-// commit makes the rows of a batch those of the state, as of a raft index, in place
-// of rows that they did not come from.
+// replace publishes rows that do not derive from the current ones, at a raft index.
 func (s *State) commit(next *tables, index uint64, tell func()) {
 	s.recent.forget(next.batch)
 	s.noteDigest(next, index, true)
@@ -66,23 +65,25 @@ func (s *State) commit(next *tables, index uint64, tell func()) {
 	s.wake()
 }
 
-// publish begins a commit, which keeps three promises by its order: who is woken by a watch
-// finds the new rows; who sees the new moment finds the watches fired, of what he
-// read before; who sees the index finds all of that. An index that falls does so with the rows.
+// publish starts a commit. The order of a commit gives three guarantees:
+//   - A reader that a watch wakes finds the new rows.
+//   - A reader that sees the new generation finds all affected watches fired.
+//   - A reader that sees the new index finds both.
+//
+// An index that falls is published together with the rows.
 func (s *State) publish(next *tables, index uint64, tell func()) {
 	was := s.current.Load()
 	s.current.Store(&Snapshot{tables: next, Index: min(was.Index, index), moment: was.moment})
 	tell()
 }
 
-// advanceTo begins a new moment, of the present rows, at a raft index. The
-// changes are those that led there.
+// advanceTo finishes a commit at a raft index, and logs the changes that led there.
 func (s *State) advanceTo(index uint64, changes []*Change) {
 	s.changes.Load().add(changes, s.begun(index))
 	s.wake()
 }
 
-// begun returns the snapshot of a new moment.
+// nextGeneration publishes the current rows under a new generation and index.
 func (s *State) begun(index uint64) *Snapshot {
 	was := s.current.Load()
 	now := &Snapshot{tables: was.tables, Index: index, moment: was.moment.next()}
@@ -101,8 +102,8 @@ func (s *State) wake() {
 	}
 }
 
-// Reached returns a channel that is closed once the applied index may be at least index.
-// Callers check Applied again: the channel tells of movement, not of arrival.
+// Reached returns a channel that closes when the applied index may have reached index. Callers check Applied again,
+// because any advance closes it.
 func (s *State) Reached(index uint64) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,19 +1,19 @@
 package catalog
 
-// table is a version of all rows of a kind. A copy of it is a snapshot.
+// table is one version of all rows of a kind. Copying it makes a snapshot.
 type table[T any] struct {
 	*layout[T]
-	by [maxIndexes]tree[T] // one for each index of the layout
+	by [maxIndexes]tree[T] // one per index of the layout
 }
 
-// layout says how the rows of a table are ordered and watched. It never changes.
+// layout describes how a table's rows are indexed and watched. It is immutable.
 type layout[T any] struct {
-	indexes []index[T] // the first one holds every row, and each in a place of its own
+	indexes []index[T] // the first is the primary index, which holds every row under a unique key
 	watches func(row *T, touch func(watchKey))
-	zoned   func(t *tx, row *T, gone bool) // see [zoneChange]; nil: no DNS record is made of the rows
+	zoned   func(t *tx, row *T, gone bool) // see [zoneBefore]; nil if the rows yield no DNS records
 }
 
-// rowsOf is a [table] or a [packedTable].
+// anyTable is a [table] or a [packedTable].
 type rowsOf[T any] interface {
 	put(batch uint64, row *T) (old *T)
 	remove(batch uint64, row *T) (old *T)
@@ -27,22 +27,21 @@ func (l *layout[T]) effects() (func(*T, func(watchKey)), func(*tx, *T, bool)) {
 
 const maxIndexes = 6
 
-// index is an order in which rows can be looked up. Orders of keys that
-// rows may share go on with the key of the first index, so that each row has its place.
+// index is one order of a table's rows. A secondary index breaks ties by the primary key, so that each row has a unique
+// position.
 type index[T any] struct {
 	order order[T]
-	holds func(row *T) bool // nil: every row
-	// text is what rows are ordered by in the first place, without regard to case, before the order of the first index; nil: not so.
+	holds func(row *T) bool // selects the rows to index; nil: all
+	// text is set if the index sorts by a string, ignoring case, and then by the primary key. It speeds up restores.
 	text func(row *T) string
-	// address is what rows are ordered by in the first place, if that is an address; else nil.
+	// address is set if the index sorts by an address first. It speeds up restores.
 	address func(row *T) string
 }
 
-// first returns the first row of a span of an index, or nil. In a span of one
-// place it is the row that stands there.
+// first returns the first row of a span in an index, or nil.
 func (t *table[T]) first(index int, s span[T]) *T { return t.by[index].first(s) }
 
-// rows yields the rows of a span of an index in their order.
+// rows yields the rows of a span in index order.
 func (t *table[T]) rows(index int, s span[T]) func(yield func(*T) bool) {
 	return func(yield func(*T) bool) { t.by[index].walk(s, yield) }
 }
@@ -51,7 +50,7 @@ func (t *table[T]) all() func(yield func(*T) bool) { return t.rows(byID, nil) }
 
 func (t *table[T]) len() int { return t.by[byID].size }
 
-// put writes a row into all indexes, in place of the one with its id, which it returns.
+// put writes a row to all indexes. It returns the row that it replaced, or nil.
 func (t *table[T]) put(batch uint64, row *T) *T {
 	old := t.by[byID].set(batch, row, t.indexes[byID].order)
 	for i, x := range t.indexes[1:] {
@@ -67,7 +66,7 @@ func (t *table[T]) put(batch uint64, row *T) *T {
 	return old
 }
 
-// remove takes a row out of all indexes, and returns it as it was stored.
+// remove deletes a row from all indexes and returns the stored row.
 func (t *table[T]) remove(batch uint64, row *T) *T {
 	old := t.by[byID].remove(batch, row, t.indexes[byID].order)
 	for i, x := range t.indexes[1:] {
@@ -78,22 +77,22 @@ func (t *table[T]) remove(batch uint64, row *T) *T {
 	return old
 }
 
-// tx is a batch of writes: the next version of all tables. Nobody sees it before
-// it is committed; dropping it undoes it.
+// tx is a batch of writes that builds the next version of all tables. Readers see nothing before it is published, and
+// dropping it undoes it.
 type tx struct {
 	*tables
 	index   uint64  // raft index of the command being applied
-	batches *uint64 // the last batch number given away; nil where nothing is written
+	batches *uint64 // the last batch number in use; nil for a read-only tx
 	touched []watchKey
-	done    []Command // of the present step, those for Changes that succeeded
-	settled []Touched // of the present step; see Change
+	done    []Command // the current entry's successful commands, for the ChangeLog
+	settled []Touched // for the current entry; see Change
 	zoned   zoneChange
 	recent  *recentRows
 	hasher  *hasher
-	copy    bool // see [NewCopy]
+	copy    bool // see [NewFollower]
 }
 
-// begin starts a batch on the present version of the tables.
+// begin starts a batch on the current tables.
 func (s *State) begin() *tx {
 	next := *s.current.Load().tables
 	s.batch++
@@ -101,7 +100,7 @@ func (s *State) begin() *tx {
 	return &tx{tables: &next, batches: &s.batch, recent: s.recent.begin(s.batch), hasher: &s.hasher, copy: s.copy}
 }
 
-// put writes a row, and has those told who watch it or the one it replaces.
+// put writes a row, and queues notifications for its watchers and those of the row it replaces.
 func put[T any](t *tx, in rowsOf[T], row *T) {
 	watches, zoned := in.effects()
 	if zoned != nil && t.zone != nil {
@@ -132,7 +131,7 @@ func remove[T any](t *tx, from rowsOf[T], row *T) {
 
 func (t *tx) tell(key watchKey) { t.touched = append(t.touched, key) }
 
-// touch records that resources changed at this index, and so wakes whoever waits for them.
+// touch records that resources changed at this index, which wakes their watchers.
 func (t *tx) touch(resources ...string) {
 	for _, r := range resources {
 		put(t, &t.versions, &version{Resource: r, Index: t.index})

@@ -5,14 +5,13 @@ import (
 	"net/netip"
 )
 
-// Tagged addresses that a node or an instance is known by beside its address, one of each family.
+// Keys of the tagged addresses that give a node or instance one LAN address per family.
 const (
 	taggedLANIPv4 = "lan_ipv4"
 	taggedLANIPv6 = "lan_ipv6"
 )
 
-// taggedIndex holds the rows of which a tagged address is another one than their own. Hardly any row has both, so
-// such an index is small.
+// taggedIndex indexes rows whose tagged address differs from their main address. Few rows do, so it stays small.
 func taggedIndex[T any](place order[T], own, tagged func(*T) string) index[T] {
 	return index[T]{
 		order:   func(a, b *T) int { return cmp.Or(compareAddresses(tagged(a), tagged(b)), place(a, b)) },
@@ -21,7 +20,7 @@ func taggedIndex[T any](place order[T], own, tagged func(*T) string) index[T] {
 	}
 }
 
-// furtherAddress is a tagged address, if it is another one than that of its row.
+// extraAddress returns the tagged address if it differs from the row's main address.
 func furtherAddress(own, tagged string) netip.Addr {
 	if tagged == "" || tagged == own {
 		return netip.Addr{}
@@ -32,13 +31,13 @@ func furtherAddress(own, tagged string) netip.Addr {
 	return netip.Addr{}
 }
 
-// taggedAt is the span of the rows with a tagged address.
+// taggedAt selects the rows with a tagged address.
 func taggedAt[T any](a netip.Addr, tagged func(*T) string) span[T] {
 	a = bare(a)
 	return func(r *T) int { return addressOf(tagged(r)).Compare(a) }
 }
 
-// ofFamily returns what stands for the family of an address.
+// byFamily returns v4 or v6, by the family of a.
 func ofFamily(a netip.Addr, v4, v6 int) int {
 	if a.Unmap().Is4() {
 		return v4

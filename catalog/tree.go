@@ -2,35 +2,32 @@ package catalog
 
 import "slices"
 
-// tree is an ordered set of rows, a B-tree. A copy of it is a snapshot: nodes are
-// written to by the batch that made them only, and any other batch copies the
-// nodes on its way first. It holds row pointers and no keys; rows tell their
-// order themselves, which saves the memory that keys would take.
+// Tree is an ordered set of row pointers. Copying a Tree makes a snapshot. The zero value is empty.
 type tree[T any] struct {
 	root *treeNode[T]
-	size int // rows
+	size int // number of rows
 }
 
-// treeNode has rows in order. An inner node has a kid before, between and behind its rows.
+// node holds rows in order. An inner node has one more child than rows.
 type treeNode[T any] struct {
-	batch uint64 // that made it and may write to it
+	batch uint64 // the only batch that may modify the node
 	rows  []*T
-	kids  []*treeNode[T] // nil: a leaf
+	kids  []*treeNode[T] // nil in a leaf
 }
 
 const (
 	maxNodeRows = 32
-	minNodeRows = maxNodeRows / 3 // of any node but the root
+	minNodeRows = maxNodeRows / 3 // except in the root
 )
 
-// order is a total order of rows: negative, 0 or positive as a stands before, at or behind b.
+// Order is a total order of rows. It returns a negative number, 0 or a positive number, like cmp.Compare.
 type order[T any] func(a, b *T) int
 
-// span is a contiguous part of an order: negative for rows before it, 0 for those
-// in it, positive for those behind. Nil is all of it.
+// Span selects a contiguous range. It returns a negative number for rows before the range, 0 inside it, and a positive
+// number after it. A nil Span selects all rows.
 type span[T any] func(row *T) int
 
-// seek returns the position of the first row that does not stand before s.
+// seek returns the position of the first row that is not before s.
 func (n *treeNode[T]) seek(s span[T]) int {
 	low, high := 0, len(n.rows)
 	for low < high {
@@ -43,7 +40,7 @@ func (n *treeNode[T]) seek(s span[T]) int {
 	return low
 }
 
-// find returns the position of row, or the one where it belongs.
+// find returns the position of row, or where to insert it.
 func (n *treeNode[T]) find(row *T, by order[T]) (int, bool) {
 	low, high := 0, len(n.rows)
 	for low < high {
@@ -60,7 +57,7 @@ func (n *treeNode[T]) find(row *T, by order[T]) (int, bool) {
 	return low, false
 }
 
-// first returns the first row of a span, or nil if it has none.
+// First returns the first row of a span, or nil.
 func (t *tree[T]) first(s span[T]) *T {
 	var found *T
 	for n := t.root; n != nil; {
@@ -79,14 +76,14 @@ func (t *tree[T]) first(s span[T]) *T {
 	return found
 }
 
-// walk yields the rows of a span in order, until yield wants no more.
+// Walk yields the rows of a span in order, until yield returns false.
 func (t *tree[T]) walk(s span[T], yield func(*T) bool) {
 	if t.root != nil {
 		t.root.walk(s, s == nil, yield)
 	}
 }
 
-// walk reports whether to go on behind n. Inside says that nothing in n stands before the span.
+// walk reports whether to continue after n. inside means that no row of n is before the span.
 func (n *treeNode[T]) walk(s span[T], inside bool, yield func(*T) bool) bool {
 	i := 0
 	if !inside {
@@ -106,7 +103,7 @@ func (n *treeNode[T]) walk(s span[T], inside bool, yield func(*T) bool) bool {
 	}
 }
 
-// set puts a row in its place and returns the one that stood there, or nil.
+// Set inserts a row and returns the row that it replaced, or nil.
 func (t *tree[T]) set(batch uint64, row *T, by order[T]) *T {
 	if t.root == nil {
 		t.root = &treeNode[T]{batch: batch}
@@ -123,7 +120,7 @@ func (t *tree[T]) set(batch uint64, row *T, by order[T]) *T {
 	return old
 }
 
-// writable returns n, or a copy of it if another batch made it.
+// writable returns n, or a copy if another batch created n.
 func (n *treeNode[T]) writable(batch uint64) *treeNode[T] {
 	if n.batch == batch {
 		return n
@@ -135,7 +132,7 @@ func (n *treeNode[T]) writable(batch uint64) *treeNode[T] {
 	return c
 }
 
-// kid returns a kid that may be written to. So may n.
+// child returns a writable child of the writable node n.
 func (n *treeNode[T]) kid(i int) *treeNode[T] {
 	n.kids[i] = n.kids[i].writable(n.batch)
 	return n.kids[i]
@@ -157,7 +154,7 @@ func (n *treeNode[T]) set(row *T, by order[T]) *T {
 	return old
 }
 
-// splitKid cuts a kid in two if it has become too large.
+// splitChild splits a child that has grown too large.
 func (n *treeNode[T]) splitKid(i int) {
 	if len(n.kids[i].rows) > maxNodeRows {
 		row, right := n.kids[i].split()
@@ -166,7 +163,7 @@ func (n *treeNode[T]) splitKid(i int) {
 	}
 }
 
-// split keeps the first half of n and returns the row in the middle and a node of what is behind it.
+// split keeps the first half of n. It returns the middle row and a node with the second half.
 func (n *treeNode[T]) split() (*T, *treeNode[T]) {
 	at := len(n.rows) / 2
 	row, right := n.rows[at], &treeNode[T]{batch: n.batch, rows: slices.Clone(n.rows[at+1:])}
@@ -178,7 +175,7 @@ func (n *treeNode[T]) split() (*T, *treeNode[T]) {
 	return row, right
 }
 
-// remove takes out the row in the place of row and returns it, or nil if there is none.
+// Remove deletes the row that equals row in the order, and returns it, or nil.
 func (t *tree[T]) remove(batch uint64, row *T, by order[T]) *T {
 	if t.root == nil {
 		return nil
@@ -218,7 +215,7 @@ func (n *treeNode[T]) remove(row *T, by order[T]) *T {
 	return old
 }
 
-// takeLast removes and returns the last row below n.
+// takeLast removes and returns the last row of n's subtree.
 func (n *treeNode[T]) takeLast() *T {
 	if n.kids == nil {
 		last := len(n.rows) - 1
@@ -232,7 +229,7 @@ func (n *treeNode[T]) takeLast() *T {
 	return row
 }
 
-// mend joins a kid that has become too small with the one beside it; if the two are too large for one, it shares out their rows.
+// rebalance merges a child that has become too small with its sibling, and splits the result if it is too large.
 func (n *treeNode[T]) mend(i int) {
 	if len(n.kids[i].rows) >= minNodeRows {
 		return

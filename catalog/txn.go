@@ -6,26 +6,26 @@ import (
 	"slices"
 )
 
-// MaxTxnOps is how many operations a transaction holds at most, as in Consul. Before level 1 it was oldTxnOps.
+// MaxTxnOps is the most operations in a transaction, as in Consul. Before level 1 the limit is MaxTxnOpsLevel0.
 const (
 	MaxTxnOps = 128
 	oldTxnOps = 64
 )
 
-// maxTxnRead bounds the keys in the [Result] of a transaction, in bytes, because it travels in one reply.
-// rowBytes is what each key counts beside its name and value.
+// maxTxnRead bounds the KV bytes in a transaction's result, which travels in one reply. txnRowOverhead is what each key
+// counts besides its name and value.
 const (
 	maxTxnRead = 2 << 20
 	rowBytes   = 256
 )
 
-// Txn applies operations in order, all or none. Each sees what those before it did. The
-// Result is OK when all succeeded; [Result.Txn] has what they gave back, or why they failed.
+// Txn applies operations in order, all or none. Each sees the effects of the earlier ones. The Result is OK if all
+// succeeded, and [Result.Txn] returns their rows or errors.
 type Txn struct {
 	Ops []TxnOp
 }
 
-// TxnOp is one operation: one of its fields is set.
+// TxnOp is one operation. Exactly one field is set.
 type TxnOp struct {
 	KV      *TxnKV      `json:",omitempty"`
 	Node    *TxnNode    `json:",omitempty"`
@@ -39,30 +39,29 @@ type TxnKV struct {
 	Key     []byte // bytes, because JSON strings cannot carry every key
 	Value   []byte `json:",omitempty"`
 	Flags   uint64 `json:",omitempty"`
-	Index   uint64 `json:",omitempty"` // of cas, delete-cas and check-index
-	Session string `json:",omitempty"` // of lock, unlock and check-session
+	Index   uint64 `json:",omitempty"` // for cas, delete-cas and check-index
+	Session string `json:",omitempty"` // for lock, unlock and check-session
 }
 
-// TxnNode is an operation on a node. It names the node, by id where the name is empty; its ModifyIndex is that of cas.
+// TxnNode is an operation on a node, found by name or else by ID. ModifyIndex is the index for cas.
 type TxnNode struct {
 	Verb string
 	Node Node
 }
 
-// TxnService is an operation on an instance, on the node that it names. Its ModifyIndex is that of cas.
+// TxnService is an operation on an instance. ModifyIndex is the index for cas.
 type TxnService struct {
 	Verb     string
 	Instance Instance
 }
 
-// TxnCheck is an operation on a check, on the node that it names. Its ModifyIndex is that of cas.
+// TxnCheck is an operation on a check. ModifyIndex is the index for cas.
 type TxnCheck struct {
 	Verb  string
 	Check Check
 }
 
-// TxnRow is what an operation gave back: one of its fields is set. Of a key that was
-// written the value is left out.
+// TxnRow is one row that an operation returned. Exactly one field is set. A written key is returned without its value.
 type TxnRow struct {
 	KV      *Pair
 	Node    *Node
@@ -70,17 +69,17 @@ type TxnRow struct {
 	Check   *Check
 }
 
-// TxnError is why an operation failed.
+// TxnError says why an operation failed.
 type TxnError struct {
 	OpIndex int
 	What    string
 }
 
-// txnData is how rows and errors travel in a Result.
+// txnData is the encoded form of a TxnResult.
 type txnData struct {
 	Rows   []txnRow   `json:",omitempty"`
 	Errors []TxnError `json:",omitempty"`
-	// Omitted says that rows are missing which the caller may not read. It is never set in the state.
+	// Omitted means that ACLs filtered out rows. The state never stores it.
 	Omitted bool `json:",omitempty"`
 }
 
@@ -93,7 +92,7 @@ type txnRow struct {
 
 func (*Txn) kind() kind { return kindTxn }
 
-// ReadOnly reports whether no operation writes; such a transaction needs no log.
+// ReadOnly reports whether no operation writes. Such a transaction needs no log entry.
 func (c *Txn) ReadOnly() bool {
 	for i := range c.Ops {
 		if verb, known := c.Ops[i].verb(); !known || verb.writes {
@@ -103,7 +102,7 @@ func (c *Txn) ReadOnly() bool {
 	return true
 }
 
-// Validate reports, as an Invalid error, an operation that is none.
+// Validate returns an error for too many operations or a malformed one.
 func (c *Txn) Validate() error { return c.validate(MaxTxnOps) }
 
 func (c *Txn) validate(most int) error {
@@ -187,7 +186,8 @@ func (d *txnData) add(r TxnRow) {
 	d.Rows = append(d.Rows, w)
 }
 
-// Txn runs a transaction that only reads. Each key is free once, as in a recursive read. Repetitions count towards maxTxnRead.
+// Txn runs a read-only transaction. The first read of each key is free, as in a recursive read. Repeated reads count
+// toward maxTxnRead.
 func (s *Snapshot) Txn(c *Txn) ([]TxnRow, []TxnError) {
 	seen := map[string]bool{}
 	out := c.read(s, "keys that are read more than once", func(r TxnRow) int {
@@ -200,12 +200,14 @@ func (s *Snapshot) Txn(c *Txn) ([]TxnRow, []TxnError) {
 	return out.rows(), out.Errors
 }
 
-// Read runs a transaction that only reads, and returns what committing it would. All keys count towards maxTxnRead.
+// ReadTxn runs a read-only transaction and returns the result that committing it would. All keys count toward
+// maxTxnRead.
 func (c *Txn) Read(s *Snapshot) (Result, error) {
 	return c.read(s, "the keys that a client agent reads in one transaction", TxnRow.keyBytes).result()
 }
 
-// read runs a transaction for the caller of a snapshot. It fails if the visible rows cost more than maxTxnRead; what names them in the error.
+// readTxn runs a transaction with the snapshot's ACL filter. It fails if the visible rows cost more than maxTxnRead.
+// what names those rows in the error.
 func (c *Txn) read(s *Snapshot, what string, cost func(TxnRow) int) txnData {
 	if errs := s.refuses(c); errs != nil {
 		return txnData{Errors: errs}
@@ -227,8 +229,7 @@ func (c *Txn) read(s *Snapshot, what string, cost func(TxnRow) int) txnData {
 	return out
 }
 
-// Txn returns what a transaction gave back, or why it failed. It is not ok where that
-// was too much to be kept for a sender who lost the first reply.
+// Txn returns a transaction's rows or errors. ok is false for a retry whose first result was too large to remember.
 func (r Result) Txn() (rows []TxnRow, errs []TxnError, ok bool) {
 	var in txnData
 	if json.Unmarshal(r.Data, &in) != nil {
@@ -250,8 +251,8 @@ func (d txnData) rows() []TxnRow {
 	return out
 }
 
-// attempt runs a part of a batch that may be taken back. What it wrote stays if it
-// returns true and is gone if not. It has a batch number of its own, so that it writes to no tree node from before.
+// attempt runs part of a batch, and undoes its writes if it returns false. The part gets its own batch number, so it
+// modifies no earlier tree node.
 func (t *tx) attempt(part func() bool) bool {
 	saved, touched, done := *t.tables, len(t.touched), len(t.done)
 	*t.batches++

@@ -138,8 +138,8 @@ func (o *TxnOp) checkKey(t *tx) ([]TxnRow, error) {
 	return []TxnRow{{KV: p}}, nil
 }
 
-// row finds the row of a node, an instance or a check: how it is called, its
-// modify index (0: there is none), the index of a cas, and the commands that write and delete it.
+// lookupTxnRow finds the node, instance or check of an operation. It returns the row, its name for errors, its
+// ModifyIndex (0 if missing), the index for cas, and the commands that write and delete it.
 func (o *TxnOp) row(t *tx) (row TxnRow, name string, modify, index uint64, set, remove Command) {
 	switch {
 	case o.Node != nil:
@@ -183,7 +183,7 @@ func (o *TxnOp) getRow(t *tx) ([]TxnRow, error) {
 	return []TxnRow{row}, nil
 }
 
-// named refuses what would name more than is meant: a Deregister without an id is one of the node.
+// validateTxnTarget rejects a missing ID or node. Without an ID, a Deregister would remove the whole node.
 func (o *TxnOp) named(t *tx) error {
 	switch {
 	case o.Service != nil && o.Service.Instance.ID == "":
@@ -198,8 +198,7 @@ func (o *TxnOp) named(t *tx) error {
 	return nil
 }
 
-// writeRow writes by commands that mean the same to followers, who know nothing of
-// what the transaction asked.
+// txnWriteRow writes through ordinary commands, because followers never see the transaction.
 func (o *TxnOp) writeRow(t *tx) ([]TxnRow, error) {
 	if err := o.named(t); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"muster/catalog/acl"
 )
 
-// urlParameter matches one parameter of a URL's query within other text.
+// urlParameter matches one query parameter of a URL inside other text.
 var urlParameter = regexp.MustCompile(`[?&][\w%.-]+=[^?&#\s"'\\]*[^?&#\s"'\\:,]`)
 
 // HideURLTokens replaces the values of parameters such as ?token= and &access_token= in all URLs of a text.

@@ -7,28 +7,28 @@ import (
 	"muster/catalog/acl"
 )
 
-// reader is whom a snapshot answers.
+// reader is the ACL identity that filters query results.
 type reader struct {
 	acl.Caller
 	omitted atomic.Bool
 }
 
-// As returns the same state as a caller may see it. Its queries leave out what the caller may not read, before filters, counts, near
-// and limits. Marks stay as they are: a blocking query may wake up for a row that it does not show.
+// As returns the same snapshot filtered by a caller's ACLs. Its queries drop unreadable rows before filters, counts,
+// sorting and limits. Query indexes are not filtered, so a blocking query may wake for a row that it does not show.
 //
-// Some queries answer everybody alike: those about the state as a whole, whose routes ask for a permission, and those that only help
-// to order or to execute something, such as [Snapshot.Near] and [Snapshot.FindPreparedQuery].
+// Some queries ignore the caller: those about the whole state, whose routes check a permission, and those that only
+// help to sort or execute, such as [Snapshot.Near] and [Snapshot.FindPreparedQuery].
 func (s *Snapshot) As(who acl.Caller) *Snapshot {
 	seen := *s
 	seen.reader = &reader{Caller: who}
 	return &seen
 }
 
-// Omitted reports whether queries of a snapshot made by As have left anything out.
+// Omitted reports whether ACLs have filtered anything from this snapshot's queries.
 func (s *Snapshot) Omitted() bool { return s.reader != nil && s.reader.omitted.Load() }
 
-// hides reports whether a row is to be left out, and notes that it was. Callers ask last, after all other conditions: a row that
-// is not wanted anyway is not omitted.
+// hidden reports whether ACLs filter out a row, and records that they did. Call it after all other conditions, so that
+// an unwanted row does not count as omitted.
 func (s *Snapshot) hides(r readable) bool {
 	if s.reader == nil || r.readableIn(s) {
 		return false
@@ -37,7 +37,7 @@ func (s *Snapshot) hides(r readable) bool {
 	return true
 }
 
-// hidesService is hides for the name of a service. It needs no permission on the nodes of instances.
+// hidesService is hidden for a service name. It needs no permission on the instances' nodes.
 func (s *Snapshot) hidesService(name string) bool {
 	if s.reader == nil || s.reads(acl.Service, name) {
 		return false
@@ -46,7 +46,7 @@ func (s *Snapshot) hidesService(name string) bool {
 	return true
 }
 
-// reads reports whether the caller may read a name. There must be a caller.
+// canRead reports whether the caller may read a name. The snapshot must have a caller.
 func (s *Snapshot) reads(r acl.Resource, name string) bool {
 	return s.reader.Decide(r, name).Allows(acl.Read)
 }
@@ -57,7 +57,7 @@ type rowOf[T any] interface {
 	readable
 }
 
-// seen returns a row, or nil if there is none for the caller.
+// ifVisible returns row, or nil if ACLs hide it.
 func seen[T any, P rowOf[T]](s *Snapshot, row P) P {
 	if s.reader == nil || row == nil || !s.hides(row) {
 		return row
@@ -65,14 +65,14 @@ func seen[T any, P rowOf[T]](s *Snapshot, row P) P {
 	return nil
 }
 
-// visible removes from rows, which belong to the query that asks, those that are not for the caller.
+// visible removes the rows that ACLs hide. It modifies the slice.
 func visible[T any, P rowOf[T]](s *Snapshot, rows []P) []P {
 	if s.reader == nil {
 		return rows
 	}
 	rows = slices.DeleteFunc(rows, func(row P) bool { return s.hides(row) })
 	if len(rows) == 0 {
-		return nil // as where there are none
+		return nil // the same as for no rows at all
 	}
 	return rows
 }

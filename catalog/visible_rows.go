@@ -41,7 +41,7 @@ func (q *PreparedQuery) readableIn(s *Snapshot) bool {
 	return s.reads(acl.Query, q.Name)
 }
 
-// hasRule reports whether rules can tell who may read and write the query. The template for all names has the name "".
+// hasRule reports whether ACL rules can name the query. The catch-all template has the name "".
 func (q *PreparedQuery) hasRule() bool { return q.Name != "" || q.Template != nil }
 
 // Turns and brakes belong to a service, and to the operators who look after them.

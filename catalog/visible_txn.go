@@ -8,8 +8,7 @@ import (
 	"muster/catalog/acl"
 )
 
-// TxnRows leaves out of what a transaction gave back what the caller may not read. Whoever has committed one calls it with
-// the rows of [Result.Txn]. It writes to rows.
+// TxnRows removes the rows that ACLs hide from a committed transaction's result. It modifies the slice.
 func (s *Snapshot) TxnRows(rows []TxnRow) []TxnRow {
 	return slices.DeleteFunc(rows, s.hidesRow)
 }
@@ -26,7 +25,7 @@ func (s *Snapshot) hidesRow(r TxnRow) bool {
 	return s.hides(r.Check)
 }
 
-// VisibleIn returns a result without the rows that the caller of a snapshot may not read. Only results of transactions have rows.
+// FilterResult returns a result without the rows that ACLs hide. Only transaction results have rows.
 func (r Result) VisibleIn(s *Snapshot) (Result, error) {
 	if s.reader == nil {
 		return r, nil
@@ -42,13 +41,13 @@ func (r Result) VisibleIn(s *Snapshot) (Result, error) {
 	return kept.result()
 }
 
-// Omitted reports whether a server left rows out of the result of a transaction.
+// Omitted reports whether a server's ACLs filtered rows from a transaction's result.
 func (r Result) Omitted() bool {
 	var in struct{ Omitted bool }
 	return json.Unmarshal(r.Data, &in) == nil && in.Omitted
 }
 
-// refuses returns the operations that the caller may not run.
+// deniedOps returns the operations that the caller may not run.
 func (s *Snapshot) refuses(c *Txn) []TxnError {
 	if s.reader == nil {
 		return nil
@@ -59,8 +58,8 @@ func (s *Snapshot) refuses(c *Txn) []TxnError {
 	return nil
 }
 
-// tells reports whether the caller may know that what an operation reads is not there. Otherwise the operation gives nothing, as
-// where it is there.
+// revealsAbsence reports whether the caller may learn that an operation's row is missing. If not, the operation returns
+// nothing, just as for a hidden row.
 func (s *Snapshot) tells(o *TxnOp) bool {
 	switch {
 	case s.reader == nil:

@@ -5,22 +5,20 @@ import (
 	"sync"
 )
 
-// watches tells readers of writes. A watch key is what a reader may watch, hashed;
-// keys share a fixed number of buckets and buckets have one channel each. So a
-// channel may close for the sake of another key, and what is not watched costs nothing.
-// With a channel in every bucket they take some 4 MiB.
+// watches notifies readers of writes. Watch keys are hashed into a fixed number of buckets, each with one channel. So a
+// channel may close for an unrelated key, and unwatched keys cost nothing. With every channel allocated, the buckets
+// take about 4 MiB.
 type watches struct {
-	locks   [64]sync.Mutex // of the buckets, in turn
+	locks   [64]sync.Mutex // striped over the buckets
 	buckets [1 << 15]bucket
 }
 
 type bucket struct {
-	told    uint64        // the last batch that touched a key of it
-	changed chan struct{} // nil while nobody watches
+	told    uint64        // the last batch that touched one of its keys
+	changed chan struct{} // nil while unwatched
 }
 
-// channel returns a channel that is closed when a batch later than seen touches
-// key. If one already has, that was missed, so the channel is closed.
+// channel returns a channel that closes when a batch after seen touches key. It is already closed if one has.
 func (w *watches) channel(key watchKey, seen uint64) <-chan struct{} {
 	b, mu := w.bucket(key)
 	mu.Lock()
@@ -34,7 +32,7 @@ func (w *watches) channel(key watchKey, seen uint64) <-chan struct{} {
 	return b.changed
 }
 
-// tell closes the channels of keys that a batch touched. The batch's rows are published by now.
+// notify closes the channels of the keys that a batch touched. The batch's rows must be published first.
 func (w *watches) tell(batch uint64, keys []watchKey) {
 	for _, key := range keys {
 		b, mu := w.bucket(key)
@@ -44,7 +42,7 @@ func (w *watches) tell(batch uint64, keys []watchKey) {
 	}
 }
 
-// tellAll closes all channels.
+// notifyAll closes all channels.
 func (w *watches) tellAll(batch uint64) {
 	for i := range w.buckets {
 		b, mu := w.bucket(watchKey(i))
@@ -70,13 +68,13 @@ func (b *bucket) tell(batch uint64) {
 	}
 }
 
-// watch returns a channel that is closed when what the snapshot says about key may have changed.
+// watch returns a channel that closes when the snapshot's data for key may have changed.
 func (s *Snapshot) watch(key watchKey) <-chan struct{} {
 	return s.moment.state.watches.channel(key, s.batch)
 }
 
-// watchKey is the hash of something to watch, by FNV-1a: that can be carried on
-// octet by octet, as the prefixes of a key need it.
+// watchKey is the FNV-1a hash of something to watch. FNV extends byte by byte, which makes hashing all prefixes of a
+// key cheap.
 type watchKey uint64
 
 const (
@@ -93,7 +91,7 @@ func (k watchKey) text(s string) watchKey {
 	return k
 }
 
-// folded is text of Fold(s).
+// folded is text(catalog.Fold(s)) without an allocation.
 func (k watchKey) folded(s string) watchKey {
 	for i := range len(s) {
 		k = k.octet(foldOctet(s[i]))
@@ -101,7 +99,7 @@ func (k watchKey) folded(s string) watchKey {
 	return k
 }
 
-// watchedAs begins the key of a kind of thing.
+// watchKind starts the key for one kind of watch.
 func watchedAs(of byte) watchKey { return fnvBasis.octet(of) }
 
 func watchResource(resource string) watchKey { return watchedAs('r').text(resource) }
@@ -129,8 +127,8 @@ func (k watchKey) address(a netip.Addr) watchKey {
 	return k
 }
 
-// maxWatchedPrefix bounds how many buckets a write of a long key touches. Longer
-// prefixes are watched as what they begin with.
+// maxWatchedPrefix bounds how many buckets a write of a long key touches. A longer prefix is watched by its first
+// bytes.
 const maxWatchedPrefix = 128
 
 func watchPairs(prefix string) watchKey {

@@ -5,44 +5,45 @@ import (
 	"slices"
 )
 
-// Zone is what the servers agree on about the DNS zones that they make of the catalog. Nobody may change it.
+// Zone is the replicated metadata of the DNS zones. It must not be modified.
 type Zone struct {
-	// Index is the raft index of the last change to a record of the zones.
+	// Index is the raft index of the last change to any record in the zones.
 	Index uint64
-	// Offset is added to Index for the serial. It is 0 unless secondary servers had a higher serial than a cluster
-	// that was built anew.
+	// Offset is added to Index to get the serial. It is 0 unless secondary servers had a higher serial than a rebuilt
+	// cluster.
 	Offset uint32 `json:",omitempty"`
-	// Settings are those of the leader that shape the zones.
+	// Settings are the leader's settings that affect the zones.
 	Settings ZoneSettings
 }
 
-// ZoneSettings are the settings that shape the zones. Servers whose own ones differ would make other zones of the same rows.
+// ZoneSettings are the settings that affect the zones' content. A server with different ones would derive different
+// zones from the same rows.
 type ZoneSettings struct {
-	// Sums are checksums of the values by configuration key.
+	// Sums maps configuration keys to checksums of their values.
 	Sums map[string]string `json:",omitempty"`
-	// OnlyPassing says that instances in warning are left out, and Meta that there are records of instance meta.
+	// OnlyPassing omits instances in warning. Meta publishes instance meta as records.
 	OnlyPassing bool `json:",omitempty"`
 	Meta        bool `json:",omitempty"`
 }
 
-// Equal reports whether two of them make equal zones.
+// Equal reports whether both settings give the same zones.
 func (s ZoneSettings) Equal(o ZoneSettings) bool {
 	return s.OnlyPassing == o.OnlyPassing && s.Meta == o.Meta && maps.Equal(s.Sums, o.Sums)
 }
 
-// Serial is the serial of the zones' SOA records.
+// Serial returns the serial of the zones' SOA records.
 func (z *Zone) Serial() uint32 { return uint32(z.Index) + z.Offset }
 
 // SerialBefore reports whether a serial is older than another one (RFC 1982).
 func SerialBefore(a, b uint32) bool { return int32(a-b) < 0 && a-b != 1<<31 }
 
-// SetZone sets the settings that shape the zones, which is a change of the zones. It exists from level 3 on.
+// SetZone stores the settings that affect the zones. A change raises the serial. It requires level 3.
 type SetZone struct {
 	Settings ZoneSettings
 }
 
-// RaiseSerial gives the zones a serial above one that a secondary server has. If theirs is higher already, nothing
-// changes and the Result is not OK. It exists from level 3 on.
+// RaiseSerial moves the zones' serial above a secondary server's. If it is not below that one, the Result is not OK. It
+// requires level 3.
 type RaiseSerial struct {
 	Above uint32
 }
@@ -72,14 +73,14 @@ func (c *RaiseSerial) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-// setZone writes the row of the zones, at the index of the present step.
+// setZone writes the zone row at the current index.
 func (t *tx) setZone(z *Zone) {
 	z.Index = t.index
 	t.zone = z
 	t.tell(watchZone())
 }
 
-// liftZone makes an index that of the last change to the zones, if the state has reached their level.
+// resetZoneIndex makes index the zones' last change, if the state's level has a zone row.
 func (t *tables) liftZone(index uint64) {
 	if t.level < levelDNS {
 		t.zone = nil
@@ -93,7 +94,7 @@ func (t *tables) liftZone(index uint64) {
 	t.zone = &next
 }
 
-// ZoneSerial is the serial of the zones' SOA records. It is not ok before level 3.
+// ZoneSerial returns the serial of the zones' SOA records. ok is false before level 3.
 func (s *Snapshot) ZoneSerial() (serial uint32, ok bool) {
 	if s.zone == nil {
 		return 0, false
@@ -101,13 +102,13 @@ func (s *Snapshot) ZoneSerial() (serial uint32, ok bool) {
 	return s.zone.Serial(), true
 }
 
-// HasTSIGKeys reports whether there is any key that signs DNS messages.
+// HasTSIGKeys reports whether there is any TSIG key.
 func (s *Snapshot) HasTSIGKeys() bool { return s.tsigKeys.len() > 0 }
 
-// Zone returns what the servers agree on about the DNS zones, nil before level 3. The channel is closed when it changes.
+// Zone returns the zones' metadata, or nil before level 3. The channel closes when it changes.
 func (s *Snapshot) Zone() (*Zone, <-chan struct{}) { return s.zone, s.watch(watchZone()) }
 
-// Differing returns the keys whose values differ, in order.
+// Differing returns the sorted configuration keys whose values differ.
 func (s ZoneSettings) Differing(o ZoneSettings) []string {
 	var keys []string
 	for _, sums := range []map[string]string{s.Sums, o.Sums} {

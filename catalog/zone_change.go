@@ -8,46 +8,46 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// zoneChange is what a step may have changed of the DNS zones. It keeps what was answered before of all that is written to,
-// and compares that in the end: most writes, such as the output of a check, change no record.
+// zoneBefore remembers the DNS-relevant state of each row before a log entry writes it. Comparing afterwards shows
+// whether the zones changed. Most writes, such as a check's output, change no record.
 type zoneChange struct {
 	instances map[Touched]standing
-	nodes     map[string]*Node                   // nil: there was none
-	services  map[string]struct{}                // whose guards changed what is answered
-	records   map[dynamic.Name][]*dynamic.Record // of dynamic updates
+	nodes     map[string]*Node                   // nil: did not exist
+	services  map[string]struct{}                // services whose guards changed the answers
+	records   map[dynamic.Name][]*dynamic.Record // dynamic records
 }
 
-// standing is what answers depend on of one instance.
+// dnsView is what DNS answers use of one instance.
 type standing struct {
-	*Instance // nil: not answered
+	*Instance // nil: not in the answers
 	node      *Node
 	status    Status
 	outdated  bool
-	claims    *Instance // the row, answered or not: it hides records of updates
+	claims    *Instance // the stored row, answered or not; it shadows dynamic records
 }
 
-// ZoneParts are the rows whose records may have changed.
+// ZoneDelta names the rows whose DNS records may have changed.
 type ZoneParts struct {
-	Instances []Touched // their CheckID is empty
+	Instances []Touched // CheckID is empty
 	Nodes     []string
-	Services  []string       // all instances of them
-	Records   []dynamic.Name // names with other records of dynamic updates
+	Services  []string       // stands for all their instances
+	Records   []dynamic.Name // owner names whose dynamic records changed
 }
 
 func (p *ZoneParts) empty() bool {
 	return len(p.Instances)+len(p.Nodes)+len(p.Services)+len(p.Records) == 0
 }
 
-// Add adds the parts of another change.
+// Add merges another delta into p.
 func (p *ZoneParts) Add(o ZoneParts) {
 	p.Instances, p.Nodes, p.Services = append(p.Instances, o.Instances...), append(p.Nodes, o.Nodes...), append(p.Services, o.Services...)
 	p.Records = append(p.Records, o.Records...)
 }
 
-// zonedInstance is called before the row of an instance is written or removed.
+// beforeInstanceWrite runs before an instance is written or removed.
 func zonedInstance(t *tx, i *Instance, _ bool) { t.noteInstance(i.Node, i.ID) }
 
-// zonedNode is called before the row of a node is written or removed.
+// beforeNodeWrite runs before a node is written or removed.
 func zonedNode(t *tx, n *Node, gone bool) {
 	old := t.node(n.Name)
 	if _, known := t.zoned.nodes[Fold(n.Name)]; !known {
@@ -61,7 +61,7 @@ func zonedNode(t *tx, n *Node, gone bool) {
 	}
 }
 
-// zonedCheck is called before the row of a check is written or removed.
+// beforeCheckWrite runs before a check is written or removed.
 func zonedCheck(t *tx, c *Check, gone bool) {
 	old := t.check(c.Node, c.ID)
 	if old != nil && !gone && old.Status == c.Status && old.ServiceID == c.ServiceID && noServer(old) == noServer(c) {
@@ -78,14 +78,15 @@ func zonedCheck(t *tx, c *Check, gone bool) {
 	}
 }
 
-// zonedTurn is called before the row of a turn is written or removed. What a fall changes shows in the standing of the instance.
+// beforeTransitionWrite runs before a health transition is written or removed. The effect of a plain failure already
+// shows in the instance's dnsView.
 func zonedTurn(t *tx, r *Turn, _ bool) {
 	if old := t.turn(r.Node, r.ID); !r.Fell || old != nil && !old.Fell || t.braked(r.Service) {
 		t.noteService(r.Service)
 	}
 }
 
-// zonedRecord is called before a record of dynamic updates is written or removed.
+// beforeRecordWrite runs before a dynamic record is written or removed.
 func zonedRecord(t *tx, r *dynamic.Record, _ bool) {
 	if _, known := t.zoned.records[r.Owner]; known {
 		return
@@ -96,7 +97,7 @@ func zonedRecord(t *tx, r *dynamic.Record, _ bool) {
 	t.zoned.records[r.Owner] = collect(t.records.rows(byID, recordsAt(r.Owner)))
 }
 
-// sameData reports whether two versions of a record are equal in DNS. Who wrote it and when does not matter there.
+// sameData reports whether two versions of a record are equal in DNS, regardless of who wrote them and when.
 func sameData(a, b *dynamic.Record) bool { return a == b || a.TTL == b.TTL && a.ID.Compare(&b.ID) == 0 }
 
 func zonedBrake(t *tx, b *Brake, _ bool) { t.noteService(b.Service) }
@@ -116,7 +117,7 @@ func (t *tx) noteInstancesOn(node string) {
 	}
 }
 
-// noteInstance keeps the standing that an instance had before the step.
+// noteInstance remembers an instance's dnsView from before the log entry.
 func (t *tx) noteInstance(node, id string) {
 	key := Touched{Node: Fold(node), ServiceID: id}
 	if _, known := t.zoned.instances[key]; known {
@@ -149,7 +150,7 @@ func (t *tables) standingOf(node, id string) standing {
 	return s
 }
 
-// sameRecords reports whether two standings make equal records.
+// sameRecords reports whether two views give the same records.
 func (s standing) sameRecords(o standing, settings *ZoneSettings) bool {
 	a, b := s.Instance, o.Instance
 	if a == nil || b == nil {
@@ -168,7 +169,7 @@ func (s standing) sameRecords(o standing, settings *ZoneSettings) bool {
 		(settings.Sums != nil && !settings.Meta || maps.Equal(a.Meta, b.Meta)) && s.node != nil && o.node != nil && s.node.reachedAs(o.node)
 }
 
-// sameClaims reports whether two standings take the same names and addresses from records of updates.
+// sameClaims reports whether two views shadow the same names and addresses of dynamic records.
 func (s standing) sameClaims(o standing) bool {
 	a, b := s.claims, o.claims
 	if a == nil || b == nil {
@@ -184,13 +185,14 @@ func (s standing) weight() int {
 	return s.Weights.Passing
 }
 
-// reachedAs reports whether two versions of a node have the same name and, for DNS, the same addresses.
+// sameInDNS reports whether two versions of a node have the same name and DNS addresses.
 func (n *Node) reachedAs(o *Node) bool {
 	return n.Name == o.Name && n.Address == o.Address &&
 		n.TaggedAddresses[taggedLANIPv4] == o.TaggedAddresses[taggedLANIPv4] && n.TaggedAddresses[taggedLANIPv6] == o.TaggedAddresses[taggedLANIPv6]
 }
 
-// zoneParts returns what the step changed of the zones, in an order that is the same on all servers, and begins with the next step.
+// zoneDelta returns what the current log entry changed in the zones, in the same order on all servers. It resets the
+// tracking for the next entry.
 func (t *tx) zoneParts() (p ZoneParts) {
 	if t.zone == nil || len(t.zoned.instances)+len(t.zoned.nodes)+len(t.zoned.services)+len(t.zoned.records) == 0 {
 		return p

@@ -2,29 +2,28 @@ package catalog
 
 import "sync"
 
-// ZoneJournal has the rows as they were after each of the last changes of the DNS zones, so that what changed since a serial can be
-// told. Rows that did not change are shared, so a version costs little. All servers have the same versions,
-// however many entries of the log each of them applies at a time. Safe for concurrent use.
+// ZoneJournal keeps a snapshot for each recent zone serial, for incremental transfers. Snapshots share unchanged rows,
+// so a version is cheap. All servers have the same versions, however they batch the log. It is safe for concurrent use.
 type ZoneJournal struct {
 	mu    sync.Mutex
-	most  int // 0: nobody needs it
+	most  int // 0: disabled
 	steps []ZoneStep
 }
 
-// ZoneStep is one version of the zones.
+// ZoneVersion is one version of the zones.
 type ZoneStep struct {
 	*Snapshot
 	Serial uint32
-	// Parts are what may differ from the version before. The first step that is kept has none.
+	// Delta names what may differ from the previous version. It is empty in the first version.
 	Parts ZoneParts
-	// Reshaped says that other settings apply from here on, so that any record may differ.
+	// SettingsChanged means that any record may differ from the previous version.
 	Reshaped bool
 }
 
-// ZoneJournal returns the journal of the state. It is empty until somebody asks for it by Keep.
+// ZoneJournal returns the state's journal. It stays empty until Keep is called.
 func (s *State) ZoneJournal() *ZoneJournal { return &s.zones }
 
-// Keep has the journal keep so many versions from now on.
+// Keep sets how many versions the journal keeps.
 func (j *ZoneJournal) Keep(most int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -32,7 +31,7 @@ func (j *ZoneJournal) Keep(most int) {
 	j.trim()
 }
 
-// Since returns the version of a serial and all that followed it, the newest last. It is not ok if that is not kept.
+// Since returns the version with a serial and all later ones, newest last. ok is false if the journal cannot give them.
 func (j *ZoneJournal) Since(serial uint32) (steps []ZoneStep, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -49,28 +48,28 @@ func (j *ZoneJournal) Since(serial uint32) (steps []ZoneStep, ok bool) {
 
 func (j *ZoneJournal) trim() {
 	if n := len(j.steps) - j.most; n > 0 {
-		clear(j.steps[:n]) // the array lives on
+		clear(j.steps[:n]) // the backing array would keep it alive
 		j.steps = j.steps[n:]
 	}
 }
 
-// forget begins anew, because the state has other rows.
+// reset empties the journal after the state's rows were replaced.
 func (j *ZoneJournal) forget() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.steps = nil
 }
 
-// zoneSteps collects the versions of one call of ApplyAll.
+// zoneRecorder collects the versions of one ApplyAll call.
 type zoneSteps struct {
 	journal *ZoneJournal
 	kept    bool
 	before  *Snapshot
-	zone    *Zone // the last that was seen
+	zone    *Zone // the latest zone row
 	steps   []ZoneStep
 }
 
-// begin returns what collects the versions that follow a snapshot.
+// begin returns a recorder for the versions after a snapshot.
 func (j *ZoneJournal) begin(before *Snapshot) zoneSteps {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -81,8 +80,8 @@ func (j *ZoneJournal) begin(before *Snapshot) zoneSteps {
 	return z
 }
 
-// take looks whether the present step changed the zones. If it did, its rows stay for the journal: what
-// follows gets a batch number of its own, so that it writes to none of them.
+// afterEntry raises the serial if the current log entry changed the zones, and saves the rows for the journal. Later
+// entries get a new batch number, so they do not modify the saved rows.
 func (z *zoneSteps) take(t *tx) {
 	if t.zone == nil {
 		return
@@ -108,7 +107,7 @@ func (z *zoneSteps) take(t *tx) {
 	t.batch = *t.batches
 }
 
-// end puts the versions into the journal.
+// end appends the collected versions to the journal.
 func (z *zoneSteps) end() {
 	if len(z.steps) == 0 {
 		return

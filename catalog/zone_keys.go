@@ -2,19 +2,16 @@ package catalog
 
 import "muster/catalog/zonekeys"
 
-// levelDNS is the level of the rules from which the state knows when the DNS zones changed, and zones have rows of their own.
+// LevelDNS is the level that adds the zone serial, dynamic DNS records, TSIG keys and DNSSEC keys.
 const levelDNS = 3
 
-// Kinds of commands and records of the keys that sign the DNS zones.
 const (
 	kindSetZoneKeys kind       = 80
 	recordZoneKeys  recordKind = 80
 )
 
-// SetZoneKeys replaces the keys that sign the DNS zones; nil: the zones are not signed. It does so only if the present set is the one of
-// Index (0: there is none); otherwise the Result is not OK. It exists from level 3 on.
-//
-// The row stays on servers: it is in snapshots and never in a feed.
+// SetZoneKeys replaces the DNSSEC keys. Nil turns signing off. The stored set's ModifyIndex must equal Index (0 if
+// there is none), or the Result is not OK. It requires level 3. The keys are in snapshots but never in the feed.
 type SetZoneKeys struct {
 	Keys  *zonekeys.Set `json:",omitempty"`
 	Index uint64        `json:",omitempty"`
@@ -54,18 +51,19 @@ func (t *tables) takesZoneKeys() error {
 	return nil
 }
 
-// TakesZoneKeys returns why a [SetZoneKeys] must not get into the log yet, or nil. Servers that do not know the command stop at it.
+// RequireDNSSECLevel returns an error while a [command.SetZoneKeys] must stay out of the log. A server stops at a
+// command that it does not know.
 func (s *Snapshot) TakesZoneKeys() error { return s.takesZoneKeys() }
 
-// ZoneKeySet returns the keys that sign the DNS zones, nil if they are not signed, and on client agents.
+// ZoneKeySet returns the DNSSEC keys. It is nil if signing is off, and on client agents.
 func (s *Snapshot) ZoneKeySet() *zonekeys.Set { return s.zoneKeys }
 
-// ZoneKeysRestored reports whether these keys come from a snapshot that was restored.
+// ZoneKeysRestored reports whether the keys come from a restored snapshot.
 func (s *Snapshot) ZoneKeysRestored() bool {
 	return s.zoneKeys != nil && s.zoneKeys.ModifyIndex < s.versionIndex(resRestored)
 }
 
-// ZoneKeys is ZoneKeySet with its mark.
+// ZoneKeys is ZoneKeySet with its query index.
 func (s *Snapshot) ZoneKeys() (*zonekeys.Set, Mark) {
 	m := Mark{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchZoneKeys())}
 	if s.zoneKeys != nil {
