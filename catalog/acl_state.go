@@ -28,7 +28,7 @@ const (
 	resRoles    = prefixOfACL + "roles"
 )
 
-func (c *ChangeACL) apply(t *tx) (Result, error) {
+func applyChangeACL(t *tx, c *ChangeACL) (Result, error) {
 	if err := t.takesACL(); err != nil && !c.Checked {
 		return Result{}, err
 	}
@@ -53,7 +53,7 @@ func (c *ChangeACL) apply(t *tx) (Result, error) {
 }
 
 // aclChangeSize estimates the variable part of a change's size in bytes.
-func (c *ChangeACL) size() int {
+func aclChangeSize(c *ChangeACL) int {
 	const grant = 64
 	of := func(g *acl.Grants) int {
 		return grant * (len(g.Policies) + len(g.ServiceIdentities) + len(g.NodeIdentities) + len(g.TemplatedPolicies))

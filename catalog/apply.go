@@ -1,5 +1,7 @@
 package catalog
 
+import "fmt"
+
 // LogEntry is one entry of the raft log.
 type Step struct {
 	Index   uint64
@@ -54,7 +56,7 @@ func (s *State) ApplyAll(steps []Step) []Applied {
 
 // run applies a command, and queues it for the [ChangeLog] if followers need it.
 func (t *tx) run(c Command) (Result, error) {
-	res, err := c.apply(t)
+	res, err := dispatch(t, c)
 	if err != nil {
 		return res, err
 	}
@@ -65,4 +67,75 @@ func (t *tx) run(c Command) (Result, error) {
 		t.done = append(t.done, c)
 	}
 	return res, nil
+}
+
+// dispatch calls the function that applies a command. Each of them validates first and writes afterwards, so a failed
+// command has changed nothing and its batch can continue.
+func dispatch(t *tx, c Command) (Result, error) {
+	switch c := c.(type) {
+	case *Batch:
+		return applyBatch(t, c)
+	case *ChangeACL:
+		return applyChangeACL(t, c)
+	case *ChangeRecords:
+		return applyChangeRecords(t, c)
+	case *CreateSession:
+		return applyCreateSession(t, c)
+	case *DeleteKey:
+		return applyDeleteKey(t, c)
+	case *DeletePreparedQuery:
+		return applyDeletePreparedQuery(t, c)
+	case *DeleteTSIGKey:
+		return applyDeleteTSIGKey(t, c)
+	case *Deregister:
+		return applyDeregister(t, c)
+	case *DestroySession:
+		return applyDestroySession(t, c)
+	case *DropRecords:
+		return applyDropRecords(t, c)
+	case *EndDelays:
+		return applyEndDelays(t, c)
+	case *FireEvent:
+		return applyFireEvent(t, c)
+	case *LiftBrake:
+		return applyLiftBrake(t, c)
+	case *Observe:
+		return applyObserve(t, c)
+	case *Once:
+		return applyOnce(t, c)
+	case *RaiseSerial:
+		return applyRaiseSerial(t, c)
+	case *Register:
+		return applyRegister(t, c)
+	case *SetAutopilot:
+		return applySetAutopilot(t, c)
+	case *SetDatacenters:
+		return applySetDatacenters(t, c)
+	case *SetFailover:
+		return applySetFailover(t, c)
+	case *SetKey:
+		return applySetKey(t, c)
+	case *SetLevel:
+		return applySetLevel(t, c)
+	case *SetLineage:
+		return applySetLineage(t, c)
+	case *SetPreparedQuery:
+		return applySetPreparedQuery(t, c)
+	case *SetStatus:
+		return applySetStatus(t, c)
+	case *SetTSIGKey:
+		return applySetTSIGKey(t, c)
+	case *SetZone:
+		return applySetZone(t, c)
+	case *SetZoneKeys:
+		return applySetZoneKeys(t, c)
+	case *TendTurns:
+		return applyTendTurns(t, c)
+	case *Txn:
+		return applyTxn(t, c)
+	case *UpdateCoordinates:
+		return applyUpdateCoordinates(t, c)
+	}
+	// Skipping a command would make this state differ from the others.
+	panic(fmt.Sprintf("state: no function applies commands of type %T", c))
 }

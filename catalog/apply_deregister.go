@@ -2,7 +2,7 @@ package catalog
 
 import "slices"
 
-func (c *Deregister) apply(t *tx) (Result, error) {
+func applyDeregister(t *tx, c *Deregister) (Result, error) {
 	switch {
 	case c.Node == "":
 		return Result{}, Errorf(Invalid, "node name is missing")

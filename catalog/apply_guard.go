@@ -2,7 +2,7 @@ package catalog
 
 import "slices"
 
-func (c *TendTurns) apply(t *tx) (Result, error) {
+func applyTendTurns(t *tx, c *TendTurns) (Result, error) {
 	for _, of := range c.Turns {
 		old := t.turn(of.Node, of.ID)
 		switch {
@@ -22,7 +22,7 @@ func (c *TendTurns) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-func (c *LiftBrake) apply(t *tx) (Result, error) {
+func applyLiftBrake(t *tx, c *LiftBrake) (Result, error) {
 	old := t.brake(c.Service)
 	if old == nil {
 		return Result{}, Errorf(NotFound, "service %.80q has no active brake", c.Service)

@@ -9,7 +9,7 @@ import (
 // becomes a floor for the index of every prefix.
 const maxGraves = 8192
 
-func (c *SetKey) apply(t *tx) (Result, error) {
+func applySetKey(t *tx, c *SetKey) (Result, error) {
 	key := string(c.Key)
 	switch {
 	case key == "":
@@ -79,7 +79,7 @@ func release(p *Pair, session string) bool {
 	return true
 }
 
-func (c *DeleteKey) apply(t *tx) (Result, error) {
+func applyDeleteKey(t *tx, c *DeleteKey) (Result, error) {
 	key := string(c.Key)
 	if c.Tree {
 		for _, p := range slices.Collect(t.keys.rows(byID, pairsBelow(key))) {

@@ -2,7 +2,7 @@ package catalog
 
 import "slices"
 
-func (o *Observe) apply(t *tx) (Result, error) {
+func applyObserve(t *tx, o *Observe) (Result, error) {
 	if o.Status != "" && !o.Status.Valid() {
 		return Result{}, Errorf(Invalid, "check %q: status %q is not one of passing, warning, critical", o.CheckID, o.Status)
 	}

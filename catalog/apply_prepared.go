@@ -2,7 +2,7 @@ package catalog
 
 import "slices"
 
-func (c *SetPreparedQuery) apply(t *tx) (Result, error) {
+func applySetPreparedQuery(t *tx, c *SetPreparedQuery) (Result, error) {
 	q := c.Query
 	if !c.Checked {
 		q.TokenHash = nil // knowing a hash does not prove possession of the token
@@ -14,7 +14,7 @@ func (c *SetPreparedQuery) apply(t *tx) (Result, error) {
 		return Result{}, err
 	}
 	old := t.query(q.ID)
-	if err := c.allowed(t, old); err != nil {
+	if err := checkQueryFits(c, t, old); err != nil {
 		return Result{}, err
 	}
 	q.CreateIndex, q.ModifyIndex = t.index, t.index
@@ -29,7 +29,7 @@ func (c *SetPreparedQuery) apply(t *tx) (Result, error) {
 }
 
 // checkQueryFits returns an error if the query conflicts with the state.
-func (c *SetPreparedQuery) allowed(t *tx, old *PreparedQuery) error {
+func checkQueryFits(c *SetPreparedQuery, t *tx, old *PreparedQuery) error {
 	q := &c.Query
 	if other := t.queryNamed(q.Name, q.Template != nil); other != nil && other.ID != q.ID {
 		if q.Name == "" {
@@ -52,7 +52,7 @@ func (c *SetPreparedQuery) allowed(t *tx, old *PreparedQuery) error {
 	return nil
 }
 
-func (c *DeletePreparedQuery) apply(t *tx) (Result, error) {
+func applyDeletePreparedQuery(t *tx, c *DeletePreparedQuery) (Result, error) {
 	q := t.query(c.ID)
 	if q == nil {
 		return Result{}, Errorf(NotFound, "Cannot modify non-existent prepared query: '%s'", c.ID)

@@ -2,8 +2,8 @@ package catalog
 
 import "slices"
 
-func (c *Register) apply(t *tx) (Result, error) {
-	node, renamed, err := c.plan(t)
+func applyRegister(t *tx, c *Register) (Result, error) {
+	node, renamed, err := planRegister(c, t)
 	if err != nil {
 		return Result{}, err
 	}
@@ -30,7 +30,7 @@ func (c *Register) apply(t *tx) (Result, error) {
 
 // planRegister validates a registration without writing. It returns the node row to write and the same node's row under
 // a former name. Either may be nil.
-func (c *Register) plan(t *tx) (node, renamed *Node, err error) {
+func planRegister(c *Register, t *tx) (node, renamed *Node, err error) {
 	if c.Node.Name == "" || hasControl(c.Node.Name) {
 		return nil, nil, Errorf(Invalid, "node name %q is missing or has a control character", c.Node.Name)
 	}
@@ -58,7 +58,7 @@ func (c *Register) plan(t *tx) (node, renamed *Node, err error) {
 		return nil, nil, Errorf(Invalid, "node %q: a service needs an id and a name without control characters", c.Node.Name)
 	}
 	for _, check := range c.Checks {
-		if err := c.checkOwner(t, check); err != nil {
+		if err := validateCheck(c, t, check); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -66,7 +66,7 @@ func (c *Register) plan(t *tx) (node, renamed *Node, err error) {
 }
 
 // validateCheck rejects a malformed check, and one whose instance is neither stored nor part of the command.
-func (c *Register) checkOwner(t *tx, check *Check) error {
+func validateCheck(c *Register, t *tx, check *Check) error {
 	switch {
 	case check.ID == "" || hasControl(check.ID):
 		return Errorf(Invalid, "check id %q is missing or has a control character", check.ID)
@@ -98,7 +98,7 @@ func (t *tx) putNode(n *Node) {
 
 func (t *tx) putInstance(i *Instance) {
 	if !t.storesLevel1() {
-		i = i.withoutLevel1()
+		i = withoutLevel1(i)
 	}
 	old := t.instance(i.Node, i.ID)
 	i.CreateIndex, i.ModifyIndex = t.index, t.index
@@ -177,7 +177,7 @@ func (t *tx) touchCheck(c *Check) {
 	t.touch(resNode(c.Node), resService(c.ServiceName))
 }
 
-func (c *SetStatus) apply(t *tx) (Result, error) {
+func applySetStatus(t *tx, c *SetStatus) (Result, error) {
 	if !c.Status.Valid() {
 		return Result{}, Errorf(Invalid, "check %q: status %q is not one of passing, warning, critical", c.CheckID, c.Status)
 	}
@@ -191,7 +191,7 @@ func (c *SetStatus) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-func (c *Batch) apply(t *tx) (Result, error) {
+func applyBatch(t *tx, c *Batch) (Result, error) {
 	res := Result{OK: true, Batch: make([]Outcome, len(c.Commands))}
 	for i, sub := range c.Commands {
 		r, err := t.run(sub)

@@ -2,7 +2,7 @@ package catalog
 
 import "slices"
 
-func (c *CreateSession) apply(t *tx) (Result, error) {
+func applyCreateSession(t *tx, c *CreateSession) (Result, error) {
 	s := c.Session
 	if err := s.Validate(); err != nil {
 		return Result{}, err
@@ -28,14 +28,14 @@ func (c *CreateSession) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-func (c *DestroySession) apply(t *tx) (Result, error) {
+func applyDestroySession(t *tx, c *DestroySession) (Result, error) {
 	if s := t.session(c.ID); s != nil {
 		t.endSession(s)
 	}
 	return Result{OK: true}, nil
 }
 
-func (c *EndDelays) apply(t *tx) (Result, error) {
+func applyEndDelays(t *tx, c *EndDelays) (Result, error) {
 	for _, of := range c.Delays {
 		if d := t.delay(string(of.Key)); d != nil && d.Index == of.Index {
 			remove(t, &t.delays, d)

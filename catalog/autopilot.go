@@ -37,7 +37,7 @@ type SetAutopilot struct {
 	Index  uint64 `json:",omitempty"`
 }
 
-func (c *SetAutopilot) apply(t *tx) (Result, error) {
+func applySetAutopilot(t *tx, c *SetAutopilot) (Result, error) {
 	if c.Config.LastContactThreshold < 0 || c.Config.ServerStabilizationTime < 0 {
 		return Result{}, Errorf(Invalid, "autopilot: LastContactThreshold %v and ServerStabilizationTime %v must not be negative",
 			c.Config.LastContactThreshold, c.Config.ServerStabilizationTime)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sort"
 	"sync"
+
+	"muster/catalog/pkg/notify"
 )
 
 // Limits of a [ChangeLog].
@@ -23,7 +25,7 @@ type Changes struct {
 	bytes int
 	floor uint64    // every change after this index is present
 	head  *Snapshot // the state after the last change
-	moved chan struct{}
+	moved notify.Notifier
 	ended bool
 	rows  [Level + 1]*Rows // the latest stream for each follower level
 
@@ -75,10 +77,7 @@ func (c *Changes) Changed() <-chan struct{} {
 	if c.ended {
 		return closed
 	}
-	if c.moved == nil {
-		c.moved = make(chan struct{})
-	}
-	return c.moved
+	return c.moved.Changed()
 }
 
 // add appends changes that lead to head.
@@ -97,7 +96,7 @@ func (c *Changes) add(steps []*Change, head *Snapshot) {
 		c.steps[0] = nil // the backing array would keep it alive
 		c.steps, c.bytes, c.floor = c.steps[1:], c.bytes-oldest.size, oldest.Index
 	}
-	c.wake()
+	c.moved.Notify()
 }
 
 // end tells followers that the state's rows were replaced.
@@ -105,14 +104,7 @@ func (c *Changes) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ended, c.steps, c.rows = true, nil, [Level + 1]*Rows{}
-	c.wake()
-}
-
-func (c *Changes) wake() {
-	if c.moved != nil {
-		close(c.moved)
-		c.moved = nil
-	}
+	c.moved.Notify()
 }
 
 // Change is one entry of a [ChangeLog].
@@ -193,7 +185,7 @@ func sizeOf(c Command) int {
 	case *DropRecords:
 		return row * (1 + len(c.Records))
 	case *ChangeACL:
-		return row + c.size()
+		return row + aclChangeSize(c)
 	case *Batch:
 		size := 0
 		for _, part := range c.Commands {

@@ -21,7 +21,7 @@ func (t *tx) stored(c *Register) *Register {
 		return c
 	}
 	plain := *c
-	plain.Instance = c.Instance.withoutLevel1()
+	plain.Instance = withoutLevel1(c.Instance)
 	return &plain
 }
 

@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"sync"
+
+	"muster/catalog/pkg/notify"
 )
 
 // streamChunkBytes is the approximate size of a RowStream's chunks.
@@ -21,7 +23,7 @@ type Rows struct {
 	ended   bool
 	err     error
 	readers int
-	more    chan struct{} // fires after each chunk and at the end
+	more    notify.Notifier // fires after each chunk and at the end
 
 	places places
 }
@@ -38,7 +40,7 @@ func (c *Changes) share(level int) *Rows {
 	if r := c.rows[level]; r != nil && c.reaches(r.Index) && r.join() {
 		return r
 	}
-	r := &Rows{Index: c.head.Index, readers: 1, more: make(chan struct{})}
+	r := &Rows{Index: c.head.Index, readers: 1}
 	c.rows[level] = r
 	go r.make(c.head, level)
 	return r
@@ -88,7 +90,7 @@ func (r *Rows) Copy(w io.Writer) error {
 func (r *Rows) Each(do func(Piece) error) error {
 	for i := 0; ; {
 		r.mu.Lock()
-		pieces, ended, err, more := r.pieces[i:], r.ended, r.err, r.more
+		pieces, ended, err, more := r.pieces[i:], r.ended, r.err, r.more.Changed()
 		r.mu.Unlock()
 		if err != nil {
 			return err
@@ -121,7 +123,7 @@ func (r *Rows) make(of *Snapshot, level int) {
 	if r.err == nil {
 		r.err = err
 	}
-	close(r.more)
+	r.more.Notify()
 }
 
 // chunkJoiner joins small chunks into larger ones.
@@ -154,7 +156,6 @@ func (m *pieceMaker) flush() error {
 	}
 	r.pieces, m.piece = append(r.pieces, m.piece), Piece{}
 	m.large = true
-	close(r.more)
-	r.more = make(chan struct{})
+	r.more.Notify()
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 // entry.
 type Command interface {
 	kind() kind
-	apply(tx *tx) (Result, error)
 }
 
 // Result is what a command returns besides its error.
@@ -129,6 +128,7 @@ const (
 	kindDeleteTSIGKey kind = 76
 	kindChangeRecords kind = 77
 	kindDropRecords   kind = 78
+	kindSetZoneKeys   kind = 80
 )
 
 func (*Register) kind() kind   { return kindRegister }

@@ -112,7 +112,7 @@ func readOnce(r *rowjson.Reader, c *Once) {
 		var err error
 		switch string(name) {
 		case "ID":
-			c.ID, err = decodeID(r.Text())
+			c.ID, err = ParseID(r.Text())
 		case "Origin":
 			c.Origin = r.Uint()
 		case "Kind":

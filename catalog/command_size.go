@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 )
@@ -26,62 +25,68 @@ func EncodeEntry(c Command) ([]byte, error) {
 	case len(data) > MaxCommandBytes:
 		return nil, Errorf(TooLarge, "command is too large: it has %d bytes, the limit is %d", len(data), MaxCommandBytes)
 	case len(data) > maxRowBytes:
-		if err := each(Parts(c), checkRowSizes); err != nil {
-			return nil, err
+		for _, part := range Parts(c) {
+			for _, r := range rowsIn(part) {
+				if err := r.checkSize(); err != nil {
+					return nil, err
+				}
+			}
 		}
 	}
 	return data, nil
 }
 
-// checkRowSizes returns an error for the first row of a command that is over maxRowBytes.
-func checkRowSizes(c Command) error {
+// commandRow is a node, an instance, a check or a check result in a command.
+type commandRow struct {
+	what, name string // for errors
+	value      any
+	output     string // of a check
+}
+
+// rowsIn lists the rows that a command other than a Once or Batch carries.
+func rowsIn(c Command) (rows []commandRow) {
+	node := func(n *Node) { rows = append(rows, commandRow{"node", n.Name, n, ""}) }
+	instance := func(i *Instance) { rows = append(rows, commandRow{"service", i.ID, i, ""}) }
+	check := func(k *Check) { rows = append(rows, commandRow{"check", k.ID, k, k.Output}) }
 	switch c := c.(type) {
 	case *Register:
-		return cmp.Or(checkNodeSize(&c.Node), checkInstanceSize(c.Instance), each(c.Checks, checkCheckSize))
+		node(&c.Node)
+		if c.Instance != nil {
+			instance(c.Instance)
+		}
+		for _, k := range c.Checks {
+			if k != nil {
+				check(k)
+			}
+		}
 	case *SetStatus:
-		return checkRowSize("result of check", c.CheckID, c)
+		return []commandRow{{"result of check", c.CheckID, c, c.Output}}
 	case *Observe:
-		return checkRowSize("result of check", c.CheckID, c)
+		return []commandRow{{"result of check", c.CheckID, c, c.Output}}
 	case *Txn:
-		return each(c.Ops, func(op TxnOp) error {
+		for _, op := range c.Ops {
 			switch {
 			case op.Node != nil:
-				return checkNodeSize(&op.Node.Node)
+				node(&op.Node.Node)
 			case op.Service != nil:
-				return checkInstanceSize(&op.Service.Instance)
+				instance(&op.Service.Instance)
 			case op.Check != nil:
-				return checkCheckSize(&op.Check.Check)
+				check(&op.Check.Check)
 			}
-			return nil
-		})
+		}
 	}
-	return nil
+	return rows
 }
 
-func checkNodeSize(n *Node) error { return checkRowSize("node", n.Name, n) }
-
-func checkInstanceSize(i *Instance) error {
-	if i == nil {
-		return nil
-	}
-	return checkRowSize("service", i.ID, i)
-}
-
-func checkCheckSize(c *Check) error {
-	if c == nil {
-		return nil
-	}
-	return checkRowSize("check", c.ID, c)
-}
-
-func checkRowSize[Row Node | Instance | Check | SetStatus | Observe](what, name string, row *Row) error {
-	data, err := json.Marshal(row)
+// checkSize returns an error if the row exceeds maxRowBytes.
+func (r commandRow) checkSize() error {
+	data, err := json.Marshal(r.value)
 	if err != nil {
-		return fmt.Errorf("encode %s %.64q: %w", what, name, err)
+		return fmt.Errorf("encode %s %.64q: %w", r.what, r.name, err)
 	}
 	if len(data) > maxRowBytes {
 		return Errorf(TooLarge, "%s %.64q is too large: it has %d bytes as JSON, the limit is %d. Shorten its tags, meta or notes; <, > and & count as six bytes",
-			what, name, len(data), maxRowBytes)
+			r.what, r.name, len(data), maxRowBytes)
 	}
 	return nil
 }

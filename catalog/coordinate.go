@@ -89,7 +89,7 @@ type UpdateCoordinates struct {
 
 func (*UpdateCoordinates) kind() kind { return kindUpdateCoordinates }
 
-func (c *UpdateCoordinates) apply(t *tx) (Result, error) {
+func applyUpdateCoordinates(t *tx, c *UpdateCoordinates) (Result, error) {
 	if len(c.Updates) > MaxCoordinateUpdates {
 		return Result{}, Errorf(TooLarge, "%d coordinates at once, the limit is %d", len(c.Updates), MaxCoordinateUpdates)
 	}

@@ -67,7 +67,7 @@ type SetFailover struct {
 func (*SetDatacenters) kind() kind { return kindSetDatacenters }
 func (*SetFailover) kind() kind    { return kindSetFailover }
 
-func (c *SetDatacenters) apply(t *tx) (Result, error) {
+func applySetDatacenters(t *tx, c *SetDatacenters) (Result, error) {
 	if len(c.Known) > MaxDatacenters {
 		return Result{}, Errorf(TooLarge, "%d datacenters, the limit is %d", len(c.Known), MaxDatacenters)
 	}
@@ -85,7 +85,7 @@ func (c *SetDatacenters) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-func (c *SetFailover) apply(t *tx) (Result, error) {
+func applySetFailover(t *tx, c *SetFailover) (Result, error) {
 	if err := ValidServiceName(c.Datacenter); err != nil {
 		return Result{}, Errorf(Invalid, "datacenter: %q is not the name of a datacenter", c.Datacenter)
 	}

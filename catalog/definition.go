@@ -133,7 +133,7 @@ func (d CheckDefinition) Normalize() CheckDefinition {
 // Validate returns all errors in a definition. Call it before Normalize.
 func (d *ServiceDefinition) Validate() Problems {
 	var p Problems
-	if err := validName(d.Name); err != nil {
+	if err := ValidName(d.Name); err != nil {
 		p.add("name", "%v", err)
 	}
 	if hasControl(d.ID) {

@@ -33,7 +33,7 @@ func tsigKeyNamed(name string) span[dynamic.Key] {
 	return func(k *dynamic.Key) int { return strings.Compare(k.Name, name) }
 }
 
-func (c *SetTSIGKey) apply(t *tx) (Result, error) {
+func applySetTSIGKey(t *tx, c *SetTSIGKey) (Result, error) {
 	if err := t.takesDNS(); err != nil {
 		return Result{}, err
 	}
@@ -65,7 +65,7 @@ func (c *SetTSIGKey) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-func (c *DeleteTSIGKey) apply(t *tx) (Result, error) {
+func applyDeleteTSIGKey(t *tx, c *DeleteTSIGKey) (Result, error) {
 	if err := t.takesDNS(); err != nil {
 		return Result{}, err
 	}

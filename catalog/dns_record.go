@@ -102,7 +102,7 @@ func usageOf(key string) span[dynamic.Usage] {
 	return func(u *dynamic.Usage) int { return strings.Compare(u.Key, key) }
 }
 
-func (c *ChangeRecords) apply(t *tx) (Result, error) {
+func applyChangeRecords(t *tx, c *ChangeRecords) (Result, error) {
 	if !c.Checked {
 		if err := t.takesDNS(); err != nil {
 			return Result{}, err
@@ -139,7 +139,7 @@ func (c *ChangeRecords) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-func (c *DropRecords) apply(t *tx) (Result, error) {
+func applyDropRecords(t *tx, c *DropRecords) (Result, error) {
 	if err := t.takesDNS(); err != nil && !c.Checked {
 		return Result{}, err
 	}

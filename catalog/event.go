@@ -78,7 +78,7 @@ func (c *FireEvent) check() error {
 	return nil
 }
 
-func (c *FireEvent) apply(t *tx) (Result, error) {
+func applyFireEvent(t *tx, c *FireEvent) (Result, error) {
 	if err := c.check(); err != nil {
 		return Result{}, err
 	}
@@ -163,7 +163,7 @@ func (s *Snapshot) Events(keep func(*Event) bool) ([]*Event, Mark) {
 			continue
 		}
 		m.Index = e.Index
-		if !s.hides(e) {
+		if !hidden(s, e) {
 			out = append(out, e)
 		}
 	}

@@ -104,7 +104,7 @@ func Examine(r io.Reader, visit func(Row)) (Content, error) {
 	var c Content
 	in := bufio.NewReaderSize(r, 64<<10) // large enough that readPersisted reuses it instead of wrapping it
 	index, pieces, err := readPersisted(in, newDecoder(true), func(k recordKind, body []byte) {
-		c.Counts.add(k)
+		countRecord(&c.Counts, k)
 		if visit != nil {
 			visit(Row{Kind: RowKind(k), Bytes: 1 + 4 + len(body), body: body})
 		}
@@ -124,7 +124,7 @@ func Examine(r io.Reader, visit func(Row)) (Content, error) {
 	return c, nil
 }
 
-func (c *Counts) add(k recordKind) {
+func countRecord(c *Counts, k recordKind) {
 	switch k {
 	case recordNode:
 		c.Nodes++

@@ -79,7 +79,7 @@ type Turn struct {
 	Service string
 	Index   uint64 // raft index of the transition
 	// Failed is true if the instance went from healthy to critical. Otherwise it recovered and is in slow start.
-	Fell bool `json:",omitempty"`
+	Fell bool `json:"Fell,omitempty"`
 	// Step is the progress of a slow start, from 0 to RampSteps-1. The instance has (Step+1)/RampSteps of its weight.
 	Step int `json:",omitempty"`
 }
@@ -101,7 +101,7 @@ type Brake struct {
 
 // AdvanceTransitions expires recorded failures and advances slow starts.
 type TendTurns struct {
-	Turns []TurnOf
+	Turns []TurnOf `json:"Turns"`
 }
 
 // TransitionRef names a health transition. For a slow start, Step is the next step, and RampSteps ends it.

@@ -17,7 +17,7 @@ type Mesh struct {
 func (m *Mesh) Equal(o *Mesh) bool { return reflect.DeepEqual(m, o) }
 
 // withoutLevel1 returns a copy of an instance without the fields that level 0 drops.
-func (i *Instance) withoutLevel1() *Instance {
+func withoutLevel1(i *Instance) *Instance {
 	old := *i
 	old.Ports, old.Mesh = nil, nil
 	return &old

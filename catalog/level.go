@@ -53,7 +53,7 @@ func (c *SetLevel) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-func (c *SetLevel) apply(t *tx) (Result, error) {
+func applySetLevel(t *tx, c *SetLevel) (Result, error) {
 	if c.Level <= t.level {
 		return Result{}, nil
 	}

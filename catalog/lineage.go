@@ -15,7 +15,7 @@ type Lineage [16]byte
 // SetLineage sets the history's ID. Only the first one in a log takes effect; the Result of later ones is not OK.
 type SetLineage struct{ Lineage Lineage }
 
-func (c *SetLineage) apply(t *tx) (Result, error) {
+func applySetLineage(t *tx, c *SetLineage) (Result, error) {
 	switch {
 	case c.Lineage == Lineage{}:
 		return Result{}, Errorf(Invalid, "lineage is missing")
@@ -30,7 +30,7 @@ func (c *SetLineage) apply(t *tx) (Result, error) {
 func (s *Snapshot) Lineage() Lineage { return s.lineage }
 
 // branchLineage derives the lineage of a history that branches from l at index. The result is never zero, even if l is.
-func (l Lineage) branch(index uint64) Lineage {
+func branchLineage(l Lineage, index uint64) Lineage {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(l[:], index))
 	return Lineage(sum[:len(l)])
 }
@@ -43,10 +43,22 @@ func (l Lineage) MarshalText() ([]byte, error) { return []byte(l.String()), nil 
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (l *Lineage) UnmarshalText(text []byte) error {
-	id, err := decodeID(string(text))
+	id, err := ParseID(string(text))
 	if err != nil {
 		return fmt.Errorf("lineage: %w", err)
 	}
 	*l = id
 	return nil
+}
+
+// ParseID parses the hex form of a 16-byte ID.
+func ParseID(text string) (id [16]byte, err error) {
+	b, err := hex.DecodeString(text)
+	if err == nil && len(b) != len(id) {
+		err = fmt.Errorf("id has %d bytes, want %d", len(b), len(id))
+	}
+	if err != nil {
+		return id, err
+	}
+	return [16]byte(b), nil
 }

@@ -19,7 +19,7 @@ const maxRowName = 512
 
 // ValidName rejects names that no service or node can have. It accepts names that DNS cannot carry, because programs
 // register names such as com.example.Greeter and look them up over HTTP.
-func validName(name string) error {
+func ValidName(name string) error {
 	switch {
 	case name == "":
 		return Errorf(Invalid, "is missing")
@@ -32,9 +32,6 @@ func validName(name string) error {
 	}
 	return nil
 }
-
-// ValidNodeRow is ValidName.
-func ValidNodeRow(name string) error { return validName(name) }
 
 // ValidServiceName returns an Invalid error unless the name fits one DNS label of letters, digits, '-' and '_'.
 func ValidServiceName(name string) error {

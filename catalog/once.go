@@ -47,7 +47,7 @@ type memory struct {
 	Err    error // the command's error: a *catalog.Error or nil
 }
 
-func (c *Once) apply(t *tx) (Result, error) {
+func applyOnce(t *tx, c *Once) (Result, error) {
 	switch c.Command.(type) {
 	case nil:
 		return Result{}, Errorf(Invalid, "a once holds no command")
@@ -128,7 +128,7 @@ func (c *Once) UnmarshalJSON(data []byte) error {
 	if in.Kind == kindOnce {
 		return fmt.Errorf("a once holds a once")
 	}
-	id, err := decodeID(in.ID)
+	id, err := ParseID(in.ID)
 	if err != nil {
 		return err
 	}
@@ -138,17 +138,6 @@ func (c *Once) UnmarshalJSON(data []byte) error {
 	}
 	c.ID, c.Origin, c.Command = id, in.Origin, inner
 	return nil
-}
-
-func decodeID(text string) (id [16]byte, err error) {
-	b, err := hex.DecodeString(text)
-	if err == nil && len(b) != len(id) {
-		err = fmt.Errorf("id has %d bytes, want %d", len(b), len(id))
-	}
-	if err != nil {
-		return id, err
-	}
-	return [16]byte(b), nil
 }
 
 // dedupRecord is the persisted form of a dedupEntry.
@@ -184,7 +173,7 @@ func recordOutcome(ok bool, err error) outcomeRecord {
 }
 
 func (r *memoryRecord) memory() (*memory, error) {
-	id, err := decodeID(r.ID)
+	id, err := ParseID(r.ID)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func packInstance(i *Instance) *instanceRow {
 	w.Int(i.Port)
 	w.Map(i.Meta)
 	packLocality(&w, i.Locality)
-	i.packRare(&w)
+	packOptional(i, &w)
 	if i.Mesh == nil {
 		return packed.Pack[Instance](&w, nil)
 	}
@@ -50,7 +50,7 @@ func unpackInstance(row *instanceRow) *Instance {
 	i.CreateIndex = i.ModifyIndex - r.Uint()
 	i.Port, i.Meta, i.Locality = r.Int(), r.Map(), unpackLocality(&r)
 	if has := r.Int(); has != 0 {
-		i.unpackRare(&r, has)
+		unpackOptional(i, &r, has)
 	}
 	i.Mesh, _ = row.Extra().(*Mesh)
 	return i

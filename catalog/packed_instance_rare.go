@@ -20,7 +20,7 @@ const (
 )
 
 // optionalFields returns the bits of the optional fields that are set.
-func (i *Instance) rare() int {
+func optionalFields(i *Instance) int {
 	has := 0
 	for _, part := range [...]struct {
 		bit int
@@ -37,8 +37,8 @@ func (i *Instance) rare() int {
 	return has
 }
 
-func (i *Instance) packRare(w *packed.Writer) {
-	has := i.rare()
+func packOptional(i *Instance, w *packed.Writer) {
+	has := optionalFields(i)
 	w.Int(has)
 	if has&withWeights != 0 {
 		w.Int(i.Weights.Passing)
@@ -76,7 +76,7 @@ func (i *Instance) packRare(w *packed.Writer) {
 	}
 }
 
-func (i *Instance) unpackRare(r *packed.Reader, has int) {
+func unpackOptional(i *Instance, r *packed.Reader, has int) {
 	i.EnableTagOverride = has&withOverride != 0
 	if has&withWeights != 0 {
 		i.Weights = Weights{Passing: r.Int(), Warning: r.Int()}

@@ -108,7 +108,7 @@ func (p permit) setQuery(c *SetPreparedQuery) error {
 	if c.Checked { // meant for the feed only; it would bypass the state's validation
 		return p.write(acl.Operator, "")
 	}
-	if c.Query.hasRule() {
+	if hasRule(&c.Query) {
 		if err := p.write(acl.Query, c.Query.Name); err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (p permit) setQuery(c *SetPreparedQuery) error {
 
 // storedQuery requires no permission for a query without a name. Knowing its ID is enough.
 func (p permit) storedQuery(id string) error {
-	if q := p.query(id); q != nil && q.hasRule() {
+	if q := p.query(id); q != nil && hasRule(q) {
 		return p.write(acl.Query, q.Name)
 	}
 	return nil

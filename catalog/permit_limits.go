@@ -1,6 +1,9 @@
 package catalog
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // Limits of one request, in addition to MaxKeyBytes, MaxValueBytes and MaxTxnOps.
 const (
@@ -59,18 +62,37 @@ func WithinRequestLimits(c Command) error {
 // requestSize adds up the parts of a request.
 type requestSize struct{ reports, operations, keyBytes int }
 
+func (s *requestSize) key(key, value []byte) error {
+	s.keyBytes += len(key) + len(value)
+	return cmp.Or(
+		atMost(len(key), MaxKeyBytes, "key has %d bytes, the limit is %d"),
+		atMost(len(value), MaxValueBytes, "value has %d bytes, the limit is %d"),
+	)
+}
+
+// atMost returns a TooLarge error if n exceeds limit. The format takes both numbers.
+func atMost(n, limit int, format string) error {
+	if n > limit {
+		return Errorf(TooLarge, format, n, limit)
+	}
+	return nil
+}
+
+// add counts one part of a request, and checks the limits of that part.
 func (s *requestSize) add(c Command) error {
+	for _, r := range rowsIn(c) {
+		if err := atMost(len(r.output), maxOutputBytes, "the output of a check has %d bytes, the limit is %d"); err != nil {
+			return err
+		}
+	}
 	switch c := c.(type) {
 	case *Register:
 		s.reports++
-		return each(c.Checks, checkOutputSize)
-	case *SetStatus:
-		s.reports++
-		return outputSize(c.Output)
-	case *Observe:
-		s.reports++
-		return outputSize(c.Output)
-	case *Deregister:
+		if slices.Contains(c.Checks, nil) {
+			return Errorf(Invalid, "a check is null")
+		}
+		return nil
+	case *SetStatus, *Observe, *Deregister:
 		s.reports++
 		return nil
 	}
@@ -83,44 +105,13 @@ func (s *requestSize) add(c Command) error {
 	case *FireEvent:
 		return c.check()
 	case *Txn:
-		return cmp.Or(c.Validate(), each(c.Ops, s.op))
-	}
-	return nil
-}
-
-func (s *requestSize) op(o TxnOp) error {
-	switch {
-	case o.KV != nil:
-		return s.key(o.KV.Key, o.KV.Value)
-	case o.Check != nil:
-		return checkOutputSize(&o.Check.Check)
-	}
-	return nil
-}
-
-func (s *requestSize) key(key, value []byte) error {
-	s.keyBytes += len(key) + len(value)
-	return cmp.Or(
-		atMost(len(key), MaxKeyBytes, "key has %d bytes, the limit is %d"),
-		atMost(len(value), MaxValueBytes, "value has %d bytes, the limit is %d"),
-	)
-}
-
-func checkOutputSize(c *Check) error {
-	if c == nil {
-		return Errorf(Invalid, "a check is null")
-	}
-	return outputSize(c.Output)
-}
-
-func outputSize(output string) error {
-	return atMost(len(output), maxOutputBytes, "the output of a check has %d bytes, the limit is %d")
-}
-
-// atMost returns a TooLarge error if n exceeds limit. The format takes both numbers.
-func atMost(n, limit int, format string) error {
-	if n > limit {
-		return Errorf(TooLarge, format, n, limit)
+		err := c.Validate()
+		for _, op := range c.Ops {
+			if op.KV != nil {
+				err = cmp.Or(err, s.key(op.KV.Key, op.KV.Value))
+			}
+		}
+		return err
 	}
 	return nil
 }

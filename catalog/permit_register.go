@@ -12,7 +12,7 @@ import (
 // and on the service that currently owns the ID.
 func (p permit) register(c *Register) error {
 	nodes := []string{c.Node.Name} // nodes whose rows the command may replace
-	if old := p.node(c.Node.Name); old == nil || !c.SkipNodeUpdate && c.changes(old) {
+	if old := p.node(c.Node.Name); old == nil || !c.SkipNodeUpdate && changesNode(c, old) {
 		if former := p.formerNode(c); former != nil { // its rows move to the new name first
 			nodes = append(nodes, former.Name)
 		}
@@ -29,7 +29,7 @@ func (p permit) register(c *Register) error {
 }
 
 // changesNode reports whether a registration modifies an existing node.
-func (c *Register) changes(old *Node) bool {
+func changesNode(c *Register, old *Node) bool {
 	n := c.Node
 	n.Name = old.Name
 	if n.ID == "" {

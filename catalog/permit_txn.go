@@ -30,8 +30,8 @@ func (p permit) txn(c *Txn) error {
 		if err := p.op(&c.Ops[i]); err != nil {
 			refusal.Errors = append(refusal.Errors, TxnError{i, err.Error()})
 			refusal.first = cmp.Or(refusal.first, err)
-		} else if v, _ := c.Ops[i].verb(); v.writes {
-			_, _ = v.run(&c.Ops[i], trial) // a failed operation changes nothing
+		} else if c.Ops[i].Action().Writes() {
+			_, _ = runTxnOp(trial, &c.Ops[i]) // a failed operation changes nothing
 		}
 	}
 	if refusal.first == nil {
@@ -52,7 +52,7 @@ func (p permit) op(o *TxnOp) error {
 	if o.KV != nil {
 		return p.kvOp(o.KV)
 	}
-	_, _, _, _, set, remove := o.row(&tx{tables: p.tables})
+	_, _, _, _, set, remove := lookupTxnRow(&tx{tables: p.tables}, o)
 	switch o.verbName() {
 	case "get":
 		return nil

@@ -50,6 +50,7 @@ const (
 	recordZone          recordKind = 70
 	recordTSIGKey       recordKind = 75
 	recordDNSRecord     recordKind = 76
+	recordZoneKeys      recordKind = 80
 )
 
 // Pair is the JSON form of a catalog.Pair. Its key is bytes, because JSON strings cannot carry every key.
@@ -76,7 +77,7 @@ func (s *Snapshot) Persist(w io.Writer) error {
 	return s.persist(w, func(p *persister) {
 		s.persistRegistered(p)
 		persistRows[PreparedQuery](p, &s.queries, recordPreparedQuery, nil)
-		persistRows(p, &s.keys, recordKey, func(r *Pair) any { return &pairRecord{Pair: *r, Key: []byte(r.Key)} })
+		persistRows(p, &s.keys, recordKey, func(r *Pair) any { return encodePair(r) })
 		persistRows(p, &s.graves, recordGrave, func(r *grave) any { return &graveRecord{[]byte(r.Key), r.Index} })
 		persistPlain(p, &s.versions, recordVersion, writeVersion)
 		persistRows(p, &s.memories, recordMemory, recordOf)
@@ -144,4 +145,14 @@ func (s *Snapshot) persist(w io.Writer, rows func(*persister)) error {
 		return fmt.Errorf("persist catalog: %w", p.err)
 	}
 	return nil
+}
+
+// EncodePair returns the JSON form of p.
+func encodePair(p *Pair) *pairRecord { return &pairRecord{Pair: *p, Key: []byte(p.Key)} }
+
+// Decode is the inverse of EncodePair.
+func (r *pairRecord) Decode() *Pair {
+	p := r.Pair
+	p.Key = string(r.Key)
+	return &p
 }

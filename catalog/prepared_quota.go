@@ -37,7 +37,7 @@ func queryOwnerOf(accessorID string) string {
 }
 
 // queryOwner returns whose quota a query uses, or "" for the shared quota.
-func (q *PreparedQuery) owner() string {
+func queryOwner(q *PreparedQuery) string {
 	if len(q.ID) <= queryOwnerAt || q.ID[uuidVersionAt] != '8' {
 		return ""
 	}
@@ -45,7 +45,7 @@ func (q *PreparedQuery) owner() string {
 }
 
 // queryCost estimates a query's memory in bytes. It is the same on servers and clients.
-func (q *PreparedQuery) cost() int {
+func queryCost(q *PreparedQuery) int {
 	const perText = 16
 	s := &q.Service
 	n := queryOverhead + len(q.Name) + len(q.Session) + len(q.TTL) + len(s.Service) + len(s.Near)
@@ -72,9 +72,9 @@ func (q *PreparedQuery) cost() int {
 // default policy of allow everyone is an operator.
 func (p permit) queryRoom(q *PreparedQuery) error {
 	noOperator := p.write(acl.Operator, "")
-	old, owner, used := p.query(q.ID), q.owner(), q.cost()
+	old, owner, used := p.query(q.ID), queryOwner(q), queryCost(q)
 	switch {
-	case noOperator == nil, old != nil && (used <= old.cost() || owner == "" && used <= smallQuery):
+	case noOperator == nil, old != nil && (used <= queryCost(old) || owner == "" && used <= smallQuery):
 		return nil
 	case old == nil && owner != "" && owner != queryOwnerOf(p.AccessorID):
 		return fmt.Errorf("%w; the ID of the query was made for another token", noOperator)
@@ -84,8 +84,8 @@ func (p permit) queryRoom(q *PreparedQuery) error {
 		}
 	}
 	for other := range p.queries.rows(byID, nil) {
-		if other != old && other.owner() == owner {
-			used += other.cost()
+		if other != old && queryOwner(other) == owner {
+			used += queryCost(other)
 		}
 	}
 	if used > queryQuota {

@@ -57,7 +57,7 @@ func TestFindPreparedQuery(t *testing.T) {
 				t.Fatalf("%q is %+v, want %+v", name, got, want)
 			}
 			below := slices.ContainsFunc(all, func(q *PreparedQuery) bool {
-				return q.takesDots() || strings.HasSuffix(Fold(q.Name), "."+Fold(name))
+				return matchesDots(q) || strings.HasSuffix(Fold(q.Name), "."+Fold(name))
 			})
 			if got := snap.HasPreparedQueryBelow(name); got != below {
 				t.Fatalf("below %q: %t", name, got)

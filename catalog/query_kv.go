@@ -23,7 +23,7 @@ func (s *Snapshot) Pairs(prefix string) ([]*Pair, Mark) {
 	var out []*Pair
 	for p := range s.keys.rows(byID, pairsBelow(prefix)) {
 		m.Index = max(m.Index, p.ModifyIndex)
-		if !s.hides(p) {
+		if !hidden(s, p) {
 			out = append(out, p)
 		}
 	}

@@ -5,7 +5,7 @@ package catalog
 func (s *Snapshot) HasNodeBelow(suffix string) bool {
 	for n := range s.nodes.rows(byID, nil) {
 		cut := len(n.Name) - len(suffix)
-		if cut > 0 && n.Name[cut-1] == '.' && EqualFold(n.Name[cut:], suffix) && !s.hides(n) {
+		if cut > 0 && n.Name[cut-1] == '.' && EqualFold(n.Name[cut:], suffix) && !hidden(s, n) {
 			return true
 		}
 	}

@@ -75,7 +75,7 @@ func (s *Snapshot) Observed() ([]*Check, <-chan struct{}) {
 func (s *Snapshot) Observers() []*Node {
 	var out []*Node
 	for n := range s.nodes.rows(nodesObserving, nil) {
-		if s.alive(n.Name) && !s.hides(n) {
+		if s.alive(n.Name) && !hidden(s, n) {
 			out = append(out, n)
 		}
 	}

@@ -16,7 +16,7 @@ func (s *Snapshot) PreparedQuery(id string) (*PreparedQuery, Mark) {
 	q, m := s.query(id), s.mark(resQueries)
 	if q != nil {
 		m.Index = max(q.ModifyIndex, s.versionIndex(resRestored))
-		if q.hasRule() { // otherwise knowing the ID is enough
+		if hasRule(q) { // otherwise knowing the ID is enough
 			q = seen(s, q)
 		}
 	}
@@ -65,7 +65,7 @@ func commonPrefix(a, b string) int {
 
 // HasPreparedQueryBelow reports whether a query's name ends in "." + suffix, or a template could match such a name.
 func (s *Snapshot) HasPreparedQueryBelow(suffix string) bool {
-	if first := s.queries.first(queriesByEnd, nil); first != nil && first.end() == "" {
+	if first := s.queries.first(queriesByEnd, nil); first != nil && suffixKey(first) == "" {
 		return true // templates that match dots sort first
 	}
 	return s.queries.first(queriesByEnd, queriesEnding("."+suffix)) != nil
@@ -77,13 +77,13 @@ func (s *Snapshot) WatchPreparedQueryBelow(suffix string) (bool, <-chan struct{}
 }
 
 // matchesDots reports whether q is a template that appears to be meant for names with dots.
-func (q *PreparedQuery) takesDots() bool {
+func matchesDots(q *PreparedQuery) bool {
 	return q.Template != nil && (strings.Contains(q.Name, ".") || strings.Contains(q.Template.Regexp, `\.`) || strings.Contains(q.Template.Regexp, "[.]"))
 }
 
 // suffixKey returns a query's key in the index by suffix.
-func (q *PreparedQuery) end() string {
-	if q.takesDots() {
+func suffixKey(q *PreparedQuery) string {
+	if matchesDots(q) {
 		return ""
 	}
 	return q.Name
@@ -111,8 +111,10 @@ func layoutOfQueries() *layout[PreparedQuery] {
 				holds: func(q *PreparedQuery) bool { return q.Template != nil },
 			},
 			{
-				order: func(a, b *PreparedQuery) int { return cmp.Or(compareEnds(a.end(), b.end(), false), byUUID(a, b)) },
-				holds: func(q *PreparedQuery) bool { return q.takesDots() || strings.Contains(q.Name, ".") },
+				order: func(a, b *PreparedQuery) int {
+					return cmp.Or(compareEnds(suffixKey(a), suffixKey(b), false), byUUID(a, b))
+				},
+				holds: func(q *PreparedQuery) bool { return matchesDots(q) || strings.Contains(q.Name, ".") },
 			},
 			{
 				order: func(a, b *PreparedQuery) int { return cmp.Or(strings.Compare(a.Session, b.Session), byUUID(a, b)) },
@@ -159,7 +161,7 @@ func templatesUpTo(name string) span[PreparedQuery] {
 }
 
 func queriesEnding(suffix string) span[PreparedQuery] {
-	return func(q *PreparedQuery) int { return compareEnds(q.end(), suffix, true) }
+	return func(q *PreparedQuery) int { return compareEnds(suffixKey(q), suffix, true) }
 }
 
 func (t *tables) query(id string) *PreparedQuery { return t.queries.first(byID, queryOf(id)) }

@@ -14,7 +14,6 @@ import (
 // Restore replaces all rows and the applied index with the output of Persist. It rejects damaged, truncated or foreign
 // input before any row changes.
 func (s *State) Restore(r io.Reader) error {
-	defer s.collectFor()()
 	s.batch++
 	t := newTables()
 	t.batch = s.batch

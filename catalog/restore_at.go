@@ -12,11 +12,10 @@ const resRestored = "restored"
 // but the applied index and every query index rise to index, so all blocking queries return. The state continues under
 // a new lineage. The same bytes at the same index give equal states.
 func (s *State) RestoreAt(r io.Reader, index uint64) error {
-	return s.restoreAt(r, index, func(t *tables) { t.lineage = t.lineage.branch(index) })
+	return s.restoreAt(r, index, func(t *tables) { t.lineage = branchLineage(t.lineage, index) })
 }
 
 func (s *State) restoreAt(r io.Reader, index uint64, name func(*tables)) error {
-	defer s.collectFor()()
 	s.batch++
 	t := newTables()
 	t.batch = s.batch

@@ -74,11 +74,7 @@ func (p *pile) add(r *reading, k recordKind, body []byte) error {
 	case recordSession:
 		return addJSON(&p.sessions, body)
 	case recordKey:
-		return addKeyed(&p.keys, body, func(r *pairRecord) (*Pair, []byte) {
-			pair := r.Pair
-			pair.Key = string(r.Key)
-			return &pair, r.Key
-		})
+		return addKeyed(&p.keys, body, func(r *pairRecord) (*Pair, []byte) { return r.Decode(), r.Key })
 	case recordGrave:
 		return addKeyed(&p.graves, body, func(r *graveRecord) (*grave, []byte) { return &grave{string(r.Key), r.Index}, r.Key })
 	case recordDelay:

@@ -102,7 +102,7 @@ func (s *Snapshot) Instances(yield func(*Instance) bool) {
 		return
 	}
 	for i := range s.instances.rows(byID, nil) {
-		if !s.hides(i) && !yield(i) {
+		if !hidden(s, i) && !yield(i) {
 			return
 		}
 	}
@@ -158,7 +158,7 @@ func (s *Snapshot) ChecksOfService(service string) []*Check {
 func (s *Snapshot) ChecksIn(status Status) ([]*Check, Mark) {
 	var out []*Check
 	for c := range s.checks.rows(byID, nil) {
-		if (status == "any" || c.Status == status) && !s.hides(c) {
+		if (status == "any" || c.Status == status) && !hidden(s, c) {
 			out = append(out, c)
 		}
 	}
@@ -189,7 +189,7 @@ func (s *Snapshot) Entries(service string) []Entry {
 	}
 	hosts := map[string]host{}
 	for i := range s.instances.rows(instancesByService, instancesOf(service)) {
-		if s.hides(i) {
+		if hidden(s, i) {
 			continue // a caller that may read the instance may also read its node and checks
 		}
 		on, known := hosts[i.Node]

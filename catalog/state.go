@@ -1,8 +1,9 @@
 package catalog
 
 import (
-	"sync"
 	"sync/atomic"
+
+	"muster/catalog/pkg/notify"
 )
 
 // State is the replicated state machine that turns commands into rows. Only one goroutine at a time may call its Apply
@@ -20,8 +21,7 @@ type State struct {
 	hasher  hasher
 	digests digestLog
 
-	mu      sync.Mutex
-	advance chan struct{} // fires when applied changes
+	advance notify.Notifier // fires when applied changes
 }
 
 // New returns an empty state at index 0.
@@ -62,7 +62,7 @@ func (s *State) commit(next *tables, index uint64, tell func()) {
 	s.publish(next, index, tell)
 	s.changes.Swap(newChanges(s.begun(index), s.keeps)).end()
 	s.zones.forget()
-	s.wake()
+	s.advance.Notify()
 }
 
 // publish starts a commit. The order of a commit gives three guarantees:
@@ -80,7 +80,7 @@ func (s *State) publish(next *tables, index uint64, tell func()) {
 // advanceTo finishes a commit at a raft index, and logs the changes that led there.
 func (s *State) advanceTo(index uint64, changes []*Change) {
 	s.changes.Load().add(changes, s.begun(index))
-	s.wake()
+	s.advance.Notify()
 }
 
 // nextGeneration publishes the current rows under a new generation and index.
@@ -92,28 +92,14 @@ func (s *State) begun(index uint64) *Snapshot {
 	return now
 }
 
-// wake has those look who wait for an index.
-func (s *State) wake() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.advance != nil {
-		close(s.advance)
-		s.advance = nil
-	}
-}
-
 // Reached returns a channel that closes when the applied index may have reached index. Callers check Applied again,
 // because any advance closes it.
 func (s *State) Reached(index uint64) <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	advanced := s.advance.Changed()
 	if s.applied.Load() >= index {
 		return closed
 	}
-	if s.advance == nil {
-		s.advance = make(chan struct{})
-	}
-	return s.advance
+	return advanced
 }
 
 var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()

@@ -48,7 +48,7 @@ func (t *table[T]) rows(index int, s span[T]) func(yield func(*T) bool) {
 
 func (t *table[T]) all() func(yield func(*T) bool) { return t.rows(byID, nil) }
 
-func (t *table[T]) len() int { return t.by[byID].size }
+func (t *table[T]) len() int { return t.by[byID].Len() }
 
 // put writes a row to all indexes. It returns the row that it replaced, or nil.
 func (t *table[T]) put(batch uint64, row *T) *T {

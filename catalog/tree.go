@@ -27,6 +27,9 @@ type order[T any] func(a, b *T) int
 // number after it. A nil Span selects all rows.
 type span[T any] func(row *T) int
 
+// Len returns the number of rows.
+func (t *tree[T]) Len() int { return t.size }
+
 // seek returns the position of the first row that is not before s.
 func (n *treeNode[T]) seek(s span[T]) int {
 	low, high := 0, len(n.rows)

@@ -77,10 +77,9 @@ type TxnError struct {
 
 // txnData is the encoded form of a TxnResult.
 type txnData struct {
-	Rows   []txnRow   `json:",omitempty"`
-	Errors []TxnError `json:",omitempty"`
-	// Omitted means that ACLs filtered out rows. The state never stores it.
-	Omitted bool `json:",omitempty"`
+	Rows    []txnRow   `json:",omitempty"`
+	Errors  []TxnError `json:",omitempty"`
+	Omitted bool       `json:",omitempty"`
 }
 
 type txnRow struct {
@@ -95,7 +94,7 @@ func (*Txn) kind() kind { return kindTxn }
 // ReadOnly reports whether no operation writes. Such a transaction needs no log entry.
 func (c *Txn) ReadOnly() bool {
 	for i := range c.Ops {
-		if verb, known := c.Ops[i].verb(); !known || verb.writes {
+		if a := c.Ops[i].Action(); a == TxnInvalid || a.Writes() {
 			return false
 		}
 	}
@@ -105,19 +104,20 @@ func (c *Txn) ReadOnly() bool {
 // Validate returns an error for too many operations or a malformed one.
 func (c *Txn) Validate() error { return c.validate(MaxTxnOps) }
 
+// ValidateWithin is Validate with another limit of operations.
 func (c *Txn) validate(most int) error {
 	if len(c.Ops) > most {
 		return Errorf(TooLarge, "Transaction contains too many operations (%d > %d)", len(c.Ops), most)
 	}
 	for i := range c.Ops {
-		if _, known := c.Ops[i].verb(); !known {
+		if c.Ops[i].Action() == TxnInvalid {
 			return Errorf(Invalid, "operation %d: is of no kind, of several, or its verb %q is unknown", i, c.Ops[i].verbName())
 		}
 	}
 	return nil
 }
 
-func (c *Txn) apply(t *tx) (Result, error) {
+func applyTxn(t *tx, c *Txn) (Result, error) {
 	most := MaxTxnOps
 	if t.level < 1 {
 		most = oldTxnOps
@@ -125,11 +125,11 @@ func (c *Txn) apply(t *tx) (Result, error) {
 	if err := c.validate(most); err != nil {
 		return Result{}, err
 	}
-	var out txnData
+	var out TxnResult
 	t.attempt(func() bool {
 		read := 0
-		out = c.run(t, func(r TxnRow) bool {
-			read += r.keyBytes()
+		out = runTxn(t, c, func(r TxnRow) bool {
+			read += keyBytes(r)
 			return read <= maxTxnRead
 		})
 		if read > maxTxnRead {
@@ -137,83 +137,45 @@ func (c *Txn) apply(t *tx) (Result, error) {
 		}
 		return len(out.Errors) == 0
 	})
-	return out.result()
-}
-
-// result is the outcome as it travels. A transaction that failed returns no rows.
-func (d txnData) result() (Result, error) {
-	ok := len(d.Errors) == 0
-	if !ok {
-		d.Rows = nil
-	}
-	data, err := json.Marshal(d)
-	if err != nil {
-		return Result{}, err
-	}
-	return Result{OK: ok, Data: data}, nil
+	return out.Encode()
 }
 
 // keyBytes is what a row counts towards maxTxnRead.
-func (r TxnRow) keyBytes() int {
+func keyBytes(r TxnRow) int {
 	if r.KV == nil {
 		return 0
 	}
 	return rowBytes + len(r.KV.Key) + len(r.KV.Value)
 }
 
-// run carries the operations out, also behind one that failed, so that all errors are told. It returns the rows that keep accepts.
-func (c *Txn) run(t *tx, keep func(TxnRow) bool) txnData {
-	var out txnData
-	for i := range c.Ops {
-		rows, err := c.Ops[i].run(t)
-		if err != nil {
-			out.Errors = append(out.Errors, TxnError{i, err.Error()})
-		}
-		for _, r := range rows {
-			if keep(r) {
-				out.add(r)
-			}
-		}
-	}
-	return out
-}
-
-func (d *txnData) add(r TxnRow) {
-	w := txnRow{Node: r.Node, Service: r.Service, Check: r.Check}
-	if r.KV != nil {
-		w.KV = &pairRecord{Pair: *r.KV, Key: []byte(r.KV.Key)}
-	}
-	d.Rows = append(d.Rows, w)
-}
-
 // Txn runs a read-only transaction. The first read of each key is free, as in a recursive read. Repeated reads count
 // toward maxTxnRead.
 func (s *Snapshot) Txn(c *Txn) ([]TxnRow, []TxnError) {
 	seen := map[string]bool{}
-	out := c.read(s, "keys that are read more than once", func(r TxnRow) int {
+	out := s.readTxn(c, "keys that are read more than once", func(r TxnRow) int {
 		if r.KV != nil && !seen[r.KV.Key] {
 			seen[r.KV.Key] = true
 			return 0
 		}
-		return r.keyBytes()
+		return keyBytes(r)
 	})
-	return out.rows(), out.Errors
+	return append([]TxnRow{}, out.Rows...), out.Errors
 }
 
 // ReadTxn runs a read-only transaction and returns the result that committing it would. All keys count toward
 // maxTxnRead.
-func (c *Txn) Read(s *Snapshot) (Result, error) {
-	return c.read(s, "the keys that a client agent reads in one transaction", TxnRow.keyBytes).result()
+func (s *Snapshot) ReadTxn(c *Txn) (Result, error) {
+	return s.readTxn(c, "the keys that a client agent reads in one transaction", keyBytes).Encode()
 }
 
 // readTxn runs a transaction with the snapshot's ACL filter. It fails if the visible rows cost more than maxTxnRead.
 // what names those rows in the error.
-func (c *Txn) read(s *Snapshot, what string, cost func(TxnRow) int) txnData {
+func (s *Snapshot) readTxn(c *Txn, what string, cost func(TxnRow) int) TxnResult {
 	if errs := s.refuses(c); errs != nil {
-		return txnData{Errors: errs}
+		return TxnResult{Errors: errs}
 	}
 	total := 0
-	out := c.run(&tx{tables: s.tables}, func(r TxnRow) bool {
+	out := runTxn(&tx{tables: s.tables}, c, func(r TxnRow) bool {
 		if s.hidesRow(r) {
 			return false
 		}
@@ -229,28 +191,6 @@ func (c *Txn) read(s *Snapshot, what string, cost func(TxnRow) int) txnData {
 	return out
 }
 
-// Txn returns a transaction's rows or errors. ok is false for a retry whose first result was too large to remember.
-func (r Result) Txn() (rows []TxnRow, errs []TxnError, ok bool) {
-	var in txnData
-	if json.Unmarshal(r.Data, &in) != nil {
-		return nil, nil, false
-	}
-	return in.rows(), in.Errors, true
-}
-
-func (d txnData) rows() []TxnRow {
-	out := make([]TxnRow, len(d.Rows))
-	for i, r := range d.Rows {
-		out[i] = TxnRow{Node: r.Node, Service: r.Service, Check: r.Check}
-		if r.KV != nil {
-			p := r.KV.Pair
-			p.Key = string(r.KV.Key)
-			out[i].KV = &p
-		}
-	}
-	return out
-}
-
 // attempt runs part of a batch, and undoes its writes if it returns false. The part gets its own batch number, so it
 // modifies no earlier tree node.
 func (t *tx) attempt(part func() bool) bool {
@@ -262,4 +202,66 @@ func (t *tx) attempt(part func() bool) bool {
 	}
 	*t.tables, t.touched, t.done = saved, t.touched[:touched], t.done[:done]
 	return false
+}
+
+// TxnResult is the outcome of a transaction. It has failed if there are Errors.
+type TxnResult struct {
+	Rows   []TxnRow
+	Errors []TxnError
+	// Omitted means that ACLs filtered out rows. The state never stores it.
+	Omitted bool
+}
+
+// Encode returns the outcome as a Result. A failed transaction returns no rows.
+func (r TxnResult) Encode() (Result, error) {
+	out, ok := txnData{Errors: r.Errors, Omitted: r.Omitted}, len(r.Errors) == 0
+	if !ok {
+		r.Rows = nil
+	}
+	for _, row := range r.Rows {
+		encoded := txnRow{Node: row.Node, Service: row.Service, Check: row.Check}
+		if row.KV != nil {
+			encoded.KV = encodePair(row.KV)
+		}
+		out.Rows = append(out.Rows, encoded)
+	}
+	data, err := json.Marshal(out)
+	if err != nil {
+		return Result{}, err
+	}
+	return Result{OK: ok, Data: data}, nil
+}
+
+// Txn returns a transaction's rows or errors. ok is false for a retry whose first result was too large to remember.
+func (r Result) Txn() (rows []TxnRow, errs []TxnError, ok bool) {
+	var in txnData
+	if json.Unmarshal(r.Data, &in) != nil {
+		return nil, nil, false
+	}
+	rows = make([]TxnRow, len(in.Rows))
+	for i, row := range in.Rows {
+		rows[i] = TxnRow{Node: row.Node, Service: row.Service, Check: row.Check}
+		if row.KV != nil {
+			rows[i].KV = row.KV.Decode()
+		}
+	}
+	return rows, in.Errors, true
+}
+
+// runTxn runs all operations, even after one has failed, so that every error is reported. It returns the rows that keep
+// accepts.
+func runTxn(t *tx, c *Txn, keep func(TxnRow) bool) TxnResult {
+	var out TxnResult
+	for i := range c.Ops {
+		rows, err := runTxnOp(t, &c.Ops[i])
+		if err != nil {
+			out.Errors = append(out.Errors, TxnError{i, err.Error()})
+		}
+		for _, r := range rows {
+			if keep(r) {
+				out.Rows = append(out.Rows, r)
+			}
+		}
+	}
+	return out
 }

@@ -1,11 +1,6 @@
 package catalog
 
-// verb is what an operation does.
-type verb struct {
-	writes bool
-	run    func(o *TxnOp, t *tx) ([]TxnRow, error)
-}
-
+// Verb returns the verb of the operation.
 func (o *TxnOp) verbName() string {
 	switch {
 	case o.KV != nil:
@@ -20,53 +15,7 @@ func (o *TxnOp) verbName() string {
 	return ""
 }
 
-// verb finds what the operation does; it is not known where it is of no kind, or of several.
-func (o *TxnOp) verb() (v verb, known bool) {
-	kinds := 0
-	for _, set := range []bool{o.KV != nil, o.Node != nil, o.Service != nil, o.Check != nil} {
-		if set {
-			kinds++
-		}
-	}
-	if kinds != 1 {
-		return verb{}, false
-	}
-	if o.KV != nil {
-		v, known = kvVerb(o.KV.Verb)
-		return v, known
-	}
-	switch o.verbName() {
-	case "get":
-		return verb{false, (*TxnOp).getRow}, true
-	case "set", "cas", "delete", "delete-cas":
-		return verb{true, (*TxnOp).writeRow}, true
-	}
-	return verb{}, false
-}
-
-func kvVerb(name string) (verb, bool) {
-	switch name {
-	case "set", "cas", "lock", "unlock":
-		return verb{true, (*TxnOp).setKey}, true
-	case "delete", "delete-cas", "delete-tree":
-		return verb{true, (*TxnOp).deleteKey}, true
-	case "get", "get-or-empty", "get-tree":
-		return verb{false, (*TxnOp).getKey}, true
-	case "check-index", "check-session", "check-not-exists":
-		return verb{false, (*TxnOp).checkKey}, true
-	}
-	return verb{}, false
-}
-
-func (o *TxnOp) run(t *tx) ([]TxnRow, error) {
-	v, known := o.verb()
-	if !known {
-		return nil, Errorf(Invalid, "verb %q is unknown", o.verbName())
-	}
-	return v.run(o, t)
-}
-
-func (o *TxnOp) setKey(t *tx) ([]TxnRow, error) {
+func txnSetKey(t *tx, o *TxnOp) ([]TxnRow, error) {
 	kv := o.KV
 	c, refusal := &SetKey{Key: kv.Key, Value: kv.Value, Flags: kv.Flags}, ""
 	switch kv.Verb {
@@ -92,7 +41,7 @@ func (o *TxnOp) setKey(t *tx) ([]TxnRow, error) {
 	return []TxnRow{{KV: &p}}, nil
 }
 
-func (o *TxnOp) deleteKey(t *tx) ([]TxnRow, error) {
+func txnDeleteKey(t *tx, o *TxnOp) ([]TxnRow, error) {
 	kv := o.KV
 	res, err := t.run(&DeleteKey{Key: kv.Key, Tree: kv.Verb == "delete-tree", CAS: kv.Verb == "delete-cas", Index: kv.Index})
 	if err == nil && !res.OK {
@@ -101,7 +50,7 @@ func (o *TxnOp) deleteKey(t *tx) ([]TxnRow, error) {
 	return nil, err
 }
 
-func (o *TxnOp) getKey(t *tx) ([]TxnRow, error) {
+func txnGetKey(t *tx, o *TxnOp) ([]TxnRow, error) {
 	key := string(o.KV.Key)
 	if o.KV.Verb == "get-tree" {
 		var rows []TxnRow
@@ -120,7 +69,7 @@ func (o *TxnOp) getKey(t *tx) ([]TxnRow, error) {
 	return nil, Errorf(NotFound, "key %q doesn't exist", key)
 }
 
-func (o *TxnOp) checkKey(t *tx) ([]TxnRow, error) {
+func txnCheckKey(t *tx, o *TxnOp) ([]TxnRow, error) {
 	kv := o.KV
 	p := t.pair(string(kv.Key))
 	switch {
@@ -140,7 +89,7 @@ func (o *TxnOp) checkKey(t *tx) ([]TxnRow, error) {
 
 // lookupTxnRow finds the node, instance or check of an operation. It returns the row, its name for errors, its
 // ModifyIndex (0 if missing), the index for cas, and the commands that write and delete it.
-func (o *TxnOp) row(t *tx) (row TxnRow, name string, modify, index uint64, set, remove Command) {
+func lookupTxnRow(t *tx, o *TxnOp) (row TxnRow, name string, modify, index uint64, set, remove Command) {
 	switch {
 	case o.Node != nil:
 		n := o.Node.Node
@@ -175,8 +124,8 @@ func (o *TxnOp) row(t *tx) (row TxnRow, name string, modify, index uint64, set, 
 
 func quoted(name string) string { return "\"" + name + "\"" }
 
-func (o *TxnOp) getRow(t *tx) ([]TxnRow, error) {
-	row, name, modify, _, _, _ := o.row(t)
+func txnGetRow(t *tx, o *TxnOp) ([]TxnRow, error) {
+	row, name, modify, _, _, _ := lookupTxnRow(t, o)
 	if modify == 0 {
 		return nil, Errorf(NotFound, "%s doesn't exist", name)
 	}
@@ -184,7 +133,7 @@ func (o *TxnOp) getRow(t *tx) ([]TxnRow, error) {
 }
 
 // validateTxnTarget rejects a missing ID or node. Without an ID, a Deregister would remove the whole node.
-func (o *TxnOp) named(t *tx) error {
+func validateTxnTarget(t *tx, o *TxnOp) error {
 	switch {
 	case o.Service != nil && o.Service.Instance.ID == "":
 		return Errorf(Invalid, "service id is missing")
@@ -199,11 +148,11 @@ func (o *TxnOp) named(t *tx) error {
 }
 
 // txnWriteRow writes through ordinary commands, because followers never see the transaction.
-func (o *TxnOp) writeRow(t *tx) ([]TxnRow, error) {
-	if err := o.named(t); err != nil {
+func txnWriteRow(t *tx, o *TxnOp) ([]TxnRow, error) {
+	if err := validateTxnTarget(t, o); err != nil {
 		return nil, err
 	}
-	_, name, modify, index, set, remove := o.row(t)
+	_, name, modify, index, set, remove := lookupTxnRow(t, o)
 	switch verb := o.verbName(); {
 	case verb == "cas" && modify != index:
 		return nil, Errorf(Conflict, "failed to set %s, index is stale", name)
@@ -216,6 +165,75 @@ func (o *TxnOp) writeRow(t *tx) ([]TxnRow, error) {
 	if _, err := t.run(set); err != nil {
 		return nil, err
 	}
-	row, _, _, _, _, _ := o.row(t)
+	row, _, _, _, _, _ := lookupTxnRow(t, o)
 	return []TxnRow{row}, nil
+}
+
+// TxnAction groups the verbs that do the same kind of work.
+type TxnAction int
+
+// The actions. A row is a node, an instance or a check.
+const (
+	TxnInvalid TxnAction = iota // an unknown verb, or not exactly one field set
+	TxnSetKey
+	TxnDeleteKey
+	TxnGetKey
+	TxnCheckKey
+	TxnWriteRow
+	TxnGetRow
+)
+
+// Writes reports whether the action may change the state.
+func (a TxnAction) Writes() bool { return a == TxnSetKey || a == TxnDeleteKey || a == TxnWriteRow }
+
+// Action classifies the operation by its verb.
+func (o *TxnOp) Action() TxnAction {
+	fields := 0
+	for _, set := range []bool{o.KV != nil, o.Node != nil, o.Service != nil, o.Check != nil} {
+		if set {
+			fields++
+		}
+	}
+	if fields != 1 {
+		return TxnInvalid
+	}
+	if o.KV == nil {
+		switch o.verbName() {
+		case "get":
+			return TxnGetRow
+		case "set", "cas", "delete", "delete-cas":
+			return TxnWriteRow
+		}
+		return TxnInvalid
+	}
+	switch o.KV.Verb {
+	case "set", "cas", "lock", "unlock":
+		return TxnSetKey
+	case "delete", "delete-cas", "delete-tree":
+		return TxnDeleteKey
+	case "get", "get-or-empty", "get-tree":
+		return TxnGetKey
+	case "check-index", "check-session", "check-not-exists":
+		return TxnCheckKey
+	}
+	return TxnInvalid
+}
+
+// runTxnOp runs one operation and returns its rows.
+func runTxnOp(t *tx, o *TxnOp) ([]TxnRow, error) {
+	switch o.Action() {
+	case TxnSetKey:
+		return txnSetKey(t, o)
+	case TxnDeleteKey:
+		return txnDeleteKey(t, o)
+	case TxnGetKey:
+		return txnGetKey(t, o)
+	case TxnCheckKey:
+		return txnCheckKey(t, o)
+	case TxnWriteRow:
+		return txnWriteRow(t, o)
+	case TxnGetRow:
+		return txnGetRow(t, o)
+	}
+	return nil, Errorf(Invalid, "verb %q is unknown", o.verbName())
 }

@@ -27,16 +27,6 @@ func (s *Snapshot) As(who acl.Caller) *Snapshot {
 // Omitted reports whether ACLs have filtered anything from this snapshot's queries.
 func (s *Snapshot) Omitted() bool { return s.reader != nil && s.reader.omitted.Load() }
 
-// hidden reports whether ACLs filter out a row, and records that they did. Call it after all other conditions, so that
-// an unwanted row does not count as omitted.
-func (s *Snapshot) hides(r readable) bool {
-	if s.reader == nil || r.readableIn(s) {
-		return false
-	}
-	s.reader.omitted.Store(true)
-	return true
-}
-
 // hidesService is hidden for a service name. It needs no permission on the instances' nodes.
 func (s *Snapshot) hidesService(name string) bool {
 	if s.reader == nil || s.reads(acl.Service, name) {
@@ -51,26 +41,20 @@ func (s *Snapshot) reads(r acl.Resource, name string) bool {
 	return s.reader.Decide(r, name).Allows(acl.Read)
 }
 
-// rowOf is a pointer to a row that not everybody may read.
-type rowOf[T any] interface {
-	*T
-	readable
-}
-
 // ifVisible returns row, or nil if ACLs hide it.
-func seen[T any, P rowOf[T]](s *Snapshot, row P) P {
-	if s.reader == nil || row == nil || !s.hides(row) {
+func seen[P protectedRow](s *Snapshot, row P) P {
+	if s.reader == nil || row == nil || !hidden(s, row) {
 		return row
 	}
 	return nil
 }
 
 // visible removes the rows that ACLs hide. It modifies the slice.
-func visible[T any, P rowOf[T]](s *Snapshot, rows []P) []P {
+func visible[P protectedRow](s *Snapshot, rows []P) []P {
 	if s.reader == nil {
 		return rows
 	}
-	rows = slices.DeleteFunc(rows, func(row P) bool { return s.hides(row) })
+	rows = slices.DeleteFunc(rows, func(row P) bool { return hidden(s, row) })
 	if len(rows) == 0 {
 		return nil // the same as for no rows at all
 	}

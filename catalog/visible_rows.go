@@ -2,54 +2,57 @@ package catalog
 
 import "muster/catalog/acl"
 
-// readable is a row that not everybody may read.
-type readable interface {
-	// readableIn reports whether the caller of a snapshot may read the row.
-	readableIn(s *Snapshot) bool
+// protectedRow is a row that ACLs can hide. Each type needs a case in readable.
+type protectedRow interface {
+	*Node | *Instance | *Check | *Observation | *NodeCoordinate | *Pair | *Delay | *Session | *Event |
+		*PreparedQuery | *Turn | *Brake
 }
 
-func (n *Node) readableIn(s *Snapshot) bool { return s.reads(acl.Node, n.Name) }
-
-func (i *Instance) readableIn(s *Snapshot) bool {
-	return s.reads(acl.Service, i.Name) && s.reads(acl.Node, i.Node)
-}
-
-func (c *Check) readableIn(s *Snapshot) bool {
-	return (c.ServiceID == "" || s.reads(acl.Service, c.ServiceName)) && s.reads(acl.Node, c.Node)
-}
-
-func (o *Observation) readableIn(s *Snapshot) bool {
-	c := s.check(o.Node, o.CheckID)
-	return c != nil && c.readableIn(s)
-}
-
-func (c *NodeCoordinate) readableIn(s *Snapshot) bool { return s.reads(acl.Node, c.Node) }
-
-func (p *Pair) readableIn(s *Snapshot) bool { return s.reads(acl.Key, p.Key) }
-
-func (d *Delay) readableIn(s *Snapshot) bool { return s.reads(acl.Key, d.Key) }
-
-func (x *Session) readableIn(s *Snapshot) bool { return s.reads(acl.Session, x.Node) }
-
-func (e *Event) readableIn(s *Snapshot) bool { return s.reads(acl.Event, e.Name) }
-
-// A query without a name has no rule. Whoever knows its ID may read it, so lists show it to management tokens only.
-func (q *PreparedQuery) readableIn(s *Snapshot) bool {
-	if !q.hasRule() {
-		return s.reader.Decide(acl.ACL, "").Allows(acl.Write)
+// hidden reports whether ACLs filter out a row, and records that they did. Call it after all other conditions, so that
+// an unwanted row does not count as omitted.
+func hidden[P protectedRow](s *Snapshot, row P) bool {
+	if s.reader == nil || readable(s, row) {
+		return false
 	}
-	return s.reads(acl.Query, q.Name)
+	s.reader.omitted.Store(true)
+	return true
+}
+
+// readable reports whether the snapshot's caller may read a row. A type without a case is never readable.
+func readable[P protectedRow](s *Snapshot, row P) bool {
+	switch r := any(row).(type) {
+	case *Node:
+		return s.reads(acl.Node, r.Name)
+	case *Instance:
+		return s.reads(acl.Service, r.Name) && s.reads(acl.Node, r.Node)
+	case *Check:
+		return (r.ServiceID == "" || s.reads(acl.Service, r.ServiceName)) && s.reads(acl.Node, r.Node)
+	case *Observation:
+		c := s.check(r.Node, r.CheckID)
+		return c != nil && readable(s, c)
+	case *NodeCoordinate:
+		return s.reads(acl.Node, r.Node)
+	case *Pair:
+		return s.reads(acl.Key, r.Key)
+	case *Delay:
+		return s.reads(acl.Key, r.Key)
+	case *Session:
+		return s.reads(acl.Session, r.Node)
+	case *Event:
+		return s.reads(acl.Event, r.Name)
+	case *PreparedQuery:
+		// The ID of a query without a name is its secret, so lists show it only to management tokens.
+		if !hasRule(r) {
+			return s.reader.Decide(acl.ACL, "").Allows(acl.Write)
+		}
+		return s.reads(acl.Query, r.Name)
+	case *Turn:
+		return s.reads(acl.Service, r.Service) && s.reads(acl.Node, r.Node) || s.reads(acl.Operator, "")
+	case *Brake:
+		return s.reads(acl.Service, r.Service) || s.reads(acl.Operator, "")
+	}
+	return false
 }
 
 // hasRule reports whether ACL rules can name the query. The catch-all template has the name "".
-func (q *PreparedQuery) hasRule() bool { return q.Name != "" || q.Template != nil }
-
-// Turns and brakes belong to a service, and to the operators who look after them.
-
-func (t *Turn) readableIn(s *Snapshot) bool {
-	return s.reads(acl.Service, t.Service) && s.reads(acl.Node, t.Node) || s.reads(acl.Operator, "")
-}
-
-func (b *Brake) readableIn(s *Snapshot) bool {
-	return s.reads(acl.Service, b.Service) || s.reads(acl.Operator, "")
-}
+func hasRule(q *PreparedQuery) bool { return q.Name != "" || q.Template != nil }

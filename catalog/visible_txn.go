@@ -16,29 +16,13 @@ func (s *Snapshot) TxnRows(rows []TxnRow) []TxnRow {
 func (s *Snapshot) hidesRow(r TxnRow) bool {
 	switch {
 	case r.KV != nil:
-		return s.hides(r.KV)
+		return hidden(s, r.KV)
 	case r.Node != nil:
-		return s.hides(r.Node)
+		return hidden(s, r.Node)
 	case r.Service != nil:
-		return s.hides(r.Service)
+		return hidden(s, r.Service)
 	}
-	return s.hides(r.Check)
-}
-
-// FilterResult returns a result without the rows that ACLs hide. Only transaction results have rows.
-func (r Result) VisibleIn(s *Snapshot) (Result, error) {
-	if s.reader == nil {
-		return r, nil
-	}
-	rows, errs, _ := r.Txn()
-	kept := txnData{Errors: errs, Omitted: true}
-	for _, row := range s.TxnRows(rows) {
-		kept.add(row)
-	}
-	if len(kept.Rows) == len(rows) {
-		return r, nil
-	}
-	return kept.result()
+	return hidden(s, r.Check)
 }
 
 // Omitted reports whether a server's ACLs filtered rows from a transaction's result.
@@ -74,4 +58,17 @@ func (s *Snapshot) tells(o *TxnOp) bool {
 		return s.reads(acl.Node, o.Check.Check.Node)
 	}
 	return true
+}
+
+// FilterResult returns a result without the rows that ACLs hide. Only transaction results have rows.
+func (s *Snapshot) FilterResult(r Result) (Result, error) {
+	if s.reader == nil {
+		return r, nil
+	}
+	rows, errs, _ := r.Txn()
+	kept := s.TxnRows(rows)
+	if len(kept) == len(rows) {
+		return r, nil
+	}
+	return TxnResult{Rows: kept, Errors: errs, Omitted: true}.Encode()
 }

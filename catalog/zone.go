@@ -51,7 +51,7 @@ type RaiseSerial struct {
 func (*SetZone) kind() kind     { return kindSetZone }
 func (*RaiseSerial) kind() kind { return kindRaiseSerial }
 
-func (c *SetZone) apply(t *tx) (Result, error) {
+func applySetZone(t *tx, c *SetZone) (Result, error) {
 	if t.zone == nil {
 		return Result{}, nil
 	}
@@ -63,7 +63,7 @@ func (c *SetZone) apply(t *tx) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-func (c *RaiseSerial) apply(t *tx) (Result, error) {
+func applyRaiseSerial(t *tx, c *RaiseSerial) (Result, error) {
 	if t.zone == nil || !SerialBefore(t.zone.Serial(), c.Above) {
 		return Result{}, nil
 	}

@@ -56,7 +56,7 @@ func zonedNode(t *tx, n *Node, gone bool) {
 		}
 		t.zoned.nodes[Fold(n.Name)] = old
 	}
-	if old != nil && (gone || !old.reachedAs(n)) {
+	if old != nil && (gone || !sameInDNS(old, n)) {
 		t.noteInstancesOn(n.Name)
 	}
 }
@@ -166,7 +166,7 @@ func (s standing) sameRecords(o standing, settings *ZoneSettings) bool {
 	}
 	return EqualFold(a.Name, b.Name) && slices.Equal(a.Tags, b.Tags) && a.Address == b.Address && a.Port == b.Port && slices.Equal(a.Ports, b.Ports) &&
 		maps.Equal(a.TaggedAddresses, b.TaggedAddresses) && a.DNS.Equal(b.DNS) && a.Guard.Equal(b.Guard) &&
-		(settings.Sums != nil && !settings.Meta || maps.Equal(a.Meta, b.Meta)) && s.node != nil && o.node != nil && s.node.reachedAs(o.node)
+		(settings.Sums != nil && !settings.Meta || maps.Equal(a.Meta, b.Meta)) && s.node != nil && o.node != nil && sameInDNS(s.node, o.node)
 }
 
 // sameClaims reports whether two views shadow the same names and addresses of dynamic records.
@@ -186,7 +186,7 @@ func (s standing) weight() int {
 }
 
 // sameInDNS reports whether two versions of a node have the same name and DNS addresses.
-func (n *Node) reachedAs(o *Node) bool {
+func sameInDNS(n *Node, o *Node) bool {
 	return n.Name == o.Name && n.Address == o.Address &&
 		n.TaggedAddresses[taggedLANIPv4] == o.TaggedAddresses[taggedLANIPv4] && n.TaggedAddresses[taggedLANIPv6] == o.TaggedAddresses[taggedLANIPv6]
 }
@@ -204,7 +204,7 @@ func (t *tx) zoneParts() (p ZoneParts) {
 		}
 	}
 	for name, was := range t.zoned.nodes {
-		if is := t.node(name); is != was && (is == nil || was == nil || !was.reachedAs(is) || !maps.Equal(was.Meta, is.Meta)) {
+		if is := t.node(name); is != was && (is == nil || was == nil || !sameInDNS(was, is) || !maps.Equal(was.Meta, is.Meta)) {
 			p.Nodes = append(p.Nodes, name)
 		}
 	}

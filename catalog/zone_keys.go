@@ -5,11 +5,6 @@ import "muster/catalog/zonekeys"
 // LevelDNS is the level that adds the zone serial, dynamic DNS records, TSIG keys and DNSSEC keys.
 const levelDNS = 3
 
-const (
-	kindSetZoneKeys kind       = 80
-	recordZoneKeys  recordKind = 80
-)
-
 // SetZoneKeys replaces the DNSSEC keys. Nil turns signing off. The stored set's ModifyIndex must equal Index (0 if
 // there is none), or the Result is not OK. It requires level 3. The keys are in snapshots but never in the feed.
 type SetZoneKeys struct {
@@ -19,7 +14,7 @@ type SetZoneKeys struct {
 
 func (*SetZoneKeys) kind() kind { return kindSetZoneKeys }
 
-func (c *SetZoneKeys) apply(t *tx) (Result, error) {
+func applySetZoneKeys(t *tx, c *SetZoneKeys) (Result, error) {
 	if err := t.takesZoneKeys(); err != nil {
 		return Result{}, err
 	}

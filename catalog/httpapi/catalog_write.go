@@ -120,7 +120,7 @@ func (b *registerBody) command(datacenter string) (*catalog.Register, error) {
 }
 
 func (b *registerBody) validNode() error {
-	if err := catalog.ValidNodeRow(b.Node); err != nil {
+	if err := catalog.ValidName(b.Node); err != nil {
 		return catalog.Errorf(catalog.Invalid, "Node: %w", err)
 	}
 	if b.ID != "" {

@@ -64,12 +64,12 @@ func (s *Server) execute(ctx context.Context, c catalog.Command) (catalog.Result
 		if _, err := s.cfg.Member.Read(ctx, catalog.Consistent); err != nil {
 			return catalog.Result{}, nothing.err(err.Error())
 		}
-		return txn.Read(s.visible(ctx))
+		return s.visible(ctx).ReadTxn(txn)
 	}
 	res, err := s.cfg.Member.Apply(ctx, c)
 	if err != nil || len(res.Data) == 0 {
 		return res, err
 	}
 	// Not only for transactions: a repeated Once returns the result of its first command.
-	return res.VisibleIn(s.visible(ctx))
+	return s.visible(ctx).FilterResult(res)
 }

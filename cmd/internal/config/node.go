@@ -19,7 +19,7 @@ const (
 func (b *builder) node() {
 	c := &b.cfg
 	if b.given("node_name") {
-		if err := catalog.ValidNodeRow(c.NodeName); err != nil {
+		if err := catalog.ValidName(c.NodeName); err != nil {
 			b.problem("node_name", "%v", err)
 		} else if err := catalog.ValidNodeName(c.NodeName); err != nil {
 			b.warn(b.place("node_name", "%v; the node can be found only over HTTP", err).Error())
