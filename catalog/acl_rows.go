@@ -38,7 +38,7 @@ func (s *Snapshot) persistACL(p *persister, secrets bool) {
 }
 
 // aclRows holds decoded ACL records.
-type pileOfACL struct {
+type aclRows struct {
 	tokens       []*acl.Token
 	policies     []*acl.Policy
 	roles        []*acl.Role
@@ -46,7 +46,7 @@ type pileOfACL struct {
 }
 
 // add decodes an ACL record. Any other kind is an error.
-func (p *pileOfACL) add(k recordKind, body []byte) error {
+func (p *aclRows) add(k recordKind, body []byte) error {
 	switch k {
 	case recordToken:
 		return addJSON(&p.tokens, body)
@@ -61,9 +61,9 @@ func (p *pileOfACL) add(k recordKind, body []byte) error {
 }
 
 // loadACL builds the ACL tables from decoded chunks.
-func aclOf(pieces []*piece) acl.Tables {
-	var all pileOfACL
-	for _, p := range pieces {
+func loadACL(chunks []*decodeChunk) acl.Tables {
+	var all aclRows
+	for _, p := range chunks {
 		all.tokens = append(all.tokens, p.rows.acl.tokens...)
 		all.policies = append(all.policies, p.rows.acl.policies...)
 		all.roles = append(all.roles, p.rows.acl.roles...)
@@ -73,7 +73,7 @@ func aclOf(pieces []*piece) acl.Tables {
 }
 
 // aclRecordName returns the display name of an ACL record kind, or "" for other kinds.
-func nameOfACL(k recordKind) string {
+func aclRecordName(k recordKind) string {
 	switch k {
 	case recordToken:
 		return "ACL tokens"

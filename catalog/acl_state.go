@@ -8,7 +8,7 @@ import (
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
 // records.
-const levelACL = 2
+const LevelACL = 2
 
 // ChangeACL changes tokens, policies or roles. It requires level 2.
 type ChangeACL struct {
@@ -22,19 +22,19 @@ func (*ChangeACL) kind() kind { return kindChangeACL }
 
 // ACL resources. Followers without ACL support do not receive them; see [ForLevel].
 const (
-	prefixOfACL = "acl/"
-	resACL      = prefixOfACL + "any"
-	resPolicies = prefixOfACL + "policies"
-	resRoles    = prefixOfACL + "roles"
+	aclPrefix   = "acl/"
+	resACL      = aclPrefix + "any"
+	resPolicies = aclPrefix + "policies"
+	resRoles    = aclPrefix + "roles"
 )
 
 func applyChangeACL(t *tx, c *ChangeACL) (Result, error) {
-	if err := t.takesACL(); err != nil && !c.Checked {
+	if err := t.requireACLLevel(); err != nil && !c.Checked {
 		return Result{}, err
 	}
 	next, err := t.acl.Apply(t.index, c.Change)
 	if err != nil {
-		return Result{}, errorOfACL(err)
+		return Result{}, wrapACLError(err)
 	}
 	tokens, policies, roles := next.Changed(t.acl)
 	if policies {
@@ -47,7 +47,7 @@ func applyChangeACL(t *tx, c *ChangeACL) (Result, error) {
 		t.hasher.changeACL(&t.sums, t.acl, next)
 		t.acl = next
 		t.touch(resACL)
-		t.done = append(t.done, &ChangeACL{Change: c.Redact(), Checked: true})
+		t.feed = append(t.feed, &ChangeACL{Change: c.Redact(), Checked: true})
 	}
 	return Result{OK: true}, nil
 }
@@ -70,38 +70,38 @@ func aclChangeSize(c *ChangeACL) int {
 }
 
 // wrapACLError gives an error of package acl the matching catalog code.
-func errorOfACL(err error) error {
+func wrapACLError(err error) error {
 	if e, ok := errors.AsType[*acl.Error](err); ok {
 		return Errorf(Code(e.Code), "%w", err)
 	}
 	return err
 }
 
-func (t *tables) takesACL() error {
-	if t.level < levelACL {
-		return Errorf(Unavailable, "ACLs need a newer version of muster on every server: they use rules of level %d, the cluster is at level %d", levelACL, t.level)
+func (t *tables) requireACLLevel() error {
+	if t.level < LevelACL {
+		return Errorf(Unavailable, "ACLs need a newer version of muster on every server: they use rules of level %d, the cluster is at level %d", LevelACL, t.level)
 	}
 	return nil
 }
 
 // RequireACLLevel returns an error while a [command.ChangeACL] must stay out of the log. Senders call it first, because
 // a server stops at a command that it does not know.
-func (s *Snapshot) TakesACL() error { return s.takesACL() }
+func (s *Snapshot) TakesACL() error { return s.requireACLLevel() }
 
 // ACL returns tokens, policies and roles. Client agents hold hashes instead of secrets.
 func (s *Snapshot) ACL() acl.Tables { return s.acl }
 
 // TokensIndex returns the query index of all tokens. Tokens show the names of their policies and roles, so those move
 // it too.
-func (s *Snapshot) TokensMark() Mark { return s.mark(resACL, resRestored) }
+func (s *Snapshot) TokensMark() QueryIndex { return s.queryIndex(resACL, resRestored) }
 
 // PoliciesIndex returns the query index of all policies.
-func (s *Snapshot) PoliciesMark() Mark { return s.mark(resPolicies, resRestored) }
+func (s *Snapshot) PoliciesMark() QueryIndex { return s.queryIndex(resPolicies, resRestored) }
 
 // RolesIndex returns the query index of all roles. Roles show the names of their policies, so those move it too.
-func (s *Snapshot) RolesMark() Mark {
-	m := s.mark(resRoles, resRestored)
-	return Mark{Index: max(m.Index, s.PoliciesMark().Index), Changed: s.ACLChanged()}
+func (s *Snapshot) RolesMark() QueryIndex {
+	m := s.queryIndex(resRoles, resRestored)
+	return QueryIndex{Index: max(m.Index, s.PoliciesMark().Index), Changed: s.ACLChanged()}
 }
 
 // ACLIndex returns the raft index of the last change to a token, policy or role, or 0.

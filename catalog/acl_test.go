@@ -35,7 +35,7 @@ func withACLs(t *testing.T) *State {
 	t.Helper()
 	s := New()
 	for _, c := range []Command{
-		&SetLevel{Level: levelACL, Lineage: Lineage{1}},
+		&SetLevel{Level: LevelACL, Lineage: Lineage{1}},
 		aclPolicy(1, `key_prefix "" { policy = "read" }`),
 		&ChangeACL{Change: acl.Change{SetRole: &acl.Role{ID: aclID(2), Name: "r", Grants: acl.Grants{Policies: []acl.Link{{ID: aclID(1)}}}}}},
 		aclToken(3, 1),
@@ -48,11 +48,11 @@ func withACLs(t *testing.T) *State {
 // TestACLLevel: as long as older servers may be there, nothing reaches the rows, the followers or the snapshots.
 func TestACLLevel(t *testing.T) {
 	s := New()
-	apply(t, s, &SetLevel{Level: levelACL - 1, Lineage: Lineage{1}})
+	apply(t, s, &SetLevel{Level: LevelACL - 1, Lineage: Lineage{1}})
 	before := persistedBytes(t, s)
 	_, err := s.Apply(s.Applied()+1, aclToken(3))
 	if CodeOf(err) != Unavailable || s.Snapshot().TakesACL() == nil || s.Snapshot().ACLIndex() != 0 {
-		t.Errorf("at level %d: %v", levelACL-1, err)
+		t.Errorf("at level %d: %v", LevelACL-1, err)
 	}
 	if steps, _, _ := s.Changes().Since(1); len(steps) > 0 {
 		t.Error("followers are told of a change that was refused")
@@ -60,10 +60,10 @@ func TestACLLevel(t *testing.T) {
 	if after := persistedBytes(t, s); len(after) != len(before) {
 		t.Error("the snapshot has rows that older servers cannot read")
 	}
-	apply(t, s, &SetLevel{Level: levelACL, Lineage: Lineage{1}})
+	apply(t, s, &SetLevel{Level: LevelACL, Lineage: Lineage{1}})
 	apply(t, s, aclToken(3))
 	if s.Snapshot().TakesACL() != nil || s.Snapshot().ACLIndex() != s.Applied() {
-		t.Errorf("at level %d nothing changes", levelACL)
+		t.Errorf("at level %d nothing changes", LevelACL)
 	}
 }
 
@@ -106,11 +106,11 @@ func TestACLMarks(t *testing.T) {
 		{&ChangeACL{Change: acl.Change{DeleteRole: aclID(2)}}, "tokens roles"},
 	} {
 		now := s.Snapshot()
-		marks := []Mark{now.TokensMark(), now.PoliciesMark(), now.RolesMark()}
+		marks := []QueryIndex{now.TokensMark(), now.PoliciesMark(), now.RolesMark()}
 		apply(t, s, tt.command)
 		now = s.Snapshot()
 		var moved []string
-		for i, m := range []Mark{now.TokensMark(), now.PoliciesMark(), now.RolesMark()} {
+		for i, m := range []QueryIndex{now.TokensMark(), now.PoliciesMark(), now.RolesMark()} {
 			if m.Index == s.Applied() {
 				moved = append(moved, []string{"tokens", "policies", "roles"}[i])
 				if !fired(marks[i].Changed) {
@@ -155,7 +155,7 @@ func TestRestoreACL(t *testing.T) {
 // TestFollowACL has copies follow a state: one that knows ACLs, and one of an older version.
 func TestFollowACL(t *testing.T) {
 	s := New()
-	apply(t, s, &SetLevel{Level: levelACL, Lineage: Lineage{1}})
+	apply(t, s, &SetLevel{Level: LevelACL, Lineage: Lineage{1}})
 	changes := s.Changes()
 	current, older := New(), New()
 	for _, c := range []Command{
@@ -194,9 +194,9 @@ func TestFollowACL(t *testing.T) {
 		to.Advance(head)
 	}
 	feed(current, list)
-	feed(older, ForLevel(list, levelACL-1))
+	feed(older, ForLevel(list, LevelACL-1))
 
-	rowsOf := func(r *Rows) []byte {
+	rowsOf := func(r *RowStream) []byte {
 		defer r.Close()
 		var b bytes.Buffer
 		if err := r.Copy(&b); err != nil {
@@ -205,18 +205,18 @@ func TestFollowACL(t *testing.T) {
 		return b.Bytes()
 	}
 	for _, tt := range []struct {
-		name  string
-		copy  *State
-		rows  []byte
-		kinds bool
-	}{{"current", current, rowsOf(s.Changes().Rows()), true}, {"older", older, rowsOf(s.Changes().RowsForLevel(levelACL - 1)), false}} {
+		name     string
+		follower *State
+		rows     []byte
+		kinds    bool
+	}{{"current", current, rowsOf(s.Changes().Rows()), true}, {"older", older, rowsOf(s.Changes().RowsForLevel(LevelACL - 1)), false}} {
 		// Copies that were fed step by step have no lineage, which their source had before.
-		tt.copy.Apply(head, &SetLineage{Lineage{1}})
-		if !bytes.Equal(discovery(t, tt.copy.Snapshot()), tt.rows) {
-			t.Errorf("%s: the copy is\n%q, the rows are\n%q", tt.name, discovery(t, tt.copy.Snapshot()), tt.rows)
+		tt.follower.Apply(head, &SetLineage{Lineage{1}})
+		if !bytes.Equal(discovery(t, tt.follower.Snapshot()), tt.rows) {
+			t.Errorf("%s: the copy is\n%q, the rows are\n%q", tt.name, discovery(t, tt.follower.Snapshot()), tt.rows)
 		}
 		var kinds []string
-		if _, err := Examine(bytes.NewReader(tt.rows), func(r Row) { kinds = append(kinds, r.Kind.String()) }); err != nil {
+		if _, err := Inspect(bytes.NewReader(tt.rows), func(r Row) { kinds = append(kinds, r.Kind.String()) }); err != nil {
 			t.Fatal(err)
 		}
 		if slices.Contains(kinds, "ACL tokens") != tt.kinds || bytes.Contains(tt.rows, []byte("acl/")) != tt.kinds || bytes.Contains(tt.rows, []byte("5ec4e700")) {
@@ -256,7 +256,7 @@ func drawACL(t *rapid.T) *ChangeACL {
 func TestACLCopiesAreEqual(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		source := New()
-		_, _ = source.Apply(1, &SetLevel{Level: levelACL, Lineage: Lineage{1}})
+		_, _ = source.Apply(1, &SetLevel{Level: LevelACL, Lineage: Lineage{1}})
 		all := func(s *State) []byte {
 			var b bytes.Buffer
 			if err := s.Snapshot().Persist(&b); err != nil {
@@ -264,15 +264,15 @@ func TestACLCopiesAreEqual(t *testing.T) {
 			}
 			return b.Bytes()
 		}
-		f := &follower{source: source, copy: New(), changes: source.Changes()}
-		f.copy.Apply(1, &SetLineage{Lineage{1}})
+		f := &follower{source: source, follower: New(), changes: source.Changes()}
+		f.follower.Apply(1, &SetLineage{Lineage{1}})
 		for range rapid.IntRange(1, 60).Draw(t, "changes") {
 			_, _ = source.Apply(source.Applied()+1, drawACL(t))
 			if rapid.IntRange(0, 3).Draw(t, "look") > 0 {
 				continue
 			}
 			f.catchUp(t)
-			if got, want := discovery(t, f.copy.Snapshot()), discovery(t, source.Snapshot()); !bytes.Equal(got, want) {
+			if got, want := discovery(t, f.follower.Snapshot()), discovery(t, source.Snapshot()); !bytes.Equal(got, want) {
 				t.Fatalf("the copy is\n%q, want\n%q", got, want)
 			}
 			again := New()

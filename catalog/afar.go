@@ -18,7 +18,7 @@ func (n *Node) FromAfar() *Node {
 		return n
 	}
 	out := *n
-	out.Address, out.TaggedAddresses = n.TaggedAddresses[taggedWAN], fromAfar(n.TaggedAddresses)
+	out.Address, out.TaggedAddresses = n.TaggedAddresses[taggedWAN], wanAddresses(n.TaggedAddresses)
 	return &out
 }
 
@@ -33,13 +33,13 @@ func (i *Instance) FromAfar() *Instance {
 		out.Port = wan.Port
 	}
 	if wan.Address != "" {
-		out.Address, out.TaggedAddresses = wan.Address, fromAfar(i.TaggedAddresses)
+		out.Address, out.TaggedAddresses = wan.Address, wanAddresses(i.TaggedAddresses)
 	}
 	return &out
 }
 
 // wanAddresses replaces each family's LAN address with its WAN address, or removes it if there is none.
-func fromAfar[A any](tagged map[string]A) map[string]A {
+func wanAddresses[A any](tagged map[string]A) map[string]A {
 	out := maps.Clone(tagged)
 	for _, family := range families {
 		delete(out, lanPrefix+family)

@@ -3,13 +3,13 @@ package catalog
 import "fmt"
 
 // LogEntry is one entry of the raft log.
-type Step struct {
+type LogEntry struct {
 	Index   uint64
 	Command Command // nil for an entry without a command
 }
 
 // ApplyResult is the outcome of one log entry.
-type Applied struct {
+type ApplyResult struct {
 	Result Result
 	// Err goes to the command's sender. After an error only the state's index has changed.
 	Err error
@@ -17,38 +17,38 @@ type Applied struct {
 
 // Apply applies the command at a raft index. See [ApplyResult] for the error.
 func (s *State) Apply(index uint64, c Command) (Result, error) {
-	a := s.ApplyAll([]Step{{index, c}})[0]
+	a := s.ApplyAll([]LogEntry{{index, c}})[0]
 	return a.Result, a.Err
 }
 
 // ApplyAll applies entries in order. The effect equals applying them one by one, but readers see all or none. One batch
 // copies the upper tree nodes once instead of once per entry. The state keeps the commands, so the caller must not
 // modify them afterwards.
-func (s *State) ApplyAll(steps []Step) []Applied {
+func (s *State) ApplyAll(steps []LogEntry) []ApplyResult {
 	if len(steps) == 0 {
 		return nil
 	}
-	out := make([]Applied, len(steps))
+	out := make([]ApplyResult, len(steps))
 	t := s.begin()
 	var changes []*Change
 	zones := s.zones.begin(s.current.Load())
 	for i, step := range steps {
 		if step.Command == nil {
-			s.noteDigest(t.tables, step.Index, false)
+			s.recordDigest(t.tables, step.Index, false)
 			continue
 		}
 		// Commands validate before they write, so a failed one leaves nothing to undo.
-		t.index, t.done, t.settled = step.Index, t.done[:0], nil
+		t.index, t.feed, t.aggregated = step.Index, t.feed[:0], nil
 		out[i].Result, out[i].Err = t.run(step.Command)
-		zones.take(t)
-		s.noteDigest(t.tables, step.Index, false)
-		if c := newChange(step.Index, t.done); c != nil {
-			c.settled = t.settled
-			c.split(t.done)
+		zones.afterEntry(t)
+		s.recordDigest(t.tables, step.Index, false)
+		if c := newChange(step.Index, t.feed); c != nil {
+			c.aggregated = t.aggregated
+			c.split(t.feed)
 			changes = append(changes, c)
 		}
 	}
-	s.publish(t.tables, steps[len(steps)-1].Index, func() { s.watches.tell(t.batch, t.touched) })
+	s.publish(t.tables, steps[len(steps)-1].Index, func() { s.watches.notify(t.batch, t.touched) })
 	s.advanceTo(steps[len(steps)-1].Index, changes)
 	zones.end()
 	return out
@@ -62,9 +62,9 @@ func (t *tx) run(c Command) (Result, error) {
 	}
 	switch c := c.(type) {
 	case *Register:
-		t.done = append(t.done, t.stored(c))
-	case *Deregister, *SetStatus, *SetLineage, *UpdateCoordinates, *Observe, *TendTurns, *LiftBrake, *FireEvent:
-		t.done = append(t.done, c)
+		t.feed = append(t.feed, t.stored(c))
+	case *Deregister, *SetStatus, *SetLineage, *UpdateCoordinates, *Observe, *AdvanceTransitions, *LiftBrake, *FireEvent:
+		t.feed = append(t.feed, c)
 	}
 	return res, nil
 }
@@ -129,8 +129,8 @@ func dispatch(t *tx, c Command) (Result, error) {
 		return applySetZone(t, c)
 	case *SetZoneKeys:
 		return applySetZoneKeys(t, c)
-	case *TendTurns:
-		return applyTendTurns(t, c)
+	case *AdvanceTransitions:
+		return applyAdvanceTransitions(t, c)
 	case *Txn:
 		return applyTxn(t, c)
 	case *UpdateCoordinates:

@@ -27,9 +27,9 @@ func registration(i int) *catalog.Register {
 func register(b testing.TB, state *catalog.State, from, count, batch int) {
 	b.Helper()
 	for i := 0; i < count; i += batch {
-		steps := make([]catalog.Step, min(batch, count-i))
+		steps := make([]catalog.LogEntry, min(batch, count-i))
 		for k := range steps {
-			steps[k] = catalog.Step{Index: uint64(from + i + k + 1), Command: registration(from + i + k)}
+			steps[k] = catalog.LogEntry{Index: uint64(from + i + k + 1), Command: registration(from + i + k)}
 		}
 		for _, a := range state.ApplyAll(steps) {
 			if a.Err != nil {
@@ -109,9 +109,9 @@ func BenchmarkRestore(b *testing.B) {
 func BenchmarkSetKey(b *testing.B) {
 	state, value := catalog.New(), make([]byte, 256)
 	b.ReportAllocs()
-	var steps []catalog.Step
+	var steps []catalog.LogEntry
 	for i := uint64(1); b.Loop(); i++ {
-		steps = append(steps, catalog.Step{Index: i, Command: &catalog.SetKey{Key: fmt.Appendf(nil, "app/%d", i*7919%10_000), Value: value, Flags: i}})
+		steps = append(steps, catalog.LogEntry{Index: i, Command: &catalog.SetKey{Key: fmt.Appendf(nil, "app/%d", i*7919%10_000), Value: value, Flags: i}})
 		if len(steps) == 16 {
 			state.ApplyAll(steps)
 			steps = steps[:0]

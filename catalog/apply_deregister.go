@@ -30,9 +30,9 @@ func (t *tx) removeInstance(i *Instance) {
 		t.touch(resChecks)
 	}
 	remove(t, &t.instances, i)
-	t.dropTurn(i)
+	t.removeTransitionOf(i)
 	t.touch(resNode(i.Node), resServiceList)
-	t.leftService(i.Name)
+	t.instanceLeftService(i.Name)
 }
 
 func (t *tx) removeNode(n *Node) {
@@ -42,12 +42,12 @@ func (t *tx) removeNode(n *Node) {
 	}
 	for _, k := range slices.Collect(t.checks.rows(byID, checksOn(n.Name))) {
 		remove(t, &t.checks, k)
-		t.unobserve(k)
+		t.removeObservationsOf(k)
 		t.touch(resChecks)
 	}
 	t.removeCoordinate(n.Name)
 	remove(t, &t.nodes, n)
 	t.observingChanged(n, nil)
 	t.touch(resNodes)
-	t.forget(resNode(n.Name), resNodeGone)
+	t.dropResource(resNode(n.Name), resNodeGone)
 }

@@ -2,21 +2,21 @@ package catalog
 
 import "slices"
 
-func applyTendTurns(t *tx, c *TendTurns) (Result, error) {
+func applyAdvanceTransitions(t *tx, c *AdvanceTransitions) (Result, error) {
 	for _, of := range c.Turns {
-		old := t.turn(of.Node, of.ID)
+		old := t.transition(of.Node, of.ID)
 		switch {
 		case old == nil || old.Index != of.Index:
 		case old.Fell:
-			if !t.holds(old) {
-				t.endTurn(old)
+			if !t.failurePinned(old) {
+				t.removeTransition(old)
 			}
 		case of.Step >= RampSteps:
-			t.endTurn(old)
+			t.removeTransition(old)
 		case of.Step > old.Step:
 			next := *old
 			next.Step = of.Step
-			put(t, &t.turns, &next)
+			put(t, &t.transitions, &next)
 		}
 	}
 	return Result{OK: true}, nil
@@ -72,78 +72,78 @@ func (t *tx) guardInstance(i *Instance, was, is *Check) {
 	}
 	if from := Worst(checks); from != to {
 		// A new check that has not passed yet does not count as a failure.
-		t.turned(i, from, to, was == nil)
+		t.recordTransition(i, from, to, was == nil)
 	}
 }
 
 // recordTransition records a change of an instance's health. newCheck means that a new check caused it.
-func (t *tx) turned(i *Instance, from, to Status, fresh bool) {
-	old := t.turn(i.Node, i.ID)
+func (t *tx) recordTransition(i *Instance, from, to Status, newCheck bool) {
+	old := t.transition(i.Node, i.ID)
 	switch {
-	case from.healthy() && to == Critical && !fresh && i.Guard.remembers():
-		put(t, &t.turns, &Turn{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index, Fell: true})
-		t.engage(i)
+	case from.Healthy() && to == Critical && !newCheck && i.Guard.TracksFailures():
+		put(t, &t.transitions, &HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index, Fell: true})
+		t.maybeEngageBrake(i)
 		return
-	case from.healthy() == to.healthy() && to != Maintenance:
+	case from.Healthy() == to.Healthy() && to != Maintenance:
 		return
-	case to.healthy() && i.Guard.SlowStart > 0 && !(old != nil && old.Fell && t.braked(i.Name)):
+	case to.Healthy() && i.Guard.SlowStart > 0 && !(old != nil && old.Fell && t.braked(i.Name)):
 		// An instance that a brake kept in the answers never lost its traffic, so it needs no slow start.
-		put(t, &t.turns, &Turn{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index})
+		put(t, &t.transitions, &HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index})
 	case old != nil:
-		remove(t, &t.turns, old)
+		remove(t, &t.transitions, old)
 	}
-	t.release(i.Name)
+	t.maybeReleaseBrake(i.Name)
 }
 
 // maybeEngageBrake brakes a service if too many of its instances have failed. i is the latest to fail.
-func (t *tx) engage(i *Instance) {
+func (t *tx) maybeEngageBrake(i *Instance) {
 	percent := i.Guard.BrakePercent
 	if percent <= 0 || t.brake(i.Name) != nil {
 		return
 	}
-	fell := t.fallen(i.Name)
-	if fell < 2 {
+	failed := t.countFailed(i.Name)
+	if failed < 2 {
 		return
 	}
-	enough := 100*fell/percent + 1 // with this many instances, the failures stay within percent
-	if of := fell + t.healthy(i.Name, enough-fell); 100*fell > percent*of {
-		put(t, &t.brakes, &Brake{Service: i.Name, Index: t.index, Percent: percent, Failed: fell, Of: of})
+	enough := 100*failed/percent + 1 // with this many instances, the failures stay within percent
+	if of := failed + t.countHealthy(i.Name, enough-failed); 100*failed > percent*of {
+		put(t, &t.brakes, &Brake{Service: i.Name, Index: t.index, Percent: percent, Failed: failed, Of: of})
 		t.touch(resBrakes)
 	}
 }
 
 // maybeReleaseBrake releases a service's brake once the failed share is down to half the threshold. The gap keeps the
 // brake from flapping.
-func (t *tx) release(service string) {
+func (t *tx) maybeReleaseBrake(service string) {
 	b := t.brake(service)
 	if b == nil {
 		return
 	}
-	fell, percent := t.fallen(service), max(b.Percent, 1)
-	enough := 200*fell/percent + 1
-	if fell == 0 || 200*fell <= percent*(fell+t.healthy(service, enough-fell)) {
+	failed, percent := t.countFailed(service), max(b.Percent, 1)
+	enough := 200*failed/percent + 1
+	if failed == 0 || 200*failed <= percent*(failed+t.countHealthy(service, enough-failed)) {
 		remove(t, &t.brakes, b)
 		t.touch(resBrakes)
 	}
 }
 
-func (t *tx) endTurn(old *Turn) {
-	remove(t, &t.turns, old)
-	t.release(old.Service)
+func (t *tx) removeTransition(old *HealthTransition) {
+	remove(t, &t.transitions, old)
+	t.maybeReleaseBrake(old.Service)
 }
 
 // removeTransitionOf removes the transition of an instance that is removed or gets another guard.
-func (t *tx) dropTurn(i *Instance) {
-	if old := t.turn(i.Node, i.ID); old != nil {
-		t.endTurn(old)
+func (t *tx) removeTransitionOf(i *Instance) {
+	if old := t.transition(i.Node, i.ID); old != nil {
+		t.removeTransition(old)
 	}
 }
 
 // countFailed counts the instances of a service that failed recently.
-func (t *tables) fallen(service string) int {
+func (t *tables) countFailed(service string) int {
 	n := 0
-	for turn := range t.turns.rows(turnsByService, turnsOf(service)) {
-		if turn.Fell {
+	for transition := range t.transitions.rows(transitionsByService, transitionsOf(service)) {
+		if transition.Fell {
 			n++
 		}
 	}
@@ -151,7 +151,7 @@ func (t *tables) fallen(service string) int {
 }
 
 // countHealthy counts the healthy instances of a service, and stops at limit.
-func (t *tables) healthy(service string, limit int) int {
+func (t *tables) countHealthy(service string, limit int) int {
 	n := 0
 	s := &Snapshot{tables: t}
 	onNode := map[string]bool{}
@@ -161,10 +161,10 @@ func (t *tables) healthy(service string, limit int) int {
 		}
 		node, known := onNode[i.Node]
 		if !known {
-			node = Worst(s.ChecksOfInstance(i.Node, "")).healthy()
+			node = Worst(s.ChecksOfInstance(i.Node, "")).Healthy()
 			onNode[i.Node] = node
 		}
-		if node && Worst(s.ChecksOfInstance(i.Node, i.ID)).healthy() {
+		if node && Worst(s.ChecksOfInstance(i.Node, i.ID)).Healthy() {
 			n++
 		}
 	}
@@ -178,10 +178,10 @@ func (t *tables) braked(service string) bool {
 }
 
 // failurePinned reports whether a failure must be kept, because DNS answers still depend on it.
-func (t *tables) holds(fall *Turn) bool {
-	if t.braked(fall.Service) {
+func (t *tables) failurePinned(failure *HealthTransition) bool {
+	if t.braked(failure.Service) {
 		return true
 	}
-	i := t.instance(fall.Node, fall.ID)
-	return i != nil && i.Guard != nil && i.Guard.WhenAllCritical == AnswerLastPassing && t.healthy(fall.Service, 1) == 0
+	i := t.instance(failure.Node, failure.ID)
+	return i != nil && i.Guard != nil && i.Guard.WhenAllCritical == AnswerLastPassing && t.countHealthy(failure.Service, 1) == 0
 }

@@ -7,7 +7,7 @@ import (
 
 // maxTombstones bounds how many deleted keys are remembered. Older tombstones are dropped, and the newest dropped one
 // becomes a floor for the index of every prefix.
-const maxGraves = 8192
+const maxTombstones = 8192
 
 func applySetKey(t *tx, c *SetKey) (Result, error) {
 	key := string(c.Key)
@@ -42,7 +42,7 @@ func applySetKey(t *tx, c *SetKey) (Result, error) {
 		}
 		p.CreateIndex, p.LockIndex, p.Session = old.CreateIndex, old.LockIndex, old.Session
 	}
-	if c.Acquire != "" && !t.acquire(p, c.Acquire) || c.Release != "" && !release(p, c.Release) {
+	if c.Acquire != "" && !t.acquireLock(p, c.Acquire) || c.Release != "" && !releaseLock(p, c.Release) {
 		return Result{}, nil
 	}
 	if old == nil || !t.sameKey(old, p) {
@@ -58,7 +58,7 @@ func (t *tx) sameKey(old, p *Pair) bool {
 }
 
 // acquireLock locks the pending row, unless another session holds the key or a lock delay is running.
-func (t *tx) acquire(p *Pair, session string) bool {
+func (t *tx) acquireLock(p *Pair, session string) bool {
 	switch {
 	case p.Session == session:
 		return true
@@ -71,7 +71,7 @@ func (t *tx) acquire(p *Pair, session string) bool {
 }
 
 // releaseLock unlocks the pending row if the session holds it.
-func release(p *Pair, session string) bool {
+func releaseLock(p *Pair, session string) bool {
 	if p.Session != session {
 		return false
 	}
@@ -83,7 +83,7 @@ func applyDeleteKey(t *tx, c *DeleteKey) (Result, error) {
 	key := string(c.Key)
 	if c.Tree {
 		for _, p := range slices.Collect(t.keys.rows(byID, pairsBelow(key))) {
-			t.bury(p)
+			t.removeKey(p)
 		}
 		return Result{OK: true}, nil
 	}
@@ -94,18 +94,18 @@ func applyDeleteKey(t *tx, c *DeleteKey) (Result, error) {
 	if c.CAS && p.ModifyIndex != c.Index {
 		return Result{}, nil
 	}
-	t.bury(p)
+	t.removeKey(p)
 	return Result{OK: true}, nil
 }
 
 // removeKey deletes a key and leaves a tombstone with the index of the deletion.
-func (t *tx) bury(p *Pair) {
+func (t *tx) removeKey(p *Pair) {
 	remove(t, &t.keys, p)
-	put(t, &t.graves, &grave{Key: p.Key, Index: t.index})
-	for t.graves.len() > maxGraves {
-		for oldest := range t.graves.rows(gravesByAge, nil) {
-			remove(t, &t.graves, oldest)
-			put(t, &t.versions, &version{Resource: resGraveFloor, Index: oldest.Index})
+	put(t, &t.tombstones, &tombstone{Key: p.Key, Index: t.index})
+	for t.tombstones.len() > maxTombstones {
+		for oldest := range t.tombstones.rows(tombstonesByAge, nil) {
+			remove(t, &t.tombstones, oldest)
+			put(t, &t.versions, &version{Resource: resTombstoneFloor, Index: oldest.Index})
 			break
 		}
 	}

@@ -14,8 +14,8 @@ func applyObserve(t *tx, o *Observe) (Result, error) {
 	switch {
 	case o.Withdraw:
 		if row := t.observation(c.Node, c.ID, o.Observer); row != nil {
-			t.forgetObservation(row)
-			t.settle(row)
+			t.removeObservation(row)
+			t.aggregate(row)
 		}
 		return Result{OK: true}, nil
 	case c.Definition == nil, o.Defined != c.DefinedIndex && (o.Defined != 0 || !own):
@@ -56,39 +56,39 @@ func (t *tx) observe(o *Observation) {
 		put(t, &t.observations, o)
 		t.touch(resNode(o.Node))
 	}
-	t.settle(o)
+	t.aggregate(o)
 }
 
-func (t *tx) forgetObservation(o *Observation) {
+func (t *tx) removeObservation(o *Observation) {
 	remove(t, &t.observations, o)
 	t.touch(resNode(o.Node))
 }
 
 // aggregate sets the status of an observation's check to what its observers agree on.
-func (t *tx) settle(o *Observation) {
+func (t *tx) aggregate(o *Observation) {
 	c := t.check(o.Node, o.CheckID)
 	if c == nil || c.Definition == nil {
 		return
 	}
 	k := *c
-	if k.Status, k.Output = t.decided(c); k.SameAs(c) {
+	if k.Status, k.Output = t.aggregatedStatus(c); k.SameAs(c) {
 		return
 	}
 	t.putCheck(&k)
-	t.settled = append(t.settled, Touched{Node: c.Node, CheckID: c.ID})
+	t.aggregated = append(t.aggregated, RowRef{Node: c.Node, CheckID: c.ID})
 }
 
 // dropObserver deletes all observations by an agent that can no longer update them.
 func (t *tx) dropObserver(node string) {
 	for _, o := range slices.Collect(t.observations.rows(byObserver, observationsBy(node))) {
-		t.forgetObservation(o)
-		t.settle(o)
+		t.removeObservation(o)
+		t.aggregate(o)
 	}
 }
 
 // setDefinition sets c's DefinedIndex before c replaces old, which may be nil. Observations of a different definition
 // are deleted.
-func (t *tx) define(old, c *Check) {
+func (t *tx) setDefinition(old, c *Check) {
 	if old != nil && c.SameProbe(old) {
 		c.Definition, c.DefinedIndex = old.Definition, old.DefinedIndex
 		return
@@ -98,26 +98,26 @@ func (t *tx) define(old, c *Check) {
 		c.DefinedIndex = t.index
 	}
 	if old != nil {
-		t.unobserve(old)
+		t.removeObservationsOf(old)
 	}
 	if c.Definition != nil {
-		t.tell(watchObserving())
+		t.notify(watchObserving())
 	}
 }
 
 // removeObservationsOf deletes a removed check's observations. For serfHealth it also deletes those made by that node.
-func (t *tx) unobserve(c *Check) {
+func (t *tx) removeObservationsOf(c *Check) {
 	if c.ID == SerfHealth {
 		t.dropObserver(c.Node)
-		t.tell(watchObserving())
+		t.notify(watchObserving())
 	}
 	if c.Definition == nil {
 		return
 	}
 	for _, o := range slices.Collect(t.observations.rows(byID, observationsOf(c.Node, c.ID))) {
-		t.forgetObservation(o)
+		t.removeObservation(o)
 	}
-	t.tell(watchObserving())
+	t.notify(watchObserving())
 }
 
 // healthChanged drops a node's observations when its serfHealth check fails, and wakes the observers.
@@ -128,7 +128,7 @@ func (t *tx) healthChanged(old, c *Check) {
 	if c.Status == Critical {
 		t.dropObserver(c.Node)
 	}
-	t.tell(watchObserving())
+	t.notify(watchObserving())
 }
 
 // observingChanged updates the observers after a node changed. old or n may be nil.
@@ -138,6 +138,6 @@ func (t *tx) observingChanged(old, n *Node) {
 		t.dropObserver(n.Name)
 	}
 	if was != is || old.ExternallyProbed() || n.ExternallyProbed() {
-		t.tell(watchObserving())
+		t.notify(watchObserving())
 	}
 }

@@ -6,11 +6,11 @@ func applySetPreparedQuery(t *tx, c *SetPreparedQuery) (Result, error) {
 	q := c.Query
 	if !c.Checked {
 		q.TokenHash = nil // knowing a hash does not prove possession of the token
-		if t.level < levelACL {
+		if t.level < LevelACL {
 			q.Token = "" // older servers drop it, and all servers must store the same row
 		}
 	}
-	if err := q.check(); err != nil {
+	if err := q.ValidateFields(); err != nil {
 		return Result{}, err
 	}
 	old := t.query(q.ID)
@@ -21,10 +21,10 @@ func applySetPreparedQuery(t *tx, c *SetPreparedQuery) (Result, error) {
 	if old != nil {
 		q.CreateIndex = old.CreateIndex
 	}
-	q.compile()
+	q.Compile()
 	put(t, &t.queries, &q)
 	t.touch(resQueries)
-	t.done = append(t.done, &SetPreparedQuery{Query: q.redact(), Checked: true})
+	t.feed = append(t.feed, &SetPreparedQuery{Query: q.Redact(), Checked: true})
 	return Result{OK: true}, nil
 }
 
@@ -65,7 +65,7 @@ func applyDeletePreparedQuery(t *tx, c *DeletePreparedQuery) (Result, error) {
 func (t *tx) removeQuery(q *PreparedQuery) {
 	remove(t, &t.queries, q)
 	t.touch(resQueries)
-	t.done = append(t.done, &DeletePreparedQuery{q.ID})
+	t.feed = append(t.feed, &DeletePreparedQuery{q.ID})
 }
 
 // removeQueriesOf deletes the queries of an ending session.

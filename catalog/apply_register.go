@@ -31,7 +31,7 @@ func applyRegister(t *tx, c *Register) (Result, error) {
 // planRegister validates a registration without writing. It returns the node row to write and the same node's row under
 // a former name. Either may be nil.
 func planRegister(c *Register, t *tx) (node, renamed *Node, err error) {
-	if c.Node.Name == "" || hasControl(c.Node.Name) {
+	if c.Node.Name == "" || HasControl(c.Node.Name) {
 		return nil, nil, Errorf(Invalid, "node name %q is missing or has a control character", c.Node.Name)
 	}
 	old := t.node(c.Node.Name)
@@ -54,7 +54,7 @@ func planRegister(c *Register, t *tx) (node, renamed *Node, err error) {
 		}
 		node = &n
 	}
-	if i := c.Instance; i != nil && (i.ID == "" || i.Name == "" || hasControl(i.ID) || hasControl(i.Name)) {
+	if i := c.Instance; i != nil && (i.ID == "" || i.Name == "" || HasControl(i.ID) || HasControl(i.Name)) {
 		return nil, nil, Errorf(Invalid, "node %q: a service needs an id and a name without control characters", c.Node.Name)
 	}
 	for _, check := range c.Checks {
@@ -68,7 +68,7 @@ func planRegister(c *Register, t *tx) (node, renamed *Node, err error) {
 // validateCheck rejects a malformed check, and one whose instance is neither stored nor part of the command.
 func validateCheck(c *Register, t *tx, check *Check) error {
 	switch {
-	case check.ID == "" || hasControl(check.ID):
+	case check.ID == "" || HasControl(check.ID):
 		return Errorf(Invalid, "check id %q is missing or has a control character", check.ID)
 	case !check.Status.Valid():
 		return Errorf(Invalid, "check %q: status %q is not one of passing, warning, critical", check.ID, check.Status)
@@ -85,7 +85,7 @@ func (t *tx) putNode(n *Node) {
 	n.CreateIndex, n.ModifyIndex = t.index, t.index
 	if old != nil {
 		n.Name = old.Name
-		if n.sameAs(old) {
+		if n.SameAs(old) {
 			return
 		}
 		n.CreateIndex = old.CreateIndex
@@ -108,22 +108,22 @@ func (t *tx) putInstance(i *Instance) {
 		}
 		i.CreateIndex = old.CreateIndex
 		if !EqualFold(old.Name, i.Name) || !old.Guard.Equal(i.Guard) {
-			t.dropTurn(old)
+			t.removeTransitionOf(old)
 		}
 	}
 	put(t, &t.instances, i)
 	t.touch(resNode(i.Node), resService(i.Name))
 	if old == nil || old.Name != i.Name || !slices.Equal(old.Tags, i.Tags) {
 		t.touch(resServiceList)
-		t.followInstance(i)
+		t.refreshChecks(i)
 	}
 	if old != nil && !EqualFold(old.Name, i.Name) {
-		t.leftService(old.Name)
+		t.instanceLeftService(old.Name)
 	}
 }
 
 // refreshChecks updates the service name and tags that an instance's checks repeat.
-func (t *tx) followInstance(i *Instance) {
+func (t *tx) refreshChecks(i *Instance) {
 	for _, c := range slices.Collect(t.checks.rows(checksByOwner, checksOf(i.Node, i.ID))) {
 		k := *c
 		t.putCheck(&k)
@@ -131,12 +131,12 @@ func (t *tx) followInstance(i *Instance) {
 }
 
 // instanceLeftService records that a service lost an instance.
-func (t *tx) leftService(name string) {
+func (t *tx) instanceLeftService(name string) {
 	for range t.instances.rows(instancesByService, instancesOf(name)) {
 		t.touch(resService(name))
 		return
 	}
-	t.forget(resService(name), resServiceGone)
+	t.dropResource(resService(name), resServiceGone)
 }
 
 func (t *tx) putCheck(c *Check) {
@@ -153,7 +153,7 @@ func (t *tx) putCheck(c *Check) {
 		}
 		c.CreateIndex = old.CreateIndex
 	}
-	t.define(old, c)
+	t.setDefinition(old, c)
 	put(t, &t.checks, c)
 	t.touchCheck(c)
 	if old != nil && old.ServiceID != c.ServiceID {

@@ -11,7 +11,7 @@ func (t *tx) renameNode(old, now *Node) {
 		t.moveSessions(old.Name, now.Name)
 	}
 	t.removeNode(old)
-	t.done = append(t.done, &Deregister{Node: old.Name}) // readers of the change log cannot derive the old name
+	t.feed = append(t.feed, &Deregister{Node: old.Name}) // readers of the change log cannot derive the old name
 	for _, r := range rows {
 		_, _ = t.run(r) // cannot fail: the state has accepted these rows before
 	}
@@ -32,6 +32,6 @@ func (t *tx) moveSessions(from, to string) {
 		moved.Node, moved.ModifyIndex = to, t.index
 		put(t, &t.sessions, &moved)
 		t.touch(resSessions, resSession(s.ID), resSessionsOn(to))
-		t.forget(resSessionsOn(from), resSessionGone)
+		t.dropResource(resSessionsOn(from), resSessionGone)
 	}
 }

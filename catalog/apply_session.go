@@ -48,10 +48,10 @@ func applyEndDelays(t *tx, c *EndDelays) (Result, error) {
 func (t *tx) endSession(s *Session) {
 	for _, p := range slices.Collect(t.keys.rows(pairsBySession, pairsHeldBy(s.ID))) {
 		if s.LockDelay > 0 {
-			put(t, &t.delays, &Delay{Key: p.Key, Delay: s.LockDelay, Index: t.index})
+			put(t, &t.delays, &LockDelay{Key: p.Key, Delay: s.LockDelay, Index: t.index})
 		}
 		if s.Behavior == DeleteKeys {
-			t.bury(p)
+			t.removeKey(p)
 			continue
 		}
 		free := *p
@@ -61,9 +61,9 @@ func (t *tx) endSession(s *Session) {
 	t.removeQueriesOf(s.ID)
 	remove(t, &t.sessions, s)
 	t.touch(resSessions)
-	t.forget(resSession(s.ID), resSessionGone)
+	t.dropResource(resSession(s.ID), resSessionGone)
 	if t.sessions.first(sessionsByNode, sessionsOn(s.Node)) == nil {
-		t.forget(resSessionsOn(s.Node), resSessionGone)
+		t.dropResource(resSessionsOn(s.Node), resSessionGone)
 	} else {
 		t.touch(resSessionsOn(s.Node))
 	}
@@ -96,6 +96,6 @@ func (t *tx) endSessionsWith(c *Check) {
 // removeCheck deletes a check. The caller touches the affected resources.
 func (t *tx) removeCheck(c *Check) {
 	remove(t, &t.checks, c)
-	t.unobserve(c)
+	t.removeObservationsOf(c)
 	t.endSessionsWith(c)
 }

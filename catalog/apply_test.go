@@ -12,31 +12,31 @@ import (
 // which were sent the log in different pieces agree.
 func TestApplyAllIsApplyOneByOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		single, pieces := New(), New()
-		var steps []Step
-		var want []Applied
+		single, chunks := New(), New()
+		var steps []LogEntry
+		var want []ApplyResult
 		for i := range rapid.IntRange(1, 30).Draw(t, "length") {
-			step := Step{Index: uint64(i + 1)}
+			step := LogEntry{Index: uint64(i + 1)}
 			if rapid.IntRange(0, 9).Draw(t, "empty") == 0 {
 				single.Advance(step.Index)
-				want = append(want, Applied{})
+				want = append(want, ApplyResult{})
 			} else {
 				step.Command = drawCommand(t, step.Index)
 				res, err := single.Apply(step.Index, step.Command)
-				want = append(want, Applied{res, err})
+				want = append(want, ApplyResult{res, err})
 			}
 			steps = append(steps, step)
 		}
 		for len(steps) > 0 {
 			n := rapid.IntRange(1, len(steps)).Draw(t, "piece")
-			for i, got := range pieces.ApplyAll(steps[:n]) {
+			for i, got := range chunks.ApplyAll(steps[:n]) {
 				if got.Result.OK != want[i].Result.OK || CodeOf(got.Err) != CodeOf(want[i].Err) {
 					t.Fatalf("%T: %+v, one by one %+v", steps[i].Command, got, want[i])
 				}
 			}
 			steps, want = steps[n:], want[n:]
 		}
-		if pieces.Applied() != single.Applied() || !bytes.Equal(persisted(t, pieces), persisted(t, single)) {
+		if chunks.Applied() != single.Applied() || !bytes.Equal(persisted(t, chunks), persisted(t, single)) {
 			t.Fatal("the states differ")
 		}
 	})
@@ -47,7 +47,7 @@ func TestApplyAllTellsWatchersOfEveryStep(t *testing.T) {
 	apply(t, s, instance("n1", "10.0.0.1", "web1", "web"), instance("n1", "10.0.0.1", "db1", "db"), instance("n2", "10.0.0.2", "cache1", "cache"))
 	before := s.Snapshot()
 	web, db, cache := markOf(s, "service web"), markOf(s, "service db"), markOf(s, "service cache")
-	s.ApplyAll([]Step{
+	s.ApplyAll([]LogEntry{
 		{Index: 10, Command: instance("n2", "10.0.0.2", "web2", "web")},
 		{Index: 11, Command: &SetStatus{Node: "n1", CheckID: "none", Status: Passing}}, // fails
 		{Index: 12, Command: &Deregister{Node: "n1", ServiceID: "db1"}},

@@ -55,13 +55,13 @@ func applySetAutopilot(t *tx, c *SetAutopilot) (Result, error) {
 		next.CreateIndex = old.CreateIndex
 	}
 	t.autopilot = &next
-	t.tell(watchAutopilot())
+	t.notify(watchAutopilot())
 	return Result{OK: true}, nil
 }
 
 // Autopilot returns the autopilot settings, or the defaults if they were never set.
-func (s *Snapshot) Autopilot() (Autopilot, Mark) {
-	m := Mark{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchAutopilot())}
+func (s *Snapshot) Autopilot() (Autopilot, QueryIndex) {
+	m := QueryIndex{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchAutopilot())}
 	if s.autopilot == nil {
 		return DefaultAutopilot(), m
 	}

@@ -19,30 +19,30 @@ const (
 //
 // A [NewFollower] state that restores [Snapshot.PersistDiscovery] and applies these changes in order has the same rows
 // and query indexes at equal raft indexes. Readers never block the state. A ChangeLog is safe for concurrent use.
-type Changes struct {
-	mu    sync.Mutex
-	steps []*Change // oldest first
-	bytes int
-	floor uint64    // every change after this index is present
-	head  *Snapshot // the state after the last change
-	moved notify.Notifier
-	ended bool
-	rows  [Level + 1]*Rows // the latest stream for each follower level
+type ChangeLog struct {
+	mu      sync.Mutex
+	changes []*Change // oldest first
+	bytes   int
+	floor   uint64    // every change after this index is present
+	head    *Snapshot // the state after the last change
+	moved   notify.Notifier
+	ended   bool
+	rows    [Level + 1]*RowStream // the latest stream for each follower level
 
-	maxSteps, maxBytes int
+	maxChanges, maxBytes int
 }
 
 // Changes returns the current change log. A restore ends it, and followers start over with the new one and its
 // Snapshot.
-func (s *State) Changes() *Changes { return s.changes.Load() }
+func (s *State) Changes() *ChangeLog { return s.changes.Load() }
 
-func newChanges(head *Snapshot, bytes int) *Changes {
-	return &Changes{floor: head.Index, head: head, maxSteps: maxChanges, maxBytes: bytes}
+func newChangeLog(head *Snapshot, bytes int) *ChangeLog {
+	return &ChangeLog{floor: head.Index, head: head, maxChanges: maxChanges, maxBytes: bytes}
 }
 
 // Snapshot returns the rows that Since leads to. Unlike [State.Snapshot], it is never taken during a commit, so its
 // index matches its rows.
-func (c *Changes) Snapshot() *Snapshot {
+func (c *ChangeLog) Snapshot() *Snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.head
@@ -50,7 +50,7 @@ func (c *Changes) Snapshot() *Snapshot {
 
 // Since returns the changes after index, and the index that applying them leads to. That index may lie past the last
 // change, or before index if this state lags. ok is false if some changes were dropped or the state was restored.
-func (c *Changes) Since(index uint64) (steps []*Change, head uint64, ok bool) {
+func (c *ChangeLog) Since(index uint64) (steps []*Change, head uint64, ok bool) {
 	steps, rows, ok := c.Follow(index)
 	if !ok {
 		return nil, 0, false
@@ -59,19 +59,19 @@ func (c *Changes) Since(index uint64) (steps []*Change, head uint64, ok bool) {
 }
 
 // Follow is like [ChangeLog.Since], but returns the rows that the changes lead to.
-func (c *Changes) Follow(index uint64) (steps []*Change, head *Snapshot, ok bool) {
+func (c *ChangeLog) Follow(index uint64) (steps []*Change, head *Snapshot, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ended || index < c.floor {
 		return nil, nil, false
 	}
-	from := sort.Search(len(c.steps), func(i int) bool { return c.steps[i].Index > index })
-	return slices.Clone(c.steps[from:]), c.head, true
+	from := sort.Search(len(c.changes), func(i int) bool { return c.changes[i].Index > index })
+	return slices.Clone(c.changes[from:]), c.head, true
 }
 
 // Changed returns a channel that the next change or restore closes. Call it before Since. An index that advances
 // without a change does not close it; see [State.Reached].
-func (c *Changes) Changed() <-chan struct{} {
+func (c *ChangeLog) Changed() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ended {
@@ -81,7 +81,7 @@ func (c *Changes) Changed() <-chan struct{} {
 }
 
 // add appends changes that lead to head.
-func (c *Changes) add(steps []*Change, head *Snapshot) {
+func (c *ChangeLog) add(steps []*Change, head *Snapshot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.head = head
@@ -89,32 +89,32 @@ func (c *Changes) add(steps []*Change, head *Snapshot) {
 		return
 	}
 	for _, s := range steps {
-		c.steps, c.bytes = append(c.steps, s), c.bytes+s.size
+		c.changes, c.bytes = append(c.changes, s), c.bytes+s.size
 	}
-	for len(c.steps) > c.maxSteps || c.bytes > c.maxBytes {
-		oldest := c.steps[0]
-		c.steps[0] = nil // the backing array would keep it alive
-		c.steps, c.bytes, c.floor = c.steps[1:], c.bytes-oldest.size, oldest.Index
+	for len(c.changes) > c.maxChanges || c.bytes > c.maxBytes {
+		oldest := c.changes[0]
+		c.changes[0] = nil // the backing array would keep it alive
+		c.changes, c.bytes, c.floor = c.changes[1:], c.bytes-oldest.size, oldest.Index
 	}
 	c.moved.Notify()
 }
 
 // end tells followers that the state's rows were replaced.
-func (c *Changes) end() {
+func (c *ChangeLog) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ended, c.steps, c.rows = true, nil, [Level + 1]*Rows{}
+	c.ended, c.changes, c.rows = true, nil, [Level + 1]*RowStream{}
 	c.moved.Notify()
 }
 
 // Change is one entry of a [ChangeLog].
 type Change struct {
-	Index   uint64
-	size    int
-	settled []Touched      // checks whose aggregated status changed
-	level   int            // the lowest follower level that understands all of it
-	without [Level]*Change // for each lower level, the part that it understands, or nil
-	level1  bool           // it registers something that level 0 drops or rejects
+	Index      uint64
+	size       int
+	aggregated []RowRef       // checks whose aggregated status changed
+	level      int            // the lowest follower level that understands all of it
+	without    [Level]*Change // for each lower level, the part that it understands, or nil
+	level1     bool           // it registers something that level 0 drops or rejects
 
 	mu      sync.Mutex
 	command Command // nil once encoded
@@ -174,7 +174,7 @@ func sizeOf(c Command) int {
 		return row * len(c.Updates)
 	case *Observe:
 		return row/2 + len(c.Output)
-	case *TendTurns:
+	case *AdvanceTransitions:
 		return row/2 + row/4*len(c.Turns)
 	case *FireEvent:
 		return row + len(c.Payload)

@@ -13,7 +13,7 @@ import (
 
 // storesLevel1 reports whether registrations keep named ports and mesh settings, and may create a node without an
 // address.
-func (t *tx) storesLevel1() bool { return t.level >= 1 || t.copy }
+func (t *tx) storesLevel1() bool { return t.level >= 1 || t.follower }
 
 // stored returns a registration without the parts that the current level dropped.
 func (t *tx) stored(c *Register) *Register {
@@ -53,26 +53,26 @@ func (c *Change) WithLevel(lineage Lineage) (*Change, error) {
 func feedLevel(c Command) int {
 	switch c.(type) {
 	case *ChangeACL:
-		return levelACL
+		return LevelACL
 	case *ChangeRecords, *DropRecords:
-		return levelDNS
+		return LevelDNS
 	}
 	return 0
 }
 
 // resourcePrefixByLevel holds the prefix of the resources that each level adds to the feed.
-var versionsFrom = [Level + 1]string{levelACL: prefixOfACL, levelDNS: prefixOfRecords}
+var resourcePrefixByLevel = [Level + 1]string{LevelACL: aclPrefix, LevelDNS: recordsPrefix}
 
 // resourceByLevel holds the resource that changes with any row that a level adds to the feed.
-var newest = [Level + 1]string{levelACL: resACL, levelDNS: resRecords}
+var resourceByLevel = [Level + 1]string{LevelACL: resACL, LevelDNS: resRecords}
 
 // ChangedIndex returns the index of the last change to the rows that a level adds to the feed, or 0. Followers of
 // release dd41eac compare it with their own, to detect a copy that an older release made without these rows.
 func (s *Snapshot) ChangedIndex(level int) uint64 {
-	if newest[level] == "" {
+	if resourceByLevel[level] == "" {
 		return 0
 	}
-	return s.versionIndex(newest[level])
+	return s.versionIndex(resourceByLevel[level])
 }
 
 // ForLevel returns the changes as a follower of the given level receives them.
@@ -101,7 +101,7 @@ func (c *Change) split(done []Command) {
 
 // RowsForLevel is [ChangeLog.Rows] for a follower of the given level. All levels share one stream while the higher ones
 // have no rows.
-func (c *Changes) RowsForLevel(level int) *Rows {
+func (c *ChangeLog) RowsForLevel(level int) *RowStream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for level = min(level, Level); level > 0 && c.head.ChangedIndex(level) == 0; {
@@ -114,11 +114,11 @@ func (c *Changes) RowsForLevel(level int) *Rows {
 func (s *Snapshot) persistDiscovery(w io.Writer, level int) error {
 	return s.persist(w, func(p *persister) {
 		s.persistRegistered(p)
-		persistRows(p, &s.queries, recordPreparedQuery, func(q *PreparedQuery) any { return q.redact() })
-		if level >= levelACL {
+		persistRows(p, &s.queries, recordPreparedQuery, func(q *PreparedQuery) any { return q.Redact() })
+		if level >= LevelACL {
 			s.persistACL(p, false)
 		}
-		if level >= levelDNS {
+		if level >= LevelDNS {
 			persistRows[dynamic.Record](p, &s.records, recordDNSRecord, nil)
 		}
 		for v := range s.versions.rows(byID, nil) {

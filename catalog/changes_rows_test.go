@@ -76,7 +76,7 @@ func TestRowsAreShared(t *testing.T) {
 		t.Error("rows that everybody left were kept")
 	} else {
 		r.Close()
-		if err := r.Copy(&b); !errors.Is(err, errNobodyReads) {
+		if err := r.Copy(&b); !errors.Is(err, errNoReaders) {
 			t.Errorf("closed rows: %v", err)
 		}
 	}

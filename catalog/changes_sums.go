@@ -11,7 +11,7 @@ import (
 // only one or two ranges.
 
 // Chunk is a part of the output of [Snapshot.PersistDiscovery].
-type Piece struct {
+type Chunk struct {
 	Data   []byte
 	Head   int // length of the stream's header; only the first chunk has it
 	Rows   []RowSum
@@ -37,23 +37,23 @@ const (
 
 // Chunks calls do with the output of PersistDiscovery, until do returns an error. A chunk is valid only during the
 // call.
-func (s *Snapshot) Pieces(do func(Piece) error) error { return s.pieces(Level, do) }
+func (s *Snapshot) Pieces(do func(Chunk) error) error { return s.chunks(Level, do) }
 
-func (s *Snapshot) pieces(level int, do func(Piece) error) error {
-	return s.persistDiscovery(&summer{do: do}, level)
+func (s *Snapshot) chunks(level int, do func(Chunk) error) error {
+	return s.persistDiscovery(&chunkSummer{do: do}, level)
 }
 
 // chunkSummer adds row and range checksums to a persister's output.
-type summer struct {
-	do    func(Piece) error
-	piece Piece
+type chunkSummer struct {
+	do    func(Chunk) error
+	chunk Chunk
 	open  []byte // checksums of the rows in the open range
 }
 
-func (s *summer) row(record []byte) {
+func (s *chunkSummer) row(record []byte) {
 	all := sha256.Sum256(record)
 	sum := binary.BigEndian.Uint64(all[:])
-	s.piece.Rows = append(s.piece.Rows, RowSum{uint32(len(record)), sum})
+	s.chunk.Rows = append(s.chunk.Rows, RowSum{uint32(len(record)), sum})
 	s.open = append(s.open, all[:8]...)
 	if sum%rangeRows == 0 || len(s.open) == 8*maxRangeRows {
 		s.end()
@@ -61,58 +61,58 @@ func (s *summer) row(record []byte) {
 }
 
 // end closes the open range.
-func (s *summer) end() {
+func (s *chunkSummer) end() {
 	if len(s.open) > 0 {
 		sum := sha256.Sum256(s.open)
-		s.piece.Ranges = append(s.piece.Ranges, RangeSum{uint16(len(s.open) / 8), binary.BigEndian.Uint64(sum[:])})
+		s.chunk.Ranges = append(s.chunk.Ranges, RangeSum{uint16(len(s.open) / 8), binary.BigEndian.Uint64(sum[:])})
 		s.open = s.open[:0]
 	}
 }
 
 // Write passes on the data together with the checksums of its rows.
-func (s *summer) Write(data []byte) (int, error) {
-	s.piece.Data = data
-	err := s.do(s.piece)
-	s.piece = Piece{Rows: s.piece.Rows[:0], Ranges: s.piece.Ranges[:0]}
+func (s *chunkSummer) Write(data []byte) (int, error) {
+	s.chunk.Data = data
+	err := s.do(s.chunk)
+	s.chunk = Chunk{Rows: s.chunk.Rows[:0], Ranges: s.chunk.Ranges[:0]}
 	return len(data), err
 }
 
 // RowPositions maps checksums to row numbers in a stream.
-type Places struct {
+type RowPositions struct {
 	Count  int
 	Rows   map[uint64]uint32
 	Ranges map[uint64]uint32 // the number of each range's first row
 }
 
 // lazyPositions holds RowPositions that are computed on first use.
-type places struct {
+type lazyPositions struct {
 	once sync.Once
-	all  Places
+	all  RowPositions
 	err  error
 }
 
 // Positions returns the positions of all rows. It waits until the stream is complete.
-func (r *Rows) Places() (*Places, error) {
-	r.places.once.Do(func() {
-		var all []Piece
-		p := &r.places.all
-		r.places.err = r.Each(func(piece Piece) error {
-			all = append(all, piece)
-			p.Count += len(piece.Rows)
+func (r *RowStream) Places() (*RowPositions, error) {
+	r.positions.once.Do(func() {
+		var all []Chunk
+		p := &r.positions.all
+		r.positions.err = r.Each(func(chunk Chunk) error {
+			all = append(all, chunk)
+			p.Count += len(chunk.Rows)
 			return nil
 		})
 		p.Rows, p.Ranges = make(map[uint64]uint32, p.Count), make(map[uint64]uint32, p.Count/rangeRows)
 		row, first := uint32(0), uint32(0)
-		for _, piece := range all {
-			for _, one := range piece.Rows {
+		for _, chunk := range all {
+			for _, one := range chunk.Rows {
 				p.Rows[one.Sum] = row
 				row++
 			}
-			for _, one := range piece.Ranges {
+			for _, one := range chunk.Ranges {
 				p.Ranges[one.Sum] = first
 				first += uint32(one.Rows)
 			}
 		}
 	})
-	return &r.places.all, r.places.err
+	return &r.positions.all, r.positions.err
 }

@@ -10,30 +10,30 @@ import (
 
 // follower is a copy of a state, kept by its changes alone.
 type follower struct {
-	source, copy *State
-	changes      *Changes
-	resyncs      int
+	source, follower *State
+	changes          *ChangeLog
+	resyncs          int
 }
 
 // limit has less be kept than is otherwise.
-func (c *Changes) limit(steps, bytes int) {
+func (c *ChangeLog) limit(steps, bytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.maxSteps, c.maxBytes = steps, bytes
+	c.maxChanges, c.maxBytes = steps, bytes
 }
 
 // catchUp brings the copy to where its source is, as a feed would.
 func (f *follower) catchUp(t rapid.TB) {
-	list, head, ok := f.changes.Since(f.copy.Applied())
+	list, head, ok := f.changes.Since(f.follower.Applied())
 	for !ok {
 		f.changes = f.source.Changes()
-		if err := f.copy.Restore(bytes.NewReader(discovery(t, f.changes.Snapshot()))); err != nil {
+		if err := f.follower.Restore(bytes.NewReader(discovery(t, f.changes.Snapshot()))); err != nil {
 			t.Fatal(err)
 		}
 		f.resyncs++
-		list, head, ok = f.changes.Since(f.copy.Applied())
+		list, head, ok = f.changes.Since(f.follower.Applied())
 	}
-	steps := make([]Step, 0, len(list)+1)
+	steps := make([]LogEntry, 0, len(list)+1)
 	for _, c := range list {
 		data, err := c.Encode()
 		if err != nil {
@@ -43,9 +43,9 @@ func (f *follower) catchUp(t rapid.TB) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		steps = append(steps, Step{c.Index, command})
+		steps = append(steps, LogEntry{c.Index, command})
 	}
-	for _, a := range f.copy.ApplyAll(append(steps, Step{Index: head})) {
+	for _, a := range f.follower.ApplyAll(append(steps, LogEntry{Index: head})) {
 		if a.Err != nil {
 			t.Fatalf("what the source applied fails on the copy: %v", a.Err)
 		}
@@ -110,16 +110,16 @@ func TestFollowersAreEqual(t *testing.T) {
 		}
 		bound()
 		followers := []*follower{
-			{source: source, copy: NewCopy(), changes: source.Changes()},
-			{source: source, copy: NewCopy(), changes: source.Changes()},
+			{source: source, follower: NewFollower(), changes: source.Changes()},
+			{source: source, follower: NewFollower(), changes: source.Changes()},
 		}
 		compare := func(f *follower) {
 			f.catchUp(t)
 			now := source.Snapshot()
-			if got, want := discovery(t, f.copy.Snapshot()), discovery(t, now); !bytes.Equal(got, want) {
+			if got, want := discovery(t, f.follower.Snapshot()), discovery(t, now); !bytes.Equal(got, want) {
 				t.Fatalf("at %d the copy, after %d resyncs, is\n%q, want\n%q", now.Index, f.resyncs, got, want)
 			}
-			got, want := marks(f.copy.Snapshot()), marks(now)
+			got, want := marks(f.follower.Snapshot()), marks(now)
 			for _, what := range []string{"nodes", "services", "checks", "node n1", "service web"} {
 				if got[what].Index != want[what].Index {
 					t.Fatalf("index of %s is %d, want %d", what, got[what].Index, want[what].Index)
@@ -129,10 +129,10 @@ func TestFollowersAreEqual(t *testing.T) {
 		index := uint64(1)
 		var kept []byte
 		for range rapid.IntRange(1, 50).Draw(t, "rounds") {
-			var steps []Step
+			var steps []LogEntry
 			for range rapid.IntRange(1, 4).Draw(t, "together") {
 				index += rapid.Uint64Range(1, 3).Draw(t, "gap")
-				step := Step{Index: index}
+				step := LogEntry{Index: index}
 				if rapid.IntRange(0, 5).Draw(t, "none") > 0 {
 					step.Command = drawAny(t, index)
 				}
@@ -186,7 +186,7 @@ func TestChangesLeaveOut(t *testing.T) {
 	s := New()
 	for i, tt := range tests {
 		index := uint64(i + 1)
-		s.ApplyAll([]Step{{index, tt.command}})
+		s.ApplyAll([]LogEntry{{index, tt.command}})
 		list, head, ok := s.Changes().Since(index - 1)
 		if !ok || head != index {
 			t.Fatalf("%s: head %d, ok %v", tt.name, head, ok)

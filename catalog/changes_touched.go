@@ -1,17 +1,17 @@
 package catalog
 
 // RowRef names a check if CheckID is set, else an instance if ServiceID is set, else the node.
-type Touched struct{ Node, ServiceID, CheckID string }
+type RowRef struct{ Node, ServiceID, CheckID string }
 
 // Touched appends the rows that the change may have written or deleted. An instance also stands for its checks, which
 // repeat its name and tags. A removed node stands for everything on it. Checks whose aggregated status changed are
 // included, although no command names them.
-func (c *Change) Touched(into []Touched) ([]Touched, error) {
+func (c *Change) Touched(into []RowRef) ([]RowRef, error) {
 	command, err := c.decoded()
 	if err != nil {
 		return into, err
 	}
-	return append(appendTouched(into, command), c.settled...), nil
+	return append(appendTouched(into, command), c.aggregated...), nil
 }
 
 func (c *Change) decoded() (Command, error) {
@@ -23,30 +23,30 @@ func (c *Change) decoded() (Command, error) {
 	return Decode(c.encoded)
 }
 
-func appendTouched(into []Touched, command Command) []Touched {
+func appendTouched(into []RowRef, command Command) []RowRef {
 	switch c := command.(type) {
 	case *Batch:
 		for _, part := range c.Commands {
 			into = appendTouched(into, part)
 		}
 	case *Register:
-		into = append(into, Touched{Node: c.Node.Name})
+		into = append(into, RowRef{Node: c.Node.Name})
 		if c.Instance != nil {
-			into = append(into, Touched{Node: c.Node.Name, ServiceID: c.Instance.ID})
+			into = append(into, RowRef{Node: c.Node.Name, ServiceID: c.Instance.ID})
 		}
 		for _, k := range c.Checks {
-			into = append(into, Touched{Node: c.Node.Name, CheckID: k.ID})
+			into = append(into, RowRef{Node: c.Node.Name, CheckID: k.ID})
 		}
 	case *Deregister:
-		gone := Touched{Node: c.Node, ServiceID: c.ServiceID}
+		gone := RowRef{Node: c.Node, ServiceID: c.ServiceID}
 		if c.ServiceID == "" {
 			gone.CheckID = c.CheckID
 		}
 		into = append(into, gone)
 	case *Observe:
-		into = append(into, Touched{Node: c.Node, CheckID: c.CheckID})
+		into = append(into, RowRef{Node: c.Node, CheckID: c.CheckID})
 	case *SetStatus:
-		into = append(into, Touched{Node: c.Node, CheckID: c.CheckID})
+		into = append(into, RowRef{Node: c.Node, CheckID: c.CheckID})
 	}
 	return into
 }

@@ -7,17 +7,17 @@ import (
 )
 
 // placesOf returns the indexes of all rows of a snapshot, by place.
-func placesOf(s *Snapshot) map[Touched]uint64 {
-	rows := map[Touched]uint64{}
+func placesOf(s *Snapshot) map[RowRef]uint64 {
+	rows := map[RowRef]uint64{}
 	nodes, _ := s.Nodes()
 	for _, n := range nodes {
 		name := Fold(n.Name)
-		rows[Touched{Node: name}] = n.ModifyIndex
+		rows[RowRef{Node: name}] = n.ModifyIndex
 		for _, i := range s.InstancesOn(n.Name) {
-			rows[Touched{Node: name, ServiceID: i.ID}] = i.ModifyIndex
+			rows[RowRef{Node: name, ServiceID: i.ID}] = i.ModifyIndex
 		}
 		for _, c := range s.ChecksOn(n.Name) {
-			rows[Touched{Node: name, CheckID: c.ID}] = c.ModifyIndex
+			rows[RowRef{Node: name, CheckID: c.ID}] = c.ModifyIndex
 		}
 	}
 	return rows
@@ -45,8 +45,8 @@ func TestTouched(t *testing.T) {
 			was := placesOf(before)
 			for place, at := range was {
 				now, there := after[place]
-				implied := !there && named[Touched{Node: place.Node}] ||
-					place.CheckID != "" && named[Touched{Node: place.Node, ServiceID: owners[place.Node+"/"+place.CheckID]}]
+				implied := !there && named[RowRef{Node: place.Node}] ||
+					place.CheckID != "" && named[RowRef{Node: place.Node, ServiceID: owners[place.Node+"/"+place.CheckID]}]
 				if (!there || now != at) && !named[place] && !implied {
 					t.Fatalf("%+v has changed at %d, and the step does not say so: %v", place, index, named)
 				}
@@ -60,12 +60,12 @@ func TestTouched(t *testing.T) {
 	})
 }
 
-func touchedAt(t *rapid.T, state *State, index uint64, encode bool) map[Touched]bool {
+func touchedAt(t *rapid.T, state *State, index uint64, encode bool) map[RowRef]bool {
 	steps, _, ok := state.Changes().Since(index - 1)
 	if !ok {
 		t.Fatal("the step is not kept")
 	}
-	named := map[Touched]bool{}
+	named := map[RowRef]bool{}
 	for _, step := range steps {
 		if encode {
 			if _, err := step.Encode(); err != nil {

@@ -111,8 +111,8 @@ const (
 	kindEndDelays      kind = 22
 	kindTxn            kind = 23
 
-	kindTendTurns kind = 30
-	kindLiftBrake kind = 31
+	kindAdvanceTransitions kind = 30
+	kindLiftBrake          kind = 31
 
 	kindUpdateCoordinates   kind = 50
 	kindFireEvent           kind = 40
@@ -178,8 +178,8 @@ func newCommand(k kind) Command {
 		return &Txn{}
 	case kindUpdateCoordinates:
 		return &UpdateCoordinates{}
-	case kindTendTurns:
-		return &TendTurns{}
+	case kindAdvanceTransitions:
+		return &AdvanceTransitions{}
 	case kindLiftBrake:
 		return &LiftBrake{}
 	case kindFireEvent:
@@ -213,18 +213,18 @@ func newCommand(k kind) Command {
 }
 
 // formatVersion is the first byte of every encoded command. A server that meets a newer one must stop.
-const commandVersion = 1
+const formatVersion = 1
 
 // Encode returns a command's raft log entry: version, kind, JSON.
 func Encode(c Command) ([]byte, error) {
-	if data, ok := encodePlain(c); ok {
+	if data, ok := encodeFast(c); ok {
 		return data, nil
 	}
 	body, err := json.Marshal(c)
 	if err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)
 	}
-	return append([]byte{commandVersion, byte(c.kind())}, body...), nil
+	return append([]byte{formatVersion, byte(c.kind())}, body...), nil
 }
 
 // Decode is the inverse of Encode.
@@ -232,14 +232,14 @@ func Decode(data []byte) (Command, error) {
 	if len(data) < 2 {
 		return nil, fmt.Errorf("decode command: %d bytes are too few", len(data))
 	}
-	if data[0] != commandVersion {
-		return nil, fmt.Errorf("decode command: version %d, this build knows %d", data[0], commandVersion)
+	if data[0] != formatVersion {
+		return nil, fmt.Errorf("decode command: version %d, this build knows %d", data[0], formatVersion)
 	}
 	return decodeBody(kind(data[1]), data[2:])
 }
 
 func decodeBody(k kind, body []byte) (Command, error) {
-	if c, ok := decodePlain(k, body); ok {
+	if c, ok := decodeFast(k, body); ok {
 		return c, nil
 	}
 	c := newCommand(k)

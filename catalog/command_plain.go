@@ -8,7 +8,7 @@ import (
 )
 
 // decodeFast decodes the most frequent commands without reflection. If it returns false, the caller uses encoding/json.
-func decodePlain(k kind, body []byte) (Command, bool) {
+func decodeFast(k kind, body []byte) (Command, bool) {
 	var r rowjson.Reader
 	r.Begin(body)
 	c := readCommand(&r, k)
@@ -118,7 +118,7 @@ func readOnce(r *rowjson.Reader, c *Once) {
 		case "Kind":
 			k = kind(min(r.Uint(), 255))
 		case "Body":
-			c.Command, err = readWithin(r, k)
+			c.Command, err = readOnceBody(r, k)
 		default:
 			r.Odd()
 		}
@@ -132,7 +132,7 @@ func readOnce(r *rowjson.Reader, c *Once) {
 }
 
 // readOnceBody reads the command inside a Once.
-func readWithin(r *rowjson.Reader, k kind) (Command, error) {
+func readOnceBody(r *rowjson.Reader, k kind) (Command, error) {
 	if k == kindSetKey {
 		r.Object()
 		return readCommand(r, k), nil
@@ -143,7 +143,7 @@ func readWithin(r *rowjson.Reader, k kind) (Command, error) {
 }
 
 // encodeFast encodes KV writes to the same bytes as encoding/json. If it returns false, the caller uses encoding/json.
-func encodePlain(c Command) ([]byte, bool) {
+func encodeFast(c Command) ([]byte, bool) {
 	once, isOnce := c.(*Once)
 	set, isSet := c.(*SetKey)
 	if isOnce {
@@ -153,7 +153,7 @@ func encodePlain(c Command) ([]byte, bool) {
 		return nil, false
 	}
 	w := rowjson.Writer{Data: make([]byte, 2, 160+(len(set.Key)+len(set.Value))*4/3)}
-	w.Data[0], w.Data[1] = commandVersion, byte(c.kind())
+	w.Data[0], w.Data[1] = formatVersion, byte(c.kind())
 	w.Begin()
 	if isOnce {
 		writeOnce(&w, once, set)

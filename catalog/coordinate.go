@@ -42,7 +42,7 @@ func (c *Coordinate) Validate() error {
 
 // RTT estimates the round-trip time between two valid coordinates.
 func (c *Coordinate) RTT(o *Coordinate) time.Duration {
-	seconds := apart(c.Vec, o.Vec) + c.Height + o.Height
+	seconds := distance(c.Vec, o.Vec) + c.Height + o.Height
 	if adjusted := seconds + c.Adjustment + o.Adjustment; adjusted > 0 {
 		seconds = adjusted
 	}
@@ -50,7 +50,7 @@ func (c *Coordinate) RTT(o *Coordinate) time.Duration {
 }
 
 // distance returns the Euclidean distance between two points.
-func apart(a, b []float64) float64 {
+func distance(a, b []float64) float64 {
 	sum := 0.0
 	for i := range min(len(a), len(b)) {
 		sum += (a[i] - b[i]) * (a[i] - b[i])
@@ -60,17 +60,17 @@ func apart(a, b []float64) float64 {
 
 const (
 	// A move is worth reporting when it exceeds both moveFraction of the distance from the origin and minMove seconds.
-	noticeable, leastNoticeable = 0.1, 100e-6
+	moveFraction, minMove = 0.1, 100e-6
 )
 
 // Moved reports whether next gives noticeably different estimates than c. Every ping moves a coordinate a little.
 func (c *Coordinate) Moved(next *Coordinate) bool {
-	by := apart(c.Vec, next.Vec) + math.Abs(c.Height-next.Height) + math.Abs(c.Adjustment-next.Adjustment)
-	return by > max(leastNoticeable, noticeable*(apart(c.Vec, make([]float64, len(c.Vec)))+c.Height))
+	by := distance(c.Vec, next.Vec) + math.Abs(c.Height-next.Height) + math.Abs(c.Adjustment-next.Adjustment)
+	return by > max(minMove, moveFraction*(distance(c.Vec, make([]float64, len(c.Vec)))+c.Height))
 }
 
 // Equal reports whether two coordinates are identical.
-func (c *Coordinate) equal(o *Coordinate) bool {
+func (c *Coordinate) Equal(o *Coordinate) bool {
 	return slices.Equal(c.Vec, o.Vec) && c.Error == o.Error && c.Adjustment == o.Adjustment && c.Height == o.Height
 }
 
@@ -107,7 +107,7 @@ func applyUpdateCoordinates(t *tx, c *UpdateCoordinates) (Result, error) {
 }
 
 func (t *tx) putCoordinate(c *NodeCoordinate) {
-	if old := t.coordinate(c.Node); old != nil && old.Coord.equal(&c.Coord) {
+	if old := t.coordinate(c.Node); old != nil && old.Coord.Equal(&c.Coord) {
 		return
 	}
 	put(t, &t.coordinates, c)
@@ -122,5 +122,5 @@ func (t *tx) removeCoordinate(node string) {
 	}
 	remove(t, &t.coordinates, c)
 	t.touch(resCoordinates)
-	t.forget(resCoordinate(node), resCoordinateGone)
+	t.dropResource(resCoordinate(node), resCoordinateGone)
 }

@@ -30,7 +30,7 @@ func (m *model) diffCoordinates(s *Snapshot) error {
 	return nil
 }
 
-func markCoordinates(s *Snapshot, out map[string]Mark) {
+func markCoordinates(s *Snapshot, out map[string]QueryIndex) {
 	_, out["coordinates"] = s.Coordinates()
 	for _, n := range modelNodes {
 		_, out["coordinate "+n] = s.Coordinate(n)

@@ -89,7 +89,7 @@ func applySetFailover(t *tx, c *SetFailover) (Result, error) {
 	if err := ValidServiceName(c.Datacenter); err != nil {
 		return Result{}, Errorf(Invalid, "datacenter: %q is not the name of a datacenter", c.Datacenter)
 	}
-	if err := plainText(c.Reason); err != nil {
+	if err := ValidText(c.Reason); err != nil {
 		return Result{}, err
 	}
 	old := t.datacenters
@@ -109,12 +109,12 @@ func applySetFailover(t *tx, c *SetFailover) (Result, error) {
 
 func (t *tx) setDatacenters(known []Datacenter, stopped []StoppedFailover) {
 	t.datacenters = &Datacenters{Known: known, Stopped: stopped, ModifyIndex: t.index}
-	t.tell(watchDatacenters())
+	t.notify(watchDatacenters())
 }
 
 // Datacenters returns the replicated list of remote datacenters. It is nil before level 2.
-func (s *Snapshot) Datacenters() (*Datacenters, Mark) {
-	m := Mark{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchDatacenters())}
+func (s *Snapshot) Datacenters() (*Datacenters, QueryIndex) {
+	m := QueryIndex{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchDatacenters())}
 	if s.datacenters != nil {
 		m.Index = max(m.Index, s.datacenters.ModifyIndex)
 	}

@@ -56,7 +56,7 @@ func (p *Problems) add(field, format string, args ...any) {
 }
 
 // addNested adds the problems of a nested value, and prefixes their fields.
-func (p *Problems) within(prefix string, part Problems) {
+func (p *Problems) addNested(prefix string, part Problems) {
 	for _, q := range part {
 		*p = append(*p, Problem{Field: strings.TrimSuffix(prefix+"."+q.Field, "."), Message: q.Message})
 	}
@@ -136,7 +136,7 @@ func (d *ServiceDefinition) Validate() Problems {
 	if err := ValidName(d.Name); err != nil {
 		p.add("name", "%v", err)
 	}
-	if hasControl(d.ID) {
+	if HasControl(d.ID) {
 		p.add("id", "contains a control character")
 	}
 	validPort(&p, "port", d.Port)
@@ -152,22 +152,22 @@ func (d *ServiceDefinition) Validate() Problems {
 		validWeight(&p, "weights.warning", w.Warning)
 	}
 	if d.DNS != nil {
-		p.within("dns", d.DNS.validate())
+		p.addNested("dns", d.DNS.validate())
 	}
 	if d.Locality != nil {
-		p.within("locality", d.Locality.Validate())
+		p.addNested("locality", d.Locality.Validate())
 	}
 	if d.Guard != nil {
-		p.within("guard", d.Guard.Validate())
+		p.addNested("guard", d.Guard.Validate())
 	}
 	if d.Check != nil {
-		p.within("check", d.Check.Validate(true))
+		p.addNested("check", d.Check.Validate(true))
 	}
 	seen := map[string]int{}
 	for i := range d.Checks {
 		c := &d.Checks[i]
 		at := fmt.Sprintf("checks[%d]", i)
-		p.within(at, c.Validate(true))
+		p.addNested(at, c.Validate(true))
 		if first, dup := seen[c.ID]; dup && c.ID != "" {
 			p.add(at+".id", "check id %q is already used by checks[%d]", c.ID, first)
 		}
@@ -211,7 +211,7 @@ func validAddress(p *Problems, field, address string) {
 	}
 }
 
-func hasControl(s string) bool {
+func HasControl(s string) bool {
 	for i := range len(s) {
 		if s[i] < ' ' || s[i] == 0x7f {
 			return true

@@ -122,10 +122,10 @@ func (d *CheckDefinition) validateKind(p *Problems) {
 	if kind == KindDNS {
 		d.validateQuestion(p)
 	}
-	d.validateForeign(p, kind)
+	d.validateUnusedKeys(p, kind)
 	d.validateExpected(p)
 	d.validateTLS(p)
-	d.validateWakers(p)
+	d.validatePid(p)
 }
 
 func validURL(d *CheckDefinition) error {
@@ -148,7 +148,7 @@ func validHost(d *CheckDefinition) error {
 }
 
 func validUnit(d *CheckDefinition) error {
-	if strings.ContainsAny(d.OSService, "/ ") || hasControl(d.OSService) || len(d.OSService) > 255 {
+	if strings.ContainsAny(d.OSService, "/ ") || HasControl(d.OSService) || len(d.OSService) > 255 {
 		return Errorf(Invalid, "%q is not the name of a unit", d.OSService)
 	}
 	return nil

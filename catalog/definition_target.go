@@ -10,7 +10,7 @@ import (
 )
 
 // maxExpectBytes bounds an expect pattern. Matching time grows with its length.
-const maxPattern = 1024
+const maxExpectBytes = 1024
 
 // DNSTypes returns the record types that a DNS check may query, with their numbers.
 func DNSTypes() map[string]uint16 {
@@ -27,25 +27,27 @@ func DNSRcodes() map[string]uint16 {
 func (d *CheckDefinition) validateQuestion(p *Problems) {
 	if name := strings.TrimSuffix(d.DNSName, "."); d.DNSName == "" {
 		p.add("dns_name", "is missing; a dns check asks for a name, such as \"example.com\"")
-	} else if len(name) > 253 || hasControl(name) || slices.ContainsFunc(strings.Split(name, "."), func(label string) bool {
+	} else if len(name) > 253 || HasControl(name) || slices.ContainsFunc(strings.Split(name, "."), func(label string) bool {
 		return len(label) > 63 || label == "" && name != ""
 	}) {
 		p.add("dns_name", "%q is not a domain name", d.DNSName)
 	}
 	if types := DNSTypes(); d.DNSType != "" && types[strings.ToUpper(d.DNSType)] == 0 {
-		p.add("dns_type", "%q is not one of %s", d.DNSType, list(types))
+		p.add("dns_type", "%q is not one of %s", d.DNSType, joinKeys(types))
 	}
 	rcodes := DNSRcodes()
 	if _, ok := rcodes[strings.ToUpper(d.DNSRcode)]; !ok && d.DNSRcode != "" {
-		p.add("dns_rcode", "%q is not one of %s", d.DNSRcode, list(rcodes))
+		p.add("dns_rcode", "%q is not one of %s", d.DNSRcode, joinKeys(rcodes))
 	}
 }
 
-func list(names map[string]uint16) string { return strings.Join(slices.Sorted(maps.Keys(names)), ", ") }
+func joinKeys(names map[string]uint16) string {
+	return strings.Join(slices.Sorted(maps.Keys(names)), ", ")
+}
 
 // validateUnusedKeys rejects keys that belong to another kind. Consul's keys and those that earlier releases accepted
 // stay allowed.
-func (d *CheckDefinition) validateForeign(p *Problems, k Kind) {
+func (d *CheckDefinition) validateUnusedKeys(p *Problems, k Kind) {
 	for _, f := range []struct {
 		key   string
 		set   bool
@@ -76,8 +78,8 @@ func (d *CheckDefinition) validateExpected(p *Problems) {
 		p.add("expect_status", "%v", err)
 	}
 	for _, x := range []struct{ key, pattern string }{{"expect_body", d.ExpectBody}, {"expect", d.Expect}} {
-		if len(x.pattern) > maxPattern {
-			p.add(x.key, "has %d bytes, the limit is %d", len(x.pattern), maxPattern)
+		if len(x.pattern) > maxExpectBytes {
+			p.add(x.key, "has %d bytes, the limit is %d", len(x.pattern), maxExpectBytes)
 		} else if _, err := regexp.Compile(x.pattern); err != nil {
 			p.add(x.key, "%v", err)
 		}
@@ -93,7 +95,7 @@ func (d *CheckDefinition) validateTLS(p *Problems) {
 	}
 }
 
-func (d *CheckDefinition) validateWakers(p *Problems) {
+func (d *CheckDefinition) validatePid(p *Problems) {
 	key := "pid"
 	switch {
 	case d.Pid == 0 && d.PidFile == "":

@@ -21,7 +21,7 @@ func (d *CheckDefinition) Validate(ofService bool) Problems {
 	if !ofService && d.ID == "" && d.Name == "" {
 		p.add("name", "a check needs a name or an id")
 	}
-	if hasControl(d.ID) {
+	if HasControl(d.ID) {
 		p.add("id", "contains a control character")
 	}
 	if d.Status != "" && !d.Status.Valid() {

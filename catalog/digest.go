@@ -74,49 +74,49 @@ func (h *hasher) hash(row any) (audience, uint64) {
 	case *Check:
 		return allFollowers, hashFields(h, recordCheck, r, writeCheck)
 	case *version:
-		return audienceOf(r.Resource), h.plain(recordVersion, r.Resource, r.Index)
+		return audienceOf(r.Resource), h.binary(recordVersion, r.Resource, r.Index)
 	case *NodeCoordinate:
 		return allFollowers, h.json(recordCoordinate, r)
 	case *Observation:
 		return allFollowers, h.json(recordObserved, r)
-	case *Turn:
-		return allFollowers, h.json(recordTurn, r)
+	case *HealthTransition:
+		return allFollowers, h.json(recordTransition, r)
 	case *Brake:
 		return allFollowers, h.json(recordBrake, r)
 	case *Event:
 		return allFollowers, h.json(recordEvent, r)
 	case *PreparedQuery:
-		return allFollowers, h.json(recordPreparedQuery, r.redact())
+		return allFollowers, h.json(recordPreparedQuery, r.Redact())
 	case *dynamic.Record:
-		return levelDNS, h.json(recordDNSRecord, r)
+		return LevelDNS, h.json(recordDNSRecord, r)
 	case *Pair:
-		return serversOnly, h.plain(recordKey, r.Key, xxhash.Sum64(r.Value), r.Flags, r.LockIndex, xxhash.Sum64String(r.Session), r.CreateIndex, r.ModifyIndex)
-	case *grave:
-		return serversOnly, h.plain(recordGrave, r.Key, r.Index)
-	case *Delay:
-		return serversOnly, h.plain(recordDelay, r.Key, uint64(r.Delay), r.Index)
-	case *memory: // the outcome is omitted, because error texts differ between releases
-		return serversOnly, h.plain(recordMemory, string(r.ID[:]), r.Index)
+		return serversOnly, h.binary(recordKey, r.Key, xxhash.Sum64(r.Value), r.Flags, r.LockIndex, xxhash.Sum64String(r.Session), r.CreateIndex, r.ModifyIndex)
+	case *tombstone:
+		return serversOnly, h.binary(recordTombstone, r.Key, r.Index)
+	case *LockDelay:
+		return serversOnly, h.binary(recordDelay, r.Key, uint64(r.Delay), r.Index)
+	case *dedupEntry: // the outcome is omitted, because error texts differ between releases
+		return serversOnly, h.binary(recordDedup, string(r.ID[:]), r.Index)
 	case *Session:
 		return serversOnly, h.json(recordSession, r)
 	case *dynamic.Key:
 		return serversOnly, h.json(recordTSIGKey, r)
 	case *acl.Token:
-		return levelACL, h.json(recordToken, r.Canonical())
+		return LevelACL, h.json(recordToken, r.Canonical())
 	case *acl.Policy:
-		return levelACL, h.json(recordPolicy, r.Canonical())
+		return LevelACL, h.json(recordPolicy, r.Canonical())
 	case *acl.Role:
-		return levelACL, h.json(recordRole, r.Canonical())
+		return LevelACL, h.json(recordRole, r.Canonical())
 	}
 	panic(fmt.Sprintf("catalog: rows of type %T have no canonical form", row))
 }
 
 // audienceOf returns who holds a resource's version row.
 func audienceOf(resource string) audience {
-	if !ofDiscovery(resource) {
+	if !inFeed(resource) {
 		return serversOnly
 	}
-	for level, prefix := range versionsFrom {
+	for level, prefix := range resourcePrefixByLevel {
 		if prefix != "" && strings.HasPrefix(resource, prefix) {
 			return audience(level)
 		}
@@ -125,7 +125,7 @@ func audienceOf(resource string) audience {
 }
 
 // binary hashes arbitrary bytes and some numbers.
-func (h *hasher) plain(k recordKind, text string, numbers ...uint64) uint64 {
+func (h *hasher) binary(k recordKind, text string, numbers ...uint64) uint64 {
 	b := append(h.w.Data[:0], byte(k))
 	for _, n := range numbers {
 		b = binary.BigEndian.AppendUint64(b, n)
@@ -156,11 +156,11 @@ func (h *hasher) changeACL(sums *rowSums, was, now acl.Tables) {
 		return
 	}
 	now.Diff(was, func(row acl.Row) { h.drop(sums, row) }, func(row acl.Row) { h.add(sums, row) })
-	sums[levelACL] += now.Bootstrapped() - was.Bootstrapped()
+	sums[LevelACL] += now.Bootstrapped() - was.Bootstrapped()
 }
 
 // sumOf returns the sums over all rows of a table.
-func sumOf[T any](table rowsOf[T]) (sums rowSums) {
+func sumOf[T any](table anyTable[T]) (sums rowSums) {
 	var h hasher
 	for row := range table.all() {
 		h.add(&sums, row)
@@ -184,8 +184,8 @@ func (s *rowSums) drop(other rowSums) {
 // packs them.
 func (t *tables) sumOfUnpacked() (sums rowSums) {
 	for _, part := range []rowSums{
-		sumOf(&t.versions), sumOf(&t.coordinates), sumOf(&t.observations), sumOf(&t.turns), sumOf(&t.brakes), sumOf(&t.events), sumOf(&t.queries),
-		sumOf(&t.records), sumOf(&t.keys), sumOf(&t.graves), sumOf(&t.delays), sumOf(&t.memories), sumOf(&t.sessions), sumOf(&t.tsigKeys),
+		sumOf(&t.versions), sumOf(&t.coordinates), sumOf(&t.observations), sumOf(&t.transitions), sumOf(&t.brakes), sumOf(&t.events), sumOf(&t.queries),
+		sumOf(&t.records), sumOf(&t.keys), sumOf(&t.tombstones), sumOf(&t.delays), sumOf(&t.dedup), sumOf(&t.sessions), sumOf(&t.tsigKeys),
 	} {
 		sums.add(part)
 	}

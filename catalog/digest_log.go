@@ -54,21 +54,21 @@ type digestLog struct {
 	changes []digestChange // oldest first
 
 	// Cached hashes of the rows outside any table. Only the writer uses them.
-	autopilot   hashed[Autopilot]
-	datacenters hashed[Datacenters]
-	zoneKeys    hashed[zonekeys.Set]
+	autopilot   cachedHash[Autopilot]
+	datacenters cachedHash[Datacenters]
+	zoneKeys    cachedHash[zonekeys.Set]
 }
 
 // digestChange is a sum and the first index at which it held.
 type digestChange struct{ index, sum uint64 }
 
 // cachedHash remembers the hash of one row.
-type hashed[T any] struct {
+type cachedHash[T any] struct {
 	row  *T
 	hash uint64
 }
 
-func (c *hashed[T]) of(h *hasher, k recordKind, row *T) uint64 {
+func (c *cachedHash[T]) of(h *hasher, k recordKind, row *T) uint64 {
 	if row == nil {
 		return 0
 	}
@@ -85,7 +85,7 @@ func hashZone(h *hasher, z *Zone) uint64 {
 	}
 	var settings uint64
 	for key, sum := range z.Settings.Sums {
-		settings += h.plain(recordZone, key, xxhash.Sum64String(sum))
+		settings += h.binary(recordZone, key, xxhash.Sum64String(sum))
 	}
 	var switches uint64
 	for i, on := range [...]bool{z.Settings.OnlyPassing, z.Settings.Meta} {
@@ -93,11 +93,11 @@ func hashZone(h *hasher, z *Zone) uint64 {
 			switches |= 1 << i
 		}
 	}
-	return h.plain(recordZone, "", z.Index, uint64(z.Offset), settings, switches)
+	return h.binary(recordZone, "", z.Index, uint64(z.Offset), settings, switches)
 }
 
 // record stores the digest at an index. restart discards the earlier digests.
-func (l *digestLog) note(h *hasher, t *tables, index uint64, restart bool) {
+func (l *digestLog) record(h *hasher, t *tables, index uint64, restart bool) {
 	sum := t.sums.upTo(serversOnly) + hashZone(h, t.zone) + l.autopilot.of(h, recordAutopilot, t.autopilot) +
 		l.datacenters.of(h, recordDatacenters, t.datacenters) + l.zoneKeys.of(h, recordZoneKeys, t.zoneKeys)
 	l.mu.Lock()
@@ -135,8 +135,8 @@ func conceal(sum uint64) uint64 {
 
 // recordDigest stores the digest at an index. A follower stores none, because its server sends a digest only when both
 // are at the same index.
-func (s *State) noteDigest(t *tables, index uint64, restart bool) {
-	if !s.copy {
-		s.digests.note(&s.hasher, t, index, restart)
+func (s *State) recordDigest(t *tables, index uint64, restart bool) {
+	if !s.follower {
+		s.digests.record(&s.hasher, t, index, restart)
 	}
 }

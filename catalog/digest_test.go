@@ -90,13 +90,13 @@ func TestServersHaveEqualDigests(t *testing.T) {
 		first, second := New(), New()
 		first.Advance(1)
 		for range rapid.IntRange(1, 30).Draw(t, "batches") {
-			var batch []Step
+			var batch []LogEntry
 			want := map[uint64]Digest{}
 			for range rapid.IntRange(1, 4).Draw(t, "entries") {
 				rows, was := persisted(t, first), digestOf(t, first, first.Applied())
 				index, c := first.Applied()+rapid.Uint64Range(1, 2).Draw(t, "gap"), drawForState(t, first.Snapshot())
 				_, _ = first.Apply(index, logged(t, c)) // failures are part of it
-				batch, want[index] = append(batch, Step{index, logged(t, c)}), digestOf(t, first, index)
+				batch, want[index] = append(batch, LogEntry{index, logged(t, c)}), digestOf(t, first, index)
 				now := want[index]
 				now.Index = was.Index
 				if changed := !bytes.Equal(withoutIndex(rows), withoutIndex(persisted(t, first))); changed != (now != was) {
@@ -138,7 +138,7 @@ func TestCopiesHoldWhatWasStored(t *testing.T) {
 		level int
 		empty func() *State
 	}
-	kinds := []kind{{"client", Level, NewCopy}, {"other datacenter", 1, NewCopy}, {"client of dd41eac", Level, New}}
+	kinds := []kind{{"client", Level, NewFollower}, {"other datacenter", 1, NewFollower}, {"client of dd41eac", Level, New}}
 	rapid.Check(t, func(t *rapid.T) {
 		of := rapid.SampledFrom(kinds).Draw(t, "follower")
 		rows := func(s *State) []byte {
@@ -154,7 +154,7 @@ func TestCopiesHoldWhatWasStored(t *testing.T) {
 			list, head, _ := source.Changes().Follow(copied.Applied())
 			for _, step := range ForLevel(list, of.level) {
 				var err error
-				if !copied.copy {
+				if !copied.follower {
 					step, err = step.WithLevel(head.Lineage())
 				}
 				if err != nil {
@@ -206,9 +206,9 @@ func TestDigestsOfThePast(t *testing.T) {
 	if _, ok := s.DigestAt(1); ok {
 		t.Error("there is a digest from before the change of level")
 	}
-	steps := make([]Step, 3*keptDigests)
+	steps := make([]LogEntry, 3*keptDigests)
 	for i := range steps {
-		steps[i] = Step{s.Applied() + uint64(i+1), &SetKey{Key: []byte("k"), Flags: uint64(i + 1)}}
+		steps[i] = LogEntry{s.Applied() + uint64(i+1), &SetKey{Key: []byte("k"), Flags: uint64(i + 1)}}
 	}
 	s.ApplyAll(steps)
 	for index, want := range map[uint64]bool{3: false, s.Applied() - keptDigests: true, s.Applied(): true, s.Applied() + 1: false} {

@@ -22,19 +22,19 @@ func (*DeleteTSIGKey) kind() kind { return kindDeleteTSIGKey }
 // resTSIGKeys is the resource of all TSIG keys. Followers do not receive it, because client agents need no secrets.
 const resTSIGKeys = "tsig-keys"
 
-func layoutOfTSIGKeys() *layout[dynamic.Key] {
+func tsigKeysLayout() *layout[dynamic.Key] {
 	return &layout[dynamic.Key]{
 		indexes: []index[dynamic.Key]{{order: func(a, b *dynamic.Key) int { return strings.Compare(a.Name, b.Name) }}},
 		watches: func(*dynamic.Key, func(watchKey)) {}, // watched through their resource
 	}
 }
 
-func tsigKeyNamed(name string) span[dynamic.Key] {
+func tsigKeyNamed(name string) Span[dynamic.Key] {
 	return func(k *dynamic.Key) int { return strings.Compare(k.Name, name) }
 }
 
 func applySetTSIGKey(t *tx, c *SetTSIGKey) (Result, error) {
-	if err := t.takesDNS(); err != nil {
+	if err := t.requireDNSLevel(); err != nil {
 		return Result{}, err
 	}
 	k := c.Key
@@ -66,7 +66,7 @@ func applySetTSIGKey(t *tx, c *SetTSIGKey) (Result, error) {
 }
 
 func applyDeleteTSIGKey(t *tx, c *DeleteTSIGKey) (Result, error) {
-	if err := t.takesDNS(); err != nil {
+	if err := t.requireDNSLevel(); err != nil {
 		return Result{}, err
 	}
 	old := t.tsigKeys.first(byID, tsigKeyNamed(c.Name))
@@ -78,16 +78,16 @@ func applyDeleteTSIGKey(t *tx, c *DeleteTSIGKey) (Result, error) {
 	return Result{OK: true}, nil
 }
 
-func (t *tables) takesDNS() error {
-	if t.level < levelDNS {
-		return Errorf(Unavailable, "dynamic DNS updates need a newer version of muster on every server: they use rules of level %d, the cluster is at level %d", levelDNS, t.level)
+func (t *tables) requireDNSLevel() error {
+	if t.level < LevelDNS {
+		return Errorf(Unavailable, "dynamic DNS updates need a newer version of muster on every server: they use rules of level %d, the cluster is at level %d", LevelDNS, t.level)
 	}
 	return nil
 }
 
 // RequireDNSLevel returns an error while commands for TSIG keys and DNS records must stay out of the log. Senders call
 // it first, because a server stops at a command that it does not know.
-func (s *Snapshot) TakesDNS() error { return s.takesDNS() }
+func (s *Snapshot) TakesDNS() error { return s.requireDNSLevel() }
 
 // TSIGKey returns the key with the given name, ignoring case, or nil. Client agents hold no keys.
 func (s *Snapshot) TSIGKey(name string) *dynamic.Key {
@@ -95,6 +95,6 @@ func (s *Snapshot) TSIGKey(name string) *dynamic.Key {
 }
 
 // TSIGKeys returns all keys with their secrets, sorted by name.
-func (s *Snapshot) TSIGKeys() ([]*dynamic.Key, Mark) {
-	return collect(s.tsigKeys.rows(byID, nil)), s.mark(resTSIGKeys, resRestored)
+func (s *Snapshot) TSIGKeys() ([]*dynamic.Key, QueryIndex) {
+	return collect(s.tsigKeys.rows(byID, nil)), s.queryIndex(resTSIGKeys, resRestored)
 }

@@ -17,7 +17,7 @@ func tsigKey(name string, names ...string) dynamic.Key {
 func atLevelDNS(t *testing.T) *State {
 	t.Helper()
 	s := New()
-	apply(t, s, &SetLevel{Level: levelDNS, Lineage: Lineage{1}})
+	apply(t, s, &SetLevel{Level: LevelDNS, Lineage: Lineage{1}})
 	return s
 }
 
@@ -75,7 +75,7 @@ func TestTSIGKeysStayWithServers(t *testing.T) {
 
 func TestTSIGKeysNeedTheLevel(t *testing.T) {
 	s := New()
-	apply(t, s, &SetLevel{Level: levelDNS - 1, Lineage: Lineage{1}})
+	apply(t, s, &SetLevel{Level: LevelDNS - 1, Lineage: Lineage{1}})
 	if _, err := s.Apply(2, &SetTSIGKey{Key: tsigKey("dhcp", "*")}); CodeOf(err) != Unavailable || s.Snapshot().TakesDNS() == nil {
 		t.Errorf("below the level: %v", err)
 	}

@@ -40,21 +40,21 @@ func (*DropRecords) kind() kind   { return kindDropRecords }
 
 // resRecords is the resource of all dynamic DNS records.
 const (
-	prefixOfRecords = "dns/"
-	resRecords      = prefixOfRecords + "records"
+	recordsPrefix = "dns/"
+	resRecords    = recordsPrefix + "records"
 )
 
-const recordsByKey, recordsByEnd = 1, 2
+const recordsByKey, recordsByExpiry = 1, 2
 
-func layoutOfRecords() *layout[dynamic.Record] {
+func recordsLayout() *layout[dynamic.Record] {
 	byName := func(a, b *dynamic.Record) int { return a.ID.Compare(&b.ID) }
 	return &layout[dynamic.Record]{
 		indexes: []index[dynamic.Record]{
 			{order: byName},
 			{order: func(a, b *dynamic.Record) int { return cmp.Or(strings.Compare(a.Key, b.Key), byName(a, b)) }},
 			{
-				order: func(a, b *dynamic.Record) int { return cmp.Or(a.Ends().Compare(b.Ends()), byName(a, b)) },
-				holds: func(r *dynamic.Record) bool { return r.Lifetime > 0 },
+				order:    func(a, b *dynamic.Record) int { return cmp.Or(a.Ends().Compare(b.Ends()), byName(a, b)) },
+				includes: func(r *dynamic.Record) bool { return r.Lifetime > 0 },
 			},
 		},
 		watches: func(r *dynamic.Record, touch func(watchKey)) {
@@ -63,29 +63,29 @@ func layoutOfRecords() *layout[dynamic.Record] {
 				touch(watchRecords(above))
 			}
 		},
-		zoned: zonedRecord,
+		beforeWrite: beforeRecordWrite,
 	}
 }
 
-func layoutOfUsage() *layout[dynamic.Usage] {
+func usageLayout() *layout[dynamic.Usage] {
 	return &layout[dynamic.Usage]{
 		indexes: []index[dynamic.Usage]{{order: func(a, b *dynamic.Usage) int { return strings.Compare(a.Key, b.Key) }}},
 		watches: func(*dynamic.Usage, func(watchKey)) {}, // changes only with the records
 	}
 }
 
-func watchRecords(owner dynamic.Name) watchKey { return watchedAs('x').text(string(owner)) }
+func watchRecords(owner dynamic.Name) watchKey { return watchKind('x').text(string(owner)) }
 
-func recordWithID(id *dynamic.ID) span[dynamic.Record] {
+func recordWithID(id *dynamic.ID) Span[dynamic.Record] {
 	return func(r *dynamic.Record) int { return r.ID.Compare(id) }
 }
 
-func recordsAt(owner dynamic.Name) span[dynamic.Record] {
+func recordsAt(owner dynamic.Name) Span[dynamic.Record] {
 	return func(r *dynamic.Record) int { return strings.Compare(string(r.Owner), string(owner)) }
 }
 
 // recordsFrom selects the records at and below a name.
-func recordsFrom(owner dynamic.Name) span[dynamic.Record] {
+func recordsFrom(owner dynamic.Name) Span[dynamic.Record] {
 	return func(r *dynamic.Record) int {
 		if strings.HasPrefix(string(r.Owner), string(owner)) {
 			return 0
@@ -94,17 +94,17 @@ func recordsFrom(owner dynamic.Name) span[dynamic.Record] {
 	}
 }
 
-func recordsOfKey(key string) span[dynamic.Record] {
+func recordsOfKey(key string) Span[dynamic.Record] {
 	return func(r *dynamic.Record) int { return strings.Compare(r.Key, key) }
 }
 
-func usageOf(key string) span[dynamic.Usage] {
+func usageOf(key string) Span[dynamic.Usage] {
 	return func(u *dynamic.Usage) int { return strings.Compare(u.Key, key) }
 }
 
 func applyChangeRecords(t *tx, c *ChangeRecords) (Result, error) {
 	if !c.Checked {
-		if err := t.takesDNS(); err != nil {
+		if err := t.requireDNSLevel(); err != nil {
 			return Result{}, err
 		}
 		key := t.tsigKeys.first(byID, tsigKeyNamed(c.Key))
@@ -135,25 +135,25 @@ func applyChangeRecords(t *tx, c *ChangeRecords) (Result, error) {
 		return Result{}, Errorf(TooLarge, "%w", refused)
 	}
 	t.touch(resRecords)
-	t.done = append(t.done, &ChangeRecords{Put: c.Put, Remove: c.Remove, Checked: true})
+	t.feed = append(t.feed, &ChangeRecords{Put: c.Put, Remove: c.Remove, Checked: true})
 	return Result{OK: true}, nil
 }
 
 func applyDropRecords(t *tx, c *DropRecords) (Result, error) {
-	if err := t.takesDNS(); err != nil && !c.Checked {
+	if err := t.requireDNSLevel(); err != nil && !c.Checked {
 		return Result{}, err
 	}
-	told := &DropRecords{Checked: true}
+	dropped := &DropRecords{Checked: true}
 	for i := range c.Records {
 		d := &c.Records[i]
 		if r := t.records.first(byID, recordWithID(&d.ID)); r != nil && r.ModifyIndex == d.ModifyIndex {
 			t.removeRecord(r)
-			told.Records = append(told.Records, *d)
+			dropped.Records = append(dropped.Records, *d)
 		}
 	}
-	if len(told.Records) > 0 {
+	if len(dropped.Records) > 0 {
 		t.touch(resRecords)
-		t.done = append(t.done, told)
+		t.feed = append(t.feed, dropped)
 	}
 	return Result{OK: true}, nil
 }
@@ -162,19 +162,19 @@ func (t *tx) putRecord(r *dynamic.Record) {
 	r.CreateIndex, r.ModifyIndex = t.index, t.index
 	if old := t.records.first(byID, recordWithID(&r.ID)); old != nil {
 		r.CreateIndex = old.CreateIndex
-		t.count(old, -1)
+		t.addUsage(old, -1)
 	}
 	put(t, &t.records, r)
-	t.count(r, 1)
+	t.addUsage(r, 1)
 }
 
 func (t *tx) removeRecord(r *dynamic.Record) {
 	remove(t, &t.records, r)
-	t.count(r, -1)
+	t.addUsage(r, -1)
 }
 
 // addUsage updates the usage of the record's key and the total usage.
-func (t *tables) count(r *dynamic.Record, by int) {
+func (t *tables) addUsage(r *dynamic.Record, by int) {
 	for _, key := range [...]string{"", r.Key} {
 		next := t.usage(key).Add(r, by)
 		if next.Records > 0 {
@@ -215,7 +215,7 @@ func (s *Snapshot) HasRecords(owner dynamic.Name) bool {
 
 // Records returns the dynamic records of one TSIG key, or all of them for an empty name. Each name comes before the
 // names below it.
-func (s *Snapshot) Records(key string) ([]*dynamic.Record, Mark) {
+func (s *Snapshot) Records(key string) ([]*dynamic.Record, QueryIndex) {
 	m := s.RecordsMark()
 	if key != "" {
 		return collect(s.records.rows(recordsByKey, recordsOfKey(key))), m
@@ -224,12 +224,12 @@ func (s *Snapshot) Records(key string) ([]*dynamic.Record, Mark) {
 }
 
 // RecordsQueryIndex returns the query index of all dynamic records.
-func (s *Snapshot) RecordsMark() Mark { return s.mark(resRecords, resRestored) }
+func (s *Snapshot) RecordsMark() QueryIndex { return s.queryIndex(resRecords, resRestored) }
 
 // ExpiredRecords returns a command that deletes expired records, or nil. It also returns when to call again. ok is
 // false if no other record expires.
 func (s *Snapshot) EndedRecords(now time.Time) (c *DropRecords, next time.Time, ok bool) {
-	for r := range s.records.rows(recordsByEnd, nil) {
+	for r := range s.records.rows(recordsByExpiry, nil) {
 		if r.Ends().After(now) {
 			return c, r.Ends(), true
 		}

@@ -85,7 +85,7 @@ func TestFollowRecords(t *testing.T) {
 	drop, _, _ := s.Snapshot().EndedRecords(noon.Add(2 * time.Hour))
 	drop.Records = drop.Records[:1]
 	apply(t, s, drop)
-	for level, records := range map[int]int{levelDNS: 1, levelDNS - 1: 0} {
+	for level, records := range map[int]int{LevelDNS: 1, LevelDNS - 1: 0} {
 		steps, head, ok := changes.Since(1)
 		if !ok {
 			t.Fatal("no steps")

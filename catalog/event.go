@@ -31,7 +31,7 @@ const ExecEvent = "_rexec"
 const (
 	MaxEvents       = 256
 	MaxEventPayload = 4 << 10
-	maxEventName    = 128
+	MaxEventName    = 128
 )
 
 // FireEvent appends an event. [Result.EventID] returns its ID.
@@ -49,11 +49,11 @@ func (*FireEvent) kind() kind { return kindFireEvent }
 
 // Validate returns an error for a malformed event or filter.
 func (c *FireEvent) Validate() error {
-	if err := c.check(); err != nil {
+	if err := c.ValidateFields(); err != nil {
 		return err
 	}
 	for _, f := range []struct{ field, text string }{{"node", c.NodeFilter}, {"service", c.ServiceFilter}, {"tag", c.TagFilter}} {
-		if _, err := Pattern(f.field, f.text); err != nil {
+		if _, err := CompilePattern(f.field, f.text); err != nil {
 			return err
 		}
 	}
@@ -62,16 +62,16 @@ func (c *FireEvent) Validate() error {
 
 // ValidateFields is Validate without compiling the filters. Its result is the same in every release, so the state can
 // use it.
-func (c *FireEvent) check() error {
+func (c *FireEvent) ValidateFields() error {
 	switch {
-	case c.Name == "" || hasControl(c.Name):
+	case c.Name == "" || HasControl(c.Name):
 		return Errorf(Invalid, "name: %q is missing or has a control character", c.Name)
-	case len(c.Name) > maxEventName:
-		return Errorf(Invalid, "name: has %d bytes, the limit is %d", len(c.Name), maxEventName)
+	case len(c.Name) > MaxEventName:
+		return Errorf(Invalid, "name: has %d bytes, the limit is %d", len(c.Name), MaxEventName)
 	case len(c.Payload) > MaxEventPayload:
 		return Errorf(TooLarge, "the payload has %d bytes, the limit is %d", len(c.Payload), MaxEventPayload)
-	case max(len(c.NodeFilter), len(c.ServiceFilter), len(c.TagFilter)) > maxPatternBytes:
-		return Errorf(Invalid, "a filter has more than %d bytes", maxPatternBytes)
+	case max(len(c.NodeFilter), len(c.ServiceFilter), len(c.TagFilter)) > MaxPatternBytes:
+		return Errorf(Invalid, "a filter has more than %d bytes", MaxPatternBytes)
 	case c.TagFilter != "" && c.ServiceFilter == "":
 		return Errorf(Invalid, "tag: a filter of tags needs one of services")
 	}
@@ -79,14 +79,14 @@ func (c *FireEvent) check() error {
 }
 
 func applyFireEvent(t *tx, c *FireEvent) (Result, error) {
-	if err := c.check(); err != nil {
+	if err := c.ValidateFields(); err != nil {
 		return Result{}, err
 	}
 	e := &Event{
 		ID: eventID(c.Seed, t.index), Name: c.Name, Payload: c.Payload,
 		NodeFilter: c.NodeFilter, ServiceFilter: c.ServiceFilter, TagFilter: c.TagFilter, Index: t.index,
 	}
-	e.compile()
+	e.Compile()
 	put(t, &t.events, e)
 	t.touch(resEvents)
 	for t.events.len() > MaxEvents {
@@ -122,7 +122,7 @@ type eventFilters struct {
 
 // Compile prepares the filters for Matches. It never fails: a filter that only another release accepts must not make
 // the rows differ.
-func (e *Event) compile() {
+func (e *Event) Compile() {
 	e.filters = &eventFilters{}
 	for _, f := range []struct {
 		text string
@@ -131,7 +131,7 @@ func (e *Event) compile() {
 		if f.text == "" {
 			continue
 		}
-		re, err := Pattern("filter", f.text)
+		re, err := CompilePattern("filter", f.text)
 		if err != nil {
 			e.filters.broken = true
 		}
@@ -155,8 +155,8 @@ func (e *Event) Concerns(node string, on []*Instance) bool {
 
 // Events returns the events that keep accepts, oldest first. The query index is that of the newest one, so it can fall
 // if keep changes its answer.
-func (s *Snapshot) Events(keep func(*Event) bool) ([]*Event, Mark) {
-	m := Mark{Index: max(1, s.versionIndex(resEventFloor)), Changed: s.watch(watchResource(resEvents))}
+func (s *Snapshot) Events(keep func(*Event) bool) ([]*Event, QueryIndex) {
+	m := QueryIndex{Index: max(1, s.versionIndex(resEventFloor)), Changed: s.watch(watchResource(resEvents))}
 	var out []*Event
 	for e := range s.events.rows(byID, nil) {
 		if !keep(e) {

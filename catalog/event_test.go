@@ -84,7 +84,7 @@ func TestEventConcerns(t *testing.T) {
 		{"(", "", "", false}, // passed by another version
 	} {
 		e := &Event{NodeFilter: tt.node, ServiceFilter: tt.service, TagFilter: tt.tag}
-		e.compile()
+		e.Compile()
 		if got := e.Concerns("n1", on); got != tt.want {
 			t.Errorf("node %q service %q tag %q: %t", tt.node, tt.service, tt.tag, got)
 		}
@@ -92,7 +92,7 @@ func TestEventConcerns(t *testing.T) {
 }
 
 func TestBadEvents(t *testing.T) {
-	long := strings.Repeat("x", maxPatternBytes+1)
+	long := strings.Repeat("x", MaxPatternBytes+1)
 	for want, c := range map[string]*FireEvent{
 		`name: "" is missing or has a control character`:     {},
 		`name: "a\nb" is missing or has a control character`: {Name: "a\nb"},
@@ -131,7 +131,7 @@ func TestPatternIsBounded(t *testing.T) {
 		`\pL+`:                   true,
 		"[^-]":                   true,
 	} {
-		if _, err := Pattern("p", text); (err == nil) != ok {
+		if _, err := CompilePattern("p", text); (err == nil) != ok {
 			t.Errorf("%.40q: %v", text, err)
 		}
 	}

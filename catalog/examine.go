@@ -41,11 +41,11 @@ func (k RowKind) String() string {
 		return "observations"
 	case recordKey:
 		return "keys"
-	case recordGrave:
+	case recordTombstone:
 		return "deleted keys"
 	case recordVersion:
 		return "indexes"
-	case recordMemory:
+	case recordDedup:
 		return "outcomes"
 	case recordAutopilot:
 		return "autopilot"
@@ -65,7 +65,7 @@ func (k RowKind) String() string {
 		return "lock delays"
 	case recordCoordinate:
 		return "coordinates"
-	case recordTurn:
+	case recordTransition:
 		return "turns of health"
 	case recordBrake:
 		return "brakes"
@@ -78,7 +78,7 @@ func (k RowKind) String() string {
 	case recordPreparedQuery:
 		return "prepared queries"
 	}
-	return cmp.Or(nameOfACL(recordKind(k)), fmt.Sprintf("kind %d", byte(k)))
+	return cmp.Or(aclRecordName(recordKind(k)), fmt.Sprintf("kind %d", byte(k)))
 }
 
 // Key returns the key of a [RowKey] row, or "" for other kinds.
@@ -91,7 +91,7 @@ func (r Row) Key() string {
 }
 
 // Summary describes a persisted state.
-type Content struct {
+type Summary struct {
 	Index  uint64 // raft index of the state
 	Level  int    // see [catalog.Level]
 	Counts Counts
@@ -100,23 +100,23 @@ type Content struct {
 // Inspect verifies a persisted state without keeping it. It fails for everything that [State.Restore] rejects, and for
 // trailing data. If visit is not nil, it is called for each row before the row is verified. A Row is valid only during
 // the call.
-func Examine(r io.Reader, visit func(Row)) (Content, error) {
-	var c Content
+func Inspect(r io.Reader, visit func(Row)) (Summary, error) {
+	var c Summary
 	in := bufio.NewReaderSize(r, 64<<10) // large enough that readPersisted reuses it instead of wrapping it
-	index, pieces, err := readPersisted(in, newDecoder(true), func(k recordKind, body []byte) {
+	index, chunks, err := readPersisted(in, newDecoder(true), func(k recordKind, body []byte) {
 		countRecord(&c.Counts, k)
 		if visit != nil {
 			visit(Row{Kind: RowKind(k), Bytes: 1 + 4 + len(body), body: body})
 		}
 	})
 	if err == nil {
-		err = atEnd(in)
+		err = expectEOF(in)
 	}
 	if err != nil {
-		return Content{}, fmt.Errorf("examine catalog: %w", err)
+		return Summary{}, fmt.Errorf("examine catalog: %w", err)
 	}
 	c.Index = index
-	for _, p := range pieces {
+	for _, p := range chunks {
 		if p.rows.level != nil {
 			c.Level = p.rows.level.Level
 		}
@@ -138,7 +138,7 @@ func countRecord(c *Counts, k recordKind) {
 }
 
 // expectEOF returns an error unless the input has ended.
-func atEnd(in *bufio.Reader) error {
+func expectEOF(in *bufio.Reader) error {
 	switch _, err := in.Peek(1); err {
 	case io.EOF:
 		return nil

@@ -13,7 +13,7 @@ func TestExamine(t *testing.T) {
 	data := persistedBytes(t, s)
 	kinds, size := map[string]int{}, 8+8+1+8+32 // what stands round the rows
 	var keys []string
-	content, err := Examine(bytes.NewReader(data), func(r Row) {
+	content, err := Inspect(bytes.NewReader(data), func(r Row) {
 		kinds[r.Kind.String()]++
 		size += r.Bytes
 		if (r.Kind == RowKey) != (r.Key() != "") {
@@ -23,7 +23,7 @@ func TestExamine(t *testing.T) {
 			keys = append(keys, r.Key())
 		}
 	})
-	if want := (Content{s.Applied(), Level, s.Snapshot().Counts()}); err != nil || content != want {
+	if want := (Summary{s.Applied(), Level, s.Snapshot().Counts()}); err != nil || content != want {
 		t.Errorf("%+v, %v, want %+v", content, err, want)
 	}
 	if size != len(data) {
@@ -45,7 +45,7 @@ func TestExamineRefuses(t *testing.T) {
 		"nothing": nil, "a foreign file": []byte("PK\x03\x04, and long enough for a header"), "a cut stream": good[:len(good)-1],
 		"a damaged stream": bytes.Replace(good, []byte("web1"), []byte("web2"), 1), "a longer stream": append(bytes.Clone(good), 0),
 	} {
-		if content, err := Examine(bytes.NewReader(data), nil); err == nil || content != (Content{}) {
+		if content, err := Inspect(bytes.NewReader(data), nil); err == nil || content != (Summary{}) {
 			t.Errorf("%s: %+v, %v", what, content, err)
 		}
 	}
@@ -54,9 +54,9 @@ func TestExamineRefuses(t *testing.T) {
 func TestRowKindsHaveNames(t *testing.T) {
 	seen := map[string]bool{}
 	for _, k := range []recordKind{
-		recordNode, recordInstance, recordCheck, recordKey, recordGrave, recordVersion,
-		recordMemory, recordAutopilot, recordLineage, recordSession, recordDelay, recordCoordinate, recordObserved,
-		recordTurn, recordBrake, recordEvent, recordPreparedQuery,
+		recordNode, recordInstance, recordCheck, recordKey, recordTombstone, recordVersion,
+		recordDedup, recordAutopilot, recordLineage, recordSession, recordDelay, recordCoordinate, recordObserved,
+		recordTransition, recordBrake, recordEvent, recordPreparedQuery,
 		recordToken, recordPolicy, recordRole, recordBootstrap,
 	} {
 		name := RowKind(k).String()

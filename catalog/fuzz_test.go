@@ -28,7 +28,7 @@ func FuzzRowJSON(f *testing.F) {
 		sameAsJSON(t, text, writeCheck, readCheck)
 		sameAsJSON(t, text, writeVersion, readVersion)
 		for _, k := range []kind{kindRegister, kindSetStatus, kindSetKey, kindDeleteKey} {
-			if got, plain := decodePlain(k, text); plain {
+			if got, plain := decodeFast(k, text); plain {
 				want := newCommand(k)
 				if err := json.Unmarshal(text, want); err != nil || !reflect.DeepEqual(got, want) {
 					t.Fatalf("%T: read %+v, want %+v, %v", want, got, want, err)

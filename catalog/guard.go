@@ -49,7 +49,9 @@ func (g *Guard) Window() time.Duration {
 func (g *Guard) Equal(o *Guard) bool { return g == o || g != nil && o != nil && *g == *o }
 
 // TracksFailures reports whether answers depend on recent failures of the instance.
-func (g *Guard) remembers() bool { return g.BrakePercent > 0 || g.WhenAllCritical == AnswerLastPassing }
+func (g *Guard) TracksFailures() bool {
+	return g.BrakePercent > 0 || g.WhenAllCritical == AnswerLastPassing
+}
 
 // Validate returns all errors in a guard.
 func (g *Guard) Validate() Problems {
@@ -73,7 +75,7 @@ func (g *Guard) Validate() Problems {
 
 // HealthTransition records that a guarded instance recently failed or recovered. The state has no clock, so the row
 // stays until the leader's timer commits an AdvanceTransitions command.
-type Turn struct {
+type HealthTransition struct {
 	Node    string
 	ID      string
 	Service string
@@ -100,12 +102,12 @@ type Brake struct {
 }
 
 // AdvanceTransitions expires recorded failures and advances slow starts.
-type TendTurns struct {
-	Turns []TurnOf `json:"Turns"`
+type AdvanceTransitions struct {
+	Turns []TransitionRef `json:"Turns"`
 }
 
 // TransitionRef names a health transition. For a slow start, Step is the next step, and RampSteps ends it.
-type TurnOf struct {
+type TransitionRef struct {
 	Node  string
 	ID    string
 	Index uint64
@@ -118,5 +120,5 @@ type LiftBrake struct {
 	Service string
 }
 
-func (*TendTurns) kind() kind { return kindTendTurns }
-func (*LiftBrake) kind() kind { return kindLiftBrake }
+func (*AdvanceTransitions) kind() kind { return kindAdvanceTransitions }
+func (*LiftBrake) kind() kind          { return kindLiftBrake }

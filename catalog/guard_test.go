@@ -27,7 +27,7 @@ func guardScript(t testing.TB, s *State, g *Guard, script string) {
 				if turn == nil {
 					t.Fatalf("%q: %s has not turned", line, n)
 				}
-				return &TendTurns{Turns: []TurnOf{{Node: n, ID: "web", Index: turn.Index, Step: step}}}
+				return &AdvanceTransitions{Turns: []TransitionRef{{Node: n, ID: "web", Index: turn.Index, Step: step}}}
 			}
 			var c Command
 			switch words[0] {
@@ -172,12 +172,12 @@ func TestGuardIsWatched(t *testing.T) {
 func TestGuardsAreReplicated(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, again := New(), New()
-		f := &follower{source: s, copy: New(), changes: s.Changes()}
+		f := &follower{source: s, follower: New(), changes: s.Changes()}
 		g := &Guard{
 			WhenAllCritical: rapid.SampledFrom([]AllCritical{"", AnswerLastPassing}).Draw(t, "when"),
 			BrakePercent:    rapid.IntRange(0, 99).Draw(t, "percent"), SlowStart: minSlowStart,
 		}
-		var steps []Step
+		var steps []LogEntry
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			index := s.Applied() + 1
 			c := drawCommand(t, index)
@@ -191,12 +191,12 @@ func TestGuardsAreReplicated(t *testing.T) {
 			}
 			if turns, _ := s.Snapshot().Turns(); len(turns) > 0 && rapid.IntRange(0, 4).Draw(t, "tend") == 0 {
 				r := rapid.SampledFrom(turns).Draw(t, "turn")
-				c = &TendTurns{Turns: []TurnOf{{r.Node, r.ID, r.Index, r.Step + 1}}}
+				c = &AdvanceTransitions{Turns: []TransitionRef{{r.Node, r.ID, r.Index, r.Step + 1}}}
 			}
 			if brakes, _ := s.Snapshot().Brakes(); len(brakes) > 0 && rapid.IntRange(0, 4).Draw(t, "lift") == 0 {
 				c = &LiftBrake{Service: brakes[0].Service}
 			}
-			steps = append(steps, Step{index, c})
+			steps = append(steps, LogEntry{index, c})
 			s.ApplyAll(steps[len(steps)-1:])
 			checkGuards(t, s.Snapshot())
 		}
@@ -210,7 +210,7 @@ func TestGuardsAreReplicated(t *testing.T) {
 		if err := restored.Restore(bytes.NewReader(want)); err != nil {
 			t.Fatal(err)
 		}
-		for what, other := range map[string]*State{"applied at once": again, "followed": f.copy, "restored": restored} {
+		for what, other := range map[string]*State{"applied at once": again, "followed": f.follower, "restored": restored} {
 			if got := discovery(t, other.Snapshot()); !bytes.Equal(got, want) {
 				t.Fatalf("%s it is\n%q, want\n%q", what, got, want)
 			}
@@ -221,23 +221,23 @@ func TestGuardsAreReplicated(t *testing.T) {
 // checkGuards holds what guards remember against the rows as they are.
 func checkGuards(t *rapid.T, s *Snapshot) {
 	turns, _ := s.Turns()
-	fell := map[string]int{}
+	failed := map[string]int{}
 	for _, r := range turns {
 		i := s.Instance(r.Node, r.ID)
 		if i == nil || i.Guard == nil || !EqualFold(i.Name, r.Service) {
 			t.Fatalf("%+v is of %+v", r, i)
 		}
 		e := s.EntryOf(i)
-		if r.Fell != (e.Status() == Critical) || !r.Fell && !e.Status().healthy() {
+		if r.Fell != (e.Status() == Critical) || !r.Fell && !e.Status().Healthy() {
 			t.Fatalf("%+v is %s", r, e.Status())
 		}
 		if r.Fell {
-			fell[Fold(r.Service)]++
+			failed[Fold(r.Service)]++
 		}
 	}
 	brakes, _ := s.Brakes()
 	for _, b := range brakes {
-		if fell[Fold(b.Service)] == 0 {
+		if failed[Fold(b.Service)] == 0 {
 			t.Fatalf("%+v keeps nothing", b)
 		}
 	}

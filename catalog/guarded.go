@@ -3,7 +3,7 @@ package catalog
 import "net/netip"
 
 // restrictedNetworks lead to an agent's own host or to cloud metadata services, which hand out credentials.
-var guarded = []struct {
+var restrictedNetworks = []struct {
 	network netip.Prefix
 	what    string
 }{
@@ -23,7 +23,7 @@ var guarded = []struct {
 }
 
 // translatedNetworks embed an IPv4 address at a byte offset.
-var translated = []struct {
+var translatedNetworks = []struct {
 	network netip.Prefix
 	at      int
 }{
@@ -35,20 +35,20 @@ var translated = []struct {
 // RestrictedAddress describes an address that only the agent's operator may make it contact. It returns "" for an
 // unrestricted address. An address that embeds an IPv4 address is treated as that address. open, which may be nil,
 // exempts addresses in either form.
-func Guarded(a netip.Addr, open func(netip.Addr) bool) (what string) {
+func RestrictedAddress(a netip.Addr, open func(netip.Addr) bool) (what string) {
 	a = a.Unmap().WithZone("")
 	if open != nil && open(a) {
 		return ""
 	}
-	for _, g := range guarded {
+	for _, g := range restrictedNetworks {
 		if g.network.Contains(a) {
 			return g.what
 		}
 	}
-	for _, t := range translated {
+	for _, t := range translatedNetworks {
 		if t.network.Contains(a) {
 			b := a.As16()
-			return Guarded(netip.AddrFrom4([4]byte(b[t.at:t.at+4])), open)
+			return RestrictedAddress(netip.AddrFrom4([4]byte(b[t.at:t.at+4])), open)
 		}
 	}
 	return ""

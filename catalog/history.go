@@ -83,9 +83,9 @@ func (s *State) Continue(index uint64, h History) error {
 	for v := range s.Snapshot().versions.rows(byID, nil) {
 		t.versions.put(t.batch, &version{v.Resource, v.Index})
 	}
-	t.lift(index)
+	t.raiseIndexes(index)
 	t.setHistory(h)
-	t.liftZone(index)
-	s.commit(t.tables, index, func() { s.watches.tellAll(t.batch) })
+	t.resetZoneIndex(index)
+	s.replace(t.tables, index, func() { s.watches.notifyAll(t.batch) })
 	return nil
 }

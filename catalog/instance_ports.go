@@ -43,7 +43,7 @@ func validatePorts(p *Problems, port int, ports []ServicePort) {
 		switch name := Fold(x.Name); {
 		case strings.TrimSpace(name) == "":
 			p.add(at+".name", "is missing")
-		case hasControl(name):
+		case HasControl(name):
 			p.add(at+".name", "contains a control character")
 		case seen[name]:
 			p.add(at+".name", "%q is the name of another port, too", x.Name)

@@ -58,13 +58,13 @@ func applySetLevel(t *tx, c *SetLevel) (Result, error) {
 		return Result{}, nil
 	}
 	if t.level == 0 {
-		t.mixTag = t.sumForMixTag()
+		t.mixTag = t.computeMixTag()
 	}
 	t.level, t.lineage = c.Level, c.Lineage
-	if t.zone == nil && t.level >= levelDNS {
+	if t.zone == nil && t.level >= LevelDNS {
 		t.setZone(&Zone{})
 	}
-	t.tell(watchHistory())
+	t.notify(watchHistory())
 	return Result{OK: true}, nil
 }
 
@@ -76,7 +76,7 @@ type levelRecord struct {
 }
 
 // computeMixTag hashes the rows as release dd41eac does.
-func (t *tables) sumForMixTag() uint64 {
+func (t *tables) computeMixTag() uint64 {
 	h := fnv.New64a()
 	add := func(index uint64, names ...string) {
 		h.Write(binary.BigEndian.AppendUint64(nil, index))

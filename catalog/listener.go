@@ -2,20 +2,20 @@ package catalog
 
 // ListenerState says whether an agent watches the listening socket of a check's target. A watched check is probed
 // immediately when the socket closes or opens. Empty means unknown, or that the check has no such socket.
-type Listener string
+type ListenerState string
 
 // The states of a listener.
 const (
-	ListenerWatched     Listener = "watched"
-	ListenerClosed      Listener = "closed"
-	ListenerHidden      Listener = "hidden"
-	ListenerRemote      Listener = "remote"
-	ListenerUnavailable Listener = "unavailable"
-	ListenerOff         Listener = "off"
+	ListenerWatched     ListenerState = "watched"
+	ListenerClosed      ListenerState = "closed"
+	ListenerHidden      ListenerState = "hidden"
+	ListenerRemote      ListenerState = "remote"
+	ListenerUnavailable ListenerState = "unavailable"
+	ListenerOff         ListenerState = "off"
 )
 
 // Describe explains the state to an operator.
-func (l Listener) Describe() string {
+func (l ListenerState) Describe() string {
 	const interval = "The check runs only at its interval: "
 	switch l {
 	case ListenerWatched:

@@ -13,7 +13,7 @@ const maxLocality = 128
 func (l *Locality) Validate() Problems {
 	var p Problems
 	for _, part := range []struct{ field, name string }{{"region", l.Region}, {"zone", l.Zone}} {
-		if len(part.name) > maxLocality || hasControl(part.name) {
+		if len(part.name) > maxLocality || HasControl(part.name) {
 			p.add(part.field, "%.40q is over %d bytes or has a control character", part.name, maxLocality)
 		}
 	}
@@ -24,9 +24,9 @@ func (l *Locality) Validate() Problems {
 }
 
 // Equal reports whether both name the same place. Nil equals the zero value.
-func (l *Locality) Equal(o *Locality) bool { return l.said() == o.said() }
+func (l *Locality) Equal(o *Locality) bool { return l.orZero() == o.orZero() }
 
-func (l *Locality) said() Locality {
+func (l *Locality) orZero() Locality {
 	if l == nil {
 		return Locality{}
 	}
@@ -56,8 +56,8 @@ func (l Locality) To(o Locality) Tier {
 
 // Locality returns the instance's locality, or else its node's.
 func (e *Entry) Locality() Locality {
-	if own := e.Instance.Locality.said(); own != (Locality{}) {
+	if own := e.Instance.Locality.orZero(); own != (Locality{}) {
 		return own
 	}
-	return e.Node.Locality.said()
+	return e.Node.Locality.orZero()
 }

@@ -54,7 +54,7 @@ func TestLocalityValidate(t *testing.T) {
 		}
 	}
 	a, b := &Instance{Locality: &Locality{"eu", "a"}}, &Instance{}
-	if a.SameAs(b) || !b.SameAs(&Instance{Locality: &Locality{}}) || (&Node{Locality: a.Locality}).sameAs(&Node{}) {
+	if a.SameAs(b) || !b.SameAs(&Instance{Locality: &Locality{}}) || (&Node{Locality: a.Locality}).SameAs(&Node{}) {
 		t.Error("localities are not compared")
 	}
 }

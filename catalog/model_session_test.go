@@ -129,7 +129,7 @@ func drawLock(t *rapid.T, node string, key []byte, at uint64) Command {
 	case 0:
 		return &DestroySession{ID: id}
 	case 1:
-		return &EndDelays{Delays: []DelayOf{{Key: key, Index: at}}}
+		return &EndDelays{Delays: []DelayRef{{Key: key, Index: at}}}
 	case 2, 3, 4:
 		s := Session{ID: id, Node: node, Behavior: rapid.SampledFrom([]Behavior{ReleaseKeys, DeleteKeys}).Draw(t, "behavior")}
 		s.LockDelay = time.Duration(rapid.IntRange(0, 1).Draw(t, "delay")) * time.Second
@@ -144,7 +144,7 @@ func drawLock(t *rapid.T, node string, key []byte, at uint64) Command {
 	}
 }
 
-func markSessions(s *Snapshot, out map[string]Mark) {
+func markSessions(s *Snapshot, out map[string]QueryIndex) {
 	_, out["sessions"] = s.Sessions()
 	for _, n := range modelNodes {
 		_, out["sessions on "+n] = s.SessionsOn(n)

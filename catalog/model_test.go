@@ -192,7 +192,7 @@ func (m *model) diffService(s *Snapshot, service string) error {
 			}
 			worst := Passing
 			for _, k := range m.checks[node] {
-				if (k.service == id || k.service == "") && k.status.rank() > worst.rank() {
+				if (k.service == id || k.service == "") && k.status.Rank() > worst.Rank() {
 					worst = k.status
 				}
 			}
@@ -279,8 +279,8 @@ func drawRegister(t *rapid.T, node string) *Register {
 }
 
 // marks reads the index of every resource a client could watch.
-func marks(s *Snapshot) map[string]Mark {
-	out := map[string]Mark{}
+func marks(s *Snapshot) map[string]QueryIndex {
+	out := map[string]QueryIndex{}
 	_, out["nodes"] = s.Nodes()
 	_, out["services"] = s.Services()
 	_, out["checks"] = s.ChecksIn("any")
@@ -391,20 +391,20 @@ func TestStateAgainstModel(t *testing.T) {
 	})
 }
 
-func checkMarks(t *rapid.T, was, is map[string]Mark, said, says map[string]string) {
+func checkMarks(t *rapid.T, was, is map[string]QueryIndex, reports, says map[string]string) {
 	for what, old := range was {
 		now := is[what]
 		if now.Index < old.Index || now.Index < 1 {
 			t.Fatalf("index of %s fell from %d to %d", what, old.Index, now.Index)
 		}
-		if said[what] == says[what] {
+		if reports[what] == says[what] {
 			continue
 		}
 		if now.Index == old.Index {
-			t.Fatalf("%s changed from %q to %q, its index stayed %d", what, said[what], says[what], now.Index)
+			t.Fatalf("%s changed from %q to %q, its index stayed %d", what, reports[what], says[what], now.Index)
 		}
 		if !fired(old.Changed) {
-			t.Fatalf("%s changed from %q to %q without a wake-up", what, said[what], says[what])
+			t.Fatalf("%s changed from %q to %q without a wake-up", what, reports[what], says[what])
 		}
 	}
 }

@@ -23,7 +23,7 @@ func ValidName(name string) error {
 	switch {
 	case name == "":
 		return Errorf(Invalid, "is missing")
-	case hasControl(name):
+	case HasControl(name):
 		return Errorf(Invalid, "%q contains a control character", name)
 	case !utf8.ValidString(name):
 		return Errorf(Invalid, "%q is not UTF-8", name)
@@ -92,21 +92,21 @@ func Fold(s string) string {
 }
 
 // EqualFold reports whether Fold(a) == Fold(b), without an allocation.
-func EqualFold(a, b string) bool { return len(a) == len(b) && compareFold(a, b) == 0 }
+func EqualFold(a, b string) bool { return len(a) == len(b) && CompareFold(a, b) == 0 }
 
 // CompareFold is strings.Compare of Fold(a) and Fold(b), without an allocation.
-func compareFold(a, b string) int {
+func CompareFold(a, b string) int {
 	n := min(len(a), len(b))
 	i := 0
 	for ; i+8 <= n; i += 8 {
-		if differ := eightOctets(a[i:]) ^ eightOctets(b[i:]); differ != 0 {
+		if differ := load64(a[i:]) ^ load64(b[i:]); differ != 0 {
 			i += bits.TrailingZeros64(differ) / 8
 			break
 		}
 	}
 	for ; i < n; i++ {
 		if x, y := a[i], b[i]; x != y {
-			if x, y = foldOctet(x), foldOctet(y); x != y {
+			if x, y = FoldByte(x), FoldByte(y); x != y {
 				return cmp.Compare(x, y)
 			}
 		}
@@ -115,13 +115,13 @@ func compareFold(a, b string) int {
 }
 
 // load64 returns the first eight bytes of s as a number. It compiles to one load.
-func eightOctets(s string) uint64 {
+func load64(s string) uint64 {
 	_ = s[7]
 	return uint64(s[0]) | uint64(s[1])<<8 | uint64(s[2])<<16 | uint64(s[3])<<24 |
 		uint64(s[4])<<32 | uint64(s[5])<<40 | uint64(s[6])<<48 | uint64(s[7])<<56
 }
 
-func foldOctet(c byte) byte {
+func FoldByte(c byte) byte {
 	if 'A' <= c && c <= 'Z' {
 		c += 'a' - 'A'
 	}

@@ -16,7 +16,7 @@ type Node struct {
 }
 
 // SameAs reports whether two nodes are equal apart from their indexes.
-func (n *Node) sameAs(o *Node) bool {
+func (n *Node) SameAs(o *Node) bool {
 	return n.ID == o.ID && n.Name == o.Name && n.Address == o.Address && n.Datacenter == o.Datacenter &&
 		maps.Equal(n.TaggedAddresses, o.TaggedAddresses) && maps.Equal(n.Meta, o.Meta) && n.Locality.Equal(o.Locality)
 }

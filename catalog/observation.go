@@ -37,48 +37,48 @@ type Observe struct {
 
 // medianStatus returns a check's next status from its current one, the reports of the observers that do not abstain,
 // and the expected number of reports. It sorts reports in place.
-func decide(now Status, said []Status, expected int) Status {
-	if len(said)*2 <= expected || len(said) == 0 {
+func medianStatus(now Status, reports []Status, expected int) Status {
+	if len(reports)*2 <= expected || len(reports) == 0 {
 		return now
 	}
-	slices.SortFunc(said, func(a, b Status) int { return a.rank() - b.rank() })
-	lower, upper := said[(len(said)-1)/2], said[len(said)/2]
+	slices.SortFunc(reports, func(a, b Status) int { return a.Rank() - b.Rank() })
+	lower, upper := reports[(len(reports)-1)/2], reports[len(reports)/2]
 	switch {
-	case now.rank() < lower.rank():
+	case now.Rank() < lower.Rank():
 		return lower
-	case now.rank() > upper.rank():
+	case now.Rank() > upper.Rank():
 		return upper
 	}
 	return now
 }
 
 // aggregatedStatus returns the status and output that a check's observations call for.
-func (t *tables) decided(c *Check) (status Status, output string) {
-	expected := t.expected(c)
-	var said []Status
+func (t *tables) aggregatedStatus(c *Check) (status Status, output string) {
+	expected := t.expectedObservers(c)
+	var reports []Status
 	for o := range t.observations.rows(byID, observationsOf(c.Node, c.ID)) {
 		if o.Status == "" {
 			expected--
 		} else {
-			said = append(said, o.Status)
+			reports = append(reports, o.Status)
 		}
 	}
-	status, output = decide(c.Status, said, expected), c.Output
-	var speaker *Observation
+	status, output = medianStatus(c.Status, reports, expected), c.Output
+	var source *Observation
 	for o := range t.observations.rows(byID, observationsOf(c.Node, c.ID)) {
-		if o.Status == status && (speaker == nil || EqualFold(o.Observer, c.Node)) {
-			speaker = o
+		if o.Status == status && (source == nil || EqualFold(o.Observer, c.Node)) {
+			source = o
 		}
 	}
-	if speaker != nil && len(said)*2 > expected {
-		output = speaker.Output
+	if source != nil && len(reports)*2 > expected {
+		output = source.Output
 	}
 	return status, output
 }
 
 // expectedObservers returns how many observers a check should have, including the node's own agent: the requested
 // number, or the number available if that is lower.
-func (t *tables) expected(c *Check) int {
+func (t *tables) expectedObservers(c *Check) int {
 	others, n := max(c.Definition.Observers, 1), 0
 	switch health := t.check(c.Node, SerfHealth); {
 	case health == nil:

@@ -4,7 +4,7 @@ import "muster/catalog/acl"
 
 // observedServices requires read on every service that an observer's result can remove from DNS. An agent's node
 // identity grants that. Abstaining and withdrawing need nothing, so an observer without the permission can say so.
-func (p permit) observedServices(c *Observe) error {
+func (p authorizer) observedServices(c *Observe) error {
 	k := p.check(c.Node, c.CheckID)
 	if k == nil || c.Withdraw || c.Status == "" {
 		return nil

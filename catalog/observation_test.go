@@ -43,7 +43,7 @@ func TestDecide(t *testing.T) {
 		{"p", "ppccc", 5, "c"}, {"c", "pppcc", 5, "p"}, // five
 		{"p", "cc", 1, "c"}, // more than there should be: one has yet to withdraw
 	} {
-		got := decide(spelt(c.now)[0], spelt(c.said), c.expected)
+		got := medianStatus(spelt(c.now)[0], spelt(c.said), c.expected)
 		if got != spelt(c.want)[0] {
 			t.Errorf("now %s, said %q of %d: %s", c.now, c.said, c.expected, got)
 		}
@@ -273,7 +273,7 @@ func TestSettledIsTouched(t *testing.T) {
 	at := s.Applied()
 	apply(t, s, sees("a2", Passing), &Deregister{Node: "a1"}, health("a2", Critical))
 	steps, _, _ := s.Changes().Since(at)
-	var touched []Touched
+	var touched []RowRef
 	for _, step := range steps[1:] {
 		var err error
 		if touched, err = step.Touched(touched); err != nil {
@@ -283,7 +283,7 @@ func TestSettledIsTouched(t *testing.T) {
 	if k := s.Snapshot().Check("ext", "up"); k.Status != Critical {
 		t.Fatal(k.Status)
 	}
-	if !slices.Contains(touched, Touched{Node: "ext", CheckID: "up"}) {
+	if !slices.Contains(touched, RowRef{Node: "ext", CheckID: "up"}) {
 		t.Errorf("touched %v", touched)
 	}
 }

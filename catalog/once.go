@@ -26,21 +26,21 @@ type Once struct {
 //
 // An outcome takes 142 bytes (BenchmarkDedupTable). A full window of KV writes takes 9 MiB of memory and 5 MiB of a
 // snapshot; see also maxDedupBytes.
-const RememberedSpan = 1 << 16
+const DedupWindow = 1 << 16
 
 // maxDedupBytes bounds the estimated memory of all outcomes. About 16,000 transaction results fit. The oldest are
 // dropped first.
-const maxRememberedBytes = 64 << 20
+const maxDedupBytes = 64 << 20
 
 // maxDedupEvictions bounds how many expired outcomes one Once drops. Many expire together after a period with only
 // other commands.
-const maxForgotten = 8
+const maxDedupEvictions = 8
 
 // maxDedupData is the largest Result.Data that is remembered. A retry of a larger one gets no data.
-const maxRememberedData = 4 << 10
+const maxDedupData = 4 << 10
 
 // dedupEntry is the remembered outcome of a Once.
-type memory struct {
+type dedupEntry struct {
 	ID     [16]byte
 	Index  uint64 // raft index of the latest attempt
 	Result Result
@@ -54,10 +54,10 @@ func applyOnce(t *tx, c *Once) (Result, error) {
 	case *Once:
 		return Result{}, Errorf(Invalid, "a once holds a once")
 	}
-	if m := t.memory(c.ID); m != nil {
+	if m := t.dedupEntry(c.ID); m != nil {
 		again := *m
 		again.Index = t.index // restart the window, because another retry may follow
-		put(t, &t.memories, &again)
+		put(t, &t.dedup, &again)
 		return m.Result, m.Err
 	}
 	if v := t.version(resOnceFloor); c.Origin > 0 && v != nil && c.Origin < v.Index {
@@ -65,36 +65,36 @@ func applyOnce(t *tx, c *Once) (Result, error) {
 	}
 	res, err := t.run(c.Command)
 	kept := res
-	if len(kept.Data) > maxRememberedData {
+	if len(kept.Data) > maxDedupData {
 		kept.Data = nil
 	}
-	m := &memory{ID: c.ID, Index: t.index, Result: kept, Err: err}
-	put(t, &t.memories, m)
-	t.remembered += m.charge()
-	t.forgetOutcomes()
+	m := &dedupEntry{ID: c.ID, Index: t.index, Result: kept, Err: err}
+	put(t, &t.dedup, m)
+	t.dedupBytes += m.cost()
+	t.evictOutcomes()
 	return res, err
 }
 
 // evictOutcomes drops the oldest outcomes. Its choice depends only on the log.
-func (t *tx) forgetOutcomes() {
+func (t *tx) evictOutcomes() {
 	for n := 0; ; n++ {
-		oldest := t.memories.first(memoriesByAge, nil)
-		late := t.index-oldest.Index > RememberedSpan && n < maxForgotten
-		if !late && t.remembered <= maxRememberedBytes {
+		oldest := t.dedup.first(dedupByAge, nil)
+		late := t.index-oldest.Index > DedupWindow && n < maxDedupEvictions
+		if !late && t.dedupBytes <= maxDedupBytes {
 			return
 		}
-		remove(t, &t.memories, oldest)
+		remove(t, &t.dedup, oldest)
 		put(t, &t.versions, &version{Resource: resOnceFloor, Index: oldest.Index})
-		t.remembered -= oldest.charge()
+		t.dedupBytes -= oldest.cost()
 	}
 }
 
 // cost is an upper bound of an outcome's memory. It ignores the length of Data, which may be encoded differently after
 // a restart.
-func (m *memory) charge() int {
+func (m *dedupEntry) cost() int {
 	bytes := 256 + 64*len(m.Result.Batch)
 	if len(m.Result.Data) > 0 {
-		bytes += maxRememberedData
+		bytes += maxDedupData
 	}
 	return bytes
 }
@@ -141,7 +141,7 @@ func (c *Once) UnmarshalJSON(data []byte) error {
 }
 
 // dedupRecord is the persisted form of a dedupEntry.
-type memoryRecord struct {
+type dedupRecord struct {
 	ID    string // hex
 	Index uint64
 	Whole outcomeRecord
@@ -156,15 +156,15 @@ type outcomeRecord struct {
 	Text string `json:",omitempty"`
 }
 
-func recordOf(m *memory) any {
-	r := &memoryRecord{ID: hex.EncodeToString(m.ID[:]), Index: m.Index, Whole: recordOutcome(m.Result.OK, m.Err), Data: m.Result.Data}
+func encodeDedupEntry(m *dedupEntry) any {
+	r := &dedupRecord{ID: hex.EncodeToString(m.ID[:]), Index: m.Index, Whole: encodeOutcome(m.Result.OK, m.Err), Data: m.Result.Data}
 	for _, o := range m.Result.Batch {
-		r.Batch = append(r.Batch, recordOutcome(o.OK, o.Err))
+		r.Batch = append(r.Batch, encodeOutcome(o.OK, o.Err))
 	}
 	return r
 }
 
-func recordOutcome(ok bool, err error) outcomeRecord {
+func encodeOutcome(ok bool, err error) outcomeRecord {
 	r := outcomeRecord{OK: ok}
 	if err != nil {
 		r.Code, r.Text = CodeOf(err), err.Error()
@@ -172,12 +172,12 @@ func recordOutcome(ok bool, err error) outcomeRecord {
 	return r
 }
 
-func (r *memoryRecord) memory() (*memory, error) {
+func (r *dedupRecord) entry() (*dedupEntry, error) {
 	id, err := ParseID(r.ID)
 	if err != nil {
 		return nil, err
 	}
-	m := &memory{ID: id, Index: r.Index, Result: Result{OK: r.Whole.OK, Data: r.Data}, Err: r.Whole.err()}
+	m := &dedupEntry{ID: id, Index: r.Index, Result: Result{OK: r.Whole.OK, Data: r.Data}, Err: r.Whole.err()}
 	for _, o := range r.Batch {
 		m.Result.Batch = append(m.Result.Batch, Outcome{OK: o.OK, Err: o.err()})
 	}

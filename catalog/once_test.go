@@ -43,9 +43,9 @@ func TestOnce(t *testing.T) {
 				if got := outcomeText(s.Apply(9, again)); got != tt.want {
 					t.Errorf("again: %s, want %s", got, tt.want)
 				}
-				for what, said := range answers(s.Snapshot()) {
-					if said != before[what] {
-						t.Errorf("%s was changed to %s", what, said)
+				for what, reports := range answers(s.Snapshot()) {
+					if reports != before[what] {
+						t.Errorf("%s was changed to %s", what, reports)
 					}
 				}
 				if got := outcomeText(s.Apply(10, once(2, &SetKey{Key: []byte("other")}))); got != "ok true" {
@@ -108,23 +108,23 @@ func TestOnceIsForgotten(t *testing.T) {
 		for i := range 20 {
 			at(uint64(10+i), i, fmt.Sprint(i))
 		}
-		at(10+RememberedSpan, 0, "19") // the first one again
-		at(11+RememberedSpan, 100, "100")
-		at(11+2*RememberedSpan, 0, "100") // it has come since
-		if n := s.Snapshot().memories.len(); n != 21 {
+		at(10+DedupWindow, 0, "19") // the first one again
+		at(11+DedupWindow, 100, "100")
+		at(11+2*DedupWindow, 0, "100") // it has come since
+		if n := s.Snapshot().dedup.len(); n != 21 {
 			t.Errorf("%d are remembered; a repetition makes no room", n)
 		}
-		at(20+2*RememberedSpan, 101, "101")
-		if n := s.Snapshot().memories.len(); n != 22-maxForgotten {
-			t.Errorf("%d are remembered, want so few less: %d", n, maxForgotten)
+		at(20+2*DedupWindow, 101, "101")
+		if n := s.Snapshot().dedup.len(); n != 22-maxDedupEvictions {
+			t.Errorf("%d are remembered, want so few less: %d", n, maxDedupEvictions)
 		}
 		for i := range 3 {
-			at(uint64(21+2*RememberedSpan+i), 200+i, fmt.Sprint(200+i))
+			at(uint64(21+2*DedupWindow+i), 200+i, fmt.Sprint(200+i))
 		}
-		if n := s.Snapshot().memories.len(); n != 5 { // 0, 101, 200, 201 and 202
+		if n := s.Snapshot().dedup.len(); n != 5 { // 0, 101, 200, 201 and 202
 			t.Errorf("%d are remembered", n)
 		}
-		at(30+2*RememberedSpan, 5, "5")
+		at(30+2*DedupWindow, 5, "5")
 	}
 }
 
@@ -133,24 +133,24 @@ func TestOnceIsForgotten(t *testing.T) {
 func TestOnceIsBounded(t *testing.T) {
 	s := New()
 	apply(t, s, numbered(0))
-	const each = 256 + maxRememberedData // an outcome with data
-	const fit = maxRememberedBytes / each
+	const each = 256 + maxDedupData // an outcome with data
+	const fit = maxDedupBytes / each
 	for i := range fit + 1 {
 		o := numbered(i + 1)
 		o.Command = &FireEvent{Name: "deploy", Seed: uint64(i)}
 		apply(t, s, o)
 	}
-	n, charged := s.Snapshot().memories.len(), s.current.Load().remembered
+	n, charged := s.Snapshot().dedup.len(), s.current.Load().dedupBytes
 	if n != fit || charged != fit*each {
 		t.Errorf("%d are remembered, charged with %d bytes", n, charged)
 	}
-	if after := restoredFrom(t, s).current.Load().remembered; after != charged {
+	if after := restoredFrom(t, s).current.Load().dedupBytes; after != charged {
 		t.Errorf("charged with %d bytes after a restart, %d before", after, charged)
 	}
 }
 
-// BenchmarkRemembered reports what the outcomes of a whole span keep of the heap, and take of a snapshot.
-func BenchmarkRemembered(b *testing.B) {
+// BenchmarkDedupTable reports what the outcomes of a whole span keep of the heap, and take of a snapshot.
+func BenchmarkDedupTable(b *testing.B) {
 	for b.Loop() {
 		s := New()
 		if _, err := s.Apply(1, numbered(0)); err != nil {
@@ -163,13 +163,13 @@ func BenchmarkRemembered(b *testing.B) {
 			return m.HeapAlloc
 		}
 		before, saved := heap(), len(persistedBytes(b, s))
-		for i := range RememberedSpan {
+		for i := range DedupWindow {
 			if _, err := s.Apply(uint64(i+2), numbered(i+1)); err != nil {
 				b.Fatal(err)
 			}
 		}
-		b.ReportMetric(float64(heap()-before)/RememberedSpan, "heap-B/outcome")
-		b.ReportMetric(float64(len(persistedBytes(b, s))-saved)/RememberedSpan, "snapshot-B/outcome")
+		b.ReportMetric(float64(heap()-before)/DedupWindow, "heap-B/outcome")
+		b.ReportMetric(float64(len(persistedBytes(b, s))-saved)/DedupWindow, "snapshot-B/outcome")
 		runtime.KeepAlive(s)
 	}
 }
@@ -295,7 +295,7 @@ func TestOnceComesTooLate(t *testing.T) {
 			t.Errorf("%d of %d at %d: %+v, %v; want %v", c.ID[0], c.Origin, index, res, err, want)
 		}
 	}
-	const span = RememberedSpan
+	const span = DedupWindow
 	at(10, write(1, 8), nil)
 	at(20, write(2, 8), nil)
 	at(span, write(2, 8), nil) // remembered, whatever its origin

@@ -17,8 +17,8 @@ const (
 
 // packCheck leaves the definition unpacked. Few checks have one, and their observers read it constantly.
 func packCheck(c *Check) *checkRow {
-	var room [packedRoom]byte
-	w := packed.NewWriter(room[:])
+	var buf [packBufferBytes]byte
+	w := packed.NewWriter(buf[:])
 	for _, text := range [...]string{c.Node, c.ID, c.ServiceID, c.ServiceName, string(c.Status), c.Type, c.Interval, c.Timeout, c.Notes} {
 		w.Text(text)
 	}
@@ -47,19 +47,19 @@ func unpackCheck(row *checkRow) *Check {
 	return c
 }
 
-func packingOfChecks() *packing[Check] {
+func checksPacking() *packing[Check] {
 	return &packing[Check]{pack: packCheck, unpack: unpackCheck,
-		watches: func(c *Check, touch func(watchKey)) { touch(watchAnyRow()); touch(watchChecksOf(c.Node, c.ServiceID)) },
-		zoned:   zonedCheck,
+		watches:     func(c *Check, touch func(watchKey)) { touch(watchAnyRow()); touch(watchChecksOf(c.Node, c.ServiceID)) },
+		beforeWrite: beforeCheckWrite,
 	}
 }
 
-func layoutOfChecks() *layout[checkRow] {
+func checksLayout() *layout[checkRow] {
 	return &layout[checkRow]{indexes: []index[checkRow]{
 		{order: byNodeAndID[Check]},
 		{order: func(a, b *checkRow) int {
 			inA, inB := a.Read(), b.Read()
-			if c := compareFold(inA.Text(), inB.Text()); c != 0 {
+			if c := CompareFold(inA.Text(), inB.Text()); c != 0 {
 				return c
 			}
 			idA, idB := inA.Text(), inB.Text()
@@ -68,6 +68,6 @@ func layoutOfChecks() *layout[checkRow] {
 			}
 			return strings.Compare(idA, idB)
 		}},
-		{order: byNodeAndID[Check], holds: func(c *checkRow) bool { return c.Extra() != nil }},
+		{order: byNodeAndID[Check], includes: func(c *checkRow) bool { return c.Extra() != nil }},
 	}}
 }

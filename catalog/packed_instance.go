@@ -20,10 +20,10 @@ const (
 
 // packInstance leaves the mesh settings unpacked.
 func packInstance(i *Instance) *instanceRow {
-	var room [packedRoom]byte
-	w := packed.NewWriter(room[:])
+	var buf [packBufferBytes]byte
+	w := packed.NewWriter(buf[:])
 	for _, key := range [...]string{
-		i.Node, i.ID, i.Name, i.Address, i.TaggedAddresses[taggedLANIPv4].Address, i.TaggedAddresses[taggedLANIPv6].Address,
+		i.Node, i.ID, i.Name, i.Address, i.TaggedAddresses[TaggedLANIPv4].Address, i.TaggedAddresses[TaggedLANIPv6].Address,
 	} {
 		w.Text(key)
 	}
@@ -57,7 +57,7 @@ func unpackInstance(row *instanceRow) *Instance {
 }
 
 // afterKeys returns a reader positioned after an instance's keys.
-func behindKeys(row *instanceRow) packed.Reader {
+func afterKeys(row *instanceRow) packed.Reader {
 	r := row.Read()
 	for range instanceIPv6 + 1 {
 		r.SkipText()
@@ -66,12 +66,12 @@ func behindKeys(row *instanceRow) packed.Reader {
 }
 
 func instanceModified(row *instanceRow) uint64 {
-	r := behindKeys(row)
+	r := afterKeys(row)
 	return r.Uint()
 }
 
 func tagsOf(row *instanceRow) []string {
-	r := behindKeys(row)
+	r := afterKeys(row)
 	r.Uint()
 	return r.Texts()
 }
@@ -80,17 +80,17 @@ func instanceKey(key int) func(*instanceRow) string {
 	return func(i *instanceRow) string { return i.Key(key) }
 }
 
-func packingOfInstances() *packing[Instance] {
+func instancesPacking() *packing[Instance] {
 	return &packing[Instance]{pack: packInstance, unpack: unpackInstance,
-		zoned: zonedInstance,
+		beforeWrite: beforeInstanceWrite,
 		watches: func(i *Instance, touch func(watchKey)) {
 			touch(watchAnyRow())
 			touch(watchAnyInstance())
 			if a := addressOf(i.Address); a.IsValid() {
 				touch(watchInstancesAt(a))
 			}
-			for _, tag := range [...]string{taggedLANIPv4, taggedLANIPv6} {
-				if a := furtherAddress(i.Address, i.TaggedAddresses[tag].Address); a.IsValid() {
+			for _, tag := range [...]string{TaggedLANIPv4, TaggedLANIPv6} {
+				if a := extraAddress(i.Address, i.TaggedAddresses[tag].Address); a.IsValid() {
 					touch(watchInstancesAt(a))
 				}
 			}
@@ -98,14 +98,14 @@ func packingOfInstances() *packing[Instance] {
 	}
 }
 
-func layoutOfInstances() *layout[instanceRow] {
+func instancesLayout() *layout[instanceRow] {
 	place := byNodeAndID[Instance]
 	address := instanceKey(instanceAddress)
 	return &layout[instanceRow]{indexes: []index[instanceRow]{
 		{order: place},
 		{
 			order: func(a, b *instanceRow) int {
-				if c := compareFold(a.Key(instanceName), b.Key(instanceName)); c != 0 {
+				if c := CompareFold(a.Key(instanceName), b.Key(instanceName)); c != 0 {
 					return c
 				}
 				return place(a, b)
@@ -113,9 +113,9 @@ func layoutOfInstances() *layout[instanceRow] {
 			text: instanceKey(instanceName),
 		},
 		{
-			order:   func(a, b *instanceRow) int { return cmp.Or(compareAddresses(address(a), address(b)), place(a, b)) },
-			holds:   func(i *instanceRow) bool { return addressOf(address(i)).IsValid() },
-			address: address,
+			order:    func(a, b *instanceRow) int { return cmp.Or(compareAddresses(address(a), address(b)), place(a, b)) },
+			includes: func(i *instanceRow) bool { return addressOf(address(i)).IsValid() },
+			address:  address,
 		},
 		taggedIndex(place, address, instanceKey(instanceIPv4)),
 		taggedIndex(place, address, instanceKey(instanceIPv6)),

@@ -20,10 +20,10 @@ const (
 )
 
 func packNode(n *Node) *nodeRow {
-	var room [packedRoom]byte
-	w := packed.NewWriter(room[:])
+	var buf [packBufferBytes]byte
+	w := packed.NewWriter(buf[:])
 	for _, key := range [...]string{
-		n.Name, n.ID, n.Address, n.TaggedAddresses[taggedLANIPv4], n.TaggedAddresses[taggedLANIPv6], n.Meta[MetaObserves],
+		n.Name, n.ID, n.Address, n.TaggedAddresses[TaggedLANIPv4], n.TaggedAddresses[TaggedLANIPv6], n.Meta[MetaObserves],
 	} {
 		w.Text(key)
 	}
@@ -67,17 +67,17 @@ func unpackLocality(r *packed.Reader) *Locality {
 
 func nodeKey(key int) func(*nodeRow) string { return func(n *nodeRow) string { return n.Key(key) } }
 
-func packingOfNodes() *packing[Node] {
+func nodesPacking() *packing[Node] {
 	return &packing[Node]{pack: packNode, unpack: unpackNode,
-		zoned: zonedNode,
+		beforeWrite: beforeNodeWrite,
 		watches: func(n *Node, touch func(watchKey)) {
 			touch(watchAnyRow())
 			touch(watchNode(n.Name))
 			if a := addressOf(n.Address); a.IsValid() {
 				touch(watchNodesAt(a))
 			}
-			for _, tag := range [...]string{taggedLANIPv4, taggedLANIPv6} {
-				if a := furtherAddress(n.Address, n.TaggedAddresses[tag]); a.IsValid() {
+			for _, tag := range [...]string{TaggedLANIPv4, TaggedLANIPv6} {
+				if a := extraAddress(n.Address, n.TaggedAddresses[tag]); a.IsValid() {
 					touch(watchNodesAt(a))
 				}
 			}
@@ -85,21 +85,21 @@ func packingOfNodes() *packing[Node] {
 	}
 }
 
-func layoutOfNodes() *layout[nodeRow] {
-	byName := func(a, b *nodeRow) int { return compareFold(a.Key(nodeName), b.Key(nodeName)) }
+func nodesLayout() *layout[nodeRow] {
+	byName := func(a, b *nodeRow) int { return CompareFold(a.Key(nodeName), b.Key(nodeName)) }
 	address := nodeKey(nodeAddress)
 	return &layout[nodeRow]{indexes: []index[nodeRow]{
 		{order: byName},
 		{
-			order: func(a, b *nodeRow) int { return cmp.Or(compareFold(a.Key(nodeID), b.Key(nodeID)), byName(a, b)) },
-			holds: func(n *nodeRow) bool { return n.Key(nodeID) != "" },
+			order:    func(a, b *nodeRow) int { return cmp.Or(CompareFold(a.Key(nodeID), b.Key(nodeID)), byName(a, b)) },
+			includes: func(n *nodeRow) bool { return n.Key(nodeID) != "" },
 		},
 		{
-			order:   func(a, b *nodeRow) int { return cmp.Or(compareAddresses(address(a), address(b)), byName(a, b)) },
-			holds:   func(n *nodeRow) bool { return addressOf(address(n)).IsValid() },
-			address: address,
+			order:    func(a, b *nodeRow) int { return cmp.Or(compareAddresses(address(a), address(b)), byName(a, b)) },
+			includes: func(n *nodeRow) bool { return addressOf(address(n)).IsValid() },
+			address:  address,
 		},
-		{order: byName, holds: func(n *nodeRow) bool { most, err := strconv.Atoi(n.Key(nodeObserves)); return err == nil && most > 0 }},
+		{order: byName, includes: func(n *nodeRow) bool { limit, err := strconv.Atoi(n.Key(nodeObserves)); return err == nil && limit > 0 }},
 		taggedIndex(byName, address, nodeKey(nodeIPv4)),
 		taggedIndex(byName, address, nodeKey(nodeIPv6)),
 	}}

@@ -7,15 +7,15 @@ import (
 
 // Limits of regular expressions from clients.
 const (
-	maxPatternBytes = 512
+	MaxPatternBytes = 512
 	maxPatternSize  = 4096 // instructions, with repetitions expanded
 )
 
 // CompilePattern compiles an RE2 pattern from a client. It rejects a pattern that is too long or too costly to compile.
 // Its errors are Invalid and start with field.
-func Pattern(field, text string) (*regexp.Regexp, error) {
-	if len(text) > maxPatternBytes {
-		return nil, Errorf(Invalid, "%s: the regular expression has %d bytes, the limit is %d", field, len(text), maxPatternBytes)
+func CompilePattern(field, text string) (*regexp.Regexp, error) {
+	if len(text) > MaxPatternBytes {
+		return nil, Errorf(Invalid, "%s: the regular expression has %d bytes, the limit is %d", field, len(text), MaxPatternBytes)
 	}
 	size, err := PatternSize(text)
 	if err != nil {

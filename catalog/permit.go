@@ -7,7 +7,7 @@ import (
 )
 
 // authorizer decides what a caller may write. It uses all stored rows, not only those that the caller may read.
-type permit struct {
+type authorizer struct {
 	*tables
 	acl.Caller
 	// older reports whether a node's agent is of a release that removes all checks with the node's token. It may be
@@ -18,19 +18,19 @@ type permit struct {
 // Authorize returns an error if the caller may not commit the command. It requires permissions on the objects both as
 // stored in s and as given in the command. The error wraps an [acl.PermissionError], and for a transaction a
 // [TxnDeniedError]. The leader and [State] trust the log and do not call it.
-func Permit(c Command, s *Snapshot, who acl.Caller) error { return PermitAgent(c, s, who, nil) }
+func Authorize(c Command, s *Snapshot, who acl.Caller) error { return AuthorizeAgent(c, s, who, nil) }
 
 // AuthorizeAgent is Authorize for a command from an agent. If older reports true for a node, node:write also removes
 // the checks of its services. Agents of earlier releases end maintenance that way.
-func PermitAgent(c Command, s *Snapshot, who acl.Caller, older func(node string) bool) error {
-	err := permit{s.tables, who, older}.command(c)
-	if _, lacks := errors.AsType[*acl.PermissionError](err); lacks {
+func AuthorizeAgent(c Command, s *Snapshot, who acl.Caller, older func(node string) bool) error {
+	err := authorizer{s.tables, who, older}.command(c)
+	if _, denial := errors.AsType[*acl.PermissionError](err); denial {
 		return Errorf(Denied, "%w", err)
 	}
 	return err
 }
 
-func (p permit) command(c Command) error {
+func (p authorizer) command(c Command) error {
 	switch c := c.(type) {
 	case *Once:
 		return p.command(c.Command)
@@ -67,13 +67,13 @@ func (p permit) command(c Command) error {
 	case *SetFailover, *LiftBrake, *SetAutopilot, *SetZoneKeys, *SetTSIGKey, *DeleteTSIGKey, *ChangeRecords, *DropRecords:
 		return p.write(acl.Operator, "")
 	}
-	if MadeByLeader(c) {
+	if LeaderOnly(c) {
 		return p.write(acl.Operator, "")
 	}
 	return Errorf(Denied, "Permission denied: no permission covers %T", c)
 }
 
-func (p permit) write(r acl.Resource, name string) error { return p.Require(r, acl.Write, name) }
+func (p authorizer) write(r acl.Resource, name string) error { return p.Require(r, acl.Write, name) }
 
 // each returns the first error of check.
 func each[T any](all []T, check func(T) error) error {
@@ -85,7 +85,7 @@ func each[T any](all []T, check func(T) error) error {
 	return nil
 }
 
-func (p permit) deleteKey(c *DeleteKey) error {
+func (p authorizer) deleteKey(c *DeleteKey) error {
 	if c.Tree {
 		return p.RequireBelow(acl.Key, acl.Write, string(c.Key))
 	}
@@ -93,7 +93,7 @@ func (p permit) deleteKey(c *DeleteKey) error {
 }
 
 // destroySession lets anyone destroy a session that does not exist, because clients often destroy one twice.
-func (p permit) destroySession(c *DestroySession) error {
+func (p authorizer) destroySession(c *DestroySession) error {
 	if s := p.session(c.ID); s != nil {
 		return p.write(acl.Session, s.Node)
 	}
@@ -101,7 +101,7 @@ func (p permit) destroySession(c *DestroySession) error {
 }
 
 // setQuery requires write on the old and the new name.
-func (p permit) setQuery(c *SetPreparedQuery) error {
+func (p authorizer) setQuery(c *SetPreparedQuery) error {
 	if c.Query.TokenHash != nil { // client agents know token hashes, and must not gain those tokens' permissions
 		return p.write(acl.ACL, "")
 	}
@@ -116,11 +116,11 @@ func (p permit) setQuery(c *SetPreparedQuery) error {
 	if err := p.storedQuery(c.Query.ID); err != nil {
 		return err
 	}
-	return p.queryRoom(&c.Query)
+	return p.queryQuota(&c.Query)
 }
 
 // storedQuery requires no permission for a query without a name. Knowing its ID is enough.
-func (p permit) storedQuery(id string) error {
+func (p authorizer) storedQuery(id string) error {
 	if q := p.query(id); q != nil && hasRule(q) {
 		return p.write(acl.Query, q.Name)
 	}

@@ -25,9 +25,9 @@ func Parts(c Command) []Command {
 }
 
 // LeaderOnly reports whether only the leader has a reason to commit a command.
-func MadeByLeader(c Command) bool {
+func LeaderOnly(c Command) bool {
 	switch c.(type) {
-	case *SetLevel, *SetLineage, *SetDatacenters, *SetZone, *RaiseSerial, *EndDelays, *TendTurns:
+	case *SetLevel, *SetLineage, *SetDatacenters, *SetZone, *RaiseSerial, *EndDelays, *AdvanceTransitions:
 		return true
 	}
 	return false
@@ -103,7 +103,7 @@ func (s *requestSize) add(c Command) error {
 	case *DeleteKey:
 		return s.key(c.Key, nil)
 	case *FireEvent:
-		return c.check()
+		return c.ValidateFields()
 	case *Txn:
 		err := c.Validate()
 		for _, op := range c.Ops {

@@ -10,7 +10,7 @@ import (
 
 // register requires write on the node if the command adds or changes it. It also requires write on the named service,
 // and on the service that currently owns the ID.
-func (p permit) register(c *Register) error {
+func (p authorizer) register(c *Register) error {
 	nodes := []string{c.Node.Name} // nodes whose rows the command may replace
 	if old := p.node(c.Node.Name); old == nil || !c.SkipNodeUpdate && changesNode(c, old) {
 		if former := p.formerNode(c); former != nil { // its rows move to the new name first
@@ -35,11 +35,11 @@ func changesNode(c *Register, old *Node) bool {
 	if n.ID == "" {
 		n.ID = old.ID
 	}
-	return !n.sameAs(old)
+	return !n.SameAs(old)
 }
 
 // formerNode returns the node that the command renames, or nil.
-func (p permit) formerNode(c *Register) *Node {
+func (p authorizer) formerNode(c *Register) *Node {
 	if c.Node.ID == "" {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (p permit) formerNode(c *Register) *Node {
 }
 
 // replace requires write on the current owners of the command's IDs on a node, and on the new owners of its checks.
-func (p permit) replace(c *Register, node string) error {
+func (p authorizer) replace(c *Register, node string) error {
 	if c.Instance != nil {
 		if old := p.instance(node, c.Instance.ID); old != nil {
 			if err := p.write(acl.Service, old.Name); err != nil {
@@ -73,7 +73,7 @@ func (p permit) replace(c *Register, node string) error {
 
 // owner requires write on an instance's service, or on the node if serviceID is empty. A missing instance also falls
 // back to the node, so a denial does not reveal whether it exists.
-func (p permit) owner(node, serviceID string) error {
+func (p authorizer) owner(node, serviceID string) error {
 	if i := p.instance(node, serviceID); i != nil {
 		return p.write(acl.Service, i.Name)
 	}
@@ -81,7 +81,7 @@ func (p permit) owner(node, serviceID string) error {
 }
 
 // checkOn requires write on the owner of a stored check.
-func (p permit) checkOn(node, id string) error {
+func (p authorizer) checkOn(node, id string) error {
 	if k := p.check(node, id); k != nil {
 		return p.owner(node, k.ServiceID)
 	}
@@ -90,7 +90,7 @@ func (p permit) checkOn(node, id string) error {
 
 // setStatus requires write on the check's owner. The node's token may also report results, so that a failing service
 // leaves DNS even after its token is revoked. That excludes maintenance, and checks with remote observers.
-func (p permit) setStatus(c *SetStatus) error {
+func (p authorizer) setStatus(c *SetStatus) error {
 	err := p.checkOn(c.Node, c.CheckID)
 	if k := p.check(c.Node, c.CheckID); err != nil && k != nil && !k.IsMaintenance() && k.Definition == nil && p.write(acl.Node, c.Node) == nil {
 		return nil
@@ -100,7 +100,7 @@ func (p permit) setStatus(c *SetStatus) error {
 
 // deregister requires write on the node, or on the instance's service. Removing only a check returns its instance to
 // DNS, so that always requires write on the check's owner.
-func (p permit) deregister(c *Deregister) error {
+func (p authorizer) deregister(c *Deregister) error {
 	onNode := p.write(acl.Node, c.Node)
 	var err error
 	switch {
@@ -117,7 +117,7 @@ func (p permit) deregister(c *Deregister) error {
 		}
 		return err
 	}
-	if lacks, is := errors.AsType[*acl.PermissionError](err); is && !p.Decide(lacks.Resource, lacks.Name).Allows(acl.Read) {
+	if denial, is := errors.AsType[*acl.PermissionError](err); is && !p.Decide(denial.Resource, denial.Name).Allows(acl.Read) {
 		return onNode // err would reveal which service owns the ID
 	}
 	return err
@@ -125,7 +125,7 @@ func (p permit) deregister(c *Deregister) error {
 
 // observe requires write on the observer's node. An agent's report about its own node is an ordinary status, so write
 // on the check's owner is also enough.
-func (p permit) observe(c *Observe) error {
+func (p authorizer) observe(c *Observe) error {
 	err := p.write(acl.Node, c.Observer)
 	switch own := EqualFold(c.Observer, c.Node); {
 	case err == nil && !own:

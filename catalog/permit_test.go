@@ -147,7 +147,7 @@ func TestPermit(t *testing.T) {
 		{"one of a batch", &Batch{[]Command{&SetKey{Key: []byte("a")}, &SetKey{Key: []byte("b")}}}, "key a write", `key:write' on "b"`},
 		{"once", once(1, &SetKey{Key: []byte("b")}), "key a write", `key:write' on "b"`},
 	} {
-		err := Permit(tt.command, snap, callerWith(t, shorthand(tt.rules)))
+		err := Authorize(tt.command, snap, callerWith(t, shorthand(tt.rules)))
 		lack, refused := errors.AsType[*acl.PermissionError](err)
 		switch {
 		case tt.lacks == "" && err != nil:
@@ -155,7 +155,7 @@ func TestPermit(t *testing.T) {
 		case tt.lacks != "" && (!refused || CodeOf(err) != Denied || err.Error() != lack.Error() || !strings.Contains(err.Error(), tt.lacks)):
 			t.Errorf("%s: %v, want it to lack %s", tt.name, err, tt.lacks)
 		}
-		if err := Permit(tt.command, snap, callerWith(t, shorthand(everything))); err != nil {
+		if err := Authorize(tt.command, snap, callerWith(t, shorthand(everything))); err != nil {
 			t.Errorf("%s, by who may do everything: %v", tt.name, err)
 		}
 	}
@@ -164,7 +164,7 @@ func TestPermit(t *testing.T) {
 func TestOlderAgentRemovesChecks(t *testing.T) {
 	snap, remove := guardedState(t).Snapshot(), &Deregister{Node: "n1", CheckID: "up"}
 	for rules, want := range map[string]Code{"node n1 write": "", "node n2 write": Denied} {
-		if err := PermitAgent(remove, snap, callerWith(t, shorthand(rules)), func(string) bool { return true }); CodeOf(err) != want {
+		if err := AuthorizeAgent(remove, snap, callerWith(t, shorthand(rules)), func(string) bool { return true }); CodeOf(err) != want {
 			t.Errorf("%s: %v", rules, err)
 		}
 	}
@@ -186,10 +186,10 @@ func TestPermitDecidesEveryKind(t *testing.T) {
 		if o, is := c.(*Once); is {
 			o.Command = &SetKey{}
 		}
-		if err := Permit(c, snap, callerWith(t, shorthand(everything))); err != nil {
+		if err := Authorize(c, snap, callerWith(t, shorthand(everything))); err != nil {
 			t.Errorf("%T: %v", c, err)
 		}
-		err := Permit(c, snap, callerWith(t, ""))
+		err := Authorize(c, snap, callerWith(t, ""))
 		if _, refused := errors.AsType[*acl.PermissionError](err); refused == (free[k] != "") {
 			t.Errorf("%T without a permission: %v", c, err)
 		}
@@ -203,7 +203,7 @@ type strange struct{ Command }
 
 func TestPermitRefusesTheUnknown(t *testing.T) {
 	for _, c := range []Command{nil, strange{}, &Once{}, &Batch{[]Command{strange{}}}} {
-		if err := Permit(c, New().Snapshot(), callerWith(t, shorthand(everything))); CodeOf(err) != Denied {
+		if err := Authorize(c, New().Snapshot(), callerWith(t, shorthand(everything))); CodeOf(err) != Denied {
 			t.Errorf("%T: %v", c, err)
 		}
 	}

@@ -7,25 +7,25 @@ import (
 )
 
 // TxnDeniedError lists the operations of a transaction that the caller may not run.
-type TxnRefusal struct {
+type TxnDeniedError struct {
 	Errors []TxnError
 	first  error
 }
 
-func (r *TxnRefusal) Error() string { return r.first.Error() }
+func (r *TxnDeniedError) Error() string { return r.first.Error() }
 
 // Unwrap returns the denial of the first operation.
-func (r *TxnRefusal) Unwrap() error { return r.first }
+func (r *TxnDeniedError) Unwrap() error { return r.first }
 
 // txn checks each operation against the rows that the earlier ones leave, because those may reassign an ID or rename a
 // node. Reads are not denied; [Snapshot.TxnRows] filters their results.
-func (p permit) txn(c *Txn) error {
+func (p authorizer) txn(c *Txn) error {
 	if err := c.Validate(); err != nil {
 		return err
 	}
 	trial := p.trial()
 	p.tables = trial.tables
-	var refusal TxnRefusal
+	var refusal TxnDeniedError
 	for i := range c.Ops {
 		if err := p.op(&c.Ops[i]); err != nil {
 			refusal.Errors = append(refusal.Errors, TxnError{i, err.Error()})
@@ -42,18 +42,18 @@ func (p permit) txn(c *Txn) error {
 
 // trial returns a batch that is never committed. Its number exceeds that of any real batch, so it copies every tree
 // node that it writes.
-func (p permit) trial() *tx {
+func (p authorizer) trial() *tx {
 	next, batch := *p.tables, uint64(1)<<63
 	next.batch = batch
 	return &tx{tables: &next, index: batch, batches: &batch}
 }
 
-func (p permit) op(o *TxnOp) error {
+func (p authorizer) op(o *TxnOp) error {
 	if o.KV != nil {
 		return p.kvOp(o.KV)
 	}
 	_, _, _, _, set, remove := lookupTxnRow(&tx{tables: p.tables}, o)
-	switch o.verbName() {
+	switch o.Verb() {
 	case "get":
 		return nil
 	case "delete", "delete-cas":
@@ -63,7 +63,7 @@ func (p permit) op(o *TxnOp) error {
 }
 
 // kvOp requires read for check operations, because their result reveals something about the key.
-func (p permit) kvOp(kv *TxnKV) error {
+func (p authorizer) kvOp(kv *TxnKV) error {
 	switch kv.Verb {
 	case "get", "get-or-empty", "get-tree":
 		return nil

@@ -46,9 +46,9 @@ func TestPermitTxn(t *testing.T) {
 		{"service web write, node_prefix n write", []TxnOp{node("set", Node{ID: queryID(1), Name: "n3", Address: "10.0.0.1"}),
 			{Service: &TxnService{"set", Instance{Node: "n3", ID: "b", Name: "web"}}}}, `1 service:write "db"`},
 	} {
-		err := Permit(&Txn{tt.ops}, snap, callerWith(t, shorthand(tt.rules)))
-		refusal, refused := errors.AsType[*TxnRefusal](err)
-		if _, lacks := errors.AsType[*acl.PermissionError](err); refused != (tt.refused != "") || refused != lacks || refused != (err != nil) {
+		err := Authorize(&Txn{tt.ops}, snap, callerWith(t, shorthand(tt.rules)))
+		refusal, refused := errors.AsType[*TxnDeniedError](err)
+		if _, denial := errors.AsType[*acl.PermissionError](err); refused != (tt.refused != "") || refused != denial || refused != (err != nil) {
 			t.Errorf("%s: %v, want refused %q", tt.rules, err, tt.refused)
 		}
 		if refused && lacking(refusal.Errors) != tt.refused {
@@ -86,7 +86,7 @@ func TestPermitBesideWrites(t *testing.T) {
 		readers.Go(func() {
 			for range 200 {
 				c := &Txn{[]TxnOp{{Node: &TxnNode{"set", Node{Name: "tried", Address: "10.0.0.7"}}}, {Node: &TxnNode{"delete", Node{Name: "n1"}}}}}
-				if err := Permit(c, s.Snapshot(), me); err != nil {
+				if err := Authorize(c, s.Snapshot(), me); err != nil {
 					t.Error(err)
 				}
 				if seen.Pairs("app/"); !seen.Omitted() {

@@ -24,15 +24,15 @@ const (
 type recordKind byte
 
 const (
-	recordEnd      recordKind = 0
-	recordNode     recordKind = 1
-	recordInstance recordKind = 2
-	recordCheck    recordKind = 3
-	recordKey      recordKind = 4
-	recordGrave    recordKind = 5
-	recordVersion  recordKind = 6
+	recordEnd       recordKind = 0
+	recordNode      recordKind = 1
+	recordInstance  recordKind = 2
+	recordCheck     recordKind = 3
+	recordKey       recordKind = 4
+	recordTombstone recordKind = 5
+	recordVersion   recordKind = 6
 
-	recordMemory    recordKind = 7
+	recordDedup     recordKind = 7
 	recordAutopilot recordKind = 8
 	recordLineage   recordKind = 9
 	recordObserved  recordKind = 10
@@ -42,7 +42,7 @@ const (
 	recordDelay   recordKind = 21
 
 	recordCoordinate    recordKind = 50
-	recordTurn          recordKind = 30
+	recordTransition    recordKind = 30
 	recordBrake         recordKind = 31
 	recordEvent         recordKind = 40
 	recordPreparedQuery recordKind = 41
@@ -60,7 +60,7 @@ type pairRecord struct {
 }
 
 // tombstoneRecord is a tombstone with its key as bytes.
-type graveRecord struct {
+type tombstoneRecord struct {
 	Key   []byte
 	Index uint64
 }
@@ -77,12 +77,12 @@ func (s *Snapshot) Persist(w io.Writer) error {
 	return s.persist(w, func(p *persister) {
 		s.persistRegistered(p)
 		persistRows[PreparedQuery](p, &s.queries, recordPreparedQuery, nil)
-		persistRows(p, &s.keys, recordKey, func(r *Pair) any { return encodePair(r) })
-		persistRows(p, &s.graves, recordGrave, func(r *grave) any { return &graveRecord{[]byte(r.Key), r.Index} })
-		persistPlain(p, &s.versions, recordVersion, writeVersion)
-		persistRows(p, &s.memories, recordMemory, recordOf)
+		persistRows(p, &s.keys, recordKey, func(r *Pair) any { return EncodePair(r) })
+		persistRows(p, &s.tombstones, recordTombstone, func(r *tombstone) any { return &tombstoneRecord{[]byte(r.Key), r.Index} })
+		persistFast(p, &s.versions, recordVersion, writeVersion)
+		persistRows(p, &s.dedup, recordDedup, encodeDedupEntry)
 		persistRows[Session](p, &s.sessions, recordSession, nil)
-		persistRows(p, &s.delays, recordDelay, func(d *Delay) any { return &delayRecord{[]byte(d.Key), d.Delay, d.Index} })
+		persistRows(p, &s.delays, recordDelay, func(d *LockDelay) any { return &delayRecord{[]byte(d.Key), d.Delay, d.Index} })
 		s.persistACL(p, true)
 		persistRows[dynamic.Key](p, &s.tsigKeys, recordTSIGKey, nil)
 		persistRows[dynamic.Record](p, &s.records, recordDNSRecord, nil)
@@ -115,31 +115,31 @@ func (s *Snapshot) persistRegistered(p *persister) {
 	if (s.lineage != Lineage{}) {
 		p.record(recordLineage, s.lineage)
 	}
-	persistPlain(p, &s.nodes, recordNode, writeNode)
-	persistPlain(p, &s.instances, recordInstance, writeInstance)
-	persistPlain(p, &s.checks, recordCheck, writeCheck)
+	persistFast(p, &s.nodes, recordNode, writeNode)
+	persistFast(p, &s.instances, recordInstance, writeInstance)
+	persistFast(p, &s.checks, recordCheck, writeCheck)
 	persistRows[NodeCoordinate](p, &s.coordinates, recordCoordinate, nil)
 	persistRows[Observation](p, &s.observations, recordObserved, nil)
-	persistRows[Turn](p, &s.turns, recordTurn, nil)
+	persistRows[HealthTransition](p, &s.transitions, recordTransition, nil)
 	persistRows[Brake](p, &s.brakes, recordBrake, nil)
 	persistRows[Event](p, &s.events, recordEvent, nil)
 }
 
 func (s *Snapshot) persist(w io.Writer, rows func(*persister)) error {
 	p := &persister{w: w, sum: sha256.New()}
-	p.sums, _ = w.(*summer)
-	p.ready.Data = append(make([]byte, 0, 2*persistedAtOnce), persistMagic...)
-	p.ready.Data = binary.BigEndian.AppendUint64(p.ready.Data, s.Index)
+	p.sums, _ = w.(*chunkSummer)
+	p.buf.Data = append(make([]byte, 0, 2*persistFlushBytes), persistMagic...)
+	p.buf.Data = binary.BigEndian.AppendUint64(p.buf.Data, s.Index)
 	if p.sums != nil {
-		p.sums.piece.Head = len(p.ready.Data)
+		p.sums.chunk.Head = len(p.buf.Data)
 	}
 	rows(p)
 	if p.sums != nil {
 		p.sums.end()
 	}
-	p.ready.Data = binary.BigEndian.AppendUint64(append(p.ready.Data, byte(recordEnd)), p.rows)
+	p.buf.Data = binary.BigEndian.AppendUint64(append(p.buf.Data, byte(recordEnd)), p.rows)
 	p.flush()
-	p.ready.Data = p.sum.Sum(p.ready.Data)
+	p.buf.Data = p.sum.Sum(p.buf.Data)
 	p.flush()
 	if p.err != nil {
 		return fmt.Errorf("persist catalog: %w", p.err)
@@ -148,7 +148,7 @@ func (s *Snapshot) persist(w io.Writer, rows func(*persister)) error {
 }
 
 // EncodePair returns the JSON form of p.
-func encodePair(p *Pair) *pairRecord { return &pairRecord{Pair: *p, Key: []byte(p.Key)} }
+func EncodePair(p *Pair) *pairRecord { return &pairRecord{Pair: *p, Key: []byte(p.Key)} }
 
 // Decode is the inverse of EncodePair.
 func (r *pairRecord) Decode() *Pair {

@@ -10,25 +10,25 @@ import (
 )
 
 // persistFlushBytes is roughly how many bytes are hashed and written at a time.
-const persistedAtOnce = 64 << 10
+const persistFlushBytes = 64 << 10
 
 // persister writes records. It keeps the first error and writes nothing after it.
 type persister struct {
-	w     io.Writer
-	sum   hash.Hash
-	ready rowjson.Writer // buffered output
-	rows  uint64
-	err   error
+	w    io.Writer
+	sum  hash.Hash
+	buf  rowjson.Writer // buffered output
+	rows uint64
+	err  error
 
-	sums *summer // w, if it is a chunkSummer
+	sums *chunkSummer // w, if it is a chunkSummer
 }
 
 func (p *persister) flush() {
 	if p.err == nil {
-		p.sum.Write(p.ready.Data)
-		_, p.err = p.w.Write(p.ready.Data)
+		p.sum.Write(p.buf.Data)
+		_, p.err = p.w.Write(p.buf.Data)
 	}
-	p.ready.Data = p.ready.Data[:0]
+	p.buf.Data = p.buf.Data[:0]
 }
 
 func (p *persister) record(k recordKind, row any) {
@@ -40,22 +40,22 @@ func (p *persister) write(k recordKind, body func(*rowjson.Writer) error) {
 	if p.err != nil {
 		return
 	}
-	p.ready.Data = append(p.ready.Data, byte(k), 0, 0, 0, 0) // recordHead
-	start := len(p.ready.Data)
-	if p.err = body(&p.ready); p.err != nil {
+	p.buf.Data = append(p.buf.Data, byte(k), 0, 0, 0, 0) // recordHead
+	start := len(p.buf.Data)
+	if p.err = body(&p.buf); p.err != nil {
 		return
 	}
-	size := len(p.ready.Data) - start
+	size := len(p.buf.Data) - start
 	if size > maxRecordBytes {
 		p.err = fmt.Errorf("row %d has %d bytes, the limit is %d", p.rows, size, maxRecordBytes)
 		return
 	}
-	binary.BigEndian.PutUint32(p.ready.Data[start-4:], uint32(size))
+	binary.BigEndian.PutUint32(p.buf.Data[start-4:], uint32(size))
 	p.rows++
 	if p.sums != nil {
-		p.sums.row(p.ready.Data[start-recordHead:])
+		p.sums.row(p.buf.Data[start-recordHead:])
 	}
-	if len(p.ready.Data) >= persistedAtOnce {
+	if len(p.buf.Data) >= persistFlushBytes {
 		p.flush()
 	}
 }
@@ -70,7 +70,7 @@ func (p *persister) fields(k recordKind, write func(*rowjson.Writer)) {
 }
 
 // persistFast writes the rows of a table that has a fast encoder.
-func persistPlain[T any](p *persister, from rowsOf[T], k recordKind, fields func(*rowjson.Writer, *T)) {
+func persistFast[T any](p *persister, from anyTable[T], k recordKind, fields func(*rowjson.Writer, *T)) {
 	for row := range from.all() {
 		p.fields(k, func(w *rowjson.Writer) { fields(w, row) })
 		if p.err != nil {
@@ -79,7 +79,7 @@ func persistPlain[T any](p *persister, from rowsOf[T], k recordKind, fields func
 	}
 }
 
-func persistRows[T any](p *persister, from rowsOf[T], k recordKind, wrap func(*T) any) {
+func persistRows[T any](p *persister, from anyTable[T], k recordKind, wrap func(*T) any) {
 	for row := range from.all() {
 		if wrap != nil {
 			p.record(k, wrap(row))

@@ -134,14 +134,14 @@ func TestPlainCommands(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v", err)
 		}
-		if data, err := Encode(c); err != nil || string(data[2:]) != string(body) || kind(data[1]) != c.kind() || data[0] != commandVersion {
+		if data, err := Encode(c); err != nil || string(data[2:]) != string(body) || kind(data[1]) != c.kind() || data[0] != formatVersion {
 			t.Fatalf("written: %v\n%s, want\n%s", err, data, body)
 		}
 		want := newCommand(c.kind())
 		if err := json.Unmarshal(body, want); err != nil {
 			t.Fatalf("%v", err)
 		}
-		got, decoded := decodePlain(c.kind(), body)
+		got, decoded := decodeFast(c.kind(), body)
 		if decoded && !reflect.DeepEqual(got, want) {
 			t.Fatalf("%s is read as\n%+v, want\n%+v", body, got, want)
 		}
@@ -181,7 +181,7 @@ func TestPlainCommands(t *testing.T) {
 		},
 	} {
 		for _, body := range bodies {
-			if c, ok := decodePlain(k, []byte(body)); ok {
+			if c, ok := decodeFast(k, []byte(body)); ok {
 				t.Errorf("%s is plain: %+v", body, c)
 			}
 		}

@@ -90,11 +90,11 @@ func (*DeletePreparedQuery) kind() kind { return kindDeletePreparedQuery }
 
 // Validate returns an Invalid error that names the field if the query is malformed.
 func (q *PreparedQuery) Validate() error {
-	if err := q.check(); err != nil {
+	if err := q.ValidateFields(); err != nil {
 		return err
 	}
 	if q.Template != nil {
-		if _, err := Pattern("Template.Regexp", q.Template.Regexp); err != nil {
+		if _, err := CompilePattern("Template.Regexp", q.Template.Regexp); err != nil {
 			return err
 		}
 	}
@@ -103,12 +103,12 @@ func (q *PreparedQuery) Validate() error {
 
 // ValidateFields is Validate without compiling the regular expression. Its result is the same in every release, so the
 // state can use it.
-func (q *PreparedQuery) check() error {
+func (q *PreparedQuery) ValidateFields() error {
 	s := &q.Service
 	switch {
-	case !isUUID(q.ID):
+	case !IsUUID(q.ID):
 		return Errorf(Invalid, "ID: %.40q is not a UUID", q.ID)
-	case isUUID(q.Name):
+	case IsUUID(q.Name):
 		return Errorf(Invalid, "Name: %q has the form of an id", q.Name)
 	case q.Token == acl.Hidden:
 		return Errorf(Invalid, "Token: %s stands for a token that was not shown; send the token itself", acl.Hidden)
@@ -149,12 +149,12 @@ func (q *PreparedQuery) checkTexts() error {
 	}
 	slices.Sort(texts) // every server must report the same error
 	for _, text := range texts {
-		if err := plainText(text); err != nil {
+		if err := ValidText(text); err != nil {
 			return err
 		}
 	}
-	return s.rewritten(func(text string) (string, error) {
-		if err := plainText(text); err != nil {
+	return s.mapStrings(func(text string) (string, error) {
+		if err := ValidText(text); err != nil {
 			return "", err
 		}
 		if q.Template == nil {
@@ -164,11 +164,11 @@ func (q *PreparedQuery) checkTexts() error {
 	}, new(ServiceQuery))
 }
 
-func plainText(text string) error {
+func ValidText(text string) error {
 	switch {
 	case len(text) > maxQueryText:
 		return Errorf(Invalid, "%.40q... has %d bytes, the limit is %d", text, len(text), maxQueryText)
-	case hasControl(text):
+	case HasControl(text):
 		return Errorf(Invalid, "%.40q has a control character", text)
 	}
 	return nil
@@ -185,7 +185,7 @@ func (q *PreparedQuery) Captured() *acl.SecretHash {
 }
 
 // Redact returns the query without its secret, as client agents receive it.
-func (q PreparedQuery) redact() PreparedQuery {
+func (q PreparedQuery) Redact() PreparedQuery {
 	q.Token, q.TokenHash = "", q.Captured()
 	return q
 }
@@ -208,7 +208,7 @@ func (q *PreparedQuery) ttl() (time.Duration, error) {
 }
 
 // IsUUID reports whether text has the form of a UUID.
-func isUUID(text string) bool {
+func IsUUID(text string) bool {
 	if len(text) != 36 {
 		return false
 	}
@@ -224,8 +224,8 @@ func isUUID(text string) bool {
 	return true
 }
 
-func (q *PreparedQuery) compile() {
+func (q *PreparedQuery) Compile() {
 	if q.Template != nil && q.Template.Regexp != "" {
-		q.re, _ = Pattern("", q.Template.Regexp) // Validate reports the error; a pattern that only another release accepts never matches
+		q.re, _ = CompilePattern("", q.Template.Regexp) // Validate reports the error; a pattern that only another release accepts never matches
 	}
 }

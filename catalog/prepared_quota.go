@@ -25,7 +25,7 @@ const (
 
 // QueryID derives the ID of a token's new query from a random UUID. Without an accessor ID it returns that UUID.
 func QueryID(random, accessorID string) string {
-	if !isUUID(accessorID) {
+	if !IsUUID(accessorID) {
 		return random
 	}
 	return random[:uuidVersionAt] + "8" + random[uuidVersionAt+1:queryOwnerAt] + queryOwnerOf(accessorID)
@@ -70,7 +70,7 @@ func queryCost(q *PreparedQuery) int {
 
 // queryQuota returns an error if a new or larger query exceeds the caller's quota. Operators have no quota, and with a
 // default policy of allow everyone is an operator.
-func (p permit) queryRoom(q *PreparedQuery) error {
+func (p authorizer) queryQuota(q *PreparedQuery) error {
 	noOperator := p.write(acl.Operator, "")
 	old, owner, used := p.query(q.ID), queryOwner(q), queryCost(q)
 	switch {

@@ -43,13 +43,13 @@ func TestQueryQuota(t *testing.T) {
 	} {
 		who := callerWith(t, shorthand(tt.rules))
 		who.AccessorID = tt.accessor
-		err := Permit(tt.command, s.Snapshot(), who)
+		err := Authorize(tt.command, s.Snapshot(), who)
 		if (err == nil) != (tt.want == "") || err != nil && (CodeOf(err) != Denied || !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
 		}
 	}
 	allowed := acl.Caller{AccessorID: acl.AnonymousID, Authorizer: acl.Compile(acl.Write)}
-	if err := Permit(set(nth(50, ""), 32), s.Snapshot(), allowed); err != nil {
+	if err := Authorize(set(nth(50, ""), 32), s.Snapshot(), allowed); err != nil {
 		t.Errorf("with a default policy of allow: %v", err)
 	}
 }

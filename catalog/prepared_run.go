@@ -8,24 +8,24 @@ import (
 )
 
 // QuerySource supplies the instances for a prepared query.
-type QueryPlaces interface {
+type QuerySource interface {
 	// Entries returns a service's instances in a datacenter, where "" is the local one. It fails with NotFound for an
 	// unknown datacenter. Any other error means that the instances are unknown.
 	Entries(dc, service string) ([]Entry, error)
 	// Datacenters returns the known datacenters, nearest first. The list may include the local one.
 	Datacenters() []string
 	// FailoverStatus reports whether to fail over to a remote datacenter.
-	Fitness(dc string) Fitness
+	Fitness(dc string) FailoverStatus
 }
 
 // FailoverStatus says whether prepared queries fail over to a datacenter.
-type Fitness int
+type FailoverStatus int
 
 // The failover statuses.
 const (
-	Fit     Fitness = iota
-	Lost            // the copy of its catalog is too old, so it is the last resort
-	Stopped         // an operator excluded it
+	FailoverOK      FailoverStatus = iota
+	FailoverLost                   // the copy of its catalog is too old, so it is the last resort
+	FailoverStopped                // an operator excluded it
 )
 
 // QueryAnswer is the result of a prepared query.
@@ -44,12 +44,12 @@ type QueryAnswer struct {
 
 // Run finds the instances for a rendered query. It tries the local datacenter, then each failover target, and lost
 // datacenters last. It reads only from source.
-func (q *PreparedQuery) Run(home string, places QueryPlaces) QueryAnswer {
+func (q *PreparedQuery) Run(home string, source QuerySource) QueryAnswer {
 	a := QueryAnswer{Service: q.Service.Service}
 	var firstSeen []Entry
-	fit, lost := q.Service.targets(home, places)
+	fit, lost := q.Service.targets(home, source)
 	for i, target := range slices.Concat(fit, lost) {
-		entries, err := places.Entries(target.Datacenter, target.Service)
+		entries, err := source.Entries(target.Datacenter, target.Service)
 		if CodeOf(err) == NotFound {
 			continue
 		}
@@ -80,7 +80,7 @@ func (q *PreparedQuery) Run(home string, places QueryPlaces) QueryAnswer {
 
 // targets lists the targets in order, each once and the local one first. Targets in lost datacenters are listed
 // separately and do not count toward NearestN.
-func (s *ServiceQuery) targets(home string, places QueryPlaces) (fit, lost []QueryTarget) {
+func (s *ServiceQuery) targets(home string, source QuerySource) (fit, lost []QueryTarget) {
 	fit = []QueryTarget{{"", s.Service}}
 	add := func(dc, service string) (to *[]QueryTarget) {
 		if service == "" {
@@ -91,10 +91,10 @@ func (s *ServiceQuery) targets(home string, places QueryPlaces) (fit, lost []Que
 			dc = ""
 		}
 		if dc != "" {
-			switch places.Fitness(dc) {
-			case Stopped:
+			switch source.Fitness(dc) {
+			case FailoverStopped:
 				return nil
-			case Lost:
+			case FailoverLost:
 				to = &lost
 			}
 		}
@@ -106,7 +106,7 @@ func (s *ServiceQuery) targets(home string, places QueryPlaces) (fit, lost []Que
 		return to
 	}
 	if n := s.Failover.NearestN; n > 0 {
-		for _, dc := range places.Datacenters() {
+		for _, dc := range source.Datacenters() {
 			if n > 0 && add(dc, "") == &fit {
 				n--
 			}

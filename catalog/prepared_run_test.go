@@ -13,7 +13,7 @@ import (
 type mapPlaces struct {
 	in      map[string]map[string][]Entry
 	nearest []string
-	fitness map[string]Fitness
+	fitness map[string]FailoverStatus
 	asked   []string
 }
 
@@ -31,7 +31,7 @@ func (p *mapPlaces) Entries(dc, service string) ([]Entry, error) {
 
 func (p *mapPlaces) Datacenters() []string { return p.nearest }
 
-func (p *mapPlaces) Fitness(dc string) Fitness { return p.fitness[Fold(dc)] }
+func (p *mapPlaces) Fitness(dc string) FailoverStatus { return p.fitness[Fold(dc)] }
 
 // entry is an instance with a check; words are tags, or key=value of its meta.
 func entry(node string, status Status, words ...string) Entry {
@@ -119,10 +119,10 @@ func TestRunFailsOver(t *testing.T) {
 
 // TestRunPassesOverTheLost: a datacenter that is out of reach is used if no other has an instance, one that was taken out never.
 func TestRunPassesOverTheLost(t *testing.T) {
-	lost, fit, stopped := Lost, Fit, Stopped
+	lost, fit, stopped := FailoverLost, FailoverOK, FailoverStopped
 	for _, tt := range []struct {
 		name     string
-		us, ap   Fitness
+		us, ap   FailoverStatus
 		apIsDown bool
 		failover QueryFailover
 		asked    string
@@ -146,7 +146,7 @@ func TestRunPassesOverTheLost(t *testing.T) {
 			ap = map[string][]Entry{}
 		}
 		p := &mapPlaces{
-			nearest: []string{"dc1", "us", "ap"}, fitness: map[string]Fitness{"us": tt.us, "ap": tt.ap},
+			nearest: []string{"dc1", "us", "ap"}, fitness: map[string]FailoverStatus{"us": tt.us, "ap": tt.ap},
 			in: map[string]map[string][]Entry{"": {}, "us": {"web": {entry("us-1", Passing)}}, "US": nil, "ap": ap},
 		}
 		got := (&PreparedQuery{Service: ServiceQuery{Service: "web", Failover: tt.failover}}).Run("dc1", p)

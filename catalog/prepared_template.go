@@ -34,7 +34,7 @@ func (q *PreparedQuery) Render(name string) *PreparedQuery {
 	}
 	out := *q
 	// Validation has already rejected strings that cannot be expanded.
-	_ = q.Service.rewritten(func(text string) (string, error) { return interpolate(text, value) }, &out.Service)
+	_ = q.Service.mapStrings(func(text string) (string, error) { return interpolate(text, value) }, &out.Service)
 	if q.Template.RemoveEmptyTags {
 		out.Service.Tags = slices.DeleteFunc(out.Service.Tags, func(tag string) bool { return tag == "" || tag == "!" })
 	}
@@ -42,7 +42,7 @@ func (q *PreparedQuery) Render(name string) *PreparedQuery {
 }
 
 // mapStrings copies the query to into, and passes every string that may hold variables through by.
-func (s *ServiceQuery) rewritten(by func(string) (string, error), into *ServiceQuery) error {
+func (s *ServiceQuery) mapStrings(by func(string) (string, error), into *ServiceQuery) error {
 	out := *s
 	out.IgnoreCheckIDs, out.Tags = slices.Clone(s.IgnoreCheckIDs), slices.Clone(s.Tags)
 	out.Failover.Datacenters, out.Failover.Targets = slices.Clone(s.Failover.Datacenters), slices.Clone(s.Failover.Targets)

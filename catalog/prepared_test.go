@@ -159,7 +159,7 @@ func TestRender(t *testing.T) {
 		IgnoreCheckIDs: []string{"${name.suffix}"}, NodeMeta: map[string]string{"${name.full}": "${name.full}"}, ServiceMeta: map[string]string{"p": "${name.prefix}"},
 		Failover: QueryFailover{Datacenters: []string{"${match(2)}"}, Targets: []QueryTarget{{Datacenter: "${match(0)}", Service: "${match(1)}"}}},
 	}}
-	q.compile()
+	q.Compile()
 	got := q.Render("geo-db-customer-primary").Service
 	want := ServiceQuery{
 		Service: "customer-x", Tags: []string{"primary", "${name.full}", "$$$"},
@@ -179,7 +179,7 @@ func TestRender(t *testing.T) {
 
 // TestQueryToken: older servers do not keep it, so no server does before level 2. Followers get its hash, in steps and in rows.
 func TestQueryToken(t *testing.T) {
-	for level, kept := range map[int]string{levelACL - 1: "", levelACL: aclSecret(1)} {
+	for level, kept := range map[int]string{LevelACL - 1: "", LevelACL: aclSecret(1)} {
 		s := New()
 		apply(t, s, &SetLevel{Level: level, Lineage: Lineage{1}},
 			&SetPreparedQuery{Query: PreparedQuery{ID: queryID(1), Token: aclSecret(1), TokenHash: &acl.SecretHash{1}, Service: ServiceQuery{Service: "web"}}})

@@ -3,23 +3,23 @@ package catalog
 import "strings"
 
 // Pair returns a key's pair, or nil. A deleted key keeps the index of its deletion.
-func (s *Snapshot) Pair(key string) (*Pair, Mark) {
-	m := Mark{Index: 1, Changed: s.watch(watchPair(key))}
+func (s *Snapshot) Pair(key string) (*Pair, QueryIndex) {
+	m := QueryIndex{Index: 1, Changed: s.watch(watchPair(key))}
 	p := s.pair(key)
 	if p != nil {
 		m.Index = max(p.ModifyIndex, s.versionIndex(resRestored))
-		return seen(s, p), m
+		return ifVisible(s, p), m
 	}
-	if g := s.grave(key); g != nil {
+	if g := s.tombstone(key); g != nil {
 		m.Index = g.Index
 	}
-	m.Index = max(m.Index, s.versionIndex(resGraveFloor))
+	m.Index = max(m.Index, s.versionIndex(resTombstoneFloor))
 	return nil, m
 }
 
 // Pairs returns every pair whose key starts with prefix, sorted by key.
-func (s *Snapshot) Pairs(prefix string) ([]*Pair, Mark) {
-	m := Mark{Index: max(1, s.versionIndex(resGraveFloor)), Changed: s.watch(watchPairs(prefix))}
+func (s *Snapshot) Pairs(prefix string) ([]*Pair, QueryIndex) {
+	m := QueryIndex{Index: max(1, s.versionIndex(resTombstoneFloor)), Changed: s.watch(watchPairs(prefix))}
 	var out []*Pair
 	for p := range s.keys.rows(byID, pairsBelow(prefix)) {
 		m.Index = max(m.Index, p.ModifyIndex)
@@ -27,7 +27,7 @@ func (s *Snapshot) Pairs(prefix string) ([]*Pair, Mark) {
 			out = append(out, p)
 		}
 	}
-	for g := range s.graves.rows(byID, gravesBelow(prefix)) {
+	for g := range s.tombstones.rows(byID, tombstonesBelow(prefix)) {
 		m.Index = max(m.Index, g.Index)
 	}
 	return out, m
@@ -35,7 +35,7 @@ func (s *Snapshot) Pairs(prefix string) ([]*Pair, Mark) {
 
 // Keys returns the sorted keys that start with prefix. With a separator, each key is cut after its first separator past
 // the prefix, and duplicates are dropped.
-func (s *Snapshot) Keys(prefix, separator string) ([]string, Mark) {
+func (s *Snapshot) Keys(prefix, separator string) ([]string, QueryIndex) {
 	pairs, m := s.Pairs(prefix)
 	var out []string
 	for _, p := range pairs {

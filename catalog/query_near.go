@@ -8,18 +8,18 @@ import (
 )
 
 // Coordinates returns all node coordinates, sorted by node.
-func (s *Snapshot) Coordinates() ([]*NodeCoordinate, Mark) {
-	return visible(s, collect(s.coordinates.rows(byID, nil))), s.mark(resCoordinates)
+func (s *Snapshot) Coordinates() ([]*NodeCoordinate, QueryIndex) {
+	return visible(s, collect(s.coordinates.rows(byID, nil))), s.queryIndex(resCoordinates)
 }
 
 // Coordinate returns a node's coordinate, or nil.
-func (s *Snapshot) Coordinate(node string) (*NodeCoordinate, Mark) {
-	return seen(s, s.coordinate(node)), s.mark(resCoordinate(node), resCoordinateGone)
+func (s *Snapshot) Coordinate(node string) (*NodeCoordinate, QueryIndex) {
+	return ifVisible(s, s.coordinate(node)), s.queryIndex(resCoordinate(node), resCoordinateGone)
 }
 
 // WatchNear is [Snapshot.Near] with a channel that closes when any coordinate changes.
 func (s *Snapshot) WatchNear(node string) (Near, <-chan struct{}) {
-	return s.Near(node), s.mark(resCoordinates).Changed
+	return s.Near(node), s.queryIndex(resCoordinates).Changed
 }
 
 // Near estimates round-trip times from one node.

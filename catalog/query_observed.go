@@ -22,11 +22,11 @@ func (n *Node) Observes() int {
 	if n == nil {
 		return 0
 	}
-	most, err := strconv.Atoi(n.Meta[MetaObserves])
+	limit, err := strconv.Atoi(n.Meta[MetaObserves])
 	if err != nil {
 		return 0 // no agent wrote this value
 	}
-	return max(most, 0)
+	return max(limit, 0)
 }
 
 // ExternallyProbed reports whether the node is marked as agentless and to be probed. It is false for a nil node.
@@ -34,27 +34,27 @@ func (n *Node) ExternallyProbed() bool {
 	return n != nil && n.Meta[MetaExternalNode] == "true" && n.Meta[MetaExternalProbe] == "true"
 }
 
-func observationAt(node, check, observer string) span[Observation] {
+func observationAt(node, check, observer string) Span[Observation] {
 	of := observationsOf(node, check)
 	return func(o *Observation) int {
 		if c := of(o); c != 0 {
 			return c
 		}
-		return compareFold(o.Observer, observer)
+		return CompareFold(o.Observer, observer)
 	}
 }
 
-func observationsOf(node, check string) span[Observation] {
+func observationsOf(node, check string) Span[Observation] {
 	return func(o *Observation) int {
-		if c := compareFold(o.Node, node); c != 0 {
+		if c := CompareFold(o.Node, node); c != 0 {
 			return c
 		}
 		return strings.Compare(o.CheckID, check)
 	}
 }
 
-func observationsBy(observer string) span[Observation] {
-	return func(o *Observation) int { return compareFold(o.Observer, observer) }
+func observationsBy(observer string) Span[Observation] {
+	return func(o *Observation) int { return CompareFold(o.Observer, observer) }
 }
 
 func (t *tables) observation(node, check, observer string) *Observation {
@@ -83,11 +83,11 @@ func (s *Snapshot) Observers() []*Node {
 }
 
 // HasAgent reports whether a node has an agent, alive or failed.
-func (s *Snapshot) HasAgent(node string) bool { return seen(s, s.check(node, SerfHealth)) != nil }
+func (s *Snapshot) HasAgent(node string) bool { return ifVisible(s, s.check(node, SerfHealth)) != nil }
 
 // Observation returns one observer's result for a check, or nil.
 func (s *Snapshot) Observation(node, check, observer string) *Observation {
-	return seen(s, s.observation(node, check, observer))
+	return ifVisible(s, s.observation(node, check, observer))
 }
 
 // Observations returns all results for a check, sorted by observer.
@@ -103,7 +103,7 @@ func (s *Snapshot) ObservationsBy(observer string) []*Observation {
 // NeedsAggregation reports whether a check's stored status differs from what its observations call for. That happens
 // when an expected observer leaves without having reported.
 func (s *Snapshot) Unsettled(c *Check) bool {
-	status, _ := s.decided(c)
+	status, _ := s.aggregatedStatus(c)
 	return status != c.Status
 }
 

@@ -6,18 +6,18 @@ import (
 )
 
 // PreparedQueries returns all prepared queries, sorted by ID.
-func (s *Snapshot) PreparedQueries() ([]*PreparedQuery, Mark) {
-	return visible(s, collect(s.queries.rows(byID, nil))), s.mark(resQueries)
+func (s *Snapshot) PreparedQueries() ([]*PreparedQuery, QueryIndex) {
+	return visible(s, collect(s.queries.rows(byID, nil))), s.queryIndex(resQueries)
 }
 
 // PreparedQuery returns the query with an ID, or nil. The index is the query's own, but the channel closes for any
 // query.
-func (s *Snapshot) PreparedQuery(id string) (*PreparedQuery, Mark) {
-	q, m := s.query(id), s.mark(resQueries)
+func (s *Snapshot) PreparedQuery(id string) (*PreparedQuery, QueryIndex) {
+	q, m := s.query(id), s.queryIndex(resQueries)
 	if q != nil {
 		m.Index = max(q.ModifyIndex, s.versionIndex(resRestored))
 		if hasRule(q) { // otherwise knowing the ID is enough
-			q = seen(s, q)
+			q = ifVisible(s, q)
 		}
 	}
 	return q, m
@@ -26,14 +26,14 @@ func (s *Snapshot) PreparedQuery(id string) (*PreparedQuery, Mark) {
 // FindPreparedQuery looks up a query by ID, then by name, then by the template with the longest matching prefix. It
 // ignores case, and returns nil if nothing matches. The channel closes when the result may have changed.
 func (s *Snapshot) FindPreparedQuery(name string) (*PreparedQuery, <-chan struct{}) {
-	return s.findQuery(name), s.mark(resQueries).Changed
+	return s.findQuery(name), s.queryIndex(resQueries).Changed
 }
 
 // HasPreparedQuery reports whether [Snapshot.FindPreparedQuery] finds a query.
 func (s *Snapshot) HasPreparedQuery(name string) bool { return s.findQuery(name) != nil }
 
 func (s *Snapshot) findQuery(name string) *PreparedQuery {
-	if isUUID(name) {
+	if IsUUID(name) {
 		if q := s.query(name); q != nil && q.Template == nil { // a template needs a name to expand
 			return q
 		}
@@ -57,7 +57,7 @@ func (s *Snapshot) findQuery(name string) *PreparedQuery {
 
 func commonPrefix(a, b string) int {
 	n := 0
-	for n < min(len(a), len(b)) && foldOctet(a[n]) == foldOctet(b[n]) {
+	for n < min(len(a), len(b)) && FoldByte(a[n]) == FoldByte(b[n]) {
 		n++
 	}
 	return n
@@ -65,15 +65,15 @@ func commonPrefix(a, b string) int {
 
 // HasPreparedQueryBelow reports whether a query's name ends in "." + suffix, or a template could match such a name.
 func (s *Snapshot) HasPreparedQueryBelow(suffix string) bool {
-	if first := s.queries.first(queriesByEnd, nil); first != nil && suffixKey(first) == "" {
+	if first := s.queries.first(queriesBySuffix, nil); first != nil && suffixKey(first) == "" {
 		return true // templates that match dots sort first
 	}
-	return s.queries.first(queriesByEnd, queriesEnding("."+suffix)) != nil
+	return s.queries.first(queriesBySuffix, queriesEnding("."+suffix)) != nil
 }
 
 // WatchPreparedQueryBelow is [Snapshot.HasPreparedQueryBelow] with a watch channel.
 func (s *Snapshot) WatchPreparedQueryBelow(suffix string) (bool, <-chan struct{}) {
-	return s.HasPreparedQueryBelow(suffix), s.mark(resQueries).Changed
+	return s.HasPreparedQueryBelow(suffix), s.queryIndex(resQueries).Changed
 }
 
 // matchesDots reports whether q is a template that appears to be meant for names with dots.
@@ -93,32 +93,32 @@ func suffixKey(q *PreparedQuery) string {
 const (
 	queriesByName    = 1
 	queriesByPrefix  = 2 // templates, in reverse order
-	queriesByEnd     = 3 // names with a dot, compared from the end
+	queriesBySuffix  = 3 // names with a dot, compared from the end
 	queriesBySession = 4
 )
 
-func layoutOfQueries() *layout[PreparedQuery] {
-	byUUID := func(a, b *PreparedQuery) int { return compareFold(a.ID, b.ID) }
+func queriesLayout() *layout[PreparedQuery] {
+	byUUID := func(a, b *PreparedQuery) int { return CompareFold(a.ID, b.ID) }
 	return &layout[PreparedQuery]{
 		indexes: []index[PreparedQuery]{
 			{order: byUUID},
 			{
-				order: func(a, b *PreparedQuery) int { return cmp.Or(compareFold(a.Name, b.Name), byUUID(a, b)) },
-				holds: func(q *PreparedQuery) bool { return q.Name != "" },
+				order:    func(a, b *PreparedQuery) int { return cmp.Or(CompareFold(a.Name, b.Name), byUUID(a, b)) },
+				includes: func(q *PreparedQuery) bool { return q.Name != "" },
 			},
 			{
-				order: func(a, b *PreparedQuery) int { return cmp.Or(compareFold(b.Name, a.Name), byUUID(a, b)) },
-				holds: func(q *PreparedQuery) bool { return q.Template != nil },
+				order:    func(a, b *PreparedQuery) int { return cmp.Or(CompareFold(b.Name, a.Name), byUUID(a, b)) },
+				includes: func(q *PreparedQuery) bool { return q.Template != nil },
 			},
 			{
 				order: func(a, b *PreparedQuery) int {
-					return cmp.Or(compareEnds(suffixKey(a), suffixKey(b), false), byUUID(a, b))
+					return cmp.Or(compareSuffixes(suffixKey(a), suffixKey(b), false), byUUID(a, b))
 				},
-				holds: func(q *PreparedQuery) bool { return matchesDots(q) || strings.Contains(q.Name, ".") },
+				includes: func(q *PreparedQuery) bool { return matchesDots(q) || strings.Contains(q.Name, ".") },
 			},
 			{
-				order: func(a, b *PreparedQuery) int { return cmp.Or(strings.Compare(a.Session, b.Session), byUUID(a, b)) },
-				holds: func(q *PreparedQuery) bool { return q.Session != "" },
+				order:    func(a, b *PreparedQuery) int { return cmp.Or(strings.Compare(a.Session, b.Session), byUUID(a, b)) },
+				includes: func(q *PreparedQuery) bool { return q.Session != "" },
 			},
 		},
 		watches: func(*PreparedQuery, func(watchKey)) {}, // watched through their resource
@@ -126,9 +126,9 @@ func layoutOfQueries() *layout[PreparedQuery] {
 }
 
 // compareSuffixes compares two names from their ends, ignoring case. With partly, a name that ends with b equals b.
-func compareEnds(a, b string, partly bool) int {
+func compareSuffixes(a, b string, partly bool) int {
 	for i := 1; i <= min(len(a), len(b)); i++ {
-		if c := cmp.Compare(foldOctet(a[len(a)-i]), foldOctet(b[len(b)-i])); c != 0 {
+		if c := cmp.Compare(FoldByte(a[len(a)-i]), FoldByte(b[len(b)-i])); c != 0 {
 			return c
 		}
 	}
@@ -138,30 +138,30 @@ func compareEnds(a, b string, partly bool) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-func queryOf(id string) span[PreparedQuery] {
-	return func(q *PreparedQuery) int { return compareFold(q.ID, id) }
+func queryOf(id string) Span[PreparedQuery] {
+	return func(q *PreparedQuery) int { return CompareFold(q.ID, id) }
 }
 
-func queriesOf(session string) span[PreparedQuery] {
+func queriesOf(session string) Span[PreparedQuery] {
 	return func(q *PreparedQuery) int { return strings.Compare(q.Session, session) }
 }
 
-func queriesNamed(name string) span[PreparedQuery] {
-	return func(q *PreparedQuery) int { return compareFold(q.Name, name) }
+func queriesNamed(name string) Span[PreparedQuery] {
+	return func(q *PreparedQuery) int { return CompareFold(q.Name, name) }
 }
 
 // templatesUpTo selects the templates whose prefix does not sort after name.
-func templatesUpTo(name string) span[PreparedQuery] {
+func templatesUpTo(name string) Span[PreparedQuery] {
 	return func(q *PreparedQuery) int {
-		if compareFold(q.Name, name) > 0 {
+		if CompareFold(q.Name, name) > 0 {
 			return -1
 		}
 		return 0
 	}
 }
 
-func queriesEnding(suffix string) span[PreparedQuery] {
-	return func(q *PreparedQuery) int { return compareEnds(suffixKey(q), suffix, true) }
+func queriesEnding(suffix string) Span[PreparedQuery] {
+	return func(q *PreparedQuery) int { return compareSuffixes(suffixKey(q), suffix, true) }
 }
 
 func (t *tables) query(id string) *PreparedQuery { return t.queries.first(byID, queryOf(id)) }

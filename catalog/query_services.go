@@ -2,11 +2,11 @@ package catalog
 
 // ServiceNames returns up to limit service names, sorted and deduplicated ignoring case. It costs one lookup per name,
 // however many instances there are. The query index is that of [Snapshot.Services].
-func (s *Snapshot) ServiceNames(limit int) ([]string, Mark) {
+func (s *Snapshot) ServiceNames(limit int) ([]string, QueryIndex) {
 	var out []string
 	last := "" // sorts before every name
 	for len(out) < limit {
-		i := s.instances.kept.first(instancesByService, instancesPast(last))
+		i := s.instances.packed.first(instancesByService, instancesPast(last))
 		if i == nil {
 			break
 		}
@@ -15,7 +15,7 @@ func (s *Snapshot) ServiceNames(limit int) ([]string, Mark) {
 			out = append(out, last)
 		}
 	}
-	return out, s.mark(resServiceList)
+	return out, s.queryIndex(resServiceList)
 }
 
 // EntryOf returns an instance of this snapshot together with its node and checks.

@@ -9,8 +9,8 @@ import "net/netip"
 // service. Otherwise it covers the list of services.
 func (s *Snapshot) WatchEntries(service string) ([]Entry, <-chan struct{}) {
 	entries := s.Entries(service)
-	if len(entries) == 0 && s.instances.kept.first(instancesByService, instancesOf(service)) == nil {
-		return nil, s.mark(resServiceList).Changed
+	if len(entries) == 0 && s.instances.packed.first(instancesByService, instancesOf(service)) == nil {
+		return nil, s.queryIndex(resServiceList).Changed
 	}
 	return entries, s.ServiceMark(service).Changed
 }
@@ -22,7 +22,7 @@ func (s *Snapshot) WatchNode(name string) (*Node, <-chan struct{}) {
 
 // WatchNodeBelow is [Snapshot.HasNodeBelow] with a channel that covers all node rows.
 func (s *Snapshot) WatchNodeBelow(suffix string) (bool, <-chan struct{}) {
-	return s.HasNodeBelow(suffix), s.mark(resNodes).Changed
+	return s.HasNodeBelow(suffix), s.queryIndex(resNodes).Changed
 }
 
 // WatchNodesAt is [Snapshot.NodesAt] with a watch channel.

@@ -11,9 +11,11 @@ import (
 )
 
 // watchQueries are the queries that return a channel beside their answer.
-func watchQueries(s *Snapshot) (said map[string]string, channels map[string]<-chan struct{}) {
-	said, channels = map[string]string{}, map[string]<-chan struct{}{}
-	saw := func(what string, answer any, c <-chan struct{}) { said[what], channels[what] = fmt.Sprint(answer), c }
+func watchQueries(s *Snapshot) (reports map[string]string, channels map[string]<-chan struct{}) {
+	reports, channels = map[string]string{}, map[string]<-chan struct{}{}
+	saw := func(what string, answer any, c <-chan struct{}) {
+		reports[what], channels[what] = fmt.Sprint(answer), c
+	}
 	for _, n := range append(modelNodes, "N1", "nobody") {
 		node, c := s.WatchNode(n)
 		saw("node "+n, render([]*Node{node}), c)
@@ -44,7 +46,7 @@ func watchQueries(s *Snapshot) (said map[string]string, channels map[string]<-ch
 	for what, m := range marks(s) {
 		saw("mark "+what, blocking[what], m.Changed)
 	}
-	return said, channels
+	return reports, channels
 }
 
 // TestNoWatchMissesAChange applies random pieces of a log: whatever answer changed, its
@@ -54,24 +56,24 @@ func TestNoWatchMissesAChange(t *testing.T) {
 		s := New()
 		for range rapid.IntRange(1, 20).Draw(t, "pieces") {
 			before := s.Snapshot()
-			said, early := watchQueries(before)
-			var steps []Step
+			reports, early := watchQueries(before)
+			var steps []LogEntry
 			for i := range rapid.IntRange(1, 3).Draw(t, "piece") {
 				c := drawCommand(t, before.Index+2)
 				if r, ok := c.(*Register); ok && r.Instance != nil {
 					r.Instance.Address = rapid.SampledFrom([]string{"", "10.0.0.1", "10.0.0.2", "fe80::1%eth0", "host"}).Draw(t, "address")
 				}
-				steps = append(steps, Step{before.Index + 2 + uint64(i), c})
+				steps = append(steps, LogEntry{before.Index + 2 + uint64(i), c})
 			}
 			s.ApplyAll(steps)
 			says, _ := watchQueries(s.Snapshot())
 			again, late := watchQueries(before)
-			for what := range said {
-				if again[what] != said[what] {
-					t.Fatalf("%s: the snapshot said %s and now says %s", what, said[what], again[what])
+			for what := range reports {
+				if again[what] != reports[what] {
+					t.Fatalf("%s: the snapshot said %s and now says %s", what, reports[what], again[what])
 				}
-				if says[what] != said[what] && (!fired(early[what]) || !fired(late[what])) {
-					t.Fatalf("%s changed from %s to %s; told %t, when asked later %t", what, said[what], says[what], fired(early[what]), fired(late[what]))
+				if says[what] != reports[what] && (!fired(early[what]) || !fired(late[what])) {
+					t.Fatalf("%s changed from %s to %s; told %t, when asked later %t", what, reports[what], says[what], fired(early[what]), fired(late[what]))
 				}
 			}
 		}
@@ -130,7 +132,7 @@ func TestMidstOfACommit(t *testing.T) {
 	apply(t, s, &SetKey{Key: []byte("k")})
 	before, next, told := s.Snapshot(), s.begin(), false
 	put(next, &next.keys, &Pair{Key: "k", ModifyIndex: 2})
-	s.commit(next.tables, 2, func() {
+	s.replace(next.tables, 2, func() {
 		told = true
 		now := s.Snapshot()
 		if p, _ := now.Pair("k"); p.ModifyIndex != 2 {
@@ -200,7 +202,7 @@ func TestCompareFold(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.StringOf(rapid.SampledFrom([]rune("aAbBzZ@[`{-_\x01ä")))
 		a, b := name.Draw(t, "a"), name.Draw(t, "b")
-		if got, want := compareFold(a, b), strings.Compare(Fold(a), Fold(b)); got != want {
+		if got, want := CompareFold(a, b), strings.Compare(Fold(a), Fold(b)); got != want {
 			t.Fatalf("%q, %q: %d, want %d", a, b, got, want)
 		}
 		if watchNode(a) != watchNode(Fold(a)) {

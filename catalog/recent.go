@@ -24,7 +24,7 @@ type recentRow struct {
 }
 
 // minRecentRows is how many rows are always kept. The list grows to twice that before it is trimmed.
-const mostRecent = 4 << 10
+const minRecentRows = 4 << 10
 
 // begin returns the list for a batch to add to, or nil if no reader has asked yet.
 func (r *recentRows) begin(batch uint64) *recentRows {
@@ -57,15 +57,15 @@ func (r *recentRows) add(batch uint64, row any) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.rows) == 2*mostRecent {
-		r.floor = r.rows[mostRecent-1].batch
-		r.rows = append(r.rows[:0], r.rows[mostRecent:]...)
+	if len(r.rows) == 2*minRecentRows {
+		r.floor = r.rows[minRecentRows-1].batch
+		r.rows = append(r.rows[:0], r.rows[minRecentRows:]...)
 	}
 	r.rows = append(r.rows, at)
 }
 
 // reset is called before a batch replaces all rows.
-func (r *recentRows) forget(batch uint64) {
+func (r *recentRows) reset(batch uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rows, r.floor = nil, batch
@@ -91,14 +91,14 @@ func (s *Snapshot) Version() uint64 { return s.batch }
 // ChangedInstances names the instances of a service that may have changed or been removed since a [Snapshot.Version].
 // The list may include instances of other services. ok is false if there are more than limit, if the history is too
 // short, or if the snapshot is filtered by ACLs.
-func (s *Snapshot) ChangedInstances(service string, since uint64, most int) (names []Touched, ok bool) {
-	rows, ok := s.moment.state.recent.since(since)
+func (s *Snapshot) ChangedInstances(service string, since uint64, limit int) (names []RowRef, ok bool) {
+	rows, ok := s.generation.state.recent.since(since)
 	if !ok || s.reader != nil {
 		return nil, false
 	}
-	known := map[Touched]bool{}
+	known := map[RowRef]bool{}
 	note := func(node, id string) {
-		if name := (Touched{Node: node, ServiceID: id}); !known[name] {
+		if name := (RowRef{Node: node, ServiceID: id}); !known[name] {
 			known[name] = true
 			names = append(names, name)
 		}
@@ -113,7 +113,7 @@ func (s *Snapshot) ChangedInstances(service string, since uint64, most int) (nam
 				}
 			}
 		}
-		if len(names) > most {
+		if len(names) > limit {
 			return nil, false
 		}
 	}

@@ -47,7 +47,7 @@ func TestChangedInstances(t *testing.T) {
 		}
 	}
 	before := s.Snapshot().Version()
-	for i := range 2*mostRecent + 1 {
+	for i := range 2*minRecentRows + 1 {
 		apply(t, s, &Register{Node: Node{Name: fmt.Sprint("m", i), Address: "10.0.0.1"}})
 	}
 	if _, ok := s.Snapshot().ChangedInstances("web", before, 1<<20); ok {

@@ -16,7 +16,7 @@ func TestNodeRename(t *testing.T) {
 		s.do(&Register{Node: Node{Name: "old"}, SkipNodeUpdate: true, Checks: []*Check{{ID: "c", ServiceID: "w", Status: Warning}}})
 		s.do(session("s", func(s *Session) { s.Node, s.NodeChecks, s.ServiceChecks = "old", []string{SerfHealth}, []string{"c"} }))
 		s.do(lock("k", "s"))
-		follows := &follower{source: s.state, copy: New(), changes: s.state.Changes()}
+		follows := &follower{source: s.state, follower: New(), changes: s.state.Changes()}
 		follows.catchUp(t)
 		s.do(&Register{Node: Node{Name: "new", ID: "A", Address: "10.0.0.1"}})
 
@@ -36,7 +36,7 @@ func TestNodeRename(t *testing.T) {
 			t.Errorf("level %d: the old name still has rows", level)
 		}
 		follows.catchUp(t)
-		if got, want := discovery(t, follows.copy.Snapshot()), discovery(t, snap); !bytes.Equal(got, want) {
+		if got, want := discovery(t, follows.follower.Snapshot()), discovery(t, snap); !bytes.Equal(got, want) {
 			t.Errorf("level %d: a copy that followed is\n%q, want\n%q", level, got, want)
 		}
 	}

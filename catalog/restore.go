@@ -21,22 +21,22 @@ func (s *State) Restore(r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("restore catalog: %w", err)
 	}
-	s.commit(t, index, func() { s.watches.tellAll(t.batch) })
+	s.replace(t, index, func() { s.watches.notifyAll(t.batch) })
 	return nil
 }
 
 // readPersisted reads and verifies a persisted state into empty tables.
 func (t *tables) readPersisted(r io.Reader) (index uint64, err error) {
-	index, pieces, err := readPersisted(r, newDecoder(false), func(recordKind, []byte) {})
+	index, chunks, err := readPersisted(r, newDecoder(false), func(recordKind, []byte) {})
 	if err == nil {
-		t.fill(pieces)
+		t.fill(chunks)
 	}
 	return index, err
 }
 
 // readPersisted reads and verifies a persisted state. It calls visit for each record before decoding it.
-func readPersisted(r io.Reader, d *decoder, visit func(recordKind, []byte)) (index uint64, pieces []*piece, err error) {
-	in := &summed{r: bufio.NewReaderSize(r, 64<<10), sum: sha256.New(), next: make([]byte, 0, 16<<10)}
+func readPersisted(r io.Reader, d *decoder, visit func(recordKind, []byte)) (index uint64, chunks []*decodeChunk, err error) {
+	in := &hashingReader{r: bufio.NewReaderSize(r, 64<<10), sum: sha256.New(), next: make([]byte, 0, 16<<10)}
 	head := make([]byte, len(persistMagic)+8)
 	if err = in.full(head); err != nil {
 		err = fmt.Errorf("header: %w", err)
@@ -45,15 +45,15 @@ func readPersisted(r io.Reader, d *decoder, visit func(recordKind, []byte)) (ind
 	} else {
 		err = in.records(d, visit)
 	}
-	pieces, bad := d.end()
+	chunks, bad := d.end()
 	if err = cmp.Or(bad, err); err != nil { // report the error that comes first in the stream
 		return 0, nil, err
 	}
-	return binary.BigEndian.Uint64(head[len(persistMagic):]), pieces, nil
+	return binary.BigEndian.Uint64(head[len(persistMagic):]), chunks, nil
 }
 
 // records passes all records to the decoder and verifies the end record. It stops early if decoding fails.
-func (in *summed) records(d *decoder, visit func(recordKind, []byte)) error {
+func (in *hashingReader) records(d *decoder, visit func(recordKind, []byte)) error {
 	for n := uint64(0); !d.failed.Load(); n++ {
 		k, err := in.byte()
 		if err != nil {
@@ -64,7 +64,7 @@ func (in *summed) records(d *decoder, visit func(recordKind, []byte)) error {
 		}
 		size, err := in.size()
 		if err == nil {
-			body := d.room(size)
+			body := d.buffer(size)
 			if err = in.full(body); err == nil {
 				visit(recordKind(k), body)
 				d.add(recordKind(k), body)
@@ -78,13 +78,13 @@ func (in *summed) records(d *decoder, visit func(recordKind, []byte)) error {
 }
 
 // hashingReader hashes everything that it reads.
-type summed struct {
+type hashingReader struct {
 	r    *bufio.Reader
 	sum  hash.Hash
 	next []byte // read but not hashed yet; one large write is faster than many small ones
 }
 
-func (in *summed) add(b []byte) {
+func (in *hashingReader) add(b []byte) {
 	if len(in.next)+len(b) > cap(in.next) {
 		in.sum.Write(in.next)
 		in.next = in.next[:0]
@@ -97,13 +97,13 @@ func (in *summed) add(b []byte) {
 }
 
 // total returns the hash of everything read so far.
-func (in *summed) total() []byte {
+func (in *hashingReader) total() []byte {
 	in.sum.Write(in.next)
 	in.next = in.next[:0]
 	return in.sum.Sum(nil)
 }
 
-func (in *summed) full(b []byte) error {
+func (in *hashingReader) full(b []byte) error {
 	if _, err := io.ReadFull(in.r, b); err != nil {
 		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
@@ -114,14 +114,14 @@ func (in *summed) full(b []byte) error {
 	return nil
 }
 
-func (in *summed) byte() (byte, error) {
+func (in *hashingReader) byte() (byte, error) {
 	var b [1]byte
 	err := in.full(b[:])
 	return b[0], err
 }
 
 // size reads the length of a record.
-func (in *summed) size() (int, error) {
+func (in *hashingReader) size() (int, error) {
 	var size [4]byte
 	if err := in.full(size[:]); err != nil {
 		return 0, err
@@ -134,7 +134,7 @@ func (in *summed) size() (int, error) {
 }
 
 // end verifies the row count and the checksum in the end record.
-func (in *summed) end(rows uint64) error {
+func (in *hashingReader) end(rows uint64) error {
 	var count [8]byte
 	if err := in.full(count[:]); err != nil {
 		return fmt.Errorf("end: %w", err)

@@ -26,19 +26,19 @@ func (s *State) restoreAt(r io.Reader, index uint64, name func(*tables)) error {
 	if err != nil {
 		return fmt.Errorf("restore catalog: %w", err)
 	}
-	t.lift(index)
+	t.raiseIndexes(index)
 	name(t)
-	t.liftZone(index)
-	s.commit(t, index, func() { s.watches.tellAll(t.batch) })
+	t.resetZoneIndex(index)
+	s.replace(t, index, func() { s.watches.notifyAll(t.batch) })
 	return nil
 }
 
 // raiseIndexes sets the index of every resource, including removed ones. The rows are not published yet, so they may be
 // modified.
-func (t *tables) lift(index uint64) {
+func (t *tables) raiseIndexes(index uint64) {
 	t.sums.drop(sumOf(&t.versions))
 	for _, r := range []string{
-		resNodes, resServiceList, resChecks, resNodeGone, resServiceGone, resGraveFloor, resOnceFloor, resBrakes, resSessions, resSessionGone,
+		resNodes, resServiceList, resChecks, resNodeGone, resServiceGone, resTombstoneFloor, resOnceFloor, resBrakes, resSessions, resSessionGone,
 		resCoordinates, resCoordinateGone, resQueries, resRestored,
 	} {
 		if t.version(r) == nil {

@@ -27,9 +27,9 @@ func TestRestoreAtLiftsEveryMark(t *testing.T) {
 	if _, err := s.Apply(900, &Register{Node: Node{Name: "later", Address: "10.0.0.2"}, Instance: &Instance{ID: "l", Name: "later"}}); err != nil {
 		t.Fatal(err)
 	}
-	marks := func() map[string]Mark {
+	marks := func() map[string]QueryIndex {
 		v := s.Snapshot()
-		m := map[string]Mark{}
+		m := map[string]QueryIndex{}
 		_, m["nodes"] = v.Nodes()
 		_, m["services"] = v.Services()
 		_, m["checks"] = v.ChecksIn("any")

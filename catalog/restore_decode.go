@@ -11,31 +11,31 @@ import (
 )
 
 // decodeChunkBytes is roughly how much of a persisted state one worker decodes at a time.
-const pieceBytes = 64 << 10
+const decodeChunkBytes = 64 << 10
 
 // decoder decodes records on all processors while the next ones are read. One goroutine adds records and calls end.
 type decoder struct {
-	work    chan *piece
-	free    chan *records // reusable buffers; they bound the undecoded input
-	workers sync.WaitGroup
-	failed  atomic.Bool
-	tried   bool // decode rows but do not keep them
+	work       chan *decodeChunk
+	free       chan *recordBuffer // reusable buffers; they bound the undecoded input
+	workers    sync.WaitGroup
+	failed     atomic.Bool
+	verifyOnly bool // decode rows but do not keep them
 
-	pieces []*piece // in stream order
-	open   *piece   // the chunk being filled, or nil
-	count  uint64   // records added
+	chunks []*decodeChunk // in stream order
+	open   *decodeChunk   // the chunk being filled, or nil
+	count  uint64         // records added
 }
 
 // decodeChunk holds consecutive records, and after decoding their rows.
-type piece struct {
-	first   uint64   // number of the first record
-	records *records // nil once decoded
-	rows    pile
+type decodeChunk struct {
+	first   uint64        // number of the first record
+	records *recordBuffer // nil once decoded
+	rows    decodedRows
 	err     error
 }
 
 // recordBuffer holds several records in one buffer.
-type records struct {
+type recordBuffer struct {
 	data []byte
 	list []record
 }
@@ -47,11 +47,11 @@ type record struct {
 }
 
 // newDecoder returns a decoder. With verifyOnly it keeps no rows.
-func newDecoder(tried bool) *decoder {
+func newDecoder(verifyOnly bool) *decoder {
 	n := runtime.GOMAXPROCS(0)
-	d := &decoder{tried: tried, work: make(chan *piece, n), free: make(chan *records, 2*n+1)}
+	d := &decoder{verifyOnly: verifyOnly, work: make(chan *decodeChunk, n), free: make(chan *recordBuffer, 2*n+1)}
 	for range cap(d.free) {
-		d.free <- &records{}
+		d.free <- &recordBuffer{}
 	}
 	for range n {
 		d.workers.Go(d.run)
@@ -60,17 +60,17 @@ func newDecoder(tried bool) *decoder {
 }
 
 func (d *decoder) run() {
-	r := reading{json: rowjson.Reader{Borrow: true}, tried: d.tried}
+	r := rowDecoder{json: rowjson.Reader{Borrow: true}, verifyOnly: d.verifyOnly}
 	for p := range d.work {
 		if p.err = p.decode(&r); p.err != nil {
 			d.failed.Store(true)
 		}
-		if d.tried {
-			p.rows = pile{level: p.rows.level}
+		if d.verifyOnly {
+			p.rows = decodedRows{level: p.rows.level}
 		}
 		r := p.records
 		p.records = nil
-		if cap(r.data) > 4*pieceBytes {
+		if cap(r.data) > 4*decodeChunkBytes {
 			r.data = nil
 		}
 		r.data, r.list = r.data[:0], r.list[:0]
@@ -80,17 +80,17 @@ func (d *decoder) run() {
 }
 
 // buffer returns the space for the next record's body.
-func (d *decoder) room(size int) []byte {
-	if d.open != nil && len(d.open.records.data)+size > pieceBytes {
+func (d *decoder) buffer(size int) []byte {
+	if d.open != nil && len(d.open.records.data)+size > decodeChunkBytes {
 		d.flush()
 	}
 	if d.open == nil {
-		d.open = &piece{first: d.count, records: <-d.free}
-		d.pieces = append(d.pieces, d.open)
+		d.open = &decodeChunk{first: d.count, records: <-d.free}
+		d.chunks = append(d.chunks, d.open)
 	}
 	r := d.open.records
 	if cap(r.data)-len(r.data) < size {
-		r.data = slices.Grow(r.data, max(size, pieceBytes-len(r.data)))
+		r.data = slices.Grow(r.data, max(size, decodeChunkBytes-len(r.data)))
 	}
 	return r.data[len(r.data):][:size]
 }
@@ -111,19 +111,19 @@ func (d *decoder) flush() {
 }
 
 // end waits for the workers. It returns the error of the first record that could not be decoded.
-func (d *decoder) end() ([]*piece, error) {
+func (d *decoder) end() ([]*decodeChunk, error) {
 	d.flush()
 	close(d.work)
 	d.workers.Wait()
-	for _, p := range d.pieces {
+	for _, p := range d.chunks {
 		if p.err != nil {
 			return nil, p.err
 		}
 	}
-	return d.pieces, nil
+	return d.chunks, nil
 }
 
-func (p *piece) decode(r *reading) error {
+func (p *decodeChunk) decode(r *rowDecoder) error {
 	start := 0
 	for i, one := range p.records.list {
 		if err := p.rows.add(r, one.kind, p.records.data[start:one.end]); err != nil {

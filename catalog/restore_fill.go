@@ -9,9 +9,9 @@ import (
 )
 
 // fill loads decoded rows into empty tables. Of duplicate rows, the last one wins.
-func (t *tables) fill(pieces []*piece) {
+func (t *tables) fill(chunks []*decodeChunk) {
 	packed := 0 // records of nodes, instances and checks
-	for _, p := range pieces {
+	for _, p := range chunks {
 		t.sums.add(p.rows.sums)
 		packed += len(p.rows.nodes) + len(p.rows.instances) + len(p.rows.checks)
 		if p.rows.autopilot != nil {
@@ -33,28 +33,28 @@ func (t *tables) fill(pieces []*piece) {
 			t.level, t.mixTag, t.origins = p.rows.level.Level, p.rows.level.MixTag, p.rows.level.Origins
 		}
 	}
-	t.acl = aclOf(pieces)
-	b := builder{batch: t.batch, pieces: pieces}
-	gather(&b, &t.nodes.kept, func(p *pile) []*nodeRow { return p.nodes })
-	gather(&b, &t.instances.kept, func(p *pile) []*instanceRow { return p.instances })
-	gather(&b, &t.checks.kept, func(p *pile) []*checkRow { return p.checks })
-	gather(&b, &t.coordinates, func(p *pile) []*NodeCoordinate { return p.coordinates })
-	gather(&b, &t.observations, func(p *pile) []*Observation { return p.observations })
-	gather(&b, &t.turns, func(p *pile) []*Turn { return p.turns })
-	gather(&b, &t.brakes, func(p *pile) []*Brake { return p.brakes })
-	gather(&b, &t.events, func(p *pile) []*Event { return p.events })
-	gather(&b, &t.queries, func(p *pile) []*PreparedQuery { return p.queries })
-	gather(&b, &t.tsigKeys, func(p *pile) []*dynamic.Key { return p.tsigKeys })
-	gather(&b, &t.records, func(p *pile) []*dynamic.Record { return p.records })
-	gather(&b, &t.keys, func(p *pile) []*Pair { return p.keys })
-	gather(&b, &t.graves, func(p *pile) []*grave { return p.graves })
-	gather(&b, &t.versions, func(p *pile) []*version { return p.versions })
-	for _, m := range gather(&b, &t.memories, func(p *pile) []*memory { return p.memories }) {
-		t.remembered += m.charge()
+	t.acl = loadACL(chunks)
+	b := indexBuilder{batch: t.batch, chunks: chunks}
+	loadTable(&b, &t.nodes.packed, func(p *decodedRows) []*nodeRow { return p.nodes })
+	loadTable(&b, &t.instances.packed, func(p *decodedRows) []*instanceRow { return p.instances })
+	loadTable(&b, &t.checks.packed, func(p *decodedRows) []*checkRow { return p.checks })
+	loadTable(&b, &t.coordinates, func(p *decodedRows) []*NodeCoordinate { return p.coordinates })
+	loadTable(&b, &t.observations, func(p *decodedRows) []*Observation { return p.observations })
+	loadTable(&b, &t.transitions, func(p *decodedRows) []*HealthTransition { return p.transitions })
+	loadTable(&b, &t.brakes, func(p *decodedRows) []*Brake { return p.brakes })
+	loadTable(&b, &t.events, func(p *decodedRows) []*Event { return p.events })
+	loadTable(&b, &t.queries, func(p *decodedRows) []*PreparedQuery { return p.queries })
+	loadTable(&b, &t.tsigKeys, func(p *decodedRows) []*dynamic.Key { return p.tsigKeys })
+	loadTable(&b, &t.records, func(p *decodedRows) []*dynamic.Record { return p.records })
+	loadTable(&b, &t.keys, func(p *decodedRows) []*Pair { return p.keys })
+	loadTable(&b, &t.tombstones, func(p *decodedRows) []*tombstone { return p.tombstones })
+	loadTable(&b, &t.versions, func(p *decodedRows) []*version { return p.versions })
+	for _, m := range loadTable(&b, &t.dedup, func(p *decodedRows) []*dedupEntry { return p.dedup }) {
+		t.dedupBytes += m.cost()
 	}
-	gather(&b, &t.sessions, func(p *pile) []*Session { return p.sessions })
-	gather(&b, &t.delays, func(p *pile) []*Delay { return p.delays })
-	t.share()                                                     // needs only the primary indexes, and does not change the order of the others
+	loadTable(&b, &t.sessions, func(p *decodedRows) []*Session { return p.sessions })
+	loadTable(&b, &t.delays, func(p *decodedRows) []*LockDelay { return p.delays })
+	t.shareStrings()                                              // needs only the primary indexes, and does not change the order of the others
 	if packed != t.nodes.len()+t.instances.len()+t.checks.len() { // there were duplicates
 		t.sums = sumOf(&t.nodes)
 		t.sums.add(sumOf(&t.instances))
@@ -63,13 +63,13 @@ func (t *tables) fill(pieces []*piece) {
 	b.jobs = append(b.jobs, func() { t.sums.add(t.sumOfUnpacked()) })
 	b.run()
 	for r := range t.records.rows(byID, nil) {
-		t.count(r, 1)
+		t.addUsage(r, 1)
 	}
 }
 
 // shareStrings makes decoded observations share their node's name instead of holding copies. The rows are not published
 // yet, so they may be modified.
-func (t *tables) share() {
+func (t *tables) shareStrings() {
 	for o := range t.observations.rows(byID, nil) {
 		if n := t.node(o.Observer); n != nil {
 			o.Observer = n.Name
@@ -78,32 +78,32 @@ func (t *tables) share() {
 }
 
 // indexBuilder builds indexes in parallel.
-type builder struct {
+type indexBuilder struct {
 	batch  uint64
-	pieces []*piece
+	chunks []*decodeChunk
 	jobs   []func()
 }
 
 // loadTable builds a table's primary index, and queues its other indexes.
-func gather[T any](b *builder, t *table[T], of func(*pile) []*T) []*T {
+func loadTable[T any](b *indexBuilder, t *table[T], of func(*decodedRows) []*T) []*T {
 	n := 0
-	for _, p := range b.pieces {
+	for _, p := range b.chunks {
 		n += len(of(&p.rows))
 	}
 	rows := make([]*T, 0, n)
-	for _, p := range b.pieces {
+	for _, p := range b.chunks {
 		rows = append(rows, of(&p.rows)...)
 	}
-	rows = inOrder(rows, t.indexes[byID].order)
-	t.by[byID] = buildTree(b.batch, rows)
+	rows = sortUnique(rows, t.indexes[byID].order)
+	t.by[byID] = Build(b.batch, rows)
 	for i, x := range t.indexes[1:] {
-		b.jobs = append(b.jobs, func() { t.by[1+i] = buildTree(b.batch, x.sorted(rows)) })
+		b.jobs = append(b.jobs, func() { t.by[1+i] = Build(b.batch, x.sorted(rows)) })
 	}
 	return rows
 }
 
 // run builds the queued indexes.
-func (b *builder) run() {
+func (b *indexBuilder) run() {
 	work := make(chan func(), len(b.jobs))
 	for _, job := range b.jobs {
 		work <- job
@@ -122,7 +122,7 @@ func (b *builder) run() {
 
 // sortUnique sorts rows and keeps the last of any duplicates. Persist writes rows sorted, so only a forged file needs
 // the sort.
-func inOrder[T any](rows []*T, by order[T]) []*T {
+func sortUnique[T any](rows []*T, by Order[T]) []*T {
 	for i := range len(rows) - 1 {
 		if by(rows[i], rows[i+1]) >= 0 {
 			slices.SortStableFunc(rows, by)

@@ -26,7 +26,7 @@ func populous(t testing.TB) *State {
 		})
 	}
 	for i := range 5 {
-		apply(&SetKey{Key: fmt.Appendf(nil, "large/%d", i), Value: bytes.Repeat([]byte{byte(i)}, 3*pieceBytes)})
+		apply(&SetKey{Key: fmt.Appendf(nil, "large/%d", i), Value: bytes.Repeat([]byte{byte(i)}, 3*decodeChunkBytes)})
 	}
 	return s
 }
@@ -50,9 +50,9 @@ func restoreMany(t *testing.T, a *State) {
 		t.Fatal(err)
 	}
 	now := b.current.Load().tables
-	holdsOrder(t, "nodes", &now.nodes.kept)
-	holdsOrder(t, "instances", &now.instances.kept)
-	holdsOrder(t, "checks", &now.checks.kept)
+	holdsOrder(t, "nodes", &now.nodes.packed)
+	holdsOrder(t, "instances", &now.instances.packed)
+	holdsOrder(t, "checks", &now.checks.packed)
 	holdsOrder(t, "keys", &now.keys)
 	for _, c := range []Command{
 		&Deregister{Node: "node-7"}, &Deregister{Node: "node-8", ServiceID: "id-8"}, register("n", "new"),
@@ -66,7 +66,7 @@ func restoreMany(t *testing.T, a *State) {
 	if !bytes.Equal(persistedBytes(t, a), persistedBytes(t, b)) {
 		t.Error("the restored state went another way")
 	}
-	holdsOrder(t, "instances", &b.current.Load().instances.kept)
+	holdsOrder(t, "instances", &b.current.Load().instances.packed)
 }
 
 func register(node, id string) *Register {
@@ -79,7 +79,7 @@ func holdsOrder[T any](t *testing.T, name string, of *table[T]) {
 	for i, x := range of.indexes {
 		want := 0
 		for row := range of.rows(byID, nil) {
-			if x.holds == nil || x.holds(row) {
+			if x.includes == nil || x.includes(row) {
 				want++
 			}
 		}
@@ -122,7 +122,7 @@ func TestRestoreOfRowsOutOfOrder(t *testing.T) {
 	if text := strings.Join(got, " "); text != "n1:3 n2:2 n3:0 n4:4" {
 		t.Error(text)
 	}
-	holdsOrder(t, "instances", &now.instances.kept)
+	holdsOrder(t, "instances", &now.instances.packed)
 }
 
 // TestRestoreNamesTheFirstBadRow has two bad rows in different pieces, whose decoders may find them in any order.

@@ -12,23 +12,23 @@ import (
 )
 
 // decodedRows holds rows in stream order.
-type pile struct {
+type decodedRows struct {
 	nodes        []*nodeRow
 	instances    []*instanceRow
 	checks       []*checkRow
 	keys         []*Pair
-	graves       []*grave
+	tombstones   []*tombstone
 	versions     []*version
-	memories     []*memory
+	dedup        []*dedupEntry
 	sessions     []*Session
-	delays       []*Delay
+	delays       []*LockDelay
 	coordinates  []*NodeCoordinate
 	events       []*Event
 	queries      []*PreparedQuery
 	observations []*Observation
 	tsigKeys     []*dynamic.Key
 	records      []*dynamic.Record
-	turns        []*Turn
+	transitions  []*HealthTransition
 	brakes       []*Brake
 	autopilot    *Autopilot
 	datacenters  *Datacenters
@@ -36,12 +36,12 @@ type pile struct {
 	zone         *Zone
 	lineage      *Lineage
 	level        *levelRecord
-	acl          pileOfACL
+	acl          aclRows
 	sums         rowSums // of nodes, instances and checks
 }
 
 // add decodes one record.
-func (p *pile) add(r *reading, k recordKind, body []byte) error {
+func (p *decodedRows) add(r *rowDecoder, k recordKind, body []byte) error {
 	switch k {
 	case recordNode:
 		return addPacked(&p.nodes, &p.sums, r, body, &r.node, readNode, packNode)
@@ -59,14 +59,14 @@ func (p *pile) add(r *reading, k recordKind, body []byte) error {
 		return addJSON(&p.observations, body)
 	case recordCoordinate:
 		return addJSON(&p.coordinates, body)
-	case recordTurn:
-		return addJSON(&p.turns, body)
+	case recordTransition:
+		return addJSON(&p.transitions, body)
 	case recordBrake:
 		return addJSON(&p.brakes, body)
 	case recordEvent:
-		return addCompiled(&p.events, body, (*Event).compile)
+		return addCompiled(&p.events, body, (*Event).Compile)
 	case recordPreparedQuery:
-		return addCompiled(&p.queries, body, (*PreparedQuery).compile)
+		return addCompiled(&p.queries, body, (*PreparedQuery).Compile)
 	case recordTSIGKey:
 		return addJSON(&p.tsigKeys, body)
 	case recordDNSRecord:
@@ -75,19 +75,19 @@ func (p *pile) add(r *reading, k recordKind, body []byte) error {
 		return addJSON(&p.sessions, body)
 	case recordKey:
 		return addKeyed(&p.keys, body, func(r *pairRecord) (*Pair, []byte) { return r.Decode(), r.Key })
-	case recordGrave:
-		return addKeyed(&p.graves, body, func(r *graveRecord) (*grave, []byte) { return &grave{string(r.Key), r.Index}, r.Key })
+	case recordTombstone:
+		return addKeyed(&p.tombstones, body, func(r *tombstoneRecord) (*tombstone, []byte) { return &tombstone{string(r.Key), r.Index}, r.Key })
 	case recordDelay:
-		return addKeyed(&p.delays, body, func(r *delayRecord) (*Delay, []byte) {
-			return &Delay{string(r.Key), r.Delay, r.Index}, r.Key
+		return addKeyed(&p.delays, body, func(r *delayRecord) (*LockDelay, []byte) {
+			return &LockDelay{string(r.Key), r.Delay, r.Index}, r.Key
 		})
-	case recordMemory:
-		var r memoryRecord
+	case recordDedup:
+		var r dedupRecord
 		if err := json.Unmarshal(body, &r); err != nil {
 			return err
 		}
-		m, err := r.memory()
-		p.memories = append(p.memories, m)
+		m, err := r.entry()
+		p.dedup = append(p.dedup, m)
 		return err
 	case recordAutopilot:
 		p.autopilot = &Autopilot{}
@@ -118,10 +118,10 @@ func addJSON[T any](to *[]*T, body []byte) error {
 }
 
 // rowDecoder holds one worker's reusable state.
-type reading struct {
-	json   rowjson.Reader // its strings are valid only until the next row
-	tried  bool           // decode rows but do not keep them
-	hasher hasher
+type rowDecoder struct {
+	json       rowjson.Reader // its strings are valid only until the next row
+	verifyOnly bool           // decode rows but do not keep them
+	hasher     hasher
 
 	// Scratch rows, overwritten by each record of their kind.
 	node     Node
@@ -130,10 +130,10 @@ type reading struct {
 }
 
 // addPacked decodes a row of a [packedTable]. Packing copies its strings.
-func addPacked[T any](to *[]*packed.Row[T], sums *rowSums, r *reading, body []byte, row *T, read func(*rowjson.Reader, *T), pack func(*T) *packed.Row[T]) error {
+func addPacked[T any](to *[]*packed.Row[T], sums *rowSums, r *rowDecoder, body []byte, row *T, read func(*rowjson.Reader, *T), pack func(*T) *packed.Row[T]) error {
 	*row = *new(T)
 	err := decodeRow(&r.json, body, row, read)
-	if err == nil && !r.tried {
+	if err == nil && !r.verifyOnly {
 		*to = append(*to, pack(row))
 		r.hasher.add(sums, row)
 	}

@@ -9,7 +9,7 @@ import (
 func (x *index[T]) sorted(rows []*T) []*T {
 	held := make([]*T, 0, len(rows))
 	for _, r := range rows {
-		if x.holds == nil || x.holds(r) {
+		if x.includes == nil || x.includes(r) {
 			held = append(held, r)
 		}
 	}
@@ -64,7 +64,7 @@ func groupBy[T any](rows []*T, text func(*T) string) []*T {
 		groups[n].size++
 		of[i] = int32(n)
 	}
-	slices.SortFunc(groups, func(a, b group) int { return compareFold(a.text, b.text) })
+	slices.SortFunc(groups, func(a, b group) int { return CompareFold(a.text, b.text) })
 	next, at := make([]int, len(groups)), 0 // the next free position of each group
 	for i, g := range groups {
 		if i > 0 && EqualFold(groups[i-1].text, g.text) {

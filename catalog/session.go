@@ -39,9 +39,9 @@ const (
 // Validate returns an Invalid error if the session is malformed.
 func (s *Session) Validate() error {
 	switch {
-	case s.ID == "" || hasControl(s.ID):
+	case s.ID == "" || HasControl(s.ID):
 		return Errorf(Invalid, "session id %q is missing or has a control character", s.ID)
-	case s.Node == "" || hasControl(s.Node):
+	case s.Node == "" || HasControl(s.Node):
 		return Errorf(Invalid, "session: node name %q is missing or has a control character", s.Node)
 	case s.Behavior != ReleaseKeys && s.Behavior != DeleteKeys:
 		return Errorf(Invalid, "session: behavior %q is neither release nor delete", s.Behavior)
@@ -60,7 +60,7 @@ func (s *Session) Needs(checkID string) bool {
 
 // LockDelay keeps a key from being acquired after its session ended. The state has no clock, so the row stays until the
 // leader's timer commits an EndDelays command.
-type Delay struct {
+type LockDelay struct {
 	Key   string
 	Delay time.Duration // counted from when the leader saw the row or took office
 	Index uint64        // raft index at which the session ended
@@ -79,11 +79,11 @@ type DestroySession struct {
 
 // EndDelays ends lock delays. It skips a delay whose index has changed.
 type EndDelays struct {
-	Delays []DelayOf
+	Delays []DelayRef
 }
 
 // DelayRef names a lock delay.
-type DelayOf struct {
+type DelayRef struct {
 	Key   []byte // bytes, because JSON strings cannot carry every key
 	Index uint64
 }

@@ -212,11 +212,11 @@ func TestDelayedKeys(t *testing.T) {
 	}
 	// A copy keeps the delay.
 	s.state = restoredFrom(t, s.state)
-	s.do(&EndDelays{Delays: []DelayOf{{Key: []byte("k"), Index: died - 1}}})
+	s.do(&EndDelays{Delays: []DelayRef{{Key: []byte("k"), Index: died - 1}}})
 	if s.do(lock("k", "b")) {
 		t.Error("acquired after the end of an earlier delay")
 	}
-	s.do(&EndDelays{Delays: []DelayOf{{Key: []byte("k"), Index: died}}})
+	s.do(&EndDelays{Delays: []DelayRef{{Key: []byte("k"), Index: died}}})
 	if !s.do(lock("k", "b")) {
 		t.Error("not acquired after the delay")
 	}

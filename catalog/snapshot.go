@@ -10,13 +10,13 @@ import (
 type Snapshot struct {
 	*tables
 	// Index is the raft index of the rows. During a commit it may lag behind them.
-	Index  uint64
-	moment Moment
-	reader *reader // nil: no ACL filtering
+	Index      uint64
+	generation Generation
+	reader     *reader // nil: no ACL filtering
 }
 
 // QueryIndex says when a query's result last changed, and when to query again.
-type Mark struct {
+type QueryIndex struct {
 	// Index is the raft index of the last change, at least 1. It never falls, even when rows are deleted.
 	Index uint64
 	// Changed closes when the result may have changed. It may close early, so a blocking query compares Index again and
@@ -25,14 +25,14 @@ type Mark struct {
 }
 
 // queryIndex returns a resource's query index. If the resource does not exist, it uses the first fallback that does.
-func (s *Snapshot) mark(resource string, fallback ...string) Mark {
+func (s *Snapshot) queryIndex(resource string, fallback ...string) QueryIndex {
 	v := s.version(resource)
 	for _, f := range fallback {
 		if v == nil {
 			v = s.version(f)
 		}
 	}
-	m := Mark{Index: 1, Changed: s.watch(watchResource(resource))}
+	m := QueryIndex{Index: 1, Changed: s.watch(watchResource(resource))}
 	if v != nil {
 		m.Index = max(m.Index, v.Index)
 	}
@@ -40,16 +40,16 @@ func (s *Snapshot) mark(resource string, fallback ...string) Mark {
 }
 
 // ServiceIndex returns the query index of a service: its instances, their checks, their nodes and those nodes' checks.
-func (s *Snapshot) ServiceMark(service string) Mark {
-	return s.mark(resService(service), resServiceGone)
+func (s *Snapshot) ServiceMark(service string) QueryIndex {
+	return s.queryIndex(resService(service), resServiceGone)
 }
 
 // NodeIndex returns the query index of a node and everything on it.
-func (s *Snapshot) NodeMark(node string) Mark { return s.mark(resNode(node), resNodeGone) }
+func (s *Snapshot) NodeMark(node string) QueryIndex { return s.queryIndex(resNode(node), resNodeGone) }
 
 // Node returns a node by name, ignoring case, or nil.
 func (s *Snapshot) Node(name string) *Node {
-	return seen(s, s.node(name))
+	return ifVisible(s, s.node(name))
 }
 
 // NodeByID returns the node with a UUID, or nil.
@@ -57,32 +57,32 @@ func (s *Snapshot) NodeByID(id string) *Node {
 	if id == "" {
 		return nil
 	}
-	return seen(s, s.nodeByUUID(id))
+	return ifVisible(s, s.nodeByUUID(id))
 }
 
 // Nodes returns all nodes, sorted by name.
-func (s *Snapshot) Nodes() ([]*Node, Mark) {
-	return visible(s, collect(s.nodes.rows(byID, nil))), s.mark(resNodes)
+func (s *Snapshot) Nodes() ([]*Node, QueryIndex) {
+	return visible(s, collect(s.nodes.rows(byID, nil))), s.queryIndex(resNodes)
 }
 
 // NodesAt returns the nodes whose address is a, followed by those that have it as lan_ipv4 or lan_ipv6.
 func (s *Snapshot) NodesAt(a netip.Addr) []*Node { return visible(s, s.allNodesAt(a)) }
 
 func (t *tables) allNodesAt(a netip.Addr) []*Node {
-	tagged := taggedAt(a, nodeKey(ofFamily(a, nodeIPv4, nodeIPv6)))
-	return append(collect(t.nodes.rows(nodesByAddress, nodesAt(a))), collect(t.nodes.rows(ofFamily(a, nodesByIPv4, nodesByIPv6), tagged))...)
+	tagged := taggedAt(a, nodeKey(byFamily(a, nodeIPv4, nodeIPv6)))
+	return append(collect(t.nodes.rows(nodesByAddress, nodesAt(a))), collect(t.nodes.rows(byFamily(a, nodesByIPv4, nodesByIPv6), tagged))...)
 }
 
 // InstancesAt is like NodesAt for instances with their own address.
 func (s *Snapshot) InstancesAt(a netip.Addr) []*Instance {
-	tagged := taggedAt(a, instanceKey(ofFamily(a, instanceIPv4, instanceIPv6)))
+	tagged := taggedAt(a, instanceKey(byFamily(a, instanceIPv4, instanceIPv6)))
 	all := collect(s.instances.rows(instancesByAddress, instancesAt(a)))
-	return visible(s, append(all, collect(s.instances.rows(ofFamily(a, instancesByIPv4, instancesByIPv6), tagged))...))
+	return visible(s, append(all, collect(s.instances.rows(byFamily(a, instancesByIPv4, instancesByIPv6), tagged))...))
 }
 
 // Instance returns one instance on a node, or nil.
 func (s *Snapshot) Instance(node, id string) *Instance {
-	return seen(s, s.instance(node, id))
+	return ifVisible(s, s.instance(node, id))
 }
 
 // InstancesOn returns a node's instances, sorted by ID.
@@ -110,16 +110,16 @@ func (s *Snapshot) Instances(yield func(*Instance) bool) {
 
 // HasService reports whether a service has any instance.
 func (s *Snapshot) HasService(service string) bool {
-	i := s.instances.kept.first(instancesByService, instancesOf(service))
+	i := s.instances.packed.first(instancesByService, instancesOf(service))
 	return i != nil && !s.hidesService(i.Key(instanceName))
 }
 
 // Services maps each service name to the sorted tags of all its instances. Names that differ only in case are separate
 // entries.
-func (s *Snapshot) Services() (map[string][]string, Mark) {
+func (s *Snapshot) Services() (map[string][]string, QueryIndex) {
 	out := map[string][]string{}
 	tags := tagSets{}
-	for i := range s.instances.kept.all() {
+	for i := range s.instances.packed.all() {
 		if name := i.Key(instanceName); !s.hidesService(name) {
 			tags.add(name, tagsOf(i))
 		}
@@ -127,12 +127,12 @@ func (s *Snapshot) Services() (map[string][]string, Mark) {
 	for name, set := range tags {
 		out[name] = set.sorted()
 	}
-	return out, s.mark(resServiceList)
+	return out, s.queryIndex(resServiceList)
 }
 
 // Check returns one check of a node or of an instance on it, or nil.
 func (s *Snapshot) Check(node, id string) *Check {
-	return seen(s, s.check(node, id))
+	return ifVisible(s, s.check(node, id))
 }
 
 // ChecksOn returns all checks on a node, including those of its instances, sorted by ID.
@@ -155,14 +155,14 @@ func (s *Snapshot) ChecksOfService(service string) []*Check {
 }
 
 // ChecksIn returns all checks with a status. "any" matches every check.
-func (s *Snapshot) ChecksIn(status Status) ([]*Check, Mark) {
+func (s *Snapshot) ChecksIn(status Status) ([]*Check, QueryIndex) {
 	var out []*Check
 	for c := range s.checks.rows(byID, nil) {
 		if (status == "any" || c.Status == status) && !hidden(s, c) {
 			out = append(out, c)
 		}
 	}
-	return out, s.mark(resChecks)
+	return out, s.queryIndex(resChecks)
 }
 
 // Entry is an instance with the rows that its health depends on.
@@ -177,7 +177,7 @@ func (e *Entry) Status() Status { return Worst(e.Checks) }
 
 // Outdated reports whether the entry's agent cannot reach a server, so that its status may be stale.
 func (e *Entry) Outdated() bool {
-	return slices.ContainsFunc(e.Checks, func(c *Check) bool { return c.ID == SerfHealth && c.Output == NoServer })
+	return slices.ContainsFunc(e.Checks, func(c *Check) bool { return c.ID == SerfHealth && c.Output == NoServerOutput })
 }
 
 // Entries returns a service's instances with their nodes and checks, sorted by node and ID.

@@ -9,70 +9,70 @@ import (
 
 // Spans select ranges of an index. The methods of tables below look up single rows.
 
-func nodeNamed(name string) span[nodeRow] {
-	return func(n *nodeRow) int { return compareFold(n.Key(nodeName), name) }
+func nodeNamed(name string) Span[nodeRow] {
+	return func(n *nodeRow) int { return CompareFold(n.Key(nodeName), name) }
 }
 
-func nodeWithUUID(id string) span[nodeRow] {
-	return func(n *nodeRow) int { return compareFold(n.Key(nodeID), id) }
+func nodeWithUUID(id string) Span[nodeRow] {
+	return func(n *nodeRow) int { return CompareFold(n.Key(nodeID), id) }
 }
 
-func nodesAt(a netip.Addr) span[nodeRow] {
-	a = bare(a)
+func nodesAt(a netip.Addr) Span[nodeRow] {
+	a = canonicalAddr(a)
 	return func(n *nodeRow) int { return addressOf(n.Key(nodeAddress)).Compare(a) }
 }
 
-func instanceOn(node, id string) span[instanceRow] {
+func instanceOn(node, id string) Span[instanceRow] {
 	return func(i *instanceRow) int {
 		keys := i.Read()
-		if c := compareFold(keys.Text(), node); c != 0 {
+		if c := CompareFold(keys.Text(), node); c != 0 {
 			return c
 		}
 		return strings.Compare(keys.Text(), id)
 	}
 }
 
-func instancesOn(node string) span[instanceRow] {
-	return func(i *instanceRow) int { return compareFold(i.Key(instanceNode), node) }
+func instancesOn(node string) Span[instanceRow] {
+	return func(i *instanceRow) int { return CompareFold(i.Key(instanceNode), node) }
 }
 
-func instancesOf(service string) span[instanceRow] {
-	return func(i *instanceRow) int { return compareFold(i.Key(instanceName), service) }
+func instancesOf(service string) Span[instanceRow] {
+	return func(i *instanceRow) int { return CompareFold(i.Key(instanceName), service) }
 }
 
 // instancesPast selects the instances of all services that sort after the given one.
-func instancesPast(service string) span[instanceRow] {
+func instancesPast(service string) Span[instanceRow] {
 	return func(i *instanceRow) int {
-		if compareFold(i.Key(instanceName), service) <= 0 {
+		if CompareFold(i.Key(instanceName), service) <= 0 {
 			return -1
 		}
 		return 0
 	}
 }
 
-func instancesAt(a netip.Addr) span[instanceRow] {
-	a = bare(a)
+func instancesAt(a netip.Addr) Span[instanceRow] {
+	a = canonicalAddr(a)
 	return func(i *instanceRow) int { return addressOf(i.Key(instanceAddress)).Compare(a) }
 }
 
-func checkOn(node, id string) span[checkRow] {
+func checkOn(node, id string) Span[checkRow] {
 	return func(c *checkRow) int {
 		keys := c.Read()
-		if c := compareFold(keys.Text(), node); c != 0 {
+		if c := CompareFold(keys.Text(), node); c != 0 {
 			return c
 		}
 		return strings.Compare(keys.Text(), id)
 	}
 }
 
-func checksOn(node string) span[checkRow] {
-	return func(c *checkRow) int { return compareFold(c.Key(checkNode), node) }
+func checksOn(node string) Span[checkRow] {
+	return func(c *checkRow) int { return CompareFold(c.Key(checkNode), node) }
 }
 
-func checksOf(node, serviceID string) span[checkRow] {
+func checksOf(node, serviceID string) Span[checkRow] {
 	return func(c *checkRow) int {
 		keys := c.Read()
-		if c := compareFold(keys.Text(), node); c != 0 {
+		if c := CompareFold(keys.Text(), node); c != 0 {
 			return c
 		}
 		keys.SkipText()
@@ -80,84 +80,86 @@ func checksOf(node, serviceID string) span[checkRow] {
 	}
 }
 
-func pairAt(key string) span[Pair] {
+func pairAt(key string) Span[Pair] {
 	return func(p *Pair) int { return strings.Compare(p.Key, key) }
 }
 
-func pairsBelow(prefix string) span[Pair] {
+func pairsBelow(prefix string) Span[Pair] {
 	return func(p *Pair) int { return comparePrefix(p.Key, prefix) }
 }
 
-func graveAt(key string) span[grave] {
-	return func(g *grave) int { return strings.Compare(g.Key, key) }
+func tombstoneAt(key string) Span[tombstone] {
+	return func(g *tombstone) int { return strings.Compare(g.Key, key) }
 }
 
-func gravesBelow(prefix string) span[grave] {
-	return func(g *grave) int { return comparePrefix(g.Key, prefix) }
+func tombstonesBelow(prefix string) Span[tombstone] {
+	return func(g *tombstone) int { return comparePrefix(g.Key, prefix) }
 }
 
-func versionOf(resource string) span[version] {
+func versionOf(resource string) Span[version] {
 	return func(v *version) int { return strings.Compare(v.Resource, resource) }
 }
 
-func memoryOf(id [16]byte) span[memory] {
-	return func(m *memory) int { return bytes.Compare(m.ID[:], id[:]) }
+func dedupWithID(id [16]byte) Span[dedupEntry] {
+	return func(m *dedupEntry) int { return bytes.Compare(m.ID[:], id[:]) }
 }
 
-func pairsHeldBy(session string) span[Pair] {
+func pairsHeldBy(session string) Span[Pair] {
 	return func(p *Pair) int { return strings.Compare(p.Session, session) }
 }
 
-func sessionOf(id string) span[Session] {
+func sessionOf(id string) Span[Session] {
 	return func(s *Session) int { return strings.Compare(s.ID, id) }
 }
 
-func sessionsOn(node string) span[Session] {
-	return func(s *Session) int { return compareFold(s.Node, node) }
+func sessionsOn(node string) Span[Session] {
+	return func(s *Session) int { return CompareFold(s.Node, node) }
 }
 
-func delayOf(key string) span[Delay] {
-	return func(d *Delay) int { return strings.Compare(d.Key, key) }
+func delayOf(key string) Span[LockDelay] {
+	return func(d *LockDelay) int { return strings.Compare(d.Key, key) }
 }
 
-func coordinateOf(node string) span[NodeCoordinate] {
-	return func(c *NodeCoordinate) int { return compareFold(c.Node, node) }
+func coordinateOf(node string) Span[NodeCoordinate] {
+	return func(c *NodeCoordinate) int { return CompareFold(c.Node, node) }
 }
 
 func (t *tables) coordinate(node string) *NodeCoordinate {
 	return t.coordinates.first(byID, coordinateOf(node))
 }
 
-func (t *tables) session(id string) *Session { return t.sessions.first(byID, sessionOf(id)) }
-func (t *tables) delay(key string) *Delay    { return t.delays.first(byID, delayOf(key)) }
+func (t *tables) session(id string) *Session  { return t.sessions.first(byID, sessionOf(id)) }
+func (t *tables) delay(key string) *LockDelay { return t.delays.first(byID, delayOf(key)) }
 
-func turnOn(node, id string) span[Turn] {
-	return func(r *Turn) int { return cmp.Or(compareFold(r.Node, node), strings.Compare(r.ID, id)) }
+func transitionOn(node, id string) Span[HealthTransition] {
+	return func(r *HealthTransition) int { return cmp.Or(CompareFold(r.Node, node), strings.Compare(r.ID, id)) }
 }
 
-func turnsOf(service string) span[Turn] {
-	return func(r *Turn) int { return compareFold(r.Service, service) }
+func transitionsOf(service string) Span[HealthTransition] {
+	return func(r *HealthTransition) int { return CompareFold(r.Service, service) }
 }
 
-func brakeOf(service string) span[Brake] {
-	return func(b *Brake) int { return compareFold(b.Service, service) }
+func brakeOf(service string) Span[Brake] {
+	return func(b *Brake) int { return CompareFold(b.Service, service) }
 }
 
-func (t *tables) turn(node, id string) *Turn  { return t.turns.first(byID, turnOn(node, id)) }
+func (t *tables) transition(node, id string) *HealthTransition {
+	return t.transitions.first(byID, transitionOn(node, id))
+}
 func (t *tables) brake(service string) *Brake { return t.brakes.first(byID, brakeOf(service)) }
 
 func (t *tables) node(name string) *Node { return t.nodes.first(byID, nodeNamed(name)) }
 func (t *tables) instance(node, id string) *Instance {
 	return t.instances.first(byID, instanceOn(node, id))
 }
-func (t *tables) check(node, id string) *Check { return t.checks.first(byID, checkOn(node, id)) }
-func (t *tables) pair(key string) *Pair        { return t.keys.first(byID, pairAt(key)) }
-func (t *tables) grave(key string) *grave      { return t.graves.first(byID, graveAt(key)) }
+func (t *tables) check(node, id string) *Check    { return t.checks.first(byID, checkOn(node, id)) }
+func (t *tables) pair(key string) *Pair           { return t.keys.first(byID, pairAt(key)) }
+func (t *tables) tombstone(key string) *tombstone { return t.tombstones.first(byID, tombstoneAt(key)) }
 func (t *tables) version(resource string) *version {
 	return t.versions.first(byID, versionOf(resource))
 }
-func (t *tables) memory(id [16]byte) *memory { return t.memories.first(byID, memoryOf(id)) }
-func (t *tables) nodeByUUID(id string) *Node { return t.nodes.first(nodesByUUID, nodeWithUUID(id)) }
+func (t *tables) dedupEntry(id [16]byte) *dedupEntry { return t.dedup.first(byID, dedupWithID(id)) }
+func (t *tables) nodeByUUID(id string) *Node         { return t.nodes.first(nodesByUUID, nodeWithUUID(id)) }
 
 // comparePrefix returns 0 for keys that start with prefix.
 func comparePrefix(key, prefix string) int {
@@ -167,11 +169,11 @@ func comparePrefix(key, prefix string) int {
 // addressOf parses an address for lookups. The result is invalid for a missing address or a host name.
 func addressOf(address string) netip.Addr {
 	a, _ := netip.ParseAddr(address) // host names are valid addresses, but are not indexed
-	return bare(a)
+	return canonicalAddr(a)
 }
 
 // canonicalAddr unmaps IPv4 and drops the zone.
-func bare(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
+func canonicalAddr(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
 
 func compareAddresses(a, b string) int {
 	if a == b {

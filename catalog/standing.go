@@ -8,7 +8,7 @@ import (
 
 // CheckState is what a probing agent knows about a check. The catalog receives a new status immediately, new output
 // later, and never the times.
-type Standing struct {
+type CheckState struct {
 	Status Status
 	Output string
 	// Since is when the status was first seen. With OrBefore, it is when the check was registered or loaded after a
@@ -19,11 +19,11 @@ type Standing struct {
 	// Transitions holds up to MaxTransitions recent status changes, oldest first. It must not be modified.
 	Transitions []Transition
 	// Listener says whether the check's own agent watches the listening socket of its target.
-	Listener Listener
+	Listener ListenerState
 }
 
 // MaxTransitions is how many status changes are kept per check.
-const KeptTransitions = 20
+const MaxTransitions = 20
 
 // Transition is one change of a check's status, as a probing agent saw it.
 type Transition struct {
@@ -37,8 +37,8 @@ type Transition struct {
 const reasonBytes = 200
 
 // AppendTransition returns a copy of history with one more transition, dropping the oldest beyond MaxTransitions.
-func Remember(history []Transition, at time.Time, from, to Status, output string) []Transition {
-	kept := history[max(0, len(history)-KeptTransitions+1):]
+func AppendTransition(history []Transition, at time.Time, from, to Status, output string) []Transition {
+	kept := history[max(0, len(history)-MaxTransitions+1):]
 	out := append(make([]Transition, 0, len(kept)+1), kept...)
 	return append(out, Transition{At: at, From: from, To: to, Reason: reason(output)})
 }

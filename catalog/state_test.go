@@ -48,7 +48,7 @@ func TestWatchesAreExact(t *testing.T) {
 				instance("n1", "10.0.0.1", "web1", "web", &Check{ID: SerfHealth, Status: Passing}, &Check{ID: "web", ServiceID: "web1", Status: Passing}),
 				instance("n1", "10.0.0.1", "db1", "db"),
 				instance("n2", "10.0.0.2", "cache1", "cache"))
-			before := map[string]Mark{}
+			before := map[string]QueryIndex{}
 			for _, w := range watched {
 				before[w] = markOf(s, w)
 			}
@@ -69,7 +69,7 @@ func TestWatchesAreExact(t *testing.T) {
 	}
 }
 
-func markOf(s *State, what string) Mark {
+func markOf(s *State, what string) QueryIndex {
 	kind, name, _ := strings.Cut(what, " ")
 	if kind == "node" {
 		return s.Snapshot().NodeMark(name)
@@ -185,7 +185,7 @@ func TestBatchGoesOnPastFailures(t *testing.T) {
 // prefix still never falls, and what is kept stays within the bound.
 func TestGravesAreBounded(t *testing.T) {
 	s := New()
-	for i := range maxGraves + 10 {
+	for i := range maxTombstones + 10 {
 		key := fmt.Appendf(nil, "k/%d", i)
 		apply(t, s, &SetKey{Key: key}, &DeleteKey{Key: key})
 	}
@@ -195,8 +195,8 @@ func TestGravesAreBounded(t *testing.T) {
 	if _, m := s.Snapshot().Pairs("k/"); m.Index != s.Applied() {
 		t.Errorf("index of k/ is %d, want that of the last deletion, %d", m.Index, s.Applied())
 	}
-	if n := s.Snapshot().graves.len(); n != maxGraves {
-		t.Errorf("%d graves, want %d", n, maxGraves)
+	if n := s.Snapshot().tombstones.len(); n != maxTombstones {
+		t.Errorf("%d graves, want %d", n, maxTombstones)
 	}
 }
 

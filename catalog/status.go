@@ -16,10 +16,10 @@ const (
 func (s Status) Valid() bool { return s == Passing || s == Warning || s == Critical }
 
 // Healthy reports whether DNS answers include an instance with this status by default.
-func (s Status) healthy() bool { return s == Passing || s == Warning }
+func (s Status) Healthy() bool { return s == Passing || s == Warning }
 
 // Rank orders statuses from best (0) to worst.
-func (s Status) rank() int {
+func (s Status) Rank() int {
 	switch s {
 	case Maintenance:
 		return 3
@@ -38,7 +38,7 @@ const (
 	SerfHealth = "serfHealth"
 	// NoServerOutput is that check's output for a live agent that cannot reach a server. The check passes, but the
 	// node's other checks may be stale.
-	NoServer = "Agent alive, but cannot reach a server: the status of its checks may be outdated"
+	NoServerOutput = "Agent alive, but cannot reach a server: the status of its checks may be outdated"
 	// NodeMaintenance is the check that takes a whole node out of service.
 	NodeMaintenance = "_node_maintenance"
 	// ServiceMaintenancePrefix, followed by a service id, is the check that takes one instance out of service.
@@ -56,7 +56,7 @@ func Worst(checks []*Check) Status {
 		if c.IsMaintenance() {
 			s = Maintenance
 		}
-		if s.rank() > worst.rank() {
+		if s.Rank() > worst.Rank() {
 			worst = s
 		}
 	}

@@ -3,18 +3,18 @@ package catalog
 // table is one version of all rows of a kind. Copying it makes a snapshot.
 type table[T any] struct {
 	*layout[T]
-	by [maxIndexes]tree[T] // one per index of the layout
+	by [maxIndexes]Tree[T] // one per index of the layout
 }
 
 // layout describes how a table's rows are indexed and watched. It is immutable.
 type layout[T any] struct {
-	indexes []index[T] // the first is the primary index, which holds every row under a unique key
-	watches func(row *T, touch func(watchKey))
-	zoned   func(t *tx, row *T, gone bool) // see [zoneBefore]; nil if the rows yield no DNS records
+	indexes     []index[T] // the first is the primary index, which holds every row under a unique key
+	watches     func(row *T, touch func(watchKey))
+	beforeWrite func(t *tx, row *T, gone bool) // see [zoneBefore]; nil if the rows yield no DNS records
 }
 
 // anyTable is a [table] or a [packedTable].
-type rowsOf[T any] interface {
+type anyTable[T any] interface {
 	put(batch uint64, row *T) (old *T)
 	remove(batch uint64, row *T) (old *T)
 	all() func(yield func(*T) bool)
@@ -22,7 +22,7 @@ type rowsOf[T any] interface {
 }
 
 func (l *layout[T]) effects() (func(*T, func(watchKey)), func(*tx, *T, bool)) {
-	return l.watches, l.zoned
+	return l.watches, l.beforeWrite
 }
 
 const maxIndexes = 6
@@ -30,8 +30,8 @@ const maxIndexes = 6
 // index is one order of a table's rows. A secondary index breaks ties by the primary key, so that each row has a unique
 // position.
 type index[T any] struct {
-	order order[T]
-	holds func(row *T) bool // selects the rows to index; nil: all
+	order    Order[T]
+	includes func(row *T) bool // selects the rows to index; nil: all
 	// text is set if the index sorts by a string, ignoring case, and then by the primary key. It speeds up restores.
 	text func(row *T) string
 	// address is set if the index sorts by an address first. It speeds up restores.
@@ -39,11 +39,11 @@ type index[T any] struct {
 }
 
 // first returns the first row of a span in an index, or nil.
-func (t *table[T]) first(index int, s span[T]) *T { return t.by[index].first(s) }
+func (t *table[T]) first(index int, s Span[T]) *T { return t.by[index].First(s) }
 
 // rows yields the rows of a span in index order.
-func (t *table[T]) rows(index int, s span[T]) func(yield func(*T) bool) {
-	return func(yield func(*T) bool) { t.by[index].walk(s, yield) }
+func (t *table[T]) rows(index int, s Span[T]) func(yield func(*T) bool) {
+	return func(yield func(*T) bool) { t.by[index].Walk(s, yield) }
 }
 
 func (t *table[T]) all() func(yield func(*T) bool) { return t.rows(byID, nil) }
@@ -52,15 +52,15 @@ func (t *table[T]) len() int { return t.by[byID].Len() }
 
 // put writes a row to all indexes. It returns the row that it replaced, or nil.
 func (t *table[T]) put(batch uint64, row *T) *T {
-	old := t.by[byID].set(batch, row, t.indexes[byID].order)
+	old := t.by[byID].Set(batch, row, t.indexes[byID].order)
 	for i, x := range t.indexes[1:] {
 		in := &t.by[1+i]
-		holds := x.holds == nil || x.holds(row)
-		if old != nil && (x.holds == nil || x.holds(old)) && (!holds || x.order(old, row) != 0) {
-			in.remove(batch, old, x.order)
+		holds := x.includes == nil || x.includes(row)
+		if old != nil && (x.includes == nil || x.includes(old)) && (!holds || x.order(old, row) != 0) {
+			in.Remove(batch, old, x.order)
 		}
 		if holds {
-			in.set(batch, row, x.order)
+			in.Set(batch, row, x.order)
 		}
 	}
 	return old
@@ -68,10 +68,10 @@ func (t *table[T]) put(batch uint64, row *T) *T {
 
 // remove deletes a row from all indexes and returns the stored row.
 func (t *table[T]) remove(batch uint64, row *T) *T {
-	old := t.by[byID].remove(batch, row, t.indexes[byID].order)
+	old := t.by[byID].Remove(batch, row, t.indexes[byID].order)
 	for i, x := range t.indexes[1:] {
-		if x.holds == nil || x.holds(row) {
-			t.by[1+i].remove(batch, row, x.order)
+		if x.includes == nil || x.includes(row) {
+			t.by[1+i].Remove(batch, row, x.order)
 		}
 	}
 	return old
@@ -81,15 +81,15 @@ func (t *table[T]) remove(batch uint64, row *T) *T {
 // dropping it undoes it.
 type tx struct {
 	*tables
-	index   uint64  // raft index of the command being applied
-	batches *uint64 // the last batch number in use; nil for a read-only tx
-	touched []watchKey
-	done    []Command // the current entry's successful commands, for the ChangeLog
-	settled []Touched // for the current entry; see Change
-	zoned   zoneChange
-	recent  *recentRows
-	hasher  *hasher
-	copy    bool // see [NewFollower]
+	index      uint64  // raft index of the command being applied
+	batches    *uint64 // the last batch number in use; nil for a read-only tx
+	touched    []watchKey
+	feed       []Command // the current entry's successful commands, for the ChangeLog
+	aggregated []RowRef  // for the current entry; see Change
+	zoneBefore zoneBefore
+	recent     *recentRows
+	hasher     *hasher
+	follower   bool // see [NewFollower]
 }
 
 // begin starts a batch on the current tables.
@@ -97,27 +97,27 @@ func (s *State) begin() *tx {
 	next := *s.current.Load().tables
 	s.batch++
 	next.batch = s.batch
-	return &tx{tables: &next, batches: &s.batch, recent: s.recent.begin(s.batch), hasher: &s.hasher, copy: s.copy}
+	return &tx{tables: &next, batches: &s.batch, recent: s.recent.begin(s.batch), hasher: &s.hasher, follower: s.follower}
 }
 
 // put writes a row, and queues notifications for its watchers and those of the row it replaces.
-func put[T any](t *tx, in rowsOf[T], row *T) {
+func put[T any](t *tx, in anyTable[T], row *T) {
 	watches, zoned := in.effects()
 	if zoned != nil && t.zone != nil {
 		zoned(t, row, false)
 	}
 	if old := in.put(t.batch, row); old != nil {
-		watches(old, t.tell)
+		watches(old, t.notify)
 		t.recent.add(t.batch, old)
 		t.hasher.drop(&t.sums, old)
 	}
 	t.hasher.add(&t.sums, row)
 	t.recent.add(t.batch, row)
-	watches(row, t.tell)
+	watches(row, t.notify)
 }
 
 // remove deletes a row that is known to exist.
-func remove[T any](t *tx, from rowsOf[T], row *T) {
+func remove[T any](t *tx, from anyTable[T], row *T) {
 	watches, zoned := from.effects()
 	if zoned != nil && t.zone != nil {
 		zoned(t, row, true)
@@ -125,11 +125,11 @@ func remove[T any](t *tx, from rowsOf[T], row *T) {
 	if old := from.remove(t.batch, row); old != nil {
 		t.hasher.drop(&t.sums, old)
 	}
-	watches(row, t.tell)
+	watches(row, t.notify)
 	t.recent.add(t.batch, row)
 }
 
-func (t *tx) tell(key watchKey) { t.touched = append(t.touched, key) }
+func (t *tx) notify(key watchKey) { t.touched = append(t.touched, key) }
 
 // touch records that resources changed at this index, which wakes their watchers.
 func (t *tx) touch(resources ...string) {

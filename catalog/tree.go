@@ -3,16 +3,16 @@ package catalog
 import "slices"
 
 // Tree is an ordered set of row pointers. Copying a Tree makes a snapshot. The zero value is empty.
-type tree[T any] struct {
-	root *treeNode[T]
+type Tree[T any] struct {
+	root *node[T]
 	size int // number of rows
 }
 
 // node holds rows in order. An inner node has one more child than rows.
-type treeNode[T any] struct {
-	batch uint64 // the only batch that may modify the node
-	rows  []*T
-	kids  []*treeNode[T] // nil in a leaf
+type node[T any] struct {
+	batch    uint64 // the only batch that may modify the node
+	rows     []*T
+	children []*node[T] // nil in a leaf
 }
 
 const (
@@ -21,17 +21,17 @@ const (
 )
 
 // Order is a total order of rows. It returns a negative number, 0 or a positive number, like cmp.Compare.
-type order[T any] func(a, b *T) int
+type Order[T any] func(a, b *T) int
 
 // Span selects a contiguous range. It returns a negative number for rows before the range, 0 inside it, and a positive
 // number after it. A nil Span selects all rows.
-type span[T any] func(row *T) int
+type Span[T any] func(row *T) int
 
 // Len returns the number of rows.
-func (t *tree[T]) Len() int { return t.size }
+func (t *Tree[T]) Len() int { return t.size }
 
 // seek returns the position of the first row that is not before s.
-func (n *treeNode[T]) seek(s span[T]) int {
+func (n *node[T]) seek(s Span[T]) int {
 	low, high := 0, len(n.rows)
 	for low < high {
 		if mid := int(uint(low+high) / 2); s(n.rows[mid]) < 0 {
@@ -44,7 +44,7 @@ func (n *treeNode[T]) seek(s span[T]) int {
 }
 
 // find returns the position of row, or where to insert it.
-func (n *treeNode[T]) find(row *T, by order[T]) (int, bool) {
+func (n *node[T]) find(row *T, by Order[T]) (int, bool) {
 	low, high := 0, len(n.rows)
 	for low < high {
 		mid := int(uint(low+high) / 2)
@@ -61,7 +61,7 @@ func (n *treeNode[T]) find(row *T, by order[T]) (int, bool) {
 }
 
 // First returns the first row of a span, or nil.
-func (t *tree[T]) first(s span[T]) *T {
+func (t *Tree[T]) First(s Span[T]) *T {
 	var found *T
 	for n := t.root; n != nil; {
 		i := 0
@@ -71,29 +71,29 @@ func (t *tree[T]) first(s span[T]) *T {
 		if i < len(n.rows) && (s == nil || s(n.rows[i]) == 0) {
 			found = n.rows[i]
 		}
-		if n.kids == nil {
+		if n.children == nil {
 			break
 		}
-		n = n.kids[i]
+		n = n.children[i]
 	}
 	return found
 }
 
 // Walk yields the rows of a span in order, until yield returns false.
-func (t *tree[T]) walk(s span[T], yield func(*T) bool) {
+func (t *Tree[T]) Walk(s Span[T], yield func(*T) bool) {
 	if t.root != nil {
 		t.root.walk(s, s == nil, yield)
 	}
 }
 
 // walk reports whether to continue after n. inside means that no row of n is before the span.
-func (n *treeNode[T]) walk(s span[T], inside bool, yield func(*T) bool) bool {
+func (n *node[T]) walk(s Span[T], inside bool, yield func(*T) bool) bool {
 	i := 0
 	if !inside {
 		i = n.seek(s)
 	}
 	for ; ; i++ {
-		if n.kids != nil && !n.kids[i].walk(s, inside, yield) {
+		if n.children != nil && !n.children[i].walk(s, inside, yield) {
 			return false
 		}
 		if i == len(n.rows) {
@@ -107,9 +107,9 @@ func (n *treeNode[T]) walk(s span[T], inside bool, yield func(*T) bool) bool {
 }
 
 // Set inserts a row and returns the row that it replaced, or nil.
-func (t *tree[T]) set(batch uint64, row *T, by order[T]) *T {
+func (t *Tree[T]) Set(batch uint64, row *T, by Order[T]) *T {
 	if t.root == nil {
-		t.root = &treeNode[T]{batch: batch}
+		t.root = &node[T]{batch: batch}
 	}
 	t.root = t.root.writable(batch)
 	old := t.root.set(row, by)
@@ -118,68 +118,68 @@ func (t *tree[T]) set(batch uint64, row *T, by order[T]) *T {
 	}
 	if len(t.root.rows) > maxNodeRows {
 		row, right := t.root.split()
-		t.root = &treeNode[T]{batch: batch, rows: []*T{row}, kids: []*treeNode[T]{t.root, right}}
+		t.root = &node[T]{batch: batch, rows: []*T{row}, children: []*node[T]{t.root, right}}
 	}
 	return old
 }
 
 // writable returns n, or a copy if another batch created n.
-func (n *treeNode[T]) writable(batch uint64) *treeNode[T] {
+func (n *node[T]) writable(batch uint64) *node[T] {
 	if n.batch == batch {
 		return n
 	}
-	c := &treeNode[T]{batch: batch, rows: append(make([]*T, 0, len(n.rows)+1), n.rows...)}
-	if n.kids != nil {
-		c.kids = append(make([]*treeNode[T], 0, len(n.kids)+1), n.kids...)
+	c := &node[T]{batch: batch, rows: append(make([]*T, 0, len(n.rows)+1), n.rows...)}
+	if n.children != nil {
+		c.children = append(make([]*node[T], 0, len(n.children)+1), n.children...)
 	}
 	return c
 }
 
 // child returns a writable child of the writable node n.
-func (n *treeNode[T]) kid(i int) *treeNode[T] {
-	n.kids[i] = n.kids[i].writable(n.batch)
-	return n.kids[i]
+func (n *node[T]) child(i int) *node[T] {
+	n.children[i] = n.children[i].writable(n.batch)
+	return n.children[i]
 }
 
-func (n *treeNode[T]) set(row *T, by order[T]) *T {
+func (n *node[T]) set(row *T, by Order[T]) *T {
 	i, found := n.find(row, by)
 	switch {
 	case found:
 		old := n.rows[i]
 		n.rows[i] = row
 		return old
-	case n.kids == nil:
+	case n.children == nil:
 		n.rows = slices.Insert(n.rows, i, row)
 		return nil
 	}
-	old := n.kid(i).set(row, by)
-	n.splitKid(i)
+	old := n.child(i).set(row, by)
+	n.splitChild(i)
 	return old
 }
 
 // splitChild splits a child that has grown too large.
-func (n *treeNode[T]) splitKid(i int) {
-	if len(n.kids[i].rows) > maxNodeRows {
-		row, right := n.kids[i].split()
+func (n *node[T]) splitChild(i int) {
+	if len(n.children[i].rows) > maxNodeRows {
+		row, right := n.children[i].split()
 		n.rows = slices.Insert(n.rows, i, row)
-		n.kids = slices.Insert(n.kids, i+1, right)
+		n.children = slices.Insert(n.children, i+1, right)
 	}
 }
 
 // split keeps the first half of n. It returns the middle row and a node with the second half.
-func (n *treeNode[T]) split() (*T, *treeNode[T]) {
+func (n *node[T]) split() (*T, *node[T]) {
 	at := len(n.rows) / 2
-	row, right := n.rows[at], &treeNode[T]{batch: n.batch, rows: slices.Clone(n.rows[at+1:])}
+	row, right := n.rows[at], &node[T]{batch: n.batch, rows: slices.Clone(n.rows[at+1:])}
 	n.rows = slices.Delete(n.rows, at, len(n.rows))
-	if n.kids != nil {
-		right.kids = slices.Clone(n.kids[at+1:])
-		n.kids = slices.Delete(n.kids, at+1, len(n.kids))
+	if n.children != nil {
+		right.children = slices.Clone(n.children[at+1:])
+		n.children = slices.Delete(n.children, at+1, len(n.children))
 	}
 	return row, right
 }
 
 // Remove deletes the row that equals row in the order, and returns it, or nil.
-func (t *tree[T]) remove(batch uint64, row *T, by order[T]) *T {
+func (t *Tree[T]) Remove(batch uint64, row *T, by Order[T]) *T {
 	if t.root == nil {
 		return nil
 	}
@@ -189,8 +189,8 @@ func (t *tree[T]) remove(batch uint64, row *T, by order[T]) *T {
 		t.size--
 	}
 	if len(t.root.rows) == 0 {
-		if t.root.kids != nil {
-			t.root = t.root.kids[0]
+		if t.root.children != nil {
+			t.root = t.root.children[0]
 		} else {
 			t.root = nil
 		}
@@ -198,9 +198,9 @@ func (t *tree[T]) remove(batch uint64, row *T, by order[T]) *T {
 	return old
 }
 
-func (n *treeNode[T]) remove(row *T, by order[T]) *T {
+func (n *node[T]) remove(row *T, by Order[T]) *T {
 	i, found := n.find(row, by)
-	if n.kids == nil {
+	if n.children == nil {
 		if !found {
 			return nil
 		}
@@ -210,38 +210,38 @@ func (n *treeNode[T]) remove(row *T, by order[T]) *T {
 	}
 	var old *T
 	if found {
-		old, n.rows[i] = n.rows[i], n.kid(i).takeLast()
+		old, n.rows[i] = n.rows[i], n.child(i).takeLast()
 	} else {
-		old = n.kid(i).remove(row, by)
+		old = n.child(i).remove(row, by)
 	}
-	n.mend(i)
+	n.rebalance(i)
 	return old
 }
 
 // takeLast removes and returns the last row of n's subtree.
-func (n *treeNode[T]) takeLast() *T {
-	if n.kids == nil {
+func (n *node[T]) takeLast() *T {
+	if n.children == nil {
 		last := len(n.rows) - 1
 		row := n.rows[last]
 		n.rows = slices.Delete(n.rows, last, last+1)
 		return row
 	}
-	last := len(n.kids) - 1
-	row := n.kid(last).takeLast()
-	n.mend(last)
+	last := len(n.children) - 1
+	row := n.child(last).takeLast()
+	n.rebalance(last)
 	return row
 }
 
 // rebalance merges a child that has become too small with its sibling, and splits the result if it is too large.
-func (n *treeNode[T]) mend(i int) {
-	if len(n.kids[i].rows) >= minNodeRows {
+func (n *node[T]) rebalance(i int) {
+	if len(n.children[i].rows) >= minNodeRows {
 		return
 	}
 	i = max(i-1, 0)
-	left, right := n.kid(i), n.kids[i+1]
+	left, right := n.child(i), n.children[i+1]
 	left.rows = append(append(left.rows, n.rows[i]), right.rows...)
-	left.kids = append(left.kids, right.kids...)
+	left.children = append(left.children, right.children...)
 	n.rows = slices.Delete(n.rows, i, i+1)
-	n.kids = slices.Delete(n.kids, i+1, i+2)
-	n.splitKid(i)
+	n.children = slices.Delete(n.children, i+1, i+2)
+	n.splitChild(i)
 }

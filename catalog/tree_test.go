@@ -14,7 +14,7 @@ type treeRow struct{ key, value int }
 func byTreeKey(a, b *treeRow) int { return cmp.Compare(a.key, b.key) }
 
 // keysIn is the span of the keys from low to high.
-func keysIn(low, high int) span[treeRow] {
+func keysIn(low, high int) Span[treeRow] {
 	return func(r *treeRow) int {
 		switch {
 		case r.key < low:
@@ -31,7 +31,7 @@ func keysIn(low, high int) span[treeRow] {
 func TestTreeAgainstMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		type version struct {
-			tree tree[treeRow]
+			tree Tree[treeRow]
 			rows map[int]treeRow
 		}
 		keys := rapid.SampledFrom([]int{10, 300, 5000}).Draw(t, "keys")
@@ -41,7 +41,7 @@ func TestTreeAgainstMap(t *testing.T) {
 			built[i] = &treeRow{key: i}
 			first.rows[i] = *built[i]
 		}
-		first.tree = buildTree(1<<63, built)
+		first.tree = Build(1<<63, built)
 		versions := []version{first}
 		for batch := range uint64(rapid.IntRange(1, 12).Draw(t, "batches")) {
 			v := version{versions[len(versions)-1].tree, maps.Clone(versions[len(versions)-1].rows)}
@@ -51,13 +51,13 @@ func TestTreeAgainstMap(t *testing.T) {
 				row := &treeRow{(from + i*step) % keys, i}
 				had, old := v.rows[row.key], (*treeRow)(nil)
 				if _, there := v.rows[row.key]; i%10 < remove {
-					old = v.tree.remove(batch+1, row, byTreeKey)
+					old = v.tree.Remove(batch+1, row, byTreeKey)
 					delete(v.rows, row.key)
 					if there != (old != nil) {
 						t.Fatalf("removed %v, there was %t", old, there)
 					}
 				} else {
-					old = v.tree.set(batch+1, row, byTreeKey)
+					old = v.tree.Set(batch+1, row, byTreeKey)
 					v.rows[row.key] = *row
 				}
 				if old != nil && *old != had {
@@ -80,17 +80,17 @@ func TestTreeAgainstMap(t *testing.T) {
 // TestTreeLosesItsRoot removes the rows that stand above others, until none is left.
 func TestTreeLosesItsRoot(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var tr tree[treeRow]
+		var tr Tree[treeRow]
 		rows := map[int]treeRow{}
 		for i := range rapid.IntRange(1, 3000).Draw(t, "rows") {
-			tr.set(1, &treeRow{key: i}, byTreeKey)
+			tr.Set(1, &treeRow{key: i}, byTreeKey)
 			rows[i] = treeRow{key: i}
 		}
 		place := rapid.IntRange(0, maxNodeRows).Draw(t, "place")
 		for n := 0; tr.root != nil; n++ {
 			row := tr.root.rows[min(place, len(tr.root.rows)-1)]
 			delete(rows, row.key)
-			if got := tr.remove(2, row, byTreeKey); got != row {
+			if got := tr.Remove(2, row, byTreeKey); got != row {
 				t.Fatalf("removed %v, want %v", got, row)
 			}
 			if n%100 == 0 {
@@ -103,9 +103,9 @@ func TestTreeLosesItsRoot(t *testing.T) {
 	})
 }
 
-func checkTree(t *rapid.T, tr *tree[treeRow], rows map[int]treeRow, s span[treeRow]) {
+func checkTree(t *rapid.T, tr *Tree[treeRow], rows map[int]treeRow, s Span[treeRow]) {
 	var got, want []treeRow
-	tr.walk(s, func(r *treeRow) bool { got = append(got, *r); return true })
+	tr.Walk(s, func(r *treeRow) bool { got = append(got, *r); return true })
 	for _, key := range slices.Sorted(maps.Keys(rows)) {
 		if r := rows[key]; s == nil || s(&r) == 0 {
 			want = append(want, r)
@@ -118,11 +118,11 @@ func checkTree(t *rapid.T, tr *tree[treeRow], rows map[int]treeRow, s span[treeR
 		checkNodes(t, tr.root, true)
 		return
 	}
-	if first := tr.first(s); (first != nil) != (len(want) > 0) || first != nil && *first != want[0] {
+	if first := tr.First(s); (first != nil) != (len(want) > 0) || first != nil && *first != want[0] {
 		t.Fatalf("first is %v of %v", first, want)
 	}
 	seen := 0
-	tr.walk(s, func(*treeRow) bool { seen++; return seen < 3 })
+	tr.Walk(s, func(*treeRow) bool { seen++; return seen < 3 })
 	if seen != min(3, len(want)) {
 		t.Fatalf("walked on to %d rows", seen)
 	}
@@ -135,8 +135,8 @@ func TestBuiltTrees(t *testing.T) {
 		all = append(all, &treeRow{key: i})
 	}
 	for size := 0; size <= len(all); size += 1 + size/2000*499 {
-		tr, next := buildTree(1, all[:size]), 0
-		tr.walk(nil, func(r *treeRow) bool {
+		tr, next := Build(1, all[:size]), 0
+		tr.Walk(nil, func(r *treeRow) bool {
 			if r.key == next {
 				next++
 			}
@@ -150,21 +150,21 @@ func TestBuiltTrees(t *testing.T) {
 }
 
 // checkNodes holds the tree's shape, and returns its height.
-func checkNodes(t rapid.TB, n *treeNode[treeRow], root bool) int {
+func checkNodes(t rapid.TB, n *node[treeRow], root bool) int {
 	if n == nil {
 		return 0
 	}
 	if len(n.rows) > maxNodeRows || !root && len(n.rows) < minNodeRows || len(n.rows) == 0 {
 		t.Fatalf("a node of %d rows", len(n.rows))
 	}
-	if n.kids == nil {
+	if n.children == nil {
 		return 1
 	}
-	if len(n.kids) != len(n.rows)+1 {
-		t.Fatalf("%d kids around %d rows", len(n.kids), len(n.rows))
+	if len(n.children) != len(n.rows)+1 {
+		t.Fatalf("%d kids around %d rows", len(n.children), len(n.rows))
 	}
-	height := checkNodes(t, n.kids[0], false)
-	for _, kid := range n.kids[1:] {
+	height := checkNodes(t, n.children[0], false)
+	for _, kid := range n.children[1:] {
 		if checkNodes(t, kid, false) != height {
 			t.Fatal("leaves at several heights")
 		}

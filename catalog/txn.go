@@ -8,15 +8,15 @@ import (
 
 // MaxTxnOps is the most operations in a transaction, as in Consul. Before level 1 the limit is MaxTxnOpsLevel0.
 const (
-	MaxTxnOps = 128
-	oldTxnOps = 64
+	MaxTxnOps       = 128
+	MaxTxnOpsLevel0 = 64
 )
 
 // maxTxnRead bounds the KV bytes in a transaction's result, which travels in one reply. txnRowOverhead is what each key
 // counts besides its name and value.
 const (
-	maxTxnRead = 2 << 20
-	rowBytes   = 256
+	maxTxnRead     = 2 << 20
+	txnRowOverhead = 256
 )
 
 // Txn applies operations in order, all or none. Each sees the effects of the earlier ones. The Result is OK if all
@@ -102,27 +102,27 @@ func (c *Txn) ReadOnly() bool {
 }
 
 // Validate returns an error for too many operations or a malformed one.
-func (c *Txn) Validate() error { return c.validate(MaxTxnOps) }
+func (c *Txn) Validate() error { return c.ValidateWithin(MaxTxnOps) }
 
 // ValidateWithin is Validate with another limit of operations.
-func (c *Txn) validate(most int) error {
-	if len(c.Ops) > most {
-		return Errorf(TooLarge, "Transaction contains too many operations (%d > %d)", len(c.Ops), most)
+func (c *Txn) ValidateWithin(limit int) error {
+	if len(c.Ops) > limit {
+		return Errorf(TooLarge, "Transaction contains too many operations (%d > %d)", len(c.Ops), limit)
 	}
 	for i := range c.Ops {
 		if c.Ops[i].Action() == TxnInvalid {
-			return Errorf(Invalid, "operation %d: is of no kind, of several, or its verb %q is unknown", i, c.Ops[i].verbName())
+			return Errorf(Invalid, "operation %d: is of no kind, of several, or its verb %q is unknown", i, c.Ops[i].Verb())
 		}
 	}
 	return nil
 }
 
 func applyTxn(t *tx, c *Txn) (Result, error) {
-	most := MaxTxnOps
+	limit := MaxTxnOps
 	if t.level < 1 {
-		most = oldTxnOps
+		limit = MaxTxnOpsLevel0
 	}
-	if err := c.validate(most); err != nil {
+	if err := c.ValidateWithin(limit); err != nil {
 		return Result{}, err
 	}
 	var out TxnResult
@@ -145,7 +145,7 @@ func keyBytes(r TxnRow) int {
 	if r.KV == nil {
 		return 0
 	}
-	return rowBytes + len(r.KV.Key) + len(r.KV.Value)
+	return txnRowOverhead + len(r.KV.Key) + len(r.KV.Value)
 }
 
 // Txn runs a read-only transaction. The first read of each key is free, as in a recursive read. Repeated reads count
@@ -171,7 +171,7 @@ func (s *Snapshot) ReadTxn(c *Txn) (Result, error) {
 // readTxn runs a transaction with the snapshot's ACL filter. It fails if the visible rows cost more than maxTxnRead.
 // what names those rows in the error.
 func (s *Snapshot) readTxn(c *Txn, what string, cost func(TxnRow) int) TxnResult {
-	if errs := s.refuses(c); errs != nil {
+	if errs := s.deniedOps(c); errs != nil {
 		return TxnResult{Errors: errs}
 	}
 	total := 0
@@ -182,7 +182,7 @@ func (s *Snapshot) readTxn(c *Txn, what string, cost func(TxnRow) int) TxnResult
 		total += cost(r)
 		return total <= maxTxnRead
 	})
-	out.Errors = slices.DeleteFunc(out.Errors, func(e TxnError) bool { return !s.tells(&c.Ops[e.OpIndex]) })
+	out.Errors = slices.DeleteFunc(out.Errors, func(e TxnError) bool { return !s.revealsAbsence(&c.Ops[e.OpIndex]) })
 	if total > maxTxnRead {
 		out.Rows = nil
 		out.Errors = append(out.Errors, TxnError{len(c.Ops) - 1, fmt.Sprintf("%s have %d bytes, the limit is %d", what, total, maxTxnRead)})
@@ -194,13 +194,13 @@ func (s *Snapshot) readTxn(c *Txn, what string, cost func(TxnRow) int) TxnResult
 // attempt runs part of a batch, and undoes its writes if it returns false. The part gets its own batch number, so it
 // modifies no earlier tree node.
 func (t *tx) attempt(part func() bool) bool {
-	saved, touched, done := *t.tables, len(t.touched), len(t.done)
+	saved, touched, done := *t.tables, len(t.touched), len(t.feed)
 	*t.batches++
 	t.batch = *t.batches
 	if part() {
 		return true
 	}
-	*t.tables, t.touched, t.done = saved, t.touched[:touched], t.done[:done]
+	*t.tables, t.touched, t.feed = saved, t.touched[:touched], t.feed[:done]
 	return false
 }
 
@@ -221,7 +221,7 @@ func (r TxnResult) Encode() (Result, error) {
 	for _, row := range r.Rows {
 		encoded := txnRow{Node: row.Node, Service: row.Service, Check: row.Check}
 		if row.KV != nil {
-			encoded.KV = encodePair(row.KV)
+			encoded.KV = EncodePair(row.KV)
 		}
 		out.Rows = append(out.Rows, encoded)
 	}

@@ -1,7 +1,7 @@
 package catalog
 
 // Verb returns the verb of the operation.
-func (o *TxnOp) verbName() string {
+func (o *TxnOp) Verb() string {
 	switch {
 	case o.KV != nil:
 		return o.KV.Verb
@@ -153,7 +153,7 @@ func txnWriteRow(t *tx, o *TxnOp) ([]TxnRow, error) {
 		return nil, err
 	}
 	_, name, modify, index, set, remove := lookupTxnRow(t, o)
-	switch verb := o.verbName(); {
+	switch verb := o.Verb(); {
 	case verb == "cas" && modify != index:
 		return nil, Errorf(Conflict, "failed to set %s, index is stale", name)
 	case verb == "delete-cas" && (modify == 0 || modify != index):
@@ -198,7 +198,7 @@ func (o *TxnOp) Action() TxnAction {
 		return TxnInvalid
 	}
 	if o.KV == nil {
-		switch o.verbName() {
+		switch o.Verb() {
 		case "get":
 			return TxnGetRow
 		case "set", "cas", "delete", "delete-cas":
@@ -235,5 +235,5 @@ func runTxnOp(t *tx, o *TxnOp) ([]TxnRow, error) {
 	case TxnGetRow:
 		return txnGetRow(t, o)
 	}
-	return nil, Errorf(Invalid, "verb %q is unknown", o.verbName())
+	return nil, Errorf(Invalid, "verb %q is unknown", o.Verb())
 }

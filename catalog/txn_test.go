@@ -121,16 +121,16 @@ func TestTxnLimitDuringUpgrade(t *testing.T) {
 		}
 		return c
 	}
-	for level, most := range []int{64, 128} {
+	for level, limit := range []int{64, 128} {
 		s := newScript(t)
 		if level > 0 {
 			s.do(&SetLevel{Level: level})
 		}
-		if _, err := s.try(of(most)); err != nil {
-			t.Errorf("level %d, %d operations: %v", level, most, err)
+		if _, err := s.try(of(limit)); err != nil {
+			t.Errorf("level %d, %d operations: %v", level, limit, err)
 		}
-		if _, err := s.try(of(most + 1)); CodeOf(err) != TooLarge {
-			t.Errorf("level %d, %d operations: %v", level, most+1, err)
+		if _, err := s.try(of(limit + 1)); CodeOf(err) != TooLarge {
+			t.Errorf("level %d, %d operations: %v", level, limit+1, err)
 		}
 	}
 }
@@ -140,7 +140,7 @@ func TestTxnLimitDuringUpgrade(t *testing.T) {
 func TestTxnIsAllOrNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		state, index := New(), uint64(1)
-		f := &follower{source: state, copy: New(), changes: state.Changes()}
+		f := &follower{source: state, follower: New(), changes: state.Changes()}
 		for range rapid.IntRange(1, 30).Draw(t, "steps") {
 			index++
 			if rapid.Bool().Draw(t, "plain") {
@@ -152,7 +152,7 @@ func TestTxnIsAllOrNothing(t *testing.T) {
 				c.Ops = append(c.Ops, drawOp(t, index))
 			}
 			before := state.Snapshot()
-			old, said := marks(before), answers(before)
+			old, reports := marks(before), answers(before)
 			rows := persisted(t, state)
 			res, err := state.Apply(index, c)
 			if err != nil {
@@ -162,18 +162,18 @@ func TestTxnIsAllOrNothing(t *testing.T) {
 				t.Fatalf("%+v", res)
 			}
 			if res.OK {
-				checkMarks(t, old, marks(state.Snapshot()), said, answers(state.Snapshot()))
+				checkMarks(t, old, marks(state.Snapshot()), reports, answers(state.Snapshot()))
 			} else {
 				after := persisted(t, state)
 				if head := len(persistMagic) + 8; !bytes.Equal(rows[head:len(rows)-32], after[head:len(after)-32]) {
 					t.Fatalf("a transaction that failed left\n%q of\n%q", after, rows)
 				}
-				if got := answers(before); fmt.Sprint(got) != fmt.Sprint(said) {
+				if got := answers(before); fmt.Sprint(got) != fmt.Sprint(reports) {
 					t.Fatal("a published snapshot changed")
 				}
 			}
 			f.catchUp(t)
-			if got, want := discovery(t, f.copy.Snapshot()), discovery(t, state.Snapshot()); !bytes.Equal(got, want) {
+			if got, want := discovery(t, f.follower.Snapshot()), discovery(t, state.Snapshot()); !bytes.Equal(got, want) {
 				t.Fatalf("a follower has\n%q, want\n%q", got, want)
 			}
 		}
@@ -217,7 +217,7 @@ func TestTxnReadsNoMoreThanAReplyHolds(t *testing.T) {
 
 // TestRepeatedTxn is not applied again, and says the same unless that was much.
 func TestRepeatedTxn(t *testing.T) {
-	for size, kept := range map[int]bool{10: true, maxRememberedData: false} {
+	for size, kept := range map[int]bool{10: true, maxDedupData: false} {
 		s := newScript(t, &SetKey{Key: []byte("k"), Value: bytes.Repeat([]byte("x"), size)})
 		c := &Once{ID: [16]byte{1}, Command: &Txn{Ops: []TxnOp{kvOp("get", "k", nil), kvOp("set", "l", nil)}}}
 		first, err := s.state.Apply(2, c)

@@ -29,7 +29,7 @@ func (s *Snapshot) Omitted() bool { return s.reader != nil && s.reader.omitted.L
 
 // hidesService is hidden for a service name. It needs no permission on the instances' nodes.
 func (s *Snapshot) hidesService(name string) bool {
-	if s.reader == nil || s.reads(acl.Service, name) {
+	if s.reader == nil || s.canRead(acl.Service, name) {
 		return false
 	}
 	s.reader.omitted.Store(true)
@@ -37,12 +37,12 @@ func (s *Snapshot) hidesService(name string) bool {
 }
 
 // canRead reports whether the caller may read a name. The snapshot must have a caller.
-func (s *Snapshot) reads(r acl.Resource, name string) bool {
+func (s *Snapshot) canRead(r acl.Resource, name string) bool {
 	return s.reader.Decide(r, name).Allows(acl.Read)
 }
 
 // ifVisible returns row, or nil if ACLs hide it.
-func seen[P protectedRow](s *Snapshot, row P) P {
+func ifVisible[P protectedRow](s *Snapshot, row P) P {
 	if s.reader == nil || row == nil || !hidden(s, row) {
 		return row
 	}

@@ -4,8 +4,8 @@ import "muster/catalog/acl"
 
 // protectedRow is a row that ACLs can hide. Each type needs a case in readable.
 type protectedRow interface {
-	*Node | *Instance | *Check | *Observation | *NodeCoordinate | *Pair | *Delay | *Session | *Event |
-		*PreparedQuery | *Turn | *Brake
+	*Node | *Instance | *Check | *Observation | *NodeCoordinate | *Pair | *LockDelay | *Session | *Event |
+		*PreparedQuery | *HealthTransition | *Brake
 }
 
 // hidden reports whether ACLs filter out a row, and records that they did. Call it after all other conditions, so that
@@ -22,34 +22,34 @@ func hidden[P protectedRow](s *Snapshot, row P) bool {
 func readable[P protectedRow](s *Snapshot, row P) bool {
 	switch r := any(row).(type) {
 	case *Node:
-		return s.reads(acl.Node, r.Name)
+		return s.canRead(acl.Node, r.Name)
 	case *Instance:
-		return s.reads(acl.Service, r.Name) && s.reads(acl.Node, r.Node)
+		return s.canRead(acl.Service, r.Name) && s.canRead(acl.Node, r.Node)
 	case *Check:
-		return (r.ServiceID == "" || s.reads(acl.Service, r.ServiceName)) && s.reads(acl.Node, r.Node)
+		return (r.ServiceID == "" || s.canRead(acl.Service, r.ServiceName)) && s.canRead(acl.Node, r.Node)
 	case *Observation:
 		c := s.check(r.Node, r.CheckID)
 		return c != nil && readable(s, c)
 	case *NodeCoordinate:
-		return s.reads(acl.Node, r.Node)
+		return s.canRead(acl.Node, r.Node)
 	case *Pair:
-		return s.reads(acl.Key, r.Key)
-	case *Delay:
-		return s.reads(acl.Key, r.Key)
+		return s.canRead(acl.Key, r.Key)
+	case *LockDelay:
+		return s.canRead(acl.Key, r.Key)
 	case *Session:
-		return s.reads(acl.Session, r.Node)
+		return s.canRead(acl.Session, r.Node)
 	case *Event:
-		return s.reads(acl.Event, r.Name)
+		return s.canRead(acl.Event, r.Name)
 	case *PreparedQuery:
 		// The ID of a query without a name is its secret, so lists show it only to management tokens.
 		if !hasRule(r) {
 			return s.reader.Decide(acl.ACL, "").Allows(acl.Write)
 		}
-		return s.reads(acl.Query, r.Name)
-	case *Turn:
-		return s.reads(acl.Service, r.Service) && s.reads(acl.Node, r.Node) || s.reads(acl.Operator, "")
+		return s.canRead(acl.Query, r.Name)
+	case *HealthTransition:
+		return s.canRead(acl.Service, r.Service) && s.canRead(acl.Node, r.Node) || s.canRead(acl.Operator, "")
 	case *Brake:
-		return s.reads(acl.Service, r.Service) || s.reads(acl.Operator, "")
+		return s.canRead(acl.Service, r.Service) || s.canRead(acl.Operator, "")
 	}
 	return false
 }

@@ -96,10 +96,10 @@ func fullState(t testing.TB) *State {
 	)
 	apply(t, s, &Observe{Node: "n1", CheckID: "up", Observer: "n2", Defined: s.Snapshot().Check("n1", "up").DefinedIndex, Status: Passing})
 	next := s.begin()
-	put(next, &next.turns, &Turn{Node: "n1", ID: "a", Service: "web"})
+	put(next, &next.transitions, &HealthTransition{Node: "n1", ID: "a", Service: "web"})
 	put(next, &next.brakes, &Brake{Service: "web"})
-	put(next, &next.delays, &Delay{Key: "app/a"})
-	s.commit(next.tables, s.Applied()+1, func() {})
+	put(next, &next.delays, &LockDelay{Key: "app/a"})
+	s.replace(next.tables, s.Applied()+1, func() {})
 	return s
 }
 

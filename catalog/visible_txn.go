@@ -32,11 +32,11 @@ func (r Result) Omitted() bool {
 }
 
 // deniedOps returns the operations that the caller may not run.
-func (s *Snapshot) refuses(c *Txn) []TxnError {
+func (s *Snapshot) deniedOps(c *Txn) []TxnError {
 	if s.reader == nil {
 		return nil
 	}
-	if r, refused := errors.AsType[*TxnRefusal](permit{tables: s.tables, Caller: s.reader.Caller}.txn(c)); refused {
+	if r, refused := errors.AsType[*TxnDeniedError](authorizer{tables: s.tables, Caller: s.reader.Caller}.txn(c)); refused {
 		return r.Errors
 	}
 	return nil
@@ -44,18 +44,18 @@ func (s *Snapshot) refuses(c *Txn) []TxnError {
 
 // revealsAbsence reports whether the caller may learn that an operation's row is missing. If not, the operation returns
 // nothing, just as for a hidden row.
-func (s *Snapshot) tells(o *TxnOp) bool {
+func (s *Snapshot) revealsAbsence(o *TxnOp) bool {
 	switch {
 	case s.reader == nil:
 		return true
 	case o.KV != nil:
-		return s.reads(acl.Key, string(o.KV.Key))
+		return s.canRead(acl.Key, string(o.KV.Key))
 	case o.Node != nil:
-		return s.reads(acl.Node, o.Node.Node.Name)
+		return s.canRead(acl.Node, o.Node.Node.Name)
 	case o.Service != nil:
-		return s.reads(acl.Node, o.Service.Instance.Node)
+		return s.canRead(acl.Node, o.Service.Instance.Node)
 	case o.Check != nil:
-		return s.reads(acl.Node, o.Check.Check.Node)
+		return s.canRead(acl.Node, o.Check.Check.Node)
 	}
 	return true
 }

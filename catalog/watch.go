@@ -14,8 +14,8 @@ type watches struct {
 }
 
 type bucket struct {
-	told    uint64        // the last batch that touched one of its keys
-	changed chan struct{} // nil while unwatched
+	notified uint64        // the last batch that touched one of its keys
+	changed  chan struct{} // nil while unwatched
 }
 
 // channel returns a channel that closes when a batch after seen touches key. It is already closed if one has.
@@ -23,7 +23,7 @@ func (w *watches) channel(key watchKey, seen uint64) <-chan struct{} {
 	b, mu := w.bucket(key)
 	mu.Lock()
 	defer mu.Unlock()
-	if b.told > seen {
+	if b.notified > seen {
 		return closed
 	}
 	if b.changed == nil {
@@ -33,21 +33,21 @@ func (w *watches) channel(key watchKey, seen uint64) <-chan struct{} {
 }
 
 // notify closes the channels of the keys that a batch touched. The batch's rows must be published first.
-func (w *watches) tell(batch uint64, keys []watchKey) {
+func (w *watches) notify(batch uint64, keys []watchKey) {
 	for _, key := range keys {
 		b, mu := w.bucket(key)
 		mu.Lock()
-		b.tell(batch)
+		b.notify(batch)
 		mu.Unlock()
 	}
 }
 
 // notifyAll closes all channels.
-func (w *watches) tellAll(batch uint64) {
+func (w *watches) notifyAll(batch uint64) {
 	for i := range w.buckets {
 		b, mu := w.bucket(watchKey(i))
 		mu.Lock()
-		b.tell(batch)
+		b.notify(batch)
 		mu.Unlock()
 	}
 }
@@ -57,11 +57,11 @@ func (w *watches) bucket(key watchKey) (*bucket, *sync.Mutex) {
 	return &w.buckets[i], &w.locks[i%len(w.locks)]
 }
 
-func (b *bucket) tell(batch uint64) {
-	if b.told == batch {
+func (b *bucket) notify(batch uint64) {
+	if b.notified == batch {
 		return
 	}
-	b.told = batch
+	b.notified = batch
 	if b.changed != nil {
 		close(b.changed)
 		b.changed = nil
@@ -70,7 +70,7 @@ func (b *bucket) tell(batch uint64) {
 
 // watch returns a channel that closes when the snapshot's data for key may have changed.
 func (s *Snapshot) watch(key watchKey) <-chan struct{} {
-	return s.moment.state.watches.channel(key, s.batch)
+	return s.generation.state.watches.channel(key, s.batch)
 }
 
 // watchKey is the FNV-1a hash of something to watch. FNV extends byte by byte, which makes hashing all prefixes of a
@@ -82,11 +82,11 @@ const (
 	fnvPrime watchKey = 1099511628211
 )
 
-func (k watchKey) octet(b byte) watchKey { return (k ^ watchKey(b)) * fnvPrime }
+func (k watchKey) byte(b byte) watchKey { return (k ^ watchKey(b)) * fnvPrime }
 
 func (k watchKey) text(s string) watchKey {
 	for i := range len(s) {
-		k = k.octet(s[i])
+		k = k.byte(s[i])
 	}
 	return k
 }
@@ -94,35 +94,35 @@ func (k watchKey) text(s string) watchKey {
 // folded is text(catalog.Fold(s)) without an allocation.
 func (k watchKey) folded(s string) watchKey {
 	for i := range len(s) {
-		k = k.octet(foldOctet(s[i]))
+		k = k.byte(FoldByte(s[i]))
 	}
 	return k
 }
 
 // watchKind starts the key for one kind of watch.
-func watchedAs(of byte) watchKey { return fnvBasis.octet(of) }
+func watchKind(of byte) watchKey { return fnvBasis.byte(of) }
 
-func watchResource(resource string) watchKey { return watchedAs('r').text(resource) }
-func watchNode(name string) watchKey         { return watchedAs('n').folded(name) }
-func watchAnyInstance() watchKey             { return watchedAs('i') }
-func watchAnyRow() watchKey                  { return watchedAs('v') } // of nodes, instances and checks
-func watchNodesAt(a netip.Addr) watchKey     { return watchedAs('a').address(a) }
-func watchInstancesAt(a netip.Addr) watchKey { return watchedAs('b').address(a) }
-func watchChecksOf(node, id string) watchKey { return watchedAs('c').folded(node).octet(0).text(id) }
-func watchAutopilot() watchKey               { return watchedAs('o') }
-func watchDatacenters() watchKey             { return watchedAs('f') }
-func watchZoneKeys() watchKey                { return watchedAs('z') }
-func watchZone() watchKey                    { return watchedAs('s') }
-func watchHistory() watchKey                 { return watchedAs('h') }
-func watchObserving() watchKey               { return watchedAs('w') }
-func watchDelays() watchKey                  { return watchedAs('d') }
-func watchAnyGuard() watchKey                { return watchedAs('g') }
-func watchGuards(service string) watchKey    { return watchedAs('t').folded(service) }
-func watchPair(key string) watchKey          { return watchedAs('k').text(key) }
+func watchResource(resource string) watchKey { return watchKind('r').text(resource) }
+func watchNode(name string) watchKey         { return watchKind('n').folded(name) }
+func watchAnyInstance() watchKey             { return watchKind('i') }
+func watchAnyRow() watchKey                  { return watchKind('v') } // of nodes, instances and checks
+func watchNodesAt(a netip.Addr) watchKey     { return watchKind('a').address(a) }
+func watchInstancesAt(a netip.Addr) watchKey { return watchKind('b').address(a) }
+func watchChecksOf(node, id string) watchKey { return watchKind('c').folded(node).byte(0).text(id) }
+func watchAutopilot() watchKey               { return watchKind('o') }
+func watchDatacenters() watchKey             { return watchKind('f') }
+func watchZoneKeys() watchKey                { return watchKind('z') }
+func watchZone() watchKey                    { return watchKind('s') }
+func watchHistory() watchKey                 { return watchKind('h') }
+func watchObserving() watchKey               { return watchKind('w') }
+func watchDelays() watchKey                  { return watchKind('d') }
+func watchAnyGuard() watchKey                { return watchKind('g') }
+func watchGuards(service string) watchKey    { return watchKind('t').folded(service) }
+func watchPair(key string) watchKey          { return watchKind('k').text(key) }
 
 func (k watchKey) address(a netip.Addr) watchKey {
 	for _, b := range a.Unmap().As16() {
-		k = k.octet(b)
+		k = k.byte(b)
 	}
 	return k
 }
@@ -132,16 +132,16 @@ func (k watchKey) address(a netip.Addr) watchKey {
 const maxWatchedPrefix = 128
 
 func watchPairs(prefix string) watchKey {
-	return watchedAs('p').text(prefix[:min(len(prefix), maxWatchedPrefix)])
+	return watchKind('p').text(prefix[:min(len(prefix), maxWatchedPrefix)])
 }
 
 // touchPair touches the watches of a key and of all its prefixes.
 func touchPair(key string, touch func(watchKey)) {
 	touch(watchPair(key))
-	prefix := watchedAs('p')
+	prefix := watchKind('p')
 	touch(prefix)
 	for i := range min(len(key), maxWatchedPrefix) {
-		prefix = prefix.octet(key[i])
+		prefix = prefix.byte(key[i])
 		touch(prefix)
 	}
 }

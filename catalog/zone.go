@@ -77,12 +77,12 @@ func applyRaiseSerial(t *tx, c *RaiseSerial) (Result, error) {
 func (t *tx) setZone(z *Zone) {
 	z.Index = t.index
 	t.zone = z
-	t.tell(watchZone())
+	t.notify(watchZone())
 }
 
 // resetZoneIndex makes index the zones' last change, if the state's level has a zone row.
-func (t *tables) liftZone(index uint64) {
-	if t.level < levelDNS {
+func (t *tables) resetZoneIndex(index uint64) {
+	if t.level < LevelDNS {
 		t.zone = nil
 		return
 	}

@@ -10,15 +10,15 @@ import (
 
 // zoneBefore remembers the DNS-relevant state of each row before a log entry writes it. Comparing afterwards shows
 // whether the zones changed. Most writes, such as a check's output, change no record.
-type zoneChange struct {
-	instances map[Touched]standing
+type zoneBefore struct {
+	instances map[RowRef]dnsView
 	nodes     map[string]*Node                   // nil: did not exist
 	services  map[string]struct{}                // services whose guards changed the answers
 	records   map[dynamic.Name][]*dynamic.Record // dynamic records
 }
 
 // dnsView is what DNS answers use of one instance.
-type standing struct {
+type dnsView struct {
 	*Instance // nil: not in the answers
 	node      *Node
 	status    Status
@@ -27,34 +27,34 @@ type standing struct {
 }
 
 // ZoneDelta names the rows whose DNS records may have changed.
-type ZoneParts struct {
-	Instances []Touched // CheckID is empty
+type ZoneDelta struct {
+	Instances []RowRef // CheckID is empty
 	Nodes     []string
 	Services  []string       // stands for all their instances
 	Records   []dynamic.Name // owner names whose dynamic records changed
 }
 
-func (p *ZoneParts) empty() bool {
+func (p *ZoneDelta) empty() bool {
 	return len(p.Instances)+len(p.Nodes)+len(p.Services)+len(p.Records) == 0
 }
 
 // Add merges another delta into p.
-func (p *ZoneParts) Add(o ZoneParts) {
+func (p *ZoneDelta) Add(o ZoneDelta) {
 	p.Instances, p.Nodes, p.Services = append(p.Instances, o.Instances...), append(p.Nodes, o.Nodes...), append(p.Services, o.Services...)
 	p.Records = append(p.Records, o.Records...)
 }
 
 // beforeInstanceWrite runs before an instance is written or removed.
-func zonedInstance(t *tx, i *Instance, _ bool) { t.noteInstance(i.Node, i.ID) }
+func beforeInstanceWrite(t *tx, i *Instance, _ bool) { t.noteInstance(i.Node, i.ID) }
 
 // beforeNodeWrite runs before a node is written or removed.
-func zonedNode(t *tx, n *Node, gone bool) {
+func beforeNodeWrite(t *tx, n *Node, gone bool) {
 	old := t.node(n.Name)
-	if _, known := t.zoned.nodes[Fold(n.Name)]; !known {
-		if t.zoned.nodes == nil {
-			t.zoned.nodes = map[string]*Node{}
+	if _, known := t.zoneBefore.nodes[Fold(n.Name)]; !known {
+		if t.zoneBefore.nodes == nil {
+			t.zoneBefore.nodes = map[string]*Node{}
 		}
-		t.zoned.nodes[Fold(n.Name)] = old
+		t.zoneBefore.nodes[Fold(n.Name)] = old
 	}
 	if old != nil && (gone || !sameInDNS(old, n)) {
 		t.noteInstancesOn(n.Name)
@@ -62,7 +62,7 @@ func zonedNode(t *tx, n *Node, gone bool) {
 }
 
 // beforeCheckWrite runs before a check is written or removed.
-func zonedCheck(t *tx, c *Check, gone bool) {
+func beforeCheckWrite(t *tx, c *Check, gone bool) {
 	old := t.check(c.Node, c.ID)
 	if old != nil && !gone && old.Status == c.Status && old.ServiceID == c.ServiceID && noServer(old) == noServer(c) {
 		return
@@ -80,35 +80,35 @@ func zonedCheck(t *tx, c *Check, gone bool) {
 
 // beforeTransitionWrite runs before a health transition is written or removed. The effect of a plain failure already
 // shows in the instance's dnsView.
-func zonedTurn(t *tx, r *Turn, _ bool) {
-	if old := t.turn(r.Node, r.ID); !r.Fell || old != nil && !old.Fell || t.braked(r.Service) {
+func beforeTransitionWrite(t *tx, r *HealthTransition, _ bool) {
+	if old := t.transition(r.Node, r.ID); !r.Fell || old != nil && !old.Fell || t.braked(r.Service) {
 		t.noteService(r.Service)
 	}
 }
 
 // beforeRecordWrite runs before a dynamic record is written or removed.
-func zonedRecord(t *tx, r *dynamic.Record, _ bool) {
-	if _, known := t.zoned.records[r.Owner]; known {
+func beforeRecordWrite(t *tx, r *dynamic.Record, _ bool) {
+	if _, known := t.zoneBefore.records[r.Owner]; known {
 		return
 	}
-	if t.zoned.records == nil {
-		t.zoned.records = map[dynamic.Name][]*dynamic.Record{}
+	if t.zoneBefore.records == nil {
+		t.zoneBefore.records = map[dynamic.Name][]*dynamic.Record{}
 	}
-	t.zoned.records[r.Owner] = collect(t.records.rows(byID, recordsAt(r.Owner)))
+	t.zoneBefore.records[r.Owner] = collect(t.records.rows(byID, recordsAt(r.Owner)))
 }
 
 // sameData reports whether two versions of a record are equal in DNS, regardless of who wrote them and when.
 func sameData(a, b *dynamic.Record) bool { return a == b || a.TTL == b.TTL && a.ID.Compare(&b.ID) == 0 }
 
-func zonedBrake(t *tx, b *Brake, _ bool) { t.noteService(b.Service) }
+func beforeBrakeWrite(t *tx, b *Brake, _ bool) { t.noteService(b.Service) }
 
-func noServer(c *Check) bool { return c.ID == SerfHealth && c.Output == NoServer }
+func noServer(c *Check) bool { return c.ID == SerfHealth && c.Output == NoServerOutput }
 
 func (t *tx) noteService(name string) {
-	if t.zoned.services == nil {
-		t.zoned.services = map[string]struct{}{}
+	if t.zoneBefore.services == nil {
+		t.zoneBefore.services = map[string]struct{}{}
 	}
-	t.zoned.services[Fold(name)] = struct{}{}
+	t.zoneBefore.services[Fold(name)] = struct{}{}
 }
 
 func (t *tx) noteInstancesOn(node string) {
@@ -119,25 +119,25 @@ func (t *tx) noteInstancesOn(node string) {
 
 // noteInstance remembers an instance's dnsView from before the log entry.
 func (t *tx) noteInstance(node, id string) {
-	key := Touched{Node: Fold(node), ServiceID: id}
-	if _, known := t.zoned.instances[key]; known {
+	key := RowRef{Node: Fold(node), ServiceID: id}
+	if _, known := t.zoneBefore.instances[key]; known {
 		return
 	}
-	if t.zoned.instances == nil {
-		t.zoned.instances = map[Touched]standing{}
+	if t.zoneBefore.instances == nil {
+		t.zoneBefore.instances = map[RowRef]dnsView{}
 	}
-	t.zoned.instances[key] = t.standingOf(node, id)
+	t.zoneBefore.instances[key] = t.dnsViewOf(node, id)
 }
 
-func (t *tables) standingOf(node, id string) standing {
+func (t *tables) dnsViewOf(node, id string) dnsView {
 	i := t.instance(node, id)
 	if i == nil {
-		return standing{}
+		return dnsView{}
 	}
-	s := standing{Instance: i, node: t.node(node), status: Passing, claims: i}
+	s := dnsView{Instance: i, node: t.node(node), status: Passing, claims: i}
 	for _, owner := range [...]string{"", id} {
 		for c := range t.checks.rows(checksByOwner, checksOf(node, owner)) {
-			if of := Worst([]*Check{c}); of.rank() > s.status.rank() {
+			if of := Worst([]*Check{c}); of.Rank() > s.status.Rank() {
 				s.status = of
 			}
 			s.outdated = s.outdated || noServer(c)
@@ -145,13 +145,13 @@ func (t *tables) standingOf(node, id string) standing {
 	}
 	passing := t.zone.Settings.OnlyPassing && !EqualFold(i.Name, ServersService)
 	if s.status == Maintenance || i.Guard == nil && (s.status == Critical || s.status == Warning && passing) {
-		return standing{claims: i}
+		return dnsView{claims: i}
 	}
 	return s
 }
 
 // sameRecords reports whether two views give the same records.
-func (s standing) sameRecords(o standing, settings *ZoneSettings) bool {
+func (s dnsView) sameRecords(o dnsView, settings *ZoneSettings) bool {
 	a, b := s.Instance, o.Instance
 	if a == nil || b == nil {
 		return a == b
@@ -170,7 +170,7 @@ func (s standing) sameRecords(o standing, settings *ZoneSettings) bool {
 }
 
 // sameClaims reports whether two views shadow the same names and addresses of dynamic records.
-func (s standing) sameClaims(o standing) bool {
+func (s dnsView) sameClaims(o dnsView) bool {
 	a, b := s.claims, o.claims
 	if a == nil || b == nil {
 		return a == b
@@ -178,7 +178,7 @@ func (s standing) sameClaims(o standing) bool {
 	return a == b || EqualFold(a.Name, b.Name) && slices.Equal(a.Tags, b.Tags) && a.Address == b.Address && maps.Equal(a.TaggedAddresses, b.TaggedAddresses)
 }
 
-func (s standing) weight() int {
+func (s dnsView) weight() int {
 	if s.status == Warning {
 		return s.Weights.Warning
 	}
@@ -188,38 +188,38 @@ func (s standing) weight() int {
 // sameInDNS reports whether two versions of a node have the same name and DNS addresses.
 func sameInDNS(n *Node, o *Node) bool {
 	return n.Name == o.Name && n.Address == o.Address &&
-		n.TaggedAddresses[taggedLANIPv4] == o.TaggedAddresses[taggedLANIPv4] && n.TaggedAddresses[taggedLANIPv6] == o.TaggedAddresses[taggedLANIPv6]
+		n.TaggedAddresses[TaggedLANIPv4] == o.TaggedAddresses[TaggedLANIPv4] && n.TaggedAddresses[TaggedLANIPv6] == o.TaggedAddresses[TaggedLANIPv6]
 }
 
 // zoneDelta returns what the current log entry changed in the zones, in the same order on all servers. It resets the
 // tracking for the next entry.
-func (t *tx) zoneParts() (p ZoneParts) {
-	if t.zone == nil || len(t.zoned.instances)+len(t.zoned.nodes)+len(t.zoned.services)+len(t.zoned.records) == 0 {
+func (t *tx) zoneDelta() (p ZoneDelta) {
+	if t.zone == nil || len(t.zoneBefore.instances)+len(t.zoneBefore.nodes)+len(t.zoneBefore.services)+len(t.zoneBefore.records) == 0 {
 		return p
 	}
-	for key, was := range t.zoned.instances {
-		is := t.standingOf(key.Node, key.ServiceID)
+	for key, was := range t.zoneBefore.instances {
+		is := t.dnsViewOf(key.Node, key.ServiceID)
 		if !was.sameRecords(is, &t.zone.Settings) || t.records.len() > 0 && !was.sameClaims(is) {
 			p.Instances = append(p.Instances, key)
 		}
 	}
-	for name, was := range t.zoned.nodes {
+	for name, was := range t.zoneBefore.nodes {
 		if is := t.node(name); is != was && (is == nil || was == nil || !sameInDNS(was, is) || !maps.Equal(was.Meta, is.Meta)) {
 			p.Nodes = append(p.Nodes, name)
 		}
 	}
-	p.Services = slices.Sorted(maps.Keys(t.zoned.services))
-	for name, was := range t.zoned.records {
+	p.Services = slices.Sorted(maps.Keys(t.zoneBefore.services))
+	for name, was := range t.zoneBefore.records {
 		if !slices.EqualFunc(was, collect(t.records.rows(byID, recordsAt(name))), sameData) {
 			p.Records = append(p.Records, name)
 		}
 	}
 	slices.Sort(p.Records)
-	slices.SortFunc(p.Instances, func(a, b Touched) int { return strings.Compare(a.Node+"\x00"+a.ServiceID, b.Node+"\x00"+b.ServiceID) })
+	slices.SortFunc(p.Instances, func(a, b RowRef) int { return strings.Compare(a.Node+"\x00"+a.ServiceID, b.Node+"\x00"+b.ServiceID) })
 	slices.Sort(p.Nodes)
-	clear(t.zoned.instances)
-	clear(t.zoned.nodes)
-	clear(t.zoned.services)
-	clear(t.zoned.records)
+	clear(t.zoneBefore.instances)
+	clear(t.zoneBefore.nodes)
+	clear(t.zoneBefore.services)
+	clear(t.zoneBefore.records)
 	return p
 }

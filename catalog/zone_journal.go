@@ -5,17 +5,17 @@ import "sync"
 // ZoneJournal keeps a snapshot for each recent zone serial, for incremental transfers. Snapshots share unchanged rows,
 // so a version is cheap. All servers have the same versions, however they batch the log. It is safe for concurrent use.
 type ZoneJournal struct {
-	mu    sync.Mutex
-	most  int // 0: disabled
-	steps []ZoneStep
+	mu       sync.Mutex
+	limit    int // 0: disabled
+	versions []ZoneVersion
 }
 
 // ZoneVersion is one version of the zones.
-type ZoneStep struct {
+type ZoneVersion struct {
 	*Snapshot
 	Serial uint32
 	// Delta names what may differ from the previous version. It is empty in the first version.
-	Parts ZoneParts
+	Parts ZoneDelta
 	// SettingsChanged means that any record may differ from the previous version.
 	Reshaped bool
 }
@@ -24,22 +24,22 @@ type ZoneStep struct {
 func (s *State) ZoneJournal() *ZoneJournal { return &s.zones }
 
 // Keep sets how many versions the journal keeps.
-func (j *ZoneJournal) Keep(most int) {
+func (j *ZoneJournal) Keep(limit int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.most = most
+	j.limit = limit
 	j.trim()
 }
 
 // Since returns the version with a serial and all later ones, newest last. ok is false if the journal cannot give them.
-func (j *ZoneJournal) Since(serial uint32) (steps []ZoneStep, ok bool) {
+func (j *ZoneJournal) Since(serial uint32) (steps []ZoneVersion, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for i := len(j.steps) - 1; i >= 0; i-- {
-		if j.steps[i].Serial == serial {
-			return append(steps, j.steps[i:]...), true
+	for i := len(j.versions) - 1; i >= 0; i-- {
+		if j.versions[i].Serial == serial {
+			return append(steps, j.versions[i:]...), true
 		}
-		if j.steps[i].Reshaped {
+		if j.versions[i].Reshaped {
 			break
 		}
 	}
@@ -47,46 +47,46 @@ func (j *ZoneJournal) Since(serial uint32) (steps []ZoneStep, ok bool) {
 }
 
 func (j *ZoneJournal) trim() {
-	if n := len(j.steps) - j.most; n > 0 {
-		clear(j.steps[:n]) // the backing array would keep it alive
-		j.steps = j.steps[n:]
+	if n := len(j.versions) - j.limit; n > 0 {
+		clear(j.versions[:n]) // the backing array would keep it alive
+		j.versions = j.versions[n:]
 	}
 }
 
 // reset empties the journal after the state's rows were replaced.
-func (j *ZoneJournal) forget() {
+func (j *ZoneJournal) reset() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.steps = nil
+	j.versions = nil
 }
 
 // zoneRecorder collects the versions of one ApplyAll call.
-type zoneSteps struct {
-	journal *ZoneJournal
-	kept    bool
-	before  *Snapshot
-	zone    *Zone // the latest zone row
-	steps   []ZoneStep
+type zoneRecorder struct {
+	journal  *ZoneJournal
+	kept     bool
+	before   *Snapshot
+	zone     *Zone // the latest zone row
+	versions []ZoneVersion
 }
 
 // begin returns a recorder for the versions after a snapshot.
-func (j *ZoneJournal) begin(before *Snapshot) zoneSteps {
+func (j *ZoneJournal) begin(before *Snapshot) zoneRecorder {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	z := zoneSteps{journal: j, kept: j.most > 0, before: before, zone: before.zone}
-	if z.kept && len(j.steps) == 0 && before.zone != nil {
-		z.steps = append(z.steps, ZoneStep{Snapshot: before, Serial: before.zone.Serial()})
+	z := zoneRecorder{journal: j, kept: j.limit > 0, before: before, zone: before.zone}
+	if z.kept && len(j.versions) == 0 && before.zone != nil {
+		z.versions = append(z.versions, ZoneVersion{Snapshot: before, Serial: before.zone.Serial()})
 	}
 	return z
 }
 
 // afterEntry raises the serial if the current log entry changed the zones, and saves the rows for the journal. Later
 // entries get a new batch number, so they do not modify the saved rows.
-func (z *zoneSteps) take(t *tx) {
+func (z *zoneRecorder) afterEntry(t *tx) {
 	if t.zone == nil {
 		return
 	}
-	parts := t.zoneParts()
+	parts := t.zoneDelta()
 	if !parts.empty() {
 		next := *t.zone
 		t.setZone(&next)
@@ -100,20 +100,20 @@ func (z *zoneSteps) take(t *tx) {
 		return
 	}
 	rows := *t.tables
-	z.steps = append(z.steps, ZoneStep{
-		Snapshot: &Snapshot{tables: &rows, Index: t.index, moment: z.before.moment}, Serial: t.zone.Serial(), Parts: parts, Reshaped: reshaped,
+	z.versions = append(z.versions, ZoneVersion{
+		Snapshot: &Snapshot{tables: &rows, Index: t.index, generation: z.before.generation}, Serial: t.zone.Serial(), Parts: parts, Reshaped: reshaped,
 	})
 	*t.batches++
 	t.batch = *t.batches
 }
 
 // end appends the collected versions to the journal.
-func (z *zoneSteps) end() {
-	if len(z.steps) == 0 {
+func (z *zoneRecorder) end() {
+	if len(z.versions) == 0 {
 		return
 	}
 	z.journal.mu.Lock()
 	defer z.journal.mu.Unlock()
-	z.journal.steps = append(z.journal.steps, z.steps...)
+	z.journal.versions = append(z.journal.versions, z.versions...)
 	z.journal.trim()
 }

@@ -3,7 +3,7 @@ package catalog
 import "muster/catalog/zonekeys"
 
 // LevelDNS is the level that adds the zone serial, dynamic DNS records, TSIG keys and DNSSEC keys.
-const levelDNS = 3
+const LevelDNS = 3
 
 // SetZoneKeys replaces the DNSSEC keys. Nil turns signing off. The stored set's ModifyIndex must equal Index (0 if
 // there is none), or the Result is not OK. It requires level 3. The keys are in snapshots but never in the feed.
@@ -15,7 +15,7 @@ type SetZoneKeys struct {
 func (*SetZoneKeys) kind() kind { return kindSetZoneKeys }
 
 func applySetZoneKeys(t *tx, c *SetZoneKeys) (Result, error) {
-	if err := t.takesZoneKeys(); err != nil {
+	if err := t.requireDNSSECLevel(); err != nil {
 		return Result{}, err
 	}
 	index := uint64(0)
@@ -35,20 +35,20 @@ func applySetZoneKeys(t *tx, c *SetZoneKeys) (Result, error) {
 		next.ModifyIndex = t.index
 		t.zoneKeys = &next
 	}
-	t.tell(watchZoneKeys())
+	t.notify(watchZoneKeys())
 	return Result{OK: true}, nil
 }
 
-func (t *tables) takesZoneKeys() error {
-	if t.level < levelDNS {
-		return Errorf(Unavailable, "DNSSEC needs a newer version of muster on every server: it uses rules of level %d, the cluster is at level %d", levelDNS, t.level)
+func (t *tables) requireDNSSECLevel() error {
+	if t.level < LevelDNS {
+		return Errorf(Unavailable, "DNSSEC needs a newer version of muster on every server: it uses rules of level %d, the cluster is at level %d", LevelDNS, t.level)
 	}
 	return nil
 }
 
 // RequireDNSSECLevel returns an error while a [command.SetZoneKeys] must stay out of the log. A server stops at a
 // command that it does not know.
-func (s *Snapshot) TakesZoneKeys() error { return s.takesZoneKeys() }
+func (s *Snapshot) TakesZoneKeys() error { return s.requireDNSSECLevel() }
 
 // ZoneKeySet returns the DNSSEC keys. It is nil if signing is off, and on client agents.
 func (s *Snapshot) ZoneKeySet() *zonekeys.Set { return s.zoneKeys }
@@ -59,8 +59,8 @@ func (s *Snapshot) ZoneKeysRestored() bool {
 }
 
 // ZoneKeys is ZoneKeySet with its query index.
-func (s *Snapshot) ZoneKeys() (*zonekeys.Set, Mark) {
-	m := Mark{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchZoneKeys())}
+func (s *Snapshot) ZoneKeys() (*zonekeys.Set, QueryIndex) {
+	m := QueryIndex{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchZoneKeys())}
 	if s.zoneKeys != nil {
 		m.Index = max(m.Index, s.zoneKeys.ModifyIndex)
 	}

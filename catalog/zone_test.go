@@ -40,7 +40,7 @@ func TestSerial(t *testing.T) {
 		{"a key", &SetKey{Key: []byte("k"), Value: []byte("v")}, false},
 		{"a coordinate", &UpdateCoordinates{Updates: []NodeCoordinate{{Node: "n1", Coord: place(1)}}}, false},
 		{"the output of a check", output("web", "all is well"), false},
-		{"an agent that reaches no server", output(SerfHealth, NoServer), true},
+		{"an agent that reaches no server", output(SerfHealth, NoServerOutput), true},
 		{"a failed check", &SetStatus{"n1", "web", Critical, ""}, true},
 		{"a warning that changes no weight", &SetStatus{"n1", "web", Warning, ""}, false},
 		{"a warning that changes a weight", &SetStatus{"n2", "lb", Warning, ""}, true},
@@ -142,9 +142,9 @@ func TestZoneJournal(t *testing.T) {
 	all.ZoneJournal().Keep(10)
 	zone, _ := one.Snapshot().Zone()
 	first := zone.Serial()
-	var steps []Step
+	var steps []LogEntry
 	for i, c := range log {
-		steps = append(steps, Step{one.Applied() + 1 + uint64(i), c})
+		steps = append(steps, LogEntry{one.Applied() + 1 + uint64(i), c})
 	}
 	apply(t, one, log...)
 	all.ApplyAll(steps)

@@ -66,7 +66,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		known++
 	}
 	if f.err == nil && known < len(logs) {
-		var results []catalog.Applied
+		var results []catalog.ApplyResult
 		results, f.err = f.apply(logs[known:])
 		for i, a := range results {
 			responses[known+i] = outcome{a.Result, a.Err}
@@ -94,13 +94,13 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 }
 
 // apply brings entries into the state, up to the first that cannot be decoded.
-func (f *fsm) apply(logs []*raft.Log) ([]catalog.Applied, error) {
+func (f *fsm) apply(logs []*raft.Log) ([]catalog.ApplyResult, error) {
 	steps, err := decode(logs)
 	return f.take(logs, steps), err
 }
 
 // take brings the steps of the first entries into the state.
-func (f *fsm) take(logs []*raft.Log, steps []catalog.Step) []catalog.Applied {
+func (f *fsm) take(logs []*raft.Log, steps []catalog.LogEntry) []catalog.ApplyResult {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -114,10 +114,10 @@ func (f *fsm) take(logs []*raft.Log, steps []catalog.Step) []catalog.Applied {
 }
 
 // decode returns the steps up to the first that cannot be decoded, and why that cannot.
-func decode(logs []*raft.Log) ([]catalog.Step, error) {
-	steps := make([]catalog.Step, 0, len(logs))
+func decode(logs []*raft.Log) ([]catalog.LogEntry, error) {
+	steps := make([]catalog.LogEntry, 0, len(logs))
 	for _, l := range logs {
-		step := catalog.Step{Index: l.Index}
+		step := catalog.LogEntry{Index: l.Index}
 		if l.Type == raft.LogCommand {
 			c, err := catalog.Decode(l.Data)
 			if err != nil {

@@ -91,7 +91,7 @@ func (r *Replica) spool(head []byte) (*spool, error) {
 
 // examine copies a persisted state, decodes it for a test on the way, and returns its index. The state must not need rules above a level.
 func examine(saved io.Reader, into *spool, level int) (index uint64, err error) {
-	found, err := catalog.Examine(io.TeeReader(saved, into), nil)
+	found, err := catalog.Inspect(io.TeeReader(saved, into), nil)
 	switch {
 	case into.failed != nil:
 		return 0, catalog.Errorf(catalog.Unavailable, "restore: %w", into.failed)

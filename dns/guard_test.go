@@ -135,10 +135,10 @@ func TestLastPassing(t *testing.T) {
 // tend moves all turns on, or forgets them.
 func tend(t *testing.T, s *catalog.State, step int) {
 	t.Helper()
-	c := &catalog.TendTurns{}
+	c := &catalog.AdvanceTransitions{}
 	turns, _ := s.Snapshot().Turns()
 	for _, r := range turns {
-		c.Turns = append(c.Turns, catalog.TurnOf{Node: r.Node, ID: r.ID, Index: r.Index, Step: step})
+		c.Turns = append(c.Turns, catalog.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: step})
 	}
 	applied(t, s, c)
 }
@@ -229,7 +229,7 @@ func TestCacheWithGuards(t *testing.T) {
 				c = &catalog.LiftBrake{Service: brakes[0].Service}
 			case len(turns) > 0 && rapid.Bool().Draw(t, "tend"):
 				r := rapid.SampledFrom(turns).Draw(t, "turn")
-				c = &catalog.TendTurns{Turns: []catalog.TurnOf{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
+				c = &catalog.AdvanceTransitions{Turns: []catalog.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
 			}
 			_, _ = p.state.Apply(p.state.Applied()+1, c) // some of them cannot be, which is fine
 			if p.ask(t, queries[rapid.IntRange(0, 3).Draw(t, "query")]) {

@@ -40,7 +40,7 @@ type largeAnswer struct {
 	image  *image     // nil: there is none
 	set    *settings
 	access *Access
-	moment catalog.Moment // at which image was made, or could not be made
+	moment catalog.Generation // at which image was made, or could not be made
 	// version is that of the rows of which image was made.
 	version uint64
 }

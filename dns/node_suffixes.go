@@ -6,8 +6,8 @@ import "muster/catalog"
 // labels. It is one worker's own. Asking the catalog takes a walk over all nodes, so after
 // some walks the answers to all such questions are collected, for as long as no node changes.
 type nodeSuffixes struct {
-	moment  catalog.Moment  // at which it was last looked whether nodes have changed
-	changed <-chan struct{} // closed when they have; nil: nothing is collected
+	moment  catalog.Generation // at which it was last looked whether nodes have changed
+	changed <-chan struct{}    // closed when they have; nil: nothing is collected
 	walks   int
 	ends    map[string]struct{} // what follows a dot in the nodes' names, folded
 }

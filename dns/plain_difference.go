@@ -16,7 +16,7 @@ const mostCompared = 2000
 
 // Difference returns the records that a later version of the catalog no longer has and those that it has more, given what may have
 // changed. It is not ok if that is so much that a whole copy costs less.
-func (z *PlainZone) Difference(from, to *catalog.Snapshot, parts catalog.ZoneParts) (gone, added []dns.RR, ok bool) {
+func (z *PlainZone) Difference(from, to *catalog.Snapshot, parts catalog.ZoneDelta) (gone, added []dns.RR, ok bool) {
 	c := newChanged(from, to, parts)
 	if c.instances(to)+c.instances(from) > max(mostCompared, to.Counts().Instances/2) {
 		return nil, nil, false
@@ -72,7 +72,7 @@ type changed struct {
 }
 
 // newChanged looks up what the rows that changed make records of, before and after.
-func newChanged(from, to *catalog.Snapshot, parts catalog.ZoneParts) *changed {
+func newChanged(from, to *catalog.Snapshot, parts catalog.ZoneDelta) *changed {
 	c := &changed{map[string]struct{}{}, map[string]struct{}{}, map[netip.Addr]struct{}{}, map[dynamic.Name]struct{}{}}
 	for _, n := range parts.Records {
 		c.records[n] = struct{}{}

@@ -248,7 +248,7 @@ func TestDifferenceKeepsASharedAddress(t *testing.T) {
 		}
 		versions = append(versions, state.Snapshot())
 	}
-	gone, _, _ := p.Zone("consul.").Difference(versions[1], versions[2], catalog.ZoneParts{Services: []string{"goes"}})
+	gone, _, _ := p.Zone("consul.").Difference(versions[1], versions[2], catalog.ZoneDelta{Services: []string{"goes"}})
 	if len(gone) == 0 {
 		t.Error("nothing is removed")
 	}
@@ -259,8 +259,8 @@ func TestDifferenceKeepsASharedAddress(t *testing.T) {
 	}
 }
 
-func compareWithDifference(t testing.TB, rt *rapid.T, z *dns.PlainZone, steps []catalog.ZoneStep, now *catalog.Snapshot) {
-	var parts catalog.ZoneParts
+func compareWithDifference(t testing.TB, rt *rapid.T, z *dns.PlainZone, steps []catalog.ZoneVersion, now *catalog.Snapshot) {
+	var parts catalog.ZoneDelta
 	for _, s := range steps[1:] {
 		parts.Add(s.Parts)
 	}

@@ -166,18 +166,18 @@ func (p *queryPlaces) Datacenters() []string {
 }
 
 // Fitness implements catalog.QueryPlaces.
-func (p *queryPlaces) Fitness(dc string) catalog.Fitness {
+func (p *queryPlaces) Fitness(dc string) catalog.FailoverStatus {
 	if p.view.Remote == nil {
-		return catalog.Fit
+		return catalog.FailoverOK
 	}
 	p.snap.sawAbroad()
 	switch v, _ := p.view.Remote(dc); {
 	case v.Stopped:
-		return catalog.Stopped
+		return catalog.FailoverStopped
 	case v.Age > p.cfg.FailoverMaxAge:
-		return catalog.Lost
+		return catalog.FailoverLost
 	}
-	return catalog.Fit
+	return catalog.FailoverOK
 }
 
 // subnetAddr is the address of a client subnet option (RFC 7871 section 6); invalid if it has none.

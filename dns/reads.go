@@ -29,10 +29,10 @@ type watch struct {
 	// personal says that the answer depends on who asks.
 	personal bool
 
-	service string            // whose instances were answered; empty: none's
-	some    []catalog.Touched // a few of them
-	joined  bool              // some record depends on several of them
-	only    []catalog.Entry   // if not nil: looked at in place of all of service
+	service string           // whose instances were answered; empty: none's
+	some    []catalog.RowRef // a few of them
+	joined  bool             // some record depends on several of them
+	only    []catalog.Entry  // if not nil: looked at in place of all of service
 }
 
 // sawService notes that an answer is made of a service's instances.
@@ -43,7 +43,7 @@ func (w *watch) sawService(name string, live []candidate) {
 	w.joined = w.joined || w.some != nil // there is another service
 	w.service = name
 	for _, i := range [...]int{0, len(live) / 2, len(live) - 1} {
-		w.some = append(w.some, catalog.Touched{Node: live[i].Instance.Node, ServiceID: live[i].Instance.ID})
+		w.some = append(w.some, catalog.RowRef{Node: live[i].Instance.Node, ServiceID: live[i].Instance.ID})
 	}
 }
 
@@ -169,7 +169,7 @@ func (r reads) Brake(service string) *catalog.Brake {
 }
 
 // Turn may be asked of instances of a service of which Brake was asked.
-func (r reads) Turn(i *catalog.Instance) *catalog.Turn { return r.snap.Turn(i.Node, i.ID) }
+func (r reads) Turn(i *catalog.Instance) *catalog.HealthTransition { return r.snap.Turn(i.Node, i.ID) }
 
 func (r reads) Near(node string) catalog.Near {
 	n, changed := r.snap.WatchNear(node)

@@ -27,7 +27,7 @@ func TestInstancesWhoseStatusMayBeOutdated(t *testing.T) {
 		for _, n := range []string{"a", "b", "c"} {
 			health := &catalog.Check{ID: catalog.SerfHealth, Status: catalog.Passing}
 			if strings.Contains(tc.cutOff, n) {
-				health.Output = catalog.NoServer
+				health.Output = catalog.NoServerOutput
 			}
 			applied(t, s, &catalog.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Checks: []*catalog.Check{health}})
 			if strings.Contains(tc.critical, n) {

@@ -18,9 +18,9 @@ type serviceTags struct{ sets [tagSets]*tagSet }
 // tagSet is the tags of all instances of a service, healthy or not, folded.
 type tagSet struct {
 	service string
-	moment  catalog.Moment  // at which it was last looked whether the service has changed
-	changed <-chan struct{} // closed when it has
-	many    bool            // more than are kept
+	moment  catalog.Generation // at which it was last looked whether the service has changed
+	changed <-chan struct{}    // closed when it has
+	many    bool               // more than are kept
 	tags    map[string]struct{}
 	ends    map[string]struct{} // what follows a dot in them: the ancestors of their names
 }

@@ -279,7 +279,7 @@ func (w *listenerWatch) visible() bool {
 }
 
 // state returns what the watch sees.
-func (w *listenerWatch) state() catalog.Listener {
+func (w *listenerWatch) state() catalog.ListenerState {
 	w.all.mu.Lock()
 	defer w.all.mu.Unlock()
 	switch {
@@ -304,7 +304,7 @@ func hasListener(k catalog.Kind) bool {
 
 // Listener returns whether the listening socket of a check's target is watched. It is empty
 // for an unknown check, for kinds without such a socket, and until a probe has dialed an address.
-func (r *Runner) Listener(checkID string) catalog.Listener {
+func (r *Runner) Listener(checkID string) catalog.ListenerState {
 	c := r.check(checkID)
 	switch {
 	case c == nil || !hasListener(c.def.Kind()):

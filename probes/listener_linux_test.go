@@ -80,7 +80,7 @@ func TestClosedListenerIsNoticed(t *testing.T) {
 			}
 			r := newRunner(t, &owner{}, nil, func(c *Config) { c.FirstWithin, c.WatchListeners = 1, true })
 			r.Reconcile([]catalog.CheckDefinition{def}, nil)
-			await := func(status catalog.Status, listener catalog.Listener) {
+			await := func(status catalog.Status, listener catalog.ListenerState) {
 				t.Helper()
 				eventually(t, string(status)+" and "+string(listener), func() bool { return r.check("c").status() == status && r.Listener("c") == listener })
 			}

@@ -120,7 +120,7 @@ func TestListenerStates(t *testing.T) {
 	for _, c := range []struct {
 		name, target string
 		host         *fakeHost
-		want         catalog.Listener
+		want         catalog.ListenerState
 	}{
 		{"loopback", "127.0.0.2:80", &fakeHost{status: P, sockets: []socketID{1}}, catalog.ListenerWatched},
 		{"own address", "192.0.2.1:80", &fakeHost{status: P, sockets: []socketID{1}}, catalog.ListenerWatched},
@@ -169,8 +169,8 @@ func TestListenerOff(t *testing.T) {
 	r := newRunner(t, &owner{}, nil, nil)
 	r.pretend(scripted("P"))
 	r.Reconcile([]catalog.CheckDefinition{tcpCheck("tcp", time.Hour), {ID: "ttl", TTL: time.Hour}}, nil)
-	got := []catalog.Listener{r.Listener("tcp"), r.Listener("ttl"), r.Listener("unknown")}
-	if want := []catalog.Listener{catalog.ListenerOff, "", ""}; !slices.Equal(got, want) {
+	got := []catalog.ListenerState{r.Listener("tcp"), r.Listener("ttl"), r.Listener("unknown")}
+	if want := []catalog.ListenerState{catalog.ListenerOff, "", ""}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -128,7 +128,7 @@ func hopOf(c net.Conn) hop {
 // everyone to read, so its target must not choose to show what only this machine can see.
 func (h hop) leadsTo(to netip.Addr) error {
 	to = to.Unmap().WithZone("")
-	what := catalog.Guarded(to, nil)
+	what := catalog.RestrictedAddress(to, nil)
 	if what == "" || to == h.addr.WithZone("") || h.here && (to.IsLoopback() || to.IsUnspecified()) {
 		return nil
 	}

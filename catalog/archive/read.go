@@ -20,7 +20,7 @@ func Verify(r io.Reader, visit func(catalog.Row)) (Meta, error) {
 	if err != nil {
 		return Meta{}, err
 	}
-	content, err := catalog.Examine(state, visit)
+	content, err := catalog.Inspect(state, visit)
 	switch {
 	case err != nil:
 		return Meta{}, fmt.Errorf("read snapshot: %w", err)

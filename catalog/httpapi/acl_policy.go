@@ -24,7 +24,7 @@ func readPolicyNamed(r *request, snap *catalog.Snapshot, _ acl.Caller) (found, e
 }
 
 // foundBy returns the row that a parameter of the path names.
-func foundBy[T any](r *request, param string, find func(string) (T, bool), mark catalog.Mark, none error) (found, error) {
+func foundBy[T any](r *request, param string, find func(string) (T, bool), mark catalog.QueryIndex, none error) (found, error) {
 	name, err := r.name(param)
 	if err != nil {
 		return found{}, err

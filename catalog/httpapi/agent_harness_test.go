@@ -17,7 +17,7 @@ type fakeAgent struct {
 	mu        sync.Mutex
 	instances []*catalog.Instance
 	checks    []*catalog.Check
-	standings map[string]catalog.Standing
+	standings map[string]catalog.CheckState
 	next      map[string]time.Time
 	changed   chan struct{}
 	told      string // the last call that changes something
@@ -60,12 +60,12 @@ func (a *fakeAgent) Changed() <-chan struct{} {
 	return a.changed
 }
 
-func (a *fakeAgent) Standing(id string) (catalog.Standing, bool) {
+func (a *fakeAgent) Standing(id string) (catalog.CheckState, bool) {
 	s, ok := a.standings[id]
 	return s, ok
 }
 
-func (a *fakeAgent) Observed(node, id string) (catalog.Standing, bool) {
+func (a *fakeAgent) Observed(node, id string) (catalog.CheckState, bool) {
 	s, ok := a.standings[node+"/"+id]
 	return s, ok
 }

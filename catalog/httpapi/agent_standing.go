@@ -49,7 +49,7 @@ func ShapeTransitions(history []catalog.Transition) []CheckTransition {
 	})
 }
 
-func shapeStanding(c *catalog.Check, s *catalog.Standing, next, now time.Time) CheckStanding {
+func shapeStanding(c *catalog.Check, s *catalog.CheckState, next, now time.Time) CheckStanding {
 	out := CheckStanding{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, ServiceID: c.ServiceID, ServiceName: c.ServiceName,
 		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: forPeople(now.Sub(s.Since)),

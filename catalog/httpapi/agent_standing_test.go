@@ -19,7 +19,7 @@ func TestAgentStandings(t *testing.T) {
 		{ID: "plain", Name: "disk", Type: "script", Interval: "1m0s", Status: catalog.Passing},
 		{ID: "web", Name: "web's", Type: "http", Interval: "10s", ServiceID: "web1", ServiceName: "web", Status: catalog.Passing, Notes: "n"},
 	})
-	a.standings = map[string]catalog.Standing{
+	a.standings = map[string]catalog.CheckState{
 		"plain": {Status: catalog.Passing, Since: now.Add(-2 * time.Hour), OrBefore: true},
 		"web": {Status: catalog.Critical, Output: "refused", Since: now.Add(-90 * time.Second), Transitions: []catalog.Transition{
 			{At: now.Add(-61 * time.Minute), From: catalog.Critical, To: catalog.Passing, Reason: "200 OK"},
@@ -64,7 +64,7 @@ func TestAgentStandings(t *testing.T) {
 	if len(history) != 3 || history[2] != last || !last.At.Equal(now.Add(-90*time.Second)) {
 		t.Errorf("history %+v", history)
 	}
-	a.standings["ext/web"] = catalog.Standing{Status: catalog.Passing, Transitions: []catalog.Transition{{From: catalog.Critical, To: catalog.Passing, Reason: "observed"}}}
+	a.standings["ext/web"] = catalog.CheckState{Status: catalog.Passing, Transitions: []catalog.Transition{{From: catalog.Critical, To: catalog.Passing, Reason: "observed"}}}
 	for path, want := range map[string]string{
 		"/v1/agent/check/web/history?node=ext":   `"Reason":"observed"`,
 		"/v1/agent/check/web/history?node=N1":    `"Reason":"200 OK"`, // this agent's own

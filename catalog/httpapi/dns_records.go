@@ -36,7 +36,7 @@ func ShapeDNSRecord(r *dynamic.Record, text func(*dynamic.Record) (rtype, data s
 }
 
 // recordsWanted returns the records that ?key, ?name and ?type mean; a name stands for those below it, too, if it begins with "*.".
-func (s *Server) recordsWanted(r *request, snap *catalog.Snapshot) ([]*dynamic.Record, catalog.Mark, error) {
+func (s *Server) recordsWanted(r *request, snap *catalog.Snapshot) ([]*dynamic.Record, catalog.QueryIndex, error) {
 	key, name, rtype := dynamic.KeyName(r.query.Get("key")), r.query.Get("name"), r.query.Get("type")
 	all, mark := snap.Records(key)
 	given := name != ""

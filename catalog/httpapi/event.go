@@ -89,7 +89,7 @@ func eventFilter(r *request) (func(*catalog.Event) bool, error) {
 		if text == "" {
 			continue
 		}
-		re, err := catalog.Pattern(param, text)
+		re, err := catalog.CompilePattern(param, text)
 		if err != nil {
 			return nil, err
 		}

@@ -55,7 +55,7 @@ func (v *sight) knows(snaps ...*catalog.Snapshot) {
 }
 
 // had reports whether the client may know of a row that is gone.
-func (v *sight) had(t catalog.Touched) bool {
+func (v *sight) had(t catalog.RowRef) bool {
 	return !v.partial || slices.ContainsFunc(v.knew, func(snap *catalog.Snapshot) bool {
 		switch {
 		case t.CheckID != "":

@@ -182,14 +182,14 @@ func (e *eventWriter) tell(v *sight, now *catalog.Snapshot, steps []*catalog.Cha
 // changed looks up the rows that steps touched. Those not changed since an index are left out.
 func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since uint64) (CatalogChange, error) {
 	e := CatalogChange{Nodes: []*Node{}, Services: []StreamedService{}, Checks: []*HealthCheck{}, Gone: []GoneRow{}}
-	var touched []catalog.Touched
+	var touched []catalog.RowRef
 	for _, step := range steps {
 		var err error
 		if touched, err = step.Touched(touched); err != nil {
 			return e, err
 		}
 	}
-	seen := map[catalog.Touched]bool{}
+	seen := map[catalog.RowRef]bool{}
 	for len(touched) > 0 {
 		t := touched[0]
 		touched, t.Node = touched[1:], catalog.Fold(t.Node)
@@ -199,7 +199,7 @@ func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since ui
 		seen[t] = true
 		if t.ServiceID != "" {
 			for _, c := range snap.ChecksOfInstance(t.Node, t.ServiceID) {
-				touched = append(touched, catalog.Touched{Node: c.Node, CheckID: c.ID})
+				touched = append(touched, catalog.RowRef{Node: c.Node, CheckID: c.ID})
 			}
 		}
 		e.add(v, snap, t, since)
@@ -212,7 +212,7 @@ func (e *CatalogChange) empty() bool {
 	return len(e.Nodes)+len(e.Services)+len(e.Checks)+len(e.Gone) == 0
 }
 
-func (e *CatalogChange) add(v *sight, snap *catalog.Snapshot, t catalog.Touched, since uint64) {
+func (e *CatalogChange) add(v *sight, snap *catalog.Snapshot, t catalog.RowRef, since uint64) {
 	there := true
 	switch {
 	case t.CheckID != "":

@@ -20,7 +20,7 @@ func (s *Server) healthNode(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.Mark) {
+	return s.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.QueryIndex) {
 		return snap.ChecksOn(node), snap.NodeMark(node)
 	})
 }
@@ -31,7 +31,7 @@ func (s *Server) healthChecks(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.Mark) {
+	return s.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.QueryIndex) {
 		return snap.ChecksOfService(service), snap.ServiceMark(service)
 	})
 }
@@ -42,13 +42,13 @@ func (s *Server) healthState(r *request) (answer, error) {
 	if state != "any" && !state.Valid() {
 		return answer{}, catalog.Errorf(catalog.Invalid, "state %.40q is not one of any, passing, warning, critical", string(state))
 	}
-	return s.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.Mark) {
+	return s.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.QueryIndex) {
 		return snap.ChecksIn(state)
 	})
 }
 
 // readChecks reads checks and applies ?filter, ?node-meta and ?near.
-func (s *Server) readChecks(r *request, find func(*catalog.Snapshot) ([]*catalog.Check, catalog.Mark)) (answer, error) {
+func (s *Server) readChecks(r *request, find func(*catalog.Snapshot) ([]*catalog.Check, catalog.QueryIndex)) (answer, error) {
 	keep, err := filter.New(r.query.Get("filter"), sampleCheck)
 	if err != nil {
 		return answer{}, err

@@ -128,7 +128,7 @@ func (p serverPort) Apply(ctx context.Context, c catalog.Command) (catalog.Resul
 	secret, known := acl.SecretIn(ctx)
 	who, err := p.deps().Resolver.Resolve(snap.ACL(), secret, time.Now())
 	if err == nil && known {
-		err = catalog.Permit(c, snap, who)
+		err = catalog.Authorize(c, snap, who)
 	}
 	if err != nil || !known {
 		return catalog.Result{}, catalog.Errorf(catalog.Denied, "%w", err)

@@ -61,7 +61,7 @@ func emptyList[T any](s *Server, param string, sample func() T) handler {
 			}
 		}
 		return s.read(r, func(*catalog.Snapshot) (found, error) {
-			return found{value: []struct{}{}, mark: catalog.Mark{Index: 1}}, nil
+			return found{value: []struct{}{}, mark: catalog.QueryIndex{Index: 1}}, nil
 		})
 	}
 }

@@ -67,7 +67,7 @@ func (s *Server) datacenter(name string, agreed *catalog.Datacenters) Datacenter
 	}
 	if s.deps.Copy != nil {
 		held := s.deps.Copy(name)
-		if held.Fitness == catalog.Stopped && !d.Maintenance { // it says so itself
+		if held.Fitness == catalog.FailoverStopped && !d.Maintenance { // it says so itself
 			d.Maintenance, d.MaintenanceReason = true, held.Reason
 		}
 		if d.Lost = held.Missing || held.Old; !held.Missing {

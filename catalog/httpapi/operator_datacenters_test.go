@@ -17,8 +17,8 @@ func TestDatacenters(t *testing.T) {
 		d.Datacenters = func() []string { return []string{"dc1", "us", "ap", "new"} }
 		d.Copy = func(dc string) Copy {
 			return map[string]Copy{
-				"us": {Age: 20 * time.Millisecond, KnownLeader: true}, "ap": {Age: time.Hour, Old: true, Fitness: catalog.Lost},
-				"new": {Missing: true, Fitness: catalog.Stopped, Reason: "by itself"},
+				"us": {Age: 20 * time.Millisecond, KnownLeader: true}, "ap": {Age: time.Hour, Old: true, Fitness: catalog.FailoverLost},
+				"new": {Missing: true, Fitness: catalog.FailoverStopped, Reason: "by itself"},
 			}[dc]
 		}
 		d.Remove = func(_ context.Context, dc string) error { removed = dc; return nil }

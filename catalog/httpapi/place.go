@@ -61,7 +61,7 @@ type Copy struct {
 	KnownLeader bool          // that datacenter has a leader, as far as is known
 	Missing     bool          // nothing has come from there yet
 	Old         bool          // Age is over failover_max_age
-	Fitness     catalog.Fitness
+	Fitness     catalog.FailoverStatus
 	Reason      string // why the datacenter took itself out of failover
 }
 

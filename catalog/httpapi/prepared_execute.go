@@ -68,9 +68,9 @@ func (p queryPlaces) Datacenters() []string {
 }
 
 // Fitness implements catalog.QueryPlaces.
-func (p queryPlaces) Fitness(dc string) catalog.Fitness {
+func (p queryPlaces) Fitness(dc string) catalog.FailoverStatus {
 	if p.deps.Copy == nil {
-		return catalog.Fit
+		return catalog.FailoverOK
 	}
 	return p.deps.Copy(dc).Fitness
 }
@@ -101,7 +101,7 @@ func (s *Server) readPrepared(r *request, show func(*catalog.Snapshot, *catalog.
 			return found{}, errNoPreparedQuery
 		}
 		value, err := show(snap, q.Render(name))
-		return found{value: value, mark: catalog.Mark{Index: snap.Index}}, err
+		return found{value: value, mark: catalog.QueryIndex{Index: snap.Index}}, err
 	})
 }
 

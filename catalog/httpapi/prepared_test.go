@@ -248,7 +248,7 @@ func TestExecuteTellsTheAge(t *testing.T) {
 		d.Copy = func(dc string) Copy { return copies[dc] }
 	})
 	prepare(t, f, `{"Name": "web", "Service": {"Service": "web", "Failover": {"Datacenters": ["us", "ap"]}}}`)
-	well, lost := Copy{Age: 40 * time.Millisecond, KnownLeader: true}, Copy{Age: time.Minute, Fitness: catalog.Lost}
+	well, lost := Copy{Age: 40 * time.Millisecond, KnownLeader: true}, Copy{Age: time.Minute, Fitness: catalog.FailoverLost}
 	for _, tt := range []struct {
 		us, ap Copy
 		want   string // datacenter, age, leader
@@ -256,8 +256,8 @@ func TestExecuteTellsTheAge(t *testing.T) {
 		{well, well, "us/web 1: far, 40 true"},
 		{lost, well, "ap/web 1: far, 40 true"},
 		{lost, lost, "us/web 1: far, 60000 false"},
-		{Copy{Fitness: catalog.Stopped}, lost, "ap/web 1: far, 60000 false"},
-		{Copy{Fitness: catalog.Stopped}, Copy{Fitness: catalog.Stopped}, "dc1/web 0: , 0 true"},
+		{Copy{Fitness: catalog.FailoverStopped}, lost, "ap/web 1: far, 60000 false"},
+		{Copy{Fitness: catalog.FailoverStopped}, Copy{Fitness: catalog.FailoverStopped}, "dc1/web 0: , 0 true"},
 	} {
 		copies["us"], copies["ap"] = tt.us, tt.ap
 		r := f.do("GET", "/v1/query/web/execute", "")

@@ -53,7 +53,7 @@ func (s *Server) prometheusSD(r *request) (answer, error) {
 				groups = append(groups, target(e))
 			}
 		}
-		return found{value: groups, mark: catalog.Mark{Index: snap.Index}}, nil
+		return found{value: groups, mark: catalog.QueryIndex{Index: snap.Index}}, nil
 	})
 	if err != nil {
 		return answer{}, err

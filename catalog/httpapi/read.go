@@ -22,8 +22,8 @@ func (s *Server) hold() time.Duration {
 // found is the result of a query against one snapshot.
 type found struct {
 	value any
-	mark  catalog.Mark
-	also  catalog.Mark // a second resource the value depends on; zero: none
+	mark  catalog.QueryIndex
+	also  catalog.QueryIndex // a second resource the value depends on; zero: none
 	// missing makes the answer a 404 with an empty body.
 	missing bool
 	// raw is the body as it is, instead of value.
@@ -132,7 +132,7 @@ func (s *Server) permit(r *request, c catalog.Command) error {
 	if r.who.Authorizer == nil {
 		return nil
 	}
-	return s.refused(r, catalog.Permit(c, s.deps.State.Snapshot(), r.who.Caller))
+	return s.refused(r, catalog.Authorize(c, s.deps.State.Snapshot(), r.who.Caller))
 }
 
 // commit commits a command that the caller may. The server that applies it asks again, by the rows that it has then.

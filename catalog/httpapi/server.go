@@ -84,7 +84,7 @@ type Config struct {
 // State is where reads look.
 type State interface {
 	Snapshot() *catalog.Snapshot
-	Changes() *catalog.Changes
+	Changes() *catalog.ChangeLog
 }
 
 // Consensus is how writes reach the log and reads become fresh. All methods are

@@ -88,7 +88,7 @@ func (s *Server) txn(r *request) (answer, error) {
 		return answer{}, err
 	}
 	if err := s.permit(r, c); err != nil {
-		if refusal, is := errors.AsType[*catalog.TxnRefusal](err); is {
+		if refusal, is := errors.AsType[*catalog.TxnDeniedError](err); is {
 			return txnReply(nil, refusal.Errors), nil
 		}
 		return answer{}, err

@@ -22,7 +22,7 @@ func (g *guarded) Apply(ctx context.Context, c catalog.Command) (catalog.Result,
 	g.with(func() { text = g.rules[secret] })
 	rules, err := acl.ParseRules(text)
 	if err == nil {
-		err = catalog.Permit(c, g.state.Snapshot(), acl.Caller{AccessorID: secret, Authorizer: acl.Compile(acl.Deny, rules)})
+		err = catalog.Authorize(c, g.state.Snapshot(), acl.Caller{AccessorID: secret, Authorizer: acl.Compile(acl.Deny, rules)})
 	}
 	if err != nil {
 		return catalog.Result{}, err

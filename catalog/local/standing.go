@@ -7,14 +7,14 @@ import (
 )
 
 // Standing returns how a check of this agent stands; ok is false when there is none with this id.
-func (s *Store) Standing(checkID string) (standing catalog.Standing, ok bool) {
+func (s *Store) Standing(checkID string) (standing catalog.CheckState, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.states[checkID]
 	if st == nil {
-		return catalog.Standing{}, false
+		return catalog.CheckState{}, false
 	}
-	standing = catalog.Standing{Status: st.row.Status, Output: st.row.Output, Since: st.seen, Transitions: st.history}
+	standing = catalog.CheckState{Status: st.row.Status, Output: st.row.Output, Since: st.seen, Transitions: st.history}
 	if st.seen.IsZero() {
 		standing.Since, standing.OrBefore = st.since, true
 	}

@@ -29,7 +29,7 @@ type feed struct {
 	ctx      context.Context
 	src      Source
 	out      *sender
-	changes  *catalog.Changes
+	changes  *catalog.ChangeLog
 	at       uint64 // all up to it was sent
 	told     *catalog.Datacenters
 	toldKeys *zonekeys.Set

@@ -29,7 +29,7 @@ func (f *feed) load() error {
 	f.changes = f.src.State.Changes()
 	rows := f.changes.RowsForLevel(f.src.Level)
 	defer rows.Close()
-	send := func(p catalog.Piece) error { return f.out.send(kindSnapshotChunk, p.Data) }
+	send := func(p catalog.Chunk) error { return f.out.send(kindSnapshotChunk, p.Data) }
 	if copied != nil && len(copied.sums) > 0 {
 		has, err := f.compare(copied, rows)
 		if err != nil {

@@ -139,8 +139,8 @@ func appendStep(b []byte, index uint64, command []byte) []byte {
 // steps leads a state from one index to another.
 type steps struct {
 	from, to uint64
-	list     []catalog.Step // the last one is at to
-	rows     bool           // there are commands among them
+	list     []catalog.LogEntry // the last one is at to
+	rows     bool               // there are commands among them
 }
 
 func parseSteps(b []byte) (s steps, err error) {
@@ -161,7 +161,7 @@ func parseSteps(b []byte) (s steps, err error) {
 		if err != nil {
 			return s, fmt.Errorf("%w: step %d: %w", errInvalid, index, err)
 		}
-		s.list = append(s.list, catalog.Step{Index: index, Command: command})
+		s.list = append(s.list, catalog.LogEntry{Index: index, Command: command})
 		last, b = index, b[12+size:]
 	}
 	if s.to < s.from {
@@ -169,7 +169,7 @@ func parseSteps(b []byte) (s steps, err error) {
 	}
 	s.rows = len(s.list) > 0
 	if last < s.to {
-		s.list = append(s.list, catalog.Step{Index: s.to})
+		s.list = append(s.list, catalog.LogEntry{Index: s.to})
 	}
 	return s, nil
 }

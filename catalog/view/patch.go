@@ -18,16 +18,16 @@ type copied struct {
 	sums   []byte // of all rows, as the source gets them
 	ranges []byte // likewise
 
-	pieces func() (catalog.Piece, bool)
+	pieces func() (catalog.Chunk, bool)
 	stop   func()
-	piece  catalog.Piece // what is left of the present one
+	piece  catalog.Chunk // what is left of the present one
 	next   uint32        // number of its first row
 	err    error
 }
 
 func compared(rows *catalog.Snapshot) (*copied, error) {
 	c := &copied{rows: rows}
-	err := rows.Pieces(func(p catalog.Piece) error {
+	err := rows.Pieces(func(p catalog.Chunk) error {
 		for _, r := range p.Rows {
 			c.sums = binary.BigEndian.AppendUint64(c.sums, r.Sum)
 		}
@@ -65,8 +65,8 @@ func (c *copied) answer(question []byte) ([]byte, error) {
 
 // open begins to read the rows. Close must be called then.
 func (c *copied) open() {
-	c.pieces, c.stop = iter.Pull(func(yield func(catalog.Piece) bool) {
-		err := c.rows.Pieces(func(p catalog.Piece) error {
+	c.pieces, c.stop = iter.Pull(func(yield func(catalog.Chunk) bool) {
+		err := c.rows.Pieces(func(p catalog.Chunk) error {
 			if !yield(p) {
 				return errBetween
 			}

@@ -94,7 +94,7 @@ func (s *saver) save(last bool) {
 // load takes the rows on disk for those of the view, if there are any. They are only a copy: without them the view waits for a server.
 func (v *View) load() {
 	s := v.saver
-	state := catalog.NewCopy()
+	state := catalog.NewFollower()
 	l, err := s.read(state)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -225,7 +225,7 @@ func (s *stream) steps(payload []byte) error {
 	}
 	s.arrive(m.to)
 	if m.rows {
-		s.view.changed(!slices.ContainsFunc(m.list, func(step catalog.Step) bool {
+		s.view.changed(!slices.ContainsFunc(m.list, func(step catalog.LogEntry) bool {
 			_, moves := step.Command.(*catalog.UpdateCoordinates)
 			return step.Command != nil && !moves
 		}))

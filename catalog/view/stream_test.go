@@ -33,7 +33,7 @@ func (s *script) status(sent, index uint64, ready bool) *script {
 	return s.frame(kindStatus, status{sent: sent, index: index, ready: ready}.append(nil))
 }
 
-func (s *script) steps(from, to uint64, list ...catalog.Step) *script {
+func (s *script) steps(from, to uint64, list ...catalog.LogEntry) *script {
 	b := appendSteps(nil, from, to)
 	for _, step := range list {
 		data, err := catalog.Encode(step.Command)
@@ -73,9 +73,9 @@ func (f feedOf) Close() error { return nil }
 func TestImpossibleFeeds(t *testing.T) {
 	good := filled(t, 5)
 	whole := persistedOf(t, good)
-	at := func(i uint64) catalog.Step { return catalog.Step{Index: i, Command: registration(int(i))} }
+	at := func(i uint64) catalog.LogEntry { return catalog.LogEntry{Index: i, Command: registration(int(i))} }
 	ready := func() *script { return scripted().status(5, 5, true) }
-	fails := catalog.Step{Index: 6, Command: &catalog.SetStatus{Node: "none", CheckID: "c", Status: catalog.Passing}}
+	fails := catalog.LogEntry{Index: 6, Command: &catalog.SetStatus{Node: "none", CheckID: "c", Status: catalog.Passing}}
 	huge := ready().raw(byte(kindSteps), 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0)
 	many := ready()
 	for range maxMessageBytes/maxFrameBytes + 1 {
@@ -259,7 +259,7 @@ func TestFollowersStayEqual(t *testing.T) {
 type inBubble struct{ rapid.TB }
 
 func FuzzFrames(f *testing.F) {
-	f.Add(scripted().status(5, 5, true).steps(5, 6, catalog.Step{Index: 6, Command: registration(6)}).b)
+	f.Add(scripted().status(5, 5, true).steps(5, 6, catalog.LogEntry{Index: 6, Command: registration(6)}).b)
 	f.Add(scripted().frame(kindPart, []byte("part")).frame(kindSteps, []byte("rest")).b)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		in := newFrames(bytes.NewReader(data))
@@ -282,7 +282,7 @@ func FuzzPayloads(f *testing.F) {
 	f.Add(status{leader: "10.0.0.1:8300", datacenters: []byte("{}")}.append(nil), true)
 	f.Add(status{leader: "10.0.0.1:8300", changed: []uint64{7}}.append(nil), true)
 	f.Add(append(status{changed: []uint64{7}}.append(nil), 0, 0, 0, 0, 0), true) // stray bytes are no serial
-	f.Add(scripted().steps(5, 7, catalog.Step{Index: 6, Command: registration(6)}).b[len(magic)+headBytes:], false)
+	f.Add(scripted().steps(5, 7, catalog.LogEntry{Index: 6, Command: registration(6)}).b[len(magic)+headBytes:], false)
 	f.Fuzz(func(t *testing.T, data []byte, heartbeat bool) {
 		if heartbeat {
 			checkPayload(t, kindStatus, data)

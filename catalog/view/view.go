@@ -85,7 +85,7 @@ func New(cfg Config) (*View, error) {
 	if cfg.Open == nil || cfg.Logger == nil {
 		return nil, errors.New("view: Open and Logger are required")
 	}
-	v := &View{cfg: cfg, state: catalog.NewCopy()}
+	v := &View{cfg: cfg, state: catalog.NewFollower()}
 	v.standing.alone = time.Now()
 	if cfg.File == "" {
 		return v, nil

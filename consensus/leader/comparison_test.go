@@ -30,7 +30,7 @@ func compared(t *testing.T, described string) string {
 	for i, kind := range kinds {
 		servers = append(servers, consensus.Server{ID: string(rune('a' + i)), Address: string(rune('a' + i)), Voter: !strings.Contains(kind, "?")})
 		s := catalog.New()
-		s.ApplyAll([]catalog.Step{
+		s.ApplyAll([]catalog.LogEntry{
 			{Index: 1, Command: &catalog.SetLevel{Level: 1 + strings.Count(kind, "^")}},
 			{Index: 2, Command: &catalog.SetKey{Key: []byte(kind[:1])}},
 		})

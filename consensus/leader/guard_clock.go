@@ -67,7 +67,7 @@ type turnDue struct {
 
 // lookAtTurns starts and drops countdowns as the state has it. It returns what is to be
 // done now, and when to look again if no turn changes before.
-func lookAtTurns(snap *catalog.Snapshot, due map[turnID]turnDue, now time.Time) (todo []catalog.TurnOf, next time.Time) {
+func lookAtTurns(snap *catalog.Snapshot, due map[turnID]turnDue, now time.Time) (todo []catalog.TransitionRef, next time.Time) {
 	next = now.Add(time.Hour)
 	turns, _ := snap.Turns()
 	seen := make(map[turnID]bool, len(turns))
@@ -92,7 +92,7 @@ func lookAtTurns(snap *catalog.Snapshot, due map[turnID]turnDue, now time.Time) 
 			next = earlier(next, d.at)
 			continue
 		}
-		todo = append(todo, catalog.TurnOf{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1})
+		todo = append(todo, catalog.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1})
 	}
 	for id := range due {
 		if !seen[id] {
@@ -103,7 +103,7 @@ func lookAtTurns(snap *catalog.Snapshot, due map[turnID]turnDue, now time.Time) 
 }
 
 // lastsFor is how long a fall is remembered, or a slow start stays at its step.
-func lastsFor(r *catalog.Turn, g *catalog.Guard) time.Duration {
+func lastsFor(r *catalog.HealthTransition, g *catalog.Guard) time.Duration {
 	if r.Fell {
 		return g.Window()
 	}
@@ -118,12 +118,12 @@ func earlier(a, b time.Time) time.Time {
 }
 
 // apply carries out what a look came to.
-func (c *guardClock) apply(ctx context.Context, todo []catalog.TurnOf) error {
+func (c *guardClock) apply(ctx context.Context, todo []catalog.TransitionRef) error {
 	ctx, cancel := context.WithTimeout(ctx, deedTime)
 	defer cancel()
 	var errs []error
 	for part := range slices.Chunk(todo, maxDeeds) {
-		if _, err := c.applier.Apply(ctx, &catalog.TendTurns{Turns: part}); err != nil {
+		if _, err := c.applier.Apply(ctx, &catalog.AdvanceTransitions{Turns: part}); err != nil {
 			errs = append(errs, fmt.Errorf("tend guards: %w", err))
 		}
 	}

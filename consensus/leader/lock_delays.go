@@ -63,7 +63,7 @@ func (c *delayClock) run(ctx context.Context) {
 
 // lookAtDelays notes when each new delay is over and forgets those that ended. It returns the delays that
 // are over now, and when to look again if no delay changes before.
-func lookAtDelays(snap *catalog.Snapshot, ends map[string]delayEnd, now time.Time) (over []catalog.DelayOf, next time.Time) {
+func lookAtDelays(snap *catalog.Snapshot, ends map[string]delayEnd, now time.Time) (over []catalog.DelayRef, next time.Time) {
 	next = now.Add(time.Hour)
 	delays, _ := snap.Delays()
 	there := make(map[string]bool, len(delays))
@@ -74,7 +74,7 @@ func lookAtDelays(snap *catalog.Snapshot, ends map[string]delayEnd, now time.Tim
 			end = delayEnd{d.Index, now.Add(d.Delay)}
 		}
 		if !now.Before(end.due) {
-			over = append(over, catalog.DelayOf{Key: []byte(d.Key), Index: d.Index})
+			over = append(over, catalog.DelayRef{Key: []byte(d.Key), Index: d.Index})
 			end.due = now.Add(delayRetry)
 		}
 		ends[d.Key] = end
@@ -89,7 +89,7 @@ func lookAtDelays(snap *catalog.Snapshot, ends map[string]delayEnd, now time.Tim
 }
 
 // end lets keys be acquired again.
-func (c *delayClock) end(ctx context.Context, delays []catalog.DelayOf) {
+func (c *delayClock) end(ctx context.Context, delays []catalog.DelayRef) {
 	within, cancel := context.WithTimeout(ctx, deedTime)
 	defer cancel()
 	_, err := c.applier.Apply(within, &catalog.EndDelays{Delays: delays})

@@ -129,7 +129,7 @@ func aliveCheck(node string) *catalog.Check {
 }
 
 func outdatedCheck(node string) *catalog.Check {
-	return serfHealth(node, catalog.Passing, catalog.NoServer)
+	return serfHealth(node, catalog.Passing, catalog.NoServerOutput)
 }
 
 func silentCheck(node string) *catalog.Check {

@@ -157,7 +157,7 @@ func (p *port) access(mode acl.Mode) *Access {
 		return err
 	}
 	a.Permit = func(ctx context.Context, c catalog.Command) error {
-		return a.Judge(ctx, "write", func(s *catalog.Snapshot, who acl.Caller) error { return catalog.Permit(c, s, who) })
+		return a.Judge(ctx, "write", func(s *catalog.Snapshot, who acl.Caller) error { return catalog.Authorize(c, s, who) })
 	}
 	return a
 }

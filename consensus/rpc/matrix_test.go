@@ -100,7 +100,7 @@ var commandMatrix = []struct {
 	{byLeader, &catalog.SetZone{}},
 	{byLeader, &catalog.RaiseSerial{}},
 	{byLeader, &catalog.EndDelays{}},
-	{byLeader, &catalog.TendTurns{}},
+	{byLeader, &catalog.AdvanceTransitions{}},
 }
 
 func txn(ops ...catalog.TxnKV) *catalog.Txn {

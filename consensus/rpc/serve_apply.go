@@ -51,7 +51,7 @@ func (s *Server) screen(ctx context.Context, c catalog.Command) error {
 			return catalog.Errorf(catalog.Denied, "%w", acl.ErrDisabled)
 		case isACL && change.Checked:
 			return catalog.Errorf(catalog.Denied, "only servers say that a change of ACLs is checked")
-		case catalog.MadeByLeader(part) && !peerOf(ctx).MaySpeakRaft():
+		case catalog.LeaderOnly(part) && !peerOf(ctx).MaySpeakRaft():
 			return errServersOnly
 		}
 	}

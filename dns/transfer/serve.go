@@ -59,8 +59,8 @@ func serialOf(q *mdns.Msg) (serial uint32, ok bool) {
 }
 
 // differences sends what changed from the first version to the last, as one step. It is false if that is too much.
-func differences(out *stream, zone *dns.PlainZone, steps []catalog.ZoneStep) bool {
-	var parts catalog.ZoneParts
+func differences(out *stream, zone *dns.PlainZone, steps []catalog.ZoneVersion) bool {
+	var parts catalog.ZoneDelta
 	for _, s := range steps[1:] {
 		parts.Add(s.Parts)
 	}

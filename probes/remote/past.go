@@ -19,7 +19,7 @@ func (p past) with(v verdict, seen time.Time) past {
 	if v.status == p.status {
 		return p
 	}
-	return past{status: v.status, since: seen, history: catalog.Remember(p.history, seen, p.status, v.status, v.output)}
+	return past{status: v.status, since: seen, history: catalog.AppendTransition(p.history, seen, p.status, v.status, v.output)}
 }
 
 // remember begins a past for what is now a target, of the status that it goes on from, and forgets that of what is none any more.
@@ -47,15 +47,15 @@ func (o *Observer) remember(last map[string]catalog.Status) {
 
 // Standing returns how a check stands as this agent sees it, if it is one of its targets. While the
 // agent cannot look there is no status, and the output says why.
-func (o *Observer) Standing(c *catalog.Check) (standing catalog.Standing, ok bool) {
+func (o *Observer) Standing(c *catalog.Check) (standing catalog.CheckState, ok bool) {
 	id := targetOf(c).id
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	p, ok := o.pasts[id]
 	if !ok {
-		return catalog.Standing{}, false
+		return catalog.CheckState{}, false
 	}
-	standing = catalog.Standing{Status: p.status, Since: p.since, OrBefore: p.orBefore, Transitions: p.history}
+	standing = catalog.CheckState{Status: p.status, Since: p.since, OrBefore: p.orBefore, Transitions: p.history}
 	if v, looked := o.verdicts[id]; looked {
 		standing.Status, standing.Output = v.status, v.output
 	}

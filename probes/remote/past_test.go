@@ -48,11 +48,11 @@ func TestHistory(t *testing.T) {
 				t.Errorf("transition %d: %+v, want %+v", i, got, w)
 			}
 		}
-		for range 3 * catalog.KeptTransitions {
+		for range 3 * catalog.MaxTransitions {
 			report(catalog.Passing, "")
 			report(catalog.Critical, "")
 		}
-		if s, _ = o.Standing(row()); len(s.Transitions) != catalog.KeptTransitions {
+		if s, _ = o.Standing(row()); len(s.Transitions) != catalog.MaxTransitions {
 			t.Errorf("%d transitions are kept", len(s.Transitions))
 		}
 

@@ -14,7 +14,7 @@ type Policy struct{ Networks []netip.Prefix }
 
 // Allow returns why an address must not be probed, or nil.
 func (p Policy) Allow(a netip.Addr) error {
-	what := catalog.Guarded(a, func(a netip.Addr) bool {
+	what := catalog.RestrictedAddress(a, func(a netip.Addr) bool {
 		return slices.ContainsFunc(p.Networks, func(n netip.Prefix) bool { return n.Contains(a) })
 	})
 	if what != "" {

@@ -92,7 +92,7 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	switch key, isKey := strings.CutPrefix(r.URL.Path, "/v1/kv/"); {
 	case isKey && r.Method == http.MethodGet:
-		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.Mark) {
+		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.QueryIndex) {
 			pairs, mark := s.Pairs(key)
 			out := []map[string]any{}
 			for _, p := range pairs {
@@ -107,7 +107,7 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.do(func(b *table) { b.apply(&catalog.DeleteKey{Key: []byte(key)}) })
 		io.WriteString(w, "true")
 	case r.URL.Path == nodesRoute:
-		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.Mark) {
+		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.QueryIndex) {
 			out := []wireHost{}
 			for _, h := range HostsOf(s) {
 				if !f.lost {
@@ -118,7 +118,7 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		})
 	case strings.HasPrefix(r.URL.Path, "/v1/health/"):
 		node, ofNode := strings.CutPrefix(r.URL.Path, "/v1/health/node/")
-		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.Mark) {
+		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.QueryIndex) {
 			checks, mark := s.ChecksIn(catalog.Critical)
 			if ofNode {
 				checks = s.ChecksOn(node)
@@ -165,7 +165,7 @@ func (f *fakeConsul) write(w http.ResponseWriter, path string, body []byte) {
 }
 
 // block answers when there is something newer than an index, or the client has waited for long enough.
-func (f *fakeConsul) block(w http.ResponseWriter, r *http.Request, find func(*catalog.Snapshot) (any, catalog.Mark)) {
+func (f *fakeConsul) block(w http.ResponseWriter, r *http.Request, find func(*catalog.Snapshot) (any, catalog.QueryIndex)) {
 	past, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64)
 	longest, _ := time.ParseDuration(r.URL.Query().Get("wait"))
 	over := time.After(longest)

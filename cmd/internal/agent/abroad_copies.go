@@ -42,9 +42,9 @@ func (b *abroad) copy(dc string) httpapi.Copy {
 	c.Reason, _ = v.Datacenters().StoppedFor(dc)
 	switch {
 	case b.outOfFailover(dc, v):
-		c.Fitness = catalog.Stopped
+		c.Fitness = catalog.FailoverStopped
 	case c.Old:
-		c.Fitness = catalog.Lost
+		c.Fitness = catalog.FailoverLost
 	}
 	return c
 }

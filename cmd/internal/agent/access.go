@@ -130,7 +130,7 @@ func (x *access) refused(what string, err error) error {
 // permit returns why whoever a context is on behalf of may not commit a command.
 func (x *access) permit(ctx context.Context, c catalog.Command) error {
 	return x.judge(ctx, "write", func(snap *catalog.Snapshot, who acl.Caller) error {
-		return catalog.PermitAgent(c, snap, who, x.older)
+		return catalog.AuthorizeAgent(c, snap, who, x.older)
 	})
 }
 

@@ -53,7 +53,7 @@ func TestExpiredCertificate(t *testing.T) {
 		client.resolves("after the expiry", "web.service.consul", "192.0.2.1")
 	}
 	lockedOut()
-	eventually(t, "the catalog tells", catalog.NoServer, func() string { return server.state.Snapshot().Check("c1", catalog.SerfHealth).Output })
+	eventually(t, "the catalog tells", catalog.NoServerOutput, func() string { return server.state.Snapshot().Check("c1", catalog.SerfHealth).Output })
 
 	if err := client.Close(); err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func TestExpiredCertificateOfTheLeader(t *testing.T) {
 		return nil
 	})
 	old.shows("/v1/health/ready", 503, "expired")
-	eventually(t, "another leader marks its node", catalog.NoServer, func() string { return c.by["c1"].state.Snapshot().Check("s1", catalog.SerfHealth).Output })
+	eventually(t, "another leader marks its node", catalog.NoServerOutput, func() string { return c.by["c1"].state.Snapshot().Check("s1", catalog.SerfHealth).Output })
 	c.by["c1"].makes("/v1/kv/a", "1")
 
 	ca.issue("s1", certs.RoleServer)

@@ -64,7 +64,7 @@ func TestListenerWatchCanBeTurnedOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	for key, want := range map[string]catalog.Listener{"": catalog.ListenerWatched, `"disable_listener_watch": true,`: catalog.ListenerOff} {
+	for key, want := range map[string]catalog.ListenerState{"": catalog.ListenerWatched, `"disable_listener_watch": true,`: catalog.ListenerOff} {
 		a := startAgent(t, "", map[string]string{"a.json": fmt.Sprintf(
 			`{%s "service": {"name": "web", "address": "192.0.2.1", "check": {"tcp": ":%d", "interval": "1h"}}}`, key, l.Addr().(*net.TCPAddr).Port)})
 		a.resolves("listening", "web.service.consul", "192.0.2.1")

@@ -31,7 +31,7 @@ func TestClientThatReachesNoServer(t *testing.T) {
 	forgotten.setup.files = nil
 	forgotten = c.restartInPlace(forgotten)
 	await(t, "the leader knows", func() error {
-		if h := server.state.Snapshot().Check("c1", catalog.SerfHealth); h.Output != catalog.NoServer {
+		if h := server.state.Snapshot().Check("c1", catalog.SerfHealth); h.Output != catalog.NoServerOutput {
 			return fmt.Errorf("%s: %s", h.Status, h.Output)
 		}
 		return nil

@@ -49,7 +49,7 @@ func (a *Agent) foreseeRefusal(snap *catalog.Snapshot, c catalog.Command) error 
 		return nil
 	}
 	if who, err := a.access.resolver.Resolve(snap.ACL(), a.access.secret(""), time.Now()); err == nil {
-		return catalog.Permit(c, snap, who)
+		return catalog.Authorize(c, snap, who)
 	}
 	return nil
 }

@@ -112,17 +112,17 @@ func (r registrar) Drain(serviceID, reason string) (time.Duration, error) {
 }
 
 // Standing implements httpapi.Registrations.
-func (r registrar) Standing(checkID string) (catalog.Standing, bool) {
+func (r registrar) Standing(checkID string) (catalog.CheckState, bool) {
 	s, ok := r.agent.store.Standing(checkID)
 	s.Listener = r.agent.runner.Listener(checkID)
 	return s, ok
 }
 
 // Observed implements httpapi.Registrations.
-func (r registrar) Observed(node, checkID string) (catalog.Standing, bool) {
+func (r registrar) Observed(node, checkID string) (catalog.CheckState, bool) {
 	c := r.agent.state.Snapshot().Check(node, checkID)
 	if c == nil {
-		return catalog.Standing{}, false
+		return catalog.CheckState{}, false
 	}
 	return r.agent.observer.Standing(c)
 }
