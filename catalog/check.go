@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
+	"unicode/utf8"
 )
 
 // Check is the last reported health of a node or of one instance.
@@ -51,4 +53,153 @@ func (c *Check) SameButOutput(o *Check) bool {
 // SameProbe reports whether remote observers probe two checks in the same way.
 func (c *Check) SameProbe(o *Check) bool {
 	return c.Definition == o.Definition || reflect.DeepEqual(c.Definition, o.Definition)
+}
+
+// Status is the health of a check. [Worst] derives that of an instance or node.
+type Status string
+
+// The statuses, from best to worst.
+const (
+	Passing  Status = "passing"
+	Warning  Status = "warning"
+	Critical Status = "critical"
+	// Maintenance is never stored. [Worst] returns it for a maintenance check.
+	Maintenance Status = "maintenance"
+)
+
+// Valid reports whether a check may have this status.
+func (s Status) Valid() bool { return s == Passing || s == Warning || s == Critical }
+
+// Healthy reports whether DNS answers include an instance with this status by default.
+func (s Status) Healthy() bool { return s == Passing || s == Warning }
+
+// Rank orders statuses from best (0) to worst.
+func (s Status) Rank() int {
+	switch s {
+	case Maintenance:
+		return 3
+	case Critical:
+		return 2
+	case Warning:
+		return 1
+	default:
+		return 0
+	}
+}
+
+// IDs and outputs of built-in checks. The IDs are Consul's.
+const (
+	// SerfHealth is the node check that reports whether its agent is alive.
+	SerfHealth = "serfHealth"
+	// NoServerOutput is that check's output for a live agent that cannot reach a server. The check passes, but the
+	// node's other checks may be stale.
+	NoServerOutput = "Agent alive, but cannot reach a server: the status of its checks may be outdated"
+	// NodeMaintenance is the check that takes a whole node out of service.
+	NodeMaintenance = "_node_maintenance"
+	// ServiceMaintenancePrefix, followed by a service id, is the check that takes one instance out of service.
+	ServiceMaintenancePrefix = "_service_maintenance:"
+	// ServersService is the service that lists the servers.
+	ServersService = "consul"
+)
+
+// Worst returns the worst status among checks. It is Passing if there are none, and Maintenance if one is a maintenance
+// check.
+func Worst(checks []*Check) Status {
+	worst := Passing
+	for _, c := range checks {
+		s := c.Status
+		if c.IsMaintenance() {
+			s = Maintenance
+		}
+		if s.Rank() > worst.Rank() {
+			worst = s
+		}
+	}
+	return worst
+}
+
+// CheckState is what a probing agent knows about a check. The catalog receives a new status immediately, new output
+// later, and never the times.
+type CheckState struct {
+	Status Status
+	Output string
+	// Since is when the status was first seen. With OrBefore, it is when the check was registered or loaded after a
+	// restart.
+	Since time.Time
+	// OrBefore means that the status may be older than Since, because no result has changed it.
+	OrBefore bool
+	// Transitions holds up to MaxTransitions recent status changes, oldest first. It must not be modified.
+	Transitions []Transition
+	// Listener says whether the check's own agent watches the listening socket of its target.
+	Listener ListenerState
+}
+
+// MaxTransitions is how many status changes are kept per check.
+const MaxTransitions = 20
+
+// Transition is one change of a check's status, as a probing agent saw it.
+type Transition struct {
+	At     time.Time // when the deciding result arrived
+	From   Status
+	To     Status
+	Reason string // first line of that result's output; may be empty
+}
+
+// reasonBytes keeps a transition's reason to one readable line.
+const reasonBytes = 200
+
+// AppendTransition returns a copy of history with one more transition, dropping the oldest beyond MaxTransitions.
+func AppendTransition(history []Transition, at time.Time, from, to Status, output string) []Transition {
+	kept := history[max(0, len(history)-MaxTransitions+1):]
+	out := append(make([]Transition, 0, len(kept)+1), kept...)
+	return append(out, Transition{At: at, From: from, To: to, Reason: reason(output)})
+}
+
+// reason returns the first non-empty line of output. It copies the line, so that the history does not keep all of
+// output alive.
+func reason(output string) string {
+	line, _, _ := strings.Cut(strings.TrimSpace(output), "\n")
+	line = strings.TrimSpace(line)
+	if len(line) > reasonBytes {
+		cut := reasonBytes
+		for cut > 0 && !utf8.RuneStart(line[cut]) {
+			cut--
+		}
+		line = line[:cut]
+	}
+	return strings.Clone(line)
+}
+
+// ListenerState says whether an agent watches the listening socket of a check's target. A watched check is probed
+// immediately when the socket closes or opens. Empty means unknown, or that the check has no such socket.
+type ListenerState string
+
+// The states of a listener.
+const (
+	ListenerWatched     ListenerState = "watched"
+	ListenerClosed      ListenerState = "closed"
+	ListenerHidden      ListenerState = "hidden"
+	ListenerRemote      ListenerState = "remote"
+	ListenerUnavailable ListenerState = "unavailable"
+	ListenerOff         ListenerState = "off"
+)
+
+// Describe explains the state to an operator.
+func (l ListenerState) Describe() string {
+	const interval = "The check runs only at its interval: "
+	switch l {
+	case ListenerWatched:
+		return "The agent watches the listening socket, and probes at once when it closes."
+	case ListenerClosed:
+		return "Nothing listens on the port. The agent probes at once when a socket opens."
+	case ListenerHidden:
+		return interval + "the port answers without a visible listening socket, as with a NAT rule."
+	case ListenerRemote:
+		return interval + "its target is on another host."
+	case ListenerUnavailable:
+		return interval + "the agent cannot look up listening sockets; its log says why."
+	case ListenerOff:
+		return interval + "disable_listener_watch is set, or the agent does not run on Linux."
+	}
+	return ""
 }

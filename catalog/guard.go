@@ -100,25 +100,3 @@ type Brake struct {
 	// cannot engage another one.
 	Lifted bool `json:",omitempty"`
 }
-
-// AdvanceTransitions expires recorded failures and advances slow starts.
-type AdvanceTransitions struct {
-	Turns []TransitionRef `json:"Turns"`
-}
-
-// TransitionRef names a health transition. For a slow start, Step is the next step, and RampSteps ends it.
-type TransitionRef struct {
-	Node  string
-	ID    string
-	Index uint64
-	Step  int `json:",omitempty"`
-}
-
-// LiftBrake overrides a service's brake, so that answers omit its failed instances. It fails with NotFound if there is
-// no brake.
-type LiftBrake struct {
-	Service string
-}
-
-func (*AdvanceTransitions) kind() kind { return kindAdvanceTransitions }
-func (*LiftBrake) kind() kind          { return kindLiftBrake }

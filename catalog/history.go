@@ -2,11 +2,77 @@ package catalog
 
 import (
 	"crypto/rand"
+	"encoding/hex"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 )
+
+// Level is the newest version of the state's rules that this build knows.
+//
+// During a rolling upgrade, old and new servers apply the same log. So a server may follow a new rule only once every
+// server knows it. The leader then commits a SetLevel command, and all servers switch at that index.
+//
+// To add a rule, raise Level and check the state's level where the rule applies. New commands and new kinds of
+// persisted rows need the same check, because older builds stop at what they cannot read. Feed followers have no level,
+// so the feed must carry rows as the servers stored them.
+//
+// Level 1 adds:
+//   - SetLevel itself, and a lineage that servers compare before they follow each other
+//   - writing a key's current value is no change
+//   - a grace period for sessions whose node fails
+//   - 128 operations in a transaction
+//   - a renamed node keeps its services, checks and sessions
+//   - named ports and mesh settings of an instance
+//   - nodes without an address, if the command skips the node update
+//
+// Level 2 adds the list of remote datacenters, ACLs, and the token of a prepared query.
+//
+// Level 3 adds the zone serial, dynamic DNS records with their TSIG keys, and DNSSEC keys.
+const Level = 3
+
+// LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
+// records.
+const LevelACL = 2
+
+// LevelDNS is the level that adds the zone serial, dynamic DNS records, TSIG keys and DNSSEC keys.
+const LevelDNS = 3
+
+// KnowsACL reports whether a server at the given level can apply changes to tokens, policies and roles.
+func KnowsACL(level int) bool { return level >= LevelACL }
+
+// Lineage is the ID of a state's history. Two states with the same lineage and index are equal. Indexes of different
+// lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is not mistaken for an
+// earlier version of the new one. Zero means not set yet.
+type Lineage [16]byte
+
+// String returns the lineage in hex.
+func (l Lineage) String() string { return hex.EncodeToString(l[:]) }
+
+// MarshalText implements encoding.TextMarshaler.
+func (l Lineage) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (l *Lineage) UnmarshalText(text []byte) error {
+	id, err := ParseID(string(text))
+	if err != nil {
+		return fmt.Errorf("lineage: %w", err)
+	}
+	*l = id
+	return nil
+}
+
+// ParseID parses the hex form of a 16-byte ID.
+func ParseID(text string) (id [16]byte, err error) {
+	b, err := hex.DecodeString(text)
+	if err == nil && len(b) != len(id) {
+		err = fmt.Errorf("id has %d bytes, want %d", len(b), len(id))
+	}
+	if err != nil {
+		return id, err
+	}
+	return [16]byte(b), nil
+}
 
 // History says where a state's rows come from. Indexes of two histories cannot be compared. A server must not follow a
 // leader whose history lacks entries that the server holds.
@@ -51,41 +117,4 @@ func (h History) Includes(prefix string) bool {
 func NewLineage() (l Lineage) {
 	rand.Read(l[:]) // never fails
 	return l
-}
-
-// History returns the history of the state.
-func (s *Snapshot) History() History { return s.tables.history() }
-
-// HistoryChanged returns a channel that closes when the history may have changed.
-func (s *Snapshot) HistoryChanged() <-chan struct{} { return s.watch(watchHistory()) }
-
-func (t *tables) history() History { return History{t.level, t.lineage, t.origins} }
-
-func (t *tables) setHistory(h History) { t.level, t.lineage, t.origins = h.Level, h.Lineage, h.Origins }
-
-// RestoreAs is like [State.RestoreAt], but sets the given history. If its newest origin has index 0, the history
-// branches at index.
-func (s *State) RestoreAs(r io.Reader, index uint64, h History) error {
-	h.Origins = slices.Clone(h.Origins)
-	if n := len(h.Origins); n > 0 && h.Origins[n-1].Index == 0 {
-		h.Origins[n-1].Index = index
-	}
-	return s.restoreAt(r, index, func(t *tables) { t.setHistory(h) })
-}
-
-// Continue starts a new history from the current rows at a higher index. All query indexes rise to it.
-func (s *State) Continue(index uint64, h History) error {
-	if index < s.Applied() {
-		return fmt.Errorf("continue history: index %d is below %d", index, s.Applied())
-	}
-	t := s.begin()
-	t.versions = newTables().versions
-	for v := range s.Snapshot().versions.rows(byID, nil) {
-		t.versions.put(t.batch, &version{v.Resource, v.Index})
-	}
-	t.raiseIndexes(index)
-	t.setHistory(h)
-	t.resetZoneIndex(index)
-	s.replace(t.tables, index, func() { s.watches.notifyAll(t.batch) })
-	return nil
 }

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"bytes"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -31,61 +30,6 @@ func TestValidateDNS(t *testing.T) {
 				t.Errorf("problems in %q, want %q", got, tt.want)
 			}
 		})
-	}
-}
-
-// wishes are pairwise different.
-var wishes = []*InstanceDNS{
-	nil, {Priority: DefaultPriority}, {Priority: 0}, {Priority: 1, TTL: ttl(0)}, {Priority: 1, TTL: ttl(time.Minute)},
-	{Priority: 1, ALPN: []string{"h2"}}, {Priority: 1, ALPN: []string{"h2", "h3"}}, {Priority: 1, ALPN: []string{"h3", "h2"}},
-}
-
-func TestSameAsSeesDNS(t *testing.T) {
-	for i, a := range wishes {
-		for j, b := range wishes {
-			var copied *InstanceDNS
-			if b != nil {
-				c := *b
-				if b.TTL != nil {
-					c.TTL = ttl(*b.TTL)
-				}
-				copied = &c
-			}
-			if same := (&Instance{DNS: a}).SameAs(&Instance{DNS: copied}); same != (i == j) {
-				t.Errorf("%+v and %+v: same is %t", a, b, same)
-			}
-		}
-	}
-}
-
-// TestDNSIsKept sends every wish through a command of the log and a snapshot on disk.
-func TestDNSIsKept(t *testing.T) {
-	for i, want := range wishes {
-		data, err := Encode(&Register{Node: Node{Name: "n", Address: "10.0.0.1"}, Instance: &Instance{ID: "a", Name: "a", DNS: want}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if mentioned := bytes.Contains(data, []byte(`"DNS"`)); mentioned != (want != nil) {
-			t.Errorf("%d: the command is %s", i, data)
-		}
-		c, err := Decode(data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s, back := New(), New()
-		if _, err := s.Apply(1, c); err != nil {
-			t.Fatal(err)
-		}
-		var disk bytes.Buffer
-		if err := s.Snapshot().Persist(&disk); err != nil {
-			t.Fatal(err)
-		}
-		if err := back.Restore(&disk); err != nil {
-			t.Fatal(err)
-		}
-		if got := back.Snapshot().Instance("n", "a").DNS; !got.Equal(want) {
-			t.Errorf("%d: %+v came back, not %+v", i, got, want)
-		}
 	}
 }
 

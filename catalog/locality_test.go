@@ -20,23 +20,6 @@ func TestTiers(t *testing.T) {
 	}
 }
 
-func TestLocalityOfEntries(t *testing.T) {
-	s := newScript(t,
-		&Register{Node: Node{Name: "n1", Address: "10.0.0.1", Locality: &Locality{"eu", "a"}}, Instance: &Instance{ID: "inherits", Name: "web"}},
-		&Register{Node: Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &Instance{ID: "says", Name: "web", Locality: &Locality{"us", ""}}},
-		&Register{Node: Node{Name: "n2", Address: "10.0.0.2"}, Instance: &Instance{ID: "unknown", Name: "web", Locality: &Locality{}}})
-	for i, want := range []Locality{{"eu", "a"}, {"us", ""}, {}} {
-		if got := s.state.Snapshot().Entries("web")[i].Locality(); got != want {
-			t.Errorf("instance %d: %+v, want %+v", i, got, want)
-		}
-	}
-	before := s.state.Snapshot().ServiceMark("web")
-	s.do(&Register{Node: Node{Name: "n1", Address: "10.0.0.1", Locality: &Locality{"eu", "b"}}})
-	if !fired(before.Changed) || s.state.Snapshot().Entries("web")[0].Locality().Zone != "b" {
-		t.Error("a node moved to another zone without a word")
-	}
-}
-
 func TestLocalityValidate(t *testing.T) {
 	for _, c := range []struct {
 		l    Locality

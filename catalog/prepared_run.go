@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -160,28 +159,4 @@ func (s *ServiceQuery) Takes(status Status) bool {
 type QueryOrigin struct {
 	Agent  string     // node of the queried agent
 	Client netip.Addr // the client's address; invalid if unknown
-}
-
-// NearNode resolves a near parameter to a node name. It returns "" if there is none.
-func (s *Snapshot) OrderFrom(near string, o QueryOrigin) string {
-	switch near {
-	case "_agent":
-		return o.Agent
-	case "_ip":
-		if o.Client.IsValid() {
-			if at := s.allNodesAt(o.Client); len(at) > 0 {
-				return at[0].Name
-			}
-		}
-		return ""
-	}
-	return near
-}
-
-// Arrange shuffles entries in place. If from names a node, it then sorts them by estimated distance from that node.
-func (s *Snapshot) Arrange(entries []Entry, from string, rng *rand.Rand) {
-	rng.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
-	if from != "" {
-		SortNear(s, from, entries, func(e Entry) string { return e.Node.Name })
-	}
 }

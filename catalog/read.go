@@ -29,8 +29,3 @@ var ErrBehind = errors.New("the catalog of this agent is behind")
 
 // Counts holds the number of rows in the main tables.
 type Counts struct{ Nodes, Instances, Checks, Keys int }
-
-// Counts returns how many rows there are.
-func (s *Snapshot) Counts() Counts {
-	return Counts{Nodes: s.nodes.len(), Instances: s.instances.len(), Checks: s.checks.len(), Keys: s.keys.len()}
-}

@@ -8,10 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-	"muster/metrics"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
+	"muster/metrics"
 )
 
 // follower is a replica that no cluster knows of.
@@ -29,7 +31,7 @@ func closed(t *testing.T) *Replica {
 }
 
 func unstarted(t *testing.T) *Replica {
-	r, err := New(config(t, ""), catalog.New())
+	r, err := New(config(t, ""), state.New())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,12 +51,12 @@ func expired(t *testing.T) context.Context {
 }
 
 func TestApplyErrors(t *testing.T) {
-	big := &catalog.SetKey{Key: []byte("k"), Value: make([]byte, catalog.MaxCommandBytes)}
+	big := &command.SetKey{Key: []byte("k"), Value: make([]byte, command.MaxCommandBytes)}
 	for _, tc := range []struct {
 		name    string
 		replica func(*testing.T) *Replica
 		ctx     func(*testing.T) context.Context
-		command catalog.Command
+		command command.Command
 		code    catalog.Code
 		text    string
 	}{
@@ -63,7 +65,7 @@ func TestApplyErrors(t *testing.T) {
 		{"not started", unstarted, nil, set("k"), catalog.Unavailable, "nothing was written: the replica has not been started"},
 		{"expired", led, expired, set("k"), catalog.Unavailable, "nothing was written: context deadline exceeded"},
 		{"too large", led, nil, big, catalog.TooLarge, "the limit is"},
-		{"the command's own", led, nil, &catalog.SetKey{}, catalog.Invalid, "key is missing"},
+		{"the command's own", led, nil, &command.SetKey{}, catalog.Invalid, "key is missing"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := tc.replica(t)
@@ -72,7 +74,7 @@ func TestApplyErrors(t *testing.T) {
 				ctx = tc.ctx(t)
 			}
 			_, err := r.Apply(ctx, tc.command)
-			if catalog.CodeOf(err) != tc.code || !strings.Contains(err.Error(), tc.text) || errors.Is(err, catalog.ErrOutcomeUnknown) {
+			if catalog.CodeOf(err) != tc.code || !strings.Contains(err.Error(), tc.text) || errors.Is(err, command.ErrOutcomeUnknown) {
 				t.Errorf("%s: %v", catalog.CodeOf(err), err)
 			}
 		})
@@ -129,7 +131,7 @@ func TestReadBehindEntriesTheStateNeverSees(t *testing.T) {
 		}
 		r.Close()
 		cfg.Transport = listen(t)
-		var state *catalog.State
+		var state *state.State
 		r, state = leader(t, cfg)
 		commit := r.raft.Load().CommitIndex()
 		if state.Applied() >= commit {
@@ -219,8 +221,8 @@ func TestUndecodableCommandHaltsTheReplica(t *testing.T) {
 
 func TestHaltedFSM(t *testing.T) {
 	var told []error
-	f := &fsm{state: catalog.New(), fail: func(err error) { told = append(told, err) }}
-	good, err := catalog.Encode(set("k"))
+	f := &fsm{state: state.New(), fail: func(err error) { told = append(told, err) }}
+	good, err := command.Encode(set("k"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,25 +6,26 @@ import (
 	"fmt"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // Apply commits a command and returns what it came to once it is on disk and
 // in the state. Errors of the command itself carry the catalog's codes. Any other
 // error is Unavailable: this replica does not lead, it stopped, or ctx ended before
 // the outcome was known; it wraps [catalog.ErrNothingWritten] or [catalog.ErrOutcomeUnknown].
-func (r *Replica) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
-	data, err := catalog.EncodeEntry(c)
+func (r *Replica) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+	data, err := command.EncodeEntry(c)
 	if err != nil {
-		return catalog.Result{}, err
+		return command.Result{}, err
 	}
 	began := time.Now()
 	response, err := r.commit(ctx, data)
 	if err != nil {
 		r.cfg.Metrics.ApplyFailed()
-		return catalog.Result{}, err
+		return command.Result{}, err
 	}
 	r.cfg.Metrics.Committed(time.Since(began))
 	return response.result, response.err
@@ -33,10 +34,10 @@ func (r *Replica) Apply(ctx context.Context, c catalog.Command) (catalog.Result,
 // commit passes an encoded command through raft.
 func (r *Replica) commit(ctx context.Context, data []byte) (outcome, error) {
 	if ctx.Err() != nil {
-		return outcome{}, notCommitted(catalog.ErrNothingWritten, context.Cause(ctx))
+		return outcome{}, notCommitted(command.ErrNothingWritten, context.Cause(ctx))
 	}
 	if err := r.outsider(); err != nil {
-		return outcome{}, notCommitted(catalog.ErrNothingWritten, err)
+		return outcome{}, notCommitted(command.ErrNothingWritten, err)
 	}
 	wait := queueTime(ctx)
 	var response any // written before await gets the answer, and read only then
@@ -55,7 +56,7 @@ func (r *Replica) commit(ctx context.Context, data []byte) (outcome, error) {
 	case outcome:
 		return response, nil
 	case error: // committed, but the fsm has halted in front of it
-		return outcome{}, notCommitted(catalog.ErrOutcomeUnknown, response)
+		return outcome{}, notCommitted(command.ErrOutcomeUnknown, response)
 	default:
 		return outcome{}, fmt.Errorf("raft answered with a %T", response)
 	}
@@ -84,8 +85,8 @@ func certainty(err error) error {
 		raft.ErrNotLeader, raft.ErrEnqueueTimeout, raft.ErrLeadershipTransferInProgress,
 	} {
 		if errors.Is(err, before) {
-			return catalog.ErrNothingWritten
+			return command.ErrNothingWritten
 		}
 	}
-	return catalog.ErrOutcomeUnknown
+	return command.ErrOutcomeUnknown
 }

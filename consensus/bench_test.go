@@ -7,11 +7,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // countedDisk counts the log's fsyncs.
@@ -45,7 +46,7 @@ func BenchmarkApply(b *testing.B) {
 				if dir {
 					cfg.Dir = b.TempDir()
 				}
-				state := catalog.New()
+				state := state.New()
 				r, err := open(cfg, state, func(logger hclog.Logger) (*stores, error) {
 					if dir {
 						return openDisk(cfg.Dir, disk, logger)
@@ -76,7 +77,7 @@ func write(b *testing.B, r *Replica, writers int, disk *countedDisk) {
 				if n > int64(b.N) {
 					return
 				}
-				c := &catalog.SetKey{Key: fmt.Appendf(nil, "bench/%d", n%1000), Value: value}
+				c := &command.SetKey{Key: fmt.Appendf(nil, "bench/%d", n%1000), Value: value}
 				if _, err := r.Apply(context.Background(), c); err != nil {
 					b.Error(err)
 					return

@@ -6,10 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/state"
 )
 
 func TestBootstrapsOnce(t *testing.T) {
@@ -53,7 +54,7 @@ func TestDirectoryBelongsToOneNode(t *testing.T) {
 	r.Close()
 	other := cfg
 	other.ID, other.Transport = "11111111-2222-3333-4444-555555555555", listen(t)
-	_, err := New(other, catalog.New())
+	_, err := New(other, state.New())
 	if err == nil || !strings.Contains(err.Error(), "belongs to node id "+nodeID) || !strings.Contains(err.Error(), other.ID) {
 		t.Fatalf("opened with another id: %v", err)
 	}
@@ -66,7 +67,7 @@ func TestStateWithoutNodeID(t *testing.T) {
 	if err := s.stable.SetUint64([]byte(keyRaftTerm), 7); err != nil {
 		t.Fatal(err)
 	}
-	_, err := open(config(t, ""), catalog.New(), func(hclog.Logger) (*stores, error) { return s, nil })
+	_, err := open(config(t, ""), state.New(), func(hclog.Logger) (*stores, error) { return s, nil })
 	if err == nil || !strings.Contains(err.Error(), "without a node id") {
 		t.Fatalf("open: %v", err)
 	}
@@ -99,12 +100,12 @@ func TestInterruptedBootstrap(t *testing.T) {
 			reopen := func(hclog.Logger) (*stores, error) {
 				return &stores{logs: f, stable: f, snapshots: snapshots, close: func() error { return nil }}, nil
 			}
-			if _, err := open(config(t, ""), catalog.New(), reopen); !errors.Is(err, crash) && !strings.Contains(err.Error(), crash.Error()) {
+			if _, err := open(config(t, ""), state.New(), reopen); !errors.Is(err, crash) && !strings.Contains(err.Error(), crash.Error()) {
 				t.Fatalf("open: %v", err)
 			}
 			f.logErr.Store(nil)
 			f.stableErr = nil
-			r, err := open(config(t, ""), catalog.New(), reopen)
+			r, err := open(config(t, ""), state.New(), reopen)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,9 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
+
+	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // network connects members of a test over loopback, and parts them by pairs of addresses.
@@ -120,7 +121,7 @@ func (n *network) part(parted bool, a string, others ...string) {
 // member is a replica in a cluster of a test.
 type member struct {
 	*Replica
-	state *catalog.State
+	state *state.State
 	cfg   Config
 	log   *logged
 }
@@ -207,7 +208,7 @@ func (c *cluster) start(m *member) {
 	if c.adjust != nil {
 		c.adjust(&m.cfg)
 	}
-	m.state = catalog.New()
+	m.state = state.New()
 	if c.stores == nil {
 		m.Replica, err = New(m.cfg, m.state)
 	} else {

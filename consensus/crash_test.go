@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // crashDir names the variable that turns the test binary into a writer in that directory.
@@ -28,7 +28,7 @@ func writeUntilKilled(dir string) int {
 	r, err := New(Config{
 		Dir: dir, ID: nodeID, Address: ln.Addr().String(), Transport: loopback{ln}, Bootstrap: true,
 		SnapshotInterval: 20 * time.Millisecond, SnapshotThreshold: 100, TrailingLogs: 50, // so that kills hit snapshots too
-	}, catalog.New())
+	}, state.New())
 	if err != nil {
 		return complain(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus/disk"
 )
 
@@ -66,7 +66,7 @@ func TestDamageOfTheOnlyVoter(t *testing.T) {
 	r.Close()
 	zeroFrom(t, segmentOf(t, cfg.Dir), 4096)
 	cfg.Transport = listen(t)
-	if _, err := New(cfg, catalog.New()); err == nil {
+	if _, err := New(cfg, state.New()); err == nil {
 		t.Fatal("the server starts with a part of its data")
 	} else if _, ok := errors.AsType[*disk.Damage](err); !ok {
 		t.Fatal(err)

@@ -8,9 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // kill ends a member as its death would: all its connections break at once.
@@ -120,7 +121,7 @@ func TestPartitionedLeader(t *testing.T) {
 	})
 	c.isolate(old, true)
 	l := c.leader(old)
-	if _, err := l.Apply(within(t), &catalog.SetKey{Key: []byte("k"), Value: []byte("new")}); err != nil {
+	if _, err := l.Apply(within(t), &command.SetKey{Key: []byte("k"), Value: []byte("new")}); err != nil {
 		t.Fatal(err)
 	}
 	changed := time.Now()

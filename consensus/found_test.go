@@ -5,10 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/state"
 )
 
 func TestCheckServers(t *testing.T) {
@@ -41,7 +42,7 @@ func TestBootstrapIsForTheStateless(t *testing.T) {
 	cfg := config(t, t.TempDir())
 	cfg.Bootstrap = false
 	alone := []Server{{ID: cfg.ID, Address: cfg.Address, Voter: true}}
-	r, err := New(cfg, catalog.New())
+	r, err := New(cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +64,7 @@ func TestBootstrapIsForTheStateless(t *testing.T) {
 	r.Close()
 
 	cfg.Transport = listen(t)
-	r, err = New(cfg, catalog.New())
+	r, err = New(cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +77,7 @@ func TestBootstrapIsForTheStateless(t *testing.T) {
 func TestBootstrapBeforeStart(t *testing.T) {
 	cfg := config(t, t.TempDir())
 	cfg.Bootstrap = false
-	r, err := New(cfg, catalog.New())
+	r, err := New(cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +136,7 @@ func TestInterruptedClusterBootstrap(t *testing.T) {
 			cfg.Bootstrap = false
 			snapshots := raft.NewInmemSnapshotStore()
 			reopen := func() *Replica {
-				r, err := open(cfg, catalog.New(), func(hclog.Logger) (*stores, error) {
+				r, err := open(cfg, state.New(), func(hclog.Logger) (*stores, error) {
 					return &stores{logs: f, stable: f, snapshots: snapshots, close: func() error { return nil }}, nil
 				})
 				if err != nil {

@@ -6,9 +6,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // fsm feeds committed log entries to the state. Raft calls it from one goroutine.
@@ -18,7 +19,7 @@ import (
 // ever, so the fsm halts in front of it: nothing more is applied, and no snapshot is
 // taken that would claim otherwise.
 type fsm struct {
-	state     *catalog.State
+	state     *state.State
 	fail      func(error)
 	committed func(position)           // told of the last entry of each batch, before it is applied; may be nil
 	admit     func(index uint64) error // asked before a snapshot is loaded; nil admits all
@@ -39,7 +40,7 @@ type fsm struct {
 
 // outcome is what became of a command.
 type outcome struct {
-	result catalog.Result
+	result command.Result
 	err    error // the command's own
 }
 
@@ -66,7 +67,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		known++
 	}
 	if f.err == nil && known < len(logs) {
-		var results []catalog.ApplyResult
+		var results []state.ApplyResult
 		results, f.err = f.apply(logs[known:])
 		for i, a := range results {
 			responses[known+i] = outcome{a.Result, a.Err}
@@ -94,13 +95,13 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 }
 
 // apply brings entries into the state, up to the first that cannot be decoded.
-func (f *fsm) apply(logs []*raft.Log) ([]catalog.ApplyResult, error) {
+func (f *fsm) apply(logs []*raft.Log) ([]state.ApplyResult, error) {
 	steps, err := decode(logs)
 	return f.take(logs, steps), err
 }
 
 // take brings the steps of the first entries into the state.
-func (f *fsm) take(logs []*raft.Log, steps []catalog.LogEntry) []catalog.ApplyResult {
+func (f *fsm) take(logs []*raft.Log, steps []state.LogEntry) []state.ApplyResult {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -114,12 +115,12 @@ func (f *fsm) take(logs []*raft.Log, steps []catalog.LogEntry) []catalog.ApplyRe
 }
 
 // decode returns the steps up to the first that cannot be decoded, and why that cannot.
-func decode(logs []*raft.Log) ([]catalog.LogEntry, error) {
-	steps := make([]catalog.LogEntry, 0, len(logs))
+func decode(logs []*raft.Log) ([]state.LogEntry, error) {
+	steps := make([]state.LogEntry, 0, len(logs))
 	for _, l := range logs {
-		step := catalog.LogEntry{Index: l.Index}
+		step := state.LogEntry{Index: l.Index}
 		if l.Type == raft.LogCommand {
-			c, err := catalog.Decode(l.Data)
+			c, err := command.Decode(l.Data)
 			if err != nil {
 				return steps, fmt.Errorf("log entry %d: %w", l.Index, err)
 			}
@@ -151,7 +152,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 var errAhead = errors.New("raft is still going through entries that were applied at the start")
 
 // fsmSnapshot is the state at one index, on its way to disk.
-type fsmSnapshot struct{ view *catalog.Snapshot }
+type fsmSnapshot struct{ view *state.Snapshot }
 
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {

@@ -12,13 +12,15 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/catalog"
-	"muster/consensus/disk"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
+	"muster/consensus/disk"
 )
 
 // brokenDisk is a file system whose fsync fails once it has been told to, and
@@ -67,9 +69,9 @@ func (f brokenFile) Sync() error {
 }
 
 // onDisk opens a replica on a file system that the test may break.
-func onDisk(t *testing.T, cfg Config, disk *brokenDisk) (*Replica, *catalog.State) {
+func onDisk(t *testing.T, cfg Config, disk *brokenDisk) (*Replica, *state.State) {
 	t.Helper()
-	state := catalog.New()
+	state := state.New()
 	r, err := open(cfg, state, func(logger hclog.Logger) (*stores, error) {
 		if disk.shut.Load() {
 			return nil, syscall.ENOSPC
@@ -136,7 +138,7 @@ func expectStopped(t *testing.T, r *Replica, cause error) {
 	if err := r.Err(); !errors.Is(err, cause) {
 		t.Errorf("Err: %v, want %v", err, cause)
 	}
-	if _, err := r.Apply(within(t), set("late")); catalog.CodeOf(err) != catalog.Unavailable || errors.Is(err, catalog.ErrOutcomeUnknown) || !errors.Is(err, cause) {
+	if _, err := r.Apply(within(t), set("late")); catalog.CodeOf(err) != catalog.Unavailable || errors.Is(err, command.ErrOutcomeUnknown) || !errors.Is(err, cause) {
 		t.Errorf("Apply: %v", err)
 	}
 	for _, mode := range []catalog.Consistency{catalog.Default, catalog.Consistent} {
@@ -206,9 +208,9 @@ func (f *flaky) Set(k, v []byte) error {
 }
 
 // inMemory opens a replica on flaky stores.
-func inMemory(t *testing.T, cfg Config, f *flaky) (*Replica, *catalog.State) {
+func inMemory(t *testing.T, cfg Config, f *flaky) (*Replica, *state.State) {
 	t.Helper()
-	state := catalog.New()
+	state := state.New()
 	r, err := open(cfg, state, func(hclog.Logger) (*stores, error) {
 		s := openMemory()
 		s.logs, s.stable = f, f
@@ -230,7 +232,7 @@ func TestFirstFailureIsTheLastWrite(t *testing.T) {
 		{"log", func(t *testing.T, r *Replica, f *flaky) {
 			f.logErr.Store(&broken)
 			_, err := r.Apply(within(t), set("b"))
-			if catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, catalog.ErrOutcomeUnknown) || !errors.Is(err, broken) {
+			if catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, command.ErrOutcomeUnknown) || !errors.Is(err, broken) {
 				t.Errorf("Apply: %v", err)
 			}
 		}},
@@ -314,7 +316,7 @@ func TestApplyGivesUpOnASlowDisk(t *testing.T) {
 	}()
 	until(t, "the write is under way", func() bool { return f.arrived.Load() > before })
 	cancel(enough)
-	if err := <-answer; !errors.Is(err, catalog.ErrOutcomeUnknown) || !errors.Is(err, enough) || catalog.CodeOf(err) != catalog.Unavailable {
+	if err := <-answer; !errors.Is(err, command.ErrOutcomeUnknown) || !errors.Is(err, enough) || catalog.CodeOf(err) != catalog.Unavailable {
 		t.Errorf("Apply: %v", err)
 	}
 	open()

@@ -7,9 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // writing writes to a member without a pause until the function it returns is called, which
@@ -124,7 +125,7 @@ func TestWritesDuringHandOver(t *testing.T) {
 		}
 		t.Logf("handed over in %v", time.Since(began))
 		for range 4 {
-			if err := <-failed; !strings.Contains(err.Error(), catalog.ErrNothingWritten.Error()) {
+			if err := <-failed; !strings.Contains(err.Error(), command.ErrNothingWritten.Error()) {
 				t.Errorf("a write of the former leader: %v", err)
 			}
 		}

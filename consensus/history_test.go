@@ -7,9 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/command"
 )
 
 func TestCompareHistories(t *testing.T) {
@@ -88,7 +89,7 @@ func TestOverruled(t *testing.T) {
 // named raises the cluster of a member to level 1, as the leader of a real cluster does at once.
 func (c *cluster) name(m *member, l catalog.Lineage) {
 	c.t.Helper()
-	for _, command := range []catalog.Command{&catalog.SetLineage{Lineage: l}, &catalog.SetLevel{Level: catalog.Level, Lineage: l}} {
+	for _, command := range []command.Command{&command.SetLineage{Lineage: l}, &command.SetLevel{Level: catalog.Level, Lineage: l}} {
 		if _, err := m.Apply(within(c.t), command); err != nil {
 			c.t.Fatal(err)
 		}

@@ -8,17 +8,18 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/fs"
+
+	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // expectPaused checks what a replica does whose disk has no room.
 func expectPaused(t *testing.T, r *Replica, cause error) {
 	t.Helper()
 	until(t, "the replica pauses", func() bool { return errors.Is(r.Paused(), cause) })
-	if _, err := r.Apply(within(t), set("late")); !errors.Is(err, catalog.ErrNothingWritten) || !errors.Is(err, cause) {
+	if _, err := r.Apply(within(t), set("late")); !errors.Is(err, command.ErrNothingWritten) || !errors.Is(err, cause) {
 		t.Errorf("Apply: %v", err)
 	}
 	for _, mode := range []catalog.Consistency{catalog.Default, catalog.Consistent} {
@@ -56,7 +57,7 @@ func TestFullDisk(t *testing.T) {
 			value := make([]byte, catalog.MaxValueBytes)
 			acked := 0
 			for ; ; acked++ {
-				_, err := r.Apply(within(t), &catalog.SetKey{Key: fmt.Append(nil, acked), Value: value})
+				_, err := r.Apply(within(t), &command.SetKey{Key: fmt.Append(nil, acked), Value: value})
 				if err != nil {
 					if !errors.Is(err, syscall.ENOSPC) {
 						t.Errorf("Apply: %v", err)

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"muster/catalog"
-	"muster/catalog/beat"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog/beat"
+	"muster/catalog/state"
 )
 
 // recall applies the entries behind the snapshot that this server knew to be committed
@@ -81,8 +81,8 @@ func (f *fsm) replay(logs raft.LogStore, to position) (last *raft.Log, err error
 // batch is some entries of a log.
 type batch struct {
 	logs  []*raft.Log
-	steps []catalog.LogEntry // of the first of them, all if there is no error
-	err   error              // why there are no more
+	steps []state.LogEntry // of the first of them, all if there is no error
+	err   error            // why there are no more
 }
 
 // readEntries reads and decodes entries of a log while those before are applied. It ends with the first error.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // alone forms a cluster of three on disk that holds keys, and restarts one member while the others are down.
@@ -174,7 +175,7 @@ func TestRecalledEntriesAreAppliedOnce(t *testing.T) {
 	})
 }
 
-func persistedState(t *testing.T, s *catalog.State) []byte {
+func persistedState(t *testing.T, s *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := s.Snapshot().Persist(&b); err != nil {

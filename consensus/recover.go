@@ -12,9 +12,10 @@ import (
 	"slices"
 	"strings"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // peersFile is how an operator gives a cluster that has lost its quorum for good a new configuration.
@@ -85,7 +86,7 @@ func force(cfg Config, s *stores, c raft.Configuration) error {
 	if !existing {
 		return errors.New("there is no initial state to recover")
 	}
-	state := catalog.New()
+	state := state.New()
 	last, err := replay(state, s)
 	if err != nil {
 		return err
@@ -115,7 +116,7 @@ func justRecovered(h catalog.History, last position, c raft.Configuration) bool 
 }
 
 // replay loads the newest snapshot and all log entries into a state and returns the position of the last entry.
-func replay(state *catalog.State, s *stores) (last position, err error) {
+func replay(state *state.State, s *stores) (last position, err error) {
 	machine := &fsm{state: state, admit: complete(s), fail: func(error) {}}
 	all, err := s.snapshots.List()
 	if err != nil {
@@ -173,7 +174,7 @@ func recovered(was catalog.Lineage, c raft.Configuration) (l catalog.Lineage) {
 }
 
 // writeSnapshot stores a state as the raft snapshot at a position.
-func writeSnapshot(to raft.SnapshotStore, state *catalog.State, at position, c raft.Configuration, address string) error {
+func writeSnapshot(to raft.SnapshotStore, state *state.State, at position, c raft.Configuration, address string) error {
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(address))
 	sink, err := to.Create(raft.SnapshotVersionMax, at.index, at.term, c, at.index, trans)
 	if err != nil {

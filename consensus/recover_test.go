@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 func TestParsePeers(t *testing.T) {
@@ -79,7 +80,7 @@ func TestRecoveryIsRefused(t *testing.T) {
 			r.Close()
 			path := writePeers(t, dir, tc.text)
 			cfg.Transport = listen(t)
-			if r, err := New(cfg, catalog.New()); err == nil || !strings.Contains(err.Error(), tc.want) {
+			if r, err := New(cfg, state.New()); err == nil || !strings.Contains(err.Error(), tc.want) {
 				if err == nil {
 					r.Close()
 				}
@@ -217,7 +218,7 @@ func TestLostServerIsRefusedWhileItStarts(t *testing.T) {
 	c.put(nil, keys("only-here", 20)...)
 	c.stop(m)
 	m.cfg.Transport = &port{Listener: c.listen(m.cfg.Address), net: c.net}
-	r, err := New(m.cfg, catalog.New())
+	r, err := New(m.cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,12 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
-	"muster/consensus/disk"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/fs"
+
+	"muster/catalog"
+	"muster/catalog/state"
+	"muster/consensus/disk"
 )
 
 // Replica is one raft member with its copy of the state. Its methods are safe for concurrent use.
@@ -22,7 +23,7 @@ type Replica struct {
 	cfg    Config // with defaults
 	log    *slog.Logger
 	hc     hclog.Logger // the same, for the libraries
-	state  *catalog.State
+	state  *state.State
 	stores atomic.Pointer[stores] // replaced when they are opened anew
 	fuse   *fuse
 	lock   io.Closer // of Dir; nil in memory
@@ -85,7 +86,7 @@ type Replica struct {
 
 // New opens the stores, and bootstraps or recovers when that is asked for and due. The
 // state must be empty; from now on only the replica may change it.
-func New(cfg Config, state *catalog.State) (*Replica, error) {
+func New(cfg Config, state *state.State) (*Replica, error) {
 	return open(cfg, state, func(logger hclog.Logger) (*stores, error) {
 		if cfg.Dir == "" {
 			return openMemory(), nil
@@ -94,7 +95,7 @@ func New(cfg Config, state *catalog.State) (*Replica, error) {
 	})
 }
 
-func open(cfg Config, state *catalog.State, openStores func(hclog.Logger) (*stores, error)) (*Replica, error) {
+func open(cfg Config, state *state.State, openStores func(hclog.Logger) (*stores, error)) (*Replica, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err

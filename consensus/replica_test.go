@@ -12,9 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"go.uber.org/goleak"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestMain(m *testing.M) {
@@ -54,9 +56,9 @@ func config(t testing.TB, dir string) Config {
 }
 
 // start opens and starts a replica that is closed with the test.
-func start(t testing.TB, cfg Config) (*Replica, *catalog.State) {
+func start(t testing.TB, cfg Config) (*Replica, *state.State) {
 	t.Helper()
-	state := catalog.New()
+	state := state.New()
 	r, err := New(cfg, state)
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +76,7 @@ func run(t testing.TB, r *Replica) *Replica {
 }
 
 // leader is start and a wait for leadership.
-func leader(t testing.TB, cfg Config) (*Replica, *catalog.State) {
+func leader(t testing.TB, cfg Config) (*Replica, *state.State) {
 	t.Helper()
 	r, state := start(t, cfg)
 	awaitLead(t, r, true)
@@ -102,8 +104,8 @@ func within(t testing.TB) context.Context {
 	return ctx
 }
 
-func set(key string) *catalog.SetKey {
-	return &catalog.SetKey{Key: []byte(key), Value: []byte("value of " + key)}
+func set(key string) *command.SetKey {
+	return &command.SetKey{Key: []byte(key), Value: []byte("value of " + key)}
 }
 
 func put(t testing.TB, r *Replica, keys ...string) {
@@ -124,7 +126,7 @@ func keys(prefix string, n int) []string {
 	return out
 }
 
-func expectKeys(t testing.TB, state *catalog.State, want ...string) {
+func expectKeys(t testing.TB, state *state.State, want ...string) {
 	t.Helper()
 	snap := state.Snapshot()
 	for _, k := range want {
@@ -139,7 +141,7 @@ func expectKeys(t testing.TB, state *catalog.State, want ...string) {
 }
 
 // dump is everything a state holds, as bytes.
-func dump(t testing.TB, state *catalog.State) []byte {
+func dump(t testing.TB, state *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := state.Snapshot().Persist(&b); err != nil {
@@ -152,7 +154,7 @@ func TestReopenHasEverything(t *testing.T) {
 	cfg := config(t, t.TempDir())
 	r, state := leader(t, cfg)
 	put(t, r, keys("a", 50)...)
-	if _, err := r.Apply(within(t), &catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}}); err != nil {
+	if _, err := r.Apply(within(t), &command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}}); err != nil {
 		t.Fatal(err)
 	}
 	before := dump(t, state)
@@ -187,7 +189,7 @@ func TestOneAgentPerDirectory(t *testing.T) {
 	r, _ := leader(t, cfg)
 	second := cfg
 	second.Transport = listen(t)
-	_, err := New(second, catalog.New())
+	_, err := New(second, state.New())
 	if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("in use by another agent (process %d)", os.Getpid())) {
 		t.Fatalf("second open: %v", err)
 	}
@@ -244,7 +246,7 @@ func TestCloseUnderLoad(t *testing.T) {
 
 func TestCloseWithoutStart(t *testing.T) {
 	cfg := config(t, t.TempDir())
-	r, err := New(cfg, catalog.New())
+	r, err := New(cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -274,7 +276,7 @@ func TestTransportClosedFirst(t *testing.T) {
 }
 
 func TestConfigNamesAllThatIsMissing(t *testing.T) {
-	_, err := New(Config{}, catalog.New())
+	_, err := New(Config{}, state.New())
 	for _, name := range []string{"ID", "Address", "Transport"} {
 		if err == nil || !strings.Contains(err.Error(), name+" is missing") {
 			t.Errorf("no word of %s: %v", name, err)

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"io"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // restoredMagic begins a raft snapshot that a user asked to be restored. What
@@ -91,7 +92,7 @@ func (r *Replica) spool(head []byte) (*spool, error) {
 
 // examine copies a persisted state, decodes it for a test on the way, and returns its index. The state must not need rules above a level.
 func examine(saved io.Reader, into *spool, level int) (index uint64, err error) {
-	found, err := catalog.Inspect(io.TeeReader(saved, into), nil)
+	found, err := state.Inspect(io.TeeReader(saved, into), nil)
 	switch {
 	case into.failed != nil:
 		return 0, catalog.Errorf(catalog.Unavailable, "restore: %w", into.failed)

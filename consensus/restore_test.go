@@ -13,11 +13,13 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-	"muster/consensus/disk"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
+	"muster/consensus/disk"
 )
 
 func TestRestoreReachesEveryMember(t *testing.T) {
@@ -95,7 +97,7 @@ func TestRestoreLeavesWritesUnderWayOpen(t *testing.T) {
 	go func() { _, err := l.Apply(within(t), set("under way")); write <- err }()
 	until(t, "the write is in the log", func() bool { return l.LastIndex() > before })
 	go func() { restore <- l.Restore(within(t), bytes.NewReader(saved)) }()
-	if err := <-write; !errors.Is(err, raft.ErrAbortedByRestore) || !errors.Is(err, catalog.ErrOutcomeUnknown) || errors.Is(err, catalog.ErrNothingWritten) {
+	if err := <-write; !errors.Is(err, raft.ErrAbortedByRestore) || !errors.Is(err, command.ErrOutcomeUnknown) || errors.Is(err, command.ErrNothingWritten) {
 		t.Errorf("Apply: %v", err)
 	}
 	c.isolate(l, false)
@@ -153,7 +155,7 @@ func TestDamagedRestoreChangesNothing(t *testing.T) {
 
 // An index that is forged together with the checksum must not leave raft without indexes.
 func TestRestoreRefusesIndexesOutOfRange(t *testing.T) {
-	s := catalog.New()
+	s := state.New()
 	s.Advance(maxRestoredIndex + 1)
 	if _, err := examine(bytes.NewReader(dump(t, s)), &spool{}, catalog.Level); catalog.CodeOf(err) != catalog.Invalid || !strings.Contains(err.Error(), "out of range") {
 		t.Errorf("examine: %v", err)
@@ -298,7 +300,7 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 
 	refused := f.cfg
 	refused.Transport = listen(t)
-	r, err := open(refused, catalog.New(), func(hclog.Logger) (*stores, error) { return c.stores(f.cfg.ID) })
+	r, err := open(refused, state.New(), func(hclog.Logger) (*stores, error) { return c.stores(f.cfg.ID) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -337,7 +339,7 @@ func TestUncommittedEntriesPastASnapshot(t *testing.T) {
 func TestRestoreThatOnlyTheLeaderHas(t *testing.T) {
 	for name, since := range map[string]int{"the cluster is behind the restore": 1, "the cluster has passed its index": 150} {
 		t.Run(name, func(t *testing.T) {
-			source := catalog.New()
+			source := state.New()
 			if _, err := source.Apply(100, set("backup")); err != nil {
 				t.Fatal(err)
 			}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestSnapshotShortensTheLog(t *testing.T) {
@@ -90,7 +92,7 @@ func TestLargeValues(t *testing.T) {
 	const writes = 200
 	for i := range writes {
 		value[0] = byte(i)
-		if _, err := r.Apply(within(t), &catalog.SetKey{Key: fmt.Append(nil, i%4), Value: value}); err != nil {
+		if _, err := r.Apply(within(t), &command.SetKey{Key: fmt.Append(nil, i%4), Value: value}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -153,7 +155,7 @@ func TestUnreadableSnapshot(t *testing.T) {
 				expectKeys(t, state, slices.Concat(keys("a", 20), keys("b", 20), keys("c", 20))...)
 				return
 			}
-			if _, err = New(cfg, catalog.New()); err == nil || !strings.Contains(err.Error(), tc.wantErr) {
+			if _, err = New(cfg, state.New()); err == nil || !strings.Contains(err.Error(), tc.wantErr) {
 				t.Fatalf("New: %v", err)
 			}
 		})

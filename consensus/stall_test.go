@@ -7,9 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // icy is a store in memory whose writes hang while it is frozen.
@@ -65,7 +66,7 @@ func TestFrozenDiskOfTheLeader(t *testing.T) {
 
 	// The write that finds the disk frozen is not waited for any longer than the disk is.
 	began := time.Now()
-	if _, err := old.Apply(within(t), set("hung")); !errors.Is(err, catalog.ErrOutcomeUnknown) || !errors.Is(err, errOverdue) || catalog.CodeOf(err) != catalog.Unavailable {
+	if _, err := old.Apply(within(t), set("hung")); !errors.Is(err, command.ErrOutcomeUnknown) || !errors.Is(err, errOverdue) || catalog.CodeOf(err) != catalog.Unavailable {
 		t.Errorf("Apply on the frozen leader: %v", err)
 	}
 	<-changed
@@ -77,7 +78,7 @@ func TestFrozenDiskOfTheLeader(t *testing.T) {
 			t.Errorf("Read in mode %v on the frozen leader: %v", mode, err)
 		}
 	}
-	if _, err := old.Apply(within(t), set("late")); !errors.Is(err, catalog.ErrNothingWritten) || !errors.Is(err, errStalled) {
+	if _, err := old.Apply(within(t), set("late")); !errors.Is(err, command.ErrNothingWritten) || !errors.Is(err, errStalled) {
 		t.Errorf("second Apply on the frozen leader: %v", err)
 	}
 	if got := old.Stats()["disk_stalled"]; got != "true" {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -149,11 +151,11 @@ func TestOtherDatacentersAreNotKept(t *testing.T) {
 
 // TestTranslatedAddresses: with translate_wan_addrs other datacenters are named by the addresses they have for this one.
 func TestTranslatedAddresses(t *testing.T) {
-	here, there := dnstest.Catalog(t, "node n1 10.0.0.11"), catalog.New()
+	here, there := dnstest.Catalog(t, "node n1 10.0.0.11"), state.New()
 	wan := func(a string) map[string]string {
 		return map[string]string{"lan": "10.9.0.1", "lan_ipv4": "10.9.0.1", "wan": a, "wan_ipv4": a}
 	}
-	for i, c := range []*catalog.Register{
+	for i, c := range []*command.Register{
 		{Node: catalog.Node{Name: "far", Address: "10.9.0.1", TaggedAddresses: wan("192.0.2.1")},
 			Instance: &catalog.Instance{ID: "web", Name: "web", Port: 80, Weights: catalog.DefaultWeights}},
 		{Node: catalog.Node{Name: "far", Address: "10.9.0.1", TaggedAddresses: wan("192.0.2.1")},

@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
 // Access is what answers may tell: what a token may read. Nil means that ACLs are off, and all may be told. It does not change once a
@@ -136,7 +137,7 @@ func permitted[R any](g *gate, rows []R, may func(R) bool) []R {
 }
 
 // nodeBelow reports whether a node that may be read has a name below one that is known to have nodes there.
-func (g *gate) nodeBelow(s *catalog.Snapshot, name string) bool {
+func (g *gate) nodeBelow(s *state.Snapshot, name string) bool {
 	if g.open() {
 		return true
 	}

@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -173,11 +174,11 @@ func TestCapturedAccess(t *testing.T) {
 	try("own.query.consul. A", "10.2.0.1", "miss")
 	try("own.query.consul. A", "10.2.0.1", "hit")
 	own = reader(t, "node:*")
-	apply(t, state, &catalog.SetLevel{Level: 2, Lineage: catalog.Lineage{1}},
-		&catalog.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: preparedID(9), Name: "p"}}})
+	apply(t, state, &command.SetLevel{Level: 2, Lineage: catalog.Lineage{1}},
+		&command.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: preparedID(9), Name: "p"}}})
 	try("own.query.consul. A", "REFUSED", "miss")
 	own = reader(t, readsAll)
 	own.Expires = time.Now().Add(time.Hour)
-	apply(t, state, &catalog.ChangeACL{Change: acl.Change{DeletePolicy: preparedID(9)}})
+	apply(t, state, &command.ChangeACL{Change: acl.Change{DeletePolicy: preparedID(9)}})
 	try("own.query.consul. A", "", "")
 }

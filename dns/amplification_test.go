@@ -13,7 +13,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -168,7 +168,7 @@ func forge(h *dns.Handler, query []byte) []byte {
 
 // prize is a catalog that is worth attacking: a service of 1,000 instances, one of ten, one of both
 // families, much meta, three servers, an address with hundreds of names.
-func prize(t *testing.T) *catalog.State {
+func prize(t *testing.T) *state.State {
 	var text strings.Builder
 	text.WriteString("node n 10.0.0.1 meta.long=" + strings.Repeat("x", 500) + "\n")
 	for i := range 3 {

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/balance"
 	"muster/metrics"
 )
@@ -48,7 +48,7 @@ type cache struct {
 	open   bool   // images may be used
 	turn   uint64 // counts calls of begin
 	since  uint64 // the turn at which moment began: what was used since then holds
-	moment catalog.Generation
+	moment state.Generation
 	narrow bool // some networks take less than our usual size
 	plain  plain
 

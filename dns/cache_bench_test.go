@@ -9,17 +9,19 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 )
 
 // catalogOf returns a state with services s0, s1, ... of so many instances each.
-func catalogOf(t testing.TB, services, instances int) *catalog.State {
-	s := catalog.New()
+func catalogOf(t testing.TB, services, instances int) *state.State {
+	s := state.New()
 	for i := range services {
-		var all catalog.Batch
+		var all command.Batch
 		for k := range instances {
 			n := i*instances + k
-			all.Commands = append(all.Commands, &catalog.Register{
+			all.Commands = append(all.Commands, &command.Register{
 				Node: catalog.Node{Name: fmt.Sprint("n", n%1000), Datacenter: "dc1", Address: "10.0.0.1"},
 				Instance: &catalog.Instance{
 					ID: fmt.Sprint("i", n), Name: fmt.Sprint("s", i), Port: 80, Weights: catalog.DefaultWeights,

@@ -9,6 +9,8 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 )
 
@@ -76,9 +78,9 @@ func chiSquaredEven(counts []int, total int) float64 {
 // TestHitsAreDrawnByWeight holds that where a limit cuts, the first place goes by weight and the
 // second by weight among the rest, that weight 0 comes last, and lower priorities first.
 func TestHitsAreDrawnByWeight(t *testing.T) {
-	s := catalog.New()
+	s := state.New()
 	for i, w := range []struct{ weight, priority int }{{6, 1}, {3, 1}, {0, 1}, {1, 1}, {0, 1}, {9, 0}} {
-		apply(t, s, &catalog.Register{Node: catalog.Node{Name: "n", Address: "10.0.0.1", Datacenter: "dc1"}, Instance: &catalog.Instance{
+		apply(t, s, &command.Register{Node: catalog.Node{Name: "n", Address: "10.0.0.1", Datacenter: "dc1"}, Instance: &catalog.Instance{
 			ID: fmt.Sprint(i), Name: "s0", Address: fmt.Sprintf("10.0.0.%d", i), Weights: catalog.Weights{Passing: w.weight},
 			DNS: &catalog.InstanceDNS{Priority: w.priority},
 		}})

@@ -15,6 +15,8 @@ import (
 	"pgregory.net/rapid"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -47,19 +49,19 @@ func TestCacheSaysWhatTheSlowPathSays(t *testing.T) {
 
 // pair is a handler, and a cache in front of it, at the two transports.
 type pair struct {
-	state *catalog.State
+	state *state.State
 	h     *dns.Handler
 	slow  *dns.Handler // keeps nothing
 	cfg   dns.Config
 	cache map[bool]dns.Cache // by whether it is for UDP
 }
 
-type live struct{ *catalog.State }
+type live struct{ *state.State }
 
 func (s live) View() dns.View { return dns.View{Snapshot: s.Snapshot(), Ready: true, Node: "n0"} }
 
 func newPair(t *rapid.T) *pair {
-	p := &pair{state: catalog.New()}
+	p := &pair{state: state.New()}
 	p.cfg = drawConfig(t)
 	var err error
 	if p.h, err = dns.NewHandler(p.cfg, live{p.state}, deps()); err != nil {
@@ -84,7 +86,7 @@ func newPair(t *rapid.T) *pair {
 			instance.TaggedAddresses = map[string]catalog.ServiceAddress{"lan_ipv6": {Address: fmt.Sprintf("2001:db8:9::%x", i)}}
 		}
 		node := catalog.Node{Name: "n0", Datacenter: "dc1", Address: "10.0.0.9"}
-		if _, err := p.state.Apply(p.state.Applied()+1, &catalog.Register{Node: node, Instance: instance}); err != nil {
+		if _, err := p.state.Apply(p.state.Applied()+1, &command.Register{Node: node, Instance: instance}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -139,7 +141,7 @@ func (p *pair) change(t *rapid.T) {
 	_, _ = p.state.Apply(p.state.Applied()+uint64(rapid.IntRange(1, 2).Draw(t, "skip")), c)
 }
 
-func drawChange(t *rapid.T) catalog.Command {
+func drawChange(t *rapid.T) command.Command {
 	node := rapid.SampledFrom([]string{"n0", "n1", "a.b"}).Draw(t, "node")
 	id := fmt.Sprint("i", rapid.IntRange(0, 9).Draw(t, "id"))
 	switch rapid.IntRange(0, 11).Draw(t, "change") {
@@ -148,20 +150,20 @@ func drawChange(t *rapid.T) catalog.Command {
 	case 8, 9:
 		return drawPrepared(t)
 	case 0:
-		return &catalog.SetKey{Key: []byte("k"), Value: []byte(id)}
+		return &command.SetKey{Key: []byte("k"), Value: []byte(id)}
 	case 1:
-		return &catalog.Deregister{Node: node, ServiceID: id}
+		return &command.Deregister{Node: node, ServiceID: id}
 	case 2:
-		return &catalog.SetStatus{Node: node, CheckID: "c" + id, Status: drawStatus(t)}
+		return &command.SetStatus{Node: node, CheckID: "c" + id, Status: drawStatus(t)}
 	case 3:
 		if rapid.IntRange(0, 3).Draw(t, "whole node") == 0 {
-			return &catalog.Deregister{Node: node}
+			return &command.Deregister{Node: node}
 		}
 	}
 	if rapid.IntRange(0, 5).Draw(t, "move") == 0 {
 		return coordinate(node, rapid.IntRange(0, 3).Draw(t, "to"))
 	}
-	c := &catalog.Register{Node: catalog.Node{Name: node, Datacenter: "dc1", Address: drawAddress(t, "node")}}
+	c := &command.Register{Node: catalog.Node{Name: node, Datacenter: "dc1", Address: drawAddress(t, "node")}}
 	if zone := rapid.SampledFrom([]string{"", "a", "b", "c"}).Draw(t, "zone"); zone != "" {
 		c.Node.Locality = &catalog.Locality{Region: "eu", Zone: zone}
 	}
@@ -191,7 +193,7 @@ func drawChange(t *rapid.T) catalog.Command {
 }
 
 // drawPrepared makes or deletes a prepared query, or moves a node.
-func drawPrepared(t *rapid.T) catalog.Command {
+func drawPrepared(t *rapid.T) command.Command {
 	some := func(label string, of ...string) string { return rapid.SampledFrom(of).Draw(t, label) }
 	id := "00000000-0000-4000-8000-00000000000" + some("query", "0", "1", "2")
 	q := catalog.PreparedQuery{ID: id, Name: some("name", "q", "q", "b.q", "none"), TTL: some("ttl", "", "9s"), Service: catalog.ServiceQuery{
@@ -199,11 +201,11 @@ func drawPrepared(t *rapid.T) catalog.Command {
 	}}
 	switch rapid.IntRange(0, 9).Draw(t, "prepared") {
 	case 0:
-		return &catalog.DeletePreparedQuery{ID: id}
+		return &command.DeletePreparedQuery{ID: id}
 	case 1:
 		at := catalog.Coordinate{Vec: make([]float64, catalog.CoordinateDimensions)}
 		at.Vec[0] = rapid.Float64Range(0, 1).Draw(t, "at")
-		return &catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: some("moves", "n0", "n1", "a.b"), Coord: at}}}
+		return &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: some("moves", "n0", "n1", "a.b"), Coord: at}}}
 	case 2, 3:
 		q.Service.Tags = []string{some("tag", "blue", "!blue", "!X")}
 	case 4, 5:
@@ -214,7 +216,7 @@ func drawPrepared(t *rapid.T) catalog.Command {
 	case 7:
 		q.Service.IgnoreCheckIDs = []string{"ci1", "ci2", "node"}
 	}
-	return &catalog.SetPreparedQuery{Query: q, Checked: true} // updates what there is
+	return &command.SetPreparedQuery{Query: q, Checked: true} // updates what there is
 }
 
 func drawStatus(t *rapid.T) catalog.Status {

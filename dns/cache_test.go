@@ -12,7 +12,9 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 	"muster/metrics"
@@ -100,7 +102,7 @@ func (d *desk) paths() map[string]float64 {
 	return out
 }
 
-func apply(t *testing.T, s *catalog.State, commands ...catalog.Command) {
+func apply(t *testing.T, s *state.State, commands ...command.Command) {
 	t.Helper()
 	for _, c := range commands {
 		if _, err := s.Apply(s.Applied()+1, c); err != nil {
@@ -125,36 +127,36 @@ func TestVisibleAtOnce(t *testing.T) {
 	node := func(name, address string) catalog.Node {
 		return catalog.Node{Name: name, Address: address, Datacenter: "dc1"}
 	}
-	check := func(node, id, service string, s catalog.Status) catalog.Command {
-		return &catalog.Register{Node: catalog.Node{Name: node}, SkipNodeUpdate: true, Checks: []*catalog.Check{{ID: id, ServiceID: service, Status: s}}}
+	check := func(node, id, service string, s catalog.Status) command.Command {
+		return &command.Register{Node: catalog.Node{Name: node}, SkipNodeUpdate: true, Checks: []*catalog.Check{{ID: id, ServiceID: service, Status: s}}}
 	}
-	instance := func(id, name, address string) catalog.Command {
-		return &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: id, Name: name, Address: address, Weights: catalog.DefaultWeights}}
+	instance := func(id, name, address string) command.Command {
+		return &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: id, Name: name, Address: address, Weights: catalog.DefaultWeights}}
 	}
 	for _, c := range []struct {
 		ask, before string
-		change      catalog.Command
+		change      command.Command
 		after       string
 		others      []string // whose answers stay
 	}{
 		{"web.service.consul. A", "10.1.0.1", check("n1", "c", "w1", catalog.Critical), "NXDOMAIN", []string{"db.service.consul. A", "n1.node.consul. A", "plain.service.consul. A", "none.service.consul. A"}},
 		{"web.service.consul. A", "10.1.0.1", instance("w1", "web", "10.1.0.9"), "10.1.0.9", []string{"db.service.consul. A", "n1.node.consul. A", "none.service.consul. A"}},
-		{"web.service.consul. A", "10.1.0.1", &catalog.Deregister{Node: "n1", ServiceID: "w1"}, "NXDOMAIN", []string{"db.service.consul. A"}},
+		{"web.service.consul. A", "10.1.0.1", &command.Deregister{Node: "n1", ServiceID: "w1"}, "NXDOMAIN", []string{"db.service.consul. A"}},
 		{"far.service.consul. A", "web.service.consul., 10.1.0.1", instance("w1", "web", "10.1.0.9"), "web.service.consul., 10.1.0.9", nil},
-		{"plain.service.consul. A", "10.0.0.1", &catalog.Register{Node: node("n1", "10.0.0.7")}, "10.0.0.7", []string{"db.service.consul. A", "n2.node.consul. A"}},
+		{"plain.service.consul. A", "10.0.0.1", &command.Register{Node: node("n1", "10.0.0.7")}, "10.0.0.7", []string{"db.service.consul. A", "n2.node.consul. A"}},
 		{"plain.service.consul. A", "10.0.0.1", check("n1", "serfHealth", "", catalog.Critical), "NXDOMAIN", []string{"db.service.consul. A", "n1.node.consul. A"}},
 		{"plain.service.consul. SRV", "1 1 9 n1.node.dc1.consul.", check("n1", "serfHealth", "", catalog.Critical), "NXDOMAIN", nil},
 		{"new.service.consul. A", "NXDOMAIN", instance("x", "new", "10.3.0.1"), "10.3.0.1", []string{"web.service.consul. A", "n9.node.consul. A"}},
-		{"n1.node.consul. A", "10.0.0.1", &catalog.Register{Node: node("n1", "10.0.0.7")}, "10.0.0.7", []string{"n2.node.consul. A"}},
-		{"n1.node.consul. TXT", `"a=1"`, &catalog.Register{Node: node("n1", "10.0.0.1")}, "NOERROR", []string{"db.service.consul. A"}},
-		{"n9.node.consul. A", "NXDOMAIN", &catalog.Register{Node: node("n9", "10.0.0.9")}, "10.0.0.9", []string{"db.service.consul. A"}},
-		{"below.node.consul. A", "NXDOMAIN", &catalog.Register{Node: node("a.below", "10.0.0.9")}, "NOERROR", []string{"db.service.consul. A"}},
+		{"n1.node.consul. A", "10.0.0.1", &command.Register{Node: node("n1", "10.0.0.7")}, "10.0.0.7", []string{"n2.node.consul. A"}},
+		{"n1.node.consul. TXT", `"a=1"`, &command.Register{Node: node("n1", "10.0.0.1")}, "NOERROR", []string{"db.service.consul. A"}},
+		{"n9.node.consul. A", "NXDOMAIN", &command.Register{Node: node("n9", "10.0.0.9")}, "10.0.0.9", []string{"db.service.consul. A"}},
+		{"below.node.consul. A", "NXDOMAIN", &command.Register{Node: node("a.below", "10.0.0.9")}, "NOERROR", []string{"db.service.consul. A"}},
 		{"1.0.1.10.in-addr.arpa. PTR", "web.service.dc1.consul.", check("n1", "c", "w1", catalog.Critical), "NOERROR", []string{"1.0.2.10.in-addr.arpa. PTR"}},
 		{"1.0.1.10.in-addr.arpa. PTR", "web.service.dc1.consul.", instance("w1", "web", "10.1.0.2"), "NXDOMAIN", nil},
 		{"2.0.1.10.in-addr.arpa. PTR", "NXDOMAIN", instance("w1", "web", "10.1.0.2"), "web.service.dc1.consul.", nil},
 		{"1.0.1.10.in-addr.arpa. PTR", "web.service.dc1.consul.", check("n1", "serfHealth", "", catalog.Critical), "NOERROR", nil},
-		{"1.0.0.10.in-addr.arpa. PTR", "n1.node.dc1.consul.", &catalog.Register{Node: node("n1", "10.0.0.7")}, "NXDOMAIN", nil},
-		{"web.service.consul. A", "10.1.0.1", &catalog.SetKey{Key: []byte("k")}, "10.1.0.1", []string{"web.service.consul. A", "none.service.consul. A"}},
+		{"1.0.0.10.in-addr.arpa. PTR", "n1.node.dc1.consul.", &command.Register{Node: node("n1", "10.0.0.7")}, "NXDOMAIN", nil},
+		{"web.service.consul. A", "10.1.0.1", &command.SetKey{Key: []byte("k")}, "10.1.0.1", []string{"web.service.consul. A", "none.service.consul. A"}},
 	} {
 		s := dnstest.Catalog(t, watchedWorld)
 		d, _ := newDesk(t, live{s}, nil)
@@ -192,7 +194,7 @@ func TestDenialEndsWithRecordBelow(t *testing.T) {
 	if got := []string{d.answer(ask), d.answer(ask)}; got[0] != "NXDOMAIN" || got[1] != "NXDOMAIN" {
 		t.Errorf("before the update: %q", got)
 	}
-	apply(t, s, &catalog.ChangeRecords{Checked: true, Put: []dynamic.Record{{
+	apply(t, s, &command.ChangeRecords{Checked: true, Put: []dynamic.Record{{
 		ID:  dynamic.ID{Owner: dynamic.MakeName([]string{"_acme-challenge", "down", "service"}, false), Type: mdns.TypeTXT, Data: []byte("\x01x")},
 		Key: "k", Written: time.Unix(1, 0), TTL: 60,
 	}}})
@@ -238,7 +240,7 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 	for i := range uint32(3000) {
 		var a [4]byte
 		binary.BigEndian.PutUint32(a[:], 11<<24+i+1)
-		apply(t, s, &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
+		apply(t, s, &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 			ID: "w1", Name: "web", Address: netip.AddrFrom4(a).String(), Weights: catalog.DefaultWeights,
 		}})
 		mu.Lock()

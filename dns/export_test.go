@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/dnssec"
 )
 
@@ -124,7 +124,7 @@ type NodeSuffixes struct{ n *nodeSuffixes }
 func NewNodeSuffixes() NodeSuffixes { return NodeSuffixes{new(nodeSuffixes)} }
 
 // Has reports whether there are nodes below a folded name.
-func (n NodeSuffixes) Has(s *catalog.Snapshot, name string) bool { return n.n.has(s, name) }
+func (n NodeSuffixes) Has(s *state.Snapshot, name string) bool { return n.n.has(s, name) }
 
 // KeptImage identifies what the table keeps of a query; nil: nothing.
 func KeptImage(c Cache, query []byte) any {

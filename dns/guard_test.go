@@ -12,15 +12,17 @@ import (
 	"pgregory.net/rapid"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 )
 
 // guardedFleet is a service "web" of one instance on each of some nodes, all passing: "a" is 10.0.0.1 and so on.
-func guardedFleet(t *testing.T, nodes string, g *catalog.Guard) *catalog.State {
+func guardedFleet(t *testing.T, nodes string, g *catalog.Guard) *state.State {
 	t.Helper()
-	s := catalog.New()
+	s := state.New()
 	for i, n := range strings.Fields(nodes) {
-		applied(t, s, &catalog.Register{
+		applied(t, s, &command.Register{
 			Node: catalog.Node{Name: n, Datacenter: "dc1", Address: fmt.Sprint("10.0.0.", i+1)},
 			Instance: &catalog.Instance{ID: "web", Name: "web", Port: 80, Tags: []string{"t" + n}, Weights: catalog.DefaultWeights, Guard: g,
 				DNS: &catalog.InstanceDNS{Priority: 1}},
@@ -30,7 +32,7 @@ func guardedFleet(t *testing.T, nodes string, g *catalog.Guard) *catalog.State {
 	return s
 }
 
-func applied(t *testing.T, s *catalog.State, c catalog.Command) {
+func applied(t *testing.T, s *state.State, c command.Command) {
 	t.Helper()
 	if _, err := s.Apply(s.Applied()+1, c); err != nil {
 		t.Fatal(err)
@@ -38,16 +40,16 @@ func applied(t *testing.T, s *catalog.State, c catalog.Command) {
 }
 
 // statuses has nodes' instances take a status, such as "a b critical".
-func statuses(t *testing.T, s *catalog.State, text string) {
+func statuses(t *testing.T, s *state.State, text string) {
 	t.Helper()
 	words := strings.Fields(text)
 	for _, n := range words[:len(words)-1] {
-		applied(t, s, &catalog.SetStatus{Node: n, CheckID: "up", Status: catalog.Status(words[len(words)-1])})
+		applied(t, s, &command.SetStatus{Node: n, CheckID: "up", Status: catalog.Status(words[len(words)-1])})
 	}
 }
 
 // answersOf lists who answers a name: last octets of addresses, or of SRV records targets and weights.
-func answersOf(t *testing.T, s *catalog.State, cfg dns.Config, name string, qtype uint16) string {
+func answersOf(t *testing.T, s *state.State, cfg dns.Config, name string, qtype uint16) string {
 	t.Helper()
 	r, err := dns.NewResolver(cfg)
 	if err != nil {
@@ -74,13 +76,13 @@ func TestGuardedAnswers(t *testing.T) {
 	brake := &catalog.Guard{BrakePercent: 50}
 	all := &catalog.Guard{WhenAllCritical: catalog.AnswerAll}
 	last := &catalog.Guard{WhenAllCritical: catalog.AnswerLastPassing}
-	maintenance := &catalog.Register{Node: catalog.Node{Name: "a"}, SkipNodeUpdate: true,
+	maintenance := &command.Register{Node: catalog.Node{Name: "a"}, SkipNodeUpdate: true,
 		Checks: []*catalog.Check{{ID: catalog.ServiceMaintenancePrefix + "web", ServiceID: "web", Status: catalog.Critical}}}
 	for _, tt := range []struct {
 		name    string
 		guard   *catalog.Guard
 		steps   []string // statuses
-		command catalog.Command
+		command command.Command
 		ask     string // empty: the service
 		want    string
 	}{
@@ -90,7 +92,7 @@ func TestGuardedAnswers(t *testing.T) {
 		{"few fail", brake, []string{"a b critical"}, nil, "", "c d"},
 		{"too many fail", brake, []string{"a b c critical"}, nil, "", "a b c d"},
 		{"all fail", brake, []string{"a b c d critical"}, nil, "", "a b c d"},
-		{"lifted", brake, []string{"a b c critical"}, &catalog.LiftBrake{Service: "web"}, "", "d"},
+		{"lifted", brake, []string{"a b c critical"}, &command.LiftBrake{Service: "web"}, "", "d"},
 		{"maintenance under a brake", brake, []string{"a b c critical"}, maintenance, "", "b c d"},
 		{"by tag under a brake", brake, []string{"a b c critical"}, nil, "ta.web.service.consul.", "a"},
 		{"recovered", brake, []string{"a b c critical", "a b passing"}, nil, "", "a b d"},
@@ -133,12 +135,12 @@ func TestLastPassing(t *testing.T) {
 }
 
 // tend moves all turns on, or forgets them.
-func tend(t *testing.T, s *catalog.State, step int) {
+func tend(t *testing.T, s *state.State, step int) {
 	t.Helper()
-	c := &catalog.AdvanceTransitions{}
+	c := &command.AdvanceTransitions{}
 	turns, _ := s.Snapshot().Turns()
 	for _, r := range turns {
-		c.Turns = append(c.Turns, catalog.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: step})
+		c.Turns = append(c.Turns, command.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: step})
 	}
 	applied(t, s, c)
 }
@@ -173,7 +175,7 @@ func TestSlowStartKeepsProportions(t *testing.T) {
 	for n, w := range map[string]int{"a": 100, "b": 65535} {
 		row := *s.Snapshot().Instance(n, "web")
 		row.Weights.Passing, row.Guard = w, &catalog.Guard{SlowStart: time.Minute}
-		applied(t, s, &catalog.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Instance: &row})
+		applied(t, s, &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Instance: &row})
 	}
 	statuses(t, s, "a critical")
 	statuses(t, s, "a passing")
@@ -220,16 +222,16 @@ func TestCacheWithGuards(t *testing.T) {
 			turns, _ := p.state.Snapshot().Turns()
 			brakes, _ := p.state.Snapshot().Brakes()
 			braked += len(brakes)
-			switch r, isRegister := c.(*catalog.Register); {
+			switch r, isRegister := c.(*command.Register); {
 			case isRegister && r.Instance != nil:
 				r.Instance.Guard = g
 			case rapid.IntRange(0, 3).Draw(t, "storm") == 0:
 				c = allTo(p.state.Snapshot(), drawStatus(t))
 			case len(brakes) > 0 && rapid.IntRange(0, 3).Draw(t, "lift") == 0:
-				c = &catalog.LiftBrake{Service: brakes[0].Service}
+				c = &command.LiftBrake{Service: brakes[0].Service}
 			case len(turns) > 0 && rapid.Bool().Draw(t, "tend"):
 				r := rapid.SampledFrom(turns).Draw(t, "turn")
-				c = &catalog.AdvanceTransitions{Turns: []catalog.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
+				c = &command.AdvanceTransitions{Turns: []command.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
 			}
 			_, _ = p.state.Apply(p.state.Applied()+1, c) // some of them cannot be, which is fine
 			if p.ask(t, queries[rapid.IntRange(0, 3).Draw(t, "query")]) {
@@ -243,12 +245,12 @@ func TestCacheWithGuards(t *testing.T) {
 }
 
 // allTo gives every check of an instance the same status.
-func allTo(s *catalog.Snapshot, status catalog.Status) catalog.Command {
-	all := &catalog.Batch{}
+func allTo(s *state.Snapshot, status catalog.Status) command.Command {
+	all := &command.Batch{}
 	checks, _ := s.ChecksIn("any")
 	for _, c := range checks {
 		if c.ServiceID != "" {
-			all.Commands = append(all.Commands, &catalog.SetStatus{Node: c.Node, CheckID: c.ID, Status: status})
+			all.Commands = append(all.Commands, &command.SetStatus{Node: c.Node, CheckID: c.ID, Status: status})
 		}
 	}
 	return all
@@ -257,7 +259,7 @@ func allTo(s *catalog.Snapshot, status catalog.Status) catalog.Command {
 // TestGuardThatAsksForNothing: answers are those of a catalog without guards.
 func TestGuardThatAsksForNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		plain, guarded := catalog.New(), catalog.New()
+		plain, guarded := state.New(), state.New()
 		r, err := dns.NewResolver(drawConfig(t))
 		if err != nil {
 			t.Fatal(err)
@@ -265,7 +267,7 @@ func TestGuardThatAsksForNothing(t *testing.T) {
 		for range rapid.IntRange(1, 40).Draw(t, "changes") {
 			c := drawChange(t)
 			_, _ = plain.Apply(plain.Applied()+1, c)
-			if reg, ok := c.(*catalog.Register); ok && reg.Instance != nil {
+			if reg, ok := c.(*command.Register); ok && reg.Instance != nil {
 				with := *reg
 				i := *reg.Instance
 				i.Guard = &catalog.Guard{}
@@ -276,7 +278,7 @@ func TestGuardThatAsksForNothing(t *testing.T) {
 			for _, name := range []string{"s0.service.consul.", "s1.service.consul.", "blue.s0.service.consul."} {
 				for _, qtype := range []uint16{mdns.TypeA, mdns.TypeSRV} {
 					q := dns.Question{Name: name, Type: qtype}
-					says := func(s *catalog.State) string {
+					says := func(s *state.State) string {
 						a := r.Resolve(q, dns.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
 						return fmt.Sprint(a.Rcode, a.Answer, a.Extra, a.Reason)
 					}

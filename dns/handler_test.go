@@ -5,13 +5,13 @@ import (
 
 	"github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
 type empty struct{}
 
-func (empty) View() View { return View{Snapshot: catalog.New().Snapshot(), Ready: true} }
+func (empty) View() View { return View{Snapshot: state.New().Snapshot(), Ready: true} }
 
 // TestPanicIsServfail holds that no bug on the way to a reply is more than one failed query.
 func TestPanicIsServfail(t *testing.T) {

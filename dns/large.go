@@ -6,7 +6,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 const (
@@ -40,7 +40,7 @@ type largeAnswer struct {
 	image  *image     // nil: there is none
 	set    *settings
 	access *Access
-	moment catalog.Generation // at which image was made, or could not be made
+	moment state.Generation // at which image was made, or could not be made
 	// version is that of the rows of which image was made.
 	version uint64
 }

@@ -7,16 +7,18 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns/dnstest"
 )
 
 // largeCatalog has one service with more instances than fit into any message, each with a check.
-func largeCatalog(t testing.TB, instances int) *catalog.State {
-	s := catalog.New()
-	var all catalog.Batch
+func largeCatalog(t testing.TB, instances int) *state.State {
+	s := state.New()
+	var all command.Batch
 	for i := range instances {
 		id := fmt.Sprint("i", i)
-		all.Commands = append(all.Commands, &catalog.Register{
+		all.Commands = append(all.Commands, &command.Register{
 			Node: catalog.Node{Name: fmt.Sprint("n", i%1000), Datacenter: "dc1", Address: fmt.Sprintf("10.0.%d.%d", i%1000>>8, i&255)},
 			Instance: &catalog.Instance{
 				ID: id, Name: "large", Port: 80, Weights: catalog.DefaultWeights, Address: fmt.Sprintf("10.%d.%d.%d", 1+i>>16, i>>8&255, i&255),
@@ -64,9 +66,9 @@ func BenchmarkLarge(b *testing.B) {
 }
 
 // change has the check of one instance fail, or pass again.
-func change(t testing.TB, state *catalog.State, i int) {
+func change(t testing.TB, state *state.State, i int) {
 	id := i / 2 % 20000
-	c := &catalog.SetStatus{Node: fmt.Sprint("n", id%1000), CheckID: fmt.Sprint("ci", id), Status: []catalog.Status{catalog.Critical, catalog.Passing}[i%2]}
+	c := &command.SetStatus{Node: fmt.Sprint("n", id%1000), CheckID: fmt.Sprint("ci", id), Status: []catalog.Status{catalog.Critical, catalog.Passing}[i%2]}
 	if _, err := state.Apply(state.Applied()+1, c); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/balance"
 )
 
@@ -16,9 +17,9 @@ const mostPatched = 64
 
 // members says which instances an image is made of, if each record depends on one of them alone.
 type members struct {
-	service string           // empty: they have to be looked at together
-	order   []unitPlace      // of the units
-	some    []catalog.RowRef // a few of them
+	service string         // empty: they have to be looked at together
+	order   []unitPlace    // of the units
+	some    []state.RowRef // a few of them
 }
 
 // unitPlace is what units stand in the order of, see [balance.NewPlan].
@@ -57,7 +58,7 @@ func (c *cache) patch(l *largeAnswer, q *plain) *image {
 		return nil
 	}
 	var entries []catalog.Entry
-	look := func(n catalog.RowRef) bool {
+	look := func(n state.RowRef) bool {
 		i := snap.Instance(n.Node, n.ServiceID)
 		if i == nil || !catalog.EqualFold(i.Name, old.of.service) {
 			return false

@@ -16,6 +16,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -112,20 +113,20 @@ func TestLargePatched(t *testing.T) {
 		for range rng.IntN(3) {
 			i := rng.IntN(instances)
 			node, id := fmt.Sprint("n", i%1000), fmt.Sprint("i", i)
-			var c catalog.Command
+			var c command.Command
 			switch rng.IntN(6) {
 			case 0:
-				c = &catalog.Deregister{Node: node, ServiceID: id}
+				c = &command.Deregister{Node: node, ServiceID: id}
 			case 1:
-				c = &catalog.Deregister{Node: node, CheckID: "c" + id}
+				c = &command.Deregister{Node: node, CheckID: "c" + id}
 			case 2:
-				c = &catalog.Register{Node: catalog.Node{Name: node, Datacenter: "dc1", Address: "10.7.7.7"}, SkipNodeUpdate: rng.IntN(2) == 0, Instance: &catalog.Instance{
+				c = &command.Register{Node: catalog.Node{Name: node, Datacenter: "dc1", Address: "10.7.7.7"}, SkipNodeUpdate: rng.IntN(2) == 0, Instance: &catalog.Instance{
 					ID: fmt.Sprint("new", i), Name: "large", Port: 80 + i, Address: fmt.Sprintf("10.200.0.%d", i&7), Weights: catalog.Weights{Passing: i % 4},
 				}}
 			case 3:
-				c = &catalog.Register{Node: catalog.Node{Name: node}, SkipNodeUpdate: true, Checks: []*catalog.Check{{ID: "node", Status: catalog.Critical}}}
+				c = &command.Register{Node: catalog.Node{Name: node}, SkipNodeUpdate: true, Checks: []*catalog.Check{{ID: "node", Status: catalog.Critical}}}
 			default:
-				c = &catalog.SetStatus{Node: node, CheckID: "c" + id, Status: []catalog.Status{catalog.Critical, catalog.Warning, catalog.Passing}[rng.IntN(3)]}
+				c = &command.SetStatus{Node: node, CheckID: "c" + id, Status: []catalog.Status{catalog.Critical, catalog.Warning, catalog.Passing}[rng.IntN(3)]}
 			}
 			if _, err := state.Apply(state.Applied()+1, c); err != nil {
 				t.Fatal(err)

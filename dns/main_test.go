@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/metrics"
 )
@@ -18,7 +18,7 @@ type fixed dns.View
 
 func (f fixed) View() dns.View { return dns.View(f) }
 
-func current(s *catalog.State) fixed { return fixed{Snapshot: s.Snapshot(), Ready: true} }
+func current(s *state.State) fixed { return fixed{Snapshot: s.Snapshot(), Ready: true} }
 
 func deps() dns.Deps { return dns.Deps{Metrics: metrics.New(metrics.Build{}).DNS} }
 
@@ -37,7 +37,7 @@ func handler(t testing.TB, src dns.Source, change func(*dns.Config)) *dns.Handle
 }
 
 // soa is the zone text of a SOA record with the default times, at the state's index.
-func soa(origin, domain string, s *catalog.State) string {
+func soa(origin, domain string, s *state.State) string {
 	return fmt.Sprintf("%s SOA ns.%s hostmaster.%s %d 3600 600 86400 0", origin, domain, domain, s.Applied())
 }
 

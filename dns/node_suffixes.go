@@ -1,13 +1,16 @@
 package dns
 
-import "muster/catalog"
+import (
+	"muster/catalog"
+	"muster/catalog/state"
+)
 
 // nodeSuffixes tells which names have nodes below them: node names may have several
 // labels. It is one worker's own. Asking the catalog takes a walk over all nodes, so after
 // some walks the answers to all such questions are collected, for as long as no node changes.
 type nodeSuffixes struct {
-	moment  catalog.Generation // at which it was last looked whether nodes have changed
-	changed <-chan struct{}    // closed when they have; nil: nothing is collected
+	moment  state.Generation // at which it was last looked whether nodes have changed
+	changed <-chan struct{}  // closed when they have; nil: nothing is collected
 	walks   int
 	ends    map[string]struct{} // what follows a dot in the nodes' names, folded
 }
@@ -16,7 +19,7 @@ type nodeSuffixes struct {
 const worthIt = 16
 
 // has is [catalog.Snapshot.HasNodeBelow] of a folded name.
-func (n *nodeSuffixes) has(s *catalog.Snapshot, name string) bool {
+func (n *nodeSuffixes) has(s *state.Snapshot, name string) bool {
 	if now := s.Moment(); now != n.moment {
 		n.moment = now
 		select {
@@ -34,7 +37,7 @@ func (n *nodeSuffixes) has(s *catalog.Snapshot, name string) bool {
 	return has(n.ends, name)
 }
 
-func (n *nodeSuffixes) collect(s *catalog.Snapshot) {
+func (n *nodeSuffixes) collect(s *state.Snapshot) {
 	nodes, mark := s.Nodes()
 	n.changed, n.ends = mark.Changed, map[string]struct{}{}
 	for _, node := range nodes {

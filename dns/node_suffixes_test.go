@@ -5,20 +5,22 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 )
 
 // TestNodeSuffixesKeepUp holds that what has nodes below it is known at any time, whether
 // it is looked up or has been collected.
 func TestNodeSuffixesKeepUp(t *testing.T) {
-	put := func(name string) catalog.Command {
-		return &catalog.Register{Node: catalog.Node{Name: name, Datacenter: "dc1", Address: "10.0.0.1"}}
+	put := func(name string) command.Command {
+		return &command.Register{Node: catalog.Node{Name: name, Datacenter: "dc1", Address: "10.0.0.1"}}
 	}
-	s := catalog.New()
+	s := state.New()
 	ends := dns.NewNodeSuffixes()
-	for step, c := range []catalog.Command{
-		put("plain"), put("web1.Rack2.example"), &catalog.SetKey{Key: []byte("k")}, put("web2.rack2.example"), &catalog.Deregister{Node: "web1.rack2.example"},
-		put("x.other"), &catalog.Deregister{Node: "web2.rack2.example"}, put("rack2"), &catalog.Deregister{Node: "x.other"},
+	for step, c := range []command.Command{
+		put("plain"), put("web1.Rack2.example"), &command.SetKey{Key: []byte("k")}, put("web2.rack2.example"), &command.Deregister{Node: "web1.rack2.example"},
+		put("x.other"), &command.Deregister{Node: "web2.rack2.example"}, put("rack2"), &command.Deregister{Node: "x.other"},
 	} {
 		apply(t, s, c)
 		snapshot := s.Snapshot()
@@ -34,9 +36,9 @@ func TestNodeSuffixesKeepUp(t *testing.T) {
 
 // BenchmarkNodeSuffixes is what an unknown node costs beside its own row.
 func BenchmarkNodeSuffixes(b *testing.B) {
-	s := catalog.New()
+	s := state.New()
 	for i := range 5000 {
-		if _, err := s.Apply(s.Applied()+1, &catalog.Register{Node: catalog.Node{Name: fmt.Sprintf("n%d.example", i), Address: "10.0.0.1"}}); err != nil {
+		if _, err := s.Apply(s.Applied()+1, &command.Register{Node: catalog.Node{Name: fmt.Sprintf("n%d.example", i), Address: "10.0.0.1"}}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // Plain makes zones that any DNS server can hold a copy of: every name with all of its records, whoever asks. The records are
@@ -79,7 +80,7 @@ func (z *PlainZone) SOA(serial uint32) *dns.SOA {
 }
 
 // at returns a lookup in the zone. It takes all records in the order of the catalog.
-func (z *PlainZone) at(s *catalog.Snapshot, v *View) *lookup {
+func (z *PlainZone) at(s *state.Snapshot, v *View) *lookup {
 	l := &lookup{
 		Resolver: z.r, view: *v, snap: reads{snap: s, watch: &watch{}}, dc: z.r.cfg.Datacenter, rng: rand.New(global{}),
 		zone: z.zone, name: z.zone.origin, origin: z.zone.origin, domain: z.zone.origin, bare: true,
@@ -102,13 +103,13 @@ type plainer struct {
 	suffix    string // of HEX.addr names
 }
 
-func (z *PlainZone) plainer(s *catalog.Snapshot, emit func(dns.RR) bool) *plainer {
+func (z *PlainZone) plainer(s *state.Snapshot, emit func(dns.RR) bool) *plainer {
 	l := z.at(s, &View{})
 	return &plainer{lookup: l, in: z.networks[z.zone], emit: emit, addressed: map[string]struct{}{}, suffix: ".addr." + catalog.Fold(l.dc) + "." + l.origin}
 }
 
 // Records calls emit for each record but the SOA, until it returns false. It may write to the record, and must not keep it.
-func (z *PlainZone) Records(s *catalog.Snapshot, emit func(dns.RR) bool) {
+func (z *PlainZone) Records(s *state.Snapshot, emit func(dns.RR) bool) {
 	p := z.plainer(s, emit)
 	p.ofApex()
 	p.ofWritten(nil)

@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 // mostCompared is how many instances of changed services are compared in any case, however few others there are.
@@ -16,7 +17,7 @@ const mostCompared = 2000
 
 // Difference returns the records that a later version of the catalog no longer has and those that it has more, given what may have
 // changed. It is not ok if that is so much that a whole copy costs less.
-func (z *PlainZone) Difference(from, to *catalog.Snapshot, parts catalog.ZoneDelta) (gone, added []dns.RR, ok bool) {
+func (z *PlainZone) Difference(from, to *state.Snapshot, parts state.ZoneDelta) (gone, added []dns.RR, ok bool) {
 	c := newChanged(from, to, parts)
 	if c.instances(to)+c.instances(from) > max(mostCompared, to.Counts().Instances/2) {
 		return nil, nil, false
@@ -72,7 +73,7 @@ type changed struct {
 }
 
 // newChanged looks up what the rows that changed make records of, before and after.
-func newChanged(from, to *catalog.Snapshot, parts catalog.ZoneDelta) *changed {
+func newChanged(from, to *state.Snapshot, parts state.ZoneDelta) *changed {
 	c := &changed{map[string]struct{}{}, map[string]struct{}{}, map[netip.Addr]struct{}{}, map[dynamic.Name]struct{}{}}
 	for _, n := range parts.Records {
 		c.records[n] = struct{}{}
@@ -81,7 +82,7 @@ func newChanged(from, to *catalog.Snapshot, parts catalog.ZoneDelta) *changed {
 	for _, s := range parts.Services {
 		c.services[catalog.Fold(s)] = struct{}{}
 	}
-	for _, snap := range []*catalog.Snapshot{from, to} {
+	for _, snap := range []*state.Snapshot{from, to} {
 		for _, name := range parts.Nodes {
 			c.nodes[catalog.Fold(name)] = struct{}{}
 			if n := snap.Node(name); n != nil {
@@ -106,7 +107,7 @@ func newChanged(from, to *catalog.Snapshot, parts catalog.ZoneDelta) *changed {
 }
 
 // instances counts those of the services that are compared.
-func (c *changed) instances(s *catalog.Snapshot) int {
+func (c *changed) instances(s *state.Snapshot) int {
 	n := 0
 	for name := range c.services {
 		n += len(s.InstancesOf(name))

@@ -12,13 +12,15 @@ import (
 	"pgregory.net/rapid"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
 
 // zoneOf returns the records of a zone as text, with names in lower case.
-func zoneOf(t testing.TB, z *dns.PlainZone, s *catalog.Snapshot) map[string]mdns.RR {
+func zoneOf(t testing.TB, z *dns.PlainZone, s *state.Snapshot) map[string]mdns.RR {
 	t.Helper()
 	out := map[string]mdns.RR{}
 	z.Records(s, func(rr mdns.RR) bool {
@@ -142,14 +144,14 @@ func TestPlainZoneIsWhatIsAnswered(t *testing.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		state := catalog.New()
-		apply := func(c catalog.Command) {
+		state := state.New()
+		apply := func(c command.Command) {
 			if _, err := state.Apply(state.Applied()+1, c); err != nil && catalog.CodeOf(err) == "" {
 				rt.Fatal(err)
 			}
 		}
-		apply(&catalog.SetLevel{Level: catalog.Level})
-		apply(&catalog.SetZone{Settings: cfg.ZoneSettings()})
+		apply(&command.SetLevel{Level: catalog.Level})
+		apply(&command.SetZone{Settings: cfg.ZoneSettings()})
 		state.ZoneJournal().Keep(1000)
 		change := func() {
 			if rapid.IntRange(0, 5).Draw(rt, "update") == 0 {
@@ -183,7 +185,7 @@ func TestPlainZoneIsWhatIsAnswered(t *testing.T) {
 }
 
 // drawUpdate writes or removes a record at a name that the catalog may come to have.
-func drawUpdate(t *rapid.T) catalog.Command {
+func drawUpdate(t *rapid.T) command.Command {
 	name, err := dynamic.ParseName(rapid.SampledFrom([]string{
 		"@", "free", "x.free", "_s0._tcp", "_acme-challenge.s0.service", "_acme-challenge.n1.node", "1.0.0.10.in-addr.arpa.", "77.0.0.10.in-addr.arpa.",
 	}).Draw(t, "name"))
@@ -191,7 +193,7 @@ func drawUpdate(t *rapid.T) catalog.Command {
 		t.Fatal(err)
 	}
 	id := dynamic.ID{Owner: name, Type: mdns.TypeTXT, Data: []byte{1, byte(rapid.IntRange('a', 'c').Draw(t, "text"))}}
-	c := &catalog.ChangeRecords{Checked: true}
+	c := &command.ChangeRecords{Checked: true}
 	if rapid.Bool().Draw(t, "remove") {
 		c.Remove = []dynamic.ID{id}
 	} else {
@@ -233,22 +235,22 @@ func TestDifferenceKeepsASharedAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	state, node := catalog.New(), catalog.Node{Name: "n", Address: "10.0.0.1"}
-	var versions []*catalog.Snapshot
-	for i, c := range []catalog.Command{
-		&catalog.Register{
+	st, node := state.New(), catalog.Node{Name: "n", Address: "10.0.0.1"}
+	var versions []*state.Snapshot
+	for i, c := range []command.Command{
+		&command.Register{
 			Node: node, Instance: &catalog.Instance{ID: "stays", Name: "stays", Address: "192.0.2.1", Port: 80},
 			Checks: []*catalog.Check{{ID: "k", ServiceID: "stays", Status: catalog.Warning}},
 		},
-		&catalog.Register{Node: node, Instance: &catalog.Instance{ID: "goes", Name: "goes", Address: "192.0.2.1", Port: 81}},
-		&catalog.Deregister{Node: "n", ServiceID: "goes"},
+		&command.Register{Node: node, Instance: &catalog.Instance{ID: "goes", Name: "goes", Address: "192.0.2.1", Port: 81}},
+		&command.Deregister{Node: "n", ServiceID: "goes"},
 	} {
-		if _, err := state.Apply(uint64(i+1), c); err != nil {
+		if _, err := st.Apply(uint64(i+1), c); err != nil {
 			t.Fatal(err)
 		}
-		versions = append(versions, state.Snapshot())
+		versions = append(versions, st.Snapshot())
 	}
-	gone, _, _ := p.Zone("consul.").Difference(versions[1], versions[2], catalog.ZoneDelta{Services: []string{"goes"}})
+	gone, _, _ := p.Zone("consul.").Difference(versions[1], versions[2], state.ZoneDelta{Services: []string{"goes"}})
 	if len(gone) == 0 {
 		t.Error("nothing is removed")
 	}
@@ -259,8 +261,8 @@ func TestDifferenceKeepsASharedAddress(t *testing.T) {
 	}
 }
 
-func compareWithDifference(t testing.TB, rt *rapid.T, z *dns.PlainZone, steps []catalog.ZoneVersion, now *catalog.Snapshot) {
-	var parts catalog.ZoneDelta
+func compareWithDifference(t testing.TB, rt *rapid.T, z *dns.PlainZone, steps []state.ZoneVersion, now *state.Snapshot) {
+	var parts state.ZoneDelta
 	for _, s := range steps[1:] {
 		parts.Add(s.Parts)
 	}

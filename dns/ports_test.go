@@ -4,17 +4,19 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns/dnstest"
 )
 
 // TestNamedPorts asks for ports by name. Who names none gets the default one.
 func TestNamedPorts(t *testing.T) {
-	state := catalog.New()
+	state := state.New()
 	ports := []catalog.ServicePort{{Name: "http", Port: 80, Default: true}, {Name: "admin", Port: 9000}}
-	for n, c := range []catalog.Command{
-		&catalog.SetLevel{Level: 1},
-		&catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "a", Name: "web", Port: 80, Ports: ports, Weights: catalog.DefaultWeights}},
-		&catalog.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}, Instance: &catalog.Instance{ID: "b", Name: "web", Port: 81, Tags: []string{"old.port"}, Weights: catalog.DefaultWeights}},
+	for n, c := range []command.Command{
+		&command.SetLevel{Level: 1},
+		&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "a", Name: "web", Port: 80, Ports: ports, Weights: catalog.DefaultWeights}},
+		&command.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}, Instance: &catalog.Instance{ID: "b", Name: "web", Port: 81, Tags: []string{"old.port"}, Weights: catalog.DefaultWeights}},
 	} {
 		if _, err := state.Apply(uint64(n+1), c); err != nil {
 			t.Fatal(err)

@@ -11,16 +11,18 @@ import (
 	"pgregory.net/rapid"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
 
 // coordinate is so many milliseconds from the middle.
-func coordinate(node string, ms int) catalog.Command {
-	return &catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: node, Coord: catalog.Coordinate{Vec: []float64{float64(ms) / 1000, 0, 0, 0, 0, 0, 0, 0}}}}}
+func coordinate(node string, ms int) command.Command {
+	return &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: node, Coord: catalog.Coordinate{Vec: []float64{float64(ms) / 1000, 0, 0, 0, 0, 0, 0, 0}}}}}
 }
 
-func do(t interface{ Fatal(...any) }, s *catalog.State, commands ...catalog.Command) {
+func do(t interface{ Fatal(...any) }, s *state.State, commands ...command.Command) {
 	for _, c := range commands {
 		if _, err := s.Apply(s.Applied()+1, c); err != nil {
 			t.Fatal(err)
@@ -30,8 +32,8 @@ func do(t interface{ Fatal(...any) }, s *catalog.State, commands ...catalog.Comm
 
 // spread is a state with an instance of web on each of some nodes; each line is NODE
 // REGION/ZONE MILLISECONDS STATUS PRIORITY, "-" for what is not said. Addresses are 10.1.0.1 and so on.
-func spread(t testing.TB, text string) *catalog.State {
-	s, n := catalog.New(), 0
+func spread(t testing.TB, text string) *state.State {
+	s, n := state.New(), 0
 	for line := range strings.Lines(text) {
 		w := strings.Fields(line)
 		if len(w) == 0 {
@@ -47,7 +49,7 @@ func spread(t testing.TB, text string) *catalog.State {
 			i.DNS = &catalog.InstanceDNS{}
 			fmt.Sscan(w[4], &i.DNS.Priority)
 		}
-		do(t, s, &catalog.Register{Node: node, Instance: i, Checks: []*catalog.Check{{ID: "c", ServiceID: "web", Status: catalog.Status(w[3])}}})
+		do(t, s, &command.Register{Node: node, Instance: i, Checks: []*catalog.Check{{ID: "c", ServiceID: "web", Status: catalog.Status(w[3])}}})
 		var ms int
 		if _, err := fmt.Sscan(w[2], &ms); err == nil {
 			do(t, s, coordinate(w[0], ms))
@@ -137,7 +139,7 @@ func TestPreferLocal(t *testing.T) {
 // Which instances are near is decided for each type of record: an address of the other family far away is better than none.
 func TestPreferLocalByFamily(t *testing.T) {
 	s := spread(t, places)
-	do(t, s, &catalog.Register{Node: catalog.Node{Name: "n3"}, SkipNodeUpdate: true,
+	do(t, s, &command.Register{Node: catalog.Node{Name: "n3"}, SkipNodeUpdate: true,
 		Instance: &catalog.Instance{ID: "six", Name: "web", Address: "2001:db8::1", Weights: catalog.DefaultWeights}})
 	h := handler(t, live{s}, func(c *dns.Config) { c.PreferLocal, c.Locality = true, catalog.Locality{Region: "eu", Zone: "a"} })
 	dnstest.Run(t, h, []dnstest.Case{{Ask: "web.service.consul. AAAA", Answer: "web.service.consul. AAAA 2001:db8::1"}})
@@ -162,10 +164,10 @@ func TestPreferenceIsOff(t *testing.T) {
 // A kept answer in the order of distance is the slow path's, octet for octet, whatever moves meanwhile.
 func TestCacheKeepsTheOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := catalog.New()
+		s := state.New()
 		const nodes = 30
 		for i := range nodes {
-			do(t, s, &catalog.Register{Node: catalog.Node{Name: fmt.Sprint("n", i), Address: fmt.Sprintf("10.0.0.%d", i), Datacenter: "dc1"},
+			do(t, s, &command.Register{Node: catalog.Node{Name: fmt.Sprint("n", i), Address: fmt.Sprintf("10.0.0.%d", i), Datacenter: "dc1"},
 				Instance: &catalog.Instance{ID: "web", Name: "web", Port: i, Weights: catalog.Weights{Passing: i % 4, Warning: 1}, DNS: &catalog.InstanceDNS{Priority: i / 20}}},
 				coordinate(fmt.Sprint("n", i), 2*i))
 		}

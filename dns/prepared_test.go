@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -16,13 +18,13 @@ import (
 func preparedID(n int) string { return fmt.Sprintf("00000000-0000-4000-8000-%012d", n) }
 
 // prepare adds queries to a state.
-func prepare(t *testing.T, s *catalog.State, queries ...catalog.PreparedQuery) {
+func prepare(t *testing.T, s *state.State, queries ...catalog.PreparedQuery) {
 	t.Helper()
 	for _, q := range queries {
 		if q.ID == "" {
 			q.ID = preparedID(int(s.Applied()))
 		}
-		if _, err := s.Apply(s.Applied()+1, &catalog.SetPreparedQuery{Query: q}); err != nil {
+		if _, err := s.Apply(s.Applied()+1, &command.SetPreparedQuery{Query: q}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -137,7 +139,7 @@ service n2 web port=1 priority=9
 service n3 web port=1`)
 	at := func(x float64) catalog.Coordinate { return catalog.Coordinate{Vec: []float64{x, 0, 0, 0, 0, 0, 0, 0}} }
 	near := func(node string) catalog.ServiceQuery { q := asks("web"); q.Near = node; return q }
-	if _, err := state.Apply(state.Applied()+1, &catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{
+	if _, err := state.Apply(state.Applied()+1, &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{
 		{Node: "n1", Coord: at(1)}, {Node: "n2", Coord: at(2)}, {Node: "n3", Coord: at(4)},
 	}}); err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 	"muster/dns/balance"
 )
 
@@ -13,7 +14,7 @@ import (
 // watch, if there is one: a query that is not offered here would be one that a kept answer forgets. What
 // may not be read is left out, so no answer can tell of it.
 type reads struct {
-	snap *catalog.Snapshot
+	snap *state.Snapshot
 	*watch
 	*gate
 	afar bool // nodes and instances have the addresses that other datacenters reach them at
@@ -29,10 +30,10 @@ type watch struct {
 	// personal says that the answer depends on who asks.
 	personal bool
 
-	service string           // whose instances were answered; empty: none's
-	some    []catalog.RowRef // a few of them
-	joined  bool             // some record depends on several of them
-	only    []catalog.Entry  // if not nil: looked at in place of all of service
+	service string          // whose instances were answered; empty: none's
+	some    []state.RowRef  // a few of them
+	joined  bool            // some record depends on several of them
+	only    []catalog.Entry // if not nil: looked at in place of all of service
 }
 
 // sawService notes that an answer is made of a service's instances.
@@ -43,7 +44,7 @@ func (w *watch) sawService(name string, live []candidate) {
 	w.joined = w.joined || w.some != nil // there is another service
 	w.service = name
 	for _, i := range [...]int{0, len(live) / 2, len(live) - 1} {
-		w.some = append(w.some, catalog.RowRef{Node: live[i].Instance.Node, ServiceID: live[i].Instance.ID})
+		w.some = append(w.some, state.RowRef{Node: live[i].Instance.Node, ServiceID: live[i].Instance.ID})
 	}
 }
 
@@ -171,7 +172,7 @@ func (r reads) Brake(service string) *catalog.Brake {
 // Turn may be asked of instances of a service of which Brake was asked.
 func (r reads) Turn(i *catalog.Instance) *catalog.HealthTransition { return r.snap.Turn(i.Node, i.ID) }
 
-func (r reads) Near(node string) catalog.Near {
+func (r reads) Near(node string) state.Near {
 	n, changed := r.snap.WatchNear(node)
 	r.saw(changed)
 	return n

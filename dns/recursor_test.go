@@ -7,7 +7,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -121,7 +121,7 @@ func TestOverload(t *testing.T) {
 
 func TestRandomStrategy(t *testing.T) {
 	a, b := newUpstream(t, always(t, "0")), newUpstream(t, always(t, "0"))
-	h := forwarder(t, current(catalog.New()), func(c *dns.Config) {
+	h := forwarder(t, current(state.New()), func(c *dns.Config) {
 		withRecursors(a.addr, b.addr)(c)
 		c.RecursorStrategy = dns.Random
 	})
@@ -180,7 +180,7 @@ func TestRecursorReload(t *testing.T) {
 	cfg := dns.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
 	withRecursors(a.addr)(&cfg)
-	s, err := dns.New(cfg, current(catalog.New()), deps())
+	s, err := dns.New(cfg, current(state.New()), deps())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/dns"
 )
 
@@ -29,7 +30,7 @@ func TestInstancesWhoseStatusMayBeOutdated(t *testing.T) {
 			if strings.Contains(tc.cutOff, n) {
 				health.Output = catalog.NoServerOutput
 			}
-			applied(t, s, &catalog.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Checks: []*catalog.Check{health}})
+			applied(t, s, &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Checks: []*catalog.Check{health}})
 			if strings.Contains(tc.critical, n) {
 				statuses(t, s, n+" critical")
 			}

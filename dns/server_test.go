@@ -16,6 +16,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -113,9 +114,9 @@ func TestSockets(t *testing.T) {
 func port(a netip.AddrPort) string { _, p, _ := net.SplitHostPort(a.String()); return p }
 
 func TestPortTaken(t *testing.T) {
-	s, cfg := serve(t, current(catalog.New()), nil)
+	s, cfg := serve(t, current(state.New()), nil)
 	cfg.Addrs = []string{s.Addrs()[0].String()}
-	if _, err := dns.New(cfg, current(catalog.New()), deps()); err == nil || !strings.Contains(err.Error(), cfg.Addrs[0]) {
+	if _, err := dns.New(cfg, current(state.New()), deps()); err == nil || !strings.Contains(err.Error(), cfg.Addrs[0]) {
 		t.Errorf("second server on %s: %v", cfg.Addrs[0], err)
 	}
 }
@@ -255,7 +256,7 @@ func TestTCPLimits(t *testing.T) {
 }
 
 func TestIdle(t *testing.T) {
-	s, _ := serve(t, current(catalog.New()), func(c *dns.Config) { c.Limits.Idle = 20 * time.Millisecond })
+	s, _ := serve(t, current(state.New()), func(c *dns.Config) { c.Limits.Idle = 20 * time.Millisecond })
 	if _, err := nextID(dial(t, s)); !errors.Is(err, io.EOF) {
 		t.Errorf("an idle connection: %v", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 const (
@@ -18,16 +19,16 @@ type serviceTags struct{ sets [tagSets]*tagSet }
 // tagSet is the tags of all instances of a service, healthy or not, folded.
 type tagSet struct {
 	service string
-	moment  catalog.Generation // at which it was last looked whether the service has changed
-	changed <-chan struct{}    // closed when it has
-	many    bool               // more than are kept
+	moment  state.Generation // at which it was last looked whether the service has changed
+	changed <-chan struct{}  // closed when it has
+	many    bool             // more than are kept
 	tags    map[string]struct{}
 	ends    map[string]struct{} // what follows a dot in them: the ancestors of their names
 }
 
 // might reports whether the name of a service with a tag part may exist; see [tagged] for what
 // that means. Both are folded. With false it certainly does not.
-func (t *serviceTags) might(s *catalog.Snapshot, service, tag string) bool {
+func (t *serviceTags) might(s *state.Snapshot, service, tag string) bool {
 	set := t.of(s, service)
 	if set.many || has(set.tags, tag) || has(set.ends, tag) {
 		return true
@@ -46,7 +47,7 @@ func has(set map[string]struct{}, name string) bool {
 }
 
 // of returns the tags of a service.
-func (t *serviceTags) of(s *catalog.Snapshot, service string) *tagSet {
+func (t *serviceTags) of(s *state.Snapshot, service string) *tagSet {
 	at := uint(0)
 	for i := range len(service) {
 		at = 31*at + uint(service[i])
@@ -59,7 +60,7 @@ func (t *serviceTags) of(s *catalog.Snapshot, service string) *tagSet {
 }
 
 // holds reports whether nothing has changed.
-func (t *tagSet) holds(s *catalog.Snapshot) bool {
+func (t *tagSet) holds(s *state.Snapshot) bool {
 	if now := s.Moment(); now != t.moment {
 		select {
 		case <-t.changed:
@@ -71,7 +72,7 @@ func (t *tagSet) holds(s *catalog.Snapshot) bool {
 	return true
 }
 
-func newTagSet(s *catalog.Snapshot, service string) *tagSet {
+func newTagSet(s *state.Snapshot, service string) *tagSet {
 	t := &tagSet{service: service, moment: s.Moment(), changed: s.ServiceMark(service).Changed, tags: map[string]struct{}{}, ends: map[string]struct{}{}}
 	for _, i := range s.InstancesOf(service) {
 		for tag := range marks(i) {

@@ -7,6 +7,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/dns/dnstest"
 )
 
@@ -15,8 +16,8 @@ import (
 func TestTagsComeAndGo(t *testing.T) {
 	s := dnstest.Catalog(t, "node n1 10.0.0.1")
 	d, _ := newDesk(t, live{s}, nil)
-	instance := func(service int, tags ...string) catalog.Command {
-		return &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
+	instance := func(service int, tags ...string) command.Command {
+		return &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 			ID: fmt.Sprint("i", service), Name: fmt.Sprint("s", service), Address: "10.1.0.1", Weights: catalog.DefaultWeights, Tags: tags,
 		}}
 	}
@@ -62,7 +63,7 @@ func TestManyTagsAreNotKept(t *testing.T) {
 		tags = append(tags, fmt.Sprint("t", i))
 	}
 	s := dnstest.Catalog(t, "node n1 10.0.0.1")
-	apply(t, s, &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
+	apply(t, s, &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 		ID: "i", Name: "web", Address: "10.1.0.1", Weights: catalog.DefaultWeights, Tags: tags,
 	}})
 	d, _ := newDesk(t, live{s}, nil)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 	"muster/dns/tsig"
 )
 
@@ -90,7 +90,7 @@ func (h *Handler) special(ctx context.Context, w ResponseWriter, head head, wire
 }
 
 // keyring returns the rows with the keys for a query that may be signed, given what follows its question; nil: there are none.
-func (h *Handler) keyring(head head, rest []byte) *catalog.Snapshot {
+func (h *Handler) keyring(head head, rest []byte) *state.Snapshot {
 	if !head.maySign(rest) {
 		return nil
 	}

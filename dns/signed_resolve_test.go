@@ -7,7 +7,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/command"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -55,7 +55,7 @@ func TestBorrowedSignatures(t *testing.T) {
 	if got := ask("other.service.consul.", mdns.TypeA); got != "SERVFAIL" {
 		t.Errorf("a new name without a server: %s, want SERVFAIL", got)
 	}
-	if _, err := state.Apply(state.Applied()+1, &catalog.Deregister{Node: "n1", ServiceID: "web"}); err != nil {
+	if _, err := state.Apply(state.Applied()+1, &command.Deregister{Node: "n1", ServiceID: "web"}); err != nil {
 		t.Fatal(err)
 	}
 	if got := ask("web.service.consul.", mdns.TypeA); got != "SERVFAIL" {

@@ -9,6 +9,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -37,7 +38,7 @@ func TestDenialsSpareAliases(t *testing.T) {
 // that signatures of services need.
 func TestMadeUpSets(t *testing.T) {
 	state := dnstest.Catalog(t, signedCatalog)
-	if _, err := state.Apply(state.Applied()+1, &catalog.SetPreparedQuery{Query: catalog.PreparedQuery{
+	if _, err := state.Apply(state.Applied()+1, &command.SetPreparedQuery{Query: catalog.PreparedQuery{
 		ID: "11111111-2222-3333-4444-555555555555", Name: "any-", Template: &catalog.QueryTemplate{}, Service: catalog.ServiceQuery{Service: "web"},
 	}}); err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 	"muster/dns"
 	"muster/dns/dnssec"
@@ -20,7 +20,7 @@ import (
 
 // signedView is a catalog whose zones are signed.
 type signedView struct {
-	*catalog.State
+	*state.State
 	signing *dns.Signing
 }
 

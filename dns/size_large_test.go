@@ -8,7 +8,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -113,7 +113,7 @@ func TestLargeOverUDP(t *testing.T) {
 	}
 }
 
-func serverOf(t *testing.T, state *catalog.State, listen string) *dns.Server {
+func serverOf(t *testing.T, state *state.State, listen string) *dns.Server {
 	t.Helper()
 	cfg := dns.DefaultConfig()
 	cfg.Addrs, cfg.NSID = []string{listen}, "me"

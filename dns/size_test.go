@@ -7,14 +7,14 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
 
 // crowd is a catalog with services of the sizes given, whose instances have an IPv4
 // and an IPv6 address each, and a node with much meta.
-func crowd(t testing.TB, sizes ...int) *catalog.State {
+func crowd(t testing.TB, sizes ...int) *state.State {
 	var text strings.Builder
 	text.WriteString("node n 10.0.0.1 meta.long=" + strings.Repeat("x", 700) + "\n")
 	for _, n := range sizes {

@@ -10,6 +10,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -230,7 +231,7 @@ func FuzzRecord(f *testing.F) {
 		"x.x.y. TXT (a\nb)", "A\n", "$TTL 5", "x CAA 0 issue \"c\"", "h SSHFP 1 1 00", "_1._tcp TLSA 3 1 1 00"} {
 		f.Add(s)
 	}
-	state := catalog.New()
+	state := state.New()
 	f.Fuzz(func(t *testing.T, text string) {
 		cfg := dns.DefaultConfig()
 		cfg.AltDomain, cfg.Records = "x.y", []string{text}

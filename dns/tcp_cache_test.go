@@ -13,6 +13,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -141,7 +142,7 @@ func TestPlainOverTCPSeesChanges(t *testing.T) {
 	conn := dial(t, s)
 	for i := range 20 {
 		status := []catalog.Status{catalog.Critical, catalog.Passing}[i%2]
-		if _, err := state.Apply(state.Applied()+1, &catalog.SetStatus{Node: "n1", CheckID: check.ID, Status: status}); err != nil {
+		if _, err := state.Apply(state.Applied()+1, &command.SetStatus{Node: "n1", CheckID: check.ID, Status: status}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := conn.Write(plainFrame(t, uint16(i), "only.service.consul.", mdns.TypeA)); err != nil {

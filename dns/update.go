@@ -14,6 +14,8 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns/tsig"
 	"muster/dns/update"
 	"muster/metrics"
@@ -22,9 +24,9 @@ import (
 // Updater makes dynamic updates on the leader (RFC 2136): it checks the signature, decides by the newest rows, and commits what comes of it.
 type Updater struct {
 	Handler  *Handler
-	Snapshot func() *catalog.Snapshot
+	Snapshot func() *state.Snapshot
 	// Commit writes a command into the log. When it returns, Snapshot shows it.
-	Commit func(context.Context, catalog.Command) (catalog.Result, error)
+	Commit func(context.Context, command.Command) (command.Result, error)
 	Logger *slog.Logger
 	// Metrics counts the updates. Nil: nobody does.
 	Metrics *metrics.Updates
@@ -70,7 +72,7 @@ func (u *Updater) Answer(ctx context.Context, client netip.Addr, wire []byte) (r
 	default:
 		u.Metrics.Answered("made")
 	}
-	if errors.Is(err, catalog.ErrOutcomeUnknown) {
+	if errors.Is(err, command.ErrOutcomeUnknown) {
 		return nil, err
 	}
 	if err != nil {

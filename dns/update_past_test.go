@@ -5,18 +5,20 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
 // TestRepeatedUpdate: the same message again is answered as the first time, and changes nothing.
 func TestRepeatedUpdate(t *testing.T) {
-	state := catalog.New()
+	state := state.New()
 	u, _ := newZoneUpdater(t, state, nil)
 	registry := metrics.New(metrics.Build{})
 	u.Metrics = registry.Updates
-	u.apply(&catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
-	u.apply(&catalog.SetTSIGKey{Key: dynamic.Key{Name: "all", Algorithm: "hmac-sha256", Secret: tsigSecret, Names: []string{"*"}}})
+	u.apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+	u.apply(&command.SetTSIGKey{Key: dynamic.Key{Name: "all", Algorithm: "hmac-sha256", Secret: tsigSecret, Names: []string{"*"}}})
 	first := u.sign("all", "consul.", []string{"a.consul."}, "a.consul. 60 A 192.0.2.5")
 	second := u.sign("all", "consul.", []string{"a.consul."}, "a.consul. 60 A 192.0.2.6")
 	for _, step := range []struct {
@@ -28,9 +30,9 @@ func TestRepeatedUpdate(t *testing.T) {
 		}
 	}
 	records, _ := state.Snapshot().Records("")
-	drop := &catalog.DropRecords{}
+	drop := &command.DropRecords{}
 	for _, r := range records {
-		drop.Records = append(drop.Records, catalog.DroppedRecord{ID: r.ID, ModifyIndex: r.ModifyIndex})
+		drop.Records = append(drop.Records, command.DroppedRecord{ID: r.ID, ModifyIndex: r.ModifyIndex})
 	}
 	u.apply(drop)
 	for _, replayed := range []signed{first, second} {

@@ -13,7 +13,9 @@ import (
 	"pgregory.net/rapid"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -22,22 +24,22 @@ import (
 type zoneUpdater struct {
 	t *testing.T
 	*dns.Updater
-	state *catalog.State
+	state *state.State
 }
 
 var tsigSecret = []byte("0123456789abcdef0123456789abcdef")
 
-func (u *zoneUpdater) apply(c catalog.Command) {
+func (u *zoneUpdater) apply(c command.Command) {
 	u.t.Helper()
 	if _, err := u.state.Apply(u.state.Applied()+1, c); err != nil {
 		u.t.Fatal(err)
 	}
 }
 
-func newZoneUpdater(t *testing.T, state *catalog.State, adjust func(*dns.Config)) (*zoneUpdater, *dns.Handler) {
+func newZoneUpdater(t *testing.T, state *state.State, adjust func(*dns.Config)) (*zoneUpdater, *dns.Handler) {
 	h := handler(t, live{state}, adjust)
 	u := &zoneUpdater{t: t, state: state, Updater: &dns.Updater{Handler: h, Snapshot: state.Snapshot, Logger: slog.New(slog.DiscardHandler)}}
-	u.Commit = func(_ context.Context, c catalog.Command) (catalog.Result, error) {
+	u.Commit = func(_ context.Context, c command.Command) (command.Result, error) {
 		return state.Apply(state.Applied()+1, c)
 	}
 	return u, h
@@ -119,8 +121,8 @@ func TestUpdates(t *testing.T) {
 	if got := u.send("all", "consul.", "a.consul. 60 A 192.0.2.5"); got != "NOTIMP" {
 		t.Errorf("before there is a key: %s", got)
 	}
-	u.apply(&catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
-	u.apply(&catalog.SetTSIGKey{Key: dynamic.Key{Name: "all", Algorithm: "hmac-sha256", Secret: tsigSecret, Names: []string{"*", "@", "10.0.0.0/8", "*.9.10.in-addr.arpa."}}})
+	u.apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+	u.apply(&command.SetTSIGKey{Key: dynamic.Key{Name: "all", Algorithm: "hmac-sha256", Secret: tsigSecret, Names: []string{"*", "@", "10.0.0.0/8", "*.9.10.in-addr.arpa."}}})
 	for _, tt := range []struct{ key, zone, records, want string }{
 		{"", "consul.", "a.consul. 60 A 192.0.2.5", "REFUSED updates have to be signed with a key"},
 		{"other", "consul.", "a.consul. 60 A 192.0.2.5", "NOTAUTH TSIG: BADKEY"},
@@ -164,7 +166,7 @@ func TestUpdates(t *testing.T) {
 	})
 
 	// A service and a node that come later have their names, and the records stay.
-	u.apply(&catalog.Register{Node: catalog.Node{Name: "n2", Address: "10.9.0.1"}, Instance: &catalog.Instance{ID: "ldap", Name: "ldap", Port: 389, Weights: catalog.DefaultWeights}})
+	u.apply(&command.Register{Node: catalog.Node{Name: "n2", Address: "10.9.0.1"}, Instance: &catalog.Instance{ID: "ldap", Name: "ldap", Port: 389, Weights: catalog.DefaultWeights}})
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "_ldap._tcp.consul. SRV", Answer: "_ldap._tcp.consul. SRV 1 1 389 n2.node.dc1.consul.", Extra: "n2.node.dc1.consul. A 10.9.0.1"},
 		{Ask: "1.0.9.10.in-addr.arpa. PTR", Answer: "1.0.9.10.in-addr.arpa. PTR n2.node.dc1.consul."},
@@ -176,12 +178,12 @@ func TestUpdates(t *testing.T) {
 	if w := h.Explain(q).Steps[0].Written; len(w.Records) != 1 || w.HiddenBy != "service ldap" {
 		t.Errorf("why says %+v", w)
 	}
-	u.apply(&catalog.Deregister{Node: "n2"})
+	u.apply(&command.Deregister{Node: "n2"})
 	dnstest.Run(t, h, []dnstest.Case{{Ask: "_ldap._tcp.consul. SRV", Answer: "_ldap._tcp.consul. 60 SRV 1 1 389 a.dhcp.consul.", Extra: "a.dhcp.consul. 60 A 10.9.0.1"}})
 }
 
 // drawWritten writes or removes a record as an update does.
-func drawWritten(t *rapid.T) catalog.Command {
+func drawWritten(t *rapid.T) command.Command {
 	owner, err := dynamic.ParseName(rapid.SampledFrom([]string{
 		"w", "x.w", "@", "_s0._tcp", "fixed", "deep.er", "_acme-challenge.s0.service", "_acme-challenge", "9.0.0.10.in-addr.arpa.", "12.1.0.10.in-addr.arpa.",
 	}).Draw(t, "owner"))
@@ -193,7 +195,7 @@ func drawWritten(t *rapid.T) catalog.Command {
 		id.Type, id.Data = mdns.TypeTXT, []byte("\x02hi")
 	}
 	if rapid.IntRange(0, 2).Draw(t, "gone") == 0 {
-		return &catalog.ChangeRecords{Remove: []dynamic.ID{id}, Checked: true}
+		return &command.ChangeRecords{Remove: []dynamic.ID{id}, Checked: true}
 	}
-	return &catalog.ChangeRecords{Put: []dynamic.Record{{ID: id, TTL: 60, Key: "k", Written: time.Unix(0, 0)}}, Checked: true}
+	return &command.ChangeRecords{Put: []dynamic.Record{{ID: id, TTL: 60, Key: "k", Written: time.Unix(0, 0)}}, Checked: true}
 }

@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 	"muster/dns/update"
 )
 
@@ -15,11 +16,11 @@ type updatedZone struct {
 	*Resolver
 	zone *zone
 	view View
-	rows *catalog.Snapshot
+	rows *state.Snapshot
 }
 
 // updated returns the zone of a zone section, or nil for one that is not ours.
-func (r *Resolver) updated(q dns.Question, v View, rows *catalog.Snapshot) update.Zone {
+func (r *Resolver) updated(q dns.Question, v View, rows *state.Snapshot) update.Zone {
 	labels := splitName(q.Name)
 	z := r.homeOf(labels)
 	if z == nil || len(z.labels) != len(labels) || q.Qclass != dns.ClassINET {

@@ -3,7 +3,7 @@ package dns
 import (
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // Source is where the server gets what it answers from. View is called once per
@@ -13,7 +13,7 @@ type Source interface{ View() View }
 // View is the catalog as an agent knows it at one moment.
 type View struct {
 	// Snapshot may be nil while Ready is false.
-	Snapshot *catalog.Snapshot
+	Snapshot *state.Snapshot
 	// Ready is false until the catalog has been loaded for the first time.
 	Ready bool
 	// Age is the time since the view was last known to be current; 0 on a leader.

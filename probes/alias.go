@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // aliasRetry is how soon an alias check says its status again when nobody took it.
@@ -52,7 +53,7 @@ func followAlias(ctx context.Context, c *check) {
 
 // aliasResult has the target's status whatever the check's token may read, so that a missing permission takes no service out of DNS.
 // The output describes the target only if the token may read it.
-func (c *check) aliasResult(snap *catalog.Snapshot, node string) Result {
+func (c *check) aliasResult(snap *state.Snapshot, node string) Result {
 	cfg := &c.runner.cfg
 	res := aliased(snap, node, cfg.Node, &c.def)
 	if cfg.Visible == nil {
@@ -68,7 +69,7 @@ func (c *check) aliasResult(snap *catalog.Snapshot, node string) Result {
 // aliased is what an alias check on node self sees of its target on node: the worst of
 // the node's own checks and, for an instance, of the instance's. An alias does not see itself,
 // nor other aliases of the node, which might see it in turn and so hold each other critical for ever.
-func aliased(s *catalog.Snapshot, node, self string, def *catalog.CheckDefinition) Result {
+func aliased(s *state.Snapshot, node, self string, def *catalog.CheckDefinition) Result {
 	if s.Node(node) == nil {
 		return Result{catalog.Critical, fmt.Sprintf("there is no node %q", node)}
 	}

@@ -8,15 +8,17 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // world is a catalog that tests write to directly.
 type world struct {
-	*catalog.State
+	*state.State
 	index uint64
 }
 
-func (w *world) apply(t *testing.T, commands ...catalog.Command) {
+func (w *world) apply(t *testing.T, commands ...command.Command) {
 	t.Helper()
 	for _, c := range commands {
 		w.index++
@@ -28,9 +30,9 @@ func (w *world) apply(t *testing.T, commands ...catalog.Command) {
 
 // newWorld has a node n1 with instance web and checks on both, all passing, and a bare node n2.
 func newWorld(t *testing.T) *world {
-	w := &world{State: catalog.New()}
+	w := &world{State: state.New()}
 	w.apply(t,
-		&catalog.Register{
+		&command.Register{
 			Node:     catalog.Node{Name: "n1", Address: "10.0.0.1"},
 			Instance: &catalog.Instance{ID: "web", Name: "web"},
 			Checks: []*catalog.Check{
@@ -39,21 +41,21 @@ func newWorld(t *testing.T) *world {
 				{ID: "port", Name: "Port", Status: catalog.Passing, ServiceID: "web"},
 			},
 		},
-		&catalog.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}})
+		&command.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}})
 	return w
 }
 
-func status(node, check string, s catalog.Status) catalog.Command {
-	return &catalog.SetStatus{Node: node, CheckID: check, Status: s, Output: "says so"}
+func status(node, check string, s catalog.Status) command.Command {
+	return &command.SetStatus{Node: node, CheckID: check, Status: s, Output: "says so"}
 }
 
-func add(service string, c catalog.Check) catalog.Command {
+func add(service string, c catalog.Check) command.Command {
 	c.ServiceID = service
-	return &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{&c}}
+	return &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{&c}}
 }
 
 func TestAliased(t *testing.T) {
-	type cmds = []catalog.Command
+	type cmds = []command.Command
 	for _, c := range []struct {
 		name          string
 		first         cmds
@@ -94,7 +96,7 @@ func TestAliasReactsAtOnce(t *testing.T) {
 		r.Reconcile([]catalog.CheckDefinition{{ID: "a", AliasService: "web"}}, nil)
 		began := time.Now()
 		for _, step := range []struct {
-			do   catalog.Command
+			do   command.Command
 			want string
 		}{
 			{status("n2", "none", catalog.Passing), "passing"}, // fails; only the first look is heard
@@ -103,9 +105,9 @@ func TestAliasReactsAtOnce(t *testing.T) {
 			{status("n1", "http", catalog.Passing), "critical"},                                 // now by the other check
 			{status("n1", "port", catalog.Warning), "warning"},
 			{status("n1", "port", catalog.Passing), "passing"},
-			{&catalog.Deregister{Node: "n1", ServiceID: "web"}, "critical"},
-			{&catalog.Deregister{Node: "n1"}, "critical"},
-			{&catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}}, "passing"},
+			{&command.Deregister{Node: "n1", ServiceID: "web"}, "critical"},
+			{&command.Deregister{Node: "n1"}, "critical"},
+			{&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}}, "passing"},
 		} {
 			w.index++
 			w.Apply(w.index, step.do)

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -67,13 +68,13 @@ func (o *owner) statuses() string {
 }
 
 // newRunner returns a Runner that ends with the test. state may be nil.
-func newRunner(t *testing.T, o *owner, state *catalog.State, change func(*Config)) *Runner {
+func newRunner(t *testing.T, o *owner, st *state.State, change func(*Config)) *Runner {
 	t.Helper()
-	if state == nil {
-		state = catalog.New()
+	if st == nil {
+		st = state.New()
 	}
 	cfg := Config{
-		Report: o.report, Snapshot: state.Snapshot, Node: "n1",
+		Report: o.report, Snapshot: st.Snapshot, Node: "n1",
 		Logger:  slog.New(slog.DiscardHandler),
 		Metrics: metrics.New(metrics.Build{}).Checks,
 	}

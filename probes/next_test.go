@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 func TestNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		o := &owner{}
-		r := newRunner(t, o, catalog.New(), func(cfg *Config) { cfg.FirstWithin = time.Millisecond })
+		r := newRunner(t, o, state.New(), func(cfg *Config) { cfg.FirstWithin = time.Millisecond })
 		r.pretend(scripted("P"))
 		next := func(what, id string, want time.Duration) {
 			t.Helper()

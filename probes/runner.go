@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -23,9 +24,9 @@ type Config struct {
 	Report func(checkID string, s catalog.Status, output string, seen time.Time) error
 	// Snapshot returns the catalog as it is now. A mark of an earlier snapshot must be
 	// closed whenever a later one differs.
-	Snapshot func() *catalog.Snapshot
+	Snapshot func() *state.Snapshot
 	// Visible returns the part of a snapshot that the token of a check may read. A nil func: all of it.
-	Visible func(snap *catalog.Snapshot, checkID string) *catalog.Snapshot
+	Visible func(snap *state.Snapshot, checkID string) *state.Snapshot
 	// Current is closed once Snapshot shows the catalog as it is, not as it was before the agent
 	// started. Aliases wait for it. Nil: it always does.
 	Current <-chan struct{}

@@ -6,13 +6,14 @@ import (
 	"path/filepath"
 	"testing"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestSaveReplacesWholeOrNotAtAll(t *testing.T) {
 	s := sample(t)
 	old := archived(t, s)
-	apply(t, s, &catalog.SetKey{Key: []byte("new")})
+	apply(t, s, &command.SetKey{Key: []byte("new")})
 	fresh := archived(t, s)
 	path := filepath.Join(t.TempDir(), "a.snap")
 	for _, tc := range []struct {
@@ -45,11 +46,11 @@ func TestSaveReplacesWholeOrNotAtAll(t *testing.T) {
 // A backup is not replaced by one that has less, such as that of a cluster which was built anew.
 func TestSaveKeepsWhatTheNewOneLacks(t *testing.T) {
 	full := sample(t)
-	apply(t, full, &catalog.SetKey{Key: []byte("new")})
-	emptied := catalog.New()
+	apply(t, full, &command.SetKey{Key: []byte("new")})
+	emptied := state.New()
 	emptied.Advance(1000)
 	for what, tc := range map[string]struct {
-		old, fresh *catalog.State
+		old, fresh *state.State
 		kept       bool
 	}{
 		"newer":       {sample(t), full, false},

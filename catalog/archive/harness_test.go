@@ -9,21 +9,23 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 var about = About{Term: 3, Created: time.Date(2026, 11, 23, 9, 30, 0, 0, time.FixedZone("", 3600)), Datacenter: "dc1", Node: "n1", Build: "1.2.3"}
 
 // sample returns a state with a few rows of every kind that people put there.
-func sample(t testing.TB) *catalog.State {
+func sample(t testing.TB) *state.State {
 	t.Helper()
-	s := catalog.New()
-	var commands []catalog.Command
+	s := state.New()
+	var commands []command.Command
 	for i := range 3 {
-		commands = append(commands, &catalog.Register{
+		commands = append(commands, &command.Register{
 			Node:     catalog.Node{Name: fmt.Sprintf("n%d", i), Address: fmt.Sprintf("10.0.0.%d", i+1), Datacenter: "dc1"},
 			Instance: &catalog.Instance{ID: "web", Name: "web", Port: 80, Weights: catalog.DefaultWeights},
 			Checks:   []*catalog.Check{{ID: "c", ServiceID: "web", Status: catalog.Passing}},
-		}, &catalog.SetKey{Key: []byte{'k', 0xff, byte(i)}, Value: bytes.Repeat([]byte{byte(i)}, 50)})
+		}, &command.SetKey{Key: []byte{'k', 0xff, byte(i)}, Value: bytes.Repeat([]byte{byte(i)}, 50)})
 	}
 	for _, c := range commands {
 		apply(t, s, c)
@@ -32,7 +34,7 @@ func sample(t testing.TB) *catalog.State {
 }
 
 // apply applies a command at the next index.
-func apply(t testing.TB, s *catalog.State, c catalog.Command) {
+func apply(t testing.TB, s *state.State, c command.Command) {
 	t.Helper()
 	if _, err := s.Apply(s.Applied()+1, c); err != nil {
 		t.Fatal(err)
@@ -40,7 +42,7 @@ func apply(t testing.TB, s *catalog.State, c catalog.Command) {
 }
 
 // persisted is a state as its own package writes it.
-func persisted(t testing.TB, s *catalog.State) []byte {
+func persisted(t testing.TB, s *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := s.Snapshot().Persist(&b); err != nil {
@@ -50,7 +52,7 @@ func persisted(t testing.TB, s *catalog.State) []byte {
 }
 
 // archived is the archive of a state.
-func archived(t testing.TB, s *catalog.State) []byte {
+func archived(t testing.TB, s *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if _, err := Write(&b, s.Snapshot(), about); err != nil {

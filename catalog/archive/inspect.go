@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // Inspection is what a snapshot consists of.
@@ -32,9 +32,9 @@ type KeyGroups struct {
 // Inspect verifies an archive and says what it consists of.
 func Inspect(r io.Reader, groups KeyGroups) (Inspection, error) {
 	kinds, keys := sizes{}, sizes{}
-	m, err := Verify(r, func(row catalog.Row) {
+	m, err := Verify(r, func(row state.Row) {
 		kinds.add(row.Kind.String(), row.Bytes)
-		if groups.Depth > 0 && row.Kind == catalog.RowKey && strings.HasPrefix(row.Key(), groups.Prefix) {
+		if groups.Depth > 0 && row.Kind == state.RowKey && strings.HasPrefix(row.Key(), groups.Prefix) {
 			keys.add(firstElements(row.Key(), groups.Depth), row.Bytes)
 		}
 	})

@@ -5,13 +5,14 @@ import (
 	"maps"
 	"testing"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestInspect(t *testing.T) {
-	s := catalog.New()
+	s := state.New()
 	for _, key := range []string{"web/a/1", "web/a/2", "web/b", "/x", "top", "\xff/y"} {
-		apply(t, s, &catalog.SetKey{Key: []byte(key), Value: []byte("value")})
+		apply(t, s, &command.SetKey{Key: []byte(key), Value: []byte("value")})
 	}
 	data := archived(t, s)
 	counts := func(list []Rows) (out map[string]int, total int64) {

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/state"
 )
 
 // KeeperConfig says which snapshots a Keeper makes, and where. All fields are needed.
@@ -24,7 +24,7 @@ type KeeperConfig struct {
 	// Retain is how many snapshots are kept, at least 1; older ones are deleted.
 	Retain int
 	// Snapshot returns the state.
-	Snapshot func() *catalog.Snapshot
+	Snapshot func() *state.Snapshot
 	// Leading reports whether this agent leads. Those that do not make no snapshots.
 	Leading func() bool
 	// About is what the state does not know of itself. Created is filled in.

@@ -16,15 +16,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/state"
 )
 
 // keeping is a keeper under test, in time that costs nothing.
 type keeping struct {
 	*testing.T
 	dir     string
-	state   *catalog.State
+	state   *state.State
 	leading atomic.Bool
 	failing atomic.Bool
 	retain  int
@@ -100,7 +101,7 @@ func inBubble(t *testing.T, test func(k *keeping)) {
 	})
 }
 
-func (k *keeping) change() { apply(k, k.state, &catalog.SetKey{Key: []byte("key")}) }
+func (k *keeping) change() { apply(k, k.state, &command.SetKey{Key: []byte("key")}) }
 
 func TestKeeperKeepsTheNewest(t *testing.T) {
 	inBubble(t, func(k *keeping) {
@@ -139,7 +140,7 @@ func TestKeeperOfAnEmptyCluster(t *testing.T) {
 		k.change()
 		k.expect("the second", time.Hour, "muster-7-20000101T010000Z.snap", "muster-8-20000101T020000Z.snap")
 		k.stop()
-		k.state = catalog.New()
+		k.state = state.New()
 		k.run()
 		for range 3 {
 			k.state.Advance(k.state.Applied() + 1)

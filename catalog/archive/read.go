@@ -9,18 +9,18 @@ import (
 	"fmt"
 	"io"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // Verify reads a whole archive and decodes all of its state. A nil error means that
 // the state can be restored, and that the Meta is true. visit, if not nil, sees every
 // row on the way, also of an archive that turns out to be refused in the end.
-func Verify(r io.Reader, visit func(catalog.Row)) (Meta, error) {
-	m, state, err := Open(r)
+func Verify(r io.Reader, visit func(state.Row)) (Meta, error) {
+	m, st, err := Open(r)
 	if err != nil {
 		return Meta{}, err
 	}
-	content, err := catalog.Inspect(state, visit)
+	content, err := state.Inspect(st, visit)
 	switch {
 	case err != nil:
 		return Meta{}, fmt.Errorf("read snapshot: %w", err)

@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // refused checks that nothing gets through, neither for Verify nor for a state that restores at once.
@@ -262,7 +262,7 @@ func FuzzVerify(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := catalog.New()
+		s := state.New()
 		if err := s.Restore(stream); err != nil || s.Applied() != m.Index || s.Snapshot().Counts() != m.Counts {
 			t.Fatalf("%v: restored to %d of %+v", err, s.Applied(), m)
 		}

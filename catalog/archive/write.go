@@ -11,13 +11,13 @@ import (
 	"hash"
 	"io"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // Write writes a snapshot as an archive and returns what it says of itself. It
 // holds no more than one row in memory: a first pass over the rows counts and sums them,
 // because their size stands before them, a second one writes them.
-func Write(w io.Writer, s *catalog.Snapshot, about About) (Meta, error) {
+func Write(w io.Writer, s *state.Snapshot, about About) (Meta, error) {
 	first := newTally(io.Discard)
 	if err := s.Persist(first); err != nil {
 		return Meta{}, fmt.Errorf("write snapshot: %w", err)
@@ -30,7 +30,7 @@ func Write(w io.Writer, s *catalog.Snapshot, about About) (Meta, error) {
 	return m, nil
 }
 
-func write(w io.Writer, s *catalog.Snapshot, m Meta, first *tally) error {
+func write(w io.Writer, s *state.Snapshot, m Meta, first *tally) error {
 	if m.StateBytes > MaxStateBytes {
 		return fmt.Errorf("the state has %d bytes, the limit is %d", m.StateBytes, int64(MaxStateBytes))
 	}

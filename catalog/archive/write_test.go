@@ -8,34 +8,34 @@ import (
 	"path/filepath"
 	"testing"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 func TestRoundTrip(t *testing.T) {
-	for name, state := range map[string]*catalog.State{"empty": catalog.New(), "filled": sample(t)} {
+	for name, st := range map[string]*state.State{"empty": state.New(), "filled": sample(t)} {
 		var b bytes.Buffer
-		wrote, err := Write(&b, state.Snapshot(), about)
+		wrote, err := Write(&b, st.Snapshot(), about)
 		if err != nil {
 			t.Fatal(err)
 		}
 		data := b.Bytes()
 		rows := 0
-		m, err := Verify(bytes.NewReader(data), func(catalog.Row) { rows++ })
+		m, err := Verify(bytes.NewReader(data), func(state.Row) { rows++ })
 		if err != nil || m != wrote {
 			t.Errorf("%s: %v, read %+v, wrote %+v", name, err, m, wrote)
 		}
-		if !m.Created.Equal(about.Created) || m.Index != state.Applied() || m.Counts != state.Snapshot().Counts() || m.Term != 3 || m.Datacenter != "dc1" {
+		if !m.Created.Equal(about.Created) || m.Index != st.Applied() || m.Counts != st.Snapshot().Counts() || m.Term != 3 || m.Datacenter != "dc1" {
 			t.Errorf("%s: %+v", name, m)
 		}
 		if c := m.Counts; rows < c.Nodes+c.Instances+c.Checks+c.Keys {
 			t.Errorf("%s: %d rows were shown of %+v", name, rows, c)
 		}
-		again := catalog.New()
+		again := state.New()
 		_, stream, err := Open(bytes.NewReader(data))
 		if err == nil {
 			err = again.Restore(stream)
 		}
-		if err != nil || !bytes.Equal(persisted(t, again), persisted(t, state)) || again.Applied() != state.Applied() {
+		if err != nil || !bytes.Equal(persisted(t, again), persisted(t, st)) || again.Applied() != st.Applied() {
 			t.Errorf("%s: %v, restored to another state", name, err)
 		}
 	}

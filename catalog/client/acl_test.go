@@ -3,8 +3,8 @@ package client
 import (
 	"testing"
 
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 	"muster/catalog/httpapi"
 )
 
@@ -18,7 +18,7 @@ func TestACL(t *testing.T) {
 		}
 	})
 	ctx := t.Context()
-	if _, err := a.Apply(ctx, &catalog.SetLevel{Level: 2}); err != nil {
+	if _, err := a.Apply(ctx, &command.SetLevel{Level: 2}); err != nil {
 		t.Fatal(err)
 	}
 	as := func(secret string) *Client {

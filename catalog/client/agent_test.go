@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // The client and the server understand each other.
@@ -66,7 +67,7 @@ func TestAgainstServerCatalog(t *testing.T) {
 	a := newAgent(t, nil)
 	c, ctx := a.client(), t.Context()
 	for i, node := range []string{"n1", "n2"} {
-		a.apply(&catalog.Register{
+		a.apply(&command.Register{
 			Node:     catalog.Node{Name: node, Address: fmt.Sprintf("10.0.0.%d", i+1), Datacenter: "dc1", Meta: map[string]string{"rack": node}},
 			Instance: &catalog.Instance{ID: "w/1", Name: "web", Tags: []string{node}, Port: 80},
 		})

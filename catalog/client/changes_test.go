@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // errEnough ends a stream that has told what a test wants to know.
@@ -69,13 +70,13 @@ func TestChangesOfAnotherCatalog(t *testing.T) {
 	a := newAgent(t, nil)
 	a.apply(register("n1", "web", catalog.Passing), register("n2", "web", catalog.Passing))
 	ours, other := catalog.Lineage{1}, catalog.Lineage{2}
-	a.apply(&catalog.SetLineage{Lineage: ours})
+	a.apply(&command.SetLineage{Lineage: ours})
 	var at Place
 	_, _ = followed(t, a.client(), Place{}, func(m Change) bool { at = m.At; return true })
 	if at.Lineage != ours.String() {
 		t.Errorf("begins at %+v", at)
 	}
-	a.apply(&catalog.Deregister{Node: "n2"})
+	a.apply(&command.Deregister{Node: "n2"})
 	for _, tt := range []struct{ lineage, want string }{
 		{ours.String(), "change"}, {"", "change"}, {other.String(), "reset"},
 	} {

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/httpapi"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -21,14 +23,14 @@ const patience = 20 * time.Second
 type agent struct {
 	*httpapi.Server
 	t     *testing.T
-	state *catalog.State
+	state *state.State
 	index atomic.Uint64
 }
 
 // newAgent serves the API on loopback. adjust may change what it is made of.
 func newAgent(t *testing.T, adjust func(*httpapi.Deps)) *agent {
 	t.Helper()
-	a := &agent{t: t, state: catalog.New()}
+	a := &agent{t: t, state: state.New()}
 	registry := metrics.New(metrics.Build{})
 	deps := httpapi.Deps{
 		State: a.state, Consensus: a, Ready: func() bool { return true },
@@ -52,7 +54,7 @@ func newAgent(t *testing.T, adjust func(*httpapi.Deps)) *agent {
 }
 
 // Apply implements httpapi.Consensus. Each command is committed at once, at an index of its own.
-func (a *agent) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (a *agent) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	return a.state.Apply(a.index.Add(1), c)
 }
 
@@ -68,7 +70,7 @@ func (a *agent) Leader() string { return "127.0.0.1:8300" }
 func (a *agent) Peers() []string { return nil }
 
 // apply commits commands that must succeed.
-func (a *agent) apply(commands ...catalog.Command) {
+func (a *agent) apply(commands ...command.Command) {
 	a.t.Helper()
 	for _, c := range commands {
 		if _, err := a.Apply(a.t.Context(), c); err != nil {
@@ -78,8 +80,8 @@ func (a *agent) apply(commands ...catalog.Command) {
 }
 
 // register is a command that adds an instance with a check. The service's name is the id of both.
-func register(node, service string, status catalog.Status) *catalog.Register {
-	return &catalog.Register{
+func register(node, service string, status catalog.Status) *command.Register {
+	return &command.Register{
 		Node:     catalog.Node{Name: node, Address: "10.0.0.1"},
 		Instance: &catalog.Instance{ID: service, Name: service},
 		Checks:   []*catalog.Check{{ID: service, ServiceID: service, Status: status}},

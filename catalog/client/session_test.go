@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // A session that the client makes locks keys, and deletes them when it ends.
 func TestSession(t *testing.T) {
 	a := newAgent(t, nil)
-	a.apply(&catalog.Register{
+	a.apply(&command.Register{
 		Node:   catalog.Node{Name: "n1", Address: "10.0.0.1"},
 		Checks: []*catalog.Check{{ID: "serfHealth", Status: catalog.Passing}},
 	})

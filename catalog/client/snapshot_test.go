@@ -10,14 +10,15 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/archive"
+	"muster/catalog/command"
 	"muster/catalog/httpapi"
+	"muster/catalog/state"
 )
 
 // snapshots restores into the state of an agent.
 type snapshots struct {
-	*catalog.State
+	*state.State
 	dir string
 }
 
@@ -32,8 +33,8 @@ func (broken) Read([]byte) (int, error) { return 0, errors.New("connection reset
 
 func TestSnapshots(t *testing.T) {
 	s := snapshots{dir: t.TempDir()}
-	a := newAgent(t, func(d *httpapi.Deps) { s.State = d.State.(*catalog.State); d.Snapshots = s })
-	a.apply(&catalog.SetKey{Key: []byte("k"), Value: []byte("before")})
+	a := newAgent(t, func(d *httpapi.Deps) { s.State = d.State.(*state.State); d.Snapshots = s })
+	a.apply(&command.SetKey{Key: []byte("k"), Value: []byte("before")})
 	c, ctx := a.client(), t.Context()
 	body, err := c.SaveSnapshot(ctx, Query{Stale: true})
 	if err != nil {
@@ -46,7 +47,7 @@ func TestSnapshots(t *testing.T) {
 	if err := body.Close(); err != nil {
 		t.Error(err)
 	}
-	a.apply(&catalog.SetKey{Key: []byte("k"), Value: []byte("after")})
+	a.apply(&command.SetKey{Key: []byte("k"), Value: []byte("after")})
 	if _, err := c.RestoreSnapshot(ctx, bytes.NewReader(data), int64(len(data)), ""); err != nil {
 		t.Fatal(err)
 	}

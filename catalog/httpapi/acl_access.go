@@ -7,15 +7,17 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // aclFinder answers a read of ACLs for a caller who may read them.
-type aclFinder func(r *request, snap *catalog.Snapshot, who acl.Caller) (found, error)
+type aclFinder func(r *request, snap *state.Snapshot, who acl.Caller) (found, error)
 
 // readACL serves a read.
 func (s *Server) readACL(find aclFinder) handler {
 	return func(r *request) (answer, error) {
-		a, err := s.read(r, func(snap *catalog.Snapshot) (found, error) { return find(r, snap, r.who.Caller) })
+		a, err := s.read(r, func(snap *state.Snapshot) (found, error) { return find(r, snap, r.who.Caller) })
 		return a, failedACL(err)
 	}
 }
@@ -44,7 +46,7 @@ func (s *Server) writeACL(draft aclDraft) handler {
 
 // currentACL returns the state with all that was written before the request. The policy that a new token names may have been made a moment
 // ago, by way of another server.
-func (s *Server) currentACL(r *request) (*catalog.Snapshot, error) {
+func (s *Server) currentACL(r *request) (*state.Snapshot, error) {
 	if _, err := s.freshen(r.Context(), catalog.Default); err != nil {
 		return nil, err
 	}
@@ -52,11 +54,11 @@ func (s *Server) currentACL(r *request) (*catalog.Snapshot, error) {
 }
 
 // changeACL commits a change and returns the state that has it.
-func (s *Server) changeACL(r *request, c acl.Change) (*catalog.Snapshot, error) {
+func (s *Server) changeACL(r *request, c acl.Change) (*state.Snapshot, error) {
 	if err := s.takesACL(); err != nil {
 		return nil, err
 	}
-	if _, err := s.apply(r, &catalog.ChangeACL{Change: c}); err != nil {
+	if _, err := s.apply(r, &command.ChangeACL{Change: c}); err != nil {
 		return nil, err
 	}
 	return s.currentACL(r)

@@ -1,11 +1,11 @@
 package httpapi
 
 import (
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
-func listRoles(r *request, snap *catalog.Snapshot, _ acl.Caller) (found, error) {
+func listRoles(r *request, snap *state.Snapshot, _ acl.Caller) (found, error) {
 	list := []acl.Role{}
 	for role := range snap.ACL().Roles(r.query.Get("policy")) {
 		list = append(list, role)
@@ -13,10 +13,10 @@ func listRoles(r *request, snap *catalog.Snapshot, _ acl.Caller) (found, error) 
 	return found{value: list, mark: snap.RolesMark()}, nil
 }
 
-func readRole(r *request, snap *catalog.Snapshot, _ acl.Caller) (found, error) {
+func readRole(r *request, snap *state.Snapshot, _ acl.Caller) (found, error) {
 	return foundBy(r, "id", snap.ACL().Role, snap.RolesMark(), acl.ErrNoRole)
 }
 
-func readRoleNamed(r *request, snap *catalog.Snapshot, _ acl.Caller) (found, error) {
+func readRoleNamed(r *request, snap *state.Snapshot, _ acl.Caller) (found, error) {
 	return foundBy(r, "name", snap.ACL().RoleNamed, snap.RolesMark(), acl.ErrNoRole)
 }

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 )
 
 // aclFixture is a server with ACLs on, and tokens by name: "manager" may do everything, "reader" has acl:read, "nobody" nothing.
@@ -29,7 +29,7 @@ func newACLFixture(t *testing.T) *aclFixture {
 	a := &aclFixture{config: acl.DefaultConfig(), tokens: map[string]acl.Token{}, set: map[string]string{}, resetFile: filepath.Join(t.TempDir(), "acl-bootstrap-reset")}
 	a.config.DefaultPolicy = "deny"
 	a.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL = a.deps() })
-	if _, err := a.consensus.Apply(t.Context(), &catalog.SetLevel{Level: 2}); err != nil {
+	if _, err := a.consensus.Apply(t.Context(), &command.SetLevel{Level: 2}); err != nil {
 		t.Fatal(err)
 	}
 	return a

@@ -5,10 +5,11 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
 // listTemplates answers with an object: names and templates.
-func listTemplates(*request, *catalog.Snapshot, acl.Caller) (found, error) {
+func listTemplates(*request, *state.Snapshot, acl.Caller) (found, error) {
 	byName := map[string]acl.Template{}
 	for _, t := range acl.Templates() {
 		byName[t.TemplateName] = t
@@ -16,7 +17,7 @@ func listTemplates(*request, *catalog.Snapshot, acl.Caller) (found, error) {
 	return found{value: byName}, nil
 }
 
-func readTemplate(r *request, _ *catalog.Snapshot, _ acl.Caller) (found, error) {
+func readTemplate(r *request, _ *state.Snapshot, _ acl.Caller) (found, error) {
 	name, err := r.name("name")
 	if err != nil {
 		return found{}, err
@@ -29,7 +30,7 @@ func readTemplate(r *request, _ *catalog.Snapshot, _ acl.Caller) (found, error) 
 }
 
 // previewTemplate answers with the policy that a template makes of the variables in the body.
-func previewTemplate(r *request, _ *catalog.Snapshot, _ acl.Caller) (found, error) {
+func previewTemplate(r *request, _ *state.Snapshot, _ acl.Caller) (found, error) {
 	name, err := r.name("name")
 	if err != nil {
 		return found{}, err
@@ -45,7 +46,7 @@ func previewTemplate(r *request, _ *catalog.Snapshot, _ acl.Caller) (found, erro
 }
 
 // listNothing answers for logins, of which there are none.
-func listNothing(*request, *catalog.Snapshot, acl.Caller) (found, error) {
+func listNothing(*request, *state.Snapshot, acl.Caller) (found, error) {
 	return found{value: []struct{}{}}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
 // tokenFor returns a token as a caller may see it.
@@ -16,7 +17,7 @@ func tokenFor(who acl.Caller, t acl.Token) acl.Token {
 	return t
 }
 
-func listTokens(r *request, snap *catalog.Snapshot, who acl.Caller) (found, error) {
+func listTokens(r *request, snap *state.Snapshot, who acl.Caller) (found, error) {
 	now, list := time.Now(), []acl.Token{}
 	filter, method := acl.TokenFilter{Policy: r.query.Get("policy"), Role: r.query.Get("role"), Service: r.query.Get("servicename")}, r.query.Get("authmethod")
 	given := slices.DeleteFunc([]string{filter.Policy, filter.Role, filter.Service, method}, func(s string) bool { return s == "" })
@@ -33,7 +34,7 @@ func listTokens(r *request, snap *catalog.Snapshot, who acl.Caller) (found, erro
 	return found{value: list, mark: snap.TokensMark()}, nil
 }
 
-func (s *Server) readToken(r *request, snap *catalog.Snapshot, who acl.Caller) (found, error) {
+func (s *Server) readToken(r *request, snap *state.Snapshot, who acl.Caller) (found, error) {
 	accessor, err := r.name("accessor")
 	if err != nil {
 		return found{}, err
@@ -42,7 +43,7 @@ func (s *Server) readToken(r *request, snap *catalog.Snapshot, who acl.Caller) (
 }
 
 // readOwnToken shows the token of the request, with its secret. The anonymous token is nobody's own.
-func (s *Server) readOwnToken(r *request, snap *catalog.Snapshot, who acl.Caller) (found, error) {
+func (s *Server) readOwnToken(r *request, snap *state.Snapshot, who acl.Caller) (found, error) {
 	if r.who.secret == "" {
 		return found{}, acl.ErrNoToken
 	}
@@ -50,7 +51,7 @@ func (s *Server) readOwnToken(r *request, snap *catalog.Snapshot, who acl.Caller
 }
 
 // foundToken returns a token, with ?expanded all that decides what it may do.
-func (s *Server) foundToken(r *request, snap *catalog.Snapshot, who acl.Caller, accessor string) (found, error) {
+func (s *Server) foundToken(r *request, snap *state.Snapshot, who acl.Caller, accessor string) (found, error) {
 	t, known := snap.ACL().Token(accessor)
 	if !known || t.Expired(time.Now()) {
 		return found{}, acl.ErrNoToken

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // errBehind is what a forwarder says when its agent's state does not get on.
@@ -73,7 +74,7 @@ func TestBlockingReadFallsBehind(t *testing.T) {
 	f.put("/v1/kv/a", "old")
 	out := f.blocked(t.Context(), "/v1/kv/a?index=1&wait=1m")
 	f.consensus.fail(errBehind)
-	if _, err := f.state.Apply(2, &catalog.SetKey{Key: []byte("a")}); err != nil {
+	if _, err := f.state.Apply(2, &command.SetKey{Key: []byte("a")}); err != nil {
 		t.Fatal(err)
 	}
 	r := await(t, "passed on", out)

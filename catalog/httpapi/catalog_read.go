@@ -5,6 +5,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/httpapi/filter"
+	"muster/catalog/state"
 )
 
 func (s *Server) catalogRoutes() []route {
@@ -35,7 +36,7 @@ func (s *Server) catalogNodes(r *request) (answer, error) {
 		return answer{}, err
 	}
 	meta, near := r.nodeMeta(), s.near(r)
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		rows, mark := snap.Nodes()
 		nodes := []*Node{}
 		for _, n := range rows {
@@ -58,7 +59,7 @@ func (s *Server) catalogServices(r *request) (answer, error) {
 	}
 	meta := r.nodeMeta()
 	if keep == nil && meta == nil {
-		return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+		return s.read(r, func(snap *state.Snapshot) (found, error) {
 			services, mark := snap.Services()
 			for name, tags := range services {
 				services[name] = nonNil(tags)
@@ -66,7 +67,7 @@ func (s *Server) catalogServices(r *request) (answer, error) {
 			return found{value: services, mark: mark}, nil
 		})
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		_, nodes := snap.Nodes()
 		f := found{mark: snap.InstancesMark(), also: nodes}
 		rows := []*CatalogService{}
@@ -103,7 +104,7 @@ func (s *Server) catalogService(r *request) (answer, error) {
 		return answer{}, err
 	}
 	tags, meta, near := r.query["tag"], r.nodeMeta(), s.near(r)
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		rows := []*CatalogService{}
 		for _, i := range snap.InstancesOf(service) {
 			if n := snap.Node(i.Node); hasTags(i, tags) && hasMeta(n, meta) {
@@ -159,7 +160,7 @@ func (s *Server) readNode(r *request, shape func(*Node, []*NodeService) any) (an
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		var node *Node
 		if n := snap.Node(name); n != nil {
 			node = shapeNode(n)

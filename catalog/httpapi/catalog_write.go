@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // registerBody is the body of catalog/register.
@@ -87,11 +88,11 @@ func (s *Server) register(r *request) (answer, error) {
 }
 
 // command checks the body and turns it into a command.
-func (b *registerBody) command(datacenter string) (*catalog.Register, error) {
+func (b *registerBody) command(datacenter string) (*command.Register, error) {
 	if err := b.validNode(); err != nil {
 		return nil, err
 	}
-	c := &catalog.Register{
+	c := &command.Register{
 		Node: catalog.Node{
 			ID: b.ID, Name: b.Node, Address: b.Address, Datacenter: datacenter,
 			TaggedAddresses: b.TaggedAddresses, Meta: b.NodeMeta, Locality: b.Locality,
@@ -252,5 +253,5 @@ func (s *Server) deregister(r *request) (answer, error) {
 			return answer{}, err
 		}
 	}
-	return s.decide(r, &catalog.Deregister{Node: body.Node, ServiceID: body.ServiceID, CheckID: body.CheckID})
+	return s.decide(r, &command.Deregister{Node: body.Node, ServiceID: body.ServiceID, CheckID: body.CheckID})
 }

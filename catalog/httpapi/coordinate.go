@@ -5,6 +5,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // CoordinateEntry is where a node, or with the WAN's coordinates a server, is.
@@ -49,7 +51,7 @@ func shapeCoordinate(c *catalog.NodeCoordinate) CoordinateEntry {
 
 // coordinateNodes lists where the nodes of this datacenter are.
 func (s *Server) coordinateNodes(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		rows, mark := snap.Coordinates()
 		if r.query.Get("segment") != "" { // there are no others than that without a name
 			rows = nil
@@ -64,7 +66,7 @@ func (s *Server) coordinateNode(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		if err := r.may(acl.Node, acl.Read, node); err != nil {
 			return found{}, err
 		}
@@ -116,7 +118,7 @@ func (s *Server) coordinateUpdate(r *request) (answer, error) {
 		return answer{}, err
 	}
 	update := catalog.NodeCoordinate{Node: body.Node, Coord: *body.Coord}
-	if _, err := s.apply(r, &catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{update}}); err != nil {
+	if _, err := s.apply(r, &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{update}}); err != nil {
 		return answer{}, err
 	}
 	return answer{}, nil

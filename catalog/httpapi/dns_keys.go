@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 // DNSKey is a key for dynamic updates of the DNS zones and for copies of them.
@@ -25,7 +27,7 @@ type DNSKey struct {
 	CreateIndex, ModifyIndex uint64
 }
 
-func shapeDNSKey(snap *catalog.Snapshot, k *dynamic.Key) DNSKey {
+func shapeDNSKey(snap *state.Snapshot, k *dynamic.Key) DNSKey {
 	out := DNSKey{
 		Name: k.Name, Algorithm: k.Algorithm, Transfer: k.Transfer, Names: append([]string{}, k.Names...), Records: snap.RecordUsage(k.Name).Records,
 		CreateIndex: k.CreateIndex, ModifyIndex: k.ModifyIndex,
@@ -37,7 +39,7 @@ func shapeDNSKey(snap *catalog.Snapshot, k *dynamic.Key) DNSKey {
 }
 
 func (s *Server) listDNSKeys(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		keys, mark := snap.TSIGKeys()
 		out := make([]DNSKey, len(keys))
 		for i, k := range keys {
@@ -85,7 +87,7 @@ func (s *Server) setDNSKey(r *request) (answer, error) {
 			return answer{}, catalog.Errorf(catalog.Invalid, "%w", err)
 		}
 	}
-	if err := s.changeDNS(r, &catalog.SetTSIGKey{Key: k, Update: update}); err != nil {
+	if err := s.changeDNS(r, &command.SetTSIGKey{Key: k, Update: update}); err != nil {
 		return answer{}, err
 	}
 	snap := s.deps.State.Snapshot()
@@ -106,7 +108,7 @@ func (s *Server) deleteDNSKey(r *request) (answer, error) {
 	}
 	name = dynamic.KeyName(name)
 	left := s.deps.State.Snapshot().RecordUsage(name).Records
-	if err := s.changeDNS(r, &catalog.DeleteTSIGKey{Name: name}); err != nil {
+	if err := s.changeDNS(r, &command.DeleteTSIGKey{Name: name}); err != nil {
 		return answer{}, err
 	}
 	return reply(struct{ Records int }{left}), nil

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 // DNSRecord is a record that a dynamic update added.
@@ -36,7 +38,7 @@ func ShapeDNSRecord(r *dynamic.Record, text func(*dynamic.Record) (rtype, data s
 }
 
 // recordsWanted returns the records that ?key, ?name and ?type mean; a name stands for those below it, too, if it begins with "*.".
-func (s *Server) recordsWanted(r *request, snap *catalog.Snapshot) ([]*dynamic.Record, catalog.QueryIndex, error) {
+func (s *Server) recordsWanted(r *request, snap *state.Snapshot) ([]*dynamic.Record, state.QueryIndex, error) {
 	key, name, rtype := dynamic.KeyName(r.query.Get("key")), r.query.Get("name"), r.query.Get("type")
 	all, mark := snap.Records(key)
 	given := name != ""
@@ -61,7 +63,7 @@ func (s *Server) recordsWanted(r *request, snap *catalog.Snapshot) ([]*dynamic.R
 }
 
 func (s *Server) listDNSRecords(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		rows, mark, err := s.recordsWanted(r, snap)
 		out := make([]DNSRecord, len(rows))
 		for i, row := range rows {
@@ -81,9 +83,9 @@ func (s *Server) deleteDNSRecords(r *request) (answer, error) {
 		return answer{}, err
 	}
 	for part := range slices.Chunk(rows, dynamic.MaxChanges) {
-		drop := &catalog.DropRecords{}
+		drop := &command.DropRecords{}
 		for _, row := range part {
-			drop.Records = append(drop.Records, catalog.DroppedRecord{ID: row.ID, ModifyIndex: row.ModifyIndex})
+			drop.Records = append(drop.Records, command.DroppedRecord{ID: row.ID, ModifyIndex: row.ModifyIndex})
 		}
 		if err := s.changeDNS(r, drop); err != nil {
 			return answer{}, err

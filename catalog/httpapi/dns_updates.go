@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // updateRoutes are the paths of keys and records of dynamic updates. Servers alone have the keys.
@@ -20,7 +20,7 @@ func (s *Server) updateRoutes() []route {
 }
 
 // changeDNS commits a command, once all servers know it.
-func (s *Server) changeDNS(r *request, c catalog.Command) error {
+func (s *Server) changeDNS(r *request, c command.Command) error {
 	if err := s.deps.State.Snapshot().TakesDNS(); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
 )
 
@@ -15,7 +16,7 @@ func TestDNSKeysAndRecords(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) {
 		d.RecordText = func(r *dynamic.Record) (string, string) { return "A", fmt.Sprint(r.Data) }
 	})
-	apply := func(c catalog.Command) {
+	apply := func(c command.Command) {
 		t.Helper()
 		if _, err := f.consensus.Apply(t.Context(), c); err != nil {
 			t.Fatal(err)
@@ -24,7 +25,7 @@ func TestDNSKeysAndRecords(t *testing.T) {
 	if r := f.do("PUT", "/v1/dns/key/dhcp", `{"Names": ["*.dhcp"]}`); r.status != 500 || !strings.Contains(r.body, "newer version") {
 		t.Errorf("before all servers know keys: %d %s", r.status, r.body)
 	}
-	apply(&catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+	apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
 	var made DNSKey
 	if r := f.do("PUT", "/v1/dns/key/DHCP", `{"Names": ["*.dhcp"], "Lifetime": "24h"}`); json.Unmarshal([]byte(r.body), &made) != nil || made.Name != "dhcp" || len(made.Secret) != 32 || made.Lifetime != "24h0m0s" {
 		t.Errorf("%d %s", r.status, r.body)
@@ -35,7 +36,7 @@ func TestDNSKeysAndRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 		snap := f.state.Snapshot()
-		apply(&catalog.ChangeRecords{Key: "dhcp", KeyIndex: snap.TSIGKey("dhcp").ModifyIndex, Basis: snap.RecordsIndex(), Put: []dynamic.Record{
+		apply(&command.ChangeRecords{Key: "dhcp", KeyIndex: snap.TSIGKey("dhcp").ModifyIndex, Basis: snap.RecordsIndex(), Put: []dynamic.Record{
 			{ID: dynamic.ID{Owner: name, Type: 1, Data: []byte{10, 0, 0, 1}}, TTL: 60, Key: "dhcp", Written: time.Unix(0, 0).UTC()},
 		}})
 	}

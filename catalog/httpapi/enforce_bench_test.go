@@ -6,22 +6,23 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
 // BenchmarkGetKey tells what a permission costs the read of a key. The network, which costs more than all of it, is left out.
 func BenchmarkGetKey(b *testing.B) {
-	state := catalog.New()
+	state := state.New()
 	c := &fakeConsensus{state: state}
 	const secret = "c0000000-0000-4000-8000-000000000001"
 	policy := acl.Policy{ID: "c0000000-0000-4000-8000-000000000002", Name: "app", Rules: `key_prefix "app/" { policy = "read" }`}
 	token := acl.Token{AccessorID: "c0000000-0000-4000-8000-000000000003", SecretID: secret}
 	token.Policies = []acl.Link{{ID: policy.ID}}
-	for _, command := range []catalog.Command{
-		&catalog.SetLevel{Level: 2}, &catalog.SetKey{Key: []byte("app/a"), Value: []byte("v")},
-		&catalog.ChangeACL{Change: acl.Change{SetPolicy: &policy}}, &catalog.ChangeACL{Change: acl.Change{SetToken: &token}},
+	for _, command := range []command.Command{
+		&command.SetLevel{Level: 2}, &command.SetKey{Key: []byte("app/a"), Value: []byte("v")},
+		&command.ChangeACL{Change: acl.Change{SetPolicy: &policy}}, &command.ChangeACL{Change: acl.Change{SetToken: &token}},
 	} {
 		if _, err := c.Apply(b.Context(), command); err != nil {
 			b.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // Event is an event as Consul's clients see it.
@@ -43,7 +45,7 @@ func (s *Server) fireEvent(r *request) (answer, error) {
 	if internal(name) && name != catalog.ExecEvent {
 		return answer{}, catalog.Errorf(catalog.Invalid, "name: %.40q begins with an underscore, which is for events that agents fire themselves", name)
 	}
-	c := &catalog.FireEvent{
+	c := &command.FireEvent{
 		Name: name, NodeFilter: r.query.Get("node"), ServiceFilter: r.query.Get("service"), TagFilter: r.query.Get("tag"),
 		Seed: rand.Uint64(),
 	}
@@ -73,7 +75,7 @@ func (s *Server) listEvents(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		on := s.deps.State.Snapshot().InstancesOn(s.cfg.Node) // also those that the caller may not read
 		events, mark := snap.Events(func(e *catalog.Event) bool { return wanted(e) && e.Concerns(s.cfg.Node, on) })
 		return found{value: each(events, shapeEvent), mark: mark}, nil

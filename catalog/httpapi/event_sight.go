@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
 // sight is what a stream may tell its client. Rows that are gone cannot be asked for their names, so it remembers the catalog as the client
@@ -16,7 +16,7 @@ type sight struct {
 	by      *acl.Authorizer
 	partial bool // there may be rows that the client must not hear of
 	// knew is the catalog before and at the last message; none as long as the client may see everything.
-	knew []*catalog.Snapshot
+	knew []*state.Snapshot
 }
 
 // renew looks up anew what the client may see, and reports whether that has changed. The error is that it may see nothing any more.
@@ -37,7 +37,7 @@ func (v *sight) renew() (changed bool, err error) {
 }
 
 // of returns the part of a catalog that the client may see.
-func (v *sight) of(snap *catalog.Snapshot) *catalog.Snapshot {
+func (v *sight) of(snap *state.Snapshot) *state.Snapshot {
 	if !v.partial {
 		return snap
 	}
@@ -45,7 +45,7 @@ func (v *sight) of(snap *catalog.Snapshot) *catalog.Snapshot {
 }
 
 // knows notes what the client knows from now on.
-func (v *sight) knows(snaps ...*catalog.Snapshot) {
+func (v *sight) knows(snaps ...*state.Snapshot) {
 	v.knew = nil
 	if v.partial {
 		for _, snap := range snaps {
@@ -55,8 +55,8 @@ func (v *sight) knows(snaps ...*catalog.Snapshot) {
 }
 
 // had reports whether the client may know of a row that is gone.
-func (v *sight) had(t catalog.RowRef) bool {
-	return !v.partial || slices.ContainsFunc(v.knew, func(snap *catalog.Snapshot) bool {
+func (v *sight) had(t state.RowRef) bool {
+	return !v.partial || slices.ContainsFunc(v.knew, func(snap *state.Snapshot) bool {
 		switch {
 		case t.CheckID != "":
 			return snap.Check(t.Node, t.CheckID) != nil

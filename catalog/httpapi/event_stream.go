@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 const (
@@ -150,12 +151,12 @@ func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, since uint
 }
 
 // elsewhere reports whether a client that goes on has an index of another catalog, or of an agent ahead of us.
-func elsewhere(snap *catalog.Snapshot, since uint64, lineage catalog.Lineage) bool {
+func elsewhere(snap *state.Snapshot, since uint64, lineage catalog.Lineage) bool {
 	return since > snap.Index || since > 0 && lineage != catalog.Lineage{} && lineage != snap.Lineage()
 }
 
 // tell sends what steps have changed.
-func (e *eventWriter) tell(v *sight, now *catalog.Snapshot, steps []*catalog.Change) error {
+func (e *eventWriter) tell(v *sight, now *state.Snapshot, steps []*state.Change) error {
 	seen := v.of(now)
 	for len(steps) > 0 {
 		n := min(len(steps), eventSteps)
@@ -180,16 +181,16 @@ func (e *eventWriter) tell(v *sight, now *catalog.Snapshot, steps []*catalog.Cha
 }
 
 // changed looks up the rows that steps touched. Those not changed since an index are left out.
-func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since uint64) (CatalogChange, error) {
+func changed(v *sight, snap *state.Snapshot, steps []*state.Change, since uint64) (CatalogChange, error) {
 	e := CatalogChange{Nodes: []*Node{}, Services: []StreamedService{}, Checks: []*HealthCheck{}, Gone: []GoneRow{}}
-	var touched []catalog.RowRef
+	var touched []state.RowRef
 	for _, step := range steps {
 		var err error
 		if touched, err = step.Touched(touched); err != nil {
 			return e, err
 		}
 	}
-	seen := map[catalog.RowRef]bool{}
+	seen := map[state.RowRef]bool{}
 	for len(touched) > 0 {
 		t := touched[0]
 		touched, t.Node = touched[1:], catalog.Fold(t.Node)
@@ -199,7 +200,7 @@ func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since ui
 		seen[t] = true
 		if t.ServiceID != "" {
 			for _, c := range snap.ChecksOfInstance(t.Node, t.ServiceID) {
-				touched = append(touched, catalog.RowRef{Node: c.Node, CheckID: c.ID})
+				touched = append(touched, state.RowRef{Node: c.Node, CheckID: c.ID})
 			}
 		}
 		e.add(v, snap, t, since)
@@ -212,7 +213,7 @@ func (e *CatalogChange) empty() bool {
 	return len(e.Nodes)+len(e.Services)+len(e.Checks)+len(e.Gone) == 0
 }
 
-func (e *CatalogChange) add(v *sight, snap *catalog.Snapshot, t catalog.RowRef, since uint64) {
+func (e *CatalogChange) add(v *sight, snap *state.Snapshot, t state.RowRef, since uint64) {
 	there := true
 	switch {
 	case t.CheckID != "":
@@ -237,7 +238,7 @@ func (e *CatalogChange) add(v *sight, snap *catalog.Snapshot, t catalog.RowRef, 
 }
 
 // mark tells where the stream is: that it begins, or that the client has missed changes.
-func (e *eventWriter) mark(event string, snap *catalog.Snapshot) error {
+func (e *eventWriter) mark(event string, snap *state.Snapshot) error {
 	at := struct {
 		Index   uint64
 		Lineage string `json:",omitempty"`
@@ -250,7 +251,7 @@ func (e *eventWriter) mark(event string, snap *catalog.Snapshot) error {
 }
 
 // lineageText is the name of a catalog's history, empty when it has none yet.
-func lineageText(snap *catalog.Snapshot) string {
+func lineageText(snap *state.Snapshot) string {
 	if snap.Lineage() == (catalog.Lineage{}) {
 		return ""
 	}

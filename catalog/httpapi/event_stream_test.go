@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // eventReader reads a stream as a browser does.
@@ -157,7 +157,7 @@ func TestEventStreamResets(t *testing.T) {
 			t.Errorf("%s: %s %s, id %q", name, event, data, r.id)
 		}
 	}
-	if _, err := f.state.Apply(51, &catalog.Deregister{Node: "n1"}); err != nil {
+	if _, err := f.state.Apply(51, &command.Deregister{Node: "n1"}); err != nil {
 		t.Fatal(err)
 	}
 	if got := live.change(); got != "gone n1" {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -23,7 +25,7 @@ const patience = 20 * time.Second
 
 // fakeConsensus applies commands at once, one index each.
 type fakeConsensus struct {
-	state *catalog.State
+	state *state.State
 	empty atomic.Bool // nothing was loaded: stale reads fail
 
 	mu       sync.Mutex
@@ -33,12 +35,12 @@ type fakeConsensus struct {
 	reads    []catalog.Consistency // modes asked for
 }
 
-func (f *fakeConsensus) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (f *fakeConsensus) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.commands++
 	if f.failure != nil {
-		return catalog.Result{}, f.failure
+		return command.Result{}, f.failure
 	}
 	f.index++
 	return f.state.Apply(f.index, c)
@@ -106,7 +108,7 @@ func (l *lockedBuffer) String() string {
 type fixture struct {
 	*Server
 	t         *testing.T
-	state     *catalog.State
+	state     *state.State
 	consensus *fakeConsensus
 	metrics   *metrics.Registry
 	log       *lockedBuffer
@@ -115,7 +117,7 @@ type fixture struct {
 
 func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	t.Helper()
-	state := catalog.New()
+	state := state.New()
 	f := &fixture{
 		t: t, state: state, consensus: &fakeConsensus{state: state},
 		metrics: metrics.New(metrics.Build{}), log: &lockedBuffer{},

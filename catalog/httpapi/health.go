@@ -3,6 +3,7 @@ package httpapi
 import (
 	"muster/catalog"
 	"muster/catalog/httpapi/filter"
+	"muster/catalog/state"
 )
 
 func (s *Server) healthRoutes() []route {
@@ -20,7 +21,7 @@ func (s *Server) healthNode(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.QueryIndex) {
+	return s.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {
 		return snap.ChecksOn(node), snap.NodeMark(node)
 	})
 }
@@ -31,30 +32,30 @@ func (s *Server) healthChecks(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.QueryIndex) {
+	return s.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {
 		return snap.ChecksOfService(service), snap.ServiceMark(service)
 	})
 }
 
 // healthState lists the checks that have a status, or with "any" all of them.
 func (s *Server) healthState(r *request) (answer, error) {
-	state := catalog.Status(r.args["state"])
-	if state != "any" && !state.Valid() {
-		return answer{}, catalog.Errorf(catalog.Invalid, "state %.40q is not one of any, passing, warning, critical", string(state))
+	st := catalog.Status(r.args["state"])
+	if st != "any" && !st.Valid() {
+		return answer{}, catalog.Errorf(catalog.Invalid, "state %.40q is not one of any, passing, warning, critical", string(st))
 	}
-	return s.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.QueryIndex) {
-		return snap.ChecksIn(state)
+	return s.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {
+		return snap.ChecksIn(st)
 	})
 }
 
 // readChecks reads checks and applies ?filter, ?node-meta and ?near.
-func (s *Server) readChecks(r *request, find func(*catalog.Snapshot) ([]*catalog.Check, catalog.QueryIndex)) (answer, error) {
+func (s *Server) readChecks(r *request, find func(*state.Snapshot) ([]*catalog.Check, state.QueryIndex)) (answer, error) {
 	keep, err := filter.New(r.query.Get("filter"), sampleCheck)
 	if err != nil {
 		return answer{}, err
 	}
 	meta, near := r.nodeMeta(), s.near(r)
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		rows, mark := find(snap)
 		f := found{mark: mark}
 		if meta != nil {
@@ -89,7 +90,7 @@ func (s *Server) healthService(r *request) (answer, error) {
 		return answer{}, err
 	}
 	tags, meta, near := r.query["tag"], r.nodeMeta(), s.near(r)
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		entries := []*ServiceEntry{}
 		for _, e := range snap.Entries(service) {
 			if hasTags(e.Instance, tags) && hasMeta(e.Node, meta) && (!passing || e.Status() == catalog.Passing) {

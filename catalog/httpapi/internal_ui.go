@@ -3,6 +3,7 @@ package httpapi
 import (
 	"muster/catalog"
 	"muster/catalog/httpapi/filter"
+	"muster/catalog/state"
 )
 
 // NodeInfo is a node with all that is on it.
@@ -32,7 +33,7 @@ func (s *Server) internalUINodes(r *request) (answer, error) {
 		return answer{}, err
 	}
 	meta, near := r.nodeMeta(), s.near(r)
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		rows, _ := snap.Nodes()
 		nodes := []*NodeInfo{}
 		for _, n := range rows {
@@ -46,7 +47,7 @@ func (s *Server) internalUINodes(r *request) (answer, error) {
 	})
 }
 
-func shapeNodeInfo(snap *catalog.Snapshot, n *catalog.Node) *NodeInfo {
+func shapeNodeInfo(snap *state.Snapshot, n *catalog.Node) *NodeInfo {
 	return &NodeInfo{
 		ID: n.ID, Node: n.Name, Address: n.Address, Datacenter: n.Datacenter,
 		TaggedAddresses: nonNilMap(n.TaggedAddresses), Meta: nonNilMap(n.Meta), Locality: n.Locality,

@@ -7,6 +7,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func (s *Server) kvRoutes() []route {
@@ -46,12 +48,12 @@ func (s *Server) getKey(r *request) (answer, error) {
 	switch {
 	case r.has("keys"):
 		separator := r.query.Get("separator")
-		return s.read(r, orWithoutSlash(key, func(snap *catalog.Snapshot, key string) (found, error) {
+		return s.read(r, orWithoutSlash(key, func(snap *state.Snapshot, key string) (found, error) {
 			keys, mark := snap.Keys(key, separator)
 			return found{value: nonNil(keys), mark: mark, missing: len(keys) == 0 && key != "" && !snap.Omitted()}, s.mayList(r, key)
 		}))
 	case r.has("recurse"):
-		return s.read(r, orWithoutSlash(key, func(snap *catalog.Snapshot, key string) (found, error) {
+		return s.read(r, orWithoutSlash(key, func(snap *state.Snapshot, key string) (found, error) {
 			pairs, mark := snap.Pairs(key)
 			return found{value: each(pairs, shapePair), mark: mark, missing: len(pairs) == 0}, s.mayList(r, key)
 		}))
@@ -59,7 +61,7 @@ func (s *Server) getKey(r *request) (answer, error) {
 		return answer{}, errNoKey
 	}
 	raw := r.has("raw")
-	a, err := s.read(r, orWithoutSlash(key, func(snap *catalog.Snapshot, key string) (found, error) {
+	a, err := s.read(r, orWithoutSlash(key, func(snap *state.Snapshot, key string) (found, error) {
 		if err := r.may(acl.Key, acl.Read, key); err != nil { // whether or not there is such a key
 			return found{}, err
 		}
@@ -81,9 +83,9 @@ func (s *Server) getKey(r *request) (answer, error) {
 
 // orWithoutSlash looks for a key, or for keys that begin with it. Consul's server redirects "/v1/kv//a" to "/v1/kv/a", and
 // people write keys with a slash in front in their templates. So "/a" finds "a" if there is no "/a", or none that the caller may read.
-func orWithoutSlash(key string, find func(snap *catalog.Snapshot, key string) (found, error)) finder {
+func orWithoutSlash(key string, find func(snap *state.Snapshot, key string) (found, error)) finder {
 	plain := strings.TrimLeft(key, "/")
-	return func(snap *catalog.Snapshot) (found, error) {
+	return func(snap *state.Snapshot) (found, error) {
 		f, err := find(snap, key)
 		if err == nil && !f.missing || plain == key || plain == "" {
 			return f, err
@@ -131,7 +133,7 @@ func (s *Server) putKey(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	a, err := s.decide(r, &catalog.SetKey{
+	a, err := s.decide(r, &command.SetKey{
 		Key: []byte(key), Value: r.body, Flags: flags, CAS: r.has("cas"), Index: cas, Acquire: acquire, Release: release,
 	})
 	return a, failed(err)
@@ -168,11 +170,11 @@ func (s *Server) deleteKey(r *request) (answer, error) {
 	case tree && r.has("cas"):
 		return answer{}, catalog.Errorf(catalog.Invalid, "recurse and cas cannot be combined")
 	}
-	return s.decide(r, &catalog.DeleteKey{Key: []byte(key), Tree: tree, CAS: r.has("cas"), Index: cas})
+	return s.decide(r, &command.DeleteKey{Key: []byte(key), Tree: tree, CAS: r.has("cas"), Index: cas})
 }
 
 // decide commits a command and answers with its verdict, true or false.
-func (s *Server) decide(r *request, c catalog.Command) (answer, error) {
+func (s *Server) decide(r *request, c command.Command) (answer, error) {
 	res, err := s.apply(r, c)
 	if err != nil {
 		return answer{}, err

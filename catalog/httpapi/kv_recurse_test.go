@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // TestDeleteStaysBelowItsPrefix: of any keys, a recursive delete takes those that begin
@@ -24,7 +24,7 @@ func TestDeleteStaysBelowItsPrefix(t *testing.T) {
 		}
 		keys := rapid.SliceOfNDistinct(key, 1, 20, rapid.ID[string]).Draw(t, "keys")
 		for _, k := range keys {
-			if _, err := f.consensus.Apply(t.Context(), &catalog.SetKey{Key: []byte(k)}); err != nil {
+			if _, err := f.consensus.Apply(t.Context(), &command.SetKey{Key: []byte(k)}); err != nil {
 				t.Fatal(err)
 			}
 		}

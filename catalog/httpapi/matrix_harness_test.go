@@ -9,6 +9,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -60,7 +62,7 @@ func newGuarded(t *testing.T, adjust func(*Config, *Deps)) *guarded {
 	})
 	g.agent.instances, g.agent.checks = twoInstances()
 	g.agent.instances[1].Name, g.agent.checks[1].ServiceName = "db", "db"
-	g.commit(&catalog.SetLevel{Level: 2})
+	g.commit(&command.SetLevel{Level: 2})
 	var manager acl.Token
 	g.make("PUT", "/v1/acl/bootstrap", "", &manager)
 	g.tokens["manager"] = manager
@@ -72,14 +74,14 @@ func newGuarded(t *testing.T, adjust func(*Config, *Deps)) *guarded {
 	past := time.Now().Add(-time.Hour)
 	expired := acl.Token{AccessorID: "e0000000-0000-4000-8000-000000000001", SecretID: "e0000000-0000-4000-8000-000000000002", ExpirationTime: &past}
 	expired.Policies = []acl.Link{{ID: acl.GlobalManagementID}}
-	g.commit(&catalog.ChangeACL{Change: acl.Change{SetToken: &expired}})
+	g.commit(&command.ChangeACL{Change: acl.Change{SetToken: &expired}})
 	g.tokens["expired"] = expired
 	g.populate()
 	return g
 }
 
 // commit applies a command, whoever may.
-func (g *guarded) commit(c catalog.Command) {
+func (g *guarded) commit(c command.Command) {
 	g.t.Helper()
 	if _, err := g.consensus.Apply(g.t.Context(), c); err != nil {
 		g.t.Fatalf("%T: %v", c, err)
@@ -123,15 +125,15 @@ func (g *guarded) follow(server *guarded) {
 // serverPort takes commands from client agents.
 type serverPort struct{ *guarded }
 
-func (p serverPort) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+func (p serverPort) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	snap := p.state.Snapshot()
 	secret, known := acl.SecretIn(ctx)
 	who, err := p.deps().Resolver.Resolve(snap.ACL(), secret, time.Now())
 	if err == nil && known {
-		err = catalog.Authorize(c, snap, who)
+		err = state.Authorize(c, snap, who)
 	}
 	if err != nil || !known {
-		return catalog.Result{}, catalog.Errorf(catalog.Denied, "%w", err)
+		return command.Result{}, catalog.Errorf(catalog.Denied, "%w", err)
 	}
 	return p.consensus.Apply(ctx, c)
 }
@@ -157,27 +159,27 @@ func (g *guarded) populate() bool {
 	}
 	defer func() { g.populated = g.state.Applied() }()
 	if g.state.Snapshot().Node("n3") != nil {
-		g.commit(&catalog.Deregister{Node: "n3"})
+		g.commit(&command.Deregister{Node: "n3"})
 	}
 	at := catalog.Coordinate{Vec: make([]float64, 8), Error: 1, Height: 1e-5}
 	for n, service := range map[string]string{"n1": "web", "n2": "db"} {
-		g.commit(&catalog.Register{
+		g.commit(&command.Register{
 			Node: catalog.Node{Name: n, Address: "10.0.0." + n[1:], Datacenter: "dc1"}, Instance: &catalog.Instance{ID: service, Name: service, Weights: catalog.DefaultWeights},
 			Checks: []*catalog.Check{{ID: "up-" + service, Name: "up", ServiceID: service, Status: catalog.Passing}, {ID: "disk", Name: "disk", Status: catalog.Passing}},
 		})
-		g.commit(&catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: n, Coord: at}}})
+		g.commit(&command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: n, Coord: at}}})
 	}
 	for _, key := range []string{"app/a", "app/secret/b", "other"} {
-		g.commit(&catalog.SetKey{Key: []byte(key), Value: []byte("v")})
+		g.commit(&command.SetKey{Key: []byte(key), Value: []byte("v")})
 	}
 	for id, node := range map[string]string{sessionOn1: "n1", sessionOn2: "n2"} {
 		if s, _ := g.state.Snapshot().Session(id); s == nil {
-			g.commit(&catalog.CreateSession{Session: catalog.Session{ID: id, Node: node, Behavior: catalog.ReleaseKeys}})
+			g.commit(&command.CreateSession{Session: catalog.Session{ID: id, Node: node, Behavior: catalog.ReleaseKeys}})
 		}
 	}
 	if q, _ := g.state.Snapshot().PreparedQuery(webQuery); q == nil {
-		g.commit(&catalog.SetPreparedQuery{Query: catalog.PreparedQuery{ID: webQuery, Name: "q", Service: catalog.ServiceQuery{Service: "web"}}})
+		g.commit(&command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: webQuery, Name: "q", Service: catalog.ServiceQuery{Service: "web"}}})
 	}
-	g.commit(&catalog.FireEvent{Name: "deploy", Seed: 1})
+	g.commit(&command.FireEvent{Name: "deploy", Seed: 1})
 	return true
 }

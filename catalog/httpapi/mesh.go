@@ -9,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/httpapi/filter"
+	"muster/catalog/state"
 )
 
 // meshRoutes are Consul's lists of who takes part in its service mesh. There is none, so
@@ -60,8 +61,8 @@ func emptyList[T any](s *Server, param string, sample func() T) handler {
 				return answer{}, err
 			}
 		}
-		return s.read(r, func(*catalog.Snapshot) (found, error) {
-			return found{value: []struct{}{}, mark: catalog.QueryIndex{Index: 1}}, nil
+		return s.read(r, func(*state.Snapshot) (found, error) {
+			return found{value: []struct{}{}, mark: state.QueryIndex{Index: 1}}, nil
 		})
 	}
 }

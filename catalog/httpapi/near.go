@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"net/url"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // What ?near may say instead of a node's name.
@@ -30,9 +30,9 @@ func (s *Server) near(r *request) string {
 }
 
 // sortNear orders rows by their distance from the node that ?near names.
-func sortNear[T any](snap *catalog.Snapshot, near string, rows []T, nodeOf func(T) string) {
+func sortNear[T any](snap *state.Snapshot, near string, rows []T, nodeOf func(T) string) {
 	if near != "" {
-		catalog.SortNear(snap, near, rows, nodeOf)
+		state.SortNear(snap, near, rows, nodeOf)
 	}
 }
 

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
 // CheckObserver is what one agent sees of a check that others than its owner observe.
@@ -26,7 +27,7 @@ type ObservedCheck struct {
 
 // ShapeObservers returns who observes a check and what they see, in the order of their
 // names; nil where nobody but its owner is to.
-func ShapeObservers(snap *catalog.Snapshot, c *catalog.Check) []CheckObserver {
+func ShapeObservers(snap *state.Snapshot, c *catalog.Check) []CheckObserver {
 	if c.Definition == nil {
 		return nil
 	}
@@ -43,7 +44,7 @@ func (s *Server) catalogObservers(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		if err := r.may(acl.Node, acl.Read, name); err != nil {
 			return found{}, err
 		}

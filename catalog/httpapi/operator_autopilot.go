@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/decode"
+	"muster/catalog/state"
 )
 
 // AutopilotConfig is how the leader looks after the servers; see [catalog.Autopilot].
@@ -23,7 +25,7 @@ type AutopilotConfig struct {
 }
 
 func (s *Server) autopilotConfig(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		c, mark := snap.Autopilot()
 		return found{mark: mark, value: AutopilotConfig{
 			CleanupDeadServers: c.CleanupDeadServers, LastContactThreshold: c.LastContactThreshold.String(),
@@ -70,7 +72,7 @@ func (s *Server) setAutopilotConfig(r *request) (answer, error) {
 	if err := body.validate(); err != nil {
 		return answer{}, err
 	}
-	return s.decide(r, &catalog.SetAutopilot{
+	return s.decide(r, &command.SetAutopilot{
 		Config: catalog.Autopilot{
 			CleanupDeadServers: body.CleanupDeadServers, LastContactThreshold: body.LastContactThreshold,
 			MaxTrailingLogs: uint64(body.MaxTrailingLogs), MinQuorum: uint(body.MinQuorum),

@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // Brake is a service of which too many instances failed together to be left out of DNS answers.
@@ -21,7 +23,7 @@ func ShapeBrake(b *catalog.Brake) *Brake {
 
 // brakes lists the services that are braked.
 func (s *Server) brakes(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		rows, mark := snap.Brakes()
 		return found{mark: mark, value: each(rows, ShapeBrake)}, nil
 	})
@@ -33,5 +35,5 @@ func (s *Server) liftBrake(r *request) (answer, error) {
 	if service == "" {
 		return answer{}, catalog.Errorf(catalog.Invalid, "service: say which service, such as service=web")
 	}
-	return s.decide(r, &catalog.LiftBrake{Service: service})
+	return s.decide(r, &command.LiftBrake{Service: service})
 }

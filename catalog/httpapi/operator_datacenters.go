@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // Datacenter is a datacenter as the server that answers knows it.
@@ -45,7 +47,7 @@ func (s *Server) datacenterRoutes() []route {
 
 // listDatacenters lists this datacenter and then the others, in the order of failover.
 func (s *Server) listDatacenters(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		agreed, mark := snap.Datacenters()
 		names := []string{s.cfg.Datacenter}
 		if s.deps.Datacenters != nil {
@@ -124,7 +126,7 @@ func (s *Server) setDatacenterMaintenance(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.decide(r, &catalog.SetFailover{Datacenter: name, Stopped: on, Reason: r.query.Get("reason")})
+	return s.decide(r, &command.SetFailover{Datacenter: name, Stopped: on, Reason: r.query.Get("reason")})
 }
 
 // removeDatacenter forgets the datacenter of ?name, which has no server alive.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 func TestDatacenters(t *testing.T) {
@@ -27,7 +28,7 @@ func TestDatacenters(t *testing.T) {
 	if r := f.do("PUT", maintenance+"?name=us&enable=true", ""); r.status != 409 {
 		t.Errorf("while servers do not agree on a list: %d %s", r.status, r.body)
 	}
-	if _, err := f.consensus.Apply(t.Context(), &catalog.SetDatacenters{Known: []catalog.Datacenter{
+	if _, err := f.consensus.Apply(t.Context(), &command.SetDatacenters{Known: []catalog.Datacenter{
 		{Name: "us", Servers: []string{"s1.us", "s9.us"}, RTT: 80 * time.Millisecond, Lineage: catalog.Lineage{1}, Others: []catalog.OtherServer{{Name: "s9.us", Lineage: catalog.Lineage{9}, Leader: "10.0.0.9:8300"}}},
 		{Name: "ap", Servers: []string{"s1.ap"}}, {Name: "new"},
 	}}); err != nil {

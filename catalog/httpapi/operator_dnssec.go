@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
 
@@ -66,7 +68,7 @@ func (s *Server) dnssecRoutes() []route {
 }
 
 func (s *Server) dnssec(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		out := DNSSEC{Keys: []DNSSECKey{}, Zones: []DNSSECZone{}}
 		set, mark := snap.ZoneKeys()
 		if set == nil {
@@ -155,7 +157,7 @@ func (s *Server) nextZoneKeys(was *zonekeys.Set, body *dnssecBody) (next *zoneke
 }
 
 func (s *Server) setZoneKeys(r *request, was, next *zonekeys.Set) (answer, error) {
-	c := &catalog.SetZoneKeys{Keys: next}
+	c := &command.SetZoneKeys{Keys: next}
 	if was != nil {
 		c.Index = was.ModifyIndex
 	}
@@ -168,7 +170,7 @@ func (s *Server) setZoneKeys(r *request, was, next *zonekeys.Set) (answer, error
 
 // exportZoneKeys answers with the private keys, for another datacenter or a name server that signs the zones by itself.
 func (s *Server) exportZoneKeys(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		set, mark := snap.ZoneKeys()
 		if set == nil {
 			return found{}, catalog.Errorf(catalog.NotFound, "the DNS zones are not signed")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 func TestOperatorShapes(t *testing.T) {
@@ -189,7 +190,7 @@ func TestUsageOfAll(t *testing.T) {
 			d.Datacenters, d.Abroad = func() []string { return known }, held
 		})
 	}
-	held := func(dc string) (*catalog.Snapshot, error) {
+	held := func(dc string) (*state.Snapshot, error) {
 		if dc == "dc2" {
 			return abroad.state.Snapshot(), nil
 		}

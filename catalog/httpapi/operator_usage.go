@@ -1,6 +1,9 @@
 package httpapi
 
-import "muster/catalog"
+import (
+	"muster/catalog"
+	"muster/catalog/state"
+)
 
 // Usage is the sizes of datacenters by their names.
 type Usage struct {
@@ -26,7 +29,7 @@ func (s *Server) usage(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		all := map[string]DatacenterUsage{s.cfg.Datacenter: usageOf(snap)}
 		if global && s.deps.Datacenters != nil {
 			if err := s.usageAbroad(all); err != nil {
@@ -56,7 +59,7 @@ func (s *Server) usageAbroad(all map[string]DatacenterUsage) error {
 	return nil
 }
 
-func usageOf(snap *catalog.Snapshot) DatacenterUsage {
+func usageOf(snap *state.Snapshot) DatacenterUsage {
 	counts := snap.Counts()
 	u := DatacenterUsage{Nodes: counts.Nodes, ServiceInstances: counts.Instances, ConnectServiceInstances: map[string]int{}}
 	for _, kind := range meshKinds {

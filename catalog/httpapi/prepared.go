@@ -8,6 +8,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func (s *Server) preparedRoutes() []route {
@@ -28,7 +30,7 @@ func (s *Server) preparedRoutes() []route {
 var errNoPreparedQuery = failf(http.StatusNotFound, "Query not found")
 
 func (s *Server) getPreparedQueries(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		all, mark := snap.PreparedQueries()
 		return found{value: each(all, r.shapePrepared), mark: mark}, nil
 	})
@@ -40,7 +42,7 @@ func (s *Server) getPreparedQuery(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		q, mark := snap.PreparedQuery(id)
 		if q == nil {
 			return found{}, s.whyNoQuery(r, id)
@@ -60,7 +62,7 @@ func (s *Server) whyNoQuery(r *request, id string) error {
 }
 
 func (s *Server) createPreparedQuery(r *request) (answer, error) {
-	id := catalog.QueryID(uuid.NewString(), r.who.AccessorID)
+	id := state.QueryID(uuid.NewString(), r.who.AccessorID)
 	if err := s.setPreparedQuery(r, id, false); err != nil {
 		return answer{}, err
 	}
@@ -102,7 +104,7 @@ func (s *Server) setPreparedQuery(r *request, id string, update bool) error {
 		s.queryQuota.Lock()
 		defer s.queryQuota.Unlock()
 	}
-	_, err = s.apply(r, &catalog.SetPreparedQuery{Query: *q, Update: update})
+	_, err = s.apply(r, &command.SetPreparedQuery{Query: *q, Update: update})
 	return failed(err)
 }
 
@@ -111,6 +113,6 @@ func (s *Server) deletePreparedQuery(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	_, err = s.apply(r, &catalog.DeletePreparedQuery{ID: id})
+	_, err = s.apply(r, &command.DeletePreparedQuery{ID: id})
 	return answer{}, failed(err)
 }

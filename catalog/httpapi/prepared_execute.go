@@ -9,23 +9,24 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
 // Abroad returns what this agent holds of another datacenter's catalog. The error is
 // NotFound for one it has never heard of, Unavailable while it holds nothing that is fresh enough.
-type Abroad func(dc string) (*catalog.Snapshot, error)
+type Abroad func(dc string) (*state.Snapshot, error)
 
 // queryPlaces is where queries look: at home, and in what is held of other datacenters.
 type queryPlaces struct {
 	*Server
 	r    *request
-	who  acl.Caller        // who looks; without an authorizer everything is seen
-	home *catalog.Snapshot // as they may see it
+	who  acl.Caller      // who looks; without an authorizer everything is seen
+	home *state.Snapshot // as they may see it
 }
 
 // places returns where a query looks, with the permissions of its own token if it has one. Who is not asked for permissions,
 // and so sees everything, does so here too.
-func (s *Server) places(r *request, q *catalog.PreparedQuery, snap *catalog.Snapshot) (queryPlaces, error) {
+func (s *Server) places(r *request, q *catalog.PreparedQuery, snap *state.Snapshot) (queryPlaces, error) {
 	p := queryPlaces{s, r, r.who.Caller, snap}
 	own := q.Captured()
 	if own == nil || p.who.Authorizer == nil {
@@ -86,7 +87,7 @@ func (s *Server) elsewhereThanHome(r *request) (a answer, passed bool, err error
 }
 
 // readPrepared finds the query of the path, fills it in, and answers with what show makes of it.
-func (s *Server) readPrepared(r *request, show func(*catalog.Snapshot, *catalog.PreparedQuery) (any, error)) (answer, error) {
+func (s *Server) readPrepared(r *request, show func(*state.Snapshot, *catalog.PreparedQuery) (any, error)) (answer, error) {
 	if a, passed, err := s.elsewhereThanHome(r); passed || err != nil {
 		return a, err
 	}
@@ -95,13 +96,13 @@ func (s *Server) readPrepared(r *request, show func(*catalog.Snapshot, *catalog.
 		return answer{}, err
 	}
 	delete(r.query, "index") // neither waits, as with Consul
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		q, _ := snap.FindPreparedQuery(name)
 		if q == nil {
 			return found{}, errNoPreparedQuery
 		}
 		value, err := show(snap, q.Render(name))
-		return found{value: value, mark: catalog.QueryIndex{Index: snap.Index}}, err
+		return found{value: value, mark: state.QueryIndex{Index: snap.Index}}, err
 	})
 }
 
@@ -117,7 +118,7 @@ func (s *Server) executePreparedQuery(r *request) (answer, error) {
 		return answer{}, catalog.Errorf(catalog.Invalid, "connect: there is no service mesh")
 	}
 	from := "" // the datacenter that answers
-	a, err := s.readPrepared(r, func(snap *catalog.Snapshot, q *catalog.PreparedQuery) (any, error) {
+	a, err := s.readPrepared(r, func(snap *state.Snapshot, q *catalog.PreparedQuery) (any, error) {
 		places, err := s.places(r, q, snap)
 		if err != nil {
 			return nil, err
@@ -155,7 +156,7 @@ func (s *Server) executePreparedQuery(r *request) (answer, error) {
 }
 
 func (s *Server) explainPreparedQuery(r *request) (answer, error) {
-	return s.readPrepared(r, func(snap *catalog.Snapshot, q *catalog.PreparedQuery) (any, error) {
+	return s.readPrepared(r, func(snap *state.Snapshot, q *catalog.PreparedQuery) (any, error) {
 		if seen, _ := snap.PreparedQuery(q.ID); seen == nil {
 			return nil, s.whyNoQuery(r, q.ID)
 		}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // prepare makes a query and returns its id.
@@ -78,11 +80,11 @@ func TestPreparedQueriesAreKept(t *testing.T) {
 
 func TestExecute(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) {
-		far := catalog.New()
-		if _, err := far.Apply(1, &catalog.Register{Node: catalog.Node{Name: "far", Address: "10.2.0.1"}, Instance: &catalog.Instance{ID: "cache", Name: "cache"}}); err != nil {
+		far := state.New()
+		if _, err := far.Apply(1, &command.Register{Node: catalog.Node{Name: "far", Address: "10.2.0.1"}, Instance: &catalog.Instance{ID: "cache", Name: "cache"}}); err != nil {
 			t.Fatal(err)
 		}
-		d.Abroad = func(dc string) (*catalog.Snapshot, error) {
+		d.Abroad = func(dc string) (*state.Snapshot, error) {
 			switch dc {
 			case "dc2":
 				return far.Snapshot(), nil
@@ -161,9 +163,9 @@ func TestExecute(t *testing.T) {
 // TestExecuteOnAClient: a client agent runs queries itself, from its own view.
 func TestExecuteOnAClient(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) { d.Elsewhere = http.NotFoundHandler() })
-	for i, c := range []catalog.Command{
-		&catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}},
-		&catalog.SetPreparedQuery{Query: catalog.PreparedQuery{ID: "8f246b77-f3e1-4f88-9b48-8ec93abf3e05", Name: "q", Service: catalog.ServiceQuery{Service: "web"}}},
+	for i, c := range []command.Command{
+		&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}},
+		&command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: "8f246b77-f3e1-4f88-9b48-8ec93abf3e05", Name: "q", Service: catalog.ServiceQuery{Service: "web"}}},
 	} {
 		if _, err := f.state.Apply(uint64(i+1), c); err != nil {
 			t.Fatal(err)
@@ -240,11 +242,11 @@ func TestBadPreparedRequests(t *testing.T) {
 func TestExecuteTellsTheAge(t *testing.T) {
 	copies := map[string]Copy{}
 	f := newFixture(t, func(_ *Config, d *Deps) {
-		far := catalog.New()
-		if _, err := far.Apply(1, &catalog.Register{Node: catalog.Node{Name: "far", Address: "10.2.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}}); err != nil {
+		far := state.New()
+		if _, err := far.Apply(1, &command.Register{Node: catalog.Node{Name: "far", Address: "10.2.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}}); err != nil {
 			t.Fatal(err)
 		}
-		d.Abroad = func(string) (*catalog.Snapshot, error) { return far.Snapshot(), nil }
+		d.Abroad = func(string) (*state.Snapshot, error) { return far.Snapshot(), nil }
 		d.Copy = func(dc string) Copy { return copies[dc] }
 	})
 	prepare(t, f, `{"Name": "web", "Service": {"Service": "web", "Failover": {"Datacenters": ["us", "ap"]}}}`)

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // TestQueryTokens: a query has the permissions of its own token, whoever executes it and at whichever agent. Only managers see the token.
@@ -63,7 +63,7 @@ func TestQueryTokensReportOnly(t *testing.T) {
 // TestQueryTokensWithoutACLs are kept and change nothing.
 func TestQueryTokensWithoutACLs(t *testing.T) {
 	f := newFixture(t, nil)
-	if _, err := f.consensus.Apply(t.Context(), &catalog.SetLevel{Level: 2}); err != nil {
+	if _, err := f.consensus.Apply(t.Context(), &command.SetLevel{Level: 2}); err != nil {
 		t.Fatal(err)
 	}
 	prepare(t, f, `{"Name": "q", "Token": "any", "Service": {"Service": "web"}}`)

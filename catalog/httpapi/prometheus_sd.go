@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/httpapi/filter"
+	"muster/catalog/state"
 )
 
 // targetGroup is what Prometheus' http_sd reads.
@@ -38,7 +39,7 @@ func (s *Server) prometheusSD(r *request) (answer, error) {
 		return answer{}, err
 	}
 	names, tags, meta := r.query["service"], r.query["tag"], r.nodeMeta()
-	f, err := s.look(r, func(snap *catalog.Snapshot) (found, error) {
+	f, err := s.look(r, func(snap *state.Snapshot) (found, error) {
 		groups := []targetGroup{}
 		for i := range snap.Instances {
 			e := snap.EntryOf(i)
@@ -53,7 +54,7 @@ func (s *Server) prometheusSD(r *request) (answer, error) {
 				groups = append(groups, target(e))
 			}
 		}
-		return found{value: groups, mark: catalog.QueryIndex{Index: snap.Index}}, nil
+		return found{value: groups, mark: state.QueryIndex{Index: snap.Index}}, nil
 	})
 	if err != nil {
 		return answer{}, err

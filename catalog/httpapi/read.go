@@ -7,6 +7,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // DefaultHoldTimeout is how long a request waits for a leader and a quorum when nobody says.
@@ -22,8 +24,8 @@ func (s *Server) hold() time.Duration {
 // found is the result of a query against one snapshot.
 type found struct {
 	value any
-	mark  catalog.QueryIndex
-	also  catalog.QueryIndex // a second resource the value depends on; zero: none
+	mark  state.QueryIndex
+	also  state.QueryIndex // a second resource the value depends on; zero: none
 	// missing makes the answer a 404 with an empty body.
 	missing bool
 	// raw is the body as it is, instead of value.
@@ -34,7 +36,7 @@ func (f *found) index() uint64 { return max(f.mark.Index, f.also.Index, 1) }
 
 // finder answers a read from a snapshot. It is called again whenever the marks of
 // what it found last have changed.
-type finder func(*catalog.Snapshot) (found, error)
+type finder func(*state.Snapshot) (found, error)
 
 // read serves a read of the state: it waits for the freshness the client asks for
 // and, with ?index, until the answer's own index has passed it, the wait is over,
@@ -120,23 +122,23 @@ func (s *Server) freshenFor(ctx context.Context, opts readOptions) (readMark, er
 }
 
 // apply commits a command, if the caller may.
-func (s *Server) apply(r *request, c catalog.Command) (catalog.Result, error) {
+func (s *Server) apply(r *request, c command.Command) (command.Result, error) {
 	if err := s.permit(r, c); err != nil {
-		return catalog.Result{}, err
+		return command.Result{}, err
 	}
 	return s.commit(r, c)
 }
 
 // permit returns why the caller may not commit a command, or nil.
-func (s *Server) permit(r *request, c catalog.Command) error {
+func (s *Server) permit(r *request, c command.Command) error {
 	if r.who.Authorizer == nil {
 		return nil
 	}
-	return s.refused(r, catalog.Authorize(c, s.deps.State.Snapshot(), r.who.Caller))
+	return s.refused(r, state.Authorize(c, s.deps.State.Snapshot(), r.who.Caller))
 }
 
 // commit commits a command that the caller may. The server that applies it asks again, by the rows that it has then.
-func (s *Server) commit(r *request, c catalog.Command) (catalog.Result, error) {
+func (s *Server) commit(r *request, c command.Command) (command.Result, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.hold())
 	defer cancel()
 	if r.who.asked {

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -89,10 +91,10 @@ func BenchmarkBlockingReads(b *testing.B) {
 			var heap, stack, goroutines, wake float64
 			for b.Loop() {
 				b.StopTimer()
-				state := catalog.New()
+				state := state.New()
 				c := &fakeConsensus{state: state}
 				s := benchServer(b, state, c)
-				if _, err := c.Apply(b.Context(), &catalog.SetKey{Key: []byte("other")}); err != nil { // from here on indexes are past 1
+				if _, err := c.Apply(b.Context(), &command.SetKey{Key: []byte("other")}); err != nil { // from here on indexes are past 1
 					b.Fatal(err)
 				}
 				was, before := measure()
@@ -126,19 +128,19 @@ func BenchmarkBlockingReads(b *testing.B) {
 // wakeAll changes, in one command, what everybody waits for.
 func wakeAll(b *testing.B, c *fakeConsensus, n int) {
 	b.Helper()
-	all := &catalog.Batch{Commands: []catalog.Command{
-		&catalog.SetKey{Key: []byte("a")},
-		&catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}},
+	all := &command.Batch{Commands: []command.Command{
+		&command.SetKey{Key: []byte("a")},
+		&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}},
 	}}
 	for i := range n {
-		all.Commands = append(all.Commands, &catalog.SetKey{Key: fmt.Appendf(nil, "a%d", i)})
+		all.Commands = append(all.Commands, &command.SetKey{Key: fmt.Appendf(nil, "a%d", i)})
 	}
 	if _, err := c.Apply(b.Context(), all); err != nil {
 		b.Fatal(err)
 	}
 }
 
-func benchServer(b *testing.B, state *catalog.State, c Consensus) *Server {
+func benchServer(b *testing.B, state *state.State, c Consensus) *Server {
 	b.Helper()
 	m := metrics.New(metrics.Build{})
 	s, err := New(Config{Addresses: []string{"127.0.0.1:0"}, Datacenter: "dc1", Node: "n1", MaxConnsPerClient: -1}, Deps{

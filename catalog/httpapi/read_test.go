@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // begin starts a request and returns where its answer will be.
@@ -181,7 +182,7 @@ func TestBlockedReadLosesItsLeader(t *testing.T) {
 	f.put("/v1/kv/a", "1")
 	out := f.blocked(t.Context(), "/v1/kv/a?index=1&wait=10m")
 	f.consensus.fail(catalog.Errorf(catalog.Unavailable, "no leader"))
-	if _, err := f.state.Apply(2, &catalog.SetKey{Key: []byte("a")}); err != nil {
+	if _, err := f.state.Apply(2, &command.SetKey{Key: []byte("a")}); err != nil {
 		t.Fatal(err)
 	}
 	if r := await(t, "leaderless", out); r.status != 500 || r.body != "no leader" {

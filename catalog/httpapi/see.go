@@ -3,12 +3,12 @@ package httpapi
 import (
 	"errors"
 
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
 // see returns the state as the caller may see it. Routes with a permission of their own show all of it.
-func (s *Server) see(r *request) (*catalog.Snapshot, error) {
+func (s *Server) see(r *request) (*state.Snapshot, error) {
 	snap := s.deps.State.Snapshot()
 	if s.followMode(r); !r.who.asked {
 		return snap, nil

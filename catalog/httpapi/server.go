@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
 	"muster/catalog/pkg/decode"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -83,15 +85,15 @@ type Config struct {
 
 // State is where reads look.
 type State interface {
-	Snapshot() *catalog.Snapshot
-	Changes() *catalog.ChangeLog
+	Snapshot() *state.Snapshot
+	Changes() *state.ChangeLog
 }
 
 // Consensus is how writes reach the log and reads become fresh. All methods are
 // safe for concurrent use; errors carry catalog codes.
 type Consensus interface {
 	// Apply commits a command. When ctx ends first the outcome is unknown.
-	Apply(ctx context.Context, c catalog.Command) (catalog.Result, error)
+	Apply(ctx context.Context, c command.Command) (command.Result, error)
 	// Read returns once the local state is as fresh as the mode asks.
 	Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error)
 	// Leader is the leader's host:port, "" while none is known.

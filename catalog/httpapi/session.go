@@ -8,6 +8,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // Sessions is the leader's clock of sessions.
@@ -47,7 +49,7 @@ func (s *Server) createSession(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	if _, err := s.apply(r, &catalog.CreateSession{Session: *session}); err != nil {
+	if _, err := s.apply(r, &command.CreateSession{Session: *session}); err != nil {
 		return answer{}, failed(err)
 	}
 	return reply(struct{ ID string }{session.ID}), nil
@@ -57,7 +59,7 @@ func (s *Server) createSession(r *request) (answer, error) {
 // status and text: what the state refuses for its sessions' sake is a 500 that says why.
 func failed(err error) error {
 	code := catalog.CodeOf(err)
-	own := !errors.Is(err, catalog.ErrNothingWritten) && !errors.Is(err, catalog.ErrOutcomeUnknown)
+	own := !errors.Is(err, command.ErrNothingWritten) && !errors.Is(err, command.ErrOutcomeUnknown)
 	if own && (code == catalog.NotFound || code == catalog.Conflict) {
 		return failf(http.StatusInternalServerError, "%s", err.Error())
 	}
@@ -70,7 +72,7 @@ func (s *Server) destroySession(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.decide(r, &catalog.DestroySession{ID: id})
+	return s.decide(r, &command.DestroySession{ID: id})
 }
 
 // renewSession is served by the leader, whose clock ends sessions. It makes sure
@@ -138,7 +140,7 @@ func (s *Server) getSession(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		session, mark := snap.Session(id)
 		out := []*Session{}
 		if session != nil {
@@ -153,14 +155,14 @@ func (s *Server) getSessionsOn(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		sessions, mark := snap.SessionsOn(node)
 		return found{value: each(sessions, shapeSession), mark: mark}, nil
 	})
 }
 
 func (s *Server) getSessions(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		sessions, mark := snap.Sessions()
 		return found{value: each(sessions, shapeSession), mark: mark}, nil
 	})

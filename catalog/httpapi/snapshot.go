@@ -9,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/archive"
+	"muster/catalog/state"
 )
 
 // Snapshotter is what snapshots need beside the state. Its methods are called on
@@ -67,7 +68,7 @@ func (s *Server) getSnapshot(r *request) (answer, error) {
 }
 
 // sendSnapshot streams an archive of a state that was current some time ago. One that fails is cut off, so that half of it does not pass for all.
-func (s *Server) sendSnapshot(w http.ResponseWriter, r *http.Request, snap *catalog.Snapshot, age time.Duration) {
+func (s *Server) sendSnapshot(w http.ResponseWriter, r *http.Request, snap *state.Snapshot, age time.Duration) {
 	about := s.deps.Snapshots.About()
 	about.Created = time.Now()
 	if age > 0 {

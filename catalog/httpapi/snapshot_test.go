@@ -17,6 +17,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/archive"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // fakeSnapshots restores into one state.
@@ -24,7 +26,7 @@ type fakeSnapshots struct {
 	dir string
 
 	mu       sync.Mutex
-	state    *catalog.State
+	state    *state.State
 	restored int   // calls of Restore
 	failure  error // of Restore, nil for none
 }
@@ -61,7 +63,7 @@ func newSnapshotFixture(t *testing.T) (*fixture, *fakeSnapshots) {
 	for i := range 2 {
 		value := make([]byte, catalog.MaxValueBytes)
 		_, _ = random.Read(value)
-		if _, err := f.consensus.Apply(t.Context(), &catalog.SetKey{Key: fmt.Appendf(nil, "k%d", i), Value: value}); err != nil {
+		if _, err := f.consensus.Apply(t.Context(), &command.SetKey{Key: fmt.Appendf(nil, "k%d", i), Value: value}); err != nil {
 			t.Fatal(err)
 		}
 	}

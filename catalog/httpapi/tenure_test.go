@@ -10,11 +10,13 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // watchedState tells how far a read has got that is the only one.
 type watchedState struct {
-	*catalog.State
+	*state.State
 	reads func() int // of the consensus
 
 	mu    sync.Mutex
@@ -23,10 +25,10 @@ type watchedState struct {
 }
 
 func watched(_ *Config, d *Deps) {
-	d.State = &watchedState{State: d.State.(*catalog.State), reads: d.Consensus.(*fakeConsensus).readCount}
+	d.State = &watchedState{State: d.State.(*state.State), reads: d.Consensus.(*fakeConsensus).readCount}
 }
 
-func (w *watchedState) Snapshot() *catalog.Snapshot {
+func (w *watchedState) Snapshot() *state.Snapshot {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if reads := w.reads(); reads != w.after {
@@ -86,7 +88,7 @@ func TestWaitEndsWithPermission(t *testing.T) {
 		}
 		policy, _ := g.state.Snapshot().ACL().PolicyNamed("reads")
 		victim.Policies = []acl.Link{{ID: policy.ID}}
-		g.commit(&catalog.ChangeACL{Change: acl.Change{SetToken: &victim}})
+		g.commit(&command.ChangeACL{Change: acl.Change{SetToken: &victim}})
 		g.tokens["victim"] = victim
 		done := g.waiting("victim", tt.path)
 		if tt.change != nil {
@@ -103,7 +105,7 @@ func TestWaitGoesOn(t *testing.T) {
 	g := newGuarded(t, watched)
 	done := g.waiting("reads", "/v1/kv/app/a")
 	g.grant("other", `key "x" { policy = "read" }`)
-	g.commit(&catalog.SetKey{Key: []byte("app/a"), Value: []byte("news")})
+	g.commit(&command.SetKey{Key: []byte("app/a"), Value: []byte("news")})
 	if r := <-done; r.status != 200 || !strings.Contains(r.body, "bmV3cw") {
 		t.Errorf("%d %s", r.status, r.body)
 	}
@@ -140,15 +142,15 @@ func TestStreamTellsItsPart(t *testing.T) {
 		t.Fatal(event)
 	}
 	register := func(id, service string) {
-		g.commit(&catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: id, Name: service, Weights: catalog.DefaultWeights}})
+		g.commit(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: id, Name: service, Weights: catalog.DefaultWeights}})
 	}
 	register("hidden", "db")
 	register("a", "web")
 	if got := web.change(); got != "service n1/a" {
 		t.Error(got)
 	}
-	g.commit(&catalog.Deregister{Node: "n1", ServiceID: "hidden"})
-	g.commit(&catalog.Deregister{Node: "n1", ServiceID: "a"})
+	g.commit(&command.Deregister{Node: "n1", ServiceID: "hidden"})
+	g.commit(&command.Deregister{Node: "n1", ServiceID: "a"})
 	if got := web.change(); got != "gone n1/a" {
 		t.Error(got)
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func (s *Server) txnRoutes() []route {
@@ -62,7 +64,7 @@ type txnResult struct {
 // txnAnswer is the body of the answer: one of the two is null.
 type txnAnswer struct {
 	Results []txnResult
-	Errors  []catalog.TxnError
+	Errors  []command.TxnError
 }
 
 // txn applies operations, all or none. Where none writes it is a read, and takes its parameters.
@@ -74,10 +76,10 @@ func (s *Server) txn(r *request) (answer, error) {
 	if err := r.decodeUpTo(maxTxnBytes, &body, foreignRowKey); err != nil {
 		return answer{}, err
 	}
-	if len(body) > catalog.MaxTxnOps {
-		return answer{}, catalog.Errorf(catalog.TooLarge, "Transaction contains too many operations (%d > %d)", len(body), catalog.MaxTxnOps)
+	if len(body) > command.MaxTxnOps {
+		return answer{}, catalog.Errorf(catalog.TooLarge, "Transaction contains too many operations (%d > %d)", len(body), command.MaxTxnOps)
 	}
-	c := &catalog.Txn{Ops: make([]catalog.TxnOp, len(body))}
+	c := &command.Txn{Ops: make([]command.TxnOp, len(body))}
 	for i := range body {
 		var err error
 		if c.Ops[i], err = body[i].op(s.cfg.Datacenter); err != nil {
@@ -88,7 +90,7 @@ func (s *Server) txn(r *request) (answer, error) {
 		return answer{}, err
 	}
 	if err := s.permit(r, c); err != nil {
-		if refusal, is := errors.AsType[*catalog.TxnDeniedError](err); is {
+		if refusal, is := errors.AsType[*state.TxnDeniedError](err); is {
 			return txnReply(nil, refusal.Errors), nil
 		}
 		return answer{}, err
@@ -111,7 +113,7 @@ func (s *Server) txn(r *request) (answer, error) {
 }
 
 // readable leaves out of what a transaction gave back what the caller may not read.
-func (s *Server) readable(r *request, rows []catalog.TxnRow) []catalog.TxnRow {
+func (s *Server) readable(r *request, rows []command.TxnRow) []command.TxnRow {
 	if r.who.Authorizer == nil {
 		return rows
 	}
@@ -123,7 +125,7 @@ func (s *Server) readable(r *request, rows []catalog.TxnRow) []catalog.TxnRow {
 	return rows
 }
 
-func (s *Server) readTxn(r *request, c *catalog.Txn) (answer, error) {
+func (s *Server) readTxn(r *request, c *command.Txn) (answer, error) {
 	opts, err := r.readOptions()
 	if err != nil {
 		return answer{}, err
@@ -133,7 +135,7 @@ func (s *Server) readTxn(r *request, c *catalog.Txn) (answer, error) {
 		return answer{}, err
 	}
 	var a answer
-	_, err = s.look(r, func(snap *catalog.Snapshot) (found, error) {
+	_, err = s.look(r, func(snap *state.Snapshot) (found, error) {
 		a = txnReply(snap.Txn(c))
 		a.read = &readMark{index: snap.Index, fresh: fresh, mode: opts.mode}
 		return found{}, nil
@@ -141,14 +143,14 @@ func (s *Server) readTxn(r *request, c *catalog.Txn) (answer, error) {
 	return a, err
 }
 
-func txnReply(rows []catalog.TxnRow, errs []catalog.TxnError) answer {
+func txnReply(rows []command.TxnRow, errs []command.TxnError) answer {
 	if len(errs) > 0 {
 		return answer{status: http.StatusConflict, json: txnAnswer{Errors: errs}}
 	}
 	return reply(txnAnswer{Results: each(rows, shapeTxnRow)})
 }
 
-func shapeTxnRow(row catalog.TxnRow) txnResult {
+func shapeTxnRow(row command.TxnRow) txnResult {
 	switch {
 	case row.KV != nil:
 		return txnResult{KV: shapePair(row.KV)}
@@ -162,7 +164,7 @@ func shapeTxnRow(row catalog.TxnRow) txnResult {
 }
 
 // op checks one operation. What names a row must be plain; what is written obeys the rules of catalog/register.
-func (b *txnBody) op(datacenter string) (catalog.TxnOp, error) {
+func (b *txnBody) op(datacenter string) (command.TxnOp, error) {
 	kinds := 0
 	for _, set := range []bool{b.KV != nil, b.Node != nil, b.Service != nil, b.Check != nil} {
 		if set {
@@ -171,7 +173,7 @@ func (b *txnBody) op(datacenter string) (catalog.TxnOp, error) {
 	}
 	switch {
 	case kinds != 1:
-		return catalog.TxnOp{}, catalog.Errorf(catalog.Invalid, "wants one of KV, Node, Service, Check, has %d", kinds)
+		return command.TxnOp{}, catalog.Errorf(catalog.Invalid, "wants one of KV, Node, Service, Check, has %d", kinds)
 	case b.KV != nil:
 		return b.kvOp()
 	case b.Node != nil:
@@ -185,7 +187,7 @@ func (b *txnBody) op(datacenter string) (catalog.TxnOp, error) {
 // sets reports whether a verb on a row writes what the operation carries.
 func sets(verb string) bool { return verb == "set" || verb == "cas" }
 
-func (b *txnBody) kvOp() (op catalog.TxnOp, err error) {
+func (b *txnBody) kvOp() (op command.TxnOp, err error) {
 	kv := b.KV
 	value, err := base64.StdEncoding.DecodeString(kv.Value)
 	switch {
@@ -196,13 +198,13 @@ func (b *txnBody) kvOp() (op catalog.TxnOp, err error) {
 	case len(kv.Key) > catalog.MaxKeyBytes:
 		return op, catalog.Errorf(catalog.TooLarge, "KV.Key: has %d bytes, the limit is %d", len(kv.Key), catalog.MaxKeyBytes)
 	}
-	op.KV = &catalog.TxnKV{Verb: kv.Verb, Key: []byte(kv.Key), Value: value, Flags: kv.Flags, Index: kv.Index, Session: kv.Session}
+	op.KV = &command.TxnKV{Verb: kv.Verb, Key: []byte(kv.Key), Value: value, Flags: kv.Flags, Index: kv.Index, Session: kv.Session}
 	return op, plain("KV.Session", kv.Session)
 }
 
-func (b *txnBody) nodeOp(datacenter string) (op catalog.TxnOp, err error) {
+func (b *txnBody) nodeOp(datacenter string) (op command.TxnOp, err error) {
 	n := b.Node.Node
-	op.Node = &catalog.TxnNode{Verb: b.Node.Verb, Node: catalog.Node{
+	op.Node = &command.TxnNode{Verb: b.Node.Verb, Node: catalog.Node{
 		ID: n.ID, Name: n.Node, Address: n.Address, Datacenter: datacenter,
 		TaggedAddresses: n.TaggedAddresses, Meta: n.Meta, Locality: n.Locality, ModifyIndex: n.ModifyIndex,
 	}}
@@ -216,7 +218,7 @@ func (b *txnBody) nodeOp(datacenter string) (op catalog.TxnOp, err error) {
 	return op, plain("Node.Node", n.Node)
 }
 
-func (b *txnBody) serviceOp() (op catalog.TxnOp, err error) {
+func (b *txnBody) serviceOp() (op command.TxnOp, err error) {
 	i := &catalog.Instance{ID: b.Service.Service.ID}
 	if sets(b.Service.Verb) {
 		if i, err = b.Service.Service.instance(); err != nil {
@@ -230,14 +232,14 @@ func (b *txnBody) serviceOp() (op catalog.TxnOp, err error) {
 	case i.ID == "":
 		return op, catalog.Errorf(catalog.Invalid, "Service.ID: is missing")
 	}
-	op.Service = &catalog.TxnService{Verb: b.Service.Verb, Instance: *i}
+	op.Service = &command.TxnService{Verb: b.Service.Verb, Instance: *i}
 	if err := plain("Service.Node", i.Node); err != nil {
 		return op, err
 	}
 	return op, plain("Service.ID", i.ID)
 }
 
-func (b *txnBody) checkOp() (op catalog.TxnOp, err error) {
+func (b *txnBody) checkOp() (op command.TxnOp, err error) {
 	node := b.Check.Check.Node
 	if node == "" {
 		return op, catalog.Errorf(catalog.Invalid, "Check.Node: is missing")
@@ -247,6 +249,6 @@ func (b *txnBody) checkOp() (op catalog.TxnOp, err error) {
 		return op, err
 	}
 	k.Node, k.ModifyIndex = node, b.Check.Check.ModifyIndex
-	op.Check = &catalog.TxnCheck{Verb: b.Check.Verb, Check: *k}
+	op.Check = &command.TxnCheck{Verb: b.Check.Verb, Check: *k}
 	return op, plain("Check.Node", node)
 }

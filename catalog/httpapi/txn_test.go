@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 func TestTxn(t *testing.T) {
@@ -55,7 +56,7 @@ func TestTxn(t *testing.T) {
 func TestTxnLimits(t *testing.T) {
 	f := newFixture(t, nil)
 	op := `{"KV": {"Verb": "set", "Key": "k"}}`
-	if _, err := f.consensus.Apply(t.Context(), &catalog.SetLevel{Level: catalog.Level}); err != nil {
+	if _, err := f.consensus.Apply(t.Context(), &command.SetLevel{Level: catalog.Level}); err != nil {
 		t.Fatal(err)
 	}
 	if r := f.do("PUT", "/v1/txn", "["+strings.Repeat(op+",", 127)+op+"]"); r.status != 200 {

@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // deniedPause is how long a write that ACLs refuse rests, unless tokens or policies change. It grows no better by itself.
@@ -52,7 +52,7 @@ func (d *denied) note(s *step, acls uint64, now time.Time) {
 
 // printOf identifies a command with its token.
 func printOf(s *step) [sha256.Size]byte {
-	body, err := catalog.Encode(s.command)
+	body, err := command.Encode(s.command)
 	if err != nil {
 		return [sha256.Size]byte{} // nobody could send it either
 	}

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestInLineIsTold(t *testing.T) {
 	var said []bool // guarded by the bench
-	down := func(catalog.Command) error { return catalog.Errorf(catalog.Unavailable, "no leader") }
+	down := func(command.Command) error { return catalog.Errorf(catalog.Unavailable, "no leader") }
 	inBubble(t, func(_ *Config, sc *SyncConfig, b *bench) {
 		b.before = down
 		sc.InLine = func(is bool) { b.with(func() { said = append(said, is) }) }
@@ -71,15 +73,15 @@ func TestOneRefusalDoesNotHoldUpTheRest(t *testing.T) {
 // TestFirstPassDoubtsTheCopy starts with a copy of the catalog in which a check is
 // critical, as a new agent holds it to be, while the catalog says it passes.
 func TestFirstPassDoubtsTheCopy(t *testing.T) {
-	var copied *catalog.Snapshot
+	var copied *state.Snapshot
 	inBubble(t, func(c *Config, sc *SyncConfig, b *bench) {
 		lagging(&copied)(c, sc, b)
 		row := &catalog.Check{ID: "c", Name: "Service 'web' check", Type: "ttl", ServiceID: "a", Status: catalog.Critical}
 		i := &catalog.Instance{ID: "a", Name: "web", Port: 80, Weights: catalog.DefaultWeights}
-		_, err := b.Apply(t.Context(), &catalog.Register{Node: self, Instance: i, Checks: []*catalog.Check{row}})
+		_, err := b.Apply(t.Context(), &command.Register{Node: self, Instance: i, Checks: []*catalog.Check{row}})
 		must(t, err)
 		copied = b.state.Snapshot()
-		_, err = b.Apply(t.Context(), &catalog.SetStatus{Node: "n1", CheckID: "c", Status: catalog.Passing})
+		_, err = b.Apply(t.Context(), &command.SetStatus{Node: "n1", CheckID: "c", Status: catalog.Passing})
 		must(t, err)
 		// Registered before the first pass, as config files are.
 		c.Dir = t.TempDir()

@@ -9,6 +9,8 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -73,18 +75,18 @@ func summary(s *Store) string {
 // replica is a catalog of one, with failures on demand. Tests touch its fields
 // inside with, and find state as it is.
 type replica struct {
-	state *catalog.State
+	state *state.State
 
 	mu    sync.Mutex
 	index uint64
 	// before sees each command and may fail it (with lost, after it was applied).
-	before func(catalog.Command) error
+	before func(command.Command) error
 	lost   error
 	refuse string // id of an instance whose registration in a batch is refused
-	log    []catalog.Command
+	log    []command.Command
 }
 
-func newReplica() *replica { return &replica{state: catalog.New()} }
+func newReplica() *replica { return &replica{state: state.New()} }
 
 func (r *replica) with(f func()) {
 	r.mu.Lock()
@@ -98,33 +100,33 @@ func (r *replica) applied() (n int) {
 	return n
 }
 
-func (r *replica) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (r *replica) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.before != nil {
 		if err := r.before(c); err != nil {
-			return catalog.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	r.log = append(r.log, c)
 	r.index++
 	res, err := r.state.Apply(r.index, r.spoiled(c))
 	if r.lost != nil {
-		return catalog.Result{}, r.lost
+		return command.Result{}, r.lost
 	}
 	return res, err
 }
 
 // spoiled makes the registration of the instance to refuse one that cannot be.
-func (r *replica) spoiled(c catalog.Command) catalog.Command {
-	batch, ok := c.(*catalog.Batch)
+func (r *replica) spoiled(c command.Command) command.Command {
+	batch, ok := c.(*command.Batch)
 	if !ok || r.refuse == "" {
 		return c
 	}
-	out := &catalog.Batch{}
+	out := &command.Batch{}
 	for _, c := range batch.Commands {
-		if reg, ok := c.(*catalog.Register); ok && reg.Instance != nil && reg.Instance.ID == r.refuse {
-			c = &catalog.Register{Node: catalog.Node{Name: "no address"}}
+		if reg, ok := c.(*command.Register); ok && reg.Instance != nil && reg.Instance.ID == r.refuse {
+			c = &command.Register{Node: catalog.Node{Name: "no address"}}
 		}
 		out.Commands = append(out.Commands, c)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/state"
 )
 
 // keptFor is the age up to which a probe's verdict counts after a restart of the agent: it is not used
@@ -38,7 +39,7 @@ func newMemory(j *restartstate.Journal) memory {
 
 // resume returns the state of a check that is new to this process: as the former one left it. A check
 // that was edited meanwhile keeps its status only over a short restart.
-func (m memory) resume(st *state, mayRun bool, now time.Time) *state {
+func (m memory) resume(st *checkState, mayRun bool, now time.Time) *checkState {
 	late := m.started
 	if st.check.from == fromSource {
 		late = m.copied || st.check.def.Kind() == catalog.KindContainer // of which the engine knows better
@@ -74,7 +75,7 @@ func (m memory) resume(st *state, mayRun bool, now time.Time) *state {
 }
 
 // keep keeps a state. One whose status did not change may be written later.
-func (m memory) keep(st *state, turned bool) {
+func (m memory) keep(st *checkState, turned bool) {
 	write := m.states.KeepLater
 	if turned {
 		write = m.states.Keep
@@ -87,7 +88,7 @@ func (m memory) keep(st *state, turned bool) {
 
 // Adopt takes over the status that the catalog has for the checks of which nothing is known yet. It is for
 // the first start after an upgrade from a release that kept no states.
-func (s *Store) Adopt(snap *catalog.Snapshot) {
+func (s *Store) Adopt(snap *state.Snapshot) {
 	node, now := s.cfg.Node().Name, time.Now()
 	s.mu.Lock()
 	for id, st := range s.states {
@@ -111,7 +112,7 @@ func (s *Store) Adopt(snap *catalog.Snapshot) {
 }
 
 // outdated returns the checks whose status is still that of the former process and too old to count.
-func outdated(states map[string]*state, now time.Time) []string {
+func outdated(states map[string]*checkState, now time.Time) []string {
 	var out []string
 	for id, st := range states {
 		if !st.resumed.IsZero() && !st.reported && st.check.def.Kind().Probing() &&

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // A check that others observe too gets this node's verdict as one of several, and the
@@ -37,8 +38,8 @@ func TestVerdictAmongOthers(t *testing.T) {
 		b.want(t, "c", catalog.Critical)
 
 		// Others go, and this node decides again.
-		b.Apply(t.Context(), &catalog.Deregister{Node: "n2"})
-		b.Apply(t.Context(), &catalog.Deregister{Node: "n3"})
+		b.Apply(t.Context(), &command.Deregister{Node: "n2"})
+		b.Apply(t.Context(), &command.Deregister{Node: "n3"})
 		must(t, b.store.Report("c", catalog.Passing, "", time.Now()))
 		pause(soon)
 		b.want(t, "c", catalog.Passing)
@@ -105,7 +106,7 @@ func TestEditKeepsTheStatusOfObservers(t *testing.T) {
 
 // addObserver registers a node whose agent is alive and observes.
 func (b *bench) addObserver(t *testing.T, node string) {
-	b.Apply(t.Context(), &catalog.Register{
+	b.Apply(t.Context(), &command.Register{
 		Node:   catalog.Node{Name: node, Address: "10.0.0.2", Meta: map[string]string{catalog.MetaObserves: "9"}},
 		Checks: []*catalog.Check{{ID: catalog.SerfHealth, Status: catalog.Passing}},
 	})
@@ -115,7 +116,7 @@ func (b *bench) addObserver(t *testing.T, node string) {
 func (b *bench) see(t *testing.T, observer string, s catalog.Status) {
 	t.Helper()
 	defined := b.state.Snapshot().Check("n1", "c").DefinedIndex
-	res, err := b.Apply(t.Context(), &catalog.Observe{Node: "n1", CheckID: "c", Observer: observer, Defined: defined, Status: s})
+	res, err := b.Apply(t.Context(), &command.Observe{Node: "n1", CheckID: "c", Observer: observer, Defined: defined, Status: s})
 	if err != nil || !res.OK {
 		t.Errorf("the result of %s is refused: %v", observer, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 func TestPace(t *testing.T) {
@@ -104,11 +105,11 @@ type slow struct {
 	flying chan struct{} // of one token
 }
 
-func (s *slow) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+func (s *slow) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	select {
 	case s.flying <- struct{}{}:
 	default:
-		return catalog.Result{}, catalog.Errorf(catalog.Invalid, "two commands at once")
+		return command.Result{}, catalog.Errorf(catalog.Invalid, "two commands at once")
 	}
 	time.Sleep(s.takes)
 	<-s.flying
@@ -126,7 +127,7 @@ func (b *bench) wrote(from int) (lines []string) {
 	b.with(func() {
 		for _, c := range b.log[from:] {
 			line := ""
-			if batch, ok := c.(*catalog.Batch); ok {
+			if batch, ok := c.(*command.Batch); ok {
 				for _, c := range batch.Commands {
 					line += describe(step{command: c}) + " "
 				}
@@ -186,7 +187,7 @@ func TestFailureOvertakesALongPass(t *testing.T) {
 		sent := 0
 		b.with(func() {
 			for _, c := range b.log[before:] {
-				if batch, ok := c.(*catalog.Batch); ok {
+				if batch, ok := c.(*command.Batch); ok {
 					sent += len(batch.Commands)
 				}
 			}
@@ -209,7 +210,7 @@ func TestAFailedCommandIsSentAgainFailuresFirst(t *testing.T) {
 					if lost {
 						b.lost = down
 					} else {
-						b.before = func(catalog.Command) error { return down }
+						b.before = func(command.Command) error { return down }
 					}
 				})
 				must(t, b.store.Report("c001", catalog.Passing, "", time.Now()), b.store.Report("c002", catalog.Critical, "", time.Now()))

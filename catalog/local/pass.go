@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 )
 
 // pass makes one full comparison and sends what differs. sent tells whether the catalog
@@ -57,7 +58,7 @@ func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.T
 		delete(y.refused, rowKey{})
 		return true, nil
 	}
-	s := step{key: "the node", command: &catalog.Register{Node: node}, secret: y.secrets().service("")}
+	s := step{key: "the node", command: &command.Register{Node: node}, secret: y.secrets().service("")}
 	if len(y.denied.due([]step{s}, y.cfg.Snapshot().ACLIndex(), now)) > 0 {
 		_, err = y.apply(ctx, &s)
 		if !y.isDenied(&s, err) {
@@ -127,7 +128,7 @@ func (y *Syncer) confirm(have rows) {
 // send applies one batch and looks at every outcome. refused is the first refusal; what
 // else is in the batch has been applied all the same.
 func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
-	batch := &catalog.Batch{}
+	batch := &command.Batch{}
 	for _, s := range steps {
 		batch.Commands = append(batch.Commands, s.command)
 	}
@@ -209,7 +210,7 @@ func (y *Syncer) secrets() *secrets {
 	return y.cfg.Store.secrets(y.cfg.Tokens())
 }
 
-func (y *Syncer) apply(ctx context.Context, s *step) (catalog.Result, error) {
+func (y *Syncer) apply(ctx context.Context, s *step) (command.Result, error) {
 	y.pace.write(time.Now())
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // rows are this node's instances and checks by id: as the store wants them, or
@@ -22,7 +24,7 @@ func newRows() rows {
 
 // rowsOn returns what the catalog has on a node, without what the leader owns there. A check
 // that others observe too has the verdict that this node gave, not that of all.
-func rowsOn(snap *catalog.Snapshot, node string) rows {
+func rowsOn(snap *state.Snapshot, node string) rows {
 	r := newRows()
 	for _, i := range snap.InstancesOn(node) {
 		if i.ID != catalog.ServersService {
@@ -52,7 +54,7 @@ const (
 type step struct {
 	rank    rank
 	key     string // makes the order of steps of one rank the same every time
-	command catalog.Command
+	command command.Command
 	secret  string    // to write it with
 	writes  rows      // the rows as they will be; nil rows are removed
 	later   bool      // behind the instance that its checks belong to
@@ -77,7 +79,7 @@ type demand struct {
 	seen map[string]time.Time // by check id: when its status was seen
 	have rows
 	// snapshot is the source of have. It has the status that the observers of a check decided.
-	snapshot *catalog.Snapshot
+	snapshot *state.Snapshot
 	// doubt names rows of which the catalog's copy proves nothing, because a
 	// command that wrote them is not known to be in it. They are written again.
 	doubt  rows
@@ -140,8 +142,8 @@ func compareBool(a, b bool) int {
 type registrant struct{ service, secret string }
 
 // instanceSteps returns the registrations needed.
-func (d *demand) instanceSteps() map[registrant]*catalog.Register {
-	out := map[registrant]*catalog.Register{}
+func (d *demand) instanceSteps() map[registrant]*command.Register {
+	out := map[registrant]*command.Register{}
 	for id, want := range d.want.instances {
 		have := d.have.instances[id]
 		if have != nil && want.EnableTagOverride && !d.retagged(want) {
@@ -190,7 +192,7 @@ func (d *demand) overridden() map[string][]string {
 }
 
 // checkSteps adds verdicts to the plan, and checks that differ in more to the registrations.
-func (d *demand) checkSteps(p *plan, registers map[registrant]*catalog.Register) {
+func (d *demand) checkSteps(p *plan, registers map[registrant]*command.Register) {
 	for id, want := range d.want.checks {
 		have := d.have.checks[id]
 		switch {
@@ -234,11 +236,11 @@ func (d *demand) doubts(checkID string) bool {
 func (d *demand) verdict(c *catalog.Check) step {
 	w := newRows()
 	w.checks[c.ID] = c
-	s := step{rank: rankRecovery, key: c.ID, service: c.ServiceID, secret: d.secrets.check(c), writes: w, command: &catalog.SetStatus{
+	s := step{rank: rankRecovery, key: c.ID, service: c.ServiceID, secret: d.secrets.check(c), writes: w, command: &command.SetStatus{
 		Node: d.node.Name, CheckID: c.ID, Status: c.Status, Output: c.Output,
 	}}
 	if c.Definition != nil {
-		s.command = &catalog.Observe{Node: d.node.Name, CheckID: c.ID, Observer: d.node.Name, Status: c.Status, Output: c.Output}
+		s.command = &command.Observe{Node: d.node.Name, CheckID: c.ID, Observer: d.node.Name, Status: c.Status, Output: c.Output}
 	}
 	if before := d.have.checks[c.ID].Status; worse(c.Status, before) {
 		s.rank = rankFailure
@@ -250,11 +252,11 @@ func (d *demand) verdict(c *catalog.Check) step {
 }
 
 // register returns the registration of a service, or with "" of the node, to add rows to.
-func (d *demand) register(m map[registrant]*catalog.Register, of registrant) *catalog.Register {
+func (d *demand) register(m map[registrant]*command.Register, of registrant) *command.Register {
 	r := m[of]
 	if r == nil {
 		// The whole node goes along: should its row have vanished, this brings it back.
-		r = &catalog.Register{Node: d.node, SkipNodeUpdate: true}
+		r = &command.Register{Node: d.node, SkipNodeUpdate: true}
 		m[of] = r
 	}
 	return r
@@ -284,7 +286,7 @@ func (d *demand) removeInstance(id string) step {
 	w.instances[id] = nil
 	return step{
 		rank: rankRemoval, key: id, service: id, secret: d.secrets.service(""), writes: w,
-		command: &catalog.Deregister{Node: d.node.Name, ServiceID: id},
+		command: &command.Deregister{Node: d.node.Name, ServiceID: id},
 	}
 }
 
@@ -295,7 +297,7 @@ func (d *demand) removeCheck(id string) step {
 	w.checks[id] = nil
 	s := step{
 		rank: rankRemoval, key: id, service: c.ServiceID, secret: d.secrets.check(c), writes: w,
-		command: &catalog.Deregister{Node: d.node.Name, CheckID: id},
+		command: &command.Deregister{Node: d.node.Name, CheckID: id},
 	}
 	return s.withToken(d.secrets.service(c.ServiceID)).withToken(d.secrets.service(""))
 }

@@ -8,16 +8,17 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // describe is a step in a few words.
 func describe(s step) string {
 	switch c := s.command.(type) {
-	case *catalog.SetStatus:
+	case *command.SetStatus:
 		return c.CheckID + "=" + string(c.Status)
-	case *catalog.Deregister:
+	case *command.Deregister:
 		return "-" + c.ServiceID + c.CheckID
-	case *catalog.Register:
+	case *command.Register:
 		text := "+"
 		if c.Instance != nil {
 			text += c.Instance.ID
@@ -135,7 +136,7 @@ func TestTagOverrideKeepsTagsWhenOtherFieldsChange(t *testing.T) {
 	d := demand{node: self,
 		want: rows{instances: instances(catalog.Instance{ID: "a", Port: 2, EnableTagOverride: true, Tags: []string{"mine"}})},
 		have: rows{instances: instances(catalog.Instance{ID: "a", Port: 1, EnableTagOverride: true, Tags: []string{"theirs"}})}}
-	got := d.plan().steps[0].command.(*catalog.Register).Instance
+	got := d.plan().steps[0].command.(*command.Register).Instance
 	if got.Port != 2 || got.Tags[0] != "theirs" {
 		t.Errorf("sent %+v", got)
 	}
@@ -162,7 +163,7 @@ func TestTagOverrideEndsWithANewWish(t *testing.T) {
 		d := demand{node: self, want: step.want, have: step.have, told: told}
 		var sent []string
 		for _, s := range d.plan().steps {
-			sent = s.command.(*catalog.Register).Instance.Tags
+			sent = s.command.(*command.Register).Instance.Tags
 		}
 		if !slices.Equal(sent, step.sent) {
 			t.Errorf("step %d: sent %v, want %v", i, sent, step.sent)

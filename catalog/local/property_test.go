@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // machine does random things to a store and to the catalog behind its back.
@@ -50,7 +51,7 @@ func expected(t *rapid.T, err error) {
 }
 
 func (m *machine) actions(tt *testing.T) map[string]func(*rapid.T) {
-	behind := func(t *rapid.T, c catalog.Command) {
+	behind := func(t *rapid.T, c command.Command) {
 		_, err := m.Apply(tt.Context(), c)
 		expected(t, err)
 	}
@@ -80,11 +81,11 @@ func (m *machine) actions(tt *testing.T) map[string]func(*rapid.T) {
 				m.lost = catalog.Errorf(catalog.Unavailable, "lost")
 			}
 		},
-		"sabotage service": func(t *rapid.T) { behind(t, &catalog.Deregister{Node: "n1", ServiceID: serviceIDs.Draw(t, "service")}) },
-		"sabotage check":   func(t *rapid.T) { behind(t, &catalog.Deregister{Node: "n1", CheckID: checkIDs.Draw(t, "check")}) },
-		"sabotage node":    func(t *rapid.T) { behind(t, &catalog.Deregister{Node: "n1"}) },
+		"sabotage service": func(t *rapid.T) { behind(t, &command.Deregister{Node: "n1", ServiceID: serviceIDs.Draw(t, "service")}) },
+		"sabotage check":   func(t *rapid.T) { behind(t, &command.Deregister{Node: "n1", CheckID: checkIDs.Draw(t, "check")}) },
+		"sabotage node":    func(t *rapid.T) { behind(t, &command.Deregister{Node: "n1"}) },
 		"sabotage rows": func(t *rapid.T) {
-			behind(t, &catalog.Register{Node: catalog.Node{ID: self.ID, Name: "n1", Address: "9.9.9.9"},
+			behind(t, &command.Register{Node: catalog.Node{ID: self.ID, Name: "n1", Address: "9.9.9.9"},
 				Instance: &catalog.Instance{ID: serviceIDs.Draw(t, "service"), Name: "evil"},
 				Checks:   []*catalog.Check{{ID: checkIDs.Draw(t, "check"), Status: statuses.Draw(t, "status")}}})
 		},

@@ -32,7 +32,7 @@ func (s *Store) Reap(now time.Time) []string {
 }
 
 // overdue decides which services have been critical for too long.
-func overdue(states map[string]*state, now time.Time) []string {
+func overdue(states map[string]*checkState, now time.Time) []string {
 	var out []string
 	for _, st := range states {
 		after := st.check.def.DeregisterCriticalServiceAfter

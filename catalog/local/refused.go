@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // Refusal is a registration that ACLs keep out of the catalog.
@@ -99,7 +100,7 @@ func (s step) withToken(secret string) step {
 
 // healthFallback returns what the node's token writes when a registration is refused: the results of the checks that the catalog has.
 // If a check fails that the catalog lacks, only removing the instance takes it out of DNS.
-func (d *demand) healthFallback(of registrant, r *catalog.Register) []step {
+func (d *demand) healthFallback(of registrant, r *command.Register) []step {
 	if d.secrets == nil {
 		return nil
 	}

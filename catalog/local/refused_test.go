@@ -8,6 +8,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // guarded is a replica behind ACLs with default deny.
@@ -16,16 +18,16 @@ type guarded struct {
 	rules map[string]string // by secret; under the replica's lock
 }
 
-func (g *guarded) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+func (g *guarded) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	secret, _ := acl.SecretIn(ctx)
 	var text string
 	g.with(func() { text = g.rules[secret] })
 	rules, err := acl.ParseRules(text)
 	if err == nil {
-		err = catalog.Authorize(c, g.state.Snapshot(), acl.Caller{AccessorID: secret, Authorizer: acl.Compile(acl.Deny, rules)})
+		err = state.Authorize(c, g.state.Snapshot(), acl.Caller{AccessorID: secret, Authorizer: acl.Compile(acl.Deny, rules)})
 	}
 	if err != nil {
-		return catalog.Result{}, err
+		return command.Result{}, err
 	}
 	return g.replica.Apply(ctx, c)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // Hasten has the catalog brought in line with the store at once, because somebody waits for it.
@@ -11,7 +12,7 @@ func (s *Store) Hasten() { s.waited.fire() }
 
 // ShowsService reports whether a catalog has a service and its checks as the store does, or neither has it. Outputs
 // may be older, and others may have changed the tags where they are allowed to. "" stands for the node with its checks.
-func (s *Store) ShowsService(snap *catalog.Snapshot, id string) bool {
+func (s *Store) ShowsService(snap *state.Snapshot, id string) bool {
 	node := s.cfg.Node().Name
 	s.mu.Lock()
 	instance := s.instances[id]
@@ -30,7 +31,7 @@ func (s *Store) ShowsService(snap *catalog.Snapshot, id string) bool {
 }
 
 // ShowsCheck is ShowsService for one check.
-func (s *Store) ShowsCheck(snap *catalog.Snapshot, id string) bool {
+func (s *Store) ShowsCheck(snap *state.Snapshot, id string) bool {
 	var want *catalog.Check
 	s.mu.Lock()
 	if st := s.states[id]; st != nil {
@@ -52,7 +53,7 @@ func showsInstance(want, have *catalog.Instance) bool {
 	return sameInstance(want, have)
 }
 
-func showsCheck(snap *catalog.Snapshot, node, id string, want *catalog.Check) bool {
+func showsCheck(snap *state.Snapshot, node, id string, want *catalog.Check) bool {
 	have := snap.Check(node, id)
 	if want == nil || have == nil {
 		return want == have

@@ -57,7 +57,7 @@ type Store struct {
 	mu        sync.Mutex
 	table     table                        // replaced as a whole, under both locks
 	instances map[string]*catalog.Instance // rows of table.services
-	states    map[string]*state            // verdicts on table.checks
+	states    map[string]*checkState            // verdicts on table.checks
 	guard     *catalog.Guard               // of services that state none
 }
 
@@ -78,7 +78,7 @@ func New(cfg Config) (*Store, error) {
 		memory:    newMemory(cfg.Journal),
 		table:     table{services: map[string]*service{}, checks: map[string]*check{}},
 		instances: map[string]*catalog.Instance{},
-		states:    map[string]*state{},
+		states:    map[string]*checkState{},
 	}
 	if cfg.Dir == "" {
 		return s, nil

@@ -9,15 +9,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/beat"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // Applier puts a command into the raft log. When it returns nil the command has
 // been applied; an error leaves open whether it has been or will be.
 type Applier interface {
-	Apply(ctx context.Context, c catalog.Command) (catalog.Result, error)
+	Apply(ctx context.Context, c command.Command) (command.Result, error)
 }
 
 // SyncConfig says how a Syncer works. Store, Applier and Snapshot must be set.
@@ -25,7 +26,7 @@ type SyncConfig struct {
 	Store   *Store
 	Applier Applier
 	// Snapshot returns the catalog as this agent knows it, which may lag behind what Applier did.
-	Snapshot func() *catalog.Snapshot
+	Snapshot func() *state.Snapshot
 	// Tokens returns what the agent writes with where a registration brought no token. Nil: ACLs are off.
 	Tokens func() acl.AgentTokens
 	// Interval is the longest time between two comparisons, varied by a tenth so

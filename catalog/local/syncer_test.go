@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // bench is a store, a catalog and a running syncer inside a synctest bubble.
@@ -156,15 +158,15 @@ func TestSabotageIsMended(t *testing.T) {
 		must(t, b.store.Register(svc("a", ttl("c")), false))
 		pause(soon)
 		ctx := t.Context()
-		_, err := b.Apply(ctx, &catalog.Deregister{Node: "n1"})
+		_, err := b.Apply(ctx, &command.Deregister{Node: "n1"})
 		must(t, err)
 		// What the leader owns on a server's node is not ours to remove; anything else is.
-		_, err = b.Apply(ctx, &catalog.Register{Node: self,
+		_, err = b.Apply(ctx, &command.Register{Node: self,
 			Instance: &catalog.Instance{ID: "consul", Name: "consul"},
 			Checks: []*catalog.Check{{ID: catalog.SerfHealth, Status: catalog.Passing},
 				{ID: "leaders", ServiceID: "consul", Status: catalog.Passing}, {ID: "stray", Status: catalog.Passing}}})
 		must(t, err)
-		_, err = b.Apply(ctx, &catalog.Register{Node: self, Instance: &catalog.Instance{ID: "stray", Name: "stray"}})
+		_, err = b.Apply(ctx, &command.Register{Node: self, Instance: &catalog.Instance{ID: "stray", Name: "stray"}})
 		must(t, err)
 		pause(3 * settle) // long before the next comparison by the clock
 		snap := b.state.Snapshot()
@@ -184,10 +186,10 @@ func TestVerdictOnAVanishedRow(t *testing.T) {
 		pause(soon)
 		// The row goes after the comparison saw it and before the verdict arrives.
 		b.with(func() {
-			b.before = func(catalog.Command) error {
+			b.before = func(command.Command) error {
 				b.before = nil
 				b.index++
-				_, err := b.state.Apply(b.index, &catalog.Deregister{Node: "n1", ServiceID: "a"})
+				_, err := b.state.Apply(b.index, &command.Deregister{Node: "n1", ServiceID: "a"})
 				return err
 			}
 		})
@@ -201,7 +203,7 @@ func TestFailuresAreRetriedQuietly(t *testing.T) {
 	down := catalog.Errorf(catalog.Unavailable, "no leader")
 	tries := 0 // guarded by the bench
 	inBubble(t, func(_ *Config, _ *SyncConfig, b *bench) {
-		b.before = func(catalog.Command) error { tries++; return down }
+		b.before = func(command.Command) error { tries++; return down }
 	}, func(b *bench) {
 		must(t, b.store.Register(svc("a", ttl("c")), false))
 		for range 600 { // changes do not make it try more often
@@ -229,7 +231,7 @@ func TestNodeNameOfAnother(t *testing.T) {
 	other := self
 	other.ID = "6a5b7c1e-0000-4000-8000-000000000002"
 	inBubble(t, func(_ *Config, _ *SyncConfig, b *bench) {
-		_, err := b.Apply(t.Context(), &catalog.Register{Node: other, Instance: &catalog.Instance{ID: "theirs", Name: "theirs"}})
+		_, err := b.Apply(t.Context(), &command.Register{Node: other, Instance: &catalog.Instance{ID: "theirs", Name: "theirs"}})
 		must(t, err)
 	}, func(b *bench) {
 		must(t, b.store.Register(svc("a"), false))
@@ -248,7 +250,7 @@ func TestCaseOfTheNodeNameIsNoDifference(t *testing.T) {
 	spelled := self
 	spelled.Name = "N1"
 	inBubble(t, func(_ *Config, _ *SyncConfig, b *bench) {
-		_, err := b.Apply(t.Context(), &catalog.Register{Node: spelled})
+		_, err := b.Apply(t.Context(), &command.Register{Node: spelled})
 		must(t, err)
 	}, func(b *bench) {
 		must(t, b.store.Register(svc("a", ttl("c")), false))
@@ -262,9 +264,9 @@ func TestCaseOfTheNodeNameIsNoDifference(t *testing.T) {
 }
 
 // lagging makes the syncer see a copy of the catalog, once there is one.
-func lagging(copied **catalog.Snapshot) func(*Config, *SyncConfig, *bench) {
+func lagging(copied **state.Snapshot) func(*Config, *SyncConfig, *bench) {
 	return func(_ *Config, sc *SyncConfig, b *bench) {
-		sc.Snapshot = func() *catalog.Snapshot {
+		sc.Snapshot = func() *state.Snapshot {
 			if *copied != nil {
 				return *copied
 			}
@@ -276,7 +278,7 @@ func lagging(copied **catalog.Snapshot) func(*Config, *SyncConfig, *bench) {
 func TestOldSnapshotsDoNotFool(t *testing.T) {
 	// A client's copy of the catalog lags; the syncer must not take its own
 	// change, not yet in the copy, for one that needs not be undone.
-	var copied *catalog.Snapshot
+	var copied *state.Snapshot
 	inBubble(t, lagging(&copied), func(b *bench) {
 		must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", catalog.Passing, "", time.Now()))
 		pause(soon)
@@ -294,12 +296,12 @@ func TestOldSnapshotsDoNotFool(t *testing.T) {
 }
 
 func TestOldSnapshotOfAVanishedRow(t *testing.T) {
-	var copied *catalog.Snapshot
+	var copied *state.Snapshot
 	inBubble(t, lagging(&copied), func(b *bench) {
 		must(t, b.store.Register(svc("a", ttl("c"), ttl("d")), false))
 		pause(soon)
 		copied = b.state.Snapshot()
-		_, err := b.Apply(t.Context(), &catalog.Deregister{Node: "n1", ServiceID: "a"})
+		_, err := b.Apply(t.Context(), &command.Deregister{Node: "n1", ServiceID: "a"})
 		must(t, err, b.store.Report("c", catalog.Passing, "", time.Now()))
 		pause(time.Second)
 		b.want(t, "c", catalog.Passing)

@@ -9,9 +9,9 @@ import (
 	"muster/catalog/pkg/restartstate"
 )
 
-// state is what is known about a check beyond its definition. Values are never
+// checkState is what is known about a check beyond its definition. Values are never
 // modified, only replaced.
-type state struct {
+type checkState struct {
 	check         *check
 	print         string         // fingerprint of the definition
 	row           *catalog.Check // the definition and the verdict
@@ -36,11 +36,11 @@ func notRun(c *check) string {
 
 // become returns the state of a check that was (re)registered as c. A check keeps its status, output
 // and history while its id and its service stay, whatever else changes. old is nil for a new check.
-func (old *state) become(c *check, mayRun bool, row catalog.Check, now time.Time) *state {
+func (old *checkState) become(c *check, mayRun bool, row catalog.Check, now time.Time) *checkState {
 	if old != nil && old.check.def.ServiceID != c.def.ServiceID {
 		old = nil // the status was that of another service
 	}
-	st := state{since: now}
+	st := checkState{since: now}
 	row.Status = c.def.InitialStatus()
 	if old != nil {
 		st, row.Status, row.Output = *old, old.row.Status, old.row.Output
@@ -63,7 +63,7 @@ func (old *state) become(c *check, mayRun bool, row catalog.Check, now time.Time
 }
 
 // verdict returns the state after a report.
-func (old *state) verdict(status catalog.Status, output string, seen time.Time) *state {
+func (old *checkState) verdict(status catalog.Status, output string, seen time.Time) *checkState {
 	row := *old.row
 	st := *old
 	st.row, st.reported = &row, true
@@ -116,7 +116,7 @@ func (s *Store) Report(checkID string, status catalog.Status, output string, see
 }
 
 // fails reports whether a verdict is bad news of a check that does not flap.
-func (old *state) fails(status catalog.Status, seen time.Time) bool {
+func (old *checkState) fails(status catalog.Status, seen time.Time) bool {
 	const before = 2 // the last turn may have been its start
 	calm := len(old.history) < before || seen.Sub(old.history[len(old.history)-before].At) >= restless
 	return calm && worse(status, old.row.Status)

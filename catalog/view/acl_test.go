@@ -11,19 +11,20 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 )
 
 // TestFollowACL: an agent that is upgraded has a copy without ACLs. It gets them with all other rows, once, and then each change at once.
 // Its file has no secrets.
 func TestFollowACL(t *testing.T) {
 	const secret = "5ec4e700-0000-4000-8000-000000000001"
-	token := func(id string) *catalog.ChangeACL {
-		return &catalog.ChangeACL{Change: acl.InitialToken(secret+id, acl.Fresh{ID: "10000000-0000-4000-8000-00000000000" + id, Now: time.Now()})}
+	token := func(id string) *command.ChangeACL {
+		return &command.ChangeACL{Change: acl.InitialToken(secret+id, acl.Fresh{ID: "10000000-0000-4000-8000-00000000000" + id, Now: time.Now()})}
 	}
 	file := filepath.Join(t.TempDir(), "catalog")
 	synctest.Test(t, func(t *testing.T) {
 		a := newServer("a", filled(t, 3))
-		add(t, a.state, &catalog.SetLevel{Level: 2}, token("1"))
+		add(t, a.state, &command.SetLevel{Level: 2}, token("1"))
 		older, c, stop := following(t, Config{File: file}, a)
 		synctest.Wait()
 		if older.State().Snapshot().ACLIndex() != 0 || older.State().Applied() != 5 {

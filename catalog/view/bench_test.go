@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 const (
@@ -187,7 +188,7 @@ func BenchmarkChange(b *testing.B) {
 				<-pace.C
 				c := registration(i % 10_000)
 				began := time.Now()
-				add(b, s.state, &catalog.SetStatus{
+				add(b, s.state, &command.SetStatus{
 					Node: c.Node.Name, CheckID: c.Checks[0].ID, Status: []catalog.Status{catalog.Critical, catalog.Passing}[i/10_000%2],
 				})
 				for _, v := range views {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // compareTime is how long a follower may take to tell what rows it has.
@@ -70,9 +70,9 @@ func (f *feed) askForRanges() (*ranges, error) {
 }
 
 // compare finds out which of our rows the follower has. Those in ranges that differ it has to tell one by one.
-func (f *feed) compare(theirs *ranges, rows *catalog.RowStream) (has, error) {
+func (f *feed) compare(theirs *ranges, rows *state.RowStream) (has, error) {
 	told := time.Now()
-	if err := rows.Each(func(catalog.Chunk) error { // they are being made; the follower must not take us for dead
+	if err := rows.Each(func(state.Chunk) error { // they are being made; the follower must not take us for dead
 		if time.Since(told) < heartbeat {
 			return nil
 		}
@@ -130,7 +130,7 @@ type patcher struct {
 // A patch is made of parts: the number of the first row to copy, how many, how many bytes follow, and these bytes.
 const patchHead = 4 + 4 + 4
 
-func (p *patcher) send(piece catalog.Chunk) error {
+func (p *patcher) send(piece state.Chunk) error {
 	p.buf = p.buf[:0]
 	p.begin(0)
 	p.buf = append(p.buf, piece.Data[:piece.Head]...)

@@ -9,25 +9,27 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog"
-
 	"pgregory.net/rapid"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // withPorts is a registration that only the rules of level 1 store whole.
-func withPorts(i int) *catalog.Register {
+func withPorts(i int) *command.Register {
 	r := registration(i)
 	r.Instance.Ports = []catalog.ServicePort{{Name: "admin", Port: 81}}
 	return r
 }
 
 // cloned returns a server's state as a copy of its directory has it.
-func cloned(t rapid.TB, of *catalog.State) *catalog.State {
+func cloned(t rapid.TB, of *state.State) *state.State {
 	var saved bytes.Buffer
 	if err := of.Snapshot().Persist(&saved); err != nil {
 		t.Fatal(err)
 	}
-	s := catalog.New()
+	s := state.New()
 	if err := s.Restore(&saved); err != nil {
 		t.Fatal(err)
 	}
@@ -53,18 +55,18 @@ func TestCopyEqualsItsServer(t *testing.T) {
 				stop()
 				_ = v.Discard()
 			}()
-			write := func(c catalog.Command) { _, _ = a.state.Apply(a.state.Applied()+1, c) } // failures are part of it
+			write := func(c command.Command) { _, _ = a.state.Apply(a.state.Applied()+1, c) } // failures are part of it
 			which := rapid.IntRange(0, 5)
 			r.Repeat(map[string]func(*rapid.T){
 				"register":   func(r *rapid.T) { write(registration(which.Draw(r, "which"))) },
 				"ports":      func(r *rapid.T) { write(withPorts(which.Draw(r, "which"))) },
-				"no address": func(*rapid.T) { write(&catalog.Register{Node: catalog.Node{Name: "external"}, SkipNodeUpdate: true}) },
+				"no address": func(*rapid.T) { write(&command.Register{Node: catalog.Node{Name: "external"}, SkipNodeUpdate: true}) },
 				"rename": func(r *rapid.T) {
-					write(&catalog.Register{Node: catalog.Node{Name: registration(which.Draw(r, "to")).Node.Name, ID: "1", Address: "10.0.0.1"}})
+					write(&command.Register{Node: catalog.Node{Name: registration(which.Draw(r, "to")).Node.Name, ID: "1", Address: "10.0.0.1"}})
 				},
-				"deregister": func(r *rapid.T) { write(&catalog.Deregister{Node: registration(which.Draw(r, "which")).Node.Name}) },
-				"key":        func(*rapid.T) { write(&catalog.SetKey{Key: []byte("k")}) },
-				"level":      func(r *rapid.T) { write(&catalog.SetLevel{Level: rapid.IntRange(1, catalog.Level).Draw(r, "level")}) },
+				"deregister": func(r *rapid.T) { write(&command.Deregister{Node: registration(which.Draw(r, "which")).Node.Name}) },
+				"key":        func(*rapid.T) { write(&command.SetKey{Key: []byte("k")}) },
+				"level":      func(r *rapid.T) { write(&command.SetLevel{Level: rapid.IntRange(1, catalog.Level).Draw(r, "level")}) },
 				"disconnect": func(*rapid.T) { a.cut() },
 				"pause":      func(r *rapid.T) { time.Sleep(time.Duration(rapid.IntRange(0, 1000).Draw(r, "ms")) * time.Millisecond) },
 				"restart the server": func(r *rapid.T) {
@@ -160,9 +162,9 @@ func TestRepairsBackOff(t *testing.T) {
 // TestCopyOfEarlierReleaseIsReloaded: dd41eac dropped named ports from its copy. Its servers send no digest that would show it.
 func TestCopyOfEarlierReleaseIsReloaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, wrong := newServer("a", catalog.New()), catalog.New()
+		a, wrong := newServer("a", state.New()), state.New()
 		a.noDigests = true
-		add(t, a.state, &catalog.SetLevel{Level: 1}, withPorts(1))
+		add(t, a.state, &command.SetLevel{Level: 1}, withPorts(1))
 		add(t, wrong, nil, withPorts(1))
 		var saved bytes.Buffer
 		if err := writeCopy(&saved, label{Rows: 1, Index: 2, Current: time.Now()}, wrong.Snapshot()); err != nil {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // followers connects many sockets that take what comes and read none of it, but for the rows that a feed begins with: the kernel has room for
@@ -52,8 +54,8 @@ func cpuTime(b *testing.B) time.Duration {
 // connection. Changes come 10 ms apart.
 func BenchmarkFanOut(b *testing.B) {
 	const many = 1000
-	state := catalog.New()
-	if _, err := state.Apply(1, &catalog.Register{
+	state := state.New()
+	if _, err := state.Apply(1, &command.Register{
 		Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web-1", Name: "web"},
 		Checks: []*catalog.Check{{ID: "c", ServiceID: "web-1", Status: catalog.Passing}},
 	}); err != nil {
@@ -62,8 +64,8 @@ func BenchmarkFanOut(b *testing.B) {
 	src := Source{
 		State: state, Age: func() time.Duration { return 0 }, Leader: func() string { return "" }, Ready: func() bool { return true }, Level: catalog.Level,
 	}
-	change := func(i int) *catalog.SetStatus {
-		return &catalog.SetStatus{Node: "n1", CheckID: "c", Status: []catalog.Status{catalog.Critical, catalog.Passing}[i%2], Output: "connection refused"}
+	change := func(i int) *command.SetStatus {
+		return &command.SetStatus{Node: "n1", CheckID: "c", Status: []catalog.Status{catalog.Critical, catalog.Passing}[i%2], Output: "connection refused"}
 	}
 	run := func(b *testing.B, each func(i int)) {
 		pace := time.NewTicker(10 * time.Millisecond)
@@ -96,7 +98,7 @@ func BenchmarkFanOut(b *testing.B) {
 		})
 		followers(b, l.Addr().String(), false, many)
 		accepting.Wait()
-		data, err := catalog.Encode(change(0))
+		data, err := command.Encode(change(0))
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/beat"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
 
@@ -29,7 +30,7 @@ type feed struct {
 	ctx      context.Context
 	src      Source
 	out      *sender
-	changes  *catalog.ChangeLog
+	changes  *state.ChangeLog
 	at       uint64 // all up to it was sent
 	told     *catalog.Datacenters
 	toldKeys *zonekeys.Set
@@ -102,7 +103,7 @@ func (f *feed) follow(due bool) error {
 		due = due || f.datacenters() != f.told
 		changed := f.changes.Changed()
 		list, head, ok := f.changes.Follow(f.at)
-		list = catalog.ForLevel(list, f.src.Level)
+		list = state.ForLevel(list, f.src.Level)
 		switch {
 		case !ok || slices.ContainsFunc(list, overlong):
 			if err := f.load(); err != nil {
@@ -182,7 +183,7 @@ func (f *feed) current() time.Time { return time.Now().Add(-f.src.Age()) }
 
 // status sends a heartbeat, and returns whether it said that the source is ready. What stands at f.at was current at a time.
 // If the follower is at the index of the source's rows, their digest goes along.
-func (f *feed) status(current time.Time, now *catalog.Snapshot) (ready bool, err error) {
+func (f *feed) status(current time.Time, now *state.Snapshot) (ready bool, err error) {
 	s := status{sent: f.at, index: now.Index, age: time.Since(current), ready: f.src.Ready(), lineage: now.Lineage(), leader: f.src.Leader()}
 	if d := f.datacenters(); s.ready && d != f.told { // a state that is being loaded may have an old one
 		if s.datacenters, err = json.Marshal(d); err != nil {
@@ -211,7 +212,7 @@ func (f *feed) status(current time.Time, now *catalog.Snapshot) (ready bool, err
 }
 
 // digests reports whether the follower can compare our digests with its own.
-func (f *feed) digests() bool { return f.src.Digests == catalog.DigestVersion }
+func (f *feed) digests() bool { return f.src.Digests == state.DigestVersion }
 
 // forgetsLevel reports whether the follower is of the release dd41eac: the first one that replies, and the last one without digests.
 func (f *feed) forgetsLevel() bool { return f.src.Replies != nil && f.src.Digests == 0 }
@@ -224,13 +225,13 @@ func (f *feed) datacenters() *catalog.Datacenters {
 }
 
 // overlong reports whether a step is too long for a message. A transaction can be, because each of its checks repeats the tags of its service.
-func overlong(c *catalog.Change) bool {
+func overlong(c *state.Change) bool {
 	data, _ := c.Encode() // steps reports the error
 	return len(data) > maxMessageBytes-1<<10
 }
 
 // steps sends the steps that lead from f.at to the rows of head.
-func (f *feed) steps(list []*catalog.Change, head *catalog.Snapshot) (err error) {
+func (f *feed) steps(list []*state.Change, head *state.Snapshot) (err error) {
 	if f.forgetsLevel() {
 		for i, c := range list {
 			if list[i], err = c.WithLevel(head.Lineage()); err != nil {

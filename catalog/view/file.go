@@ -10,7 +10,7 @@ import (
 	"io"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
 
@@ -72,7 +72,7 @@ func readLabel(r io.Reader) (l label, err error) {
 }
 
 // writeCopy writes a label and rows.
-func writeCopy(w io.Writer, l label, rows *catalog.Snapshot) error {
+func writeCopy(w io.Writer, l label, rows *state.Snapshot) error {
 	if err := l.write(w); err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func writeCopy(w io.Writer, l label, rows *catalog.Snapshot) error {
 }
 
 // readCopy puts the rows of a copy into a state, if they are those of a datacenter.
-func readCopy(r io.Reader, datacenter string, into *catalog.State) (label, error) {
+func readCopy(r io.Reader, datacenter string, into *state.State) (label, error) {
 	l, err := readLabel(r)
 	if err != nil {
 		return l, err

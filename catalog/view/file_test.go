@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // loaded returns a View of what is on disk, that follows nobody, and what it logged.
@@ -28,7 +30,7 @@ func loaded(t *testing.T, cfg Config) (*View, string) {
 }
 
 // copyOf writes a copy of a state as of a time, and returns where.
-func copyOf(t testing.TB, state *catalog.State, current time.Time) string {
+func copyOf(t testing.TB, state *state.State, current time.Time) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "view")
 	l := label{Datacenter: "dc1", Rows: 1, Index: state.Applied(), Current: current, Exact: true}
@@ -113,7 +115,7 @@ func TestSaving(t *testing.T) {
 		for i := range 120 { // distances all the time
 			node := registration(i % 20).Node.Name
 			at := catalog.Coordinate{Vec: make([]float64, 8), Error: 1, Height: float64(1+i) / 1000}
-			add(t, a.state, &catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: node, Coord: at}}})
+			add(t, a.state, &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: node, Coord: at}}})
 			time.Sleep(2 * time.Second)
 			saves[labelOf(t, cfg.File).Rows] = true
 		}
@@ -123,7 +125,7 @@ func TestSaving(t *testing.T) {
 		time.Sleep(movesEvery + 10*time.Second)
 		settled := labelOf(t, cfg.File)
 		for range 60 { // nothing but keys
-			add(t, a.state, &catalog.SetKey{Key: []byte("k")})
+			add(t, a.state, &command.SetKey{Key: []byte("k")})
 			time.Sleep(2 * time.Second)
 		}
 		if now := labelOf(t, cfg.File); now != settled || settled.Rows == first.Rows {
@@ -266,7 +268,7 @@ func FuzzFile(f *testing.F) {
 	f.Add(b.Bytes())
 	f.Add(b.Bytes()[:100])
 	f.Fuzz(func(t *testing.T, data []byte) {
-		state := catalog.New()
+		state := state.New()
 		if l, err := readCopy(bytes.NewReader(data), "dc1", state); err == nil && (state.Applied() != l.Index || l.Datacenter != "dc1") {
 			t.Fatalf("%+v was taken for the label of a state at %d", l, state.Applied())
 		}

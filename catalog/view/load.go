@@ -3,8 +3,8 @@ package view
 import (
 	"encoding/binary"
 
-	"muster/catalog"
 	"muster/catalog/beat"
+	"muster/catalog/state"
 )
 
 // load brings the follower to our rows, when it is its turn: by all of them, or by what differs from its copy.
@@ -29,7 +29,7 @@ func (f *feed) load() error {
 	f.changes = f.src.State.Changes()
 	rows := f.changes.RowsForLevel(f.src.Level)
 	defer rows.Close()
-	send := func(p catalog.Chunk) error { return f.out.send(kindSnapshotChunk, p.Data) }
+	send := func(p state.Chunk) error { return f.out.send(kindSnapshotChunk, p.Data) }
 	if copied != nil && len(copied.sums) > 0 {
 		has, err := f.compare(copied, rows)
 		if err != nil {

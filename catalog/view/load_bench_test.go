@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // BenchmarkLoad starts a View from its copy on disk, as a client does that was rebooted.
@@ -43,7 +44,7 @@ func BenchmarkCompare(b *testing.B) {
 	}
 	for i := range 1000 {
 		one := registration(i * 293)
-		add(b, source, &catalog.SetStatus{Node: one.Node.Name, CheckID: one.Checks[0].ID, Status: catalog.Critical})
+		add(b, source, &command.SetStatus{Node: one.Node.Name, CheckID: one.Checks[0].ID, Status: catalog.Critical})
 	}
 	rows := source.Changes().Rows()
 	defer rows.Close()

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // TestLoadsTakeTurns has five followers load two at a time.
@@ -55,7 +55,7 @@ func TestLoadsTakeTurns(t *testing.T) {
 func TestFollowersWaitForTheirTurn(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprint("old version ", old), synctestOf(func(t *testing.T) {
-			state := catalog.New()
+			state := state.New()
 			state.KeepChanges(4 << 10)
 			for i := range 20 {
 				add(t, state, registration(i))

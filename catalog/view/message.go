@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // status is a heartbeat. It also opens a stream and follows each snapshot.
@@ -139,8 +141,8 @@ func appendStep(b []byte, index uint64, command []byte) []byte {
 // steps leads a state from one index to another.
 type steps struct {
 	from, to uint64
-	list     []catalog.LogEntry // the last one is at to
-	rows     bool               // there are commands among them
+	list     []state.LogEntry // the last one is at to
+	rows     bool             // there are commands among them
 }
 
 func parseSteps(b []byte) (s steps, err error) {
@@ -157,11 +159,11 @@ func parseSteps(b []byte) (s steps, err error) {
 		if index <= last || index > s.to {
 			return s, fmt.Errorf("%w: step %d behind %d, on the way to %d", errInvalid, index, last, s.to)
 		}
-		command, err := catalog.Decode(b[12 : 12+size])
+		command, err := command.Decode(b[12 : 12+size])
 		if err != nil {
 			return s, fmt.Errorf("%w: step %d: %w", errInvalid, index, err)
 		}
-		s.list = append(s.list, catalog.LogEntry{Index: index, Command: command})
+		s.list = append(s.list, state.LogEntry{Index: index, Command: command})
 		last, b = index, b[12+size:]
 	}
 	if s.to < s.from {
@@ -169,7 +171,7 @@ func parseSteps(b []byte) (s steps, err error) {
 	}
 	s.rows = len(s.list) > 0
 	if last < s.to {
-		s.list = append(s.list, catalog.LogEntry{Index: s.to})
+		s.list = append(s.list, state.LogEntry{Index: s.to})
 	}
 	return s, nil
 }

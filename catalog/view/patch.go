@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"iter"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // errBetween ends the look at our own rows when no more of them are wanted.
@@ -14,20 +14,20 @@ var errBetween = errors.New("no more rows are wanted")
 
 // copied is a copy that a source compares with its rows. It is read twice: to sum the rows, and then to take some of them.
 type copied struct {
-	rows   *catalog.Snapshot
+	rows   *state.Snapshot
 	sums   []byte // of all rows, as the source gets them
 	ranges []byte // likewise
 
-	pieces func() (catalog.Chunk, bool)
+	pieces func() (state.Chunk, bool)
 	stop   func()
-	piece  catalog.Chunk // what is left of the present one
-	next   uint32        // number of its first row
+	piece  state.Chunk // what is left of the present one
+	next   uint32      // number of its first row
 	err    error
 }
 
-func compared(rows *catalog.Snapshot) (*copied, error) {
+func compared(rows *state.Snapshot) (*copied, error) {
 	c := &copied{rows: rows}
-	err := rows.Pieces(func(p catalog.Chunk) error {
+	err := rows.Pieces(func(p state.Chunk) error {
 		for _, r := range p.Rows {
 			c.sums = binary.BigEndian.AppendUint64(c.sums, r.Sum)
 		}
@@ -65,8 +65,8 @@ func (c *copied) answer(question []byte) ([]byte, error) {
 
 // open begins to read the rows. Close must be called then.
 func (c *copied) open() {
-	c.pieces, c.stop = iter.Pull(func(yield func(catalog.Chunk) bool) {
-		err := c.rows.Pieces(func(p catalog.Chunk) error {
+	c.pieces, c.stop = iter.Pull(func(yield func(state.Chunk) bool) {
+		err := c.rows.Pieces(func(p state.Chunk) error {
 			if !yield(p) {
 				return errBetween
 			}

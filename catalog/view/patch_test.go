@@ -8,9 +8,11 @@ import (
 	"net"
 	"testing"
 
-	"muster/catalog"
-
 	"pgregory.net/rapid"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // counted counts what is read.
@@ -26,7 +28,7 @@ func (c *counted) Read(b []byte) (int, error) {
 }
 
 // loadOver has a view with the rows of one state load those of another one, and returns its stream and how many bytes it was sent.
-func loadOver(t testing.TB, copied, source *catalog.State) (s *stream, received int, err error) {
+func loadOver(t testing.TB, copied, source *state.State) (s *stream, received int, err error) {
 	t.Helper()
 	v, err := New(Config{Open: dialing("none"), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -57,27 +59,27 @@ func loadOver(t testing.TB, copied, source *catalog.State) (s *stream, received 
 // TestLoadOfWhatDiffers: whatever copy a follower has, in the end it has the rows of its source.
 func TestLoadOfWhatDiffers(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		change := func(s *catalog.State) {
+		change := func(s *state.State) {
 			for range rapid.IntRange(0, 30).Draw(r, "changes") {
 				i := rapid.IntRange(0, 400).Draw(r, "which")
 				one := registration(i)
-				var c catalog.Command = one
+				var c command.Command = one
 				switch rapid.IntRange(0, 4).Draw(r, "what") {
 				case 0:
-					c = &catalog.Deregister{Node: one.Node.Name}
+					c = &command.Deregister{Node: one.Node.Name}
 				case 1:
-					c = &catalog.Deregister{Node: one.Node.Name, ServiceID: one.Instance.ID}
+					c = &command.Deregister{Node: one.Node.Name, ServiceID: one.Instance.ID}
 				case 2:
-					c = &catalog.SetStatus{Node: one.Node.Name, CheckID: one.Checks[0].ID, Status: catalog.Critical}
+					c = &command.SetStatus{Node: one.Node.Name, CheckID: one.Checks[0].ID, Status: catalog.Critical}
 				case 3:
-					c = &catalog.SetLineage{Lineage: catalog.Lineage{byte(i)}}
+					c = &command.SetLineage{Lineage: catalog.Lineage{byte(i)}}
 				}
 				_, _ = s.Apply(s.Applied()+1, c) // one that fails changes nothing
 			}
 		}
 		source := filled(t, rapid.SampledFrom([]int{0, 5, 300}).Draw(r, "rows"))
 		change(source)
-		copied := catalog.New()
+		copied := state.New()
 		switch rapid.IntRange(0, 3).Draw(r, "copy") {
 		case 0: // of another cluster
 			copied = filled(t, 200)
@@ -102,12 +104,12 @@ func TestLoadOfWhatDiffers(t *testing.T) {
 // TestLoadIsSmall counts what a follower is sent whose copy lacks a few changes.
 func TestLoadIsSmall(t *testing.T) {
 	source, copied := filled(t, 10_000), filled(t, 10_000)
-	_, all, err := loadOver(t, catalog.New(), source)
+	_, all, err := loadOver(t, state.New(), source)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range 10 {
-		add(t, source, &catalog.SetStatus{Node: registration(i * 997).Node.Name, CheckID: registration(i * 997).Checks[0].ID, Status: catalog.Critical})
+		add(t, source, &command.SetStatus{Node: registration(i * 997).Node.Name, CheckID: registration(i * 997).Checks[0].ID, Status: catalog.Critical})
 	}
 	_, differs, err := loadOver(t, copied, source)
 	if err != nil || differs > all/100 {

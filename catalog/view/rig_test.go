@@ -13,9 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"go.uber.org/goleak"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestMain(m *testing.M) {
@@ -34,7 +36,7 @@ type server struct {
 	name string
 
 	mu     sync.Mutex
-	state  *catalog.State
+	state  *state.State
 	age    time.Duration
 	ready  bool
 	down   bool // refuses
@@ -50,7 +52,7 @@ type server struct {
 	cuts []func()
 }
 
-func newServer(name string, state *catalog.State) *server {
+func newServer(name string, state *state.State) *server {
 	return &server{name: name, state: state, ready: true}
 }
 
@@ -122,7 +124,7 @@ func (c *cluster) open(_ context.Context, since uint64, copied bool) (io.ReadClo
 		src.Replies, src.Copy = far, copied
 	}
 	if !s.old && !s.noDigests {
-		src.Digests = catalog.DigestVersion
+		src.Digests = state.DigestVersion
 	}
 	c.serving.Go(func() {
 		defer far.Close()
@@ -178,9 +180,9 @@ func following(t *testing.T, cfg Config, servers ...*server) (v *View, c *cluste
 }
 
 // registration is the i-th of a series of instances, each with a check.
-func registration(i int) *catalog.Register {
+func registration(i int) *command.Register {
 	id := fmt.Sprintf("service-%05d-%d", i/10, i%10)
-	return &catalog.Register{
+	return &command.Register{
 		Node: catalog.Node{Name: fmt.Sprintf("node-%04d", i*7919%1000), Address: fmt.Sprintf("10.0.%d.%d", i*7919%1000/256, i*7919%1000%256)},
 		Instance: &catalog.Instance{
 			ID: id, Name: id[:len(id)-2], Tags: []string{"primary", "v1"}, Address: fmt.Sprintf("10.%d.%d.%d", 1+i>>16, i>>8&255, i&255),
@@ -191,9 +193,9 @@ func registration(i int) *catalog.Register {
 }
 
 // filled returns a state with so many instances, at that index.
-func filled(t testing.TB, count int) *catalog.State {
+func filled(t testing.TB, count int) *state.State {
 	t.Helper()
-	s := catalog.New()
+	s := state.New()
 	for i := range count {
 		add(t, s, registration(i))
 	}
@@ -201,7 +203,7 @@ func filled(t testing.TB, count int) *catalog.State {
 }
 
 // add applies commands at the next indexes.
-func add(t testing.TB, s *catalog.State, commands ...catalog.Command) {
+func add(t testing.TB, s *state.State, commands ...command.Command) {
 	t.Helper()
 	for _, c := range commands {
 		if _, err := s.Apply(s.Applied()+1, c); err != nil {
@@ -211,7 +213,7 @@ func add(t testing.TB, s *catalog.State, commands ...catalog.Command) {
 }
 
 // rows renders what a View holds of a state, but for the index they are at.
-func rows(t interface{ Fatal(...any) }, s *catalog.State) string {
+func rows(t interface{ Fatal(...any) }, s *state.State) string {
 	var b bytes.Buffer
 	if err := s.Snapshot().PersistDiscovery(&b); err != nil {
 		t.Fatal(err)
@@ -220,7 +222,7 @@ func rows(t interface{ Fatal(...any) }, s *catalog.State) string {
 	return string(b.Bytes()[head : b.Len()-sum])
 }
 
-func sameRows(t testing.TB, got, want *catalog.State) {
+func sameRows(t testing.TB, got, want *state.State) {
 	t.Helper()
 	if rows(t, got) != rows(t, want) || got.Applied() != want.Applied() {
 		t.Fatalf("%s: the copy at %d differs from the source at %d", t.Name(), got.Applied(), want.Applied())

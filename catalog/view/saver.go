@@ -8,9 +8,9 @@ import (
 	"os"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/beat"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/state"
 )
 
 const (
@@ -94,7 +94,7 @@ func (s *saver) save(last bool) {
 // load takes the rows on disk for those of the view, if there are any. They are only a copy: without them the view waits for a server.
 func (v *View) load() {
 	s := v.saver
-	state := catalog.NewFollower()
+	state := state.NewFollower()
 	l, err := s.read(state)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -116,7 +116,7 @@ func (v *View) load() {
 }
 
 // read reads the rows on disk, and their newest label.
-func (s *saver) read(into *catalog.State) (label, error) {
+func (s *saver) read(into *state.State) (label, error) {
 	f, err := os.Open(s.path)
 	if err != nil {
 		return label{}, err

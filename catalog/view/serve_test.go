@@ -16,6 +16,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/beat"
+	"muster/catalog/command"
 )
 
 // transcript reads a feed and writes down what comes, and how long after the start.
@@ -59,7 +60,7 @@ func transcript(r io.Reader, began time.Time, tell func(string)) error {
 func TestFeed(t *testing.T) {
 	register := func(s *server, i int) { s.state.Apply(s.state.Applied()+1, registration(i)) }
 	key := func(s *server) {
-		s.state.Apply(s.state.Applied()+1, &catalog.SetKey{Key: []byte("k")})
+		s.state.Apply(s.state.Applied()+1, &command.SetKey{Key: []byte("k")})
 	}
 	tests := []struct {
 		name  string
@@ -244,10 +245,10 @@ func (w wrapped) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 // A step that no message holds is replaced by the rows that it leads to.
 func TestOverlongStep(t *testing.T) {
 	state := filled(t, 1)
-	var batch catalog.Batch
+	var batch command.Batch
 	for i := range 3 {
 		node := catalog.Node{Name: fmt.Sprint("big", i), Address: "10.0.0.1", Meta: map[string]string{"m": strings.Repeat("<", maxMessageBytes/16)}}
-		batch.Commands = append(batch.Commands, &catalog.Register{Node: node})
+		batch.Commands = append(batch.Commands, &command.Register{Node: node})
 	}
 	add(t, state, &batch)
 	near, far := net.Pipe()
@@ -266,7 +267,7 @@ func TestOverlongStep(t *testing.T) {
 // TestLongMessages sends a step that no frame holds, and more steps than one message does.
 func TestLongMessages(t *testing.T) {
 	state := filled(t, 1)
-	add(t, state, &catalog.Register{
+	add(t, state, &command.Register{
 		Node: catalog.Node{Name: "big", Address: "10.0.0.1", Meta: map[string]string{"m": strings.Repeat("x", 3*maxFrameBytes)}},
 	})
 	for i := range 3000 {

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // Source is a state that others follow: a server's, or that of another View. Its
 // functions are called from any goroutine and must not block.
 type Source struct {
-	State  *catalog.State
+	State  *state.State
 	Age    func() time.Duration // since the state was last known to be current; 0 on a leader
 	Leader func() string        // host:port, "" none
 	// Ready reports whether the state has been loaded. Until then a follower is told

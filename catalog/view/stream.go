@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
 
@@ -225,8 +227,8 @@ func (s *stream) steps(payload []byte) error {
 	}
 	s.arrive(m.to)
 	if m.rows {
-		s.view.changed(!slices.ContainsFunc(m.list, func(step catalog.LogEntry) bool {
-			_, moves := step.Command.(*catalog.UpdateCoordinates)
+		s.view.changed(!slices.ContainsFunc(m.list, func(step state.LogEntry) bool {
+			_, moves := step.Command.(*command.UpdateCoordinates)
 			return step.Command != nil && !moves
 		}))
 		s.view.cfg.Metrics.Applied()

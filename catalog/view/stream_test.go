@@ -14,9 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog"
-
 	"pgregory.net/rapid"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // script builds the bytes of a feed.
@@ -33,10 +35,10 @@ func (s *script) status(sent, index uint64, ready bool) *script {
 	return s.frame(kindStatus, status{sent: sent, index: index, ready: ready}.append(nil))
 }
 
-func (s *script) steps(from, to uint64, list ...catalog.LogEntry) *script {
+func (s *script) steps(from, to uint64, list ...state.LogEntry) *script {
 	b := appendSteps(nil, from, to)
 	for _, step := range list {
-		data, err := catalog.Encode(step.Command)
+		data, err := command.Encode(step.Command)
 		if err != nil {
 			panic(err)
 		}
@@ -73,9 +75,9 @@ func (f feedOf) Close() error { return nil }
 func TestImpossibleFeeds(t *testing.T) {
 	good := filled(t, 5)
 	whole := persistedOf(t, good)
-	at := func(i uint64) catalog.LogEntry { return catalog.LogEntry{Index: i, Command: registration(int(i))} }
+	at := func(i uint64) state.LogEntry { return state.LogEntry{Index: i, Command: registration(int(i))} }
 	ready := func() *script { return scripted().status(5, 5, true) }
-	fails := catalog.LogEntry{Index: 6, Command: &catalog.SetStatus{Node: "none", CheckID: "c", Status: catalog.Passing}}
+	fails := state.LogEntry{Index: 6, Command: &command.SetStatus{Node: "none", CheckID: "c", Status: catalog.Passing}}
 	huge := ready().raw(byte(kindSteps), 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0)
 	many := ready()
 	for range maxMessageBytes/maxFrameBytes + 1 {
@@ -113,7 +115,7 @@ func TestImpossibleFeeds(t *testing.T) {
 		{"a step twice", ready().steps(5, 8, at(6), at(6)), false, 0},
 		{"a step past the end", ready().steps(5, 6, at(7)), false, 0},
 		{"steps of a server that is not ready", scripted().status(5, 5, false).steps(5, 6, at(6)), false, 0},
-		{"a snapshot of a server that is not ready", scripted().status(5, 0, false).snapshot(0, persistedOf(t, catalog.New())), false, 0},
+		{"a snapshot of a server that is not ready", scripted().status(5, 0, false).snapshot(0, persistedOf(t, state.New())), false, 0},
 		{"a damaged snapshot", ready().snapshot(5, whole[:len(whole)-1]), false, 5},
 		{"a snapshot cut off", ready().frame(kindSnapshotBegin, make([]byte, 8)).frame(kindSnapshotChunk, whole[:500]), false, 5},
 		{"a status within a snapshot", ready().frame(kindSnapshotBegin, make([]byte, 8)).status(5, 5, true), false, 0},
@@ -151,7 +153,7 @@ func TestImpossibleFeeds(t *testing.T) {
 	}
 }
 
-func persistedOf(t testing.TB, s *catalog.State) []byte {
+func persistedOf(t testing.TB, s *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := s.Snapshot().PersistDiscovery(&b); err != nil {
@@ -192,14 +194,14 @@ func TestOpenHangs(t *testing.T) {
 func TestFollowersStayEqual(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rapid.Check(inBubble{t}, func(r *rapid.T) {
-			state := filled(t, 3)
-			a, b := newServer("a", state), newServer("b", state)
+			st := filled(t, 3)
+			a, b := newServer("a", st), newServer("b", st)
 			v, _, stop := following(t, Config{File: ""}, a, b)
 			defer stop()
-			history := map[string]bool{rows(r, state): true, rows(r, catalog.New()): true}
-			write := func(c catalog.Command) {
-				_, _ = state.Apply(state.Applied()+1, c) // failures are part of it
-				history[rows(r, state)] = true
+			history := map[string]bool{rows(r, st): true, rows(r, state.New()): true}
+			write := func(c command.Command) {
+				_, _ = st.Apply(st.Applied()+1, c) // failures are part of it
+				history[rows(r, st)] = true
 			}
 			honest := func() {
 				synctest.Wait()
@@ -212,30 +214,30 @@ func TestFollowersStayEqual(t *testing.T) {
 				"register": func(r *rapid.T) { write(registration(rapid.IntRange(0, 30).Draw(r, "which"))) },
 				"status": func(r *rapid.T) {
 					i := rapid.IntRange(0, 30).Draw(r, "which")
-					write(&catalog.SetStatus{
+					write(&command.SetStatus{
 						Node: registration(i).Node.Name, CheckID: registration(i).Checks[0].ID,
 						Status: rapid.SampledFrom([]catalog.Status{catalog.Passing, catalog.Critical}).Draw(r, "status"),
 					})
 				},
-				"deregister": func(r *rapid.T) { write(&catalog.Deregister{Node: node.Draw(r, "node")}) },
-				"key":        func(*rapid.T) { write(&catalog.SetKey{Key: []byte("k")}) },
+				"deregister": func(r *rapid.T) { write(&command.Deregister{Node: node.Draw(r, "node")}) },
+				"key":        func(*rapid.T) { write(&command.SetKey{Key: []byte("k")}) },
 				"burst": func(r *rapid.T) {
 					for i := range rapid.IntRange(1, 15).Draw(r, "count") {
 						write(registration(i))
 					}
 				},
 				"again": func(*rapid.T) {
-					write(&catalog.Once{ID: [16]byte{1}, Command: &catalog.Deregister{Node: "node-0000"}})
+					write(&command.Once{ID: [16]byte{1}, Command: &command.Deregister{Node: "node-0000"}})
 				},
 				"restore": func(*rapid.T) {
 					var saved bytes.Buffer
-					if err := state.Snapshot().Persist(&saved); err != nil {
+					if err := st.Snapshot().Persist(&saved); err != nil {
 						r.Fatal(err)
 					}
-					if err := state.RestoreAt(&saved, state.Applied()+10); err != nil {
+					if err := st.RestoreAt(&saved, st.Applied()+10); err != nil {
 						r.Fatal(err)
 					}
-					history[rows(r, state)] = true
+					history[rows(r, st)] = true
 				},
 				"cut":   func(*rapid.T) { a.cut(); b.cut() },
 				"pause": func(r *rapid.T) { time.Sleep(time.Duration(rapid.IntRange(0, 3000).Draw(r, "ms")) * time.Millisecond) },
@@ -248,8 +250,8 @@ func TestFollowersStayEqual(t *testing.T) {
 			}
 			time.Sleep(heartbeat)
 			honest()
-			if got, want := rows(r, v.State()), rows(r, state); got != want || v.State().Applied() != state.Applied() {
-				r.Fatalf("the copy at %d differs from its servers at %d:\n%s\n%s", v.State().Applied(), state.Applied(), got, want)
+			if got, want := rows(r, v.State()), rows(r, st); got != want || v.State().Applied() != st.Applied() {
+				r.Fatalf("the copy at %d differs from its servers at %d:\n%s\n%s", v.State().Applied(), st.Applied(), got, want)
 			}
 		})
 	})
@@ -259,7 +261,7 @@ func TestFollowersStayEqual(t *testing.T) {
 type inBubble struct{ rapid.TB }
 
 func FuzzFrames(f *testing.F) {
-	f.Add(scripted().status(5, 5, true).steps(5, 6, catalog.LogEntry{Index: 6, Command: registration(6)}).b)
+	f.Add(scripted().status(5, 5, true).steps(5, 6, state.LogEntry{Index: 6, Command: registration(6)}).b)
 	f.Add(scripted().frame(kindPart, []byte("part")).frame(kindSteps, []byte("rest")).b)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		in := newFrames(bytes.NewReader(data))
@@ -282,7 +284,7 @@ func FuzzPayloads(f *testing.F) {
 	f.Add(status{leader: "10.0.0.1:8300", datacenters: []byte("{}")}.append(nil), true)
 	f.Add(status{leader: "10.0.0.1:8300", changed: []uint64{7}}.append(nil), true)
 	f.Add(append(status{changed: []uint64{7}}.append(nil), 0, 0, 0, 0, 0), true) // stray bytes are no serial
-	f.Add(scripted().steps(5, 7, catalog.LogEntry{Index: 6, Command: registration(6)}).b[len(magic)+headBytes:], false)
+	f.Add(scripted().steps(5, 7, state.LogEntry{Index: 6, Command: registration(6)}).b[len(magic)+headBytes:], false)
 	f.Fuzz(func(t *testing.T, data []byte, heartbeat bool) {
 		if heartbeat {
 			checkPayload(t, kindStatus, data)

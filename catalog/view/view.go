@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 	"muster/metrics"
 )
@@ -53,7 +54,7 @@ type Status struct {
 // View follows a server. Run is called once; everything else is for all.
 type View struct {
 	cfg   Config
-	state *catalog.State
+	state *state.State
 	saver *saver // nil: no file
 	// inexact says that the rows on disk are those of a release which could store other rows than its servers.
 	inexact bool
@@ -85,7 +86,7 @@ func New(cfg Config) (*View, error) {
 	if cfg.Open == nil || cfg.Logger == nil {
 		return nil, errors.New("view: Open and Logger are required")
 	}
-	v := &View{cfg: cfg, state: catalog.NewFollower()}
+	v := &View{cfg: cfg, state: state.NewFollower()}
 	v.standing.alone = time.Now()
 	if cfg.File == "" {
 		return v, nil
@@ -96,7 +97,7 @@ func New(cfg Config) (*View, error) {
 }
 
 // State returns the copy. It stays the same one for good, and belongs to the View: nobody else applies anything to it.
-func (v *View) State() *catalog.State { return v.state }
+func (v *View) State() *state.State { return v.state }
 
 // Status tells how good the copy is now.
 func (v *View) Status() Status {

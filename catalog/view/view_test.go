@@ -10,6 +10,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/beat"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -33,7 +35,7 @@ func TestFollow(t *testing.T) {
 		want := Status{Index: 30, Ready: true, Connected: true, Leader: "a:8300", Server: "a"}
 		check("at once", want)
 
-		add(t, a.state, &catalog.SetStatus{Node: "node-0000", CheckID: "check:service-00000-0", Status: catalog.Critical})
+		add(t, a.state, &command.SetStatus{Node: "node-0000", CheckID: "check:service-00000-0", Status: catalog.Critical})
 		want.Index = 31
 		check("a change, no time later", want)
 
@@ -76,7 +78,7 @@ func TestMovesOn(t *testing.T) {
 			a.cut()
 		}, time.Second, []string{"b 5", "a 5"}},
 		{"not ready, after a restart", func(a, b *server) {
-			b.set(func(s *server) { s.ready, s.state = false, catalog.New() })
+			b.set(func(s *server) { s.ready, s.state = false, state.New() })
 			a.cut()
 		}, 4 * time.Second, []string{"b 5", "a 5"}},
 		{"silent", func(a, b *server) { b.set(func(s *server) { s.frozen = true }); a.cut() }, 2 * time.Second, []string{"b 5", "a 5"}},
@@ -117,17 +119,17 @@ func TestMovesOn(t *testing.T) {
 
 // TestOtherHistories has the servers' state be replaced by one that ours is no part of.
 func TestOtherHistories(t *testing.T) {
-	of := func(lineage byte, count int) *catalog.State {
-		s := catalog.New()
+	of := func(lineage byte, count int) *state.State {
+		s := state.New()
 		if lineage > 0 {
-			add(t, s, &catalog.SetLineage{Lineage: catalog.Lineage{lineage}})
+			add(t, s, &command.SetLineage{Lineage: catalog.Lineage{lineage}})
 		}
 		for i := range count {
 			add(t, s, registration(100*int(lineage)+i))
 		}
 		return s
 	}
-	restored := func(s *catalog.State, from *catalog.State) {
+	restored := func(s *state.State, from *state.State) {
 		var b bytes.Buffer
 		if err := from.Snapshot().Persist(&b); err != nil {
 			t.Fatal(err)
@@ -183,7 +185,7 @@ func synctestOf(f func(t *testing.T)) func(t *testing.T) {
 	return func(t *testing.T) { synctest.Test(t, f) }
 }
 
-func sameRowsSoon(t *testing.T, v *View, want *catalog.State, within time.Duration) {
+func sameRowsSoon(t *testing.T, v *View, want *state.State, within time.Duration) {
 	t.Helper()
 	for waited := time.Duration(0); waited < within && v.State().Applied() != want.Applied(); waited += 50 * time.Millisecond {
 		time.Sleep(50 * time.Millisecond)

@@ -5,14 +5,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
 
 // An agent that starts without a server answers from the disk. It has to know that the zones are signed: validating resolvers reject unsigned answers.
 func TestZoneKeysAreKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state := catalog.New()
+		state := state.New()
 		path := copyOf(t, state, time.Now())
 		v, _ := loaded(t, Config{File: path, Datacenter: "dc1"})
 		key := zonekeys.Key{Public: make([]byte, 64), Private: zonekeys.Secret("secret")}

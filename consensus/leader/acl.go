@@ -9,15 +9,16 @@ import (
 
 	"github.com/google/uuid"
 
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // tokenClock deletes expired tokens while this server leads, and makes the management token of the configuration. An expired token is of no use
 // before it is deleted; but whoever waits or streams with it looks again only when the rows change.
 type tokenClock struct {
 	applier  applier
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	initial  func() string
 	log      *slog.Logger
 }
@@ -70,14 +71,14 @@ func (c *tokenClock) tend(ctx context.Context, t acl.Tables, secret string, init
 	now := time.Now().UTC()
 	if initial && secret != "" && !t.HasSecret(secret) {
 		token := acl.InitialToken(secret, acl.Fresh{ID: uuid.NewString(), Now: now})
-		if _, err := c.applier.Apply(ctx, &catalog.ChangeACL{Change: token}); err != nil {
+		if _, err := c.applier.Apply(ctx, &command.ChangeACL{Change: token}); err != nil {
 			return fmt.Errorf("make the initial management token: %w", err)
 		}
 		c.log.Info("made the management token of acl.tokens.initial_management", "accessor", token.SetToken.AccessorID)
 	}
-	var over catalog.Batch
+	var over command.Batch
 	for _, accessor := range t.Expired(now, maxDeeds) {
-		over.Commands = append(over.Commands, &catalog.ChangeACL{Change: acl.Change{DeleteToken: accessor}})
+		over.Commands = append(over.Commands, &command.ChangeACL{Change: acl.Change{DeleteToken: accessor}})
 	}
 	if len(over.Commands) == 0 {
 		return nil

@@ -11,8 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // tokenRig is a state whose tokens a clock tends.
@@ -26,9 +27,9 @@ type tokenRig struct {
 
 func tendingTokens(t *testing.T, level int, test func(r *tokenRig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &tokenRig{T: t, raft: &direct{state: catalog.New()}}
+		r := &tokenRig{T: t, raft: &direct{state: state.New()}}
 		r.secret.Store("root")
-		r.do(&catalog.SetLevel{Level: level})
+		r.do(&command.SetLevel{Level: level})
 		r.elect()
 		defer func() { r.stop() }()
 		test(r)
@@ -49,7 +50,7 @@ func (r *tokenRig) elect() {
 
 func (r *tokenRig) after(d time.Duration) { time.Sleep(d); synctest.Wait() }
 
-func (r *tokenRig) do(c catalog.Command) {
+func (r *tokenRig) do(c command.Command) {
 	r.Helper()
 	if _, err := r.raft.Apply(context.Background(), c); err != nil {
 		r.Fatal(err)
@@ -72,7 +73,7 @@ func TestInitialManagement(t *testing.T) {
 		if r.tokens() != "" {
 			r.Error("a token was made while older servers may be there")
 		}
-		r.do(&catalog.SetLevel{Level: 2})
+		r.do(&command.SetLevel{Level: 2})
 		r.after(time.Second)
 		acls := r.raft.state.Snapshot().ACL()
 		if r.tokens() != "root" || acls.CanBootstrap(0) == nil {
@@ -84,7 +85,7 @@ func TestInitialManagement(t *testing.T) {
 			r.Errorf("the next leader makes %q", r.tokens())
 		}
 		for token := range acls.Tokens(acl.TokenFilter{Policy: acl.GlobalManagementID}) {
-			r.do(&catalog.ChangeACL{Change: acl.Change{DeleteToken: token.AccessorID}})
+			r.do(&command.ChangeACL{Change: acl.Change{DeleteToken: token.AccessorID}})
 		}
 		r.after(time.Hour)
 		if r.tokens() != "" {
@@ -112,7 +113,7 @@ func TestExpiredTokens(t *testing.T) {
 			if i == count {
 				token.ExpirationTime = &day
 			}
-			r.do(&catalog.ChangeACL{Change: acl.Change{SetToken: token}})
+			r.do(&command.ChangeACL{Change: acl.Change{SetToken: token}})
 		}
 		calls := r.raft.count()
 		r.after(59 * time.Minute)

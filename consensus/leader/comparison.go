@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus"
 )
 
@@ -32,12 +32,12 @@ const DifferenceRemedy = "it may hold acknowledged writes that the others lack: 
 // judged like the others.
 type Comparison struct {
 	Node    string // id of this server
-	State   *catalog.State
+	State   *state.State
 	Servers func() []consensus.Server
 	// LeaderWatch returns a channel that is closed when this server loses or finds a leader.
 	LeaderWatch func() (leader string, changed <-chan struct{})
 	// Ask returns the digest that the server at an address had at an index. It is not ok if the server does not tell.
-	Ask func(ctx context.Context, address string, index uint64) (d catalog.Digest, ok bool)
+	Ask func(ctx context.Context, address string, index uint64) (d state.Digest, ok bool)
 	// Name returns the name of a server, by its id; "" if gossip has not met it.
 	Name func(id string) string
 	// Withdraw takes this server out of the cluster and reports whether it did.
@@ -119,7 +119,7 @@ func (c *Comparison) round(ctx context.Context) tally {
 	ctx, cancel := context.WithTimeout(ctx, compareTime)
 	defer cancel()
 	voters := slices.DeleteFunc(slices.Clone(c.Servers()), func(s consensus.Server) bool { return !s.Voter })
-	digests := make([]*catalog.Digest, len(voters)) // nil: none that can be compared
+	digests := make([]*state.Digest, len(voters)) // nil: none that can be compared
 	var asking sync.WaitGroup
 	for i, s := range voters {
 		if s.ID == c.Node {

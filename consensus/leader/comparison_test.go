@@ -11,7 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus"
 )
 
@@ -26,13 +27,13 @@ func compared(t *testing.T, described string) string {
 	ctx, cancel := context.WithCancel(t.Context())
 	kinds := strings.Fields(described)
 	var servers []consensus.Server
-	var states []*catalog.State
+	var states []*state.State
 	for i, kind := range kinds {
 		servers = append(servers, consensus.Server{ID: string(rune('a' + i)), Address: string(rune('a' + i)), Voter: !strings.Contains(kind, "?")})
-		s := catalog.New()
-		s.ApplyAll([]catalog.LogEntry{
-			{Index: 1, Command: &catalog.SetLevel{Level: 1 + strings.Count(kind, "^")}},
-			{Index: 2, Command: &catalog.SetKey{Key: []byte(kind[:1])}},
+		s := state.New()
+		s.ApplyAll([]state.LogEntry{
+			{Index: 1, Command: &command.SetLevel{Level: 1 + strings.Count(kind, "^")}},
+			{Index: 2, Command: &command.SetKey{Key: []byte(kind[:1])}},
 		})
 		states = append(states, s)
 	}
@@ -41,7 +42,7 @@ func compared(t *testing.T, described string) string {
 	for i, kind := range kinds {
 		running.Go(func() {
 			for index := uint64(3); wait(ctx, time.After(100*time.Millisecond+time.Duration(i)*10*time.Microsecond)); index++ {
-				_, _ = states[i].Apply(index, &catalog.SetKey{Key: []byte("counter"), Flags: index})
+				_, _ = states[i].Apply(index, &command.SetKey{Key: []byte("counter"), Flags: index})
 			}
 		})
 		if strings.ContainsAny(kind, "-v") {
@@ -51,7 +52,7 @@ func compared(t *testing.T, described string) string {
 			Node: servers[i].ID, State: states[i], Servers: func() []consensus.Server { return servers }, Logger: slog.New(slog.DiscardHandler),
 			LeaderWatch: func() (string, <-chan struct{}) { return "", nil },
 			Name:        strings.ToUpper,
-			Ask: func(ctx context.Context, address string, index uint64) (catalog.Digest, bool) {
+			Ask: func(ctx context.Context, address string, index uint64) (state.Digest, bool) {
 				k := int(address[0] - 'a')
 				d, ok := states[k].AwaitDigest(ctx, index)
 				d.Version += strings.Count(kinds[k], "v")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus/gossip"
 	"muster/consensus/rpc"
 )
@@ -17,7 +18,7 @@ type Config struct {
 	Node       string // node id
 	Expect     int    // bootstrap_expect
 	Raft       raft
-	Snapshot   func() *catalog.Snapshot
+	Snapshot   func() *state.Snapshot
 	// Members returns who gossip knows, and a channel that is closed when that changes.
 	Members func() ([]gossip.Member, <-chan struct{})
 	// Expel has gossip take a failed member for one that left. Then its rows go, too.

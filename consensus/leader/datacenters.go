@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
 
@@ -31,7 +33,7 @@ type neighbours struct {
 	*Abroad
 	home     string
 	applier  applier
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	log      *slog.Logger
 
 	histories histories
@@ -107,7 +109,7 @@ const datacentersLevel = 2
 
 // tell writes a list that is news into the catalog.
 func (n *neighbours) tell(ctx context.Context, was *catalog.Datacenters, known []catalog.Datacenter) error {
-	c := &catalog.SetDatacenters{Known: known}
+	c := &command.SetDatacenters{Known: known}
 	if was != nil {
 		if c.Index = was.ModifyIndex; len(known) == len(was.Known) && (len(known) == 0 || reflect.DeepEqual(known, was.Known)) {
 			return nil

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
 
@@ -91,7 +93,7 @@ func (w *world) abroad() *Abroad {
 }
 
 // watched runs a leader's view of a world, within a bubble of synctest.
-func watched(t *testing.T, state *catalog.State, log *bytes.Buffer) (w *world, list func() string, end func()) {
+func watched(t *testing.T, state *state.State, log *bytes.Buffer) (w *world, list func() string, end func()) {
 	w = &world{changed: make(chan struct{}), members: map[string]gossip.Member{}, distances: map[string]time.Duration{}, greetings: map[string]Greeting{}}
 	n := &neighbours{Abroad: w.abroad(), home: "DC1", applier: &direct{state: state}, snapshot: state.Snapshot, log: slog.New(slog.NewTextHandler(log, nil))}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -119,9 +121,9 @@ func watched(t *testing.T, state *catalog.State, log *bytes.Buffer) (w *world, l
 	}, func() { cancel(); <-done }
 }
 
-func level(t *testing.T, s *catalog.State, level int) {
+func level(t *testing.T, s *state.State, level int) {
 	t.Helper()
-	if _, err := s.Apply(s.Applied()+1, &catalog.SetLevel{Level: level}); err != nil {
+	if _, err := s.Apply(s.Applied()+1, &command.SetLevel{Level: level}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -129,14 +131,14 @@ func level(t *testing.T, s *catalog.State, level int) {
 // TestDatacentersCome and go: only with the last of their servers, whatever gossip forgets.
 func TestDatacentersComeAndGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state, log := catalog.New(), &bytes.Buffer{}
+		state, log := state.New(), &bytes.Buffer{}
 		level(t, state, 1)
 		w, list, end := watched(t, state, log)
 		w.set("s1.dc1 alive", "s1.us alive", "s2.us alive")
 		if got := list(); got != "none" {
 			t.Fatalf("before the servers know of lists: %s", got)
 		}
-		if _, err := state.Apply(state.Applied()+1, &catalog.SetDatacenters{Known: []catalog.Datacenter{{Name: "dc1", Servers: []string{"s1.dc1"}}}}); err != nil {
+		if _, err := state.Apply(state.Applied()+1, &command.SetDatacenters{Known: []catalog.Datacenter{{Name: "dc1", Servers: []string{"s1.dc1"}}}}); err != nil {
 			t.Fatal(err) // as a snapshot of us has it
 		}
 		level(t, state, 2)
@@ -179,7 +181,7 @@ func TestDatacentersComeAndGo(t *testing.T) {
 // TestDatacentersAreInOrder: the order follows distances, but not each small change.
 func TestDatacentersAreInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state := catalog.New()
+		state := state.New()
 		level(t, state, 2)
 		w, list, end := watched(t, state, &bytes.Buffer{})
 		w.set("s1.eu alive", "s1.us alive", "s1.ap alive")
@@ -217,7 +219,7 @@ func TestDatacentersAreInOrder(t *testing.T) {
 // TestTwoClustersOfOneName: the one that was there first stays until its history ends, and the second is reported.
 func TestTwoClustersOfOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state, log := catalog.New(), &bytes.Buffer{}
+		state, log := state.New(), &bytes.Buffer{}
 		level(t, state, 2)
 		w, list, end := watched(t, state, log)
 		w.set("s1.us alive", "s2.us alive")
@@ -259,7 +261,7 @@ func TestTwoClustersOfOneName(t *testing.T) {
 // TestTwoClustersFromTheStart: the one that agents follow already is the first.
 func TestTwoClustersFromTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state := catalog.New()
+		state := state.New()
 		level(t, state, 2)
 		w, list, end := watched(t, state, &bytes.Buffer{})
 		w.mu.Lock()

@@ -5,13 +5,14 @@ import (
 	"log/slog"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // recordClock removes records of dynamic DNS updates that their key has not written again in time.
 type recordClock struct {
 	applier  applier
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	log      *slog.Logger
 }
 
@@ -51,7 +52,7 @@ func (c *recordClock) run(ctx context.Context) {
 	}
 }
 
-func (c *recordClock) drop(ctx context.Context, over *catalog.DropRecords) error {
+func (c *recordClock) drop(ctx context.Context, over *command.DropRecords) error {
 	ctx, cancel := context.WithTimeout(ctx, deedTime)
 	defer cancel()
 	_, err := c.applier.Apply(ctx, over)

@@ -8,32 +8,34 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 // recordState is a log of one server.
-type recordState struct{ *catalog.State }
+type recordState struct{ *state.State }
 
-func (s recordState) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (s recordState) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	return s.State.Apply(s.Applied()+1, c)
 }
 
 // TestRecordsEnd: a record goes when its key has not written it again for its lifetime, and not before.
 func TestRecordsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := recordState{catalog.New()}
-		apply := func(c catalog.Command) {
+		s := recordState{state.New()}
+		apply := func(c command.Command) {
 			t.Helper()
 			if res, err := s.Apply(t.Context(), c); err != nil || !res.OK {
 				t.Fatal(res, err)
 			}
 		}
-		apply(&catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
-		apply(&catalog.SetTSIGKey{Key: dynamic.Key{Name: "dhcp", Algorithm: "hmac-sha256", Secret: make(dynamic.Secret, 32), Names: []string{"*"}}})
+		apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+		apply(&command.SetTSIGKey{Key: dynamic.Key{Name: "dhcp", Algorithm: "hmac-sha256", Secret: make(dynamic.Secret, 32), Names: []string{"*"}}})
 		write := func(host byte, lifetime time.Duration) {
 			t.Helper()
 			snap := s.Snapshot()
-			apply(&catalog.ChangeRecords{Key: "dhcp", KeyIndex: snap.TSIGKey("dhcp").ModifyIndex, Basis: snap.RecordsIndex(), Put: []dynamic.Record{{
+			apply(&command.ChangeRecords{Key: "dhcp", KeyIndex: snap.TSIGKey("dhcp").ModifyIndex, Basis: snap.RecordsIndex(), Put: []dynamic.Record{{
 				ID: dynamic.ID{Owner: dynamic.MakeName([]string{"host"}, false), Type: 1, Data: []byte{10, 0, 0, host}}, Key: "dhcp", Written: time.Now(), Lifetime: lifetime,
 			}}})
 		}

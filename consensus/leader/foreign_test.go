@@ -5,14 +5,16 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
 )
 
 func TestForeignServerStaysOutOfRaft(t *testing.T) {
-	state := catalog.New()
+	state := state.New()
 	first, now := catalog.Lineage{0xaa}, catalog.Lineage{0xbb}
-	for i, c := range []catalog.Command{&catalog.SetLineage{Lineage: first}, &catalog.SetLevel{Level: 1, Lineage: first}} {
+	for i, c := range []command.Command{&command.SetLineage{Lineage: first}, &command.SetLevel{Level: 1, Lineage: first}} {
 		if _, err := state.Apply(uint64(i+1), c); err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // guardClock keeps the time of guards while this server leads: it has falls be
@@ -16,7 +18,7 @@ import (
 // leaders a fall counts, and a step lasts, for its whole time anew.
 type guardClock struct {
 	applier  applier
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	log      *slog.Logger
 }
 
@@ -67,7 +69,7 @@ type turnDue struct {
 
 // lookAtTurns starts and drops countdowns as the state has it. It returns what is to be
 // done now, and when to look again if no turn changes before.
-func lookAtTurns(snap *catalog.Snapshot, due map[turnID]turnDue, now time.Time) (todo []catalog.TransitionRef, next time.Time) {
+func lookAtTurns(snap *state.Snapshot, due map[turnID]turnDue, now time.Time) (todo []command.TransitionRef, next time.Time) {
 	next = now.Add(time.Hour)
 	turns, _ := snap.Turns()
 	seen := make(map[turnID]bool, len(turns))
@@ -92,7 +94,7 @@ func lookAtTurns(snap *catalog.Snapshot, due map[turnID]turnDue, now time.Time) 
 			next = earlier(next, d.at)
 			continue
 		}
-		todo = append(todo, catalog.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1})
+		todo = append(todo, command.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1})
 	}
 	for id := range due {
 		if !seen[id] {
@@ -118,12 +120,12 @@ func earlier(a, b time.Time) time.Time {
 }
 
 // apply carries out what a look came to.
-func (c *guardClock) apply(ctx context.Context, todo []catalog.TransitionRef) error {
+func (c *guardClock) apply(ctx context.Context, todo []command.TransitionRef) error {
 	ctx, cancel := context.WithTimeout(ctx, deedTime)
 	defer cancel()
 	var errs []error
 	for part := range slices.Chunk(todo, maxDeeds) {
-		if _, err := c.applier.Apply(ctx, &catalog.AdvanceTransitions{Turns: part}); err != nil {
+		if _, err := c.applier.Apply(ctx, &command.AdvanceTransitions{Turns: part}); err != nil {
 			errs = append(errs, fmt.Errorf("tend guards: %w", err))
 		}
 	}

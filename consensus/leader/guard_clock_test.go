@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // guardRig is a service "web" on nodes of its own, with a clock that tends its guards.
@@ -21,9 +23,9 @@ type guardRig struct {
 
 func underGuard(t *testing.T, g *catalog.Guard, nodes string, test func(r *guardRig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &guardRig{T: t, raft: &direct{state: catalog.New()}}
+		r := &guardRig{T: t, raft: &direct{state: state.New()}}
 		for n := range strings.FieldsSeq(nodes) {
-			r.do(&catalog.Register{
+			r.do(&command.Register{
 				Node: catalog.Node{Name: n, Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web", Guard: g},
 				Checks: []*catalog.Check{{ID: "up", ServiceID: "web", Status: catalog.Passing}},
 			})
@@ -47,7 +49,7 @@ func (r *guardRig) elect() {
 	synctest.Wait()
 }
 
-func (r *guardRig) do(c catalog.Command) {
+func (r *guardRig) do(c command.Command) {
 	r.Helper()
 	if _, err := r.raft.Apply(context.Background(), c); err != nil {
 		r.Fatal(err)
@@ -70,7 +72,7 @@ func (r *guardRig) transcript(text string) {
 		synctest.Wait()
 		for _, n := range words[1:max(len(words)-1, 1)] {
 			status := map[string]catalog.Status{"fail": catalog.Critical, "pass": catalog.Passing}[words[len(words)-1]]
-			r.do(&catalog.SetStatus{Node: n, CheckID: "up", Status: status})
+			r.do(&command.SetStatus{Node: n, CheckID: "up", Status: status})
 		}
 		synctest.Wait()
 		if got := r.remembered(); expects && got != strings.TrimSpace(want) {
@@ -128,7 +130,7 @@ func TestGuardsOutliveLeaders(t *testing.T) {
 		r.transcript("0s a b c fail -> brake 3/4 a b c")
 		r.elect()
 		r.transcript("20s -> brake 3/4 a b c")
-		r.do(&catalog.LiftBrake{Service: "web"})
+		r.do(&command.LiftBrake{Service: "web"})
 		r.transcript("5s -> brake 3/4 a b c")
 		r.elect()
 		r.transcript("5s -> brake 3/4 a b c; 12s -> ; 13s a pass -> a:0; 15500ms -> a:2")

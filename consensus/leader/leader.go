@@ -11,13 +11,15 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
 )
 
 // applier hands commands to the leader, wherever it is.
 type applier interface {
-	Apply(context.Context, catalog.Command) (catalog.Result, error)
+	Apply(context.Context, command.Command) (command.Result, error)
 }
 
 // raft is this server's member of raft, with what a leader can do about the others.
@@ -146,7 +148,7 @@ func (d *Leader) term(ctx context.Context) {
 }
 
 // look takes in the situation and notes what it has been for how long.
-func (d *Leader) look(members []gossip.Member, snap *catalog.Snapshot, now time.Time) *situation {
+func (d *Leader) look(members []gossip.Member, snap *state.Snapshot, now time.Time) *situation {
 	autopilot, _ := snap.Autopilot()
 	members = slices.DeleteFunc(slices.Clone(members), func(m gossip.Member) bool { return !catalog.EqualFold(m.Datacenter, d.cfg.Datacenter) })
 	s := &situation{
@@ -199,7 +201,7 @@ func (d *Leader) do(ctx context.Context, todo deeds) error {
 	defer cancel()
 	var errs []error
 	for commands := range slices.Chunk(todo.commands, maxDeeds) {
-		res, err := d.cfg.Raft.Apply(ctx, &catalog.Batch{Commands: commands})
+		res, err := d.cfg.Raft.Apply(ctx, &command.Batch{Commands: commands})
 		if err != nil {
 			return fmt.Errorf("register members: %w", err)
 		}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
 	"muster/consensus/rpc"
@@ -17,7 +19,7 @@ import (
 
 // direct applies commands to a state as the log of a single server does, and fails while it is down.
 type direct struct {
-	state *catalog.State
+	state *state.State
 
 	mu      sync.Mutex
 	down    bool
@@ -57,10 +59,10 @@ func (d *direct) enqueue() (before, own chan struct{}, latency time.Duration, er
 	return before, own, d.latency, nil
 }
 
-func (d *direct) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (d *direct) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	before, own, latency, err := d.enqueue()
 	if err != nil {
-		return catalog.Result{}, err
+		return command.Result{}, err
 	}
 	defer close(own)
 	if latency > 0 {
@@ -86,7 +88,7 @@ func (still) DemoteServer(context.Context, string) error { return errors.New("no
 
 func TestLeaderKeepsItsRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state := catalog.New()
+		state := state.New()
 		raft := &direct{state: state, down: true}
 		log := slog.New(slog.DiscardHandler)
 		d := New(Config{
@@ -128,10 +130,10 @@ func TestLeaderKeepsItsRows(t *testing.T) {
 		if raft.count() != settled {
 			t.Errorf("%d writes though nothing changed", raft.count()-settled)
 		}
-		for _, loss := range []catalog.Command{
-			&catalog.Deregister{Node: "n1", ServiceID: "consul"},
-			&catalog.SetStatus{Node: "n1", CheckID: catalog.SerfHealth, Status: catalog.Critical},
-			&catalog.Deregister{Node: "n1"},
+		for _, loss := range []command.Command{
+			&command.Deregister{Node: "n1", ServiceID: "consul"},
+			&command.SetStatus{Node: "n1", CheckID: catalog.SerfHealth, Status: catalog.Critical},
+			&command.Deregister{Node: "n1"},
 		} {
 			if _, err := raft.Apply(ctx, loss); err != nil {
 				t.Fatal(err)
@@ -140,7 +142,7 @@ func TestLeaderKeepsItsRows(t *testing.T) {
 		}
 		leading <- false
 		synctest.Wait()
-		if _, err := raft.Apply(ctx, &catalog.Deregister{Node: "n1"}); err != nil {
+		if _, err := raft.Apply(ctx, &command.Deregister{Node: "n1"}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()

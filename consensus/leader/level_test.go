@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
 )
@@ -29,9 +31,9 @@ func TestLevelDuringUpgrade(t *testing.T) {
 			{Name: "old-b", ID: "b", Server: true, Datacenter: "dc1", Status: gossip.Failed}}, current},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := &situation{datacenter: "dc1", members: tc.members, servers: []consensus.Server{{ID: "a"}, {ID: "b"}}, catalog: catalog.New().Snapshot()}
-			raised := slices.ContainsFunc(s.decide().commands, func(c catalog.Command) bool {
-				set, ok := c.(*catalog.SetLevel)
+			s := &situation{datacenter: "dc1", members: tc.members, servers: []consensus.Server{{ID: "a"}, {ID: "b"}}, catalog: state.New().Snapshot()}
+			raised := slices.ContainsFunc(s.decide().commands, func(c command.Command) bool {
+				set, ok := c.(*command.SetLevel)
 				return ok && set.Level == tc.want
 			})
 			if got := s.commonLevel(); got != tc.want || raised != (tc.want > 0) {

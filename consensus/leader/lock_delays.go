@@ -8,7 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // delayClock ends lock delays while this server leads.
@@ -20,7 +21,7 @@ import (
 // A new leader does not know when a delay began, so the delay starts again when the leader changes.
 type delayClock struct {
 	applier  applier
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	log      *slog.Logger
 
 	sending sync.WaitGroup
@@ -63,7 +64,7 @@ func (c *delayClock) run(ctx context.Context) {
 
 // lookAtDelays notes when each new delay is over and forgets those that ended. It returns the delays that
 // are over now, and when to look again if no delay changes before.
-func lookAtDelays(snap *catalog.Snapshot, ends map[string]delayEnd, now time.Time) (over []catalog.DelayRef, next time.Time) {
+func lookAtDelays(snap *state.Snapshot, ends map[string]delayEnd, now time.Time) (over []command.DelayRef, next time.Time) {
 	next = now.Add(time.Hour)
 	delays, _ := snap.Delays()
 	there := make(map[string]bool, len(delays))
@@ -74,7 +75,7 @@ func lookAtDelays(snap *catalog.Snapshot, ends map[string]delayEnd, now time.Tim
 			end = delayEnd{d.Index, now.Add(d.Delay)}
 		}
 		if !now.Before(end.due) {
-			over = append(over, catalog.DelayRef{Key: []byte(d.Key), Index: d.Index})
+			over = append(over, command.DelayRef{Key: []byte(d.Key), Index: d.Index})
 			end.due = now.Add(delayRetry)
 		}
 		ends[d.Key] = end
@@ -89,10 +90,10 @@ func lookAtDelays(snap *catalog.Snapshot, ends map[string]delayEnd, now time.Tim
 }
 
 // end lets keys be acquired again.
-func (c *delayClock) end(ctx context.Context, delays []catalog.DelayRef) {
+func (c *delayClock) end(ctx context.Context, delays []command.DelayRef) {
 	within, cancel := context.WithTimeout(ctx, deedTime)
 	defer cancel()
-	_, err := c.applier.Apply(within, &catalog.EndDelays{Delays: delays})
+	_, err := c.applier.Apply(within, &command.EndDelays{Delays: delays})
 	if failed := err != nil && ctx.Err() == nil; !c.failing.Swap(failed) && failed {
 		c.log.Warn("cannot end lock delays, trying again", "error", err)
 	}

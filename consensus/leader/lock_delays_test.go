@@ -6,25 +6,26 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // delayError is how much longer than asked for a lock delay may last.
 const delayError = 3 * time.Millisecond
 
 func TestLockDelaysAreExact(t *testing.T) {
-	for name, end := range map[string]catalog.Command{
-		"destroyed": &catalog.DestroySession{ID: "a"},
-		"node gone": &catalog.Batch{Commands: []catalog.Command{
-			&catalog.Deregister{Node: "n1"},
-			&catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}},
+	for name, end := range map[string]command.Command{
+		"destroyed": &command.DestroySession{ID: "a"},
+		"node gone": &command.Batch{Commands: []command.Command{
+			&command.Deregister{Node: "n1"},
+			&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}},
 		}},
 	} {
 		for _, delay := range []time.Duration{0, time.Millisecond, 40 * time.Millisecond, 15 * time.Second} {
 			for _, elections := range []int{0, 3} {
 				t.Run(fmt.Sprintf("%s, %v, %d elections", name, delay, elections), func(t *testing.T) {
 					inTerm(t, func(r *clockRig) {
-						r.do(&catalog.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}})
-						r.do(&catalog.CreateSession{Session: catalog.Session{ID: "next", Node: "n2", Behavior: catalog.ReleaseKeys}})
+						r.do(&command.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}})
+						r.do(&command.CreateSession{Session: catalog.Session{ID: "next", Node: "n2", Behavior: catalog.ReleaseKeys}})
 						r.open("a", 0, delay)
 						if !r.lock("a") {
 							r.Fatal("not acquired")
@@ -64,7 +65,7 @@ func TestSlowDisksDoNotLengthenDelays(t *testing.T) {
 		if !r.lock("a") {
 			r.Fatal("not acquired")
 		}
-		r.do(&catalog.DestroySession{ID: "a"})
+		r.do(&command.DestroySession{ID: "a"})
 		time.Sleep(time.Millisecond + delayError)
 		if !r.lock("b") {
 			r.Error("refused after the delay")
@@ -78,7 +79,7 @@ func TestDelaysEndOnceTheLogIsBack(t *testing.T) {
 		r.open("a", 0, 100*time.Millisecond)
 		r.open("b", 0, 0)
 		r.lock("a")
-		r.do(&catalog.DestroySession{ID: "a"})
+		r.do(&command.DestroySession{ID: "a"})
 		r.raft.setDown(true)
 		time.Sleep(time.Minute)
 		r.raft.setDown(false)
@@ -95,10 +96,10 @@ func TestManyDelaysEndTogether(t *testing.T) {
 	inTerm(t, func(r *clockRig) {
 		r.open("a", 0, time.Second)
 		for i := range keys {
-			r.do(&catalog.SetKey{Key: fmt.Append(nil, i), Acquire: "a"})
+			r.do(&command.SetKey{Key: fmt.Append(nil, i), Acquire: "a"})
 		}
 		before := r.raft.count()
-		r.do(&catalog.DestroySession{ID: "a"})
+		r.do(&command.DestroySession{ID: "a"})
 		time.Sleep(time.Second + delayError)
 		if left, _ := r.raft.state.Snapshot().Delays(); len(left) != 0 || r.raft.count()-before > 10 {
 			r.Errorf("%d delays are left after %d writes", len(left), r.raft.count()-before)

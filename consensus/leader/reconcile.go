@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
 )
@@ -19,7 +21,7 @@ type situation struct {
 
 	members   []gossip.Member
 	servers   []consensus.Server // of the raft configuration
-	catalog   *catalog.Snapshot
+	catalog   *state.Snapshot
 	autopilot catalog.Autopilot
 	initial   catalog.Autopilot // what autopilot's settings are to be until somebody sets others
 	lineage   catalog.Lineage   // at random, should the catalog need a name
@@ -41,7 +43,7 @@ type situation struct {
 
 // deeds are what a situation calls for, to be done in this order.
 type deeds struct {
-	commands []catalog.Command  // the catalog's rows
+	commands []command.Command  // the catalog's rows
 	expel    []string           // members that are given up, by name: gossip is told that they left
 	remove   []string           // raft servers, by id
 	put      []consensus.Server // raft servers to add, to move or to promote
@@ -65,13 +67,13 @@ func (s *situation) decide() deeds {
 	lineage := s.catalog.Lineage()
 	if lineage == (catalog.Lineage{}) {
 		lineage = s.lineage
-		d.commands = append(d.commands, &catalog.SetLineage{Lineage: lineage})
+		d.commands = append(d.commands, &command.SetLineage{Lineage: lineage})
 	}
 	if s.autopilot.ModifyIndex == 0 && s.autopilot != s.initial {
-		d.commands = append(d.commands, &catalog.SetAutopilot{Config: s.initial, CAS: true})
+		d.commands = append(d.commands, &command.SetAutopilot{Config: s.initial, CAS: true})
 	}
 	if level := s.commonLevel(); level > s.catalog.Level() {
-		d.commands = append(d.commands, &catalog.SetLevel{Level: level, Lineage: lineage})
+		d.commands = append(d.commands, &command.SetLevel{Level: level, Lineage: lineage})
 	}
 	members := map[string]*gossip.Member{} // by folded name
 	for i := range s.members {

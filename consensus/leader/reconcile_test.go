@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
 )
@@ -191,9 +193,9 @@ func TestDecide(t *testing.T) {
 func (tc *scene) situation(t *testing.T) *situation {
 	t.Helper()
 	now := time.Now()
-	state := catalog.New()
+	state := state.New()
 	index := uint64(0)
-	apply := func(c catalog.Command) {
+	apply := func(c command.Command) {
 		index++
 		if _, err := state.Apply(index, c); err != nil {
 			t.Fatal(err)
@@ -201,7 +203,7 @@ func (tc *scene) situation(t *testing.T) *situation {
 	}
 	for _, words := range tc.nodes {
 		if name, rest, ok := strings.Cut(words, " external"); ok {
-			r := &catalog.Register{Node: catalog.Node{Name: name, Address: "192.0.2.1"}}
+			r := &command.Register{Node: catalog.Node{Name: name, Address: "192.0.2.1"}}
 			if rest == " services" {
 				r.Instance = &catalog.Instance{ID: "web", Name: "web"}
 			}
@@ -210,13 +212,13 @@ func (tc *scene) situation(t *testing.T) *situation {
 		}
 		if name, is := strings.CutSuffix(words, " copy"); is {
 			meta := map[string]string{catalog.MetaSource: "consul", catalog.MetaCopy: "consul"}
-			apply(&catalog.Register{Node: catalog.Node{ID: "copy-" + name, Name: name, Address: "192.0.2.1", Meta: meta}, Instance: &catalog.Instance{ID: "web", Name: "web"}})
+			apply(&command.Register{Node: catalog.Node{ID: "copy-" + name, Name: name, Address: "192.0.2.1", Meta: meta}, Instance: &catalog.Instance{ID: "web", Name: "web"}})
 			continue
 		}
 		m := member(t, words, now)
 		apply(registration(&m, "dc1", "", aliveCheck(m.Name), false))
 		if strings.Contains(words, "services") {
-			apply(&catalog.Register{Node: catalog.Node{Name: m.Name, Address: m.Addr.String()}, Instance: &catalog.Instance{ID: "web", Name: "web"}})
+			apply(&command.Register{Node: catalog.Node{Name: m.Name, Address: m.Addr.String()}, Instance: &catalog.Instance{ID: "web", Name: "web"}})
 		}
 		if strings.Contains(words, "waiting") {
 			apply(registration(&m, "dc1", "", silentCheck(m.Name), true))
@@ -225,7 +227,7 @@ func (tc *scene) situation(t *testing.T) *situation {
 			apply(failure(state.Snapshot().Node(m.Name)))
 		}
 	}
-	apply(&catalog.SetLineage{Lineage: catalog.Lineage{1}})
+	apply(&command.SetLineage{Lineage: catalog.Lineage{1}})
 	s := &situation{
 		datacenter: "dc1", self: "id-s1", expect: tc.expect, now: now, catalog: state.Snapshot(),
 		autopilot: catalog.Autopilot{CleanupDeadServers: !tc.keepDead, ServerStabilizationTime: 10 * time.Second},
@@ -255,7 +257,7 @@ func (d *deeds) words() []string {
 	var out []string
 	for _, c := range d.commands {
 		switch c := c.(type) {
-		case *catalog.Register:
+		case *command.Register:
 			if len(c.Checks) == 0 {
 				out = append(out, "register "+c.Node.Name)
 				continue
@@ -267,7 +269,7 @@ func (d *deeds) words() []string {
 				how = "outdated"
 			}
 			out = append(out, fmt.Sprintf("register %s %s", c.Node.Name, how))
-		case *catalog.Deregister:
+		case *command.Deregister:
 			out = append(out, "deregister "+c.Node)
 		}
 	}
@@ -287,7 +289,7 @@ func (d *deeds) words() []string {
 // settles carries deeds out and expects that the rows then call for nothing more.
 func (tc *scene) settles(t *testing.T, s *situation, d deeds) {
 	t.Helper()
-	state := catalog.New()
+	state := state.New()
 	var persisted strings.Builder
 	if err := s.catalog.Persist(&persisted); err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/consensus"
 	"muster/consensus/gossip"
 	"muster/consensus/rpc"
@@ -59,7 +60,7 @@ func (d *Leader) letGo(ctx context.Context, m *gossip.Member) error {
 	d.leaving[catalog.Fold(m.ID)] = departure{run: m.Run, at: time.Now()}
 	var err error
 	if m.ID == d.cfg.Node {
-		_, err = d.cfg.Raft.Apply(ctx, &catalog.Deregister{Node: m.Name})
+		_, err = d.cfg.Raft.Apply(ctx, &command.Deregister{Node: m.Name})
 	} else {
 		err = d.cfg.Raft.DemoteServer(ctx, m.ID)
 	}

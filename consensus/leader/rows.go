@@ -4,16 +4,17 @@ import (
 	"net/netip"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/consensus/gossip"
 )
 
 // rows returns what the catalog lacks of a member.
-func (s *situation) rows(m *gossip.Member) []catalog.Command {
+func (s *situation) rows(m *gossip.Member) []command.Command {
 	node := s.catalog.Node(m.Name)
 	stranger := node != nil && node.ID != "" && !catalog.EqualFold(node.ID, m.ID)
 	switch m.Status {
 	case gossip.Alive:
-		var out []catalog.Command
+		var out []command.Command
 		if stranger {
 			out = append(out, s.makeWay(node))
 		}
@@ -34,11 +35,11 @@ func (s *situation) rows(m *gossip.Member) []catalog.Command {
 			return nil
 		}
 		if health := s.catalog.Check(m.Name, catalog.SerfHealth); health == nil || !health.SameAs(deadCheck(node.Name)) {
-			return []catalog.Command{failure(node)}
+			return []command.Command{failure(node)}
 		}
 	case gossip.Left:
 		if node != nil && !stranger {
-			return []catalog.Command{&catalog.Deregister{Node: node.Name}}
+			return []command.Command{&command.Deregister{Node: node.Name}}
 		}
 	}
 	return nil
@@ -46,11 +47,11 @@ func (s *situation) rows(m *gossip.Member) []catalog.Command {
 
 // makeWay frees the name of a node for a member. Gossip lets a name go to another id only when its former owner is dead. A copy
 // of a node in Consul lives on under another name.
-func (s *situation) makeWay(node *catalog.Node) catalog.Command {
+func (s *situation) makeWay(node *catalog.Node) command.Command {
 	if aside := node.Aside(); node.Copied() && s.catalog.Node(aside.Name) == nil {
-		return &catalog.Register{Node: aside}
+		return &command.Register{Node: aside}
 	}
-	return &catalog.Deregister{Node: node.Name}
+	return &command.Deregister{Node: node.Name}
 }
 
 // registered reports whether the catalog has an alive member as it should.
@@ -94,8 +95,8 @@ func (s *situation) silent(m *gossip.Member) bool {
 
 // registration is a member with what the leader registers for it. The rest of a
 // node's row is for the node itself to say, so a row that stands is kept.
-func registration(m *gossip.Member, datacenter, version string, health *catalog.Check, keep bool) *catalog.Register {
-	r := &catalog.Register{
+func registration(m *gossip.Member, datacenter, version string, health *catalog.Check, keep bool) *command.Register {
+	r := &command.Register{
 		Node:           memberNode(m, datacenter),
 		SkipNodeUpdate: keep,
 		Checks:         []*catalog.Check{health},
@@ -145,8 +146,8 @@ func serfHealth(node string, status catalog.Status, output string) *catalog.Chec
 }
 
 // failure marks a node as dead.
-func failure(node *catalog.Node) catalog.Command {
-	return &catalog.Register{Node: *node, SkipNodeUpdate: true, Checks: []*catalog.Check{deadCheck(node.Name)}}
+func failure(node *catalog.Node) command.Command {
+	return &command.Register{Node: *node, SkipNodeUpdate: true, Checks: []*catalog.Check{deadCheck(node.Name)}}
 }
 
 // unknownNodes deals with nodes that had an agent once, as serfHealth tells, and that gossip does not know.
@@ -161,7 +162,7 @@ func (s *situation) unknownNodes(d *deeds, members map[string]*gossip.Member) {
 		d.wait = true
 		switch gone := s.now.Sub(since); {
 		case noted && gone >= missingIsGone:
-			d.commands = append(d.commands, &catalog.Deregister{Node: n.Name})
+			d.commands = append(d.commands, &command.Deregister{Node: n.Name})
 		case noted && (gone >= missingIsFailed || s.acquainted) && health.Status != catalog.Critical:
 			d.commands = append(d.commands, failure(n))
 		}

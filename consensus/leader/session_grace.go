@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // graceClock ends the sessions of nodes whose agent is dead, while this server leads. DNS drops a dead node within
@@ -14,7 +16,7 @@ import (
 // A new leader does not know when an agent died, so the grace period starts again when the leader changes.
 type graceClock struct {
 	applier  applier
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	grace    func() time.Duration // session_node_grace
 	log      *slog.Logger
 
@@ -57,7 +59,7 @@ func (c *graceClock) run(ctx context.Context) {
 
 // look notes since when nodes with sessions are dead. It returns the commands that end the sessions whose grace
 // period is over, and when to look again if the state does not change before.
-func (c *graceClock) look(snap *catalog.Snapshot, now time.Time) (over []catalog.Command, next time.Time) {
+func (c *graceClock) look(snap *state.Snapshot, now time.Time) (over []command.Command, next time.Time) {
 	next = now.Add(time.Hour)
 	died, grace := map[string]time.Time{}, c.grace()
 	sessions, _ := snap.Sessions()
@@ -74,7 +76,7 @@ func (c *graceClock) look(snap *catalog.Snapshot, now time.Time) (over []catalog
 		if end := since.Add(grace); now.Before(end) {
 			next = earlier(next, end)
 		} else {
-			over = append(over, &catalog.DestroySession{ID: s.ID})
+			over = append(over, &command.DestroySession{ID: s.ID})
 		}
 	}
 	c.died = died
@@ -82,7 +84,7 @@ func (c *graceClock) look(snap *catalog.Snapshot, now time.Time) (over []catalog
 }
 
 // dead reports whether a node's agent is dead. One that is back and has not reported its services yet is alive.
-func dead(snap *catalog.Snapshot, node string) bool {
+func dead(snap *state.Snapshot, node string) bool {
 	health := snap.Check(node, catalog.SerfHealth)
 	return health != nil && health.Status == catalog.Critical && health.Output != silentCheck(node).Output
 }

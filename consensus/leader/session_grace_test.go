@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // TestSessionsOutliveTheirAgent: a lock stays with a node whose agent is back within the grace period.
@@ -21,14 +22,14 @@ func TestSessionsOutliveTheirAgent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inTerm(t, func(r *clockRig) {
-				r.do(&catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{aliveCheck("n1")}})
-				r.do(&catalog.CreateSession{Session: catalog.Session{ID: "a", Node: "n1", NodeChecks: []string{catalog.SerfHealth}, Behavior: catalog.ReleaseKeys}})
+				r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{aliveCheck("n1")}})
+				r.do(&command.CreateSession{Session: catalog.Session{ID: "a", Node: "n1", NodeChecks: []string{catalog.SerfHealth}, Behavior: catalog.ReleaseKeys}})
 				r.open("unchecked", 0, 0)
 				for i, health := range tc.steps {
 					if i > 0 {
 						time.Sleep(3 * time.Second)
 					}
-					r.do(&catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{health}})
+					r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{health}})
 				}
 				took := r.endsIn("a", time.Minute)
 				if tc.ends == 0 && !r.lives("a") {

@@ -10,13 +10,15 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // SessionClock ends the sessions that nobody renews, while this server leads. A new leader knows
 // no earlier renewals, so every session gets its whole time again when the leader changes.
 type SessionClock struct {
 	applier  applier
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	log      *slog.Logger
 
 	mu       sync.Mutex
@@ -25,7 +27,7 @@ type SessionClock struct {
 }
 
 // NewSessionClock returns a clock that stands until this server leads.
-func NewSessionClock(raft applier, snapshot func() *catalog.Snapshot, log *slog.Logger) *SessionClock {
+func NewSessionClock(raft applier, snapshot func() *state.Snapshot, log *slog.Logger) *SessionClock {
 	return &SessionClock{applier: raft, snapshot: snapshot, log: log}
 }
 
@@ -96,7 +98,7 @@ func (c *SessionClock) end() {
 
 // look starts a countdown for each new session and drops those of sessions that ended. It returns the
 // commands that are due now, and when to look again if the state does not change before.
-func (c *SessionClock) look(snap *catalog.Snapshot, now time.Time) (commands []catalog.Command, next time.Time) {
+func (c *SessionClock) look(snap *state.Snapshot, now time.Time) (commands []command.Command, next time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next = now.Add(time.Hour)
@@ -112,7 +114,7 @@ func (c *SessionClock) look(snap *catalog.Snapshot, now time.Time) (commands []c
 		}
 		running[s.ID] = d
 		if d.ending = d.ending || !now.Before(d.due); d.ending {
-			commands = append(commands, &catalog.DestroySession{ID: s.ID})
+			commands = append(commands, &command.DestroySession{ID: s.ID})
 		} else {
 			next = earlier(next, d.due)
 		}
@@ -122,12 +124,12 @@ func (c *SessionClock) look(snap *catalog.Snapshot, now time.Time) (commands []c
 }
 
 // applyAll commits commands that end sessions, many to a log entry.
-func applyAll(ctx context.Context, to applier, commands []catalog.Command) error {
+func applyAll(ctx context.Context, to applier, commands []command.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, deedTime)
 	defer cancel()
 	var errs []error
 	for part := range slices.Chunk(commands, maxDeeds) {
-		res, err := to.Apply(ctx, &catalog.Batch{Commands: part})
+		res, err := to.Apply(ctx, &command.Batch{Commands: part})
 		if err != nil {
 			return fmt.Errorf("end sessions: %w", err)
 		}

@@ -7,38 +7,40 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // TestEveryEndOfASession: whatever ends a session, its locks are free, or their keys gone, as it asked for; nobody takes
 // one within its delay; and the lock index of the next holder of a key that is still there is higher.
 func TestEveryEndOfASession(t *testing.T) {
 	const ttl, delay = 10 * time.Second, 15 * time.Second
-	check := func(id string, status catalog.Status) *catalog.Register {
-		return &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{{ID: id, Name: id, Status: status}}}
+	check := func(id string, status catalog.Status) *command.Register {
+		return &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{{ID: id, Name: id, Status: status}}}
 	}
 	for name, end := range map[string]struct {
-		by       catalog.Command // nil: its time
+		by       command.Command // nil: its time
 		from, to time.Duration   // when it ends, from when the command came or it was renewed last
 	}{
 		"time":           {nil, 2 * ttl, 2*ttl + time.Second},
-		"destroyed":      {&catalog.DestroySession{ID: "a"}, 0, 0},
+		"destroyed":      {&command.DestroySession{ID: "a"}, 0, 0},
 		"node failed":    {check(catalog.SerfHealth, catalog.Critical), nodeGrace, nodeGrace + time.Second},
 		"check failed":   {check("disk", catalog.Critical), 0, 0},
-		"check deleted":  {&catalog.Deregister{Node: "n1", CheckID: "disk"}, 0, 0},
-		"node deleted":   {&catalog.Deregister{Node: "n1"}, 0, 0},
+		"check deleted":  {&command.Deregister{Node: "n1", CheckID: "disk"}, 0, 0},
+		"node deleted":   {&command.Deregister{Node: "n1"}, 0, 0},
 		"of those, none": {check("other", catalog.Critical), 2 * ttl, 2*ttl + time.Second},
 	} {
 		for _, behavior := range []catalog.Behavior{catalog.ReleaseKeys, catalog.DeleteKeys} {
 			for _, delay := range []time.Duration{0, delay} {
 				t.Run(fmt.Sprintf("%s, %s, delay %v", name, behavior, delay), func(t *testing.T) {
 					inTerm(t, func(r *clockRig) {
-						r.do(&catalog.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}})
+						r.do(&command.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}})
 						r.do(check(catalog.SerfHealth, catalog.Passing))
 						r.do(check("disk", catalog.Warning))
-						r.do(&catalog.CreateSession{Session: catalog.Session{
+						r.do(&command.CreateSession{Session: catalog.Session{
 							ID: "a", Node: "n1", NodeChecks: []string{catalog.SerfHealth, "disk"}, Behavior: behavior, TTL: ttl, LockDelay: delay,
 						}})
-						r.do(&catalog.CreateSession{Session: catalog.Session{ID: "b", Node: "n2", Behavior: catalog.ReleaseKeys}})
+						r.do(&command.CreateSession{Session: catalog.Session{ID: "b", Node: "n2", Behavior: catalog.ReleaseKeys}})
 						if !r.lock("a") {
 							r.Fatal("not acquired")
 						}
@@ -80,7 +82,7 @@ func TestReleaseKnowsNoDelay(t *testing.T) {
 	inTerm(t, func(r *clockRig) {
 		r.open("a", 10*time.Second, 15*time.Second)
 		r.open("b", 0, 0)
-		if !r.lock("a") || !r.do(&catalog.SetKey{Key: []byte("k"), Release: "a"}) || !r.lock("b") {
+		if !r.lock("a") || !r.do(&command.SetKey{Key: []byte("k"), Release: "a"}) || !r.lock("b") {
 			r.Error("not handed over")
 		}
 		r.endsIn("a", time.Minute)
@@ -92,11 +94,11 @@ func TestReleaseKnowsNoDelay(t *testing.T) {
 
 // TestCountdownsAreMonotonic: a wall clock that is set neither ends sessions nor keeps them. (A bubble has no such clock.)
 func TestCountdownsAreMonotonic(t *testing.T) {
-	raft := &direct{state: catalog.New()}
-	for _, c := range []catalog.Command{
-		&catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}},
-		&catalog.CreateSession{Session: catalog.Session{ID: "a", Node: "n1", Behavior: catalog.ReleaseKeys, TTL: 10 * time.Second}},
-		&catalog.CreateSession{Session: catalog.Session{ID: "b", Node: "n1", Behavior: catalog.ReleaseKeys, TTL: 10 * time.Second}},
+	raft := &direct{state: state.New()}
+	for _, c := range []command.Command{
+		&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}},
+		&command.CreateSession{Session: catalog.Session{ID: "a", Node: "n1", Behavior: catalog.ReleaseKeys, TTL: 10 * time.Second}},
+		&command.CreateSession{Session: catalog.Session{ID: "b", Node: "n1", Behavior: catalog.ReleaseKeys, TTL: 10 * time.Second}},
 	} {
 		if _, err := raft.Apply(t.Context(), c); err != nil {
 			t.Fatal(err)

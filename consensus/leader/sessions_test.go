@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // clockRig is a state with clocks over it, in a bubble's own time.
@@ -26,9 +28,9 @@ const nodeGrace = 5 * time.Second
 // inTerm runs a test while a clock runs. The state has a node.
 func inTerm(t *testing.T, test func(r *clockRig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &clockRig{T: t, raft: &direct{state: catalog.New()}}
-		r.do(&catalog.SetLevel{Level: catalog.Level})
-		r.do(&catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}})
+		r := &clockRig{T: t, raft: &direct{state: state.New()}}
+		r.do(&command.SetLevel{Level: catalog.Level})
+		r.do(&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}})
 		r.elect()
 		defer func() { r.stop() }()
 		test(r)
@@ -54,7 +56,7 @@ func (r *clockRig) elect() {
 	r.now, r.stop = c, func() { cancel(); <-done }
 }
 
-func (r *clockRig) do(c catalog.Command) bool {
+func (r *clockRig) do(c command.Command) bool {
 	r.Helper()
 	res, err := r.raft.Apply(context.Background(), c)
 	if err != nil {
@@ -67,7 +69,7 @@ func (r *clockRig) do(c catalog.Command) bool {
 // open makes a session and waits until the clock has seen it.
 func (r *clockRig) open(id string, ttl, delay time.Duration) {
 	r.Helper()
-	r.do(&catalog.CreateSession{Session: catalog.Session{ID: id, Node: "n1", Behavior: catalog.ReleaseKeys, TTL: ttl, LockDelay: delay}})
+	r.do(&command.CreateSession{Session: catalog.Session{ID: id, Node: "n1", Behavior: catalog.ReleaseKeys, TTL: ttl, LockDelay: delay}})
 }
 
 func (r *clockRig) lives(id string) bool {
@@ -86,7 +88,7 @@ func (r *clockRig) endsIn(id string, limit time.Duration) time.Duration {
 }
 
 func (r *clockRig) lock(session string) bool {
-	return r.do(&catalog.SetKey{Key: []byte("k"), Acquire: session})
+	return r.do(&command.SetKey{Key: []byte("k"), Acquire: session})
 }
 
 func (r *clockRig) between(what string, got, from, to time.Duration) {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
 
@@ -27,7 +29,7 @@ const (
 // has that from its own pings, so members send nothing.
 type surveyor struct {
 	applier     applier
-	snapshot    func() *catalog.Snapshot
+	snapshot    func() *state.Snapshot
 	coordinates func() map[string]gossip.Coordinate // of members, by name
 	log         *slog.Logger
 
@@ -47,7 +49,7 @@ func (s *surveyor) run(ctx context.Context) {
 }
 
 // moved returns the nodes that the catalog has at another place than gossip, in the order in which it is their turn.
-func (s *surveyor) moved(snap *catalog.Snapshot, now map[string]gossip.Coordinate) []catalog.NodeCoordinate {
+func (s *surveyor) moved(snap *state.Snapshot, now map[string]gossip.Coordinate) []catalog.NodeCoordinate {
 	var out []catalog.NodeCoordinate
 	for _, name := range slices.Sorted(maps.Keys(now)) {
 		next := catalog.Coordinate(now[name])
@@ -79,7 +81,7 @@ func (s *surveyor) tell(ctx context.Context, moved []catalog.NodeCoordinate) err
 	ctx, cancel := context.WithTimeout(ctx, deedTime)
 	defer cancel()
 	for part := range slices.Chunk(moved, catalog.MaxCoordinateUpdates) {
-		if _, err := s.applier.Apply(ctx, &catalog.UpdateCoordinates{Updates: part}); err != nil {
+		if _, err := s.applier.Apply(ctx, &command.UpdateCoordinates{Updates: part}); err != nil {
 			return fmt.Errorf("update coordinates: %w", err)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
 
@@ -39,11 +41,11 @@ func (p *places) all() map[string]gossip.Coordinate {
 
 // newSurveyor returns a surveyor over a catalog with nodes n0000, n0001, ...
 func newSurveyor(t *testing.T, nodes int) (*surveyor, *direct, *places) {
-	raft := &direct{state: catalog.New()}
+	raft := &direct{state: state.New()}
 	at := &places{at: map[string]gossip.Coordinate{}}
 	for i := range nodes {
 		name := fmt.Sprintf("n%04d", i)
-		if _, err := raft.Apply(t.Context(), &catalog.Register{Node: catalog.Node{Name: name, Address: "10.0.0.1"}}); err != nil {
+		if _, err := raft.Apply(t.Context(), &command.Register{Node: catalog.Node{Name: name, Address: "10.0.0.1"}}); err != nil {
 			t.Fatal(err)
 		}
 		at.move(name, distant(float64(i)))

@@ -5,14 +5,15 @@ import (
 	"log/slog"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
 
 // zoneKeyClock moves the keys of the DNS zones on while this server leads. When is said by [zonekeys.Set.Next].
 type zoneKeyClock struct {
 	applier  applier
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	now      func() (now time.Time, known bool) // see [checkups.commonTime]
 	log      *slog.Logger
 }
@@ -54,7 +55,7 @@ func (c *zoneKeyClock) run(ctx context.Context) {
 func (c *zoneKeyClock) move(ctx context.Context, from, to *zonekeys.Set) error {
 	ctx, cancel := context.WithTimeout(ctx, deedTime)
 	defer cancel()
-	res, err := c.applier.Apply(ctx, &catalog.SetZoneKeys{Keys: to, Index: from.ModifyIndex})
+	res, err := c.applier.Apply(ctx, &command.SetZoneKeys{Keys: to, Index: from.ModifyIndex})
 	if err == nil && res.OK {
 		c.log.Info("DNSSEC rollover continues", "keys", to.String())
 	}

@@ -7,13 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
 
 func TestZoneKeysRoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &direct{state: catalog.New()}
+		d := &direct{state: state.New()}
 		key := func(n byte) zonekeys.Key {
 			return zonekeys.Key{Public: append(make([]byte, 63), n), Private: zonekeys.Secret{n}}
 		}
@@ -21,7 +22,7 @@ func TestZoneKeysRoll(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, c := range []catalog.Command{&catalog.SetLevel{Level: 3}, &catalog.SetZoneKeys{Keys: set}} {
+		for _, c := range []command.Command{&command.SetLevel{Level: 3}, &command.SetZoneKeys{Keys: set}} {
 			if _, err := d.Apply(t.Context(), c); err != nil {
 				t.Fatal(err)
 			}

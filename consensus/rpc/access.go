@@ -8,6 +8,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // Access checks tokens on the server port. Each context carries the caller's token; see [acl.SecretIn].
@@ -15,9 +17,9 @@ type Access struct {
 	// Mode is how this server enforces ACLs.
 	Mode acl.Mode
 	// Judge resolves the token, and returns the refusal of may. It logs and counts refusals under the name of the request.
-	Judge func(ctx context.Context, request string, may func(*catalog.Snapshot, acl.Caller) error) error
+	Judge func(ctx context.Context, request string, may func(*state.Snapshot, acl.Caller) error) error
 	// Permit is Judge for a command.
-	Permit func(ctx context.Context, c catalog.Command) error
+	Permit func(ctx context.Context, c command.Command) error
 	// NodeName returns the name of the member with a node ID, "" if there is none.
 	NodeName func(id string) string
 
@@ -75,7 +77,7 @@ func (s *Server) admit(r *http.Request, c callers) error {
 	case a == nil:
 		return nil
 	}
-	return a.Judge(onBehalf(r), r.URL.Path, func(_ *catalog.Snapshot, who acl.Caller) error { return c.token(a, r, who) })
+	return a.Judge(onBehalf(r), r.URL.Path, func(_ *state.Snapshot, who acl.Caller) error { return c.token(a, r, who) })
 }
 
 // admitStream is admit for a request that stays open. It calls end as soon as the caller loses the permission. It stops watching when ctx ends.
@@ -116,7 +118,7 @@ func (a *Access) mode() acl.Mode {
 
 // caller resolves the token of a context.
 func (a *Access) caller(ctx context.Context, request string) (who acl.Caller, err error) {
-	err = a.Judge(ctx, request, func(_ *catalog.Snapshot, c acl.Caller) error {
+	err = a.Judge(ctx, request, func(_ *state.Snapshot, c acl.Caller) error {
 		who = c
 		return nil
 	})
@@ -124,7 +126,7 @@ func (a *Access) caller(ctx context.Context, request string) (who acl.Caller, er
 }
 
 // visible returns the state as the caller may read it. A token that is not valid reads nothing.
-func (s *Server) visible(ctx context.Context) *catalog.Snapshot {
+func (s *Server) visible(ctx context.Context) *state.Snapshot {
 	a := s.cfg.Access
 	if a == nil || a.Mode.ReportOnly {
 		return s.cfg.State().Snapshot()

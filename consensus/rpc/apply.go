@@ -5,14 +5,14 @@ import (
 	"errors"
 	"fmt"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // write is a command on its way to a leader.
 type write struct {
-	command catalog.Command
+	command command.Command
 	origin  func() uint64 // the index that the agent knows the log to have passed, 0 if it does not
-	once    *catalog.Once // the command, if it was made repeatable here
+	once    *command.Once // the command, if it was made repeatable here
 	safe    bool          // may be repeated
 	parts   int           // of a batch
 	encoded []byte        // made when it is first passed on
@@ -25,11 +25,11 @@ type write struct {
 // does not. When it returns, the agent's own state shows the write, if that took no
 // more than a second. An error that is not the command's own is Unavailable and
 // wraps catalog.ErrNothingWritten or catalog.ErrOutcomeUnknown.
-func (f *Forwarder) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+func (f *Forwarder) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	ctx, cancel := bound(ctx)
 	defer cancel()
 	w := &write{command: c, origin: f.origin, safe: repeatable(c)}
-	if b, ok := c.(*catalog.Batch); ok {
+	if b, ok := c.(*command.Batch); ok {
 		w.parts = len(b.Commands)
 	}
 	res, err := f.commit(ctx, w)
@@ -40,7 +40,7 @@ func (f *Forwarder) Apply(ctx context.Context, c catalog.Command) (catalog.Resul
 }
 
 // commit tries until the outcome is settled.
-func (f *Forwarder) commit(ctx context.Context, w *write) (catalog.Result, error) {
+func (f *Forwarder) commit(ctx context.Context, w *write) (command.Result, error) {
 	for attempt := 0; ; attempt++ {
 		leader, changed := f.leader()
 		addr, relay := f.target(leader, attempt)
@@ -51,14 +51,14 @@ func (f *Forwarder) commit(ctx context.Context, w *write) (catalog.Result, error
 		again := what != late || !w.doubt && w.renew()
 		w.doubt = w.doubt || what == unknown
 		if w.doubt && !w.safe || !again || !f.pause(ctx, changed, attempt) {
-			return catalog.Result{}, w.lost(err)
+			return command.Result{}, w.lost(err)
 		}
 		f.cfg.Metrics.Retried("write")
 	}
 }
 
 // try makes one attempt, with a server that leads or, if it shall relay, one that knows who does.
-func (f *Forwarder) try(ctx context.Context, addr string, relay bool, w *write) (catalog.Result, effect, error) {
+func (f *Forwarder) try(ctx context.Context, addr string, relay bool, w *write) (command.Result, effect, error) {
 	switch {
 	case f.leads(addr):
 		if !w.safe && len(f.cfg.Member.Peers()) > 1 { // alone, nobody can depose us and take it up
@@ -67,30 +67,30 @@ func (f *Forwarder) try(ctx context.Context, addr string, relay bool, w *write) 
 		res, err := f.cfg.Member.Apply(ctx, w.command)
 		return res, effectOf(err), err
 	case addr == "":
-		return catalog.Result{}, nothing, f.leaderless()
+		return command.Result{}, nothing, f.leaderless()
 	}
 	return f.passOn(ctx, addr, relay, w)
 }
 
 // passOn has another server apply the command.
-func (f *Forwarder) passOn(ctx context.Context, addr string, relay bool, w *write) (catalog.Result, effect, error) {
+func (f *Forwarder) passOn(ctx context.Context, addr string, relay bool, w *write) (command.Result, effect, error) {
 	w.abroad = true
 	if err := w.encode(); err != nil {
-		return catalog.Result{}, settled, err
+		return command.Result{}, settled, err
 	}
 	r, sent, err := f.ask(ctx, addr, query{path: pathApply, body: w.encoded, relay: relay})
 	switch {
 	case err != nil && sent:
-		return catalog.Result{}, unknown, err
+		return command.Result{}, unknown, err
 	case err != nil:
-		return catalog.Result{}, nothing, err
+		return command.Result{}, nothing, err
 	case r.Effect == elsewhere:
-		return catalog.Result{}, nothing, fmt.Errorf("%s does not lead", addr)
+		return command.Result{}, nothing, fmt.Errorf("%s does not lead", addr)
 	}
 	f.hear(r.Index)
 	res, err := r.result()
 	if r.Effect == settled && err == nil && len(res.Batch) != w.parts {
-		return catalog.Result{}, settled, fmt.Errorf("%s answered a command of %d parts with %d outcomes", addr, w.parts, len(res.Batch))
+		return command.Result{}, settled, fmt.Errorf("%s answered a command of %d parts with %d outcomes", addr, w.parts, len(res.Batch))
 	}
 	if r.Effect == settled {
 		f.catchUp(ctx, r.Index)
@@ -137,7 +137,7 @@ func (w *write) encode() error {
 	if w.encoded != nil {
 		return nil
 	}
-	data, err := catalog.EncodeEntry(w.command)
+	data, err := command.EncodeEntry(w.command)
 	w.encoded = data
 	return err
 }
@@ -160,9 +160,9 @@ func resultOf(err error) string {
 	switch {
 	case err == nil:
 		return "ok"
-	case errors.Is(err, catalog.ErrOutcomeUnknown):
+	case errors.Is(err, command.ErrOutcomeUnknown):
 		return "unknown"
-	case errors.Is(err, catalog.ErrNothingWritten):
+	case errors.Is(err, command.ErrNothingWritten):
 		return "unavailable"
 	}
 	return "refused"

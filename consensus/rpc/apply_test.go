@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // A command is made repeatable where it may come twice and that would show.
@@ -18,18 +19,18 @@ func TestWhatIsWrapped(t *testing.T) {
 		name    string
 		servers int
 		forward bool
-		command catalog.Command
+		command command.Command
 		wrapped bool
 	}{
 		{"key, alone", 1, false, set("k"), false},
 		{"key, cluster", 3, false, set("k"), true},
 		{"key, forwarded", 3, true, set("k"), true},
-		{"delete, cluster", 3, false, &catalog.DeleteKey{Key: []byte("k")}, true},
-		{"autopilot, cluster", 3, false, &catalog.SetAutopilot{}, true},
+		{"delete, cluster", 3, false, &command.DeleteKey{Key: []byte("k")}, true},
+		{"autopilot, cluster", 3, false, &command.SetAutopilot{}, true},
 		{"register, cluster", 3, false, register("n"), false},
 		{"register, forwarded", 3, true, register("n"), false},
-		{"deregister, forwarded", 3, true, &catalog.Deregister{Node: "n"}, false},
-		{"batch of rows", 3, true, batch(register("n"), &catalog.Deregister{Node: "n"}), false},
+		{"deregister, forwarded", 3, true, &command.Deregister{Node: "n"}, false},
+		{"batch of rows", 3, true, batch(register("n"), &command.Deregister{Node: "n"}), false},
 		{"batch with a key", 3, true, batch(register("n"), set("k")), true},
 		{"wrapped already", 3, true, once(set("k"), 7), true},
 	} {
@@ -43,14 +44,14 @@ func TestWhatIsWrapped(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if b, ok := tc.command.(*catalog.Batch); ok && len(res.Batch) != len(b.Commands) {
+			if b, ok := tc.command.(*command.Batch); ok && len(res.Batch) != len(b.Commands) {
 				t.Errorf("%d outcomes for %d commands", len(res.Batch), len(b.Commands))
 			}
 			log := c.written()
 			if len(log) != 1 {
 				t.Fatalf("log has %d entries", len(log))
 			}
-			got, wrapped := log[0].(*catalog.Once)
+			got, wrapped := log[0].(*command.Once)
 			if wrapped != tc.wrapped {
 				t.Errorf("written as %T", log[0])
 			}
@@ -82,7 +83,7 @@ func TestForward(t *testing.T) {
 			if res, err := f.Apply(within(t), create(name)); err != nil || res.OK {
 				t.Errorf("second create: %+v, %v", res, err)
 			}
-			_, err = f.Apply(within(t), &catalog.SetStatus{Node: "nobody", CheckID: "c", Status: catalog.Passing})
+			_, err = f.Apply(within(t), &command.SetStatus{Node: "nobody", CheckID: "c", Status: catalog.Passing})
 			if catalog.CodeOf(err) != catalog.NotFound {
 				t.Errorf("code %q of %v", catalog.CodeOf(err), err)
 			}
@@ -185,7 +186,7 @@ func TestAloneAndUnknown(t *testing.T) {
 	c := newCluster(t, 1)
 	c.nodes[0].fault(faults{after: func(context.Context) error { return unknown.err("the disk failed") }})
 	_, err := c.agent(c.nodes[0]).Apply(within(t), set("k"))
-	if !errors.Is(err, catalog.ErrOutcomeUnknown) || catalog.CodeOf(err) != catalog.Unavailable {
+	if !errors.Is(err, command.ErrOutcomeUnknown) || catalog.CodeOf(err) != catalog.Unavailable {
 		t.Errorf("%v", err)
 	}
 	if n := len(c.written()); n != 1 {
@@ -226,7 +227,7 @@ func TestTooLate(t *testing.T) {
 		if _, err := f.Apply(within(t), set("k")); err != nil || calls.Load() != 2 {
 			t.Errorf("%s: %v after %d attempts", name, err, calls.Load())
 		}
-		if o := c.written()[1].(*catalog.Once); o.Origin != 1 {
+		if o := c.written()[1].(*command.Once); o.Origin != 1 {
 			t.Errorf("%s: its origin is still %d", name, o.Origin)
 		}
 
@@ -239,7 +240,7 @@ func TestTooLate(t *testing.T) {
 			return tooLate(ctx)
 		}})
 		_, err := f.Apply(within(t), set("k"))
-		if !errors.Is(err, catalog.ErrOutcomeUnknown) || catalog.CodeOf(err) != catalog.Unavailable || attempts.Load() != 2 {
+		if !errors.Is(err, command.ErrOutcomeUnknown) || catalog.CodeOf(err) != catalog.Unavailable || attempts.Load() != 2 {
 			t.Errorf("%s, in doubt: %v after %d attempts", name, err, attempts.Load())
 		}
 	}
@@ -252,7 +253,7 @@ func TestOriginOfAClient(t *testing.T) {
 	f := c.agent(nil)
 	origins := func() (out []uint64) {
 		for _, cmd := range c.written() {
-			if o, is := cmd.(*catalog.Once); is {
+			if o, is := cmd.(*command.Once); is {
 				out = append(out, o.Origin)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // maxHeldBytes is the largest answer that is read to its end before it is passed on,
@@ -73,7 +74,7 @@ func (c *carrier) round(ctx context.Context, req *http.Request, body *keptBody) 
 			return nil, false, err
 		}
 		if sent && may == repeatNever {
-			return nil, false, fmt.Errorf("%w: %w", catalog.ErrOutcomeUnknown, err)
+			return nil, false, fmt.Errorf("%w: %w", command.ErrOutcomeUnknown, err)
 		}
 	}
 	return nil, true, err

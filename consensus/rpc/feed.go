@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
 const (
@@ -99,7 +100,7 @@ func (f *Forwarder) open(ctx context.Context, w way, addr, dc string, since uint
 	if f.cfg.Secret != nil && w.at == "" {
 		params.Set(nodeParam, f.cfg.Name)
 	}
-	params.Set(digestParam, strconv.Itoa(catalog.DigestVersion))
+	params.Set(digestParam, strconv.Itoa(state.DigestVersion))
 	if copied {
 		params.Set(copyParam, "1")
 	}

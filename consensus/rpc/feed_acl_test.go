@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 	"muster/catalog/view"
 )
 
@@ -27,9 +27,9 @@ func TestFeedHasACL(t *testing.T) {
 	go func() { v.Run(ctx); close(done) }()
 	defer func() { cancel(); <-done }()
 	const accessor = "10000000-0000-4000-8000-000000000001"
-	for _, command := range []catalog.Command{
-		&catalog.SetLevel{Level: 2},
-		&catalog.ChangeACL{Change: acl.InitialToken("root", acl.Fresh{ID: accessor, Now: time.Now()})},
+	for _, command := range []command.Command{
+		&command.SetLevel{Level: 2},
+		&command.ChangeACL{Change: acl.InitialToken("root", acl.Fresh{ID: accessor, Now: time.Now()})},
 	} {
 		if _, err := c.nodes[0].append(command); err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -43,7 +44,7 @@ type ForwarderConfig struct {
 	// Datacenter is this agent's.
 	Datacenter string
 	// State is the copy that this agent answers from. It may be replaced by another.
-	State func() *catalog.State
+	State func() *state.State
 	// Dial connects to the RPC protocol of a server.
 	Dial Dial
 	// Servers are the host:port of all servers of this datacenter that are not known to have failed.

@@ -11,10 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-	"muster/catalog/view"
-
 	"go.uber.org/goleak"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
+	"muster/catalog/view"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -45,7 +47,7 @@ type cluster struct {
 	t *testing.T
 
 	mu      sync.Mutex
-	log     []catalog.Command
+	log     []command.Command
 	leader  string
 	changed chan struct{}
 	nodes   []*node
@@ -56,7 +58,7 @@ type node struct {
 	paused, quarantined error // set before use
 	*cluster
 	addr   string
-	state  *catalog.State
+	state  *state.State
 	ln     *cutter
 	server *Server
 	relay  *Forwarder
@@ -104,10 +106,10 @@ func (c *cluster) serve() *node {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n := &node{cluster: c, addr: ln.Addr().String(), state: catalog.New(), lost: make(chan string, 16), beats: make(chan string, 16), ln: &cutter{Listener: ln, conns: map[net.Conn]struct{}{}}}
+	n := &node{cluster: c, addr: ln.Addr().String(), state: state.New(), lost: make(chan string, 16), beats: make(chan string, 16), ln: &cutter{Listener: ln, conns: map[net.Conn]struct{}{}}}
 	n.ready.Store(true)
 	n.server = NewServer(ServerConfig{
-		Listener: n.ln, Address: n.addr, Member: n, State: func() *catalog.State { return n.state }, Datacenter: "dc1",
+		Listener: n.ln, Address: n.addr, Member: n, State: func() *state.State { return n.state }, Datacenter: "dc1",
 		Feed: n.feed, Relay: func() *Forwarder { return n.relay },
 		Lost: func(member string, _ time.Duration) { tell(n.lost, member) },
 		Beat: func(member string) { tell(n.beats, member) },
@@ -169,7 +171,7 @@ func (c *cluster) Peers() []string {
 }
 
 // written is the log.
-func (c *cluster) written() []catalog.Command {
+func (c *cluster) written() []command.Command {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.log
@@ -182,21 +184,21 @@ func (n *node) Paused() error { return n.paused }
 func (n *node) IsLeader() bool { return n.Leader() == n.addr }
 
 // Apply implements Member.
-func (n *node) Apply(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
+func (n *node) Apply(ctx context.Context, cmd command.Command) (command.Result, error) {
 	if !n.IsLeader() {
-		return catalog.Result{}, nothing.err("not the leader")
+		return command.Result{}, nothing.err("not the leader")
 	}
 	if err := n.faulty(ctx, func(f *faults) func(context.Context) error { return f.before }); err != nil {
-		return catalog.Result{}, err
+		return command.Result{}, err
 	}
 	res, err := n.append(cmd)
 	if lost := n.faulty(ctx, func(f *faults) func(context.Context) error { return f.after }); lost != nil {
-		return catalog.Result{}, lost
+		return command.Result{}, lost
 	}
 	return res, err
 }
 
-func (n *node) append(cmd catalog.Command) (res catalog.Result, err error) {
+func (n *node) append(cmd command.Command) (res command.Result, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.log = append(n.log, cmd)
@@ -211,7 +213,7 @@ func (n *node) append(cmd catalog.Command) (res catalog.Result, err error) {
 }
 
 // catchUp applies what the state lacks of the log, whose lock is held.
-func (n *node) catchUp() (res catalog.Result, err error) {
+func (n *node) catchUp() (res command.Result, err error) {
 	for i := n.state.Applied(); i < uint64(len(n.log)); i++ {
 		res, err = n.state.Apply(i+1, n.log[i])
 	}
@@ -314,11 +316,11 @@ func (c *cluster) agent(n *node, change ...func(*ForwarderConfig)) *Forwarder {
 	last := c.nodes[len(c.nodes)-1]
 	cfg := ForwarderConfig{
 		Node: "an agent", Name: "web1", Datacenter: "dc1", Dial: dialTCP, Servers: c.Peers,
-		State: func() *catalog.State { return last.state }, Leader: c.LeaderWatch,
+		State: func() *state.State { return last.state }, Leader: c.LeaderWatch,
 		Stale: func() (catalog.Freshness, bool) { return catalog.Freshness{LastContact: time.Second}, true },
 	}
 	if n != nil {
-		cfg.Member, cfg.Address, cfg.State = n, n.addr, func() *catalog.State { return n.state }
+		cfg.Member, cfg.Address, cfg.State = n, n.addr, func() *state.State { return n.state }
 	}
 	for _, f := range change {
 		f(&cfg)
@@ -336,14 +338,14 @@ func knows(addr string) func(*ForwarderConfig) {
 	}
 }
 
-func set(key string) *catalog.SetKey { return &catalog.SetKey{Key: []byte(key), Value: []byte("v")} }
+func set(key string) *command.SetKey { return &command.SetKey{Key: []byte(key), Value: []byte("v")} }
 
-func create(key string) *catalog.SetKey {
-	return &catalog.SetKey{Key: []byte(key), Value: []byte("v"), CAS: true}
+func create(key string) *command.SetKey {
+	return &command.SetKey{Key: []byte(key), Value: []byte("v"), CAS: true}
 }
 
-func register(name string) *catalog.Register {
-	return &catalog.Register{Node: catalog.Node{Name: name, Address: "10.0.0.1"}}
+func register(name string) *command.Register {
+	return &command.Register{Node: catalog.Node{Name: name, Address: "10.0.0.1"}}
 }
 
 var errCut = errors.New("the fault of this test")

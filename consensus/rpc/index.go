@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // position is an index in one history. A zero lineage is unknown, and stands for any.
@@ -17,12 +18,12 @@ type position struct {
 }
 
 // reachedBy reports whether a state holds everything up to the position. A higher index of another history does not.
-func (p position) reachedBy(s *catalog.Snapshot) bool {
+func (p position) reachedBy(s *state.Snapshot) bool {
 	return s.Index >= p.index && (p.lineage == catalog.Lineage{} || p.lineage == s.Lineage())
 }
 
 // readPosition returns what a state must reach to be as fresh as a mode asks. The member must lead.
-func readPosition(ctx context.Context, m Member, state *catalog.State, mode catalog.Consistency) (position, error) {
+func readPosition(ctx context.Context, m Member, state *state.State, mode catalog.Consistency) (position, error) {
 	index, err := m.ReadIndex(ctx, mode)
 	return position{state.Snapshot().Lineage(), index}, err
 }

@@ -14,6 +14,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/consensus/transport"
 )
@@ -49,25 +51,25 @@ type port struct {
 	commits atomic.Bool // apply commands after all
 }
 
-func (p *port) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+func (p *port) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	p.applied.Add(1)
 	if p.commits.Load() {
 		return p.node.Apply(ctx, c)
 	}
-	return catalog.Result{OK: true}, nil
+	return command.Result{OK: true}, nil
 }
 
 // openPort starts a server with the node n1, which has the service web, and returns it with a client that shows a credential.
 func openPort(t *testing.T, c credential) *port {
 	p := &port{node: newCluster(t, 1).nodes[0], t: t, token: c.token}
-	for _, row := range []catalog.Command{
-		&catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
-		&catalog.Register{
+	for _, row := range []command.Command{
+		&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
+		&command.Register{
 			Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"},
 			Checks: []*catalog.Check{{ID: "up", ServiceID: "web", Status: catalog.Passing}},
 		},
-		&catalog.CreateSession{Session: catalog.Session{ID: queryID, Node: "n1", Behavior: "release"}},
-		&catalog.SetPreparedQuery{Query: catalog.PreparedQuery{ID: queryID, Name: "q", Service: catalog.ServiceQuery{Service: "web"}}},
+		&command.CreateSession{Session: catalog.Session{ID: queryID, Node: "n1", Behavior: "release"}},
+		&command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: queryID, Name: "q", Service: catalog.ServiceQuery{Service: "web"}}},
 		set("app/a"), set("vault/core"),
 	} {
 		if _, err := p.append(row); err != nil {
@@ -84,7 +86,7 @@ func openPort(t *testing.T, c credential) *port {
 		t.Fatal(err)
 	}
 	server := NewServer(ServerConfig{
-		Listener: mux.Layer(transport.ProtoRPC), Address: p.addr, Member: p, State: func() *catalog.State { return p.state },
+		Listener: mux.Layer(transport.ProtoRPC), Address: p.addr, Member: p, State: func() *state.State { return p.state },
 		Datacenter: "dc1", Feed: p.feed, Access: p.access(acl.ParseMode(c.acls)),
 		Leave: func(context.Context, string, LeaveStep) error { return nil },
 		DNS:   func(_ context.Context, m Message) ([]byte, error) { return []byte(m.Client.String()), nil },
@@ -138,7 +140,7 @@ func (p *port) access(mode acl.Mode) *Access {
 		return nil
 	}
 	a := &Access{Mode: mode, NodeName: func(string) string { return "n1" }}
-	a.Judge = func(ctx context.Context, _ string, may func(*catalog.Snapshot, acl.Caller) error) error {
+	a.Judge = func(ctx context.Context, _ string, may func(*state.Snapshot, acl.Caller) error) error {
 		secret, _ := acl.SecretIn(ctx)
 		text, known := matrixTokens[secret]
 		rules, err := acl.ParseRules(text)
@@ -156,8 +158,8 @@ func (p *port) access(mode acl.Mode) *Access {
 		}
 		return err
 	}
-	a.Permit = func(ctx context.Context, c catalog.Command) error {
-		return a.Judge(ctx, "write", func(s *catalog.Snapshot, who acl.Caller) error { return catalog.Authorize(c, s, who) })
+	a.Permit = func(ctx context.Context, c command.Command) error {
+		return a.Judge(ctx, "write", func(s *state.Snapshot, who acl.Caller) error { return state.Authorize(c, s, who) })
 	}
 	return a
 }
@@ -191,7 +193,7 @@ func (p *port) call(method, target string, body []byte) reply {
 	return r
 }
 
-func (p *port) send(c catalog.Command) reply {
+func (p *port) send(c command.Command) reply {
 	p.t.Helper()
 	return p.call(http.MethodPost, pathApply, []byte(encoded(p.t, c)))
 }

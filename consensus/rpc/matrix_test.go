@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 )
 
 // columns are the credentials of the matrix. In a row, a letter admits the credential with that letter, and a dot refuses it.
@@ -66,52 +67,52 @@ const (
 
 var commandMatrix = []struct {
 	admits  string
-	command catalog.Command
+	command command.Command
 }{
-	{byNode, &catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.2"}}},
-	{byService, &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: "web", Name: "web"}}},
-	{byNode, &catalog.Deregister{Node: "n1"}},
-	{byEither, &catalog.Deregister{Node: "n1", ServiceID: "web"}},
-	{byService, &catalog.Deregister{Node: "n1", CheckID: "up"}},
-	{byEither, &catalog.SetStatus{Node: "n1", CheckID: "up"}},
-	{byEither, &catalog.Observe{Node: "n1", CheckID: "up", Observer: "n1"}},
-	{byNode, &catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: "n1"}}}},
+	{byNode, &command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.2"}}},
+	{byService, &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: "web", Name: "web"}}},
+	{byNode, &command.Deregister{Node: "n1"}},
+	{byEither, &command.Deregister{Node: "n1", ServiceID: "web"}},
+	{byService, &command.Deregister{Node: "n1", CheckID: "up"}},
+	{byEither, &command.SetStatus{Node: "n1", CheckID: "up"}},
+	{byEither, &command.Observe{Node: "n1", CheckID: "up", Observer: "n1"}},
+	{byNode, &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: "n1"}}}},
 	{byApp, set("app/a")},
-	{byApp, &catalog.DeleteKey{Key: []byte("app/"), Tree: true}},
-	{byApp, txn(catalog.TxnKV{Verb: "set", Key: []byte("app/a")})},
-	{byApp, &catalog.CreateSession{Session: catalog.Session{Node: "n1"}}},
-	{byApp, &catalog.DestroySession{ID: queryID}},
-	{byApp, &catalog.FireEvent{Name: "deploy"}},
-	{byApp, &catalog.SetPreparedQuery{Query: catalog.PreparedQuery{ID: queryID, Name: "q"}}},
-	{byApp, &catalog.DeletePreparedQuery{ID: queryID}},
-	{".......m ...M... ....", &catalog.ChangeACL{Change: acl.Change{DeleteToken: queryID}}},
-	{"........ ....... ....", &catalog.ChangeACL{Change: acl.Change{DeleteToken: queryID}, Checked: true}},
-	{byOperator, &catalog.SetFailover{}},
-	{byOperator, &catalog.LiftBrake{}},
-	{byOperator, &catalog.SetAutopilot{}},
-	{byOperator, &catalog.SetZoneKeys{}},
-	{byOperator, &catalog.SetTSIGKey{}},
-	{byOperator, &catalog.DeleteTSIGKey{}},
-	{byOperator, &catalog.ChangeRecords{}},
-	{byOperator, &catalog.DropRecords{}},
-	{byLeader, &catalog.SetLevel{}},
-	{byLeader, &catalog.SetLineage{}},
-	{byLeader, &catalog.SetDatacenters{}},
-	{byLeader, &catalog.SetZone{}},
-	{byLeader, &catalog.RaiseSerial{}},
-	{byLeader, &catalog.EndDelays{}},
-	{byLeader, &catalog.AdvanceTransitions{}},
+	{byApp, &command.DeleteKey{Key: []byte("app/"), Tree: true}},
+	{byApp, txn(command.TxnKV{Verb: "set", Key: []byte("app/a")})},
+	{byApp, &command.CreateSession{Session: catalog.Session{Node: "n1"}}},
+	{byApp, &command.DestroySession{ID: queryID}},
+	{byApp, &command.FireEvent{Name: "deploy"}},
+	{byApp, &command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: queryID, Name: "q"}}},
+	{byApp, &command.DeletePreparedQuery{ID: queryID}},
+	{".......m ...M... ....", &command.ChangeACL{Change: acl.Change{DeleteToken: queryID}}},
+	{"........ ....... ....", &command.ChangeACL{Change: acl.Change{DeleteToken: queryID}, Checked: true}},
+	{byOperator, &command.SetFailover{}},
+	{byOperator, &command.LiftBrake{}},
+	{byOperator, &command.SetAutopilot{}},
+	{byOperator, &command.SetZoneKeys{}},
+	{byOperator, &command.SetTSIGKey{}},
+	{byOperator, &command.DeleteTSIGKey{}},
+	{byOperator, &command.ChangeRecords{}},
+	{byOperator, &command.DropRecords{}},
+	{byLeader, &command.SetLevel{}},
+	{byLeader, &command.SetLineage{}},
+	{byLeader, &command.SetDatacenters{}},
+	{byLeader, &command.SetZone{}},
+	{byLeader, &command.RaiseSerial{}},
+	{byLeader, &command.EndDelays{}},
+	{byLeader, &command.AdvanceTransitions{}},
 }
 
-func txn(ops ...catalog.TxnKV) *catalog.Txn {
-	c := &catalog.Txn{}
+func txn(ops ...command.TxnKV) *command.Txn {
+	c := &command.Txn{}
 	for _, op := range ops {
-		c.Ops = append(c.Ops, catalog.TxnOp{KV: &op})
+		c.Ops = append(c.Ops, command.TxnOp{KV: &op})
 	}
 	return c
 }
 
-func batch(parts ...catalog.Command) *catalog.Batch { return &catalog.Batch{Commands: parts} }
+func batch(parts ...command.Command) *command.Batch { return &command.Batch{Commands: parts} }
 
 // TestMatrix sends every request and every command, bare and wrapped, with every credential.
 func TestMatrix(t *testing.T) {
@@ -132,7 +133,7 @@ func TestMatrix(t *testing.T) {
 				check(row.admits, row.target, p.call(routes[routeOf(row.target)].method, row.target, nil))
 			}
 			for _, row := range commandMatrix {
-				for _, c := range []catalog.Command{row.command, once(row.command, 0), batch(row.command), once(batch(row.command), 0)} {
+				for _, c := range []command.Command{row.command, once(row.command, 0), batch(row.command), once(batch(row.command), 0)} {
 					what, before := fmt.Sprintf("%T%+v in %T", row.command, row.command, c), p.applied.Load()
 					if admitted := check(row.admits, what, p.send(c)); admitted != (p.applied.Load() > before) {
 						t.Errorf("%s: reached raft: %v", what, !admitted)
@@ -160,7 +161,7 @@ func TestMatrixIsComplete(t *testing.T) {
 		}
 	}
 	for kind := range 256 {
-		if c, err := catalog.Decode([]byte{1, byte(kind), '{', '}'}); err == nil && !covered[reflect.TypeOf(c).Elem().Name()] {
+		if c, err := command.Decode([]byte{1, byte(kind), '{', '}'}); err == nil && !covered[reflect.TypeOf(c).Elem().Name()] {
 			t.Errorf("%T has no row in commandMatrix", c)
 		}
 	}
@@ -174,10 +175,10 @@ func TestRouteWithoutCallersIsClosed(t *testing.T) {
 
 // The server filters what a transaction returns, and only a transaction that writes reaches raft.
 func TestTransactionsAreFiltered(t *testing.T) {
-	tree, write := catalog.TxnKV{Verb: "get-tree"}, catalog.TxnKV{Verb: "delete", Key: []byte("app/none")}
+	tree, write := command.TxnKV{Verb: "get-tree"}, command.TxnKV{Verb: "delete", Key: []byte("app/none")}
 	for _, tt := range []struct {
 		who     credential
-		command *catalog.Txn
+		command *command.Txn
 		keys    string
 		entries int64
 	}{
@@ -206,41 +207,41 @@ func TestTransactionsAreFiltered(t *testing.T) {
 func TestRepeatedOnceIsFiltered(t *testing.T) {
 	p := openPort(t, credential{acls: "deny", token: "root"})
 	p.commits.Store(true)
-	first := once(txn(catalog.TxnKV{Verb: "get", Key: []byte("vault/core")}, catalog.TxnKV{Verb: "delete", Key: []byte("x")}), 0)
+	first := once(txn(command.TxnKV{Verb: "get", Key: []byte("vault/core")}, command.TxnKV{Verb: "delete", Key: []byte("x")}), 0)
 	if r := p.send(first); !r.OK {
 		t.Fatal(r)
 	}
 	p.token = "app"
-	res, err := p.send(&catalog.Once{ID: first.ID, Command: set("app/b")}).result()
+	res, err := p.send(&command.Once{ID: first.ID, Command: set("app/b")}).result()
 	if rows, _, _ := res.Txn(); err != nil || len(rows) > 0 {
 		t.Errorf("%v, %v", rows, err)
 	}
 }
 
 func TestRequestLimits(t *testing.T) {
-	value := func(bytes int) catalog.Command { return &catalog.SetKey{Key: []byte("k"), Value: make([]byte, bytes)} }
-	large := catalog.TxnKV{Verb: "set", Key: []byte("k"), Value: make([]byte, catalog.MaxValueBytes)}
-	times := func(n int, c catalog.Command) catalog.Command {
-		return batch(slices.Repeat([]catalog.Command{c}, n)...)
+	value := func(bytes int) command.Command { return &command.SetKey{Key: []byte("k"), Value: make([]byte, bytes)} }
+	large := command.TxnKV{Verb: "set", Key: []byte("k"), Value: make([]byte, catalog.MaxValueBytes)}
+	times := func(n int, c command.Command) command.Command {
+		return batch(slices.Repeat([]command.Command{c}, n)...)
 	}
 	p := openPort(t, credential{acls: "off"})
 	for name, tt := range map[string]struct {
-		command catalog.Command
+		command command.Command
 		want    catalog.Code
 	}{
 		"the largest value":          {value(catalog.MaxValueBytes), ""},
 		"a larger value":             {batch(value(catalog.MaxValueBytes + 1)), catalog.TooLarge},
 		"large values in a batch":    {times(2, value(catalog.MaxValueBytes)), catalog.TooLarge},
 		"large values in a txn":      {txn(large, large), catalog.TooLarge},
-		"a long key":                 {batch(&catalog.DeleteKey{Key: make([]byte, catalog.MaxKeyBytes+1)}), catalog.TooLarge},
-		"many operations in a txn":   {txn(make([]catalog.TxnKV, catalog.MaxTxnOps+1)...), catalog.TooLarge},
-		"many operations in a batch": {times(catalog.MaxTxnOps+1, value(1)), catalog.TooLarge},
-		"transactions in a batch":    {times(2, txn(catalog.TxnKV{Verb: "get-tree"})), catalog.Invalid},
+		"a long key":                 {batch(&command.DeleteKey{Key: make([]byte, catalog.MaxKeyBytes+1)}), catalog.TooLarge},
+		"many operations in a txn":   {txn(make([]command.TxnKV, command.MaxTxnOps+1)...), catalog.TooLarge},
+		"many operations in a batch": {times(command.MaxTxnOps+1, value(1)), catalog.TooLarge},
+		"transactions in a batch":    {times(2, txn(command.TxnKV{Verb: "get-tree"})), catalog.Invalid},
 		"an empty batch":             {batch(), catalog.Invalid},
-		"the report of an agent":     {times(512, &catalog.SetStatus{}), ""},
-		"a longer report":            {times(2000, &catalog.SetStatus{}), catalog.TooLarge},
-		"a long output":              {batch(&catalog.SetStatus{Output: strings.Repeat("x", 1<<16)}), catalog.TooLarge},
-		"a large event":              {batch(&catalog.FireEvent{Name: "e", Payload: make([]byte, catalog.MaxEventPayload+1)}), catalog.TooLarge},
+		"the report of an agent":     {times(512, &command.SetStatus{}), ""},
+		"a longer report":            {times(2000, &command.SetStatus{}), catalog.TooLarge},
+		"a long output":              {batch(&command.SetStatus{Output: strings.Repeat("x", 1<<16)}), catalog.TooLarge},
+		"a large event":              {batch(&command.FireEvent{Name: "e", Payload: make([]byte, catalog.MaxEventPayload+1)}), catalog.TooLarge},
 	} {
 		before := p.applied.Load()
 		if r := p.send(once(tt.command, 0)); r.Code != tt.want || (p.applied.Load() > before) != (tt.want == "") {
@@ -253,18 +254,18 @@ func TestRequestLimits(t *testing.T) {
 func TestRepeatedReadsAreBounded(t *testing.T) {
 	p := openPort(t, credential{acls: "off"})
 	for i := range 6 {
-		if _, err := p.append(&catalog.SetKey{Key: fmt.Appendf(nil, "big/%d", i), Value: make([]byte, catalog.MaxValueBytes)}); err != nil {
+		if _, err := p.append(&command.SetKey{Key: fmt.Appendf(nil, "big/%d", i), Value: make([]byte, catalog.MaxValueBytes)}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	many := txn(slices.Repeat([]catalog.TxnKV{{Verb: "get-tree"}}, catalog.MaxTxnOps)...)
+	many := txn(slices.Repeat([]command.TxnKV{{Verb: "get-tree"}}, command.MaxTxnOps)...)
 	if r := p.send(many); r.OK || len(r.Data) > 1000 || p.applied.Load() > 0 {
 		t.Errorf("at the port: ok %v, %d bytes, %d entries", r.OK, len(r.Data), p.applied.Load())
 	}
 	if rows, errs := p.state.Snapshot().Txn(many); len(rows) > 0 || len(errs) != 1 {
 		t.Errorf("at a server: %d rows, %v", len(rows), errs)
 	}
-	if rows, errs := p.state.Snapshot().Txn(txn(catalog.TxnKV{Verb: "get-tree"})); len(rows) != 8 || errs != nil {
+	if rows, errs := p.state.Snapshot().Txn(txn(command.TxnKV{Verb: "get-tree"})); len(rows) != 8 || errs != nil {
 		t.Errorf("each key once: %d rows, %v", len(rows), errs)
 	}
 }

@@ -5,13 +5,14 @@ import (
 	"errors"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // Member is this server's raft member.
 type Member interface {
 	// Apply commits a command here, if this member leads. An error that is not the
 	// command's own wraps catalog.ErrNothingWritten or catalog.ErrOutcomeUnknown.
-	Apply(ctx context.Context, c catalog.Command) (catalog.Result, error)
+	Apply(ctx context.Context, c command.Command) (command.Result, error)
 	// Read returns once the local state is as fresh as the mode asks, which takes a
 	// leader but for Stale.
 	Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error)
@@ -36,11 +37,11 @@ func effectOf(err error) effect {
 	switch {
 	case err == nil:
 		return settled
-	case errors.Is(err, catalog.ErrTooLate):
+	case errors.Is(err, command.ErrTooLate):
 		return late
-	case errors.Is(err, catalog.ErrOutcomeUnknown):
+	case errors.Is(err, command.ErrOutcomeUnknown):
 		return unknown
-	case errors.Is(err, catalog.ErrNothingWritten):
+	case errors.Is(err, command.ErrNothingWritten):
 		return nothing
 	case catalog.CodeOf(err) == catalog.Unavailable:
 		return unknown

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 var client = netip.MustParseAddr("192.0.2.7")
@@ -64,7 +65,7 @@ func TestMessageInDoubt(t *testing.T) {
 		return nil, unknown.err("deposed")
 	})
 	_, err := c.agent(nil).Message(within(t), Message{Client: client, Wire: []byte("update"), Update: true})
-	if !errors.Is(err, catalog.ErrOutcomeUnknown) || calls != 2 {
+	if !errors.Is(err, command.ErrOutcomeUnknown) || calls != 2 {
 		t.Errorf("%d calls, %v", calls, err)
 	}
 }

@@ -5,17 +5,17 @@ import (
 	"encoding/binary"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // repeatable reports whether a command may be applied twice: what an agent says of
 // its own rows, and whoever owns the rows says it again if it is not so. All else
 // shows when it comes twice, a plain write of a key, too: late, it undoes another's.
-func repeatable(c catalog.Command) bool {
+func repeatable(c command.Command) bool {
 	switch c := c.(type) {
-	case *catalog.Register, *catalog.Deregister, *catalog.SetStatus, *catalog.Observe, *catalog.Once:
+	case *command.Register, *command.Deregister, *command.SetStatus, *command.Observe, *command.Once:
 		return true
-	case *catalog.Batch:
+	case *command.Batch:
 		for _, part := range c.Commands {
 			if !repeatable(part) {
 				return false
@@ -30,8 +30,8 @@ func repeatable(c catalog.Command) bool {
 //
 // The ID begins with the time, so that servers keep the outcomes of one time side by side. At random places, each would
 // cost several times as much.
-func once(c catalog.Command, origin uint64) *catalog.Once {
-	o := &catalog.Once{Origin: origin, Command: c}
+func once(c command.Command, origin uint64) *command.Once {
+	o := &command.Once{Origin: origin, Command: c}
 	binary.BigEndian.PutUint64(o.ID[:8], uint64(time.Now().UnixNano()))
 	rand.Read(o.ID[8:]) // never fails
 	return o

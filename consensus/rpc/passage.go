@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // A server that has lost its way to another datacenter asks a neighbour, a server of its own datacenter, which then
@@ -42,7 +42,7 @@ func (p passage) RoundTrip(req *http.Request) (*http.Response, error) {
 	tried := f.ways.direct(dc)
 	if tried {
 		resp, err := p.straight(req)
-		if err == nil || req.Context().Err() != nil || errors.Is(err, catalog.ErrOutcomeUnknown) {
+		if err == nil || req.Context().Err() != nil || errors.Is(err, command.ErrOutcomeUnknown) {
 			return resp, err
 		}
 	}
@@ -58,7 +58,7 @@ func (p passage) straight(req *http.Request) (*http.Response, error) {
 	out := req.Clone(req.Context())
 	out.Header.Del(aroundHeader)
 	resp, err := p.direct.RoundTrip(out)
-	if err == nil || req.Context().Err() == nil && !errors.Is(err, catalog.ErrOutcomeUnknown) { // else the way is not to blame
+	if err == nil || req.Context().Err() == nil && !errors.Is(err, command.ErrOutcomeUnknown) { // else the way is not to blame
 		p.direct.f.ways.note(p.direct.dc, err == nil)
 	}
 	return resp, err
@@ -74,7 +74,7 @@ func (p passage) around(req *http.Request, neighbours []string) (*http.Response,
 	var whole []byte // of a short body, for the next neighbour
 	switch {
 	case unread(req):
-	case req.ContentLength > 0 && req.ContentLength <= catalog.MaxCommandBytes:
+	case req.ContentLength > 0 && req.ContentLength <= command.MaxCommandBytes:
 		var err error
 		if whole, err = io.ReadAll(req.Body); err != nil {
 			cancel()
@@ -99,7 +99,7 @@ func (p passage) around(req *http.Request, neighbours []string) (*http.Response,
 			break
 		}
 		if sent && may == repeatNever && !errors.Is(failed, errNoWay) {
-			err = fmt.Errorf("%w: %w", catalog.ErrOutcomeUnknown, failed)
+			err = fmt.Errorf("%w: %w", command.ErrOutcomeUnknown, failed)
 			break
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // Proxy passes an HTTP API request to a server of this datacenter, as [Forwarder.ProxyTo], and waits for
@@ -79,12 +80,12 @@ func (f *Forwarder) unserved(w http.ResponseWriter, r *http.Request, err error, 
 	switch {
 	case r.Context().Err() != nil: // the client is gone, or this agent closes
 		class, text = "gone", "the request was given up"
-	case errors.Is(err, catalog.ErrOutcomeUnknown):
-		text = "the server was lost; " + catalog.ErrOutcomeUnknown.Error()
+	case errors.Is(err, command.ErrOutcomeUnknown):
+		text = "the server was lost; " + command.ErrOutcomeUnknown.Error()
 	case errors.Is(err, errNoServer) && lost != noDatacenter:
 		text = "no server is known"
 	}
-	if r.Header.Get(aroundHeader) != "" && !errors.Is(err, catalog.ErrOutcomeUnknown) {
+	if r.Header.Get(aroundHeader) != "" && !errors.Is(err, command.ErrOutcomeUnknown) {
 		w.Header().Set(noWayHeader, "1")
 	}
 	f.cfg.Metrics.Proxied(class)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestReadModes(t *testing.T) {
@@ -50,7 +52,7 @@ func TestReadWaitsForState(t *testing.T) {
 	for _, replace := range []bool{false, true} {
 		t.Run(fmt.Sprint("replaced ", replace), func(t *testing.T) {
 			c := newCluster(t, 2)
-			var state atomic.Pointer[catalog.State]
+			var state atomic.Pointer[state.State]
 			state.Store(c.nodes[1].state)
 			f := c.agent(nil, func(cfg *ForwarderConfig) { cfg.State = state.Load })
 			c.nodes[1].lags.Store(true)
@@ -260,7 +262,7 @@ func TestReadOfAnotherHistory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3)
-			if _, err := c.nodes[0].append(&catalog.SetLineage{Lineage: catalog.Lineage{1}}); err != nil {
+			if _, err := c.nodes[0].append(&command.SetLineage{Lineage: catalog.Lineage{1}}); err != nil {
 				t.Fatal(err)
 			}
 			differ(t, c.nodes[1])

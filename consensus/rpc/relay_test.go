@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // cutFrom has an agent reach all servers but one: dials fail, or with hang get no answer. It counts them.
@@ -59,7 +60,7 @@ func TestRelay(t *testing.T) {
 			if n := len(c.written()); n != 20 {
 				t.Errorf("%d commands in the log for 20 writes", n)
 			}
-			_, err := f.Apply(within(t), &catalog.SetStatus{Node: "nobody", CheckID: "c", Status: catalog.Passing})
+			_, err := f.Apply(within(t), &command.SetStatus{Node: "nobody", CheckID: "c", Status: catalog.Passing})
 			if catalog.CodeOf(err) != catalog.NotFound {
 				t.Errorf("the leader's refusal came as %v", err)
 			}
@@ -129,7 +130,7 @@ func TestRelayFails(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	_, err := f.Apply(ctx, set("k"))
-	if catalog.CodeOf(err) != catalog.Unavailable || errors.Is(err, catalog.ErrOutcomeUnknown) == errors.Is(err, catalog.ErrNothingWritten) {
+	if catalog.CodeOf(err) != catalog.Unavailable || errors.Is(err, command.ErrOutcomeUnknown) == errors.Is(err, command.ErrNothingWritten) {
 		t.Error(err)
 	}
 	if n := len(c.written()); n > 0 {

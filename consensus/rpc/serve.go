@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // ServeHTTP serves one request.
@@ -71,7 +72,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, rt endpoint) {
 	defer cancel()
 	q := &question{Request: r, ctx: ctx}
 	if q.body, err = readCommand(w, r); err != nil {
-		replyTo(catalog.Result{}, err).send(w)
+		replyTo(command.Result{}, err).send(w)
 		return
 	}
 	if r.Method == http.MethodGet {
@@ -123,9 +124,9 @@ func (s *Server) away() (bool, string) {
 
 // readCommand reads a body of at most catalog.MaxCommandBytes.
 func readCommand(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, catalog.MaxCommandBytes))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, command.MaxCommandBytes))
 	if _, over := errors.AsType[*http.MaxBytesError](err); over {
-		return nil, catalog.Errorf(catalog.TooLarge, "command is over the limit of %d bytes", catalog.MaxCommandBytes)
+		return nil, catalog.Errorf(catalog.TooLarge, "command is over the limit of %d bytes", command.MaxCommandBytes)
 	}
 	if err != nil {
 		return nil, nothing.err("the command did not arrive whole: " + err.Error())

@@ -5,11 +5,12 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 )
 
 // apply commits a command, and returns the part of the result that the caller may read.
 func (s *Server) apply(q *question) reply {
-	c, err := catalog.Decode(q.body)
+	c, err := command.Decode(q.body)
 	if err != nil {
 		return refuse(catalog.Errorf(catalog.Invalid, "%w", err))
 	}
@@ -20,7 +21,7 @@ func (s *Server) apply(q *question) reply {
 		return s.elsewhere(q, leader)
 	}
 	if s.cfg.Access != nil { // here, because the leader has the newest tokens and rows
-		if _, is := catalog.Parts(c)[0].(*catalog.SetPreparedQuery); is {
+		if _, is := command.Parts(c)[0].(*command.SetPreparedQuery); is {
 			s.cfg.Access.queryQuota.Lock()
 			defer s.cfg.Access.queryQuota.Unlock()
 		}
@@ -40,18 +41,18 @@ func (s *Server) apply(q *question) reply {
 }
 
 // screen refuses commands that no agent sends, whatever the token is.
-func (s *Server) screen(ctx context.Context, c catalog.Command) error {
-	if err := catalog.WithinRequestLimits(c); err != nil {
+func (s *Server) screen(ctx context.Context, c command.Command) error {
+	if err := command.WithinRequestLimits(c); err != nil {
 		return err
 	}
-	for _, part := range catalog.Parts(c) {
-		change, isACL := part.(*catalog.ChangeACL)
+	for _, part := range command.Parts(c) {
+		change, isACL := part.(*command.ChangeACL)
 		switch {
 		case isACL && s.cfg.Access == nil: // it would leave a token behind for the day when ACLs are turned on
 			return catalog.Errorf(catalog.Denied, "%w", acl.ErrDisabled)
 		case isACL && change.Checked:
 			return catalog.Errorf(catalog.Denied, "only servers say that a change of ACLs is checked")
-		case catalog.LeaderOnly(part) && !peerOf(ctx).MaySpeakRaft():
+		case command.LeaderOnly(part) && !peerOf(ctx).MaySpeakRaft():
 			return errServersOnly
 		}
 	}
@@ -59,10 +60,10 @@ func (s *Server) screen(ctx context.Context, c catalog.Command) error {
 }
 
 // execute commits a command. A transaction that only reads gets a consistent read instead of a raft entry.
-func (s *Server) execute(ctx context.Context, c catalog.Command) (catalog.Result, error) {
-	if txn, is := catalog.Parts(c)[0].(*catalog.Txn); is && txn.ReadOnly() {
+func (s *Server) execute(ctx context.Context, c command.Command) (command.Result, error) {
+	if txn, is := command.Parts(c)[0].(*command.Txn); is && txn.ReadOnly() {
 		if _, err := s.cfg.Member.Read(ctx, catalog.Consistent); err != nil {
-			return catalog.Result{}, nothing.err(err.Error())
+			return command.Result{}, nothing.err(err.Error())
 		}
 		return s.visible(ctx).ReadTxn(txn)
 	}

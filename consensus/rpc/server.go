@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/metrics"
 )
@@ -41,7 +41,7 @@ type ServerConfig struct {
 	Address string
 	Member  Member
 	// State is what Member's commands go to.
-	State func() *catalog.State
+	State func() *state.State
 	// Datacenter is this server's: the one meant when a feed is asked for without a name.
 	Datacenter string
 	// Feed is what followers of a datacenter's catalog get; false for one that is not known here.

@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
-func encoded(t *testing.T, c catalog.Command) string {
+func encoded(t *testing.T, c command.Command) string {
 	t.Helper()
-	data, err := catalog.Encode(c)
+	data, err := command.Encode(c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,10 +34,10 @@ func TestServerAnswers(t *testing.T) {
 		{name: "apply without a leader", method: "POST", path: pathApply, body: encoded(t, set("k")), leader: -1, status: 200, want: reply{Effect: elsewhere}},
 		{name: "no command", method: "POST", path: pathApply, body: "", status: 200, want: reply{outcome: outcome{Code: catalog.Invalid, Text: "too few"}}},
 		{name: "command of another version", method: "POST", path: pathApply, body: "\x09\x01{}", status: 200, want: reply{outcome: outcome{Code: catalog.Invalid, Text: "version 9"}}},
-		{name: "large command", method: "POST", path: pathApply, body: strings.Repeat("x", catalog.MaxCommandBytes+1), status: 200, want: reply{outcome: outcome{Code: catalog.TooLarge, Text: "limit"}}},
+		{name: "large command", method: "POST", path: pathApply, body: strings.Repeat("x", command.MaxCommandBytes+1), status: 200, want: reply{outcome: outcome{Code: catalog.TooLarge, Text: "limit"}}},
 		{name: "bad wait", method: "POST", path: pathApply, body: encoded(t, set("k")), wait: "soon", status: 200, want: reply{outcome: outcome{Code: catalog.Invalid, Text: "soon"}}},
-		{name: "a token", method: "POST", path: pathApply, body: encoded(t, &catalog.ChangeACL{Checked: true}), status: 200, want: reply{outcome: outcome{Code: catalog.Denied, Text: "disabled"}}},
-		{name: "a token in a batch", method: "POST", path: pathApply, body: encoded(t, &catalog.Once{Command: &catalog.Batch{Commands: []catalog.Command{set("k"), &catalog.ChangeACL{}}}}),
+		{name: "a token", method: "POST", path: pathApply, body: encoded(t, &command.ChangeACL{Checked: true}), status: 200, want: reply{outcome: outcome{Code: catalog.Denied, Text: "disabled"}}},
+		{name: "a token in a batch", method: "POST", path: pathApply, body: encoded(t, &command.Once{Command: &command.Batch{Commands: []command.Command{set("k"), &command.ChangeACL{}}}}),
 			status: 200, want: reply{outcome: outcome{Code: catalog.Denied, Text: "disabled"}}},
 		{name: "get of apply", method: "GET", path: pathApply, status: 405},
 		{name: "index", method: "GET", path: pathIndex + "?mode=consistent", status: 200},

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // What servers ask one another, be there a leader or not.
@@ -30,7 +30,7 @@ type Standing struct {
 	// SlowDisk is how long a write to its disk takes, if that is slow. Releases up to dd41eac do not tell.
 	SlowDisk time.Duration `json:",omitempty"`
 	// Digest is that of its data at the index that was asked for. Nil: none was, or it has none. Releases up to dd41eac have none.
-	Digest *catalog.Digest `json:",omitempty"`
+	Digest *state.Digest `json:",omitempty"`
 }
 
 const (
@@ -78,7 +78,7 @@ func (f *Forwarder) Standing(ctx context.Context, addr string) (Standing, error)
 }
 
 // Digest asks the server at an address for the digest that its data had at an index. It is not ok if the server does not tell.
-func (f *Forwarder) Digest(ctx context.Context, addr string, index uint64) (d catalog.Digest, ok bool) {
+func (f *Forwarder) Digest(ctx context.Context, addr string, index uint64) (d state.Digest, ok bool) {
 	r, _, err := f.call(ctx, addr, query{path: pathStanding, params: url.Values{digestAtParam: {strconv.FormatUint(index, 10)}}})
 	if err = cmp.Or(err, r.outcome.err()); err != nil {
 		f.cfg.Logger.Debug("server does not tell its digest", "error", err)

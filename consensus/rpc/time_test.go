@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // An attempt that leads nowhere ends by itself.
@@ -33,10 +34,10 @@ func TestOutOfTime(t *testing.T) {
 		want   error
 		text   string
 	}{
-		{"no leader", false, faults{}, catalog.ErrNothingWritten, "no leader"},
-		{"refused", true, faults{before: refuse}, catalog.ErrNothingWritten, "handed over"},
-		{"hanging", true, faults{before: hang}, catalog.ErrOutcomeUnknown, ""},
-		{"unknown", true, faults{after: func(context.Context) error { return unknown.err("lost") }}, catalog.ErrOutcomeUnknown, "lost"},
+		{"no leader", false, faults{}, command.ErrNothingWritten, "no leader"},
+		{"refused", true, faults{before: refuse}, command.ErrNothingWritten, "handed over"},
+		{"hanging", true, faults{before: hang}, command.ErrOutcomeUnknown, ""},
+		{"unknown", true, faults{after: func(context.Context) error { return unknown.err("lost") }}, command.ErrOutcomeUnknown, "lost"},
 	} {
 		for _, local := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, local %t", tc.name, local), func(t *testing.T) {
@@ -55,7 +56,7 @@ func TestOutOfTime(t *testing.T) {
 				if catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, tc.want) || !strings.Contains(err.Error(), tc.text) {
 					t.Fatalf("%v", err)
 				}
-				both := errors.Is(err, catalog.ErrNothingWritten) && errors.Is(err, catalog.ErrOutcomeUnknown)
+				both := errors.Is(err, command.ErrNothingWritten) && errors.Is(err, command.ErrOutcomeUnknown)
 				if both || strings.Count(err.Error(), tc.want.Error()) != 1 {
 					t.Errorf("unclear: %v", err)
 				}
@@ -72,7 +73,7 @@ func TestFullDisk(t *testing.T) {
 	alone.lead("")
 	alone.nodes[0].paused = full
 	_, err := alone.agent(alone.nodes[0]).Apply(t.Context(), set("k"))
-	if !errors.Is(err, catalog.ErrNothingWritten) || !strings.Contains(err.Error(), full.Error()) {
+	if !errors.Is(err, command.ErrNothingWritten) || !strings.Contains(err.Error(), full.Error()) {
 		t.Errorf("Apply on the only server: %v", err)
 	}
 	if _, err := alone.agent(alone.nodes[0]).Read(t.Context(), catalog.Default); err == nil || !strings.Contains(err.Error(), full.Error()) {
@@ -93,7 +94,7 @@ func TestDoubtStays(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
 	_, err := c.agent(c.nodes[1]).Apply(ctx, set("k"))
-	if !errors.Is(err, catalog.ErrOutcomeUnknown) || errors.Is(err, catalog.ErrNothingWritten) || !strings.Contains(err.Error(), "no leader") {
+	if !errors.Is(err, command.ErrOutcomeUnknown) || errors.Is(err, command.ErrNothingWritten) || !strings.Contains(err.Error(), "no leader") {
 		t.Error(err)
 	}
 }
@@ -145,14 +146,14 @@ func TestCancelTravels(t *testing.T) {
 	case <-time.After(patience):
 		t.Fatal("the leader still tries")
 	}
-	if err := <-done; !errors.Is(err, catalog.ErrOutcomeUnknown) {
+	if err := <-done; !errors.Is(err, command.ErrOutcomeUnknown) {
 		t.Error(err)
 	}
 }
 
 func TestTooLarge(t *testing.T) {
 	c := newCluster(t, 2)
-	huge := &catalog.SetKey{Key: []byte("k"), Value: make([]byte, catalog.MaxCommandBytes)}
+	huge := &command.SetKey{Key: []byte("k"), Value: make([]byte, command.MaxCommandBytes)}
 	if _, err := c.agent(c.nodes[1]).Apply(within(t), huge); catalog.CodeOf(err) != catalog.TooLarge {
 		t.Error(err)
 	}
@@ -169,7 +170,7 @@ func TestClosed(t *testing.T) {
 		t.Error(err)
 	}
 	f.Close()
-	if _, err := f.Apply(within(t), set("k")); !errors.Is(err, catalog.ErrNothingWritten) {
+	if _, err := f.Apply(within(t), set("k")); !errors.Is(err, command.ErrNothingWritten) {
 		t.Error(err)
 	}
 	if _, err := f.Read(within(t), catalog.Default); catalog.CodeOf(err) != catalog.Unavailable {

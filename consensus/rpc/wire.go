@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // Paths of the server port. Everything else belongs to the agent's HTTP API.
@@ -89,7 +90,7 @@ func (o outcome) err() error {
 }
 
 // replyTo is the reply to a write.
-func replyTo(res catalog.Result, err error) reply {
+func replyTo(res command.Result, err error) reply {
 	r := reply{outcome: outcomeOf(res.OK, err), Effect: effectOf(err), Data: res.Data}
 	if len(r.Data) > maxReplyBytes-1<<10 {
 		r.Data = nil // the caller could not read the reply; it treats the result as lost, and the write as done
@@ -101,10 +102,10 @@ func replyTo(res catalog.Result, err error) reply {
 }
 
 // result returns what the write came to.
-func (r reply) result() (catalog.Result, error) {
-	res := catalog.Result{OK: r.OK, Data: r.Data}
+func (r reply) result() (command.Result, error) {
+	res := command.Result{OK: r.OK, Data: r.Data}
 	for _, o := range r.Batch {
-		res.Batch = append(res.Batch, catalog.Outcome{OK: o.OK, Err: o.err()})
+		res.Batch = append(res.Batch, command.Outcome{OK: o.OK, Err: o.err()})
 	}
 	if r.Effect == settled {
 		return res, r.outcome.err()
@@ -115,15 +116,15 @@ func (r reply) result() (catalog.Result, error) {
 // err is the Unavailable of a write that was not heard of, for a reason which may begin with what effect it was.
 func (f effect) err(reason string) error {
 	if f == late {
-		return catalog.Errorf(catalog.Unavailable, "%w", catalog.ErrTooLate)
+		return catalog.Errorf(catalog.Unavailable, "%w", command.ErrTooLate)
 	}
-	for _, known := range []error{catalog.ErrNothingWritten, catalog.ErrOutcomeUnknown} {
+	for _, known := range []error{command.ErrNothingWritten, command.ErrOutcomeUnknown} {
 		reason = strings.TrimPrefix(reason, known.Error()+": ")
 	}
 	if f == unknown {
-		return catalog.Errorf(catalog.Unavailable, "%w: %s", catalog.ErrOutcomeUnknown, reason)
+		return catalog.Errorf(catalog.Unavailable, "%w: %s", command.ErrOutcomeUnknown, reason)
 	}
-	return catalog.Errorf(catalog.Unavailable, "%w: %s", catalog.ErrNothingWritten, reason)
+	return catalog.Errorf(catalog.Unavailable, "%w: %s", command.ErrNothingWritten, reason)
 }
 
 // decodeReply reads a reply and holds it to what a server may say.

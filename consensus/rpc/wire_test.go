@@ -12,25 +12,27 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestReplyCarriesResults(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
-		res    catalog.Result
+		res    command.Result
 		err    error
 		effect effect
 	}{
-		{"ok", catalog.Result{OK: true}, nil, settled},
-		{"no match", catalog.Result{}, nil, settled},
-		{"refused", catalog.Result{}, catalog.Errorf(catalog.Conflict, "node %q is taken", "n"), settled},
-		{"internal", catalog.Result{}, errors.New("bare"), settled},
-		{"batch", catalog.Result{OK: true, Batch: []catalog.Outcome{{OK: true}, {Err: catalog.Errorf(catalog.NotFound, "gone")}}}, nil, settled},
-		{"transaction", catalog.Result{OK: true, Data: []byte(`{"Rows":[]}`)}, nil, settled},
-		{"unknown", catalog.Result{}, unknown.err("lost"), unknown},
-		{"nothing", catalog.Result{}, nothing.err("no leader"), nothing},
-		{"unavailable without a word", catalog.Result{}, catalog.Errorf(catalog.Unavailable, "lost"), unknown},
-		{"the member's own words", catalog.Result{}, catalog.Errorf(catalog.Unavailable, "%w: %w", catalog.ErrNothingWritten, errCut), nothing},
+		{"ok", command.Result{OK: true}, nil, settled},
+		{"no match", command.Result{}, nil, settled},
+		{"refused", command.Result{}, catalog.Errorf(catalog.Conflict, "node %q is taken", "n"), settled},
+		{"internal", command.Result{}, errors.New("bare"), settled},
+		{"batch", command.Result{OK: true, Batch: []command.Outcome{{OK: true}, {Err: catalog.Errorf(catalog.NotFound, "gone")}}}, nil, settled},
+		{"transaction", command.Result{OK: true, Data: []byte(`{"Rows":[]}`)}, nil, settled},
+		{"unknown", command.Result{}, unknown.err("lost"), unknown},
+		{"nothing", command.Result{}, nothing.err("no leader"), nothing},
+		{"unavailable without a word", command.Result{}, catalog.Errorf(catalog.Unavailable, "lost"), unknown},
+		{"the member's own words", command.Result{}, catalog.Errorf(catalog.Unavailable, "%w: %w", command.ErrNothingWritten, errCut), nothing},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			w := httptest.NewRecorder()
@@ -43,7 +45,7 @@ func TestReplyCarriesResults(t *testing.T) {
 			if catalog.CodeOf(err) != catalog.CodeOf(tc.err) || res.OK != tc.res.OK || len(res.Batch) != len(tc.res.Batch) || string(res.Data) != string(tc.res.Data) {
 				t.Fatalf("%+v, %v", res, err)
 			}
-			if err != nil && !strings.HasSuffix(err.Error(), strings.TrimPrefix(tc.err.Error(), catalog.ErrNothingWritten.Error())) {
+			if err != nil && !strings.HasSuffix(err.Error(), strings.TrimPrefix(tc.err.Error(), command.ErrNothingWritten.Error())) {
 				t.Errorf("text %q, want %q", err, tc.err)
 			}
 			if tc.effect != settled && strings.Count(err.Error(), "written") > 1 {
@@ -66,10 +68,10 @@ func TestReplyKnowsAllOfAResult(t *testing.T) {
 		}
 		return names
 	}
-	if got := fields(catalog.Result{}); !reflect.DeepEqual(got, []string{"OK", "Batch", "Data"}) {
+	if got := fields(command.Result{}); !reflect.DeepEqual(got, []string{"OK", "Batch", "Data"}) {
 		t.Errorf("a result has %v", got)
 	}
-	if got := fields(catalog.Outcome{}); !reflect.DeepEqual(got, []string{"OK", "Err"}) {
+	if got := fields(command.Outcome{}); !reflect.DeepEqual(got, []string{"OK", "Err"}) {
 		t.Errorf("an outcome has %v", got)
 	}
 }
@@ -112,7 +114,7 @@ func TestWait(t *testing.T) {
 }
 
 func FuzzReply(f *testing.F) {
-	for _, r := range []reply{{}, {Effect: elsewhere, Leader: "10.0.0.1:8300"}, replyTo(catalog.Result{OK: true, Batch: []catalog.Outcome{{OK: true}}}, nil), replyTo(catalog.Result{}, unknown.err("lost")), replyTo(catalog.Result{}, late.err(""))} {
+	for _, r := range []reply{{}, {Effect: elsewhere, Leader: "10.0.0.1:8300"}, replyTo(command.Result{OK: true, Batch: []command.Outcome{{OK: true}}}, nil), replyTo(command.Result{}, unknown.err("lost")), replyTo(command.Result{}, late.err(""))} {
 		body, err := json.Marshal(r)
 		if err != nil {
 			f.Fatal(err)
@@ -132,8 +134,8 @@ func FuzzReply(f *testing.F) {
 
 // Whatever is sent to a server, it answers, and applies only what is a command.
 func FuzzApply(f *testing.F) {
-	for _, c := range []catalog.Command{set("k"), once(set("k"), 7), register("n"), &catalog.Batch{Commands: []catalog.Command{register("n")}}} {
-		data, err := catalog.Encode(c)
+	for _, c := range []command.Command{set("k"), once(set("k"), 7), register("n"), &command.Batch{Commands: []command.Command{register("n")}}} {
+		data, err := command.Encode(c)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -143,23 +145,23 @@ func FuzzApply(f *testing.F) {
 	f.Add([]byte("\x01\x06[]"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		c := &cluster{t: t, leader: "here", changed: make(chan struct{})}
-		n := &node{cluster: c, addr: "here", state: catalog.New()}
+		n := &node{cluster: c, addr: "here", state: state.New()}
 		c.nodes = []*node{n}
-		s := &Server{cfg: ServerConfig{Address: "here", Member: n, State: func() *catalog.State { return n.state }}}
+		s := &Server{cfg: ServerConfig{Address: "here", Member: n, State: func() *state.State { return n.state }}}
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, pathApply, bytes.NewReader(body)))
 		r, err := decodeReply(w.Body)
 		if err != nil || r.Effect != settled {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		command, bad := catalog.Decode(body)
+		cmd, bad := command.Decode(body)
 		want, entries := catalog.Invalid, 0
 		if bad == nil {
-			bad = s.screen(t.Context(), command)
+			bad = s.screen(t.Context(), cmd)
 			want = catalog.CodeOf(bad)
 		}
 		if bad == nil {
-			if txn, is := catalog.Parts(command)[0].(*catalog.Txn); !is || !txn.ReadOnly() {
+			if txn, is := command.Parts(cmd)[0].(*command.Txn); !is || !txn.ReadOnly() {
 				entries = 1
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // Catalog applies text to a new state, one row a line, each at an index of its own:
@@ -19,9 +21,9 @@ import (
 //
 // status is passing, warning, critical or maintenance; a service gets a check of that
 // status. NODE must stand above. '_' in meta values reads as a blank.
-func Catalog(t testing.TB, text string) *catalog.State {
+func Catalog(t testing.TB, text string) *state.State {
 	t.Helper()
-	s := catalog.New()
+	s := state.New()
 	b := builder{t: t, nodes: map[string]catalog.Node{}}
 	for line := range strings.SplitSeq(text, "\n") {
 		words := strings.Fields(line)
@@ -40,7 +42,7 @@ type builder struct {
 	nodes map[string]catalog.Node
 }
 
-func (b *builder) command(words []string) *catalog.Register {
+func (b *builder) command(words []string) *command.Register {
 	b.t.Helper()
 	switch words[0] {
 	case "node":
@@ -52,17 +54,17 @@ func (b *builder) command(words []string) *catalog.Register {
 			}
 		}
 		b.nodes[n.Name] = n
-		return &catalog.Register{Node: n}
+		return &command.Register{Node: n}
 	case "service":
 		return b.service(words[1], words[2], options(words[3:]))
 	case "check":
-		return &catalog.Register{Node: b.nodes[words[1]], Checks: []*catalog.Check{{ID: words[2], Status: catalog.Status(words[3])}}}
+		return &command.Register{Node: b.nodes[words[1]], Checks: []*catalog.Check{{ID: words[2], Status: catalog.Status(words[3])}}}
 	}
 	b.t.Fatalf("unknown row %q", words[0])
 	return nil
 }
 
-func (b *builder) service(node, name string, o parsed) *catalog.Register {
+func (b *builder) service(node, name string, o parsed) *command.Register {
 	b.t.Helper()
 	i := &catalog.Instance{
 		ID: o.or("id", name), Name: name, Address: o.values["addr"], Meta: o.meta,
@@ -87,7 +89,7 @@ func (b *builder) service(node, name string, o parsed) *catalog.Register {
 	if check.Status == catalog.Maintenance {
 		check.ID, check.Status = catalog.ServiceMaintenancePrefix+i.ID, catalog.Critical
 	}
-	return &catalog.Register{Node: b.nodes[node], Instance: i, Checks: []*catalog.Check{check}}
+	return &command.Register{Node: b.nodes[node], Instance: i, Checks: []*catalog.Check{check}}
 }
 
 // wishes is what a service asks of DNS, nil if nothing.

@@ -9,6 +9,8 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 	"muster/dns/transfer"
@@ -17,11 +19,11 @@ import (
 // BenchmarkTransfer is a whole copy of a zone with 10,000 instances of 1,000 services, as contrib/bench/transfer.sh has them, without a network.
 func BenchmarkTransfer(b *testing.B) {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	cfg, state := dns.DefaultConfig(), catalog.New()
+	cfg, state := dns.DefaultConfig(), state.New()
 	cfg.Transfer.Networks = []netip.Prefix{netip.PrefixFrom(loopback, 32)}
-	all := []catalog.Command{&catalog.SetLevel{Level: catalog.Level}, &catalog.SetZone{Settings: cfg.ZoneSettings()}}
+	all := []command.Command{&command.SetLevel{Level: catalog.Level}, &command.SetZone{Settings: cfg.ZoneSettings()}}
 	for i := range 10000 {
-		all = append(all, &catalog.Register{
+		all = append(all, &command.Register{
 			Node: catalog.Node{Name: fmt.Sprint("n", i/100), Address: fmt.Sprint("10.0.0.", i/100), Datacenter: "dc1"},
 			Instance: &catalog.Instance{
 				ID: fmt.Sprint("i", i), Name: fmt.Sprint("s", i/10), Port: 1000 + i%10, Tags: []string{"v1"}, Weights: catalog.DefaultWeights,

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 const (
@@ -30,7 +30,7 @@ func (s *Server) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case above := <-s.newer:
-			res, err := s.apply(ctx, &catalog.RaiseSerial{Above: above})
+			res, err := s.apply(ctx, &command.RaiseSerial{Above: above})
 			switch {
 			case err != nil:
 				s.Logger.Warn("cannot raise the serial of the zones above that of a secondary", "serial", above, "error", err)
@@ -41,7 +41,7 @@ func (s *Server) Run(ctx context.Context) {
 	}
 }
 
-func (s *Server) apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+func (s *Server) apply(ctx context.Context, c command.Command) (command.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, applyTime)
 	defer cancel()
 	return s.Raft.Apply(ctx, c)
@@ -73,7 +73,7 @@ func (s *Server) shape(ctx context.Context, set *zones) {
 		zone, changed := s.State.Snapshot().Zone()
 		var retry <-chan time.Time
 		if zone != nil && !zone.Settings.Equal(set.settings) {
-			if _, err := s.apply(ctx, &catalog.SetZone{Settings: set.settings}); err != nil {
+			if _, err := s.apply(ctx, &command.SetZone{Settings: set.settings}); err != nil {
 				if ctx.Err() == nil {
 					s.Logger.Warn("cannot record the settings of the dns zones, trying again", "error", err)
 				}

@@ -10,7 +10,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/command"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -87,7 +87,7 @@ func TestSaysWhyNobodyCopies(t *testing.T) {
 	for _, change := range []func(*dns.Config){func(c *dns.Config) { c.NodeTTL = time.Minute }, func(c *dns.Config) { c.OnlyPassing = !c.OnlyPassing }} {
 		other := r.cfg
 		change(&other)
-		r.apply(&catalog.SetZone{Settings: other.ZoneSettings()})
+		r.apply(&command.SetZone{Settings: other.ZoneSettings()})
 		for range 3 {
 			r.server.Transfer(t.Context(), &dnstest.Writer{}, wire, key)
 		}

@@ -7,6 +7,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns"
 )
 
@@ -59,8 +60,8 @@ func serialOf(q *mdns.Msg) (serial uint32, ok bool) {
 }
 
 // differences sends what changed from the first version to the last, as one step. It is false if that is too much.
-func differences(out *stream, zone *dns.PlainZone, steps []catalog.ZoneVersion) bool {
-	var parts catalog.ZoneDelta
+func differences(out *stream, zone *dns.PlainZone, steps []state.ZoneVersion) bool {
+	var parts state.ZoneDelta
 	for _, s := range steps[1:] {
 		parts.Add(s.Parts)
 	}

@@ -12,19 +12,21 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/metrics"
 )
 
 // applier hands commands to the leader, wherever it is.
 type applier interface {
-	Apply(context.Context, catalog.Command) (catalog.Result, error)
+	Apply(context.Context, command.Command) (command.Result, error)
 }
 
 // Deps are what a server works with. All are required but Metrics.
 type Deps struct {
-	State   *catalog.State
+	State   *state.State
 	Ready   func() bool // the state is loaded
 	Raft    applier
 	Logger  *slog.Logger
@@ -134,7 +136,7 @@ func (s *Server) Transfer(ctx context.Context, w dns.ResponseWriter, query []byt
 }
 
 // allows returns why a client gets no copy.
-func (z *zones) allows(s *catalog.Snapshot, client netip.Addr, key *dynamic.Key) error {
+func (z *zones) allows(s *state.Snapshot, client netip.Addr, key *dynamic.Key) error {
 	in := func(networks []netip.Prefix) bool {
 		return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(client.Unmap().WithZone("")) })
 	}

@@ -14,16 +14,18 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/transfer"
 	"muster/metrics"
 )
 
 // local applies commands to a state, as a cluster of one server does.
-type local struct{ state *catalog.State }
+type local struct{ state *state.State }
 
-func (l local) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (l local) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	return l.state.Apply(l.state.Applied()+1, c)
 }
 
@@ -34,21 +36,21 @@ const secret = "0123456789abcdef0123456789abcdef"
 // rig is a primary.
 type rig struct {
 	t      *testing.T
-	state  *catalog.State
+	state  *state.State
 	server *transfer.Server
 	addr   string
 	cfg    dns.Config
 }
 
 func start(t *testing.T, change func(*dns.Config)) *rig {
-	r := &rig{t: t, state: catalog.New(), cfg: dns.DefaultConfig()}
+	r := &rig{t: t, state: state.New(), cfg: dns.DefaultConfig()}
 	r.cfg.Addrs = []string{"127.0.0.1:0"}
 	if change != nil {
 		change(&r.cfg)
 	}
-	r.apply(&catalog.SetLevel{Level: catalog.Level}, &catalog.SetZone{Settings: r.cfg.ZoneSettings()},
-		&catalog.SetTSIGKey{Key: dynamic.Key{Name: "copy", Algorithm: "hmac-sha256", Secret: []byte(secret), Transfer: true}},
-		&catalog.SetTSIGKey{Key: dynamic.Key{Name: "write", Algorithm: "hmac-sha256", Secret: []byte(secret), Names: []string{"*"}}},
+	r.apply(&command.SetLevel{Level: catalog.Level}, &command.SetZone{Settings: r.cfg.ZoneSettings()},
+		&command.SetTSIGKey{Key: dynamic.Key{Name: "copy", Algorithm: "hmac-sha256", Secret: []byte(secret), Transfer: true}},
+		&command.SetTSIGKey{Key: dynamic.Key{Name: "write", Algorithm: "hmac-sha256", Secret: []byte(secret), Names: []string{"*"}}},
 		r.instance("web1"))
 	var err error
 	r.server, err = transfer.New(r.cfg, transfer.Deps{State: r.state, Ready: func() bool { return true }, Raft: local{r.state}, Logger: slog.New(slog.DiscardHandler)})
@@ -65,7 +67,7 @@ func start(t *testing.T, change func(*dns.Config)) *rig {
 	return r
 }
 
-func (r *rig) apply(commands ...catalog.Command) {
+func (r *rig) apply(commands ...command.Command) {
 	r.t.Helper()
 	for _, c := range commands {
 		if _, err := r.state.Apply(r.state.Applied()+1, c); err != nil {
@@ -74,8 +76,8 @@ func (r *rig) apply(commands ...catalog.Command) {
 	}
 }
 
-func (r *rig) instance(id string) catalog.Command {
-	return &catalog.Register{
+func (r *rig) instance(id string) command.Command {
+	return &command.Register{
 		Node:     catalog.Node{Name: "n1", Address: "10.0.0.1", Datacenter: "dc1"},
 		Instance: &catalog.Instance{ID: id, Name: "web", Port: 80 + len(id), Weights: catalog.DefaultWeights, Tags: []string{id}},
 	}
@@ -146,7 +148,7 @@ func TestOtherSettingsAreRefused(t *testing.T) {
 	r := start(t, nil)
 	other := r.cfg
 	other.NodeTTL = time.Minute
-	r.apply(&catalog.SetZone{Settings: other.ZoneSettings()})
+	r.apply(&command.SetZone{Settings: other.ZoneSettings()})
 	if _, err := r.copy("consul.", nil, "copy"); err == nil || !strings.Contains(err.Error(), "rcode: 5") {
 		t.Errorf("a server with other settings gives copies: %v", err)
 	}
@@ -166,7 +168,7 @@ func TestDifferences(t *testing.T) {
 	if _, err := r.copy("consul.", nil, "copy"); err != nil { // from now on versions are kept
 		t.Fatal(err)
 	}
-	r.apply(&catalog.SetKey{Key: []byte("k")})
+	r.apply(&command.SetKey{Key: []byte("k")})
 	before := r.serial()
 	r.apply(r.instance("web22"))
 	all, err := r.copy("consul.", &before, "copy")

@@ -3,13 +3,13 @@ package update
 import (
 	"github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
 )
 
 // change compares what is there with what there was.
-func (u *update) change() (*catalog.ChangeRecords, *Refusal) {
-	c := &catalog.ChangeRecords{Basis: u.rows.RecordsIndex(), Key: u.key.Name, KeyIndex: u.key.ModifyIndex}
+func (u *update) change() (*command.ChangeRecords, *Refusal) {
+	c := &command.ChangeRecords{Basis: u.rows.RecordsIndex(), Key: u.key.Name, KeyIndex: u.key.ModifyIndex}
 	for _, n := range u.names {
 		was := map[string]*dynamic.Record{}
 		for _, r := range u.before[n] {

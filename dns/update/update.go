@@ -6,8 +6,9 @@ import (
 
 	"github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 // Zone is the zone that an update is for.
@@ -35,7 +36,7 @@ func refuse(rcode int, format string, args ...any) *Refusal {
 // update is one on its way.
 type update struct {
 	Zone
-	rows *catalog.Snapshot
+	rows *state.Snapshot
 	key  *dynamic.Key
 	now  time.Time
 
@@ -47,7 +48,7 @@ type update struct {
 
 // Evaluate returns the change that an update makes with a key, nil if it makes none. The message has its zone section, which is known to be
 // that of z. Either the whole update is made or nothing.
-func Evaluate(m *dns.Msg, z Zone, rows *catalog.Snapshot, key *dynamic.Key, now time.Time) (*catalog.ChangeRecords, *Refusal) {
+func Evaluate(m *dns.Msg, z Zone, rows *state.Snapshot, key *dynamic.Key, now time.Time) (*command.ChangeRecords, *Refusal) {
 	u := &update{Zone: z, rows: rows, key: key, now: now.UTC().Truncate(time.Second),
 		before: map[dynamic.Name][]*dynamic.Record{}, after: map[dynamic.Name][]*dynamic.Record{}, made: map[dynamic.Name][]dns.RR{}}
 	if r := u.prerequisites(m.Answer); r != nil {

@@ -10,7 +10,9 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 // zone is consul. with a service at web.service.
@@ -104,18 +106,18 @@ func message(t testing.TB, lines string) *dns.Msg {
 var noon = time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
 
 // fixture has a key for all names and for *.dhcp, and some records.
-func fixture(t *testing.T) *catalog.State {
+func fixture(t *testing.T) *state.State {
 	t.Helper()
-	s := catalog.New()
-	apply := func(c catalog.Command) {
+	s := state.New()
+	apply := func(c command.Command) {
 		if res, err := s.Apply(s.Applied()+1, c); err != nil || !res.OK {
 			t.Fatal(res, err)
 		}
 	}
-	apply(&catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+	apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
 	secret := make(dynamic.Secret, 32)
-	apply(&catalog.SetTSIGKey{Key: dynamic.Key{Name: "all", Algorithm: "hmac-sha256", Secret: secret, Names: []string{"*", "@"}}})
-	apply(&catalog.SetTSIGKey{Key: dynamic.Key{Name: "dhcp", Algorithm: "hmac-sha256", Secret: secret, Names: []string{"*.dhcp"}, Lifetime: time.Hour}})
+	apply(&command.SetTSIGKey{Key: dynamic.Key{Name: "all", Algorithm: "hmac-sha256", Secret: secret, Names: []string{"*", "@"}}})
+	apply(&command.SetTSIGKey{Key: dynamic.Key{Name: "dhcp", Algorithm: "hmac-sha256", Secret: secret, Names: []string{"*.dhcp"}, Lifetime: time.Hour}})
 	change, refused := Evaluate(message(t, "add a.dhcp.consul. 60 A 10.0.0.1; add a.dhcp.consul. 60 A 10.0.0.2; add a.dhcp.consul. 60 TXT x; add alias.consul. 60 CNAME a.dhcp.consul."),
 		zone{}, s.Snapshot(), s.Snapshot().TSIGKey("all"), noon)
 	if refused != nil {
@@ -126,7 +128,7 @@ func fixture(t *testing.T) *catalog.State {
 }
 
 // zoneText is all records of updates.
-func zoneText(s *catalog.Snapshot) string {
+func zoneText(s *state.Snapshot) string {
 	var out []string
 	records, _ := s.Records("")
 	for _, r := range records {
@@ -198,7 +200,7 @@ func TestEvaluate(t *testing.T) {
 // TestWriteAgain: a record that its key writes again lives on, and is no change of the zone.
 func TestWriteAgain(t *testing.T) {
 	s := fixture(t)
-	write := func(at time.Time) *catalog.ChangeRecords {
+	write := func(at time.Time) *command.ChangeRecords {
 		t.Helper()
 		change, refused := Evaluate(message(t, "add b.dhcp.consul. 60 A 10.0.0.9"), zone{}, s.Snapshot(), s.Snapshot().TSIGKey("dhcp"), at)
 		if refused != nil {

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // assign finds out what this agent is to observe, if that may have changed, and has it probed. It
 // returns what is to be registered for the sake of that.
-func (o *Observer) assign(snap *catalog.Snapshot) []catalog.Command {
+func (o *Observer) assign(snap *state.Snapshot) []command.Command {
 	if o.assigned != nil {
 		select {
 		case <-o.assigned:
@@ -46,7 +48,7 @@ func (o *Observer) assign(snap *catalog.Snapshot) []catalog.Command {
 }
 
 // probe has the targets probed, and forgets what is none any more.
-func (o *Observer) probe(snap *catalog.Snapshot) {
+func (o *Observer) probe(snap *state.Snapshot) {
 	defs, last := make([]catalog.CheckDefinition, 0, len(o.targets)), map[string]catalog.Status{}
 	for _, id := range slices.Sorted(maps.Keys(o.targets)) {
 		t := o.targets[id]
@@ -68,7 +70,7 @@ func (o *Observer) probe(snap *catalog.Snapshot) {
 
 // news returns the commands that make the catalog know what this agent sees, failures
 // first, and whether something will be left to do soon.
-func (o *Observer) news(snap *catalog.Snapshot, now time.Time) (commands []catalog.Command, waiting bool) {
+func (o *Observer) news(snap *state.Snapshot, now time.Time) (commands []command.Command, waiting bool) {
 	o.mu.Lock()
 	verdicts := maps.Clone(o.verdicts)
 	o.mu.Unlock()
@@ -76,7 +78,7 @@ func (o *Observer) news(snap *catalog.Snapshot, now time.Time) (commands []catal
 	if outputs {
 		o.flushed = now
 	}
-	var news []*catalog.Observe
+	var news []*command.Observe
 	dissent := 0
 	mine := map[[2]string]bool{}
 	for _, id := range slices.Sorted(maps.Keys(o.targets)) {
@@ -105,7 +107,7 @@ func (o *Observer) news(snap *catalog.Snapshot, now time.Time) (commands []catal
 	}
 	o.cfg.Metrics.SetDissent(dissent)
 	news = append(news, o.overdue(snap, mine)...)
-	slices.SortStableFunc(news, func(a, b *catalog.Observe) int { return cmp.Compare(urgency(a), urgency(b)) })
+	slices.SortStableFunc(news, func(a, b *command.Observe) int { return cmp.Compare(urgency(a), urgency(b)) })
 	for _, n := range news {
 		commands = append(commands, n)
 	}
@@ -113,7 +115,7 @@ func (o *Observer) news(snap *catalog.Snapshot, now time.Time) (commands []catal
 }
 
 // urgency orders what is said: who must not be asked any more comes first.
-func urgency(o *catalog.Observe) int {
+func urgency(o *command.Observe) int {
 	switch {
 	case o.Withdraw:
 		return 3
@@ -125,15 +127,15 @@ func urgency(o *catalog.Observe) int {
 	return 2
 }
 
-func (o *Observer) says(t *target, v verdict) *catalog.Observe {
-	return &catalog.Observe{
+func (o *Observer) says(t *target, v verdict) *command.Observe {
+	return &command.Observe{
 		Node: t.check.Node, CheckID: t.check.ID, Observer: o.cfg.Node, Defined: t.check.DefinedIndex, Status: v.status, Output: v.output,
 	}
 }
 
 // due reports whether a verdict is to be sent: the catalog does not have it and it is not on its way, or
 // the catalog would come to another status if it heard it again.
-func (o *Observer) due(snap *catalog.Snapshot, t *target, v verdict, outputs bool, now time.Time) bool {
+func (o *Observer) due(snap *state.Snapshot, t *target, v verdict, outputs bool, now time.Time) bool {
 	has := snap.Observation(t.check.Node, t.check.ID, o.cfg.Node)
 	sent, was := o.sent[t.id]
 	switch {
@@ -148,10 +150,10 @@ func (o *Observer) due(snap *catalog.Snapshot, t *target, v verdict, outputs boo
 
 // overdue returns what is left to be said of checks that are not this agent's to observe: that it does so no
 // more, and on behalf of its own node what an observer that went without a word left undecided.
-func (o *Observer) overdue(snap *catalog.Snapshot, mine map[[2]string]bool) []*catalog.Observe {
-	var out []*catalog.Observe
+func (o *Observer) overdue(snap *state.Snapshot, mine map[[2]string]bool) []*command.Observe {
+	var out []*command.Observe
 	for _, seen := range snap.ObservationsBy(o.cfg.Node) {
-		say := &catalog.Observe{Node: seen.Node, CheckID: seen.CheckID, Observer: o.cfg.Node}
+		say := &command.Observe{Node: seen.Node, CheckID: seen.CheckID, Observer: o.cfg.Node}
 		switch own := catalog.EqualFold(seen.Node, o.cfg.Node); {
 		case own:
 			if c := snap.Check(seen.Node, seen.CheckID); c != nil && snap.Unsettled(c) {
@@ -168,7 +170,7 @@ func (o *Observer) overdue(snap *catalog.Snapshot, mine map[[2]string]bool) []*c
 
 // expired returns the command that removes the service of a check which was critical for too
 // long, if this agent is the one to give it, and whether it has to look again soon.
-func (o *Observer) expired(t *target, row *catalog.Check, now time.Time) (remove catalog.Command, soon bool) {
+func (o *Observer) expired(t *target, row *catalog.Check, now time.Time) (remove command.Command, soon bool) {
 	after := max(t.check.Definition.DeregisterCriticalServiceAfter, 0)
 	if after == 0 || row.ServiceID == "" || !t.first || row.Status != catalog.Critical {
 		if _, known := o.critical[t.id]; known {
@@ -185,5 +187,5 @@ func (o *Observer) expired(t *target, row *catalog.Check, now time.Time) (remove
 	if now.Sub(since) < max(after, catalog.MinDeregisterAfter) {
 		return nil, true
 	}
-	return &catalog.Deregister{Node: row.Node, ServiceID: row.ServiceID}, true
+	return &command.Deregister{Node: row.Node, ServiceID: row.ServiceID}, true
 }

@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
 // Applier puts a command into the raft log; an error leaves open whether it has been or will be.
 type Applier interface {
-	Apply(ctx context.Context, c catalog.Command) (catalog.Result, error)
+	Apply(ctx context.Context, c command.Command) (command.Result, error)
 }
 
 // Prober watches exactly the checks it was told last, and goes on from the status that each has. It calls
@@ -27,9 +29,9 @@ type Config struct {
 	Node     string // name of this agent's node
 	Prober   Prober
 	Applier  Applier
-	Snapshot func() *catalog.Snapshot // the catalog as this agent knows it
+	Snapshot func() *state.Snapshot // the catalog as this agent knows it
 	// Permit returns why the servers would refuse a command of this agent, or nil. A nil func permits everything.
-	Permit func(*catalog.Snapshot, catalog.Command) error
+	Permit func(*state.Snapshot, command.Command) error
 	// UpdateInterval is how often outputs are sent while the status stays the same. 0: at once.
 	UpdateInterval time.Duration
 	// Journal keeps the past of targets over a restart of the agent. Nil: it is forgotten.
@@ -188,10 +190,10 @@ func (o *Observer) rest(ctx context.Context, pause time.Duration, woken bool) {
 }
 
 // send applies commands in order. The first refusal is returned when all have been sent.
-func (o *Observer) send(ctx context.Context, commands []catalog.Command) error {
+func (o *Observer) send(ctx context.Context, commands []command.Command) error {
 	var refused error
 	for len(commands) > 0 {
-		batch := &catalog.Batch{Commands: commands[:min(len(commands), maxCommands)]}
+		batch := &command.Batch{Commands: commands[:min(len(commands), maxCommands)]}
 		commands = commands[len(batch.Commands):]
 		within, cancel := context.WithTimeout(ctx, applyTimeout)
 		res, err := o.cfg.Applier.Apply(within, batch)

@@ -15,7 +15,9 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -23,23 +25,23 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // raft is a log of one, in a bubble.
 type raft struct {
-	state *catalog.State
+	state *state.State
 	mu    sync.Mutex
 	down  bool
 	count int
 }
 
-func (r *raft) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (r *raft) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.down {
-		return catalog.Result{}, errors.New("no leader")
+		return command.Result{}, errors.New("no leader")
 	}
 	r.count++
 	return r.state.Apply(r.state.Applied()+1, c)
 }
 
-func (r *raft) do(t *testing.T, commands ...catalog.Command) {
+func (r *raft) do(t *testing.T, commands ...command.Command) {
 	t.Helper()
 	for _, c := range commands {
 		if _, err := r.Apply(t.Context(), c); err != nil {
@@ -86,7 +88,7 @@ type bench struct {
 func inBubble(t *testing.T, names []string, f func(*bench)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bench{raft: &raft{state: catalog.New()}, t: t, by: map[string]*Observer{}, probers: map[string]*prober{}, stop: map[string]func(){}}
+		b := &bench{raft: &raft{state: state.New()}, t: t, by: map[string]*Observer{}, probers: map[string]*prober{}, stop: map[string]func(){}}
 		for _, name := range names {
 			b.do(t, agentRow(name, catalog.Passing))
 			b.start(name)
@@ -144,16 +146,16 @@ func (b *bench) status(node, check string) catalog.Status {
 	return ""
 }
 
-func agentRow(name string, health catalog.Status) *catalog.Register {
-	return &catalog.Register{
+func agentRow(name string, health catalog.Status) *command.Register {
+	return &command.Register{
 		Node:   catalog.Node{Name: name, Address: "10.0.0.1", Meta: map[string]string{catalog.MetaObserves: "100"}},
 		Checks: []*catalog.Check{{ID: catalog.SerfHealth, Status: health}},
 	}
 }
 
-func externalRow(name string, d catalog.CheckDefinition) *catalog.Register {
+func externalRow(name string, d catalog.CheckDefinition) *command.Register {
 	d.TCP, d.Interval = "192.0.2.1:5432", time.Second
-	return &catalog.Register{
+	return &command.Register{
 		Node: catalog.Node{Name: name, Address: "192.0.2.1"}, Instance: &catalog.Instance{ID: "db", Name: "db"},
 		Checks: []*catalog.Check{{ID: "up", ServiceID: "db", Status: catalog.Critical, Definition: d.Probe()}},
 	}
@@ -331,7 +333,7 @@ func TestExternalProbe(t *testing.T) {
 	meta := map[string]string{catalog.MetaExternalNode: "true", catalog.MetaExternalProbe: "true"}
 	inBubble(t, three, func(b *bench) {
 		node := catalog.Node{Name: "ext", Address: "192.0.2.1", Meta: meta}
-		b.do(t, &catalog.Register{Node: node})
+		b.do(t, &command.Register{Node: node})
 		b.wait()
 		b.wait()
 		c := b.state.Snapshot().Check("ext", catalog.ExternalNodeHealth)
@@ -345,7 +347,7 @@ func TestExternalProbe(t *testing.T) {
 			t.Error(got)
 		}
 		node.Meta = nil
-		b.do(t, &catalog.Register{Node: node})
+		b.do(t, &command.Register{Node: node})
 		b.wait()
 		b.wait()
 		if got := b.status("ext", catalog.ExternalNodeHealth); got != "" {
@@ -361,7 +363,7 @@ func TestProbeable(t *testing.T) {
 			{Args: []string{"/bin/true"}, Interval: time.Second}, {File: "/etc/passwd", Interval: time.Second},
 			{TCP: "h:1", TLSKeyFile: "/k", TLSCertFile: "/c", Interval: time.Second}, {TCP: "h:1"}, {},
 		} {
-			b.do(t, &catalog.Register{Node: catalog.Node{Name: fmt.Sprintf("ext%d", i), Address: "192.0.2.1"},
+			b.do(t, &command.Register{Node: catalog.Node{Name: fmt.Sprintf("ext%d", i), Address: "192.0.2.1"},
 				Checks: []*catalog.Check{{ID: "c", Status: catalog.Critical, Definition: &d}}})
 		}
 		b.wait()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/restartstate"
 )
 
@@ -57,7 +58,7 @@ func TestHistory(t *testing.T) {
 		}
 
 		old := row()
-		b.do(t, &catalog.Deregister{Node: "ext"})
+		b.do(t, &command.Deregister{Node: "ext"})
 		b.wait()
 		if s, ok := o.Standing(old); ok || len(o.pasts) != 0 {
 			t.Errorf("of what is no target any more: %+v, %d pasts", s, len(o.pasts))

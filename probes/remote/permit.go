@@ -3,11 +3,12 @@ package remote
 import (
 	"slices"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // permit returns why the servers would refuse a command, and keeps the first such error for the log.
-func (o *Observer) permit(snap *catalog.Snapshot, c catalog.Command) error {
+func (o *Observer) permit(snap *state.Snapshot, c command.Command) error {
 	if o.cfg.Permit == nil {
 		return nil
 	}
@@ -19,8 +20,8 @@ func (o *Observer) permit(snap *catalog.Snapshot, c catalog.Command) error {
 }
 
 // permitted leaves out the commands that the servers would refuse. One of them fails its whole batch.
-func (o *Observer) permitted(snap *catalog.Snapshot, commands []catalog.Command) []catalog.Command {
-	return slices.DeleteFunc(commands, func(c catalog.Command) bool { return o.permit(snap, c) != nil })
+func (o *Observer) permitted(snap *state.Snapshot, commands []command.Command) []command.Command {
+	return slices.DeleteFunc(commands, func(c command.Command) bool { return o.permit(snap, c) != nil })
 }
 
 // logRefusal warns when refusals begin. Call it at the end of each look.

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // target is a check that this agent is to observe. Values are never modified.
@@ -49,8 +51,8 @@ func pinged(n *catalog.Node) *catalog.Check {
 
 // nodeChecks returns the commands that are missing for the checks of nodes which are, or no longer
 // are, to be pinged. mine reports whether this agent is the one to give them for a check.
-func nodeChecks(snap *catalog.Snapshot, mine func(*catalog.Check) bool) []catalog.Command {
-	var out []catalog.Command
+func nodeChecks(snap *state.Snapshot, mine func(*catalog.Check) bool) []command.Command {
+	var out []command.Command
 	nodes, _ := snap.Nodes()
 	for _, n := range nodes {
 		want := n.ExternallyProbed() && !snap.HasAgent(n.Name)
@@ -61,10 +63,10 @@ func nodeChecks(snap *catalog.Snapshot, mine func(*catalog.Check) bool) []catalo
 		switch ping := pinged(n); {
 		case want && (have == nil || !have.SameProbe(ping)):
 			if probeable(ping.Definition) && mine(ping) {
-				out = append(out, &catalog.Register{Node: catalog.Node{Name: n.Name}, SkipNodeUpdate: true, Checks: []*catalog.Check{ping}})
+				out = append(out, &command.Register{Node: catalog.Node{Name: n.Name}, SkipNodeUpdate: true, Checks: []*catalog.Check{ping}})
 			}
 		case !want && have != nil && have.Definition != nil && have.Definition.ICMP != "" && mine(have):
-			out = append(out, &catalog.Deregister{Node: n.Name, CheckID: catalog.ExternalNodeHealth})
+			out = append(out, &command.Deregister{Node: n.Name, CheckID: catalog.ExternalNodeHealth})
 		}
 	}
 	return out

@@ -6,16 +6,18 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // tenThousand returns a Consul with 10,000 instances on 500 nodes, and a muster that has copies of them all.
 func tenThousand(b *testing.B) (from, to []Host) {
-	consul, muster := catalog.New(), catalog.New()
+	consul, muster := state.New(), state.New()
 	index := uint64(0)
 	for n := range 500 {
 		for i := range 20 {
 			index++
-			_, err := consul.Apply(index, &catalog.Register{
+			_, err := consul.Apply(index, &command.Register{
 				Node:     catalog.Node{Name: fmt.Sprintf("n%d", n), Address: fmt.Sprintf("10.1.%d.%d", n/250, n%250+1)},
 				Instance: &catalog.Instance{ID: fmt.Sprintf("s%d", i), Name: fmt.Sprintf("svc%d", i), Port: 8000 + i, Tags: []string{"v1"}, Meta: map[string]string{"team": "a"}, Weights: catalog.DefaultWeights},
 				Checks:   []*catalog.Check{{ID: fmt.Sprintf("c%d", i), Name: "http", Status: catalog.Passing, ServiceID: fmt.Sprintf("s%d", i), Output: "HTTP GET http://127.0.0.1:8000/health: 200 OK"}},

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // fakeConsul answers as a Consul agent does, with its faults. Its rows are in a table.
@@ -61,7 +63,7 @@ func (f *fakeConsul) do(change func(*table)) {
 	for _, h := range HostsOf(snap) {
 		for _, i := range h.Instances {
 			if snap.Check(h.Node.Name, catalog.SerfHealth) != nil && i.Copied() {
-				f.rows.apply(&catalog.Deregister{Node: h.Node.Name, ServiceID: i.ID})
+				f.rows.apply(&command.Deregister{Node: h.Node.Name, ServiceID: i.ID})
 			}
 		}
 	}
@@ -92,7 +94,7 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	switch key, isKey := strings.CutPrefix(r.URL.Path, "/v1/kv/"); {
 	case isKey && r.Method == http.MethodGet:
-		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.QueryIndex) {
+		f.block(w, r, func(s *state.Snapshot) (any, state.QueryIndex) {
 			pairs, mark := s.Pairs(key)
 			out := []map[string]any{}
 			for _, p := range pairs {
@@ -101,13 +103,13 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return out, mark
 		})
 	case isKey && r.Method == http.MethodPut:
-		f.do(func(b *table) { b.apply(&catalog.SetKey{Key: []byte(key), Value: body}) })
+		f.do(func(b *table) { b.apply(&command.SetKey{Key: []byte(key), Value: body}) })
 		io.WriteString(w, "true")
 	case isKey:
-		f.do(func(b *table) { b.apply(&catalog.DeleteKey{Key: []byte(key)}) })
+		f.do(func(b *table) { b.apply(&command.DeleteKey{Key: []byte(key)}) })
 		io.WriteString(w, "true")
 	case r.URL.Path == nodesRoute:
-		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.QueryIndex) {
+		f.block(w, r, func(s *state.Snapshot) (any, state.QueryIndex) {
 			out := []wireHost{}
 			for _, h := range HostsOf(s) {
 				if !f.lost {
@@ -118,14 +120,14 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		})
 	case strings.HasPrefix(r.URL.Path, "/v1/health/"):
 		node, ofNode := strings.CutPrefix(r.URL.Path, "/v1/health/node/")
-		f.block(w, r, func(s *catalog.Snapshot) (any, catalog.QueryIndex) {
+		f.block(w, r, func(s *state.Snapshot) (any, state.QueryIndex) {
 			checks, mark := s.ChecksIn(catalog.Critical)
 			if ofNode {
 				checks = s.ChecksOn(node)
 			}
 			out := []nodeCheck{}
 			for _, k := range checks {
-				c := Change{Register: &catalog.Register{Checks: []*catalog.Check{k}}}
+				c := Change{Register: &command.Register{Checks: []*catalog.Check{k}}}
 				_, body := c.wired("")
 				out = append(out, nodeCheck{k.Node, body.(wireRegister).Checks[0]})
 			}
@@ -147,7 +149,7 @@ func (f *fakeConsul) write(w http.ResponseWriter, path string, body []byte) {
 	}
 	f.do(func(b *table) {
 		if path == "/v1/catalog/deregister" {
-			b.apply(&catalog.Deregister{Node: in.Node, ServiceID: in.ServiceID, CheckID: in.CheckID})
+			b.apply(&command.Deregister{Node: in.Node, ServiceID: in.ServiceID, CheckID: in.CheckID})
 			return
 		}
 		host := wireHost{Node: in.Node, Address: in.Address, TaggedAddresses: in.TaggedAddresses, Meta: in.NodeMeta, Checks: in.Checks}
@@ -155,7 +157,7 @@ func (f *fakeConsul) write(w http.ResponseWriter, path string, body []byte) {
 			host.Services = []wireService{*in.Service}
 		}
 		h := host.host()
-		c := &catalog.Register{Node: *h.Node, Checks: h.Checks}
+		c := &command.Register{Node: *h.Node, Checks: h.Checks}
 		if len(h.Instances) > 0 {
 			c.Instance = h.Instances[0]
 		}
@@ -165,7 +167,7 @@ func (f *fakeConsul) write(w http.ResponseWriter, path string, body []byte) {
 }
 
 // block answers when there is something newer than an index, or the client has waited for long enough.
-func (f *fakeConsul) block(w http.ResponseWriter, r *http.Request, find func(*catalog.Snapshot) (any, catalog.QueryIndex)) {
+func (f *fakeConsul) block(w http.ResponseWriter, r *http.Request, find func(*state.Snapshot) (any, state.QueryIndex)) {
 	past, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64)
 	longest, _ := time.ParseDuration(r.URL.Query().Get("wait"))
 	over := time.After(longest)
@@ -198,11 +200,11 @@ func wiredHost(h Host) wireHost {
 	n := h.Node
 	out := wireHost{ID: n.ID, Node: n.Name, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.Meta, ModifyIndex: n.ModifyIndex}
 	for _, i := range h.Instances {
-		c := Change{Register: &catalog.Register{Node: *n, Instance: i}}
+		c := Change{Register: &command.Register{Node: *n, Instance: i}}
 		_, body := c.wired("")
 		out.Services = append(out.Services, *body.(wireRegister).Service)
 	}
-	c := Change{Register: &catalog.Register{Node: *n, Checks: h.Checks}}
+	c := Change{Register: &command.Register{Node: *n, Checks: h.Checks}}
 	_, body := c.wired("")
 	out.Checks = body.(wireRegister).Checks
 	return out

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // Writes returns the prefix among some that a command writes to, if there is one.
-func Writes(c catalog.Command, prefixes []string) (prefix string, is bool) {
+func Writes(c command.Command, prefixes []string) (prefix string, is bool) {
 	if len(prefixes) == 0 {
 		return "", false
 	}
@@ -21,19 +21,19 @@ func Writes(c catalog.Command, prefixes []string) (prefix string, is bool) {
 		}
 	}
 	switch c := c.(type) {
-	case *catalog.Once:
+	case *command.Once:
 		return Writes(c.Command, prefixes)
-	case *catalog.Batch:
+	case *command.Batch:
 		for _, sub := range c.Commands {
 			if prefix, is := Writes(sub, prefixes); is {
 				return prefix, true
 			}
 		}
-	case *catalog.SetKey:
+	case *command.SetKey:
 		in(c.Key, false)
-	case *catalog.DeleteKey:
+	case *command.DeleteKey:
 		in(c.Key, c.Tree)
-	case *catalog.Txn:
+	case *command.Txn:
 		for _, op := range c.Ops {
 			if op.KV != nil && (op.KV.Verb == "lock" || op.KV.Verb == "unlock" || op.KV.Verb == "set" || op.KV.Verb == "cas" || strings.HasPrefix(op.KV.Verb, "delete")) {
 				in(op.KV.Key, op.KV.Verb == "delete-tree")

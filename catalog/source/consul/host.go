@@ -1,6 +1,9 @@
 package consul
 
-import "muster/catalog"
+import (
+	"muster/catalog"
+	"muster/catalog/state"
+)
 
 // Host is a node with all that is on it. Its rows are shared and must not be modified.
 type Host struct {
@@ -10,7 +13,7 @@ type Host struct {
 }
 
 // HostsOf returns all that a snapshot has.
-func HostsOf(snap *catalog.Snapshot) []Host {
+func HostsOf(snap *state.Snapshot) []Host {
 	nodes, _ := snap.Nodes()
 	out := make([]Host, len(nodes))
 	for i, n := range nodes {

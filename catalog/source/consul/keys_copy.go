@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/command"
 )
 
 // copy makes the side that does not own the keys have what the owner has. held tells why some are not deleted there.
@@ -57,7 +57,7 @@ func (k *keyCopier) writeTheirs(ctx context.Context, values map[string]value, wr
 const maxKeyBatch = 256 << 10
 
 func (k *keyCopier) writeOurs(ctx context.Context, theirs map[string]value, write, remove []string) error {
-	batch, size := &catalog.Batch{}, 0
+	batch, size := &command.Batch{}, 0
 	var errs []error
 	flush := func() error {
 		if len(batch.Commands) == 0 {
@@ -67,10 +67,10 @@ func (k *keyCopier) writeOurs(ctx context.Context, theirs map[string]value, writ
 		for _, out := range res.Batch {
 			errs = append(errs, out.Err)
 		}
-		batch, size = &catalog.Batch{}, 0
+		batch, size = &command.Batch{}, 0
 		return err
 	}
-	add := func(c catalog.Command, bytes int) error {
+	add := func(c command.Command, bytes int) error {
 		if size > 0 && size+bytes > maxKeyBatch || len(batch.Commands) == batchSize {
 			if err := flush(); err != nil {
 				return err
@@ -81,12 +81,12 @@ func (k *keyCopier) writeOurs(ctx context.Context, theirs map[string]value, writ
 	}
 	for _, key := range write {
 		v := theirs[key]
-		if err := add(&catalog.SetKey{Key: []byte(key), Value: v.Value, Flags: v.Flags}, len(v.Value)); err != nil {
+		if err := add(&command.SetKey{Key: []byte(key), Value: v.Value, Flags: v.Flags}, len(v.Value)); err != nil {
 			return err
 		}
 	}
 	for _, key := range remove {
-		if err := add(&catalog.DeleteKey{Key: []byte(key)}, len(key)); err != nil {
+		if err := add(&command.DeleteKey{Key: []byte(key)}, len(key)); err != nil {
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/state"
 )
 
 // Source is told how Consul stands as a source of services; both methods report whether that is news.
@@ -26,7 +26,7 @@ type Config struct {
 	ConsulDatacenter string         // empty: that of the agent
 	Datacenter       string         // of this cluster
 	Raft             applier
-	Snapshot         func() *catalog.Snapshot
+	Snapshot         func() *state.Snapshot
 	// Keep is how long copies of Consul's services stay while it does not answer.
 	Keep   time.Duration
 	Keys   []KeyPrefix

@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/command"
 )
 
 // rig is a cluster of muster in line with a Consul.
@@ -50,7 +51,7 @@ func (s *status) problem() string {
 	return fmt.Sprint(s.err)
 }
 
-func (r *rig) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (r *rig) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.muster.apply(c), nil
@@ -171,9 +172,9 @@ func TestRandomChanges(t *testing.T) {
 			case 3:
 				b.drop(gone)
 			case 4:
-				b.apply(&catalog.SetKey{Key: append([]byte(prefix), key...), Value: []byte(line)})
+				b.apply(&command.SetKey{Key: append([]byte(prefix), key...), Value: []byte(line)})
 			case 5:
-				b.apply(&catalog.DeleteKey{Key: append([]byte(prefix), key...)})
+				b.apply(&command.DeleteKey{Key: append([]byte(prefix), key...)})
 			}
 		}
 		if rng.IntN(2) == 0 {

@@ -7,17 +7,19 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // applier hands commands to the leader.
 type applier interface {
-	Apply(context.Context, catalog.Command) (catalog.Result, error)
+	Apply(context.Context, command.Command) (command.Result, error)
 }
 
 // cluster is the side of muster.
 type cluster struct {
 	raft     applier
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 }
 
 // look knows nothing until the cluster has its lineage, by which it tells its copies from those of others.
@@ -32,7 +34,7 @@ const batchSize = 256
 func (c *cluster) change(ctx context.Context, changes []Change) error {
 	var errs []error
 	for part := range slices.Chunk(changes, batchSize) {
-		batch := &catalog.Batch{}
+		batch := &command.Batch{}
 		for i := range part {
 			batch.Commands = append(batch.Commands, part[i].command())
 		}
@@ -49,20 +51,20 @@ func (c *cluster) change(ctx context.Context, changes []Change) error {
 
 // command returns a change as a command. An agent of muster may have taken the name of a copy's node a moment
 // ago. So only the very row that was seen is removed, and a registration brings the node's ID, which must be the one that is there.
-func (c *Change) command() catalog.Command {
+func (c *Change) command() command.Command {
 	r := c.Remove
 	switch {
 	case r == nil:
 		return c.Register
 	case r.ServiceID != "":
 		i := catalog.Instance{Node: r.Node, ID: r.ServiceID, ModifyIndex: r.Index}
-		return &catalog.Txn{Ops: []catalog.TxnOp{{Service: &catalog.TxnService{Verb: "delete-cas", Instance: i}}}}
+		return &command.Txn{Ops: []command.TxnOp{{Service: &command.TxnService{Verb: "delete-cas", Instance: i}}}}
 	case r.CheckID != "":
 		k := catalog.Check{Node: r.Node, ID: r.CheckID, ModifyIndex: r.Index}
-		return &catalog.Txn{Ops: []catalog.TxnOp{{Check: &catalog.TxnCheck{Verb: "delete-cas", Check: k}}}}
+		return &command.Txn{Ops: []command.TxnOp{{Check: &command.TxnCheck{Verb: "delete-cas", Check: k}}}}
 	}
 	n := catalog.Node{Name: r.Node, ModifyIndex: r.Index}
-	return &catalog.Txn{Ops: []catalog.TxnOp{{Node: &catalog.TxnNode{Verb: "delete-cas", Node: n}}}}
+	return &command.Txn{Ops: []command.TxnOp{{Node: &command.TxnNode{Verb: "delete-cas", Node: n}}}}
 }
 
 // first returns the first error of several, and how many more there are.

@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // Change is one step that brings copies in line: one of its fields is set.
 type Change struct {
-	Register *catalog.Register
+	Register *command.Register
 	Remove   *Removal
 }
 
@@ -144,7 +145,7 @@ func (p *plan) compare(want, is *Host) {
 		}
 	}
 	write := func(service string, i *catalog.Instance) {
-		c := Change{Register: &catalog.Register{Node: *want.Node, Instance: i, Checks: checks[service]}}
+		c := Change{Register: &command.Register{Node: *want.Node, Instance: i, Checks: checks[service]}}
 		if worse[service] {
 			p.worse = append(p.worse, c)
 		} else {

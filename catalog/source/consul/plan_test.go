@@ -10,23 +10,25 @@ import (
 	"github.com/google/uuid"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // table is one side in a test: a state that changes are applied to.
 type table struct {
 	t     *testing.T
-	state *catalog.State
+	state *state.State
 	index uint64
 }
 
 func newTable(t *testing.T) *table {
-	b := &table{t: t, state: catalog.New()}
-	b.apply(&catalog.SetLineage{Lineage: catalog.NewLineage()})
-	b.apply(&catalog.SetLevel{Level: catalog.Level, Lineage: b.state.Snapshot().Lineage()})
+	b := &table{t: t, state: state.New()}
+	b.apply(&command.SetLineage{Lineage: catalog.NewLineage()})
+	b.apply(&command.SetLevel{Level: catalog.Level, Lineage: b.state.Snapshot().Lineage()})
 	return b
 }
 
-func (b *table) apply(c catalog.Command) catalog.Result {
+func (b *table) apply(c command.Command) command.Result {
 	b.t.Helper()
 	b.index++
 	res, err := b.state.Apply(b.index, c)
@@ -42,9 +44,9 @@ func (b *table) set(line string) {
 	id := uuid.NewSHA1(uuid.UUID(b.state.Snapshot().Lineage()), []byte(words[0])).String()
 	node := catalog.Node{ID: id, Name: words[0], Address: words[1]}
 	if old := b.state.Snapshot().Node(node.Name); old != nil && old.Copied() {
-		b.apply(&catalog.Register{Node: old.Aside()}) // as the leader does
+		b.apply(&command.Register{Node: old.Aside()}) // as the leader does
 	}
-	b.apply(&catalog.Register{Node: node, Checks: []*catalog.Check{{ID: catalog.SerfHealth, Name: "Serf Health Status", Status: catalog.Passing}}})
+	b.apply(&command.Register{Node: node, Checks: []*catalog.Check{{ID: catalog.SerfHealth, Name: "Serf Health Status", Status: catalog.Passing}}})
 	for _, w := range words[2:] {
 		w, bad := strings.CutSuffix(w, "!")
 		name, port, _ := strings.Cut(w, ":")
@@ -53,7 +55,7 @@ func (b *table) set(line string) {
 		if bad {
 			status = catalog.Critical
 		}
-		b.apply(&catalog.Register{
+		b.apply(&command.Register{
 			Node: node, Instance: &catalog.Instance{ID: name, Name: name, Port: number, Weights: catalog.DefaultWeights},
 			Checks: []*catalog.Check{{ID: "check:" + name, Name: name, Status: status, ServiceID: name}},
 		})
@@ -63,7 +65,7 @@ func (b *table) set(line string) {
 // drop removes what an agent registered.
 func (b *table) drop(words string) {
 	node, service, _ := strings.Cut(words, " ")
-	b.apply(&catalog.Deregister{Node: node, ServiceID: service})
+	b.apply(&command.Deregister{Node: node, ServiceID: service})
 }
 
 // String lists the nodes as set takes them; copies have a ~.

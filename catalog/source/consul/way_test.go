@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // TestLosses has Consul lose services in several ways, and looks how many of 20 copies muster has after some time.
@@ -75,14 +76,14 @@ func TestLosses(t *testing.T) {
 // applyTo is an applier for a table.
 type applyTo struct{ *table }
 
-func (a applyTo) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (a applyTo) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	return a.apply(c), nil
 }
 
 func TestAttemptsWaitLongerEachTime(t *testing.T) {
 	a := attempts{}
 	change := func(port int) []Change {
-		return []Change{{Register: &catalog.Register{Node: catalog.Node{Name: "h"}, Instance: &catalog.Instance{ID: "s", Port: port}}}}
+		return []Change{{Register: &command.Register{Node: catalog.Node{Name: "h"}, Instance: &catalog.Instance{ID: "s", Port: port}}}}
 	}
 	now, port := time.Now(), 80
 	for _, step := range []struct {

@@ -3,13 +3,14 @@ package agent
 import (
 	"muster/catalog"
 	"muster/catalog/httpapi"
+	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/dns"
 )
 
 // snapshot is what prepared queries are answered from for a datacenter, over HTTP. However old that
 // is, it is all that this agent knows.
-func (b *abroad) snapshot(dc string) (*catalog.Snapshot, error) {
+func (b *abroad) snapshot(dc string) (*state.Snapshot, error) {
 	v, known := b.find(dc)
 	switch {
 	case !known:

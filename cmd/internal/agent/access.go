@@ -7,6 +7,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/cmd/internal/config"
 	"muster/consensus/rpc"
 	"muster/metrics"
@@ -17,7 +19,7 @@ type access struct {
 	resolver *acl.Resolver
 	settings acl.Config // without tokens, which change
 	tokens   *ownTokens
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	// standing is how long ago the tables of this agent were current, and whether it has any. Nil on servers, whose tables are their own.
 	standing func() (since time.Duration, loaded bool)
 	nodeName func(id string) string // of a member
@@ -44,7 +46,7 @@ func (a *Agent) buildAccess(cfg *config.Config) {
 	a.access = &access{
 		resolver: acl.NewResolver(cfg.Datacenter, cfg.ACL.Fallback()), settings: cfg.ACL,
 		tokens:   newOwnTokens(cfg.ACL.Tokens, file, log),
-		snapshot: func() *catalog.Snapshot { return a.state.Snapshot() },
+		snapshot: func() *state.Snapshot { return a.state.Snapshot() },
 		nodeName: a.nameOf, older: a.runsOlderRelease,
 		everyone: map[acl.Level]*acl.Authorizer{acl.Deny: acl.Compile(acl.Deny), acl.Write: acl.Compile(acl.Write)},
 		log:      log, metrics: a.metrics.ACL,
@@ -95,7 +97,7 @@ func (x *access) cutOff() (who acl.Caller, is bool) {
 
 // judge returns why whoever a context is on behalf of may not do something, or nil. In report-only mode that is told to the log alone,
 // except for tokens and policies: whoever got at those would keep what they took.
-func (x *access) judge(ctx context.Context, what string, may func(*catalog.Snapshot, acl.Caller) error) error {
+func (x *access) judge(ctx context.Context, what string, may func(*state.Snapshot, acl.Caller) error) error {
 	snap := x.snapshot()
 	secret, _ := acl.SecretIn(ctx)
 	who, err := x.Resolve(snap.ACL(), secret, time.Now())
@@ -128,9 +130,9 @@ func (x *access) refused(what string, err error) error {
 }
 
 // permit returns why whoever a context is on behalf of may not commit a command.
-func (x *access) permit(ctx context.Context, c catalog.Command) error {
-	return x.judge(ctx, "write", func(snap *catalog.Snapshot, who acl.Caller) error {
-		return catalog.AuthorizeAgent(c, snap, who, x.older)
+func (x *access) permit(ctx context.Context, c command.Command) error {
+	return x.judge(ctx, "write", func(snap *state.Snapshot, who acl.Caller) error {
+		return state.AuthorizeAgent(c, snap, who, x.older)
 	})
 }
 
@@ -154,13 +156,13 @@ func (x *access) forPort() *rpc.Access {
 // ownApplier writes what the agent itself has to say, with the permissions that it has. Other servers check that; the leader has to do so here.
 type ownApplier struct{ *Agent }
 
-func (a ownApplier) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+func (a ownApplier) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	if a.access != nil && a.isLeader() {
 		if _, known := acl.SecretIn(ctx); !known {
 			ctx = acl.WithSecret(ctx, a.access.secret(""))
 		}
 		if err := a.access.permit(ctx, c); err != nil {
-			return catalog.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	return a.forwarder.Apply(ctx, c)

@@ -3,12 +3,12 @@ package agent
 import (
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
 // visibleToCheck returns the catalog as the token of a check may read it. A token that is not valid reads nothing.
-func (a *Agent) visibleToCheck(snap *catalog.Snapshot, checkID string) *catalog.Snapshot {
+func (a *Agent) visibleToCheck(snap *state.Snapshot, checkID string) *state.Snapshot {
 	var who acl.Caller
 	var err error
 	switch {

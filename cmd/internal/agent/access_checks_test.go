@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // startWithRules starts a server with default deny, whose agent token has the policy "agents". Nobody but root has other permissions.
@@ -72,7 +73,7 @@ func TestObserverNeedsTheService(t *testing.T) {
 	a.showsRoot("/v1/health/checks/web", `"Status":"passing"`)
 	a.showsRoot("/v1/catalog/observers/ext", `lacks permission 'service:read' on \"db\"`)
 	a.showsRoot("/v1/health/checks/db", `"Status":"warning"`)
-	verdict := &catalog.Observe{Node: "ext", CheckID: "db", Observer: "n1", Status: catalog.Critical}
+	verdict := &command.Observe{Node: "ext", CheckID: "db", Observer: "n1", Status: catalog.Critical}
 	if _, err := (ownApplier{a.Agent}).Apply(t.Context(), verdict); catalog.CodeOf(err) != catalog.Denied {
 		t.Errorf("a verdict on db: %v", err)
 	}

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/local"
+	"muster/catalog/state"
 )
 
 // need is a permission that one of the agent's own tokens should have.
@@ -21,7 +21,7 @@ var needsOfDNS = []need{{acl.Node, acl.Read, ""}, {acl.Service, acl.Read, ""}}
 
 // stats are figures of `muster info` about the agent's own tokens, by the names that acl.tokens has for them: the accessor, what
 // the token lacks, when it expires, and why it cannot be used; and the registrations that ACLs refuse. `muster doctor` judges them.
-func (x *access) stats(s *catalog.Snapshot, node string, refused []local.Refusal) map[string]string {
+func (x *access) stats(s *state.Snapshot, node string, refused []local.Refusal) map[string]string {
 	out, tables, secrets := map[string]string{}, s.ACL(), x.tokens.current()
 	add := func(kind string, who acl.Caller, err error, needs ...need) {
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 	"muster/consensus/certs"
 )
 
@@ -158,17 +159,17 @@ func TestServerPortWithACLs(t *testing.T) {
 	client.hasRoot()
 	client.makeTokens()
 
-	token := &catalog.ChangeACL{Change: acl.Change{DeleteToken: "10000000-0000-4000-8000-00000000000f"}}
+	token := &command.ChangeACL{Change: acl.Change{DeleteToken: "10000000-0000-4000-8000-00000000000f"}}
 	checked := *token
 	checked.Checked = true
-	key := &catalog.SetKey{Key: []byte("a"), Value: []byte("1")}
-	node := func(name string) catalog.Command {
-		return &catalog.Register{Node: catalog.Node{Name: name, Address: "10.0.0.9"}}
+	key := &command.SetKey{Key: []byte("a"), Value: []byte("1")}
+	node := func(name string) command.Command {
+		return &command.Register{Node: catalog.Node{Name: name, Address: "10.0.0.9"}}
 	}
 	for _, tc := range []struct {
 		name   string
 		secret string
-		write  catalog.Command
+		write  command.Command
 		want   catalog.Code
 	}{
 		{"a key without a token", "", key, catalog.Denied},
@@ -177,10 +178,10 @@ func TestServerPortWithACLs(t *testing.T) {
 		{"a key with all permissions", rootToken, key, ""},
 		{"a node with that of agents", agentToken, node("n9"), ""},
 		{"a node with that of a service", webToken, node("n8"), catalog.Denied},
-		{"one refused command in a batch", agentToken, &catalog.Batch{Commands: []catalog.Command{node("n7"), key}}, catalog.Denied},
+		{"one refused command in a batch", agentToken, &command.Batch{Commands: []command.Command{node("n7"), key}}, catalog.Denied},
 		{"a token without permission", agentToken, token, catalog.Denied},
 		{"a token that is said to be checked", rootToken, &checked, catalog.Denied},
-		{"the same within a batch", rootToken, &catalog.Batch{Commands: []catalog.Command{&checked}}, catalog.Denied},
+		{"the same within a batch", rootToken, &command.Batch{Commands: []command.Command{&checked}}, catalog.Denied},
 	} {
 		_, err := client.forwarder.Apply(acl.WithSecret(t.Context(), tc.secret), tc.write)
 		if got := catalog.CodeOf(err); got != tc.want {

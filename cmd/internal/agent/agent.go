@@ -16,12 +16,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/archive"
 	"muster/catalog/httpapi"
 	"muster/catalog/local"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/source"
+	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/config"
 	"muster/consensus"
@@ -81,7 +81,7 @@ type Agent struct {
 	dnsCerts   *certs.Store // nil: DNS in plain text alone
 
 	// A server has a raft member that feeds its state, a client a view that does.
-	state      *catalog.State
+	state      *state.State
 	replica    *consensus.Replica // nil on clients
 	view       *view.View         // nil on servers
 	rpc        *rpc.Server        // nil on clients

@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/command"
 	"muster/catalog/source"
 	"muster/catalog/source/consul"
 	"muster/cmd/internal/config"
@@ -120,11 +121,11 @@ type writes struct {
 	config func() *config.Config
 }
 
-func (w writes) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+func (w writes) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	consulVar := w.config().Consul
 	if consulVar.Address != "" {
 		if prefix, is := consul.Writes(c, consulVar.KeysOfConsul); is {
-			return catalog.Result{}, catalog.Errorf(catalog.Denied, "keys below %q belong to Consul (consul.keys_of_consul): write them at %s", prefix, consulVar.Address)
+			return command.Result{}, catalog.Errorf(catalog.Denied, "keys below %q belong to Consul (consul.keys_of_consul): write them at %s", prefix, consulVar.Address)
 		}
 	}
 	return w.Replica.Apply(ctx, c)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/consensus/gossip"
 )
 
@@ -39,7 +40,7 @@ func (a *Agent) removeDatacenter(ctx context.Context, dc string) error {
 			continue
 		}
 		known := slices.DeleteFunc(slices.Clone(list.Known), func(d catalog.Datacenter) bool { return catalog.EqualFold(d.Name, dc) })
-		if _, err := a.forwarder.Apply(ctx, &catalog.SetDatacenters{Known: known, Index: list.ModifyIndex}); err != nil {
+		if _, err := a.forwarder.Apply(ctx, &command.SetDatacenters{Known: known, Index: list.ModifyIndex}); err != nil {
 			return err
 		}
 	}

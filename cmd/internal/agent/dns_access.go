@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 	"muster/dns"
 )
 
@@ -39,7 +40,7 @@ type downRule struct {
 
 // forDNS returns what DNS may tell from a snapshot that was last known to be current some time ago. It is the same
 // as before for as long as the token may read the same.
-func (x *access) forDNS(s *catalog.Snapshot, age time.Duration) *dns.Access {
+func (x *access) forDNS(s *state.Snapshot, age time.Duration) *dns.Access {
 	tables, secret, rule := s.ACL(), x.tokens.current().ForDNS(), downRule{byCopy: true}
 	if x.standing != nil {
 		rule.everybody, rule.byCopy = x.settings.CutOff(age, true)

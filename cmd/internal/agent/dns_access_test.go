@@ -10,18 +10,20 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 )
 
 func aclID(n int) string { return fmt.Sprintf("10000000-0000-4000-8000-%012d", n) }
 
 // policy and token are changes that make such things. A token's secret is "secret" and its number.
-func policy(n int, rules string) *catalog.ChangeACL {
-	return &catalog.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: aclID(n), Name: fmt.Sprint("p", n), Rules: rules}}}
+func policy(n int, rules string) *command.ChangeACL {
+	return &command.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: aclID(n), Name: fmt.Sprint("p", n), Rules: rules}}}
 }
 
-func token(n, policy int, expires *time.Time) *catalog.ChangeACL {
-	return &catalog.ChangeACL{Change: acl.Change{SetToken: &acl.Token{
+func token(n, policy int, expires *time.Time) *command.ChangeACL {
+	return &command.ChangeACL{Change: acl.Change{SetToken: &acl.Token{
 		AccessorID: aclID(n), SecretID: fmt.Sprint("secret", n), ExpirationTime: expires,
 		Grants: acl.Grants{Policies: []acl.Link{{ID: aclID(policy)}}},
 	}}}
@@ -30,7 +32,7 @@ func token(n, policy int, expires *time.Time) *catalog.ChangeACL {
 // TestAccessOfDNS changes one thing after the other. What DNS may tell is the same value as long as it is the same.
 func TestAccessOfDNS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state := catalog.New()
+		state := state.New()
 		log := slog.New(slog.DiscardHandler)
 		x := &access{
 			resolver: acl.NewResolver("dc1", acl.Deny), settings: acl.DefaultConfig(), tokens: newOwnTokens(acl.AgentTokens{}, "", log), log: log,
@@ -41,7 +43,7 @@ func TestAccessOfDNS(t *testing.T) {
 		var last *dns.Access
 		for _, step := range []struct {
 			name    string
-			do      catalog.Command
+			do      command.Command
 			secrets *acl.AgentTokens
 			wait    time.Duration
 			age     time.Duration
@@ -49,10 +51,10 @@ func TestAccessOfDNS(t *testing.T) {
 			want    string
 		}{
 			{name: "no token", changes: true, want: acl.AnonymousID},
-			{name: "a level", do: &catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}}, want: acl.AnonymousID},
+			{name: "a level", do: &command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}}, want: acl.AnonymousID},
 			{name: "a secret before there are tokens", secrets: &acl.AgentTokens{Default: "secret2"}, want: acl.AnonymousID},
 			{name: "the policy", do: policy(1, `service_prefix "" { policy = "read" }`), want: acl.AnonymousID},
-			{name: "the bootstrap", do: &catalog.ChangeACL{Change: acl.InitialToken("root", acl.Fresh{Now: time.Now(), ID: aclID(9)})}, changes: true, want: "ACL not found"},
+			{name: "the bootstrap", do: &command.ChangeACL{Change: acl.InitialToken("root", acl.Fresh{Now: time.Now(), ID: aclID(9)})}, changes: true, want: "ACL not found"},
 			{name: "the token", do: token(2, 1, &tomorrow), changes: true, want: aclID(2)},
 			{name: "another token", do: token(3, 1, nil), want: aclID(2)},
 			{name: "acl.tokens.dns", secrets: &acl.AgentTokens{Default: "secret2", DNS: "secret3"}, changes: true, want: aclID(3)},

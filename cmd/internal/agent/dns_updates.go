@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/netip"
 
-	"muster/catalog"
+	"muster/catalog/command"
 	"muster/cmd/internal/config"
 	"muster/consensus/rpc"
 	"muster/dns"
@@ -17,7 +17,7 @@ func (a *Agent) passUpdate(ctx context.Context, client netip.Addr, udp bool, wir
 	switch {
 	case errors.Is(err, rpc.ErrOldServer):
 		return nil, dns.ErrNoUpdates
-	case errors.Is(err, catalog.ErrOutcomeUnknown): // the client asks again, which a refusal would keep it from
+	case errors.Is(err, command.ErrOutcomeUnknown): // the client asks again, which a refusal would keep it from
 		a.logs.With("component", "dns").Warn("dns update without an answer: it may have been made", "client", client, "error", err)
 		return nil, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // watchBrakes tells the log of brakes that come on and end. Every agent does: each answers by them.
@@ -48,7 +49,7 @@ func tellBrakes(known map[string]catalog.Brake, brakes []*catalog.Brake, log *sl
 }
 
 // measureGuards brings the gauges of guards up to date.
-func (a *Agent) measureGuards(snap *catalog.Snapshot) {
+func (a *Agent) measureGuards(snap *state.Snapshot) {
 	on, lifted, fallen, starting := 0, 0, 0, 0
 	brakes, _ := snap.Brakes()
 	for _, b := range brakes {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 )
@@ -46,7 +46,7 @@ func (a *Agent) tellHistory(tags map[string]string) {
 
 // historyID names the history of a server's data, "" before level 1. The part before the dot is the lineage as logs
 // show it. The part behind it tells apart servers whose data got mixed under an older version.
-func historyID(s *catalog.Snapshot) string {
+func historyID(s *state.Snapshot) string {
 	if s.Level() == 0 {
 		return ""
 	}

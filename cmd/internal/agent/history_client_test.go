@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 const (
@@ -188,7 +188,7 @@ func (c *historyClient) learn(o *operation, status int, body string) {
 		o.outcome, o.saw = done, version{string(pairs[0].Value), pairs[0].ModifyIndex}
 	case !o.act.reads() && status == http.StatusOK && (body == "true" || o.act.compares() && body == "false"):
 		o.outcome, o.ok = done, body == "true"
-	case status == http.StatusInternalServerError && !o.act.reads() && strings.Contains(body, catalog.ErrNothingWritten.Error()):
+	case status == http.StatusInternalServerError && !o.act.reads() && strings.Contains(body, command.ErrNothingWritten.Error()):
 		o.outcome = nothing
 	case status == http.StatusInternalServerError && !strings.Contains(body, "internal error"):
 	default:

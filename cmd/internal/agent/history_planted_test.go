@@ -12,7 +12,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // planted is a door in front of an agent with a bug in it.
@@ -153,7 +153,7 @@ var bugs = []struct {
 		if err := drop(pass(r)); err != nil {
 			return nil, err
 		}
-		return say(http.StatusInternalServerError, catalog.ErrNothingWritten.Error()), nil
+		return say(http.StatusInternalServerError, command.ErrNothingWritten.Error()), nil
 	}},
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/consensus"
 	"muster/consensus/gossip"
 	"muster/consensus/rpc"
@@ -56,7 +57,7 @@ func (a *Agent) leaveCluster(ctx context.Context) error {
 		}
 	} else if a.alone() {
 		// Nobody will remove this node when it is gone.
-		_, err := ownApplier{a}.Apply(ctx, &catalog.Deregister{Node: a.config().NodeName})
+		_, err := ownApplier{a}.Apply(ctx, &command.Deregister{Node: a.config().NodeName})
 		return err
 	}
 	if err := a.leaveGossip(ctx); err != nil {

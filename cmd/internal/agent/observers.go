@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/state"
 	"muster/cmd/internal/config"
 	"muster/probes"
 	"muster/probes/remote"
@@ -44,12 +46,12 @@ func (a *Agent) buildObserver(cfg *config.Config) error {
 
 // foreseeRefusal returns why the servers would refuse a command with the agent's token. If this agent does not know the token, it
 // leaves the decision to them.
-func (a *Agent) foreseeRefusal(snap *catalog.Snapshot, c catalog.Command) error {
+func (a *Agent) foreseeRefusal(snap *state.Snapshot, c command.Command) error {
 	if a.access == nil || a.access.settings.ReportOnly {
 		return nil
 	}
 	if who, err := a.access.resolver.Resolve(snap.ACL(), a.access.secret(""), time.Now()); err == nil {
-		return catalog.Authorize(c, snap, who)
+		return state.Authorize(c, snap, who)
 	}
 	return nil
 }

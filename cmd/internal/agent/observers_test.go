@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // probing lets agents probe others' targets on loopback, where tests have theirs.
@@ -143,7 +144,7 @@ func TestOneObserverLies(t *testing.T) {
 	defined := liar.state.Snapshot().Check("ext-db", "up").DefinedIndex
 	lie := func(s catalog.Status) {
 		t.Helper()
-		say := &catalog.Observe{Node: "ext-db", CheckID: "up", Observer: "s3", Defined: defined, Status: s, Output: "believe me"}
+		say := &command.Observe{Node: "ext-db", CheckID: "up", Observer: "s3", Defined: defined, Status: s, Output: "believe me"}
 		if res, err := liar.forwarder.Apply(t.Context(), say); err != nil || !res.OK {
 			t.Fatalf("%+v %v", res, err)
 		}

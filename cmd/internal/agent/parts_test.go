@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestClosersUnwindInReverse(t *testing.T) {
@@ -81,10 +83,10 @@ func TestSlowListenerLosesLines(t *testing.T) {
 
 func TestWitness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state := catalog.New()
+		state := state.New()
 		set := func(id string, s catalog.Status) {
 			t.Helper()
-			_, err := state.Apply(state.Applied()+1, &catalog.Register{
+			_, err := state.Apply(state.Applied()+1, &command.Register{
 				Node:   catalog.Node{Name: "n1", Address: "10.0.0.1"},
 				Checks: []*catalog.Check{{ID: id, Status: s}},
 			})

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/httpapi"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 	"muster/consensus/rpc"
 	"muster/dns"
@@ -24,7 +26,7 @@ type loadedKeys struct {
 }
 
 // signing returns how DNS signs answers. It is the same as before for as long as the keys are.
-func (a *Agent) signing(s *catalog.Snapshot) *dns.Signing {
+func (a *Agent) signing(s *state.Snapshot) *dns.Signing {
 	set := s.ZoneKeySet()
 	if a.replica == nil {
 		set = a.view.ZoneKeys()
@@ -92,7 +94,7 @@ func (l *librarian) keepZoneKeys(ctx context.Context, before *zonekeys.Set) erro
 			index = now.ModifyIndex
 		}
 		// The restored state may follow older rules, until the leader has raised their level.
-		res, err := l.replica.Apply(ctx, &catalog.SetZoneKeys{Keys: before, Index: index})
+		res, err := l.replica.Apply(ctx, &command.SetZoneKeys{Keys: before, Index: index})
 		if err == nil && res.OK {
 			return nil
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // TestViewIsResumed kills the server that a client follows. The client goes on by
@@ -96,7 +97,7 @@ func TestChangesShowEverywhere(t *testing.T) {
 	took := map[string][]time.Duration{}
 	for i := range changes {
 		address := fmt.Sprintf("192.0.2.%d", i+1)
-		_, err := leader.forwarder.Apply(t.Context(), &catalog.Register{
+		_, err := leader.forwarder.Apply(t.Context(), &command.Register{
 			Node: catalog.Node{Name: "x", Address: address}, Instance: &catalog.Instance{Name: "web", ID: "web", Weights: catalog.DefaultWeights},
 		})
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/config"
 	"muster/consensus"
@@ -27,7 +28,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 	// The port is known only now if the configuration left it to the kernel.
 	port := mux.Addr().(*net.TCPAddr).Port
 	a.raftAddr = netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port))
-	a.state = catalog.New()
+	a.state = state.New()
 	a.replica, err = consensus.New(consensus.Config{
 		Dir:               under(cfg.DataDir, "raft"),
 		ID:                a.id,
@@ -53,7 +54,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 	layer := mux.Layer(transport.ProtoRPC)
 	a.rpc = rpc.NewServer(rpc.ServerConfig{
 		Listener: layer, Address: a.raftAddr.String(), Member: writes{a.replica, a.config},
-		State: func() *catalog.State { return a.state }, Datacenter: cfg.Datacenter, Feed: a.feedSource, Access: a.access.forPort(),
+		State: func() *state.State { return a.state }, Datacenter: cfg.Datacenter, Feed: a.feedSource, Access: a.access.forPort(),
 		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.http.Passed().ServeHTTP(w, r) }),
 		Lost:    func(member string, silent time.Duration) { a.lan.Doubt(member, silent) },
 		Beat:    func(member string) { a.lan.Visit(member) },
@@ -74,7 +75,7 @@ const heartbeatTimeout = 600 * time.Millisecond
 func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
 	f := rpc.ForwarderConfig{
 		Node: a.id, Name: cfg.NodeName, Datacenter: cfg.Datacenter,
-		State: func() *catalog.State { return a.state },
+		State: func() *state.State { return a.state },
 		Dial:  dial, Servers: a.servers, Hold: cfg.RPCHoldTimeout,
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	}

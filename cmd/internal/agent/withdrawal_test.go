@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog"
+	"muster/catalog/command"
 	"muster/cmd/internal/config"
 )
 
@@ -24,7 +24,7 @@ func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 	if odd == first {
 		odd = c.by["s2"]
 	}
-	if _, err := odd.state.Apply(odd.state.Applied(), &catalog.SetKey{Key: []byte("only-here"), Value: []byte("v")}); err != nil {
+	if _, err := odd.state.Apply(odd.state.Applied(), &command.SetKey{Key: []byte("only-here"), Value: []byte("v")}); err != nil {
 		t.Fatal(err)
 	}
 	if err := first.replica.TransferLeadership(t.Context(), odd.id); err != nil {

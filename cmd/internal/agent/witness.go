@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // witness measures how long failures take to reach this agent's answers: from
 // the verdict of one of its probes to the catalog its DNS server reads.
 type witness struct {
 	node     string
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	observe  func(time.Duration)
 
 	mu      sync.Mutex
@@ -20,7 +21,7 @@ type witness struct {
 	wake    chan struct{}        // capacity 1
 }
 
-func newWitness(node string, snapshot func() *catalog.Snapshot, observe func(time.Duration)) *witness {
+func newWitness(node string, snapshot func() *state.Snapshot, observe func(time.Duration)) *witness {
 	return &witness{node: node, snapshot: snapshot, observe: observe, pending: map[string]time.Time{}, wake: make(chan struct{}, 1)}
 }
 
@@ -66,7 +67,7 @@ func (w *witness) run(ctx context.Context) {
 const giveUp = time.Minute
 
 // settle observes every pending failure that the snapshot shows, and returns how many still wait.
-func (w *witness) settle(snap *catalog.Snapshot) int {
+func (w *witness) settle(snap *state.Snapshot) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, seen := range w.pending {

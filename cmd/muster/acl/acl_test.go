@@ -12,7 +12,9 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 	"muster/catalog/httpapi"
+	"muster/catalog/state"
 	"muster/cmd/muster/console/consoletest"
 	"muster/metrics"
 )
@@ -22,12 +24,12 @@ var program = consoletest.Program(Command)
 // aclAgent is the HTTP API of an agent with ACLs on.
 type aclAgent struct {
 	t     *testing.T
-	state *catalog.State
+	state *state.State
 	env   map[string]string
 	set   map[string]string // tokens of the agent itself
 }
 
-func (a *aclAgent) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (a *aclAgent) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	return a.state.Apply(a.state.Applied()+1, c)
 }
 
@@ -38,7 +40,7 @@ func (a *aclAgent) Leader() string  { return "127.0.0.1:8300" }
 func (a *aclAgent) Peers() []string { return nil }
 
 func newACLAgent(t *testing.T) *aclAgent {
-	a := &aclAgent{t: t, state: catalog.New(), set: map[string]string{}}
+	a := &aclAgent{t: t, state: state.New(), set: map[string]string{}}
 	registry := metrics.New(metrics.Build{})
 	api, err := httpapi.New(httpapi.Config{Addresses: []string{"127.0.0.1:0"}, Datacenter: "dc1", Node: "n1"}, httpapi.Deps{
 		State: a.state, Consensus: a, Ready: func() bool { return true }, Metrics: registry.HTTP, MetricsHandler: registry.Handler(), Logger: slog.New(slog.DiscardHandler),
@@ -56,7 +58,7 @@ func newACLAgent(t *testing.T) *aclAgent {
 		}
 	})
 	api.Start()
-	if _, err := a.Apply(t.Context(), &catalog.SetLevel{Level: 2}); err != nil {
+	if _, err := a.Apply(t.Context(), &command.SetLevel{Level: 2}); err != nil {
 		t.Fatal(err)
 	}
 	a.env = map[string]string{"CONSUL_HTTP_ADDR": api.Addrs()[0].String()}

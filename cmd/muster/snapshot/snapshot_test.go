@@ -15,6 +15,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/archive"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/cmd/muster/console/consoletest"
 )
 
@@ -23,13 +25,13 @@ var program = consoletest.Program(Command)
 // snapshotOf is the archive of a state with a node, two services and keys.
 func snapshotOf(t *testing.T, keys ...string) string {
 	t.Helper()
-	state := catalog.New()
-	commands := []catalog.Command{
-		&catalog.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "a", Name: "web"}},
-		&catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: "b", Name: "web"}},
+	state := state.New()
+	commands := []command.Command{
+		&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "a", Name: "web"}},
+		&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: "b", Name: "web"}},
 	}
 	for _, key := range keys {
-		commands = append(commands, &catalog.SetKey{Key: []byte(key), Value: []byte("value")})
+		commands = append(commands, &command.SetKey{Key: []byte(key), Value: []byte("value")})
 	}
 	for i, c := range commands {
 		if _, err := state.Apply(uint64(i+1), c); err != nil {
@@ -93,7 +95,7 @@ func TestSnapshotSaveTellsOfLosses(t *testing.T) {
 	}
 	var b bytes.Buffer
 	about := archive.About{Node: "n1", Created: time.Now(), Current: time.Now().Add(-time.Hour)}
-	if _, err := archive.Write(&b, catalog.New().Snapshot(), about); err != nil {
+	if _, err := archive.Write(&b, state.New().Snapshot(), about); err != nil {
 		t.Fatal(err)
 	}
 	consoletest.Example{Args: "snapshot save -stale stale", Answers: map[string]string{"GET /v1/snapshot?stale=": "200 " + b.String()}, Asks: "GET /v1/snapshot?stale=",

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus/rpc"
 	"muster/consensus/transport"
 	"muster/contrib/cluster/fleet"
@@ -66,10 +66,10 @@ func gather(ctx context.Context, c *fleet.Cluster, o options, n int) (*crowd, er
 	for i := range n {
 		from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(fmt.Sprintf("%s.%d.%d", o.net, 100+i/250, 1+i%250))}}
 		f := &follower{crowd: w, dialer: transport.NewDialer(transport.Config{Dial: from.DialContext})}
-		state := catalog.New()
+		st := state.New()
 		f.forwarder = rpc.NewForwarder(rpc.ForwarderConfig{
 			Node: fmt.Sprint("follower", i), Name: fmt.Sprint("follower", i), Datacenter: "dc1",
-			State: func() *catalog.State { return state }, Dial: f.dialer.DialContext, Servers: func() []string { return servers },
+			State: func() *state.State { return st }, Dial: f.dialer.DialContext, Servers: func() []string { return servers },
 		})
 		w.all = append(w.all, f)
 		w.running.Go(f.follow)

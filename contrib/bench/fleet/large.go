@@ -18,6 +18,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/archive"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/contrib/bench/names"
 	"muster/contrib/cluster/fleet"
 )
@@ -151,10 +153,10 @@ func firstAnswer(ctx context.Context, addr, name string) error {
 
 // writeCatalog writes a snapshot of a catalog with all instances of a set.
 func writeCatalog(path string, set names.Set) (err error) {
-	state := catalog.New()
+	state := state.New()
 	for n := range set.Len() {
 		i := set.Instance(n)
-		_, err := state.Apply(uint64(n+1), &catalog.Register{
+		_, err := state.Apply(uint64(n+1), &command.Register{
 			Node:     catalog.Node{Name: i.Node, Address: i.NodeAddress.String()},
 			Instance: &catalog.Instance{ID: i.ID, Name: i.Service, Address: i.Address.String(), Port: names.Port, Tags: []string{"v1"}, Weights: catalog.DefaultWeights},
 			Checks: []*catalog.Check{{

@@ -1,0 +1,65 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+)
+
+// SetLevel raises the level of the state. If the state is at that level or higher, the Result is not OK.
+type SetLevel struct {
+	Level int
+	// Lineage is the leader's. Servers whose histories got mixed before level 1 apply the same log to different rows.
+	// They adopt this lineage so that they can continue, and their digests then differ.
+	Lineage catalog.Lineage
+}
+
+// UnmarshalJSON fails for a level that this build does not know. The server then stops, because it would apply later
+// entries differently from the others.
+func (c *SetLevel) UnmarshalJSON(data []byte) error {
+	type plain SetLevel
+	var in plain
+	if err := json.Unmarshal(data, &in); err != nil {
+		return err
+	}
+	if in.Level > catalog.Level {
+		return fmt.Errorf("the cluster uses the rules of level %d, this version of muster knows level %d: upgrade this server", in.Level, catalog.Level)
+	}
+	*c = SetLevel(in)
+	return nil
+}
+
+// SetLineage sets the history's ID. Only the first one in a log takes effect; the Result of later ones is not OK.
+type SetLineage struct{ Lineage catalog.Lineage }
+
+// SetAutopilot replaces the autopilot settings. The indexes in Config are ignored. With CAS, the stored ModifyIndex
+// must equal Index (0 if never set), or the Result is not OK.
+type SetAutopilot struct {
+	Config catalog.Autopilot
+	CAS    bool   `json:",omitempty"`
+	Index  uint64 `json:",omitempty"`
+}
+
+// SetDatacenters replaces the list of remote datacenters. The stored list's ModifyIndex must equal Index (0 if never
+// set), or the Result is not OK. A removed datacenter also loses its failover exclusion. It requires level 2.
+type SetDatacenters struct {
+	Known []catalog.Datacenter
+	Index uint64
+}
+
+// SetFailover excludes a datacenter from failover, or includes it again. It requires level 2.
+type SetFailover struct {
+	Datacenter string
+	Stopped    bool   `json:",omitempty"`
+	Reason     string `json:",omitempty"`
+}
+
+// ChangeACL changes tokens, policies or roles. It requires level 2.
+type ChangeACL struct {
+	acl.Change
+	// Checked means that a server has already applied the change. Feed followers get this form, because they do not
+	// know the level.
+	Checked bool `json:",omitempty"`
+}

@@ -1,0 +1,94 @@
+package command
+
+import (
+	"encoding/json"
+	"reflect"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"muster/catalog/internal/testfill"
+)
+
+// TestFastCodec compares the fast codec with encoding/json.
+func TestFastCodec(t *testing.T) {
+	compare := func(t interface{ Fatalf(string, ...any) }, c Command) (decoded bool) {
+		body, err := json.Marshal(c)
+		if err != nil {
+			t.Fatalf("%v", err)
+		}
+		if data, err := Encode(c); err != nil || string(data[2:]) != string(body) || kind(data[1]) != c.kind() || data[0] != formatVersion {
+			t.Fatalf("written: %v\n%s, want\n%s", err, data, body)
+		}
+		want := newCommand(c.kind())
+		if err := json.Unmarshal(body, want); err != nil {
+			t.Fatalf("%v", err)
+		}
+		got, decoded := decodeFast(c.kind(), body)
+		if decoded && !reflect.DeepEqual(got, want) {
+			t.Fatalf("%s is read as\n%+v, want\n%+v", body, got, want)
+		}
+		return decoded
+	}
+	for _, k := range []kind{kindRegister, kindSetStatus, kindSetKey, kindDeleteKey} {
+		filled := func(text func() string) Command {
+			c := newCommand(k)
+			testfill.Fill(reflect.ValueOf(c).Elem(), text)
+			return c
+		}
+		c := filled(func() string { return "text" })
+		if !compare(t, c) && k != kindDeleteKey {
+			t.Errorf("%T falls back to encoding/json", c)
+		}
+		if !compare(t, &Once{ID: [16]byte{1, 2, 255}, Origin: 7, Command: c}) {
+			t.Errorf("a once with a %T falls back to encoding/json", c)
+		}
+		rapid.Check(t, func(t *rapid.T) {
+			c := filled(func() string { return rapid.String().Draw(t, "text") })
+			if set, ok := c.(*SetKey); ok {
+				set.Key, set.Value = rapid.SliceOf(rapid.Byte()).Draw(t, "key"), rapid.SliceOf(rapid.Byte()).Draw(t, "value")
+			}
+			compare(t, c)
+			compare(t, &Once{Origin: rapid.Uint64().Draw(t, "origin"), Command: c})
+		})
+	}
+	compare(t, &SetKey{})
+	compare(t, &Once{Command: &Batch{Commands: []Command{&SetKey{Key: []byte("k")}}}})
+	for k, bodies := range map[kind][]string{
+		kindRegister: {`{"Node":{"Name":"n"},"Later":1}`},
+		kindSetKey:   {`{"Key":"a"}`, `{"Key":"YQ==","Value":"YQ"}`, `{"Key":7}`, `{"key":"YQ=="}`},
+		kindOnce: {
+			`{}`, `{"ID":"00"}`, `{"ID":"000102030405060708090a0b0c0d0e0f"}`, `{"ID":"000102030405060708090a0b0c0d0e0f","Body":{},"Kind":4}`,
+			`{"ID":"000102030405060708090a0b0c0d0e0f","Kind":7,"Body":{"ID":"000102030405060708090a0b0c0d0e0f","Kind":4,"Body":{}}}`,
+			`{"ID":"000102030405060708090a0b0c0d0e0f","Kind":260,"Body":{}}`,
+		},
+	} {
+		for _, body := range bodies {
+			if c, ok := decodeFast(k, []byte(body)); ok {
+				t.Errorf("%s took the fast path: %+v", body, c)
+			}
+		}
+	}
+}
+
+// FuzzFastDecode checks that the fast decoder agrees with encoding/json whenever it accepts its input.
+func FuzzFastDecode(f *testing.F) {
+	for _, c := range []Command{new(Register), new(SetStatus), new(SetKey)} {
+		testfill.Fill(reflect.ValueOf(c).Elem(), func() string { return "é\n" })
+		text, err := json.Marshal(c)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		for _, k := range []kind{kindRegister, kindSetStatus, kindSetKey, kindDeleteKey} {
+			if got, ok := decodeFast(k, text); ok {
+				want := newCommand(k)
+				if err := json.Unmarshal(text, want); err != nil || !reflect.DeepEqual(got, want) {
+					t.Fatalf("%T: read %+v, want %+v, %v", want, got, want, err)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,389 @@
+package state
+
+import (
+	"io"
+	"slices"
+	"sort"
+	"sync"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/dynamic"
+	"muster/catalog/internal/rowjson"
+	"muster/catalog/pkg/notify"
+)
+
+// Limits of a [ChangeLog].
+const (
+	maxChanges     = 16 << 10
+	maxChangeBytes = 16 << 20 // as estimated by sizeOf; see [State.KeepChanges]
+)
+
+// ChangeLog holds the recent commands that followers need: those that may have changed nodes, instances, checks,
+// events, prepared queries, ACLs or DNS records. Failed commands and KV writes are left out.
+//
+// A [NewFollower] state that restores [Snapshot.PersistDiscovery] and applies these changes in order has the same rows
+// and query indexes at equal raft indexes. Readers never block the state. A ChangeLog is safe for concurrent use.
+type ChangeLog struct {
+	mu      sync.Mutex
+	changes []*Change // oldest first
+	bytes   int
+	floor   uint64    // every change after this index is present
+	head    *Snapshot // the state after the last change
+	moved   notify.Notifier
+	ended   bool
+	rows    [catalog.Level + 1]*RowStream // the latest stream for each follower level
+
+	maxChanges, maxBytes int
+}
+
+// Changes returns the current change log. A restore ends it, and followers start over with the new one and its
+// Snapshot.
+func (s *State) Changes() *ChangeLog { return s.changes.Load() }
+
+func newChangeLog(head *Snapshot, bytes int) *ChangeLog {
+	return &ChangeLog{floor: head.Index, head: head, maxChanges: maxChanges, maxBytes: bytes}
+}
+
+// Snapshot returns the rows that Since leads to. Unlike [State.Snapshot], it is never taken during a commit, so its
+// index matches its rows.
+func (c *ChangeLog) Snapshot() *Snapshot {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.head
+}
+
+// Since returns the changes after index, and the index that applying them leads to. That index may lie past the last
+// change, or before index if this state lags. ok is false if some changes were dropped or the state was restored.
+func (c *ChangeLog) Since(index uint64) (steps []*Change, head uint64, ok bool) {
+	steps, rows, ok := c.Follow(index)
+	if !ok {
+		return nil, 0, false
+	}
+	return steps, rows.Index, true
+}
+
+// Follow is like [ChangeLog.Since], but returns the rows that the changes lead to.
+func (c *ChangeLog) Follow(index uint64) (steps []*Change, head *Snapshot, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ended || index < c.floor {
+		return nil, nil, false
+	}
+	from := sort.Search(len(c.changes), func(i int) bool { return c.changes[i].Index > index })
+	return slices.Clone(c.changes[from:]), c.head, true
+}
+
+// Changed returns a channel that the next change or restore closes. Call it before Since. An index that advances
+// without a change does not close it; see [State.Reached].
+func (c *ChangeLog) Changed() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ended {
+		return closed
+	}
+	return c.moved.Changed()
+}
+
+// add appends changes that lead to head.
+func (c *ChangeLog) add(steps []*Change, head *Snapshot) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.head = head
+	if len(steps) == 0 {
+		return
+	}
+	for _, s := range steps {
+		c.changes, c.bytes = append(c.changes, s), c.bytes+s.size
+	}
+	for len(c.changes) > c.maxChanges || c.bytes > c.maxBytes {
+		oldest := c.changes[0]
+		c.changes[0] = nil // the backing array would keep it alive
+		c.changes, c.bytes, c.floor = c.changes[1:], c.bytes-oldest.size, oldest.Index
+	}
+	c.moved.Notify()
+}
+
+// end tells followers that the state's rows were replaced.
+func (c *ChangeLog) end() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ended, c.changes, c.rows = true, nil, [catalog.Level + 1]*RowStream{}
+	c.moved.Notify()
+}
+
+// Change is one entry of a [ChangeLog].
+type Change struct {
+	Index      uint64
+	size       int
+	aggregated []RowRef               // checks whose aggregated status changed
+	level      int                    // the lowest follower level that understands all of it
+	without    [catalog.Level]*Change // for each lower level, the part that it understands, or nil
+	level1     bool                   // it registers something that level 0 drops or rejects
+
+	mu      sync.Mutex
+	command command.Command // nil once encoded
+	encoded []byte
+}
+
+// newChange returns the change for a log entry's successful commands, or nil if there are none.
+func newChange(index uint64, done []command.Command) *Change {
+	if len(done) == 0 {
+		return nil
+	}
+	cmd := done[0]
+	if len(done) > 1 {
+		cmd = &command.Batch{Commands: slices.Clone(done)}
+	}
+	return &Change{Index: index, command: cmd, size: sizeOf(cmd), level1: slices.ContainsFunc(done, needsLevel1)}
+}
+
+// Encode returns the change's command as [command.Encode] does. The first call encodes it. All callers share the bytes
+// and must not modify them.
+func (c *Change) Encode() ([]byte, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.encoded == nil {
+		data, err := command.Encode(c.command)
+		if err != nil {
+			return nil, err
+		}
+		c.encoded, c.command = data, nil
+	}
+	return c.encoded, nil
+}
+
+// sizeOf estimates a command's size in memory or encoded. It is off by up to a factor of two for small commands, and by
+// little for large ones.
+func sizeOf(c command.Command) int {
+	const row = 512
+	switch c := c.(type) {
+	case *command.Register:
+		size := row + sizeOfMap(c.Node.Meta) + sizeOfMap(c.Node.TaggedAddresses)
+		if i := c.Instance; i != nil {
+			size += row + sizeOfMap(i.Meta) + 64*len(i.Tags) + 128*len(i.TaggedAddresses)
+			for _, t := range i.Tags {
+				size += len(t)
+			}
+		}
+		for _, k := range c.Checks {
+			size += row + len(k.Output) + len(k.Notes)
+			if k.Definition != nil {
+				size += row
+			}
+		}
+		return size
+	case *command.SetStatus:
+		return row/2 + len(c.Output)
+	case *command.UpdateCoordinates:
+		return row * len(c.Updates)
+	case *command.Observe:
+		return row/2 + len(c.Output)
+	case *command.AdvanceTransitions:
+		return row/2 + row/4*len(c.Turns)
+	case *command.FireEvent:
+		return row + len(c.Payload)
+	case *command.SetPreparedQuery:
+		return 4 * row
+	case *command.ChangeRecords:
+		return row * (1 + len(c.Put) + len(c.Remove))
+	case *command.DropRecords:
+		return row * (1 + len(c.Records))
+	case *command.ChangeACL:
+		return row + aclChangeSize(c)
+	case *command.Batch:
+		size := 0
+		for _, part := range c.Commands {
+			size += sizeOf(part)
+		}
+		return size
+	}
+	return row / 2
+}
+
+func sizeOfMap(m map[string]string) int {
+	size := 0
+	for k, v := range m {
+		size += 64 + len(k) + len(v)
+	}
+	return size
+}
+
+// RowRef names a check if CheckID is set, else an instance if ServiceID is set, else the node.
+type RowRef struct{ Node, ServiceID, CheckID string }
+
+// Touched appends the rows that the change may have written or deleted. An instance also stands for its checks, which
+// repeat its name and tags. A removed node stands for everything on it. Checks whose aggregated status changed are
+// included, although no command names them.
+func (c *Change) Touched(into []RowRef) ([]RowRef, error) {
+	command, err := c.decoded()
+	if err != nil {
+		return into, err
+	}
+	return append(appendTouched(into, command), c.aggregated...), nil
+}
+
+func (c *Change) decoded() (command.Command, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.command != nil {
+		return c.command, nil
+	}
+	return command.Decode(c.encoded)
+}
+
+func appendTouched(into []RowRef, cmd command.Command) []RowRef {
+	switch c := cmd.(type) {
+	case *command.Batch:
+		for _, part := range c.Commands {
+			into = appendTouched(into, part)
+		}
+	case *command.Register:
+		into = append(into, RowRef{Node: c.Node.Name})
+		if c.Instance != nil {
+			into = append(into, RowRef{Node: c.Node.Name, ServiceID: c.Instance.ID})
+		}
+		for _, k := range c.Checks {
+			into = append(into, RowRef{Node: c.Node.Name, CheckID: k.ID})
+		}
+	case *command.Deregister:
+		gone := RowRef{Node: c.Node, ServiceID: c.ServiceID}
+		if c.ServiceID == "" {
+			gone.CheckID = c.CheckID
+		}
+		into = append(into, gone)
+	case *command.Observe:
+		into = append(into, RowRef{Node: c.Node, CheckID: c.CheckID})
+	case *command.SetStatus:
+		into = append(into, RowRef{Node: c.Node, CheckID: c.CheckID})
+	}
+	return into
+}
+
+// An older follower stops at a command or row that it does not know. So each follower states its [catalog.Level], and
+// receives changes and rows without the later additions, at the same indexes.
+
+// storesLevel1 reports whether registrations keep named ports and mesh settings, and may create a node without an
+// address.
+func (t *tx) storesLevel1() bool { return t.level >= 1 || t.follower }
+
+// stored returns a registration without the parts that the current level dropped.
+func (t *tx) stored(c *command.Register) *command.Register {
+	if t.storesLevel1() || c.Instance == nil {
+		return c
+	}
+	plain := *c
+	plain.Instance = withoutLevel1(c.Instance)
+	return &plain
+}
+
+// needsLevel1 reports whether a command may have a different result at level 0.
+func needsLevel1(cmd command.Command) bool {
+	c, is := cmd.(*command.Register)
+	return is && (c.Node.Address == "" || c.Instance != nil && (len(c.Instance.Ports) > 0 || c.Instance.Mesh != nil))
+}
+
+// WithLevel adapts a change for a follower of release dd41eac that has a lineage. That release applies changes at level
+// 0 by default, and forgets the level when it restarts or loads rows. So each change that needs level 1 starts with a
+// [command.SetLevel].
+func (c *Change) WithLevel(lineage catalog.Lineage) (*Change, error) {
+	if !c.level1 {
+		return c, nil
+	}
+	cmd, err := c.decoded()
+	if err != nil {
+		return nil, err
+	}
+	parts := []command.Command{cmd}
+	if b, is := cmd.(*command.Batch); is {
+		parts = b.Commands
+	}
+	return newChange(c.Index, append([]command.Command{&command.SetLevel{Level: 1, Lineage: lineage}}, parts...)), nil
+}
+
+// feedLevel returns the lowest follower level that understands a command.
+func feedLevel(c command.Command) int {
+	switch c.(type) {
+	case *command.ChangeACL:
+		return catalog.LevelACL
+	case *command.ChangeRecords, *command.DropRecords:
+		return catalog.LevelDNS
+	}
+	return 0
+}
+
+// resourcePrefixByLevel holds the prefix of the resources that each level adds to the feed.
+var resourcePrefixByLevel = [catalog.Level + 1]string{catalog.LevelACL: aclPrefix, catalog.LevelDNS: recordsPrefix}
+
+// resourceByLevel holds the resource that changes with any row that a level adds to the feed.
+var resourceByLevel = [catalog.Level + 1]string{catalog.LevelACL: resACL, catalog.LevelDNS: resRecords}
+
+// ChangedIndex returns the index of the last change to the rows that a level adds to the feed, or 0. Followers of
+// release dd41eac compare it with their own, to detect a copy that an older release made without these rows.
+func (s *Snapshot) ChangedIndex(level int) uint64 {
+	if resourceByLevel[level] == "" {
+		return 0
+	}
+	return s.versionIndex(resourceByLevel[level])
+}
+
+// ForLevel returns the changes as a follower of the given level receives them.
+func ForLevel(steps []*Change, level int) []*Change {
+	kept := make([]*Change, 0, len(steps))
+	for _, c := range steps {
+		if level < len(c.without) && c.level > level {
+			c = c.without[level]
+		}
+		if c != nil {
+			kept = append(kept, c)
+		}
+	}
+	return kept
+}
+
+// split stores what remains of a change for each level that does not understand all of it.
+func (c *Change) split(done []command.Command) {
+	for _, command := range done {
+		c.level = max(c.level, feedLevel(command))
+	}
+	for level := range c.level {
+		c.without[level] = newChange(c.Index, slices.DeleteFunc(slices.Clone(done), func(c command.Command) bool { return feedLevel(c) > level }))
+	}
+}
+
+// RowsForLevel is [ChangeLog.Rows] for a follower of the given level. All levels share one stream while the higher ones
+// have no rows.
+func (c *ChangeLog) RowsForLevel(level int) *RowStream {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for level = min(level, catalog.Level); level > 0 && c.head.ChangedIndex(level) == 0; {
+		level--
+	}
+	return c.share(level)
+}
+
+// persistDiscovery is [Snapshot.PersistDiscovery] for a follower of the given level.
+func (s *Snapshot) persistDiscovery(w io.Writer, level int) error {
+	return s.persist(w, func(p *persister) {
+		s.persistRegistered(p)
+		persistRows(p, &s.queries, recordPreparedQuery, func(q *catalog.PreparedQuery) any { return q.Redact() })
+		if level >= catalog.LevelACL {
+			s.persistACL(p, false)
+		}
+		if level >= catalog.LevelDNS {
+			persistRows[dynamic.Record](p, &s.records, recordDNSRecord, nil)
+		}
+		for v := range s.versions.rows(byID, nil) {
+			if audienceOf(v.Resource) <= audience(level) {
+				p.fields(recordVersion, func(w *rowjson.Writer) { writeVersion(w, v) })
+			}
+		}
+	})
+}
+
+// withoutLevel1 returns a copy of an instance without the fields that level 0 drops.
+func withoutLevel1(i *catalog.Instance) *catalog.Instance {
+	old := *i
+	old.Ports, old.Mesh = nil, nil
+	return &old
+}

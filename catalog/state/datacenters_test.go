@@ -1,0 +1,107 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+)
+
+// said is what a state has of datacenters, in words.
+func said(d *catalog.Datacenters) string {
+	if d == nil {
+		return "never set"
+	}
+	var out []string
+	for _, k := range d.Known {
+		out = append(out, k.Name)
+	}
+	for _, s := range d.Stopped {
+		out = append(out, "-"+s.Datacenter+" "+s.Reason)
+	}
+	return strings.Join(out, ", ")
+}
+
+func TestDatacenters(t *testing.T) {
+	know := func(index uint64, names ...string) *command.SetDatacenters {
+		c := &command.SetDatacenters{Index: index}
+		for i, n := range names {
+			c.Known = append(c.Known, catalog.Datacenter{Name: n, Servers: []string{"s1." + n}, RTT: time.Duration(i+1) * time.Millisecond, Lineage: catalog.Lineage{byte(i)}})
+		}
+		return c
+	}
+	many := make([]string, catalog.MaxDatacenters+1)
+	for i := range many {
+		many[i] = fmt.Sprint("dc", i)
+	}
+	s := New()
+	for i, tt := range []struct {
+		command command.Command
+		ok      bool
+		fails   catalog.Code
+		want    string
+	}{
+		{&command.SetFailover{Datacenter: "us", Stopped: true}, false, catalog.Unavailable, "never set"},
+		{know(7, "us"), false, "", "never set"},
+		{know(0, "us", "ap"), true, "", "us, ap"},
+		{know(0, "ap"), false, "", "us, ap"},
+		{&command.SetFailover{Datacenter: "US", Stopped: true, Reason: "new disks"}, true, "", "us, ap, -us new disks"},
+		{&command.SetFailover{Datacenter: "us", Stopped: true, Reason: "more disks"}, true, "", "us, ap, -us more disks"},
+		{&command.SetFailover{Datacenter: "home", Stopped: true}, true, "", "us, ap, -us more disks, -home "},
+		{&command.SetFailover{Datacenter: "a.b"}, false, catalog.Invalid, "us, ap, -us more disks, -home "},
+		{&command.SetFailover{Datacenter: "us", Stopped: true, Reason: "a\nb"}, false, catalog.Invalid, "us, ap, -us more disks, -home "},
+		{know(7, "ap", "us"), true, "", "ap, us, -us more disks, -home "},
+		{know(10, many...), false, catalog.TooLarge, "ap, us, -us more disks, -home "},
+		{know(10, "ap"), true, "", "ap, -home "},
+		{&command.SetFailover{Datacenter: "home"}, true, "", "ap"},
+		{know(13), true, "", ""},
+	} {
+		_, before := s.Snapshot().Datacenters()
+		res, err := s.Apply(uint64(i+1), tt.command)
+		now, mark := s.Snapshot().Datacenters()
+		if res.OK != tt.ok || catalog.CodeOf(err) != tt.fails || said(now) != tt.want {
+			t.Errorf("%d: %+v: %v %v, %q, want %q", i+1, tt.command, res.OK, err, said(now), tt.want)
+		}
+		told := false
+		select {
+		case <-before.Changed:
+			told = true
+		default:
+		}
+		if told != tt.ok || tt.ok && mark.Index != uint64(i+1) {
+			t.Errorf("%d: woken %v, index %d", i+1, told, mark.Index)
+		}
+		copied := New()
+		if err := copied.Restore(bytes.NewReader(persistedBytes(t, s))); err != nil {
+			t.Fatal(err)
+		}
+		if again, _ := copied.Snapshot().Datacenters(); said(again) != said(now) || !slices.EqualFunc(knownOf(again), knownOf(now), func(a, b catalog.Datacenter) bool { return fmt.Sprint(a) == fmt.Sprint(b) }) {
+			t.Errorf("%d: restored as %+v", i+1, again)
+		}
+	}
+}
+
+func knownOf(d *catalog.Datacenters) []catalog.Datacenter {
+	if d == nil {
+		return nil
+	}
+	return d.Known
+}
+
+// TestDatacentersAreNotInTheFeed: followers of older versions could not read the row.
+func TestDatacentersAreNotInTheFeed(t *testing.T) {
+	s := New()
+	apply(t, s, &command.SetDatacenters{Known: []catalog.Datacenter{{Name: "elsewhere"}}})
+	var rows bytes.Buffer
+	if err := s.Snapshot().PersistDiscovery(&rows); err != nil {
+		t.Fatal(err)
+	}
+	if steps, _, _ := s.Changes().Since(0); bytes.Contains(rows.Bytes(), []byte("elsewhere")) || len(steps) > 0 {
+		t.Errorf("%d steps, rows %q", len(steps), rows.Bytes())
+	}
+}

@@ -1,0 +1,217 @@
+package state
+
+import (
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/command"
+)
+
+func applyAdvanceTransitions(t *tx, c *command.AdvanceTransitions) (command.Result, error) {
+	for _, of := range c.Turns {
+		old := t.transition(of.Node, of.ID)
+		switch {
+		case old == nil || old.Index != of.Index:
+		case old.Fell:
+			if !t.failurePinned(old) {
+				t.removeTransition(old)
+			}
+		case of.Step >= catalog.RampSteps:
+			t.removeTransition(old)
+		case of.Step > old.Step:
+			next := *old
+			next.Step = of.Step
+			put(t, &t.transitions, &next)
+		}
+	}
+	return command.Result{OK: true}, nil
+}
+
+func applyLiftBrake(t *tx, c *command.LiftBrake) (command.Result, error) {
+	old := t.brake(c.Service)
+	if old == nil {
+		return command.Result{}, catalog.Errorf(catalog.NotFound, "service %.80q has no active brake", c.Service)
+	}
+	if !old.Lifted {
+		next := *old
+		next.Lifted = true
+		put(t, &t.brakes, &next)
+		t.touch(resBrakes)
+	}
+	return command.Result{OK: true}, nil
+}
+
+// guardCheck updates the guards of the instances that a changed check covers. The check's row is already written. was
+// is nil for a new check, and is is nil for a removed one.
+func (t *tx) guardCheck(was, is *catalog.Check) {
+	k := is
+	if k == nil {
+		k = was
+	} else if was != nil && was.Status == is.Status {
+		return
+	}
+	if k.ServiceID != "" {
+		if i := t.instance(k.Node, k.ServiceID); i != nil {
+			t.guardInstance(i, was, is)
+		}
+		return
+	}
+	for i := range t.instances.rows(byID, instancesOn(k.Node)) {
+		t.guardInstance(i, was, is)
+	}
+}
+
+// guardInstance is guardCheck for one instance.
+func (t *tx) guardInstance(i *catalog.Instance, was, is *catalog.Check) {
+	if i.Guard == nil {
+		return
+	}
+	s := &Snapshot{tables: t.tables}
+	checks := slices.Concat(s.ChecksOfInstance(i.Node, ""), s.ChecksOfInstance(i.Node, i.ID))
+	to := catalog.Worst(checks)
+	if is != nil {
+		checks = slices.DeleteFunc(checks, func(c *catalog.Check) bool { return c.ID == is.ID })
+	}
+	if was != nil {
+		checks = append(checks, was)
+	}
+	if from := catalog.Worst(checks); from != to {
+		// A new check that has not passed yet does not count as a failure.
+		t.recordTransition(i, from, to, was == nil)
+	}
+}
+
+// recordTransition records a change of an instance's health. newCheck means that a new check caused it.
+func (t *tx) recordTransition(i *catalog.Instance, from, to catalog.Status, newCheck bool) {
+	old := t.transition(i.Node, i.ID)
+	switch {
+	case from.Healthy() && to == catalog.Critical && !newCheck && i.Guard.TracksFailures():
+		put(t, &t.transitions, &catalog.HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index, Fell: true})
+		t.maybeEngageBrake(i)
+		return
+	case from.Healthy() == to.Healthy() && to != catalog.Maintenance:
+		return
+	case to.Healthy() && i.Guard.SlowStart > 0 && !(old != nil && old.Fell && t.braked(i.Name)):
+		// An instance that a brake kept in the answers never lost its traffic, so it needs no slow start.
+		put(t, &t.transitions, &catalog.HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index})
+	case old != nil:
+		remove(t, &t.transitions, old)
+	}
+	t.maybeReleaseBrake(i.Name)
+}
+
+// maybeEngageBrake brakes a service if too many of its instances have failed. i is the latest to fail.
+func (t *tx) maybeEngageBrake(i *catalog.Instance) {
+	percent := i.Guard.BrakePercent
+	if percent <= 0 || t.brake(i.Name) != nil {
+		return
+	}
+	failed := t.countFailed(i.Name)
+	if failed < 2 {
+		return
+	}
+	enough := 100*failed/percent + 1 // with this many instances, the failures stay within percent
+	if of := failed + t.countHealthy(i.Name, enough-failed); 100*failed > percent*of {
+		put(t, &t.brakes, &catalog.Brake{Service: i.Name, Index: t.index, Percent: percent, Failed: failed, Of: of})
+		t.touch(resBrakes)
+	}
+}
+
+// maybeReleaseBrake releases a service's brake once the failed share is down to half the threshold. The gap keeps the
+// brake from flapping.
+func (t *tx) maybeReleaseBrake(service string) {
+	b := t.brake(service)
+	if b == nil {
+		return
+	}
+	failed, percent := t.countFailed(service), max(b.Percent, 1)
+	enough := 200*failed/percent + 1
+	if failed == 0 || 200*failed <= percent*(failed+t.countHealthy(service, enough-failed)) {
+		remove(t, &t.brakes, b)
+		t.touch(resBrakes)
+	}
+}
+
+func (t *tx) removeTransition(old *catalog.HealthTransition) {
+	remove(t, &t.transitions, old)
+	t.maybeReleaseBrake(old.Service)
+}
+
+// removeTransitionOf removes the transition of an instance that is removed or gets another guard.
+func (t *tx) removeTransitionOf(i *catalog.Instance) {
+	if old := t.transition(i.Node, i.ID); old != nil {
+		t.removeTransition(old)
+	}
+}
+
+// countFailed counts the instances of a service that failed recently.
+func (t *tables) countFailed(service string) int {
+	n := 0
+	for transition := range t.transitions.rows(transitionsByService, transitionsOf(service)) {
+		if transition.Fell {
+			n++
+		}
+	}
+	return n
+}
+
+// countHealthy counts the healthy instances of a service, and stops at limit.
+func (t *tables) countHealthy(service string, limit int) int {
+	n := 0
+	s := &Snapshot{tables: t}
+	onNode := map[string]bool{}
+	for i := range t.instances.rows(instancesByService, instancesOf(service)) {
+		if n >= limit {
+			break
+		}
+		node, known := onNode[i.Node]
+		if !known {
+			node = catalog.Worst(s.ChecksOfInstance(i.Node, "")).Healthy()
+			onNode[i.Node] = node
+		}
+		if node && catalog.Worst(s.ChecksOfInstance(i.Node, i.ID)).Healthy() {
+			n++
+		}
+	}
+	return n
+}
+
+// braked reports whether a service has a brake that no operator has lifted.
+func (t *tables) braked(service string) bool {
+	b := t.brake(service)
+	return b != nil && !b.Lifted
+}
+
+// failurePinned reports whether a failure must be kept, because DNS answers still depend on it.
+func (t *tables) failurePinned(failure *catalog.HealthTransition) bool {
+	if t.braked(failure.Service) {
+		return true
+	}
+	i := t.instance(failure.Node, failure.ID)
+	return i != nil && i.Guard != nil && i.Guard.WhenAllCritical == catalog.AnswerLastPassing && t.countHealthy(failure.Service, 1) == 0
+}
+
+// Transition returns an instance's health transition, or nil.
+func (s *Snapshot) Turn(node, id string) *catalog.HealthTransition {
+	return ifVisible(s, s.transition(node, id))
+}
+
+// Transitions returns all health transitions, sorted by node and ID. The channel closes when a transition or brake
+// changes.
+func (s *Snapshot) Turns() ([]*catalog.HealthTransition, <-chan struct{}) {
+	return visible(s, collect(s.transitions.rows(byID, nil))), s.watch(watchAnyGuard())
+}
+
+// FailurePinned reports whether a failure must be kept, because DNS answers still depend on it.
+func (s *Snapshot) Held(failure *catalog.HealthTransition) bool { return s.failurePinned(failure) }
+
+// Brakes returns all brakes, sorted by service.
+func (s *Snapshot) Brakes() ([]*catalog.Brake, QueryIndex) {
+	return visible(s, collect(s.brakes.rows(byID, nil))), s.queryIndex(resBrakes)
+}
+
+// WatchBrake returns a service's brake, or nil. The channel closes when the brake or a transition of the service
+// changes.
+func (s *Snapshot) WatchBrake(service string) (*catalog.Brake, <-chan struct{}) {
+	return ifVisible(s, s.brake(service)), s.watch(watchGuards(service))
+}

@@ -1,0 +1,129 @@
+package state
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/command"
+)
+
+func applySetLevel(t *tx, c *command.SetLevel) (command.Result, error) {
+	if c.Level <= t.level {
+		return command.Result{}, nil
+	}
+	if t.level == 0 {
+		t.mixTag = t.computeMixTag()
+	}
+	t.level, t.lineage = c.Level, c.Lineage
+	if t.zone == nil && t.level >= catalog.LevelDNS {
+		t.setZone(&catalog.Zone{})
+	}
+	t.notify(watchHistory())
+	return command.Result{OK: true}, nil
+}
+
+// levelRecord is the persisted form of a server's history.
+type levelRecord struct {
+	Level   int
+	MixTag  uint64           `json:"Digest"`
+	Origins []catalog.Origin `json:",omitempty"`
+}
+
+// computeMixTag hashes the rows as release dd41eac does.
+func (t *tables) computeMixTag() uint64 {
+	h := fnv.New64a()
+	add := func(index uint64, names ...string) {
+		h.Write(binary.BigEndian.AppendUint64(nil, index))
+		for _, n := range names {
+			h.Write(append([]byte(n), 0))
+		}
+	}
+	h.Write(t.lineage[:])
+	for r := range t.nodes.rows(byID, nil) {
+		add(r.ModifyIndex, r.Name)
+	}
+	for r := range t.instances.rows(byID, nil) {
+		add(r.ModifyIndex, r.Node, r.ID)
+	}
+	for r := range t.checks.rows(byID, nil) {
+		add(r.ModifyIndex, r.Node, r.ID)
+	}
+	for r := range t.keys.rows(byID, nil) {
+		add(r.ModifyIndex, r.Key)
+	}
+	return h.Sum64()
+}
+
+// MixTag returns a hash of the rows at the time the cluster reached level 1, or 0 before that. Agents of release
+// dd41eac treat a server that gossips a different tag as having different data, so it must be computed as they do.
+// Later releases compare a [Digest].
+func (s *Snapshot) MixTag() uint64 { return s.mixTag }
+
+// Level returns the version of the rules in effect; see [catalog.Level].
+func (s *Snapshot) Level() int { return s.level }
+
+func applySetLineage(t *tx, c *command.SetLineage) (command.Result, error) {
+	switch {
+	case c.Lineage == catalog.Lineage{}:
+		return command.Result{}, catalog.Errorf(catalog.Invalid, "lineage is missing")
+	case t.lineage != catalog.Lineage{}:
+		return command.Result{}, nil
+	}
+	t.lineage = c.Lineage
+	return command.Result{OK: true}, nil
+}
+
+// Lineage returns the state's lineage, or zero if none is set.
+func (s *Snapshot) Lineage() catalog.Lineage { return s.lineage }
+
+// branchLineage derives the lineage of a history that branches from l at index. The result is never zero, even if l is.
+func branchLineage(l catalog.Lineage, index uint64) catalog.Lineage {
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(l[:], index))
+	return catalog.Lineage(sum[:len(l)])
+}
+
+// History returns the history of the state.
+func (s *Snapshot) History() catalog.History { return s.tables.history() }
+
+// HistoryChanged returns a channel that closes when the history may have changed.
+func (s *Snapshot) HistoryChanged() <-chan struct{} { return s.watch(watchHistory()) }
+
+func (t *tables) history() catalog.History {
+	return catalog.History{Level: t.level, Lineage: t.lineage, Origins: t.origins}
+}
+
+func (t *tables) setHistory(h catalog.History) {
+	t.level, t.lineage, t.origins = h.Level, h.Lineage, h.Origins
+}
+
+// RestoreAs is like [State.RestoreAt], but sets the given history. If its newest origin has index 0, the history
+// branches at index.
+func (s *State) RestoreAs(r io.Reader, index uint64, h catalog.History) error {
+	h.Origins = slices.Clone(h.Origins)
+	if n := len(h.Origins); n > 0 && h.Origins[n-1].Index == 0 {
+		h.Origins[n-1].Index = index
+	}
+	return s.restoreAt(r, index, func(t *tables) { t.setHistory(h) })
+}
+
+// Continue starts a new history from the current rows at a higher index. All query indexes rise to it.
+func (s *State) Continue(index uint64, h catalog.History) error {
+	if index < s.Applied() {
+		return fmt.Errorf("continue history: index %d is below %d", index, s.Applied())
+	}
+	t := s.begin()
+	t.versions = newTables().versions
+	for v := range s.Snapshot().versions.rows(byID, nil) {
+		t.versions.put(t.batch, &version{v.Resource, v.Index})
+	}
+	t.raiseIndexes(index)
+	t.setHistory(h)
+	t.resetZoneIndex(index)
+	s.replace(t.tables, index, func() { s.watches.notifyAll(t.batch) })
+	return nil
+}

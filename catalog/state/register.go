@@ -1,0 +1,290 @@
+package state
+
+import (
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/command"
+)
+
+func applyRegister(t *tx, c *command.Register) (command.Result, error) {
+	node, renamed, err := planRegister(c, t)
+	if err != nil {
+		return command.Result{}, err
+	}
+	if renamed != nil {
+		t.renameNode(renamed, node)
+	}
+	if node != nil {
+		t.putNode(node)
+	}
+	// Rows use the node's name as it was first registered, and share its memory.
+	name := t.node(c.Node.Name).Name
+	if c.Instance != nil {
+		i := *c.Instance
+		i.Node = name
+		t.putInstance(&i)
+	}
+	for _, check := range c.Checks {
+		k := *check
+		k.Node = name
+		t.registerCheck(&k, c.Own)
+	}
+	return command.Result{OK: true}, nil
+}
+
+// planRegister validates a registration without writing. It returns the node row to write and the same node's row under
+// a former name. Either may be nil.
+func planRegister(c *command.Register, t *tx) (node, renamed *catalog.Node, err error) {
+	if c.Node.Name == "" || catalog.HasControl(c.Node.Name) {
+		return nil, nil, catalog.Errorf(catalog.Invalid, "node name %q is missing or has a control character", c.Node.Name)
+	}
+	old := t.node(c.Node.Name)
+	if !c.SkipNodeUpdate || old == nil {
+		if c.Node.Address == "" && (!c.SkipNodeUpdate || !t.storesLevel1()) {
+			return nil, nil, catalog.Errorf(catalog.Invalid, "node %q: address is missing", c.Node.Name)
+		}
+		n := c.Node
+		if old != nil && old.ID != "" {
+			if n.ID == "" {
+				n.ID = old.ID
+			} else if catalog.Fold(n.ID) != catalog.Fold(old.ID) {
+				return nil, nil, catalog.Errorf(catalog.Conflict, "node name %q belongs to node id %s; deregister that node or choose another name", old.Name, old.ID)
+			}
+		}
+		if n.ID != "" {
+			if other := t.nodeByUUID(n.ID); other != nil && !catalog.EqualFold(other.Name, n.Name) {
+				renamed = other
+			}
+		}
+		node = &n
+	}
+	if i := c.Instance; i != nil && (i.ID == "" || i.Name == "" || catalog.HasControl(i.ID) || catalog.HasControl(i.Name)) {
+		return nil, nil, catalog.Errorf(catalog.Invalid, "node %q: a service needs an id and a name without control characters", c.Node.Name)
+	}
+	for _, check := range c.Checks {
+		if err := validateCheck(c, t, check); err != nil {
+			return nil, nil, err
+		}
+	}
+	return node, renamed, nil
+}
+
+// validateCheck rejects a malformed check, and one whose instance is neither stored nor part of the command.
+func validateCheck(c *command.Register, t *tx, check *catalog.Check) error {
+	switch {
+	case check.ID == "" || catalog.HasControl(check.ID):
+		return catalog.Errorf(catalog.Invalid, "check id %q is missing or has a control character", check.ID)
+	case !check.Status.Valid():
+		return catalog.Errorf(catalog.Invalid, "check %q: status %q is not one of passing, warning, critical", check.ID, check.Status)
+	case check.ServiceID == "", c.Instance != nil && c.Instance.ID == check.ServiceID:
+		return nil
+	case t.instance(c.Node.Name, check.ServiceID) == nil:
+		return catalog.Errorf(catalog.NotFound, "check %q: node %q has no service with id %q", check.ID, c.Node.Name, check.ServiceID)
+	}
+	return nil
+}
+
+func (t *tx) putNode(n *catalog.Node) {
+	old := t.node(n.Name)
+	n.CreateIndex, n.ModifyIndex = t.index, t.index
+	if old != nil {
+		n.Name = old.Name
+		if n.SameAs(old) {
+			return
+		}
+		n.CreateIndex = old.CreateIndex
+	}
+	put(t, &t.nodes, n)
+	t.touch(resNodes)
+	t.touchNode(n.Name)
+	t.observingChanged(old, n)
+}
+
+func (t *tx) putInstance(i *catalog.Instance) {
+	if !t.storesLevel1() {
+		i = withoutLevel1(i)
+	}
+	old := t.instance(i.Node, i.ID)
+	i.CreateIndex, i.ModifyIndex = t.index, t.index
+	if old != nil {
+		if i.SameAs(old) {
+			return
+		}
+		i.CreateIndex = old.CreateIndex
+		if !catalog.EqualFold(old.Name, i.Name) || !old.Guard.Equal(i.Guard) {
+			t.removeTransitionOf(old)
+		}
+	}
+	put(t, &t.instances, i)
+	t.touch(resNode(i.Node), resService(i.Name))
+	if old == nil || old.Name != i.Name || !slices.Equal(old.Tags, i.Tags) {
+		t.touch(resServiceList)
+		t.refreshChecks(i)
+	}
+	if old != nil && !catalog.EqualFold(old.Name, i.Name) {
+		t.instanceLeftService(old.Name)
+	}
+}
+
+// refreshChecks updates the service name and tags that an instance's checks repeat.
+func (t *tx) refreshChecks(i *catalog.Instance) {
+	for _, c := range slices.Collect(t.checks.rows(checksByOwner, checksOf(i.Node, i.ID))) {
+		k := *c
+		t.putCheck(&k)
+	}
+}
+
+// instanceLeftService records that a service lost an instance.
+func (t *tx) instanceLeftService(name string) {
+	for range t.instances.rows(instancesByService, instancesOf(name)) {
+		t.touch(resService(name))
+		return
+	}
+	t.dropResource(resService(name), resServiceGone)
+}
+
+func (t *tx) putCheck(c *catalog.Check) {
+	if i := t.instance(c.Node, c.ServiceID); i != nil {
+		c.ServiceID, c.ServiceName, c.ServiceTags = i.ID, i.Name, i.Tags // shares their memory
+	} else {
+		c.ServiceID, c.ServiceName, c.ServiceTags = "", "", nil
+	}
+	old := t.check(c.Node, c.ID)
+	c.CreateIndex, c.ModifyIndex = t.index, t.index
+	if old != nil {
+		if c.SameAs(old) {
+			return
+		}
+		c.CreateIndex = old.CreateIndex
+	}
+	t.setDefinition(old, c)
+	put(t, &t.checks, c)
+	t.touchCheck(c)
+	if old != nil && old.ServiceID != c.ServiceID {
+		t.touchCheck(old)
+		t.guardCheck(old, nil)
+		t.guardCheck(nil, c)
+	} else {
+		t.guardCheck(old, c)
+	}
+	t.healthChanged(old, c) // last, because it may change other checks
+	t.endSessionsOfFailed(c)
+}
+
+// touchCheck records that a check changed or was removed.
+func (t *tx) touchCheck(c *catalog.Check) {
+	t.touch(resChecks)
+	if c.ServiceID == "" {
+		t.touchNode(c.Node)
+		return
+	}
+	t.touch(resNode(c.Node), resService(c.ServiceName))
+}
+
+func applySetStatus(t *tx, c *command.SetStatus) (command.Result, error) {
+	if !c.Status.Valid() {
+		return command.Result{}, catalog.Errorf(catalog.Invalid, "check %q: status %q is not one of passing, warning, critical", c.CheckID, c.Status)
+	}
+	old := t.check(c.Node, c.CheckID)
+	if old == nil {
+		return command.Result{}, catalog.Errorf(catalog.NotFound, "node %q has no check with id %q", c.Node, c.CheckID)
+	}
+	k := *old
+	k.Status, k.Output = c.Status, c.Output
+	t.putCheck(&k)
+	return command.Result{OK: true}, nil
+}
+
+func applyBatch(t *tx, c *command.Batch) (command.Result, error) {
+	res := command.Result{OK: true, Batch: make([]command.Outcome, len(c.Commands))}
+	for i, sub := range c.Commands {
+		r, err := t.run(sub)
+		res.Batch[i] = command.Outcome{OK: r.OK, Err: err}
+	}
+	return res, nil
+}
+
+// renameNode moves a node's rows and sessions to the new name and removes the old node. A renamed host therefore stays
+// in the answers, like a restarted one. Before level 1 the rows are deleted, and the node's agent registers them again.
+func (t *tx) renameNode(old, now *catalog.Node) {
+	var rows []*command.Register
+	if t.level >= 1 {
+		rows = t.registrations(old.Name, now)
+		t.moveSessions(old.Name, now.Name)
+	}
+	t.removeNode(old)
+	t.feed = append(t.feed, &command.Deregister{Node: old.Name}) // readers of the change log cannot derive the old name
+	for _, r := range rows {
+		_, _ = t.run(r) // cannot fail: the state has accepted these rows before
+	}
+}
+
+// registrations returns commands that register a node's instances and checks on another node.
+func (t *tx) registrations(name string, on *catalog.Node) []*command.Register {
+	all := []*command.Register{{Node: *on, Checks: slices.Collect(t.checks.rows(checksByOwner, checksOf(name, "")))}}
+	for i := range t.instances.rows(byID, instancesOn(name)) {
+		all = append(all, &command.Register{Node: *on, Instance: i, Checks: slices.Collect(t.checks.rows(checksByOwner, checksOf(name, i.ID)))})
+	}
+	return all
+}
+
+func (t *tx) moveSessions(from, to string) {
+	for _, s := range slices.Collect(t.sessions.rows(sessionsByNode, sessionsOn(from))) {
+		moved := *s
+		moved.Node, moved.ModifyIndex = to, t.index
+		put(t, &t.sessions, &moved)
+		t.touch(resSessions, resSession(s.ID), resSessionsOn(to))
+		t.dropResource(resSessionsOn(from), resSessionGone)
+	}
+}
+
+func applyDeregister(t *tx, c *command.Deregister) (command.Result, error) {
+	switch {
+	case c.Node == "":
+		return command.Result{}, catalog.Errorf(catalog.Invalid, "node name is missing")
+	case c.ServiceID != "":
+		if i := t.instance(c.Node, c.ServiceID); i != nil {
+			t.removeInstance(i)
+		}
+	case c.CheckID != "":
+		if k := t.check(c.Node, c.CheckID); k != nil {
+			t.removeCheck(k)
+			t.touchCheck(k)
+			t.guardCheck(k, nil)
+		}
+	default:
+		if n := t.node(c.Node); n != nil {
+			t.removeNode(n)
+		}
+	}
+	return command.Result{OK: true}, nil
+}
+
+func (t *tx) removeInstance(i *catalog.Instance) {
+	for _, k := range slices.Collect(t.checks.rows(checksByOwner, checksOf(i.Node, i.ID))) {
+		t.removeCheck(k)
+		t.touch(resChecks)
+	}
+	remove(t, &t.instances, i)
+	t.removeTransitionOf(i)
+	t.touch(resNode(i.Node), resServiceList)
+	t.instanceLeftService(i.Name)
+}
+
+func (t *tx) removeNode(n *catalog.Node) {
+	t.endSessionsOn(n.Name)
+	for _, i := range slices.Collect(t.instances.rows(byID, instancesOn(n.Name))) {
+		t.removeInstance(i)
+	}
+	for _, k := range slices.Collect(t.checks.rows(byID, checksOn(n.Name))) {
+		remove(t, &t.checks, k)
+		t.removeObservationsOf(k)
+		t.touch(resChecks)
+	}
+	t.removeCoordinate(n.Name)
+	remove(t, &t.nodes, n)
+	t.observingChanged(n, nil)
+	t.touch(resNodes)
+	t.dropResource(resNode(n.Name), resNodeGone)
+}

@@ -1,0 +1,326 @@
+package state
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"muster/catalog"
+)
+
+// Snapshot is a consistent read-only view of a State. It is safe for concurrent use. The rows that it returns must not
+// be modified.
+type Snapshot struct {
+	*tables
+	// Index is the raft index of the rows. During a commit it may lag behind them.
+	Index      uint64
+	generation Generation
+	reader     *reader // nil: no ACL filtering
+}
+
+// QueryIndex says when a query's result last changed, and when to query again.
+type QueryIndex struct {
+	// Index is the raft index of the last change, at least 1. It never falls, even when rows are deleted.
+	Index uint64
+	// Changed closes when the result may have changed. It may close early, so a blocking query compares Index again and
+	// keeps waiting if it has not risen.
+	Changed <-chan struct{}
+}
+
+// queryIndex returns a resource's query index. If the resource does not exist, it uses the first fallback that does.
+func (s *Snapshot) queryIndex(resource string, fallback ...string) QueryIndex {
+	v := s.version(resource)
+	for _, f := range fallback {
+		if v == nil {
+			v = s.version(f)
+		}
+	}
+	m := QueryIndex{Index: 1, Changed: s.watch(watchResource(resource))}
+	if v != nil {
+		m.Index = max(m.Index, v.Index)
+	}
+	return m
+}
+
+// ServiceIndex returns the query index of a service: its instances, their checks, their nodes and those nodes' checks.
+func (s *Snapshot) ServiceMark(service string) QueryIndex {
+	return s.queryIndex(resService(service), resServiceGone)
+}
+
+// NodeIndex returns the query index of a node and everything on it.
+func (s *Snapshot) NodeMark(node string) QueryIndex { return s.queryIndex(resNode(node), resNodeGone) }
+
+// Node returns a node by name, ignoring case, or nil.
+func (s *Snapshot) Node(name string) *catalog.Node {
+	return ifVisible(s, s.node(name))
+}
+
+// NodeByID returns the node with a UUID, or nil.
+func (s *Snapshot) NodeByID(id string) *catalog.Node {
+	if id == "" {
+		return nil
+	}
+	return ifVisible(s, s.nodeByUUID(id))
+}
+
+// Nodes returns all nodes, sorted by name.
+func (s *Snapshot) Nodes() ([]*catalog.Node, QueryIndex) {
+	return visible(s, collect(s.nodes.rows(byID, nil))), s.queryIndex(resNodes)
+}
+
+// NodesAt returns the nodes whose address is a, followed by those that have it as lan_ipv4 or lan_ipv6.
+func (s *Snapshot) NodesAt(a netip.Addr) []*catalog.Node { return visible(s, s.allNodesAt(a)) }
+
+func (t *tables) allNodesAt(a netip.Addr) []*catalog.Node {
+	tagged := taggedAt(a, nodeKey(byFamily(a, nodeIPv4, nodeIPv6)))
+	return append(collect(t.nodes.rows(nodesByAddress, nodesAt(a))), collect(t.nodes.rows(byFamily(a, nodesByIPv4, nodesByIPv6), tagged))...)
+}
+
+// InstancesAt is like NodesAt for instances with their own address.
+func (s *Snapshot) InstancesAt(a netip.Addr) []*catalog.Instance {
+	tagged := taggedAt(a, instanceKey(byFamily(a, instanceIPv4, instanceIPv6)))
+	all := collect(s.instances.rows(instancesByAddress, instancesAt(a)))
+	return visible(s, append(all, collect(s.instances.rows(byFamily(a, instancesByIPv4, instancesByIPv6), tagged))...))
+}
+
+// Instance returns one instance on a node, or nil.
+func (s *Snapshot) Instance(node, id string) *catalog.Instance {
+	return ifVisible(s, s.instance(node, id))
+}
+
+// InstancesOn returns a node's instances, sorted by ID.
+func (s *Snapshot) InstancesOn(node string) []*catalog.Instance {
+	return visible(s, collect(s.instances.rows(byID, instancesOn(node))))
+}
+
+// InstancesOf returns a service's instances, sorted by node and ID.
+func (s *Snapshot) InstancesOf(service string) []*catalog.Instance {
+	return visible(s, collect(s.instances.rows(instancesByService, instancesOf(service))))
+}
+
+// Instances yields every instance, sorted by node and ID.
+func (s *Snapshot) Instances(yield func(*catalog.Instance) bool) {
+	if s.reader == nil {
+		s.instances.rows(byID, nil)(yield)
+		return
+	}
+	for i := range s.instances.rows(byID, nil) {
+		if !hidden(s, i) && !yield(i) {
+			return
+		}
+	}
+}
+
+// HasService reports whether a service has any instance.
+func (s *Snapshot) HasService(service string) bool {
+	i := s.instances.packed.first(instancesByService, instancesOf(service))
+	return i != nil && !s.hidesService(i.Key(instanceName))
+}
+
+// Services maps each service name to the sorted tags of all its instances. Names that differ only in case are separate
+// entries.
+func (s *Snapshot) Services() (map[string][]string, QueryIndex) {
+	out := map[string][]string{}
+	tags := tagSets{}
+	for i := range s.instances.packed.all() {
+		if name := i.Key(instanceName); !s.hidesService(name) {
+			tags.add(name, tagsOf(i))
+		}
+	}
+	for name, set := range tags {
+		out[name] = set.sorted()
+	}
+	return out, s.queryIndex(resServiceList)
+}
+
+// Check returns one check of a node or of an instance on it, or nil.
+func (s *Snapshot) Check(node, id string) *catalog.Check {
+	return ifVisible(s, s.check(node, id))
+}
+
+// ChecksOn returns all checks on a node, including those of its instances, sorted by ID.
+func (s *Snapshot) ChecksOn(node string) []*catalog.Check {
+	return visible(s, collect(s.checks.rows(byID, checksOn(node))))
+}
+
+// ChecksOfInstance returns an instance's checks. An empty ID gives the node's own checks.
+func (s *Snapshot) ChecksOfInstance(node, id string) []*catalog.Check {
+	return visible(s, collect(s.checks.rows(checksByOwner, checksOf(node, id))))
+}
+
+// ChecksOfService returns the checks of all instances of a service.
+func (s *Snapshot) ChecksOfService(service string) []*catalog.Check {
+	var out []*catalog.Check
+	for i := range s.instances.rows(instancesByService, instancesOf(service)) {
+		out = append(out, s.ChecksOfInstance(i.Node, i.ID)...)
+	}
+	return out
+}
+
+// ChecksIn returns all checks with a status. "any" matches every check.
+func (s *Snapshot) ChecksIn(status catalog.Status) ([]*catalog.Check, QueryIndex) {
+	var out []*catalog.Check
+	for c := range s.checks.rows(byID, nil) {
+		if (status == "any" || c.Status == status) && !hidden(s, c) {
+			out = append(out, c)
+		}
+	}
+	return out, s.queryIndex(resChecks)
+}
+
+// Entries returns a service's instances with their nodes and checks, sorted by node and ID.
+func (s *Snapshot) Entries(service string) []catalog.Entry {
+	var out []catalog.Entry
+	type host struct {
+		node   *catalog.Node
+		checks []*catalog.Check
+	}
+	hosts := map[string]host{}
+	for i := range s.instances.rows(instancesByService, instancesOf(service)) {
+		if hidden(s, i) {
+			continue // a caller that may read the instance may also read its node and checks
+		}
+		on, known := hosts[i.Node]
+		if !known {
+			on = host{s.Node(i.Node), s.ChecksOfInstance(i.Node, "")}
+			hosts[i.Node] = on
+		}
+		checks := make([]*catalog.Check, 0, len(on.checks)+1)
+		checks = append(checks, on.checks...)
+		for c := range s.checks.rows(checksByOwner, checksOf(i.Node, i.ID)) {
+			checks = append(checks, c)
+		}
+		out = append(out, catalog.Entry{Node: on.node, Instance: i, Checks: checks})
+	}
+	return out
+}
+
+func collect[T any](seq func(yield func(*T) bool)) []*T {
+	var out []*T
+	for row := range seq {
+		out = append(out, row)
+	}
+	return out
+}
+
+// versionIndex returns the index of a resource's last change, or 0.
+func (s *Snapshot) versionIndex(resource string) uint64 {
+	if v := s.version(resource); v != nil {
+		return v.Index
+	}
+	return 0
+}
+
+// Counts returns how many rows there are.
+func (s *Snapshot) Counts() catalog.Counts {
+	return catalog.Counts{Nodes: s.nodes.len(), Instances: s.instances.len(), Checks: s.checks.len(), Keys: s.keys.len()}
+}
+
+// RowsIndex returns the query index of all nodes, instances and checks. It scans the instances.
+func (s *Snapshot) RowsMark() QueryIndex {
+	index := max(s.queryIndex(resNodes).Index, s.queryIndex(resChecks).Index, s.InstancesMark().Index)
+	return QueryIndex{Index: index, Changed: s.watch(watchAnyRow())}
+}
+
+// InstancesIndex returns the query index of all instances. It scans them. For names and tags alone use
+// [Snapshot.Services], whose index moves less often.
+func (s *Snapshot) InstancesMark() QueryIndex {
+	m := s.queryIndex(resServiceList) // covers removed instances, which leave no row
+	m.Changed = s.watch(watchAnyInstance())
+	for i := range s.instances.packed.all() {
+		m.Index = max(m.Index, instanceModified(i))
+	}
+	return m
+}
+
+// HasNodeBelow reports whether a node's name ends in "." + suffix, which makes suffix an empty non-terminal in DNS. It
+// scans the nodes.
+func (s *Snapshot) HasNodeBelow(suffix string) bool {
+	for n := range s.nodes.rows(byID, nil) {
+		cut := len(n.Name) - len(suffix)
+		if cut > 0 && n.Name[cut-1] == '.' && catalog.EqualFold(n.Name[cut:], suffix) && !hidden(s, n) {
+			return true
+		}
+	}
+	return false
+}
+
+// ServiceNames returns up to limit service names, sorted and deduplicated ignoring case. It costs one lookup per name,
+// however many instances there are. The query index is that of [Snapshot.Services].
+func (s *Snapshot) ServiceNames(limit int) ([]string, QueryIndex) {
+	var out []string
+	last := "" // sorts before every name
+	for len(out) < limit {
+		i := s.instances.packed.first(instancesByService, instancesPast(last))
+		if i == nil {
+			break
+		}
+		last = i.Key(instanceName)
+		if !s.hidesService(last) {
+			out = append(out, last)
+		}
+	}
+	return out, s.queryIndex(resServiceList)
+}
+
+// EntryOf returns an instance of this snapshot together with its node and checks.
+func (s *Snapshot) EntryOf(i *catalog.Instance) catalog.Entry {
+	checks := append(s.ChecksOfInstance(i.Node, ""), s.ChecksOfInstance(i.Node, i.ID)...)
+	return catalog.Entry{Node: s.Node(i.Node), Instance: i, Checks: checks}
+}
+
+type tagSet map[string]struct{}
+
+func (s tagSet) sorted() []string { return slices.Sorted(maps.Keys(s)) }
+
+// tagSets collects the tags of services by name.
+type tagSets map[string]tagSet
+
+func (s tagSets) add(service string, tags []string) {
+	set := s[service]
+	if set == nil {
+		set = tagSet{}
+		s[service] = set
+	}
+	for _, t := range tags {
+		set[t] = struct{}{}
+	}
+}
+
+// The Watch queries also return a channel that closes when their result may have changed. It may close early but never
+// late: it closes before the [State.Apply] that changed the result returns.
+
+// WatchEntries is [Snapshot.Entries] with a watch channel. For an existing service the channel covers only that
+// service. Otherwise it covers the list of services.
+func (s *Snapshot) WatchEntries(service string) ([]catalog.Entry, <-chan struct{}) {
+	entries := s.Entries(service)
+	if len(entries) == 0 && s.instances.packed.first(instancesByService, instancesOf(service)) == nil {
+		return nil, s.queryIndex(resServiceList).Changed
+	}
+	return entries, s.ServiceMark(service).Changed
+}
+
+// WatchNode is [Snapshot.Node] with a channel that covers the node's own row.
+func (s *Snapshot) WatchNode(name string) (*catalog.Node, <-chan struct{}) {
+	return s.Node(name), s.watch(watchNode(name))
+}
+
+// WatchNodeBelow is [Snapshot.HasNodeBelow] with a channel that covers all node rows.
+func (s *Snapshot) WatchNodeBelow(suffix string) (bool, <-chan struct{}) {
+	return s.HasNodeBelow(suffix), s.queryIndex(resNodes).Changed
+}
+
+// WatchNodesAt is [Snapshot.NodesAt] with a watch channel.
+func (s *Snapshot) WatchNodesAt(a netip.Addr) ([]*catalog.Node, <-chan struct{}) {
+	return s.NodesAt(a), s.watch(watchNodesAt(a))
+}
+
+// WatchInstancesAt is [Snapshot.InstancesAt] with a watch channel.
+func (s *Snapshot) WatchInstancesAt(a netip.Addr) ([]*catalog.Instance, <-chan struct{}) {
+	return s.InstancesAt(a), s.watch(watchInstancesAt(a))
+}
+
+// WatchChecksOfInstance is [Snapshot.ChecksOfInstance] with a watch channel.
+func (s *Snapshot) WatchChecksOfInstance(node, id string) ([]*catalog.Check, <-chan struct{}) {
+	return s.ChecksOfInstance(node, id), s.watch(watchChecksOf(node, id))
+}

@@ -1,0 +1,268 @@
+// Package state is the replicated state machine. It applies commands to rows and answers queries about them.
+//
+// [State.Apply] takes a raft index and a command. It uses no clock, no randomness and no I/O, so every server that
+// applies the same log holds the same rows. Readers take a [Snapshot], which never changes. DESIGN.md explains how rows
+// and watches are stored.
+package state
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"muster/catalog/command"
+	"muster/catalog/pkg/notify"
+)
+
+// State is the replicated state machine that turns commands into rows. Only one goroutine at a time may call its Apply
+// and Restore methods. All other methods are safe for concurrent use.
+type State struct {
+	current        atomic.Pointer[Snapshot]
+	applied        atomic.Uint64
+	changes        atomic.Pointer[ChangeLog]
+	batch          uint64 // number of the last batch started
+	maxChangeBytes int    // see KeepChanges
+	watches        watches
+	zones          ZoneJournal
+	recent         recentRows
+	follower       bool // see NewFollower
+	hasher         hasher
+	digests        digestLog
+
+	advance notify.Notifier // fires when applied changes
+}
+
+// New returns an empty state at index 0.
+func New() *State {
+	s := &State{maxChangeBytes: maxChangeBytes}
+	s.current.Store(&Snapshot{tables: newTables(), generation: Generation{state: s}})
+	s.changes.Store(newChangeLog(s.current.Load(), s.maxChangeBytes))
+	return s
+}
+
+// NewFollower returns an empty state that follows another state's [ChangeLog]. The source has already validated the
+// commands at its level and sends only what it stored. So a follower needs no level and stores every field.
+func NewFollower() *State {
+	s := New()
+	s.follower = true
+	return s
+}
+
+// KeepChanges sets the approximate size of the [ChangeLog] in bytes. Call it before anyone reads the log.
+func (s *State) KeepChanges(bytes int) {
+	s.maxChangeBytes = bytes
+	s.changes.Store(newChangeLog(s.current.Load(), bytes))
+}
+
+// Applied returns the raft index of the last command applied, 0 before the first.
+func (s *State) Applied() uint64 { return s.applied.Load() }
+
+// Advance moves the applied index past a log entry without a command.
+func (s *State) Advance(index uint64) {
+	s.recordDigest(s.current.Load().tables, index, false)
+	s.advanceTo(index, nil)
+}
+
+// replace publishes rows that do not derive from the current ones, at a raft index.
+func (s *State) replace(next *tables, index uint64, notify func()) {
+	s.recent.reset(next.batch)
+	s.recordDigest(next, index, true)
+	s.publish(next, index, notify)
+	s.changes.Swap(newChangeLog(s.nextGeneration(index), s.maxChangeBytes)).end()
+	s.zones.reset()
+	s.advance.Notify()
+}
+
+// publish starts a commit. The order of a commit gives three guarantees:
+//   - A reader that a watch wakes finds the new rows.
+//   - A reader that sees the new generation finds all affected watches fired.
+//   - A reader that sees the new index finds both.
+//
+// An index that falls is published together with the rows.
+func (s *State) publish(next *tables, index uint64, notify func()) {
+	was := s.current.Load()
+	s.current.Store(&Snapshot{tables: next, Index: min(was.Index, index), generation: was.generation})
+	notify()
+}
+
+// advanceTo finishes a commit at a raft index, and logs the changes that led there.
+func (s *State) advanceTo(index uint64, changes []*Change) {
+	s.changes.Load().add(changes, s.nextGeneration(index))
+	s.advance.Notify()
+}
+
+// nextGeneration publishes the current rows under a new generation and index.
+func (s *State) nextGeneration(index uint64) *Snapshot {
+	was := s.current.Load()
+	now := &Snapshot{tables: was.tables, Index: index, generation: was.generation.next()}
+	s.current.Store(now)
+	s.applied.Store(index)
+	return now
+}
+
+// Reached returns a channel that closes when the applied index may have reached index. Callers check Applied again,
+// because any advance closes it.
+func (s *State) Reached(index uint64) <-chan struct{} {
+	advanced := s.advance.Changed()
+	if s.applied.Load() >= index {
+		return closed
+	}
+	return advanced
+}
+
+var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
+
+// Generation identifies a completed commit of a state. If two snapshots have the same Generation, a result from the
+// first is valid in the second as long as its watches have not fired.
+type Generation struct {
+	state   *State
+	version uint64
+}
+
+// Generation returns the generation at which the snapshot was taken.
+func (s *Snapshot) Moment() Generation { return s.generation }
+
+// SameState reports whether two generations belong to the same State.
+func (m Generation) SameState(o Generation) bool { return m.state == o.state }
+
+func (m Generation) next() Generation { return Generation{m.state, m.version + 1} }
+
+// Snapshot returns a consistent view of all rows. It is one atomic load and needs no release.
+func (s *State) Snapshot() *Snapshot { return s.current.Load() }
+
+// LogEntry is one entry of the raft log.
+type LogEntry struct {
+	Index   uint64
+	Command command.Command // nil for an entry without a command
+}
+
+// ApplyResult is the outcome of one log entry.
+type ApplyResult struct {
+	Result command.Result
+	// Err goes to the command's sender. After an error only the state's index has changed.
+	Err error
+}
+
+// Apply applies the command at a raft index. See [ApplyResult] for the error.
+func (s *State) Apply(index uint64, c command.Command) (command.Result, error) {
+	a := s.ApplyAll([]LogEntry{{index, c}})[0]
+	return a.Result, a.Err
+}
+
+// ApplyAll applies entries in order. The effect equals applying them one by one, but readers see all or none. One batch
+// copies the upper tree nodes once instead of once per entry. The state keeps the commands, so the caller must not
+// modify them afterwards.
+func (s *State) ApplyAll(steps []LogEntry) []ApplyResult {
+	if len(steps) == 0 {
+		return nil
+	}
+	out := make([]ApplyResult, len(steps))
+	t := s.begin()
+	var changes []*Change
+	zones := s.zones.begin(s.current.Load())
+	for i, step := range steps {
+		if step.Command == nil {
+			s.recordDigest(t.tables, step.Index, false)
+			continue
+		}
+		// Commands validate before they write, so a failed one leaves nothing to undo.
+		t.index, t.feed, t.aggregated = step.Index, t.feed[:0], nil
+		out[i].Result, out[i].Err = t.run(step.Command)
+		zones.afterEntry(t)
+		s.recordDigest(t.tables, step.Index, false)
+		if c := newChange(step.Index, t.feed); c != nil {
+			c.aggregated = t.aggregated
+			c.split(t.feed)
+			changes = append(changes, c)
+		}
+	}
+	s.publish(t.tables, steps[len(steps)-1].Index, func() { s.watches.notify(t.batch, t.touched) })
+	s.advanceTo(steps[len(steps)-1].Index, changes)
+	zones.end()
+	return out
+}
+
+// run applies a command, and queues it for the [ChangeLog] if followers need it.
+func (t *tx) run(c command.Command) (command.Result, error) {
+	res, err := dispatch(t, c)
+	if err != nil {
+		return res, err
+	}
+	switch c := c.(type) {
+	case *command.Register:
+		t.feed = append(t.feed, t.stored(c))
+	case *command.Deregister, *command.SetStatus, *command.SetLineage, *command.UpdateCoordinates, *command.Observe, *command.AdvanceTransitions, *command.LiftBrake, *command.FireEvent:
+		t.feed = append(t.feed, c)
+	}
+	return res, nil
+}
+
+// dispatch calls the function that applies a command. Each of them validates first and writes afterwards, so a failed
+// command has changed nothing and its batch can continue.
+func dispatch(t *tx, c command.Command) (command.Result, error) {
+	switch c := c.(type) {
+	case *command.Batch:
+		return applyBatch(t, c)
+	case *command.ChangeACL:
+		return applyChangeACL(t, c)
+	case *command.ChangeRecords:
+		return applyChangeRecords(t, c)
+	case *command.CreateSession:
+		return applyCreateSession(t, c)
+	case *command.DeleteKey:
+		return applyDeleteKey(t, c)
+	case *command.DeletePreparedQuery:
+		return applyDeletePreparedQuery(t, c)
+	case *command.DeleteTSIGKey:
+		return applyDeleteTSIGKey(t, c)
+	case *command.Deregister:
+		return applyDeregister(t, c)
+	case *command.DestroySession:
+		return applyDestroySession(t, c)
+	case *command.DropRecords:
+		return applyDropRecords(t, c)
+	case *command.EndDelays:
+		return applyEndDelays(t, c)
+	case *command.FireEvent:
+		return applyFireEvent(t, c)
+	case *command.LiftBrake:
+		return applyLiftBrake(t, c)
+	case *command.Observe:
+		return applyObserve(t, c)
+	case *command.Once:
+		return applyOnce(t, c)
+	case *command.RaiseSerial:
+		return applyRaiseSerial(t, c)
+	case *command.Register:
+		return applyRegister(t, c)
+	case *command.SetAutopilot:
+		return applySetAutopilot(t, c)
+	case *command.SetDatacenters:
+		return applySetDatacenters(t, c)
+	case *command.SetFailover:
+		return applySetFailover(t, c)
+	case *command.SetKey:
+		return applySetKey(t, c)
+	case *command.SetLevel:
+		return applySetLevel(t, c)
+	case *command.SetLineage:
+		return applySetLineage(t, c)
+	case *command.SetPreparedQuery:
+		return applySetPreparedQuery(t, c)
+	case *command.SetStatus:
+		return applySetStatus(t, c)
+	case *command.SetTSIGKey:
+		return applySetTSIGKey(t, c)
+	case *command.SetZone:
+		return applySetZone(t, c)
+	case *command.SetZoneKeys:
+		return applySetZoneKeys(t, c)
+	case *command.AdvanceTransitions:
+		return applyAdvanceTransitions(t, c)
+	case *command.Txn:
+		return applyTxn(t, c)
+	case *command.UpdateCoordinates:
+		return applyUpdateCoordinates(t, c)
+	}
+	// Skipping a command would make this state differ from the others.
+	panic(fmt.Sprintf("state: no function applies commands of type %T", c))
+}

@@ -1,0 +1,181 @@
+package state
+
+import (
+	"sync"
+
+	"muster/catalog"
+	"muster/catalog/command"
+)
+
+func applySetZone(t *tx, c *command.SetZone) (command.Result, error) {
+	if t.zone == nil {
+		return command.Result{}, nil
+	}
+	if !t.zone.Settings.Equal(c.Settings) {
+		next := *t.zone
+		next.Settings = c.Settings
+		t.setZone(&next)
+	}
+	return command.Result{OK: true}, nil
+}
+
+func applyRaiseSerial(t *tx, c *command.RaiseSerial) (command.Result, error) {
+	if t.zone == nil || !catalog.SerialBefore(t.zone.Serial(), c.Above) {
+		return command.Result{}, nil
+	}
+	next := *t.zone
+	next.Offset = c.Above + 1 - uint32(t.index)
+	t.setZone(&next)
+	return command.Result{OK: true}, nil
+}
+
+// setZone writes the zone row at the current index.
+func (t *tx) setZone(z *catalog.Zone) {
+	z.Index = t.index
+	t.zone = z
+	t.notify(watchZone())
+}
+
+// resetZoneIndex makes index the zones' last change, if the state's level has a zone row.
+func (t *tables) resetZoneIndex(index uint64) {
+	if t.level < catalog.LevelDNS {
+		t.zone = nil
+		return
+	}
+	var next catalog.Zone
+	if t.zone != nil {
+		next = *t.zone
+	}
+	next.Index = index
+	t.zone = &next
+}
+
+// ZoneSerial returns the serial of the zones' SOA records. ok is false before level 3.
+func (s *Snapshot) ZoneSerial() (serial uint32, ok bool) {
+	if s.zone == nil {
+		return 0, false
+	}
+	return s.zone.Serial(), true
+}
+
+// HasTSIGKeys reports whether there is any TSIG key.
+func (s *Snapshot) HasTSIGKeys() bool { return s.tsigKeys.len() > 0 }
+
+// Zone returns the zones' metadata, or nil before level 3. The channel closes when it changes.
+func (s *Snapshot) Zone() (*catalog.Zone, <-chan struct{}) { return s.zone, s.watch(watchZone()) }
+
+// ZoneJournal keeps a snapshot for each recent zone serial, for incremental transfers. Snapshots share unchanged rows,
+// so a version is cheap. All servers have the same versions, however they batch the log. It is safe for concurrent use.
+type ZoneJournal struct {
+	mu       sync.Mutex
+	limit    int // 0: disabled
+	versions []ZoneVersion
+}
+
+// ZoneVersion is one version of the zones.
+type ZoneVersion struct {
+	*Snapshot
+	Serial uint32
+	// Delta names what may differ from the previous version. It is empty in the first version.
+	Parts ZoneDelta
+	// SettingsChanged means that any record may differ from the previous version.
+	Reshaped bool
+}
+
+// ZoneJournal returns the state's journal. It stays empty until Keep is called.
+func (s *State) ZoneJournal() *ZoneJournal { return &s.zones }
+
+// Keep sets how many versions the journal keeps.
+func (j *ZoneJournal) Keep(limit int) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.limit = limit
+	j.trim()
+}
+
+// Since returns the version with a serial and all later ones, newest last. ok is false if the journal cannot give them.
+func (j *ZoneJournal) Since(serial uint32) (steps []ZoneVersion, ok bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for i := len(j.versions) - 1; i >= 0; i-- {
+		if j.versions[i].Serial == serial {
+			return append(steps, j.versions[i:]...), true
+		}
+		if j.versions[i].Reshaped {
+			break
+		}
+	}
+	return nil, false
+}
+
+func (j *ZoneJournal) trim() {
+	if n := len(j.versions) - j.limit; n > 0 {
+		clear(j.versions[:n]) // the backing array would keep it alive
+		j.versions = j.versions[n:]
+	}
+}
+
+// reset empties the journal after the state's rows were replaced.
+func (j *ZoneJournal) reset() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.versions = nil
+}
+
+// zoneRecorder collects the versions of one ApplyAll call.
+type zoneRecorder struct {
+	journal  *ZoneJournal
+	kept     bool
+	before   *Snapshot
+	zone     *catalog.Zone // the latest zone row
+	versions []ZoneVersion
+}
+
+// begin returns a recorder for the versions after a snapshot.
+func (j *ZoneJournal) begin(before *Snapshot) zoneRecorder {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	z := zoneRecorder{journal: j, kept: j.limit > 0, before: before, zone: before.zone}
+	if z.kept && len(j.versions) == 0 && before.zone != nil {
+		z.versions = append(z.versions, ZoneVersion{Snapshot: before, Serial: before.zone.Serial()})
+	}
+	return z
+}
+
+// afterEntry raises the serial if the current log entry changed the zones, and saves the rows for the journal. Later
+// entries get a new batch number, so they do not modify the saved rows.
+func (z *zoneRecorder) afterEntry(t *tx) {
+	if t.zone == nil {
+		return
+	}
+	parts := t.zoneDelta()
+	if !parts.empty() {
+		next := *t.zone
+		t.setZone(&next)
+	}
+	if t.zone == z.zone {
+		return
+	}
+	reshaped := z.zone == nil || !z.zone.Settings.Equal(t.zone.Settings)
+	z.zone = t.zone
+	if !z.kept {
+		return
+	}
+	rows := *t.tables
+	z.versions = append(z.versions, ZoneVersion{
+		Snapshot: &Snapshot{tables: &rows, Index: t.index, generation: z.before.generation}, Serial: t.zone.Serial(), Parts: parts, Reshaped: reshaped,
+	})
+	*t.batches++
+	t.batch = *t.batches
+}
+
+// end appends the collected versions to the journal.
+func (z *zoneRecorder) end() {
+	if len(z.versions) == 0 {
+		return
+	}
+	z.journal.mu.Lock()
+	defer z.journal.mu.Unlock()
+	z.journal.versions = append(z.journal.versions, z.versions...)
+	z.journal.trim()
+}
