@@ -46,12 +46,12 @@ func BenchmarkApply(b *testing.B) {
 				if dir {
 					cfg.Dir = b.TempDir()
 				}
-				state := state.New()
-				r, err := open(cfg, state, func(logger hclog.Logger) (*stores, error) {
+				st := state.New()
+				r, err := open(cfg, st, func(logger hclog.Logger) (*Backend, error) {
 					if dir {
-						return openDisk(cfg.Dir, disk, logger)
+						return OpenDiskBackend(cfg.Dir, disk, logger)
 					}
-					return openMemory(), nil
+					return NewMemoryBackend(), nil
 				})
 				if err != nil {
 					b.Fatal(err)

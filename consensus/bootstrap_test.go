@@ -27,9 +27,9 @@ func TestBootstrapsOnce(t *testing.T) {
 	for round, again := range []bool{true, true, false} {
 		cfg = config(t, dir)
 		cfg.Bootstrap = again
-		r, state := leader(t, cfg)
+		r, st := leader(t, cfg)
 		if round > 0 {
-			expectKeys(t, state, "kept")
+			expectKeys(t, st, "kept")
 		}
 		put(t, r, "kept")
 		if now := r.raft.Load().CurrentTerm(); now <= term {
@@ -40,7 +40,7 @@ func TestBootstrapsOnce(t *testing.T) {
 		// The port is another one each time, and the cluster hears of it.
 		until(t, "the address is up to date", func() bool { return len(r.Peers()) == 1 && r.Peers()[0] == cfg.Address })
 		var first raft.Log
-		if err := r.stores.Load().logs.GetLog(1, &first); err != nil || first.Type != raft.LogConfiguration || first.Term != 1 {
+		if err := r.stores.Load().Log.GetLog(1, &first); err != nil || first.Type != raft.LogConfiguration || first.Term != 1 {
 			t.Errorf("log begins with %v of term %d, %v", first.Type, first.Term, err)
 		}
 		r.Close()
@@ -63,11 +63,11 @@ func TestDirectoryBelongsToOneNode(t *testing.T) {
 }
 
 func TestStateWithoutNodeID(t *testing.T) {
-	s := openMemory()
-	if err := s.stable.SetUint64([]byte(keyRaftTerm), 7); err != nil {
+	s := NewMemoryBackend()
+	if err := s.Stable.SetUint64([]byte(keyRaftTerm), 7); err != nil {
 		t.Fatal(err)
 	}
-	_, err := open(config(t, ""), state.New(), func(hclog.Logger) (*stores, error) { return s, nil })
+	_, err := open(config(t, ""), state.New(), func(hclog.Logger) (*Backend, error) { return s, nil })
 	if err == nil || !strings.Contains(err.Error(), "without a node id") {
 		t.Fatalf("open: %v", err)
 	}
@@ -97,8 +97,8 @@ func TestInterruptedBootstrap(t *testing.T) {
 			f := &flaky{InmemStore: raft.NewInmemStore()}
 			tc.fail(f)
 			snapshots := raft.NewInmemSnapshotStore()
-			reopen := func(hclog.Logger) (*stores, error) {
-				return &stores{logs: f, stable: f, snapshots: snapshots, close: func() error { return nil }}, nil
+			reopen := func(hclog.Logger) (*Backend, error) {
+				return &Backend{Log: f, Stable: f, Snapshots: snapshots, Close: func() error { return nil }}, nil
 			}
 			if _, err := open(config(t, ""), state.New(), reopen); !errors.Is(err, crash) && !strings.Contains(err.Error(), crash.Error()) {
 				t.Fatalf("open: %v", err)

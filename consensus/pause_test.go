@@ -49,7 +49,7 @@ func TestFullDisk(t *testing.T) {
 			log := &logged{}
 			cfg.Logger = log.logger()
 			disk := &brokenDisk{VFS: fs.New()}
-			r, state := onDisk(t, cfg, disk)
+			r, st := onDisk(t, cfg, disk)
 			awaitLead(t, r, true)
 			put(t, r, "before")
 			hurt(disk).Store(true)
@@ -70,7 +70,7 @@ func TestFullDisk(t *testing.T) {
 			}
 			expectPaused(t, r, syscall.ENOSPC)
 			awaitLead(t, r, false)
-			applied := state.Applied()
+			applied := st.Applied()
 			until(t, "it says so", func() bool { return strings.Contains(log.String(), "this server leaves") })
 
 			hurt(disk).Store(false)
@@ -80,23 +80,23 @@ func TestFullDisk(t *testing.T) {
 			if n := strings.Count(log.String(), "this server leaves"); n != 1 {
 				t.Errorf("said %d times that there is no room", n)
 			}
-			if r.Paused() != nil || state.Applied() < applied {
-				t.Errorf("paused: %v; the state went from %d to %d", r.Paused(), applied, state.Applied())
+			if r.Paused() != nil || st.Applied() < applied {
+				t.Errorf("paused: %v; the state went from %d to %d", r.Paused(), applied, st.Applied())
 			}
-			before := dump(t, state)
+			before := dump(t, st)
 			if err := r.Close(); err != nil {
 				t.Fatal(err)
 			}
 
 			cfg.Transport = listen(t)
-			_, state = leader(t, cfg)
-			expectKeys(t, state, "before", "after")
+			_, st = leader(t, cfg)
+			expectKeys(t, st, "before", "after")
 			for i := range acked {
-				if p, _ := state.Snapshot().Pair(fmt.Sprint(i)); p == nil || len(p.Value) != len(value) {
+				if p, _ := st.Snapshot().Pair(fmt.Sprint(i)); p == nil || len(p.Value) != len(value) {
 					t.Fatalf("acknowledged write %d of %d is lost", i, acked)
 				}
 			}
-			if string(dump(t, state)) != string(before) {
+			if string(dump(t, st)) != string(before) {
 				t.Error("the state differs after a restart")
 			}
 		})
@@ -107,14 +107,14 @@ func TestFullDisk(t *testing.T) {
 func fullCluster(t *testing.T, adjust func(*Config)) (*cluster, map[string]*flaky) {
 	disks := map[string]*flaky{}
 	c := newCluster(t, adjust)
-	c.stores = func(id string) (*stores, error) {
+	c.stores = func(id string) (*Backend, error) {
 		if disks[id] == nil {
 			disks[id] = &flaky{InmemStore: raft.NewInmemStore()}
 		}
 		if err := disks[id].logErr.Load(); err != nil {
 			return nil, *err
 		}
-		return &stores{logs: disks[id], stable: disks[id], snapshots: raft.NewInmemSnapshotStore(), close: func() error { return nil }}, nil
+		return &Backend{Log: disks[id], Stable: disks[id], Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
 	}
 	for range 3 {
 		c.add("")
@@ -170,25 +170,25 @@ func TestEndOfAnOpenedLog(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		name string
-		want extent
+		want logEnd
 		has  int
 		last uint64 // 0: it is refused
 	}{
-		{"all is there", extent{position{5, 2}, 5}, 5, 5},
-		{"the failed write arrived", extent{position{5, 2}, 5}, 7, 5},
-		{"the end is lost", extent{position{5, 2}, 5}, 4, 0},
-		{"other entries", extent{position{5, 3}, 5}, 5, 0},
-		{"all is lost", extent{position{5, 2}, 5}, 0, 0},
-		{"the truncation failed", extent{position{5, 2}, 3}, 5, 5},
-		{"the truncation arrived", extent{position{5, 2}, 3}, 3, 3},
-		{"the truncation took too much", extent{position{5, 2}, 3}, 2, 0},
+		{"all is there", logEnd{Position{5, 2}, 5}, 5, 5},
+		{"the failed write arrived", logEnd{Position{5, 2}, 5}, 7, 5},
+		{"the end is lost", logEnd{Position{5, 2}, 5}, 4, 0},
+		{"other entries", logEnd{Position{5, 3}, 5}, 5, 0},
+		{"all is lost", logEnd{Position{5, 2}, 5}, 0, 0},
+		{"the truncation failed", logEnd{Position{5, 2}, 3}, 5, 5},
+		{"the truncation arrived", logEnd{Position{5, 2}, 3}, 3, 3},
+		{"the truncation took too much", logEnd{Position{5, 2}, 3}, 2, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			found, err := tc.want.settle(log(tc.has))
+			found, err := tc.want.reconcile(log(tc.has))
 			if lost := errors.Is(err, errLostEntries); lost != (tc.last == 0) || err != nil && !lost {
 				t.Errorf("error %v", err)
 			}
-			if err == nil && (found.end.index != tc.last || found.least != tc.last) {
+			if err == nil && (found.last.Index != tc.last || found.minIndex != tc.last) {
 				t.Errorf("the log ends at %+v, want %d", found, tc.last)
 			}
 		})

@@ -110,22 +110,22 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 	source, from := leader(t, config(t, ""))
 	put(t, source, keys("a", 200)...)
 	saved := dump(t, from)
-	r, state := leader(t, config(t, t.TempDir()))
+	r, st := leader(t, config(t, t.TempDir()))
 	put(t, r, "gone")
 	if err := r.Restore(within(t), bytes.NewReader(saved)); err != nil {
 		t.Fatal(err)
 	}
-	expectKeys(t, state, keys("a", 200)...)
-	if state.Applied() <= from.Applied() {
-		t.Errorf("the index is %d, not past the %d of what was restored", state.Applied(), from.Applied())
+	expectKeys(t, st, keys("a", 200)...)
+	if st.Applied() <= from.Applied() {
+		t.Errorf("the index is %d, not past the %d of what was restored", st.Applied(), from.Applied())
 	}
 	put(t, r, "b")
 }
 
 func TestDamagedRestoreChangesNothing(t *testing.T) {
-	r, state := leader(t, config(t, t.TempDir()))
+	r, st := leader(t, config(t, t.TempDir()))
 	put(t, r, keys("a", 30)...)
-	good := dump(t, state)
+	good := dump(t, st)
 	forged := bytes.Clone(good)
 	binary.BigEndian.PutUint64(forged[len("muster\x00\x01"):], 1<<63)
 	flipped := bytes.Clone(good)
@@ -139,13 +139,13 @@ func TestDamagedRestoreChangesNothing(t *testing.T) {
 		{"truncated", bytes.NewReader(good[:len(good)-5])},
 		{"a bit is wrong", bytes.NewReader(flipped)},
 		{"another index", bytes.NewReader(forged)},
-		{"the upload breaks off", io.MultiReader(bytes.NewReader(good[:20]), brokenReader{errors.New("reset")})},
+		{"the upload breaks off", io.MultiReader(bytes.NewReader(good[:20]), errReader{errors.New("reset")})},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if err := r.Restore(within(t), tc.in); catalog.CodeOf(err) != catalog.Invalid {
 				t.Errorf("Restore: %v", err)
 			}
-			if !bytes.Equal(good, dump(t, state)) {
+			if !bytes.Equal(good, dump(t, st)) {
 				t.Error("the state changed")
 			}
 		})
@@ -157,7 +157,7 @@ func TestDamagedRestoreChangesNothing(t *testing.T) {
 func TestRestoreRefusesIndexesOutOfRange(t *testing.T) {
 	s := state.New()
 	s.Advance(maxRestoredIndex + 1)
-	if _, err := examine(bytes.NewReader(dump(t, s)), &spool{}, catalog.Level); catalog.CodeOf(err) != catalog.Invalid || !strings.Contains(err.Error(), "out of range") {
+	if _, err := spoolAndVerify(bytes.NewReader(dump(t, s)), &Spool{}, catalog.Level); catalog.CodeOf(err) != catalog.Invalid || !strings.Contains(err.Error(), "out of range") {
 		t.Errorf("examine: %v", err)
 	}
 }
@@ -175,7 +175,7 @@ func (s *sink) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	meta, rc, err := s.SnapshotStore.Open(id)
 	if err == nil && s.read != nil {
-		rc = io.NopCloser(brokenReader{s.read})
+		rc = io.NopCloser(errReader{s.read})
 	}
 	return meta, rc, err
 }
@@ -187,9 +187,9 @@ func TestUnreadableRestoreStopsTheReplicaOnly(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, func(cfg *Config) { cfg.Bootstrap = true })
 			store := &sink{SnapshotStore: raft.NewInmemSnapshotStore()}
-			c.stores = func(string) (*stores, error) {
-				s := openMemory()
-				s.snapshots = store
+			c.stores = func(string) (*Backend, error) {
+				s := NewMemoryBackend()
+				s.Snapshots = store
 				return s, nil
 			}
 			m := c.add("")
@@ -218,12 +218,12 @@ func snapshotCluster(t *testing.T) (c *cluster, dirs map[string]string) {
 		calm(cfg)
 		cfg.SnapshotInterval, cfg.SnapshotThreshold, cfg.TrailingLogs = 10*time.Millisecond, 20, 5
 	})
-	c.stores = func(id string) (*stores, error) {
+	c.stores = func(id string) (*Backend, error) {
 		if logs[id] == nil {
 			logs[id], dirs[id] = disk.NewMemory(), t.TempDir()
 		}
 		snapshots, err := raft.NewFileSnapshotStoreWithLogger(dirs[id], 2, hclog.NewNullLogger())
-		return &stores{logs: logs[id], stable: logs[id], snapshots: snapshots, close: func() error { return nil }}, err
+		return &Backend{Log: logs[id], Stable: logs[id], Snapshots: snapshots, Close: func() error { return nil }}, err
 	}
 	for range 3 {
 		c.add("")
@@ -239,7 +239,7 @@ func (c *cluster) behind(l *member, prefix string) []string {
 	names := keys(prefix, 100)
 	put(c.t, l.Replica, names...)
 	until(c.t, "a snapshot shortens the log", func() bool {
-		first, err := l.Replica.stores.Load().logs.FirstIndex()
+		first, err := l.Replica.stores.Load().Log.FirstIndex()
 		return err == nil && first > was+1
 	})
 	return names
@@ -286,12 +286,12 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 	c.expect([]*member{f}, all...)
 	c.kill(f)
 	f.Close()
-	list, err := f.Replica.stores.Load().snapshots.List()
+	list, err := f.Replica.stores.Load().Snapshots.List()
 	if err != nil || len(list) < 2 {
 		t.Fatalf("%d snapshots, %v", len(list), err)
 	}
 	// As right after a snapshot was installed: no log.
-	if err := trimLog(f.Replica.stores.Load().logs, math.MaxUint64); err != nil {
+	if err := TrimLog(f.Replica.stores.Load().Log, math.MaxUint64); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dirs[f.cfg.ID], "snapshots", list[0].ID, "state.bin"), []byte("rubbish"), 0o600); err != nil {
@@ -300,11 +300,11 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 
 	refused := f.cfg
 	refused.Transport = listen(t)
-	r, err := open(refused, state.New(), func(hclog.Logger) (*stores, error) { return c.stores(f.cfg.ID) })
+	r, err := open(refused, state.New(), func(hclog.Logger) (*Backend, error) { return c.stores(f.cfg.ID) })
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Start(); !errors.Is(err, errGap) {
+	if err := r.Start(); !errors.Is(err, ErrGap) {
 		t.Errorf("Start: %v", err)
 	}
 	r.Close()

@@ -65,8 +65,8 @@ func TestDirectoryOfAnOlderVersion(t *testing.T) {
 	cfg := config(t, filepath.Join(dir, "raft"))
 	cfg.ID = readText(t, filepath.Join(dir, "node-id"))
 	for range 2 { // the first start adds checksums
-		r, state := leader(t, cfg)
-		now := state.Snapshot()
+		r, st := leader(t, cfg)
+		now := st.Snapshot()
 		for key := range strings.Lines(readText(t, filepath.Join(dir, "acked"))) {
 			key = strings.TrimSpace(key)
 			if p, _ := now.Pair(key); p == nil || string(p.Value) != strings.Repeat(key, 20)[:20] {
@@ -74,7 +74,7 @@ func TestDirectoryOfAnOlderVersion(t *testing.T) {
 			}
 		}
 		put(t, r, "written by this version")
-		if v, err := r.stores.Load().stable.Get([]byte(disk.KeyOwed)); v != nil || err != nil {
+		if v, err := r.stores.Load().Stable.Get([]byte(disk.KeyLostIndex)); v != nil || err != nil {
 			t.Errorf("it owes %v, %v", v, err)
 		}
 		r.Close()

@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/state"
 )
@@ -47,7 +48,7 @@ func (s *Server) getPreparedQuery(r *request) (answer, error) {
 		if q == nil {
 			return found{}, s.whyNoQuery(r, id)
 		}
-		return found{value: []*PreparedQuery{r.shapePrepared(q)}, mark: mark}, nil
+		return found{value: []*api.PreparedQuery{r.shapePrepared(q)}, mark: mark}, nil
 	})
 }
 

@@ -14,14 +14,15 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"muster/catalog/pkg/testwait"
 )
 
 const (
 	simulatedServers = 3
 	simulatedLoss    = 0.01
-	simulatedDelay   = time.Millisecond // one way
 	simulatedQuiet   = 20 * time.Second
-	simulatedDeaths  = 3 // of each kind
+	simulatedDeaths  = 4 // of each kind
 	// feedPause is the time between two heartbeats of a feed; see unanswered in rpc.
 	feedPause = 500 * time.Millisecond
 )
@@ -43,20 +44,7 @@ func TestSimulation(t *testing.T) {
 	}
 	var worst []time.Duration
 	for _, size := range sizes {
-		began := time.Now()
-		var s simulation
-		synctest.Test(t, func(t *testing.T) { s.run(t, size) })
-		t.Logf("%d agents: %v (%v of real time)", size, &s, time.Since(began).Round(time.Second))
-		limit := 2 * time.Second // of the documentation
-		if size > 100 {
-			limit = 5 * time.Second
-		}
-		if worst := max(slices.Max(s.killed), slices.Max(s.cutOff)); worst > limit {
-			t.Errorf("of %d agents, one that died was found by all after %v", size, worst)
-		}
-		if s.wrong > 0 {
-			t.Errorf("%d times an agent declared a living one failed", s.wrong)
-		}
+		s := simulate(t, size, func(t *testing.T, _ int, cfg Config) *Pool { return start(t, cfg) })
 		worst = append(worst, slices.Max(s.killed))
 	}
 	if len(sizes) > 1 {
@@ -67,10 +55,35 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
+// simulate runs one simulation and checks the documented bounds. startAgent starts the agent with index i.
+func simulate(t *testing.T, size int, startAgent func(t *testing.T, i int, cfg Config) *Pool) *simulation {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
+	s := &simulation{startAgent: startAgent}
+	synctest.Test(t, func(t *testing.T) { s.run(t, size) })
+	t.Logf("%d agents: %v", size, s)
+	limit := 2 * time.Second
+	if size > 100 {
+		limit = 5 * time.Second
+	}
+	if worst := max(slices.Max(s.killed), slices.Max(s.cutOff)); worst > limit {
+		t.Errorf("%d agents: all knew of a failure after %v, want at most %v", size, worst, limit)
+	}
+	if worst := slices.Max(s.spread); worst > limit/2 {
+		t.Errorf("%d agents: all knew of a new tag after %v, want at most %v", size, worst, limit/2)
+	}
+	if s.wrong > 0 {
+		t.Errorf("a live member was declared failed %d times", s.wrong)
+	}
+	return s
+}
+
 // simulation is a pool of agents and what was found out about it.
 type simulation struct {
-	pools []*Pool
-	ports []*port
+	pools      []*Pool
+	ports      []*port
+	startAgent func(t *testing.T, i int, cfg Config) *Pool
 
 	mu     sync.Mutex
 	dead   map[string]int // how many have found out
@@ -79,23 +92,23 @@ type simulation struct {
 	over   bool
 	killed []time.Duration
 	cutOff []time.Duration
+	spread []time.Duration // until all members knew of a new tag
 
 	packets, bytes float64 // per agent and second, in a quiet minute
 }
 
 func (s *simulation) String() string {
-	return fmt.Sprintf("found by all after %v when killed and %v when cut off; %d false alarms; %.1f packets and %.0f bytes per agent and second",
-		s.killed, s.cutOff, s.wrong, s.packets, s.bytes)
+	return fmt.Sprintf("found by all after %v when killed and %v when cut off; a tag known to all after %v; %d false alarms; %.1f packets and %.0f bytes per agent and second",
+		s.killed, s.cutOff, s.spread, s.wrong, s.packets, s.bytes)
 }
 
 func (s *simulation) run(t *testing.T, size int) {
 	s.dead = map[string]int{}
-	network := newMemoryNet(simulatedLoss, simulatedDelay)
+	network := newMemoryNet(t, simulatedLoss)
 	stop := make(chan struct{})
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer close(stop)
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // after those of the pools: memberlist's last probes end by themselves
 	for i := range size {
 		p := network.plug(i)
 		cfg := agent(fmt.Sprint("n", i), usual, func(c *Config) {
@@ -104,7 +117,7 @@ func (s *simulation) run(t *testing.T, size int) {
 		if i < simulatedServers {
 			server(&cfg)
 		}
-		s.ports, s.pools = append(s.ports, p), append(s.pools, start(t, cfg))
+		s.ports, s.pools = append(s.ports, p), append(s.pools, s.startAgent(t, i, cfg))
 	}
 	s.form(t, network)
 	for i := range simulatedServers {
@@ -116,6 +129,9 @@ func (s *simulation) run(t *testing.T, size int) {
 	after, more := s.traffic()
 	per := float64(size) * simulatedQuiet.Seconds()
 	s.packets, s.bytes = float64(after-packets)/per, float64(more-bytes)/per
+	for i := range simulatedDeaths {
+		s.spread = append(s.spread, s.setTag(t, s.pools[simulatedServers+i]))
+	}
 	for i := range simulatedDeaths {
 		s.killed = append(s.killed, s.kill(size-1-2*i, killed))
 		s.cutOff = append(s.cutOff, s.kill(size-2-2*i, cutOff))
@@ -186,10 +202,10 @@ func (s *simulation) kill(i int, how int32) time.Duration {
 	others := len(s.pools) - len(s.dead)
 	s.mu.Unlock()
 	s.ports[i].state.Store(how)
-	_ = victim.Close() // its end goes unheard
 	if how == killed {
 		s.pools[i%simulatedServers].Doubt(name, 0)
 	}
+	_ = victim.Close() // sends nothing, and waits for its last pings to time out
 	for found := 0; found < others; time.Sleep(10 * time.Millisecond) {
 		s.mu.Lock()
 		found = s.dead[name]
@@ -206,4 +222,24 @@ func (s *simulation) traffic() (packets, bytes int64) {
 		bytes += p.sent.bytes.Load()
 	}
 	return packets, bytes
+}
+
+// setTag changes the tags of a member and returns how long it took until all members knew.
+func (s *simulation) setTag(t *testing.T, from *Pool) time.Duration {
+	began := time.Now()
+	var setting sync.WaitGroup
+	defer setting.Wait()
+	defer time.Sleep(2 * time.Second) // lets the retransmissions end
+	setting.Go(func() {
+		if err := from.SetTags(map[string]string{"new": "1"}); err != nil {
+			t.Error(err)
+		}
+	})
+	for _, p := range s.pools {
+		testwait.Until(t, "the new tag", func() bool {
+			m, _, _ := p.book.find(from.cfg.Name)
+			return m.Tags["new"] == "1"
+		})
+	}
+	return time.Since(began)
 }

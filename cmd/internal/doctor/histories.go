@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 )
 
 func lookAtHistories(ctx context.Context, c *chart) []Finding {
@@ -17,7 +17,7 @@ func lookAtHistories(ctx context.Context, c *chart) []Finding {
 }
 
 // judgeHistories looks for servers whose data is not that of the cluster.
-func judgeHistories(members []httpapi.AgentMember) []Finding {
+func judgeHistories(members []api.AgentMember) []Finding {
 	groups := client.Histories(members)
 	if len(groups) < 2 {
 		return ok("all servers have the same history")
@@ -26,9 +26,6 @@ func judgeHistories(members []httpapi.AgentMember) []Finding {
 	for _, g := range groups[1:] {
 		others = append(others, g.String())
 	}
-	return fail(HistoryRemedy, "servers hold different data: %v, but %s", groups[0], strings.Join(others, ", "))
+	return fail("choose the data to keep. Each server with other data "+rejoinRemedy,
+		"servers hold different data: %v, but %s", groups[0], strings.Join(others, ", "))
 }
-
-// HistoryRemedy says how to make one cluster of servers that hold different data.
-const HistoryRemedy = "choose the data to keep. Each server with other data may hold acknowledged writes: export them there (muster snapshot save -stale FILE, muster kv export -stale), " +
-	"stop the agent, move the directory raft out of its data directory, and start the agent: it then joins with the cluster's data"
