@@ -6,9 +6,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // fsm applies committed log entries to the state. Raft calls it from one goroutine.
@@ -16,7 +17,7 @@ import (
 // A command that cannot be decoded comes from another version or a damaged log. Skipping it would make this replica
 // diverge permanently, so the FSM halts before it: it applies nothing more and refuses snapshots.
 type fsm struct {
-	state         *catalog.State
+	state         *state.State
 	fail          func(error)
 	onCommit      func(Position)           // optional; gets the last entry of each batch before it is applied
 	checkSnapshot func(index uint64) error // optional; may veto loading a snapshot
@@ -37,7 +38,7 @@ type fsm struct {
 
 // applyResult is the FSM's response to one command.
 type applyResult struct {
-	result catalog.Result
+	result command.Result
 	err    error // the command's own error
 }
 
@@ -64,7 +65,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		known++
 	}
 	if f.err == nil && known < len(logs) {
-		var results []catalog.Applied
+		var results []state.ApplyResult
 		results, f.err = f.apply(logs[known:])
 		for i, a := range results {
 			responses[known+i] = applyResult{a.Result, a.Err}
@@ -92,13 +93,13 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 }
 
 // apply applies entries up to the first that cannot be decoded.
-func (f *fsm) apply(logs []*raft.Log) ([]catalog.Applied, error) {
+func (f *fsm) apply(logs []*raft.Log) ([]state.ApplyResult, error) {
 	steps, err := decode(logs)
 	return f.applySteps(logs, steps), err
 }
 
 // applySteps applies steps, which were decoded from a prefix of logs.
-func (f *fsm) applySteps(logs []*raft.Log, steps []catalog.Step) []catalog.Applied {
+func (f *fsm) applySteps(logs []*raft.Log, steps []state.LogEntry) []state.ApplyResult {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -112,12 +113,12 @@ func (f *fsm) applySteps(logs []*raft.Log, steps []catalog.Step) []catalog.Appli
 }
 
 // decode decodes entries up to the first bad one, and returns that entry's error.
-func decode(logs []*raft.Log) ([]catalog.Step, error) {
-	steps := make([]catalog.Step, 0, len(logs))
+func decode(logs []*raft.Log) ([]state.LogEntry, error) {
+	steps := make([]state.LogEntry, 0, len(logs))
 	for _, l := range logs {
-		step := catalog.Step{Index: l.Index}
+		step := state.LogEntry{Index: l.Index}
 		if l.Type == raft.LogCommand {
-			c, err := catalog.Decode(l.Data)
+			c, err := command.Decode(l.Data)
 			if err != nil {
 				return steps, fmt.Errorf("log entry %d: %w", l.Index, err)
 			}
@@ -149,7 +150,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 var errAhead = errors.New("raft is still going through entries that were applied at the start")
 
 // fsmSnapshot is an immutable view of the state that raft writes to disk.
-type fsmSnapshot struct{ view *catalog.Snapshot }
+type fsmSnapshot struct{ view *state.Snapshot }
 
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"muster/catalog"
-	"muster/catalog/beat"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog/beat"
+	"muster/catalog/state"
 )
 
 // replayCommitted applies the entries after the snapshot that were known to be committed before the restart. Without
@@ -81,8 +81,8 @@ func (f *fsm) replay(logs raft.LogStore, to Position) (last *raft.Log, err error
 // batch is a run of consecutive log entries and their decoded form.
 type batch struct {
 	logs  []*raft.Log
-	steps []catalog.Step // a prefix of logs if err is set
-	err   error          // why reading stopped
+	steps []state.LogEntry // a prefix of logs if err is set
+	err   error            // why reading stopped
 }
 
 // readEntries reads and decodes entries in a goroutine, while the caller applies earlier ones. It stops at the first

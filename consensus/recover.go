@@ -12,9 +12,10 @@ import (
 	"slices"
 	"strings"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // PeersFile is the file in which an operator gives a new raft configuration to a cluster that has permanently lost its
@@ -85,7 +86,7 @@ func forceConfiguration(cfg Config, s *Backend, c raft.Configuration) error {
 	if !existing {
 		return errors.New("there is no initial state to recover")
 	}
-	st := catalog.New()
+	st := state.New()
 	last, err := loadAll(st, s)
 	if err != nil {
 		return err
@@ -115,7 +116,7 @@ func justRecovered(h catalog.History, last Position, c raft.Configuration) bool 
 }
 
 // loadAll loads the newest readable snapshot and all later log entries, and returns the last position.
-func loadAll(st *catalog.State, s *Backend) (last Position, err error) {
+func loadAll(st *state.State, s *Backend) (last Position, err error) {
 	machine := &fsm{state: st, checkSnapshot: complete(s), fail: func(error) {}}
 	all, err := s.Snapshots.List()
 	if err != nil {
@@ -173,7 +174,7 @@ func recoveredLineage(was catalog.Lineage, c raft.Configuration) (l catalog.Line
 }
 
 // writeSnapshot stores the state as a raft snapshot at the given position.
-func writeSnapshot(to raft.SnapshotStore, st *catalog.State, at Position, c raft.Configuration, address string) error {
+func writeSnapshot(to raft.SnapshotStore, st *state.State, at Position, c raft.Configuration, address string) error {
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(address))
 	sink, err := to.Create(raft.SnapshotVersionMax, at.Index, at.Term, c, at.Index, trans)
 	if err != nil {

@@ -9,12 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
-	"muster/consensus/disk"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/fs"
+
+	"muster/catalog"
+	"muster/catalog/state"
+	"muster/consensus/disk"
 )
 
 // Replica is one raft member with its copy of the state. Its methods are safe for concurrent use.
@@ -22,7 +23,7 @@ type Replica struct {
 	cfg     Config // with defaults
 	log     *slog.Logger
 	raftLog hclog.Logger // the same, for the libraries
-	state   *catalog.State
+	state   *state.State
 	stores  atomic.Pointer[Backend] // replaced when they are opened anew
 	fuse    *fuse
 	lock    io.Closer // of Dir; nil in memory
@@ -85,7 +86,7 @@ type Replica struct {
 
 // New opens the stores, and bootstraps or recovers when that is asked for and due. The
 // state must be empty; from now on only the replica may change it.
-func New(cfg Config, st *catalog.State) (*Replica, error) {
+func New(cfg Config, st *state.State) (*Replica, error) {
 	return open(cfg, st, func(logger hclog.Logger) (*Backend, error) {
 		if cfg.Dir == "" {
 			return NewMemoryBackend(), nil
@@ -94,7 +95,7 @@ func New(cfg Config, st *catalog.State) (*Replica, error) {
 	})
 }
 
-func open(cfg Config, st *catalog.State, openStores func(hclog.Logger) (*Backend, error)) (*Replica, error) {
+func open(cfg Config, st *state.State, openStores func(hclog.Logger) (*Backend, error)) (*Replica, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"io"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // restoredMagic starts a raft snapshot created by a user's restore. The state that follows is loaded as a change at the
@@ -92,7 +93,7 @@ func (r *Replica) openSpool(head []byte) (*Spool, error) {
 // spoolAndVerify copies a persisted state to the spool, checks that it decodes, and returns its index. It refuses a
 // state that needs a higher feature level.
 func spoolAndVerify(saved io.Reader, into *Spool, level int) (index uint64, err error) {
-	found, err := catalog.Examine(io.TeeReader(saved, into), nil)
+	found, err := state.Inspect(io.TeeReader(saved, into), nil)
 	switch {
 	case into.err != nil:
 		return 0, catalog.Errorf(catalog.Unavailable, "restore: %w", into.err)

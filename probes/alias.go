@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // aliasRetry is the delay before an alias check repeats a report that failed.
@@ -52,7 +53,7 @@ func runAlias(ctx context.Context, c *check) {
 
 // aliasResult returns the target's status regardless of the check's token, so that a missing permission does not take a
 // service out of DNS. The output describes the target only if the token may read it.
-func (c *check) aliasResult(snap *catalog.Snapshot, node string) Result {
+func (c *check) aliasResult(snap *state.Snapshot, node string) Result {
 	cfg := &c.runner.cfg
 	res := aliasTargetResult(snap, node, cfg.Node, &c.def)
 	if cfg.Visible == nil {
@@ -68,7 +69,7 @@ func (c *check) aliasResult(snap *catalog.Snapshot, node string) Result {
 // aliasTargetResult returns the worst status among the checks of node and, if the alias names one, of its instance.
 // self is the node of the alias. The alias ignores itself and the node-level aliases of the target, because two aliases
 // could otherwise keep each other critical forever.
-func aliasTargetResult(s *catalog.Snapshot, node, self string, def *catalog.CheckDefinition) Result {
+func aliasTargetResult(s *state.Snapshot, node, self string, def *catalog.CheckDefinition) Result {
 	if s.Node(node) == nil {
 		return Result{catalog.Critical, fmt.Sprintf("there is no node %q", node)}
 	}

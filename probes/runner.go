@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -21,9 +22,9 @@ type Config struct {
 	// the status is reported again at the next probe, after a second (alias) or after a TTL.
 	Report func(checkID string, s catalog.Status, output string, seen time.Time) error
 	// Snapshot returns the current catalog. The change channels of an older snapshot must close when the data changes.
-	Snapshot func() *catalog.Snapshot
+	Snapshot func() *state.Snapshot
 	// Visible returns the part of a snapshot that a check's token may read. Nil means all of it.
-	Visible func(snap *catalog.Snapshot, checkID string) *catalog.Snapshot
+	Visible func(snap *state.Snapshot, checkID string) *state.Snapshot
 	// Current is closed once Snapshot no longer returns data from before the agent started. Aliases wait for it. Nil
 	// means that Snapshot is always current.
 	Current <-chan struct{}

@@ -16,7 +16,7 @@ func ShapeTransitions(history []catalog.Transition) []api.CheckTransition {
 	})
 }
 
-func shapeStanding(c *catalog.Check, s *catalog.Standing, next, now time.Time) api.CheckStanding {
+func shapeStanding(c *catalog.Check, s *catalog.CheckState, next, now time.Time) api.CheckStanding {
 	out := api.CheckStanding{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, ServiceID: c.ServiceID, ServiceName: c.ServiceName,
 		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: forPeople(now.Sub(s.Since)),

@@ -4,6 +4,8 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func (s *Server) coordinateRoutes() []route {
@@ -21,7 +23,7 @@ func shapeCoordinate(c *catalog.NodeCoordinate) api.CoordinateEntry {
 
 // coordinateNodes lists where the nodes of this datacenter are.
 func (s *Server) coordinateNodes(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		rows, mark := snap.Coordinates()
 		if r.query.Get("segment") != "" { // there are no others than that without a name
 			rows = nil
@@ -36,7 +38,7 @@ func (s *Server) coordinateNode(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		if err := r.may(acl.Node, acl.Read, node); err != nil {
 			return found{}, err
 		}
@@ -88,7 +90,7 @@ func (s *Server) coordinateUpdate(r *request) (answer, error) {
 		return answer{}, err
 	}
 	update := catalog.NodeCoordinate{Node: body.Node, Coord: *body.Coord}
-	if _, err := s.apply(r, &catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{update}}); err != nil {
+	if _, err := s.apply(r, &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{update}}); err != nil {
 		return answer{}, err
 	}
 	return answer{}, nil

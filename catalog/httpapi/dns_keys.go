@@ -6,10 +6,12 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
-func shapeDNSKey(snap *catalog.Snapshot, k *dynamic.Key) api.DNSKey {
+func shapeDNSKey(snap *state.Snapshot, k *dynamic.Key) api.DNSKey {
 	out := api.DNSKey{
 		Name: k.Name, Algorithm: k.Algorithm, Transfer: k.Transfer, Names: append([]string{}, k.Names...), Records: snap.RecordUsage(k.Name).Records,
 		CreateIndex: k.CreateIndex, ModifyIndex: k.ModifyIndex,
@@ -21,7 +23,7 @@ func shapeDNSKey(snap *catalog.Snapshot, k *dynamic.Key) api.DNSKey {
 }
 
 func (s *Server) listDNSKeys(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		keys, mark := snap.TSIGKeys()
 		out := make([]api.DNSKey, len(keys))
 		for i, k := range keys {
@@ -69,7 +71,7 @@ func (s *Server) setDNSKey(r *request) (answer, error) {
 			return answer{}, catalog.Errorf(catalog.Invalid, "%w", err)
 		}
 	}
-	if err := s.changeDNS(r, &catalog.SetTSIGKey{Key: k, Update: update}); err != nil {
+	if err := s.changeDNS(r, &command.SetTSIGKey{Key: k, Update: update}); err != nil {
 		return answer{}, err
 	}
 	snap := s.deps.State.Snapshot()
@@ -90,7 +92,7 @@ func (s *Server) deleteDNSKey(r *request) (answer, error) {
 	}
 	name = dynamic.KeyName(name)
 	left := s.deps.State.Snapshot().RecordUsage(name).Records
-	if err := s.changeDNS(r, &catalog.DeleteTSIGKey{Name: name}); err != nil {
+	if err := s.changeDNS(r, &command.DeleteTSIGKey{Name: name}); err != nil {
 		return answer{}, err
 	}
 	return reply(struct{ Records int }{left}), nil

@@ -7,6 +7,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func (s *Server) eventRoutes() []route {
@@ -32,7 +34,7 @@ func (s *Server) fireEvent(r *request) (answer, error) {
 	if internal(name) && name != catalog.ExecEvent {
 		return answer{}, catalog.Errorf(catalog.Invalid, "name: %.40q begins with an underscore, which is for events that agents fire themselves", name)
 	}
-	c := &catalog.FireEvent{
+	c := &command.FireEvent{
 		Name: name, NodeFilter: r.query.Get("node"), ServiceFilter: r.query.Get("service"), TagFilter: r.query.Get("tag"),
 		Seed: rand.Uint64(),
 	}
@@ -62,7 +64,7 @@ func (s *Server) listEvents(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		on := s.deps.State.Snapshot().InstancesOn(s.cfg.Node) // also those that the caller may not read
 		events, mark := snap.Events(func(e *catalog.Event) bool { return wanted(e) && e.Concerns(s.cfg.Node, on) })
 		return found{value: each(events, shapeEvent), mark: mark}, nil
@@ -78,7 +80,7 @@ func eventFilter(r *request) (func(*catalog.Event) bool, error) {
 		if text == "" {
 			continue
 		}
-		re, err := catalog.Pattern(param, text)
+		re, err := catalog.CompilePattern(param, text)
 		if err != nil {
 			return nil, err
 		}

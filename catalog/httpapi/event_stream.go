@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/state"
 )
 
 // eventSteps is how many steps of the log one message tells of at most.
@@ -123,12 +124,12 @@ func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, since uint
 }
 
 // elsewhere reports whether a client that goes on has an index of another catalog, or of an agent ahead of us.
-func elsewhere(snap *catalog.Snapshot, since uint64, lineage catalog.Lineage) bool {
+func elsewhere(snap *state.Snapshot, since uint64, lineage catalog.Lineage) bool {
 	return since > snap.Index || since > 0 && lineage != catalog.Lineage{} && lineage != snap.Lineage()
 }
 
 // tell sends what steps have changed.
-func (e *eventWriter) tell(v *sight, now *catalog.Snapshot, steps []*catalog.Change) error {
+func (e *eventWriter) tell(v *sight, now *state.Snapshot, steps []*state.Change) error {
 	seen := v.of(now)
 	for len(steps) > 0 {
 		n := min(len(steps), eventSteps)
@@ -153,16 +154,16 @@ func (e *eventWriter) tell(v *sight, now *catalog.Snapshot, steps []*catalog.Cha
 }
 
 // changed looks up the rows that steps touched. Those not changed since an index are left out.
-func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since uint64) (api.CatalogChange, error) {
+func changed(v *sight, snap *state.Snapshot, steps []*state.Change, since uint64) (api.CatalogChange, error) {
 	e := api.CatalogChange{Nodes: []*api.Node{}, Services: []api.StreamedService{}, Checks: []*api.HealthCheck{}, Gone: []api.GoneRow{}}
-	var touched []catalog.Touched
+	var touched []state.RowRef
 	for _, step := range steps {
 		var err error
 		if touched, err = step.Touched(touched); err != nil {
 			return e, err
 		}
 	}
-	seen := map[catalog.Touched]bool{}
+	seen := map[state.RowRef]bool{}
 	for len(touched) > 0 {
 		t := touched[0]
 		touched, t.Node = touched[1:], catalog.Fold(t.Node)
@@ -172,7 +173,7 @@ func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since ui
 		seen[t] = true
 		if t.ServiceID != "" {
 			for _, c := range snap.ChecksOfInstance(t.Node, t.ServiceID) {
-				touched = append(touched, catalog.Touched{Node: c.Node, CheckID: c.ID})
+				touched = append(touched, state.RowRef{Node: c.Node, CheckID: c.ID})
 			}
 		}
 		addRow(&e, v, snap, t, since)
@@ -185,7 +186,7 @@ func isEmpty(e *api.CatalogChange) bool {
 	return len(e.Nodes)+len(e.Services)+len(e.Checks)+len(e.Gone) == 0
 }
 
-func addRow(e *api.CatalogChange, v *sight, snap *catalog.Snapshot, t catalog.Touched, since uint64) {
+func addRow(e *api.CatalogChange, v *sight, snap *state.Snapshot, t state.RowRef, since uint64) {
 	there := true
 	switch {
 	case t.CheckID != "":
@@ -196,7 +197,7 @@ func addRow(e *api.CatalogChange, v *sight, snap *catalog.Snapshot, t catalog.To
 	case t.ServiceID != "":
 		i := snap.Instance(t.Node, t.ServiceID)
 		if there = i != nil; there && i.ModifyIndex > since {
-			e.Services = append(e.Services, api.StreamedService{i.Node, shapeService(i)})
+			e.Services = append(e.Services, api.StreamedService{Node: i.Node, NodeService: shapeService(i)})
 		}
 	default:
 		n := snap.Node(t.Node)
@@ -210,7 +211,7 @@ func addRow(e *api.CatalogChange, v *sight, snap *catalog.Snapshot, t catalog.To
 }
 
 // mark tells where the stream is: that it begins, or that the client has missed changes.
-func (e *eventWriter) mark(event string, snap *catalog.Snapshot) error {
+func (e *eventWriter) mark(event string, snap *state.Snapshot) error {
 	at := struct {
 		Index   uint64
 		Lineage string `json:",omitempty"`
@@ -223,7 +224,7 @@ func (e *eventWriter) mark(event string, snap *catalog.Snapshot) error {
 }
 
 // lineageText is the name of a catalog's history, empty when it has none yet.
-func lineageText(snap *catalog.Snapshot) string {
+func lineageText(snap *state.Snapshot) string {
 	if snap.Lineage() == (catalog.Lineage{}) {
 		return ""
 	}

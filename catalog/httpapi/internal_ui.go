@@ -4,6 +4,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
+	"muster/catalog/state"
 )
 
 func sampleNodeInfo() *api.NodeInfo {
@@ -18,7 +19,7 @@ func (s *Server) internalUINodes(r *request) (answer, error) {
 		return answer{}, err
 	}
 	meta, near := r.nodeMeta(), s.near(r)
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		rows, _ := snap.Nodes()
 		nodes := []*api.NodeInfo{}
 		for _, n := range rows {
@@ -32,7 +33,7 @@ func (s *Server) internalUINodes(r *request) (answer, error) {
 	})
 }
 
-func shapeNodeInfo(snap *catalog.Snapshot, n *catalog.Node) *api.NodeInfo {
+func shapeNodeInfo(snap *state.Snapshot, n *catalog.Node) *api.NodeInfo {
 	return &api.NodeInfo{
 		ID: n.ID, Node: n.Name, Address: n.Address, Datacenter: n.Datacenter,
 		TaggedAddresses: nonNilMap(n.TaggedAddresses), Meta: nonNilMap(n.Meta), Locality: n.Locality,

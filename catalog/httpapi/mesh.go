@@ -10,6 +10,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/httpapi/filter"
+	"muster/catalog/state"
 )
 
 // meshRoutes are Consul's lists of who takes part in its service mesh. There is none, so
@@ -45,8 +46,8 @@ func emptyList[T any](s *Server, param string, sample func() T) handler {
 				return answer{}, err
 			}
 		}
-		return s.read(r, func(*catalog.Snapshot) (found, error) {
-			return found{value: []struct{}{}, mark: catalog.Mark{Index: 1}}, nil
+		return s.read(r, func(*state.Snapshot) (found, error) {
+			return found{value: []struct{}{}, mark: state.QueryIndex{Index: 1}}, nil
 		})
 	}
 }

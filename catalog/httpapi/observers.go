@@ -4,11 +4,12 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/state"
 )
 
 // ShapeObservers returns who observes a check and what they see, in the order of their
 // names; nil where nobody but its owner is to.
-func ShapeObservers(snap *catalog.Snapshot, c *catalog.Check) []api.CheckObserver {
+func ShapeObservers(snap *state.Snapshot, c *catalog.Check) []api.CheckObserver {
 	if c.Definition == nil {
 		return nil
 	}
@@ -25,7 +26,7 @@ func (s *Server) catalogObservers(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		if err := r.may(acl.Node, acl.Read, name); err != nil {
 			return found{}, err
 		}

@@ -6,11 +6,13 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/pkg/decode"
+	"muster/catalog/state"
 )
 
 func (s *Server) autopilotConfig(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		c, mark := snap.Autopilot()
 		return found{mark: mark, value: api.AutopilotConfig{
 			CleanupDeadServers: c.CleanupDeadServers, LastContactThreshold: c.LastContactThreshold.String(),
@@ -57,7 +59,7 @@ func (s *Server) setAutopilotConfig(r *request) (answer, error) {
 	if err := body.validate(); err != nil {
 		return answer{}, err
 	}
-	return s.decide(r, &catalog.SetAutopilot{
+	return s.decide(r, &command.SetAutopilot{
 		Config: catalog.Autopilot{
 			CleanupDeadServers: body.CleanupDeadServers, LastContactThreshold: body.LastContactThreshold,
 			MaxTrailingLogs: uint64(body.MaxTrailingLogs), MinQuorum: uint(body.MinQuorum),

@@ -3,6 +3,8 @@ package httpapi
 import (
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // ShapeBrake makes a row what clients see of it.
@@ -12,7 +14,7 @@ func ShapeBrake(b *catalog.Brake) *api.Brake {
 
 // brakes lists the services that are braked.
 func (s *Server) brakes(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		rows, mark := snap.Brakes()
 		return found{mark: mark, value: each(rows, ShapeBrake)}, nil
 	})
@@ -24,5 +26,5 @@ func (s *Server) liftBrake(r *request) (answer, error) {
 	if service == "" {
 		return answer{}, catalog.Errorf(catalog.Invalid, "service: say which service, such as service=web")
 	}
-	return s.decide(r, &catalog.LiftBrake{Service: service})
+	return s.decide(r, &command.LiftBrake{Service: service})
 }

@@ -6,6 +6,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // datacenterRoutes are the paths about all datacenters.
@@ -19,7 +21,7 @@ func (s *Server) datacenterRoutes() []route {
 
 // listDatacenters lists this datacenter and then the others, in the order of failover.
 func (s *Server) listDatacenters(r *request) (answer, error) {
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		agreed, mark := snap.Datacenters()
 		names := []string{s.cfg.Datacenter}
 		if s.deps.Datacenters != nil {
@@ -41,7 +43,7 @@ func (s *Server) datacenter(name string, agreed *catalog.Datacenters) api.Datace
 	}
 	if s.deps.Copy != nil {
 		held := s.deps.Copy(name)
-		if held.Fitness == catalog.Stopped && !d.Maintenance { // it says so itself
+		if held.Fitness == catalog.FailoverStopped && !d.Maintenance { // it says so itself
 			d.Maintenance, d.MaintenanceReason = true, held.Reason
 		}
 		if d.Lost = held.Missing || held.Old; !held.Missing {
@@ -98,7 +100,7 @@ func (s *Server) setDatacenterMaintenance(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.decide(r, &catalog.SetFailover{Datacenter: name, Stopped: on, Reason: r.query.Get("reason")})
+	return s.decide(r, &command.SetFailover{Datacenter: name, Stopped: on, Reason: r.query.Get("reason")})
 }
 
 // removeDatacenter forgets the datacenter of ?name, which has no server alive.

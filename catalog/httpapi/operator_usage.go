@@ -3,6 +3,7 @@ package httpapi
 import (
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/state"
 )
 
 // meshKinds are the kinds of instances that Consul counts apart.
@@ -15,7 +16,7 @@ func (s *Server) usage(r *request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		all := map[string]api.DatacenterUsage{s.cfg.Datacenter: usageOf(snap)}
 		if global && s.deps.Datacenters != nil {
 			if err := s.usageAbroad(all); err != nil {
@@ -45,7 +46,7 @@ func (s *Server) usageAbroad(all map[string]api.DatacenterUsage) error {
 	return nil
 }
 
-func usageOf(snap *catalog.Snapshot) api.DatacenterUsage {
+func usageOf(snap *state.Snapshot) api.DatacenterUsage {
 	counts := snap.Counts()
 	u := api.DatacenterUsage{Nodes: counts.Nodes, ServiceInstances: counts.Instances, ConnectServiceInstances: map[string]int{}}
 	for _, kind := range meshKinds {

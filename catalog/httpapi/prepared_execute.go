@@ -10,23 +10,24 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/state"
 )
 
 // Abroad returns what this agent holds of another datacenter's catalog. The error is
 // NotFound for one it has never heard of, Unavailable while it holds nothing that is fresh enough.
-type Abroad func(dc string) (*catalog.Snapshot, error)
+type Abroad func(dc string) (*state.Snapshot, error)
 
 // queryPlaces is where queries look: at home, and in what is held of other datacenters.
 type queryPlaces struct {
 	*Server
 	r    *request
-	who  acl.Caller        // who looks; without an authorizer everything is seen
-	home *catalog.Snapshot // as they may see it
+	who  acl.Caller      // who looks; without an authorizer everything is seen
+	home *state.Snapshot // as they may see it
 }
 
 // places returns where a query looks, with the permissions of its own token if it has one. Who is not asked for permissions,
 // and so sees everything, does so here too.
-func (s *Server) places(r *request, q *catalog.PreparedQuery, snap *catalog.Snapshot) (queryPlaces, error) {
+func (s *Server) places(r *request, q *catalog.PreparedQuery, snap *state.Snapshot) (queryPlaces, error) {
 	p := queryPlaces{s, r, r.who.Caller, snap}
 	own := q.Captured()
 	if own == nil || p.who.Authorizer == nil {
@@ -69,9 +70,9 @@ func (p queryPlaces) Datacenters() []string {
 }
 
 // Fitness implements catalog.QueryPlaces.
-func (p queryPlaces) Fitness(dc string) catalog.Fitness {
+func (p queryPlaces) Fitness(dc string) catalog.FailoverStatus {
 	if p.deps.Copy == nil {
-		return catalog.Fit
+		return catalog.FailoverOK
 	}
 	return p.deps.Copy(dc).Fitness
 }
@@ -87,7 +88,7 @@ func (s *Server) elsewhereThanHome(r *request) (a answer, passed bool, err error
 }
 
 // readPrepared finds the query of the path, fills it in, and answers with what show makes of it.
-func (s *Server) readPrepared(r *request, show func(*catalog.Snapshot, *catalog.PreparedQuery) (any, error)) (answer, error) {
+func (s *Server) readPrepared(r *request, show func(*state.Snapshot, *catalog.PreparedQuery) (any, error)) (answer, error) {
 	if a, passed, err := s.elsewhereThanHome(r); passed || err != nil {
 		return a, err
 	}
@@ -96,13 +97,13 @@ func (s *Server) readPrepared(r *request, show func(*catalog.Snapshot, *catalog.
 		return answer{}, err
 	}
 	delete(r.query, "index") // neither waits, as with Consul
-	return s.read(r, func(snap *catalog.Snapshot) (found, error) {
+	return s.read(r, func(snap *state.Snapshot) (found, error) {
 		q, _ := snap.FindPreparedQuery(name)
 		if q == nil {
 			return found{}, errNoPreparedQuery
 		}
 		value, err := show(snap, q.Render(name))
-		return found{value: value, mark: catalog.Mark{Index: snap.Index}}, err
+		return found{value: value, mark: state.QueryIndex{Index: snap.Index}}, err
 	})
 }
 
@@ -118,7 +119,7 @@ func (s *Server) executePreparedQuery(r *request) (answer, error) {
 		return answer{}, catalog.Errorf(catalog.Invalid, "connect: there is no service mesh")
 	}
 	from := "" // the datacenter that answers
-	a, err := s.readPrepared(r, func(snap *catalog.Snapshot, q *catalog.PreparedQuery) (any, error) {
+	a, err := s.readPrepared(r, func(snap *state.Snapshot, q *catalog.PreparedQuery) (any, error) {
 		places, err := s.places(r, q, snap)
 		if err != nil {
 			return nil, err
@@ -137,7 +138,7 @@ func (s *Server) executePreparedQuery(r *request) (answer, error) {
 			got.Found = got.Found[:limit]
 		}
 		out := &api.QueryResult{
-			Service: got.Service, Nodes: each(got.Found, shapeEntry), DNS: api.QueryDNS{q.TTL},
+			Service: got.Service, Nodes: each(got.Found, shapeEntry), DNS: api.QueryDNS{TTL: q.TTL},
 			Datacenter: got.Datacenter, Failovers: got.Failovers,
 		}
 		if from = got.Datacenter; from == "" {
@@ -156,11 +157,11 @@ func (s *Server) executePreparedQuery(r *request) (answer, error) {
 }
 
 func (s *Server) explainPreparedQuery(r *request) (answer, error) {
-	return s.readPrepared(r, func(snap *catalog.Snapshot, q *catalog.PreparedQuery) (any, error) {
+	return s.readPrepared(r, func(snap *state.Snapshot, q *catalog.PreparedQuery) (any, error) {
 		if seen, _ := snap.PreparedQuery(q.ID); seen == nil {
 			return nil, s.whyNoQuery(r, q.ID)
 		}
-		return api.ExplainedQuery{r.shapePrepared(q)}, nil
+		return api.ExplainedQuery{Query: r.shapePrepared(q)}, nil
 	})
 }
 

@@ -14,7 +14,7 @@ const templateType = "name_prefix_match"
 func (r *request) shapePrepared(q *catalog.PreparedQuery) *api.PreparedQuery {
 	s := &q.Service
 	out := &api.PreparedQuery{
-		ID: q.ID, Name: q.Name, Session: q.Session, Token: q.Token, DNS: api.QueryDNS{q.TTL}, CreateIndex: q.CreateIndex, ModifyIndex: q.ModifyIndex,
+		ID: q.ID, Name: q.Name, Session: q.Session, Token: q.Token, DNS: api.QueryDNS{TTL: q.TTL}, CreateIndex: q.CreateIndex, ModifyIndex: q.ModifyIndex,
 		Service: api.ServiceQuery{
 			Service: s.Service, Near: s.Near, IgnoreCheckIDs: s.IgnoreCheckIDs, OnlyPassing: s.OnlyPassing,
 			Tags: s.Tags, NodeMeta: s.NodeMeta, ServiceMeta: s.ServiceMeta,
@@ -28,7 +28,7 @@ func (r *request) shapePrepared(q *catalog.PreparedQuery) *api.PreparedQuery {
 		out.Service.Failover.Targets = append(out.Service.Failover.Targets, api.QueryTarget(t))
 	}
 	if t := q.Template; t != nil {
-		out.Template = api.QueryTemplate{templateType, t.Regexp, t.RemoveEmptyTags}
+		out.Template = api.QueryTemplate{Type: templateType, Regexp: t.Regexp, RemoveEmptyTags: t.RemoveEmptyTags}
 	}
 	return out
 }

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // assign recomputes this agent's targets if the catalog's checks or observers changed, and passes them to the prober.
 // It returns the commands that add or remove the ping checks of external nodes.
-func (o *Observer) assign(snap *catalog.Snapshot) []catalog.Command {
+func (o *Observer) assign(snap *state.Snapshot) []command.Command {
 	if o.assignmentChanged != nil {
 		select {
 		case <-o.assignmentChanged:
@@ -48,7 +50,7 @@ func (o *Observer) assign(snap *catalog.Snapshot) []catalog.Command {
 }
 
 // reconcile passes the targets to the prober and drops the state of former targets.
-func (o *Observer) reconcile(snap *catalog.Snapshot) {
+func (o *Observer) reconcile(snap *state.Snapshot) {
 	defs, last := make([]catalog.CheckDefinition, 0, len(o.targets)), map[string]catalog.Status{}
 	for _, id := range slices.Sorted(maps.Keys(o.targets)) {
 		t := o.targets[id]
@@ -70,7 +72,7 @@ func (o *Observer) reconcile(snap *catalog.Snapshot) {
 
 // pendingCommands returns the commands that bring the catalog up to date with this agent's results, failures first.
 // waiting is set if a deregistration will be due.
-func (o *Observer) pendingCommands(snap *catalog.Snapshot, now time.Time) (commands []catalog.Command, waiting bool) {
+func (o *Observer) pendingCommands(snap *state.Snapshot, now time.Time) (commands []command.Command, waiting bool) {
 	o.mu.Lock()
 	results := maps.Clone(o.results)
 	o.mu.Unlock()
@@ -78,7 +80,7 @@ func (o *Observer) pendingCommands(snap *catalog.Snapshot, now time.Time) (comma
 	if outputs {
 		o.flushed = now
 	}
-	var observations []*catalog.Observe
+	var observations []*command.Observe
 	dissent := 0
 	mine := map[[2]string]bool{}
 	for _, id := range slices.Sorted(maps.Keys(o.targets)) {
@@ -107,7 +109,7 @@ func (o *Observer) pendingCommands(snap *catalog.Snapshot, now time.Time) (comma
 	}
 	o.cfg.Metrics.SetDissent(dissent)
 	observations = append(observations, o.cleanupCommands(snap, mine)...)
-	slices.SortStableFunc(observations, func(a, b *catalog.Observe) int { return cmp.Compare(priority(a), priority(b)) })
+	slices.SortStableFunc(observations, func(a, b *command.Observe) int { return cmp.Compare(priority(a), priority(b)) })
 	for _, n := range observations {
 		commands = append(commands, n)
 	}
@@ -115,7 +117,7 @@ func (o *Observer) pendingCommands(snap *catalog.Snapshot, now time.Time) (comma
 }
 
 // priority orders observations. Failures have the lowest value and are sent first.
-func priority(o *catalog.Observe) int {
+func priority(o *command.Observe) int {
 	switch {
 	case o.Withdraw:
 		return 3
@@ -127,15 +129,15 @@ func priority(o *catalog.Observe) int {
 	return 2
 }
 
-func (o *Observer) observation(t *target, v result) *catalog.Observe {
-	return &catalog.Observe{
+func (o *Observer) observation(t *target, v result) *command.Observe {
+	return &command.Observe{
 		Node: t.check.Node, CheckID: t.check.ID, Observer: o.cfg.Node, Defined: t.check.DefinedIndex, Status: v.status, Output: v.output,
 	}
 }
 
 // due reports whether a result must be sent. It must if the catalog lacks it and it is not in flight, or if applying it
 // again would change the check's status.
-func (o *Observer) due(snap *catalog.Snapshot, t *target, v result, outputs bool, now time.Time) bool {
+func (o *Observer) due(snap *state.Snapshot, t *target, v result, outputs bool, now time.Time) bool {
 	has := snap.Observation(t.check.Node, t.check.ID, o.cfg.Node)
 	sent, was := o.sent[t.id]
 	switch {
@@ -150,10 +152,10 @@ func (o *Observer) due(snap *catalog.Snapshot, t *target, v result, outputs bool
 
 // cleanupCommands returns observations for checks that are not assigned to this agent. It withdraws from former
 // targets. For its own node's checks, it repeats its result if a vanished observer left the status undecided.
-func (o *Observer) cleanupCommands(snap *catalog.Snapshot, mine map[[2]string]bool) []*catalog.Observe {
-	var out []*catalog.Observe
+func (o *Observer) cleanupCommands(snap *state.Snapshot, mine map[[2]string]bool) []*command.Observe {
+	var out []*command.Observe
 	for _, seen := range snap.ObservationsBy(o.cfg.Node) {
-		observe := &catalog.Observe{Node: seen.Node, CheckID: seen.CheckID, Observer: o.cfg.Node}
+		observe := &command.Observe{Node: seen.Node, CheckID: seen.CheckID, Observer: o.cfg.Node}
 		switch own := catalog.EqualFold(seen.Node, o.cfg.Node); {
 		case own:
 			if c := snap.Check(seen.Node, seen.CheckID); c != nil && snap.Unsettled(c) {
@@ -170,7 +172,7 @@ func (o *Observer) cleanupCommands(snap *catalog.Snapshot, mine map[[2]string]bo
 
 // deregisterIfExpired returns the command that removes a service whose check was critical for too long. Only the
 // check's first observer sends it. soon is set while the timeout is running.
-func (o *Observer) deregisterIfExpired(t *target, row *catalog.Check, now time.Time) (remove catalog.Command, soon bool) {
+func (o *Observer) deregisterIfExpired(t *target, row *catalog.Check, now time.Time) (remove command.Command, soon bool) {
 	after := max(t.check.Definition.DeregisterCriticalServiceAfter, 0)
 	if after == 0 || row.ServiceID == "" || !t.first || row.Status != catalog.Critical {
 		if _, known := o.critical[t.id]; known {
@@ -187,5 +189,5 @@ func (o *Observer) deregisterIfExpired(t *target, row *catalog.Check, now time.T
 	if now.Sub(since) < max(after, catalog.MinDeregisterAfter) {
 		return nil, true
 	}
-	return &catalog.Deregister{Node: row.Node, ServiceID: row.ServiceID}, true
+	return &command.Deregister{Node: row.Node, ServiceID: row.ServiceID}, true
 }

@@ -19,7 +19,7 @@ func (p history) with(v result, seen time.Time) history {
 	if v.status == p.status {
 		return p
 	}
-	return history{status: v.status, since: seen, transitions: catalog.Remember(p.transitions, seen, p.status, v.status, v.output)}
+	return history{status: v.status, since: seen, transitions: catalog.AppendTransition(p.transitions, seen, p.status, v.status, v.output)}
 }
 
 // reconcileHistories starts a history for each new target, from its status in last, and drops those of former targets.
@@ -47,15 +47,15 @@ func (o *Observer) reconcileHistories(last map[string]catalog.Status) {
 
 // Standing returns the state of a check as this agent sees it. ok is false if the check is not one of its targets.
 // While the agent abstains, the status is empty and the output gives the reason.
-func (o *Observer) Standing(c *catalog.Check) (standing catalog.Standing, ok bool) {
+func (o *Observer) Standing(c *catalog.Check) (standing catalog.CheckState, ok bool) {
 	id := targetOf(c).id
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	p, ok := o.histories[id]
 	if !ok {
-		return catalog.Standing{}, false
+		return catalog.CheckState{}, false
 	}
-	standing = catalog.Standing{Status: p.status, Since: p.since, OrBefore: p.orBefore, Transitions: p.transitions}
+	standing = catalog.CheckState{Status: p.status, Since: p.since, OrBefore: p.orBefore, Transitions: p.transitions}
 	if v, probed := o.results[id]; probed {
 		standing.Status, standing.Output = v.status, v.output
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/restartstate"
 )
 
@@ -48,16 +49,16 @@ func TestHistory(t *testing.T) {
 				t.Errorf("transition %d: %+v, want %+v", i, got, w)
 			}
 		}
-		for range 3 * catalog.KeptTransitions {
+		for range 3 * catalog.MaxTransitions {
 			report(catalog.Passing, "")
 			report(catalog.Critical, "")
 		}
-		if s, _ = o.Standing(row()); len(s.Transitions) != catalog.KeptTransitions {
+		if s, _ = o.Standing(row()); len(s.Transitions) != catalog.MaxTransitions {
 			t.Errorf("%d transitions are kept", len(s.Transitions))
 		}
 
 		old := row()
-		b.do(t, &catalog.Deregister{Node: "ext"})
+		b.do(t, &command.Deregister{Node: "ext"})
 		b.wait()
 		if s, ok := o.Standing(old); ok || len(o.histories) != 0 {
 			t.Errorf("of what is no target any more: %+v, %d pasts", s, len(o.histories))

@@ -4,8 +4,9 @@ import (
 	"context"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/config"
@@ -24,7 +25,7 @@ func (a *Agent) buildACL(cfg *config.Config) {
 		ACL:          cfg.ACL,
 		Datacenter:   cfg.Datacenter,
 		DataDir:      cfg.DataDir,
-		Snapshot:     func() *catalog.Snapshot { return a.node.State.Snapshot() }, // the state is built later
+		Snapshot:     func() *state.Snapshot { return a.node.State.Snapshot() }, // the state is built later
 		NodeName:     a.node.NameOf,
 		OlderRelease: a.node.RunsOlderRelease,
 		Logger:       log,
@@ -48,7 +49,7 @@ func (a *Agent) ownTokens() func() acl.AgentTokens {
 }
 
 // visibleToCheck returns the catalog as the token of a check may read it.
-func (a *Agent) visibleToCheck(snap *catalog.Snapshot, checkID string) *catalog.Snapshot {
+func (a *Agent) visibleToCheck(snap *state.Snapshot, checkID string) *state.Snapshot {
 	switch {
 	case a.enforcer != nil:
 		return a.enforcer.Visible(snap, a.store.ReadToken(checkID, a.enforcer.Tokens()))
@@ -65,13 +66,13 @@ type agentApplier struct {
 	enforcer *auth.Enforcer // nil: ACLs are off
 }
 
-func (a agentApplier) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+func (a agentApplier) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	if a.enforcer != nil && a.node.IsLeader() {
 		if _, known := acl.SecretIn(ctx); !known {
 			ctx = acl.WithSecret(ctx, a.enforcer.Secret(""))
 		}
 		if err := a.enforcer.Permit(ctx, c); err != nil {
-			return catalog.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	return a.node.Forwarder.Apply(ctx, c)

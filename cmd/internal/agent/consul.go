@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/command"
 	"muster/catalog/pkg/notify"
 	"muster/catalog/source"
 	"muster/catalog/source/consul"
@@ -120,11 +121,11 @@ type consulKeyFilter struct {
 	config func() *config.Config
 }
 
-func (w consulKeyFilter) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
+func (w consulKeyFilter) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	cfg := w.config().Consul
 	if cfg.Address != "" {
 		if prefix, is := consul.Writes(c, cfg.KeysOfConsul); is {
-			return catalog.Result{}, catalog.Errorf(catalog.Denied, "keys below %q belong to Consul (consul.keys_of_consul): write them at %s", prefix, cfg.Address)
+			return command.Result{}, catalog.Errorf(catalog.Denied, "keys below %q belong to Consul (consul.keys_of_consul): write them at %s", prefix, cfg.Address)
 		}
 	}
 	return w.Replica.Apply(ctx, c)

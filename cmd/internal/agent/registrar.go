@@ -9,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/local"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/probes"
 	"muster/probes/remote"
@@ -126,17 +127,17 @@ func (r *registrar) Drain(serviceID, reason string) (time.Duration, error) {
 }
 
 // Standing implements httpapi.Registrations.
-func (r *registrar) Standing(checkID string) (catalog.Standing, bool) {
+func (r *registrar) Standing(checkID string) (catalog.CheckState, bool) {
 	s, ok := r.store.Standing(checkID)
 	s.Listener = r.runner.Listener(checkID)
 	return s, ok
 }
 
 // Observed implements httpapi.Registrations.
-func (r *registrar) Observed(node, checkID string) (catalog.Standing, bool) {
+func (r *registrar) Observed(node, checkID string) (catalog.CheckState, bool) {
 	c := r.node.State.Snapshot().Check(node, checkID)
 	if c == nil {
-		return catalog.Standing{}, false
+		return catalog.CheckState{}, false
 	}
 	return r.observer.Standing(c)
 }
@@ -192,14 +193,14 @@ const ownWriteTimeout = 2 * time.Second
 // registrarXawaitService waits until this agent's catalog, and so its DNS, matches the local registration of a service. An empty
 // id means the node and its checks. Programs often query right after they register.
 func (r *registrar) awaitService(id string) {
-	r.awaitCatalog(func(snap *catalog.Snapshot) bool { return r.store.ShowsService(snap, id) })
+	r.awaitCatalog(func(snap *state.Snapshot) bool { return r.store.ShowsService(snap, id) })
 }
 
 func (r *registrar) awaitCheck(id string) {
-	r.awaitCatalog(func(snap *catalog.Snapshot) bool { return r.store.ShowsCheck(snap, id) })
+	r.awaitCatalog(func(snap *state.Snapshot) bool { return r.store.ShowsCheck(snap, id) })
 }
 
-func (r *registrar) awaitCatalog(shown func(*catalog.Snapshot) bool) {
+func (r *registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
 	node := r.node.Config().NodeName
 	over := time.NewTimer(ownWriteTimeout)
 	defer over.Stop()
@@ -278,7 +279,7 @@ func (r *registrar) adoptStatuses(ctx context.Context, current <-chan struct{}) 
 // failureTimer measures how long a failed probe takes to appear in the catalog that this agent's DNS reads.
 type failureTimer struct {
 	node     string
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	observe  func(time.Duration)
 
 	mu      sync.Mutex
@@ -286,7 +287,7 @@ type failureTimer struct {
 	wake    chan struct{}        // capacity 1
 }
 
-func newFailureTimer(node string, snapshot func() *catalog.Snapshot, observe func(time.Duration)) *failureTimer {
+func newFailureTimer(node string, snapshot func() *state.Snapshot, observe func(time.Duration)) *failureTimer {
 	return &failureTimer{node: node, snapshot: snapshot, observe: observe, pending: map[string]time.Time{}, wake: make(chan struct{}, 1)}
 }
 
@@ -332,7 +333,7 @@ func (f *failureTimer) run(ctx context.Context) {
 const maxFailureWait = time.Minute
 
 // collect measures the pending failures that the snapshot shows, and returns how many are still pending.
-func (f *failureTimer) collect(snap *catalog.Snapshot) int {
+func (f *failureTimer) collect(snap *state.Snapshot) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for id, seen := range f.pending {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/config"
@@ -30,7 +31,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 	// The port is only known now if the configuration asked for port 0.
 	port := mux.Addr().(*net.TCPAddr).Port
 	a.node.RaftAddr = netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port))
-	a.node.State = catalog.New()
+	a.node.State = state.New()
 	a.node.Replica, err = consensus.New(consensus.Config{
 		Dir:               datadir.Path(cfg.DataDir, "raft"),
 		ID:                a.node.ID,
@@ -56,7 +57,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 	layer := mux.Layer(transport.ProtoRPC)
 	a.rpc = rpc.NewServer(rpc.ServerConfig{
 		Listener: layer, Address: a.node.RaftAddr.String(), Member: consulKeyFilter{a.node.Replica, a.config},
-		State: func() *catalog.State { return a.node.State }, Datacenter: cfg.Datacenter, Feed: a.feedSource, Access: a.enforcer.RPCAccess(),
+		State: func() *state.State { return a.node.State }, Datacenter: cfg.Datacenter, Feed: a.feedSource, Access: a.enforcer.RPCAccess(),
 		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.http.Passed().ServeHTTP(w, r) }),
 		Lost:    func(member string, silent time.Duration) { a.node.LAN.Doubt(member, silent) },
 		Beat:    func(member string) { a.node.LAN.Visit(member) },
@@ -77,7 +78,7 @@ const heartbeatTimeout = 600 * time.Millisecond
 func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
 	f := rpc.ForwarderConfig{
 		Node: a.node.ID, Name: cfg.NodeName, Datacenter: cfg.Datacenter,
-		State: func() *catalog.State { return a.node.State },
+		State: func() *state.State { return a.node.State },
 		Dial:  dial, Servers: a.node.ServerAddrs, Hold: cfg.RPCHoldTimeout,
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	}

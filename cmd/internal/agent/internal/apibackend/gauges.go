@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/httpapi"
+	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/metrics"
 )
@@ -43,7 +44,7 @@ func (rp *Reporter) UpdateGauges() {
 	rp.Metrics.Checks.Set(byStatus[catalog.Passing], byStatus[catalog.Warning], byStatus[catalog.Critical])
 }
 
-func (rp *Reporter) updateGuardGauges(snap *catalog.Snapshot) {
+func (rp *Reporter) updateGuardGauges(snap *state.Snapshot) {
 	on, lifted, fallen, starting := 0, 0, 0, 0
 	brakes, _ := snap.Brakes()
 	for _, b := range brakes {

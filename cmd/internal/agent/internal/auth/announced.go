@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/state"
 	"muster/cmd/internal/agent/internal/datadir"
 )
 
@@ -90,7 +90,7 @@ func (x *Announced) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time
 }
 
 // Visible returns the catalog as the anonymous token may read it. An agent without ACLs has no tokens of its own.
-func (x *Announced) Visible(snap *catalog.Snapshot) *catalog.Snapshot {
+func (x *Announced) Visible(snap *state.Snapshot) *state.Snapshot {
 	if mode := x.Mode(); !mode.Enabled || mode.ReportOnly {
 		return snap
 	}

@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 	"muster/dns"
 )
 
@@ -38,7 +39,7 @@ type downRule struct {
 
 // DNSAccess returns what DNS may answer from a snapshot of the given age. It returns the same pointer, without
 // allocating, for as long as the DNS token's permissions are unchanged.
-func (x *Enforcer) DNSAccess(s *catalog.Snapshot, age time.Duration) *dns.Access {
+func (x *Enforcer) DNSAccess(s *state.Snapshot, age time.Duration) *dns.Access {
 	tables, secret, rule := s.ACL(), x.tokens.current().ForDNS(), downRule{useTables: true}
 	if x.viewAge != nil {
 		rule.everybody, rule.useTables = x.settings.CutOff(age, true)

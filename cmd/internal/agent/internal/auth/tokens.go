@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/local"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/state"
 )
 
 // tokensFile, in the data directory, stores the tokens that were set over HTTP. Its name and format are Consul's.
@@ -128,7 +128,7 @@ var dnsNeeds = []need{{acl.Node, acl.Read, ""}, {acl.Service, acl.Read, ""}}
 // Stats describes the agent's own tokens for `muster info`, under their names in acl.tokens: accessor, missing
 // permissions, expiry and errors. It also lists the registrations that ACLs refuse. `muster doctor` evaluates the
 // result.
-func (x *Enforcer) Stats(s *catalog.Snapshot, node string, refused []local.Refusal) map[string]string {
+func (x *Enforcer) Stats(s *state.Snapshot, node string, refused []local.Refusal) map[string]string {
 	out, tables, secrets := map[string]string{}, s.ACL(), x.tokens.current()
 	add := func(kind string, who acl.Caller, err error, needs ...need) {
 		if err != nil {

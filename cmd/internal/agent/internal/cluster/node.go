@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/config"
 	"muster/consensus"
@@ -28,7 +29,7 @@ type Node struct {
 	ID     string                // UUID
 	Config func() *config.Config // returns the current configuration
 
-	State     *catalog.State
+	State     *state.State
 	Replica   *consensus.Replica // nil on clients
 	View      *view.View         // nil on servers
 	RaftAddr  netip.AddrPort     // the advertised server port; zero on clients

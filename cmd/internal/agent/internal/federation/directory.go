@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/gossip"
@@ -137,7 +138,7 @@ func (dir *Directory) Remove(ctx context.Context, dc string) error {
 			continue
 		}
 		known := slices.DeleteFunc(slices.Clone(list.Known), func(d catalog.Datacenter) bool { return catalog.EqualFold(d.Name, dc) })
-		if _, err := dir.Node.Forwarder.Apply(ctx, &catalog.SetDatacenters{Known: known, Index: list.ModifyIndex}); err != nil {
+		if _, err := dir.Node.Forwarder.Apply(ctx, &command.SetDatacenters{Known: known, Index: list.ModifyIndex}); err != nil {
 			return err
 		}
 	}
