@@ -4,10 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
 	"os"
 	"os/signal"
+	"reflect"
 	"runtime"
+	"strconv"
+	"strings"
 	"syscall"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/coreos/go-systemd/v22/activation"
@@ -104,4 +111,171 @@ func (s *commandSet) startAgent(cfg config.Config, load func() (config.Config, e
 		return nil, errors.Join(err, a.Close())
 	}
 	return a, nil
+}
+
+// pathList collects the values of several flags in the order they were given.
+type pathList []string
+
+// Set implements cli.Generic.
+func (p *pathList) Set(path string) error {
+	*p = append(*p, path)
+	return nil
+}
+
+// String implements cli.Generic.
+func (p *pathList) String() string { return strings.Join(*p, " ") }
+
+// agentFlags returns the flags of the agent command. Config files and directories are collected in paths.
+func agentFlags(paths *pathList) []cli.Flag {
+	flags := []cli.Flag{
+		console.SwitchFlag("dev", "run a server on loopback that keeps everything in memory, with the UI"),
+		&cli.GenericFlag{Name: "config-file", Value: paths, Usage: "read settings, services and checks from `FILE` (repeatable; later ones override)"},
+		&cli.GenericFlag{Name: "config-dir", Value: paths, Usage: "read the *.json and *.hcl files of `DIR` in alphabetical order (repeatable)"},
+		&cli.GenericFlag{Name: "conf-dir", Value: paths, Usage: "the same as -config-dir", Hidden: true},
+	}
+	for _, f := range config.Flags {
+		flag, _ := settingFlag(f)
+		flags = append(flags, flag)
+	}
+	for _, f := range config.ForeignFlags {
+		if f.Switch {
+			flags = append(flags, &cli.BoolFlag{Name: f.Name, Hidden: true})
+		} else {
+			flags = append(flags, &cli.StringFlag{Name: f.Name, Hidden: true})
+		}
+	}
+	return append(flags, &cli.StringSliceFlag{Name: "hcl", Usage: "configuration as `TEXT`, in HCL or JSON; overrides files (repeatable)"})
+}
+
+// settingFlag returns the flag for a setting and a function that reads its value.
+func settingFlag(f config.Flag) (flag cli.Flag, value func(c *cli.Context) any) {
+	name, aliases := f.Name(), strings.Fields(f.Names)[1:]
+	switch t := f.Type(); {
+	case t == reflect.TypeFor[time.Duration]():
+		return &cli.DurationFlag{Name: name, Aliases: aliases, Usage: f.Usage, DefaultText: f.Default},
+			func(c *cli.Context) any { return c.Duration(name) }
+	case t.Kind() == reflect.Bool:
+		return console.SwitchFlag(name, f.Usage, aliases...), func(c *cli.Context) any { return c.Bool(name) }
+	case t.Kind() == reflect.Int:
+		return &cli.IntFlag{Name: name, Aliases: aliases, Usage: f.Usage, DefaultText: f.Default},
+			func(c *cli.Context) any { return c.Int(name) }
+	case t.Kind() == reflect.String:
+		return &cli.StringFlag{Name: name, Aliases: aliases, Usage: f.Usage, DefaultText: f.Default},
+			func(c *cli.Context) any { return c.String(name) }
+	}
+	return &cli.StringSliceFlag{Name: name, Aliases: aliases, Usage: f.Usage, DefaultText: f.Default},
+		func(c *cli.Context) any { return c.StringSlice(name) }
+}
+
+// flagSettings returns the values of the flags that were set, by config key.
+func flagSettings(c *cli.Context) (map[string]any, error) {
+	given := map[string]any{}
+	for _, f := range config.Flags {
+		if !c.IsSet(f.Name()) {
+			continue
+		}
+		_, read := settingFlag(f)
+		value := read(c)
+		if f.Type().Kind() == reflect.Map {
+			pairs := map[string]string{}
+			for _, text := range value.([]string) {
+				key, value, ok := strings.Cut(text, ":")
+				if !ok || key == "" {
+					return nil, console.Usagef(c, "-%s %q is not KEY:VALUE", f.Name(), text)
+				}
+				pairs[key] = value
+			}
+			value = pairs
+		}
+		given[f.Key] = value
+	}
+	for _, f := range config.ForeignFlags {
+		switch {
+		case !c.IsSet(f.Name) || f.Key == "":
+		case f.Switch:
+			given[f.Key] = c.Bool(f.Name)
+		default:
+			given[f.Key] = c.String(f.Name)
+		}
+	}
+	return given, nil
+}
+
+// listenerAddrs gives the addresses that a running agent listens on.
+type listenerAddrs interface {
+	DNSAddrs() []netip.AddrPort
+	HTTPAddrs() []net.Addr
+}
+
+// printHints prints commands that a new user can try against the agent.
+func (s *commandSet) printHints(a listenerAddrs, cfg *config.Config) {
+	service := "consul" // the servers' own service always exists
+	if len(cfg.Services) > 0 {
+		service = cfg.Services[0].Name
+	}
+	var lines []string
+	if dns := a.DNSAddrs(); len(dns) > 0 {
+		name := service + ".service." + strings.TrimSuffix(cfg.DNS.Domain, ".")
+		dig := fmt.Sprintf("dig @%s -p %d %s", localAddr(dns[0]).Addr(), dns[0].Port(), name)
+		lines = append(lines, dig, dig+" SRV")
+	}
+	http := ""
+	for _, addr := range a.HTTPAddrs() {
+		if tcp, ok := addr.(*net.TCPAddr); ok && http == "" {
+			http = "http://" + localAddr(tcp.AddrPort()).String()
+		}
+	}
+	if http != "" {
+		lines = append(lines, "curl "+http+"/v1/health/service/"+service)
+	}
+	if len(lines) > 0 {
+		fmt.Fprintf(s.Stdout, "\nmuster is running. Try in another terminal:\n\n    %s\n\n", strings.Join(lines, "\n    "))
+	}
+	if http == "" {
+		return
+	}
+	if cfg.UI {
+		fmt.Fprintf(s.Stdout, "UI:      %s/ui/\n", http)
+	}
+	fmt.Fprintf(s.Stdout, "Metrics: %s/metrics\n\n", http)
+}
+
+// localAddr replaces a wildcard address by loopback, because a browser cannot open 0.0.0.0.
+func localAddr(at netip.AddrPort) netip.AddrPort {
+	if !at.Addr().IsUnspecified() {
+		return at
+	}
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
+}
+
+// pidFile is the path of the agent's pid file. An empty path means no file.
+type pidFile string
+
+// write stores the ID of this process. It replaces a file left by a killed process.
+func (f pidFile) write() error {
+	if f == "" {
+		return nil
+	}
+	if err := os.WriteFile(string(f), []byte(strconv.Itoa(os.Getpid())+"\n"), 0o644); err != nil {
+		return fmt.Errorf("write pid file: %w", err)
+	}
+	return nil
+}
+
+// remove deletes the file, unless another process has written its own ID there.
+func (f pidFile) remove() error {
+	if f == "" {
+		return nil
+	}
+	text, err := os.ReadFile(string(f))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil && strings.TrimSpace(string(text)) == strconv.Itoa(os.Getpid()) {
+		err = os.Remove(string(f))
+	}
+	if err != nil {
+		return fmt.Errorf("remove pid file: %w", err)
+	}
+	return nil
 }

@@ -5,16 +5,22 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
+	"log/slog"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -203,6 +209,156 @@ func TestHints(t *testing.T) {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("%v: %q is missing from:\n%s", open, want, &out)
 			}
+		}
+	}
+}
+
+// Each name of each flag sets its own setting and no other.
+func TestEverySettingHasItsFlag(t *testing.T) {
+	samples := map[reflect.Type]struct {
+		text  string
+		value any
+	}{
+		reflect.TypeFor[bool]():              {"false", false},
+		reflect.TypeFor[int]():               {"7", 7},
+		reflect.TypeFor[string]():            {"text", "text"},
+		reflect.TypeFor[time.Duration]():     {"1m30s", 90 * time.Second},
+		reflect.TypeFor[[]string]():          {"text", []string{"text"}},
+		reflect.TypeFor[map[string]string](): {"k:v", map[string]string{"k": "v"}},
+	}
+	for _, f := range config.Flags {
+		sample, known := samples[f.Type()]
+		if !known {
+			t.Fatalf("no sample for -%s: %v", f.Name(), f.Type())
+		}
+		for _, name := range consoletest.SplitArgs(f.Names) {
+			got, err := parseAgentFlags("-" + name + "=" + sample.text)
+			if want := map[string]any{f.Key: sample.value}; err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("-%s=%s: %v, want %v, error %v", name, sample.text, got, want, err)
+			}
+		}
+	}
+}
+
+// parseAgentFlags returns the settings that a command line sets.
+func parseAgentFlags(args ...string) (given map[string]any, err error) {
+	app := &cli.App{HideHelp: true, DisableSliceFlagSeparator: true, Flags: agentFlags(&pathList{}), Action: func(c *cli.Context) error {
+		given, err = flagSettings(c)
+		return err
+	}}
+	err = app.Run(append([]string{"agent"}, args...))
+	return given, err
+}
+
+// Consul's flags that muster has no setting for are treated like the same keys in a file.
+func TestConsulFlags(t *testing.T) {
+	given, err := parseAgentFlags("-protocol=3", "-disable-host-node-id", "-grpc-port=8502", "-syslog")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := config.Load(config.LoadOptions{Dev: true, Flags: given, Texts: []string{`node_name = "a", log_level = "warn"`, `{"node_name": "b"}`}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cfg.NodeName != "b" || cfg.LogLevel != slog.LevelWarn {
+		t.Errorf("-hcl made node %q, log level %v", cfg.NodeName, cfg.LogLevel)
+	}
+	if got := strings.Join(cfg.Warnings, "\n"); !strings.Contains(got, "disable_host_node_id, ports.grpc, protocol") || !strings.Contains(got, "enable_syslog") {
+		t.Errorf("warnings %q", got)
+	}
+	if _, err := config.Load(config.LoadOptions{Dev: true, Texts: []string{`prots = 1`}}); err == nil || !strings.HasPrefix(err.Error(), `-hcl:1:1: prots: unknown key`) {
+		t.Errorf("a mistake in -hcl: %v", err)
+	}
+}
+
+func TestPIDFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "muster.pid")
+	f := pidFile(path)
+	for _, before := range []string{"", "99999999\n"} {
+		if err := os.WriteFile(path, []byte(before), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(f.write(), f.remove(), f.remove()); err != nil {
+			t.Error(err)
+		}
+		if _, err := os.Stat(path); !os.IsNotExist(err) {
+			t.Errorf("the file is still there: %v", err)
+		}
+	}
+	if err := os.WriteFile(path, []byte("1\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.remove(); err != nil {
+		t.Error(err)
+	}
+	if _, err := os.Stat(path); err != nil {
+		t.Errorf("another's file went: %v", err)
+	}
+	if err := pidFile(filepath.Join(path, "below")).write(); err == nil {
+		t.Error("writing below a file succeeded")
+	}
+	if err := errors.Join(pidFile("").write(), pidFile("").remove()); err != nil {
+		t.Error(err)
+	}
+}
+
+// The agent keeps working, and stops when told to, if the reader of its log hangs or exits.
+func TestLogReaderHangs(t *testing.T) {
+	for _, dies := range []bool{false, true} {
+		r, w, err := os.Pipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		config := filepath.Join(t.TempDir(), "a.json")
+		if err := os.WriteFile(config, []byte(`{"dns_config": {"query_log": 1}}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cmd := exec.Command(binary(t), "agent", "-dev", "-node", "n1", "-log-json", "-log-level", "debug", "-http-port", "0", "-dns-port", "0", "-server-port", "0", "-config-file", config)
+		cmd.Stderr = w
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		p := &process{t: t, cmd: cmd, gone: make(chan struct{})}
+		go func() { _ = cmd.Wait(); close(p.gone) }()
+		t.Cleanup(func() { p.signal(syscall.SIGKILL); <-p.gone })
+		for lines := bufio.NewScanner(r); p.http == "" || p.dns == ""; {
+			var line struct{ Msg, Protocol, Address string }
+			if !lines.Scan() || json.Unmarshal(lines.Bytes(), &line) != nil {
+				t.Fatalf("the log ended with %q", lines.Text())
+			}
+			if line.Msg == "listening" && line.Protocol == "http" {
+				p.http = line.Address
+			} else if line.Msg == "listening" {
+				p.dns = line.Address
+			}
+		}
+		if dies {
+			_ = r.Close()
+		} else {
+			go func() { _, _ = w.Write(make([]byte, 1<<20)) }() // fills the pipe
+		}
+		client := http.Client{Timeout: 10 * time.Second}
+		names := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "udp", p.dns)
+		}}
+		for range 20 {
+			req, err := http.NewRequest(http.MethodPut, "http://"+p.http+"/v1/agent/service/register", strings.NewReader(`{"Name": "web", "Port": 80}`))
+			if err != nil {
+				t.Fatal(err)
+			}
+			resp, err := client.Do(req)
+			if err != nil {
+				t.Fatalf("reader dies %v: %v", dies, err)
+			}
+			_ = resp.Body.Close()
+			if _, err := names.LookupHost(t.Context(), "n1.node.consul."); err != nil {
+				t.Fatalf("reader dies %v: %v", dies, err)
+			}
+		}
+		began := time.Now()
+		if code := p.stop(syscall.SIGTERM); code != 0 || time.Since(began) > 10*time.Second {
+			t.Errorf("reader dies %v: exit code %d after %v", dies, code, time.Since(began))
 		}
 	}
 }

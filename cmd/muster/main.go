@@ -5,7 +5,22 @@ package main
 import (
 	"context"
 	"os"
+	"slices"
+	"strings"
 
+	"github.com/urfave/cli/v2"
+
+	"muster/cmd/muster/acl"
+	"muster/cmd/muster/cluster"
+	"muster/cmd/muster/console"
+	"muster/cmd/muster/dns"
+	"muster/cmd/muster/kv"
+	"muster/cmd/muster/operator"
+	"muster/cmd/muster/resolver"
+	"muster/cmd/muster/run"
+	"muster/cmd/muster/services"
+	"muster/cmd/muster/snapshot"
+	"muster/cmd/muster/tls"
 	"muster/probes/child"
 )
 
@@ -14,4 +29,25 @@ func main() {
 		os.Exit(child.Supervise(os.Args))
 	}
 	os.Exit(program.Run(context.Background(), os.Args, os.Stdin, os.Stdout, os.Stderr, os.Getenv))
+}
+
+// program is the command tree of this binary.
+var program = console.Program{Usage: "service discovery with DNS in front", Version: printVersion, Commands: commands}
+
+// commandSet implements the top-level commands.
+type commandSet struct{ *console.Console }
+
+func commands(c *console.Console) []*cli.Command {
+	s := &commandSet{c}
+	all := slices.Concat(
+		[]*cli.Command{
+			s.agentCommand(), s.completionCommand(), s.consulCommand(), s.containerProxyCommand(), s.debugCommand(), s.doctorCommand(),
+			s.manCommand(), s.monitorCommand(), s.queryCommand(), s.topCommand(), s.validateCommand(), s.versionCommand(),
+			acl.Command(c), dns.Command(c), dns.DNSSECCommand(c), kv.Command(c), operator.Command(c), resolver.Command(c), snapshot.Command(c),
+			tls.Command(c),
+		},
+		cluster.Commands(c), run.Commands(c), services.Commands(c),
+	)
+	slices.SortFunc(all, func(a, b *cli.Command) int { return strings.Compare(a.Name, b.Name) })
+	return all
 }

@@ -88,3 +88,43 @@ func TestCollectInfo(t *testing.T) {
 		}
 	}
 }
+
+func TestEvaluateConfig(t *testing.T) {
+	paths := []string{"/etc/muster.d"}
+	for _, v := range []findingsCase{
+		{"well", configFacts{paths: paths}.evaluate(), "ok no mistake in /etc/muster.d"},
+		{"mistakes", configFacts{paths: paths, problems: []string{"a.json:1:2: no", "b.json:1:2: no"}, warnings: []string{"x"}}.evaluate(), "FAIL 2 mistakes: a.json:1:2: no"},
+		{"needs flags", configFacts{paths: paths, loadErr: errors.New("data_dir: is missing\nmore")}.evaluate(), "warn the agent cannot start with these files alone: data_dir: is missing"},
+		{"odd", configFacts{paths: paths, warnings: []string{"connect is not done"}, exposed: []string{"a.json (mode 0644)"}}.evaluate(),
+			"warn everyone may read the gossip key: a.json (mode 0644)\nwarn connect is not done"},
+	} {
+		v.check(t)
+	}
+}
+
+func TestExposedKeys(t *testing.T) {
+	dir := t.TempDir()
+	for name, mode := range map[string]os.FileMode{"open.json": 0o644, "shut.json": 0o640, "web.json": 0o644, "open.txt": 0o644, "open.hcl": 0o644} {
+		text := `{"encrypt": "x"}`
+		switch name {
+		case "web.json":
+			text = `{"service": {"name": "encrypt"}, "encrypt_verify_incoming": true}`
+		case "open.hcl":
+			text = "server = true\nencrypt = \"x\""
+		}
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.WriteFile(path, []byte(text), mode), os.Chmod(path, mode)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, err := exposedKeys([]string{dir})
+	if want := filepath.Join(dir, "open.json") + " (mode 0644)\n" + filepath.Join(dir, "open.hcl") + " (mode 0644)"; err != nil || strings.Join(got, "\n") != want {
+		t.Errorf("%q, %v, want %q", got, err, want)
+	}
+	if got, err := exposedKeys([]string{filepath.Join(dir, "shut.json")}); err != nil || len(got) != 0 {
+		t.Errorf("%q, %v", got, err)
+	}
+	if _, err := exposedKeys([]string{filepath.Join(dir, "none")}); err == nil {
+		t.Error("a file that is not there is none to complain of")
+	}
+}

@@ -2,7 +2,18 @@ package doctor
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
 	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/cmd/internal/terminal"
 )
 
 // staleAge is the age of the catalog above which doctor warns.
@@ -40,4 +51,138 @@ func (f catalogFacts) evaluate() []Finding {
 		return ok("index %s, current %s ago, updated by %s", f.index, age, f.server)
 	}
 	return ok("index %s, current %s ago", f.index, age)
+}
+
+func checkServices(ctx context.Context, c *agentInfo) []Finding {
+	services, err := c.Agent.AgentServices(ctx, client.Query{})
+	if err != nil {
+		return fail("see the agent's log", "%v", err)
+	}
+	return evaluateServices(services)
+}
+
+// evaluateServices finds mistyped addresses, which DNS leaves out. It reports nothing if there are none.
+func evaluateServices(services map[string]api.AgentService) []Finding {
+	var bad []string
+	for id, s := range services {
+		if catalog.MistypedIP(s.Address) {
+			bad = append(bad, fmt.Sprintf("%s (%s)", id, s.Address))
+		}
+	}
+	if len(bad) == 0 {
+		return nil
+	}
+	slices.Sort(bad)
+	return fail("register them again with an IP address or the name of a host", "DNS leaves out services with a mistyped address: %s", strings.Join(bad, ", "))
+}
+
+// checkNames finds services and nodes whose names are not valid in DNS.
+func checkNames(ctx context.Context, c *agentInfo) []Finding {
+	services, err := c.Agent.Services(ctx, client.Query{})
+	if err != nil {
+		return fail("see the agent's log", "%v", err)
+	}
+	nodes, err := c.Agent.Nodes(ctx, client.Query{})
+	if err != nil {
+		return fail("see the agent's log", "%v", err)
+	}
+	return evaluateNames(slices.Sorted(maps.Keys(services)), nodes)
+}
+
+func evaluateNames(services []string, nodes []api.Node) []Finding {
+	var bad []string
+	for _, name := range services {
+		if catalog.ValidServiceName(name) != nil {
+			bad = append(bad, "service "+name)
+		}
+	}
+	for _, n := range nodes {
+		if catalog.ValidNodeName(n.Node) != nil {
+			bad = append(bad, "node "+n.Node)
+		}
+	}
+	if len(bad) > 0 {
+		return warn("to find them by DNS, give them names of letters, digits, - and _", "these names are not valid in DNS, so only HTTP has them: %s", shortList(bad))
+	}
+	return ok("DNS has a name for every service and node")
+}
+
+func checkSources(ctx context.Context, c *agentInfo) []Finding {
+	sources, err := c.Agent.Sources(ctx)
+	if refusal, is := errors.AsType[*client.Error](err); is && refusal.Status == http.StatusNotFound {
+		return skip("the agent's version does not report its sources")
+	}
+	if err != nil {
+		return fail("see the agent's log", "%v", err)
+	}
+	return evaluateSources(sources)
+}
+
+// evaluateSources counts the services of each source, and warns of sources that are out of date.
+func evaluateSources(sources []api.AgentSource) []Finding {
+	var counts []string
+	var found []Finding
+	for _, s := range sources {
+		count := terminal.Count(s.Services, "service") + " from "
+		switch s.Kind {
+		case "file":
+			counts = append(counts, count+"files")
+		case "http":
+			counts = append(counts, count+"the HTTP API")
+		default:
+			counts = append(counts, count+sourceName(s))
+		}
+		if !s.Current {
+			why := s.Error
+			if why == "" {
+				why = "it has not answered yet"
+			}
+			found = append(found, warn(sourceRemedies[s.Kind], "no contact with %s since %s, so its services may be out of date: %s",
+				sourceName(s), s.Since.UTC().Format(time.RFC3339), why)...)
+		}
+	}
+	return append(ok("%s", strings.Join(counts, ", ")), found...)
+}
+
+// sourceRemedies holds the remedy for an out-of-date source, by kind.
+var sourceRemedies = map[string]string{
+	"containers": "check that the engine runs, and that the agent may open its socket; `systemctl enable --now muster-containers` gives it one of its own",
+	"consul":     "check that Consul runs, and that the agent can reach it (consul.address)",
+}
+
+// sourceName returns a source's kind, and its name if that differs.
+func sourceName(s api.AgentSource) string {
+	if s.Name == "" || s.Name == s.Kind {
+		return s.Kind
+	}
+	return fmt.Sprintf("%s (%s)", s.Kind, s.Name)
+}
+
+// checkHealthChecks reports on the health checks that the agent runs itself.
+func checkHealthChecks(ctx context.Context, c *agentInfo) []Finding {
+	checks, err := c.Agent.AgentChecks(ctx, client.Query{})
+	if err != nil {
+		return fail("see the agent's log", "%v", err)
+	}
+	critical := 0 // includes maintenance
+	for _, k := range checks {
+		if k.Status == "critical" {
+			critical++
+		}
+	}
+	return evaluateHealthChecks(critical, len(checks))
+}
+
+func evaluateHealthChecks(critical, all int) []Finding {
+	state := fmt.Sprintf("%d of %d are critical", critical, all)
+	switch {
+	case all == 0:
+		return ok("the agent runs none")
+	case critical == all && all > 1:
+		return fail("`muster checks` shows their output. If several fail together, look at what they share: the network of this machine, a database, or maintenance",
+			"%s: DNS returns none of this agent's instances", state)
+	case critical > 0:
+		return warn("`muster checks` shows their output", "%s", state)
+	}
+	return ok("%s", state)
 }

@@ -1,12 +1,161 @@
 package doctor
 
 import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io/fs"
 	"maps"
+	"net/http"
+	"net/netip"
 	"slices"
+	"strings"
+	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/cmd/internal/terminal"
+	"muster/consensus/certs"
 	"muster/consensus/gossip"
 )
+
+func checkKeyring(ctx context.Context, c *agentInfo) []Finding {
+	members, err := c.Agent.Members(ctx, false, "")
+	if err != nil {
+		return fail("see the agent's log", "%v", err)
+	}
+	if c.settings.SerfBindAddrWAN != "" { // servers of other datacenters must take the same steps
+		wanMembers, err := c.Agent.Members(ctx, true, "")
+		if err != nil {
+			return fail("see the agent's log", "%v", err)
+		}
+		for _, m := range wanMembers {
+			if m.Tags["dc"] != c.settings.Datacenter {
+				members = append(members, m)
+			}
+		}
+	}
+	out := evaluateEncryption(members)
+	rings, err := c.Agent.GossipKeys(ctx, client.KeyringOptions{})
+	if e, isAnswer := errors.AsType[*client.Error](err); isAnswer && e.Status == http.StatusBadRequest {
+		if len(out) > 0 {
+			return out
+		}
+		return evaluateUnencrypted(c.settings.BindAddr)
+	}
+	if err != nil {
+		return append(out, warn("check that the servers run and have a leader", "not all keys are known: %v", err)...)
+	}
+	for _, r := range rings {
+		out = append(out, evaluateRing(r, c.settings.Datacenter)...)
+	}
+	out = append(out, evaluateRings(rings)...)
+	if c.cfg != nil {
+		out = append(out, evaluateConfiguredKey(c.cfg.Gossip.Key, rings)...)
+	}
+	return out
+}
+
+// evaluateConfiguredKey warns if the members no longer use the key in the config files. That key only seeds the keyring
+// of a new agent.
+func evaluateConfiguredKey(key []byte, rings []api.Keyring) []Finding {
+	text := base64.StdEncoding.EncodeToString(key)
+	for _, r := range rings {
+		if _, used := r.PrimaryKeys[text]; !used && len(key) > 0 && len(r.PrimaryKeys) > 0 {
+			return warn("put the key in use into encrypt. Otherwise new agents cannot join", "the key in the files is not the one that members use")
+		}
+	}
+	return nil
+}
+
+// evaluateUnencrypted rates unencrypted gossip by its bind address.
+func evaluateUnencrypted(bind string) []Finding {
+	if at, err := netip.ParseAddr(bind); err == nil && at.IsLoopback() {
+		return ok("gossip is not encrypted, but does not leave this machine")
+	}
+	return warn("set encrypt on all agents to what `muster keygen` prints", "gossip is not encrypted: anyone who can reach port 8301 can join as a server")
+}
+
+// ringName returns the name of a gossip pool in findings. own is the agent's datacenter.
+func ringName(r api.Keyring, own string) string {
+	switch {
+	case r.WAN:
+		return "WAN"
+	case strings.EqualFold(r.Datacenter, own):
+		return "LAN"
+	}
+	return "LAN of " + r.Datacenter
+}
+
+// evaluateRings checks that all pools encrypt with the same key. It leaves pools in the middle of a key change to
+// evaluateRing.
+func evaluateRings(rings []api.Keyring) []Finding {
+	by := map[string][]string{}
+	for _, r := range rings {
+		if len(r.PrimaryKeys) != 1 {
+			continue
+		}
+		for key := range r.PrimaryKeys {
+			by[key] = append(by[key], ringName(r, ""))
+		}
+	}
+	if len(by) < 2 {
+		return nil
+	}
+	var groups []string
+	for _, pools := range by {
+		groups = append(groups, shortList(pools))
+	}
+	slices.Sort(groups)
+	return fail("`muster keyring -install` the newest key, -use it, then -remove the others: each changes all datacenters",
+		"datacenters encrypt with different keys: %s", strings.Join(groups, " against "))
+}
+
+// evaluateRing checks that the members of a pool hold the same keys. Its findings never contain a key.
+func evaluateRing(r api.Keyring, own string) []Finding {
+	pool, port := ringName(r, own), 8301
+	if r.WAN {
+		port = 8302
+	}
+	var missing []string
+	for _, key := range slices.Sorted(maps.Keys(r.Keys)) {
+		if n := r.Keys[key]; n < r.NumNodes {
+			missing = append(missing, fmt.Sprintf("one is on %d of %d", n, r.NumNodes))
+		}
+	}
+	var silent, other, without []string
+	for _, name := range slices.Sorted(maps.Keys(r.Messages)) {
+		switch r.Messages[name] {
+		case string(gossip.OtherKey):
+			other = append(other, name)
+		case gossip.ErrNotEncrypted.Error():
+			without = append(without, name)
+		default:
+			silent = append(silent, name)
+		}
+	}
+	switch {
+	case len(other) > 0:
+		return fail(mismatchRemedies[gossip.OtherKey], "%s: %s and this agent have different gossip keys: they will not understand each other once gossip is encrypted", pool, shortList(other))
+	case len(silent) > 0 && len(r.Keys) == 0:
+		return warn("see `muster members -wan`. Until that datacenter answers, `muster keyring` changes no key anywhere",
+			"%s: no member reports its keys: %s", pool, r.Messages[silent[0]])
+	case len(silent) > 0:
+		return warn(fmt.Sprintf("check that TCP reaches them on port %d. `muster keyring -list` shows their errors", port),
+			"%s: %d of %d members do not report their keys: %s", pool, len(silent), r.NumNodes, shortList(silent))
+	case len(without) > 0:
+		return nil // evaluateEncryption reports them
+	case len(r.PrimaryKeys) > 1:
+		return fail("finish the key change: `muster keyring -use` the new one, then -remove the old one",
+			"%s: members encrypt with %d different keys", pool, len(r.PrimaryKeys))
+	case len(missing) > 0:
+		return warn("`muster keyring -install` it again, or -remove it", "%s: not every key is on every member: %s", pool, shortList(missing))
+	case len(r.Keys) > 1:
+		return warn("finish the key change: `muster keyring -remove` those that are not used", "%s: %d keys are installed", pool, len(r.Keys))
+	}
+	return ok("%s: %s, the same key on all", pool, terminal.Count(r.NumNodes, "member"))
+}
 
 // mismatchRemedies holds the remedies for running agents whose gossip encryption settings do not match. None of them
 // needs force-leave.
@@ -63,4 +212,108 @@ func evaluateEncryption(members []api.AgentMember) []Finding {
 	default:
 		return behind(3, "plain text is accepted by", sent, "set encrypt_verify_incoming to true on these")
 	}
+}
+
+// tlsPort is a port that can use certificates.
+type tlsPort struct {
+	name string // for messages
+	// inUseExpiry is when the certificate chain that the agent uses expires. It is zero if there is none, or if the
+	// agent does not run.
+	inUseExpiry time.Time
+	// fileExpiry is when the chain in the configured files expires. It is zero if there are none, or if they are
+	// unknown.
+	fileExpiry time.Time
+	loadErr    error // why the files cannot be used
+	warnings   []string
+}
+
+func checkCertificates(_ context.Context, c *agentInfo) []Finding {
+	server, https, dns := tlsPort{name: "server port"}, tlsPort{name: "https"}, tlsPort{name: "dns"}
+	for _, d := range []struct {
+		*tlsPort
+		stat string
+	}{{&server, "server_port_expires"}, {&https, "https_expires"}, {&dns, "dns_expires"}} {
+		if text := c.stat("tls", d.stat); text != "" {
+			at, err := time.Parse(time.RFC3339, text)
+			if err != nil {
+				return fail("", "%s: the agent reports %q as the expiry of its certificate", d.name, text)
+			}
+			d.inUseExpiry = at
+		}
+	}
+	if c.cfg != nil {
+		server.load(c.cfg.RPCCerts())
+		if len(c.cfg.HTTPSListen()) > 0 {
+			https.load(c.cfg.HTTPSCerts())
+		}
+		if c.cfg.EncryptsDNS() {
+			dns.load(c.cfg.DNSCerts())
+		}
+	}
+	return evaluateTLSPorts([]tlsPort{server, https, dns}, time.Now())
+}
+
+// load reads the certificate files that cfg names.
+func (d *tlsPort) load(cfg certs.Config) {
+	if !cfg.On() {
+		return
+	}
+	store, err := certs.New(cfg)
+	if err != nil {
+		d.loadErr = err
+		return
+	}
+	d.fileExpiry, d.warnings = store.Expiry(), store.Warnings()
+}
+
+const (
+	expiryWarning = 30 * 24 * time.Hour // warn if the expiry is closer than this
+	expiryFailure = 3 * 24 * time.Hour  // fail if the expiry is closer than this
+	dayForm       = "2006-01-02"
+)
+
+func evaluateTLSPorts(ports []tlsPort, now time.Time) []Finding {
+	var out []Finding
+	for _, d := range ports {
+		out = append(out, d.evaluate(now)...)
+	}
+	if len(out) == 0 {
+		return ok("none are in use: the server port uses plain text")
+	}
+	return out
+}
+
+func (d tlsPort) evaluate(now time.Time) []Finding {
+	const renew = "create new ones (`muster tls cert create`), replace the old files, and run `muster reload`"
+	var out []Finding
+	for _, w := range d.warnings {
+		out = append(out, warn("", "%s: %s", d.name, w)...)
+	}
+	if errors.Is(d.loadErr, fs.ErrPermission) { // normal: only the agent's user can read the key
+		out = append(out, warn("run doctor as root, or as the agent's user", "%s: the files cannot be read: %v", d.name, d.loadErr)...)
+		d.loadErr = nil
+	}
+	at := d.inUseExpiry
+	switch {
+	case d.loadErr != nil:
+		return append(out, fail("correct this before the next restart or reload", "%s: %v", d.name, d.loadErr)...)
+	case at.IsZero():
+		at = d.fileExpiry
+	case d.fileExpiry.After(d.inUseExpiry):
+		out = append(out, warn("`muster reload`", "%s: the files hold newer certificates than the agent uses", d.name)...)
+	}
+	if at.IsZero() {
+		return out
+	}
+	left := at.Sub(now)
+	day := at.UTC().Format(dayForm)
+	switch {
+	case left <= 0:
+		return append(out, fail(renew, "%s: expired on %s", d.name, day)...)
+	case left < expiryFailure:
+		return append(out, fail(renew, "%s: expires in %s, on %s", d.name, left.Round(time.Minute), day)...)
+	case left < expiryWarning:
+		return append(out, warn(renew, "%s: expires on %s, in %s", d.name, day, terminal.Count(int(left.Hours()/24), "day"))...)
+	}
+	return append(out, ok("%s: until %s", d.name, day)...)
 }

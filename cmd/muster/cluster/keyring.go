@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -148,4 +150,24 @@ func (s *commandSet) reportFailedMembers(rings []api.Keyring) error {
 		return errors.New("some members did not report their keys; the list is incomplete")
 	}
 	return nil
+}
+
+// keyBytes is the length of an AES-256 key.
+const keyBytes = 32
+
+func (s *commandSet) keygenCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "keygen",
+		Usage: "print a new key for gossip encryption",
+		Flags: []cli.Flag{console.FormatFlag()},
+		Action: func(c *cli.Context) error {
+			if err := console.CheckArgs(c, 0, 0); err != nil {
+				return err
+			}
+			key := make([]byte, keyBytes)
+			_, _ = rand.Read(key) // never fails (crypto/rand)
+			text := base64.StdEncoding.EncodeToString(key)
+			return s.Show(c, text, func(w io.Writer) { fmt.Fprintln(w, text) })
+		},
+	}
 }

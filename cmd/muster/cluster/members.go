@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -131,3 +132,170 @@ func memberType(role string) string {
 }
 
 func statusName(status int) string { return api.MemberStatus(status).String() }
+
+func (s *commandSet) joinCommand() *cli.Command {
+	return &cli.Command{
+		Name:        "join",
+		Usage:       "make the agent join a cluster",
+		ArgsUsage:   "ADDRESS...",
+		Description: "ADDRESS is the gossip address of any member, host or host:port. One that answers is enough.",
+		Flags:       console.AgentFlags(console.SwitchFlag("wan", "connect to another datacenter; for servers")),
+		Action:      s.join,
+	}
+}
+
+func (s *commandSet) join(c *cli.Context) error {
+	if c.NArg() == 0 {
+		return console.Usagef(c, "ADDRESS is missing")
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	joined := 0
+	for _, address := range c.Args().Slice() {
+		err := agent.Join(c.Context, address, c.Bool("wan"))
+		if _, unreachable := errors.AsType[*client.UnreachableError](err); unreachable {
+			return err
+		}
+		if err != nil {
+			fmt.Fprintf(s.Stderr, "Error joining address '%s': %v\n", address, err)
+			continue
+		}
+		joined++
+	}
+	if joined == 0 {
+		return errors.New("no node joined: check that a member runs there, on its gossip port, with the same key")
+	}
+	fmt.Fprintf(s.Stdout, "Successfully joined cluster by contacting %d nodes.\n", joined)
+	return nil
+}
+
+func (s *commandSet) leaveCommand() *cli.Command {
+	return &cli.Command{
+		Name:        "leave",
+		Usage:       "make the agent leave the cluster and stop",
+		Description: "Asks for confirmation on a terminal.",
+		Flags:       console.AgentFlags(console.YesFlag()),
+		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
+			err := s.Confirm(c, "The agent at "+agent.Addr()+" leaves the cluster and stops. Its node and services leave all answers.\nTo undo it, start the agent again.")
+			if err != nil {
+				return err
+			}
+			if err := agent.Leave(c.Context); err != nil {
+				return err
+			}
+			fmt.Fprintln(s.Stdout, "Graceful leave complete")
+			return nil
+		}),
+	}
+}
+
+func (s *commandSet) forceLeaveCommand() *cli.Command {
+	return &cli.Command{
+		Name:        "force-leave",
+		Usage:       "mark a failed member as left",
+		ArgsUsage:   "NODE",
+		Description: "A running agent rejoins by itself: stop it first.",
+		Flags: console.AgentFlags(
+			console.SwitchFlag("prune", "remove the member from the list at once"),
+			console.SwitchFlag("wan", "remove a server from the WAN pool; write NODE as NODE.DATACENTER"),
+		),
+		Action: s.forceLeave,
+	}
+}
+
+func (s *commandSet) forceLeave(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "NODE"); err != nil {
+		return err
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	node := c.Args().First()
+	err = agent.ForceLeave(c.Context, node, c.Bool("prune"), c.Bool("wan"))
+	if client.IsNotFound(err) {
+		return fmt.Errorf("there is no member %q (`%s members` lists them)", node, s.Name)
+	}
+	return err
+}
+
+func (s *commandSet) rttCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "rtt",
+		Usage:     "estimate the round trip between two nodes",
+		UsageText: s.Name + " rtt [options] NODE1 [NODE2]",
+		Description: "NODE2 is the agent's own node unless given. The estimate comes from earlier pings; nothing is sent now.\n" +
+			"With -wan both are servers, written as NODE.DATACENTER.",
+		Flags:  console.AgentFlags(console.SwitchFlag("wan", "estimate between servers, of any datacenters")),
+		Action: s.rtt,
+	}
+}
+
+func (s *commandSet) rtt(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 2, "NODE1", "NODE2"); err != nil {
+		return err
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	nodes, wan := c.Args().Slice(), c.Bool("wan")
+	if len(nodes) == 1 {
+		self, err := agent.Self(c.Context)
+		if err != nil {
+			return err
+		}
+		own := self.Config.NodeName
+		if wan {
+			own += "." + self.Config.Datacenter
+		}
+		nodes = append(nodes, own)
+	}
+	find, source := lanCoordinates, "LAN"
+	if wan {
+		for _, n := range nodes {
+			if node, dc, _ := strings.Cut(n, "."); node == "" || dc == "" {
+				return console.Usagef(c, "%q: with -wan a server is written NODE.DATACENTER", n)
+			}
+		}
+		find, source = wanCoordinates, "WAN"
+	}
+	coordinates, err := find(c.Context, agent)
+	if err != nil {
+		return err
+	}
+	var ends [2]api.CoordinateEntry
+	for i, name := range nodes {
+		at := slices.IndexFunc(coordinates, func(e api.CoordinateEntry) bool { return strings.EqualFold(e.Node, name) })
+		if at < 0 {
+			return fmt.Errorf("there is no coordinate of %q", name)
+		}
+		ends[i] = coordinates[at]
+	}
+	rtt, err := ends[0].RTT(ends[1])
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, "Estimated %s <-> %s rtt: %.3f ms (using %s coordinates)\n", nodes[0], nodes[1], rtt.Seconds()*1000, source)
+	return nil
+}
+
+// lanCoordinates returns the coordinates of the nodes in the agent's datacenter.
+func lanCoordinates(ctx context.Context, agent *client.Client) ([]api.CoordinateEntry, error) {
+	return agent.Coordinates(ctx, client.Query{})
+}
+
+// wanCoordinates returns the coordinates of the servers of all datacenters, named NODE.DATACENTER.
+func wanCoordinates(ctx context.Context, agent *client.Client) ([]api.CoordinateEntry, error) {
+	datacenters, err := agent.CoordinateDatacenters(ctx)
+	var out []api.CoordinateEntry
+	for _, dc := range datacenters {
+		for _, e := range dc.Coordinates {
+			e.Node += "." + dc.Datacenter
+			out = append(out, e)
+		}
+	}
+	return out, err
+}

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"encoding/base64"
-	"strings"
 	"testing"
 
 	"muster/cmd/muster/console/consoletest"
@@ -60,53 +58,71 @@ alpha  [fd00::1]:8301  alive   build=0.1.0,dc=dc1,role=consul,vsn=2
 	}
 }
 
-func TestInfo(t *testing.T) {
-	self := map[string]string{"GET /v1/agent/self": `200 {"Config":{"Datacenter":"dc1"},"Stats":{"raft":{"term":"2","last_log_index":"17"},"agent":{"checks":"3"}}}`}
+func TestJoin(t *testing.T) {
 	for _, e := range []consoletest.Example{
-		{Args: "info", Responses: self, Requests: "GET /v1/agent/self", Stdout: `
-agent:
-    checks = 3
-raft:
-    last_log_index = 17
-    term           = 2
-`},
-		{Args: "info -format json", Responses: self, Requests: "GET /v1/agent/self", Stdout: `
-{
-    "agent": {
-        "checks": "3"
-    },
-    "raft": {
-        "last_log_index": "17",
-        "term": "2"
-    }
-}
-`},
+		{Args: "join 10.0.0.1 [::1]:8301", Responses: map[string]string{"PUT /v1/agent/join/10.0.0.1": "200 ", "PUT /v1/agent/join/%5B::1%5D:8301": "200 "},
+			Requests: "PUT /v1/agent/join/10.0.0.1\nPUT /v1/agent/join/%5B::1%5D:8301", Stdout: "Successfully joined cluster by contacting 2 nodes.\n"},
+		{Args: "join 10.0.0.1 10.0.0.2 -wan", Responses: map[string]string{"PUT /v1/agent/join/10.0.0.1?wan=1": "503 nobody answers", "PUT /v1/agent/join/10.0.0.2?wan=1": "200 "},
+			Requests: "PUT /v1/agent/join/10.0.0.1?wan=1\nPUT /v1/agent/join/10.0.0.2?wan=1", Stdout: "Successfully joined cluster by contacting 1 nodes.\n",
+			Stderr: "Error joining address '10.0.0.1': the agent answered 503: nobody answers\n"},
+		{Args: "join a", Responses: map[string]string{"PUT /v1/agent/join/a": "503 no"}, Requests: "PUT /v1/agent/join/a", Code: 1, Stderr: "no node joined"},
+		{Args: "join", Code: 2, Stderr: "ADDRESS is missing"},
 	} {
 		e.Check(t, program)
 	}
 }
 
-func TestReloadAndLeave(t *testing.T) {
+func TestForceLeave(t *testing.T) {
 	for _, e := range []consoletest.Example{
-		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "200 +2 services, ~1 check"}, Requests: "PUT /v1/agent/reload",
-			Stdout: "Configuration reloaded: +2 services, ~1 check\n"},
-		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "200 "}, Requests: "PUT /v1/agent/reload", Stdout: "Configuration reloaded\n"},
-		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "503 web.json:3:5: unknown key"}, Requests: "PUT /v1/agent/reload",
-			Code: 1, Stderr: "web.json:3:5: unknown key"},
-		{Args: "leave", Responses: map[string]string{"PUT /v1/agent/leave": "200 "}, Requests: "PUT /v1/agent/leave", Stdout: "Graceful leave complete\n"},
+		{Args: "force-leave n1", Responses: map[string]string{"PUT /v1/agent/force-leave/n1": "200 "}, Requests: "PUT /v1/agent/force-leave/n1"},
+		{Args: "force-leave -prune -wan n1.dc2", Responses: map[string]string{"PUT /v1/agent/force-leave/n1.dc2?prune=1&wan=1": "200 "},
+			Requests: "PUT /v1/agent/force-leave/n1.dc2?prune=1&wan=1"},
+		{Args: "force-leave none", Responses: map[string]string{"PUT /v1/agent/force-leave/none": "404 no"}, Requests: "PUT /v1/agent/force-leave/none",
+			Code: 1, Stderr: "there is no member \"none\" (`muster members` lists them)"},
+		{Args: "force-leave", Code: 2, Stderr: "NODE is missing"},
 	} {
 		e.Check(t, program)
 	}
 }
 
-func TestKeygen(t *testing.T) {
-	seen := map[string]bool{}
-	for range 3 {
-		stdout, _, code := consoletest.Run(t, program, "", nil, "keygen")
-		key, err := base64.StdEncoding.DecodeString(strings.TrimSuffix(stdout, "\n"))
-		if code != 0 || err != nil || len(key) != 32 || seen[stdout] {
-			t.Errorf("exit code %d, %q: %v", code, stdout, err)
-		}
-		seen[stdout] = true
+func TestMembersFilters(t *testing.T) {
+	members := map[string]string{"GET /v1/agent/members?filter=Name+%3D%3D+n1&wan=1": `200 [{"Name":"n1.dc1","Addr":"10.0.0.1","Port":8302,"Status":2,"Tags":{"role":"consul","dc":"dc1"}}]`, "GET /v1/agent/self": "200 {}"}
+	for _, e := range []consoletest.Example{
+		{Args: "members -wan -segment= -filter Name_==_n1", Responses: members, Requests: "GET /v1/agent/members?filter=Name+%3D%3D+n1&wan=1\nGET /v1/agent/self", Stdout: `
+Node    Address        Status   Type    Build  Protocol  DC
+n1.dc1  10.0.0.1:8302  leaving  server                   dc1
+`},
+		{Args: "members -segment alpha", Code: 2, Stderr: `-segment "alpha": there are no segments`},
+	} {
+		e.Check(t, program)
+	}
+}
+
+func TestRTT(t *testing.T) {
+	const (
+		self  = `200 {"Config":{"Datacenter":"dc1","NodeName":"n1"}}`
+		nodes = `200 [
+			{"Node":"n1","Segment":"","Coord":{"Vec":[0,0,0,0,0,0,0,0],"Error":0.2,"Adjustment":0,"Height":0.0001}},
+			{"Node":"n2","Segment":"","Coord":{"Vec":[0.0005,0,0,0,0,0,0,0],"Error":0.2,"Adjustment":0.00001,"Height":0.0001}},
+			{"Node":"odd","Segment":"","Coord":{"Vec":[1],"Error":0.2,"Adjustment":0,"Height":0}}]`
+		datacenters = `200 [{"Datacenter":"dc1","AreaID":"wan","Coordinates":[{"Node":"n1","Coord":{"Vec":[0,0,0,0,0,0,0,0],"Error":1,"Adjustment":0,"Height":0}}]},
+			{"Datacenter":"dc2","AreaID":"wan","Coordinates":[{"Node":"n1","Coord":{"Vec":[0,0.03,0.04,0,0,0,0,0],"Error":1,"Adjustment":0,"Height":0}}]}]`
+	)
+	const own, lan, wan = "GET /v1/agent/self\n", "GET /v1/coordinate/nodes", "GET /v1/coordinate/datacenters"
+	answers := map[string]string{
+		"GET /v1/agent/self": self, "GET /v1/coordinate/nodes": nodes, "GET /v1/coordinate/datacenters": datacenters,
+	}
+	for _, e := range []consoletest.Example{
+		{Args: "rtt n2", Requests: own + lan, Stdout: "\nEstimated n2 <-> n1 rtt: 0.710 ms (using LAN coordinates)\n"},
+		{Args: "rtt N1 n2", Requests: lan, Stdout: "\nEstimated N1 <-> n2 rtt: 0.710 ms (using LAN coordinates)\n"},
+		{Args: "rtt -wan n1.dc2", Requests: own + wan, Stdout: "\nEstimated n1.dc2 <-> n1.dc1 rtt: 50.000 ms (using WAN coordinates)\n"},
+		{Args: "rtt n1.dc2 -wan n1.DC2", Requests: wan, Stdout: "\nEstimated n1.dc2 <-> n1.DC2 rtt: 0.000 ms (using WAN coordinates)\n"},
+		{Args: "rtt n1 n3", Requests: lan, Code: 1, Stderr: `there is no coordinate of "n3"`},
+		{Args: "rtt n1 odd", Requests: lan, Code: 1, Stderr: "Vec has 1 numbers, not 8"},
+		{Args: "rtt -wan n1", Requests: "GET /v1/agent/self", Code: 2, Stderr: "a server is written NODE.DATACENTER"},
+		{Args: "rtt", Code: 2, Stderr: "NODE1"},
+	} {
+		e.Responses = answers
+		e.Check(t, program)
 	}
 }

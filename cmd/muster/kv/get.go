@@ -126,3 +126,20 @@ func printPair(w io.Writer, p *api.Pair, inBase64 bool) {
 	fmt.Fprintf(w, "CreateIndex  %d\nFlags        %d\nKey          %s\nLockIndex    %d\nModifyIndex  %d\nSession      %s\nValue        %s\n",
 		p.CreateIndex, p.Flags, console.Cell(p.Key), p.LockIndex, p.ModifyIndex, cmp.Or(p.Session, "-"), valueText(p, inBase64))
 }
+
+func (s *commandSet) listCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "list",
+		Usage:     "print the names of the keys that begin with PREFIX",
+		ArgsUsage: "[PREFIX]",
+		Flags: console.ReadFlags(
+			&cli.StringFlag{Name: "separator", Usage: "print names only up to the next `STRING`", DefaultText: "none, whole names"},
+		),
+		Action: func(c *cli.Context) error {
+			if err := console.CheckArgs(c, 0, 1, "PREFIX"); err != nil {
+				return err
+			}
+			return s.printKeyNames(c, keyArgument(c), c.String("separator"))
+		},
+	}
+}

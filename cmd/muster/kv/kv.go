@@ -2,10 +2,14 @@
 package kv
 
 import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/client"
 	"muster/cmd/muster/console"
 )
 
@@ -37,4 +41,210 @@ func casFlags() []cli.Flag {
 		console.SwitchFlag("cas", "check and set: write only if the key's ModifyIndex equals -modify-index"),
 		&cli.Uint64Flag{Name: "modify-index", Usage: "the ModifyIndex that -cas compares with", DefaultText: "0, the key does not exist"},
 	}
+}
+
+func (s *commandSet) putCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "put",
+		Usage:     "write a key",
+		ArgsUsage: "KEY [VALUE, @FILE or - for standard input]",
+		Description: "Flags go before KEY. Everything after KEY is the value, even if it looks like a flag.\n" +
+			"Without a value the key becomes empty.",
+		Flags: console.AgentFlags(append(casFlags(), console.DatacenterFlag(),
+			&cli.Uint64Flag{Name: "flags", Usage: "a number of your choice, stored with the key"},
+			console.SwitchFlag("base64", "decode the value from base64"),
+		)...),
+		Action: s.put,
+	}
+}
+
+func (s *commandSet) put(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 2, "KEY", "the value (flags go before KEY)"); err != nil {
+		return err
+	}
+	key := keyArgument(c)
+	if key == "" {
+		return console.Usagef(c, "KEY is empty")
+	}
+	if c.IsSet("modify-index") && !c.Bool("cas") {
+		return console.Usagef(c, "-modify-index needs -cas")
+	}
+	value, err := s.ReadArgument(c.Args().Get(1))
+	if err != nil {
+		return err
+	}
+	if c.Bool("base64") {
+		if value, err = base64.StdEncoding.DecodeString(strings.TrimSpace(string(value))); err != nil {
+			return fmt.Errorf("the value is not base64: %w", err)
+		}
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	written, err := agent.SetKey(c.Context, key, value, c.Uint64("flags"),
+		client.Write{Datacenter: c.String("datacenter"), CAS: c.Bool("cas"), Index: c.Uint64("modify-index")})
+	if err != nil {
+		return err
+	}
+	if !written {
+		return fmt.Errorf("did not write to %s: CAS failed, its ModifyIndex is not %d", key, c.Uint64("modify-index"))
+	}
+	fmt.Fprintf(s.Stdout, "Success! Data written to: %s\n", console.Cell(key))
+	return nil
+}
+
+func (s *commandSet) deleteCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "delete",
+		Usage:     "remove a key, or all under a prefix",
+		ArgsUsage: "[KEY or PREFIX]",
+		Flags: console.AgentFlags(append(casFlags(), console.DatacenterFlag(),
+			console.YesFlag(),
+			console.SwitchFlag("recurse", "remove every key that begins with PREFIX; without PREFIX, every key"),
+		)...),
+		Action: s.delete,
+	}
+}
+
+func (s *commandSet) delete(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 1, "KEY"); err != nil {
+		return err
+	}
+	key, cas, index := keyArgument(c), c.Bool("cas"), c.Uint64("modify-index")
+	switch {
+	case cas && c.Bool("recurse"):
+		return console.Usagef(c, "-cas and -recurse cannot be combined")
+	case cas && index == 0:
+		return console.Usagef(c, "-cas needs -modify-index, over 0")
+	case c.IsSet("modify-index") && !cas:
+		return console.Usagef(c, "-modify-index needs -cas")
+	case key == "" && !c.Bool("recurse"):
+		return console.Usagef(c, "KEY is missing")
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	if c.Bool("recurse") {
+		if key == "" {
+			if err := s.Confirm(c, "This deletes every key. Only a snapshot brings them back."); err != nil {
+				return err
+			}
+		}
+		if err := agent.DeleteKeys(c.Context, key, c.String("datacenter")); err != nil {
+			return err
+		}
+		fmt.Fprintf(s.Stdout, "Success! Deleted keys with prefix: %s\n", console.Cell(key))
+		return nil
+	}
+	deleted, err := agent.DeleteKey(c.Context, key, client.Write{Datacenter: c.String("datacenter"), CAS: cas, Index: index})
+	if err != nil {
+		return err
+	}
+	if !deleted {
+		return fmt.Errorf("did not delete %s: CAS failed, its ModifyIndex is not %d", key, index)
+	}
+	fmt.Fprintf(s.Stdout, "Success! Deleted key: %s\n", console.Cell(key))
+	return nil
+}
+
+// exportedKey is a key in the format of "consul kv export".
+type exportedKey struct {
+	Key   string `json:"key"`
+	Flags uint64 `json:"flags"`
+	Value []byte `json:"value"` // base64 in JSON
+}
+
+func (s *commandSet) exportCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "export",
+		Usage:     "print the keys that begin with PREFIX as JSON, for kv import",
+		ArgsUsage: "[PREFIX]",
+		Flags: console.AgentFlags(console.DatacenterFlag(),
+			console.SwitchFlag("stale", "let any server answer; the data may be old")),
+		Action: s.export,
+	}
+}
+
+func (s *commandSet) export(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 1, "PREFIX"); err != nil {
+		return err
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	pairs, err := agent.Keys(c.Context, keyArgument(c), console.Query(c))
+	if err != nil {
+		return err
+	}
+	out := make([]exportedKey, len(pairs))
+	for i, p := range pairs {
+		out[i] = exportedKey{Key: p.Key, Flags: p.Flags, Value: p.Value}
+		if out[i].Value == nil {
+			out[i].Value = []byte{} // "consul kv import" needs "", not null
+		}
+	}
+	return s.ShowJSON(out, "\t")
+}
+
+func (s *commandSet) importCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "import",
+		Usage:     "write the keys that kv export printed",
+		ArgsUsage: "[JSON, @FILE or - for standard input]",
+		Flags: console.AgentFlags(console.DatacenterFlag(),
+			&cli.StringFlag{Name: "prefix", Usage: "write the keys under `PREFIX`"},
+		),
+		Action: s.importKeys,
+	}
+}
+
+func (s *commandSet) importKeys(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "the data (JSON, @FILE or -)"); err != nil {
+		return err
+	}
+	data, err := s.ReadArgument(c.Args().First())
+	if err != nil {
+		return err
+	}
+	keys, err := parseExport(data)
+	if err != nil {
+		return err
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	prefix := strings.Trim(c.String("prefix"), "/")
+	if prefix != "" {
+		prefix += "/"
+	}
+	for i, k := range keys {
+		written, err := agent.SetKey(c.Context, prefix+k.Key, k.Value, k.Flags, client.Write{Datacenter: c.String("datacenter")})
+		if err == nil && !written {
+			err = fmt.Errorf("the agent refused it")
+		}
+		if err != nil {
+			return fmt.Errorf("import %s (%d of %d keys are written): %w", prefix+k.Key, i, len(keys), err)
+		}
+		fmt.Fprintf(s.Stdout, "Imported: %s\n", console.Cell(prefix+k.Key))
+	}
+	return nil
+}
+
+// parseExport validates the whole export, so that nothing is written from a malformed one.
+func parseExport(data []byte) ([]exportedKey, error) {
+	var keys []exportedKey
+	if err := json.Unmarshal(data, &keys); err != nil {
+		return nil, fmt.Errorf("the data is not what kv export prints: %w", err)
+	}
+	for i := range keys {
+		keys[i].Key = strings.TrimPrefix(keys[i].Key, "/")
+		if keys[i].Key == "" {
+			return nil, fmt.Errorf("the data is not what kv export prints: entry %d has no key", i+1)
+		}
+	}
+	return keys, nil
 }

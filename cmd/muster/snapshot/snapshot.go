@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/archive"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
 
@@ -110,5 +112,94 @@ func (s *commandSet) verify(c *cli.Context) error {
 	n := m.Counts
 	fmt.Fprintf(s.Stdout, "Verified snapshot to index %d (nodes %d, services %d, checks %d, keys %d)\n",
 		m.Index, n.Nodes, n.Instances, n.Checks, n.Keys)
+	return nil
+}
+
+func (s *commandSet) saveCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "save",
+		Usage:     "write the state of the cluster to FILE, replacing it",
+		ArgsUsage: "FILE",
+		Flags: console.AgentFlags(console.DatacenterFlag(),
+			console.SwitchFlag("stale", "let any server answer, even without a leader; the data may be old")),
+		Action: s.save,
+	}
+}
+
+// staleAge is the age of the saved state above which save prints a warning.
+const staleAge = 5 * time.Second
+
+func (s *commandSet) save(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
+		return err
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	ctx, stop := s.Interruptible(c)
+	defer stop()
+	body, err := agent.SaveSnapshot(ctx, console.Query(c))
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	p := s.Progress("Saving", -1)
+	m, kept, err := archive.Save(c.Args().First(), io.TeeReader(body, p))
+	p.End()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, "Saved and verified snapshot to index %d\n", m.Index)
+	if age := m.Created.Sub(m.Current); !m.Current.IsZero() && age > staleAge {
+		fmt.Fprintf(s.Stderr, "Warning: %s has had no contact with a leader for %v: what was written since then is missing\n", terminal.Printable(m.Node), age.Round(time.Second))
+	}
+	if kept != nil {
+		fmt.Fprintf(s.Stderr, "Warning: %s held a snapshot to index %d, which has more than this one: it is kept as %s\n", c.Args().First(), kept.Index, kept.Path)
+	}
+	return nil
+}
+
+func (s *commandSet) restoreCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "restore",
+		Usage:     "replace the state of the cluster by the one in FILE",
+		ArgsUsage: "FILE",
+		Flags:     console.AgentFlags(console.DatacenterFlag()),
+		Action:    s.restore,
+	}
+}
+
+func (s *commandSet) restore(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
+		return err
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	ctx, stop := s.Interruptible(c)
+	defer stop()
+	f, err := open(c.Args().First())
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	p := s.Progress("Verifying", f.size)
+	_, err = f.verify(ctx, p) // the server verifies too, but only after the upload
+	p.End()
+	if err != nil {
+		return err
+	}
+	p = s.Progress("Restoring", f.size)
+	warning, err := agent.RestoreSnapshot(ctx, io.TeeReader(f, p), f.size, c.String("datacenter"))
+	p.End()
+	if err != nil {
+		return err
+	}
+	if warning != "" {
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", warning)
+	}
+	fmt.Fprintln(s.Stdout, "Restored snapshot")
 	return nil
 }

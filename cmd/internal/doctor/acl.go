@@ -1,0 +1,113 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/catalog/api"
+)
+
+// ownToken is a token that the agent itself uses.
+type ownToken struct {
+	name        string // prefix of its entries in `muster info`
+	keys        string // config keys that set it
+	consequence string // what fails without it
+	remedy      string // for missing permissions
+}
+
+var ownTokens = []ownToken{
+	{"dns", "acl.tokens.dns or acl.tokens.default", "DNS refuses names", "give it the templated policy builtin/dns, unless it should hide names"},
+	{"agent", "acl.tokens.agent or acl.tokens.default", "the agent cannot keep its own node in the catalog", "set acl.tokens.agent to a token with a node identity of this node"},
+	{"default", "acl.tokens.default", "HTTP requests without a token are refused", ""},
+	{"config_file_service_registration", "acl.tokens.config_file_service_registration", "services in config files are not registered", ""},
+}
+
+// checkTokens reports nothing while ACLs are off.
+func checkTokens(_ context.Context, c *agentInfo) []Finding {
+	if c.self == nil || c.self.Stats["acl"] == nil {
+		return nil
+	}
+	return evaluateTokens(c.self.Stats["acl"], time.Now())
+}
+
+// evaluateTokens checks the agent's own tokens, from the acl group of `muster info`.
+func evaluateTokens(stats map[string]string, now time.Time) []Finding {
+	var out []Finding
+	for _, t := range ownTokens {
+		out = append(out, t.evaluate(stats, now)...)
+	}
+	out = append(out, evaluateRefusals(stats)...)
+	if len(out) == 0 {
+		return ok("ACLs are on, and the agent's own tokens have the permissions that they need")
+	}
+	return out
+}
+
+// evaluateRefusals lists the registrations that ACLs refuse, grouped by reason.
+func evaluateRefusals(stats map[string]string) []Finding {
+	byReason := map[string][]string{}
+	for _, key := range slices.Sorted(maps.Keys(stats)) {
+		if what, is := strings.CutPrefix(key, "refused "); is {
+			byReason[stats[key]] = append(byReason[stats[key]], what)
+		}
+	}
+	var out []Finding
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		out = append(out, fail("register it again with a token that may write it; for services in files, set token or acl.tokens.config_file_service_registration",
+			"ACLs refuse the registration of %s: %s", shortList(byReason[reason]), reason)...)
+	}
+	return out
+}
+
+func (t ownToken) evaluate(stats map[string]string, now time.Time) []Finding {
+	if why := stats[t.name+"_error"]; why != "" {
+		return fail("set a token that is valid", "%s: the token in %s cannot be used: %s", t.consequence, t.keys, why)
+	}
+	var out []Finding
+	accessor := stats[t.name+"_accessor"]
+	if lacks := stats[t.name+"_lacks"]; lacks != "" {
+		out = warn(t.remedy, "%s: the token in %s (%s) lacks %s", t.consequence, t.keys, accessor, lacks)
+	}
+	if text := stats[t.name+"_expires"]; text != "" {
+		at, err := time.Parse(time.RFC3339, text)
+		switch {
+		case err != nil:
+			out = append(out, fail("use the version of muster that the agent has", "the agent reports %q as the expiry of token %s", text, accessor)...)
+		case at.Sub(now) < expiryWarning:
+			out = append(out, warn("set one that does not expire", "the token in %s (%s) expires at %s. From then on %s", t.keys, accessor, text, t.consequence)...)
+		}
+	}
+	return out
+}
+
+// evaluateACLModes reports alive members whose ACL mode differs from that of most servers. Older releases do not
+// advertise their mode.
+func evaluateACLModes(members []api.AgentMember) []Finding {
+	all, servers := map[string][]string{}, map[string]int{}
+	for _, m := range members {
+		if mode := m.Tags[api.TagACL]; mode != "" && api.MemberStatus(m.Status) == api.MemberAlive {
+			all[mode] = append(all[mode], m.Name)
+			if m.Tags["role"] == "consul" {
+				servers[mode]++
+			}
+		}
+	}
+	if len(servers) == 0 {
+		return nil
+	}
+	common := slices.MaxFunc(slices.Sorted(maps.Keys(servers)), func(a, b string) int { return servers[a] - servers[b] })
+	delete(all, common)
+	var out []Finding
+	for _, mode := range slices.Sorted(maps.Keys(all)) {
+		report, remedy := warn, "give these agents the acl block of the servers, and restart them"
+		if mode == "off" && common == "deny" {
+			report, remedy = fail, remedy+". Until then the servers refuse their registrations and check results"
+		}
+		slices.Sort(all[mode])
+		out = append(out, report(remedy, "ACL modes differ: it is %q on %s, and %q on the servers", mode, shortList(all[mode]), common)...)
+	}
+	return out
+}

@@ -1,0 +1,238 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/cmd/internal/terminal"
+)
+
+// lookup is the result of resolving a name.
+type lookup struct {
+	addresses []string // sorted
+	err       error
+}
+
+func (l lookup) notFound() bool {
+	e, isDNS := errors.AsType[*net.DNSError](l.err)
+	return isDNS && e.IsNotFound
+}
+
+// reason returns the error text without the name and the server.
+func (l lookup) reason() string {
+	if e, isDNS := errors.AsType[*net.DNSError](l.err); isDNS {
+		return e.Err
+	}
+	return l.err.Error()
+}
+
+func checkResolver(ctx context.Context, c *agentInfo) []Finding {
+	var at string
+	for _, url := range c.settings.DNSAddrs {
+		if address, isUDP := strings.CutPrefix(url, "udp://"); isUDP {
+			at = address
+			break
+		}
+	}
+	switch {
+	case at == "":
+		return skip("the agent's DNS is off")
+	case strings.HasSuffix(at, ":0"):
+		return skip("the agent's DNS has no fixed port")
+	}
+	name := fmt.Sprintf("%s.node.%s.%s", c.settings.NodeName, c.settings.Datacenter, c.settings.DNSDomain)
+	direct := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, dialAddr(at))
+	}}
+	return evaluateLookups(name, at, lookupHost(ctx, direct, name), lookupHost(ctx, net.DefaultResolver, name))
+}
+
+// dialAddr replaces a wildcard listen address by one that reaches this machine.
+func dialAddr(at string) string {
+	host, port, err := net.SplitHostPort(at)
+	if ip := net.ParseIP(host); err == nil && ip.IsUnspecified() {
+		return net.JoinHostPort("", port)
+	}
+	return at
+}
+
+// lookupTimeout ends the resolver's retries early enough to report the result.
+const lookupTimeout = 2 * time.Second
+
+func lookupHost(ctx context.Context, by *net.Resolver, name string) lookup {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	addresses, err := by.LookupHost(ctx, name)
+	slices.Sort(addresses)
+	return lookup{addresses, err}
+}
+
+// evaluateLookups compares the agent's answer for a name with that of the machine's resolver.
+func evaluateLookups(name, at string, direct, system lookup) []Finding {
+	const forward = "set the machine's resolver to forward the zone to the agent: `muster resolver plan` shows how"
+	switch {
+	case direct.notFound():
+		return warn("wait until the agent has registered itself. This needs a leader", "the agent does not know its own name, %s", name)
+	case direct.err != nil:
+		return fail("see the agent's log", "%s does not answer: %s", at, direct.reason())
+	case system.notFound():
+		return warn(forward, "the machine's resolver does not find %s, but the agent at %s does", name, at)
+	case system.err != nil:
+		return warn(forward, "the machine's resolver does not answer for %s: %s", name, system.reason())
+	case !slices.Equal(direct.addresses, system.addresses):
+		return fail("check which server the machine's resolver asks for the zone", "for %s, the machine's resolver answers %s, and the agent %s",
+			name, shortList(system.addresses), shortList(direct.addresses))
+	}
+	return ok("%s is %s, from the machine's resolver and from the agent", name, shortList(direct.addresses))
+}
+
+// checkRecursors asks each recursor for the NS records of the root, which every resolver knows.
+func checkRecursors(ctx context.Context, c *agentInfo) []Finding {
+	results := make([]lookup, len(c.settings.DNSRecursors))
+	var wg sync.WaitGroup
+	for i, at := range c.settings.DNSRecursors {
+		wg.Go(func() { results[i] = queryRecursor(ctx, at) })
+	}
+	wg.Wait()
+	return evaluateRecursors(c.settings.DNSRecursors, results)
+}
+
+func queryRecursor(ctx context.Context, at string) lookup {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	if _, _, err := net.SplitHostPort(at); err != nil {
+		at = net.JoinHostPort(at, "53")
+	}
+	r := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, at)
+	}}
+	_, err := r.LookupNS(ctx, ".")
+	return lookup{err: err}
+}
+
+func evaluateRecursors(all []string, results []lookup) []Finding {
+	var dead []string
+	for i, r := range results {
+		if r.err != nil && !r.notFound() {
+			dead = append(dead, all[i]+" ("+r.reason()+")")
+		}
+	}
+	slices.Sort(dead)
+	const remedy = "correct recursors in the configuration, or check the network"
+	switch {
+	case len(all) == 0:
+		return ok("none are set: names outside the zones are refused")
+	case len(dead) == len(all):
+		return fail(remedy, "no recursor answers, and names outside the zones get SERVFAIL: %s", shortList(dead))
+	case len(dead) > 0:
+		return warn(remedy, "%d of %s do not answer: %s", len(dead), terminal.Count(len(all), "recursor"), shortList(dead))
+	}
+	return ok("%s answer", terminal.Count(len(all), "recursor"))
+}
+
+// checkSecondaries reports whether the secondary DNS servers are up to date. Only the leader polls them.
+func checkSecondaries(_ context.Context, c *agentInfo) []Finding {
+	return evaluateSecondaries(c.self.Stats["dns_zone"], c.stat("consul", "leader") == "true", c.stat("consul", "leader_addr"))
+}
+
+func evaluateSecondaries(stats map[string]string, isLeader bool, leader string) []Finding {
+	var out []Finding
+	if keys := stats["settings_differ"]; keys != "" {
+		out = warn("give all servers the same values, and reload those that differ from the leader", "this server refuses zone transfers, because its settings differ from the leader's: %s", keys)
+	}
+	var late, fine []string
+	for _, name := range slices.Sorted(maps.Keys(stats)) {
+		text := strings.TrimPrefix(name, "secondary ")
+		switch state := stats[name]; {
+		case text == name:
+		case strings.HasSuffix(state, ", up to date"):
+			fine = append(fine, text+" ("+strings.TrimSuffix(state, ", up to date")+")")
+		default:
+			late = append(late, text+" ("+state+")")
+		}
+	}
+	switch {
+	case len(late) > 0:
+		out = append(out, warn("see that server's log. It must accept NOTIFY from the leader, and be able to copy the zone from every server",
+			"not up to date: %s", shortList(late))...)
+	case len(fine) > 0:
+		out = append(out, ok("serial %s; up to date: %s", stats["serial"], shortList(fine))...)
+	case len(out) == 0 && stats["serial"] == "":
+		return ok("this agent provides no copies of the zones")
+	case len(out) == 0 && !isLeader:
+		return ok("serial %s; run doctor on the leader, %s, to see the secondaries", stats["serial"], leader)
+	case len(out) == 0:
+		return ok("serial %s; none are listed", stats["serial"])
+	}
+	return out
+}
+
+// checkDNSSEC reports nothing while the zones are not signed.
+func checkDNSSEC(ctx context.Context, c *agentInfo) []Finding {
+	status, err := c.Agent.DNSSEC(ctx, client.Query{Stale: true})
+	if refused, is := errors.AsType[*client.Error](err); is && refused.Status == http.StatusNotFound {
+		return nil // older servers do not support DNSSEC
+	}
+	if err != nil {
+		return skip("not known: %v", err)
+	}
+	if !status.Signed {
+		return nil
+	}
+	health, err := c.Agent.AutopilotHealth(ctx, client.Query{})
+	if err != nil {
+		health = &api.AutopilotHealth{} // the quorum check reports the error
+	}
+	return evaluateDNSSEC(status, health.Servers, time.Now())
+}
+
+// evaluateDNSSEC warns early of conditions that make resolvers reject answers.
+func evaluateDNSSEC(status *api.DNSSEC, servers []api.AutopilotServerHealth, now time.Time) []Finding {
+	var out []Finding
+	for _, s := range servers {
+		off, err := time.ParseDuration(s.ClockOffset)
+		if err == nil && off.Abs() >= clockWarnOffset {
+			finding := warn
+			if off.Abs() >= clockFailOffset {
+				finding = fail
+			}
+			out = append(out, finding("synchronize all clocks with chrony or systemd-timesyncd",
+				"the clock of server %s differs from the leader's by %s, and signatures are valid only for a limited time", s.Name, roundOffset(off.Abs()))...)
+		}
+	}
+	if status.Restored {
+		out = append(out, warn("compare them with `muster dnssec ds`. If they are newer, import the newer keys. Otherwise `muster dnssec export | muster dnssec import -` ends this warning",
+			"the keys come from a snapshot that was restored, and resolvers may have other trust anchors")...)
+	}
+	for _, k := range status.Keys {
+		switch {
+		case k.State != "leaving":
+		case k.Next == nil:
+			out = append(out, warn("give all resolvers the anchors that `muster dnssec ds` prints, then run `muster dnssec roll -confirm`",
+				"a rollover has been waiting for you since %s", k.Since.UTC().Format(time.DateOnly))...)
+		case k.Next.Sub(now) < expiryWarning:
+			out = append(out, warn("make sure that all resolvers have the new key that `muster dnssec ds` prints",
+				"key %d is revoked at %s. Resolvers that trust no other then reject all answers", k.KeyTag, k.Next.UTC().Format(time.RFC3339))...)
+		}
+	}
+	if len(out) > 0 {
+		return out
+	}
+	active := "none"
+	for _, k := range status.Keys {
+		if k.State == "active" {
+			active = fmt.Sprint(k.KeyTag)
+		}
+	}
+	return ok("%s signed with key %s", terminal.Count(len(status.Zones), "zone"), active)
+}

@@ -1,0 +1,283 @@
+package doctor
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/terminal"
+)
+
+// port is an address that the agent is configured to listen on.
+type port struct {
+	key     string // config key
+	network string // tcp or udp
+	at      netip.AddrPort
+}
+
+func (p port) String() string { return fmt.Sprintf("%s %s (%s)", p.network, p.at, p.key) }
+
+func checkPorts(_ context.Context, c *agentInfo) []Finding {
+	wanted := c.settings.ports()
+	if len(wanted) == 0 {
+		return skip("the configuration sets no fixed port")
+	}
+	var numbers []uint16
+	for _, p := range wanted {
+		numbers = append(numbers, p.at.Port())
+	}
+	all, err := hostdns.Listeners(numbers...)
+	if err != nil {
+		return skip("cannot see which processes listen: %v", err)
+	}
+	if c.self != nil {
+		return evaluateServedPorts(wanted, all)
+	}
+	return evaluateFreePorts(wanted, all)
+}
+
+// ports lists the configured addresses that have a fixed port.
+func (s settings) ports() []port {
+	var out []port
+	add := func(key string, urls ...string) {
+		for _, url := range urls {
+			network, at, _ := strings.Cut(url, "://")
+			if a, err := netip.ParseAddrPort(at); err == nil && a.Port() != 0 { // skips Unix sockets and port 0
+				out = append(out, port{key, network, a})
+			}
+		}
+	}
+	add("ports.dns", s.DNSAddrs...)
+	add("ports.dns_tls", s.DNSTLSAddrs...)
+	add("ports.dns_https", s.DNSHTTPSAddrs...)
+	add("ports.dns_quic", s.DNSQUICAddrs...)
+	add("ports.http", s.HTTPAddrs...)
+	add("ports.https", s.HTTPSAddrs...)
+	add("ports.server", s.RPCBindAddr)
+	for _, gossip := range []struct{ key, url string }{{"ports.serf_lan", s.SerfBindAddrLAN}, {"ports.serf_wan", s.SerfBindAddrWAN}} {
+		add(gossip.key, gossip.url, strings.Replace(gossip.url, "tcp://", "udp://", 1))
+	}
+	return out
+}
+
+// holdersOf returns the listeners that occupy a port.
+func holdersOf(p port, all []hostdns.Listener) []hostdns.Listener {
+	return slices.DeleteFunc(slices.Clone(all), func(l hostdns.Listener) bool { return !l.Blocks(p.network, p.at) })
+}
+
+// evaluateFreePorts finds ports that would keep a stopped agent from starting.
+func evaluateFreePorts(wanted []port, all []hostdns.Listener) []Finding {
+	lost := map[string][]string{}
+	for _, p := range wanted {
+		if holders := holdersOf(p, all); len(holders) > 0 {
+			holder := holders[0].String()
+			lost[holder] = append(lost[holder], p.String())
+		}
+	}
+	if len(lost) == 0 {
+		return ok("%s to listen on, all free", terminal.Count(len(wanted), "port"))
+	}
+	var out []Finding
+	for _, holder := range slices.Sorted(maps.Keys(lost)) {
+		out = append(out, fail("stop that process, or give the agent other ports or addresses", "%s uses %s", holder, shortList(lost[holder]))...)
+	}
+	return out
+}
+
+// systemd is the process that holds the agent's ports under socket activation.
+const systemd = "systemd"
+
+// evaluateServedPorts finds ports of a running agent that another process holds, or none.
+func evaluateServedPorts(wanted []port, all []hostdns.Listener) []Finding {
+	agent := agentPID(wanted, all)
+	var out []Finding
+	for _, p := range wanted {
+		holders := holdersOf(p, all)
+		own := func(l hostdns.Listener) bool {
+			return agent == 0 || l.PID == 0 || l.PID == agent || l.Program == systemd
+		}
+		switch {
+		case len(holders) == 0:
+			out = append(out, fail("see the agent's log, and restart it", "nothing listens on %s", p)...)
+		case !slices.ContainsFunc(holders, own):
+			out = append(out, fail("stop that process, and restart the agent", "%s uses %s", &holders[0], p)...)
+		}
+	}
+	if len(out) == 0 {
+		return ok("%s, all the agent's", terminal.Count(len(wanted), "port"))
+	}
+	return out
+}
+
+// agentPID returns the process that holds the HTTP port, or 0 if unknown. That must be the agent, which has just
+// answered there.
+func agentPID(wanted []port, all []hostdns.Listener) int {
+	for _, p := range wanted {
+		if !strings.HasPrefix(p.key, "ports.http") {
+			continue
+		}
+		for _, l := range holdersOf(p, all) {
+			if l.Program != systemd && l.PID != 0 {
+				return l.PID
+			}
+		}
+	}
+	return 0
+}
+
+func checkDescriptors(ctx context.Context, c *agentInfo) []Finding {
+	text, err := c.Agent.Metrics(ctx)
+	if err != nil {
+		return fail("see the agent's log", "%v", err)
+	}
+	open, known := metricValue(text, "process_open_fds")
+	limit, limited := metricValue(text, "process_max_fds")
+	if !known || !limited {
+		return skip("the agent's system does not report them")
+	}
+	return evaluateDescriptors(int(open), int(limit))
+}
+
+// lowDescriptorLimit is a limit that a few hundred clients can reach.
+const lowDescriptorLimit = 4096
+
+func evaluateDescriptors(open, limit int) []Finding {
+	const remedy = "raise it (LimitNOFILE= of the service) and restart the agent"
+	switch {
+	case open >= limit*95/100:
+		return fail(remedy, "%d of %d are open: connections are about to be refused", open, limit)
+	case open >= limit*80/100:
+		return warn(remedy, "%d of %d are open", open, limit)
+	case limit < lowDescriptorLimit:
+		return warn(remedy, "the agent may open only %d", limit)
+	}
+	return ok("%d of %d are open", open, limit)
+}
+
+// metricValue finds the value of a series, given with its labels, in the Prometheus text format.
+func metricValue(text []byte, series string) (float64, bool) {
+	for line := range bytes.Lines(text) {
+		rest, found := bytes.CutPrefix(line, []byte(series+" "))
+		if !found {
+			continue
+		}
+		value, err := strconv.ParseFloat(string(bytes.TrimSpace(rest)), 64)
+		return value, err == nil
+	}
+	return 0, false
+}
+
+// clockFacts describes how other clocks differ from that of this machine.
+type clockFacts struct {
+	agent    *offsetRange // of the agent's machine; nil if unknown
+	leader   *offsetRange // nil if unknown
+	synced   syncState
+	maxError time.Duration // the kernel's estimate; valid only if synchronized
+}
+
+// offsetRange holds the bounds on how far a clock is ahead.
+type offsetRange struct{ low, high time.Duration }
+
+// minOffset returns the smallest absolute offset within the bounds.
+func (d offsetRange) minOffset() time.Duration {
+	switch {
+	case d.low > 0:
+		return d.low
+	case d.high < 0:
+		return -d.high
+	}
+	return 0
+}
+
+func (d offsetRange) String() string {
+	if d.low > 0 {
+		return fmt.Sprintf("%s ahead of this one", roundOffset(d.low))
+	}
+	return fmt.Sprintf("%s behind this one", roundOffset(-d.high))
+}
+
+func roundOffset(d time.Duration) time.Duration {
+	if d > time.Second {
+		return d.Round(100 * time.Millisecond)
+	}
+	return d.Round(time.Millisecond)
+}
+
+// syncState says whether the kernel's clock is synchronized.
+type syncState int
+
+const (
+	syncUnknown syncState = iota // the system does not report it
+	syncOff
+	syncOn
+)
+
+func checkClock(ctx context.Context, c *agentInfo) []Finding {
+	var f clockFacts
+	if c.self != nil && c.clockError > 0 {
+		f.agent = &offsetRange{c.clockOffset - c.clockError, c.clockOffset + c.clockError}
+		f.leader = leaderClock(ctx, c)
+	}
+	f.synced, f.maxError = clockSync()
+	return f.evaluate()
+}
+
+// leaderClock reads the Date header of a request that only the leader answers. The header has a resolution of one
+// second.
+func leaderClock(ctx context.Context, c *agentInfo) *offsetRange {
+	sent := time.Now()
+	answer, err := c.Agent.Raw(ctx, "/v1/operator/raft/configuration", url.Values{}, 1<<20)
+	if err != nil {
+		return nil // the quorum check reports a missing leader
+	}
+	at, err := http.ParseTime(answer.Header.Get("Date"))
+	if err != nil {
+		return nil
+	}
+	return &offsetRange{time.Until(at), at.Add(time.Second).Sub(sent)}
+}
+
+const (
+	clockWarnOffset = 2 * time.Second // makes logs and ages hard to compare
+	clockFailOffset = time.Minute     // makes certificates appear expired or not yet valid
+)
+
+func (f clockFacts) evaluate() []Finding {
+	const remedy = "synchronize all clocks with chrony or systemd-timesyncd"
+	var seen []string
+	for _, d := range []struct {
+		whose string
+		*offsetRange
+	}{{"the agent's machine", f.agent}, {"the leader's machine", f.leader}} {
+		switch {
+		case d.offsetRange == nil:
+		case d.minOffset() >= clockFailOffset:
+			return fail(remedy, "the clock of %s is %s", d.whose, d)
+		case d.minOffset() >= clockWarnOffset:
+			return warn(remedy, "the clock of %s is %s", d.whose, d)
+		case d.minOffset() > 0:
+			seen = append(seen, fmt.Sprintf("%s is %s", d.whose, d))
+		default:
+			seen = append(seen, d.whose+" agrees")
+		}
+	}
+	switch f.synced {
+	case syncOff:
+		return warn(remedy, "%s", strings.Join(append(seen, "this machine does not synchronize its clock"), "; "))
+	case syncOn:
+		seen = append(seen, fmt.Sprintf("synchronized to %s", roundOffset(f.maxError)))
+	}
+	if len(seen) == 0 {
+		return skip("neither the agent nor the system reports it")
+	}
+	return ok("%s", strings.Join(seen, "; "))
+}

@@ -1,0 +1,96 @@
+package doctor
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/hostdns"
+)
+
+func listener(network, at string, pid int, program string) hostdns.Listener {
+	return hostdns.Listener{Protocol: network, Addr: netip.MustParseAddrPort(at), User: "root", PID: pid, Program: program}
+}
+
+func TestEvaluatePorts(t *testing.T) {
+	s := settings{
+		DNSAddrs:    []string{"tcp://127.0.0.1:53", "udp://127.0.0.1:53"},
+		HTTPAddrs:   []string{"tcp://127.0.0.1:8500", "unix:///run/muster.sock", "tcp://127.0.0.1:0"},
+		RPCBindAddr: "tcp://10.0.0.1:8300", SerfBindAddrLAN: "tcp://10.0.0.1:8301",
+	}
+	wanted := s.ports()
+	own := []hostdns.Listener{
+		listener("tcp", "127.0.0.1:53", 1, "systemd"), listener("udp", "127.0.0.1:53", 1, "systemd"), listener("tcp", "127.0.0.1:8500", 7, "muster"),
+		listener("tcp", "10.0.0.1:8300", 7, "muster"), listener("tcp", "10.0.0.1:8301", 7, "muster"), listener("udp", "10.0.0.1:8301", 7, "muster"),
+	}
+	hidden := make([]hostdns.Listener, len(own))
+	for i, l := range own {
+		hidden[i] = hostdns.Listener{Protocol: l.Protocol, Addr: l.Addr, User: "muster"}
+	}
+	stolen := append([]hostdns.Listener{listener("udp", "0.0.0.0:8301", 9, "consul")}, own[:5]...)
+	for _, v := range []findingsCase{
+		{"all its own", evaluateServedPorts(wanted, own), "ok 6 ports, all the agent's"},
+		{"of another user", evaluateServedPorts(wanted, hidden), "ok 6 ports, all the agent's"},
+		{"none listens", evaluateServedPorts(wanted, own[1:]), "FAIL nothing listens on tcp 127.0.0.1:53 (ports.dns)"},
+		{"another does", evaluateServedPorts(wanted, stolen), "FAIL consul (pid 9) uses udp 10.0.0.1:8301 (ports.serf_lan)"},
+		{"free", evaluateFreePorts(wanted, nil), "ok 6 ports to listen on, all free"},
+		{"taken", evaluateFreePorts(wanted, []hostdns.Listener{listener("udp", "127.0.0.1:53", 9, "dnsmasq"), listener("tcp", "[::]:8300", 0, "")}),
+			"FAIL a process of user root (only root sees which) uses tcp 10.0.0.1:8300 (ports.server)\nFAIL dnsmasq (pid 9) uses udp 127.0.0.1:53 (ports.dns)"},
+	} {
+		v.check(t)
+	}
+}
+
+func TestListenerBlocks(t *testing.T) {
+	for _, tc := range []struct {
+		have, want string
+		holds      bool
+	}{
+		{"127.0.0.1:53", "127.0.0.1:53", true}, {"127.0.0.53:53", "127.0.0.1:53", false}, {"127.0.0.1:54", "127.0.0.1:53", false},
+		{"0.0.0.0:53", "127.0.0.1:53", true}, {"0.0.0.0:53", "[::1]:53", false}, {"[::]:53", "127.0.0.1:53", true}, {"[::]:53", "[::1]:53", true},
+		{"127.0.0.1:53", "0.0.0.0:53", true}, {"127.0.0.1:53", "[::]:53", true}, {"[::1]:53", "0.0.0.0:53", false},
+	} {
+		l := listener("tcp", tc.have, 1, "")
+		if got := l.Blocks("tcp", netip.MustParseAddrPort(tc.want)); got != tc.holds {
+			t.Errorf("%s holds %s: %v", tc.have, tc.want, got)
+		}
+	}
+}
+
+func TestEvaluateClock(t *testing.T) {
+	at := func(least, most time.Duration) *offsetRange { return &offsetRange{least, most} }
+	near := at(-500*time.Millisecond, 500*time.Millisecond)
+	for _, v := range []findingsCase{
+		{"well", clockFacts{agent: near, leader: near, synced: syncOn, maxError: 3 * time.Millisecond}.evaluate(),
+			"ok the agent's machine agrees; the leader's machine agrees; synchronized to 3ms"},
+		{"a little", clockFacts{agent: near, leader: at(200*time.Millisecond, 1200*time.Millisecond)}.evaluate(),
+			"ok the agent's machine agrees; the leader's machine is 200ms ahead of this one"},
+		{"off", clockFacts{agent: near, leader: at(-9*time.Second, -8*time.Second)}.evaluate(), "warn the clock of the leader's machine is 8s behind this one"},
+		{"bad", clockFacts{agent: at(time.Hour, time.Hour+time.Second)}.evaluate(), "FAIL the clock of the agent's machine is 1h0m0s ahead of this one"},
+		{"not kept", clockFacts{agent: near, synced: syncOff}.evaluate(), "warn the agent's machine agrees; this machine does not synchronize its clock"},
+		{"alone", clockFacts{synced: syncOn, maxError: time.Millisecond}.evaluate(), "ok synchronized to 1ms"},
+		{"nothing", clockFacts{}.evaluate(), "skip neither the agent nor the system reports it"},
+	} {
+		v.check(t)
+	}
+}
+
+func TestEvaluateDescriptors(t *testing.T) {
+	for _, v := range []findingsCase{
+		{"well", evaluateDescriptors(20, 65536), "ok 20 of 65536 are open"},
+		{"few", evaluateDescriptors(20, 1024), "warn the agent may open only 1024"},
+		{"many", evaluateDescriptors(60000, 65536), "warn 60000 of 65536 are open"},
+		{"all", evaluateDescriptors(65530, 65536), "FAIL 65530 of 65536 are open: connections are about to be refused"},
+	} {
+		v.check(t)
+	}
+	text := []byte("# HELP a b\nprocess_max_fds 1.048576e+06\nx{pool=\"lan\"} 2\nx{pool=\"wan\"} 3\n")
+	for series, want := range map[string]float64{"process_max_fds": 1048576, `x{pool="wan"}`: 3} {
+		if got, known := metricValue(text, series); !known || got != want {
+			t.Errorf("%s is %v, %v", series, got, known)
+		}
+	}
+	if _, known := metricValue(text, "process_max"); known {
+		t.Error("a part of a name was taken for it")
+	}
+}

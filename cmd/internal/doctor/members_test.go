@@ -1,0 +1,134 @@
+package doctor
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"muster/catalog/api"
+	"muster/consensus/gossip"
+)
+
+func member(name string, status api.MemberStatus, build string) api.AgentMember {
+	m := api.AgentMember{Name: name, Status: int(status), Tags: map[string]string{"build": build, "role": "node"}}
+	if name[0] == 's' {
+		m.Tags["role"] = "consul"
+	}
+	return m
+}
+
+// server returns an alive member that advertises a history.
+func server(name, history string) api.AgentMember {
+	m := member(name, api.MemberAlive, "1")
+	m.Tags["history"] = history
+	return m
+}
+
+// tagged gives a member a tag.
+func tagged(m api.AgentMember, tag, value string) api.AgentMember {
+	m.Tags[tag] = value
+	return m
+}
+
+func TestEvaluateMembers(t *testing.T) {
+	const alive, failed, left = api.MemberAlive, api.MemberFailed, api.MemberLeft
+	for _, v := range []findingsCase{
+		{"well", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("c1", alive, "1"), member("c2", left, "1")}, nil), "ok 2 alive, 1 server among them"},
+		{"one history", evaluateHistories([]api.AgentMember{server("s1", "1.a"), server("s2", "1.a"), server("new", "")}), "ok all servers have the same history"},
+		{"a stranger", evaluateHistories([]api.AgentMember{server("s3", "2.b"), server("s1", "1.a"), server("s2", "1.a")}), "FAIL servers hold different data: s1, s2 (1.a), but s3 (2.b)"},
+		{"forgotten in the change to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), tagged(member("c1", alive, "1"), "no-server", "1"), member("c2", alive, "0")}, nil),
+			"warn alive, but without a connection to any server, so the health of their services is unknown: c1\n" +
+				"warn some agents use TLS to reach servers, these do not: c1"},
+		{"half way to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), member("c1", alive, "1"), member("c2", alive, "0")}, nil),
+			"warn some agents use TLS to reach servers, these do not: c1"},
+		{"one of two failed ones answers", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("s2", failed, "1"), member("s3", failed, "1")}, []string{"s3"}),
+			"FAIL s3: gossip fails, although an agent there answers over TCP\nwarn 1 of 3 failed: s2"},
+		{"without a key", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), tagged(member("c1", failed, "1"), api.TagMismatch, string(gossip.NoKeyThere))}, []string{"c1"}),
+			"FAIL c1: gossip fails, although the agent there runs: the other agent has no gossip key, and this one encrypts"},
+		{"two failed", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("s3", failed, "1"), member("s2", failed, "1")}, nil), "warn 2 of 3 failed: s2, s3"},
+	} {
+		v.check(t)
+	}
+}
+
+func TestEvaluateVersions(t *testing.T) {
+	const alive, failed = api.MemberAlive, api.MemberFailed
+	same := []api.AgentMember{member("s1", alive, "1"), member("s2", alive, "1"), member("s3", failed, "0")}
+	for _, v := range []findingsCase{
+		{"same", evaluateVersions(same, "1", "1"), "ok all members are 1"},
+		{"new program in place", evaluateVersions(same, "1", "2"), "warn the agent is 1, this program is 2"},
+		{"half way", evaluateVersions(append(same, member("c1", alive, "2")), "1", "1"), "warn members run different versions: 1 on s1, s2, 2 on c1"},
+	} {
+		v.check(t)
+	}
+}
+
+func TestEvaluateGossip(t *testing.T) {
+	for _, v := range []findingsCase{
+		{"well", gossipFacts{dialled: 3, alive: 3, hasLag: true, udpAnswered: true, uptime: time.Hour}.evaluate(), "ok TCP reaches 3 ports of other members, and UDP works, strain 0 of 7"},
+		{"alone", gossipFacts{alive: 1, udpNeverAnswered: true, uptime: time.Hour}.evaluate(), "ok no other member is alive"},
+		{"blocked", gossipFacts{dialled: 3, alive: 3, unreachable: []string{"s2 gossip (timeout)"}}.evaluate(), "FAIL TCP from this machine does not reach s2 gossip (timeout)"},
+		{"no UDP", gossipFacts{dialled: 3, alive: 3, udpNeverAnswered: true, uptime: time.Hour}.evaluate(), "warn TCP reaches 3 ports of other members, but none has ever answered the agent over UDP"},
+		{"young", gossipFacts{dialled: 1, alive: 2, udpNeverAnswered: true, uptime: time.Second}.evaluate(), "ok TCP reaches 1 port of other members, strain 0 of 7"},
+		{"slow", gossipFacts{dialled: 1, alive: 2, lag: 5, hasLag: true}.evaluate(), "warn TCP reaches 1 port of other members, but the agent falls behind: strain 5 of 7"},
+	} {
+		v.check(t)
+	}
+}
+
+func TestEvaluateDatacenters(t *testing.T) {
+	since := time.Date(2026, 12, 23, 16, 0, 0, 0, time.UTC)
+	for _, v := range []findingsCase{
+		{"none", evaluateDatacenters(nil), "ok no other is known"},
+		{"in reach", evaluateDatacenters(map[string]api.OtherDatacenter{"us": {CopyAge: "2ms"}, "ap": {}}), "ok 2 others in reach: ap, us"},
+		{"lost", evaluateDatacenters(map[string]api.OtherDatacenter{"us": {CopyAge: "1m5s", LostSince: &since}, "ap": {}, "eu": {LostSince: &since}}),
+			"warn out of reach, so answers about it are stale: eu since 2026-12-23T16:00:00Z (there is no copy of its catalog); us since 2026-12-23T16:00:00Z (the copy of its catalog is 1m5s old)"},
+	} {
+		v.check(t)
+	}
+}
+
+// The error texts come from real clusters with these mistakes.
+func TestEvaluateConnections(t *testing.T) {
+	const (
+		key    = "gossip: join: failed to join 10.0.0.1:8301: no installed keys could decrypt the message"
+		dc     = `gossip: join: failed to join 10.0.0.1:8301: refused: member s1 at 10.0.0.1:8301 is of datacenter "dc1", this agent is of "dc9"`
+		reset  = "feed of 10.0.0.1:8300: read tcp 10.0.0.2:58990->10.0.0.1:8300: read: connection reset by peer"
+		plain  = "feed of 10.0.0.1:8300: connect to server 10.0.0.1:8300: dial server 10.0.0.1:8300: TLS handshake: EOF"
+		domain = "feed of 10.0.0.1:8300: connect to server 10.0.0.1:8300: dial server 10.0.0.1:8300: TLS handshake: the certificate is not that of server.dc1.other, but of server.dc1.consul, localhost"
+		down   = "gossip: join: failed to join 10.0.0.1:8301: dial tcp 10.0.0.1:8301: connect: connection refused"
+		none   = "no server is known"
+		away   = `member a at 10.0.0.1:8301 is of datacenter "fra1", this agent is of "dc1"`
+	)
+	for _, v := range []findingsCase{
+		{"well", evaluateConnections("", "", false), "ok no errors between this agent and the others"},
+		{"key", evaluateConnections(key, none, false), "FAIL it has not joined the others: the gossip keys differ (" + key + ")"},
+		{"datacenter", evaluateConnections(dc, none, true), "FAIL its datacenter is not that of the agents in retry_join (" + dc + ")"},
+		{"domain", evaluateConnections("", domain, true), "FAIL its domain or datacenter is not the one in the servers' certificates (" + domain + ")"},
+		{"no TLS here", evaluateConnections("", reset, false), "FAIL the servers close its connections: it does not use TLS, and they require it (verify_incoming) (" + reset + ")"},
+		{"no TLS there", evaluateConnections("", plain, true), "FAIL it uses TLS, and the servers do not (" + plain + ")"},
+		{"a crash", evaluateConnections("", reset, true), "warn no server sends it the catalog: " + reset},
+		{"left behind", evaluateWrongDatacenter(away, "", none), "FAIL its datacenter is not that of the servers it knows (" + away + ")"},
+		{"one left behind", evaluateWrongDatacenter("", away, ""), "warn an agent of another datacenter gossips with this one (" + away + ")"},
+		{"down", evaluateConnections(down, none, false), "FAIL it has not joined the others: " + down},
+	} {
+		v.check(t)
+	}
+}
+
+func TestUnreachableAddrs(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	gone, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = gone.Close()
+	got := unreachableAddrs(t.Context(), []address{{"a", l.Addr().String()}, {"b", gone.Addr().String()}, {"c", l.Addr().String()}})
+	if len(got) != 1 || got[0][0] != 'b' {
+		t.Errorf("%q", got)
+	}
+}

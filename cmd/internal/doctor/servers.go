@@ -1,0 +1,235 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/catalog/api"
+	"muster/catalog/archive"
+	"muster/catalog/client"
+	"muster/cmd/internal/terminal"
+)
+
+// quorumFacts describes the servers.
+type quorumFacts struct {
+	leader    string // host:port; empty if there is none
+	expect    int    // bootstrap_expect; 0 if not set
+	dev       bool
+	stalled   bool   // this server's disk does not answer
+	full      string // why this server cannot write to its disk, and until when; empty if it can
+	failure   string // why this server's replica has stopped; empty if it runs
+	health    *api.AutopilotHealth
+	healthErr error
+}
+
+func checkQuorum(ctx context.Context, c *agentInfo) []Finding {
+	f := quorumFacts{
+		expect: c.settings.BootstrapExpect, dev: c.settings.DevMode,
+		stalled: c.stat("raft", "disk_stalled") == "true", failure: c.stat("raft", "failure"),
+		full: c.stat("raft", "disk_full"),
+	}
+	var err error
+	if f.leader, err = c.Agent.Leader(ctx); err != nil {
+		return fail("see the agent's log", "%v", err)
+	}
+	if f.leader != "" {
+		f.health, f.healthErr = c.Agent.AutopilotHealth(ctx, client.Query{})
+	}
+	return f.evaluate()
+}
+
+func (f quorumFacts) evaluate() []Finding {
+	switch {
+	case f.failure != "":
+		return fail("check the disk, then start the agent again", "this server has stopped: %s", f.failure)
+	case f.full != "":
+		return fail("free some space; the server then rejoins the cluster by itself", "%s", f.full)
+	case f.stalled:
+		return fail("check the disk", "this server's disk does not answer, so the server has withdrawn from the cluster")
+	case f.leader == "" && f.expect > 1:
+		return fail("start the servers, and make sure that they reach each other on port 8300: a new cluster waits until all of them have met",
+			"there is no leader (bootstrap_expect is %d)", f.expect)
+	case f.leader == "":
+		return fail("make sure that a majority of the servers runs, and that they reach each other on port 8300", "there is no leader: writes fail")
+	case f.healthErr != nil:
+		return fail("make sure that a majority of the servers runs, and that they reach each other on port 8300", "the leader, %s, does not report the servers' health: %v", f.leader, f.healthErr)
+	}
+	return append(f.evaluateServers(), f.evaluateDisks()...)
+}
+
+// evaluateDisks names the servers that report a slow disk.
+func (f quorumFacts) evaluateDisks() []Finding {
+	var slow []string
+	for _, s := range f.health.Servers {
+		if s.SlowDisk != "" {
+			slow = append(slow, fmt.Sprintf("%s (a write takes %s)", s.Name, s.SlowDisk))
+		}
+	}
+	if len(slow) == 0 {
+		return nil
+	}
+	return warn("give servers a faster disk: writes and elections wait for it", "slow disk: %s", shortList(slow))
+}
+
+func (f quorumFacts) evaluateServers() []Finding {
+	voters, least, most := 0, ^uint64(0), uint64(0)
+	var unhealthy, joining []string
+	for _, s := range f.health.Servers {
+		switch {
+		case !s.Healthy:
+			unhealthy = append(unhealthy, fmt.Sprintf("%s (%s)", s.Name, cmp.Or(s.Problem, s.SerfStatus+lastHeard(s.LastContact))))
+		case !s.Voter:
+			joining = append(joining, s.Name)
+		}
+		if s.Voter {
+			voters++
+			least, most = min(least, s.LastIndex), max(most, s.LastIndex)
+		}
+	}
+	tolerance := f.health.FailureTolerance
+	state := fmt.Sprintf("%s with a vote, %s may fail, the leader is %s", terminal.Count(voters, "server"), countOrNone(tolerance), f.leader)
+	switch {
+	case len(unhealthy) > 0:
+		return fail("check them and the network between them. Replace servers that are gone for good", "%s; not healthy: %s", state, shortList(unhealthy))
+	case len(joining) > 0:
+		return warn("that takes ten seconds", "%s; without a vote yet: %s", state, strings.Join(joining, ", "))
+	case f.dev:
+		return ok("%s", state)
+	case voters == 1:
+		return warn("run three, or five", "%s", state)
+	case voters%2 == 0:
+		return warn(fmt.Sprintf("add or remove a server: %d tolerate no more failures than %d", voters, voters-1), "%s", state)
+	}
+	return ok("%s; the slowest is %d entries behind", state, most-least)
+}
+
+func countOrNone(n int) string {
+	if n == 0 {
+		return "none"
+	}
+	return fmt.Sprint(n)
+}
+
+// lastHeard describes the leader's last contact with a server. It returns "" if there was none.
+func lastHeard(ago string) string {
+	d, err := time.ParseDuration(ago)
+	if err != nil || d < 0 {
+		return ""
+	}
+	return fmt.Sprintf(", last heard %s ago", d.Round(time.Millisecond))
+}
+
+func checkHistories(ctx context.Context, c *agentInfo) []Finding {
+	members, err := c.Agent.Members(ctx, false, "")
+	if err != nil {
+		return fail("see the agent's log", "%v", err)
+	}
+	return evaluateHistories(members)
+}
+
+// evaluateHistories finds servers whose raft history differs from the cluster's.
+func evaluateHistories(members []api.AgentMember) []Finding {
+	groups := client.Histories(members)
+	if len(groups) < 2 {
+		return ok("all servers have the same history")
+	}
+	var others []string
+	for _, g := range groups[1:] {
+		others = append(others, g.String())
+	}
+	return fail("choose the data to keep. Each server with other data "+rejoinRemedy,
+		"servers hold different data: %v, but %s", groups[0], strings.Join(others, ", "))
+}
+
+// recentDifference is how long doctor warns after a copy was repaired.
+const recentDifference = time.Hour
+
+// rejoinRemedy explains how to replace a server's data without losing writes that only it holds. Callers put the
+// subject in front of it. Without -stale, another server would answer the export.
+const rejoinRemedy = "may hold acknowledged writes that the others lack. Export them on that server first: " +
+	"`muster kv export -stale > keys.json` and `muster snapshot save -stale old.snap`. " +
+	"Then stop the agent, move the directory raft out of its data directory, and start the agent: it joins with the cluster's data"
+
+func checkCopies(_ context.Context, c *agentInfo) []Finding {
+	return evaluateCopies(c.self.Stats["differences"])
+}
+
+// evaluateCopies reports what the agent found when it compared its data with that of the servers.
+func evaluateCopies(stats map[string]string) []Finding {
+	const remedy = "run `muster doctor` on the servers. A server may have been started from an old copy of its data directory, and have lost writes"
+	age, err := time.ParseDuration(stats["last_copy_age"])
+	switch {
+	case stats == nil:
+		return skip("this version of the agent does not compare its data")
+	case stats["withdrawn"] == "true":
+		return fail("this server "+rejoinRemedy, "%s", stats["server"])
+	case stats["server"] != "":
+		return fail("compare the servers with `muster kv export -stale` on each, and choose the data to keep. If that is the data of the others: this server "+rejoinRemedy,
+			"this server still takes part, but %s", stats["server"])
+	case stats["copy"] != "":
+		return fail(remedy, "a copy of the catalog differs from its server's and waits to be reloaded: %s", stats["copy"])
+	case err == nil && age < recentDifference:
+		return warn(remedy, "the copy of the catalog of %s differed from its server's %s ago, and was reloaded (%s in all since the start)", stats["last_copy"], age, stats["copies"])
+	}
+	return ok("no difference from the data of the servers is known")
+}
+
+// snapshotFacts describes the periodic snapshots.
+type snapshotFacts struct {
+	server   bool
+	dev      bool
+	isLeader bool          // this server is the leader, which makes the snapshots
+	remote   bool          // the agent runs on another machine
+	interval time.Duration // of snapshot_agent; 0 if off
+	dir      string
+	err      error     // the directory could not be read
+	newest   time.Time // zero if there is none
+	current  bool      // the state has not changed since the newest snapshot
+}
+
+func checkSnapshots(_ context.Context, c *agentInfo) []Finding {
+	f := snapshotFacts{
+		server: c.settings.ServerMode, dev: c.settings.DevMode, isLeader: c.stat("consul", "leader") == "true",
+		remote: !c.local, dir: c.settings.SnapshotAgent.Directory,
+	}
+	f.interval, f.err = time.ParseDuration(c.settings.SnapshotAgent.Interval)
+	if f.interval > 0 && f.isLeader && c.local {
+		var index uint64
+		if index, f.newest, f.err = archive.Newest(f.dir); f.err == nil {
+			f.current = strconv.FormatUint(index, 10) == c.stat("catalog", "index")
+		}
+	}
+	return f.evaluate(time.Now())
+}
+
+func (f snapshotFacts) evaluate(now time.Time) []Finding {
+	switch {
+	case !f.server:
+		return skip("servers make them")
+	case f.dev:
+		return skip("everything is kept in memory")
+	case f.err != nil:
+		return warn("run doctor as root, or as the agent's user", "not known: %v", f.err)
+	case f.interval == 0:
+		return warn("set snapshot_agent, or run `muster snapshot save` from time to time", "the servers make none automatically")
+	case !f.isLeader:
+		return skip("the leader makes them, and this agent is not known to be the leader")
+	case f.remote:
+		return skip("they are on another machine, in %s", f.dir)
+	case f.newest.IsZero():
+		return warn("wait for the first, "+f.interval.String()+" after the start", "there is none in %s yet", f.dir)
+	}
+	age := now.Sub(f.newest).Round(time.Second)
+	switch {
+	case f.current:
+		return ok("the newest is %s old, and nothing has changed since", age)
+	case age > 2*f.interval: // only a warning: the leader may be new, or the state was unchanged until now
+		return warn("if another server was the leader before, it may have newer ones. Otherwise look for `periodic snapshot failed` in the agent's log",
+			"the newest here is %s old, although the leader should make one every %s", age, f.interval)
+	}
+	return ok("the newest is %s old", age)
+}

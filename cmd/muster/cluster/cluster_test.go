@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"testing"
+
+	"muster/cmd/muster/console"
+	"muster/cmd/muster/console/consoletest"
+)
+
+var program = console.Program{Commands: Commands}
+
+func TestEvent(t *testing.T) {
+	const fired = `200 {"ID":"b54fe110-7af5-4afc-91fb-afc8ba432b1c","Name":"deploy"}`
+	said := "Event ID: b54fe110-7af5-4afc-91fb-afc8ba432b1c\n"
+	for _, e := range []consoletest.Example{
+		{Args: "event -name deploy", Responses: map[string]string{"PUT /v1/event/fire/deploy": fired}, Requests: "PUT /v1/event/fire/deploy", Stdout: said},
+		{Args: "event -name=deploy -node ^n -service web -tag v1 1.2.3", Responses: map[string]string{"PUT /v1/event/fire/deploy?node=%5En&service=web&tag=v1": fired},
+			Requests: "PUT /v1/event/fire/deploy?node=%5En&service=web&tag=v1 <- 1.2.3", Stdout: said},
+		{Args: "event 1.2.3 -name deploy -datacenter dc2", Responses: map[string]string{"PUT /v1/event/fire/deploy?dc=dc2": "500 No path to datacenter"},
+			Requests: "PUT /v1/event/fire/deploy?dc=dc2 <- 1.2.3", Code: 1, Stderr: "No path to datacenter"},
+		{Args: "event", Code: 2, Stderr: "-name is missing"},
+		{Args: "event -name x -tag y", Code: 2, Stderr: "-tag needs -service"},
+		{Args: "event -name x a b", Code: 2, Stderr: `unexpected argument "b" after PAYLOAD`},
+	} {
+		e.Check(t, program)
+	}
+}
+
+func TestInfo(t *testing.T) {
+	self := map[string]string{"GET /v1/agent/self": `200 {"Config":{"Datacenter":"dc1"},"Stats":{"raft":{"term":"2","last_log_index":"17"},"agent":{"checks":"3"}}}`}
+	for _, e := range []consoletest.Example{
+		{Args: "info", Responses: self, Requests: "GET /v1/agent/self", Stdout: `
+agent:
+    checks = 3
+raft:
+    last_log_index = 17
+    term           = 2
+`},
+		{Args: "info -format json", Responses: self, Requests: "GET /v1/agent/self", Stdout: `
+{
+    "agent": {
+        "checks": "3"
+    },
+    "raft": {
+        "last_log_index": "17",
+        "term": "2"
+    }
+}
+`},
+	} {
+		e.Check(t, program)
+	}
+}
+
+func TestReloadAndLeave(t *testing.T) {
+	for _, e := range []consoletest.Example{
+		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "200 +2 services, ~1 check"}, Requests: "PUT /v1/agent/reload",
+			Stdout: "Configuration reloaded: +2 services, ~1 check\n"},
+		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "200 "}, Requests: "PUT /v1/agent/reload", Stdout: "Configuration reloaded\n"},
+		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "503 web.json:3:5: unknown key"}, Requests: "PUT /v1/agent/reload",
+			Code: 1, Stderr: "web.json:3:5: unknown key"},
+		{Args: "leave", Responses: map[string]string{"PUT /v1/agent/leave": "200 "}, Requests: "PUT /v1/agent/leave", Stdout: "Graceful leave complete\n"},
+	} {
+		e.Check(t, program)
+	}
+}

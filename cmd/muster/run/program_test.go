@@ -1,5 +1,0 @@
-package run
-
-import "muster/cmd/muster/console"
-
-var program = console.Program{Commands: Commands}
