@@ -7,24 +7,24 @@ import (
 )
 
 const (
-	// CoordinateDimensions is how many numbers the Vec of a coordinate has.
+	// CoordinateDimensions is the length of a coordinate's Vec.
 	CoordinateDimensions = 8
-	// maxCoordinate bounds, in seconds, every part of a coordinate, so that sums of them are durations.
+	// maxCoordinate bounds each component of a coordinate in seconds, so that their sums fit a time.Duration.
 	maxCoordinate = 1000.0
-	// MaxCoordinateUpdates is how many coordinates one command may bring.
+	// MaxCoordinateUpdates is the most coordinates that one command may carry.
 	MaxCoordinateUpdates = 256
 )
 
-// Coordinate is where a node stands in the network, found by the times that its pings
-// take (Vivaldi): what two nodes are apart estimates a round trip between them.
+// Coordinate is a node's Vivaldi network coordinate. The distance between two coordinates estimates the round-trip time
+// between their nodes.
 type Coordinate struct {
 	Vec        []float64 // seconds; CoordinateDimensions of them
-	Error      float64   // how far it can be trusted: 0 well, 1.5 not at all
-	Adjustment float64   // seconds, to be added for either end; may be negative
-	Height     float64   // seconds, of the way from the node to where the network begins
+	Error      float64   // from 0 (reliable) to 1.5 (unknown)
+	Adjustment float64   // seconds, added at each end; may be negative
+	Height     float64   // seconds on the node's access link
 }
 
-// Validate reports, as an Invalid error, a coordinate that estimates could not be made of.
+// Validate returns an Invalid error for a coordinate that cannot give estimates.
 func (c *Coordinate) Validate() error {
 	if len(c.Vec) != CoordinateDimensions {
 		return Errorf(Invalid, "coordinate: Vec has %d numbers, not %d", len(c.Vec), CoordinateDimensions)
@@ -40,17 +40,17 @@ func (c *Coordinate) Validate() error {
 	return nil
 }
 
-// RTT estimates a round trip between two places. Both must be valid.
+// RTT estimates the round-trip time between two valid coordinates.
 func (c *Coordinate) RTT(o *Coordinate) time.Duration {
-	seconds := apart(c.Vec, o.Vec) + c.Height + o.Height
+	seconds := distance(c.Vec, o.Vec) + c.Height + o.Height
 	if adjusted := seconds + c.Adjustment + o.Adjustment; adjusted > 0 {
 		seconds = adjusted
 	}
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// apart is the distance of two points.
-func apart(a, b []float64) float64 {
+// distance returns the Euclidean distance between two points.
+func distance(a, b []float64) float64 {
 	sum := 0.0
 	for i := range min(len(a), len(b)) {
 		sum += (a[i] - b[i]) * (a[i] - b[i])
@@ -59,20 +59,18 @@ func apart(a, b []float64) float64 {
 }
 
 const (
-	// noticeable is by how much of its distance from the middle of the network a coordinate
-	// moves before that is worth telling, and leastNoticeable by how much in any case, in seconds.
-	noticeable, leastNoticeable = 0.1, 100e-6
+	// A move is worth reporting when it exceeds both moveFraction of the distance from the origin and minMove seconds.
+	moveFraction, minMove = 0.1, 100e-6
 )
 
-// Moved reports whether estimates made with next would differ noticeably from those made
-// with c. Coordinates never rest: every ping moves them a little.
+// Moved reports whether next gives noticeably different estimates than c. Every ping moves a coordinate a little.
 func (c *Coordinate) Moved(next *Coordinate) bool {
-	by := apart(c.Vec, next.Vec) + math.Abs(c.Height-next.Height) + math.Abs(c.Adjustment-next.Adjustment)
-	return by > max(leastNoticeable, noticeable*(apart(c.Vec, make([]float64, len(c.Vec)))+c.Height))
+	by := distance(c.Vec, next.Vec) + math.Abs(c.Height-next.Height) + math.Abs(c.Adjustment-next.Adjustment)
+	return by > max(minMove, moveFraction*(distance(c.Vec, make([]float64, len(c.Vec)))+c.Height))
 }
 
-// equal reports whether two coordinates are the same.
-func (c *Coordinate) equal(o *Coordinate) bool {
+// Equal reports whether two coordinates are identical.
+func (c *Coordinate) Equal(o *Coordinate) bool {
 	return slices.Equal(c.Vec, o.Vec) && c.Error == o.Error && c.Adjustment == o.Adjustment && c.Height == o.Height
 }
 
@@ -81,48 +79,4 @@ type NodeCoordinate struct {
 	Node        string
 	Coord       Coordinate
 	ModifyIndex uint64
-}
-
-// UpdateCoordinates moves nodes. Those that are not registered are left out without an error, for
-// they may have gone meanwhile; ModifyIndex is not read.
-type UpdateCoordinates struct {
-	Updates []NodeCoordinate // at most MaxCoordinateUpdates
-}
-
-func (*UpdateCoordinates) kind() kind { return kindUpdateCoordinates }
-
-func (c *UpdateCoordinates) apply(t *tx) (Result, error) {
-	if len(c.Updates) > MaxCoordinateUpdates {
-		return Result{}, Errorf(TooLarge, "%d coordinates at once, the limit is %d", len(c.Updates), MaxCoordinateUpdates)
-	}
-	for i := range c.Updates {
-		if err := c.Updates[i].Coord.Validate(); err != nil {
-			return Result{}, Errorf(Invalid, "node %q: %w", c.Updates[i].Node, err)
-		}
-	}
-	for _, u := range c.Updates {
-		if n := t.node(u.Node); n != nil {
-			t.putCoordinate(&NodeCoordinate{Node: n.Name, Coord: u.Coord, ModifyIndex: t.index})
-		}
-	}
-	return Result{OK: true}, nil
-}
-
-func (t *tx) putCoordinate(c *NodeCoordinate) {
-	if old := t.coordinate(c.Node); old != nil && old.Coord.equal(&c.Coord) {
-		return
-	}
-	put(t, &t.coordinates, c)
-	t.touch(resCoordinates, resCoordinate(c.Node))
-}
-
-// removeCoordinate forgets where a node was that is going.
-func (t *tx) removeCoordinate(node string) {
-	c := t.coordinate(node)
-	if c == nil {
-		return
-	}
-	remove(t, &t.coordinates, c)
-	t.touch(resCoordinates)
-	t.forget(resCoordinate(node), resCoordinateGone)
 }

@@ -8,10 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-	"muster/metrics"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
+	"muster/metrics"
 )
 
 // follower is a replica that no cluster knows of.
@@ -29,7 +31,7 @@ func closed(t *testing.T) *Replica {
 }
 
 func unstarted(t *testing.T) *Replica {
-	r, err := New(config(t, ""), catalog.New())
+	r, err := New(config(t, ""), state.New())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,12 +51,12 @@ func expired(t *testing.T) context.Context {
 }
 
 func TestApplyErrors(t *testing.T) {
-	big := &catalog.SetKey{Key: []byte("k"), Value: make([]byte, catalog.MaxCommandBytes)}
+	big := &command.SetKey{Key: []byte("k"), Value: make([]byte, command.MaxCommandBytes)}
 	for _, tc := range []struct {
 		name    string
 		replica func(*testing.T) *Replica
 		ctx     func(*testing.T) context.Context
-		command catalog.Command
+		command command.Command
 		code    catalog.Code
 		text    string
 	}{
@@ -63,7 +65,7 @@ func TestApplyErrors(t *testing.T) {
 		{"not started", unstarted, nil, set("k"), catalog.Unavailable, "nothing was written: the replica has not been started"},
 		{"expired", led, expired, set("k"), catalog.Unavailable, "nothing was written: context deadline exceeded"},
 		{"too large", led, nil, big, catalog.TooLarge, "the limit is"},
-		{"the command's own", led, nil, &catalog.SetKey{}, catalog.Invalid, "key is missing"},
+		{"the command's own", led, nil, &command.SetKey{}, catalog.Invalid, "key is missing"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := tc.replica(t)
@@ -72,7 +74,7 @@ func TestApplyErrors(t *testing.T) {
 				ctx = tc.ctx(t)
 			}
 			_, err := r.Apply(ctx, tc.command)
-			if catalog.CodeOf(err) != tc.code || !strings.Contains(err.Error(), tc.text) || errors.Is(err, catalog.ErrOutcomeUnknown) {
+			if catalog.CodeOf(err) != tc.code || !strings.Contains(err.Error(), tc.text) || errors.Is(err, command.ErrOutcomeUnknown) {
 				t.Errorf("%s: %v", catalog.CodeOf(err), err)
 			}
 		})
@@ -129,7 +131,7 @@ func TestReadBehindEntriesTheStateNeverSees(t *testing.T) {
 		}
 		r.Close()
 		cfg.Transport = listen(t)
-		var st *catalog.State
+		var st *state.State
 		r, st = leader(t, cfg)
 		commit := r.raft.Load().CommitIndex()
 		if st.Applied() >= commit {
@@ -140,8 +142,8 @@ func TestReadBehindEntriesTheStateNeverSees(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if r.settled.Load() < commit {
-			t.Errorf("settled at %d of %d", r.settled.Load(), commit)
+		if r.appliedMark.Load() < commit {
+			t.Errorf("settled at %d of %d", r.appliedMark.Load(), commit)
 		}
 		expectKeys(t, st, "k")
 	}
@@ -152,17 +154,17 @@ func TestReadWaitsForTheState(t *testing.T) {
 	put(t, r, "k")
 	next := st.Applied() + 1
 	// An entry that is committed but on its way to the state.
-	if err := r.stores.Load().logs.StoreLog(&raft.Log{Index: next, Type: raft.LogCommand}); err != nil {
+	if err := r.stores.Load().Log.StoreLog(&raft.Log{Index: next, Type: raft.LogCommand}); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(within(t))
 	waiting := make(chan error)
-	go func() { waiting <- r.reach(ctx, next) }()
+	go func() { waiting <- r.awaitApplied(ctx, next) }()
 	cancel()
 	if err := <-waiting; !errors.Is(err, context.Canceled) {
 		t.Fatalf("reach: %v", err)
 	}
-	go func() { waiting <- r.reach(within(t), next) }()
+	go func() { waiting <- r.awaitApplied(within(t), next) }()
 	st.Advance(next)
 	if err := <-waiting; err != nil {
 		t.Fatalf("reach: %v", err)
@@ -172,7 +174,7 @@ func TestReadWaitsForTheState(t *testing.T) {
 func TestLeadingHoldsTheLatest(t *testing.T) {
 	r := unstarted(t)
 	for _, v := range []bool{true, false, true, true} { // nobody listens, nothing blocks
-		r.announce(v)
+		r.publishLeadership(v)
 	}
 	if !<-r.Leading() {
 		t.Error("the latest was true")
@@ -182,7 +184,7 @@ func TestLeadingHoldsTheLatest(t *testing.T) {
 		t.Errorf("then came %v", v)
 	default:
 	}
-	r.announce(false)
+	r.publishLeadership(false)
 	if <-r.Leading() {
 		t.Error("the latest was false")
 	}
@@ -219,8 +221,8 @@ func TestUndecodableCommandHaltsTheReplica(t *testing.T) {
 
 func TestHaltedFSM(t *testing.T) {
 	var told []error
-	f := &fsm{state: catalog.New(), fail: func(err error) { told = append(told, err) }}
-	good, err := catalog.Encode(set("k"))
+	f := &fsm{state: state.New(), fail: func(err error) { told = append(told, err) }}
+	good, err := command.Encode(set("k"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,7 +233,7 @@ func TestHaltedFSM(t *testing.T) {
 		{Index: 4, Data: good},
 	})
 	for i, ok := range []bool{true, true, false, false} {
-		if _, fine := got[i].(outcome); fine != ok {
+		if _, fine := got[i].(applyResult); fine != ok {
 			t.Errorf("response %d is %#v", i, got[i])
 		}
 	}

@@ -12,9 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
+
+	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // network connects members of a test over loopback, and parts them by pairs of addresses.
@@ -120,7 +121,7 @@ func (n *network) part(parted bool, a string, others ...string) {
 // member is a replica in a cluster of a test.
 type member struct {
 	*Replica
-	state *catalog.State
+	state *state.State
 	cfg   Config
 	log   *logged
 }
@@ -130,9 +131,9 @@ type cluster struct {
 	t       testing.TB
 	net     *network
 	members []*member
-	pause   sync.RWMutex                     // held while members are replaced
-	adjust  func(*Config)                    // of each new member; may be nil
-	stores  func(id string) (*stores, error) // of each new member; nil: as the Config says
+	pause   sync.RWMutex                      // held while members are replaced
+	adjust  func(*Config)                     // of each new member; may be nil
+	stores  func(id string) (*Backend, error) // of each new member; nil: as the Config says
 }
 
 func newCluster(t testing.TB, adjust func(*Config)) *cluster {
@@ -207,11 +208,11 @@ func (c *cluster) start(m *member) {
 	if c.adjust != nil {
 		c.adjust(&m.cfg)
 	}
-	m.state = catalog.New()
+	m.state = state.New()
 	if c.stores == nil {
 		m.Replica, err = New(m.cfg, m.state)
 	} else {
-		m.Replica, err = open(m.cfg, m.state, func(hclog.Logger) (*stores, error) { return c.stores(m.cfg.ID) })
+		m.Replica, err = open(m.cfg, m.state, func(hclog.Logger) (*Backend, error) { return c.stores(m.cfg.ID) })
 	}
 	if err != nil {
 		c.t.Fatal(err)

@@ -129,7 +129,7 @@ func hopOf(c net.Conn) hop {
 // catalog, so a remote target must not expose what only this machine can reach.
 func (h hop) allowRedirect(to netip.Addr) error {
 	to = to.Unmap().WithZone("")
-	what := catalog.Guarded(to, nil)
+	what := catalog.RestrictedAddress(to, nil)
 	if what == "" || to == h.addr.WithZone("") || h.local && (to.IsLoopback() || to.IsUnspecified()) {
 		return nil
 	}

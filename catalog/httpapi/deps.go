@@ -15,6 +15,7 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/httpapi/internal/kv"
 	"muster/catalog/httpapi/internal/operator"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -55,7 +56,7 @@ type Consensus interface {
 
 // Abroad returns this agent's replica of another datacenter's catalog. The error is NotFound for an unknown datacenter,
 // and Unavailable while the replica is missing or too old.
-type Abroad func(dc string) (*catalog.Snapshot, error)
+type Abroad func(dc string) (*state.Snapshot, error)
 
 // The packages that call these interfaces declare and document them.
 type (

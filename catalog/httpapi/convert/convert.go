@@ -8,6 +8,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 func Node(n *catalog.Node) *api.Node {
@@ -158,7 +159,7 @@ func Brake(b *catalog.Brake) *api.Brake {
 
 // ShapeObservers returns who observes a check and what they see, in the order of their
 // names; nil where nobody but its owner is to.
-func Observers(snap *catalog.Snapshot, c *catalog.Check) []api.CheckObserver {
+func Observers(snap *state.Snapshot, c *catalog.Check) []api.CheckObserver {
 	if c.Definition == nil {
 		return nil
 	}

@@ -18,7 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -188,7 +189,7 @@ func (c *historyClient) learn(o *operation, status int, body string) {
 		o.outcome, o.saw = done, version{string(pairs[0].Value), pairs[0].ModifyIndex}
 	case !o.act.reads() && status == http.StatusOK && (body == "true" || o.act.compares() && body == "false"):
 		o.outcome, o.ok = done, body == "true"
-	case status == http.StatusInternalServerError && !o.act.reads() && strings.Contains(body, catalog.ErrNothingWritten.Error()):
+	case status == http.StatusInternalServerError && !o.act.reads() && strings.Contains(body, command.ErrNothingWritten.Error()):
 		o.outcome = nothing
 	case status == http.StatusInternalServerError && !strings.Contains(body, "internal error"):
 	default:
@@ -203,7 +204,7 @@ func (c *historyClient) learn(o *operation, status int, body string) {
 func (c *historyClient) work(ctx context.Context) {
 	for ctx.Err() == nil {
 		c.act(int(time.Since(c.began) / generation))
-		rest(ctx, time.Duration(c.rng.IntN(12))*time.Millisecond)
+		_ = wait.Sleep(ctx, time.Duration(c.rng.IntN(12))*time.Millisecond)
 	}
 	c.http.CloseIdleConnections()
 }

@@ -1,8 +1,14 @@
 package console
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/urfave/cli/v2"
@@ -10,7 +16,7 @@ import (
 	"muster/catalog/client"
 )
 
-// AgentFlags are the flags of every command that talks to an agent, followed by the command's own.
+// AgentFlags returns a command's own flags, followed by those for connecting to an agent.
 func AgentFlags(own ...cli.Flag) []cli.Flag {
 	return append(append(own, TLSFlags("-http-addr")...),
 		&cli.StringFlag{Name: "http-addr", Usage: "`ADDRESS` of the agent: host:port, http(s)://host:port or unix:///path (or MUSTER_HTTP_ADDR, CONSUL_HTTP_ADDR)", DefaultText: "127.0.0.1:8500"},
@@ -18,7 +24,7 @@ func AgentFlags(own ...cli.Flag) []cli.Flag {
 	)
 }
 
-// ReadFlags are the flags of commands that read shared state.
+// ReadFlags is like AgentFlags, and adds the flags of commands that read replicated state.
 func ReadFlags(own ...cli.Flag) []cli.Flag {
 	return AgentFlags(append(own, DatacenterFlag(),
 		SwitchFlag("stale", "let any server answer; the data may be old"),
@@ -26,37 +32,37 @@ func ReadFlags(own ...cli.Flag) []cli.Flag {
 	)...)
 }
 
-// FilterFlag is the flag of commands whose results the agent can filter.
+// FilterFlag returns -filter, for commands whose results the agent can filter.
 func FilterFlag() cli.Flag {
 	return &cli.StringFlag{Name: "filter", Usage: "list only what matches `EXPRESSION`, such as 'Meta.rack == \"r1\"'"}
 }
 
-// DatacenterFlag names another datacenter than the agent's own.
+// DatacenterFlag returns -datacenter.
 func DatacenterFlag() cli.Flag {
 	return &cli.StringFlag{Name: "datacenter", Usage: "send the request to datacenter `DC`", DefaultText: "the agent's own"}
 }
 
-// Query returns what ReadFlags ask for.
+// Query returns the query options that ReadFlags set.
 func Query(c *cli.Context) client.Query {
 	return client.Query{Datacenter: c.String("datacenter"), Stale: c.Bool("stale")}
 }
 
-// Agent returns a client of the agent that flags and environment name.
+// Agent returns a client for the agent that the flags and the environment name.
 func (con *Console) Agent(c *cli.Context) (*client.Client, error) {
 	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
 	token, err := con.token(c)
 	if err != nil {
 		return nil, err
 	}
-	secure, err := con.switched(c, "HTTP_SSL", false)
+	secure, err := con.boolEnv(c, "HTTP_SSL", false)
 	if err != nil {
 		return nil, err
 	}
-	trust, err := con.TLS(c)
+	tlsConfig, err := con.TLS(c)
 	if err != nil {
 		return nil, err
 	}
-	api, err := client.New(client.Config{Addr: addr, Token: token, Secure: secure, TLS: trust})
+	api, err := client.New(client.Config{Addr: addr, Token: token, Secure: secure, TLS: tlsConfig})
 	if err != nil {
 		return nil, Usagef(c, "%s: %v", from, err)
 	}
@@ -64,21 +70,21 @@ func (con *Console) Agent(c *cli.Context) (*client.Client, error) {
 	return api, nil
 }
 
-// AskAgent is the action of a command that takes no arguments and asks the agent something.
-func (con *Console) AskAgent(what func(*cli.Context, *client.Client) error) cli.ActionFunc {
+// AgentAction returns the action for a command that takes no arguments and needs a client for the agent.
+func (con *Console) AgentAction(action func(*cli.Context, *client.Client) error) cli.ActionFunc {
 	return func(c *cli.Context) error {
-		if err := Arguments(c, 0, 0); err != nil {
+		if err := CheckArgs(c, 0, 0); err != nil {
 			return err
 		}
 		agent, err := con.Agent(c)
 		if err != nil {
 			return err
 		}
-		return what(c, agent)
+		return action(c, agent)
 	}
 }
 
-// NoResults returns what to say about an empty list: text, unless ACLs may have hidden what is there.
+// NoResults returns the message for an empty list. That is text, unless ACLs may have hidden results.
 func (con *Console) NoResults(text string) string {
 	if con.client == nil || !con.client.ResultsHidden() {
 		return text
@@ -86,11 +92,174 @@ func (con *Console) NoResults(text string) string {
 	return "ACLs hide results that this request may not read, and nothing else matches. Use a token that may read them: -token-file or CONSUL_HTTP_TOKEN."
 }
 
-// unreachable says what to do about an agent that does not answer.
-func unreachable(e *client.UnreachableError) string {
+// unreachableMessage explains what to do about an agent that cannot be reached.
+func unreachableMessage(e *client.UnreachableError) string {
 	cause := ""
 	if !errors.Is(e, syscall.ECONNREFUSED) {
 		cause = fmt.Sprintf(" (%v)", e.Err)
 	}
 	return fmt.Sprintf("cannot reach an agent at %s%s: is it running? (set -http-addr or MUSTER_HTTP_ADDR)", e.Addr, cause)
+}
+
+func tokenFileFlag() cli.Flag {
+	return &cli.StringFlag{Name: "token-file", Usage: "read the token from `FILE`; overrides -token (or MUSTER_HTTP_TOKEN_FILE, CONSUL_HTTP_TOKEN_FILE)"}
+}
+
+// token returns the token to send. As in Consul, a token file overrides a token, whether they come from flags or
+// variables.
+func (con *Console) token(c *cli.Context) (string, error) {
+	file, from := con.Setting(c, "token-file", "HTTP_TOKEN_FILE")
+	if file == "" {
+		token, _ := con.Setting(c, "token", "HTTP_TOKEN")
+		return token, nil
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", from, err)
+	}
+	token := strings.TrimSpace(string(text))
+	if token == "" || strings.ContainsAny(token, "\r\n") {
+		return "", fmt.Errorf("%s: %s does not hold one line with a token", from, file)
+	}
+	return token, nil
+}
+
+// ControlEnv is the environment variable with the path of the control socket. The agent serves reload and readiness
+// there, wherever its HTTP API listens.
+const ControlEnv = "MUSTER_CONTROL_SOCKET"
+
+// ControlAction is like AgentAction, but uses the control socket if one is set and no HTTP address is.
+func (con *Console) ControlAction(action func(*cli.Context, *client.Client) error) cli.ActionFunc {
+	return con.AgentAction(func(c *cli.Context, agent *client.Client) error {
+		addr, _ := con.Setting(c, "http-addr", "HTTP_ADDR")
+		path := con.Env(ControlEnv)
+		if addr != "" || path == "" {
+			return action(c, agent)
+		}
+		local, err := client.New(client.Config{Addr: "unix://" + path})
+		if err != nil {
+			return err
+		}
+		defer local.Close()
+		return action(c, local)
+	})
+}
+
+// TLSFlags returns the flags for connecting to an agent over TLS. host is the name of the flag with the agent's
+// address.
+func TLSFlags(host string) []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "ca-file", Usage: "trust the CA certificates in `FILE` (or MUSTER_CACERT, CONSUL_CACERT)", DefaultText: "the system's"},
+		&cli.StringFlag{Name: "ca-path", Usage: "trust the CA certificates in the files of `DIR` (or MUSTER_CAPATH, CONSUL_CAPATH)"},
+		&cli.StringFlag{Name: "client-cert", Usage: "present the client certificate in `FILE` (or MUSTER_CLIENT_CERT, CONSUL_CLIENT_CERT)"},
+		&cli.StringFlag{Name: "client-key", Usage: "read the key of -client-cert from `FILE` (or MUSTER_CLIENT_KEY, CONSUL_CLIENT_KEY)"},
+		&cli.StringFlag{Name: "tls-server-name", Usage: "expect `NAME` in the agent's certificate (or MUSTER_TLS_SERVER_NAME, CONSUL_TLS_SERVER_NAME)", DefaultText: "the host of " + host},
+	}
+}
+
+// Setting returns the value of a flag, or else of the variable MUSTER_name or CONSUL_name. from names the source.
+func (con *Console) Setting(c *cli.Context, flag, name string) (value, from string) {
+	if value := c.String(flag); value != "" {
+		return value, "-" + flag
+	}
+	for _, name := range []string{"MUSTER_" + name, "CONSUL_" + name} {
+		if value := con.Env(name); value != "" {
+			return value, name
+		}
+	}
+	return "", "-" + flag
+}
+
+// boolEnv parses the variable MUSTER_name or CONSUL_name. It returns fallback if neither is set.
+func (con *Console) boolEnv(c *cli.Context, name string, fallback bool) (bool, error) {
+	text, from := con.Setting(c, "", name)
+	if text == "" {
+		return fallback, nil
+	}
+	on, err := strconv.ParseBool(text)
+	if err != nil {
+		return false, Usagef(c, "%s: %q is neither true nor false", from, text)
+	}
+	return on, nil
+}
+
+// TLS returns the TLS configuration from the flags and the environment.
+func (con *Console) TLS(c *cli.Context) (*tls.Config, error) {
+	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
+	cfg.ServerName, _ = con.Setting(c, "tls-server-name", "TLS_SERVER_NAME")
+	verify, err := con.boolEnv(c, "HTTP_SSL_VERIFY", true)
+	if err != nil {
+		return nil, err
+	}
+	cfg.InsecureSkipVerify = !verify // only if the user asks for it
+	if cfg.RootCAs, err = con.rootCAs(c); err != nil {
+		return nil, err
+	}
+	cert, certFrom := con.Setting(c, "client-cert", "CLIENT_CERT")
+	key, keyFrom := con.Setting(c, "client-key", "CLIENT_KEY")
+	switch {
+	case cert == "" && key == "":
+		return cfg, nil
+	case cert == "" || key == "":
+		return nil, Usagef(c, "%s and %s must be set together", certFrom, keyFrom)
+	}
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("%s, %s: %w", certFrom, keyFrom, err)
+	}
+	cfg.Certificates = []tls.Certificate{pair}
+	return cfg, nil
+}
+
+// rootCAs returns the CAs to trust, or nil for those of the system.
+func (con *Console) rootCAs(c *cli.Context) (*x509.CertPool, error) {
+	file, from := con.Setting(c, "ca-file", "CACERT")
+	files := []string{file}
+	if file == "" {
+		var dir string
+		if dir, from = con.Setting(c, "ca-path", "CAPATH"); dir == "" {
+			return nil, nil
+		}
+		var err error
+		if files, err = filesIn(dir); err != nil {
+			return nil, fmt.Errorf("%s: %w", from, err)
+		}
+	}
+	pool := x509.NewCertPool()
+	found := false
+	for _, name := range files {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", from, err)
+		}
+		found = pool.AppendCertsFromPEM(text) || found
+	}
+	if !found {
+		return nil, fmt.Errorf("%s: no certificate is in there", from)
+	}
+	return pool, nil
+}
+
+// filesIn lists the regular files of a directory. It follows symbolic links.
+func filesIn(dir string) ([]string, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	var out []string
+	for _, e := range entries {
+		name := filepath.Join(dir, e.Name())
+		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
+			out = append(out, name)
+		}
+	}
+	return out, nil
+}
+
+// UntrustedHint returns advice for a certificate verification error, and "" for any other error.
+func UntrustedHint(err error) string {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return " (name its authority with -ca-file or MUSTER_CACERT; its name, if it has another, with -tls-server-name)"
+	}
+	return ""
 }

@@ -10,7 +10,9 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // Deps is what the handlers need.
@@ -76,12 +78,12 @@ func allMethods(h endpoint.Handler) []endpoint.Method {
 }
 
 // aclFinder answers a read of ACLs for a caller who may read them.
-type aclFinder func(r *endpoint.Request, snap *catalog.Snapshot, who acl.Caller) (endpoint.Result, error)
+type aclFinder func(r *endpoint.Request, snap *state.Snapshot, who acl.Caller) (endpoint.Result, error)
 
 // readACL serves a read.
 func (h *handlers) readACL(find aclFinder) endpoint.Handler {
 	return func(r *endpoint.Request) (endpoint.Response, error) {
-		a, err := r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) { return find(r, snap, r.Caller()) })
+		a, err := r.Read(func(snap *state.Snapshot) (endpoint.Result, error) { return find(r, snap, r.Caller()) })
 		return a, endpoint.ACLError(err)
 	}
 }
@@ -110,7 +112,7 @@ func (h *handlers) writeACL(draft aclDraft) endpoint.Handler {
 
 // currentACL returns the state with all that was written before the request. The policy that a new token names may have been made a moment
 // ago, by way of another server.
-func (h *handlers) currentACL(r *endpoint.Request) (*catalog.Snapshot, error) {
+func (h *handlers) currentACL(r *endpoint.Request) (*state.Snapshot, error) {
 	if _, err := r.WaitFresh(catalog.Default); err != nil {
 		return nil, err
 	}
@@ -118,11 +120,11 @@ func (h *handlers) currentACL(r *endpoint.Request) (*catalog.Snapshot, error) {
 }
 
 // changeACL commits a change and returns the state that has it.
-func (h *handlers) changeACL(r *endpoint.Request, c acl.Change) (*catalog.Snapshot, error) {
+func (h *handlers) changeACL(r *endpoint.Request, c acl.Change) (*state.Snapshot, error) {
 	if err := h.takesACL(r); err != nil {
 		return nil, err
 	}
-	if _, err := r.Apply(&catalog.ChangeACL{Change: c}); err != nil {
+	if _, err := r.Apply(&command.ChangeACL{Change: c}); err != nil {
 		return nil, err
 	}
 	return h.currentACL(r)

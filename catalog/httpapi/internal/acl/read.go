@@ -7,6 +7,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // tokenFor returns a token as a caller may see it.
@@ -17,7 +18,7 @@ func tokenFor(who acl.Caller, t acl.Token) acl.Token {
 	return t
 }
 
-func listTokens(r *endpoint.Request, snap *catalog.Snapshot, who acl.Caller) (endpoint.Result, error) {
+func listTokens(r *endpoint.Request, snap *state.Snapshot, who acl.Caller) (endpoint.Result, error) {
 	now, list := time.Now(), []acl.Token{}
 	filter, method := acl.TokenFilter{Policy: r.Query.Get("policy"), Role: r.Query.Get("role"), Service: r.Query.Get("servicename")}, r.Query.Get("authmethod")
 	given := slices.DeleteFunc([]string{filter.Policy, filter.Role, filter.Service, method}, func(s string) bool { return s == "" })
@@ -34,7 +35,7 @@ func listTokens(r *endpoint.Request, snap *catalog.Snapshot, who acl.Caller) (en
 	return endpoint.Result{Value: list, Mark: snap.TokensMark()}, nil
 }
 
-func (h *handlers) readToken(r *endpoint.Request, snap *catalog.Snapshot, who acl.Caller) (endpoint.Result, error) {
+func (h *handlers) readToken(r *endpoint.Request, snap *state.Snapshot, who acl.Caller) (endpoint.Result, error) {
 	accessor, err := r.PathName("accessor")
 	if err != nil {
 		return endpoint.Result{}, err
@@ -43,7 +44,7 @@ func (h *handlers) readToken(r *endpoint.Request, snap *catalog.Snapshot, who ac
 }
 
 // readOwnToken shows the token of the request, with its secret. The anonymous token is nobody's own.
-func (h *handlers) readOwnToken(r *endpoint.Request, snap *catalog.Snapshot, who acl.Caller) (endpoint.Result, error) {
+func (h *handlers) readOwnToken(r *endpoint.Request, snap *state.Snapshot, who acl.Caller) (endpoint.Result, error) {
 	if r.Secret() == "" {
 		return endpoint.Result{}, acl.ErrNoToken
 	}
@@ -51,7 +52,7 @@ func (h *handlers) readOwnToken(r *endpoint.Request, snap *catalog.Snapshot, who
 }
 
 // foundToken returns a token, with ?expanded all that decides what it may do.
-func (h *handlers) foundToken(r *endpoint.Request, snap *catalog.Snapshot, who acl.Caller, accessor string) (endpoint.Result, error) {
+func (h *handlers) foundToken(r *endpoint.Request, snap *state.Snapshot, who acl.Caller, accessor string) (endpoint.Result, error) {
 	t, known := snap.ACL().Token(accessor)
 	if !known || t.Expired(time.Now()) {
 		return endpoint.Result{}, acl.ErrNoToken
@@ -66,7 +67,7 @@ func (h *handlers) foundToken(r *endpoint.Request, snap *catalog.Snapshot, who a
 	return endpoint.Result{Value: whole, Mark: snap.TokensMark()}, err
 }
 
-func listPolicies(_ *endpoint.Request, snap *catalog.Snapshot, _ acl.Caller) (endpoint.Result, error) {
+func listPolicies(_ *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
 	list := []acl.Policy{}
 	for row := range snap.ACL().PolicyRows() {
 		p := *row
@@ -76,16 +77,16 @@ func listPolicies(_ *endpoint.Request, snap *catalog.Snapshot, _ acl.Caller) (en
 	return endpoint.Result{Value: list, Mark: snap.PoliciesMark()}, nil
 }
 
-func readPolicy(r *endpoint.Request, snap *catalog.Snapshot, _ acl.Caller) (endpoint.Result, error) {
+func readPolicy(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
 	return foundBy(r, "id", snap.ACL().Policy, snap.PoliciesMark(), acl.ErrNoPolicy)
 }
 
-func readPolicyNamed(r *endpoint.Request, snap *catalog.Snapshot, _ acl.Caller) (endpoint.Result, error) {
+func readPolicyNamed(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
 	return foundBy(r, "name", snap.ACL().PolicyNamed, snap.PoliciesMark(), acl.ErrNoPolicy)
 }
 
 // foundBy returns the row that a parameter of the path names.
-func foundBy[T any](r *endpoint.Request, param string, find func(string) (T, bool), mark catalog.Mark, none error) (endpoint.Result, error) {
+func foundBy[T any](r *endpoint.Request, param string, find func(string) (T, bool), mark state.QueryIndex, none error) (endpoint.Result, error) {
 	name, err := r.PathName(param)
 	if err != nil {
 		return endpoint.Result{}, err
@@ -97,7 +98,7 @@ func foundBy[T any](r *endpoint.Request, param string, find func(string) (T, boo
 	return endpoint.Result{Value: row, Mark: mark}, nil
 }
 
-func listRoles(r *endpoint.Request, snap *catalog.Snapshot, _ acl.Caller) (endpoint.Result, error) {
+func listRoles(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
 	list := []acl.Role{}
 	for role := range snap.ACL().Roles(r.Query.Get("policy")) {
 		list = append(list, role)
@@ -105,16 +106,16 @@ func listRoles(r *endpoint.Request, snap *catalog.Snapshot, _ acl.Caller) (endpo
 	return endpoint.Result{Value: list, Mark: snap.RolesMark()}, nil
 }
 
-func readRole(r *endpoint.Request, snap *catalog.Snapshot, _ acl.Caller) (endpoint.Result, error) {
+func readRole(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
 	return foundBy(r, "id", snap.ACL().Role, snap.RolesMark(), acl.ErrNoRole)
 }
 
-func readRoleNamed(r *endpoint.Request, snap *catalog.Snapshot, _ acl.Caller) (endpoint.Result, error) {
+func readRoleNamed(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
 	return foundBy(r, "name", snap.ACL().RoleNamed, snap.RolesMark(), acl.ErrNoRole)
 }
 
 // listTemplates answers with an object: names and templates.
-func listTemplates(*endpoint.Request, *catalog.Snapshot, acl.Caller) (endpoint.Result, error) {
+func listTemplates(*endpoint.Request, *state.Snapshot, acl.Caller) (endpoint.Result, error) {
 	byName := map[string]acl.Template{}
 	for _, t := range acl.Templates() {
 		byName[t.TemplateName] = t
@@ -122,7 +123,7 @@ func listTemplates(*endpoint.Request, *catalog.Snapshot, acl.Caller) (endpoint.R
 	return endpoint.Result{Value: byName}, nil
 }
 
-func readTemplate(r *endpoint.Request, _ *catalog.Snapshot, _ acl.Caller) (endpoint.Result, error) {
+func readTemplate(r *endpoint.Request, _ *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
 	name, err := r.PathName("name")
 	if err != nil {
 		return endpoint.Result{}, err
@@ -135,7 +136,7 @@ func readTemplate(r *endpoint.Request, _ *catalog.Snapshot, _ acl.Caller) (endpo
 }
 
 // previewTemplate answers with the policy that a template makes of the variables in the body.
-func previewTemplate(r *endpoint.Request, _ *catalog.Snapshot, _ acl.Caller) (endpoint.Result, error) {
+func previewTemplate(r *endpoint.Request, _ *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
 	name, err := r.PathName("name")
 	if err != nil {
 		return endpoint.Result{}, err
@@ -151,7 +152,7 @@ func previewTemplate(r *endpoint.Request, _ *catalog.Snapshot, _ acl.Caller) (en
 }
 
 // listNothing answers for logins, of which there are none.
-func listNothing(*endpoint.Request, *catalog.Snapshot, acl.Caller) (endpoint.Result, error) {
+func listNothing(*endpoint.Request, *state.Snapshot, acl.Caller) (endpoint.Result, error) {
 	return endpoint.Result{Value: []struct{}{}}, nil
 }
 

@@ -252,7 +252,7 @@ func codeOfHealth(status catalog.Status) int {
 	}
 }
 
-func shapeStanding(c *catalog.Check, s *catalog.Standing, next, now time.Time) api.CheckStanding {
+func shapeStanding(c *catalog.Check, s *catalog.CheckState, next, now time.Time) api.CheckStanding {
 	out := api.CheckStanding{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, ServiceID: c.ServiceID, ServiceName: c.ServiceName,
 		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: forPeople(now.Sub(s.Since)),

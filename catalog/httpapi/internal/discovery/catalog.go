@@ -10,6 +10,7 @@ import (
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/filter"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 func (h *handlers) catalogRoutes() []endpoint.Route {
@@ -40,7 +41,7 @@ func (h *handlers) catalogNodes(r *endpoint.Request) (endpoint.Response, error) 
 		return endpoint.Response{}, err
 	}
 	meta, near := nodeMeta(r), r.Near()
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, mark := snap.Nodes()
 		nodes := []*api.Node{}
 		for _, n := range rows {
@@ -63,7 +64,7 @@ func (h *handlers) catalogServices(r *endpoint.Request) (endpoint.Response, erro
 	}
 	meta := nodeMeta(r)
 	if keep == nil && meta == nil {
-		return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+		return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 			services, mark := snap.Services()
 			for name, tags := range services {
 				services[name] = convert.NonNil(tags)
@@ -71,7 +72,7 @@ func (h *handlers) catalogServices(r *endpoint.Request) (endpoint.Response, erro
 			return endpoint.Result{Value: services, Mark: mark}, nil
 		})
 	}
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		_, nodes := snap.Nodes()
 		f := endpoint.Result{Mark: snap.InstancesMark(), Also: nodes}
 		rows := []*api.CatalogService{}
@@ -108,7 +109,7 @@ func (h *handlers) catalogService(r *endpoint.Request) (endpoint.Response, error
 		return endpoint.Response{}, err
 	}
 	tags, meta, near := r.Query["tag"], nodeMeta(r), r.Near()
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows := []*api.CatalogService{}
 		for _, i := range snap.InstancesOf(service) {
 			if n := snap.Node(i.Node); hasTags(i, tags) && hasMeta(n, meta) {
@@ -152,7 +153,7 @@ func (h *handlers) readNode(r *endpoint.Request, shape func(*api.Node, []*api.No
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		var node *api.Node
 		if n := snap.Node(name); n != nil {
 			node = convert.Node(n)
@@ -196,9 +197,9 @@ func hasMeta(n *catalog.Node, want map[string]string) bool {
 }
 
 // sortNear orders rows by their distance from the node that ?near names.
-func sortNear[T any](snap *catalog.Snapshot, near string, rows []T, nodeOf func(T) string) {
+func sortNear[T any](snap *state.Snapshot, near string, rows []T, nodeOf func(T) string) {
 	if near != "" {
-		catalog.SortNear(snap, near, rows, nodeOf)
+		state.SortNear(snap, near, rows, nodeOf)
 	}
 }
 
@@ -214,7 +215,7 @@ func (h *handlers) internalUINodes(r *endpoint.Request) (endpoint.Response, erro
 		return endpoint.Response{}, err
 	}
 	meta, near := nodeMeta(r), r.Near()
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, _ := snap.Nodes()
 		nodes := []*api.NodeInfo{}
 		for _, n := range rows {
@@ -228,7 +229,7 @@ func (h *handlers) internalUINodes(r *endpoint.Request) (endpoint.Response, erro
 	})
 }
 
-func shapeNodeInfo(snap *catalog.Snapshot, n *catalog.Node) *api.NodeInfo {
+func shapeNodeInfo(snap *state.Snapshot, n *catalog.Node) *api.NodeInfo {
 	return &api.NodeInfo{
 		ID: n.ID, Node: n.Name, Address: n.Address, Datacenter: n.Datacenter,
 		TaggedAddresses: convert.NonNilMap(n.TaggedAddresses), Meta: convert.NonNilMap(n.Meta), Locality: n.Locality,
@@ -243,7 +244,7 @@ func (h *handlers) catalogObservers(r *endpoint.Request) (endpoint.Response, err
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		if err := r.Check(acl.Node, acl.Read, name); err != nil {
 			return endpoint.Result{}, err
 		}

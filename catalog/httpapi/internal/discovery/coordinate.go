@@ -4,8 +4,10 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 func (h *handlers) coordinateRoutes() []endpoint.Route {
@@ -23,7 +25,7 @@ func shapeCoordinate(c *catalog.NodeCoordinate) api.CoordinateEntry {
 
 // coordinateNodes lists where the nodes of this datacenter are.
 func (h *handlers) coordinateNodes(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, mark := snap.Coordinates()
 		if r.Query.Get("segment") != "" { // there are no others than that without a name
 			rows = nil
@@ -38,7 +40,7 @@ func (h *handlers) coordinateNode(r *endpoint.Request) (endpoint.Response, error
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		if err := r.Check(acl.Node, acl.Read, node); err != nil {
 			return endpoint.Result{}, err
 		}
@@ -90,7 +92,7 @@ func (h *handlers) coordinateUpdate(r *endpoint.Request) (endpoint.Response, err
 		return endpoint.Response{}, err
 	}
 	update := catalog.NodeCoordinate{Node: body.Node, Coord: *body.Coord}
-	if _, err := r.Apply(&catalog.UpdateCoordinates{Updates: []catalog.NodeCoordinate{update}}); err != nil {
+	if _, err := r.Apply(&command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{update}}); err != nil {
 		return endpoint.Response{}, err
 	}
 	return endpoint.Response{}, nil

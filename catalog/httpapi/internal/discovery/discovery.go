@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // Deps is what the handlers need.
@@ -19,9 +19,9 @@ type Deps struct {
 	ClientAgent  bool // this agent is not a server, so it holds no keys
 	TranslateWAN bool // show instances of other datacenters with their WAN addresses
 
-	Changes func() *catalog.Changes
+	Changes func() *state.ChangeLog
 	// RemoteCatalog returns this agent's replica of another datacenter's catalog. It may be nil.
-	RemoteCatalog func(dc string) (*catalog.Snapshot, error)
+	RemoteCatalog func(dc string) (*state.Snapshot, error)
 	// The next three may be nil. See [endpoint.Cluster].
 	Datacenters   func() []string
 	ReplicaStatus func(dc string) endpoint.ReplicaStatus

@@ -7,8 +7,10 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 func (h *handlers) eventRoutes() []endpoint.Route {
@@ -34,7 +36,7 @@ func (h *handlers) fireEvent(r *endpoint.Request) (endpoint.Response, error) {
 	if internal(name) && name != catalog.ExecEvent {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "name: %.40q begins with an underscore, which is for events that agents fire themselves", name)
 	}
-	c := &catalog.FireEvent{
+	c := &command.FireEvent{
 		Name: name, NodeFilter: r.Query.Get("node"), ServiceFilter: r.Query.Get("service"), TagFilter: r.Query.Get("tag"),
 		Seed: rand.Uint64(),
 	}
@@ -64,7 +66,7 @@ func (h *handlers) listEvents(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		on := r.UnfilteredSnapshot().InstancesOn(h.Node) // also those that the caller may not read
 		events, mark := snap.Events(func(e *catalog.Event) bool { return wanted(e) && e.Concerns(h.Node, on) })
 		return endpoint.Result{Value: convert.Each(events, shapeEvent), Mark: mark}, nil
@@ -80,7 +82,7 @@ func eventFilter(r *endpoint.Request) (func(*catalog.Event) bool, error) {
 		if text == "" {
 			continue
 		}
-		re, err := catalog.Pattern(param, text)
+		re, err := catalog.CompilePattern(param, text)
 		if err != nil {
 			return nil, err
 		}

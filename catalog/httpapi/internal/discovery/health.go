@@ -7,6 +7,7 @@ import (
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/filter"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 func (h *handlers) healthRoutes() []endpoint.Route {
@@ -24,7 +25,7 @@ func (h *handlers) healthNode(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return h.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.Mark) {
+	return h.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {
 		return snap.ChecksOn(node), snap.NodeMark(node)
 	})
 }
@@ -35,30 +36,30 @@ func (h *handlers) healthChecks(r *endpoint.Request) (endpoint.Response, error) 
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return h.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.Mark) {
+	return h.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {
 		return snap.ChecksOfService(service), snap.ServiceMark(service)
 	})
 }
 
 // healthState lists the checks that have a status, or with "any" all of them.
 func (h *handlers) healthState(r *endpoint.Request) (endpoint.Response, error) {
-	state := catalog.Status(r.Args["state"])
-	if state != "any" && !state.Valid() {
-		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "state %.40q is not one of any, passing, warning, critical", string(state))
+	st := catalog.Status(r.Args["state"])
+	if st != "any" && !st.Valid() {
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "state %.40q is not one of any, passing, warning, critical", string(st))
 	}
-	return h.readChecks(r, func(snap *catalog.Snapshot) ([]*catalog.Check, catalog.Mark) {
-		return snap.ChecksIn(state)
+	return h.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {
+		return snap.ChecksIn(st)
 	})
 }
 
 // readChecks reads checks and applies ?filter, ?node-meta and ?near.
-func (h *handlers) readChecks(r *endpoint.Request, find func(*catalog.Snapshot) ([]*catalog.Check, catalog.Mark)) (endpoint.Response, error) {
+func (h *handlers) readChecks(r *endpoint.Request, find func(*state.Snapshot) ([]*catalog.Check, state.QueryIndex)) (endpoint.Response, error) {
 	keep, err := filter.New(r.Query.Get("filter"), convert.SampleCheck)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	meta, near := nodeMeta(r), r.Near()
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, mark := find(snap)
 		f := endpoint.Result{Mark: mark}
 		if meta != nil {
@@ -93,7 +94,7 @@ func (h *handlers) healthService(r *endpoint.Request) (endpoint.Response, error)
 		return endpoint.Response{}, err
 	}
 	tags, meta, near := r.Query["tag"], nodeMeta(r), r.Near()
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		entries := []*api.ServiceEntry{}
 		for _, e := range snap.Entries(service) {
 			if hasTags(e.Instance, tags) && hasMeta(e.Node, meta) && (!passing || e.Status() == catalog.Passing) {
@@ -139,8 +140,8 @@ func emptyList[T any](param string, sample func() T) endpoint.Handler {
 				return endpoint.Response{}, err
 			}
 		}
-		return r.Read(func(*catalog.Snapshot) (endpoint.Result, error) {
-			return endpoint.Result{Value: []struct{}{}, Mark: catalog.Mark{Index: 1}}, nil
+		return r.Read(func(*state.Snapshot) (endpoint.Result, error) {
+			return endpoint.Result{Value: []struct{}{}, Mark: state.QueryIndex{Index: 1}}, nil
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/filter"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // targetGroup is what Prometheus' http_sd reads.
@@ -41,7 +42,7 @@ func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) 
 		return endpoint.Response{}, err
 	}
 	names, tags, meta := r.Query["service"], r.Query["tag"], nodeMeta(r)
-	f, err := r.RunQuery(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	f, err := r.RunQuery(func(snap *state.Snapshot) (endpoint.Result, error) {
 		groups := []targetGroup{}
 		for i := range snap.Instances {
 			e := snap.EntryOf(i)
@@ -56,7 +57,7 @@ func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) 
 				groups = append(groups, target(e))
 			}
 		}
-		return endpoint.Result{Value: groups, Mark: catalog.Mark{Index: snap.Index}}, nil
+		return endpoint.Result{Value: groups, Mark: state.QueryIndex{Index: snap.Index}}, nil
 	})
 	if err != nil {
 		return endpoint.Response{}, err

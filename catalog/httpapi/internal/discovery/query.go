@@ -14,8 +14,10 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 func (h *handlers) preparedRoutes() []endpoint.Route {
@@ -36,7 +38,7 @@ func (h *handlers) preparedRoutes() []endpoint.Route {
 var errNoPreparedQuery = endpoint.Errorf(http.StatusNotFound, "Query not found")
 
 func (h *handlers) getPreparedQueries(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		all, mark := snap.PreparedQueries()
 		return endpoint.Result{Value: convert.Each(all, func(q *catalog.PreparedQuery) *api.PreparedQuery { return shapePrepared(r, q) }), Mark: mark}, nil
 	})
@@ -48,7 +50,7 @@ func (h *handlers) getPreparedQuery(r *endpoint.Request) (endpoint.Response, err
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		q, mark := snap.PreparedQuery(id)
 		if q == nil {
 			return endpoint.Result{}, h.whyNoQuery(r, id)
@@ -68,7 +70,7 @@ func (h *handlers) whyNoQuery(r *endpoint.Request, id string) error {
 }
 
 func (h *handlers) createPreparedQuery(r *endpoint.Request) (endpoint.Response, error) {
-	id := catalog.QueryID(uuid.NewString(), r.Caller().AccessorID)
+	id := state.QueryID(uuid.NewString(), r.Caller().AccessorID)
 	if err := h.setPreparedQuery(r, id, false); err != nil {
 		return endpoint.Response{}, err
 	}
@@ -110,7 +112,7 @@ func (h *handlers) setPreparedQuery(r *endpoint.Request, id string, update bool)
 		h.queryQuota.Lock()
 		defer h.queryQuota.Unlock()
 	}
-	_, err = r.Apply(&catalog.SetPreparedQuery{Query: *q, Update: update})
+	_, err = r.Apply(&command.SetPreparedQuery{Query: *q, Update: update})
 	return endpoint.AsServerError(err)
 }
 
@@ -119,7 +121,7 @@ func (h *handlers) deletePreparedQuery(r *endpoint.Request) (endpoint.Response, 
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	_, err = r.Apply(&catalog.DeletePreparedQuery{ID: id})
+	_, err = r.Apply(&command.DeletePreparedQuery{ID: id})
 	return endpoint.Response{}, endpoint.AsServerError(err)
 }
 
@@ -129,7 +131,7 @@ const templateType = "name_prefix_match"
 func shapePrepared(r *endpoint.Request, q *catalog.PreparedQuery) *api.PreparedQuery {
 	s := &q.Service
 	out := &api.PreparedQuery{
-		ID: q.ID, Name: q.Name, Session: q.Session, Token: q.Token, DNS: api.QueryDNS{q.TTL}, CreateIndex: q.CreateIndex, ModifyIndex: q.ModifyIndex,
+		ID: q.ID, Name: q.Name, Session: q.Session, Token: q.Token, DNS: api.QueryDNS{TTL: q.TTL}, CreateIndex: q.CreateIndex, ModifyIndex: q.ModifyIndex,
 		Service: api.ServiceQuery{
 			Service: s.Service, Near: s.Near, IgnoreCheckIDs: s.IgnoreCheckIDs, OnlyPassing: s.OnlyPassing,
 			Tags: s.Tags, NodeMeta: s.NodeMeta, ServiceMeta: s.ServiceMeta,
@@ -143,7 +145,7 @@ func shapePrepared(r *endpoint.Request, q *catalog.PreparedQuery) *api.PreparedQ
 		out.Service.Failover.Targets = append(out.Service.Failover.Targets, api.QueryTarget(t))
 	}
 	if t := q.Template; t != nil {
-		out.Template = api.QueryTemplate{templateType, t.Regexp, t.RemoveEmptyTags}
+		out.Template = api.QueryTemplate{Type: templateType, Regexp: t.Regexp, RemoveEmptyTags: t.RemoveEmptyTags}
 	}
 	return out
 }
@@ -213,13 +215,13 @@ func (b *preparedBody) query(id string) (*catalog.PreparedQuery, error) {
 type queryPlaces struct {
 	*handlers
 	r    *endpoint.Request
-	who  acl.Caller        // who looks; without an authorizer everything is seen
-	home *catalog.Snapshot // as they may see it
+	who  acl.Caller      // who looks; without an authorizer everything is seen
+	home *state.Snapshot // as they may see it
 }
 
 // places returns where a query looks, with the permissions of its own token if it has one. Who is not asked for permissions,
 // and so sees everything, does so here too.
-func (h *handlers) places(r *endpoint.Request, q *catalog.PreparedQuery, snap *catalog.Snapshot) (queryPlaces, error) {
+func (h *handlers) places(r *endpoint.Request, q *catalog.PreparedQuery, snap *state.Snapshot) (queryPlaces, error) {
 	p := queryPlaces{h, r, r.Caller(), snap}
 	own := q.Captured()
 	if own == nil || p.who.Authorizer == nil {
@@ -262,9 +264,9 @@ func (p queryPlaces) Datacenters() []string {
 }
 
 // Fitness implements catalog.QueryPlaces.
-func (p queryPlaces) Fitness(dc string) catalog.Fitness {
+func (p queryPlaces) Fitness(dc string) catalog.FailoverStatus {
 	if p.ReplicaStatus == nil {
-		return catalog.Fit
+		return catalog.FailoverOK
 	}
 	return p.ReplicaStatus(dc).Fitness
 }
@@ -280,7 +282,7 @@ func (h *handlers) elsewhereThanHome(r *endpoint.Request) (a endpoint.Response, 
 }
 
 // readPrepared finds the query of the path, fills it in, and answers with what show makes of it.
-func (h *handlers) readPrepared(r *endpoint.Request, show func(*catalog.Snapshot, *catalog.PreparedQuery) (any, error)) (endpoint.Response, error) {
+func (h *handlers) readPrepared(r *endpoint.Request, show func(*state.Snapshot, *catalog.PreparedQuery) (any, error)) (endpoint.Response, error) {
 	if a, passed, err := h.elsewhereThanHome(r); passed || err != nil {
 		return a, err
 	}
@@ -289,13 +291,13 @@ func (h *handlers) readPrepared(r *endpoint.Request, show func(*catalog.Snapshot
 		return endpoint.Response{}, err
 	}
 	delete(r.Query, "index") // neither waits, as with Consul
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		q, _ := snap.FindPreparedQuery(name)
 		if q == nil {
 			return endpoint.Result{}, errNoPreparedQuery
 		}
 		value, err := show(snap, q.Render(name))
-		return endpoint.Result{Value: value, Mark: catalog.Mark{Index: snap.Index}}, err
+		return endpoint.Result{Value: value, Mark: state.QueryIndex{Index: snap.Index}}, err
 	})
 }
 
@@ -311,7 +313,7 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "connect: there is no service mesh")
 	}
 	from := "" // the datacenter that answers
-	a, err := h.readPrepared(r, func(snap *catalog.Snapshot, q *catalog.PreparedQuery) (any, error) {
+	a, err := h.readPrepared(r, func(snap *state.Snapshot, q *catalog.PreparedQuery) (any, error) {
 		places, err := h.places(r, q, snap)
 		if err != nil {
 			return nil, err
@@ -330,7 +332,7 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 			got.Found = got.Found[:limit]
 		}
 		out := &api.QueryResult{
-			Service: got.Service, Nodes: convert.Each(got.Found, convert.Entry), DNS: api.QueryDNS{q.TTL},
+			Service: got.Service, Nodes: convert.Each(got.Found, convert.Entry), DNS: api.QueryDNS{TTL: q.TTL},
 			Datacenter: got.Datacenter, Failovers: got.Failovers,
 		}
 		if from = got.Datacenter; from == "" {
@@ -349,11 +351,11 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 }
 
 func (h *handlers) explainPreparedQuery(r *endpoint.Request) (endpoint.Response, error) {
-	return h.readPrepared(r, func(snap *catalog.Snapshot, q *catalog.PreparedQuery) (any, error) {
+	return h.readPrepared(r, func(snap *state.Snapshot, q *catalog.PreparedQuery) (any, error) {
 		if seen, _ := snap.PreparedQuery(q.ID); seen == nil {
 			return nil, h.whyNoQuery(r, q.ID)
 		}
-		return api.ExplainedQuery{shapePrepared(r, q)}, nil
+		return api.ExplainedQuery{Query: shapePrepared(r, q)}, nil
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/httpapi/internal/registration"
 )
@@ -90,11 +91,11 @@ func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 }
 
 // command checks the body and turns it into a command.
-func (b *registerBody) command(datacenter string) (*catalog.Register, error) {
+func (b *registerBody) command(datacenter string) (*command.Register, error) {
 	if err := b.validNode(); err != nil {
 		return nil, err
 	}
-	c := &catalog.Register{
+	c := &command.Register{
 		Node: catalog.Node{
 			ID: b.ID, Name: b.Node, Address: b.Address, Datacenter: datacenter,
 			TaggedAddresses: b.TaggedAddresses, Meta: b.NodeMeta, Locality: b.Locality,
@@ -123,7 +124,7 @@ func (b *registerBody) command(datacenter string) (*catalog.Register, error) {
 }
 
 func (b *registerBody) validNode() error {
-	if err := catalog.ValidNodeRow(b.Node); err != nil {
+	if err := catalog.ValidName(b.Node); err != nil {
 		return catalog.Errorf(catalog.Invalid, "Node: %w", err)
 	}
 	if b.ID != "" {
@@ -255,7 +256,7 @@ func (h *handlers) deregister(r *endpoint.Request) (endpoint.Response, error) {
 			return endpoint.Response{}, err
 		}
 	}
-	return r.ApplyAndReply(&catalog.Deregister{Node: body.Node, ServiceID: body.ServiceID, CheckID: body.CheckID})
+	return r.ApplyAndReply(&command.Deregister{Node: body.Node, ServiceID: body.ServiceID, CheckID: body.CheckID})
 }
 
 // externalInterval is how often a target is probed whose definition does not say, as by consul-esm.

@@ -14,6 +14,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // eventSteps is how many steps of the log one message tells of at most.
@@ -127,12 +128,12 @@ func (h *handlers) streamEvents(w http.ResponseWriter, r *http.Request, since ui
 }
 
 // elsewhere reports whether a client that goes on has an index of another catalog, or of an agent ahead of us.
-func elsewhere(snap *catalog.Snapshot, since uint64, lineage catalog.Lineage) bool {
+func elsewhere(snap *state.Snapshot, since uint64, lineage catalog.Lineage) bool {
 	return since > snap.Index || since > 0 && lineage != catalog.Lineage{} && lineage != snap.Lineage()
 }
 
 // tell sends what steps have changed.
-func (e *eventWriter) tell(v *sight, now *catalog.Snapshot, steps []*catalog.Change) error {
+func (e *eventWriter) tell(v *sight, now *state.Snapshot, steps []*state.Change) error {
 	seen := v.of(now)
 	for len(steps) > 0 {
 		n := min(len(steps), eventSteps)
@@ -157,16 +158,16 @@ func (e *eventWriter) tell(v *sight, now *catalog.Snapshot, steps []*catalog.Cha
 }
 
 // changed looks up the rows that steps touched. Those not changed since an index are left out.
-func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since uint64) (api.CatalogChange, error) {
+func changed(v *sight, snap *state.Snapshot, steps []*state.Change, since uint64) (api.CatalogChange, error) {
 	e := api.CatalogChange{Nodes: []*api.Node{}, Services: []api.StreamedService{}, Checks: []*api.HealthCheck{}, Gone: []api.GoneRow{}}
-	var touched []catalog.Touched
+	var touched []state.RowRef
 	for _, step := range steps {
 		var err error
 		if touched, err = step.Touched(touched); err != nil {
 			return e, err
 		}
 	}
-	seen := map[catalog.Touched]bool{}
+	seen := map[state.RowRef]bool{}
 	for len(touched) > 0 {
 		t := touched[0]
 		touched, t.Node = touched[1:], catalog.Fold(t.Node)
@@ -176,7 +177,7 @@ func changed(v *sight, snap *catalog.Snapshot, steps []*catalog.Change, since ui
 		seen[t] = true
 		if t.ServiceID != "" {
 			for _, c := range snap.ChecksOfInstance(t.Node, t.ServiceID) {
-				touched = append(touched, catalog.Touched{Node: c.Node, CheckID: c.ID})
+				touched = append(touched, state.RowRef{Node: c.Node, CheckID: c.ID})
 			}
 		}
 		addRow(&e, v, snap, t, since)
@@ -189,7 +190,7 @@ func isEmpty(e *api.CatalogChange) bool {
 	return len(e.Nodes)+len(e.Services)+len(e.Checks)+len(e.Gone) == 0
 }
 
-func addRow(e *api.CatalogChange, v *sight, snap *catalog.Snapshot, t catalog.Touched, since uint64) {
+func addRow(e *api.CatalogChange, v *sight, snap *state.Snapshot, t state.RowRef, since uint64) {
 	there := true
 	switch {
 	case t.CheckID != "":
@@ -200,7 +201,7 @@ func addRow(e *api.CatalogChange, v *sight, snap *catalog.Snapshot, t catalog.To
 	case t.ServiceID != "":
 		i := snap.Instance(t.Node, t.ServiceID)
 		if there = i != nil; there && i.ModifyIndex > since {
-			e.Services = append(e.Services, api.StreamedService{i.Node, convert.Service(i)})
+			e.Services = append(e.Services, api.StreamedService{Node: i.Node, NodeService: convert.Service(i)})
 		}
 	default:
 		n := snap.Node(t.Node)
@@ -214,7 +215,7 @@ func addRow(e *api.CatalogChange, v *sight, snap *catalog.Snapshot, t catalog.To
 }
 
 // mark tells where the stream is: that it begins, or that the client has missed changes.
-func (e *eventWriter) mark(event string, snap *catalog.Snapshot) error {
+func (e *eventWriter) mark(event string, snap *state.Snapshot) error {
 	at := struct {
 		Index   uint64
 		Lineage string `json:",omitempty"`
@@ -227,7 +228,7 @@ func (e *eventWriter) mark(event string, snap *catalog.Snapshot) error {
 }
 
 // lineageText is the name of a catalog's history, empty when it has none yet.
-func lineageText(snap *catalog.Snapshot) string {
+func lineageText(snap *state.Snapshot) string {
 	if snap.Lineage() == (catalog.Lineage{}) {
 		return ""
 	}
@@ -269,7 +270,7 @@ type sight struct {
 	by      *acl.Authorizer
 	partial bool // there may be rows that the client must not hear of
 	// knew is the catalog before and at the last message; none as long as the client may see everything.
-	knew []*catalog.Snapshot
+	knew []*state.Snapshot
 }
 
 // renew looks up anew what the client may see, and reports whether that has changed. The error is that it may see nothing any more.
@@ -290,7 +291,7 @@ func (v *sight) renew() (changed bool, err error) {
 }
 
 // of returns the part of a catalog that the client may see.
-func (v *sight) of(snap *catalog.Snapshot) *catalog.Snapshot {
+func (v *sight) of(snap *state.Snapshot) *state.Snapshot {
 	if !v.partial {
 		return snap
 	}
@@ -298,7 +299,7 @@ func (v *sight) of(snap *catalog.Snapshot) *catalog.Snapshot {
 }
 
 // knows notes what the client knows from now on.
-func (v *sight) knows(snaps ...*catalog.Snapshot) {
+func (v *sight) knows(snaps ...*state.Snapshot) {
 	v.knew = nil
 	if v.partial {
 		for _, snap := range snaps {
@@ -308,8 +309,8 @@ func (v *sight) knows(snaps ...*catalog.Snapshot) {
 }
 
 // had reports whether the client may know of a row that is gone.
-func (v *sight) had(t catalog.Touched) bool {
-	return !v.partial || slices.ContainsFunc(v.knew, func(snap *catalog.Snapshot) bool {
+func (v *sight) had(t state.RowRef) bool {
+	return !v.partial || slices.ContainsFunc(v.knew, func(snap *state.Snapshot) bool {
 		switch {
 		case t.CheckID != "":
 			return snap.Check(t.Node, t.CheckID) != nil

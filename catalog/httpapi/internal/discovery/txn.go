@@ -8,8 +8,10 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // maxTxnBytes is the largest body of a transaction, which may carry one large value or many small ones.
@@ -61,7 +63,7 @@ type txnResult struct {
 // txnAnswer is the body of the answer: one of the two is null.
 type txnAnswer struct {
 	Results []txnResult
-	Errors  []catalog.TxnError
+	Errors  []command.TxnError
 }
 
 // txn applies operations, all or none. Where none writes it is a read, and takes its parameters.
@@ -73,10 +75,10 @@ func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 	if err := r.DecodeUpTo(maxTxnBytes, &body, endpoint.RejectScopeKeys); err != nil {
 		return endpoint.Response{}, err
 	}
-	if len(body) > catalog.MaxTxnOps {
-		return endpoint.Response{}, catalog.Errorf(catalog.TooLarge, "Transaction contains too many operations (%d > %d)", len(body), catalog.MaxTxnOps)
+	if len(body) > command.MaxTxnOps {
+		return endpoint.Response{}, catalog.Errorf(catalog.TooLarge, "Transaction contains too many operations (%d > %d)", len(body), command.MaxTxnOps)
 	}
-	c := &catalog.Txn{Ops: make([]catalog.TxnOp, len(body))}
+	c := &command.Txn{Ops: make([]command.TxnOp, len(body))}
 	for i := range body {
 		var err error
 		if c.Ops[i], err = body[i].op(h.Datacenter); err != nil {
@@ -87,7 +89,7 @@ func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, err
 	}
 	if err := r.AuthorizeCommand(c); err != nil {
-		if refusal, is := errors.AsType[*catalog.TxnRefusal](err); is {
+		if refusal, is := errors.AsType[*state.TxnDeniedError](err); is {
 			return txnReply(nil, refusal.Errors), nil
 		}
 		return endpoint.Response{}, err
@@ -110,7 +112,7 @@ func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 }
 
 // readable leaves out of what a transaction gave back what the caller may not read.
-func (h *handlers) readable(r *endpoint.Request, rows []catalog.TxnRow) []catalog.TxnRow {
+func (h *handlers) readable(r *endpoint.Request, rows []command.TxnRow) []command.TxnRow {
 	if r.Caller().Authorizer == nil {
 		return rows
 	}
@@ -122,7 +124,7 @@ func (h *handlers) readable(r *endpoint.Request, rows []catalog.TxnRow) []catalo
 	return rows
 }
 
-func (h *handlers) readTxn(r *endpoint.Request, c *catalog.Txn) (endpoint.Response, error) {
+func (h *handlers) readTxn(r *endpoint.Request, c *command.Txn) (endpoint.Response, error) {
 	opts, err := r.ReadOptions()
 	if err != nil {
 		return endpoint.Response{}, err
@@ -132,7 +134,7 @@ func (h *handlers) readTxn(r *endpoint.Request, c *catalog.Txn) (endpoint.Respon
 		return endpoint.Response{}, err
 	}
 	var a endpoint.Response
-	_, err = r.RunQuery(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	_, err = r.RunQuery(func(snap *state.Snapshot) (endpoint.Result, error) {
 		a = txnReply(snap.Txn(c))
 		a.Meta = &endpoint.QueryMeta{Index: snap.Index, Freshness: fresh, Mode: opts.Mode}
 		return endpoint.Result{}, nil
@@ -140,14 +142,14 @@ func (h *handlers) readTxn(r *endpoint.Request, c *catalog.Txn) (endpoint.Respon
 	return a, err
 }
 
-func txnReply(rows []catalog.TxnRow, errs []catalog.TxnError) endpoint.Response {
+func txnReply(rows []command.TxnRow, errs []command.TxnError) endpoint.Response {
 	if len(errs) > 0 {
 		return endpoint.Response{Status: http.StatusConflict, JSON: txnAnswer{Errors: errs}}
 	}
 	return endpoint.JSON(txnAnswer{Results: convert.Each(rows, shapeTxnRow)})
 }
 
-func shapeTxnRow(row catalog.TxnRow) txnResult {
+func shapeTxnRow(row command.TxnRow) txnResult {
 	switch {
 	case row.KV != nil:
 		return txnResult{KV: convert.Pair(row.KV)}
@@ -161,7 +163,7 @@ func shapeTxnRow(row catalog.TxnRow) txnResult {
 }
 
 // op checks one operation. What names a row must be plain; what is written obeys the rules of catalog/register.
-func (b *txnBody) op(datacenter string) (catalog.TxnOp, error) {
+func (b *txnBody) op(datacenter string) (command.TxnOp, error) {
 	kinds := 0
 	for _, set := range []bool{b.KV != nil, b.Node != nil, b.Service != nil, b.Check != nil} {
 		if set {
@@ -170,7 +172,7 @@ func (b *txnBody) op(datacenter string) (catalog.TxnOp, error) {
 	}
 	switch {
 	case kinds != 1:
-		return catalog.TxnOp{}, catalog.Errorf(catalog.Invalid, "wants one of KV, Node, Service, Check, has %d", kinds)
+		return command.TxnOp{}, catalog.Errorf(catalog.Invalid, "wants one of KV, Node, Service, Check, has %d", kinds)
 	case b.KV != nil:
 		return b.kvOp()
 	case b.Node != nil:
@@ -184,7 +186,7 @@ func (b *txnBody) op(datacenter string) (catalog.TxnOp, error) {
 // sets reports whether a verb on a row writes what the operation carries.
 func sets(verb string) bool { return verb == "set" || verb == "cas" }
 
-func (b *txnBody) kvOp() (op catalog.TxnOp, err error) {
+func (b *txnBody) kvOp() (op command.TxnOp, err error) {
 	kv := b.KV
 	value, err := base64.StdEncoding.DecodeString(kv.Value)
 	switch {
@@ -195,13 +197,13 @@ func (b *txnBody) kvOp() (op catalog.TxnOp, err error) {
 	case len(kv.Key) > catalog.MaxKeyBytes:
 		return op, catalog.Errorf(catalog.TooLarge, "KV.Key: has %d bytes, the limit is %d", len(kv.Key), catalog.MaxKeyBytes)
 	}
-	op.KV = &catalog.TxnKV{Verb: kv.Verb, Key: []byte(kv.Key), Value: value, Flags: kv.Flags, Index: kv.Index, Session: kv.Session}
+	op.KV = &command.TxnKV{Verb: kv.Verb, Key: []byte(kv.Key), Value: value, Flags: kv.Flags, Index: kv.Index, Session: kv.Session}
 	return op, endpoint.ValidName("KV.Session", kv.Session)
 }
 
-func (b *txnBody) nodeOp(datacenter string) (op catalog.TxnOp, err error) {
+func (b *txnBody) nodeOp(datacenter string) (op command.TxnOp, err error) {
 	n := b.Node.Node
-	op.Node = &catalog.TxnNode{Verb: b.Node.Verb, Node: catalog.Node{
+	op.Node = &command.TxnNode{Verb: b.Node.Verb, Node: catalog.Node{
 		ID: n.ID, Name: n.Node, Address: n.Address, Datacenter: datacenter,
 		TaggedAddresses: n.TaggedAddresses, Meta: n.Meta, Locality: n.Locality, ModifyIndex: n.ModifyIndex,
 	}}
@@ -215,7 +217,7 @@ func (b *txnBody) nodeOp(datacenter string) (op catalog.TxnOp, err error) {
 	return op, endpoint.ValidName("Node.Node", n.Node)
 }
 
-func (b *txnBody) serviceOp() (op catalog.TxnOp, err error) {
+func (b *txnBody) serviceOp() (op command.TxnOp, err error) {
 	i := &catalog.Instance{ID: b.Service.Service.ID}
 	if sets(b.Service.Verb) {
 		if i, err = b.Service.Service.instance(); err != nil {
@@ -229,14 +231,14 @@ func (b *txnBody) serviceOp() (op catalog.TxnOp, err error) {
 	case i.ID == "":
 		return op, catalog.Errorf(catalog.Invalid, "Service.ID: is missing")
 	}
-	op.Service = &catalog.TxnService{Verb: b.Service.Verb, Instance: *i}
+	op.Service = &command.TxnService{Verb: b.Service.Verb, Instance: *i}
 	if err := endpoint.ValidName("Service.Node", i.Node); err != nil {
 		return op, err
 	}
 	return op, endpoint.ValidName("Service.ID", i.ID)
 }
 
-func (b *txnBody) checkOp() (op catalog.TxnOp, err error) {
+func (b *txnBody) checkOp() (op command.TxnOp, err error) {
 	node := b.Check.Check.Node
 	if node == "" {
 		return op, catalog.Errorf(catalog.Invalid, "Check.Node: is missing")
@@ -246,6 +248,6 @@ func (b *txnBody) checkOp() (op catalog.TxnOp, err error) {
 		return op, err
 	}
 	k.Node, k.ModifyIndex = node, b.Check.Check.ModifyIndex
-	op.Check = &catalog.TxnCheck{Verb: b.Check.Verb, Check: *k}
+	op.Check = &command.TxnCheck{Verb: b.Check.Verb, Check: *k}
 	return op, endpoint.ValidName("Check.Node", node)
 }

@@ -8,7 +8,9 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
 
@@ -31,7 +33,7 @@ func (h *handlers) dnssecRoutes() []endpoint.Route {
 }
 
 func (h *handlers) dnssec(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		out := api.DNSSEC{Keys: []api.DNSSECKey{}, Zones: []api.DNSSECZone{}}
 		set, mark := snap.ZoneKeys()
 		if set == nil {
@@ -120,7 +122,7 @@ func (h *handlers) nextZoneKeys(was *zonekeys.Set, body *dnssecBody) (next *zone
 }
 
 func (h *handlers) setZoneKeys(r *endpoint.Request, was, next *zonekeys.Set) (endpoint.Response, error) {
-	c := &catalog.SetZoneKeys{Keys: next}
+	c := &command.SetZoneKeys{Keys: next}
 	if was != nil {
 		c.Index = was.ModifyIndex
 	}
@@ -133,7 +135,7 @@ func (h *handlers) setZoneKeys(r *endpoint.Request, was, next *zonekeys.Set) (en
 
 // exportZoneKeys answers with the private keys, for another datacenter or a name server that signs the zones by itself.
 func (h *handlers) exportZoneKeys(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		set, mark := snap.ZoneKeys()
 		if set == nil {
 			return endpoint.Result{}, catalog.Errorf(catalog.NotFound, "the DNS zones are not signed")

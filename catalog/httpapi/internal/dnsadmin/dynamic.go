@@ -8,9 +8,11 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // updateRoutes are the paths of keys and records of dynamic updates. Servers alone have the keys.
@@ -27,7 +29,7 @@ func (h *handlers) updateRoutes() []endpoint.Route {
 }
 
 // changeDNS commits a command, once all servers know it.
-func (h *handlers) changeDNS(r *endpoint.Request, c catalog.Command) error {
+func (h *handlers) changeDNS(r *endpoint.Request, c command.Command) error {
 	if err := r.UnfilteredSnapshot().TakesDNS(); err != nil {
 		return err
 	}
@@ -35,7 +37,7 @@ func (h *handlers) changeDNS(r *endpoint.Request, c catalog.Command) error {
 	return err
 }
 
-func shapeDNSKey(snap *catalog.Snapshot, k *dynamic.Key) api.DNSKey {
+func shapeDNSKey(snap *state.Snapshot, k *dynamic.Key) api.DNSKey {
 	out := api.DNSKey{
 		Name: k.Name, Algorithm: k.Algorithm, Transfer: k.Transfer, Names: append([]string{}, k.Names...), Records: snap.RecordUsage(k.Name).Records,
 		CreateIndex: k.CreateIndex, ModifyIndex: k.ModifyIndex,
@@ -47,7 +49,7 @@ func shapeDNSKey(snap *catalog.Snapshot, k *dynamic.Key) api.DNSKey {
 }
 
 func (h *handlers) listDNSKeys(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		keys, mark := snap.TSIGKeys()
 		out := make([]api.DNSKey, len(keys))
 		for i, k := range keys {
@@ -95,7 +97,7 @@ func (h *handlers) setDNSKey(r *endpoint.Request) (endpoint.Response, error) {
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
 		}
 	}
-	if err := h.changeDNS(r, &catalog.SetTSIGKey{Key: k, Update: update}); err != nil {
+	if err := h.changeDNS(r, &command.SetTSIGKey{Key: k, Update: update}); err != nil {
 		return endpoint.Response{}, err
 	}
 	snap := r.UnfilteredSnapshot()
@@ -116,14 +118,14 @@ func (h *handlers) deleteDNSKey(r *endpoint.Request) (endpoint.Response, error) 
 	}
 	name = dynamic.KeyName(name)
 	left := r.UnfilteredSnapshot().RecordUsage(name).Records
-	if err := h.changeDNS(r, &catalog.DeleteTSIGKey{Name: name}); err != nil {
+	if err := h.changeDNS(r, &command.DeleteTSIGKey{Name: name}); err != nil {
 		return endpoint.Response{}, err
 	}
 	return endpoint.JSON(struct{ Records int }{left}), nil
 }
 
 // recordsWanted returns the records that ?key, ?name and ?type mean; a name stands for those below it, too, if it begins with "*.".
-func (h *handlers) recordsWanted(r *endpoint.Request, snap *catalog.Snapshot) ([]*dynamic.Record, catalog.Mark, error) {
+func (h *handlers) recordsWanted(r *endpoint.Request, snap *state.Snapshot) ([]*dynamic.Record, state.QueryIndex, error) {
 	key, name, rtype := dynamic.KeyName(r.Query.Get("key")), r.Query.Get("name"), r.Query.Get("type")
 	all, mark := snap.Records(key)
 	given := name != ""
@@ -148,7 +150,7 @@ func (h *handlers) recordsWanted(r *endpoint.Request, snap *catalog.Snapshot) ([
 }
 
 func (h *handlers) listDNSRecords(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, mark, err := h.recordsWanted(r, snap)
 		out := make([]api.DNSRecord, len(rows))
 		for i, row := range rows {
@@ -168,9 +170,9 @@ func (h *handlers) deleteDNSRecords(r *endpoint.Request) (endpoint.Response, err
 		return endpoint.Response{}, err
 	}
 	for part := range slices.Chunk(rows, dynamic.MaxChanges) {
-		drop := &catalog.DropRecords{}
+		drop := &command.DropRecords{}
 		for _, row := range part {
-			drop.Records = append(drop.Records, catalog.DroppedRecord{ID: row.ID, ModifyIndex: row.ModifyIndex})
+			drop.Records = append(drop.Records, command.DroppedRecord{ID: row.ID, ModifyIndex: row.ModifyIndex})
 		}
 		if err := h.changeDNS(r, drop); err != nil {
 			return endpoint.Response{}, err

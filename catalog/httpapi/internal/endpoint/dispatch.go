@@ -25,8 +25,10 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/pkg/decode"
+	"muster/catalog/state"
 )
 
 const (
@@ -40,15 +42,15 @@ const (
 
 // State is the agent's copy of the catalog.
 type State interface {
-	Snapshot() *catalog.Snapshot
-	Changes() *catalog.Changes
+	Snapshot() *state.Snapshot
+	Changes() *state.ChangeLog
 }
 
 // Consensus commits writes and waits for reads to be fresh. Its methods are safe for concurrent use, and its errors
 // carry catalog codes.
 type Consensus interface {
 	// Apply commits a command. If ctx ends first, the outcome is unknown.
-	Apply(ctx context.Context, c catalog.Command) (catalog.Result, error)
+	Apply(ctx context.Context, c command.Command) (command.Result, error)
 	// Read returns once the local state is as fresh as the mode requires.
 	Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error)
 }

@@ -77,7 +77,7 @@ type ReplicaStatus struct {
 	KnownLeader bool          // that datacenter is believed to have a leader
 	Missing     bool          // nothing has been received yet
 	Old         bool          // Age exceeds failover_max_age
-	Fitness     catalog.Fitness
+	Fitness     catalog.FailoverStatus
 	Reason      string // why that datacenter took itself out of failover
 }
 

@@ -11,6 +11,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 const (
@@ -89,16 +91,16 @@ func (o ReadOptions) jitteredWait() time.Duration { return o.wait + rand.N(o.wai
 // A Result is what a query finds in one snapshot.
 type Result struct {
 	Value   any
-	Mark    catalog.Mark // index and change channel of the resource that Value depends on
-	Also    catalog.Mark // the same for a second resource; zero: none
-	Missing bool         // answer 404 with an empty body
-	Raw     []byte       // if not nil, sent as it is instead of Value
+	Mark    state.QueryIndex // index and change channel of the resource that Value depends on
+	Also    state.QueryIndex // the same for a second resource; zero: none
+	Missing bool             // answer 404 with an empty body
+	Raw     []byte           // if not nil, sent as it is instead of Value
 }
 
 func (res *Result) index() uint64 { return max(res.Mark.Index, res.Also.Index, 1) }
 
 // A QueryFunc answers a read from a snapshot. It is called again whenever a resource of its last result changes.
-type QueryFunc func(*catalog.Snapshot) (Result, error)
+type QueryFunc func(*state.Snapshot) (Result, error)
 
 // Read serves a read of the state. It first waits for the freshness that the client asks for. With ?index it then
 // blocks until the result's index is greater, ?wait passes, the server closes or the client disconnects. It starts no
@@ -188,11 +190,11 @@ func (d *Dispatcher) waitFreshFor(ctx context.Context, opts ReadOptions) (QueryM
 }
 
 // UnfilteredSnapshot returns the whole state, regardless of the caller's permissions.
-func (r *Request) UnfilteredSnapshot() *catalog.Snapshot { return r.d.State.Snapshot() }
+func (r *Request) UnfilteredSnapshot() *state.Snapshot { return r.d.State.Snapshot() }
 
 // VisibleSnapshot returns the state as the caller may see it. Only PerObject routes filter it; on other routes the
 // route's permission covers all of it.
-func (r *Request) VisibleSnapshot() (*catalog.Snapshot, error) {
+func (r *Request) VisibleSnapshot() (*state.Snapshot, error) {
 	snap := r.d.State.Snapshot()
 	if r.FollowACLMode(); !r.auth.enforced {
 		return snap, nil
@@ -287,15 +289,15 @@ func (w *Waiter) Stop() {
 }
 
 // Apply authorizes a command and commits it.
-func (r *Request) Apply(c catalog.Command) (catalog.Result, error) {
+func (r *Request) Apply(c command.Command) (command.Result, error) {
 	if err := r.AuthorizeCommand(c); err != nil {
-		return catalog.Result{}, err
+		return command.Result{}, err
 	}
 	return r.ApplyAuthorized(c)
 }
 
 // ApplyAndReply is like Apply, and answers with the command's outcome: true or false.
-func (r *Request) ApplyAndReply(c catalog.Command) (Response, error) {
+func (r *Request) ApplyAndReply(c command.Command) (Response, error) {
 	result, err := r.Apply(c)
 	if err != nil {
 		return Response{}, err
@@ -304,16 +306,16 @@ func (r *Request) ApplyAndReply(c catalog.Command) (Response, error) {
 }
 
 // AuthorizeCommand returns an error if the caller may not commit the command.
-func (r *Request) AuthorizeCommand(c catalog.Command) error {
+func (r *Request) AuthorizeCommand(c command.Command) error {
 	if r.auth.caller.Authorizer == nil {
 		return nil
 	}
-	return r.Enforce(catalog.Permit(c, r.d.State.Snapshot(), r.auth.caller))
+	return r.Enforce(state.Authorize(c, r.d.State.Snapshot(), r.auth.caller))
 }
 
 // ApplyAuthorized commits a command that has passed AuthorizeCommand. The server that applies it authorizes it again,
 // against its own rows.
-func (r *Request) ApplyAuthorized(c catalog.Command) (catalog.Result, error) {
+func (r *Request) ApplyAuthorized(c command.Command) (command.Result, error) {
 	ctx, cancel := r.WithHoldTimeout()
 	defer cancel()
 	if r.auth.enforced {

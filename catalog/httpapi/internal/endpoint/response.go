@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 const (
@@ -179,7 +180,7 @@ var (
 // locks and prepared queries, and its clients match both status and text.
 func AsServerError(err error) error {
 	code := catalog.CodeOf(err)
-	fromState := !errors.Is(err, catalog.ErrNothingWritten) && !errors.Is(err, catalog.ErrOutcomeUnknown)
+	fromState := !errors.Is(err, command.ErrNothingWritten) && !errors.Is(err, command.ErrOutcomeUnknown)
 	if fromState && (code == catalog.NotFound || code == catalog.Conflict) {
 		return Errorf(http.StatusInternalServerError, "%s", err.Error())
 	}

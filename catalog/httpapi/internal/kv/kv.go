@@ -9,8 +9,10 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // Deps is what the handlers need.
@@ -44,12 +46,12 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 	switch {
 	case r.Has("keys"):
 		separator := r.Query.Get("separator")
-		return r.Read(orWithoutSlash(key, func(snap *catalog.Snapshot, key string) (endpoint.Result, error) {
+		return r.Read(orWithoutSlash(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			keys, mark := snap.Keys(key, separator)
 			return endpoint.Result{Value: convert.NonNil(keys), Mark: mark, Missing: len(keys) == 0 && key != "" && !snap.Omitted()}, h.mayList(r, key)
 		}))
 	case r.Has("recurse"):
-		return r.Read(orWithoutSlash(key, func(snap *catalog.Snapshot, key string) (endpoint.Result, error) {
+		return r.Read(orWithoutSlash(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			pairs, mark := snap.Pairs(key)
 			return endpoint.Result{Value: convert.Each(pairs, convert.Pair), Mark: mark, Missing: len(pairs) == 0}, h.mayList(r, key)
 		}))
@@ -57,7 +59,7 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, errNoKey
 	}
 	raw := r.Has("raw")
-	a, err := r.Read(orWithoutSlash(key, func(snap *catalog.Snapshot, key string) (endpoint.Result, error) {
+	a, err := r.Read(orWithoutSlash(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 		if err := r.Check(acl.Key, acl.Read, key); err != nil { // whether or not there is such a key
 			return endpoint.Result{}, err
 		}
@@ -79,9 +81,9 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 
 // orWithoutSlash looks for a key, or for keys that begin with it. Consul's server redirects "/v1/kv//a" to "/v1/kv/a", and
 // people write keys with a slash in front in their templates. So "/a" finds "a" if there is no "/a", or none that the caller may read.
-func orWithoutSlash(key string, find func(snap *catalog.Snapshot, key string) (endpoint.Result, error)) endpoint.QueryFunc {
+func orWithoutSlash(key string, find func(snap *state.Snapshot, key string) (endpoint.Result, error)) endpoint.QueryFunc {
 	plain := strings.TrimLeft(key, "/")
-	return func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return func(snap *state.Snapshot) (endpoint.Result, error) {
 		f, err := find(snap, key)
 		if err == nil && !f.Missing || plain == key || plain == "" {
 			return f, err
@@ -129,7 +131,7 @@ func (h *handlers) putKey(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	a, err := r.ApplyAndReply(&catalog.SetKey{
+	a, err := r.ApplyAndReply(&command.SetKey{
 		Key: []byte(key), Value: r.Body, Flags: flags, CAS: r.Has("cas"), Index: cas, Acquire: acquire, Release: release,
 	})
 	return a, endpoint.AsServerError(err)
@@ -166,5 +168,5 @@ func (h *handlers) deleteKey(r *endpoint.Request) (endpoint.Response, error) {
 	case tree && r.Has("cas"):
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "recurse and cas cannot be combined")
 	}
-	return r.ApplyAndReply(&catalog.DeleteKey{Key: []byte(key), Tree: tree, CAS: r.Has("cas"), Index: cas})
+	return r.ApplyAndReply(&command.DeleteKey{Key: []byte(key), Tree: tree, CAS: r.Has("cas"), Index: cas})
 }

@@ -11,8 +11,10 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // Sessions is the leader's clock of sessions.
@@ -52,7 +54,7 @@ func (h *handlers) createSession(r *endpoint.Request) (endpoint.Response, error)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if _, err := r.Apply(&catalog.CreateSession{Session: *session}); err != nil {
+	if _, err := r.Apply(&command.CreateSession{Session: *session}); err != nil {
 		return endpoint.Response{}, endpoint.AsServerError(err)
 	}
 	return endpoint.JSON(struct{ ID string }{session.ID}), nil
@@ -64,7 +66,7 @@ func (h *handlers) destroySession(r *endpoint.Request) (endpoint.Response, error
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.ApplyAndReply(&catalog.DestroySession{ID: id})
+	return r.ApplyAndReply(&command.DestroySession{ID: id})
 }
 
 // renewSession is served by the leader, whose clock ends sessions. It makes sure
@@ -132,7 +134,7 @@ func (h *handlers) getSession(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		session, mark := snap.Session(id)
 		out := []*api.Session{}
 		if session != nil {
@@ -147,14 +149,14 @@ func (h *handlers) getSessionsOn(r *endpoint.Request) (endpoint.Response, error)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		sessions, mark := snap.SessionsOn(node)
 		return endpoint.Result{Value: convert.Each(sessions, shapeSession), Mark: mark}, nil
 	})
 }
 
 func (h *handlers) getSessions(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		sessions, mark := snap.Sessions()
 		return endpoint.Result{Value: convert.Each(sessions, shapeSession), Mark: mark}, nil
 	})

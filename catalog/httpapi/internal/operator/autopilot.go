@@ -8,13 +8,15 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/pkg/decode"
+	"muster/catalog/state"
 )
 
 func (h *handlers) autopilotConfig(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		c, mark := snap.Autopilot()
 		return endpoint.Result{Mark: mark, Value: api.AutopilotConfig{
 			CleanupDeadServers: c.CleanupDeadServers, LastContactThreshold: c.LastContactThreshold.String(),
@@ -61,7 +63,7 @@ func (h *handlers) setAutopilotConfig(r *endpoint.Request) (endpoint.Response, e
 	if err := body.validate(); err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.ApplyAndReply(&catalog.SetAutopilot{
+	return r.ApplyAndReply(&command.SetAutopilot{
 		Config: catalog.Autopilot{
 			CleanupDeadServers: body.CleanupDeadServers, LastContactThreshold: body.LastContactThreshold,
 			MaxTrailingLogs: uint64(body.MaxTrailingLogs), MinQuorum: uint(body.MinQuorum),

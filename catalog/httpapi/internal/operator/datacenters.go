@@ -5,8 +5,10 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // datacenterRoutes are the paths about all datacenters.
@@ -20,7 +22,7 @@ func (h *handlers) datacenterRoutes() []endpoint.Route {
 
 // listDatacenters lists this datacenter and then the others, in the order of failover.
 func (h *handlers) listDatacenters(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		agreed, mark := snap.Datacenters()
 		names := []string{h.Datacenter}
 		if h.Datacenters != nil {
@@ -42,7 +44,7 @@ func (h *handlers) datacenter(r *endpoint.Request, name string, agreed *catalog.
 	}
 	if h.ReplicaStatus != nil {
 		held := h.ReplicaStatus(name)
-		if held.Fitness == catalog.Stopped && !d.Maintenance { // it says so itself
+		if held.Fitness == catalog.FailoverStopped && !d.Maintenance { // it says so itself
 			d.Maintenance, d.MaintenanceReason = true, held.Reason
 		}
 		if d.Lost = held.Missing || held.Old; !held.Missing {
@@ -99,7 +101,7 @@ func (h *handlers) setDatacenterMaintenance(r *endpoint.Request) (endpoint.Respo
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.ApplyAndReply(&catalog.SetFailover{Datacenter: name, Stopped: on, Reason: r.Query.Get("reason")})
+	return r.ApplyAndReply(&command.SetFailover{Datacenter: name, Stopped: on, Reason: r.Query.Get("reason")})
 }
 
 // removeDatacenter forgets the datacenter of ?name, which has no server alive.
@@ -124,7 +126,7 @@ func (h *handlers) usage(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		all := map[string]api.DatacenterUsage{h.Datacenter: usageOf(snap)}
 		if global && h.Datacenters != nil {
 			if err := h.usageAbroad(r, all); err != nil {
@@ -154,7 +156,7 @@ func (h *handlers) usageAbroad(r *endpoint.Request, all map[string]api.Datacente
 	return nil
 }
 
-func usageOf(snap *catalog.Snapshot) api.DatacenterUsage {
+func usageOf(snap *state.Snapshot) api.DatacenterUsage {
 	counts := snap.Counts()
 	u := api.DatacenterUsage{Nodes: counts.Nodes, ServiceInstances: counts.Instances, ConnectServiceInstances: map[string]int{}}
 	for _, kind := range meshKinds {
@@ -173,7 +175,7 @@ func usageOf(snap *catalog.Snapshot) api.DatacenterUsage {
 
 // brakes lists the services that are braked.
 func (h *handlers) brakes(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *catalog.Snapshot) (endpoint.Result, error) {
+	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, mark := snap.Brakes()
 		return endpoint.Result{Mark: mark, Value: convert.Each(rows, convert.Brake)}, nil
 	})
@@ -185,5 +187,5 @@ func (h *handlers) liftBrake(r *endpoint.Request) (endpoint.Response, error) {
 	if service == "" {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "service: say which service, such as service=web")
 	}
-	return r.ApplyAndReply(&catalog.LiftBrake{Service: service})
+	return r.ApplyAndReply(&command.LiftBrake{Service: service})
 }

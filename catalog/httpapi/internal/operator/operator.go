@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // Deps is what the handlers need.
@@ -23,7 +23,7 @@ type Deps struct {
 	Raft      RaftStatus
 	Snapshots Snapshotter // nil: snapshots are not served
 	// RemoteCatalog returns this agent's replica of another datacenter's catalog. It may be nil.
-	RemoteCatalog func(dc string) (*catalog.Snapshot, error)
+	RemoteCatalog func(dc string) (*state.Snapshot, error)
 	// The next three may be nil. See [endpoint.Cluster].
 	Datacenters      func() []string
 	ReplicaStatus    func(dc string) endpoint.ReplicaStatus

@@ -14,6 +14,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/archive"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 )
 
 // Snapshotter is what snapshots need beside the state. Its methods are called on
@@ -66,7 +67,7 @@ func (h *handlers) getSnapshot(r *endpoint.Request) (endpoint.Response, error) {
 }
 
 // sendSnapshot streams an archive of a state that was current some time ago. One that fails is cut off, so that half of it does not pass for all.
-func (h *handlers) sendSnapshot(w http.ResponseWriter, r *http.Request, snap *catalog.Snapshot, age time.Duration) {
+func (h *handlers) sendSnapshot(w http.ResponseWriter, r *http.Request, snap *state.Snapshot, age time.Duration) {
 	about := h.Snapshots.About()
 	about.Created = time.Now()
 	if age > 0 {

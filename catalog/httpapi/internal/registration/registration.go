@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 // MeshFields are the fields of a registration that configure Consul's service mesh. muster stores and returns them, but
@@ -54,7 +55,7 @@ func isEmpty(v any) bool {
 
 // NewlyMistyped reports whether an instance is about to get a mistyped IP address, which DNS cannot answer. It is false
 // if the instance has that address already, so that repeated registrations are logged once.
-func NewlyMistyped(snap *catalog.Snapshot, node, id, address string) bool {
+func NewlyMistyped(snap *state.Snapshot, node, id, address string) bool {
 	if !catalog.MistypedIP(address) {
 		return false
 	}
