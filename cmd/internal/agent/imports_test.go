@@ -12,7 +12,7 @@ import (
 // mayImport lists, for every room, the rooms it may import. A room that is not
 // listed does not exist; adding one means giving it a place here.
 var mayImport = map[string][]string{
-	"cmd/muster":               {"cmd/muster/cluster", "cmd/muster/run", "cmd/muster/services", "cmd/muster/resolver", "cmd/muster/snapshot", "cmd/muster/dns", "cmd/muster/acl", "cmd/muster/operator", "cmd/muster/tls", "cmd/muster/kv", "cmd/muster/console", "cmd/internal/agent", "cmd/internal/bundle", "cmd/internal/config", "cmd/internal/doctor", "probes/child", "cmd/internal/terminal", "cmd/internal/top", "catalog/client", "catalog/collector", "catalog/httpapi", "catalog/source/consul", "catalog/watch"},
+	"cmd/muster":               {"cmd/muster/cluster", "cmd/muster/run", "cmd/muster/services", "cmd/muster/resolver", "cmd/muster/snapshot", "cmd/muster/dns", "cmd/muster/acl", "cmd/muster/operator", "cmd/muster/tls", "cmd/muster/kv", "cmd/muster/console", "cmd/internal/agent", "cmd/internal/bundle", "cmd/internal/config", "cmd/internal/doctor", "probes/child", "cmd/internal/terminal", "cmd/internal/top", "catalog/client", "catalog/httpapi", "catalog/source/consul", "catalog/watch"},
 	"cmd/internal/agent":       {"*"},
 	"consensus/leader":         {"catalog", "catalog/acl", "catalog/zonekeys", "consensus", "consensus/gossip", "consensus/rpc"},
 	"cmd/internal/config":      {"catalog", "catalog/acl", "catalog/client", "catalog/pkg/decode", "catalog/httpapi", "catalog/watch", "consensus/certs", "consensus/gossip", "dns"},
@@ -75,12 +75,11 @@ var mayImport = map[string][]string{
 	"catalog/acl":              {"catalog/pkg/decode"},
 	"catalog/pkg/decode":       {},
 	"catalog/zonekeys":         {},
-	"catalog":                  {"catalog/acl", "catalog/collector", "catalog/dynamic", "catalog/internal/packed", "catalog/internal/rowjson", "catalog/zonekeys"},
+	"catalog":                  {"catalog/acl", "catalog/dynamic", "catalog/internal/packed", "catalog/internal/rowjson", "catalog/zonekeys"},
 	"catalog/internal/packed":  {},
 	"catalog/dynamic":          {},
 	"metrics":                  {},
 	"catalog/beat":             {},
-	"catalog/collector":        {},
 
 	// The groups of commands, and what they share.
 	"cmd/muster/console":             {"catalog/client", "catalog/pkg/decode", "cmd/internal/terminal", "probes/child"},
