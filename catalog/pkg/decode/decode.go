@@ -73,7 +73,10 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 		name := text(m.Name.Value)
 		f, ok := shape.fields[Fold(name)]
 		if now, former := d.former(m, at.key(name), ok); former {
-			if m = now; strings.Contains(text(m.Name.Value), ".") {
+			if m = now; m == nil {
+				continue
+			}
+			if strings.Contains(text(m.Name.Value), ".") {
 				d.within(to, shape, m, at)
 				continue
 			}
@@ -91,6 +94,7 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 		}
 		seen[f.name] = m
 		many, several := shape.plural(f, &m.Value)
+		before := len(d.problems)
 		switch {
 		case m.Value.Value.Kind() == 'n':
 		case several > 1:
@@ -102,6 +106,21 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 		default:
 			d.value(to.FieldByIndex(f.index), &m.Value, here)
 		}
+		if len(d.problems) > before {
+			d.ignoreIfLenient(m, here, before)
+		}
+	}
+}
+
+// ignoreIfLenient replaces the problems of a member, which start at index first, with a warning if [Options.Lenient] allows.
+func (d *decoder) ignoreIfLenient(m *hujson.ObjectMember, at path, first int) {
+	if d.opts.Lenient == nil || !idle(&m.Value) || !d.opts.Lenient(foreignKey(m, at)) {
+		return
+	}
+	d.warn(m.Value.StartOffset, at, "is empty and ignored: %s", d.problems[first].Message)
+	d.problems = d.problems[:first]
+	if d.opts.Positions != nil {
+		delete(d.opts.Positions.offsets, at.folded)
 	}
 }
 

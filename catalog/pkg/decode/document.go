@@ -17,6 +17,9 @@ type Options struct {
 	File bool
 	// Former is asked about each key that the struct lacks, before Known is; nil knows none.
 	Former func(key ForeignKey) (now Former, known bool)
+	// Lenient is asked about a key whose value is idle (see [ForeignKey]) and cannot be decoded. If it returns true, the
+	// key counts as absent and gets a warning instead of a problem. It may be nil.
+	Lenient func(key ForeignKey) bool
 	// Warn is told what works and is better written otherwise; nil: nobody is.
 	Warn func(Problem)
 	// AllowUnknown ignores keys that the struct lacks instead of refusing them.
@@ -53,7 +56,7 @@ type ForeignKey struct {
 	Idle bool
 }
 
-// Former says what has taken the place of a former key. The value counts as that key's.
+// Former names the successor of a former key. The value counts as the successor's. An idle value is ignored.
 type Former struct {
 	Key string // a path from the same object, such as "telemetry.statsd_address"
 	// List, when not nil, makes the value the last element of a list, behind these.

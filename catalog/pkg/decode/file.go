@@ -106,7 +106,7 @@ func elements(v hujson.Value) []hujson.Value {
 	return []hujson.Value{v}
 }
 
-// former returns a member under the name that its key has now, if the struct lacks it and it is a former one.
+// former renames a member whose key is a former one, and warns. now is nil if the value is idle.
 func (d *decoder) former(m *hujson.ObjectMember, at path, known bool) (now *hujson.ObjectMember, ok bool) {
 	if known || d.opts.Former == nil {
 		return nil, false
@@ -119,6 +119,9 @@ func (d *decoder) former(m *hujson.ObjectMember, at path, known bool) (now *hujs
 		f.Warning = "is " + f.Key + " now"
 	}
 	d.warn(m.Name.StartOffset, at, "%s", f.Warning)
+	if idle(&m.Value) {
+		return nil, true
+	}
 	now = &hujson.ObjectMember{Name: hujson.Value{StartOffset: m.Name.StartOffset, Value: hujson.String(f.Key)}, Value: m.Value}
 	if f.List != nil && m.Value.Value.Kind() != '[' {
 		list := &hujson.Array{}

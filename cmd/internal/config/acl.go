@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"muster/catalog/acl"
 )
 
 // acl settles whether ACLs are on. Who asks for a policy of deny and forgets to turn them on would be open to everybody.
@@ -17,6 +19,9 @@ func (b *builder) acl() {
 	if c.Enabled && c.Secondary(b.cfg.Datacenter) {
 		b.warn(fmt.Sprintf("primary_datacenter: tokens, policies and roles are not replicated from %q, so this datacenter needs its own. "+
 			"For the first token, set acl.tokens.initial_management on its servers", c.PrimaryDatacenter))
+	}
+	if defaults := acl.DefaultConfig(); !c.Enabled { // with ACLs on, an empty policy is an error and never means "allow"
+		c.DefaultPolicy, c.DownPolicy = cmp.Or(c.DefaultPolicy, defaults.DefaultPolicy), cmp.Or(c.DownPolicy, defaults.DownPolicy)
 	}
 	if err := c.Validate(); err != nil {
 		key, message, _ := strings.Cut(err.Error(), ": ")

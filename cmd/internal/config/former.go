@@ -1,6 +1,9 @@
 package config
 
 import (
+	"slices"
+	"strings"
+
 	"muster/catalog/acl"
 	"muster/catalog/pkg/decode"
 )
@@ -40,5 +43,21 @@ func withFormerACL(keys map[string]decode.Former) map[string]decode.Former {
 func former(key decode.ForeignKey) (decode.Former, bool) {
 	folded, _ := generic(key.Path)
 	now, known := formerKeys[folded]
-	return now, known && !key.Idle
+	return now, known
+}
+
+// onceForeign are keys that release 46c727c knew only as Consul's, and so accepted with an empty value of any type.
+// Generated files have such values. A name stands for the keys below it, too.
+var onceForeign = strings.Fields(`acl.enabled acl.default_policy acl.down_policy acl.enable_key_list_policy
+	acl.enable_token_persistence acl.enable_token_replication acl.policy_ttl acl.role_ttl acl.token_ttl acl.tokens
+	acl_datacenter primary_datacenter auto_encrypt translate_wan_addrs http_config.response_headers
+	advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan_ipv4 advertise_addr_wan_ipv6
+	service.ports service.token check.token watch.token`)
+
+// wasForeign implements decode.Options.Lenient.
+func wasForeign(key decode.ForeignKey) bool {
+	folded, _ := generic(key.Path)
+	return slices.ContainsFunc(onceForeign, func(name string) bool {
+		return strings.HasPrefix(folded+".", decode.Fold(name)+".")
+	})
 }

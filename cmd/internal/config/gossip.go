@@ -46,6 +46,7 @@ func (b *builder) gossip() {
 	if !g.VerifyOutgoing && g.VerifyIncoming && !b.broken("encrypt_verify_incoming") {
 		b.problem("encrypt_verify_outgoing", "false needs encrypt_verify_incoming: false, too: agents that send plain text must accept it from each other")
 	}
+	b.completeLANTiming(&g.LAN.Timing)
 	b.timing("gossip_lan.", &g.LAN.Timing)
 	b.timing("gossip_wan.", &g.WAN.Timing)
 }
@@ -75,4 +76,23 @@ func (b *builder) timing(table string, t *gossip.Timing) {
 		key = table + "probe_interval"
 	}
 	b.problem(key, "probe_timeout, %v, is not under probe_interval, %v", t.ProbeTimeout, t.ProbeInterval)
+}
+
+// completeLANTiming handles files that set only one of probe_interval and probe_timeout, to a value that suited the
+// other's default in an earlier release. It derives the other one at the recommended ratio of 5:2.
+func (b *builder) completeLANTiming(t *gossip.Timing) {
+	const (
+		interval, timeout      = "gossip_lan.probe_interval", "gossip_lan.probe_timeout"
+		shortestDefaultTimeout = 40 * time.Millisecond // release 46c727c
+		longestDefaultInterval = 2 * time.Second       // release dd41eac
+	)
+	switch {
+	case t.ProbeTimeout < t.ProbeInterval:
+	case !b.given(timeout) && t.ProbeInterval > shortestDefaultTimeout:
+		t.ProbeTimeout = t.ProbeInterval * 2 / 5
+		b.warn(b.place(interval, "is too short for the default of %s, so that is %v", timeout, t.ProbeTimeout).Error())
+	case !b.given(interval) && t.ProbeTimeout < longestDefaultInterval:
+		t.ProbeInterval = t.ProbeTimeout * 5 / 2
+		b.warn(b.place(timeout, "is too long for the default of %s, so that is %v", interval, t.ProbeInterval).Error())
+	}
 }

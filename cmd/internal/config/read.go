@@ -63,7 +63,7 @@ type reader struct {
 func newReader(keys fileKeys, texts map[reflect.Type]decode.TextReader) *reader {
 	r := &reader{foreign: newForeignKeys(), keys: keys}
 	r.opts = decode.Options{
-		File: true, Former: former, Known: r.foreign.judge, Given: r.given, Texts: texts, Shapes: &decode.Shapes{}, MaxBytes: maxConfigBytes,
+		File: true, Former: former, Lenient: wasForeign, Known: r.foreign.judge, Given: r.given, Texts: texts, Shapes: &decode.Shapes{}, MaxBytes: maxConfigBytes,
 		Warn: func(p decode.Problem) { r.warnings = append(r.warnings, p.Error()) },
 	}
 	return r
@@ -90,6 +90,7 @@ func (r *reader) decode(name string, data []byte) {
 	opts.Positions = &s.pos
 	s.problems = decode.Decode(name, data, &s.keys, opts)
 	for _, p := range s.problems {
+		p.Tolerated = p.Tolerated || p.Key == "primary_datacenter" // earlier releases ignored its value
 		if name == "" {
 			p = decode.Problem{Key: flagOf(p.Key), Message: p.Message}
 		}
