@@ -43,10 +43,10 @@ func (h *Handler) limit(set *settings, client netip.Addr, wire []byte, q *query,
 	class := ratelimit.ClassOf(r.rcode)
 	switch set.rate.Allow(client, class, len(r.wire), now) {
 	case ratelimit.Drop:
-		h.metrics.Limited(rateNames[class], metrics.Withheld)
+		h.metrics.Limited(rateNames[class], metrics.LimitDrop)
 		r.wire = nil
 	case ratelimit.Truncate:
-		h.metrics.Limited(rateNames[class], metrics.Truncated)
+		h.metrics.Limited(rateNames[class], metrics.LimitSlip)
 		if q == nil {
 			return r // a bare header, no longer than any query
 		}

@@ -67,10 +67,10 @@ func (c *cache) limit(msg []byte, n, rcode int, client netip.Addr) int {
 	class := ratelimit.ClassOf(rcode)
 	switch c.set.rate.Allow(client, class, n, c.now) {
 	case ratelimit.Drop:
-		c.h.metrics.Limited(rateNames[class], metrics.Withheld)
+		c.h.metrics.Limited(rateNames[class], metrics.LimitDrop)
 		return 0
 	case ratelimit.Truncate:
-		c.h.metrics.Limited(rateNames[class], metrics.Truncated)
+		c.h.metrics.Limited(rateNames[class], metrics.LimitSlip)
 		e := &c.plain.edns
 		// What it takes of a query stands in the reply at the same place.
 		return len(appendSlip(msg[:0], msg, c.plain.end(), slip{

@@ -2,12 +2,12 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// ACL counts what callers have no permission for.
+// ACL counts requests that ACLs refuse.
 type ACL struct {
 	refusals      map[[3]string]prometheus.Counter
 	registrations prometheus.Gauge
-	resources     fixed
-	levels        fixed
+	resources     labelSet
+	levels        labelSet
 }
 
 func newACL(reg prometheus.Registerer) *ACL {
@@ -23,8 +23,8 @@ func newACL(reg prometheus.Registerer) *ACL {
 	a := &ACL{
 		registrations: registrations,
 		refusals:      map[[3]string]prometheus.Counter{},
-		resources:     newFixed("acl", "agent", "event", "key", "keyring", "node", "operator", "query", "service", "session", "token", "results"),
-		levels:        newFixed("read", "list", "write"),
+		resources:     newLabelSet("acl", "agent", "event", "key", "keyring", "node", "operator", "query", "service", "session", "token", "results"),
+		levels:        newLabelSet("read", "list", "write"),
 	}
 	for resource := range a.resources {
 		for level := range a.levels {
@@ -36,13 +36,14 @@ func newACL(reg prometheus.Registerer) *ACL {
 	return a
 }
 
-// Refused counts a request that lacks a level of access to a resource. A reported one is let through.
+// Refused counts a request that lacks a level of access to a resource. reported means that it was allowed in
+// report-only mode.
 func (a *ACL) Refused(resource, level string, reported bool) {
 	outcome := "refused"
 	if reported {
 		outcome = "reported"
 	}
-	a.refusals[[3]string{a.resources.of(resource), a.levels.of(level), outcome}].Inc()
+	a.refusals[[3]string{a.resources.normalize(resource), a.levels.normalize(level), outcome}].Inc()
 }
 
 // SetRefusedRegistrations sets how many registrations of this agent ACLs refuse.

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Catalog tells how much this agent's copy of the catalog holds and how far it has come.
+// Catalog describes the size and freshness of this agent's copy of the catalog.
 type Catalog struct {
 	rows   map[string]prometheus.Gauge
 	index  prometheus.Gauge
@@ -39,7 +39,7 @@ func newCatalog(reg prometheus.Registerer) *Catalog {
 	return c
 }
 
-// Set records the sizes of the tables and the index they are at.
+// Set records the table sizes and the catalog's index.
 func (c *Catalog) Set(nodes, instances, checks, keys int, index uint64) {
 	c.rows["nodes"].Set(float64(nodes))
 	c.rows["instances"].Set(float64(instances))
@@ -48,7 +48,7 @@ func (c *Catalog) Set(nodes, instances, checks, keys int, index uint64) {
 	c.index.Set(float64(index))
 }
 
-// Behind records how far the catalog is behind the leader's, in entries of the log, and since when at most.
+// Behind records by how many log entries the catalog lags the leader's, and an upper bound on for how long.
 func (c *Catalog) Behind(entries uint64, age time.Duration) {
 	c.behind.Set(float64(entries))
 	c.age.Set(age.Seconds())

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Certs tells when the certificates of this agent's doors expire.
+// Certs holds the expiry times of this agent's certificates.
 type Certs struct {
 	server, https, dns prometheus.Gauge
 }
@@ -23,16 +23,15 @@ func newCerts(reg prometheus.Registerer) *Certs {
 	return c
 }
 
-// Set records when the certificates of the server port, of HTTPS and of encrypted DNS
-// expire; the zero time means that a door has none.
+// Set records when the certificates of the server port, HTTPS and encrypted DNS expire. The zero time means no
+// certificate.
 func (c *Certs) Set(server, https, dns time.Time) {
 	c.server.Set(unixOrNone(server))
 	c.https.Set(unixOrNone(https))
 	c.dns.Set(unixOrNone(dns))
 }
 
-// unixOrNone is NaN for the zero time: no alert compares true with that, whereas a
-// 0 would look as if the certificate had expired long ago.
+// unixOrNone returns NaN for the zero time. NaN triggers no alert, whereas 0 would look like an expired certificate.
 func unixOrNone(t time.Time) float64 {
 	if t.IsZero() {
 		return math.NaN()

@@ -18,7 +18,7 @@ func TestCerts(t *testing.T) {
 		{"all", end, end.Add(time.Hour), end.Add(time.Minute), map[string]float64{"server": float64(end.Unix()), "https": float64(end.Unix() + 3600), "dns": float64(end.Unix() + 60)}},
 		{"gone", time.Time{}, time.Time{}, time.Time{}, map[string]float64{}},
 	} {
-		if tc.name != "none" { // the state from the start is looked at as it is
+		if tc.name != "none" { // "none" tests the initial state
 			r.Certs.Set(tc.server, tc.https, tc.dns)
 		}
 		reading, err := r.Read()

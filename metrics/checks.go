@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Checks counts what this agent's probes do and how fast their verdicts arrive.
+// Checks counts this agent's probes, and measures how fast failures reach the catalog and DNS.
 type Checks struct {
 	states   map[string]prometheus.Gauge
 	duration map[string]prometheus.Observer
@@ -14,11 +14,11 @@ type Checks struct {
 	applied  prometheus.Observer
 	answered prometheus.Observer
 	woken    map[string]prometheus.Counter
-	kinds    fixed
+	kinds    labelSet
 }
 
 func newChecks(reg prometheus.Registerer) *Checks {
-	kinds := newFixed("http", "tcp", "udp", "grpc", "dns", "icmp", "script", "os_service", "file", "ttl", "alias")
+	kinds := newLabelSet("http", "tcp", "udp", "grpc", "dns", "icmp", "script", "os_service", "file", "ttl", "alias")
 	states := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "muster_checks",
 		Help: "Checks registered with this agent, by status.",
@@ -75,21 +75,20 @@ func (c *Checks) Set(passing, warning, critical int) {
 	c.states["critical"].Set(float64(critical))
 }
 
-// Probed records one probe: its kind, the status it saw ("none" if the agent
-// could not look) and how long it took.
+// Probed records one probe: its kind, its status ("none" if inconclusive) and its duration.
 func (c *Checks) Probed(kind, status string, took time.Duration) {
-	kind = c.kinds.of(kind)
+	kind = c.kinds.normalize(kind)
 	c.duration[kind].Observe(took.Seconds())
 	if n, ok := c.results[kind][status]; ok {
 		n.Inc()
 	}
 }
 
-// Woken records a probe that was asked for between intervals: by "connection", "process" or "listener".
+// Woken counts a request for an extra probe. by is "connection", "process" or "listener".
 func (c *Checks) Woken(by string) { c.woken[by].Inc() }
 
-// Applied records how long a verdict that turned critical took to be committed.
+// Applied records the time from a check turning critical to the commit of that change.
 func (c *Checks) Applied(took time.Duration) { c.applied.Observe(took.Seconds()) }
 
-// Answered records how long it took until this agent's answers left the instance out.
+// Answered records the time from a check turning critical until this agent's DNS omits the instance.
 func (c *Checks) Answered(took time.Duration) { c.answered.Observe(took.Seconds()) }

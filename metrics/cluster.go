@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Cluster tells what concerns the whole datacenter.
+// Cluster describes the state of the whole datacenter.
 type Cluster struct {
 	leader prometheus.Gauge
 	backup prometheus.Gauge
@@ -49,30 +49,30 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 }
 
 // LeaderKnown records whether this agent knows a leader.
-func (c *Cluster) LeaderKnown(known bool) { c.leader.Set(oneIf(known)) }
+func (c *Cluster) LeaderKnown(known bool) { c.leader.Set(boolValue(known)) }
 
-// BackupFailed records how the last backup ended.
-func (c *Cluster) BackupFailed(failed bool) { c.backup.Set(oneIf(failed)) }
+// BackupFailed records whether the last backup failed.
+func (c *Cluster) BackupFailed(failed bool) { c.backup.Set(boolValue(failed)) }
 
-// DataDiffers records what this server found when it compared its data with that of the others.
+// DataDiffers records the result of comparing this server's data with that of the others.
 func (c *Cluster) DataDiffers(differs, withdrawn bool) {
-	c.differs.Set(oneIf(differs))
-	c.withdrawn.Set(oneIf(withdrawn))
+	c.differs.Set(boolValue(differs))
+	c.withdrawn.Set(boolValue(withdrawn))
 }
 
-// Autopilot records what the leader finds of the servers.
+// Autopilot records the leader's view of the servers' health.
 func (c *Cluster) Autopilot(healthy bool, tolerance int) {
-	c.healthy.Set(oneIf(healthy))
+	c.healthy.Set(boolValue(healthy))
 	c.tolerance.Set(float64(tolerance))
 }
 
-// NotLeading records that this agent does not lead, and so does not know how the servers do.
+// NotLeading clears the autopilot gauges, which only the leader can know.
 func (c *Cluster) NotLeading() {
 	c.healthy.Set(math.NaN())
 	c.tolerance.Set(math.NaN())
 }
 
-func oneIf(is bool) float64 {
+func boolValue(is bool) float64 {
 	if is {
 		return 1
 	}

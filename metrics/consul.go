@@ -7,12 +7,12 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// consulNames are series under the names that dashboards and alert rules for Consul ask for, each with where its value
-// comes from. Consul has times in milliseconds, as summaries.
+// consulNames lists the series that Consul dashboards and alert rules use, each with its source series. Consul reports
+// times as summaries in milliseconds.
 var consulNames = []struct {
 	name, help string
 	from       string
-	label      string // a value that one of the source's labels must have; empty: any
+	label      string // use only source series that have this label value; empty: all
 	kind       dto.MetricType
 	scale      float64
 }{
@@ -38,10 +38,10 @@ var consulNames = []struct {
 	{"consul_state_service_instances", "Instances of services.", "muster_catalog_rows", "instances", dto.MetricType_GAUGE, 1},
 }
 
-// quantiles are those of Consul's summaries.
+// quantiles are the same as in Consul's summaries.
 var quantiles = []float64{0.5, 0.9, 0.99}
 
-// withConsulNames adds what consulNames lists to families in the order of their names.
+// withConsulNames adds the series of consulNames to families, and sorts them by name.
 func withConsulNames(families []*dto.MetricFamily) []*dto.MetricFamily {
 	by := map[string]*dto.MetricFamily{}
 	for _, f := range families {
@@ -50,7 +50,7 @@ func withConsulNames(families []*dto.MetricFamily) []*dto.MetricFamily {
 	for _, n := range consulNames {
 		f := by[n.from]
 		if f == nil {
-			continue // such as raft on a client
+			continue
 		}
 		families = append(families, &dto.MetricFamily{
 			Name: new(n.name), Help: new(n.help), Type: n.kind.Enum(),
@@ -61,10 +61,10 @@ func withConsulNames(families []*dto.MetricFamily) []*dto.MetricFamily {
 	return families
 }
 
-// sum is a family without its labels.
+// sum is the total of a family over all label values.
 type sum struct {
 	value   float64
-	count   uint64 // of a histogram
+	count   uint64 // histograms only
 	buckets map[float64]uint64
 }
 
@@ -101,7 +101,7 @@ func (s sum) as(kind dto.MetricType, scale float64) *dto.Metric {
 	return &dto.Metric{Gauge: &dto.Gauge{Value: new(s.value * scale)}}
 }
 
-// quantile returns the upper bound of the bucket that holds a quantile; of a gauge its value.
+// quantile returns the upper bound of the bucket that holds a quantile. For a gauge it returns the value.
 func (s sum) quantile(q float64) float64 {
 	if len(s.buckets) == 0 {
 		return s.value

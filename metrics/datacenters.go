@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Datacenters tells how old the catalogs are that this agent answers from.
+// Datacenters holds the age of this agent's copy of each datacenter's catalog.
 type Datacenters struct {
 	age *prometheus.GaugeVec
 
@@ -24,7 +24,7 @@ func newDatacenters(reg prometheus.Registerer, own string) *Datacenters {
 	return d
 }
 
-// Set records the ages in seconds, by datacenter. A datacenter that is not among them is gone.
+// Set records the ages in seconds by datacenter, and removes the series of all other datacenters.
 func (d *Datacenters) Set(ages map[string]float64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -2,60 +2,60 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// ReplyClass is a kind of reply that the rate limit counts apart.
+// ReplyClass is a kind of reply that has its own rate limit.
 type ReplyClass string
 
-// The kinds of reply.
+// Values of ReplyClass.
 const (
 	Answers   ReplyClass = "answer"   // NOERROR
 	NXDomains ReplyClass = "nxdomain" // NXDOMAIN
 	Errors    ReplyClass = "error"    // everything else
 )
 
-// LimitAction is what a limited client gets.
+// LimitAction is what a rate-limited client gets instead of its reply.
 type LimitAction string
 
-// The actions.
+// Values of LimitAction.
 const (
-	Withheld  LimitAction = "drop" // nothing
-	Truncated LimitAction = "slip" // a truncated reply, for it to ask over TCP
+	LimitDrop LimitAction = "drop" // nothing
+	LimitSlip LimitAction = "slip" // a truncated reply, so that it retries over TCP
 )
 
-// Cookie is what a query's cookie was worth.
+// Cookie is the result of validating a query's DNS cookie.
 type Cookie string
 
-// The worths of cookies.
+// Values of Cookie.
 const (
-	CookieClient    Cookie = "client"    // the client's own alone
-	CookieGood      Cookie = "good"      // with a server cookie of ours
-	CookieBad       Cookie = "bad"       // with one that is not ours, or too old
+	CookieClient    Cookie = "client"    // only a client cookie
+	CookieGood      Cookie = "good"      // a valid server cookie
+	CookieBad       Cookie = "bad"       // a foreign or expired server cookie
 	CookieMalformed Cookie = "malformed" // FORMERR
 )
 
-// ConnEnd is why the server ended, or did not take, a TCP connection.
+// ConnEnd is the reason why the server closed or refused a TCP connection.
 type ConnEnd string
 
-// The reasons.
+// The possible reasons.
 const (
-	ConnHostFull ConnEnd = "host_limit" // its host has as many as it may have
-	ConnFull     ConnEnd = "limit"      // there are as many as there may be, and none is idle
-	ConnEvicted  ConnEnd = "evicted"    // it was idle the longest, and another came
-	ConnIdle     ConnEnd = "idle"       // it was silent for too long
-	ConnSlow     ConnEnd = "slow"       // its client did not end a query, or take a reply, in time
-	ConnGarbage  ConnEnd = "garbage"    // what its client sent was no DNS message
+	ConnHostFull ConnEnd = "host_limit" // the per-host limit is reached
+	ConnFull     ConnEnd = "limit"      // the total limit is reached, and no connection is idle
+	ConnEvicted  ConnEnd = "evicted"    // it was idle the longest, and a new connection needed its slot
+	ConnIdle     ConnEnd = "idle"       // idle timeout
+	ConnSlow     ConnEnd = "slow"       // the client did not finish a query or read a reply in time
+	ConnGarbage  ConnEnd = "garbage"    // the client sent something other than a DNS message
 
-	ConnHandshake ConnEnd = "handshake" // there was no TLS session: a client that does not trust the certificate, say
+	ConnHandshake ConnEnd = "handshake" // the TLS handshake failed, for example on an untrusted certificate
 )
 
-// dnsAbuse counts what is done about clients that ask for too much.
-type dnsAbuse struct {
+// dnsLimits counts rate limiting, cookies and connection limits.
+type dnsLimits struct {
 	limited map[ReplyClass]map[LimitAction]prometheus.Counter
 	cookies map[Cookie]prometheus.Counter
 	ends    map[ConnEnd]prometheus.Counter
 	open    prometheus.Gauge
 }
 
-func newDNSAbuse(reg prometheus.Registerer) dnsAbuse {
+func newDNSLimits(reg prometheus.Registerer) dnsLimits {
 	limited := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_dns_rate_limited_total",
 		Help: "UDP replies that the rate limit withheld, by kind of reply and by what was sent instead: nothing (drop) or a truncated reply (slip).",
@@ -73,13 +73,13 @@ func newDNSAbuse(reg prometheus.Registerer) dnsAbuse {
 		Help: "DNS connections that are open.",
 	})
 	reg.MustRegister(limited, cookies, ends, open)
-	a := dnsAbuse{
+	a := dnsLimits{
 		limited: map[ReplyClass]map[LimitAction]prometheus.Counter{}, cookies: map[Cookie]prometheus.Counter{},
 		ends: map[ConnEnd]prometheus.Counter{}, open: open,
 	}
 	for _, c := range []ReplyClass{Answers, NXDomains, Errors} {
 		a.limited[c] = map[LimitAction]prometheus.Counter{}
-		for _, action := range []LimitAction{Withheld, Truncated} {
+		for _, action := range []LimitAction{LimitDrop, LimitSlip} {
 			a.limited[c][action] = limited.WithLabelValues(string(c), string(action))
 		}
 	}
@@ -92,17 +92,17 @@ func newDNSAbuse(reg prometheus.Registerer) dnsAbuse {
 	return a
 }
 
-// Limited counts one reply that the rate limit kept back.
-func (d *DNS) Limited(reply ReplyClass, action LimitAction) { d.abuse.limited[reply][action].Inc() }
+// Limited counts one reply that the rate limit suppressed.
+func (d *DNS) Limited(reply ReplyClass, action LimitAction) { d.limits.limited[reply][action].Inc() }
 
 // Cookie counts one query with a cookie.
-func (d *DNS) Cookie(c Cookie) { d.abuse.cookies[c].Inc() }
+func (d *DNS) Cookie(c Cookie) { d.limits.cookies[c].Inc() }
 
-// ConnOpened counts one TCP connection that was taken.
-func (d *DNS) ConnOpened() { d.abuse.open.Inc() }
+// ConnOpened counts one accepted TCP connection.
+func (d *DNS) ConnOpened() { d.limits.open.Inc() }
 
-// ConnClosed counts the end of one that was taken.
-func (d *DNS) ConnClosed() { d.abuse.open.Dec() }
+// ConnClosed counts the end of an accepted connection.
+func (d *DNS) ConnClosed() { d.limits.open.Dec() }
 
-// ConnEnded counts one TCP connection that the server ended or did not take.
-func (d *DNS) ConnEnded(why ConnEnd) { d.abuse.ends[why].Inc() }
+// ConnEnded counts one TCP connection that the server closed or refused.
+func (d *DNS) ConnEnded(why ConnEnd) { d.limits.ends[why].Inc() }

@@ -6,12 +6,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Tally counts answers by the fast paths, [Hit] and [Negative], for one goroutine, which shares nothing with
-// others while it counts and hands the counts over in bulk.
+// Tally counts answers on the fast paths, [Hit] and [Negative], for one goroutine. It touches shared counters only in
+// Flush.
 type Tally struct {
 	d     *DNS
 	cells []cell
-	dirty []int // cells that hold something
+	dirty []int // indexes of the non-zero cells
 }
 
 type cell struct {
@@ -22,7 +22,7 @@ type cell struct {
 // NewTally returns a tally for one goroutine.
 func (d *DNS) NewTally() *Tally { return &Tally{d: d} }
 
-// Cell returns the place in which answers of a path, question type and response code are counted.
+// Cell returns the index to pass to Count for a path, query type and rcode.
 func (t *Tally) Cell(path Path, qtype, rcode string) int {
 	c := t.d.counter(path, qtype, rcode)
 	for i := range t.cells {
@@ -43,8 +43,8 @@ func (t *Tally) Count(cell int) {
 	c.n++
 }
 
-// Flush hands over what was counted since the last time. took is how long the latest
-// answers took: a sample for the histogram, which need not see each of them.
+// Flush adds the counts to the shared counters and resets them. took is the duration of the latest answers. The
+// histogram gets this one sample instead of one per answer.
 func (t *Tally) Flush(took time.Duration) {
 	if len(t.dirty) == 0 {
 		return

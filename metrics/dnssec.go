@@ -2,14 +2,14 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Unsigned is why an answer could not be signed.
+// Unsigned is the reason why an answer could not be signed.
 type Unsigned string
 
-// The reasons.
+// The possible reasons.
 const (
-	UnsignedBusy     Unsigned = "busy"      // signatures have taken all the time that they may
+	UnsignedBusy     Unsigned = "busy"      // the signing budget is exhausted
 	UnsignedNoServer Unsigned = "no_server" // this agent has no private key, and no server signed the answer
-	UnsignedError    Unsigned = "error"     // see the log
+	UnsignedError    Unsigned = "error"     // details are in the log
 )
 
 func newUnsigned(reg prometheus.Registerer) map[Unsigned]prometheus.Counter {

@@ -10,10 +10,10 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// listed is how many values of a label the page lists at most.
-const listed = 12
+// maxListedValues is the most label values that the manual lists.
+const maxListedValues = 12
 
-// row is a family of series as a row of the page's table.
+// row formats a metric family as a row of the manual's table.
 func row(f *dto.MetricFamily) string {
 	values := map[string][]string{}
 	var names []string
@@ -29,7 +29,7 @@ func row(f *dto.MetricFamily) string {
 	for _, name := range names {
 		all := slices.Compact(slices.Sorted(slices.Values(values[name])))
 		label := "`" + name + "`"
-		if len(all) > 1 && len(all) <= listed {
+		if len(all) > 1 && len(all) <= maxListedValues {
 			label += ": " + strings.Join(all, ", ")
 		}
 		labels = append(labels, label)
@@ -37,7 +37,7 @@ func row(f *dto.MetricFamily) string {
 	return fmt.Sprintf("| `%s` | %s | %s | %s |", f.GetName(), strings.ToLower(f.GetType().String()), strings.Join(labels, "; "), f.GetHelp())
 }
 
-// TestEverySeriesIsDocumented keeps the table of contrib/docs/metrics.md what the registry holds.
+// TestEverySeriesIsDocumented keeps the table in contrib/docs/metrics.md equal to the registry.
 func TestEverySeriesIsDocumented(t *testing.T) {
 	families, err := New(Build{}).gatherer().Gather()
 	if err != nil {

@@ -2,34 +2,33 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Gossip tells of the pools an agent gossips in.
+// Gossip holds the metrics of both gossip pools.
 type Gossip struct {
 	LAN *GossipPool // all agents of the datacenter
 	WAN *GossipPool // the servers of all datacenters
 }
 
-// Refusal is why gossip did not take what it was sent.
+// Refusal is the reason why gossip refused a message or member.
 type Refusal string
 
-// The reasons.
+// The possible reasons.
 const (
-	RefusedKey       Refusal = "key"       // not encrypted, or with a key this agent does not have
-	RefusedName      Refusal = "name"      // another member has the name or the id
-	RefusedStranger  Refusal = "stranger"  // of another datacenter or pool, or not an agent of ours
-	RefusedMalformed Refusal = "malformed" // cannot be understood, or is too large
+	RefusedKey       Refusal = "key"       // not encrypted, or encrypted with an unknown key
+	RefusedName      Refusal = "name"      // another member has the name or ID
+	RefusedForeign   Refusal = "stranger"  // from another datacenter or pool, or not a muster agent
+	RefusedMalformed Refusal = "malformed" // cannot be parsed, or is too large
 )
 
-// GossipPool counts the members of one pool and what becomes of them. A nil
-// GossipPool counts nothing.
+// GossipPool counts the members and events of one pool. A nil GossipPool counts nothing.
 type GossipPool struct {
-	members  map[string]prometheus.Gauge
-	joins    prometheus.Counter
-	failures prometheus.Counter
-	refused  map[Refusal]prometheus.Counter
-	strain   prometheus.Gauge
+	members     map[string]prometheus.Gauge
+	joins       prometheus.Counter
+	failures    prometheus.Counter
+	refused     map[Refusal]prometheus.Counter
+	healthScore prometheus.Gauge
 }
 
-// Member statuses, as in the label of muster_gossip_members.
+// gossipStatuses are the values of the status label of muster_gossip_members.
 var gossipStatuses = [...]string{"alive", "leaving", "left", "failed"}
 
 func newGossip(reg prometheus.Registerer) *Gossip {
@@ -49,20 +48,20 @@ func newGossip(reg prometheus.Registerer) *Gossip {
 		Name: "muster_gossip_refused_total",
 		Help: "Messages and members that were refused, by reason: key (not encrypted, or with a key this agent does not have), name (taken by another member, or its id is), stranger (other datacenter or pool), malformed.",
 	}, []string{"pool", "reason"})
-	strain := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+	healthScore := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "muster_gossip_strain",
 		Help: "How far this agent lags behind in gossip, from 0 (it keeps up) to 7 (the most that is counted).",
 	}, []string{"pool"})
-	reg.MustRegister(members, joins, failures, refused, strain)
+	reg.MustRegister(members, joins, failures, refused, healthScore)
 	pool := func(name string) *GossipPool {
 		p := &GossipPool{
 			members: map[string]prometheus.Gauge{}, refused: map[Refusal]prometheus.Counter{},
-			joins: joins.WithLabelValues(name), failures: failures.WithLabelValues(name), strain: strain.WithLabelValues(name),
+			joins: joins.WithLabelValues(name), failures: failures.WithLabelValues(name), healthScore: healthScore.WithLabelValues(name),
 		}
 		for _, s := range gossipStatuses {
 			p.members[s] = members.WithLabelValues(name, s)
 		}
-		for _, r := range []Refusal{RefusedKey, RefusedName, RefusedStranger, RefusedMalformed} {
+		for _, r := range []Refusal{RefusedKey, RefusedName, RefusedForeign, RefusedMalformed} {
 			p.refused[r] = refused.WithLabelValues(name, string(r))
 		}
 		return p
@@ -70,7 +69,7 @@ func newGossip(reg prometheus.Registerer) *Gossip {
 	return &Gossip{LAN: pool("lan"), WAN: pool("wan")}
 }
 
-// Set records how many members there are of each status, by its name; one that is not there counts none.
+// Set records the number of members by status name. A missing status counts as 0.
 func (g *GossipPool) Set(byStatus map[string]int) {
 	if g == nil {
 		return
@@ -80,7 +79,7 @@ func (g *GossipPool) Set(byStatus map[string]int) {
 	}
 }
 
-// Joined counts a member that came, or came back.
+// Joined counts a member that joined or rejoined.
 func (g *GossipPool) Joined() {
 	if g != nil {
 		g.joins.Inc()
@@ -101,9 +100,9 @@ func (g *GossipPool) Refused(why Refusal) {
 	}
 }
 
-// Strain records how far this agent falls behind: 0 keeps up.
+// SetHealthScore records how far this agent lags in gossip. 0 means that it keeps up.
 func (g *GossipPool) Strain(score int) {
 	if g != nil {
-		g.strain.Set(float64(score))
+		g.healthScore.Set(float64(score))
 	}
 }

@@ -2,7 +2,7 @@ package metrics
 
 import "testing"
 
-// A nil pool counts nothing; the series of both pools stand from the start.
+// A nil pool counts nothing, and the series of both pools exist from the start.
 func TestGossip(t *testing.T) {
 	var none *GossipPool
 	none.Set(map[string]int{"alive": 1})

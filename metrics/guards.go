@@ -2,11 +2,11 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Guards tells what the guards of services do to this agent's DNS answers.
+// Guards describes how service guards affect this agent's DNS answers.
 type Guards struct {
-	brakes  map[string]prometheus.Gauge
-	engaged prometheus.Counter
-	turns   map[string]prometheus.Gauge
+	brakes    map[string]prometheus.Gauge
+	engaged   prometheus.Counter
+	instances map[string]prometheus.Gauge
 }
 
 func newGuards(reg prometheus.Registerer) *Guards {
@@ -18,28 +18,28 @@ func newGuards(reg prometheus.Registerer) *Guards {
 		Name: "muster_guard_brakes_total",
 		Help: "Brakes that started, as seen by this agent.",
 	})
-	turns := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+	instances := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "muster_guard_instances",
 		Help: "Instances that guards track: fallen (recently turned critical) and starting (their weight still grows).",
 	}, []string{"state"})
-	reg.MustRegister(brakes, engaged, turns)
-	g := &Guards{brakes: map[string]prometheus.Gauge{}, engaged: engaged, turns: map[string]prometheus.Gauge{}}
+	reg.MustRegister(brakes, engaged, instances)
+	g := &Guards{brakes: map[string]prometheus.Gauge{}, engaged: engaged, instances: map[string]prometheus.Gauge{}}
 	for _, s := range []string{"on", "lifted"} {
 		g.brakes[s] = brakes.WithLabelValues(s)
 	}
 	for _, s := range []string{"fallen", "starting"} {
-		g.turns[s] = turns.WithLabelValues(s)
+		g.instances[s] = instances.WithLabelValues(s)
 	}
 	return g
 }
 
-// Set records how many brakes are on, and lifted, and how many instances are remembered.
+// Set records the numbers of active and lifted brakes, and of recently failed and slow-starting instances.
 func (g *Guards) Set(on, lifted, fallen, starting int) {
 	g.brakes["on"].Set(float64(on))
 	g.brakes["lifted"].Set(float64(lifted))
-	g.turns["fallen"].Set(float64(fallen))
-	g.turns["starting"].Set(float64(starting))
+	g.instances["fallen"].Set(float64(fallen))
+	g.instances["starting"].Set(float64(starting))
 }
 
-// Engaged records a brake that came on.
+// Engaged counts a brake that became active.
 func (g *Guards) Engaged() { g.engaged.Inc() }

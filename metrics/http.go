@@ -35,14 +35,14 @@ func newHTTP(reg prometheus.Registerer) *HTTP {
 	return h
 }
 
-// Route makes the series of a route template.
+// Route creates the series of a route template.
 func (h *HTTP) Route(template string) { h.requests.add(template) }
 
-// Started counts a request in; Served counts it out.
+// Started counts a request as in flight, until Served is called.
 func (h *HTTP) Started() { h.inFlight.Inc() }
 
-// Served records a request to a route that Route made. waits tells that it
-// blocked or streamed, so that its duration says nothing about the server.
+// Served records a finished request. The template must have been passed to Route. waits marks a blocking or streaming
+// request, whose duration is not recorded.
 func (h *HTTP) Served(template string, code int, took time.Duration, waits bool) {
 	h.inFlight.Dec()
 	h.requests.count(template, code)
@@ -51,16 +51,16 @@ func (h *HTTP) Served(template string, code int, took time.Duration, waits bool)
 	}
 }
 
-// httpCodes are the status codes muster sends; each route has a series for all from the start.
+// httpCodes are the status codes that muster sends, sorted. Each route has a series for each from the start.
 var httpCodes = []int{200, 204, 304, 307, 400, 403, 404, 405, 409, 413, 421, 429, 500, 503}
 
-// requests are the counters of all routes and status codes. There are so many that a counter of the library for each would be a
-// sixth of an idle client's heap. So the library's form of them exists only while somebody reads.
+// requests holds the counters of all routes and status codes as plain integers. A library counter for each would take a
+// sixth of an idle client's heap, so those exist only during a scrape.
 type requests struct {
 	series *prometheus.Desc
 
 	mu     sync.RWMutex
-	routes map[string][]atomic.Uint64 // by template: a counter for each of httpCodes, and one for others
+	routes map[string][]atomic.Uint64 // by template: one counter per entry of httpCodes, and one for other codes
 }
 
 func newRequests() *requests {

@@ -5,23 +5,23 @@ import (
 	"slices"
 )
 
-// Interval is what happened between two readings.
+// Interval holds the changes between two readings.
 type Interval struct {
-	Gauges   []Value  // as they were at its end
-	Counters []Value  // by how much each rose
-	Samples  []Spread // what histograms and summaries saw
+	Gauges   []Value       // values at the end
+	Counters []Value       // increases
+	Samples  []SampleStats // observations of histograms and summaries
 }
 
-// Spread sums up observations. Least, most and deviation are as near as the buckets
-// of the histogram tell; a summary has none, and its mean stands for them.
-type Spread struct {
+// SampleStats summarizes observations. Min, Max and Stddev are estimated from the histogram's buckets. A summary has no
+// buckets, so its Min and Max are the mean.
+type SampleStats struct {
 	Name                  string
-	Labels                map[string]string // nil: none
+	Labels                map[string]string // nil without labels
 	Count                 uint64
 	Sum, Min, Max, Stddev float64
 }
 
-// Since compares a reading with an earlier one of the same registry; the zero Reading is its start.
+// Since returns the changes since an earlier reading of the same registry. The zero Reading stands for the start.
 func (r Reading) Since(before Reading) Interval {
 	out := Interval{Gauges: r.Gauges, Counters: slices.Clone(r.Counters)}
 	counted := make(map[string]float64, len(before.Counters))
@@ -42,8 +42,8 @@ func (r Reading) Since(before Reading) Interval {
 	return out
 }
 
-func (o Observations) since(before Observations) Spread {
-	s := Spread{Name: o.Name, Labels: o.Labels}
+func (o Observations) since(before Observations) SampleStats {
+	s := SampleStats{Name: o.Name, Labels: o.Labels}
 	if o.Count <= before.Count {
 		return s
 	}
@@ -51,7 +51,7 @@ func (o Observations) since(before Observations) Spread {
 	mean := s.Sum / float64(s.Count)
 	s.Min, s.Max = mean, mean
 	var squares float64
-	lower, below := math.Min(0, mean), uint64(0) // of the bucket in hand
+	lower, below := math.Min(0, mean), uint64(0) // lower bound of the current bucket, and the observations below it
 	for i, b := range o.buckets {
 		upTo := b.count
 		if len(before.buckets) > i {
@@ -71,7 +71,7 @@ func (o Observations) since(before Observations) Spread {
 		}
 		lower, below = b.upper, upTo
 	}
-	if below < s.Count && s.Count > 1 && len(o.buckets) > 0 { // beyond the last bucket that has a bound
+	if below < s.Count && s.Count > 1 && len(o.buckets) > 0 { // observations above the highest bound
 		s.Max = math.Max(lower, mean)
 		squares += float64(s.Count-below) * (s.Max - mean) * (s.Max - mean)
 	}

@@ -42,13 +42,13 @@ func TestSince(t *testing.T) {
 		}
 		return hits, slow, index
 	}
-	spread := func(i Interval) Spread {
+	spread := func(i Interval) SampleStats {
 		for _, s := range i.Samples {
 			if s.Name == "muster_dns_query_duration_seconds" && s.Count > 0 {
 				return s
 			}
 		}
-		return Spread{}
+		return SampleStats{}
 	}
 	after := read()
 	i := after.Since(before)
@@ -67,7 +67,7 @@ func TestSince(t *testing.T) {
 	}
 }
 
-func TestSpreadOfOne(t *testing.T) {
+func TestStatsOfOneSample(t *testing.T) {
 	o := Observations{Count: 3, Sum: 7, buckets: []bucket{{1, 2}, {10, 3}}}
 	if got := o.since(Observations{Count: 2, Sum: 2, buckets: []bucket{{1, 2}, {10, 2}}}); got.Count != 1 || got.Min != 5 || got.Max != 5 || got.Stddev != 0 {
 		t.Errorf("%+v", got)

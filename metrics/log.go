@@ -2,7 +2,7 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Log tells of the agent's log. Its methods do nothing on nil.
+// Log counts lost log lines. A nil Log counts nothing.
 type Log struct{ lost prometheus.Counter }
 
 func newLog(reg prometheus.Registerer) *Log {
@@ -14,7 +14,7 @@ func newLog(reg prometheus.Registerer) *Log {
 	return l
 }
 
-// Lost counts lines.
+// Lost counts lines that could not be written.
 func (l *Log) Lost(lines int) {
 	if l != nil {
 		l.lost.Add(float64(lines))

@@ -2,10 +2,10 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Observers counts what this agent looks at on behalf of others.
+// Observers describes this agent's external probes.
 type Observers struct {
-	targets, short, dissent prometheus.Gauge
-	recorded                prometheus.Counter
+	targets, short, disagreements prometheus.Gauge
+	recorded                      prometheus.Counter
 }
 
 func newObservers(reg prometheus.Registerer) *Observers {
@@ -15,9 +15,9 @@ func newObservers(reg prometheus.Registerer) *Observers {
 		return g
 	}
 	o := &Observers{
-		targets: gauge("muster_observer_targets", "Checks of other nodes that this agent observes."),
-		short:   gauge("muster_observer_short", "Missing observers of checks in the cluster, because no agent is enabled for this or none has capacity."),
-		dissent: gauge("muster_observer_dissent", "Checks for which this agent sees another status than most of their observers."),
+		targets:       gauge("muster_observer_targets", "Checks of other nodes that this agent observes."),
+		short:         gauge("muster_observer_short", "Missing observers of checks in the cluster, because no agent is enabled for this or none has capacity."),
+		disagreements: gauge("muster_observer_dissent", "Checks for which this agent sees another status than most of their observers."),
 		recorded: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "muster_observer_commands_total", Help: "Commands with which this agent recorded the status of checks that it observes.",
 		}),
@@ -26,14 +26,14 @@ func newObservers(reg prometheus.Registerer) *Observers {
 	return o
 }
 
-// SetTargets records how many checks this agent observes, and how many observers are lacking in the cluster.
+// SetTargets records how many checks this agent observes, and how many observers the cluster lacks.
 func (o *Observers) SetTargets(targets, short int) {
 	o.targets.Set(float64(targets))
 	o.short.Set(float64(short))
 }
 
-// SetDissent records for how many of them it does not see what most do.
-func (o *Observers) SetDissent(n int) { o.dissent.Set(float64(n)) }
+// SetDisagreements records for how many targets this agent's result differs from the check's status.
+func (o *Observers) SetDisagreements(n int) { o.disagreements.Set(float64(n)) }
 
-// Recorded records commands that were applied.
+// Recorded counts applied commands.
 func (o *Observers) Recorded(n int) { o.recorded.Add(float64(n)) }

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Raft tells of this agent's raft member.
+// Raft describes this server's raft member.
 type Raft struct {
 	term, commit, applied, last prometheus.Gauge
 	leader, peers               prometheus.Gauge
@@ -51,15 +51,15 @@ func newRaft(reg prometheus.Registerer) *Raft {
 	}
 }
 
-// RaftStatus is a reading of a raft member.
+// RaftStatus is the state of a raft member at one moment.
 type RaftStatus struct {
 	Term, Commit, Applied, Last uint64
 	Leader                      bool
 	Peers                       int           // voting members
-	Contact                     time.Duration // since the leader was last heard
+	Contact                     time.Duration // since the last contact with the leader
 }
 
-// Set records a reading.
+// Set records the status.
 func (r *Raft) Set(s RaftStatus) {
 	r.term.Set(float64(s.Term))
 	r.commit.Set(float64(s.Commit))
@@ -73,7 +73,7 @@ func (r *Raft) Set(s RaftStatus) {
 // DiskStalled records whether a write to disk is overdue.
 func (r *Raft) DiskStalled(stalled bool) { r.stalled.Set(number(stalled)) }
 
-// DiskFull records whether the disk has no room for the log.
+// DiskFull records whether the disk has no space for the log.
 func (r *Raft) DiskFull(full bool) { r.full.Set(number(full)) }
 
 func number(yes bool) float64 {
@@ -83,13 +83,13 @@ func number(yes bool) float64 {
 	return 0
 }
 
-// Separated records how many servers have another history.
+// Separated records how many servers have a different cluster history.
 func (r *Raft) Separated(n int) { r.separated.Set(float64(n)) }
 
 // LeaderChanged counts a change of leader.
 func (r *Raft) LeaderChanged() { r.elections.Inc() }
 
-// Committed records how long a command took from hand-over to application.
+// Committed records the time from submitting a command to applying it.
 func (r *Raft) Committed(took time.Duration) { r.commitTime.Observe(took.Seconds()) }
 
 // ApplyFailed counts a command that could not be committed.

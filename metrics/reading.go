@@ -7,7 +7,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Reading is every series of a registry at one moment, for formats other than Prometheus' own.
+// Reading holds all series of a registry at one moment, for formats other than Prometheus.
 type Reading struct {
 	Gauges       []Value
 	Counters     []Value
@@ -17,30 +17,29 @@ type Reading struct {
 // Value is one gauge or counter.
 type Value struct {
 	Name   string
-	Labels map[string]string // nil: none
-	Value  float64           // a finite number
+	Labels map[string]string // nil without labels
+	Value  float64           // always finite
 	key    string            // name and labels
 }
 
-// Observations is what a histogram or summary saw since the start.
+// Observations holds the totals of a histogram or summary since the start.
 type Observations struct {
 	Name   string
-	Labels map[string]string // nil: none
+	Labels map[string]string // nil without labels
 	Count  uint64
-	Sum    float64 // a finite number
+	Sum    float64 // always finite
 
 	key     string // name and labels
 	buckets []bucket
 }
 
-// bucket is how many observations were at most upper, those of all buckets before it included.
+// bucket is the cumulative count of observations up to upper.
 type bucket struct {
 	upper float64
 	count uint64
 }
 
-// Read collects all series in the order of their names. Those that are not a
-// number at the moment are left out, since few formats can carry that.
+// Read collects all series in name order. It omits NaN and infinite values, which few formats can carry.
 func (r *Registry) Read() (Reading, error) {
 	families, err := r.gatherer().Gather()
 	if err != nil {
@@ -67,7 +66,7 @@ func (r *Registry) Read() (Reading, error) {
 	return out, nil
 }
 
-// named is a value without its value. The labels of a metric come in the order of their names.
+// named returns a Value with only the name and labels set. The library sorts labels by name, so the key is stable.
 func named(name string, m *dto.Metric) Value {
 	v := Value{Name: name}
 	key := strings.Builder{}

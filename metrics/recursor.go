@@ -6,19 +6,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Recursor counts what becomes of questions that are put to upstream resolvers.
-// A nil Recursor counts nothing.
+// Recursor counts queries to upstream resolvers. A nil Recursor counts nothing.
 type Recursor struct {
 	tries    map[string]prometheus.Counter
 	lookups  map[string]prometheus.Counter
-	kinds    fixed
+	kinds    labelSet
 	hedges   prometheus.Counter
 	duration prometheus.Observer
 	bytes    prometheus.Gauge
 }
 
 func newRecursor(reg prometheus.Registerer) *Recursor {
-	kinds := newFixed("ok", "timeout", "refused", "mismatch", "lost")
+	kinds := newLabelSet("ok", "timeout", "refused", "mismatch", "lost")
 	tries := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_recursor_tries_total",
 		Help: "Queries to upstream resolvers, by result: ok, timeout, refused (SERVFAIL too), lost (another was faster), other; mismatch counts replies that match no query.",
@@ -54,29 +53,29 @@ func newRecursor(reg prometheus.Registerer) *Recursor {
 	return r
 }
 
-// Tried counts one try of an upstream: "ok", "timeout", "refused", "lost", or, as "other", an
-// error of the network; and, as "mismatch", each reply that was ignored.
+// Tried counts one attempt: "ok", "timeout", "refused" or "lost". Network errors count as "other". "mismatch" counts
+// each ignored reply.
 func (r *Recursor) Tried(result string) {
 	if r != nil {
-		r.tries[r.kinds.of(result)].Inc()
+		r.tries[r.kinds.normalize(result)].Inc()
 	}
 }
 
-// Replied records how long a good reply took.
+// Replied records the latency of a valid reply.
 func (r *Recursor) Replied(took time.Duration) {
 	if r != nil {
 		r.duration.Observe(took.Seconds())
 	}
 }
 
-// Hedged counts a second try made because the first reply was late.
+// Hedged counts a second query that was sent because the first reply was late.
 func (r *Recursor) Hedged() {
 	if r != nil {
 		r.hedges.Inc()
 	}
 }
 
-// Looked counts one question by where its answer came from: "hit", "shared" or "miss".
+// LookedUp counts one query by the source of its answer: "hit", "shared" or "miss".
 func (r *Recursor) Looked(result string) {
 	if r == nil {
 		return
@@ -86,7 +85,7 @@ func (r *Recursor) Looked(result string) {
 	}
 }
 
-// Cached records how many bytes the cache takes.
+// Cached records the size of the cache in bytes.
 func (r *Recursor) Cached(bytes int) {
 	if r != nil {
 		r.bytes.Set(float64(bytes))

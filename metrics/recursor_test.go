@@ -11,7 +11,7 @@ func TestRecursor(t *testing.T) {
 	for _, c := range []*Recursor{r.Recursor, none} {
 		c.Tried("ok")
 		c.Tried("timeout")
-		c.Tried("192.0.2.1 says no") // not a label
+		c.Tried("192.0.2.1 says no") // must not become a label
 		c.Looked("hit")
 		c.Looked("elsewhere")
 		c.Hedged()

@@ -1,7 +1,7 @@
-// Package metrics holds every time series muster exports. Each set of series
-// belongs to one room of the program, exists from the start with all its label
-// values, and takes its labels from fixed sets only: never a name, path or token as sent. The
-// names of datacenters are the one exception.
+// Package metrics defines every time series that muster exports, grouped by component.
+//
+// Series exist from the start with all their label values. Labels come from fixed sets or the configuration, never from
+// a name, path or token that a client sent. Datacenter names are the one exception.
 package metrics
 
 import (
@@ -13,7 +13,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Registry owns the series of one agent. Two agents in one process have two.
+// Registry holds the series of one agent. Each agent in a process has its own.
 type Registry struct {
 	DNS       *DNS
 	Recursor  *Recursor
@@ -36,19 +36,19 @@ type Registry struct {
 	Secondaries *Secondaries
 	Updates     *Updates
 
-	// ConsulNames adds the series of dashboards for Consul under the names that they have there. Set it before the first reading.
+	// ConsulNames adds series under the names that Consul dashboards use. Set it before the first scrape.
 	ConsulNames bool
 
 	reg    *prometheus.Registry
 	before []func()
 }
 
-// Build says what is running; it becomes the labels of muster_build_info, but for the datacenter.
+// Build describes the running binary. Its fields, except Datacenter, are the labels of muster_build_info.
 type Build struct {
 	Version    string
 	Revision   string
 	GoVersion  string
-	Datacenter string // a label of what concerns the datacenter
+	Datacenter string // labels the series about the whole datacenter
 }
 
 // New returns a registry with every series at zero.
@@ -87,16 +87,16 @@ func New(build Build) *Registry {
 	return r
 }
 
-// Handler serves the series in Prometheus' text formats.
+// Handler serves the series in the Prometheus text formats.
 func (r *Registry) Handler() http.Handler {
 	return promhttp.HandlerFor(r.gatherer(), promhttp.HandlerOpts{Registry: r.reg})
 }
 
-// BeforeGather has f called before each reading of the series, so that figures
-// which cost something to find are found only when somebody looks. Call it before the first reading.
+// BeforeGather registers f to run before each scrape, so that expensive values are computed only on demand. Call it
+// before the first scrape.
 func (r *Registry) BeforeGather(f func()) { r.before = append(r.before, f) }
 
-// gatherer reads the series after everyone in before had his turn.
+// gatherer runs the BeforeGather functions and then collects the series.
 func (r *Registry) gatherer() prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		for _, f := range r.before {
@@ -110,11 +110,11 @@ func (r *Registry) gatherer() prometheus.Gatherer {
 	})
 }
 
-// latencyBuckets span a cached DNS answer to a stuck disk, in seconds.
+// latencyBuckets range from a cached DNS answer to a stalled disk, in seconds.
 var latencyBuckets = []float64{.00001, .00005, .0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}
 
 // newCounters registers a counter for each value of a label.
-func newCounters(reg prometheus.Registerer, name, help, label string, values fixed) map[string]prometheus.Counter {
+func newCounters(reg prometheus.Registerer, name, help, label string, values labelSet) map[string]prometheus.Counter {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{label})
 	reg.MustRegister(v)
 	made := map[string]prometheus.Counter{}
@@ -124,18 +124,18 @@ func newCounters(reg prometheus.Registerer, name, help, label string, values fix
 	return made
 }
 
-// fixed maps a value to itself if it stands in the set, else to "other".
-type fixed map[string]struct{}
+// labelSet holds the allowed values of a label. All other values count as "other".
+type labelSet map[string]struct{}
 
-func newFixed(values ...string) fixed {
-	f := fixed{"other": {}}
+func newLabelSet(values ...string) labelSet {
+	f := labelSet{"other": {}}
 	for _, v := range values {
 		f[v] = struct{}{}
 	}
 	return f
 }
 
-func (f fixed) of(value string) string {
+func (f labelSet) normalize(value string) string {
 	if _, ok := f[value]; ok {
 		return value
 	}

@@ -2,12 +2,12 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// RPC counts what agents ask of servers and what this server serves to them. A nil RPC counts nothing.
+// RPC counts this agent's requests to servers, and the requests that this server handles. A nil RPC counts nothing.
 type RPC struct {
 	forwards map[string]prometheus.Counter
-	results  fixed
+	results  labelSet
 	proxied  map[string]prometheus.Counter
-	classes  fixed
+	classes  labelSet
 	retries  map[string]prometheus.Counter
 	indexes  prometheus.Counter
 	shared   prometheus.Counter
@@ -23,8 +23,8 @@ func newRPC(reg prometheus.Registerer) *RPC {
 		return c
 	}
 	r := &RPC{
-		results: newFixed("ok", "refused", "unavailable", "unknown"),
-		classes: newFixed("2xx", "3xx", "4xx", "5xx", "unserved", "gone"),
+		results: newLabelSet("ok", "refused", "unavailable", "unknown"),
+		classes: newLabelSet("2xx", "3xx", "4xx", "5xx", "unserved", "gone"),
 		indexes: counter("muster_rpc_index_requests_total", "Requests to the leader for the index that a read must reach."),
 		shared:  counter("muster_rpc_index_shared_total", "Reads that were served by another read's request for the index."),
 		relays:  counter("muster_rpc_relays_total", "Writes and reads that this server forwarded to the leader for agents that cannot reach it."),
@@ -43,18 +43,18 @@ func newRPC(reg prometheus.Registerer) *RPC {
 		"class", r.classes)
 	r.retries = newCounters(reg, "muster_rpc_retries_total",
 		"Retries of a write, a read's index, an HTTP request, a feed, or other.",
-		"of", newFixed("write", "index", "http", "feed"))
+		"of", newLabelSet("write", "index", "http", "feed"))
 	return r
 }
 
-// Forwarded counts a write that was passed on: "ok", "refused", "unavailable" or "unknown".
+// Forwarded counts a forwarded write: "ok", "refused", "unavailable" or "unknown".
 func (r *RPC) Forwarded(result string) {
 	if r != nil {
-		r.forwards[r.results.of(result)].Inc()
+		r.forwards[r.results.normalize(result)].Inc()
 	}
 }
 
-// Retried counts an attempt after the first, of a "write", an "index", an "http" request or a "feed".
+// Retried counts a retry of a "write", an "index" request, an "http" request or a "feed".
 func (r *RPC) Retried(of string) {
 	if r == nil {
 		return
@@ -73,36 +73,35 @@ func (r *RPC) Indexed() {
 	}
 }
 
-// Shared counts reads that another read's request serves.
+// Shared counts reads that reused another read's index request.
 func (r *RPC) Shared(reads int) {
 	if r != nil {
 		r.shared.Add(float64(reads))
 	}
 }
 
-// Relayed counts a question that this server asks the leader for another agent.
+// Relayed counts a request that this server forwards to the leader for another agent.
 func (r *RPC) Relayed() {
 	if r != nil {
 		r.relays.Inc()
 	}
 }
 
-// Proxied counts an HTTP request that was passed on by the class of its answer:
-// "2xx" to "5xx", "unserved" or "gone".
+// Proxied counts a forwarded HTTP request by its outcome: "2xx" to "5xx", "unserved" or "gone".
 func (r *RPC) Proxied(class string) {
 	if r != nil {
-		r.proxied[r.classes.of(class)].Inc()
+		r.proxied[r.classes.normalize(class)].Inc()
 	}
 }
 
-// FeedBegan counts a change feed in; FeedEnded counts it out.
+// FeedBegan counts a change feed as open, until FeedEnded is called.
 func (r *RPC) FeedBegan() {
 	if r != nil {
 		r.feeds.Inc()
 	}
 }
 
-// FeedEnded counts a change feed out.
+// FeedEnded counts the end of a change feed.
 func (r *RPC) FeedEnded() {
 	if r != nil {
 		r.feeds.Dec()

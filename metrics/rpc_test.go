@@ -7,7 +7,7 @@ func TestRPC(t *testing.T) {
 	var none *RPC
 	for _, c := range []*RPC{r.RPC, none} {
 		c.Forwarded("ok")
-		c.Forwarded("10.0.0.1 says no") // not a label
+		c.Forwarded("10.0.0.1 says no") // must not become a label
 		c.Retried("write")
 		c.Retried("what?")
 		c.Indexed()

@@ -2,23 +2,23 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Secondaries tells how well other DNS servers keep up with the zones, and counts the copies they got. A nil Secondaries does nothing.
+// Secondaries tracks the lag of secondary DNS servers and counts zone transfers. A nil Secondaries does nothing.
 type Secondaries struct {
 	serial, lag *prometheus.GaugeVec
 	transfers   map[string]prometheus.Counter
-	kinds       fixed
+	kinds       labelSet
 }
 
-// Secondary is how far a secondary is with a zone.
+// Secondary is the state of one zone on one secondary server.
 type Secondary struct {
 	Address string // as configured
 	Zone    string
 	Serial  uint32
-	Lag     float64 // seconds for which a newer version of the zone has been there
+	Lag     float64 // seconds since a newer version of the zone became available
 }
 
 func newSecondaries(reg prometheus.Registerer) *Secondaries {
-	kinds := newFixed("full", "differences", "none")
+	kinds := newLabelSet("full", "differences", "none")
 	s := &Secondaries{
 		serial: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "muster_dns_secondary_serial",
@@ -40,11 +40,11 @@ func newSecondaries(reg prometheus.Registerer) *Secondaries {
 // Transferred counts a transfer: "full", "differences" or "none".
 func (s *Secondaries) Transferred(content string) {
 	if s != nil {
-		s.transfers[s.kinds.of(content)].Inc()
+		s.transfers[s.kinds.normalize(content)].Inc()
 	}
 }
 
-// Set records how far all secondaries are. Others are gone.
+// Set replaces the series of all secondaries.
 func (s *Secondaries) Set(all []Secondary) {
 	if s == nil {
 		return

@@ -17,7 +17,7 @@ var (
 	matcher    = regexp.MustCompile(`(\w+)(=~|=)"([^"]*)"`)
 )
 
-// knownSeries are the families of the registry, by the names that a query may use for them.
+// knownSeries returns the registry's families by every name that a query may use.
 func knownSeries(t *testing.T) map[string]*dto.MetricFamily {
 	t.Helper()
 	families, err := New(Build{}).gatherer().Gather()
@@ -37,7 +37,7 @@ func knownSeries(t *testing.T) map[string]*dto.MetricFamily {
 	return out
 }
 
-// has reports whether one of the family's series has this value of a label.
+// has reports whether a series of the family has this label value.
 func has(f *dto.MetricFamily, label, value string) bool {
 	for _, m := range f.GetMetric() {
 		for _, l := range m.GetLabel() {
@@ -49,8 +49,8 @@ func has(f *dto.MetricFamily, label, value string) bool {
 	return false
 }
 
-// faults tells which series, labels and values of a query no agent has.
-func faults(query string, known map[string]*dto.MetricFamily) (out []string) {
+// unknownNames returns the series, labels and values in a query that no agent exports.
+func unknownNames(query string, known map[string]*dto.MetricFamily) (out []string) {
 	for _, name := range seriesName.FindAllString(query, -1) {
 		if known[name] == nil {
 			out = append(out, "there is no series "+name)
@@ -59,7 +59,7 @@ func faults(query string, known map[string]*dto.MetricFamily) (out []string) {
 	for _, s := range selector.FindAllStringSubmatch(query, -1) {
 		f := known[s[1]]
 		for _, m := range matcher.FindAllStringSubmatch(s[2], -1) {
-			if f == nil || m[1] == "job" || m[1] == "instance" { // which Prometheus sets
+			if f == nil || m[1] == "job" || m[1] == "instance" { // Prometheus adds these
 				continue
 			}
 			for value := range strings.SplitSeq(m[3], "|") {
@@ -72,8 +72,8 @@ func faults(query string, known map[string]*dto.MetricFamily) (out []string) {
 	return out
 }
 
-// TestDashboardAsksForWhatThereIs: a panel without data looks like a system without traffic.
-func TestDashboardAsksForWhatThereIs(t *testing.T) {
+// The dashboard queries only series that exist. An empty panel would look like a system without traffic.
+func TestDashboardUsesKnownSeries(t *testing.T) {
 	text, err := os.ReadFile("../contrib/grafana/muster.json")
 	if err != nil {
 		t.Fatal(err)
@@ -103,13 +103,13 @@ func TestDashboardAsksForWhatThereIs(t *testing.T) {
 		}
 		for _, q := range p.Targets {
 			queries++
-			for _, fault := range faults(q.Expr, known) {
+			for _, fault := range unknownNames(q.Expr, known) {
 				t.Errorf("%s: %s: %s", p.Title, q.Expr, fault)
 			}
 		}
 	}
 	for _, v := range board.Templating.List {
-		for _, fault := range faults(v.Query, known) {
+		for _, fault := range unknownNames(v.Query, known) {
 			t.Errorf("%s: %s", v.Query, fault)
 		}
 	}
@@ -118,8 +118,8 @@ func TestDashboardAsksForWhatThereIs(t *testing.T) {
 	}
 }
 
-// TestAlertsAskForWhatThereIs: a rule over no series never fires. What the rules say is promtool's to test.
-func TestAlertsAskForWhatThereIs(t *testing.T) {
+// The alert rules use only series that exist, or they would never fire. promtool tests their logic.
+func TestAlertsUseKnownSeries(t *testing.T) {
 	text, err := os.ReadFile("../contrib/prometheus/alerts.yml")
 	if err != nil {
 		t.Fatal(err)
@@ -131,7 +131,7 @@ func TestAlertsAskForWhatThereIs(t *testing.T) {
 			continue
 		}
 		rules++
-		for _, fault := range faults(query, known) {
+		for _, fault := range unknownNames(query, known) {
 			t.Errorf("%s: %s", query, fault)
 		}
 	}
@@ -149,8 +149,8 @@ func TestAlertsAskForWhatThereIs(t *testing.T) {
 	}
 }
 
-// TestFaultsAreFound: the tests above could not fail otherwise.
-func TestFaultsAreFound(t *testing.T) {
+// TestUnknownNamesAreFound shows that the tests above can fail.
+func TestUnknownNamesAreFound(t *testing.T) {
 	for query, want := range map[string]string{
 		`sum(rate(muster_dns_querys_total[5m]))`:                   "there is no series muster_dns_querys_total",
 		`muster_checks{job="$job",status="failing"}`:               `muster_checks has no status "failing"`,
@@ -158,7 +158,7 @@ func TestFaultsAreFound(t *testing.T) {
 		`rate(muster_raft_commit_seconds[5m])`:                     "there is no series muster_raft_commit_seconds",
 		`muster_checks{status="critical"} / ignoring(a) up{a="b"}`: "",
 	} {
-		if got := strings.Join(faults(query, knownSeries(t)), "; "); got != want {
+		if got := strings.Join(unknownNames(query, knownSeries(t)), "; "); got != want {
 			t.Errorf("%s: %q, want %q", query, got, want)
 		}
 	}

@@ -2,12 +2,12 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Sources tells where the services of this agent come from, and whether the catalog follows what it watches.
+// Sources describes where this agent's services come from, and whether each source is in sync.
 type Sources struct {
 	current, services *prometheus.GaugeVec
 }
 
-// SourceReading is what there is to tell of the sources of one kind.
+// SourceReading is the state of the sources of one kind.
 type SourceReading struct {
 	Current  bool
 	Services int
@@ -27,7 +27,7 @@ func newSources(reg prometheus.Registerer) *Sources {
 	return s
 }
 
-// Set records how all sources stand, by kind. A kind that is not among them has no series.
+// Set replaces the series of all sources, by kind.
 func (s *Sources) Set(all map[string]SourceReading) {
 	s.current.Reset()
 	s.services.Reset()

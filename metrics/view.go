@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// View tells of the copies this agent keeps of catalogs that it follows: a client's of
-// its servers', a server's of other datacenters'. Its methods do nothing on nil.
+// View describes this agent's catalog replicas: the local datacenter's on a client, and remote datacenters' on a
+// server. A nil View does nothing.
 type View struct {
 	resyncs, differences, batches, bytes prometheus.Counter
 
@@ -16,14 +16,14 @@ type View struct {
 	watched map[*watchedView]struct{}
 }
 
-// ViewReading is a reading of one copy.
+// ViewReading is the state of one replica.
 type ViewReading struct {
 	Index     uint64
 	Age       time.Duration
 	Connected bool
 }
 
-// watchedView is one that Watch was called for, and not yet ended.
+// watchedView is one active registration by Watch.
 type watchedView struct{ read func() ViewReading }
 
 func newView(reg prometheus.Registerer) *View {
@@ -47,7 +47,7 @@ func newView(reg prometheus.Registerer) *View {
 		}))
 	}
 	sum := func(a, b float64) float64 { return a + b }
-	most := func(a, b float64) float64 { return max(a, b) }
+	highest := func(a, b float64) float64 { return max(a, b) }
 	gauge("muster_views", "Copies of catalogs that this agent holds.",
 		func(ViewReading) float64 { return 1 }, sum)
 	gauge("muster_views_connected", "Copies that a server currently keeps up to date.", func(r ViewReading) float64 {
@@ -57,13 +57,13 @@ func newView(reg prometheus.Registerer) *View {
 		return 0
 	}, sum)
 	gauge("muster_view_age_seconds", "Time since the oldest copy of a catalog was last known to be current.",
-		func(r ViewReading) float64 { return r.Age.Seconds() }, most)
+		func(r ViewReading) float64 { return r.Age.Seconds() }, highest)
 	gauge("muster_view_index", "Highest raft index among the copies of catalogs.",
-		func(r ViewReading) float64 { return float64(r.Index) }, most)
+		func(r ViewReading) float64 { return float64(r.Index) }, highest)
 	return v
 }
 
-// Watch has a copy read whenever the series are, until the function it returns is called.
+// Watch registers read to be called at each scrape, until end is called.
 func (v *View) Watch(read func() ViewReading) (end func()) {
 	if v == nil {
 		return func() {}
@@ -79,7 +79,7 @@ func (v *View) Watch(read func() ViewReading) (end func()) {
 	}
 }
 
-// readings reads the copies, without the lock: they have locks of their own.
+// readings calls the read functions without holding mu, because they take their own locks.
 func (v *View) readings() []ViewReading {
 	v.mu.Lock()
 	watched := make([]*watchedView, 0, len(v.watched))
@@ -94,14 +94,14 @@ func (v *View) readings() []ViewReading {
 	return out
 }
 
-// Resynced counts a snapshot that replaced a copy.
+// Resynced counts a snapshot that replaced a replica.
 func (v *View) Resynced() {
 	if v != nil {
 		v.resyncs.Inc()
 	}
 }
 
-// Differed counts a copy that was found to differ from its source.
+// Differed counts a replica that was found to differ from its source.
 func (v *View) Differed() {
 	if v != nil {
 		v.differences.Inc()
@@ -115,7 +115,7 @@ func (v *View) Applied() {
 	}
 }
 
-// Received counts bytes off the line.
+// Received counts bytes received from the network.
 func (v *View) Received(n int) {
 	if v != nil {
 		v.bytes.Add(float64(n))

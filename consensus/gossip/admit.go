@@ -33,7 +33,7 @@ type newcomer struct {
 // checkPool refuses agents that do not belong into a pool: another pool's, or another datacenter's.
 func checkPool(wan bool, datacenter string, n newcomer) *refusal {
 	stranger := func(format string, args ...any) *refusal {
-		return &refusal{why: metrics.RefusedStranger, text: fmt.Sprintf("member %s at %s ", n.name, n.at) + fmt.Sprintf(format, args...)}
+		return &refusal{why: metrics.RefusedForeign, text: fmt.Sprintf("member %s at %s ", n.name, n.at) + fmt.Sprintf(format, args...)}
 	}
 	switch {
 	case checkMemberName(n.name) != nil:

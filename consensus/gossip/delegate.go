@@ -110,7 +110,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	c, err := read(n)
 	if err != nil {
-		return d.refuse(&refusal{why: metrics.RefusedStranger, text: "member " + n.Name + ": " + err.Error()})
+		return d.refuse(&refusal{why: metrics.RefusedForeign, text: "member " + n.Name + ": " + err.Error()})
 	}
 	if r := checkPool(d.cfg.WAN, d.cfg.Datacenter, c); r != nil {
 		return d.refuse(r)
@@ -153,7 +153,7 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 		}
 		c, err := read(n)
 		if err != nil {
-			return d.refuse(&refusal{why: metrics.RefusedStranger, text: "member " + n.Name + ": " + err.Error()})
+			return d.refuse(&refusal{why: metrics.RefusedForeign, text: "member " + n.Name + ": " + err.Error()})
 		}
 		if r := checkPool(d.cfg.WAN, d.cfg.Datacenter, c); r != nil {
 			return d.refuse(r)

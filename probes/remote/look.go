@@ -81,7 +81,7 @@ func (o *Observer) pendingCommands(snap *state.Snapshot, now time.Time) (command
 		o.flushed = now
 	}
 	var observations []*command.Observe
-	dissent := 0
+	disagreements := 0
 	mine := map[[2]string]bool{}
 	for _, id := range slices.Sorted(maps.Keys(o.targets)) {
 		t := o.targets[id]
@@ -99,7 +99,7 @@ func (o *Observer) pendingCommands(snap *state.Snapshot, now time.Time) (command
 			observations = append(observations, o.observation(&t, v))
 		}
 		if probed && v.status != "" && v.status != row.Status {
-			dissent++
+			disagreements++
 		}
 		command, soon := o.deregisterIfExpired(&t, row, now)
 		if command != nil {
@@ -107,7 +107,7 @@ func (o *Observer) pendingCommands(snap *state.Snapshot, now time.Time) (command
 		}
 		waiting = waiting || soon
 	}
-	o.cfg.Metrics.SetDissent(dissent)
+	o.cfg.Metrics.SetDisagreements(disagreements)
 	observations = append(observations, o.cleanupCommands(snap, mine)...)
 	slices.SortStableFunc(observations, func(a, b *command.Observe) int { return cmp.Compare(priority(a), priority(b)) })
 	for _, n := range observations {

@@ -8,14 +8,14 @@ import (
 	"muster/catalog/acl"
 )
 
-// acl settles whether ACLs are on. Who asks for a policy of deny and forgets to turn them on would be open to everybody.
+// acl decides whether ACLs are on. It flags a deny policy without acl.enabled, which would leave the agent open.
 func (b *builder) acl() {
 	c := &b.cfg.ACL
-	stated := b.given("acl.enabled")
-	if !stated && b.others.ACLDatacenter != "" {
+	configured := b.given("acl.enabled")
+	if !configured && b.extra.ACLDatacenter != "" {
 		c.Enabled = true
 	}
-	c.PrimaryDatacenter = cmp.Or(c.PrimaryDatacenter, b.others.ACLDatacenter)
+	c.PrimaryDatacenter = cmp.Or(c.PrimaryDatacenter, b.extra.ACLDatacenter)
 	if c.Enabled && c.Secondary(b.cfg.Datacenter) {
 		b.warn(fmt.Sprintf("primary_datacenter: tokens, policies and roles are not replicated from %q, so this datacenter needs its own. "+
 			"For the first token, set acl.tokens.initial_management on its servers", c.PrimaryDatacenter))
@@ -31,9 +31,9 @@ func (b *builder) acl() {
 	switch {
 	case c.Enabled && c.ReportOnly:
 		b.warn("acl.report_only: only changes of ACLs are refused; the log and muster_acl_refusals_total show what else would be")
-	case !c.Enabled && c.DefaultPolicy == "deny" && !stated:
-		p := b.place("acl.default_policy", `"deny" has no effect while ACLs are off: set acl.enabled to true, or to false if that is what you want`)
-		p.Tolerated = true // former releases ignored it
+	case !c.Enabled && c.DefaultPolicy == "deny" && !configured:
+		p := b.problemAt("acl.default_policy", `"deny" has no effect while ACLs are off: set acl.enabled to true, or to false if that is what you want`)
+		p.Tolerated = true // earlier releases ignored it
 		b.problems = append(b.problems, p)
 	}
 }

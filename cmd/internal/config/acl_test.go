@@ -36,7 +36,7 @@ func TestACL(t *testing.T) {
 	}
 }
 
-// TestACLTokens: former names count, and a reload takes tokens and nothing else of the table.
+// Former token keys still work, and a reload changes only the tokens of the acl table.
 func TestACLTokens(t *testing.T) {
 	running, _ := built([]byte(`{"acl": {"enabled": true, "tokens": {"agent": "one", "master": "root"}}}`))
 	next, problems := built([]byte(`{"acl": {"enabled": true, "default_policy": "deny", "tokens": {"agent": "two"}}, "acl_token": "three"}`))

@@ -11,57 +11,58 @@ import (
 	"muster/dns"
 )
 
-// Addresses are where an agent listens and where others find it.
+// Addresses are the addresses that an agent listens on and advertises.
 type Addresses struct {
-	BindAddr         netip.Addr   `key:"bind_addr"`          // of the server port, and of gossip unless the next two are set
-	SerfLANAddr      netip.Addr   `key:"serf_lan"`           // of gossip; the zero Addr: BindAddr
-	SerfWANAddr      netip.Addr   `key:"serf_wan"`           // of gossip between datacenters; the zero Addr: BindAddr
-	AdvertiseAddr    netip.Addr   `key:"advertise_addr"`     // of the node as others see it, and of services that have none
-	AdvertiseAddrWAN netip.Addr   `key:"advertise_addr_wan"` // of this server as other datacenters see it
-	ClientAddrs      []netip.Addr `key:"client_addr"`        // of DNS, HTTP and HTTPS
+	BindAddr         netip.Addr   `key:"bind_addr"`          // for the server port, and the default for gossip
+	SerfLANAddr      netip.Addr   `key:"serf_lan"`           // for LAN gossip; zero means BindAddr
+	SerfWANAddr      netip.Addr   `key:"serf_wan"`           // for WAN gossip; zero means BindAddr
+	AdvertiseAddr    netip.Addr   `key:"advertise_addr"`     // the node's address, and the default for its services
+	AdvertiseAddrWAN netip.Addr   `key:"advertise_addr_wan"` // this server's address for other datacenters
+	ClientAddrs      []netip.Addr `key:"client_addr"`        // for DNS, HTTP and HTTPS
 
-	// The node's addresses of both families, for those who look up its tagged addresses. Agents use none of them. The
-	// zero Addr: there is none but AdvertiseAddr, or AdvertiseAddrWAN.
+	// These only become tagged addresses of the node; agents do not connect to them. If one is zero, the node has only
+	// AdvertiseAddr or AdvertiseAddrWAN.
 	AdvertiseIPv4    netip.Addr `key:"advertise_addr_ipv4"`
 	AdvertiseIPv6    netip.Addr `key:"advertise_addr_ipv6"`
 	AdvertiseIPv4WAN netip.Addr `key:"advertise_addr_wan_ipv4"`
 	AdvertiseIPv6WAN netip.Addr `key:"advertise_addr_wan_ipv6"`
 
-	// Further is where an agent on all addresses is reached by others that have no way to AdvertiseAddr, because they have
-	// no address of its family. The zero Addr: nowhere.
+	// OtherFamilyAddr is the address in the IP family that AdvertiseAddr is not in. It lets agents that lack the family
+	// of AdvertiseAddr reach an agent that listens on "::". Zero means none.
 	Further netip.Addr
 
-	HTTPAddrs  Listeners    `key:"addresses.http"`  // IP addresses or "unix:///path"; empty: ClientAddrs
-	HTTPSAddrs []netip.Addr `key:"addresses.https"` // empty: ClientAddrs
-	DNSAddrs   []netip.Addr `key:"addresses.dns"`   // empty: ClientAddrs
+	HTTPAddrs  Listeners    `key:"addresses.http"`  // IP addresses or "unix:///path"; empty means ClientAddrs
+	HTTPSAddrs []netip.Addr `key:"addresses.https"` // empty means ClientAddrs
+	DNSAddrs   []netip.Addr `key:"addresses.dns"`   // empty means ClientAddrs
 
-	// Not Consul's: DNS over TLS, HTTPS and QUIC, for those who are not to have it in plain text. Empty: as DNSAddrs.
+	// Separate addresses for encrypted DNS, for clients that must not get plaintext DNS. Empty means DNSAddrs. Not in
+	// Consul.
 	DNSTLSAddrs   []netip.Addr `key:"addresses.dns_tls"`
 	DNSHTTPSAddrs []netip.Addr `key:"addresses.dns_https"`
 	DNSQUICAddrs  []netip.Addr `key:"addresses.dns_quic"`
 }
 
-// Listeners are addresses that may be unix sockets.
+// Listeners is a list of IP addresses or unix sockets.
 type Listeners []string
 
-// Ports are the agent's ports: -1 is off, 0 any free one.
+// Ports are the agent's ports. -1 turns a port off, and 0 picks a free one.
 type Ports struct {
 	DNS      int `key:"dns"`       // UDP and TCP
-	DNSTLS   int `key:"dns_tls"`   // RFC 7858; not Consul's
-	DNSHTTPS int `key:"dns_https"` // RFC 8484; not Consul's
-	DNSQUIC  int `key:"dns_quic"`  // RFC 9250, UDP; not Consul's
+	DNSTLS   int `key:"dns_tls"`   // RFC 7858; not in Consul
+	DNSHTTPS int `key:"dns_https"` // RFC 8484; not in Consul
+	DNSQUIC  int `key:"dns_quic"`  // RFC 9250, UDP; not in Consul
 	HTTP     int `key:"http"`
 	HTTPS    int `key:"https"`
-	Server   int `key:"server"`   // raft and rpc, of servers; never off
-	SerfLAN  int `key:"serf_lan"` // gossip, UDP and TCP; never off
-	SerfWAN  int `key:"serf_wan"` // gossip between datacenters, UDP and TCP, of servers
+	Server   int `key:"server"`   // raft and RPC on servers; cannot be off
+	SerfLAN  int `key:"serf_lan"` // LAN gossip, UDP and TCP; cannot be off
+	SerfWAN  int `key:"serf_wan"` // WAN gossip on servers, UDP and TCP
 }
 
-// HTTPListen returns the addresses of the HTTP API, "ip:port" or "unix:///path"; none when it is off.
+// HTTPListen returns the HTTP API's addresses as "ip:port" or "unix:///path". It is empty if HTTP is off.
 func (c *Config) HTTPListen() []string {
 	hosts := c.HTTPAddrs
 	if len(hosts) == 0 {
-		hosts = texts(c.ClientAddrs)
+		hosts = toStrings(c.ClientAddrs)
 	}
 	var out []string
 	for _, host := range hosts {
@@ -75,32 +76,32 @@ func (c *Config) HTTPListen() []string {
 	return out
 }
 
-// DNSListen returns the addresses of the DNS server, "ip:port"; none when it is off.
+// DNSListen returns the DNS server's addresses as "ip:port". It is empty if DNS is off.
 func (c *Config) DNSListen() []string {
 	return c.clientListen(c.DNSAddrs, c.Ports.DNS)
 }
 
-// DNSTLSListen returns the addresses of DNS over TLS, "ip:port"; none when it is off.
+// DNSTLSListen is like DNSListen, for DNS over TLS.
 func (c *Config) DNSTLSListen() []string {
 	return c.clientListen(orDNS(c, c.DNSTLSAddrs), c.Ports.DNSTLS)
 }
 
-// DNSHTTPSListen returns the addresses of DNS over HTTPS, "ip:port"; none when it is off.
+// DNSHTTPSListen is like DNSListen, for DNS over HTTPS.
 func (c *Config) DNSHTTPSListen() []string {
 	return c.clientListen(orDNS(c, c.DNSHTTPSAddrs), c.Ports.DNSHTTPS)
 }
 
-// DNSQUICListen returns the addresses of DNS over QUIC, "ip:port"; none when it is off.
+// DNSQUICListen is like DNSListen, for DNS over QUIC.
 func (c *Config) DNSQUICListen() []string {
 	return c.clientListen(orDNS(c, c.DNSQUICAddrs), c.Ports.DNSQUIC)
 }
 
-// EncryptsDNS reports whether DNS has a port that shows a certificate.
+// EncryptsDNS reports whether any encrypted DNS port is on.
 func (c *Config) EncryptsDNS() bool {
 	return c.Ports.DNSTLS >= 0 || c.Ports.DNSHTTPS >= 0 || c.Ports.DNSQUIC >= 0
 }
 
-// orDNS returns the addresses of an encrypted form of DNS, which are those of plain DNS unless it has its own.
+// orDNS returns own, or the addresses of plaintext DNS if own is empty.
 func orDNS(c *Config, own []netip.Addr) []netip.Addr {
 	if len(own) == 0 {
 		return c.DNSAddrs
@@ -108,12 +109,12 @@ func orDNS(c *Config, own []netip.Addr) []netip.Addr {
 	return own
 }
 
-// HTTPSListen returns the addresses of the HTTP API over TLS, "ip:port"; none when it is off.
+// HTTPSListen returns the HTTPS API's addresses as "ip:port". It is empty if HTTPS is off.
 func (c *Config) HTTPSListen() []string {
 	return c.clientListen(c.HTTPSAddrs, c.Ports.HTTPS)
 }
 
-// clientListen joins a port with the addresses that belong to it, or else those for clients.
+// clientListen joins a port with addrs, or with ClientAddrs if addrs is empty.
 func (c *Config) clientListen(addrs []netip.Addr, port int) []string {
 	if port < 0 {
 		return nil
@@ -121,25 +122,24 @@ func (c *Config) clientListen(addrs []netip.Addr, port int) []string {
 	if len(addrs) == 0 {
 		addrs = c.ClientAddrs
 	}
-	out := texts(addrs)
+	out := toStrings(addrs)
 	for i, host := range out {
 		out[i] = net.JoinHostPort(host, strconv.Itoa(port))
 	}
 	return out
 }
 
-// ServerListen returns the address of the server port, "ip:port".
+// ServerListen returns the address of the server port as "ip:port".
 func (c *Config) ServerListen() string {
 	return net.JoinHostPort(c.BindAddr.String(), strconv.Itoa(c.Ports.Server))
 }
 
-// SerfLANListen returns the address of gossip; its port is 0 for any free one.
+// SerfLANListen returns the address of LAN gossip. Port 0 means any free port.
 func (c *Config) SerfLANListen() netip.AddrPort {
 	return netip.AddrPortFrom(cmp.Or(c.SerfLANAddr, c.BindAddr), uint16(c.Ports.SerfLAN))
 }
 
-// SerfWANListen returns the address of gossip between datacenters; on is false
-// when this agent takes no part in that: it is off, or this is no server.
+// SerfWANListen returns the address of WAN gossip. on is false on clients and if the port is off.
 func (c *Config) SerfWANListen() (at netip.AddrPort, on bool) {
 	if !c.Server || c.Ports.SerfWAN < 0 {
 		return netip.AddrPort{}, false
@@ -147,7 +147,7 @@ func (c *Config) SerfWANListen() (at netip.AddrPort, on bool) {
 	return netip.AddrPortFrom(cmp.Or(c.SerfWANAddr, c.BindAddr), uint16(c.Ports.SerfWAN)), true
 }
 
-// TaggedAddresses are the addresses of this node, by the names that Consul's clients look under.
+// TaggedAddresses returns this node's addresses under the tags that Consul clients use.
 func (c *Config) TaggedAddresses() map[string]string {
 	lan, wan := c.AdvertiseAddr, cmp.Or(c.AdvertiseAddrWAN, c.AdvertiseAddr)
 	out := map[string]string{}
@@ -180,7 +180,7 @@ func (c *Config) DNSConfig() dns.Config {
 	return d
 }
 
-func texts[T fmt.Stringer](items []T) []string {
+func toStrings[T fmt.Stringer](items []T) []string {
 	out := make([]string, len(items))
 	for i, item := range items {
 		out[i] = item.String()
@@ -194,10 +194,10 @@ func loopbackOnly() []netip.Addr {
 
 const unixPrefix = "unix://"
 
-// carrierNAT (RFC 6598) is not routed publicly; overlay networks use it.
+// carrierNAT (RFC 6598) is not routed publicly. Overlay networks use it.
 var carrierNAT = netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64}), 10)
 
-// isPublic reports whether anybody on the internet may reach an address.
+// isPublic reports whether an address is routable on the internet.
 func isPublic(a netip.Addr) bool {
 	a = a.Unmap()
 	return a.IsGlobalUnicast() && !a.IsPrivate() && !carrierNAT.Contains(a)

@@ -20,7 +20,7 @@ const (
 	tellNobody = "retry_join is not set: this agent waits until another one joins it"
 )
 
-// templates stands in for go-sockaddr on a host of a test's own.
+// templates is a fake go-sockaddr evaluator.
 func templates(text string) (string, error) {
 	answers := map[string]string{"{{ GetPrivateIP }}": "10.0.0.5", `{{ GetInterfaceIP "eth9" }}`: "",
 		"{{ GetPrivateIPs }}": "10.0.0.5 10.0.0.6", "{{ GetPublicIP }}": "8.8.8.8"}
@@ -33,10 +33,10 @@ func templates(text string) (string, error) {
 	return text, nil
 }
 
-// loaded loads one file on a host with the address 10.0.0.5.
-func loaded(t *testing.T, dev bool, text string) (cfg Config, dir string, err error) {
+// loadText loads one file on a host with the address 10.0.0.5.
+func loadText(t *testing.T, dev bool, text string) (cfg Config, dir string, err error) {
 	t.Helper()
-	opts := onHost("10.0.0.5", "8.8.8.8") // strangers may reach it
+	opts := onHost("10.0.0.5", "8.8.8.8") // the host has a public address
 	opts.Dev, opts.Template = dev, templates
 	dir = write(t, file{"a.json", text}, file{"ca.pem", ""}, file{"cert.pem", ""}, file{"key.pem", ""})
 	text = strings.ReplaceAll(text, "DIR", dir)
@@ -49,7 +49,7 @@ func TestClusterSettings(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		text string
-		want func(c *Config, dir string) // what differs from a client's
+		want func(c *Config, dir string) // differences from a client's defaults
 	}{
 		{"a client", `{"data_dir": "d"}`, func(c *Config, _ string) { c.Warnings = []string{tellNobody} }},
 		{"one of three servers", `{"data_dir": "d", "server": true, "bootstrap_expect": 3, "retry_join": ["10.0.0.1", "10.0.0.2:7301", "[::1]:8301", "::1", "m.example."],
@@ -139,7 +139,7 @@ func TestClusterSettings(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got, dir, err := loaded(t, false, c.text)
+			got, dir, err := loadText(t, false, c.text)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -250,7 +250,7 @@ func TestClusterProblems(t *testing.T) {
 			"a.json:1:36: tls.enable_agent_tls_for_checks: set the certificate in each check that needs it: tls_ca_file, tls_cert_file, tls_key_file"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			_, _, err := loaded(t, c.dev, c.text)
+			_, _, err := loadText(t, c.dev, c.text)
 			if err == nil {
 				t.Fatal("no error")
 			}
@@ -265,7 +265,7 @@ func TestClusterProblems(t *testing.T) {
 	}
 }
 
-// What validate does not know yet, the machine or a flag, is not called wrong; what is wrong for sure is.
+// Validate reports only what is wrong regardless of the machine and the flags.
 func TestValidateTemplatesAndRoles(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"bind_addr": "{{ GetPrivateIP }}", "client_addr": "{{ GetPrivateIPs }}", "addresses": {"http": "{{ GetPublicIP }}"}, "retry_join": ["{{ GetPublicIP }}"]}`: "",
@@ -283,7 +283,7 @@ func TestValidateTemplatesAndRoles(t *testing.T) {
 	}
 }
 
-// The templates that the documentation names are known to the library, and evaluated on this machine.
+// The templates that the manual names exist in the library, and evaluate on this machine.
 func TestTemplatesOfThisMachine(t *testing.T) {
 	opts := onHost("10.0.0.5")
 	opts.Dev, opts.Paths = true, []string{write(t, file{"a.json", `{"bind_addr": "{{ GetAllInterfaces | include \"network\" \"127.0.0.0/8\" | attr \"address\" }}",
@@ -295,7 +295,7 @@ func TestTemplatesOfThisMachine(t *testing.T) {
 }
 
 func TestSecretsAreHidden(t *testing.T) {
-	cfg, _, err := loaded(t, true, `{"encrypt": "`+testKey+`"}`)
+	cfg, _, err := loadText(t, true, `{"encrypt": "`+testKey+`"}`)
 	if err != nil || len(cfg.Gossip.Key) != 32 {
 		t.Fatalf("key of %d bytes, error %v", len(cfg.Gossip.Key), err)
 	}

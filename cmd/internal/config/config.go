@@ -10,21 +10,21 @@ import (
 	"muster/dns"
 )
 
-// Config is the settings of one agent, resolved and valid as [Load] returns
-// them. Nothing in it is shared with the loader; the owner may change a copy.
+// Config holds the settings of one agent. [Load] returns it resolved and validated. It shares nothing with the loader,
+// so the caller may modify a copy.
 type Config struct {
-	NodeName   string            `key:"node_name" reload:"no"`  // unique in the cluster, a name that DNS can carry
-	NodeID     string            `key:"node_id" reload:"no"`    // UUID; empty: the one kept in the data directory, or a new one
-	NodeMeta   map[string]string `key:"node_meta"`              // free facts about the node
-	Locality   catalog.Locality  `key:"locality.*"`             // where the node runs; zero: not said
-	Datacenter string            `key:"datacenter" reload:"no"` // a DNS label in lower case
+	NodeName   string            `key:"node_name" reload:"no"`  // unique in the cluster; should be a valid DNS name
+	NodeID     string            `key:"node_id" reload:"no"`    // a UUID; empty means the one in the data directory, or a new one
+	NodeMeta   map[string]string `key:"node_meta"`              // arbitrary key/value pairs
+	Locality   catalog.Locality  `key:"locality.*"`             // region and zone of the node; may be zero
+	Datacenter string            `key:"datacenter" reload:"no"` // a lower-case DNS label
 
-	DataDir   string `key:"data_dir" reload:"no"` // empty with DevMode only: everything is kept in memory
-	DevMode   bool   // everything is kept in memory; a server that makes a cluster of itself
-	Server    bool   `key:"server" reload:"no"`    // a member of the raft cluster; false: a client agent
-	Bootstrap bool   `key:"bootstrap" reload:"no"` // makes a cluster of this server alone when the data directory holds none
-	// BootstrapExpect is how many servers make a cluster once they have met, 2 or
-	// more; the same on each of them. 0: this one joins a cluster, or has Bootstrap.
+	DataDir   string `key:"data_dir" reload:"no"` // empty only in DevMode
+	DevMode   bool   // a single-server cluster that keeps everything in memory
+	Server    bool   `key:"server" reload:"no"`    // a raft member, as opposed to a client agent
+	Bootstrap bool   `key:"bootstrap" reload:"no"` // create a single-server cluster if the data directory holds none
+	// BootstrapExpect is the number of servers, 2 or more, that create a cluster once they have met. It must be the
+	// same on all of them. With 0, the server joins a cluster or uses Bootstrap.
 	BootstrapExpect int `key:"bootstrap_expect" reload:"no"`
 
 	Addresses `key:"*" reload:"no"`
@@ -33,114 +33,110 @@ type Config struct {
 	Gossip        Gossip `key:"*" reload:"no"`
 	TLS           TLS    `key:"*" reload:"no" as:"tls"`
 	Raft          `key:"*" reload:"no"`
-	Autopilot     catalog.Autopilot `key:"autopilot.*" reload:"no"` // of a new cluster; afterwards its operator changes them
+	Autopilot     catalog.Autopilot `key:"autopilot.*" reload:"no"` // initial values for a new cluster; the operator API changes them later
 	SnapshotAgent SnapshotAgent     `key:"snapshot_agent.*" reload:"no"`
 
-	ACL acl.Config `key:"*" reload:"no"` // but for its tokens
+	ACL acl.Config `key:"*" reload:"no"` // only the tokens are reloadable
 
-	// DNS holds the zones, recursors and all of dns_config. Addrs and Datacenter
-	// are filled in by [Config.DNSConfig].
+	// DNS holds the zones, recursors and dns_config. [Config.DNSConfig] adds the addresses and the datacenter.
 	DNS dns.Config `key:"*"`
 
 	HTTP   HTTPSettings `key:"*"`
 	Limits Limits       `key:"limits.*" reload:"no"`
 	UI     bool         `key:"ui" reload:"no"`     // serve /ui/
-	UIDir  string       `key:"ui_dir" reload:"no"` // directory served there instead of what is built in; empty: built in
+	UIDir  string       `key:"ui_dir" reload:"no"` // served instead of the built-in UI, if set
 
 	LogLevel slog.Level `key:"log_level"`            // LevelTrace..slog.LevelError
 	LogJSON  bool       `key:"log_json" reload:"no"` // JSON lines instead of text
-	PidFile  string     `key:"pid_file" reload:"no"` // empty: none
+	PidFile  string     `key:"pid_file" reload:"no"` // optional
 
-	// ConsulMetrics adds series under the names that dashboards for Consul ask for.
-	ConsulMetrics bool `key:"telemetry.consul_names" reload:"no"` // not Consul's
+	// ConsulMetrics adds series under the names that Consul dashboards use.
+	ConsulMetrics bool `key:"telemetry.consul_names" reload:"no"` // not in Consul
 
-	EnableDebug bool `key:"enable_debug" reload:"no"` // profiles of the process under /debug/pprof, for this machine alone
+	EnableDebug bool `key:"enable_debug" reload:"no"` // serve /debug/pprof, to this machine only
 
-	EnableScriptChecks      bool `key:"enable_script_checks" reload:"no"`       // script checks from everywhere, HTTP included
-	EnableLocalScriptChecks bool `key:"enable_local_script_checks" reload:"no"` // script checks from config files
+	EnableScriptChecks      bool `key:"enable_script_checks" reload:"no"`       // allow script checks from any source, including HTTP
+	EnableLocalScriptChecks bool `key:"enable_local_script_checks" reload:"no"` // allow script checks from config files
 
-	// CheckUpdateInterval is how long a change of nothing but a check's output may
-	// wait before it goes to the catalog. 0: at once, a log entry for each.
+	// CheckUpdateInterval is how long a change of only a check's output may wait before it is written to the catalog.
+	// With 0, each change is a raft log entry.
 	CheckUpdateInterval time.Duration `key:"check_update_interval" reload:"no"`
-	DiscardCheckOutput  bool          `key:"discard_check_output"` // the output of checks stays out of the catalog
+	DiscardCheckOutput  bool          `key:"discard_check_output"` // keep check output out of the catalog
 
-	// DisableListenerWatch stops the extra probes that follow when the listening socket of a target closes or opens. Not Consul's.
+	// DisableListenerWatch turns off the extra probes after a target's listening socket closes or opens. Not in Consul.
 	DisableListenerWatch bool `key:"disable_listener_watch" reload:"no"`
 
-	// Guard is that of services whose definitions state none. Zero: none.
+	// Guard is the default for services that define no guard. Zero means none.
 	Guard          catalog.Guard  `key:"guard.*"`
-	ExternalProbes ExternalProbes `key:"external_probes.*" reload:"no"` // not Consul's
-	Consul         Consul         `key:"consul.*"`                      // not Consul's
+	ExternalProbes ExternalProbes `key:"external_probes.*" reload:"no"` // not in Consul
+	Consul         Consul         `key:"consul.*"`                      // not in Consul
 
-	Containers Containers `key:"containers.*" reload:"no"` // not Consul's
+	Containers Containers `key:"containers.*" reload:"no"` // not in Consul
 
-	LeaveOnTerm    bool `key:"leave_on_terminate" reload:"no"`      // SIGTERM leaves the cluster for good
-	DrainOnLeave   bool `key:"drain_on_leave"`                      // leave only when others no longer hold answers that name this node
-	SkipLeaveOnInt bool `key:"skip_leave_on_interrupt" reload:"no"` // SIGINT does not leave the cluster
-	// LeaveDrainTime is how long an agent that leaves goes on answering after it
-	// has told the others. 0: not at all.
+	LeaveOnTerm    bool `key:"leave_on_terminate" reload:"no"`      // leave the cluster on SIGTERM
+	DrainOnLeave   bool `key:"drain_on_leave"`                      // wait until cached DNS answers for this node have expired before leaving
+	SkipLeaveOnInt bool `key:"skip_leave_on_interrupt" reload:"no"` // stay a member on SIGINT
+	// LeaveDrainTime is how long an agent keeps serving after it has announced that it leaves. It may be 0.
 	LeaveDrainTime time.Duration `key:"performance.leave_drain_time" least:"0s" reload:"no"`
-	// SessionNodeGrace is how long sessions outlive the agent of their node. 0: they end when it is found dead.
+	// SessionNodeGrace is how long sessions survive the failure of their node's agent. With 0 they end at once.
 	SessionNodeGrace time.Duration `key:"session_node_grace" least:"0s"`
-	// WithdrawIfDataDiffers has a server leave the cluster when a majority has other data. False: it only reports that.
+	// WithdrawIfDataDiffers makes a server withdraw from the cluster if its data differs from the majority's. Otherwise
+	// it only reports the difference.
 	WithdrawIfDataDiffers bool `key:"withdraw_if_data_differs"`
-	// RPCHoldTimeout is how long a request waits for a leader before it fails. 0: not at all.
+	// RPCHoldTimeout is how long a request waits for a leader before it fails. It may be 0.
 	RPCHoldTimeout time.Duration `key:"performance.rpc_hold_timeout" least:"0s" reload:"no"`
 
-	Services []catalog.ServiceDefinition // as their owners state them: valid, ids unique, not normalised
-	Checks   []catalog.CheckDefinition   // those that stand by themselves, likewise
+	Services []catalog.ServiceDefinition // valid and with unique IDs, but not normalized
+	Checks   []catalog.CheckDefinition   // top-level checks; valid and unique, but not normalized
 
-	Watches []Watch // none twice
+	Watches []Watch // without duplicates
 
-	DisableRemoteExec bool `key:"disable_remote_exec"` // `muster exec` runs nothing here
-	// RemoteExecAllow are the commands it may run, see allowed. Empty: any.
+	DisableRemoteExec bool `key:"disable_remote_exec"` // refuse `muster exec`
+	// RemoteExecAllow lists the commands that `muster exec` may run. Empty allows all.
 	RemoteExecAllow []string `key:"remote_exec_allow"`
 
-	// Waiting are the keys whose values in the files take effect when the agent starts again. Reload sets it.
+	// PendingRestart lists the keys whose new values take effect only after a restart. A reload sets it.
 	Waiting []string
-	// Warnings are what the operator should know though the agent can start, a line each.
+	// Warnings are one-line messages for the operator that do not prevent a start.
 	Warnings []string
-	// Skipped are the files of config directories that were not read because of their names, each with the reason.
+	// Skipped lists the files in config directories that were not read because of their names, each with the reason.
 	Skipped []string
 }
 
-// HTTPSettings are the settings of the HTTP API beside its addresses.
+// HTTPSettings are the settings of the HTTP API other than its addresses.
 type HTTPSettings struct {
-	// AllowedHosts are names that may stand in the Host header beside those of the
-	// node itself; one that begins with a dot permits all names under it.
-	AllowedHosts []string `key:"http_config.allowed_hosts"` // not Consul's
-	// BlockEndpoints are beginnings of paths that are not served.
+	// AllowedHosts are accepted in the Host header in addition to the node's own names. A leading dot allows all
+	// subdomains.
+	AllowedHosts []string `key:"http_config.allowed_hosts"` // not in Consul
+	// BlockEndpoints are path prefixes that are not served.
 	BlockEndpoints []string `key:"http_config.block_endpoints" reload:"no"`
-	// AllowWriteFrom are the networks from which anything may be written. Empty: all.
+	// AllowWriteFrom are the networks that may send writes. Empty allows all.
 	AllowWriteFrom []netip.Prefix `key:"http_config.allow_write_http_from" reload:"no"`
-	// ResponseHeaders stand in every answer.
+	// ResponseHeaders are added to every response.
 	ResponseHeaders map[string]string `key:"http_config.response_headers" reload:"no"`
-	// ConsulVersion is told as the version of agents.
-	ConsulVersion string         `key:"http_config.consul_version" reload:"no"` // not Consul's
+	// ConsulVersion is the version that the API reports for agents.
+	ConsulVersion string         `key:"http_config.consul_version" reload:"no"` // not in Consul
 	Sockets       SocketSettings `key:"unix_sockets.*" reload:"no"`
 }
 
-// Limits bound what clients can occupy.
+// Limits restricts the resources that clients can use.
 type Limits struct {
-	// HTTPMaxConnsPerClient is the most HTTP connections of one client address. Negative: no limit.
+	// HTTPMaxConnsPerClient limits the HTTP connections per client address. Negative means no limit.
 	HTTPMaxConnsPerClient int `key:"http_max_conns_per_client"`
-	// RPCMaxConnsPerClient is the most connections to the server port of one
-	// address; math.MaxInt when there is no limit.
+	// RPCMaxConnsPerClient limits the connections to the server port per address. math.MaxInt means no limit.
 	RPCMaxConnsPerClient int `key:"rpc_max_conns_per_client"`
-	// RPCHandshakeTimeout is how long a connection to the server port may take to
-	// say what it is, TLS included; more than 0.
+	// RPCHandshakeTimeout limits the handshake on the server port, including TLS. It is positive.
 	RPCHandshakeTimeout time.Duration `key:"rpc_handshake_timeout"`
 }
 
-// consulVersion is the release of Consul whose API muster follows. Programs such as Nomad ask for a minimum.
+// consulVersion is the Consul release whose API muster follows. Programs such as Nomad require a minimum version.
 const consulVersion = "1.22.0"
 
-// LevelTrace is below slog's debug: for every single step.
+// LevelTrace is the log level below debug.
 const LevelTrace = slog.LevelDebug - 4
 
-// DefaultConfig is the settings before any file or flag: Consul's ports and
-// names. It lacks what Load finds out or insists on: name, addresses, data
-// directory, role, and how signals end an agent of that role.
+// DefaultConfig returns the settings before any file or flag, with Consul's ports and names. It lacks what Load detects
+// or requires: node name, addresses, data directory, role, and the role's signal handling.
 func DefaultConfig() Config {
 	return Config{
 		Datacenter:            "dc1",
@@ -166,8 +162,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// DevConfig is the settings of `muster agent -dev` before any file or flag: one
-// server on loopback that keeps everything in memory, with the UI.
+// DevConfig returns the defaults of `muster agent -dev`: one in-memory server on loopback, with the UI.
 func DevConfig() Config {
 	c := DefaultConfig()
 	c.DevMode, c.Server, c.Bootstrap = true, true, true

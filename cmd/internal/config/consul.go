@@ -10,27 +10,27 @@ import (
 	"muster/catalog/client"
 )
 
-// Consul is a running Consul whose services and keys are kept in line with those of this cluster.
+// Consul configures the sync of services and keys with a running Consul cluster.
 type Consul struct {
-	Address    string     `key:"address"`     // of the HTTP API of one of its agents; empty: there is no Consul
-	Datacenter string     `key:"datacenter"`  // empty: that of the agent
-	Token      acl.Secret `key:"token"`       // empty: none, or that in TokenFile
+	Address    string     `key:"address"`     // HTTP address of a Consul agent; empty turns the sync off
+	Datacenter string     `key:"datacenter"`  // empty means that agent's datacenter
+	Token      acl.Secret `key:"token"`       // optional; see also TokenFile
 	TokenFile  string     `key:"token_file"`  // read when the sync starts
-	CAFile     string     `key:"ca_file"`     // whom to trust over https; empty: whom the system trusts
-	CertFile   string     `key:"cert_file"`   // what to show over https
+	CAFile     string     `key:"ca_file"`     // for HTTPS; empty means the system's CAs
+	CertFile   string     `key:"cert_file"`   // client certificate for HTTPS
 	KeyFile    string     `key:"key_file"`    //
-	ServerName string     `key:"server_name"` // that the agent's certificate is for; empty: the host of the address
-	// Keep is how long copies of Consul's services stay while it does not answer.
+	ServerName string     `key:"server_name"` // expected in the agent's certificate; empty means the host of Address
+	// Keep is how long copies of Consul's services remain while Consul is unreachable.
 	Keep time.Duration `key:"keep" least:"1m"`
-	// KeysOfConsul are prefixes of keys that are written in Consul and copied here, KeysOfMuster the other way round.
+	// KeysOfConsul are key prefixes that are copied from Consul. KeysOfMuster are copied to Consul.
 	KeysOfConsul []string `key:"keys_of_consul"`
 	KeysOfMuster []string `key:"keys_of_muster"`
 }
 
-// defaultKeep is how long Consul itself keeps nodes that have failed.
+// defaultKeep matches how long Consul keeps failed nodes.
 const defaultKeep = 72 * time.Hour
 
-// maxKeyPrefixes leaves most of the connections to Consul to writes.
+// maxKeyPrefixes leaves most connections to Consul free for writes.
 const maxKeyPrefixes = 32
 
 func (b *builder) consul() {
@@ -43,7 +43,7 @@ func (b *builder) consul() {
 		}
 		return
 	}
-	if !b.cfg.Server && !b.flagsToCome {
+	if !b.cfg.Server && !b.validateOnly {
 		b.warn("consul: without effect on a client: the leader copies services and keys")
 	}
 	if _, err := client.New(client.Config{Addr: c.Address}); err != nil {
@@ -62,7 +62,7 @@ func (b *builder) consul() {
 	b.consulKeys("keys_of_muster", c.KeysOfMuster, c.KeysOfConsul)
 }
 
-// consulKeys makes sure that each key has one owner.
+// consulKeys rejects overlapping prefixes, so that each key has one owner.
 func (b *builder) consulKeys(list string, prefixes, others []string) {
 	for i, p := range prefixes {
 		at := fmt.Sprintf("consul.%s[%d]", list, i)

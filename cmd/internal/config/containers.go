@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// Containers says how this agent watches the containers of its host. Not Consul's.
+// Containers configures the registration of this host's containers as services. Not in Consul.
 type Containers struct {
 	Enabled bool   `key:"enabled"`
-	Socket  string `key:"socket"` // of the engine's API; empty: one of EngineSockets
-	// Internal takes exposed ports and the containers' own addresses, in place of published ports.
+	Socket  string `key:"socket"` // of the engine's API; empty means one of EngineSockets
+	// Internal registers exposed ports and container addresses instead of published ports.
 	Internal bool     `key:"internal"`
-	Explicit bool     `key:"explicit"` // containers that name no service have none
-	Names    []string `key:"names"`    // patterns of services that containers may have; empty: any
+	Explicit bool     `key:"explicit"` // register only containers that name a service
+	Names    []string `key:"names"`    // patterns of allowed service names; empty allows all
 }
 
-// EngineSockets are where container engines listen, the first one to try first: that of `muster containers-door`, Docker, Podman.
+// EngineSockets are the default engine sockets in the order they are tried: `muster containers-door`, Docker, Podman.
 var EngineSockets = []string{"/run/muster-containers/engine.sock", "/run/docker.sock", "/run/podman/podman.sock"}
 
-// Sockets are those to try, in their order. None: containers are not watched.
+// Sockets returns the sockets to try, in order. It is empty if containers are not watched.
 func (c *Containers) Sockets() []string {
 	switch {
 	case c.Socket != "":

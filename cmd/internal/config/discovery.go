@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// clouds are the providers that muster-discover knows.
+// clouds are the providers that muster-discover supports.
 var clouds = []string{
 	"aliyun", "aws", "azure", "digitalocean", "gce", "linode", "mdns", "os", "packet", "scaleway", "softlayer", "srv",
 	"tencentcloud", "triton", "vsphere",
 }
 
-// IsDiscovery reports whether an entry of retry_join has a cloud asked for addresses: "provider=aws tag_key=...".
+// IsDiscovery reports whether a retry_join entry is a cloud auto-join query, such as "provider=aws tag_key=...".
 func IsDiscovery(text string) bool { return strings.Contains(text, "provider=") }
 
-// discovery judges such an entry. What a provider needs is for it to say.
+// discovery validates the provider name of an auto-join query. The provider validates the other fields.
 func (b *builder) discovery(at, text string) {
 	for _, field := range strings.Fields(text) {
 		name, ok := strings.CutPrefix(field, "provider=")
@@ -29,11 +29,11 @@ func (b *builder) discovery(at, text string) {
 	}
 }
 
-// secretField is a field of an entry that asks a cloud, with a value that nobody else is to see. Names of tags are none.
+// secretField matches the fields of an auto-join query that hold credentials. tag_key is not one of them.
 var secretField = regexp.MustCompile(`(?i)\b((?:\w*(?:secret|password|token|credential)\w*|\w*(?:access|api|account|auth)_?key\w*)=)("[^"]*"|'[^']*'|\S+)`)
 
-// ShownJoin returns an entry of retry_join for logs and clients, without secrets.
-func ShownJoin(text string) string {
+// RedactJoin returns a retry_join entry without credentials, for logs and API responses.
+func RedactJoin(text string) string {
 	if !IsDiscovery(text) {
 		return text
 	}

@@ -2,8 +2,8 @@ package config
 
 import "fmt"
 
-// dns judges the settings of the DNS server by its own rules. Listening addresses
-// are not theirs to judge: they come of settings that are judged by themselves.
+// dns validates the DNS server's settings. It leaves out the listen addresses, which are validated under their own
+// keys.
 func (b *builder) dns() {
 	for i, r := range b.cfg.DNS.Recursors {
 		key := fmt.Sprintf("recursors[%d]", i)

@@ -16,7 +16,7 @@ import (
 
 const docPage = "../../../contrib/docs/configuration.md"
 
-// docRow is a row of one of the page's tables: its cells by what stands at the head of their column.
+// docRow is a table row of the manual: its cells by column heading.
 type docRow map[string]string
 
 // docRows returns the rows of the tables that have a column of this name.
@@ -27,7 +27,7 @@ func docRows(t *testing.T, column string) []docRow {
 		t.Fatal(err)
 	}
 	var rows []docRow
-	var head []string // of the table around; nil: outside of tables
+	var head []string // of the current table; nil outside tables
 	for line := range strings.Lines(string(page)) {
 		line = strings.TrimSpace(line)
 		if !strings.HasPrefix(line, "|") {
@@ -61,8 +61,8 @@ func docRows(t *testing.T, column string) []docRow {
 
 var inBackticks = regexp.MustCompile("`([^`]+)`")
 
-// ticked returns what stands in backticks.
-func ticked(cell string) []string {
+// backticked returns the texts in backticks.
+func backticked(cell string) []string {
 	var out []string
 	for _, m := range inBackticks.FindAllStringSubmatch(cell, -1) {
 		out = append(out, m[1])
@@ -70,12 +70,12 @@ func ticked(cell string) []string {
 	return out
 }
 
-// docKeys returns the rows of the tables of keys, by key.
+// docKeys returns the rows of the key tables, by key.
 func docKeys(t *testing.T) map[string]docRow {
 	t.Helper()
 	out := map[string]docRow{}
 	for _, row := range docRows(t, "meaning") {
-		for _, key := range ticked(row["key"]) {
+		for _, key := range backticked(row["key"]) {
 			if out[key] != nil {
 				t.Errorf("%s has two rows", key)
 			}
@@ -85,7 +85,7 @@ func docKeys(t *testing.T) map[string]docRow {
 	return out
 }
 
-// definitionKeys returns the keys of a service or check, as the page writes them.
+// definitionKeys returns the keys of a service or check as the manual writes them.
 func definitionKeys(t reflect.Type, prefix string) []string {
 	var out []string
 	eachKey(t, "", func(names string, kind reflect.Type) {
@@ -93,7 +93,7 @@ func definitionKeys(t reflect.Type, prefix string) []string {
 		case reflect.TypeFor[catalog.Weights](): // only its members have rows
 			out = append(out, prefix+names+".passing", prefix+names+".warning")
 			return
-		case reflect.TypeFor[catalog.InstanceDNS](), reflect.TypeFor[catalog.Locality](), reflect.TypeFor[catalog.Guard](): // likewise
+		case reflect.TypeFor[catalog.InstanceDNS](), reflect.TypeFor[catalog.Locality](), reflect.TypeFor[catalog.Guard](): // the same
 			out = append(out, definitionKeys(kind, prefix+names+".")...)
 			return
 		case reflect.TypeFor[map[string]catalog.ServiceAddress]():
@@ -106,7 +106,7 @@ func definitionKeys(t reflect.Type, prefix string) []string {
 	return out
 }
 
-// compare tells what is missing in got and what is too much.
+// compare reports missing and extra elements of got.
 func compare(t *testing.T, got, want []string) {
 	t.Helper()
 	for _, key := range want {
@@ -129,16 +129,16 @@ func TestDocNamesEveryKey(t *testing.T) {
 	compare(t, slices.Collect(maps.Keys(docKeys(t))), want)
 }
 
-// To state a default as the page has it must change nothing.
+// Setting a key to its documented default changes nothing.
 func TestDocDefaults(t *testing.T) {
 	plain, rows, tried := unchanged(), docKeys(t), 0
 	eachKey(reflect.TypeFor[fileKeys](), "", func(key string, _ reflect.Type) {
-		stated := ticked(rows[key]["default"])
-		if len(stated) != 1 || rows[stated[0]] != nil { // said in words, or another key's value
+		configured := backticked(rows[key]["default"])
+		if len(configured) != 1 || rows[configured[0]] != nil { // the default is prose, or the value of another key
 			return
 		}
 		tried++
-		text := fileWith(t, key, json.RawMessage(stated[0]))
+		text := fileWith(t, key, json.RawMessage(configured[0]))
 		got, problems := built(text)
 		if len(problems) > 0 {
 			t.Errorf("%s: %v", text, problems)
@@ -152,7 +152,7 @@ func TestDocDefaults(t *testing.T) {
 	}
 }
 
-// built is the configuration that files make.
+// built returns the configuration that results from files.
 func built(texts ...[]byte) (Config, decode.Problems) {
 	b := newBuilder(LoadOptions{})
 	for _, text := range texts {
@@ -162,18 +162,18 @@ func built(texts ...[]byte) (Config, decode.Problems) {
 	return b.cfg, b.problems
 }
 
-// A key that the page calls reloadable must not be what a reload refuses to change, and the other way round.
+// The manual's reload column agrees with KeepFixed.
 func TestDocReload(t *testing.T) {
 	rows := docKeys(t)
 	eachKey(reflect.TypeFor[fileKeys](), "", func(key string, kind reflect.Type) {
 		said := rows[key]["reload"]
-		if said == "-" || judgedOnly[key] {
+		if said == "-" || validatedOnly[key] {
 			return
 		}
-		plain, _ := built(beside(t, key))
+		plain, _ := built(prerequisites(t, key))
 		refused := false
 		for _, value := range sampleValues(key, kind) {
-			changed, _ := built(beside(t, key), fileWith(t, key, value))
+			changed, _ := built(prerequisites(t, key), fileWith(t, key, value))
 			refused = refused || len(KeepFixed(&plain, &changed)) > 0
 		}
 		if want := map[bool]string{true: "no", false: "yes"}[refused]; said != want {
@@ -185,8 +185,8 @@ func TestDocReload(t *testing.T) {
 func TestDocFlags(t *testing.T) {
 	var got, want []string
 	for _, row := range docRows(t, "flag") {
-		flag, _, _ := strings.Cut(strings.Join(ticked(row["flag"]), ""), " ")
-		got = append(got, flag+" of "+strings.Join(ticked(row["key"]), ""))
+		flag, _, _ := strings.Cut(strings.Join(backticked(row["flag"]), ""), " ")
+		got = append(got, flag+" of "+strings.Join(backticked(row["key"]), ""))
 	}
 	for _, f := range Flags {
 		want = append(want, "-"+f.Name()+" of "+f.Key)
@@ -200,7 +200,7 @@ func TestDocForeignKeys(t *testing.T) {
 		t.Run(column, func(t *testing.T) {
 			var got, want []string
 			for _, row := range docRows(t, column) {
-				got = append(got, ticked(row[column])...)
+				got = append(got, backticked(row[column])...)
 			}
 			for _, g := range foreignGroups {
 				if g.refused == refused {
@@ -215,10 +215,10 @@ func TestDocForeignKeys(t *testing.T) {
 func TestDocFormerKeys(t *testing.T) {
 	var got, want []string
 	for _, row := range docRows(t, "former") {
-		got = append(got, decode.Fold(strings.Join(ticked(row["former"]), ""))+" is "+ticked(row["now"])[0])
+		got = append(got, decode.Fold(strings.Join(backticked(row["former"]), ""))+" is "+backticked(row["now"])[0])
 	}
 	for name, now := range formerKeys {
-		table := name[:strings.LastIndexByte(name, '.')+1] // the new name is that of a neighbour
+		table := name[:strings.LastIndexByte(name, '.')+1] // the successor is in the same table
 		want = append(want, name+" is "+table+now.Key)
 	}
 	compare(t, got, want)

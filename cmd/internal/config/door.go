@@ -10,31 +10,30 @@ import (
 	"muster/consensus/certs"
 )
 
-// door is a door's certificates, and which key each setting came from. None is there for those that nobody sets.
-type door struct {
+// tlsEndpoint is the TLS configuration of RPC, HTTPS or DNS.
+type tlsEndpoint struct {
 	*certs.Config
-	from map[string]string // by setting
+	keyOf map[string]string // setting name -> the config key that set it; absent if unset
 }
 
-// settleDoors gives each door the settings that their own tables lack.
-func (b *builder) settleDoors() {
-	o := b.others
-	b.doors = []*door{
-		b.settleDoor("tls.internal_rpc.", &b.cfg.TLS.RPC, "verify_incoming_rpc", o.VerifyIncomingRPC),
-		b.settleDoor("tls.https.", &b.cfg.TLS.HTTPS, "verify_incoming_https", o.VerifyIncomingHTTPS),
-		b.settleDoor("tls.dns.", &b.cfg.TLS.DNS, "", false),
+// resolveTLS fills in each endpoint's unset TLS settings from the defaults.
+func (b *builder) resolveTLS() {
+	o := b.extra
+	b.tlsEndpoints = []*tlsEndpoint{
+		b.resolveTLSEndpoint("tls.internal_rpc.", &b.cfg.TLS.RPC, "verify_incoming_rpc", o.VerifyIncomingRPC),
+		b.resolveTLSEndpoint("tls.https.", &b.cfg.TLS.HTTPS, "verify_incoming_https", o.VerifyIncomingHTTPS),
+		b.resolveTLSEndpoint("tls.dns.", &b.cfg.TLS.DNS, "", false),
 	}
 	for _, table := range []string{"tls.internal_rpc.", "tls.https.", "tls.dns.", "tls.defaults.", ""} {
-		delete(b.pending, table+"tls_min_version") // what no door takes may be wrong
+		delete(b.pending, table+"tls_min_version") // a value that no endpoint uses is not validated
 	}
 }
 
-// settleDoor takes each setting from the nearest place that has it: the door's own table, the one for all
-// doors, or the keys that Consul had before there were tables. alone is a former key that
-// speaks of this door's verify_incoming only, so it goes before those for all. The door without such a key
-// takes its verify_incoming from its own table alone.
-func (b *builder) settleDoor(table string, to *certs.Config, alone string, verify bool) *door {
-	d := &door{to, map[string]string{}}
+// resolveTLSEndpoint takes each setting from the first place that has it: the endpoint's table, tls.defaults, or
+// Consul's old top-level keys. legacyKey is an old key for this endpoint's verify_incoming, with the value verify. It
+// overrides both kinds of default. An endpoint without a legacyKey never inherits verify_incoming.
+func (b *builder) resolveTLSEndpoint(table string, to *certs.Config, legacyKey string, verify bool) *tlsEndpoint {
+	d := &tlsEndpoint{to, map[string]string{}}
 	for _, own := range decode.Keys(reflect.TypeFor[TLS]()) {
 		name, mine := strings.CutPrefix(own.Name, table)
 		if !mine {
@@ -43,26 +42,26 @@ func (b *builder) settleDoor(table string, to *certs.Config, alone string, verif
 		for _, place := range []struct {
 			table string
 			certs *certs.Config
-		}{{table, to}, {"tls.defaults.", &b.others.TLSDefaults}, {"", &b.others.FormerTLS}} {
-			if alone == "" && name == "verify_incoming" && place.table != table {
+		}{{table, to}, {"tls.defaults.", &b.extra.TLSDefaults}, {"", &b.extra.FormerTLS}} {
+			if legacyKey == "" && name == "verify_incoming" && place.table != table {
 				break
 			}
 			if key := place.table + name; b.given(key) {
 				b.readText(key)
-				setting(to, name).Set(setting(place.certs, name))
-				d.from[name] = key
+				tlsField(to, name).Set(tlsField(place.certs, name))
+				d.keyOf[name] = key
 				break
 			}
 		}
 	}
-	if alone != "" && b.given(alone) && !b.given(table+"verify_incoming") {
-		d.VerifyIncoming, d.from["verify_incoming"] = verify, alone
+	if legacyKey != "" && b.given(legacyKey) && !b.given(table+"verify_incoming") {
+		d.VerifyIncoming, d.keyOf["verify_incoming"] = verify, legacyKey
 	}
 	return d
 }
 
-// setting is the field that has a name among the keys of certificates.
-func setting(c *certs.Config, name string) reflect.Value {
+// tlsField returns the field of c that has the config key name.
+func tlsField(c *certs.Config, name string) reflect.Value {
 	keys := decode.Keys(reflect.TypeFor[certs.Config]())
 	i := slices.IndexFunc(keys, func(k decode.Key) bool { return k.Name == name })
 	return keys[i].In(reflect.ValueOf(c).Elem())
@@ -76,11 +75,11 @@ func readVersion(_ *builder, _ string, to any, text string) error {
 	return err
 }
 
-// judgeDoor finds settings of a door that lack another one.
-func (b *builder) judgeDoor(d *door) {
+// validateTLSEndpoint reports settings that need another setting.
+func (b *builder) validateTLSEndpoint(d *tlsEndpoint) {
 	hasCA := d.CAFile != "" || d.CAPath != ""
 	for _, r := range []struct {
-		setting string // which needs
+		setting string // the one that has the requirement
 		on      bool
 		lacks   bool
 		what    string
@@ -92,20 +91,20 @@ func (b *builder) judgeDoor(d *door) {
 		{"verify_outgoing", d.VerifyOutgoing, !hasCA, "ca_file or ca_path"},
 		{"verify_server_hostname", d.VerifyServerHostname, !hasCA, "ca_file or ca_path"},
 	} {
-		if r.on && r.lacks && !b.brokenTLS() {
-			b.problemOnce(d.from[r.setting], "needs %s", r.what)
+		if r.on && r.lacks && !b.invalidTLS() {
+			b.problemOnce(d.keyOf[r.setting], "needs %s", r.what)
 		}
 	}
 }
 
-// brokenTLS reports whether a setting of TLS could not be read: others may seem to lack it.
-func (b *builder) brokenTLS() bool {
-	return b.broken("tls") || b.broken("ca_file") || b.broken("ca_path") || b.broken("cert_file") || b.broken("key_file")
+// invalidTLS reports whether a TLS setting failed to decode. It would wrongly appear to be missing.
+func (b *builder) invalidTLS() bool {
+	return b.invalid("tls") || b.invalid("ca_file") || b.invalid("ca_path") || b.invalid("cert_file") || b.invalid("key_file")
 }
 
-// doorFiles makes sure that the files are there. What they hold is judged by whoever loads them.
-func (b *builder) doorFiles() {
-	for _, d := range b.doors {
+// checkTLSFiles checks that the files can be opened. The code that loads them validates their content.
+func (b *builder) checkTLSFiles() {
+	for _, d := range b.tlsEndpoints {
 		for _, f := range []struct{ setting, path string }{
 			{"ca_file", d.CAFile}, {"ca_path", d.CAPath}, {"cert_file", d.CertFile}, {"key_file", d.KeyFile},
 		} {
@@ -114,10 +113,10 @@ func (b *builder) doorFiles() {
 			}
 			file, err := os.Open(f.path)
 			if err == nil {
-				_ = file.Close() // nothing was written
+				_ = file.Close() // read-only
 				continue
 			}
-			b.problemOnce(d.from[f.setting], "%q cannot be read: %s", f.path, withoutPath(err))
+			b.problemOnce(d.keyOf[f.setting], "%q cannot be read: %s", f.path, withoutPath(err))
 		}
 	}
 }

@@ -8,23 +8,23 @@ import (
 	"muster/consensus/certs"
 )
 
-// endpoint is a port of ours with the addresses it is opened on.
+// endpoint is a port with the addresses that it is bound to.
 type endpoint struct {
 	key   string
 	port  int
-	addrs []netip.Addr // the zero Addr: not known yet, so any
+	addrs []netip.Addr // the zero Addr is not known yet and overlaps with any
 }
 
-// quicPort is the one port that needs UDP alone. DNS and gossip have UDP and TCP, all others TCP.
+// quicPort is the only UDP-only port. DNS and gossip use UDP and TCP, and all others TCP.
 const quicPort = "ports.dns_quic"
 
-// portClashes finds two of our servers on one port of one address.
+// portClashes reports listeners that share an address and port.
 func (b *builder) portClashes() {
 	c := &b.cfg
 	var httpAddrs []netip.Addr
 	for _, text := range c.HTTPAddrs {
 		if !strings.HasPrefix(text, unixPrefix) {
-			a, _ := netip.ParseAddr(text) // what is not known yet is the zero Addr
+			a, _ := netip.ParseAddr(text) // an unevaluated template gives the zero Addr
 			httpAddrs = append(httpAddrs, a)
 		}
 	}
@@ -46,7 +46,7 @@ func (b *builder) portClashes() {
 		{"ports.http", c.Ports.HTTP, httpAddrs},
 		{"ports.https", c.Ports.HTTPS, orClient(c.HTTPSAddrs)},
 	}
-	if c.Server { // clients listen on neither
+	if c.Server { // clients have no server or WAN port
 		all = append([]endpoint{{"ports.server", c.Ports.Server, []netip.Addr{c.BindAddr}}}, all...)
 		if at, on := c.SerfWANListen(); on {
 			all = append(all, endpoint{"ports.serf_wan", c.Ports.SerfWAN, []netip.Addr{at.Addr()}})
@@ -75,29 +75,28 @@ func (e endpoint) overlaps(o endpoint) bool {
 	return false
 }
 
-// udp reports whether a port is one of UDP.
 func (e endpoint) udp() bool {
 	return e.key == quicPort || e.key == "ports.dns" || strings.HasPrefix(e.key, "ports.serf")
 }
 
-// openTo returns addresses over TLS where those without a certificate are let in.
-func openTo(listen []string, door certs.Config) []string {
-	if door.VerifyIncoming {
+// unauthenticated returns listen unless the endpoint requires client certificates.
+func unauthenticated(listen []string, endpoint certs.Config) []string {
+	if endpoint.VerifyIncoming {
 		return nil
 	}
 	return listen
 }
 
-// exposure warns of what strangers could reach. HTTP and DNS ask nobody who they are.
-func (b *builder) exposure() {
+// warnExposure warns about HTTP and DNS listeners that anyone can reach, because they do not authenticate connections.
+func (b *builder) warnExposure() {
 	c := &b.cfg
 	for _, s := range []struct {
 		what   string
 		listen []string
 	}{
-		{"HTTP", c.HTTPListen()}, {"HTTPS", openTo(c.HTTPSListen(), c.TLS.HTTPS)}, {"DNS", c.DNSListen()},
-		{"DNS over TLS", openTo(c.DNSTLSListen(), c.TLS.DNS)}, {"DNS over HTTPS", openTo(c.DNSHTTPSListen(), c.TLS.DNS)},
-		{"DNS over QUIC", openTo(c.DNSQUICListen(), c.TLS.DNS)},
+		{"HTTP", c.HTTPListen()}, {"HTTPS", unauthenticated(c.HTTPSListen(), c.TLS.HTTPS)}, {"DNS", c.DNSListen()},
+		{"DNS over TLS", unauthenticated(c.DNSTLSListen(), c.TLS.DNS)}, {"DNS over HTTPS", unauthenticated(c.DNSHTTPSListen(), c.TLS.DNS)},
+		{"DNS over QUIC", unauthenticated(c.DNSQUICListen(), c.TLS.DNS)},
 	} {
 		for _, text := range s.listen {
 			ap, err := netip.ParseAddrPort(text)

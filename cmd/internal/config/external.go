@@ -6,12 +6,11 @@ import (
 	"muster/catalog"
 )
 
-// ExternalProbes is what this agent probes on behalf of others: targets without an agent,
-// and checks that ask for several observers.
+// ExternalProbes configures probes of other nodes' checks: targets without an agent, and checks with several observers.
 type ExternalProbes struct {
 	Enabled       bool           `key:"enabled"`
-	AllowNetworks []netip.Prefix `key:"allow_networks"`        // of those that are refused otherwise; see [muster/probes/remote.Policy]
-	MaxTargets    int            `key:"max_targets" least:"1"` // checks at once
+	AllowNetworks []netip.Prefix `key:"allow_networks"`        // exceptions to the denied networks; see [muster/probes/remote.Policy]
+	MaxTargets    int            `key:"max_targets" least:"1"` // the most checks that this agent takes
 }
 
 const defaultExternalTargets = 1000

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestAdvertisedOfAllAddresses: with "::" an agent tells the address that the others can reach, or does not start.
-func TestAdvertisedOfAllAddresses(t *testing.T) {
+// With "::", an agent advertises an address that the others can reach, or does not start.
+func TestAdvertiseAddrForWildcard(t *testing.T) {
 	const several = "advertise_addr: is missing and the host has several addresses, choose one that all other agents can reach (-advertise): "
 	for _, c := range []struct {
 		name    string
@@ -55,7 +55,7 @@ func TestAdvertisedOfAllAddresses(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || cfg.AdvertiseAddr.String() != c.want || cfg.BindAddr.String() != bind || shownAddr(cfg.Further) != c.further {
+			if err != nil || cfg.AdvertiseAddr.String() != c.want || cfg.BindAddr.String() != bind || addrOrEmpty(cfg.Further) != c.further {
 				t.Errorf("bind %v, advertise %v and %v, %v; want %s and %s", cfg.BindAddr, cfg.AdvertiseAddr, cfg.Further, err, c.want, c.further)
 			}
 		})
@@ -98,7 +98,7 @@ func TestTemplatesOfFamilies(t *testing.T) {
 	}
 }
 
-// TestWrittenIPv6 has addresses as people write them.
+// TestWrittenIPv6 covers the ways in which people write IPv6 addresses.
 func TestWrittenIPv6(t *testing.T) {
 	const link = " works only on one link of this machine, so other agents cannot use it: choose an address that does not begin with fe80"
 	for text, want := range map[string]string{
@@ -142,21 +142,21 @@ func TestWrittenIPv6(t *testing.T) {
 	}
 }
 
-// TestAddressesOnce: a port is not taken twice for addresses of which one stands for the other.
-func TestAddressesOnce(t *testing.T) {
+// An address that a wildcard covers is not bound again.
+func TestCoveredAddressesAreDropped(t *testing.T) {
 	for list, want := range map[string][]string{
 		"0.0.0.0 ::": {"[::]:8500"}, "127.0.0.1 ::": {"[::]:8500"}, "127.0.0.1 0.0.0.0 ::1": {"0.0.0.0:8500", "[::1]:8500"}, "::1 127.0.0.1": {"[::1]:8500", "127.0.0.1:8500"},
 	} {
-		cfg, _, err := loaded(t, true, `{"client_addr": "`+list+`"}`)
+		cfg, _, err := loadText(t, true, `{"client_addr": "`+list+`"}`)
 		if got := cfg.HTTPListen(); !slices.Equal(got, want) {
 			t.Errorf("%s: %v, %v", list, got, err)
 		}
 	}
 }
 
-// TestOneBracketStillStarts: an agent with an address that former releases took starts as before.
+// An address with one bracket, which earlier releases accepted, still starts.
 func TestOneBracketStillStarts(t *testing.T) {
-	cfg, _, err := loaded(t, true, `{"retry_join": ["[fd00::1"], "client_addr": "::1]", "recursors": ["[fd00::53"]}`)
+	cfg, _, err := loadText(t, true, `{"retry_join": ["[fd00::1"], "client_addr": "::1]", "recursors": ["[fd00::53"]}`)
 	if err != nil || !slices.Equal(cfg.Gossip.LAN.Join, []string{"fd00::1"}) || cfg.HTTPListen()[0] != "[::1]:8500" || len(cfg.Warnings) != 3 {
 		t.Errorf("%v, %v, %v, %v", cfg.Gossip.LAN.Join, cfg.HTTPListen(), cfg.Warnings, err)
 	}

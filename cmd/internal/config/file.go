@@ -6,30 +6,28 @@ import (
 	"muster/consensus/gossip"
 )
 
-// fileKeys is what a config file may hold. A key is a field of [Config] with its tags, and a row of
-// contrib/docs/configuration.md; a row of [Flags] gives it a flag. The tags are these:
+// fileKeys is the schema of a config file. Each key is a tagged field of [Config] and has a row in
+// contrib/docs/configuration.md. An entry in [Flags] gives it a flag.
 //
-//	key     the name in files, see [document.Decode]
-//	least   what a number or duration must not be under
-//	reload  "no" for what takes effect at the next start only; see [KeepFixed]
-//	as      what is told to wait for that start, if not the key
+// The tag "key" is the name in files; see [decode.Decode]. "least" is the minimum of a number or duration. reload:"no"
+// marks keys that need a restart; see [KeepFixed]. "as" is the name to report for those instead of the key.
 type fileKeys struct {
-	Config *Config `key:"*"`
-	Others *others `key:"*"`
+	Config *Config    `key:"*"`
+	Others *extraKeys `key:"*"`
 	registrations
 	watchKeys
 }
 
-// others are keys without a field of their own in [Config]: former names, defaults for several fields, and keys that
-// only say what is so anyway.
-type others struct {
+// extraKeys are keys without their own field in [Config]: old names, defaults for several fields, and keys that accept
+// only one value.
+type extraKeys struct {
 	StartJoin    []string `key:"start_join"`
 	StartJoinWAN []string `key:"start_join_wan"`
-	// The timing of the gossip pools in Config, whose tables are not named like the pools' other keys.
+	// These point into Config. Their table names do not follow the pattern of the pools' other keys.
 	TimingLAN *gossip.Timing `key:"gossip_lan.*" reload:"no"`
 	TimingWAN *gossip.Timing `key:"gossip_wan.*" reload:"no"`
 
-	// What the doors take that their own tables lack, see settleDoor.
+	// Defaults for all TLS endpoints; see resolveTLSEndpoint.
 	TLSDefaults         certs.Config `key:"tls.defaults.*"`
 	FormerTLS           certs.Config `key:"*"`
 	VerifyIncomingRPC   bool         `key:"verify_incoming_rpc"`
@@ -42,24 +40,23 @@ type others struct {
 		Dir     string `key:"dir"`
 	} `key:"ui_config.*"`
 
-	// ACLDatacenter turns ACLs on unless acl.enabled says otherwise. Its value is that of primary_datacenter.
+	// ACLDatacenter turns ACLs on unless acl.enabled is set. It is also the default of primary_datacenter.
 	ACLDatacenter string `key:"acl_datacenter" reload:"no"`
 
-	// Of this table no key does anything here; it is a struct so that each of
-	// its keys is known or refused by itself.
+	// AutoEncrypt has no working keys. It is a struct so that each of its keys is accepted or refused separately.
 	AutoEncrypt struct{} `key:"auto_encrypt"`
 }
 
-// keysOf returns keys that lead to the fields of cfg.
+// keysOf returns a fileKeys that decodes into cfg.
 func keysOf(cfg *Config) fileKeys {
-	return fileKeys{Config: cfg, Others: &others{
+	return fileKeys{Config: cfg, Others: &extraKeys{
 		TimingLAN: &cfg.Gossip.LAN.Timing, TimingWAN: &cfg.Gossip.WAN.Timing,
 		TLSDefaults: defaultTLS().RPC, FormerTLS: defaultTLS().RPC,
 		RaftProtocol: raftProtocol, KVMaxValueSize: catalog.MaxValueBytes,
 	}}
 }
 
-// registrations are the services and checks of one file. Those of all files count.
+// registrations are the services and checks of one file. Files add to each other instead of overriding.
 type registrations struct {
 	Service  *catalog.ServiceDefinition  `key:"service"`
 	Services []catalog.ServiceDefinition `key:"services"`
@@ -67,7 +64,7 @@ type registrations struct {
 	Checks   []catalog.CheckDefinition   `key:"checks"`
 }
 
-// watchKeys are the watches of one file, likewise.
+// watchKeys are the watches of one file. Files add to each other.
 type watchKeys struct {
 	Watches []watchDefinition `key:"watches"`
 }

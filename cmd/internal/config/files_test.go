@@ -14,10 +14,10 @@ var writeFiles = flag.Bool("write-files", false, "write what testdata/files/*.tx
 
 var sectionHead = regexp.MustCompile(`(?m)^-- (.+) --\n`)
 
-// section is a part of an archive: a file, or something to do with the files before it and what that prints.
+// section is a part of an archive: a file, or a command with its expected output.
 type section struct{ name, text string }
 
-// readArchive takes an archive of testdata/files apart; what stands before the first section explains it.
+// readArchive parses an archive of testdata/files. The text before the first section describes it.
 func readArchive(text string) (about string, sections []section) {
 	heads := sectionHead.FindAllStringSubmatchIndex(text, -1)
 	for i, h := range heads {
@@ -30,13 +30,12 @@ func readArchive(text string) (about string, sections []section) {
 	return text[:heads[0][0]], sections
 }
 
-// TestFilesThatPeopleHave reads files as they come from Consul, editors and programs. An archive holds files, symbolic
-// links ("-> target") and these, each with what it prints:
+// TestRealWorldFiles reads files as Consul, editors and generators produce them. An archive holds files, symbolic links
+// ("-> target") and commands with their expected output.
 //
-//	validate PATH...  what `muster validate` says
-//	load PATH...      the warnings of an agent that starts with them, and its services and checks
-//	same PATH PATH    nothing when both mean the same
-func TestFilesThatPeopleHave(t *testing.T) {
+// "validate PATH..." prints what `muster validate` does. "load PATH..." prints the warnings, services and checks of an
+// agent. "same PATH PATH" prints nothing if both files mean the same.
+func TestRealWorldFiles(t *testing.T) {
 	archives, err := filepath.Glob("testdata/files/*.txt")
 	if err != nil || len(archives) == 0 {
 		t.Fatal("no archives", err)
@@ -56,8 +55,8 @@ func TestFilesThatPeopleHave(t *testing.T) {
 			about, sections := readArchive(string(text))
 			now := about
 			for _, s := range sections {
-				if got, acted := act(t, strings.Fields(s.name)); !acted {
-					place(t, s)
+				if got, acted := runSection(t, strings.Fields(s.name)); !acted {
+					writeSection(t, s)
 				} else if s.text, got = got, s.text; s.text != got && !*writeFiles {
 					t.Errorf("%s\ngot\n%s\nwant\n%s", s.name, s.text, got)
 				}
@@ -72,8 +71,8 @@ func TestFilesThatPeopleHave(t *testing.T) {
 	}
 }
 
-// place writes a file or a link.
-func place(t *testing.T, s section) {
+// writeSection creates a file or a link.
+func writeSection(t *testing.T, s section) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(s.name), 0o700); err != nil {
 		t.Fatal(err)
@@ -89,8 +88,8 @@ func place(t *testing.T, s section) {
 	}
 }
 
-// act does what a section names, and returns what that prints; acted is false for files.
-func act(t *testing.T, words []string) (printed string, acted bool) {
+// runSection runs the command of a section and returns its output. acted is false for files.
+func runSection(t *testing.T, words []string) (printed string, acted bool) {
 	t.Helper()
 	var out strings.Builder
 	switch paths := words[1:]; words[0] {
@@ -138,7 +137,7 @@ func act(t *testing.T, words []string) (printed string, acted bool) {
 	return out.String(), true
 }
 
-// loadFiles starts from what a client needs. The host has 127.0.0.1 for every template.
+// loadFiles loads files on top of a minimal client config. Every template evaluates to 127.0.0.1.
 func loadFiles(t *testing.T, paths []string) (Config, error) {
 	opts := onHost("10.0.0.5")
 	opts.Template = func(string) (string, error) { return "127.0.0.1", nil }

@@ -8,8 +8,8 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// KeepFixed gives a new configuration the running values of the keys that only a start takes. It returns the keys
-// whose values in the files wait for one.
+// KeepFixed copies the values of non-reloadable keys from running to next. It returns the keys that differed, and so
+// need a restart.
 func KeepFixed(running, next *Config) (waiting []string) {
 	from, to := reflect.ValueOf(keysOf(running)), reflect.ValueOf(keysOf(next))
 	for _, k := range decode.Keys(from.Type()) {

@@ -14,7 +14,7 @@ func TestKeepFixed(t *testing.T) {
 		{`{"node_name": "a"}`, `{"node_name": "a", "node_meta": {"k": "v"}, "log_level": "debug"}`, nil},
 		{`{}`, `{"ports": {"dns": 53, "http": 80}, "retry_join_wan": ["a"], "gossip_wan": {"gossip_nodes": 7}}`,
 			[]string{"ports.dns", "ports.http", "retry_join_wan", "gossip_wan.gossip_nodes"}},
-		{`{"ca_file": "a"}`, `{"ca_file": "b", "ca_path": "c"}`, []string{"tls"}}, // which its table and both doors' have now
+		{`{"ca_file": "a"}`, `{"ca_file": "b", "ca_path": "c"}`, []string{"tls"}}, // the shared keys change every endpoint
 	} {
 		running, _ := built([]byte(c.running))
 		next, problems := built([]byte(c.next))

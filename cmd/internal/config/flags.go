@@ -14,15 +14,15 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// Flag is a setting that the command line can give.
+// Flag is a command-line flag that sets a config key.
 type Flag struct {
-	Names   string // the name and its aliases, parted by blanks
-	Key     string // of config files
-	Usage   string // for the help; the value's name stands in backticks
-	Default string // as the help words it; empty: not told
+	Names   string // the name and its aliases, separated by spaces
+	Key     string // the config key
+	Usage   string // help text, with the value's name in backticks
+	Default string // shown in the help, if set
 }
 
-// Flags are the settings that the command line can give, in the order of the help.
+// Flags lists the agent's flags in the order of the help.
 var Flags = []Flag{
 	{"data-dir", "data_dir", "keep the agent's state in `DIR`", ""},
 	{"server", "server", "run as a server: take part in raft", ""},
@@ -73,25 +73,25 @@ var Flags = []Flag{
 	{"enable-local-script-checks", "enable_local_script_checks", "run script checks, only those from config files", ""},
 }
 
-// hclFlag stands in problems as the file of what the flag -hcl says.
+// hclFlag is the file name in problems about the text of the -hcl flag.
 const hclFlag = "-hcl"
 
-// Name is the flag's name without its aliases.
+// Name returns the flag's name without aliases.
 func (f Flag) Name() string { return strings.Fields(f.Names)[0] }
 
-// Type is that of the value in config files: a bool, int, string, [time.Duration], or a list or map of strings.
+// Type returns the type of the value in config files: bool, int, string, [time.Duration], or a list or map of strings.
 func (f Flag) Type() reflect.Type { return typesInFiles()[f.Key] }
 
-// typesInFiles are the types that files have for each key. Every command of muster asks for those of all flags.
+// typesInFiles maps each key to its type in files. It is cached, because every command asks for the types of all flags.
 var typesInFiles = sync.OnceValue(func() map[string]reflect.Type {
 	types := map[string]reflect.Type{}
 	for _, k := range decode.Keys(reflect.TypeFor[fileKeys]()) {
-		types[k.Name] = asWritten(k.Type)
+		types[k.Name] = fileType(k.Type)
 	}
 	return types
 })
 
-// flags takes settings given by flags as the last document. Problems name the flag.
+// flags decodes the flag values as the last document. Its problems name the flag instead of a file.
 func (r *reader) flags(given map[string]any) {
 	if len(given) == 0 {
 		return
@@ -118,12 +118,12 @@ func (r *reader) flags(given map[string]any) {
 	}
 	text, err := json.Marshal(tree)
 	if err != nil {
-		panic(err) // flags are numbers, texts and lists of them
+		panic(err) // flags hold only numbers, strings and lists of them
 	}
 	r.decode("", text)
 }
 
-// flagOf returns what to call the value at a path that a flag has set: the flag, and the name within a map.
+// flagOf returns the flag that sets a key path, followed by the entry's name for a map.
 func flagOf(at string) string {
 	for _, f := range ForeignFlags {
 		if decode.Fold(at) == decode.Fold(f.Key) {

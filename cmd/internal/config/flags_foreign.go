@@ -1,16 +1,16 @@
 package config
 
-// ForeignFlag is a flag of Consul's agent for a key that has no effect in muster, or is refused. It is judged as the key is.
+// ForeignFlag is a Consul agent flag whose key muster ignores or refuses. The flag is treated like the key.
 type ForeignFlag struct {
-	Name, Key string // no key: there is nothing to judge
+	Name, Key string // with an empty Key, the flag is just ignored
 	Switch    bool   // takes no value
 }
 
-// ForeignFlags are those that muster has no flag of its own for. People have them in compose files and units.
+// ForeignFlags are the Consul flags that muster lacks. Existing compose files and systemd units have them.
 var ForeignFlags = []ForeignFlag{
 	{"auto-reload-config", "auto_reload_config", true},
 	{"check_output_max_size", "check_output_max_size", false},
-	{"config-format", "", false}, // files are read in either format
+	{"config-format", "", false}, // the format is detected from the content
 	{"default-query-time", "default_query_time", false},
 	{"disable-host-node-id", "disable_host_node_id", true},
 	{"grpc-port", "ports.grpc", false},

@@ -6,10 +6,10 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// unless refuses what the settings do not allow and a flag may. Validate, which does not know the flags of the agent
-// that the files are for, warns instead.
-func (b *builder) unless(flag string, p decode.Problem) {
-	if !b.flagsToCome {
+// problemUnlessFlag reports a problem that a flag can solve. Validate does not know the agent's flags, so it only
+// warns.
+func (b *builder) problemUnlessFlag(flag string, p decode.Problem) {
+	if !b.validateOnly {
 		if !slices.Contains(b.problems, p) {
 			b.problems = append(b.problems, p)
 		}
@@ -21,9 +21,9 @@ func (b *builder) unless(flag string, p decode.Problem) {
 	}
 }
 
-// scripts refuses to run programs where that is off: they never would run.
-func (b *builder) scripts(p decode.Problem) {
+// requireScripts reports p if script checks are off, because the program would never run.
+func (b *builder) requireScripts(p decode.Problem) {
 	if !b.cfg.EnableScriptChecks && !b.cfg.EnableLocalScriptChecks {
-		b.unless("enable-local-script-checks", p)
+		b.problemUnlessFlag("enable-local-script-checks", p)
 	}
 }

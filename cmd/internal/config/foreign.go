@@ -7,16 +7,16 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// foreignKeys knows the keys that are Consul's but not muster's, and collects those that have no effect.
+// foreignKeys recognizes the Consul keys that muster lacks, and collects the ones that files use.
 type foreignKeys struct {
-	known map[string]foreignKey // by folded name
-	met   []string              // keys without effect that files ask for
-	auto  bool                  // auto_encrypt.tls is among them
-	told  []foreignKey          // those of them that the operator finds elsewhere, in the order they were met
+	known       map[string]foreignKey // by folded name
+	ignored     []string              // keys without effect and without advice
+	autoEncrypt bool                  // a file sets auto_encrypt.tls
+	explained   []foreignKey          // keys without effect that have advice, in file order
 }
 
 type foreignKey struct {
-	name string // as listed
+	name string // as in foreignGroups
 	*foreignGroup
 }
 
@@ -30,9 +30,9 @@ func newForeignKeys() *foreignKeys {
 	return f
 }
 
-// judge is a document.Options.Known. A key that asks for nothing is neither refused nor told of.
-func (f *foreignKeys) judge(key decode.ForeignKey) (refusal string, known bool) {
-	folded, within := generic(key.Path)
+// lookup implements decode.Options.Known. A key with an empty value is accepted silently.
+func (f *foreignKeys) lookup(key decode.ForeignKey) (refusal string, known bool) {
+	folded, within := genericPath(key.Path)
 	k, ok := f.known[folded]
 	switch {
 	case !ok:
@@ -40,25 +40,25 @@ func (f *foreignKeys) judge(key decode.ForeignKey) (refusal string, known bool) 
 	case key.Idle:
 		return "", true
 	case k.refused:
-		return k.say, true
+		return k.advice, true
 	case k.name == autoEncryptKey:
-		f.auto = true
+		f.autoEncrypt = true
 		return "", true
 	}
 	if _, leaf, placed := strings.Cut(k.name, "."); within != "" && placed {
 		k.name = within + "." + leaf
 	}
-	if k.say == "" || k.refused {
-		f.met = append(f.met, k.name)
+	if k.advice == "" || k.refused {
+		f.ignored = append(f.ignored, k.name)
 	} else {
-		f.told = append(f.told, k)
+		f.explained = append(f.explained, k)
 	}
 	return "", true
 }
 
-// generic replaces the place of a definition by what the lists call it. within
-// is that place, empty for keys that are not a definition's.
-func generic(path string) (folded, within string) {
+// genericPath rewrites a path inside a service, check or watch to the form "service.KEY", "check.KEY" or "watch.KEY".
+// within is the original parent path, or "" for other keys.
+func genericPath(path string) (folded, within string) {
 	at := strings.LastIndexByte(path, '.')
 	if at < 0 {
 		return path, ""
@@ -75,23 +75,23 @@ func generic(path string) (folded, within string) {
 	return path, ""
 }
 
-// warnings name all keys that were met and have no effect, together where the same is to be said of them.
+// warnings lists the keys without effect that files set, grouped by advice.
 func (f *foreignKeys) warnings() []string {
 	var out []string
-	if len(f.met) > 0 {
-		out = append(out, "Consul's keys without effect in muster: "+listKeys(f.met))
+	if len(f.ignored) > 0 {
+		out = append(out, "Consul's keys without effect in muster: "+listKeys(f.ignored))
 	}
-	for i, k := range f.told {
-		if slices.ContainsFunc(f.told[:i], func(before foreignKey) bool { return before.say == k.say }) {
+	for i, k := range f.explained {
+		if slices.ContainsFunc(f.explained[:i], func(before foreignKey) bool { return before.advice == k.advice }) {
 			continue
 		}
 		var names []string
-		for _, other := range f.told[i:] {
-			if other.say == k.say {
+		for _, other := range f.explained[i:] {
+			if other.advice == k.advice {
 				names = append(names, other.name)
 			}
 		}
-		out = append(out, listKeys(names)+": without effect here: "+k.say)
+		out = append(out, listKeys(names)+": without effect here: "+k.advice)
 	}
 	return out
 }
@@ -102,13 +102,14 @@ func listKeys(names []string) string {
 	return strings.Join(slices.Compact(names), ", ")
 }
 
-// autoEncryptKey asks in Consul for TLS to servers, with a certificate that they hand out.
+// autoEncryptKey is Consul's key for TLS to servers with certificates that the servers issue.
 const autoEncryptKey = "auto_encrypt.tls"
 
-// autoEncrypt refuses to speak plain text for someone who asked for TLS. Former releases did not see it.
+// autoEncrypt reports a config that asks for TLS but would get plaintext. The agent still starts, as earlier releases
+// did.
 func (b *builder) autoEncrypt() {
-	if rpc := &b.cfg.TLS.RPC; b.foreign.auto && !rpc.VerifyOutgoing && !rpc.VerifyServerHostname {
-		p := b.place("auto_encrypt", "%s", b.foreign.known[decode.Fold(autoEncryptKey)].say)
+	if rpc := &b.cfg.TLS.RPC; b.foreign.autoEncrypt && !rpc.VerifyOutgoing && !rpc.VerifyServerHostname {
+		p := b.problemAt("auto_encrypt", "%s", b.foreign.known[decode.Fold(autoEncryptKey)].advice)
 		p.Tolerated = true
 		b.problems = append(b.problems, p)
 	}

@@ -1,14 +1,13 @@
 package config
 
-// foreignGroup is what becomes of some keys of Consul's that muster does not have.
+// foreignGroup is a set of Consul keys that muster lacks and treats alike.
 type foreignGroup struct {
-	// keys are separated by blanks. SERVICE., CHECK. and WATCH. stand for the places where definitions occur.
+	// keys are separated by spaces. SERVICE., CHECK. and WATCH. match any place where such a definition occurs.
 	keys string
-	// refused: to ignore them would be to do less than was asked for, often less safely.
+	// refused is set if ignoring the keys would do less than the operator asked for, often less safely.
 	refused bool
-	// say is what the operator is told: for refused keys what to write instead, for others where to find what the key
-	// asks for. Empty: nobody needs to know more than that the key has no effect.
-	say string
+	// advice tells the operator what to use instead. It may be empty for keys that are not refused.
+	advice string
 }
 
 const (
@@ -18,10 +17,10 @@ const (
 	oneUI        = "the UI is at /ui/"
 )
 
-// foreignGroups are all keys that a version of Consul has or had, but for those that muster has under the same name or
-// another one (see formerKeys).
+// foreignGroups lists the keys of all Consul versions, except those that muster has or maps to another (see
+// formerKeys).
 var foreignGroups = []foreignGroup{
-	// Mesh and enterprise features, which muster does not set out to have.
+	// Service mesh and enterprise features, which are out of scope.
 	{keys: `connect config_entries peering partition segment segments segment_limit segment_name_limit license license_path reporting
 		audit cloud xds auto_config default_intention_policy enable_central_service_config experiments
 		auto_encrypt.allow_tls auto_encrypt.dns_san auto_encrypt.ip_san
@@ -33,7 +32,7 @@ var foreignGroups = []foreignGroup{
 		SERVICE.connect SERVICE.proxy SERVICE.kind SERVICE.namespace SERVICE.partition SERVICE.peer_name
 		CHECK.namespace CHECK.partition CHECK.proxy_http CHECK.expose_path CHECK.exposed_port`},
 
-	// How Consul works inside, what only it needs, and what muster never does.
+	// Tuning of Consul's internals, and switches for things that muster never does.
 	{keys: `cache rpc use_streaming_backend discovery_max_stale protocol
 		performance.grpc_keepalive_interval performance.grpc_keepalive_timeout tls.https.verify_outgoing tls_prefer_server_cipher_suites
 		raft_logstore raft_boltdb server_rejoin_age_max disable_update_check disable_anonymous_signature
@@ -50,30 +49,30 @@ var foreignGroups = []foreignGroup{
 		acl.resolver_cache_max_age acl.msp_disable_bootstrap acl.tokens.managed_service_provider acl_enforce_version_8
 		CHECK.shell CHECK.h2ping_use_tls`},
 
-	// What is elsewhere, or is done otherwise.
-	{keys: `enable_syslog syslog_facility log_file log_rotate_bytes log_rotate_duration log_rotate_max_files`, say: logsToStderr},
+	// Features that muster provides differently.
+	{keys: `enable_syslog syslog_facility log_file log_rotate_bytes log_rotate_duration log_rotate_max_files`, advice: logsToStderr},
 	{keys: `telemetry.statsd_address telemetry.statsite_address telemetry.dogstatsd_addr telemetry.dogstatsd_tags
 		telemetry.circonus_api_app telemetry.circonus_api_token telemetry.circonus_api_url telemetry.circonus_broker_id
 		telemetry.circonus_broker_select_tag telemetry.circonus_check_display_name telemetry.circonus_check_force_metric_activation
 		telemetry.circonus_check_id telemetry.circonus_check_instance_id telemetry.circonus_check_search_tag telemetry.circonus_check_tags
-		telemetry.circonus_submission_interval telemetry.circonus_submission_url`, say: hasMetrics},
-	{keys: `ui_config.content_path ui_content_path`, say: oneUI},
-	{keys: `auto_reload_config`, say: "changed files are read on `muster reload` or SIGHUP"},
-	{keys: `default_query_time max_query_time`, say: "blocking queries wait 5m unless they say otherwise, and 10m at most"},
-	{keys: autoEncryptKey, say: "needs verify_outgoing and a certificate from `muster tls cert create`"}, // judged by autoEncrypt
-	{keys: `session_ttl_min`, say: "the TTL of a session is 10s or more"},
+		telemetry.circonus_submission_interval telemetry.circonus_submission_url`, advice: hasMetrics},
+	{keys: `ui_config.content_path ui_content_path`, advice: oneUI},
+	{keys: `auto_reload_config`, advice: "changed files are read on `muster reload` or SIGHUP"},
+	{keys: `default_query_time max_query_time`, advice: "blocking queries wait 5m unless they say otherwise, and 10m at most"},
+	{keys: autoEncryptKey, advice: "needs verify_outgoing and a certificate from `muster tls cert create`"}, // see builder.autoEncrypt
+	{keys: `session_ttl_min`, advice: "the TTL of a session is 10s or more"},
 
-	{refused: true, keys: `acl.enable_token_inheritance`, say: "give each token the policies that it needs"},
-	{refused: true, keys: `advertise_reconnect_timeout`, say: "set reconnect_timeout, the same on all agents"},
-	{refused: true, keys: `serf_lan_allowed_cidrs serf_wan_allowed_cidrs`, say: "set encrypt, which keeps other machines out of gossip, or allow only these networks in a firewall"},
-	{refused: true, keys: `advertise_addrs tagged_addresses`, say: oneAddress},
-	{refused: true, keys: `retry_join_ec2 retry_join_gce retry_join_azure`, say: `write retry_join: ["provider=aws tag_key=... tag_value=..."], or the provider gce or azure`},
-	{refused: true, keys: `server_name tls.defaults.server_name tls.internal_rpc.server_name`, say: "remove it: with verify_server_hostname, the name of servers is server.DATACENTER.DOMAIN"},
+	{refused: true, keys: `acl.enable_token_inheritance`, advice: "give each token the policies that it needs"},
+	{refused: true, keys: `advertise_reconnect_timeout`, advice: "set reconnect_timeout, the same on all agents"},
+	{refused: true, keys: `serf_lan_allowed_cidrs serf_wan_allowed_cidrs`, advice: "set encrypt, which keeps other machines out of gossip, or allow only these networks in a firewall"},
+	{refused: true, keys: `advertise_addrs tagged_addresses`, advice: oneAddress},
+	{refused: true, keys: `retry_join_ec2 retry_join_gce retry_join_azure`, advice: `write retry_join: ["provider=aws tag_key=... tag_value=..."], or the provider gce or azure`},
+	{refused: true, keys: `server_name tls.defaults.server_name tls.internal_rpc.server_name`, advice: "remove it: with verify_server_hostname, the name of servers is server.DATACENTER.DOMAIN"},
 	{refused: true, keys: `tls_cipher_suites tls.defaults.tls_cipher_suites tls.internal_rpc.tls_cipher_suites tls.https.tls_cipher_suites`,
-		say: `cannot be chosen; tls_min_version "TLSv1_3" leaves only strong ones`},
-	{refused: true, keys: `enable_agent_tls_for_checks tls.enable_agent_tls_for_checks`, say: "set the certificate in each check that needs it: tls_ca_file, tls_cert_file, tls_key_file"},
-	{refused: true, keys: `limits.request_limits`, say: "requests cannot be limited by rate; limits.http_max_conns_per_client and limits.rpc_max_conns_per_client limit connections"},
-	{refused: true, keys: `SERVICE.socket_path`, say: "set an address and a port: DNS cannot return a socket"},
-	{refused: true, keys: `CHECK.docker_container_id`, say: `write "args": ["docker", "exec", CONTAINER, COMMAND...], or probe the container by http or tcp`},
-	{refused: true, keys: `CHECK.h2ping`, say: `write "http": "https://HOST:PORT/", "http2": true`},
+		advice: `cannot be chosen; tls_min_version "TLSv1_3" leaves only strong ones`},
+	{refused: true, keys: `enable_agent_tls_for_checks tls.enable_agent_tls_for_checks`, advice: "set the certificate in each check that needs it: tls_ca_file, tls_cert_file, tls_key_file"},
+	{refused: true, keys: `limits.request_limits`, advice: "requests cannot be limited by rate; limits.http_max_conns_per_client and limits.rpc_max_conns_per_client limit connections"},
+	{refused: true, keys: `SERVICE.socket_path`, advice: "set an address and a port: DNS cannot return a socket"},
+	{refused: true, keys: `CHECK.docker_container_id`, advice: `write "args": ["docker", "exec", CONTAINER, COMMAND...], or probe the container by http or tcp`},
+	{refused: true, keys: `CHECK.h2ping`, advice: `write "http": "https://HOST:PORT/", "http2": true`},
 }

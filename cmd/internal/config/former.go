@@ -8,8 +8,8 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// formerKeys are keys that Consul dropped or renamed, by folded name, each with what has taken its place. What a shell
-// ran then runs in one now.
+// formerKeys maps the folded names of keys that Consul dropped or renamed to their successors. Commands that ran in a
+// shell still do.
 var formerKeys = withFormerACL(map[string]decode.Former{
 	"recursor":               {Key: "recursors", List: []string{}},
 	"serflanbind":            {Key: "serf_lan"},
@@ -31,7 +31,7 @@ var formerKeys = withFormerACL(map[string]decode.Former{
 
 var shell = decode.Former{Key: "args", List: []string{"/bin/sh", "-c"}, Warning: `is "args" now, and runs as ["/bin/sh", "-c", COMMAND]`}
 
-// withFormerACL adds the keys that Consul moved into the table acl.
+// withFormerACL adds the keys that Consul moved into the acl table.
 func withFormerACL(keys map[string]decode.Former) map[string]decode.Former {
 	for name, now := range acl.FormerKeys() {
 		keys[decode.Fold(name)] = decode.Former{Key: now}
@@ -39,9 +39,9 @@ func withFormerACL(keys map[string]decode.Former) map[string]decode.Former {
 	return keys
 }
 
-// former is a document.Options.Former.
+// former implements decode.Options.Former.
 func former(key decode.ForeignKey) (decode.Former, bool) {
-	folded, _ := generic(key.Path)
+	folded, _ := genericPath(key.Path)
 	now, known := formerKeys[folded]
 	return now, known
 }
@@ -56,7 +56,7 @@ var onceForeign = strings.Fields(`acl.enabled acl.default_policy acl.down_policy
 
 // wasForeign implements decode.Options.Lenient.
 func wasForeign(key decode.ForeignKey) bool {
-	folded, _ := generic(key.Path)
+	folded, _ := genericPath(key.Path)
 	return slices.ContainsFunc(onceForeign, func(name string) bool {
 		return strings.HasPrefix(folded+".", decode.Fold(name)+".")
 	})

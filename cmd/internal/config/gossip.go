@@ -9,28 +9,28 @@ import (
 	"muster/consensus/gossip"
 )
 
-// Gossip is how agents find one another and learn who is alive.
+// Gossip configures membership and failure detection.
 type Gossip struct {
-	Key                Secret `key:"encrypt"`                 // 16, 24 or 32 bytes; nil: gossip is not encrypted
-	VerifyIncoming     bool   `key:"encrypt_verify_incoming"` // with a key: plain text is refused
-	VerifyOutgoing     bool   `key:"encrypt_verify_outgoing"` // with a key: no plain text is sent; always with VerifyIncoming
-	DisableKeyringFile bool   `key:"disable_keyring_file"`    // the keys are not kept in the data directory
-	RejoinAfterLeave   bool   `key:"rejoin_after_leave"`      // agents met before are met again after a leave, too
-	DisableCoordinates bool   `key:"disable_coordinates"`     // this agent neither finds out nor tells where in the network it is
+	Key                Secret `key:"encrypt"`                 // 16, 24 or 32 bytes; nil turns encryption off
+	VerifyIncoming     bool   `key:"encrypt_verify_incoming"` // with a key, refuse plaintext
+	VerifyOutgoing     bool   `key:"encrypt_verify_outgoing"` // with a key, send no plaintext; VerifyIncoming requires it
+	DisableKeyringFile bool   `key:"disable_keyring_file"`    // do not store keys in the data directory
+	RejoinAfterLeave   bool   `key:"rejoin_after_leave"`      // rejoin known agents even after a leave
+	DisableCoordinates bool   `key:"disable_coordinates"`     // neither compute nor publish network coordinates
 
 	LAN Pool `key:"*"`     // all agents of this datacenter
-	WAN Pool `key:"*_wan"` // the servers of all datacenters; of servers alone
+	WAN Pool `key:"*_wan"` // the servers of all datacenters; unused on clients
 }
 
-// Pool is the settings of one gossip pool.
+// Pool holds the settings of one gossip pool.
 type Pool struct {
-	Join          []string      `key:"retry_join"`                   // host, host:port or [ip]:port; a host without one means the pool's own port
-	RetryInterval time.Duration `key:"retry_interval" least:"100ms"` // between tries until one of Join has answered
-	RetryMax      int           `key:"retry_max" least:"0"`          // tries until the agent gives up and ends; 0: no end
-	// ReconnectTimeout is how long a failed member is tried again before it is forgotten. The least, which is
-	// Consul's, keeps members from being forgotten overnight.
+	Join          []string      `key:"retry_join"`                   // host, host:port or [ip]:port; the default port is the pool's own
+	RetryInterval time.Duration `key:"retry_interval" least:"100ms"` // between attempts, until one of Join answers
+	RetryMax      int           `key:"retry_max" least:"0"`          // attempts before the agent exits; 0 means no limit
+	// ReconnectTimeout is how long a failed member is retried before it is removed. The minimum is Consul's, and keeps
+	// members through an overnight outage.
 	ReconnectTimeout time.Duration `key:"reconnect_timeout" least:"8h0m0s"`
-	Timing           gossip.Timing // complete
+	Timing           gossip.Timing // with all fields set
 }
 
 func defaultGossip() Gossip {
@@ -43,7 +43,7 @@ func defaultGossip() Gossip {
 
 func (b *builder) gossip() {
 	g := &b.cfg.Gossip
-	if !g.VerifyOutgoing && g.VerifyIncoming && !b.broken("encrypt_verify_incoming") {
+	if !g.VerifyOutgoing && g.VerifyIncoming && !b.invalid("encrypt_verify_incoming") {
 		b.problem("encrypt_verify_outgoing", "false needs encrypt_verify_incoming: false, too: agents that send plain text must accept it from each other")
 	}
 	b.completeLANTiming(&g.LAN.Timing)
@@ -51,7 +51,7 @@ func (b *builder) gossip() {
 	b.timing("gossip_wan.", &g.WAN.Timing)
 }
 
-// readKey reads the key of gossip. No part of it may stand in a message, not even of one that is wrong.
+// readKey parses the gossip key. Error messages must not contain any part of it, even if it is invalid.
 func readKey(_ *builder, _ string, to any, text string) error {
 	if text == "" {
 		return nil
@@ -90,9 +90,9 @@ func (b *builder) completeLANTiming(t *gossip.Timing) {
 	case t.ProbeTimeout < t.ProbeInterval:
 	case !b.given(timeout) && t.ProbeInterval > shortestDefaultTimeout:
 		t.ProbeTimeout = t.ProbeInterval * 2 / 5
-		b.warn(b.place(interval, "is too short for the default of %s, so that is %v", timeout, t.ProbeTimeout).Error())
+		b.warn(b.problemAt(interval, "is too short for the default of %s, so that is %v", timeout, t.ProbeTimeout).Error())
 	case !b.given(interval) && t.ProbeTimeout < longestDefaultInterval:
 		t.ProbeInterval = t.ProbeTimeout * 5 / 2
-		b.warn(b.place(timeout, "is too long for the default of %s, so that is %v", interval, t.ProbeInterval).Error())
+		b.warn(b.problemAt(timeout, "is too long for the default of %s, so that is %v", interval, t.ProbeInterval).Error())
 	}
 }

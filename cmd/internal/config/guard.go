@@ -2,39 +2,38 @@ package config
 
 import "net/netip"
 
-// guards refuses to open to strangers what nothing keeps them out of: whoever
-// reaches gossip can empty the catalog of nodes, and whoever reaches the server
-// port can rewrite it.
-func (b *builder) guards() {
+// checkExposure refuses unprotected gossip and server ports on addresses that anyone can reach. Access to gossip allows
+// removing all nodes from the catalog, and access to the server port allows rewriting it.
+func (b *builder) checkExposure() {
 	c := &b.cfg
-	b.guardGossip("serf_lan", c.SerfLANAddr)
-	if c.Server && !c.TLS.RPC.VerifyIncoming && b.open(c.BindAddr) {
-		b.openServer()
+	b.checkGossipAddr("serf_lan", c.SerfLANAddr)
+	if c.Server && !c.TLS.RPC.VerifyIncoming && b.exposed(c.BindAddr) {
+		b.refuseExposedServer()
 	}
-	b.guardAdvertised("advertise_addr", c.AdvertiseAddr)
+	b.checkAdvertised("advertise_addr", c.AdvertiseAddr)
 	if _, on := c.SerfWANListen(); on {
-		b.guardGossip("serf_wan", c.SerfWANAddr)
-		b.guardAdvertised("advertise_addr_wan", c.AdvertiseAddrWAN)
+		b.checkGossipAddr("serf_wan", c.SerfWANAddr)
+		b.checkAdvertised("advertise_addr_wan", c.AdvertiseAddrWAN)
 	}
 }
 
-// guardGossip judges the address of a gossip pool, which is bind_addr unless it has its own.
-func (b *builder) guardGossip(key string, own netip.Addr) {
+// checkGossipAddr checks the address of a gossip pool, which defaults to bind_addr.
+func (b *builder) checkGossipAddr(key string, own netip.Addr) {
 	a := own
 	if !a.IsValid() {
 		key, a = "bind_addr", b.cfg.BindAddr
 	}
 	switch {
-	case !b.open(a):
+	case !b.exposed(a):
 	case b.encrypted():
-		b.guardPlain(key, a)
+		b.refusePlaintext(key, a)
 	default:
-		b.unless("encrypt", b.place(key, "%s would open gossip to everyone: set encrypt to what `muster keygen` prints, or use a private address of this machine", a))
+		b.problemUnlessFlag("encrypt", b.problemAt(key, "%s would open gossip to everyone: set encrypt to what `muster keygen` prints, or use a private address of this machine", a))
 	}
 }
 
-// guardPlain refuses plain text beside encrypted gossip at an address that strangers may reach.
-func (b *builder) guardPlain(key string, a netip.Addr) {
+// refusePlaintext refuses settings that allow plaintext gossip on an exposed address.
+func (b *builder) refusePlaintext(key string, a netip.Addr) {
 	for _, k := range []struct {
 		key    string
 		verify bool
@@ -45,17 +44,17 @@ func (b *builder) guardPlain(key string, a netip.Addr) {
 	}
 }
 
-// encrypted reports whether gossip has a key, or was meant to have one.
-func (b *builder) encrypted() bool { return b.named("encrypt") }
+// encrypted reports whether a gossip key is set, even an invalid one.
+func (b *builder) encrypted() bool { return b.hasText("encrypt") }
 
-// guardAdvertised refuses to tell a public address without a key: whoever comes by
-// it from outside is let in. With -dev, on loopback, nobody can come.
-func (b *builder) guardAdvertised(key string, a netip.Addr) {
+// checkAdvertised refuses to advertise a public address without gossip encryption, because anyone could join through
+// it. -dev is exempt, since it binds to loopback.
+func (b *builder) checkAdvertised(key string, a netip.Addr) {
 	switch {
 	case !isPublic(a) || b.cfg.DevMode:
 	case b.encrypted():
-		b.guardPlain(key, a)
+		b.refusePlaintext(key, a)
 	default:
-		b.unless("encrypt", b.place(key, "%s is public, and would open gossip to everyone: set encrypt to what `muster keygen` prints, or use a private address", a))
+		b.problemUnlessFlag("encrypt", b.problemAt(key, "%s is public, and would open gossip to everyone: set encrypt to what `muster keygen` prints, or use a private address", a))
 	}
 }

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// hostAddrs settles the addresses that nobody named, from those of the host.
+// hostAddrs derives the unset bind and advertise addresses from the host's addresses.
 func (b *builder) hostAddrs(find func() ([]netip.Addr, error)) {
 	c := &b.cfg
 	switch {
 	case c.BindAddr.IsUnspecified():
-		if !c.AdvertiseAddr.IsValid() && !b.named("advertise_addr") {
+		if !c.AdvertiseAddr.IsValid() && !b.hasText("advertise_addr") {
 			c.AdvertiseAddr = b.advertised(find)
 		}
-	case c.BindAddr.IsValid(), b.named("bind_addr"): // named but not valid: that has been told
+	case c.BindAddr.IsValid(), b.hasText("bind_addr"): // set but invalid, which is already reported
 	default:
 		c.BindAddr = b.privateAddr(find, "bind_addr", "-bind")
 	}
@@ -26,29 +26,30 @@ func (b *builder) hostAddrs(find func() ([]netip.Addr, error)) {
 		c.AdvertiseAddrWAN = c.AdvertiseAddr
 	}
 	if c.BindAddr == netip.IPv6Unspecified() && !c.AdvertiseAddr.IsLoopback() {
-		c.Further = further(c, find)
+		c.Further = otherFamilyAddr(c, find)
 	}
 }
 
-// further is the stated address of the family that AdvertiseAddr is not of, or the only one that the host has.
-func further(c *Config, find func() ([]netip.Addr, error)) netip.Addr {
-	stated, family := c.AdvertiseIPv6, netip.Addr.Is6
+// otherFamilyAddr returns an address in the family that AdvertiseAddr is not in: the configured one, or else the host's
+// only one.
+func otherFamilyAddr(c *Config, find func() ([]netip.Addr, error)) netip.Addr {
+	configured, family := c.AdvertiseIPv6, netip.Addr.Is6
 	if c.AdvertiseAddr.Is6() {
-		stated, family = c.AdvertiseIPv4, netip.Addr.Is4
+		configured, family = c.AdvertiseIPv4, netip.Addr.Is4
 	}
 	host, err := find()
-	if all := candidates(host, stated, family); err == nil && len(all) == 1 {
+	if all := candidates(host, configured, family); err == nil && len(all) == 1 {
 		return all[0]
 	}
-	return stated
+	return configured
 }
 
-// named reports whether a file or flag gives a key a text, be it a wrong one.
-func (b *builder) named(key string) bool {
-	return b.pending[key].text != "" || b.broken(key)
+// hasText reports whether a file or flag gives a key a non-empty value, even an invalid one.
+func (b *builder) hasText(key string) bool {
+	return b.pending[key].text != "" || b.invalid(key)
 }
 
-// privateAddr finds the host's private address for a key that is missing, an IPv4 one if there is any.
+// privateAddr picks the host's private address for an unset key. It prefers IPv4.
 func (b *builder) privateAddr(find func() ([]netip.Addr, error), key, flag string) netip.Addr {
 	host, err := find()
 	if err != nil {
@@ -63,23 +64,23 @@ func (b *builder) privateAddr(find func() ([]netip.Addr, error), key, flag strin
 	case slices.Contains(private, b.cfg.AdvertiseAddr):
 		return b.cfg.AdvertiseAddr
 	case len(private) > 1:
-		b.problem(key, "is missing and the host has several private addresses, choose one (%s): %s", flag, strings.Join(texts(private), ", "))
+		b.problem(key, "is missing and the host has several private addresses, choose one (%s): %s", flag, strings.Join(toStrings(private), ", "))
 		return netip.Addr{}
 	case len(private) == 1:
 		return private[0]
 	}
-	return b.alone()
+	return b.loopbackFallback()
 }
 
-// alone is the address of an agent that no other one can reach.
-func (b *builder) alone() netip.Addr {
+// loopbackFallback warns that other agents cannot reach this one, and returns the loopback address.
+func (b *builder) loopbackFallback() netip.Addr {
 	lone := loopbackOnly()[0]
 	b.warn("the host has no private address: other agents cannot reach this one at " + lone.String() + " (bind_addr, advertise_addr)")
 	return lone
 }
 
-// advertised finds the address for others to reach an agent by that listens on all of them. "::" stands for both
-// families, of which the others may have one: then it is the one that the agents to join are named by.
+// advertised picks the advertise address of an agent that binds to a wildcard. "::" covers both families, but the other
+// agents may have only one, so the family of the join addresses decides.
 func (b *builder) advertised(find func() ([]netip.Addr, error)) netip.Addr {
 	const key, flag = "advertise_addr", "-advertise"
 	if b.cfg.BindAddr.Is4() || b.cfg.DevMode {
@@ -92,35 +93,36 @@ func (b *builder) advertised(find func() ([]netip.Addr, error)) netip.Addr {
 	}
 	v4 := candidates(host, b.cfg.AdvertiseIPv4, netip.Addr.Is4)
 	v6 := candidates(host, b.cfg.AdvertiseIPv6, netip.Addr.Is6)
-	all, others := v4, "" // whom the address has to suit. If nothing tells, agents of the other family use Config.Further
+	all, peerFamily := v4, "" // peerFamily stays empty if unknown; agents of the other family then use OtherFamilyAddr
 	if len(v4) == 0 {
 		all = v6
 	}
-	switch ipv4, ipv6 := b.joins(); {
+	switch ipv4, ipv6 := b.joinFamilies(); {
 	case ipv4 && !ipv6:
-		all, others = v4, "IPv4"
+		all, peerFamily = v4, "IPv4"
 	case ipv6 && !ipv4:
-		all, others = v6, "IPv6"
-	case len(v6) > 0 && len(v4) > 0 && isPublic(v4[0]): // "::" asks for IPv6 in the first place
+		all, peerFamily = v6, "IPv6"
+	case len(v6) > 0 && len(v4) > 0 && isPublic(v4[0]): // "::" prefers IPv6 to a public IPv4 address
 		all = v6
 	}
 	switch {
 	case len(all) == 1:
 		return all[0]
 	case len(all) > 1:
-		b.problem(key, "is missing and the host has several addresses, choose one that all other agents can reach (%s): %s", flag, strings.Join(texts(all), ", "))
-	case others != "":
-		b.problem(key, "is missing: the agents to join have %[1]s addresses, and this host has no %[1]s address (%[2]s)", others, flag)
+		b.problem(key, "is missing and the host has several addresses, choose one that all other agents can reach (%s): %s", flag, strings.Join(toStrings(all), ", "))
+	case peerFamily != "":
+		b.problem(key, "is missing: the agents to join have %[1]s addresses, and this host has no %[1]s address (%[2]s)", peerFamily, flag)
 	default:
-		return b.alone()
+		return b.loopbackFallback()
 	}
 	return netip.Addr{}
 }
 
-// candidates are the addresses of one family that others may reach a host by: the one that is stated, else private ones, else public ones.
-func candidates(host []netip.Addr, stated netip.Addr, family func(netip.Addr) bool) []netip.Addr {
-	if stated.IsValid() {
-		return []netip.Addr{stated}
+// candidates returns the possible advertise addresses in one family: the configured one, else the private ones, else
+// the public ones.
+func candidates(host []netip.Addr, configured netip.Addr, family func(netip.Addr) bool) []netip.Addr {
+	if configured.IsValid() {
+		return []netip.Addr{configured}
 	}
 	if private := ofFamily(host, isPrivate, family); len(private) > 0 {
 		return private
@@ -128,10 +130,10 @@ func candidates(host []netip.Addr, stated netip.Addr, family func(netip.Addr) bo
 	return ofFamily(host, isPublic, family)
 }
 
-// joins tells by which families the agents to join are named. Names may stand for either.
-func (b *builder) joins() (ipv4, ipv6 bool) {
+// joinFamilies reports which IP families the join addresses use. Host names count for neither.
+func (b *builder) joinFamilies() (ipv4, ipv6 bool) {
 	for _, text := range b.cfg.Gossip.LAN.Join {
-		if IsDiscovery(text) { // clouds give IPv4 addresses unless they are asked for others, as by addr_type=public_v6
+		if IsDiscovery(text) { // providers return IPv4 unless asked otherwise, as with addr_type=public_v6
 			ipv6 = ipv6 || strings.Contains(text, "v6")
 			ipv4 = ipv4 || !strings.Contains(text, "v6")
 			continue
@@ -146,7 +148,7 @@ func (b *builder) joins() (ipv4, ipv6 bool) {
 	return ipv4, ipv6
 }
 
-// ofFamily returns those of the host's addresses that fit, each once.
+// ofFamily returns the host's addresses that match both predicates, without duplicates.
 func ofFamily(host []netip.Addr, fits, family func(netip.Addr) bool) []netip.Addr {
 	var out []netip.Addr
 	for _, a := range host {
@@ -157,7 +159,7 @@ func ofFamily(host []netip.Addr, fits, family func(netip.Addr) bool) []netip.Add
 	return out
 }
 
-// isPrivate reports whether an address is one that the internet does not route.
+// isPrivate reports whether an address is in a private or carrier NAT range.
 func isPrivate(a netip.Addr) bool { return a.IsPrivate() || carrierNAT.Contains(a) }
 
 // hostAddrs returns the addresses of the host's network interfaces.

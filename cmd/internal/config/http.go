@@ -29,14 +29,13 @@ func (b *builder) http() {
 		}
 	}
 	b.responseHeaders()
-	if v := c.ConsulVersion; v != "" && !semantic.MatchString(v) {
+	if v := c.ConsulVersion; v != "" && !semverPattern.MatchString(v) {
 		b.problem("http_config.consul_version", "%q is not a version such as 1.21.0", v)
 	}
 	b.limits()
 	b.ui()
 }
 
-// responseHeaders judges what is to stand in answers.
 func (b *builder) responseHeaders() {
 	for _, name := range sortedKeys(b.cfg.HTTP.ResponseHeaders) {
 		if value := b.cfg.HTTP.ResponseHeaders[name]; !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
@@ -45,8 +44,8 @@ func (b *builder) responseHeaders() {
 	}
 }
 
-// semantic matches a version without anything behind its three numbers.
-var semantic = regexp.MustCompile(`^(0|[1-9]\d{0,5})(\.(0|[1-9]\d{0,5})){2}$`)
+// semverPattern matches a version of exactly three numbers.
+var semverPattern = regexp.MustCompile(`^(0|[1-9]\d{0,5})(\.(0|[1-9]\d{0,5})){2}$`)
 
 func (b *builder) limits() {
 	c := &b.cfg.Limits
@@ -55,12 +54,12 @@ func (b *builder) limits() {
 	if c.RPCHandshakeTimeout <= 0 {
 		b.problem("limits.rpc_handshake_timeout", "must be more than 0")
 	}
-	if b.others.KVMaxValueSize != catalog.MaxValueBytes {
+	if b.extra.KVMaxValueSize != catalog.MaxValueBytes {
 		b.problem("limits.kv_max_value_size", "is %d and cannot be changed in this version", catalog.MaxValueBytes)
 	}
 }
 
-// connections judges a number of connections, of which 0 stands for no limit.
+// connections validates a connection limit and replaces 0 with noLimit.
 func (b *builder) connections(n *int, key string, noLimit int) {
 	switch {
 	case *n < 0:
@@ -70,9 +69,9 @@ func (b *builder) connections(n *int, key string, noLimit int) {
 	}
 }
 
-// ui settles what two tables may say, of which ui and ui_dir count more.
+// ui merges the UI settings. ui and ui_dir override ui_config.
 func (b *builder) ui() {
-	c, o := &b.cfg, b.others
+	c, o := &b.cfg, b.extra
 	if !b.given("ui_dir") && o.UIConfig.Dir != "" {
 		c.UIDir = o.UIConfig.Dir
 	}
@@ -88,7 +87,7 @@ func (b *builder) ui() {
 	}
 }
 
-// uiDir makes sure that there is something to serve.
+// uiDir checks that the UI directory exists.
 func (b *builder) uiDir() {
 	dir := b.cfg.UIDir
 	if dir == "" || !b.cfg.UI {

@@ -12,13 +12,13 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// judgedOnly are keys that only say what is so anyway: they are checked and reach nothing.
-var judgedOnly = map[string]bool{
+// validatedOnly are keys that accept only one value, and so change nothing.
+var validatedOnly = map[string]bool{
 	"limits.kv_max_value_size": true, "raft_protocol": true,
 }
 
-// beside are the settings that a key cannot stand without.
-func beside(t *testing.T, key string) []byte {
+// prerequisites returns a file with the other settings that a key needs.
+func prerequisites(t *testing.T, key string) []byte {
 	t.Helper()
 	table, setting := "", key
 	if i := strings.LastIndexByte(key, '.'); i >= 0 {
@@ -41,7 +41,7 @@ func beside(t *testing.T, key string) []byte {
 	return nil
 }
 
-// samples are values for keys that take more than any text or number.
+// samples are values for keys that do not accept arbitrary text or numbers.
 var samples = map[string]any{
 	"node_id": "11111111-2222-3333-4444-555555555555", "bind_addr": "10.0.0.9", "advertise_addr": "10.0.0.9",
 	"advertise_addr_ipv4": "10.0.0.9", "advertise_addr_ipv6": "fd00::9", "advertise_addr_wan_ipv4": "10.0.0.9", "advertise_addr_wan_ipv6": "fd00::9",
@@ -71,16 +71,16 @@ var samples = map[string]any{
 	"check": map[string]any{"name": "a", "ttl": "1m"}, "checks": []any{map[string]any{"name": "a", "ttl": "1m"}},
 }
 
-// No accepted key may be dead: each must change the Config that comes out.
+// Every accepted key changes the resulting Config.
 func TestEveryKeyReachesTheConfig(t *testing.T) {
 	seen := 0
 	eachKey(reflect.TypeFor[fileKeys](), "", func(key string, kind reflect.Type) {
 		seen++
-		plain, _ := built(beside(t, key))
+		plain, _ := built(prerequisites(t, key))
 		var tried []string
 		for _, value := range sampleValues(key, kind) {
 			text := fileWith(t, key, value)
-			got, problems := built(beside(t, key), text)
+			got, problems := built(prerequisites(t, key), text)
 			if len(problems) > 0 {
 				t.Errorf("%s: %v", text, problems)
 			}
@@ -89,7 +89,7 @@ func TestEveryKeyReachesTheConfig(t *testing.T) {
 			}
 			tried = append(tried, string(text))
 		}
-		if !judgedOnly[key] {
+		if !validatedOnly[key] {
 			t.Errorf("%s changes nothing: tried %v", key, tried)
 		}
 	})
@@ -98,10 +98,10 @@ func TestEveryKeyReachesTheConfig(t *testing.T) {
 	}
 }
 
-// eachKey calls each for the keys below t that hold a value: by their names, parted by commas, and their type in files.
+// eachKey calls each for every key below t that holds a value, with its comma-separated names and its type in files.
 func eachKey(t reflect.Type, prefix string, each func(names string, kind reflect.Type)) {
 	for _, k := range decode.Keys(t) {
-		if kind := asWritten(k.Type); k.Type.Kind() == reflect.Struct && kind == k.Type {
+		if kind := fileType(k.Type); k.Type.Kind() == reflect.Struct && kind == k.Type {
 			eachKey(k.Type, prefix+k.Name+".", each)
 		} else {
 			each(strings.Join(append([]string{prefix + k.Name}, k.Aliases...), ","), kind)
@@ -130,7 +130,7 @@ func sampleValues(key string, kind reflect.Type) []any {
 	return []any{77}
 }
 
-// fileWith writes a config file that sets one key.
+// fileWith returns a config file that sets one key.
 func fileWith(t *testing.T, key string, value any) []byte {
 	t.Helper()
 	table, member, nested := strings.Cut(key, ".")
@@ -148,9 +148,9 @@ func fileWith(t *testing.T, key string, value any) []byte {
 	return text
 }
 
-// The lists of Consul's keys must not name a key that muster has, nor one that no struct leads to.
-func TestForeignKeysAreJudgedAsListed(t *testing.T) {
-	judge := func(key string, value any) (problems, warning string) {
+// The lists of Consul's keys name no key that muster has, and none that the decoder cannot reach.
+func TestForeignKeysAreHandledAsListed(t *testing.T) {
+	validate := func(key string, value any) (problems, warning string) {
 		b := newBuilder(LoadOptions{})
 		b.decode("f", fileWith(t, key, value))
 		return b.problems.Join("\n"), strings.Join(b.foreign.warnings(), "\n")
@@ -163,22 +163,22 @@ func TestForeignKeysAreJudgedAsListed(t *testing.T) {
 			} else if leaf, ok := strings.CutPrefix(name, "CHECK."); ok {
 				keys = []string{"check." + leaf, "service.check." + leaf}
 			} else if strings.HasPrefix(name, "WATCH.") || name == autoEncryptKey {
-				continue // the first stand in lists alone, see TestConfigWatches; the other is judged beside verify_outgoing
+				continue // watch keys occur only in lists (see TestConfigWatches), and auto_encrypt.tls depends on verify_outgoing
 			}
 			for _, key := range keys {
-				problems, warning := judge(key, 1)
+				problems, warning := validate(key, 1)
 				wantProblems, wantWarning := "", "Consul's keys without effect in muster: "+key
 				switch {
 				case g.refused:
 					at := strings.Count(key, ".")*len(`{"":`) + strings.LastIndexByte(key, '.') + 1 - strings.Count(key, ".") + 2
-					wantProblems, wantWarning = fmt.Sprintf("f:1:%d: %s: %s", at, key, g.say), ""
-				case g.say != "":
-					wantWarning = key + ": without effect here: " + g.say
+					wantProblems, wantWarning = fmt.Sprintf("f:1:%d: %s: %s", at, key, g.advice), ""
+				case g.advice != "":
+					wantWarning = key + ": without effect here: " + g.advice
 				}
 				if problems != wantProblems || warning != wantWarning {
 					t.Errorf("%s: problems %q (want %q), warning %q (want %q)", key, problems, wantProblems, warning, wantWarning)
 				}
-				if problems, warning := judge(key, false); problems+warning != "" {
+				if problems, warning := validate(key, false); problems+warning != "" {
 					t.Errorf("%s: false is not left alone: %q, %q", key, problems, warning)
 				}
 			}
@@ -186,13 +186,13 @@ func TestForeignKeysAreJudgedAsListed(t *testing.T) {
 	}
 }
 
-// Each former key leads to a key that muster has or knows.
-func TestFormerKeysLeadSomewhere(t *testing.T) {
+// Each former key maps to a key that muster has or recognizes.
+func TestFormerKeysHaveSuccessors(t *testing.T) {
 	for name, now := range formerKeys {
 		value := any("x")
 		switch {
 		case strings.HasPrefix(name, "watch."):
-			continue // they stand in lists alone; see testdata/files
+			continue // they occur only in lists; see testdata/files
 		case name == "httpapiresponseheaders":
 			value = map[string]string{"a": "b"}
 		case name == "aclttl":
@@ -208,7 +208,7 @@ func TestFormerKeysLeadSomewhere(t *testing.T) {
 	}
 }
 
-// TestNoKeyOfConsulIsUnknown: testdata/consul_keys.txt has those of its versions 0.9.3 and 1.21.0.
+// testdata/consul_keys.txt has the keys of Consul 0.9.3 and 1.21.0.
 func TestNoKeyOfConsulIsUnknown(t *testing.T) {
 	text, err := os.ReadFile("testdata/consul_keys.txt")
 	if err != nil {
@@ -227,7 +227,7 @@ func TestNoKeyOfConsulIsUnknown(t *testing.T) {
 	}
 }
 
-// No config file may make the loader panic, or find a problem in no place.
+// No config file makes the loader panic or report a problem without a position.
 func FuzzConfig(f *testing.F) {
 	for _, seed := range []string{
 		"", `{"service":{"name":"a","check":{"ttl":"1m"}},"checks":[{"id":"x","args":["a"]}]}`,

@@ -9,18 +9,18 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// leasts refuses less than the least that a setting's tag names.
-func (b *builder) leasts() {
+// checkMinimums enforces the "least" tags.
+func (b *builder) checkMinimums() {
 	keys := reflect.ValueOf(b.keys)
 	for _, k := range decode.Keys(keys.Type()) {
-		if least := k.Tag("least"); least != "" && under(k.In(keys), least) {
+		if least := k.Tag("least"); least != "" && lessThan(k.In(keys), least) {
 			b.problem(k.Name, "%v is less than the minimum, %s", k.In(keys), least)
 		}
 	}
 }
 
-// under reports whether a number or duration is less than a text says.
-func under(v reflect.Value, least string) bool {
+// lessThan reports whether a number or duration is below the value of a "least" tag.
+func lessThan(v reflect.Value, least string) bool {
 	var n int64
 	var err error
 	if v.Type() == reflect.TypeFor[time.Duration]() {

@@ -15,9 +15,9 @@ func (b *builder) addresses() {
 	b.advertiseFamily("advertise_addr_ipv6", c.AdvertiseIPv6, "IPv6", netip.Addr.Is6)
 	b.advertiseFamily("advertise_addr_wan_ipv4", c.AdvertiseIPv4WAN, "IPv4", netip.Addr.Is4)
 	b.advertiseFamily("advertise_addr_wan_ipv6", c.AdvertiseIPv6WAN, "IPv6", netip.Addr.Is6)
-	b.beyondLink("bind_addr", c.BindAddr)
-	b.beyondLink("serf_lan", c.SerfLANAddr)
-	b.beyondLink("serf_wan", c.SerfWANAddr)
+	b.refuseLinkLocal("bind_addr", c.BindAddr)
+	b.refuseLinkLocal("serf_lan", c.SerfLANAddr)
+	b.refuseLinkLocal("serf_wan", c.SerfWANAddr)
 	b.port(&c.Ports.DNS, "ports.dns", -1)
 	b.port(&c.Ports.DNSTLS, "ports.dns_tls", -1)
 	b.port(&c.Ports.DNSHTTPS, "ports.dns_https", -1)
@@ -29,15 +29,15 @@ func (b *builder) addresses() {
 	b.port(&c.Ports.SerfWAN, "ports.serf_wan", -1)
 }
 
-// advertise judges an address to tell others.
+// advertise validates an advertise address.
 func (b *builder) advertise(key string, a netip.Addr) {
 	if a.IsUnspecified() || a.IsMulticast() {
 		b.problem(key, "%s is not an address that others can reach", a)
 	}
-	b.beyondLink(key, a)
+	b.refuseLinkLocal(key, a)
 }
 
-// advertiseFamily judges an address that is to be of one family.
+// advertiseFamily validates an advertise address that must be in one IP family.
 func (b *builder) advertiseFamily(key string, a netip.Addr, name string, family func(netip.Addr) bool) {
 	if a.IsValid() && !family(a) {
 		b.problem(key, "%s is no %s address", a, name)
@@ -46,14 +46,14 @@ func (b *builder) advertiseFamily(key string, a netip.Addr, name string, family 
 	b.advertise(key, a)
 }
 
-// beyondLink refuses addresses that mean something on one host alone, such as fe80::1%eth0.
-func (b *builder) beyondLink(key string, a netip.Addr) {
+// refuseLinkLocal refuses addresses that are valid on one link only, such as fe80::1%eth0.
+func (b *builder) refuseLinkLocal(key string, a netip.Addr) {
 	if a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast() {
 		b.problem(key, "%s works only on one link of this machine, so other agents cannot use it: choose an address that does not begin with fe80", a)
 	}
 }
 
-// readAddr reads the one address that a key names, itself or by a template.
+// readAddr parses one address, or a template that yields one.
 func readAddr(b *builder, key string, to any, from string) error {
 	text, known := b.expand(key, from)
 	if !known || from == "" {
@@ -69,8 +69,8 @@ func readAddr(b *builder, key string, to any, from string) error {
 	return err
 }
 
-// readAddrs reads a list of addresses separated by blanks. Where the machine is not
-// to be asked, the zero Addr stands for what templates give.
+// readAddrs parses addresses separated by spaces. Validate evaluates no templates, so the zero Addr stands in for their
+// result.
 func readAddrs(b *builder, key string, to any, from string) error {
 	addrs := to.(*[]netip.Addr)
 	if list, known := b.expand(key, from); known {
@@ -81,12 +81,12 @@ func readAddrs(b *builder, key string, to any, from string) error {
 	return nil
 }
 
-// readListeners reads a list like readAddrs that may hold unix sockets, too.
+// readListeners is like readAddrs, but also accepts unix sockets.
 func readListeners(b *builder, key string, to any, from string) error {
 	out := to.(*Listeners)
 	list, known := b.expand(key, from)
 	if !known {
-		*out = texts([]netip.Addr{{}})
+		*out = toStrings([]netip.Addr{{}})
 		return nil
 	}
 	var sockets, rest []string
@@ -102,7 +102,7 @@ func readListeners(b *builder, key string, to any, from string) error {
 		}
 	}
 	if len(rest) > 0 || len(sockets) == 0 {
-		*out = texts(b.parseAddrs(key, rest))
+		*out = toStrings(b.parseAddrs(key, rest))
 	}
 	*out = append(*out, sockets...)
 	return nil
@@ -125,12 +125,12 @@ func (b *builder) parseAddrs(key string, list []string) []netip.Addr {
 	if len(list) == 0 {
 		b.problem(key, "has no address; to turn a port off, set it to -1")
 	}
-	return uncovered(out)
+	return withoutCovered(out)
 }
 
-// uncovered leaves out addresses that another one of the list stands for: their port could not be taken twice. "::" is all
-// addresses of both families.
-func uncovered(list []netip.Addr) []netip.Addr {
+// withoutCovered removes the addresses that a wildcard in the list covers, because the port cannot be bound twice. "::"
+// covers both families.
+func withoutCovered(list []netip.Addr) []netip.Addr {
 	if slices.Contains(list, netip.IPv6Unspecified()) {
 		return []netip.Addr{netip.IPv6Unspecified()}
 	}
@@ -148,7 +148,7 @@ func (b *builder) parseAddr(key, text string) (netip.Addr, error) {
 	return a.Unmap(), nil
 }
 
-// unbracket takes off the brackets that may stand round an IPv6 address. Former releases did not miss one.
+// unbracket removes the brackets around an IPv6 address. It tolerates a single bracket, as earlier releases did.
 func (b *builder) unbracket(key, text string) string {
 	bare, opens := strings.CutPrefix(text, "[")
 	bare, closes := strings.CutSuffix(bare, "]")
@@ -158,16 +158,16 @@ func (b *builder) unbracket(key, text string) string {
 	if _, err := netip.ParseAddr(bare); err != nil || strings.Contains(bare, "]") {
 		return text
 	}
-	p := b.place(key, "%q has one bracket: write %q", text, bare)
+	p := b.problemAt(key, "%q has one bracket: write %q", text, bare)
 	p.Tolerated = true
 	b.problems = append(b.problems, p)
 	return bare
 }
 
-// port judges a port. least is -1 for one that can be off.
+// port validates a port number. least is -1 for ports that can be off.
 func (b *builder) port(n *int, key string, least int) {
 	if *n < least || *n > 65535 {
 		b.problem(key, "port %d is outside %d..65535", *n, least)
-		*n = -1 // clashes with nothing
+		*n = -1 // avoid follow-up reports of clashes
 	}
 }

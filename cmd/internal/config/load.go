@@ -10,21 +10,20 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// LoadOptions say what a Config is made of, the later over the earlier.
+// LoadOptions are the inputs of Load. Later ones override earlier ones.
 type LoadOptions struct {
-	Dev   bool           // begin with DevConfig instead of DefaultConfig
-	Paths []string       // config files and directories; see below
-	Texts []string       // more configuration, from the flag -hcl; over the files
-	Flags map[string]any // settings that [Flags] give, by key; values are of [Flag.Type]
+	Dev   bool           // start from DevConfig instead of DefaultConfig
+	Paths []string       // config files and directories
+	Texts []string       // from the -hcl flag
+	Flags map[string]any // values of [Flags] by key, each of its [Flag.Type]
 
-	Hostname  func() (string, error)       // nil: os.Hostname
-	HostAddrs func() ([]netip.Addr, error) // addresses of the host's interfaces; nil: the system's
-	Template  func(string) (string, error) // evaluates a go-sockaddr template; nil: over the host's interfaces
+	Hostname  func() (string, error)       // nil means os.Hostname
+	HostAddrs func() ([]netip.Addr, error) // lists the host's addresses; nil asks the system
+	Template  func(string) (string, error) // evaluates a go-sockaddr template; nil uses the host's interfaces
 }
 
-// Load reads config files, lays flags over them and returns the settings of an
-// agent that can start. Of a directory the files *.json and *.hcl are read in the order of
-// their names. The error lists everything that is wrong, a line each.
+// Load reads config files, applies flags, and returns settings with which an agent can start. In a directory it reads
+// *.json and *.hcl in name order. The error lists all problems, one per line.
 func Load(o LoadOptions) (Config, error) {
 	if o.Hostname == nil {
 		o.Hostname = os.Hostname
@@ -52,27 +51,26 @@ func Load(o LoadOptions) (Config, error) {
 	return b.cfg, nil
 }
 
-// Validate checks config files as Load does, but for what flags may still add
-// and what depends on the machine the agent will run on.
+// Validate checks config files like Load, but skips what depends on flags or on the machine that the agent will run on.
 func Validate(paths []string) (warnings []string, problems decode.Problems) {
 	b := newBuilder(LoadOptions{Paths: paths})
-	b.flagsToCome = true
+	b.validateOnly = true
 	b.build()
 	b.portClashes()
 	return b.warnings, b.sorted()
 }
 
-// builder makes a Config of what was read.
+// builder resolves and validates the decoded settings.
 type builder struct {
 	*reader
-	evaluate    func(string) (string, error) // templates; nil: they are only parsed
-	pending     map[string]pendingText       // by key; see decoders
-	expect      int                          // bootstrap_expect as stated
-	doors       []*door                      // those that are served
-	cfg         Config
-	others      *others
-	flagsToCome bool // the agent may get flags that are not known here
-	private     bool // all addresses of the machine are
+	evaluate     func(string) (string, error) // evaluates templates; if nil, they are only parsed
+	pending      map[string]pendingText       // by key; see decoders
+	expect       int                          // bootstrap_expect as written
+	tlsEndpoints []*tlsEndpoint               // after tls(), only those in use
+	cfg          Config
+	extra        *extraKeys
+	validateOnly bool // flags and the machine are unknown
+	private      bool // the machine has no public address
 }
 
 func newBuilder(o LoadOptions) *builder {
@@ -81,7 +79,7 @@ func newBuilder(o LoadOptions) *builder {
 		b.cfg = DevConfig()
 	}
 	keys := keysOf(&b.cfg)
-	b.others = keys.Others
+	b.extra = keys.Others
 	b.reader = newReader(keys, b.decoders())
 	for _, p := range o.Paths {
 		b.path(p)
@@ -94,14 +92,14 @@ func newBuilder(o LoadOptions) *builder {
 	return b
 }
 
-// sortedKeys returns a map's keys in order, so that problems come in the same order each time.
+// sortedKeys returns a map's keys in order, so that problems are reported in a stable order.
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// build makes everything that files and flags determine.
+// build resolves everything that does not depend on the machine.
 func (b *builder) build() {
-	b.settleDoors()
+	b.resolveTLS()
 	b.readTexts()
-	b.leasts()
+	b.checkMinimums()
 	b.node()
 	b.role()
 	b.addresses()
@@ -122,13 +120,13 @@ func (b *builder) build() {
 	b.registrations()
 	b.watches()
 	b.recordClashes()
-	b.guards()
+	b.checkExposure()
 	b.acl()
-	b.exposure()
+	b.warnExposure()
 	b.warnings = append(b.warnings, b.foreign.warnings()...)
 }
 
-// sorted returns the problems as the files go, those without a place last.
+// sorted returns the problems in file order. Those without a position come last.
 func (b *builder) sorted() decode.Problems {
 	order := map[string]int{"": len(b.files)}
 	for i, name := range b.files {
@@ -137,13 +135,13 @@ func (b *builder) sorted() decode.Problems {
 	slices.SortStableFunc(b.problems, func(x, y decode.Problem) int {
 		return cmp.Or(order[x.File]-order[y.File], x.Line-y.Line, x.Column-y.Column)
 	})
-	b.problems = once(b.problems)
+	b.problems = dropFollowUps(b.problems)
 	return b.problems
 }
 
-// once leaves out what follows from a mistake that was found when the text was read: a duration without a unit is also too
-// short. If the agent cannot start with what follows, the mistake is no longer tolerated.
-func once(sorted decode.Problems) decode.Problems {
+// dropFollowUps drops problems at the same position as a tolerated one. For example, a duration without a unit is also
+// too short. If the dropped problem is fatal, the first one becomes fatal.
+func dropFollowUps(sorted decode.Problems) decode.Problems {
 	var out decode.Problems
 	for _, p := range sorted {
 		if n := len(out); n > 0 && out[n-1].Tolerated && p.Line > 0 && p.File == out[n-1].File && p.Line == out[n-1].Line && p.Column == out[n-1].Column {
@@ -155,17 +153,17 @@ func once(sorted decode.Problems) decode.Problems {
 	return out
 }
 
-// problem adds a problem of the merged settings, unless the key's value could not be read: that has been told.
+// problem reports a problem of the merged settings. It skips keys that failed to decode, which are already reported.
 func (b *builder) problem(key, format string, args ...any) {
-	if b.broken(key) {
+	if b.invalid(key) {
 		return
 	}
-	b.problems = append(b.problems, b.place(key, format, args...))
+	b.problems = append(b.problems, b.problemAt(key, format, args...))
 }
 
-// problemOnce adds a problem that several settings may lead to, the first time.
+// problemOnce reports a problem unless the same one is already reported.
 func (b *builder) problemOnce(key, format string, args ...any) {
-	if p := b.place(key, format, args...); !slices.Contains(b.problems, p) {
+	if p := b.problemAt(key, format, args...); !slices.Contains(b.problems, p) {
 		b.problems = append(b.problems, p)
 	}
 }

@@ -32,7 +32,7 @@ func write(t *testing.T, files ...file) string {
 	return dir
 }
 
-// onHost are options with a host of a test's own.
+// onHost returns options for a fake host with the given addresses.
 func onHost(addrs ...string) LoadOptions {
 	return LoadOptions{
 		Hostname: func() (string, error) { return "web-1", nil },
@@ -145,7 +145,7 @@ func TestLoadSettings(t *testing.T) {
 	}
 }
 
-// differences tells in which fields two configurations differ.
+// differences returns the fields in which two configurations differ.
 func differences(got, want Config) []string {
 	var out []string
 	g, w := reflect.ValueOf(got), reflect.ValueOf(want)
@@ -234,7 +234,7 @@ func TestLoadProblems(t *testing.T) {
 	}
 }
 
-// lines splits an error and takes the test's directory out of it.
+// lines splits an error into lines and removes the test's directory from them.
 func lines(dir, text string) []string {
 	return strings.Split(strings.ReplaceAll(text, dir+"/", ""), "\n")
 }

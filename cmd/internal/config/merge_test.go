@@ -41,7 +41,7 @@ func TestFilesMergeInOrder(t *testing.T) {
 	}
 }
 
-// An empty list says "none" where the default is some.
+// An empty list overrides a non-empty default.
 func TestEmptyListReplacesDefault(t *testing.T) {
 	opts := onHost("10.0.0.5")
 	opts.Dev, opts.Paths = true, []string{write(t, file{"a.json", `{"dns_config": {"explain_networks": []}}`})}
@@ -51,8 +51,8 @@ func TestEmptyListReplacesDefault(t *testing.T) {
 	}
 }
 
-// A problem of merged settings is told where the value that won stands.
-func TestProblemsStandWhereTheValueCameFrom(t *testing.T) {
+// A problem of the merged settings is reported at the value that won.
+func TestProblemPositions(t *testing.T) {
 	dir := write(t,
 		file{"1.json", `{"bind_addr": "x", "recursors": ["10.0.0.2", "a"], "ports": {"dns": 99999}}`},
 		file{"2.json", "{\"bind_addr\": \"y\",\n \"recursors\": [\"b\"]}"},
@@ -124,21 +124,21 @@ func TestUIDirectory(t *testing.T) {
 func TestFlagsDoWhatTheirKeysDo(t *testing.T) {
 	for _, f := range Flags {
 		value := sampleValues(f.Key, f.Type())[0]
-		fromFile, problems := built(beside(t, f.Key), fileWith(t, f.Key, value))
-		fromFlag := newBuilder(LoadOptions{Flags: map[string]any{f.Key: value}, Paths: []string{write(t, file{"beside.json", string(beside(t, f.Key))})}})
+		fromFile, problems := built(prerequisites(t, f.Key), fileWith(t, f.Key, value))
+		fromFlag := newBuilder(LoadOptions{Flags: map[string]any{f.Key: value}, Paths: []string{write(t, file{"beside.json", string(prerequisites(t, f.Key))})}})
 		fromFlag.build()
 		for _, d := range differences(fromFlag.cfg, fromFile) {
 			t.Errorf("-%s: %s", f.Name(), d)
 		}
-		plain, _ := built(beside(t, f.Key))
-		idle := !judgedOnly[f.Key] && len(differences(fromFlag.cfg, plain)) == 0
+		plain, _ := built(prerequisites(t, f.Key))
+		idle := !validatedOnly[f.Key] && len(differences(fromFlag.cfg, plain)) == 0
 		if idle || problems != nil || fromFlag.problems != nil {
 			t.Errorf("-%s does nothing, or fails: %v, %v", f.Name(), problems, fromFlag.problems)
 		}
 	}
 }
 
-// unchanged is what comes of no files and no flags.
+// unchanged returns the configuration without files and flags.
 func unchanged() Config {
 	b := newBuilder(LoadOptions{})
 	b.build()

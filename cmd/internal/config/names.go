@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// path reads a file whatever its name, or the *.json and *.hcl files of a directory in
-// the order of their names, those of directories below it not.
+// path reads a file of any name, or the *.json and *.hcl files of a directory in name order. It skips subdirectories.
 func (r *reader) path(path string) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -42,24 +41,25 @@ func (r *reader) path(path string) {
 	}
 }
 
-// leftovers are ends of the names that editors and package managers give to files they put aside, and of certificates,
-// which often lie beside the configuration.
-var leftovers = []string{
+// ignoredSuffixes mark files that are skipped without a warning: backups of editors and package managers, and
+// certificates.
+var ignoredSuffixes = []string{
 	"~", "#", ".bak", ".swp", ".swo", ".tmp", ".orig", ".rej",
 	".dpkg-old", ".dpkg-dist", ".dpkg-new", ".dpkg-tmp", ".ucf-old", ".ucf-dist", ".rpmsave", ".rpmnew", ".rpmorig",
 	".pem", ".crt", ".cer", ".key",
 }
 
-// fileByName decides about a file of a directory. why is empty where nobody takes the file for configuration.
+// fileByName decides whether to read a file in a config directory. why is the warning for a skipped file, or "" if
+// nobody would take it for configuration.
 func fileByName(name string) (read bool, why string) {
 	ext := filepath.Ext(name)
 	config := ext == ".json" || ext == ".hcl"
 	switch {
-	case strings.HasPrefix(name, ".#"): // Emacs's lock: a link to nowhere
+	case strings.HasPrefix(name, ".#"): // an Emacs lock, which is a dangling link
 		return false, ""
 	case strings.HasPrefix(name, ".") && config:
 		return false, "hidden files are not read"
-	case strings.HasPrefix(name, "."), slices.ContainsFunc(leftovers, func(end string) bool { return strings.HasSuffix(name, end) }):
+	case strings.HasPrefix(name, "."), slices.ContainsFunc(ignoredSuffixes, func(end string) bool { return strings.HasSuffix(name, end) }):
 		return false, ""
 	case config:
 		return true, ""

@@ -9,7 +9,7 @@ import (
 	"muster/catalog"
 )
 
-// Bounds of node meta, as Consul has them.
+// Limits of node meta, the same as Consul's.
 const (
 	maxMetaPairs = 64
 	maxMetaKey   = 128
@@ -22,7 +22,7 @@ func (b *builder) node() {
 		if err := catalog.ValidName(c.NodeName); err != nil {
 			b.problem("node_name", "%v", err)
 		} else if err := catalog.ValidNodeName(c.NodeName); err != nil {
-			b.warn(b.place("node_name", "%v; the node can be found only over HTTP", err).Error())
+			b.warn(b.problemAt("node_name", "%v; the node can be found only over HTTP", err).Error())
 		}
 	}
 	c.NodeID = strings.ToLower(c.NodeID)
@@ -33,7 +33,7 @@ func (b *builder) node() {
 	for _, p := range c.Locality.Validate() {
 		b.problem("locality."+p.Field, "%s", p.Message)
 	}
-	c.Datacenter = catalog.Fold(c.Datacenter) // the DNS server's rules judge it
+	c.Datacenter = catalog.Fold(c.Datacenter) // validated with the DNS settings
 	if c.DevMode && c.DataDir != "" {
 		b.warn("data_dir is not used with -dev: everything is kept in memory")
 		c.DataDir = ""
@@ -58,10 +58,10 @@ func (b *builder) meta(meta map[string]string) {
 	}
 }
 
-// broken reports whether any file's value of a key was unusable.
-func (b *builder) broken(key string) bool {
+// invalid reports whether a key failed to decode in any file.
+func (b *builder) invalid(key string) bool {
 	for _, s := range b.sources {
-		if s.broken(key) {
+		if s.invalid(key) {
 			return true
 		}
 	}
@@ -69,7 +69,7 @@ func (b *builder) broken(key string) bool {
 }
 
 func (b *builder) nodeName(hostname func() (string, error)) {
-	if b.cfg.NodeName != "" || b.broken("node_name") {
+	if b.cfg.NodeName != "" || b.invalid("node_name") {
 		return
 	}
 	host, err := hostname()
@@ -84,7 +84,7 @@ func (b *builder) nodeName(hostname func() (string, error)) {
 	b.nodeClashes()
 }
 
-// nodeNameOf makes of a host's name one that DNS can carry.
+// nodeNameOf turns a host name into a valid DNS name.
 func nodeNameOf(host string) string {
 	if catalog.ValidNodeName(host) == nil {
 		return host

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestPackagedClientStaysAMember loads what the package's unit names, and a host's own files after it.
+// TestPackagedClientStaysAMember loads the files of the packaged systemd unit, followed by a host's own.
 func TestPackagedClientStaysAMember(t *testing.T) {
 	unit, err := os.ReadFile("../../../contrib/systemd/muster.service")
 	if err != nil {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// signals settles how signals end an agent: a client that is told to end goes for good, a server will be back.
+// signals sets the defaults for signals: a client leaves the cluster, and a server stays a member because it will
+// return.
 func (b *builder) signals() {
 	c := &b.cfg
 	if !b.given("leave_on_terminate") {
@@ -26,7 +27,7 @@ func readLevel(_ *builder, _ string, to any, text string) error {
 	return nil
 }
 
-// parseLevel reads a log level without regard to case.
+// parseLevel parses a log level, ignoring case.
 func parseLevel(name string) (slog.Level, bool) {
 	switch strings.ToLower(name) {
 	case "trace":

@@ -2,17 +2,17 @@ package config
 
 import "time"
 
-// Raft is the settings of a server's raft member.
+// Raft holds a server's raft settings.
 type Raft struct {
-	RaftMultiplier        int           `key:"performance.raft_multiplier"`       // scales raft's timeouts, 1 to 10; 1 is the quickest
-	RaftSnapshotThreshold uint64        `key:"raft_snapshot_threshold" least:"1"` // log entries after which a snapshot is made
-	RaftSnapshotInterval  time.Duration `key:"raft_snapshot_interval" least:"1s"` // how often that is looked at
-	RaftTrailingLogs      uint64        `key:"raft_trailing_logs" least:"1"`      // log entries kept behind a snapshot for servers that lag
+	RaftMultiplier        int           `key:"performance.raft_multiplier"`       // scales raft's timeouts, from 1 (fastest) to 10
+	RaftSnapshotThreshold uint64        `key:"raft_snapshot_threshold" least:"1"` // log entries between snapshots
+	RaftSnapshotInterval  time.Duration `key:"raft_snapshot_interval" least:"1s"` // how often the threshold is checked
+	RaftTrailingLogs      uint64        `key:"raft_trailing_logs" least:"1"`      // log entries kept after a snapshot, for lagging servers
 }
 
 const (
 	maxRaftMultiplier = 10
-	raftProtocol      = 3 // the only one there is
+	raftProtocol      = 3 // the only supported version
 )
 
 func defaultRaft() Raft {
@@ -20,7 +20,7 @@ func defaultRaft() Raft {
 }
 
 func (b *builder) raft() {
-	if b.others.RaftProtocol != raftProtocol {
+	if b.extra.RaftProtocol != raftProtocol {
 		b.problem("raft_protocol", "is %d and cannot be changed", raftProtocol)
 	}
 	switch n := &b.cfg.RaftMultiplier; {

@@ -16,21 +16,21 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// maxConfigBytes is the largest config file.
+// maxConfigBytes limits the size of a config file.
 const maxConfigBytes = 16 << 20
 
-// source is one config file that was read, or the flags.
+// source is one decoded config file, or the flags.
 type source struct {
 	keys     fileKeys
 	pos      decode.Positions
 	problems decode.Problems
 }
 
-// broken reports whether decoding found fault with the value at a path or below it.
-func (s *source) broken(at string) bool {
+// invalid reports whether the value at a path, or one below it, failed to decode.
+func (s *source) invalid(at string) bool {
 	for _, p := range s.problems {
 		if p.Tolerated {
-			continue // it has a value
+			continue // the value is usable
 		}
 		rest, within := strings.CutPrefix(decode.Fold(p.Key), decode.Fold(at))
 		if within && (rest == "" || rest[0] == '.' || rest[0] == '[') {
@@ -40,7 +40,7 @@ func (s *source) broken(at string) bool {
 	return false
 }
 
-// problem makes a problem of the value at a path.
+// problem returns a problem positioned at the value of a path.
 func (s *source) problem(at, message string) decode.Problem {
 	if s.pos.File() == "" {
 		return decode.Problem{Key: flagOf(at), Message: message}
@@ -48,13 +48,13 @@ func (s *source) problem(at, message string) decode.Problem {
 	return s.pos.Problem(at, message)
 }
 
-// reader reads config files, in order.
+// reader decodes config files in order.
 type reader struct {
 	sources  []*source
-	files    []string // names of all that was to be read
+	files    []string // all file names, including unreadable ones
 	problems decode.Problems
 	foreign  *foreignKeys
-	keys     fileKeys // what a file is decoded into
+	keys     fileKeys // the target of decoding
 	opts     decode.Options
 	warnings []string
 	skipped  []string // see [Config.Skipped]
@@ -63,15 +63,15 @@ type reader struct {
 func newReader(keys fileKeys, texts map[reflect.Type]decode.TextReader) *reader {
 	r := &reader{foreign: newForeignKeys(), keys: keys}
 	r.opts = decode.Options{
-		File: true, Former: former, Lenient: wasForeign, Known: r.foreign.judge, Given: r.given, Texts: texts, Shapes: &decode.Shapes{}, MaxBytes: maxConfigBytes,
+		File: true, Former: former, Lenient: wasForeign, Known: r.foreign.lookup, Given: r.given, Texts: texts, Shapes: &decode.Shapes{}, MaxBytes: maxConfigBytes,
 		Warn: func(p decode.Problem) { r.warnings = append(r.warnings, p.Error()) },
 	}
 	return r
 }
 
-// given reports whether a file or flag sets a key, and to something of its type.
+// given reports whether a file or flag sets a key to a value of the right type.
 func (r *reader) given(key string) bool {
-	return slices.ContainsFunc(r.sources, func(s *source) bool { return s.pos.Has(key) && !s.broken(key) })
+	return slices.ContainsFunc(r.sources, func(s *source) bool { return s.pos.Has(key) && !s.invalid(key) })
 }
 
 func (r *reader) file(path string) {
@@ -99,7 +99,7 @@ func (r *reader) decode(name string, data []byte) {
 	r.sources = append(r.sources, s)
 }
 
-// readLimited reads a file, or a pipe, a byte past the limit at most: the decoder then says it is too large.
+// readLimited reads a file or pipe up to one byte past the limit, so that the decoder can report it as too large.
 func readLimited(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -115,13 +115,13 @@ func (r *reader) fail(path string, err error) {
 	}
 	message := "cannot be read: " + withoutPath(err)
 	if errors.Is(err, fs.ErrPermission) {
-		message += lettingRead(path)
+		message += permissionHint(path)
 	}
 	r.problems = append(r.problems, decode.Problem{File: path, Message: message})
 }
 
-// lettingRead says how root lets this process read a file, and nobody else.
-func lettingRead(path string) string {
+// permissionHint returns commands that let this process read a file without making it world-readable.
+func permissionHint(path string) string {
 	group, err := user.LookupGroupId(strconv.Itoa(os.Getegid()))
 	if err != nil || os.Geteuid() == 0 {
 		return ""
@@ -129,7 +129,7 @@ func lettingRead(path string) string {
 	return fmt.Sprintf("; as root: chgrp %s %s && chmod g+r %s", group.Name, shellWord(path), shellWord(path))
 }
 
-// shellWord quotes a path for a shell if it needs that.
+// shellWord quotes a path for a shell if necessary.
 func shellWord(path string) string {
 	if !strings.ContainsFunc(path, func(r rune) bool {
 		return !(r == '/' || r == '.' || r == '-' || r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r))
@@ -139,7 +139,7 @@ func shellWord(path string) string {
 	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }
 
-// withoutPath returns an error of a file without what was tried and the name, which stand beside it.
+// withoutPath returns the text of a file error without the operation and path.
 func withoutPath(err error) string {
 	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		return cause.Err.Error()
@@ -147,10 +147,10 @@ func withoutPath(err error) string {
 	return err.Error()
 }
 
-// place places a problem of the merged settings: where the key was set last, or nowhere.
-func (r *reader) place(key, format string, args ...any) decode.Problem {
+// problemAt returns a problem positioned where the key was last set, or without a position if it is unset.
+func (r *reader) problemAt(key, format string, args ...any) decode.Problem {
 	message := fmt.Sprintf(format, args...)
-	// Lists are appended to: an index counts through the files' lists one after another.
+	// Lists of several files are concatenated, so find the file that holds the index.
 	if list, index, rest := cutIndex(key); list != "" {
 		for _, s := range r.sources {
 			n := s.length(list)
@@ -169,7 +169,7 @@ func (r *reader) place(key, format string, args ...any) decode.Problem {
 	return decode.Problem{Key: key, Message: message}
 }
 
-// length returns how many elements a file's list has.
+// length returns the number of elements of a list in this file.
 func (s *source) length(list string) int {
 	n := 0
 	for s.pos.Has(fmt.Sprintf("%s[%d]", list, n)) {
@@ -178,7 +178,7 @@ func (s *source) length(list string) int {
 	return n
 }
 
-// cutIndex takes "recursors[2].x" apart; list is empty when there is no index.
+// cutIndex splits a key such as "recursors[2].x". list is empty if there is no index.
 func cutIndex(key string) (list string, index int, rest string) {
 	list, after, ok := strings.Cut(key, "[")
 	if !ok {

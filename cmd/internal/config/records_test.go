@@ -54,7 +54,7 @@ func TestRecordProblems(t *testing.T) {
 	}
 }
 
-// A node that takes the host's name, or a flag's, is held against the records like any other.
+// A node name from the host or a flag is also checked against the records.
 func TestRecordsAndTheHostsName(t *testing.T) {
 	dir := write(t, file{"a.json", `{"dns_records": ["h1.node A 192.0.2.1"]}`})
 	for _, c := range []struct{ flag, want string }{{"", `"h1" by the host's name`}, {"H1", `"H1" by -node`}, {"other", ""}} {
@@ -71,7 +71,7 @@ func TestRecordsAndTheHostsName(t *testing.T) {
 	}
 }
 
-// The configurations that the page on DNS shows have to be right.
+// The example configurations in the DNS manual are valid.
 func TestDNSPageExamples(t *testing.T) {
 	page, err := os.ReadFile("../../../contrib/docs/dns.md")
 	if err != nil {

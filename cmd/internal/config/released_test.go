@@ -37,7 +37,7 @@ func TestReleasedKeysStayAccepted(t *testing.T) {
 // validateText checks one config file as Validate does.
 func validateText(text string) *builder {
 	b := newBuilder(LoadOptions{})
-	b.flagsToCome = true
+	b.validateOnly = true
 	b.decode("f", []byte(text))
 	b.build()
 	b.portClashes()

@@ -2,7 +2,7 @@ package config
 
 import "fmt"
 
-// role settles what the agent is in its cluster.
+// role resolves the server and bootstrap settings.
 func (b *builder) role() {
 	c := &b.cfg
 	b.expect, c.BootstrapExpect = c.BootstrapExpect, 0
@@ -26,12 +26,12 @@ func (b *builder) role() {
 	if c.DevMode && !c.Bootstrap {
 		b.problem("bootstrap", "with -dev the agent is a cluster by itself")
 	}
-	if b.given("server") { // else flags may still say
+	if b.given("server") { // otherwise a flag may still make it a server
 		b.clientProblems()
 	}
 }
 
-// warnCount tells what a number of servers is worth.
+// warnCount warns about an even number of servers.
 func (b *builder) warnCount(n int) {
 	switch {
 	case n == 2:
@@ -41,10 +41,10 @@ func (b *builder) warnCount(n int) {
 	}
 }
 
-// clientProblems refuses to a client what servers alone do.
+// clientProblems refuses server-only settings on a client.
 func (b *builder) clientProblems() {
 	c := &b.cfg
-	if c.Server || b.broken("server") {
+	if c.Server || b.invalid("server") {
 		return
 	}
 	if c.Bootstrap && b.given("bootstrap") {
@@ -55,18 +55,18 @@ func (b *builder) clientProblems() {
 	}
 }
 
-// complete fills in what the machine determines, and insists on what an agent cannot start without.
+// complete resolves what depends on the machine, and checks what an agent needs to start.
 func (b *builder) complete(o LoadOptions) {
 	c := &b.cfg
-	if c.DataDir == "" && !c.DevMode && !b.broken("data_dir") {
+	if c.DataDir == "" && !c.DevMode && !b.invalid("data_dir") {
 		b.problem("data_dir", "is missing: set the directory for the agent's state (-data-dir), or use -dev to keep the state in memory")
 	}
 	b.clientProblems()
-	if len(c.Gossip.LAN.Join) == 0 && !c.Bootstrap && !b.broken("retry_join") && !b.broken("start_join") {
+	if len(c.Gossip.LAN.Join) == 0 && !c.Bootstrap && !b.invalid("retry_join") && !b.invalid("start_join") {
 		b.warn("retry_join is not set: this agent waits until another one joins it")
 	}
 	b.nodeName(o.Hostname)
 	b.hostAddrs(o.HostAddrs)
 	b.uiDir()
-	b.doorFiles()
+	b.checkTLSFiles()
 }

@@ -11,7 +11,7 @@ import (
 	"unicode/utf16"
 )
 
-// utf16Text writes a text as Windows does when it is told "Unicode".
+// utf16Text encodes text as Windows does for "Unicode".
 func utf16Text(order binary.AppendByteOrder, text string) string {
 	var out []byte
 	for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
@@ -20,8 +20,9 @@ func utf16Text(order binary.AppendByteOrder, text string) string {
 	return string(out)
 }
 
-// TestFilesSavedAgain: service files that Windows, editors and spreadsheets have saved define the same services, or the error names the cause.
-func TestFilesSavedAgain(t *testing.T) {
+// Service files that Windows, editors or spreadsheets have saved define the same services, or the error names the
+// cause.
+func TestFileEncodings(t *testing.T) {
 	every := func(old, text string) func(string) string {
 		return func(s string) string { return strings.ReplaceAll(s, old, text) }
 	}

@@ -26,13 +26,13 @@ var writeSchema = flag.Bool("write-schema", false, "write "+schemaFile+" anew")
 
 type object = map[string]any
 
-// schemaMaker writes the schema of what config files may hold from the structs that they are decoded into.
+// schemaMaker generates the JSON schema of config files from the structs.
 type schemaMaker struct {
-	rows map[string]docRow // of the page, by key
+	rows map[string]docRow // rows of the manual, by key
 	defs object
 }
 
-// choices are the keys that take some texts only. TestSchemaChoices holds them against the agent.
+// choices are the keys that accept only certain strings. TestSchemaChoices compares them with the loader.
 var choices = map[string][]string{
 	"log_level":                       {"trace", "debug", "info", "warn", "error", "TRACE", "DEBUG", "INFO", "WARN", "ERROR"},
 	"dns_config.recursor_strategy":    {"sequential", "random"},
@@ -43,11 +43,11 @@ var choices = map[string][]string{
 	"check.status":                    {"", "passing", "warning", "critical"},
 }
 
-// value is the schema of a value; null stands for its absence everywhere.
+// value returns the schema of a value. null is always allowed, and means absent.
 func (m *schemaMaker) value(t reflect.Type, at string) object {
 	named := func(name string) object {
 		if m.defs[name] == nil {
-			m.defs[name] = object{} // before its members, which may need it
+			m.defs[name] = object{} // define it first, because its members may refer to it
 			m.defs[name] = m.structure(t, name+".")
 		}
 		return object{"anyOf": []any{object{"$ref": "#/$defs/" + name}, object{"type": "null"}}}
@@ -82,7 +82,7 @@ func (m *schemaMaker) value(t reflect.Type, at string) object {
 		return object{"type": []string{"object", "null"}, "additionalProperties": m.value(t.Elem(), at+".NAME")}
 	case reflect.Struct:
 		return m.structure(t, at+".")
-	case reflect.Interface: // judged by the agent alone
+	case reflect.Interface: // only the loader validates it
 		return object{}
 	case reflect.Uint, reflect.Uint32, reflect.Uint64:
 		return object{"type": []string{"integer", "null"}, "minimum": 0}
@@ -92,14 +92,14 @@ func (m *schemaMaker) value(t reflect.Type, at string) object {
 
 const durationPattern = `^[-+]?(0|([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+$`
 
-// structure is the schema of an object whose keys are those of a struct; prefix is what they have before them on the page.
+// structure returns the schema of a struct. prefix precedes its keys in the manual.
 func (m *schemaMaker) structure(t reflect.Type, prefix string) object {
 	properties := object{}
 	m.members(t, prefix, properties)
 	return object{"type": []string{"object", "null"}, "properties": properties, "additionalProperties": false}
 }
 
-// members adds the keys of a struct, in the objects that their names go through.
+// members adds the keys of a struct, nested by their dotted names.
 func (m *schemaMaker) members(t reflect.Type, prefix string, to object) {
 	for _, k := range decode.Keys(t) {
 		path := strings.Split(k.Name, ".")
@@ -112,10 +112,10 @@ func (m *schemaMaker) members(t reflect.Type, prefix string, to object) {
 		}
 		first := path[len(path)-1]
 		if k.Name != strings.ToLower(k.Name) {
-			first = strings.ToLower(first) // single words, in the structs without tags
+			first = strings.ToLower(first) // untagged fields are single words
 		}
 		for _, name := range append([]string{first}, k.Aliases...) {
-			s := m.value(asWritten(k.Type), at+first)
+			s := m.value(fileType(k.Type), at+first)
 			if row := m.rows[at+name]; row != nil {
 				s["description"] = strings.ReplaceAll(row["meaning"], "`", "")
 			}
@@ -124,7 +124,7 @@ func (m *schemaMaker) members(t reflect.Type, prefix string, to object) {
 	}
 }
 
-// foreign adds Consul's keys that muster knows of.
+// foreign adds the Consul keys that muster recognizes.
 func (m *schemaMaker) foreign(root object) {
 	put := func(name string, schema object) {
 		at := root
@@ -142,7 +142,7 @@ func (m *schemaMaker) foreign(root object) {
 		schema := object{"description": "Consul's; without effect here", "deprecated": true}
 		if g.refused {
 			idle := []any{nil, false, 0, "", []any{}, object{}}
-			schema = object{"description": "Consul's; refused here: " + g.say, "enum": idle, "deprecated": true}
+			schema = object{"description": "Consul's; refused here: " + g.advice, "enum": idle, "deprecated": true}
 		}
 		for _, name := range strings.Fields(g.keys) {
 			put(name, schema)
@@ -150,7 +150,7 @@ func (m *schemaMaker) foreign(root object) {
 	}
 }
 
-// keyParts takes a path of keys apart. One key of Consul's has a point in it.
+// keyParts splits a key path. One Consul key contains a dot.
 func keyParts(name string) []string {
 	parts := strings.Split(strings.Replace(name, "1.9", "1/9", 1), ".")
 	parts[len(parts)-1] = strings.Replace(parts[len(parts)-1], "1/9", "1.9", 1)
@@ -177,7 +177,7 @@ func makeSchema(t *testing.T) []byte {
 	return out.Bytes()
 }
 
-func TestSchemaIsThatOfTheStructs(t *testing.T) {
+func TestSchemaMatchesStructs(t *testing.T) {
 	want := makeSchema(t)
 	if *writeSchema {
 		if err := os.WriteFile(schemaFile, want, 0o644); err != nil {
@@ -190,8 +190,8 @@ func TestSchemaIsThatOfTheStructs(t *testing.T) {
 	}
 }
 
-// judge returns what the schema finds wrong with a config file.
-func judge(t *testing.T) func(text []byte) error {
+// schemaValidator returns a function that validates a config file against the schema.
+func schemaValidator(t *testing.T) func(text []byte) error {
 	t.Helper()
 	f, err := os.Open(schemaFile)
 	if err != nil {
@@ -225,9 +225,9 @@ func judge(t *testing.T) func(text []byte) error {
 
 var jsonBlock = regexp.MustCompile("(?s)```json\n(.*?)```")
 
-// TestSchemaTakesExamples: what the docs and packages show is what an editor that knows the schema accepts.
-func TestSchemaTakesExamples(t *testing.T) {
-	fault, tried := judge(t), 0
+// The schema accepts the examples in the manual and packages.
+func TestSchemaAcceptsExamples(t *testing.T) {
+	fault, tried := schemaValidator(t), 0
 	try := func(name string, text []byte) {
 		tried++
 		if err := fault(text); err != nil {
@@ -256,9 +256,9 @@ func TestSchemaTakesExamples(t *testing.T) {
 	}
 }
 
-// TestSchemaAgreesWithTheAgent: every key takes the values that the agent takes, and not those of another type.
+// For every key, the schema accepts the values that the loader accepts, and rejects other types.
 func TestSchemaAgreesWithTheAgent(t *testing.T) {
-	fault := judge(t)
+	fault := schemaValidator(t)
 	eachKey(reflect.TypeFor[fileKeys](), "", func(key string, kind reflect.Type) {
 		for _, value := range append(sampleValues(key, kind), nil) {
 			if text := fileWith(t, key, value); fault(text) != nil {
@@ -283,7 +283,7 @@ func TestSchemaAgreesWithTheAgent(t *testing.T) {
 	}
 }
 
-// TestSchemaChoices: the agent takes each text that the schema lists, and no other.
+// The loader accepts exactly the strings that the schema lists.
 func TestSchemaChoices(t *testing.T) {
 	for key, texts := range choices {
 		table, member, _ := strings.Cut(key, ".")
@@ -297,7 +297,7 @@ func TestSchemaChoices(t *testing.T) {
 			return fileWith(t, key, value)
 		}
 		for _, value := range texts {
-			if _, problems := built(beside(t, key), wrap(value)); len(problems) > 0 {
+			if _, problems := built(prerequisites(t, key), wrap(value)); len(problems) > 0 {
 				t.Errorf("%s: %q is refused: %v", key, value, problems)
 			}
 		}

@@ -5,11 +5,11 @@ import (
 	"io"
 )
 
-// Secret is bytes that must not be shown. However it is printed, logged or put
-// into JSON, only whether there is one comes out. Convert it to []byte to use it.
+// Secret holds bytes that must not be shown. Printing, logging and JSON reveal only whether it is set. Convert it to
+// []byte to use it.
 type Secret []byte
 
-// String returns what may be said of the secret.
+// String returns "(hidden)", or "" for an empty secret.
 func (s Secret) String() string {
 	if len(s) == 0 {
 		return ""
@@ -17,8 +17,8 @@ func (s Secret) String() string {
 	return "(hidden)"
 }
 
-// Format implements fmt.Formatter, for every verb.
+// Format implements fmt.Formatter, so that every verb prints String.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, s.String()) }
 
-// MarshalText implements encoding.TextMarshaler, which slog and JSON ask for.
+// MarshalText implements encoding.TextMarshaler for slog and JSON.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }

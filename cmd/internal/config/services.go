@@ -9,21 +9,21 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// checks judges what holds for all checks, and the guard of services that state none.
+// checks validates the settings for all checks, and the default guard.
 func (b *builder) checks() {
 	if t := b.cfg.CheckUpdateInterval; t < 0 {
 		b.problem("check_update_interval", "%v is negative", t)
 	}
 	g := &b.cfg.Guard
 	if g.WhenAllCritical == catalog.AnswerNone {
-		g.WhenAllCritical = "" // the same, so that services without a guard have none
+		g.WhenAllCritical = "" // this is the default; clear it so that DefaultGuard can return nil
 	}
 	for _, p := range g.Validate() {
 		b.problem("guard."+p.Field, "%s", p.Message)
 	}
 }
 
-// DefaultGuard is the guard of services that state none, nil when it asks for nothing.
+// DefaultGuard returns the guard for services that define none, or nil if none is configured.
 func (c *Config) DefaultGuard() *catalog.Guard {
 	if c.Guard == (catalog.Guard{}) {
 		return nil
@@ -32,8 +32,7 @@ func (c *Config) DefaultGuard() *catalog.Guard {
 	return &g
 }
 
-// registrations gathers the services and checks of all files. Each is judged by
-// itself, then they are held against one another.
+// registrations collects the services and checks of all files, validates each, and checks that their IDs are unique.
 func (b *builder) registrations() {
 	services, checks := claims{}, claims{}
 	firstServices, firstChecks := originals[catalog.ServiceDefinition]{}, originals[catalog.CheckDefinition]{}
@@ -51,18 +50,18 @@ func (b *builder) registrations() {
 	}
 }
 
-// originals are the first definitions of each id, with their file:line:column.
-type originals[T any] map[string]placed[T]
+// originals holds the first definition of each ID, with its file:line:column.
+type originals[T any] map[string]located[T]
 
-// repeats warns and returns true if a normalised definition is the same as the first one with its id.
+// repeats warns and returns true if a normalized definition equals the first one with its ID.
 func (o originals[T]) repeats(b *builder, s *source, at, id string, def T) bool {
-	if id == "" || s.broken(at) {
+	if id == "" || s.invalid(at) {
 		return false
 	}
 	p := s.pos.Problem(idPath(s, at), "")
 	first, known := o[id]
 	if !known {
-		o[id] = placed[T]{fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column), def}
+		o[id] = located[T]{fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column), def}
 	}
 	if !known || !reflect.DeepEqual(first.def, def) {
 		return false
@@ -72,40 +71,40 @@ func (o originals[T]) repeats(b *builder, s *source, at, id string, def T) bool 
 	return true
 }
 
-// placed is a definition with its place.
-type placed[T any] struct {
+// located is a definition with its location.
+type located[T any] struct {
 	at  string
 	def T
 }
 
-func (s *source) services() []placed[catalog.ServiceDefinition] {
+func (s *source) services() []located[catalog.ServiceDefinition] {
 	return gather("service", s.keys.Service, "services", s.keys.Services)
 }
 
-func (s *source) checks() []placed[catalog.CheckDefinition] {
+func (s *source) checks() []located[catalog.CheckDefinition] {
 	return gather("check", s.keys.Check, "checks", s.keys.Checks)
 }
 
-// gather lists a definition that stands alone and those of a list.
-func gather[T any](one string, alone *T, many string, list []T) []placed[T] {
-	var out []placed[T]
+// gather combines the definitions under a singular key and its plural.
+func gather[T any](one string, alone *T, many string, list []T) []located[T] {
+	var out []located[T]
 	if alone != nil {
-		out = append(out, placed[T]{one, *alone})
+		out = append(out, located[T]{one, *alone})
 	}
 	for i, def := range list {
-		out = append(out, placed[T]{fmt.Sprintf("%s[%d]", many, i), def})
+		out = append(out, located[T]{fmt.Sprintf("%s[%d]", many, i), def})
 	}
 	return out
 }
 
-func (b *builder) service(s *source, p placed[catalog.ServiceDefinition], services, checks claims) {
+func (b *builder) service(s *source, p located[catalog.ServiceDefinition], services, checks claims) {
 	def := p.def
 	b.cfg.Services = append(b.cfg.Services, def)
-	whole := !s.broken(p.at)
+	whole := !s.invalid(p.at)
 	b.definition(s, p.at, whole, def.Validate())
-	b.mistyped(s, p.at+".address", def.Address)
+	b.checkMistypedIP(s, p.at+".address", def.Address)
 	for _, name := range sortedKeys(def.TaggedAddresses) {
-		b.mistyped(s, p.at+".tagged_addresses."+name+".address", def.TaggedAddresses[name].Address)
+		b.checkMistypedIP(s, p.at+".tagged_addresses."+name+".address", def.TaggedAddresses[name].Address)
 	}
 	if err := catalog.ValidServiceName(def.Name); err != nil && def.Name != "" && s.pos.Has(p.at+".name") {
 		b.warn(s.pos.Problem(p.at+".name", err.Error()+"; the service can be found only over HTTP").Error())
@@ -118,13 +117,13 @@ func (b *builder) service(s *source, p placed[catalog.ServiceDefinition], servic
 	for i, c := range normal.Checks {
 		at := p.at + checkPath(&def, i)
 		b.script(s, at, &c)
-		if mine && !clashesWithin(&def, i) { // which Validate tells of
+		if mine && !clashesWithin(&def, i) { // def.Validate reports those
 			b.claim(checks, "check id", c.ID, s, at+".id")
 		}
 	}
 }
 
-// checkPath returns where the i-th check of a normalised definition stood in it.
+// checkPath returns the path in def of the i-th check of its normalized form.
 func checkPath(def *catalog.ServiceDefinition, i int) string {
 	if def.Check != nil {
 		if i == 0 {
@@ -135,8 +134,7 @@ func checkPath(def *catalog.ServiceDefinition, i int) string {
 	return fmt.Sprintf(".checks[%d]", i)
 }
 
-// clashesWithin reports whether the i-th check of a normalised definition has
-// the id of an earlier one of its list.
+// clashesWithin reports whether the i-th check of the normalized definition repeats an earlier ID in def.Checks.
 func clashesWithin(def *catalog.ServiceDefinition, i int) bool {
 	if def.Check != nil {
 		i--
@@ -149,10 +147,10 @@ func clashesWithin(def *catalog.ServiceDefinition, i int) bool {
 	return false
 }
 
-func (b *builder) check(s *source, p placed[catalog.CheckDefinition], checks claims) {
+func (b *builder) check(s *source, p located[catalog.CheckDefinition], checks claims) {
 	def := p.def
 	b.cfg.Checks = append(b.cfg.Checks, def)
-	whole := !s.broken(p.at)
+	whole := !s.invalid(p.at)
 	b.definition(s, p.at, whole, def.Validate(false))
 	if whole {
 		b.script(s, p.at, &def)
@@ -160,8 +158,9 @@ func (b *builder) check(s *source, p placed[catalog.CheckDefinition], checks cla
 	b.claim(checks, "check id", def.Normalize().ID, s, idPath(s, p.at))
 }
 
-// mistyped refuses what can only be a mistyped IP address. Former releases took it for the name of a host.
-func (b *builder) mistyped(s *source, at, address string) {
+// checkMistypedIP reports an address that can only be a mistyped IP address. The agent still starts, because earlier
+// releases took it for a host name.
+func (b *builder) checkMistypedIP(s *source, at, address string) {
 	if catalog.MistypedIP(address) {
 		p := s.problem(at, fmt.Sprintf("%q is not an IP address, and DNS leaves it out", address))
 		p.Tolerated = true
@@ -169,26 +168,25 @@ func (b *builder) mistyped(s *source, at, address string) {
 	}
 }
 
-// definition places the problems of a definition that stands at a path. One that
-// was not decoded whole is judged by the keys that were: what could not be
-// decoded, or was misspelt, would be called missing.
+// definition reports the problems of the definition at a path. If it decoded only in part, problems of the other keys
+// are dropped, because those would wrongly appear to be missing.
 func (b *builder) definition(s *source, at string, whole bool, found catalog.Problems) {
 	for _, p := range found {
 		key := strings.TrimSuffix(at+"."+p.Field, ".")
-		if whole || s.pos.Has(key) && !s.broken(key) {
+		if whole || s.pos.Has(key) && !s.invalid(key) {
 			b.problems = append(b.problems, s.pos.Problem(key, p.Message))
 		}
 	}
 }
 
-// script refuses a script check where they are off: it would never run.
+// script refuses a script check while script checks are off.
 func (b *builder) script(s *source, at string, c *catalog.CheckDefinition) {
 	if c.Kind() == catalog.KindScript {
-		b.scripts(s.pos.Problem(at+".args", "script checks are off; set enable_local_script_checks to true to run them"))
+		b.requireScripts(s.pos.Problem(at+".args", "script checks are off; set enable_local_script_checks to true to run them"))
 	}
 }
 
-// idPath returns where a definition says its id: the id, or the name that stands for it.
+// idPath returns the path of a definition's ID, or of its name if that serves as the ID.
 func idPath(s *source, at string) string {
 	if !s.pos.Has(at+".id") && s.pos.Has(at+".name") {
 		return at + ".name"
@@ -196,10 +194,10 @@ func idPath(s *source, at string) string {
 	return at + ".id"
 }
 
-// claims are the ids that are taken, with the places where.
+// claims maps the IDs in use to their positions.
 type claims map[string]decode.Problem
 
-// claim takes an id for what stands at a path, or reports who has it and returns false.
+// claim reserves an ID for the definition at a path. If the ID is taken, it reports that and returns false.
 func (b *builder) claim(c claims, what, id string, s *source, at string) bool {
 	if id == "" {
 		return false

@@ -99,7 +99,7 @@ func TestDefinitionProblems(t *testing.T) {
 	}
 }
 
-// What Validate passes may still lack what flags give or the machine has.
+// Validate does not require what flags or the machine can supply.
 func TestValidateAsksForNoFlags(t *testing.T) {
 	dir := write(t, file{"a.json", `{"service": {"name": "api", "connect": {"native": true}}, "ui_dir": "/does/not/exist"}`})
 	warnings, problems := Validate([]string{dir})

@@ -8,19 +8,18 @@ import (
 	"strings"
 )
 
-// Settings are the part of the configuration that clients of Consul look up in
-// agent/self's DebugConfig, by Consul's names: what is on, where it listens, and how
-// others find it. Secrets, and what files they are in, are no part of it. The node ID is the one in use.
+// Settings returns the DebugConfig of /v1/agent/self, under Consul's names. It contains no secrets and no paths to
+// them. nodeID is the ID in use.
 func (c *Config) Settings(nodeID string) map[string]any {
 	return map[string]any{
 		"Datacenter": c.Datacenter, "PrimaryDatacenter": c.Datacenter,
 		"NodeName": c.NodeName, "NodeID": nodeID, "NodeMeta": c.NodeMeta,
-		"ServerMode": c.Server, "Bootstrap": c.Bootstrap, "BootstrapExpect": c.expects(), "DevMode": c.DevMode, "DataDir": c.DataDir,
-		"BindAddr": shownAddr(c.BindAddr), "AdvertiseAddrLAN": shownAddr(c.AdvertiseAddr), "AdvertiseAddrWAN": shownAddr(cmp.Or(c.AdvertiseAddrWAN, c.AdvertiseAddr)),
+		"ServerMode": c.Server, "Bootstrap": c.Bootstrap, "BootstrapExpect": c.shownBootstrapExpect(), "DevMode": c.DevMode, "DataDir": c.DataDir,
+		"BindAddr": addrOrEmpty(c.BindAddr), "AdvertiseAddrLAN": addrOrEmpty(c.AdvertiseAddr), "AdvertiseAddrWAN": addrOrEmpty(cmp.Or(c.AdvertiseAddrWAN, c.AdvertiseAddr)),
 		"TaggedAddresses": c.TaggedAddresses(),
-		"ClientAddrs":     listed(texts(c.ClientAddrs)),
+		"ClientAddrs":     nonNil(toStrings(c.ClientAddrs)),
 		"DNSAddrs":        dnsAddrs(c.DNSListen()), "HTTPAddrs": httpAddrs(c.HTTPListen()), "HTTPSAddrs": httpAddrs(c.HTTPSListen()),
-		"DNSTLSAddrs": httpAddrs(c.DNSTLSListen()), "DNSHTTPSAddrs": httpAddrs(c.DNSHTTPSListen()), "DNSQUICAddrs": udpAddrs(c.DNSQUICListen()), // muster's own
+		"DNSTLSAddrs": httpAddrs(c.DNSTLSListen()), "DNSHTTPSAddrs": httpAddrs(c.DNSHTTPSListen()), "DNSQUICAddrs": udpAddrs(c.DNSQUICListen()), // not in Consul
 		"RPCBindAddr": c.rpcBind(), "SerfBindAddrLAN": "tcp://" + c.SerfLANListen().String(), "SerfBindAddrWAN": c.serfWANBind(),
 		"SerfAdvertiseAddrLAN": advertised(c.AdvertiseAddr, c.Ports.SerfLAN), "SerfAdvertiseAddrWAN": advertised(cmp.Or(c.AdvertiseAddrWAN, c.AdvertiseAddr), c.Ports.SerfWAN),
 		"RPCAdvertiseAddr": advertised(c.AdvertiseAddr, c.Ports.Server),
@@ -28,47 +27,47 @@ func (c *Config) Settings(nodeID string) map[string]any {
 		"DNSPort": c.Ports.DNS, "HTTPPort": c.Ports.HTTP, "HTTPSPort": c.Ports.HTTPS, "ServerPort": c.Ports.Server,
 		"SerfPortLAN": c.Ports.SerfLAN, "SerfPortWAN": c.Ports.SerfWAN, "GRPCPort": -1, "GRPCTLSPort": -1,
 		"DNSDomain": strings.TrimSuffix(c.DNS.Domain, ".") + ".", "DNSAltDomain": c.DNS.AltDomain, "DNSOnlyPassing": c.DNS.OnlyPassing,
-		"DNSNodeTTL": c.DNS.NodeTTL.String(), "DNSRecursors": listed(c.DNS.Recursors),
-		"DNSReverseNetworks": listed(texts(c.DNS.ReverseNetworks)), // muster's own: resolvers are set up by it
+		"DNSNodeTTL": c.DNS.NodeTTL.String(), "DNSRecursors": nonNil(c.DNS.Recursors),
+		"DNSReverseNetworks": nonNil(toStrings(c.DNS.ReverseNetworks)), // not in Consul; used to set up the host's resolver
 		"RaftProtocol":       raftProtocol, "RaftSnapshotThreshold": c.RaftSnapshotThreshold, "RaftSnapshotInterval": c.RaftSnapshotInterval.String(),
-		"SnapshotAgent": map[string]any{"Interval": c.SnapshotAgent.Interval.String(), "Directory": c.SnapshotAgent.Directory}, // not Consul's
-		"RetryJoinLAN":  shownJoins(c.Gossip.LAN.Join), "RetryJoinWAN": shownJoins(c.Gossip.WAN.Join),
+		"SnapshotAgent": map[string]any{"Interval": c.SnapshotAgent.Interval.String(), "Directory": c.SnapshotAgent.Directory}, // not in Consul
+		"RetryJoinLAN":  redactJoins(c.Gossip.LAN.Join), "RetryJoinWAN": redactJoins(c.Gossip.WAN.Join),
 		"DisableCoordinates": c.Gossip.DisableCoordinates, "RejoinAfterLeave": c.Gossip.RejoinAfterLeave,
 		"LeaveOnTerm": c.LeaveOnTerm, "SkipLeaveOnInt": c.SkipLeaveOnInt, "LeaveDrainTime": c.LeaveDrainTime.String(),
 		"RPCHoldTimeout": c.RPCHoldTimeout.String(), "CheckUpdateInterval": c.CheckUpdateInterval.String(), "DiscardCheckOutput": c.DiscardCheckOutput,
 		"EnableLocalScriptChecks": c.EnableLocalScriptChecks, "EnableRemoteScriptChecks": c.EnableScriptChecks,
-		"HTTPBlockEndpoints": listed(c.HTTP.BlockEndpoints), "AllowWriteHTTPFrom": texts(c.HTTP.AllowWriteFrom),
+		"HTTPBlockEndpoints": nonNil(c.HTTP.BlockEndpoints), "AllowWriteHTTPFrom": toStrings(c.HTTP.AllowWriteFrom),
 		"EnableDebug": c.EnableDebug, "PidFile": c.PidFile,
 		"Logging":     map[string]any{"LogLevel": levelName(c.LogLevel), "LogJSON": c.LogJSON},
 		"UIConfig":    map[string]any{"Enabled": c.UI, "Dir": c.UIDir},
 		"ACLsEnabled": c.ACL.Enabled, "ACLDefaultPolicy": c.ACL.DefaultPolicy, "ACLDownPolicy": c.ACL.DownPolicy,
-		"ACLReportOnly":    c.ACL.ReportOnly,  // muster's own
-		"RestartNeededFor": listed(c.Waiting), // muster's own, for doctor
-		// What muster has not, for clients that ask before they use it.
+		"ACLReportOnly":    c.ACL.ReportOnly,  // not in Consul
+		"RestartNeededFor": nonNil(c.Waiting), // not in Consul; used by `muster doctor`
+		// Features that muster lacks. Clients check these before they use them.
 		"ConnectEnabled": false, "PeeringEnabled": false,
 	}
 }
 
-func shownJoins(join []string) []string {
+func redactJoins(join []string) []string {
 	out := make([]string, len(join))
 	for i, text := range join {
-		out[i] = ShownJoin(text)
+		out[i] = RedactJoin(text)
 	}
 	return out
 }
 
-// listed is a list that is never null in JSON.
-func listed(items []string) []string { return append([]string{}, items...) }
+// nonNil returns a copy of a list that encodes as [] instead of null.
+func nonNil(items []string) []string { return append([]string{}, items...) }
 
-// shownAddr is an address, or nothing for none.
-func shownAddr(a netip.Addr) string {
+// addrOrEmpty formats an address. The zero Addr gives "".
+func addrOrEmpty(a netip.Addr) string {
 	if !a.IsValid() {
 		return ""
 	}
 	return a.String()
 }
 
-// advertised is where others reach a port, nothing where it is off.
+// advertised formats the advertised address of a port, or returns "" if it is off.
 func advertised(a netip.Addr, port int) string {
 	if !a.IsValid() || port < 0 {
 		return ""
@@ -76,15 +75,15 @@ func advertised(a netip.Addr, port int) string {
 	return "tcp://" + netip.AddrPortFrom(a, uint16(port)).String()
 }
 
-// expects is BootstrapExpect as Consul shows it: 1 for a server that bootstraps alone.
-func (c *Config) expects() int {
+// shownBootstrapExpect returns BootstrapExpect as Consul shows it: 1 for a server with Bootstrap.
+func (c *Config) shownBootstrapExpect() int {
 	if c.Bootstrap {
 		return 1
 	}
 	return c.BootstrapExpect
 }
 
-// rpcBind is where other agents reach a server, nothing for a client.
+// rpcBind formats the address of the server port, or returns "" on a client.
 func (c *Config) rpcBind() string {
 	if !c.Server {
 		return ""
@@ -92,7 +91,7 @@ func (c *Config) rpcBind() string {
 	return "tcp://" + c.ServerListen()
 }
 
-// serfWANBind is where gossip between datacenters is heard, nothing where there is none.
+// serfWANBind formats the address of WAN gossip, or returns "" if it is off.
 func (c *Config) serfWANBind() string {
 	at, on := c.SerfWANListen()
 	if !on {
@@ -101,7 +100,7 @@ func (c *Config) serfWANBind() string {
 	return "tcp://" + at.String()
 }
 
-// dnsAddrs are listeners as Consul writes them: each address once for TCP and once for UDP.
+// dnsAddrs formats DNS listeners as Consul does, once for TCP and once for UDP.
 func dnsAddrs(addresses []string) []string {
 	return append(httpAddrs(addresses), udpAddrs(addresses)...)
 }
@@ -114,7 +113,7 @@ func udpAddrs(addresses []string) []string {
 	return out
 }
 
-// httpAddrs are listeners as Consul writes them.
+// httpAddrs formats TCP and unix listeners as Consul does.
 func httpAddrs(addresses []string) []string {
 	out := make([]string, 0, len(addresses))
 	for _, address := range addresses {
@@ -126,7 +125,7 @@ func httpAddrs(addresses []string) []string {
 	return out
 }
 
-// levelName is the name of a log level in configurations, in Consul's capitals.
+// levelName returns the name of a log level in upper case, as Consul does.
 func levelName(level slog.Level) string {
 	if level == LevelTrace {
 		return "TRACE"

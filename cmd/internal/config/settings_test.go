@@ -47,7 +47,7 @@ func TestSettings(t *testing.T) {
 	if rpc, wan := c.rpcBind(), c.serfWANBind(); rpc+wan != "" {
 		t.Errorf("a client listens on %q, %q", rpc, wan)
 	}
-	if c.Bootstrap, c.BootstrapExpect = false, 3; c.expects() != 3 {
-		t.Errorf("expects %d", c.expects())
+	if c.Bootstrap, c.BootstrapExpect = false, 3; c.shownBootstrapExpect() != 3 {
+		t.Errorf("expects %d", c.shownBootstrapExpect())
 	}
 }

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// SnapshotAgent is the snapshots that the leader makes by itself.
+// SnapshotAgent configures the leader's periodic snapshots.
 type SnapshotAgent struct {
-	Interval  time.Duration `key:"interval"`         // between snapshots; 0: none are made
-	Retain    int           `key:"retain" least:"1"` // the newest so many are kept
-	Directory string        `key:"directory"`        // where; every server has one of its own. Empty when none are made
+	Interval  time.Duration `key:"interval"`         // between snapshots; 0 turns them off
+	Retain    int           `key:"retain" least:"1"` // number of snapshots to keep
+	Directory string        `key:"directory"`        // local to each server; defaults to "snapshots" in the data directory
 }
 
-// minSnapshotInterval keeps a server from spending its disk on snapshots.
+// minSnapshotInterval keeps snapshots from saturating the disk.
 const minSnapshotInterval = time.Second
 
 func (b *builder) snapshots() {

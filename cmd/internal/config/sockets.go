@@ -9,14 +9,14 @@ import (
 	"muster/catalog/httpapi"
 )
 
-// SocketSettings say who may use unix sockets: who may write to their files.
+// SocketSettings sets the owner and mode of unix sockets. Write permission on the file grants access.
 type SocketSettings struct {
-	User  string      `key:"user"`  // who owns the files, by name or number. Empty: the agent's user
-	Group string      `key:"group"` // likewise. Empty: the group of User
-	Mode  fs.FileMode `key:"mode"`  // their permissions
+	User  string      `key:"user"`  // name or number; empty means the agent's user
+	Group string      `key:"group"` // name or number; empty means the group of User
+	Mode  fs.FileMode `key:"mode"`
 }
 
-// readMode reads permissions in octal.
+// readMode parses octal permissions.
 func readMode(b *builder, key string, to any, text string) error {
 	if text == "" {
 		return nil
@@ -32,7 +32,7 @@ func readMode(b *builder, key string, to any, text string) error {
 	return nil
 }
 
-// File finds out whom the names stand for.
+// File resolves the user and group to numeric IDs.
 func (s *SocketSettings) File() (file httpapi.SocketFile, err error) {
 	file.Mode = s.Mode
 	file.UID, err = idOf("unix_sockets.user", s.User, func(name string) (string, error) {
@@ -55,7 +55,7 @@ func (s *SocketSettings) File() (file httpapi.SocketFile, err error) {
 	return file, err
 }
 
-// idOf returns the number that a name is or stands for, nil for none.
+// idOf resolves a name or number to an ID. It returns nil for an empty name.
 func idOf(key, name string, lookup func(string) (string, error)) (*int, error) {
 	if name == "" {
 		return nil, nil

@@ -9,9 +9,8 @@ import (
 	"github.com/hashicorp/go-sockaddr/template"
 )
 
-// expand evaluates a go-sockaddr template such as {{ GetPrivateIP }}; text that is
-// none comes back as it is. known is false when there is nothing to go on with:
-// the template is wrong, which has been told, or the machine is not to be asked.
+// expand evaluates a go-sockaddr template such as {{ GetPrivateIP }}, and returns other text unchanged. known is false
+// if the template is invalid, which it reports, or if templates are only parsed.
 func (b *builder) expand(key, value string) (expanded string, known bool) {
 	if !strings.Contains(value, "{{") {
 		return value, true
@@ -19,7 +18,7 @@ func (b *builder) expand(key, value string) (expanded string, known bool) {
 	var err error
 	if b.evaluate == nil {
 		_, err = text.New("address").Funcs(template.SourceFuncs).Funcs(template.SortFuncs).
-			Funcs(template.FilterFuncs).Funcs(template.HelperFuncs).Funcs(ofFamilies(nil)).Parse(value)
+			Funcs(template.FilterFuncs).Funcs(template.HelperFuncs).Funcs(familyFuncs(nil)).Parse(value)
 	} else {
 		expanded, err = b.evaluate(value)
 	}
@@ -30,20 +29,20 @@ func (b *builder) expand(key, value string) (expanded string, known bool) {
 	return expanded, b.evaluate != nil
 }
 
-// evaluator evaluates templates over the host's interfaces.
+// evaluator returns a function that evaluates templates with the host's interfaces.
 func evaluator(host func() ([]netip.Addr, error)) func(string) (string, error) {
 	return func(value string) (string, error) {
 		interfaces, err := sockaddr.GetAllInterfaces()
 		if err != nil {
 			return "", err
 		}
-		return template.ParseIfAddrsTemplate(value, interfaces, text.New("address").Funcs(ofFamilies(host)))
+		return template.ParseIfAddrsTemplate(value, interfaces, text.New("address").Funcs(familyFuncs(host)))
 	}
 }
 
-// ofFamilies are the functions that the library lacks: its GetPrivateIP and GetPublicIP look at the IPv4 routes, and
-// return an address of either family. These return the first address of theirs, or nothing.
-func ofFamilies(host func() ([]netip.Addr, error)) text.FuncMap {
+// familyFuncs returns template functions for the first private or public address of one IP family, or "" if there is
+// none. The library's GetPrivateIP and GetPublicIP use the IPv4 routes and may return either family.
+func familyFuncs(host func() ([]netip.Addr, error)) text.FuncMap {
 	first := func(fits, family func(netip.Addr) bool) func() (string, error) {
 		return func() (string, error) {
 			all, err := host()
@@ -62,5 +61,5 @@ func ofFamilies(host func() ([]netip.Addr, error)) text.FuncMap {
 	}
 }
 
-// oneLine returns an error's text without breaks, which would break up the list of problems.
+// oneLine returns an error's text on one line, because problems are listed one per line.
 func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }

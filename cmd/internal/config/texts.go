@@ -11,10 +11,10 @@ import (
 	"muster/consensus/certs"
 )
 
-// textReader reads the text of a key into the setting that to points to.
+// textReader parses the text of a key into the setting that to points to.
 type textReader func(b *builder, key string, to any, text string) error
 
-// textReaders are for the types of settings that files hold as text.
+// textReaders has a parser for each type that files hold as a string.
 var textReaders = map[reflect.Type]textReader{
 	reflect.TypeFor[netip.Addr]():    readAddr,
 	reflect.TypeFor[[]netip.Addr]():  readAddrs,
@@ -26,8 +26,8 @@ var textReaders = map[reflect.Type]textReader{
 	reflect.TypeFor[slog.Level]():    readLevel,
 }
 
-// asWritten is the type that files have for a setting.
-func asWritten(t reflect.Type) reflect.Type {
+// fileType returns the type that a setting has in files.
+func fileType(t reflect.Type) reflect.Type {
 	switch {
 	case textReaders[t] != nil, t.Kind() == reflect.String:
 		return reflect.TypeFor[string]()
@@ -39,8 +39,8 @@ func asWritten(t reflect.Type) reflect.Type {
 	return t
 }
 
-// decoders has a decoder leave texts to textReaders. Of several files the last text of a key counts, so it is read
-// when all files are. Only members of lists are read at once.
+// decoders adapts textReaders for the decoder. The last file that sets a key wins, so parsing is deferred until all
+// files are read. List elements are parsed at once.
 func (b *builder) decoders() map[reflect.Type]decode.TextReader {
 	out := map[reflect.Type]decode.TextReader{}
 	for t, read := range textReaders {
@@ -55,7 +55,7 @@ func (b *builder) decoders() map[reflect.Type]decode.TextReader {
 	return out
 }
 
-// pendingText is the last text of a key, and what reads it.
+// pendingText is the latest text of a key, and the function that parses it.
 type pendingText struct {
 	text string
 	read func() error
@@ -67,7 +67,7 @@ func (b *builder) readTexts() {
 	}
 }
 
-// readText reads the text of a key once, if it has any.
+// readText parses the pending text of a key, at most once.
 func (b *builder) readText(key string) {
 	p := b.pending[key]
 	if p.read == nil {
@@ -80,7 +80,7 @@ func (b *builder) readText(key string) {
 	b.pending[key] = p
 }
 
-// readNetwork reads a network. A lone address is a network of itself.
+// readNetwork parses a CIDR prefix. A single address is a network of one address.
 func readNetwork(_ *builder, _ string, to any, text string) error {
 	network, err := netip.ParsePrefix(text)
 	if a, addrErr := netip.ParseAddr(text); addrErr == nil && a.Zone() == "" {

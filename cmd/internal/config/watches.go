@@ -13,25 +13,25 @@ import (
 	"muster/catalog/watch"
 )
 
-// Watch is a watch of a configuration: what to watch, and its handler, which is a script or a request.
+// Watch is a configured watch with its handler, a script or an HTTP request.
 type Watch struct {
 	Plan    watch.Plan
-	Args    []string      // of the script; empty: HTTP
-	Timeout time.Duration // of a handler; more than 0
+	Args    []string      // the script; empty for an HTTP handler
+	Timeout time.Duration // of the handler; positive
 	HTTP    WatchHTTP
-	Token   acl.Secret `json:"-"` // to read with; empty: the agent's default. A watch with another one is still the same
+	Token   acl.Secret `json:"-"` // for reads; empty means the agent's default. It is not part of Name
 }
 
-// Name tells watches apart: one with another handler is another watch.
+// Name identifies a watch by a hash of its JSON form, including the handler. Renaming a field changes the name.
 func (w *Watch) Name() string {
 	text, err := json.Marshal(w)
 	if err != nil {
-		panic(err) // strings, numbers and lists of them can be encoded
+		panic(err) // all fields can be encoded
 	}
 	return fmt.Sprintf("%x", sha256.Sum256(text))
 }
 
-// WatchHTTP is a request that tells of a change.
+// WatchHTTP is the request that an HTTP handler sends on each change.
 type WatchHTTP struct {
 	URL           string
 	Method        string
@@ -39,20 +39,20 @@ type WatchHTTP struct {
 	TLSSkipVerify bool
 }
 
-// Default times that handlers may take.
+// Default handler timeouts, and the limit on watches.
 const (
 	scriptHandlerTimeout = 10 * time.Minute
 	httpHandlerTimeout   = 10 * time.Second
 	maxWatches           = 256
 )
 
-// watchDefinition is a watch as files state it.
+// watchDefinition is a watch as written in files.
 type watchDefinition struct {
 	Type        string     `key:"type"`
 	Key         string     `key:"key"`
 	Prefix      string     `key:"prefix"`
 	Service     string     `key:"service"`
-	Tags        any        `key:"tag"` // one, or a list
+	Tags        any        `key:"tag"` // a string or a list of strings
 	PassingOnly bool       `key:"passingonly"`
 	State       string     `key:"state"`
 	Name        string     `key:"name"`
@@ -61,9 +61,9 @@ type watchDefinition struct {
 	Datacenter  string     `key:"datacenter"`
 	Token       acl.Secret `key:"token"`
 
-	HandlerType string        `key:"handler_type"` // script or http; empty: script
+	HandlerType string        `key:"handler_type"` // script (default) or http
 	Args        []string      `key:"args"`
-	Timeout     time.Duration `key:"timeout"` // of a script; not Consul's
+	Timeout     time.Duration `key:"timeout"` // of a script; not in Consul
 	HTTP        struct {
 		Path          string              `key:"path"`
 		Method        string              `key:"method"`
@@ -73,33 +73,33 @@ type watchDefinition struct {
 	} `key:"http_handler_config"`
 }
 
-// watches gathers the watches of all files.
+// watches collects and validates the watches of all files.
 func (b *builder) watches() {
 	for _, s := range b.sources {
 		for i, def := range s.keys.Watches {
 			at := fmt.Sprintf("watches[%d]", i)
-			if s.broken(at) {
+			if s.invalid(at) {
 				continue
 			}
-			tell := func(field, format string, args ...any) {
+			report := func(field, format string, args ...any) {
 				b.problems = append(b.problems, s.pos.Problem(at+"."+field, fmt.Sprintf(format, args...)))
 			}
 			w := def.watch()
-			w.Plan.Tags = def.tags(tell)
+			w.Plan.Tags = def.tags(report)
 			for _, p := range w.Plan.Validate() {
-				tell(p.Field, "%s", p.Message)
+				report(p.Field, "%s", p.Message)
 			}
-			if def.handler(&w, tell); len(w.Args) > 0 {
-				b.scripts(s.pos.Problem(at+".args", "script handlers are off, like script checks; set enable_local_script_checks to true to run them"))
+			if def.handler(&w, report); len(w.Args) > 0 {
+				b.requireScripts(s.pos.Problem(at+".args", "script handlers are off, like script checks; set enable_local_script_checks to true to run them"))
 			}
 			for _, other := range b.cfg.Watches {
 				if reflect.DeepEqual(other, w) {
-					tell("type", "this watch is defined twice")
+					report("type", "this watch is defined twice")
 				}
 			}
 			b.cfg.Watches = append(b.cfg.Watches, w)
 			if len(b.cfg.Watches) == maxWatches+1 {
-				tell("type", "more than %d watches", maxWatches)
+				report("type", "more than %d watches", maxWatches)
 			}
 		}
 	}
@@ -112,8 +112,8 @@ func (d *watchDefinition) watch() Watch {
 	}}
 }
 
-// tags are those an instance must have.
-func (d *watchDefinition) tags(tell func(field, format string, args ...any)) []string {
+// tags returns the tags that an instance must have.
+func (d *watchDefinition) tags(report func(field, format string, args ...any)) []string {
 	list, isList := d.Tags.([]any)
 	if !isList && d.Tags != nil {
 		list = []any{d.Tags}
@@ -122,7 +122,7 @@ func (d *watchDefinition) tags(tell func(field, format string, args ...any)) []s
 	for _, v := range list {
 		tag, ok := v.(string)
 		if !ok || tag == "" {
-			tell("tag", "is neither a tag nor a list of tags")
+			report("tag", "is neither a tag nor a list of tags")
 			return nil
 		}
 		out = append(out, tag)
@@ -130,8 +130,8 @@ func (d *watchDefinition) tags(tell func(field, format string, args ...any)) []s
 	return out
 }
 
-// handler judges and takes over what is to be done.
-func (d *watchDefinition) handler(w *Watch, tell func(field, format string, args ...any)) {
+// handler validates the handler and copies it to w.
+func (d *watchDefinition) handler(w *Watch, report func(field, format string, args ...any)) {
 	switch d.HandlerType {
 	case "", "script":
 		w.Args, w.Timeout = d.Args, scriptHandlerTimeout
@@ -139,22 +139,22 @@ func (d *watchDefinition) handler(w *Watch, tell func(field, format string, args
 			w.Timeout = d.Timeout
 		}
 		if len(d.Args) == 0 || d.Args[0] == "" {
-			tell("args", "is missing: the program to run and its arguments")
+			report("args", "is missing: the program to run and its arguments")
 		}
 		if w.Timeout < 0 {
-			tell("timeout", "%v is negative", w.Timeout)
+			report("timeout", "%v is negative", w.Timeout)
 		}
 		if !reflect.ValueOf(d.HTTP).IsZero() {
-			tell("http_handler_config", "needs a handler_type of http")
+			report("http_handler_config", "needs a handler_type of http")
 		}
 	case "http":
-		d.request(w, tell)
+		d.request(w, report)
 	default:
-		tell("handler_type", "%q is neither script nor http", d.HandlerType)
+		report("handler_type", "%q is neither script nor http", d.HandlerType)
 	}
 }
 
-func (d *watchDefinition) request(w *Watch, tell func(field, format string, args ...any)) {
+func (d *watchDefinition) request(w *Watch, report func(field, format string, args ...any)) {
 	h := d.HTTP
 	w.HTTP = WatchHTTP{URL: h.Path, Method: h.Method, Header: h.Header, TLSSkipVerify: h.TLSSkipVerify}
 	w.Timeout = httpHandlerTimeout
@@ -165,14 +165,14 @@ func (d *watchDefinition) request(w *Watch, tell func(field, format string, args
 		w.HTTP.Method = http.MethodPost
 	}
 	if u, err := url.Parse(h.Path); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		tell("http_handler_config.path", "%q is not a URL such as \"http://127.0.0.1:9000/changed\"", h.Path)
+		report("http_handler_config.path", "%q is not a URL such as \"http://127.0.0.1:9000/changed\"", h.Path)
 	} else if _, err := http.NewRequest(w.HTTP.Method, h.Path, nil); err != nil {
-		tell("http_handler_config.method", "%v", err)
+		report("http_handler_config.method", "%v", err)
 	}
 	if w.Timeout < 0 {
-		tell("http_handler_config.timeout", "%v is negative", w.Timeout)
+		report("http_handler_config.timeout", "%v is negative", w.Timeout)
 	}
 	if len(d.Args) > 0 || d.Timeout != 0 {
-		tell("args", "and timeout are of scripts, and handler_type is http")
+		report("args", "and timeout are of scripts, and handler_type is http")
 	}
 }

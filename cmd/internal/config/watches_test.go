@@ -34,7 +34,7 @@ func TestConfigWatches(t *testing.T) {
 	}
 }
 
-// TestConfigWatchToken: a watch keeps what it has handled when it gets another token, and nobody sees it.
+// A watch keeps its identity when its token changes, and the token is never shown.
 func TestConfigWatchToken(t *testing.T) {
 	cfg, problems := built([]byte(`{"watches": [{"type": "nodes", "token": "s3cret", "handler_type": "http", "http_handler_config": {"path": "http://127.0.0.1:1"}}]}`))
 	if len(problems) > 0 || len(cfg.Watches) != 1 || cfg.Watches[0].Token != "s3cret" {

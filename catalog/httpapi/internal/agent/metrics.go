@@ -93,13 +93,13 @@ func shapeInterval(i metrics.Interval, began time.Time, took time.Duration) *api
 			if v.Value == 0 {
 				one = 0
 			}
-			return shapeSamples(metrics.Spread{Name: v.Name, Labels: v.Labels, Count: uint64(v.Value), Sum: v.Value, Min: one, Max: one}, seconds)
+			return shapeSamples(metrics.SampleStats{Name: v.Name, Labels: v.Labels, Count: uint64(v.Value), Sum: v.Value, Min: one, Max: one}, seconds)
 		}),
-		Samples: convert.Each(i.Samples, func(v metrics.Spread) api.AgentSamples { return shapeSamples(v, seconds) }),
+		Samples: convert.Each(i.Samples, func(v metrics.SampleStats) api.AgentSamples { return shapeSamples(v, seconds) }),
 	}
 }
 
-func shapeSamples(v metrics.Spread, seconds float64) api.AgentSamples {
+func shapeSamples(v metrics.SampleStats, seconds float64) api.AgentSamples {
 	out := api.AgentSamples{
 		Name: v.Name, Count: v.Count, Rate: v.Sum / seconds, Sum: v.Sum,
 		Min: v.Min, Max: v.Max, Stddev: v.Stddev, Labels: convert.NonNilMap(v.Labels),

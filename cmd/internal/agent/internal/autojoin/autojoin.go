@@ -75,10 +75,10 @@ func (r *Resolver) lookup(ctx context.Context, query string) []string {
 	case ctx.Err() != nil:
 		return last.addresses
 	case err != nil:
-		r.log.Warn("cannot ask the cloud which agents to join", "retry_join", config.ShownJoin(query), "again_in", cacheTime, "error", err)
+		r.log.Warn("cannot ask the cloud which agents to join", "retry_join", config.RedactJoin(query), "again_in", cacheTime, "error", err)
 		found = last.addresses
 	case len(found) == 0:
-		r.log.Warn("the cloud lists no agents to join", "retry_join", config.ShownJoin(query), "again_in", cacheTime)
+		r.log.Warn("the cloud lists no agents to join", "retry_join", config.RedactJoin(query), "again_in", cacheTime)
 	}
 	if r.cache == nil {
 		r.cache = map[string]result{}
