@@ -85,7 +85,7 @@ start_muster() {
   url=http://$(curl -s http://127.77.1.1:8500/v1/status/leader | tr -d '"' | cut -d: -f1):8500
 }
 start_etcd() {
-  local i cluster='' end members
+  local i cluster=''
   for i in $(seq "$1"); do cluster+=${cluster:+,}e$i=http://127.77.2.$i:2380; done
   for i in $(seq "$1"); do
     etcd --name "e$i" --data-dir "$work/e$i" --initial-cluster "$cluster" --logger zap --log-level error \

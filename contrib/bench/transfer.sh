@@ -15,7 +15,7 @@ for tool in knotd curl jq; do command -v $tool >/dev/null || { echo "$0 needs $t
 "$muster" agent -server -bootstrap -bind $net.1 -client $net.1 -data-dir "$dir/muster" -hcl 'dns_config = {transfer = {networks = ["127.0.0.0/8"]}}' \
   >"$dir/muster.log" 2>&1 &
 muster_pid=$!
-pids+=($muster_pid)
+pids+=("$muster_pid")
 await() { # await SECONDS COMMAND...
   local end=$((SECONDS + $1)); shift
   until "$@" >/dev/null 2>&1; do [ $SECONDS -lt $end ] || { tail -n 20 "$dir"/*.log; echo "late: $*"; exit 1; }; sleep 0.1; done

@@ -1,10 +1,10 @@
-# An image in place of Consul's: commands, variables (CONSUL_LOCAL_CONFIG, CONSUL_BIND_INTERFACE, CONSUL_CLIENT_INTERFACE)
-# and mounts (/consul/config, /consul/data) mean the same. contrib/docs/containers.md has the rest.
+# A replacement for Consul's image: commands, variables (CONSUL_LOCAL_CONFIG, CONSUL_BIND_INTERFACE, CONSUL_CLIENT_INTERFACE)
+# and mounts (/consul/config, /consul/data) work the same. See contrib/docs/containers.md.
 #
 #   docker build -f contrib/cluster/Dockerfile -t muster .      # from the top of the tree
 #   docker run --rm -p 8600:8600/udp -p 8500:8500 muster        # a server that keeps everything in memory
 #
-# To have the program name its commit: --build-arg SOURCE="$(git log -1 --format='%H %cI %D')"
+# To record the commit in the binary: --build-arg SOURCE="$(git log -1 --format='%H %cI %D')"
 # Other base images: --build-arg GO_IMAGE=... --build-arg BASE_IMAGE=...
 ARG GO_IMAGE=golang:1.26-alpine
 ARG BASE_IMAGE=alpine:3.22
@@ -34,12 +34,12 @@ RUN adduser -S -D -H -u 8600 -G nogroup muster \
 COPY contrib/package/service.json /usr/share/muster/service.json
 COPY contrib/cluster/entrypoint.sh /usr/local/bin/entrypoint.sh
 COPY --from=build /out/muster /usr/local/bin/muster
-# By number: Kubernetes cannot tell whether a name is root.
+# Numeric, because Kubernetes cannot tell whether a user name is root.
 USER 8600
 VOLUME /var/lib/muster
-# server, gossip (the datacenter's, then between datacenters), HTTP, DNS
+# server, LAN gossip, WAN gossip, HTTP, DNS
 EXPOSE 8300/tcp 8301/tcp 8301/udp 8302/tcp 8302/udp 8500/tcp 8600/tcp 8600/udp
-# The agent says there whether it is ready, wherever HTTP listens.
+# The health check uses this socket, so it does not depend on the HTTP port.
 ENV MUSTER_CONTROL_SOCKET=/var/lib/muster/control.sock
 HEALTHCHECK --interval=5s --timeout=2s --start-period=30s CMD ["muster", "ready"]
 ENTRYPOINT ["entrypoint.sh"]

@@ -22,7 +22,7 @@ x-agent: &agent
     target: muster
   restart: unless-stopped
 
-# Node names are host names. "server" stands for the addresses of all three servers.
+# Node names are host names. "server" resolves to the addresses of all three servers.
 x-server: &server
   <<: *agent
   command: [agent, -data-dir, /var/lib/muster, -server, -bootstrap-expect, "3", -retry-join, server]
@@ -57,7 +57,7 @@ services:
       - source: web
         target: /etc/muster.d/web.json
 
-  # On the client's host, so to speak: it has the same address, and 127.0.0.1 in common.
+  # Shares the client's network namespace, and so its address and 127.0.0.1.
   web:
     image: muster-web
     build:

@@ -1,11 +1,11 @@
 #!/bin/sh
-# Starts what a container is to run. It understands the commands, variables and mounts of Consul's image.
+# The container's entry point. It supports the commands, variables and mounts of Consul's image.
 set -e
 
-# The kernel's list of mounts. To compare devices does not find a mount from the same disk.
+# Reads the mount table, because comparing device numbers misses a bind mount from the same disk.
 mounted() { grep -q "^[^ ]* [^ ]* [^ ]* [^ ]* $1 " /proc/self/mountinfo; }
 
-# configured finds files of a directory that an agent reads.
+# configured succeeds if a directory contains configuration files.
 configured() {
   for file in "$1"/*.json "$1"/*.hcl; do
     [ ! -f "$file" ] || return 0
@@ -16,7 +16,7 @@ configured() {
 state=/var/lib/muster
 if [ ! -e $state/node-id ] && mounted /consul/data; then
   state=/consul/data
-  # Consul's own files stay as they are.
+  # Keep muster's state apart from Consul's files.
   if [ -e $state/raft/raft.db ] || [ -e $state/serf/local.snapshot ]; then state=$state/muster; fi
 fi
 
@@ -46,7 +46,7 @@ for dir in /etc/muster.d /consul/config; do
   *) if configured $dir || mounted $dir; then set -- -config-dir $dir "$@"; fi ;;
   esac
 done
-# Files override the first ones, so that data_dir can stand there, too.
+# data_dir comes from the first file, not from a flag, so that the user's files can override it.
 case " $* " in
 *' -dev '* | *' --dev '*) ;;
 *) set -- -config-file /usr/share/muster/state$state.json "$@" ;;

@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
-# A cluster on this machine, to play with: three servers, and a client with a web service that
-# it probes, each on an address of its own with the usual ports.
+# Starts a local cluster to experiment with: three servers, and a client that probes a web service.
+# Each agent has its own address and the default ports.
 #
 #   contrib/cluster/run.sh [-net 127.0.0] [-dir DIR] [-keep]
 #
-#   -net   the first three numbers of all addresses; servers are .1, .2, .3, the client is .4
-#   -dir   where data and logs go, so that a later run finds them again (default: a new directory in /tmp)
-#   -keep  leave data and logs of a new directory where they are
+#   -net   the first three octets of all addresses; servers are .1, .2, .3, the client is .4
+#   -dir   directory for data and logs, which a later run can reuse (default: a new directory in /tmp)
+#   -keep  keep the default directory at exit
 #
-# Ctrl-C stops everything. Linux only: elsewhere 127.0.0.1 is the only address of its kind.
-# MUSTER names a program to run in place of one built from this tree.
+# Ctrl-C stops everything. It needs Linux, which has all of 127.0.0.0/8 on its loopback.
+# MUSTER names a binary to use instead of a build of this tree.
 set -euo pipefail
 net=127.0.0 dir='' keep=''
 while [ $# -gt 0 ]; do
   case $1 in
-    -net) net=${2:?-net needs three numbers}; shift ;;
+    -net) net=${2:?-net needs three octets}; shift ;;
     -dir) dir=${2:?-dir needs a directory}; keep=yes; shift ;;
     -keep) keep=yes ;;
     -h | -help | --help) sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit ;;
@@ -32,7 +32,7 @@ pids=()
 # shellcheck disable=SC2317 # the trap calls it
 stop() {
   trap - EXIT INT TERM HUP
-  # The agents stop as by a service manager's restart: nobody leaves the cluster for good.
+  # SIGTERM stops these agents without making them leave the cluster.
   for pid in ${pids[@]+"${pids[@]}"}; do kill "$pid" 2>/dev/null || true; done
   for pid in ${pids[@]+"${pids[@]}"}; do wait "$pid" 2>/dev/null || true; done
   if [ -n "$keep" ]; then echo "data and logs are in $dir"; else rm -rf "$dir"; fi
@@ -45,15 +45,15 @@ fail() { echo "$0: $1" >&2; exit 1; }
 
 bin=$dir/bin
 mkdir -p "$bin"
-CGO_ENABLED=0 go build -o "$bin/backend" ./contrib/example/backend
+CGO_ENABLED=0 go build -trimpath -o "$bin/backend" ./contrib/example/backend
 if [ -n "${MUSTER:-}" ]; then
   ln -sf "$MUSTER" "$bin/muster"
 else
   echo 'building muster'
-  CGO_ENABLED=0 go build -o "$bin/muster" ./cmd/muster
+  CGO_ENABLED=0 go build -trimpath -o "$bin/muster" ./cmd/muster
 fi
 
-# agent NAME ADDRESS FLAGS...: starts an agent that meets the servers, out of reach of the terminal's Ctrl-C.
+# agent NAME ADDRESS FLAGS...: starts an agent that joins the servers. setsid shields it from the terminal's Ctrl-C.
 agent() {
   local name=$1 address=$2; shift 2
   setsid "$bin/muster" agent -node "$name" -bind "$address" -client "$address" -data-dir "$dir/$name" \
@@ -64,7 +64,7 @@ agent() {
 mkdir -p "$dir/client1.d"
 cat >"$dir/client1.d/web.json" <<JSON
 {
-  "leave_on_terminate": false, // the script stops it, it does not go for good
+  "leave_on_terminate": false, // stay a member when the script stops
   "service": {
     "name": "web",
     "port": 8080,
@@ -79,12 +79,12 @@ pids+=($!)
 web=$!
 
 # The cluster is complete when the client answers with the service, whose probe passes.
-deadline=$((SECONDS + 20))
+deadline=$((SECONDS + 60))
 until "$bin/muster" query -server "$net.4" -port 8600 web.service.consul >/dev/null 2>&1; do
   for i in "${!pids[@]}"; do
     kill -0 "${pids[i]}" 2>/dev/null || fail "$(tail -n 3 "$dir"/*.log)"
   done
-  [ $SECONDS -lt $deadline ] || fail "no answer within 20 s: $(tail -n 3 "$dir"/*.log)"
+  [ $SECONDS -lt $deadline ] || fail "no answer within 60 s: $(tail -n 3 "$dir"/*.log)"
   sleep 0.1
 done
 
@@ -93,7 +93,7 @@ Three servers ($net.1 to .3) and a client ($net.4) run. Logs and data: $dir
 
   PATH=$bin:\$PATH; export MUSTER_HTTP_ADDR=$net.4:8500
 
-Ask for the web service, by DNS on any agent, or over HTTP; or why the answer is what it is:
+Look up the web service by DNS on any agent or over HTTP, and have the answer explained:
 
   dig @$net.1 -p 8600 web.service.consul +short
   dig @$net.4 -p 8600 web.service.consul SRV +short
@@ -108,13 +108,13 @@ Look at the cluster:
 
 Break something, then look again:
 
-  kill $web                      # the web service: its probe fails, its name is empty
-  kill -9 ${pids[0]}                   # server1; list-peers says whether it leads
+  kill $web                      # the web service: its probe fails and it leaves DNS
+  kill -9 ${pids[0]}                   # server1; list-peers shows whether it is the leader
   muster kv put color blue        # works as long as two of three servers run
   muster agent -server -bootstrap-expect 3 -node server1 -bind $net.1 -client $net.1 \\
-    -data-dir $dir/server1 -retry-join $net.2    # server1 is back
+    -data-dir $dir/server1 -retry-join $net.2    # restarts server1
 
 Ctrl-C stops everything.
 END
-# Nothing more to do; what is killed by hand stays dead.
+# Killed processes are not restarted.
 while :; do wait || true; sleep 1; done

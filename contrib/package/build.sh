@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes the deb and the rpm of a binary. Usage: contrib/package/build.sh MUSTER-BINARY OUT-DIRECTORY
-# MUSTER_DISCOVER names a muster-discover that is there already: to build it takes minutes.
+# Builds the deb and the rpm of a binary. Usage: contrib/package/build.sh MUSTER-BINARY OUT-DIRECTORY
+# MUSTER_DISCOVER names an existing muster-discover, which takes minutes to build.
 set -euo pipefail
 muster=$(realpath "$1")
 mkdir -p "$2"
@@ -12,20 +12,20 @@ nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.0
 VERSION=$("$muster" version -format json | sed -n 's/.*"Version": *"\([^"]*\)".*/\1/p')
 ARCH=$(go env GOARCH)
 MAINTAINER=${MAINTAINER:-the muster project <muster@localhost>}
-SOURCE_DATE_EPOCH=$(git log -1 --format=%ct 2>/dev/null || date +%s) # the same tree makes the same packages
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct 2>/dev/null || date +%s) # for reproducible packages
 export OUT VERSION ARCH MAINTAINER SOURCE_DATE_EPOCH
 
 [ "$muster" -ef "$OUT/muster" ] || cp "$muster" "$OUT/muster"
 if [ -n "${MUSTER_DISCOVER-}" ]; then
   cp "$MUSTER_DISCOVER" "$OUT/muster-discover"
 else
-  # Consul's own library for this, as a program: with it the agent would be more than twice as large.
+  # Consul's cloud discovery library is a separate program, because it would more than double the agent's size.
   CGO_ENABLED=0 GOBIN=$OUT go install -trimpath -ldflags='-s -w' github.com/hashicorp/go-discover/cmd/discover@v1.4.0
   mv "$OUT/discover" "$OUT/muster-discover"
 fi
 for shell in bash fish zsh; do "$muster" completion "$shell" >"$OUT/$shell"; done
 "$muster" man | gzip -9n >"$OUT/muster.1.gz"
-# The pages stand in one directory there.
+# The package has all pages in one directory, so the links change.
 rm -rf "$OUT/doc"
 cp -r contrib/docs "$OUT/doc"
 rm "$OUT/doc/docs.go"

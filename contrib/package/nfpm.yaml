@@ -1,4 +1,4 @@
-# deb and rpm. Built by contrib/package/build.sh, which makes what stands in $OUT.
+# The deb and the rpm. contrib/package/build.sh creates the files in $OUT and runs nfpm.
 name: muster
 arch: ${ARCH}
 platform: linux
@@ -21,7 +21,7 @@ contents:
   - {src: contrib/systemd/muster-dns.socket, dst: /usr/lib/systemd/system/muster-dns.socket, file_info: {mode: 0644}}
   - {src: contrib/systemd/muster-containers.service, dst: /usr/lib/systemd/system/muster-containers.service, file_info: {mode: 0644}}
   - {src: contrib/package/ping.conf, dst: /usr/lib/sysctl.d/50-muster.conf, file_info: {mode: 0644}}
-  # For the group muster alone, which the script after the installation makes: it may hold keys.
+  # Only the group muster may read it, because it may hold keys. postinstall.sh creates the group.
   - {dst: /etc/muster.d, type: dir, file_info: {mode: 0750}}
   - {src: contrib/package/muster.json, dst: /etc/muster.d/muster.json, type: "config|noreplace", file_info: {mode: 0640}}
   - {src: "${OUT}/muster.1.gz", dst: /usr/share/man/man1/muster.1.gz, expand: true, file_info: {mode: 0644}}
@@ -31,7 +31,7 @@ contents:
   - {src: "${OUT}/zsh", dst: /usr/share/zsh/site-functions/_muster, packager: rpm, expand: true, file_info: {mode: 0644}}
   - {src: contrib/package/service.json, dst: /usr/share/muster/service.json, file_info: {mode: 0644}}
   - {src: contrib/schema/muster.schema.json, dst: /usr/share/muster/muster.schema.json, file_info: {mode: 0644}}
-  # Named, for an rpm that is removed leaves directories behind that it does not own.
+  # Listed because rpm only removes directories that the package owns.
   - {dst: /usr/share/muster, type: dir, file_info: {mode: 0755}}
   - {dst: /usr/share/doc/muster/examples, type: dir, file_info: {mode: 0755}}
   - {src: LICENSE, dst: /usr/share/doc/muster/copyright, file_info: {mode: 0644}}

@@ -1,5 +1,5 @@
 #!/bin/sh
-# After the files are in place: "configure" (deb), 1 or 2 (rpm: installed, upgraded).
+# Runs after the files are installed. $1 is "configure" (deb), 1 or 2 (rpm: installed, upgraded).
 set -e
 case "$1" in configure | 1 | 2) ;; *) exit 0 ;; esac
 
@@ -9,13 +9,13 @@ fi
 chgrp muster /etc/muster.d /etc/muster.d/muster.json
 install -d -o muster -g muster -m 0700 /var/lib/muster
 
-# Where the kernel's settings cannot be changed, as in containers, ping checks say what they lack.
+# This fails in containers. ICMP checks then report the missing setting.
 sysctl -q -p /usr/lib/sysctl.d/50-muster.conf 2>/dev/null || true
 
-# It is not started by itself: it would not know yet whom to join. One that runs gets the new program.
+# A new agent is not started, because it is not configured yet. A running agent restarts with the new binary.
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
-  # One that was enabled by an earlier version does not come back with the agent yet.
+  # A socket that an earlier version enabled lacks the link that starts it with the agent.
   if systemctl -q is-enabled muster-dns.socket 2>/dev/null; then systemctl reenable muster-dns.socket; fi
   systemctl try-restart muster.service muster-containers.service
 fi

@@ -1,6 +1,6 @@
 #!/bin/sh
-# After the files are gone: "remove", "upgrade" or "purge" (deb), 0 or 1 (rpm). The state stays
-# unless it is purged. The user stays in any case: files elsewhere may be its own.
+# Runs after the files are removed. $1 is "remove", "upgrade" or "purge" (deb), 0 or 1 (rpm).
+# Only a purge removes the state. The user always stays, because it may own other files.
 set -e
 if [ "$1" = purge ]; then
   rm -rf /var/lib/muster

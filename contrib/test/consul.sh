@@ -1,144 +1,137 @@
 #!/usr/bin/env bash
-# Moves from a running Consul to muster as contrib/docs/migration.md says, forwards and back, while a client asks DNS all the time.
-# Consul is the newest that conda-forge has. Where that cannot be installed, muster itself takes its part, since it speaks the same API.
-set -euo pipefail
-cd "$(dirname "$0")/../.."
-muster=$(realpath "$1")
-dir=$(mktemp -d)
-declare -A pid=()
-trap 'kill "${pid[@]}" "${asker:-}" 2>/dev/null || true; wait; rm -rf "$dir"' EXIT
+# Migrates from a running Consul to muster and back, as contrib/docs/migration.md says, while a client sends DNS queries.
+# Usage: contrib/test/consul.sh [MUSTER-BINARY]
+#
+# Consul is $CONSUL, or comes from PATH or conda-forge. If none is available, muster replaces it, since it serves the same API.
+. "$(dirname "$0")/lib.sh"
+require dig:bind9-dnsutils curl:curl jq:jq
+setup "$@"
 unset "${!CONSUL_@}" "${!MUSTER_@}"
 
-fail() { tail -n 15 "$dir"/*.log; echo "FAIL: $1"; exit 1; }
-# until COMMAND...: it must succeed within 20 s.
-until_() {
-  local deadline=$((SECONDS + 20))
-  while ! "$@" >"$dir/last" 2>&1; do
-    [ $SECONDS -lt $deadline ] || fail "$*: $(<"$dir/last")"
-    sleep 0.1
-  done
-}
-
-consul=${CONSUL:-$(command -v consul || true)}
-if [ -z "$consul" ] && command -v micromamba >/dev/null && micromamba create -qy -p "$dir/env" -c conda-forge consul >"$dir/install" 2>&1; then
-  consul=$dir/env/bin/consul
+if ! consul=${CONSUL:-$(conda_program consul)}; then
+  skip 'the real Consul, because it cannot be installed. muster replaces it'
+  consul=$tmp/consul
+  ln -s "$MUSTER" "$consul"
 fi
-if [ -z "$consul" ]; then
-  ln -s "$muster" "$dir/consul"
-  consul=$dir/consul
-fi
-echo "Consul's part: $("$consul" version | sed -n 1p)"
+"$consul" version | sed -n 1p
 
-# Hosts are addresses. Each has one instance of the service web, and may have an agent of both systems.
-net=127.79.0
-cat >"$dir/web.json" <<'EOF'
+declare -A pid=()
+
+# A host is an address. It has one instance of the service web, and may run an agent of each system.
+net=$(random_net)
+cat >"$tmp/web.json" <<'EOF'
 {"service": {"name": "web", "port": 80, "tags": ["v1"], "check": {"name": "web is up", "ttl": "1h", "status": "passing"}}}
 EOF
 ports() { echo "\"ports\": {\"dns\": ${1}600, \"http\": ${1}500, \"server\": ${1}300, \"serf_lan\": ${1}301, \"serf_wan\": -1}"; }
-# configure SYSTEM HOST [KEYS]: an agent; host 1 has the server.
+# configure SYSTEM HOST [KEYS]: writes an agent's configuration. Host 1 is the server.
 configure() {
   local system=$1 host=$2 port=2 role='"retry_join": ["'$net.1:2301'"]'
   [ "$system" = muster ] || { port=1; role='"retry_join": ["'$net.1:1301'"]'; }
   [ "$host" != 1 ] || role='"server": true, "bootstrap_expect": 1'
-  mkdir -p "$dir/$system$host"
-  echo "{$role, \"node_name\": \"h$host\", \"bind_addr\": \"$net.$host\", \"client_addr\": \"$net.$host\", \"data_dir\": \"$dir/$system$host\", \"retry_interval\": \"1s\", \"disable_update_check\": true, \"leave_on_terminate\": $([ "$host" = 1 ] && echo false || echo true), $(ports $port)${3:-}}" \
-    >"$dir/$system$host.json"
+  mkdir -p "$tmp/$system$host"
+  echo "{$role, \"node_name\": \"h$host\", \"bind_addr\": \"$net.$host\", \"client_addr\": \"$net.$host\", \"data_dir\": \"$tmp/$system$host\", \"retry_interval\": \"1s\", \"disable_update_check\": true, \"leave_on_terminate\": $([ "$host" = 1 ] && echo false || echo true), $(ports $port)${3:-}}" \
+    >"$tmp/$system$host.json"
 }
-# start SYSTEM HOST [KEYS]: configures and runs it.
+# start SYSTEM HOST [KEYS]: configures and starts an agent.
 start() {
-  local system=$1 host=$2 program=$muster
+  local system=$1 host=$2 program=$MUSTER
   [ "$system" = muster ] || program=$consul
   configure "$@"
-  local files=(-config-file "$dir/$system$host.json")
-  [ "$host" = 1 ] || files+=(-config-file "$dir/web.json")
-  "$program" agent "${files[@]}" >"$dir/$system$host.log" 2>&1 &
+  local files=(-config-file "$tmp/$system$host.json")
+  [ "$host" = 1 ] || files+=(-config-file "$tmp/web.json")
+  spawn "$system$host" "$program" agent "${files[@]}"
   pid[$system$host]=$!
 }
-stop() { kill "${pid[$1]}"; wait "${pid[$1]}" || true; unset "pid[$1]"; }
+stop_agent() { stop "${pid[$1]}"; }
 
 at=$net.1
-compare() { "$muster" consul compare -http-addr $at:2500 -consul-addr $at:1500 -prefix app/; }
-has() { curl -sf "http://$1/v1/health/service/web?passing" | jq -e "[.[].Node.Node] | sort == $2" >/dev/null; }
-web() { has "$at:$1" "$2"; }
+compare() { "$MUSTER" consul compare -http-addr "$at:2500" -consul-addr "$at:1500" -prefix app/; }
+# has_web PORT NODES: the healthy instances of web are on these nodes.
+has_web() { curl -sf "http://$at:$1/v1/health/service/web?passing" | jq -e "[.[].Node.Node] | sort == $2"; }
+await_web() { await 60 "web on $2 at port $1" has_web "$@"; }
+# has_moved HOST: the host's instance is registered with muster, and is no longer a copy.
+has_moved() {
+  curl -sf "http://$at:2500/v1/health/service/web" | jq -e "[.[] | select(.Node.Node == \"h$1\" and .Node.Meta[\"muster-copy\"] == null)] | length == 1"
+}
 own='"service": {"name": "db", "port": 5432}'
-sync_=", $own, \"consul\": {\"address\": \"$at:1500\", \"keys_of_consul\": [\"app/\"]}"
+sync=", $own, \"consul\": {\"address\": \"$at:1500\", \"keys_of_consul\": [\"app/\"]}"
 
-# A client asks the resolver of the moment, and notes each answer under the step of the moment.
-put() { echo "$2" >"$dir/$1.new"; mv "$dir/$1.new" "$dir/$1"; }
-step() { put step "$1"; echo "== $1 (${SECONDS}s)"; }
-resolver() { put resolver "$1"; }
-# asked: some queries of this step have been answered.
-asked() { [ "$(grep -cF "$(<"$dir/step")|" "$dir/answers")" -ge 10 ]; }
-ask() {
+# A client queries the current resolver in a loop, and records each result under the current phase.
+write_atomically() { echo "$2" >"$tmp/$1.new"; mv "$tmp/$1.new" "$tmp/$1"; }
+phase() { write_atomically phase "$1"; step "$1"; }
+use_resolver() { write_atomically resolver "$1"; }
+has_queries() { [ "$(grep -cF "$(<"$tmp/phase")|" "$tmp/answers")" -ge 10 ]; }
+query_forever() {
   local answer
   while :; do
-    answer=$(dig @$at -p "$(<"$dir/resolver")" +short +tries=1 +time=3 web.service.consul 2>/dev/null | grep -c "^$net" || true)
-    [ "$answer" -gt 0 ] && answer=ok || answer=FAILED
-    echo "$(<"$dir/step")|$answer" >>"$dir/answers"
+    answer=$(dig "@$at" -p "$(<"$tmp/resolver")" +short +tries=1 +time=3 web.service.consul 2>/dev/null | grep -c "^$net" || true)
+    if [ "$answer" -gt 0 ]; then answer=ok; else answer=FAILED; fi
+    echo "$(<"$tmp/phase")|$answer" >>"$tmp/answers"
     sleep 0.02
   done
 }
 
 for h in 1 2 3; do start consul $h; done
-until_ web 1500 '["h2","h3"]'
-curl -sf -X PUT -d blue http://$at:1500/v1/kv/app/color >/dev/null
-resolver 1600
-step '1 start muster next to Consul'
-ask & asker=$!
-start muster 1 "$sync_"
-until_ web 2500 '["h2","h3"]'
-until_ compare
-until_ asked
-step '1 and back'
-stop muster1
-"$muster" consul remove-copies -consul-addr $at:1500 | tee "$dir/last"
-grep -q 'h1-muster' "$dir/last" || fail 'muster copied nothing to Consul'
-start muster 1 "$sync_"
+await_web 1500 '["h2","h3"]'
+curl -sf -X PUT -d blue "http://$at:1500/v1/kv/app/color" >/dev/null
+use_resolver 1600
+phase '1 start muster next to Consul'
+query_forever &
+client=$!
+start muster 1 "$sync"
+await_web 2500 '["h2","h3"]'
+await 60 'both catalogs agree' compare
+await 60 'ten queries' has_queries
+phase '1 and back'
+stop_agent muster1
+"$MUSTER" consul remove-copies -consul-addr "$at:1500" | tee "$tmp/removed"
+has h1-muster "$tmp/removed" || fail 'muster copied nothing to Consul'
+start muster 1 "$sync"
 
-step '2 compare'
-until_ compare
-cat "$dir/last"
-until_ asked
+phase '2 compare'
+await 60 'both catalogs agree' compare
+cat "$tmp/output"
+await 60 'ten queries' has_queries
 
-step '3 point resolvers at muster'
-resolver 2600
-until_ asked
-step '3 and back'
-resolver 1600
-until_ asked
-resolver 2600
+phase '3 point resolvers at muster'
+use_resolver 2600
+await 60 'ten queries' has_queries
+phase '3 and back'
+use_resolver 1600
+await 60 'ten queries' has_queries
+use_resolver 2600
 
-step '4 move agents host by host'
+phase '4 move agents host by host'
 start muster 2
-until_ web 2500 '["h2","h3"]'
-until_ sh -c "curl -sf http://$at:2500/v1/health/service/web | jq -e '[.[] | select(.Node.Meta[\"muster-copy\"] == null)] | length == 1'"
-stop consul2
-until_ web 1500 '["h2-muster","h3"]'
-step '4 and back'
+await_web 2500 '["h2","h3"]'
+await 60 'h2 has moved' has_moved 2
+stop_agent consul2
+await_web 1500 '["h2-muster","h3"]'
+phase '4 and back'
 start consul 2
-until_ web 1500 '["h2","h3"]'
-stop muster2
-until_ web 2500 '["h2","h3"]'
-step '4 again, all hosts'
+await_web 1500 '["h2","h3"]'
+stop_agent muster2
+await_web 2500 '["h2","h3"]'
+phase '4 again, all hosts'
 for h in 2 3; do
   start muster $h
-  until_ sh -c "curl -sf http://$at:2500/v1/health/service/web | jq -e '[.[] | select(.Node.Node == \"h$h\" and .Node.Meta[\"muster-copy\"] == null)] | length == 1'"
-  stop consul$h
+  await 60 "h$h has moved" has_moved $h
+  stop_agent consul$h
 done
-until_ web 1500 '["h2-muster","h3-muster"]'
-until_ compare
+await_web 1500 '["h2-muster","h3-muster"]'
+await 60 'both catalogs agree' compare
 
-step '5 switch Consul off'
+phase '5 switch Consul off'
 configure muster 1 ", $own"
-"$muster" reload -http-addr $at:2500
-"$muster" consul remove-copies -in muster -http-addr $at:2500
-stop consul1
-until_ web 2500 '["h2","h3"]'
-[ "$("$muster" kv get -http-addr $at:2500 app/color)" = blue ] || fail 'the keys stay'
-"$muster" kv put -http-addr $at:2500 app/color red >/dev/null || fail 'and are ours now'
-kill "$asker"; wait "$asker" 2>/dev/null || true; asker=''
+"$MUSTER" reload -http-addr "$at:2500"
+"$MUSTER" consul remove-copies -in muster -http-addr "$at:2500"
+stop_agent consul1
+await_web 2500 '["h2","h3"]'
+[ "$("$MUSTER" kv get -http-addr "$at:2500" app/color)" = blue ] || fail 'the keys are lost'
+"$MUSTER" kv put -http-addr "$at:2500" app/color red >/dev/null || fail 'the keys are still read-only'
+stop "$client"
 
 echo
 awk -F'|' '{n[$1]++; bad[$1] += $2 != "ok"; if (!seen[$1]++) order[++k] = $1}
-  END {printf "%-32s %8s %8s\n", "step", "queries", "failed"; for (i = 1; i <= k; i++) {s = order[i]; printf "%-32s %8d %8d\n", s, n[s], bad[s]; all += bad[s]}; exit all > 0}' "$dir/answers" ||
+  END {printf "%-32s %8s %8s\n", "step", "queries", "failed"; for (i = 1; i <= k; i++) {s = order[i]; printf "%-32s %8d %8d\n", s, n[s], bad[s]; all += bad[s]}; exit all > 0}' "$tmp/answers" ||
   fail 'DNS queries failed'

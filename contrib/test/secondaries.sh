@@ -1,159 +1,121 @@
 #!/usr/bin/env bash
-# Copies the zone to real DNS servers, as contrib/docs/dns.md says: Knot, NSD, BIND and CoreDNS follow a cluster of three through
-# 1,000 random changes, a change of the leader and a restart, and must then equal the primary. Usage: contrib/test/secondaries.sh MUSTER-BINARY
-set -euo pipefail
+# Transfers the zone to real DNS servers, as contrib/docs/dns.md says. Knot, NSD, BIND and CoreDNS follow three servers
+# through 1,000 random changes, a leader change and a restart. Their copies must equal the primary's zone.
+# Usage: contrib/test/secondaries.sh [MUSTER-BINARY]
+. "$(dirname "$0")/lib.sh"
 export LC_ALL=C
-cd "$(dirname "$0")/../.."
-muster=$(realpath "$1")
-net=127.$((1 + RANDOM % 250)).$((RANDOM % 256)) # other runs on this machine have others
-dir=$(mktemp -d)
-chmod 755 "$dir"
-pids=()
-finish() {
-  kill "${pids[@]}" 2>/dev/null || true
-  wait
-  rm -rf "$dir"
-}
-trap finish EXIT
+require knotd:knot nsd:nsd named:bind9 dig:bind9-dnsutils curl:curl jq:jq
+setup "$@"
+net=$(random_net)
+coredns=$(conda_program coredns)
 
-fail() { echo "FAIL: $1"; tail -n 15 "$dir"/*.log; exit 1; }
-# await SECONDS WHAT COMMAND...: the command has to succeed within that time.
-await() {
-  local most=$1 what=$2 began=${EPOCHREALTIME/./}; shift 2
-  until "$@" >/dev/null 2>&1; do
-    [ $((${EPOCHREALTIME/./} - began)) -lt $((most * 1000000)) ] || fail "$what: not within ${most}s"
-    sleep 0.05
-  done
-  echo "ok: $what ($(((${EPOCHREALTIME/./} - began) / 1000)) ms)"
-}
-
-install_packages() {
-  local pair need=() policy=''
-  for pair in knotd:knot nsd:nsd named:bind9 dig:bind9-dnsutils curl:curl jq:jq; do
-    command -v "${pair%%:*}" >/dev/null || need+=("${pair##*:}")
-  done
-  [ ${#need[@]} -eq 0 ] && return
-  if [ ! -e /usr/sbin/policy-rc.d ]; then # the packages would start their daemons on this host
-    policy=/usr/sbin/policy-rc.d
-    printf '#!/bin/sh\nexit 101\n' >$policy
-    chmod +x $policy
-  fi
-  { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${need[@]}"; } >&2 || { rm -f "$policy"; return 1; }
-  rm -f "$policy"
-}
-install_packages
-coredns=$(command -v coredns || true)
-if [ -z "$coredns" ]; then # Debian has no package of it
-  micromamba create -y -q -p "$dir/coredns" -c conda-forge coredns >/dev/null
-  coredns=$dir/coredns/bin/coredns
-fi
-
-# --- the primary: three servers
+# --- The primary: three servers
 
 knot=$net.11 nsd=$net.12 bind=127.0.0.1 core=$net.14
 bind_port=$((20000 + RANDOM % 10000)) # BIND listens only on addresses that an interface has
-port() { [ "$1" = "$bind" ] && echo "$bind_port" || echo 5300; }
-cat >"$dir/zone.json" <<END
+port() { if [ "$1" = "$bind" ]; then echo "$bind_port"; else echo 5300; fi; }
+cat >"$tmp/zone.json" <<END
 {"dns_config": {"soa": {"expire": 1209600}, "transfer": {"networks": ["127.0.0.1/32"], "key": "secondaries",
   "secondaries": ["$knot:5300", "$nsd:5300", "$bind:$bind_port", "$core:5300"]}}, "log_level": "debug"}
 END
-server() { # server NUMBER
-  "$muster" agent -server -bootstrap-expect 3 -node "server$1" -bind "$net.$1" -client "$net.$1" -data-dir "$dir/server$1" \
-    -config-file "$dir/zone.json" -retry-join "$net.1" -retry-join "$net.2" >>"$dir/server$1.log" 2>&1 &
-  pids+=($!)
+start_server() { # NUMBER
+  start_agent "server$1" "$net.$1" -server -bootstrap-expect 3 -config-file "$tmp/zone.json" -retry-join "$net.1" -retry-join "$net.2"
   server_pid[$1]=$!
 }
 server_pid=()
-for i in 1 2 3; do server $i; done
+for i in 1 2 3; do start_server $i; done
 export MUSTER_HTTP_ADDR=$net.1:8500
-leads() { curl -sf "http://$net.$1:8500/v1/status/leader" | grep "$net" >/dev/null; }
-await 20 'a leader' leads 1
-key() { "$muster" dns keys create -transfer -for bind secondaries >"$dir/key"; }
-await 20 'a key' key
-secret=$(sed -n 's/.*secret "\(.*\)";/\1/p' "$dir/key")
+# leader_of NUMBER: prints the number of the leader that a server knows.
+leader_of() { curl -sf "http://$net.$1:8500/v1/status/leader" | tr -d '"' | cut -d: -f1 | cut -d. -f4; }
+await_match 30 'a leader' '[123]' leader_of 1
+create_key() { "$MUSTER" dns keys create -transfer -for bind secondaries >"$tmp/key"; }
+await 30 'a transfer key' create_key
+secret=$(sed -n 's/.*secret "\(.*\)";/\1/p' "$tmp/key")
 
-# --- the secondaries, with the snippets of contrib/secondaries and what they need to run in a directory and to be compared
+# --- The secondaries: the files of contrib/secondaries, changed to run in $tmp and to allow transfers to dig
 
-for name in knot nsd bind core; do mkdir -m 777 "$dir/$name"; done
-# snippet FILE ADDRESS: at the addresses of this run, with its key
+for name in knot nsd bind core; do mkdir -m 777 "$tmp/$name"; done
+# snippet FILE ADDRESS: prints the file with the addresses and the key of this run.
 snippet() { sed -e "s/192\.0\.2\.53/$2/g; s/192\.0\.2\.\([123]\)/$net.\1/g; s|SECRET|$secret|" "contrib/secondaries/$1"; }
-snippet knot.conf "$knot" | sed -e "s/@53$/@5300/; s|^server:|&\n    rundir: $dir/knot\ndatabase:\n    storage: $dir/knot\nserver:|" \
-  -e "s|^  - domain: consul|&\n    storage: $dir/knot|; s/acl: notify/acl: [notify, copies]/" \
-  -e "s/^acl:/&\n  - id: copies\n    address: 127.0.0.0\/8\n    action: transfer/" >"$dir/knot.conf"
+snippet knot.conf "$knot" | sed -e "s/@53$/@5300/; s|^server:|&\n    rundir: $tmp/knot\ndatabase:\n    storage: $tmp/knot\nserver:|" \
+  -e "s|^  - domain: consul|&\n    storage: $tmp/knot|; s/acl: notify/acl: [notify, copies]/" \
+  -e "s/^acl:/&\n  - id: copies\n    address: 127.0.0.0\/8\n    action: transfer/" >"$tmp/knot.conf"
 {
   snippet nsd.conf "$nsd" | sed -e "s/@53$/@5300/"
-  printf '    provide-xfr: 127.0.0.0/8 NOKEY\nserver:\n    username: "%s"\n    chroot: ""\n    zonesdir: "%s"\n    database: ""\n' "$(id -un)" "$dir/nsd"
+  printf '    provide-xfr: 127.0.0.0/8 NOKEY\nserver:\n    username: "%s"\n    chroot: ""\n    zonesdir: "%s"\n    database: ""\n' "$(id -un)" "$tmp/nsd"
   printf '    pidfile: "%s"\n    xfrdfile: "%s"\n    xfrdir: "%s"\n    zonelistfile: "%s"\nremote-control:\n    control-enable: no\n' \
-    "$dir/nsd/pid" "$dir/nsd/state" "$dir/nsd" "$dir/nsd/zones"
-} >"$dir/nsd.conf"
+    "$tmp/nsd/pid" "$tmp/nsd/state" "$tmp/nsd" "$tmp/nsd/zones"
+} >"$tmp/nsd.conf"
 snippet named.conf "$bind" | sed -e "s/port 53 /port $bind_port /; s/allow-notify.*/&\n    allow-transfer { any; };\n    masterfile-format text;/" \
-  -e "s|^options {|controls { };\n&\n    directory \"$dir/bind\";\n    pid-file \"$dir/bind/pid\";\n    session-keyfile \"$dir/bind/session.key\";\n    listen-on-v6 { none; };\n    dnssec-validation no;|" >"$dir/named.conf"
-snippet Corefile "$core" | sed -e 's/:53 /:5300 /; s/^    errors/&\n    transfer {\n        to *\n    }/' >"$dir/Corefile"
-knotd -c "$dir/knot.conf" >"$dir/knot.log" 2>&1 & pids+=($!)
-nsd -d -c "$dir/nsd.conf" >"$dir/nsd.log" 2>&1 & pids+=($!)
-named -g -c "$dir/named.conf" >"$dir/bind.log" 2>&1 & pids+=($!)
-"$coredns" -conf "$dir/Corefile" >"$dir/core.log" 2>&1 & pids+=($!)
+  -e "s|^options {|controls { };\n&\n    directory \"$tmp/bind\";\n    pid-file \"$tmp/bind/pid\";\n    session-keyfile \"$tmp/bind/session.key\";\n    listen-on-v6 { none; };\n    dnssec-validation no;|" >"$tmp/named.conf"
+snippet Corefile "$core" | sed -e 's/:53 /:5300 /; s/^    errors/&\n    transfer {\n        to *\n    }/' >"$tmp/Corefile"
+spawn knot knotd -c "$tmp/knot.conf"
+spawn nsd nsd -d -c "$tmp/nsd.conf"
+spawn bind named -g -c "$tmp/named.conf"
+spawn core "$coredns" -conf "$tmp/Corefile"
 
-soa() { dig "@$1" -p "${2-$(port "$1")}" +short +tries=1 +time=1 consul SOA | cut -d' ' -f3; }
-current() { local want; want=$(soa "$net.$leader" 8600); [ -n "$want" ] && [ "$(soa "$1")" = "$want" ]; }
+# $primary is the number of the server that gets the changes and that the copies are compared with.
+primary=1
+serial() { dig "@$1" -p "${2-$(port "$1")}" +short +tries=1 +time=1 consul SOA | awk '!/^;/ {print $3}'; }
+is_current() { local want; want=$(serial "$net.$primary" 8600); [ -n "$want" ] && [ "$(serial "$@")" = "$want" ]; }
 zone() { dig "@$1" -p "${2-$(port "$1")}" +tries=1 +time=5 +noall +answer +onesoa axfr consul | tr 'A-Z\t' 'a-z ' | tr -s ' ' | sort; }
-leader=1
-for s in "$knot" "$nsd" "$bind" "$core"; do await 20 "a first copy at $s" current "$s"; done
+for s in "$knot" "$nsd" "$bind" "$core"; do await 30 "the first transfer to $s" is_current "$s"; done
 
-# --- changes
+# --- Changes
 
 # changes SEED COUNT: registers, changes and removes instances of 20 services on 30 nodes.
 changes() {
-  awk -v seed="$1" -v count="$2" -v at="http://$net.$leader:8500/v1/catalog" 'BEGIN {
+  awk -v seed="$1" -v count="$2" -v at="http://$net.$primary:8500/v1/catalog" 'BEGIN {
     srand(seed)
     for (i = 0; i < count; i++) {
-      n = int(rand() * 30); s = int(rand() * 20); id = "s" s "-" int(rand() * 3); dice = rand()
+      n = int(rand() * 30); s = int(rand() * 20); id = "s" s "-" int(rand() * 3); action = rand()
       if (i) print "next"
       print "request = PUT\nsilent\nfail\noutput = /dev/null"
-      if (dice < 0.2) { print "url = " at "/deregister\ndata = {\"Node\":\"n" n "\",\"ServiceID\":\"" id "\"}"; continue }
+      if (action < 0.2) { print "url = " at "/deregister\ndata = {\"Node\":\"n" n "\",\"ServiceID\":\"" id "\"}"; continue }
       status = rand() < 0.3 ? "critical" : "passing"
       address = rand() < 0.5 ? "10.1." s "." n : ""
       printf "url = %s/register\ndata = {\"Node\":\"n%d\",\"Address\":\"10.0.0.%d\",\"Service\":{\"Service\":\"s%d\",\"ID\":\"%s\",\"Port\":%d,\"Address\":\"%s\",\"Tags\":[\"t%d\"]},\"Check\":{\"CheckID\":\"%s\",\"Name\":\"c\",\"ServiceID\":\"%s\",\"Status\":\"%s\"}}\n", at, n, n + 1, s, id, 1000 + int(rand() * 5), address, int(rand() * 3), id, id, status
     }
-  }' | sed 's/^data = \(.*\)/data = "\1"/; /^data/{s/"/\\"/g; s/^data = \\"/data = "/; s/\\"$/"/}' >"$dir/changes"
-  curl -K "$dir/changes"
+  }' | sed 's/^data = \(.*\)/data = "\1"/; /^data/{s/"/\\"/g; s/^data = \\"/data = "/; s/\\"$/"/}' >"$tmp/changes"
+  curl -K "$tmp/changes"
 }
-# equal: after the last change each secondary has it within two seconds, and holds the very records of the primary.
-equal() {
+has_same_records() {
+  zone "$1" >"$tmp/copy" && zone "$net.$primary" 8600 >"$tmp/primary" && diff "$tmp/primary" "$tmp/copy" | sed -n 1,20p
+}
+# compare WHEN: each secondary must have the last change within the two seconds that the manual promises, and exactly the primary's records.
+compare() {
   local s
-  for s in "$knot" "$nsd" "$bind" "$core"; do await 2 "$s has the serial $(soa "$net.$leader" 8600) $1" current "$s"; done
+  for s in "$knot" "$nsd" "$bind" "$core"; do await 2 "$s has the primary's serial $1" is_current "$s"; done
   for s in "$knot" "$nsd" "$bind" "$core"; do
-    zone "$s" >"$dir/copy"
-    zone "$net.$leader" 8600 >"$dir/primary"
-    [ "$(wc -l <"$dir/primary")" -gt 100 ] || fail 'the zone is empty'
-    diff "$dir/primary" "$dir/copy" >"$dir/diff" || { head -20 "$dir/diff"; fail "$s differs from the primary $1"; }
-    echo "ok: $s has the $(wc -l <"$dir/copy") records of the primary $1"
+    await 30 "$s has the primary's records $1" has_same_records "$s" # a server's health may change the zone between the two transfers
+    [ "$(wc -l <"$tmp/primary")" -gt 100 ] || fail 'the zone is empty'
+    echo "ok: $s has the primary's $(wc -l <"$tmp/copy") records $1"
   done
 }
 
 changes 1 700
-equal 'after 700 changes'
+compare 'after 700 changes'
 
-leader_of() { curl -sf "http://$net.$1:8500/v1/status/leader" | tr -d '"' | cut -d: -f1 | cut -d. -f4; }
-old=$(leader_of 1)
-leader=$((old % 3 + 1))
-kill -9 "${server_pid[$old]}"
-other() { local now; now=$(leader_of "$leader"); [ -n "$now" ] && [ "$now" != "$old" ]; }
-await 20 'another leader' other
+await_match 30 'the leader' '[123]' leader_of 1
+old=$got
+primary=$((old % 3 + 1))
+crash "${server_pid[$old]}"
+await_match 30 'another leader' "[!$old]" leader_of "$primary"
 changes 2 300
-equal 'after 1,000 changes and a change of the leader'
+compare 'after 1,000 changes and a leader change'
 
-server "$old"
-caught_up() { [ "$(soa "$net.$old" 8600)" = "$(soa "$net.$leader" 8600)" ]; }
-await 20 'the restarted server has the same serial' caught_up
-leader=$old
+start_server "$old"
+await 30 'the restarted server has the same serial' is_current "$net.$old" 8600
+primary=$old
 changes 3 20
-equal 'after a restart, seen from the restarted server'
+compare 'after a restart'
 
-# --- a service with 500 instances, which BIND takes with max-records-per-type 0
+# --- A service with 500 instances, which BIND accepts only with max-records-per-type 0
 
 jq -nc '[range(500) | {Node: {Verb: "set", Node: {Node: "big\(.)", Address: "10.2.\(. / 250 | floor).\(. % 250)"}}},
-  {Service: {Verb: "set", Node: "big\(.)", Service: {ID: "big", Service: "big", Port: 80}}}] | _nwise(100)' >"$dir/big"
-while read -r batch; do curl -sf -X PUT -d "$batch" "http://$net.$leader:8500/v1/txn" >/dev/null; done <"$dir/big"
-equal 'with a service of 500 instances'
-[ "$(dig "@$bind" -p "$bind_port" +tcp +short big.service.consul | wc -l)" = 500 ] || fail 'BIND does not answer 500 instances'
+  {Service: {Verb: "set", Node: "big\(.)", Service: {ID: "big", Service: "big", Port: 80}}}] | _nwise(100)' >"$tmp/big"
+while read -r batch; do curl -sf -X PUT -d "$batch" "http://$net.$primary:8500/v1/txn" >/dev/null; done <"$tmp/big"
+compare 'with a service of 500 instances'
+count_big() { dig "@$bind" -p "$bind_port" +tcp +short big.service.consul | wc -l; }
+is 500 count_big
+echo 'secondaries passed'

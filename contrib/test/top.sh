@@ -1,84 +1,79 @@
 #!/usr/bin/env bash
-# muster top on a real screen: tmux types, and reads what is there, against a real agent of which a
-# check begins to fail, and which goes away and comes back. Usage: contrib/test/top.sh MUSTER-BINARY
-# SHOT=FILE keeps the picture of the failing check, as it is in the documentation.
-set -euo pipefail
-cd "$(dirname "$0")/../.."
-muster=$(realpath "$1")
-
-if ! command -v tmux >/dev/null; then
-  apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends tmux
-fi
+# Tests muster top in a real terminal. tmux sends keys and reads the screen while a check fails and the agent restarts.
+# Usage: contrib/test/top.sh [MUSTER-BINARY]
+# SHOT=FILE saves the screen with the failing check, for contrib/docs/top.md.
+. "$(dirname "$0")/lib.sh"
+require tmux:tmux dig:bind9-dnsutils curl:curl jq:jq
+setup "$@"
+build ./contrib/example/backend
 
 at=127.61.8.1
-dir=$(mktemp -d)
-socket=$dir/tmux
-agent='' backend=''
-screen() { tmux -S "$socket" "$@"; }
-trap 'kill $agent $backend 2>/dev/null || true; screen kill-server 2>/dev/null || true; rm -rf "$dir"' EXIT
+screen() { tmux -S "$tmp/tmux" "$@"; }
+stop_tmux() { screen kill-server 2>/dev/null; }
+at_exit stop_tmux
 
-fail() { echo "FAIL: $1"; echo '--- screen'; screen capture-pane -p -t top || true; echo '--- agent'; tail -n 20 "$dir/log"; exit 1; }
-# shows PATTERN...: within 20 s the screen has a line like each of them, all at once.
-shows() {
-  local pattern missing deadline=$((SECONDS + 20))
-  while :; do
-    screen capture-pane -p -t top >"$dir/shot"
-    missing=''
-    for pattern in "$@"; do grep -E -- "$pattern" "$dir/shot" >/dev/null || missing=$pattern; done
-    [ -n "$missing" ] || { echo "ok: $*"; return; }
-    [ $SECONDS -lt $deadline ] || fail "the screen has no: $missing"
-    sleep 0.05
-  done
+# The last captured screen. It is a log file, so a failure prints it.
+shot=$tmp/screen.log
+screen_matches() {
+  local pattern
+  screen capture-pane -p -t top >"$shot"
+  for pattern; do has -E -- "$pattern" "$shot" || { echo "no line matches $pattern"; return 1; }; done
 }
-lacks() { if grep -E -- "$1" "$dir/shot" >/dev/null; then fail "the screen has: $1"; fi; }
+# shows PATTERN...: waits until one screen matches all patterns.
+shows() { await 30 'the screen' screen_matches "$@"; echo "ok: $*"; }
+lacks() { ! has -E -- "$1" "$shot" || fail "the screen shows $1"; }
 press() { screen send-keys -t top "$@"; }
 run_agent() {
-  "$muster" agent -dev -bind "$at" -client "$at" -node web1 -config-file "$dir/agent.json" >>"$dir/log" 2>&1 &
+  spawn agent "$MUSTER" agent -dev -bind "$at" -client "$at" -node web1 -config-file "$tmp/agent.json"
   agent=$!
 }
+run_backend() {
+  spawn backend "$tmp/build/backend" "$at:9001"
+  backend=$!
+}
 
-cat >"$dir/agent.json" <<END
+cat >"$tmp/agent.json" <<END
 {"services": [
   {"id": "api-1", "name": "api", "port": 9001, "check": {"name": "api answers", "tcp": "$at:9001", "interval": "500ms", "timeout": "400ms"}},
   {"id": "db-1", "name": "db", "port": 5432, "check": {"id": "disk", "name": "disk", "ttl": "1h", "status": "warning"}},
   {"id": "cache-1", "name": "cache", "port": 6379}]}
 END
-go build -o "$dir/backend" ./contrib/example/backend
-"$dir/backend" "$at:9001" & backend=$!
+run_backend
 run_agent
 
-# Not on a terminal it prints what there is, once.
-for _ in $(seq 100); do "$muster" top -http-addr "$at:8500" -interval 100ms >"$dir/once" 2>/dev/null && grep -E '^api +1 +0 +0$' "$dir/once" >/dev/null && break; sleep 0.1; done
-grep -E '^web1, server in dc1' "$dir/once" >/dev/null || fail "printed: $(cat "$dir/once")"
-"$muster" top -http-addr "$at:8500" -once -interval 100ms -format json | jq -e '.Services[] | select(.Name == "api") | .Passing == 1' >/dev/null || fail 'JSON'
+# Without a terminal, top prints the state once.
+prints_state() { "$MUSTER" top -http-addr "$at:8500" -interval 100ms >"$tmp/once.log" && has -E '^api +1 +0 +0$' "$tmp/once.log"; }
+await 30 'the output without a terminal' prints_state
+has -E '^web1, server in dc1' "$tmp/once.log" || fail 'the output does not name the agent'
+"$MUSTER" top -http-addr "$at:8500" -once -interval 100ms -format json | jq -e '.Services[] | select(.Name == "api") | .Passing == 1' >/dev/null || fail 'JSON'
 
-screen -f /dev/null new-session -d -s top -x 100 -y 22 "$muster top -http-addr $at:8500 -interval 200ms; echo ended with \$?; sleep 60"
+screen -f /dev/null new-session -d -s top -x 100 -y 22 "$MUSTER top -http-addr $at:8500 -interval 200ms; echo ended with \$?; sleep 600"
 shows 'muster top +live +web1, server in dc1' 'leader web1, term [0-9]+, last index' '^> db +0 +1 +0' '^  api +1 +0 +0' 'none yet'
-for _ in $(seq 20); do dig "@$at" -p 8600 +short +tries=1 +time=2 api.service.consul >/dev/null; dig "@$at" -p 8600 +short +tries=1 +time=2 nothing.service.consul >/dev/null; done
+# Rates decay, so the queries continue until the screen shows them.
+while :; do dig "@$at" -p 8600 +short +tries=1 +time=2 api.service.consul nothing.service.consul || true; done >/dev/null &
 shows 'DNS [0-9.]+/s' 'NOERROR [0-9.]+/s' 'NXDOMAIN [0-9.]+/s'
+stop $!
 
-kill "$backend"; wait "$backend" 2>/dev/null || true; backend=''
+stop "$backend"
 shows '^> api +0 +0 +1 +[0-9]+ s ago' '[0-9:]{8} +api +web1/api-1 +api answers +passing → critical +TCP connect'
-# The documentation shows this screen, but for numbers and what DNS is asked.
-: "${SHOT:=$dir/documented}"
-sed -e 's/ *$//' -e "s/$at/127.0.0.1/g" "$dir/shot" >"$SHOT"
-# Where the lines break depends on how long the version is.
-same() { sed -E -e '/^DNS /d' -e 's/[0-9]+\.[0-9]+\.[0-9]+(-[^ ,]+)?/VERSION/g' -e 's/[0-9]+/N/g' | tr -s ' \n' '\n'; }
-diff <(sed '1,/^\$ muster top$/d; /^```$/,$d' contrib/docs/top.md | same) <(same <"$SHOT") || fail 'contrib/docs/top.md shows another screen (SHOT=FILE contrib/test/top.sh makes one)'
+# The manual shows this screen. Numbers and DNS rates may differ.
+: "${SHOT:=$tmp/documented}"
+sed -e 's/ *$//' -e "s/$at/127.0.0.1/g" "$shot" >"$SHOT"
+# Line breaks depend on the length of the version.
+normalize() { sed -E -e '/^DNS /d' -e 's/[0-9]+\.[0-9]+\.[0-9]+(-[^ ,]+)?/VERSION/g' -e 's/[0-9]+/N/g' | tr -s ' \n' '\n'; }
+# shellcheck disable=SC2016 # the backticks are Markdown
+diff <(sed '1,/^\$ muster top$/d; /^```$/,$d' contrib/docs/top.md | normalize) <(normalize <"$SHOT") || fail 'contrib/docs/top.md shows a different screen; SHOT=FILE saves the current one'
 
-# Colours are for who wants them, and what a check says commands nobody.
-screen capture-pane -p -e -t top | grep -F $'\e[31m' >/dev/null || screen capture-pane -p -e -t top | grep -F $'\e[33m' >/dev/null || fail 'no colours'
-curl -sf -X PUT "http://$at:8500/v1/agent/check/fail/disk?note=%1b%5d2%3bowned%07full%1b%5b31m" || fail 'the note of a check'
+# top uses colours unless NO_COLOR is set, and strips escape sequences from check output.
+screen capture-pane -p -e -t top | has -F -e $'\e[31m' -e $'\e[33m' || fail 'no colours'
+curl -sf -X PUT "http://$at:8500/v1/agent/check/fail/disk?note=%1b%5d2%3bowned%07full%1b%5b31m" || fail 'cannot fail the check'
 shows 'web1/db-1 +disk +warning → critical +\]2;owned full'
-[ "$(screen display-message -p -t top '#{pane_title}')" != owned ] || fail 'a check has set the title of the terminal'
-screen new-window -d -n plain "NO_COLOR=1 $muster top -http-addr $at:8500 </dev/null; sleep 60"
-for _ in $(seq 200); do screen capture-pane -p -t plain >"$dir/plain"; grep 'web1, server' "$dir/plain" >/dev/null && break; sleep 0.05; done
-screen capture-pane -p -e -t plain >"$dir/plain"
-grep 'web1, server' "$dir/plain" >/dev/null || fail 'NO_COLOR shows nothing'
-if grep -F $'\e[3' "$dir/plain" >/dev/null; then fail 'NO_COLOR has colours'; fi
+[ "$(screen display-message -p -t top '#{pane_title}')" != owned ] || fail 'check output changed the terminal title'
+screen new-window -d -n plain "NO_COLOR=1 $MUSTER top -http-addr $at:8500 </dev/null; sleep 600"
+await_match 30 'the screen with NO_COLOR' '*web1, server*' screen capture-pane -p -e -t plain
+[[ $got != *$'\e[3'* ]] || fail 'colours despite NO_COLOR'
 screen kill-window -t plain
-curl -sf -X PUT "http://$at:8500/v1/agent/check/warn/disk" || fail 'the status of a check'
+curl -sf -X PUT "http://$at:8500/v1/agent/check/warn/disk" || fail 'cannot set the check to warning'
 shows '  db +0 +1 +0'
 
 press f
@@ -100,10 +95,10 @@ shows 'checks of web1/api-1'
 press Escape
 shows '^> api +0 +0 +1'
 
-# Paused, it shows nothing new until it goes on.
+# A paused screen does not change until it is resumed.
 press p
 shows PAUSED
-"$dir/backend" "$at:9001" & backend=$!
+run_backend
 shows 'PAUSED, [0-9]+ behind' '^> api +0 +0 +1'
 press p
 shows '  api +1 +0 +0' 'critical → passing'
@@ -113,21 +108,21 @@ shows 'Any key goes back'
 press x
 shows '^  api +1'
 
-# Small and large.
+# Small and large windows.
 screen resize-window -t top -x 40 -y 10
 shows '^  api +1 +0 +0 +[0-9]+ (s|min) ago$' '^muster top  live$' '^4 services$'
 lacks ' changes '
 screen resize-window -t top -x 120 -y 30
 shows ' changes '
 
-# The agent goes away, and another comes in its place.
-kill "$agent"; wait "$agent" 2>/dev/null || true
+# The agent restarts with other services.
+stop "$agent"
 shows 'not reachable since [0-9:]{8} \([0-9]+ s\): .*refused' '  api +1 +0 +0'
-sed -i 's/"cache"/"newcomer"/' "$dir/agent.json"
+sed -i 's/"cache"/"newcomer"/' "$tmp/agent.json"
 run_agent
 shows ' live ' 'newcomer +1'
 lacks '^..cache'
 
 press q
 shows 'ended with 0'
-echo 'top on a terminal passed'
+echo 'top passed'

@@ -1,83 +1,51 @@
 #!/usr/bin/env bash
-# Real programs write records with keys: nsupdate, Kea's DHCP servers with a client that gets a lease, and lego with
-# certificates from pebble. Each asks a server and a client agent. Usage: contrib/test/updaters.sh MUSTER-BINARY
-#
-# Runs in namespaces of its own, so nothing is left of it.
-set -euo pipefail
+# Sends signed dynamic updates with real programs: nsupdate, Kea for a DHCP lease, and lego for a certificate from pebble.
+# Each uses both a server and a client agent.
+# Usage: contrib/test/updaters.sh [MUSTER-BINARY]. Needs root.
+. "$(dirname "$0")/lib.sh"
 export LC_ALL=C
-muster=$(realpath "${2:-$1}")
-
-if [ "$1" != --inside ]; then
-  need=() policy=''
-  for pair in nsupdate:bind9-dnsutils kea-dhcp4:kea-dhcp4-server kea-dhcp-ddns:kea-dhcp-ddns-server udhcpc:udhcpc \
-    pebble:pebble lego:lego openssl:openssl ip:iproute2 unshare:util-linux; do
-    command -v "${pair%%:*}" >/dev/null || need+=("${pair##*:}")
-  done
-  if [ ${#need[@]} -gt 0 ]; then
-    if [ ! -e /usr/sbin/policy-rc.d ]; then # the packages would start their daemons on this host
-      policy=/usr/sbin/policy-rc.d
-      trap 'rm -f $policy' EXIT
-      printf '#!/bin/sh\nexit 101\n' >$policy
-      chmod +x $policy
-    fi
-    apt-get update -qq
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${need[@]}" >/dev/null
-    rm -f $policy
-  fi
-  dir=$(mktemp -d)
-  trap 'rm -rf "$dir" $policy' EXIT
-  TMPDIR=$dir unshare --net --mount --pid --fork --kill-child --mount-proc "$0" --inside "$muster"
-  exit
-fi
-
-cd "$TMPDIR"
-ip link set lo up
+require nsupdate:bind9-dnsutils kea-dhcp4:kea-dhcp4-server kea-dhcp-ddns:kea-dhcp-ddns-server udhcpc:udhcpc \
+  pebble:pebble lego:lego openssl:openssl curl:curl ip:iproute2
+setup "$@"
+isolate --net --mount --pid --fork --kill-child --mount-proc || fail 'this machine allows no namespaces'
+cd "$tmp"
 server=127.20.0.1 client=127.20.0.2
 
-fail() { echo "FAIL: $1"; tail -n 15 ./*.log; exit 1; }
-# is WANT COMMAND...: the command's output, in one line, must be WANT within 20 s.
-is() {
-  local want=$1 got='' deadline=$((SECONDS + 20)); shift
-  while :; do
-    got=$("$@" 2>&1 | paste -sd' ' || true)
-    [ "$got" = "$want" ] && { echo "ok: $* -> $got"; return; }
-    [ $SECONDS -lt $deadline ] || fail "$*: '$got', want '$want'"
-    sleep 0.05
-  done
-}
-ask() { dig "@$1" -p 8600 +short +tries=1 +time=2 "$3" "$2"; }
-everywhere() { is "$1" ask $server "$2" "$3"; is "$1" ask $client "$2" "$3"; }
+resolve() { dig "@$1" -p 8600 +short +tries=1 +time=2 "$3" "$2"; }
+# everywhere WANT NAME TYPE: both agents must give this answer.
+everywhere() { is "$1" resolve $server "$2" "$3"; is "$1" resolve $client "$2" "$3"; }
 export MUSTER_HTTP_ADDR=$client:8500
 
 cat >agent.hcl <<'END'
 dns_config { reverse_networks = ["10.0.0.0/8"] }
 service { name = "web"  port = 80 }
 END
-"$muster" agent -server -bootstrap-expect 1 -node s1 -bind $server -client $server -data-dir s1 -config-file agent.hcl >s1.log 2>&1 &
-"$muster" agent -node c1 -bind $client -client $client -data-dir c1 -retry-join $server -config-file agent.hcl >c1.log 2>&1 &
+start_agent s1 $server -server -bootstrap-expect 1 -config-file agent.hcl
+start_agent c1 $client -retry-join $server -config-file agent.hcl
 everywhere "$server" consul.service.consul A
 
-echo '-- nsupdate'
-send() { printf 'server %s 8600\nzone consul\n%s\nsend\n' "$1" "$2" | nsupdate "${@:3}"; }
-is 'update failed: NOTIMP' send $client 'update add x.lan.consul 60 A 10.0.0.1' # no key is there yet
-"$muster" dns keys create -name '*.lan' lan >lan.key
+step 'nsupdate'
+send() { printf 'server %s 8600\nzone consul\n%s\nsend\n' "$1" "$2" | nsupdate "${@:3}" 2>&1; }
+is 'update failed: NOTIMP' send $client 'update add x.lan.consul 60 A 10.0.0.1' # no key exists yet
+create_key() { "$MUSTER" dns keys create -name '*.lan' lan >lan.key; }
+await 30 'the first key' create_key
 is 'update failed: REFUSED' send $client 'update add x.lan.consul 60 A 10.0.0.1'
 is '' send $server 'update add printer.lan.consul 60 A 10.0.0.7' -k lan.key
 everywhere 10.0.0.7 printer.lan.consul A
-is '' send $client $'prereq yxrrset printer.lan.consul A\nupdate delete printer.lan.consul\nupdate add scanner.lan.consul 60 TXT "by the door"' -k lan.key
+is '' send $client $'prereq yxrrset printer.lan.consul A\nupdate delete printer.lan.consul\nupdate add scanner.lan.consul 60 TXT "second floor"' -k lan.key
 everywhere '' printer.lan.consul A
-everywhere '"by the door"' scanner.lan.consul TXT
+everywhere '"second floor"' scanner.lan.consul TXT
 is 'update failed: YXDOMAIN' send $client $'prereq nxdomain scanner.lan.consul\nupdate delete scanner.lan.consul' -k lan.key
 is 'update failed: REFUSED' send $client 'update add web.service.consul 60 A 10.0.0.7' -k lan.key
 is '' send $client $'update delete scanner.lan.consul\nupdate add scanner.lan.consul 60 TXT "over TCP"' -v -k lan.key
 everywhere '"over TCP"' scanner.lan.consul TXT
-is 'Deleted 1 records' "$muster" dns records delete -key lan
+is 'Deleted 1 records' "$MUSTER" dns records delete -key lan
 everywhere '' scanner.lan.consul TXT
 
-echo '-- a lease of Kea'
-"$muster" dns keys create -for kea -name '*.dhcp' -name 10.99.0.0/24 -lifetime 1h dhcp >kea.key
+step 'a DHCP lease from Kea'
+"$MUSTER" dns keys create -for kea -name '*.dhcp' -name 10.99.0.0/24 -lifetime 1h dhcp >kea.key
 mkdir -p /run/netns
-mount -t tmpfs none /run/netns # the name of the namespace must not stay on the host
+mount -t tmpfs none /run/netns # keeps the namespace's name off the host
 ip netns add guest
 ip link add dhcp0 type veth peer name eth0 netns guest
 ip address add 10.99.0.1/24 dev dhcp0
@@ -96,30 +64,35 @@ cat >dhcp4.json <<'END'
   "subnet4": [ { "id": 1, "subnet": "10.99.0.0/24", "pools": [ { "pool": "10.99.0.20 - 10.99.0.20" } ] } ] } }
 END
 export KEA_PIDFILE_DIR=$PWD KEA_LOCKFILE_DIR=$PWD
-kea-dhcp-ddns -c ddns.json >ddns.log 2>&1 &
-kea-dhcp4 -c dhcp4.json >dhcp4.log 2>&1 &
+spawn ddns kea-dhcp-ddns -c ddns.json
+# The DHCP server sends its update request once, over UDP, so the receiver must listen first.
+await_match 30 'kea-dhcp-ddns listens' '*:53001*' ss -Hlnu
+spawn dhcp4 kea-dhcp4 -c dhcp4.json
 ip netns exec guest timeout 30 udhcpc -i eth0 -n -q -t 20 -T 1 -s /bin/true -x hostname:laptop >guest.log 2>&1 || fail 'no lease'
 everywhere 10.99.0.20 laptop.dhcp.consul A
 everywhere laptop.dhcp.consul. 20.0.99.10.in-addr.arpa PTR
-"$muster" why laptop.dhcp.consul A | grep 'by key dhcp at' || fail 'why does not tell who wrote the record'
+"$MUSTER" why laptop.dhcp.consul A | grep 'by key dhcp at' || fail 'muster why does not name the key that wrote the record'
 
-echo '-- certificates by lego from pebble'
-"$muster" dns keys create -for lego -name '_acme-challenge.*' acme >acme.env
+step 'certificates from pebble with lego'
+"$MUSTER" dns keys create -for lego -name '_acme-challenge.*' acme >acme.env
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=pebble -addext subjectAltName=IP:127.0.0.1 \
   -keyout pebble.key -out pebble.pem 2>/dev/null
 cat >pebble.json <<'END'
 { "pebble": { "listenAddress": "127.0.0.1:14000", "managementListenAddress": "127.0.0.1:15000",
   "certificate": "pebble.pem", "privateKey": "pebble.key", "httpPort": 5002, "tlsPort": 5001 } }
 END
-PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 pebble -config pebble.json -dnsserver $server:8600 >pebble.log 2>&1 &
+spawn pebble env PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 pebble -config pebble.json -dnsserver $server:8600
 is 200 curl -s -o /dev/null -w '%{http_code}' --cacert pebble.pem https://127.0.0.1:14000/dir
-set -a; . ./acme.env; set +a
+set -a
+# shellcheck source=/dev/null
+. ./acme.env
+set +a
 export LEGO_CA_CERTIFICATES=$PWD/pebble.pem
 for at in $server $client; do
   RFC2136_NAMESERVER=$at:8600 lego --path "lego-$at" --server https://127.0.0.1:14000/dir --accept-tos --email ops@example.com \
-    --dns rfc2136 --dns.disable-cp --dns.resolvers $at:8600 --domains web.service.consul run >"lego-$at.log" 2>&1 || fail "no certificate by way of $at"
-  openssl x509 -in "lego-$at/certificates/web.service.consul.crt" -noout -ext subjectAltName | grep 'DNS:web.service.consul' >/dev/null || fail 'it is for another name'
-  echo "ok: a certificate for web.service.consul by way of $at"
+    --dns rfc2136 --dns.disable-cp --dns.resolvers "$at:8600" --domains web.service.consul run >"lego-$at.log" 2>&1 || fail "no certificate through $at"
+  openssl x509 -in "lego-$at/certificates/web.service.consul.crt" -noout -ext subjectAltName | has 'DNS:web.service.consul' || fail 'the certificate is for another name'
+  echo "ok: a certificate for web.service.consul through $at"
 done
 everywhere '' _acme-challenge.web.service.consul TXT # lego cleans up
 echo 'updaters passed'

@@ -1,4 +1,4 @@
--- Puts or gets random keys for wrk, and prints what came of it as JSON. SERVER, VERB,
+-- Puts or gets random keys for wrk, and prints the result as JSON. SERVER, VERB,
 -- KEYS and VALUE (bytes) come from the environment.
 local server, verb = os.getenv("SERVER"), os.getenv("VERB")
 local keys, value = tonumber(os.getenv("KEYS")), string.rep("v", tonumber(os.getenv("VALUE")))

@@ -1,15 +1,12 @@
 #!/usr/bin/env bash
-# Ansible's consul_kv and consul_session (Debian: ansible) with a token. A key that the token may not write fails the task. Of sessions
-# python-consul never sends the token, so everybody may write those.
-set -euo pipefail
-cd "$(dirname "$0")"
-# shellcheck source=acl-server.sh disable=SC1091,SC2154
-. ./acl-server.sh
-packages ansible-playbook:ansible /usr/lib/python3/dist-packages/consul:python3-consul
+# Ansible's consul_kv and consul_session (Debian: ansible) with a token. A key that the token may not write fails the task.
+# python-consul never sends the token for sessions, so the anonymous token may write them.
+. "$(dirname "$0")/acl-server.sh"
+require ansible-playbook:ansible /usr/lib/python3/dist-packages/consul:python3-consul
 secret=$(token ansible 'key_prefix "app/" { policy = "write" }')
 token sessions 'session_prefix "" { policy = "write" }' >/dev/null
 manage PUT acl/token/00000000-0000-0000-0000-000000000002 '{"Policies": [{"Name": "sessions"}]}' >/dev/null
-cat >"$dir/play.yml" <<YML
+cat >"$tmp/play.yml" <<YML
 - hosts: localhost
   connection: local
   gather_facts: false
@@ -27,8 +24,8 @@ cat >"$dir/play.yml" <<YML
       register: refused
       failed_when: refused is not failed
 YML
-export ANSIBLE_LOCALHOST_WARNING=false ANSIBLE_NOCOLOR=1 HOME=$dir LC_ALL=C.UTF-8
-ansible-playbook -i localhost, "$dir/play.yml" >"$dir/play.log" 2>&1 || fail 'the playbook'
-[ "$(manage GET 'kv/app/color?raw')" = red ] || fail 'the key'
-[ "$(manage GET 'kv/?keys')" = '["app/color"]' ] || fail 'a key that the token may not write'
+export ANSIBLE_LOCALHOST_WARNING=false ANSIBLE_NOCOLOR=1 HOME=$tmp LC_ALL=C.UTF-8
+ansible-playbook -i localhost, "$tmp/play.yml" >"$tmp/play.log" 2>&1 || fail 'the playbook'
+[ "$(manage GET 'kv/app/color?raw')" = red ] || fail 'the key was not written'
+[ "$(manage GET 'kv/?keys')" = '["app/color"]' ] || fail 'a forbidden key was written'
 echo 'ansible: modules consul_kv and consul_session with a token'

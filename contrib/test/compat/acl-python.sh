@@ -1,10 +1,7 @@
 #!/usr/bin/env bash
 # python-consul (Debian: python3-consul) with a token that may do some things and not others.
-set -euo pipefail
-cd "$(dirname "$0")"
-# shellcheck source=acl-server.sh disable=SC1091,SC2154
-. ./acl-server.sh
-packages /usr/lib/python3/dist-packages/consul:python3-consul
+. "$(dirname "$0")/acl-server.sh"
+require /usr/lib/python3/dist-packages/consul:python3-consul
 TOKEN=$(token python 'key_prefix "app/" { policy = "write" } key_prefix "app/fixed" { policy = "read" } service "web" { policy = "write" }
   node_prefix "" { policy = "read" } session_prefix "" { policy = "write" }')
 manage PUT kv/other/key secret >/dev/null

@@ -1,11 +1,8 @@
 #!/usr/bin/env bash
 # Ansible's modules (Debian: ansible) register a service and write keys through a client agent, and change nothing the second time.
-set -euo pipefail
-cd "$(dirname "$0")"
-# shellcheck source=client.sh disable=SC1091,SC2154
-. ./client.sh
-packages curl:curl ansible-playbook:ansible /usr/lib/python3/dist-packages/consul:python3-consul
-cat >"$dir/play.yml" <<YML
+. "$(dirname "$0")/client.sh"
+require ansible-playbook:ansible /usr/lib/python3/dist-packages/consul:python3-consul
+cat >"$tmp/play.yml" <<YML
 - hosts: localhost
   connection: local
   gather_facts: false
@@ -15,12 +12,15 @@ cat >"$dir/play.yml" <<YML
     - community.general.consul_kv: {host: $net.9, key: app/color, value: red}
     - community.general.consul_session: {host: $net.9, state: list}
 YML
-export ANSIBLE_LOCALHOST_WARNING=false ANSIBLE_NOCOLOR=1 HOME=$dir LC_ALL=C.UTF-8
-play() { ansible-playbook -i localhost, "$dir/play.yml" >"$dir/play.log" 2>&1 || fail 'the playbook'; grep -qE "ok=3 +changed=$1 .*failed=0" "$dir/play.log" || fail "want $1 changes"; }
+export ANSIBLE_LOCALHOST_WARNING=false ANSIBLE_NOCOLOR=1 HOME=$tmp LC_ALL=C.UTF-8
+play() { # CHANGES
+  ansible-playbook -i localhost, "$tmp/play.yml" >"$tmp/play.log" 2>&1 || fail 'the playbook'
+  has -E "ok=3 +changed=$1 .*failed=0" "$tmp/play.log" || fail "want $1 changes"
+}
 play 3
-[ "$(curl -sf "http://$http/v1/kv/app/color?raw")" = red ] || fail 'the key'
-[ "$(curl -sf "http://$http/v1/health/service/web" | grep -c '"Port":80')" = 1 ] || fail 'the service'
+[ "$(curl -sf "http://$http/v1/kv/app/color?raw")" = red ] || fail 'the key was not written'
+await_match 30 'the service is in the catalog' '*"Port":80*' curl -sf "http://$http/v1/health/service/web"
 restart_client
-curl -sf "http://$http/v1/agent/services" | grep '"web"' >/dev/null || fail 'the service after a restart'
+curl -sf "http://$http/v1/agent/services" | has '"web"' || fail 'the service is lost after a restart'
 play 2 # the modules register services and list sessions each time
 echo "ansible: modules consul, consul_kv and consul_session"

@@ -1,10 +1,10 @@
-# shellcheck shell=bash disable=SC2034 # read by the scripts that source this
-# Registers 60 instances of the service web with the server of client.sh, for proxies that ask the client agent.
-# shellcheck source=client.sh disable=SC1091,SC2154
-. ./client.sh
+# shellcheck shell=bash disable=SC2034 # the scripts that source this read its variables
+# Registers 60 instances of the service web with the server of client.sh, for proxies that query the client agent.
+. "$(dirname "$0")/client.sh"
+require /usr/bin/python3:python3
 
-cat >"$dir/backends.py" <<'PY'
-"""Answers HTTP requests to NET.FROM up to NET.TO, port 8080, with the address asked."""
+cat >"$tmp/backends.py" <<'PY'
+"""Answers HTTP requests to NET.FROM up to NET.TO, port 8080, with the local address."""
 import asyncio, sys
 
 async def answer(reader, writer):
@@ -24,7 +24,10 @@ async def main(net, first, last):
 
 asyncio.run(main(*sys.argv[1:]))
 PY
-serve() { /usr/bin/python3 "$dir/backends.py" "$net" "$1" "$2" >>"$dir/backends.log" 2>&1 & last=$!; also $last; }
+serve() {
+  spawn backends /usr/bin/python3 "$tmp/backends.py" "$net" "$1" "$2"
+  last=$!
+}
 serve 101 159
 serve 160 160
 
@@ -33,27 +36,23 @@ for i in $(seq 101 160); do
     "Check": {"TCP": "'"$net.$i"':8080", "Interval": "500ms"}}' || fail 'an instance cannot be registered'
 done
 
-# Each may draw a backend for each request anew: 1,200 requests miss one of 60 once in ten million times.
-# follows URL: the backends behind a proxy are those in the catalog: all, all but one that dies, all again.
-distinct() { timeout 20 curl -sf "$1/[1-1200]" | sort -u | wc -l; }
-reaches() { [ "$(distinct "$1")" = "$2" ]; }
-follows() {
-  until_ok 'all 60 instances are used' 60 reaches "$1" 60
-  kill "$last"
-  until_ok 'the dead instance is left out' 60 reaches "$1" 59
+# count_backends URL: prints how many backends a proxy uses. With random balancing, 1,200 requests miss one of 60 once in ten million runs.
+count_backends() { timeout 60 curl -sf "$1/[1-1200]" | sort -u | wc -l; }
+uses_backends() { [ "$(count_backends "$1")" = "$2" ]; }
+# test_follows_catalog URL: the proxy must drop an instance that dies, and use it again when it is back.
+test_follows_catalog() {
+  await 60 'all 60 instances are used' uses_backends "$1" 60
+  stop "$last"
+  await 60 'the dead instance is dropped' uses_backends "$1" 59
   serve 160 160
-  until_ok 'the instance is back' 60 reaches "$1" 60
+  await 60 'the instance is back' uses_backends "$1" 60
 }
-stop_client() {
-  kill "$client"
-  wait "$client" || true
-}
-# keeps URL: all instances are used, and go on being so.
-keeps() {
+# test_keeps_backends URL: after a restart of the agent, the proxy must use all instances for several seconds.
+test_keeps_backends() {
   local _
-  until_ok "all 60 instances are used after the client agent's restart" 30 reaches "$1" 60
+  await 30 "all 60 instances are used after the client agent's restart" uses_backends "$1" 60
   for _ in {1..8}; do
-    reaches "$1" 60 || fail "only $(distinct "$1") instances are used after the client agent's restart"
+    uses_backends "$1" 60 || fail "only $(count_backends "$1") instances are used after the client agent's restart"
     sleep 0.5
   done
 }

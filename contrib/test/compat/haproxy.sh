@@ -1,12 +1,9 @@
 #!/usr/bin/env bash
 # HAProxy (Debian: haproxy) takes its 60 servers from a client agent's DNS: `server-template` and `resolvers` as in
 # HashiCorp's tutorial, over UDP.
-set -euo pipefail
-cd "$(dirname "$0")"
-# shellcheck source=backends.sh disable=SC1091,SC2154
-. ./backends.sh
-packages haproxy:haproxy
-cat >"$dir/haproxy.cfg" <<CFG
+. "$(dirname "$0")/backends.sh"
+require haproxy:haproxy
+cat >"$tmp/haproxy.cfg" <<CFG
 defaults
   mode http
   timeout connect 5s
@@ -23,11 +20,10 @@ resolvers consul
   accepted_payload_size 8192
   hold valid 5s
 CFG
-haproxy -f "$dir/haproxy.cfg" -db >"$dir/haproxy.log" 2>&1 &
-also $!
-follows "http://$net.3:8000"
-stop_client
-reaches "http://$net.3:8000" 60 || fail 'instances are lost while the client agent is down'
+spawn haproxy haproxy -f "$tmp/haproxy.cfg" -db
+test_follows_catalog "http://$net.3:8000"
+stop "$client"
+uses_backends "http://$net.3:8000" 60 || fail 'instances are lost while the client agent is down'
 start_client
-keeps "http://$net.3:8000"
+test_keeps_backends "http://$net.3:8000"
 echo 'haproxy: server-template fills 60 servers, and keeps them while the agent restarts'

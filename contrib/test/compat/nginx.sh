@@ -1,18 +1,15 @@
 #!/usr/bin/env bash
-# nginx (Debian: nginx) looks its 60 backends up at a client agent as it needs them: `resolver`, and a variable in `proxy_pass`.
-set -euo pipefail
-cd "$(dirname "$0")"
-# shellcheck source=backends.sh disable=SC1091,SC2154
-. ./backends.sh
-packages nginx:nginx-light
-mkdir "$dir/nginx"
-cat >"$dir/nginx.conf" <<CONF
-pid $dir/nginx/pid;
+# nginx (Debian: nginx) resolves its 60 backends through a client agent on demand, with `resolver`, and a variable in `proxy_pass`.
+. "$(dirname "$0")/backends.sh"
+require nginx:nginx-light
+mkdir "$tmp/nginx"
+cat >"$tmp/nginx.conf" <<CONF
+pid $tmp/nginx/pid;
 error_log stderr;
 events {}
 http {
   access_log off;
-  client_body_temp_path $dir/nginx; proxy_temp_path $dir/nginx; fastcgi_temp_path $dir/nginx; uwsgi_temp_path $dir/nginx; scgi_temp_path $dir/nginx;
+  client_body_temp_path $tmp/nginx; proxy_temp_path $tmp/nginx; fastcgi_temp_path $tmp/nginx; uwsgi_temp_path $tmp/nginx; scgi_temp_path $tmp/nginx;
   resolver $dns valid=1s ipv6=off;
   resolver_timeout 2s;
   server {
@@ -24,10 +21,9 @@ http {
   }
 }
 CONF
-nginx -c "$dir/nginx.conf" -g 'daemon off; master_process off;' >"$dir/nginx.log" 2>&1 &
-also $!
-follows "http://$net.3:8000"
-stop_client # nginx keeps no answer beyond its time, so nothing is to be had meanwhile
+spawn nginx nginx -c "$tmp/nginx.conf" -g 'daemon off; master_process off;'
+test_follows_catalog "http://$net.3:8000"
+stop "$client" # nginx drops expired answers, so it cannot serve meanwhile
 start_client
-keeps "http://$net.3:8000"
+test_keeps_backends "http://$net.3:8000"
 echo 'nginx: 60 backends by name, also after the agent has restarted'

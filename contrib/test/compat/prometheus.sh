@@ -1,14 +1,10 @@
 #!/usr/bin/env bash
-# Prometheus: its own consul_sd, as a Go package, since Debian's build leaves that out; then Debian's
-# Prometheus with http_sd, dns_sd and muster's metrics.
-set -euo pipefail
-cd "$(dirname "$0")"
-# shellcheck source=server.sh disable=SC1091,SC2154
-. ./server.sh
-packages prometheus:prometheus curl:curl jq:jq
+# Tests Prometheus' consul_sd as a Go package, because Debian's build omits it. Then Debian's Prometheus uses http_sd and scrapes muster.
+. "$(dirname "$0")/server.sh"
+require prometheus:prometheus
 (cd prometheus && CONSUL_HTTP_ADDR=$http go test -count=1 .) || fail 'consul_sd'
 register '{"ID": "web1", "Name": "web", "Tags": ["metrics"], "Address": "'"$net.21"'", "Port": 9100}'
-cat >"$dir/prometheus.yml" <<YML
+cat >"$tmp/prometheus.yml" <<YML
 global: {scrape_interval: 1s, scrape_timeout: 1s}
 scrape_configs:
   - job_name: http
@@ -18,16 +14,15 @@ scrape_configs:
     params: {format: [prometheus]}
     static_configs: [{targets: ["$http"]}]
 YML
-prometheus --config.file="$dir/prometheus.yml" --storage.tsdb.path="$dir/tsdb" --web.listen-address="$net.3:9090" >"$dir/prometheus.log" 2>&1 &
-also $!
+spawn prometheus prometheus --config.file="$tmp/prometheus.yml" --storage.tsdb.path="$tmp/tsdb" --web.listen-address="$net.3:9090"
 targets() { curl -sf "http://$net.3:9090/api/v1/targets?state=active" | jq -r "[.data.activeTargets[]|select(.scrapePool==\"$1\")|$2]|unique|join(\",\")"; }
-gives() { [ "$(targets "$1" "$2")" = "$3" ]; }
-has() { [[ ,$(targets "$1" "$2"), == *,$3,* ]]; }
-lacks() { ! has "$@"; }
-until_ok 'muster itself is scraped' 30 gives muster .health up
-until_ok 'a target by http_sd' 30 has http '.discoveredLabels.__address__' "$net.21:9100"
+targets_equal() { [ "$(targets "$1" "$2")" = "$3" ]; }
+has_target() { [[ ,$(targets "$1" "$2"), == *,$3,* ]]; }
+lacks_target() { ! has_target "$@"; }
+await 30 'muster itself is scraped' targets_equal muster .health up
+await 30 'a target by http_sd' has_target http '.discoveredLabels.__address__' "$net.21:9100"
 register '{"ID": "web2", "Name": "web", "Tags": ["metrics"], "Address": "'"$net.22"'", "Port": 9100}'
-until_ok 'a new target' 30 has http '.discoveredLabels.__address__' "$net.22:9100"
+await 30 'a new target' has_target http '.discoveredLabels.__address__' "$net.22:9100"
 curl -sf -X PUT "http://$http/v1/agent/service/deregister/web1"
-until_ok 'a target leaves' 30 lacks http '.discoveredLabels.__address__' "$net.21:9100"
+await 30 'a target leaves' lacks_target http '.discoveredLabels.__address__' "$net.21:9100"
 echo 'prometheus: consul_sd and http_sd follow the catalog'

@@ -1,4 +1,4 @@
-# What people have for Consul's image. Only the image's name is another one.
+# A typical compose file for Consul's image. Only the image name is changed.
 name: former-consul
 
 x-server: &server

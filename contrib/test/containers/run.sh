@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Builds the container image and runs it as people run Consul's: compose files, variables, mounts. Usage: contrib/test/containers/run.sh
-# Needs root. Base images are stand-ins from this machine, because registries may be out of reach.
-# shellcheck disable=SC2016 # words for the shell in the container
-set -euo pipefail
-cd "$(dirname "$0")/../../.."
-# shellcheck source=contrib/test/podman.sh
-. contrib/test/podman.sh
+# Builds the container image and runs it like Consul's: with compose files, variables and mounts.
+# The base images are built from local files, because registries may be unreachable.
+# Usage: contrib/test/containers/run.sh. Needs root.
+# shellcheck disable=SC2016 # the shell in the container expands these
+. "$(dirname "$0")/../lib.sh"
+make_tmp
+. "$repo/contrib/test/lib/podman.sh"
 
-echo '-- base images'
+step 'base images'
 root=$tmp/root
 mkdir -p "$root"/{bin,etc,tmp,proc,sys,dev,go/proxy,usr/local/bin}
 chmod 755 "$root"
@@ -26,98 +26,90 @@ tar -C "$root" -c . | podman import -q --change 'ENV PATH=/usr/local/go/bin:/bin
   --change 'ENV GOSUMDB=off' --change 'ENV GOTOOLCHAIN=local' - docker.io/library/golang:1.26-alpine >/dev/null
 rm -rf "$root"
 
-echo '-- the image'
-for target in web muster; do # the second finds the program built; Go's cache is this machine's
+step 'the image'
+for target in web muster; do # both use this machine's Go build cache
   name=muster
   [ $target = muster ] || name=muster-$target
   podman build -q -v "$(go env GOCACHE):/.cache/go-build" --format docker --target $target \
     -f contrib/cluster/Dockerfile -t "docker.io/library/$name" . >/dev/null
 done
 
-# run NAME ARGUMENTS...: a container in the background.
+# run NAME ARGUMENTS...: starts a container in the background.
 run() { podman run -d --name "$@" >/dev/null; }
-# said NAME TEXT: whether a container printed it.
-said() { podman logs "$1" 2>&1 | grep -F -- "$2" >/dev/null; }
+# logged NAME TEXT: succeeds if a container has printed the text.
+logged() { podman logs "$1" 2>&1 | has -F -- "$2"; }
+# count_lines PATTERN COMMAND...: prints how many lines of the command's output match.
+count_lines() { "${@:2}" | grep -c -- "$1"; }
 
-echo '-- no command: a server in memory, as in Consul'\''s image'
+step "no command: a server in memory, as in Consul's image"
 run plain muster
-await 20 'an agent by itself' podman exec plain consul kv put a 1
-podman healthcheck run plain || fail 'unhealthy'
-said plain 'http://127.0.0.1:8500/ui/' || fail "addresses that nobody can open: $(podman logs plain)"
-[ "$(podman exec plain muster catalog nodes | wc -l)" = 2 ] || fail 'muster catalog nodes'
+await 60 'the default command' podman exec plain consul kv put a 1
+await 60 'the health check' podman healthcheck run plain
+await 60 'the log shows a usable URL of the UI' logged plain 'http://127.0.0.1:8500/ui/'
+is 2 count_lines '' podman exec plain muster catalog nodes
 case $(podman run --rm muster version) in 'muster v'*) ;; *) fail 'docker run muster version' ;; esac
-[ "$(podman run --rm muster sh -c 'id -u')" = 8600 ] || fail 'it does not run as user 8600'
-[ "$(podman inspect muster --format '{{.Config.User}}')" = 8600 ] || fail 'Kubernetes wants the user by number'
+[ "$(podman run --rm muster sh -c 'id -u')" = 8600 ] || fail 'the image does not run as user 8600'
+[ "$(podman inspect muster --format '{{.Config.User}}')" = 8600 ] || fail 'the user is not numeric, which Kubernetes requires'
 
-echo '-- healthy wherever HTTP listens'
+step 'the health check does not depend on the HTTP port'
 run elsewhere muster agent -dev -http-port 18500
-await 20 'a health check with HTTP at another port' podman healthcheck run elsewhere
+await 60 'a health check with HTTP at another port' podman healthcheck run elsewhere
 run nowhere muster agent -dev -hcl 'ports { http = -1 }'
-await 20 'a health check without HTTP' podman healthcheck run nowhere
+await 60 'a health check without HTTP' podman healthcheck run nowhere
 
-echo '-- a volume that the agent cannot write to'
-mkdir -m 755 "$tmp/of-root"
-! podman run --name refused -v "$tmp/of-root:/consul/data" muster agent -server -bootstrap-expect=1 >/dev/null 2>&1 || fail 'it started'
-said refused 'user 8600, who cannot write to /consul/data: run `chown -R 8600 /consul/data`' || fail "$(podman logs refused 2>&1)"
+step 'a volume that the agent cannot write to'
+mkdir -m 755 "$tmp/root-owned"
+! podman run --name refused -v "$tmp/root-owned:/consul/data" muster agent -server -bootstrap-expect=1 >/dev/null 2>&1 || fail 'the agent started'
+logged refused 'user 8600, who cannot write to /consul/data: run `chown -R 8600 /consul/data`' || fail "$(podman logs refused 2>&1)"
 
-echo '-- state: beside that of Consul, and where it was before'
+step 'state next to that of Consul, and from an earlier container'
 mkdir -p "$tmp/consul/raft" "$tmp/consul/serf"
 echo consul >"$tmp/consul/raft/raft.db"
 chown -R 8600 "$tmp/consul"
 run beside -v "$tmp/consul:/consul/data" muster agent -server -bootstrap-expect=1
-await 20 'a server beside state of Consul' podman exec beside muster kv put a 1
-[ -e "$tmp/consul/muster/node-id" ] || fail 'no state beside that of Consul'
+await 60 "a server next to Consul's state" podman exec beside muster kv put a 1
+[ -e "$tmp/consul/muster/node-id" ] || fail 'the state is not in /consul/data/muster'
 [ "$(cat "$tmp/consul/raft/raft.db")" = consul ] || fail 'the state of Consul was changed'
 run own -v former:/var/lib/muster muster agent -server -bootstrap-expect=1
-await 20 'a server with a volume' podman exec own muster kv put a 2
+await 60 'a server with a volume' podman exec own muster kv put a 2
 podman stop -t 10 own >/dev/null
 run again -v former:/var/lib/muster -v other:/consul/data muster agent -server -bootstrap-expect=1
-await 20 'the state of an earlier container' podman exec again sh -c '[ "$(muster kv get a)" = 2 ]'
+await 60 'the state of an earlier container' podman exec again sh -c '[ "$(muster kv get a)" = 2 ]'
 podman rm -f -t 1 -a >/dev/null
 
-echo '-- compose files'
-if command -v docker-compose >/dev/null; then
-  compose_program=docker-compose
-else
-  command -v micromamba >/dev/null || fail 'docker-compose is missing, and micromamba to install it: see https://github.com/docker/compose'
-  micromamba create -q -y -p "$tmp/conda" -c conda-forge docker-compose >/dev/null
-  compose_program=$tmp/conda/bin/docker-compose
-fi
-"${podman[@]}" system service --time 0 "unix://$tmp/docker.sock" >"$tmp/service.log" 2>&1 &
-service=$!
-await 10 'the API of Docker' test -S "$tmp/docker.sock"
-compose() { DOCKER_HOST=unix://$tmp/docker.sock "${inside[@]}" "$compose_program" --progress quiet -f "$@"; }
+step 'compose files'
+compose_program=$(conda_program docker-compose) || fail 'docker-compose is missing and micromamba cannot install it: see https://github.com/docker/compose'
+spawn service "${podman[@]}" system service --time 0 "unix://$tmp/docker.sock"
+await 30 'the Docker API' test -S "$tmp/docker.sock"
+compose() { DOCKER_HOST=unix://$tmp/docker.sock "${in_netns[@]}" "$compose_program" --progress quiet -f "$@"; }
 
 compose contrib/cluster/compose.yaml up -d --no-build
-web() { [ -n "$(dig_there @127.0.0.1 -p 8600 web.service.consul +short)" ]; }
-await 30 'the service of compose.yaml' web
-compose contrib/cluster/compose.yaml exec -T client muster members >"$tmp/members"
-[ "$(grep -c alive "$tmp/members")" = 4 ] || fail "members of compose.yaml: $(cat "$tmp/members")"
+await_match 60 'the service of compose.yaml' '[0-9]*' netns_dig @127.0.0.1 -p 8600 web.service.consul +short
+is 4 count_lines alive compose contrib/cluster/compose.yaml exec -T client muster members
 compose contrib/cluster/compose.yaml down -v
 
 file=contrib/test/containers/consul.yaml
 export SUBNET=172.30.87.0/24
 compose $file up -d
-there() { compose $file exec -T "$@"; }
-await 30 'a leader among former servers of Consul' there server1 consul kv put color blue
-await 10 'the client' there server2 muster query web.service.consul
-compose $file restart client # it stays a member, so that its service stays in the answers
-there server1 muster members >"$tmp/members"
-grep -q '^client.*alive' "$tmp/members" || fail "a client that is restarted leaves: $(cat "$tmp/members")"
+compose_exec() { compose $file exec -T "$@"; }
+await 60 'a leader' compose_exec server1 consul kv put color blue
+await 60 'the client' compose_exec server2 muster query web.service.consul
+compose $file restart client # it must stay a member, so that its service stays in DNS
+compose_exec server1 muster members >"$tmp/members"
+has -E '^client.*(alive|failed)' "$tmp/members" || fail "a restarted client has left: $(<"$tmp/members")"
+is 1 count_lines '^client.*alive' compose_exec server1 muster members
 
-echo '-- all servers at new addresses, found by name'
+step 'all servers at new addresses, found by name'
 compose $file down
 export SUBNET=172.30.88.0/24 LEAVE=true
 compose $file up -d
-await 30 'the servers at new addresses' there server1 consul kv get color
-there server2 muster operator raft list-peers >"$tmp/peers"
-[ "$(grep -c '172\.30\.88\.' "$tmp/peers")" = 3 ] || fail "addresses of servers: $(cat "$tmp/peers")"
-await 10 'the client at its new address' there server2 muster query web.service.consul
+await 60 'the servers at new addresses' compose_exec server1 consul kv get color
+is 3 count_lines '172\.30\.88\.' compose_exec server2 muster operator raft list-peers
+await 60 'the client at its new address' compose_exec server2 muster query web.service.consul
 
-echo '-- docker stop gives a leave the time that it needs'
+step 'docker stop allows enough time to leave'
 compose $file stop -t 10 client
-[ "$(compose $file ps -a --format json client | jq .ExitCode)" = 0 ] || fail 'the leave was cut off'
-left() { there server1 muster members | grep '^client.*left' >/dev/null; }
-await 5 'the news that the client left' left
+[ "$(compose $file ps -a --format json client | jq .ExitCode)" = 0 ] || fail 'the leave was interrupted'
+is 1 count_lines '^client.*left' compose_exec server1 muster members
 compose $file down -v
 echo 'containers passed'

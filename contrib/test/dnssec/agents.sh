@@ -1,9 +1,8 @@
-# shellcheck shell=bash disable=SC2034,SC2154 # one script with contrib/test/dnssec/run.sh
+# shellcheck shell=bash disable=SC2034,SC2154 # part of run.sh
 # A server that signs, and a client agent that has no key.
 
-leader() { curl -s "http://$server:8500/v1/status/leader"; }
-http_code() { curl -s -o /dev/null -w '%{http_code}' "$1"; }
-asks() { dig "@$1" -p 8600 +noall +comments +time=2 +tries=1 "$2" "$3" | grep -o 'status: [A-Z]*' | cut -d' ' -f2; }
+# rcode ADDRESS DIG-ARGUMENT...: prints the response code of an agent.
+rcode() { dig "@$1" -p 8600 +noall +comments +time=4 +tries=1 "${@:2}" | grep -o 'status: [A-Z]*' | cut -d' ' -f2; }
 
 start_server() {
   mkdir -p "$tmp/server" "$tmp/server-data"
@@ -19,14 +18,13 @@ start_server() {
   ]
 }
 JSON
-  run server "$muster" agent -config-dir "$tmp/server"
-  server_pid=${pids[-1]}
+  spawn server "$MUSTER" agent -config-dir "$tmp/server"
+  server_pid=$!
   export MUSTER_HTTP_ADDR=$server:8500
-  within 30 NOERROR asks $server web.service.consul A || { cat "$tmp/server.log"; exit 1; }
-  # The rules of the state allow it once all servers are known to know them.
-  within 30 0 enable || { echo "FAIL: enable: $(cat "$tmp/enable.log")"; exit 1; }
+  is NOERROR rcode "$server" web.service.consul A
+  # Signing becomes possible once the leader knows that all servers support it.
+  await 30 'dnssec enable' "$MUSTER" dnssec enable -hold-down 10s
 }
-enable() { "$muster" dnssec enable -hold-down 10s >"$tmp/enable.log" 2>&1; echo $?; }
 
 start_client() {
   mkdir -p "$tmp/client" "$tmp/client-data"
@@ -37,6 +35,6 @@ start_client() {
   "dns_records": ["mail MX 10 web.service.consul.", "www CNAME web.service.consul.", "gone CNAME none.service.consul."]
 }
 JSON
-  run client "$muster" agent -config-dir "$tmp/client"
-  within 30 NOERROR asks $client web.service.consul A || { cat "$tmp/client.log"; exit 1; }
+  spawn client "$MUSTER" agent -config-dir "$tmp/client"
+  is NOERROR rcode "$client" web.service.consul A
 }

@@ -1,9 +1,9 @@
-# shellcheck shell=bash disable=SC2034,SC2154 # one script with contrib/test/dnssec/run.sh
+# shellcheck shell=bash disable=SC2034,SC2154 # part of run.sh
 # Every kind of answer, as each validator sees it.
 
-# CODE NAME TYPE, and what it is.
-kinds() {
-  cat <<'KINDS'
+# cases prints RCODE NAME TYPE DESCRIPTION.
+cases() {
+  cat <<'CASES'
 NOERROR web.service.consul A addresses
 NOERROR web.service.consul AAAA no records of the type
 NOERROR web.service.consul SRV with additional records
@@ -24,33 +24,32 @@ NXDOMAIN a.b.none.service.consul A a name below one
 NXDOMAIN gone.consul A an alias to an unknown name
 NOERROR 1.0.22.10.in-addr.arpa PTR an address
 NXDOMAIN 9.0.22.10.in-addr.arpa PTR an unknown address
-KINDS
+CASES
 }
 
-answers() {
+test_answers() {
   local code name type what want
   while read -r code name type what; do
     want='; fully validated'
     case $what in 'no records'* | 'a name with names'* | 'an unknown'* | 'a name below'*) want='; negative response, fully validated' ;; esac
-    is "unbound: $what" "$code secure" "$(resolver 5301 "$name" "$type")"
-    is "unbound by a client agent: $what" "$code secure" "$(resolver 5303 "$name" "$type")"
-    is "BIND: $what" "$code secure" "$(resolver 5311 "$name" "$type")"
+    check "unbound: $what" "$code secure" "$(validate 5301 "$name" "$type")"
+    check "unbound by a client agent: $what" "$code secure" "$(validate 5303 "$name" "$type")"
+    check "BIND: $what" "$code secure" "$(validate 5311 "$name" "$type")"
     [ "$type" != DNSKEY ] || continue
-    is "unbound, changed: $what" SERVFAIL "$(resolver 5302 "$name" "$type")"
-    is "BIND, changed: $what" SERVFAIL "$(resolver 5312 "$name" "$type")"
-    [[ $what != *'alias to'* ]] || continue # delv looks at the alias alone
-    is "delv: $what" "$want" "$(validates $server "$name" "$type")"
-    is "delv, changed: $what" 'resolution failed' "$(validates $proxy "$name" "$type")"
-  done < <(kinds)
+    check "unbound, corrupted: $what" SERVFAIL "$(validate 5302 "$name" "$type")"
+    check "BIND, corrupted: $what" SERVFAIL "$(validate 5312 "$name" "$type")"
+    [[ $what != *'alias to'* ]] || continue # delv validates only the alias
+    check "delv: $what" "$want" "$(delv_verdict "$server" "$name" "$type")"
+    check "delv, corrupted: $what" 'resolution failed' "$(delv_verdict "$proxy" "$name" "$type")"
+  done < <(cases)
   echo "every kind of answer: $passed checks passed"
 }
 
-# without_server: a client agent goes on with the signatures that it keeps.
-without_server() {
+# A client agent without a server still answers from its cached signatures.
+test_without_server() {
   kill -STOP "$server_pid"
-  is 'client agent without a server: a kept answer' 'NOERROR secure' "$(resolver 5303 web.service.consul A)"
-  is 'client agent without a server: a new name' SERVFAIL "$(asks_signed $client new.service.consul A)"
+  check 'client agent without a server: a cached answer' 'NOERROR secure' "$(validate 5303 web.service.consul A)"
+  check 'client agent without a server: a new name' SERVFAIL "$(rcode "$client" +dnssec new.service.consul A)"
   kill -CONT "$server_pid"
-  within 20 NXDOMAIN asks_signed $client new.service.consul A || is 'client agent: a new name later' NXDOMAIN "$got"
+  check_within 20 'client agent: a new name later' NXDOMAIN rcode "$client" +dnssec new.service.consul A
 }
-asks_signed() { dig "@$1" -p 8600 +dnssec +noall +comments +time=4 +tries=1 "$2" "$3" | grep -o 'status: [A-Z]*' | cut -d' ' -f2; }

@@ -1,49 +1,50 @@
-# shellcheck shell=bash disable=SC2034,SC2154 # one script with contrib/test/dnssec/run.sh
-# The key is replaced while unbound is asked all the time. It follows RFC 5011, with times of seconds.
+# shellcheck shell=bash disable=SC2034,SC2154 # part of run.sh
+# Rolls the key while unbound is under load. unbound follows RFC 5011, with hold-down times of seconds.
 
-keys() { "$muster" dnssec status | awk 'NR > 1 && NF > 3 && $1 ~ /^[0-9]+$/ { print $2 }' | sort | paste -sd' '; }
+key_states() { "$MUSTER" dnssec status | awk 'NR > 1 && NF > 3 && $1 ~ /^[0-9]+$/ { print $2 }' | sort | paste -sd' '; }
 
-rollover() {
-  "$muster" dnssec ds -for ds | grep '^consul' >"$tmp/auto.key" # one zone a file
-  unbound_at 5321 $server "  auto-trust-anchor-file: \"$tmp/auto.key\"
+test_rollover() {
+  "$MUSTER" dnssec ds -for ds | grep '^consul' >"$tmp/auto.key" # one zone per file
+  start_unbound 5321 "$server" "  auto-trust-anchor-file: \"$tmp/auto.key\"
   permit-small-holddown: yes
   add-holddown: 5
   del-holddown: 5"
-  within 20 'NOERROR secure' resolver 5321 web.service.consul A || is 'unbound with RFC 5011' 'NOERROR secure' "$got"
-  "$muster" snapshot save "$tmp/old.snap" >/dev/null
-  load >"$tmp/load.txt" &
+  check_within 20 'unbound with RFC 5011' 'NOERROR secure' validate 5321 web.service.consul A
+  "$MUSTER" snapshot save "$tmp/old.snap" >/dev/null
+  query_forever >"$tmp/load.txt" &
   local load=$!
-  pids+=("$load")
-  "$muster" dnssec roll -timed >/dev/null
-  within 60 'active revoked' keys || is 'the old key is revoked' 'active revoked' "$got"
-  within 30 active keys || is 'the old key goes' active "$got"
-  is 'the new key alone is trusted' 'NOERROR secure' "$(resolver 5321 v1.web.service.consul A)"
-  end "$load"
-  is 'answers during the rollover that were not secure' 0 "$(grep -vc secure "$tmp/load.txt")"
-  echo "replaced the key under $(wc -l <"$tmp/load.txt") questions"
+  "$MUSTER" dnssec roll -timed >/dev/null
+  check_within 60 'the old key is revoked' 'active revoked' key_states
+  check_within 30 'the old key is removed' active key_states
+  check 'the new key alone is trusted' 'NOERROR secure' "$(validate 5321 v1.web.service.consul A)"
+  stop "$load"
+  check 'answers during the rollover that were not secure' 0 "$(grep -vc secure "$tmp/load.txt")"
+  echo "rolled the key during $(wc -l <"$tmp/load.txt") queries"
 }
 
-# keys_are_kept: by a snapshot from before the rollover, by export and import, and in the form that BIND has for keys.
-keys_are_kept() {
+# The keys survive the restore of an older snapshot, an export and import, and an export in BIND's format.
+test_key_backup() {
   local now
-  now=$("$muster" dnssec ds -for ds)
-  "$muster" snapshot restore "$tmp/old.snap" >/dev/null
-  is 'trust anchors after an older snapshot was restored' "$now" "$("$muster" dnssec ds -for ds)"
-  "$muster" dnssec export >"$tmp/keys.json"
-  "$muster" dnssec disable -anchors-removed >/dev/null
-  is 'unsigned again' 0 "$(dig @$server -p 8600 +dnssec +noall +answer web.service.consul | grep -c RRSIG)"
-  "$muster" dnssec import "$tmp/keys.json" >/dev/null
-  is 'trust anchors after export and import' "$now" "$("$muster" dnssec ds -for ds)"
-  "$muster" dnssec export -bind "$tmp"
-  is 'trust anchor of the key for BIND' "$(head -n1 <<<"$now" | tr a-f A-F | cut -d' ' -f4-)" "$(dnssec-dsfromkey -2 "$tmp"/Kconsul.+013+*.key | cut -d' ' -f4-)"
+  now=$("$MUSTER" dnssec ds -for ds)
+  "$MUSTER" snapshot restore "$tmp/old.snap" >/dev/null
+  check 'trust anchors after an older snapshot was restored' "$now" "$("$MUSTER" dnssec ds -for ds)"
+  "$MUSTER" dnssec export >"$tmp/keys.json"
+  "$MUSTER" dnssec disable -anchors-removed >/dev/null
+  check_within 30 'unsigned again' 0 count_signatures
+  "$MUSTER" dnssec import "$tmp/keys.json" >/dev/null
+  check 'trust anchors after export and import' "$now" "$("$MUSTER" dnssec ds -for ds)"
+  "$MUSTER" dnssec export -bind "$tmp"
+  check 'trust anchor of the key for BIND' "$(head -n1 <<<"$now" | tr a-f A-F | cut -d' ' -f4-)" "$(dnssec-dsfromkey -2 "$tmp"/Kconsul.+013+*.key | cut -d' ' -f4-)"
 }
 
-load() {
+count_signatures() { dig "@$server" -p 8600 +dnssec +noall +answer web.service.consul | grep -c RRSIG; }
+
+query_forever() {
   local i=0
   while :; do
     i=$((i + 1))
-    resolver 5321 web.service.consul A
-    resolver 5321 "none$i.service.consul" A
+    validate 5321 web.service.consul A
+    validate 5321 "none$i.service.consul" A
     sleep 0.1
   done
 }

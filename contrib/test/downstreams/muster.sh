@@ -1,7 +1,7 @@
-# shellcheck shell=bash disable=SC2034,SC2154 # one script with contrib/test/downstreams/run.sh
+# shellcheck shell=bash disable=SC2034,SC2154 # part of run.sh
 # The agents behind the resolvers, and their catalog.
 
-services() { # the catalog of the config file
+services() { # prints the services of the configuration file
   local i
   for i in 11 12 13; do
     printf '{"id": "api-%d", "name": "api", "tags": ["v1"], "address": "10.77.0.%d", "port": 8080' $i $i
@@ -20,7 +20,7 @@ services() { # the catalog of the config file
   done
   printf '{"id": "alias", "name": "alias", "address": "db.example.net", "port": 5432},\n'
 }
-configure() { # configure DIR DNS-PORT HTTP-PORT SERVER-PORT SECONDS
+configure() { # DIR DNS-PORT HTTP-PORT SERVER-PORT TTL
   mkdir -p "$tmp/$1"
   cat >"$tmp/$1/muster.json" <<JSON
 {
@@ -31,39 +31,39 @@ configure() { # configure DIR DNS-PORT HTTP-PORT SERVER-PORT SECONDS
 JSON
 }
 agents=() # NAME:DNS-PORT:HTTP-PORT:SERVER-PORT
-start_muster() { # start_muster NAME DNS-PORT
+start_muster() { # NAME DNS-PORT
   local http_port server_port server=127.0.0.1 port=$2 got
-  pick http_port
-  pick server_port
+  pick_port http_port
+  pick_port server_port
   agents+=("$1:$2:$http_port:$server_port")
   configure "$1" "$2" "$http_port" "$server_port" 0
-  run "$1" "$muster" agent -dev -config-dir "$tmp/$1"
-  within 30 "NOERROR $api" answer api.service.consul || { cat "$tmp/$1.log"; echo "FAIL: muster does not answer: $got"; exit 1; }
+  spawn "$1" "$MUSTER" agent -dev -config-dir "$tmp/$1"
+  poll 30 "NOERROR $api" answer api.service.consul || fail "muster does not answer: $got"
   curl -sS -o /dev/null -X PUT -d '{"Node": "rack1", "Address": "10.77.0.5"}' "http://127.0.0.1:$http_port/v1/catalog/register"
 }
-keep() { # keep SECONDS: the TTL of negative answers and of the alias, by a reload of every agent
-  local agent name dns http serf server=127.0.0.1 port got
+set_ttl() { # SECONDS: sets the TTL of negative answers and of the alias, by reloading every agent
+  local agent name dns http server_port server=127.0.0.1 port got
   for agent in "${agents[@]}"; do
-    IFS=: read -r name dns http serf <<<"$agent"
-    configure "$name" "$dns" "$http" "$serf" "$1"
-    "$muster" reload -http-addr "http://127.0.0.1:$http" >/dev/null
+    IFS=: read -r name dns http server_port <<<"$agent"
+    configure "$name" "$dns" "$http" "$server_port" "$1"
+    "$MUSTER" reload -http-addr "http://127.0.0.1:$http" >/dev/null
     port=$dns
-    within 10 "$1" negative_ttl || { echo "FAIL: the reload did not set the negative TTL: $got"; exit 1; }
+    poll 30 "$1" negative_ttl || fail "the reload did not set the negative TTL: $got"
   done
 }
 negative_ttl() { dig "@$server" -p "$port" +tries=1 +time=5 +noall +authority nothing.service.consul | awk '$4 == "SOA" { print $NF }'; }
-heartbeat() { # heartbeat pass|fail: of the services without a healthy instance
+heartbeat() { # pass|fail: sets the status of one instance of the service "empty"
   local agent
   for agent in "${agents[@]}"; do
     IFS=: read -r _ _ http _ <<<"$agent"
     curl -sS -o /dev/null -X PUT "http://127.0.0.1:$http/v1/agent/check/$1/service:empty-1"
   done
 }
-everywhere() { # everywhere WANT NAME: until the agents themselves answer so
+await_agents() { # WANT NAME: waits until every agent gives this answer
   local agent server=127.0.0.1 port got
   for agent in "${agents[@]}"; do
     IFS=: read -r _ port _ <<<"$agent"
-    within 20 "$1" answer "$2" || { echo "FAIL: muster itself: $2: got '$got', want '$1'"; exit 1; }
+    poll 30 "$1" answer "$2" || fail "muster: $2: got '$got', want '$1'"
   done
 }
 

@@ -1,103 +1,89 @@
 #!/usr/bin/env bash
-# The deb, from the released version on.
-. /tests/host.sh
+# Tests the deb, starting with an upgrade from each earlier release. run.sh runs it inside a container.
+. "$(dirname "$0")/host.sh"
 
-if ls /packages/old/*.deb >/dev/null 2>&1; then
-  echo '-- upgrade from the released version'
-  dpkg -i /packages/old/*.deb >/dev/null
-  settings "$(service 80)"
+logged_error() { journalctl -u muster -p err --no-pager | has "$1"; }
+
+for old in /packages/old/*/*.deb; do
+  [ -e "$old" ] || continue # run.sh has reported the missing releases
+  step "upgrade from ${old#/packages/old/}"
+  dpkg -i "$old" >/dev/null
+  configure "$(service 80)"
   systemctl enable --now muster-dns.socket 2>/dev/null
   systemctl enable --now muster 2>/dev/null
-  until [ "$(port53)" = 192.0.2.80 ]; do sleep 0.1; done
+  is 192.0.2.80 query_web
   muster kv put color blue >/dev/null
-  steadily dpkg -i /packages/new/*.deb >/dev/null
+  without_outage dpkg -i /packages/new/*.deb
   [ "$(muster kv get color)" = blue ] || fail 'the upgrade lost the state'
   dpkg --purge muster >/dev/null 2>&1
-fi
+done
 
-echo '-- install, then port 53 while the agent runs'
+step 'install, then port 53 while the agent runs'
 dpkg -i /packages/new/*.deb >/dev/null
-settings "$(service 80)"
+configure "$(service 80)"
 systemctl enable --now muster 2>/dev/null
 systemctl enable muster-dns.socket 2>/dev/null && systemctl restart muster
-[ "$(port53)" = 192.0.2.80 ] || fail 'no answer on port 53'
+[ "$(query_web)" = 192.0.2.80 ] || fail 'no answer on port 53'
 
-echo '-- restarts'
-steadily systemctl restart muster
+step 'restarts'
+without_outage systemctl restart muster
 
-echo '-- a stop lasts, and a start brings port 53 back'
+step 'a query does not restart a stopped agent, and a start restores port 53'
 systemctl stop muster
-! port53 >/dev/null || fail 'it still answers'
-[ "$(systemctl is-active muster)" = inactive ] || fail 'a query started it again'
+! query_web >/dev/null || fail 'the stopped agent still answers'
+[ "$(systemctl is-active muster)" = inactive ] || fail 'a query restarted the agent'
 systemctl start muster
-[ "$(port53)" = 192.0.2.80 ] || fail 'no answer after a start'
+[ "$(query_web)" = 192.0.2.80 ] || fail 'no answer after a start'
 
-echo '-- reload, also without HTTP'
-settings "\"ports\": {\"http\": -1}, $(service 80)"
+step 'reload, also without HTTP'
+configure "\"ports\": {\"http\": -1}, $(service 80)"
 systemctl restart muster
-settings "\"ports\": {\"http\": -1}, $(service 81)"
+configure "\"ports\": {\"http\": -1}, $(service 81)"
 systemctl reload muster
-# The catalog has the change a moment later.
-for _ in $(seq 50); do
-  [ "$(port53)" = 192.0.2.81 ] && break
-  sleep 0.1
-done
-[ "$(port53)" = 192.0.2.81 ] || fail 'the reload changed nothing'
-settings "\"ports\": {\"http\": -2}, $(service 82)"
-! systemctl reload muster 2>/dev/null || fail 'a mistake is said to be reloaded'
-[ "$(port53)" = 192.0.2.81 ] || fail 'a mistake changed something'
-journalctl -u muster -p err --no-pager | grep 'ports.http' >/dev/null || fail 'no error in the journal'
-settings "$(service 80)"
+is 192.0.2.81 query_web
+configure "\"ports\": {\"http\": -2}, $(service 82)"
+! systemctl reload muster 2>/dev/null || fail 'the reload of an invalid configuration succeeded'
+[ "$(query_web)" = 192.0.2.81 ] || fail 'the invalid configuration took effect'
+await 30 'the journal has the error' logged_error 'ports.http'
+configure "$(service 80)"
 systemctl restart muster
 
-echo '-- a file that only root reads'
+step 'a configuration file that only root can read'
 chmod 0600 /etc/muster.d/site.json
 chgrp root /etc/muster.d/site.json
-! systemctl restart muster 2>/dev/null || fail 'it started'
+! systemctl restart muster 2>/dev/null || fail 'the agent started'
 systemctl stop muster
-journalctl -u muster -p err --no-pager | grep 'chgrp muster\|root:muster' >/dev/null || fail 'the error does not name the cure'
-settings "$(service 80), \"check\": {\"id\": \"ping\", \"icmp\": \"127.0.0.1\", \"interval\": \"1s\"}"
+await 30 'the error explains the fix' logged_error 'chgrp muster\|root:muster'
+configure "$(service 80), \"check\": {\"id\": \"ping\", \"icmp\": \"127.0.0.1\", \"interval\": \"1s\"}"
 systemctl start muster
 
-echo '-- ping'
-tries=0
-until [ "$(muster checks -format json | jq -r '.[].Status' | sort -u)" = passing ]; do
-  [ $((tries += 1)) -lt 50 ] || fail "$(muster checks)"
-  sleep 0.1
-done
+step 'ping'
+check_states() { muster checks -format json | jq -r '.[].Status' | sort -u; }
+is passing check_states
 
-echo '-- a killed backend of another user leaves DNS long before its next check'
-backend() { # perl is part of every Debian
+step 'a killed backend of another user leaves DNS long before its next check'
+# shellcheck disable=SC2016 # perl expands it
+start_backend() { # perl is part of every Debian
   systemd-run -q --unit backend --collect -p User=nobody perl -MIO::Socket::INET -e \
     'my $l = IO::Socket::INET->new(LocalAddr => "127.0.0.1:9001", Listen => 16, ReuseAddr => 1) or die; 1 while $l->accept'
 }
-answers() { # ADDRESS, within 10 s
-  local tries=0
-  until [ "$(port53)" = "$1" ]; do
-    [ $((tries += 1)) -lt 100 ] || fail "the answer is not '$1': $(muster checks)"
-    sleep 0.1
-  done
-}
-settings "$(service 80), \"check\": {\"id\": \"backend\", \"tcp\": \":9001\", \"interval\": \"1h\"}"
-backend
+configure "$(service 80), \"check\": {\"id\": \"backend\", \"tcp\": \":9001\", \"interval\": \"1h\"}"
+start_backend
 systemctl reload muster
-tries=0
-until muster checks | grep 'backend.* watched  *passing' >/dev/null; do
-  [ $((tries += 1)) -lt 100 ] || fail "$(muster checks)"
-  sleep 0.1
-done
-answers 192.0.2.80
+is_watched() { muster checks | grep 'backend.* watched  *passing'; }
+await 30 'the agent watches the backend' is_watched
+is 192.0.2.80 query_web
 systemctl kill -s KILL backend
-answers ''
-backend
-answers 192.0.2.80
+is '' query_web
+await 30 'the backend restarts' start_backend # systemd must first remove the killed unit
+is 192.0.2.80 query_web
 
-echo '-- the resolver, until the package goes'
+step 'resolver setup, which a purge undoes'
 muster resolver apply >/dev/null
-[ "$(dig +short +time=2 @127.0.0.53 web.service.consul)" = 192.0.2.80 ] || fail 'systemd-resolved does not ask muster'
-rm /etc/muster.d/site.json # it is not the package's, which would leave the directory for it
+is 192.0.2.80 dig +short +time=2 @127.0.0.53 web.service.consul
+rm /etc/muster.d/site.json # dpkg keeps a directory that contains foreign files
 dpkg --purge muster >/dev/null 2>&1
-[ ! -e /etc/systemd/resolved.conf.d/muster.conf ] || fail 'systemd-resolved still asks muster'
-[ ! -e /etc/muster.d ] && [ ! -e /var/lib/muster ] || fail 'purge left something'
+[ ! -e /etc/systemd/resolved.conf.d/muster.conf ] || fail 'systemd-resolved still forwards to muster'
+[[ ! -e /etc/muster.d && ! -e /var/lib/muster ]] || fail 'purge left files behind'
 systemctl --failed --no-legend | grep . && fail 'a unit failed'
 echo 'deb passed'

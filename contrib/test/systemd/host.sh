@@ -1,29 +1,31 @@
-# Sourced by the tests of packages, on a host with systemd.
 # shellcheck shell=bash
-set -euo pipefail
-fail() { echo "FAIL: $1"; exit 1; }
-name=web.service.consul
-port53() { dig @127.0.0.1 +short +tries=1 +time=5 $name; }
+# Functions for deb.sh and rpm.sh, which run inside a container with systemd.
+. "$(dirname "$0")/../lib.sh"
+make_tmp
 
-# settings TEXT: what site.json holds beside the role, readable for the agent.
-settings() {
+query_web() { dig @127.0.0.1 +short +tries=1 +time=5 web.service.consul; }
+
+# configure JSON-MEMBERS: writes the configuration of a single server, readable by the agent.
+configure() {
   echo "{\"server\": true, \"bootstrap_expect\": 1, $1}" >/etc/muster.d/site.json
   chgrp muster /etc/muster.d/site.json
   chmod 0640 /etc/muster.d/site.json
 }
 service() { echo "\"service\": {\"name\": \"web\", \"address\": \"192.0.2.$1\"}"; }
 
-# steadily COMMAND...: runs it while clients ask, none of which may go without an answer.
-steadily() {
-  rm -f /tmp/asked
-  (while [ ! -e /tmp/done ]; do port53 || echo failed; done >/tmp/asked) &
-  local asking=$!
-  sleep 0.2
-  "$@"
-  sleep 0.2
-  touch /tmp/done
-  wait $asking
-  rm /tmp/done
-  [ "$(sort -u /tmp/asked)" = "$(port53)" ] || fail "$*: $(sort /tmp/asked | uniq -c)"
-  echo "   $(wc -l </tmp/asked) queries, 0 failed: $*"
+# without_outage COMMAND...: runs a command while a client sends queries. Every query must be answered.
+without_outage() {
+  local client
+  rm -f "$tmp/done"
+  : >"$tmp/answers"
+  while [ ! -e "$tmp/done" ]; do query_web || echo failed; done >>"$tmp/answers" &
+  client=$!
+  await 30 'queries before the command' has_answers 3
+  "$@" >/dev/null
+  await 30 'queries after the command' has_answers $(($(wc -l <"$tmp/answers") + 10))
+  touch "$tmp/done"
+  wait $client
+  [ "$(sort -u "$tmp/answers")" = "$(query_web)" ] || fail "$*: $(sort "$tmp/answers" | uniq -c)"
+  echo "ok: $(wc -l <"$tmp/answers") queries, 0 failed: $*"
 }
+has_answers() { [ "$(wc -l <"$tmp/answers")" -ge "$1" ]; }

@@ -1,0 +1,42 @@
+# shellcheck shell=bash disable=SC2154 # uses lib.sh
+# Sets up podman with its own storage and network namespace, apart from the ports and networks of this machine.
+# Source it after setup. It defines podman, netns_dig, and the command prefixes "${podman[@]}" and "${in_netns[@]}".
+
+require podman:podman runc:runc iptables:iptables busybox:busybox-static dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 \
+  /usr/lib/podman/netavark:netavark /usr/lib/podman/aardvark-dns:aardvark-dns
+
+namespace=muster-ci-$$
+if ! ip netns add "$namespace" 2>/dev/null; then
+  skip 'all containers, because this machine allows no network namespace'
+  exit 0
+fi
+in_netns=(nsenter "--net=/run/netns/$namespace")
+podman=("${in_netns[@]}" podman --root "$tmp/storage" --runroot "$tmp/run")
+
+# Without systemd, podman cannot set timers for health checks and warns about it on every call.
+podman() { "${podman[@]}" "$@" 2> >(grep -v 'unable to get systemd connection' >&2); }
+netns_dig() { "${in_netns[@]}" dig +tries=1 +time=2 "$@"; }
+
+remove_podman() {
+  stop_all
+  podman rm -f -t 0 -a >/dev/null 2>&1
+  ip netns del "$namespace"
+  umount -R "$tmp/storage/overlay" 2>/dev/null
+}
+at_exit remove_podman
+
+"${in_netns[@]}" ip link set lo up
+mkdir -p "$tmp/storage" "$tmp/run"
+cat >"$tmp/containers.conf" <<CONF
+[engine]
+runtime="runc"
+cgroup_manager="cgroupfs"
+events_logger="file"
+[network]
+network_backend="netavark"
+network_config_dir="$tmp/net"
+default_subnet="10.77.0.0/16"
+[containers]
+default_ulimits=["nofile=20000:20000","nproc=4096:4096"]
+CONF
+export CONTAINERS_CONF=$tmp/containers.conf
