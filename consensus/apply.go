@@ -6,25 +6,26 @@ import (
 	"fmt"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // Apply commits a command and returns its result once it is on disk and applied.
 //
 // Errors of the command itself carry the catalog's codes. All other errors are Unavailable: this replica is not the
 // leader, it has stopped, or ctx ended first. They wrap [catalog.ErrNothingWritten] or [catalog.ErrOutcomeUnknown].
-func (r *Replica) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
-	data, err := catalog.EncodeEntry(c)
+func (r *Replica) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+	data, err := command.EncodeEntry(c)
 	if err != nil {
-		return catalog.Result{}, err
+		return command.Result{}, err
 	}
 	began := time.Now()
 	response, err := r.commit(ctx, data)
 	if err != nil {
 		r.cfg.Metrics.ApplyFailed()
-		return catalog.Result{}, err
+		return command.Result{}, err
 	}
 	r.cfg.Metrics.Committed(time.Since(began))
 	return response.result, response.err
@@ -33,10 +34,10 @@ func (r *Replica) Apply(ctx context.Context, c catalog.Command) (catalog.Result,
 // commit replicates an encoded command and waits until it is applied.
 func (r *Replica) commit(ctx context.Context, data []byte) (applyResult, error) {
 	if ctx.Err() != nil {
-		return applyResult{}, notCommitted(catalog.ErrNothingWritten, context.Cause(ctx))
+		return applyResult{}, notCommitted(command.ErrNothingWritten, context.Cause(ctx))
 	}
 	if err := r.fenceErr(); err != nil {
-		return applyResult{}, notCommitted(catalog.ErrNothingWritten, err)
+		return applyResult{}, notCommitted(command.ErrNothingWritten, err)
 	}
 	wait := enqueueTimeout(ctx)
 	var response any // read only after the callback has returned
@@ -55,7 +56,7 @@ func (r *Replica) commit(ctx context.Context, data []byte) (applyResult, error) 
 	case applyResult:
 		return response, nil
 	case error: // committed, but the FSM halted before it
-		return applyResult{}, notCommitted(catalog.ErrOutcomeUnknown, response)
+		return applyResult{}, notCommitted(command.ErrOutcomeUnknown, response)
 	default:
 		return applyResult{}, fmt.Errorf("raft answered with a %T", response)
 	}
@@ -83,10 +84,10 @@ func classifyOutcome(err error) error {
 		raft.ErrNotLeader, raft.ErrEnqueueTimeout, raft.ErrLeadershipTransferInProgress,
 	} {
 		if errors.Is(err, before) {
-			return catalog.ErrNothingWritten
+			return command.ErrNothingWritten
 		}
 	}
-	return catalog.ErrOutcomeUnknown
+	return command.ErrOutcomeUnknown
 }
 
 // commitIndex returns raft's commit index, limited to what is on the local disk.

@@ -11,7 +11,8 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
 
@@ -46,7 +47,7 @@ func BenchmarkApply(b *testing.B) {
 				if dir {
 					cfg.Dir = b.TempDir()
 				}
-				st := catalog.New()
+				st := state.New()
 				r, err := open(cfg, st, func(logger hclog.Logger) (*logstore.Backend, error) {
 					if dir {
 						return logstore.OpenDiskBackend(cfg.Dir, disk, logger)
@@ -77,7 +78,7 @@ func write(b *testing.B, r *Replica, writers int, disk *countedDisk) {
 				if n > int64(b.N) {
 					return
 				}
-				c := &catalog.SetKey{Key: fmt.Appendf(nil, "bench/%d", n%1000), Value: value}
+				c := &command.SetKey{Key: fmt.Appendf(nil, "bench/%d", n%1000), Value: value}
 				if _, err := r.Apply(context.Background(), c); err != nil {
 					b.Error(err)
 					return

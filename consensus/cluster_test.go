@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
 
@@ -121,7 +122,7 @@ func (n *network) part(parted bool, a string, others ...string) {
 // member is a replica in a cluster of a test.
 type member struct {
 	*Replica
-	state *catalog.State
+	state *state.State
 	cfg   Config
 	log   *logged
 }
@@ -208,7 +209,7 @@ func (c *cluster) start(m *member) {
 	if c.adjust != nil {
 		c.adjust(&m.cfg)
 	}
-	m.state = catalog.New()
+	m.state = state.New()
 	if c.stores == nil {
 		m.Replica, err = New(m.cfg, m.state)
 	} else {

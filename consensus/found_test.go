@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
 
@@ -42,7 +43,7 @@ func TestBootstrapIsForTheStateless(t *testing.T) {
 	cfg := config(t, t.TempDir())
 	cfg.Bootstrap = false
 	alone := []Server{{ID: cfg.ID, Address: cfg.Address, Voter: true}}
-	r, err := New(cfg, catalog.New())
+	r, err := New(cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +65,7 @@ func TestBootstrapIsForTheStateless(t *testing.T) {
 	r.Close()
 
 	cfg.Transport = listen(t)
-	r, err = New(cfg, catalog.New())
+	r, err = New(cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +78,7 @@ func TestBootstrapIsForTheStateless(t *testing.T) {
 func TestBootstrapBeforeStart(t *testing.T) {
 	cfg := config(t, t.TempDir())
 	cfg.Bootstrap = false
-	r, err := New(cfg, catalog.New())
+	r, err := New(cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +137,7 @@ func TestInterruptedClusterBootstrap(t *testing.T) {
 			cfg.Bootstrap = false
 			snapshots := raft.NewInmemSnapshotStore()
 			reopen := func() *Replica {
-				r, err := open(cfg, catalog.New(), func(hclog.Logger) (*logstore.Backend, error) {
+				r, err := open(cfg, state.New(), func(hclog.Logger) (*logstore.Backend, error) {
 					return &logstore.Backend{Log: f, Stable: f, Snapshots: snapshots, Close: func() error { return nil }}, nil
 				})
 				if err != nil {

@@ -8,7 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
 
@@ -17,7 +18,7 @@ import (
 // A command that cannot be decoded comes from another version or a damaged log. Skipping it would make this replica
 // diverge permanently, so the FSM halts before it: it applies nothing more and refuses snapshots.
 type fsm struct {
-	state         *catalog.State
+	state         *state.State
 	fail          func(error)
 	onCommit      func(logstore.Position)  // optional; gets the last entry of each batch before it is applied
 	checkSnapshot func(index uint64) error // optional; may veto loading a snapshot
@@ -38,7 +39,7 @@ type fsm struct {
 
 // applyResult is the FSM's response to one command.
 type applyResult struct {
-	result catalog.Result
+	result command.Result
 	err    error // the command's own error
 }
 
@@ -65,7 +66,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		known++
 	}
 	if f.err == nil && known < len(logs) {
-		var results []catalog.Applied
+		var results []state.ApplyResult
 		results, f.err = f.apply(logs[known:])
 		for i, a := range results {
 			responses[known+i] = applyResult{a.Result, a.Err}
@@ -93,13 +94,13 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 }
 
 // apply applies entries up to the first that cannot be decoded.
-func (f *fsm) apply(logs []*raft.Log) ([]catalog.Applied, error) {
+func (f *fsm) apply(logs []*raft.Log) ([]state.ApplyResult, error) {
 	steps, err := decode(logs)
 	return f.applySteps(logs, steps), err
 }
 
 // applySteps applies steps, which were decoded from a prefix of logs.
-func (f *fsm) applySteps(logs []*raft.Log, steps []catalog.Step) []catalog.Applied {
+func (f *fsm) applySteps(logs []*raft.Log, steps []state.LogEntry) []state.ApplyResult {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -113,12 +114,12 @@ func (f *fsm) applySteps(logs []*raft.Log, steps []catalog.Step) []catalog.Appli
 }
 
 // decode decodes entries up to the first bad one, and returns that entry's error.
-func decode(logs []*raft.Log) ([]catalog.Step, error) {
-	steps := make([]catalog.Step, 0, len(logs))
+func decode(logs []*raft.Log) ([]state.LogEntry, error) {
+	steps := make([]state.LogEntry, 0, len(logs))
 	for _, l := range logs {
-		step := catalog.Step{Index: l.Index}
+		step := state.LogEntry{Index: l.Index}
 		if l.Type == raft.LogCommand {
-			c, err := catalog.Decode(l.Data)
+			c, err := command.Decode(l.Data)
 			if err != nil {
 				return steps, fmt.Errorf("log entry %d: %w", l.Index, err)
 			}
@@ -150,7 +151,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 var errAhead = errors.New("raft is still going through entries that were applied at the start")
 
 // fsmSnapshot is an immutable view of the state that raft writes to disk.
-type fsmSnapshot struct{ view *catalog.Snapshot }
+type fsmSnapshot struct{ view *state.Snapshot }
 
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/consensus/logstore"
 	"muster/consensus/raftnet"
 )
@@ -91,7 +92,7 @@ func TestOverruled(t *testing.T) {
 // named raises the cluster of a member to level 1, as the leader of a real cluster does at once.
 func (c *cluster) name(m *member, l catalog.Lineage) {
 	c.t.Helper()
-	for _, cmd := range []catalog.Command{&catalog.SetLineage{Lineage: l}, &catalog.SetLevel{Level: catalog.Level, Lineage: l}} {
+	for _, cmd := range []command.Command{&command.SetLineage{Lineage: l}, &command.SetLevel{Level: catalog.Level, Lineage: l}} {
 		if _, err := m.Apply(within(c.t), cmd); err != nil {
 			c.t.Fatal(err)
 		}

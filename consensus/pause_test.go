@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/consensus/logstore"
 )
 
@@ -19,7 +20,7 @@ import (
 func expectPaused(t *testing.T, r *Replica, cause error) {
 	t.Helper()
 	until(t, "the replica pauses", func() bool { return errors.Is(r.Paused(), cause) })
-	if _, err := r.Apply(within(t), set("late")); !errors.Is(err, catalog.ErrNothingWritten) || !errors.Is(err, cause) {
+	if _, err := r.Apply(within(t), set("late")); !errors.Is(err, command.ErrNothingWritten) || !errors.Is(err, cause) {
 		t.Errorf("Apply: %v", err)
 	}
 	for _, mode := range []catalog.Consistency{catalog.Default, catalog.Consistent} {
@@ -57,7 +58,7 @@ func TestFullDisk(t *testing.T) {
 			value := make([]byte, catalog.MaxValueBytes)
 			acked := 0
 			for ; ; acked++ {
-				_, err := r.Apply(within(t), &catalog.SetKey{Key: fmt.Append(nil, acked), Value: value})
+				_, err := r.Apply(within(t), &command.SetKey{Key: fmt.Append(nil, acked), Value: value})
 				if err != nil {
 					if !errors.Is(err, syscall.ENOSPC) {
 						t.Errorf("Apply: %v", err)

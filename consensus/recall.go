@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/catalog"
 	"muster/catalog/beat"
+	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
 
@@ -73,8 +73,8 @@ func (f *fsm) replay(logs raft.LogStore, to logstore.Position) (last *raft.Log, 
 // batch is a run of consecutive log entries and their decoded form.
 type batch struct {
 	logs  []*raft.Log
-	steps []catalog.Step // a prefix of logs if err is set
-	err   error          // why reading stopped
+	steps []state.LogEntry // a prefix of logs if err is set
+	err   error            // why reading stopped
 }
 
 // readEntries reads and decodes entries in a goroutine, while the caller applies earlier ones. It stops at the first

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
 
@@ -169,7 +170,7 @@ func TestRecalledEntriesAreAppliedOnce(t *testing.T) {
 	})
 }
 
-func persistedState(t *testing.T, s *catalog.State) []byte {
+func persistedState(t *testing.T, s *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := s.Snapshot().Persist(&b); err != nil {

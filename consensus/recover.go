@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
 
@@ -84,7 +85,7 @@ func forceConfiguration(cfg Config, s *logstore.Backend, c raft.Configuration) e
 	if !existing {
 		return errors.New("there is no initial state to recover")
 	}
-	st := catalog.New()
+	st := state.New()
 	last, err := loadAll(st, s)
 	if err != nil {
 		return err
@@ -114,7 +115,7 @@ func justRecovered(h catalog.History, last logstore.Position, c raft.Configurati
 }
 
 // loadAll loads the newest readable snapshot and all later log entries, and returns the last position.
-func loadAll(st *catalog.State, s *logstore.Backend) (last logstore.Position, err error) {
+func loadAll(st *state.State, s *logstore.Backend) (last logstore.Position, err error) {
 	machine := &fsm{state: st, checkSnapshot: s.CheckNoGap, fail: func(error) {}}
 	all, err := s.Snapshots.List()
 	if err != nil {
@@ -172,7 +173,7 @@ func recoveredLineage(was catalog.Lineage, c raft.Configuration) (l catalog.Line
 }
 
 // writeSnapshot stores the state as a raft snapshot at the given position.
-func writeSnapshot(to raft.SnapshotStore, st *catalog.State, at logstore.Position, c raft.Configuration, address string) error {
+func writeSnapshot(to raft.SnapshotStore, st *state.State, at logstore.Position, c raft.Configuration, address string) error {
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(address))
 	sink, err := to.Create(raft.SnapshotVersionMax, at.Index, at.Term, c, at.Index, trans)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus/internal/raftlog"
 	"muster/consensus/logstore"
 	"muster/consensus/raftnet"
@@ -22,7 +23,7 @@ type Replica struct {
 	cfg     Config // with defaults
 	log     *slog.Logger
 	raftLog hclog.Logger // like log, but throttles repeated warnings
-	state   *catalog.State
+	state   *state.State
 
 	store     *logstore.Store
 	watchdog  *logstore.Watchdog // the store's
@@ -87,10 +88,10 @@ type Replica struct {
 
 // New opens the data directory, and bootstraps or recovers the cluster if that is requested. The state must be empty,
 // and from now on only the replica may change it.
-func New(cfg Config, st *catalog.State) (*Replica, error) { return open(cfg, st, nil) }
+func New(cfg Config, st *state.State) (*Replica, error) { return open(cfg, st, nil) }
 
 // open is New with a replaceable backend, for tests.
-func open(cfg Config, st *catalog.State, openBackend func(hclog.Logger) (*logstore.Backend, error)) (*Replica, error) {
+func open(cfg Config, st *state.State, openBackend func(hclog.Logger) (*logstore.Backend, error)) (*Replica, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
 
@@ -119,7 +120,7 @@ func (r *Replica) openSpool(head []byte) (*logstore.Spool, error) {
 // spoolAndVerify copies a persisted state to the spool, checks that it decodes, and returns its index. It refuses a
 // state that needs a higher feature level.
 func spoolAndVerify(saved io.Reader, into *logstore.Spool, level int) (index uint64, err error) {
-	found, err := catalog.Examine(io.TeeReader(saved, into), nil)
+	found, err := state.Inspect(io.TeeReader(saved, into), nil)
 	switch {
 	case into.Err() != nil:
 		return 0, catalog.Errorf(catalog.Unavailable, "restore: %w", into.Err())

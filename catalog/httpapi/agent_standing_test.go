@@ -20,7 +20,7 @@ func TestAgentStandings(t *testing.T) {
 		{ID: "plain", Name: "disk", Type: "script", Interval: "1m0s", Status: catalog.Passing},
 		{ID: "web", Name: "web's", Type: "http", Interval: "10s", ServiceID: "web1", ServiceName: "web", Status: catalog.Passing, Notes: "n"},
 	})
-	a.standings = map[string]catalog.Standing{
+	a.standings = map[string]catalog.CheckState{
 		"plain": {Status: catalog.Passing, Since: now.Add(-2 * time.Hour), OrBefore: true},
 		"web": {Status: catalog.Critical, Output: "refused", Since: now.Add(-90 * time.Second), Transitions: []catalog.Transition{
 			{At: now.Add(-61 * time.Minute), From: catalog.Critical, To: catalog.Passing, Reason: "200 OK"},
@@ -65,7 +65,7 @@ func TestAgentStandings(t *testing.T) {
 	if len(history) != 3 || history[2] != last || !last.At.Equal(now.Add(-90*time.Second)) {
 		t.Errorf("history %+v", history)
 	}
-	a.standings["ext/web"] = catalog.Standing{Status: catalog.Passing, Transitions: []catalog.Transition{{From: catalog.Critical, To: catalog.Passing, Reason: "observed"}}}
+	a.standings["ext/web"] = catalog.CheckState{Status: catalog.Passing, Transitions: []catalog.Transition{{From: catalog.Critical, To: catalog.Passing, Reason: "observed"}}}
 	for path, want := range map[string]string{
 		"/v1/agent/check/web/history?node=ext":   `"Reason":"observed"`,
 		"/v1/agent/check/web/history?node=N1":    `"Reason":"200 OK"`, // this agent's own
@@ -83,16 +83,5 @@ func TestAgentStandings(t *testing.T) {
 	}
 	if r := f.do("PUT", "/v1/agent/check/web/history", ""); r.status != 405 {
 		t.Errorf("written: %d", r.status)
-	}
-}
-
-func TestForPeople(t *testing.T) {
-	for d, want := range map[time.Duration]string{
-		-time.Second: "0s", 0: "0s", 4 * time.Millisecond: "0s", 123456 * time.Microsecond: "120ms",
-		9994 * time.Millisecond: "9.99s", 10400 * time.Millisecond: "10s", time.Hour: "1h0m0s",
-	} {
-		if got := forPeople(d); got != want {
-			t.Errorf("%v: %q, want %q", d, got, want)
-		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // errBehind is what a forwarder says when its agent's state does not get on.
@@ -29,7 +30,7 @@ func TestReadsGoToACurrentServer(t *testing.T) {
 		}
 	}
 	// It was passed on already: the agent that did so tries the next server.
-	r := f.do("GET", "/v1/kv/a", "", passedHeader+": 3")
+	r := f.do("GET", "/v1/kv/a", "", hopHeader+": 3")
 	if r.status < 500 || r.header.Get(behindHeader) == "" || !strings.Contains(r.body, "is behind") {
 		t.Errorf("passed on before: %d %v %s", r.status, r.header, r.body)
 	}
@@ -73,7 +74,7 @@ func TestBlockingReadFallsBehind(t *testing.T) {
 	f.put("/v1/kv/a", "old")
 	out := f.blocked(t.Context(), "/v1/kv/a?index=1&wait=1m")
 	f.consensus.fail(errBehind)
-	if _, err := f.state.Apply(2, &catalog.SetKey{Key: []byte("a")}); err != nil {
+	if _, err := f.state.Apply(2, &command.SetKey{Key: []byte("a")}); err != nil {
 		t.Fatal(err)
 	}
 	r := await(t, "passed on", out)

@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 )
 
 func TestDatacenters(t *testing.T) {
@@ -18,8 +19,8 @@ func TestDatacenters(t *testing.T) {
 		d.Datacenters = func() []string { return []string{"dc1", "us", "ap", "new"} }
 		d.Copy = func(dc string) Copy {
 			return map[string]Copy{
-				"us": {Age: 20 * time.Millisecond, KnownLeader: true}, "ap": {Age: time.Hour, Old: true, Fitness: catalog.Lost},
-				"new": {Missing: true, Fitness: catalog.Stopped, Reason: "by itself"},
+				"us": {Age: 20 * time.Millisecond, KnownLeader: true}, "ap": {Age: time.Hour, Old: true, Fitness: catalog.FailoverLost},
+				"new": {Missing: true, Fitness: catalog.FailoverStopped, Reason: "by itself"},
 			}[dc]
 		}
 		d.Remove = func(_ context.Context, dc string) error { removed = dc; return nil }
@@ -28,7 +29,7 @@ func TestDatacenters(t *testing.T) {
 	if r := f.do("PUT", maintenance+"?name=us&enable=true", ""); r.status != 409 {
 		t.Errorf("while servers do not agree on a list: %d %s", r.status, r.body)
 	}
-	if _, err := f.consensus.Apply(t.Context(), &catalog.SetDatacenters{Known: []catalog.Datacenter{
+	if _, err := f.consensus.Apply(t.Context(), &command.SetDatacenters{Known: []catalog.Datacenter{
 		{Name: "us", Servers: []string{"s1.us", "s9.us"}, RTT: 80 * time.Millisecond, Lineage: catalog.Lineage{1}, Others: []catalog.OtherServer{{Name: "s9.us", Lineage: catalog.Lineage{9}, Leader: "10.0.0.9:8300"}}},
 		{Name: "ap", Servers: []string{"s1.ap"}}, {Name: "new"},
 	}}); err != nil {

@@ -2,43 +2,46 @@ package main
 
 import (
 	"cmp"
+	_ "embed"
 	"fmt"
 	"io"
+	"regexp"
 	"runtime/debug"
+	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"muster/cmd/muster/console"
 )
 
-// protocol is the one version of the protocol between agents that this program
-// speaks, as "members" lists it.
+// protocol is the version of the protocol between agents, as "muster members" shows it.
 const protocol = 1
 
-// buildInfo is what "version -format json" prints. Keys are Consul's, for the
-// tools that run "consul version -format=json".
+// buildInfo is the output of "version -format json". It has Consul's keys, for tools that run "consul version
+// -format=json".
 type buildInfo struct {
 	Version    string
-	Revision   string // of the source; empty when it was not built from a checkout
+	Revision   string // commit hash; empty if unknown
 	Prerelease string
-	BuildDate  string // of the revision, RFC 3339
+	BuildDate  string // time of the commit, RFC 3339
 	RPC        struct{ Default, Min, Max int }
 }
 
 func readBuildInfo() buildInfo {
-	info, _ := debug.ReadBuildInfo() // nil where there is none
-	b := describeBuild(release, cmp.Or(source, archived), info)
+	info, _ := debug.ReadBuildInfo() // nil if the binary has none
+	b := describeBuild(release, cmp.Or(source, archiveSource), info)
 	b.RPC.Default, b.RPC.Min, b.RPC.Max = protocol, protocol, protocol
 	return b
 }
 
-func (s *shell) versionCommand() *cli.Command {
+func (s *commandSet) versionCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "version",
 		Usage: "print the version",
 		Flags: []cli.Flag{console.FormatFlag()},
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 0); err != nil {
+			if err := console.CheckArgs(c, 0, 0); err != nil {
 				return err
 			}
 			return printVersion(s.Console, c)
@@ -55,4 +58,65 @@ func printVersion(s *console.Console, c *cli.Context) error {
 		}
 		fmt.Fprintf(w, "Protocol %d\n", b.RPC.Default)
 	})
+}
+
+// nextRelease is the version that this tree will be released as. Raise it after each release.
+const nextRelease = "0.2.0"
+
+// Builds from a git checkout take their version from what Go records. Other builds can set these two by
+// -ldflags "-X main.release=0.2.0 -X 'main.source=$(git log -1 --format='%H %cI %D')'".
+var (
+	release string // the version
+	source  string // the commit's hash, time and ref names
+)
+
+// archiveSource has the format of source. "git archive" fills in the file; in a checkout it holds a placeholder.
+//
+//go:embed source.txt
+var archiveSource string
+
+var (
+	sourceText = regexp.MustCompile(`^([0-9a-f]{40,}) (\S+) ?(.*)`)
+	releaseTag = regexp.MustCompile(`(?:^|, )tag: v(\d+\.\d+\.\d+[-.0-9a-z]*)`)
+	untagged   = regexp.MustCompile(`^v0\.0\.0-\d{14}-`) // Go's pseudo-version for a commit with no tag before it
+)
+
+// describeBuild derives the version and the revision. A release has the version of its tag. Any other commit gets
+// nextRelease plus the commit's time and hash, so that later builds compare as newer.
+func describeBuild(release, source string, info *debug.BuildInfo) buildInfo {
+	b, changed := buildInfo{Version: strings.TrimPrefix(release, "v")}, false
+	if found := sourceText.FindStringSubmatch(source); found != nil {
+		b.Revision, b.BuildDate = found[1], found[2]
+		if tag := releaseTag.FindStringSubmatch(found[3]); tag != nil && b.Version == "" {
+			b.Version = tag[1]
+		}
+	} else if info != nil {
+		for _, s := range info.Settings {
+			switch s.Key {
+			case "vcs.revision":
+				b.Revision = s.Value
+			case "vcs.time":
+				b.BuildDate = s.Value
+			case "vcs.modified":
+				changed = s.Value == "true"
+			}
+		}
+		if tag := info.Main.Version; b.Version == "" && strings.HasPrefix(tag, "v") && !untagged.MatchString(tag) {
+			b.Version = strings.TrimPrefix(tag, "v")
+		}
+	}
+	b.Revision = b.Revision[:min(len(b.Revision), 12)]
+	if b.Version == "" {
+		b.Version = nextRelease + "-dev"
+		if at, err := time.Parse(time.RFC3339, b.BuildDate); err == nil && b.Revision != "" {
+			b.Version += at.UTC().Format(".200601021504") + "+" + b.Revision[:min(len(b.Revision), 7)]
+			if changed {
+				b.Version += ".dirty"
+			}
+		}
+	}
+	if changed && b.Revision != "" {
+		b.Revision += "+changes"
+	}
+	return b
 }

@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
 // Applier writes a command to the raft log. After an error, the command may or may not be applied.
 type Applier interface {
-	Apply(ctx context.Context, c catalog.Command) (catalog.Result, error)
+	Apply(ctx context.Context, c command.Command) (command.Result, error)
 }
 
 // Prober runs exactly the checks of the last Reconcile call, each starting from its status in last. It calls the
@@ -27,9 +29,9 @@ type Config struct {
 	Node     string // name of this agent's node
 	Prober   Prober
 	Applier  Applier
-	Snapshot func() *catalog.Snapshot // this agent's copy of the catalog
+	Snapshot func() *state.Snapshot // this agent's copy of the catalog
 	// Permit returns an error if the servers' ACLs would refuse a command from this agent. Nil permits everything.
-	Permit func(*catalog.Snapshot, catalog.Command) error
+	Permit func(*state.Snapshot, command.Command) error
 	// UpdateInterval is how often output changes are sent while the status stays the same. With 0 they are sent at
 	// once.
 	UpdateInterval time.Duration
@@ -189,10 +191,10 @@ func (o *Observer) waitForWork(ctx context.Context, delay time.Duration, wakeabl
 }
 
 // send applies commands in order. If the catalog rejects some, it sends the rest and returns the first such error.
-func (o *Observer) send(ctx context.Context, commands []catalog.Command) error {
+func (o *Observer) send(ctx context.Context, commands []command.Command) error {
 	var refused error
 	for len(commands) > 0 {
-		batch := &catalog.Batch{Commands: commands[:min(len(commands), maxCommands)]}
+		batch := &command.Batch{Commands: commands[:min(len(commands), maxCommands)]}
 		commands = commands[len(batch.Commands):]
 		within, cancel := context.WithTimeout(ctx, applyTimeout)
 		res, err := o.cfg.Applier.Apply(within, batch)

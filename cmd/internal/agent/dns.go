@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
@@ -54,7 +56,7 @@ type loadedKeys struct {
 }
 
 // signing returns how DNS signs answers. It returns the same pointer while the keys are unchanged.
-func (s *dnsSource) signing(snap *catalog.Snapshot) *dns.Signing {
+func (s *dnsSource) signing(snap *state.Snapshot) *dns.Signing {
 	set := snap.ZoneKeySet()
 	if s.node.Replica == nil {
 		set = s.node.View.ZoneKeys()
@@ -90,7 +92,7 @@ func (s *dnsSource) forwardUpdate(ctx context.Context, client netip.Addr, udp bo
 	switch {
 	case errors.Is(err, rpc.ErrOldServer):
 		return nil, dns.ErrNoUpdates
-	case errors.Is(err, catalog.ErrOutcomeUnknown): // send no reply, so that the client retries; a refusal would be final
+	case errors.Is(err, command.ErrOutcomeUnknown): // send no reply, so that the client retries; a refusal would be final
 		s.log.Warn("dns update without an answer: it may have been made", "client", client, "error", err)
 		return nil, nil
 	}
@@ -136,7 +138,7 @@ func (w *forwardedMessage) Write(reply []byte) error {
 }
 
 // watchBrakes logs brakes that engage and end. Every agent does so, because brakes affect its answers.
-func watchBrakes(ctx context.Context, snapshot func() *catalog.Snapshot, log *slog.Logger, engaged func()) {
+func watchBrakes(ctx context.Context, snapshot func() *state.Snapshot, log *slog.Logger, engaged func()) {
 	known := map[string]catalog.Brake{}
 	for {
 		brakes, mark := snapshot().Brakes()

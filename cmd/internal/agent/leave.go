@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/wait"
 	"muster/consensus/rpc"
 )
@@ -61,7 +62,7 @@ func (a *Agent) leaveCluster(ctx context.Context) error {
 		}
 	} else if a.node.Alone() {
 		// No other agent is left to deregister this node.
-		_, err := agentApplier{a.node, a.enforcer}.Apply(ctx, &catalog.Deregister{Node: a.config().NodeName})
+		_, err := agentApplier{a.node, a.enforcer}.Apply(ctx, &command.Deregister{Node: a.config().NodeName})
 		return err
 	}
 	if err := a.leaveGossip(ctx); err != nil {

@@ -1,26 +1,29 @@
 package top
 
 import (
+	"cmp"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"muster/catalog/api"
 )
 
-// level is how bad a status is.
+// level is the severity of a status.
 type level int
 
 const (
 	passing level = iota
 	warning
 	critical
-	levels
+	numLevels
 )
 
 func (l level) String() string { return [...]string{"passing", "warning", "critical"}[l] }
 
-// levelOf reads a status. One that is not known counts as the worst.
+// levelOf parses a status. An unknown one counts as critical.
 func levelOf(status string) level {
 	switch status {
 	case "passing":
@@ -31,50 +34,50 @@ func levelOf(status string) level {
 	return critical
 }
 
-// turn is the last time the health of something changed.
-type turn struct {
-	index uint64    // of the catalog
-	at    time.Time // when it was seen; zero: before we looked
+// changeTime says when the health of something last changed.
+type changeTime struct {
+	index uint64    // catalog index
+	at    time.Time // when top saw it; zero if that was before top started
 }
 
-func (t *turn) moved(to turn) {
+func (t *changeTime) advance(to changeTime) {
 	if to.index >= t.index {
 		*t = to
 	}
 }
 
-// node is a node and what is on it.
+// node is a node with its instances and checks.
 type node struct {
 	name, address string
-	created       uint64               // its index, which another of that name does not share
-	instances     map[string]*instance // by id
-	checks        map[string]*check    // by id, those of instances included
+	created       uint64               // create index; tells it from an earlier node of the same name
+	instances     map[string]*instance // by ID
+	checks        map[string]*check    // by ID, including those of instances
 	own           map[string]*check    // of the node itself
 	level         level                // of the node itself
 }
 
 // instance is an instance of a service.
 type instance struct {
-	turn
+	changeTime
 	node    *node
 	service *service
 	id      string
-	created uint64 // its index
-	address string // its own; empty: the node's
+	created uint64 // create index
+	address string // empty if it uses the node's
 	port    int
-	checks  map[string]*check // its own
+	checks  map[string]*check // without those of its node
 	level   level             // the worst of its checks and its node's
 }
 
-// key names an instance among all there are.
+// key identifies an instance in the cluster.
 func (i *instance) key() string { return fold(i.node.name) + "\x00" + i.id }
 
 // service is all instances of one name.
 type service struct {
-	turn
+	changeTime
 	name      string
 	instances map[*instance]bool
-	count     [levels]int // of instances
+	count     [numLevels]int // instances per level
 }
 
 func (s *service) key() string { return fold(s.name) }
@@ -88,10 +91,10 @@ func (s *service) level() level {
 	return passing
 }
 
-// check is a check of a node or of an instance.
+// check is a health check of a node or of an instance.
 type check struct {
 	id, name, output string
-	serviceID        string // empty: of the node
+	serviceID        string // empty for a node check
 	level            level
 	index            uint64
 }
@@ -107,7 +110,7 @@ func checkOf(row *api.HealthCheck) *check {
 	return &check{id: row.CheckID, name: row.Name, output: row.Output, serviceID: row.ServiceID, level: levelOf(row.Status), index: row.ModifyIndex}
 }
 
-// worst is the worst level of checks, at least that of from.
+// worst returns the worst level among from and checks.
 func worst(from level, checks map[string]*check) level {
 	for _, c := range checks {
 		from = max(from, c.level)
@@ -115,7 +118,7 @@ func worst(from level, checks map[string]*check) level {
 	return from
 }
 
-// endpoint is where an instance answers.
+// endpoint returns an instance's address, with its port if it has one.
 func (i *instance) endpoint() string {
 	host := i.address
 	if host == "" {
@@ -125,4 +128,64 @@ func (i *instance) endpoint() string {
 		return host
 	}
 	return net.JoinHostPort(host, strconv.Itoa(i.port))
+}
+
+// worstFirst orders by level, then by most recent change, then by name.
+func worstFirst(a, b level, at, bt changeTime, names int) int {
+	return cmp.Or(cmp.Compare(b, a), bt.at.Compare(at.at), cmp.Compare(bt.index, at.index), names)
+}
+
+// sorted returns the services that pass the filters, worst first.
+func (c *cluster) sorted(keep func(string) bool, failing bool) []*service {
+	out := make([]*service, 0, len(c.services))
+	for _, s := range c.services {
+		if (!failing || s.level() > passing) && keep(s.name) {
+			out = append(out, s)
+		}
+	}
+	slices.SortFunc(out, func(a, b *service) int {
+		return worstFirst(a.level(), b.level(), a.changeTime, b.changeTime, strings.Compare(a.name, b.name))
+	})
+	return out
+}
+
+// sorted returns the instances that pass the filters, worst first. s may be nil.
+func (s *service) sorted(keep func(string) bool, failing bool) []*instance {
+	if s == nil {
+		return nil
+	}
+	out := make([]*instance, 0, len(s.instances))
+	for i := range s.instances {
+		if (!failing || i.level > passing) && keep(i.id+" "+i.node.name+" "+i.endpoint()) {
+			out = append(out, i)
+		}
+	}
+	slices.SortFunc(out, func(a, b *instance) int {
+		return worstFirst(a.level, b.level, a.changeTime, b.changeTime, cmp.Or(strings.Compare(a.node.name, b.node.name), strings.Compare(a.id, b.id)))
+	})
+	return out
+}
+
+// sorted returns the checks of an instance and of its node, worst first.
+func (i *instance) sorted() []*check {
+	var out []*check
+	for _, of := range []map[string]*check{i.checks, i.node.own} {
+		for _, c := range of {
+			out = append(out, c)
+		}
+	}
+	slices.SortFunc(out, func(a, b *check) int { return cmp.Or(cmp.Compare(b.level, a.level), strings.Compare(a.id, b.id)) })
+	return out
+}
+
+// matcher returns a function that reports whether a text contains all the words, ignoring case.
+func matcher(words string) func(string) bool {
+	wanted := strings.Fields(strings.ToLower(words))
+	return func(text string) bool {
+		if len(wanted) == 0 {
+			return true
+		}
+		text = strings.ToLower(text)
+		return !slices.ContainsFunc(wanted, func(w string) bool { return !strings.Contains(text, w) })
+	}
 }

@@ -1,24 +1,27 @@
-// Package acl has the commands that manage tokens, policies and roles: "muster acl".
+// Package acl implements "muster acl", which manages tokens, policies and roles.
 package acl
 
 import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/acl"
 	"muster/catalog/client"
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Command returns "muster acl".
 func Command(c *console.Console) *cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "acl",
 		Usage: "manage tokens, policies and roles",
@@ -33,26 +36,26 @@ func Command(c *console.Console) *cli.Command {
 	}
 }
 
-// asksACL is [console.Console.AskAgent] for what a command does with ACLs. Scripts look for the words of a refusal, which are Consul's.
-func (s *shell) asksACL(doing string, what func(*cli.Context, *client.Client) error) cli.ActionFunc {
-	return s.AskAgent(func(c *cli.Context, agent *client.Client) error { return refused(doing, what(c, agent)) })
+// aclAction is like [console.Console.AgentAction], but words API errors as Consul does, because scripts match them.
+func (s *commandSet) aclAction(operation string, what func(*cli.Context, *client.Client) error) cli.ActionFunc {
+	return s.AgentAction(func(c *cli.Context, agent *client.Client) error { return consulError(operation, what(c, agent)) })
 }
 
-func refused(doing string, err error) error {
+func consulError(operation string, err error) error {
 	if e, ok := errors.AsType[*client.Error](err); ok {
-		return fmt.Errorf("%s: Unexpected response code: %d (%s)", "Failed to "+doing, e.Status, e.Message)
+		return fmt.Errorf("%s: Unexpected response code: %d (%s)", "Failed to "+operation, e.Status, e.Message)
 	}
 	return err
 }
 
-// showACL prints a row as -format says.
-func (s *shell) showACL(c *cli.Context, row any, text string) error {
+// showACL prints an ACL object in the format that -format selects.
+func (s *commandSet) showACL(c *cli.Context, row any, text string) error {
 	return s.Show(c, row, func(w io.Writer) { fmt.Fprintln(w, strings.TrimRight(text, "\n")) })
 }
 
 func metaFlag() cli.Flag { return console.SwitchFlag("meta", "print hashes and indexes too") }
 
-func (s *shell) bootstrapCommand() *cli.Command {
+func (s *commandSet) bootstrapCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "bootstrap",
 		Usage:       "create the first management token",
@@ -60,7 +63,7 @@ func (s *shell) bootstrapCommand() *cli.Command {
 		Description: "The secret is random unless FILE holds one, a UUID; \"-\" reads it from standard input. This works once.",
 		Flags:       console.AgentFlags(console.FormatFlag()),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 0, 1, "FILE"); err != nil {
+			if err := console.CheckArgs(c, 0, 1, "FILE"); err != nil {
 				return err
 			}
 			secret := ""
@@ -79,14 +82,14 @@ func (s *shell) bootstrapCommand() *cli.Command {
 			}
 			token, err := agent.Bootstrap(c.Context, secret)
 			if err != nil {
-				return refused("bootstrap ACLs", err)
+				return consulError("bootstrap ACLs", err)
 			}
 			return s.showACL(c, token, token.Text(false))
 		},
 	}
 }
 
-func (s *shell) setAgentTokenCommand() *cli.Command {
+func (s *commandSet) setAgentTokenCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "set-agent-token",
 		Usage:     "replace a token that the agent uses for its own requests",
@@ -95,7 +98,7 @@ func (s *shell) setAgentTokenCommand() *cli.Command {
 			"TOKEN \"-\" is read from standard input, so that other users cannot see it in the process list.",
 		Flags: console.AgentFlags(),
 		Action: func(c *cli.Context) error {
-			if err := console.Arguments(c, 2, 2, "KIND", "TOKEN"); err != nil {
+			if err := console.CheckArgs(c, 2, 2, "KIND", "TOKEN"); err != nil {
 				return err
 			}
 			kind, secret := c.Args().Get(0), c.Args().Get(1)
@@ -111,10 +114,75 @@ func (s *shell) setAgentTokenCommand() *cli.Command {
 				return err
 			}
 			if err := agent.SetAgentToken(c.Context, kind, secret); err != nil {
-				return refused("set the token "+kind, err)
+				return consulError("set the token "+kind, err)
 			}
 			fmt.Fprintf(s.Stdout, "ACL token %q set successfully\n", kind)
 			return nil
 		},
 	}
+}
+
+func (s *commandSet) templateCommands() []*cli.Command {
+	name := func() cli.Flag {
+		return &cli.StringFlag{Name: "name", Usage: "the template `NAME`, such as builtin/service"}
+	}
+	return []*cli.Command{
+		{
+			Name: "list", Usage: "list the templates", Flags: console.ReadFlags(),
+			Action: s.aclAction("list the templates", func(c *cli.Context, agent *client.Client) error {
+				all, err := agent.Templates(c.Context, console.Query(c))
+				if err != nil {
+					return err
+				}
+				return s.Show(c, all, func(w io.Writer) {
+					for _, name := range slices.Sorted(maps.Keys(all)) {
+						fmt.Fprintln(w, name)
+					}
+				})
+			}),
+		},
+		{
+			Name: "read", Usage: "print a template", Flags: console.ReadFlags(name()),
+			Action: s.aclAction("read the template", func(c *cli.Context, agent *client.Client) error {
+				if c.String("name") == "" {
+					return console.Usagef(c, "-name is missing")
+				}
+				t, err := agent.Template(c.Context, c.String("name"), console.Query(c))
+				if err != nil {
+					return err
+				}
+				return s.showACL(c, t, templateText(t))
+			}),
+		},
+		{
+			Name: "preview", Usage: "print the policy that a template produces", Flags: console.ReadFlags(name(), variableFlag(), metaFlag()),
+			Action: s.aclAction("preview the template", func(c *cli.Context, agent *client.Client) error {
+				values, err := templateVariables(c)
+				switch {
+				case err != nil:
+					return err
+				case c.String("name") == "":
+					return console.Usagef(c, "-name is missing")
+				}
+				if values == nil {
+					values = &acl.TemplateVariables{}
+				}
+				p, err := agent.PreviewTemplate(c.Context, c.String("name"), *values, console.Query(c))
+				if err != nil {
+					return err
+				}
+				return s.showACL(c, p, p.Text(c.Bool("meta")))
+			}),
+		},
+	}
+}
+
+func templateText(t acl.Template) string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "Name:         %s\nDescription:  %s\n", t.TemplateName, t.Description)
+	if t.Schema != "" {
+		text.WriteString("Variables:    name\n")
+	}
+	text.WriteString("Raw Template:\n" + t.Template)
+	return text.String()
 }

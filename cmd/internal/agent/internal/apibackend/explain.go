@@ -8,6 +8,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/httpapi"
+	"muster/catalog/httpapi/convert"
 	"muster/catalog/local"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/dns"
@@ -65,10 +66,10 @@ func (x *Explainer) name(s *dns.Step) api.ExplainedName {
 		Considered: make([]api.ExplainedInstance, len(s.Considered)),
 	}
 	if s.Brake != nil {
-		out.Brake = httpapi.ShapeBrake(s.Brake)
+		out.Brake = convert.Brake(s.Brake)
 	}
 	for _, r := range s.Written.Records {
-		out.Written = append(out.Written, httpapi.ShapeDNSRecord(r, update.Text))
+		out.Written = append(out.Written, convert.DNSRecord(r, update.Text))
 	}
 	out.HiddenBy = s.Written.HiddenBy
 	for _, r := range x.Syncer.Refusals() {
@@ -136,7 +137,7 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 	out := api.ExplainedCheck{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, Status: string(c.Status), OfNode: c.ServiceID == "", Against: against,
 		Output: c.Output, Notes: c.Notes, ModifyIndex: c.ModifyIndex,
-		Observers: httpapi.ShapeObservers(x.Node.State.Snapshot(), c),
+		Observers: convert.Observers(x.Node.State.Snapshot(), c),
 	}
 	own := catalog.EqualFold(c.Node, x.Node.Config().NodeName)
 	now, ok := x.Observer.Standing(c)
@@ -146,7 +147,7 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 	if !ok {
 		return out
 	}
-	out.Transitions = httpapi.ShapeTransitions(now.Transitions)
+	out.Transitions = convert.Transitions(now.Transitions)
 	out.Listener, out.ListenerWhy = string(now.Listener), now.Listener.Describe()
 	// The local result may differ from the catalog: it may not be committed yet, or most observers may disagree. DNS
 	// answers from the catalog.

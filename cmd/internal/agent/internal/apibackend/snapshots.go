@@ -9,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/archive"
+	"muster/catalog/command"
 	"muster/catalog/zonekeys"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/datadir"
@@ -57,7 +58,7 @@ func (s *Snapshotter) keepZoneKeys(ctx context.Context, before *zonekeys.Set) er
 			index = now.ModifyIndex
 		}
 		// This fails until the leader has raised the level of a state restored from an older release.
-		res, err := s.Node.Replica.Apply(ctx, &catalog.SetZoneKeys{Keys: before, Index: index})
+		res, err := s.Node.Replica.Apply(ctx, &command.SetZoneKeys{Keys: before, Index: index})
 		if err == nil && res.OK {
 			return nil
 		}

@@ -11,6 +11,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/consensus/rpc"
 	"muster/metrics"
@@ -21,7 +23,7 @@ type Enforcer struct {
 	resolver *acl.Resolver
 	settings acl.Config // its tokens are not used, because they change
 	tokens   *tokenStore
-	snapshot func() *catalog.Snapshot
+	snapshot func() *state.Snapshot
 	// viewAge returns the age of this agent's ACL tables, and whether it has any. It is nil on servers.
 	viewAge      func() (since time.Duration, loaded bool)
 	nodeName     func(id string) string // of a gossip member
@@ -37,7 +39,7 @@ type Config struct {
 	ACL        acl.Config
 	Datacenter string
 	DataDir    string // empty: tokens are not saved
-	Snapshot   func() *catalog.Snapshot
+	Snapshot   func() *state.Snapshot
 	// ViewAge returns the age of a client's catalog, and whether it has one. It is nil on servers.
 	ViewAge func() (age time.Duration, loaded bool)
 	// NodeName returns the name of the gossip member with a node ID.
@@ -105,7 +107,7 @@ func (x *Enforcer) downCaller() (who acl.Caller, is bool) {
 
 // authorize checks an action for the token in ctx. In report-only mode a refusal is only logged, except for tokens and
 // policies: access to those would outlast the mode.
-func (x *Enforcer) authorize(ctx context.Context, what string, may func(*catalog.Snapshot, acl.Caller) error) error {
+func (x *Enforcer) authorize(ctx context.Context, what string, may func(*state.Snapshot, acl.Caller) error) error {
 	snap := x.snapshot()
 	secret, _ := acl.SecretIn(ctx)
 	who, err := x.Resolve(snap.ACL(), secret, time.Now())
@@ -138,9 +140,9 @@ func (x *Enforcer) refused(what string, err error) error {
 }
 
 // Permit returns an error unless the token in ctx may commit the command.
-func (x *Enforcer) Permit(ctx context.Context, c catalog.Command) error {
-	return x.authorize(ctx, "write", func(snap *catalog.Snapshot, who acl.Caller) error {
-		return catalog.PermitAgent(c, snap, who, x.olderRelease)
+func (x *Enforcer) Permit(ctx context.Context, c command.Command) error {
+	return x.authorize(ctx, "write", func(snap *state.Snapshot, who acl.Caller) error {
+		return state.AuthorizeAgent(c, snap, who, x.olderRelease)
 	})
 }
 
@@ -159,25 +161,25 @@ func (x *Enforcer) ResolveExpanded(token acl.ExpandedToken) (acl.Caller, error) 
 
 // PredictRefusal returns the error that the servers would return for a command with the agent's token. It returns nil if
 // ACLs are off (x is nil) or only reported. If this agent does not know the token, it leaves the decision to the servers.
-func (x *Enforcer) PredictRefusal(snap *catalog.Snapshot, c catalog.Command) error {
+func (x *Enforcer) PredictRefusal(snap *state.Snapshot, c command.Command) error {
 	if x == nil || x.settings.ReportOnly {
 		return nil
 	}
 	if who, err := x.resolver.Resolve(snap.ACL(), x.Secret(""), time.Now()); err == nil {
-		return catalog.Permit(c, snap, who)
+		return state.Authorize(c, snap, who)
 	}
 	return nil
 }
 
 // Visible returns the catalog as a token may read it, regardless of down_policy. An invalid token reads nothing.
-func (x *Enforcer) Visible(snap *catalog.Snapshot, secret string) *catalog.Snapshot {
+func (x *Enforcer) Visible(snap *state.Snapshot, secret string) *state.Snapshot {
 	if x.settings.ReportOnly {
 		return snap
 	}
 	return visible(snap, x.resolver, secret)
 }
 
-func visible(snap *catalog.Snapshot, r *acl.Resolver, secret string) *catalog.Snapshot {
+func visible(snap *state.Snapshot, r *acl.Resolver, secret string) *state.Snapshot {
 	who, err := r.Resolve(snap.ACL(), secret, time.Now())
 	if err != nil {
 		who = acl.Caller{Authorizer: acl.Compile(acl.Deny)}

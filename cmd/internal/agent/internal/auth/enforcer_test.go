@@ -7,14 +7,16 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // The down policy decides once a client's catalog is too old, or while it has none.
 func TestDownPolicy(t *testing.T) {
-	store := catalog.New()
-	for _, c := range []catalog.Command{
-		&catalog.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
-		&catalog.ChangeACL{Change: acl.InitialToken("root", acl.Fresh{Now: time.Now(), ID: aclID(9)})},
+	store := state.New()
+	for _, c := range []command.Command{
+		&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
+		&command.ChangeACL{Change: acl.InitialToken("root", acl.Fresh{Now: time.Now(), ID: aclID(9)})},
 		policy(1, `key_prefix "" { policy = "read" }`),
 		token(2, 1, nil),
 	} {

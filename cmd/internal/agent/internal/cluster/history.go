@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
@@ -50,7 +51,7 @@ func (in *Integrity) addHistoryTags(tags map[string]string) {
 
 // HistoryID identifies the history of a server's data, or is "" before level 1. The part before the dot is the lineage
 // as logs show it. The part after it distinguishes servers whose data got mixed under an older release.
-func HistoryID(s *catalog.Snapshot) string {
+func HistoryID(s *state.Snapshot) string {
 	if s.Level() == 0 {
 		return ""
 	}

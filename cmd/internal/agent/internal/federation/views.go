@@ -14,6 +14,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/httpapi"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
@@ -214,7 +215,7 @@ func (vs *Views) find(dc string) (v *view.View, known bool) {
 
 // Snapshot returns a remote datacenter's catalog for prepared queries over HTTP. It returns the data regardless of its
 // age, because the agent has nothing newer.
-func (vs *Views) Snapshot(dc string) (*catalog.Snapshot, error) {
+func (vs *Views) Snapshot(dc string) (*state.Snapshot, error) {
 	v, known := vs.find(dc)
 	switch {
 	case !known:
@@ -247,9 +248,9 @@ func (vs *Views) Freshness(dc string) httpapi.Copy {
 	c.Reason, _ = v.Datacenters().StoppedFor(dc)
 	switch {
 	case vs.outOfFailover(dc, v):
-		c.Fitness = catalog.Stopped
+		c.Fitness = catalog.FailoverStopped
 	case c.Old:
-		c.Fitness = catalog.Lost
+		c.Fitness = catalog.FailoverLost
 	}
 	return c
 }

@@ -20,12 +20,13 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
 )
 
 // Config holds the dependencies of Run.
 type Config struct {
 	Node     string
-	Snapshot func() *catalog.Snapshot
+	Snapshot func() *state.Snapshot
 	Policy   func() Policy // called for each request, so that a reload takes effect
 	// Client returns a client of this agent's HTTP API with the agent's token.
 	Client func() (*client.Client, error)
