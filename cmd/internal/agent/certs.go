@@ -76,11 +76,9 @@ func (s certStores) prepare(next *config.Config, log *slog.Logger) ([]*certs.Cha
 	return changes, nil
 }
 
-const (
-	// expiryWarning is how long before a certificate's expiry the daily warnings begin. After the expiry, an error is
-	// logged every hour.
-	expiryWarning = 30 * 24 * time.Hour
-)
+// expiryWarning is how long before a certificate's expiry the daily warnings begin. After the expiry, an error is
+// logged every hour.
+const expiryWarning = 30 * 24 * time.Hour
 
 // watchExpiry logs certificates that expire soon or have expired, until ctx ends.
 func (s certStores) watchExpiry(ctx context.Context, log *slog.Logger) {
@@ -102,13 +100,13 @@ type expiryNotice struct {
 }
 
 // log writes a line about a certificate if one is due.
-func (n *expiryNotice) log(log *slog.Logger, door string, expiry, now time.Time) {
+func (n *expiryNotice) log(log *slog.Logger, listener string, expiry, now time.Time) {
 	left, since, when := expiry.Sub(now), now.Sub(n.at), expiry.UTC().Format(time.RFC3339)
 	switch {
 	case left < 0 && (!n.expired || since >= time.Hour):
-		log.Error("the certificate has expired", "of", door, "expired", when, "next", cluster.RenewHint)
+		log.Error("the certificate has expired", "of", listener, "expired", when, "next", cluster.RenewHint)
 	case left >= 0 && left < expiryWarning && since >= 24*time.Hour:
-		log.Warn("the certificate expires soon", "of", door, "expires", when, "next", cluster.RenewHint)
+		log.Warn("the certificate expires soon", "of", listener, "expires", when, "next", cluster.RenewHint)
 	default:
 		return
 	}

@@ -149,11 +149,11 @@ func (a *Agent) awaitRemoval(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
-		in := false
+		votes := false
 		for _, s := range a.node.Replica.Servers() {
-			in = in || s.Voter && s.ID == a.node.ID
+			votes = votes || s.Voter && s.ID == a.node.ID
 		}
-		if !in {
+		if !votes {
 			return
 		}
 		_ = wait.Sleep(ctx, 50*time.Millisecond)
@@ -174,7 +174,7 @@ func (a *Agent) handOver() error {
 	return nil
 }
 
-// release is that of the leader's duties, for other servers.
+// release performs a step of another server's removal. It reads a.leader late, because Start sets it.
 func (a *Agent) release(ctx context.Context, id string, step rpc.LeaveStep) error {
 	return a.leader.Release(ctx, id, step)
 }

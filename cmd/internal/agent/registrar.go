@@ -161,7 +161,7 @@ func (r *registrar) syncProbes() {
 // result.
 const followInterval = 100 * time.Millisecond
 
-// registrarXfollowStore updates the probes after store changes that bypass the registrar, such as reaping.
+// followStore updates the probes after store changes that bypass the registrar, such as reaping.
 func (r *registrar) followStore(ctx context.Context) {
 	for {
 		changed := r.store.Changed()
@@ -177,7 +177,7 @@ func (r *registrar) followStore(ctx context.Context) {
 	}
 }
 
-// registrarXreport passes a probe result to the store.
+// report passes a probe result to the store.
 func (r *registrar) report(checkID string, status catalog.Status, output string, seen time.Time) error {
 	r.failures.record(checkID, status, seen)
 	if r.node.Config().DiscardCheckOutput {
@@ -190,7 +190,7 @@ func (r *registrar) report(checkID string, status catalog.Status, output string,
 // still succeeds: the change is saved locally and synced later.
 const ownWriteTimeout = 2 * time.Second
 
-// registrarXawaitService waits until this agent's catalog, and so its DNS, matches the local registration of a service. An empty
+// awaitService waits until this agent's catalog, and so its DNS, matches the local registration of a service. An empty
 // id means the node and its checks. Programs often query right after they register.
 func (r *registrar) awaitService(id string) {
 	r.awaitCatalog(func(snap *state.Snapshot) bool { return r.store.ShowsService(snap, id) })
@@ -224,7 +224,7 @@ func (r *registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
 // drainMargin is the time for a change to reach all agents. It is added to the DNS TTL.
 const drainMargin = time.Second
 
-// registrarXdrainTime returns how long DNS answers may still name a service instance after its removal. An empty serviceID means
+// drainTime returns how long DNS answers may still name a service instance after its removal. An empty serviceID means
 // any instance of this node. It assumes that other agents have the same TTLs.
 func (r *registrar) drainTime(serviceID string) time.Duration {
 	cfg := r.node.Config().DNSConfig()
@@ -255,7 +255,7 @@ func (r *registrar) drainNode(ctx context.Context) (since time.Time, err error) 
 // adoptTimeout limits how long the first sync after an upgrade waits for the current catalog.
 const adoptTimeout = 2 * time.Second
 
-// registrarXadoptStatuses initializes the checks from the catalog after an upgrade from a release that saved no check state. It
+// adoptStatuses initializes the checks from the catalog after an upgrade from a release that saved no check state. It
 // does so only if the node's serfHealth still passes: then the host was not rebooted, and the programs still run.
 func (r *registrar) adoptStatuses(ctx context.Context, current <-chan struct{}) {
 	if len(r.store.Checks()) == 0 {

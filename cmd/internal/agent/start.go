@@ -57,10 +57,7 @@ func (a *Agent) Start() error {
 	a.registrar.syncProbes()
 	containersKnown := a.startContainers()
 	a.background("local sync", func(ctx context.Context) {
-		select {
-		case <-containersKnown:
-		case <-time.After(engineWait):
-		case <-ctx.Done():
+		if wait.SleepOrWake(ctx, engineWait, containersKnown) != nil {
 			return
 		}
 		if a.journal.First() {
@@ -96,7 +93,7 @@ func (a *Agent) background(name string, f func(context.Context)) {
 	a.closers.add(name, func() error { cancel(); <-done; return nil })
 }
 
-// startClient begins to follow the servers.
+// startClient starts following the servers' change feed.
 func (a *Agent) startClient() error {
 	a.background("view", a.node.View.Run)
 	return nil

@@ -62,7 +62,6 @@ func (a *Agent) build(cfg *config.Config) error {
 
 	// The catalog comes from raft on servers and from a view on clients. It is closed last, because other components may
 	// still write while they stop.
-	// write while stopping.
 	if a.certs, err = loadCerts(cfg); err != nil {
 		return err
 	}

@@ -85,7 +85,7 @@ func (rp *Reporter) updateSecondaryGauges() {
 	rp.Metrics.Secondaries.Set(all)
 }
 
-// reporterXages returns the age of each datacenter's catalog in seconds, or NaN if this agent has no copy.
+// ages returns the age of each datacenter's catalog in seconds, or NaN if this agent has no copy.
 func (rp *Reporter) ages() map[string]float64 {
 	out := map[string]float64{rp.Node.Config().Datacenter: rp.Node.Age().Seconds()}
 	for _, dc := range rp.Directory.Nearest()[1:] {

@@ -178,7 +178,7 @@ func (o *Operator) keyringClient(dc string) *client.Client {
 			r.Header.Set("X-Consul-Token", o.Enforcer.Secret(dc))
 		}
 		proxy.ServeHTTP(w, r)
-	})}) // New only fails on a bad address, and proxy is none
+	})}) // New only fails on a bad address, and there is none
 	return c
 }
 

@@ -10,6 +10,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/archive"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/zonekeys"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/datadir"
@@ -62,10 +63,8 @@ func (s *Snapshotter) keepZoneKeys(ctx context.Context, before *zonekeys.Set) er
 		if err == nil && res.OK {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 100*time.Millisecond) != nil {
 			return catalog.Errorf(catalog.Unavailable, "the snapshot is restored, but the DNS zones are signed with its keys and not with those that resolvers trust: %w", errors.Join(err, ctx.Err()))
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 	return nil

@@ -102,7 +102,7 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 	return out
 }
 
-// reporterXzoneStats describes the DNS zones and their secondaries.
+// zoneStats describes the DNS zones and their secondaries.
 func (rp *Reporter) zoneStats() map[string]string {
 	out := map[string]string{}
 	if serial, ok := rp.Node.State.Snapshot().ZoneSerial(); ok {
@@ -124,7 +124,7 @@ func (rp *Reporter) zoneStats() map[string]string {
 	return out
 }
 
-// reporterXdifferenceStats reports differences found in this server's data and in this agent's copies of catalogs.
+// differenceStats reports differences found in this server's data and in this agent's copies of catalogs.
 func (rp *Reporter) differenceStats() map[string]string {
 	out := map[string]string{}
 	if rp.Node.Replica != nil {

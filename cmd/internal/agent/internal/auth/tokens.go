@@ -46,9 +46,8 @@ type tokenStore struct {
 	log    *slog.Logger
 	active atomic.Pointer[acl.AgentTokens]
 
-	mu         sync.Mutex
-	configured acl.AgentTokens
-	set        map[string]string // by name
+	mu  sync.Mutex
+	set map[string]string // by name
 }
 
 func newTokenStore(configured acl.AgentTokens, file string, log *slog.Logger) *tokenStore {
@@ -75,7 +74,6 @@ func (t *tokenStore) current() *acl.AgentTokens { return t.active.Load() }
 func (t *tokenStore) configure(configured acl.AgentTokens) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.configured = configured
 	if t.file == "" {
 		clear(t.set)
 	}

@@ -29,7 +29,7 @@ func (in *Integrity) addHistoryTags(tags map[string]string) {
 		tags[leader.TagHistory] = fmt.Sprintf("%.8s%s", in.Node.State.Snapshot().Lineage(), withdrawnSuffix)
 		return
 	}
-	if id := HistoryID(in.Node.State.Snapshot()); id != "" {
+	if id := historyID(in.Node.State.Snapshot()); id != "" {
 		tags[leader.TagHistory] = id
 		return
 	}
@@ -49,9 +49,9 @@ func (in *Integrity) addHistoryTags(tags map[string]string) {
 	tags[leader.TagHistory], tags[leader.TagPeers] = leader.UnknownHistory, strings.Join(peers, " ")
 }
 
-// HistoryID identifies the history of a server's data, or is "" before level 1. The part before the dot is the lineage
+// historyID identifies the history of a server's data, or is "" before level 1. The part before the dot is the lineage
 // as logs show it. The part after it distinguishes servers whose data got mixed under an older release.
-func HistoryID(s *state.Snapshot) string {
+func historyID(s *state.Snapshot) string {
 	if s.Level() == 0 {
 		return ""
 	}

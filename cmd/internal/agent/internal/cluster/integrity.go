@@ -111,7 +111,7 @@ func (in *Integrity) Withdrawn() bool {
 	return in.Node.Replica != nil && in.Node.Replica.Quarantined() != nil
 }
 
-// integrityXsidelined reports whether this server has withdrawn, or was superseded by a recovery. Other agents must not use it.
+// sidelined reports whether this server has withdrawn, or was superseded by a recovery. Other agents must not use it.
 func (in *Integrity) sidelined() bool {
 	return in.Withdrawn() || in.Node.Replica != nil && in.Node.Replica.Superseded()
 }
@@ -145,7 +145,7 @@ func (in *Integrity) Difference() string {
 func (in *Integrity) LogPosition() rpc.Standing {
 	return rpc.Standing{
 		Term: in.Node.Replica.Term(), LastIndex: in.Node.Replica.LastIndex(), LastContact: in.Node.Replica.LastContact(), Ready: in.Node.Replica.Ready(),
-		Applied: in.Node.State.Applied(), History: HistoryID(in.Node.State.Snapshot()), Apart: in.Difference(),
+		Applied: in.Node.State.Applied(), History: historyID(in.Node.State.Snapshot()), Apart: in.Difference(),
 		Clock: time.Now().UnixMilli(), SlowDisk: in.Node.Replica.SlowDisk(),
 	}
 }

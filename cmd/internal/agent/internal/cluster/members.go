@@ -27,7 +27,7 @@ func (n *Node) Members() ([]gossip.Member, <-chan struct{}) {
 func (n *Node) ServerAddrs() []string {
 	own := "" // a client follows the majority of the servers
 	if n.Replica != nil {
-		own = HistoryID(n.State.Snapshot())
+		own = historyID(n.State.Snapshot())
 	}
 	known := slices.DeleteFunc(n.LAN.Members(), func(m gossip.Member) bool {
 		return !m.Server || !m.RPC.IsValid() || m.Status != gossip.Alive && m.Status != gossip.Failed

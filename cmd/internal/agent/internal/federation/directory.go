@@ -170,7 +170,7 @@ func (dir *Directory) Coordinates() []api.CoordinateDatacenter {
 	return out
 }
 
-// directoryXdistances returns the median round-trip time from this server to each datacenter's servers, by folded name.
+// distances returns the median round-trip time from this server to each datacenter's servers, by folded name.
 func (dir *Directory) distances() map[string]time.Duration {
 	if dir.Node.WAN == nil {
 		return nil

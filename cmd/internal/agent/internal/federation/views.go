@@ -177,11 +177,11 @@ func (vs *Views) admit(names []string, ready bool) (admitted []string) {
 }
 
 // retain drops all datacenters except the given ones, and deletes their saved copies.
-func (vs *Views) retain(but []string) {
+func (vs *Views) retain(keep []string) {
 	vs.mu.Lock()
 	gone := map[string]*follower{}
 	for dc, f := range vs.followers {
-		if !slices.ContainsFunc(but, func(name string) bool { return catalog.EqualFold(name, dc) }) {
+		if !slices.ContainsFunc(keep, func(name string) bool { return catalog.EqualFold(name, dc) }) {
 			gone[dc] = f
 			delete(vs.followers, dc)
 		}

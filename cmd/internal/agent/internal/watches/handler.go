@@ -39,7 +39,7 @@ func newHandler(def config.Watch, log *slog.Logger) *handler {
 func (h *handler) close() { h.http.CloseIdleConnections() }
 
 // handle delivers one change. A failure is logged and does not stop the watch.
-func (h *handler) handle(ctx context.Context, index uint64, news json.RawMessage) error {
+func (h *handler) handle(ctx context.Context, index uint64, payload json.RawMessage) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, h.def.Timeout, fmt.Errorf("it took longer than %v", h.def.Timeout))
 	defer cancel()
 	start := time.Now()
@@ -47,7 +47,7 @@ func (h *handler) handle(ctx context.Context, index uint64, news json.RawMessage
 	if len(h.def.Args) == 0 {
 		how, run = "http", h.request
 	}
-	output, err := run(ctx, strconv.FormatUint(index, 10), append(news[:len(news):len(news)], '\n'))
+	output, err := run(ctx, strconv.FormatUint(index, 10), append(payload[:len(payload):len(payload)], '\n'))
 	log := h.log.With("handler", how, "index", index, "took", time.Since(start).Round(time.Millisecond), "output", output)
 	if err != nil {
 		log.Warn("watch handler failed", "error", err)
@@ -57,10 +57,10 @@ func (h *handler) handle(ctx context.Context, index uint64, news json.RawMessage
 	return nil
 }
 
-func (h *handler) script(ctx context.Context, index string, news []byte) (output string, err error) {
+func (h *handler) script(ctx context.Context, index string, payload []byte) (output string, err error) {
 	out := &child.Tail{Keep: maxHandlerOutput}
 	end, err := child.Run(ctx, child.Command{
-		Args: h.def.Args, Env: []string{"CONSUL_INDEX=" + index}, Stdin: bytes.NewReader(news),
+		Args: h.def.Args, Env: []string{"CONSUL_INDEX=" + index}, Stdin: bytes.NewReader(payload),
 		Stdout: out, Stderr: out, Grace: handlerGrace,
 		LeaveRunning: true, // a handler may restart a program
 	})
@@ -70,8 +70,8 @@ func (h *handler) script(ctx context.Context, index string, news []byte) (output
 	return out.String(), err
 }
 
-func (h *handler) request(ctx context.Context, index string, news []byte) (output string, err error) {
-	req, err := http.NewRequestWithContext(ctx, h.def.HTTP.Method, h.def.HTTP.URL, bytes.NewReader(news))
+func (h *handler) request(ctx context.Context, index string, payload []byte) (output string, err error) {
+	req, err := http.NewRequestWithContext(ctx, h.def.HTTP.Method, h.def.HTTP.URL, bytes.NewReader(payload))
 	if err != nil {
 		return "", err
 	}
