@@ -203,7 +203,11 @@ func (o *Operator) failedRing(dc string, err error) httpapi.KeyRing {
 		why = gossip.ErrNotEncrypted.Error()
 	}
 	r := httpapi.KeyRing{Datacenter: dc, Messages: map[string]string{}}
-	for _, m := range o.Node.WAN.Members() {
+	var members []gossip.Member
+	if o.Node.WAN != nil {
+		members = o.Node.WAN.Members()
+	}
+	for _, m := range members {
 		if catalog.EqualFold(m.Datacenter, dc) && m.Status != gossip.Left {
 			r.Messages[m.Name] = why
 		}

@@ -105,7 +105,7 @@ func runHelper(ctx context.Context, query string) ([]string, error) {
 		lines := strings.Split(strings.TrimSpace(stderr.String()), "\n")
 		return nil, fmt.Errorf("%s: %s", helperName, cmp.Or(lines[len(lines)-1], end.String()))
 	}
-	return strings.Fields(out.String()), nil
+	return strings.Fields(out.buf.String()), nil
 }
 
 func findHelper() (string, error) {
@@ -122,13 +122,13 @@ func findHelper() (string, error) {
 	return program, nil
 }
 
-// limitedBuffer keeps the first maxOutput bytes.
-type limitedBuffer struct{ bytes.Buffer }
+// limitedBuffer keeps the first maxOutput bytes. It does not embed the buffer, whose ReadFrom would bypass the limit.
+type limitedBuffer struct{ buf bytes.Buffer }
 
 // Write implements io.Writer.
 func (b *limitedBuffer) Write(p []byte) (int, error) {
-	if free := maxOutput - b.Len(); free > 0 {
-		b.Buffer.Write(p[:min(free, len(p))])
+	if free := maxOutput - b.buf.Len(); free > 0 {
+		b.buf.Write(p[:min(free, len(p))])
 	}
 	return len(p), nil
 }

@@ -2,7 +2,9 @@ package autojoin
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -53,5 +55,12 @@ func TestAskCloud(t *testing.T) {
 	}
 	if _, err := runHelper(t.Context(), "provider=bad"); err == nil || err.Error() != "muster-discover: no region" {
 		t.Errorf("a failure: %v", err)
+	}
+}
+
+func TestOutputIsLimited(t *testing.T) {
+	var out limitedBuffer
+	if _, err := io.Copy(&out, io.LimitReader(rand.Reader, 2*maxOutput)); err != nil || out.buf.Len() != maxOutput {
+		t.Errorf("kept %d bytes, error %v", out.buf.Len(), err)
 	}
 }

@@ -88,7 +88,7 @@ func (dir *Directory) nearestByGossip() []string {
 func (dir *Directory) Servers(dc string) []string {
 	at := dir.Node.RemoteServers(dc)
 	d := dir.Replicated().Find(dc)
-	if d == nil || len(d.Others) == 0 {
+	if len(at) == 0 || d == nil || len(d.Others) == 0 { // at is empty without a WAN pool
 		return at
 	}
 	others := map[string]bool{}

@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/catalog"
@@ -52,6 +53,8 @@ const (
 func Run(ctx context.Context, cfg Config) {
 	known := map[string]bool{}
 	slots := make(chan struct{}, maxJobs)
+	var running sync.WaitGroup
+	defer running.Wait()
 	for first := true; ctx.Err() == nil; first = false {
 		snap, node := cfg.Snapshot(), cfg.Node
 		on := snap.InstancesOn(node)
@@ -71,19 +74,16 @@ func Run(ctx context.Context, cfg Config) {
 			case <-ctx.Done():
 				return
 			}
-			go func() {
+			running.Go(func() {
 				defer func() { <-slots }()
 				handle(ctx, cfg, e.Payload)
-			}()
+			})
 		}
 		known = present
 		select {
 		case <-mark.Changed:
 		case <-ctx.Done():
 		}
-	}
-	for range maxJobs { // wait for the running jobs
-		slots <- struct{}{}
 	}
 }
 
