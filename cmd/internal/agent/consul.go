@@ -65,7 +65,7 @@ func (s *consulSync) mirror(ctx context.Context, cfg *config.Config) {
 	api, err := consulClient(&cfg.Consul)
 	if err != nil {
 		src.Behind(err)
-		s.log.Error("services and keys are not copied from and to Consul", "error", err)
+		s.log.Error("cannot sync services and keys with Consul", "error", err)
 		<-ctx.Done()
 		return
 	}

@@ -123,7 +123,7 @@ func (c *containerSync) register() {
 	for _, p := range problems {
 		now[p.Error()] = true
 		if !c.problems[p.Error()] {
-			c.log.Warn("labels of a container", "problem", p)
+			c.log.Warn("a container has invalid labels", "problem", p)
 		}
 	}
 	c.problems = now

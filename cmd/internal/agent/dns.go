@@ -93,7 +93,7 @@ func (s *dnsSource) forwardUpdate(ctx context.Context, client netip.Addr, udp bo
 	case errors.Is(err, rpc.ErrOldServer):
 		return nil, dns.ErrNoUpdates
 	case errors.Is(err, command.ErrOutcomeUnknown): // send no reply, so that the client retries; a refusal would be final
-		s.log.Warn("dns update without an answer: it may have been made", "client", client, "error", err)
+		s.log.Warn("the leader did not answer a dns update; it may have been applied", "client", client, "error", err)
 		return nil, nil
 	}
 	return reply, err

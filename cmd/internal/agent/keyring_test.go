@@ -132,11 +132,11 @@ func TestKeysOfAllDatacenters(t *testing.T) {
 
 	n.set(func(from, to string) bool { return strings.HasSuffix(from, ".dc2") != strings.HasSuffix(to, ".dc2") })
 	eventually(t, "dc2 is cut off", "dc1 of 2: old:2, old:2; dc2 is silent; wan of 1: old:1, old:1", here.rings)
-	if code, text := here.call("POST", "/v1/operator/keyring", key(newKey)); code != 500 || !strings.Contains(text, "some have not changed their keys: datacenter dc2: ") {
+	if code, text := here.call("POST", "/v1/operator/keyring", key(newKey)); code != 500 || !strings.Contains(text, "some members have not changed their keys: datacenter dc2: ") {
 		t.Errorf("installed without dc2: %d %s", code, text)
 	}
-	refused("PUT", newKey, "datacenter dc2 does not answer in full: s1.dc2")
-	refused("DELETE", newKey, "datacenter dc2 does not answer in full: s1.dc2")
+	refused("PUT", newKey, "datacenter dc2 did not answer completely: s1.dc2")
+	refused("DELETE", newKey, "datacenter dc2 did not answer completely: s1.dc2")
 	eventually(t, "installed where they answer", "dc1 of 2: old:2+new:2, old:2; dc2 is silent; wan of 1: old:1+new:1, old:1", here.rings)
 	n.mend()
 	eventually(t, "dc2 is back", "dc1 of 2: old:2+new:2, old:2; dc2 of 2: old:2, old:2; wan of 2: old:2+new:1, old:2", here.rings)

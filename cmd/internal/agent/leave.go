@@ -110,7 +110,7 @@ func (a *Agent) leaveRaft(ctx context.Context, step rpc.LeaveStep) error {
 		err := a.askLeader(ctx, step)
 		switch {
 		case catalog.CodeOf(err) == catalog.Denied:
-			a.logs.Warn("the leader does not take this server out of raft at its request: the token acl.tokens.agent may not write this node. It does so later", "error", err)
+			a.logs.Warn("the leader refused to remove this server from raft now, because acl.tokens.agent may not write this node; it removes the server later", "error", err)
 			return nil
 		case errors.Is(err, rpc.ErrOldServer):
 			return nil // an older leader removes this server when gossip reports that it left

@@ -61,7 +61,7 @@ func countRefusals(m *metrics.ACL) func(httpapi.Refusal) {
 // needs the agent's token, and setting that token needs a resolved token.
 func resolveAtServer(ctx context.Context, x *auth.Enforcer, node *cluster.Node, secret string) (acl.Caller, error) {
 	if s := node.View.Status(); s.Connected && s.Ready {
-		return acl.Caller{}, catalog.Errorf(catalog.Unavailable, "no server is asked: the feed brings the tokens")
+		return acl.Caller{}, catalog.Errorf(catalog.Unavailable, "tokens are resolved locally while the change feed is connected")
 	}
 	token, err := node.Forwarder.Token(ctx, secret)
 	if err != nil {

@@ -140,7 +140,7 @@ func (o *Operator) change(ctx context.Context, key string, localOnly bool, c key
 		}
 	}
 	if len(failed) > 0 {
-		return catalog.Errorf(catalog.Unavailable, "some have not changed their keys: %s. Repeat the command when they answer", strings.Join(failed, "; "))
+		return catalog.Errorf(catalog.Unavailable, "some members have not changed their keys: %s. Repeat the command when they answer", strings.Join(failed, "; "))
 	}
 	return nil
 }
@@ -246,7 +246,7 @@ func (c keyChange) allReady(rings []httpapi.KeyRing, key string) error {
 	for _, r := range rings {
 		if len(r.Messages) > 0 {
 			names := slices.Sorted(maps.Keys(r.Messages))
-			return catalog.Errorf(catalog.Unavailable, "no key was changed: %s does not answer in full: %s: %s. "+
+			return catalog.Errorf(catalog.Unavailable, "no key was changed: %s did not answer completely: %s: %s. "+
 				"Repeat the command when it does, or remove servers that are gone for good: muster force-leave -wan -prune SERVER.DATACENTER",
 				ringName(&r), strings.Join(names, ", "), r.Messages[names[0]])
 		}
@@ -261,7 +261,7 @@ func (c keyChange) allReady(rings []httpapi.KeyRing, key string) error {
 
 func ringName(r *httpapi.KeyRing) string {
 	if r.WAN {
-		return "the pool of all datacenters"
+		return "the WAN pool"
 	}
 	return "datacenter " + r.Datacenter
 }

@@ -106,7 +106,7 @@ func (t *tokenStore) replace(kind, secret string) error {
 			err = atomicfile.Replace(t.file, data)
 		}
 		if err != nil {
-			return fmt.Errorf("keep the token: %w", err)
+			return fmt.Errorf("save the token: %w", err)
 		}
 	}
 	t.set = set

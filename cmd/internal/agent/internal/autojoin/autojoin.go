@@ -75,7 +75,7 @@ func (r *Resolver) lookup(ctx context.Context, query string) []string {
 	case ctx.Err() != nil:
 		return last.addresses
 	case err != nil:
-		r.log.Warn("cannot ask the cloud which agents to join", "retry_join", config.ShownJoin(query), "again_in", cacheTime, "error", err)
+		r.log.Warn("cannot query the cloud provider for agents to join", "retry_join", config.ShownJoin(query), "again_in", cacheTime, "error", err)
 		found = last.addresses
 	case len(found) == 0:
 		r.log.Warn("the cloud lists no agents to join", "retry_join", config.ShownJoin(query), "again_in", cacheTime)
@@ -117,7 +117,7 @@ func findHelper() (string, error) {
 	}
 	program, err := exec.LookPath(helperName)
 	if err != nil {
-		return "", fmt.Errorf("%s, which asks clouds, is neither beside muster nor in PATH: it comes with the packages", helperName)
+		return "", fmt.Errorf("%s, which queries cloud providers, is neither beside muster nor in PATH: it is part of the muster packages", helperName)
 	}
 	return program, nil
 }

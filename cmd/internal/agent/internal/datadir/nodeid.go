@@ -47,7 +47,7 @@ func NodeID(dir, configured string, log *slog.Logger) (string, error) {
 		return "", err2
 	}
 	if err == nil && differsByDamage(id, known) {
-		err = fmt.Errorf("it says %s, its copy %s", id, known)
+		err = fmt.Errorf("it holds %s, but its copy holds %s", id, known)
 	}
 	switch {
 	case err == nil && id == copied:

@@ -26,7 +26,7 @@ func FloodJoin(ctx context.Context, node *cluster.Node, log *slog.Logger) {
 		if missing := missingFromWAN(node.LAN.Members(), node.WAN.Members(), node.ID); len(missing) > 0 {
 			_, err := node.WAN.Join(ctx, missing)
 			if err != nil && ctx.Err() == nil && !failing {
-				log.Warn("servers of this datacenter cannot be met in the pool of all datacenters, trying again", "tried", missing, "error", err)
+				log.Warn("cannot join this datacenter's servers in the WAN pool, trying again", "tried", missing, "error", err)
 			}
 			failing = err != nil
 			retry = time.After(floodRetry)

@@ -144,7 +144,7 @@ func (vs *Views) follow(ctx context.Context, dc string) {
 		delete(vs.followers, dc)
 		if !vs.failed[dc] { // log once: every poll retries
 			vs.failed[dc] = true
-			vs.fail(dc, "datacenter is not followed", err)
+			vs.fail(dc, "cannot open the view of a remote datacenter", err)
 		}
 		return
 	}
@@ -191,7 +191,7 @@ func (vs *Views) retain(keep []string) {
 		f.stop()
 		<-f.done
 		if err := f.view.Discard(); err != nil {
-			vs.fail(dc, "the copy of a datacenter that was removed stays on the disk", err)
+			vs.fail(dc, "cannot delete the saved copy of a removed datacenter", err)
 		}
 	}
 }

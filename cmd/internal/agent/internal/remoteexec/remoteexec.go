@@ -92,7 +92,7 @@ func handle(ctx context.Context, cfg Config, payload []byte) {
 	log := cfg.Logger
 	var trigger struct{ Prefix, Session string }
 	if err := json.Unmarshal(payload, &trigger); err != nil || trigger.Prefix == "" || trigger.Session == "" || strings.Contains(trigger.Session, "/") {
-		log.Warn("remote execution: the event cannot be understood", "error", err)
+		log.Warn("remote execution: malformed event", "error", err)
 		return
 	}
 	self, err := cfg.Client()
@@ -124,8 +124,8 @@ func handle(ctx context.Context, cfg Config, payload []byte) {
 }
 
 var (
-	errGone         = errors.New("the request is no more")
-	errAcknowledged = errors.New("this node has acknowledged it before")
+	errGone         = errors.New("the request has ended")
+	errAcknowledged = errors.New("this node has already acknowledged the request")
 )
 
 // execution is one request on this node.

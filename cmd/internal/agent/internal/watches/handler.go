@@ -90,7 +90,7 @@ func (h *handler) request(ctx context.Context, index string, payload []byte) (ou
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxHandlerOutput))
 	if err == nil && resp.StatusCode/100 != 2 {
-		err = fmt.Errorf("the answer is %s", resp.Status)
+		err = fmt.Errorf("the response status is %s", resp.Status)
 	}
 	return string(body), err
 }

@@ -124,7 +124,7 @@ func (m *Manager) removeStale(wanted map[string]config.Watch) {
 	}
 	entries, err := os.ReadDir(m.dir)
 	if err != nil {
-		m.log.Warn("former watches stay on disk", "error", err)
+		m.log.Warn("cannot list the saved state of watches", "error", err)
 		return
 	}
 	for _, e := range entries {
@@ -132,7 +132,7 @@ func (m *Manager) removeStale(wanted map[string]config.Watch) {
 			continue
 		}
 		if err := atomicfile.Remove(filepath.Join(m.dir, e.Name())); err != nil {
-			m.log.Warn("former watch stays on disk", "error", err)
+			m.log.Warn("cannot delete the saved state of a removed watch", "error", err)
 		}
 	}
 }
