@@ -48,7 +48,7 @@ func (s *commandSet) containerProxy(c *cli.Context) error {
 	ctx, stop := s.Interruptible(c)
 	defer stop()
 	log := slog.New(slog.NewTextHandler(s.Stderr, nil))
-	proxy, end := agent.ContainersDoor(sockets, log)
+	proxy, end := agent.ContainerProxy(sockets, log)
 	defer end()
 	server := &http.Server{
 		Handler: proxy, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10,

@@ -31,8 +31,8 @@ type daemon interface {
 	LeaveTime() time.Duration
 	// Done is closed when the agent must exit: it was told over HTTP to leave, or it had a fatal error.
 	Done() <-chan struct{}
-	// Standing returns a one-line status, or an error if the agent is unhealthy.
-	Standing() (string, error)
+	// StatusLine returns a one-line status, or an error if the agent is unhealthy.
+	StatusLine() (string, error)
 	// Close stops the agent and waits for it. The result includes any fatal error.
 	Close() error
 }
@@ -83,7 +83,7 @@ func (s *supervisor) run(ctx context.Context) error {
 	s.manager.ready()
 	stop := make(chan struct{}) // ends reportStatus; run does not wait for it, because it may hang
 	defer close(stop)
-	go s.manager.reportStatus(stop, s.daemon.Standing)
+	go s.manager.reportStatus(stop, s.daemon.StatusLine)
 	for {
 		var sig os.Signal
 		if len(s.pending) > 0 {

@@ -44,7 +44,7 @@ func (d *fakeDaemon) Leave(ctx context.Context) error {
 	return errors.New("no leader")
 }
 
-func (d *fakeDaemon) Standing() (string, error) { return "well", nil }
+func (d *fakeDaemon) StatusLine() (string, error) { return "well", nil }
 
 func (d *fakeDaemon) Done() <-chan struct{} { return d.done }
 

@@ -194,9 +194,9 @@ func (a *Agent) abandon() {
 	_ = a.Close() // errors do not matter after a crash
 }
 
-// Standing describes the agent's state in one line. It calls into every component that serves requests and takes
+// StatusLine describes the agent's state in one line. It calls into every component that serves requests and takes
 // their locks, so it blocks if one of them hangs. It returns an error if the agent has failed.
-func (a *Agent) Standing() (string, error) {
+func (a *Agent) StatusLine() (string, error) {
 	select {
 	case <-a.done:
 		if a.failure != nil {
