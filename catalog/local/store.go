@@ -57,7 +57,7 @@ type Store struct {
 	mu        sync.Mutex
 	table     table                        // replaced as a whole, under both locks
 	instances map[string]*catalog.Instance // rows of table.services
-	states    map[string]*checkState            // verdicts on table.checks
+	states    map[string]*checkState       // verdicts on table.checks
 	guard     *catalog.Guard               // of services that state none
 }
 

@@ -2,22 +2,22 @@
 package autojoin
 
 import (
-	"bytes"
-	"cmp"
-	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"log/slog"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
-	"sync"
-	"time"
-
-	"muster/cmd/internal/config"
-	"muster/probes/child"
+	 "bytes"
+	 "cmp"
+	 "context"
+	 "errors"
+	 "fmt"
+	 "io/fs"
+	 "log/slog"
+	 "os"
+	 "os/exec"
+	 "path/filepath"
+	 "strings"
+	 "sync"
+	 "time"
+	 "muster/cmd/internal/config"
+	 "muster/probes/child"
+	"unsafe"
 )
 
 const (
@@ -75,10 +75,10 @@ func (r *Resolver) lookup(ctx context.Context, query string) []string {
 	case ctx.Err() != nil:
 		return last.addresses
 	case err != nil:
-		r.log.Warn("cannot query the cloud provider for agents to join", "retry_join", config.ShownJoin(query), "again_in", cacheTime, "error", err)
+		r.log.Warn("cannot query the cloud provider for agents to join", "retry_join", config.RedactJoin(query), "again_in", cacheTime, "error", err)
 		found = last.addresses
 	case len(found) == 0:
-		r.log.Warn("the cloud lists no agents to join", "retry_join", config.ShownJoin(query), "again_in", cacheTime)
+		r.log.Warn("the cloud lists no agents to join", "retry_join", config.RedactJoin(query), "again_in", cacheTime)
 	}
 	if r.cache == nil {
 		r.cache = map[string]result{}
