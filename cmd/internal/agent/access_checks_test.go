@@ -11,7 +11,7 @@ import (
 	"muster/catalog/command"
 )
 
-// startWithRules starts a server with default deny, whose agent token has the policy "agents". Nobody but root has other permissions.
+// startWithRules starts a server with default deny. Its agent token has the policy "agents" with the given rules.
 func startWithRules(t *testing.T, rules, config string) *testAgent {
 	files := aclFile(`, "default_policy": "deny", "tokens": {"initial_management": "` + rootToken + `", "agent": "` + agentToken + `"}`)
 	files["more.json"] = config
@@ -32,7 +32,7 @@ func (a *testAgent) setRules(rules string) {
 	a.makes(as(rootToken, "/v1/acl/policy/"+agentsPolicy), fmt.Sprintf(`{"Name": "agents", "Rules": %q}`, rules))
 }
 
-// showsRoot waits until an answer for root has a text, and returns the answer.
+// showsRoot polls a path with the root token until the response contains want, and returns the response.
 func (a *testAgent) showsRoot(path, want string) (text string) {
 	a.t.Helper()
 	await(a.t, path, func() error {

@@ -15,7 +15,7 @@ import (
 
 const denyWithRoot = `, "default_policy": "deny", "tokens": {"initial_management": "` + rootToken + `", "agent": "` + rootToken + `"}`
 
-// shows waits until the answer to a GET has a status and contains a text.
+// shows polls a path until the response has the status and contains the text.
 func (a *testAgent) shows(path string, status int, text string) {
 	a.t.Helper()
 	await(a.t, path, func() error {
@@ -26,7 +26,7 @@ func (a *testAgent) shows(path string, status int, text string) {
 	})
 }
 
-// restartInPlace starts a stopped agent on the ports that it had, so that the others find it at once.
+// restartInPlace restarts a stopped agent on its old ports, so that the others find it immediately.
 func (c *testCluster) restartInPlace(a *testAgent) *testAgent {
 	c.t.Helper()
 	again := a.setup
@@ -44,7 +44,8 @@ func (a *testAgent) revoke(secret string) {
 	a.want("DELETE", as(rootToken, "/v1/acl/token/"+own.AccessorID), "", 200, "true")
 }
 
-// A new client gets its token with a management token. Then its service loses its own, and still leaves DNS when it fails.
+// A new client gets its agent token through a management token. A service whose token is revoked still leaves DNS when
+// its check fails.
 func TestFirstTokenAndRevokedToken(t *testing.T) {
 	t.Parallel()
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
@@ -95,7 +96,7 @@ func TestFirstTokenAndRevokedToken(t *testing.T) {
 	client.shows(as(rootToken, "/metrics"), 200, "muster_acl_refused_registrations 0")
 }
 
-// A client without an acl block follows the servers into ACLs and out again.
+// A client without an acl block follows the servers when they turn ACLs on and off.
 func TestClientFollowsAnnouncedMode(t *testing.T) {
 	t.Parallel()
 	ca := newTestCA(t)

@@ -22,12 +22,12 @@ const (
 	webToken   = "10000000-0000-4000-8000-000000000003"
 )
 
-// aclFile is a config file that turns ACLs on.
+// aclFile returns a config file that enables ACLs.
 func aclFile(more string) map[string]string {
 	return map[string]string{"acl.json": `{"acl": {"enabled": true` + more + `}}`}
 }
 
-// as returns a path with a token.
+// as adds a token to a path.
 func as(token, path string) string {
 	sign := "?"
 	if strings.Contains(path, "?") {
@@ -36,7 +36,7 @@ func as(token, path string) string {
 	return path + sign + "token=" + token
 }
 
-// makeTokens bootstraps, and makes a token for agents and one for the service web.
+// makeTokens bootstraps ACLs, and creates a token for agents and one for the service web.
 func (c *testCluster) makeTokens(a *testAgent) {
 	c.t.Helper()
 	a.followsAllRules()
@@ -58,7 +58,7 @@ func (a *testAgent) makes(path, body string) {
 	}
 }
 
-// hasRoot waits for the initial management token.
+// awaitRoot waits for the initial management token.
 func (a *testAgent) hasRoot() {
 	a.t.Helper()
 	await(a.t, "the management token", func() error {
@@ -69,18 +69,18 @@ func (a *testAgent) hasRoot() {
 	})
 }
 
-// status returns that of a request alone.
+// status returns the status code of a request.
 func (a *testAgent) status(method, path, body string) int {
 	a.t.Helper()
 	code, _ := a.call(method, path, body)
 	return code
 }
 
-// TestSwitchToACLs turns ACLs on in a running cluster, agent by agent: first with a policy of allow, then with deny. All agents that are up
-// answer all the time for the services of those that are up, and each keeps what it has registered.
+// ACLs are turned on in a running cluster, agent by agent: first with default allow, then with default deny. Running
+// agents answer for each other's services throughout, and no agent loses a registration.
 func TestSwitchToACLs(t *testing.T) {
 	c := startCluster(t, 3, 1)
-	addresses := map[string]string{"c1": "10.0.0.1", "s1": "10.0.0.2"} // of a service on each of two agents
+	addresses := map[string]string{"c1": "10.0.0.1", "s1": "10.0.0.2"} // one service on each of two agents
 	complete := func(when string) {
 		t.Helper()
 		for node, address := range addresses {
@@ -106,7 +106,7 @@ func TestSwitchToACLs(t *testing.T) {
 				t.Error(err)
 			}
 			again := old.setup
-			again.files, again.after = files, old // an agent that moves is taken for failed at first
+			again.files, again.after = files, old // an agent on new ports would be considered failed at first
 			c.start(again)
 			stop()
 			c.settled()
@@ -131,7 +131,7 @@ func TestSwitchToACLs(t *testing.T) {
 	}
 }
 
-// watch has every running agent resolve names all the time, until the function that it returns is called.
+// watch resolves names on every running agent continuously until stop is called.
 func (c *testCluster) watch(when string, want map[string]string) (stop func()) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var watchers sync.WaitGroup
@@ -150,7 +150,7 @@ func (c *testCluster) watch(when string, want map[string]string) (stop func()) {
 	return func() { cancel(); watchers.Wait() }
 }
 
-// TestServerPortWithACLs asks a server as another agent does, by its forwarder: with the token of the context, else with the agent's own.
+// The server port authorizes forwarded requests with the token of the context, or else with the agent's own.
 func TestServerPortWithACLs(t *testing.T) {
 	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
 	server, client := c.by["s1"], c.by["c1"]
@@ -202,7 +202,7 @@ func TestServerPortWithACLs(t *testing.T) {
 	}
 }
 
-// TestFeedEndsWithItsToken: whoever may no longer be a node here hears nothing more.
+// A change feed ends when its token is revoked.
 func TestFeedEndsWithItsToken(t *testing.T) {
 	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
 	server, client := c.by["s1"], c.by["c1"]
@@ -224,7 +224,7 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	<-ended
 }
 
-// TestCertificateFollows: an agent with a certificate of the CA has a catalog to answer from before it has a token.
+// An agent with a certificate from the CA gets the catalog before it has a token.
 func TestCertificateFollows(t *testing.T) {
 	ca := newTestCA(t)
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
@@ -244,7 +244,8 @@ func TestCertificateFollows(t *testing.T) {
 	}
 }
 
-// TestRegistrationsWithACLs: what may be registered is, beside what may not. Tokens that came with registrations outlive the agent, in files of their own.
+// A refused registration does not block the allowed ones. Tokens of registrations are saved in separate files and
+// survive a restart.
 func TestRegistrationsWithACLs(t *testing.T) {
 	files := aclFile(`, "default_policy": "deny", "tokens": {"initial_management": "` + rootToken + `", "agent": "` + agentToken + `"}`)
 	files["services.json"] = `{"services": [{"name": "web", "id": "w1", "token": "` + webToken + `", "check": {"ttl": "1h", "status": "passing"}}, {"name": "db"}]}`
@@ -290,12 +291,12 @@ func TestRegistrationsWithACLs(t *testing.T) {
 	}
 	a = a.setup.start(t)
 	a.makes(as(rootToken, "/v1/catalog/deregister"), `{"Node": "n1", "ServiceID": "w2"}`)
-	has("w2", true) // registered again, with the token that was kept
+	has("w2", true) // registered again with the saved token
 	a.makes(as(rootToken, "/v1/agent/token/config_file_service_registration"), `{"Token": "`+rootToken+`"}`)
 	has("db", true)
 }
 
-// TestReportOnly: everybody may do everything but change tokens, and the metrics tell what would be refused.
+// Report-only mode allows everything except ACL changes, and the metrics count what would be refused.
 func TestReportOnly(t *testing.T) {
 	a := startAgent(t, "", aclFile(`, "default_policy": "deny", "report_only": true`))
 	a.followsAllRules()
@@ -312,7 +313,7 @@ func TestReportOnly(t *testing.T) {
 	}
 }
 
-// TestOwnTokens: tokens set over HTTP override those of the configuration, after reloads and restarts only with persistence.
+// Tokens set over HTTP override the configured ones. They survive a reload only with token persistence.
 func TestOwnTokens(t *testing.T) {
 	for _, keeps := range []bool{true, false} {
 		files := aclFile(fmt.Sprintf(`, "enable_token_persistence": %v, "tokens": {"initial_management": %q, "dns": "stated"}`, keeps, rootToken))
@@ -340,7 +341,7 @@ func TestOwnTokens(t *testing.T) {
 	}
 }
 
-// TestNoACLs: without them nobody is asked, and nothing of them is there.
+// Without ACLs nothing is authorized, and tokens are ignored.
 func TestNoACLs(t *testing.T) {
 	a := startAgent(t, "", nil)
 	if a.enforcer != nil || a.leaderConfig().InitialManagement != nil || a.ownTokens() != nil || a.enforcer.RPCAccess() != nil {

@@ -23,8 +23,8 @@ import (
 	"muster/consensus/gossip"
 )
 
-// TestMain looks for goroutines left behind. The last probe of a member list that was shut down may
-// take some of its intervals, and on a busy machine several, to find that out.
+// TestMain checks for leaked goroutines. It retries, because memberlist's last probe can outlive its pool by several
+// intervals on a busy machine.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if code == 0 {
@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// testAgent is an agent started as main starts it, on ports of the kernel's choice.
+// testAgent is an agent that is started as main starts it.
 type testAgent struct {
 	*Agent
 	setup
@@ -50,25 +50,24 @@ type testAgent struct {
 	dir  string // its config directory
 	http *http.Client
 	log  *logBuffer
-	dead bool // killed: Close may complain
+	dead bool // killed, so Close may fail
 }
 
-// setup is what tests choose about an agent; the rest is as production has it, on ports of the kernel's choice.
+// setup holds what a test chooses about an agent. Everything else has its production default.
 type setup struct {
 	name    string // empty: n1
 	dataDir string // empty: everything in memory
 	client  bool
-	expect  int // bootstrap_expect; 0 makes a server a cluster by itself
+	expect  int // bootstrap_expect; 0 makes a server bootstrap alone
 	dc      string
-	join    []string // gossip addresses to meet the others at, as retry_join
+	join    []string // retry_join
 	files   map[string]string
 	tweak   func(*config.Config)
 	network network
-	after   *testAgent // whose ports for other agents to take over; nil: any
+	after   *testAgent // take over this agent's server and gossip ports; nil: new ports
 }
 
-// startAgent runs an agent over files (name to text). With a data directory it
-// keeps its state there, without one it runs as -dev does.
+// startAgent starts an agent with the given config files, by name. Without a data directory it runs in dev mode.
 func startAgent(t *testing.T, dataDir string, files map[string]string) *testAgent {
 	t.Helper()
 	return setup{dataDir: dataDir, files: files}.start(t)
@@ -86,7 +85,7 @@ func (s setup) start(t *testing.T) *testAgent {
 	return a
 }
 
-// make is start without Start; the error is that of New.
+// make builds an agent without starting it, and returns the error of New.
 func (s setup) make(t *testing.T) (*testAgent, error) {
 	t.Helper()
 	a := &testAgent{t: t, setup: s, dir: t.TempDir(), http: &http.Client{Transport: &http.Transport{}}}
@@ -119,7 +118,7 @@ func (s setup) make(t *testing.T) (*testAgent, error) {
 	load := func() (config.Config, error) {
 		cfg, err := config.Load(o)
 		cfg.LeaveDrainTime = 0
-		// A probe under way outlives its pool: on a WAN by seconds, which the search for leaks would not wait for.
+		// A running probe outlives its pool. With WAN timing that takes seconds, which would delay the leak check.
 		cfg.Gossip.WAN.Timing = gossip.LANTiming()
 		if s.tweak != nil {
 			s.tweak(&cfg)
@@ -173,7 +172,7 @@ func (a *testAgent) write(name, text string) {
 	}
 }
 
-// lookup asks this agent's DNS server for addresses; a name that does not exist has none.
+// lookup resolves a name at this agent. It returns the sorted addresses, "" for a missing name, or the error text.
 func (a *testAgent) lookup(name string) string {
 	r := &net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, a.dns.Addrs()[0].String())
@@ -199,7 +198,7 @@ func (a *testAgent) call(method, path, body string) (int, string) {
 	return code, strings.TrimSpace(text)
 }
 
-// try is call for any goroutine, and returns the body as it came.
+// try is like call, but safe in any goroutine, and it does not trim the body.
 func (a *testAgent) try(method, path, body string) (int, string, error) {
 	req, err := http.NewRequestWithContext(a.t.Context(), method, "http://"+a.Agent.http.Addrs()[0].String()+path, strings.NewReader(body))
 	if err != nil {
@@ -221,7 +220,7 @@ func (a *testAgent) want(method, path, body string, status int, text string) {
 	}
 }
 
-// followsAllRules waits until the state follows the newest rules, as it does once every server is known to know them.
+// awaitLatestLevel waits until the catalog is at the newest level, which needs all servers to support it.
 func (a *testAgent) followsAllRules() {
 	a.t.Helper()
 	await(a.t, "the newest rules", func() error {

@@ -19,8 +19,7 @@ const webAndDB = `{"services": [
 	{"name": "db", "address": "192.0.2.5", "check": {"ttl": "1h"}},
 ]}`
 
-// TestTwoAgentsInOneProcess shows that agents share nothing: each has its own
-// catalog, log, ports, settings and series.
+// Agents share nothing: each has its own catalog, log, ports, settings and metrics.
 func TestTwoAgentsInOneProcess(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
 	b := startAgent(t, "", map[string]string{"b.json": `{"domain": "other", "service": {"name": "web", "address": "192.0.2.9"}}`})
@@ -48,7 +47,7 @@ func TestServerIsInItsCatalog(t *testing.T) {
 	a.want("GET", "/v1/status/peers", "", 200, fmt.Sprintf("[%q]", a.node.RaftAddr))
 }
 
-// TestProbeDecidesAnswers breaks and mends what a probe watches.
+// DNS follows a probe whose target fails and recovers.
 func TestProbeDecidesAnswers(t *testing.T) {
 	target, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -76,7 +75,7 @@ func TestProbeDecidesAnswers(t *testing.T) {
 func TestRegistrationOverHTTP(t *testing.T) {
 	a := startAgent(t, "", nil)
 	a.want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1","Check":{"TTL":"1h"}}`, 200, "")
-	a.want("PUT", "/v1/agent/check/pass/service:web?note=fine", "", 200, "") // at once: the probe must know the check already
+	a.want("PUT", "/v1/agent/check/pass/service:web?note=fine", "", 200, "") // no wait: the runner must already know the check
 	a.resolves("after a heartbeat", "web.service.consul", "192.0.2.1")
 	a.want("PUT", "/v1/agent/service/maintenance/web?enable=true&reason=upgrade", "", 200, "")
 	a.resolves("in maintenance", "web.service.consul", "")
@@ -116,7 +115,7 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// A key that needs a restart keeps its running value, and holds up nothing else.
+// A key that needs a restart keeps its running value and does not block other changes.
 func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
 	running := a.config().Settings(a.node.ID)
@@ -146,7 +145,6 @@ func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	}
 }
 
-// TestRestart closes an agent and opens another on its data directory.
 func TestRestart(t *testing.T) {
 	dir := t.TempDir()
 	files := map[string]string{"a.json": webAndDB}
@@ -177,7 +175,7 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// TestNewReleasesEverything fails at the last door and expects the others to be free again.
+// When New fails at the last listener, it releases everything it has opened.
 func TestNewReleasesEverything(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"muster/dns/client"
 )
 
-// ask puts a question for addresses to this agent and returns the reply, or why it is not what a client can use.
+// ask sends an A query to this agent. It returns an error unless the reply has addresses.
 func (a *testAgent) ask(ctx context.Context, name string) (*client.Reply, error) {
 	r, err := client.Query(ctx, a.DNSAddrs()[0].String(), name, "A", client.Options{})
 	if err != nil {
@@ -24,7 +24,7 @@ func (a *testAgent) ask(ctx context.Context, name string) (*client.Reply, error)
 	return r, nil
 }
 
-// extended returns the codes of a reply's extended errors, in words.
+// extended returns the codes of a reply's extended DNS errors, separated by spaces.
 func extended(r *client.Reply) string {
 	var out []string
 	if r != nil && r.EDNS != nil {
@@ -35,11 +35,11 @@ func extended(r *client.Reply) string {
 	return strings.Join(out, " ")
 }
 
-// asker asks agents for a name over and over, and keeps what went wrong.
+// queryLoad queries agents for a name continuously and records failures.
 type asker struct {
 	t    *testing.T
 	name string
-	on   map[string]func() // by agent: ends the asking
+	on   map[string]func() // by agent: stops the queries
 
 	mu     sync.Mutex
 	asked  map[string]int
@@ -50,7 +50,7 @@ func newAsker(t *testing.T, name string) *asker {
 	return &asker{t: t, name: name, on: map[string]func(){}, asked: map[string]int{}}
 }
 
-// begin asks an agent from now on until stop.
+// begin starts querying the agents.
 func (q *asker) begin(agents ...*testAgent) {
 	for _, a := range agents {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -80,7 +80,7 @@ func (q *asker) once(ctx context.Context, a *testAgent) {
 	}
 }
 
-// end stops asking an agent, which is about to go.
+// end stops querying agents that are about to stop.
 func (q *asker) end(agents ...*testAgent) {
 	for _, a := range agents {
 		q.on[a.name]()
@@ -88,14 +88,14 @@ func (q *asker) end(agents ...*testAgent) {
 	}
 }
 
-// count is how many questions an agent was asked.
+// count returns how many queries an agent has received.
 func (q *asker) count(name string) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.asked[name]
 }
 
-// more waits until each agent was asked some more.
+// more waits until each agent has received 20 more queries.
 func (q *asker) more(agents ...*testAgent) {
 	q.t.Helper()
 	for _, a := range agents {
@@ -113,7 +113,7 @@ func (q *asker) wait(done func() bool, who string) {
 	}
 }
 
-// verdict ends the asking. Not one question may have failed.
+// requireNoFailures stops all queries, and fails the test if any of them failed.
 func (q *asker) verdict() {
 	q.t.Helper()
 	for _, end := range q.on {

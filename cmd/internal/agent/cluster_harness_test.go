@@ -12,21 +12,21 @@ import (
 	"muster/consensus/gossip"
 )
 
-// testCluster is agents of one datacenter in one process.
+// testCluster runs the agents of one datacenter in this process.
 type testCluster struct {
 	t   *testing.T
 	by  map[string]*testAgent
-	net *testNetwork // nil: the machine's, which is whole
+	net *testNetwork // nil: the host's network
 }
 
-// startCluster starts servers s1.. and clients c1.., in the order of their names or
-// in another, and waits until there is a leader and everybody answers.
+// startCluster starts servers s1.. and clients c1.., optionally in the given order, and waits until the cluster is
+// stable.
 func startCluster(t *testing.T, servers, clients int, order ...string) *testCluster {
 	t.Helper()
 	return setup{}.startCluster(t, nil, servers, clients, order...)
 }
 
-// startCluster starts agents that have what s says in common, on a network of the test's if there is one.
+// startCluster starts agents with the settings of s, on n unless it is nil.
 func (s setup) startCluster(t *testing.T, n *testNetwork, servers, clients int, order ...string) *testCluster {
 	t.Helper()
 	c := &testCluster{t: t, by: map[string]*testAgent{}, net: n}
@@ -46,7 +46,7 @@ func (s setup) startCluster(t *testing.T, n *testNetwork, servers, clients int, 
 	return c
 }
 
-// start starts an agent that meets the others.
+// start starts an agent that joins the running ones.
 func (c *testCluster) start(s setup) *testAgent {
 	c.t.Helper()
 	s.join = c.addresses()
@@ -61,7 +61,7 @@ func (c *testCluster) start(s setup) *testAgent {
 	return a
 }
 
-// addresses are where the running agents gossip.
+// addresses returns the gossip addresses of the running agents.
 func (c *testCluster) addresses() []string {
 	var out []string
 	for _, a := range c.by {
@@ -86,8 +86,8 @@ func (c *testCluster) servers() []*testAgent {
 	return slices.DeleteFunc(c.running(), func(a *testAgent) bool { return a.client })
 }
 
-// settled waits until one server leads, all running servers vote, and every agent's
-// catalog and gossip list every running agent as alive.
+// awaitStable waits until there is one leader, all running servers vote, and every running agent is alive in
+// everybody's catalog and member list.
 func (c *testCluster) settled() {
 	c.t.Helper()
 	c.await("a settled cluster", func() error {
@@ -121,7 +121,7 @@ func (c *testCluster) settled() {
 // agreed returns the leader if all running agents agree on it.
 func (c *testCluster) agreed() (*testAgent, error) { return agree(c.running()) }
 
-// agree returns the one leader among agents if all of them agree on it.
+// agree returns the leader if exactly one of the agents leads and all of them know it.
 func agree(agents []*testAgent) (*testAgent, error) {
 	var leader *testAgent
 	for _, a := range agents {
@@ -168,7 +168,7 @@ func await(t *testing.T, what string, ready func() error) {
 	t.Fatalf("%s: %v", what, err)
 }
 
-// kill ends an agent without a word to the others.
+// kill stops an agent without telling the others.
 func (c *testCluster) kill(a *testAgent) {
 	c.t.Helper()
 	a.abandon()
@@ -182,7 +182,7 @@ func (c *testCluster) restart(a *testAgent) *testAgent {
 	return c.start(a.setup)
 }
 
-// wipe starts a server again that has lost its disk, at the address it had.
+// wipe restarts a server at its old address with an empty data directory.
 func (c *testCluster) wipe(a *testAgent) *testAgent {
 	c.t.Helper()
 	delete(c.by, a.name)
@@ -199,7 +199,7 @@ func (c *testCluster) everywhere(what, name, want string) {
 	}
 }
 
-// noticed waits until every running agent knows that a node is dead.
+// awaitDead waits until every running agent's catalog shows the node as failed.
 func (c *testCluster) noticed(node string) {
 	c.t.Helper()
 	c.await(node+" is seen to be dead", func() error {
@@ -232,15 +232,14 @@ func (c *testCluster) equal() {
 	})
 }
 
-// external registers a service on a node without an agent, so that no agent's end takes it away.
+// external registers a service on a node without an agent, so that it survives any agent's failure.
 func (c *testCluster) external(service, address string) {
 	c.t.Helper()
 	c.running()[0].put("/v1/catalog/register", fmt.Sprintf(`{"Node":"ext-%s","Address":%q,"Service":{"Service":%q}}`, service, address, service))
 	c.everywhere("registered", service+".service.consul", address)
 }
 
-// joinWAN has one server join one of each other cluster in the pool of all datacenters, and
-// waits until all servers have met there.
+// joinWAN joins the clusters in the WAN pool and waits until all servers know each other.
 func (c *testCluster) joinWAN(others ...*testCluster) {
 	c.t.Helper()
 	all := c.servers()

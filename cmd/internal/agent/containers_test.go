@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// engine is a container engine as far as an agent asks, with one container.
+// engine is a fake container engine with one container.
 type engine struct {
 	mu      sync.Mutex
-	running string        // its inspection; empty: it does not run
-	gate    chan struct{} // the list is answered when this is closed
+	running string        // the container's inspect response; empty: it is not running
+	gate    chan struct{} // the list request blocks until this is closed
 }
 
 func (e *engine) serve(t *testing.T, socket string) *http.Server {
@@ -56,7 +56,7 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// followed returns how the agent stands to its containers, such as "docker true 1".
+// containerSource summarizes the agent's container source as "name current services".
 func (a *testAgent) followed() string {
 	_, body := a.call("GET", "/v1/agent/sources", "")
 	var sources []struct {
@@ -75,7 +75,8 @@ func (a *testAgent) followed() string {
 	return ""
 }
 
-// A container is in DNS while it runs. A restart of the agent leaves it there, and its process takes it out, also without the engine.
+// A container is in DNS while it runs, even across a restart of the agent. It leaves DNS when its process exits, even
+// if the engine is down.
 func TestContainerIsAService(t *testing.T) {
 	t.Parallel()
 	sleep := exec.Command("sleep", "1000")
@@ -86,7 +87,7 @@ func TestContainerIsAService(t *testing.T) {
 	end := func() { once.Do(func() { sleep.Process.Kill(); sleep.Wait() }) }
 	t.Cleanup(end)
 	socket := filepath.Join(t.TempDir(), "s")
-	// A process is taken to be the container's when its control group names the ID. "0" stands in each (cgroups(7)).
+	// A process belongs to a container if its cgroup file contains the ID. Every such file contains "0" (cgroups(7)).
 	e := &engine{running: fmt.Sprintf(`{"Id": "0", "Name": "/web.1", "State": {"Running": true, "Pid": %d, "StartedAt": %q},
 		"Config": {"Image": "web", "Labels": {"SERVICE_ID": "w"}},
 		"NetworkSettings": {"Ports": {"80/tcp": [{"HostIp": "192.0.2.7", "HostPort": "80"}]}}}`, sleep.Process.Pid, time.Now().Add(-time.Minute).Format(time.RFC3339Nano))}
@@ -102,7 +103,7 @@ func TestContainerIsAService(t *testing.T) {
 		t.Errorf("it does not tell where it came from: %s", body)
 	}
 
-	// The engine takes a moment to answer the agent that comes back.
+	// The engine is slow to answer the restarted agent.
 	gate := make(chan struct{})
 	e.mu.Lock()
 	e.gate = gate

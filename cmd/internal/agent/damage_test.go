@@ -16,22 +16,22 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// What an agent makes of a file that is damaged.
+// How an agent reacts to a damaged file.
 const (
-	renamed = "renamed" // it goes on without the file, gives it another name, and logs that
-	left    = "left"    // it goes on without the file, leaves it in place, and logs that
-	unseen  = "unseen"  // it goes on and logs nothing: the file tells it nothing, or is made again
-	stops   = "stops"   // it does not start; the error names the file and what to do
+	renamed = "renamed" // it continues without the file, renames it, and logs that
+	left    = "left"    // it continues without the file, leaves it in place, and logs that
+	unseen  = "unseen"  // it continues and logs nothing: the file is not needed, or is recreated
+	stops   = "stops"   // it does not start; the error names the file and the remedy
 )
 
 type keptFile struct {
 	pattern string
-	late    bool              // it is read some time after the start
-	want    map[string]string // by damage, where it is not what usual says
+	late    bool              // the file is read some time after the start
+	want    map[string]string // by kind of damage, where it differs from usual
 }
 
-// keptFiles is every file that an agent writes to its data directory, and what it makes of damage.
-// A new file needs a row here, and one in the table of operations.md.
+// keptFiles lists every file that an agent writes to its data directory, with its reaction to damage. A new file needs
+// a row here and one in the table in operations.md.
 var keptFiles = []keptFile{
 	{pattern: "node-id", want: map[string]string{"locked": stops}},
 	{pattern: "node-id.copy"},
@@ -46,21 +46,21 @@ var keptFiles = []keptFile{
 	{pattern: "view/dc2", late: true},
 	{pattern: "view/dc2.seen", late: true},
 	{pattern: "watches/*", late: true},
-	// The content tells people which process holds the lock.
+	// The content only tells operators which process holds the lock.
 	{pattern: "raft/lock", want: map[string]string{"cut": unseen, "emptied": unseen, "zeroed": unseen, "one bit flipped": unseen, "a directory": stops, "locked": stops}},
-	// The start does not read backups. TestKeeperReplacesDamagedBackups is about them.
+	// The start does not read backups; see TestKeeperReplacesDamagedBackups.
 	{pattern: "snapshots/muster-*.snap", want: map[string]string{"cut": unseen, "emptied": unseen, "zeroed": unseen, "one bit flipped": unseen, "a directory": unseen, "locked": unseen}},
 }
 
 // testedElsewhere are files whose damage is tested in their own packages: consensus, consensus/disk and catalog/pkg/restartstate.
 var testedElsewhere = []string{"raft/committed", "raft/wal/*", "raft/snapshots/*/*", "local/journal-*"}
 
-// usual is what an agent makes of each kind of damage.
+// usual is the default reaction to each kind of damage.
 var usual = map[string]string{
 	"cut": renamed, "emptied": renamed, "zeroed": renamed, "one bit flipped": renamed, "a directory": renamed, "missing": unseen, "locked": left,
 }
 
-// damages do what disks, crashes and people do to a file.
+// damages are the ways in which disks, crashes and operators damage a file.
 var damages = map[string]func(path string) error{
 	"cut":     func(path string) error { return rewrite(path, func(b []byte) []byte { return b[:len(b)/2] }) },
 	"emptied": func(path string) error { return os.Truncate(path, 0) },
@@ -83,7 +83,7 @@ func rewrite(path string, change func([]byte) []byte) error {
 	return os.WriteFile(path, change(data), 0o600)
 }
 
-// TestDamagedFiles starts a server and a client on data directories in which one file is damaged.
+// A server and a client start on data directories with one damaged file.
 func TestDamagedFiles(t *testing.T) {
 	seen := map[string]bool{}
 	for _, role := range writtenDirs(t) {
@@ -149,13 +149,13 @@ func TestDamagedFiles(t *testing.T) {
 		}
 	}
 	for _, k := range keptFiles {
-		if !seen[k.pattern] && !strings.HasSuffix(k.pattern, ".seen") { // an agent that has rows to save when it ends writes those alone
+		if !seen[k.pattern] && !strings.HasSuffix(k.pattern, ".seen") { // an agent with unsaved rows at shutdown writes only those
 			t.Errorf("no agent wrote %s", k.pattern)
 		}
 	}
 }
 
-// madeOf tells what an agent made of a file.
+// reactionTo returns how the agent reacted to a file.
 func (a *testAgent) madeOf(path string) string {
 	_, err := os.Stat(path + atomicfile.DamagedSuffix)
 	aside, log := err == nil, a.log.String()
@@ -175,13 +175,13 @@ func matches(pattern, file string) bool {
 	return ok && err == nil
 }
 
-// writtenDir is an agent that has stopped, and how to start it again.
+// writtenDir is a stopped agent's setup and node ID.
 type writtenDir struct {
 	setup
 	id string
 }
 
-// writtenDirs has a server and a client write all that agents keep.
+// writtenDirs has a server and a client write every kind of file, and stops them.
 func writtenDirs(t *testing.T) (written []writtenDir) {
 	t.Helper()
 	files := map[string]string{
@@ -249,11 +249,11 @@ func copyDir(t *testing.T, from string) string {
 	return to
 }
 
-// nobody is a user without rights.
+// nobody is an unprivileged user.
 const nobody = 65534
 
-// makeAsOwner makes an agent as the user who owns its data directory. Root may read everything,
-// so where the test runs as root, the thread that makes the agent uses files as another user.
+// makeAsOwner builds an agent as the owner of its data directory. Root can read everything, so under root the thread
+// that builds the agent accesses files as another user.
 func (s setup) makeAsOwner(t *testing.T) (*testAgent, error) {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -276,7 +276,7 @@ func (s setup) makeAsOwner(t *testing.T) (*testAgent, error) {
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	s.tweak = func(*config.Config) { _ = syscall.Setfsuid(nobody) } // the last thing before New
+	s.tweak = func(*config.Config) { _ = syscall.Setfsuid(nobody) } // runs just before New
 	defer func() { _ = syscall.Setfsuid(0) }()
 	return s.make(t)
 }

@@ -15,7 +15,7 @@ import (
 	"muster/catalog/api"
 )
 
-// threeDatacenters are dc1, two servers and a client, with us and ap, one server each, and a service web in
+// threeDatacenters starts dc1 with two servers and a client, and us and ap with one server each. The service web is in
 // us (192.0.2.2) and ap (192.0.2.3).
 func threeDatacenters(t *testing.T, n *testNetwork, s setup) (dc1, us, ap *testCluster) {
 	t.Helper()
@@ -35,7 +35,7 @@ func threeDatacenters(t *testing.T, n *testNetwork, s setup) (dc1, us, ap *testC
 	return dc1, us, ap
 }
 
-// cutOff cuts datacenters off from all others.
+// cutOff isolates each of the datacenters.
 func (n *testNetwork) cutOff(dcs ...string) {
 	in := func(name string) string {
 		if _, dc, other := strings.Cut(name, "."); other && slices.Contains(dcs, dc) {
@@ -46,7 +46,7 @@ func (n *testNetwork) cutOff(dcs ...string) {
 	n.set(func(from, to string) bool { return in(from) != in(to) })
 }
 
-// TestFailoverPassesOverTheLost has all agents of a datacenter go on to the next one while the first is out of reach or in maintenance.
+// All agents fail over to the next datacenter while the first one is unreachable or in maintenance.
 func TestFailoverPassesOverTheLost(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
@@ -97,7 +97,7 @@ func TestFailoverPassesOverTheLost(t *testing.T) {
 	everywhere("mended", "192.0.2.2", "us")
 }
 
-// TestDatacenterIsRemoved: one that is out of reach stays, over restarts too, until its servers are given up.
+// An unreachable datacenter stays known, even across restarts, until its servers are forced to leave.
 func TestDatacenterIsRemoved(t *testing.T) {
 	t.Parallel()
 	dc1, us, ap := threeDatacenters(t, nil, setup{})
@@ -157,7 +157,7 @@ func TestDatacenterIsRemoved(t *testing.T) {
 	dc1.everywhere("it returns", "web.service.us.consul", "192.0.2.2")
 }
 
-// TestNeighbourHasAWay cuts one server off from another datacenter. It and its clients notice nothing.
+// A server that is cut off from a remote datacenter reaches it through another local server.
 func TestNeighbourHasAWay(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
@@ -178,7 +178,7 @@ func TestNeighbourHasAWay(t *testing.T) {
 	eventually(t, "the copy is current", "", func() string { r, _ := s1.ask(t.Context(), "web.service.us.consul"); return extended(r) })
 }
 
-// TestOrderIsTheSame: clients fail over in the order of their servers.
+// Clients fail over in the same order as their servers.
 func TestOrderIsTheSame(t *testing.T) {
 	t.Parallel()
 	dc1, _, _ := threeDatacenters(t, nil, setup{})
@@ -196,8 +196,8 @@ func TestOrderIsTheSame(t *testing.T) {
 	})
 }
 
-// TestSecondClusterOfTheName joins another cluster that is called us, too: agents stay with the first, over restarts of
-// servers, and it is told which servers are the others.
+// A second cluster joins under the name us. Agents stay with the first one, even across server restarts, and the API
+// lists the other cluster's servers.
 func TestSecondClusterOfTheName(t *testing.T) {
 	t.Parallel()
 	dc1, _, _ := threeDatacenters(t, nil, setup{})

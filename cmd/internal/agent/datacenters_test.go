@@ -10,8 +10,8 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// twoDatacenters are clusters dc1, three servers and a client, and dc2, one of each,
-// with a service web in each: 192.0.2.1 and 192.0.2.2.
+// twoDatacenters starts dc1 with three servers and a client, and dc2 with one of each. The service web is in both, at
+// 192.0.2.1 and 192.0.2.2.
 func twoDatacenters(t *testing.T, n *testNetwork, s setup) (dc1, dc2 *testCluster) {
 	t.Helper()
 	s.dc = "dc1"
@@ -69,7 +69,7 @@ func TestTwoDatacenters(t *testing.T) {
 	}
 }
 
-// TestWANIsCut has DNS answer for a datacenter that is out of reach, from what is held of it.
+// DNS answers for an unreachable datacenter from the local copy.
 func TestWANIsCut(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()

@@ -10,15 +10,14 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// TestDataDirIsPrivate has a server and a client write all that they keep, into
-// directories that everybody may read or write: what is in them is theirs alone.
+// Everything that a server and a client write is private, even in a world-readable or world-writable data directory.
 func TestDataDirIsPrivate(t *testing.T) {
 	const warning = "data directory can be written to by others"
 	dirs := map[string]os.FileMode{"s1": 0o755, "c1": 0o777}
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	for _, name := range []string{"s1", "c1"} {
 		dir := t.TempDir()
-		if err := os.Chmod(dir, dirs[name]); err != nil { // whatever the umask
+		if err := os.Chmod(dir, dirs[name]); err != nil { // regardless of the umask
 			t.Fatal(err)
 		}
 		c.start(setup{name: name, client: name == "c1", expect: 1, dataDir: dir, tweak: func(cfg *config.Config) {
@@ -49,7 +48,7 @@ func TestDataDirIsPrivate(t *testing.T) {
 	}
 }
 
-// privateBelow checks the mode of a directory and of all in it, and returns that.
+// privateBelow checks the modes of a directory and its contents, and returns the paths in it.
 func privateBelow(t *testing.T, dir string, mode os.FileMode) (seen []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {

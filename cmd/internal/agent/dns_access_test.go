@@ -8,7 +8,7 @@ import (
 
 func aclID(n int) string { return fmt.Sprintf("10000000-0000-4000-8000-%012d", n) }
 
-// TestDNSByToken follows a permission from the API to what clients, `muster why` and `muster doctor` are told.
+// The permissions of the DNS token show in DNS answers, `muster why` and `muster doctor`.
 func TestDNSByToken(t *testing.T) {
 	a := startAgent(t, t.TempDir(), map[string]string{"a.json": `{
 		"acl": {"enabled": true, "default_policy": "deny", "tokens": {"initial_management": "root", "agent": "root"}},

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestQuestionsWaitForTheCatalog: a question that comes while an agent starts is answered from the catalog.
+// A query that arrives while an agent starts waits for the catalog.
 func TestQuestionsWaitForTheCatalog(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 0)
@@ -18,7 +18,7 @@ func TestQuestionsWaitForTheCatalog(t *testing.T) {
 			t.Errorf("after a restart: %q", got)
 		}
 	}
-	// Without any catalog the answer is an error, soon.
+	// Without any catalog the agent answers SERVFAIL instead of letting the query time out.
 	alone := setup{name: "c9", client: true, dataDir: t.TempDir(), join: []string{"127.0.0.1:1"}}.start(t)
 	began := time.Now()
 	if got := alone.lookup("web.service.consul"); got == "" || got == "192.0.2.1" {

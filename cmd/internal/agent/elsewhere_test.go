@@ -11,7 +11,7 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// Servers and clients tell that a datacenter is lost, and how old their copy is.
+// Servers and clients report a lost datacenter and the age of their copy.
 func TestLostDatacenterIsTold(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()

@@ -8,7 +8,7 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// restarted is an agent that runs again at its ports, with another file about gossip.
+// restartWithGossip restarts an agent on its old ports with another gossip configuration.
 func (c *testCluster) restarted(a *testAgent, gossip string) *testAgent {
 	c.t.Helper()
 	if err := a.Close(); err != nil {
@@ -21,7 +21,7 @@ func (c *testCluster) restarted(a *testAgent, gossip string) *testAgent {
 	return c.start(s)
 }
 
-// unhurt fails the test if an agent took another for dead or refused what it said.
+// requireHealthyGossip fails the test if the agent has logged a failed member or refused gossip.
 func (a *testAgent) unhurt(when string) {
 	a.t.Helper()
 	for line := range strings.Lines(a.log.String()) {
@@ -31,15 +31,15 @@ func (a *testAgent) unhurt(when string) {
 	}
 }
 
-// TestEncryptionIsSwitchedOn takes a cluster from plain to encrypted gossip, agent by agent, and asks for the
-// service of each client all the while.
+// A cluster goes from plaintext to encrypted gossip, agent by agent, while each client's service is queried
+// continuously.
 func TestEncryptionIsSwitchedOn(t *testing.T) {
 	t.Parallel()
 	web := newProgram(t)
 	service := func(name, address string) map[string]string {
 		return map[string]string{"services.json": fmt.Sprintf(`{"service": {"name": %q, "address": %q, "check": {"http": %q, "interval": "200ms", "timeout": "60s"}}}`, name, address, web.URL)}
 	}
-	slow := func(cfg *config.Config) { // a restart may take a minute; what is refused is seen in the logs
+	slow := func(cfg *config.Config) { // allow a minute for a restart; refusals still show in the logs
 		cfg.Gossip.LAN.Timing.SuspicionMult, cfg.Gossip.WAN.Timing.SuspicionMult = 600, 600
 	}
 	c := setup{tweak: slow}.startCluster(t, nil, 3, 0)

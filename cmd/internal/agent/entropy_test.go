@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestDeletedRowsReturn deletes rows behind the backs of the agents they belong to.
+// Agents re-register rows that are deleted from the catalog directly.
 func TestDeletedRowsReturn(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 1)
@@ -26,7 +26,7 @@ func TestDeletedRowsReturn(t *testing.T) {
 			c.everywhere(what+" deleted", "web-"+name+".service.consul", "192.0.2.1")
 			c.everywhere(what+" deleted", name+".node.consul", "127.0.0.1")
 		}
-		// What the agent itself gives up stays away.
+		// What the agent itself deregisters stays deleted.
 		a.want("PUT", "/v1/agent/service/deregister/web-"+name, "", 200, "")
 		c.everywhere("deregistered", "web-"+name+".service.consul", "")
 	}
@@ -34,7 +34,7 @@ func TestDeletedRowsReturn(t *testing.T) {
 	c.equal()
 }
 
-// TestDuplicateName starts an agent under the name of another, which keeps it while it lives.
+// An agent cannot take the name of another one while that is alive.
 func TestDuplicateName(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 2)

@@ -9,7 +9,7 @@ import (
 	"muster/catalog/api"
 )
 
-// explain returns what the agent says over HTTP.
+// explain calls /v1/dns/explain.
 func (a *testAgent) explain(query string) api.Explanation {
 	a.t.Helper()
 	code, body := a.call("GET", "/v1/dns/explain?"+query, "")
@@ -20,7 +20,7 @@ func (a *testAgent) explain(query string) api.Explanation {
 	return e
 }
 
-// brief is an explanation's first name in a line: who is in, who is out and why.
+// brief summarizes an explanation in one line: the rcode, and the verdict on each instance.
 func brief(e api.Explanation) string {
 	out := e.Rcode
 	if e.Reason != "" {
@@ -49,7 +49,7 @@ func TestExplainFollowsTheCatalog(t *testing.T) {
 		eventually(t, what, want, func() string { return brief(a.explain("name=web.service.consul")) })
 	}
 	becomes("at first", `NOERROR; web1 on n1 answered; web2 on n1 critical by service:web2 "" "" since=true`)
-	// New output alone goes to the catalog minutes later; who probes knows it now.
+	// A change of output alone reaches the catalog minutes later, but the probing agent knows it now.
 	a.want("PUT", "/v1/agent/check/fail/service:web2?note=no+disk", "", 200, "")
 	becomes("after a verdict", `NOERROR; web1 on n1 answered; web2 on n1 critical by service:web2 "no disk" "" since=true`)
 	a.want("PUT", "/v1/agent/check/pass/service:web2?note=fine", "", 200, "")
@@ -72,7 +72,7 @@ func TestExplainFollowsTheCatalog(t *testing.T) {
 		`; web2 on n1 maintenance by _node_maintenance "" "reboot" since=true`)
 }
 
-// TestExplainOtherNodes holds that nothing is made up of checks that another agent runs.
+// The explanation invents no details for checks that another agent runs.
 func TestExplainOtherNodes(t *testing.T) {
 	a := startAgent(t, "", nil)
 	a.resolves("the leader has come", "n1.node.consul", "127.0.0.1")
@@ -114,7 +114,7 @@ func TestExplainNames(t *testing.T) {
 	}
 }
 
-// TestQueryLogIsReloaded turns the query log on while the agent runs.
+// A reload turns the query log on.
 func TestQueryLogIsReloaded(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
 	a.resolves("up", "web.service.consul", "192.0.2.1")

@@ -10,7 +10,7 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// on has an agent listen on an address and tell it, and answer clients on all addresses.
+// bindTo makes an agent bind and advertise an address, and serve clients on all addresses.
 func on(bind string, more func(*config.Config)) func(*config.Config) {
 	return func(c *config.Config) {
 		a := netip.MustParseAddr(bind)
@@ -31,7 +31,7 @@ func skipWithoutIPv6(t *testing.T) {
 	_ = l.Close()
 }
 
-// TestFamilies runs agents that tell IPv4 and IPv6 addresses as one cluster, and asks each over both.
+// Agents with IPv4 and IPv6 addresses form one cluster, and each serves both families.
 func TestFamilies(t *testing.T) {
 	skipWithoutIPv6(t)
 	t.Parallel()
@@ -71,7 +71,7 @@ func TestFamilies(t *testing.T) {
 	}
 }
 
-// TestServersMoveToIPv6 starts the servers of a cluster again, one after the other, each at an IPv6 address.
+// The servers of a cluster restart one by one, each at an IPv6 address.
 func TestServersMoveToIPv6(t *testing.T) {
 	skipWithoutIPv6(t)
 	notUnderRace(t)

@@ -10,8 +10,8 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// TestCopiedConfigurationMakesNoSecondCluster grows a cluster of one server with the configuration of the first, and
-// has the first come back without its disk. Servers that meet nobody still make a cluster of their own.
+// A cluster of one server grows with copies of its configuration, and the first server returns without its disk.
+// Neither creates a second cluster. A server that finds nobody still bootstraps alone.
 func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
 	t.Parallel()
 	c := &testCluster{t: t, by: map[string]*testAgent{}}

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestClientsAnswerWhatServersDo: what a program may read from a server it may read from a client, too. Where there is
-// nothing, that is an empty answer and no error.
+// Every GET endpoint has the same status on a client as on a server. Missing data gives an empty response, not an
+// error.
 func TestClientsAnswerWhatServersDo(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 1)
@@ -30,7 +30,7 @@ func TestClientsAnswerWhatServersDo(t *testing.T) {
 		}
 		for _, m := range regexp.MustCompile("`(/v1/[^`]*)`").FindAllStringSubmatch(cells[2], -1) {
 			if strings.Contains(m[1], "stream") || strings.HasSuffix(m[1], "/monitor") || strings.HasSuffix(m[1], "/snapshot") {
-				continue // they do not end, or are long
+				continue // these stream or are large
 			}
 			for _, path := range []string{fill.Replace(m[1]), fill.Replace(m[1]) + "?wan=1"} {
 				tried++
@@ -47,7 +47,7 @@ func TestClientsAnswerWhatServersDo(t *testing.T) {
 	client.want("GET", "/v1/agent/members?wan=1", "", 200, "[]")
 }
 
-// TestHTTPSWithoutCertificate: Consul's test kit sets a port for HTTPS and has no certificate.
+// Consul's test kit sets an HTTPS port without a certificate.
 func TestHTTPSWithoutCertificate(t *testing.T) {
 	t.Parallel()
 	a := startAgent(t, "", map[string]string{"https.json": `{"ports": {"https": 0}}`})

@@ -8,7 +8,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// at makes an operation on a key take place between two moments, in ms.
+// at gives an operation its call and return time, in milliseconds.
 func at(from, to int64, o operation) *operation {
 	if o.key == "" {
 		o.key = keyOf(0, 0)
@@ -38,13 +38,13 @@ func lost(o operation) operation { o.outcome = unknown; return o }
 
 func refused(o operation) operation { o.outcome = nothing; return o }
 
-// TestHistoryChecker judges histories that were written by hand.
+// The checkers classify hand-written histories correctly.
 func TestHistoryChecker(t *testing.T) {
 	other := func(o operation) operation { o.key = keyOf(0, 1); return o }
 	for name, c := range map[string]struct {
 		ops   []*operation
 		lease time.Duration
-		bad   string // who must object: order, facts, chain, none
+		bad   string // the checkers that must object: order, facts, chain
 	}{
 		"one after the other":            {ops: []*operation{at(0, 1, wrote("a")), at(2, 3, saw("a", 5)), at(4, 5, operation{act: removeKey}), at(6, 7, saw("", 0))}},
 		"at the same time":               {ops: []*operation{at(0, 9, wrote("a")), at(1, 2, saw("", 0)), at(3, 4, saw("a", 5))}},
@@ -94,7 +94,7 @@ func TestHistoryChecker(t *testing.T) {
 	}
 }
 
-// TestHistoryTooHard shows that a checker that runs out of time does not say yes.
+// A checker that times out does not report success.
 func TestHistoryTooHard(t *testing.T) {
 	var ops []*operation
 	for i := range int64(40) {

@@ -23,22 +23,22 @@ import (
 )
 
 const (
-	// historyKeys are in use at a time. A quarter of them is written by cas alone, and
-	// every other request goes to the hottest few.
+	// historyKeys keys are in use at a time. A quarter of them is only written by CAS, and half of the requests go to
+	// the few hot keys.
 	historyKeys, chainKeys, hotKeys = 64, 16, 8
-	// generation is how long the same keys are in use. It keeps the history of each short.
+	// generation is how long a set of keys is in use. It keeps each key's history short.
 	generation = 10 * time.Second
 )
 
-// recorder is a history in the making.
+// recorder collects a history.
 type recorder struct {
 	began   time.Time
-	values  atomic.Int64 // so many values were made up
-	odd     sync.Map     // answers that no client should get
+	values  atomic.Int64 // counts the unique values
+	odd     sync.Map     // responses that no client should get
 	clients []*historyClient
 }
 
-// historyClient makes one request after the other of one agent, and writes down what became of them.
+// historyClient sends sequential requests to one agent and records their outcomes.
 type historyClient struct {
 	*recorder
 	id    int
@@ -46,14 +46,14 @@ type historyClient struct {
 	door  func() string // the URL of the agent's HTTP API; "" while it is down
 	http  *http.Client
 	rng   *rand.Rand
-	reads bool // it never writes, so no write that must wait keeps it from reading
+	reads bool // it only reads, so that blocked writes cannot delay it
 	ops   []*operation
-	knows map[string]version // what it last saw of each key
+	knows map[string]version // the last version it read of each key
 }
 
 func newRecorder() *recorder { return &recorder{began: time.Now()} }
 
-// client adds a client. via is how its requests travel.
+// client adds a client that sends its requests through via.
 func (r *recorder) client(seed uint64, agent string, door func() string, via http.RoundTripper) *historyClient {
 	c := &historyClient{
 		recorder: r, id: len(r.clients), agent: agent, door: door, http: &http.Client{Transport: via},
@@ -63,7 +63,7 @@ func (r *recorder) client(seed uint64, agent string, door func() string, via htt
 	return c
 }
 
-// operations returns all of them in the order of their calls.
+// operations returns all operations, ordered by call time.
 func (r *recorder) operations() (ops []*operation) {
 	for _, c := range r.clients {
 		ops = append(ops, c.ops...)
@@ -74,13 +74,13 @@ func (r *recorder) operations() (ops []*operation) {
 
 func keyOf(gen, n int) string { return fmt.Sprintf("history/%d/%d", gen, n) }
 
-// isChain reports whether a key is written by cas alone.
+// isChain reports whether a key is only written by CAS.
 func isChain(key string) bool {
 	n, err := strconv.Atoi(key[strings.LastIndexByte(key, '/')+1:])
 	return err == nil && n%4 == 0
 }
 
-// act makes the client's next request, of a key of a generation.
+// act sends the client's next request, for a key of the given generation.
 func (c *historyClient) act(gen int) {
 	n := c.rng.IntN(historyKeys)
 	if c.rng.IntN(2) == 0 {
@@ -94,7 +94,7 @@ func (c *historyClient) act(gen int) {
 	case dice < 45 || c.reads:
 		o.act = readDefault
 	case isChain(key) || dice < 65:
-		// Mostly what is there now; else, as a client that was away for a while has it.
+		// Usually read the current version first; sometimes use an outdated one.
 		if _, ok := c.knows[key]; !ok || c.rng.IntN(4) > 0 {
 			c.do(&operation{act: []act{readConsistent, readDefault}[c.rng.IntN(2)], key: key})
 		}
@@ -116,10 +116,10 @@ func (c *historyClient) act(gen int) {
 
 func (c *historyClient) unique() string { return strconv.FormatInt(c.values.Add(1), 36) }
 
-// since is the time of the history.
+// since returns the history's clock, in nanoseconds.
 func (r *recorder) since() int64 { return time.Since(r.began).Nanoseconds() }
 
-// do makes a request and writes down what became of it, unless there was nobody to ask.
+// do sends a request and records its outcome, unless the agent is down.
 func (c *historyClient) do(o *operation) {
 	method, query := http.MethodGet, ""
 	switch o.act {
@@ -140,7 +140,7 @@ func (c *historyClient) do(o *operation) {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, door+"/v1/kv/"+o.key+query, strings.NewReader(o.value))
 	if err != nil {
-		panic(err) // the parts are known
+		panic(err) // the arguments are valid
 	}
 	o.client, o.agent, o.outcome = c.id, c.agent, unknown
 	o.call = c.since()
@@ -158,7 +158,7 @@ func (c *historyClient) do(o *operation) {
 	c.ops = append(c.ops, o)
 }
 
-// patience is how long the client waits. Now and then it goes away in the midst of a write.
+// timeout returns how long the client waits. It occasionally abandons a write midway.
 func (c *historyClient) patience(a act) time.Duration {
 	if !a.reads() && c.rng.IntN(200) == 0 {
 		return time.Duration(c.rng.IntN(5000)) * time.Microsecond
@@ -176,7 +176,7 @@ func (c *historyClient) send(req *http.Request) (int, string, error) {
 	return resp.StatusCode, string(body), err
 }
 
-// learn takes down an answer.
+// learn records a response.
 func (c *historyClient) learn(o *operation, status int, body string) {
 	var pairs []struct {
 		Value       []byte
@@ -209,8 +209,7 @@ func (c *historyClient) work(ctx context.Context) {
 	c.http.CloseIdleConnections()
 }
 
-// audit reads every key of a generation once more, each at the next client's agent:
-// what was acknowledged is there.
+// audit reads every key of a generation once more, rotating over the agents, so that the history shows lost writes.
 func (r *recorder) audit(t *testing.T, gen int) {
 	t.Helper()
 	for n := range historyKeys {

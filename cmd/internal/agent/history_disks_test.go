@@ -10,14 +10,14 @@ import (
 	"muster/catalog"
 )
 
-// diskFaults are what operators and disks do to the data directories of servers.
+// diskFaults affect the data directories of servers.
 var diskFaults = []fault{
 	{"server back with an old copy of its directory", false, (*adversary).oldCopy},
 	{"server back with a damaged log", false, (*adversary).damage},
 	{"server with the data of another cluster joins", false, (*adversary).stranger},
 }
 
-// oldCopy puts back what a server had on disk some time ago.
+// oldCopy restarts a server from an earlier copy of its raft directory.
 func (v *adversary) oldCopy() bool {
 	a := v.follower()
 	v.crash(a)
@@ -42,7 +42,7 @@ func (v *adversary) oldCopy() bool {
 	return ahead > 0
 }
 
-// damage flips a bit in the midst of a server's log.
+// damage flips a bit in the middle of a server's log.
 func (v *adversary) damage() bool {
 	a := v.follower()
 	v.crash(a)
@@ -86,7 +86,7 @@ func (v *adversary) damage() bool {
 	return true
 }
 
-// stranger has a server join that was a cluster of its own, with other values for the same keys.
+// foreignServer joins a server that was a cluster of its own.
 func (v *adversary) stranger() bool {
 	s := setup{name: fmt.Sprintf("x%d", time.Now().UnixNano()), expect: 1, dataDir: v.c.t.TempDir()}
 	s.network = v.c.net.of(s.name)

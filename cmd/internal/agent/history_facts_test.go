@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// contradictions returns what no order of the operations can excuse: values out of
-// nowhere, values of writes that are said not to have happened, and writes that happened twice.
+// contradictions returns the violations that no ordering can explain: values that nobody wrote, values of writes that
+// were reported as failed, and writes that were applied twice.
 func contradictions(ops []*operation) (out []string) {
 	say := func(o *operation, format string, args ...any) {
 		out = append(out, fmt.Sprintf(format, args...)+": "+o.String())
@@ -47,9 +47,9 @@ func contradictions(ops []*operation) (out []string) {
 	return out
 }
 
-// brokenChains follows the versions of keys that are written by cas alone from the
-// last one seen to the first: every cas that reported success is in there once, and nothing else
-// but some of those whose outcome is unknown. It returns how many it found in their place.
+// brokenChains follows the versions of CAS-only keys from the last one read back to the first. The chain must contain
+// every successful CAS exactly once, and otherwise only writes with an unknown outcome. It also returns the number of
+// links.
 func brokenChains(ops []*operation, chained func(key string) bool) (links int, broken []string) {
 	writer, last, acked := map[string]*operation{}, map[string]*operation{}, map[string]map[*operation]bool{}
 	passed := map[*operation]bool{}

@@ -18,18 +18,18 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// adversary does to a cluster what hosts and networks do.
+// nemesis injects host and network faults into a cluster.
 type adversary struct {
 	c      *testCluster
 	rng    *rand.Rand
-	faults []fault // that it makes
+	faults []fault // the faults to inject
 
 	mu       sync.Mutex
-	doors    map[string]string // the agents' HTTP APIs
-	happened map[string]int    // faults by name, those that had an effect
-	broken   int               // connections that broke with a reply in them
-	retried  int               // writes that agents tried again
-	slowest  string            // fault, with the time until all was well
+	doors    map[string]string // the URL of each agent's HTTP API
+	happened map[string]int    // by name: how often each fault had an effect
+	broken   int               // connections that broke with a reply in flight
+	retried  int               // writes that agents retried
+	slowest  string            // the fault with the longest recovery, and its duration
 	longest  time.Duration
 }
 
@@ -41,7 +41,7 @@ func newAdversary(c *testCluster, seed uint64) *adversary {
 	return v
 }
 
-// open tells clients where an agent is.
+// open publishes an agent's URL to the clients.
 func (v *adversary) open(a *testAgent) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -54,8 +54,7 @@ func (v *adversary) door(name string) string {
 	return v.doors[name]
 }
 
-// homes returns what gives each server a port to come back to, where most of them
-// mostly do. The kernel hands out none of these by itself, so they stay free.
+// stablePorts returns a tweak under which a restarted server usually gets its old server port back.
 func homes(t *testing.T, rng *rand.Rand) func(*config.Config) {
 	t.Helper()
 	ports := map[string]int{}
@@ -74,14 +73,13 @@ func homes(t *testing.T, rng *rand.Rand) func(*config.Config) {
 	}
 }
 
-// fault is something that is done to a settled cluster.
+// fault is one disturbance of a stable cluster.
 type fault struct {
 	name  string
-	parts bool                  // the leader from others, who may elect another
-	do    func(*adversary) bool // reports, when it is over, whether it had an effect; the cluster is left to mend itself
+	parts bool                  // it partitions the leader, so that another one may be elected
+	do    func(*adversary) bool // injects and ends the fault, and reports whether it had an effect; the cluster recovers by itself
 }
 
-// faults are what may be done.
 var faults = []fault{
 	{"leader killed", false, func(v *adversary) bool { return v.kill(v.c.leader()) }},
 	{"server killed", false, func(v *adversary) bool { return v.kill(v.follower()) }},
@@ -99,7 +97,7 @@ func (v *adversary) follower() *testAgent {
 	return others[v.rng.IntN(len(others))]
 }
 
-// run makes faults until ctx ends and each has been there, but not much longer.
+// run injects faults until ctx ends. It then continues until each fault has had an effect, but stops after timeout.
 func (v *adversary) run(ctx context.Context, patience time.Duration) {
 	began, left := time.Now(), []int(nil)
 	for ctx.Err() == nil || len(v.happened) < len(v.faults) && time.Since(began) < patience {
@@ -118,7 +116,7 @@ func (v *adversary) run(ctx context.Context, patience time.Duration) {
 	}
 }
 
-// kill ends an agent amidst what it is doing, and starts it again some time later.
+// kill crashes an agent and restarts it a little later.
 func (v *adversary) kill(a *testAgent) bool {
 	led, term := a.node.IsLeader(), uint64(0)
 	if led {
@@ -131,20 +129,20 @@ func (v *adversary) kill(a *testAgent) bool {
 	return !led || next.name != a.name && next.node.Replica.Term() > term
 }
 
-// crash ends an agent as the end of its host would.
+// crash stops an agent as a host failure would.
 func (v *adversary) crash(a *testAgent) {
 	v.observe(a)
-	// The way to others goes first, so that it finishes nothing it has begun.
+	// Cut its connections first, so that it cannot finish anything in flight.
 	for _, k := range a.closers.list {
 		if slices.Contains([]string{"server port", "dialer", "forwarder"}, k.name) {
-			_ = k.close() // it is meant to be in a bad way
+			_ = k.close() // errors do not matter in a crash
 		}
 	}
 	v.c.kill(a)
 }
 
-// forget parts the leader from one follower and then from the other, which restarts in
-// that moment: it remembers no leader, and elects another while the old one may still lean on what it said.
+// restartVoter cuts the leader off from one follower, and then from the other, which restarts at that moment. The
+// restarted follower remembers no leader and elects a new one while the old leader may still rely on its lease.
 func (v *adversary) forget() bool {
 	leader, other := v.c.leader(), v.follower()
 	term := leader.node.Replica.Term()
@@ -165,7 +163,7 @@ func (v *adversary) forget() bool {
 // reopen starts an agent again.
 func (v *adversary) reopen(a *testAgent) { v.open(v.c.restart(a)) }
 
-// cutOff parts agents from all others for a while.
+// cutOff isolates agents from all others for a while.
 func (v *adversary) cutOff(agents ...*testAgent) bool {
 	names := []string{}
 	for _, a := range agents {
@@ -179,7 +177,7 @@ func (v *adversary) cutOff(agents ...*testAgent) bool {
 	return true
 }
 
-// handOver makes another server lead.
+// handOver transfers leadership.
 func (v *adversary) handOver() bool {
 	old := v.c.leader()
 	if err := old.node.Replica.TransferLeadership(v.c.t.Context(), ""); err != nil {
@@ -188,16 +186,16 @@ func (v *adversary) handOver() bool {
 	return v.c.leader() != old
 }
 
-// cutInHandOver has another server elected in spite of the old leader's lease, and no word of it come to that one.
+// cutInHandOver has another server elected during the old leader's lease, without the old leader finding out.
 func (v *adversary) cutInHandOver() bool {
 	old := v.c.leader()
 	term := old.node.Replica.Term()
 	others := slices.DeleteFunc(v.c.running(), func(a *testAgent) bool { return a == old })
-	v.c.net.set(func(from, to string) bool { return to == old.name }) // it can still give its orders
+	v.c.net.set(func(from, to string) bool { return to == old.name }) // it can still send
 	defer v.c.net.mend()
 	handing, stop := context.WithCancel(v.c.t.Context())
 	var transfer sync.WaitGroup
-	transfer.Go(func() { _ = old.node.Replica.TransferLeadership(handing, "") }) // it never learns whether it did
+	transfer.Go(func() { _ = old.node.Replica.TransferLeadership(handing, "") }) // it never learns the result
 	defer transfer.Wait()
 	defer stop()
 	v.c.await("an heir", func() error {
@@ -214,17 +212,17 @@ func (v *adversary) cutInHandOver() bool {
 	return old.node.Replica.Term() == term
 }
 
-// pause lets up to so many ms pass.
+// pause sleeps for a random time of up to longest milliseconds.
 func (v *adversary) pause(longest int) {
 	_ = wait.Sleep(context.Background(), time.Duration(v.rng.IntN(longest))*time.Millisecond)
 }
 
-// breakReplies has connections between agents break now and then in the moment when
-// they bring something: what was asked over them is done, and nobody hears of it.
+// breakReplies randomly breaks connections between agents just as they deliver data. The request has then been
+// executed, but its reply is lost.
 func (v *adversary) breakReplies() {
 	next := time.Now()
 	v.c.net.lose(func() bool {
-		// Mostly when there is much to be lost: elections should be over some day.
+		// This mostly hits busy connections, so that elections can finish.
 		if now := time.Now(); rand.IntN(300) == 0 && now.After(next) {
 			next = now.Add(50 * time.Millisecond)
 			v.broken++
@@ -234,7 +232,7 @@ func (v *adversary) breakReplies() {
 	})
 }
 
-// observe adds up what an agent counted, before it ends.
+// observe adds an agent's retry count to the total. Call it before the agent stops.
 func (v *adversary) observe(a *testAgent) {
 	const series = `muster_rpc_retries_total{of="write"} `
 	code, text := a.call(http.MethodGet, "/metrics", "")

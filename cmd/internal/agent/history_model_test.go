@@ -11,7 +11,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// act is what a client asked for.
+// act is the kind of a request.
 type act string
 
 const (
@@ -19,7 +19,7 @@ const (
 	readDefault    act = "read default"
 	setKey         act = "set"
 	casKey         act = "cas"
-	sameKey        act = "cas to the same value" // which is no change: the index stays
+	sameKey        act = "cas to the same value" // not a change, so the index stays
 	removeKey      act = "remove"
 )
 
@@ -31,34 +31,34 @@ func (a act) compares() bool { return a == casKey || a == sameKey }
 type outcome string
 
 const (
-	done    outcome = "done"    // the verdict of a write, or what a read saw, is known
-	unknown outcome = "unknown" // a write that may happen at any time from its call on, or never
-	nothing outcome = "nothing" // a write that is said not to have happened, or a read without an answer
+	done    outcome = "done"    // the result is known
+	unknown outcome = "unknown" // a write that may take effect at any time after its call, or never
+	nothing outcome = "nothing" // a write reported as not applied, or a read without a response
 )
 
-// version is a value with the index at which it was written; the zero version is no key at all.
+// version is a value with the index of its write. The zero version means that the key does not exist.
 type version struct {
 	value string
 	index uint64
 }
 
-// operation is what a client asked of one key, and what it was told. Values are
-// unique, so a value tells which write made it. Only sameKey writes one again.
+// operation is one request for one key, with its result. Values are unique, so a value identifies its write. Only
+// sameKey repeats a value.
 type operation struct {
 	client  int
 	act     act
 	key     string
-	value   string  // that it writes; empty: none, the key goes
-	base    version // that a cas wants to replace
+	value   string  // the value to write; empty for a delete
+	base    version // the version that a CAS replaces
 	call    int64   // ns
 	ret     int64   // ns
 	outcome outcome
-	ok      bool    // of a cas that is done: it replaced base
-	saw     version // by a read that is done
-	agent   string  // that was asked
+	ok      bool    // a completed CAS succeeded
+	saw     version // the result of a completed read
+	agent   string  // the agent that received the request
 }
 
-// String is the operation as one line of a report.
+// String formats the operation as one line of a report.
 func (o *operation) String() string {
 	text := fmt.Sprintf("%9.3f-%9.3f ms %s at %s, client %d: %s", float64(o.call)/1e6, float64(o.ret)/1e6, o.key, o.agent, o.client, o.act)
 	switch {
@@ -70,7 +70,7 @@ func (o *operation) String() string {
 	return fmt.Sprintf("%s %q: %s", text, o.value, o.outcome)
 }
 
-// step is the sequential specification: a key is its value, "" when there is none.
+// step is the sequential specification. The state is the key's value, or "" if it does not exist.
 func step(state, input, _ any) (bool, any) {
 	now, o := state.(string), input.(*operation)
 	holds := o.base.value == now
@@ -87,7 +87,7 @@ func step(state, input, _ any) (bool, any) {
 	return !holds, now
 }
 
-// keyModel is one key; histories are cut by keys.
+// keyModel models one key. Histories are partitioned by key.
 var keyModel = porcupine.Model{
 	Init: func() any { return "" }, Step: step,
 	Partition: func(all []porcupine.Operation) (out [][]porcupine.Operation) {
@@ -103,9 +103,8 @@ var keyModel = porcupine.Model{
 	},
 }
 
-// linearize looks for an order in which the operations could have taken place one
-// by one. lease is how much older than its call a default read may be. Of a history that has
-// none, and of one that took too long, the second result tells where.
+// linearize checks that the operations are linearizable. A default read may be up to lease older than its call. After a
+// failure or a timeout, the second result says where the check got stuck.
 func linearize(ops []*operation, lease, patience time.Duration) (porcupine.CheckResult, string) {
 	intervals := intervalsOf(ops, lease)
 	verdict := porcupine.CheckOperationsTimeout(keyModel, intervals, patience)
@@ -120,9 +119,9 @@ func linearize(ops []*operation, lease, patience time.Duration) (porcupine.Check
 	return verdict, "every key by itself is in order; all together took too long"
 }
 
-// intervalsOf says when each operation can have taken place. Those that did not are left out.
+// intervalsOf returns when each operation may have taken effect. It omits operations that had no effect.
 func intervalsOf(ops []*operation, lease time.Duration) (out []porcupine.Operation) {
-	seen := map[string]int64{} // when each value was known to be there
+	seen := map[string]int64{} // when each value was first known to exist
 	note := func(value string, at int64) {
 		if was, ok := seen[value]; value != "" && (!ok || at < was) {
 			seen[value] = at
@@ -142,7 +141,7 @@ func intervalsOf(ops []*operation, lease time.Duration) (out []porcupine.Operati
 		}
 		p := porcupine.Operation{ClientId: o.client, Input: o, Call: o.call, Return: o.ret}
 		if o.outcome == unknown {
-			// Before somebody saw what it wrote, if anybody did; this saves the checker most of its work.
+			// If a client saw the value, the write took effect before that. This saves the checker most of its work.
 			p.Return = math.MaxInt64
 			if at, ok := seen[o.value]; ok {
 				p.Return = max(at, o.call)
@@ -156,7 +155,7 @@ func intervalsOf(ops []*operation, lease time.Duration) (out []porcupine.Operati
 	return out
 }
 
-// stuck describes where the longest order that was found ends.
+// stuck describes the end of the longest linearization that was found.
 func stuck(part []porcupine.Operation, info porcupine.LinearizationInfo) string {
 	longest := []porcupine.Operation{}
 	for _, partial := range info.PartialLinearizationsOperations()[0] {

@@ -15,7 +15,7 @@ import (
 	"muster/catalog/command"
 )
 
-// planted is a door in front of an agent with a bug in it.
+// buggyTransport injects a bug between the clients and a correct agent.
 type planted struct {
 	spoil func(p *planted, r *http.Request) (*http.Response, error)
 
@@ -28,7 +28,7 @@ type planted struct {
 // RoundTrip implements http.RoundTripper.
 func (p *planted) RoundTrip(r *http.Request) (*http.Response, error) { return p.spoil(p, r) }
 
-// every reports whether it is called for an nth time.
+// every returns true on every nth call.
 func (p *planted) every(n int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,12 +48,12 @@ func repeat(r *http.Request) (*http.Response, error) {
 	return pass(c)
 }
 
-// say answers in the place of the agent.
+// fakeResponse returns a response that the agent did not send.
 func say(status int, body string) *http.Response {
 	return &http.Response{StatusCode: status, Body: io.NopCloser(bytes.NewReader([]byte(body)))}
 }
 
-// drop reads an answer that nobody gets.
+// drop discards a response.
 func drop(resp *http.Response, err error) error {
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func drop(resp *http.Response, err error) error {
 	return err
 }
 
-// bugs are what the checkers must find, with who of them must.
+// bugs lists the injected bugs, each with the checkers that must find it.
 var bugs = []struct {
 	name  string
 	by    []string
@@ -134,7 +134,7 @@ var bugs = []struct {
 		p.body[r.URL.Path] = value
 		p.mu.Unlock()
 		if same {
-			again := aside(r, r.URL.Path+"?flags=1") // other flags are a change
+			again := aside(r, r.URL.Path+"?flags=1") // different flags are a change
 			again.Body, again.ContentLength = io.NopCloser(bytes.NewReader(value)), int64(len(value))
 			err = drop(pass(again))
 		}
@@ -157,8 +157,7 @@ var bugs = []struct {
 	}},
 }
 
-// TestHistoryFindsPlantedBugs has the very clients of TestHistory talk to a sound
-// agent through doors that are not.
+// The checkers of TestHistory find bugs that are injected in front of a correct agent.
 func TestHistoryFindsPlantedBugs(t *testing.T) {
 	a := startAgent(t, "", nil)
 	a.followsAllRules()

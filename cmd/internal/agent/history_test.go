@@ -17,17 +17,16 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// clientsPerAgent make requests at the same time.
+// clientsPerAgent is the number of concurrent clients per agent.
 const clientsPerAgent = 3
 
-// TestHistory has clients of all agents of a cluster read and write the same keys
-// while servers and wires fail, and looks for an order in which all they were told makes sense.
-// MUSTER_HISTORY is how long they do it, MUSTER_HISTORY_SEED what chance begins with.
+// TestHistory has clients of all agents read and write the same keys while servers and the network fail, and checks
+// that the history is linearizable. MUSTER_HISTORY sets the duration, and MUSTER_HISTORY_SEED the random seed.
 func TestHistory(t *testing.T) {
 	lasting, seed := historySettings(t)
 	report := historyReport{Seed: seed, Operations: map[string]int{}, Verdict: "failed"}
 	defer func() { report.print(t) }()
-	// Snapshots are made often, so that servers that come back begin with one.
+	// Take snapshots often, so that restarted servers load one.
 	home := homes(t, rand.New(rand.NewPCG(seed, 2<<32)))
 	c := setup{tweak: func(cfg *config.Config) {
 		home(cfg)
@@ -38,7 +37,7 @@ func TestHistory(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var working sync.WaitGroup
 	finish := sync.OnceFunc(func() { stop(); working.Wait() })
-	defer finish() // also if the cluster never settles
+	defer finish() // even if the cluster never recovers
 	for n := range clientsPerAgent {
 		for _, a := range c.running() {
 			client := r.client(seed, a.name, func() string { return v.door(a.name) }, &http.Transport{})
@@ -79,7 +78,7 @@ func historySettings(t *testing.T) (lasting time.Duration, seed uint64) {
 	return lasting, seed
 }
 
-// historyReport is the one line that a run leaves.
+// historyReport is the summary line of a run.
 type historyReport struct {
 	Seed       uint64
 	Seconds    int
@@ -88,12 +87,12 @@ type historyReport struct {
 	Operations map[string]int // by kind
 	Unanswered int            // reads
 	Unknown    int            // writes that may or may not have happened
-	NotWritten int            // writes of which the agents said so
+	NotWritten int            // writes reported as not applied
 	Faults     map[string]int
-	Broken     int    // connections, with what they brought
-	Retried    int    // writes, by agents
-	Chained    int    // cas in the chains
-	Slowest    string // fault, until all was settled again
+	Broken     int    // connections broken with data in flight
+	Retried    int    // writes that agents retried
+	Chained    int    // CAS writes in the chains
+	Slowest    string // the fault with the longest recovery
 	Checked    string
 	Verdict    string
 }
@@ -109,7 +108,7 @@ func (h *historyReport) print(t *testing.T) {
 	t.Logf("%s", line)
 }
 
-// judge holds a history to what was promised, and the run to having put it to the test.
+// check verifies the history, and that the run exercised every fault.
 func (h *historyReport) judge(t *testing.T, v *adversary, r *recorder) {
 	t.Helper()
 	ops := r.operations()
@@ -138,7 +137,7 @@ func (h *historyReport) judge(t *testing.T, v *adversary, r *recorder) {
 	}
 }
 
-// complain reports the first of many.
+// reportFirst reports the first ten errors.
 func complain(t *testing.T, faults []string) {
 	t.Helper()
 	for i, what := range faults {

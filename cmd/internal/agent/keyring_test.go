@@ -16,7 +16,7 @@ const (
 	newKey = "rBkFVPRyRDQVxLEJbI5l8RkbKVqVLkbrvLAUk0lKvrM="
 )
 
-// rings returns the keys of each gossip pool, as those who hold them and those who encrypt with them.
+// rings summarizes each gossip pool: how many members hold each key, and how many encrypt with it.
 func (a *testAgent) rings() string {
 	code, body := a.call("GET", "/v1/operator/keyring", "")
 	var rings []struct {
@@ -75,7 +75,7 @@ func TestKeysAreRotated(t *testing.T) {
 	client.want("DELETE", "/v1/operator/keyring", key(oldKey), 200, "")
 	held("removed", "new:5, new:5")
 
-	// The configuration still has the old key, but the keyring on disk rules.
+	// The configuration still has the old key, but the saved keyring takes precedence.
 	if err := client.Close(); err != nil {
 		t.Error(err)
 	}
@@ -101,7 +101,7 @@ func TestKeysAreRotated(t *testing.T) {
 	c.settled()
 }
 
-// TestKeysOfAllDatacenters changes keys from one datacenter, and repeats each command in the other, as Consul's runbooks do.
+// Keys are changed from one datacenter, and each command is repeated in the other, as in Consul's runbooks.
 func TestKeysOfAllDatacenters(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()

@@ -10,13 +10,13 @@ import (
 	"muster/consensus/gossip"
 )
 
-// The last server of a datacenter leaves within the time that a signal gives it, while clients are alive. Other
-// datacenters see that it left, and its clients find it when it starts again.
+// The last server of a datacenter leaves within the time that a signal allows, while clients are alive. Remote
+// datacenters see that it left, and its clients find it again after a restart.
 func TestLastServerLeaves(t *testing.T) {
 	t.Parallel()
 	dc1 := setup{dc: "dc1"}.startCluster(t, nil, 1, 0)
 	dc2 := setup{dc: "dc2", tweak: func(cfg *config.Config) {
-		cfg.Gossip.WAN.Timing = gossip.WANTiming() // news travels slowly there
+		cfg.Gossip.WAN.Timing = gossip.WANTiming() // WAN gossip is slow
 	}}.startCluster(t, nil, 1, 1)
 	dc1.joinWAN(dc2)
 	last := dc2.by["s1"]

@@ -10,7 +10,7 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// Servers leave one after the other, and never so that the rest has no leader.
+// Servers can leave one by one, but not if the rest would lose the quorum.
 func TestServersLeave(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 1)
@@ -42,7 +42,7 @@ func TestServersLeave(t *testing.T) {
 	}
 }
 
-// What an agent registered goes once when it leaves, and nobody brings it back while the agent still answers.
+// A leaving agent's registrations are removed once, and do not reappear while the agent still serves.
 func TestLeavingAgentStaysAway(t *testing.T) {
 	t.Parallel()
 	c := setup{tweak: func(cfg *config.Config) { cfg.LeaveDrainTime = 2 * time.Second }}.startCluster(t, nil, 3, 1)
@@ -84,7 +84,7 @@ func TestLeavingAgentStaysAway(t *testing.T) {
 	}
 }
 
-// presence returns how the rows of a node change in an agent's catalog until ctx ends.
+// presence records how a node's rows change in an agent's catalog until ctx ends.
 func presence(ctx context.Context, a *testAgent, node string) []string {
 	var seen []string
 	for {
@@ -102,7 +102,7 @@ func presence(ctx context.Context, a *testAgent, node string) []string {
 	}
 }
 
-// retry_max ends an agent that has met nobody. One that finds the others again by itself goes on.
+// retry_max stops an agent that has met nobody. An agent that finds its old peers continues.
 func TestRetryMax(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 0)
@@ -120,7 +120,7 @@ func TestRetryMax(t *testing.T) {
 		return fmt.Sprint(strings.Contains(back.log.String(), "no address to join answers"))
 	})
 	lonely := setup{name: "lonely", client: true, dataDir: t.TempDir(), tweak: nobody}.start(t)
-	lonely.dead = true // Close tells why it ended
+	lonely.dead = true // Close returns the join error
 	select {
 	case <-lonely.Done():
 	case <-back.Done():

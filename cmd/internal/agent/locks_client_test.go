@@ -15,21 +15,21 @@ import (
 )
 
 const (
-	// lockKeys are contended for.
+	// lockKeys is the number of contended locks.
 	lockKeys = 6
-	// lockTTL is the shortest that sessions may have.
+	// lockTTL is the minimum session TTL.
 	lockTTL = 10 * time.Second
 )
 
-// contender is a client that takes locks, holds them for a while and lets go, each in one of several ways.
+// contender is a client that acquires locks, holds them briefly, and gives them up in several ways.
 type contender struct {
 	id    int
 	began time.Time
-	door  func() string // the URL of its agent's HTTP API; "" while that is down
+	door  func() string // the URL of its agent's HTTP API; "" while the agent is down
 	http  *http.Client
 	rng   *rand.Rand
-	mute  *atomic.Bool  // whether clients go away without a word now and then
-	taken *atomic.Int64 // locks, by all contenders
+	mute  *atomic.Bool  // whether clients sometimes abandon their session
+	taken *atomic.Int64 // counts the acquisitions of all contenders
 
 	session *lockSession // nil: none
 	lockHistory
@@ -37,7 +37,7 @@ type contender struct {
 
 func (c *contender) since() int64 { return time.Since(c.began).Nanoseconds() }
 
-// ask makes a request. status 0 stands for an outcome that is unknown.
+// ask sends a request. Status 0 means that the outcome is unknown.
 func (c *contender) ask(method, path, body string) (status int, text string, call int64) {
 	call = c.since()
 	door := c.door()
@@ -48,7 +48,7 @@ func (c *contender) ask(method, path, body string) (status int, text string, cal
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, door+path, strings.NewReader(body))
 	if err != nil {
-		panic(err) // the parts are known
+		panic(err) // the arguments are valid
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
@@ -63,7 +63,7 @@ func (c *contender) ask(method, path, body string) (status int, text string, cal
 	return resp.StatusCode, string(data), call
 }
 
-// work contends for locks until ctx ends, and takes its session with it.
+// work contends for locks until ctx ends, and then destroys its session.
 func (c *contender) work(ctx context.Context) {
 	for ctx.Err() == nil {
 		if c.fresh() {
@@ -75,7 +75,7 @@ func (c *contender) work(ctx context.Context) {
 	c.http.CloseIdleConnections()
 }
 
-// fresh makes sure that there is a session with most of its time ahead.
+// fresh ensures a session with most of its TTL left.
 func (c *contender) fresh() bool {
 	if c.session == nil {
 		return c.create()
@@ -98,7 +98,7 @@ func (c *contender) create() bool {
 	status, text, call := c.ask("PUT", "/v1/session/create", fmt.Sprintf(`{"TTL":"%s","LockDelay":"%s","NodeChecks":%s,"Behavior":"%s"}`, s.ttl, s.delay, checks, behavior))
 	var made struct{ ID string }
 	if status != http.StatusOK || json.Unmarshal([]byte(text), &made) != nil {
-		if status != 0 && !strings.Contains(text, "critical state") { // its node was taken for dead
+		if status != 0 && !strings.Contains(text, "critical state") { // its node was marked as failed
 			c.odd = append(c.odd, fmt.Sprintf("create: %d %s", status, text))
 		}
 		return false
@@ -108,7 +108,7 @@ func (c *contender) create() bool {
 	return true
 }
 
-// renew reports whether the session lives on. It is dropped when it does not.
+// renew reports whether the session was renewed. It forgets a session that has ended.
 func (c *contender) renew() bool {
 	s := c.session
 	status, text, call := c.ask("PUT", "/v1/session/renew/"+s.id, "")
@@ -128,7 +128,7 @@ func (c *contender) renew() bool {
 	return false
 }
 
-// destroy ends the session. Asked in vain, it leaves it to its TTL.
+// destroy ends the session. If that fails repeatedly, the session is left to expire.
 func (c *contender) destroy() {
 	for try := 0; c.session != nil && try < 5; try++ {
 		if status, text, _ := c.ask("PUT", "/v1/session/destroy/"+c.session.id, ""); status == http.StatusOK {
@@ -141,7 +141,7 @@ func (c *contender) destroy() {
 	c.session = nil
 }
 
-// look reads a key; nil: nobody could say.
+// read reads a key. It returns nil if the read failed.
 func (c *contender) look(key string) *sight {
 	status, text, call := c.ask("GET", "/v1/kv/"+key+"?consistent", "")
 	var pairs []struct {
@@ -174,9 +174,9 @@ func (c *contender) contend(ctx context.Context, key string) {
 		c.look(key)
 		return
 	case status == http.StatusInternalServerError && strings.Contains(text, "invalid session"):
-		c.renew() // which says whether that can be
+		c.renew() // checks that the session was allowed to end
 		return
-	case status == 0: // the lock may be its own, now or later
+	case status == 0: // it may get the lock, now or later
 	default:
 		c.odd = append(c.odd, fmt.Sprintf("acquire: %d %s", status, text))
 	}
@@ -200,7 +200,7 @@ func (c *contender) contend(ctx context.Context, key string) {
 	c.letGo(h)
 }
 
-// keep holds a lock for a while, and goes on when nobody answers until its session is gone or must be taken for it.
+// keep holds a lock briefly. While renewals go unanswered, it holds on until the session has ended or may have expired.
 func (c *contender) keep(ctx context.Context, h *hold) {
 	s := h.by
 	for range c.rng.IntN(4) {
@@ -221,7 +221,7 @@ func (c *contender) keep(ctx context.Context, h *hold) {
 	}
 }
 
-// letGo ends a hold.
+// giveUp ends a hold.
 func (c *contender) letGo(h *hold) {
 	dice := c.rng.IntN(100)
 	h.endedAt = c.since()
@@ -236,7 +236,7 @@ func (c *contender) letGo(h *hold) {
 	default:
 		h.end = released
 		if status, text, _ := c.ask("PUT", "/v1/kv/"+h.key+"?release="+h.by.id, ""); status == 0 {
-			c.destroy() // the lock may still be its own
+			c.destroy() // it may still hold the lock
 		} else if status != http.StatusOK || text == "false" && !h.by.checked && c.since() < h.by.renewed+h.by.ttl.Nanoseconds() {
 			c.early = append(c.early, fmt.Sprintf("release: %d %s: %s", status, text, h))
 		}

@@ -7,20 +7,21 @@ import (
 	"time"
 )
 
-// hold is the time for which a client takes itself for the holder of a lock. Times are ns of the history.
+// hold is a period in which a client believes that it holds a lock. Times are nanoseconds on the history's clock.
 type hold struct {
 	by      *lockSession
 	key     string
 	seat    seat
-	from    int64 // when it heard that it holds the lock
+	from    int64 // when it learned that it holds the lock
 	end     ending
-	endedAt int64 // when it asked for the end; of released and destroyed holds
+	endedAt int64 // when it sent the release or destroy request
 
 	// What was known of the session when the hold ended.
 	renewed, seen int64
 }
 
-// seat is what tells the holders of a key apart: the lock index, which begins anew with a key that was deleted.
+// lockIndex distinguishes the holders of a key. It includes the create index, because a deleted key's lock index
+// restarts.
 type seat struct{ create, lock uint64 }
 
 func (s seat) compare(o seat) int {
@@ -33,7 +34,7 @@ type ending string
 const (
 	released  ending = "released"
 	destroyed ending = "destroyed"
-	silent    ending = "silent" // the client went away without a word
+	silent    ending = "silent" // the client abandoned its session
 	ended     ending = "ended"  // the client was told that its session is gone
 )
 
@@ -43,13 +44,13 @@ type lockSession struct {
 	client  int
 	ttl     time.Duration
 	delay   time.Duration
-	checked bool  // it ends with its node, too
-	renewed int64 // when the last renewal that succeeded was sent
-	seen    int64 // when the last request was sent whose answer shows that it lives
+	checked bool  // it also ends when its node fails
+	renewed int64 // when the last successful renewal was sent
+	seen    int64 // when the last request was sent whose response proves that the session exists
 }
 
-// lives is until when the session of a hold cannot have ended by itself. A session that
-// needs its node may go at any time; what a leader says of it is as old as its lease may be.
+// validUntil returns the earliest time at which the hold's session can end by itself. A session that depends on its
+// node can end at any time, and a leader's response may be as old as its lease.
 func (h *hold) lives(lease time.Duration) int64 {
 	if h.by.checked {
 		return h.seen - lease.Nanoseconds()
@@ -57,7 +58,7 @@ func (h *hold) lives(lease time.Duration) int64 {
 	return h.renewed + h.by.ttl.Nanoseconds()
 }
 
-// held is until when the client surely holds the lock, and kept until when nobody else may have it.
+// held returns until when the client certainly holds the lock, and until when no other client may acquire it.
 func (h *hold) held(lease time.Duration) (held, kept int64) {
 	held = h.lives(lease)
 	kept = held + h.by.delay.Nanoseconds()
@@ -76,11 +77,11 @@ func (h *hold) String() string {
 		time.Duration(h.from), time.Duration(h.renewed), time.Duration(h.seen), h.end, time.Duration(h.endedAt))
 }
 
-// sight is what a consistent read showed of a key.
+// lockRead is the result of a consistent read of a key.
 type sight struct {
 	key       string
 	seat      seat   // zero: the key is not there
-	session   string // "": nobody's
+	session   string // "": not locked
 	call, ret int64
 }
 
@@ -88,11 +89,11 @@ type sight struct {
 type lockHistory struct {
 	holds  []*hold
 	sights []*sight
-	early  []string // sessions that ended before they could
-	odd    []string // answers that no client should get
+	early  []string // sessions that ended too early
+	odd    []string // responses that no client should get
 }
 
-// objections returns what must not be, by who objects: index, overlap, sight, early.
+// violations returns the violations by checker: index, overlap, sight, early.
 func (h *lockHistory) objections(lease time.Duration) map[string][]string {
 	out := map[string][]string{"index": h.sharedIndexes(), "early": h.early}
 	out["index"] = append(out["index"], h.fallenIndexes()...)
@@ -113,7 +114,7 @@ func (h *lockHistory) objections(lease time.Duration) map[string][]string {
 	return out
 }
 
-// sharedIndexes finds holders that share a lock index, and a session that came to a lock twice at the same one.
+// sharedIndexes finds holds that share a lock index, even of the same session.
 func (h *lockHistory) sharedIndexes() (out []string) {
 	type place struct {
 		key string
@@ -138,7 +139,7 @@ func (h *lockHistory) sharedIndexes() (out []string) {
 	return out
 }
 
-// fallenIndexes finds reads that show a lower lock index than one that was over when they began.
+// fallenIndexes finds reads that return a lower lock index than a read that completed earlier.
 func (h *lockHistory) fallenIndexes() (out []string) {
 	byCall := slices.SortedFunc(slices.Values(h.sights), func(a, b *sight) int { return cmp.Compare(a.call, b.call) })
 	byRet := slices.SortedFunc(slices.Values(h.sights), func(a, b *sight) int { return cmp.Compare(a.ret, b.ret) })
@@ -157,7 +158,7 @@ func (h *lockHistory) fallenIndexes() (out []string) {
 	return out
 }
 
-// overlaps finds holds of one key that begin while another is kept.
+// overlaps finds holds of one key that begin while another hold or its lock delay lasts.
 func overlaps(holds []*hold, lease time.Duration) (out []string) {
 	slices.SortFunc(holds, func(a, b *hold) int { return cmp.Compare(a.from, b.from) })
 	var longest *hold
@@ -173,7 +174,7 @@ func overlaps(holds []*hold, lease time.Duration) (out []string) {
 	return out
 }
 
-// handOvers counts how often a lock went from one session to another, by how the first lost it.
+// handOvers counts how often a lock passed to another session, by how the previous hold ended.
 func (h *lockHistory) handOvers() map[ending]int {
 	count, last := map[ending]int{}, map[string]*hold{}
 	for _, o := range slices.SortedFunc(slices.Values(h.holds), func(a, b *hold) int { return cmp.Compare(a.from, b.from) }) {

@@ -17,7 +17,7 @@ import (
 	"muster/catalog/pkg/wait"
 )
 
-// lockBugs are what the judge of lock histories must find, with who of it must.
+// lockBugs lists the injected bugs, each with the checkers that must find it.
 var lockBugs = []struct {
 	name  string
 	by    []string
@@ -81,16 +81,16 @@ var lockBugs = []struct {
 	}},
 }
 
-// aside is another request to the agent that a request goes to.
+// sideRequest returns a PUT request to the same agent as r.
 func aside(r *http.Request, path string) *http.Request {
 	req, err := http.NewRequestWithContext(context.Background(), http.MethodPut, "http://"+r.URL.Host+path, nil)
 	if err != nil {
-		panic(err) // the parts are known
+		panic(err) // the arguments are valid
 	}
 	return req
 }
 
-// rewritten passes a request on and changes the rows of the answer to a read.
+// rewritten forwards a request and modifies the rows in the response to a read.
 func rewritten(r *http.Request, change func(row map[string]any)) (*http.Response, error) {
 	resp, err := pass(r)
 	if err != nil || r.Method != http.MethodGet || resp.StatusCode != http.StatusOK {
@@ -108,7 +108,7 @@ func rewritten(r *http.Request, change func(row map[string]any)) (*http.Response
 	return say(http.StatusOK, string(body)), err
 }
 
-// TestLocksFindPlantedBugs has the very clients of TestLocks talk to a sound agent through doors that are not.
+// The checkers of TestLocks find bugs that are injected in front of a correct agent.
 func TestLocksFindPlantedBugs(t *testing.T) {
 	t.Parallel()
 	for _, bug := range lockBugs {

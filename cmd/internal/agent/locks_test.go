@@ -18,13 +18,14 @@ import (
 	"muster/catalog/pkg/wait"
 )
 
-// contendersPerAgent contend at the same time.
+// contendersPerAgent is the number of concurrent contenders per agent.
 const contendersPerAgent = 2
 
-// TestLocks has clients of all agents of a cluster contend for a few locks while servers,
-// agents and wires fail. By their own view no two may hold a lock at once, and no two may have held it
-// at one lock index. MUSTER_LOCKS is how many hand-overs are wanted at least: with it the run is long,
-// meets all faults, and has clients go away without a word, whose sessions end with their TTL. MUSTER_HISTORY_SEED is what chance begins with.
+// TestLocks has clients of all agents contend for a few locks while servers, clients and the network fail. No two may
+// believe that they hold a lock at the same time, or hold it at the same lock index.
+//
+// MUSTER_LOCKS sets the minimum number of hand-overs. It also selects the long run, which injects all faults and has
+// clients abandon their sessions. MUSTER_HISTORY_SEED sets the random seed.
 func TestLocks(t *testing.T) {
 	want, long := 40, false
 	if text := os.Getenv("MUSTER_LOCKS"); text != "" {
@@ -45,7 +46,7 @@ func TestLocks(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var working sync.WaitGroup
 	finish := sync.OnceFunc(func() { stop(); working.Wait() })
-	defer finish() // also if the cluster never settles
+	defer finish() // even if the cluster never recovers
 	var all []*contender
 	for range contendersPerAgent {
 		for _, a := range c.running() {
@@ -61,7 +62,7 @@ func TestLocks(t *testing.T) {
 	faulty, over := context.WithCancel(ctx)
 	defer over()
 	working.Go(func() {
-		// Locks that went to the session that had them before are no hand-overs, but few.
+		// A few acquisitions are by the previous holder and are not hand-overs.
 		for taken.Load() < int64(want+want/4) && ctx.Err() == nil {
 			_ = wait.Sleep(ctx, 50*time.Millisecond)
 		}
@@ -70,7 +71,7 @@ func TestLocks(t *testing.T) {
 	v.run(faulty, 2*time.Minute)
 	c.net.lose(nil)
 	if mute.Swap(false) {
-		// Each new leader gave the sessions that nobody renews their whole time anew. Now they end.
+		// Each new leader restarted the TTL of the abandoned sessions. Wait for them to expire.
 		_ = wait.Sleep(ctx, 2*lockTTL)
 	}
 	finish()
@@ -81,7 +82,8 @@ func TestLocks(t *testing.T) {
 	report.judge(t, v, lasting, want, long)
 }
 
-// lockFaults are those of TestHistory, and the death of an agent that all notice; a short run meets only some.
+// lockFaults returns the faults of TestHistory, plus a client that stays down until it is detected. A short run uses a
+// subset.
 func lockFaults(long bool) []fault {
 	dead := fault{"client dead", false, func(v *adversary) bool {
 		a := v.c.by[[]string{"c1", "c2"}[v.rng.IntN(2)]]
@@ -109,7 +111,7 @@ func wholeOf(all []*contender) *lockHistory {
 	return whole
 }
 
-// everyLockIsFree waits until each lock can be taken: sessions of clients that went away have ended.
+// everyLockIsFree waits until each lock can be acquired, which shows that abandoned sessions have ended.
 func everyLockIsFree(t *testing.T, c *testCluster) {
 	t.Helper()
 	a := c.by["s1"]
@@ -128,16 +130,16 @@ func everyLockIsFree(t *testing.T, c *testCluster) {
 	}
 }
 
-// lockReport is the one line that a run leaves.
+// lockReport is the summary line of a run.
 type lockReport struct {
 	Seed      uint64
 	Seconds   int
 	Holds     int
 	Reads     int
-	HandOvers map[ending]int // by how the holder before lost the lock
+	HandOvers map[ending]int // by how the previous hold ended
 	Total     int            // hand-overs
 	Faults    map[string]int
-	Broken    int // connections, with what they brought
+	Broken    int // connections broken with data in flight
 	Verdict   string
 }
 

@@ -13,22 +13,21 @@ import (
 	"muster/consensus/gossip"
 )
 
-// testNetwork is the wires between the agents of a test. Where they are cut nothing
-// arrives and nobody is told: packets are lost, connections hang, as behind a switch
-// that has failed. Mended, connections go on where they were.
+// testNetwork connects the agents of a test. A cut link behaves like a failed switch: packets are lost and connections
+// hang, without an error. After healing, connections continue.
 type testNetwork struct {
 	mu    sync.Mutex
 	owner map[string]string          // host:port to agent
 	cut   func(from, to string) bool // between two agents
-	moved chan struct{}              // closed when cut changes
-	loses func() bool                // whether a connection breaks instead of bringing what has just come; nil: never
+	moved chan struct{}              // notified when cut changes
+	loses func() bool                // whether a connection breaks instead of delivering the data just read; nil: never
 }
 
 func newTestNetwork() *testNetwork {
 	return &testNetwork{owner: map[string]string{}, cut: func(string, string) bool { return false }, moved: make(chan struct{})}
 }
 
-// split cuts the wires between the agents named and all others.
+// split cuts the links between the named agents and all others.
 func (n *testNetwork) split(names ...string) {
 	side := map[string]bool{}
 	for _, name := range names {
@@ -37,7 +36,7 @@ func (n *testNetwork) split(names ...string) {
 	n.set(func(from, to string) bool { return side[from] != side[to] })
 }
 
-// cutBetween cuts one wire.
+// cutBetween cuts one link.
 func (n *testNetwork) cutBetween(a, b string) {
 	n.set(func(from, to string) bool { return from == a && to == b || from == b && to == a })
 }
@@ -52,7 +51,7 @@ func (n *testNetwork) set(cut func(from, to string) bool) {
 	n.moved = make(chan struct{})
 }
 
-// place tells the network where an agent is.
+// place registers an agent's addresses.
 func (n *testNetwork) place(a *testAgent) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -66,7 +65,7 @@ func (n *testNetwork) place(a *testAgent) {
 	}
 }
 
-// wireName is what an agent is called on a testNetwork: its name, and outside of dc1 its datacenter behind it.
+// networkName returns an agent's name on a testNetwork: NODE in dc1, and NODE.DC elsewhere.
 func (s setup) wireName() string {
 	if s.dc == "" || s.dc == "dc1" {
 		return s.name
@@ -74,7 +73,8 @@ func (s setup) wireName() string {
 	return s.name + "." + s.dc
 }
 
-// blocked tells whether the wire from an agent to an address is cut, and returns what is closed when that may change.
+// blocked reports whether the link from an agent to an address is cut, and returns a channel that is closed when that
+// may change.
 func (n *testNetwork) blocked(from, addr string) (bool, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -82,7 +82,7 @@ func (n *testNetwork) blocked(from, addr string) (bool, <-chan struct{}) {
 	return known && n.cut(from, to), n.moved
 }
 
-// lose has connections break when loses says so.
+// lose makes connections break whenever loses returns true.
 func (n *testNetwork) lose(loses func() bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -95,8 +95,7 @@ func (n *testNetwork) lost() bool {
 	return n.loses != nil && n.loses()
 }
 
-// of is the network as an agent sees it. Every connection has one end that dialed
-// it, so it is enough to hold those up.
+// of returns the network as one agent sees it. It is enough to block the dialing end of each connection.
 func (n *testNetwork) of(name string) network {
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		for {
@@ -121,7 +120,7 @@ func (n *testNetwork) of(name string) network {
 		gossip: func(bind netip.AddrPort, log *slog.Logger) gossip.Transport {
 			s, err := gossip.Listen(bind, log)
 			if err != nil {
-				panic(err) // a test has no loopback
+				panic(err) // the host has no loopback
 			}
 			return &testSockets{s, n, name}
 		},
@@ -149,7 +148,7 @@ func (s *testSockets) DialTimeout(addr string, timeout time.Duration) (net.Conn,
 	return s.Sockets.DialTimeout(addr, timeout)
 }
 
-// wire is a connection that hangs while the network is cut.
+// linkConn is a connection that hangs while its link is cut.
 type wire struct {
 	net.Conn
 	net      *testNetwork
@@ -158,14 +157,14 @@ type wire struct {
 	once     sync.Once
 
 	read, write deadline
-	held        []byte // was read when the wire was cut meanwhile; for the reading goroutine
+	held        []byte // read just before the link was cut; used only by the reading goroutine
 }
 
 func newWire(c net.Conn, n *testNetwork, from, to string) *wire {
 	return &wire{Conn: c, net: n, from: from, to: to, closed: make(chan struct{}), read: newDeadline(), write: newDeadline()}
 }
 
-// pass waits until the wire is whole.
+// pass waits until the link is up.
 func (w *wire) pass(d *deadline) error {
 	for {
 		cut, moved := w.net.blocked(w.from, w.to)
@@ -233,11 +232,11 @@ func (w *wire) SetWriteDeadline(t time.Time) error {
 	return w.Conn.SetWriteDeadline(t)
 }
 
-// deadline is when a hanging read or write gives up; zero: never.
+// deadline is when a blocked read or write times out. The zero time means never.
 type deadline struct {
 	mu    sync.Mutex
 	at    time.Time
-	reset chan struct{} // closed when it is set anew
+	reset chan struct{} // notified when the deadline changes
 }
 
 func newDeadline() deadline { return deadline{reset: make(chan struct{})} }

@@ -12,7 +12,7 @@ import (
 	"muster/consensus/leader"
 )
 
-// TestClientThatReachesNoServer forgets a client in the change to TLS. It is alive, but nobody can know how its services are.
+// A client is left out of the switch to TLS. It is alive in gossip, but the health of its services is unknown.
 func TestClientThatReachesNoServer(t *testing.T) {
 	t.Parallel()
 	ca := newTestCA(t)

@@ -13,7 +13,7 @@ import (
 	"muster/catalog/command"
 )
 
-// probing lets agents probe others' targets on loopback, where tests have theirs.
+// probing returns a config file that enables external probes of the given networks.
 func probing(networks string) map[string]string {
 	return map[string]string{"probing.json": `{"external_probes": {"enabled": true, "allow_networks": [` + networks + `]}}`}
 }
@@ -51,7 +51,7 @@ func newProbedPort(t *testing.T) *probedPort {
 
 func (e *probedPort) end() { e.Close(); <-e.done }
 
-// target registers a service on a node without an agent, whose check is to be observed by so many.
+// target registers a service on a node without an agent, with a check for the given number of observers.
 func (c *testCluster) target(name, at string, observers int) {
 	c.t.Helper()
 	c.running()[0].put("/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "Address": "192.0.2.7", "NodeMeta": {"external-node": "true"},
@@ -60,7 +60,7 @@ func (c *testCluster) target(name, at string, observers int) {
 		"ext-"+name, name, name, at, observers))
 }
 
-// observing waits until a number of agents, and no more, say what they see of a target.
+// observing waits until exactly want agents report on a target, and returns their names.
 func (c *testCluster) observing(name string, want int) (by []string) {
 	c.t.Helper()
 	c.await(fmt.Sprintf("%s is observed by %d", name, want), func() error {
@@ -76,7 +76,7 @@ func (c *testCluster) observing(name string, want int) (by []string) {
 	return by
 }
 
-// The targets of an agent that dies are others' at once, and one of them sees what becomes of them.
+// When an observer dies, other agents take over its targets and detect their failures.
 func TestTargetsOutliveTheirObserver(t *testing.T) {
 	c := setup{files: probing(`"127.0.0.0/8"`)}.startCluster(t, nil, 3, 1)
 	var ends []*probedPort
@@ -104,7 +104,7 @@ func TestTargetsOutliveTheirObserver(t *testing.T) {
 	ends[0].end()
 	c.everywhere("its new observer sees it fail", "t0.service.consul", "")
 	c.everywhere("the others are well", "t1.service.consul", "192.0.2.7")
-	// Who sees it knows how it came about, and only who does.
+	// Only the observer knows the transitions.
 	by := c.observing("t0", 1)[0]
 	for _, a := range c.running() {
 		now, sees := a.registrar.Observed("ext-t0", "up")
@@ -121,7 +121,7 @@ func TestTargetsOutliveTheirObserver(t *testing.T) {
 	}
 }
 
-// Of three observers one lies: that changes no answer, whatever it says.
+// One wrong observer out of three changes no answer.
 func TestOneObserverLies(t *testing.T) {
 	c := setup{files: probing(`"127.0.0.0/8"`)}.startCluster(t, nil, 3, 0)
 	end := newProbedPort(t)
@@ -183,7 +183,7 @@ func TestOneObserverLies(t *testing.T) {
 	}
 }
 
-// An ordinary service's check is observed by its owner and by others.
+// An ordinary service's check can be observed by its own agent and by others.
 func TestOthersObserveToo(t *testing.T) {
 	c := setup{files: probing(`"127.0.0.0/8"`)}.startCluster(t, nil, 3, 0)
 	end := newProbedPort(t)
@@ -200,7 +200,7 @@ func TestOthersObserveToo(t *testing.T) {
 	c.everywhere("it fails", "web.service.consul", "")
 }
 
-// Nobody probes for others who was not told to, nor where it must not.
+// An agent probes for others only if that is enabled, and only in the allowed networks.
 func TestProbingForOthersIsOptIn(t *testing.T) {
 	end := newProbedPort(t)
 	register := fmt.Sprintf(`{"Node": "ext", "Address": "192.0.2.7", "Check": {"Name": "up", "Definition": {"TCP": %q, "Interval": "100ms"}}}`, end.Addr())

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestReadYourOwnWrites: when a call to an agent returns, its DNS and the catalog show what it changed.
+// When a registration call returns, the agent's DNS and the catalog show the change.
 func TestReadYourOwnWrites(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 1)
@@ -40,7 +40,7 @@ func TestReadYourOwnWrites(t *testing.T) {
 	}
 }
 
-// TestRegisterWithoutLeader: the call succeeds, and the change follows when there is a leader.
+// Without a leader, a registration succeeds and is synced later.
 func TestRegisterWithoutLeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 1)
@@ -55,7 +55,7 @@ func TestRegisterWithoutLeader(t *testing.T) {
 	client.resolves("after the server is back", "web.service.consul", "192.0.2.1")
 }
 
-// TestTagOverride: tags that were changed in the catalog show on the agent.
+// The agent's API shows tags that were overridden in the catalog.
 func TestTagOverride(t *testing.T) {
 	t.Parallel()
 	a := startAgent(t, "", nil)

@@ -8,7 +8,7 @@ import (
 	"muster/catalog"
 )
 
-// TestLeaderIsCutOff cuts the leader and a client off from all others.
+// The leader and a client are cut off from all others.
 func TestLeaderIsCutOff(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
@@ -24,7 +24,7 @@ func TestLeaderIsCutOff(t *testing.T) {
 
 	n.split(old.name, "c1")
 	outside.put("/v1/kv/k", "new")
-	// From here on "old" is no right answer to anybody who did not ask for a stale one.
+	// From here on, only a stale read may return "old".
 	for range 2 {
 		refuse(minority, "GET /v1/kv/k?raw", "GET /v1/kv/k?raw&consistent", "PUT /v1/kv/lost")
 	}
@@ -57,7 +57,7 @@ func TestLeaderIsCutOff(t *testing.T) {
 	c.equal()
 }
 
-// TestEveryServerIsAlone cuts all wires between servers, so that nobody leads.
+// All links are cut, so there is no leader.
 func TestEveryServerIsAlone(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
@@ -86,8 +86,7 @@ func TestEveryServerIsAlone(t *testing.T) {
 	c.equal()
 }
 
-// TestOnlyTheLeaderIsOutOfReach cuts nothing but the wire between the leader and a
-// client: what that one registers and writes gets there through other servers.
+// Only the link between the leader and a client is cut. The client's writes go through other servers.
 func TestOnlyTheLeaderIsOutOfReach(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
@@ -98,7 +97,8 @@ func TestOnlyTheLeaderIsOutOfReach(t *testing.T) {
 		client.want("PUT", "/v1/agent/service/register", fmt.Sprintf(`{"Name":"own%d","Address":"192.0.2.%d"}`, i, i), 200, "")
 		other.resolves("registered beyond the cut", fmt.Sprintf("own%d.service.consul", i), fmt.Sprintf("192.0.2.%d", i))
 	}
-	// Keys pass through a server's HTTP API. One that was on its way to the leader when the wire went has no known outcome.
+	// KV writes pass through a server's HTTP API. One that was in flight to the leader at the cut has an unknown
+	// outcome.
 	eventually(t, "a key is written", "true", func() string { _, body := client.call("PUT", "/v1/kv/k", "v"); return body })
 	other.want("GET", "/v1/kv/k?raw&consistent", "", 200, "v")
 	other.want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.9","Service":{"Service":"db"}}`, 200, "true")
@@ -116,7 +116,7 @@ func TestOnlyTheLeaderIsOutOfReach(t *testing.T) {
 	c.equal()
 }
 
-// TestServerLosesItsLeader cuts the wire between the leader and another server: writes on that one get there through the third.
+// The link between the leader and a follower is cut. The follower's writes go through the third server.
 func TestServerLosesItsLeader(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()

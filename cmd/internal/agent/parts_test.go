@@ -58,10 +58,10 @@ func TestWitness(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { w.run(ctx); close(done) }()
-		w.record("b", catalog.Critical, time.Now()) // is critical already: no news
+		w.record("b", catalog.Critical, time.Now()) // already critical, so not measured
 		w.record("a", catalog.Critical, time.Now())
 		w.record("gone", catalog.Critical, time.Now())
-		time.Sleep(30 * time.Millisecond) // in the bubble's own time
+		time.Sleep(30 * time.Millisecond) // virtual time
 		set("a", catalog.Critical)
 		synctest.Wait()
 		if len(seen) != 1 || seen[0] != 30*time.Millisecond {

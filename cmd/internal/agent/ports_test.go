@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestClientsKeepNamedPorts: a client agent registers them as a server does.
+// A client registers named ports as a server does.
 func TestClientsKeepNamedPorts(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 1)

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// prepares makes a prepared query.
+// createQuery creates a prepared query.
 func (a *testAgent) prepares(name, dc, failover string) {
 	a.t.Helper()
 	code, body := a.call("POST", "/v1/query?dc="+dc, fmt.Sprintf(`{"Name":%q,"Service":{"Service":"web","Failover":%s},"DNS":{"TTL":"7s"}}`, name, failover))
@@ -21,7 +21,7 @@ func (a *testAgent) prepares(name, dc, failover string) {
 	}
 }
 
-// executed tells what a query finds: where, how many places it took, and the addresses.
+// execute runs a prepared query and summarizes the result: datacenter, failovers and addresses.
 func (a *testAgent) executed(path string) string {
 	code, body := a.call("GET", "/v1/query/"+path, "")
 	var got api.QueryResult
@@ -35,8 +35,7 @@ func (a *testAgent) executed(path string) string {
 	return out
 }
 
-// TestQueriesFailOver has all agents of a datacenter find in another what their own lacks, also when
-// nothing comes from there any more.
+// Prepared queries fail over to a remote datacenter on all agents, even while it is unreachable.
 func TestQueriesFailOver(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
@@ -101,7 +100,7 @@ func TestQueriesFailOver(t *testing.T) {
 	found("mended", map[string]string{"theirs/execute?dc=dc2": "dc2 0 192.0.2.3"})
 }
 
-// TestBrakeInACluster has every agent answer what a brake keeps, while leaders come and go, until it is lifted.
+// Every agent keeps the braked instances in its answers, across leader changes, until the brake is lifted.
 func TestBrakeInACluster(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 1)

@@ -12,11 +12,10 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// impatient agents wait for a leader for as long as an election takes, and not much longer.
+// shortHold makes requests wait for a leader only a little longer than an election takes.
 func impatient(cfg *config.Config) { cfg.RPCHoldTimeout = 2 * time.Second }
 
-// refuse expects of every agent that it answers none of the requests, "GET /v1/kv/k",
-// with anything that could be taken for a success, and that it says so in bounded time.
+// requireRefused checks that every agent answers each request, such as "GET /v1/kv/k", with status 500.
 func refuse(agents []*testAgent, requests ...string) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -34,7 +33,7 @@ func refuse(agents []*testAgent, requests ...string) {
 	}
 }
 
-// lastContact is how old a stale read says it is.
+// lastContact returns the age that a stale read reports.
 func (a *testAgent) lastContact(path string) (time.Duration, error) {
 	resp, err := a.http.Get("http://" + a.HTTPAddrs()[0].String() + path)
 	if err != nil {
@@ -48,8 +47,7 @@ func (a *testAgent) lastContact(path string) (time.Duration, error) {
 	return time.Duration(ms) * time.Millisecond, err
 }
 
-// put writes until it is told of success: a starved machine elects leaders, and
-// whoever is impatient may not wait for them.
+// put retries a write until it succeeds. A busy machine causes elections, which can outlast a short hold timeout.
 func (a *testAgent) put(path, body string) {
 	a.t.Helper()
 	await(a.t, a.name+" writes "+path, func() error {
@@ -60,7 +58,7 @@ func (a *testAgent) put(path, body string) {
 	})
 }
 
-// writeKeys writes so many keys through all agents in turn; they have what keysAre wants.
+// writeKeys writes n keys through all agents in turn. requireKeys checks them.
 func (c *testCluster) writeKeys(prefix string, n int) {
 	c.t.Helper()
 	agents := c.running()

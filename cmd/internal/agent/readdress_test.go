@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestServersExchangeAddresses stops servers and starts them at one another's addresses,
-// as a scheduler of containers may. They are found, and listed where they are now.
+// Servers restart at each other's addresses, as can happen under a container scheduler. They find each other, and raft
+// lists their new addresses.
 func TestServersExchangeAddresses(t *testing.T) {
 	notUnderRace(t)
 	t.Parallel()
@@ -59,8 +59,8 @@ func TestServersExchangeAddresses(t *testing.T) {
 	}
 }
 
-// notUnderRace leaves a test that gives running members other addresses to the run without race detector: raft
-// 1.8.0 then reads a follower's id without its lock (updateLastAppended), which is the same before and after.
+// skipUnderRace skips tests that change the address of a running raft member. raft 1.8.0 then reads the follower's ID
+// without its lock (updateLastAppended). That is harmless, because the ID does not change.
 func notUnderRace(t *testing.T) {
 	t.Helper()
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {

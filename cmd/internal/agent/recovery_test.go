@@ -14,15 +14,15 @@ import (
 	"muster/consensus"
 )
 
-// forgetful servers make snapshots all the time and keep next to no log, so that
-// whoever lags is sent a snapshot. Their logs tell of it.
+// compactOften makes servers snapshot constantly and keep almost no log, so that a lagging follower is sent a snapshot.
+// The debug log shows that.
 func forgetful(cfg *config.Config) {
 	cfg.RaftSnapshotThreshold, cfg.RaftSnapshotInterval, cfg.RaftTrailingLogs = 8, 20*time.Millisecond, 4
 	cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond
 	cfg.LogLevel = slog.LevelDebug
 }
 
-// votes waits until the leader has a server as a voter.
+// awaitVoter waits until the leader lists the server as a voter.
 func (c *testCluster) votes(a *testAgent) {
 	c.t.Helper()
 	c.await(a.name+" votes", func() error {
@@ -41,7 +41,7 @@ func TestWipedServerComesBack(t *testing.T) {
 	c := setup{tweak: func(cfg *config.Config) {
 		forgetful(cfg)
 		if cfg.NodeName == "s1" || cfg.NodeName == "s3" {
-			cfg.DataDir = "" // on disk the log keeps what was compacted until a segment of it is full, 16 MiB
+			cfg.DataDir = "" // on disk, compacted entries stay until a 16 MiB segment is full
 		}
 	}}.startCluster(t, nil, 3, 1)
 	c.external("web", "192.0.2.1")
@@ -57,7 +57,7 @@ func TestWipedServerComesBack(t *testing.T) {
 		t.Error("the node id outlived the disk")
 	}
 	c.settled()
-	// What it was sent carries the cluster when another server dies.
+	// The installed snapshot keeps the cluster working when another server dies.
 	for _, a := range c.servers() {
 		if a != back {
 			c.kill(a)
@@ -69,7 +69,7 @@ func TestWipedServerComesBack(t *testing.T) {
 	c.everywhere("with the server that was wiped", "web.service.consul", "192.0.2.1")
 }
 
-// TestAllServersAreWiped has agents refill a catalog that knows nothing of them.
+// Agents refill an empty catalog.
 func TestAllServersAreWiped(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 2)
@@ -90,7 +90,7 @@ func TestAllServersAreWiped(t *testing.T) {
 	c.equal()
 }
 
-// index is the X-Consul-Index of a read.
+// index returns the X-Consul-Index of a read.
 func (a *testAgent) index(path string) uint64 {
 	a.t.Helper()
 	resp, err := a.http.Get("http://" + a.HTTPAddrs()[0].String() + path)
@@ -160,7 +160,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 	c.equal()
 }
 
-// TestDeadServerIsReplaced lets autopilot remove a dead server once another has taken its place.
+// Autopilot removes a dead server once another one has replaced it.
 func TestDeadServerIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := setup{tweak: func(cfg *config.Config) { cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond }}.startCluster(t, nil, 3, 1)
@@ -200,7 +200,7 @@ func TestDeadServerIsReplaced(t *testing.T) {
 	c.writeKeys("again", 3)
 }
 
-// A snapshot brings back a client that was pruned since. Nobody waits for it to report.
+// A snapshot brings back a client that was pruned since. The leader removes it again without waiting for it to report.
 func TestRestoreOfAPrunedClient(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 1)
@@ -227,8 +227,8 @@ func TestRestoreOfAPrunedClient(t *testing.T) {
 	leader.resolves("after", "web.service.consul", "")
 }
 
-// A lone server starts from an old copy of its directory while a client holds a higher index. The server restores nothing, so it
-// keeps the writes that it acknowledges from then on, and the client takes its rows.
+// A single server starts from an old copy of its directory while a client has a higher index. The server keeps the
+// writes that it acknowledges from then on, and the client adopts the server's rows.
 func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 1)

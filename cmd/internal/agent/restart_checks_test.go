@@ -17,7 +17,7 @@ import (
 	"muster/consensus/gossip"
 )
 
-// program is what checks look at.
+// program is an HTTP target for checks.
 type program struct {
 	*httptest.Server
 	ill   atomic.Bool
@@ -40,12 +40,11 @@ func newProgram(t *testing.T) *program {
 	return p
 }
 
-// patient has the others give an agent seconds to come back, as a slow machine may need.
+// slowDetection gives a restarting agent several seconds before it is considered failed.
 func patient(cfg *config.Config) { cfg.Gossip.LAN.Timing = gossip.WANTiming() }
 
-// TestRestartDropsNoHealthyInstance kills a client whose services have checks of all sorts, each with a
-// lock that depends on it, and starts it again. The first probes take long, so that it is what the agent
-// remembers that keeps the instances in the answers.
+// A client with all kinds of checks, each guarding a lock, is killed and restarted. The first probes are slow, so only
+// the saved check state keeps the instances in DNS.
 func TestRestartDropsNoHealthyInstance(t *testing.T) {
 	t.Parallel()
 	well, sick := newProgram(t), newProgram(t)
@@ -117,7 +116,7 @@ func TestRestartDropsNoHealthyInstance(t *testing.T) {
 	}
 }
 
-// TestProgramThatDiedWithTheAgentIsFound has a program die while the agent is down.
+// A program that dies while the agent is down is detected by the first probe.
 func TestProgramThatDiedWithTheAgentIsFound(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -136,7 +135,7 @@ func TestProgramThatDiedWithTheAgentIsFound(t *testing.T) {
 	c.everywhere("after the first probe", "web.service.consul", "")
 }
 
-// TestUpgradeFromAReleaseThatKeptNothing restarts a client without the journal, as the last release leaves it.
+// A client restarts without a journal, as after an upgrade from a release that kept none.
 func TestUpgradeFromAReleaseThatKeptNothing(t *testing.T) {
 	t.Parallel()
 	c := setup{tweak: patient}.startCluster(t, nil, 1, 0)

@@ -4,8 +4,7 @@ import (
 	"testing"
 )
 
-// TestRollingRestart restarts one agent after the other, without a word of leaving,
-// and asks all others all the while.
+// Agents restart one by one without leaving, while all others are queried continuously.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 2)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestAnyAgentServesSessions: each agent makes, renews and ends its own, and locks what the one before let go.
+// Each agent creates, renews and destroys a session, and acquires the lock that the previous one gave up.
 func TestAnyAgentServesSessions(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 1)

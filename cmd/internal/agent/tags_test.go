@@ -9,8 +9,8 @@ import (
 	"muster/catalog"
 )
 
-// TestReturnWaitsForTheFirstProbe has a node die with an instance that passed, and come back
-// with the instance broken. Its probe is slow to find out.
+// A node dies with a passing instance and returns with it broken. The node stays out of DNS until the slow first probe
+// has finished.
 func TestReturnWaitsForTheFirstProbe(t *testing.T) {
 	t.Parallel()
 	hold, arrived := make(chan struct{}), make(chan struct{}, 100)
@@ -42,7 +42,7 @@ func TestReturnWaitsForTheFirstProbe(t *testing.T) {
 	broken <- true
 
 	victim = c.restart(victim)
-	<-arrived // the first probe is under way
+	<-arrived // the first probe is running
 	health := func() string {
 		if k := server.node.State.Snapshot().Check("c1", catalog.SerfHealth); k != nil {
 			return k.Output

@@ -15,7 +15,7 @@ import (
 	"muster/consensus/transport"
 )
 
-// testCA makes certificates in a directory of its own.
+// testCA issues certificates into its own directory.
 type testCA struct {
 	t   *testing.T
 	dir string
@@ -41,7 +41,7 @@ func newTestCA(t *testing.T) *testCA {
 
 func (c *testCA) path(name string) string { return filepath.Join(c.dir, name) }
 
-// issue writes a certificate of a role to NAME.pem and NAME-key.pem, over one that is there.
+// issue writes a certificate for a role to NAME.pem and NAME-key.pem, replacing existing files.
 func (c *testCA) issue(name string, role certs.Role) { c.issueFor(name, role, time.Hour) }
 
 func (c *testCA) issueFor(name string, role certs.Role, lifetime time.Duration) {
@@ -57,7 +57,7 @@ func (c *testCA) issueFor(name string, role certs.Role, lifetime time.Duration) 
 	}
 }
 
-// files is the configuration of an agent that has the certificate of a name.
+// files returns the config files of an agent that uses the named certificate.
 func (c *testCA) files(name string) map[string]string {
 	return map[string]string{"tls.json": fmt.Sprintf(`{"tls": {"internal_rpc": {
 		"ca_file": %q, "cert_file": %q, "key_file": %q,
@@ -65,7 +65,7 @@ func (c *testCA) files(name string) map[string]string {
 		c.path("ca.pem"), c.path(name+".pem"), c.path(name+"-key.pem"))}
 }
 
-// secureCluster is three servers and a client with certificates of their roles, named after them.
+// secureCluster starts three servers and a client, each with a certificate named after it.
 func secureCluster(t *testing.T, ca *testCA) *testCluster {
 	t.Helper()
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
@@ -89,7 +89,7 @@ func TestClusterWithTLS(t *testing.T) {
 	c.writeKeys("k", 8)
 	c.keysAre("k", 8)
 
-	// In plain text nobody is served, and a stranger's certificate is none.
+	// Agents without TLS, or with a certificate from another CA, are refused.
 	other := newTestCA(t)
 	other.issue("x", certs.RoleServer)
 	for what, files := range map[string]map[string]string{"plain": nil, "foreign": other.files("x")} {
@@ -108,7 +108,7 @@ func TestClusterWithTLS(t *testing.T) {
 	c.by["c1"].want("GET", "/v1/kv/?keys&separator=-", "", 200, `["k0","k1","k2","k3","k4","k5","k6","k7"]`)
 }
 
-// TestClientCertificateSpeaksNoRaft starts a server with the certificate of a client.
+// A server with a client certificate cannot join raft.
 func TestClientCertificateSpeaksNoRaft(t *testing.T) {
 	t.Parallel()
 	ca := newTestCA(t)
@@ -118,7 +118,7 @@ func TestClientCertificateSpeaksNoRaft(t *testing.T) {
 	if _, err := cfg.make(t); err == nil || !strings.Contains(err.Error(), "server.dc1.consul") {
 		t.Errorf("started, or refused for another reason: %v", err)
 	}
-	// One that does not look at its own certificate is refused by the others.
+	// A server that does not check its own certificate is refused by the others.
 	cfg.files["tls.json"] = strings.ReplaceAll(cfg.files["tls.json"], `"verify_server_hostname": true`, `"verify_server_hostname": false`)
 	impostor := cfg.start(t)
 	c.await("the leader refuses it", func() error {
@@ -154,7 +154,7 @@ func TestClientCertificateSpeaksNoRaft(t *testing.T) {
 	c.writeKeys("k", 4)
 }
 
-// TestCertificatesAreReloaded gives all agents new certificates, one after the other.
+// All agents reload new certificates, one by one.
 func TestCertificatesAreReloaded(t *testing.T) {
 	t.Parallel()
 	ca := newTestCA(t)
@@ -184,8 +184,8 @@ func TestCertificatesAreReloaded(t *testing.T) {
 	if changed, err := broken.Reload(); err == nil {
 		t.Errorf("reloaded nonsense: %q", changed)
 	}
-	// Servers' certificates are for one domain, which neither a server nor a client changes, and for one datacenter, which
-	// would stop the server at its next start.
+	// Server certificates name one domain and one datacenter. A reload refuses another domain on servers and clients,
+	// and another datacenter because the server would not start again.
 	for _, tc := range []struct{ name, file, want string }{
 		{"s1", `{"domain": "other"}`, "server.dc1.other"},
 		{"c1", `{"domain": "other"}`, "because of verify_server_hostname"},
@@ -196,7 +196,7 @@ func TestCertificatesAreReloaded(t *testing.T) {
 			t.Errorf("%s takes %s: %q, %v", tc.name, tc.file, changed, err)
 		}
 	}
-	// New connections are made with what is there now.
+	// New connections use the new certificates.
 	q.end(c.by["s3"])
 	c.kill(c.by["s3"])
 	c.restart(c.by["s3"])

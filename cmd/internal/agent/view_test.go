@@ -10,8 +10,7 @@ import (
 	"muster/catalog/command"
 )
 
-// TestViewIsResumed kills the server that a client follows. The client goes on by
-// index with another server and is not sent everything again.
+// When its server dies, a client resumes the feed by index at another server, without a full resync.
 func TestViewIsResumed(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 2)
@@ -20,7 +19,7 @@ func TestViewIsResumed(t *testing.T) {
 	before := client.node.View.Status()
 	server := c.following(client)
 	if server.node.IsLeader() {
-		// The feed is what is tested here, not the election.
+		// This tests the feed, not the election.
 		if err := server.node.Replica.TransferLeadership(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +64,7 @@ func (c *testCluster) following(client *testAgent) *testAgent {
 	return server
 }
 
-// TestFrozenFeed has the server that a client follows fall silent without a word.
+// A client moves to another server when its feed goes silent.
 func TestFrozenFeed(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
@@ -88,8 +87,7 @@ func TestFrozenFeed(t *testing.T) {
 	}
 }
 
-// TestChangesShowEverywhere measures how long after its commit a change shows in
-// the answers of clients.
+// Every committed change reaches the DNS answers of the clients.
 func TestChangesShowEverywhere(t *testing.T) {
 	c := startCluster(t, 3, 2)
 	leader := c.leader()

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// A script runs once for each change, not again for one after reloads and restarts, and what it says is in the log.
+// A script runs once per change, even across reloads and restarts, and its output is logged.
 func TestWatchScript(t *testing.T) {
 	dataDir, file := t.TempDir(), filepath.Join(t.TempDir(), "handled")
 	script := fmt.Sprintf("sed 's/.*\"Value\":\"\\([^\"]*\\).*/\\1/' >>%s; echo handled $CONSUL_INDEX", file)
@@ -53,7 +53,7 @@ func TestWatchScript(t *testing.T) {
 	a = startAgent(t, dataDir, files)
 	a.setKey("b", "1")
 	a.setKey("a", "2")
-	handled(a, "null MQ== Mg==") // nothing for 1, which it has seen
+	handled(a, "null MQ== Mg==") // 1 is not delivered again
 	a.write("w.json", `{"enable_local_script_checks": true}`)
 	if line, err := a.Reload(); err != nil || line != "watches" {
 		t.Fatal(line, err)
@@ -63,7 +63,7 @@ func TestWatchScript(t *testing.T) {
 	}
 }
 
-// A server is told by requests; one that refuses is told of in the log.
+// An HTTP handler receives each change, and its errors are logged.
 func TestWatchHTTP(t *testing.T) {
 	type told struct{ method, index, header, body string }
 	got := make(chan told, 10)
@@ -105,7 +105,7 @@ func (a *testAgent) setKey(key, value string) {
 	})
 }
 
-// logged waits for a line of the log that has all parts.
+// logged waits for a log line that contains all parts.
 func (a *testAgent) logged(parts ...string) {
 	a.t.Helper()
 	eventually(a.t, "log with "+strings.Join(parts, " and "), "found", func() string {

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// TestLeaderWithOtherDataWithdraws gives one server a key that stands in no log, and lets it lead.
+// A server with a key that is in no raft log becomes the leader, and withdraws.
 func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 1)
@@ -63,7 +63,7 @@ func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 	c.restart(odd).resolves("with the cluster's data", "web.service.consul", "192.0.2.1")
 }
 
-// TestQuarantineOutlastsRestart has raft find the difference, not the comparison of digests.
+// A withdrawal also survives a restart if raft found the difference, rather than the comparison of digests.
 func TestQuarantineOutlastsRestart(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 0)
@@ -79,7 +79,7 @@ func TestQuarantineOutlastsRestart(t *testing.T) {
 	}
 }
 
-// TestOperatorEndsWithdrawal restarts a lone server that has withdrawn.
+// An operator ends the withdrawal of a single server with a restart.
 func TestOperatorEndsWithdrawal(t *testing.T) {
 	t.Parallel()
 	for name, choose := range map[string]func(*testAgent){

@@ -8,7 +8,7 @@ import (
 	"muster/consensus/gossip"
 )
 
-// The port of a server's gossip with other datacenters shows among its tags, as Consul's does.
+// A server's WAN gossip port shows in its tags, as in Consul.
 func TestShownMemberTellsOfTheWANPort(t *testing.T) {
 	m := gossip.Member{Server: true, RPC: netip.MustParseAddrPort("10.0.0.1:8300"), Tags: map[string]string{cluster.TagWAN: "[2001:db8::1]:8402"}}
 	if got := apiMember(&m).Tags["wan_join_port"]; got != "8402" {

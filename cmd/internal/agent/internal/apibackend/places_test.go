@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestLeaderRouter has requests wait for a leader while there is none, and while this server is not ready to be it.
+// Requests wait while there is no leader, and while this server is elected but not ready.
 func TestLeaderRouter(t *testing.T) {
 	type view struct {
 		leader string
@@ -17,7 +17,7 @@ func TestLeaderRouter(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		before, after view
-		silent        bool // the change is not told
+		silent        bool // the change is not signalled
 		want          string
 		took          time.Duration
 	}{

@@ -16,7 +16,7 @@ func TestDatacenterState(t *testing.T) {
 		name   string
 		copied view.Status
 		began  time.Duration // ago
-		lost   time.Duration // ago; 0: it is in reach
+		lost   time.Duration // ago; 0: reachable
 		age    string
 	}{
 		{"current", view.Status{Ready: true, Index: 7, Age: time.Second}, time.Hour, 0, "1s"},

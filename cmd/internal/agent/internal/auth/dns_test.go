@@ -16,7 +16,8 @@ import (
 
 func aclID(n int) string { return fmt.Sprintf("10000000-0000-4000-8000-%012d", n) }
 
-// policy and token are changes that make such things. A token's secret is "secret" and its number.
+// policy and token return commands that create a policy and a token. A token's secret is "secret" followed by its
+// number.
 func policy(n int, rules string) *command.ChangeACL {
 	return &command.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: aclID(n), Name: fmt.Sprint("p", n), Rules: rules}}}
 }
@@ -28,7 +29,7 @@ func token(n, policy int, expires *time.Time) *command.ChangeACL {
 	}}}
 }
 
-// TestAccessOfDNS changes one thing after the other. What DNS may tell is the same value as long as it is the same.
+// DNSAccess follows each change, and returns the same pointer while the permissions are unchanged.
 func TestAccessOfDNS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := state.New()

@@ -2,22 +2,22 @@
 package autojoin
 
 import (
-	 "bytes"
-	 "cmp"
-	 "context"
-	 "errors"
-	 "fmt"
-	 "io/fs"
-	 "log/slog"
-	 "os"
-	 "os/exec"
-	 "path/filepath"
-	 "strings"
-	 "sync"
-	 "time"
-	 "muster/cmd/internal/config"
-	 "muster/probes/child"
-	"unsafe"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/cmd/internal/config"
+	"muster/probes/child"
 )
 
 const (
