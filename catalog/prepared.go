@@ -4,112 +4,101 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"muster/catalog/acl"
 )
 
-// PreparedQuery is a question for instances of a service, with all its conditions, kept under a name.
+// PreparedQuery is a stored service lookup with its conditions.
 type PreparedQuery struct {
-	ID      string // UUID, made by whoever asked for it
-	Name    string `json:",omitempty"` // of no other query, in whatever case; empty: known by its id alone
-	Session string `json:",omitempty"` // with whose end it goes; empty: it stays
-	// Token is the secret of the token whose permissions the query has, whoever executes it. Empty: it has those of the caller.
+	ID      string // UUID, chosen by the sender
+	Name    string `json:",omitempty"` // unique, ignoring case; empty: found only by ID
+	Session string `json:",omitempty"` // the query is deleted when this session ends; empty: never
+	// Token is the secret of the token that the query runs with. If it is empty, the query runs with the caller's
+	// token.
 	Token string `json:",omitempty"`
-	// TokenHash takes the place of Token in the copies that client agents have.
+	// TokenHash replaces Token on client agents.
 	TokenHash *acl.SecretHash `json:",omitempty"`
-	// Template makes it one for every name that begins with Name. Nil: it is for Name alone.
+	// Template makes the query match every name that starts with Name. If it is nil, only Name matches.
 	Template    *QueryTemplate `json:",omitempty"`
 	Service     ServiceQuery
-	TTL         string `json:",omitempty"` // of DNS answers, such as "10s"; empty: as the agent is configured
+	TTL         string `json:",omitempty"` // of DNS answers, such as "10s"; empty: the agent's setting
 	CreateIndex uint64
 	ModifyIndex uint64
 
-	re *regexp.Regexp // of the template; nil: none, or one this program cannot read
+	re *regexp.Regexp // the template's; nil if there is none or this release cannot compile it
 }
 
-// QueryTemplate says what of a name goes into the query.
+// QueryTemplate says how a queried name fills in the query.
 type QueryTemplate struct {
-	// Regexp (RE2) is matched against the whole name; ${match(N)} stands for its groups. Empty: there are none.
+	// Regexp is an RE2 pattern that is matched against the whole name. ${match(N)} expands to its groups.
 	Regexp          string `json:",omitempty"`
-	RemoveEmptyTags bool   `json:",omitempty"` // tags that became empty are none
+	RemoveEmptyTags bool   `json:",omitempty"` // drop tags that expand to nothing
 }
 
-// ServiceQuery says which instances are wanted, and in which order. In a template all
-// its texts may hold ${name.full}, ${name.prefix}, ${name.suffix}, ${match(N)} and ${agent.segment}.
+// ServiceQuery selects and orders instances. In a template, every string may contain ${name.full}, ${name.prefix},
+// ${name.suffix}, ${match(N)} and ${agent.segment}.
 type ServiceQuery struct {
 	Service string
-	// Near is a node to begin with, the nearest to it next. "_agent" is the node of the agent that is
-	// asked, "_ip" one with the address of who asks. Empty: the order is random.
+	// Near sorts the result by distance from a node. "_agent" is the node of the queried agent, and "_ip" is the node
+	// with the client's address. Empty means random order.
 	Near           string            `json:",omitempty"`
-	OnlyPassing    bool              `json:",omitempty"` // instances in warning are not wanted
-	IgnoreCheckIDs []string          `json:",omitempty"` // checks that do not count
-	Tags           []string          `json:",omitempty"` // that an instance must have, or with "!" before it must not have
-	NodeMeta       map[string]string `json:",omitempty"` // that its node must have
-	ServiceMeta    map[string]string `json:",omitempty"` // that it must have itself
+	OnlyPassing    bool              `json:",omitempty"` // exclude instances in warning
+	IgnoreCheckIDs []string          `json:",omitempty"` // checks to ignore
+	Tags           []string          `json:",omitempty"` // required tags; a leading "!" excludes a tag
+	NodeMeta       map[string]string `json:",omitempty"` // required node meta
+	ServiceMeta    map[string]string `json:",omitempty"` // required instance meta
 	Failover       QueryFailover     `json:",omitzero"`
 }
 
-// QueryFailover says where to look when there is no healthy instance at home: first in the
-// nearest datacenters, then in those listed, each once; or at the targets.
+// QueryFailover says where to look if the local datacenter has no healthy instance: the nearest datacenters and then
+// the listed ones, each once, or else the targets.
 type QueryFailover struct {
 	NearestN    int           `json:",omitempty"`
 	Datacenters []string      `json:",omitempty"`
-	Targets     []QueryTarget `json:",omitempty"` // excludes the others
+	Targets     []QueryTarget `json:",omitempty"` // excludes the other two fields
 }
 
-// QueryTarget is a service in a datacenter. What is empty is as in the query, and at home.
+// QueryTarget is a service in a datacenter. Empty fields mean the query's service and the local datacenter.
 type QueryTarget struct {
 	Datacenter string `json:",omitempty"`
 	Service    string `json:",omitempty"`
 }
 
-// Bounds of prepared queries.
+// Limits of prepared queries.
 const (
 	MaxPreparedQueries = 8192
-	maxQueryParts      = 64  // in any list or map
-	maxQueryText       = 512 // bytes of any text
+	maxQueryParts      = 64  // entries in any list or map
+	maxQueryText       = 512 // bytes in any string
 )
 
-// SetPreparedQuery creates or, with Update, replaces a query by its id. Indexes in it are not read.
-type SetPreparedQuery struct {
-	Query  PreparedQuery
-	Update bool `json:",omitempty"`
-	// Checked says that the state of the servers took it. Followers have no sessions to look for.
-	Checked bool `json:",omitempty"`
-}
-
-// DeletePreparedQuery deletes a query; it fails with NotFound when there is none.
-type DeletePreparedQuery struct{ ID string }
-
-func (*SetPreparedQuery) kind() kind    { return kindSetPreparedQuery }
-func (*DeletePreparedQuery) kind() kind { return kindDeletePreparedQuery }
-
-// Validate reports, as an Invalid error that names the field, what is wrong with a query by itself.
+// Validate returns an Invalid error that names the field if the query is malformed.
 func (q *PreparedQuery) Validate() error {
-	if err := q.check(); err != nil {
+	if err := q.ValidateFields(); err != nil {
 		return err
 	}
 	if q.Template != nil {
-		if _, err := Pattern("Template.Regexp", q.Template.Regexp); err != nil {
+		if _, err := CompilePattern("Template.Regexp", q.Template.Regexp); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// check is Validate but for what may depend on the version of the program: whether the regular expression compiles.
-func (q *PreparedQuery) check() error {
+// ValidateFields is Validate without compiling the regular expression. Its result is the same in every release, so the
+// state can use it.
+func (q *PreparedQuery) ValidateFields() error {
 	s := &q.Service
 	switch {
-	case !isUUID(q.ID):
+	case !IsUUID(q.ID):
 		return Errorf(Invalid, "ID: %.40q is not a UUID", q.ID)
-	case isUUID(q.Name):
+	case IsUUID(q.Name):
 		return Errorf(Invalid, "Name: %q has the form of an id", q.Name)
 	case q.Token == acl.Hidden:
 		return Errorf(Invalid, "Token: %s stands for a token that was not shown; send the token itself", acl.Hidden)
-	case len(q.Token) > maxQueryText: // the error must not tell the token
+	case len(q.Token) > maxQueryText: // the error must not contain the token
 		return Errorf(Invalid, "Token: has %d bytes, the limit is %d", len(q.Token), maxQueryText)
 	case s.Service == "":
 		return Errorf(Invalid, "Service.Service: is missing")
@@ -144,14 +133,14 @@ func (q *PreparedQuery) checkTexts() error {
 	for _, m := range []map[string]string{s.NodeMeta, s.ServiceMeta} {
 		texts = slices.AppendSeq(texts, maps.Keys(m))
 	}
-	slices.Sort(texts) // of several faults the same one is told everywhere
+	slices.Sort(texts) // every server must report the same error
 	for _, text := range texts {
-		if err := plainText(text); err != nil {
+		if err := ValidText(text); err != nil {
 			return err
 		}
 	}
-	return s.rewritten(func(text string) (string, error) {
-		if err := plainText(text); err != nil {
+	return s.mapStrings(func(text string) (string, error) {
+		if err := ValidText(text); err != nil {
 			return "", err
 		}
 		if q.Template == nil {
@@ -161,17 +150,18 @@ func (q *PreparedQuery) checkTexts() error {
 	}, new(ServiceQuery))
 }
 
-func plainText(text string) error {
+func ValidText(text string) error {
 	switch {
 	case len(text) > maxQueryText:
 		return Errorf(Invalid, "%.40q... has %d bytes, the limit is %d", text, len(text), maxQueryText)
-	case hasControl(text):
+	case HasControl(text):
 		return Errorf(Invalid, "%.40q has a control character", text)
 	}
 	return nil
 }
 
-// Captured returns the hash of the query's own token, by which every agent finds it, or nil if it has none.
+// Captured returns the hash of the query's token, or nil if it has none. Servers and clients both look the token up by
+// it.
 func (q *PreparedQuery) Captured() *acl.SecretHash {
 	if q.Token == "" {
 		return q.TokenHash
@@ -180,13 +170,13 @@ func (q *PreparedQuery) Captured() *acl.SecretHash {
 	return &hash
 }
 
-// redact returns the query as client agents get it, without a secret.
-func (q PreparedQuery) redact() PreparedQuery {
+// Redact returns the query without its secret, as client agents receive it.
+func (q PreparedQuery) Redact() PreparedQuery {
 	q.Token, q.TokenHash = "", q.Captured()
 	return q
 }
 
-// DNSTTL is the TTL of DNS answers; not ok when the query says nothing of it.
+// DNSTTL returns the TTL of DNS answers. ok is false if the query sets none.
 func (q *PreparedQuery) DNSTTL() (ttl time.Duration, ok bool) {
 	ttl, err := q.ttl()
 	return ttl, q.TTL != "" && err == nil
@@ -203,8 +193,8 @@ func (q *PreparedQuery) ttl() (time.Duration, error) {
 	return ttl, nil
 }
 
-// isUUID reports whether a text has the form of a UUID, by which queries are told from names.
-func isUUID(text string) bool {
+// IsUUID reports whether text has the form of a UUID.
+func IsUUID(text string) bool {
 	if len(text) != 36 {
 		return false
 	}
@@ -220,8 +210,117 @@ func isUUID(text string) bool {
 	return true
 }
 
-func (q *PreparedQuery) compile() {
+func (q *PreparedQuery) Compile() {
 	if q.Template != nil && q.Template.Regexp != "" {
-		q.re, _ = Pattern("", q.Template.Regexp) // Validate tells; of what another version let pass nothing matches
+		q.re, _ = CompilePattern("", q.Template.Regexp) // Validate reports the error; a pattern that only another release accepts never matches
 	}
+}
+
+// Render expands a template's variables for a name. It returns any other query unchanged.
+func (q *PreparedQuery) Render(name string) *PreparedQuery {
+	if q.Template == nil {
+		return q
+	}
+	var groups []string
+	if q.re != nil {
+		groups = q.re.FindStringSubmatch(name)
+	}
+	prefix := min(len(q.Name), len(name))
+	value := func(variable string, n int) string {
+		switch variable {
+		case "name.full":
+			return name
+		case "name.prefix":
+			return q.Name
+		case "name.suffix":
+			return name[prefix:]
+		case "match":
+			if n < len(groups) {
+				return groups[n]
+			}
+		}
+		return "" // also for agent.segment: the only segment has no name
+	}
+	out := *q
+	// Validation has already rejected strings that cannot be expanded.
+	_ = q.Service.mapStrings(func(text string) (string, error) { return interpolate(text, value) }, &out.Service)
+	if q.Template.RemoveEmptyTags {
+		out.Service.Tags = slices.DeleteFunc(out.Service.Tags, func(tag string) bool { return tag == "" || tag == "!" })
+	}
+	return &out
+}
+
+// mapStrings copies the query to into, and passes every string that may hold variables through by.
+func (s *ServiceQuery) mapStrings(by func(string) (string, error), into *ServiceQuery) error {
+	out := *s
+	out.IgnoreCheckIDs, out.Tags = slices.Clone(s.IgnoreCheckIDs), slices.Clone(s.Tags)
+	out.Failover.Datacenters, out.Failover.Targets = slices.Clone(s.Failover.Datacenters), slices.Clone(s.Failover.Targets)
+	out.NodeMeta, out.ServiceMeta = maps.Clone(s.NodeMeta), maps.Clone(s.ServiceMeta)
+	texts := []*string{&out.Service, &out.Near}
+	for _, list := range [][]string{out.IgnoreCheckIDs, out.Tags, out.Failover.Datacenters} {
+		for i := range list {
+			texts = append(texts, &list[i])
+		}
+	}
+	for i := range out.Failover.Targets {
+		texts = append(texts, &out.Failover.Targets[i].Datacenter, &out.Failover.Targets[i].Service)
+	}
+	for _, text := range texts {
+		var err error
+		if *text, err = by(*text); err != nil {
+			return err
+		}
+	}
+	for _, m := range []map[string]string{out.NodeMeta, out.ServiceMeta} {
+		for _, key := range slices.Sorted(maps.Keys(m)) {
+			text, err := by(m[key])
+			if err != nil {
+				return err
+			}
+			m[key] = text
+		}
+	}
+	*into = out
+	return nil
+}
+
+// interpolate expands each ${...} in text by calling value with the variable and, for match, the group. "$${" is a
+// literal "${". Its errors are Invalid.
+func interpolate(text string, value func(variable string, group int) string) (string, error) {
+	var out strings.Builder
+	for {
+		before, after, found := strings.Cut(text, "${")
+		if !found {
+			out.WriteString(text)
+			return out.String(), nil
+		}
+		if escaped, is := strings.CutSuffix(before, "$"); is {
+			out.WriteString(escaped + "${")
+			text = after
+			continue
+		}
+		name, rest, closed := strings.Cut(after, "}")
+		name = strings.TrimSpace(name)
+		if !closed {
+			return "", Errorf(Invalid, "%.80q: a ${ is not closed", text)
+		}
+		variable, group, ok := variableOf(name)
+		if !ok {
+			return "", Errorf(Invalid, "${%.40s}: is not one of ${name.full}, ${name.prefix}, ${name.suffix}, ${match(N)}, ${agent.segment}", name)
+		}
+		out.WriteString(before)
+		out.WriteString(value(variable, group))
+		text = rest
+	}
+}
+
+func variableOf(name string) (variable string, group int, ok bool) {
+	switch name {
+	case "name.full", "name.prefix", "name.suffix", "agent.segment":
+		return name, 0, true
+	}
+	number, is := strings.CutPrefix(name, "match(")
+	number, closed := strings.CutSuffix(number, ")")
+	group, err := strconv.Atoi(strings.TrimSpace(number))
+	return "match", group, is && closed && err == nil && group >= 0
 }

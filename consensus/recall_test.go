@@ -2,12 +2,17 @@ package consensus
 
 import (
 	"bytes"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"muster/catalog"
+	"muster/catalog/state"
+	"muster/consensus/logstore"
 )
 
 // alone forms a cluster of three on disk that holds keys, and restarts one member while the others are down.
@@ -75,6 +80,15 @@ func TestDamagedCommitIndex(t *testing.T) {
 			}
 		}
 	}
+	edit := func(f func(*logstore.CommitRecord)) func(string) {
+		return func(path string) {
+			withStore(path, func(s *logstore.Store) {
+				c := s.LoadCommitted()
+				f(&c)
+				s.SaveApplied(c)
+			})
+		}
+	}
 	for name, tc := range map[string]struct {
 		snapshot bool
 		damage   func(string)
@@ -86,17 +100,9 @@ func TestDamagedCommitIndex(t *testing.T) {
 		"emptied":              {true, change(func([]byte) []byte { return nil }), "", true},
 		"cut short":            {true, change(func(b []byte) []byte { return b[:20] }), "cut short", true},
 		"zeroed":               {true, change(func(b []byte) []byte { return make([]byte, len(b)) }), "cut short, or of another version", true},
-		"one bit":              {true, change(func(b []byte) []byte { b[len(committedMagic)+7] ^= 1; return b }), "checksum does not match", true},
-		"other term": {true, change(func(b []byte) []byte {
-			c, _ := decodeCommitted(b)
-			c.term++
-			return append(c.encode(), b[committedBytes:]...)
-		}), "is of term", true},
-		"beyond the log": {true, change(func(b []byte) []byte {
-			c, _ := decodeCommitted(b)
-			c.index += 1000
-			return append(c.encode(), b[committedBytes:]...)
-		}), "log not found", true},
+		"one bit":              {true, change(func(b []byte) []byte { b[19] ^= 1; return b }), "checksum does not match", true},
+		"other term":           {true, edit(func(c *logstore.CommitRecord) { c.Term++ }), "is of term", true},
+		"beyond the log":       {true, edit(func(c *logstore.CommitRecord) { c.Index += 1000 }), "log not found", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := alone(t, tc.snapshot, tc.damage, "after it")
@@ -120,26 +126,16 @@ func TestDamagedCommitIndex(t *testing.T) {
 // The age of the state counts from when it was last current, not from the start or the last contact.
 func TestAgeSurvivesARestart(t *testing.T) {
 	m := alone(t, false, func(path string) {
-		data, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		applied, err := decodeCommitted(data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		seen, err := decodeCommitted(data[seenSlot:])
-		if err != nil {
-			t.Fatal(err)
-		}
-		if time.Since(seen.current) > patience {
-			t.Errorf("the state was current at %v", seen.current)
-		}
-		applied.current, seen.current = time.Now().Add(-3*time.Hour), time.Now().Add(-2*time.Hour)
-		data = append(append(applied.encode(), make([]byte, seenSlot-committedBytes)...), seen.encode()...)
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		withStore(path, func(s *logstore.Store) {
+			c := s.LoadCommitted()
+			if time.Since(c.CurrentAt) > patience {
+				t.Errorf("the state was current at %v", c.CurrentAt)
+			}
+			c.CurrentAt = time.Now().Add(-3 * time.Hour)
+			s.SaveApplied(c)
+			c.CurrentAt = time.Now().Add(-2 * time.Hour)
+			s.SaveCurrent(c)
+		})
 	}, "k")
 	if age := m.Age(); age < 2*time.Hour || age > 2*time.Hour+time.Minute {
 		t.Errorf("age %v, want two hours", age)
@@ -174,7 +170,7 @@ func TestRecalledEntriesAreAppliedOnce(t *testing.T) {
 	})
 }
 
-func persistedState(t *testing.T, s *catalog.State) []byte {
+func persistedState(t *testing.T, s *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := s.Snapshot().Persist(&b); err != nil {
@@ -185,23 +181,36 @@ func persistedState(t *testing.T, s *catalog.State) []byte {
 
 // A follower that catches up hears from its leader all the time. Its state is old all the same.
 func TestAgeWhileCatchingUp(t *testing.T) {
-	var c currency
-	c.begin(time.Now().Add(-time.Hour))
-	if c.heard(100, 50) {
+	var c freshnessTracker
+	c.start(time.Now().Add(-time.Hour))
+	if c.observeCommit(100, 50) {
 		t.Error("a state at 50 of 100 is called current")
 	}
 	if age := c.age(); age < time.Hour {
 		t.Errorf("age %v while catching up", age)
 	}
-	c.reached(99)
+	c.advance(99)
 	if age := c.age(); age < time.Hour {
 		t.Errorf("age %v one entry before the end", age)
 	}
-	c.reached(100)
+	c.advance(100)
 	if age := c.age(); age > time.Minute {
 		t.Errorf("age %v when complete", age)
 	}
-	if !c.heard(100, 100) {
+	if !c.observeCommit(100, 100) {
 		t.Error("a complete state is not current")
 	}
+}
+
+// withStore opens the store of the first member, which is stopped, given the path of its commit file.
+func withStore(path string, use func(*logstore.Store)) {
+	s, err := logstore.Open(logstore.Config{
+		Dir: filepath.Dir(path), NodeID: id(0), DiskTimeout: time.Hour,
+		Logger: slog.New(slog.DiscardHandler), RaftLogger: hclog.NewNullLogger(),
+	})
+	if err != nil {
+		panic(err)
+	}
+	defer s.Close()
+	use(s)
 }

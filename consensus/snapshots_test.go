@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 func TestSnapshotShortensTheLog(t *testing.T) {
@@ -27,7 +29,7 @@ func TestSnapshotShortensTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if at, err := r.stores.Load().logs.FirstIndex(); err != nil || at < 100 {
+	if at, err := r.store.Backend().Log.FirstIndex(); err != nil || at < 100 {
 		t.Fatalf("log begins at %d, %v", at, err)
 	}
 	put(t, r, "b")
@@ -76,7 +78,7 @@ func TestSnapshotsAreTakenWhenDue(t *testing.T) {
 	r, _ := leader(t, cfg)
 	until(t, "a second snapshot shortens the log", func() bool {
 		put(t, r, keys("a", 10)...)
-		first, err := r.stores.Load().logs.FirstIndex()
+		first, err := r.store.Backend().Log.FirstIndex()
 		return err == nil && first > 50
 	})
 }
@@ -90,11 +92,11 @@ func TestLargeValues(t *testing.T) {
 	const writes = 200
 	for i := range writes {
 		value[0] = byte(i)
-		if _, err := r.Apply(within(t), &catalog.SetKey{Key: fmt.Append(nil, i%4), Value: value}); err != nil {
+		if _, err := r.Apply(within(t), &command.SetKey{Key: fmt.Append(nil, i%4), Value: value}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	until(t, "the log is short", func() bool { return r.stores.Load().sizes().After(0) <= 3*cfg.LogBytes })
+	until(t, "the log is short", func() bool { return r.store.Backend().BytesAfter(0) <= 3*cfg.LogBytes })
 	until(t, "the directory is small", func() bool { return diskUsage(t, cfg.Dir) < 64<<20 })
 	before := dump(t, st)
 	r.Close()
@@ -137,7 +139,7 @@ func TestUnreadableSnapshot(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			newest, err := r.stores.Load().snapshots.List()
+			newest, err := r.store.Backend().Snapshots.List()
 			if err != nil || len(newest) != 2 {
 				t.Fatalf("%d snapshots, %v", len(newest), err)
 			}
@@ -153,7 +155,7 @@ func TestUnreadableSnapshot(t *testing.T) {
 				expectKeys(t, st, slices.Concat(keys("a", 20), keys("b", 20), keys("c", 20))...)
 				return
 			}
-			if _, err = New(cfg, catalog.New()); err == nil || !strings.Contains(err.Error(), tc.wantErr) {
+			if _, err = New(cfg, state.New()); err == nil || !strings.Contains(err.Error(), tc.wantErr) {
 				t.Fatalf("New: %v", err)
 			}
 		})
@@ -171,7 +173,7 @@ func TestSnapshotsDirectoryComesBack(t *testing.T) {
 	if err := r.Snapshot(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	if all, err := r.stores.Load().snapshots.List(); len(all) != 1 {
+	if all, err := r.store.Backend().Snapshots.List(); len(all) != 1 {
 		t.Errorf("%d snapshots, %v", len(all), err)
 	}
 	expectPrivate(t, cfg.Dir)

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/consensus/logstore"
 )
 
 // icy is a store in memory whose writes hang while it is frozen.
@@ -38,9 +40,9 @@ func (s *icy) SetUint64(k []byte, v uint64) error {
 func iceCluster(t *testing.T, adjust func(*Config)) (*cluster, map[string]*icy) {
 	disks := map[string]*icy{}
 	c := newCluster(t, adjust)
-	c.stores = func(id string) (*stores, error) {
+	c.stores = func(id string) (*logstore.Backend, error) {
 		disks[id] = &icy{InmemStore: raft.NewInmemStore()}
-		return &stores{logs: disks[id], stable: disks[id], snapshots: raft.NewInmemSnapshotStore(), close: func() error { return nil }}, nil
+		return &logstore.Backend{Log: disks[id], Stable: disks[id], Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
 	}
 	for range 3 {
 		c.add("")
@@ -65,7 +67,7 @@ func TestFrozenDiskOfTheLeader(t *testing.T) {
 
 	// The write that finds the disk frozen is not waited for any longer than the disk is.
 	began := time.Now()
-	if _, err := old.Apply(within(t), set("hung")); !errors.Is(err, catalog.ErrOutcomeUnknown) || !errors.Is(err, errOverdue) || catalog.CodeOf(err) != catalog.Unavailable {
+	if _, err := old.Apply(within(t), set("hung")); !errors.Is(err, command.ErrOutcomeUnknown) || !errors.Is(err, errDiskTimeout) || catalog.CodeOf(err) != catalog.Unavailable {
 		t.Errorf("Apply on the frozen leader: %v", err)
 	}
 	<-changed
@@ -77,7 +79,7 @@ func TestFrozenDiskOfTheLeader(t *testing.T) {
 			t.Errorf("Read in mode %v on the frozen leader: %v", mode, err)
 		}
 	}
-	if _, err := old.Apply(within(t), set("late")); !errors.Is(err, catalog.ErrNothingWritten) || !errors.Is(err, errStalled) {
+	if _, err := old.Apply(within(t), set("late")); !errors.Is(err, command.ErrNothingWritten) || !errors.Is(err, errStalled) {
 		t.Errorf("second Apply on the frozen leader: %v", err)
 	}
 	if got := old.Stats()["disk_stalled"]; got != "true" {
@@ -108,7 +110,7 @@ func TestBriefStall(t *testing.T) {
 	c, disks := iceCluster(t, nil)
 	l := c.leader()
 	thaw := freeze(t, disks[l.cfg.ID])
-	if _, err := l.Apply(within(t), set("hung")); !errors.Is(err, errOverdue) {
+	if _, err := l.Apply(within(t), set("hung")); !errors.Is(err, errDiskTimeout) {
 		t.Fatalf("Apply: %v", err)
 	}
 	thaw()
@@ -125,7 +127,7 @@ func TestFrozenDiskOfAFollower(t *testing.T) {
 	f := c.others(l)[0]
 	thaw := freeze(t, disks[f.cfg.ID])
 	put(t, l.Replica, keys("a", 20)...)
-	until(t, "the follower withdraws", f.watchdog.isStalled)
+	until(t, "the follower withdraws", f.watchdog.Stalled)
 	if f.Leader() != l.cfg.Address {
 		t.Errorf("it has forgotten the leader, for %q", f.Leader())
 	}
@@ -159,7 +161,39 @@ func TestSlowDiskOfTheLeader(t *testing.T) {
 			}
 		}
 	}
-	if n := l.watchdog.stalls.Load(); n != 0 {
+	if n := l.watchdog.Stalls(); n != 0 {
 		t.Errorf("it withdrew %d times", n)
 	}
+}
+
+// TestCommitNeedsTheLeadersDisk: followers have an entry before the leader's disk has, and nobody sees it before that.
+func TestCommitNeedsTheLeadersDisk(t *testing.T) {
+	c, disks := iceCluster(t, func(c *Config) { c.DiskTimeout = time.Minute })
+	c.put(nil, "before")
+	c.expect(c.members, "before")
+	l := c.leader()
+	last := l.LastIndex()
+	thaw := freeze(t, disks[l.cfg.ID])
+	done := make(chan error, 1)
+	go func() {
+		_, err := l.Apply(within(t), set("early"))
+		done <- err
+	}()
+	for _, m := range c.others(l) {
+		until(t, "a follower has the entry", func() bool { return m.LastIndex() > last })
+	}
+	seen := func(m *member) bool {
+		p, _ := m.state.Snapshot().Pair("early")
+		return p != nil
+	}
+	for _, m := range c.members {
+		if seen(m) || m.CommitIndex() > last {
+			t.Errorf("%s takes an entry for committed that its leader could lose: commit index %d, want %d", m.cfg.ID, m.CommitIndex(), last)
+		}
+	}
+	thaw()
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	c.expect(c.members, "early")
 }

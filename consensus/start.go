@@ -7,35 +7,42 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/consensus/logstore"
+	"muster/consensus/raftnet"
 )
 
-// Start loads the newest snapshot into the state and joins in. It is called
-// once and before Close; after an error only Close remains. A replica that is its cluster's only
-// member leads moments later.
+// Start loads the newest snapshot and starts raft. Call it once, before Close. After an error, only Close may be
+// called. The only voter of a cluster becomes leader within milliseconds.
 func (r *Replica) Start() error {
-	r.began = time.Now()
-	r.contact.Store(r.began.UnixNano()) // not since then, at any rate
-	r.wire = newWire(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: r.stream, MaxPool: 3, Timeout: callTime, Logger: r.hc.Named("net"),
-	}), r.log, r.heard, r.serves, r)
-	r.wire.hangUp, r.wire.last, r.wire.safe = r.stream.hangUp, r.LastIndex, r.fuse.writer.safe
-	r.silence = time.NewTimer(r.cfg.HeartbeatTimeout)
-	r.wire.voted = r.voted
+	r.raftStarted = time.Now()
+	r.priorContact.Store(r.raftStarted.UnixNano()) // a lower bound for the time without contact
+	r.transport = raftnet.NewTransport(r.stream, raftnet.Config{
+		Logger:          r.log,
+		RaftLogger:      r.raftLog.Named("net"),
+		Filter:          rpcFilter{r},
+		OnAppendEntries: r.observeAppendEntries,
+		OnVoteGranted:   r.recordVoteTime,
+		ReplicatesTo:    r.replicatesTo,
+		LastIndex:       r.LastIndex,
+		ClampCommit:     r.store.ClampCommit,
+	})
+	r.leaderTimer = time.NewTimer(r.cfg.HeartbeatTimeout)
 	m, err := r.launch()
 	close(r.launched)
 	if err != nil {
-		r.wire.Close()
+		r.transport.Close()
 		return err
 	}
-	r.aged = make(chan struct{})
-	go r.keepAge()
-	r.watching.Go(func() { r.run(m) })
-	r.watching.Go(r.keepShort)
-	r.watching.Go(func() { r.survey(m) })
-	return r.electAtOnce(m)
+	r.ageLoopDone = make(chan struct{})
+	go r.saveAgeLoop()
+	r.loops.Go(func() { r.run(m) })
+	r.loops.Go(r.snapshotLoop)
+	r.loops.Go(func() { r.queryVoters(m) })
+	return r.electImmediately(m)
 }
 
-// launch starts raft on the stores and lets calls in.
+// launch starts a raft instance and lets calls through to it.
 func (r *Replica) launch() (*raft.Raft, error) {
 	m, err := r.startRaft()
 	if err != nil {
@@ -48,40 +55,24 @@ func (r *Replica) launch() (*raft.Raft, error) {
 		r.raft.Store(m)
 	}
 	r.calls.Unlock()
-	if closing { // halt has not seen it
+	if closing { // halt has missed this instance
 		m.Shutdown().Error()
 		return nil, errClosing
 	}
-	m.RegisterObserver(raft.NewObserver(r.leaders, false, func(o *raft.Observation) bool {
+	m.RegisterObserver(raft.NewObserver(r.leaderChanges, false, func(o *raft.Observation) bool {
 		l, ok := o.Data.(raft.LeaderObservation)
 		if ok {
-			r.look()
+			r.refreshLeaderStatus()
 		}
 		return ok && l.LeaderID != ""
 	}))
-	r.look()
+	r.refreshLeaderStatus()
 	return m, nil
 }
 
-// lent is the wire as one run of raft has it. Raft closes its transport when it ends, but the
-// wire serves the next run, too.
-type lent struct {
-	*wire
-	begin func() // called when raft has loaded its state, before its goroutines start
-}
-
-// Close implements raft.WithClose.
-func (lent) Close() error { return nil }
-
-// SetHeartbeatHandler implements raft.Transport.
-func (l lent) SetHeartbeatHandler(handle func(raft.RPC)) {
-	l.begin()
-	l.wire.SetHeartbeatHandler(handle)
-}
-
-// startRaft turns raft's panic over what it cannot load into an error.
+// startRaft creates a raft instance. It turns raft's panic on unloadable state into an error.
 func (r *Replica) startRaft() (m *raft.Raft, err error) {
-	machine := r.machine()
+	machine := r.newFSM()
 	r.fsm.Store(machine)
 	defer func() {
 		p := recover()
@@ -90,32 +81,36 @@ func (r *Replica) startRaft() (m *raft.Raft, err error) {
 		}
 		err = fmt.Errorf("raft state of %s cannot be loaded: %v", r.cfg.Dir, p)
 		if cause, ok := p.(error); ok && errors.Is(cause, raft.ErrLogNotFound) {
-			err = fmt.Errorf("raft state of %s %w", r.cfg.Dir, errGap)
+			err = fmt.Errorf("raft state of %s %w", r.cfg.Dir, logstore.ErrGap)
 		}
 	}()
-	transport := lent{r.wire, func() { r.fuse.live.Store(true) }}
-	m, err = raft.NewRaft(r.cfg.raft(r.hc.Named("raft")), machine, r.fuse, r.fuse, r.stores.Load().snapshots, transport)
+	transport := r.transport.Borrow(r.store.MarkRaftRunning)
+	m, err = raft.NewRaft(r.cfg.raftConfig(r.raftLog.Named("raft")), machine, r.store, r.store, r.store.Backend().Snapshots, transport)
 	switch {
-	case err != nil && machine.refusal != nil:
-		return nil, fmt.Errorf("raft state of %s %w", r.cfg.Dir, machine.refusal)
+	case err != nil && machine.snapshotErr != nil:
+		return nil, fmt.Errorf("raft state of %s %w", r.cfg.Dir, machine.snapshotErr)
 	case err != nil:
 		return nil, fmt.Errorf("raft state of %s: %w", r.cfg.Dir, err)
 	}
-	r.recall(machine)
+	r.replayCommitted(machine)
 	return m, nil
 }
 
-// machine is the fsm of this replica.
-func (r *Replica) machine() *fsm {
-	whole := complete(r.stores.Load())
+func (r *Replica) newFSM() *fsm {
+	backend := r.store.Backend()
 	return &fsm{
-		state: r.state, fail: r.fail, restoring: r.isRestoring,
-		committed: r.wire.committed, applied: r.keepHistory, written: r.fuse.writer.wait, installed: r.installed,
-		admit: func(index uint64) error {
-			if r.fuse.live.Load() {
-				return nil // it comes from the leader
+		state:       r.state,
+		fail:        r.fail,
+		restoring:   r.isRestoring,
+		waitDurable: r.store.WaitDurable,
+		onCommit:    r.transport.NotifyCommit,
+		onChange:    r.saveHistory,
+		onSnapshot:  r.onSnapshotInstalled,
+		checkSnapshot: func(index uint64) error {
+			if r.store.RaftRunning() {
+				return nil // sent by the leader
 			}
-			return whole(index)
+			return backend.CheckNoGap(index)
 		},
 	}
 }

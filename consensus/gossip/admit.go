@@ -34,7 +34,7 @@ type candidate struct {
 // checkPool refuses agents that belong to the other kind of pool or to another datacenter.
 func checkPool(wan bool, datacenter string, n candidate) *refusal {
 	refuse := func(format string, args ...any) *refusal {
-		return &refusal{reason: metrics.RefusedStranger, text: fmt.Sprintf("member %s at %s ", n.name, n.addr) + fmt.Sprintf(format, args...)}
+		return &refusal{reason: metrics.RefusedForeign, text: fmt.Sprintf("member %s at %s ", n.name, n.addr) + fmt.Sprintf(format, args...)}
 	}
 	switch {
 	case checkMemberName(n.name) != nil:

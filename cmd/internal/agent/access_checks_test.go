@@ -8,9 +8,10 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
-// startWithRules starts a server with default deny, whose agent token has the policy "agents". Nobody but root has other permissions.
+// startWithRules starts a server with default deny. Its agent token has the policy "agents" with the given rules.
 func startWithRules(t *testing.T, rules, config string) *testAgent {
 	files := aclFile(`, "default_policy": "deny", "tokens": {"initial_management": "` + rootToken + `", "agent": "` + agentToken + `"}`)
 	files["more.json"] = config
@@ -31,7 +32,7 @@ func (a *testAgent) setRules(rules string) {
 	a.makes(as(rootToken, "/v1/acl/policy/"+agentsPolicy), fmt.Sprintf(`{"Name": "agents", "Rules": %q}`, rules))
 }
 
-// showsRoot waits until an answer for root has a text, and returns the answer.
+// showsRoot polls a path with the root token until the response contains want, and returns the response.
 func (a *testAgent) showsRoot(path, want string) (text string) {
 	a.t.Helper()
 	await(a.t, path, func() error {
@@ -72,8 +73,8 @@ func TestObserverNeedsTheService(t *testing.T) {
 	a.showsRoot("/v1/health/checks/web", `"Status":"passing"`)
 	a.showsRoot("/v1/catalog/observers/ext", `lacks permission 'service:read' on \"db\"`)
 	a.showsRoot("/v1/health/checks/db", `"Status":"warning"`)
-	verdict := &catalog.Observe{Node: "ext", CheckID: "db", Observer: "n1", Status: catalog.Critical}
-	if _, err := (ownApplier{a.Agent}).Apply(t.Context(), verdict); catalog.CodeOf(err) != catalog.Denied {
+	verdict := &command.Observe{Node: "ext", CheckID: "db", Observer: "n1", Status: catalog.Critical}
+	if _, err := (agentApplier{a.node, a.enforcer}).Apply(t.Context(), verdict); catalog.CodeOf(err) != catalog.Denied {
 		t.Errorf("a verdict on db: %v", err)
 	}
 	if !strings.Contains(a.log.String(), "lacks a permission for external probes") {
@@ -99,7 +100,7 @@ func TestQueryQuotaOfParallelRequests(t *testing.T) {
 		})
 	}
 	requests.Wait()
-	if all, _ := a.state.Snapshot().PreparedQueries(); len(all) != 31 {
+	if all, _ := a.node.State.Snapshot().PreparedQueries(); len(all) != 31 {
 		t.Errorf("%d queries of 32 KiB are stored", len(all))
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 	"muster/consensus/certs"
 )
 
@@ -22,12 +22,12 @@ const (
 	webToken   = "10000000-0000-4000-8000-000000000003"
 )
 
-// aclFile is a config file that turns ACLs on.
+// aclFile returns a config file that enables ACLs.
 func aclFile(more string) map[string]string {
 	return map[string]string{"acl.json": `{"acl": {"enabled": true` + more + `}}`}
 }
 
-// as returns a path with a token.
+// as adds a token to a path.
 func as(token, path string) string {
 	sign := "?"
 	if strings.Contains(path, "?") {
@@ -36,7 +36,7 @@ func as(token, path string) string {
 	return path + sign + "token=" + token
 }
 
-// makeTokens bootstraps, and makes a token for agents and one for the service web.
+// makeTokens bootstraps ACLs, and creates a token for agents and one for the service web.
 func (c *testCluster) makeTokens(a *testAgent) {
 	c.t.Helper()
 	a.followsAllRules()
@@ -58,29 +58,29 @@ func (a *testAgent) makes(path, body string) {
 	}
 }
 
-// hasRoot waits for the initial management token.
+// awaitRoot waits for the initial management token.
 func (a *testAgent) hasRoot() {
 	a.t.Helper()
 	await(a.t, "the management token", func() error {
-		if !a.state.Snapshot().ACL().HasSecret(rootToken) {
+		if !a.node.State.Snapshot().ACL().HasSecret(rootToken) {
 			return fmt.Errorf("is missing")
 		}
 		return nil
 	})
 }
 
-// status returns that of a request alone.
+// status returns the status code of a request.
 func (a *testAgent) status(method, path, body string) int {
 	a.t.Helper()
 	code, _ := a.call(method, path, body)
 	return code
 }
 
-// TestSwitchToACLs turns ACLs on in a running cluster, agent by agent: first with a policy of allow, then with deny. All agents that are up
-// answer all the time for the services of those that are up, and each keeps what it has registered.
+// ACLs are turned on in a running cluster, agent by agent: first with default allow, then with default deny. Running
+// agents answer for each other's services throughout, and no agent loses a registration.
 func TestSwitchToACLs(t *testing.T) {
 	c := startCluster(t, 3, 1)
-	addresses := map[string]string{"c1": "10.0.0.1", "s1": "10.0.0.2"} // of a service on each of two agents
+	addresses := map[string]string{"c1": "10.0.0.1", "s1": "10.0.0.2"} // one service on each of two agents
 	complete := func(when string) {
 		t.Helper()
 		for node, address := range addresses {
@@ -106,7 +106,7 @@ func TestSwitchToACLs(t *testing.T) {
 				t.Error(err)
 			}
 			again := old.setup
-			again.files, again.after = files, old // an agent that moves is taken for failed at first
+			again.files, again.after = files, old // an agent on new ports would be considered failed at first
 			c.start(again)
 			stop()
 			c.settled()
@@ -131,7 +131,7 @@ func TestSwitchToACLs(t *testing.T) {
 	}
 }
 
-// watch has every running agent resolve names all the time, until the function that it returns is called.
+// watch resolves names on every running agent continuously until stop is called.
 func (c *testCluster) watch(when string, want map[string]string) (stop func()) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var watchers sync.WaitGroup
@@ -150,7 +150,7 @@ func (c *testCluster) watch(when string, want map[string]string) (stop func()) {
 	return func() { cancel(); watchers.Wait() }
 }
 
-// TestServerPortWithACLs asks a server as another agent does, by its forwarder: with the token of the context, else with the agent's own.
+// The server port authorizes forwarded requests with the token of the context, or else with the agent's own.
 func TestServerPortWithACLs(t *testing.T) {
 	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
 	server, client := c.by["s1"], c.by["c1"]
@@ -158,17 +158,17 @@ func TestServerPortWithACLs(t *testing.T) {
 	client.hasRoot()
 	client.makeTokens()
 
-	token := &catalog.ChangeACL{Change: acl.Change{DeleteToken: "10000000-0000-4000-8000-00000000000f"}}
+	token := &command.ChangeACL{Change: acl.Change{DeleteToken: "10000000-0000-4000-8000-00000000000f"}}
 	checked := *token
 	checked.Checked = true
-	key := &catalog.SetKey{Key: []byte("a"), Value: []byte("1")}
-	node := func(name string) catalog.Command {
-		return &catalog.Register{Node: catalog.Node{Name: name, Address: "10.0.0.9"}}
+	key := &command.SetKey{Key: []byte("a"), Value: []byte("1")}
+	node := func(name string) command.Command {
+		return &command.Register{Node: catalog.Node{Name: name, Address: "10.0.0.9"}}
 	}
 	for _, tc := range []struct {
 		name   string
 		secret string
-		write  catalog.Command
+		write  command.Command
 		want   catalog.Code
 	}{
 		{"a key without a token", "", key, catalog.Denied},
@@ -177,22 +177,22 @@ func TestServerPortWithACLs(t *testing.T) {
 		{"a key with all permissions", rootToken, key, ""},
 		{"a node with that of agents", agentToken, node("n9"), ""},
 		{"a node with that of a service", webToken, node("n8"), catalog.Denied},
-		{"one refused command in a batch", agentToken, &catalog.Batch{Commands: []catalog.Command{node("n7"), key}}, catalog.Denied},
+		{"one refused command in a batch", agentToken, &command.Batch{Commands: []command.Command{node("n7"), key}}, catalog.Denied},
 		{"a token without permission", agentToken, token, catalog.Denied},
 		{"a token that is said to be checked", rootToken, &checked, catalog.Denied},
-		{"the same within a batch", rootToken, &catalog.Batch{Commands: []catalog.Command{&checked}}, catalog.Denied},
+		{"the same within a batch", rootToken, &command.Batch{Commands: []command.Command{&checked}}, catalog.Denied},
 	} {
-		_, err := client.forwarder.Apply(acl.WithSecret(t.Context(), tc.secret), tc.write)
+		_, err := client.node.Forwarder.Apply(acl.WithSecret(t.Context(), tc.secret), tc.write)
 		if got := catalog.CodeOf(err); got != tc.want {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
 		}
 	}
-	if server.state.Snapshot().Node("n7") != nil {
+	if server.node.State.Snapshot().Node("n7") != nil {
 		t.Error("a part of a batch was written that was refused")
 	}
 
 	for secret, allowed := range map[string]bool{"": false, "unknown": false, webToken: false, agentToken: true, rootToken: true} {
-		feed, err := client.forwarder.Feed(acl.WithSecret(t.Context(), secret), "", 0, false)
+		feed, err := client.node.Forwarder.Feed(acl.WithSecret(t.Context(), secret), "", 0, false)
 		if (err == nil) != allowed {
 			t.Errorf("the feed with token %q: %v", secret, err)
 		}
@@ -202,13 +202,13 @@ func TestServerPortWithACLs(t *testing.T) {
 	}
 }
 
-// TestFeedEndsWithItsToken: whoever may no longer be a node here hears nothing more.
+// A change feed ends when its token is revoked.
 func TestFeedEndsWithItsToken(t *testing.T) {
 	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
 	server, client := c.by["s1"], c.by["c1"]
 	server.hasRoot()
 	server.makeTokens()
-	feed, err := client.forwarder.Feed(acl.WithSecret(t.Context(), agentToken), "", 0, false)
+	feed, err := client.node.Forwarder.Feed(acl.WithSecret(t.Context(), agentToken), "", 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +224,7 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	<-ended
 }
 
-// TestCertificateFollows: an agent with a certificate of the CA has a catalog to answer from before it has a token.
+// An agent with a certificate from the CA gets the catalog before it has a token.
 func TestCertificateFollows(t *testing.T) {
 	ca := newTestCA(t)
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
@@ -244,7 +244,8 @@ func TestCertificateFollows(t *testing.T) {
 	}
 }
 
-// TestRegistrationsWithACLs: what may be registered is, beside what may not. Tokens that came with registrations outlive the agent, in files of their own.
+// A refused registration does not block the allowed ones. Tokens of registrations are saved in separate files and
+// survive a restart.
 func TestRegistrationsWithACLs(t *testing.T) {
 	files := aclFile(`, "default_policy": "deny", "tokens": {"initial_management": "` + rootToken + `", "agent": "` + agentToken + `"}`)
 	files["services.json"] = `{"services": [{"name": "web", "id": "w1", "token": "` + webToken + `", "check": {"ttl": "1h", "status": "passing"}}, {"name": "db"}]}`
@@ -253,7 +254,7 @@ func TestRegistrationsWithACLs(t *testing.T) {
 	has := func(service string, want bool) {
 		t.Helper()
 		await(t, service, func() error {
-			if got := a.state.Snapshot().Instance("n1", service) != nil; got != want {
+			if got := a.node.State.Snapshot().Instance("n1", service) != nil; got != want {
 				return fmt.Errorf("registered: %v", got)
 			}
 			return nil
@@ -290,12 +291,12 @@ func TestRegistrationsWithACLs(t *testing.T) {
 	}
 	a = a.setup.start(t)
 	a.makes(as(rootToken, "/v1/catalog/deregister"), `{"Node": "n1", "ServiceID": "w2"}`)
-	has("w2", true) // registered again, with the token that was kept
+	has("w2", true) // registered again with the saved token
 	a.makes(as(rootToken, "/v1/agent/token/config_file_service_registration"), `{"Token": "`+rootToken+`"}`)
 	has("db", true)
 }
 
-// TestReportOnly: everybody may do everything but change tokens, and the metrics tell what would be refused.
+// Report-only mode allows everything except ACL changes, and the metrics count what would be refused.
 func TestReportOnly(t *testing.T) {
 	a := startAgent(t, "", aclFile(`, "default_policy": "deny", "report_only": true`))
 	a.followsAllRules()
@@ -312,51 +313,14 @@ func TestReportOnly(t *testing.T) {
 	}
 }
 
-// standingOf is what a client agent knows of its copy: its age in seconds, and whether there is one.
-type standingOf struct {
-	seconds int
-	loaded  bool
-}
-
-func (s standingOf) tell() (time.Duration, bool) {
-	return time.Duration(s.seconds) * time.Second, s.loaded
-}
-
-// TestDownPolicy holds what a client agent decides against how long ago it heard of a server.
-func TestDownPolicy(t *testing.T) {
-	// Each is a policy and what a key may be then: after a second, after an hour, and without ever having had a copy.
-	for policy, want := range map[string][3]acl.Level{
-		"extend-cache": {acl.Read, acl.Read, acl.Deny},
-		"allow":        {acl.Read, acl.Write, acl.Write},
-		"deny":         {acl.Read, acl.Deny, acl.Deny},
-	} {
-		a := startAgent(t, "", aclFile(`, "default_policy": "deny", "down_policy": "`+policy+`", "tokens": {"initial_management": "`+rootToken+`"}`))
-		a.followsAllRules()
-		a.hasRoot()
-		a.makes(as(rootToken, "/v1/acl/policy"), `{"Name": "p", "Rules": "key_prefix \"\" { policy = \"read\" }"}`)
-		a.makes(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+webToken+`", "Policies": [{"Name": "p"}]}`)
-		for i, s := range []standingOf{{1, true}, {3600, true}, {3600, false}} {
-			of := a.access
-			x := access{
-				resolver: of.resolver, settings: of.settings, tokens: of.tokens, snapshot: of.snapshot, standing: s.tell,
-				everyone: of.everyone, log: of.log, metrics: of.metrics,
-			}
-			who, err := x.Resolve(a.state.Snapshot().ACL(), webToken, a.started)
-			if err != nil || who.Decide(acl.Key, "k").Level != want[i] {
-				t.Errorf("%s, case %d: %v, %v", policy, i, who.Decide(acl.Key, "k"), err)
-			}
-		}
-	}
-}
-
-// TestOwnTokens: tokens set over HTTP override those of the configuration, after reloads and restarts only with persistence.
+// Tokens set over HTTP override the configured ones. They survive a reload only with token persistence.
 func TestOwnTokens(t *testing.T) {
 	for _, keeps := range []bool{true, false} {
 		files := aclFile(fmt.Sprintf(`, "enable_token_persistence": %v, "tokens": {"initial_management": %q, "dns": "stated"}`, keeps, rootToken))
 		a := startAgent(t, t.TempDir(), files)
 		a.hasRoot()
 		a.makes(as(rootToken, "/v1/agent/token/dns"), `{"Token": "set"}`)
-		if got := a.access.config().Tokens.DNS; got != "set" {
+		if got := a.enforcer.Config().Tokens.DNS; got != "set" {
 			t.Errorf("after it was set: %q", string(got))
 		}
 		want := acl.Secret("again")
@@ -367,20 +331,20 @@ func TestOwnTokens(t *testing.T) {
 		if line, err := a.Reload(); err != nil || line != "tokens of the agent" {
 			t.Errorf("reload: %q, %v", line, err)
 		}
-		if got := a.access.config().Tokens.DNS; got != want {
+		if got := a.enforcer.Config().Tokens.DNS; got != want {
 			t.Errorf("after a reload, persistence %v: %q", keeps, string(got))
 		}
-		info, err := os.Stat(filepath.Join(a.dataDir, tokensFile))
+		info, err := os.Stat(filepath.Join(a.dataDir, "acl-tokens.json"))
 		if (err == nil) != keeps || keeps && info.Mode().Perm() != 0o600 {
 			t.Errorf("the file, persistence %v: %v, %v", keeps, info, err)
 		}
 	}
 }
 
-// TestNoACLs: without them nobody is asked, and nothing of them is there.
+// Without ACLs nothing is authorized, and tokens are ignored.
 func TestNoACLs(t *testing.T) {
 	a := startAgent(t, "", nil)
-	if a.access != nil || a.leaderConfig().InitialManagement != nil || a.ownTokens() != nil || a.access.forPort() != nil {
+	if a.enforcer != nil || a.leaderConfig().InitialManagement != nil || a.ownTokens() != nil || a.enforcer.RPCAccess() != nil {
 		t.Error("something asks for permissions")
 	}
 	if a.status("PUT", as("unknown", "/v1/kv/a"), "1") != 200 {

@@ -19,8 +19,7 @@ const webAndDB = `{"services": [
 	{"name": "db", "address": "192.0.2.5", "check": {"ttl": "1h"}},
 ]}`
 
-// TestTwoAgentsInOneProcess shows that agents share nothing: each has its own
-// catalog, log, ports, settings and series.
+// Agents share nothing: each has its own catalog, log, ports, settings and metrics.
 func TestTwoAgentsInOneProcess(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
 	b := startAgent(t, "", map[string]string{"b.json": `{"domain": "other", "service": {"name": "web", "address": "192.0.2.9"}}`})
@@ -44,11 +43,11 @@ func TestServerIsInItsCatalog(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &checks); err != nil || len(checks) != 1 || checks[0].CheckID != "serfHealth" || checks[0].Status != "passing" {
 		t.Errorf("checks of the node: %s (%v)", body, err)
 	}
-	a.want("GET", "/v1/status/leader", "", 200, fmt.Sprintf("%q", a.raftAddr))
-	a.want("GET", "/v1/status/peers", "", 200, fmt.Sprintf("[%q]", a.raftAddr))
+	a.want("GET", "/v1/status/leader", "", 200, fmt.Sprintf("%q", a.node.RaftAddr))
+	a.want("GET", "/v1/status/peers", "", 200, fmt.Sprintf("[%q]", a.node.RaftAddr))
 }
 
-// TestProbeDecidesAnswers breaks and mends what a probe watches.
+// DNS follows a probe whose target fails and recovers.
 func TestProbeDecidesAnswers(t *testing.T) {
 	target, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -76,7 +75,7 @@ func TestProbeDecidesAnswers(t *testing.T) {
 func TestRegistrationOverHTTP(t *testing.T) {
 	a := startAgent(t, "", nil)
 	a.want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1","Check":{"TTL":"1h"}}`, 200, "")
-	a.want("PUT", "/v1/agent/check/pass/service:web?note=fine", "", 200, "") // at once: the probe must know the check already
+	a.want("PUT", "/v1/agent/check/pass/service:web?note=fine", "", 200, "") // no wait: the runner must already know the check
 	a.resolves("after a heartbeat", "web.service.consul", "192.0.2.1")
 	a.want("PUT", "/v1/agent/service/maintenance/web?enable=true&reason=upgrade", "", 200, "")
 	a.resolves("in maintenance", "web.service.consul", "")
@@ -116,10 +115,10 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// A key that needs a restart keeps its running value, and holds up nothing else.
+// A key that needs a restart keeps its running value and does not block other changes.
 func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
-	running := a.config().Settings(a.id)
+	running := a.config().Settings(a.node.ID)
 	a.write("b.json", `{"datacenter": "dc2", "retry_join": ["192.0.2.9"], "log_json": true, "enable_local_script_checks": true, "node_meta": {"rack": "7"},
 		"services": [{"name": "new", "address": "192.0.2.7"}, {"name": "scripted", "address": "192.0.2.8", "check": {"args": ["true"], "interval": "1s"}}]}`)
 	const waiting = "datacenter, retry_join, log_json, enable_local_script_checks"
@@ -131,7 +130,7 @@ func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	a.resolves("new", "new.service.consul", "192.0.2.7")
 	a.resolves("new, in the running datacenter", "new.service.dc1.consul", "192.0.2.7")
 	a.resolves("a script that may not run yet", "scripted.service.consul", "")
-	now := a.config().Settings(a.id)
+	now := a.config().Settings(a.node.ID)
 	if got := strings.Join(now["RestartNeededFor"].([]string), ", "); got != waiting {
 		t.Errorf("waiting are %s", got)
 	}
@@ -146,7 +145,6 @@ func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	}
 }
 
-// TestRestart closes an agent and opens another on its data directory.
 func TestRestart(t *testing.T) {
 	dir := t.TempDir()
 	files := map[string]string{"a.json": webAndDB}
@@ -161,8 +159,8 @@ func TestRestart(t *testing.T) {
 	b.resolves("from the files", "web.service.consul", "192.0.2.1")
 	b.resolves("from the data directory", "kept.service.consul", "192.0.2.3")
 	b.want("GET", "/v1/kv/k?raw", "", 200, "v")
-	if a.id != b.id {
-		t.Errorf("node id was %s, is %s", a.id, b.id)
+	if a.node.ID != b.node.ID {
+		t.Errorf("node id was %s, is %s", a.node.ID, b.node.ID)
 	}
 }
 
@@ -177,7 +175,7 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// TestNewReleasesEverything fails at the last door and expects the others to be free again.
+// When New fails at the last listener, it releases everything it has opened.
 func TestNewReleasesEverything(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"log/slog"
 	"os"
 	"reflect"
 	"strings"
@@ -12,37 +13,38 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/command"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/source"
 	"muster/catalog/source/consul"
+	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/config"
 	"muster/consensus"
 )
 
-// consulSync keeps the catalog in line with a running Consul while this server leads, by the settings of the moment.
+// consulSync synchronizes the catalog with a running Consul while this server is the leader. It restarts when its
+// settings change.
 type consulSync struct {
-	*Agent
-	mu      sync.Mutex
-	changed chan struct{} // closed when the settings change
+	node     *cluster.Node
+	sources  *source.Board
+	log      *slog.Logger
+	settings notify.Notifier // notified when the Consul settings change
 }
 
-// set takes in new settings.
-func (s *consulSync) set(old, next *config.Config) (news bool) {
+// reconfigure restarts the sync if the Consul settings differ, and reports whether they do.
+func (s *consulSync) reconfigure(old, next *config.Config) bool {
 	if reflect.DeepEqual(old.Consul, next.Consul) {
 		return false
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	close(s.changed)
-	s.changed = make(chan struct{})
+	s.settings.Notify()
 	return true
 }
 
-// run works for one term of this leader.
+// run synchronizes for one term of leadership.
 func (s *consulSync) run(term context.Context) {
 	for term.Err() == nil {
-		s.mu.Lock()
-		changed, cfg := s.changed, s.config()
-		s.mu.Unlock()
+		changed := s.settings.Changed() // before the read, so that no change is missed
+		cfg := s.node.Config()
 		ctx, stop := context.WithCancel(term)
 		var work sync.WaitGroup
 		if cfg.Consul.Address != "" {
@@ -58,13 +60,12 @@ func (s *consulSync) run(term context.Context) {
 }
 
 func (s *consulSync) mirror(ctx context.Context, cfg *config.Config) {
-	source := s.sources.Add(source.Consul, "consul")
-	defer s.sources.Remove(source)
-	log := s.logs.With("component", "consul")
+	src := s.sources.Add(source.Consul, "consul")
+	defer s.sources.Remove(src)
 	api, err := consulClient(&cfg.Consul)
 	if err != nil {
-		source.Behind(err)
-		log.Error("services and keys are not copied from and to Consul", "error", err)
+		src.Behind(err)
+		s.log.Error("cannot sync services and keys with Consul", "error", err)
 		<-ctx.Done()
 		return
 	}
@@ -77,12 +78,12 @@ func (s *consulSync) mirror(ctx context.Context, cfg *config.Config) {
 		keys = append(keys, consul.KeyPrefix{Prefix: p, Owner: consul.OwnerMuster})
 	}
 	consul.New(consul.Config{
-		Consul: api, ConsulDatacenter: cfg.Consul.Datacenter, Datacenter: cfg.Datacenter, Raft: s.replica, Snapshot: s.state.Snapshot,
-		Keep: cfg.Consul.Keep, Keys: keys, Source: source, Logger: log,
+		Consul: api, ConsulDatacenter: cfg.Consul.Datacenter, Datacenter: cfg.Datacenter, Raft: s.node.Replica, Snapshot: s.node.State.Snapshot,
+		Keep: cfg.Consul.Keep, Keys: keys, Source: src, Logger: s.log,
 	}).Run(ctx)
 }
 
-// consulClient returns a client of the agent of Consul that the settings name.
+// consulClient returns a client for the configured Consul agent.
 func consulClient(c *config.Consul) (*client.Client, error) {
 	trust := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: c.ServerName}
 	if c.CAFile != "" {
@@ -113,18 +114,18 @@ func consulClient(c *config.Consul) (*client.Client, error) {
 	return client.New(client.Config{Addr: c.Address, TLS: trust, Token: token, MaxConns: consul.MaxConns})
 }
 
-// writes is this server's raft member for all but the sync with Consul: it refuses to write keys that Consul owns. They would be
-// overwritten, and a lock on them could be held on both sides.
-type writes struct {
+// consulKeyFilter wraps the replica for every writer except the Consul sync, and refuses writes to keys that Consul
+// owns. The sync would overwrite such writes, and both systems could grant the same lock.
+type consulKeyFilter struct {
 	*consensus.Replica
 	config func() *config.Config
 }
 
-func (w writes) Apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
-	consulVar := w.config().Consul
-	if consulVar.Address != "" {
-		if prefix, is := consul.Writes(c, consulVar.KeysOfConsul); is {
-			return catalog.Result{}, catalog.Errorf(catalog.Denied, "keys below %q belong to Consul (consul.keys_of_consul): write them at %s", prefix, consulVar.Address)
+func (w consulKeyFilter) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+	cfg := w.config().Consul
+	if cfg.Address != "" {
+		if prefix, is := consul.Writes(c, cfg.KeysOfConsul); is {
+			return command.Result{}, catalog.Errorf(catalog.Denied, "keys below %q belong to Consul (consul.keys_of_consul): write them at %s", prefix, cfg.Address)
 		}
 	}
 	return w.Replica.Apply(ctx, c)

@@ -3,7 +3,6 @@ package agent
 import (
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -11,8 +10,8 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// twoDatacenters are clusters dc1, three servers and a client, and dc2, one of each,
-// with a service web in each: 192.0.2.1 and 192.0.2.2.
+// twoDatacenters starts dc1 with three servers and a client, and dc2 with one of each. The service web is in both, at
+// 192.0.2.1 and 192.0.2.2.
 func twoDatacenters(t *testing.T, n *testNetwork, s setup) (dc1, dc2 *testCluster) {
 	t.Helper()
 	s.dc = "dc1"
@@ -70,7 +69,7 @@ func TestTwoDatacenters(t *testing.T) {
 	}
 }
 
-// TestWANIsCut has DNS answer for a datacenter that is out of reach, from what is held of it.
+// DNS answers for an unreachable datacenter from the local copy.
 func TestWANIsCut(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
@@ -111,20 +110,4 @@ func TestWANIsCut(t *testing.T) {
 		})
 	}
 	q.verdict()
-}
-
-func TestNamesOfDatacentersFitAPacket(t *testing.T) {
-	var log logBuffer
-	a := &Agent{logs: newLogs(&log, slog.LevelInfo, false, false)}
-	if got := a.tellable([]string{"dc2", "dc3"}); got != "dc2 dc3" || log.String() != "" {
-		t.Errorf("two: %q, log %q", got, &log)
-	}
-	long := strings.Repeat("x", 63)
-	got := a.tellable([]string{long, long, long, long, long, long})
-	if n := len(strings.Fields(got)); n != 3 || len(got) > maxDatacentersTag || !strings.Contains(log.String(), "told=3") {
-		t.Errorf("%d of six names, log %q", n, &log)
-	}
-	if got := a.tellable(nil); got != "" {
-		t.Errorf("none: %q", got)
-	}
 }

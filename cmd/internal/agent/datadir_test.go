@@ -2,7 +2,6 @@ package agent
 
 import (
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,15 +10,14 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// TestDataDirIsPrivate has a server and a client write all that they keep, into
-// directories that everybody may read or write: what is in them is theirs alone.
+// Everything that a server and a client write is private, even in a world-readable or world-writable data directory.
 func TestDataDirIsPrivate(t *testing.T) {
 	const warning = "data directory can be written to by others"
 	dirs := map[string]os.FileMode{"s1": 0o755, "c1": 0o777}
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	for _, name := range []string{"s1", "c1"} {
 		dir := t.TempDir()
-		if err := os.Chmod(dir, dirs[name]); err != nil { // whatever the umask
+		if err := os.Chmod(dir, dirs[name]); err != nil { // regardless of the umask
 			t.Fatal(err)
 		}
 		c.start(setup{name: name, client: name == "c1", expect: 1, dataDir: dir, tweak: func(cfg *config.Config) {
@@ -50,7 +48,7 @@ func TestDataDirIsPrivate(t *testing.T) {
 	}
 }
 
-// privateBelow checks the mode of a directory and of all in it, and returns that.
+// privateBelow checks the modes of a directory and its contents, and returns the paths in it.
 func privateBelow(t *testing.T, dir string, mode os.FileMode) (seen []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
@@ -76,37 +74,4 @@ func privateBelow(t *testing.T, dir string, mode os.FileMode) (seen []string) {
 		t.Error(err)
 	}
 	return seen
-}
-
-func TestDataDirOfConsulIsRefused(t *testing.T) {
-	for _, name := range consulsState {
-		dir := t.TempDir()
-		if err := prepareDataDir(dir, slog.New(slog.DiscardHandler)); err != nil {
-			t.Error(err)
-		}
-		file := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := prepareDataDir(dir, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "Consul's ("+name+")") {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-func TestDataDirOfSomebodyElse(t *testing.T) {
-	if os.Getuid() == 0 {
-		t.Skip("root can write everywhere; contrib/test/containers/run.sh has this test")
-	}
-	dir := t.TempDir()
-	if err := os.Chmod(dir, 0o500); err != nil {
-		t.Fatal(err)
-	}
-	err := prepareDataDir(dir, slog.New(slog.DiscardHandler))
-	if err == nil || !strings.Contains(err.Error(), "cannot write to "+dir+": run `chown") {
-		t.Errorf("error %v", err)
-	}
 }

@@ -10,7 +10,7 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// on has an agent listen on an address and tell it, and answer clients on all addresses.
+// bindTo makes an agent bind and advertise an address, and serve clients on all addresses.
 func on(bind string, more func(*config.Config)) func(*config.Config) {
 	return func(c *config.Config) {
 		a := netip.MustParseAddr(bind)
@@ -31,12 +31,12 @@ func skipWithoutIPv6(t *testing.T) {
 	_ = l.Close()
 }
 
-// TestFamilies runs agents that tell IPv4 and IPv6 addresses as one cluster, and asks each over both.
+// Agents with IPv4 and IPv6 addresses form one cluster, and each serves both families.
 func TestFamilies(t *testing.T) {
 	skipWithoutIPv6(t)
 	t.Parallel()
 	six := setup{name: "six", dataDir: t.TempDir(), tweak: on("::1", nil)}.start(t)
-	join := []string{six.lan.Addr().String()}
+	join := []string{six.node.LAN.Addr().String()}
 	four := setup{name: "four", dataDir: t.TempDir(), client: true, join: join, tweak: on("127.0.0.1", nil)}.start(t)
 	both := setup{name: "both", dataDir: t.TempDir(), client: true, join: join, tweak: on("127.0.0.2", func(c *config.Config) {
 		c.AdvertiseIPv6 = netip.IPv6Loopback()
@@ -71,7 +71,7 @@ func TestFamilies(t *testing.T) {
 	}
 }
 
-// TestServersMoveToIPv6 starts the servers of a cluster again, one after the other, each at an IPv6 address.
+// The servers of a cluster restart one by one, each at an IPv6 address.
 func TestServersMoveToIPv6(t *testing.T) {
 	skipWithoutIPv6(t)
 	notUnderRace(t)
@@ -87,8 +87,8 @@ func TestServersMoveToIPv6(t *testing.T) {
 		c.start(s)
 		c.settled()
 		c.await(name+" is at its new address", func() error {
-			for _, s := range c.leader().replica.Servers() {
-				if s.ID == old.id && !strings.HasPrefix(s.Address, "[::1]:") {
+			for _, s := range c.leader().node.Replica.Servers() {
+				if s.ID == old.node.ID && !strings.HasPrefix(s.Address, "[::1]:") {
 					return fmt.Errorf("listed at %s", s.Address)
 				}
 			}

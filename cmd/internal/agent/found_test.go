@@ -10,8 +10,8 @@ import (
 	"muster/cmd/internal/config"
 )
 
-// TestCopiedConfigurationMakesNoSecondCluster grows a cluster of one server with the configuration of the first, and
-// has the first come back without its disk. Servers that meet nobody still make a cluster of their own.
+// A cluster of one server grows with copies of its configuration, and the first server returns without its disk.
+// Neither creates a second cluster. A server that finds nobody still bootstraps alone.
 func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
 	t.Parallel()
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
@@ -25,7 +25,7 @@ func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
 	c.votes(server("s2"))
 	c.votes(server("s3"))
 	c.settled()
-	eventually(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.stats()["catalog"]["level"] })
+	eventually(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.reporter.Stats()["catalog"]["level"] })
 
 	c.kill(first)
 	c.votes(c.wipe(first))
@@ -33,7 +33,7 @@ func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
 	c.keysAre("k", 5)
 	c.equal()
 
-	nobody := first.lan.Addr().String()
+	nobody := first.node.LAN.Addr().String()
 	for _, a := range c.running() {
 		c.kill(a)
 	}

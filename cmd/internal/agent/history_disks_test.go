@@ -10,14 +10,14 @@ import (
 	"muster/catalog"
 )
 
-// diskFaults are what operators and disks do to the data directories of servers.
+// diskFaults affect the data directories of servers.
 var diskFaults = []fault{
 	{"server back with an old copy of its directory", false, (*adversary).oldCopy},
 	{"server back with a damaged log", false, (*adversary).damage},
 	{"server with the data of another cluster joins", false, (*adversary).stranger},
 }
 
-// oldCopy puts back what a server had on disk some time ago.
+// oldCopy restarts a server from an earlier copy of its raft directory.
 func (v *adversary) oldCopy() bool {
 	a := v.follower()
 	v.crash(a)
@@ -29,7 +29,7 @@ func (v *adversary) oldCopy() bool {
 	v.c.settled()
 	a = v.c.by[a.name]
 	v.pause(1000)
-	ahead := a.state.Applied()
+	ahead := a.node.State.Applied()
 	v.crash(a)
 	dir := filepath.Join(a.dataDir, "raft")
 	if err := os.RemoveAll(dir); err != nil {
@@ -42,7 +42,7 @@ func (v *adversary) oldCopy() bool {
 	return ahead > 0
 }
 
-// damage flips a bit in the midst of a server's log.
+// damage flips a bit in the middle of a server's log.
 func (v *adversary) damage() bool {
 	a := v.follower()
 	v.crash(a)
@@ -86,13 +86,13 @@ func (v *adversary) damage() bool {
 	return true
 }
 
-// stranger has a server join that was a cluster of its own, with other values for the same keys.
+// foreignServer joins a server that was a cluster of its own.
 func (v *adversary) stranger() bool {
 	s := setup{name: fmt.Sprintf("x%d", time.Now().UnixNano()), expect: 1, dataDir: v.c.t.TempDir()}
 	s.network = v.c.net.of(s.name)
 	alone := s.start(v.c.t)
 	await(v.c.t, "a cluster of one", func() error {
-		if alone.state.Snapshot().Level() < catalog.Level {
+		if alone.node.State.Snapshot().Level() < catalog.Level {
 			return fmt.Errorf("it has no history yet")
 		}
 		return nil
@@ -103,10 +103,10 @@ func (v *adversary) stranger() bool {
 	defer joined.abandon()
 	v.c.net.place(joined)
 	v.pause(1500)
-	for _, server := range v.c.leader().replica.Servers() {
-		if server.ID == joined.id {
+	for _, server := range v.c.leader().node.Replica.Servers() {
+		if server.ID == joined.node.ID {
 			v.c.t.Error("a server with other data was added to raft")
 		}
 	}
-	return len(joined.lan.Members()) > 1
+	return len(joined.node.LAN.Members()) > 1
 }

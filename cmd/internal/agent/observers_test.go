@@ -10,9 +10,10 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
-// probing lets agents probe others' targets on loopback, where tests have theirs.
+// probing returns a config file that enables external probes of the given networks.
 func probing(networks string) map[string]string {
 	return map[string]string{"probing.json": `{"external_probes": {"enabled": true, "allow_networks": [` + networks + `]}}`}
 }
@@ -50,7 +51,7 @@ func newProbedPort(t *testing.T) *probedPort {
 
 func (e *probedPort) end() { e.Close(); <-e.done }
 
-// target registers a service on a node without an agent, whose check is to be observed by so many.
+// target registers a service on a node without an agent, with a check for the given number of observers.
 func (c *testCluster) target(name, at string, observers int) {
 	c.t.Helper()
 	c.running()[0].put("/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "Address": "192.0.2.7", "NodeMeta": {"external-node": "true"},
@@ -59,12 +60,12 @@ func (c *testCluster) target(name, at string, observers int) {
 		"ext-"+name, name, name, at, observers))
 }
 
-// observing waits until a number of agents, and no more, say what they see of a target.
+// observing waits until exactly want agents report on a target, and returns their names.
 func (c *testCluster) observing(name string, want int) (by []string) {
 	c.t.Helper()
 	c.await(fmt.Sprintf("%s is observed by %d", name, want), func() error {
 		by = nil
-		for _, o := range c.running()[0].state.Snapshot().Observations("ext-"+name, "up") {
+		for _, o := range c.running()[0].node.State.Snapshot().Observations("ext-"+name, "up") {
 			by = append(by, o.Observer)
 		}
 		if len(by) != want {
@@ -75,7 +76,7 @@ func (c *testCluster) observing(name string, want int) (by []string) {
 	return by
 }
 
-// The targets of an agent that dies are others' at once, and one of them sees what becomes of them.
+// When an observer dies, other agents take over its targets and detect their failures.
 func TestTargetsOutliveTheirObserver(t *testing.T) {
 	c := setup{files: probing(`"127.0.0.0/8"`)}.startCluster(t, nil, 3, 1)
 	var ends []*probedPort
@@ -103,10 +104,10 @@ func TestTargetsOutliveTheirObserver(t *testing.T) {
 	ends[0].end()
 	c.everywhere("its new observer sees it fail", "t0.service.consul", "")
 	c.everywhere("the others are well", "t1.service.consul", "192.0.2.7")
-	// Who sees it knows how it came about, and only who does.
+	// Only the observer knows the transitions.
 	by := c.observing("t0", 1)[0]
 	for _, a := range c.running() {
-		now, sees := registrar{a.store, a.Agent}.Observed("ext-t0", "up")
+		now, sees := a.registrar.Observed("ext-t0", "up")
 		if sees != (a == c.by[by]) {
 			t.Errorf("%s knows of the target: %v; %s observes it", a.config().NodeName, sees, by)
 		}
@@ -120,7 +121,7 @@ func TestTargetsOutliveTheirObserver(t *testing.T) {
 	}
 }
 
-// Of three observers one lies: that changes no answer, whatever it says.
+// One wrong observer out of three changes no answer.
 func TestOneObserverLies(t *testing.T) {
 	c := setup{files: probing(`"127.0.0.0/8"`)}.startCluster(t, nil, 3, 0)
 	end := newProbedPort(t)
@@ -130,7 +131,7 @@ func TestOneObserverLies(t *testing.T) {
 		t.Helper()
 		c.await("s1 and s2 see it "+string(s), func() error {
 			for _, name := range []string{"s1", "s2"} {
-				if o := c.by[name].state.Snapshot().Observation("ext-db", "up", name); o == nil || o.Status != s {
+				if o := c.by[name].node.State.Snapshot().Observation("ext-db", "up", name); o == nil || o.Status != s {
 					return fmt.Errorf("%s: %+v", name, o)
 				}
 			}
@@ -140,17 +141,17 @@ func TestOneObserverLies(t *testing.T) {
 	honest(catalog.Passing)
 	c.observing("db", 3)
 	liar := c.by["s3"]
-	defined := liar.state.Snapshot().Check("ext-db", "up").DefinedIndex
+	defined := liar.node.State.Snapshot().Check("ext-db", "up").DefinedIndex
 	lie := func(s catalog.Status) {
 		t.Helper()
-		say := &catalog.Observe{Node: "ext-db", CheckID: "up", Observer: "s3", Defined: defined, Status: s, Output: "believe me"}
-		if res, err := liar.forwarder.Apply(t.Context(), say); err != nil || !res.OK {
+		say := &command.Observe{Node: "ext-db", CheckID: "up", Observer: "s3", Defined: defined, Status: s, Output: "believe me"}
+		if res, err := liar.node.Forwarder.Apply(t.Context(), say); err != nil || !res.OK {
 			t.Fatalf("%+v %v", res, err)
 		}
-		told := c.leader().state.Applied()
+		told := c.leader().node.State.Applied()
 		c.await("everybody has heard it", func() error {
 			for _, a := range c.running() {
-				if at := a.state.Applied(); at < told {
+				if at := a.node.State.Applied(); at < told {
 					return fmt.Errorf("%s is at %d of %d", a.name, at, told)
 				}
 			}
@@ -158,8 +159,8 @@ func TestOneObserverLies(t *testing.T) {
 		})
 	}
 	lie(catalog.Critical)
-	if said := liar.explain("name=db.service.consul"); !strings.Contains(fmt.Sprint(said.Names[0].Considered[0].Checks[0].Observers), "{s3 critical believe me true}") {
-		t.Errorf("its dissent does not show: %+v", said.Names[0].Considered[0].Checks[0].Observers)
+	if output := liar.explain("name=db.service.consul"); !strings.Contains(fmt.Sprint(output.Names[0].Considered[0].Checks[0].Observers), "{s3 critical believe me true}") {
+		t.Errorf("its dissent does not show: %+v", output.Names[0].Considered[0].Checks[0].Observers)
 	}
 	for range 20 {
 		lie(catalog.Critical)
@@ -182,7 +183,7 @@ func TestOneObserverLies(t *testing.T) {
 	}
 }
 
-// An ordinary service's check is observed by its owner and by others.
+// An ordinary service's check can be observed by its own agent and by others.
 func TestOthersObserveToo(t *testing.T) {
 	c := setup{files: probing(`"127.0.0.0/8"`)}.startCluster(t, nil, 3, 0)
 	end := newProbedPort(t)
@@ -190,7 +191,7 @@ func TestOthersObserveToo(t *testing.T) {
 		"Check": {"TCP": %q, "Interval": "100ms", "Observers": 3}}`, end.Addr()), 200, "")
 	c.everywhere("it passes", "web.service.consul", "192.0.2.8")
 	c.await("all three say what they see", func() error {
-		if n := len(c.by["s2"].state.Snapshot().Observations("s1", "service:web")); n != 3 {
+		if n := len(c.by["s2"].node.State.Snapshot().Observations("s1", "service:web")); n != 3 {
 			return fmt.Errorf("%d do", n)
 		}
 		return nil
@@ -199,7 +200,7 @@ func TestOthersObserveToo(t *testing.T) {
 	c.everywhere("it fails", "web.service.consul", "")
 }
 
-// Nobody probes for others who was not told to, nor where it must not.
+// An agent probes for others only if that is enabled, and only in the allowed networks.
 func TestProbingForOthersIsOptIn(t *testing.T) {
 	end := newProbedPort(t)
 	register := fmt.Sprintf(`{"Node": "ext", "Address": "192.0.2.7", "Check": {"Name": "up", "Definition": {"TCP": %q, "Interval": "100ms"}}}`, end.Addr())
@@ -208,13 +209,13 @@ func TestProbingForOthersIsOptIn(t *testing.T) {
 	away := startAgent(t, "", probing(""))
 	away.put("/v1/catalog/register", register)
 	await(t, "the agent says why it does not look", func() error {
-		if o := away.state.Snapshot().Observation("ext", "up", "n1"); o == nil || o.Status != "" || o.Output == "" {
+		if o := away.node.State.Snapshot().Observation("ext", "up", "n1"); o == nil || o.Status != "" || o.Output == "" {
 			return fmt.Errorf("it says %+v", o)
 		}
 		return nil
 	})
 	for _, a := range []*testAgent{off, away} {
-		if k := a.state.Snapshot().Check("ext", "up"); k.Status != catalog.Critical {
+		if k := a.node.State.Snapshot().Check("ext", "up"); k.Status != catalog.Critical {
 			t.Errorf("the check is %s", k.Status)
 		}
 	}

@@ -14,21 +14,21 @@ import (
 	"muster/consensus"
 )
 
-// forgetful servers make snapshots all the time and keep next to no log, so that
-// whoever lags is sent a snapshot. Their logs tell of it.
+// compactOften makes servers snapshot constantly and keep almost no log, so that a lagging follower is sent a snapshot.
+// The debug log shows that.
 func forgetful(cfg *config.Config) {
 	cfg.RaftSnapshotThreshold, cfg.RaftSnapshotInterval, cfg.RaftTrailingLogs = 8, 20*time.Millisecond, 4
 	cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond
 	cfg.LogLevel = slog.LevelDebug
 }
 
-// votes waits until the leader has a server as a voter.
+// awaitVoter waits until the leader lists the server as a voter.
 func (c *testCluster) votes(a *testAgent) {
 	c.t.Helper()
 	c.await(a.name+" votes", func() error {
-		servers := c.leader().replica.Servers()
+		servers := c.leader().node.Replica.Servers()
 		for _, r := range servers {
-			if r.ID == a.id && r.Voter {
+			if r.ID == a.node.ID && r.Voter {
 				return nil
 			}
 		}
@@ -41,7 +41,7 @@ func TestWipedServerComesBack(t *testing.T) {
 	c := setup{tweak: func(cfg *config.Config) {
 		forgetful(cfg)
 		if cfg.NodeName == "s1" || cfg.NodeName == "s3" {
-			cfg.DataDir = "" // on disk the log keeps what was compacted until a segment of it is full, 16 MiB
+			cfg.DataDir = "" // on disk, compacted entries stay until a 16 MiB segment is full
 		}
 	}}.startCluster(t, nil, 3, 1)
 	c.external("web", "192.0.2.1")
@@ -53,11 +53,11 @@ func TestWipedServerComesBack(t *testing.T) {
 	if log := back.log.String(); !strings.Contains(log, "nstalled remote snapshot") {
 		t.Error("the wiped server was not sent a snapshot")
 	}
-	if back.id == wiped.id {
+	if back.node.ID == wiped.node.ID {
 		t.Error("the node id outlived the disk")
 	}
 	c.settled()
-	// What it was sent carries the cluster when another server dies.
+	// The installed snapshot keeps the cluster working when another server dies.
 	for _, a := range c.servers() {
 		if a != back {
 			c.kill(a)
@@ -69,7 +69,7 @@ func TestWipedServerComesBack(t *testing.T) {
 	c.everywhere("with the server that was wiped", "web.service.consul", "192.0.2.1")
 }
 
-// TestAllServersAreWiped has agents refill a catalog that knows nothing of them.
+// Agents refill an empty catalog.
 func TestAllServersAreWiped(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 2)
@@ -90,7 +90,7 @@ func TestAllServersAreWiped(t *testing.T) {
 	c.equal()
 }
 
-// index is the X-Consul-Index of a read.
+// index returns the X-Consul-Index of a read.
 func (a *testAgent) index(path string) uint64 {
 	a.t.Helper()
 	resp, err := a.http.Get("http://" + a.HTTPAddrs()[0].String() + path)
@@ -125,7 +125,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 	for _, p := range paths {
 		before[p] = client.index(p)
 	}
-	resyncs := client.view.Status().Resyncs
+	resyncs := client.node.View.Status().Resyncs
 
 	leader := c.leader()
 	follower := c.servers()[0]
@@ -152,7 +152,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 			}
 		}
 	}
-	if now := client.view.Status().Resyncs; now == resyncs {
+	if now := client.node.View.Status().Resyncs; now == resyncs {
 		t.Error("the client's view was not sent the restored rows")
 	}
 	c.writeKeys("again", 5)
@@ -160,7 +160,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 	c.equal()
 }
 
-// TestDeadServerIsReplaced lets autopilot remove a dead server once another has taken its place.
+// Autopilot removes a dead server once another one has replaced it.
 func TestDeadServerIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := setup{tweak: func(cfg *config.Config) { cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond }}.startCluster(t, nil, 3, 1)
@@ -173,12 +173,12 @@ func TestDeadServerIsReplaced(t *testing.T) {
 	next := c.start(fourth)
 	c.await("the dead one is removed", func() error {
 		in := map[string]consensus.Server{}
-		for _, s := range c.leader().replica.Servers() {
+		for _, s := range c.leader().node.Replica.Servers() {
 			in[s.ID] = s
 		}
-		_, there := in[dead.id]
+		_, there := in[dead.node.ID]
 		switch {
-		case !there && !in[next.id].Voter:
+		case !there && !in[next.node.ID].Voter:
 			t.Fatal("removed before another had its vote")
 		case there:
 			return fmt.Errorf("%+v", in)
@@ -187,7 +187,7 @@ func TestDeadServerIsReplaced(t *testing.T) {
 	})
 	c.await("its rows are gone everywhere", func() error {
 		for _, a := range c.running() {
-			if n := a.state.Snapshot().Node(dead.name); n != nil {
+			if n := a.node.State.Snapshot().Node(dead.name); n != nil {
 				return fmt.Errorf("%s has %+v", a.name, n)
 			}
 		}
@@ -200,7 +200,7 @@ func TestDeadServerIsReplaced(t *testing.T) {
 	c.writeKeys("again", 3)
 }
 
-// A snapshot brings back a client that was pruned since. Nobody waits for it to report.
+// A snapshot brings back a client that was pruned since. The leader removes it again without waiting for it to report.
 func TestRestoreOfAPrunedClient(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 1)
@@ -214,7 +214,7 @@ func TestRestoreOfAPrunedClient(t *testing.T) {
 	c.kill(client)
 	c.noticed(client.name)
 	leader.want("PUT", "/v1/agent/force-leave/c1?prune", "", 200, "")
-	gone := func() string { return fmt.Sprint(leader.state.Snapshot().Node(client.name) == nil) }
+	gone := func() string { return fmt.Sprint(leader.node.State.Snapshot().Node(client.name) == nil) }
 	eventually(t, "the client is gone", "true", gone)
 	if code, body := leader.call("PUT", "/v1/snapshot", saved); code != http.StatusOK {
 		t.Fatalf("restore: %d %s", code, body)
@@ -227,14 +227,14 @@ func TestRestoreOfAPrunedClient(t *testing.T) {
 	leader.resolves("after", "web.service.consul", "")
 }
 
-// A lone server starts from an old copy of its directory while a client holds a higher index. The server restores nothing, so it
-// keeps the writes that it acknowledges from then on, and the client takes its rows.
+// A single server starts from an old copy of its directory while a client has a higher index. The server keeps the
+// writes that it acknowledges from then on, and the client adopts the server's rows.
 func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	server, client := c.leader(), c.by["c1"]
 	server.followsAllRules()
-	lineage, old := server.state.Snapshot().Lineage(), t.TempDir()
+	lineage, old := server.node.State.Snapshot().Lineage(), t.TempDir()
 	c.kill(server)
 	if err := os.CopyFS(old, os.DirFS(server.dataDir)); err != nil {
 		t.Fatal(err)
@@ -244,7 +244,7 @@ func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 		server.put(fmt.Sprint("/v1/kv/lost", i), "v")
 	}
 	c.external("lost", "192.0.2.1")
-	ahead := client.state.Applied()
+	ahead := client.node.State.Applied()
 	c.kill(server)
 	server.setup.dataDir = old
 	server = c.restartInPlace(server)
@@ -254,7 +254,7 @@ func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 	}
 	c.equal()
 	c.keysAre("new", 20)
-	if now := server.state.Snapshot(); now.Lineage() != lineage || now.Index >= ahead {
+	if now := server.node.State.Snapshot(); now.Lineage() != lineage || now.Index >= ahead {
 		t.Errorf("the server is at index %d of history %s; the client was at %d of history %s", now.Index, now.Lineage(), ahead, lineage)
 	}
 	client.want("GET", fmt.Sprint("/v1/catalog/service/lost?wait=10m&index=", ahead), "", http.StatusOK, "[]")

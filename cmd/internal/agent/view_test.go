@@ -7,20 +7,20 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
-// TestViewIsResumed kills the server that a client follows. The client goes on by
-// index with another server and is not sent everything again.
+// When its server dies, a client resumes the feed by index at another server, without a full resync.
 func TestViewIsResumed(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 2)
 	c.external("web", "192.0.2.1")
 	client := c.by["c1"]
-	before := client.view.Status()
+	before := client.node.View.Status()
 	server := c.following(client)
-	if server.isLeader() {
-		// The feed is what is tested here, not the election.
-		if err := server.replica.TransferLeadership(t.Context(), ""); err != nil {
+	if server.node.IsLeader() {
+		// This tests the feed, not the election.
+		if err := server.node.Replica.TransferLeadership(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
 		c.settled()
@@ -30,7 +30,7 @@ func TestViewIsResumed(t *testing.T) {
 	begun := time.Now()
 	c.kill(server)
 	c.await("another server", func() error {
-		if s := client.view.Status(); !s.Connected || s.Server == server.raftAddr.String() {
+		if s := client.node.View.Status(); !s.Connected || s.Server == server.node.RaftAddr.String() {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil
@@ -38,7 +38,7 @@ func TestViewIsResumed(t *testing.T) {
 	took := time.Since(begun)
 	c.running()[0].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
 	client.resolves("from another server", "db.service.consul", "192.0.2.2")
-	after := client.view.Status()
+	after := client.node.View.Status()
 	t.Logf("another server after %v, the kill included", took)
 	if took > 3*time.Second || after.Resyncs != before.Resyncs || after.Index <= before.Index {
 		t.Errorf("after %v: %+v, was %+v", took, after, before)
@@ -52,9 +52,9 @@ func (c *testCluster) following(client *testAgent) *testAgent {
 	c.t.Helper()
 	var server *testAgent
 	c.await(client.name+" follows a server", func() error {
-		s := client.view.Status()
+		s := client.node.View.Status()
 		for _, a := range c.servers() {
-			if s.Connected && s.Server == a.raftAddr.String() {
+			if s.Connected && s.Server == a.node.RaftAddr.String() {
 				server = a
 				return nil
 			}
@@ -64,31 +64,30 @@ func (c *testCluster) following(client *testAgent) *testAgent {
 	return server
 }
 
-// TestFrozenFeed has the server that a client follows fall silent without a word.
+// A client moves to another server when its feed goes silent.
 func TestFrozenFeed(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
 	c := setup{}.startCluster(t, n, 3, 1)
 	c.external("web", "192.0.2.1")
 	client := c.by["c1"]
-	before := client.view.Status()
+	before := client.node.View.Status()
 	server := c.following(client)
 	n.cutBetween("c1", server.name)
 	c.await("another server", func() error {
-		if s := client.view.Status(); !s.Connected || s.Server == server.raftAddr.String() {
+		if s := client.node.View.Status(); !s.Connected || s.Server == server.node.RaftAddr.String() {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil
 	})
 	c.leader().want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
 	client.resolves("from another server", "db.service.consul", "192.0.2.2")
-	if after := client.view.Status(); after.Resyncs != before.Resyncs {
+	if after := client.node.View.Status(); after.Resyncs != before.Resyncs {
 		t.Errorf("%+v, was %+v", after, before)
 	}
 }
 
-// TestChangesShowEverywhere measures how long after its commit a change shows in
-// the answers of clients.
+// Every committed change reaches the DNS answers of the clients.
 func TestChangesShowEverywhere(t *testing.T) {
 	c := startCluster(t, 3, 2)
 	leader := c.leader()
@@ -96,7 +95,7 @@ func TestChangesShowEverywhere(t *testing.T) {
 	took := map[string][]time.Duration{}
 	for i := range changes {
 		address := fmt.Sprintf("192.0.2.%d", i+1)
-		_, err := leader.forwarder.Apply(t.Context(), &catalog.Register{
+		_, err := leader.node.Forwarder.Apply(t.Context(), &command.Register{
 			Node: catalog.Node{Name: "x", Address: address}, Instance: &catalog.Instance{Name: "web", ID: "web", Weights: catalog.DefaultWeights},
 		})
 		if err != nil {

@@ -1,12 +1,15 @@
 package config
 
 import (
+	"slices"
+	"strings"
+
 	"muster/catalog/acl"
 	"muster/catalog/pkg/decode"
 )
 
-// formerKeys are keys that Consul dropped or renamed, by folded name, each with what has taken its place. What a shell
-// ran then runs in one now.
+// formerKeys maps the folded names of keys that Consul dropped or renamed to their successors. Commands that ran in a
+// shell still do.
 var formerKeys = withFormerACL(map[string]decode.Former{
 	"recursor":               {Key: "recursors", List: []string{}},
 	"serflanbind":            {Key: "serf_lan"},
@@ -28,7 +31,7 @@ var formerKeys = withFormerACL(map[string]decode.Former{
 
 var shell = decode.Former{Key: "args", List: []string{"/bin/sh", "-c"}, Warning: `is "args" now, and runs as ["/bin/sh", "-c", COMMAND]`}
 
-// withFormerACL adds the keys that Consul moved into the table acl.
+// withFormerACL adds the keys that Consul moved into the acl table.
 func withFormerACL(keys map[string]decode.Former) map[string]decode.Former {
 	for name, now := range acl.FormerKeys() {
 		keys[decode.Fold(name)] = decode.Former{Key: now}
@@ -36,9 +39,25 @@ func withFormerACL(keys map[string]decode.Former) map[string]decode.Former {
 	return keys
 }
 
-// former is a document.Options.Former.
+// former implements decode.Options.Former.
 func former(key decode.ForeignKey) (decode.Former, bool) {
-	folded, _ := generic(key.Path)
+	folded, _ := genericPath(key.Path)
 	now, known := formerKeys[folded]
-	return now, known && !key.Idle
+	return now, known
+}
+
+// onceForeign are keys that release 46c727c knew only as Consul's, and so accepted with an empty value of any type.
+// Generated files have such values. A name stands for the keys below it, too.
+var onceForeign = strings.Fields(`acl.enabled acl.default_policy acl.down_policy acl.enable_key_list_policy
+	acl.enable_token_persistence acl.enable_token_replication acl.policy_ttl acl.role_ttl acl.token_ttl acl.tokens
+	acl_datacenter primary_datacenter auto_encrypt translate_wan_addrs http_config.response_headers
+	advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan_ipv4 advertise_addr_wan_ipv6
+	service.ports service.token check.token watch.token`)
+
+// wasForeign implements decode.Options.Lenient.
+func wasForeign(key decode.ForeignKey) bool {
+	folded, _ := genericPath(key.Path)
+	return slices.ContainsFunc(onceForeign, func(name string) bool {
+		return strings.HasPrefix(folded+".", decode.Fold(name)+".")
+	})
 }

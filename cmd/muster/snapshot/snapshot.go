@@ -1,4 +1,4 @@
-// Package snapshot has the commands that save, restore and inspect the state of a cluster: "muster snapshot".
+// Package snapshot implements "muster snapshot", which saves, restores and inspects the state of a cluster.
 package snapshot
 
 import (
@@ -6,19 +6,21 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/archive"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
 
-// shell is a console with the commands as methods.
-type shell struct{ *console.Console }
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
 
 // Command returns "muster snapshot".
 func Command(c *console.Console) *cli.Command {
-	s := &shell{c}
+	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "snapshot",
 		Usage: "save, restore and inspect the state of the cluster",
@@ -44,18 +46,18 @@ func open(path string) (*file, error) {
 		err = fmt.Errorf("%s is not a plain file", path)
 	}
 	if err != nil {
-		_ = f.Close() // the first error tells
+		_ = f.Close() // the first error is the one to report
 		return nil, err
 	}
 	return &file{f, info.Size()}, nil
 }
 
-// reader reads the file until ctx ends, and lets p know.
+// reader returns a reader for the file that reports progress to p and fails once ctx ends.
 func (f *file) reader(ctx context.Context, p *console.Progress) io.Reader {
-	return &watched{ctx, io.TeeReader(f, p)}
+	return &contextReader{ctx, io.TeeReader(f, p)}
 }
 
-// verify reads all of the file and goes back to its beginning.
+// verify checks the whole file and rewinds it.
 func (f *file) verify(ctx context.Context, p *console.Progress) (archive.Meta, error) {
 	m, err := archive.Verify(f.reader(ctx, p), nil)
 	if err == nil {
@@ -67,21 +69,21 @@ func (f *file) verify(ctx context.Context, p *console.Progress) (archive.Meta, e
 	return m, nil
 }
 
-// watched is a reader that fails when its context has ended.
-type watched struct {
+// contextReader is a reader that fails once its context ends.
+type contextReader struct {
 	ctx context.Context
 	r   io.Reader
 }
 
 // Read implements io.Reader.
-func (w *watched) Read(b []byte) (int, error) {
+func (w *contextReader) Read(b []byte) (int, error) {
 	if w.ctx.Err() != nil {
 		return 0, context.Cause(w.ctx)
 	}
 	return w.r.Read(b)
 }
 
-func (s *shell) verifyCommand() *cli.Command {
+func (s *commandSet) verifyCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "verify",
 		Usage:     "check that a snapshot can be restored; needs no agent",
@@ -90,8 +92,8 @@ func (s *shell) verifyCommand() *cli.Command {
 	}
 }
 
-func (s *shell) verify(c *cli.Context) error {
-	if err := console.Arguments(c, 1, 1, "FILE"); err != nil {
+func (s *commandSet) verify(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
 		return err
 	}
 	ctx, stop := s.Interruptible(c)
@@ -110,5 +112,94 @@ func (s *shell) verify(c *cli.Context) error {
 	n := m.Counts
 	fmt.Fprintf(s.Stdout, "Verified snapshot to index %d (nodes %d, services %d, checks %d, keys %d)\n",
 		m.Index, n.Nodes, n.Instances, n.Checks, n.Keys)
+	return nil
+}
+
+func (s *commandSet) saveCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "save",
+		Usage:     "write the state of the cluster to FILE, replacing it",
+		ArgsUsage: "FILE",
+		Flags: console.AgentFlags(console.DatacenterFlag(),
+			console.SwitchFlag("stale", "let any server answer, even without a leader; the data may be old")),
+		Action: s.save,
+	}
+}
+
+// staleAge is the age of the saved state above which save prints a warning.
+const staleAge = 5 * time.Second
+
+func (s *commandSet) save(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
+		return err
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	ctx, stop := s.Interruptible(c)
+	defer stop()
+	body, err := agent.SaveSnapshot(ctx, console.Query(c))
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	p := s.Progress("Saving", -1)
+	m, kept, err := archive.Save(c.Args().First(), io.TeeReader(body, p))
+	p.End()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, "Saved and verified snapshot to index %d\n", m.Index)
+	if age := m.Created.Sub(m.Current); !m.Current.IsZero() && age > staleAge {
+		fmt.Fprintf(s.Stderr, "Warning: %s has had no contact with a leader for %v: what was written since then is missing\n", terminal.Printable(m.Node), age.Round(time.Second))
+	}
+	if kept != nil {
+		fmt.Fprintf(s.Stderr, "Warning: %s held a snapshot to index %d, which has more than this one: it is kept as %s\n", c.Args().First(), kept.Index, kept.Path)
+	}
+	return nil
+}
+
+func (s *commandSet) restoreCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "restore",
+		Usage:     "replace the state of the cluster by the one in FILE",
+		ArgsUsage: "FILE",
+		Flags:     console.AgentFlags(console.DatacenterFlag()),
+		Action:    s.restore,
+	}
+}
+
+func (s *commandSet) restore(c *cli.Context) error {
+	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
+		return err
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	ctx, stop := s.Interruptible(c)
+	defer stop()
+	f, err := open(c.Args().First())
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	p := s.Progress("Verifying", f.size)
+	_, err = f.verify(ctx, p) // the server verifies too, but only after the upload
+	p.End()
+	if err != nil {
+		return err
+	}
+	p = s.Progress("Restoring", f.size)
+	warning, err := agent.RestoreSnapshot(ctx, io.TeeReader(f, p), f.size, c.String("datacenter"))
+	p.End()
+	if err != nil {
+		return err
+	}
+	if warning != "" {
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", warning)
+	}
+	fmt.Fprintln(s.Stdout, "Restored snapshot")
 	return nil
 }

@@ -1,0 +1,49 @@
+package doctor
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"muster/catalog/api"
+	"muster/catalog/client"
+)
+
+func TestEvaluateTokens(t *testing.T) {
+	now := time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
+	for _, v := range []findingsCase{
+		{"well", evaluateTokens(map[string]string{"dns_accessor": "d", "agent_accessor": "a", "agent_expires": "2027-06-01T00:00:00Z"}, now),
+			"ok ACLs are on, and the agent's own tokens have the permissions that they need"},
+		{"no permissions", evaluateTokens(map[string]string{
+			"dns_accessor": "d", "dns_lacks": "service:read on all names", "agent_accessor": "anonymous", "agent_lacks": `node:write on "n1"`,
+		}, now), "warn DNS refuses names: the token in acl.tokens.dns or acl.tokens.default (d) lacks service:read on all names\n" +
+			`warn the agent cannot keep its own node in the catalog: the token in acl.tokens.agent or acl.tokens.default (anonymous) lacks node:write on "n1"`},
+		{"deleted", evaluateTokens(map[string]string{"dns_error": "ACL not found"}, now),
+			"FAIL DNS refuses names: the token in acl.tokens.dns or acl.tokens.default cannot be used: ACL not found"},
+		{"not for long", evaluateTokens(map[string]string{"default_accessor": "x", "default_expires": "2026-12-25T00:00:00Z"}, now),
+			"warn the token in acl.tokens.default (x) expires at 2026-12-25T00:00:00Z. From then on HTTP requests without a token are refused"},
+		{"refused registrations", evaluateTokens(map[string]string{"refused service a": "ACL not found", "refused service b": "ACL not found"}, now),
+			"FAIL ACLs refuse the registration of service a, service b: ACL not found"},
+		{"the same mode, or an older release", evaluateModes("deny", "deny", ""), ""},
+		{"a client without ACLs", evaluateModes("deny", "off"), `FAIL ACL modes differ: it is "off" on n1, and "deny" on the servers`},
+		{"during the switch", evaluateModes("deny+report", "deny", "off"), `warn ACL modes differ: it is "deny" on n1, and "deny+report" on the servers` + "\n" +
+			`warn ACL modes differ: it is "off" on n2, and "deny+report" on the servers`},
+		{"ACLs off", checkTokens(t.Context(), &agentInfo{self: &api.AgentSelf{}}), ""},
+		{"no agent", checkTokens(t.Context(), &agentInfo{}), ""},
+		{"doctor itself has no token", evaluateAgentError(&client.Error{Status: http.StatusForbidden, Message: "Permission denied: anonymous token. The anonymous token is used"}, "", false, nil),
+			"FAIL it runs, but refuses the request: Permission denied: anonymous token"},
+	} {
+		v.check(t)
+	}
+}
+
+// evaluateModes evaluates a cluster in which the server has the first ACL mode and clients have the others.
+func evaluateModes(all ...string) []Finding {
+	var members []api.AgentMember
+	for i, mode := range all {
+		members = append(members, tagged(member(fmt.Sprint("n", i), api.MemberAlive, "1"), api.TagACL, mode))
+	}
+	members[0].Tags["role"] = "consul"
+	return evaluateACLModes(members)
+}
