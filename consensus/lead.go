@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"muster/catalog/beat"
-
 	"github.com/hashicorp/raft"
 )
 
@@ -30,7 +28,7 @@ func (r *Replica) run(m *raft.Raft) {
 
 // monitor handles the events of one raft instance until Close, a failure or a pause.
 func (r *Replica) monitor(m *raft.Raft) {
-	tick := beat.NewTicker(statusInterval)
+	tick := time.NewTicker(statusInterval)
 	defer tick.Stop()
 	r.leaderTimer.Reset(r.cfg.HeartbeatTimeout)
 	defer r.leaderTimer.Stop()
@@ -59,7 +57,6 @@ func (r *Replica) monitor(m *raft.Raft) {
 			r.leaderTimer.Reset(r.checkLeaderTimeout(m))
 			continue
 		case <-tick.C:
-			tick.Again()
 			r.leaderTimer.Reset(r.checkLeaderTimeout(m)) // the election rank may have changed
 			r.checkDiskSpeed(m)
 			r.clearLostIndex(m)

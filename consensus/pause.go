@@ -8,13 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"muster/catalog/pkg/wait"
 	"muster/consensus/logstore"
-)
-
-const (
-	// Bounds of the delay between attempts to reopen the log.
-	minRetry = time.Second
-	maxRetry = 5 * time.Second
 )
 
 // pause is a period in which raft is stopped because the disk is full. The stores are closed, and the state remains
@@ -82,7 +77,8 @@ func (r *Replica) waitForSpace(m *raft.Raft) *raft.Raft {
 		r.log.Warn("log not closed", "error", err)
 	}
 	r.stream.Reconnect() // to learn who the leader is
-	for wait := minRetry; r.rejectRPCs(m, p, wait); wait = min(2*wait, maxRetry) {
+	backoff := wait.Backoff{Min: time.Second, Max: 5 * time.Second}
+	for r.rejectRPCs(m, p, backoff.Next()) {
 		next, err := r.resume()
 		switch {
 		case err == nil:
@@ -125,12 +121,12 @@ func (r *Replica) endPause() {
 }
 
 // rejectRPCs rejects incoming RPCs for the given time. It returns false if the replica is closed.
-func (r *Replica) rejectRPCs(m *raft.Raft, p *pause, wait time.Duration) bool {
+func (r *Replica) rejectRPCs(m *raft.Raft, p *pause, d time.Duration) bool {
 	answer := func(rpc raft.RPC) { p.reject(rpc); r.refreshLeaderStatus() }
 	r.transport.SetHeartbeatHandler(answer)
 	tick := time.NewTicker(r.cfg.HeartbeatTimeout)
 	defer tick.Stop()
-	over := time.NewTimer(wait)
+	over := time.NewTimer(d)
 	defer over.Stop()
 	for {
 		select {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/catalog/beat"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
@@ -135,13 +134,12 @@ func (r *Replica) saveApplied(at logstore.Position) {
 // saveAgeLoop periodically saves when the state was last current, until Close.
 func (r *Replica) saveAgeLoop() {
 	defer close(r.ageLoopDone)
-	tick := beat.NewTicker(ageInterval)
+	tick := time.NewTicker(ageInterval)
 	defer tick.Stop()
 	var last logstore.CommitRecord
 	for over := false; !over; {
 		select {
 		case <-tick.C:
-			tick.Again()
 		case <-r.stop:
 			over = true
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
-	"muster/catalog/beat"
 	"muster/consensus/logstore"
 )
 
@@ -31,13 +30,13 @@ func (r *Replica) Snapshot(ctx context.Context) error {
 // could fill the disk in between.
 func (r *Replica) snapshotLoop() {
 	every := min(3*time.Second, r.cfg.SnapshotInterval)
-	tick := beat.NewTicker(every)
-	defer tick.Stop()
+	timer := time.NewTimer(every)
+	defer timer.Stop()
 	newest := r.store.Backend().NewestSnapshot()
-	for count := time.Now().Add(r.cfg.SnapshotInterval); ; {
+	for nextCount := time.Now().Add(r.cfg.SnapshotInterval); ; {
 		select {
-		case <-tick.C:
-			tick.Again()
+		case <-timer.C:
+			timer.Reset(every)
 		case <-r.store.Grown():
 		case <-r.failed:
 			return
@@ -49,18 +48,18 @@ func (r *Replica) snapshotLoop() {
 		}
 		s := r.store.Backend()
 		due := s.BytesAfter(newest.Index) >= max(r.cfg.LogBytes, newest.Size)
-		if !due && time.Now().After(count) {
-			count = time.Now().Add(r.cfg.SnapshotInterval)
+		if !due && time.Now().After(nextCount) {
+			nextCount = time.Now().Add(r.cfg.SnapshotInterval)
 			last, err := s.Log.LastIndex()
 			due = err == nil && last >= newest.Index+r.cfg.SnapshotThreshold
 		}
 		if !due {
 			continue
 		}
-		tick.Reset(every)
+		timer.Reset(every)
 		if err := r.Snapshot(context.Background()); err != nil {
 			r.log.Warn("no snapshot was taken: the raft log grows until one is", "error", err, "next_try", r.cfg.SnapshotInterval)
-			tick.Reset(r.cfg.SnapshotInterval)
+			timer.Reset(r.cfg.SnapshotInterval)
 		}
 		newest = r.store.Backend().NewestSnapshot()
 	}

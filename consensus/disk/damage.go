@@ -7,8 +7,6 @@ import (
 	"syscall"
 )
 
-var errChecksum = errors.New("the checksum does not match")
-
 // unreadable reports whether a file system error means that data is lost. Other errors, such as too many open files or
 // missing permission, are temporary or can be fixed by an operator.
 func unreadable(err error) bool {

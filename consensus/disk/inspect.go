@@ -10,6 +10,8 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog/pkg/checksum"
 )
 
 // piece is a readable run of consecutive entries in one segment.
@@ -149,7 +151,7 @@ func (in *inspector) read(info types.SegmentInfo, buf []byte) ([]byte, error) {
 
 // locate describes the first damage in a segment. lost is the first lost entry.
 func (in *inspector) locate(info types.SegmentInfo, found segmentScan, lost uint64, err error) *Damage {
-	d := &Damage{File: in.path(info), Index: lost, Cause: errChecksum}
+	d := &Damage{File: in.path(info), Index: lost, Cause: checksum.ErrMismatch}
 	if err != nil {
 		d.Cause = err
 		return d

@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/checksum"
 )
 
 // metaCopy is a checksummed copy of the contents of wal-meta.db, in the same directory.
@@ -63,7 +64,7 @@ func openMeta(dir string, log hclog.Logger) (*metaStore, error) {
 	}
 	copied, copyErr := readCopy(filepath.Join(dir, metaCopy))
 	m := &metaStore{dir: dir, log: log, data: copied}
-	if copyErr == nil && err == nil && checksum(file) == copied.Sum {
+	if copyErr == nil && err == nil && checksum.Sum(file) == copied.Sum {
 		return m, m.open()
 	}
 	missing := errors.Is(err, fs.ErrNotExist)
@@ -82,7 +83,7 @@ func openMeta(dir string, log hclog.Logger) (*metaStore, error) {
 		m.data = own // an older release wrote the database, or the copy is outdated
 	case copyErr == nil:
 		if err == nil {
-			err = errChecksum
+			err = checksum.ErrMismatch
 		}
 		log.Warn("damaged file is replaced by its copy, nothing is lost", "file", path, "error", err)
 	case missing && errors.Is(copyErr, fs.ErrNotExist):
@@ -156,12 +157,12 @@ func (m *metaStore) writeCopy(write fileWriter) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	m.data.Sum = checksum(file)
+	m.data.Sum = checksum.Sum(file)
 	data, err := json.Marshal(m.data)
 	if err != nil {
 		return err
 	}
-	return write(filepath.Join(m.dir, metaCopy), seal(data))
+	return write(filepath.Join(m.dir, metaCopy), checksum.PrependHeader(data))
 }
 
 func readCopy(path string) (metadata, error) {
@@ -169,7 +170,7 @@ func readCopy(path string) (metadata, error) {
 	if err != nil {
 		return metadata{}, err
 	}
-	data, err := unseal(file)
+	data, err := checksum.CutHeader(file)
 	if err != nil {
 		return metadata{}, err
 	}

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
+
+	"muster/catalog/pkg/checksum"
 )
 
 // highWater records the last appended entry in a separate file. Without it, a log that lost its last entries would look
@@ -52,7 +54,7 @@ func openHighWater(dir string, log hclog.Logger) (*highWater, error) {
 }
 
 func parseMark(b []byte) (mark, error) {
-	if len(b) != markSize || binary.LittleEndian.Uint32(b[16:]) != checksum(b[:16]) {
+	if len(b) != markSize || binary.LittleEndian.Uint32(b[16:]) != checksum.Sum(b[:16]) {
 		return mark{}, errors.New("the mark is damaged")
 	}
 	return mark{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}, nil
@@ -65,7 +67,7 @@ func (r *highWater) set(m mark) error {
 	var b [markSize]byte
 	binary.LittleEndian.PutUint64(b[:], m.segment)
 	binary.LittleEndian.PutUint64(b[8:], m.index)
-	binary.LittleEndian.PutUint32(b[16:], checksum(b[:16]))
+	binary.LittleEndian.PutUint32(b[16:], checksum.Sum(b[:16]))
 	if _, err := r.file.WriteAt(b[:], 0); err != nil {
 		return fmt.Errorf("write %s: %w", r.file.Name(), err)
 	}

@@ -8,6 +8,8 @@ import (
 	"io"
 
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog/pkg/checksum"
 )
 
 // raft-wal's segment format is a header followed by frames padded to 8 bytes. Each append ends with a commit frame that
@@ -118,7 +120,7 @@ func readBatch(data []byte, from, at int, first uint64) (batch run, indexStart i
 		kind, length := data[at], int(binary.LittleEndian.Uint32(data[at+4:]))
 		body := at + frameHeader
 		if kind == frameCommit {
-			ok := len(batch.entries) > 0 && checksum(data[from:at]) == uint32(length)
+			ok := len(batch.entries) > 0 && checksum.Sum(data[from:at]) == uint32(length)
 			batch.end = body
 			return batch, indexStart, ok
 		}
@@ -131,7 +133,7 @@ func readBatch(data []byte, from, at int, first uint64) (batch run, indexStart i
 			if index, n := binary.Uvarint(payload); n <= 0 || index != batch.next() {
 				return run{}, 0, false
 			}
-			batch.entries = append(batch.entries, entry{uint32(body), uint32(length), checksum(payload)})
+			batch.entries = append(batch.entries, entry{uint32(body), uint32(length), checksum.Sum(payload)})
 		case frameIndex:
 			indexStart = body
 		default:

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog/pkg/checksum"
 )
 
 // segmentFiles opens the log's segments. Every read is verified against the checksum taken when the entry was written
@@ -74,7 +76,7 @@ func (t *tailSegment) Append(logs []types.LogEntry) error {
 	// Discard the remains of a failed append.
 	t.entries = t.entries[:logs[0].Index-t.info.BaseIndex]
 	for _, l := range logs {
-		t.entries = append(t.entries, entry{size: uint32(len(l.Data)), sum: checksum(l.Data)})
+		t.entries = append(t.entries, entry{size: uint32(len(l.Data)), sum: checksum.Sum(l.Data)})
 	}
 	t.mu.Unlock()
 	if err := t.SegmentWriter.Append(logs); err != nil {
@@ -95,9 +97,9 @@ func (t *tailSegment) GetLog(index uint64) (*types.PooledBuffer, error) {
 	t.mu.RLock()
 	want := t.entries[index-t.info.BaseIndex]
 	t.mu.RUnlock()
-	if checksum(b.Bs) != want.sum {
+	if checksum.Sum(b.Bs) != want.sum {
 		b.Close()
-		return nil, &Damage{File: t.path, Index: index, Cause: errChecksum}
+		return nil, &Damage{File: t.path, Index: index, Cause: checksum.ErrMismatch}
 	}
 	return b, nil
 }
@@ -120,8 +122,8 @@ func (f *sealedSegment) GetLog(index uint64) (*types.PooledBuffer, error) {
 	if n, err := f.ReadAt(b.Bs, int64(e.offset)); n < len(b.Bs) {
 		return nil, &Damage{File: f.path, Offset: int64(e.offset), Index: index, Cause: err}
 	}
-	if checksum(b.Bs) != e.sum {
-		return nil, &Damage{File: f.path, Offset: int64(e.offset), Index: index, Cause: errChecksum}
+	if checksum.Sum(b.Bs) != e.sum {
+		return nil, &Damage{File: f.path, Offset: int64(e.offset), Index: index, Cause: checksum.ErrMismatch}
 	}
 	return b, nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/checksum"
 )
 
 // retainSnapshots is how many snapshots are kept: the newest, and a fallback in case it is unreadable.
@@ -169,7 +170,7 @@ func (s *Snapshots) verify(id string, want []byte) error {
 		return err
 	}
 	if !bytes.Equal(sum.Sum(nil), want) {
-		return fmt.Errorf("%s: %w", stateFile, errChecksum)
+		return fmt.Errorf("%s: %w", stateFile, checksum.ErrMismatch)
 	}
 	return nil
 }
@@ -181,14 +182,14 @@ func (s *Snapshots) repairMeta(dir string) error {
 	if err != nil && !unreadable(err) {
 		return err
 	}
-	sealed, err := os.ReadFile(filepath.Join(dir, metaFileCopy))
+	copied, err := os.ReadFile(filepath.Join(dir, metaFileCopy))
 	if err != nil && !unreadable(err) {
 		return err
 	}
-	good, err := unseal(sealed)
+	good, err := checksum.CutHeader(copied)
 	switch {
 	case err != nil && json.Valid(data):
-		if err := atomicfile.Replace(filepath.Join(dir, metaFileCopy), seal(data)); err != nil {
+		if err := atomicfile.Replace(filepath.Join(dir, metaFileCopy), checksum.PrependHeader(data)); err != nil {
 			s.log.Warn("snapshot has no copy of its description until the next start", "path", dir, "error", err)
 		}
 		return nil

@@ -3,13 +3,14 @@ package logstore
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"muster/catalog/pkg/checksum"
 )
 
 // commitFile remembers across restarts which entries are committed and when the state was last current. Raft forgets
@@ -39,10 +40,8 @@ const (
 
 const (
 	recordMagic = "muster-c\x00\x00\x00\x01" // the last byte is the format version
-	recordBytes = len(recordMagic) + 3*8 + 4
+	recordBytes = len(recordMagic) + 3*8 + checksum.Size
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // LoadCommitted returns what SaveApplied and SaveCurrent recorded before the last restart. It returns the zero value if
 // there is no usable record.
@@ -142,16 +141,16 @@ func (c CommitRecord) encode() []byte {
 		nanos = c.CurrentAt.UnixNano()
 	}
 	b = binary.BigEndian.AppendUint64(b, uint64(nanos))
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return checksum.AppendTrailer(b)
 }
 
 func decodeCommitRecord(b []byte) (CommitRecord, error) {
 	if len(b) < recordBytes || string(b[:len(recordMagic)]) != recordMagic {
 		return CommitRecord{}, errors.New("cut short, or of another version")
 	}
-	body, sum := b[:recordBytes-4], binary.BigEndian.Uint32(b[recordBytes-4:])
-	if crc32.Checksum(body, castagnoli) != sum {
-		return CommitRecord{}, errors.New("checksum does not match")
+	body, err := checksum.CutTrailer(b[:recordBytes])
+	if err != nil {
+		return CommitRecord{}, err
 	}
 	number := func(i int) uint64 { return binary.BigEndian.Uint64(body[len(recordMagic)+8*i:]) }
 	c := CommitRecord{Position: Position{Index: number(0), Term: number(1)}}

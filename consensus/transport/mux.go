@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"muster/catalog/pkg/throttle"
+	"muster/catalog/pkg/wait"
 	"net"
 	"strings"
 	"sync"
@@ -12,9 +14,9 @@ import (
 
 // Mux owns the server port's listener and all connections accepted on it or dialed by its layers.
 type Mux struct {
-	cfg     Config
-	ln      net.Listener // nil for a Dialer
-	refused *refusals
+	cfg      Config
+	ln       net.Listener // nil for a Dialer
+	refusals throttle.Log
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -40,7 +42,7 @@ func Listen(cfg Config) (*Mux, error) {
 func newMux(ln net.Listener, cfg Config) *Mux {
 	cfg = cfg.withDefaults()
 	m := &Mux{
-		cfg: cfg, ln: ln, refused: newRefusals(cfg.Logger),
+		cfg: cfg, ln: ln, refusals: throttle.Log{Interval: 10 * time.Second},
 		layers: map[byte]*Layer{}, conns: map[*conn]struct{}{}, sources: map[string]int{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -93,23 +95,19 @@ func (m *Mux) Close() error {
 // accept accepts connections until the mux is closed. It retries all other errors, such as running out of file
 // descriptors, because giving up would leave a running server unreachable.
 func (m *Mux) accept() {
-	const least, most = 5 * time.Millisecond, time.Second
-	delay := least
+	backoff := wait.Backoff{Min: 5 * time.Millisecond, Max: time.Second}
 	for {
 		c, err := m.ln.Accept()
 		if err == nil {
-			delay = least
+			backoff.Reset()
 			m.serve(c)
 			continue
 		}
 		if m.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 			return
 		}
-		m.refused.log("cannot accept connections on the server port", "error", err)
-		select {
-		case <-time.After(delay):
-			delay = min(2*delay, most)
-		case <-m.ctx.Done():
+		m.logRefusal("cannot accept connections on the server port", "error", err)
+		if wait.Sleep(m.ctx, backoff.Next()) != nil {
 			return
 		}
 	}
@@ -125,7 +123,7 @@ func (m *Mux) serve(raw net.Conn) {
 	if closed || overLimit {
 		m.mu.Unlock()
 		if !closed {
-			m.refused.log("connection refused: too many from this address", "remote", raw.RemoteAddr(), "limit", m.cfg.MaxPerSource)
+			m.logRefusal("connection refused: too many from this address", "remote", raw.RemoteAddr(), "limit", m.cfg.MaxPerSource)
 		}
 		raw.Close()
 		return
@@ -141,7 +139,7 @@ func (m *Mux) route(c *conn) {
 	proto, err := m.admit(c)
 	if err != nil {
 		if m.ctx.Err() == nil && !errors.Is(err, errSilent) {
-			m.refused.log("connection refused", "remote", c.RemoteAddr(), "reason", err)
+			m.logRefusal("connection refused", "remote", c.RemoteAddr(), "reason", err)
 		}
 		c.abort()
 		return
@@ -150,7 +148,7 @@ func (m *Mux) route(c *conn) {
 	l := m.layers[proto]
 	m.mu.Unlock()
 	if l == nil {
-		m.refused.log("connection refused: unknown protocol", "remote", c.RemoteAddr(), "first_byte", proto)
+		m.logRefusal("connection refused: unknown protocol", "remote", c.RemoteAddr(), "first_byte", proto)
 		c.abort()
 		return
 	}
@@ -177,4 +175,11 @@ func sourceOf(c net.Conn) string {
 		return a.IP.String()
 	}
 	return c.RemoteAddr().String()
+}
+
+// logRefusal logs at most one line every ten seconds, so that a port scanner cannot fill the disk.
+func (m *Mux) logRefusal(msg string, args ...any) {
+	if suppressed, ok := m.refusals.AllowKey(""); ok {
+		m.cfg.Logger.Warn(msg, append(args, "unlogged_before", suppressed)...)
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"muster/catalog/pkg/throttle"
 	"net"
 	"slices"
 	"strings"
@@ -21,13 +22,15 @@ import (
 // logger is an hclog.Logger that writes to a slog.Logger. The slog.Logger decides the level, so SetLevel does nothing.
 type logger struct {
 	to       *slog.Logger
-	throttle *throttle
+	throttle *throttle.Log // shared with derived loggers
 	name     string
 	implied  []any
 }
 
 // New returns an hclog.Logger that writes to the given logger.
-func New(to *slog.Logger) hclog.Logger { return &logger{to: to, throttle: newThrottle()} }
+func New(to *slog.Logger) hclog.Logger {
+	return &logger{to: to, throttle: &throttle.Log{Interval: 10 * time.Second, MaxInterval: 10 * time.Minute}}
+}
 
 // routinePrefixes start the warnings and errors that raft logs in every election, and whenever a peer lags or is down.
 // Package raftnet logs an unreachable peer once. If raft rewords a message, it is merely logged at its own level.
@@ -66,7 +69,7 @@ func valueAt(args []any, key string) any {
 	return nil
 }
 
-// levelOf maps raft's levels to ours. Raft's Info describes its internals, so it becomes Debug.
+// levelOf maps raft'l levels to ours. Raft'l Info describes its internals, so it becomes Debug.
 func levelOf(level hclog.Level, msg string, args []any) slog.Level {
 	switch {
 	case level >= hclog.Warn && isRoutine(msg, args):
@@ -83,31 +86,31 @@ func levelOf(level hclog.Level, msg string, args []any) slog.Level {
 }
 
 // Log implements hclog.Logger.
-func (s *logger) Log(level hclog.Level, msg string, args ...any) {
+func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	at := levelOf(level, msg, args)
-	if level == hclog.Off || !s.to.Enabled(context.Background(), at) {
+	if level == hclog.Off || !l.to.Enabled(context.Background(), at) {
 		return
 	}
-	plain := make([]any, 0, len(args)+4)
+	attrs := make([]any, 0, len(args)+4)
 	if at >= slog.LevelWarn {
-		held, ok := s.throttle.pass(throttleKey(s.name, msg, args), time.Now())
+		suppressed, ok := l.throttle.AllowKey(throttleKey(l.name, msg, args))
 		if !ok {
 			return
 		}
-		if held > 0 {
-			plain = append(plain, "held_back", held)
+		if suppressed > 0 {
+			attrs = append(attrs, "held_back", suppressed)
 		}
 	}
-	if s.name != "" {
-		plain = append(plain, "part", s.name)
+	if l.name != "" {
+		attrs = append(attrs, "part", l.name)
 	}
 	for i, a := range args {
 		if i%2 == 1 {
 			a = valueOf(a)
 		}
-		plain = append(plain, a)
+		attrs = append(attrs, a)
 	}
-	s.to.Log(context.Background(), at, msg, plain...)
+	l.to.Log(context.Background(), at, msg, attrs...)
 }
 
 // throttleKey identifies a repeated message by logger name, text and peer.
@@ -122,7 +125,7 @@ func throttleKey(name, msg string, args []any) string {
 	return key
 }
 
-// valueOf makes a log argument safe for any slog handler. Some arguments are lazy formats, and some are raft's live
+// valueOf makes a log argument safe for any slog handler. Some arguments are lazy formats, and some are raft'l live
 // objects, which a JSON handler would read without a lock.
 func valueOf(arg any) any {
 	switch a := arg.(type) {
@@ -141,26 +144,26 @@ func valueOf(arg any) any {
 	return arg
 }
 
-func (s *logger) Trace(msg string, args ...any) { s.Log(hclog.Trace, msg, args...) }
-func (s *logger) Debug(msg string, args ...any) { s.Log(hclog.Debug, msg, args...) }
-func (s *logger) Info(msg string, args ...any)  { s.Log(hclog.Info, msg, args...) }
-func (s *logger) Warn(msg string, args ...any)  { s.Log(hclog.Warn, msg, args...) }
-func (s *logger) Error(msg string, args ...any) { s.Log(hclog.Error, msg, args...) }
+func (l *logger) Trace(msg string, args ...any) { l.Log(hclog.Trace, msg, args...) }
+func (l *logger) Debug(msg string, args ...any) { l.Log(hclog.Debug, msg, args...) }
+func (l *logger) Info(msg string, args ...any)  { l.Log(hclog.Info, msg, args...) }
+func (l *logger) Warn(msg string, args ...any)  { l.Log(hclog.Warn, msg, args...) }
+func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
-func (s *logger) enabled(level hclog.Level) bool {
-	return s.to.Enabled(context.Background(), levelOf(level, "", nil))
+func (l *logger) enabled(level hclog.Level) bool {
+	return l.to.Enabled(context.Background(), levelOf(level, "", nil))
 }
 
-func (s *logger) IsTrace() bool { return s.enabled(hclog.Trace) }
-func (s *logger) IsDebug() bool { return s.enabled(hclog.Debug) }
-func (s *logger) IsInfo() bool  { return s.enabled(hclog.Info) }
-func (s *logger) IsWarn() bool  { return s.enabled(hclog.Warn) }
-func (s *logger) IsError() bool { return s.enabled(hclog.Error) }
+func (l *logger) IsTrace() bool { return l.enabled(hclog.Trace) }
+func (l *logger) IsDebug() bool { return l.enabled(hclog.Debug) }
+func (l *logger) IsInfo() bool  { return l.enabled(hclog.Info) }
+func (l *logger) IsWarn() bool  { return l.enabled(hclog.Warn) }
+func (l *logger) IsError() bool { return l.enabled(hclog.Error) }
 
 // GetLevel implements hclog.Logger.
-func (s *logger) GetLevel() hclog.Level {
+func (l *logger) GetLevel() hclog.Level {
 	for _, level := range []hclog.Level{hclog.Trace, hclog.Info, hclog.Warn} {
-		if s.enabled(level) {
+		if l.enabled(level) {
 			return level
 		}
 	}
@@ -168,44 +171,44 @@ func (s *logger) GetLevel() hclog.Level {
 }
 
 // SetLevel implements hclog.Logger.
-func (s *logger) SetLevel(hclog.Level) {}
+func (l *logger) SetLevel(hclog.Level) {}
 
 // Name implements hclog.Logger.
-func (s *logger) Name() string { return s.name }
+func (l *logger) Name() string { return l.name }
 
 // ImpliedArgs implements hclog.Logger.
-func (s *logger) ImpliedArgs() []any { return s.implied }
+func (l *logger) ImpliedArgs() []any { return l.implied }
 
 // With implements hclog.Logger.
-func (s *logger) With(args ...any) hclog.Logger {
-	plain := make([]any, len(args))
+func (l *logger) With(args ...any) hclog.Logger {
+	attrs := make([]any, len(args))
 	for i, a := range args {
-		if plain[i] = a; i%2 == 1 {
-			plain[i] = valueOf(a)
+		if attrs[i] = a; i%2 == 1 {
+			attrs[i] = valueOf(a)
 		}
 	}
-	return &logger{to: s.to.With(plain...), throttle: s.throttle, name: s.name, implied: append(s.implied[:len(s.implied):len(s.implied)], plain...)}
+	return &logger{to: l.to.With(attrs...), throttle: l.throttle, name: l.name, implied: append(l.implied[:len(l.implied):len(l.implied)], attrs...)}
 }
 
 // Named implements hclog.Logger.
-func (s *logger) Named(name string) hclog.Logger {
-	if s.name != "" {
-		name = s.name + "." + name
+func (l *logger) Named(name string) hclog.Logger {
+	if l.name != "" {
+		name = l.name + "." + name
 	}
-	return s.ResetNamed(name)
+	return l.ResetNamed(name)
 }
 
 // ResetNamed implements hclog.Logger.
-func (s *logger) ResetNamed(name string) hclog.Logger {
-	return &logger{to: s.to, throttle: s.throttle, name: name, implied: s.implied}
+func (l *logger) ResetNamed(name string) hclog.Logger {
+	return &logger{to: l.to, throttle: l.throttle, name: name, implied: l.implied}
 }
 
 // StandardWriter implements hclog.Logger.
-func (s *logger) StandardWriter(*hclog.StandardLoggerOptions) io.Writer { return lineWriter{s} }
+func (l *logger) StandardWriter(*hclog.StandardLoggerOptions) io.Writer { return lineWriter{l} }
 
 // StandardLogger implements hclog.Logger.
-func (s *logger) StandardLogger(*hclog.StandardLoggerOptions) *log.Logger {
-	return log.New(lineWriter{s}, "", 0)
+func (l *logger) StandardLogger(*hclog.StandardLoggerOptions) *log.Logger {
+	return log.New(lineWriter{l}, "", 0)
 }
 
 // lineWriter logs each write as one line.

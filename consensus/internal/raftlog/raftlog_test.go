@@ -82,3 +82,18 @@ func jsonLogger(w io.Writer) *slog.Logger {
 		return a
 	}}))
 }
+
+func TestComplaints(t *testing.T) {
+	log := &bytes.Buffer{}
+	l := New(jsonLogger(log))
+	for range 3 {
+		for _, peer := range []string{"a", "b"} {
+			l.Error("failed to install snapshot", "peer", peer, "id", 1)
+			l.Named("raft").Error("failed to install snapshot", "peer", peer)
+		}
+		l.Info("installed", "peer", "a")
+	}
+	if n := strings.Count(log.String(), "\n"); n != 4+3 {
+		t.Errorf("%d lines:\n%s", n, log)
+	}
+}
