@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -67,22 +68,23 @@ func parseVoteRequest(rpc raft.RPC) (c candidate, transfer bool, refuse func(ter
 // has applied. Raft would delete the entry from the log but not from the state, and the servers would diverge
 // permanently. If that leader is a voter of this cluster, this server goes into quarantine.
 func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
-	leader, term, entries := leadersEntries(rpc)
-	if len(entries) == 0 {
+	if _, ok := lastProvenEntry(rpc, math.MaxUint64); !ok {
 		return nil
 	}
 	<-f.launched // wait until the state is loaded
+	leaderID, term := senderOf(rpc)
 	m := f.raft.Load()
 	if m == nil || term < m.CurrentTerm() {
 		return nil
 	}
 	commit := f.knownCommitIndex(m)
 	// Logs that agree on an entry agree on all earlier ones, so it is enough to check the last one committed here.
-	entries = slices.DeleteFunc(entries, func(e logstore.Position) bool { return e.Index > commit })
-	if len(entries) == 0 || !f.contradicts(entries[len(entries)-1]) {
+	entry, ok := lastProvenEntry(rpc, commit)
+	if !ok || !f.contradicts(entry) {
 		return nil
 	}
-	conflict := &HistoryConflict{leader, fmt.Sprintf("the leader's log lacks entries from %d on, which are committed on this server up to %d", entries[len(entries)-1].Index, commit)}
+	leader := string(leaderID)
+	conflict := &HistoryConflict{leader, fmt.Sprintf("the leader's log lacks entries from %d on, which are committed on this server up to %d", entry.Index, commit)}
 	f.recordConflict(conflict.Peer, conflict)
 	if f.isVoter(leader) {
 		f.Quarantine(conflict)
@@ -92,21 +94,31 @@ func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
 	return conflict
 }
 
-// leadersEntries returns the sender and the term of a leader's message, and the entries that it shows to be in the leader's log, in order.
-func leadersEntries(rpc raft.RPC) (leader string, term uint64, entries []logstore.Position) {
+// senderOf returns the ID and term of the leader that sent an RPC.
+func senderOf(rpc raft.RPC) (id []byte, term uint64) {
 	switch req := rpc.Command.(type) {
 	case *raft.InstallSnapshotRequest:
-		return string(req.ID), req.Term, []logstore.Position{{req.LastLogIndex, req.LastLogTerm}}
+		return req.ID, req.Term
 	case *raft.AppendEntriesRequest:
-		if req.PrevLogEntry > 0 {
-			entries = append(entries, logstore.Position{Index: req.PrevLogEntry, Term: req.PrevLogTerm})
-		}
-		for _, l := range req.Entries {
-			entries = append(entries, logstore.Position{Index: l.Index, Term: l.Term})
-		}
-		return string(req.ID), req.Term, entries
+		return req.ID, req.Term
 	}
-	return "", 0, nil
+	return nil, 0
+}
+
+// lastProvenEntry returns the last entry at or below limit that an RPC proves to be in the leader's log.
+func lastProvenEntry(rpc raft.RPC, limit uint64) (entry logstore.Position, ok bool) {
+	switch req := rpc.Command.(type) {
+	case *raft.InstallSnapshotRequest:
+		return logstore.Position{Index: req.LastLogIndex, Term: req.LastLogTerm}, req.LastLogIndex <= limit
+	case *raft.AppendEntriesRequest:
+		for _, l := range slices.Backward(req.Entries) {
+			if l.Index <= limit {
+				return logstore.PositionOf(l), true
+			}
+		}
+		return logstore.Position{Index: req.PrevLogEntry, Term: req.PrevLogTerm}, req.PrevLogEntry > 0 && req.PrevLogEntry <= limit
+	}
+	return logstore.Position{}, false
 }
 
 // contradicts reports whether this server has a different entry at the index of a leader's entry.
