@@ -112,6 +112,10 @@ func (c Config) withDefaults() (Config, error) {
 // follower waits a heartbeat timeout before it gives up on its leader. The remaining fifth allows for clock drift.
 func (c Config) lease() time.Duration { return c.HeartbeatTimeout * 4 / 5 }
 
+// commitTimeout is how often, at most, an idle leader sends each follower an empty request besides its heartbeats. It
+// is twice raft's default, to save CPU time. Followers do not wait for it to learn of a commit; see package raftnet.
+const commitTimeout = 100 * time.Millisecond
+
 // raftConfig returns the configuration for the raft library.
 func (c Config) raftConfig(logger hclog.Logger) *raft.Config {
 	rc := raft.DefaultConfig()
@@ -123,6 +127,7 @@ func (c Config) raftConfig(logger hclog.Logger) *raft.Config {
 	rc.LeaderLeaseTimeout = c.HeartbeatTimeout
 	// Raft counts only entries, not bytes, so snapshotLoop decides when to snapshot and compact.
 	rc.SnapshotThreshold, rc.TrailingLogs = math.MaxUint64, math.MaxUint64
+	rc.CommitTimeout = commitTimeout
 	rc.NoLegacyTelemetry = true
 	// Only the replica decides when raft stops.
 	rc.ShutdownOnRemove = false

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"muster/catalog"
 	"muster/catalog/command"
 )
@@ -275,7 +273,7 @@ func TestFollowersHearOfCommits(t *testing.T) {
 		sum, worst = sum+took, max(worst, took)
 	}
 	t.Logf("after the leader: %v in the mean, %v at worst", sum/n, worst)
-	if sum/n > raft.DefaultConfig().CommitTimeout {
+	if sum/n > commitTimeout/2 {
 		t.Errorf("followers wait for the commit timeout: %v in the mean", sum/n)
 	}
 }

@@ -49,7 +49,7 @@ func newPipeline(inner raft.AppendPipeline, to raft.ServerID, t *Transport, next
 
 // maxBacklog is how many unsent entries make raft leave the pipeline. In a pipeline, raft sends at most 64 entries per
 // write or commit timeout, so a backlog drains slowly. Outside of one, it sends batches back to back.
-const maxBacklog = 512
+const maxBacklog = 256
 
 var errBacklog = errors.New("the follower lags too far behind for a pipeline")
 
