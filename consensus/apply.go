@@ -99,3 +99,83 @@ func (r *Replica) hasFollowers() bool {
 	m := r.raft.Load()
 	return m != nil && m.State() == raft.Leader && r.transport.Pipelines() > 0
 }
+
+// Errors for calls that never reached raft.
+var (
+	errNotStarted = errors.New("the replica has not been started")
+	errClosing    = errors.New("the replica is shutting down")
+	errFailed     = errors.New("the replica has stopped")
+	errStalled    = errors.New("the disk of this server does not answer")
+	errPaused     = errors.New("this server cannot write to its disk") // wrapped together with the cause
+)
+
+// Errors for calls that raft accepted but did not answer.
+var (
+	errUnanswered  = errors.New("raft ended before it answered")
+	errDiskTimeout = errors.New("the disk of this server has not answered in time")
+)
+
+// checkHealthy returns why this replica accepts no calls, or nil.
+func (r *Replica) checkHealthy() error {
+	if err := r.Err(); err != nil {
+		return fmt.Errorf("%w: %w", errFailed, err)
+	}
+	if err := r.Paused(); err != nil {
+		return err
+	}
+	if r.watchdog.Stalled() {
+		return errStalled
+	}
+	return nil
+}
+
+// beginCall registers a call to raft. The caller must call done once raft has answered.
+func (r *Replica) beginCall() (m *raft.Raft, done func(), err error) {
+	r.calls.Lock()
+	defer r.calls.Unlock()
+	if err := r.checkHealthy(); err != nil {
+		return nil, nil, err
+	}
+	m = r.raft.Load()
+	switch {
+	case r.closing:
+		return nil, nil, errClosing
+	case m == nil:
+		return nil, nil, errNotStarted
+	}
+	r.inflight.Add(1)
+	return m, r.inflight.Done, nil
+}
+
+// call runs ask and waits until it returns, ctx ends, raft stops or the disk stalls, which can last forever. It needs a
+// goroutine because raft's futures take no context.
+func (r *Replica) call(ctx context.Context, ask func(*raft.Raft) error) error {
+	stalled := r.watchdog.StallSignal()
+	m, done, err := r.beginCall()
+	if err != nil {
+		return err
+	}
+	answer := make(chan error, 1)
+	go func() {
+		defer done()
+		answer <- ask(m)
+	}()
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-stalled:
+		if p := r.paused(); p != nil {
+			return p.cause // outcome unknown, unlike a call refused with errPaused
+		}
+		return errDiskTimeout
+	case <-r.halted:
+		select {
+		case err := <-answer: // prefer the answer if both are ready
+			return err
+		default:
+			return errUnanswered
+		}
+	}
+}

@@ -1,8 +1,12 @@
 package consensus
 
 import (
+	"context"
+	"errors"
+
 	"github.com/hashicorp/raft"
 
+	"muster/catalog"
 	"muster/consensus/disk"
 	"muster/consensus/internal/raftlog"
 	"muster/consensus/logstore"
@@ -80,4 +84,97 @@ func repairInterruptedBootstrap(s *logstore.Backend) error {
 		return nil
 	}
 	return s.Stable.SetUint64([]byte(keyRaftTerm), 0)
+}
+
+// HasState reports whether this replica belongs or once belonged to a cluster: it was bootstrapped, added, or asked for
+// its vote. Such a replica never bootstraps. HasState also returns true if the disk cannot be read.
+func (r *Replica) HasState() bool {
+	if m := r.raft.Load(); m != nil {
+		return m.LastIndex() > 0 || m.CurrentTerm() > 0
+	}
+	existing, err := r.store.Backend().HasState()
+	return existing || err != nil
+}
+
+// Bootstrap makes this replica a member of a new cluster, before or after Start. The list must include this replica as
+// a voter. Call it on one server, or with the same list on several. One is enough once a majority is running, because
+// servers without state vote for the first candidate.
+//
+// It fails with Conflict if there is state already, and with Invalid for a bad list. It is atomic across a crash.
+func (r *Replica) Bootstrap(servers []Server) error {
+	if err := checkServers(servers, r.cfg.ID); err != nil {
+		return err
+	}
+	if r.HasState() {
+		return errHasState()
+	}
+	mark := func(val string) error {
+		return r.store.SetValue("mark bootstrap", keyBootstrap, []byte(val))
+	}
+	configuration := configurationOf(servers)
+	err := withBootstrapMarks(mark, func() error { return r.writeFirstConfiguration(configuration) })
+	switch {
+	case errors.Is(err, raft.ErrCantBootstrap):
+		return errHasState()
+	case err != nil:
+		return catalog.Errorf(catalog.Unavailable, "bootstrap: %w", err)
+	}
+	r.log.Info("new cluster bootstrapped", "servers", len(servers))
+	if m := r.raft.Load(); m != nil {
+		return r.electImmediately(m)
+	}
+	return nil
+}
+
+// writeFirstConfiguration bootstraps the stores directly, or through raft if it is running.
+func (r *Replica) writeFirstConfiguration(c raft.Configuration) error {
+	if r.raft.Load() == nil {
+		return raft.BootstrapCluster(r.cfg.raftConfig(r.raftLog.Named("raft")), r.store, r.store, r.store.Backend().Snapshots, nil, c)
+	}
+	return r.call(context.Background(), func(m *raft.Raft) error { return m.BootstrapCluster(c).Error() })
+}
+
+func errHasState() error {
+	return catalog.Errorf(catalog.Conflict, "this server belongs to a cluster already")
+}
+
+// checkServers validates servers as a raft configuration in which id is a voter.
+func checkServers(servers []Server, id string) error {
+	ids, addresses := map[string]bool{}, map[string]bool{}
+	voters, member := 0, false
+	for _, s := range servers {
+		if err := s.validate(); err != nil {
+			return err
+		}
+		switch {
+		case ids[s.ID]:
+			return catalog.Errorf(catalog.Invalid, "server id %s appears twice", s.ID)
+		case addresses[s.Address]:
+			return catalog.Errorf(catalog.Invalid, "server address %s appears twice", s.Address)
+		}
+		ids[s.ID], addresses[s.Address] = true, true
+		if s.Voter {
+			voters++
+		}
+		member = member || s.ID == id && s.Voter
+	}
+	switch {
+	case voters == 0:
+		return catalog.Errorf(catalog.Invalid, "no server has a vote")
+	case !member:
+		return catalog.Errorf(catalog.Invalid, "this server, id %s, has no vote in it", id)
+	}
+	return nil
+}
+
+func configurationOf(servers []Server) raft.Configuration {
+	var c raft.Configuration
+	for _, s := range servers {
+		suffrage := raft.Nonvoter
+		if s.Voter {
+			suffrage = raft.Voter
+		}
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address), Suffrage: suffrage})
+	}
+	return c
 }

@@ -1,8 +1,10 @@
 package consensus
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"sync/atomic"
 
@@ -164,3 +166,72 @@ func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 
 // Release implements raft.FSMSnapshot.
 func (s fsmSnapshot) Release() {}
+
+// Restore implements raft.FSM. An ordinary snapshot keeps the index in its own header, which can be slightly below
+// raft's. No-ops and barriers are not part of the state, and all replicas must end up at the same index.
+func (f *fsm) Restore(rc io.ReadCloser) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer rc.Close()
+	if f.err != nil {
+		return f.err
+	}
+	err := f.load(rc)
+	if err == nil && f.onChange != nil {
+		f.onChange()
+	}
+	if err != nil && f.restoring != nil && f.restoring() {
+		// Raft would panic on an error. It is safe to return nil: nothing more is applied, and raft is about to be
+		// stopped.
+		f.err = fmt.Errorf("restore: %w", err)
+		f.fail(f.err)
+		return nil
+	}
+	return err
+}
+
+func (f *fsm) load(rc io.ReadCloser) error {
+	index, err := logstore.SnapshotIndex(rc)
+	if err != nil {
+		return err
+	}
+	if f.checkSnapshot != nil {
+		if f.snapshotErr = f.checkSnapshot(index); f.snapshotErr != nil {
+			return f.snapshotErr
+		}
+	}
+	if f.delivered.Index == 0 && index <= f.state.Applied() {
+		f.delivered, f.hasSnapshot = logstore.Position{Index: index}, true // raft restarts after a pause, and the state is already ahead
+		return nil
+	}
+	if err := f.restoreState(bufio.NewReader(rc), index); err != nil {
+		return err
+	}
+	f.delivered, f.hasSnapshot = logstore.Position{Index: index}, true
+	if f.onApplied != nil {
+		f.onApplied(f.delivered)
+	}
+	if f.onSnapshot != nil {
+		return f.onSnapshot(index)
+	}
+	return nil
+}
+
+// restoreState replaces the state by the snapshot at index.
+func (f *fsm) restoreState(in *bufio.Reader, index uint64) error {
+	head, err := in.Peek(len(restoredMagic))
+	switch {
+	case err != nil: // Restore reports a short read
+	case string(head) == restoredMagic:
+		in.Discard(len(head))
+		return f.state.RestoreAt(in, index)
+	case string(head) == continuedMagic:
+		in.Discard(len(head))
+		h, err := readHistory(in)
+		if err != nil {
+			return fmt.Errorf("history of the snapshot: %w", err)
+		}
+		return f.state.RestoreAs(in, index, h)
+	}
+	return f.state.Restore(in)
+}

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
 )
 
 // Read returns once the state is fresh enough for the given mode. The caller then takes a snapshot of the state.
@@ -103,4 +104,117 @@ func (r *Replica) staleFreshness() catalog.Freshness {
 		f.LastContact = silent
 	}
 	return f
+}
+
+// ReadIndex supports reads on other servers. A server that has applied the returned index is as fresh as a Read in the
+// same mode on this one, and every server eventually applies that index. It returns 0 for stale reads. It fails with
+// Unavailable when Read would.
+func (r *Replica) ReadIndex(ctx context.Context, mode catalog.Consistency) (uint64, error) {
+	if mode == catalog.Stale {
+		return 0, nil
+	}
+	index, err := r.confirmedCommitIndex(ctx, mode)
+	if err == nil {
+		index, err = r.lastFSMIndex(index)
+	}
+	if err != nil {
+		return 0, catalog.Errorf(catalog.Unavailable, "%w", err)
+	}
+	return index, nil
+}
+
+// confirmedCommitIndex confirms leadership as the mode requires. It returns an index that covers every write
+// acknowledged before the call.
+func (r *Replica) confirmedCommitIndex(ctx context.Context, mode catalog.Consistency) (uint64, error) {
+	began := time.Now()
+	if err := r.awaitLeadership(ctx); err != nil {
+		return 0, err
+	}
+	m := r.raft.Load()
+	index, term := r.commitIndex(m), r.leaderTerm.Load()
+	since := began
+	if mode == catalog.Default && r.leaseVoidTerm.Load() != term {
+		since = began.Add(-r.cfg.lease())
+	}
+	// Loop, because VerifyLeader also counts responses to messages sent before the call.
+	for !r.quorumRespondedSince(m, term, since) {
+		if r.leaderTerm.Load() != term {
+			return 0, r.notLeaderError()
+		}
+		if err := r.call(ctx, func(m *raft.Raft) error { return m.VerifyLeader().Error() }); err != nil {
+			return 0, fmt.Errorf("leadership not confirmed: %w", err)
+		}
+	}
+	return index, nil
+}
+
+// quorumRespondedSince reports whether a quorum has answered messages that this replica sent in term, at or after
+// since.
+func (r *Replica) quorumRespondedSince(m *raft.Raft, term uint64, since time.Time) bool {
+	return !r.quorumContact(m, term).Before(since)
+}
+
+// quorumContact returns the latest send time for which a quorum has responded in term. For the only voter it is now.
+func (r *Replica) quorumContact(m *raft.Raft, term uint64) time.Time {
+	now := time.Now()
+	var sent []time.Time
+	for _, s := range m.GetConfiguration().Configuration().Servers {
+		switch {
+		case s.Suffrage != raft.Voter:
+		case s.ID == raft.ServerID(r.cfg.ID):
+			sent = append(sent, now)
+		default:
+			sent = append(sent, r.transport.Contacts().LastContact(s.ID, term))
+		}
+	}
+	if len(sent) == 0 {
+		return time.Time{}
+	}
+	slices.SortFunc(sent, func(a, b time.Time) int { return b.Compare(a) })
+	return sent[len(sent)/2]
+}
+
+// awaitLeadership returns nil once this replica is the established leader. It waits only between election and
+// establishment, and otherwise fails immediately.
+func (r *Replica) awaitLeadership(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err := r.fenceErr(); err != nil {
+		return err
+	}
+	m := r.raft.Load()
+	if m == nil {
+		return errNotStarted
+	}
+	for {
+		_, changed := r.leaderStatus.watch()
+		if r.isEstablishedLeader(m) {
+			return nil
+		}
+		if err := r.checkHealthy(); err != nil {
+			return err
+		}
+		switch {
+		case m.State() != raft.Leader || r.transfers.Load() > 0:
+			return r.notLeaderError()
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-r.failed:
+			return fmt.Errorf("%w: %w", errFailed, r.err)
+		case <-r.halted:
+			return errUnanswered
+		}
+	}
+}
+
+// notLeaderError returns the error for a call that needs the leader.
+func (r *Replica) notLeaderError() error {
+	if leader := r.Leader(); leader != "" && leader != r.cfg.Address {
+		return fmt.Errorf("this server does not lead, the leader is %s", leader)
+	}
+	return errors.New("no leader")
 }

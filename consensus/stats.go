@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"time"
 
-	"muster/metrics"
-
 	"github.com/hashicorp/raft"
+
+	"muster/metrics"
 )
 
 // Stats returns diagnostics for operators. It has raft's own keys (state, term, commit_index and so on), plus leader,
@@ -102,4 +102,56 @@ func (r *Replica) updateMetrics(m *raft.Raft) {
 		Peers:   voters,
 		Contact: r.LastContact(),
 	})
+}
+
+// LastIndex returns the index of the last entry in the local log, committed or not. It is 0 before Start.
+func (r *Replica) LastIndex() uint64 {
+	m := r.raft.Load()
+	if m == nil {
+		return 0
+	}
+	return m.LastIndex()
+}
+
+// ServersIndex returns the log index of the configuration that Servers returns, which raft does not expose. It is 0
+// before Start.
+func (r *Replica) ServersIndex() uint64 {
+	m := r.raft.Load()
+	if m == nil {
+		return 0
+	}
+	// An uncommitted configuration counts too.
+	for i := m.LastIndex(); i > r.commitIndex(m); i-- {
+		var l raft.Log
+		if err := r.store.Entry(i, &l); err != nil {
+			break // compacted
+		}
+		if l.Type == raft.LogConfiguration {
+			return i
+		}
+	}
+	return max(r.fsm.Load().configIndex.Load(), r.store.Backend().NewestSnapshot().ConfigurationIndex)
+}
+
+// PeerContacts returns the time of the last contact with other servers, by ID. The leader reports its followers, and a
+// follower reports the leader.
+func (r *Replica) Heard() (leads bool, heard map[string]time.Time) {
+	m := r.raft.Load()
+	if m == nil {
+		return false, nil
+	}
+	if m.State() != raft.Leader {
+		if _, leader := m.LeaderWithID(); leader != "" && !m.LastContact().IsZero() {
+			heard = map[string]time.Time{string(leader): m.LastContact()}
+		}
+		return false, heard
+	}
+	heard = map[string]time.Time{}
+	term := m.CurrentTerm()
+	for _, s := range r.Servers() {
+		if at := r.transport.Contacts().LastContact(raft.ServerID(s.ID), term); !at.IsZero() {
+			heard[s.ID] = at
+		}
+	}
+	return true, heard
 }

@@ -1,8 +1,12 @@
 package certs
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -78,3 +82,137 @@ func (s *Store) Expiry() time.Time { return s.current.Load().expiry }
 
 // Expired reports whether Expiry has passed.
 func (s *Store) Expired() bool { return time.Now().After(s.Expiry()) }
+
+// VerifyIncoming reports whether incoming connections without TLS must be refused.
+func (s *Store) VerifyIncoming() bool { return s.current.Load().cfg.VerifyIncoming }
+
+// VerifyOutgoing reports whether connections must be dialed with TLS.
+func (s *Store) VerifyOutgoing() bool { return s.current.Load().cfg.VerifyOutgoing }
+
+// ServerConfig returns the configuration for one inbound connection to the server port. It uses TLS 1.3 and requires a
+// client certificate if VerifyIncoming is set. It is nil if this agent has no certificate.
+func (s *Store) ServerConfig() *tls.Config {
+	m := s.current.Load()
+	if m.own == nil {
+		return nil
+	}
+	c := m.serverConfig()
+	c.MinVersion = tls.VersionTLS13
+	return c
+}
+
+// HTTPSConfig returns a listener configuration for HTTP/2 and HTTP/1.1. It looks up the current certificates for every
+// connection.
+func (s *Store) HTTPSConfig() (*tls.Config, error) { return s.listenerConfig(false, "h2", "http/1.1") }
+
+// DNSConfig is like HTTPSConfig for a DNS listener with the given ALPN protocols. DNS clients reconnect often, so
+// sessions can be resumed unless client certificates are required.
+func (s *Store) DNSConfig(protocols ...string) (*tls.Config, error) {
+	return s.listenerConfig(true, protocols...)
+}
+
+func (s *Store) listenerConfig(resume bool, protocols ...string) (*tls.Config, error) {
+	if s.current.Load().own == nil {
+		return nil, errors.New("a cert_file and a key_file are needed")
+	}
+	return &tls.Config{
+		MinVersion: tls.VersionTLS12,
+		NextProtos: protocols,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			m := s.current.Load()
+			if m.own == nil {
+				return nil, errors.New("there is no valid certificate any more")
+			}
+			c := m.serverConfig()
+			c.MinVersion = uint16(m.cfg.MinVersion)
+			c.NextProtos = protocols
+			c.SessionTicketsDisabled = !resume || m.cfg.VerifyIncoming
+			return c, nil
+		},
+	}, nil
+}
+
+func (m *material) serverConfig() *tls.Config {
+	c := &tls.Config{
+		Certificates: []tls.Certificate{*m.own},
+		// A resumed session would keep a peer authenticated after a reload that distrusts its certificate.
+		SessionTicketsDisabled: true,
+	}
+	if m.cfg.VerifyIncoming {
+		c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, m.pool
+	}
+	return c
+}
+
+// ClientConfig returns the configuration for one connection to a server in datacenter, where "" is the local one. It
+// uses TLS 1.3 and presents this agent's certificate on request. The server's certificate must be signed by the CA.
+// With VerifyServerHostname, it must also have that datacenter's server name.
+func (s *Store) ClientConfig(datacenter string) *tls.Config {
+	m := s.current.Load()
+	if datacenter == "" {
+		datacenter = m.cfg.Datacenter
+	}
+	name := ServerName(datacenter, m.cfg.Domain)
+	c := &tls.Config{
+		MinVersion: tls.VersionTLS13,
+		ServerName: name,
+		// VerifyConnection does all the verification. crypto/tls cannot check the chain without the name, and would
+		// accept a wildcard as a server name.
+		InsecureSkipVerify: true,
+		VerifyConnection:   func(state tls.ConnectionState) error { return m.verifyServer(state, name) },
+	}
+	if m.own != nil {
+		// Present it even if the server lists other CAs, so that the server can log what is wrong.
+		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return m.own, nil }
+	}
+	return c
+}
+
+func (m *material) verifyServer(state tls.ConnectionState, name string) error {
+	if m.pool == nil {
+		return errors.New("there is no ca_file or ca_path to verify the server by")
+	}
+	chain := x509.NewCertPool()
+	for _, c := range state.PeerCertificates[1:] { // a server always sends its leaf
+		chain.AddCert(c)
+	}
+	leaf := state.PeerCertificates[0]
+	if _, err := leaf.Verify(m.verifyOptions(chain, x509.ExtKeyUsageServerAuth, time.Now())); err != nil {
+		return err
+	}
+	if m.cfg.VerifyServerHostname && !hasName(leaf, name) {
+		return fmt.Errorf("the certificate is not that of %s, but of %s", name, orNone(leaf.DNSNames))
+	}
+	return nil
+}
+
+// AuthorizeRaft returns why the peer of an inbound TLS connection may not use raft, or nil. If VerifyIncoming and
+// VerifyServerHostname are both set, only servers of this datacenter may. Otherwise every peer that completed the
+// handshake may.
+func (s *Store) AuthorizeRaft(state tls.ConnectionState) error {
+	m := s.current.Load()
+	if !m.cfg.VerifyIncoming || !m.cfg.VerifyServerHostname {
+		return nil
+	}
+	name := m.ownServerName()
+	if len(state.VerifiedChains) == 0 {
+		return errors.New("it has no verified certificate")
+	}
+	if leaf := state.PeerCertificates[0]; !hasName(leaf, name) {
+		return fmt.Errorf("its certificate is not that of %s, but of %s", name, orNone(leaf.DNSNames))
+	}
+	return nil
+}
+
+// IsServer reports whether the peer of an incoming connection has a verified certificate of a server of this datacenter.
+func (s *Store) IsServer(state tls.ConnectionState) bool {
+	return len(state.VerifiedChains) > 0 && hasName(state.PeerCertificates[0], s.current.Load().ownServerName())
+}
+
+func (m *material) ownServerName() string { return ServerName(m.cfg.Datacenter, m.cfg.Domain) }
+
+// hasName reports whether a certificate has exactly this DNS name. Wildcards do not match, because they would let every
+// client in the datacenter pose as a server.
+func hasName(c *x509.Certificate, name string) bool {
+	return slices.ContainsFunc(c.DNSNames, func(n string) bool { return strings.EqualFold(n, name) })
+}

@@ -5,11 +5,16 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog/pkg/atomicfile"
 )
 
 // Keys in the stable store.
@@ -153,4 +158,62 @@ func ownerOnly(path string) error {
 		return err
 	}
 	return os.Chmod(path, info.Mode()&0o700)
+}
+
+// unreadable reports whether a file system error means that data is lost. Other errors, such as too many open files or
+// missing permission, are temporary or can be fixed by an operator.
+func unreadable(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO)
+}
+
+// Damage reports data that was once durable and can no longer be read.
+type Damage struct {
+	File   string
+	Offset int64  // 0 if unknown
+	Index  uint64 // the first lost log entry; 0 if unknown
+	Cause  error
+}
+
+// Error implements error.
+func (d *Damage) Error() string {
+	at := ""
+	if d.Offset > 0 {
+		at += fmt.Sprintf(", offset %d", d.Offset)
+	}
+	if d.Index > 0 {
+		at += fmt.Sprintf(", log entry %d", d.Index)
+	}
+	return fmt.Sprintf("%s is damaged%s: %v", d.File, at, d.Cause)
+}
+
+// Unwrap returns the cause.
+func (d *Damage) Unwrap() error { return d.Cause }
+
+// MinFreeBytes is the free space that [PrepareReopen] requires: one segment plus a margin.
+const MinFreeBytes = segmentBytes + 1<<20
+
+// PrepareReopen prepares a log for reopening after a failed write. It fails while there is no space for another
+// segment.
+//
+// It copies wal-meta.db to a new file: after a failed fsync, the kernel can serve pages that never reached the disk and
+// will not write them again. Segments need no copy if the caller truncates the failed entries, because later entries go
+// to new pages.
+func PrepareReopen(dir string, files types.VFS) error {
+	const probe = ".tmp-muster-room" // removed at the next start if the process dies now
+	f, err := files.Create(dir, probe, MinFreeBytes)
+	if err == nil {
+		err = f.Close()
+	}
+	if gone := os.Remove(filepath.Join(dir, probe)); gone != nil && !errors.Is(gone, fs.ErrNotExist) {
+		err = errors.Join(err, gone)
+	}
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(dir, metadb.FileName)
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(path, data)
 }

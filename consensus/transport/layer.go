@@ -2,7 +2,10 @@ package transport
 
 import (
 	"context"
+	"crypto/tls"
+	"fmt"
 	"net"
+	"time"
 )
 
 // Layer is one protocol's share of the server port. It implements net.Listener.
@@ -66,3 +69,90 @@ func (l *Layer) track(c *conn) bool {
 	l.mux.conns[c] = struct{}{}
 	return true
 }
+
+// Dial connects to this layer's protocol on the server at addr (host:port), in the local datacenter. timeout bounds the
+// whole setup. If it is 0, only the TLS handshake is bounded.
+func (l *Layer) Dial(addr string, timeout time.Duration) (net.Conn, error) {
+	ctx := context.Background()
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	return l.DialContext(ctx, "", addr)
+}
+
+// DialContext connects to this layer's protocol on the server at addr (host:port). The server must belong to datacenter
+// dc, where "" is the local one. ctx bounds only the setup, not the life of the connection. After Close, the error is
+// net.ErrClosed.
+//
+// With TLS 1.3, a rejection of our certificate shows only at the first read.
+func (l *Layer) DialContext(ctx context.Context, dc, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(l.ctx, cancel)()
+	c, err := l.dial(ctx, dc, addr)
+	if err != nil {
+		if l.ctx.Err() != nil {
+			err = net.ErrClosed
+		}
+		return nil, fmt.Errorf("dial server %s: %w", addr, err)
+	}
+	return c, nil
+}
+
+func (l *Layer) dial(ctx context.Context, dc, addr string) (net.Conn, error) {
+	raw, err := l.mux.cfg.Dial(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	c := newConn(raw, l.mux)
+	if !l.track(c) {
+		c.abort()
+		return nil, net.ErrClosed
+	}
+	if err := l.mux.sendProto(ctx, c, dc, l.proto); err != nil {
+		c.abort()
+		return nil, err
+	}
+	return c, nil
+}
+
+// sendProto sends the protocol byte, after a TLS handshake if one is required.
+func (m *Mux) sendProto(ctx context.Context, c *conn, dc string, proto byte) error {
+	if deadline, ok := ctx.Deadline(); ok {
+		_ = c.raw.SetWriteDeadline(deadline) // fails only on a closed connection, and then Write fails too
+		defer c.raw.SetWriteDeadline(time.Time{})
+	}
+	if policy := m.cfg.TLS; policy != nil && policy.VerifyOutgoing() {
+		if _, err := c.raw.Write([]byte{ProtoTLS}); err != nil {
+			return err
+		}
+		secure := tls.Client(c.raw, policy.ClientConfig(dc))
+		if err := handshake(ctx, secure, m.cfg.HandshakeTimeout); err != nil {
+			return err
+		}
+		c.secure(secure)
+	}
+	_, err := c.Write([]byte{proto})
+	return err
+}
+
+// Dialer connects a client agent to server ports. It does not listen.
+type Dialer struct{ layer *Layer }
+
+// NewDialer returns a dialer for the RPC protocol. It uses only TLS, HandshakeTimeout and Dial from cfg.
+func NewDialer(cfg Config) *Dialer { return &Dialer{layer: newMux(nil, cfg).Layer(ProtoRPC)} }
+
+// Dial is like [Layer.Dial].
+func (d *Dialer) Dial(addr string, timeout time.Duration) (net.Conn, error) {
+	return d.layer.Dial(addr, timeout)
+}
+
+// DialContext is like [Layer.DialContext].
+func (d *Dialer) DialContext(ctx context.Context, dc, addr string) (net.Conn, error) {
+	return d.layer.DialContext(ctx, dc, addr)
+}
+
+// Close aborts dials in progress and closes all dialed connections.
+func (d *Dialer) Close() error { return d.layer.mux.Close() }

@@ -1,14 +1,133 @@
 package transport
 
 import (
+	"context"
 	"crypto/tls"
+	"errors"
 	"io"
+	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/consensus/certs"
 )
+
+// shop makes certificates in a directory: NAME.pem and NAME-key.pem.
+type shop struct {
+	t   *testing.T
+	dir string
+}
+
+// newShop makes two CAs, "ca" and "other", and a certificate of each kind that may come to the port.
+func newShop(t *testing.T) shop {
+	s := shop{t, t.TempDir()}
+	// A bubble lives in the year 2000, so that what is made in it for a day has expired long ago.
+	synctest.Test(t, func(t *testing.T) {
+		s.authority("ca")
+		s.authority("other")
+		s.issue("ca", "expired", certs.RoleServer, "dc1", 24*time.Hour)
+	})
+	const year = 365 * 24 * time.Hour
+	s.issue("ca", "server", certs.RoleServer, "dc1", year)
+	s.issue("ca", "client", certs.RoleClient, "dc1", year)
+	s.issue("ca", "cli", certs.RoleCLI, "dc1", year)
+	s.issue("ca", "server-dc2", certs.RoleServer, "dc2", year)
+	s.issue("ca", "wildcard", certs.RoleClient, "dc1", year, "*.dc1.consul")
+	s.issue("other", "stranger", certs.RoleServer, "dc1", year)
+	return s
+}
+
+func (s shop) cert(name string) string { return filepath.Join(s.dir, name+".pem") }
+
+func (s shop) key(name string) string { return filepath.Join(s.dir, name+"-key.pem") }
+
+// save replaces what was there under the name.
+func (s shop) save(name string, p certs.PEM, err error) {
+	s.t.Helper()
+	err = errors.Join(err, os.RemoveAll(s.cert(name)), os.RemoveAll(s.key(name)), p.Save(s.cert(name), s.key(name)))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s shop) authority(name string) {
+	p, err := certs.NewAuthority(certs.AuthorityOptions{CommonName: name, Lifetime: 100 * 365 * 24 * time.Hour})
+	s.save(name, p, err)
+}
+
+func (s shop) issue(ca, name string, role certs.Role, dc string, life time.Duration, names ...string) {
+	s.t.Helper()
+	a, err := certs.ReadAuthority(s.cert(ca), s.key(ca))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	p, err := a.Issue(certs.IssueOptions{Role: role, Datacenter: dc, Domain: "consul", Lifetime: life, DNSNames: names})
+	s.save(name, p, err)
+}
+
+// store loads a certificate, none if it has no name, and the CA "ca".
+func (s shop) store(own string, adjust func(*certs.Config)) *certs.Store {
+	s.t.Helper()
+	cfg := certs.Config{CAFile: s.cert("ca"), Datacenter: "dc1", Domain: "consul"}
+	if own != "" {
+		cfg.CertFile, cfg.KeyFile = s.cert(own), s.key(own)
+	}
+	if adjust != nil {
+		adjust(&cfg)
+	}
+	store, err := certs.New(cfg)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return store
+}
+
+// verifyAll sets what a careful server sets.
+func verifyAll(c *certs.Config) {
+	c.Server, c.VerifyIncoming, c.VerifyOutgoing, c.VerifyServerHostname = true, true, true, true
+}
+
+// pair reads a certificate for use without a store, since a store takes no bad ones.
+func (s shop) pair(name string) tls.Certificate {
+	s.t.Helper()
+	pair, err := tls.LoadX509KeyPair(s.cert(name), s.key(name))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return pair
+}
+
+// speak connects as a peer would that knows nothing of this package, shows a
+// certificate unless own is nil, names a protocol and returns what is answered.
+func speak(t *testing.T, addr string, own *tls.Certificate, secure bool, proto byte) string {
+	t.Helper()
+	raw, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer raw.Close()
+	raw.SetDeadline(time.Now().Add(patience))
+	c := raw
+	if secure {
+		raw.Write([]byte{ProtoTLS})
+		cfg := &tls.Config{InsecureSkipVerify: true}
+		if own != nil {
+			cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own, nil }
+		}
+		c = tls.Client(raw, cfg)
+	}
+	c.Write([]byte{proto}) // whether it arrives shows in the answer
+	got := make([]byte, 2)
+	n, err := io.ReadFull(c, got)
+	if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
+		t.Error("the connection was left open without an answer")
+	}
+	return string(got[:n])
+}
 
 // Who may speak what, by the settings of the server.
 func TestWhoMaySpeakWhat(t *testing.T) {
@@ -224,5 +343,135 @@ func TestReloadUnderLiveConnections(t *testing.T) {
 	try("after", map[*tls.Certificate]string{&server: "", &newcomer: "r>", &stranger: ""})
 	if _, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), patience); err != nil {
 		t.Errorf("the port does not pass for a server with itself: %v", err)
+	}
+}
+
+func TestHungHandshakes(t *testing.T) {
+	s := newShop(t)
+	m, log := start(t, Config{TLS: s.store("server", verifyAll), HandshakeTimeout: time.Second, FirstByteTimeout: time.Hour, MaxPerSource: 30})
+	echo(t, m.Layer(ProtoRPC), "c>")
+	var hung []net.Conn
+	for range 20 {
+		hung = append(hung, dial(t, m, ProtoTLS))
+	}
+	server := s.pair("server")
+	if got := speak(t, m.Addr().String(), &server, true, ProtoRPC); got != "c>" {
+		t.Errorf("answered %q while others hang", got)
+	}
+	for _, c := range hung {
+		if _, err := read(c, 1); err == nil {
+			t.Error("a hung handshake was answered")
+		} else if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
+			t.Fatal("a hung handshake was not cut off")
+		}
+	}
+	if !strings.Contains(log.String(), "TLS handshake") {
+		t.Errorf("log: %s", log)
+	}
+}
+
+// A place is taken before the handshake, so that handshakes cannot be piled up.
+func TestHandshakesCountPerSource(t *testing.T) {
+	s := newShop(t)
+	m, log := start(t, Config{TLS: s.store("server", verifyAll), HandshakeTimeout: time.Hour, MaxPerSource: 2})
+	dial(t, m, ProtoTLS)
+	dial(t, m, ProtoTLS)
+	if _, err := read(dial(t, m), 1); err == nil {
+		t.Error("a third was answered")
+	}
+	if !strings.Contains(log.String(), "too many from this address") {
+		t.Errorf("log: %s", log)
+	}
+	if err := m.Close(); err != nil { // with two handshakes under way
+		t.Error(err)
+	}
+}
+
+// A server that never shakes hands holds a dialer neither beyond its time nor beyond Close.
+func TestDialingTheDead(t *testing.T) {
+	s := newShop(t)
+	ln, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts, nobody reads
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	policy := s.store("client", func(c *certs.Config) { c.VerifyOutgoing = true })
+	for _, tc := range []struct {
+		name string
+		cfg  Config
+		dial func(*Dialer) error
+		want error
+	}{
+		{"its own bound", Config{HandshakeTimeout: 50 * time.Millisecond}, func(d *Dialer) error { _, err := d.Dial(ln.Addr().String(), 0); return err }, context.DeadlineExceeded},
+		{"the caller's bound", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error { _, err := d.Dial(ln.Addr().String(), 50*time.Millisecond); return err }, context.DeadlineExceeded},
+		{"the caller's end", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error {
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(50*time.Millisecond, cancel)
+			_, err := d.DialContext(ctx, "", ln.Addr().String())
+			return err
+		}, context.Canceled},
+		{"close", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error {
+			time.AfterFunc(50*time.Millisecond, func() { d.Close() })
+			_, err := d.Dial(ln.Addr().String(), 0)
+			return err
+		}, net.ErrClosed},
+		{"closed", Config{}, func(d *Dialer) error { d.Close(); _, err := d.Dial(ln.Addr().String(), 0); return err }, net.ErrClosed},
+	} {
+		tc.cfg.TLS = policy
+		d := NewDialer(tc.cfg)
+		done := make(chan error, 1)
+		go func() { done <- tc.dial(d) }()
+		select {
+		case err := <-done:
+			if !errors.Is(err, tc.want) || !strings.HasPrefix(err.Error(), "dial server 127.0.0.1:") {
+				t.Errorf("%s: %v, want %v", tc.name, err, tc.want)
+			}
+		case <-time.After(patience):
+			t.Fatalf("%s: still dialing", tc.name)
+		}
+		if err := d.Close(); err != nil {
+			t.Errorf("%s: %v", tc.name, err)
+		}
+	}
+}
+
+// Close cuts what was dialed, also when the peer has stopped to read and would
+// hold up the farewell of TLS.
+func TestDialerCloseEndsConnections(t *testing.T) {
+	s := newShop(t)
+	policy := s.store("server", verifyAll)
+	m, _ := start(t, Config{TLS: policy})
+	l := m.Layer(ProtoRPC)
+	d := NewDialer(Config{TLS: policy})
+	c, err := d.DialContext(t.Context(), "dc1", m.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	served, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	raw := c.(*conn).raw                              // past TLS, which would remember the failure and skip its farewell
+	for _, size := range []int{1 << 16, 1 << 10, 1} { // until not a byte fits any more
+		raw.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
+		for err = nil; err == nil; {
+			_, err = raw.Write(make([]byte, size))
+		}
+	}
+	began := time.Now()
+	for range 2 {
+		if err := d.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+	if took := time.Since(began); took > 4*time.Second {
+		t.Errorf("closing took %v", took)
+	}
+	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("read after close: %v", err)
+	}
+	served.SetDeadline(time.Now().Add(patience))
+	if _, err := io.Copy(io.Discard, served); err == nil {
+		t.Error("the peer takes a cut for an orderly end")
 	}
 }

@@ -2,9 +2,12 @@ package consensus
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/catalog/pkg/notify"
 )
 
 // statusInterval is how often metrics are updated and a failed attempt to establish leadership is retried.
@@ -102,32 +105,6 @@ func (r *Replica) establish(m *raft.Raft) bool {
 	return true
 }
 
-// onDiskStall disconnects from all peers while the disk is stalled, and reconnects afterwards. A leader must then be
-// established again: another may have been elected, and raft has not checked its lease yet.
-func (r *Replica) onDiskStall(stalled bool) {
-	if stalled {
-		if m := r.raft.Load(); m != nil {
-			r.clearLeaderTerm(m)
-		}
-		r.stream.Disconnect()
-	} else {
-		r.stream.Reconnect()
-	}
-	switch {
-	case r.paused() != nil: // full, not hung; onWriteError logs that
-	case stalled:
-		r.log.Error("disk does not answer: this server withdraws from the cluster until it does", "dir", r.cfg.Dir, "limit", r.watchdog.Timeout())
-	default:
-		r.log.Warn("disk answers again: this server rejoins the cluster")
-	}
-	r.cfg.Metrics.DiskStalled(stalled && r.paused() == nil)
-	r.refreshLeaderStatus()
-	select {
-	case r.stallChanged <- struct{}{}:
-	default:
-	}
-}
-
 // updateOwnAddress updates this server's address in the raft configuration if it has changed. In a single-server
 // cluster, nobody else can.
 func (r *Replica) updateOwnAddress(m *raft.Raft) {
@@ -194,4 +171,47 @@ func (r *Replica) Leading() <-chan bool { return r.leading }
 func (r *Replica) IsLeader() bool {
 	m := r.raft.Load()
 	return m != nil && r.isEstablishedLeader(m)
+}
+
+// leaderNotifier holds the current leader status and signals changes. refresh reads the status under the lock, so
+// concurrent callers cannot publish a stale value.
+type leaderNotifier struct {
+	mu      sync.Mutex
+	status  leaderStatus
+	changed notify.Notifier
+}
+
+type leaderStatus struct {
+	leader      string // host:port, or "" if unknown
+	established bool   // this replica is the established leader
+}
+
+func (n *leaderNotifier) refresh(now func() leaderStatus) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if s := now(); s != n.status {
+		n.status = s
+		n.changed.Notify()
+	}
+}
+
+func (n *leaderNotifier) watch() (leaderStatus, <-chan struct{}) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.status, n.changed.Changed()
+}
+
+// refreshLeaderStatus publishes the current leader status. It may be called from raft's goroutines.
+func (r *Replica) refreshLeaderStatus() {
+	r.leaderStatus.refresh(func() leaderStatus {
+		m := r.raft.Load()
+		return leaderStatus{leader: r.Leader(), established: m != nil && r.isEstablishedLeader(m)}
+	})
+}
+
+// LeaderWatch returns the leader's host:port, or "" if it is unknown, and a channel that is closed at the next change.
+// The channel may also close without a change of address. A caller that calls again each time it closes misses nothing.
+func (r *Replica) LeaderWatch() (addr string, changed <-chan struct{}) {
+	s, changed := r.leaderStatus.watch()
+	return s.leader, changed
 }

@@ -177,3 +177,29 @@ func (p *pause) leaderWithID(timeout time.Duration) (raft.ServerAddress, raft.Se
 	}
 	return known.address, known.id
 }
+
+// onDiskStall disconnects from all peers while the disk is stalled, and reconnects afterwards. A leader must then be
+// established again: another may have been elected, and raft has not checked its lease yet.
+func (r *Replica) onDiskStall(stalled bool) {
+	if stalled {
+		if m := r.raft.Load(); m != nil {
+			r.clearLeaderTerm(m)
+		}
+		r.stream.Disconnect()
+	} else {
+		r.stream.Reconnect()
+	}
+	switch {
+	case r.paused() != nil: // full, not hung; onWriteError logs that
+	case stalled:
+		r.log.Error("disk does not answer: this server withdraws from the cluster until it does", "dir", r.cfg.Dir, "limit", r.watchdog.Timeout())
+	default:
+		r.log.Warn("disk answers again: this server rejoins the cluster")
+	}
+	r.cfg.Metrics.DiskStalled(stalled && r.paused() == nil)
+	r.refreshLeaderStatus()
+	select {
+	case r.stallChanged <- struct{}{}:
+	default:
+	}
+}

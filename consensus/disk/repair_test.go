@@ -277,3 +277,13 @@ func TestEntryBeforeTheLog(t *testing.T) {
 		t.Errorf("entry 19: %v", err)
 	}
 }
+
+// openDir opens a directory that must be in order.
+func openDir(t testing.TB, dir string) (*Log, *Snapshots) {
+	t.Helper()
+	log, snapshots, err := Open(dir, Options{Files: fs.New(), Logger: hclog.NewNullLogger()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return log, snapshots
+}
