@@ -281,7 +281,7 @@ func TestEntryBeforeTheLog(t *testing.T) {
 // openDir opens a directory that must be in order.
 func openDir(t testing.TB, dir string) (*Log, *Snapshots) {
 	t.Helper()
-	log, snapshots, err := Open(dir, Options{Files: fs.New(), Logger: hclog.NewNullLogger()})
+	log, snapshots, err := Open(dir, Options{Files: walfs.New(), Logger: hclog.NewNullLogger()})
 	if err != nil {
 		t.Fatal(err)
 	}
