@@ -92,3 +92,81 @@ func (c *Checks) Applied(took time.Duration) { c.applied.Observe(took.Seconds())
 
 // Answered records the time from a check turning critical until this agent's DNS omits the instance.
 func (c *Checks) Answered(took time.Duration) { c.answered.Observe(took.Seconds()) }
+
+// Guards describes how service guards affect this agent's DNS answers.
+type Guards struct {
+	brakes    map[string]prometheus.Gauge
+	engaged   prometheus.Counter
+	instances map[string]prometheus.Gauge
+}
+
+func newGuards(reg prometheus.Registerer) *Guards {
+	brakes := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "muster_guard_brakes",
+		Help: "Services of which too many instances failed together. While the brake is on, DNS keeps the failing ones; lifted, it does not.",
+	}, []string{"state"})
+	engaged := prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "muster_guard_brakes_total",
+		Help: "Brakes that started, as seen by this agent.",
+	})
+	instances := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "muster_guard_instances",
+		Help: "Instances that guards track: fallen (recently turned critical) and starting (their weight still grows).",
+	}, []string{"state"})
+	reg.MustRegister(brakes, engaged, instances)
+	g := &Guards{brakes: map[string]prometheus.Gauge{}, engaged: engaged, instances: map[string]prometheus.Gauge{}}
+	for _, s := range []string{"on", "lifted"} {
+		g.brakes[s] = brakes.WithLabelValues(s)
+	}
+	for _, s := range []string{"fallen", "starting"} {
+		g.instances[s] = instances.WithLabelValues(s)
+	}
+	return g
+}
+
+// Set records the numbers of active and lifted brakes, and of recently failed and slow-starting instances.
+func (g *Guards) Set(on, lifted, fallen, starting int) {
+	g.brakes["on"].Set(float64(on))
+	g.brakes["lifted"].Set(float64(lifted))
+	g.instances["fallen"].Set(float64(fallen))
+	g.instances["starting"].Set(float64(starting))
+}
+
+// Engaged counts a brake that became active.
+func (g *Guards) Engaged() { g.engaged.Inc() }
+
+// Observers describes this agent's external probes.
+type Observers struct {
+	targets, short, disagreements prometheus.Gauge
+	recorded                      prometheus.Counter
+}
+
+func newObservers(reg prometheus.Registerer) *Observers {
+	gauge := func(name, help string) prometheus.Gauge {
+		g := prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
+		reg.MustRegister(g)
+		return g
+	}
+	o := &Observers{
+		targets:       gauge("muster_observer_targets", "Checks of other nodes that this agent observes."),
+		short:         gauge("muster_observer_short", "Missing observers of checks in the cluster, because no agent is enabled for this or none has capacity."),
+		disagreements: gauge("muster_observer_dissent", "Checks for which this agent sees another status than most of their observers."),
+		recorded: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "muster_observer_commands_total", Help: "Commands with which this agent recorded the status of checks that it observes.",
+		}),
+	}
+	reg.MustRegister(o.recorded)
+	return o
+}
+
+// SetTargets records how many checks this agent observes, and how many observers the cluster lacks.
+func (o *Observers) SetTargets(targets, short int) {
+	o.targets.Set(float64(targets))
+	o.short.Set(float64(short))
+}
+
+// SetDisagreements records for how many targets this agent's result differs from the check's status.
+func (o *Observers) SetDisagreements(n int) { o.disagreements.Set(float64(n)) }
+
+// Recorded counts applied commands.
+func (o *Observers) Recorded(n int) { o.recorded.Add(float64(n)) }

@@ -195,3 +195,17 @@ func TestDNSOverTCP(t *testing.T) {
 		})
 	}
 }
+
+func TestDNSOversizedReply(t *testing.T) {
+	at := serveUDP(t, func(p []byte) []byte {
+		m := zone(t, p)
+		for range 1000 {
+			m.Answer = append(m.Answer, m.Answer[1])
+		}
+		return packed(t, m)
+	})
+	res := runProbe(t, openDNS, catalog.CheckDefinition{DNS: at, DNSName: "web.example"}, longTimeout)
+	if res.Status != catalog.Critical || !strings.Contains(res.Output, "no DNS message") {
+		t.Errorf("got %s %q", res.Status, res.Output)
+	}
+}

@@ -2,7 +2,12 @@ package probes
 
 import (
 	"context"
+	"encoding/binary"
+	"io"
+	"log"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -116,5 +121,54 @@ func TestEveryGRPCProbeOpensAConnection(t *testing.T) {
 		if res := run(t.Context(), &def); res.Status != catalog.Passing || l.n.Load() != i+1 {
 			t.Errorf("probe %d: %+v over connection %d", i+1, res, l.n.Load())
 		}
+	}
+}
+
+// TestGRPCMalformedResponses uses servers with correct HTTP/2 and broken gRPC.
+func TestGRPCMalformedResponses(t *testing.T) {
+	// A message starts with a compression flag and four length bytes.
+	message := func(length uint32, body string) string {
+		return string(binary.BigEndian.AppendUint32([]byte{0}, length)) + body
+	}
+	for _, c := range []struct {
+		name, kind, body, status string // status is the trailer; empty: none
+		want                     string
+	}{
+		{"well", "application/grpc", message(2, "\x08\x01"), "0", ""},
+		{"a web page", "text/html", "<h1>hello</h1>", "", "text/html"},
+		{"no message", "application/grpc", "", "0", "Internal"},
+		{"no status", "application/grpc", message(2, "\x08\x01"), "", "Internal"},
+		{"a message that is none", "application/grpc", message(3, "\xff\xff\xff"), "0", "Internal"},
+		{"half a message", "application/grpc", message(100, "\x08\x01"), "0", "Internal"},
+		{"a message of a gigabyte, so it says", "application/grpc", message(1<<30, "\x08\x01"), "0", "ResourceExhausted"},
+		{"a message that is huge", "application/grpc", message(1<<20, strings.Repeat("\x00", 1<<20)), "0", "ResourceExhausted"},
+		{"a status nobody knows", "application/grpc", message(2, "\x08\x7f"), "0", "127"},
+		{"compressed, though nobody asked", "application/grpc", "\x01" + message(2, "\x08\x01")[1:], "0", "Internal"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Content-Type", c.kind)
+				if c.status != "" {
+					w.Header().Set("Trailer", "Grpc-Status")
+				}
+				_, _ = io.WriteString(w, c.body) // the probe may disconnect
+				if c.status != "" {
+					w.Header().Set("Grpc-Status", c.status)
+				}
+			}))
+			s.Config.ErrorLog = log.New(io.Discard, "", 0)
+			s.EnableHTTP2 = true
+			s.StartTLS()
+			defer s.Close()
+			def := catalog.CheckDefinition{GRPC: s.Listener.Addr().String(), GRPCUseTLS: true, TLSSkipVerify: true}
+			res := runProbe(t, openGRPC, def, longTimeout)
+			want := catalog.Critical
+			if c.want == "" {
+				want = catalog.Passing
+			}
+			if res.Status != want || !strings.Contains(res.Output, c.want) || len(res.Output) > catalog.MaxCheckOutput {
+				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, want, c.want)
+			}
+		})
 	}
 }

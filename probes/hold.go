@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -152,3 +153,23 @@ func holdTarget(def *catalog.CheckDefinition) (address string, secure bool, prot
 	}
 	return def.TCP, def.TCPUseTLS, nil
 }
+
+// connBudget limits how many connections the checks of a Runner hold open.
+type connBudget struct{ remaining atomic.Int64 }
+
+func newConnBudget(n int) *connBudget {
+	b := &connBudget{}
+	b.remaining.Store(int64(n))
+	return b
+}
+
+// tryAcquire reserves one connection. It returns false if none is left.
+func (b *connBudget) tryAcquire() bool {
+	if b.remaining.Add(-1) >= 0 {
+		return true
+	}
+	b.remaining.Add(1)
+	return false
+}
+
+func (b *connBudget) release() { b.remaining.Add(1) }

@@ -219,3 +219,19 @@ func TestHoldTarget(t *testing.T) {
 		}
 	}
 }
+
+func TestBudget(t *testing.T) {
+	b := newConnBudget(2)
+	for i, want := range []bool{true, true, false, false} {
+		if b.tryAcquire() != want {
+			t.Errorf("take %d: not %v", i, want)
+		}
+	}
+	b.release()
+	if !b.tryAcquire() || b.tryAcquire() {
+		t.Error("what was given back is not there, or twice")
+	}
+	if n := defaultMaxHeld(); n < 16 || n > 50_000 {
+		t.Errorf("%d connections may be kept by default", n)
+	}
+}

@@ -14,6 +14,18 @@ import (
 	"muster/metrics"
 )
 
+// Registered tells the Runner that a service was registered again, which usually means that it restarted. Its failing
+// checks are probed soon, like new ones.
+func (r *Runner) Registered(serviceID string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range r.checks {
+		if c.def.ServiceID == serviceID {
+			signal(c.reregistered)
+		}
+	}
+}
+
 // Config configures a Runner. Report, Snapshot, Logger and Metrics are required.
 type Config struct {
 	// Report receives the status after every probe, heartbeat and change of an alias target, even if the status is
@@ -182,4 +194,29 @@ func (r *Runner) Close() {
 	if r.listeners != nil {
 		r.listeners.close()
 	}
+}
+
+// Next returns when a check is due for its next probe, or when a TTL check expires. A wake-up or heartbeat may come
+// earlier. It returns the zero time for unknown checks, aliases, expired TTL checks, and checks that were not probed
+// yet.
+func (r *Runner) Next(checkID string) time.Time {
+	c := r.check(checkID)
+	if c == nil {
+		return time.Time{}
+	}
+	switch c.def.Kind() {
+	case catalog.KindAlias:
+		return time.Time{}
+	case catalog.KindTTL:
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.ttl.expired {
+			return time.Time{}
+		}
+		return c.ttl.deadline
+	}
+	if next := c.next.Load(); next != 0 {
+		return time.Unix(0, next)
+	}
+	return time.Time{}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -169,4 +171,115 @@ func timeoutOf(def *catalog.CheckDefinition, fallback time.Duration) time.Durati
 		return def.Timeout
 	}
 	return min(fallback, max(def.Interval, catalog.MinInterval))
+}
+
+// initialRetry is the first retry delay of a check that has never succeeded. It doubles up to the interval, so that a
+// service that is about to listen is noticed soon.
+const initialRetry = time.Second
+
+// pacer computes the delays between regular probes. The probing goroutine owns it.
+type pacer struct {
+	interval time.Duration
+	retry    time.Duration // next retry delay; 0 once the check has succeeded
+	shift    time.Duration // subtracted once from the next interval
+}
+
+// newPacer returns a pacer for a check that started at the same time as startedWith other checks.
+func newPacer(interval time.Duration, succeeded bool, startedWith int) pacer {
+	p := pacer{interval: interval}
+	if !succeeded {
+		p.retry = initialRetry
+	}
+	// The first probes of a large batch run together. The shift spreads later ones over the interval.
+	const few, apart = 100, 10 * time.Millisecond
+	if spread := min(interval, time.Duration(startedWith-few)*apart); spread > 0 {
+		p.shift = rand.N(spread)
+	}
+	return p
+}
+
+// nextDelay returns the time from the start of a probe to the start of the next. A check that is not critical yet gets
+// no quick retries, because they would make it reach its failure threshold early.
+func (p *pacer) nextDelay(result, status catalog.Status) time.Duration {
+	if result != "" && result != catalog.Critical {
+		p.retry = 0
+	}
+	if p.retry > 0 && p.retry < p.interval && status == catalog.Critical {
+		pause := p.retry
+		p.retry *= 2
+		return pause - rand.N(pause/8)
+	}
+	pause := p.interval - p.shift
+	p.shift = 0
+	return pause
+}
+
+// wakeBurst is how many wake-ups may cause probes in a row. After that, the limit is one per catalog.MinInterval. It is
+// more than 1 because a target that is shutting down may still accept connections when the first one closes.
+const wakeBurst = 3
+
+// Causes of a wake-up. They are metric labels.
+const (
+	wokenByConnection = "connection"
+	wokenByProcess    = "process"
+	wokenByListener   = "listener"
+)
+
+// waker requests probes between intervals. A wake-up never changes the status by itself.
+type waker struct {
+	woken   chan struct{}
+	healthy chan struct{} // signals a result that was not critical
+	failed  atomic.Bool   // set by a critical result
+}
+
+func newWaker() *waker {
+	return &waker{woken: make(chan struct{}, 1), healthy: make(chan struct{}, 1)}
+}
+
+// wake requests a probe now, or right after the running one.
+func (c *check) wake(by string) {
+	select {
+	case c.waker.woken <- struct{}{}:
+		c.runner.cfg.Metrics.Woken(by)
+	default: // already requested
+	}
+}
+
+// observe records the status of a probe.
+func (w *waker) observe(status catalog.Status) {
+	if status == catalog.Critical {
+		w.failed.Store(true)
+		return
+	}
+	signal(w.healthy)
+}
+
+// signal sends on a channel with a buffer of one, unless a signal is already waiting.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// reset discards the results observed so far.
+func (w *waker) reset() {
+	w.failed.Store(false)
+	select {
+	case <-w.healthy:
+	default:
+	}
+}
+
+// startWakers starts the connection hold and process watch that the definition requests. They run until ctx ends, and
+// the returned function waits for them.
+func (c *check) startWakers(ctx context.Context) (wait func()) {
+	var wg sync.WaitGroup
+	if c.def.Hold {
+		wg.Go(func() { c.hold(ctx) })
+	}
+	if c.def.Pid != 0 || c.def.PidFile != "" {
+		wg.Go(func() { c.watchProcess(ctx) })
+	}
+	return wg.Wait
 }

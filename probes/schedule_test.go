@@ -216,3 +216,184 @@ func TestChangedTargetIsProbedAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// TestNewCheckRetriesQuickly registers services before they listen.
+func TestNewCheckRetriesQuickly(t *testing.T) {
+	const sec = time.Second
+	for _, c := range []struct {
+		interval, listens time.Duration
+		gaps              []time.Duration // within 110 s; retries come up to an eighth sooner
+	}{
+		{30 * sec, 2 * sec, []time.Duration{1 * sec, 2 * sec, 30 * sec, 30 * sec, 30 * sec}},
+		{30 * sec, time.Hour, []time.Duration{1 * sec, 2 * sec, 4 * sec, 8 * sec, 16 * sec, 30 * sec, 30 * sec}},
+		{3 * sec, 20 * sec, nil}, // never later than the interval
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began, s := time.Now(), &spy{}
+			r := newRunner(t, &recorder{}, nil, nil)
+			r.stubProbe(func(ctx context.Context, def *catalog.CheckDefinition) Result {
+				res := s.probe(ctx, def)
+				if time.Since(began) < c.listens {
+					res.Status = catalog.Critical
+				}
+				return res
+			})
+			r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", c.interval)}, nil)
+			advance(110 * time.Second)
+			r.Close()
+			gaps := s.gaps()
+			if slices.Max(gaps) > c.interval {
+				t.Errorf("interval %v: gaps are %v", c.interval, gaps)
+			}
+			about := func(got, want time.Duration) bool { return got <= want && got >= want*7/8 }
+			if c.gaps != nil && !slices.EqualFunc(gaps, c.gaps, about) {
+				t.Errorf("listens after %v: probes came after %v, want %v", c.listens, gaps, c.gaps)
+			}
+		})
+	}
+}
+
+// TestRegisteredAgainIsProbedSoon registers a failed service again.
+func TestRegisteredAgainIsProbedSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &recorder{}
+		r := newRunner(t, o, nil, nil)
+		r.stubProbe(scripted("PCCP"))
+		def := tcpCheck("c", 30*time.Second)
+		def.ServiceID = "web"
+		r.Reconcile([]catalog.CheckDefinition{def}, nil)
+		advance(35 * time.Second)
+		if got := o.statuses(); got != "passing critical" {
+			t.Fatalf("at first: %s", got)
+		}
+		r.Registered("other")
+		advance(5 * time.Second)
+		if got := o.statuses(); got != "" {
+			t.Errorf("after another service came: %s", got)
+		}
+		r.Registered("web")
+		advance(1600 * time.Millisecond)
+		if got := o.statuses(); got != "critical passing" {
+			t.Errorf("after it was registered again: %s", got)
+		}
+		r.Registered("web")
+		advance(5 * time.Second)
+		if got := o.statuses(); got != "" {
+			t.Errorf("a check that passes was hastened: %s", got)
+		}
+	})
+}
+
+// TestLoadOfManyChecksIsSpread counts the probes per second after the first round.
+func TestLoadOfManyChecksIsSpread(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, seconds, mu := time.Now(), make([]int, 21), sync.Mutex{}
+		r := newRunner(t, &recorder{}, nil, nil)
+		r.stubProbe(func(context.Context, *catalog.CheckDefinition) Result {
+			mu.Lock()
+			defer mu.Unlock()
+			seconds[int(time.Since(began)/time.Second)]++
+			return Result{catalog.Passing, ""}
+		})
+		var defs []catalog.CheckDefinition
+		for i := range 1000 {
+			defs = append(defs, tcpCheck(fmt.Sprint(i), 10*time.Second))
+		}
+		r.Reconcile(defs, nil)
+		advance(20 * time.Second)
+		r.Close()
+		if most := slices.Max(seconds[11:20]); most > 200 {
+			t.Errorf("probes by second: %v, want about 100 in each", seconds)
+		}
+	})
+}
+
+func TestWakeProbesAtOnce(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		every time.Duration // between wakes
+		n     int
+		least int // probes within ten seconds, not counting the first
+		most  int
+	}{
+		{"none", time.Second, 0, 0, 0},
+		{"one", time.Second, 1, 1, 1},
+		{"now and then", time.Second, 9, 9, 9},
+		{"a few at once", time.Nanosecond, wakeBurst, 1, wakeBurst},
+		{"a storm", time.Millisecond, 10_000, 100, 100 + wakeBurst},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &spy{}
+				r := newRunner(t, &recorder{}, nil, func(cfg *Config) { cfg.MaxInitialDelay = 1 })
+				r.stubProbe(s.probe)
+				r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", time.Hour)}, nil)
+				advance(time.Second)
+				end := time.Now().Add(10 * time.Second)
+				for range c.n {
+					s.mu.Lock()
+					before := len(s.starts)
+					s.mu.Unlock()
+					r.check("c").wake(wokenByProcess)
+					synctest.Wait()
+					if s.mu.Lock(); c.every >= time.Second && len(s.starts) != before+1 {
+						t.Error("a wake was not followed by a probe at once")
+					}
+					s.mu.Unlock()
+					<-time.After(c.every)
+				}
+				advance(time.Until(end))
+				if n := len(s.starts) - 1; n < c.least || n > c.most {
+					t.Errorf("%d probes, want %d to %d", n, c.least, c.most)
+				}
+				if s.peak > 1 {
+					t.Errorf("%d probes overlapped", s.peak)
+				}
+				r.Close()
+			})
+		})
+	}
+}
+
+// An event during a probe may have happened after the probe tested the target.
+func TestWakeDuringAProbeIsNotLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &spy{takes: 10 * time.Second}
+		r := newRunner(t, &recorder{}, nil, func(cfg *Config) { cfg.MaxInitialDelay = 1 })
+		r.stubProbe(s.probe)
+		r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", time.Hour)}, nil)
+		advance(5 * time.Second)
+		r.check("c").wake(wokenByConnection)
+		advance(6 * time.Second)
+		if len(s.starts) != 2 || s.peak != 1 {
+			t.Errorf("%d probes, %d at once, want 2 and 1", len(s.starts), s.peak)
+		}
+		r.Close()
+	})
+}
+
+func TestWokenProbesDoNotWaitForSlowOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &recorder{}
+		r := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxInitialDelay, cfg.MaxConcurrent = 1, 1 })
+		r.stubProbe(func(ctx context.Context, def *catalog.CheckDefinition) Result {
+			if def.ID == "slow" {
+				<-ctx.Done()
+			}
+			return Result{catalog.Passing, ""}
+		})
+		r.Reconcile([]catalog.CheckDefinition{tcpCheck("quick", time.Hour)}, nil)
+		advance(time.Second)
+		slow := tcpCheck("slow", time.Hour)
+		slow.Timeout = time.Hour
+		r.Reconcile([]catalog.CheckDefinition{tcpCheck("quick", time.Hour), slow}, nil)
+		advance(time.Second)
+		o.take()
+		r.check("quick").wake(wokenByConnection)
+		advance(time.Millisecond)
+		if got := o.take(); len(got) != 1 || got[0].id != "quick" {
+			t.Errorf("reported %v, want the quick check", got)
+		}
+		r.Close()
+	})
+}

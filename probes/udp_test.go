@@ -71,3 +71,34 @@ func TestUDP(t *testing.T) {
 		})
 	}
 }
+
+// TestUDPReplyFromOtherAddress checks that a reply from another socket is ignored.
+func TestUDPReplyFromOtherAddress(t *testing.T) {
+	other, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	target, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan struct{})
+	defer func() { target.Close(); <-done }()
+	go func() {
+		defer close(done)
+		for buf := make([]byte, 512); ; {
+			_, from, err := target.ReadFrom(buf)
+			if err != nil {
+				return
+			}
+			if _, err := other.WriteTo([]byte("pong"), from); err != nil {
+				return
+			}
+		}
+	}()
+	res := runProbe(t, openUDP, catalog.CheckDefinition{UDP: target.LocalAddr().String(), Send: "ping", Expect: "pong"}, shortTimeout)
+	if res.Status != catalog.Critical || !strings.Contains(res.Output, "no answer within 200ms") {
+		t.Errorf("got %s %q", res.Status, res.Output)
+	}
+}

@@ -1,12 +1,18 @@
 package config
 
 import (
+	"cmp"
+	"fmt"
+	"io"
 	"log/slog"
 	"net/netip"
+	"reflect"
+	"slices"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/pkg/decode"
 	"muster/dns"
 )
 
@@ -171,3 +177,38 @@ func DevConfig() Config {
 	c.UI = true
 	return c
 }
+
+// KeepFixed copies the values of non-reloadable keys from running to next. It returns the keys that differed, and so
+// need a restart.
+func KeepFixed(running, next *Config) (waiting []string) {
+	from, to := reflect.ValueOf(keysOf(running)), reflect.ValueOf(keysOf(next))
+	for _, k := range decode.Keys(from.Type()) {
+		if k.Tag("reload") != "no" {
+			continue
+		}
+		have, want := k.In(from), k.In(to)
+		if !reflect.DeepEqual(have.Interface(), want.Interface()) {
+			want.Set(have)
+			waiting = append(waiting, cmp.Or(k.Tag("as"), k.Name))
+		}
+	}
+	return slices.Compact(waiting)
+}
+
+// Secret holds bytes that must not be shown. Printing, logging and JSON reveal only whether it is set. Convert it to
+// []byte to use it.
+type Secret []byte
+
+// String returns "(hidden)", or "" for an empty secret.
+func (s Secret) String() string {
+	if len(s) == 0 {
+		return ""
+	}
+	return "(hidden)"
+}
+
+// Format implements fmt.Formatter, so that every verb prints String.
+func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, s.String()) }
+
+// MarshalText implements encoding.TextMarshaler for slog and JSON.
+func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/catalog/acl"
 	"muster/catalog/pkg/decode"
 )
 
@@ -113,4 +114,135 @@ func (b *builder) autoEncrypt() {
 		p.Tolerated = true
 		b.problems = append(b.problems, p)
 	}
+}
+
+// foreignGroup is a set of Consul keys that muster lacks and treats alike.
+type foreignGroup struct {
+	// keys are separated by spaces. SERVICE., CHECK. and WATCH. match any place where such a definition occurs.
+	keys string
+	// refused is set if ignoring the keys would do less than the operator asked for, often less safely.
+	refused bool
+	// advice tells the operator what to use instead. It may be empty for keys that are not refused.
+	advice string
+}
+
+const (
+	logsToStderr = "the log goes to standard error, where journald and containers keep it"
+	hasMetrics   = "metrics are for Prometheus to fetch, at /v1/agent/metrics?format=prometheus"
+	oneAddress   = "set advertise_addr, or advertise_addr_wan for other datacenters"
+	oneUI        = "the UI is at /ui/"
+)
+
+// foreignGroups lists the keys of all Consul versions, except those that muster has or maps to another (see
+// formerKeys).
+var foreignGroups = []foreignGroup{
+	// Service mesh and enterprise features, which are out of scope.
+	{keys: `connect config_entries peering partition segment segments segment_limit segment_name_limit license license_path reporting
+		audit cloud xds auto_config default_intention_policy enable_central_service_config experiments
+		auto_encrypt.allow_tls auto_encrypt.dns_san auto_encrypt.ip_san
+		primary_gateways primary_gateways_interval non_voting_server read_replica
+		autopilot.redundancy_zone_tag autopilot.disable_upgrade_migration autopilot.upgrade_version_tag tls.grpc
+		ports.grpc ports.grpc_tls ports.proxy_min_port ports.proxy_max_port ports.sidecar_min_port ports.sidecar_max_port
+		ports.expose_min_port ports.expose_max_port addresses.grpc addresses.grpc_tls dns_config.prefer_namespace
+		performance.enable_xds_load_balancing
+		SERVICE.connect SERVICE.proxy SERVICE.kind SERVICE.namespace SERVICE.partition SERVICE.peer_name
+		CHECK.namespace CHECK.partition CHECK.proxy_http CHECK.expose_path CHECK.exposed_port`},
+
+	// Tuning of Consul's internals, and switches for things that muster never does.
+	{keys: `cache rpc use_streaming_backend discovery_max_stale protocol
+		performance.grpc_keepalive_interval performance.grpc_keepalive_timeout tls.https.verify_outgoing tls_prefer_server_cipher_suites
+		raft_logstore raft_boltdb server_rejoin_age_max disable_update_check disable_anonymous_signature
+		disable_host_node_id disable_http_unprintable_char_filter ports.rpc addresses.rpc
+		atlas_acl_token atlas_endpoint atlas_infrastructure atlas_join atlas_token
+		check_output_max_size version version_prerelease version_metadata
+		dns_config.use_cache dns_config.cache_max_age http_config.use_cache http_config.max_header_bytes
+		limits.https_handshake_timeout limits.rpc_client_timeout limits.rpc_rate limits.rpc_max_burst limits.txn_max_req_len
+		ui_config.metrics_provider ui_config.metrics_provider_files ui_config.metrics_provider_options_json
+		ui_config.metrics_proxy ui_config.dashboard_url_templates ui_config.hcp_enabled
+		telemetry.prometheus_retention_time telemetry.disable_hostname telemetry.metrics_prefix telemetry.prefix_filter
+		telemetry.filter_default telemetry.enable_host_metrics telemetry.retry_failed_connection
+		telemetry.disable_per_tenancy_usage_metrics telemetry.disable_compat_1.9
+		acl.resolver_cache_max_age acl.msp_disable_bootstrap acl.tokens.managed_service_provider acl_enforce_version_8
+		CHECK.shell CHECK.h2ping_use_tls`},
+
+	// Features that muster provides differently.
+	{keys: `enable_syslog syslog_facility log_file log_rotate_bytes log_rotate_duration log_rotate_max_files`, advice: logsToStderr},
+	{keys: `telemetry.statsd_address telemetry.statsite_address telemetry.dogstatsd_addr telemetry.dogstatsd_tags
+		telemetry.circonus_api_app telemetry.circonus_api_token telemetry.circonus_api_url telemetry.circonus_broker_id
+		telemetry.circonus_broker_select_tag telemetry.circonus_check_display_name telemetry.circonus_check_force_metric_activation
+		telemetry.circonus_check_id telemetry.circonus_check_instance_id telemetry.circonus_check_search_tag telemetry.circonus_check_tags
+		telemetry.circonus_submission_interval telemetry.circonus_submission_url`, advice: hasMetrics},
+	{keys: `ui_config.content_path ui_content_path`, advice: oneUI},
+	{keys: `auto_reload_config`, advice: "changed files are read on `muster reload` or SIGHUP"},
+	{keys: `default_query_time max_query_time`, advice: "blocking queries wait 5m unless they say otherwise, and 10m at most"},
+	{keys: autoEncryptKey, advice: "needs verify_outgoing and a certificate from `muster tls cert create`"}, // see builder.autoEncrypt
+	{keys: `session_ttl_min`, advice: "the TTL of a session is 10s or more"},
+
+	{refused: true, keys: `acl.enable_token_inheritance`, advice: "give each token the policies that it needs"},
+	{refused: true, keys: `advertise_reconnect_timeout`, advice: "set reconnect_timeout, the same on all agents"},
+	{refused: true, keys: `serf_lan_allowed_cidrs serf_wan_allowed_cidrs`, advice: "set encrypt, which keeps other machines out of gossip, or allow only these networks in a firewall"},
+	{refused: true, keys: `advertise_addrs tagged_addresses`, advice: oneAddress},
+	{refused: true, keys: `retry_join_ec2 retry_join_gce retry_join_azure`, advice: `write retry_join: ["provider=aws tag_key=... tag_value=..."], or the provider gce or azure`},
+	{refused: true, keys: `server_name tls.defaults.server_name tls.internal_rpc.server_name`, advice: "remove it: with verify_server_hostname, the name of servers is server.DATACENTER.DOMAIN"},
+	{refused: true, keys: `tls_cipher_suites tls.defaults.tls_cipher_suites tls.internal_rpc.tls_cipher_suites tls.https.tls_cipher_suites`,
+		advice: `cannot be chosen; tls_min_version "TLSv1_3" leaves only strong ones`},
+	{refused: true, keys: `enable_agent_tls_for_checks tls.enable_agent_tls_for_checks`, advice: "set the certificate in each check that needs it: tls_ca_file, tls_cert_file, tls_key_file"},
+	{refused: true, keys: `limits.request_limits`, advice: "requests cannot be limited by rate; limits.http_max_conns_per_client and limits.rpc_max_conns_per_client limit connections"},
+	{refused: true, keys: `SERVICE.socket_path`, advice: "set an address and a port: DNS cannot return a socket"},
+	{refused: true, keys: `CHECK.docker_container_id`, advice: `write "args": ["docker", "exec", CONTAINER, COMMAND...], or probe the container by http or tcp`},
+	{refused: true, keys: `CHECK.h2ping`, advice: `write "http": "https://HOST:PORT/", "http2": true`},
+}
+
+// formerKeys maps the folded names of keys that Consul dropped or renamed to their successors. Commands that ran in a
+// shell still do.
+var formerKeys = withFormerACL(map[string]decode.Former{
+	"recursor":               {Key: "recursors", List: []string{}},
+	"serflanbind":            {Key: "serf_lan"},
+	"serfwanbind":            {Key: "serf_wan"},
+	"httpapiresponseheaders": {Key: "http_config.response_headers"},
+	"statsdaddr":             {Key: "telemetry.statsd_address"},
+	"statsiteaddr":           {Key: "telemetry.statsite_address"},
+	"statsiteprefix":         {Key: "telemetry.metrics_prefix"},
+	"dogstatsdaddr":          {Key: "telemetry.dogstatsd_addr"},
+	"dogstatsdtags":          {Key: "telemetry.dogstatsd_tags"},
+
+	"telemetry.statsiteprefix": {Key: "metrics_prefix"},
+	"acl.tokens.master":        {Key: "initial_management"},
+	"acl.tokens.agentmaster":   {Key: "agent_recovery"},
+
+	"check.script":  shell,
+	"watch.handler": shell,
+})
+
+var shell = decode.Former{Key: "args", List: []string{"/bin/sh", "-c"}, Warning: `is "args" now, and runs as ["/bin/sh", "-c", COMMAND]`}
+
+// withFormerACL adds the keys that Consul moved into the acl table.
+func withFormerACL(keys map[string]decode.Former) map[string]decode.Former {
+	for name, now := range acl.FormerKeys() {
+		keys[decode.Fold(name)] = decode.Former{Key: now}
+	}
+	return keys
+}
+
+// former implements decode.Options.Former.
+func former(key decode.ForeignKey) (decode.Former, bool) {
+	folded, _ := genericPath(key.Path)
+	now, known := formerKeys[folded]
+	return now, known
+}
+
+// onceForeign are keys that release 46c727c knew only as Consul's, and so accepted with an empty value of any type.
+// Generated files have such values. A name stands for the keys below it, too.
+var onceForeign = strings.Fields(`acl.enabled acl.default_policy acl.down_policy acl.enable_key_list_policy
+	acl.enable_token_persistence acl.enable_token_replication acl.policy_ttl acl.role_ttl acl.token_ttl acl.tokens
+	acl_datacenter primary_datacenter auto_encrypt translate_wan_addrs http_config.response_headers
+	advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan_ipv4 advertise_addr_wan_ipv6
+	service.ports service.token check.token watch.token`)
+
+// wasForeign implements decode.Options.Lenient.
+func wasForeign(key decode.ForeignKey) bool {
+	folded, _ := genericPath(key.Path)
+	return slices.ContainsFunc(onceForeign, func(name string) bool {
+		return strings.HasPrefix(folded+".", decode.Fold(name)+".")
+	})
 }

@@ -10,6 +10,16 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
+// invalid reports whether a key failed to decode in any file.
+func (b *builder) invalid(key string) bool {
+	for _, s := range b.sources {
+		if s.invalid(key) {
+			return true
+		}
+	}
+	return false
+}
+
 // LoadOptions are the inputs of Load. Later ones override earlier ones.
 type LoadOptions struct {
 	Dev   bool           // start from DevConfig instead of DefaultConfig
@@ -169,3 +179,25 @@ func (b *builder) problemOnce(key, format string, args ...any) {
 }
 
 func (b *builder) warn(text string) { b.warnings = append(b.warnings, text) }
+
+// problemUnlessFlag reports a problem that a flag can solve. Validate does not know the agent's flags, so it only
+// warns.
+func (b *builder) problemUnlessFlag(flag string, p decode.Problem) {
+	if !b.validateOnly {
+		if !slices.Contains(b.problems, p) {
+			b.problems = append(b.problems, p)
+		}
+		return
+	}
+	p.Message += ", or start the agent with -" + flag
+	if w := p.Error(); !slices.Contains(b.warnings, w) {
+		b.warn(w)
+	}
+}
+
+// requireScripts reports p if script checks are off, because the program would never run.
+func (b *builder) requireScripts(p decode.Problem) {
+	if !b.cfg.EnableScriptChecks && !b.cfg.EnableLocalScriptChecks {
+		b.problemUnlessFlag("enable-local-script-checks", p)
+	}
+}

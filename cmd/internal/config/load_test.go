@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -313,5 +314,47 @@ func TestListeners(t *testing.T) {
 	}
 	if got := cfg.DNSListen(); got != nil {
 		t.Errorf("switched off, DNS listens on %v", got)
+	}
+}
+
+func TestKeepFixed(t *testing.T) {
+	for _, c := range []struct {
+		running, next string
+		waiting       []string
+	}{
+		{`{"node_name": "a"}`, `{"node_name": "a", "node_meta": {"k": "v"}, "log_level": "debug"}`, nil},
+		{`{}`, `{"ports": {"dns": 53, "http": 80}, "retry_join_wan": ["a"], "gossip_wan": {"gossip_nodes": 7}}`,
+			[]string{"ports.dns", "ports.http", "retry_join_wan", "gossip_wan.gossip_nodes"}},
+		{`{"ca_file": "a"}`, `{"ca_file": "b", "ca_path": "c"}`, []string{"tls"}}, // the shared keys change every endpoint
+	} {
+		running, _ := built([]byte(c.running))
+		next, problems := built([]byte(c.next))
+		if waiting := KeepFixed(&running, &next); !slices.Equal(waiting, c.waiting) || problems != nil {
+			t.Errorf("%s: %q wait, want %q; problems %v", c.next, waiting, c.waiting, problems)
+		}
+		next.NodeMeta, next.LogLevel = running.NodeMeta, running.LogLevel
+		if !reflect.DeepEqual(next, running) {
+			t.Errorf("%s: %v", c.next, differences(next, running))
+		}
+	}
+}
+
+// TestPackagedClientStaysAMember loads the files of the packaged systemd unit, followed by a host's own.
+func TestPackagedClientStaysAMember(t *testing.T) {
+	unit, err := os.ReadFile("../../../contrib/systemd/muster.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !regexp.MustCompile(`(?m)^ExecStart=/usr/bin/muster agent -config-file /usr/share/muster/service.json -config-dir /etc/muster.d `).Match(unit) {
+		t.Error("the unit does not read service.json before the host's own files")
+	}
+	for text, leaves := range map[string]bool{`{}`: false, `{"leave_on_terminate": true}`: true} {
+		opts := onHost("10.0.0.5")
+		opts.Flags = map[string]any{"data_dir": t.TempDir()}
+		opts.Paths = []string{"../../../contrib/package/service.json", write(t, file{"a.json", text})}
+		cfg, err := Load(opts)
+		if err != nil || cfg.Server || cfg.LeaveOnTerm != leaves {
+			t.Errorf("%s: SIGTERM leaves the cluster: %v, want %v (%v)", text, cfg.LeaveOnTerm, leaves, err)
+		}
 	}
 }

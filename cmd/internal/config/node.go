@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 
 	"github.com/google/uuid"
@@ -58,16 +59,6 @@ func (b *builder) meta(meta map[string]string) {
 	}
 }
 
-// invalid reports whether a key failed to decode in any file.
-func (b *builder) invalid(key string) bool {
-	for _, s := range b.sources {
-		if s.invalid(key) {
-			return true
-		}
-	}
-	return false
-}
-
 func (b *builder) nodeName(hostname func() (string, error)) {
 	if b.cfg.NodeName != "" || b.invalid("node_name") {
 		return
@@ -100,4 +91,111 @@ func nodeNameOf(host string) string {
 		return "node"
 	}
 	return clean
+}
+
+// role resolves the server and bootstrap settings.
+func (b *builder) role() {
+	c := &b.cfg
+	b.expect, c.BootstrapExpect = c.BootstrapExpect, 0
+	switch n := b.expect; {
+	case n == 0:
+	case n < 0:
+		b.problem("bootstrap_expect", "%d is negative", n)
+	case b.given("bootstrap") && c.Bootstrap:
+		b.problem("bootstrap_expect", "contradicts bootstrap, which creates a cluster of only this server; set one of them")
+	case n == 1:
+		c.Bootstrap = true
+	case c.DevMode:
+		b.problem("bootstrap_expect", "%d: with -dev the agent is a cluster by itself", n)
+	default:
+		c.BootstrapExpect = n
+		b.warnCount(n)
+	}
+	if c.DevMode && !c.Server {
+		b.problem("server", "with -dev the agent is a server")
+	}
+	if c.DevMode && !c.Bootstrap {
+		b.problem("bootstrap", "with -dev the agent is a cluster by itself")
+	}
+	if b.given("server") { // otherwise a flag may still make it a server
+		b.clientProblems()
+	}
+}
+
+// warnCount warns about an even number of servers.
+func (b *builder) warnCount(n int) {
+	switch {
+	case n == 2:
+		b.warn("bootstrap_expect is 2: a cluster of two servers stops when either of them fails; use 3")
+	case n%2 == 0:
+		b.warn(fmt.Sprintf("bootstrap_expect is %d: %d servers tolerate no more failures than %d", n, n, n-1))
+	}
+}
+
+// clientProblems refuses server-only settings on a client.
+func (b *builder) clientProblems() {
+	c := &b.cfg
+	if c.Server || b.invalid("server") {
+		return
+	}
+	if c.Bootstrap && b.given("bootstrap") {
+		b.problemOnce("bootstrap", "only a server can create a cluster (-server)")
+	}
+	if b.expect > 0 {
+		b.problemOnce("bootstrap_expect", "only servers can create a cluster (-server)")
+	}
+}
+
+// complete resolves what depends on the machine, and checks what an agent needs to start.
+func (b *builder) complete(o LoadOptions) {
+	c := &b.cfg
+	if c.DataDir == "" && !c.DevMode && !b.invalid("data_dir") {
+		b.problem("data_dir", "is missing: set the directory for the agent's state (-data-dir), or use -dev to keep the state in memory")
+	}
+	b.clientProblems()
+	if len(c.Gossip.LAN.Join) == 0 && !c.Bootstrap && !b.invalid("retry_join") && !b.invalid("start_join") {
+		b.warn("retry_join is not set: this agent waits until another one joins it")
+	}
+	b.nodeName(o.Hostname)
+	b.hostAddrs(o.HostAddrs)
+	b.uiDir()
+	b.checkTLSFiles()
+}
+
+// signals sets the defaults for signals: a client leaves the cluster, and a server stays a member because it will
+// return.
+func (b *builder) signals() {
+	c := &b.cfg
+	if !b.given("leave_on_terminate") {
+		c.LeaveOnTerm = !c.Server
+	}
+	if !b.given("skip_leave_on_interrupt") {
+		c.SkipLeaveOnInt = c.Server
+	}
+}
+
+func readLevel(_ *builder, _ string, to any, text string) error {
+	level, ok := parseLevel(text)
+	if !ok {
+		return fmt.Errorf("%q is not one of trace, debug, info, warn, error", text)
+	}
+	*to.(*slog.Level) = level
+	return nil
+}
+
+// parseLevel parses a log level, ignoring case.
+func parseLevel(name string) (slog.Level, bool) {
+	switch strings.ToLower(name) {
+	case "trace":
+		return LevelTrace, true
+	case "debug":
+		return slog.LevelDebug, true
+	case "info":
+		return slog.LevelInfo, true
+	case "warn", "warning":
+		return slog.LevelWarn, true
+	case "err", "error":
+		return slog.LevelError, true
+	}
+	return 0, false
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"strings"
 	"time"
 
 	"muster/catalog/acl"
@@ -174,5 +175,13 @@ func (d *watchDefinition) request(w *Watch, report func(field, format string, ar
 	}
 	if len(d.Args) > 0 || d.Timeout != 0 {
 		report("args", "and timeout are of scripts, and handler_type is http")
+	}
+}
+
+func (b *builder) exec() {
+	for _, line := range b.cfg.RemoteExecAllow {
+		if words := strings.Fields(line); len(words) == 0 || words[0] == "*" {
+			b.problem("remote_exec_allow", "%q names no program", line)
+		}
 	}
 }

@@ -1,0 +1,98 @@
+package probes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"time"
+	"unicode/utf8"
+
+	"muster/catalog"
+)
+
+// Result is the outcome of one probe.
+type Result struct {
+	Status catalog.Status // Passing, Warning or Critical; empty if the probe was inconclusive
+	Output string         // for humans; may hold any bytes, and is truncated later
+}
+
+// A probe tests a check's target once. It returns soon after ctx ends. Calls for one check never overlap.
+type probe func(ctx context.Context, def *catalog.CheckDefinition) Result
+
+// An opener prepares what the probes of one check share, such as compiled patterns. It is called once per check with a
+// valid definition, and close is called after the last probe. Probes never share a connection, because an old one does
+// not show that the target accepts new ones.
+type opener func(def *catalog.CheckDefinition, policy egressPolicy) (p probe, close func())
+
+// succeeded reports whether a result is passing or warning.
+func succeeded(result catalog.Status) bool {
+	return result == catalog.Passing || result == catalog.Warning
+}
+
+// A runFunc runs one check until ctx ends.
+type runFunc func(ctx context.Context, c *check)
+
+// kinds maps each kind of check to the function that runs it.
+func kinds() map[catalog.Kind]runFunc {
+	return map[catalog.Kind]runFunc{
+		catalog.KindHTTP:      periodic(10*time.Second, openHTTP),
+		catalog.KindTCP:       periodic(10*time.Second, openTCP),
+		catalog.KindUDP:       periodic(time.Second, openUDP),
+		catalog.KindGRPC:      periodic(10*time.Second, openGRPC),
+		catalog.KindDNS:       periodic(10*time.Second, openDNS),
+		catalog.KindICMP:      periodic(time.Second, openICMP),
+		catalog.KindScript:    runScript,
+		catalog.KindOSService: periodic(10*time.Second, stateless(probeOSService(systemBus))),
+		catalog.KindFile:      periodic(10*time.Second, openFile),
+		catalog.KindTTL:       runTTL,
+		catalog.KindAlias:     runAlias,
+	}
+}
+
+// stateless returns an opener for a probe that keeps no state.
+func stateless(p probe) opener {
+	return func(*catalog.CheckDefinition, egressPolicy) (probe, func()) { return p, func() {} }
+}
+
+// errorResult turns a probe's error into a result. After a timeout it reports the context's cause, which is clearer
+// than err. Egress denials and local shortages of files or memory are inconclusive: they say nothing about the target,
+// and must not fail every check at once.
+func errorResult(ctx context.Context, what string, err error) Result {
+	for _, own := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
+		if errors.Is(err, own) {
+			return Result{Output: fmt.Sprintf("%s: %v", what, err)}
+		}
+	}
+	if why, ok := errors.AsType[*deniedError](err); ok {
+		return Result{Output: fmt.Sprintf("%s: %v", what, why)}
+	}
+	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
+		<-ctx.Done() // dialers and gRPC notice the deadline just before ctx does
+	}
+	if cause := context.Cause(ctx); cause != nil {
+		err = cause
+	}
+	return Result{catalog.Critical, fmt.Sprintf("%s: %v", what, err)}
+}
+
+// outputLimit returns how many bytes of output a check keeps.
+func outputLimit(def *catalog.CheckDefinition) int {
+	if n := def.OutputMaxSize; n > 0 && n < catalog.MaxCheckOutput {
+		return n
+	}
+	return catalog.MaxCheckOutput
+}
+
+// truncate returns s as valid UTF-8 of at most n bytes.
+func truncate(s string, n int) string {
+	s = strings.ToValidUTF8(s, string(utf8.RuneError))
+	if len(s) <= n {
+		return s
+	}
+	for n > 0 && !utf8.RuneStart(s[n]) {
+		n--
+	}
+	return s[:n]
+}

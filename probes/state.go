@@ -1,0 +1,163 @@
+package probes
+
+import (
+	"fmt"
+	"time"
+
+	"muster/catalog"
+)
+
+// thresholds are the numbers of consecutive results that change a status. All are at least 1.
+type thresholds struct {
+	successes int // until a passing or warning result takes effect
+	warnings  int // failures until passing becomes warning
+	criticals int // failures until critical
+	damping   damping
+}
+
+func thresholdsOf(def *catalog.CheckDefinition) thresholds {
+	t := thresholds{
+		successes: max(def.SuccessBeforePassing, 1),
+		warnings:  def.FailuresBeforeWarning,
+		criticals: max(def.FailuresBeforeCritical, 1),
+		damping:   dampingOf(def),
+	}
+	if t.warnings <= 0 {
+		t.warnings = t.criticals
+	}
+	return t
+}
+
+// checkState is a check's status and the streak of results behind it. As in Consul, a warning counts as a success.
+type checkState struct {
+	status    catalog.Status
+	undamped  catalog.Status // the status without flap damping
+	successes int            // consecutive
+	failures  int            // consecutive
+	flaps     flapState
+}
+
+// initialState returns the state of a check that has a status but no results. A passing check starts at its success
+// threshold, so that a first warning takes effect at once.
+func initialState(status catalog.Status, t thresholds) checkState {
+	v := checkState{status: status, undamped: status}
+	if status == catalog.Passing {
+		v.successes = t.successes
+	}
+	return v
+}
+
+// apply returns the state after one more result.
+func (v checkState) apply(result catalog.Status, at time.Time, t thresholds) checkState {
+	was := v.undamped
+	v = v.applyThresholds(result, t)
+	v.flaps = v.flaps.apply(was, v.undamped, result, at, t.damping)
+	v.status = v.undamped
+	if v.flaps.held {
+		v.status = catalog.Critical
+	}
+	return v
+}
+
+// applyExtra is apply for a probe between intervals. Its result can start a streak but not extend one, because
+// thresholds count probes that are an interval apart.
+func (v checkState) applyExtra(result catalog.Status, at time.Time, t thresholds) (next checkState, counted bool) {
+	switch {
+	case result == catalog.Critical && v.failures > 0:
+		v.failures-- // the result replaces the last one
+	case result != catalog.Critical && v.successes > 0:
+		v.successes--
+	default:
+		counted = true
+	}
+	return v.apply(result, at, t), counted
+}
+
+// applyThresholds counts one result. A failure never improves the status: after a single success, reaching
+// failures_before_warning again does not turn critical into warning.
+func (v checkState) applyThresholds(result catalog.Status, t thresholds) checkState {
+	if result != catalog.Critical {
+		v.successes, v.failures = v.successes+1, 0
+		if v.successes >= t.successes {
+			v.undamped = result
+		}
+		return v
+	}
+	v.successes, v.failures = 0, v.failures+1
+	switch {
+	case v.failures >= t.criticals:
+		v.undamped = catalog.Critical
+	case v.failures >= t.warnings && v.undamped == catalog.Passing:
+		v.undamped = catalog.Warning
+	}
+	return v
+}
+
+// output returns the check's output in at most limit bytes. It adds notes if the status differs from the result. The
+// flapping note comes first, because it overrides any result.
+func (v checkState) output(result Result, t thresholds, limit int) string {
+	flapping, held := v.flaps.note(t.damping), v.thresholdNote(result.Status, t)
+	room := max(0, limit-len(flapping)-len(held))
+	return flapping + truncate(result.Output, room) + held
+}
+
+// thresholdNote describes the progress toward a threshold. It is empty if the status matches the result.
+func (v checkState) thresholdNote(result catalog.Status, t thresholds) string {
+	switch {
+	case v.undamped == result:
+		return ""
+	case result == catalog.Critical:
+		return fmt.Sprintf("\n(%s: failure %d of %d in a row)", v.undamped, v.failures, t.criticals)
+	default:
+		return fmt.Sprintf("\n(%s: success %d of %d in a row)", v.undamped, v.successes, t.successes)
+	}
+}
+
+// damping defines flapping: more than limit transitions to or from critical within window. A flapping check is held
+// critical until it has had no failure for quiet. Transitions between passing and warning do not count, because DNS
+// returns the instance in both.
+type damping struct {
+	limit         int // 0 disables damping
+	window, quiet time.Duration
+}
+
+func dampingOf(def *catalog.CheckDefinition) damping {
+	var d damping
+	d.limit, d.window, d.quiet = def.Flapping()
+	return d
+}
+
+// flapState is the history that flap detection needs.
+type flapState struct {
+	transitions []time.Time // the latest limit+1; replaced, never modified
+	lastFailure time.Time
+	held        bool
+}
+
+// apply returns the state after one more result, which would move the undamped status from was to is.
+func (f flapState) apply(was, is, result catalog.Status, at time.Time, d damping) flapState {
+	if d.limit == 0 {
+		return f
+	}
+	if result == catalog.Critical {
+		f.lastFailure = at
+	}
+	switch {
+	case f.held && is != catalog.Critical && at.Sub(f.lastFailure) >= d.quiet:
+		return flapState{}
+	case f.held || (was == catalog.Critical) == (is == catalog.Critical):
+		return f
+	}
+	kept := f.transitions[max(0, len(f.transitions)-d.limit):]
+	f.transitions = append(append(make([]time.Time, 0, len(kept)+1), kept...), at)
+	f.held = len(f.transitions) > d.limit && at.Sub(f.transitions[0]) <= d.window
+	return f
+}
+
+// note returns the output prefix of a flapping check, or "".
+func (f flapState) note(d damping) string {
+	if !f.held {
+		return ""
+	}
+	return fmt.Sprintf("flapping: %d changes in %v, held critical until %v without a failure\n", d.limit+1, d.window, d.quiet)
+}
