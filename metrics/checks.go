@@ -30,7 +30,7 @@ func newChecks(reg prometheus.Registerer) *Checks {
 	}, []string{"kind"})
 	results := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_probe_results_total",
-		Help: "Probes run, by kind of check and the status they saw; none: the agent itself could not look.",
+		Help: "Probes run, by kind of check and result. The status none means that the agent could not run the probe.",
 	}, []string{"kind", "status"})
 	applied := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "muster_failure_seen_to_applied_seconds",
@@ -150,7 +150,7 @@ func newObservers(reg prometheus.Registerer) *Observers {
 	o := &Observers{
 		targets:       gauge("muster_observer_targets", "Checks of other nodes that this agent observes."),
 		short:         gauge("muster_observer_short", "Missing observers of checks in the cluster, because no agent is enabled for this or none has capacity."),
-		disagreements: gauge("muster_observer_dissent", "Checks for which this agent sees another status than most of their observers."),
+		disagreements: gauge("muster_observer_dissent", "Checks for which the result of this agent differs from that of most observers."),
 		recorded: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "muster_observer_commands_total", Help: "Commands with which this agent recorded the status of checks that it observes.",
 		}),

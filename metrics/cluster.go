@@ -20,7 +20,7 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 	c := &Cluster{
 		leader: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name:        "muster_leader_known",
-			Help:        "1 while this agent knows a leader of its datacenter, which the label names, else 0.",
+			Help:        "1 while this agent knows the leader of its datacenter, else 0.",
 			ConstLabels: prometheus.Labels{"datacenter": datacenter},
 		}),
 		backup: prometheus.NewGauge(prometheus.GaugeOpts{
@@ -30,11 +30,11 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 	}
 	c.healthy = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "muster_autopilot_healthy",
-		Help: "1 if the leader finds all servers healthy, else 0. NaN on agents that do not lead.",
+		Help: "1 if the leader finds all servers healthy, else 0. NaN except on the leader.",
 	})
 	c.tolerance = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "muster_autopilot_failure_tolerance",
-		Help: "Servers that may fail while the rest can still elect a leader. NaN on agents that do not lead.",
+		Help: "Servers that may fail while the rest can still elect a leader. NaN except on the leader.",
 	})
 	c.differs = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "muster_server_data_differs",
@@ -104,7 +104,7 @@ func newRaft(reg prometheus.Registerer) *Raft {
 	}
 	commitTime := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "muster_raft_commit_seconds",
-		Help:    "Time from a command handed to raft to its application.",
+		Help:    "Time from submitting a command to raft until it is applied.",
 		Buckets: latencyBuckets,
 	})
 	reg.MustRegister(commitTime)
@@ -113,12 +113,12 @@ func newRaft(reg prometheus.Registerer) *Raft {
 		commit:      gauge("muster_raft_commit_index", "Index of the last committed log entry."),
 		applied:     gauge("muster_raft_applied_index", "Index of the last applied log entry."),
 		last:        gauge("muster_raft_last_index", "Index of the last log entry on disk."),
-		leader:      gauge("muster_raft_is_leader", "1 if this server leads, else 0."),
+		leader:      gauge("muster_raft_is_leader", "1 if this server is the leader, else 0."),
 		peers:       gauge("muster_raft_peers", "Voting members of the raft configuration."),
 		contact:     gauge("muster_raft_last_contact_seconds", "Time since the leader was last heard; 0 on the leader."),
 		stalled:     gauge("muster_raft_disk_stalled", "1 while a write to disk is overdue and this server has withdrawn, else 0."),
 		separated:   gauge("muster_raft_separated_servers", "Servers with another history, with which this one exchanges no votes and no log entries."),
-		full:        gauge("muster_raft_disk_full", "1 while the disk has no room for the log and this server has left the cluster, else 0."),
+		full:        gauge("muster_raft_disk_full", "1 while the disk has no space for the log and this server has left the cluster, else 0."),
 		elections:   counter("muster_raft_leader_changes_total", "Times this server saw the leader change."),
 		commitTime:  commitTime,
 		applyErrors: counter("muster_raft_apply_failures_total", "Commands that could not be committed."),
@@ -139,23 +139,16 @@ func (r *Raft) Set(s RaftStatus) {
 	r.commit.Set(float64(s.Commit))
 	r.applied.Set(float64(s.Applied))
 	r.last.Set(float64(s.Last))
-	r.leader.Set(number(s.Leader))
+	r.leader.Set(boolValue(s.Leader))
 	r.peers.Set(float64(s.Peers))
 	r.contact.Set(s.Contact.Seconds())
 }
 
 // DiskStalled records whether a write to disk is overdue.
-func (r *Raft) DiskStalled(stalled bool) { r.stalled.Set(number(stalled)) }
+func (r *Raft) DiskStalled(stalled bool) { r.stalled.Set(boolValue(stalled)) }
 
 // DiskFull records whether the disk has no space for the log.
-func (r *Raft) DiskFull(full bool) { r.full.Set(number(full)) }
-
-func number(yes bool) float64 {
-	if yes {
-		return 1
-	}
-	return 0
-}
+func (r *Raft) DiskFull(full bool) { r.full.Set(boolValue(full)) }
 
 // Separated records how many servers have a different cluster history.
 func (r *Raft) Separated(n int) { r.separated.Set(float64(n)) }

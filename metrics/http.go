@@ -162,7 +162,7 @@ type Certs struct {
 func newCerts(reg prometheus.Registerer) *Certs {
 	vec := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "muster_certificate_expiry_timestamp_seconds",
-		Help: "Unix time at which the certificate in use expires, by door; NaN where there is none.",
+		Help: "Unix time at which the certificate in use expires, by listener (the label door); NaN if there is none.",
 	}, []string{"door"})
 	reg.MustRegister(vec)
 	c := &Certs{server: vec.WithLabelValues("server"), https: vec.WithLabelValues("https"), dns: vec.WithLabelValues("dns")}

@@ -22,11 +22,11 @@ func newSecondaries(reg prometheus.Registerer) *Secondaries {
 	s := &Secondaries{
 		serial: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "muster_dns_secondary_serial",
-			Help: "Serial of the copy that a listed secondary server has. Only the leader tells.",
+			Help: "Zone serial on a configured secondary server. Only the leader exports it.",
 		}, []string{"secondary", "zone"}),
 		lag: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "muster_dns_secondary_lag_seconds",
-			Help: "Time for which a listed secondary server has lacked a change of the zone; 0: it is up to date. Only the leader tells.",
+			Help: "How long a configured secondary server has been behind the zone; 0 if it is up to date. Only the leader exports it.",
 		}, []string{"secondary", "zone"}),
 		kinds: kinds,
 		transfers: newCounters(reg, "muster_dns_transfers_total",

@@ -131,7 +131,7 @@ func (c *check) setStatus(res Result, seen time.Time) bool {
 func (c *check) reportOrLog(output string, seen time.Time) bool {
 	err := c.report(output, seen)
 	if err != nil && !c.reportFailed {
-		c.log.Error("verdict of check not taken", "status", c.state.status, "error", err)
+		c.log.Error("cannot report check status", "status", c.state.status, "error", err)
 	}
 	c.reportFailed = err != nil
 	return err == nil
@@ -159,7 +159,7 @@ func (c *check) recordMetrics(res Result, took time.Duration) {
 	c.runner.cfg.Metrics.Probed(string(c.def.Kind()), cmp.Or(string(res.Status), "none"), took)
 }
 
-// handleInconclusive returns whether a result has no status. It passes such a result to Config.Blind and logs the first
+// handleInconclusive returns whether a result has no status. It passes such a result to Config.ReportInconclusive and logs the first
 // in a row. The check's status does not change.
 func (c *check) handleInconclusive(res Result) bool {
 	inconclusive := res.Status == ""

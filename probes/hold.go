@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -31,10 +32,11 @@ const (
 // never changes the status, because servers may close idle connections at any time.
 func (c *check) hold(ctx context.Context) {
 	if !c.runner.held.tryAcquire() {
-		c.log.Warn("connection not held: the process may not open as many files")
+		c.log.Warn("cannot hold a connection: the limit on open files is too low")
 		return
 	}
 	defer c.runner.held.release()
+	backoff := wait.Backoff{Min: time.Second, Max: holdMaxBackoff}
 	earlyCloses := 0 // consecutive connections that a healthy target closed early
 	for {
 		select {
@@ -45,7 +47,9 @@ func (c *check) hold(ctx context.Context) {
 		if c.waker.failed.Swap(false) {
 			earlyCloses = 0 // the target really failed after the last close
 		}
-		if !pause(ctx, holdBack(earlyCloses)) {
+		if earlyCloses < 2 { // one early close may be a restart
+			backoff.Reset()
+		} else if wait.Sleep(ctx, backoff.Next()) != nil {
 			return
 		}
 		began := time.Now()
@@ -63,24 +67,6 @@ func (c *check) hold(ctx context.Context) {
 	}
 }
 
-func holdBack(earlyCloses int) time.Duration {
-	if earlyCloses < 2 {
-		return 0
-	}
-	return min(time.Second<<min(earlyCloses-2, 10), holdMaxBackoff)
-}
-
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
-}
-
 // holdUntilLost holds and renews a connection. It returns true when the target closes or refuses one, and false when
 // the target keeps sending data.
 func (c *check) holdUntilLost(ctx context.Context) bool {
@@ -95,7 +81,7 @@ func (c *check) holdUntilLost(ctx context.Context) bool {
 	}
 }
 
-var errNotIdle = errors.New("the target talks on a connection that was to be idle")
+var errNotIdle = errors.New("the target keeps sending on an idle connection")
 
 // holdOnce holds one connection and returns why it ended. os.ErrDeadlineExceeded means that it is due for renewal.
 func (c *check) holdOnce(ctx context.Context) error {
@@ -109,9 +95,9 @@ func (c *check) holdOnce(ctx context.Context) error {
 	}
 	defer interruptOnCancel(ctx, conn)()
 	var buf [256]byte // small, because it lives as long as the connection
-	for heard := 0; heard < holdMaxRead; {
+	for read := 0; read < holdMaxRead; {
 		n, err := conn.Read(buf[:])
-		heard += n
+		read += n
 		if err != nil {
 			return err
 		}

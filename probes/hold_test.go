@@ -173,16 +173,6 @@ func TestHoldBacksOff(t *testing.T) {
 	}
 }
 
-func TestHoldBack(t *testing.T) {
-	for earlyCloses, want := range map[int]time.Duration{
-		0: 0, 1: 0, 2: time.Second, 3: 2 * time.Second, 6: 16 * time.Second, 8: time.Minute, 1000: time.Minute,
-	} {
-		if got := holdBack(earlyCloses); got != want {
-			t.Errorf("after %d quick ends %v, want %v", earlyCloses, got, want)
-		}
-	}
-}
-
 func TestHoldRespectsBudget(t *testing.T) {
 	r := newCrashableListener(t)
 	accept(t, r)

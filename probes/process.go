@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // pidFileInterval is how often a PID file is read. A restarted process is not watched until the next read.
@@ -28,19 +30,19 @@ func (c *check) watchProcess(ctx context.Context) {
 		w.pid = func() (int, error) { return readPidFile(c.def.PidFile) }
 	}
 	defer w.release()
-	for told := ""; ; {
+	for logged := ""; ; {
 		err := w.step(ctx)
 		text := fmt.Sprint(err)
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err != nil && text != told:
+		case err != nil && text != logged:
 			c.log.Warn("process not watched", "error", err)
 		case c.def.PidFile == "" && w.dead != 0:
 			return // a fixed PID does not come back
 		}
-		told = text
-		if w.proc == nil && !pause(ctx, pidFileInterval) {
+		logged = text
+		if w.proc == nil && wait.Sleep(ctx, pidFileInterval) != nil {
 			return
 		}
 	}
@@ -134,7 +136,7 @@ func AwaitExit(ctx context.Context, pid int, verify func() bool) error {
 	}
 	defer p.Close()
 	if !verify() {
-		return fmt.Errorf("process %d is another one", pid)
+		return fmt.Errorf("process ID %d now belongs to another process", pid)
 	}
 	for {
 		exited, err := p.wait(ctx, time.Hour)

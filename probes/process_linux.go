@@ -40,8 +40,8 @@ func openProcess(pid int) (*process, error) {
 }
 
 // wait waits up to timeout for the process to exit. The runtime polls the handle, so no thread blocks.
-func (p *process) wait(ctx context.Context, most time.Duration) (exited bool, err error) {
-	if err := p.file.SetReadDeadline(time.Now().Add(most)); err != nil {
+func (p *process) wait(ctx context.Context, timeout time.Duration) (exited bool, err error) {
+	if err := p.file.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 		return false, err
 	}
 	defer context.AfterFunc(ctx, func() { p.file.SetReadDeadline(time.Unix(1, 0)) })()

@@ -26,7 +26,7 @@ func kill(cmd *exec.Cmd, sig syscall.Signal) error {
 func processes() []process { return nil }
 
 // ErrExpired means that a supervised program was terminated because its deadline passed.
-var ErrExpired = errors.New("the time of the program was not extended")
+var ErrExpired = errors.New("the program's deadline passed")
 
 // IsSupervisor always returns false on Windows.
 func IsSupervisor([]string) bool { return false }

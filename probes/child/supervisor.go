@@ -19,7 +19,7 @@ import (
 )
 
 // ErrExpired means that a supervised program was terminated because its deadline passed.
-var ErrExpired = errors.New("the time of the program was not extended")
+var ErrExpired = errors.New("the program's deadline passed")
 
 // extendInterval is how often the supervisor receives the current deadline.
 const extendInterval = time.Second
@@ -96,13 +96,13 @@ func reportError(report string, exit Exit) error {
 	var pid int
 	if _, err := fmt.Sscanf(first, "started %d", &pid); err != nil {
 		if first == "" {
-			first = "the guard of the program did not start: " + exit.String()
+			first = "the program's lock-guard process did not start: " + exit.String()
 		}
 		return errors.New(first)
 	}
 	if exit.Signal() != 0 { // the supervisor was killed, and Pdeathsig reached only the program itself
 		_ = syscall.Kill(-pid, syscall.SIGKILL)
-		return fmt.Errorf("the guard of the program was ended: %v", exit)
+		return fmt.Errorf("the program's lock-guard process was killed: %v", exit)
 	}
 	if strings.TrimSpace(second) == "expired" {
 		return ErrExpired

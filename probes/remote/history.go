@@ -75,6 +75,7 @@ func newSavedState(j *restartstate.Journal) savedState {
 	return savedState{j.Away(), restartstate.In[savedHistory](j, "past"), restartstate.In[time.Time](j, "critical")}
 }
 
+// savedHistory is the stored form of a history. Its field names are JSON keys on disk.
 type savedHistory struct {
 	Status  catalog.Status
 	Since   time.Time

@@ -10,6 +10,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/metrics"
 )
@@ -20,7 +21,7 @@ type Applier interface {
 }
 
 // Prober runs exactly the checks of the last Reconcile call, each starting from its status in last. It calls the
-// Observer's Report and Blind from any goroutine.
+// Observer's Report and ReportInconclusive from any goroutine.
 type Prober interface {
 	Reconcile(defs []catalog.CheckDefinition, last map[string]catalog.Status)
 }
@@ -63,7 +64,6 @@ type Observer struct {
 	aclChanged        <-chan struct{}      // closed when permissions may have changed
 	refusal           error                // the first ACL error of this sync
 	refused           bool                 // the previous sync had an ACL error
-	trouble           int
 }
 
 // result is the prober's latest report for a target. An empty status means that this agent abstains.
@@ -128,6 +128,7 @@ func (o *Observer) record(id string, v result, seen time.Time) {
 // to send. Call it only once.
 func (o *Observer) Run(ctx context.Context) {
 	o.flushed = time.Now()
+	backoff, failing := wait.Backoff{Min: minBackoff, Max: maxBackoff}, false
 	for ctx.Err() == nil {
 		snap := o.cfg.Snapshot()
 		o.aclChanged = snap.ACLChanged()
@@ -143,21 +144,16 @@ func (o *Observer) Run(ctx context.Context) {
 			delay = busyInterval
 		}
 		o.logRefusal()
-		o.waitForWork(ctx, o.takeNote(err, delay), err == nil)
+		if err != nil && !failing {
+			o.cfg.Logger.Warn("cannot record the results of external probes, retrying", "error", err)
+		}
+		if failing = err != nil; failing {
+			delay = backoff.Next()
+		} else {
+			backoff.Reset()
+		}
+		o.waitForWork(ctx, delay, !failing)
 	}
-}
-
-func (o *Observer) takeNote(err error, delay time.Duration) time.Duration {
-	if err == nil {
-		o.trouble = 0
-		return delay
-	}
-	if o.trouble == 0 {
-		o.cfg.Logger.Warn("what this agent observes could not be recorded, trying again", "error", err)
-	}
-	delay = min(minBackoff<<min(o.trouble, 16), maxBackoff)
-	o.trouble++
-	return delay
 }
 
 // waitForWork sleeps for delay. If wakeable is set, it returns sooner after an event, with a short delay to batch

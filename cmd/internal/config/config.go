@@ -1,3 +1,10 @@
+// Package config loads and validates the settings of an agent from files and flags.
+//
+// Files and flags are decoded in order into one [Config], guided by its struct tags. A builder then applies the
+// defaults that depend on other settings or on the host, and collects every problem with its file position.
+//
+// A file that a release accepted must keep starting the agent. A new check of such a file is a warning, or a tolerated
+// problem: `muster validate` fails on it, but the agent starts and logs it.
 package config
 
 import (
