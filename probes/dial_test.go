@@ -124,7 +124,7 @@ func TestBadTLS(t *testing.T) {
 		{"certificate nobody trusts", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{good}}), expired, "web.example", longTimeout, "certificate"},
 		{"version of long ago", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}),
 			trusted, "web.example", longTimeout, "protocol version"},
-		{"handshake never answered", nil, trusted, "web.example", shortTimeout, "no answer within 200ms"},
+		{"handshake never answered", nil, trusted, "web.example", shortTimeout, "no answer within 50ms"},
 		{"reset", reset, trusted, "web.example", longTimeout, ""},
 		{"something else", answers("220 mail ESMTP\r\n"), trusted, "web.example", longTimeout, ""},
 		{"half a handshake", answers("\x16\x03\x03\x40\x00"), trusted, "web.example", longTimeout, "EOF"},

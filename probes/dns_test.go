@@ -121,10 +121,10 @@ func TestDNSFaultyServers(t *testing.T) {
 		want     string
 	}{
 		{"nobody", gone.LocalAddr().String(), longTimeout, "refused"},
-		{"silent", serveUDP(t, silent), shortTimeout, "no answer within 200ms"},
-		{"answers another query", changed(func(m *dns.Msg) { m.Id++ }), shortTimeout, "no answer within 200ms"},
+		{"silent", serveUDP(t, silent), shortTimeout, "no answer within 50ms"},
+		{"answers another query", changed(func(m *dns.Msg) { m.Id++ }), shortTimeout, "no answer within 50ms"},
 		{"answers another question", changed(func(m *dns.Msg) { m.Question[0].Name = "x." }), shortTimeout, "no answer"},
-		{"sends the query back", serveUDP(t, func(p []byte) []byte { return p }), shortTimeout, "no answer within 200ms"},
+		{"sends the query back", serveUDP(t, func(p []byte) []byte { return p }), shortTimeout, "no answer within 50ms"},
 		{"half a message", serveUDP(t, func(p []byte) []byte { return packed(t, zone(t, p))[:30] }), longTimeout, "no DNS message"},
 		{"ends after a record", serveUDP(t, func(p []byte) []byte {
 			const lastRecord = 16 // bytes of an A record with a compressed name

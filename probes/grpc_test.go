@@ -79,7 +79,7 @@ func TestGRPC(t *testing.T) {
 	tl := serveGRPC(t, h, grpc.Creds(credentials.NewTLS(cfg)))
 	secure := tl.Addr().String()
 	mute := serveGRPC(t, nil)
-	slow := serveGRPC(t, slowHealth{})
+	stuck := serveGRPC(t, slowHealth{})
 	for _, c := range []struct {
 		name    string
 		def     catalog.CheckDefinition
@@ -92,8 +92,8 @@ func TestGRPC(t *testing.T) {
 		{"service that is not well", catalog.CheckDefinition{GRPC: at + "/bad"}, longTimeout, catalog.Critical, "NOT_SERVING"},
 		{"no such service", catalog.CheckDefinition{GRPC: at + "/none"}, longTimeout, catalog.Critical, "NotFound"},
 		{"no health protocol", catalog.CheckDefinition{GRPC: mute.Addr().String()}, longTimeout, catalog.Critical, "Unimplemented"},
-		{"slow", catalog.CheckDefinition{GRPC: slow.Addr().String()}, shortTimeout, catalog.Critical, ""},
-		{"never accepted", catalog.CheckDefinition{GRPC: listen(t, nil)}, shortTimeout, catalog.Critical, "no answer within 200ms"},
+		{"slow", catalog.CheckDefinition{GRPC: stuck.Addr().String()}, shortTimeout, catalog.Critical, ""},
+		{"never accepted", catalog.CheckDefinition{GRPC: listen(t, nil)}, shortTimeout, catalog.Critical, "no answer within 50ms"},
 		{"nobody listens", catalog.CheckDefinition{GRPC: closedPort(t)}, longTimeout, catalog.Critical, "refused"},
 		{"reset", catalog.CheckDefinition{GRPC: listen(t, reset)}, longTimeout, catalog.Critical, "Unavailable"},
 		{"HTTP/1", catalog.CheckDefinition{GRPC: listen(t, answers("HTTP/1.1 400 Bad Request\r\n\r\n"))}, longTimeout, catalog.Critical, "Unavailable"},

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/health"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 )
 
 // crashableListener is a listener that can close all its connections.
@@ -122,12 +123,12 @@ func TestHeldConnectionCloseWakes(t *testing.T) {
 				def := c.def(r.Addr().String())
 				def.ID, def.Interval, def.Hold = "c", time.Hour, true
 				run.Reconcile([]catalog.CheckDefinition{def}, nil)
-				eventually(t, "a probe and a connection on hold", func() bool { return r.accepted() >= 2 })
+				testwait.Until(t, "a probe and a connection on hold", func() bool { return r.accepted() >= 2 })
 				if got := o.statuses(); got != "passing" {
 					t.Fatalf("heard %q", got)
 				}
 				r.crash(reset)
-				eventually(t, "critical, an hour early", func() bool { return strings.HasSuffix(o.statuses(), "critical") })
+				testwait.Until(t, "critical, an hour early", func() bool { return strings.HasSuffix(o.statuses(), "critical") })
 				run.Close()
 			})
 		}
@@ -136,6 +137,7 @@ func TestHeldConnectionCloseWakes(t *testing.T) {
 
 // A healthy target that closes or writes to idle connections is neither failed nor redialed constantly.
 func TestHoldBacksOff(t *testing.T) {
+	slow(t)
 	for _, c := range []struct {
 		name  string
 		serve func(*net.TCPConn)
@@ -156,8 +158,8 @@ func TestHoldBacksOff(t *testing.T) {
 			})
 			o := &recorder{}
 			run := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxInitialDelay = time.Millisecond })
-			run.Reconcile([]catalog.CheckDefinition{{ID: "c", TCP: at, Interval: 100 * time.Millisecond, Hold: true}}, nil)
-			eventually(t, "held twice and given a pause", func() bool { return accepted.Load() >= 20 })
+			run.Reconcile([]catalog.CheckDefinition{{ID: "c", TCP: at, Interval: 100 * time.Millisecond, Timeout: longTimeout, Hold: true}}, nil)
+			testwait.Until(t, "held twice and given a pause", func() bool { return accepted.Load() >= 20 })
 			run.Close()
 			got := o.take()
 			for _, s := range got {
@@ -183,9 +185,9 @@ func TestHoldRespectsBudget(t *testing.T) {
 		defs = append(defs, catalog.CheckDefinition{ID: id, TCP: r.Addr().String(), Interval: time.Hour, Hold: true})
 	}
 	run.Reconcile(defs, nil)
-	eventually(t, "three probes and one connection on hold", func() bool { return r.accepted() == 4 })
+	testwait.Until(t, "three probes and one connection on hold", func() bool { return r.accepted() == 4 })
 	run.Reconcile(nil, nil)
-	eventually(t, "the budget is whole again", func() bool { return run.held.remaining.Load() == 1 })
+	testwait.Until(t, "the budget is whole again", func() bool { return run.held.remaining.Load() == 1 })
 	run.Close()
 	if n := r.accepted(); n != 4 {
 		t.Errorf("%d connections, want 4", n)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 )
 
 func TestHTTPMalformedResponses(t *testing.T) {
@@ -34,12 +35,6 @@ func TestHTTPMalformedResponses(t *testing.T) {
 		})
 	}
 }
-
-const (
-	shortTimeout = 200 * time.Millisecond // for probes that must time out and get no response
-	enough       = 2 * time.Second
-	longTimeout  = 20 * time.Second // for probes that must not time out
-)
 
 func TestHTTPStatusCodes(t *testing.T) {
 	s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
@@ -101,7 +96,7 @@ func TestHTTPRequest(t *testing.T) {
 }
 
 func TestHTTPFaultyTargets(t *testing.T) {
-	slow := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
+	mute := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 	})
 	plain := serveHTTP(t, false, func(http.ResponseWriter, *http.Request) {})
@@ -114,9 +109,9 @@ func TestHTTPFaultyTargets(t *testing.T) {
 	}{
 		{"nobody listens", "http://" + closedPort(t), longTimeout, "refused"},
 		{"no such host", "http://no-such-host.invalid/", longTimeout, "no-such-host.invalid"},
-		{"no answer to the request", slow.URL, shortTimeout, "no answer within 200ms"},
-		{"connected, never accepted", "http://" + listen(t, nil), shortTimeout, "no answer within 200ms"},
-		{"TLS handshake never answered", "https://" + listen(t, nil), shortTimeout, "no answer within 200ms"},
+		{"no answer to the request", mute.URL, shortTimeout, "no answer within 50ms"},
+		{"connected, never accepted", "http://" + listen(t, nil), shortTimeout, "no answer within 50ms"},
+		{"TLS handshake never answered", "https://" + listen(t, nil), shortTimeout, "no answer within 50ms"},
 		{"reset at once", "http://" + listen(t, reset), longTimeout, ""},
 		{"closed without an answer", "http://" + listen(t, answers("")), longTimeout, ""},
 		{"not HTTP", "http://" + listen(t, answers("SSH-2.0-OpenSSH_9.6\r\n")), longTimeout, "malformed HTTP"},
@@ -137,6 +132,7 @@ func TestHTTPFaultyTargets(t *testing.T) {
 }
 
 func TestHTTPStatusDecidesOverABrokenBody(t *testing.T) {
+	t.Parallel()
 	const half = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf"
 	stream := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, "half")
@@ -154,11 +150,13 @@ func TestHTTPStatusDecidesOverABrokenBody(t *testing.T) {
 		"endless": stream.URL,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			if res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: url}, time.Hour); res.Status != catalog.Passing || !strings.HasSuffix(res.Output, "Output: half") {
+			if name == "endless" {
+				slow(t) // waits for bodyWait
+			}
+			if res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: url}, longTimeout); res.Status != catalog.Passing || !strings.HasSuffix(res.Output, "Output: half") {
 				t.Errorf("got %+v, want passing", res)
 			}
-			res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: url, ExpectBody: "whole"}, enough)
+			res := timeOutAfter(t, "200 OK", openHTTP, catalog.CheckDefinition{HTTP: url, ExpectBody: "whole"})
 			if res.Status != catalog.Critical || !strings.Contains(res.Output, "200 OK, then the body broke off") {
 				t.Errorf("with expect_body: got %+v, want critical", res)
 			}
@@ -256,7 +254,7 @@ func TestEveryHTTPProbeOpensAConnection(t *testing.T) {
 			if res := run(t.Context(), &def); res.Status != catalog.Passing || opened.Load() != i+1 {
 				t.Errorf("HTTP/2 %t, probe %d: %+v over connection %d", http2, i+1, res, opened.Load())
 			}
-			eventually(t, "the connection is closed", func() bool { return open.Load() == 0 })
+			testwait.Until(t, "the connection is closed", func() bool { return open.Load() == 0 })
 		}
 	}
 }
@@ -329,9 +327,13 @@ func TestHTTP2(t *testing.T) {
 		{"reset", "http://" + listen(t, reset), true, catalog.Critical, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			timeout := longTimeout
+			if c.name == "slow" {
+				timeout = shortTimeout
+			}
 			for _, interval := range []time.Duration{time.Second, time.Minute} {
 				def := catalog.CheckDefinition{HTTP: c.url, HTTP2: c.http2, TLSSkipVerify: true, Interval: interval}
-				res := runProbe(t, openHTTP, def, enough)
+				res := runProbe(t, openHTTP, def, timeout)
 				if res.Status != c.status || !strings.Contains(res.Output, c.want) {
 					t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 				}
@@ -373,6 +375,9 @@ func TestHTTPTLSFiles(t *testing.T) {
 
 // Many checks open a limited number of connections at once, and keep none open.
 func TestHTTPManyChecks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("opens 1000 connections")
+	}
 	var open, peak atomic.Int64
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
@@ -393,11 +398,11 @@ func TestHTTPManyChecks(t *testing.T) {
 	r := newRunner(t, o, nil, func(c *Config) { c.MaxConcurrent = 20 })
 	var defs []catalog.CheckDefinition
 	for i := range 1000 {
-		defs = append(defs, catalog.CheckDefinition{ID: fmt.Sprint(i), HTTP: s.URL, Interval: 4 * time.Second})
+		defs = append(defs, catalog.CheckDefinition{ID: fmt.Sprint(i), HTTP: s.URL, Interval: time.Hour, Timeout: longTimeout})
 	}
 	r.Reconcile(defs, nil)
 	seen := map[string]bool{}
-	eventually(t, "every check passes", func() bool {
+	testwait.Until(t, "every check passes", func() bool {
 		for _, x := range o.take() {
 			seen[x.id] = x.status == catalog.Passing
 		}
@@ -412,7 +417,7 @@ func TestHTTPManyChecks(t *testing.T) {
 	if n := peak.Load(); n > 100+3*20 {
 		t.Errorf("%d connections were open at once, want about 20", n)
 	}
-	eventually(t, "none stays open", func() bool { return open.Load() == 0 })
+	testwait.Until(t, "none stays open", func() bool { return open.Load() == 0 })
 }
 
 func TestHTTPOutputHidesToken(t *testing.T) {

@@ -103,7 +103,7 @@ func TestICMP(t *testing.T) {
 			{"alive", "127.0.0.1", "0 2147483647", "0", longTimeout, catalog.Passing, "ICMP echo 127.0.0.1: answer from 127.0.0.1 in"},
 			{"alive, IPv6", "::1", "0 2147483647", "0", longTimeout, catalog.Passing, "answer from ::1 in"},
 			{"on a link", "fe80::1%lo", "0 2147483647", "0", longTimeout, catalog.Passing, "answer from fe80::1%lo in"},
-			{"silent", "127.0.0.1", "0 2147483647", "1", shortTimeout, catalog.Critical, "no answer within 200ms"},
+			{"silent", "127.0.0.1", "0 2147483647", "1", shortTimeout, catalog.Critical, "no answer within 50ms"},
 			{"no way there", "192.0.2.1", "0 2147483647", "0", longTimeout, catalog.Critical, "unreachable"},
 			{"no such host", "no-such-host.invalid", "0 2147483647", "0", longTimeout, catalog.Critical, "no-such-host.invalid"},
 		} {

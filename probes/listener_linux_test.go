@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/health"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 )
 
 // listenShared listens with SO_REUSEPORT. It skips the test without IPv6 or sock_diag.
@@ -46,6 +47,7 @@ func addrOf(l net.Listener) netip.AddrPort { return netip.MustParseAddrPort(l.Ad
 
 // The interval is an hour, so only the watch can change the status.
 func TestClosedListenerIsNoticed(t *testing.T) {
+	slow(t)
 	for _, c := range []struct {
 		name, network, host string
 		def                 catalog.CheckDefinition
@@ -62,6 +64,7 @@ func TestClosedListenerIsNoticed(t *testing.T) {
 		{"dual stack by IPv6", "tcp", "[::]", catalog.CheckDefinition{TCP: "[::1]:PORT"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			serve := func(port string) net.Listener {
 				l := listenShared(t, c.network, c.host+":"+port)
 				if c.def.GRPC != "" {
@@ -82,7 +85,7 @@ func TestClosedListenerIsNoticed(t *testing.T) {
 			r.Reconcile([]catalog.CheckDefinition{def}, nil)
 			await := func(status catalog.Status, listener catalog.ListenerState) {
 				t.Helper()
-				eventually(t, string(status)+" and "+string(listener), func() bool { return r.check("c").status() == status && r.Listener("c") == listener })
+				testwait.Until(t, string(status)+" and "+string(listener), func() bool { return r.check("c").status() == status && r.Listener("c") == listener })
 			}
 			await(catalog.Passing, catalog.ListenerWatched)
 			l.Close()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -13,7 +14,9 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,11 +24,31 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/metrics"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+const (
+	shortTimeout = 50 * time.Millisecond // for probes that get no response and must time out
+	longTimeout  = testwait.Timeout      // for probes that must not time out
+)
+
+func TestMain(m *testing.M) {
+	// Resolve only from the hosts file, so that tests neither query nor wait for the machine's name servers.
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("no name server in tests")
+	}}
+	goleak.VerifyTestMain(m)
+}
+
+// slow marks a test that mostly waits for real time to pass.
+func slow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real time")
+	}
+	t.Parallel()
+}
 
 // report is one call of Config.Report.
 type report struct {
@@ -118,19 +141,22 @@ func runProbe(t *testing.T, open opener, def catalog.CheckDefinition, timeout ti
 	defer done()
 	ctx, cancel := context.WithTimeoutCause(t.Context(), timeout, fmt.Errorf("no answer within %v", timeout))
 	defer cancel()
-	return run(ctx, &def)
+	res := run(ctx, &def)
+	if timeout == longTimeout && ctx.Err() != nil {
+		t.Errorf("the probe ran until its timeout: %+v", res)
+	}
+	return res
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
+// timeOutAfter returns the result of a probe that times out after it got far enough to have progress in its output.
+// It doubles the timeout until that happens, so the outcome does not depend on the speed of the machine.
+func timeOutAfter(t *testing.T, progress string, open opener, def catalog.CheckDefinition) Result {
 	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(20 * time.Second)
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("still not so: %s", what)
+	for timeout := shortTimeout; ; timeout *= 2 {
+		res := runProbe(t, open, def, timeout)
+		if strings.Contains(res.Output, progress) || timeout > longTimeout {
+			res.Output = strings.Replace(res.Output, "within "+timeout.String(), "within TIMEOUT", 1)
+			return res
 		}
 	}
 }
@@ -193,15 +219,30 @@ func answers(text string) func(*net.TCPConn) {
 	}
 }
 
-// closedPort returns an address at which nothing listens.
+// closedPort returns a TCP address that refuses connections. A socket that does not listen reserves it for the test.
 func closedPort(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	_, address := bindTCP(t)
+	return address
+}
+
+// bindTCP returns a socket that is bound to a loopback port until the test ends.
+func bindTCP(t *testing.T) (fd int, address string) {
+	t.Helper()
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	t.Cleanup(func() { syscall.Close(fd) })
+	syscall.CloseOnExec(fd)
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+		t.Fatal(err)
+	}
+	sa, err := syscall.Getsockname(fd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fd, fmt.Sprintf("127.0.0.1:%d", sa.(*syscall.SockaddrInet4).Port)
 }
 
 // caFileOf returns a PEM file with a server's self-signed certificate.

@@ -16,6 +16,7 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 )
 
 // serveBus returns the path of a socket whose connections serve handles.
@@ -119,11 +120,11 @@ func TestOSService(t *testing.T) {
 		{"a state that is none", good, "f", longTimeout, catalog.Critical, "LoadState"},
 		{"an error", good, "none", longTimeout, catalog.Critical, "systemd: the manager is out of order"},
 		{"no bus", filepath.Join(t.TempDir(), "none"), "nginx", longTimeout, catalog.Critical, "os_service checks need systemd and its D-Bus"},
-		{"a bus that is silent", serveBus(t, func(c net.Conn) { io.Copy(io.Discard, c) }), "nginx", shortTimeout, catalog.Critical, "no answer within 200ms"},
+		{"a bus that is silent", serveBus(t, func(c net.Conn) { io.Copy(io.Discard, c) }), "nginx", shortTimeout, catalog.Critical, "no answer within 50ms"},
 		{"a manager that is silent", serveBus(t, func(c net.Conn) {
 			io.WriteString(c, "REJECTED EXTERNAL\r\nOK 0123\r\n")
 			io.Copy(io.Discard, c)
-		}), "nginx", shortTimeout, catalog.Critical, "no answer within 200ms"},
+		}), "nginx", shortTimeout, catalog.Critical, "no answer within 50ms"},
 		{"a bus that hangs up", serveBus(t, func(net.Conn) {}), "nginx", longTimeout, catalog.Critical, "D-Bus"},
 		{"a bus that lets nobody in", serveBus(t, answersUnix("REJECTED OTHER\r\n")), "nginx", longTimeout, catalog.Critical, "authentication failed"},
 		{"no bus at all", serveBus(t, answersUnix("HTTP/1.1 200 OK\r\n\r\n")), "nginx", longTimeout, catalog.Critical, "D-Bus"},
@@ -165,7 +166,7 @@ func TestOSServiceWithRealBus(t *testing.T) {
 	}
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
-	eventually(t, "the bus is up", func() bool {
+	testwait.Until(t, "the bus is up", func() bool {
 		conn, err := net.Dial("unix", socket)
 		if err == nil {
 			conn.Close()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 )
 
 // sleeper starts an idle process. end kills it and optionally reaps it.
@@ -58,9 +59,9 @@ func TestPidWakes(t *testing.T) {
 		pid, end := sleeper(t)
 		r, o := startWatched(t, func(d *catalog.CheckDefinition) { d.Pid = pid })
 		var got []report
-		eventually(t, "the first probe", func() bool { got = append(got, o.take()...); return len(got) == 1 })
+		testwait.Until(t, "the first probe", func() bool { got = append(got, o.take()...); return len(got) == 1 })
 		end(reap)
-		eventually(t, "a probe, an hour early", func() bool { got = append(got, o.take()...); return len(got) == 2 })
+		testwait.Until(t, "a probe, an hour early", func() bool { got = append(got, o.take()...); return len(got) == 2 })
 		if got[1].status != catalog.Critical {
 			t.Errorf("reported %v", got)
 		}
@@ -78,24 +79,25 @@ func TestDeadPidWakes(t *testing.T) {
 	def := tcpCheck("c", time.Hour)
 	def.Pid = pid
 	r.Reconcile([]catalog.CheckDefinition{def}, nil)
-	eventually(t, "a probe without delay", func() bool { return o.statuses() == "critical" })
+	testwait.Until(t, "a probe without delay", func() bool { return o.statuses() == "critical" })
 	r.Close()
 }
 
 func TestPidFileIsFollowed(t *testing.T) {
+	slow(t)
 	name := filepath.Join(t.TempDir(), "pid")
 	count := 0
 	r, o := startWatched(t, func(d *catalog.CheckDefinition) { d.PidFile = name })
 	probed := func(want int) func() bool {
 		return func() bool { count += len(o.take()); return count >= want }
 	}
-	eventually(t, "the first probe", probed(1))
+	testwait.Until(t, "the first probe", probed(1))
 	for round := 2; round <= 3; round++ {
 		pid, end := sleeper(t)
 		writePid(t, name, pid)
-		eventually(t, "the process of the file is open", func() bool { return hasPidfd(t, pid) })
+		testwait.Until(t, "the process of the file is open", func() bool { return hasPidfd(t, pid) })
 		end(true)
-		eventually(t, "a probe for each process", probed(round))
+		testwait.Until(t, "a probe for each process", probed(round))
 	}
 	r.Close()
 	if count != 3 {
@@ -127,10 +129,12 @@ func TestProcessWatchWakesOnce(t *testing.T) {
 	current, wakes := pid, 0
 	w := &processWatch{wake: func() { wakes++ }, pid: func() (int, error) { return current, nil }}
 	defer w.release()
+	noWait, cancel := context.WithCancel(t.Context()) // a step returns at once for a running process
+	cancel()
 	steps := func(want int) {
 		t.Helper()
 		for range 3 {
-			if err := w.step(t.Context()); err != nil {
+			if err := w.step(noWait); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -139,6 +143,7 @@ func TestProcessWatchWakesOnce(t *testing.T) {
 		}
 	}
 	end(false)
+	waitGone(t, strconv.Itoa(pid))
 	steps(1) // zombie
 	end(true)
 	steps(1) // reaped
@@ -163,7 +168,7 @@ func TestProcessNotWatchedIsLogged(t *testing.T) {
 	def := tcpCheck("c", time.Hour)
 	def.PidFile = filepath.Join(t.TempDir(), "none")
 	r.Reconcile([]catalog.CheckDefinition{def}, nil)
-	eventually(t, "a line in the log", func() bool {
+	testwait.Until(t, "a line in the log", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return strings.Contains(log.String(), "process not watched")

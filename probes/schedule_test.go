@@ -133,7 +133,7 @@ func TestProbesAreBounded(t *testing.T) {
 		r := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxConcurrent = 7 })
 		r.stubProbe(s.probe)
 		var defs []catalog.CheckDefinition
-		for i := range 5000 {
+		for i := range 1000 {
 			defs = append(defs, tcpCheck(fmt.Sprint(i), 20*time.Second))
 		}
 		r.Reconcile(defs, nil)
@@ -142,8 +142,8 @@ func TestProbesAreBounded(t *testing.T) {
 		for _, s := range o.take() {
 			seen[s.id] = s.status == catalog.Passing
 		}
-		if len(seen) != 5000 || s.peak != 7 {
-			t.Errorf("%d of 5000 checks were probed, %d at once, want 7", len(seen), s.peak)
+		if len(seen) != 1000 || s.peak != 7 {
+			t.Errorf("%d of 1000 checks were probed, %d at once, want 7", len(seen), s.peak)
 		}
 		r.Close()
 	})

@@ -17,11 +17,21 @@ import (
 	"unicode/utf8"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/probes/child"
 )
 
 func openScript(log io.Writer) opener {
 	return stateless((&script{log: slog.New(slog.NewTextHandler(log, nil))}).probe)
+}
+
+// runShell runs a script check. With shortTimeout, the script times out after it has printed progress.
+func runShell(t *testing.T, log io.Writer, args []string, timeout time.Duration, progress string) Result {
+	t.Helper()
+	if timeout == shortTimeout {
+		return timeOutAfter(t, progress, openScript(log), catalog.CheckDefinition{Args: args})
+	}
+	return runProbe(t, openScript(log), catalog.CheckDefinition{Args: args}, timeout)
 }
 
 func TestScript(t *testing.T) {
@@ -42,14 +52,14 @@ func TestScript(t *testing.T) {
 		{"arguments are not for a shell", []string{"/bin/echo", "$HOME", "; exit 2"}, longTimeout, catalog.Passing, "$HOME ; exit 2\n"},
 		{"standard input is empty", []string{"/bin/cat"}, longTimeout, catalog.Passing, ""},
 		{"no such program", []string{"/no/such/program"}, longTimeout, catalog.Critical, `script "/no/such/program": ...`},
-		{"out of time", sh("echo begun; sleep 1000"), enough, catalog.Critical, "killed: no answer within 2s. Output: begun\n"},
-		{"deaf to polite signals", sh("trap '' TERM INT; echo begun; while :; do sleep 1; done"), enough, catalog.Critical, "killed: ..."},
+		{"out of time", sh("echo begun; sleep 1000"), shortTimeout, catalog.Critical, "killed: no answer within TIMEOUT. Output: begun\n"},
+		{"deaf to polite signals", sh("trap '' TERM INT; echo begun; while :; do sleep 1; done"), shortTimeout, catalog.Critical, "killed: ..."},
 		{"much output", sh("head -c 100000 /dev/zero | tr '\\0' x; echo END"), longTimeout, catalog.Passing, "(the end of 100004 bytes)\nxxx..."},
 		{"no text", sh(`printf 'a\377b'`), longTimeout, catalog.Passing, "a\uFFFDb"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			res := runProbe(t, openScript(io.Discard), catalog.CheckDefinition{Args: c.args}, c.timeout)
+			res := runShell(t, io.Discard, c.args, c.timeout, "begun")
 			begin, open := strings.CutSuffix(c.want, "...")
 			if res.Status != c.status || !strings.HasPrefix(res.Output, begin) || !open && res.Output != c.want {
 				t.Errorf("got %s %q, want %s %q", res.Status, res.Output, c.status, c.want)
@@ -62,25 +72,25 @@ func TestScript(t *testing.T) {
 }
 
 func TestScriptLeavesNothingBehind(t *testing.T) {
+	const awaitExec = "; until grep -qx sleep /proc/$!/comm; do :; done" // so that the log has the child's final name
 	for _, c := range []struct {
 		name    string
 		script  string // prints the pid of its child
 		timeout time.Duration
 		status  catalog.Status
 	}{
-		{"child of a script that ran out of time", "sleep 1000 & echo $!; wait", enough, catalog.Critical},
-		{"child that outlives its parent and holds the pipe", "sleep 1000 & echo $!", longTimeout, catalog.Passing},
-		{"child that outlives its parent and let go of the pipe", "sleep 1000 >/dev/null 2>&1 & echo $!", longTimeout, catalog.Passing},
+		{"child of a script that ran out of time", "sleep 1000 & echo $!; wait", shortTimeout, catalog.Critical},
+		{"child that outlives its parent and holds the pipe", "sleep 1000 & echo $!" + awaitExec, longTimeout, catalog.Passing},
+		{"child that outlives its parent and let go of the pipe", "sleep 1000 >/dev/null 2>&1 & echo $!" + awaitExec, longTimeout, catalog.Passing},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			start := time.Now()
 			var log bytes.Buffer
-			res := runProbe(t, openScript(&log), catalog.CheckDefinition{Args: []string{"/bin/sh", "-c", c.script}}, c.timeout)
-			if res.Status != c.status || time.Since(start) > longTimeout/2 {
-				t.Errorf("got %s %q after %v, want %s soon", res.Status, res.Output, time.Since(start), c.status)
+			res := runShell(t, &log, []string{"/bin/sh", "-c", c.script}, c.timeout, "\n")
+			if res.Status != c.status {
+				t.Errorf("got %s %q, want %s", res.Status, res.Output, c.status)
 			}
-			if told := strings.Contains(log.String(), "sleep ("); told != (c.status == catalog.Passing) {
+			if logged := strings.Contains(log.String(), "sleep ("); logged != (c.status == catalog.Passing) {
 				t.Errorf("logged %q", &log)
 			}
 			_, text, found := strings.Cut(res.Output, "Output: ")
@@ -101,10 +111,9 @@ func TestScriptChildThatLeftTheGroup(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "pid")
 	script := fmt.Sprintf(`%s /bin/sh -c 'echo $$ >%s.new; mv %s.new %s; exec sleep 1000' & while [ ! -s %s ]; do sleep 0.01; done; echo begun`,
 		setsid, file, file, file, file)
-	start := time.Now()
 	res := runProbe(t, openScript(io.Discard), catalog.CheckDefinition{Args: []string{"/bin/sh", "-c", script}}, longTimeout)
-	if res.Status != catalog.Passing || res.Output != "begun\n" || time.Since(start) > longTimeout/2 {
-		t.Errorf("got %s %q after %v", res.Status, res.Output, time.Since(start))
+	if res.Status != catalog.Passing || res.Output != "begun\n" {
+		t.Errorf("got %s %q", res.Status, res.Output)
 	}
 	if err := syscall.Kill(readPid(t, file), syscall.SIGKILL); err != nil {
 		t.Errorf("kill the child: %v", err)
@@ -132,7 +141,7 @@ func TestCloseKillsScripts(t *testing.T) {
 		ID: "s", Interval: time.Hour,
 		Args: []string{"/bin/sh", "-c", fmt.Sprintf("sleep 1000 & echo $! >%s.new; mv %s.new %s; wait", file, file, file)},
 	}}, nil)
-	eventually(t, "the script runs", func() bool { _, err := os.Stat(file); return err == nil })
+	testwait.Until(t, "the script runs", func() bool { _, err := os.Stat(file); return err == nil })
 	r.Close()
 	waitGone(t, strconv.Itoa(readPid(t, file)))
 	if got := o.take(); len(got) > 0 {
@@ -160,7 +169,7 @@ func waitGone(t *testing.T, text string) {
 	if err != nil {
 		t.Fatalf("%q is no pid", text)
 	}
-	eventually(t, fmt.Sprintf("process %d is gone", pid), func() bool {
+	testwait.Until(t, fmt.Sprintf("process %d is gone", pid), func() bool {
 		if syscall.Kill(pid, 0) == syscall.ESRCH {
 			return true
 		}

@@ -30,7 +30,7 @@ func TestTCP(t *testing.T) {
 		{"TLS, certificate nobody trusts", catalog.CheckDefinition{TCP: secure, TCPUseTLS: true}, longTimeout, catalog.Critical, "certificate"},
 		{"TLS to one that resets", catalog.CheckDefinition{TCP: listen(t, reset), TCPUseTLS: true}, longTimeout, catalog.Critical, ""},
 		{"TLS to one that speaks something else", catalog.CheckDefinition{TCP: listen(t, answers("220 mail ESMTP\r\n")), TCPUseTLS: true}, longTimeout, catalog.Critical, "TLS"},
-		{"TLS never answered", catalog.CheckDefinition{TCP: listen(t, nil), TCPUseTLS: true}, shortTimeout, catalog.Critical, "no answer within 200ms"},
+		{"TLS never answered", catalog.CheckDefinition{TCP: listen(t, nil), TCPUseTLS: true}, shortTimeout, catalog.Critical, "no answer within 50ms"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			res := runProbe(t, openTCP, c.def, c.timeout)
@@ -54,8 +54,7 @@ func TestTCPExpect(t *testing.T) {
 		{"banner", catalog.CheckDefinition{TCP: ssh, Expect: "^SSH-2"}, longTimeout, catalog.Passing, ": Success Output: SSH-2.0-x"},
 		{"answer", catalog.CheckDefinition{TCP: echo, Send: "PING\n", Expect: "(?i)ping"}, longTimeout, catalog.Passing, "Output: PING"},
 		{"sent, none expected", catalog.CheckDefinition{TCP: echo, Send: "PING\n"}, longTimeout, catalog.Passing, "Success"},
-		{"another answer, then silence", catalog.CheckDefinition{TCP: ssh, Expect: "^220"}, shortTimeout, catalog.Critical, "no answer within 200ms. Output: SSH-2.0-x"},
-		{"silence", catalog.CheckDefinition{TCP: listen(t, nil), Expect: "a"}, shortTimeout, catalog.Critical, "no answer within 200ms"},
+		{"silence", catalog.CheckDefinition{TCP: listen(t, nil), Expect: "a"}, shortTimeout, catalog.Critical, "no answer within 50ms"},
 		{"closed without an answer", catalog.CheckDefinition{TCP: listen(t, func(*net.TCPConn) {}), Expect: "a"}, longTimeout, catalog.Critical, "closed without an answer"},
 		{"reset", catalog.CheckDefinition{TCP: listen(t, reset), Expect: "a"}, longTimeout, catalog.Critical, ""},
 		{"in pieces", catalog.CheckDefinition{TCP: listen(t, func(c *net.TCPConn) {
@@ -78,27 +77,26 @@ func TestTCPExpect(t *testing.T) {
 			}
 		})
 	}
+	t.Run("another answer, then silence", func(t *testing.T) {
+		res := timeOutAfter(t, "SSH", openTCP, catalog.CheckDefinition{TCP: ssh, Expect: "^220"})
+		if res.Status != catalog.Critical || !strings.Contains(res.Output, "no answer within TIMEOUT. Output: SSH-2.0-x") {
+			t.Errorf("got %s %q", res.Status, res.Output)
+		}
+	})
 }
 
 // TestTCPHalfOpen probes a listener with a full backlog. The kernel drops the handshake, as if the host were down.
 func TestTCPHalfOpen(t *testing.T) {
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer syscall.Close(fd)
-	syscall.CloseOnExec(fd)
-	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		t.Fatal(err)
-	}
+	fd, addr := bindTCP(t)
 	if err := syscall.Listen(fd, 0); err != nil {
 		t.Fatal(err)
 	}
-	sa, err := syscall.Getsockname(fd)
+	// Dial with a timeout only once the backlog holds a connection, so that a slow machine is not taken for a full one.
+	first, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := (&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: sa.(*syscall.SockaddrInet4).Port}).String()
+	defer first.Close()
 	for range 64 {
 		c, err := net.DialTimeout("tcp", addr, shortTimeout)
 		if err != nil {

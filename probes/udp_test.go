@@ -55,8 +55,7 @@ func TestUDP(t *testing.T) {
 	}{
 		{"refused", catalog.CheckDefinition{UDP: closed.LocalAddr().String()}, longTimeout, catalog.Critical, "refused, nothing listens"},
 		{"refused, though an answer is expected", catalog.CheckDefinition{UDP: closed.LocalAddr().String(), Send: "a", Expect: "a"}, longTimeout, catalog.Critical, "refused"},
-		{"silence", catalog.CheckDefinition{UDP: serveUDP(t, silent)}, shortTimeout, catalog.Passing, "not refused"},
-		{"silence where an answer is expected", catalog.CheckDefinition{UDP: serveUDP(t, silent), Expect: "a"}, shortTimeout, catalog.Critical, "no answer within 200ms"},
+		{"silence where an answer is expected", catalog.CheckDefinition{UDP: serveUDP(t, silent), Expect: "a"}, shortTimeout, catalog.Critical, "no answer within 50ms"},
 		{"an empty datagram is sent", catalog.CheckDefinition{UDP: echo}, longTimeout, catalog.Passing, "Success Output: got:"},
 		{"answer", catalog.CheckDefinition{UDP: echo, Send: "x", Expect: "^got:x$"}, longTimeout, catalog.Passing, "Output: got:x"},
 		{"another answer", catalog.CheckDefinition{UDP: echo, Send: "x", Expect: "^x"}, longTimeout, catalog.Critical, `does not match "^x". Output: got:x`},
@@ -70,6 +69,12 @@ func TestUDP(t *testing.T) {
 			}
 		})
 	}
+	t.Run("silence", func(t *testing.T) {
+		res := timeOutAfter(t, "not refused", openUDP, catalog.CheckDefinition{UDP: serveUDP(t, silent)})
+		if res.Status != catalog.Passing || !strings.Contains(res.Output, "not refused") {
+			t.Errorf("got %s %q", res.Status, res.Output)
+		}
+	})
 }
 
 // TestUDPReplyFromOtherAddress checks that a reply from another socket is ignored.
@@ -98,7 +103,7 @@ func TestUDPReplyFromOtherAddress(t *testing.T) {
 		}
 	}()
 	res := runProbe(t, openUDP, catalog.CheckDefinition{UDP: target.LocalAddr().String(), Send: "ping", Expect: "pong"}, shortTimeout)
-	if res.Status != catalog.Critical || !strings.Contains(res.Output, "no answer within 200ms") {
+	if res.Status != catalog.Critical || !strings.Contains(res.Output, "no answer within 50ms") {
 		t.Errorf("got %s %q", res.Status, res.Output)
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"muster/catalog/pkg/testwait"
 )
 
 func TestMain(m *testing.M) {
@@ -57,9 +59,10 @@ func TestRunCannotStart(t *testing.T) {
 // TestRunCanceled cancels programs with children: one that obeys SIGTERM and one that ignores it.
 func TestRunCanceled(t *testing.T) {
 	for _, tc := range []struct {
-		trap string
-		code int
-	}{{"", 128 + 15}, {"trap '' TERM;", 128 + 9}} {
+		trap  string
+		grace time.Duration
+		code  int
+	}{{"", testwait.Timeout, 128 + 15}, {"trap '' TERM;", 50 * time.Millisecond, 128 + 9}} {
 		pidFile := filepath.Join(t.TempDir(), "pid")
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cause := errors.New("enough")
@@ -69,7 +72,7 @@ func TestRunCanceled(t *testing.T) {
 		go func() {
 			defer close(done)
 			script := tc.trap + "sleep 600 & echo $! > " + pidFile + ".new; mv " + pidFile + ".new " + pidFile + "; wait; sleep 600"
-			exit, err := Run(ctx, Command{Args: []string{"/bin/sh", "-c", script}, Stdout: &out, Stderr: &out, Grace: 200 * time.Millisecond})
+			exit, err := Run(ctx, Command{Args: []string{"/bin/sh", "-c", script}, Stdout: &out, Stderr: &out, Grace: tc.grace})
 			if exit.Code() != tc.code || !errors.Is(err, cause) {
 				t.Errorf("%q: code %d, %v", tc.trap, exit.Code(), err)
 			}
@@ -77,11 +80,7 @@ func TestRunCanceled(t *testing.T) {
 		pid := waitForPid(t, pidFile)
 		cancel(cause)
 		<-done
-		for exit := time.Now().Add(10 * time.Second); alive(pid); {
-			if time.Now().After(exit) {
-				t.Fatalf("%q: a child outlived its group", tc.trap)
-			}
-		}
+		waitForExit(t, pid)
 	}
 }
 
@@ -94,19 +93,21 @@ func alive(pid int) bool {
 	return !strings.HasPrefix(state, "Z") // a zombie
 }
 
-func waitForPid(t *testing.T, file string) int {
+func waitForPid(t *testing.T, file string) (pid int) {
 	t.Helper()
-	for exit := time.Now().Add(10 * time.Second); time.Now().Before(exit); {
-		if text, err := os.ReadFile(file); err == nil {
-			pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			return pid
+	testwait.NoError(t, "the program to start", func() error {
+		text, err := os.ReadFile(file)
+		if err == nil {
+			pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
 		}
-	}
-	t.Fatal("the program did not start")
-	return 0
+		return err
+	})
+	return pid
+}
+
+func waitForExit(t *testing.T, pid int) {
+	t.Helper()
+	testwait.Until(t, "the process to exit", func() bool { return !alive(pid) })
 }
 
 // TestRunLeaveRunning checks that a background process that keeps writing survives with LeaveRunning, and is killed
@@ -123,7 +124,7 @@ func TestRunLeaveRunning(t *testing.T) {
 		}
 		pid := waitForPid(t, pidFile)
 		if !leave {
-			waitForEnd(t, pid)
+			waitForExit(t, pid)
 			continue
 		}
 		size := func() int64 {
@@ -133,11 +134,13 @@ func TestRunLeaveRunning(t *testing.T) {
 			}
 			return info.Size()
 		}
-		for start := size(); size() < start+10; time.Sleep(time.Millisecond) {
+		start := size()
+		testwait.Until(t, "more output", func() bool {
 			if !alive(pid) {
 				t.Fatal("a process that was left running died")
 			}
-		}
+			return size() >= start+10
+		})
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
 }

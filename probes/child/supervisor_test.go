@@ -11,12 +11,17 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
 func forever() time.Time { return time.Now().Add(time.Hour) }
 
 func TestRunSupervised(t *testing.T) {
+	t.Parallel()
+	const awaitExec = " until grep -qx sleep /proc/$!/comm; do :; done; " // so that the message has the final name
 	for _, tc := range []struct {
 		script, stdin string
 		out, errs     string // errs is a substring of standard error
@@ -27,12 +32,11 @@ func TestRunSupervised(t *testing.T) {
 		{script: "kill -9 $$", code: 137},
 		{script: "cat", stdin: "fed", out: "fed"},
 		{script: "echo $MUSTER_TEST", out: "v\n"},
-		{script: "sleep 0.1 &", out: ""},
-		{script: "sleep 600 & echo left a child", out: "left a child\n", errs: "muster: ending what the command left in the background: sleep ("},
-		{script: "setsid -f sleep 600; echo left its group", out: "left its group\n", errs: "in the background: sleep ("},
+		{script: "sleep 600 &" + awaitExec + "echo left a child", out: "left a child\n", errs: "muster: ending what the command left in the background: sleep ("},
+		{script: "setsid sleep 600 &" + awaitExec + "echo left its group", out: "left its group\n", errs: "in the background: sleep ("},
 	} {
 		var out, errs bytes.Buffer
-		c := Command{Args: []string{"/bin/sh", "-c", tc.script}, Env: []string{"MUSTER_TEST=v"}, Stdout: &out, Stderr: &errs, Grace: 5 * time.Second}
+		c := Command{Args: []string{"/bin/sh", "-c", tc.script}, Env: []string{"MUSTER_TEST=v"}, Stdout: &out, Stderr: &errs, Grace: testwait.Timeout}
 		if tc.stdin != "" {
 			c.Stdin = strings.NewReader(tc.stdin)
 		}
@@ -40,6 +44,27 @@ func TestRunSupervised(t *testing.T) {
 		if err != nil || exit.Code() != tc.code || out.String() != tc.out || !strings.Contains(errs.String(), tc.errs) || tc.errs == "" && errs.Len() > 0 {
 			t.Errorf("%s: code %d, out %q, err %q, %v", tc.script, exit.Code(), &out, &errs, err)
 		}
+	}
+}
+
+// A background process that exits within outputGrace gets no signal.
+func TestCleanUpWaitsBeforeItSignals(t *testing.T) {
+	background := exec.Command("sleep", "600")
+	background.SysProcAttr = ownGroup()
+	if err := background.Start(); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s := &supervisor{pid: background.Process.Pid, grace: time.Hour, allExited: make(chan struct{})}
+		time.AfterFunc(100*time.Millisecond, func() { close(s.allExited) })
+		if code := s.cleanUp(); code != 0 {
+			t.Errorf("exit code %d", code)
+		}
+	})
+	_ = background.Process.Kill()
+	_ = background.Wait()
+	if sig := (Exit{state: background.ProcessState}).Signal(); sig != syscall.SIGKILL {
+		t.Errorf("the process got %v before the test killed it", sig)
 	}
 }
 
@@ -56,17 +81,12 @@ func processTree(dir string) (script, pidFile string) {
 	return "timeout 600 sh -c 'setsid sh -c \"echo \\$\\$ > " + pidFile + ".new; mv " + pidFile + ".new " + pidFile + "; sleep 600; true\"; true'; true", pidFile
 }
 
-func waitForEnd(t *testing.T, pid int) {
-	t.Helper()
-	for exit := time.Now().Add(10 * time.Second); alive(pid); time.Sleep(time.Millisecond) {
-		if time.Now().After(exit) {
-			t.Fatal("a process outlived the permission to run")
-		}
-	}
-}
-
 // TestRunSupervisedEnds stops a program by the context and by the deadline.
 func TestRunSupervisedEnds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a deadline in real time")
+	}
+	t.Parallel()
 	cause := errors.New("enough")
 	for name, want := range map[string]error{"ctx ends": cause, "time passes": ErrExpired} {
 		t.Run(name, func(t *testing.T) {
@@ -104,6 +124,10 @@ func TestRunSupervisedEnds(t *testing.T) {
 
 // TestSupervisorOutlivesItsCaller kills or stops the process that called RunSupervised.
 func TestSupervisorOutlivesItsCaller(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a deadline in real time")
+	}
+	t.Parallel()
 	for name, sig := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "stopped": syscall.SIGSTOP} {
 		t.Run(name, func(t *testing.T) {
 			script, pidFile := processTree(t.TempDir())
@@ -120,7 +144,7 @@ func TestSupervisorOutlivesItsCaller(t *testing.T) {
 			if err := caller.Process.Signal(sig); err != nil {
 				t.Fatal(err)
 			}
-			waitForEnd(t, pid)
+			waitForExit(t, pid)
 		})
 	}
 }

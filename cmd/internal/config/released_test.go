@@ -9,6 +9,10 @@ import (
 
 // An upgraded agent must start with every file that a release accepted.
 func TestReleasedKeysStayAccepted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("loads thousands of files")
+	}
+	t.Parallel()
 	data, err := os.ReadFile("testdata/released_keys.tsv")
 	if err != nil {
 		t.Fatal(err)
