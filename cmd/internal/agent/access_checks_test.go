@@ -16,9 +16,9 @@ func startWithRules(t *testing.T, rules, config string) *testAgent {
 	files := aclFile(`, "default_policy": "deny", "tokens": {"initial_management": "` + rootToken + `", "agent": "` + agentToken + `"}`)
 	files["more.json"] = config
 	a := startAgent(t, t.TempDir(), files)
-	a.hasRoot()
-	a.makes(as(rootToken, "/v1/acl/policy"), fmt.Sprintf(`{"ID": %q, "Name": "agents", "Rules": %q}`, agentsPolicy, rules))
-	a.makes(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+agentToken+`", "Policies": [{"Name": "agents"}]}`)
+	a.awaitRoot()
+	a.mustPut(as(rootToken, "/v1/acl/policy"), fmt.Sprintf(`{"ID": %q, "Name": "agents", "Rules": %q}`, agentsPolicy, rules))
+	a.mustPut(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+agentToken+`", "Policies": [{"Name": "agents"}]}`)
 	return a
 }
 
@@ -29,7 +29,7 @@ const (
 
 func (a *testAgent) setRules(rules string) {
 	a.t.Helper()
-	a.makes(as(rootToken, "/v1/acl/policy/"+agentsPolicy), fmt.Sprintf(`{"Name": "agents", "Rules": %q}`, rules))
+	a.mustPut(as(rootToken, "/v1/acl/policy/"+agentsPolicy), fmt.Sprintf(`{"Name": "agents", "Rules": %q}`, rules))
 }
 
 // showsRoot polls a path with the root token until the response contains want, and returns the response.
@@ -47,10 +47,10 @@ func (a *testAgent) showsRoot(path, want string) (text string) {
 func TestAliasReadsWithItsToken(t *testing.T) {
 	const web = ownNode + `service "web" { policy = "write" } `
 	a := startWithRules(t, web, `{}`)
-	a.makes(as(rootToken, "/v1/catalog/register"), `{"Node": "n1", "SkipNodeUpdate": true, "Address": "127.0.0.1"}`)
-	a.makes(as(rootToken, "/v1/agent/service/register"), `{"Name": "db", "Check": {"CheckID": "up", "TTL": "1h"}}`)
-	a.makes(as(rootToken, "/v1/agent/check/warn/up?note=s3cret"), "")
-	a.makes(as(agentToken, "/v1/agent/service/register"), `{"Name": "web", "Check": {"AliasService": "db"}}`)
+	a.mustPut(as(rootToken, "/v1/catalog/register"), `{"Node": "n1", "SkipNodeUpdate": true, "Address": "127.0.0.1"}`)
+	a.mustPut(as(rootToken, "/v1/agent/service/register"), `{"Name": "db", "Check": {"CheckID": "up", "TTL": "1h"}}`)
+	a.mustPut(as(rootToken, "/v1/agent/check/warn/up?note=s3cret"), "")
+	a.mustPut(as(agentToken, "/v1/agent/service/register"), `{"Name": "web", "Check": {"AliasService": "db"}}`)
 	if text := a.showsRoot("/v1/agent/health/service/id/web", "the target is warning"); strings.Contains(text, "s3cret") {
 		t.Errorf("the alias shows the output: %s", text)
 	}
@@ -67,7 +67,7 @@ func TestObserverNeedsTheService(t *testing.T) {
 	const reads = ownNode + `service_prefix "" { policy = "read" } `
 	a := startWithRules(t, reads+`service "db" { policy = "deny" }`, `{"external_probes": {"enabled": true, "allow_networks": ["127.0.0.1"]}}`)
 	for _, name := range []string{"db", "web"} {
-		a.makes(as(rootToken, "/v1/catalog/register"), fmt.Sprintf(`{"Node": "ext", "Address": "127.0.0.1", "Service": {"Service": %[1]q},
+		a.mustPut(as(rootToken, "/v1/catalog/register"), fmt.Sprintf(`{"Node": "ext", "Address": "127.0.0.1", "Service": {"Service": %[1]q},
 			"Check": {"Name": %[1]q, "ServiceID": %[1]q, "Status": "warning", "Definition": {"TCP": %[2]q, "Interval": "1s"}}}`, name, target.Addr()))
 	}
 	a.showsRoot("/v1/health/checks/web", `"Status":"passing"`)

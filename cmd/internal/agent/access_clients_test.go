@@ -50,7 +50,7 @@ func TestFirstTokenAndRevokedToken(t *testing.T) {
 	t.Parallel()
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
-	server.hasRoot()
+	server.awaitRoot()
 	server.makeTokens()
 	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: aclFile(`, "default_policy": "deny", "enable_token_persistence": true`)})
 	client.shows(as(rootToken, "/v1/agent/self"), 200, `"c1"`)
@@ -59,8 +59,8 @@ func TestFirstTokenAndRevokedToken(t *testing.T) {
 			t.Errorf("token %q sets the agent's token: status %d", secret, got)
 		}
 	}
-	client.makes(as(rootToken, "/v1/agent/token/agent"), `{"Token": "`+agentToken+`"}`)
-	client.makes(as(webToken, "/v1/agent/service/register"), `{"Name": "web", "Address": "192.0.2.1", "Check": {"CheckID": "up", "TTL": "1h", "Status": "passing"}}`)
+	client.mustPut(as(rootToken, "/v1/agent/token/agent"), `{"Token": "`+agentToken+`"}`)
+	client.mustPut(as(webToken, "/v1/agent/service/register"), `{"Name": "web", "Address": "192.0.2.1", "Check": {"CheckID": "up", "TTL": "1h", "Status": "passing"}}`)
 	c.everywhere("registered", "web.service.consul", "192.0.2.1")
 
 	server.revoke(webToken)
@@ -68,16 +68,16 @@ func TestFirstTokenAndRevokedToken(t *testing.T) {
 		if restart {
 			c.kill(client)
 			client = c.restartInPlace(client)
-			client.hasRoot()
+			client.awaitRoot()
 		}
-		client.makes(as(rootToken, "/v1/agent/check/fail/up"), "")
+		client.mustPut(as(rootToken, "/v1/agent/check/fail/up"), "")
 		await(t, "the failure arrives", func() error {
 			if k := server.node.State.Snapshot().Check("c1", "up"); k.Status != catalog.Critical {
 				return fmt.Errorf("the check is %s", k.Status)
 			}
 			return nil
 		})
-		client.makes(as(rootToken, "/v1/agent/check/pass/up"), "")
+		client.mustPut(as(rootToken, "/v1/agent/check/pass/up"), "")
 		c.everywhere("recovered", "web.service.consul", "192.0.2.1")
 		client.shows(as(rootToken, "/v1/dns/explain?name=web"), 200, `cannot register instance \"web\": ACL not found`)
 		client.shows(as(rootToken, "/v1/agent/self"), 200, `"refused service web":"ACL not found"`)
@@ -91,7 +91,7 @@ func TestFirstTokenAndRevokedToken(t *testing.T) {
 	if got := client.status("PUT", as(agentToken, "/v1/catalog/deregister"), `{"Node": "c1", "CheckID": "up"}`); got != 403 {
 		t.Errorf("the node's token removes a service's check: status %d", got)
 	}
-	client.makes(as(rootToken, "/v1/agent/service/deregister/web"), "")
+	client.mustPut(as(rootToken, "/v1/agent/service/deregister/web"), "")
 	c.everywhere("deregistered", "web.service.consul", "")
 	client.shows(as(rootToken, "/metrics"), 200, "muster_acl_refused_registrations 0")
 }
@@ -105,9 +105,9 @@ func TestClientFollowsAnnouncedMode(t *testing.T) {
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	server := c.start(setup{name: "s1", dataDir: t.TempDir(), files: ca.files("s1")})
 	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: ca.files("c1")})
-	c.settled()
+	c.awaitStable()
 	c.external("web", "192.0.2.1")
-	server.makes("/v1/kv/secret", "hidden")
+	server.mustPut("/v1/kv/secret", "hidden")
 	const services = "/v1/catalog/services?stale"
 	client.shows(services, 200, `"web"`)
 
@@ -121,7 +121,7 @@ func TestClientFollowsAnnouncedMode(t *testing.T) {
 		client.resolves("DNS in mode "+mode, "web.service.consul", "192.0.2.1")
 	}
 	turn(aclFile(denyWithRoot+`, "report_only": true`), "deny+report")
-	client.hasRoot()
+	client.awaitRoot()
 	client.shows(services, 200, `"web"`)
 	stream, err := client.http.Get("http://" + client.Agent.http.Addrs()[0].String() + "/v1/events/stream")
 	if err != nil {
@@ -134,7 +134,7 @@ func TestClientFollowsAnnouncedMode(t *testing.T) {
 	}
 
 	turn(aclFile(denyWithRoot), "deny")
-	server.makes(as(rootToken, "/v1/catalog/register"), `{"Node": "late", "Address": "192.0.2.9"}`)
+	server.mustPut(as(rootToken, "/v1/catalog/register"), `{"Node": "late", "Address": "192.0.2.9"}`)
 	if rest, _ := io.ReadAll(events); strings.Contains(string(rest), "192.0.2.9") {
 		t.Errorf("a stream from before tells of a node: %s", rest)
 	}

@@ -39,19 +39,19 @@ func as(token, path string) string {
 // makeTokens bootstraps ACLs, and creates a token for agents and one for the service web.
 func (c *testCluster) makeTokens(a *testAgent) {
 	c.t.Helper()
-	a.followsAllRules()
-	a.makes("/v1/acl/bootstrap", `{"BootstrapSecret": "`+rootToken+`"}`)
+	a.awaitLatestLevel()
+	a.mustPut("/v1/acl/bootstrap", `{"BootstrapSecret": "`+rootToken+`"}`)
 	a.makeTokens()
 }
 
 func (a *testAgent) makeTokens() {
 	a.t.Helper()
-	a.makes(as(rootToken, "/v1/acl/policy"), `{"Name": "agents", "Rules": "node_prefix \"\" { policy = \"write\" } service_prefix \"\" { policy = \"read\" }"}`)
-	a.makes(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+agentToken+`", "Policies": [{"Name": "agents"}]}`)
-	a.makes(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+webToken+`", "ServiceIdentities": [{"ServiceName": "web"}]}`)
+	a.mustPut(as(rootToken, "/v1/acl/policy"), `{"Name": "agents", "Rules": "node_prefix \"\" { policy = \"write\" } service_prefix \"\" { policy = \"read\" }"}`)
+	a.mustPut(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+agentToken+`", "Policies": [{"Name": "agents"}]}`)
+	a.mustPut(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+webToken+`", "ServiceIdentities": [{"ServiceName": "web"}]}`)
 }
 
-func (a *testAgent) makes(path, body string) {
+func (a *testAgent) mustPut(path, body string) {
 	a.t.Helper()
 	if code, text := a.call("PUT", path, body); code != 200 {
 		a.t.Fatalf("PUT %s: %d %s", path, code, text)
@@ -59,7 +59,7 @@ func (a *testAgent) makes(path, body string) {
 }
 
 // awaitRoot waits for the initial management token.
-func (a *testAgent) hasRoot() {
+func (a *testAgent) awaitRoot() {
 	a.t.Helper()
 	await(a.t, "the management token", func() error {
 		if !a.node.State.Snapshot().ACL().HasSecret(rootToken) {
@@ -88,7 +88,7 @@ func TestSwitchToACLs(t *testing.T) {
 		}
 	}
 	for node, address := range addresses {
-		c.by[node].makes("/v1/agent/service/register", `{"Name": "on-`+node+`", "Address": "`+address+`"}`)
+		c.by[node].mustPut("/v1/agent/service/register", `{"Name": "on-`+node+`", "Address": "`+address+`"}`)
 	}
 	complete("registered")
 
@@ -109,15 +109,15 @@ func TestSwitchToACLs(t *testing.T) {
 			again.files, again.after = files, old // an agent on new ports would be considered failed at first
 			c.start(again)
 			stop()
-			c.settled()
+			c.awaitStable()
 			complete(step + ", after " + name + " restarted")
 		}
 	}
 	turn("allow", aclFile(`, "enable_token_persistence": true`))
 	c.makeTokens(c.by["s2"])
 	for _, a := range c.running() {
-		a.makes(as(rootToken, "/v1/agent/token/agent"), `{"Token": "`+agentToken+`"}`)
-		a.makes(as(rootToken, "/v1/agent/token/config_file_service_registration"), `{"Token": "`+rootToken+`"}`)
+		a.mustPut(as(rootToken, "/v1/agent/token/agent"), `{"Token": "`+agentToken+`"}`)
+		a.mustPut(as(rootToken, "/v1/agent/token/config_file_service_registration"), `{"Token": "`+rootToken+`"}`)
 	}
 	turn("deny", aclFile(`, "enable_token_persistence": true, "default_policy": "deny"`))
 
@@ -154,8 +154,8 @@ func (c *testCluster) watch(when string, want map[string]string) (stop func()) {
 func TestServerPortWithACLs(t *testing.T) {
 	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
 	server, client := c.by["s1"], c.by["c1"]
-	server.followsAllRules()
-	client.hasRoot()
+	server.awaitLatestLevel()
+	client.awaitRoot()
 	client.makeTokens()
 
 	token := &command.ChangeACL{Change: acl.Change{DeleteToken: "10000000-0000-4000-8000-00000000000f"}}
@@ -206,7 +206,7 @@ func TestServerPortWithACLs(t *testing.T) {
 func TestFeedEndsWithItsToken(t *testing.T) {
 	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
 	server, client := c.by["s1"], c.by["c1"]
-	server.hasRoot()
+	server.awaitRoot()
 	server.makeTokens()
 	feed, err := client.node.Forwarder.Feed(acl.WithSecret(t.Context(), agentToken), "", 0, false)
 	if err != nil {
@@ -225,7 +225,7 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 }
 
 // An agent with a certificate from the CA gets the catalog before it has a token.
-func TestCertificateFollows(t *testing.T) {
+func TestCertificateAuthorizesFeed(t *testing.T) {
 	ca := newTestCA(t)
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	for _, name := range []string{"s1", "c1"} {
@@ -250,7 +250,7 @@ func TestRegistrationsWithACLs(t *testing.T) {
 	files := aclFile(`, "default_policy": "deny", "tokens": {"initial_management": "` + rootToken + `", "agent": "` + agentToken + `"}`)
 	files["services.json"] = `{"services": [{"name": "web", "id": "w1", "token": "` + webToken + `", "check": {"ttl": "1h", "status": "passing"}}, {"name": "db"}]}`
 	a := startAgent(t, t.TempDir(), files)
-	a.hasRoot()
+	a.awaitRoot()
 	has := func(service string, want bool) {
 		t.Helper()
 		await(t, service, func() error {
@@ -263,7 +263,7 @@ func TestRegistrationsWithACLs(t *testing.T) {
 	a.makeTokens()
 	has("w1", true)
 	has("db", false)
-	a.makes(as(webToken, "/v1/agent/service/register"), `{"Name": "web", "ID": "w2", "Token": "of no use"}`)
+	a.mustPut(as(webToken, "/v1/agent/service/register"), `{"Name": "web", "ID": "w2", "Token": "of no use"}`)
 	has("w2", true)
 	if got := a.status("PUT", as(webToken, "/v1/agent/service/register"), `{"Name": "db"}`); got != 403 {
 		t.Errorf("a service that the token may not write: status %d", got)
@@ -290,16 +290,16 @@ func TestRegistrationsWithACLs(t *testing.T) {
 		t.Error("the log has a token")
 	}
 	a = a.setup.start(t)
-	a.makes(as(rootToken, "/v1/catalog/deregister"), `{"Node": "n1", "ServiceID": "w2"}`)
+	a.mustPut(as(rootToken, "/v1/catalog/deregister"), `{"Node": "n1", "ServiceID": "w2"}`)
 	has("w2", true) // registered again with the saved token
-	a.makes(as(rootToken, "/v1/agent/token/config_file_service_registration"), `{"Token": "`+rootToken+`"}`)
+	a.mustPut(as(rootToken, "/v1/agent/token/config_file_service_registration"), `{"Token": "`+rootToken+`"}`)
 	has("db", true)
 }
 
 // Report-only mode allows everything except ACL changes, and the metrics count what would be refused.
 func TestReportOnly(t *testing.T) {
 	a := startAgent(t, "", aclFile(`, "default_policy": "deny", "report_only": true`))
-	a.followsAllRules()
+	a.awaitLatestLevel()
 	for path, want := range map[string]int{"/v1/kv/a": 200, as("unknown", "/v1/kv/b"): 200, "/v1/acl/policy": 403} {
 		if got := a.status("PUT", path, `{"Name": "p"}`); got != want {
 			t.Errorf("%s: status %d, want %d", path, got, want)
@@ -318,8 +318,8 @@ func TestOwnTokens(t *testing.T) {
 	for _, keeps := range []bool{true, false} {
 		files := aclFile(fmt.Sprintf(`, "enable_token_persistence": %v, "tokens": {"initial_management": %q, "dns": "stated"}`, keeps, rootToken))
 		a := startAgent(t, t.TempDir(), files)
-		a.hasRoot()
-		a.makes(as(rootToken, "/v1/agent/token/dns"), `{"Token": "set"}`)
+		a.awaitRoot()
+		a.mustPut(as(rootToken, "/v1/agent/token/dns"), `{"Token": "set"}`)
 		if got := a.enforcer.Config().Tokens.DNS; got != "set" {
 			t.Errorf("after it was set: %q", string(got))
 		}

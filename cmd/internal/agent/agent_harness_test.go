@@ -221,7 +221,7 @@ func (a *testAgent) want(method, path, body string, status int, text string) {
 }
 
 // awaitLatestLevel waits until the catalog is at the newest level, which needs all servers to support it.
-func (a *testAgent) followsAllRules() {
+func (a *testAgent) awaitLatestLevel() {
 	a.t.Helper()
 	await(a.t, "the newest rules", func() error {
 		if got := a.node.State.Snapshot().Level(); got != catalog.Level {

@@ -36,7 +36,7 @@ func extended(r *client.Reply) string {
 }
 
 // queryLoad queries agents for a name continuously and records failures.
-type asker struct {
+type queryLoad struct {
 	t    *testing.T
 	name string
 	on   map[string]func() // by agent: stops the queries
@@ -46,12 +46,12 @@ type asker struct {
 	failed []string
 }
 
-func newAsker(t *testing.T, name string) *asker {
-	return &asker{t: t, name: name, on: map[string]func(){}, asked: map[string]int{}}
+func newQueryLoad(t *testing.T, name string) *queryLoad {
+	return &queryLoad{t: t, name: name, on: map[string]func(){}, asked: map[string]int{}}
 }
 
 // begin starts querying the agents.
-func (q *asker) begin(agents ...*testAgent) {
+func (q *queryLoad) begin(agents ...*testAgent) {
 	for _, a := range agents {
 		ctx, cancel := context.WithCancel(context.Background())
 		var asking sync.WaitGroup
@@ -67,7 +67,7 @@ func (q *asker) begin(agents ...*testAgent) {
 	}
 }
 
-func (q *asker) once(ctx context.Context, a *testAgent) {
+func (q *queryLoad) once(ctx context.Context, a *testAgent) {
 	_, err := a.ask(ctx, q.name)
 	if ctx.Err() != nil {
 		return
@@ -81,7 +81,7 @@ func (q *asker) once(ctx context.Context, a *testAgent) {
 }
 
 // end stops querying agents that are about to stop.
-func (q *asker) end(agents ...*testAgent) {
+func (q *queryLoad) end(agents ...*testAgent) {
 	for _, a := range agents {
 		q.on[a.name]()
 		delete(q.on, a.name)
@@ -89,14 +89,14 @@ func (q *asker) end(agents ...*testAgent) {
 }
 
 // count returns how many queries an agent has received.
-func (q *asker) count(name string) int {
+func (q *queryLoad) count(name string) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.asked[name]
 }
 
 // more waits until each agent has received 20 more queries.
-func (q *asker) more(agents ...*testAgent) {
+func (q *queryLoad) more(agents ...*testAgent) {
 	q.t.Helper()
 	for _, a := range agents {
 		before := q.count(a.name)
@@ -104,7 +104,7 @@ func (q *asker) more(agents ...*testAgent) {
 	}
 }
 
-func (q *asker) wait(done func() bool, who string) {
+func (q *queryLoad) wait(done func() bool, who string) {
 	q.t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); !done(); <-time.After(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -114,7 +114,7 @@ func (q *asker) wait(done func() bool, who string) {
 }
 
 // requireNoFailures stops all queries, and fails the test if any of them failed.
-func (q *asker) verdict() {
+func (q *queryLoad) requireNoFailures() {
 	q.t.Helper()
 	for _, end := range q.on {
 		end()

@@ -25,13 +25,13 @@ func TestExpiryNotices(t *testing.T) {
 }
 
 // The certificate of a client expires while its feed is open.
-func TestExpiredCertificate(t *testing.T) {
+func TestLongExpiredCertificate(t *testing.T) {
 	t.Parallel()
 	ca := newTestCA(t)
 	ca.issue("s1", certs.RoleServer)
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	server := c.start(setup{name: "s1", dataDir: t.TempDir(), files: ca.files("s1")})
-	c.settled()
+	c.awaitStable()
 	c.external("web", "192.0.2.1")
 	ca.issueFor("c1", certs.RoleClient, 10*time.Second)
 	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: ca.files("c1")})
@@ -75,7 +75,7 @@ func TestExpiredCertificate(t *testing.T) {
 }
 
 // The leader's certificate expires. The others elect another leader, so check results keep flowing.
-func TestExpiredCertificateOfTheLeader(t *testing.T) {
+func TestLongExpiredLeaderCertificate(t *testing.T) {
 	t.Parallel()
 	ca := newTestCA(t)
 	c := secureCluster(t, ca)
@@ -91,7 +91,7 @@ func TestExpiredCertificateOfTheLeader(t *testing.T) {
 	})
 	old.shows("/v1/health/ready", 503, "expired")
 	eventually(t, "another leader marks its node", catalog.NoServerOutput, func() string { return c.by["c1"].node.State.Snapshot().Check("s1", catalog.SerfHealth).Output })
-	c.by["c1"].makes("/v1/kv/a", "1")
+	c.by["c1"].mustPut("/v1/kv/a", "1")
 
 	ca.issue("s1", certs.RoleServer)
 	if _, err := old.Reload(); err != nil {

@@ -42,7 +42,7 @@ func (s setup) startCluster(t *testing.T, n *testNetwork, servers, clients int, 
 		s.name, s.client, s.expect, s.dataDir = name, name[0] == 'c', servers, t.TempDir()
 		c.start(s)
 	}
-	c.settled()
+	c.awaitStable()
 	return c
 }
 
@@ -51,7 +51,7 @@ func (c *testCluster) start(s setup) *testAgent {
 	c.t.Helper()
 	s.join = c.addresses()
 	if c.net != nil {
-		s.network = c.net.of(s.wireName())
+		s.network = c.net.of(s.networkName())
 	}
 	a := s.start(c.t)
 	c.by[s.name] = a
@@ -88,7 +88,7 @@ func (c *testCluster) servers() []*testAgent {
 
 // awaitStable waits until there is one leader, all running servers vote, and every running agent is alive in
 // everybody's catalog and member list.
-func (c *testCluster) settled() {
+func (c *testCluster) awaitStable() {
 	c.t.Helper()
 	c.await("a settled cluster", func() error {
 		leader, err := c.agreed()
@@ -200,7 +200,7 @@ func (c *testCluster) everywhere(what, name, want string) {
 }
 
 // awaitDead waits until every running agent's catalog shows the node as failed.
-func (c *testCluster) noticed(node string) {
+func (c *testCluster) awaitDead(node string) {
 	c.t.Helper()
 	c.await(node+" is seen to be dead", func() error {
 		for _, a := range c.running() {
@@ -212,8 +212,8 @@ func (c *testCluster) noticed(node string) {
 	})
 }
 
-// equal waits until all running agents hold the same rows at the same indexes.
-func (c *testCluster) equal() {
+// awaitEqualCatalogs waits until all running agents hold the same rows at the same indexes.
+func (c *testCluster) awaitEqualCatalogs() {
 	c.t.Helper()
 	c.await("equal catalogs", func() error {
 		var first []byte

@@ -53,9 +53,9 @@ func TestLeaderDies(t *testing.T) {
 				t.Errorf("%s answers %q while there is no leader", a.name, got)
 			}
 		}
-		c.noticed(dead.name)
+		c.awaitDead(dead.name)
 		c.restart(dead)
-		c.settled()
+		c.awaitStable()
 	}
 }
 
@@ -86,7 +86,7 @@ func TestLeaveIsForGood(t *testing.T) {
 		t.Error(err)
 	}
 	gone.dead = true
-	c.settled()
+	c.awaitStable()
 	c.await("the others forget it", func() error {
 		for _, a := range c.running() {
 			if a.node.State.Snapshot().Node(gone.name) != nil {

@@ -57,7 +57,7 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // containerSource summarizes the agent's container source as "name current services".
-func (a *testAgent) followed() string {
+func (a *testAgent) containerSource() string {
 	_, body := a.call("GET", "/v1/agent/sources", "")
 	var sources []struct {
 		Name, Kind string
@@ -96,7 +96,7 @@ func TestContainerIsAService(t *testing.T) {
 	files := map[string]string{"a.json": fmt.Sprintf(`{"containers": {"socket": %q}}`, socket)}
 	a := startAgent(t, dir, files)
 	a.resolves("its container runs", "web.service.consul", "192.0.2.7")
-	if got := a.followed(); got != "docker true 1" {
+	if got := a.containerSource(); got != "docker true 1" {
 		t.Errorf("source %q", got)
 	}
 	if _, body := a.call("GET", "/v1/agent/service/w", ""); !strings.Contains(body, `"Source":"docker"`) || !strings.Contains(body, `"external-source":"docker"`) {
@@ -114,14 +114,14 @@ func TestContainerIsAService(t *testing.T) {
 	a = startAgent(t, dir, files)
 	a.resolves("the agent is back", "web.service.consul", "192.0.2.7")
 	close(gate)
-	for a.followed() != "docker true 1" && !t.Failed() {
+	for a.containerSource() != "docker true 1" && !t.Failed() {
 		if got := a.lookup("web.service.consul"); got != "192.0.2.7" {
 			t.Errorf("before its containers are known: %q", got)
 		}
 	}
 
 	server.Close()
-	eventually(t, "the engine is missed", "docker false 1", a.followed)
+	eventually(t, "the engine is missed", "docker false 1", a.containerSource)
 	a.resolves("the engine is away", "web.service.consul", "192.0.2.7")
 	end()
 	a.resolves("its process has ended", "web.service.consul", "")

@@ -132,7 +132,7 @@ func TestDamagedFiles(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					got := func() string { return a.madeOf(path) }
+					got := func() string { return a.reactionTo(path) }
 					if k.late && want != unseen {
 						eventually(t, "what it made of it", want, got)
 					} else if got() != want {
@@ -156,7 +156,7 @@ func TestDamagedFiles(t *testing.T) {
 }
 
 // reactionTo returns how the agent reacted to a file.
-func (a *testAgent) madeOf(path string) string {
+func (a *testAgent) reactionTo(path string) string {
 	_, err := os.Stat(path + atomicfile.DamagedSuffix)
 	aside, log := err == nil, a.log.String()
 	switch about := strings.Contains(log, "file="+path+" "); {

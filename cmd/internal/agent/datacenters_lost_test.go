@@ -47,17 +47,17 @@ func (n *testNetwork) cutOff(dcs ...string) {
 }
 
 // All agents fail over to the next datacenter while the first one is unreachable or in maintenance.
-func TestFailoverPassesOverTheLost(t *testing.T) {
+func TestLongFailoverSkipsLostDatacenter(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
 	dc1, us, _ := threeDatacenters(t, n, setup{})
 	c1 := dc1.by["c1"]
-	c1.prepares("web", "dc1", `{"Datacenters":["us","ap"]}`)
+	c1.createQuery("web", "dc1", `{"Datacenters":["us","ap"]}`)
 	everywhere := func(when, address, dc string) {
 		t.Helper()
 		for _, a := range dc1.running() {
 			a.resolves(when+", at "+a.name, "web.query.consul", address)
-			eventually(t, when+", "+a.name+" executes", dc, func() string { return strings.Fields(a.executed("web/execute"))[0] })
+			eventually(t, when+", "+a.name+" executes", dc, func() string { return strings.Fields(a.execute("web/execute"))[0] })
 		}
 	}
 	everywhere("all well", "192.0.2.2", "us")
@@ -93,12 +93,12 @@ func TestFailoverPassesOverTheLost(t *testing.T) {
 			t.Errorf("%s: age %d ms, leader %s", a.name, age, resp.Header.Get("X-Consul-KnownLeader"))
 		}
 	}
-	n.mend()
+	n.heal()
 	everywhere("mended", "192.0.2.2", "us")
 }
 
 // An unreachable datacenter stays known, even across restarts, until its servers are forced to leave.
-func TestDatacenterIsRemoved(t *testing.T) {
+func TestLongDatacenterIsRemoved(t *testing.T) {
 	t.Parallel()
 	dc1, us, ap := threeDatacenters(t, nil, setup{})
 	c1, s1 := dc1.by["c1"], dc1.by["s1"]
@@ -119,7 +119,7 @@ func TestDatacenterIsRemoved(t *testing.T) {
 		a = dc1.restart(a)
 		a.resolves("restarted, at "+a.name, "web.service.us.consul", "192.0.2.2")
 	}
-	dc1.settled()
+	dc1.awaitStable()
 	s2 := dc1.by["s2"]
 	await(t, "the dead are noticed", func() error {
 		for _, m := range s2.node.WAN.Members() {
@@ -158,7 +158,7 @@ func TestDatacenterIsRemoved(t *testing.T) {
 }
 
 // A server that is cut off from a remote datacenter reaches it through another local server.
-func TestNeighbourHasAWay(t *testing.T) {
+func TestRelayThroughLocalServer(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
 	dc1, us, _ := threeDatacenters(t, n, setup{})
@@ -179,7 +179,7 @@ func TestNeighbourHasAWay(t *testing.T) {
 }
 
 // Clients fail over in the same order as their servers.
-func TestOrderIsTheSame(t *testing.T) {
+func TestFailoverOrderIsTheSame(t *testing.T) {
 	t.Parallel()
 	dc1, _, _ := threeDatacenters(t, nil, setup{})
 	await(t, "one order", func() error {
@@ -198,7 +198,7 @@ func TestOrderIsTheSame(t *testing.T) {
 
 // A second cluster joins under the name us. Agents stay with the first one, even across server restarts, and the API
 // lists the other cluster's servers.
-func TestSecondClusterOfTheName(t *testing.T) {
+func TestLongDuplicateDatacenterName(t *testing.T) {
 	t.Parallel()
 	dc1, _, _ := threeDatacenters(t, nil, setup{})
 	second := setup{dc: "us"}.startCluster(t, nil, 1, 0, "s9")
@@ -224,7 +224,7 @@ func TestSecondClusterOfTheName(t *testing.T) {
 		t.Error(err)
 	}
 	dc1.restart(s2)
-	dc1.settled()
+	dc1.awaitStable()
 	dc1.everywhere("two clusters", "web.service.us.consul", "192.0.2.2")
 	if log := dc1.leader().log.String() + s2.log.String() + dc1.by["s1"].log.String(); !strings.Contains(log, "two clusters use the name of one datacenter") {
 		t.Error("nobody reports it")

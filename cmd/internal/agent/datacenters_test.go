@@ -79,7 +79,7 @@ func TestWANIsCut(t *testing.T) {
 	for _, a := range dc1.running() {
 		a.resolves("at "+a.name, "web.service.dc2.consul", "192.0.2.2")
 	}
-	q := newAsker(t, "web.service.dc2.consul")
+	q := newQueryLoad(t, "web.service.dc2.consul")
 	q.begin(dc1.running()...)
 	n.set(func(from, to string) bool { return strings.HasSuffix(from, ".dc2") != strings.HasSuffix(to, ".dc2") })
 	for _, a := range dc1.running() {
@@ -101,7 +101,7 @@ func TestWANIsCut(t *testing.T) {
 		return nil
 	})
 	dc2.by["s1"].want("PUT", "/v1/catalog/register", `{"Node":"ext-web","Address":"192.0.2.3","Service":{"Service":"web"}}`, 200, "true")
-	n.mend()
+	n.heal()
 	for _, a := range dc1.running() {
 		a.resolves("mended, at "+a.name, "web.service.dc2.consul", "192.0.2.3")
 		eventually(t, a.name+" is up to date", "", func() string {
@@ -109,5 +109,5 @@ func TestWANIsCut(t *testing.T) {
 			return extended(r)
 		})
 	}
-	q.verdict()
+	q.requireNoFailures()
 }

@@ -24,7 +24,7 @@ func TestDataDirIsPrivate(t *testing.T) {
 			cfg.Gossip.Key, cfg.RaftSnapshotThreshold = make([]byte, 32), 8
 		}})
 	}
-	c.settled()
+	c.awaitStable()
 	c.writeKeys("k", 20)
 	for name, a := range c.by {
 		a.want("PUT", "/v1/agent/service/register", `{"Name":"`+name+`","Check":{"TTL":"10s"}}`, 200, "")

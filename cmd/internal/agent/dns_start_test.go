@@ -6,7 +6,7 @@ import (
 )
 
 // A query that arrives while an agent starts waits for the catalog.
-func TestQuestionsWaitForTheCatalog(t *testing.T) {
+func TestQueriesWaitForTheCatalog(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 0)
 	server := c.by["s1"]

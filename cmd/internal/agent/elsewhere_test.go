@@ -12,7 +12,7 @@ import (
 )
 
 // Servers and clients report a lost datacenter and the age of their copy.
-func TestLostDatacenterIsTold(t *testing.T) {
+func TestLostDatacenterIsReported(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
 	s := setup{dc: "dc1", tweak: func(cfg *config.Config) { cfg.DNS.StaleAfter = time.Second }}

@@ -9,7 +9,7 @@ import (
 )
 
 // restartWithGossip restarts an agent on its old ports with another gossip configuration.
-func (c *testCluster) restarted(a *testAgent, gossip string) *testAgent {
+func (c *testCluster) restartWithGossip(a *testAgent, gossip string) *testAgent {
 	c.t.Helper()
 	if err := a.Close(); err != nil {
 		c.t.Error(err)
@@ -22,7 +22,7 @@ func (c *testCluster) restarted(a *testAgent, gossip string) *testAgent {
 }
 
 // requireHealthyGossip fails the test if the agent has logged a failed member or refused gossip.
-func (a *testAgent) unhurt(when string) {
+func (a *testAgent) requireHealthyGossip(when string) {
 	a.t.Helper()
 	for line := range strings.Lines(a.log.String()) {
 		if strings.Contains(line, "member failed") || strings.Contains(line, "gossip refused") {
@@ -45,14 +45,14 @@ func TestEncryptionIsSwitchedOn(t *testing.T) {
 	c := setup{tweak: slow}.startCluster(t, nil, 3, 0)
 	c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), tweak: slow, files: service("web1", "192.0.2.1")})
 	c.start(setup{name: "c2", client: true, dataDir: t.TempDir(), tweak: slow, files: service("web2", "192.0.2.2")})
-	c.settled()
+	c.awaitStable()
 	c.joinWAN()
-	var askers []*asker
+	var loads []*queryLoad
 	for i, name := range []string{"web1", "web2"} {
 		c.everywhere("at first", name+".service.consul", fmt.Sprintf("192.0.2.%d", i+1))
-		q := newAsker(t, name+".service.consul")
+		q := newQueryLoad(t, name+".service.consul")
 		q.begin(c.running()...)
-		askers = append(askers, q)
+		loads = append(loads, q)
 	}
 	for i, step := range []struct{ is, verify string }{
 		{"accepted", `"encrypt_verify_incoming": false, "encrypt_verify_outgoing": false`},
@@ -62,17 +62,17 @@ func TestEncryptionIsSwitchedOn(t *testing.T) {
 		when := fmt.Sprintf("step %d, %s", i+1, step.is)
 		for _, name := range []string{"c1", "s1", "s2", "c2", "s3"} {
 			a := c.by[name]
-			for _, q := range askers {
+			for _, q := range loads {
 				q.end(a)
 			}
-			a.unhurt(when)
-			a = c.restarted(a, fmt.Sprintf(`{"encrypt": %q, %s}`, oldKey, step.verify))
+			a.requireHealthyGossip(when)
+			a = c.restartWithGossip(a, fmt.Sprintf(`{"encrypt": %q, %s}`, oldKey, step.verify))
 			a.resolves(when+", after the restart", "web1.service.consul", "192.0.2.1")
 			a.resolves(when+", after the restart", "web2.service.consul", "192.0.2.2")
-			for _, q := range askers {
+			for _, q := range loads {
 				q.begin(a)
 			}
-			c.settled()
+			c.awaitStable()
 		}
 		eventually(t, when+", as members show it", strings.Repeat(step.is+" ", 5), func() string {
 			out := ""
@@ -93,10 +93,10 @@ func TestEncryptionIsSwitchedOn(t *testing.T) {
 			t.Errorf("%s: want %d warnings at the start in %s", when, told, log)
 		}
 	}
-	for _, q := range askers {
-		q.verdict()
+	for _, q := range loads {
+		q.requireNoFailures()
 	}
 	for _, a := range c.running() {
-		a.unhurt("at the end")
+		a.requireHealthyGossip("at the end")
 	}
 }

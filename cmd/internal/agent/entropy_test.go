@@ -30,8 +30,8 @@ func TestDeletedRowsReturn(t *testing.T) {
 		a.want("PUT", "/v1/agent/service/deregister/web-"+name, "", 200, "")
 		c.everywhere("deregistered", "web-"+name+".service.consul", "")
 	}
-	c.settled()
-	c.equal()
+	c.awaitStable()
+	c.awaitEqualCatalogs()
 }
 
 // An agent cannot take the name of another one while that is alive.
@@ -43,24 +43,24 @@ func TestDuplicateName(t *testing.T) {
 	s := owner.setup
 	s.dataDir, s.join = t.TempDir(), c.addresses()
 	s.files = map[string]string{"web.json": `{"service": {"name": "web", "address": "192.0.2.66"}}`}
-	thief := s.start(t)
+	duplicate := s.start(t)
 	eventually(t, "the thief is told", "true", func() string {
-		return strconv.FormatBool(strings.Contains(thief.log.String(), "name or id is taken") && strings.Contains(thief.log.String(), owner.node.ID))
+		return strconv.FormatBool(strings.Contains(duplicate.log.String(), "name or id is taken") && strings.Contains(duplicate.log.String(), owner.node.ID))
 	})
 	c.everywhere("while its owner lives", "web.service.consul", "192.0.2.1")
 	for _, a := range c.running() {
 		if n := a.node.State.Snapshot().Node("c1"); n == nil || n.ID != owner.node.ID {
 			t.Errorf("%s has c1 as %+v", a.name, n)
 		}
-		if m := a.node.MemberByID(thief.node.ID); m != nil {
+		if m := a.node.MemberByID(duplicate.node.ID); m != nil {
 			t.Errorf("%s has let in %+v", a.name, m)
 		}
 	}
 	c.kill(owner)
-	c.by["c1"] = thief
+	c.by["c1"] = duplicate
 	c.everywhere("when its owner is dead", "web.service.consul", "192.0.2.66")
-	c.settled()
-	if n := c.by["s1"].node.State.Snapshot().Node("c1"); n.ID != thief.node.ID {
+	c.awaitStable()
+	if n := c.by["s1"].node.State.Snapshot().Node("c1"); n.ID != duplicate.node.ID {
 		t.Errorf("c1 is %+v", n)
 	}
 }

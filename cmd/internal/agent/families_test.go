@@ -11,7 +11,7 @@ import (
 )
 
 // bindTo makes an agent bind and advertise an address, and serve clients on all addresses.
-func on(bind string, more func(*config.Config)) func(*config.Config) {
+func bindTo(bind string, more func(*config.Config)) func(*config.Config) {
 	return func(c *config.Config) {
 		a := netip.MustParseAddr(bind)
 		c.BindAddr, c.AdvertiseAddr, c.AdvertiseAddrWAN = a, a, a
@@ -32,13 +32,13 @@ func skipWithoutIPv6(t *testing.T) {
 }
 
 // Agents with IPv4 and IPv6 addresses form one cluster, and each serves both families.
-func TestFamilies(t *testing.T) {
+func TestMixedAddressFamilies(t *testing.T) {
 	skipWithoutIPv6(t)
 	t.Parallel()
-	six := setup{name: "six", dataDir: t.TempDir(), tweak: on("::1", nil)}.start(t)
+	six := setup{name: "six", dataDir: t.TempDir(), tweak: bindTo("::1", nil)}.start(t)
 	join := []string{six.node.LAN.Addr().String()}
-	four := setup{name: "four", dataDir: t.TempDir(), client: true, join: join, tweak: on("127.0.0.1", nil)}.start(t)
-	both := setup{name: "both", dataDir: t.TempDir(), client: true, join: join, tweak: on("127.0.0.2", func(c *config.Config) {
+	four := setup{name: "four", dataDir: t.TempDir(), client: true, join: join, tweak: bindTo("127.0.0.1", nil)}.start(t)
+	both := setup{name: "both", dataDir: t.TempDir(), client: true, join: join, tweak: bindTo("127.0.0.2", func(c *config.Config) {
 		c.AdvertiseIPv6 = netip.IPv6Loopback()
 	})}.start(t)
 	for _, a := range []*testAgent{four, both} {
@@ -72,9 +72,9 @@ func TestFamilies(t *testing.T) {
 }
 
 // The servers of a cluster restart one by one, each at an IPv6 address.
-func TestServersMoveToIPv6(t *testing.T) {
+func TestLongServersMoveToIPv6(t *testing.T) {
 	skipWithoutIPv6(t)
-	notUnderRace(t)
+	skipUnderRace(t)
 	t.Parallel()
 	c := startCluster(t, 3, 1)
 	c.writeKeys("before", 5)
@@ -83,9 +83,9 @@ func TestServersMoveToIPv6(t *testing.T) {
 		c.kill(old)
 		delete(c.by, name)
 		s := old.setup
-		s.tweak = on("::1", nil)
+		s.tweak = bindTo("::1", nil)
 		c.start(s)
-		c.settled()
+		c.awaitStable()
 		c.await(name+" is at its new address", func() error {
 			for _, s := range c.leader().node.Replica.Servers() {
 				if s.ID == old.node.ID && !strings.HasPrefix(s.Address, "[::1]:") {
@@ -96,6 +96,6 @@ func TestServersMoveToIPv6(t *testing.T) {
 		})
 		c.writeKeys(name, 5)
 	}
-	c.keysAre("before", 5)
-	c.equal()
+	c.requireKeys("before", 5)
+	c.awaitEqualCatalogs()
 }

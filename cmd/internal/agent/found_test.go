@@ -22,16 +22,16 @@ func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
 	}
 	first := server("s1")
 	c.writeKeys("k", 5)
-	c.votes(server("s2"))
-	c.votes(server("s3"))
-	c.settled()
+	c.awaitVoter(server("s2"))
+	c.awaitVoter(server("s3"))
+	c.awaitStable()
 	eventually(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.reporter.Stats()["catalog"]["level"] })
 
 	c.kill(first)
-	c.votes(c.wipe(first))
-	c.settled()
-	c.keysAre("k", 5)
-	c.equal()
+	c.awaitVoter(c.wipe(first))
+	c.awaitStable()
+	c.requireKeys("k", 5)
+	c.awaitEqualCatalogs()
 
 	nobody := first.node.LAN.Addr().String()
 	for _, a := range c.running() {

@@ -32,31 +32,31 @@ const (
 
 // recorder collects a history.
 type recorder struct {
-	began   time.Time
-	values  atomic.Int64 // counts the unique values
-	odd     sync.Map     // responses that no client should get
-	clients []*historyClient
+	began      time.Time
+	values     atomic.Int64 // counts the unique values
+	unexpected sync.Map     // responses that no client should get
+	clients    []*historyClient
 }
 
 // historyClient sends sequential requests to one agent and records their outcomes.
 type historyClient struct {
 	*recorder
-	id    int
-	agent string
-	door  func() string // the URL of the agent's HTTP API; "" while it is down
-	http  *http.Client
-	rng   *rand.Rand
-	reads bool // it only reads, so that blocked writes cannot delay it
-	ops   []*operation
-	knows map[string]version // the last version it read of each key
+	id       int
+	agent    string
+	agentURL func() string // the URL of the agent's HTTP API; "" while it is down
+	http     *http.Client
+	rng      *rand.Rand
+	reads    bool // it only reads, so that blocked writes cannot delay it
+	ops      []*operation
+	knows    map[string]version // the last version it read of each key
 }
 
 func newRecorder() *recorder { return &recorder{began: time.Now()} }
 
 // client adds a client that sends its requests through via.
-func (r *recorder) client(seed uint64, agent string, door func() string, via http.RoundTripper) *historyClient {
+func (r *recorder) client(seed uint64, agent string, endpoint func() string, via http.RoundTripper) *historyClient {
 	c := &historyClient{
-		recorder: r, id: len(r.clients), agent: agent, door: door, http: &http.Client{Transport: via},
+		recorder: r, id: len(r.clients), agent: agent, agentURL: endpoint, http: &http.Client{Transport: via},
 		rng: rand.New(rand.NewPCG(seed, uint64(len(r.clients)))), knows: map[string]version{},
 	}
 	r.clients = append(r.clients, c)
@@ -132,13 +132,13 @@ func (c *historyClient) do(o *operation) {
 	case removeKey:
 		method = http.MethodDelete
 	}
-	door := c.door()
-	if door == "" {
+	endpoint := c.agentURL()
+	if endpoint == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), c.patience(o.act))
+	ctx, cancel := context.WithTimeout(context.Background(), c.timeout(o.act))
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, door+"/v1/kv/"+o.key+query, strings.NewReader(o.value))
+	req, err := http.NewRequestWithContext(ctx, method, endpoint+"/v1/kv/"+o.key+query, strings.NewReader(o.value))
 	if err != nil {
 		panic(err) // the arguments are valid
 	}
@@ -159,7 +159,7 @@ func (c *historyClient) do(o *operation) {
 }
 
 // timeout returns how long the client waits. It occasionally abandons a write midway.
-func (c *historyClient) patience(a act) time.Duration {
+func (c *historyClient) timeout(a act) time.Duration {
 	if !a.reads() && c.rng.IntN(200) == 0 {
 		return time.Duration(c.rng.IntN(5000)) * time.Microsecond
 	}
@@ -193,7 +193,7 @@ func (c *historyClient) learn(o *operation, status int, body string) {
 		o.outcome = nothing
 	case status == http.StatusInternalServerError && !strings.Contains(body, "internal error"):
 	default:
-		c.odd.Store(fmt.Sprintf("%s %s: %d %q", o.agent, o.act, status, body), true)
+		c.unexpected.Store(fmt.Sprintf("%s %s: %d %q", o.agent, o.act, status, body), true)
 	}
 	if o.act.reads() && o.outcome == done {
 		c.knows[o.key] = o.saw

@@ -12,13 +12,13 @@ import (
 
 // diskFaults affect the data directories of servers.
 var diskFaults = []fault{
-	{"server back with an old copy of its directory", false, (*adversary).oldCopy},
-	{"server back with a damaged log", false, (*adversary).damage},
-	{"server with the data of another cluster joins", false, (*adversary).stranger},
+	{"server back with an old copy of its directory", false, (*nemesis).oldCopy},
+	{"server back with a damaged log", false, (*nemesis).damage},
+	{"server with the data of another cluster joins", false, (*nemesis).foreignServer},
 }
 
 // oldCopy restarts a server from an earlier copy of its raft directory.
-func (v *adversary) oldCopy() bool {
+func (v *nemesis) oldCopy() bool {
 	a := v.follower()
 	v.crash(a)
 	saved := filepath.Join(v.c.t.TempDir(), "raft")
@@ -26,7 +26,7 @@ func (v *adversary) oldCopy() bool {
 		v.c.t.Error(err)
 	}
 	v.reopen(a)
-	v.c.settled()
+	v.c.awaitStable()
 	a = v.c.by[a.name]
 	v.pause(1000)
 	ahead := a.node.State.Applied()
@@ -43,7 +43,7 @@ func (v *adversary) oldCopy() bool {
 }
 
 // damage flips a bit in the middle of a server's log.
-func (v *adversary) damage() bool {
+func (v *nemesis) damage() bool {
 	a := v.follower()
 	v.crash(a)
 	defer v.reopen(a)
@@ -87,7 +87,7 @@ func (v *adversary) damage() bool {
 }
 
 // foreignServer joins a server that was a cluster of its own.
-func (v *adversary) stranger() bool {
+func (v *nemesis) foreignServer() bool {
 	s := setup{name: fmt.Sprintf("x%d", time.Now().UnixNano()), expect: 1, dataDir: v.c.t.TempDir()}
 	s.network = v.c.net.of(s.name)
 	alone := s.start(v.c.t)

@@ -105,14 +105,14 @@ var keyModel = porcupine.Model{
 
 // linearize checks that the operations are linearizable. A default read may be up to lease older than its call. After a
 // failure or a timeout, the second result says where the check got stuck.
-func linearize(ops []*operation, lease, patience time.Duration) (porcupine.CheckResult, string) {
+func linearize(ops []*operation, lease, timeout time.Duration) (porcupine.CheckResult, string) {
 	intervals := intervalsOf(ops, lease)
-	verdict := porcupine.CheckOperationsTimeout(keyModel, intervals, patience)
+	verdict := porcupine.CheckOperationsTimeout(keyModel, intervals, timeout)
 	if verdict == porcupine.Ok {
 		return verdict, ""
 	}
 	for _, part := range keyModel.Partition(intervals) {
-		if v, info := porcupine.CheckOperationsVerbose(keyModel, part, patience/10); v != porcupine.Ok {
+		if v, info := porcupine.CheckOperationsVerbose(keyModel, part, timeout/10); v != porcupine.Ok {
 			return verdict, fmt.Sprintf("%s: %s", v, stuck(part, info))
 		}
 	}

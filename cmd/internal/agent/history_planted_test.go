@@ -16,8 +16,8 @@ import (
 )
 
 // buggyTransport injects a bug between the clients and a correct agent.
-type planted struct {
-	spoil func(p *planted, r *http.Request) (*http.Response, error)
+type buggyTransport struct {
+	inject func(p *buggyTransport, r *http.Request) (*http.Response, error)
 
 	mu   sync.Mutex
 	n    int
@@ -26,10 +26,10 @@ type planted struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (p *planted) RoundTrip(r *http.Request) (*http.Response, error) { return p.spoil(p, r) }
+func (p *buggyTransport) RoundTrip(r *http.Request) (*http.Response, error) { return p.inject(p, r) }
 
 // every returns true on every nth call.
-func (p *planted) every(n int) bool {
+func (p *buggyTransport) every(n int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.n++
@@ -49,7 +49,7 @@ func repeat(r *http.Request) (*http.Response, error) {
 }
 
 // fakeResponse returns a response that the agent did not send.
-func say(status int, body string) *http.Response {
+func fakeResponse(status int, body string) *http.Response {
 	return &http.Response{StatusCode: status, Body: io.NopCloser(bytes.NewReader([]byte(body)))}
 }
 
@@ -65,12 +65,12 @@ func drop(resp *http.Response, err error) error {
 
 // bugs lists the injected bugs, each with the checkers that must find it.
 var bugs = []struct {
-	name  string
-	by    []string
-	spoil func(p *planted, r *http.Request) (*http.Response, error)
+	name   string
+	by     []string
+	inject func(p *buggyTransport, r *http.Request) (*http.Response, error)
 }{
-	{"none", nil, func(_ *planted, r *http.Request) (*http.Response, error) { return pass(r) }},
-	{"reads are served from a cache", []string{"order"}, func(p *planted, r *http.Request) (*http.Response, error) {
+	{"none", nil, func(_ *buggyTransport, r *http.Request) (*http.Response, error) { return pass(r) }},
+	{"reads are served from a cache", []string{"order"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
 		resp, err := pass(r)
 		if err != nil || r.Method != http.MethodGet || resp.StatusCode != http.StatusOK {
 			return resp, err
@@ -84,12 +84,12 @@ var bugs = []struct {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if was, ok := p.body[r.URL.Path]; ok && stale {
-			return say(http.StatusOK, string(was)), nil
+			return fakeResponse(http.StatusOK, string(was)), nil
 		}
 		p.body[r.URL.Path] = body
-		return say(http.StatusOK, string(body)), nil
+		return fakeResponse(http.StatusOK, string(body)), nil
 	}},
-	{"a cas is applied again when its reply is lost", []string{"order", "facts", "chain"}, func(p *planted, r *http.Request) (*http.Response, error) {
+	{"a cas is applied again when its reply is lost", []string{"order", "facts", "chain"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
 		if !r.URL.Query().Has("cas") || !p.every(10) {
 			return pass(r)
 		}
@@ -98,7 +98,7 @@ var bugs = []struct {
 		}
 		return repeat(r)
 	}},
-	{"a set is applied again behind the next one", []string{"order", "facts"}, func(p *planted, r *http.Request) (*http.Response, error) {
+	{"a set is applied again behind the next one", []string{"order", "facts"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
 		resp, err := pass(r)
 		if r.Method != http.MethodPut || r.URL.RawQuery != "" {
 			return resp, err
@@ -116,7 +116,7 @@ var bugs = []struct {
 		}
 		return resp, err
 	}},
-	{"writing the same value is a change", []string{"facts"}, func(p *planted, r *http.Request) (*http.Response, error) {
+	{"writing the same value is a change", []string{"facts"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
 		resp, err := pass(r)
 		if r.Method != http.MethodPut || err != nil {
 			return resp, err
@@ -134,42 +134,42 @@ var bugs = []struct {
 		p.body[r.URL.Path] = value
 		p.mu.Unlock()
 		if same {
-			again := aside(r, r.URL.Path+"?flags=1") // different flags are a change
+			again := sideRequest(r, r.URL.Path+"?flags=1") // different flags are a change
 			again.Body, again.ContentLength = io.NopCloser(bytes.NewReader(value)), int64(len(value))
 			err = drop(pass(again))
 		}
 		return resp, err
 	}},
-	{"a write is acknowledged and forgotten", []string{"order", "chain"}, func(p *planted, r *http.Request) (*http.Response, error) {
+	{"a write is acknowledged and forgotten", []string{"order", "chain"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
 		if r.Method == http.MethodPut && p.every(20) {
-			return say(http.StatusOK, "true"), nil
+			return fakeResponse(http.StatusOK, "true"), nil
 		}
 		return pass(r)
 	}},
-	{"a write is said to have failed", []string{"facts"}, func(p *planted, r *http.Request) (*http.Response, error) {
+	{"a write is said to have failed", []string{"facts"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
 		if r.Method != http.MethodPut || !p.every(10) {
 			return pass(r)
 		}
 		if err := drop(pass(r)); err != nil {
 			return nil, err
 		}
-		return say(http.StatusInternalServerError, command.ErrNothingWritten.Error()), nil
+		return fakeResponse(http.StatusInternalServerError, command.ErrNothingWritten.Error()), nil
 	}},
 }
 
 // The checkers of TestHistory find bugs that are injected in front of a correct agent.
-func TestHistoryFindsPlantedBugs(t *testing.T) {
+func TestHistoryFindsInjectedBugs(t *testing.T) {
 	a := startAgent(t, "", nil)
-	a.followsAllRules()
+	a.awaitLatestLevel()
 	defer http.DefaultTransport.(*http.Transport).CloseIdleConnections()
 	url := "http://" + a.Agent.http.Addrs()[0].String()
 	for gen, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
-			door := &planted{spoil: bug.spoil, kept: map[string]*http.Request{}, body: map[string][]byte{}}
+			endpoint := &buggyTransport{inject: bug.inject, kept: map[string]*http.Request{}, body: map[string][]byte{}}
 			r := newRecorder()
 			var working sync.WaitGroup
 			for range 10 {
-				c := r.client(1, "n1", func() string { return url }, door)
+				c := r.client(1, "n1", func() string { return url }, endpoint)
 				working.Go(func() {
 					for range 100 {
 						c.act(gen)

@@ -27,20 +27,20 @@ func TestHistory(t *testing.T) {
 	report := historyReport{Seed: seed, Operations: map[string]int{}, Verdict: "failed"}
 	defer func() { report.print(t) }()
 	// Take snapshots often, so that restarted servers load one.
-	home := homes(t, rand.New(rand.NewPCG(seed, 2<<32)))
+	home := stablePorts(t, rand.New(rand.NewPCG(seed, 2<<32)))
 	c := setup{tweak: func(cfg *config.Config) {
 		home(cfg)
 		cfg.RaftSnapshotThreshold, cfg.RaftTrailingLogs, cfg.RaftSnapshotInterval = 500, 200, time.Second
 	}}.startCluster(t, newTestNetwork(), 3, 2)
-	c.leader().followsAllRules()
-	v, r := newAdversary(c, seed), newRecorder()
+	c.leader().awaitLatestLevel()
+	v, r := newNemesis(c, seed), newRecorder()
 	ctx, stop := context.WithCancel(t.Context())
 	var working sync.WaitGroup
 	finish := sync.OnceFunc(func() { stop(); working.Wait() })
 	defer finish() // even if the cluster never recovers
 	for n := range clientsPerAgent {
 		for _, a := range c.running() {
-			client := r.client(seed, a.name, func() string { return v.door(a.name) }, &http.Transport{})
+			client := r.client(seed, a.name, func() string { return v.agentURL(a.name) }, &http.Transport{})
 			client.reads = n == 0
 			working.Go(func() { client.work(ctx) })
 		}
@@ -51,14 +51,14 @@ func TestHistory(t *testing.T) {
 	v.run(faulty, lasting+time.Minute)
 	c.net.lose(nil)
 	finish()
-	c.settled()
+	c.awaitStable()
 	for gen := range int(time.Since(r.began)/generation) + 1 {
 		r.audit(t, gen)
 	}
 	for _, a := range c.running() {
 		v.observe(a)
 	}
-	report.judge(t, v, r)
+	report.check(t, v, r)
 }
 
 func historySettings(t *testing.T) (lasting time.Duration, seed uint64) {
@@ -109,26 +109,26 @@ func (h *historyReport) print(t *testing.T) {
 }
 
 // check verifies the history, and that the run exercised every fault.
-func (h *historyReport) judge(t *testing.T, v *adversary, r *recorder) {
+func (h *historyReport) check(t *testing.T, v *nemesis, r *recorder) {
 	t.Helper()
 	ops := r.operations()
 	h.count(v, r, ops)
 	links, broken := brokenChains(ops, isChain)
 	h.Chained = links
-	complain(t, broken)
+	reportFirst(t, broken)
 	lease := time.Duration(0)
 	for _, f := range v.faults {
 		if v.happened[f.name] == 0 {
 			t.Errorf("it never happened: %s", f.name)
-		} else if f.parts {
+		} else if f.partitions {
 			lease = heartbeatTimeout * 4 / 5
 		}
 	}
 	if h.Keys < 50 || h.Clients < 10 || h.Broken == 0 || h.Retried == 0 || h.Unknown == 0 || h.Chained == 0 {
 		t.Error("the run means nothing: something is zero, or too small, that must not be")
 	}
-	r.odd.Range(func(what, _ any) bool { t.Errorf("an answer that no client should get: %s", what); return true })
-	complain(t, contradictions(ops))
+	r.unexpected.Range(func(what, _ any) bool { t.Errorf("an answer that no client should get: %s", what); return true })
+	reportFirst(t, contradictions(ops))
 	began := time.Now()
 	verdict, where := linearize(ops, lease, 2*time.Minute)
 	h.Checked = fmt.Sprintf("%s in %v", verdict, time.Since(began).Round(time.Millisecond))
@@ -138,7 +138,7 @@ func (h *historyReport) judge(t *testing.T, v *adversary, r *recorder) {
 }
 
 // reportFirst reports the first ten errors.
-func complain(t *testing.T, faults []string) {
+func reportFirst(t *testing.T, faults []string) {
 	t.Helper()
 	for i, what := range faults {
 		if i == 10 {
@@ -149,7 +149,7 @@ func complain(t *testing.T, faults []string) {
 	}
 }
 
-func (h *historyReport) count(v *adversary, r *recorder, ops []*operation) {
+func (h *historyReport) count(v *nemesis, r *recorder, ops []*operation) {
 	keys := map[string]bool{}
 	for _, o := range ops {
 		h.Operations[string(o.act)]++

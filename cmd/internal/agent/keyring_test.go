@@ -80,25 +80,25 @@ func TestKeysAreRotated(t *testing.T) {
 		t.Error(err)
 	}
 	c.restart(client)
-	c.settled()
+	c.awaitStable()
 
 	for what, files := range map[string]map[string]string{"plain": nil, "late": encrypted(oldKey)} {
-		stranger := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses()}.start(t)
+		outsider := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses()}.start(t)
 		eventually(t, what+" is turned away", "true", func() string {
-			return fmt.Sprint(strings.Contains(stranger.log.String(), "cannot join yet"))
+			return fmt.Sprint(strings.Contains(outsider.log.String(), "cannot join yet"))
 		})
 		for _, a := range c.running() {
-			if m := a.node.MemberByID(stranger.node.ID); m != nil {
+			if m := a.node.MemberByID(outsider.node.ID); m != nil {
 				t.Errorf("%s let in %+v", a.name, m)
 			}
 		}
-		for _, m := range stranger.node.LAN.Members() {
-			if m.ID != stranger.node.ID && m.Status == gossip.Alive {
+		for _, m := range outsider.node.LAN.Members() {
+			if m.ID != outsider.node.ID && m.Status == gossip.Alive {
 				t.Errorf("%s has met %+v", what, m)
 			}
 		}
 	}
-	c.settled()
+	c.awaitStable()
 }
 
 // Keys are changed from one datacenter, and each command is repeated in the other, as in Consul's runbooks.
@@ -138,7 +138,7 @@ func TestKeysOfAllDatacenters(t *testing.T) {
 	refused("PUT", newKey, "datacenter dc2 did not answer completely: s1.dc2")
 	refused("DELETE", newKey, "datacenter dc2 did not answer completely: s1.dc2")
 	eventually(t, "installed where they answer", "dc1 of 2: old:2+new:2, old:2; dc2 is silent; wan of 1: old:1+new:1, old:1", here.rings)
-	n.mend()
+	n.heal()
 	eventually(t, "dc2 is back", "dc1 of 2: old:2+new:2, old:2; dc2 of 2: old:2, old:2; wan of 2: old:2+new:1, old:2", here.rings)
 	refused("PUT", newKey, "datacenter dc2 0 of 2 members have the key")
 

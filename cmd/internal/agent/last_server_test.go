@@ -12,7 +12,7 @@ import (
 
 // The last server of a datacenter leaves within the time that a signal allows, while clients are alive. Remote
 // datacenters see that it left, and its clients find it again after a restart.
-func TestLastServerLeaves(t *testing.T) {
+func TestLongLastServerLeaves(t *testing.T) {
 	t.Parallel()
 	dc1 := setup{dc: "dc1"}.startCluster(t, nil, 1, 0)
 	dc2 := setup{dc: "dc2", tweak: func(cfg *config.Config) {
@@ -41,5 +41,5 @@ func TestLastServerLeaves(t *testing.T) {
 	again.join, again.after = nil, last
 	back := again.start(t)
 	dc2.by["s1"] = back
-	dc2.settled()
+	dc2.awaitStable()
 }

@@ -16,7 +16,7 @@ func TestServersLeave(t *testing.T) {
 	c := startCluster(t, 3, 1)
 	dead := c.servers()[0]
 	c.kill(dead)
-	c.noticed(dead.name)
+	c.awaitDead(dead.name)
 	leader := c.leader()
 	for _, a := range c.servers() {
 		if code, text := a.call("PUT", "/v1/agent/leave", ""); code != 409 || !strings.Contains(text, "First start "+dead.name) {

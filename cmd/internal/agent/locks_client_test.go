@@ -23,13 +23,13 @@ const (
 
 // contender is a client that acquires locks, holds them briefly, and gives them up in several ways.
 type contender struct {
-	id    int
-	began time.Time
-	door  func() string // the URL of its agent's HTTP API; "" while the agent is down
-	http  *http.Client
-	rng   *rand.Rand
-	mute  *atomic.Bool  // whether clients sometimes abandon their session
-	taken *atomic.Int64 // counts the acquisitions of all contenders
+	id       int
+	began    time.Time
+	agentURL func() string // the URL of its agent's HTTP API; "" while the agent is down
+	http     *http.Client
+	rng      *rand.Rand
+	abandon  *atomic.Bool  // whether clients sometimes abandon their session
+	taken    *atomic.Int64 // counts the acquisitions of all contenders
 
 	session *lockSession // nil: none
 	lockHistory
@@ -40,13 +40,13 @@ func (c *contender) since() int64 { return time.Since(c.began).Nanoseconds() }
 // ask sends a request. Status 0 means that the outcome is unknown.
 func (c *contender) ask(method, path, body string) (status int, text string, call int64) {
 	call = c.since()
-	door := c.door()
-	if door == "" {
+	endpoint := c.agentURL()
+	if endpoint == "" {
 		return 0, "", call
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, door+path, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, endpoint+path, strings.NewReader(body))
 	if err != nil {
 		panic(err) // the arguments are valid
 	}
@@ -99,7 +99,7 @@ func (c *contender) create() bool {
 	var made struct{ ID string }
 	if status != http.StatusOK || json.Unmarshal([]byte(text), &made) != nil {
 		if status != 0 && !strings.Contains(text, "critical state") { // its node was marked as failed
-			c.odd = append(c.odd, fmt.Sprintf("create: %d %s", status, text))
+			c.unexpected = append(c.unexpected, fmt.Sprintf("create: %d %s", status, text))
 		}
 		return false
 	}
@@ -123,7 +123,7 @@ func (c *contender) renew() bool {
 		c.session = nil
 	case 0:
 	default:
-		c.odd = append(c.odd, fmt.Sprintf("renew: %d %s", status, text))
+		c.unexpected = append(c.unexpected, fmt.Sprintf("renew: %d %s", status, text))
 	}
 	return false
 }
@@ -134,7 +134,7 @@ func (c *contender) destroy() {
 		if status, text, _ := c.ask("PUT", "/v1/session/destroy/"+c.session.id, ""); status == http.StatusOK {
 			break
 		} else if status != 0 {
-			c.odd = append(c.odd, fmt.Sprintf("destroy: %d %s", status, text))
+			c.unexpected = append(c.unexpected, fmt.Sprintf("destroy: %d %s", status, text))
 		}
 		_ = wait.Sleep(context.Background(), 20*time.Millisecond)
 	}
@@ -142,23 +142,23 @@ func (c *contender) destroy() {
 }
 
 // read reads a key. It returns nil if the read failed.
-func (c *contender) look(key string) *sight {
+func (c *contender) read(key string) *lockRead {
 	status, text, call := c.ask("GET", "/v1/kv/"+key+"?consistent", "")
 	var pairs []struct {
 		Session                string
 		LockIndex, CreateIndex uint64
 	}
-	s := &sight{key: key, call: call, ret: c.since()}
+	s := &lockRead{key: key, call: call, ret: c.since()}
 	switch {
 	case status == 0:
 		return nil
 	case status == http.StatusOK && json.Unmarshal([]byte(text), &pairs) == nil && len(pairs) == 1:
-		s.seat, s.session = seat{pairs[0].CreateIndex, pairs[0].LockIndex}, pairs[0].Session
+		s.lockIndex, s.session = lockIndex{pairs[0].CreateIndex, pairs[0].LockIndex}, pairs[0].Session
 	case status != http.StatusNotFound:
-		c.odd = append(c.odd, fmt.Sprintf("read: %d %s", status, text))
+		c.unexpected = append(c.unexpected, fmt.Sprintf("read: %d %s", status, text))
 		return nil
 	}
-	c.sights = append(c.sights, s)
+	c.reads = append(c.reads, s)
 	return s
 }
 
@@ -171,19 +171,19 @@ func (c *contender) contend(ctx context.Context, key string) {
 	case status == http.StatusOK && text == "true":
 		s.seen = call
 	case status == http.StatusOK && text == "false":
-		c.look(key)
+		c.read(key)
 		return
 	case status == http.StatusInternalServerError && strings.Contains(text, "invalid session"):
 		c.renew() // checks that the session was allowed to end
 		return
 	case status == 0: // it may get the lock, now or later
 	default:
-		c.odd = append(c.odd, fmt.Sprintf("acquire: %d %s", status, text))
+		c.unexpected = append(c.unexpected, fmt.Sprintf("acquire: %d %s", status, text))
 	}
-	seen := c.look(key)
+	seen := c.read(key)
 	if seen == nil || seen.session != s.id {
 		if status == http.StatusOK && !s.checked && seen != nil && seen.ret < s.renewed+s.ttl.Nanoseconds() {
-			c.early = append(c.early, fmt.Sprintf("client %d: told that it holds %s, which is at %+v of %q", c.id, key, seen.seat, seen.session))
+			c.early = append(c.early, fmt.Sprintf("client %d: told that it holds %s, which is at %+v of %q", c.id, key, seen.lockIndex, seen.session))
 		}
 		c.destroy()
 		return
@@ -192,19 +192,19 @@ func (c *contender) contend(ctx context.Context, key string) {
 		from = seen.ret
 	}
 	s.seen = max(s.seen, seen.call)
-	h := &hold{by: s, key: key, seat: seen.seat, from: from}
+	h := &hold{by: s, key: key, lockIndex: seen.lockIndex, from: from}
 	c.taken.Add(1)
 	c.keep(ctx, h)
 	h.renewed, h.seen = s.renewed, s.seen
 	c.holds = append(c.holds, h)
-	c.letGo(h)
+	c.giveUp(h)
 }
 
 // keep holds a lock briefly. While renewals go unanswered, it holds on until the session has ended or may have expired.
 func (c *contender) keep(ctx context.Context, h *hold) {
 	s := h.by
 	for range c.rng.IntN(4) {
-		c.look(h.key)
+		c.read(h.key)
 		for c.session != nil && !c.renew() {
 			if ctx.Err() != nil {
 				return
@@ -222,13 +222,13 @@ func (c *contender) keep(ctx context.Context, h *hold) {
 }
 
 // giveUp ends a hold.
-func (c *contender) letGo(h *hold) {
+func (c *contender) giveUp(h *hold) {
 	dice := c.rng.IntN(100)
 	h.endedAt = c.since()
 	switch {
 	case c.session == nil:
 		h.end = ended
-	case h.key == "locks/0" && dice < 30 && c.mute.Load():
+	case h.key == "locks/0" && dice < 30 && c.abandon.Load():
 		h.end, c.session = silent, nil
 	case dice < 25:
 		h.end = destroyed

@@ -9,12 +9,12 @@ import (
 
 // hold is a period in which a client believes that it holds a lock. Times are nanoseconds on the history's clock.
 type hold struct {
-	by      *lockSession
-	key     string
-	seat    seat
-	from    int64 // when it learned that it holds the lock
-	end     ending
-	endedAt int64 // when it sent the release or destroy request
+	by        *lockSession
+	key       string
+	lockIndex lockIndex
+	from      int64 // when it learned that it holds the lock
+	end       ending
+	endedAt   int64 // when it sent the release or destroy request
 
 	// What was known of the session when the hold ended.
 	renewed, seen int64
@@ -22,9 +22,9 @@ type hold struct {
 
 // lockIndex distinguishes the holders of a key. It includes the create index, because a deleted key's lock index
 // restarts.
-type seat struct{ create, lock uint64 }
+type lockIndex struct{ create, lock uint64 }
 
-func (s seat) compare(o seat) int {
+func (s lockIndex) compare(o lockIndex) int {
 	return cmp.Or(cmp.Compare(s.create, o.create), cmp.Compare(s.lock, o.lock))
 }
 
@@ -51,7 +51,7 @@ type lockSession struct {
 
 // validUntil returns the earliest time at which the hold's session can end by itself. A session that depends on its
 // node can end at any time, and a leader's response may be as old as its lease.
-func (h *hold) lives(lease time.Duration) int64 {
+func (h *hold) validUntil(lease time.Duration) int64 {
 	if h.by.checked {
 		return h.seen - lease.Nanoseconds()
 	}
@@ -60,7 +60,7 @@ func (h *hold) lives(lease time.Duration) int64 {
 
 // held returns until when the client certainly holds the lock, and until when no other client may acquire it.
 func (h *hold) held(lease time.Duration) (held, kept int64) {
-	held = h.lives(lease)
+	held = h.validUntil(lease)
 	kept = held + h.by.delay.Nanoseconds()
 	switch h.end {
 	case released:
@@ -73,28 +73,28 @@ func (h *hold) held(lease time.Duration) (held, kept int64) {
 }
 
 func (h *hold) String() string {
-	return fmt.Sprintf("%s %+v of client %d (delay %v, checked %t) from %v, renewed %v, seen %v, %s %v", h.key, h.seat, h.by.client, h.by.delay, h.by.checked,
+	return fmt.Sprintf("%s %+v of client %d (delay %v, checked %t) from %v, renewed %v, seen %v, %s %v", h.key, h.lockIndex, h.by.client, h.by.delay, h.by.checked,
 		time.Duration(h.from), time.Duration(h.renewed), time.Duration(h.seen), h.end, time.Duration(h.endedAt))
 }
 
 // lockRead is the result of a consistent read of a key.
-type sight struct {
+type lockRead struct {
 	key       string
-	seat      seat   // zero: the key is not there
-	session   string // "": not locked
+	lockIndex lockIndex // zero: the key is not there
+	session   string    // "": not locked
 	call, ret int64
 }
 
 // lockHistory is what clients saw of locks.
 type lockHistory struct {
-	holds  []*hold
-	sights []*sight
-	early  []string // sessions that ended too early
-	odd    []string // responses that no client should get
+	holds      []*hold
+	reads      []*lockRead
+	early      []string // sessions that ended too early
+	unexpected []string // responses that no client should get
 }
 
 // violations returns the violations by checker: index, overlap, sight, early.
-func (h *lockHistory) objections(lease time.Duration) map[string][]string {
+func (h *lockHistory) violations(lease time.Duration) map[string][]string {
 	out := map[string][]string{"index": h.sharedIndexes(), "early": h.early}
 	out["index"] = append(out["index"], h.fallenIndexes()...)
 	byKey := map[string][]*hold{}
@@ -104,10 +104,10 @@ func (h *lockHistory) objections(lease time.Duration) map[string][]string {
 	for _, holds := range byKey {
 		out["overlap"] = append(out["overlap"], overlaps(holds, lease)...)
 	}
-	for _, s := range h.sights {
+	for _, s := range h.reads {
 		for _, o := range byKey[s.key] {
-			if held, _ := o.held(lease); s.call >= o.from && s.ret < held && (s.session != o.by.id || s.seat != o.seat) {
-				out["sight"] = append(out["sight"], fmt.Sprintf("read %+v of %q at %v while it was held: %s", s.seat, s.session, time.Duration(s.ret), o))
+			if held, _ := o.held(lease); s.call >= o.from && s.ret < held && (s.session != o.by.id || s.lockIndex != o.lockIndex) {
+				out["sight"] = append(out["sight"], fmt.Sprintf("read %+v of %q at %v while it was held: %s", s.lockIndex, s.session, time.Duration(s.ret), o))
 			}
 		}
 	}
@@ -118,20 +118,20 @@ func (h *lockHistory) objections(lease time.Duration) map[string][]string {
 func (h *lockHistory) sharedIndexes() (out []string) {
 	type place struct {
 		key string
-		seat
+		lockIndex
 	}
 	first, holder := map[place]*hold{}, map[place]string{}
 	for _, o := range h.holds {
-		at := place{o.key, o.seat}
+		at := place{o.key, o.lockIndex}
 		if was := first[at]; was != nil {
 			out = append(out, fmt.Sprintf("two holds at one lock index: %s; %s", was, o))
 		}
 		first[at], holder[at] = o, o.by.id
 	}
-	for _, s := range h.sights {
-		at := place{s.key, s.seat}
+	for _, s := range h.reads {
+		at := place{s.key, s.lockIndex}
 		if was, ok := holder[at]; ok && s.session != "" && was != s.session {
-			out = append(out, fmt.Sprintf("%s at %+v was held by %s, and by %s", s.key, s.seat, was, s.session))
+			out = append(out, fmt.Sprintf("%s at %+v was held by %s, and by %s", s.key, s.lockIndex, was, s.session))
 		} else if s.session != "" {
 			holder[at] = s.session
 		}
@@ -141,18 +141,18 @@ func (h *lockHistory) sharedIndexes() (out []string) {
 
 // fallenIndexes finds reads that return a lower lock index than a read that completed earlier.
 func (h *lockHistory) fallenIndexes() (out []string) {
-	byCall := slices.SortedFunc(slices.Values(h.sights), func(a, b *sight) int { return cmp.Compare(a.call, b.call) })
-	byRet := slices.SortedFunc(slices.Values(h.sights), func(a, b *sight) int { return cmp.Compare(a.ret, b.ret) })
-	highest := map[string]seat{}
+	byCall := slices.SortedFunc(slices.Values(h.reads), func(a, b *lockRead) int { return cmp.Compare(a.call, b.call) })
+	byRet := slices.SortedFunc(slices.Values(h.reads), func(a, b *lockRead) int { return cmp.Compare(a.ret, b.ret) })
+	highest := map[string]lockIndex{}
 	for _, s := range byCall {
 		for len(byRet) > 0 && byRet[0].ret < s.call {
-			if past := byRet[0]; past.seat.compare(highest[past.key]) > 0 {
-				highest[past.key] = past.seat
+			if past := byRet[0]; past.lockIndex.compare(highest[past.key]) > 0 {
+				highest[past.key] = past.lockIndex
 			}
 			byRet = byRet[1:]
 		}
-		if s.seat != (seat{}) && s.seat.compare(highest[s.key]) < 0 {
-			out = append(out, fmt.Sprintf("%s at %+v behind %+v", s.key, s.seat, highest[s.key]))
+		if s.lockIndex != (lockIndex{}) && s.lockIndex.compare(highest[s.key]) < 0 {
+			out = append(out, fmt.Sprintf("%s at %+v behind %+v", s.key, s.lockIndex, highest[s.key]))
 		}
 	}
 	return out

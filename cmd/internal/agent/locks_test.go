@@ -38,11 +38,11 @@ func TestLocks(t *testing.T) {
 	_, seed := historySettings(t)
 	report := lockReport{Seed: seed, Verdict: "failed"}
 	defer func() { report.print(t) }()
-	c := setup{tweak: homes(t, rand.New(rand.NewPCG(seed, 2<<32)))}.startCluster(t, newTestNetwork(), 3, 2)
-	v := newAdversary(c, seed)
+	c := setup{tweak: stablePorts(t, rand.New(rand.NewPCG(seed, 2<<32)))}.startCluster(t, newTestNetwork(), 3, 2)
+	v := newNemesis(c, seed)
 	v.faults = lockFaults(long)
-	began, taken, mute := time.Now(), &atomic.Int64{}, &atomic.Bool{}
-	mute.Store(long)
+	began, taken, abandon := time.Now(), &atomic.Int64{}, &atomic.Bool{}
+	abandon.Store(long)
 	ctx, stop := context.WithCancel(t.Context())
 	var working sync.WaitGroup
 	finish := sync.OnceFunc(func() { stop(); working.Wait() })
@@ -51,8 +51,8 @@ func TestLocks(t *testing.T) {
 	for range contendersPerAgent {
 		for _, a := range c.running() {
 			k := &contender{
-				id: len(all), began: began, door: func() string { return v.door(a.name) }, http: &http.Client{Transport: &http.Transport{}},
-				rng: rand.New(rand.NewPCG(seed, uint64(len(all)))), mute: mute, taken: taken,
+				id: len(all), began: began, agentURL: func() string { return v.agentURL(a.name) }, http: &http.Client{Transport: &http.Transport{}},
+				rng: rand.New(rand.NewPCG(seed, uint64(len(all)))), abandon: abandon, taken: taken,
 			}
 			all = append(all, k)
 			working.Go(func() { k.work(ctx) })
@@ -70,25 +70,25 @@ func TestLocks(t *testing.T) {
 	})
 	v.run(faulty, 2*time.Minute)
 	c.net.lose(nil)
-	if mute.Swap(false) {
+	if abandon.Swap(false) {
 		// Each new leader restarted the TTL of the abandoned sessions. Wait for them to expire.
 		_ = wait.Sleep(ctx, 2*lockTTL)
 	}
 	finish()
-	c.settled()
+	c.awaitStable()
 	report.Seconds = int(time.Since(began).Seconds())
-	lasting := wholeOf(all)
+	lasting := mergeHistories(all)
 	everyLockIsFree(t, c)
-	report.judge(t, v, lasting, want, long)
+	report.check(t, v, lasting, want, long)
 }
 
 // lockFaults returns the faults of TestHistory, plus a client that stays down until it is detected. A short run uses a
 // subset.
 func lockFaults(long bool) []fault {
-	dead := fault{"client dead", false, func(v *adversary) bool {
+	dead := fault{"client dead", false, func(v *nemesis) bool {
 		a := v.c.by[[]string{"c1", "c2"}[v.rng.IntN(2)]]
 		v.crash(a)
-		v.c.noticed(a.name)
+		v.c.awaitDead(a.name)
 		v.pause(500)
 		v.reopen(a)
 		return true
@@ -100,13 +100,13 @@ func lockFaults(long bool) []fault {
 	return append(short, dead)
 }
 
-func wholeOf(all []*contender) *lockHistory {
+func mergeHistories(all []*contender) *lockHistory {
 	whole := &lockHistory{}
 	for _, k := range all {
 		whole.holds = append(whole.holds, k.holds...)
-		whole.sights = append(whole.sights, k.sights...)
+		whole.reads = append(whole.reads, k.reads...)
 		whole.early = append(whole.early, k.early...)
-		whole.odd = append(whole.odd, k.odd...)
+		whole.unexpected = append(whole.unexpected, k.unexpected...)
 	}
 	return whole
 }
@@ -154,9 +154,9 @@ func (r *lockReport) print(t *testing.T) {
 	t.Logf("%s", line)
 }
 
-func (r *lockReport) judge(t *testing.T, v *adversary, h *lockHistory, want int, long bool) {
+func (r *lockReport) check(t *testing.T, v *nemesis, h *lockHistory, want int, long bool) {
 	t.Helper()
-	r.Holds, r.Reads, r.HandOvers, r.Faults, r.Broken = len(h.holds), len(h.sights), h.handOvers(), v.happened, v.broken
+	r.Holds, r.Reads, r.HandOvers, r.Faults, r.Broken = len(h.holds), len(h.reads), h.handOvers(), v.happened, v.broken
 	for _, n := range r.HandOvers {
 		r.Total += n
 	}
@@ -177,9 +177,9 @@ func (r *lockReport) judge(t *testing.T, v *adversary, h *lockHistory, want int,
 	if r.Total < want {
 		t.Errorf("%d hand-overs, want %d", r.Total, want)
 	}
-	complain(t, h.odd)
-	found := h.objections(heartbeatTimeout * 4 / 5)
+	reportFirst(t, h.unexpected)
+	found := h.violations(heartbeatTimeout * 4 / 5)
 	for _, who := range slices.Sorted(maps.Keys(found)) {
-		complain(t, found[who])
+		reportFirst(t, found[who])
 	}
 }

@@ -41,7 +41,7 @@ func (n *testNetwork) cutBetween(a, b string) {
 	n.set(func(from, to string) bool { return from == a && to == b || from == b && to == a })
 }
 
-func (n *testNetwork) mend() { n.set(func(string, string) bool { return false }) }
+func (n *testNetwork) heal() { n.set(func(string, string) bool { return false }) }
 
 func (n *testNetwork) set(cut func(from, to string) bool) {
 	n.mu.Lock()
@@ -55,7 +55,7 @@ func (n *testNetwork) set(cut func(from, to string) bool) {
 func (n *testNetwork) place(a *testAgent) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	name := a.setup.wireName()
+	name := a.setup.networkName()
 	n.owner[a.node.LAN.Addr().String()] = name
 	if a.node.WAN != nil {
 		n.owner[a.node.WAN.Addr().String()] = name
@@ -66,7 +66,7 @@ func (n *testNetwork) place(a *testAgent) {
 }
 
 // networkName returns an agent's name on a testNetwork: NODE in dc1, and NODE.DC elsewhere.
-func (s setup) wireName() string {
+func (s setup) networkName() string {
 	if s.dc == "" || s.dc == "dc1" {
 		return s.name
 	}
@@ -113,7 +113,7 @@ func (n *testNetwork) of(name string) network {
 		if err != nil {
 			return nil, err
 		}
-		return newWire(c, n, name, addr), nil
+		return newLinkConn(c, n, name, addr), nil
 	}
 	return network{
 		dial: dial,
@@ -149,7 +149,7 @@ func (s *testSockets) DialTimeout(addr string, timeout time.Duration) (net.Conn,
 }
 
 // linkConn is a connection that hangs while its link is cut.
-type wire struct {
+type linkConn struct {
 	net.Conn
 	net      *testNetwork
 	from, to string
@@ -160,12 +160,12 @@ type wire struct {
 	held        []byte // read just before the link was cut; used only by the reading goroutine
 }
 
-func newWire(c net.Conn, n *testNetwork, from, to string) *wire {
-	return &wire{Conn: c, net: n, from: from, to: to, closed: make(chan struct{}), read: newDeadline(), write: newDeadline()}
+func newLinkConn(c net.Conn, n *testNetwork, from, to string) *linkConn {
+	return &linkConn{Conn: c, net: n, from: from, to: to, closed: make(chan struct{}), read: newDeadline(), write: newDeadline()}
 }
 
 // pass waits until the link is up.
-func (w *wire) pass(d *deadline) error {
+func (w *linkConn) pass(d *deadline) error {
 	for {
 		cut, moved := w.net.blocked(w.from, w.to)
 		if !cut {
@@ -183,7 +183,7 @@ func (w *wire) pass(d *deadline) error {
 	}
 }
 
-func (w *wire) Read(b []byte) (int, error) {
+func (w *linkConn) Read(b []byte) (int, error) {
 	if err := w.pass(&w.read); err != nil {
 		return 0, err
 	}
@@ -204,30 +204,30 @@ func (w *wire) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (w *wire) Write(b []byte) (int, error) {
+func (w *linkConn) Write(b []byte) (int, error) {
 	if err := w.pass(&w.write); err != nil {
 		return 0, err
 	}
 	return w.Conn.Write(b)
 }
 
-func (w *wire) Close() error {
+func (w *linkConn) Close() error {
 	w.once.Do(func() { close(w.closed) })
 	return w.Conn.Close()
 }
 
-func (w *wire) SetDeadline(t time.Time) error {
+func (w *linkConn) SetDeadline(t time.Time) error {
 	w.read.set(t)
 	w.write.set(t)
 	return w.Conn.SetDeadline(t)
 }
 
-func (w *wire) SetReadDeadline(t time.Time) error {
+func (w *linkConn) SetReadDeadline(t time.Time) error {
 	w.read.set(t)
 	return w.Conn.SetReadDeadline(t)
 }
 
-func (w *wire) SetWriteDeadline(t time.Time) error {
+func (w *linkConn) SetWriteDeadline(t time.Time) error {
 	w.write.set(t)
 	return w.Conn.SetWriteDeadline(t)
 }

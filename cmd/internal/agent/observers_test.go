@@ -21,8 +21,8 @@ func probing(networks string) map[string]string {
 // probedPort accepts connections until it is closed, and counts them.
 type probedPort struct {
 	net.Listener
-	came atomic.Int64
-	done chan struct{}
+	accepted atomic.Int64
+	done     chan struct{}
 }
 
 func newProbedPort(t *testing.T) *probedPort {
@@ -40,7 +40,7 @@ func newProbedPort(t *testing.T) *probedPort {
 				return
 			}
 			if err == nil {
-				e.came.Add(1)
+				e.accepted.Add(1)
 				conn.Close()
 			}
 		}
@@ -93,7 +93,7 @@ func TestTargetsOutliveTheirObserver(t *testing.T) {
 		}
 	}
 	c.kill(c.by[observer])
-	c.noticed(observer)
+	c.awaitDead(observer)
 	for i := range ends {
 		name := fmt.Sprintf("t%d", i)
 		if by := c.observing(name, 1); by[0] == observer {
@@ -219,7 +219,7 @@ func TestProbingForOthersIsOptIn(t *testing.T) {
 			t.Errorf("the check is %s", k.Status)
 		}
 	}
-	if n := end.came.Load(); n != 0 {
+	if n := end.accepted.Load(); n != 0 {
 		t.Errorf("the target was probed %d times", n)
 	}
 	var shown []struct{ Definition map[string]any }

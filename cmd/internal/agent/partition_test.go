@@ -12,21 +12,21 @@ import (
 func TestLeaderIsCutOff(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
-	c := setup{tweak: impatient}.startCluster(t, n, 3, 2)
+	c := setup{tweak: shortHold}.startCluster(t, n, 3, 2)
 	c.external("web", "192.0.2.1")
 	all, old := c.running(), c.leader()
 	minority := []*testAgent{old, c.by["c1"]}
 	majority := slices.DeleteFunc(slices.Clone(all), func(a *testAgent) bool { return slices.Contains(minority, a) })
 	outside := c.by["c2"]
 	outside.put("/v1/kv/k", "old")
-	q := newAsker(t, "web.service.consul")
+	q := newQueryLoad(t, "web.service.consul")
 	q.begin(all...)
 
 	n.split(old.name, "c1")
 	outside.put("/v1/kv/k", "new")
 	// From here on, only a stale read may return "old".
 	for range 2 {
-		refuse(minority, "GET /v1/kv/k?raw", "GET /v1/kv/k?raw&consistent", "PUT /v1/kv/lost")
+		requireRefused(minority, "GET /v1/kv/k?raw", "GET /v1/kv/k?raw&consistent", "PUT /v1/kv/lost")
 	}
 	for _, a := range minority {
 		a.want("GET", "/v1/kv/k?raw&stale", "", 200, "old")
@@ -46,26 +46,26 @@ func TestLeaderIsCutOff(t *testing.T) {
 	}
 	q.more(all...)
 
-	n.mend()
-	c.settled()
+	n.heal()
+	c.awaitStable()
 	for _, a := range all {
 		a.want("GET", "/v1/kv/k?raw", "", 200, "new")
 		a.resolves("mended", "db.service.consul", "192.0.2.2")
 	}
 	q.more(all...)
-	q.verdict()
-	c.equal()
+	q.requireNoFailures()
+	c.awaitEqualCatalogs()
 }
 
 // All links are cut, so there is no leader.
 func TestEveryServerIsAlone(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
-	c := setup{tweak: impatient}.startCluster(t, n, 3, 1)
+	c := setup{tweak: shortHold}.startCluster(t, n, 3, 1)
 	c.external("web", "192.0.2.1")
 	c.writeKeys("k", 3)
 	all := c.running()
-	q := newAsker(t, "web.service.consul")
+	q := newQueryLoad(t, "web.service.consul")
 	q.begin(all...)
 	n.set(func(from, to string) bool { return true })
 	c.await("nobody leads", func() error {
@@ -76,14 +76,14 @@ func TestEveryServerIsAlone(t *testing.T) {
 		}
 		return nil
 	})
-	refuse(all, "PUT /v1/kv/lost", "GET /v1/kv/k1")
+	requireRefused(all, "PUT /v1/kv/lost", "GET /v1/kv/k1")
 	q.more(all...)
-	n.mend()
-	c.settled()
-	q.verdict()
-	c.keysAre("k", 3)
+	n.heal()
+	c.awaitStable()
+	q.requireNoFailures()
+	c.requireKeys("k", 3)
 	c.writeKeys("again", 3)
-	c.equal()
+	c.awaitEqualCatalogs()
 }
 
 // Only the link between the leader and a client is cut. The client's writes go through other servers.
@@ -111,9 +111,9 @@ func TestOnlyTheLeaderIsOutOfReach(t *testing.T) {
 	if now := c.leader(); now != leader {
 		t.Errorf("%s leads, %s did", now.name, leader.name)
 	}
-	n.mend()
-	c.settled()
-	c.equal()
+	n.heal()
+	c.awaitStable()
+	c.awaitEqualCatalogs()
 }
 
 // The link between the leader and a follower is cut. The follower's writes go through the third server.
@@ -129,8 +129,8 @@ func TestServerLosesItsLeader(t *testing.T) {
 	n.cutBetween(leader.name, lonely.name)
 	lonely.want("PUT", "/v1/agent/service/register", `{"Name":"own","Address":"192.0.2.1"}`, 200, "")
 	c.by["c1"].resolves("registered beyond the cut", "own.service.consul", "192.0.2.1")
-	n.mend()
-	c.settled()
+	n.heal()
+	c.awaitStable()
 	c.everywhere("mended", "own.service.consul", "192.0.2.1")
-	c.equal()
+	c.awaitEqualCatalogs()
 }

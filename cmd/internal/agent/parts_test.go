@@ -38,7 +38,7 @@ func TestClosersUnwindInReverse(t *testing.T) {
 	}
 }
 
-func TestWitness(t *testing.T) {
+func TestFailureTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := state.New()
 		set := func(id string, s catalog.Status) {

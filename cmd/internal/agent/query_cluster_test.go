@@ -13,7 +13,7 @@ import (
 )
 
 // createQuery creates a prepared query.
-func (a *testAgent) prepares(name, dc, failover string) {
+func (a *testAgent) createQuery(name, dc, failover string) {
 	a.t.Helper()
 	code, body := a.call("POST", "/v1/query?dc="+dc, fmt.Sprintf(`{"Name":%q,"Service":{"Service":"web","Failover":%s},"DNS":{"TTL":"7s"}}`, name, failover))
 	if code != http.StatusOK || !strings.Contains(body, `"ID"`) {
@@ -22,7 +22,7 @@ func (a *testAgent) prepares(name, dc, failover string) {
 }
 
 // execute runs a prepared query and summarizes the result: datacenter, failovers and addresses.
-func (a *testAgent) executed(path string) string {
+func (a *testAgent) execute(path string) string {
 	code, body := a.call("GET", "/v1/query/"+path, "")
 	var got api.QueryResult
 	if err := json.Unmarshal([]byte(body), &got); code != http.StatusOK || err != nil {
@@ -41,17 +41,17 @@ func TestQueriesFailOver(t *testing.T) {
 	n := newTestNetwork()
 	dc1, dc2 := twoDatacenters(t, n, setup{tweak: func(cfg *config.Config) { cfg.DNS.StaleAfter = 2 * time.Second }})
 	c1 := dc1.by["c1"]
-	c1.prepares("listed", "dc1", `{"Datacenters":["nowhere","dc2"]}`)
-	c1.prepares("nearest", "dc1", `{"NearestN":3}`)
-	c1.prepares("target", "dc1", `{"Targets":[{"Service":"none"},{"Datacenter":"dc2","Service":"other"}]}`)
-	c1.prepares("alone", "dc1", `{}`)
-	c1.prepares("theirs", "dc2", `{"Datacenters":["dc1"]}`)
+	c1.createQuery("listed", "dc1", `{"Datacenters":["nowhere","dc2"]}`)
+	c1.createQuery("nearest", "dc1", `{"NearestN":3}`)
+	c1.createQuery("target", "dc1", `{"Targets":[{"Service":"none"},{"Datacenter":"dc2","Service":"other"}]}`)
+	c1.createQuery("alone", "dc1", `{}`)
+	c1.createQuery("theirs", "dc2", `{"Datacenters":["dc1"]}`)
 	dc2.external("other", "192.0.2.7")
 	found := func(when string, want map[string]string) {
 		t.Helper()
 		for _, a := range dc1.running() {
 			for path, want := range want {
-				eventually(t, when+", "+a.name+" executes "+path, want, func() string { return a.executed(path) })
+				eventually(t, when+", "+a.name+" executes "+path, want, func() string { return a.execute(path) })
 			}
 		}
 	}
@@ -95,7 +95,7 @@ func TestQueriesFailOver(t *testing.T) {
 	found("cut off", failedOver)
 	resolved("cut off", names)
 	dc2.by["s1"].want("PUT", "/v1/catalog/register", `{"Node":"ext-web","Address":"192.0.2.3","Service":{"Service":"web"}}`, 200, "true")
-	n.mend()
+	n.heal()
 	resolved("mended", map[string]string{"listed": "192.0.2.3", "nearest": "192.0.2.3"})
 	found("mended", map[string]string{"theirs/execute?dc=dc2": "dc2 0 192.0.2.3"})
 }
@@ -144,7 +144,7 @@ func TestBrakeInACluster(t *testing.T) {
 	c.everywhere("the last failed", "web.service.consul", all)
 	braked("the leader died", "web 3/4 lifted false")
 	c.restart(old)
-	c.settled()
+	c.awaitStable()
 	c.everywhere("the leader returned", "web.service.consul", all)
 	braked("the leader returned", "web 3/4 lifted false")
 

@@ -13,10 +13,10 @@ import (
 )
 
 // shortHold makes requests wait for a leader only a little longer than an election takes.
-func impatient(cfg *config.Config) { cfg.RPCHoldTimeout = 2 * time.Second }
+func shortHold(cfg *config.Config) { cfg.RPCHoldTimeout = 2 * time.Second }
 
 // requireRefused checks that every agent answers each request, such as "GET /v1/kv/k", with status 500.
-func refuse(agents []*testAgent, requests ...string) {
+func requireRefused(agents []*testAgent, requests ...string) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	for _, a := range agents {
@@ -67,7 +67,7 @@ func (c *testCluster) writeKeys(prefix string, n int) {
 	}
 }
 
-func (c *testCluster) keysAre(prefix string, n int) {
+func (c *testCluster) requireKeys(prefix string, n int) {
 	c.t.Helper()
 	for _, a := range c.running() {
 		for i := range n {
@@ -78,7 +78,7 @@ func (c *testCluster) keysAre(prefix string, n int) {
 
 func TestTwoOfThreeDie(t *testing.T) {
 	t.Parallel()
-	c := setup{tweak: impatient}.startCluster(t, nil, 3, 2)
+	c := setup{tweak: shortHold}.startCluster(t, nil, 3, 2)
 	c.external("web", "192.0.2.1")
 	c.writeKeys("k", 20)
 	dead := []*testAgent{c.leader()}
@@ -87,7 +87,7 @@ func TestTwoOfThreeDie(t *testing.T) {
 			dead = append(dead, a)
 		}
 	}
-	q := newAsker(t, "web.service.consul")
+	q := newQueryLoad(t, "web.service.consul")
 	for _, a := range c.running() {
 		if a != dead[0] && a != dead[1] {
 			q.begin(a)
@@ -98,7 +98,7 @@ func TestTwoOfThreeDie(t *testing.T) {
 	}
 	left := c.running()
 	q.more(left...)
-	refuse(left, "PUT /v1/kv/lost", "GET /v1/kv/k1?raw", "GET /v1/kv/k1?raw&consistent", "GET /v1/catalog/nodes")
+	requireRefused(left, "PUT /v1/kv/lost", "GET /v1/kv/k1?raw", "GET /v1/kv/k1?raw&consistent", "GET /v1/catalog/nodes")
 	for _, a := range left {
 		a.want("GET", "/v1/kv/k1?raw&stale", "", 200, "of 1")
 		first, err := a.lastContact("/v1/kv/k1?stale")
@@ -116,10 +116,10 @@ func TestTwoOfThreeDie(t *testing.T) {
 	for _, a := range dead {
 		c.restart(a)
 	}
-	c.settled()
+	c.awaitStable()
 	q.more(left...)
-	q.verdict()
-	c.keysAre("k", 20)
+	q.requireNoFailures()
+	c.requireKeys("k", 20)
 	c.writeKeys("again", 5)
-	c.equal()
+	c.awaitEqualCatalogs()
 }

@@ -9,8 +9,8 @@ import (
 
 // Servers restart at each other's addresses, as can happen under a container scheduler. They find each other, and raft
 // lists their new addresses.
-func TestServersExchangeAddresses(t *testing.T) {
-	notUnderRace(t)
+func TestLongServersExchangeAddresses(t *testing.T) {
+	skipUnderRace(t)
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string
@@ -38,7 +38,7 @@ func TestServersExchangeAddresses(t *testing.T) {
 					t.Fatalf("%s has another id", a.name)
 				}
 			}
-			c.settled()
+			c.awaitStable()
 			c.await("every server is listed where it is", func() error {
 				listed := map[string]string{}
 				for _, s := range c.leader().node.Replica.Servers() {
@@ -52,16 +52,16 @@ func TestServersExchangeAddresses(t *testing.T) {
 				return nil
 			})
 			c.writeKeys("after", 5)
-			c.keysAre("before", 5)
-			c.keysAre("after", 5)
-			c.equal()
+			c.requireKeys("before", 5)
+			c.requireKeys("after", 5)
+			c.awaitEqualCatalogs()
 		})
 	}
 }
 
 // skipUnderRace skips tests that change the address of a running raft member. raft 1.8.0 then reads the follower's ID
 // without its lock (updateLastAppended). That is harmless, because the ID does not change.
-func notUnderRace(t *testing.T) {
+func skipUnderRace(t *testing.T) {
 	t.Helper()
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		t.Skip("raft 1.8.0 has a harmless race of its own here; the run without race detector has this test")

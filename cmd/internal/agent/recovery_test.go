@@ -16,14 +16,14 @@ import (
 
 // compactOften makes servers snapshot constantly and keep almost no log, so that a lagging follower is sent a snapshot.
 // The debug log shows that.
-func forgetful(cfg *config.Config) {
+func compactOften(cfg *config.Config) {
 	cfg.RaftSnapshotThreshold, cfg.RaftSnapshotInterval, cfg.RaftTrailingLogs = 8, 20*time.Millisecond, 4
 	cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond
 	cfg.LogLevel = slog.LevelDebug
 }
 
 // awaitVoter waits until the leader lists the server as a voter.
-func (c *testCluster) votes(a *testAgent) {
+func (c *testCluster) awaitVoter(a *testAgent) {
 	c.t.Helper()
 	c.await(a.name+" votes", func() error {
 		servers := c.leader().node.Replica.Servers()
@@ -39,7 +39,7 @@ func (c *testCluster) votes(a *testAgent) {
 func TestWipedServerComesBack(t *testing.T) {
 	t.Parallel()
 	c := setup{tweak: func(cfg *config.Config) {
-		forgetful(cfg)
+		compactOften(cfg)
 		if cfg.NodeName == "s1" || cfg.NodeName == "s3" {
 			cfg.DataDir = "" // on disk, compacted entries stay until a 16 MiB segment is full
 		}
@@ -49,14 +49,14 @@ func TestWipedServerComesBack(t *testing.T) {
 	wiped := c.by["s2"]
 	c.kill(wiped)
 	back := c.wipe(wiped)
-	c.votes(back)
+	c.awaitVoter(back)
 	if log := back.log.String(); !strings.Contains(log, "nstalled remote snapshot") {
 		t.Error("the wiped server was not sent a snapshot")
 	}
 	if back.node.ID == wiped.node.ID {
 		t.Error("the node id outlived the disk")
 	}
-	c.settled()
+	c.awaitStable()
 	// The installed snapshot keeps the cluster working when another server dies.
 	for _, a := range c.servers() {
 		if a != back {
@@ -65,7 +65,7 @@ func TestWipedServerComesBack(t *testing.T) {
 		}
 	}
 	c.leader()
-	c.keysAre("k", 50)
+	c.requireKeys("k", 50)
 	c.everywhere("with the server that was wiped", "web.service.consul", "192.0.2.1")
 }
 
@@ -83,11 +83,11 @@ func TestAllServersAreWiped(t *testing.T) {
 	for _, a := range dead {
 		c.wipe(a)
 	}
-	c.settled()
+	c.awaitStable()
 	c.everywhere("refilled", "web.service.consul", "192.0.2.1")
 	c.everywhere("refilled", "db.service.consul", "192.0.2.2")
 	c.everywhere("what no agent vouches for", "gone.service.consul", "")
-	c.equal()
+	c.awaitEqualCatalogs()
 }
 
 // index returns the X-Consul-Index of a read.
@@ -143,7 +143,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 	}
 	c.everywhere("restored", "web.service.consul", "192.0.2.1")
 	c.everywhere("restored", "later.service.consul", "")
-	c.keysAre("k", 10)
+	c.requireKeys("k", 10)
 	for _, a := range c.running() {
 		a.want("GET", "/v1/kv/later", "", 404, "")
 		for _, p := range paths[:2] {
@@ -156,18 +156,18 @@ func TestRestoreThroughFollower(t *testing.T) {
 		t.Error("the client's view was not sent the restored rows")
 	}
 	c.writeKeys("again", 5)
-	c.settled()
-	c.equal()
+	c.awaitStable()
+	c.awaitEqualCatalogs()
 }
 
 // Autopilot removes a dead server once another one has replaced it.
-func TestDeadServerIsReplaced(t *testing.T) {
+func TestLongDeadServerIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := setup{tweak: func(cfg *config.Config) { cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond }}.startCluster(t, nil, 3, 1)
 	c.writeKeys("k", 5)
 	dead := c.leader()
 	c.kill(dead)
-	c.noticed(dead.name)
+	c.awaitDead(dead.name)
 	fourth := dead.setup
 	fourth.name, fourth.dataDir = "s4", t.TempDir()
 	next := c.start(fourth)
@@ -193,8 +193,8 @@ func TestDeadServerIsReplaced(t *testing.T) {
 		}
 		return nil
 	})
-	c.settled()
-	c.keysAre("k", 5)
+	c.awaitStable()
+	c.requireKeys("k", 5)
 	// A quorum is two of three again.
 	c.kill(c.leader())
 	c.writeKeys("again", 3)
@@ -212,7 +212,7 @@ func TestRestoreOfAPrunedClient(t *testing.T) {
 		t.Fatalf("save: %d %v", code, err)
 	}
 	c.kill(client)
-	c.noticed(client.name)
+	c.awaitDead(client.name)
 	leader.want("PUT", "/v1/agent/force-leave/c1?prune", "", 200, "")
 	gone := func() string { return fmt.Sprint(leader.node.State.Snapshot().Node(client.name) == nil) }
 	eventually(t, "the client is gone", "true", gone)
@@ -233,7 +233,7 @@ func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	server, client := c.leader(), c.by["c1"]
-	server.followsAllRules()
+	server.awaitLatestLevel()
 	lineage, old := server.node.State.Snapshot().Lineage(), t.TempDir()
 	c.kill(server)
 	if err := os.CopyFS(old, os.DirFS(server.dataDir)); err != nil {
@@ -252,8 +252,8 @@ func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 	for i := range 20 {
 		server.put(fmt.Sprint("/v1/kv/new", i), fmt.Sprint("of ", i))
 	}
-	c.equal()
-	c.keysAre("new", 20)
+	c.awaitEqualCatalogs()
+	c.requireKeys("new", 20)
 	if now := server.node.State.Snapshot(); now.Lineage() != lineage || now.Index >= ahead {
 		t.Errorf("the server is at index %d of history %s; the client was at %d of history %s", now.Index, now.Lineage(), ahead, lineage)
 	}

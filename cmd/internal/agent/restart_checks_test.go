@@ -20,9 +20,9 @@ import (
 // program is an HTTP target for checks.
 type program struct {
 	*httptest.Server
-	ill   atomic.Bool
-	slow  atomic.Bool
-	asked atomic.Int64
+	failing atomic.Bool
+	slow    atomic.Bool
+	asked   atomic.Int64
 }
 
 func newProgram(t *testing.T) *program {
@@ -32,7 +32,7 @@ func newProgram(t *testing.T) *program {
 		for p.slow.Load() && r.Context().Err() == nil {
 			<-time.After(5 * time.Millisecond)
 		}
-		if p.ill.Load() {
+		if p.failing.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))
@@ -41,15 +41,15 @@ func newProgram(t *testing.T) *program {
 }
 
 // slowDetection gives a restarting agent several seconds before it is considered failed.
-func patient(cfg *config.Config) { cfg.Gossip.LAN.Timing = gossip.WANTiming() }
+func slowDetection(cfg *config.Config) { cfg.Gossip.LAN.Timing = gossip.WANTiming() }
 
 // A client with all kinds of checks, each guarding a lock, is killed and restarted. The first probes are slow, so only
 // the saved check state keeps the instances in DNS.
 func TestRestartDropsNoHealthyInstance(t *testing.T) {
 	t.Parallel()
 	well, sick := newProgram(t), newProgram(t)
-	sick.ill.Store(true)
-	c := setup{tweak: patient}.startCluster(t, nil, 1, 0)
+	sick.failing.Store(true)
+	c := setup{tweak: slowDetection}.startCluster(t, nil, 1, 0)
 	server := c.by["s1"]
 	victim := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: map[string]string{"services.json": fmt.Sprintf(`{"services": [
 		{"name": "configured", "address": "192.0.2.1", "check": {"id": "configured", "http": %q, "interval": "10s", "timeout": "60s"}},
@@ -69,16 +69,16 @@ func TestRestartDropsNoHealthyInstance(t *testing.T) {
 	addresses := map[string]string{
 		"configured": "192.0.2.1", "ttl": "192.0.2.2", "http": "192.0.2.3", "hold": "192.0.2.3", "heartbeat": "192.0.2.3", "alias": "192.0.2.3",
 	}
-	locks, askers := map[string]string{}, []*asker{}
+	locks, loads := map[string]string{}, []*queryLoad{}
 	for name, address := range addresses {
 		c.everywhere("at first", name+".service.consul", address)
 		_, session := victim.call("PUT", "/v1/session/create", fmt.Sprintf(`{"Checks": [%q]}`, name))
 		locks[name] = strings.Split(session, `"`)[3]
 		victim.want("PUT", "/v1/kv/lock/"+name+"?acquire="+locks[name], "", 200, "true")
-		askers = append(askers, newAsker(t, name+".service.consul"))
+		loads = append(loads, newQueryLoad(t, name+".service.consul"))
 	}
 	ask := func(a *testAgent) {
-		for _, q := range askers {
+		for _, q := range loads {
 			q.begin(a)
 		}
 	}
@@ -103,8 +103,8 @@ func TestRestartDropsNoHealthyInstance(t *testing.T) {
 		}
 	}
 	well.slow.Store(false)
-	for _, q := range askers {
-		q.verdict()
+	for _, q := range loads {
+		q.requireNoFailures()
 	}
 	for name, session := range locks {
 		if _, entry := server.call("GET", "/v1/kv/lock/"+name, ""); !strings.Contains(entry, session) {
@@ -124,7 +124,7 @@ func TestProgramThatDiedWithTheAgentIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	c := setup{tweak: patient}.startCluster(t, nil, 1, 0)
+	c := setup{tweak: slowDetection}.startCluster(t, nil, 1, 0)
 	victim := c.start(setup{name: "c1", client: true, dataDir: t.TempDir()})
 	victim.want("PUT", "/v1/agent/service/register", fmt.Sprintf(
 		`{"Name": "web", "Address": "192.0.2.1", "Check": {"TCP": %q, "Interval": "60s"}}`, l.Addr()), 200, "")
@@ -136,14 +136,14 @@ func TestProgramThatDiedWithTheAgentIsFound(t *testing.T) {
 }
 
 // A client restarts without a journal, as after an upgrade from a release that kept none.
-func TestUpgradeFromAReleaseThatKeptNothing(t *testing.T) {
+func TestUpgradeWithoutJournal(t *testing.T) {
 	t.Parallel()
-	c := setup{tweak: patient}.startCluster(t, nil, 1, 0)
+	c := setup{tweak: slowDetection}.startCluster(t, nil, 1, 0)
 	victim := c.start(setup{name: "c1", client: true, dataDir: t.TempDir()})
 	victim.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1", "Check": {"CheckID": "web", "TTL": "60s"}}`, 200, "")
 	victim.want("PUT", "/v1/agent/check/pass/web", "", 200, "")
 	c.everywhere("at first", "web.service.consul", "192.0.2.1")
-	q := newAsker(t, "web.service.consul")
+	q := newQueryLoad(t, "web.service.consul")
 	q.begin(c.by["s1"])
 	c.kill(victim)
 	journals, err := filepath.Glob(filepath.Join(victim.dataDir, "local", "journal-*"))
@@ -162,5 +162,5 @@ func TestUpgradeFromAReleaseThatKeptNothing(t *testing.T) {
 		return nil
 	})
 	q.more(c.running()...)
-	q.verdict()
+	q.requireNoFailures()
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestStanding(t *testing.T) {
+func TestStatusLine(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": `{"service": {"name": "web", "check": {"id": "c", "ttl": "1m"}}}`})
 	await(t, "leading", func() error {
 		line, err := a.StatusLine()

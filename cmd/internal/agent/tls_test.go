@@ -77,7 +77,7 @@ func secureCluster(t *testing.T, ca *testCA) *testCluster {
 		ca.issue(name, role)
 		c.start(setup{name: name, client: name[0] == 'c', expect: 3, dataDir: t.TempDir(), files: ca.files(name)})
 	}
-	c.settled()
+	c.awaitStable()
 	return c
 }
 
@@ -87,13 +87,13 @@ func TestClusterWithTLS(t *testing.T) {
 	c := secureCluster(t, ca)
 	c.external("web", "192.0.2.1")
 	c.writeKeys("k", 8)
-	c.keysAre("k", 8)
+	c.requireKeys("k", 8)
 
 	// Agents without TLS, or with a certificate from another CA, are refused.
 	other := newTestCA(t)
 	other.issue("x", certs.RoleServer)
 	for what, files := range map[string]map[string]string{"plain": nil, "foreign": other.files("x")} {
-		a := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses(), tweak: impatient}.start(t)
+		a := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses(), tweak: shortHold}.start(t)
 		eventually(t, what+" has met the others", "true", func() string { return fmt.Sprint(a.node.MemberByID(c.by["s1"].node.ID) != nil) })
 		if code, body := a.call("PUT", "/v1/kv/from-"+what, "x"); code == 200 {
 			t.Errorf("%s wrote: %s", what, body)
@@ -160,7 +160,7 @@ func TestCertificatesAreReloaded(t *testing.T) {
 	ca := newTestCA(t)
 	c := secureCluster(t, ca)
 	c.external("web", "192.0.2.1")
-	q := newAsker(t, "web.service.consul")
+	q := newQueryLoad(t, "web.service.consul")
 	q.begin(c.running()...)
 	for _, a := range c.running() {
 		role := certs.RoleServer
@@ -200,10 +200,10 @@ func TestCertificatesAreReloaded(t *testing.T) {
 	q.end(c.by["s3"])
 	c.kill(c.by["s3"])
 	c.restart(c.by["s3"])
-	c.settled()
+	c.awaitStable()
 	c.writeKeys("k", 4)
-	c.keysAre("k", 4)
-	q.verdict()
+	c.requireKeys("k", 4)
+	q.requireNoFailures()
 }
 
 func serial(t *testing.T, file string) string {

@@ -23,9 +23,9 @@ func TestViewIsResumed(t *testing.T) {
 		if err := server.node.Replica.TransferLeadership(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
-		c.settled()
+		c.awaitStable()
 	}
-	q := newAsker(t, "web.service.consul")
+	q := newQueryLoad(t, "web.service.consul")
 	q.begin(client)
 	begun := time.Now()
 	c.kill(server)
@@ -43,8 +43,8 @@ func TestViewIsResumed(t *testing.T) {
 	if took > 3*time.Second || after.Resyncs != before.Resyncs || after.Index <= before.Index {
 		t.Errorf("after %v: %+v, was %+v", took, after, before)
 	}
-	q.verdict()
-	c.equal()
+	q.requireNoFailures()
+	c.awaitEqualCatalogs()
 }
 
 // following returns the server whose feed a client reads.

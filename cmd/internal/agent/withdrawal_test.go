@@ -17,9 +17,9 @@ func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 1)
 	first := c.leader()
-	first.followsAllRules()
+	first.awaitLatestLevel()
 	c.external("web", "192.0.2.1")
-	c.equal()
+	c.awaitEqualCatalogs()
 	odd, client := c.by["s1"], c.by["c1"]
 	if odd == first {
 		odd = c.by["s2"]

@@ -40,7 +40,7 @@ func TestLogsFanOut(t *testing.T) {
 	}
 }
 
-func TestSlowListenerLosesLines(t *testing.T) {
+func TestSlowSubscriberLosesLines(t *testing.T) {
 	l := New(&bytes.Buffer{}, Options{})
 	lines := l.Subscribe(t.Context(), slog.LevelInfo, false)
 	for range subscriberBacklog + 50 {

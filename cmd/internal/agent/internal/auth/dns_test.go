@@ -30,7 +30,7 @@ func token(n, policy int, expires *time.Time) *command.ChangeACL {
 }
 
 // DNSAccess follows each change, and returns the same pointer while the permissions are unchanged.
-func TestAccessOfDNS(t *testing.T) {
+func TestDNSAccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := state.New()
 		log := slog.New(slog.DiscardHandler)

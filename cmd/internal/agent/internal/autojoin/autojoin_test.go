@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// TestCloudsAreAsked: seldom, and one that fails leaves what it said last.
-func TestCloudsAreAsked(t *testing.T) {
+// TestQueriesAreCached: seldom, and one that fails leaves what it said last.
+func TestQueriesAreCached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const query = "provider=aws tag_key=x"
 		asked := 0
@@ -40,7 +40,7 @@ func TestCloudsAreAsked(t *testing.T) {
 	})
 }
 
-func TestAskCloud(t *testing.T) {
+func TestRunHelper(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	if _, err := runHelper(t.Context(), "provider=aws"); err == nil || !strings.Contains(err.Error(), "neither beside muster nor in PATH") {

@@ -14,9 +14,9 @@ import (
 	"muster/catalog/view"
 )
 
-// newTestAbroad follows datacenters whose servers are never in reach.
-func newTestAbroad(t *testing.T, broken *bool) (b *Views, told *int) {
-	told = new(int)
+// newTestViews follows datacenters whose servers are never in reach.
+func newTestViews(t *testing.T, broken *bool) (views *Views, logged *int) {
+	logged = new(int)
 	return &Views{
 		own: "DC1", followers: map[string]*follower{}, failed: map[string]bool{},
 		open: func(dc string) (*view.View, error) {
@@ -28,22 +28,22 @@ func newTestAbroad(t *testing.T, broken *bool) (b *Views, told *int) {
 				Open:   func(context.Context, uint64, bool) (io.ReadCloser, error) { return nil, errors.New("nobody there") },
 			})
 		},
-		fail: func(string, string, error) { *told++ },
-	}, told
+		fail: func(string, string, error) { *logged++ },
+	}, logged
 }
 
-// TestAbroadTellsOfFailuresOnce has views that cannot be opened, which is tried all the
+// TestFailuresAreLoggedOnce has views that cannot be opened, which is tried all the
 // time, and more datacenters than are followed.
-func TestAbroadTellsOfFailuresOnce(t *testing.T) {
+func TestFailuresAreLoggedOnce(t *testing.T) {
 	broken := true
-	b, told := newTestAbroad(t, &broken)
+	views, logged := newTestViews(t, &broken)
 	ctx, cancel := context.WithCancel(t.Context())
 	follow := func(names ...string) {
-		for _, dc := range b.admit(names, true) {
-			b.follow(ctx, dc)
+		for _, dc := range views.admit(names, true) {
+			views.follow(ctx, dc)
 		}
 	}
-	if _, known := b.find("dc5"); !known {
+	if _, known := views.find("dc5"); !known {
 		t.Error("a datacenter does not exist before anybody could tell")
 	}
 	for range 3 {
@@ -51,19 +51,19 @@ func TestAbroadTellsOfFailuresOnce(t *testing.T) {
 			follow(fmt.Sprintf("dc%d", i))
 		}
 	}
-	if _, known := b.find("dc5"); known {
+	if _, known := views.find("dc5"); known {
 		t.Error("a datacenter that is not followed is known")
 	}
-	if *told != maxViews || len(b.failed) != maxViews || len(b.followers) > 0 {
-		t.Errorf("told %d times of %d, at most %d are to be followed", *told, len(b.failed), maxViews)
+	if *logged != maxViews || len(views.failed) != maxViews || len(views.followers) > 0 {
+		t.Errorf("told %d times of %d, at most %d are to be followed", *logged, len(views.failed), maxViews)
 	}
 	broken = false
 	follow("dc1", "DC2", "dc2", "../dc3")
-	if v, known := b.find("Dc2"); len(b.followers) != 1 || v == nil || !known {
+	if v, known := views.find("Dc2"); len(views.followers) != 1 || v == nil || !known {
 		t.Error("one is followed when it can be, once; the own one never")
 	}
 	cancel()
-	<-b.followers["dc2"].done
+	<-views.followers["dc2"].done
 }
 
 // TestSavedViews: what a client has on disk counts until a server says which datacenters there are.
