@@ -2,11 +2,12 @@ package agent
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
-	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -47,123 +48,6 @@ func TestServerIsInItsCatalog(t *testing.T) {
 	a.want("GET", "/v1/status/peers", "", 200, fmt.Sprintf("[%q]", a.node.RaftAddr))
 }
 
-// DNS follows a probe whose target fails and recovers.
-func TestProbeDecidesAnswers(t *testing.T) {
-	target, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := target.Addr().String()
-	a := startAgent(t, "", map[string]string{"web.json": fmt.Sprintf(`{"service": {
-		"name": "web", "address": "192.0.2.1", "check": {"tcp": %q, "interval": "100ms"}}}`, address)})
-	a.resolves("at first", "web.service.consul", "192.0.2.1")
-	target.Close()
-	a.resolves("when broken", "web.service.consul", "")
-	if target, err = net.Listen("tcp", address); err != nil {
-		t.Fatal(err)
-	}
-	defer target.Close()
-	a.resolves("when mended", "web.service.consul", "192.0.2.1")
-	_, text := a.call("GET", "/metrics", "")
-	for _, series := range []string{"muster_failure_seen_to_applied_seconds_count 1", "muster_failure_seen_to_answer_seconds_count 1", `muster_checks{status="passing"} 1`} {
-		if !strings.Contains(text, series+"\n") {
-			t.Errorf("no series %s", series)
-		}
-	}
-}
-
-func TestRegistrationOverHTTP(t *testing.T) {
-	a := startAgent(t, "", nil)
-	a.want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1","Check":{"TTL":"1h"}}`, 200, "")
-	a.want("PUT", "/v1/agent/check/pass/service:web?note=fine", "", 200, "") // no wait: the runner must already know the check
-	a.resolves("after a heartbeat", "web.service.consul", "192.0.2.1")
-	a.want("PUT", "/v1/agent/service/maintenance/web?enable=true&reason=upgrade", "", 200, "")
-	a.resolves("in maintenance", "web.service.consul", "")
-	a.want("PUT", "/v1/agent/service/maintenance/web?enable=false", "", 200, "")
-	a.resolves("out of maintenance", "web.service.consul", "192.0.2.1")
-	a.want("PUT", "/v1/agent/service/deregister/web", "", 200, "")
-	a.resolves("deregistered", "web.service.consul", "")
-}
-
-func TestReload(t *testing.T) {
-	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
-	a.want("PUT", "/v1/agent/check/pass/service:db", "", 200, "")
-	a.resolves("before", "db.service.consul", "192.0.2.5")
-
-	a.write("b.json", `{"service": {"name": "new", "address": "192.0.2.7"}, "node_meta": {"rack": "7"}, "dns_config": {"node_ttl": "5s"}}`)
-	changed, err := a.Reload()
-	if err != nil || changed != "+1 service, DNS settings, node meta" {
-		t.Fatalf("reload: %q, %v", changed, err)
-	}
-	a.resolves("added", "new.service.consul", "192.0.2.7")
-	a.resolves("state kept", "db.service.consul", "192.0.2.5")
-
-	if changed, err := a.Reload(); err != nil || changed != "nothing changed" {
-		t.Errorf("the same again: %q, %v", changed, err)
-	}
-	a.write("b.json", `{"service": {"name": "new", "address": "192.0.2.7"}, "node_meta": {"rack": "7"}}`)
-	if changed, err := a.Reload(); err != nil || changed != "DNS settings" {
-		t.Errorf("only DNS: %q, %v", changed, err)
-	}
-
-	a.write("c.json", `{"service": {"name": "extra", "prot": 80}}`)
-	if changed, err := a.Reload(); err == nil {
-		t.Errorf("a broken file: reloaded with %q", changed)
-	}
-	if got := a.lookup("extra.service.consul"); got != "" {
-		t.Errorf("a refused reload left %s behind", got)
-	}
-}
-
-// A key that needs a restart keeps its running value and does not block other changes.
-func TestReloadWithKeysThatNeedARestart(t *testing.T) {
-	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
-	running := a.config().Settings(a.node.ID)
-	a.write("b.json", `{"datacenter": "dc2", "retry_join": ["192.0.2.9"], "log_json": true, "enable_local_script_checks": true, "node_meta": {"rack": "7"},
-		"services": [{"name": "new", "address": "192.0.2.7"}, {"name": "scripted", "address": "192.0.2.8", "check": {"args": ["true"], "interval": "1s"}}]}`)
-	const waiting = "datacenter, retry_join, log_json, enable_local_script_checks"
-	for _, want := range []string{"+2 services, +1 check, node meta", "nothing changed"} {
-		if changed, err := a.Reload(); err != nil || changed != want+"; a restart of the agent is needed for "+waiting {
-			t.Errorf("reload: %q, %v", changed, err)
-		}
-	}
-	a.resolves("new", "new.service.consul", "192.0.2.7")
-	a.resolves("new, in the running datacenter", "new.service.dc1.consul", "192.0.2.7")
-	a.resolves("a script that may not run yet", "scripted.service.consul", "")
-	now := a.config().Settings(a.node.ID)
-	if got := strings.Join(now["RestartNeededFor"].([]string), ", "); got != waiting {
-		t.Errorf("waiting are %s", got)
-	}
-	for key, was := range running {
-		if key != "NodeMeta" && key != "RestartNeededFor" && !reflect.DeepEqual(now[key], was) {
-			t.Errorf("%s was %v, is %v", key, was, now[key])
-		}
-	}
-	a.write("b.json", `{}`)
-	if changed, err := a.Reload(); err != nil || strings.Contains(changed, "restart") {
-		t.Errorf("back again: %q, %v", changed, err)
-	}
-}
-
-func TestRestart(t *testing.T) {
-	dir := t.TempDir()
-	files := map[string]string{"a.json": webAndDB}
-	a := startAgent(t, dir, files)
-	a.resolves("before", "web.service.consul", "192.0.2.1")
-	a.want("PUT", "/v1/agent/service/register", `{"Name":"kept","Address":"192.0.2.3"}`, 200, "")
-	a.want("PUT", "/v1/kv/k", "v", 200, "true")
-	if err := a.Close(); err != nil {
-		t.Fatal(err)
-	}
-	b := startAgent(t, dir, files)
-	b.resolves("from the files", "web.service.consul", "192.0.2.1")
-	b.resolves("from the data directory", "kept.service.consul", "192.0.2.3")
-	b.want("GET", "/v1/kv/k?raw", "", 200, "v")
-	if a.node.ID != b.node.ID {
-		t.Errorf("node id was %s, is %s", a.node.ID, b.node.ID)
-	}
-}
-
 func TestLeave(t *testing.T) {
 	a := startAgent(t, "", nil)
 	a.resolves("before", "n1.node.consul", "127.0.0.1")
@@ -194,5 +78,98 @@ func TestNewReleasesEverything(t *testing.T) {
 		if want := fmt.Sprintf("(pid %d): stop it, or set another port with -http-port", os.Getpid()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Fatalf("New on a taken port: %v", err)
 		}
+	}
+}
+
+func TestStatusLine(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"a.json": `{"service": {"name": "web", "check": {"id": "c", "ttl": "1m"}}}`})
+	await(t, "leading", func() error {
+		line, err := a.StatusLine()
+		if err == nil && (!strings.HasPrefix(line, "server of dc1, leads; index ") || !strings.HasSuffix(line, "; 1 services, 1 checks (1 critical) of its own")) {
+			err = errors.New(line)
+		}
+		return err
+	})
+	a.fail(errors.New("disk broken"))
+	if line, err := a.StatusLine(); err == nil || err.Error() != "disk broken" {
+		t.Errorf("%q, %v; want that it cannot go on", line, err)
+	}
+	a.dead = true
+}
+
+func TestClosersUnwindInReverse(t *testing.T) {
+	var c closers
+	var order []string
+	bad := errors.New("stuck")
+	for _, name := range []string{"raft", "dns", "http"} {
+		c.add(name, func() error {
+			order = append(order, name)
+			if name == "dns" {
+				return bad
+			}
+			return nil
+		})
+	}
+	err := c.closeAll()
+	if got := strings.Join(order, " "); got != "http dns raft" {
+		t.Errorf("closed in order %q", got)
+	}
+	if !errors.Is(err, bad) || !strings.Contains(err.Error(), "close dns") {
+		t.Errorf("error %v", err)
+	}
+	if c.closeAll() != nil || len(order) != 3 {
+		t.Error("a second closeAll did something")
+	}
+}
+
+// Every GET endpoint has the same status on a client as on a server. Missing data gives an empty response, not an
+// error.
+func TestClientsAnswerWhatServersDo(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, 1)
+	server, client := c.by["s1"], c.by["c1"]
+	server.want("PUT", "/v1/kv/key", "v", 200, "true")
+	fill := strings.NewReplacer("{key}", "key", "{node}", "s1", "{service}", "consul", "{name}", "consul", "{state}", "any", "{gateway}", "gw", "{file}", "",
+		"{id}", "none")
+	page, err := os.ReadFile("../../../contrib/docs/http.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "## All endpoints")
+	table, _, _ = strings.Cut(table, "\n## ")
+	tried := 0
+	for line := range strings.Lines(table) {
+		cells := strings.Split(line, "|")
+		if len(cells) < 4 || !strings.Contains(cells[1], "GET") {
+			continue
+		}
+		for _, m := range regexp.MustCompile("`(/v1/[^`]*)`").FindAllStringSubmatch(cells[2], -1) {
+			if strings.Contains(m[1], "stream") || strings.HasSuffix(m[1], "/monitor") || strings.HasSuffix(m[1], "/snapshot") {
+				continue // these stream or are large
+			}
+			for _, path := range []string{fill.Replace(m[1]), fill.Replace(m[1]) + "?wan=1"} {
+				tried++
+				want, told := server.call("GET", path, "")
+				if got, body := client.call("GET", path, ""); got != want {
+					t.Errorf("GET %s: %d %s, and by the server %d %s", path, got, body, want, told)
+				}
+			}
+		}
+	}
+	if tried < 100 {
+		t.Errorf("only %d requests were compared", tried)
+	}
+	client.want("GET", "/v1/agent/members?wan=1", "", 200, "[]")
+}
+
+// Consul's test kit sets an HTTPS port without a certificate.
+func TestHTTPSWithoutCertificate(t *testing.T) {
+	t.Parallel()
+	a := startAgent(t, "", map[string]string{"https.json": `{"ports": {"https": 0}}`})
+	if len(a.Agent.http.TLSAddrs()) != 1 {
+		t.Fatal("HTTPS is not served")
+	}
+	if _, err := a.http.Get("https://" + a.Agent.http.TLSAddrs()[0].String()); err == nil || !strings.Contains(err.Error(), "tls") {
+		t.Errorf("a connection without a certificate: %v", err)
 	}
 }

@@ -1,11 +1,20 @@
 package agent
 
 import (
+	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
+	"net/netip"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/cmd/internal/config"
 )
 
 func TestClusterForms(t *testing.T) {
@@ -114,5 +123,266 @@ func TestClientRebootsAlone(t *testing.T) {
 	}
 	if code, body := alone.call("GET", "/v1/kv/k", ""); code != http.StatusInternalServerError {
 		t.Errorf("a key with no server in reach: %d %s", code, body)
+	}
+}
+
+// A cluster of one server grows with copies of its configuration, and the first server returns without its disk.
+// Neither creates a second cluster. A server that finds nobody still bootstraps alone.
+func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
+	t.Parallel()
+	c := &testCluster{t: t, by: map[string]*testAgent{}}
+	server := func(name string) *testAgent {
+		return c.start(setup{name: name, expect: 1, dataDir: t.TempDir(), tweak: func(cfg *config.Config) {
+			cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond
+		}})
+	}
+	first := server("s1")
+	c.writeKeys("k", 5)
+	c.awaitVoter(server("s2"))
+	c.awaitVoter(server("s3"))
+	c.awaitStable()
+	eventually(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.reporter.Stats()["catalog"]["level"] })
+
+	c.kill(first)
+	c.awaitVoter(c.wipe(first))
+	c.awaitStable()
+	c.requireKeys("k", 5)
+	c.awaitEqualCatalogs()
+
+	nobody := first.node.LAN.Addr().String()
+	for _, a := range c.running() {
+		c.kill(a)
+	}
+	alone := setup{name: "s4", expect: 1, dataDir: t.TempDir(), join: []string{nobody}}.start(t)
+	await(t, "a cluster of its own", func() error { _, err := agree([]*testAgent{alone}); return err })
+	if log := alone.log.String(); strings.Count(log, "new cluster bootstrapped") != 1 {
+		t.Errorf("want one new cluster in %s", log)
+	}
+}
+
+// An agent cannot take the name of another one while that is alive.
+func TestDuplicateName(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, 2)
+	owner := c.by["c1"]
+	owner.want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
+	s := owner.setup
+	s.dataDir, s.join = t.TempDir(), c.addresses()
+	s.files = map[string]string{"web.json": `{"service": {"name": "web", "address": "192.0.2.66"}}`}
+	duplicate := s.start(t)
+	eventually(t, "the thief is told", "true", func() string {
+		return strconv.FormatBool(strings.Contains(duplicate.log.String(), "name or id is taken") && strings.Contains(duplicate.log.String(), owner.node.ID))
+	})
+	c.everywhere("while its owner lives", "web.service.consul", "192.0.2.1")
+	for _, a := range c.running() {
+		if n := a.node.State.Snapshot().Node("c1"); n == nil || n.ID != owner.node.ID {
+			t.Errorf("%s has c1 as %+v", a.name, n)
+		}
+		if m := a.node.MemberByID(duplicate.node.ID); m != nil {
+			t.Errorf("%s has let in %+v", a.name, m)
+		}
+	}
+	c.kill(owner)
+	c.by["c1"] = duplicate
+	c.everywhere("when its owner is dead", "web.service.consul", "192.0.2.66")
+	c.awaitStable()
+	if n := c.by["s1"].node.State.Snapshot().Node("c1"); n.ID != duplicate.node.ID {
+		t.Errorf("c1 is %+v", n)
+	}
+}
+
+// Each agent creates, renews and destroys a session, and acquires the lock that the previous one gave up.
+func TestAnyAgentServesSessions(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, 1)
+	says := func(a *testAgent, method, path, body string, status int, part string) {
+		t.Helper()
+		if code, got := a.call(method, path, body); code != status || !strings.Contains(got, part) {
+			t.Errorf("%s: %s %s: %d %s, want %d and %q", a.name, method, path, code, got, status, part)
+		}
+	}
+	for _, a := range c.running() {
+		status, body := a.call("PUT", "/v1/session/create", `{"TTL": "10s", "LockDelay": "0s"}`)
+		var made struct{ ID string }
+		if err := json.Unmarshal([]byte(body), &made); err != nil || status != 200 {
+			t.Fatalf("create: %d %s", status, body)
+		}
+		says(a, "PUT", "/v1/session/renew/"+made.ID, "", 200, made.ID)
+		a.want("PUT", "/v1/kv/lead?acquire="+made.ID, "", 200, "true")
+		says(a, "PUT", "/v1/txn", `[{"KV": {"Verb": "check-session", "Key": "lead", "Session": "`+made.ID+`"}}, {"KV": {"Verb": "set", "Key": "done"}}]`, 200, made.ID)
+		says(a, "PUT", "/v1/txn", `[{"KV": {"Verb": "get", "Key": "done"}}, {"KV": {"Verb": "check-not-exists", "Key": "done"}}]`, 409, "exists")
+		a.want("PUT", "/v1/session/destroy/"+made.ID, "", 200, "true")
+		says(a, "PUT", "/v1/session/renew/"+made.ID, "", 404, "not found")
+	}
+	if _, body := c.leader().call("GET", "/v1/kv/lead", ""); !strings.Contains(body, `"LockIndex":4`) {
+		t.Errorf("after four holders: %s", body)
+	}
+}
+
+// When its server dies, a client resumes the feed by index at another server, without a full resync.
+func TestViewIsResumed(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, 2)
+	c.external("web", "192.0.2.1")
+	client := c.by["c1"]
+	before := client.node.View.Status()
+	server := c.following(client)
+	if server.node.IsLeader() {
+		// This tests the feed, not the election.
+		if err := server.node.Replica.TransferLeadership(t.Context(), ""); err != nil {
+			t.Fatal(err)
+		}
+		c.awaitStable()
+	}
+	q := newQueryLoad(t, "web.service.consul")
+	q.begin(client)
+	begun := time.Now()
+	c.kill(server)
+	c.await("another server", func() error {
+		if s := client.node.View.Status(); !s.Connected || s.Server == server.node.RaftAddr.String() {
+			return fmt.Errorf("%+v", s)
+		}
+		return nil
+	})
+	took := time.Since(begun)
+	c.running()[0].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
+	client.resolves("from another server", "db.service.consul", "192.0.2.2")
+	after := client.node.View.Status()
+	t.Logf("another server after %v, the kill included", took)
+	if took > 3*time.Second || after.Resyncs != before.Resyncs || after.Index <= before.Index {
+		t.Errorf("after %v: %+v, was %+v", took, after, before)
+	}
+	q.requireNoFailures()
+	c.awaitEqualCatalogs()
+}
+
+// following returns the server whose feed a client reads.
+func (c *testCluster) following(client *testAgent) *testAgent {
+	c.t.Helper()
+	var server *testAgent
+	c.await(client.name+" follows a server", func() error {
+		s := client.node.View.Status()
+		for _, a := range c.servers() {
+			if s.Connected && s.Server == a.node.RaftAddr.String() {
+				server = a
+				return nil
+			}
+		}
+		return fmt.Errorf("%+v", s)
+	})
+	return server
+}
+
+// A client moves to another server when its feed goes silent.
+func TestFrozenFeed(t *testing.T) {
+	t.Parallel()
+	n := newTestNetwork()
+	c := setup{}.startCluster(t, n, 3, 1)
+	c.external("web", "192.0.2.1")
+	client := c.by["c1"]
+	before := client.node.View.Status()
+	server := c.following(client)
+	n.cutBetween("c1", server.name)
+	c.await("another server", func() error {
+		if s := client.node.View.Status(); !s.Connected || s.Server == server.node.RaftAddr.String() {
+			return fmt.Errorf("%+v", s)
+		}
+		return nil
+	})
+	c.leader().want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
+	client.resolves("from another server", "db.service.consul", "192.0.2.2")
+	if after := client.node.View.Status(); after.Resyncs != before.Resyncs {
+		t.Errorf("%+v, was %+v", after, before)
+	}
+}
+
+// Every committed change reaches the DNS answers of the clients.
+func TestChangesShowEverywhere(t *testing.T) {
+	c := startCluster(t, 3, 2)
+	leader := c.leader()
+	const changes = 200
+	took := map[string][]time.Duration{}
+	for i := range changes {
+		address := fmt.Sprintf("192.0.2.%d", i+1)
+		_, err := leader.node.Forwarder.Apply(t.Context(), &command.Register{
+			Node: catalog.Node{Name: "x", Address: address}, Instance: &catalog.Instance{Name: "web", ID: "web", Weights: catalog.DefaultWeights},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		committed := time.Now()
+		for _, name := range []string{"c1", "c2"} {
+			eventually(t, "change at "+name, address, func() string { return c.by[name].lookup("web.service.consul") })
+			took[name] = append(took[name], time.Since(committed))
+		}
+	}
+	for name, all := range took {
+		slices.Sort(all)
+		p99 := all[len(all)*99/100]
+		t.Logf("%s: %d changes, p50 %v, p99 %v, most %v", name, len(all), all[len(all)/2], p99, all[len(all)-1])
+		if p99 > time.Second {
+			t.Errorf("%s: p99 is %v", name, p99)
+		}
+	}
+}
+
+// bindTo makes an agent bind and advertise an address, and serve clients on all addresses.
+func bindTo(bind string, more func(*config.Config)) func(*config.Config) {
+	return func(c *config.Config) {
+		a := netip.MustParseAddr(bind)
+		c.BindAddr, c.AdvertiseAddr, c.AdvertiseAddrWAN = a, a, a
+		c.ClientAddrs = []netip.Addr{netip.IPv6Unspecified()}
+		if more != nil {
+			more(c)
+		}
+	}
+}
+
+func skipWithoutIPv6(t *testing.T) {
+	t.Helper()
+	l, err := net.Listen("tcp", "[::1]:0")
+	if err != nil {
+		t.Skip("THIS HOST HAS NO IPv6: ", err)
+	}
+	_ = l.Close()
+}
+
+// Agents with IPv4 and IPv6 addresses form one cluster, and each serves both families.
+func TestMixedAddressFamilies(t *testing.T) {
+	skipWithoutIPv6(t)
+	t.Parallel()
+	six := setup{name: "six", dataDir: t.TempDir(), tweak: bindTo("::1", nil)}.start(t)
+	join := []string{six.node.LAN.Addr().String()}
+	four := setup{name: "four", dataDir: t.TempDir(), client: true, join: join, tweak: bindTo("127.0.0.1", nil)}.start(t)
+	both := setup{name: "both", dataDir: t.TempDir(), client: true, join: join, tweak: bindTo("127.0.0.2", func(c *config.Config) {
+		c.AdvertiseIPv6 = netip.IPv6Loopback()
+	})}.start(t)
+	for _, a := range []*testAgent{four, both} {
+		a.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Port": 80}`, 200, "")
+	}
+	both.want("PUT", "/v1/agent/service/register", `{"Name": "own", "Port": 80, "Address": "10.1.0.1", "TaggedAddresses": {"lan_ipv6": {"Address": "fd00::1", "Port": 80}}}`, 200, "")
+	for _, a := range []*testAgent{six, four, both} {
+		for name, want := range map[string]string{
+			"six.node.consul": "::1", "four.node.consul": "127.0.0.1", "both.node.consul": "127.0.0.2 ::1",
+			"web.service.consul": "127.0.0.1 127.0.0.2 ::1", "own.service.consul": "10.1.0.1 fd00::1", "consul.service.consul": "::1",
+		} {
+			a.resolves(a.name, name, want)
+		}
+		for _, host := range []string{"127.0.0.1", "::1"} {
+			_, port, _ := net.SplitHostPort(a.Agent.http.Addrs()[0].String())
+			resp, err := a.http.Get("http://" + net.JoinHostPort(host, port) + "/v1/status/leader")
+			if err != nil {
+				t.Errorf("%s at %s: %v", a.name, host, err)
+				continue
+			}
+			_ = resp.Body.Close()
+		}
+		if log := a.log.String(); strings.Contains(log, "misconfigured") {
+			t.Errorf("%s: %s", a.name, log)
+		}
+	}
+	const want = `"TaggedAddresses":{"lan":"127.0.0.2","lan_ipv4":"127.0.0.2","lan_ipv6":"::1","wan":"127.0.0.2","wan_ipv4":"127.0.0.2"}`
+	if _, body := six.call("GET", "/v1/catalog/node/both", ""); !strings.Contains(body, want) {
+		t.Errorf("the catalog has %s", body)
 	}
 }

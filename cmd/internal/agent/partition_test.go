@@ -2,8 +2,13 @@ package agent
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
+	"strconv"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"muster/catalog"
 )
@@ -132,5 +137,85 @@ func TestServerLosesItsLeader(t *testing.T) {
 	n.heal()
 	c.awaitStable()
 	c.everywhere("mended", "own.service.consul", "192.0.2.1")
+	c.awaitEqualCatalogs()
+}
+
+// requireRefused checks that every agent answers each request, such as "GET /v1/kv/k", with status 500.
+func requireRefused(agents []*testAgent, requests ...string) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	for _, a := range agents {
+		for _, r := range requests {
+			asking.Go(func() {
+				method, path, _ := strings.Cut(r, " ")
+				begun := time.Now()
+				code, body, err := a.try(method, path, "x")
+				if took := time.Since(begun); err != nil || code != http.StatusInternalServerError || took > 10*time.Second {
+					a.t.Errorf("%s: %s: %d %q (%v) after %v, want 500", a.name, r, code, body, err, took)
+				}
+			})
+		}
+	}
+}
+
+// lastContact returns the age that a stale read reports.
+func (a *testAgent) lastContact(path string) (time.Duration, error) {
+	resp, err := a.http.Get("http://" + a.HTTPAddrs()[0].String() + path)
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return 0, fmt.Errorf("%s: %s", path, resp.Status)
+	}
+	ms, err := strconv.Atoi(resp.Header.Get("X-Consul-LastContact"))
+	return time.Duration(ms) * time.Millisecond, err
+}
+
+func TestTwoOfThreeDie(t *testing.T) {
+	t.Parallel()
+	c := setup{tweak: shortHold}.startCluster(t, nil, 3, 2)
+	c.external("web", "192.0.2.1")
+	c.writeKeys("k", 20)
+	dead := []*testAgent{c.leader()}
+	for _, a := range c.servers() {
+		if len(dead) < 2 && a != dead[0] {
+			dead = append(dead, a)
+		}
+	}
+	q := newQueryLoad(t, "web.service.consul")
+	for _, a := range c.running() {
+		if a != dead[0] && a != dead[1] {
+			q.begin(a)
+		}
+	}
+	for _, a := range dead {
+		c.kill(a)
+	}
+	left := c.running()
+	q.more(left...)
+	requireRefused(left, "PUT /v1/kv/lost", "GET /v1/kv/k1?raw", "GET /v1/kv/k1?raw&consistent", "GET /v1/catalog/nodes")
+	for _, a := range left {
+		a.want("GET", "/v1/kv/k1?raw&stale", "", 200, "of 1")
+		first, err := a.lastContact("/v1/kv/k1?stale")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.await("age of stale reads", func() error {
+			if then, err := a.lastContact("/v1/kv/k1?stale"); err != nil || then <= first {
+				return fmt.Errorf("%s: was %v, is %v (%v)", a.name, first, then, err)
+			}
+			return nil
+		})
+	}
+	q.more(left...)
+	for _, a := range dead {
+		c.restart(a)
+	}
+	c.awaitStable()
+	q.more(left...)
+	q.requireNoFailures()
+	c.requireKeys("k", 20)
+	c.writeKeys("again", 5)
 	c.awaitEqualCatalogs()
 }

@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -92,28 +91,4 @@ func TestWatchHTTP(t *testing.T) {
 		t.Errorf("after a change %+v", n)
 	}
 	a.logged("watch handler failed", "418 I'm a teapot")
-}
-
-func (a *testAgent) setKey(key, value string) {
-	a.t.Helper()
-	eventually(a.t, "write of "+key, "200 true", func() string {
-		code, text, err := a.try(http.MethodPut, "/v1/kv/"+key, value)
-		if err != nil {
-			return err.Error()
-		}
-		return fmt.Sprint(code, " ", strings.TrimSpace(text))
-	})
-}
-
-// logged waits for a log line that contains all parts.
-func (a *testAgent) logged(parts ...string) {
-	a.t.Helper()
-	eventually(a.t, "log with "+strings.Join(parts, " and "), "found", func() string {
-		for line := range strings.Lines(a.log.String()) {
-			if !slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(line, p) }) {
-				return "found"
-			}
-		}
-		return "nothing"
-	})
 }

@@ -1,6 +1,9 @@
+//go:build long
+
 package agent
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,27 +16,9 @@ import (
 	"time"
 
 	"muster/catalog/api"
+	"muster/cmd/internal/config"
+	"muster/consensus/gossip"
 )
-
-// threeDatacenters starts dc1 with two servers and a client, and us and ap with one server each. The service web is in
-// us (192.0.2.2) and ap (192.0.2.3).
-func threeDatacenters(t *testing.T, n *testNetwork, s setup) (dc1, us, ap *testCluster) {
-	t.Helper()
-	s.dc = "dc1"
-	dc1 = s.startCluster(t, n, 2, 1)
-	s.dc = "us"
-	us = s.startCluster(t, n, 1, 0)
-	s.dc = "ap"
-	ap = s.startCluster(t, n, 1, 0)
-	us.external("web", "192.0.2.2")
-	ap.external("web", "192.0.2.3")
-	dc1.joinWAN(us, ap)
-	for _, a := range dc1.running() {
-		a.resolves("at "+a.name, "web.service.us.consul", "192.0.2.2")
-		a.resolves("at "+a.name, "web.service.ap.consul", "192.0.2.3")
-	}
-	return dc1, us, ap
-}
 
 // cutOff isolates each of the datacenters.
 func (n *testNetwork) cutOff(dcs ...string) {
@@ -157,45 +142,6 @@ func TestLongDatacenterIsRemoved(t *testing.T) {
 	dc1.everywhere("it returns", "web.service.us.consul", "192.0.2.2")
 }
 
-// A server that is cut off from a remote datacenter reaches it through another local server.
-func TestRelayThroughLocalServer(t *testing.T) {
-	t.Parallel()
-	n := newTestNetwork()
-	dc1, us, _ := threeDatacenters(t, n, setup{})
-	n.cutBetween("s1", "s1.us")
-	s1 := dc1.by["s1"]
-	us.by["s1"].want("PUT", "/v1/kv/color", "blue", 200, "true")
-	await(t, "an answer through the neighbour", func() error {
-		if code, body := s1.call("GET", "/v1/kv/color?raw&dc=us", ""); code != 200 || body != "blue" {
-			return fmt.Errorf("%d %s", code, body)
-		}
-		return nil
-	})
-	s1.want("PUT", "/v1/kv/color?dc=us", "red", 200, "true")
-	us.by["s1"].want("GET", "/v1/kv/color?raw", "", 200, "red")
-	us.external("new", "192.0.2.9")
-	dc1.everywhere("registered after the cut", "new.service.us.consul", "192.0.2.9")
-	eventually(t, "the copy is current", "", func() string { r, _ := s1.ask(t.Context(), "web.service.us.consul"); return extended(r) })
-}
-
-// Clients fail over in the same order as their servers.
-func TestFailoverOrderIsTheSame(t *testing.T) {
-	t.Parallel()
-	dc1, _, _ := threeDatacenters(t, nil, setup{})
-	await(t, "one order", func() error {
-		_, first := dc1.by["s1"].call("GET", "/v1/catalog/datacenters", "")
-		for _, a := range dc1.running() {
-			if _, got := a.call("GET", "/v1/catalog/datacenters", ""); got != first || strings.Count(got, ",") != 2 {
-				return fmt.Errorf("%s has %s, s1 %s", a.name, got, first)
-			}
-			if got := a.directory.Nearest(); !slices.Equal(got, dc1.by["s1"].directory.Nearest()) {
-				return fmt.Errorf("%s fails over to %v", a.name, got)
-			}
-		}
-		return nil
-	})
-}
-
 // A second cluster joins under the name us. Agents stay with the first one, even across server restarts, and the API
 // lists the other cluster's servers.
 func TestLongDuplicateDatacenterName(t *testing.T) {
@@ -229,4 +175,38 @@ func TestLongDuplicateDatacenterName(t *testing.T) {
 	if log := dc1.leader().log.String() + s2.log.String() + dc1.by["s1"].log.String(); !strings.Contains(log, "two clusters use the name of one datacenter") {
 		t.Error("nobody reports it")
 	}
+}
+
+// The last server of a datacenter leaves within the time that a signal allows, while clients are alive. Remote
+// datacenters see that it left, and its clients find it again after a restart.
+func TestLongLastServerLeaves(t *testing.T) {
+	t.Parallel()
+	dc1 := setup{dc: "dc1"}.startCluster(t, nil, 1, 0)
+	dc2 := setup{dc: "dc2", tweak: func(cfg *config.Config) {
+		cfg.Gossip.WAN.Timing = gossip.WANTiming() // WAN gossip is slow
+	}}.startCluster(t, nil, 1, 1)
+	dc1.joinWAN(dc2)
+	last := dc2.by["s1"]
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	defer cancel()
+	if err := last.Leave(ctx); err != nil {
+		t.Error(err)
+	}
+	if err := last.Close(); err != nil {
+		t.Error(err)
+	}
+	last.dead = true
+	dc1.await("it left", func() error {
+		for _, m := range dc1.by["s1"].node.WAN.Members() {
+			if m.ID == last.node.ID && m.Status != gossip.Left {
+				return fmt.Errorf("%+v", m)
+			}
+		}
+		return nil
+	})
+	again := last.setup
+	again.join, again.after = nil, last
+	back := again.start(t)
+	dc2.by["s1"] = back
+	dc2.awaitStable()
 }

@@ -1,3 +1,5 @@
+//go:build long
+
 package agent
 
 import (
@@ -6,14 +8,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"os"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
 )
 
@@ -59,23 +60,6 @@ func TestHistory(t *testing.T) {
 		v.observe(a)
 	}
 	report.check(t, v, r)
-}
-
-func historySettings(t *testing.T) (lasting time.Duration, seed uint64) {
-	t.Helper()
-	lasting, seed = 15*time.Second, rand.Uint64()
-	var err error
-	if text := os.Getenv("MUSTER_HISTORY"); text != "" {
-		if lasting, err = time.ParseDuration(text); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if text := os.Getenv("MUSTER_HISTORY_SEED"); text != "" {
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return lasting, seed
 }
 
 // historyReport is the summary line of a run.
@@ -137,18 +121,6 @@ func (h *historyReport) check(t *testing.T, v *nemesis, r *recorder) {
 	}
 }
 
-// reportFirst reports the first ten errors.
-func reportFirst(t *testing.T, faults []string) {
-	t.Helper()
-	for i, what := range faults {
-		if i == 10 {
-			t.Errorf("and %d more", len(faults)-i)
-			return
-		}
-		t.Error(what)
-	}
-}
-
 func (h *historyReport) count(v *nemesis, r *recorder, ops []*operation) {
 	keys := map[string]bool{}
 	for _, o := range ops {
@@ -165,4 +137,13 @@ func (h *historyReport) count(v *nemesis, r *recorder, ops []*operation) {
 	}
 	h.Seconds, h.Clients, h.Keys = int(time.Since(r.began).Seconds()), len(r.clients), len(keys)
 	h.Faults, h.Broken, h.Retried, h.Slowest = v.happened, v.broken, v.retried, v.slowest
+}
+
+// work makes requests until ctx ends.
+func (c *historyClient) work(ctx context.Context) {
+	for ctx.Err() == nil {
+		c.act(int(time.Since(c.began) / generation))
+		_ = wait.Sleep(ctx, time.Duration(c.rng.IntN(12))*time.Millisecond)
+	}
+	c.http.CloseIdleConnections()
 }

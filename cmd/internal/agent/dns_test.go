@@ -1,13 +1,42 @@
 package agent
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"log/slog"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"muster/catalog"
 	"muster/catalog/api"
 )
+
+// A query that arrives while an agent starts waits for the catalog.
+func TestQueriesWaitForTheCatalog(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, 0)
+	server := c.by["s1"]
+	server.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`, 200, "")
+	for range 3 {
+		c.kill(server)
+		server = c.restart(server)
+		if got := server.lookup("web.service.consul"); got != "192.0.2.1" {
+			t.Errorf("after a restart: %q", got)
+		}
+	}
+	// Without any catalog the agent answers SERVFAIL instead of letting the query time out.
+	alone := setup{name: "c9", client: true, dataDir: t.TempDir(), join: []string{"127.0.0.1:1"}}.start(t)
+	began := time.Now()
+	if got := alone.lookup("web.service.consul"); got == "" || got == "192.0.2.1" {
+		t.Errorf("a client that has met nobody says %q", got)
+	}
+	if took := time.Since(began); took > 10*loadTimeout {
+		t.Errorf("that took %v", took)
+	}
+}
 
 // explain calls /v1/dns/explain.
 func (a *testAgent) explain(query string) api.Explanation {
@@ -114,28 +143,98 @@ func TestExplainNames(t *testing.T) {
 	}
 }
 
-// A reload turns the query log on.
-func TestQueryLogIsReloaded(t *testing.T) {
-	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
-	a.resolves("up", "web.service.consul", "192.0.2.1")
-	lines := a.logs.Subscribe(t.Context(), 0, true)
-	a.lookup("web.service.consul")
-	a.write("b.json", `{"dns_config": {"query_log": 1}}`)
-	if _, err := a.Reload(); err != nil {
-		t.Fatal(err)
+func TestURLsAreStoredAndLeftOutOfDNS(t *testing.T) {
+	const url = "grpc://192.0.2.5:9000"
+	a := startAgent(t, "", map[string]string{"a.json": `{"service": {"id": "a", "name": "rpc", "address": "` + url + `"}}`})
+	a.want("PUT", "/v1/agent/service/register", `{"ID": "b", "Name": "rpc", "Address": "192.0.2.6", "TaggedAddresses": {"grpc": {"Address": "`+url+`"}}}`, 200, "")
+	a.resolves("only the IP address", "rpc.service.consul", "192.0.2.6")
+	if _, body := a.call("GET", "/v1/catalog/service/rpc", ""); strings.Count(body, url) != 2 {
+		t.Errorf("the catalog has %s", body)
 	}
-	a.lookup("nope.service.consul")
-	eventually(t, "the first question written down", "nope.service.consul.", func() string {
-		for {
-			select {
-			case line := <-lines:
-				var fields struct{ Msg, Name string }
-				if json.Unmarshal(line, &fields) == nil && fields.Msg == "dns query" {
-					return fields.Name
-				}
-			default:
-				return "nothing"
-			}
+	for _, c := range a.explain("name=rpc.service.consul").Names[0].Considered {
+		if !slices.Equal(c.URLs, []string{url}) || c.In != (c.ID == "b") {
+			t.Errorf("explained as %+v", c)
 		}
-	})
+	}
+}
+
+func TestBrakesAreLogged(t *testing.T) {
+	var out bytes.Buffer
+	log := slog.New(slog.NewTextHandler(&out, nil))
+	engaged := 0
+	known := map[string]catalog.Brake{}
+	for _, tt := range []struct {
+		brakes []*catalog.Brake
+		want   string
+	}{
+		{nil, ""},
+		{[]*catalog.Brake{{Service: "web", Index: 7, Percent: 50, Failed: 3, Of: 4}}, "DNS keeps them"},
+		{[]*catalog.Brake{{Service: "web", Index: 7, Percent: 50, Failed: 3, Of: 4}}, ""},
+		{[]*catalog.Brake{{Service: "web", Index: 7, Percent: 50, Failed: 3, Of: 4, Lifted: true}}, "brake off"},
+		{[]*catalog.Brake{{Service: "web", Index: 9, Percent: 50, Failed: 3, Of: 4}}, "index=9"},
+		{nil, "brake ended"},
+	} {
+		out.Reset()
+		known = logBrakes(known, tt.brakes, log, func() { engaged++ })
+		if got := out.String(); tt.want == "" && got != "" || !strings.Contains(got, tt.want) {
+			t.Errorf("%v: %q, want %q", tt.brakes, got, tt.want)
+		}
+	}
+	if engaged != 2 {
+		t.Errorf("counted %d", engaged)
+	}
+}
+
+// Every agent keeps the braked instances in its answers, across leader changes, until the brake is lifted.
+func TestBrakeInACluster(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, 1)
+	c1 := c.by["c1"]
+	const all = "192.0.2.1 192.0.2.2 192.0.2.3 192.0.2.4"
+	for n := 1; n <= 4; n++ {
+		c1.want("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node":"ext-%d","Address":"192.0.2.%d",
+			"Service":{"Service":"web","Guard":{"BrakePercent":50,"BrakeWindow":"1h"}},"Check":{"CheckID":"up","Name":"up","ServiceID":"web","Status":"passing"}}`, n, n), 200, "true")
+	}
+	c.everywhere("all well", "web.service.consul", all)
+	turn := func(n int, status string) {
+		t.Helper()
+		a := c.running()[n%len(c.running())]
+		a.want("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node":"ext-%d","SkipNodeUpdate":true,"Check":{"CheckID":"up","Name":"up","ServiceID":"web","Status":%q}}`, n, status), 200, "true")
+	}
+	braked := func(when, want string) {
+		t.Helper()
+		for _, a := range c.running() {
+			eventually(t, when+": brakes at "+a.name, want, func() string {
+				brakes, _ := a.node.State.Snapshot().Brakes()
+				var out []string
+				for _, b := range brakes {
+					out = append(out, fmt.Sprintf("%s %d/%d lifted %t", b.Service, b.Failed, b.Of, b.Lifted))
+				}
+				return strings.Join(out, " ")
+			})
+		}
+	}
+	turn(1, "critical")
+	c.everywhere("one failed", "web.service.consul", "192.0.2.2 192.0.2.3 192.0.2.4")
+	turn(2, "critical")
+	turn(3, "critical")
+	c.everywhere("too many failed", "web.service.consul", all)
+	braked("too many failed", "web 3/4 lifted false")
+
+	old := c.leader()
+	c.kill(old)
+	c.leader()
+	c.everywhere("the leader died", "web.service.consul", all)
+	turn(4, "critical")
+	c.everywhere("the last failed", "web.service.consul", all)
+	braked("the leader died", "web 3/4 lifted false")
+	c.restart(old)
+	c.awaitStable()
+	c.everywhere("the leader returned", "web.service.consul", all)
+	braked("the leader returned", "web 3/4 lifted false")
+
+	c1.want("PUT", "/v1/operator/brake/lift?service=web", "", 200, "true")
+	c.everywhere("lifted", "web.service.consul", "")
+	turn(4, "passing")
+	c.everywhere("one is back", "web.service.consul", "192.0.2.4")
 }

@@ -51,13 +51,6 @@ func (a *testAgent) makeTokens() {
 	a.mustPut(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+webToken+`", "ServiceIdentities": [{"ServiceName": "web"}]}`)
 }
 
-func (a *testAgent) mustPut(path, body string) {
-	a.t.Helper()
-	if code, text := a.call("PUT", path, body); code != 200 {
-		a.t.Fatalf("PUT %s: %d %s", path, code, text)
-	}
-}
-
 // awaitRoot waits for the initial management token.
 func (a *testAgent) awaitRoot() {
 	a.t.Helper()
@@ -67,13 +60,6 @@ func (a *testAgent) awaitRoot() {
 		}
 		return nil
 	})
-}
-
-// status returns the status code of a request.
-func (a *testAgent) status(method, path, body string) int {
-	a.t.Helper()
-	code, _ := a.call(method, path, body)
-	return code
 }
 
 // ACLs are turned on in a running cluster, agent by agent: first with default allow, then with default deny. Running
@@ -349,5 +335,74 @@ func TestNoACLs(t *testing.T) {
 	}
 	if a.status("PUT", as("unknown", "/v1/kv/a"), "1") != 200 {
 		t.Error("a token is not ignored")
+	}
+}
+
+func TestBootstrapInSecondaryDatacenter(t *testing.T) {
+	files := aclFile(`, "default_policy": "deny"`)
+	files["primary.json"] = `{"primary_datacenter": "dc9"}`
+	a := startAgent(t, t.TempDir(), files)
+	a.awaitLatestLevel()
+	if code, text := a.call("PUT", "/v1/acl/bootstrap", ""); code != 403 || !strings.Contains(text, "acl-bootstrap-reset") {
+		t.Errorf("without the file: %d %s", code, text)
+	}
+	if err := os.WriteFile(filepath.Join(a.dataDir, "acl-bootstrap-reset"), []byte("0\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a.mustPut("/v1/acl/bootstrap", "")
+	if code, text := a.call("PUT", "/v1/acl/bootstrap", ""); code != 403 || !strings.Contains(text, "no longer allowed") {
+		t.Errorf("twice: %d %s", code, text)
+	}
+	if !strings.Contains(a.log.String(), "not replicated") {
+		t.Errorf("no warning in the log:\n%s", a.log)
+	}
+}
+
+func aclID(n int) string { return fmt.Sprintf("10000000-0000-4000-8000-%012d", n) }
+
+// The permissions of the DNS token show in DNS answers, `muster why` and `muster doctor`.
+func TestDNSByToken(t *testing.T) {
+	a := startAgent(t, t.TempDir(), map[string]string{"a.json": `{
+		"acl": {"enabled": true, "default_policy": "deny", "tokens": {"initial_management": "root", "agent": "root"}},
+		"services": [{"name": "web", "address": "192.0.2.1", "port": 80, "token": "root"}]}`})
+	name := "web.service.consul"
+	answered := func() string {
+		r, err := a.ask(t.Context(), name)
+		if r == nil {
+			return err.Error()
+		}
+		return r.Rcode + " " + extended(r)
+	}
+	eventually(t, "without a token", "NOERROR ", answered)
+	eventually(t, "the first token", "200", func() string {
+		code, _ := a.call("GET", "/v1/acl/token/self?token=root", "")
+		return fmt.Sprint(code)
+	})
+	for _, put := range []struct{ path, body string }{
+		{"acl/policy", `{"Name": "nodes", "Rules": "node_prefix \"\" { policy = \"read\" }"}`},
+		{"acl/token", `{"AccessorID": "` + aclID(2) + `", "SecretID": "` + aclID(3) + `", "Policies": [{"Name": "nodes"}]}`},
+		{"agent/token/dns", `{"Token": "` + aclID(3) + `"}`},
+	} {
+		if code, text := a.call("PUT", "/v1/"+put.path+"?token=root", put.body); code != 200 {
+			t.Fatal(put.path, code, text)
+		}
+	}
+	eventually(t, "with a token that lacks a permission", "REFUSED 18", answered)
+	if got, want := brief(a.explain("name=web.service.consul&token=root")), `REFUSED (token `+aclID(2)+` lacks service:read on "web")`; got != want {
+		t.Errorf("explained as %s, want %s", got, want)
+	}
+	for query, answer := range map[string]string{"root": "NOERROR ", "unknown": "REFUSED 18", "": "REFUSED 18"} {
+		name = "with-" + query + ".query.consul"
+		body := fmt.Sprintf(`{"Name": "with-%s", "Token": %q, "Service": {"Service": "web"}}`, query, query)
+		if code, text := a.call("POST", "/v1/query?token=root", body); code != 200 {
+			t.Fatal(query, code, text)
+		}
+		eventually(t, "a query with the token "+query, answer, answered)
+	}
+	want := map[string]string{"dns_accessor": aclID(2), "dns_lacks": "service:read on all names"}
+	got := a.reporter.Stats()["acl"]
+	delete(got, "agent_accessor")
+	if !maps.Equal(got, want) {
+		t.Errorf("stats are %v, want %v", got, want)
 	}
 }

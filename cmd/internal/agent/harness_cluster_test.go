@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
 )
 
@@ -262,3 +263,49 @@ func (c *testCluster) joinWAN(others ...*testCluster) {
 		return nil
 	})
 }
+
+// restartInPlace restarts a stopped agent on its old ports, so that the others find it immediately.
+func (c *testCluster) restartInPlace(a *testAgent) *testAgent {
+	c.t.Helper()
+	again := a.setup
+	again.after = a
+	return c.start(again)
+}
+
+// awaitVoter waits until the leader lists the server as a voter.
+func (c *testCluster) awaitVoter(a *testAgent) {
+	c.t.Helper()
+	c.await(a.name+" votes", func() error {
+		servers := c.leader().node.Replica.Servers()
+		for _, r := range servers {
+			if r.ID == a.node.ID && r.Voter {
+				return nil
+			}
+		}
+		return fmt.Errorf("%+v", servers)
+	})
+}
+
+// writeKeys writes n keys through all agents in turn. requireKeys checks them.
+func (c *testCluster) writeKeys(prefix string, n int) {
+	c.t.Helper()
+	agents := c.running()
+	for i := range n {
+		agents[i%len(agents)].put(fmt.Sprintf("/v1/kv/%s%d", prefix, i), fmt.Sprint("of ", i))
+	}
+}
+
+func (c *testCluster) requireKeys(prefix string, n int) {
+	c.t.Helper()
+	for _, a := range c.running() {
+		for i := range n {
+			a.want("GET", fmt.Sprintf("/v1/kv/%s%d?raw&consistent", prefix, i), "", 200, fmt.Sprint("of ", i))
+		}
+	}
+}
+
+// shortHold makes requests wait for a leader only a little longer than an election takes.
+func shortHold(cfg *config.Config) { cfg.RPCHoldTimeout = 2 * time.Second }
+
+// slowDetection gives a restarting agent several seconds before it is considered failed.
+func slowDetection(cfg *config.Config) { cfg.Gossip.LAN.Timing = gossip.WANTiming() }

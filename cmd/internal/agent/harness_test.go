@@ -19,8 +19,10 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog"
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
+	"muster/dns/client"
 )
 
 // TestMain checks for leaked goroutines. It retries, because memberlist's last probe can outlive its pool by several
@@ -246,4 +248,187 @@ func eventually(t *testing.T, what, want string, get func() string) {
 func (a *testAgent) resolves(what, name, want string) {
 	a.t.Helper()
 	eventually(a.t, what+": "+name, want, func() string { return a.lookup(name) })
+}
+
+func (a *testAgent) mustPut(path, body string) {
+	a.t.Helper()
+	if code, text := a.call("PUT", path, body); code != 200 {
+		a.t.Fatalf("PUT %s: %d %s", path, code, text)
+	}
+}
+
+// status returns the status code of a request.
+func (a *testAgent) status(method, path, body string) int {
+	a.t.Helper()
+	code, _ := a.call(method, path, body)
+	return code
+}
+
+// shows polls a path until the response has the status and contains the text.
+func (a *testAgent) shows(path string, status int, text string) {
+	a.t.Helper()
+	await(a.t, path, func() error {
+		if code, body := a.call("GET", path, ""); code != status || !strings.Contains(body, text) {
+			return fmt.Errorf("%d %.2000s, want %d with %q", code, body, status, text)
+		}
+		return nil
+	})
+}
+
+// put retries a write until it succeeds. A busy machine causes elections, which can outlast a short hold timeout.
+func (a *testAgent) put(path, body string) {
+	a.t.Helper()
+	await(a.t, a.name+" writes "+path, func() error {
+		if code, text := a.call("PUT", path, body); code != http.StatusOK || text != "true" {
+			return fmt.Errorf("%d %s", code, text)
+		}
+		return nil
+	})
+}
+
+func (a *testAgent) setKey(key, value string) {
+	a.t.Helper()
+	eventually(a.t, "write of "+key, "200 true", func() string {
+		code, text, err := a.try(http.MethodPut, "/v1/kv/"+key, value)
+		if err != nil {
+			return err.Error()
+		}
+		return fmt.Sprint(code, " ", strings.TrimSpace(text))
+	})
+}
+
+// logged waits for a log line that contains all parts.
+func (a *testAgent) logged(parts ...string) {
+	a.t.Helper()
+	eventually(a.t, "log with "+strings.Join(parts, " and "), "found", func() string {
+		for line := range strings.Lines(a.log.String()) {
+			if !slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(line, p) }) {
+				return "found"
+			}
+		}
+		return "nothing"
+	})
+}
+
+// ask sends an A query to this agent. It returns an error unless the reply has addresses.
+func (a *testAgent) ask(ctx context.Context, name string) (*client.Reply, error) {
+	r, err := client.Query(ctx, a.DNSAddrs()[0].String(), name, "A", client.Options{})
+	if err != nil {
+		return nil, err
+	}
+	if r.Rcode != "NOERROR" || len(r.Answer) == 0 {
+		return r, fmt.Errorf("%s with %d answers, %v", r.Rcode, len(r.Answer), r.EDNS.Errors)
+	}
+	return r, nil
+}
+
+// extended returns the codes of a reply's extended DNS errors, separated by spaces.
+func extended(r *client.Reply) string {
+	var out []string
+	if r != nil && r.EDNS != nil {
+		for _, e := range r.EDNS.Errors {
+			out = append(out, fmt.Sprint(e.Code))
+		}
+	}
+	return strings.Join(out, " ")
+}
+
+// queryLoad queries agents for a name continuously and records failures.
+type queryLoad struct {
+	t    *testing.T
+	name string
+	on   map[string]func() // by agent: stops the queries
+
+	mu     sync.Mutex
+	asked  map[string]int
+	failed []string
+}
+
+func newQueryLoad(t *testing.T, name string) *queryLoad {
+	return &queryLoad{t: t, name: name, on: map[string]func(){}, asked: map[string]int{}}
+}
+
+// begin starts querying the agents.
+func (q *queryLoad) begin(agents ...*testAgent) {
+	for _, a := range agents {
+		ctx, cancel := context.WithCancel(context.Background())
+		var asking sync.WaitGroup
+		asking.Go(func() {
+			for ctx.Err() == nil {
+				q.once(ctx, a)
+				_ = wait.Sleep(ctx, 2*time.Millisecond)
+			}
+		})
+		end := func() { cancel(); asking.Wait() }
+		q.on[a.name] = end
+		q.t.Cleanup(end)
+	}
+}
+
+func (q *queryLoad) once(ctx context.Context, a *testAgent) {
+	_, err := a.ask(ctx, q.name)
+	if ctx.Err() != nil {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.asked[a.name]++
+	if err != nil {
+		q.failed = append(q.failed, a.name+": "+err.Error())
+	}
+}
+
+// end stops querying agents that are about to stop.
+func (q *queryLoad) end(agents ...*testAgent) {
+	for _, a := range agents {
+		q.on[a.name]()
+		delete(q.on, a.name)
+	}
+}
+
+// count returns how many queries an agent has received.
+func (q *queryLoad) count(name string) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.asked[name]
+}
+
+// more waits until each agent has received 20 more queries.
+func (q *queryLoad) more(agents ...*testAgent) {
+	q.t.Helper()
+	for _, a := range agents {
+		before := q.count(a.name)
+		q.wait(func() bool { return q.count(a.name) >= before+20 }, a.name)
+	}
+}
+
+func (q *queryLoad) wait(done func() bool, who string) {
+	q.t.Helper()
+	for deadline := time.Now().Add(20 * time.Second); !done(); <-time.After(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			q.t.Fatalf("%s is not asked", who)
+		}
+	}
+}
+
+// requireNoFailures stops all queries, and fails the test if any of them failed.
+func (q *queryLoad) requireNoFailures() {
+	q.t.Helper()
+	for _, end := range q.on {
+		end()
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	total := 0
+	for _, n := range q.asked {
+		total += n
+	}
+	q.t.Logf("%d questions, %d failed", total, len(q.failed))
+	if total == 0 {
+		q.t.Error("nobody was asked")
+	}
+	const told = 20
+	for _, f := range q.failed[:min(told, len(q.failed))] {
+		q.t.Error(f)
+	}
 }

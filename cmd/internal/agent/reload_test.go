@@ -1,0 +1,106 @@
+package agent
+
+import (
+	"encoding/json"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+func TestReload(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
+	a.want("PUT", "/v1/agent/check/pass/service:db", "", 200, "")
+	a.resolves("before", "db.service.consul", "192.0.2.5")
+
+	a.write("b.json", `{"service": {"name": "new", "address": "192.0.2.7"}, "node_meta": {"rack": "7"}, "dns_config": {"node_ttl": "5s"}}`)
+	changed, err := a.Reload()
+	if err != nil || changed != "+1 service, DNS settings, node meta" {
+		t.Fatalf("reload: %q, %v", changed, err)
+	}
+	a.resolves("added", "new.service.consul", "192.0.2.7")
+	a.resolves("state kept", "db.service.consul", "192.0.2.5")
+
+	if changed, err := a.Reload(); err != nil || changed != "nothing changed" {
+		t.Errorf("the same again: %q, %v", changed, err)
+	}
+	a.write("b.json", `{"service": {"name": "new", "address": "192.0.2.7"}, "node_meta": {"rack": "7"}}`)
+	if changed, err := a.Reload(); err != nil || changed != "DNS settings" {
+		t.Errorf("only DNS: %q, %v", changed, err)
+	}
+
+	a.write("c.json", `{"service": {"name": "extra", "prot": 80}}`)
+	if changed, err := a.Reload(); err == nil {
+		t.Errorf("a broken file: reloaded with %q", changed)
+	}
+	if got := a.lookup("extra.service.consul"); got != "" {
+		t.Errorf("a refused reload left %s behind", got)
+	}
+}
+
+// A key that needs a restart keeps its running value and does not block other changes.
+func TestReloadWithKeysThatNeedARestart(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
+	running := a.config().Settings(a.node.ID)
+	a.write("b.json", `{"datacenter": "dc2", "retry_join": ["192.0.2.9"], "log_json": true, "enable_local_script_checks": true, "node_meta": {"rack": "7"},
+		"services": [{"name": "new", "address": "192.0.2.7"}, {"name": "scripted", "address": "192.0.2.8", "check": {"args": ["true"], "interval": "1s"}}]}`)
+	const waiting = "datacenter, retry_join, log_json, enable_local_script_checks"
+	for _, want := range []string{"+2 services, +1 check, node meta", "nothing changed"} {
+		if changed, err := a.Reload(); err != nil || changed != want+"; a restart of the agent is needed for "+waiting {
+			t.Errorf("reload: %q, %v", changed, err)
+		}
+	}
+	a.resolves("new", "new.service.consul", "192.0.2.7")
+	a.resolves("new, in the running datacenter", "new.service.dc1.consul", "192.0.2.7")
+	a.resolves("a script that may not run yet", "scripted.service.consul", "")
+	now := a.config().Settings(a.node.ID)
+	if got := strings.Join(now["RestartNeededFor"].([]string), ", "); got != waiting {
+		t.Errorf("waiting are %s", got)
+	}
+	for key, was := range running {
+		if key != "NodeMeta" && key != "RestartNeededFor" && !reflect.DeepEqual(now[key], was) {
+			t.Errorf("%s was %v, is %v", key, was, now[key])
+		}
+	}
+	a.write("b.json", `{}`)
+	if changed, err := a.Reload(); err != nil || strings.Contains(changed, "restart") {
+		t.Errorf("back again: %q, %v", changed, err)
+	}
+}
+
+func TestReloadNamesSkippedFiles(t *testing.T) {
+	a := startAgent(t, "", nil)
+	a.write("web.conf", `{"service": {"name": "web"}}`)
+	a.write("web.json~", `{}`)
+	for range 2 {
+		line, err := a.Reload()
+		if err != nil || !strings.HasPrefix(line, "nothing changed; skipped ") || !strings.HasSuffix(line, "web.conf (its name does not end in .json or .hcl)") {
+			t.Errorf("reload: %q, %v", line, err)
+		}
+	}
+}
+
+// A reload turns the query log on.
+func TestQueryLogIsReloaded(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
+	a.resolves("up", "web.service.consul", "192.0.2.1")
+	lines := a.logs.Subscribe(t.Context(), 0, true)
+	a.lookup("web.service.consul")
+	a.write("b.json", `{"dns_config": {"query_log": 1}}`)
+	if _, err := a.Reload(); err != nil {
+		t.Fatal(err)
+	}
+	a.lookup("nope.service.consul")
+	eventually(t, "the first question written down", "nope.service.consul.", func() string {
+		for {
+			select {
+			case line := <-lines:
+				var fields struct{ Msg, Name string }
+				if json.Unmarshal(line, &fields) == nil && fields.Msg == "dns query" {
+					return fields.Name
+				}
+			default:
+				return "nothing"
+			}
+		}
+	})
+}
