@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/consensus/certs"
 )
 
@@ -31,7 +32,7 @@ func (a *testAgent) revoke(secret string) {
 // A new client gets its agent token through a management token. A service whose token is revoked still leaves DNS when
 // its check fails.
 func TestFirstTokenAndRevokedToken(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
 	server.awaitRoot()
@@ -55,7 +56,7 @@ func TestFirstTokenAndRevokedToken(t *testing.T) {
 			client.awaitRoot()
 		}
 		client.mustPut(as(rootToken, "/v1/agent/check/fail/up"), "")
-		await(t, "the failure arrives", func() error {
+		testwait.NoError(t, "the failure arrives", func() error {
 			if k := server.node.State.Snapshot().Check("c1", "up"); k.Status != catalog.Critical {
 				return fmt.Errorf("the check is %s", k.Status)
 			}
@@ -82,7 +83,7 @@ func TestFirstTokenAndRevokedToken(t *testing.T) {
 
 // A client without an acl block follows the servers when they turn ACLs on and off.
 func TestClientFollowsAnnouncedMode(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	ca := newTestCA(t)
 	ca.issue("s1", certs.RoleServer)
 	ca.issue("c1", certs.RoleClient)
@@ -101,7 +102,7 @@ func TestClientFollowsAnnouncedMode(t *testing.T) {
 		server.setup.files = ca.files("s1")
 		maps.Copy(server.setup.files, files)
 		server = c.restartInPlace(server)
-		eventually(t, "the client's mode", mode, func() string { return client.announced.Mode().String() })
+		testwait.Equal(t, "the client's mode", mode, func() string { return client.announced.Mode().String() })
 		client.resolves("DNS in mode "+mode, "web.service.consul", "192.0.2.1")
 	}
 	turn(aclFile(denyWithRoot+`, "report_only": true`), "deny+report")
@@ -171,7 +172,7 @@ func (a *testAgent) setRules(rules string) {
 // showsRoot polls a path with the root token until the response contains want, and returns the response.
 func (a *testAgent) showsRoot(path, want string) (text string) {
 	a.t.Helper()
-	await(a.t, path, func() error {
+	testwait.NoError(a.t, path, func() error {
 		if _, text = a.call("GET", as(rootToken, path), ""); !strings.Contains(text, want) {
 			return fmt.Errorf("%s, want %s", text, want)
 		}

@@ -9,10 +9,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
+	"muster/catalog/pkg/wait"
 	"muster/consensus/certs"
 )
 
@@ -54,7 +57,7 @@ func (a *testAgent) makeTokens() {
 // awaitRoot waits for the initial management token.
 func (a *testAgent) awaitRoot() {
 	a.t.Helper()
-	await(a.t, "the management token", func() error {
+	testwait.NoError(a.t, "the management token", func() error {
 		if !a.node.State.Snapshot().ACL().HasSecret(rootToken) {
 			return fmt.Errorf("is missing")
 		}
@@ -65,6 +68,7 @@ func (a *testAgent) awaitRoot() {
 // ACLs are turned on in a running cluster, agent by agent: first with default allow, then with default deny. Running
 // agents answer for each other's services throughout, and no agent loses a registration.
 func TestSwitchToACLs(t *testing.T) {
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	addresses := map[string]string{"c1": "10.0.0.1", "s1": "10.0.0.2"} // one service on each of two agents
 	complete := func(when string) {
@@ -123,7 +127,7 @@ func (c *testCluster) watch(when string, want map[string]string) (stop func()) {
 	var watchers sync.WaitGroup
 	for _, a := range c.running() {
 		watchers.Go(func() {
-			for ctx.Err() == nil {
+			for wait.Sleep(ctx, 2*time.Millisecond) == nil {
 				for name, address := range want {
 					if got := a.lookup(name); got != address {
 						c.t.Errorf("%s: %s resolves %s to %q", when, a.name, name, got)
@@ -138,6 +142,7 @@ func (c *testCluster) watch(when string, want map[string]string) (stop func()) {
 
 // The server port authorizes forwarded requests with the token of the context, or else with the agent's own.
 func TestServerPortWithACLs(t *testing.T) {
+	scenario(t)
 	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
 	server, client := c.by["s1"], c.by["c1"]
 	server.awaitLatestLevel()
@@ -239,7 +244,7 @@ func TestRegistrationsWithACLs(t *testing.T) {
 	a.awaitRoot()
 	has := func(service string, want bool) {
 		t.Helper()
-		await(t, service, func() error {
+		testwait.NoError(t, service, func() error {
 			if got := a.node.State.Snapshot().Instance("n1", service) != nil; got != want {
 				return fmt.Errorf("registered: %v", got)
 			}
@@ -373,8 +378,8 @@ func TestDNSByToken(t *testing.T) {
 		}
 		return r.Rcode + " " + extended(r)
 	}
-	eventually(t, "without a token", "NOERROR ", answered)
-	eventually(t, "the first token", "200", func() string {
+	testwait.Equal(t, "without a token", "NOERROR ", answered)
+	testwait.Equal(t, "the first token", "200", func() string {
 		code, _ := a.call("GET", "/v1/acl/token/self?token=root", "")
 		return fmt.Sprint(code)
 	})
@@ -387,7 +392,7 @@ func TestDNSByToken(t *testing.T) {
 			t.Fatal(put.path, code, text)
 		}
 	}
-	eventually(t, "with a token that lacks a permission", "REFUSED 18", answered)
+	testwait.Equal(t, "with a token that lacks a permission", "REFUSED 18", answered)
 	if got, want := brief(a.explain("name=web.service.consul&token=root")), `REFUSED (token `+aclID(2)+` lacks service:read on "web")`; got != want {
 		t.Errorf("explained as %s, want %s", got, want)
 	}
@@ -397,7 +402,7 @@ func TestDNSByToken(t *testing.T) {
 		if code, text := a.call("POST", "/v1/query?token=root", body); code != 200 {
 			t.Fatal(query, code, text)
 		}
-		eventually(t, "a query with the token "+query, answer, answered)
+		testwait.Equal(t, "a query with the token "+query, answer, answered)
 	}
 	want := map[string]string{"dns_accessor": aclID(2), "dns_lacks": "service:read on all names"}
 	got := a.reporter.Stats()["acl"]

@@ -10,8 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 )
 
@@ -52,11 +52,7 @@ func TestLeave(t *testing.T) {
 	a := startAgent(t, "", nil)
 	a.resolves("before", "n1.node.consul", "127.0.0.1")
 	a.want("PUT", "/v1/agent/leave", "", 200, "")
-	select {
-	case <-a.Done():
-	case <-time.After(10 * time.Second):
-		t.Fatal("the agent was told to leave and is not done")
-	}
+	testwait.Receive(t, "Done after leaving", a.Done())
 }
 
 // When New fails at the last listener, it releases everything it has opened.
@@ -67,7 +63,8 @@ func TestNewReleasesEverything(t *testing.T) {
 	}
 	defer taken.Close()
 	flags := map[string]any{"data_dir": t.TempDir(), "server": true, "bootstrap": true, "bind_addr": "127.0.0.1",
-		"ports.dns": 0, "ports.server": 0, "ports.http": taken.Addr().(*net.TCPAddr).Port}
+		"ports.dns": 0, "ports.server": freshPort(t), "ports.serf_lan": freshPort(t), "ports.serf_wan": freshPort(t),
+		"ports.http": taken.Addr().(*net.TCPAddr).Port}
 	for range 2 {
 		cfg, err := config.Load(config.LoadOptions{Flags: flags})
 		if err != nil {
@@ -83,7 +80,7 @@ func TestNewReleasesEverything(t *testing.T) {
 
 func TestStatusLine(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": `{"service": {"name": "web", "check": {"id": "c", "ttl": "1m"}}}`})
-	await(t, "leading", func() error {
+	testwait.NoError(t, "leading", func() error {
 		line, err := a.StatusLine()
 		if err == nil && (!strings.HasPrefix(line, "server of dc1, leads; index ") || !strings.HasSuffix(line, "; 1 services, 1 checks (1 critical) of its own")) {
 			err = errors.New(line)

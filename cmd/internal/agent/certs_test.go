@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/certs"
@@ -89,7 +90,7 @@ func secureCluster(t *testing.T, ca *testCA) *testCluster {
 }
 
 func TestClusterWithTLS(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	ca := newTestCA(t)
 	c := secureCluster(t, ca)
 	c.external("web", "192.0.2.1")
@@ -101,7 +102,7 @@ func TestClusterWithTLS(t *testing.T) {
 	other.issue("x", certs.RoleServer)
 	for what, files := range map[string]map[string]string{"plain": nil, "foreign": other.files("x")} {
 		a := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses(), tweak: shortHold}.start(t)
-		eventually(t, what+" has met the others", "true", func() string { return fmt.Sprint(a.node.MemberByID(c.by["s1"].node.ID) != nil) })
+		testwait.Equal(t, what+" has met the others", "true", func() string { return fmt.Sprint(a.node.MemberByID(c.by["s1"].node.ID) != nil) })
 		if code, body := a.call("PUT", "/v1/kv/from-"+what, "x"); code == 200 {
 			t.Errorf("%s wrote: %s", what, body)
 		}
@@ -117,7 +118,7 @@ func TestClusterWithTLS(t *testing.T) {
 
 // A server with a client certificate cannot join raft.
 func TestClientCertificateSpeaksNoRaft(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	ca := newTestCA(t)
 	c := secureCluster(t, ca)
 	ca.issue("s4", certs.RoleClient)
@@ -163,7 +164,7 @@ func TestClientCertificateSpeaksNoRaft(t *testing.T) {
 
 // All agents reload new certificates, one by one.
 func TestCertificatesAreReloaded(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	ca := newTestCA(t)
 	c := secureCluster(t, ca)
 	c.external("web", "192.0.2.1")
@@ -229,7 +230,7 @@ func serial(t *testing.T, file string) string {
 
 // A client is left out of the switch to TLS. It is alive in gossip, but the health of its services is unknown.
 func TestClientThatReachesNoServer(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	ca := newTestCA(t)
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	ca.issue("s1", certs.RoleServer)
@@ -247,7 +248,7 @@ func TestClientThatReachesNoServer(t *testing.T) {
 	withTLS := forgotten.setup.files
 	forgotten.setup.files = nil
 	forgotten = c.restartInPlace(forgotten)
-	await(t, "the leader knows", func() error {
+	testwait.NoError(t, "the leader knows", func() error {
 		if h := server.node.State.Snapshot().Check("c1", catalog.SerfHealth); h.Output != catalog.NoServerOutput {
 			return fmt.Errorf("%s: %s", h.Status, h.Output)
 		}

@@ -5,13 +5,12 @@ package agent
 import (
 	"errors"
 	"fmt"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus"
 	"muster/consensus/certs"
@@ -142,8 +141,8 @@ func TestLongServersMoveToIPv6(t *testing.T) {
 // without its lock (updateLastAppended). That is harmless, because the ID does not change.
 func skipUnderRace(t *testing.T) {
 	t.Helper()
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		t.Skip("raft 1.8.0 has a harmless race of its own here; the run without race detector has this test")
+	if raceEnabled() {
+		t.Skip("raft 1.8.0 has a harmless data race here")
 	}
 }
 
@@ -161,7 +160,7 @@ func TestLongExpiredCertificate(t *testing.T) {
 	client.resolves("before the expiry", "web.service.consul", "192.0.2.1")
 	logs := func(text string) {
 		t.Helper()
-		await(t, text, func() error {
+		testwait.NoError(t, text, func() error {
 			if !strings.Contains(client.log.String(), text) {
 				return errors.New("is not in the log")
 			}
@@ -176,7 +175,7 @@ func TestLongExpiredCertificate(t *testing.T) {
 		client.resolves("after the expiry", "web.service.consul", "192.0.2.1")
 	}
 	lockedOut()
-	eventually(t, "the catalog tells", catalog.NoServerOutput, func() string { return server.node.State.Snapshot().Check("c1", catalog.SerfHealth).Output })
+	testwait.Equal(t, "the catalog tells", catalog.NoServerOutput, func() string { return server.node.State.Snapshot().Check("c1", catalog.SerfHealth).Output })
 
 	if err := client.Close(); err != nil {
 		t.Fatal(err)
@@ -213,7 +212,7 @@ func TestLongExpiredLeaderCertificate(t *testing.T) {
 		return nil
 	})
 	old.shows("/v1/health/ready", 503, "expired")
-	eventually(t, "another leader marks its node", catalog.NoServerOutput, func() string { return c.by["c1"].node.State.Snapshot().Check("s1", catalog.SerfHealth).Output })
+	testwait.Equal(t, "another leader marks its node", catalog.NoServerOutput, func() string { return c.by["c1"].node.State.Snapshot().Check("s1", catalog.SerfHealth).Output })
 	c.by["c1"].mustPut("/v1/kv/a", "1")
 
 	ca.issue("s1", certs.RoleServer)

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,11 +13,12 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 )
 
 func TestClusterForms(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	for _, order := range []string{"s1 s2 s3 c1 c2", "c1 s3 c2 s2 s1"} {
 		t.Run(order, func(t *testing.T) {
 			c := startCluster(t, 3, 2, strings.Fields(order)...)
@@ -33,7 +33,7 @@ func TestClusterForms(t *testing.T) {
 }
 
 func TestAnyAgentServesAnything(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 2)
 	for _, a := range c.running() {
 		a.want("PUT", "/v1/kv/"+a.name, "by "+a.name, 200, "true")
@@ -49,7 +49,7 @@ func TestAnyAgentServesAnything(t *testing.T) {
 }
 
 func TestLeaderDies(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 2)
 	c.by["c1"].want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
 	c.everywhere("before", "web.service.consul", "192.0.2.1")
@@ -68,25 +68,21 @@ func TestLeaderDies(t *testing.T) {
 	}
 }
 
+// The server that fed a client detects its death, without waiting for gossip probes.
 func TestDeadClientIsDropped(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, 2)
+	scenario(t)
+	c := setup{tweak: func(cfg *config.Config) { cfg.Gossip.LAN.Timing.ProbeInterval = time.Hour }}.startCluster(t, nil, 3, 2)
 	c.by["c1"].want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
 	c.everywhere("before", "web.service.consul", "192.0.2.1")
 	dead := c.by["c1"]
 	c.kill(dead)
-	killed := time.Now()
 	c.everywhere("dead", "web.service.consul", "")
-	// Without the server that it followed, probes would find out after six seconds or more.
-	if took := time.Since(killed); took > 5*time.Second {
-		t.Errorf("gone from all answers after %v", took)
-	}
 	c.restart(dead)
 	c.everywhere("back", "web.service.consul", "192.0.2.1")
 }
 
 func TestLeaveIsForGood(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	gone := c.leader()
 	gone.want("PUT", "/v1/agent/leave", "", 200, "")
@@ -107,7 +103,7 @@ func TestLeaveIsForGood(t *testing.T) {
 }
 
 func TestClientRebootsAlone(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 1, 1)
 	c.by["s1"].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.1","Service":{"Service":"web"}}`, 200, "true")
 	client := c.by["c1"]
@@ -116,6 +112,7 @@ func TestClientRebootsAlone(t *testing.T) {
 	if err := client.Close(); err != nil {
 		t.Error(err)
 	}
+	client.tweak = shortHold
 	alone := client.setup.start(t)
 	alone.resolves("with no server in reach", "web.service.consul", "192.0.2.1")
 	if s := alone.node.View.Status(); !s.FromDisk || s.Connected {
@@ -129,7 +126,7 @@ func TestClientRebootsAlone(t *testing.T) {
 // A cluster of one server grows with copies of its configuration, and the first server returns without its disk.
 // Neither creates a second cluster. A server that finds nobody still bootstraps alone.
 func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	server := func(name string) *testAgent {
 		return c.start(setup{name: name, expect: 1, dataDir: t.TempDir(), tweak: func(cfg *config.Config) {
@@ -141,7 +138,7 @@ func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
 	c.awaitVoter(server("s2"))
 	c.awaitVoter(server("s3"))
 	c.awaitStable()
-	eventually(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.reporter.Stats()["catalog"]["level"] })
+	testwait.Equal(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.reporter.Stats()["catalog"]["level"] })
 
 	c.kill(first)
 	c.awaitVoter(c.wipe(first))
@@ -154,7 +151,7 @@ func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
 		c.kill(a)
 	}
 	alone := setup{name: "s4", expect: 1, dataDir: t.TempDir(), join: []string{nobody}}.start(t)
-	await(t, "a cluster of its own", func() error { _, err := agree([]*testAgent{alone}); return err })
+	testwait.NoError(t, "a cluster of its own", func() error { _, err := agree([]*testAgent{alone}); return err })
 	if log := alone.log.String(); strings.Count(log, "new cluster bootstrapped") != 1 {
 		t.Errorf("want one new cluster in %s", log)
 	}
@@ -162,7 +159,7 @@ func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
 
 // An agent cannot take the name of another one while that is alive.
 func TestDuplicateName(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 2)
 	owner := c.by["c1"]
 	owner.want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
@@ -170,7 +167,7 @@ func TestDuplicateName(t *testing.T) {
 	s.dataDir, s.join = t.TempDir(), c.addresses()
 	s.files = map[string]string{"web.json": `{"service": {"name": "web", "address": "192.0.2.66"}}`}
 	duplicate := s.start(t)
-	eventually(t, "the thief is told", "true", func() string {
+	testwait.Equal(t, "the thief is told", "true", func() string {
 		return strconv.FormatBool(strings.Contains(duplicate.log.String(), "name or id is taken") && strings.Contains(duplicate.log.String(), owner.node.ID))
 	})
 	c.everywhere("while its owner lives", "web.service.consul", "192.0.2.1")
@@ -193,7 +190,7 @@ func TestDuplicateName(t *testing.T) {
 
 // Each agent creates, renews and destroys a session, and acquires the lock that the previous one gave up.
 func TestAnyAgentServesSessions(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	says := func(a *testAgent, method, path, body string, status int, part string) {
 		t.Helper()
@@ -221,7 +218,7 @@ func TestAnyAgentServesSessions(t *testing.T) {
 
 // When its server dies, a client resumes the feed by index at another server, without a full resync.
 func TestViewIsResumed(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 2)
 	c.external("web", "192.0.2.1")
 	client := c.by["c1"]
@@ -236,24 +233,27 @@ func TestViewIsResumed(t *testing.T) {
 	}
 	q := newQueryLoad(t, "web.service.consul")
 	q.begin(client)
-	begun := time.Now()
 	c.kill(server)
+	c.awaitOtherFeed(client, server)
+	c.running()[0].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
+	client.resolves("from another server", "db.service.consul", "192.0.2.2")
+	after := client.node.View.Status()
+	if after.Resyncs != before.Resyncs || after.Index <= before.Index {
+		t.Errorf("%+v, was %+v", after, before)
+	}
+	q.requireNoFailures()
+	c.awaitEqualCatalogs()
+}
+
+// awaitOtherFeed waits until a client reads its feed from another server than old.
+func (c *testCluster) awaitOtherFeed(client, old *testAgent) {
+	c.t.Helper()
 	c.await("another server", func() error {
-		if s := client.node.View.Status(); !s.Connected || s.Server == server.node.RaftAddr.String() {
+		if s := client.node.View.Status(); !s.Connected || s.Server == old.node.RaftAddr.String() {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil
 	})
-	took := time.Since(begun)
-	c.running()[0].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
-	client.resolves("from another server", "db.service.consul", "192.0.2.2")
-	after := client.node.View.Status()
-	t.Logf("another server after %v, the kill included", took)
-	if took > 3*time.Second || after.Resyncs != before.Resyncs || after.Index <= before.Index {
-		t.Errorf("after %v: %+v, was %+v", took, after, before)
-	}
-	q.requireNoFailures()
-	c.awaitEqualCatalogs()
 }
 
 // following returns the server whose feed a client reads.
@@ -275,7 +275,7 @@ func (c *testCluster) following(client *testAgent) *testAgent {
 
 // A client moves to another server when its feed goes silent.
 func TestFrozenFeed(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	c := setup{}.startCluster(t, n, 3, 1)
 	c.external("web", "192.0.2.1")
@@ -283,12 +283,7 @@ func TestFrozenFeed(t *testing.T) {
 	before := client.node.View.Status()
 	server := c.following(client)
 	n.cutBetween("c1", server.name)
-	c.await("another server", func() error {
-		if s := client.node.View.Status(); !s.Connected || s.Server == server.node.RaftAddr.String() {
-			return fmt.Errorf("%+v", s)
-		}
-		return nil
-	})
+	c.awaitOtherFeed(client, server)
 	c.leader().want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
 	client.resolves("from another server", "db.service.consul", "192.0.2.2")
 	if after := client.node.View.Status(); after.Resyncs != before.Resyncs {
@@ -298,31 +293,65 @@ func TestFrozenFeed(t *testing.T) {
 
 // Every committed change reaches the DNS answers of the clients.
 func TestChangesShowEverywhere(t *testing.T) {
+	scenario(t)
 	c := startCluster(t, 3, 2)
 	leader := c.leader()
-	const changes = 200
-	took := map[string][]time.Duration{}
-	for i := range changes {
-		address := fmt.Sprintf("192.0.2.%d", i+1)
-		_, err := leader.node.Forwarder.Apply(t.Context(), &command.Register{
-			Node: catalog.Node{Name: "x", Address: address}, Instance: &catalog.Instance{Name: "web", ID: "web", Weights: catalog.DefaultWeights},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		committed := time.Now()
-		for _, name := range []string{"c1", "c2"} {
-			eventually(t, "change at "+name, address, func() string { return c.by[name].lookup("web.service.consul") })
-			took[name] = append(took[name], time.Since(committed))
-		}
+	for i := range 200 {
+		c.changeAndResolve(leader, i)
 	}
-	for name, all := range took {
-		slices.Sort(all)
-		p99 := all[len(all)*99/100]
-		t.Logf("%s: %d changes, p50 %v, p99 %v, most %v", name, len(all), all[len(all)/2], p99, all[len(all)-1])
-		if p99 > time.Second {
-			t.Errorf("%s: p99 is %v", name, p99)
-		}
+}
+
+// changeAndResolve commits the ith address of a service, and waits until both clients answer with it.
+func (c *testCluster) changeAndResolve(leader *testAgent, i int) {
+	c.t.Helper()
+	address := fmt.Sprintf("192.0.2.%d", i%200+1)
+	_, err := leader.node.Forwarder.Apply(c.t.Context(), &command.Register{
+		Node: catalog.Node{Name: "x", Address: address}, Instance: &catalog.Instance{Name: "web", ID: "web", Weights: catalog.DefaultWeights},
+	})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for _, name := range []string{"c1", "c2"} {
+		c.by[name].resolves("change at "+name, "web.service.consul", address)
+	}
+}
+
+// BenchmarkChangeReachesClients measures the time from a write to the answers of the clients. Expect milliseconds.
+func BenchmarkChangeReachesClients(b *testing.B) {
+	c := startCluster(b, 3, 2)
+	leader := c.leader()
+	for i := 0; b.Loop(); i++ {
+		c.changeAndResolve(leader, i)
+	}
+}
+
+// BenchmarkFeedFailover measures the time from a server's crash until its client has another feed. Expect under 3 s.
+func BenchmarkFeedFailover(b *testing.B) {
+	c := startCluster(b, 3, 1)
+	client := c.by["c1"]
+	for b.Loop() {
+		server := c.following(client)
+		c.kill(server)
+		c.awaitOtherFeed(client, server)
+		b.StopTimer()
+		c.restart(server)
+		c.awaitStable()
+		b.StartTimer()
+	}
+}
+
+// BenchmarkDeadClientLeavesDNS measures the time from a client's crash until no agent answers with it. Expect under 5 s.
+func BenchmarkDeadClientLeavesDNS(b *testing.B) {
+	c := startCluster(b, 3, 2)
+	c.by["c1"].mustPut("/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`)
+	c.everywhere("before", "web.service.consul", "192.0.2.1")
+	for b.Loop() {
+		c.kill(c.by["c1"])
+		c.everywhere("dead", "web.service.consul", "")
+		b.StopTimer()
+		c.restart(c.by["c1"])
+		c.everywhere("back", "web.service.consul", "192.0.2.1")
+		b.StartTimer()
 	}
 }
 

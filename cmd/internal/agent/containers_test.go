@@ -3,6 +3,7 @@ package agent
 import (
 	"encoding/json"
 	"fmt"
+	"muster/catalog/pkg/testwait"
 	"net"
 	"net/http"
 	"os/exec"
@@ -121,7 +122,7 @@ func TestContainerIsAService(t *testing.T) {
 	}
 
 	server.Close()
-	eventually(t, "the engine is missed", "docker false 1", a.containerSource)
+	testwait.Equal(t, "the engine is missed", "docker false 1", a.containerSource)
 	a.resolves("the engine is away", "web.service.consul", "192.0.2.7")
 	end()
 	a.resolves("its process has ended", "web.service.consul", "")

@@ -13,11 +13,13 @@ import (
 	"testing"
 
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 )
 
 // Everything that a server and a client write is private, even in a world-readable or world-writable data directory.
 func TestDataDirIsPrivate(t *testing.T) {
+	scenario(t)
 	const warning = "data directory can be written to by others"
 	dirs := map[string]os.FileMode{"s1": 0o755, "c1": 0o777}
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
@@ -178,6 +180,9 @@ func rewrite(path string, change func([]byte) []byte) error {
 
 // A server and a client start on data directories with one damaged file.
 func TestDamagedFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("CPU-bound")
+	}
 	seen := map[string]bool{}
 	for _, role := range writtenDirs(t) {
 		ids := map[string]bool{}
@@ -227,7 +232,7 @@ func TestDamagedFiles(t *testing.T) {
 					}
 					got := func() string { return a.reactionTo(path) }
 					if k.late && want != unseen {
-						eventually(t, "what it made of it", want, got)
+						testwait.Equal(t, "what it made of it", want, got)
 					} else if got() != want {
 						t.Errorf("the agent made of it: %s, want %s", got(), want)
 					}
@@ -293,7 +298,7 @@ func writtenDirs(t *testing.T) (written []writtenDir) {
 		a.resolves("of the other datacenter", "s1.node.dc2.consul", "127.0.0.1")
 	}
 	all := []*testAgent{dc1.by["s1"], dc1.by["c1"]}
-	await(t, "all files", func() error {
+	testwait.NoError(t, "all files", func() error {
 		for _, a := range all {
 			for _, k := range keptFiles {
 				switch onServer := strings.HasPrefix(k.pattern, "raft") || strings.HasPrefix(k.pattern, "snap") || strings.Contains(k.pattern, "wan"); {

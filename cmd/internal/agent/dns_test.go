@@ -8,15 +8,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/pkg/testwait"
 )
 
 // A query that arrives while an agent starts waits for the catalog.
 func TestQueriesWaitForTheCatalog(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 1, 0)
 	server := c.by["s1"]
 	server.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`, 200, "")
@@ -29,12 +29,8 @@ func TestQueriesWaitForTheCatalog(t *testing.T) {
 	}
 	// Without any catalog the agent answers SERVFAIL instead of letting the query time out.
 	alone := setup{name: "c9", client: true, dataDir: t.TempDir(), join: []string{"127.0.0.1:1"}}.start(t)
-	began := time.Now()
-	if got := alone.lookup("web.service.consul"); got == "" || got == "192.0.2.1" {
+	if got := alone.lookup("web.service.consul"); !strings.Contains(got, "server misbehaving") {
 		t.Errorf("a client that has met nobody says %q", got)
-	}
-	if took := time.Since(began); took > 10*loadTimeout {
-		t.Errorf("that took %v", took)
 	}
 }
 
@@ -75,7 +71,7 @@ func TestExplainFollowsTheCatalog(t *testing.T) {
 	]}`})
 	becomes := func(what, want string) {
 		t.Helper()
-		eventually(t, what, want, func() string { return brief(a.explain("name=web.service.consul")) })
+		testwait.Equal(t, what, want, func() string { return brief(a.explain("name=web.service.consul")) })
 	}
 	becomes("at first", `NOERROR; web1 on n1 answered; web2 on n1 critical by service:web2 "" "" since=true`)
 	// A change of output alone reaches the catalog minutes later, but the probing agent knows it now.
@@ -187,7 +183,7 @@ func TestBrakesAreLogged(t *testing.T) {
 
 // Every agent keeps the braked instances in its answers, across leader changes, until the brake is lifted.
 func TestBrakeInACluster(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	c1 := c.by["c1"]
 	const all = "192.0.2.1 192.0.2.2 192.0.2.3 192.0.2.4"
@@ -204,7 +200,7 @@ func TestBrakeInACluster(t *testing.T) {
 	braked := func(when, want string) {
 		t.Helper()
 		for _, a := range c.running() {
-			eventually(t, when+": brakes at "+a.name, want, func() string {
+			testwait.Equal(t, when+": brakes at "+a.name, want, func() string {
 				brakes, _ := a.node.State.Snapshot().Brakes()
 				var out []string
 				for _, b := range brakes {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
 )
@@ -42,7 +43,7 @@ func TestLongFailoverSkipsLostDatacenter(t *testing.T) {
 		t.Helper()
 		for _, a := range dc1.running() {
 			a.resolves(when+", at "+a.name, "web.query.consul", address)
-			eventually(t, when+", "+a.name+" executes", dc, func() string { return strings.Fields(a.execute("web/execute"))[0] })
+			testwait.Equal(t, when+", "+a.name+" executes", dc, func() string { return strings.Fields(a.execute("web/execute"))[0] })
 		}
 	}
 	everywhere("all well", "192.0.2.2", "us")
@@ -67,7 +68,7 @@ func TestLongFailoverSkipsLostDatacenter(t *testing.T) {
 	n.cutOff("us", "ap")
 	everywhere("both are lost", "192.0.2.2", "us")
 	for _, a := range dc1.running() {
-		eventually(t, a.name+" says that it is stale", "3", func() string { r, _ := a.ask(t.Context(), "web.query.consul"); return extended(r) })
+		testwait.Equal(t, a.name+" says that it is stale", "3", func() string { r, _ := a.ask(t.Context(), "web.query.consul"); return extended(r) })
 		resp, err := a.http.Get("http://" + a.Agent.http.Addrs()[0].String() + "/v1/query/web/execute")
 		if err != nil {
 			t.Fatal(err)
@@ -87,7 +88,7 @@ func TestLongDatacenterIsRemoved(t *testing.T) {
 	t.Parallel()
 	dc1, us, ap := threeDatacenters(t, nil, setup{})
 	c1, s1 := dc1.by["c1"], dc1.by["s1"]
-	await(t, "copies on disk", func() error {
+	testwait.NoError(t, "copies on disk", func() error {
 		for _, dc := range []string{"us", "ap"} {
 			if _, err := os.Stat(filepath.Join(c1.dataDir, "view", dc)); err != nil {
 				return err
@@ -106,7 +107,7 @@ func TestLongDatacenterIsRemoved(t *testing.T) {
 	}
 	dc1.awaitStable()
 	s2 := dc1.by["s2"]
-	await(t, "the dead are noticed", func() error {
+	testwait.NoError(t, "the dead are noticed", func() error {
 		for _, m := range s2.node.WAN.Members() {
 			if strings.HasPrefix(m.Name, "s1.") && m.Datacenter != "dc1" && m.Status != "failed" {
 				return fmt.Errorf("%+v", m)
@@ -129,7 +130,7 @@ func TestLongDatacenterIsRemoved(t *testing.T) {
 		if r, err := a.ask(t.Context(), "web.service.us.consul"); r == nil || r.Rcode != "NXDOMAIN" {
 			t.Errorf("%s: %+v %v", a.name, r, err)
 		}
-		await(t, "copies of "+a.name+" are gone", func() error {
+		testwait.NoError(t, "copies of "+a.name+" are gone", func() error {
 			if names, _ := filepath.Glob(filepath.Join(a.dataDir, "view", "[ua][sp]*")); len(names) > 0 {
 				return fmt.Errorf("%v", names)
 			}
@@ -151,7 +152,7 @@ func TestLongDuplicateDatacenterName(t *testing.T) {
 	second.external("web", "192.0.2.66")
 	dc1.by["s1"].want("PUT", "/v1/agent/join/"+second.by["s9"].node.WAN.Addr().String()+"?wan", "", 200, "")
 	for _, a := range dc1.servers() {
-		await(t, a.name+" tells of it", func() error {
+		testwait.NoError(t, a.name+" tells of it", func() error {
 			_, body := a.call("GET", "/v1/operator/datacenters", "")
 			var all []api.Datacenter
 			if err := json.Unmarshal([]byte(body), &all); err != nil {
@@ -180,7 +181,7 @@ func TestLongDuplicateDatacenterName(t *testing.T) {
 // The last server of a datacenter leaves within the time that a signal allows, while clients are alive. Remote
 // datacenters see that it left, and its clients find it again after a restart.
 func TestLongLastServerLeaves(t *testing.T) {
-	t.Parallel()
+	// Not parallel: the time limit needs a quiet process.
 	dc1 := setup{dc: "dc1"}.startCluster(t, nil, 1, 0)
 	dc2 := setup{dc: "dc2", tweak: func(cfg *config.Config) {
 		cfg.Gossip.WAN.Timing = gossip.WANTiming() // WAN gossip is slow

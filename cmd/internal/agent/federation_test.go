@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 )
 
@@ -28,7 +29,7 @@ func twoDatacenters(t *testing.T, n *testNetwork, s setup) (dc1, dc2 *testCluste
 }
 
 func TestTwoDatacenters(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	dc1, dc2 := twoDatacenters(t, nil, setup{})
 	all := append(dc1.running(), dc2.running()...)
 	for _, a := range all {
@@ -74,7 +75,7 @@ func TestTwoDatacenters(t *testing.T) {
 
 // DNS answers for an unreachable datacenter from the local copy.
 func TestWANIsCut(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	dc1, dc2 := twoDatacenters(t, n, setup{tweak: func(cfg *config.Config) {
 		cfg.DNS.StaleAfter = 2 * time.Second
@@ -86,7 +87,7 @@ func TestWANIsCut(t *testing.T) {
 	q.begin(dc1.running()...)
 	n.set(func(from, to string) bool { return strings.HasSuffix(from, ".dc2") != strings.HasSuffix(to, ".dc2") })
 	for _, a := range dc1.running() {
-		eventually(t, a.name+" says that it is stale", "3", func() string {
+		testwait.Equal(t, a.name+" says that it is stale", "3", func() string {
 			r, err := a.ask(t.Context(), "web.service.dc2.consul")
 			if err != nil {
 				return err.Error()
@@ -107,7 +108,7 @@ func TestWANIsCut(t *testing.T) {
 	n.heal()
 	for _, a := range dc1.running() {
 		a.resolves("mended, at "+a.name, "web.service.dc2.consul", "192.0.2.3")
-		eventually(t, a.name+" is up to date", "", func() string {
+		testwait.Equal(t, a.name+" is up to date", "", func() string {
 			r, _ := a.ask(t.Context(), "web.service.dc2.consul")
 			return extended(r)
 		})
@@ -137,13 +138,13 @@ func threeDatacenters(t *testing.T, n *testNetwork, s setup) (dc1, us, ap *testC
 
 // A server that is cut off from a remote datacenter reaches it through another local server.
 func TestRelayThroughLocalServer(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	dc1, us, _ := threeDatacenters(t, n, setup{})
 	n.cutBetween("s1", "s1.us")
 	s1 := dc1.by["s1"]
 	us.by["s1"].want("PUT", "/v1/kv/color", "blue", 200, "true")
-	await(t, "an answer through the neighbour", func() error {
+	testwait.NoError(t, "an answer through the neighbour", func() error {
 		if code, body := s1.call("GET", "/v1/kv/color?raw&dc=us", ""); code != 200 || body != "blue" {
 			return fmt.Errorf("%d %s", code, body)
 		}
@@ -153,14 +154,14 @@ func TestRelayThroughLocalServer(t *testing.T) {
 	us.by["s1"].want("GET", "/v1/kv/color?raw", "", 200, "red")
 	us.external("new", "192.0.2.9")
 	dc1.everywhere("registered after the cut", "new.service.us.consul", "192.0.2.9")
-	eventually(t, "the copy is current", "", func() string { r, _ := s1.ask(t.Context(), "web.service.us.consul"); return extended(r) })
+	testwait.Equal(t, "the copy is current", "", func() string { r, _ := s1.ask(t.Context(), "web.service.us.consul"); return extended(r) })
 }
 
 // Clients fail over in the same order as their servers.
 func TestFailoverOrderIsTheSame(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	dc1, _, _ := threeDatacenters(t, nil, setup{})
-	await(t, "one order", func() error {
+	testwait.NoError(t, "one order", func() error {
 		_, first := dc1.by["s1"].call("GET", "/v1/catalog/datacenters", "")
 		for _, a := range dc1.running() {
 			if _, got := a.call("GET", "/v1/catalog/datacenters", ""); got != first || strings.Count(got, ",") != 2 {
@@ -176,7 +177,7 @@ func TestFailoverOrderIsTheSame(t *testing.T) {
 
 // Servers and clients report a lost datacenter and the age of their copy.
 func TestLostDatacenterIsReported(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	s := setup{dc: "dc1", tweak: func(cfg *config.Config) { cfg.DNS.StaleAfter = time.Second }}
 	dc1 := s.startCluster(t, n, 1, 1)
@@ -195,11 +196,11 @@ func TestLostDatacenterIsReported(t *testing.T) {
 	}
 	for _, a := range dc1.running() {
 		a.resolves("at "+a.name, "web.service.dc2.consul", "192.0.2.2")
-		eventually(t, a.name+" reaches it", "known=true copy=true lost=false", func() string { return state(a) })
+		testwait.Equal(t, a.name+" reaches it", "known=true copy=true lost=false", func() string { return state(a) })
 	}
 	n.set(func(from, to string) bool { return strings.HasSuffix(from, ".dc2") != strings.HasSuffix(to, ".dc2") })
 	for _, a := range dc1.running() {
-		eventually(t, a.name+" has lost it", "known=true copy=true lost=true", func() string { return state(a) })
+		testwait.Equal(t, a.name+" has lost it", "known=true copy=true lost=true", func() string { return state(a) })
 		if _, text := a.call("GET", "/v1/agent/metrics?format=prometheus", ""); !strings.Contains(text, `muster_datacenter_age_seconds{datacenter="dc1"} 0`) ||
 			!strings.Contains(text, `muster_datacenter_age_seconds{datacenter="dc2"} `) {
 			t.Errorf("%s has no metric of it", a.name)
@@ -232,7 +233,7 @@ func (a *testAgent) execute(path string) string {
 
 // Prepared queries fail over to a remote datacenter on all agents, even while it is unreachable.
 func TestQueriesFailOver(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	dc1, dc2 := twoDatacenters(t, n, setup{tweak: func(cfg *config.Config) { cfg.DNS.StaleAfter = 2 * time.Second }})
 	c1 := dc1.by["c1"]
@@ -246,7 +247,7 @@ func TestQueriesFailOver(t *testing.T) {
 		t.Helper()
 		for _, a := range dc1.running() {
 			for path, want := range want {
-				eventually(t, when+", "+a.name+" executes "+path, want, func() string { return a.execute(path) })
+				testwait.Equal(t, when+", "+a.name+" executes "+path, want, func() string { return a.execute(path) })
 			}
 		}
 	}

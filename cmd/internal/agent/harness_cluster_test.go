@@ -9,26 +9,27 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
 )
 
 // testCluster runs the agents of one datacenter in this process.
 type testCluster struct {
-	t   *testing.T
+	t   testing.TB
 	by  map[string]*testAgent
 	net *testNetwork // nil: the host's network
 }
 
 // startCluster starts servers s1.. and clients c1.., optionally in the given order, and waits until the cluster is
 // stable.
-func startCluster(t *testing.T, servers, clients int, order ...string) *testCluster {
+func startCluster(t testing.TB, servers, clients int, order ...string) *testCluster {
 	t.Helper()
 	return setup{}.startCluster(t, nil, servers, clients, order...)
 }
 
 // startCluster starts agents with the settings of s, on n unless it is nil.
-func (s setup) startCluster(t *testing.T, n *testNetwork, servers, clients int, order ...string) *testCluster {
+func (s setup) startCluster(t testing.TB, n *testNetwork, servers, clients int, order ...string) *testCluster {
 	t.Helper()
 	c := &testCluster{t: t, by: map[string]*testAgent{}, net: n}
 	if order == nil {
@@ -155,18 +156,7 @@ func (c *testCluster) leader() *testAgent {
 // await polls until ready returns nil.
 func (c *testCluster) await(what string, ready func() error) {
 	c.t.Helper()
-	await(c.t, what, ready)
-}
-
-func await(t *testing.T, what string, ready func() error) {
-	t.Helper()
-	var err error
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); <-time.After(10 * time.Millisecond) {
-		if err = ready(); err == nil {
-			return
-		}
-	}
-	t.Fatalf("%s: %v", what, err)
+	testwait.NoError(c.t, what, ready)
 }
 
 // kill stops an agent without telling the others.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/pkg/notify"
 	"muster/consensus/gossip"
 )
 
@@ -19,12 +20,12 @@ type testNetwork struct {
 	mu    sync.Mutex
 	owner map[string]string          // host:port to agent
 	cut   func(from, to string) bool // between two agents
-	moved chan struct{}              // notified when cut changes
+	moved notify.Notifier            // notified when cut changes
 	loses func() bool                // whether a connection breaks instead of delivering the data just read; nil: never
 }
 
 func newTestNetwork() *testNetwork {
-	return &testNetwork{owner: map[string]string{}, cut: func(string, string) bool { return false }, moved: make(chan struct{})}
+	return &testNetwork{owner: map[string]string{}, cut: func(string, string) bool { return false }}
 }
 
 // split cuts the links between the named agents and all others.
@@ -47,8 +48,7 @@ func (n *testNetwork) set(cut func(from, to string) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut = cut
-	close(n.moved)
-	n.moved = make(chan struct{})
+	n.moved.Notify()
 }
 
 // place registers an agent's addresses.
@@ -79,7 +79,7 @@ func (n *testNetwork) blocked(from, addr string) (bool, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	to, known := n.owner[addr]
-	return known && n.cut(from, to), n.moved
+	return known && n.cut(from, to), n.moved.Changed()
 }
 
 // lose makes connections break whenever loses returns true.
@@ -161,7 +161,7 @@ type linkConn struct {
 }
 
 func newLinkConn(c net.Conn, n *testNetwork, from, to string) *linkConn {
-	return &linkConn{Conn: c, net: n, from: from, to: to, closed: make(chan struct{}), read: newDeadline(), write: newDeadline()}
+	return &linkConn{Conn: c, net: n, from: from, to: to, closed: make(chan struct{})}
 }
 
 // pass waits until the link is up.
@@ -236,17 +236,14 @@ func (w *linkConn) SetWriteDeadline(t time.Time) error {
 type deadline struct {
 	mu    sync.Mutex
 	at    time.Time
-	reset chan struct{} // notified when the deadline changes
+	reset notify.Notifier // notified when the deadline changes
 }
-
-func newDeadline() deadline { return deadline{reset: make(chan struct{})} }
 
 func (d *deadline) set(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.at = t
-	close(d.reset)
-	d.reset = make(chan struct{})
+	d.reset.Notify()
 }
 
 func (d *deadline) wait() (late <-chan time.Time, reset <-chan struct{}) {
@@ -255,5 +252,5 @@ func (d *deadline) wait() (late <-chan time.Time, reset <-chan struct{}) {
 	if !d.at.IsZero() {
 		late = time.After(time.Until(d.at))
 	}
-	return late, d.reset
+	return late, d.reset.Changed()
 }

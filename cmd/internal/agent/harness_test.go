@@ -4,21 +4,27 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
@@ -28,6 +34,13 @@ import (
 // TestMain checks for leaked goroutines. It retries, because memberlist's last probe can outlive its pool by several
 // intervals on a busy machine.
 func TestMain(m *testing.M) {
+	// The clusters mostly wait for real timers, so more of them than cores can run at once. The race detector makes them
+	// CPU-bound. The command line is parsed later and overrides this.
+	if !raceEnabled() {
+		if err := flag.Set("test.parallel", strconv.Itoa(max(runtime.GOMAXPROCS(0), 6))); err != nil {
+			panic(err)
+		}
+	}
 	code := m.Run()
 	if code == 0 {
 		var err error
@@ -44,11 +57,52 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+func raceEnabled() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
+// scenario marks a test that waits for real timers. It runs in parallel with the others, and -short skips it.
+func scenario(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("waits for real timers")
+	}
+	t.Parallel()
+}
+
+// portsUsed counts the ports that freshPort has tried.
+var portsUsed atomic.Int64
+
+// freshPort returns a free port below the kernel's ephemeral range, and a different one each time. Agents keep contacting
+// the port of a dead member. If the kernel gave that port to another test's agent, two clusters would meet, or the member
+// could not restart in place.
+func freshPort(t testing.TB) int {
+	t.Helper()
+	const first, count = 10000, 20000
+	for range count {
+		port := first + (os.Getpid()*4001+int(portsUsed.Add(1)))%count // other test processes start elsewhere
+		addr := fmt.Sprint("127.0.0.1:", port)
+		tcp, err := net.Listen("tcp", addr)
+		if err != nil {
+			continue
+		}
+		udp, err := net.ListenPacket("udp", addr)
+		tcp.Close()
+		if err == nil {
+			udp.Close()
+			return port
+		}
+	}
+	t.Fatal("no port is free")
+	return 0
+}
+
 // testAgent is an agent that is started as main starts it.
 type testAgent struct {
 	*Agent
 	setup
-	t    *testing.T
+	t    testing.TB
 	dir  string // its config directory
 	http *http.Client
 	log  *logBuffer
@@ -70,12 +124,12 @@ type setup struct {
 }
 
 // startAgent starts an agent with the given config files, by name. Without a data directory it runs in dev mode.
-func startAgent(t *testing.T, dataDir string, files map[string]string) *testAgent {
+func startAgent(t testing.TB, dataDir string, files map[string]string) *testAgent {
 	t.Helper()
 	return setup{dataDir: dataDir, files: files}.start(t)
 }
 
-func (s setup) start(t *testing.T) *testAgent {
+func (s setup) start(t testing.TB) *testAgent {
 	t.Helper()
 	a, err := s.make(t)
 	if err != nil {
@@ -88,7 +142,7 @@ func (s setup) start(t *testing.T) *testAgent {
 }
 
 // make builds an agent without starting it, and returns the error of New.
-func (s setup) make(t *testing.T) (*testAgent, error) {
+func (s setup) make(t testing.TB) (*testAgent, error) {
 	t.Helper()
 	a := &testAgent{t: t, setup: s, dir: t.TempDir(), http: &http.Client{Transport: &http.Transport{}}}
 	for name, text := range s.files {
@@ -98,6 +152,9 @@ func (s setup) make(t *testing.T) (*testAgent, error) {
 	flags := map[string]any{"node_name": name, "ports.dns": 0, "ports.http": 0, "ports.server": 0, "ports.serf_lan": 0, "ports.serf_wan": 0}
 	if s.join != nil {
 		flags["retry_join"] = s.join
+	}
+	if s.dataDir != "" {
+		flags["ports.server"], flags["ports.serf_lan"], flags["ports.serf_wan"] = freshPort(t), freshPort(t), freshPort(t)
 	}
 	if s.after != nil {
 		flags["ports.serf_lan"], flags["ports.server"] = s.after.node.LAN.Addr().Port(), s.after.node.RaftAddr.Port()
@@ -225,7 +282,7 @@ func (a *testAgent) want(method, path, body string, status int, text string) {
 // awaitLatestLevel waits until the catalog is at the newest level, which needs all servers to support it.
 func (a *testAgent) awaitLatestLevel() {
 	a.t.Helper()
-	await(a.t, "the newest rules", func() error {
+	testwait.NoError(a.t, "the newest rules", func() error {
 		if got := a.node.State.Snapshot().Level(); got != catalog.Level {
 			return fmt.Errorf("level %d", got)
 		}
@@ -233,21 +290,9 @@ func (a *testAgent) awaitLatestLevel() {
 	})
 }
 
-// eventually polls until get returns want, within ten seconds.
-func eventually(t *testing.T, what, want string, get func() string) {
-	t.Helper()
-	got := ""
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); <-time.After(5 * time.Millisecond) {
-		if got = get(); got == want {
-			return
-		}
-	}
-	t.Fatalf("%s: %q, want %q", what, got, want)
-}
-
 func (a *testAgent) resolves(what, name, want string) {
 	a.t.Helper()
-	eventually(a.t, what+": "+name, want, func() string { return a.lookup(name) })
+	testwait.Equal(a.t, what+": "+name, want, func() string { return a.lookup(name) })
 }
 
 func (a *testAgent) mustPut(path, body string) {
@@ -267,7 +312,7 @@ func (a *testAgent) status(method, path, body string) int {
 // shows polls a path until the response has the status and contains the text.
 func (a *testAgent) shows(path string, status int, text string) {
 	a.t.Helper()
-	await(a.t, path, func() error {
+	testwait.NoError(a.t, path, func() error {
 		if code, body := a.call("GET", path, ""); code != status || !strings.Contains(body, text) {
 			return fmt.Errorf("%d %.2000s, want %d with %q", code, body, status, text)
 		}
@@ -278,7 +323,7 @@ func (a *testAgent) shows(path string, status int, text string) {
 // put retries a write until it succeeds. A busy machine causes elections, which can outlast a short hold timeout.
 func (a *testAgent) put(path, body string) {
 	a.t.Helper()
-	await(a.t, a.name+" writes "+path, func() error {
+	testwait.NoError(a.t, a.name+" writes "+path, func() error {
 		if code, text := a.call("PUT", path, body); code != http.StatusOK || text != "true" {
 			return fmt.Errorf("%d %s", code, text)
 		}
@@ -288,7 +333,7 @@ func (a *testAgent) put(path, body string) {
 
 func (a *testAgent) setKey(key, value string) {
 	a.t.Helper()
-	eventually(a.t, "write of "+key, "200 true", func() string {
+	testwait.Equal(a.t, "write of "+key, "200 true", func() string {
 		code, text, err := a.try(http.MethodPut, "/v1/kv/"+key, value)
 		if err != nil {
 			return err.Error()
@@ -300,7 +345,7 @@ func (a *testAgent) setKey(key, value string) {
 // logged waits for a log line that contains all parts.
 func (a *testAgent) logged(parts ...string) {
 	a.t.Helper()
-	eventually(a.t, "log with "+strings.Join(parts, " and "), "found", func() string {
+	testwait.Equal(a.t, "log with "+strings.Join(parts, " and "), "found", func() string {
 		for line := range strings.Lines(a.log.String()) {
 			if !slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(line, p) }) {
 				return "found"
@@ -335,7 +380,7 @@ func extended(r *client.Reply) string {
 
 // queryLoad queries agents for a name continuously and records failures.
 type queryLoad struct {
-	t    *testing.T
+	t    testing.TB
 	name string
 	on   map[string]func() // by agent: stops the queries
 
@@ -344,7 +389,7 @@ type queryLoad struct {
 	failed []string
 }
 
-func newQueryLoad(t *testing.T, name string) *queryLoad {
+func newQueryLoad(t testing.TB, name string) *queryLoad {
 	return &queryLoad{t: t, name: name, on: map[string]func(){}, asked: map[string]int{}}
 }
 
@@ -398,16 +443,7 @@ func (q *queryLoad) more(agents ...*testAgent) {
 	q.t.Helper()
 	for _, a := range agents {
 		before := q.count(a.name)
-		q.wait(func() bool { return q.count(a.name) >= before+20 }, a.name)
-	}
-}
-
-func (q *queryLoad) wait(done func() bool, who string) {
-	q.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !done(); <-time.After(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			q.t.Fatalf("%s is not asked", who)
-		}
+		testwait.Until(q.t, "more queries to "+a.name, func() bool { return q.count(a.name) >= before+20 })
 	}
 }
 

@@ -361,6 +361,9 @@ var bugs = []struct {
 
 // The checkers of TestHistory find bugs that are injected in front of a correct agent.
 func TestHistoryFindsInjectedBugs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("CPU-bound")
+	}
 	a := startAgent(t, "", nil)
 	a.awaitLatestLevel()
 	defer http.DefaultTransport.(*http.Transport).CloseIdleConnections()

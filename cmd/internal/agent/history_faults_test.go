@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
 )
@@ -66,12 +66,8 @@ func stablePorts(t *testing.T, rng *rand.Rand) func(*config.Config) {
 		if !cfg.Server || rng.IntN(4) == 0 {
 			return
 		}
-		for ports[cfg.NodeName] == 0 {
-			port := 20000 + rng.IntN(10000)
-			if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
-				l.Close()
-				ports[cfg.NodeName] = port
-			}
+		if ports[cfg.NodeName] == 0 {
+			ports[cfg.NodeName] = freshPort(t)
 		}
 		cfg.Ports.Server = ports[cfg.NodeName]
 	}
@@ -224,10 +220,10 @@ func (v *nemesis) pause(longest int) {
 // breakReplies randomly breaks connections between agents just as they deliver data. The request has then been
 // executed, but its reply is lost.
 func (v *nemesis) breakReplies() {
-	next := time.Now()
+	next, rng := time.Now(), rand.New(rand.NewPCG(v.rng.Uint64(), 0)) // used under the lock of the network
 	v.c.net.lose(func() bool {
 		// This mostly hits busy connections, so that elections can finish.
-		if now := time.Now(); rand.IntN(300) == 0 && now.After(next) {
+		if now := time.Now(); rng.IntN(300) == 0 && now.After(next) {
 			next = now.Add(50 * time.Millisecond)
 			v.broken++
 			return true
@@ -330,7 +326,7 @@ func (v *nemesis) foreignServer() bool {
 	s := setup{name: fmt.Sprintf("x%d", time.Now().UnixNano()), expect: 1, dataDir: v.c.t.TempDir()}
 	s.network = v.c.net.of(s.name)
 	alone := s.start(v.c.t)
-	await(v.c.t, "a cluster of one", func() error {
+	testwait.NoError(v.c.t, "a cluster of one", func() error {
 		if alone.node.State.Snapshot().Level() < catalog.Level {
 			return fmt.Errorf("it has no history yet")
 		}
@@ -352,7 +348,10 @@ func (v *nemesis) foreignServer() bool {
 
 func historySettings(t *testing.T) (lasting time.Duration, seed uint64) {
 	t.Helper()
-	lasting, seed = 15*time.Second, rand.Uint64()
+	lasting, seed = 15*time.Second, 1
+	if os.Getenv("MUSTER_HISTORY") != "" || os.Getenv("MUSTER_LOCKS") != "" {
+		seed = rand.Uint64() // long runs explore; the report prints the seed
+	}
 	var err error
 	if text := os.Getenv("MUSTER_HISTORY"); text != "" {
 		if lasting, err = time.ParseDuration(text); err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
 )
@@ -55,7 +56,7 @@ func (a *testAgent) rings() string {
 }
 
 func TestKeysAreRotated(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := setup{files: encrypted(oldKey)}.startCluster(t, nil, 3, 2)
 	c.joinWAN()
 	client := c.by["c1"]
@@ -63,7 +64,7 @@ func TestKeysAreRotated(t *testing.T) {
 	held := func(what, lan string) {
 		t.Helper()
 		wan := strings.ReplaceAll(lan, ":5", ":3")
-		eventually(t, what, fmt.Sprintf("dc1 of 5: %s; wan of 3: %s", lan, wan), client.rings)
+		testwait.Equal(t, what, fmt.Sprintf("dc1 of 5: %s; wan of 3: %s", lan, wan), client.rings)
 	}
 	held("at first", "old:5, old:5")
 	client.want("POST", "/v1/operator/keyring", key(newKey), 200, "")
@@ -85,7 +86,7 @@ func TestKeysAreRotated(t *testing.T) {
 
 	for what, files := range map[string]map[string]string{"plain": nil, "late": encrypted(oldKey)} {
 		outsider := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses()}.start(t)
-		eventually(t, what+" is turned away", "true", func() string {
+		testwait.Equal(t, what+" is turned away", "true", func() string {
 			return fmt.Sprint(strings.Contains(outsider.log.String(), "cannot join yet"))
 		})
 		for _, a := range c.running() {
@@ -104,7 +105,7 @@ func TestKeysAreRotated(t *testing.T) {
 
 // Keys are changed from one datacenter, and each command is repeated in the other, as in Consul's runbooks.
 func TestKeysOfAllDatacenters(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	dc1 := setup{dc: "dc1", files: encrypted(oldKey)}.startCluster(t, n, 1, 1)
 	dc2 := setup{dc: "dc2", files: encrypted(oldKey)}.startCluster(t, n, 1, 1)
@@ -114,7 +115,7 @@ func TestKeysOfAllDatacenters(t *testing.T) {
 	held := func(what, keys string) {
 		t.Helper()
 		for _, a := range []*testAgent{here, there} {
-			eventually(t, what+", at "+a.name, fmt.Sprintf("dc1 of 2: %[1]s; dc2 of 2: %[1]s; wan of 2: %[1]s", keys), a.rings)
+			testwait.Equal(t, what+", at "+a.name, fmt.Sprintf("dc1 of 2: %[1]s; dc2 of 2: %[1]s; wan of 2: %[1]s", keys), a.rings)
 		}
 	}
 	twice := func(method, k string) {
@@ -132,15 +133,15 @@ func TestKeysOfAllDatacenters(t *testing.T) {
 	refused("PUT", newKey, "0 of 2 members have the key")
 
 	n.set(func(from, to string) bool { return strings.HasSuffix(from, ".dc2") != strings.HasSuffix(to, ".dc2") })
-	eventually(t, "dc2 is cut off", "dc1 of 2: old:2, old:2; dc2 is silent; wan of 1: old:1, old:1", here.rings)
+	testwait.Equal(t, "dc2 is cut off", "dc1 of 2: old:2, old:2; dc2 is silent; wan of 1: old:1, old:1", here.rings)
 	if code, text := here.call("POST", "/v1/operator/keyring", key(newKey)); code != 500 || !strings.Contains(text, "some members have not changed their keys: datacenter dc2: ") {
 		t.Errorf("installed without dc2: %d %s", code, text)
 	}
 	refused("PUT", newKey, "datacenter dc2 did not answer completely: s1.dc2")
 	refused("DELETE", newKey, "datacenter dc2 did not answer completely: s1.dc2")
-	eventually(t, "installed where they answer", "dc1 of 2: old:2+new:2, old:2; dc2 is silent; wan of 1: old:1+new:1, old:1", here.rings)
+	testwait.Equal(t, "installed where they answer", "dc1 of 2: old:2+new:2, old:2; dc2 is silent; wan of 1: old:1+new:1, old:1", here.rings)
 	n.heal()
-	eventually(t, "dc2 is back", "dc1 of 2: old:2+new:2, old:2; dc2 of 2: old:2, old:2; wan of 2: old:2+new:1, old:2", here.rings)
+	testwait.Equal(t, "dc2 is back", "dc1 of 2: old:2+new:2, old:2; dc2 of 2: old:2, old:2; wan of 2: old:2+new:1, old:2", here.rings)
 	refused("PUT", newKey, "datacenter dc2 0 of 2 members have the key")
 
 	twice("POST", newKey)
@@ -182,7 +183,7 @@ func (a *testAgent) requireHealthyGossip(when string) {
 // A cluster goes from plaintext to encrypted gossip, agent by agent, while each client's service is queried
 // continuously.
 func TestEncryptionIsSwitchedOn(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	web := newProgram(t)
 	service := func(name, address string) map[string]string {
 		return map[string]string{"services.json": fmt.Sprintf(`{"service": {"name": %q, "address": %q, "check": {"http": %q, "interval": "200ms", "timeout": "60s"}}}`, name, address, web.URL)}
@@ -222,14 +223,14 @@ func TestEncryptionIsSwitchedOn(t *testing.T) {
 			}
 			c.awaitStable()
 		}
-		eventually(t, when+", as members show it", strings.Repeat(step.is+" ", 5), func() string {
+		testwait.Equal(t, when+", as members show it", strings.Repeat(step.is+" ", 5), func() string {
 			out := ""
 			for _, m := range c.by["c1"].node.LAN.Members() {
 				out += m.Encryption.String() + " "
 			}
 			return out
 		})
-		eventually(t, when+", keys", "dc1 of 5: old:5, old:5; wan of 3: old:3, old:3", c.by["s1"].rings)
+		testwait.Equal(t, when+", keys", "dc1 of 5: old:5, old:5; wan of 3: old:3, old:3", c.by["s1"].rings)
 		code, told := 409, 1
 		if step.is == "required" {
 			code, told = 200, 0

@@ -7,12 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 )
 
 // Servers can leave one by one, but not if the rest would lose the quorum.
 func TestServersLeave(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	dead := c.servers()[0]
 	c.kill(dead)
@@ -44,7 +45,7 @@ func TestServersLeave(t *testing.T) {
 
 // A leaving agent's registrations are removed once, and do not reappear while the agent still serves.
 func TestLeavingAgentStaysAway(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := setup{tweak: func(cfg *config.Config) { cfg.LeaveDrainTime = 2 * time.Second }}.startCluster(t, nil, 3, 1)
 	leader := c.leader()
 	follower := c.servers()[0]
@@ -104,7 +105,7 @@ func presence(ctx context.Context, a *testAgent, node string) []string {
 
 // retry_max stops an agent that has met nobody. An agent that finds its old peers continues.
 func TestRetryMax(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 0)
 	s := c.servers()[0]
 	if err := s.Close(); err != nil {
@@ -116,7 +117,7 @@ func TestRetryMax(t *testing.T) {
 	again := s.setup
 	again.tweak, again.join = nobody, nil
 	back := again.start(t)
-	eventually(t, "it says that it goes on", "true", func() string {
+	testwait.Equal(t, "it says that it goes on", "true", func() string {
 		return fmt.Sprint(strings.Contains(back.log.String(), "no address to join answers"))
 	})
 	lonely := setup{name: "lonely", client: true, dataDir: t.TempDir(), tweak: nobody}.start(t)
@@ -125,7 +126,7 @@ func TestRetryMax(t *testing.T) {
 	case <-lonely.Done():
 	case <-back.Done():
 		t.Error("a member ended")
-	case <-time.After(20 * time.Second):
+	case <-time.After(testwait.Timeout):
 		t.Error("an agent without any other goes on")
 	}
 }

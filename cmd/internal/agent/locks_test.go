@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/pkg/wait"
 )
 
@@ -30,6 +31,7 @@ const contendersPerAgent = 2
 // MUSTER_LOCKS sets the minimum number of hand-overs. It also selects the long run, which injects all faults and has
 // clients abandon their sessions. MUSTER_HISTORY_SEED sets the random seed.
 func TestLocks(t *testing.T) {
+	scenario(t)
 	want, long := 40, false
 	if text := os.Getenv("MUSTER_LOCKS"); text != "" {
 		var err error
@@ -280,14 +282,14 @@ func rewritten(r *http.Request, change func(row map[string]any)) (*http.Response
 
 // The checkers of TestLocks find bugs that are injected in front of a correct agent.
 func TestLocksFindInjectedBugs(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	for _, bug := range lockBugs {
 		t.Run(bug.name, func(t *testing.T) {
 			a := startAgent(t, "", nil)
 			defer http.DefaultTransport.(*http.Transport).CloseIdleConnections()
 			url := "http://" + a.Agent.http.Addrs()[0].String()
 			endpoint, began, taken := &buggyTransport{inject: bug.inject, kept: map[string]*http.Request{}}, time.Now(), &atomic.Int64{}
-			ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
+			ctx, stop := context.WithCancel(testwait.Context(t))
 			defer stop()
 			var working sync.WaitGroup
 			all := make([]*contender, 8)

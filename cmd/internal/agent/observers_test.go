@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 // probing returns a config file that enables external probes of the given networks.
@@ -78,6 +79,7 @@ func (c *testCluster) observing(name string, want int) (by []string) {
 
 // When an observer dies, other agents take over its targets and detect their failures.
 func TestTargetsOutliveTheirObserver(t *testing.T) {
+	scenario(t)
 	c := setup{files: probing(`"127.0.0.0/8"`)}.startCluster(t, nil, 3, 1)
 	var ends []*probedPort
 	for i := range 6 {
@@ -123,6 +125,7 @@ func TestTargetsOutliveTheirObserver(t *testing.T) {
 
 // One wrong observer out of three changes no answer.
 func TestOneObserverLies(t *testing.T) {
+	scenario(t)
 	c := setup{files: probing(`"127.0.0.0/8"`)}.startCluster(t, nil, 3, 0)
 	end := newProbedPort(t)
 	c.target("db", end.Addr().String(), 3)
@@ -185,6 +188,7 @@ func TestOneObserverLies(t *testing.T) {
 
 // An ordinary service's check can be observed by its own agent and by others.
 func TestOthersObserveToo(t *testing.T) {
+	scenario(t)
 	c := setup{files: probing(`"127.0.0.0/8"`)}.startCluster(t, nil, 3, 0)
 	end := newProbedPort(t)
 	c.by["s1"].want("PUT", "/v1/agent/service/register", fmt.Sprintf(`{"Name": "web", "Address": "192.0.2.8",
@@ -208,7 +212,7 @@ func TestProbingForOthersIsOptIn(t *testing.T) {
 	off.put("/v1/catalog/register", register)
 	away := startAgent(t, "", probing(""))
 	away.put("/v1/catalog/register", register)
-	await(t, "the agent says why it does not look", func() error {
+	testwait.NoError(t, "the agent says why it does not look", func() error {
 		if o := away.node.State.Snapshot().Observation("ext", "up", "n1"); o == nil || o.Status != "" || o.Output == "" {
 			return fmt.Errorf("it says %+v", o)
 		}

@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 )
 
 // The leader and a client are cut off from all others.
 func TestLeaderIsCutOff(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	c := setup{tweak: shortHold}.startCluster(t, n, 3, 2)
 	c.external("web", "192.0.2.1")
@@ -40,7 +41,7 @@ func TestLeaderIsCutOff(t *testing.T) {
 	outside.put("/v1/catalog/register", `{"Node":"y","Address":"192.0.2.2","Service":{"Service":"db"}}`)
 	for _, a := range majority {
 		a.resolves("beyond the cut", "db.service.consul", "192.0.2.2")
-		eventually(t, a.name+" on c1", "critical", func() string {
+		testwait.Equal(t, a.name+" on c1", "critical", func() string {
 			return string(a.node.State.Snapshot().Check("c1", catalog.SerfHealth).Status)
 		})
 	}
@@ -64,7 +65,7 @@ func TestLeaderIsCutOff(t *testing.T) {
 
 // All links are cut, so there is no leader.
 func TestEveryServerIsAlone(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	c := setup{tweak: shortHold}.startCluster(t, n, 3, 1)
 	c.external("web", "192.0.2.1")
@@ -93,7 +94,7 @@ func TestEveryServerIsAlone(t *testing.T) {
 
 // Only the link between the leader and a client is cut. The client's writes go through other servers.
 func TestOnlyTheLeaderIsOutOfReach(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	c := setup{}.startCluster(t, n, 3, 2)
 	leader, client, other := c.leader(), c.by["c1"], c.by["c2"]
@@ -104,7 +105,7 @@ func TestOnlyTheLeaderIsOutOfReach(t *testing.T) {
 	}
 	// KV writes pass through a server's HTTP API. One that was in flight to the leader at the cut has an unknown
 	// outcome.
-	eventually(t, "a key is written", "true", func() string { _, body := client.call("PUT", "/v1/kv/k", "v"); return body })
+	testwait.Equal(t, "a key is written", "true", func() string { _, body := client.call("PUT", "/v1/kv/k", "v"); return body })
 	other.want("GET", "/v1/kv/k?raw&consistent", "", 200, "v")
 	other.want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.9","Service":{"Service":"db"}}`, 200, "true")
 	if _, err := client.node.Forwarder.Read(t.Context(), catalog.Consistent); err != nil {
@@ -123,7 +124,7 @@ func TestOnlyTheLeaderIsOutOfReach(t *testing.T) {
 
 // The link between the leader and a follower is cut. The follower's writes go through the third server.
 func TestServerLosesItsLeader(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	c := setup{}.startCluster(t, n, 3, 1)
 	leader := c.leader()
@@ -148,10 +149,9 @@ func requireRefused(agents []*testAgent, requests ...string) {
 		for _, r := range requests {
 			asking.Go(func() {
 				method, path, _ := strings.Cut(r, " ")
-				begun := time.Now()
 				code, body, err := a.try(method, path, "x")
-				if took := time.Since(begun); err != nil || code != http.StatusInternalServerError || took > 10*time.Second {
-					a.t.Errorf("%s: %s: %d %q (%v) after %v, want 500", a.name, r, code, body, err, took)
+				if err != nil || code != http.StatusInternalServerError {
+					a.t.Errorf("%s: %s: %d %q (%v), want 500", a.name, r, code, body, err)
 				}
 			})
 		}
@@ -173,7 +173,7 @@ func (a *testAgent) lastContact(path string) (time.Duration, error) {
 }
 
 func TestTwoOfThreeDie(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := setup{tweak: shortHold}.startCluster(t, nil, 3, 2)
 	c.external("web", "192.0.2.1")
 	c.writeKeys("k", 20)

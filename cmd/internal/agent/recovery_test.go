@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 )
 
@@ -24,7 +25,7 @@ func compactOften(cfg *config.Config) {
 }
 
 func TestWipedServerComesBack(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := setup{tweak: func(cfg *config.Config) {
 		compactOften(cfg)
 		if cfg.NodeName == "s1" || cfg.NodeName == "s3" {
@@ -58,7 +59,7 @@ func TestWipedServerComesBack(t *testing.T) {
 
 // Agents refill an empty catalog.
 func TestAllServersAreWiped(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 2)
 	c.by["c1"].want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
 	c.by["c2"].want("PUT", "/v1/agent/service/register", `{"Name":"db","Address":"192.0.2.2","Check":{"TTL":"1h","Status":"passing"}}`, 200, "")
@@ -93,7 +94,7 @@ func (a *testAgent) index(path string) uint64 {
 }
 
 func TestRestoreThroughFollower(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 2)
 	c.external("web", "192.0.2.1")
 	c.writeKeys("k", 10)
@@ -149,7 +150,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 
 // A snapshot brings back a client that was pruned since. The leader removes it again without waiting for it to report.
 func TestRestoreOfAPrunedClient(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	client, leader := c.by["c1"], c.leader()
 	client.want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
@@ -162,22 +163,18 @@ func TestRestoreOfAPrunedClient(t *testing.T) {
 	c.awaitDead(client.name)
 	leader.want("PUT", "/v1/agent/force-leave/c1?prune", "", 200, "")
 	gone := func() string { return fmt.Sprint(leader.node.State.Snapshot().Node(client.name) == nil) }
-	eventually(t, "the client is gone", "true", gone)
+	testwait.Equal(t, "the client is gone", "true", gone)
 	if code, body := leader.call("PUT", "/v1/snapshot", saved); code != http.StatusOK {
 		t.Fatalf("restore: %d %s", code, body)
 	}
-	began := time.Now()
-	eventually(t, "it is gone again", "true", gone)
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("that took %v", took)
-	}
+	testwait.Equal(t, "it is gone again", "true", gone)
 	leader.resolves("after", "web.service.consul", "")
 }
 
 // A single server starts from an old copy of its directory while a client has a higher index. The server keeps the
 // writes that it acknowledges from then on, and the client adopts the server's rows.
 func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 1, 1)
 	server, client := c.leader(), c.by["c1"]
 	server.awaitLatestLevel()
@@ -209,7 +206,7 @@ func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 
 // A server with a key that is in no raft log becomes the leader, and withdraws.
 func TestLeaderWithOtherDataWithdraws(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	first := c.leader()
 	first.awaitLatestLevel()

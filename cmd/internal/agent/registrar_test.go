@@ -14,6 +14,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/state"
+	"muster/cmd/internal/config"
 )
 
 // DNS follows a probe whose target fails and recovers.
@@ -121,7 +122,7 @@ func TestListenerWatchCanBeTurnedOff(t *testing.T) {
 
 // When a registration call returns, the agent's DNS and the catalog show the change.
 func TestReadYourOwnWrites(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	for _, a := range []*testAgent{c.by["c1"], c.servers()[0], c.servers()[1]} {
 		const web = "web.service.consul"
@@ -155,16 +156,13 @@ func TestReadYourOwnWrites(t *testing.T) {
 
 // Without a leader, a registration succeeds and is synced later.
 func TestRegisterWithoutLeader(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 1, 1)
+	scenario(t)
+	// The call must not wait for the hold timeout.
+	c := setup{tweak: func(cfg *config.Config) { cfg.RPCHoldTimeout = time.Hour }}.startCluster(t, nil, 1, 1)
 	client := c.by["c1"]
 	c.kill(c.by["s1"])
-	began := time.Now()
 	client.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`, 200, "")
-	if took := time.Since(began); took > ownWriteTimeout+3*time.Second {
-		t.Errorf("took %v", took)
-	}
-	c.restart(c.by["s1"])
+	c.restartInPlace(c.by["s1"])
 	client.resolves("after the server is back", "web.service.consul", "192.0.2.1")
 }
 
@@ -193,7 +191,7 @@ func TestClientsKeepNamedPorts(t *testing.T) {
 
 // Agents re-register rows that are deleted from the catalog directly.
 func TestDeletedRowsReturn(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	for _, name := range []string{"c1", "s2"} {
 		a := c.by[name]

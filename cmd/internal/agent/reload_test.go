@@ -2,6 +2,7 @@ package agent
 
 import (
 	"encoding/json"
+	"muster/catalog/pkg/testwait"
 	"reflect"
 	"strings"
 	"testing"
@@ -90,7 +91,7 @@ func TestQueryLogIsReloaded(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.lookup("nope.service.consul")
-	eventually(t, "the first question written down", "nope.service.consul.", func() string {
+	testwait.Equal(t, "the first question written down", "nope.service.consul.", func() string {
 		for {
 			select {
 			case line := <-lines:

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 )
 
 func TestRestart(t *testing.T) {
@@ -36,7 +37,7 @@ func TestRestart(t *testing.T) {
 
 // Agents restart one by one without leaving, while all others are queried continuously.
 func TestRollingRestart(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 2)
 	c.external("web", "192.0.2.1")
 	q := newQueryLoad(t, "web.service.consul")
@@ -84,7 +85,7 @@ func newProgram(t *testing.T) *program {
 // A client with all kinds of checks, each guarding a lock, is killed and restarted. The first probes are slow, so only
 // the saved check state keeps the instances in DNS.
 func TestRestartDropsNoHealthyInstance(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	well, sick := newProgram(t), newProgram(t)
 	sick.failing.Store(true)
 	c := setup{tweak: slowDetection}.startCluster(t, nil, 1, 0)
@@ -127,7 +128,7 @@ func TestRestartDropsNoHealthyInstance(t *testing.T) {
 	c.kill(victim)
 	victim = c.restart(victim)
 	ask(victim)
-	await(t, "first sync and first probes", func() error {
+	testwait.NoError(t, "first sync and first probes", func() error {
 		if is, _ := victim.syncState.Get(); !is || well.asked.Load() < asked+2 {
 			return fmt.Errorf("in line: %v, probes: %d", is, well.asked.Load()-asked)
 		}
@@ -156,7 +157,7 @@ func TestRestartDropsNoHealthyInstance(t *testing.T) {
 
 // A program that dies while the agent is down is detected by the first probe.
 func TestProgramThatDiedWithTheAgentIsFound(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -165,7 +166,7 @@ func TestProgramThatDiedWithTheAgentIsFound(t *testing.T) {
 	c := setup{tweak: slowDetection}.startCluster(t, nil, 1, 0)
 	victim := c.start(setup{name: "c1", client: true, dataDir: t.TempDir()})
 	victim.want("PUT", "/v1/agent/service/register", fmt.Sprintf(
-		`{"Name": "web", "Address": "192.0.2.1", "Check": {"TCP": %q, "Interval": "60s"}}`, l.Addr()), 200, "")
+		`{"Name": "web", "Address": "192.0.2.1", "Check": {"TCP": %q, "Interval": "1h"}}`, l.Addr()), 200, "")
 	c.everywhere("at first", "web.service.consul", "192.0.2.1")
 	c.kill(victim)
 	l.Close()
@@ -175,7 +176,7 @@ func TestProgramThatDiedWithTheAgentIsFound(t *testing.T) {
 
 // A client restarts without a journal, as after an upgrade from a release that kept none.
 func TestUpgradeWithoutJournal(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := setup{tweak: slowDetection}.startCluster(t, nil, 1, 0)
 	victim := c.start(setup{name: "c1", client: true, dataDir: t.TempDir()})
 	victim.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1", "Check": {"CheckID": "web", "TTL": "60s"}}`, 200, "")
@@ -193,7 +194,7 @@ func TestUpgradeWithoutJournal(t *testing.T) {
 	}
 	victim = c.restart(victim)
 	q.begin(victim)
-	await(t, "the first sync", func() error {
+	testwait.NoError(t, "the first sync", func() error {
 		if is, _ := victim.syncState.Get(); !is {
 			return fmt.Errorf("not in line")
 		}
@@ -206,7 +207,7 @@ func TestUpgradeWithoutJournal(t *testing.T) {
 // A node dies with a passing instance and returns with it broken. The node stays out of DNS until the slow first probe
 // has finished.
 func TestReturnWaitsForTheFirstProbe(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	hold, arrived := make(chan struct{}), make(chan struct{}, 100)
 	broken := make(chan bool, 1)
 	broken <- false
@@ -243,8 +244,8 @@ func TestReturnWaitsForTheFirstProbe(t *testing.T) {
 		}
 		return ""
 	}
-	eventually(t, "health of the node", "Agent is back and has not reported its services yet", health)
-	await(t, "the first sync", func() error {
+	testwait.Equal(t, "health of the node", "Agent is back and has not reported its services yet", health)
+	testwait.NoError(t, "the first sync", func() error {
 		if is, _ := victim.syncState.Get(); !is {
 			return fmt.Errorf("not in line")
 		}
@@ -254,7 +255,7 @@ func TestReturnWaitsForTheFirstProbe(t *testing.T) {
 		t.Errorf("before the first probe: %s", got)
 	}
 	close(hold)
-	eventually(t, "health of the node", "Agent alive and reachable", health)
+	testwait.Equal(t, "health of the node", "Agent alive and reachable", health)
 	if got := server.lookup("web.service.consul"); got != "" {
 		t.Errorf("the broken instance is in answers: %s", got)
 	}

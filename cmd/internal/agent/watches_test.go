@@ -10,7 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
 // A script runs once per change, even across reloads and restarts, and its output is logged.
@@ -26,7 +27,7 @@ func TestWatchScript(t *testing.T) {
 	files := map[string]string{"w.json": string(text)}
 	handled := func(a *testAgent, want string) {
 		t.Helper()
-		eventually(t, "handled", want, func() string {
+		testwait.Equal(t, "handled", want, func() string {
 			text, _ := os.ReadFile(file)
 			return strings.Join(strings.Fields(string(text)), " ")
 		})
@@ -64,25 +65,17 @@ func TestWatchScript(t *testing.T) {
 
 // An HTTP handler receives each change, and its errors are logged.
 func TestWatchHTTP(t *testing.T) {
-	type told struct{ method, index, header, body string }
-	got := make(chan told, 10)
+	type request struct{ method, index, header, body string }
+	got := make(chan request, 10)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		got <- told{r.Method, r.Header.Get("X-Consul-Index"), r.Header.Get("X-Mine"), strings.TrimSpace(string(body))}
+		got <- request{r.Method, r.Header.Get("X-Consul-Index"), r.Header.Get("X-Mine"), strings.TrimSpace(string(body))}
 		http.Error(w, "not today", http.StatusTeapot)
 	}))
 	defer srv.Close()
 	a := startAgent(t, "", map[string]string{"w.json": `{"watches": [{"type": "keyprefix", "prefix": "a/", "handler_type": "http",
 		"http_handler_config": {"path": "` + srv.URL + `", "method": "PUT", "header": {"x-mine": ["yes"]}}}]}`})
-	next := func() told {
-		select {
-		case n := <-got:
-			return n
-		case <-time.After(20 * time.Second):
-			t.Fatal("nothing was told")
-			return told{}
-		}
-	}
+	next := func() request { return testwait.Receive(t, "a request of the handler", got) }
 	if n := next(); n.method != "PUT" || n.header != "yes" || n.body != "null" || n.index == "" {
 		t.Errorf("at first %+v", n)
 	}

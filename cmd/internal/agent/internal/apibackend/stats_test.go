@@ -2,6 +2,7 @@ package apibackend
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/catalog/view"
@@ -26,13 +27,15 @@ func TestDatacenterState(t *testing.T) {
 		{"never heard of", view.Status{}, time.Hour, time.Hour, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got := datacenterState("dc2", members, tc.copied, 5*time.Second, time.Now().Add(-tc.began))
-			if got.Servers != 2 || got.Alive != 1 || got.CopyIndex != tc.copied.Index || got.CopyAge != tc.age || (got.LostSince != nil) != (tc.lost > 0) {
-				t.Fatalf("%+v", got)
-			}
-			if tc.lost > 0 && time.Since(*got.LostSince).Round(10*time.Second) != tc.lost.Round(10*time.Second) {
-				t.Errorf("lost since %v", got.LostSince)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				got := datacenterState("dc2", members, tc.copied, 5*time.Second, time.Now().Add(-tc.began))
+				if got.Servers != 2 || got.Alive != 1 || got.CopyIndex != tc.copied.Index || got.CopyAge != tc.age || (got.LostSince != nil) != (tc.lost > 0) {
+					t.Fatalf("%+v", got)
+				}
+				if tc.lost > 0 && time.Since(*got.LostSince) != tc.lost {
+					t.Errorf("lost since %v", got.LostSince)
+				}
+			})
 		})
 	}
 }
