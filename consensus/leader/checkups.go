@@ -16,8 +16,8 @@ type checkups struct {
 	self      string // the leader's node id
 	servers   func() []consensus.Server
 	autopilot func() catalog.Autopilot
-	own       func() rpc.Standing
-	ask       func(ctx context.Context, address string) (rpc.Standing, error)
+	own       func() rpc.ServerStatus
+	ask       func(ctx context.Context, address string) (rpc.ServerStatus, error)
 
 	mu      sync.Mutex
 	last    map[string]Checkup // by node id
@@ -26,7 +26,7 @@ type checkups struct {
 
 // Checkup is what a server said last. While it is silent, the last contact goes on ageing.
 type Checkup struct {
-	rpc.Standing
+	rpc.ServerStatus
 	heard   time.Time // when it last had contact; zero: never
 	Problem string    // why it is not healthy; empty: it is, or it does not answer
 	Healthy bool
@@ -113,9 +113,9 @@ func (c *checkups) round(ctx context.Context) map[string]Checkup {
 }
 
 // judge makes a checkup of what a server says now, if it answered.
-func (c *checkups) judge(id string, now rpc.Standing, answered bool, leader rpc.Standing, settings catalog.Autopilot) Checkup {
+func (c *checkups) judge(id string, now rpc.ServerStatus, answered bool, leader rpc.ServerStatus, settings catalog.Autopilot) Checkup {
 	was, known := c.of(id)
-	k := Checkup{Standing: now, Since: time.Now()}
+	k := Checkup{ServerStatus: now, Since: time.Now()}
 	switch {
 	case answered:
 		if now.LastContact >= 0 {
@@ -127,9 +127,9 @@ func (c *checkups) judge(id string, now rpc.Standing, answered bool, leader rpc.
 		}
 		k.Healthy = k.Problem == ""
 	case was.heard.IsZero():
-		k.Standing = rpc.Standing{LastContact: -1}
+		k.ServerStatus = rpc.ServerStatus{LastContact: -1}
 	default:
-		k.Standing, k.heard = was.Standing, was.heard
+		k.ServerStatus, k.heard = was.ServerStatus, was.heard
 		k.LastContact = time.Since(was.heard)
 	}
 	if known && was.Healthy == k.Healthy {
@@ -139,7 +139,7 @@ func (c *checkups) judge(id string, now rpc.Standing, answered bool, leader rpc.
 }
 
 // ailment returns why a server does not follow the leader as autopilot's settings ask, "" if it does.
-func ailment(s, leader rpc.Standing, settings catalog.Autopilot) string {
+func ailment(s, leader rpc.ServerStatus, settings catalog.Autopilot) string {
 	switch {
 	case s.Apart != "":
 		return s.Apart

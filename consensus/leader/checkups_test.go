@@ -15,22 +15,22 @@ import (
 // TestCheckups follows servers that behave, lag, fall silent and were never heard, as the leader sees them.
 func TestCheckups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		leader := rpc.Standing{Term: 3, LastIndex: 1000}
-		fine := rpc.Standing{Term: 3, LastIndex: 990, LastContact: 50 * time.Millisecond}
-		says := map[string]rpc.Standing{"a": fine, "b": fine, "old": {Term: 2, LastIndex: 990}, "far": {Term: 3, LastIndex: 1}, "deaf": {Term: 3, LastIndex: 990, LastContact: -1}}
+		leader := rpc.ServerStatus{Term: 3, LastIndex: 1000}
+		fine := rpc.ServerStatus{Term: 3, LastIndex: 990, LastContact: 50 * time.Millisecond}
+		says := map[string]rpc.ServerStatus{"a": fine, "b": fine, "old": {Term: 2, LastIndex: 990}, "far": {Term: 3, LastIndex: 1}, "deaf": {Term: 3, LastIndex: 990, LastContact: -1}}
 		c := &checkups{
-			self: "l", own: func() rpc.Standing { return leader }, autopilot: catalog.DefaultAutopilot,
+			self: "l", own: func() rpc.ServerStatus { return leader }, autopilot: catalog.DefaultAutopilot,
 			servers: func() (out []consensus.Server) {
 				for _, id := range []string{"l", "a", "b", "old", "far", "deaf", "never"} {
 					out = append(out, consensus.Server{ID: id, Address: id})
 				}
 				return out
 			},
-			ask: func(_ context.Context, address string) (rpc.Standing, error) {
+			ask: func(_ context.Context, address string) (rpc.ServerStatus, error) {
 				if s, ok := says[address]; ok {
 					return s, nil
 				}
-				return rpc.Standing{}, errors.New("connection refused")
+				return rpc.ServerStatus{}, errors.New("connection refused")
 			},
 		}
 		began := time.Now()

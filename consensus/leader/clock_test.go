@@ -38,13 +38,13 @@ func TestCommonTime(t *testing.T) {
 					servers, says[id] = append(servers, consensus.Server{ID: id, Address: id}), off
 				}
 				k := &checkups{
-					self: "l", own: func() rpc.Standing { return rpc.Standing{} }, autopilot: catalog.DefaultAutopilot,
+					self: "l", own: func() rpc.ServerStatus { return rpc.ServerStatus{} }, autopilot: catalog.DefaultAutopilot,
 					servers: func() []consensus.Server { return servers },
-					ask: func(_ context.Context, address string) (rpc.Standing, error) {
+					ask: func(_ context.Context, address string) (rpc.ServerStatus, error) {
 						if says[address] == 1 {
-							return rpc.Standing{}, errors.New("connection refused")
+							return rpc.ServerStatus{}, errors.New("connection refused")
 						}
-						return rpc.Standing{Clock: time.Now().Add(says[address]).UnixMilli()}, nil
+						return rpc.ServerStatus{Clock: time.Now().Add(says[address]).UnixMilli()}, nil
 					},
 				}
 				if _, known := k.commonTime(); known != (len(servers) == 1) {

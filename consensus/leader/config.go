@@ -24,8 +24,8 @@ type Config struct {
 	// Expel has gossip take a failed member for one that left. Then its rows go, too.
 	Expel func(name string) error
 	// Standing is how far this server's log is, and Ask that of the server at an address.
-	Standing    func() rpc.Standing
-	Ask         func(ctx context.Context, address string) (rpc.Standing, error)
+	Standing    func() rpc.ServerStatus
+	Ask         func(ctx context.Context, address string) (rpc.ServerStatus, error)
 	Coordinates func() map[string]gossip.Coordinate // of members, by name
 	Sessions    *SessionClock
 	Abroad      *Abroad // nil: this server gossips with no other datacenter

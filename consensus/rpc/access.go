@@ -16,30 +16,33 @@ import (
 type Access struct {
 	// Mode is how this server enforces ACLs.
 	Mode acl.Mode
-	// Judge resolves the token, and returns the refusal of may. It logs and counts refusals under the name of the request.
+	// Authorize resolves the token and returns the error of may. It logs and counts refusals under the name of the
+	// request.
 	Judge func(ctx context.Context, request string, may func(*state.Snapshot, acl.Caller) error) error
-	// Permit is Judge for a command.
+	// Permit authorizes a command.
 	Permit func(ctx context.Context, c command.Command) error
-	// NodeName returns the name of the member with a node ID, "" if there is none.
+	// NodeName returns the name of the member with a node ID, or "".
 	NodeName func(id string) string
 
-	queryQuota sync.Mutex // held from the check of a prepared query's quota to its commit
+	queryQuota sync.Mutex // held from the quota check of a prepared query until its commit
 }
 
 const (
-	// tokenHeader carries a token, as it does to the HTTP API.
+	// tokenHeader carries the token, as in the HTTP API.
 	tokenHeader = "X-Consul-Token"
-	// modeHeader announces the server's [acl.Mode] with a feed, and with the refusal of one. Older servers do not send it.
+	// modeHeader carries the server's [acl.Mode] in the response to a feed request, even a refusal. Older servers do
+	// not send it.
 	modeHeader = "Muster-Acl"
 	// nodeParam names the node that a feed is for.
 	nodeParam = "node"
-	// aclParam asks for tokens and policies in it, and says up to which level the asker knows its rows.
+	// aclParam asks for tokens and policies in the feed. Its value is the highest catalog level that the follower
+	// supports.
 	aclParam = "acl"
 )
 
 // callers says who may use a route. The zero value admits nobody.
 type callers struct {
-	// serversOnly refuses peers that may not speak raft. Only certificates tell servers from other peers.
+	// serversOnly refuses peers that may not use raft. Only certificates tell servers from other peers.
 	serversOnly bool
 	// open needs no token.
 	open bool
@@ -49,7 +52,7 @@ type callers struct {
 	token func(*Access, *http.Request, acl.Caller) error
 }
 
-// certificate is a kind of certificate of the CA.
+// certificate is a kind of certificate issued by the cluster's CA.
 type certificate int
 
 const (
@@ -63,7 +66,7 @@ var (
 	errUndeclared  = catalog.Errorf(catalog.Denied, "Permission denied: this route declares no callers")
 )
 
-// admit returns why a request is not from one of a route's callers, or nil.
+// admit returns an error unless the request comes from one of the route's callers.
 func (s *Server) admit(r *http.Request, c callers) error {
 	p, a := peerOf(r.Context()), s.cfg.Access
 	switch {
@@ -77,10 +80,11 @@ func (s *Server) admit(r *http.Request, c callers) error {
 	case a == nil:
 		return nil
 	}
-	return a.Judge(onBehalf(r), r.URL.Path, func(_ *state.Snapshot, who acl.Caller) error { return c.token(a, r, who) })
+	return a.Judge(withCallerToken(r), r.URL.Path, func(_ *state.Snapshot, who acl.Caller) error { return c.token(a, r, who) })
 }
 
-// admitStream is admit for a request that stays open. It calls end as soon as the caller loses the permission. It stops watching when ctx ends.
+// admitStream is admit for a long-lived request. It calls end as soon as the caller loses the permission, and stops
+// watching when ctx ends.
 func (s *Server) admitStream(ctx context.Context, end context.CancelFunc, r *http.Request, c callers) error {
 	changed := s.cfg.State().Snapshot().ACLChanged() // first, so that no change is missed
 	if err := s.admit(r, c); err != nil || s.cfg.Access == nil || c.certificate.shownBy(peerOf(ctx)) {
@@ -100,12 +104,12 @@ func (s *Server) admitStream(ctx context.Context, end context.CancelFunc, r *htt
 	return nil
 }
 
-// fromAgent reports whether a request has the credentials of an agent. A lack of them is no refusal.
+// fromAgent reports whether a request has the credentials of an agent. It does not log or count a refusal.
 func (s *Server) fromAgent(r *http.Request) bool {
 	if s.cfg.Access == nil || agents.certificate.shownBy(peerOf(r.Context())) {
 		return true
 	}
-	who, err := s.cfg.Access.caller(onBehalf(r), r.URL.Path)
+	who, err := s.cfg.Access.caller(withCallerToken(r), r.URL.Path)
 	return err == nil && agents.token(s.cfg.Access, r, who) == nil
 }
 
@@ -125,7 +129,7 @@ func (a *Access) caller(ctx context.Context, request string) (who acl.Caller, er
 	return who, err
 }
 
-// visible returns the state as the caller may read it. A token that is not valid reads nothing.
+// visible returns the state filtered for the caller. An invalid token sees nothing.
 func (s *Server) visible(ctx context.Context) *state.Snapshot {
 	a := s.cfg.Access
 	if a == nil || a.Mode.ReportOnly {
@@ -138,40 +142,40 @@ func (s *Server) visible(ctx context.Context) *state.Snapshot {
 	return s.cfg.State().Snapshot().As(who)
 }
 
-// onBehalf returns the context of a request with the token that it brings, so that a question which is passed on has it, too.
-func onBehalf(r *http.Request) context.Context {
+// withCallerToken returns the request's context with its token, so that a relayed request carries the token too.
+func withCallerToken(r *http.Request) context.Context {
 	return acl.WithSecret(r.Context(), r.Header.Get(tokenHeader))
 }
 
-// peer is the key of a connection in the contexts of its requests.
-type peer struct{}
+// connKey is the context key of a request's connection.
+type connKey struct{}
 
-func withPeer(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, peer{}, c)
+func withConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, c)
 }
 
-// credentials are what the TLS handshake proved about a peer. Connections of the server port have these methods.
+// credentials are what the TLS handshake proved about a peer. Connections of the server port implement them.
 type credentials interface {
 	// Certified reports whether the peer showed a certificate of the CA.
 	Certified() bool
 	// CertifiedServer reports whether that certificate names a server of this datacenter.
 	CertifiedServer() bool
-	// MaySpeakRaft reports whether the port would take the peer for a server.
+	// MaySpeakRaft reports whether the port would accept the peer as a server.
 	MaySpeakRaft() bool
 }
 
-// plainText is a peer of a port without TLS.
-type plainText struct{}
+// plaintextPeer is a peer of a port without TLS.
+type plaintextPeer struct{}
 
-func (plainText) Certified() bool       { return false }
-func (plainText) CertifiedServer() bool { return false }
-func (plainText) MaySpeakRaft() bool    { return true }
+func (plaintextPeer) Certified() bool       { return false }
+func (plaintextPeer) CertifiedServer() bool { return false }
+func (plaintextPeer) MaySpeakRaft() bool    { return true }
 
 func peerOf(ctx context.Context) credentials {
-	if c, has := ctx.Value(peer{}).(credentials); has {
+	if c, has := ctx.Value(connKey{}).(credentials); has {
 		return c
 	}
-	return plainText{}
+	return plaintextPeer{}
 }
 
 func (c certificate) shownBy(p credentials) bool {

@@ -8,132 +8,133 @@ import (
 	"muster/catalog/command"
 )
 
-// write is a command on its way to a leader.
+// write is a command on its way to the leader.
 type write struct {
-	command command.Command
-	origin  func() uint64 // the index that the agent knows the log to have passed, 0 if it does not
-	once    *command.Once // the command, if it was made repeatable here
-	safe    bool          // may be repeated
-	parts   int           // of a batch
-	encoded []byte        // made when it is first passed on
-	doubt   bool          // an attempt's outcome is unknown
-	abroad  bool          // it was passed on
+	command        command.Command
+	origin         func() uint64 // returns an index that the log is known to have passed, or 0
+	once           *command.Once // the command, if it was wrapped here
+	idempotent     bool          // may be retried after an unknown outcome
+	parts          int           // number of commands in a batch
+	encoded        []byte        // set when it is first forwarded
+	outcomeUnknown bool          // the outcome of some attempt is unknown
+	forwarded      bool          // sent to another server at least once
 }
 
-// Apply commits a command: here if this server leads, else at the leader. It waits
-// out elections, and repeats what may be repeated, until ctx ends, or for 10 s if it
-// does not. When it returns, the agent's own state shows the write, if that took no
-// more than a second. An error that is not the command's own is Unavailable and
-// wraps catalog.ErrNothingWritten or catalog.ErrOutcomeUnknown.
+// Apply commits a command, locally if this server leads, and otherwise at the leader. It waits through elections and
+// retries when that is safe, until ctx ends, or for 10 s if ctx has no deadline. It then waits up to a second for the
+// local state to show the write.
+//
+// An error that is not the command's own is Unavailable, and wraps catalog.ErrNothingWritten or
+// catalog.ErrOutcomeUnknown.
 func (f *Forwarder) Apply(ctx context.Context, c command.Command) (command.Result, error) {
-	ctx, cancel := bound(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
-	w := &write{command: c, origin: f.origin, safe: repeatable(c)}
+	w := &write{command: c, origin: f.origin, idempotent: isIdempotent(c)}
 	if b, ok := c.(*command.Batch); ok {
 		w.parts = len(b.Commands)
 	}
 	res, err := f.commit(ctx, w)
-	if w.abroad {
+	if w.forwarded {
 		f.cfg.Metrics.Forwarded(resultOf(err))
 	}
 	return res, err
 }
 
-// commit tries until the outcome is settled.
+// commit retries until the outcome is final or no retry is possible.
 func (f *Forwarder) commit(ctx context.Context, w *write) (command.Result, error) {
 	for attempt := 0; ; attempt++ {
 		leader, changed := f.leader()
 		addr, relay := f.target(leader, attempt)
-		res, what, err := f.try(ctx, addr, relay, w)
-		if what == settled {
+		res, eff, err := f.try(ctx, addr, relay, w)
+		if eff == effectFinal {
 			return res, err
 		}
-		again := what != late || !w.doubt && w.renew()
-		w.doubt = w.doubt || what == unknown
-		if w.doubt && !w.safe || !again || !f.pause(ctx, changed, attempt) {
-			return command.Result{}, w.lost(err)
+		again := eff != effectTooLate || !w.outcomeUnknown && w.rewrap()
+		w.outcomeUnknown = w.outcomeUnknown || eff == effectUnknown
+		if w.outcomeUnknown && !w.idempotent || !again || !f.pause(ctx, changed, attempt) {
+			return command.Result{}, w.failure(err)
 		}
 		f.cfg.Metrics.Retried("write")
 	}
 }
 
-// try makes one attempt, with a server that leads or, if it shall relay, one that knows who does.
+// try makes one attempt at addr, which is the leader or, with relay, a server that forwards to it.
 func (f *Forwarder) try(ctx context.Context, addr string, relay bool, w *write) (command.Result, effect, error) {
 	switch {
 	case f.leads(addr):
-		if !w.safe && len(f.cfg.Member.Peers()) > 1 { // alone, nobody can depose us and take it up
-			w.secure()
+		if !w.idempotent && len(f.cfg.Member.Peers()) > 1 { // a single server cannot be deposed, so no other leader can commit a lost attempt
+			w.makeIdempotent()
 		}
 		res, err := f.cfg.Member.Apply(ctx, w.command)
 		return res, effectOf(err), err
 	case addr == "":
-		return command.Result{}, nothing, f.leaderless()
+		return command.Result{}, effectNone, f.noLeaderError()
 	}
-	return f.passOn(ctx, addr, relay, w)
+	return f.forward(ctx, addr, relay, w)
 }
 
-// passOn has another server apply the command.
-func (f *Forwarder) passOn(ctx context.Context, addr string, relay bool, w *write) (command.Result, effect, error) {
-	w.abroad = true
+// forward sends the command to another server.
+func (f *Forwarder) forward(ctx context.Context, addr string, relay bool, w *write) (command.Result, effect, error) {
+	w.forwarded = true
 	if err := w.encode(); err != nil {
-		return command.Result{}, settled, err
+		return command.Result{}, effectFinal, err
 	}
-	r, sent, err := f.ask(ctx, addr, query{path: pathApply, body: w.encoded, relay: relay})
+	r, sent, err := f.callLeader(ctx, addr, query{path: pathApply, body: w.encoded, relay: relay})
 	switch {
 	case err != nil && sent:
-		return command.Result{}, unknown, err
+		return command.Result{}, effectUnknown, err
 	case err != nil:
-		return command.Result{}, nothing, err
-	case r.Effect == elsewhere:
-		return command.Result{}, nothing, fmt.Errorf("%s does not lead", addr)
+		return command.Result{}, effectNone, err
+	case r.Effect == effectNotLeader:
+		return command.Result{}, effectNone, fmt.Errorf("%s is not the leader", addr)
 	}
-	f.hear(r.Index)
+	f.observeIndex(r.Index)
 	res, err := r.result()
-	if r.Effect == settled && err == nil && len(res.Batch) != w.parts {
-		return command.Result{}, settled, fmt.Errorf("%s answered a command of %d parts with %d outcomes", addr, w.parts, len(res.Batch))
+	if r.Effect == effectFinal && err == nil && len(res.Batch) != w.parts {
+		return command.Result{}, effectFinal, fmt.Errorf("%s answered a batch of %d commands with %d outcomes", addr, w.parts, len(res.Batch))
 	}
-	if r.Effect == settled {
+	if r.Effect == effectFinal {
 		f.catchUp(ctx, r.Index)
 	}
 	return res, r.Effect, err
 }
 
-// secure makes the command repeatable. It must not have been tried before.
-func (w *write) secure() {
-	if !w.safe {
-		w.once = once(w.command, w.origin())
-		w.command, w.safe = w.once, true
+// makeIdempotent wraps the command in a Once. It must be called before the first attempt.
+func (w *write) makeIdempotent() {
+	if !w.idempotent {
+		w.once = wrapOnce(w.command, w.origin())
+		w.command, w.idempotent = w.once, true
 	}
 }
 
-// renew makes another command of one that came too late, by what this agent knows by now:
-// it had been behind. No attempt may be in doubt. It reports whether it could.
-func (w *write) renew() bool {
+// rewrap gives a command that was refused as too late a new ID and a current origin. No earlier attempt may have an
+// unknown outcome. It reports whether the command was wrapped here.
+func (w *write) rewrap() bool {
 	if w.once != nil {
-		w.once = once(w.once.Command, w.origin())
+		w.once = wrapOnce(w.once.Command, w.origin())
 		w.command, w.encoded = w.once, nil
 	}
 	return w.once != nil
 }
 
-// origin is for what is sent first from now on. The agent's own state tells how far the log is at least, and
-// so do the replies of servers: the state may be far behind.
+// origin returns the highest index that the log is known to have reached. Replies count too, because the local state
+// may be far behind.
 func (f *Forwarder) origin() uint64 {
-	return max(f.cfg.State().Applied(), f.heard.Load())
+	return max(f.cfg.State().Applied(), f.seenIndex.Load())
 }
 
-// hear takes note of an index that the log has reached.
-func (f *Forwarder) hear(index uint64) {
-	for known := f.heard.Load(); index > known; known = f.heard.Load() {
-		if f.heard.CompareAndSwap(known, index) {
+// observeIndex records an index that the log has reached.
+func (f *Forwarder) observeIndex(index uint64) {
+	for known := f.seenIndex.Load(); index > known; known = f.seenIndex.Load() {
+		if f.seenIndex.CompareAndSwap(known, index) {
 			return
 		}
 	}
 }
 
-// encode makes the command ready to be passed on.
+// encode prepares the command for forwarding.
 func (w *write) encode() error {
-	w.secure()
+	w.makeIdempotent()
 	if w.encoded != nil {
 		return nil
 	}
@@ -142,20 +143,20 @@ func (w *write) encode() error {
 	return err
 }
 
-// lost is the error of a write that ends without an outcome. It wraps one of the
-// two effects, so that of the last attempt stays as text when an earlier one was worse.
-func (w *write) lost(cause error) error {
-	what := nothing
-	if w.doubt {
-		what = unknown
+// failure returns the error of a write without a final outcome. It wraps exactly one of ErrNothingWritten and
+// ErrOutcomeUnknown. If an earlier attempt's outcome is unknown, the last error is kept only as text.
+func (w *write) failure(cause error) error {
+	eff := effectNone
+	if w.outcomeUnknown {
+		eff = effectUnknown
 	}
-	if effectOf(cause) == what {
+	if effectOf(cause) == eff {
 		return cause
 	}
-	return what.err(cause.Error())
+	return eff.err(cause.Error())
 }
 
-// resultOf is an outcome's name in the metrics.
+// resultOf returns the metric label for an outcome.
 func resultOf(err error) string {
 	switch {
 	case err == nil:

@@ -13,7 +13,7 @@ import (
 	"muster/catalog/command"
 )
 
-// A command is made repeatable where it may come twice and that would show.
+// A command is wrapped in a Once if it may be sent twice and is not idempotent.
 func TestWhatIsWrapped(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
@@ -32,7 +32,7 @@ func TestWhatIsWrapped(t *testing.T) {
 		{"deregister, forwarded", 3, true, &command.Deregister{Node: "n"}, false},
 		{"batch of rows", 3, true, batch(register("n"), &command.Deregister{Node: "n"}), false},
 		{"batch with a key", 3, true, batch(register("n"), set("k")), true},
-		{"wrapped already", 3, true, once(set("k"), 7), true},
+		{"wrapped already", 3, true, wrapOnce(set("k"), 7), true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, tc.servers)
@@ -62,14 +62,14 @@ func TestWhatIsWrapped(t *testing.T) {
 	}
 }
 
-// A write reaches the leader in one hop from wherever it comes, and shows in the writer's own state.
+// A write from any agent reaches the leader, and then shows in the writer's own state.
 func TestForward(t *testing.T) {
 	c := newCluster(t, 3)
 	for name, f := range map[string]*Forwarder{
 		"leader": c.agent(c.nodes[0]), "follower": c.agent(c.nodes[1]), "client": c.agent(nil),
-		"client that errs about the leader":  c.agent(nil, knows(c.nodes[1].addr)),
-		"client that knows no leader":        c.agent(nil, knows("")),
-		"client with a leader long gone":     c.agent(nil, knows("127.0.0.1:1")),
+		"client that errs about the leader":  c.agent(nil, fixedLeader(c.nodes[1].addr)),
+		"client that knows no leader":        c.agent(nil, fixedLeader("")),
+		"client with a leader long gone":     c.agent(nil, fixedLeader("127.0.0.1:1")),
 		"follower that does not know itself": c.agent(c.nodes[2], func(cfg *ForwarderConfig) { cfg.Address = "" }),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -91,8 +91,8 @@ func TestForward(t *testing.T) {
 	}
 }
 
-// The writer waits for its own state, but not for ever.
-func TestOwnStateLags(t *testing.T) {
+// A writer waits for its own state, but only for a limited time.
+func TestWriteWaitsForLocalState(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(c.nodes[1])
 	c.nodes[1].lags.Store(true)
@@ -104,7 +104,7 @@ func TestOwnStateLags(t *testing.T) {
 		t.Fatalf("returned before the state had it: %v", err)
 	case <-time.After(20 * time.Millisecond):
 	}
-	c.nodes[1].arrive()
+	c.nodes[1].stopLagging()
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -114,8 +114,8 @@ func TestOwnStateLags(t *testing.T) {
 	}
 }
 
-// lossOf returns a fault that happens once.
-func lossOf(do func(context.Context) error) (func(context.Context) error, *atomic.Int64) {
+// failOnce returns a fault that fires only on the first call, and a count of all calls.
+func failOnce(do func(context.Context) error) (func(context.Context) error, *atomic.Int64) {
 	calls := new(atomic.Int64)
 	return func(ctx context.Context) error {
 		if calls.Add(1) == 1 {
@@ -125,7 +125,7 @@ func lossOf(do func(context.Context) error) (func(context.Context) error, *atomi
 	}, calls
 }
 
-// Whatever happens to the reply, the write is applied once and its first result is told.
+// Whatever happens to the reply, the write is applied once and its first result is returned.
 func TestLostReply(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -136,15 +136,15 @@ func TestLostReply(t *testing.T) {
 			return func(context.Context) error { c.nodes[0].ln.cut(); return nil }
 		}},
 		{"leader does not know", true, func(*cluster) func(context.Context) error {
-			return func(context.Context) error { return unknown.err("leadership was lost") }
+			return func(context.Context) error { return effectUnknown.err("leadership was lost") }
 		}},
 		{"leader here does not know", false, func(*cluster) func(context.Context) error {
-			return func(context.Context) error { return unknown.err("leadership was lost") }
+			return func(context.Context) error { return effectUnknown.err("leadership was lost") }
 		}},
 		{"leader falls silent and another is elected", true, func(c *cluster) func(context.Context) error {
 			return func(ctx context.Context) error {
 				c.lead(c.nodes[1].addr)
-				<-ctx.Done() // the asker goes to the new one
+				<-ctx.Done() // the caller moves to the new leader
 				return ctx.Err()
 			}
 		}},
@@ -153,7 +153,7 @@ func TestLostReply(t *testing.T) {
 				c.lead("")
 				go c.nodes[0].die()
 				time.AfterFunc(50*time.Millisecond, func() { c.lead(c.nodes[2].addr) })
-				return unknown.err("going down")
+				return effectUnknown.err("going down")
 			}
 		}},
 	} {
@@ -164,7 +164,7 @@ func TestLostReply(t *testing.T) {
 				member = nil
 			}
 			f := c.agent(member, func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
-			lose, _ := lossOf(tc.lose(c))
+			lose, _ := failOnce(tc.lose(c))
 			c.nodes[0].fault(faults{after: lose})
 			res, err := f.Apply(within(t), create("k"))
 			if err != nil || !res.OK {
@@ -181,10 +181,10 @@ func TestLostReply(t *testing.T) {
 	}
 }
 
-// A command that shows when it comes twice is not repeated unless it was sent so from the first.
-func TestAloneAndUnknown(t *testing.T) {
+// A command that was not wrapped before its first attempt is not retried after an unknown outcome.
+func TestUnwrappedWriteIsNotRetried(t *testing.T) {
 	c := newCluster(t, 1)
-	c.nodes[0].fault(faults{after: func(context.Context) error { return unknown.err("the disk failed") }})
+	c.nodes[0].fault(faults{after: func(context.Context) error { return effectUnknown.err("the disk failed") }})
 	_, err := c.agent(c.nodes[0]).Apply(within(t), set("k"))
 	if !errors.Is(err, command.ErrOutcomeUnknown) || catalog.CodeOf(err) != catalog.Unavailable {
 		t.Errorf("%v", err)
@@ -194,7 +194,7 @@ func TestAloneAndUnknown(t *testing.T) {
 	}
 }
 
-// A write waits for a leader as long as it may.
+// A write waits for a leader.
 func TestElection(t *testing.T) {
 	c := newCluster(t, 3)
 	for i, f := range []*Forwarder{c.agent(c.nodes[0]), c.agent(c.nodes[1]), c.agent(nil)} {
@@ -213,13 +213,13 @@ func TestElection(t *testing.T) {
 	}
 }
 
-// A write that is refused as late is sent as another one if no attempt is in doubt, and else not again.
+// A write that is refused as too late is sent with a new ID, unless an earlier outcome is unknown.
 func TestTooLate(t *testing.T) {
-	tooLate := func(context.Context) error { return late.err("") }
+	tooLate := func(context.Context) error { return effectTooLate.err("") }
 	for name, from := range map[string]int{"here": 0, "forwarded": 1} {
 		c := newCluster(t, 3)
 		f := c.agent(c.nodes[from])
-		refuse, calls := lossOf(func(ctx context.Context) error {
+		refuse, calls := failOnce(func(ctx context.Context) error {
 			c.nodes[0].append(set("meanwhile"))
 			return tooLate(ctx)
 		})
@@ -231,8 +231,8 @@ func TestTooLate(t *testing.T) {
 			t.Errorf("%s: its origin is still %d", name, o.Origin)
 		}
 
-		lose, _ := lossOf(func(context.Context) error { return unknown.err("leadership was lost") })
-		refuse, attempts := lossOf(func(context.Context) error { return nil })
+		lose, _ := failOnce(func(context.Context) error { return effectUnknown.err("leadership was lost") })
+		refuse, attempts := failOnce(func(context.Context) error { return nil })
 		c.nodes[0].fault(faults{after: lose, before: func(ctx context.Context) error {
 			if err := refuse(ctx); err != nil || attempts.Load() == 1 {
 				return err
@@ -246,8 +246,7 @@ func TestTooLate(t *testing.T) {
 	}
 }
 
-// A client whose copy stands still knows how far the log is from the replies to its writes, and from the
-// refusal of one that came too late.
+// A client with a stale copy learns the log's index from replies to its writes, including a too-late refusal.
 func TestOriginOfAClient(t *testing.T) {
 	c := newCluster(t, 3)
 	f := c.agent(nil)
@@ -267,9 +266,9 @@ func TestOriginOfAClient(t *testing.T) {
 	if got := origins(); !slices.Equal(got, []uint64{0, 1}) {
 		t.Errorf("origins %d", got)
 	}
-	refuse, calls := lossOf(func(context.Context) error {
+	refuse, calls := failOnce(func(context.Context) error {
 		c.nodes[0].append(set("meanwhile"))
-		return late.err("")
+		return effectTooLate.err("")
 	})
 	c.nodes[0].fault(faults{before: refuse})
 	if _, err := f.Apply(within(t), set("k")); err != nil || calls.Load() != 2 {

@@ -15,62 +15,61 @@ import (
 	"muster/catalog/acl"
 )
 
-// query is a question to a server.
+// query is a request to a server.
 type query struct {
 	path   string
 	params url.Values
-	body   []byte // POST when there is one
-	relay  bool   // a server that does not lead passes it on to the one that does, instead of naming it
+	body   []byte // makes the request a POST
+	relay  bool   // a follower forwards it to the leader, instead of naming the leader
 }
 
-// ask puts a question to the server at addr, and if that says who leads instead of
-// it, to that one: agents know the leader, so there is one hop, and two after an
-// election. If that one does not answer this agent, it is asked through the other.
-// sent tells of an error whether the question may have reached a leader.
-func (f *Forwarder) ask(ctx context.Context, addr string, q query) (r reply, sent bool, err error) {
+// callLeader sends a query to addr. If that server names another as the leader, it sends the query there. If this agent
+// cannot reach the named leader, addr relays it. With an error, sent reports whether the query may have reached a
+// leader.
+func (f *Forwarder) callLeader(ctx context.Context, addr string, q query) (r reply, sent bool, err error) {
 	if q.relay && f.cfg.Member != nil {
 		defer func() {
-			if err == nil && r.Effect != elsewhere {
-				f.helper.Store(&addr)
+			if err == nil && r.Effect != effectNotLeader {
+				f.relayServer.Store(&addr)
 			} else {
-				f.helper.Store(nil)
+				f.relayServer.Store(nil)
 			}
 		}()
 	}
-	r, sent, err = f.askOne(ctx, addr, q)
+	r, sent, err = f.callUntilDeposed(ctx, addr, q)
 	switch {
-	case err != nil || r.Effect != elsewhere || r.Leader == "" || r.Leader == addr || r.Leader == f.cfg.Address:
+	case err != nil || r.Effect != effectNotLeader || r.Leader == "" || r.Leader == addr || r.Leader == f.cfg.Address:
 		return r, sent, err
-	case f.detour.direct(r.Leader):
+	case f.leaderBreaker.allow(r.Leader):
 		q.relay = false
-		return f.askOne(ctx, r.Leader, q)
+		return f.callUntilDeposed(ctx, r.Leader, q)
 	case !q.relay:
 		q.relay = true
-		return f.askOne(ctx, addr, q)
+		return f.callUntilDeposed(ctx, addr, q)
 	}
 	return r, sent, err
 }
 
-// askOne is call for as long as no other server comes to lead.
-func (f *Forwarder) askOne(ctx context.Context, addr string, q query) (reply, bool, error) {
-	within, stop := f.untilDeposed(ctx, addr)
+// callUntilDeposed is call, but gives up when another server becomes the leader.
+func (f *Forwarder) callUntilDeposed(ctx context.Context, addr string, q query) (reply, bool, error) {
+	attemptCtx, stop := f.untilDeposed(ctx, addr)
 	defer stop()
-	r, sent, err := f.call(within, addr, q)
-	why := context.Cause(within)
-	if err == nil || ctx.Err() == nil && (why == nil || errors.Is(why, errSlow)) { // else the server is not to blame
-		f.detour.note(addr, err == nil || errors.Is(err, ErrOldServer))
+	r, sent, err := f.call(attemptCtx, addr, q)
+	cause := context.Cause(attemptCtx)
+	if err == nil || ctx.Err() == nil && (cause == nil || errors.Is(cause, errSlow)) { // otherwise it is not the server's fault
+		f.leaderBreaker.record(addr, err == nil || errors.Is(err, ErrOldServer))
 	}
-	if err != nil && why != nil {
-		err = fmt.Errorf("%w: %w", why, err)
+	if err != nil && cause != nil {
+		err = fmt.Errorf("%w: %w", cause, err)
 	}
 	return r, sent, err
 }
 
-// untilDeposed returns a context for one question to the leader at addr. Beside its
-// time it ends when another server comes to lead: one that died with its whole
-// machine never refuses anything. The leader's going away is no reason, it may come back.
+// untilDeposed returns a context for one attempt at the leader at addr. It ends after the attempt timeout, or when
+// another server becomes the leader, because a dead host never refuses anything. It does not end while there is no
+// leader, because the same one may return.
 func (f *Forwarder) untilDeposed(ctx context.Context, addr string) (context.Context, func()) {
-	ctx, giveUp := context.WithTimeoutCause(ctx, f.cfg.Attempt, errSlow)
+	ctx, cancelTimeout := context.WithTimeoutCause(ctx, f.cfg.Attempt, errSlow)
 	ctx, cancel := context.WithCancelCause(ctx)
 	known, changed := f.leader()
 	ended := make(chan struct{})
@@ -91,10 +90,10 @@ func (f *Forwarder) untilDeposed(ctx context.Context, addr string) (context.Cont
 			}
 		}
 	}()
-	return ctx, func() { cancel(nil); giveUp(); <-ended }
+	return ctx, func() { cancel(nil); cancelTimeout(); <-ended }
 }
 
-// call makes one request. sent is false when no connection was there to send it over.
+// call makes one request. sent is false if there was no connection to send it on.
 func (f *Forwarder) call(ctx context.Context, addr string, q query) (_ reply, sent bool, _ error) {
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
@@ -102,7 +101,7 @@ func (f *Forwarder) call(ctx context.Context, addr string, q query) (_ reply, se
 	if err != nil {
 		return reply{}, false, err
 	}
-	resp, err := f.links.to("").RoundTrip(req)
+	resp, err := f.conns.forRequests("").RoundTrip(req)
 	if err != nil {
 		return reply{}, connected.Load(), fmt.Errorf("ask %s: %w", addr, err)
 	}
@@ -111,7 +110,7 @@ func (f *Forwarder) call(ctx context.Context, addr string, q query) (_ reply, se
 		return reply{}, true, fmt.Errorf("ask %s: %w", addr, ErrOldServer)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return reply{}, true, fmt.Errorf("ask %s: %s", addr, refusalOf(resp))
+		return reply{}, true, fmt.Errorf("ask %s: %s", addr, responseError(resp))
 	}
 	r, err := decodeReply(resp.Body)
 	if err != nil {
@@ -120,7 +119,7 @@ func (f *Forwarder) call(ctx context.Context, addr string, q query) (_ reply, se
 	return r, true, nil
 }
 
-// newRequest makes a request with the token of whoever the context is on behalf of.
+// newRequest builds a request with the context's token, or else the agent's own.
 func (f *Forwarder) newRequest(ctx context.Context, dc, addr string, q query) (*http.Request, error) {
 	method, body := http.MethodGet, io.Reader(nil)
 	if q.body != nil {
@@ -149,8 +148,8 @@ func (f *Forwarder) newRequest(ctx context.Context, dc, addr string, q query) (*
 	return req, nil
 }
 
-// refusalOf is the text of an answer that is no success.
-func refusalOf(resp *http.Response) error {
+// responseError returns the status and body of a failed response as an error.
+func responseError(resp *http.Response) error {
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 512))
 	if err != nil || len(text) == 0 {
 		return errors.New(resp.Status)

@@ -15,40 +15,41 @@ import (
 	"muster/catalog/command"
 )
 
-// maxHeldBytes is the largest answer that is read to its end before it is passed on,
-// so that a server may die in the midst of it and nobody notices.
-const maxHeldBytes = 256 << 10
+// maxBufferedBytes is the size of the largest response that is read completely before it is passed on. If its server
+// dies meanwhile, the request can be retried unnoticed.
+const maxBufferedBytes = 256 << 10
 
-// carrier brings a request to the first of some servers that serves it.
-type carrier struct {
+// failover is a RoundTripper that tries a list of servers in order.
+type failover struct {
 	f       *Forwarder
 	dc      string
 	servers func() []string
-	hold    time.Duration // how long it waits for a server to come in reach, once none is
+	hold    time.Duration // how long to keep trying once no server is reachable
 }
 
-// Bounds of the pause between two rounds. Thousands of requests may wait; a change of leader ends it.
+// Bounds of the pause between two rounds. It grows because thousands of requests may wait. A change of leader ends it
+// early.
 const (
 	minRoundPause = 50 * time.Millisecond
 	maxRoundPause = time.Second
 )
 
 // RoundTrip implements http.RoundTripper.
-func (c *carrier) RoundTrip(req *http.Request) (*http.Response, error) {
+func (c *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := c.f.bind(req.Context())
-	body := &keptBody{ReadCloser: req.Body} // ReverseProxy closes the body itself
-	var until time.Time                     // a blocking query may have waited for long before its server goes
+	body := &reusableBody{ReadCloser: req.Body} // ReverseProxy closes the body itself
+	var until time.Time                         // set at the first failure: a blocking query may have run for long before that
 	for pause := minRoundPause; ; pause = min(2*pause, maxRoundPause) {
 		_, changed := c.f.leader()
 		resp, again, err := c.round(ctx, req, body)
 		if err == nil {
-			resp.Body = &boundBody{resp.Body, cancel}
+			resp.Body = &cancelOnClose{resp.Body, cancel}
 			return resp, nil
 		}
 		if until.IsZero() {
 			until = time.Now().Add(c.hold)
 		}
-		if left := time.Until(until); !again || left <= 0 || !c.f.rest(ctx, changed, min(pause, left)) {
+		if left := time.Until(until); !again || left <= 0 || !c.f.sleep(ctx, changed, min(pause, left)) {
 			cancel()
 			return nil, err
 		}
@@ -56,73 +57,73 @@ func (c *carrier) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
-// round asks one server after the other. again tells, with an error, that the whole round may be repeated.
-func (c *carrier) round(ctx context.Context, req *http.Request, body *keptBody) (_ *http.Response, again bool, err error) {
-	may := idempotent(req)
+// round tries each server once. With an error, again reports whether the round may be repeated.
+func (c *failover) round(ctx context.Context, req *http.Request, body *reusableBody) (_ *http.Response, again bool, err error) {
+	policy := retryPolicyOf(req)
 	err = errNoServer
-	for n, addr := range c.f.spread.order(c.servers()) {
+	for n, addr := range c.f.balancer.order(c.servers()) {
 		if n > 0 {
 			c.f.cfg.Metrics.Retried("http")
 		}
 		var resp *http.Response
 		var sent bool
-		resp, sent, err = c.try(ctx, req, addr, body, may)
+		resp, sent, err = c.try(ctx, req, addr, body, policy)
 		if err == nil {
 			return resp, false, nil
 		}
 		if ctx.Err() != nil || body.broken.Load() {
 			return nil, false, err
 		}
-		if sent && may == repeatNever {
+		if sent && policy == retryNever {
 			return nil, false, fmt.Errorf("%w: %w", command.ErrOutcomeUnknown, err)
 		}
 	}
 	return nil, true, err
 }
 
-// try asks one server. sent is false when the server has seen nothing of the request. The answer to a request that
-// may be repeated is read to its end if it is short, so that the server may die while it sends it.
-func (c *carrier) try(ctx context.Context, req *http.Request, addr string, body *keptBody, may repeats) (_ *http.Response, sent bool, _ error) {
-	within := ctx
-	if may == repeatWrite { // a leader whose machine is gone never answers
+// try sends the request to one server. sent is false if the server saw none of it. A short response to a retryable
+// request is buffered.
+func (c *failover) try(ctx context.Context, req *http.Request, addr string, body *reusableBody, policy retryPolicy) (_ *http.Response, sent bool, _ error) {
+	attemptCtx := ctx
+	if policy == retryWrite { // a leader on a dead host never answers
 		var stop func()
-		within, stop = c.f.untilDeposed(ctx, addr)
+		attemptCtx, stop = c.f.untilDeposed(ctx, addr)
 		defer stop()
 	}
 	var connected atomic.Bool
-	out := req.Clone(httptrace.WithClientTrace(within, &httptrace.ClientTrace{
+	out := req.Clone(httptrace.WithClientTrace(attemptCtx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	}))
 	out.URL.Host, out.Host = addr, addr
 	out.Body, out.GetBody = nil, nil
 	switch {
-	case may == repeatWrite:
+	case policy == retryWrite:
 		out.ContentLength = 0
 	case req.Body != nil && req.ContentLength != 0:
 		out.Body = body
 	}
-	resp, err := c.f.links.to(c.dc).RoundTrip(out)
+	resp, err := c.f.conns.forRequests(c.dc).RoundTrip(out)
 	switch {
-	case err == nil && resp.Header.Get(noWayHeader) != "":
+	case err == nil && resp.Header.Get(noRouteHeader) != "":
 		resp.Body.Close()
-		return nil, true, errNoWay // which is no fault of the server that says so
-	case err == nil && may != repeatNever && resp.Header.Get(behindHeader) != "":
-		resp.Body.Close() // the next server may be current
+		return nil, true, errNoRoute // not the fault of that server
+	case err == nil && policy != retryNever && resp.Header.Get(behindHeader) != "":
+		resp.Body.Close() // the next server may be up to date
 		err = catalog.ErrBehind
-	case err == nil && may != repeatNever:
-		err = holdBody(resp, may)
+	case err == nil && policy != retryNever:
+		err = bufferBody(resp, policy)
 	}
-	deposed := errors.Is(context.Cause(within), errDeposed)
-	if err != nil && ctx.Err() == nil && !body.broken.Load() && !deposed { // else the server is not to blame
-		c.f.spread.fail(addr)
+	deposed := errors.Is(context.Cause(attemptCtx), errDeposed)
+	if err != nil && ctx.Err() == nil && !body.broken.Load() && !deposed { // otherwise it is not the server's fault
+		c.f.balancer.fail(addr)
 	}
 	return resp, connected.Load(), err
 }
 
-// holdBody reads an answer to its end, unless that may be far.
-func holdBody(resp *http.Response, may repeats) error {
-	short := resp.ContentLength > 0 && resp.ContentLength <= maxHeldBytes && resp.Request.Method != http.MethodHead
-	if !short && may != repeatWrite {
+// bufferBody reads a response completely, unless it may be large or a stream.
+func bufferBody(resp *http.Response, policy retryPolicy) error {
+	short := resp.ContentLength > 0 && resp.ContentLength <= maxBufferedBytes && resp.Request.Method != http.MethodHead
+	if !short && policy != retryWrite {
 		return nil
 	}
 	whole, err := io.ReadAll(resp.Body)
@@ -131,14 +132,14 @@ func holdBody(resp *http.Response, may repeats) error {
 	return err
 }
 
-// keptBody is a request's body that is still there for a second attempt if the first did not touch it.
-type keptBody struct {
+// reusableBody is a request body that stays open, so that another attempt can send it if the first read nothing.
+type reusableBody struct {
 	io.ReadCloser
-	broken atomic.Bool // the client did not send all of it
+	broken atomic.Bool // reading from the client failed
 }
 
 // Read implements io.Reader.
-func (b *keptBody) Read(p []byte) (int, error) {
+func (b *reusableBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && err != io.EOF {
 		b.broken.Store(true)
@@ -146,17 +147,17 @@ func (b *keptBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close leaves the body to its owner.
-func (b *keptBody) Close() error { return nil }
+// Close does nothing. The body's owner closes it.
+func (b *reusableBody) Close() error { return nil }
 
-// boundBody frees what a request holds with its answer.
-type boundBody struct {
+// cancelOnClose is a response body that releases the request's context when it is closed.
+type cancelOnClose struct {
 	io.ReadCloser
-	free context.CancelFunc
+	cancel context.CancelFunc
 }
 
 // Close implements io.Closer.
-func (b *boundBody) Close() error {
-	defer b.free()
+func (b *cancelOnClose) Close() error {
+	defer b.cancel()
 	return b.ReadCloser.Close()
 }

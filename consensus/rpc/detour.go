@@ -5,52 +5,52 @@ import (
 	"time"
 )
 
-// detour remembers which servers did not answer this agent: what is for such a leader
-// is given to another server to pass on.
-type detour struct {
-	mu   sync.Mutex
-	lost map[string]time.Time
+// breaker is a circuit breaker per destination. While it is open, requests for that destination go through another
+// server.
+type breaker struct {
+	mu       sync.Mutex
+	failedAt map[string]time.Time
 }
 
-func newDetour() *detour { return &detour{lost: map[string]time.Time{}} }
+func newBreaker() *breaker { return &breaker{failedAt: map[string]time.Time{}} }
 
-// direct reports whether to ask a server without a detour. For avoidFor after a
-// failure nobody does; then one request a second goes and sees.
-func (d *detour) direct(addr string) bool {
+// allow reports whether to contact a destination directly. After a failure it refuses for avoidFor, and then allows one
+// trial per second.
+func (d *breaker) allow(addr string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	at, lost := d.lost[addr]
+	at, lost := d.failedAt[addr]
 	switch {
 	case !lost:
 		return true
 	case time.Since(at) < avoidFor:
 		return false
 	}
-	d.lost[addr] = at.Add(connectTimeout) // all others wait for what this one finds
+	d.failedAt[addr] = at.Add(connectTimeout) // other requests wait for the result of this trial
 	return true
 }
 
-// suspect reports whether a server has not answered since it failed last.
-func (d *detour) suspect(addr string) bool {
+// failing reports whether a destination has not answered since its last failure.
+func (d *breaker) failing(addr string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_, lost := d.lost[addr]
+	_, lost := d.failedAt[addr]
 	return lost
 }
 
-// note takes down whether a server answered.
-func (d *detour) note(addr string, answered bool) {
+// record stores whether a destination answered.
+func (d *breaker) record(addr string, answered bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if answered {
-		delete(d.lost, addr)
+		delete(d.failedAt, addr)
 		return
 	}
 	now := time.Now()
-	d.lost[addr] = now
-	for other, at := range d.lost {
-		if now.Sub(at) > 10*avoidFor { // nobody asks it any more
-			delete(d.lost, other)
+	d.failedAt[addr] = now
+	for other, at := range d.failedAt {
+		if now.Sub(at) > 10*avoidFor { // no longer in use
+			delete(d.failedAt, other)
 		}
 	}
 }

@@ -19,53 +19,54 @@ import (
 )
 
 const (
-	// openTimeout bounds the opening of one server's feed. Whoever opens a view's
-	// feed has twice that, so a silent server leaves time for another.
+	// openTimeout limits opening a feed at one server. A view allows twice that, so a silent server leaves time for
+	// another.
 	openTimeout = time.Second
-	// awayTime is about how long a feed is followed at a server that is not this
-	// agent's own. Without it the feeds of a cluster would end up at the servers that
-	// were restarted first.
-	awayTime = 3 * time.Minute
-	// aroundTime is about how long the feed of a neighbour is followed until this server looks for its own way again.
-	aroundTime = 10 * time.Second
-	// aroundParam asks a neighbour for a datacenter's feed, if it has that from there itself.
-	aroundParam = "around"
+	// rebalanceInterval is about how long a feed stays at a server that is not this agent's preferred one. Otherwise
+	// all feeds would end up at the servers that were restarted first.
+	rebalanceInterval = 3 * time.Minute
+	// directRetryInterval is about how long a feed comes through a peer before this server tries the remote datacenter
+	// again.
+	directRetryInterval = 10 * time.Second
+	// viaPeerParam asks a peer for a remote datacenter's feed. The peer must have that feed directly.
+	viaPeerParam = "around"
 )
 
-// Feed opens a server's feed of a datacenter's catalog ("": this agent's own), as
-// view.Config wants it. Each agent has a server of its own; when called again for a
-// datacenter it takes the server of last time for failed and prefers others for a
-// while. If copied, a server may ask over the reader what of the follower's rows differs. The reader must be closed; it has a method Server() string. Its life is bound to ctx and the forwarder's.
+// Feed opens the change feed of a datacenter ("" is the local one), for view.Config. Each agent has a preferred server.
+// Another call for the same datacenter counts the previous server as failed and prefers others for a while. With
+// copied, the server may write requests to the reader to compare the follower's rows.
+//
+// The reader must be closed. It has a method Server() string. It ends with ctx and with the forwarder.
 func (f *Forwarder) Feed(ctx context.Context, dc string, since uint64, copied bool) (io.ReadCloser, error) {
-	f.leave(dc)
+	f.forget(dc)
 	servers, at := f.feeders(dc)
 	if at == "" {
-		return f.feed(ctx, way{servers: servers}, dc, since, copied)
+		return f.openFirst(ctx, feedSource{servers: servers}, dc, since, copied)
 	}
-	ways := []way{{at: at, servers: servers}, {servers: f.neighbours(), around: true}}
-	if !f.ways.direct(dc) {
-		slices.Reverse(ways)
+	sources := []feedSource{{dc: at, servers: servers}, {servers: f.otherServers(), viaPeer: true}}
+	if !f.remoteBreaker.allow(dc) {
+		slices.Reverse(sources)
 	}
 	err := catalog.Errorf(catalog.NotFound, noDatacenter)
-	for _, w := range ways {
+	for _, w := range sources {
 		if len(w.servers) == 0 {
 			continue
 		}
-		opened, failed := f.feed(ctx, w, dc, since, copied)
-		if !w.around {
-			f.ways.note(dc, failed == nil)
+		opened, failed := f.openFirst(ctx, w, dc, since, copied)
+		if !w.viaPeer {
+			f.remoteBreaker.record(dc, failed == nil)
 		}
 		if failed == nil {
 			return opened, nil
 		}
-		if !w.around || len(servers) == 0 { // that neighbours have no way either tells less
+		if !w.viaPeer || len(servers) == 0 { // prefer the error of the direct attempt, which says more
 			err = failed
 		}
 	}
 	return nil, err
 }
 
-// feeders are the servers to ask for a datacenter's feed, and the datacenter that they are in, "" for this one.
+// servers returns the servers that offer a datacenter's feed, and their datacenter ("" is the local one).
 func (f *Forwarder) feeders(dc string) (servers []string, at string) {
 	if dc == "" || f.cfg.Remote == nil || catalog.EqualFold(dc, f.cfg.Datacenter) {
 		return f.cfg.Servers(), ""
@@ -73,23 +74,23 @@ func (f *Forwarder) feeders(dc string) (servers []string, at string) {
 	return f.cfg.Remote(dc), dc
 }
 
-// leave forgets the feed that a new one replaces, and thinks worse of its server
-// unless the feed ended to go to a better one.
-func (f *Forwarder) leave(dc string) {
+// forget drops the feed that a new one replaces. It counts its server as failed, unless the feed was ended to switch
+// servers.
+func (f *Forwarder) forget(dc string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if last := f.followed[dc]; last != nil && !last.moved.Load() && !last.around {
-		f.spread.fail(last.server)
+	if last := f.followed[dc]; last != nil && !last.moved.Load() && !last.viaPeer {
+		f.balancer.fail(last.server)
 	}
 	delete(f.followed, dc)
 }
 
-// open opens the feed of one server.
-func (f *Forwarder) open(ctx context.Context, w way, addr, dc string, since uint64, copied bool) (_ *feed, err error) {
+// open opens the feed at one server.
+func (f *Forwarder) open(ctx context.Context, w feedSource, addr, dc string, since uint64, copied bool) (_ *feed, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	unbind := context.AfterFunc(f.ctx, func() { cancel(errClosed) })
-	late := time.AfterFunc(openTimeout, func() { cancel(errSlow) })
-	o := &feed{server: addr, around: w.around, end: func() { late.Stop(); unbind(); cancel(context.Canceled) }}
+	timeout := time.AfterFunc(openTimeout, func() { cancel(errSlow) })
+	o := &feed{server: addr, viaPeer: w.viaPeer, end: func() { timeout.Stop(); unbind(); cancel(context.Canceled) }}
 	defer func() {
 		if err != nil {
 			o.end()
@@ -97,7 +98,7 @@ func (f *Forwarder) open(ctx context.Context, w way, addr, dc string, since uint
 		}
 	}()
 	params := url.Values{"dc": {dc}, "since": {strconv.FormatUint(since, 10)}}
-	if f.cfg.Secret != nil && w.at == "" {
+	if f.cfg.Secret != nil && w.dc == "" {
 		params.Set(nodeParam, f.cfg.Name)
 	}
 	params.Set(digestParam, strconv.Itoa(state.DigestVersion))
@@ -105,59 +106,60 @@ func (f *Forwarder) open(ctx context.Context, w way, addr, dc string, since uint
 		params.Set(copyParam, "1")
 	}
 	switch {
-	case w.around:
-		params.Set(aroundParam, "1")
-	case w.at == "": // this agent's own datacenter, where alone its tokens and indexes mean something
+	case w.viaPeer:
+		params.Set(viaPeerParam, "1")
+	case w.dc == "": // tokens and indexes are valid only in the local datacenter
 		params.Set(aclParam, strconv.Itoa(catalog.Level))
 		params.Set(memberParam, f.cfg.Name)
 	}
-	req, err := f.newRequest(ctx, w.at, addr, query{path: pathFeed, params: params})
+	req, err := f.newRequest(ctx, w.dc, addr, query{path: pathFeed, params: params})
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Connection", "Upgrade")
-	req.Header.Set("Upgrade", answeredFeed)
-	resp, err := f.links.feedsOf(w.at).RoundTrip(req)
+	req.Header.Set("Upgrade", feedProtocol)
+	resp, err := f.conns.forFeeds(w.dc).RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
 	o.body = resp.Body
-	f.noteMode(resp)
+	f.reportACLMode(resp)
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusSwitchingProtocols:
-		o.answers, _ = resp.Body.(io.Writer)
-		context.AfterFunc(ctx, func() { _ = resp.Body.Close() }) // the transport has left the connection to us
+		o.acks, _ = resp.Body.(io.Writer)
+		context.AfterFunc(ctx, func() { _ = resp.Body.Close() }) // after an upgrade the transport no longer closes the connection
 	default:
-		err = refusalOf(resp)
+		err = responseError(resp)
 		resp.Body.Close()
 		return nil, err
 	}
-	if !late.Stop() {
+	if !timeout.Stop() {
 		resp.Body.Close()
 		return nil, errSlow
 	}
-	o.watchHome(ctx, f, dc)
+	o.startRebalancing(ctx, f, dc)
 	return o, nil
 }
 
-// noteMode passes on the ACL mode that a server announces, before any row of its feed is read. The feed of an older server counts as off.
-func (f *Forwarder) noteMode(resp *http.Response) {
+// reportACLMode passes on the ACL mode that a server announces, before any row of its feed is read. A feed from an
+// older server means that ACLs are off.
+func (f *Forwarder) reportACLMode(resp *http.Response) {
 	text := resp.Header.Get(modeHeader)
 	if f.cfg.Announced != nil && (text != "" || resp.StatusCode < http.StatusBadRequest) {
 		f.cfg.Announced(acl.ParseMode(text))
 	}
 }
 
-// feed is an open feed.
+// feed is the follower's end of an open feed.
 type feed struct {
-	body    io.ReadCloser
-	answers io.Writer // nil: the server wants none
-	server  string
-	around  bool // it is a neighbour's, of another datacenter
-	end     func()
-	home    *time.Timer
-	moved   atomic.Bool // it was cut for the sake of a better server
+	body      io.ReadCloser
+	acks      io.Writer // nil if the server expects no acks
+	server    string
+	viaPeer   bool // a remote datacenter's feed that comes through a peer
+	end       func()
+	rebalance *time.Timer
+	moved     atomic.Bool // it was ended to switch to a better server
 }
 
 // Read implements io.Reader.
@@ -165,71 +167,71 @@ func (o *feed) Read(p []byte) (int, error) {
 	n, err := o.body.Read(p)
 	switch {
 	case err != nil && o.moved.Load():
-		err = errHome
+		err = errRebalanced
 	case err == io.EOF:
 		err = errEnded
 	}
 	return n, err
 }
 
-// Answer tells the server that a heartbeat has arrived, and so that this agent lives.
+// Answer acknowledges a heartbeat, which tells the server that this agent is alive.
 func (o *feed) Answer() {
-	if o.answers != nil {
-		_, _ = o.answers.Write(answer) // the next read says what is wrong
+	if o.acks != nil {
+		_, _ = o.acks.Write(heartbeatAck) // the next read returns the error
 	}
 }
 
-// answer is no kind of message, so the server can tell it from a reply.
-var answer = []byte{1}
+// heartbeatAck is not a valid message kind, so the server can tell it from a reply.
+var heartbeatAck = []byte{1}
 
-// Write sends a reply to a server that has asked something.
+// Write sends a reply to a request of the server.
 func (o *feed) Write(p []byte) (int, error) {
-	if o.answers == nil {
+	if o.acks == nil {
 		return 0, errors.ErrUnsupported
 	}
-	return o.answers.Write(p)
+	return o.acks.Write(p)
 }
 
 var (
-	errHome  = errors.New("this agent goes back to its own server")
-	errEnded = errors.New("the server closed the connection")
+	errRebalanced = errors.New("switching to a preferred server")
+	errEnded      = errors.New("the server closed the connection")
 )
 
-// Server is the host:port of the server that feeds.
+// Server returns the host:port of the server that sends the feed.
 func (o *feed) Server() string { return o.server }
 
 // Close ends the feed.
 func (o *feed) Close() error {
-	o.home.Stop()
+	o.rebalance.Stop()
 	o.end()
 	return o.body.Close()
 }
 
-// watchHome looks now and then whether the agent should be at another server.
-func (o *feed) watchHome(ctx context.Context, f *Forwarder, dc string) {
-	pause, back := awayTime, func() bool { return o.goHome(f, dc) }
-	if o.around {
-		pause, back = aroundTime, func() bool { return o.goStraight(ctx, f, dc) }
+// startRebalancing checks periodically whether the feed should move to another server.
+func (o *feed) startRebalancing(ctx context.Context, f *Forwarder, dc string) {
+	pause, back := rebalanceInterval, func() bool { return o.moveToPreferred(f, dc) }
+	if o.viaPeer {
+		pause, back = directRetryInterval, func() bool { return o.moveToDirect(ctx, f, dc) }
 	}
-	o.home = time.AfterFunc(pause, func() {
+	o.rebalance = time.AfterFunc(pause, func() {
 		if ctx.Err() == nil && !back() {
-			o.home.Reset(pause)
+			o.rebalance.Reset(pause)
 		}
 	})
-	o.home.Reset(pause/2 + rand.N(pause)) // restarts a cluster's feeds one by one
+	o.rebalance.Reset(pause/2 + rand.N(pause)) // random, so that a cluster's feeds move one by one
 }
 
-// move cuts the feed for the sake of a better server.
+// move ends the feed so that it is reopened at a better server.
 func (o *feed) move() {
 	o.moved.Store(true)
 	o.end()
 }
 
-// goHome cuts the feed if the agent's own server is another one and well, so that it is opened there.
-func (o *feed) goHome(f *Forwarder, dc string) bool {
+// moveToPreferred ends the feed if the agent's preferred server is another one and is healthy.
+func (o *feed) moveToPreferred(f *Forwarder, dc string) bool {
 	servers, _ := f.feeders(dc)
-	home := f.spread.home(servers)
-	if home == "" || home == o.server || !f.spread.well(home) {
+	preferred := f.balancer.preferred(servers)
+	if preferred == "" || preferred == o.server || !f.balancer.healthy(preferred) {
 		return false
 	}
 	o.move()

@@ -12,7 +12,7 @@ import (
 	"muster/catalog/view"
 )
 
-// An agent is fed with the tokens of its own datacenter, without their secrets.
+// A feed contains the tokens of the local datacenter, without their secrets.
 func TestFeedHasACL(t *testing.T) {
 	c := newCluster(t, 1)
 	f := c.agent(nil)

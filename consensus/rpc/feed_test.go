@@ -29,10 +29,10 @@ func open(t *testing.T, f *Forwarder, dc string) *feed {
 	return body.(*feed)
 }
 
-func TestFeedMovesOn(t *testing.T) {
+func TestFeedFailover(t *testing.T) {
 	c := newCluster(t, 3)
 	f := c.agent(nil)
-	order := f.spread.order(c.Peers())
+	order := f.balancer.order(c.Peers())
 	byAddr := func(addr string) *node {
 		return c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.addr == addr })]
 	}
@@ -40,9 +40,9 @@ func TestFeedMovesOn(t *testing.T) {
 	if one.Server() != order[0] {
 		t.Errorf("fed by %s, at home at %s", one.Server(), order[0])
 	}
-	one.Close() // whatever was wrong with it
+	one.Close() // the next Feed counts this server as failed
 	two := open(t, f, "")
-	if two.Server() != order[1] || two.goHome(f, "") {
+	if two.Server() != order[1] || two.moveToPreferred(f, "") {
 		t.Errorf("fed by %s, next is %s", two.Server(), order[1])
 	}
 	byAddr(order[1]).die()
@@ -58,28 +58,28 @@ func TestFeedMovesOn(t *testing.T) {
 	}
 }
 
-// An agent goes back to its own server when that is well, and does not think ill of the one it leaves.
-func TestFeedGoesHome(t *testing.T) {
+// An agent returns to its preferred server when that is healthy, and does not count the other one as failed.
+func TestFeedReturnsToPreferredServer(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(nil)
-	order := f.spread.order(c.Peers())
-	f.spread.fail(order[0])
-	away := open(t, f, "")
-	defer away.Close()
-	if away.Server() != order[1] || away.goHome(f, "") {
-		t.Fatalf("fed by %s, home is %s and failed", away.Server(), order[0])
+	order := f.balancer.order(c.Peers())
+	f.balancer.fail(order[0])
+	follower := open(t, f, "")
+	defer follower.Close()
+	if follower.Server() != order[1] || follower.moveToPreferred(f, "") {
+		t.Fatalf("fed by %s, home is %s and failed", follower.Server(), order[0])
 	}
-	clear(f.spread.failed)
-	if !away.goHome(f, "") {
+	clear(f.balancer.failed)
+	if !follower.moveToPreferred(f, "") {
 		t.Fatal("did not go home")
 	}
-	if _, err := io.Copy(io.Discard, away); err == nil {
+	if _, err := io.Copy(io.Discard, follower); err == nil {
 		t.Error("the feed goes on")
 	}
-	home := open(t, f, "")
-	defer home.Close()
-	if home.Server() != order[0] || home.goHome(f, "") || !f.spread.well(order[1]) {
-		t.Errorf("fed by %s; %s is well: %t", home.Server(), order[1], f.spread.well(order[1]))
+	preferred := open(t, f, "")
+	defer preferred.Close()
+	if preferred.Server() != order[0] || preferred.moveToPreferred(f, "") || !f.balancer.healthy(order[1]) {
+		t.Errorf("fed by %s; %s is well: %t", preferred.Server(), order[1], f.balancer.healthy(order[1]))
 	}
 }
 
@@ -120,10 +120,10 @@ func TestFeedErrors(t *testing.T) {
 	}
 }
 
-// A server that connects and says nothing does not hold up the opening of a feed.
+// A server that accepts a connection and stays silent does not block the opening of a feed.
 func TestFeedOfSilentServer(t *testing.T) {
 	c := newCluster(t, 1)
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // nobody accepts what the kernel does
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, and nobody reads them
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func TestFeedOfSilentServer(t *testing.T) {
 	servers := []string{silent.Addr().String(), c.nodes[0].addr}
 	f := c.agent(nil, func(cfg *ForwarderConfig) {
 		cfg.Servers = func() []string { return servers }
-		for i := 0; newSpread(cfg.Node).home(servers) != servers[0]; i++ {
+		for i := 0; newBalancer(cfg.Node).preferred(servers) != servers[0]; i++ {
 			cfg.Node = fmt.Sprint("node ", i)
 		}
 	})
@@ -141,12 +141,12 @@ func TestFeedOfSilentServer(t *testing.T) {
 	if took := time.Since(began); took > 3*openTimeout {
 		t.Errorf("took %v", took)
 	}
-	if o.Server() != servers[1] || f.spread.well(servers[0]) {
-		t.Errorf("fed by %s, %s is well: %t", o.Server(), servers[0], f.spread.well(servers[0]))
+	if o.Server() != servers[1] || f.balancer.healthy(servers[0]) {
+		t.Errorf("fed by %s, %s is well: %t", o.Server(), servers[0], f.balancer.healthy(servers[0]))
 	}
 }
 
-// Feeds end with the server, at once, and with the agent.
+// Feeds end immediately when the server or the forwarder closes.
 func TestFeedEnds(t *testing.T) {
 	c := newCluster(t, 1)
 	f, g := c.agent(nil), c.agent(nil)
@@ -161,13 +161,13 @@ func TestFeedEnds(t *testing.T) {
 	if err := c.nodes[0].server.Close(); err != nil {
 		t.Error(err)
 	}
-	_, _ = io.Copy(io.Discard, two) // returns
+	_, _ = io.Copy(io.Discard, two) // must return
 	if took := time.Since(began); took > drainTimeout {
 		t.Errorf("feeds held up the server's end for %v", took)
 	}
 }
 
-// A follower that does not read keeps nobody else waiting.
+// A follower that does not read delays no other follower.
 func TestSlowFollower(t *testing.T) {
 	c := newCluster(t, 1)
 	f := c.agent(nil)
@@ -184,7 +184,7 @@ func TestSlowFollower(t *testing.T) {
 	go func() { v.Run(ctx); close(done) }()
 	defer func() { cancel(); <-done }()
 	notes := strings.Repeat("x", 64<<10)
-	for i := range 100 { // more than the kernel takes without a reader
+	for i := range 100 { // more than the socket buffers hold
 		r := register("n")
 		r.Checks = []*catalog.Check{{ID: "c", Name: "c", Status: catalog.Passing, Notes: notes[:len(notes)-i]}}
 		if _, err := f.Apply(within(t), r); err != nil {
@@ -197,7 +197,7 @@ func TestSlowFollower(t *testing.T) {
 	}
 }
 
-// A server tells whose feed has ended, but not of those that it ends itself when it closes.
+// A server reports a feed that has ended, unless the server itself is closing.
 func TestLostFollower(t *testing.T) {
 	c := newCluster(t, 1)
 	f := c.agent(nil)
@@ -221,8 +221,8 @@ func TestLostFollower(t *testing.T) {
 	}
 }
 
-// A member that follows a server is lost, too, when it takes what it is sent and no longer answers heartbeats.
-func TestUnansweredHeartbeat(t *testing.T) {
+// A follower that still reads but no longer acknowledges heartbeats is reported as lost.
+func TestMissedHeartbeatAck(t *testing.T) {
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	o := open(t, c.agent(nil), "")
@@ -248,8 +248,8 @@ func TestUnansweredHeartbeat(t *testing.T) {
 	}
 }
 
-// Servers go on to ping followers of versions that do not answer heartbeats.
-func TestFollowerWithoutAnswers(t *testing.T) {
+// Followers of releases that do not acknowledge heartbeats are pinged.
+func TestFollowerWithoutAcks(t *testing.T) {
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	resp, err := http.Get("http://" + n.addr + pathFeed + "?since=0&dc=dc1&acl=1&member=old")

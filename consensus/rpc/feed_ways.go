@@ -7,17 +7,17 @@ import (
 	"muster/catalog"
 )
 
-// way is where a feed may come from.
-type way struct {
+// feedSource is a set of servers that may offer a feed.
+type feedSource struct {
 	servers []string
-	at      string // the datacenter that they are in, "" for this one
-	around  bool   // they are neighbours, who have another datacenter's catalog from there
+	dc      string // their datacenter; "" is the local one
+	viaPeer bool   // they are local peers that follow the remote datacenter
 }
 
-// feed opens the feed of the first server of a way that has one.
-func (f *Forwarder) feed(ctx context.Context, w way, dc string, since uint64, copied bool) (io.ReadCloser, error) {
+// openFirst opens the feed at the first server of a source that offers it.
+func (f *Forwarder) openFirst(ctx context.Context, w feedSource, dc string, since uint64, copied bool) (io.ReadCloser, error) {
 	err := catalog.Errorf(catalog.Unavailable, "no server is known")
-	for n, addr := range f.spread.order(w.servers) {
+	for n, addr := range f.balancer.order(w.servers) {
 		if ctx.Err() != nil {
 			break
 		}
@@ -31,22 +31,22 @@ func (f *Forwarder) feed(ctx context.Context, w way, dc string, since uint64, co
 			f.mu.Unlock()
 			return opened, nil
 		}
-		if !w.around { // a neighbour without a way is well
-			f.spread.fail(addr)
+		if !w.viaPeer { // a peer that lacks the remote feed is still healthy
+			f.balancer.fail(addr)
 		}
 	}
 	return nil, err
 }
 
-// fedDirectly reports whether a datacenter's own servers feed this one.
-func (f *Forwarder) fedDirectly(dc string) bool {
+// isDirect reports whether this server follows a datacenter at that datacenter's own servers.
+func (f *Forwarder) isDirect(dc string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	o := f.followed[dc]
-	return o != nil && !o.around
+	return o != nil && !o.viaPeer
 }
 
-// Refollow has the feed of a datacenter opened anew, because it may be followed no longer at the present server.
+// Refollow reopens the feed of a datacenter. Call it when the current server must no longer be followed.
 func (f *Forwarder) Refollow(dc string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -55,12 +55,12 @@ func (f *Forwarder) Refollow(dc string) {
 	}
 }
 
-// goStraight cuts the feed of a neighbour once one of the datacenter's own servers answers.
-func (o *feed) goStraight(ctx context.Context, f *Forwarder, dc string) bool {
+// moveToDirect ends a feed that comes through a peer, once one of the remote datacenter's own servers answers.
+func (o *feed) moveToDirect(ctx context.Context, f *Forwarder, dc string) bool {
 	servers, at := f.feeders(dc)
-	for _, addr := range f.spread.order(servers) {
-		if f.answers(ctx, at, addr) {
-			f.ways.note(dc, true)
+	for _, addr := range f.balancer.order(servers) {
+		if f.reachable(ctx, at, addr) {
+			f.remoteBreaker.record(dc, true)
 			o.move()
 			return true
 		}

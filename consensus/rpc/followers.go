@@ -8,46 +8,47 @@ import (
 )
 
 const (
-	// memberParam names the member of the datacenter that a feed is for. Servers of older versions do not read it.
+	// memberParam names the gossip member that a feed is for. Older servers ignore it.
 	memberParam = "member"
 	// copyParam says that the follower has rows to compare.
 	copyParam = "copy"
-	// digestParam is the catalog.DigestVersion of the follower.
+	// digestParam is the state.DigestVersion of the follower.
 	digestParam = "digest"
-	// loadsAtOnce is how many followers are sent all rows, or what differs from theirs, at a time. More would share the same network.
-	loadsAtOnce = 16
-	// hostSilence is how long the host of a follower may acknowledge nothing. There is a heartbeat twice a second.
+	// maxLoads is how many followers receive a full copy or a diff at a time. More would only share the same bandwidth.
+	maxLoads = 16
+	// hostSilence is how long a follower's host may leave TCP data unacknowledged. Heartbeats are sent twice a second.
 	hostSilence = 700 * time.Millisecond
-	// loadedTime is how long a follower has for the rows that it was sent.
-	loadedTime = 30 * time.Second
+	// loadGrace is how long a follower may take to load the rows that it was sent.
+	loadGrace = 30 * time.Second
 
-	// unanswered is how long a follower has been silent that has not answered a heartbeat when the next one is due.
-	unanswered = 500 * time.Millisecond
+	// missedAckSilence is how long a follower has been silent if its ack is missing when the next heartbeat is due.
+	missedAckSilence = 500 * time.Millisecond
 
-	// together is how many feeds send their heartbeats at once, so that this server wakes once for them. The next ones come a turn later.
-	together = 16
-	turn     = 10 * time.Millisecond
-	turns    = 50 // as many as fit between two heartbeats
-	// beatOften is with how many feeds Beat is called at each heartbeat. With twice as many, it is at every other, and so on.
-	beatOften = 300
+	// feedsPerSlot is how many feeds send their heartbeats at the same time. Each further group is one slotWidth later.
+	feedsPerSlot = 16
+	slotWidth    = 10 * time.Millisecond
+	slots        = 50 // as many as fit between two heartbeats
+	// maxBeatFeeds is the number of feeds up to which Beat is called at every heartbeat. With twice as many it is
+	// called at every second one, and so on.
+	maxBeatFeeds = 300
 )
 
-// share gives a feed its place among the others, until the function it returns is called.
-func (s *Server) share(src *view.Source, member string, l *line) (done func()) {
+// scheduleHeartbeats gives a feed its heartbeat slot and its liveness check. Call done when the feed ends.
+func (s *Server) scheduleHeartbeats(src *view.Source, member string, l *feedConn) (done func()) {
 	place := s.feeds.Add(1) - 1
-	src.Turn = time.Duration(place/together%turns) * turn
+	src.Turn = time.Duration(place/feedsPerSlot%slots) * slotWidth
 	switch {
 	case member == "":
-	case l.answers && s.cfg.Lost != nil:
+	case l.acks && s.cfg.Lost != nil:
 		src.Beat = func() {
-			if !l.heard.Swap(false) {
-				s.cfg.Lost(member, unanswered)
+			if !l.acked.Swap(false) {
+				s.cfg.Lost(member, missedAckSilence)
 			}
 		}
 	case s.cfg.Beat != nil:
 		passed := int64(0)
 		src.Beat = func() {
-			if passed++; passed*beatOften >= s.feeds.Load() {
+			if passed++; passed*maxBeatFeeds >= s.feeds.Load() {
 				passed = 0
 				s.cfg.Beat(member)
 			}
@@ -56,16 +57,17 @@ func (s *Server) share(src *view.Source, member string, l *line) (done func()) {
 	return func() { s.feeds.Add(-1) }
 }
 
-// watch has the connection of a member's feed end soon after its host has died, until the function it returns is called. A
-// follower that loads rows may not read for longer than that, and the kernel does not tell the one from the other.
-func (s *Server) watch(ctx context.Context, src *view.Source, member string) (done func()) {
-	c, can := ctx.Value(peer{}).(interface{ LimitSilence(time.Duration) error })
+// limitSilence makes the kernel close a member's feed connection soon after its host dies. The limit is lifted while
+// the follower loads rows, because the kernel cannot tell a full receive window from a dead host. Call done when the
+// feed ends.
+func (s *Server) limitSilence(ctx context.Context, src *view.Source, member string) (done func()) {
+	c, can := ctx.Value(connKey{}).(interface{ LimitSilence(time.Duration) error })
 	if member == "" || s.cfg.Lost == nil || !can {
 		return func() {}
 	}
 	limit := func(d time.Duration) {
 		if err := c.LimitSilence(d); err != nil {
-			s.cfg.Logger.Debug("silence of a follower not limited", "member", member, "error", err)
+			s.cfg.Logger.Debug("cannot set the TCP timeout of a follower's connection", "member", member, "error", err)
 		}
 	}
 	limit(hostSilence)
@@ -75,19 +77,20 @@ func (s *Server) watch(ctx context.Context, src *view.Source, member string) (do
 		if again.Stop(); begins {
 			limit(0)
 		} else {
-			again.Reset(loadedTime)
+			again.Reset(loadGrace)
 		}
 	}
 	return func() { again.Stop() }
 }
 
-// lose tells that a member's feed has ended, unless this server ended it. Most often the member turned to another server; it may also have died.
-func (s *Server) lose(ctx context.Context, member string) {
+// reportLost reports that a member's feed has ended, unless this server is closing. Usually the member switched
+// servers, but it may have died.
+func (s *Server) reportLost(ctx context.Context, member string) {
 	if member == "" || s.cfg.Lost == nil || s.closing.Err() != nil {
 		return
 	}
 	silent := time.Duration(0)
-	if c, can := ctx.Value(peer{}).(interface{ FellSilent() bool }); can && c.FellSilent() {
+	if c, can := ctx.Value(connKey{}).(interface{ FellSilent() bool }); can && c.FellSilent() {
 		silent = hostSilence
 	}
 	s.cfg.Lost(member, silent)

@@ -18,75 +18,76 @@ import (
 )
 
 const (
-	// defaultPatience is how long a write or read waits when its context does not say.
-	defaultPatience = 10 * time.Second
-	// defaultAttempt bounds one question to the leader.
+	// defaultTimeout limits a write or read whose context has no deadline.
+	defaultTimeout = 10 * time.Second
+	// defaultAttempt limits one request to the leader.
 	defaultAttempt = 5 * time.Second
-	// Bounds of the pause between attempts. A change of leader ends it.
+	// Bounds of the pause between attempts. A change of leader ends it early.
 	minPause = 20 * time.Millisecond
 	maxPause = 250 * time.Millisecond
 )
 
-// ForwarderConfig says who an agent is and whom it can ask. State, Dial and Servers are needed.
+// ForwarderConfig configures a Forwarder. State, Dial and Servers are required.
 type ForwarderConfig struct {
-	// Member is this server's raft member; nil on a client (not a nil pointer in an interface).
+	// Member is this server's raft member. On a client it must be a nil interface, not a nil pointer.
 	Member Member
-	// Address is the host:port under which other members know this one; "" on a client.
+	// Address is this server's advertised host:port, or "" on a client.
 	Address string
-	// Node is this agent's id. It decides which server is its own.
+	// Node is this agent's ID. It selects the preferred server.
 	Node string
-	// Name is this agent's node, in whose name it follows catalogs.
+	// Name is this agent's node name. Feeds are requested in that name.
 	Name string
-	// Secret returns the token for what this agent does on nobody's behalf, in its own datacenter ("") or another one. Nil: ACLs are off.
+	// Secret returns the agent's own token for the local datacenter ("") or another one. It is nil if ACLs are off.
 	Secret func(dc string) string
-	// Announced is told the ACL mode of each server that this client asks for a feed. May be nil.
+	// Announced receives the ACL mode of each server that this client asks for a feed. It may be nil.
 	Announced func(acl.Mode)
-	// Datacenter is this agent's.
+	// Datacenter is the local datacenter.
 	Datacenter string
-	// State is the copy that this agent answers from. It may be replaced by another.
+	// State returns the local copy of the catalog. A later call may return another.
 	State func() *state.State
 	// Dial connects to the RPC protocol of a server.
 	Dial Dial
-	// Servers are the host:port of all servers of this datacenter that are not known to have failed.
+	// Servers returns the host:port of each local server that is not known to have failed.
 	Servers func() []string
-	// Remote are those of another datacenter. Nil: this datacenter's servers are asked for its feed.
+	// Remote returns the servers of another datacenter. If it is nil, the local servers are asked for that datacenter's
+	// feed.
 	Remote func(dc string) []string
-	// Leader is Member.LeaderWatch for clients.
+	// Leader replaces Member.LeaderWatch on clients.
 	Leader func() (addr string, changed <-chan struct{})
-	// Stale tells clients how fresh State is; false while nothing was loaded.
+	// Stale returns how fresh State is on a client, and false while nothing is loaded.
 	Stale func() (catalog.Freshness, bool)
-	// DNS is that of the ServerConfig, for updates that come while this server leads.
+	// DNS is the same as ServerConfig.DNS. It handles updates while this server leads.
 	DNS Answerer
-	// Attempt bounds one question to the leader, whose loss is mostly noticed before. 0: 5 s.
+	// Attempt limits one request to the leader; 0 means 5 s. The loss of a leader is usually noticed sooner.
 	Attempt time.Duration
-	// Hold is how long Proxy and ProxyToLeader wait for a server to come in reach. 0: not at all.
+	// Hold is how long proxied requests wait for a reachable server. With 0 they do not wait.
 	Hold    time.Duration
 	Logger  *slog.Logger
 	Metrics *metrics.RPC
 }
 
-// Forwarder asks servers on behalf of an agent. It is safe for concurrent use.
+// Forwarder sends an agent's requests to servers. It is safe for concurrent use.
 type Forwarder struct {
-	cfg    ForwarderConfig
-	links  *links
-	spread *spread
-	detour *detour // to the leader
-	ways   *detour // to other datacenters, by name
+	cfg           ForwarderConfig
+	conns         *connPool
+	balancer      *balancer
+	leaderBreaker *breaker // by server address
+	remoteBreaker *breaker // by datacenter name
 
-	ctx       context.Context // ends at Close
-	end       context.CancelFunc
-	indexes   map[catalog.Consistency]*indexes
-	heard     atomic.Uint64            // the highest index of the log that a reply to a write spoke of
-	missed    atomic.Pointer[position] // the last position that the agent's state did not reach in time
-	helper    atomic.Pointer[string]   // a server that has passed questions on to the leader; nil: none is needed
-	messages  chan struct{}            // one for each DNS message under way
-	closeOnce sync.Once
+	ctx         context.Context // ends at Close
+	cancel      context.CancelFunc
+	indexes     map[catalog.Consistency]*indexBatcher
+	seenIndex   atomic.Uint64            // the highest log index seen in a reply to a write
+	missed      atomic.Pointer[position] // the last position that the local state did not reach in time
+	relayServer atomic.Pointer[string]   // the server that last relayed to the leader, or nil
+	messages    chan struct{}            // semaphore for DNS messages in flight
+	closeOnce   sync.Once
 
 	mu       sync.Mutex
-	followed map[string]*feed // the latest by datacenter
+	followed map[string]*feed // the newest feed of each datacenter
 }
 
-// NewForwarder returns a forwarder. It dials when it is first asked for something.
+// NewForwarder returns a forwarder. It dials on first use.
 func NewForwarder(cfg ForwarderConfig) *Forwarder {
 	if cfg.Attempt <= 0 {
 		cfg.Attempt = defaultAttempt
@@ -94,21 +95,21 @@ func NewForwarder(cfg ForwarderConfig) *Forwarder {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	f := &Forwarder{cfg: cfg, links: newLinks(cfg.Dial), spread: newSpread(cfg.Node), detour: newDetour(), ways: newDetour(), followed: map[string]*feed{}, messages: make(chan struct{}, maxMessages)}
-	f.ctx, f.end = context.WithCancel(context.Background())
-	f.indexes = map[catalog.Consistency]*indexes{
-		catalog.Default:    newIndexes(f, catalog.Default),
-		catalog.Consistent: newIndexes(f, catalog.Consistent),
+	f := &Forwarder{cfg: cfg, conns: newConnPool(cfg.Dial), balancer: newBalancer(cfg.Node), leaderBreaker: newBreaker(), remoteBreaker: newBreaker(), followed: map[string]*feed{}, messages: make(chan struct{}, maxMessages)}
+	f.ctx, f.cancel = context.WithCancel(context.Background())
+	f.indexes = map[catalog.Consistency]*indexBatcher{
+		catalog.Default:    newIndexBatcher(f, catalog.Default),
+		catalog.Consistent: newIndexBatcher(f, catalog.Consistent),
 	}
 	return f
 }
 
-// Close ends everything under way, feeds included, cuts all connections, and
-// returns when that is done. Afterwards writes and reads fail, but those of a leading Member.
+// Close cancels all requests and feeds, closes all connections, and waits for that. Later writes and reads fail, unless
+// Member is the leader.
 func (f *Forwarder) Close() error {
 	f.closeOnce.Do(func() {
-		f.end()
-		f.links.close()
+		f.cancel()
+		f.conns.close()
 		for _, x := range f.indexes {
 			x.close()
 		}
@@ -116,7 +117,7 @@ func (f *Forwarder) Close() error {
 	return nil
 }
 
-// Leader is the leader's host:port, "" while none is known.
+// Leader returns the leader's host:port, or "" if none is known.
 func (f *Forwarder) Leader() string {
 	addr, _ := f.leader()
 	return addr
@@ -129,15 +130,15 @@ func (f *Forwarder) leader() (string, <-chan struct{}) {
 	return f.cfg.Leader()
 }
 
-// Peers are the host:port of all servers of the raft configuration. A client asks
-// a server for them and has none when no server answers.
+// Peers returns the host:port of all servers in the raft configuration. A client asks a server, and returns nil if none
+// answers.
 func (f *Forwarder) Peers() []string {
 	if f.cfg.Member != nil {
 		return f.cfg.Member.Peers()
 	}
 	ctx, cancel := context.WithTimeout(f.ctx, 3*time.Second)
 	defer cancel()
-	for _, addr := range f.spread.order(f.cfg.Servers()) {
+	for _, addr := range f.balancer.order(f.cfg.Servers()) {
 		if peers, err := f.peersOf(ctx, addr); err == nil {
 			return peers
 		}
@@ -145,7 +146,7 @@ func (f *Forwarder) Peers() []string {
 	return nil
 }
 
-// peersOf asks one server, in a part of the time: one that is silent leaves some for others.
+// peersOf asks one server. Its short timeout leaves time for others if this one is silent.
 func (f *Forwarder) peersOf(ctx context.Context, addr string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -153,39 +154,40 @@ func (f *Forwarder) peersOf(ctx context.Context, addr string) ([]string, error) 
 	return r.Peers, err
 }
 
-// leads reports whether the leader at addr, or whoever it is by now, is this agent.
+// leads reports whether this agent is the leader at addr, or has become the leader since.
 func (f *Forwarder) leads(addr string) bool {
 	m := f.cfg.Member
 	return m != nil && (addr != "" && addr == f.cfg.Address || m.IsLeader())
 }
 
-// target is the server to ask at a given attempt, "" for none, and whether that is to
-// pass the question on to the leader. A server knows from raft who leads. What a client
-// knows may be old, and it may not reach the leader: every second attempt, and all
-// while the leader does not answer, go to other servers. A server that has had no
-// leader for longer than an election lasts turns to others, too, about once a second:
-// it may be cut off from the leader alone, or its disk may hang. Once that has worked, it does so at once. So does
-// a server that raft no longer has, because it leaves.
+// target returns the server for an attempt ("" for none), and whether that server must relay to the leader.
+//
+// A client's knowledge of the leader may be stale, and it may not reach the leader. So every second attempt goes to
+// another server, and so do all while the leader does not answer.
+//
+// A server knows the leader from raft. If it has had none for longer than an election takes, it tries another server
+// about once a second: it may be cut off from the leader only, or its disk may hang. Once that has worked, it does so
+// at the first attempt. A server that has been removed from raft also asks others.
 func (f *Forwarder) target(leader string, attempt int) (addr string, relay bool) {
-	helper := f.helper.Load()
+	relayServer := f.relayServer.Load()
 	switch {
-	case f.cfg.Member != nil && leader == "" && attempt == 0 && helper != nil:
-		return *helper, true
+	case f.cfg.Member != nil && leader == "" && attempt == 0 && relayServer != nil:
+		return *relayServer, true
 	case f.cfg.Member != nil && leader != "":
 		return leader, false
 	case f.cfg.Member != nil && (attempt < 8 || attempt%4 > 0) && slices.Contains(f.cfg.Member.Peers(), f.cfg.Address):
 		return "", false
-	case leader != "" && attempt%2 == 0 && f.detour.direct(leader):
+	case leader != "" && attempt%2 == 0 && f.leaderBreaker.allow(leader):
 		return leader, false
 	}
-	others := slices.DeleteFunc(f.spread.order(f.cfg.Servers()), func(addr string) bool {
+	others := slices.DeleteFunc(f.balancer.order(f.cfg.Servers()), func(addr string) bool {
 		return addr == leader || addr == f.cfg.Address
 	})
 	if len(others) == 0 {
 		return leader, false
 	}
-	if well := slices.DeleteFunc(slices.Clone(others), f.detour.suspect); len(well) > 0 {
-		others = well
+	if healthy := slices.DeleteFunc(slices.Clone(others), f.leaderBreaker.failing); len(healthy) > 0 {
+		others = healthy
 	}
 	return others[attempt/2%len(others)], true
 }
@@ -193,12 +195,12 @@ func (f *Forwarder) target(leader string, attempt int) (addr string, relay bool)
 var (
 	errNoLeader = errors.New("no leader")
 	errClosed   = errors.New("the agent is shutting down")
-	errDeposed  = errors.New("another server leads now")
+	errDeposed  = errors.New("another server became the leader")
 	errSlow     = errors.New("the leader did not answer in time")
 )
 
-// leaderless says why nobody can be asked.
-func (f *Forwarder) leaderless() error {
+// noLeaderError explains why there is no leader to ask.
+func (f *Forwarder) noLeaderError() error {
 	if f.cfg.Member != nil {
 		if err := f.cfg.Member.Paused(); err != nil {
 			return fmt.Errorf("%w: %w", errNoLeader, err)
@@ -207,27 +209,28 @@ func (f *Forwarder) leaderless() error {
 	return errNoLeader
 }
 
-// hopeless reports whether no election can help: this is the only server, and it cannot write.
-func (f *Forwarder) hopeless() bool {
+// cannotRecover reports whether waiting for an election is useless: this is the only server, and it cannot write.
+func (f *Forwarder) cannotRecover() bool {
 	return f.cfg.Member != nil && f.cfg.Member.Paused() != nil && len(f.cfg.Member.Peers()) == 1
 }
 
-// bound gives a context a deadline if it has none.
-func bound(ctx context.Context) (context.Context, context.CancelFunc) {
+// withDefaultTimeout gives a context a deadline if it has none.
+func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, defaultPatience)
+	return context.WithTimeout(ctx, defaultTimeout)
 }
 
-// pause waits before the attempt that follows a number of others: until the leader
-// changes, at most a little longer each time. It returns false when there is no time for one, or no use in it.
+// pause waits before the next attempt, with backoff, or until the leader changes. It returns false if there should be
+// no further attempt.
 func (f *Forwarder) pause(ctx context.Context, changed <-chan struct{}, attempts int) bool {
-	return !f.hopeless() && f.rest(ctx, changed, min(minPause<<min(attempts, 10), maxPause))
+	return !f.cannotRecover() && f.sleep(ctx, changed, min(minPause<<min(attempts, 10), maxPause))
 }
 
-// rest is a pause of half the longest time to the whole.
-func (f *Forwarder) rest(ctx context.Context, changed <-chan struct{}, longest time.Duration) bool {
+// sleep waits for a jittered time of at most longest, or until changed is closed. It returns false if ctx or the
+// forwarder has ended.
+func (f *Forwarder) sleep(ctx context.Context, changed <-chan struct{}, longest time.Duration) bool {
 	timer := time.NewTimer(longest/2 + rand.N(longest/2+1))
 	defer timer.Stop()
 	select {

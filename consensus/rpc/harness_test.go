@@ -32,17 +32,17 @@ func within(t *testing.T) context.Context {
 }
 
 // eventually polls until cond holds.
-func eventually(t *testing.T, what string, cond func() bool) {
+func eventually(t *testing.T, eff string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); !cond(); {
 		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", what)
+			t.Fatalf("never: %s", eff)
 		}
 		<-time.After(time.Millisecond)
 	}
 }
 
-// cluster is servers that share one log without raft.
+// cluster is a set of servers that share one log without raft.
 type cluster struct {
 	t *testing.T
 
@@ -59,24 +59,24 @@ type node struct {
 	*cluster
 	addr   string
 	state  *state.State
-	ln     *cutter
+	ln     *cuttableListener
 	server *Server
 	relay  *Forwarder
 	api    atomic.Pointer[http.HandlerFunc]
 	ready  atomic.Bool
 	lags   atomic.Bool // it does not apply what others write
-	lost   chan string // members that follow it no longer
-	beats  chan string // members that it is to ping
+	lost   chan string // members reported as lost
+	beats  chan string // members to ping
 
 	faults  atomic.Pointer[faults]
 	indexed atomic.Int64 // ReadIndex calls
 }
 
-// faults are called by a member; nil ones are not.
+// faults are hooks in a member. Each may be nil.
 type faults struct {
 	before func(context.Context) error // before a command is written
-	after  func(context.Context) error // once it is applied: an error is returned in spite of that
-	index  func(context.Context) error // by ReadIndex
+	after  func(context.Context) error // after it is applied; its error replaces the result
+	index  func(context.Context) error // in ReadIndex
 }
 
 func (n *node) fault(f faults) { n.faults.Store(&f) }
@@ -88,7 +88,7 @@ func (n *node) faulty(ctx context.Context, of func(*faults) func(context.Context
 	return nil
 }
 
-// newCluster starts servers, the first of which leads.
+// newCluster starts servers. The first one leads.
 func newCluster(t *testing.T, servers int) *cluster {
 	c := &cluster{t: t, changed: make(chan struct{})}
 	for range servers {
@@ -106,13 +106,13 @@ func (c *cluster) serve() *node {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n := &node{cluster: c, addr: ln.Addr().String(), state: state.New(), lost: make(chan string, 16), beats: make(chan string, 16), ln: &cutter{Listener: ln, conns: map[net.Conn]struct{}{}}}
+	n := &node{cluster: c, addr: ln.Addr().String(), state: state.New(), lost: make(chan string, 16), beats: make(chan string, 16), ln: &cuttableListener{Listener: ln, conns: map[net.Conn]struct{}{}}}
 	n.ready.Store(true)
 	n.server = NewServer(ServerConfig{
 		Listener: n.ln, Address: n.addr, Member: n, State: func() *state.State { return n.state }, Datacenter: "dc1",
 		Feed: n.feed, Relay: func() *Forwarder { return n.relay },
-		Lost: func(member string, _ time.Duration) { tell(n.lost, member) },
-		Beat: func(member string) { tell(n.beats, member) },
+		Lost: func(member string, _ time.Duration) { trySend(n.lost, member) },
+		Beat: func(member string) { trySend(n.beats, member) },
 		API: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if h := n.api.Load(); h != nil {
 				(*h)(w, r)
@@ -128,8 +128,8 @@ func (c *cluster) serve() *node {
 	return n
 }
 
-// tell drops what nobody waits for.
-func tell(c chan string, member string) {
+// trySend drops the value if the channel is full.
+func trySend(c chan string, member string) {
 	select {
 	case c <- member:
 	default:
@@ -145,7 +145,7 @@ func (n *node) feed(dc string) (view.Source, bool) {
 	}, dc == "dc1"
 }
 
-// lead makes another server the leader, or with "" none.
+// lead sets the leader; "" means none.
 func (c *cluster) lead(addr string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -170,7 +170,7 @@ func (c *cluster) Peers() []string {
 	return peers
 }
 
-// written is the log.
+// written returns the log.
 func (c *cluster) written() []command.Command {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -186,7 +186,7 @@ func (n *node) IsLeader() bool { return n.Leader() == n.addr }
 // Apply implements Member.
 func (n *node) Apply(ctx context.Context, cmd command.Command) (command.Result, error) {
 	if !n.IsLeader() {
-		return command.Result{}, nothing.err("not the leader")
+		return command.Result{}, effectNone.err("not the leader")
 	}
 	if err := n.faulty(ctx, func(f *faults) func(context.Context) error { return f.before }); err != nil {
 		return command.Result{}, err
@@ -212,7 +212,7 @@ func (n *node) append(cmd command.Command) (res command.Result, err error) {
 	return res, err
 }
 
-// catchUp applies what the state lacks of the log, whose lock is held.
+// catchUp applies the missing part of the log. The caller holds the log's lock.
 func (n *node) catchUp() (res command.Result, err error) {
 	for i := n.state.Applied(); i < uint64(len(n.log)); i++ {
 		res, err = n.state.Apply(i+1, n.log[i])
@@ -220,8 +220,8 @@ func (n *node) catchUp() (res command.Result, err error) {
 	return res, err
 }
 
-// arrive ends a lag.
-func (n *node) arrive() {
+// stopLagging applies the missing entries, and all later ones.
+func (n *node) stopLagging() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.lags.Store(false)
@@ -251,47 +251,47 @@ func (n *node) ReadIndex(ctx context.Context, _ catalog.Consistency) (uint64, er
 	return n.state.Applied(), nil
 }
 
-// die cuts a server off: its connections end and nobody gets new ones.
+// die closes a server's listener and connections.
 func (n *node) die() {
 	n.ln.Close()
 	n.ln.cut()
 }
 
-// cutter is a listener whose connections can be cut all at once.
-type cutter struct {
+// cuttableListener is a listener whose connections can be cut all at once.
+type cuttableListener struct {
 	net.Listener
-	mu    sync.Mutex
-	conns map[net.Conn]struct{}
-	count int
-	ice   sync.RWMutex // held for writing while the server's connections are frozen
+	mu     sync.Mutex
+	conns  map[net.Conn]struct{}
+	count  int
+	frozen sync.RWMutex // held for writing while the server's connections are frozen
 }
 
-func (c *cutter) Accept() (net.Conn, error) {
+func (c *cuttableListener) Accept() (net.Conn, error) {
 	conn, err := c.Listener.Accept()
 	if err == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.conns[conn] = struct{}{}
 		c.count++
-		conn = &icy{conn, c}
+		conn = &freezableConn{conn, c}
 	}
 	return conn, err
 }
 
-// icy is a connection that a freeze stops.
-type icy struct {
+// freezableConn is a connection that a freeze stops.
+type freezableConn struct {
 	net.Conn
-	of *cutter
+	listener *cuttableListener
 }
 
-func (i *icy) Read(p []byte) (int, error) {
+func (i *freezableConn) Read(p []byte) (int, error) {
 	n, err := i.Conn.Read(p)
-	i.of.ice.RLock()
-	defer i.of.ice.RUnlock()
+	i.listener.frozen.RLock()
+	defer i.listener.frozen.RUnlock()
 	return n, err
 }
 
-func (c *cutter) cut() {
+func (c *cuttableListener) cut() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for conn := range c.conns {
@@ -300,7 +300,7 @@ func (c *cutter) cut() {
 	clear(c.conns)
 }
 
-func (c *cutter) accepted() int {
+func (c *cuttableListener) accepted() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.count
@@ -310,8 +310,7 @@ func dialTCP(ctx context.Context, _, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
-// agent returns the forwarder of a server, or with nil of a client whose state is
-// the one of the last server, and which knows the leader as that does.
+// agent returns a forwarder for a server. With nil it returns one for a client that uses the last server's state.
 func (c *cluster) agent(n *node, change ...func(*ForwarderConfig)) *Forwarder {
 	last := c.nodes[len(c.nodes)-1]
 	cfg := ForwarderConfig{
@@ -330,8 +329,8 @@ func (c *cluster) agent(n *node, change ...func(*ForwarderConfig)) *Forwarder {
 	return f
 }
 
-// knows makes a client believe that a server leads, for ever.
-func knows(addr string) func(*ForwarderConfig) {
+// fixedLeader makes a client believe that a server always leads.
+func fixedLeader(addr string) func(*ForwarderConfig) {
 	return func(cfg *ForwarderConfig) {
 		never := make(chan struct{})
 		cfg.Leader = func() (string, <-chan struct{}) { return addr, never }

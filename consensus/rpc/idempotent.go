@@ -5,32 +5,30 @@ import (
 	"strings"
 )
 
-// idempotentWrites are writes that do no harm when they are carried out twice, and whose body means nothing.
-// A lock must not be lost because the leader died while a renewal was on its way.
-//
-// Other writes are missing for a reason: a second copy that arrives late may undo what another client wrote meanwhile.
+// idempotentWrites are the paths of writes that may safely run twice and whose body is ignored. A lock must not be lost
+// because the leader died during a renewal. Other writes are left out on purpose: a late second copy could undo another
+// client's write.
 var idempotentWrites = []string{"/v1/session/renew/", "/v1/session/destroy/"}
 
-// repeats says which requests are sent again when a server dies before its answer is complete.
-type repeats int
+// retryPolicy says whether a request is retried when its server dies before the response is complete.
+type retryPolicy int
 
 const (
-	repeatNever repeats = iota
-	repeatRead          // GET and HEAD; the answer may take long, and may be a stream
-	repeatWrite         // an idempotent write; the answer is short and comes at once
+	retryNever retryPolicy = iota
+	retryRead              // GET and HEAD; the response may be slow, or a stream
+	retryWrite             // an idempotent write; the response is short and immediate
 )
 
-// idempotent says whether and how a request may be sent again.
-func idempotent(r *http.Request) repeats {
+func retryPolicyOf(r *http.Request) retryPolicy {
 	switch {
 	case (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.ContentLength == 0:
-		return repeatRead
+		return retryRead
 	case r.Method == http.MethodPut:
 		for _, path := range idempotentWrites {
 			if strings.HasPrefix(r.URL.Path, path) {
-				return repeatWrite
+				return retryWrite
 			}
 		}
 	}
-	return repeatNever
+	return retryNever
 }

@@ -11,51 +11,54 @@ import (
 	"muster/catalog/state"
 )
 
-// position is an index in one history. A zero lineage is unknown, and stands for any.
+// position is an index in one history. A zero lineage is unknown and matches any.
 type position struct {
 	lineage catalog.Lineage
 	index   uint64
 }
 
-// reachedBy reports whether a state holds everything up to the position. A higher index of another history does not.
+// reachedBy reports whether a state holds everything up to the position. A higher index in another history does not
+// count.
 func (p position) reachedBy(s *state.Snapshot) bool {
 	return s.Index >= p.index && (p.lineage == catalog.Lineage{} || p.lineage == s.Lineage())
 }
 
-// readPosition returns what a state must reach to be as fresh as a mode asks. The member must lead.
+// readPosition returns the position that a state must reach to serve a read in the given mode. The member must be the
+// leader.
 func readPosition(ctx context.Context, m Member, state *state.State, mode catalog.Consistency) (position, error) {
 	index, err := m.ReadIndex(ctx, mode)
 	return position{state.Snapshot().Lineage(), index}, err
 }
 
-// indexes asks the leader for the index of a mode, for many readers at once: one
-// request is under way, and the next serves all who have come since that one began.
-// A reader is never served by a request that began before it.
-type indexes struct {
+// indexBatcher asks the leader for the read index of one mode, on behalf of many readers. One request is in flight, and
+// the next serves all readers that arrived meanwhile. A reader is never served by a request that began before it.
+type indexBatcher struct {
 	f    *Forwarder
 	mode catalog.Consistency
 	work sync.WaitGroup
 
-	mu   sync.Mutex
-	busy bool
-	over bool   // closed
-	next *round // nil while nobody waits for it
+	mu     sync.Mutex
+	busy   bool
+	closed bool
+	next   *indexBatch // nil while no reader waits
 
-	failures int // in a row; of run alone
+	failures int // consecutive; used only by run
 }
 
-// round is a request with its readers.
-type round struct {
+// indexBatch is one request and its readers.
+type indexBatch struct {
 	done    chan struct{} // closed when at and err are set
 	at      position
 	err     error
-	readers int // under indexes.mu until the request begins
+	readers int // guarded by indexBatcher.mu until the request begins
 }
 
-func newIndexes(f *Forwarder, mode catalog.Consistency) *indexes { return &indexes{f: f, mode: mode} }
+func newIndexBatcher(f *Forwarder, mode catalog.Consistency) *indexBatcher {
+	return &indexBatcher{f: f, mode: mode}
+}
 
-// get returns a position that was the leader's after get was called.
-func (x *indexes) get(ctx context.Context) (position, error) {
+// get returns a position that the leader had after get was called.
+func (x *indexBatcher) get(ctx context.Context) (position, error) {
 	r := x.join()
 	select {
 	case <-r.done:
@@ -67,34 +70,33 @@ func (x *indexes) get(ctx context.Context) (position, error) {
 	}
 }
 
-// join enters the next round.
-func (x *indexes) join() *round {
+// join adds a reader to the next batch.
+func (x *indexBatcher) join() *indexBatch {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.next != nil {
 		x.next.readers++
 		return x.next
 	}
-	r := &round{done: make(chan struct{}), readers: 1}
+	r := &indexBatch{done: make(chan struct{}), readers: 1}
 	x.next = r
-	if !x.busy && !x.over {
+	if !x.busy && !x.closed {
 		x.busy = true
 		x.work.Go(x.run)
 	}
 	return r
 }
 
-// close returns when no request is under way; the forwarder's context has ended.
-func (x *indexes) close() {
+// close waits for the request in flight. The forwarder's context must have ended.
+func (x *indexBatcher) close() {
 	x.mu.Lock()
-	x.over = true
+	x.closed = true
 	x.mu.Unlock()
 	x.work.Wait()
 }
 
-// run serves rounds until nobody waits for one. An attempt after a failed one may
-// turn to another server.
-func (x *indexes) run() {
+// run serves batches until no reader waits. After a failure the next attempt may go to another server.
+func (x *indexBatcher) run() {
 	for {
 		x.mu.Lock()
 		r := x.next
@@ -105,7 +107,7 @@ func (x *indexes) run() {
 			return
 		}
 		x.mu.Unlock()
-		x.f.cfg.Metrics.Shared(r.readers - 1) // nobody enters it any more
+		x.f.cfg.Metrics.Shared(r.readers - 1) // no reader can join it now
 		r.at, r.err = x.fetch(x.failures)
 		x.failures++
 		if r.err == nil {
@@ -115,8 +117,8 @@ func (x *indexes) run() {
 	}
 }
 
-// fetch asks once.
-func (x *indexes) fetch(attempt int) (position, error) {
+// fetch makes one attempt.
+func (x *indexBatcher) fetch(attempt int) (position, error) {
 	f := x.f
 	leader, _ := f.leader()
 	addr, relay := f.target(leader, attempt)
@@ -126,15 +128,15 @@ func (x *indexes) fetch(attempt int) (position, error) {
 		return readPosition(ctx, f.cfg.Member, f.cfg.State(), x.mode)
 	}
 	if addr == "" {
-		return position{}, f.leaderless()
+		return position{}, f.noLeaderError()
 	}
 	f.cfg.Metrics.Indexed()
-	r, _, err := f.ask(f.ctx, addr, query{path: pathIndex, params: url.Values{"mode": {nameOf(x.mode)}}, relay: relay})
+	r, _, err := f.callLeader(f.ctx, addr, query{path: pathIndex, params: url.Values{"mode": {modeName(x.mode)}}, relay: relay})
 	switch {
 	case err != nil:
 		return position{}, err
-	case r.Effect == elsewhere:
-		return position{}, fmt.Errorf("%s does not lead", addr)
+	case r.Effect == effectNotLeader:
+		return position{}, fmt.Errorf("%s is not the leader", addr)
 	case r.Code != "":
 		return position{}, errors.New(r.Text)
 	}

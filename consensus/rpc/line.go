@@ -13,24 +13,24 @@ import (
 	"muster/catalog/view"
 )
 
-// line is where a feed goes.
-type line struct {
+// feedConn is the server's end of a feed.
+type feedConn struct {
 	to      io.Writer
-	answers bool          // the follower answers heartbeats, and questions
-	heard   atomic.Bool   // it did since this was last looked at
-	replies io.ReadCloser // to questions
-	end     func()        // to be called when the feed is over
+	acks    bool        // the follower acknowledges heartbeats and replies to requests
+	acked   atomic.Bool // an ack arrived since the last check
+	replies io.ReadCloser
+	end     func() // must be called when the feed ends
 }
 
-// openLine tells a follower that it is served. Who asked over HTTP/1.1 has the connection for itself from
-// then on: a change costs one write, without what HTTP puts around it. The function left is called when such a follower goes away. For
-// others the context of the request ends.
-func openLine(w http.ResponseWriter, r *http.Request, left context.CancelFunc) (*line, error) {
+// acceptFeed sends the response header of a feed. It hijacks an HTTP/1.1 connection, so that each change costs one
+// write without HTTP framing, and calls left when that follower disconnects. With HTTP/2 the request's context ends
+// instead.
+func acceptFeed(w http.ResponseWriter, r *http.Request, left context.CancelFunc) (*feedConn, error) {
 	control := http.NewResponseController(w)
 	if r.ProtoMajor > 1 {
 		w.Header().Set("Content-Type", feedType)
-		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // view sets its own for each message
-		return &line{to: w, end: func() {}}, control.Flush()
+		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // package view sets a new one for each message
+		return &feedConn{to: w, end: func() {}}, control.Flush()
 	}
 	conn, _, err := control.Hijack()
 	if err != nil {
@@ -38,14 +38,14 @@ func openLine(w http.ResponseWriter, r *http.Request, left context.CancelFunc) (
 	}
 	var watching sync.WaitGroup
 	replies, replied := io.Pipe()
-	l := &line{to: conn, answers: r.Header.Get("Upgrade") == answeredFeed, replies: replies, end: func() {
+	l := &feedConn{to: conn, acks: r.Header.Get("Upgrade") == feedProtocol, replies: replies, end: func() {
 		_ = conn.Close()
 		_ = replies.Close()
 		watching.Wait()
 	}}
 	head := "HTTP/1.1 200 OK\r\nContent-Type: " + feedType + "\r\nConnection: close\r\n"
-	if l.answers {
-		head = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + answeredFeed + "\r\n"
+	if l.acks {
+		head = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + feedProtocol + "\r\n"
 	}
 	head += modeHeader + ": " + w.Header().Get(modeHeader) + "\r\n\r\n"
 	if err = conn.SetDeadline(time.Now().Add(writeTimeout)); err == nil {
@@ -60,23 +60,24 @@ func openLine(w http.ResponseWriter, r *http.Request, left context.CancelFunc) (
 	}
 	watching.Go(func() {
 		defer left()
-		_ = replied.CloseWithError(l.listen(conn, replied))
+		_ = replied.CloseWithError(l.readLoop(conn, replied))
 	})
 	return l, nil
 }
 
-// listen takes what a follower says until it goes away. There are thousands, and they seldom say more than a byte.
-func (l *line) listen(conn io.Reader, replied io.Writer) error {
+// readLoop reads acks and replies until the follower disconnects. The buffer is small, because there are thousands of
+// followers and they rarely send more than a byte.
+func (l *feedConn) readLoop(conn io.Reader, replied io.Writer) error {
 	in := bufio.NewReaderSize(conn, 16)
 	for {
 		first, err := in.ReadByte()
 		switch {
 		case err != nil:
 			return err
-		case !l.answers: // others say nothing more
-			return errSaid
-		case first == answer[0]:
-			l.heard.Store(true)
+		case !l.acks: // such a follower must send nothing
+			return errUnexpectedData
+		case first == heartbeatAck[0]:
+			l.acked.Store(true)
 			continue
 		}
 		if err := errors.Join(in.UnreadByte(), view.PassReply(replied, in)); err != nil {
@@ -85,12 +86,11 @@ func (l *line) listen(conn io.Reader, replied io.Writer) error {
 	}
 }
 
-// errSaid ends the feed of a follower that says what it must not.
-var errSaid = errors.New("the follower sends something")
+var errUnexpectedData = errors.New("unexpected data from the follower")
 
 const (
 	feedType = "application/octet-stream"
-	// answeredFeed is the protocol of a feed whose follower sends a byte for each heartbeat, and replies to questions about its rows.
-	// Servers of older versions do not switch to it.
-	answeredFeed = "muster-feed"
+	// feedProtocol is the Upgrade token of a feed whose follower acknowledges each heartbeat with a byte, and replies
+	// to requests about its rows. Older servers do not switch to it.
+	feedProtocol = "muster-feed"
 )

@@ -11,65 +11,65 @@ import (
 )
 
 const (
-	// connectTimeout bounds connecting to a server.
+	// connectTimeout limits connecting to a server.
 	connectTimeout = time.Second
-	// dialPenalty is how long a server that could not be connected to is not tried:
-	// those who queue for the same connection must not wait one timeout after another.
+	// dialPenalty is how long a server is not dialed after a failed dial. Otherwise requests that queue for the
+	// connection would each wait for a timeout in turn.
 	dialPenalty = 250 * time.Millisecond
-	// clientIdle is how long an unused connection is kept. It is less than serverIdle. Pings cost more in that time than a new connection.
+	// clientIdle is how long an unused connection is kept. It is less than serverIdle. Beyond that, its pings would
+	// cost more than a new connection.
 	clientIdle = 15 * time.Second
 )
 
-// Dial connects to the RPC protocol of a server of a datacenter, "" being the agent's own.
+// Dial connects to the RPC protocol of a server in a datacenter. "" is the local datacenter.
 type Dial func(ctx context.Context, dc, addr string) (net.Conn, error)
 
-// links are the connections to servers, by datacenter: few, because HTTP/2 carries
-// many requests over each, blocking ones included.
-type links struct {
-	dial  Dial
-	ctx   context.Context // ends at close
-	end   context.CancelFunc
-	dials sync.WaitGroup
+// connPool holds the connections to servers, per datacenter. There are few, because HTTP/2 multiplexes requests,
+// including blocking ones.
+type connPool struct {
+	dial   Dial
+	ctx    context.Context // ends at close
+	cancel context.CancelFunc
+	dials  sync.WaitGroup
 
 	mu         sync.Mutex
 	closed     bool
-	open       map[*link]struct{}
-	refused    map[string]refusal // by datacenter and address
-	transports map[route]*http.Transport
+	open       map[*pooledConn]struct{}
+	failed     map[string]dialFailure // by datacenter and address
+	transports map[transportKey]*http.Transport
 }
 
-// refusal is a connection that failed.
-type refusal struct {
+type dialFailure struct {
 	err error
 	at  time.Time
 }
 
-func newLinks(dial Dial) *links {
-	l := &links{dial: dial, open: map[*link]struct{}{}, refused: map[string]refusal{}, transports: map[route]*http.Transport{}}
-	l.ctx, l.end = context.WithCancel(context.Background())
+func newConnPool(dial Dial) *connPool {
+	l := &connPool{dial: dial, open: map[*pooledConn]struct{}{}, failed: map[string]dialFailure{}, transports: map[transportKey]*http.Transport{}}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
 
-// route is what a transport is for.
-type route struct {
+// transportKey selects a transport.
+type transportKey struct {
 	dc    string
-	feeds bool // each has a connection of its own: in HTTP/2, every change and heartbeat costs both sides twice the time
+	feeds bool // each feed has its own HTTP/1.1 connection; with HTTP/2 a message costs both sides twice the CPU time
 }
 
-// to returns the transport to a datacenter's servers.
-func (l *links) to(dc string) *http.Transport { return l.transport(route{dc: dc}) }
+// forRequests returns the transport for a datacenter's servers.
+func (l *connPool) forRequests(dc string) *http.Transport { return l.transport(transportKey{dc: dc}) }
 
-// feedsOf returns the transport for feeds of a datacenter's servers.
-func (l *links) feedsOf(dc string) *http.Transport { return l.transport(route{dc, true}) }
+// forFeeds returns the transport for feeds from a datacenter's servers.
+func (l *connPool) forFeeds(dc string) *http.Transport { return l.transport(transportKey{dc, true}) }
 
-func (l *links) transport(r route) *http.Transport {
+func (l *connPool) transport(r transportKey) *http.Transport {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.transports[r]
 	if t == nil {
 		t = &http.Transport{
 			DialContext:            func(ctx context.Context, _, addr string) (net.Conn, error) { return l.connect(ctx, r.dc, addr) },
-			DisableCompression:     true, // bodies are passed on as they are
+			DisableCompression:     true, // bodies are proxied unchanged
 			DisableKeepAlives:      r.feeds,
 			MaxResponseHeaderBytes: maxHeaderBytes,
 		}
@@ -81,38 +81,37 @@ func (l *links) transport(r route) *http.Transport {
 	return t
 }
 
-// multiplex has few connections carry many requests.
+// multiplex configures a transport for HTTP/2.
 func multiplex(t *http.Transport) {
 	t.Protocols = new(http.Protocols)
-	t.Protocols.SetUnencryptedHTTP2(true) // TLS, if any, is below
-	t.MaxConnsPerHost = 2                 // being dialed; HTTP/2 counts no others
+	t.Protocols.SetUnencryptedHTTP2(true) // the dialer does TLS, if any
+	t.MaxConnsPerHost = 2                 // with HTTP/2 this limits only concurrent dials; without it a burst dials once per request
 	t.IdleConnTimeout = clientIdle
 	t.HTTP2 = &http.HTTP2Config{
-		// A server that vanished without a word is found out by pings, so
-		// that those who wait on it, for minutes perhaps, move on.
+		// Pings detect a server that vanished, so that blocking queries move to another.
 		SendPingTimeout: 2200 * time.Millisecond, PingTimeout: 2 * time.Second,
 		WriteByteTimeout: 5 * time.Second,
 	}
 }
 
-// connect dials, unless that has just failed.
-func (l *links) connect(ctx context.Context, dc, addr string) (net.Conn, error) {
-	if err := l.enter(dc, addr); err != nil {
+// connect dials a server, unless a dial to it has just failed.
+func (l *connPool) connect(ctx context.Context, dc, addr string) (net.Conn, error) {
+	if err := l.beginDial(dc, addr); err != nil {
 		return nil, err
 	}
 	defer l.dials.Done()
-	within, cancel := context.WithTimeout(ctx, connectTimeout)
+	attemptCtx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)()
-	c, err := l.dial(within, dc, addr)
+	c, err := l.dial(attemptCtx, dc, addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
 		err = fmt.Errorf("connect to server %s: %w", addr, err)
-		if ctx.Err() == nil { // the server's fault, not its caller's haste
+		if ctx.Err() == nil { // the caller did not cancel, so it is the server's fault
 			now := time.Now()
-			maps.DeleteFunc(l.refused, func(_ string, r refusal) bool { return now.Sub(r.at) >= dialPenalty }) // addresses come and go
-			l.refused[dc+"\x00"+addr] = refusal{err, now}
+			maps.DeleteFunc(l.failed, func(_ string, r dialFailure) bool { return now.Sub(r.at) >= dialPenalty }) // bounds the map as addresses change
+			l.failed[dc+"\x00"+addr] = dialFailure{err, now}
 		}
 		return nil, err
 	}
@@ -120,38 +119,38 @@ func (l *links) connect(ctx context.Context, dc, addr string) (net.Conn, error) 
 		c.Close()
 		return nil, net.ErrClosed
 	}
-	k := &link{Conn: c, links: l}
+	k := &pooledConn{Conn: c, pool: l}
 	l.open[k] = struct{}{}
 	return k, nil
 }
 
-// enter admits a dial.
-func (l *links) enter(dc, addr string) error {
+// beginDial checks that a dial is allowed and counts it in dials.
+func (l *connPool) beginDial(dc, addr string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return net.ErrClosed
 	}
-	if r, ok := l.refused[dc+"\x00"+addr]; ok {
+	if r, ok := l.failed[dc+"\x00"+addr]; ok {
 		if time.Since(r.at) < dialPenalty {
 			return r.err
 		}
-		delete(l.refused, dc+"\x00"+addr)
+		delete(l.failed, dc+"\x00"+addr)
 	}
 	l.dials.Add(1)
 	return nil
 }
 
-// close cuts every connection.
-func (l *links) close() {
+// close closes every connection.
+func (l *connPool) close() {
 	l.mu.Lock()
 	l.closed = true
 	l.mu.Unlock()
-	l.end()
+	l.cancel()
 	l.dials.Wait()
 	l.mu.Lock()
 	transports, open := l.transports, l.open
-	l.transports, l.open = map[route]*http.Transport{}, map[*link]struct{}{}
+	l.transports, l.open = map[transportKey]*http.Transport{}, map[*pooledConn]struct{}{}
 	l.mu.Unlock()
 	for _, t := range transports {
 		t.CloseIdleConnections()
@@ -161,16 +160,16 @@ func (l *links) close() {
 	}
 }
 
-// link is a connection that is known until it is closed.
-type link struct {
+// pooledConn is a connection that the pool tracks until it is closed.
+type pooledConn struct {
 	net.Conn
-	links *links
+	pool *connPool
 }
 
 // Close implements net.Conn.
-func (k *link) Close() error {
-	k.links.mu.Lock()
-	delete(k.links.open, k)
-	k.links.mu.Unlock()
+func (k *pooledConn) Close() error {
+	k.pool.mu.Lock()
+	delete(k.pool.open, k)
+	k.pool.mu.Unlock()
 	return k.Conn.Close()
 }

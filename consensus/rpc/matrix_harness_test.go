@@ -33,7 +33,7 @@ var matrixTokens = map[string]string{
 
 const queryID = "10000000-0000-4000-8000-000000000001"
 
-// credential is what a caller shows, and to which kind of server.
+// credential is what a caller presents, and how the server is configured.
 type credential struct {
 	acls  string // the server's mode
 	tls   string // "": none; "strict": all three verify keys; "loose": without verify_server_hostname
@@ -41,14 +41,14 @@ type credential struct {
 	token string
 }
 
-// port is a real server port in front of a member that counts commands and applies none.
+// port is a real server port in front of a member that only counts commands.
 type port struct {
 	*node
 	t       *testing.T
 	client  *http.Client
 	token   string
 	applied atomic.Int64
-	commits atomic.Bool // apply commands after all
+	commits atomic.Bool // also apply them
 }
 
 func (p *port) Apply(ctx context.Context, c command.Command) (command.Result, error) {
@@ -59,7 +59,7 @@ func (p *port) Apply(ctx context.Context, c command.Command) (command.Result, er
 	return command.Result{OK: true}, nil
 }
 
-// openPort starts a server with the node n1, which has the service web, and returns it with a client that shows a credential.
+// openPort starts a server whose catalog has node n1 with service web. Its client presents the credential.
 func openPort(t *testing.T, c credential) *port {
 	p := &port{node: newCluster(t, 1).nodes[0], t: t, token: c.token}
 	for _, row := range []command.Command{
@@ -164,7 +164,7 @@ func (p *port) access(mode acl.Mode) *Access {
 	return a
 }
 
-// call sends one request. A feed is a reply without an error if it opens.
+// call sends one request. A feed that opens counts as a reply without an error.
 func (p *port) call(method, target string, body []byte) reply {
 	p.t.Helper()
 	req, err := http.NewRequestWithContext(within(p.t), method, "http://server"+target, bytes.NewReader(body))
@@ -179,7 +179,7 @@ func (p *port) call(method, target string, body []byte) reply {
 	defer resp.Body.Close()
 	switch {
 	case resp.StatusCode == http.StatusForbidden:
-		return refuse(catalog.Errorf(catalog.Denied, "%w", refusalOf(resp)))
+		return refuse(catalog.Errorf(catalog.Denied, "%w", responseError(resp)))
 	case resp.StatusCode != http.StatusOK:
 		text, _ := io.ReadAll(resp.Body)
 		p.t.Fatalf("%s: %s %s", target, resp.Status, text)

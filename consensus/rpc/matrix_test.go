@@ -119,13 +119,13 @@ func TestMatrix(t *testing.T) {
 	for i, column := range columns {
 		t.Run(fmt.Sprintf("%+v", column.credential), func(t *testing.T) {
 			p := openPort(t, column.credential)
-			check := func(row, what string, r reply) (admitted bool) {
+			check := func(row, eff string, r reply) (admitted bool) {
 				cell := strings.ReplaceAll(row, " ", "")[i]
 				if cell != '.' && cell != column.letter {
-					t.Fatalf("%s: the row has %c in column %c", what, cell, column.letter)
+					t.Fatalf("%s: the row has %c in column %c", eff, cell, column.letter)
 				}
 				if want := map[bool]catalog.Code{true: catalog.Denied}[cell == '.']; r.Code != want {
-					t.Errorf("%s: code %q (%s), want %q", what, r.Code, r.Text, want)
+					t.Errorf("%s: code %q (%s), want %q", eff, r.Code, r.Text, want)
 				}
 				return cell != '.'
 			}
@@ -133,10 +133,10 @@ func TestMatrix(t *testing.T) {
 				check(row.admits, row.target, p.call(routes[routeOf(row.target)].method, row.target, nil))
 			}
 			for _, row := range commandMatrix {
-				for _, c := range []command.Command{row.command, once(row.command, 0), batch(row.command), once(batch(row.command), 0)} {
-					what, before := fmt.Sprintf("%T%+v in %T", row.command, row.command, c), p.applied.Load()
-					if admitted := check(row.admits, what, p.send(c)); admitted != (p.applied.Load() > before) {
-						t.Errorf("%s: reached raft: %v", what, !admitted)
+				for _, c := range []command.Command{row.command, wrapOnce(row.command, 0), batch(row.command), wrapOnce(batch(row.command), 0)} {
+					eff, before := fmt.Sprintf("%T%+v in %T", row.command, row.command, c), p.applied.Load()
+					if admitted := check(row.admits, eff, p.send(c)); admitted != (p.applied.Load() > before) {
+						t.Errorf("%s: reached raft: %v", eff, !admitted)
 					}
 				}
 			}
@@ -192,7 +192,7 @@ func TestTransactionsAreFiltered(t *testing.T) {
 	} {
 		p := openPort(t, tt.who)
 		p.commits.Store(true)
-		res, err := p.send(once(tt.command, 0)).result()
+		res, err := p.send(wrapOnce(tt.command, 0)).result()
 		rows, errs, _ := res.Txn()
 		var keys []string
 		for _, row := range rows {
@@ -207,7 +207,7 @@ func TestTransactionsAreFiltered(t *testing.T) {
 func TestRepeatedOnceIsFiltered(t *testing.T) {
 	p := openPort(t, credential{acls: "deny", token: "root"})
 	p.commits.Store(true)
-	first := once(txn(command.TxnKV{Verb: "get", Key: []byte("vault/core")}, command.TxnKV{Verb: "delete", Key: []byte("x")}), 0)
+	first := wrapOnce(txn(command.TxnKV{Verb: "get", Key: []byte("vault/core")}, command.TxnKV{Verb: "delete", Key: []byte("x")}), 0)
 	if r := p.send(first); !r.OK {
 		t.Fatal(r)
 	}
@@ -244,13 +244,13 @@ func TestRequestLimits(t *testing.T) {
 		"a large event":              {batch(&command.FireEvent{Name: "e", Payload: make([]byte, catalog.MaxEventPayload+1)}), catalog.TooLarge},
 	} {
 		before := p.applied.Load()
-		if r := p.send(once(tt.command, 0)); r.Code != tt.want || (p.applied.Load() > before) != (tt.want == "") {
+		if r := p.send(wrapOnce(tt.command, 0)); r.Code != tt.want || (p.applied.Load() > before) != (tt.want == "") {
 			t.Errorf("%s: code %q (%s), %d entries; want %q", name, r.Code, r.Text, p.applied.Load()-before, tt.want)
 		}
 	}
 }
 
-// Reading the same keys again and again is refused, at a client agent and at a server.
+// A transaction that reads the same keys many times is refused, at a client agent and at a server.
 func TestRepeatedReadsAreBounded(t *testing.T) {
 	p := openPort(t, credential{acls: "off"})
 	for i := range 6 {

@@ -10,41 +10,38 @@ import (
 
 // Member is this server's raft member.
 type Member interface {
-	// Apply commits a command here, if this member leads. An error that is not the
-	// command's own wraps catalog.ErrNothingWritten or catalog.ErrOutcomeUnknown.
+	// Apply commits a command if this member leads. An error that is not the command's own wraps
+	// catalog.ErrNothingWritten or catalog.ErrOutcomeUnknown.
 	Apply(ctx context.Context, c command.Command) (command.Result, error)
-	// Read returns once the local state is as fresh as the mode asks, which takes a
-	// leader but for Stale.
+	// Read returns once the local state is fresh enough for the mode. All modes but Stale need this member to lead.
 	Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error)
-	// ReadIndex is the index that a state must reach to be as fresh as the mode asks.
-	// It takes a leader.
+	// ReadIndex returns the index that a state must reach to serve the mode. This member must lead.
 	ReadIndex(ctx context.Context, mode catalog.Consistency) (uint64, error)
-	// LeaderWatch is the leader's host:port, "" for none, and a channel that the next change closes.
+	// LeaderWatch returns the leader's host:port, or "", and a channel that is closed at the next change.
 	LeaderWatch() (addr string, changed <-chan struct{})
 	// IsLeader reports whether this member leads and serves reads.
 	IsLeader() bool
-	// Paused says why this member can neither lead nor write for now; nil if it can.
+	// Paused returns why this member can neither lead nor write for now, or nil.
 	Paused() error
-	// Quarantined says why this member's state must serve stale reads only; nil if it may serve all.
+	// Quarantined returns why this member may serve only stale reads, or nil.
 	Quarantined() error
-	// Peers are the host:port of all servers.
+	// Peers returns the host:port of all servers.
 	Peers() []string
 }
 
-// effectOf says what an error of Member.Apply tells of the command. An Unavailable
-// that does not say is taken for the worst.
+// effectOf classifies an error of Member.Apply. An Unavailable without further detail counts as an unknown outcome.
 func effectOf(err error) effect {
 	switch {
 	case err == nil:
-		return settled
+		return effectFinal
 	case errors.Is(err, command.ErrTooLate):
-		return late
+		return effectTooLate
 	case errors.Is(err, command.ErrOutcomeUnknown):
-		return unknown
+		return effectUnknown
 	case errors.Is(err, command.ErrNothingWritten):
-		return nothing
+		return effectNone
 	case catalog.CodeOf(err) == catalog.Unavailable:
-		return unknown
+		return effectUnknown
 	}
-	return settled
+	return effectFinal
 }

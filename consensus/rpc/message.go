@@ -13,46 +13,49 @@ import (
 )
 
 const (
-	// pathDNS takes a DNS message and returns the reply to it.
+	// pathDNS takes a DNS message and returns the response.
 	pathDNS = "/rpc/dns"
 	// updateParam marks a dynamic update.
 	updateParam = "update"
 )
 
 const (
-	// maxMessage is the most octets of a DNS message (RFC 1035 section 4.2.2).
+	// maxMessage is the size limit of a DNS message (RFC 1035 section 4.2.2).
 	maxMessage = 65535
-	// messageTime bounds the whole way of a message, messageTry one server of several that can answer it.
-	messageTime, messageTry = 5 * time.Second, 1500 * time.Millisecond
-	// maxMessages is how many an agent has under way, and maxAnswering how many a server answers at a time.
+	// messageTimeout limits forwarding a message. messageAttempt limits the attempt at one of several servers.
+	messageTimeout, messageAttempt = 5 * time.Second, 1500 * time.Millisecond
+	// maxMessages is how many messages an agent has in flight, and maxAnswering how many a server answers at a time.
 	maxMessages, maxAnswering = 64, 256
 )
 
-// Message is a DNS message that an agent cannot answer by itself.
+// Message is a DNS message that an agent cannot answer itself.
 type Message struct {
-	// Client sent the message. A server believes it only of an update that an agent passes on, and only logs it.
+	// Client is the sender of the message. A server trusts it only for an update that an agent forwards, and only logs
+	// it.
 	Client netip.Addr
-	UDP    bool // the transport is UDP; otherwise it carries replies of any length
+	UDP    bool // the client used UDP; otherwise the response may have any length
 	Wire   []byte
-	// Update says that the message changes something, so that only the leader can answer it. Messages without it may be answered twice.
+	// Update marks a message that changes data, which only the leader can answer. Other messages may be answered twice.
 	Update bool
 }
 
-// Answerer makes the reply to a message on a server. Without a reply there is nothing to say. What it returns as an error reaches the asking agent.
+// Answerer computes the response to a message on a server. An empty response means that none is sent. An error is
+// returned to the forwarding agent.
 type Answerer func(ctx context.Context, m Message) (reply []byte, err error)
 
-// ErrBusy is the error of a message while too many others are under way.
-var ErrBusy = errors.New("too many DNS messages are being passed on")
+// ErrBusy means that too many DNS messages are in flight.
+var ErrBusy = errors.New("too many DNS messages are being forwarded")
 
-// dnsQuery answers a query as if its caller had sent it over TCP. So the caller gets no rights of another address, and no zone transfer.
-func (s *Server) dnsQuery(q *question) reply {
+// dnsQuery answers a query as if the calling agent had sent it over TCP. So the caller gets neither the rights of
+// another address nor a zone transfer.
+func (s *Server) dnsQuery(q *request) reply {
 	return s.answerDNS(q.ctx, Message{Client: remoteAddr(q), Wire: q.body})
 }
 
-// dnsUpdate has the leader answer an update.
-func (s *Server) dnsUpdate(q *question) reply {
-	if away, leader := s.away(); away {
-		return s.elsewhere(q, leader)
+// dnsUpdate answers an update on the leader.
+func (s *Server) dnsUpdate(q *request) reply {
+	if follower, leader := s.notLeader(); follower {
+		return s.redirect(q, leader)
 	}
 	params := q.URL.Query()
 	client, err := netip.ParseAddr(params.Get("client"))
@@ -62,28 +65,30 @@ func (s *Server) dnsUpdate(q *question) reply {
 	return s.answerDNS(q.ctx, Message{Client: client, UDP: params.Has("udp"), Wire: q.body, Update: true})
 }
 
-func remoteAddr(q *question) netip.Addr {
-	from, _ := netip.ParseAddrPort(q.RemoteAddr) // the zero address is in no network
+func remoteAddr(q *request) netip.Addr {
+	from, _ := netip.ParseAddrPort(q.RemoteAddr) // on an error the zero address matches no network
 	return from.Addr()
 }
 
 func (s *Server) answerDNS(ctx context.Context, m Message) reply {
 	if len(m.Wire) > maxMessage || s.cfg.DNS == nil {
-		return refuse(catalog.Errorf(catalog.Invalid, "this server takes no such DNS message"))
+		return refuse(catalog.Errorf(catalog.Invalid, "this server does not accept this DNS message"))
 	}
 	select {
 	case s.answering <- struct{}{}:
 		defer func() { <-s.answering }()
 	default:
-		return reply{Effect: nothing, outcome: outcomeOf(false, catalog.Errorf(catalog.Unavailable, "%w", ErrBusy))}
+		return reply{Effect: effectNone, outcome: outcomeOf(false, catalog.Errorf(catalog.Unavailable, "%w", ErrBusy))}
 	}
 	wire, err := s.cfg.DNS(ctx, m)
 	return reply{Message: wire, Index: s.cfg.State().Applied(), Effect: effectOf(err), outcome: outcomeOf(err == nil, err)}
 }
 
-// Message has a server answer a DNS message. An update goes to the leader, and is sent again only as long as nobody can have acted on it. Other
-// messages go to one server after the other. It takes 5 s at most. An error is Unavailable. It wraps [ErrOldServer] if the server is of a
-// version that takes no messages, and catalog.ErrOutcomeUnknown if an update may have been made.
+// Message forwards a DNS message to a server and returns the response within 5 s. An update goes to the leader, and is
+// retried only if no server can have applied it. Other messages go to each server in turn.
+//
+// An error is Unavailable. It wraps [ErrOldServer] if the server does not support DNS messages, and
+// catalog.ErrOutcomeUnknown if an update may have been applied.
 func (f *Forwarder) Message(ctx context.Context, m Message) ([]byte, error) {
 	if len(m.Wire) > maxMessage {
 		return nil, catalog.Errorf(catalog.TooLarge, "the DNS message has %d octets, the limit is %d", len(m.Wire), maxMessage)
@@ -94,7 +99,7 @@ func (f *Forwarder) Message(ctx context.Context, m Message) ([]byte, error) {
 	default:
 		return nil, catalog.Errorf(catalog.Unavailable, "%w", ErrBusy)
 	}
-	ctx, cancel := context.WithTimeout(ctx, messageTime)
+	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	q := query{path: pathDNS, body: m.Wire, params: url.Values{"client": {m.Client.String()}}}
 	if m.UDP {
@@ -102,15 +107,15 @@ func (f *Forwarder) Message(ctx context.Context, m Message) ([]byte, error) {
 	}
 	if m.Update {
 		q.params.Set(updateParam, "1")
-		return f.update(ctx, m, q)
+		return f.sendUpdate(ctx, m, q)
 	}
 	err := errors.New("no server is known")
-	for _, addr := range f.spread.order(f.cfg.Servers()) {
+	for _, addr := range f.balancer.order(f.cfg.Servers()) {
 		if addr == f.cfg.Address {
 			continue
 		}
 		var r reply
-		if r, err = f.messageTo(ctx, addr, q); err == nil {
+		if r, err = f.sendMessage(ctx, addr, q); err == nil {
 			return r.Message, nil
 		}
 		if ctx.Err() != nil {
@@ -120,9 +125,9 @@ func (f *Forwarder) Message(ctx context.Context, m Message) ([]byte, error) {
 	return nil, catalog.Errorf(catalog.Unavailable, "%w", err)
 }
 
-// messageTo asks one server of several.
-func (f *Forwarder) messageTo(ctx context.Context, addr string, q query) (reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, messageTry)
+// sendMessage makes the attempt at one server.
+func (f *Forwarder) sendMessage(ctx context.Context, addr string, q query) (reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, messageAttempt)
 	defer cancel()
 	r, _, err := f.call(ctx, addr, q)
 	if err == nil {
@@ -131,8 +136,8 @@ func (f *Forwarder) messageTo(ctx context.Context, addr string, q query) (reply,
 	return r, err
 }
 
-// update has the leader answer.
-func (f *Forwarder) update(ctx context.Context, m Message, q query) ([]byte, error) {
+// sendUpdate sends an update to the leader.
+func (f *Forwarder) sendUpdate(ctx context.Context, m Message, q query) ([]byte, error) {
 	for attempt := 0; ; attempt++ {
 		leader, changed := f.leader()
 		addr, relay := f.target(leader, attempt)
@@ -141,29 +146,29 @@ func (f *Forwarder) update(ctx context.Context, m Message, q query) ([]byte, err
 		case f.leads(addr):
 			return f.cfg.DNS(ctx, m)
 		case addr == "":
-			err = f.leaderless()
+			err = f.noLeaderError()
 		default:
 			var r reply
 			var sent bool
 			q.relay = relay
-			r, sent, err = f.ask(ctx, addr, q)
+			r, sent, err = f.callLeader(ctx, addr, q)
 			switch {
 			case errors.Is(err, ErrOldServer):
 				return nil, catalog.Errorf(catalog.Unavailable, "%w", err)
 			case err != nil && sent:
-				return nil, unknown.err(err.Error())
-			case err == nil && (r.Effect == unknown || r.Effect == late):
-				return nil, unknown.err(r.Text)
-			case err == nil && r.Effect == settled:
-				f.hear(r.Index)
-				f.catchUp(ctx, r.Index) // so that the client finds here what it wrote
+				return nil, effectUnknown.err(err.Error())
+			case err == nil && (r.Effect == effectUnknown || r.Effect == effectTooLate):
+				return nil, effectUnknown.err(r.Text)
+			case err == nil && r.Effect == effectFinal:
+				f.observeIndex(r.Index)
+				f.catchUp(ctx, r.Index) // so that the client can read its write here
 				return r.Message, r.outcome.err()
 			case err == nil:
-				err = fmt.Errorf("%s cannot answer now: %s", addr, cmp.Or(r.Text, "it does not lead"))
+				err = fmt.Errorf("%s cannot answer now: %s", addr, cmp.Or(r.Text, "it is not the leader"))
 			}
 		}
 		if !f.pause(ctx, changed, attempt) {
-			return nil, nothing.err(err.Error())
+			return nil, effectNone.err(err.Error())
 		}
 		f.cfg.Metrics.Retried("write")
 	}

@@ -15,11 +15,11 @@ import (
 
 var client = netip.MustParseAddr("192.0.2.7")
 
-// answers has a server answer DNS messages.
-func (n *node) answers(f Answerer) { n.server.cfg.DNS = f }
+// setDNS sets a server's DNS handler.
+func (n *node) setDNS(f Answerer) { n.server.cfg.DNS = f }
 
-// named answers with the server's address and what it was asked.
-func named(n *node) Answerer {
+// echoDNS answers with the server's address and the message.
+func echoDNS(n *node) Answerer {
 	return func(_ context.Context, m Message) ([]byte, error) {
 		return []byte(n.addr + " " + m.Client.String() + " " + string(m.Wire)), nil
 	}
@@ -28,7 +28,7 @@ func named(n *node) Answerer {
 func TestMessage(t *testing.T) {
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
-		n.answers(named(n))
+		n.setDNS(echoDNS(n))
 	}
 	f := c.agent(nil)
 	got, err := f.Message(within(t), Message{Client: client, Wire: []byte("update"), Update: true})
@@ -41,7 +41,7 @@ func TestMessage(t *testing.T) {
 		t.Errorf("after an election: %q, %v, want %q", got, err, want)
 	}
 
-	own := f.spread.home(c.Peers())
+	own := f.balancer.preferred(c.Peers())
 	for _, n := range c.nodes {
 		if n.addr == own {
 			n.die()
@@ -53,16 +53,16 @@ func TestMessage(t *testing.T) {
 	}
 }
 
-// TestMessageInDoubt: an update that may have been made is not made again.
-func TestMessageInDoubt(t *testing.T) {
+// An update that may have been applied is not retried.
+func TestUpdateWithUnknownOutcome(t *testing.T) {
 	c := newCluster(t, 1)
 	calls := 0
-	c.nodes[0].answers(func(context.Context, Message) ([]byte, error) {
+	c.nodes[0].setDNS(func(context.Context, Message) ([]byte, error) {
 		calls++
 		if calls == 1 {
-			return nil, nothing.err("an election")
+			return nil, effectNone.err("an election")
 		}
-		return nil, unknown.err("deposed")
+		return nil, effectUnknown.err("deposed")
 	})
 	_, err := c.agent(nil).Message(within(t), Message{Client: client, Wire: []byte("update"), Update: true})
 	if !errors.Is(err, command.ErrOutcomeUnknown) || calls != 2 {
@@ -76,11 +76,11 @@ func TestMessageToOldServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := NewServer(ServerConfig{Listener: ln, API: http.NotFoundHandler()})
-	old.http.Handler = http.HandlerFunc(old.api) // it knows none of the paths
+	old.http.Handler = http.HandlerFunc(old.api) // it knows no path under /rpc/
 	old.Start()
 	defer old.Close()
 	c := newCluster(t, 1)
-	f := c.agent(nil, knows(ln.Addr().String()), func(cfg *ForwarderConfig) { cfg.Servers = func() []string { return []string{ln.Addr().String()} } })
+	f := c.agent(nil, fixedLeader(ln.Addr().String()), func(cfg *ForwarderConfig) { cfg.Servers = func() []string { return []string{ln.Addr().String()} } })
 	for _, update := range []bool{true, false} {
 		_, err := f.Message(within(t), Message{Client: client, Wire: []byte("m"), Update: update})
 		if !errors.Is(err, ErrOldServer) || catalog.CodeOf(err) != catalog.Unavailable {
@@ -91,7 +91,7 @@ func TestMessageToOldServer(t *testing.T) {
 
 func TestMessageBounds(t *testing.T) {
 	c := newCluster(t, 1)
-	c.nodes[0].answers(named(c.nodes[0]))
+	c.nodes[0].setDNS(echoDNS(c.nodes[0]))
 	f := c.agent(nil)
 	if _, err := f.Message(within(t), Message{Client: client, Wire: make([]byte, maxMessage+1)}); catalog.CodeOf(err) != catalog.TooLarge {
 		t.Errorf("a long message: %v", err)

@@ -8,16 +8,16 @@ import (
 	"muster/catalog/command"
 )
 
-// repeatable reports whether a command may be applied twice: what an agent says of
-// its own rows, and whoever owns the rows says it again if it is not so. All else
-// shows when it comes twice, a plain write of a key, too: late, it undoes another's.
-func repeatable(c command.Command) bool {
+// isIdempotent reports whether a command may be applied twice. That holds for an agent's statements about its own rows,
+// because anti-entropy corrects a late copy. Any other command is unsafe, even a plain key write: a late copy undoes
+// another client's write.
+func isIdempotent(c command.Command) bool {
 	switch c := c.(type) {
 	case *command.Register, *command.Deregister, *command.SetStatus, *command.Observe, *command.Once:
 		return true
 	case *command.Batch:
 		for _, part := range c.Commands {
-			if !repeatable(part) {
+			if !isIdempotent(part) {
 				return false
 			}
 		}
@@ -26,11 +26,10 @@ func repeatable(c command.Command) bool {
 	return false
 }
 
-// once makes a command repeatable. It must be sent first when the log was at origin, or behind that.
-//
-// The ID begins with the time, so that servers keep the outcomes of one time side by side. At random places, each would
-// cost several times as much.
-func once(c command.Command, origin uint64) *command.Once {
+// wrapOnce wraps a command so that it is applied at most once. The log must have reached origin before the command is
+// first sent. The ID starts with the time, so that servers store recent outcomes next to each other; random positions
+// would cost several times as much.
+func wrapOnce(c command.Command, origin uint64) *command.Once {
 	o := &command.Once{Origin: origin, Command: c}
 	binary.BigEndian.PutUint64(o.ID[:8], uint64(time.Now().UnixNano()))
 	rand.Read(o.ID[8:]) // never fails

@@ -10,95 +10,96 @@ import (
 	"muster/catalog/command"
 )
 
-// A server that has lost its way to another datacenter asks a neighbour, a server of its own datacenter, which then
-// asks nobody but that datacenter: there is one hop at most. Servers of 46c727c do not know these headers. They
-// serve such a request as any other, and ask no neighbour either.
+// A server that cannot reach another datacenter asks a peer, which is a server of its own datacenter. The peer contacts
+// only that datacenter, so there is at most one extra hop. Servers of 46c727c ignore these headers. They serve such a
+// request like any other, and do not ask a peer either.
 const (
-	// aroundHeader is in a request that a neighbour could not bring to its datacenter.
-	aroundHeader = "X-Muster-Around"
-	// noWayHeader is in the answer of a neighbour that has no way either. The request has not been served.
-	noWayHeader = "X-Muster-No-Way"
-	// passedHeader says whom a request was passed to; see httpapi. A neighbour must be allowed to pass it on.
+	// viaPeerHeader marks a request that a peer could not deliver to its datacenter.
+	viaPeerHeader = "X-Muster-Around"
+	// noRouteHeader marks the response of a peer that cannot reach the datacenter either. The request was not served.
+	noRouteHeader = "X-Muster-No-Way"
+	// passedHeader says where a request was already forwarded; see package httpapi. This value lets the peer forward it
+	// again.
 	passedHeader, passedToServer = "X-Muster-Passed", "1"
 )
 
-var errNoWay = errors.New("the neighbour has no way to that datacenter")
+var errNoRoute = errors.New("the other server cannot reach that datacenter either")
 
-// passage brings a request to another datacenter, if need be through a neighbour.
-type passage struct {
-	direct *carrier
+// remoteTransport delivers a request to another datacenter, through a peer if necessary.
+type remoteTransport struct {
+	direct *failover
 }
 
 // RoundTrip implements http.RoundTripper.
-func (p passage) RoundTrip(req *http.Request) (*http.Response, error) {
+func (p remoteTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	f, dc := p.direct.f, p.direct.dc
-	if req.Header.Get(aroundHeader) != "" {
-		return p.straight(req)
+	if req.Header.Get(viaPeerHeader) != "" {
+		return p.sendDirect(req)
 	}
-	neighbours := f.spread.order(f.neighbours())
-	if len(neighbours) == 0 {
-		return p.straight(req)
+	peers := f.balancer.order(f.otherServers())
+	if len(peers) == 0 {
+		return p.sendDirect(req)
 	}
-	tried := f.ways.direct(dc)
+	tried := f.remoteBreaker.allow(dc)
 	if tried {
-		resp, err := p.straight(req)
+		resp, err := p.sendDirect(req)
 		if err == nil || req.Context().Err() != nil || errors.Is(err, command.ErrOutcomeUnknown) {
 			return resp, err
 		}
 	}
-	resp, err := p.around(req, neighbours)
-	if errors.Is(err, errNoWay) && !tried && unread(req) { // nobody has one; ours may be back
-		return p.straight(req)
+	resp, err := p.sendViaPeer(req, peers)
+	if errors.Is(err, errNoRoute) && !tried && hasNoBody(req) { // no peer has a route, and ours may be back
+		return p.sendDirect(req)
 	}
 	return resp, err
 }
 
-// straight asks the datacenter's servers, and remembers whether one was in reach.
-func (p passage) straight(req *http.Request) (*http.Response, error) {
+// sendDirect sends a request to the datacenter's servers, and records whether one was reachable.
+func (p remoteTransport) sendDirect(req *http.Request) (*http.Response, error) {
 	out := req.Clone(req.Context())
-	out.Header.Del(aroundHeader)
+	out.Header.Del(viaPeerHeader)
 	resp, err := p.direct.RoundTrip(out)
-	if err == nil || req.Context().Err() == nil && !errors.Is(err, command.ErrOutcomeUnknown) { // else the way is not to blame
-		p.direct.f.ways.note(p.direct.dc, err == nil)
+	if err == nil || req.Context().Err() == nil && !errors.Is(err, command.ErrOutcomeUnknown) { // otherwise it is not the route's fault
+		p.direct.f.remoteBreaker.record(p.direct.dc, err == nil)
 	}
 	return resp, err
 }
 
-// around has the first neighbour serve a request that has a way to the datacenter.
-func (p passage) around(req *http.Request, neighbours []string) (*http.Response, error) {
+// sendViaPeer sends a request through the first peer that can reach the datacenter.
+func (p remoteTransport) sendViaPeer(req *http.Request, peers []string) (*http.Response, error) {
 	ctx, cancel := p.direct.f.bind(req.Context())
 	out := req.Clone(ctx)
-	out.Header.Set(aroundHeader, "1")
+	out.Header.Set(viaPeerHeader, "1")
 	out.Header.Set(passedHeader, passedToServer)
-	body := &keptBody{ReadCloser: req.Body}
-	var whole []byte // of a short body, for the next neighbour
+	body := &reusableBody{ReadCloser: req.Body}
+	var whole []byte // a short body, kept for the next peer
 	switch {
-	case unread(req):
+	case hasNoBody(req):
 	case req.ContentLength > 0 && req.ContentLength <= command.MaxCommandBytes:
 		var err error
 		if whole, err = io.ReadAll(req.Body); err != nil {
 			cancel()
 			return nil, err
 		}
-	default: // it is passed on while it arrives, and cannot be sent again
-		neighbours = neighbours[:1]
+	default: // the body is streamed and cannot be sent again
+		peers = peers[:1]
 	}
-	c, may := &carrier{f: p.direct.f}, idempotent(req)
-	err := error(errNoWay)
-	for _, addr := range neighbours {
+	c, policy := &failover{f: p.direct.f}, retryPolicyOf(req)
+	err := error(errNoRoute)
+	for _, addr := range peers {
 		if whole != nil {
-			body = &keptBody{ReadCloser: io.NopCloser(bytes.NewReader(whole))}
+			body = &reusableBody{ReadCloser: io.NopCloser(bytes.NewReader(whole))}
 		}
-		resp, sent, failed := c.try(ctx, out, addr, body, may)
+		resp, sent, failed := c.try(ctx, out, addr, body, policy)
 		if failed == nil {
-			resp.Body = &boundBody{resp.Body, cancel}
+			resp.Body = &cancelOnClose{resp.Body, cancel}
 			return resp, nil
 		}
 		if ctx.Err() != nil || body.broken.Load() {
 			err = failed
 			break
 		}
-		if sent && may == repeatNever && !errors.Is(failed, errNoWay) {
+		if sent && policy == retryNever && !errors.Is(failed, errNoRoute) {
 			err = fmt.Errorf("%w: %w", command.ErrOutcomeUnknown, failed)
 			break
 		}
@@ -107,11 +108,10 @@ func (p passage) around(req *http.Request, neighbours []string) (*http.Response,
 	return nil, err
 }
 
-// unread reports whether a request can be sent again, because it has no body.
-func unread(req *http.Request) bool { return req.Body == nil || req.ContentLength == 0 }
+func hasNoBody(req *http.Request) bool { return req.Body == nil || req.ContentLength == 0 }
 
-// neighbours are the other servers of this server's datacenter; none on a client.
-func (f *Forwarder) neighbours() []string {
+// otherServers returns the other servers of this server's datacenter. On a client it returns nil.
+func (f *Forwarder) otherServers() []string {
 	if f.cfg.Member == nil {
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 	"muster/catalog/view"
 )
 
-// twoDatacenters are three servers of dc1 and one of us. Those of dc1 that are cut do not reach us.
+// twoDatacenters starts three servers in dc1 and one in "us". cut disconnects a server of dc1 from "us".
 func twoDatacenters(t *testing.T) (dc1, us *cluster, cut []*atomic.Bool) {
 	dc1, us = newCluster(t, 3), newCluster(t, 1)
 	for _, n := range dc1.nodes {
@@ -38,13 +38,13 @@ func twoDatacenters(t *testing.T) (dc1, us *cluster, cut []*atomic.Bool) {
 	return dc1, us, cut
 }
 
-// TestNeighboursPassOn has a server that lost its way to another datacenter ask those of its own that have one, once.
-func TestNeighboursPassOn(t *testing.T) {
+// A server that cannot reach another datacenter asks each of its peers at most once.
+func TestProxyViaPeer(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		cut    []int
 		status int
-		asked  []int // how often each server of dc1 was asked by another, at most
+		asked  []int // the maximum number of requests that each server of dc1 gets from a peer
 	}{
 		{"all have a way", nil, 200, []int{0, 0, 0}},
 		{"one has none", []int{0}, 200, []int{0, 1, 1}},
@@ -56,7 +56,7 @@ func TestNeighboursPassOn(t *testing.T) {
 				dc1, us, cut := twoDatacenters(t)
 				us.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) {
 					body, _ := io.ReadAll(r.Body)
-					fmt.Fprintf(w, "us has %q %q", body, r.Header.Get(aroundHeader))
+					fmt.Fprintf(w, "us has %q %q", body, r.Header.Get(viaPeerHeader))
 				})
 				var mu sync.Mutex
 				asked := make([]int, 3)
@@ -76,7 +76,7 @@ func TestNeighboursPassOn(t *testing.T) {
 				if method == "PUT" {
 					body = "value"
 				}
-				status, text := do(t, method, door(t, dc1.nodes[0].relay.ProxyTo("us", us.Peers))+"/v1/kv/k", body)
+				status, text := do(t, method, serveHTTP(t, dc1.nodes[0].relay.ProxyTo("us", us.Peers))+"/v1/kv/k", body)
 				want := fmt.Sprintf("us has %q %q", body, "")
 				if tc.status != 200 {
 					want = noDatacenter + "\n"
@@ -84,8 +84,8 @@ func TestNeighboursPassOn(t *testing.T) {
 				if status != tc.status || text != want {
 					t.Errorf("%d %q, want %d %q", status, text, tc.status, want)
 				}
-				for i, most := range tc.asked {
-					if asked[i] > most {
+				for i, limit := range tc.asked {
+					if asked[i] > limit {
 						t.Errorf("the servers were asked %v times, want %v at most", asked, tc.asked)
 					}
 				}
@@ -94,8 +94,8 @@ func TestNeighboursPassOn(t *testing.T) {
 	}
 }
 
-// TestNeighboursFeed has a server follow another datacenter through a neighbour that is fed from there, and go back to its own way.
-func TestNeighboursFeed(t *testing.T) {
+// A server follows another datacenter through a peer with a direct feed, and later returns to a direct feed.
+func TestFeedViaPeer(t *testing.T) {
 	dc1, us, cut := twoDatacenters(t)
 	one, two := dc1.nodes[0].relay, dc1.nodes[1].relay
 	cut[0].Store(true)
@@ -106,23 +106,23 @@ func TestNeighboursFeed(t *testing.T) {
 	defer direct.Close()
 	around := open(t, one, "us")
 	defer around.Close()
-	if around.Server() != dc1.nodes[1].addr || !around.around || one.fedDirectly("us") || !two.fedDirectly("us") {
-		t.Fatalf("fed by %s, which is %v", around.Server(), around.around)
+	if around.Server() != dc1.nodes[1].addr || !around.viaPeer || one.isDirect("us") || !two.isDirect("us") {
+		t.Fatalf("fed by %s, which is %v", around.Server(), around.viaPeer)
 	}
 	cut[2].Store(true)
-	if third, err := dc1.nodes[2].relay.feed(t.Context(), way{servers: []string{dc1.nodes[0].addr}, around: true}, "us", 0, false); err == nil {
+	if third, err := dc1.nodes[2].relay.openFirst(t.Context(), feedSource{servers: []string{dc1.nodes[0].addr}, viaPeer: true}, "us", 0, false); err == nil {
 		third.Close()
 		t.Error("fed by a neighbour that is fed by another")
 	}
-	if around.goStraight(t.Context(), one, "us") {
+	if around.moveToDirect(t.Context(), one, "us") {
 		t.Error("went back, though the way is lost")
 	}
 	cut[0].Store(false)
-	eventually(t, "goes back to its own way", func() bool { return around.goStraight(t.Context(), one, "us") })
+	eventually(t, "goes back to its own way", func() bool { return around.moveToDirect(t.Context(), one, "us") })
 	around.Close()
 	back := open(t, one, "us")
 	defer back.Close()
-	if back.Server() != us.nodes[0].addr || !one.fedDirectly("us") {
+	if back.Server() != us.nodes[0].addr || !one.isDirect("us") {
 		t.Errorf("fed by %s", back.Server())
 	}
 	one.Refollow("us")
@@ -131,7 +131,7 @@ func TestNeighboursFeed(t *testing.T) {
 	}
 }
 
-// TestPeek asks a server whose catalog it has, and gets no rows for it.
+// Peek returns a server's greeting.
 func TestPeek(t *testing.T) {
 	c := newCluster(t, 1)
 	f := c.agent(nil)

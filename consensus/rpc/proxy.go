@@ -13,12 +13,12 @@ import (
 	"muster/catalog/command"
 )
 
-// Proxy passes an HTTP API request to a server of this datacenter, as [Forwarder.ProxyTo], and waits for
-// one to come in reach for as long as ForwarderConfig.Hold.
+// Proxy returns a handler that forwards HTTP API requests to a local server, like [Forwarder.ProxyTo]. It waits up to
+// ForwarderConfig.Hold for a reachable server.
 func (f *Forwarder) Proxy() http.Handler { return f.proxy(f.cfg.Servers, f.cfg.Hold) }
 
-// ProxyToLeader passes a request to whoever leads, and waits for one in the same way: the leader that is known may
-// have died just now.
+// ProxyToLeader is like Proxy, but forwards to the current leader. It also waits, because the known leader may just
+// have died.
 func (f *Forwarder) ProxyToLeader() http.Handler {
 	return f.proxy(func() []string {
 		if leader := f.Leader(); leader != "" {
@@ -28,74 +28,75 @@ func (f *Forwarder) ProxyToLeader() http.Handler {
 	}, f.cfg.Hold)
 }
 
-// ProxyTo returns a handler that passes a request to one of the servers of another
-// datacenter, each agent to one of its own, blocking and streaming
-// ones included. If a server reaches none, a neighbour of its datacenter does it, see [passage]. It tries the next server when one fails. A request that is [idempotent] is
-// sent again unless a part of the answer was passed on already; other requests only if no connection
-// was there to send them over. The status is 500 when no server is left, as with Consul.
+// ProxyTo returns a handler that forwards requests, including blocking and streaming ones, to this agent's preferred
+// server in another datacenter. If that fails it tries the next server, and then a peer; see [remoteTransport]. When no
+// server is left the status is 500, as in Consul.
 //
-// The caller has refused what browsers must not send: the server sees an agent's
-// request, without the headers that tell of the page behind it, or of other proxies.
+// A request that [retryPolicyOf] allows is retried unless part of the response was already sent. Other requests are
+// retried only if there was no connection to send them on.
+//
+// The caller must have done the checks for browsers. The server sees a request from an agent, without the headers of
+// browsers and other proxies.
 func (f *Forwarder) ProxyTo(dc string, servers func() []string) http.Handler {
-	return f.proxyBy(passage{&carrier{f: f, dc: dc, servers: servers}}, noDatacenter)
+	return f.newProxy(remoteTransport{&failover{f: f, dc: dc, servers: servers}}, noDatacenter)
 }
 
 func (f *Forwarder) proxy(servers func() []string, hold time.Duration) http.Handler {
-	return f.proxyBy(&carrier{f: f, servers: servers, hold: hold}, "no server is in reach")
+	return f.newProxy(&failover{f: f, servers: servers, hold: hold}, "no server is in reach")
 }
 
-// proxyBy says lost when no server is in reach.
-func (f *Forwarder) proxyBy(by http.RoundTripper, lost string) http.Handler {
+// newProxy returns a reverse proxy. unreachable is the error text when no server can be reached.
+func (f *Forwarder) newProxy(by http.RoundTripper, lost string) http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host = "http", "server" // the carrier fills in which
+			r.Out.URL.Scheme, r.Out.URL.Host = "http", "server" // the transport sets the real host
 			r.Out.Host = ""
-			for _, name := range strangers {
+			for _, name := range strippedHeaders {
 				r.Out.Header.Del(name)
 			}
 		},
 		Transport: by,
 		ModifyResponse: func(resp *http.Response) error {
 			f.cfg.Metrics.Proxied(strconv.Itoa(resp.StatusCode/100) + "xx")
-			if resp.StatusCode == http.StatusServiceUnavailable { // from a server of an earlier release, during an upgrade
+			if resp.StatusCode == http.StatusServiceUnavailable { // older servers send this during an upgrade
 				resp.StatusCode = catalog.Unavailable.HTTPStatus()
 			}
 			return nil
 		},
-		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) { f.unserved(w, r, err, lost) },
+		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) { f.proxyError(w, r, err, lost) },
 		ErrorLog:     slog.NewLogLogger(f.cfg.Logger.Handler(), slog.LevelDebug),
 	}
 }
 
-// strangers are headers that no server gets: of a browser's page, of other proxies
-// (ReverseProxy drops X-Forwarded-* by itself), and of changes of protocol.
-var strangers = []string{
+// strippedHeaders are never sent to a server. They come from browsers, other proxies and protocol upgrades.
+// ReverseProxy removes X-Forwarded-* itself.
+var strippedHeaders = []string{
 	"Origin", "Referer", "Sec-Fetch-Site", "Sec-Fetch-Mode", "Sec-Fetch-Dest", "Sec-Fetch-User",
 	"X-Real-Ip", "Connection", "Upgrade",
 }
 
-// unserved answers a request that no server served.
-func (f *Forwarder) unserved(w http.ResponseWriter, r *http.Request, err error, lost string) {
+// proxyError answers a request that no server served.
+func (f *Forwarder) proxyError(w http.ResponseWriter, r *http.Request, err error, lost string) {
 	class, text := "unserved", lost
 	switch {
-	case r.Context().Err() != nil: // the client is gone, or this agent closes
-		class, text = "gone", "the request was given up"
+	case r.Context().Err() != nil: // the client is gone, or this agent is shutting down
+		class, text = "gone", "the request was canceled"
 	case errors.Is(err, command.ErrOutcomeUnknown):
 		text = "the server was lost; " + command.ErrOutcomeUnknown.Error()
 	case errors.Is(err, errNoServer) && lost != noDatacenter:
 		text = "no server is known"
 	}
-	if r.Header.Get(aroundHeader) != "" && !errors.Is(err, command.ErrOutcomeUnknown) {
-		w.Header().Set(noWayHeader, "1")
+	if r.Header.Get(viaPeerHeader) != "" && !errors.Is(err, command.ErrOutcomeUnknown) {
+		w.Header().Set(noRouteHeader, "1")
 	}
 	f.cfg.Metrics.Proxied(class)
-	f.cfg.Logger.Debug("request not passed on", "error", err)
+	f.cfg.Logger.Debug("cannot forward a request", "error", err)
 	http.Error(w, text, catalog.Unavailable.HTTPStatus())
 }
 
 var errNoServer = errors.New("no server is known")
 
-// bind returns a context that ends with the forwarder too.
+// bind returns a context that also ends when the forwarder closes.
 func (f *Forwarder) bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	unbind := context.AfterFunc(f.ctx, cancel)

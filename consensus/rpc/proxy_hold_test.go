@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// TestProxyHolds: a client's request waits until a server is in reach, known or not when it came, whatever its method.
+// A proxied request of any method waits until a server is known and reachable.
 func TestProxyHolds(t *testing.T) {
 	c := newCluster(t, 1)
 	c.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Method) })
@@ -26,7 +26,7 @@ func TestProxyHolds(t *testing.T) {
 		return []string{c.nodes[0].addr}
 	}
 	f := c.agent(nil, func(cfg *ForwarderConfig) { cfg.Servers, cfg.Hold = servers, patience })
-	url := door(t, f.Proxy())
+	url := serveHTTP(t, f.Proxy())
 	for _, method := range []string{"GET", "PUT"} {
 		asked.Store(0)
 		if status, body := do(t, method, url+"/v1/kv/k", ""); status != 200 || body != method || asked.Load() != 3 {
@@ -35,8 +35,8 @@ func TestProxyHolds(t *testing.T) {
 	}
 }
 
-// TestProxyHoldsWhoWaitedLong: the hold begins when the server goes, however long the request has been with it.
-func TestProxyHoldsWhoWaitedLong(t *testing.T) {
+// The hold starts when the server fails, however long the request ran before.
+func TestProxyHoldStartsAtFailure(t *testing.T) {
 	c := newCluster(t, 1)
 	const hold = 500 * time.Millisecond
 	var asked atomic.Int32
@@ -50,12 +50,12 @@ func TestProxyHoldsWhoWaitedLong(t *testing.T) {
 	f := c.agent(nil, func(cfg *ForwarderConfig) {
 		cfg.Servers, cfg.Hold = func() []string { return []string{c.nodes[0].addr} }, hold
 	})
-	if status, body := do(t, "GET", door(t, f.Proxy())+"/v1/kv/k", ""); status != 200 || body != "at last" || asked.Load() != 2 {
+	if status, body := do(t, "GET", serveHTTP(t, f.Proxy())+"/v1/kv/k", ""); status != 200 || body != "at last" || asked.Load() != 2 {
 		t.Errorf("%d %q after %d questions", status, body, asked.Load())
 	}
 }
 
-// TestProxyHoldEnds: the wait has an end, of its own or with the client's or the agent's.
+// The hold ends at its timeout, when the client disconnects, and when the agent closes.
 func TestProxyHoldEnds(t *testing.T) {
 	c := newCluster(t, 1)
 	nobody := func(hold time.Duration) func(*ForwarderConfig) {
@@ -63,7 +63,7 @@ func TestProxyHoldEnds(t *testing.T) {
 			cfg.Servers, cfg.Hold = func() []string { return nil }, hold
 		}
 	}
-	if status, body := do(t, "GET", door(t, c.agent(nil, nobody(100*time.Millisecond)).Proxy())+"/v1/kv/k", ""); status != 500 || body != "no server is known\n" {
+	if status, body := do(t, "GET", serveHTTP(t, c.agent(nil, nobody(100*time.Millisecond)).Proxy())+"/v1/kv/k", ""); status != 500 || body != "no server is known\n" {
 		t.Errorf("when the wait is over: %d %q", status, body)
 	}
 	f := c.agent(nil, nobody(time.Hour))
@@ -95,11 +95,11 @@ func TestProxyHoldEnds(t *testing.T) {
 	}
 }
 
-// TestProxyFollowsTheLeader: what only the leader can do waits out an election.
+// A request for the leader waits through an election.
 func TestProxyFollowsTheLeader(t *testing.T) {
 	c := newCluster(t, 2)
 	c.serveAll(func(n *node, w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, n.addr) })
-	c.lead("127.0.0.1:1") // it is dead, and nobody knows
+	c.lead("127.0.0.1:1") // a dead leader that nobody has noticed yet
 	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Hold = patience })
 	served := make(chan string, 1)
 	go func() {
@@ -107,7 +107,7 @@ func TestProxyFollowsTheLeader(t *testing.T) {
 		f.ProxyToLeader().ServeHTTP(w, httptest.NewRequest("PUT", "/v1/session/renew/x", nil).WithContext(within(t)))
 		served <- w.Body.String()
 	}()
-	eventually(t, "the dead leader was tried", func() bool { return !f.spread.well("127.0.0.1:1") })
+	eventually(t, "the dead leader was tried", func() bool { return !f.balancer.healthy("127.0.0.1:1") })
 	c.lead("")
 	c.lead(c.nodes[0].addr)
 	if by := <-served; by != c.nodes[0].addr {
@@ -115,7 +115,7 @@ func TestProxyFollowsTheLeader(t *testing.T) {
 	}
 }
 
-// TestRenewalsOutliveTheLeader: a leader whose machine is gone never answers. Renewals go to the next one.
+// A leader on a dead host never answers. Renewals move to the next leader.
 func TestRenewalsOutliveTheLeader(t *testing.T) {
 	c := newCluster(t, 3)
 	asked := make(chan struct{})
@@ -142,11 +142,11 @@ func TestRenewalsOutliveTheLeader(t *testing.T) {
 	}
 }
 
-// TestNoAnswerSays503: Patroni takes a 503 for the end of its lock. Servers of earlier releases sent it.
-func TestNoAnswerSays503(t *testing.T) {
+// Older servers send 503, which Patroni takes as the loss of its lock. The proxy changes it to 500.
+func TestProxyNeverReturns503(t *testing.T) {
 	c := newCluster(t, 1)
 	c.serveAll(func(_ *node, w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
-	if status, _ := do(t, "PUT", door(t, c.agent(nil).Proxy())+"/v1/session/renew/x", ""); status != http.StatusInternalServerError {
+	if status, _ := do(t, "PUT", serveHTTP(t, c.agent(nil).Proxy())+"/v1/session/renew/x", ""); status != http.StatusInternalServerError {
 		t.Errorf("status %d", status)
 	}
 }

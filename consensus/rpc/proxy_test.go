@@ -11,14 +11,14 @@ import (
 	"testing/iotest"
 )
 
-// door serves a forwarder's proxy over HTTP/1.1, as an agent's HTTP API does.
-func door(t *testing.T, h http.Handler) string {
+// serveHTTP serves a handler over HTTP/1.1, as an agent's HTTP API does, and returns its URL.
+func serveHTTP(t *testing.T, h http.Handler) string {
 	s := httptest.NewServer(h)
 	t.Cleanup(s.Close)
 	return s.URL
 }
 
-// do returns status and body; the status is 0 when the connection was cut.
+// do returns the status and body of a response. The status is 0 if the connection broke.
 func do(t *testing.T, method, url, body string) (int, string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(within(t), method, url, strings.NewReader(body))
@@ -41,10 +41,10 @@ func do(t *testing.T, method, url, body string) (int, string) {
 	return resp.StatusCode, string(text)
 }
 
-// ranked returns the servers in the order in which an agent turns to them.
+// ranked returns the servers in the order in which an agent tries them.
 func (c *cluster) ranked(f *Forwarder) []*node {
 	var out []*node
-	for _, addr := range f.spread.order(c.Peers()) {
+	for _, addr := range f.balancer.order(c.Peers()) {
 		for _, n := range c.nodes {
 			if n.addr == addr {
 				out = append(out, n)
@@ -75,7 +75,7 @@ func TestProxyPassesRequests(t *testing.T) {
 		}
 		io.WriteString(w, r.Method+" "+r.RequestURI+" "+string(body))
 	})
-	url := door(t, f.Proxy())
+	url := serveHTTP(t, f.Proxy())
 	for _, tc := range []struct {
 		method, uri, body string
 		status            int
@@ -114,12 +114,12 @@ func TestProxyPassesRequests(t *testing.T) {
 	}
 }
 
-// The server port serves agents what an agent's API holds, but nothing of the agent itself.
+// The server port serves the HTTP API, except /v1/agent/.
 func TestServerPortPaths(t *testing.T) {
 	c := newCluster(t, 1)
 	c.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) { io.WriteString(w, "api") })
 	f := c.agent(nil)
-	url := door(t, f.Proxy())
+	url := serveHTTP(t, f.Proxy())
 	for path, want := range map[string]int{
 		"/v1/kv/k": 200, "/v1/agents": 200, "/v1/kv//v1/agent/x": 200,
 		"/v1/agent": 404, "/v1/agent/leave": 404, "/v1/%61gent/leave": 404, "/v1/agent%2fleave": 404, "/v1/agent//x": 404,
@@ -135,8 +135,8 @@ func TestServerPortPaths(t *testing.T) {
 	}
 }
 
-// What becomes of a request whose first server fails in some way.
-func TestProxyMovesOn(t *testing.T) {
+// A request moves to the next server, if that is safe, when the first one fails.
+func TestProxyFailover(t *testing.T) {
 	kill := func(n *node, _ http.ResponseWriter, r *http.Request) { n.ln.cut(); <-r.Context().Done() }
 	for _, tc := range []struct {
 		name   string
@@ -184,11 +184,11 @@ func TestProxyMovesOn(t *testing.T) {
 			if tc.method == "PUT" {
 				body = "value"
 			}
-			status, text := do(t, tc.method, door(t, f.Proxy())+"/v1/"+tc.path, body)
+			status, text := do(t, tc.method, serveHTTP(t, f.Proxy())+"/v1/"+tc.path, body)
 			if status != tc.status || text != tc.body || served.Load() != tc.served {
 				t.Errorf("%d %q after %d attempts, want %d %q after %d", status, text, served.Load(), tc.status, tc.body, tc.served)
 			}
-			if answered := tc.status == 500 && tc.body == "ok"; !answered && f.spread.well(first.addr) {
+			if answered := tc.status == 500 && tc.body == "ok"; !answered && f.balancer.healthy(first.addr) {
 				t.Error("the server is not avoided")
 			}
 		})
@@ -200,16 +200,16 @@ func TestProxyWithoutServers(t *testing.T) {
 	f := c.agent(nil)
 	for text, servers := range map[string][]string{"no server is known\n": nil, "no server is in reach\n": {"127.0.0.1:1", "127.0.0.1:2"}} {
 		here, there := f.proxy(func() []string { return servers }, 0), f.ProxyTo("dc2", func() []string { return servers })
-		if status, body := do(t, "GET", door(t, here)+"/v1/kv/k", ""); status != 500 || body != text {
+		if status, body := do(t, "GET", serveHTTP(t, here)+"/v1/kv/k", ""); status != 500 || body != text {
 			t.Errorf("%d %q, want 500 %q", status, body, text)
 		}
-		if status, body := do(t, "GET", door(t, there)+"/v1/kv/k", ""); status != 500 || body != noDatacenter+"\n" {
+		if status, body := do(t, "GET", serveHTTP(t, there)+"/v1/kv/k", ""); status != 500 || body != noDatacenter+"\n" {
 			t.Errorf("another datacenter: %d %q", status, body)
 		}
 	}
 }
 
-// Whatever header an agent lets in, servers take.
+// A server accepts any header that an agent accepts.
 func TestProxyCarriesManyHeaders(t *testing.T) {
 	c := newCluster(t, 1)
 	c.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, len(r.Header)) })
@@ -225,7 +225,7 @@ func TestProxyCarriesManyHeaders(t *testing.T) {
 	}
 }
 
-// A client that fails to send what it promised is its own fault.
+// A client that aborts its request body does not make a server count as failed.
 func TestProxyBlamesNoServerForClients(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(nil)
@@ -237,7 +237,7 @@ func TestProxyBlamesNoServerForClients(t *testing.T) {
 		t.Errorf("status %d", w.Code)
 	}
 	for _, n := range c.nodes {
-		if !f.spread.well(n.addr) {
+		if !f.balancer.healthy(n.addr) {
 			t.Errorf("%s is avoided", n.addr)
 		}
 	}

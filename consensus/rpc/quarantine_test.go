@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestQuarantinedServerServesNoReads: a stale read that an agent passes on goes to a server with the cluster's data.
+// A proxied stale read skips a quarantined server.
 func TestQuarantinedServerServesNoReads(t *testing.T) {
 	c := newCluster(t, 2)
 	for _, n := range c.nodes {

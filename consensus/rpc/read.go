@@ -11,18 +11,19 @@ import (
 )
 
 const (
-	// showTime is how long a write waits for this agent's own state to show it.
-	showTime = time.Second
-	// soon is how long a read waits for this agent's own state. After that another server is the better one to ask.
-	soon = 500 * time.Millisecond
-	// recheck is how often a reader looks whether the state it waits on is still the agent's.
-	recheck = 100 * time.Millisecond
+	// writeVisibleTimeout is how long a write waits for the local state to show it.
+	writeVisibleTimeout = time.Second
+	// catchUpTimeout is how long a read waits for the local state. After that it is better to ask another server.
+	catchUpTimeout = 500 * time.Millisecond
+	// stateRecheck is how often a waiting reader checks whether the agent has replaced its state.
+	stateRecheck = 100 * time.Millisecond
 )
 
-// Read returns once the agent's own state is as fresh as the mode asks: Stale at
-// once, with an error while nothing was loaded; the others when it has reached the leader's index. It waits out elections
-// until ctx ends, or for 10 s if it does not; the error is Unavailable then. It is a [catalog.ErrBehind] as soon as a
-// leader has answered and the state does not get there.
+// Read returns once the local state is fresh enough for the mode. Stale returns immediately, with an error while
+// nothing is loaded. The other modes wait until the state reaches the leader's index.
+//
+// Read waits through elections until ctx ends, or for 10 s if ctx has no deadline, and then returns Unavailable. It
+// returns [catalog.ErrBehind] if a leader has answered but the local state does not catch up.
 func (f *Forwarder) Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error) {
 	if mode == catalog.Stale {
 		return f.stale(ctx)
@@ -32,11 +33,11 @@ func (f *Forwarder) Read(ctx context.Context, mode catalog.Consistency) (catalog
 			return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "%w: %w", catalog.ErrBehind, cause)
 		}
 	}
-	ctx, cancel := bound(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	for attempt := 0; ; attempt++ {
 		leader, changed := f.leader()
-		fresh, err := f.freshen(ctx, leader, mode)
+		fresh, err := f.tryRead(ctx, leader, mode)
 		if err == nil {
 			return fresh, nil
 		}
@@ -47,7 +48,7 @@ func (f *Forwarder) Read(ctx context.Context, mode catalog.Consistency) (catalog
 	}
 }
 
-// stale describes the agent's own state as it is.
+// stale returns the freshness of the local state without waiting.
 func (f *Forwarder) stale(ctx context.Context) (catalog.Freshness, error) {
 	if f.cfg.Member != nil {
 		return f.cfg.Member.Read(ctx, catalog.Stale)
@@ -59,8 +60,8 @@ func (f *Forwarder) stale(ctx context.Context) (catalog.Freshness, error) {
 	return fresh, nil
 }
 
-// freshen makes one attempt.
-func (f *Forwarder) freshen(ctx context.Context, leader string, mode catalog.Consistency) (catalog.Freshness, error) {
+// tryRead makes one attempt.
+func (f *Forwarder) tryRead(ctx context.Context, leader string, mode catalog.Consistency) (catalog.Freshness, error) {
 	if f.leads(leader) {
 		return f.cfg.Member.Read(ctx, mode)
 	}
@@ -68,13 +69,12 @@ func (f *Forwarder) freshen(ctx context.Context, leader string, mode catalog.Con
 	if err != nil {
 		return catalog.Freshness{}, err
 	}
-	return catalog.Freshness{KnownLeader: true}, f.reachWithin(ctx, soon, at)
+	return catalog.Freshness{KnownLeader: true}, f.awaitWithin(ctx, catchUpTimeout, at)
 }
 
-// reachWithin waits a short time for the agent's state to reach a position. A state that has
-// missed one is not waited for again until it has reached that one: the disk
-// of this server may hang, or it may be loading a large catalog.
-func (f *Forwarder) reachWithin(ctx context.Context, limit time.Duration, at position) error {
+// awaitWithin waits a short time for the local state to reach a position. After a miss it does not wait again until the
+// state has reached the missed position: this server's disk may hang, or it may be loading a large catalog.
+func (f *Forwarder) awaitWithin(ctx context.Context, limit time.Duration, at position) error {
 	now := f.cfg.State().Snapshot()
 	if at.reachedBy(now) {
 		return nil
@@ -84,15 +84,15 @@ func (f *Forwarder) reachWithin(ctx context.Context, limit time.Duration, at pos
 	}
 	short, cancel := context.WithTimeoutCause(ctx, limit, catalog.ErrBehind)
 	defer cancel()
-	err := f.reach(short, at)
+	err := f.await(short, at)
 	if errors.Is(err, catalog.ErrBehind) {
 		f.missed.Store(&at)
 	}
 	return err
 }
 
-// reach waits until the agent's state has reached a position.
-func (f *Forwarder) reach(ctx context.Context, at position) error {
+// await waits until the local state has reached a position.
+func (f *Forwarder) await(ctx context.Context, at position) error {
 	var tick <-chan time.Time
 	for {
 		state := f.cfg.State()
@@ -101,7 +101,7 @@ func (f *Forwarder) reach(ctx context.Context, at position) error {
 			return nil
 		}
 		if tick == nil {
-			ticker := time.NewTicker(recheck)
+			ticker := time.NewTicker(stateRecheck)
 			defer ticker.Stop()
 			tick = ticker.C
 		}
@@ -116,18 +116,18 @@ func (f *Forwarder) reach(ctx context.Context, at position) error {
 	}
 }
 
-// catchUp waits a while for the agent's state to show a write that was made elsewhere.
+// catchUp waits briefly for the local state to show a forwarded write.
 func (f *Forwarder) catchUp(ctx context.Context, index uint64) {
-	_ = f.reachWithin(ctx, showTime, position{index: index}) // the write is done either way
+	_ = f.awaitWithin(ctx, writeVisibleTimeout, position{index: index}) // the write has succeeded either way
 }
 
-// ProxyRead passes an HTTP API request that reads to a server of this datacenter, other than this agent,
-// whose state is current. It waits for one in the same way as Proxy.
+// ProxyRead is like Proxy, for a read that this agent cannot serve. It forwards to another local server whose state is
+// current.
 func (f *Forwarder) ProxyRead() http.Handler {
 	return f.proxy(func() []string {
 		return slices.DeleteFunc(slices.Clone(f.cfg.Servers()), func(addr string) bool { return addr == f.cfg.Address })
 	}, f.cfg.Hold)
 }
 
-// behindHeader is in the answer of a server that cannot serve a read because its state is behind.
+// behindHeader marks the response of a server whose state is too far behind to serve a read.
 const behindHeader = "X-Muster-Behind"

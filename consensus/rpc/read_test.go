@@ -29,7 +29,7 @@ func TestReadModes(t *testing.T) {
 		{"follower, default", c.agent(c.nodes[1]), catalog.Default, catalog.Freshness{KnownLeader: true}, 1},
 		{"follower, consistent", c.agent(c.nodes[1]), catalog.Consistent, catalog.Freshness{KnownLeader: true}, 1},
 		{"client, consistent", c.agent(nil), catalog.Consistent, catalog.Freshness{KnownLeader: true}, 1},
-		{"client that errs", c.agent(nil, knows(c.nodes[2].addr)), catalog.Default, catalog.Freshness{KnownLeader: true}, 1},
+		{"client that errs", c.agent(nil, fixedLeader(c.nodes[2].addr)), catalog.Default, catalog.Freshness{KnownLeader: true}, 1},
 		{"follower, stale", c.agent(c.nodes[1]), catalog.Stale, catalog.Freshness{KnownLeader: true, LastContact: time.Minute}, 0},
 		{"client, stale", c.agent(nil), catalog.Stale, catalog.Freshness{LastContact: time.Second}, 0},
 	} {
@@ -46,8 +46,7 @@ func TestReadModes(t *testing.T) {
 	}
 }
 
-// A read returns when its own state has what was written before it, and also if
-// that state is replaced in the meantime.
+// A read returns when the local state has all earlier writes, even if the state is replaced meanwhile.
 func TestReadWaitsForState(t *testing.T) {
 	for _, replace := range []bool{false, true} {
 		t.Run(fmt.Sprint("replaced ", replace), func(t *testing.T) {
@@ -69,7 +68,7 @@ func TestReadWaitsForState(t *testing.T) {
 			if replace {
 				state.Store(c.nodes[0].state)
 			} else {
-				c.nodes[1].arrive()
+				c.nodes[1].stopLagging()
 			}
 			if err := <-done; err != nil {
 				t.Fatal(err)
@@ -78,7 +77,7 @@ func TestReadWaitsForState(t *testing.T) {
 	}
 }
 
-// While one request is under way, the next one gathers all who come.
+// Readers that arrive while a request is in flight share the next one.
 func TestReadsShareRequests(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(c.nodes[1])
@@ -105,7 +104,7 @@ func TestReadsShareRequests(t *testing.T) {
 	}
 }
 
-// No read is served by a request that began before it: what was written in between would be missing.
+// A read is never served by a request that began before it, which could miss a write.
 func TestReadsAreServedByLaterRequests(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(c.nodes[1])
@@ -132,8 +131,8 @@ func TestReadsAreServedByLaterRequests(t *testing.T) {
 	}
 }
 
-// waiting counts the readers of the next round.
-func (x *indexes) waiting() int {
+// waiting counts the readers of the next batch.
+func (x *indexBatcher) waiting() int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.next == nil {
@@ -142,7 +141,7 @@ func (x *indexes) waiting() int {
 	return x.next.readers
 }
 
-// A read waits out an election, also of a leader that hangs; without an end to that it fails as Unavailable.
+// A read waits through an election, even if the old leader hangs. Without a leader it fails as Unavailable.
 func TestReadWithoutLeader(t *testing.T) {
 	c := newCluster(t, 3)
 	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
@@ -156,7 +155,7 @@ func TestReadWithoutLeader(t *testing.T) {
 		t.Errorf("stale: %+v, %v", fresh, err)
 	}
 	began := make(chan struct{})
-	hang, _ := lossOf(func(ctx context.Context) error { close(began); <-ctx.Done(); return ctx.Err() })
+	hang, _ := failOnce(func(ctx context.Context) error { close(began); <-ctx.Done(); return ctx.Err() })
 	c.nodes[0].fault(faults{index: hang})
 	c.lead(c.nodes[0].addr)
 	done := make(chan error, 1)
@@ -168,7 +167,7 @@ func TestReadWithoutLeader(t *testing.T) {
 	}
 }
 
-// Readers leave when they must, and the request they waited on ends by itself.
+// A reader returns at its deadline, and the request that it waited for ends by itself.
 func TestReadGivesUp(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(c.nodes[1])
@@ -180,15 +179,15 @@ func TestReadGivesUp(t *testing.T) {
 	}
 }
 
-// TestPeersOfSilentServer has the server that is asked first accept connections and say nothing.
+// Peers succeeds although the first server accepts connections and stays silent.
 func TestPeersOfSilentServer(t *testing.T) {
 	c := newCluster(t, 3)
 	f := c.agent(nil)
-	order := f.spread.order(c.Peers())
+	order := f.balancer.order(c.Peers())
 	for _, n := range c.nodes {
 		if n.addr == order[0] {
-			n.ln.ice.Lock()
-			defer n.ln.ice.Unlock()
+			n.ln.frozen.Lock()
+			defer n.ln.frozen.Unlock()
 		}
 	}
 	if got := f.Peers(); len(got) != 3 {
@@ -212,16 +211,16 @@ func TestPeers(t *testing.T) {
 	}
 }
 
-// A server whose state stands still, such as one whose disk hangs, says so soon and leaves the read to others.
-// The leader is known to it, or it has to find one through another server.
-func TestReadOfAStateThatStandsStill(t *testing.T) {
+// A server whose state is stuck, for example on a hung disk, soon returns ErrBehind. That holds whether it knows the
+// leader or must ask another server.
+func TestReadOfStuckState(t *testing.T) {
 	for name, known := range map[string]bool{"leader known": true, "no leader known": false} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3)
 			behind := c.nodes[1]
 			var change []func(*ForwarderConfig)
 			if !known {
-				change = append(change, func(cfg *ForwarderConfig) { cfg.Member = deaf{behind} })
+				change = append(change, func(cfg *ForwarderConfig) { cfg.Member = leaderless{behind} })
 			}
 			f := c.agent(behind, change...)
 			behind.lags.Store(true)
@@ -239,10 +238,10 @@ func TestReadOfAStateThatStandsStill(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			if took := time.Since(began); took > 10*soon {
+			if took := time.Since(began); took > 10*catchUpTimeout {
 				t.Errorf("20 reads took %v: each waited", took)
 			}
-			behind.arrive()
+			behind.stopLagging()
 			if _, err := f.Read(within(t), catalog.Consistent); err != nil {
 				t.Errorf("when the state has arrived: %v", err)
 			}
@@ -250,7 +249,7 @@ func TestReadOfAStateThatStandsStill(t *testing.T) {
 	}
 }
 
-// A server's own state serves a fresh read only if it is of the leader's history, however high its index is.
+// A server's state serves a fresh read only if it has the leader's history, however high its index is.
 func TestReadOfAnotherHistory(t *testing.T) {
 	for name, differ := range map[string]func(*testing.T, *node){
 		"a restore that the cluster never got": func(t *testing.T, n *node) {
@@ -278,13 +277,13 @@ func TestReadOfAnotherHistory(t *testing.T) {
 	}
 }
 
-// deaf is a member that hears of no leader.
-type deaf struct{ *node }
+// leaderless is a member that knows no leader.
+type leaderless struct{ *node }
 
-func (deaf) LeaderWatch() (string, <-chan struct{}) { return "", make(chan struct{}) }
-func (deaf) IsLeader() bool                         { return false }
+func (leaderless) LeaderWatch() (string, <-chan struct{}) { return "", make(chan struct{}) }
+func (leaderless) IsLeader() bool                         { return false }
 
-// A read that is passed on goes past servers whose state is behind.
+// A proxied read skips servers whose state is behind.
 func TestProxyReadFindsACurrentServer(t *testing.T) {
 	c := newCluster(t, 3)
 	for i, n := range c.nodes {

@@ -6,27 +6,27 @@ import (
 	"muster/catalog"
 )
 
-// elsewhere answers a question that another server, or none, can answer: with the
-// leader's name or, to an agent that asks for it because it does not reach that one, with the leader's answer.
-func (s *Server) elsewhere(q *question, leader string) reply {
+// redirect answers a request that needs the leader, on a server that does not lead. It names the leader, or relays the
+// request if the caller asked for that.
+func (s *Server) redirect(q *request, leader string) reply {
 	params := q.URL.Query()
 	if leader == "" || s.cfg.Relay == nil || params.Get(relayParam) == "" {
-		return reply{Effect: elsewhere, Leader: leader}
+		return reply{Effect: effectNotLeader, Leader: leader}
 	}
 	params.Del(relayParam)
 	s.cfg.Metrics.Relayed()
 	return s.cfg.Relay().relay(q.ctx, leader, query{path: q.URL.Path, params: params, body: q.body})
 }
 
-// relay puts another agent's question to the leader, once.
+// relay sends another agent's request to the leader, without retries.
 func (f *Forwarder) relay(ctx context.Context, leader string, q query) reply {
-	r, sent, err := f.askOne(ctx, leader, q)
+	r, sent, err := f.callUntilDeposed(ctx, leader, q)
 	if err == nil {
 		return r
 	}
-	what := nothing
+	eff := effectNone
 	if sent {
-		what = unknown
+		eff = effectUnknown
 	}
-	return reply{Effect: what, outcome: outcomeOf(false, catalog.Errorf(catalog.Unavailable, "%w", err))}
+	return reply{Effect: eff, outcome: outcomeOf(false, catalog.Errorf(catalog.Unavailable, "%w", err))}
 }

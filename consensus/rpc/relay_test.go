@@ -15,7 +15,7 @@ import (
 	"muster/catalog/command"
 )
 
-// cutFrom has an agent reach all servers but one: dials fail, or with hang get no answer. It counts them.
+// cutFrom cuts an agent off from one server and counts its dials to it. They fail or, with hang, get no answer.
 func cutFrom(addr string, hang bool, dials *atomic.Int64) func(*ForwarderConfig) {
 	return func(cfg *ForwarderConfig) {
 		cfg.Dial = func(ctx context.Context, dc, to string) (net.Conn, error) {
@@ -32,7 +32,7 @@ func cutFrom(addr string, hang bool, dials *atomic.Int64) func(*ForwarderConfig)
 	}
 }
 
-// TestRelay has a client write and read that reaches every server but the leader.
+// A client that reaches every server except the leader can write and read.
 func TestRelay(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -41,8 +41,8 @@ func TestRelay(t *testing.T) {
 	}{
 		{"connections refused", false, nil},
 		{"connections hang", true, nil},
-		{"it knows no leader", false, func(*cluster) func(*ForwarderConfig) { return knows("") }},
-		{"it takes another server for the leader", false, func(c *cluster) func(*ForwarderConfig) { return knows(c.nodes[1].addr) }},
+		{"it knows no leader", false, func(*cluster) func(*ForwarderConfig) { return fixedLeader("") }},
+		{"it takes another server for the leader", false, func(c *cluster) func(*ForwarderConfig) { return fixedLeader(c.nodes[1].addr) }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, 3)
@@ -75,10 +75,10 @@ func TestRelay(t *testing.T) {
 	}
 }
 
-// TestRelayOfLostReply loses the reply between leader and relay: the write is repeated and counts once.
+// If the reply from the leader to the relay is lost, the write is retried and applied once.
 func TestRelayOfLostReply(t *testing.T) {
 	c := newCluster(t, 3)
-	lose, calls := lossOf(func(context.Context) error { c.nodes[0].ln.cut(); return nil })
+	lose, calls := failOnce(func(context.Context) error { c.nodes[0].ln.cut(); return nil })
 	c.nodes[0].fault(faults{after: lose})
 	f := c.agent(nil, cutFrom(c.nodes[0].addr, false, new(atomic.Int64)))
 	if res, err := f.Apply(within(t), create("k")); err != nil || !res.OK || calls.Load() < 2 {
@@ -86,32 +86,32 @@ func TestRelayOfLostReply(t *testing.T) {
 	}
 }
 
-// believer is a member that takes another server for the leader.
-type believer struct {
+// misinformed is a member with a fixed, wrong view of the leader.
+type misinformed struct {
 	*node
 	leader string
 }
 
-func (b *believer) LeaderWatch() (string, <-chan struct{}) { return b.leader, nil }
-func (b *believer) IsLeader() bool                         { return false }
+func (b *misinformed) LeaderWatch() (string, <-chan struct{}) { return b.leader, nil }
+func (b *misinformed) IsLeader() bool                         { return false }
 
-// TestOneRelay asks servers that take each other for the leader: a question is passed on once.
+// A request is relayed only once between servers that take each other for the leader.
 func TestOneRelay(t *testing.T) {
 	c := newCluster(t, 3)
 	c.lead("")
 	for i, n := range c.nodes {
 		next := c.nodes[(i+1)%3]
-		b := &believer{n, next.addr}
+		b := &misinformed{n, next.addr}
 		n.server.cfg.Member = b
-		n.relay = c.agent(nil, knows(next.addr))
+		n.relay = c.agent(nil, fixedLeader(next.addr))
 	}
 	f := c.agent(nil)
 	for _, tc := range []struct {
 		relay bool
-		names int // whom the answer names as the leader, by place
+		names int // index of the server that the reply names as the leader
 	}{{false, 1}, {true, 2}} {
-		r, _, err := f.askOne(within(t), c.nodes[0].addr, query{path: pathIndex, params: url.Values{"mode": {"default"}}, relay: tc.relay})
-		if err != nil || r.Effect != elsewhere || r.Leader != c.nodes[tc.names].addr {
+		r, _, err := f.callUntilDeposed(within(t), c.nodes[0].addr, query{path: pathIndex, params: url.Values{"mode": {"default"}}, relay: tc.relay})
+		if err != nil || r.Effect != effectNotLeader || r.Leader != c.nodes[tc.names].addr {
 			t.Errorf("relay %t: %+v, %v", tc.relay, r, err)
 		}
 	}
@@ -120,7 +120,7 @@ func TestOneRelay(t *testing.T) {
 	}
 }
 
-// TestRelayFails has nobody reach the leader: the client hears what came of its write.
+// If no server reaches the leader, the client's error says whether the write may have happened.
 func TestRelayFails(t *testing.T) {
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
@@ -138,11 +138,11 @@ func TestRelayFails(t *testing.T) {
 	}
 }
 
-// TestLonelyServer is a server that raft has no leader for, while others have one: writes get through, after a while.
-func TestLonelyServer(t *testing.T) {
+// A server that has no leader while the others have one can still write, after a delay.
+func TestServerWithoutLeaderRelays(t *testing.T) {
 	c := newCluster(t, 3)
 	lonely := c.nodes[2]
-	f := c.agent(lonely, func(cfg *ForwarderConfig) { cfg.Member = &believer{node: lonely} })
+	f := c.agent(lonely, func(cfg *ForwarderConfig) { cfg.Member = &misinformed{node: lonely} })
 	if res, err := f.Apply(within(t), set("k")); err != nil || !res.OK {
 		t.Errorf("%+v, %v", res, err)
 	}
@@ -152,8 +152,8 @@ func TestTarget(t *testing.T) {
 	c := newCluster(t, 3)
 	leader := c.nodes[0].addr
 	client := c.agent(nil)
-	server := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Member = &believer{node: c.nodes[1]} })
-	others := slices.DeleteFunc(client.spread.order(c.Peers()), func(a string) bool { return a == leader })
+	server := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Member = &misinformed{node: c.nodes[1]} })
+	others := slices.DeleteFunc(client.balancer.order(c.Peers()), func(a string) bool { return a == leader })
 	expect := func(f *Forwarder, leader string, attempt int, addr string, relay bool) {
 		t.Helper()
 		if got, relayed := f.target(leader, attempt); got != addr || relayed != relay {
@@ -164,9 +164,9 @@ func TestTarget(t *testing.T) {
 	expect(client, leader, 1, others[0], true)
 	expect(client, leader, 2, leader, false)
 	expect(client, leader, 3, others[1], true)
-	client.detour.note(leader, false)
+	client.leaderBreaker.record(leader, false)
 	expect(client, leader, 0, others[0], true)
-	client.detour.note(others[0], false)
+	client.leaderBreaker.record(others[0], false)
 	expect(client, leader, 0, others[1], true)
 	expect(server, leader, 0, leader, false)
 	expect(server, "", 0, "", false)
@@ -180,34 +180,34 @@ func TestTarget(t *testing.T) {
 	expect(alone, "", 1, "", false)
 }
 
-// TestDetourEnds asks a server directly again some time after it failed, one request at a time.
-func TestDetourEnds(t *testing.T) {
+// Some time after a failure the breaker allows direct requests again, one at a time.
+func TestBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDetour()
-		if !d.direct("a") || d.suspect("a") {
+		d := newBreaker()
+		if !d.allow("a") || d.failing("a") {
 			t.Error("nothing has happened yet")
 		}
-		d.note("a", false)
-		if d.direct("a") || !d.suspect("a") || !d.direct("b") {
+		d.record("a", false)
+		if d.allow("a") || !d.failing("a") || !d.allow("b") {
 			t.Error("just failed")
 		}
 		time.Sleep(avoidFor)
-		if !d.direct("a") || d.direct("a") {
+		if !d.allow("a") || d.allow("a") {
 			t.Error("one request goes and sees, and one only")
 		}
 		time.Sleep(connectTimeout)
-		if !d.direct("a") {
+		if !d.allow("a") {
 			t.Error("the one that went never came back")
 		}
-		d.note("a", true)
-		if !d.direct("a") || d.suspect("a") {
+		d.record("a", true)
+		if !d.allow("a") || d.failing("a") {
 			t.Error("it answers")
 		}
-		d.note("a", false)
+		d.record("a", false)
 		time.Sleep(11 * avoidFor)
-		d.note("b", false)
-		if len(d.lost) != 1 {
-			t.Errorf("%d servers are remembered", len(d.lost))
+		d.record("b", false)
+		if len(d.failedAt) != 1 {
+			t.Errorf("%d servers are remembered", len(d.failedAt))
 		}
 	})
 }

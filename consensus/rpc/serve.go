@@ -13,14 +13,14 @@ import (
 
 // ServeHTTP serves one request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !s.enter() {
-		panic(http.ErrAbortHandler) // the connection has ended already
+	if !s.beginRequest() {
+		panic(http.ErrAbortHandler) // the connection is closed already
 	}
 	defer s.handlers.Done()
 	s.route(w, r)
 }
 
-// route is not a ServeMux: that would redirect keys that hold "//" or "..".
+// route dispatches a request. A ServeMux would redirect keys that contain "//" or "..".
 func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	switch rt, known := routes[routeName(r)]; {
 	case !known:
@@ -36,26 +36,26 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// enter counts a request in, until Close has seen the last one out: a request of
-// HTTP/2 may outlive its connection, and even begin behind its end.
-func (s *Server) enter() bool {
+// beginRequest counts a request in handlers, unless Close has finished with the connections. An HTTP/2 request can
+// outlive its connection, and even start after it has closed.
+func (s *Server) beginRequest() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.over {
+	if s.closed {
 		return false
 	}
 	s.handlers.Add(1)
 	return true
 }
 
-// question is an admitted request with its whole body.
-type question struct {
+// request is an admitted request with its complete body.
+type request struct {
 	*http.Request
 	ctx  context.Context // carries the caller's token, and ends when the caller stops waiting
-	body []byte          // nil without one
+	body []byte          // nil for GET
 }
 
-// answer serves one question within the time its asker has.
+// answer serves one request within the caller's timeout.
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, rt endpoint) {
 	control, now := http.NewResponseController(w), time.Now()
 	_ = control.SetReadDeadline(now.Add(bodyTimeout))
@@ -68,56 +68,56 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, rt endpoint) {
 		refuse(err).send(w)
 		return
 	}
-	ctx, cancel := context.WithTimeout(onBehalf(r), wait)
+	ctx, cancel := context.WithTimeout(withCallerToken(r), wait)
 	defer cancel()
-	q := &question{Request: r, ctx: ctx}
+	q := &request{Request: r, ctx: ctx}
 	if q.body, err = readCommand(w, r); err != nil {
 		replyTo(command.Result{}, err).send(w)
 		return
 	}
 	if r.Method == http.MethodGet {
-		q.body = nil // a question with a body is relayed as POST
+		q.body = nil // a request with a body would be relayed as POST
 	}
-	_ = control.SetReadDeadline(time.Time{}) // net/http may now notice that the asker left
+	_ = control.SetReadDeadline(time.Time{}) // lets net/http notice when the caller disconnects
 	rt.answer(s, q).send(w)
 }
 
-// refuse returns the reply to a question that is not acted on.
+// refuse returns the reply to a request that is not executed.
 func refuse(err error) reply { return reply{outcome: outcomeOf(false, err)} }
 
-// index tells the index that a state must reach.
-func (s *Server) index(q *question) reply {
+// index returns the leader's read index.
+func (s *Server) index(q *request) reply {
 	mode, ok := modes[q.URL.Query().Get("mode")]
 	if !ok {
 		return refuse(catalog.Errorf(catalog.Invalid, "mode is not one of default, consistent"))
 	}
-	if away, leader := s.away(); away {
-		return s.elsewhere(q, leader)
+	if follower, leader := s.notLeader(); follower {
+		return s.redirect(q, leader)
 	}
 	at, err := readPosition(q.ctx, s.cfg.Member, s.cfg.State(), mode)
 	if err != nil {
-		return reply{Effect: nothing, outcome: outcomeOf(false, err)}
+		return reply{Effect: effectNone, outcome: outcomeOf(false, err)}
 	}
 	return reply{Index: at.index, Lineage: at.lineage}
 }
 
 var modes = map[string]catalog.Consistency{"default": catalog.Default, "consistent": catalog.Consistent}
 
-// nameOf is the inverse of modes.
-func nameOf(mode catalog.Consistency) string {
+// modeName is the inverse of modes.
+func modeName(mode catalog.Consistency) string {
 	if mode == catalog.Consistent {
 		return "consistent"
 	}
 	return "default"
 }
 
-func (s *Server) peers(*question) reply {
+func (s *Server) peers(*request) reply {
 	return reply{Peers: s.cfg.Member.Peers()}
 }
 
-// away reports whether another server leads, or none, and which. Raft's leader
-// takes writes already while it is getting ready for reads.
-func (s *Server) away() (bool, string) {
+// notLeader reports whether this server does not lead, and who does. A new leader accepts writes before it is ready for
+// reads.
+func (s *Server) notLeader() (bool, string) {
 	leader, _ := s.cfg.Member.LeaderWatch()
 	return leader != s.cfg.Address && !s.cfg.Member.IsLeader(), leader
 }
@@ -129,7 +129,7 @@ func readCommand(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 		return nil, catalog.Errorf(catalog.TooLarge, "command is over the limit of %d bytes", command.MaxCommandBytes)
 	}
 	if err != nil {
-		return nil, nothing.err("the command did not arrive whole: " + err.Error())
+		return nil, effectNone.err("the command is incomplete: " + err.Error())
 	}
 	return body, nil
 }

@@ -16,54 +16,54 @@ import (
 )
 
 const (
-	// headerTimeout bounds the arrival of a request's header, bodyTimeout that of a command.
+	// headerTimeout limits reading a request's header, and bodyTimeout its body.
 	headerTimeout = 5 * time.Second
 	bodyTimeout   = 30 * time.Second
-	// writeTimeout bounds the departure of a reply.
+	// writeTimeout limits writing a reply.
 	writeTimeout = 30 * time.Second
-	// serverIdle is how long an agent's connection may rest; agents give up theirs before that.
+	// serverIdle is how long a connection may be idle. Agents close theirs sooner.
 	serverIdle = 2 * time.Minute
 	// drainTimeout is how long Close lets requests finish.
 	drainTimeout = 3 * time.Second
-	// maxHeaderBytes bounds a request's header. Whatever the 16 KiB hold that an agent's
-	// own door lets in must fit, and HTTP/2 counts 32 bytes for each field beside its text.
+	// maxHeaderBytes limits a request's header. It must fit any 16 KiB header that an agent's HTTP API accepts, and
+	// HTTP/2 adds 32 bytes per field.
 	maxHeaderBytes = 128 << 10
-	// maxStreams is how many requests one connection carries at a time, blocking ones
-	// included. An agent with more opens another connection.
+	// maxStreams is how many concurrent requests one connection carries, including blocking ones. An agent with more
+	// opens another connection.
 	maxStreams = 1000
 )
 
-// ServerConfig says what a Server serves from. Datacenter, Feed, Relay, API, Logger and Metrics may be left out.
+// ServerConfig configures a Server. Datacenter, Feed, Relay, API, Logger and Metrics are optional.
 type ServerConfig struct {
 	// Listener yields the connections of the RPC protocol. Close closes it.
 	Listener net.Listener
-	// Address is the host:port under which other members know this one.
+	// Address is this server's advertised host:port.
 	Address string
 	Member  Member
-	// State is what Member's commands go to.
+	// State returns the state that Member applies commands to.
 	State func() *state.State
-	// Datacenter is this server's: the one meant when a feed is asked for without a name.
+	// Datacenter is the local datacenter, and the default for feeds.
 	Datacenter string
-	// Feed is what followers of a datacenter's catalog get; false for one that is not known here.
+	// Feed returns the source for a datacenter's feed, or false if the datacenter is unknown.
 	Feed func(dc string) (view.Source, bool)
-	// Lost is told that a member of this datacenter follows this server no longer, and for how long its host had been silent
-	// then. It must not block. May be nil.
+	// Lost is called when a local member's feed ends or misses a heartbeat, with the time that its host has been
+	// silent. It must not block. It may be nil.
 	Lost func(member string, silent time.Duration)
-	// Beat is told of a member of this datacenter that follows this server, twice a second or less often where there are many. A
-	// message that is sent to the member then arrives with a heartbeat, so that it wakes once for both. It must not block. May be nil.
+	// Beat is called for a local member whose release does not acknowledge heartbeats, so that it can be pinged
+	// instead. It runs twice a second, or less often with many followers. It must not block. It may be nil.
 	Beat func(member string)
-	// Promise and Standing answer other servers; see the methods of Forwarder by these names.
+	// Promise and Status answer other servers; see the Forwarder methods with these names.
 	Promise  func(founder string) bool
-	Standing func() Standing
-	// Leave does what another server that leaves wants of this one, if it leads; see [Forwarder.Leave].
+	Standing func() ServerStatus
+	// Leave runs a step for a leaving server while this one leads; see [Forwarder.Leave].
 	Leave func(ctx context.Context, id string, step LeaveStep) error
-	// Relay asks the leader on behalf of agents that do not reach it. Nil: they are told who leads.
+	// Relay returns the forwarder for agents that cannot reach the leader. If it is nil, they are only told who leads.
 	Relay func() *Forwarder
-	// Access checks tokens. Nil: ACLs are off, and nobody may change tokens and policies.
+	// Access checks tokens. If it is nil, ACLs are off and nobody may change tokens and policies.
 	Access *Access
-	// DNS answers the DNS messages that agents pass on. Nil: it takes none.
+	// DNS answers the DNS messages that agents forward. If it is nil, they are refused.
 	DNS Answerer
-	// API serves all requests that are not this package's own, except those to an agent itself.
+	// API serves all other requests, except /v1/agent/.
 	API     http.Handler
 	Logger  *slog.Logger
 	Metrics *metrics.RPC
@@ -75,27 +75,27 @@ type Server struct {
 	http *http.Server
 
 	closing   context.Context // ends when Close begins
-	cut       context.CancelFunc
+	cancel    context.CancelFunc
 	closeOnce sync.Once
 	closeErr  error
-	serving   sync.WaitGroup // Serve
-	answering chan struct{}  // one for each DNS message
-	conns     sync.WaitGroup // connections
+	serving   sync.WaitGroup // the call of Serve
+	answering chan struct{}  // semaphore for DNS messages
+	conns     sync.WaitGroup
 	feeds     atomic.Int64
 	loads     *view.Loads
 
 	mu       sync.Mutex
-	over     bool // no request is let in any more
+	closed   bool // no further request is admitted
 	handlers sync.WaitGroup
 }
 
-// NewServer returns a server; nothing is accepted before Start.
+// NewServer returns a server. It accepts nothing before Start.
 func NewServer(cfg ServerConfig) *Server {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{cfg: cfg, answering: make(chan struct{}, maxAnswering), loads: view.NewLoads(loadsAtOnce)}
-	s.closing, s.cut = context.WithCancel(context.Background())
+	s := &Server{cfg: cfg, answering: make(chan struct{}, maxAnswering), loads: view.NewLoads(maxLoads)}
+	s.closing, s.cancel = context.WithCancel(context.Background())
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
@@ -106,10 +106,10 @@ func NewServer(cfg ServerConfig) *Server {
 		IdleTimeout:       serverIdle,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
-		ConnContext:       withPeer,
+		ConnContext:       withConn,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: maxStreams,
-			// An agent that vanished without a word must not keep its requests here.
+			// Pings end the requests of an agent that vanished.
 			SendPingTimeout: 15 * time.Second, PingTimeout: 10 * time.Second,
 			WriteByteTimeout: writeTimeout,
 		},
@@ -117,7 +117,7 @@ func NewServer(cfg ServerConfig) *Server {
 			switch state {
 			case http.StateNew:
 				s.conns.Add(1)
-			case http.StateClosed, http.StateHijacked: // the latter's handler closes it
+			case http.StateClosed, http.StateHijacked: // the handler closes a hijacked connection
 				s.conns.Done()
 			}
 		},
@@ -134,11 +134,11 @@ func (s *Server) Start() {
 	})
 }
 
-// Close cuts feeds, gives other requests a few seconds, and returns when all
-// requests have ended. It may be called more than once, and without Start.
+// Close ends all feeds, gives other requests a few seconds, and returns when all have ended. It may be called more than
+// once, and without Start.
 func (s *Server) Close() error {
 	s.closeOnce.Do(func() {
-		s.cut()
+		s.cancel()
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 		defer cancel()
 		err := s.http.Shutdown(ctx)
@@ -146,14 +146,14 @@ func (s *Server) Close() error {
 			err = s.http.Close()
 		}
 		for _, err := range []error{err, s.cfg.Listener.Close()} {
-			if !errors.Is(err, net.ErrClosed) { // closed already: by Shutdown, or by its owner
+			if !errors.Is(err, net.ErrClosed) { // Shutdown or the listener's owner may have closed it
 				s.closeErr = errors.Join(s.closeErr, err)
 			}
 		}
 		s.serving.Wait()
 		s.conns.Wait()
 		s.mu.Lock()
-		s.over = true
+		s.closed = true
 		s.mu.Unlock()
 		s.handlers.Wait()
 	})

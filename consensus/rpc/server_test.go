@@ -21,17 +21,17 @@ func encoded(t *testing.T, c command.Command) string {
 	return string(data)
 }
 
-// What a server says to questions, good and bad.
+// The server's replies to valid and invalid requests.
 func TestServerAnswers(t *testing.T) {
 	for _, tc := range []struct {
 		name, method, path, body, wait string
-		leader                         int // index of the node, -1 none
+		leader                         int // index of the node, or -1 for none
 		status                         int
-		want                           reply // its Text is a part of the answer's
+		want                           reply // Text is a substring of the actual text
 	}{
 		{name: "apply", method: "POST", path: pathApply, body: encoded(t, set("k")), status: 200, want: reply{Index: 1, outcome: outcome{OK: true}}},
-		{name: "apply elsewhere", method: "POST", path: pathApply, body: encoded(t, set("k")), leader: 1, status: 200, want: reply{Effect: elsewhere}},
-		{name: "apply without a leader", method: "POST", path: pathApply, body: encoded(t, set("k")), leader: -1, status: 200, want: reply{Effect: elsewhere}},
+		{name: "apply elsewhere", method: "POST", path: pathApply, body: encoded(t, set("k")), leader: 1, status: 200, want: reply{Effect: effectNotLeader}},
+		{name: "apply without a leader", method: "POST", path: pathApply, body: encoded(t, set("k")), leader: -1, status: 200, want: reply{Effect: effectNotLeader}},
 		{name: "no command", method: "POST", path: pathApply, body: "", status: 200, want: reply{outcome: outcome{Code: catalog.Invalid, Text: "too few"}}},
 		{name: "command of another version", method: "POST", path: pathApply, body: "\x09\x01{}", status: 200, want: reply{outcome: outcome{Code: catalog.Invalid, Text: "version 9"}}},
 		{name: "large command", method: "POST", path: pathApply, body: strings.Repeat("x", command.MaxCommandBytes+1), status: 200, want: reply{outcome: outcome{Code: catalog.TooLarge, Text: "limit"}}},
@@ -41,7 +41,7 @@ func TestServerAnswers(t *testing.T) {
 			status: 200, want: reply{outcome: outcome{Code: catalog.Denied, Text: "disabled"}}},
 		{name: "get of apply", method: "GET", path: pathApply, status: 405},
 		{name: "index", method: "GET", path: pathIndex + "?mode=consistent", status: 200},
-		{name: "index elsewhere", method: "GET", path: pathIndex + "?mode=default", leader: 1, status: 200, want: reply{Effect: elsewhere}},
+		{name: "index elsewhere", method: "GET", path: pathIndex + "?mode=default", leader: 1, status: 200, want: reply{Effect: effectNotLeader}},
 		{name: "index of no mode", method: "GET", path: pathIndex + "?mode=stale", status: 200, want: reply{outcome: outcome{Code: catalog.Invalid, Text: "mode"}}},
 		{name: "peers", method: "GET", path: pathPeers, leader: -1, status: 200, want: reply{Peers: []string{"", ""}}},
 	} {
@@ -69,7 +69,7 @@ func TestServerAnswers(t *testing.T) {
 				!strings.Contains(got.Text, tc.want.Text) || len(got.Peers) != len(tc.want.Peers) {
 				t.Errorf("%+v, want %+v", got, tc.want)
 			}
-			if got.Effect == elsewhere && got.Leader != c.Leader() {
+			if got.Effect == effectNotLeader && got.Leader != c.Leader() {
 				t.Errorf("leader %q", got.Leader)
 			}
 			if tc.want.Index == 0 && len(c.written()) != 0 {
@@ -79,8 +79,8 @@ func TestServerAnswers(t *testing.T) {
 	}
 }
 
-// A body whose end never comes does not hold up the server's end for long.
-func TestServerCloseCutsWhatLingers(t *testing.T) {
+// A request body that never ends does not block Close.
+func TestServerCloseEndsSlowRequests(t *testing.T) {
 	c := newCluster(t, 1)
 	body, rest := io.Pipe()
 	req, err := http.NewRequestWithContext(context.Background(), "POST", "http://"+c.nodes[0].addr+pathApply, body)
@@ -90,13 +90,13 @@ func TestServerCloseCutsWhatLingers(t *testing.T) {
 	done := make(chan error, 1)
 	f := c.agent(nil)
 	go func() {
-		resp, err := f.links.to("").RoundTrip(req)
+		resp, err := f.conns.forRequests("").RoundTrip(req)
 		if err == nil {
 			resp.Body.Close()
 		}
 		done <- err
 	}()
-	if _, err := rest.Write([]byte{1}); err != nil { // returns when it is on its way
+	if _, err := rest.Write([]byte{1}); err != nil { // returns once the request is being sent
 		t.Fatal(err)
 	}
 	eventually(t, "connected", func() bool { return c.nodes[0].ln.accepted() > 0 })

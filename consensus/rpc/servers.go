@@ -10,26 +10,27 @@ import (
 	"muster/catalog/state"
 )
 
-// What servers ask one another, be there a leader or not.
+// Servers call these routes on each other, with or without a leader.
 const (
-	pathPromise  = "/rpc/promise"
-	pathStanding = "/rpc/standing"
+	pathPromise = "/rpc/promise"
+	pathStatus  = "/rpc/standing"
 )
 
-// Standing is how far a server's log is.
-type Standing struct {
-	Term        uint64        // of raft
-	LastIndex   uint64        // of its log
-	LastContact time.Duration // since it heard the leader; 0 on the leader itself, negative: never
+// ServerStatus describes a server's raft log and catalog. Its field names are JSON keys.
+type ServerStatus struct {
+	Term        uint64        // raft term
+	LastIndex   uint64        // last index of its log
+	LastContact time.Duration // since it last heard from the leader; 0 on the leader, negative if never
 	Ready       bool          // it has loaded its catalog
-	// What follows is empty for servers of 46c727c.
+	// Servers of 46c727c leave the remaining fields empty.
 	Applied uint64 `json:",omitempty"` // index of its catalog
-	History string `json:",omitempty"` // names its data
-	Apart   string `json:",omitempty"` // why it follows no leader, or from whom its data differs
-	Clock   int64  `json:",omitempty"` // its time, in milliseconds since 1970
-	// SlowDisk is how long a write to its disk takes, if that is slow. Releases up to dd41eac do not tell.
+	History string `json:",omitempty"` // identifies its data
+	Apart   string `json:",omitempty"` // why it follows no leader, or whose data differs from its own
+	Clock   int64  `json:",omitempty"` // its time, in Unix milliseconds
+	// SlowDisk is the duration of a disk write, if that is slow. Releases up to dd41eac do not send it.
 	SlowDisk time.Duration `json:",omitempty"`
-	// Digest is that of its data at the index that was asked for. Nil: none was, or it has none. Releases up to dd41eac have none.
+	// Digest is the digest of its data at the requested index. It is nil if none was requested or is available.
+	// Releases up to dd41eac do not send it.
 	Digest *state.Digest `json:",omitempty"`
 }
 
@@ -40,13 +41,13 @@ const (
 	digestWait = 2 * time.Second
 )
 
-// promise answers a founder of a cluster whether this server will be one of its servers.
-func (s *Server) promise(q *question) reply {
+// promise replies whether this server will join the founder's new cluster.
+func (s *Server) promise(q *request) reply {
 	founder := q.URL.Query().Get("founder")
 	return reply{outcome: outcome{OK: founder != "" && s.cfg.Promise != nil && s.cfg.Promise(founder)}}
 }
 
-func (s *Server) standing(q *question) reply {
+func (s *Server) status(q *request) reply {
 	if s.cfg.Standing == nil {
 		return reply{}
 	}
@@ -61,27 +62,27 @@ func (s *Server) standing(q *question) reply {
 	return reply{Standing: &now}
 }
 
-// Promise asks the server at an address whether it will be one of the servers of a
-// new cluster with a founder, by node id, and of no other for a while.
+// Promise asks the server at addr to join the new cluster of a founder, given by node ID, and no other cluster for a
+// while.
 func (f *Forwarder) Promise(ctx context.Context, addr, founder string) (bool, error) {
 	r, _, err := f.call(ctx, addr, query{path: pathPromise, params: url.Values{"founder": {founder}}})
 	return r.OK, cmp.Or(err, r.outcome.err())
 }
 
-// Standing asks the server at an address how far its log is.
-func (f *Forwarder) Standing(ctx context.Context, addr string) (Standing, error) {
-	r, _, err := f.call(ctx, addr, query{path: pathStanding})
+// Status returns the status of the server at addr.
+func (f *Forwarder) Standing(ctx context.Context, addr string) (ServerStatus, error) {
+	r, _, err := f.call(ctx, addr, query{path: pathStatus})
 	if err != nil || r.Standing == nil {
-		return Standing{LastContact: -1}, cmp.Or(err, r.outcome.err())
+		return ServerStatus{LastContact: -1}, cmp.Or(err, r.outcome.err())
 	}
 	return *r.Standing, nil
 }
 
-// Digest asks the server at an address for the digest that its data had at an index. It is not ok if the server does not tell.
+// Digest returns the digest that the server at addr had at an index. ok is false if the server does not provide it.
 func (f *Forwarder) Digest(ctx context.Context, addr string, index uint64) (d state.Digest, ok bool) {
-	r, _, err := f.call(ctx, addr, query{path: pathStanding, params: url.Values{digestAtParam: {strconv.FormatUint(index, 10)}}})
+	r, _, err := f.call(ctx, addr, query{path: pathStatus, params: url.Values{digestAtParam: {strconv.FormatUint(index, 10)}}})
 	if err = cmp.Or(err, r.outcome.err()); err != nil {
-		f.cfg.Logger.Debug("server does not tell its digest", "error", err)
+		f.cfg.Logger.Debug("cannot get the digest of a server", "error", err)
 	}
 	if err != nil || r.Standing == nil || r.Standing.Digest == nil {
 		return d, false

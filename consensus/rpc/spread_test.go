@@ -12,17 +12,17 @@ import (
 	"time"
 )
 
-func TestSpread(t *testing.T) {
+func TestBalancer(t *testing.T) {
 	servers := []string{"10.0.0.1:8300", "10.0.0.2:8300", "10.0.0.3:8300"}
 	const agents = 3000
 	first, heirs := map[string]int{}, map[string]int{}
 	for i := range agents {
-		s := newSpread(fmt.Sprint("node ", i))
+		s := newBalancer(fmt.Sprint("node ", i))
 		order := s.order(servers)
 		if !slices.Equal(order, s.order([]string{servers[2], servers[0], servers[1]})) {
 			t.Fatal("the order depends on how the servers are listed")
 		}
-		if s.home(servers) != order[0] {
+		if s.preferred(servers) != order[0] {
 			t.Fatal("home is not the first")
 		}
 		first[order[0]]++
@@ -42,9 +42,9 @@ func TestSpread(t *testing.T) {
 	}
 }
 
-func TestSpreadForgivesFailures(t *testing.T) {
+func TestBalancerForgetsFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSpread("node")
+		s := newBalancer("node")
 		servers := []string{"a", "b", "c"}
 		usual := s.order(servers)
 		s.fail(usual[0])
@@ -53,26 +53,26 @@ func TestSpreadForgivesFailures(t *testing.T) {
 		if got := s.order(servers); !slices.Equal(got, []string{usual[2], usual[0], usual[1]}) {
 			t.Errorf("after failures of %v: %v", usual[:2], got)
 		}
-		if s.well(usual[0]) || !s.well(usual[2]) {
+		if s.healthy(usual[0]) || !s.healthy(usual[2]) {
 			t.Error("well errs")
 		}
 		time.Sleep(avoidFor)
 		if got := s.order(servers); !slices.Equal(got, usual) {
 			t.Errorf("later: %v, want %v", got, usual)
 		}
-		if s.order(nil) != nil || s.home(nil) != "" {
+		if s.order(nil) != nil || s.preferred(nil) != "" {
 			t.Error("servers out of nowhere")
 		}
 	})
 }
 
-// A server that cannot be connected to is not dialed by each of those who queue for it.
+// Requests that queue for an unreachable server share one failed dial.
 func TestDialFailureIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dials := 0
-		l := newLinks(func(ctx context.Context, _, _ string) (net.Conn, error) {
+		l := newConnPool(func(ctx context.Context, _, _ string) (net.Conn, error) {
 			dials++
-			<-ctx.Done() // a machine that is off
+			<-ctx.Done() // a host that is down
 			return nil, ctx.Err()
 		})
 		defer l.close()
@@ -98,18 +98,18 @@ func TestDialFailureIsShared(t *testing.T) {
 			t.Errorf("a dial that was called off counts against the server: %d dials, %v", dials, err)
 		}
 		time.Sleep(dialPenalty)
-		if _, err := l.connect(t.Context(), "", "10.0.0.3:8300"); err == nil || len(l.refused) != 1 {
-			t.Errorf("%d refusals are kept, %v", len(l.refused), err)
+		if _, err := l.connect(t.Context(), "", "10.0.0.3:8300"); err == nil || len(l.failed) != 1 {
+			t.Errorf("%d refusals are kept, %v", len(l.failed), err)
 		}
 	})
 }
 
-func TestLinksClose(t *testing.T) {
+func TestConnPoolClose(t *testing.T) {
 	here, there := net.Pipe()
 	defer there.Close()
 	dialing := make(chan struct{})
 	var once sync.Once
-	l := newLinks(func(ctx context.Context, _, addr string) (net.Conn, error) {
+	l := newConnPool(func(ctx context.Context, _, addr string) (net.Conn, error) {
 		if addr == "open" {
 			return here, nil
 		}

@@ -13,19 +13,19 @@ import (
 	"muster/catalog/view"
 )
 
-// counting counts what is read from a feed, and passes on what is written to it.
-type counting struct {
+// countingFeed counts the bytes read from a feed.
+type countingFeed struct {
 	*feed
 	read *int
 }
 
-func (c counting) Read(b []byte) (int, error) {
+func (c countingFeed) Read(b []byte) (int, error) {
 	n, err := c.feed.Read(b)
 	*c.read += n
 	return n, err
 }
 
-// TestReturnedFollower has a follower come back that was away for longer than changes are kept. It is sent what differs.
+// A follower that was away for longer than changes are kept receives only the differences.
 func TestReturnedFollower(t *testing.T) {
 	c := newCluster(t, 1)
 	f, state := c.agent(nil), c.nodes[0].state
@@ -47,7 +47,7 @@ func TestReturnedFollower(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		return counting{body.(*feed), &received}, nil
+		return countingFeed{body.(*feed), &received}, nil
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func TestReturnedFollower(t *testing.T) {
 	}
 }
 
-// TestFollowerThatCannotReply is one of an older version.
+// A follower of an older release gets a feed without an upgrade.
 func TestFollowerThatCannotReply(t *testing.T) {
 	c := newCluster(t, 1)
 	resp, err := http.Get("http://" + c.nodes[0].addr + pathFeed + "?since=0")

@@ -12,10 +12,10 @@ import (
 	"muster/catalog/command"
 )
 
-// An attempt that leads nowhere ends by itself.
+// An attempt that hangs ends at its timeout.
 func TestAttemptIsBounded(t *testing.T) {
 	c := newCluster(t, 2)
-	hang, calls := lossOf(func(ctx context.Context) error { <-ctx.Done(); return unknown.err("hanging") })
+	hang, calls := failOnce(func(ctx context.Context) error { <-ctx.Done(); return effectUnknown.err("hanging") })
 	c.nodes[0].fault(faults{after: hang})
 	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = 50 * time.Millisecond })
 	if res, err := f.Apply(within(t), create("k")); err != nil || !res.OK || calls.Load() < 2 {
@@ -23,10 +23,10 @@ func TestAttemptIsBounded(t *testing.T) {
 	}
 }
 
-// When time runs out the error says what is known of the write, once, and nothing contrary.
-func TestOutOfTime(t *testing.T) {
-	hang := func(ctx context.Context) error { <-ctx.Done(); return unknown.err("still waiting") }
-	refuse := func(context.Context) error { return nothing.err("leadership is being handed over") }
+// After a timeout the error states the write's outcome exactly once.
+func TestWriteTimeout(t *testing.T) {
+	hang := func(ctx context.Context) error { <-ctx.Done(); return effectUnknown.err("still waiting") }
+	refuse := func(context.Context) error { return effectNone.err("leadership is being handed over") }
 	for _, tc := range []struct {
 		name   string
 		leader bool
@@ -37,7 +37,7 @@ func TestOutOfTime(t *testing.T) {
 		{"no leader", false, faults{}, command.ErrNothingWritten, "no leader"},
 		{"refused", true, faults{before: refuse}, command.ErrNothingWritten, "handed over"},
 		{"hanging", true, faults{before: hang}, command.ErrOutcomeUnknown, ""},
-		{"unknown", true, faults{after: func(context.Context) error { return unknown.err("lost") }}, command.ErrOutcomeUnknown, "lost"},
+		{"unknown", true, faults{after: func(context.Context) error { return effectUnknown.err("lost") }}, command.ErrOutcomeUnknown, "lost"},
 	} {
 		for _, local := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, local %t", tc.name, local), func(t *testing.T) {
@@ -65,8 +65,7 @@ func TestOutOfTime(t *testing.T) {
 	}
 }
 
-// The only server has nobody to turn to when its disk is full: it says so at once. One of several
-// sends the write to the leader.
+// A single server with a full disk fails immediately. One of several forwards the write to the leader.
 func TestFullDisk(t *testing.T) {
 	full := errors.New("no space left on device")
 	alone := newCluster(t, 1)
@@ -86,10 +85,10 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// An outcome that was once in doubt stays so, whatever later attempts say.
-func TestDoubtStays(t *testing.T) {
+// An unknown outcome stays unknown, whatever later attempts return.
+func TestUnknownOutcomeSticks(t *testing.T) {
 	c := newCluster(t, 2)
-	lose, _ := lossOf(func(context.Context) error { c.lead(""); return unknown.err("leadership was lost") })
+	lose, _ := failOnce(func(context.Context) error { c.lead(""); return effectUnknown.err("leadership was lost") })
 	c.nodes[0].fault(faults{after: lose})
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
@@ -99,8 +98,8 @@ func TestDoubtStays(t *testing.T) {
 	}
 }
 
-// The leader gives up when the writer has.
-func TestDeadlineTravels(t *testing.T) {
+// The leader gets the writer's deadline.
+func TestDeadlinePropagates(t *testing.T) {
 	c := newCluster(t, 2)
 	left := make(chan time.Duration, 1)
 	c.nodes[0].fault(faults{before: func(ctx context.Context) error {
@@ -111,7 +110,7 @@ func TestDeadlineTravels(t *testing.T) {
 	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
 	for _, wait := range []time.Duration{time.Minute / 2, 10 * time.Minute, 0} {
 		ctx, cancel := context.WithCancel(context.Background())
-		want := defaultPatience
+		want := defaultTimeout
 		if wait > 0 {
 			ctx, cancel = context.WithTimeout(ctx, wait)
 			want = min(wait, maxWait)
@@ -126,15 +125,15 @@ func TestDeadlineTravels(t *testing.T) {
 	}
 }
 
-// The writer's going away reaches the leader.
-func TestCancelTravels(t *testing.T) {
+// The leader sees the writer's cancellation.
+func TestCancelPropagates(t *testing.T) {
 	c := newCluster(t, 2)
 	began, ended := make(chan struct{}), make(chan struct{})
 	c.nodes[0].fault(faults{before: func(ctx context.Context) error {
 		close(began)
 		<-ctx.Done()
 		close(ended)
-		return unknown.err("given up")
+		return effectUnknown.err("given up")
 	}})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -165,7 +164,7 @@ func TestTooLarge(t *testing.T) {
 func TestClosed(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(c.nodes[1])
-	c.nodes[0].fault(faults{before: func(ctx context.Context) error { f.end(); <-ctx.Done(); return ctx.Err() }})
+	c.nodes[0].fault(faults{before: func(ctx context.Context) error { f.cancel(); <-ctx.Done(); return ctx.Err() }})
 	if _, err := f.Apply(within(t), set("k")); catalog.CodeOf(err) != catalog.Unavailable {
 		t.Error(err)
 	}

@@ -13,14 +13,14 @@ import (
 	"muster/catalog/acl"
 )
 
-// tokenTry bounds the question about a token to one server.
-const tokenTry = time.Second
+// tokenTimeout limits a token lookup at one server.
+const tokenTimeout = time.Second
 
-// Token asks the servers for the token with a secret, and for its policies. The error is [acl.ErrNotFound] if a server
+// Token looks up the token with a secret, and its policies, at a server. The error is [acl.ErrNotFound] if a server
 // does not know the secret, and Unavailable if none answers.
 func (f *Forwarder) Token(ctx context.Context, secret string) (token acl.ExpandedToken, err error) {
 	err = errNoServer
-	for _, addr := range f.spread.order(f.cfg.Servers()) {
+	for _, addr := range f.balancer.order(f.cfg.Servers()) {
 		if token, err = f.tokenAt(acl.WithSecret(ctx, secret), addr); err == nil || err == acl.ErrNotFound {
 			return token, err
 		}
@@ -30,9 +30,9 @@ func (f *Forwarder) Token(ctx context.Context, secret string) (token acl.Expande
 
 // tokenAt uses a route of the HTTP API, which every release with ACLs serves.
 func (f *Forwarder) tokenAt(ctx context.Context, addr string) (token acl.ExpandedToken, err error) {
-	ctx, cancel := context.WithTimeout(ctx, tokenTry)
+	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
-	resp, err := f.request(ctx, "", addr, query{path: "/v1/acl/token/self", params: url.Values{"expanded": {"true"}}})
+	resp, err := f.roundTrip(ctx, "", addr, query{path: "/v1/acl/token/self", params: url.Values{"expanded": {"true"}}})
 	if err != nil {
 		return token, err
 	}
@@ -43,7 +43,7 @@ func (f *Forwarder) tokenAt(ctx context.Context, addr string) (token acl.Expande
 	case http.StatusForbidden:
 		return token, acl.ErrNotFound
 	default:
-		err = refusalOf(resp)
+		err = responseError(resp)
 	}
 	if err != nil {
 		return token, fmt.Errorf("ask %s: %w", addr, err)

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// A blocking query outlives its server.
-func TestBlockingQueryMovesOn(t *testing.T) {
+// A blocking query survives the loss of its server.
+func TestBlockingQueryFailover(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(nil)
 	waiting, changed := make(chan *node, 2), make(chan struct{})
@@ -28,7 +28,7 @@ func TestBlockingQueryMovesOn(t *testing.T) {
 		}
 	})
 	answer := make(chan string, 1)
-	url := door(t, f.Proxy())
+	url := serveHTTP(t, f.Proxy())
 	go func() { _, body := do(t, "GET", url+"/v1/kv/k?index=5&wait=10m", ""); answer <- body }()
 	(<-waiting).die()
 	<-waiting
@@ -38,7 +38,7 @@ func TestBlockingQueryMovesOn(t *testing.T) {
 	}
 }
 
-// A client that goes away is gone at the server, too.
+// A client's disconnect cancels the request at the server.
 func TestClientLeaves(t *testing.T) {
 	c := newCluster(t, 1)
 	began, ended := make(chan struct{}), make(chan struct{})
@@ -61,12 +61,12 @@ func TestClientLeaves(t *testing.T) {
 			t.Fatal("still there")
 		}
 	}
-	if !f.spread.well(c.nodes[0].addr) {
+	if !f.balancer.healthy(c.nodes[0].addr) {
 		t.Error("the server is blamed")
 	}
 }
 
-// Many blocking queries share a connection or two, from the first moment on.
+// Many blocking queries share a few connections, even in the first burst.
 func TestManyWaitOverFewConnections(t *testing.T) {
 	const many = 600
 	c := newCluster(t, 1)
@@ -95,8 +95,7 @@ func TestManyWaitOverFewConnections(t *testing.T) {
 	}
 }
 
-// What a server streams arrives as it is sent, and when the server is lost on its
-// way the end does not look like one.
+// A stream is proxied without buffering. The loss of its server does not look like a clean end.
 func TestProxyStreams(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprint("lost ", lost), func(t *testing.T) {
@@ -108,7 +107,7 @@ func TestProxyStreams(t *testing.T) {
 					http.NewResponseController(w).Flush()
 				}
 			})
-			req, err := http.NewRequestWithContext(within(t), "GET", door(t, c.agent(nil).Proxy())+"/v1/events/stream", nil)
+			req, err := http.NewRequestWithContext(within(t), "GET", serveHTTP(t, c.agent(nil).Proxy())+"/v1/events/stream", nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -142,7 +141,7 @@ func TestProxyStreams(t *testing.T) {
 	}
 }
 
-// A server that stops without a word, its connections open, is found out.
+// A frozen server with open connections is detected.
 func TestFrozenServer(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(nil)
@@ -157,11 +156,11 @@ func TestFrozenServer(t *testing.T) {
 		io.WriteString(w, "alive")
 	})
 	answer := make(chan string, 1)
-	url := door(t, f.Proxy())
+	url := serveHTTP(t, f.Proxy())
 	go func() { _, body := do(t, "GET", url+"/v1/kv/k?index=5", ""); answer <- body }()
 	<-waiting
-	first.ln.ice.Lock()
-	defer first.ln.ice.Unlock()
+	first.ln.frozen.Lock()
+	defer first.ln.frozen.Unlock()
 	if got := <-answer; got != "alive" {
 		t.Errorf("%q", got)
 	}

@@ -13,7 +13,7 @@ import (
 	"muster/catalog/command"
 )
 
-// Paths of the server port. Everything else belongs to the agent's HTTP API.
+// Paths of the server port. Paths under /v1/ go to the HTTP API.
 const (
 	pathApply = "/rpc/apply"
 	pathIndex = "/rpc/index"
@@ -21,52 +21,52 @@ const (
 	pathFeed  = "/rpc/feed"
 )
 
-// relayParam asks a server that does not lead to pass the question on to the one that
-// does. It is not passed on with it, so there is one hop more at most.
+// relayParam asks a follower to forward the request to the leader. The follower removes it, so there is at most one
+// extra hop.
 const relayParam = "relay"
 
-// waitHeader carries how many milliseconds the caller still waits: clocks differ, so no point in time does.
+// waitHeader carries the caller's remaining timeout in milliseconds. A deadline would not work, because clocks differ.
 const waitHeader = "Muster-Wait"
 
 const (
-	// maxReplyBytes is the largest reply that is read: a batch has tens of thousands of short outcomes at most.
+	// maxReplyBytes is the size limit of a reply. A batch has at most tens of thousands of short outcomes.
 	maxReplyBytes = 8 << 20
 )
 
-// effect says what became of a request.
+// effect says what happened to a request. The values are part of the protocol.
 type effect string
 
 const (
-	// settled: the reply is the answer, a refusal included.
-	settled effect = ""
-	// elsewhere: this server does not lead, reply.Leader may. Nothing was written.
-	elsewhere effect = "elsewhere"
-	// nothing was written, nor will be; a later try may succeed.
-	nothing effect = "nothing"
-	// unknown: it may have been written, or may be yet.
-	unknown effect = "unknown"
-	// late is unknown of all attempts before this one; of this one nothing was written, nor would be of a repetition.
-	late effect = "late"
+	// effectFinal means that the reply is the outcome, which may be a refusal.
+	effectFinal effect = ""
+	// effectNotLeader means that nothing was written because this server does not lead. reply.Leader may.
+	effectNotLeader effect = "elsewhere"
+	// effectNone means that nothing was or will be written. A retry may succeed.
+	effectNone effect = "nothing"
+	// effectUnknown means that the command may have been written, or may still be.
+	effectUnknown effect = "unknown"
+	// effectTooLate means that this attempt wrote nothing and a retry will not. Earlier attempts may have committed.
+	effectTooLate effect = "late"
 )
 
-// reply is the body of every answer under /rpc/ but a feed.
+// reply is the body of every response under /rpc/, except a feed. Its field names are JSON keys.
 type reply struct {
-	Effect   effect          `json:"Fate,omitempty"` // the name on the wire is that of the first release
-	Leader   string          `json:",omitempty"`     // of elsewhere; "" none is known
-	Index    uint64          `json:",omitempty"`     // to be reached before the state shows what was asked for
-	Lineage  catalog.Lineage `json:",omitzero"`      // of Index; older servers send none
+	Effect   effect          `json:"Fate,omitempty"` // the key is that of the first release
+	Leader   string          `json:",omitempty"`     // "" if none is known
+	Index    uint64          `json:",omitempty"`     // the state must reach this index to show the result
+	Lineage  catalog.Lineage `json:",omitzero"`      // the history of Index; older servers do not send it
 	Peers    []string        `json:",omitempty"`
-	Standing *Standing       `json:",omitempty"`
-	Message  []byte          `json:",omitempty"` // of DNS
+	Standing *ServerStatus   `json:",omitempty"`
+	Message  []byte          `json:",omitempty"` // a DNS response
 	outcome
 	Batch []outcome       `json:",omitempty"`
-	Data  json.RawMessage `json:",omitempty"` // a catalog.Result's
+	Data  json.RawMessage `json:",omitempty"` // catalog.Result.Data
 }
 
-// outcome is a catalog.Outcome on the wire.
+// outcome is the wire form of a catalog.Outcome.
 type outcome struct {
 	OK   bool         `json:",omitempty"`
-	Code catalog.Code `json:",omitempty"` // empty: no error
+	Code catalog.Code `json:",omitempty"` // empty on success
 	Text string       `json:",omitempty"`
 }
 
@@ -78,7 +78,7 @@ func outcomeOf(ok bool, err error) outcome {
 	return o
 }
 
-// err returns the error that was sent; a code this build does not know is Internal.
+// err returns the error that was sent. A code that this build does not know becomes Internal.
 func (o outcome) err() error {
 	switch o.Code {
 	case "":
@@ -89,11 +89,11 @@ func (o outcome) err() error {
 	return catalog.Errorf(catalog.Internal, "%s (%.20q)", o.Text, o.Code)
 }
 
-// replyTo is the reply to a write.
+// replyTo returns the reply to a write.
 func replyTo(res command.Result, err error) reply {
 	r := reply{outcome: outcomeOf(res.OK, err), Effect: effectOf(err), Data: res.Data}
 	if len(r.Data) > maxReplyBytes-1<<10 {
-		r.Data = nil // the caller could not read the reply; it treats the result as lost, and the write as done
+		r.Data = nil // too large for the caller, which then treats the write as done and its result as lost
 	}
 	for _, o := range res.Batch {
 		r.Batch = append(r.Batch, outcomeOf(o.OK, o.Err))
@@ -101,33 +101,33 @@ func replyTo(res command.Result, err error) reply {
 	return r
 }
 
-// result returns what the write came to.
+// result returns the outcome of a write.
 func (r reply) result() (command.Result, error) {
 	res := command.Result{OK: r.OK, Data: r.Data}
 	for _, o := range r.Batch {
 		res.Batch = append(res.Batch, command.Outcome{OK: o.OK, Err: o.err()})
 	}
-	if r.Effect == settled {
+	if r.Effect == effectFinal {
 		return res, r.outcome.err()
 	}
 	return res, r.Effect.err(r.Text)
 }
 
-// err is the Unavailable of a write that was not heard of, for a reason which may begin with what effect it was.
+// err returns the Unavailable error for a write with this effect. It removes an effect's text from the start of reason.
 func (f effect) err(reason string) error {
-	if f == late {
+	if f == effectTooLate {
 		return catalog.Errorf(catalog.Unavailable, "%w", command.ErrTooLate)
 	}
 	for _, known := range []error{command.ErrNothingWritten, command.ErrOutcomeUnknown} {
 		reason = strings.TrimPrefix(reason, known.Error()+": ")
 	}
-	if f == unknown {
+	if f == effectUnknown {
 		return catalog.Errorf(catalog.Unavailable, "%w: %s", command.ErrOutcomeUnknown, reason)
 	}
 	return catalog.Errorf(catalog.Unavailable, "%w: %s", command.ErrNothingWritten, reason)
 }
 
-// decodeReply reads a reply and holds it to what a server may say.
+// decodeReply reads and validates a reply.
 func decodeReply(from io.Reader) (reply, error) {
 	body, err := io.ReadAll(io.LimitReader(from, maxReplyBytes+1))
 	if err != nil {
@@ -141,8 +141,8 @@ func decodeReply(from io.Reader) (reply, error) {
 		return reply{}, fmt.Errorf("reply: %w", err)
 	}
 	switch r.Effect {
-	case settled, elsewhere:
-	case nothing, unknown, late:
+	case effectFinal, effectNotLeader:
+	case effectNone, effectUnknown, effectTooLate:
 		if r.Code == "" {
 			return reply{}, fmt.Errorf("reply: effect %q without an error", r.Effect)
 		}
@@ -152,23 +152,23 @@ func decodeReply(from io.Reader) (reply, error) {
 	return r, nil
 }
 
-// send writes a reply. A client that is gone is told nothing.
+// send writes a reply. It ignores write errors, which mean that the client is gone.
 func (r reply) send(w http.ResponseWriter) {
 	body, err := json.Marshal(r)
 	if err != nil {
-		panic("rpc: encode reply: " + err.Error()) // strings and numbers only
+		panic("rpc: encode reply: " + err.Error()) // cannot happen: it holds only strings and numbers
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	_, _ = w.Write(body)
 }
 
-// setWait tells a server how long its answer is waited for.
+// setWait tells the server how long the caller will wait.
 func setWait(h http.Header, deadline time.Time) {
 	h.Set(waitHeader, strconv.FormatInt(max(time.Until(deadline).Milliseconds(), 1), 10))
 }
 
-// waitOf reads what setWait wrote. It is defaultWait where there is none, never more than maxWait.
+// waitOf reads what setWait wrote. The default is defaultWait, and the limit maxWait.
 func waitOf(h http.Header) (time.Duration, error) {
 	text := h.Get(waitHeader)
 	if text == "" {

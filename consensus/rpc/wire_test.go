@@ -23,16 +23,16 @@ func TestReplyCarriesResults(t *testing.T) {
 		err    error
 		effect effect
 	}{
-		{"ok", command.Result{OK: true}, nil, settled},
-		{"no match", command.Result{}, nil, settled},
-		{"refused", command.Result{}, catalog.Errorf(catalog.Conflict, "node %q is taken", "n"), settled},
-		{"internal", command.Result{}, errors.New("bare"), settled},
-		{"batch", command.Result{OK: true, Batch: []command.Outcome{{OK: true}, {Err: catalog.Errorf(catalog.NotFound, "gone")}}}, nil, settled},
-		{"transaction", command.Result{OK: true, Data: []byte(`{"Rows":[]}`)}, nil, settled},
-		{"unknown", command.Result{}, unknown.err("lost"), unknown},
-		{"nothing", command.Result{}, nothing.err("no leader"), nothing},
-		{"unavailable without a word", command.Result{}, catalog.Errorf(catalog.Unavailable, "lost"), unknown},
-		{"the member's own words", command.Result{}, catalog.Errorf(catalog.Unavailable, "%w: %w", command.ErrNothingWritten, errCut), nothing},
+		{"ok", command.Result{OK: true}, nil, effectFinal},
+		{"no match", command.Result{}, nil, effectFinal},
+		{"refused", command.Result{}, catalog.Errorf(catalog.Conflict, "node %q is taken", "n"), effectFinal},
+		{"internal", command.Result{}, errors.New("bare"), effectFinal},
+		{"batch", command.Result{OK: true, Batch: []command.Outcome{{OK: true}, {Err: catalog.Errorf(catalog.NotFound, "gone")}}}, nil, effectFinal},
+		{"transaction", command.Result{OK: true, Data: []byte(`{"Rows":[]}`)}, nil, effectFinal},
+		{"unknown", command.Result{}, effectUnknown.err("lost"), effectUnknown},
+		{"nothing", command.Result{}, effectNone.err("no leader"), effectNone},
+		{"unavailable without a word", command.Result{}, catalog.Errorf(catalog.Unavailable, "lost"), effectUnknown},
+		{"the member's own words", command.Result{}, catalog.Errorf(catalog.Unavailable, "%w: %w", command.ErrNothingWritten, errCut), effectNone},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			w := httptest.NewRecorder()
@@ -48,7 +48,7 @@ func TestReplyCarriesResults(t *testing.T) {
 			if err != nil && !strings.HasSuffix(err.Error(), strings.TrimPrefix(tc.err.Error(), command.ErrNothingWritten.Error())) {
 				t.Errorf("text %q, want %q", err, tc.err)
 			}
-			if tc.effect != settled && strings.Count(err.Error(), "written") > 1 {
+			if tc.effect != effectFinal && strings.Count(err.Error(), "written") > 1 {
 				t.Errorf("said twice: %v", err)
 			}
 			for i, o := range res.Batch {
@@ -60,8 +60,8 @@ func TestReplyCarriesResults(t *testing.T) {
 	}
 }
 
-// A field that the catalog's results gain must be carried too.
-func TestReplyKnowsAllOfAResult(t *testing.T) {
+// A new field in the catalog's results must be added to the reply too.
+func TestReplyHasAllResultFields(t *testing.T) {
 	fields := func(of any) (names []string) {
 		for i := range reflect.TypeOf(of).NumField() {
 			names = append(names, reflect.TypeOf(of).Field(i).Name)
@@ -114,7 +114,7 @@ func TestWait(t *testing.T) {
 }
 
 func FuzzReply(f *testing.F) {
-	for _, r := range []reply{{}, {Effect: elsewhere, Leader: "10.0.0.1:8300"}, replyTo(command.Result{OK: true, Batch: []command.Outcome{{OK: true}}}, nil), replyTo(command.Result{}, unknown.err("lost")), replyTo(command.Result{}, late.err(""))} {
+	for _, r := range []reply{{}, {Effect: effectNotLeader, Leader: "10.0.0.1:8300"}, replyTo(command.Result{OK: true, Batch: []command.Outcome{{OK: true}}}, nil), replyTo(command.Result{}, effectUnknown.err("lost")), replyTo(command.Result{}, effectTooLate.err(""))} {
 		body, err := json.Marshal(r)
 		if err != nil {
 			f.Fatal(err)
@@ -126,15 +126,15 @@ func FuzzReply(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, err := r.result(); effectOf(err) != r.Effect && r.Effect != elsewhere && !(r.Effect == settled && r.Code == catalog.Unavailable) {
+		if _, err := r.result(); effectOf(err) != r.Effect && r.Effect != effectNotLeader && !(r.Effect == effectFinal && r.Code == catalog.Unavailable) {
 			t.Errorf("effect %q became %q: %v", r.Effect, effectOf(err), err)
 		}
 	})
 }
 
-// Whatever is sent to a server, it answers, and applies only what is a command.
+// A server answers any input, and applies only valid commands.
 func FuzzApply(f *testing.F) {
-	for _, c := range []command.Command{set("k"), once(set("k"), 7), register("n"), &command.Batch{Commands: []command.Command{register("n")}}} {
+	for _, c := range []command.Command{set("k"), wrapOnce(set("k"), 7), register("n"), &command.Batch{Commands: []command.Command{register("n")}}} {
 		data, err := command.Encode(c)
 		if err != nil {
 			f.Fatal(err)
@@ -151,13 +151,13 @@ func FuzzApply(f *testing.F) {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, pathApply, bytes.NewReader(body)))
 		r, err := decodeReply(w.Body)
-		if err != nil || r.Effect != settled {
+		if err != nil || r.Effect != effectFinal {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		cmd, bad := command.Decode(body)
 		want, entries := catalog.Invalid, 0
 		if bad == nil {
-			bad = s.screen(t.Context(), cmd)
+			bad = s.validate(t.Context(), cmd)
 			want = catalog.CodeOf(bad)
 		}
 		if bad == nil {

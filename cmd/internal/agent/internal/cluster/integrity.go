@@ -142,8 +142,8 @@ func (in *Integrity) Difference() string {
 }
 
 // LogPosition reports this server's raft position and health to the leader.
-func (in *Integrity) LogPosition() rpc.Standing {
-	return rpc.Standing{
+func (in *Integrity) LogPosition() rpc.ServerStatus {
+	return rpc.ServerStatus{
 		Term: in.Node.Replica.Term(), LastIndex: in.Node.Replica.LastIndex(), LastContact: in.Node.Replica.LastContact(), Ready: in.Node.Replica.Ready(),
 		Applied: in.Node.State.Applied(), History: historyID(in.Node.State.Snapshot()), Apart: in.Difference(),
 		Clock: time.Now().UnixMilli(), SlowDisk: in.Node.Replica.SlowDisk(),
