@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -16,6 +17,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/state"
+	"muster/catalog/view"
 )
 
 const (
@@ -236,4 +238,116 @@ func (o *feed) moveToPreferred(f *Forwarder, dc string) bool {
 	}
 	o.move()
 	return true
+}
+
+// feedSource is a set of servers that may offer a feed.
+type feedSource struct {
+	servers []string
+	dc      string // their datacenter; "" is the local one
+	viaPeer bool   // they are local peers that follow the remote datacenter
+}
+
+// openFirst opens the feed at the first server of a source that offers it.
+func (f *Forwarder) openFirst(ctx context.Context, w feedSource, dc string, since uint64, copied bool) (io.ReadCloser, error) {
+	err := catalog.Errorf(catalog.Unavailable, "no server is known")
+	for n, addr := range f.balancer.order(w.servers) {
+		if ctx.Err() != nil {
+			break
+		}
+		if n > 0 {
+			f.cfg.Metrics.Retried("feed")
+		}
+		var opened *feed
+		if opened, err = f.open(ctx, w, addr, dc, since, copied); err == nil {
+			f.mu.Lock()
+			f.followed[dc] = opened
+			f.mu.Unlock()
+			return opened, nil
+		}
+		if !w.viaPeer { // a peer that lacks the remote feed is still healthy
+			f.balancer.fail(addr)
+		}
+	}
+	return nil, err
+}
+
+// isDirect reports whether this server follows a datacenter at that datacenter's own servers.
+func (f *Forwarder) isDirect(dc string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	o := f.followed[dc]
+	return o != nil && !o.viaPeer
+}
+
+// Refollow reopens the feed of a datacenter. Call it when the current server must no longer be followed.
+func (f *Forwarder) Refollow(dc string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if o := f.followed[dc]; o != nil {
+		o.move()
+	}
+}
+
+// moveToDirect ends a feed that comes through a peer, once one of the remote datacenter's own servers answers.
+func (o *feed) moveToDirect(ctx context.Context, f *Forwarder, dc string) bool {
+	servers, at := f.feeders(dc)
+	for _, addr := range f.balancer.order(servers) {
+		if f.reachable(ctx, at, addr) {
+			f.remoteBreaker.record(dc, true)
+			o.move()
+			return true
+		}
+	}
+	return false
+}
+
+// peekTimeout limits one Peek.
+const peekTimeout = 2 * time.Second
+
+// Greeting is a server's description of its catalog.
+type Greeting = view.Greeting
+
+// Peek asks a server of another datacenter which catalog it holds. It reads the start of an empty feed, so servers of
+// 46c727c answer too.
+func (f *Forwarder) Peek(ctx context.Context, dc, addr string) (Greeting, error) {
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+	params := url.Values{"dc": {dc}, "since": {strconv.FormatUint(math.MaxInt64, 10)}} // beyond all changes, so that no rows are sent
+	resp, err := f.roundTrip(ctx, dc, addr, query{path: pathFeed, params: params})
+	if err != nil {
+		return Greeting{}, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return Greeting{}, fmt.Errorf("ask %s: %w", addr, responseError(resp))
+	}
+	g, err := view.Greet(resp.Body)
+	if err != nil {
+		return g, fmt.Errorf("ask %s: %w", addr, err)
+	}
+	return g, nil
+}
+
+// reachable reports whether a server of a datacenter answers.
+func (f *Forwarder) reachable(ctx context.Context, dc, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	resp, err := f.roundTrip(ctx, dc, addr, query{path: pathPeers})
+	if err != nil {
+		return false
+	}
+	resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
+}
+
+func (f *Forwarder) roundTrip(ctx context.Context, dc, addr string, q query) (*http.Response, error) {
+	req, err := f.newRequest(ctx, dc, addr, q)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := f.conns.forRequests(dc).RoundTrip(req)
+	if err != nil {
+		return nil, fmt.Errorf("ask %s: %w", addr, err)
+	}
+	return resp, nil
 }

@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httputil"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"muster/catalog"
@@ -101,4 +103,43 @@ func (f *Forwarder) bind(ctx context.Context) (context.Context, context.CancelFu
 	ctx, cancel := context.WithCancel(ctx)
 	unbind := context.AfterFunc(f.ctx, cancel)
 	return ctx, func() { unbind(); cancel() }
+}
+
+// ProxyRead is like Proxy, for a read that this agent cannot serve. It forwards to another local server whose state is
+// current.
+func (f *Forwarder) ProxyRead() http.Handler {
+	return f.proxy(func() []string {
+		return slices.DeleteFunc(slices.Clone(f.cfg.Servers()), func(addr string) bool { return addr == f.cfg.Address })
+	}, f.cfg.Hold)
+}
+
+// behindHeader marks the response of a server whose state is too far behind to serve a read.
+const behindHeader = "X-Muster-Behind"
+
+// idempotentWrites are the paths of writes that may safely run twice and whose body is ignored. A lock must not be lost
+// because the leader died during a renewal. Other writes are left out on purpose: a late second copy could undo another
+// client's write.
+var idempotentWrites = []string{"/v1/session/renew/", "/v1/session/destroy/"}
+
+// retryPolicy says whether a request is retried when its server dies before the response is complete.
+type retryPolicy int
+
+const (
+	retryNever retryPolicy = iota
+	retryRead              // GET and HEAD; the response may be slow, or a stream
+	retryWrite             // an idempotent write; the response is short and immediate
+)
+
+func retryPolicyOf(r *http.Request) retryPolicy {
+	switch {
+	case (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.ContentLength == 0:
+		return retryRead
+	case r.Method == http.MethodPut:
+		for _, path := range idempotentWrites {
+			if strings.HasPrefix(r.URL.Path, path) {
+				return retryWrite
+			}
+		}
+	}
+	return retryNever
 }

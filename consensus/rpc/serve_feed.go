@@ -1,12 +1,17 @@
 package rpc
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/view"
@@ -115,4 +120,175 @@ func (s *Server) api(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.cfg.API.ServeHTTP(w, r)
+}
+
+// feedConn is the server's end of a feed.
+type feedConn struct {
+	to      io.Writer
+	acks    bool        // the follower acknowledges heartbeats and replies to requests
+	acked   atomic.Bool // an ack arrived since the last check
+	replies io.ReadCloser
+	end     func() // must be called when the feed ends
+}
+
+// acceptFeed sends the response header of a feed. It hijacks an HTTP/1.1 connection, so that each change costs one
+// write without HTTP framing, and calls left when that follower disconnects. With HTTP/2 the request's context ends
+// instead.
+func acceptFeed(w http.ResponseWriter, r *http.Request, left context.CancelFunc) (*feedConn, error) {
+	control := http.NewResponseController(w)
+	if r.ProtoMajor > 1 {
+		w.Header().Set("Content-Type", feedType)
+		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // package view sets a new one for each message
+		return &feedConn{to: w, end: func() {}}, control.Flush()
+	}
+	conn, _, err := control.Hijack()
+	if err != nil {
+		return nil, err
+	}
+	var watching sync.WaitGroup
+	replies, replied := io.Pipe()
+	l := &feedConn{to: conn, acks: r.Header.Get("Upgrade") == feedProtocol, replies: replies, end: func() {
+		_ = conn.Close()
+		_ = replies.Close()
+		watching.Wait()
+	}}
+	head := "HTTP/1.1 200 OK\r\nContent-Type: " + feedType + "\r\nConnection: close\r\n"
+	if l.acks {
+		head = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + feedProtocol + "\r\n"
+	}
+	head += modeHeader + ": " + w.Header().Get(modeHeader) + "\r\n\r\n"
+	if err = conn.SetDeadline(time.Now().Add(writeTimeout)); err == nil {
+		_, err = io.WriteString(conn, head)
+	}
+	if err == nil {
+		err = conn.SetReadDeadline(time.Time{})
+	}
+	if err != nil {
+		l.end()
+		return nil, err
+	}
+	watching.Go(func() {
+		defer left()
+		_ = replied.CloseWithError(l.readLoop(conn, replied))
+	})
+	return l, nil
+}
+
+// readLoop reads acks and replies until the follower disconnects. The buffer is small, because there are thousands of
+// followers and they rarely send more than a byte.
+func (l *feedConn) readLoop(conn io.Reader, replied io.Writer) error {
+	in := bufio.NewReaderSize(conn, 16)
+	for {
+		first, err := in.ReadByte()
+		switch {
+		case err != nil:
+			return err
+		case !l.acks: // such a follower must send nothing
+			return errUnexpectedData
+		case first == heartbeatAck[0]:
+			l.acked.Store(true)
+			continue
+		}
+		if err := errors.Join(in.UnreadByte(), view.PassReply(replied, in)); err != nil {
+			return err
+		}
+	}
+}
+
+var errUnexpectedData = errors.New("unexpected data from the follower")
+
+const (
+	feedType = "application/octet-stream"
+	// feedProtocol is the Upgrade token of a feed whose follower acknowledges each heartbeat with a byte, and replies
+	// to requests about its rows. Older servers do not switch to it.
+	feedProtocol = "muster-feed"
+)
+
+const (
+	// memberParam names the gossip member that a feed is for. Older servers ignore it.
+	memberParam = "member"
+	// copyParam says that the follower has rows to compare.
+	copyParam = "copy"
+	// digestParam is the state.DigestVersion of the follower.
+	digestParam = "digest"
+	// maxLoads is how many followers receive a full copy or a diff at a time. More would only share the same bandwidth.
+	maxLoads = 16
+	// hostSilence is how long a follower's host may leave TCP data unacknowledged. Heartbeats are sent twice a second.
+	hostSilence = 700 * time.Millisecond
+	// loadGrace is how long a follower may take to load the rows that it was sent.
+	loadGrace = 30 * time.Second
+
+	// missedAckSilence is how long a follower has been silent if its ack is missing when the next heartbeat is due.
+	missedAckSilence = 500 * time.Millisecond
+
+	// feedsPerSlot is how many feeds send their heartbeats at the same time. Each further group is one slotWidth later.
+	feedsPerSlot = 16
+	slotWidth    = 10 * time.Millisecond
+	slots        = 50 // as many as fit between two heartbeats
+	// maxBeatFeeds is the number of feeds up to which Beat is called at every heartbeat. With twice as many it is
+	// called at every second one, and so on.
+	maxBeatFeeds = 300
+)
+
+// scheduleHeartbeats gives a feed its heartbeat slot and its liveness check. Call done when the feed ends.
+func (s *Server) scheduleHeartbeats(src *view.Source, member string, l *feedConn) (done func()) {
+	place := s.feeds.Add(1) - 1
+	src.Turn = time.Duration(place/feedsPerSlot%slots) * slotWidth
+	switch {
+	case member == "":
+	case l.acks && s.cfg.Lost != nil:
+		src.Beat = func() {
+			if !l.acked.Swap(false) {
+				s.cfg.Lost(member, missedAckSilence)
+			}
+		}
+	case s.cfg.Beat != nil:
+		passed := int64(0)
+		src.Beat = func() {
+			if passed++; passed*maxBeatFeeds >= s.feeds.Load() {
+				passed = 0
+				s.cfg.Beat(member)
+			}
+		}
+	}
+	return func() { s.feeds.Add(-1) }
+}
+
+// limitSilence makes the kernel close a member's feed connection soon after its host dies. The limit is lifted while
+// the follower loads rows, because the kernel cannot tell a full receive window from a dead host. Call done when the
+// feed ends.
+func (s *Server) limitSilence(ctx context.Context, src *view.Source, member string) (done func()) {
+	c, can := ctx.Value(connKey{}).(interface{ LimitSilence(time.Duration) error })
+	if member == "" || s.cfg.Lost == nil || !can {
+		return func() {}
+	}
+	limit := func(d time.Duration) {
+		if err := c.LimitSilence(d); err != nil {
+			s.cfg.Logger.Debug("cannot set the TCP timeout of a follower's connection", "member", member, "error", err)
+		}
+	}
+	limit(hostSilence)
+	again := time.AfterFunc(time.Hour, func() { limit(hostSilence) })
+	again.Stop()
+	src.Loading = func(begins bool) {
+		if again.Stop(); begins {
+			limit(0)
+		} else {
+			again.Reset(loadGrace)
+		}
+	}
+	return func() { again.Stop() }
+}
+
+// reportLost reports that a member's feed has ended, unless this server is closing. Usually the member switched
+// servers, but it may have died.
+func (s *Server) reportLost(ctx context.Context, member string) {
+	if member == "" || s.cfg.Lost == nil || s.closing.Err() != nil {
+		return
+	}
+	silent := time.Duration(0)
+	if c, can := ctx.Value(connKey{}).(interface{ FellSilent() bool }); can && c.FellSilent() {
+		silent = hostSilence
+	}
+	s.cfg.Lost(member, silent)
 }

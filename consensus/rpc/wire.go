@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -185,3 +186,20 @@ const (
 	defaultWait = 10 * time.Second
 	maxWait     = time.Minute
 )
+
+// effectOf classifies an error of Member.Apply. An Unavailable without further detail counts as an unknown outcome.
+func effectOf(err error) effect {
+	switch {
+	case err == nil:
+		return effectFinal
+	case errors.Is(err, command.ErrTooLate):
+		return effectTooLate
+	case errors.Is(err, command.ErrOutcomeUnknown):
+		return effectUnknown
+	case errors.Is(err, command.ErrNothingWritten):
+		return effectNone
+	case catalog.CodeOf(err) == catalog.Unavailable:
+		return effectUnknown
+	}
+	return effectFinal
+}
