@@ -161,7 +161,7 @@ func (f *Forwarder) sendUpdate(ctx context.Context, m Message, q query) ([]byte,
 				return nil, effectUnknown.err(r.Text)
 			case err == nil && r.Effect == effectFinal:
 				f.observeIndex(r.Index)
-				f.catchUp(ctx, r.Index) // so that the client can read its write here
+				f.local.catchUp(ctx, r.Index) // so that the client can read its write here
 				return r.Message, r.outcome.err()
 			case err == nil:
 				err = fmt.Errorf("%s cannot answer now: %s", addr, cmp.Or(r.Text, "it is not the leader"))

@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 )
 
 // maxBufferedBytes is the size of the largest response that is read completely before it is passed on. If its server
@@ -39,7 +40,8 @@ func (c *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := c.f.bind(req.Context())
 	body := &reusableBody{ReadCloser: req.Body} // ReverseProxy closes the body itself
 	var until time.Time                         // set at the first failure: a blocking query may have run for long before that
-	for pause := minRoundPause; ; pause = min(2*pause, maxRoundPause) {
+	backoff := wait.Backoff{Min: minRoundPause, Max: maxRoundPause}
+	for {
 		_, changed := c.f.leader()
 		resp, again, err := c.round(ctx, req, body)
 		if err == nil {
@@ -49,7 +51,7 @@ func (c *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 		if until.IsZero() {
 			until = time.Now().Add(c.hold)
 		}
-		if left := time.Until(until); !again || left <= 0 || !c.f.sleep(ctx, changed, min(pause, left)) {
+		if left := time.Until(until); !again || left <= 0 || !c.f.sleep(ctx, changed, min(backoff.Next(), left)) {
 			cancel()
 			return nil, err
 		}

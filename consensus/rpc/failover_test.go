@@ -248,11 +248,11 @@ func TestFeedViaPeer(t *testing.T) {
 	defer direct.Close()
 	around := open(t, one, "us")
 	defer around.Close()
-	if around.Server() != dc1.nodes[1].addr || !around.viaPeer || one.isDirect("us") || !two.isDirect("us") {
+	if around.Server() != dc1.nodes[1].addr || !around.viaPeer || one.feeds.isDirect("us") || !two.feeds.isDirect("us") {
 		t.Fatalf("fed by %s, which is %v", around.Server(), around.viaPeer)
 	}
 	cut[2].Store(true)
-	if third, err := dc1.nodes[2].relay.openFirst(t.Context(), feedSource{servers: []string{dc1.nodes[0].addr}, viaPeer: true}, "us", 0, false); err == nil {
+	if third, err := dc1.nodes[2].relay.feeds.openFirst(t.Context(), feedSource{servers: []string{dc1.nodes[0].addr}, viaPeer: true}, "us", 0, false); err == nil {
 		third.Close()
 		t.Error("fed by a neighbour that is fed by another")
 	}
@@ -264,7 +264,7 @@ func TestFeedViaPeer(t *testing.T) {
 	around.Close()
 	back := open(t, one, "us")
 	defer back.Close()
-	if back.Server() != us.nodes[0].addr || !one.isDirect("us") {
+	if back.Server() != us.nodes[0].addr || !one.feeds.isDirect("us") {
 		t.Errorf("fed by %s", back.Server())
 	}
 	one.Refollow("us")

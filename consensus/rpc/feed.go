@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,34 +35,46 @@ const (
 	viaPeerParam = "around"
 )
 
+// feedClient opens feeds, and remembers which server each one comes from.
+type feedClient struct {
+	f *Forwarder
+
+	mu       sync.Mutex
+	followed map[string]*feed // the newest feed of each datacenter
+}
+
 // Feed opens the change feed of a datacenter ("" is the local one), for view.Config. Each agent has a preferred server.
 // Another call for the same datacenter counts the previous server as failed and prefers others for a while. With
 // copied, the server may write requests to the reader to compare the follower's rows.
 //
 // The reader must be closed. It has a method Server() string. It ends with ctx and with the forwarder.
 func (f *Forwarder) Feed(ctx context.Context, dc string, since uint64, copied bool) (io.ReadCloser, error) {
-	f.forget(dc)
-	servers, at := f.feeders(dc)
-	if at == "" {
-		return f.openFirst(ctx, feedSource{servers: servers}, dc, since, copied)
+	return f.feeds.follow(ctx, dc, since, copied)
+}
+
+func (c *feedClient) follow(ctx context.Context, dc string, since uint64, copied bool) (io.ReadCloser, error) {
+	c.forget(dc)
+	servers, remote := c.servers(dc)
+	if remote == "" {
+		return c.openFirst(ctx, feedSource{servers: servers}, dc, since, copied)
 	}
-	sources := []feedSource{{dc: at, servers: servers}, {servers: f.otherServers(), viaPeer: true}}
-	if !f.remoteBreaker.allow(dc) {
+	sources := []feedSource{{dc: remote, servers: servers}, {servers: c.f.otherServers(), viaPeer: true}}
+	if !c.f.remoteBreaker.allow(dc) {
 		slices.Reverse(sources)
 	}
 	err := catalog.Errorf(catalog.NotFound, noDatacenter)
-	for _, w := range sources {
-		if len(w.servers) == 0 {
+	for _, src := range sources {
+		if len(src.servers) == 0 {
 			continue
 		}
-		opened, failed := f.openFirst(ctx, w, dc, since, copied)
-		if !w.viaPeer {
-			f.remoteBreaker.record(dc, failed == nil)
+		opened, failed := c.openFirst(ctx, src, dc, since, copied)
+		if !src.viaPeer {
+			c.f.remoteBreaker.record(dc, failed == nil)
 		}
 		if failed == nil {
 			return opened, nil
 		}
-		if !w.viaPeer || len(servers) == 0 { // prefer the error of the direct attempt, which says more
+		if !src.viaPeer || len(servers) == 0 { // prefer the error of the direct attempt, which says more
 			err = failed
 		}
 	}
@@ -69,67 +82,67 @@ func (f *Forwarder) Feed(ctx context.Context, dc string, since uint64, copied bo
 }
 
 // servers returns the servers that offer a datacenter's feed, and their datacenter ("" is the local one).
-func (f *Forwarder) feeders(dc string) (servers []string, at string) {
-	if dc == "" || f.cfg.Remote == nil || catalog.EqualFold(dc, f.cfg.Datacenter) {
-		return f.cfg.Servers(), ""
+func (c *feedClient) servers(dc string) (servers []string, remote string) {
+	if dc == "" || c.f.cfg.Remote == nil || catalog.EqualFold(dc, c.f.cfg.Datacenter) {
+		return c.f.cfg.Servers(), ""
 	}
-	return f.cfg.Remote(dc), dc
+	return c.f.cfg.Remote(dc), dc
 }
 
 // forget drops the feed that a new one replaces. It counts its server as failed, unless the feed was ended to switch
 // servers.
-func (f *Forwarder) forget(dc string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if last := f.followed[dc]; last != nil && !last.moved.Load() && !last.viaPeer {
-		f.balancer.fail(last.server)
+func (c *feedClient) forget(dc string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if last := c.followed[dc]; last != nil && !last.moved.Load() && !last.viaPeer {
+		c.f.balancer.fail(last.server)
 	}
-	delete(f.followed, dc)
+	delete(c.followed, dc)
 }
 
 // open opens the feed at one server.
-func (f *Forwarder) open(ctx context.Context, w feedSource, addr, dc string, since uint64, copied bool) (_ *feed, err error) {
+func (c *feedClient) open(ctx context.Context, src feedSource, addr, dc string, since uint64, copied bool) (_ *feed, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	unbind := context.AfterFunc(f.ctx, func() { cancel(errClosed) })
+	unbind := context.AfterFunc(c.f.ctx, func() { cancel(errClosed) })
 	timeout := time.AfterFunc(openTimeout, func() { cancel(errSlow) })
-	o := &feed{server: addr, viaPeer: w.viaPeer, end: func() { timeout.Stop(); unbind(); cancel(context.Canceled) }}
+	fd := &feed{server: addr, viaPeer: src.viaPeer, end: func() { timeout.Stop(); unbind(); cancel(context.Canceled) }}
 	defer func() {
 		if err != nil {
-			o.end()
-			err = fmt.Errorf("feed of %s: %w", addr, err)
+			fd.end()
+			err = fmt.Errorf("feed of %s: %src", addr, err)
 		}
 	}()
 	params := url.Values{"dc": {dc}, "since": {strconv.FormatUint(since, 10)}}
-	if f.cfg.Secret != nil && w.dc == "" {
-		params.Set(nodeParam, f.cfg.Name)
+	if c.f.cfg.Secret != nil && src.dc == "" {
+		params.Set(nodeParam, c.f.cfg.Name)
 	}
 	params.Set(digestParam, strconv.Itoa(state.DigestVersion))
 	if copied {
 		params.Set(copyParam, "1")
 	}
 	switch {
-	case w.viaPeer:
+	case src.viaPeer:
 		params.Set(viaPeerParam, "1")
-	case w.dc == "": // tokens and indexes are valid only in the local datacenter
+	case src.dc == "": // tokens and indexes are valid only in the local datacenter
 		params.Set(aclParam, strconv.Itoa(catalog.Level))
-		params.Set(memberParam, f.cfg.Name)
+		params.Set(memberParam, c.f.cfg.Name)
 	}
-	req, err := f.newRequest(ctx, w.dc, addr, query{path: pathFeed, params: params})
+	req, err := c.f.newRequest(ctx, src.dc, addr, query{path: pathFeed, params: params})
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Connection", "Upgrade")
 	req.Header.Set("Upgrade", feedProtocol)
-	resp, err := f.conns.forFeeds(w.dc).RoundTrip(req)
+	resp, err := c.f.conns.forFeeds(src.dc).RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
-	o.body = resp.Body
-	f.reportACLMode(resp)
+	fd.body = resp.Body
+	c.reportACLMode(resp)
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusSwitchingProtocols:
-		o.acks, _ = resp.Body.(io.Writer)
+		fd.acks, _ = resp.Body.(io.Writer)
 		context.AfterFunc(ctx, func() { _ = resp.Body.Close() }) // after an upgrade the transport no longer closes the connection
 	default:
 		err = responseError(resp)
@@ -140,16 +153,16 @@ func (f *Forwarder) open(ctx context.Context, w feedSource, addr, dc string, sin
 		resp.Body.Close()
 		return nil, errSlow
 	}
-	o.startRebalancing(ctx, f, dc)
-	return o, nil
+	fd.startRebalancing(ctx, c.f, dc)
+	return fd, nil
 }
 
 // reportACLMode passes on the ACL mode that a server announces, before any row of its feed is read. A feed from an
 // older server means that ACLs are off.
-func (f *Forwarder) reportACLMode(resp *http.Response) {
+func (c *feedClient) reportACLMode(resp *http.Response) {
 	text := resp.Header.Get(modeHeader)
-	if f.cfg.Announced != nil && (text != "" || resp.StatusCode < http.StatusBadRequest) {
-		f.cfg.Announced(acl.ParseMode(text))
+	if c.f.cfg.Announced != nil && (text != "" || resp.StatusCode < http.StatusBadRequest) {
+		c.f.cfg.Announced(acl.ParseMode(text))
 	}
 }
 
@@ -165,10 +178,10 @@ type feed struct {
 }
 
 // Read implements io.Reader.
-func (o *feed) Read(p []byte) (int, error) {
-	n, err := o.body.Read(p)
+func (fd *feed) Read(p []byte) (int, error) {
+	n, err := fd.body.Read(p)
 	switch {
-	case err != nil && o.moved.Load():
+	case err != nil && fd.moved.Load():
 		err = errRebalanced
 	case err == io.EOF:
 		err = errEnded
@@ -177,9 +190,9 @@ func (o *feed) Read(p []byte) (int, error) {
 }
 
 // Answer acknowledges a heartbeat, which tells the server that this agent is alive.
-func (o *feed) Answer() {
-	if o.acks != nil {
-		_, _ = o.acks.Write(heartbeatAck) // the next read returns the error
+func (fd *feed) Answer() {
+	if fd.acks != nil {
+		_, _ = fd.acks.Write(heartbeatAck) // the next read returns the error
 	}
 }
 
@@ -187,11 +200,11 @@ func (o *feed) Answer() {
 var heartbeatAck = []byte{1}
 
 // Write sends a reply to a request of the server.
-func (o *feed) Write(p []byte) (int, error) {
-	if o.acks == nil {
+func (fd *feed) Write(p []byte) (int, error) {
+	if fd.acks == nil {
 		return 0, errors.ErrUnsupported
 	}
-	return o.acks.Write(p)
+	return fd.acks.Write(p)
 }
 
 var (
@@ -200,43 +213,43 @@ var (
 )
 
 // Server returns the host:port of the server that sends the feed.
-func (o *feed) Server() string { return o.server }
+func (fd *feed) Server() string { return fd.server }
 
 // Close ends the feed.
-func (o *feed) Close() error {
-	o.rebalance.Stop()
-	o.end()
-	return o.body.Close()
+func (fd *feed) Close() error {
+	fd.rebalance.Stop()
+	fd.end()
+	return fd.body.Close()
 }
 
 // startRebalancing checks periodically whether the feed should move to another server.
-func (o *feed) startRebalancing(ctx context.Context, f *Forwarder, dc string) {
-	pause, back := rebalanceInterval, func() bool { return o.moveToPreferred(f, dc) }
-	if o.viaPeer {
-		pause, back = directRetryInterval, func() bool { return o.moveToDirect(ctx, f, dc) }
+func (fd *feed) startRebalancing(ctx context.Context, f *Forwarder, dc string) {
+	pause, tryMove := rebalanceInterval, func() bool { return fd.moveToPreferred(f, dc) }
+	if fd.viaPeer {
+		pause, tryMove = directRetryInterval, func() bool { return fd.moveToDirect(ctx, f, dc) }
 	}
-	o.rebalance = time.AfterFunc(pause, func() {
-		if ctx.Err() == nil && !back() {
-			o.rebalance.Reset(pause)
+	fd.rebalance = time.AfterFunc(pause, func() {
+		if ctx.Err() == nil && !tryMove() {
+			fd.rebalance.Reset(pause)
 		}
 	})
-	o.rebalance.Reset(pause/2 + rand.N(pause)) // random, so that a cluster's feeds move one by one
+	fd.rebalance.Reset(pause/2 + rand.N(pause)) // random, so that a cluster's feeds move one by one
 }
 
 // move ends the feed so that it is reopened at a better server.
-func (o *feed) move() {
-	o.moved.Store(true)
-	o.end()
+func (fd *feed) move() {
+	fd.moved.Store(true)
+	fd.end()
 }
 
 // moveToPreferred ends the feed if the agent's preferred server is another one and is healthy.
-func (o *feed) moveToPreferred(f *Forwarder, dc string) bool {
-	servers, _ := f.feeders(dc)
+func (fd *feed) moveToPreferred(f *Forwarder, dc string) bool {
+	servers, _ := f.feeds.servers(dc)
 	preferred := f.balancer.preferred(servers)
-	if preferred == "" || preferred == o.server || !f.balancer.healthy(preferred) {
+	if preferred == "" || preferred == fd.server || !f.balancer.healthy(preferred) {
 		return false
 	}
-	o.move()
+	fd.move()
 	return true
 }
 
@@ -248,53 +261,55 @@ type feedSource struct {
 }
 
 // openFirst opens the feed at the first server of a source that offers it.
-func (f *Forwarder) openFirst(ctx context.Context, w feedSource, dc string, since uint64, copied bool) (io.ReadCloser, error) {
+func (c *feedClient) openFirst(ctx context.Context, src feedSource, dc string, since uint64, copied bool) (io.ReadCloser, error) {
 	err := catalog.Errorf(catalog.Unavailable, "no server is known")
-	for n, addr := range f.balancer.order(w.servers) {
+	for n, addr := range c.f.balancer.order(src.servers) {
 		if ctx.Err() != nil {
 			break
 		}
 		if n > 0 {
-			f.cfg.Metrics.Retried("feed")
+			c.f.cfg.Metrics.Retried("feed")
 		}
 		var opened *feed
-		if opened, err = f.open(ctx, w, addr, dc, since, copied); err == nil {
-			f.mu.Lock()
-			f.followed[dc] = opened
-			f.mu.Unlock()
+		if opened, err = c.open(ctx, src, addr, dc, since, copied); err == nil {
+			c.mu.Lock()
+			c.followed[dc] = opened
+			c.mu.Unlock()
 			return opened, nil
 		}
-		if !w.viaPeer { // a peer that lacks the remote feed is still healthy
-			f.balancer.fail(addr)
+		if !src.viaPeer { // a peer that lacks the remote feed is still healthy
+			c.f.balancer.fail(addr)
 		}
 	}
 	return nil, err
 }
 
 // isDirect reports whether this server follows a datacenter at that datacenter's own servers.
-func (f *Forwarder) isDirect(dc string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	o := f.followed[dc]
-	return o != nil && !o.viaPeer
+func (c *feedClient) isDirect(dc string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	fd := c.followed[dc]
+	return fd != nil && !fd.viaPeer
 }
 
 // Refollow reopens the feed of a datacenter. Call it when the current server must no longer be followed.
-func (f *Forwarder) Refollow(dc string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if o := f.followed[dc]; o != nil {
-		o.move()
+func (f *Forwarder) Refollow(dc string) { f.feeds.refollow(dc) }
+
+func (c *feedClient) refollow(dc string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if fd := c.followed[dc]; fd != nil {
+		fd.move()
 	}
 }
 
 // moveToDirect ends a feed that comes through a peer, once one of the remote datacenter's own servers answers.
-func (o *feed) moveToDirect(ctx context.Context, f *Forwarder, dc string) bool {
-	servers, at := f.feeders(dc)
+func (fd *feed) moveToDirect(ctx context.Context, f *Forwarder, dc string) bool {
+	servers, remote := f.feeds.servers(dc)
 	for _, addr := range f.balancer.order(servers) {
-		if f.reachable(ctx, at, addr) {
+		if f.reachable(ctx, remote, addr) {
 			f.remoteBreaker.record(dc, true)
-			o.move()
+			fd.move()
 			return true
 		}
 	}
@@ -319,11 +334,11 @@ func (f *Forwarder) Peek(ctx context.Context, dc, addr string) (Greeting, error)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return Greeting{}, fmt.Errorf("ask %s: %w", addr, responseError(resp))
+		return Greeting{}, fmt.Errorf("ask %s: %src", addr, responseError(resp))
 	}
 	g, err := view.Greet(resp.Body)
 	if err != nil {
-		return g, fmt.Errorf("ask %s: %w", addr, err)
+		return g, fmt.Errorf("ask %s: %src", addr, err)
 	}
 	return g, nil
 }
@@ -347,7 +362,7 @@ func (f *Forwarder) roundTrip(ctx context.Context, dc, addr string, q query) (*h
 	}
 	resp, err := f.conns.forRequests(dc).RoundTrip(req)
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", addr, err)
+		return nil, fmt.Errorf("ask %s: %src", addr, err)
 	}
 	return resp, nil
 }

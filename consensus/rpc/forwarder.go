@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/metrics"
 )
@@ -71,6 +71,8 @@ type ForwarderConfig struct {
 type Forwarder struct {
 	cfg           ForwarderConfig
 	conns         *connPool
+	feeds         *feedClient
+	local         *stateWaiter
 	balancer      *balancer
 	leaderBreaker *breaker // by server address
 	remoteBreaker *breaker // by datacenter name
@@ -78,14 +80,10 @@ type Forwarder struct {
 	ctx         context.Context // ends at Close
 	cancel      context.CancelFunc
 	indexes     map[catalog.Consistency]*indexBatcher
-	seenIndex   atomic.Uint64            // the highest log index seen in a reply to a write
-	missed      atomic.Pointer[position] // the last position that the local state did not reach in time
-	relayServer atomic.Pointer[string]   // the server that last relayed to the leader, or nil
-	messages    chan struct{}            // semaphore for DNS messages in flight
+	seenIndex   atomic.Uint64          // the highest log index seen in a reply to a write
+	relayServer atomic.Pointer[string] // the server that last relayed to the leader, or nil
+	messages    chan struct{}          // semaphore for DNS messages in flight
 	closeOnce   sync.Once
-
-	mu       sync.Mutex
-	followed map[string]*feed // the newest feed of each datacenter
 }
 
 // NewForwarder returns a forwarder. It dials on first use.
@@ -96,8 +94,13 @@ func NewForwarder(cfg ForwarderConfig) *Forwarder {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	f := &Forwarder{cfg: cfg, conns: newConnPool(cfg.Dial), balancer: newBalancer(cfg.Node), leaderBreaker: newBreaker(), remoteBreaker: newBreaker(), followed: map[string]*feed{}, messages: make(chan struct{}, maxMessages)}
+	f := &Forwarder{
+		cfg: cfg, conns: newConnPool(cfg.Dial), balancer: newBalancer(cfg.Node),
+		leaderBreaker: newBreaker(), remoteBreaker: newBreaker(), messages: make(chan struct{}, maxMessages),
+	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
+	f.feeds = &feedClient{f: f, followed: map[string]*feed{}}
+	f.local = &stateWaiter{current: cfg.State, closed: f.ctx.Done()}
 	f.indexes = map[catalog.Consistency]*indexBatcher{
 		catalog.Default:    newIndexBatcher(f, catalog.Default),
 		catalog.Consistent: newIndexBatcher(f, catalog.Consistent),
@@ -232,17 +235,9 @@ func (f *Forwarder) pause(ctx context.Context, changed <-chan struct{}, attempts
 // sleep waits for a jittered time of at most longest, or until changed is closed. It returns false if ctx or the
 // forwarder has ended.
 func (f *Forwarder) sleep(ctx context.Context, changed <-chan struct{}, longest time.Duration) bool {
-	timer := time.NewTimer(longest/2 + rand.N(longest/2+1))
-	defer timer.Stop()
-	select {
-	case <-changed:
-	case <-timer.C:
-	case <-ctx.Done():
-		return false
-	case <-f.ctx.Done():
-		return false
-	}
-	return ctx.Err() == nil && f.ctx.Err() == nil
+	ctx, cancel := f.bind(ctx)
+	defer cancel()
+	return wait.SleepOrWake(ctx, wait.Jitter(longest), changed) == nil && f.ctx.Err() == nil
 }
 
 // Member is this server's raft member.

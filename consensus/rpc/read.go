@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -71,33 +72,40 @@ func (f *Forwarder) tryRead(ctx context.Context, leader string, mode catalog.Con
 	if err != nil {
 		return catalog.Freshness{}, err
 	}
-	return catalog.Freshness{KnownLeader: true}, f.awaitWithin(ctx, catchUpTimeout, at)
+	return catalog.Freshness{KnownLeader: true}, f.local.awaitWithin(ctx, catchUpTimeout, at)
+}
+
+// stateWaiter waits for the agent's own copy of the catalog to reach a position.
+type stateWaiter struct {
+	current func() *state.State
+	closed  <-chan struct{}
+	missed  atomic.Pointer[position] // the last position that the state did not reach in time
 }
 
 // awaitWithin waits a short time for the local state to reach a position. After a miss it does not wait again until the
 // state has reached the missed position: this server's disk may hang, or it may be loading a large catalog.
-func (f *Forwarder) awaitWithin(ctx context.Context, limit time.Duration, at position) error {
-	now := f.cfg.State().Snapshot()
+func (w *stateWaiter) awaitWithin(ctx context.Context, limit time.Duration, at position) error {
+	now := w.current().Snapshot()
 	if at.reachedBy(now) {
 		return nil
 	}
-	if missed := f.missed.Load(); missed != nil && missed.lineage == at.lineage && missed.index <= at.index && !missed.reachedBy(now) {
+	if missed := w.missed.Load(); missed != nil && missed.lineage == at.lineage && missed.index <= at.index && !missed.reachedBy(now) {
 		return catalog.ErrBehind
 	}
 	short, cancel := context.WithTimeoutCause(ctx, limit, catalog.ErrBehind)
 	defer cancel()
-	err := f.await(short, at)
+	err := w.await(short, at)
 	if errors.Is(err, catalog.ErrBehind) {
-		f.missed.Store(&at)
+		w.missed.Store(&at)
 	}
 	return err
 }
 
 // await waits until the local state has reached a position.
-func (f *Forwarder) await(ctx context.Context, at position) error {
+func (w *stateWaiter) await(ctx context.Context, at position) error {
 	var tick <-chan time.Time
 	for {
-		state := f.cfg.State()
+		state := w.current()
 		now := state.Snapshot()
 		if at.reachedBy(now) {
 			return nil
@@ -112,15 +120,15 @@ func (f *Forwarder) await(ctx context.Context, at position) error {
 		case <-tick:
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-f.ctx.Done():
+		case <-w.closed:
 			return errClosed
 		}
 	}
 }
 
 // catchUp waits briefly for the local state to show a forwarded write.
-func (f *Forwarder) catchUp(ctx context.Context, index uint64) {
-	_ = f.awaitWithin(ctx, writeVisibleTimeout, position{index: index}) // the write has succeeded either way
+func (w *stateWaiter) catchUp(ctx context.Context, index uint64) {
+	_ = w.awaitWithin(ctx, writeVisibleTimeout, position{index: index}) // the write has succeeded either way
 }
 
 // position is an index in one history. A zero lineage is unknown and matches any.

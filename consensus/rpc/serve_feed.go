@@ -43,7 +43,7 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 	case !known:
 		http.Error(w, noDatacenter, http.StatusNotFound)
 		return
-	case query.Has(viaPeerParam) && (s.cfg.Relay == nil || !s.cfg.Relay().isDirect(catalog.Fold(dc))):
+	case query.Has(viaPeerParam) && (s.cfg.Relay == nil || !s.cfg.Relay().feeds.isDirect(catalog.Fold(dc))):
 		http.Error(w, errNoRoute.Error(), http.StatusServiceUnavailable)
 		return
 	case !src.Ready(): // another server may be ready
