@@ -19,6 +19,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/consensus/transport"
@@ -171,7 +172,7 @@ func (p *port) access(mode acl.Mode) *Access {
 // call sends one request. A feed that opens counts as a reply without an error.
 func (p *port) call(method, target string, body []byte) reply {
 	p.t.Helper()
-	req, err := http.NewRequestWithContext(within(p.t), method, "http://server"+target, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(testwait.Context(p.t), method, "http://server"+target, bytes.NewReader(body))
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -304,6 +305,7 @@ func batch(parts ...command.Command) *command.Batch { return &command.Batch{Comm
 
 // TestMatrix sends every request and every command, bare and wrapped, with every credential.
 func TestMatrix(t *testing.T) {
+	t.Parallel()
 	for i, column := range columns {
 		t.Run(fmt.Sprintf("%+v", column.credential), func(t *testing.T) {
 			p := openPort(t, column.credential)
@@ -407,6 +409,7 @@ func TestRepeatedOnceIsFiltered(t *testing.T) {
 }
 
 func TestRequestLimits(t *testing.T) {
+	t.Parallel()
 	value := func(bytes int) command.Command { return &command.SetKey{Key: []byte("k"), Value: make([]byte, bytes)} }
 	large := command.TxnKV{Verb: "set", Key: []byte("k"), Value: make([]byte, catalog.MaxValueBytes)}
 	times := func(n int, c command.Command) command.Command {

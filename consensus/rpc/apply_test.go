@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 // A command is wrapped in a Once if it may be sent twice and is not idempotent.
@@ -41,7 +42,7 @@ func TestWhatIsWrapped(t *testing.T) {
 			if tc.forward {
 				from = c.nodes[1]
 			}
-			res, err := c.agent(from).Apply(within(t), tc.command)
+			res, err := c.agent(from).Apply(testwait.Context(t), tc.command)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -74,17 +75,17 @@ func TestForward(t *testing.T) {
 		"follower that does not know itself": c.agent(c.nodes[2], func(cfg *ForwarderConfig) { cfg.Address = "" }),
 	} {
 		t.Run(name, func(t *testing.T) {
-			res, err := f.Apply(within(t), create(name))
+			res, err := f.Apply(testwait.Context(t), create(name))
 			if err != nil || !res.OK {
 				t.Fatalf("%+v, %v", res, err)
 			}
 			if p, _ := f.cfg.State().Snapshot().Pair(name); p == nil {
 				t.Error("the writer does not see its write")
 			}
-			if res, err := f.Apply(within(t), create(name)); err != nil || res.OK {
+			if res, err := f.Apply(testwait.Context(t), create(name)); err != nil || res.OK {
 				t.Errorf("second create: %+v, %v", res, err)
 			}
-			_, err = f.Apply(within(t), &command.SetStatus{Node: "nobody", CheckID: "c", Status: catalog.Passing})
+			_, err = f.Apply(testwait.Context(t), &command.SetStatus{Node: "nobody", CheckID: "c", Status: catalog.Passing})
 			if catalog.CodeOf(err) != catalog.NotFound {
 				t.Errorf("code %q of %v", catalog.CodeOf(err), err)
 			}
@@ -94,25 +95,26 @@ func TestForward(t *testing.T) {
 
 // A writer waits for its own state, but only for a limited time.
 func TestWriteWaitsForLocalState(t *testing.T) {
-	c := newCluster(t, 2)
-	f := c.agent(c.nodes[1])
-	c.nodes[1].lags.Store(true)
-	done := make(chan error, 1)
-	go func() { _, err := f.Apply(within(t), set("a")); done <- err }()
-	eventually(t, "written", func() bool { return len(c.written()) == 1 })
-	select {
-	case err := <-done:
-		t.Fatalf("returned before the state had it: %v", err)
-	case <-time.After(20 * time.Millisecond):
-	}
-	c.nodes[1].stopLagging()
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	c.nodes[1].lags.Store(true)
-	if _, err := f.Apply(within(t), set("b")); err != nil {
-		t.Fatalf("a lag is no error: %v", err)
-	}
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		f := c.agent(c.nodes[1])
+		c.nodes[1].lags.Store(true)
+		done := make(chan error, 1)
+		go func() { _, err := f.Apply(testwait.Context(t), set("a")); done <- err }()
+		testwait.Until(t, "written", func() bool { return len(c.written()) == 1 })
+		select {
+		case err := <-done:
+			t.Fatalf("returned before the state had it: %v", err)
+		case <-time.After(20 * time.Millisecond):
+		}
+		c.nodes[1].stopLagging()
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		c.nodes[1].lags.Store(true)
+		if _, err := f.Apply(testwait.Context(t), set("b")); err != nil {
+			t.Fatalf("a lag is no error: %v", err)
+		}
+	})
 }
 
 // failOnce returns a fault that fires only on the first call, and a count of all calls.
@@ -159,25 +161,26 @@ func TestLostReply(t *testing.T) {
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c := newCluster(t, 3)
-			member := c.nodes[0]
-			if tc.client {
-				member = nil
-			}
-			f := c.agent(member, func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
-			lose, _ := failOnce(tc.lose(c))
-			c.nodes[0].fault(faults{after: lose})
-			res, err := f.Apply(within(t), create("k"))
-			if err != nil || !res.OK {
-				t.Fatalf("%+v, %v", res, err)
-			}
-			if n := len(c.written()); n != 2 {
-				t.Errorf("the command stands in the log %d times: the fault did not happen", n)
-			}
-			p, _ := f.cfg.State().Snapshot().Pair("k")
-			if p == nil || p.ModifyIndex != 1 {
-				t.Errorf("applied twice: %+v", p)
-			}
+			inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+				member := c.nodes[0]
+				if tc.client {
+					member = nil
+				}
+				f := c.agent(member, func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
+				lose, _ := failOnce(tc.lose(c))
+				c.nodes[0].fault(faults{after: lose})
+				res, err := f.Apply(testwait.Context(t), create("k"))
+				if err != nil || !res.OK {
+					t.Fatalf("%+v, %v", res, err)
+				}
+				if n := len(c.written()); n != 2 {
+					t.Errorf("the command stands in the log %d times: the fault did not happen", n)
+				}
+				p, _ := f.cfg.State().Snapshot().Pair("k")
+				if p == nil || p.ModifyIndex != 1 {
+					t.Errorf("applied twice: %+v", p)
+				}
+			})
 		})
 	}
 }
@@ -186,7 +189,7 @@ func TestLostReply(t *testing.T) {
 func TestUnwrappedWriteIsNotRetried(t *testing.T) {
 	c := newCluster(t, 1)
 	c.nodes[0].fault(faults{after: func(context.Context) error { return effectUnknown.err("the disk failed") }})
-	_, err := c.agent(c.nodes[0]).Apply(within(t), set("k"))
+	_, err := c.agent(c.nodes[0]).Apply(testwait.Context(t), set("k"))
 	if !errors.Is(err, command.ErrOutcomeUnknown) || catalog.CodeOf(err) != catalog.Unavailable {
 		t.Errorf("%v", err)
 	}
@@ -197,21 +200,22 @@ func TestUnwrappedWriteIsNotRetried(t *testing.T) {
 
 // A write waits for a leader.
 func TestElection(t *testing.T) {
-	c := newCluster(t, 3)
-	for i, f := range []*Forwarder{c.agent(c.nodes[0]), c.agent(c.nodes[1]), c.agent(nil)} {
-		c.lead("")
-		done := make(chan error, 1)
-		go func() { _, err := f.Apply(within(t), set(fmt.Sprint(i))); done <- err }()
-		select {
-		case err := <-done:
-			t.Fatalf("agent %d: returned without a leader: %v", i, err)
-		case <-time.After(30 * time.Millisecond):
+	inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+		for i, f := range []*Forwarder{c.agent(c.nodes[0]), c.agent(c.nodes[1]), c.agent(nil)} {
+			c.lead("")
+			done := make(chan error, 1)
+			go func() { _, err := f.Apply(testwait.Context(t), set(fmt.Sprint(i))); done <- err }()
+			select {
+			case err := <-done:
+				t.Fatalf("agent %d: returned without a leader: %v", i, err)
+			case <-time.After(30 * time.Millisecond):
+			}
+			c.lead(c.nodes[2].addr)
+			if err := <-done; err != nil {
+				t.Errorf("agent %d: %v", i, err)
+			}
 		}
-		c.lead(c.nodes[2].addr)
-		if err := <-done; err != nil {
-			t.Errorf("agent %d: %v", i, err)
-		}
-	}
+	})
 }
 
 // A write that is refused as too late is sent with a new ID, unless an earlier outcome is unknown.
@@ -225,7 +229,7 @@ func TestTooLate(t *testing.T) {
 			return tooLate(ctx)
 		})
 		c.nodes[0].fault(faults{before: refuse})
-		if _, err := f.Apply(within(t), set("k")); err != nil || calls.Load() != 2 {
+		if _, err := f.Apply(testwait.Context(t), set("k")); err != nil || calls.Load() != 2 {
 			t.Errorf("%s: %v after %d attempts", name, err, calls.Load())
 		}
 		if o := c.written()[1].(*command.Once); o.Origin != 1 {
@@ -240,7 +244,7 @@ func TestTooLate(t *testing.T) {
 			}
 			return tooLate(ctx)
 		}})
-		_, err := f.Apply(within(t), set("k"))
+		_, err := f.Apply(testwait.Context(t), set("k"))
 		if !errors.Is(err, command.ErrOutcomeUnknown) || catalog.CodeOf(err) != catalog.Unavailable || attempts.Load() != 2 {
 			t.Errorf("%s, in doubt: %v after %d attempts", name, err, attempts.Load())
 		}
@@ -260,7 +264,7 @@ func TestOriginOfAClient(t *testing.T) {
 		return out
 	}
 	for range 2 {
-		if _, err := f.Apply(within(t), set("k")); err != nil {
+		if _, err := f.Apply(testwait.Context(t), set("k")); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -272,7 +276,7 @@ func TestOriginOfAClient(t *testing.T) {
 		return effectTooLate.err("")
 	})
 	c.nodes[0].fault(faults{before: refuse})
-	if _, err := f.Apply(within(t), set("k")); err != nil || calls.Load() != 2 {
+	if _, err := f.Apply(testwait.Context(t), set("k")); err != nil || calls.Load() != 2 {
 		t.Errorf("%v after %d attempts", err, calls.Load())
 	}
 	if got := origins(); !slices.Equal(got, []uint64{0, 1, 3}) {
@@ -282,13 +286,14 @@ func TestOriginOfAClient(t *testing.T) {
 
 // An attempt that hangs ends at its timeout.
 func TestAttemptIsBounded(t *testing.T) {
-	c := newCluster(t, 2)
-	hang, calls := failOnce(func(ctx context.Context) error { <-ctx.Done(); return effectUnknown.err("hanging") })
-	c.nodes[0].fault(faults{after: hang})
-	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = 50 * time.Millisecond })
-	if res, err := f.Apply(within(t), create("k")); err != nil || !res.OK || calls.Load() < 2 {
-		t.Errorf("%+v, %v after %d attempts", res, err, calls.Load())
-	}
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		hang, calls := failOnce(func(ctx context.Context) error { <-ctx.Done(); return effectUnknown.err("hanging") })
+		c.nodes[0].fault(faults{after: hang})
+		f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = 50 * time.Millisecond })
+		if res, err := f.Apply(testwait.Context(t), create("k")); err != nil || !res.OK || calls.Load() < 2 {
+			t.Errorf("%+v, %v after %d attempts", res, err, calls.Load())
+		}
+	})
 }
 
 // After a timeout the error states the write's outcome exactly once.
@@ -309,25 +314,26 @@ func TestWriteTimeout(t *testing.T) {
 	} {
 		for _, local := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, local %t", tc.name, local), func(t *testing.T) {
-				c := newCluster(t, 3)
-				if !tc.leader {
-					c.lead("")
-				}
-				c.nodes[0].fault(tc.faults)
-				from := c.nodes[1]
-				if local {
-					from = c.nodes[0]
-				}
-				ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
-				defer cancel()
-				_, err := c.agent(from).Apply(ctx, set("k"))
-				if catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, tc.want) || !strings.Contains(err.Error(), tc.text) {
-					t.Fatalf("%v", err)
-				}
-				both := errors.Is(err, command.ErrNothingWritten) && errors.Is(err, command.ErrOutcomeUnknown)
-				if both || strings.Count(err.Error(), tc.want.Error()) != 1 {
-					t.Errorf("unclear: %v", err)
-				}
+				inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+					if !tc.leader {
+						c.lead("")
+					}
+					c.nodes[0].fault(tc.faults)
+					from := c.nodes[1]
+					if local {
+						from = c.nodes[0]
+					}
+					ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
+					defer cancel()
+					_, err := c.agent(from).Apply(ctx, set("k"))
+					if catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, tc.want) || !strings.Contains(err.Error(), tc.text) {
+						t.Fatalf("%v", err)
+					}
+					both := errors.Is(err, command.ErrNothingWritten) && errors.Is(err, command.ErrOutcomeUnknown)
+					if both || strings.Count(err.Error(), tc.want.Error()) != 1 {
+						t.Errorf("unclear: %v", err)
+					}
+				})
 			})
 		}
 	}
@@ -355,42 +361,44 @@ func TestFullDisk(t *testing.T) {
 
 // An unknown outcome stays unknown, whatever later attempts return.
 func TestUnknownOutcomeSticks(t *testing.T) {
-	c := newCluster(t, 2)
-	lose, _ := failOnce(func(context.Context) error { c.lead(""); return effectUnknown.err("leadership was lost") })
-	c.nodes[0].fault(faults{after: lose})
-	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
-	defer cancel()
-	_, err := c.agent(c.nodes[1]).Apply(ctx, set("k"))
-	if !errors.Is(err, command.ErrOutcomeUnknown) || errors.Is(err, command.ErrNothingWritten) || !strings.Contains(err.Error(), "no leader") {
-		t.Error(err)
-	}
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		lose, _ := failOnce(func(context.Context) error { c.lead(""); return effectUnknown.err("leadership was lost") })
+		c.nodes[0].fault(faults{after: lose})
+		ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
+		defer cancel()
+		_, err := c.agent(c.nodes[1]).Apply(ctx, set("k"))
+		if !errors.Is(err, command.ErrOutcomeUnknown) || errors.Is(err, command.ErrNothingWritten) || !strings.Contains(err.Error(), "no leader") {
+			t.Error(err)
+		}
+	})
 }
 
 // The leader gets the writer's deadline.
 func TestDeadlinePropagates(t *testing.T) {
-	c := newCluster(t, 2)
-	left := make(chan time.Duration, 1)
-	c.nodes[0].fault(faults{before: func(ctx context.Context) error {
-		deadline, _ := ctx.Deadline()
-		left <- time.Until(deadline)
-		return nil
-	}})
-	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
-	for _, wait := range []time.Duration{time.Minute / 2, 10 * time.Minute, 0} {
-		ctx, cancel := context.WithCancel(context.Background())
-		want := defaultTimeout
-		if wait > 0 {
-			ctx, cancel = context.WithTimeout(ctx, wait)
-			want = min(wait, maxWait)
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		left := make(chan time.Duration, 1)
+		c.nodes[0].fault(faults{before: func(ctx context.Context) error {
+			deadline, _ := ctx.Deadline()
+			left <- time.Until(deadline)
+			return nil
+		}})
+		f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
+		for _, wait := range []time.Duration{time.Minute / 2, 10 * time.Minute, 0} {
+			ctx, cancel := context.WithCancel(context.Background())
+			want := defaultTimeout
+			if wait > 0 {
+				ctx, cancel = context.WithTimeout(ctx, wait)
+				want = min(wait, maxWait)
+			}
+			if _, err := f.Apply(ctx, set("k")); err != nil {
+				t.Fatal(err)
+			}
+			cancel()
+			if got := <-left; got != want {
+				t.Errorf("%v to wait, the leader has %v", wait, got)
+			}
 		}
-		if _, err := f.Apply(ctx, set("k")); err != nil {
-			t.Fatal(err)
-		}
-		cancel()
-		if got := <-left; got > want || got < want-patience/4 {
-			t.Errorf("%v to wait, the leader has %v", wait, got)
-		}
-	}
+	})
 }
 
 // The leader sees the writer's cancellation.
@@ -408,11 +416,7 @@ func TestCancelPropagates(t *testing.T) {
 	go func() { _, err := c.agent(c.nodes[1]).Apply(ctx, set("k")); done <- err }()
 	<-began
 	cancel()
-	select {
-	case <-ended:
-	case <-time.After(patience):
-		t.Fatal("the leader still tries")
-	}
+	testwait.Receive(t, "the request to end", ended)
 	if err := <-done; !errors.Is(err, command.ErrOutcomeUnknown) {
 		t.Error(err)
 	}
@@ -421,7 +425,7 @@ func TestCancelPropagates(t *testing.T) {
 func TestTooLarge(t *testing.T) {
 	c := newCluster(t, 2)
 	huge := &command.SetKey{Key: []byte("k"), Value: make([]byte, command.MaxCommandBytes)}
-	if _, err := c.agent(c.nodes[1]).Apply(within(t), huge); catalog.CodeOf(err) != catalog.TooLarge {
+	if _, err := c.agent(c.nodes[1]).Apply(testwait.Context(t), huge); catalog.CodeOf(err) != catalog.TooLarge {
 		t.Error(err)
 	}
 	if n := len(c.written()); n != 0 {
@@ -433,14 +437,14 @@ func TestClosed(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(c.nodes[1])
 	c.nodes[0].fault(faults{before: func(ctx context.Context) error { f.cancel(); <-ctx.Done(); return ctx.Err() }})
-	if _, err := f.Apply(within(t), set("k")); catalog.CodeOf(err) != catalog.Unavailable {
+	if _, err := f.Apply(testwait.Context(t), set("k")); catalog.CodeOf(err) != catalog.Unavailable {
 		t.Error(err)
 	}
 	f.Close()
-	if _, err := f.Apply(within(t), set("k")); !errors.Is(err, command.ErrNothingWritten) {
+	if _, err := f.Apply(testwait.Context(t), set("k")); !errors.Is(err, command.ErrNothingWritten) {
 		t.Error(err)
 	}
-	if _, err := f.Read(within(t), catalog.Default); catalog.CodeOf(err) != catalog.Unavailable {
+	if _, err := f.Read(testwait.Context(t), catalog.Default); catalog.CodeOf(err) != catalog.Unavailable {
 		t.Error(err)
 	}
 }

@@ -13,14 +13,16 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 // cutFrom cuts an agent off from one server and counts its dials to it. They fail or, with hang, get no answer.
 func cutFrom(addr string, hang bool, dials *atomic.Int64) func(*ForwarderConfig) {
 	return func(cfg *ForwarderConfig) {
+		dial := cfg.Dial
 		cfg.Dial = func(ctx context.Context, dc, to string) (net.Conn, error) {
 			if to != addr {
-				return dialTCP(ctx, dc, to)
+				return dial(ctx, dc, to)
 			}
 			dials.Add(1)
 			if hang {
@@ -45,32 +47,33 @@ func TestRelay(t *testing.T) {
 		{"it takes another server for the leader", false, func(c *cluster) func(*ForwarderConfig) { return fixedLeader(c.nodes[1].addr) }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c := newCluster(t, 3)
-			var dials atomic.Int64
-			change := []func(*ForwarderConfig){cutFrom(c.nodes[0].addr, tc.hang, &dials)}
-			if tc.change != nil {
-				change = append(change, tc.change(c))
-			}
-			f := c.agent(nil, change...)
-			for range 20 {
-				if res, err := f.Apply(within(t), set("k")); err != nil || !res.OK {
-					t.Fatalf("%+v, %v", res, err)
+			inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+				var dials atomic.Int64
+				change := []func(*ForwarderConfig){cutFrom(c.nodes[0].addr, tc.hang, &dials)}
+				if tc.change != nil {
+					change = append(change, tc.change(c))
 				}
-			}
-			if n := len(c.written()); n != 20 {
-				t.Errorf("%d commands in the log for 20 writes", n)
-			}
-			_, err := f.Apply(within(t), &command.SetStatus{Node: "nobody", CheckID: "c", Status: catalog.Passing})
-			if catalog.CodeOf(err) != catalog.NotFound {
-				t.Errorf("the leader's refusal came as %v", err)
-			}
-			before := c.nodes[0].indexed.Load()
-			if _, err := f.Read(within(t), catalog.Consistent); err != nil || c.nodes[0].indexed.Load() == before {
-				t.Errorf("%v; the leader was asked %d times", err, c.nodes[0].indexed.Load()-before)
-			}
-			if n := dials.Load(); n > 2 {
-				t.Errorf("the leader was dialed %d times: it is known not to answer", n)
-			}
+				f := c.agent(nil, change...)
+				for range 20 {
+					if res, err := f.Apply(testwait.Context(t), set("k")); err != nil || !res.OK {
+						t.Fatalf("%+v, %v", res, err)
+					}
+				}
+				if n := len(c.written()); n != 20 {
+					t.Errorf("%d commands in the log for 20 writes", n)
+				}
+				_, err := f.Apply(testwait.Context(t), &command.SetStatus{Node: "nobody", CheckID: "c", Status: catalog.Passing})
+				if catalog.CodeOf(err) != catalog.NotFound {
+					t.Errorf("the leader's refusal came as %v", err)
+				}
+				before := c.nodes[0].indexed.Load()
+				if _, err := f.Read(testwait.Context(t), catalog.Consistent); err != nil || c.nodes[0].indexed.Load() == before {
+					t.Errorf("%v; the leader was asked %d times", err, c.nodes[0].indexed.Load()-before)
+				}
+				if n := dials.Load(); n > 2 {
+					t.Errorf("the leader was dialed %d times: it is known not to answer", n)
+				}
+			})
 		})
 	}
 }
@@ -81,7 +84,7 @@ func TestRelayOfLostReply(t *testing.T) {
 	lose, calls := failOnce(func(context.Context) error { c.nodes[0].ln.cut(); return nil })
 	c.nodes[0].fault(faults{after: lose})
 	f := c.agent(nil, cutFrom(c.nodes[0].addr, false, new(atomic.Int64)))
-	if res, err := f.Apply(within(t), create("k")); err != nil || !res.OK || calls.Load() < 2 {
+	if res, err := f.Apply(testwait.Context(t), create("k")); err != nil || !res.OK || calls.Load() < 2 {
 		t.Errorf("%+v, %v after %d attempts", res, err, calls.Load())
 	}
 }
@@ -110,7 +113,7 @@ func TestOneRelay(t *testing.T) {
 		relay bool
 		names int // index of the server that the reply names as the leader
 	}{{false, 1}, {true, 2}} {
-		r, _, err := f.callUntilDeposed(within(t), c.nodes[0].addr, query{path: pathIndex, params: url.Values{"mode": {"default"}}, relay: tc.relay})
+		r, _, err := f.callUntilDeposed(testwait.Context(t), c.nodes[0].addr, query{path: pathIndex, params: url.Values{"mode": {"default"}}, relay: tc.relay})
 		if err != nil || r.Effect != effectNotLeader || r.Leader != c.nodes[tc.names].addr {
 			t.Errorf("relay %t: %+v, %v", tc.relay, r, err)
 		}
@@ -122,30 +125,32 @@ func TestOneRelay(t *testing.T) {
 
 // If no server reaches the leader, the client's error says whether the write may have happened.
 func TestRelayFails(t *testing.T) {
-	c := newCluster(t, 3)
-	for _, n := range c.nodes {
-		n.relay = c.agent(nil, cutFrom(c.nodes[0].addr, false, new(atomic.Int64)))
-	}
-	f := c.agent(nil, cutFrom(c.nodes[0].addr, false, new(atomic.Int64)))
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	_, err := f.Apply(ctx, set("k"))
-	if catalog.CodeOf(err) != catalog.Unavailable || errors.Is(err, command.ErrOutcomeUnknown) == errors.Is(err, command.ErrNothingWritten) {
-		t.Error(err)
-	}
-	if n := len(c.written()); n > 0 {
-		t.Errorf("%d commands were written", n)
-	}
+	inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+		for _, n := range c.nodes {
+			n.relay = c.agent(nil, cutFrom(c.nodes[0].addr, false, new(atomic.Int64)))
+		}
+		f := c.agent(nil, cutFrom(c.nodes[0].addr, false, new(atomic.Int64)))
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		_, err := f.Apply(ctx, set("k"))
+		if catalog.CodeOf(err) != catalog.Unavailable || errors.Is(err, command.ErrOutcomeUnknown) == errors.Is(err, command.ErrNothingWritten) {
+			t.Error(err)
+		}
+		if n := len(c.written()); n > 0 {
+			t.Errorf("%d commands were written", n)
+		}
+	})
 }
 
 // A server that has no leader while the others have one can still write, after a delay.
 func TestServerWithoutLeaderRelays(t *testing.T) {
-	c := newCluster(t, 3)
-	lonely := c.nodes[2]
-	f := c.agent(lonely, func(cfg *ForwarderConfig) { cfg.Member = &misinformed{node: lonely} })
-	if res, err := f.Apply(within(t), set("k")); err != nil || !res.OK {
-		t.Errorf("%+v, %v", res, err)
-	}
+	inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+		lonely := c.nodes[2]
+		f := c.agent(lonely, func(cfg *ForwarderConfig) { cfg.Member = &misinformed{node: lonely} })
+		if res, err := f.Apply(testwait.Context(t), set("k")); err != nil || !res.OK {
+			t.Errorf("%+v, %v", res, err)
+		}
+	})
 }
 
 func TestTarget(t *testing.T) {

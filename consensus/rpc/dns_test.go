@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 var client = netip.MustParseAddr("192.0.2.7")
@@ -31,12 +32,12 @@ func TestMessage(t *testing.T) {
 		n.setDNS(echoDNS(n))
 	}
 	f := c.agent(nil)
-	got, err := f.Message(within(t), Message{Client: client, Wire: []byte("update"), Update: true})
+	got, err := f.Message(testwait.Context(t), Message{Client: client, Wire: []byte("update"), Update: true})
 	if want := c.nodes[0].addr + " 192.0.2.7 update"; err != nil || string(got) != want {
 		t.Errorf("an update: %q, %v, want %q", got, err, want)
 	}
 	c.lead(c.nodes[2].addr)
-	got, err = c.nodes[1].relay.Message(within(t), Message{Client: client, Wire: []byte("update"), Update: true})
+	got, err = c.nodes[1].relay.Message(testwait.Context(t), Message{Client: client, Wire: []byte("update"), Update: true})
 	if want := c.nodes[2].addr + " 192.0.2.7 update"; err != nil || string(got) != want {
 		t.Errorf("after an election: %q, %v, want %q", got, err, want)
 	}
@@ -47,7 +48,7 @@ func TestMessage(t *testing.T) {
 			n.die()
 		}
 	}
-	got, err = f.Message(within(t), Message{Client: client, Wire: []byte("query")})
+	got, err = f.Message(testwait.Context(t), Message{Client: client, Wire: []byte("query")})
 	if err != nil || !strings.HasSuffix(string(got), " query") || strings.HasPrefix(string(got), own) {
 		t.Errorf("a query while a server is down: %q, %v", got, err)
 	}
@@ -64,13 +65,14 @@ func TestUpdateWithUnknownOutcome(t *testing.T) {
 		}
 		return nil, effectUnknown.err("deposed")
 	})
-	_, err := c.agent(nil).Message(within(t), Message{Client: client, Wire: []byte("update"), Update: true})
+	_, err := c.agent(nil).Message(testwait.Context(t), Message{Client: client, Wire: []byte("update"), Update: true})
 	if !errors.Is(err, command.ErrOutcomeUnknown) || calls != 2 {
 		t.Errorf("%d calls, %v", calls, err)
 	}
 }
 
 func TestMessageToOldServer(t *testing.T) {
+	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +84,7 @@ func TestMessageToOldServer(t *testing.T) {
 	c := newCluster(t, 1)
 	f := c.agent(nil, fixedLeader(ln.Addr().String()), func(cfg *ForwarderConfig) { cfg.Servers = func() []string { return []string{ln.Addr().String()} } })
 	for _, update := range []bool{true, false} {
-		_, err := f.Message(within(t), Message{Client: client, Wire: []byte("m"), Update: update})
+		_, err := f.Message(testwait.Context(t), Message{Client: client, Wire: []byte("m"), Update: update})
 		if !errors.Is(err, ErrOldServer) || catalog.CodeOf(err) != catalog.Unavailable {
 			t.Errorf("update %v: %v", update, err)
 		}
@@ -93,13 +95,13 @@ func TestMessageBounds(t *testing.T) {
 	c := newCluster(t, 1)
 	c.nodes[0].setDNS(echoDNS(c.nodes[0]))
 	f := c.agent(nil)
-	if _, err := f.Message(within(t), Message{Client: client, Wire: make([]byte, maxMessage+1)}); catalog.CodeOf(err) != catalog.TooLarge {
+	if _, err := f.Message(testwait.Context(t), Message{Client: client, Wire: make([]byte, maxMessage+1)}); catalog.CodeOf(err) != catalog.TooLarge {
 		t.Errorf("a long message: %v", err)
 	}
 	for range maxMessages {
 		f.messages <- struct{}{}
 	}
-	if _, err := f.Message(within(t), Message{Client: client, Wire: []byte("m")}); !errors.Is(err, ErrBusy) {
+	if _, err := f.Message(testwait.Context(t), Message{Client: client, Wire: []byte("m")}); !errors.Is(err, ErrBusy) {
 		t.Errorf("one too many: %v", err)
 	}
 }

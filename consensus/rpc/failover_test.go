@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/view"
 )
 
@@ -31,7 +32,7 @@ func TestProxyHolds(t *testing.T) {
 		}
 		return []string{c.nodes[0].addr}
 	}
-	f := c.agent(nil, func(cfg *ForwarderConfig) { cfg.Servers, cfg.Hold = servers, patience })
+	f := c.agent(nil, func(cfg *ForwarderConfig) { cfg.Servers, cfg.Hold = servers, testwait.Timeout })
 	url := serveHTTP(t, f.Proxy())
 	for _, method := range []string{"GET", "PUT"} {
 		asked.Store(0)
@@ -43,22 +44,23 @@ func TestProxyHolds(t *testing.T) {
 
 // The hold starts when the server fails, however long the request ran before.
 func TestProxyHoldStartsAtFailure(t *testing.T) {
-	c := newCluster(t, 1)
-	const hold = 500 * time.Millisecond
-	var asked atomic.Int32
-	c.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) {
-		if asked.Add(1) == 1 {
-			time.Sleep(hold + 100*time.Millisecond) // a blocking query, which its server never answers
-			panic(http.ErrAbortHandler)
+	inVirtualTime(t, 1, func(t *testing.T, c *cluster) {
+		const hold = 500 * time.Millisecond
+		var asked atomic.Int32
+		c.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) {
+			if asked.Add(1) == 1 {
+				time.Sleep(hold + 100*time.Millisecond) // a blocking query, which its server never answers
+				panic(http.ErrAbortHandler)
+			}
+			fmt.Fprint(w, "at last")
+		})
+		f := c.agent(nil, func(cfg *ForwarderConfig) {
+			cfg.Servers, cfg.Hold = func() []string { return []string{c.nodes[0].addr} }, hold
+		})
+		if w := get(f.Proxy(), "/v1/kv/k"); w.Code != 200 || w.Body.String() != "at last" || asked.Load() != 2 {
+			t.Errorf("%d %q after %d requests", w.Code, w.Body, asked.Load())
 		}
-		fmt.Fprint(w, "at last")
 	})
-	f := c.agent(nil, func(cfg *ForwarderConfig) {
-		cfg.Servers, cfg.Hold = func() []string { return []string{c.nodes[0].addr} }, hold
-	})
-	if status, body := do(t, "GET", serveHTTP(t, f.Proxy())+"/v1/kv/k", ""); status != 200 || body != "at last" || asked.Load() != 2 {
-		t.Errorf("%d %q after %d questions", status, body, asked.Load())
-	}
 }
 
 // The hold ends at its timeout, when the client disconnects, and when the agent closes.
@@ -82,12 +84,12 @@ func TestProxyHoldEnds(t *testing.T) {
 		}()
 		return ended
 	}
-	ctx, cancel := context.WithCancel(within(t))
+	ctx, cancel := context.WithCancel(testwait.Context(t))
 	for _, c := range []struct {
 		who  string
 		ctx  context.Context
 		goes func()
-	}{{"client", ctx, cancel}, {"agent", within(t), func() { f.Close() }}} {
+	}{{"client", ctx, cancel}, {"agent", testwait.Context(t), func() { f.Close() }}} {
 		ended := serve(c.ctx)
 		c.goes()
 		select {
@@ -95,7 +97,7 @@ func TestProxyHoldEnds(t *testing.T) {
 			if code != http.StatusInternalServerError {
 				t.Errorf("the %s went: %d", c.who, code)
 			}
-		case <-time.After(patience):
+		case <-time.After(testwait.Timeout):
 			t.Fatalf("the %s went, the request did not", c.who)
 		}
 	}
@@ -106,14 +108,14 @@ func TestProxyFollowsTheLeader(t *testing.T) {
 	c := newCluster(t, 2)
 	c.serveAll(func(n *node, w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, n.addr) })
 	c.lead("127.0.0.1:1") // a dead leader that nobody has noticed yet
-	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Hold = patience })
+	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Hold = testwait.Timeout })
 	served := make(chan string, 1)
 	go func() {
 		w := httptest.NewRecorder()
-		f.ProxyToLeader().ServeHTTP(w, httptest.NewRequest("PUT", "/v1/session/renew/x", nil).WithContext(within(t)))
+		f.ProxyToLeader().ServeHTTP(w, httptest.NewRequest("PUT", "/v1/session/renew/x", nil).WithContext(testwait.Context(t)))
 		served <- w.Body.String()
 	}()
-	eventually(t, "the dead leader was tried", func() bool { return !f.balancer.healthy("127.0.0.1:1") })
+	testwait.Until(t, "the dead leader was tried", func() bool { return !f.balancer.healthy("127.0.0.1:1") })
 	c.lead("")
 	c.lead(c.nodes[0].addr)
 	if by := <-served; by != c.nodes[0].addr {
@@ -133,11 +135,11 @@ func TestRenewalsOutliveTheLeader(t *testing.T) {
 		}
 		fmt.Fprint(w, n.addr)
 	})
-	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Hold, cfg.Attempt = patience, time.Hour })
+	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Hold, cfg.Attempt = testwait.Timeout, time.Hour })
 	served := make(chan string, 1)
 	go func() {
 		w := httptest.NewRecorder()
-		f.ProxyToLeader().ServeHTTP(w, httptest.NewRequest("PUT", "/v1/session/renew/x", strings.NewReader("ignored")).WithContext(within(t)))
+		f.ProxyToLeader().ServeHTTP(w, httptest.NewRequest("PUT", "/v1/session/renew/x", strings.NewReader("ignored")).WithContext(testwait.Context(t)))
 		served <- w.Body.String()
 	}()
 	<-asked
@@ -170,7 +172,7 @@ func twoDatacenters(t *testing.T) (dc1, us *cluster, cut []*atomic.Bool) {
 				if dc == "us" && lost.Load() {
 					return nil, errCut
 				}
-				return dialTCP(ctx, dc, addr)
+				return dc1.net.dial(ctx, dc, addr)
 			}
 		})
 	}
@@ -260,7 +262,7 @@ func TestFeedViaPeer(t *testing.T) {
 		t.Error("went back, though the way is lost")
 	}
 	cut[0].Store(false)
-	eventually(t, "goes back to its own way", func() bool { return around.moveToDirect(t.Context(), one, "us") })
+	testwait.Until(t, "goes back to its own way", func() bool { return around.moveToDirect(t.Context(), one, "us") })
 	around.Close()
 	back := open(t, one, "us")
 	defer back.Close()
@@ -277,7 +279,7 @@ func TestFeedViaPeer(t *testing.T) {
 func TestPeek(t *testing.T) {
 	c := newCluster(t, 1)
 	f := c.agent(nil)
-	if _, err := f.Apply(within(t), register("n1")); err != nil {
+	if _, err := f.Apply(testwait.Context(t), register("n1")); err != nil {
 		t.Fatal(err)
 	}
 	g, err := f.Peek(t.Context(), "dc1", c.nodes[0].addr)

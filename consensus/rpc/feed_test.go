@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/view"
 )
 
@@ -124,49 +124,42 @@ func TestFeedErrors(t *testing.T) {
 
 // A server that accepts a connection and stays silent does not block the opening of a feed.
 func TestFeedOfSilentServer(t *testing.T) {
-	c := newCluster(t, 1)
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, and nobody reads them
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	servers := []string{silent.Addr().String(), c.nodes[0].addr}
-	f := c.agent(nil, func(cfg *ForwarderConfig) {
-		cfg.Servers = func() []string { return servers }
-		for i := 0; newBalancer(cfg.Node).preferred(servers) != servers[0]; i++ {
-			cfg.Node = fmt.Sprint("node ", i)
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		f := c.agent(nil)
+		silent, next := c.ranked(f)[0], c.ranked(f)[1]
+		defer silent.ln.freeze()()
+		began := time.Now()
+		o := open(t, f, "")
+		defer o.Close()
+		if took := time.Since(began); took > 2*openTimeout {
+			t.Errorf("took %v", took)
+		}
+		if o.Server() != next.addr || f.balancer.healthy(silent.addr) {
+			t.Errorf("fed by %s, %s is healthy: %t", o.Server(), silent.addr, f.balancer.healthy(silent.addr))
 		}
 	})
-	began := time.Now()
-	o := open(t, f, "")
-	defer o.Close()
-	if took := time.Since(began); took > 3*openTimeout {
-		t.Errorf("took %v", took)
-	}
-	if o.Server() != servers[1] || f.balancer.healthy(servers[0]) {
-		t.Errorf("fed by %s, %s is well: %t", o.Server(), servers[0], f.balancer.healthy(servers[0]))
-	}
 }
 
 // Feeds end immediately when the server or the forwarder closes.
 func TestFeedEnds(t *testing.T) {
-	c := newCluster(t, 1)
-	f, g := c.agent(nil), c.agent(nil)
-	one, two := open(t, f, ""), open(t, g, "")
-	defer one.Close()
-	defer two.Close()
-	f.Close()
-	if _, err := io.Copy(io.Discard, one); err == nil {
-		t.Error("outlived the agent's forwarder")
-	}
-	began := time.Now()
-	if err := c.nodes[0].server.Close(); err != nil {
-		t.Error(err)
-	}
-	_, _ = io.Copy(io.Discard, two) // must return
-	if took := time.Since(began); took > drainTimeout {
-		t.Errorf("feeds held up the server's end for %v", took)
-	}
+	inVirtualTime(t, 1, func(t *testing.T, c *cluster) {
+		f, g := c.agent(nil), c.agent(nil)
+		one, two := open(t, f, ""), open(t, g, "")
+		defer one.Close()
+		defer two.Close()
+		f.Close()
+		if _, err := io.Copy(io.Discard, one); err == nil {
+			t.Error("outlived the agent's forwarder")
+		}
+		began := time.Now()
+		if err := c.nodes[0].server.Close(); err != nil {
+			t.Error(err)
+		}
+		_, _ = io.Copy(io.Discard, two) // must return
+		if took := time.Since(began); took >= drainTimeout {
+			t.Errorf("feeds held up the server's end for %v", took)
+		}
+	})
 }
 
 // A follower that does not read delays no other follower.
@@ -181,7 +174,7 @@ func TestSlowFollower(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(within(t))
+	ctx, cancel := context.WithCancel(testwait.Context(t))
 	done := make(chan struct{})
 	go func() { v.Run(ctx); close(done) }()
 	defer func() { cancel(); <-done }()
@@ -189,11 +182,11 @@ func TestSlowFollower(t *testing.T) {
 	for i := range 100 { // more than the socket buffers hold
 		r := register("n")
 		r.Checks = []*catalog.Check{{ID: "c", Name: "c", Status: catalog.Passing, Notes: notes[:len(notes)-i]}}
-		if _, err := f.Apply(within(t), r); err != nil {
+		if _, err := f.Apply(testwait.Context(t), r); err != nil {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the view has it all", func() bool { return v.State().Applied() == c.nodes[0].state.Applied() })
+	testwait.Until(t, "the view has it all", func() bool { return v.State().Applied() == c.nodes[0].state.Applied() })
 	if n := c.nodes[0].ln.accepted(); n > 3 {
 		t.Errorf("%d connections for two feeds and all writes", n)
 	}
@@ -201,53 +194,45 @@ func TestSlowFollower(t *testing.T) {
 
 // A server reports a feed that has ended, unless the server itself is closing.
 func TestLostFollower(t *testing.T) {
-	c := newCluster(t, 1)
-	f := c.agent(nil)
-	n := c.nodes[0]
-	open(t, f, "").Close()
-	select {
-	case member := <-n.lost:
-		if member != "web1" {
+	inVirtualTime(t, 1, func(t *testing.T, c *cluster) {
+		f := c.agent(nil)
+		n := c.nodes[0]
+		open(t, f, "").Close()
+		if member := testwait.Receive(t, "the callback", n.lost); member != "web1" {
 			t.Errorf("lost %q", member)
 		}
-	case <-time.After(30 * time.Second):
-		t.Fatal("nobody was told")
-	}
-	last := open(t, f, "")
-	defer last.Close()
-	if err := n.server.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if len(n.lost) > 0 {
-		t.Errorf("lost %q when the server closed", <-n.lost)
-	}
+		last := open(t, f, "")
+		defer last.Close()
+		if err := n.server.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if len(n.lost) > 0 {
+			t.Errorf("lost %q when the server closed", <-n.lost)
+		}
+	})
 }
 
 // A follower that still reads but no longer acknowledges heartbeats is reported as lost.
 func TestMissedHeartbeatAck(t *testing.T) {
-	c := newCluster(t, 1)
-	n := c.nodes[0]
-	o := open(t, c.agent(nil), "")
-	defer o.Close()
-	buf := make([]byte, 4096)
-	for range 4 {
-		o.Answer()
-		if _, err := o.Read(buf); err != nil {
-			t.Fatal(err)
+	inVirtualTime(t, 1, func(t *testing.T, c *cluster) {
+		n := c.nodes[0]
+		o := open(t, c.agent(nil), "")
+		defer o.Close()
+		buf := make([]byte, 4096)
+		for range 4 {
+			o.Answer()
+			if _, err := o.Read(buf); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if len(n.lost) > 0 {
-		t.Fatalf("lost %q, which answers", <-n.lost)
-	}
-	go func() { _, _ = io.Copy(io.Discard, o) }()
-	select {
-	case member := <-n.lost:
-		if member != "web1" {
+		if len(n.lost) > 0 {
+			t.Fatalf("lost %q, which answers", <-n.lost)
+		}
+		go func() { _, _ = io.Copy(io.Discard, o) }()
+		if member := testwait.Receive(t, "the callback", n.lost); member != "web1" {
 			t.Errorf("lost %q", member)
 		}
-	case <-time.After(30 * time.Second):
-		t.Fatal("nobody was told")
-	}
+	})
 }
 
 // Followers of releases that do not acknowledge heartbeats are pinged.
@@ -262,13 +247,8 @@ func TestFollowerWithoutAcks(t *testing.T) {
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Upgrade") != "" {
 		t.Errorf("%s, %v", resp.Status, resp.Header)
 	}
-	select {
-	case member := <-n.beats:
-		if member != "old" {
-			t.Errorf("%q is pinged", member)
-		}
-	case <-time.After(30 * time.Second):
-		t.Fatal("nobody is pinged")
+	if member := testwait.Receive(t, "the callback", n.beats); member != "old" {
+		t.Errorf("%q is pinged", member)
 	}
 }
 
@@ -282,7 +262,7 @@ func TestFeedHasACL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(within(t))
+	ctx, cancel := context.WithCancel(testwait.Context(t))
 	done := make(chan struct{})
 	go func() { v.Run(ctx); close(done) }()
 	defer func() { cancel(); <-done }()
@@ -295,7 +275,7 @@ func TestFeedHasACL(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the view has it all", func() bool { return v.State().Applied() == c.nodes[0].state.Applied() })
+	testwait.Until(t, "the view has it all", func() bool { return v.State().Applied() == c.nodes[0].state.Applied() })
 	if token, has := v.State().Snapshot().ACL().Token(accessor); !has || token.SecretID != "" || token.SecretHash == nil {
 		t.Errorf("the agent has %#v, %v", token, has)
 	}
@@ -342,10 +322,10 @@ func TestReturnedFollower(t *testing.T) {
 	}
 	follow := func(resyncs uint64) {
 		t.Helper()
-		ctx, cancel := context.WithCancel(within(t))
+		ctx, cancel := context.WithCancel(testwait.Context(t))
 		done := make(chan struct{})
 		go func() { v.Run(ctx); close(done) }()
-		eventually(t, "the view has it all", func() bool { s := v.Status(); return s.Ready && s.Index == state.Applied() && s.Resyncs == resyncs })
+		testwait.Until(t, "the view has it all", func() bool { s := v.Status(); return s.Ready && s.Index == state.Applied() && s.Resyncs == resyncs })
 		cancel()
 		<-done
 	}

@@ -9,47 +9,29 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/state"
 	"muster/catalog/view"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds every wait for something that should come soon.
-const patience = 20 * time.Second
-
-func within(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// eventually polls until cond holds.
-func eventually(t *testing.T, eff string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !cond(); {
-		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", eff)
-		}
-		<-time.After(time.Millisecond)
-	}
-}
-
 // cluster is a set of servers that share one log without raft.
 type cluster struct {
-	t *testing.T
+	t   *testing.T
+	net network
 
 	mu      sync.Mutex
 	log     []command.Command
 	leader  string
-	changed chan struct{}
+	changed notify.Notifier
 	nodes   []*node
 }
 
@@ -59,7 +41,7 @@ type node struct {
 	*cluster
 	addr   string
 	state  *state.State
-	ln     *cuttableListener
+	ln     *faultyListener
 	server *Server
 	relay  *Forwarder
 	api    atomic.Pointer[http.HandlerFunc]
@@ -90,7 +72,20 @@ func (n *node) faulty(ctx context.Context, of func(*faults) func(context.Context
 
 // newCluster starts servers. The first one leads.
 func newCluster(t *testing.T, servers int) *cluster {
-	c := &cluster{t: t, changed: make(chan struct{})}
+	return newClusterOn(t, loopback{}, servers)
+}
+
+// inVirtualTime runs a test in a synctest bubble, with a cluster on an in-memory network.
+func inVirtualTime(t *testing.T, servers int, test func(*testing.T, *cluster)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // runs last: lets the goroutines of net/http end
+		test(t, newClusterOn(t, memoryNet{}, servers))
+	})
+}
+
+func newClusterOn(t *testing.T, net network, servers int) *cluster {
+	c := &cluster{t: t, net: net}
 	for range servers {
 		c.nodes = append(c.nodes, c.serve())
 	}
@@ -102,11 +97,11 @@ func newCluster(t *testing.T, servers int) *cluster {
 }
 
 func (c *cluster) serve() *node {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := c.net.listen()
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n := &node{cluster: c, addr: ln.Addr().String(), state: state.New(), lost: make(chan string, 16), beats: make(chan string, 16), ln: &cuttableListener{Listener: ln, conns: map[net.Conn]struct{}{}}}
+	n := &node{cluster: c, addr: ln.Addr().String(), state: state.New(), lost: make(chan string, 16), beats: make(chan string, 16), ln: &faultyListener{Listener: ln, conns: map[net.Conn]struct{}{}}}
 	n.ready.Store(true)
 	n.server = NewServer(ServerConfig{
 		Listener: n.ln, Address: n.addr, Member: n, State: func() *state.State { return n.state }, Datacenter: "dc1",
@@ -150,14 +145,13 @@ func (c *cluster) lead(addr string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.leader = addr
-	close(c.changed)
-	c.changed = make(chan struct{})
+	c.changed.Notify()
 }
 
 func (c *cluster) LeaderWatch() (string, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.leader, c.changed
+	return c.leader, c.changed.Changed()
 }
 
 func (c *cluster) Leader() string { addr, _ := c.LeaderWatch(); return addr }
@@ -261,7 +255,7 @@ func (n *node) die() {
 func (c *cluster) agent(n *node, change ...func(*ForwarderConfig)) *Forwarder {
 	last := c.nodes[len(c.nodes)-1]
 	cfg := ForwarderConfig{
-		Node: "an agent", Name: "web1", Datacenter: "dc1", Dial: dialTCP, Servers: c.Peers,
+		Node: "an agent", Name: "web1", Datacenter: "dc1", Dial: c.net.dial, Servers: c.Peers,
 		State: func() *state.State { return last.state }, Leader: c.LeaderWatch,
 		Stale: func() (catalog.Freshness, bool) { return catalog.Freshness{LastContact: time.Second}, true },
 	}

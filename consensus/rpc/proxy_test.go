@@ -13,7 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
-	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
 // serveHTTP serves a handler over HTTP/1.1, as an agent's HTTP API does, and returns its URL.
@@ -26,7 +27,7 @@ func serveHTTP(t *testing.T, h http.Handler) string {
 // do returns the status and body of a response. The status is 0 if the connection broke.
 func do(t *testing.T, method, url, body string) (int, string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(within(t), method, url, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(testwait.Context(t), method, url, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,6 +45,13 @@ func do(t *testing.T, method, url, body string) (int, string) {
 		return 0, string(text)
 	}
 	return resp.StatusCode, string(text)
+}
+
+// get calls a handler directly, without a network.
+func get(h http.Handler, target string) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, target, nil))
+	return w
 }
 
 // ranked returns the servers in the order in which an agent tries them.
@@ -96,7 +104,7 @@ func TestProxyPassesRequests(t *testing.T) {
 			t.Errorf("%d %q, want %d %q", status, body, tc.status, want)
 		}
 	}
-	req := httptest.NewRequest("GET", "/v1/status/leader", nil).WithContext(within(t))
+	req := httptest.NewRequest("GET", "/v1/status/leader", nil).WithContext(testwait.Context(t))
 	for name, value := range map[string]string{
 		"Origin": "http://evil.example", "X-Forwarded-For": "10.9.9.9", "Forwarded": "for=10.9.9.9", "X-Real-Ip": "10.9.9.9",
 		"Sec-Fetch-Site": "cross-site", "Connection": "Upgrade, X-Hop", "Upgrade": "h2c", "X-Hop": "1",
@@ -218,7 +226,7 @@ func TestProxyWithoutServers(t *testing.T) {
 func TestProxyCarriesManyHeaders(t *testing.T) {
 	c := newCluster(t, 1)
 	c.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, len(r.Header)) })
-	req := httptest.NewRequest("GET", "/v1/kv/k", nil).WithContext(within(t))
+	req := httptest.NewRequest("GET", "/v1/kv/k", nil).WithContext(testwait.Context(t))
 	const fields = 16 << 10 / len("A0000: \r\n")
 	for i := range fields {
 		req.Header[fmt.Sprintf("A%04d", i)] = []string{""}
@@ -235,7 +243,7 @@ func TestProxyBlamesNoServerForClients(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(nil)
 	c.serveAll(func(_ *node, _ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) })
-	req := httptest.NewRequest("PUT", "/v1/kv/k", io.MultiReader(strings.NewReader("va"), iotest.ErrReader(errCut))).WithContext(within(t))
+	req := httptest.NewRequest("PUT", "/v1/kv/k", io.MultiReader(strings.NewReader("va"), iotest.ErrReader(errCut))).WithContext(testwait.Context(t))
 	w := httptest.NewRecorder()
 	f.Proxy().ServeHTTP(w, req)
 	if w.Code != 500 {
@@ -307,11 +315,7 @@ func TestClientLeaves(t *testing.T) {
 	<-began
 	cancel()
 	for _, freed := range []chan struct{}{ended, done} {
-		select {
-		case <-freed:
-		case <-time.After(patience):
-			t.Fatal("still there")
-		}
+		testwait.Receive(t, "the request to end", freed)
 	}
 	if !f.balancer.healthy(c.nodes[0].addr) {
 		t.Error("the server is blamed")
@@ -333,13 +337,13 @@ func TestManyWaitOverFewConnections(t *testing.T) {
 	for range many {
 		clients.Go(func() {
 			w := httptest.NewRecorder()
-			proxy.ServeHTTP(w, httptest.NewRequest("GET", "/v1/kv/k?index=5", nil).WithContext(within(t)))
+			proxy.ServeHTTP(w, httptest.NewRequest("GET", "/v1/kv/k?index=5", nil).WithContext(testwait.Context(t)))
 			if w.Code != 200 {
 				t.Errorf("%d %s", w.Code, w.Body)
 			}
 		})
 	}
-	eventually(t, "all wait", func() bool { return waiting.Load() == many })
+	testwait.Until(t, "all wait", func() bool { return waiting.Load() == many })
 	close(release)
 	clients.Wait()
 	if n := c.nodes[0].ln.accepted(); n > 10 {
@@ -359,7 +363,7 @@ func TestProxyStreams(t *testing.T) {
 					http.NewResponseController(w).Flush()
 				}
 			})
-			req, err := http.NewRequestWithContext(within(t), "GET", serveHTTP(t, c.agent(nil).Proxy())+"/v1/events/stream", nil)
+			req, err := http.NewRequestWithContext(testwait.Context(t), "GET", serveHTTP(t, c.agent(nil).Proxy())+"/v1/events/stream", nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -395,25 +399,24 @@ func TestProxyStreams(t *testing.T) {
 
 // A frozen server with open connections is detected.
 func TestFrozenServer(t *testing.T) {
-	c := newCluster(t, 2)
-	f := c.agent(nil)
-	waiting := make(chan *node, 2)
-	first := c.ranked(f)[0]
-	c.serveAll(func(n *node, w http.ResponseWriter, r *http.Request) {
-		waiting <- n
-		if n == first {
-			<-r.Context().Done()
-			return
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		f := c.agent(nil)
+		waiting := make(chan *node, 2)
+		first := c.ranked(f)[0]
+		c.serveAll(func(n *node, w http.ResponseWriter, r *http.Request) {
+			waiting <- n
+			if n == first {
+				<-r.Context().Done()
+				return
+			}
+			io.WriteString(w, "alive")
+		})
+		answer := make(chan string, 1)
+		go func() { answer <- get(f.Proxy(), "/v1/kv/k?index=5").Body.String() }()
+		<-waiting
+		defer first.ln.freeze()()
+		if got := <-answer; got != "alive" {
+			t.Errorf("%q", got)
 		}
-		io.WriteString(w, "alive")
 	})
-	answer := make(chan string, 1)
-	url := serveHTTP(t, f.Proxy())
-	go func() { _, body := do(t, "GET", url+"/v1/kv/k?index=5", ""); answer <- body }()
-	<-waiting
-	first.ln.frozen.Lock()
-	defer first.ln.frozen.Unlock()
-	if got := <-answer; got != "alive" {
-		t.Errorf("%q", got)
-	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 )
 
@@ -35,7 +36,7 @@ func TestReadModes(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			before := c.nodes[0].indexed.Load()
-			fresh, err := tc.f.Read(within(t), tc.mode)
+			fresh, err := tc.f.Read(testwait.Context(t), tc.mode)
 			if err != nil || fresh != tc.want {
 				t.Errorf("%+v, %v", fresh, err)
 			}
@@ -50,29 +51,30 @@ func TestReadModes(t *testing.T) {
 func TestReadWaitsForState(t *testing.T) {
 	for _, replace := range []bool{false, true} {
 		t.Run(fmt.Sprint("replaced ", replace), func(t *testing.T) {
-			c := newCluster(t, 2)
-			var state atomic.Pointer[state.State]
-			state.Store(c.nodes[1].state)
-			f := c.agent(nil, func(cfg *ForwarderConfig) { cfg.State = state.Load })
-			c.nodes[1].lags.Store(true)
-			if _, err := c.nodes[0].Apply(within(t), set("k")); err != nil {
-				t.Fatal(err)
-			}
-			done := make(chan error, 1)
-			go func() { _, err := f.Read(within(t), catalog.Consistent); done <- err }()
-			select {
-			case err := <-done:
-				t.Fatalf("returned before its state was there: %v", err)
-			case <-time.After(20 * time.Millisecond):
-			}
-			if replace {
-				state.Store(c.nodes[0].state)
-			} else {
-				c.nodes[1].stopLagging()
-			}
-			if err := <-done; err != nil {
-				t.Fatal(err)
-			}
+			inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+				var state atomic.Pointer[state.State]
+				state.Store(c.nodes[1].state)
+				f := c.agent(nil, func(cfg *ForwarderConfig) { cfg.State = state.Load })
+				c.nodes[1].lags.Store(true)
+				if _, err := c.nodes[0].Apply(testwait.Context(t), set("k")); err != nil {
+					t.Fatal(err)
+				}
+				done := make(chan error, 1)
+				go func() { _, err := f.Read(testwait.Context(t), catalog.Consistent); done <- err }()
+				select {
+				case err := <-done:
+					t.Fatalf("returned before its state was there: %v", err)
+				case <-time.After(20 * time.Millisecond):
+				}
+				if replace {
+					state.Store(c.nodes[0].state)
+				} else {
+					c.nodes[1].stopLagging()
+				}
+				if err := <-done; err != nil {
+					t.Fatal(err)
+				}
+			})
 		})
 	}
 }
@@ -86,7 +88,7 @@ func TestReadsShareRequests(t *testing.T) {
 	const readers = 200
 	var reads sync.WaitGroup
 	read := func() {
-		if _, err := f.Read(within(t), catalog.Consistent); err != nil {
+		if _, err := f.Read(testwait.Context(t), catalog.Consistent); err != nil {
 			t.Error(err)
 		}
 	}
@@ -96,7 +98,7 @@ func TestReadsShareRequests(t *testing.T) {
 		reads.Go(read)
 	}
 	x := f.indexes[catalog.Consistent]
-	eventually(t, "all wait", func() bool { return x.waiting() == readers })
+	testwait.Until(t, "all wait", func() bool { return x.waiting() == readers })
 	close(answer)
 	reads.Wait()
 	if n := c.nodes[0].indexed.Load(); n != 2 {
@@ -111,10 +113,10 @@ func TestReadsAreServedByLaterRequests(t *testing.T) {
 	began, answer := make(chan struct{}, 10), make(chan struct{}, 10)
 	c.nodes[0].fault(faults{index: func(context.Context) error { began <- struct{}{}; <-answer; return nil }})
 	first, second := make(chan error, 1), make(chan error, 1)
-	go func() { _, err := f.Read(within(t), catalog.Default); first <- err }()
+	go func() { _, err := f.Read(testwait.Context(t), catalog.Default); first <- err }()
 	<-began
-	go func() { _, err := f.Read(within(t), catalog.Default); second <- err }()
-	eventually(t, "the second waits", func() bool { return f.indexes[catalog.Default].waiting() == 1 })
+	go func() { _, err := f.Read(testwait.Context(t), catalog.Default); second <- err }()
+	testwait.Until(t, "the second waits", func() bool { return f.indexes[catalog.Default].waiting() == 1 })
 	answer <- struct{}{}
 	if err := <-first; err != nil {
 		t.Fatal(err)
@@ -143,56 +145,58 @@ func (x *indexBatcher) waiting() int {
 
 // A read waits through an election, even if the old leader hangs. Without a leader it fails as Unavailable.
 func TestReadWithoutLeader(t *testing.T) {
-	c := newCluster(t, 3)
-	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
-	c.lead("")
-	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
-	defer cancel()
-	if _, err := f.Read(ctx, catalog.Default); catalog.CodeOf(err) != catalog.Unavailable {
-		t.Errorf("%v", err)
-	}
-	if fresh, err := f.Read(ctx, catalog.Stale); err != nil || fresh.KnownLeader {
-		t.Errorf("stale: %+v, %v", fresh, err)
-	}
-	began := make(chan struct{})
-	hang, _ := failOnce(func(ctx context.Context) error { close(began); <-ctx.Done(); return ctx.Err() })
-	c.nodes[0].fault(faults{index: hang})
-	c.lead(c.nodes[0].addr)
-	done := make(chan error, 1)
-	go func() { _, err := f.Read(within(t), catalog.Default); done <- err }()
-	<-began
-	c.lead(c.nodes[2].addr)
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+		f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
+		c.lead("")
+		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+		defer cancel()
+		if _, err := f.Read(ctx, catalog.Default); catalog.CodeOf(err) != catalog.Unavailable {
+			t.Errorf("%v", err)
+		}
+		if fresh, err := f.Read(ctx, catalog.Stale); err != nil || fresh.KnownLeader {
+			t.Errorf("stale: %+v, %v", fresh, err)
+		}
+		began := make(chan struct{})
+		hang, _ := failOnce(func(ctx context.Context) error { close(began); <-ctx.Done(); return ctx.Err() })
+		c.nodes[0].fault(faults{index: hang})
+		c.lead(c.nodes[0].addr)
+		done := make(chan error, 1)
+		go func() { _, err := f.Read(testwait.Context(t), catalog.Default); done <- err }()
+		<-began
+		c.lead(c.nodes[2].addr)
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // A reader returns at its deadline, and the request that it waited for ends by itself.
 func TestReadGivesUp(t *testing.T) {
-	c := newCluster(t, 2)
-	f := c.agent(c.nodes[1])
-	c.nodes[0].fault(faults{index: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }})
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
-	defer cancel()
-	if _, err := f.Read(ctx, catalog.Consistent); catalog.CodeOf(err) != catalog.Unavailable {
-		t.Error(err)
-	}
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		f := c.agent(c.nodes[1])
+		c.nodes[0].fault(faults{index: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }})
+		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
+		defer cancel()
+		if _, err := f.Read(ctx, catalog.Consistent); catalog.CodeOf(err) != catalog.Unavailable {
+			t.Error(err)
+		}
+	})
 }
 
 // Peers succeeds although the first server accepts connections and stays silent.
 func TestPeersOfSilentServer(t *testing.T) {
-	c := newCluster(t, 3)
-	f := c.agent(nil)
-	order := f.balancer.order(c.Peers())
-	for _, n := range c.nodes {
-		if n.addr == order[0] {
-			n.ln.frozen.Lock()
-			defer n.ln.frozen.Unlock()
+	inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+		f := c.agent(nil)
+		order := f.balancer.order(c.Peers())
+		for _, n := range c.nodes {
+			if n.addr == order[0] {
+				defer n.ln.freeze()()
+			}
 		}
-	}
-	if got := f.Peers(); len(got) != 3 {
-		t.Errorf("peers are %v", got)
-	}
+		if got := f.Peers(); len(got) != 3 {
+			t.Errorf("peers are %v", got)
+		}
+	})
 }
 
 func TestPeers(t *testing.T) {
@@ -216,35 +220,36 @@ func TestPeers(t *testing.T) {
 func TestReadOfStuckState(t *testing.T) {
 	for name, known := range map[string]bool{"leader known": true, "no leader known": false} {
 		t.Run(name, func(t *testing.T) {
-			c := newCluster(t, 3)
-			behind := c.nodes[1]
-			var change []func(*ForwarderConfig)
-			if !known {
-				change = append(change, func(cfg *ForwarderConfig) { cfg.Member = leaderless{behind} })
-			}
-			f := c.agent(behind, change...)
-			behind.lags.Store(true)
-			if _, err := f.Apply(within(t), set("k")); err != nil {
-				t.Fatal(err)
-			}
-			for _, mode := range []catalog.Consistency{catalog.Default, catalog.Consistent} {
-				if _, err := f.Read(within(t), mode); !errors.Is(err, catalog.ErrBehind) || catalog.CodeOf(err) != catalog.Unavailable {
-					t.Errorf("mode %v: %v", mode, err)
+			inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+				behind := c.nodes[1]
+				var change []func(*ForwarderConfig)
+				if !known {
+					change = append(change, func(cfg *ForwarderConfig) { cfg.Member = leaderless{behind} })
 				}
-			}
-			began := time.Now()
-			for range 20 {
-				if _, err := f.Read(within(t), catalog.Default); !errors.Is(err, catalog.ErrBehind) {
-					t.Error(err)
+				f := c.agent(behind, change...)
+				behind.lags.Store(true)
+				if _, err := f.Apply(testwait.Context(t), set("k")); err != nil {
+					t.Fatal(err)
 				}
-			}
-			if took := time.Since(began); took > 10*catchUpTimeout {
-				t.Errorf("20 reads took %v: each waited", took)
-			}
-			behind.stopLagging()
-			if _, err := f.Read(within(t), catalog.Consistent); err != nil {
-				t.Errorf("when the state has arrived: %v", err)
-			}
+				for _, mode := range []catalog.Consistency{catalog.Default, catalog.Consistent} {
+					if _, err := f.Read(testwait.Context(t), mode); !errors.Is(err, catalog.ErrBehind) || catalog.CodeOf(err) != catalog.Unavailable {
+						t.Errorf("mode %v: %v", mode, err)
+					}
+				}
+				began := time.Now()
+				for range 20 {
+					if _, err := f.Read(testwait.Context(t), catalog.Default); !errors.Is(err, catalog.ErrBehind) {
+						t.Error(err)
+					}
+				}
+				if took := time.Since(began); took > 0 {
+					t.Errorf("20 reads took %v: a read waited again", took)
+				}
+				behind.stopLagging()
+				if _, err := f.Read(testwait.Context(t), catalog.Consistent); err != nil {
+					t.Errorf("when the state has arrived: %v", err)
+				}
+			})
 		})
 	}
 }
@@ -260,19 +265,20 @@ func TestReadOfAnotherHistory(t *testing.T) {
 		"quarantine": func(_ *testing.T, n *node) { n.quarantined = errors.New("its data differs") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newCluster(t, 3)
-			if _, err := c.nodes[0].append(&command.SetLineage{Lineage: catalog.Lineage{1}}); err != nil {
-				t.Fatal(err)
-			}
-			differ(t, c.nodes[1])
-			for _, mode := range []catalog.Consistency{catalog.Default, catalog.Consistent} {
-				if _, err := c.nodes[1].relay.Read(within(t), mode); !errors.Is(err, catalog.ErrBehind) {
-					t.Errorf("mode %v: %v, want the read passed to another server", mode, err)
+			inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+				if _, err := c.nodes[0].append(&command.SetLineage{Lineage: catalog.Lineage{1}}); err != nil {
+					t.Fatal(err)
 				}
-				if _, err := c.nodes[2].relay.Read(within(t), mode); err != nil {
-					t.Errorf("mode %v at a server with the leader's history: %v", mode, err)
+				differ(t, c.nodes[1])
+				for _, mode := range []catalog.Consistency{catalog.Default, catalog.Consistent} {
+					if _, err := c.nodes[1].relay.Read(testwait.Context(t), mode); !errors.Is(err, catalog.ErrBehind) {
+						t.Errorf("mode %v: %v, want the read passed to another server", mode, err)
+					}
+					if _, err := c.nodes[2].relay.Read(testwait.Context(t), mode); err != nil {
+						t.Errorf("mode %v at a server with the leader's history: %v", mode, err)
+					}
 				}
-			}
+			})
 		})
 	}
 }

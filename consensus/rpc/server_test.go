@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 func encoded(t *testing.T, c command.Command) string {
@@ -81,31 +82,32 @@ func TestServerAnswers(t *testing.T) {
 
 // A request body that never ends does not block Close.
 func TestServerCloseEndsSlowRequests(t *testing.T) {
-	c := newCluster(t, 1)
-	body, rest := io.Pipe()
-	req, err := http.NewRequestWithContext(context.Background(), "POST", "http://"+c.nodes[0].addr+pathApply, body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan error, 1)
-	f := c.agent(nil)
-	go func() {
-		resp, err := f.conns.forRequests("").RoundTrip(req)
-		if err == nil {
-			resp.Body.Close()
+	inVirtualTime(t, 1, func(t *testing.T, c *cluster) {
+		body, rest := io.Pipe()
+		req, err := http.NewRequestWithContext(context.Background(), "POST", "http://"+c.nodes[0].addr+pathApply, body)
+		if err != nil {
+			t.Fatal(err)
 		}
-		done <- err
-	}()
-	if _, err := rest.Write([]byte{1}); err != nil { // returns once the request is being sent
-		t.Fatal(err)
-	}
-	eventually(t, "connected", func() bool { return c.nodes[0].ln.accepted() > 0 })
-	for range 2 {
-		if err := c.nodes[0].server.Close(); err != nil {
-			t.Error(err)
+		done := make(chan error, 1)
+		f := c.agent(nil)
+		go func() {
+			resp, err := f.conns.forRequests("").RoundTrip(req)
+			if err == nil {
+				resp.Body.Close()
+			}
+			done <- err
+		}()
+		if _, err := rest.Write([]byte{1}); err != nil { // returns once the request is being sent
+			t.Fatal(err)
 		}
-	}
-	if err := <-done; err == nil {
-		t.Error("answered")
-	}
+		testwait.Until(t, "connected", func() bool { return c.nodes[0].ln.accepted() > 0 })
+		for range 2 {
+			if err := c.nodes[0].server.Close(); err != nil {
+				t.Error(err)
+			}
+		}
+		if err := <-done; err == nil {
+			t.Error("answered")
+		}
+	})
 }

@@ -144,7 +144,7 @@ func FuzzApply(f *testing.F) {
 	f.Add([]byte("\x01\x07{}"))
 	f.Add([]byte("\x01\x06[]"))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		c := &cluster{t: t, leader: "here", changed: make(chan struct{})}
+		c := &cluster{t: t, leader: "here"}
 		n := &node{cluster: c, addr: "here", state: state.New()}
 		c.nodes = []*node{n}
 		s := &Server{cfg: ServerConfig{Address: "here", Member: n, State: func() *state.State { return n.state }}}
