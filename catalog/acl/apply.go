@@ -53,5 +53,5 @@ func (t Tables) Apply(index uint64, c Change) (Tables, error) {
 
 // Changed reports which tables differ from those of another version.
 func (t Tables) Changed(from Tables) (tokens, policies, roles bool) {
-	return t.tokens.root != from.tokens.root, t.policies.root != from.policies.root, t.roles.root != from.roles.root
+	return t.tokens != from.tokens, t.policies != from.policies, t.roles != from.roles
 }

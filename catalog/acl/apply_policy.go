@@ -16,8 +16,8 @@ func (t Tables) setPolicy(index uint64, policy Policy, update bool) (Tables, err
 
 // replacedPolicy returns the row that a policy takes the place of, nil for a new one, or why there is no place for it.
 func (t Tables) replacedPolicy(id, name string, update bool) (*Policy, error) {
-	old, known := t.policies.get(id)
-	other, named := t.names.get(nameKey(ofPolicy, name))
+	old, known := t.policies.Get(id)
+	other, named := t.names.Get(nameKey(ofPolicy, name))
 	switch {
 	case update && !known:
 		return nil, errorf(NotFound, "cannot find policy %s", id)
@@ -41,18 +41,18 @@ func (t Tables) deletePolicy(index uint64, id string) (Tables, error) {
 		t.changeToken(index, accessor, func(token *Token) { token.Policies = unlinked(token.Policies, id) })
 	}
 	for role := range before.owners(ofPolicy, id, ofRole) {
-		old, _ := t.roles.get(role)
+		old, _ := t.roles.Get(role)
 		changed := *old
 		changed.Policies, changed.ModifyIndex = unlinked(old.Policies, id), index
 		t.putRole(&changed)
 	}
-	t.policies = t.policies.without(id)
-	t.names = t.names.without(nameKey(ofPolicy, row.Name))
+	t.policies = t.policies.Without(id)
+	t.names = t.names.Without(nameKey(ofPolicy, row.Name))
 	return t, nil
 }
 
 func (t Tables) deletablePolicy(id string) (*Policy, error) {
-	row, known := t.policies.get(id)
+	row, known := t.policies.Get(id)
 	if !known {
 		return nil, errorf(NotFound, "Cannot find policy to delete")
 	}

@@ -16,8 +16,8 @@ func (t Tables) setRole(index uint64, role Role, update bool) (Tables, error) {
 
 // replacedRole returns the row that a role takes the place of, nil for a new one, or why there is no place for it.
 func (t Tables) replacedRole(role *Role, update bool) (*Role, error) {
-	old, known := t.roles.get(role.ID)
-	other, named := t.names.get(nameKey(ofRole, role.Name))
+	old, known := t.roles.Get(role.ID)
+	other, named := t.names.Get(nameKey(ofRole, role.Name))
 	switch {
 	case update && !known:
 		return nil, errorf(NotFound, "cannot find role %s", role.ID)
@@ -40,13 +40,13 @@ func (t Tables) deleteRole(index uint64, id string) (Tables, error) {
 		t.changeToken(index, accessor, func(token *Token) { token.Roles = unlinked(token.Roles, id) })
 	}
 	t.refer(row.references(ofRole, id), nil)
-	t.roles = t.roles.without(id)
-	t.names = t.names.without(nameKey(ofRole, row.Name))
+	t.roles = t.roles.Without(id)
+	t.names = t.names.Without(nameKey(ofRole, row.Name))
 	return t, nil
 }
 
 func (t Tables) deletableRole(id string) (*Role, error) {
-	row, known := t.roles.get(id)
+	row, known := t.roles.Get(id)
 	if !known {
 		return nil, errorf(NotFound, "Cannot find role to delete")
 	}

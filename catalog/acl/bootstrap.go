@@ -51,7 +51,7 @@ func (t Tables) CanBootstrap(reset uint64) error {
 
 // setInitial writes the management token of the configuration, unless there is one with its secret. There is no bootstrap after it.
 func (t Tables) setInitial(index uint64, token Token) (Tables, error) {
-	if _, known := t.secrets.get(token.secretKey()); known {
+	if _, known := t.secrets.Get(token.secretKey()); known {
 		return t, nil
 	}
 	t, err := t.setToken(index, token, false)

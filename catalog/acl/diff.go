@@ -1,5 +1,7 @@
 package acl
 
+import "muster/catalog/internal/btree"
+
 // Row is a *Token, a *Policy or a *Role.
 type Row interface {
 	// written reports whether a change wrote the row. Built-in rows that none wrote are as each release words them.
@@ -13,34 +15,19 @@ func (r *Role) written() bool   { return r.ModifyIndex > 0 }
 // Diff calls gone with the written rows that only an earlier version has, and come with those that only this one has. It may also call both with
 // a row that stayed. It skips what the versions share, so one change costs a few rows however many there are.
 func (t Tables) Diff(earlier Tables, gone, come func(Row)) {
-	diff(earlier.tokens.root, t.tokens.root, gone, come)
-	diff(earlier.policies.root, t.policies.root, gone, come)
-	diff(earlier.roles.root, t.roles.root, gone, come)
+	diff(earlier.tokens, t.tokens, gone, come)
+	diff(earlier.policies, t.policies, gone, come)
+	diff(earlier.roles, t.roles, gone, come)
 }
-
-func diff[V interface {
-	comparable
-	Row
-}](was, now *knot[V], gone, come func(Row)) {
-	visit := func(to func(Row), row V) bool {
-		if row.written() {
-			to(row)
+func diff[V Row](was, now btree.Map[V], gone, come func(Row)) {
+	ifWritten := func(visit func(Row)) func(V) {
+		return func(row V) {
+			if row.written() {
+				visit(row)
+			}
 		}
-		return true
 	}
-	switch {
-	case was == now:
-	case was != nil && now != nil && was.key == now.key:
-		if was.value != now.value {
-			visit(gone, was.value)
-			visit(come, now.value)
-		}
-		diff(was.left, now.left, gone, come)
-		diff(was.right, now.right, gone, come)
-	default:
-		was.walk("", func(_ string, row V) bool { return visit(gone, row) })
-		now.walk("", func(_ string, row V) bool { return visit(come, row) })
-	}
+	now.Diff(was, ifWritten(gone), ifWritten(come))
 }
 
 // Canonical returns the token as servers and clients of every release have it: without its secret and without what is derived.

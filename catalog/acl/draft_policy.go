@@ -16,7 +16,7 @@ func (t Tables) CreatePolicy(in Policy, fresh Fresh) (Change, error) {
 
 // UpdatePolicy returns the change that a request makes to a policy. The request replaces all but the ID.
 func (t Tables) UpdatePolicy(in Policy) (Change, error) {
-	old, known := t.policies.get(in.ID)
+	old, known := t.policies.Get(in.ID)
 	if !isUUID(in.ID) {
 		return Change{}, errorf(Invalid, "Policy ID invalid UUID")
 	}

@@ -25,8 +25,8 @@ func (t Tables) CreateToken(in Token, fresh Fresh) (Change, error) {
 			return Change{}, err
 		}
 		// An accessor is no secret, so it must not be the secret of another token, nor the other way round.
-		_, accessor := t.tokens.get(id.id)
-		_, secret := t.secrets.get(secretKey(id.id))
+		_, accessor := t.tokens.Get(id.id)
+		_, secret := t.secrets.Get(secretKey(id.id))
 		if accessor || secret {
 			return Change{}, errorf(Conflict, "Invalid Token: %s is already in use", id.field)
 		}
@@ -69,7 +69,7 @@ func (t *Token) expire(now time.Time) error {
 // UpdateToken returns the change that a request makes to a token. The request replaces the description and all that the token grants.
 // What cannot change may be repeated, and left out.
 func (t Tables) UpdateToken(in Token, now time.Time) (Change, error) {
-	old, known := t.tokens.get(in.AccessorID)
+	old, known := t.tokens.Get(in.AccessorID)
 	switch {
 	case !isUUID(in.AccessorID):
 		return Change{}, errorf(Invalid, "AccessorID is not a valid UUID")
@@ -93,7 +93,7 @@ func sameExpiry(in, old *time.Time) bool {
 
 // CloneToken returns the change that makes a token like another one. An empty description is that of the other one.
 func (t Tables) CloneToken(accessor, description string, fresh Fresh) (Change, error) {
-	old, known := t.tokens.get(accessor)
+	old, known := t.tokens.Get(accessor)
 	if !known || old.Expired(fresh.Now) {
 		return Change{}, ErrNotFound
 	}

@@ -7,14 +7,14 @@ import "slices"
 func (t Tables) effective(token *Token) ([]*Policy, error) {
 	grants := []*Grants{&token.Grants}
 	for _, link := range token.Roles {
-		if role, known := t.roles.get(link.ID); known {
+		if role, known := t.roles.Get(link.ID); known {
 			grants = append(grants, &role.Grants)
 		}
 	}
 	var all []*Policy
 	for _, g := range grants {
 		for _, link := range g.Policies {
-			if policy, known := t.policies.get(link.ID); known {
+			if policy, known := t.policies.Get(link.ID); known {
 				all = append(all, policy)
 			}
 		}

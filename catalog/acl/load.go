@@ -1,5 +1,7 @@
 package acl
 
+import "muster/catalog/internal/btree"
+
 // New returns tables with what is built in.
 func New() Tables { return Load(0, nil, nil, nil) }
 
@@ -7,45 +9,45 @@ func New() Tables { return Load(0, nil, nil, nil) }
 func Load(bootstrapped uint64, tokens []*Token, policies []*Policy, roles []*Role) Tables {
 	var (
 		t           = Tables{bootstrapped: bootstrapped}
-		byAccessor  gathered[*Token]
-		bySecret    gathered[*Token]
-		policyRows  gathered[*Policy]
-		roleRows    gathered[*Role]
-		names       gathered[string]
-		references  gathered[struct{}]
+		byAccessor  btree.MapBuilder[*Token]
+		bySecret    btree.MapBuilder[*Token]
+		policyRows  btree.MapBuilder[*Policy]
+		roleRows    btree.MapBuilder[*Role]
+		names       btree.MapBuilder[string]
+		references  btree.MapBuilder[struct{}]
 		allTokens   = append([]*Token{anonymousToken()}, tokens...)
 		allPolicies = append(builtinPolicies(), policies...)
 	)
 	for _, row := range allTokens {
-		byAccessor.add(row.AccessorID, row)
+		byAccessor.Add(row.AccessorID, row)
 	}
 	for _, row := range allPolicies {
-		policyRows.add(row.ID, row)
+		policyRows.Add(row.ID, row)
 	}
 	for _, row := range roles {
-		roleRows.add(row.ID, row)
+		roleRows.Add(row.ID, row)
 	}
-	t.tokens, t.policies, t.roles = byAccessor.sorted(), policyRows.sorted(), roleRows.sorted()
+	t.tokens, t.policies, t.roles = byAccessor.Map(), policyRows.Map(), roleRows.Map()
 	refer := func(keys []string) {
 		for _, key := range keys {
-			references.add(key, struct{}{})
+			references.Add(key, struct{}{})
 		}
 	}
-	for row := range values(t.tokens) {
+	for row := range t.tokens.Values() {
 		row.complete()
-		bySecret.add(row.secretKey(), row)
+		bySecret.Add(row.secretKey(), row)
 		refer(row.references())
 	}
-	for row := range values(t.policies) {
+	for row := range t.policies.Values() {
 		row.complete()
-		names.add(nameKey(ofPolicy, row.Name), row.ID)
+		names.Add(nameKey(ofPolicy, row.Name), row.ID)
 	}
-	for row := range values(t.roles) {
+	for row := range t.roles.Values() {
 		row.complete()
-		names.add(nameKey(ofRole, row.Name), row.ID)
+		names.Add(nameKey(ofRole, row.Name), row.ID)
 		refer(row.references(ofRole, row.ID))
 	}
-	t.secrets, t.names, t.references = bySecret.sorted(), names.sorted(), references.sorted()
+	t.secrets, t.names, t.references = bySecret.Map(), names.Map(), references.Map()
 	return t
 }
 

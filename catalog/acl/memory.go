@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"muster/catalog/internal/btree"
 )
 
 // memory has the authorizers of tokens that were used. Tokens with the same policies share one.
@@ -20,8 +22,8 @@ type recollection struct {
 	policies []*Policy
 	roles    []*Role
 	// Roots of tables that were found to have all these rows.
-	inPolicies *knot[*Policy]
-	inRoles    *knot[*Role]
+	inPolicies btree.Map[*Policy]
+	inRoles    btree.Map[*Role]
 }
 
 // sparePlaces is how much the memory holds beyond twice the number of tokens before it forgets what is not used.
@@ -35,12 +37,12 @@ func (m *memory) recall(t Tables, token *Token) *Authorizer {
 	if known == nil {
 		return nil
 	}
-	if known.inPolicies != t.policies.root || known.inRoles != t.roles.root {
+	if known.inPolicies != t.policies || known.inRoles != t.roles {
 		if !known.holds(t) {
 			return nil
 		}
 		again := *known
-		again.inPolicies, again.inRoles = t.policies.root, t.roles.root
+		again.inPolicies, again.inRoles = t.policies, t.roles
 		m.mu.Lock()
 		m.byToken[token] = &again
 		m.mu.Unlock()
@@ -50,21 +52,21 @@ func (m *memory) recall(t Tables, token *Token) *Authorizer {
 
 // holds reports whether tables have the rows that decide.
 func (r *recollection) holds(t Tables) bool {
-	return !slices.ContainsFunc(r.policies, func(p *Policy) bool { row, _ := t.policies.get(p.ID); return row != p }) &&
-		!slices.ContainsFunc(r.roles, func(role *Role) bool { row, _ := t.roles.get(role.ID); return row != role })
+	return !slices.ContainsFunc(r.policies, func(p *Policy) bool { row, _ := t.policies.Get(p.ID); return row != p }) &&
+		!slices.ContainsFunc(r.roles, func(role *Role) bool { row, _ := t.roles.Get(role.ID); return row != role })
 }
 
 // learn returns the authorizer of a token with some policies, those that apply here, and remembers it. Linked are all that it
 // has, since a change can make the others apply.
 func (m *memory) learn(t Tables, token *Token, linked, here []*Policy, fallback Level) *Authorizer {
-	r := &recollection{inPolicies: t.policies.root, inRoles: t.roles.root}
+	r := &recollection{inPolicies: t.policies, inRoles: t.roles}
 	for _, p := range linked {
-		if row, _ := t.policies.get(p.ID); row == p { // others are made of the token itself
+		if row, _ := t.policies.Get(p.ID); row == p { // others are made of the token itself
 			r.policies = append(r.policies, p)
 		}
 	}
 	for _, link := range token.Roles {
-		if role, known := t.roles.get(link.ID); known {
+		if role, known := t.roles.Get(link.ID); known {
 			r.roles = append(r.roles, role)
 		}
 	}
@@ -88,7 +90,7 @@ func (m *memory) learn(t Tables, token *Token, linked, here []*Policy, fallback 
 		r.Authorizer = Compile(fallback, rules...)
 	}
 	m.byToken[token], m.byContent[content.String()] = r, r.Authorizer
-	if max(len(m.byToken), len(m.byContent)) > 2*t.tokens.size+sparePlaces {
+	if max(len(m.byToken), len(m.byContent)) > 2*t.tokens.Len()+sparePlaces {
 		m.forget(t)
 	}
 	return r.Authorizer
@@ -98,7 +100,7 @@ func (m *memory) learn(t Tables, token *Token, linked, here []*Policy, fallback 
 func (m *memory) forget(t Tables) {
 	used := map[*Authorizer]bool{}
 	for token, r := range m.byToken {
-		if row, _ := t.tokens.get(token.AccessorID); row != token {
+		if row, _ := t.tokens.Get(token.AccessorID); row != token {
 			delete(m.byToken, token)
 		} else {
 			used[r.Authorizer] = true

@@ -9,7 +9,7 @@ import (
 
 // Token returns a token with the names of its policies and roles.
 func (t Tables) Token(accessor string) (Token, bool) {
-	row, ok := t.tokens.get(accessor)
+	row, ok := t.tokens.Get(accessor)
 	if !ok {
 		return Token{}, false
 	}
@@ -18,7 +18,7 @@ func (t Tables) Token(accessor string) (Token, bool) {
 
 // Policy returns a policy.
 func (t Tables) Policy(id string) (Policy, bool) {
-	row, ok := t.policies.get(id)
+	row, ok := t.policies.Get(id)
 	if !ok {
 		return Policy{}, false
 	}
@@ -27,13 +27,13 @@ func (t Tables) Policy(id string) (Policy, bool) {
 
 // PolicyNamed returns the policy with a name, in whatever case.
 func (t Tables) PolicyNamed(name string) (Policy, bool) {
-	id, _ := t.names.get(nameKey(ofPolicy, name))
+	id, _ := t.names.Get(nameKey(ofPolicy, name))
 	return t.Policy(id)
 }
 
 // Role returns a role with the names of its policies.
 func (t Tables) Role(id string) (Role, bool) {
-	row, ok := t.roles.get(id)
+	row, ok := t.roles.Get(id)
 	if !ok {
 		return Role{}, false
 	}
@@ -42,7 +42,7 @@ func (t Tables) Role(id string) (Role, bool) {
 
 // RoleNamed returns the role with a name, in whatever case.
 func (t Tables) RoleNamed(name string) (Role, bool) {
-	id, _ := t.names.get(nameKey(ofRole, name))
+	id, _ := t.names.Get(nameKey(ofRole, name))
 	return t.Role(id)
 }
 
@@ -98,12 +98,12 @@ func (t Tables) Roles(policy string) iter.Seq[Role] {
 // Expired returns the accessors of at most some tokens that are no longer valid. The leader deletes them.
 func (t Tables) Expired(now time.Time, most int) []string {
 	var accessors []string
-	for key := range t.references.under(string(ofExpiry) + "\x00") {
+	for key := range t.references.Prefix(string(ofExpiry) + "\x00") {
 		if len(accessors) == most || key >= expiryKey(now.Add(time.Second)) {
 			break
 		}
 		accessor := key[len(expiryKey(now)):]
-		if row, _ := t.tokens.get(accessor); row.Expired(now) {
+		if row, _ := t.tokens.Get(accessor); row.Expired(now) {
 			accessors = append(accessors, accessor)
 		}
 	}
@@ -112,8 +112,8 @@ func (t Tables) Expired(now time.Time, most int) []string {
 
 // NextExpiry returns when the next token expires, or has expired. It is not ok if none does.
 func (t Tables) NextExpiry() (at time.Time, ok bool) {
-	for key := range t.references.under(string(ofExpiry) + "\x00") {
-		row, _ := t.tokens.get(key[len(expiryKey(at)):])
+	for key := range t.references.Prefix(string(ofExpiry) + "\x00") {
+		row, _ := t.tokens.Get(key[len(expiryKey(at)):])
 		return *row.ExpirationTime, true
 	}
 	return time.Time{}, false
@@ -121,7 +121,7 @@ func (t Tables) NextExpiry() (at time.Time, ok bool) {
 
 // HasSecret reports whether a token has a secret, expired or not.
 func (t Tables) HasSecret(secret string) bool {
-	_, known := t.secrets.get(secretKey(secret))
+	_, known := t.secrets.Get(secretKey(secret))
 	return known
 }
 
@@ -129,7 +129,7 @@ func (t Tables) HasSecret(secret string) bool {
 func (t Tables) owners(of kind, id string, by kind) iter.Seq[string] {
 	prefix := referencesTo(of, id, by)
 	return func(yield func(string) bool) {
-		for key := range t.references.under(prefix) {
+		for key := range t.references.Prefix(prefix) {
 			if !yield(strings.TrimPrefix(key, prefix)) {
 				return
 			}
@@ -142,7 +142,7 @@ func (t Tables) namedToken(row *Token) Token {
 	token.Policies = t.namedPolicies(row.Policies)
 	token.Roles = slices.Clone(row.Roles)
 	for i, link := range token.Roles {
-		if role, ok := t.roles.get(link.ID); ok {
+		if role, ok := t.roles.Get(link.ID); ok {
 			token.Roles[i].Name = role.Name
 		}
 	}
@@ -158,7 +158,7 @@ func (t Tables) namedRole(row *Role) Role {
 func (t Tables) namedPolicies(links []Link) []Link {
 	named := slices.Clone(links)
 	for i, link := range named {
-		if policy, ok := t.policies.get(link.ID); ok {
+		if policy, ok := t.policies.Get(link.ID); ok {
 			named[i].Name = policy.Name
 		}
 	}

@@ -28,7 +28,7 @@ func (r *Resolver) Resolve(t Tables, secret string, now time.Time) (Caller, erro
 
 // ResolveHash is Resolve for what names a token by the hash of its secret. Requests must bring the secret.
 func (r *Resolver) ResolveHash(t Tables, hash SecretHash, now time.Time) (Caller, error) {
-	token, known := t.secrets.get(string(hash[:]))
+	token, known := t.secrets.Get(string(hash[:]))
 	switch {
 	case known && !token.Expired(now):
 		return r.caller(t, token, token.AccessorID)
@@ -41,7 +41,7 @@ func (r *Resolver) ResolveHash(t Tables, hash SecretHash, now time.Time) (Caller
 // ResolveDNS is Resolve for questions over DNS. Without a secret, and while nobody has given the anonymous token anything, answers
 // have all nodes and services: DNS would stop otherwise when ACLs are turned on.
 func (r *Resolver) ResolveDNS(t Tables, secret string, now time.Time) (Caller, error) {
-	if anonymous, _ := t.tokens.get(AnonymousID); secret == "" && anonymous.bare() {
+	if anonymous, _ := t.tokens.Get(AnonymousID); secret == "" && anonymous.bare() {
 		return r.caller(t, r.dns, AnonymousID)
 	}
 	return r.Resolve(t, secret, now)

@@ -5,17 +5,19 @@ import (
 	"iter"
 	"slices"
 	"time"
+
+	"muster/catalog/internal/btree"
 )
 
 // Tables is a version of all tokens, policies and roles. It never changes: what changes something returns another one, which
 // shares the rest. Rows must not be written to. The zero value lacks what is built in; see [New].
 type Tables struct {
-	tokens       sorted[*Token]   // by accessor
-	secrets      sorted[*Token]   // by the hash of the secret
-	policies     sorted[*Policy]  // by ID
-	roles        sorted[*Role]    // by ID
-	names        sorted[string]   // IDs by kind and name
-	references   sorted[struct{}] // see reference
+	tokens       btree.Map[*Token]   // by accessor
+	secrets      btree.Map[*Token]   // by the hash of the secret
+	policies     btree.Map[*Policy]  // by ID
+	roles        btree.Map[*Role]    // by ID
+	names        btree.Map[string]   // IDs by kind and name
+	references   btree.Map[struct{}] // see reference
 	bootstrapped uint64
 }
 
@@ -23,27 +25,23 @@ type Tables struct {
 func (t Tables) Bootstrapped() uint64 { return t.bootstrapped }
 
 // TokenRows yields the rows of tokens, for snapshots.
-func (t Tables) TokenRows() iter.Seq[*Token] { return values(t.tokens) }
+func (t Tables) TokenRows() iter.Seq[*Token] { return t.tokens.Values() }
 
 // PolicyRows yields the rows of policies, for snapshots.
-func (t Tables) PolicyRows() iter.Seq[*Policy] { return values(t.policies) }
+func (t Tables) PolicyRows() iter.Seq[*Policy] { return t.policies.Values() }
 
 // RoleRows yields the rows of roles, for snapshots.
-func (t Tables) RoleRows() iter.Seq[*Role] { return values(t.roles) }
-
-func values[V any](s sorted[V]) iter.Seq[V] {
-	return func(yield func(V) bool) { s.root.walk("", func(_ string, v V) bool { return yield(v) }) }
-}
+func (t Tables) RoleRows() iter.Seq[*Role] { return t.roles.Values() }
 
 // Redact returns the tables that client agents have: with hashes in place of secrets.
 func (t Tables) Redact() Tables {
-	var byAccessor, bySecret gathered[*Token]
-	for row := range values(t.tokens) {
+	var byAccessor, bySecret btree.MapBuilder[*Token]
+	for row := range t.tokens.Values() {
 		redacted := row.Redact()
-		byAccessor.add(row.AccessorID, &redacted)
-		bySecret.add(redacted.secretKey(), &redacted)
+		byAccessor.Add(row.AccessorID, &redacted)
+		bySecret.Add(redacted.secretKey(), &redacted)
 	}
-	t.tokens, t.secrets = byAccessor.sorted(), bySecret.sorted()
+	t.tokens, t.secrets = byAccessor.Map(), bySecret.Map()
 	return t
 }
 
@@ -102,33 +100,33 @@ func expiryKey(at time.Time) string {
 func (t *Tables) putToken(row *Token) {
 	row.complete()
 	var old []string
-	if before, known := t.tokens.get(row.AccessorID); known {
-		t.secrets = t.secrets.without(before.secretKey())
+	if before, known := t.tokens.Get(row.AccessorID); known {
+		t.secrets = t.secrets.Without(before.secretKey())
 		old = before.references()
 	}
-	t.tokens = t.tokens.with(row.AccessorID, row)
-	t.secrets = t.secrets.with(row.secretKey(), row)
+	t.tokens = t.tokens.With(row.AccessorID, row)
+	t.secrets = t.secrets.With(row.secretKey(), row)
 	t.refer(old, row.references())
 }
 
 func (t *Tables) putPolicy(row *Policy) {
 	row.complete()
-	if before, known := t.policies.get(row.ID); known {
-		t.names = t.names.without(nameKey(ofPolicy, before.Name))
+	if before, known := t.policies.Get(row.ID); known {
+		t.names = t.names.Without(nameKey(ofPolicy, before.Name))
 	}
-	t.policies = t.policies.with(row.ID, row)
-	t.names = t.names.with(nameKey(ofPolicy, row.Name), row.ID)
+	t.policies = t.policies.With(row.ID, row)
+	t.names = t.names.With(nameKey(ofPolicy, row.Name), row.ID)
 }
 
 func (t *Tables) putRole(row *Role) {
 	row.complete()
 	var old []string
-	if before, known := t.roles.get(row.ID); known {
-		t.names = t.names.without(nameKey(ofRole, before.Name))
+	if before, known := t.roles.Get(row.ID); known {
+		t.names = t.names.Without(nameKey(ofRole, before.Name))
 		old = before.references(ofRole, before.ID)
 	}
-	t.roles = t.roles.with(row.ID, row)
-	t.names = t.names.with(nameKey(ofRole, row.Name), row.ID)
+	t.roles = t.roles.With(row.ID, row)
+	t.names = t.names.With(nameKey(ofRole, row.Name), row.ID)
 	t.refer(old, row.references(ofRole, row.ID))
 }
 
@@ -136,12 +134,12 @@ func (t *Tables) putRole(row *Role) {
 func (t *Tables) refer(old, now []string) {
 	for _, key := range old {
 		if !slices.Contains(now, key) {
-			t.references = t.references.without(key)
+			t.references = t.references.Without(key)
 		}
 	}
 	for _, key := range now {
-		if _, known := t.references.get(key); !known {
-			t.references = t.references.with(key, struct{}{})
+		if _, known := t.references.Get(key); !known {
+			t.references = t.references.With(key, struct{}{})
 		}
 	}
 }

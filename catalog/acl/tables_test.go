@@ -269,22 +269,22 @@ func TestApplyRefuses(t *testing.T) {
 // indexes returns all that a version holds, by key.
 func (t Tables) indexes() map[string]any {
 	all := map[string]any{"bootstrapped": t.bootstrapped}
-	for k, v := range t.tokens.from("") {
+	for k, v := range t.tokens.Prefix("") {
 		all["token "+k] = *v
 	}
-	for k, v := range t.secrets.from("") {
+	for k, v := range t.secrets.Prefix("") {
 		all["secret "+k] = v.AccessorID
 	}
-	for k, v := range t.policies.from("") {
+	for k, v := range t.policies.Prefix("") {
 		all["policy "+k] = *v
 	}
-	for k, v := range t.roles.from("") {
+	for k, v := range t.roles.Prefix("") {
 		all["role "+k] = *v
 	}
-	for k, v := range t.names.from("") {
+	for k, v := range t.names.Prefix("") {
 		all["name "+k] = v
 	}
-	for k := range t.references.from("") {
+	for k := range t.references.Prefix("") {
 		all["reference "+k] = true
 	}
 	return all

@@ -97,7 +97,7 @@ func loadTable[T any](b *indexBuilder, t *table[T], of func(*decodedRows) []*T) 
 	for _, p := range b.chunks {
 		rows = append(rows, of(&p.rows)...)
 	}
-	rows = sortUnique(rows, t.indexes[byID].order)
+	rows = btree.SortUnique(rows, t.indexes[byID].order)
 	t.by[byID] = btree.Build(b.batch, rows)
 	for i, x := range t.indexes[1:] {
 		b.jobs = append(b.jobs, func() { t.by[1+i] = btree.Build(b.batch, x.sorted(rows)) })
@@ -121,24 +121,6 @@ func (b *indexBuilder) run() {
 		})
 	}
 	workers.Wait()
-}
-
-// sortUnique sorts rows and keeps the last of any duplicates. Persist writes rows sorted, so only a forged file needs
-// the sort.
-func sortUnique[T any](rows []*T, by btree.Order[T]) []*T {
-	for i := range len(rows) - 1 {
-		if by(rows[i], rows[i+1]) >= 0 {
-			slices.SortStableFunc(rows, by)
-			break
-		}
-	}
-	kept := rows[:0]
-	for i, row := range rows {
-		if i+1 == len(rows) || by(row, rows[i+1]) != 0 {
-			kept = append(kept, row)
-		}
-	}
-	return kept
 }
 
 // sorted returns the rows that belong to the index, in its order.

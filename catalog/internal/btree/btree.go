@@ -25,6 +25,9 @@ const (
 	minNodeRows = maxNodeRows / 3 // except in the root
 )
 
+// noBatch is the batch of a single write. It owns no node, so it copies every node that it modifies.
+const noBatch = 0
+
 // Order is a total order of rows. It returns a negative number, 0 or a positive number, like cmp.Compare.
 type Order[T any] func(a, b *T) int
 
@@ -130,7 +133,7 @@ func (t *Tree[T]) Set(batch uint64, row *T, by Order[T]) *T {
 
 // writable returns n, or a copy if another batch created n.
 func (n *node[T]) writable(batch uint64) *node[T] {
-	if n.batch == batch {
+	if n.batch == batch && batch != noBatch {
 		return n
 	}
 	c := &node[T]{batch: batch, rows: append(make([]*T, 0, len(n.rows)+1), n.rows...)}
@@ -286,4 +289,22 @@ func buildNode[T any](batch uint64, rows []*T, capacity int) *node[T] {
 		}
 	}
 	return n
+}
+
+// SortUnique sorts rows and keeps the last of any duplicates. Persist writes rows sorted, so only a forged file needs
+// the sort.
+func SortUnique[T any](rows []*T, by Order[T]) []*T {
+	for i := range len(rows) - 1 {
+		if by(rows[i], rows[i+1]) >= 0 {
+			slices.SortStableFunc(rows, by)
+			break
+		}
+	}
+	kept := rows[:0]
+	for i, row := range rows {
+		if i+1 == len(rows) || by(row, rows[i+1]) != 0 {
+			kept = append(kept, row)
+		}
+	}
+	return kept
 }
