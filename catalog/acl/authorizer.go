@@ -1,15 +1,21 @@
 package acl
 
-// Authorizer answers what the policies of a token allow. It never changes.
+import (
+	"cmp"
+	"context"
+	"strings"
+)
+
+// Authorizer decides what a token's policies allow. It is immutable.
 type Authorizer struct {
-	rules    [resourceCount]*branch
+	rules    [resourceCount]*radixNode
 	fallback Level
 }
 
-// Compile returns an authorizer for the rules of several policies. The fallback applies where no rule does: [Deny],
-// or [Write] for a default policy of allow. Of equal rules the first one given is named as the reason.
+// Compile returns an authorizer for the rules of several policies. fallback applies where no rule matches: [Deny], or
+// [Write] for a default policy of allow. Among equal rules, decisions name the first.
 func Compile(fallback Level, policies ...[]Rule) *Authorizer {
-	var all [resourceCount][]named
+	var all [resourceCount][]namedRule
 	for _, rules := range policies {
 		for i := range rules {
 			r := &rules[i]
@@ -17,20 +23,20 @@ func Compile(fallback Level, policies ...[]Rule) *Authorizer {
 			if r.Resource.folds() {
 				name = folded(name)
 			}
-			all[r.Resource] = append(all[r.Resource], named{name, r})
+			all[r.Resource] = append(all[r.Resource], namedRule{name, r})
 		}
 	}
 	a := &Authorizer{fallback: fallback}
 	for r, rules := range all {
-		a.rules[r] = grow(rules)
+		a.rules[r] = buildTree(rules)
 	}
 	return a
 }
 
-// Decision is how much access there is, and why.
+// Decision is an access level with its reason.
 type Decision struct {
 	Level Level
-	Rule  *Rule // that decided; nil: the default policy did
+	Rule  *Rule // the deciding rule; nil: the default policy
 }
 
 // Allows reports whether the decision includes a level.
@@ -44,28 +50,99 @@ func (d Decision) String() string {
 	return d.Rule.String()
 }
 
-// Decide returns the access to one name. The name of a resource without names is empty.
+// Decide returns the access to one name. Resources without names take "".
 func (a *Authorizer) Decide(r Resource, name string) Decision {
-	return a.by(r, a.rules[r].find(name, r.folds()))
+	return a.decision(r, a.rules[r].find(name, r.folds()))
 }
 
-// DecideBelow returns the access to all names that begin with a prefix, present and future ones: the lowest level that any of
-// them has. It is the question for a recursive deletion, which must not go past a rule that grants less.
+// DecideBelow returns the lowest access among all present and future names with a prefix. A recursive delete uses it,
+// so that it cannot bypass a stricter rule below the prefix.
 func (a *Authorizer) DecideBelow(r Resource, prefix string) Decision {
-	most, weakest := a.rules[r].below(prefix, r.folds())
-	d := a.by(r, most)
+	covering, weakest := a.rules[r].below(prefix, r.folds())
+	d := a.decision(r, covering)
 	if weakest != nil && weakest.Level < d.Level {
 		return Decision{weakest.Level, weakest}
 	}
 	return d
 }
 
-func (a *Authorizer) by(r Resource, rule *Rule) Decision {
+func (a *Authorizer) decision(r Resource, rule *Rule) Decision {
 	switch {
 	case rule != nil:
 		return Decision{rule.Level, rule}
 	case r == ACL:
-		return Decision{} // a default policy of allow must not let everybody make tokens
+		return Decision{} // a default policy of allow must not let everyone create tokens
 	}
 	return Decision{Level: a.fallback}
+}
+
+// Caller is the identity behind a request, with its permissions.
+type Caller struct {
+	AccessorID string
+	*Authorizer
+}
+
+// Require returns a [PermissionError] unless the caller has the access level on a name. Resources without names take
+// "".
+func (c Caller) Require(r Resource, want Level, name string) error {
+	return c.check(c.Decide(r, name), r, want, name)
+}
+
+// RequireBelow is Require for all names with a prefix.
+func (c Caller) RequireBelow(r Resource, want Level, prefix string) error {
+	return c.check(c.DecideBelow(r, prefix), r, want, prefix)
+}
+
+// RequireAny is Require for at least one name.
+func (c Caller) RequireAny(r Resource, want Level) error {
+	root := c.rules[r]
+	if root.grants(want) {
+		return nil
+	}
+	var forAll *Rule // applies to names that no other rule matches
+	if root != nil && root.text == "" {
+		forAll = root.prefix
+	}
+	return c.check(c.decision(r, forAll), r, want, "")
+}
+
+func (c Caller) check(d Decision, r Resource, want Level, name string) error {
+	if d.Allows(want) {
+		return nil
+	}
+	return &PermissionError{AccessorID: c.AccessorID, Resource: r, Level: want, Name: name, Reason: d}
+}
+
+// Recovery returns the caller for acl.tokens.agent_recovery. An agent accepts that token for itself even without a
+// server.
+func Recovery(node string) Caller {
+	rules := []Rule{
+		{Resource: Agent, Name: node, Level: Write, Policy: "agent-recovery"},
+		{Resource: Node, Prefix: true, Level: Read, Policy: "agent-recovery"},
+	}
+	return Caller{"agent-recovery:" + node, Compile(Deny, rules)}
+}
+
+// Presented returns a request's secret: from the token parameter, else X-Consul-Token, else Authorization. If it is
+// empty, the agent's default token applies.
+func Presented(parameter, header, authorization string) string {
+	scheme, bearer, _ := strings.Cut(strings.TrimSpace(authorization), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		bearer = ""
+	}
+	return cmp.Or(strings.TrimSpace(parameter), strings.TrimSpace(header), strings.TrimSpace(bearer))
+}
+
+// secretContextKey is the context key of a secret.
+type secretContextKey struct{}
+
+// WithSecret returns a context for work on behalf of a token. An agent that forwards the work sends the secret along.
+func WithSecret(ctx context.Context, secret string) context.Context {
+	return context.WithValue(ctx, secretContextKey{}, secret)
+}
+
+// SecretIn returns a context's secret. Without one, the agent acts for itself and uses its own token.
+func SecretIn(ctx context.Context) (secret string, known bool) {
+	secret, known = ctx.Value(secretContextKey{}).(string)
+	return secret, known
 }

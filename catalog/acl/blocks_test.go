@@ -13,7 +13,7 @@ func TestNewPolicyWithManyLabels(t *testing.T) {
 		"key " + strings.Repeat(`"a" /**/ `, 100) + "{}":                            "too many labels",
 		"namespace " + strings.Repeat("a ", 100) + "{}":                             "too many labels",
 	} {
-		_, err := Tables{}.policyOf(Policy{Name: "p", Rules: rules}, false)
+		_, err := Tables{}.policyChange(Policy{Name: "p", Rules: rules}, false)
 		if (err == nil) != (want == "") || err != nil && (CodeOf(err) != Invalid || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%.40s: %v, want %q", rules, err, want)
 		}

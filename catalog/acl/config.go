@@ -1,37 +1,42 @@
 package acl
 
 import (
+	"cmp"
+	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 )
 
-// Config is the acl table of config files. Start from [DefaultConfig]. The tags name the keys.
+// Config is the acl block of config files. Start from [DefaultConfig]. The tags name the keys.
 type Config struct {
-	// Enabled turns ACLs on. Without it tokens are ignored, and everybody may do everything.
+	// Enabled turns ACLs on. Without it tokens are ignored and every request is allowed.
 	Enabled bool `key:"acl.enabled"`
-	// DefaultPolicy applies where no rule does: allow or deny. Allow does not include tokens and policies themselves.
+	// DefaultPolicy, allow or deny, applies where no rule matches. Allow does not cover managing ACLs.
 	DefaultPolicy string `key:"acl.default_policy"`
-	// DownPolicy applies when no server can tell what has become of the tokens. The values extend-cache and async-cache keep
-	// what is known, allow and deny do the same for everybody.
+	// DownPolicy applies while no server is reachable. extend-cache and async-cache keep using the known tokens. allow
+	// and deny apply to every caller.
 	DownPolicy string `key:"acl.down_policy"`
-	// TokenTTL is how long an agent without a server relies on what it knows before DownPolicy applies. With a server it learns of
-	// changes at once. PolicyTTL and RoleTTL are accepted for Consul's sake and do nothing.
+	// TokenTTL is how long an agent without a server trusts its copy before DownPolicy applies. With a server it sees
+	// changes immediately. PolicyTTL and RoleTTL are accepted for compatibility with Consul and have no effect.
 	TokenTTL  time.Duration `key:"acl.token_ttl"`
 	PolicyTTL time.Duration `key:"acl.policy_ttl"`
 	RoleTTL   time.Duration `key:"acl.role_ttl"`
-	// EnableKeyListPolicy makes ?recurse and ?keys need the level list for the prefix that they ask for.
+	// EnableKeyListPolicy makes ?recurse and ?keys require the list level on their prefix.
 	EnableKeyListPolicy bool `key:"acl.enable_key_list_policy"`
 	// EnableTokenPersistence saves tokens that are set over HTTP. They take precedence over Tokens.
 	EnableTokenPersistence bool `key:"acl.enable_token_persistence"`
-	// EnableTokenReplication copies tokens to secondary datacenters, not only policies and roles.
+	// EnableTokenReplication is Consul's key for copying tokens to secondary datacenters. muster accepts it but
+	// replicates no tokens.
 	EnableTokenReplication bool `key:"acl.enable_token_replication"`
-	// ReportOnly lets everybody do everything but change ACLs, and reports what would be refused. Not Consul's.
+	// ReportOnly allows everything except ACL changes, and reports what it would have denied. Consul has no such key.
 	ReportOnly bool `key:"acl.report_only"`
-	// PrimaryDatacenter is where Consul keeps tokens. muster does not replicate them, so it only restricts the bootstrap
-	// in other datacenters. Empty: this one.
+	// PrimaryDatacenter is where Consul keeps tokens. muster does not replicate them, so it only restricts the
+	// bootstrap in other datacenters. Empty means the local one.
 	PrimaryDatacenter string `key:"primary_datacenter"`
-	// Tokens are the secrets that the agent itself uses. A reload applies them, and nothing else here.
+	// Tokens are the agent's own secrets. They are the only ACL settings that a reload applies.
 	Tokens AgentTokens `key:"acl.tokens.*" reload:"yes"`
 }
 
@@ -43,14 +48,14 @@ const (
 	policyAsyncCache  = "async-cache"
 )
 
-// DefaultConfig returns the configuration of an agent whose files say nothing about ACLs.
+// DefaultConfig returns the configuration of an agent without ACL settings.
 func DefaultConfig() Config {
 	const ttl = 30 * time.Second
 	return Config{DefaultPolicy: policyAllow, DownPolicy: policyExtendCache, TokenTTL: ttl, PolicyTTL: ttl, RoleTTL: ttl}
 }
 
-// FormerKeys returns where values belong that older versions of Consul have outside of the acl table. The key acl_datacenter is not
-// among them: it names the primary datacenter, and turns ACLs on.
+// FormerKeys maps the top-level ACL keys of older Consul versions to their current keys. It omits acl_datacenter, which
+// both names the primary datacenter and enables ACLs.
 func FormerKeys() map[string]string {
 	return map[string]string{
 		"acl_default_policy":         "acl.default_policy",
@@ -66,7 +71,7 @@ func FormerKeys() map[string]string {
 	}
 }
 
-// Validate returns the first thing that is wrong. The text begins with the key.
+// Validate returns the first error. Its text starts with the key.
 func (c Config) Validate() error {
 	for _, choice := range []struct {
 		key, value string
@@ -103,8 +108,8 @@ func (c Config) Fallback() Level {
 	return Deny
 }
 
-// CutOff says how an agent decides that has not heard of a server for some time: by its copy of the tables, or by one level for
-// everybody. Loaded is false if it never had a copy.
+// CutOff says how an agent authorizes after some time without a server: by its copy of the tables, or by one level for
+// every caller. loaded is false if it never had a copy.
 func (c Config) CutOff(since time.Duration, loaded bool) (everybody Level, byCopy bool) {
 	keeps := c.DownPolicy == policyExtendCache || c.DownPolicy == policyAsyncCache
 	switch {
@@ -117,3 +122,149 @@ func (c Config) CutOff(since time.Duration, loaded bool) (everybody Level, byCop
 	}
 	return Deny, false
 }
+
+// Mode is how an agent enforces ACLs. The zero value is off.
+type Mode struct {
+	Enabled     bool
+	DefaultDeny bool
+	ReportOnly  bool
+}
+
+const (
+	modeOff    = "off"
+	modeReport = "+report"
+)
+
+// Mode returns the mode that the configuration sets.
+func (c Config) Mode() Mode {
+	if !c.Enabled {
+		return Mode{}
+	}
+	return Mode{Enabled: true, DefaultDeny: c.Fallback() == Deny, ReportOnly: c.ReportOnly}
+}
+
+// String returns the text that agents exchange: off, allow, deny, allow+report or deny+report.
+func (m Mode) String() string {
+	if !m.Enabled {
+		return modeOff
+	}
+	text := policyAllow
+	if m.DefaultDeny {
+		text = policyDeny
+	}
+	if m.ReportOnly {
+		text += modeReport
+	}
+	return text
+}
+
+// ParseMode is the inverse of String. Older releases send "", which means off. An unknown text means deny.
+func ParseMode(text string) Mode {
+	if text == "" || text == modeOff {
+		return Mode{}
+	}
+	policy, report := strings.CutSuffix(text, modeReport)
+	return Mode{Enabled: true, DefaultDeny: policy != policyAllow, ReportOnly: report}
+}
+
+// Config returns the default configuration with this mode.
+func (m Mode) Config() Config {
+	c := DefaultConfig()
+	c.Enabled, c.ReportOnly = m.Enabled, m.ReportOnly
+	if m.DefaultDeny {
+		c.DefaultPolicy = policyDeny
+	}
+	return c
+}
+
+// AgentTokens holds the secrets that an agent itself uses.
+type AgentTokens struct {
+	InitialManagement             Secret `key:"initial_management"`               // the leader creates this token with all permissions
+	Agent                         Secret `key:"agent"`                            // for the agent's own writes; empty: Default
+	Default                       Secret `key:"default"`                          // for HTTP requests without a token; empty: the anonymous token
+	DNS                           Secret `key:"dns"`                              // empty: Default
+	ConfigFileServiceRegistration Secret `key:"config_file_service_registration"` // for services in config files; empty: Default
+	AgentRecovery                 Secret `key:"agent_recovery"`                   // see [Recovery]
+	Replication                   Secret `key:"replication"`                      // for servers in secondary datacenters
+}
+
+// ForAgent returns the secret for the agent's own writes.
+func (t AgentTokens) ForAgent() string { return string(cmp.Or(t.Agent, t.Default)) }
+
+// ForDNS returns the secret for DNS queries.
+func (t AgentTokens) ForDNS() string { return string(cmp.Or(t.DNS, t.Default)) }
+
+// ForServices returns the secret for services and checks in config files that have no token of their own.
+func (t AgentTokens) ForServices() string {
+	return string(cmp.Or(t.ConfigFileServiceRegistration, t.Default))
+}
+
+// Set replaces one secret at run time. kind is the last element of the route agent/token/KIND, or one of Consul's older
+// names for it. Set returns the name under which the secret is saved.
+func (t *AgentTokens) Set(kind, secret string) (name string, err error) {
+	var place *Secret
+	switch kind {
+	case "default", "acl_token":
+		name, place = "default", &t.Default
+	case "agent", "acl_agent_token":
+		name, place = "agent", &t.Agent
+	case "dns":
+		name, place = kind, &t.DNS
+	case "config_file_service_registration":
+		name, place = kind, &t.ConfigFileServiceRegistration
+	case "agent_recovery", "recovery", "agent_master", "master", "acl_agent_master_token":
+		name, place = "agent_recovery", &t.AgentRecovery
+	case "replication", "acl_replication_token":
+		name, place = "replication", &t.Replication
+	default:
+		return "", errorf(NotFound, "Token %q is unknown", kind)
+	}
+	before := *t
+	*place = Secret(secret)
+	if err := t.validate(); err != nil {
+		*t = before
+		return "", err
+	}
+	return name, nil
+}
+
+// validate returns an error for a malformed secret. The error never contains the secret.
+func (t AgentTokens) validate() error {
+	for _, token := range []struct {
+		key    string
+		secret Secret
+	}{
+		{"initial_management", t.InitialManagement}, {"agent", t.Agent}, {"default", t.Default}, {"dns", t.DNS},
+		{"config_file_service_registration", t.ConfigFileServiceRegistration},
+		{"agent_recovery", t.AgentRecovery}, {"replication", t.Replication},
+	} {
+		switch {
+		case strings.ContainsFunc(string(token.secret), func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
+			return errorf(Invalid, "acl.tokens.%s: has a blank or a control character, which no request can send", token.key)
+		case token.secret == Hidden:
+			return errorf(Invalid, "acl.tokens.%s: is %q, which stands for a secret that was not shown", token.key, Hidden)
+		}
+	}
+	if t.InitialManagement == anonymousSecret || t.AgentRecovery == anonymousSecret {
+		return errorf(Invalid, "acl.tokens: %q is the token of everybody, so it must not be that of an operator", anonymousSecret)
+	}
+	return nil
+}
+
+// Secret is a token's secret in a config file. Printing, logging or encoding it reveals only whether it is set. Convert
+// it to string to use it.
+type Secret string
+
+// String returns a placeholder, or "" for no secret.
+func (s Secret) String() string {
+	if s == "" {
+		return ""
+	}
+	return Hidden
+}
+
+// Format implements fmt.Formatter, for every verb.
+func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, s.String()) }
+
+// MarshalText implements encoding.TextMarshaler, which slog and JSON use.
+func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }

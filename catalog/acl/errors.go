@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Code classifies an error. The texts are those of the codes in package catalog, which imports this one.
+// Code classifies an error. The values equal those of catalog.Code, which this package cannot import.
 type Code string
 
-// Codes of errors.
+// Error codes.
 const (
 	Invalid  Code = "invalid"
 	NotFound Code = "not_found"
@@ -19,7 +19,7 @@ const (
 	Internal Code = "internal"
 )
 
-// Error is an error with a code. Clients of Consul match the texts.
+// Error is an error with a code. Consul's clients match the texts.
 type Error struct {
 	Code Code
 	text string
@@ -31,7 +31,7 @@ func errorf(code Code, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }
 
-// CodeOf returns the code of an error of this package, Internal for others, and "" for nil.
+// CodeOf returns the code of an error from this package, Internal for other errors, and "" for nil.
 func CodeOf(err error) Code {
 	if err == nil {
 		return ""
@@ -47,25 +47,27 @@ func CodeOf(err error) Code {
 
 // Errors with fixed texts.
 var (
-	// ErrNotFound is a secret that no valid token has. Whether the token was deleted, expired or never there is not told.
+	// ErrNotFound means that no valid token has the secret. It does not reveal whether the token was deleted, expired
+	// or never existed.
 	ErrNotFound error = &Error{Denied, "ACL not found"}
-	// ErrNotBootstrapped is ErrNotFound before the first token was made.
+	// ErrNotBootstrapped replaces ErrNotFound before the bootstrap.
 	ErrNotBootstrapped error = &Error{Denied, "ACL system must be bootstrapped before making any requests that require authorization: ACL not found"}
-	// ErrNoToken is a token that somebody wants to read and that does not exist. Clients expect 403 for it, and 404 for the others.
+	// ErrNoToken means that a requested token does not exist. Clients expect 403 for it, but 404 for policies and
+	// roles.
 	ErrNoToken  error = &Error{Denied, "token does not exist: ACL not found"}
 	ErrNoPolicy error = &Error{NotFound, "Requested policy does not exist: ACL not found"}
 	ErrNoRole   error = &Error{NotFound, "Requested role does not exist: ACL not found"}
-	// ErrDisabled is a request about tokens while ACLs are off. Its status is 401.
+	// ErrDisabled answers ACL requests while ACLs are off. Its HTTP status is 401.
 	ErrDisabled error = &Error{Denied, "ACL support disabled"}
 )
 
-// PermissionError is what a token lacks for a request.
+// PermissionError names the permission that a token lacks.
 type PermissionError struct {
 	AccessorID string
 	Resource   Resource
 	Level      Level
 	Name       string
-	Reason     Decision // for the log; it would tell clients about the rules
+	Reason     Decision // for the log only, because it would reveal the rules to clients
 }
 
 func (e *PermissionError) Error() string {
@@ -84,4 +86,25 @@ func (e *PermissionError) Error() string {
 		text.WriteString(". The anonymous token is used implicitly when a request does not specify a token.")
 	}
 	return text.String()
+}
+
+// Refusal describes a denied request for logs and metrics.
+type Refusal struct {
+	What     string // the resource, such as "key", or "token" for an unknown token
+	Level    string // the missing access, such as "write"; empty for an unknown token
+	Reason   string // the deciding rule; never sent to clients
+	Reported bool   // report-only mode lets the request through
+}
+
+// RefusalOf describes a denial. ok is false for other errors. Report-only mode still denies access to tokens and
+// policies, because a leaked token would stay usable.
+func RefusalOf(err error, reportOnly bool) (r Refusal, ok bool) {
+	denial, isDenial := errors.AsType[*PermissionError](err)
+	switch {
+	case isDenial:
+		return Refusal{denial.Resource.String(), denial.Level.String(), denial.Reason.String(), reportOnly && denial.Resource != ACL}, true
+	case CodeOf(err) == Denied:
+		return Refusal{What: "token", Reason: "nobody has this token", Reported: reportOnly}, true
+	}
+	return Refusal{}, false
 }

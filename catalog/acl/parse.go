@@ -1,22 +1,27 @@
 package acl
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/hashicorp/hcl/hcl/scanner"
+	"github.com/hashicorp/hcl/hcl/token"
 
 	"muster/catalog/pkg/decode"
 )
 
-// Bounds of a policy.
+// Limits of a policy.
 const (
-	MaxRulesSize = 256 << 10 // bytes of text; parsing takes some sixty times as much memory
+	MaxRulesSize = 256 << 10 // bytes of text; parsing takes about sixty times as much memory
 	MaxRules     = 8192
-	maxShown     = 5 // faults that an error tells of
+	maxShown     = 5 // problems listed in one error
 )
 
-// ruleText is a policy as people write it. A label stands before each policy: {"app/": {"policy": "read"}}.
+// ruleText is a policy as written. Labels are object keys: {"app/": {"policy": "read"}}.
 type ruleText struct {
 	ACL           string `key:"acl"`
 	Keyring       string `key:"keyring"`
@@ -37,18 +42,18 @@ type ruleText struct {
 	SessionPrefix any    `key:"session_prefix"`
 }
 
-// foreign are resources that Consul has and muster does not. Policies that name them are accepted.
-var foreign = []string{"mesh", "peering", "identity", "identityprefix", "namespace", "namespaceprefix", "partition", "partitionprefix"}
+// consulOnlyResources exist in Consul but not in muster. Policies may name them.
+var consulOnlyResources = []string{"mesh", "peering", "identity", "identityprefix", "namespace", "namespaceprefix", "partition", "partitionprefix"}
 
-// ParseRules returns the rules of a policy in HCL or JSON. An error names the place of each fault.
+// ParseRules parses a policy in HCL or JSON. An error names the position of each problem.
 func ParseRules(text string) ([]Rule, error) {
 	if len(text) > MaxRulesSize {
 		return nil, errorf(TooLarge, "Failed to parse ACL rules: the text has %d bytes, the limit is %d", len(text), MaxRulesSize)
 	}
 	var p parser
 	text = strings.TrimPrefix(text, "\ufeff") // some editors leave a byte order mark
-	for _, piece := range split([]byte(text)) {
-		p.parse(piece)
+	for _, part := range splitBlocks([]byte(text)) {
+		p.parse(part)
 		if len(p.rules) > MaxRules {
 			return nil, errorf(TooLarge, "Failed to parse ACL rules: there are more than %d", MaxRules)
 		}
@@ -71,22 +76,22 @@ type parser struct {
 	problems decode.Problems
 	shapes   decode.Shapes
 
-	at       decode.Positions // in the present piece
+	at       decode.Positions // within the current block
 	resource Resource
 	prefix   bool
 }
 
-// parse adds the rules of a piece.
-func (p *parser) parse(from piece) {
+// parse adds the rules of one block.
+func (p *parser) parse(from block) {
 	known := len(p.problems)
 	var t ruleText
 	p.problems = append(p.problems, decode.Decode("", from.text, &t, decode.Options{
 		File: true, Shapes: &p.shapes, Positions: &p.at, MaxBytes: MaxRulesSize,
-		Known: func(key decode.ForeignKey) (string, bool) { return "", slices.Contains(foreign, key.Path) },
+		Known: func(key decode.ForeignKey) (string, bool) { return "", slices.Contains(consulOnlyResources, key.Path) },
 	})...)
-	p.plain(ACL, t.ACL)
-	p.plain(Keyring, t.Keyring)
-	p.plain(Operator, t.Operator)
+	p.unnamed(ACL, t.ACL)
+	p.unnamed(Keyring, t.Keyring)
+	p.unnamed(Operator, t.Operator)
 	p.labelled(Agent, t.Agent, t.AgentPrefix)
 	p.labelled(Event, t.Event, t.EventPrefix)
 	p.labelled(Key, t.Key, t.KeyPrefix)
@@ -103,8 +108,8 @@ func (p *parser) parse(from piece) {
 	}
 }
 
-// plain adds a rule without a label. Consul's clients write "" where they mean none.
-func (p *parser) plain(r Resource, level string) {
+// unnamed adds a rule without a label. Consul's clients send "" for no rule.
+func (p *parser) unnamed(r Resource, level string) {
 	if p.resource, p.prefix = r, true; level != "" {
 		p.rule("", level)
 	}
@@ -117,7 +122,7 @@ func (p *parser) labelled(r Resource, exact, prefix any) {
 	p.labels(prefix)
 }
 
-// labels adds the rules of an object whose keys are labels, or of a list of such. Programs that turn HCL into JSON write lists.
+// labels adds the rules of an object keyed by label, or of a list of such objects. HCL-to-JSON converters write lists.
 func (p *parser) labels(v any) {
 	switch v := v.(type) {
 	case nil:
@@ -134,7 +139,7 @@ func (p *parser) labels(v any) {
 	}
 }
 
-// bodies adds the rules of what stands behind a label.
+// bodies adds the rules under one label.
 func (p *parser) bodies(label string, v any) {
 	switch v := v.(type) {
 	case []any:
@@ -158,7 +163,7 @@ func (p *parser) body(label string, body map[string]any) {
 		switch decode.Fold(key) {
 		case "policy":
 			level, given = body[key].(string)
-		case "intentions", "sentinel": // of Consul's mesh and enterprise versions
+		case "intentions", "sentinel": // for Consul's mesh and enterprise edition
 		default:
 			p.report(p.label(label), `unknown key %.40q, a rule has the key "policy"`, key)
 			return
@@ -171,7 +176,7 @@ func (p *parser) body(label string, body map[string]any) {
 	p.rule(label, level)
 }
 
-// rule adds a rule if its level is one that the resource has.
+// rule adds a rule if the resource supports its level.
 func (p *parser) rule(label, text string) {
 	level, ok := parseLevel(text)
 	if !ok || level == List && p.resource != Key {
@@ -188,7 +193,7 @@ func (p *parser) choice() string {
 	return `"deny", "read" or "write"`
 }
 
-// block is the key of the present rules in the document.
+// block returns the document key of the current rules.
 func (p *parser) block() string {
 	if p.prefix && p.resource.Named() {
 		return p.resource.String() + "_prefix"
@@ -196,7 +201,7 @@ func (p *parser) block() string {
 	return p.resource.String()
 }
 
-// label names the rule for a label in a message.
+// label formats a rule's label for a message.
 func (p *parser) label(label string) string {
 	if len(label) > 64 {
 		label = strings.ToValidUTF8(label[:64], "") + "..."
@@ -204,9 +209,104 @@ func (p *parser) label(label string) string {
 	return (&Rule{Resource: p.resource, Prefix: p.prefix, Name: label}).label()
 }
 
-// report places a fault at the block: of free values, such as labels, the decoder tells no place. In HCL that is the label.
+// report adds a problem at the current block. The decoder gives no position inside free-form values such as labels.
 func (p *parser) report(key, format string, args ...any) {
 	problem := p.at.Problem(p.block(), fmt.Sprintf(format, args...))
 	problem.Key = key
 	p.problems = append(p.problems, problem)
+}
+
+// block is a part of a policy that is decoded on its own.
+type block struct {
+	text         []byte
+	line, column int // of its first byte, counted from 1
+}
+
+// splitBlocks splits HCL into its top-level blocks. A policy repeats block names with different labels, which the
+// decoder would reject as duplicates. JSON and text with syntax errors stay whole, and the decoder reports on them.
+func splitBlocks(text []byte) []block {
+	whole := []block{{text, 1, 1}}
+	var begins []int
+	failed, ended, assigned, depth := false, true, false, 0
+	s := scanner.New(text)
+	s.Error = func(token.Pos, string) { failed = true }
+	for {
+		t := s.Scan()
+		if failed || t.Type == token.ILLEGAL {
+			return whole
+		}
+		if t.Type == token.EOF {
+			break
+		}
+		if t.Type == token.COMMENT || t.Type == token.COMMA && ended {
+			continue
+		}
+		if ended {
+			begins, ended, assigned = append(begins, t.Pos.Offset), false, false
+		}
+		switch t.Type {
+		case token.LBRACE, token.LBRACK:
+			if len(begins) == 1 && begins[0] == t.Pos.Offset {
+				return whole // JSON
+			}
+			depth++
+		case token.RBRACE, token.RBRACK:
+			if depth--; depth < 0 {
+				return whole
+			}
+			ended = depth == 0
+		case token.ASSIGN:
+			assigned = true
+		default:
+			ended = depth == 0 && assigned
+		}
+	}
+	if len(begins) < 2 {
+		return whole
+	}
+	begins[0] = 0 // include the leading comments
+	return cut(text, begins)
+}
+
+// cut splits text at ascending offsets.
+func cut(text []byte, begins []int) []block {
+	blocks := make([]block, len(begins))
+	line, column := 1, 1
+	for i, at := range begins {
+		end := len(text)
+		if i+1 < len(begins) {
+			end = begins[i+1]
+		}
+		part := text[at:end]
+		blocks[i] = block{part, line, column}
+		if last := bytes.LastIndexByte(part, '\n'); last >= 0 {
+			line += bytes.Count(part, []byte("\n"))
+			part, column = part[last+1:], 1
+		}
+		column += utf8.RuneCount(part)
+	}
+	return blocks
+}
+
+// maxLabels is how many words may precede a block's '{'. Each adds a level of nesting in the decoder.
+const maxLabels = 16
+
+// checkLabels rejects a new policy with too many labels on a block. [ParseRules] does not call it, because a stored
+// policy must mean the same in all releases.
+func checkLabels(text string) error {
+	s := scanner.New([]byte(text))
+	s.Error = func(token.Pos, string) {} // ParseRules reports syntax errors
+	for words := 0; ; {
+		switch t := s.Scan(); t.Type {
+		case token.EOF:
+			return nil
+		case token.COMMENT:
+		case token.IDENT, token.STRING:
+			if words++; words > maxLabels {
+				return errorf(Invalid, `Failed to parse ACL rules: %d:%d: a block has too many labels, write one: key "NAME" { policy = "read" }`, t.Pos.Line, t.Pos.Column)
+			}
+		default:
+			words = 0
+		}
+	}
 }

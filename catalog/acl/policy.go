@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Policy is rules under a name.
+// Policy is a named set of rules.
 type Policy struct {
 	ID          string
 	Name        string
@@ -17,10 +17,10 @@ type Policy struct {
 	ModifyIndex uint64
 
 	rules []Rule
-	err   error // why this version of muster cannot read the rules
+	err   error // set if this release cannot parse the rules
 }
 
-// Role is what several tokens are allowed.
+// Role is a named set of grants that tokens share.
 type Role struct {
 	ID          string
 	Name        string
@@ -31,7 +31,7 @@ type Role struct {
 	ModifyIndex uint64
 }
 
-// Grants is what tokens and roles have in common.
+// Grants holds the permissions of a token or role.
 type Grants struct {
 	Policies          []Link            `json:",omitempty"`
 	ServiceIdentities []ServiceIdentity `json:",omitempty"`
@@ -39,7 +39,7 @@ type Grants struct {
 	TemplatedPolicies []TemplatedPolicy `json:",omitempty"`
 }
 
-// Link refers to a policy or a role. Requests may give its name alone. Rows have only the ID, because names change.
+// Link refers to a policy or role. Requests may give only the name. Rows store only the ID, because names change.
 type Link struct {
 	ID   string `json:",omitempty"`
 	Name string `json:",omitempty"`
@@ -66,11 +66,11 @@ type TemplatedPolicy struct {
 
 // TemplateVariables are the values for a template.
 type TemplateVariables struct {
-	Name string `json:"name,omitempty"` // in lower case, unlike all others
+	Name string `json:"name,omitempty"` // lower case, unlike all other keys
 }
 
-// compile parses the rules. Their decisions give the name as the reason. It cannot fail: a policy that this version cannot read
-// must still get into the tables, as it does on other servers.
+// compile parses the rules and labels them with name. It never fails, because a policy that this release cannot parse
+// must still be stored, as it is on other servers.
 func (p *Policy) compile(name string) {
 	p.rules, p.err = ParseRules(p.Rules)
 	for i := range p.rules {
@@ -86,7 +86,7 @@ func (r *Role) contentHash() []byte {
 	return hashOf(&Role{Name: r.Name, Description: r.Description, Grants: r.Grants})
 }
 
-// templates returns all identities as the templates that they are short for.
+// templates returns all templated policies, with identities converted to their templates.
 func (g *Grants) templates() []TemplatedPolicy {
 	all := slices.Clone(g.TemplatedPolicies)
 	for _, s := range g.ServiceIdentities {
@@ -106,7 +106,52 @@ func (n NodeIdentity) template() TemplatedPolicy {
 	return TemplatedPolicy{TemplateNode, &TemplateVariables{n.NodeName}, []string{n.Datacenter}}
 }
 
-// appliesIn reports whether a list of datacenters includes one. An empty list has them all.
+// appliesIn reports whether a list of datacenters includes one. An empty list includes all.
 func appliesIn(datacenters []string, datacenter string) bool {
 	return len(datacenters) == 0 || slices.ContainsFunc(datacenters, func(dc string) bool { return strings.EqualFold(dc, datacenter) })
+}
+
+// IDs of the built-in objects, which cannot be deleted.
+const (
+	AnonymousID        = "00000000-0000-0000-0000-000000000002" // a token
+	GlobalManagementID = "00000000-0000-0000-0000-000000000001" // a policy
+	GlobalReadOnlyID   = "00000000-0000-0000-0000-000000000002" // a policy
+
+	reservedIDs     = "00000000-0000-0000-0000-0000000000"
+	reservedNames   = "builtin/"
+	anonymousSecret = "anonymous"
+)
+
+// builtinPolicies returns new rows for the built-in policies. They can be renamed, but their rules are fixed.
+func builtinPolicies() []*Policy {
+	return []*Policy{
+		{ID: GlobalManagementID, Name: "global-management", Description: "Everything, including tokens and policies.", Rules: everything("write")},
+		{ID: GlobalReadOnlyID, Name: reservedNames + "global-read-only", Description: "Reads everything, changes nothing.", Rules: everything("read")},
+	}
+}
+
+// everything returns rules that grant one level on all resources.
+func everything(level string) string {
+	var text strings.Builder
+	for r := range resourceCount {
+		if r.Named() {
+			text.WriteString(r.String() + "_prefix \"\" {\n  policy = \"" + level + "\"\n}\n")
+		} else {
+			text.WriteString(r.String() + " = \"" + level + "\"\n")
+		}
+	}
+	return text.String()
+}
+
+func builtinRules(id string) (rules string, builtin bool) {
+	for _, p := range builtinPolicies() {
+		if p.ID == id {
+			return p.Rules, true
+		}
+	}
+	return "", false
+}
+
+func anonymousToken() *Token {
+	return &Token{AccessorID: AnonymousID, SecretID: anonymousSecret, Description: "Anonymous Token"}
 }

@@ -16,7 +16,7 @@ func (t Tables) Token(accessor string) (Token, bool) {
 	return t.namedToken(row), true
 }
 
-// Policy returns a policy.
+// Policy returns the policy with an ID.
 func (t Tables) Policy(id string) (Policy, bool) {
 	row, ok := t.policies.Get(id)
 	if !ok {
@@ -25,7 +25,7 @@ func (t Tables) Policy(id string) (Policy, bool) {
 	return *row, true
 }
 
-// PolicyNamed returns the policy with a name, in whatever case.
+// PolicyNamed returns the policy with a name, ignoring case.
 func (t Tables) PolicyNamed(name string) (Policy, bool) {
 	id, _ := t.names.Get(nameKey(ofPolicy, name))
 	return t.Policy(id)
@@ -40,20 +40,20 @@ func (t Tables) Role(id string) (Role, bool) {
 	return t.namedRole(row), true
 }
 
-// RoleNamed returns the role with a name, in whatever case.
+// RoleNamed returns the role with a name, ignoring case.
 func (t Tables) RoleNamed(name string) (Role, bool) {
 	id, _ := t.names.Get(nameKey(ofRole, name))
 	return t.Role(id)
 }
 
-// TokenFilter says which tokens are wanted: those with the first of its fields that is not empty, or all.
+// TokenFilter selects tokens by its first non-empty field. The zero value selects all.
 type TokenFilter struct {
 	Policy  string // ID
 	Role    string // ID
 	Service string // name in an identity or a template
 }
 
-// Tokens yields tokens in the order of their accessors, with the names of their policies and roles.
+// Tokens yields tokens sorted by accessor, with the names of their policies and roles.
 func (t Tables) Tokens(f TokenFilter) iter.Seq[Token] {
 	switch {
 	case f.Policy != "":
@@ -74,7 +74,7 @@ func (t Tables) Tokens(f TokenFilter) iter.Seq[Token] {
 
 func (t Tables) tokensWith(what kind, id string) iter.Seq[Token] {
 	return func(yield func(Token) bool) {
-		for accessor := range t.owners(what, id, ofToken) {
+		for accessor := range t.referrers(what, id, ofToken) {
 			if token, _ := t.Token(accessor); !yield(token) {
 				return
 			}
@@ -82,7 +82,7 @@ func (t Tables) tokensWith(what kind, id string) iter.Seq[Token] {
 	}
 }
 
-// Roles yields roles in the order of their IDs, all or those with a policy.
+// Roles yields the roles that link a policy, or all for "", sorted by ID.
 func (t Tables) Roles(policy string) iter.Seq[Role] {
 	return func(yield func(Role) bool) {
 		for row := range t.RoleRows() {
@@ -95,11 +95,11 @@ func (t Tables) Roles(policy string) iter.Seq[Role] {
 	}
 }
 
-// Expired returns the accessors of at most some tokens that are no longer valid. The leader deletes them.
-func (t Tables) Expired(now time.Time, most int) []string {
+// Expired returns the accessors of up to limit expired tokens. The leader deletes them.
+func (t Tables) Expired(now time.Time, limit int) []string {
 	var accessors []string
 	for key := range t.references.Prefix(string(ofExpiry) + "\x00") {
-		if len(accessors) == most || key >= expiryKey(now.Add(time.Second)) {
+		if len(accessors) == limit || key >= expiryKey(now.Add(time.Second)) {
 			break
 		}
 		accessor := key[len(expiryKey(now)):]
@@ -110,7 +110,7 @@ func (t Tables) Expired(now time.Time, most int) []string {
 	return accessors
 }
 
-// NextExpiry returns when the next token expires, or has expired. It is not ok if none does.
+// NextExpiry returns the earliest expiration time, which may be past. ok is false if no token expires.
 func (t Tables) NextExpiry() (at time.Time, ok bool) {
 	for key := range t.references.Prefix(string(ofExpiry) + "\x00") {
 		row, _ := t.tokens.Get(key[len(expiryKey(at)):])
@@ -119,14 +119,14 @@ func (t Tables) NextExpiry() (at time.Time, ok bool) {
 	return time.Time{}, false
 }
 
-// HasSecret reports whether a token has a secret, expired or not.
+// HasSecret reports whether any token, even an expired one, has the secret.
 func (t Tables) HasSecret(secret string) bool {
 	_, known := t.secrets.Get(secretKey(secret))
 	return known
 }
 
-// owners yields the IDs of what refers to something.
-func (t Tables) owners(of kind, id string, by kind) iter.Seq[string] {
+// referrers yields the IDs of the tokens or roles that refer to an object.
+func (t Tables) referrers(of kind, id string, by kind) iter.Seq[string] {
 	prefix := referencesTo(of, id, by)
 	return func(yield func(string) bool) {
 		for key := range t.references.Prefix(prefix) {
@@ -163,4 +163,56 @@ func (t Tables) namedPolicies(links []Link) []Link {
 		}
 	}
 	return named
+}
+
+// effective returns all distinct policies of a token: its own, its roles', and those of its identities and templates.
+func (t Tables) effective(token *Token) ([]*Policy, error) {
+	grants := []*Grants{&token.Grants}
+	for _, link := range token.Roles {
+		if role, known := t.roles.Get(link.ID); known {
+			grants = append(grants, &role.Grants)
+		}
+	}
+	var all []*Policy
+	for _, g := range grants {
+		for _, link := range g.Policies {
+			if policy, known := t.policies.Get(link.ID); known {
+				all = append(all, policy)
+			}
+		}
+		for _, template := range g.templates() {
+			policy, err := template.Policy()
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, &policy)
+		}
+	}
+	return unique(all, func(a, b *Policy) bool { return a.ID == b.ID && slices.Equal(a.Datacenters, b.Datacenters) }), nil
+}
+
+// ExpandedToken is a token with everything that determines its permissions.
+type ExpandedToken struct {
+	ExpandedPolicies []Policy
+	ExpandedRoles    []Role
+	// These come from the answering agent.
+	AgentACLDefaultPolicy string
+	AgentACLDownPolicy    string
+	ResolvedByAgent       string
+	Token
+}
+
+// Expand returns a token with its policies and roles. The agent's fields are left empty.
+func (t Tables) Expand(token Token) (ExpandedToken, error) {
+	expanded := ExpandedToken{Token: token, ExpandedPolicies: []Policy{}, ExpandedRoles: []Role{}}
+	policies, err := t.effective(&token)
+	for _, p := range policies {
+		expanded.ExpandedPolicies = append(expanded.ExpandedPolicies, *p)
+	}
+	for _, link := range token.Roles {
+		if role, known := t.Role(link.ID); known {
+			expanded.ExpandedRoles = append(expanded.ExpandedRoles, role)
+		}
+	}
+	return expanded, err
 }

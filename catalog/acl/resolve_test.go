@@ -205,7 +205,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	p := l.policy(1, "p", "")
 	kept := l.token(2, Token{Grants: Grants{Policies: []Link{p}}})
 	r := NewResolver("dc1", Deny)
-	for n := range 3 * sparePlaces {
+	for n := range 3 * cacheSlack {
 		one := l.token(3, Token{Grants: Grants{Policies: []Link{p}}})
 		l.do(l.UpdatePolicy(Policy{ID: p.ID, Name: "p", Description: fmt.Sprint(n)}))
 		for _, secret := range []string{kept, one} {
@@ -215,7 +215,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		}
 		l.do(l.DeleteToken(id(3), ""))
 	}
-	if a, b := len(r.memory.byToken), len(r.memory.byContent); a > sparePlaces+10 || b > sparePlaces+10 {
+	if a, b := len(r.cache.byToken), len(r.cache.byContent); a > cacheSlack+10 || b > cacheSlack+10 {
 		t.Errorf("%d tokens and %d contents are remembered", a, b)
 	}
 }

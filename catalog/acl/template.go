@@ -15,7 +15,7 @@ const (
 	TemplateDNS     = "builtin/dns"
 )
 
-// Template is a policy with a variable, for the most common kinds of tokens.
+// Template is a built-in policy with a variable, for common kinds of tokens.
 type Template struct {
 	TemplateName string
 	Schema       string // JSON schema of the variables; empty: there are none
@@ -48,7 +48,7 @@ var templates = []Template{
 		"For a service: it registers itself and finds others."},
 }
 
-// Templates returns the built-in templates in the order of their names.
+// Templates returns the built-in templates, sorted by name.
 func Templates() []Template { return append([]Template(nil), templates...) }
 
 // TemplateNamed returns a built-in template.
@@ -69,7 +69,7 @@ func (p *TemplatedPolicy) name() string {
 	return p.TemplateVariables.Name
 }
 
-// Policy returns the policy that a template makes of its variables. It is in no table.
+// Policy renders the template with its variables. The result is not stored in any table.
 func (p *TemplatedPolicy) Policy() (Policy, error) {
 	t, known := TemplateNamed(p.TemplateName)
 	if !known {
@@ -97,7 +97,7 @@ func (p *TemplatedPolicy) Policy() (Policy, error) {
 	return made, nil
 }
 
-// String names the template and its variable, as the reason for a decision.
+// String names the template and its variable, for a decision's reason.
 func (p *TemplatedPolicy) String() string {
 	if name := p.name(); name != "" {
 		return p.TemplateName + " for " + name

@@ -7,10 +7,10 @@ import (
 	"unicode"
 )
 
-// Scripts parse what the functions in this file return: awk '/SecretID/{print $2}'. So names and spaces are Consul's, and no
-// value may begin a line of its own.
+// Scripts parse the output of the functions in this file: awk '/SecretID/{print $2}'. So names and spacing match
+// Consul's, and no value may start a new line.
 
-// Text returns a token as the command line prints it. Meta adds its hash and indexes.
+// Text formats a token for the command line. meta adds its hash and indexes.
 func (t Token) Text(meta bool) string {
 	p := printer{width: 18}
 	t.describe(&p, meta)
@@ -32,17 +32,17 @@ func (t Token) describe(p *printer, meta bool) {
 	p.meta(meta, t.Hash, t.CreateIndex, t.ModifyIndex)
 }
 
-// Text returns a policy as the command line prints it.
+// Text formats a policy for the command line.
 func (p Policy) Text(meta bool) string {
 	out := printer{width: 14}
 	out.field("ID", p.ID)
 	out.field("Name", p.Name)
 	p.describe(&out, meta)
 	out.line("Rules:")
-	return out.text.String() + strings.Map(visible, p.Rules)
+	return out.text.String() + strings.Map(multiLine, p.Rules)
 }
 
-// Entry returns a policy as it stands in lists.
+// Entry formats a policy for a list.
 func (p Policy) Entry(meta bool) string {
 	out := printer{width: 14}
 	out.begin(p.Name)
@@ -57,7 +57,7 @@ func (p Policy) describe(out *printer, meta bool) {
 	out.meta(meta, p.Hash, p.CreateIndex, p.ModifyIndex)
 }
 
-// Text returns a role as the command line prints it.
+// Text formats a role for the command line.
 func (r Role) Text(meta bool) string {
 	p := printer{width: 14}
 	p.field("ID", r.ID)
@@ -66,7 +66,7 @@ func (r Role) Text(meta bool) string {
 	return p.text.String()
 }
 
-// Entry returns a role as it stands in lists.
+// Entry formats a role for a list.
 func (r Role) Entry(meta bool) string {
 	p := printer{width: 14}
 	p.begin(r.Name)
@@ -90,7 +90,7 @@ type printer struct {
 }
 
 func (p *printer) line(format string, args ...any) {
-	p.text.WriteString(p.indent + strings.Map(onLine, fmt.Sprintf(format, args...)) + "\n")
+	p.text.WriteString(p.indent + strings.Map(singleLine, fmt.Sprintf(format, args...)) + "\n")
 }
 
 // begin starts an entry of a list.
@@ -101,7 +101,7 @@ func (p *printer) begin(name string) {
 
 func (p *printer) field(name string, value any) {
 	if at, ok := value.(time.Time); ok {
-		value = at.Round(0) // without the clock's own reading
+		value = at.Round(0) // strip the monotonic clock reading
 	}
 	p.line("%-*s%v", p.width, name+":", value)
 }
@@ -155,18 +155,105 @@ func orAll(datacenters []string) string {
 	return strings.Join(datacenters, ", ")
 }
 
-// onLine keeps a value on its line, and a terminal safe from it.
-func onLine(r rune) rune {
+// singleLine replaces characters that could break the line or control a terminal.
+func singleLine(r rune) rune {
 	if r != '\t' && !unicode.IsPrint(r) {
 		return ' '
 	}
 	return r
 }
 
-// visible is onLine for text of several lines.
-func visible(r rune) rune {
+// multiLine is singleLine, but keeps line breaks.
+func multiLine(r rune) rune {
 	if r == '\n' {
 		return r
 	}
-	return onLine(r)
+	return singleLine(r)
+}
+
+// Text formats a token with the rules of all its policies, for -expanded.
+func (t ExpandedToken) Text(meta bool) string {
+	p := printer{width: 18}
+	t.Token.describe(&p, meta)
+	policies := map[string]Policy{}
+	for _, policy := range t.ExpandedPolicies {
+		policies[policy.ID] = policy
+	}
+	p.expand(&t.Grants, policies)
+	for i, role := range t.ExpandedRoles {
+		if i == 0 {
+			p.line("Roles:")
+		}
+		p.nested(func() {
+			p.line("Role Name: %s", role.Name)
+			p.nested(func() {
+				p.line("ID: %s", role.ID)
+				p.line("Description: %s", role.Description)
+				p.expand(&role.Grants, policies)
+			})
+		})
+	}
+	p.line("Resolved by agent %q", t.ResolvedByAgent)
+	p.nested(func() {
+		p.line("Default Policy: %s", t.AgentACLDefaultPolicy)
+		p.line("Down Policy: %s", t.AgentACLDownPolicy)
+	})
+	return p.text.String()
+}
+
+// nested indents what a function writes.
+func (p *printer) nested(write func()) {
+	before := p.indent
+	p.indent += "\t"
+	write()
+	p.indent = before
+}
+
+// expand writes all grants of a token or role with their rules.
+func (p *printer) expand(g *Grants, policies map[string]Policy) {
+	p.section("Policies", len(g.Policies), func(i int) (string, Policy) {
+		return "Policy Name: " + g.Policies[i].Name, policies[g.Policies[i].ID]
+	})
+	p.section("Service Identities", len(g.ServiceIdentities), func(i int) (string, Policy) {
+		s := g.ServiceIdentities[i]
+		return "Name: " + s.ServiceName + " (Datacenters: " + orAll(s.Datacenters) + ")", rendered(s.template())
+	})
+	p.section("Node Identities", len(g.NodeIdentities), func(i int) (string, Policy) {
+		n := g.NodeIdentities[i]
+		return "Name: " + n.NodeName + " (Datacenter: " + n.Datacenter + ")", rendered(n.template())
+	})
+	p.section("Templated Policies", len(g.TemplatedPolicies), func(i int) (string, Policy) {
+		t := g.TemplatedPolicies[i]
+		return t.String() + " (Datacenters: " + orAll(t.Datacenters) + ")", rendered(t)
+	})
+}
+
+// rendered returns a template's policy. It is empty for a template that this release does not know.
+func rendered(t TemplatedPolicy) Policy {
+	policy, _ := t.Policy()
+	return policy
+}
+
+// section writes a list of policies with their rules.
+func (p *printer) section(title string, n int, entry func(i int) (string, Policy)) {
+	for i := range n {
+		if i == 0 {
+			p.line("%s:", title)
+		}
+		name, policy := entry(i)
+		p.nested(func() {
+			p.line("%s", name)
+			p.nested(func() {
+				if policy.Description != "" {
+					p.line("Description: %s", policy.Description)
+				}
+				p.line("Rules:")
+				p.nested(func() {
+					for rule := range strings.Lines(strings.TrimSpace(policy.Rules)) {
+						p.line("%s", strings.TrimRight(rule, "\r\n"))
+					}
+				})
+			})
+		})
+	}
 }

@@ -7,28 +7,28 @@ import (
 	"time"
 )
 
-// Token lets whoever knows its secret do what its policies, roles and identities allow. The JSON form is that of
-// Consul's API, and of the rows in snapshots.
+// Token grants the holder of its secret the permissions of its policies, roles and identities. Its JSON form is both
+// Consul's API and the snapshot format.
 type Token struct {
-	AccessorID  string // names the token; no secret
+	AccessorID  string // public name of the token
 	SecretID    string
 	Description string
 	Grants
 	Roles []Link `json:",omitempty"`
 	// Local tokens exist in their own datacenter only.
 	Local bool
-	// ExpirationTTL is how long a new token lasts. It stands in requests only; rows have the ExpirationTime.
+	// ExpirationTTL is the lifetime of a new token. Only requests have it; rows have ExpirationTime.
 	ExpirationTTL  time.Duration `json:",omitempty"`
 	ExpirationTime *time.Time    `json:",omitempty"` // nil: never
 	CreateTime     time.Time
-	Hash           []byte // of what its owner can change; see [Token.contentHash]
+	Hash           []byte // of the mutable fields; see [Token.contentHash]
 	CreateIndex    uint64
 	ModifyIndex    uint64
-	// SecretHash takes the place of the SecretID in the copies that client agents have. Requests cannot set it.
+	// SecretHash replaces SecretID on client agents. Requests cannot set it.
 	SecretHash *SecretHash `json:",omitempty" key:"-"`
 }
 
-// Hidden stands for a secret that the reader may not see. It is never a secret itself.
+// Hidden replaces a secret that the reader may not see. It is never a valid secret.
 const Hidden = "<hidden>"
 
 // SecretHash is the SHA-256 sum of a secret.
@@ -56,10 +56,10 @@ func (h *SecretHash) UnmarshalJSON(data []byte) error {
 // String names the token without its secret, so that it can be logged.
 func (t Token) String() string { return "token " + t.AccessorID }
 
-// LogValue is String for logs in JSON.
+// LogValue is String for structured logs.
 func (t Token) LogValue() slog.Value { return slog.StringValue(t.String()) }
 
-// secretKey returns the key by which a token is found.
+// secretKey returns a secret's key in the index.
 func secretKey(secret string) string {
 	hash := HashSecret(secret)
 	return string(hash[:])
@@ -72,23 +72,23 @@ func (t *Token) secretKey() string {
 	return secretKey(t.SecretID)
 }
 
-// Expired reports whether the token is no longer valid at a time.
+// Expired reports whether the token has expired at now.
 func (t *Token) Expired(now time.Time) bool {
 	return t.ExpirationTime != nil && !now.Before(*t.ExpirationTime)
 }
 
-// bare reports whether the token grants nothing.
-func (t *Token) bare() bool {
+// grantsNothing reports whether the token has no policy, role or identity.
+func (t *Token) grantsNothing() bool {
 	return len(t.Policies)+len(t.Roles)+len(t.ServiceIdentities)+len(t.NodeIdentities)+len(t.TemplatedPolicies) == 0
 }
 
-// Hide returns the token as those see it who may not see its secret.
+// Hide returns the token with [Hidden] as its secret.
 func (t Token) Hide() Token {
 	t.SecretID = Hidden
 	return t
 }
 
-// Redact returns the token with the hash of its secret in place of the secret.
+// Redact returns the token with its secret replaced by the hash.
 func (t Token) Redact() Token {
 	if t.SecretHash == nil {
 		h := HashSecret(t.SecretID)
@@ -97,7 +97,8 @@ func (t Token) Redact() Token {
 	return t
 }
 
-// contentHash tells whether two tokens grant the same. It must not depend on the secret, because everybody with acl:read sees it.
+// contentHash hashes the token's mutable fields. It must not depend on the secret, because everyone with acl:read sees
+// it.
 func (t *Token) contentHash() []byte {
 	return hashOf(&Token{Description: t.Description, Grants: t.Grants, Roles: t.Roles, Local: t.Local})
 }
@@ -106,7 +107,7 @@ func (t *Token) contentHash() []byte {
 func hashOf(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // no type here fails
+		panic(err) // these types always encode
 	}
 	sum := sha256.Sum256(text)
 	return sum[:]

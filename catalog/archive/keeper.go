@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,36 +9,38 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"time"
 
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/state"
 )
 
-// KeeperConfig says which snapshots a Keeper makes, and where. All fields are needed.
+// KeeperConfig configures periodic snapshots. All fields are required.
 type KeeperConfig struct {
-	// Dir is this agent's own, made if missing. Files in it that a keeper did not make are left alone.
+	// Dir belongs to this agent and is created if missing. Other files in it are left alone.
 	Dir string
-	// Interval from one snapshot to the next. A state that has not moved since the last one is not written again.
+	// Interval is the time between snapshots. An unchanged state is not written again.
 	Interval time.Duration
-	// Retain is how many snapshots are kept, at least 1; older ones are deleted.
+	// Retain is how many snapshots are kept, at least 1.
 	Retain int
 	// Snapshot returns the state.
 	Snapshot func() *state.Snapshot
-	// Leading reports whether this agent leads. Those that do not make no snapshots.
+	// Leading reports whether this agent is the leader. Only the leader writes snapshots.
 	Leading func() bool
-	// About is what the state does not know of itself. Created is filled in.
+	// About returns the snapshot's metadata. The Keeper sets Created.
 	About func() About
-	// Failed is told after each turn whether it failed.
+	// Failed receives the outcome of each attempt.
 	Failed func(bool)
 	Logger *slog.Logger
 }
 
-// Keeper makes snapshots from time to time while its agent leads.
+// Keeper writes periodic snapshots while its agent is the leader.
 type Keeper struct{ cfg KeeperConfig }
 
-// NewKeeper checks a configuration and makes the directory.
+// NewKeeper validates the configuration and creates the directory.
 func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	switch {
 	case cfg.Dir == "":
@@ -53,10 +56,10 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	return &Keeper{cfg}, nil
 }
 
-// Run makes snapshots until ctx ends. The first one is due an interval after the
-// newest that is there: an agent that is restarted often makes them all the same.
+// Run writes snapshots until ctx ends. The first is due one interval after the newest existing file, so frequent
+// restarts do not prevent snapshots.
 func (k *Keeper) Run(ctx context.Context) {
-	timer := time.NewTimer(k.first())
+	timer := time.NewTimer(k.firstDelay())
 	defer timer.Stop()
 	for {
 		select {
@@ -65,7 +68,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		case <-timer.C:
 		}
 		pause := k.cfg.Interval
-		err := k.turn(ctx)
+		err := k.runOnce(ctx)
 		k.cfg.Failed(err != nil)
 		if err != nil && ctx.Err() == nil {
 			k.cfg.Logger.Error("periodic snapshot failed", "directory", k.cfg.Dir, "error", err)
@@ -78,22 +81,22 @@ func (k *Keeper) Run(ctx context.Context) {
 // retryAfter is how long to wait after a failure, unless the interval is shorter.
 const retryAfter = 5 * time.Minute
 
-// first is how long to wait at the start.
-func (k *Keeper) first() time.Duration {
+// firstDelay returns the time until the first snapshot.
+func (k *Keeper) firstDelay() time.Duration {
 	newest, err := newestIn(k.cfg.Dir)
-	if err != nil || newest == nil { // the first turn meets the error again, and tells of it
+	if err != nil || newest == nil { // the first attempt hits the same error and logs it
 		return k.cfg.Interval
 	}
-	// A clock that was set back must not put snapshots off for long.
+	// A clock that was set back must not delay snapshots for long.
 	return min(max(time.Until(newest.at.Add(k.cfg.Interval)), 0), k.cfg.Interval)
 }
 
-// turn makes one snapshot if one is wanted, and deletes those that are too many then.
-func (k *Keeper) turn(ctx context.Context) error {
+// runOnce writes a snapshot if one is needed, and then deletes the surplus.
+func (k *Keeper) runOnce(ctx context.Context) error {
 	if !k.cfg.Leading() {
 		return nil
 	}
-	if err := atomicfile.Dir(k.cfg.Dir); err != nil { // somebody may have deleted it
+	if err := atomicfile.Dir(k.cfg.Dir); err != nil { // it may have been deleted
 		return err
 	}
 	newest, err := newestIn(k.cfg.Dir)
@@ -101,12 +104,12 @@ func (k *Keeper) turn(ctx context.Context) error {
 		return err
 	}
 	snap := k.cfg.Snapshot()
-	if newest != nil && newest.index == snap.Index && k.whole(newest.name()) {
+	if newest != nil && newest.index == snap.Index && k.verify(newest.name()) {
 		return nil
 	}
 	about := k.cfg.About()
 	about.Created = time.Now()
-	file := kept{index: snap.Index, at: about.Created.UTC().Truncate(time.Second)}
+	file := periodicFile{index: snap.Index, at: about.Created.UTC().Truncate(time.Second)}
 	var m Meta
 	err = atomicfile.ReplaceBy(filepath.Join(k.cfg.Dir, file.name()), func(w io.Writer) (err error) {
 		m, err = Write(&interruptible{ctx, w}, snap, about)
@@ -115,35 +118,35 @@ func (k *Keeper) turn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	better, err := k.better(m)
+	protected, err := k.newestWithMoreData(m)
 	if err != nil {
 		return err
 	}
-	if better != nil {
+	if protected != nil {
 		k.cfg.Logger.Warn("periodic snapshot has less than an older one, which is not deleted: was the cluster built anew, or restored?",
-			"file", file.name(), "index", m.Index, "older", better.name())
+			"file", file.name(), "index", m.Index, "older", protected.name())
 	}
 	k.cfg.Logger.Info("periodic snapshot written", "file", file.name(), "index", m.Index, "state_bytes", m.StateBytes)
-	return k.prune(file, better)
+	return k.prune(file, protected)
 }
 
-// better returns the newest of the snapshots that hold what a new one lacks; nil: there is none.
-func (k *Keeper) better(m Meta) (*kept, error) {
-	files, err := listKept(k.cfg.Dir)
+// newestWithMoreData returns the newest snapshot that has data which m lacks, or nil.
+func (k *Keeper) newestWithMoreData(m Meta) (*periodicFile, error) {
+	files, err := listPeriodic(k.cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
 	for _, f := range slices.Backward(files) {
 		old, err := metaOf(filepath.Join(k.cfg.Dir, f.name()))
-		if err == nil && m.lacks(old) {
+		if err == nil && m.losesDataOf(old) {
 			return &f, nil
 		}
 	}
 	return nil, nil
 }
 
-// whole verifies a snapshot that is to stand for the present state. One that is damaged is renamed.
-func (k *Keeper) whole(name string) bool {
+// verify checks an existing snapshot before it is reused for the current state. It renames a damaged one.
+func (k *Keeper) verify(name string) bool {
 	path := filepath.Join(k.cfg.Dir, name)
 	f, err := os.Open(path)
 	if err == nil {
@@ -156,15 +159,15 @@ func (k *Keeper) whole(name string) bool {
 	return err == nil
 }
 
-// prune deletes the oldest snapshots, but never the one just made, whatever the clock says, nor a
-// better one, which may be nil.
-func (k *Keeper) prune(made kept, better *kept) error {
-	files, err := listKept(k.cfg.Dir)
+// prune deletes the oldest snapshots. It never deletes the one just made, whatever the clock says, nor protected, which
+// may be nil.
+func (k *Keeper) prune(made periodicFile, protected *periodicFile) error {
+	files, err := listPeriodic(k.cfg.Dir)
 	if err != nil {
 		return err
 	}
-	if better != nil {
-		files = slices.DeleteFunc(files, func(f kept) bool { return f == *better })
+	if protected != nil {
+		files = slices.DeleteFunc(files, func(f periodicFile) bool { return f == *protected })
 	}
 	left := len(files)
 	for _, f := range files { // the oldest first
@@ -182,7 +185,7 @@ func (k *Keeper) prune(made kept, better *kept) error {
 	return nil
 }
 
-// interruptible is a writer that fails when its context has ended, so that stopping does not wait for a large snapshot.
+// interruptible is a writer that fails once its context ends, so that shutdown does not wait for a large snapshot.
 type interruptible struct {
 	ctx context.Context
 	w   io.Writer
@@ -194,4 +197,70 @@ func (i *interruptible) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	return i.w.Write(b)
+}
+
+// periodicFile is a periodic snapshot, as described by its file name.
+type periodicFile struct {
+	index uint64
+	at    time.Time // in UTC, whole seconds
+}
+
+const nameTimeLayout = "20060102T150405Z"
+
+var periodicName = regexp.MustCompile(`^muster-(0|[1-9][0-9]*)-([0-9]{8}T[0-9]{6}Z)\.snap$`)
+
+func (f periodicFile) name() string {
+	return fmt.Sprintf("muster-%d-%s.snap", f.index, f.at.Format(nameTimeLayout))
+}
+
+func (f periodicFile) compare(o periodicFile) int {
+	return cmp.Or(f.at.Compare(o.at), cmp.Compare(f.index, o.index))
+}
+
+// parsePeriodicName parses a file name. It returns false for other files.
+func parsePeriodicName(name string) (periodicFile, bool) {
+	parts := periodicName.FindStringSubmatch(name)
+	if parts == nil {
+		return periodicFile{}, false
+	}
+	index, err := strconv.ParseUint(parts[1], 10, 64)
+	if err != nil {
+		return periodicFile{}, false
+	}
+	at, err := time.Parse(nameTimeLayout, parts[2])
+	return periodicFile{index: index, at: at}, err == nil
+}
+
+// listPeriodic returns a directory's periodic snapshots, oldest first.
+func listPeriodic(dir string) ([]periodicFile, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	var files []periodicFile
+	for _, e := range entries {
+		if f, ok := parsePeriodicName(e.Name()); ok && e.Type().IsRegular() {
+			files = append(files, f)
+		}
+	}
+	slices.SortFunc(files, periodicFile.compare)
+	return files, nil
+}
+
+// Newest returns the index and time of a directory's newest periodic snapshot. The time is zero if there is none.
+func Newest(dir string) (index uint64, made time.Time, err error) {
+	newest, err := newestIn(dir)
+	if err != nil || newest == nil {
+		return 0, time.Time{}, err
+	}
+	return newest.index, newest.at, nil
+}
+
+// newestIn returns a directory's newest periodic snapshot, or nil.
+func newestIn(dir string) (*periodicFile, error) {
+	files, err := listPeriodic(dir)
+	if err != nil || len(files) == 0 {
+		return nil, err
+	}
+	return &files[len(files)-1], nil
 }

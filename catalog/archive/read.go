@@ -4,17 +4,19 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"muster/catalog/state"
 )
 
-// Verify reads a whole archive and decodes all of its state. A nil error means that
-// the state can be restored, and that the Meta is true. visit, if not nil, sees every
-// row on the way, also of an archive that turns out to be refused in the end.
+// Verify reads a whole archive and decodes its state. A nil error means that the state can be restored and matches the
+// Meta. If visit is not nil, it sees every row, even in an archive that fails later.
 func Verify(r io.Reader, visit func(state.Row)) (Meta, error) {
 	m, st, err := Open(r)
 	if err != nil {
@@ -32,9 +34,8 @@ func Verify(r io.Reader, visit func(state.Row)) (Meta, error) {
 	return m, nil
 }
 
-// Open reads an archive up to its state. The reader it returns comes to its end only
-// when the state was that of the checksums and nothing else was in the archive; until
-// then what it gives may be damaged.
+// Open returns an archive's Meta and a reader of its state. The reader returns io.EOF only after the checksums and the
+// end of the archive are verified. Until then its data may be damaged.
 func Open(r io.Reader) (Meta, io.Reader, error) {
 	a, err := open(r)
 	if err != nil {
@@ -43,28 +44,28 @@ func Open(r io.Reader) (Meta, io.Reader, error) {
 	return a.meta, a, nil
 }
 
-// opened is an archive whose state is being read.
-type opened struct {
+// stateReader reads the state from an open archive.
+type stateReader struct {
 	file     *bufio.Reader
 	unzipped *gzip.Reader
 	tar      *tar.Reader
 	meta     Meta
 	metaText []byte
-	state    *tally
-	err      error // for all further reads
+	state    *hashingWriter
+	err      error // returned by all further reads
 }
 
-func open(r io.Reader) (a *opened, err error) {
-	a = &opened{file: bufio.NewReaderSize(r, 64<<10), state: newTally(io.Discard)}
+func open(r io.Reader) (a *stateReader, err error) {
+	a = &stateReader{file: bufio.NewReaderSize(r, 64<<10), state: newHashingWriter(io.Discard)}
 	if a.unzipped, err = gzip.NewReader(a.file); err != nil {
 		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}
 		return nil, fmt.Errorf("this is not a snapshot, or it is damaged: %w", err)
 	}
-	a.unzipped.Multistream(false) // what follows is no part of the archive
+	a.unzipped.Multistream(false) // a second gzip member is not part of the archive
 	a.tar = tar.NewReader(a.unzipped)
-	if a.metaText, err = a.small(metaName, maxMetaBytes); err != nil {
+	if a.metaText, err = a.readMember(metaName, maxMetaBytes); err != nil {
 		return nil, err
 	}
 	if a.meta, err = parseMeta(a.metaText); err != nil {
@@ -77,8 +78,8 @@ func open(r io.Reader) (a *opened, err error) {
 	return a, err
 }
 
-// next goes on to the next member, which must be a plain file with a name, and returns its size.
-func (a *opened) next(name string, limit int64) (int64, error) {
+// next advances to the next member, which must be a regular file with the given name, and returns its size.
+func (a *stateReader) next(name string, limit int64) (int64, error) {
 	h, err := a.tar.Next()
 	switch {
 	case err == io.EOF:
@@ -95,8 +96,8 @@ func (a *opened) next(name string, limit int64) (int64, error) {
 	return h.Size, nil
 }
 
-// small reads a member whole.
-func (a *opened) small(name string, limit int64) ([]byte, error) {
+// readMember reads the whole next member.
+func (a *stateReader) readMember(name string, limit int64) ([]byte, error) {
 	size, err := a.next(name, limit)
 	if err != nil {
 		return nil, err
@@ -109,12 +110,12 @@ func (a *opened) small(name string, limit int64) ([]byte, error) {
 }
 
 // Read implements io.Reader for the state.
-func (a *opened) Read(b []byte) (int, error) {
+func (a *stateReader) Read(b []byte) (int, error) {
 	if a.err != nil {
 		return 0, a.err
 	}
 	n, err := a.tar.Read(b)
-	_, _ = a.state.Write(b[:n]) // into nothing but the sum
+	_, _ = a.state.Write(b[:n]) // only hashes
 	switch {
 	case err == io.EOF:
 		if a.err = a.close(); a.err == nil {
@@ -126,9 +127,9 @@ func (a *opened) Read(b []byte) (int, error) {
 	return n, a.err
 }
 
-// close checks everything behind the state.
-func (a *opened) close() error {
-	text, err := a.small(sumsName, maxSumsBytes)
+// close verifies everything after the state.
+func (a *stateReader) close() error {
+	text, err := a.readMember(sumsName, maxSumsBytes)
 	if err != nil {
 		return err
 	}
@@ -140,7 +141,7 @@ func (a *opened) close() error {
 	} else if err != io.EOF {
 		return fmt.Errorf("end of the archive: %w", err)
 	}
-	// The sum of gzip stands at the very end, and is looked at by whoever gets there.
+	// gzip verifies its own checksum only when a read reaches the end.
 	switch n, err := io.CopyN(io.Discard, a.unzipped, 1); {
 	case n > 0:
 		return errors.New("more data follows within the archive")
@@ -153,4 +154,72 @@ func (a *opened) close() error {
 		return fmt.Errorf("end of the archive: %w", err)
 	}
 	return nil
+}
+
+// Inspection summarizes a snapshot's content.
+type Inspection struct {
+	Meta  Meta
+	Kinds []Rows // all rows by kind, largest first
+	Keys  []Rows // keys by their leading path elements, largest first
+}
+
+// Rows is the size of one group of rows.
+type Rows struct {
+	Name  string // a kind, or leading path elements of keys, which may be any bytes
+	Count int
+	Bytes int64 // uncompressed
+}
+
+// KeyGroups says how an Inspection groups keys.
+type KeyGroups struct {
+	Depth  int    // number of leading path elements that form a group; 0: omit keys
+	Prefix string // only keys with this prefix
+}
+
+// Inspect verifies an archive and summarizes its content.
+func Inspect(r io.Reader, groups KeyGroups) (Inspection, error) {
+	kinds, keys := sizes{}, sizes{}
+	m, err := Verify(r, func(row state.Row) {
+		kinds.add(row.Kind.String(), row.Bytes)
+		if groups.Depth > 0 && row.Kind == state.RowKey && strings.HasPrefix(row.Key(), groups.Prefix) {
+			keys.add(firstElements(row.Key(), groups.Depth), row.Bytes)
+		}
+	})
+	if err != nil {
+		return Inspection{}, err
+	}
+	return Inspection{Meta: m, Kinds: kinds.list(), Keys: keys.list()}, nil
+}
+
+// sizes counts rows by group name.
+type sizes map[string]*Rows
+
+func (s sizes) add(name string, bytes int) {
+	if s[name] == nil {
+		s[name] = &Rows{Name: name}
+	}
+	s[name].Count++
+	s[name].Bytes += int64(bytes)
+}
+
+func (s sizes) list() []Rows {
+	list := make([]Rows, 0, len(s))
+	for _, rows := range s {
+		list = append(list, *rows)
+	}
+	slices.SortFunc(list, func(a, b Rows) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Name, b.Name)) })
+	return list
+}
+
+// firstElements returns the first depth path elements of a key.
+func firstElements(key string, depth int) string {
+	at := 0
+	for range depth {
+		next := strings.IndexByte(key[at:], '/')
+		if next < 0 {
+			return key
+		}
+		at += next + 1
+	}
+	return key[:at-1]
 }

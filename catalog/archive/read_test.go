@@ -140,7 +140,7 @@ func TestForeignArchivesAreRefused(t *testing.T) {
 	}
 	text := adjusted(func(*Meta) {})
 	whole := func(meta, state []byte) []part {
-		sum := newTally(io.Discard)
+		sum := newHashingWriter(io.Discard)
 		_, _ = sum.Write(state)
 		return []part{file(metaName, meta), file(stateName, state), file(sumsName, sums(meta, sum.text()))}
 	}

@@ -10,15 +10,17 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"io/fs"
+	"os"
 
+	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/state"
 )
 
-// Write writes a snapshot as an archive and returns what it says of itself. It
-// holds no more than one row in memory: a first pass over the rows counts and sums them,
-// because their size stands before them, a second one writes them.
+// Write writes a snapshot as an archive and returns its Meta. It streams the rows twice: tar needs the size first, so
+// the first pass only counts and hashes them.
 func Write(w io.Writer, s *state.Snapshot, about About) (Meta, error) {
-	first := newTally(io.Discard)
+	first := newHashingWriter(io.Discard)
 	if err := s.Persist(first); err != nil {
 		return Meta{}, fmt.Errorf("write snapshot: %w", err)
 	}
@@ -30,7 +32,7 @@ func Write(w io.Writer, s *state.Snapshot, about About) (Meta, error) {
 	return m, nil
 }
 
-func write(w io.Writer, s *state.Snapshot, m Meta, first *tally) error {
+func write(w io.Writer, s *state.Snapshot, m Meta, first *hashingWriter) error {
 	if m.StateBytes > MaxStateBytes {
 		return fmt.Errorf("the state has %d bytes, the limit is %d", m.StateBytes, int64(MaxStateBytes))
 	}
@@ -39,8 +41,8 @@ func write(w io.Writer, s *state.Snapshot, m Meta, first *tally) error {
 		return err
 	}
 	meta = append(meta, '\n')
-	out := bufio.NewWriterSize(w, 64<<10) // gzip writes crumbs
-	// Catalogs repeat themselves; more effort than the least takes time from the agent and saves little.
+	out := bufio.NewWriterSize(w, 64<<10) // gzip makes many small writes
+	// Catalogs are repetitive, so higher levels cost CPU time and save little.
 	z, err := gzip.NewWriterLevel(out, gzip.BestSpeed)
 	if err != nil {
 		return err
@@ -52,7 +54,7 @@ func write(w io.Writer, s *state.Snapshot, m Meta, first *tally) error {
 	if err := t.WriteHeader(header(stateName, m, m.StateBytes)); err != nil {
 		return err
 	}
-	second := newTally(t)
+	second := newHashingWriter(t)
 	if err := s.Persist(second); err != nil {
 		return err
 	}
@@ -82,27 +84,88 @@ func member(t *tar.Writer, name string, m Meta, content []byte) error {
 	return err
 }
 
-// sums is the content of SHA256SUMS.
+// sums returns the content of SHA256SUMS.
 func sums(meta []byte, state string) []byte {
 	return fmt.Appendf(nil, "%x  %s\n%s  %s\n", sha256.Sum256(meta), metaName, state, stateName)
 }
 
-// tally counts and sums what is written through it.
-type tally struct {
+// hashingWriter counts and hashes what passes through it.
+type hashingWriter struct {
 	w     io.Writer
 	sum   hash.Hash
 	bytes int64
 }
 
-func newTally(w io.Writer) *tally { return &tally{w: w, sum: sha256.New()} }
+func newHashingWriter(w io.Writer) *hashingWriter { return &hashingWriter{w: w, sum: sha256.New()} }
 
 // Write implements io.Writer.
-func (t *tally) Write(b []byte) (int, error) {
+func (t *hashingWriter) Write(b []byte) (int, error) {
 	n, err := t.w.Write(b)
 	t.sum.Write(b[:n])
 	t.bytes += int64(n)
 	return n, err
 }
 
-// text is the sum in hex.
-func (t *tally) text() string { return fmt.Sprintf("%x", t.sum.Sum(nil)) }
+// text returns the hash in hex.
+func (t *hashingWriter) text() string { return fmt.Sprintf("%x", t.sum.Sum(nil)) }
+
+// Save writes the archive from r to a file that only its owner can read. The file changes only if the archive verifies.
+// If the file holds a snapshot that the new one would lose data from, Save keeps that under another name and returns
+// it.
+func Save(path string, r io.Reader) (m Meta, kept *Kept, err error) {
+	err = atomicfile.ReplaceBy(path, func(w io.Writer) error {
+		if m, err = Verify(io.TeeReader(r, w), nil); err != nil {
+			return err
+		}
+		kept, err = preserveOld(path, m)
+		return err
+	})
+	if err != nil {
+		return Meta{}, nil, err
+	}
+	return m, kept, nil
+}
+
+// Kept is a snapshot that Save did not replace.
+type Kept struct {
+	Meta
+	Path string
+}
+
+// preserveOld links the existing snapshot under another name if replacing it would lose data.
+func preserveOld(path string, m Meta) (*Kept, error) {
+	old, err := metaOf(path)
+	if err != nil || !m.losesDataOf(old) {
+		return nil, nil // no snapshot is there, or the new one supersedes it
+	}
+	k := &Kept{old, path + "." + old.Created.Format(nameTimeLayout)}
+	err = os.Link(path, k.Path)
+	if errors.Is(err, fs.ErrExist) {
+		if there, failed := metaOf(k.Path); failed == nil && there == old {
+			return k, nil // already preserved
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s holds a snapshot to index %d, and the new one ends at %d; save it under another name: %w", path, old.Index, m.Index, err)
+	}
+	return k, nil
+}
+
+// losesDataOf reports whether m is older than other, or empty while other is not.
+func (m Meta) losesDataOf(other Meta) bool {
+	return m.Index < other.Index || m.empty() && !other.empty()
+}
+
+// empty reports whether a snapshot holds no instances and no keys.
+func (m Meta) empty() bool { return m.Counts.Instances == 0 && m.Counts.Keys == 0 }
+
+// metaOf reads the Meta of a snapshot file.
+func metaOf(path string) (Meta, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return Meta{}, err
+	}
+	defer f.Close()
+	m, _, err := Open(f)
+	return m, err
+}

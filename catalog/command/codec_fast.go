@@ -13,7 +13,7 @@ func decodeFast(k kind, body []byte) (Command, bool) {
 	var r rowjson.Reader
 	r.Begin(body)
 	c := readCommand(&r, k)
-	return c, c != nil && r.Plain()
+	return c, c != nil && r.OK()
 }
 
 // readCommand reads a command's fields. It returns nil for a kind that has no fast decoder.
@@ -61,7 +61,7 @@ func readRegister(r *rowjson.Reader, c *Register) {
 		case "Own":
 			c.Own = r.Bool()
 		default:
-			r.Odd()
+			r.Fail()
 		}
 	}
 }
@@ -78,7 +78,7 @@ func readSetStatus(r *rowjson.Reader, c *SetStatus) {
 		case "Output":
 			c.Output = r.Text()
 		default:
-			r.Odd()
+			r.Fail()
 		}
 	}
 }
@@ -87,9 +87,9 @@ func readSetKey(r *rowjson.Reader, c *SetKey) {
 	for name := r.Next(); name != nil; name = r.Next() {
 		switch string(name) {
 		case "Key":
-			c.Key = r.Octets()
+			c.Key = r.Bytes()
 		case "Value":
-			c.Value = r.Octets()
+			c.Value = r.Bytes()
 		case "Flags":
 			c.Flags = r.Uint()
 		case "CAS":
@@ -101,7 +101,7 @@ func readSetKey(r *rowjson.Reader, c *SetKey) {
 		case "Release":
 			c.Release = r.Text()
 		default:
-			r.Odd()
+			r.Fail()
 		}
 	}
 }
@@ -121,14 +121,14 @@ func readOnce(r *rowjson.Reader, c *Once) {
 		case "Body":
 			c.Command, err = readOnceBody(r, k)
 		default:
-			r.Odd()
+			r.Fail()
 		}
 		if err != nil || k == kindOnce {
-			r.Odd()
+			r.Fail()
 		}
 	}
 	if c.Command == nil {
-		r.Odd()
+		r.Fail()
 	}
 }
 
@@ -167,7 +167,7 @@ func encodeFast(c Command) ([]byte, bool) {
 
 func writeOnce(w *rowjson.Writer, c *Once, set *SetKey) {
 	w.Text("ID", hex.EncodeToString(c.ID[:]))
-	w.SomeUint("Origin", c.Origin)
+	w.OptionalUint("Origin", c.Origin)
 	w.Uint("Kind", uint64(set.kind()))
 	w.Object("Body")
 	writeSetKey(w, set)
@@ -175,11 +175,11 @@ func writeOnce(w *rowjson.Writer, c *Once, set *SetKey) {
 }
 
 func writeSetKey(w *rowjson.Writer, c *SetKey) {
-	w.Octets("Key", c.Key)
-	w.Octets("Value", c.Value)
-	w.SomeUint("Flags", c.Flags)
-	w.SomeBool("CAS", c.CAS)
-	w.SomeUint("Index", c.Index)
-	w.SomeText("Acquire", c.Acquire)
-	w.SomeText("Release", c.Release)
+	w.Bytes("Key", c.Key)
+	w.Bytes("Value", c.Value)
+	w.OptionalUint("Flags", c.Flags)
+	w.OptionalBool("CAS", c.CAS)
+	w.OptionalUint("Index", c.Index)
+	w.OptionalText("Acquire", c.Acquire)
+	w.OptionalText("Release", c.Release)
 }

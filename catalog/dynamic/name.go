@@ -7,19 +7,19 @@ import (
 	"strings"
 )
 
-// Name is the owner of records: its labels from the root down, each behind its length, in lower case. So the names below another one begin
-// with it, and stand together where names are sorted.
+// Name is the owner name of records. It holds the labels from the root down, in lower case, each after its length. So a
+// name is a prefix of the names below it, and they sort together.
 //
-// Names below the agents' domain are relative: they stand below domain and alt_domain alike, and the empty name is the domain itself.
-// Names in reverse zones are absolute, and begin with the root label.
+// Names under the agents' domain are relative and apply to both domain and alt_domain. The empty name is the domain
+// itself. Reverse names are absolute and start with the root label.
 type Name string
 
 const root = "\x00"
 
-// Longest label and name in octets (RFC 1035 section 2.3.4). The domain takes some of the name.
+// Maximum lengths of a label and a name in bytes (RFC 1035 section 2.3.4). The domain uses part of the name.
 const maxLabel, maxName = 63, 255
 
-// MakeName returns the name of labels in their usual order, which are octets as they are.
+// MakeName builds a name from unescaped labels in their usual order.
 func MakeName(labels []string, absolute bool) Name {
 	b := make([]byte, 0, 64)
 	if absolute {
@@ -41,7 +41,7 @@ func lower(c byte) byte {
 	return c
 }
 
-// Absolute reports whether the name is not below the agents' domain.
+// Absolute reports whether the name lies outside the agents' domain.
 func (n Name) Absolute() bool { return strings.HasPrefix(string(n), root) }
 
 // Labels returns the labels of the name in their usual order.
@@ -55,7 +55,7 @@ func (n Name) Labels() []string {
 	return out
 }
 
-// Above yields all names above the name, the nearest first. The domain and the root are the last ones.
+// Above yields the name's ancestors, nearest first, up to the domain or the root.
 func (n Name) Above(yield func(Name) bool) {
 	labels := n.Labels()
 	for i := range labels {
@@ -65,7 +65,7 @@ func (n Name) Above(yield func(Name) bool) {
 	}
 }
 
-// String returns the name as zone files have it: relative to the domain, which is @, or with a dot at its end.
+// String returns the name in zone file form: relative, "@" for the domain, or absolute with a trailing dot.
 func (n Name) String() string {
 	labels := n.Labels()
 	var b strings.Builder
@@ -94,7 +94,7 @@ func (n Name) String() string {
 	return b.String()
 }
 
-// ParseName reads what String returns.
+// ParseName is the inverse of String.
 func ParseName(text string) (Name, error) {
 	if text == "@" {
 		return "", nil
@@ -144,7 +144,7 @@ func ParseName(text string) (Name, error) {
 
 func digits(s string) bool { return strings.Trim(s, "0123456789") == "" }
 
-// MarshalText implements encoding.TextMarshaler: a name may be any octets, which JSON strings cannot carry.
+// MarshalText implements encoding.TextMarshaler. A name may hold any bytes, which JSON strings cannot carry.
 func (n Name) MarshalText() ([]byte, error) { return []byte(n.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -154,7 +154,7 @@ func (n *Name) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Address returns the address that an absolute name is the reverse name of.
+// Address returns the IP address of a reverse name.
 func (n Name) Address() (netip.Addr, bool) {
 	labels := n.Labels()
 	if !n.Absolute() || len(labels) < 3 || labels[len(labels)-1] != "arpa" {

@@ -8,43 +8,43 @@ import (
 	"time"
 )
 
-// Bounds of records. Whoever gets past one is refused.
+// Limits of records. An update that exceeds one is refused.
 const (
 	MaxRecords      = 100_000
 	MaxRecordsOfKey = 50_000
-	MaxRecordsAt    = 250 // one name
+	MaxRecordsAt    = 250 // per owner name
 	MaxChanges      = 1000
 	MaxData         = 4096
 	MaxBytes        = 64 << 20 // data of all records
 	MaxBytesOfKey   = 32 << 20
 )
 
-// ID is what tells a record from all others.
+// ID identifies a record.
 type ID struct {
 	Owner Name
 	Type  uint16
-	Data  []byte // in wire form, without compression
+	Data  []byte // uncompressed wire format
 }
 
 // Record is a record that an update added.
 type Record struct {
 	ID
 	TTL uint32
-	// Key is the name of the key that wrote the record last, and Written when, by the clock of the leader.
+	// Key names the TSIG key of the last write. Written is its time by the leader's clock.
 	Key     string
 	Written time.Time
-	// Lifetime is how long the record stays after that; 0: until it is deleted.
+	// Lifetime is how long the record stays after Written. 0 means until it is deleted.
 	Lifetime time.Duration `json:",omitempty"`
 
 	CreateIndex, ModifyIndex uint64
 }
 
-// Compare orders records: names below another one follow it.
+// Compare orders records so that each name comes before the names below it.
 func (id *ID) Compare(o *ID) int {
 	return cmp.Or(strings.Compare(string(id.Owner), string(o.Owner)), cmp.Compare(id.Type, o.Type), bytes.Compare(id.Data, o.Data))
 }
 
-// Check reports why a record cannot be stored.
+// Check returns an error if the record is malformed.
 func (r *Record) Check() error {
 	if len(r.Data) > MaxData {
 		return fmt.Errorf("a record at %s has %d octets of data, the limit is %d", r.Owner, len(r.Data), MaxData)
@@ -55,23 +55,23 @@ func (r *Record) Check() error {
 	return nil
 }
 
-// Ends returns when the leader removes the record, if it has a lifetime.
+// Ends returns when a record with a lifetime expires.
 func (r *Record) Ends() time.Time { return r.Written.Add(r.Lifetime) }
 
-// Usage is how much a key has written, or with an empty Key what all have.
+// Usage is how much one key has written. With an empty Key it is the total.
 type Usage struct {
 	Key            string
 	Records, Bytes int
 }
 
-// Add returns the usage with a record more (by 1) or less (by -1).
+// Add returns the usage after adding (by 1) or removing (by -1) a record.
 func (u Usage) Add(r *Record, by int) Usage {
 	u.Records += by
 	u.Bytes += by * len(r.Data)
 	return u
 }
 
-// Over reports which limit is passed.
+// Over returns an error if the usage exceeds a limit.
 func (u Usage) Over() error {
 	records, bytes, whose := MaxRecords, MaxBytes, "there are"
 	if u.Key != "" {

@@ -46,7 +46,7 @@ func comparePlain[T any](t *testing.T, write func(*rowjson.Writer, *T), read fun
 		}
 		r.Begin(want)
 		read(&r, new(T))
-		return r.Plain()
+		return r.OK()
 	}
 	full := new(T)
 	testfill.Fill(reflect.ValueOf(full).Elem(), func() string { return "text" })

@@ -297,7 +297,7 @@ func addKeyed[R, T any](to *[]*T, body []byte, convert func(*R) (*T, []byte)) er
 func decodeRow[T any](r *rowjson.Reader, body []byte, row *T, read func(*rowjson.Reader, *T)) error {
 	r.Begin(body)
 	read(r, row)
-	if r.Plain() {
+	if r.OK() {
 		return nil
 	}
 	*row = *new(T)
@@ -312,7 +312,7 @@ func readVersion(r *rowjson.Reader, v *version) {
 		case "Index":
 			v.Index = r.Uint()
 		default:
-			r.Odd()
+			r.Fail()
 		}
 	}
 }

@@ -65,6 +65,17 @@ var queries = map[string]func(*Snapshot) []any{
 	"TxnRows": func(s *Snapshot) []any {
 		return all(s.TxnRows([]command.TxnRow{{KV: s.pair("app/a")}, {Node: s.node("n1")}, {Service: s.instance("n1", "a")}, {Check: s.check("n1", "up")}}))
 	},
+	"FilterResult": func(s *Snapshot) []any {
+		res, _ := command.TxnResult{Rows: []command.TxnRow{{KV: s.pair("app/a")}}}.Encode()
+		res, err := s.FilterResult(res)
+		rows, _, _ := res.Txn()
+		return all(rows, err)
+	},
+	"ReadTxn": func(s *Snapshot) []any {
+		res, err := s.ReadTxn(&command.Txn{Ops: []command.TxnOp{kvOp("get-tree", "", nil)}})
+		rows, _, _ := res.Txn()
+		return all(rows, err)
+	},
 	"Txn": func(s *Snapshot) []any {
 		return all(s.Txn(&command.Txn{Ops: []command.TxnOp{kvOp("get-tree", "", nil)}}))
 	},

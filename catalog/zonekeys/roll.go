@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// New returns the set of a zone that begins to be signed.
+// New returns the key set of a newly signed zone.
 func New(key Key, holdDown time.Duration, now time.Time) *Set {
 	key.State, key.Since = Active, now
 	return &Set{Keys: []Key{key}, HoldDown: holdDown}
 }
 
-// Roll begins to replace the active key. With timed it ends by itself; else [Set.Confirm] has to come.
+// Roll starts a rollover of the active key. With timed it finishes by itself; otherwise it waits for [Set.Confirm].
 func (s *Set) Roll(key Key, timed bool, now time.Time) (*Set, error) {
 	switch {
 	case s.Find(Coming) != nil || s.Find(Leaving) != nil:
@@ -27,7 +27,7 @@ func (s *Set) Roll(key Key, timed bool, now time.Time) (*Set, error) {
 	return &next, nil
 }
 
-// Confirm notes that every resolver has the new key as an anchor.
+// Confirm records that every resolver has the new key as a trust anchor.
 func (s *Set) Confirm() (*Set, error) {
 	if s.Find(Coming) == nil && s.Find(Leaving) == nil {
 		return nil, errors.New("no rollover is under way")
@@ -37,7 +37,7 @@ func (s *Set) Confirm() (*Set, error) {
 	return &next, nil
 }
 
-// Next returns the set as it should be at a time, the same one if that is what it is.
+// Next returns the set after the next transition that is due at now, or s itself if none is.
 func (s *Set) Next(now time.Time) *Set {
 	next := *s
 	next.Keys = slices.Clone(s.Keys)
@@ -70,15 +70,16 @@ func (s *Set) Next(now time.Time) *Set {
 	return &next
 }
 
-// Due returns when a key comes to its next state. It is not known while an operator has to confirm, and for the active key.
+// Due returns when a key moves to its next state. known is false for the active key, and while a confirmation is
+// pending.
 func (s *Set) Due(k *Key) (at time.Time, known bool) {
 	switch k.State {
 	case Coming:
-		return k.Since.Add(s.settling()), true
+		return k.Since.Add(s.cacheDelay()), true
 	case Leaving:
 		switch {
 		case s.Confirmed:
-			return k.Since.Add(s.settling()), true
+			return k.Since.Add(s.cacheDelay()), true
 		case s.Timed:
 			// Resolvers count from when they first saw the new key, which may be late.
 			return k.Since.Add(s.HoldDown + s.HoldDown/6), true
@@ -89,7 +90,7 @@ func (s *Set) Due(k *Key) (at time.Time, known bool) {
 	return time.Time{}, false
 }
 
-// DueFirst returns when the next key comes to its next state; zero: none does by time.
+// DueFirst returns when the next transition is due, or zero if none is timed.
 func (s *Set) DueFirst() (first time.Time) {
 	for i := range s.Keys {
 		if at, known := s.Due(&s.Keys[i]); known && (first.IsZero() || at.Before(first)) {

@@ -1,4 +1,4 @@
-// Package zonekeys holds the keys that sign the DNS zones, and says when they change places. It has no clock and does no cryptography.
+// Package zonekeys holds the DNSSEC keys and schedules their rollovers. It reads no clock and does no cryptography.
 package zonekeys
 
 import (
@@ -8,33 +8,33 @@ import (
 	"time"
 )
 
-// State is what a key is for at the moment. Each key signs the record set of the keys, whatever its state.
+// State is a key's current role. Every key signs the DNSKEY set, whatever its state.
 type State string
 
 const (
-	// Coming keys are published so that resolvers know them before the first signature.
+	// Coming keys are published early, so that resolvers know them before their first signature.
 	Coming State = "coming"
 	// Active is the state of the one key that signs all records.
 	Active State = "active"
-	// Leaving keys sign nothing but the keys. Resolvers that have no other trust anchor need that.
+	// Leaving keys sign only the DNSKEY set, for resolvers that have no other trust anchor.
 	Leaving State = "leaving"
 	// Revoked keys tell resolvers that follow RFC 5011 to drop the anchor.
 	Revoked State = "revoked"
 )
 
-// Key is a key of the zones.
+// Key is a DNSSEC key.
 type Key struct {
 	State State
-	// Since is when the key came to its state.
+	// Since is when the key entered its state.
 	Since   time.Time
 	Created time.Time
-	// Public is the key as DNSKEY records have it: 64 octets of ECDSA P-256.
+	// Public is the ECDSA P-256 public key in DNSKEY form, 64 bytes.
 	Public []byte
 	// Private is the private key in PKCS #8. Only servers have it.
 	Private Secret `json:",omitempty"`
 }
 
-// Tag is the key tag of DNSKEY records (RFC 4034 appendix B). It changes when the key is revoked.
+// Tag returns the key tag (RFC 4034 appendix B). It changes when the key is revoked.
 func (k *Key) Tag() uint16 {
 	const sum = 257 + 3<<8 + 13 // flags ZONE and SEP, protocol, ECDSA P-256 with SHA-256
 	tag := uint32(sum)
@@ -57,33 +57,33 @@ type Secret []byte
 // Format implements [fmt.Formatter].
 func (Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("[secret]")) }
 
-// Set is all keys of the zones. A published one never changes.
+// Set holds all keys of the zones. It is immutable once stored.
 type Set struct {
 	Keys []Key
-	// HoldDown is how long resolvers that follow RFC 5011 look at a new key before they trust it. All other times follow from it.
+	// HoldDown is how long RFC 5011 resolvers wait before they trust a new key. All other durations derive from it.
 	HoldDown time.Duration
-	// Timed says that a rollover ends by time, and not when an operator confirms the new anchors.
+	// Timed means that a rollover finishes by time instead of by an operator's confirmation.
 	Timed bool `json:",omitempty"`
-	// Confirmed says that all resolvers have the new key as an anchor.
+	// Confirmed means that all resolvers have the new key as a trust anchor.
 	Confirmed bool `json:",omitempty"`
 	// ModifyIndex is the raft index of the last change.
 	ModifyIndex uint64 `json:",omitempty"`
 }
 
-// Limits of HoldDown. Resolvers take less than a month only if they are told to.
+// Default and limits of HoldDown. Resolvers use less than 30 days only if configured to.
 const (
 	DefaultHoldDown  = 30 * 24 * time.Hour
 	LeastHoldDown    = 10 * time.Second
 	GreatestHoldDown = 365 * 24 * time.Hour
 )
 
-// TTL is how long resolvers keep the record set of the keys. They look at it twice in this time.
+// TTL returns the TTL of the DNSKEY set. RFC 5011 resolvers refresh it twice per TTL.
 func (s *Set) TTL() time.Duration {
 	return min(max(s.HoldDown/720, time.Second), time.Hour)
 }
 
-// settling is how long answers and keys of before may still be in use.
-func (s *Set) settling() time.Duration { return max(s.HoldDown/30, 3*s.TTL()) }
+// cacheDelay returns how long earlier answers and keys may stay in caches.
+func (s *Set) cacheDelay() time.Duration { return max(s.HoldDown/30, 3*s.TTL()) }
 
 // Find returns the first key in a state, or nil.
 func (s *Set) Find(state State) *Key {
@@ -95,7 +95,7 @@ func (s *Set) Find(state State) *Key {
 	return nil
 }
 
-// Redact returns the set without private keys, as client agents and people may see it.
+// Redact returns the set without private keys, for client agents and operators.
 func (s *Set) Redact() *Set {
 	if s == nil {
 		return nil
@@ -108,7 +108,7 @@ func (s *Set) Redact() *Set {
 	return &out
 }
 
-// Valid reports what is wrong with a set.
+// Valid returns an error if the set is malformed.
 func (s *Set) Valid() error {
 	active := 0
 	for _, k := range s.Keys {
@@ -134,7 +134,7 @@ func (s *Set) Valid() error {
 	return nil
 }
 
-// maxKeys bounds the answer to a question for the keys.
+// maxKeys bounds the size of a DNSKEY answer.
 const maxKeys = 4
 
 // String lists the states of the keys, such as "leaving, active".

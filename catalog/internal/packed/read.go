@@ -5,15 +5,16 @@ import (
 	"unsafe"
 )
 
-// Reader reads what a row holds, in the order in which it was written. It checks no bounds: rows are only made by Pack.
+// Reader reads a row's values in the order in which they were written. It checks no bounds, because only Pack creates
+// rows.
 type Reader struct {
 	body unsafe.Pointer
-	at   int // next octet
+	at   int // offset of the next byte
 }
 
-func (r *Reader) octet(at int) byte { return *(*byte)(unsafe.Add(r.body, at)) }
+func (r *Reader) byteAt(at int) byte { return *(*byte)(unsafe.Add(r.body, at)) }
 
-// text returns a part of the row. An empty one must not point behind the row, or the garbage collector would object.
+// text returns a substring of the row. An empty one must not point past the row, or the garbage collector would fail.
 func (r *Reader) text(at, size int) string {
 	if size == 0 {
 		return ""
@@ -23,7 +24,7 @@ func (r *Reader) text(at, size int) string {
 
 // Uint reads a number.
 func (r *Reader) Uint() uint64 {
-	if b := r.octet(r.at); b < 0x80 {
+	if b := r.byteAt(r.at); b < 0x80 {
 		r.at++
 		return uint64(b)
 	}
@@ -32,7 +33,7 @@ func (r *Reader) Uint() uint64 {
 
 func (r *Reader) longUint() (n uint64) {
 	for shift := 0; ; shift += 7 {
-		b := r.octet(r.at)
+		b := r.byteAt(r.at)
 		r.at++
 		n |= uint64(b&0x7f) << shift
 		if b < 0x80 {
@@ -44,10 +45,10 @@ func (r *Reader) longUint() (n uint64) {
 // Int reads a number.
 func (r *Reader) Int() int { return int(r.Uint()) }
 
-// Bool reads a truth value.
+// Bool reads a boolean.
 func (r *Reader) Bool() bool { return r.Uint() != 0 }
 
-// Text reads a text.
+// Text reads a string.
 func (r *Reader) Text() string {
 	head := r.Int()
 	size := head >> 1
@@ -57,12 +58,12 @@ func (r *Reader) Text() string {
 	}
 	where := r.Int()
 	if where&1 != 0 {
-		return common[where>>1:][:size]
+		return dictionary[where>>1:][:size]
 	}
 	return r.text(where>>1, size)
 }
 
-// SkipText passes over a text.
+// SkipText skips a string.
 func (r *Reader) SkipText() {
 	if head := r.Int(); head&1 == 0 {
 		r.at += head >> 1
@@ -71,14 +72,14 @@ func (r *Reader) SkipText() {
 	}
 }
 
-// Prose reads a text that Prose wrote.
+// Prose reads a string that [Writer.Prose] wrote.
 func (r *Reader) Prose() string {
 	n := r.Int()
 	if n == 1 {
 		return r.Text()
 	}
-	var room [maxParts]string
-	parts := room[:n]
+	var buf [maxParts]string
+	parts := buf[:n]
 	for i := range parts {
 		parts[i] = r.Text()
 	}

@@ -1,35 +1,35 @@
-// Package packed keeps a row in one run of bytes without pointers: a catalog holds hundreds of thousands of rows, reads few of them at
-// a time, and would otherwise spend most of its memory on maps, headers of strings and copies of the same words.
+// Package packed stores a row as one byte slice without pointers. A catalog holds hundreds of thousands of rows and
+// reads few at a time. Unpacked, most of its memory would go to maps, string headers and copies of the same words.
 //
-// A row begins with its keys, the texts that it is found by. They are read in place. Everything else is read in the order in which it was written.
-// Texts that are read belong to the row: they cost no allocation, and keep all of it in memory.
+// A row starts with its keys, which indexes compare in place. The other values are read in the order in which they were
+// written. Returned strings point into the row: they cost no allocation, but keep the whole row alive.
 package packed
 
 import "unsafe"
 
-// Row is a packed T. Only pointers to it that Pack returned are of use. It never changes.
+// Row is an immutable packed T. Only pointers that Pack returns are valid.
 type Row[T any] struct {
-	mark mark // the body follows it
+	tag tag // the body follows in memory
 }
 
-type mark byte
+type tag byte
 
 const (
-	plain     mark = 1
-	withExtra mark = 2 // the row is an extended one
+	withoutExtra tag = 1
+	withExtra    tag = 2 // the pointer is to an extended
 )
 
-// extended is a row with something that is not packed.
+// extended is a row with an additional unpacked value.
 type extended[T any] struct {
-	mark  mark
+	tag   tag
 	row   *Row[T]
 	extra any
 }
 
-// Pack returns what was written as a row. extra is kept as it is, nil: nothing.
+// Pack returns the written values as a row. extra, which may be nil, is kept unpacked.
 func Pack[T any](w *Writer, extra any) *Row[T] {
 	all := make([]byte, 1+len(w.body))
-	all[0] = byte(plain)
+	all[0] = byte(withoutExtra)
 	copy(all[1:], w.body)
 	row := (*Row[T])(unsafe.Pointer(unsafe.SliceData(all)))
 	if extra != nil {
@@ -38,24 +38,24 @@ func Pack[T any](w *Writer, extra any) *Row[T] {
 	return row
 }
 
-// Extra returns what was packed as it is, or nil.
+// Extra returns the row's unpacked value, or nil.
 func (r *Row[T]) Extra() any {
-	if r.mark == withExtra {
+	if r.tag == withExtra {
 		return (*extended[T])(unsafe.Pointer(r)).extra
 	}
 	return nil
 }
 
-// Read returns a reader that stands at the first key.
+// Read returns a reader positioned at the first key.
 func (r *Row[T]) Read() Reader {
-	if r.mark == withExtra {
+	if r.tag == withExtra {
 		r = (*extended[T])(unsafe.Pointer(r)).row
 	}
 	return Reader{body: unsafe.Add(unsafe.Pointer(r), 1)}
 }
 
-// Key returns the text that was written at a position, counted from 0. Before it there must be texts only. Those
-// who need several get them from Read in one go.
+// Key returns the string at a position, counted from 0. All earlier values must be strings. For several keys, Read is
+// faster.
 func (r *Row[T]) Key(position int) string {
 	in := r.Read()
 	for range position {

@@ -12,20 +12,20 @@ type Writer struct {
 	body []byte
 }
 
-// NewWriter returns a writer that needs no memory of its own until a row outgrows room.
-func NewWriter(room []byte) Writer { return Writer{room[:0]} }
+// NewWriter returns a writer that allocates nothing until the row outgrows buf.
+func NewWriter(buf []byte) Writer { return Writer{buf[:0]} }
 
-// A text begins with a number: twice its length, and one more if it stands elsewhere already. Then a second number says where: twice the offset,
-// and one more if that is one in common and not in the row.
+// A string starts with a number: twice its length, plus one if it is a reference. A reference has a second number:
+// twice the offset, plus one if the offset is into the dictionary instead of the row.
 
-// shortest is the length of a text from which on it pays to look for it.
-const shortest = 3
+// minReferenceLen is the shortest string that is worth a reference.
+const minReferenceLen = 3
 
-// Text writes a text. One that is common, or a part of what the row has already, takes two or three octets.
+// Text writes a string. One that is in the dictionary or earlier in the row takes two or three bytes.
 func (w *Writer) Text(s string) {
-	if len(s) >= shortest {
-		if mayBeCommon(s) {
-			if at, is := places[s]; is {
+	if len(s) >= minReferenceLen {
+		if mayBeWord(s) {
+			if at, is := wordOffsets[s]; is {
 				w.refer(len(s), at<<1|1)
 				return
 			}
@@ -44,13 +44,13 @@ func (w *Writer) refer(size, where int) {
 	w.Int(where)
 }
 
-// maxParts is into how many parts a text is cut, at most.
+// maxParts is the most parts that Prose splits a string into.
 const maxParts = 6
 
-// Prose writes a text for people. What muster says in many rows takes two or three octets, also in the midst of it.
+// Prose writes free text. Known phrases take two or three bytes, even inside the text.
 func (w *Writer) Prose(s string) {
-	var room [maxParts]string
-	parts := room[:0]
+	var buf [maxParts]string
+	parts := buf[:0]
 	for len(parts) < maxParts-2 {
 		at, phrase := findPhrase(s)
 		if at < 0 {
@@ -67,7 +67,7 @@ func (w *Writer) Prose(s string) {
 	w.Texts(parts)
 }
 
-// findPhrase returns the first phrase in a text and where it stands, or -1.
+// findPhrase returns the first phrase in s and its offset, or -1.
 func findPhrase(s string) (at int, phrase string) {
 	for i := range len(s) {
 		if !beginsPhrase[s[i]] {
@@ -82,10 +82,10 @@ func findPhrase(s string) (at int, phrase string) {
 	return -1, ""
 }
 
-// written returns the body so far. It is good until the next write.
+// written returns the body so far. It is valid until the next write.
 func (w *Writer) written() string { return unsafe.String(unsafe.SliceData(w.body), len(w.body)) }
 
-// Uint writes a number. Small ones take one octet.
+// Uint writes a varint.
 func (w *Writer) Uint(n uint64) {
 	for ; n >= 0x80; n >>= 7 {
 		w.body = append(w.body, byte(n)|0x80)
@@ -93,10 +93,10 @@ func (w *Writer) Uint(n uint64) {
 	w.body = append(w.body, byte(n))
 }
 
-// Int writes a number that is hardly ever negative.
+// Int writes a number. Negative numbers take ten bytes.
 func (w *Writer) Int(n int) { w.Uint(uint64(n)) }
 
-// Bool writes a truth value.
+// Bool writes a boolean.
 func (w *Writer) Bool(b bool) {
 	if b {
 		w.Uint(1)
@@ -113,14 +113,14 @@ func (w *Writer) Texts(list []string) {
 	}
 }
 
-// Map writes a map. Equal maps are written alike.
+// Map writes a map in key order.
 func (w *Writer) Map(m map[string]string) {
 	w.Int(len(m))
 	if len(m) == 0 {
 		return
 	}
-	var room [8]string
-	for _, k := range sortedKeys(m, room[:0]) {
+	var buf [8]string
+	for _, k := range sortedKeys(m, buf[:0]) {
 		w.Text(k)
 		w.Text(m[k])
 	}

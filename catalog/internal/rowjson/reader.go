@@ -1,6 +1,6 @@
-// Package rowjson reads and writes JSON objects as encoding/json writes them, several times as fast. It knows only what
-// catalogs are full of: objects without spaces, whose values are mostly short texts and numbers. Whatever else
-// comes is left to encoding/json, so the results are always the same.
+// Package rowjson reads and writes the JSON of catalog rows several times as fast as encoding/json. It handles only
+// compact objects whose values are mostly short strings and numbers. It leaves everything else to encoding/json, so the
+// results are always the same.
 package rowjson
 
 import (
@@ -14,33 +14,33 @@ import (
 	"unsafe"
 )
 
-// Reader reads one object after the other, field by field. The zero value is ready.
+// Reader reads objects field by field. The zero value is ready to use.
 type Reader struct {
-	// Borrow has plain texts stand in what they were read from, and not in memory of their own. They are good for as long as that stays.
+	// Borrow makes unescaped strings point into the input instead of copying them. They are valid only as long as the
+	// input is.
 	Borrow bool
 
-	data []byte
-	at   int
-	odd  bool
+	data   []byte
+	at     int
+	failed bool
 }
 
-// Begin goes to the beginning of an object.
+// Begin starts reading an object.
 func (r *Reader) Begin(data []byte) {
-	r.data, r.at, r.odd = data, 0, false
+	r.data, r.at, r.failed = data, 0, false
 	r.take('{')
 }
 
-// Plain reports whether the object was read to its end, and held nothing that only encoding/json can tell the meaning of.
-// Otherwise what was read of it does not count.
-func (r *Reader) Plain() bool { return !r.odd && r.at == len(r.data) }
+// OK reports whether the whole object was read. If not, the caller discards what it read and uses encoding/json.
+func (r *Reader) OK() bool { return !r.failed && r.at == len(r.data) }
 
-// Odd marks the object as one that only encoding/json can read.
-func (r *Reader) Odd() { r.odd = true }
+// Fail marks the object as one that only encoding/json can read.
+func (r *Reader) Fail() { r.failed = true }
 
-// Next returns the name of the next field, whose value must be read next, or nil at the end of the object.
+// Next returns the next field's name, or nil at the end of the object. The caller must then read its value.
 func (r *Reader) Next() []byte {
-	if r.odd || r.at >= len(r.data) {
-		r.odd = true
+	if r.failed || r.at >= len(r.data) {
+		r.failed = true
 		return nil
 	}
 	switch before := r.data[r.at-1]; {
@@ -51,12 +51,12 @@ func (r *Reader) Next() []byte {
 	case r.data[r.at] == ',':
 		r.at++
 	default:
-		r.odd = true
+		r.failed = true
 		return nil
 	}
-	name := r.plain()
+	name := r.literal()
 	r.take(':')
-	if r.odd {
+	if r.failed {
 		return nil
 	}
 	return name
@@ -64,43 +64,43 @@ func (r *Reader) Next() []byte {
 
 func (r *Reader) take(b byte) {
 	if r.at >= len(r.data) || r.data[r.at] != b {
-		r.odd = true
+		r.failed = true
 		return
 	}
 	r.at++
 }
 
-// isPlain tells of octets that stand for themselves in a text.
-var isPlain = func() (t [256]bool) {
+// isLiteral marks the ASCII bytes that need no escaping in a string.
+var isLiteral = func() (t [256]bool) {
 	for b := ' '; b < 0x7f; b++ {
 		t[b] = b != '"' && b != '\\'
 	}
 	return t
 }()
 
-// plain reads a text without escapes, and returns where it stands.
-func (r *Reader) plain() []byte {
+// literal reads a string without escapes, and returns it as a part of the input.
+func (r *Reader) literal() []byte {
 	text, escaped := r.text()
 	if escaped {
-		r.odd = true
+		r.failed = true
 		return nil
 	}
 	return text
 }
 
-// special has the highest bit of an octet set if that is no ASCII, a control character, a quote or a backslash, of those octets before which no
-// other is. What it says of octets behind the first of them does not count.
-func special(octets uint64) uint64 {
+// special sets the high bit of the first byte that is non-ASCII, a control character, a quote or a backslash. Its bits
+// for later bytes are meaningless.
+func special(data uint64) uint64 {
 	const each, high = 0x0101010101010101, 0x8080808080808080
-	quote, slash := octets^each*'"', octets^each*'\\'
-	return (octets | (octets - each*' ') | (quote - each) | (slash - each)) & high
+	quote, slash := data^each*'"', data^each*'\\'
+	return (data | (data - each*' ') | (quote - each) | (slash - each)) & high
 }
 
-// text reads a text and reports whether its octets mean something else than themselves. It is then returned with its quotes.
+// text reads a string. If it needs unescaping, escaped is true and the result includes the quotes.
 func (r *Reader) text() (text []byte, escaped bool) {
 	start := r.at
 	r.take('"')
-	if r.odd {
+	if r.failed {
 		return nil, false
 	}
 	data := r.data
@@ -112,11 +112,11 @@ func (r *Reader) text() (text []byte, escaped bool) {
 			break
 		}
 	}
-	for at < len(data) && isPlain[data[at]] {
+	for at < len(data) && isLiteral[data[at]] {
 		at++
 	}
 	for ; at < len(data) && data[at] != '"'; at++ {
-		if !isPlain[data[at]] {
+		if !isLiteral[data[at]] {
 			escaped = true
 			if data[at] == '\\' {
 				at++
@@ -124,7 +124,7 @@ func (r *Reader) text() (text []byte, escaped bool) {
 		}
 	}
 	if at >= len(data) {
-		r.odd = true
+		r.failed = true
 		return nil, false
 	}
 	r.at = at + 1
@@ -146,7 +146,7 @@ func hasControl(text []byte) bool {
 	return false
 }
 
-// Text reads a text.
+// Text reads a string.
 func (r *Reader) Text() string {
 	text, escaped := r.text()
 	if !escaped {
@@ -154,7 +154,7 @@ func (r *Reader) Text() string {
 	}
 	var s string
 	if json.Unmarshal(text, &s) != nil {
-		r.odd = true
+		r.failed = true
 	}
 	return s
 }
@@ -166,36 +166,36 @@ func (r *Reader) string(text []byte) string {
 	return string(text)
 }
 
-// Texts reads a list of texts.
+// Texts reads a list of strings.
 func (r *Reader) Texts() []string {
 	list := make([]string, 0, 1)
 	r.List(func() { list = append(list, r.Text()) })
 	return list
 }
 
-// Octets reads octets, which encoding/json writes in base64.
-func (r *Reader) Octets() []byte {
+// Bytes reads base64 data.
+func (r *Reader) Bytes() []byte {
 	if r.Is("null") {
 		return nil
 	}
-	text := r.plain()
-	octets := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
-	n, err := base64.StdEncoding.Decode(octets, text)
+	text := r.literal()
+	data := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
+	n, err := base64.StdEncoding.Decode(data, text)
 	if err != nil {
-		r.odd = true
+		r.failed = true
 	}
-	return octets[:n]
+	return data[:n]
 }
 
-// Object begins to read an object that is a value. Its fields come next.
+// Object starts reading a nested object.
 func (r *Reader) Object() { r.take('{') }
 
-// List reads a list, each value by a call of read.
+// List reads a list, and calls read for each element.
 func (r *Reader) List(read func()) {
 	r.take('[')
-	for !r.odd {
+	for !r.failed {
 		read()
-		if r.odd || r.at >= len(r.data) || r.data[r.at] != ',' {
+		if r.failed || r.at >= len(r.data) || r.data[r.at] != ',' {
 			break
 		}
 		r.at++
@@ -203,7 +203,7 @@ func (r *Reader) List(read func()) {
 	r.take(']')
 }
 
-// Map reads an object whose values are all texts into a map.
+// Map reads an object of strings into a map.
 func (r *Reader) Map(into *map[string]string) {
 	r.take('{')
 	if *into == nil {
@@ -218,7 +218,7 @@ func (r *Reader) Map(into *map[string]string) {
 	}
 }
 
-// Is reads a value if it is written like this, and reports whether it was.
+// Is consumes the next value if it equals the given JSON, and reports whether it did.
 func (r *Reader) Is(value string) bool {
 	if !bytes.HasPrefix(r.data[r.at:], []byte(value)) {
 		return false
@@ -227,7 +227,7 @@ func (r *Reader) Is(value string) bool {
 	return true
 }
 
-// Uint reads a number that is not negative.
+// Uint reads a non-negative number.
 func (r *Reader) Uint() uint64 {
 	start, n := r.at, uint64(0)
 	for ; r.at < len(r.data); r.at++ {
@@ -236,39 +236,39 @@ func (r *Reader) Uint() uint64 {
 			break
 		}
 		if n > math.MaxUint64/10-1 {
-			r.odd = true // and maybe too large
+			r.failed = true // it may overflow
 			return 0
 		}
 		n = n*10 + digit
 	}
 	if r.at == start || r.at > start+1 && r.data[start] == '0' || r.at < len(r.data) && r.data[r.at] != ',' && r.data[r.at] != '}' {
-		r.odd = true
+		r.failed = true
 	}
 	return n
 }
 
-// Int reads a number that is not negative.
+// Int reads a non-negative number.
 func (r *Reader) Int() int {
 	n := r.Uint()
 	if n > math.MaxInt {
-		r.odd = true
+		r.failed = true
 	}
 	return int(n)
 }
 
-// Bool reads a truth value.
+// Bool reads a boolean.
 func (r *Reader) Bool() bool {
 	yes := r.Is("true")
 	if !yes && !r.Is("false") {
-		r.odd = true
+		r.failed = true
 	}
 	return yes
 }
 
-// Value has encoding/json read a value of any kind.
+// Value reads any value with encoding/json.
 func (r *Reader) Value(into any) {
 	start, depth := r.at, 0
-	for !r.odd && r.at < len(r.data) {
+	for !r.failed && r.at < len(r.data) {
 		switch r.data[r.at] {
 		case '"':
 			r.text()
@@ -289,11 +289,11 @@ func (r *Reader) Value(into any) {
 		}
 		r.at++
 	}
-	r.odd = true
+	r.failed = true
 }
 
 func (r *Reader) decode(start int, into any) {
 	if json.Unmarshal(r.data[start:r.at], into) != nil {
-		r.odd = true
+		r.failed = true
 	}
 }

@@ -2,6 +2,7 @@ package rowjson
 
 import "muster/catalog"
 
+// ReadNode reads the fields of a node. An unknown field fails the reader.
 func ReadNode(r *Reader, n *catalog.Node) {
 	for name := r.Next(); name != nil; name = r.Next() {
 		switch string(name) {
@@ -24,11 +25,12 @@ func ReadNode(r *Reader, n *catalog.Node) {
 		case "ModifyIndex":
 			n.ModifyIndex = r.Uint()
 		default:
-			r.Odd()
+			r.Fail()
 		}
 	}
 }
 
+// ReadInstance reads the fields of an instance. An unknown field fails the reader.
 func ReadInstance(r *Reader, i *catalog.Instance) {
 	for name := r.Next(); name != nil; name = r.Next() {
 		switch string(name) {
@@ -71,11 +73,12 @@ func ReadInstance(r *Reader, i *catalog.Instance) {
 		case "ModifyIndex":
 			i.ModifyIndex = r.Uint()
 		default:
-			r.Odd()
+			r.Fail()
 		}
 	}
 }
 
+// ReadCheck reads the fields of a check. An unknown field fails the reader.
 func ReadCheck(r *Reader, c *catalog.Check) {
 	for name := r.Next(); name != nil; name = r.Next() {
 		switch string(name) {
@@ -112,15 +115,15 @@ func ReadCheck(r *Reader, c *catalog.Check) {
 		case "ModifyIndex":
 			c.ModifyIndex = r.Uint()
 		default:
-			r.Odd()
+			r.Fail()
 		}
 	}
 }
 
-// The functions here read and write the same JSON as encoding/json. A test compares both for every field.
+// WriteNode writes a node's fields as encoding/json would.
 
 func WriteNode(w *Writer, n *catalog.Node) {
-	w.SomeText("ID", n.ID)
+	w.OptionalText("ID", n.ID)
 	w.Text("Name", n.Name)
 	w.Text("Address", n.Address)
 	w.Text("Datacenter", n.Datacenter)
@@ -137,13 +140,14 @@ func WriteNode(w *Writer, n *catalog.Node) {
 	w.Uint("ModifyIndex", n.ModifyIndex)
 }
 
+// WriteInstance writes an instance's fields as encoding/json would.
 func WriteInstance(w *Writer, i *catalog.Instance) {
 	w.Text("Node", i.Node)
 	w.Text("ID", i.ID)
 	w.Text("Name", i.Name)
-	w.SomeTexts("Tags", i.Tags)
-	w.SomeText("Address", i.Address)
-	w.SomeInt("Port", i.Port)
+	w.OptionalTexts("Tags", i.Tags)
+	w.OptionalText("Address", i.Address)
+	w.OptionalInt("Port", i.Port)
 	if len(i.Ports) > 0 {
 		w.Value("Ports", i.Ports)
 	}
@@ -154,11 +158,11 @@ func WriteInstance(w *Writer, i *catalog.Instance) {
 		w.Value("Meta", i.Meta)
 	}
 	if i.Weights == catalog.DefaultWeights {
-		w.Written("Weights", defaultWeights)
+		w.Raw("Weights", defaultWeights)
 	} else {
 		w.Value("Weights", i.Weights)
 	}
-	w.SomeBool("EnableTagOverride", i.EnableTagOverride)
+	w.OptionalBool("EnableTagOverride", i.EnableTagOverride)
 	if i.DNS != nil {
 		w.Value("DNS", i.DNS)
 	}
@@ -178,19 +182,20 @@ func WriteInstance(w *Writer, i *catalog.Instance) {
 // defaultWeights is catalog.DefaultWeights in JSON.
 const defaultWeights = `{"Passing":1,"Warning":1}`
 
+// WriteCheck writes a check's fields as encoding/json would.
 func WriteCheck(w *Writer, c *catalog.Check) {
 	w.Text("Node", c.Node)
 	w.Text("ID", c.ID)
 	w.Text("Name", c.Name)
 	w.Text("Status", string(c.Status))
-	w.SomeText("Notes", c.Notes)
-	w.SomeText("Output", c.Output)
-	w.SomeText("ServiceID", c.ServiceID)
-	w.SomeText("ServiceName", c.ServiceName)
-	w.SomeTexts("ServiceTags", c.ServiceTags)
-	w.SomeText("Type", c.Type)
-	w.SomeText("Interval", c.Interval)
-	w.SomeText("Timeout", c.Timeout)
+	w.OptionalText("Notes", c.Notes)
+	w.OptionalText("Output", c.Output)
+	w.OptionalText("ServiceID", c.ServiceID)
+	w.OptionalText("ServiceName", c.ServiceName)
+	w.OptionalTexts("ServiceTags", c.ServiceTags)
+	w.OptionalText("Type", c.Type)
+	w.OptionalText("Interval", c.Interval)
+	w.OptionalText("Timeout", c.Timeout)
 	if c.Definition != nil {
 		w.Value("Definition", c.Definition)
 	}

@@ -6,16 +6,16 @@ import (
 	"strconv"
 )
 
-// Writer appends one object after the other to Data, as encoding/json writes them.
+// Writer appends objects to Data, byte for byte as encoding/json writes them.
 type Writer struct {
 	Data []byte
 	err  error
 }
 
-// Begin begins an object.
+// Begin starts an object.
 func (w *Writer) Begin() { w.Data = append(w.Data, '{') }
 
-// End ends an object. The error is the first of all that were written since the last End.
+// End ends an object. It returns the first error since the previous End.
 func (w *Writer) End() error {
 	w.Data = append(w.Data, '}')
 	err := w.err
@@ -23,23 +23,23 @@ func (w *Writer) End() error {
 	return err
 }
 
-// Object begins an object that is a value. Its fields come next, and then Close.
+// Object starts a nested object. Close ends it.
 func (w *Writer) Object(name string) {
 	w.name(name)
 	w.Begin()
 }
 
-// Close ends an object that is a value.
+// Close ends a nested object.
 func (w *Writer) Close() { w.Data = append(w.Data, '}') }
 
-// Any has encoding/json write an object of any kind.
+// Any writes a whole object with encoding/json.
 func (w *Writer) Any(object any) error {
 	body, err := json.Marshal(object)
 	w.Data = append(w.Data, body...)
 	return err
 }
 
-// name begins a field. Names are plain.
+// name starts a field. The name must need no escaping.
 func (w *Writer) name(name string) {
 	if w.Data[len(w.Data)-1] != '{' {
 		w.Data = append(w.Data, ',')
@@ -49,7 +49,7 @@ func (w *Writer) name(name string) {
 	w.Data = append(w.Data, '"', ':')
 }
 
-// Text writes a text.
+// Text writes a string.
 func (w *Writer) Text(name, text string) {
 	w.name(name)
 	w.text(text)
@@ -57,7 +57,7 @@ func (w *Writer) Text(name, text string) {
 
 func (w *Writer) text(text string) {
 	for i := range len(text) {
-		if b := text[i]; !isPlain[b] || b == '<' || b == '>' || b == '&' {
+		if b := text[i]; !isLiteral[b] || b == '<' || b == '>' || b == '&' {
 			w.value(text)
 			return
 		}
@@ -67,15 +67,15 @@ func (w *Writer) text(text string) {
 	w.Data = append(w.Data, '"')
 }
 
-// SomeText writes a text unless it is empty.
-func (w *Writer) SomeText(name, text string) {
+// OptionalText writes a string unless it is empty.
+func (w *Writer) OptionalText(name, text string) {
 	if text != "" {
 		w.Text(name, text)
 	}
 }
 
-// SomeTexts writes a list unless it is empty.
-func (w *Writer) SomeTexts(name string, list []string) {
+// OptionalTexts writes a list unless it is empty.
+func (w *Writer) OptionalTexts(name string, list []string) {
 	if len(list) == 0 {
 		return
 	}
@@ -90,15 +90,15 @@ func (w *Writer) SomeTexts(name string, list []string) {
 	w.Data = append(w.Data, ']')
 }
 
-// Octets writes octets in base64.
-func (w *Writer) Octets(name string, octets []byte) {
+// Bytes writes data in base64.
+func (w *Writer) Bytes(name string, data []byte) {
 	w.name(name)
-	if octets == nil {
+	if data == nil {
 		w.Data = append(w.Data, "null"...)
 		return
 	}
 	w.Data = append(w.Data, '"')
-	w.Data = base64.StdEncoding.AppendEncode(w.Data, octets)
+	w.Data = base64.StdEncoding.AppendEncode(w.Data, data)
 	w.Data = append(w.Data, '"')
 }
 
@@ -108,8 +108,8 @@ func (w *Writer) Uint(name string, n uint64) {
 	w.Data = strconv.AppendUint(w.Data, n, 10)
 }
 
-// SomeUint writes a number unless it is 0.
-func (w *Writer) SomeUint(name string, n uint64) {
+// OptionalUint writes a number unless it is 0.
+func (w *Writer) OptionalUint(name string, n uint64) {
 	if n != 0 {
 		w.Uint(name, n)
 	}
@@ -121,28 +121,28 @@ func (w *Writer) Int(name string, n int) {
 	w.Data = strconv.AppendInt(w.Data, int64(n), 10)
 }
 
-// SomeInt writes a number unless it is 0.
-func (w *Writer) SomeInt(name string, n int) {
+// OptionalInt writes a number unless it is 0.
+func (w *Writer) OptionalInt(name string, n int) {
 	if n != 0 {
 		w.Int(name, n)
 	}
 }
 
-// SomeBool writes true, or nothing.
-func (w *Writer) SomeBool(name string, b bool) {
+// OptionalBool writes a boolean unless it is false.
+func (w *Writer) OptionalBool(name string, b bool) {
 	if b {
 		w.name(name)
 		w.Data = append(w.Data, "true"...)
 	}
 }
 
-// Written writes a value that is JSON already.
-func (w *Writer) Written(name, value string) {
+// Raw writes a value that is already JSON.
+func (w *Writer) Raw(name, value string) {
 	w.name(name)
 	w.Data = append(w.Data, value...)
 }
 
-// Value has encoding/json write a value of any kind.
+// Value writes any value with encoding/json.
 func (w *Writer) Value(name string, value any) {
 	w.name(name)
 	w.value(value)

@@ -18,13 +18,13 @@ const DamagedSuffix = ".damaged"
 const (
 	// maxDamaged bounds the number of damaged files that a directory keeps.
 	maxDamaged = 32
-	// maxSameName bounds the names tried for one file. One is enough unless a directory has taken it.
+	// maxSameName bounds the names tried for one file. The first works unless a directory has that name.
 	maxSameName = 3
 )
 
-// GiveUp deals with a file that cannot be used and that the program can do without. A damaged
-// file gets a name that ends in DamagedSuffix. A file that may be whole but cannot be read now,
-// because of its owner for example, stays where it is. The log names the file and what is lost.
+// GiveUp handles an unusable file that the program can do without. It renames a damaged file to end in DamagedSuffix.
+// It leaves a file that may be intact but is unreadable now, for example because of its owner. The log names the file
+// and what is lost.
 func GiveUp(log *slog.Logger, path, lost string, cause error) {
 	if !IsDamage(cause) {
 		log.Error("file cannot be read and is not used; it stays in place for the next start", "file", path, "lost", lost, "error", Explain(cause))
@@ -38,7 +38,7 @@ func GiveUp(log *slog.Logger, path, lost string, cause error) {
 	log.Error("damaged file is not used and was renamed", "file", path, "renamed_to", aside, "lost", lost, "error", cause)
 }
 
-// IsDamage tells damaged content from an error of the system that may pass.
+// IsDamage reports whether err means damaged content rather than a possibly temporary system error.
 func IsDamage(err error) bool {
 	errno, isErrno := errors.AsType[syscall.Errno](err)
 	return !isErrno || slices.Contains([]syscall.Errno{syscall.EISDIR, syscall.ENOTDIR, syscall.EIO, syscall.ELOOP}, errno)
@@ -85,7 +85,7 @@ func pruneDamaged(dir, newest string) error {
 	return nil
 }
 
-// Explain adds the remedy to an error of a file operation, where there is a usual one.
+// Explain adds the usual remedy to a file error, if there is one.
 func Explain(err error) error {
 	switch {
 	case err == nil:
@@ -100,8 +100,7 @@ func Explain(err error) error {
 	return err
 }
 
-// Dir makes a directory that only its owner can read, unless it exists, and removes the
-// temporary files that a crash has left in it.
+// Dir creates a directory that only its owner can read, unless it exists. It removes temporary files left by a crash.
 func Dir(path string) error {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return Explain(err)

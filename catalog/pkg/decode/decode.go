@@ -16,9 +16,9 @@ var durationType = reflect.TypeFor[time.Duration]()
 func (d *decoder) value(to reflect.Value, v *hujson.Value, at path) {
 	read := d.opts.Texts[to.Type()]
 	if read != nil || to.Kind() != reflect.Slice && to.Kind() != reflect.Interface && to.Kind() != reflect.Pointer {
-		v = d.lone(v)
+		v = d.unwrap(v)
 	}
-	d.place(v, at)
+	d.notePosition(v, at)
 	if read != nil {
 		d.read(to, v, at, read)
 		return
@@ -38,7 +38,7 @@ func (d *decoder) value(to reflect.Value, v *hujson.Value, at path) {
 	case reflect.Slice:
 		d.list(to, v, at)
 	case reflect.Interface:
-		if free := d.free(v, at); free != nil { // it stays nil for null
+		if free := d.untyped(v, at); free != nil { // it stays nil for null
 			to.Set(reflect.ValueOf(free))
 		}
 	default:
@@ -46,14 +46,14 @@ func (d *decoder) value(to reflect.Value, v *hujson.Value, at path) {
 	}
 }
 
-// place notes where a value stands.
-func (d *decoder) place(v *hujson.Value, at path) {
+// notePosition records a value's position.
+func (d *decoder) notePosition(v *hujson.Value, at path) {
 	if d.opts.Positions != nil {
 		d.opts.Positions.offsets[at.folded] = v.StartOffset
 	}
 }
 
-// structure decodes an object, whose keys are those of shape, into fields of a struct.
+// structure decodes an object with the keys of shape into a struct.
 func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at path) {
 	object, ok := v.Value.(*hujson.Object)
 	if !ok {
@@ -74,7 +74,7 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 		f, ok := shape.fields[Fold(name)]
 		if now, former := d.former(m, at.key(name), ok); former {
 			if m = now; strings.Contains(text(m.Name.Value), ".") {
-				d.within(to, shape, m, at)
+				d.nested(to, shape, m, at)
 				continue
 			}
 			name = text(m.Name.Value)
@@ -86,7 +86,7 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 		}
 		here := at.key(f.name)
 		if first, twice := seen[f.name]; twice {
-			d.twice(first, m, here)
+			d.duplicate(first, m, here)
 			continue
 		}
 		seen[f.name] = m
@@ -96,8 +96,8 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 		case several > 1:
 			d.report(m.Value.StartOffset, here, "takes one value, not %d; the key for several is %q", several, many)
 		case f.table != nil:
-			table := d.lone(&m.Value)
-			d.place(table, here)
+			table := d.unwrap(&m.Value)
+			d.notePosition(table, here)
 			d.structure(to, f.table, table, here)
 		default:
 			d.value(to.FieldByIndex(f.index), &m.Value, here)
@@ -105,7 +105,7 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 	}
 }
 
-// unknown deals with a key that the struct lacks.
+// unknown handles a key that the struct lacks.
 func (d *decoder) unknown(m *hujson.ObjectMember, at path, near string) {
 	offset := m.Name.StartOffset
 	if d.opts.Known != nil {
@@ -133,7 +133,7 @@ func foreignKey(m *hujson.ObjectMember, at path) ForeignKey {
 	return key
 }
 
-// idle reports whether a value asks for nothing.
+// idle reports whether a value is empty or false throughout.
 func idle(v *hujson.Value) bool {
 	switch x := v.Value.(type) {
 	case *hujson.Object:
@@ -148,8 +148,8 @@ func idle(v *hujson.Value) bool {
 	return false
 }
 
-// twice reports a repeated key. In a file, a repeat with the same value is only a warning.
-func (d *decoder) twice(first, again *hujson.ObjectMember, at path) {
+// duplicate reports a repeated key. In a file, a repeat with the same value is only a warning.
+func (d *decoder) duplicate(first, again *hujson.ObjectMember, at path) {
 	line, column := d.lines.at(first.Name.StartOffset)
 	if d.opts.File && equal(&first.Value, &again.Value) {
 		d.warn(again.Name.StartOffset, at, "is given twice with the same value, first at %d:%d", line, column)
@@ -180,14 +180,14 @@ func equal(a, b *hujson.Value) bool {
 
 func (d *decoder) mapping(to reflect.Value, v *hujson.Value, at path) {
 	if to.Type().Key().Kind() != reflect.String {
-		panic(fmt.Sprintf("document: no way to decode %v", to.Type()))
+		panic(fmt.Sprintf("decode: no way to decode %v", to.Type()))
 	}
 	object, ok := v.Value.(*hujson.Object)
 	if !ok {
 		d.wants(v, at, "an object")
 		return
 	}
-	out := to // a map that is there already gets more
+	out := to // an existing map is extended
 	if to.IsNil() {
 		out = reflect.MakeMapWithSize(to.Type(), len(object.Members))
 	}
@@ -202,8 +202,8 @@ func (d *decoder) mapping(to reflect.Value, v *hujson.Value, at path) {
 	to.Set(out)
 }
 
-// members calls each for the members of an object whose keys are free; they
-// match letter by letter, and none may be given twice.
+// members calls each for the members of an object with free-form keys. Those keys are case-sensitive and must be
+// unique.
 func (d *decoder) members(object *hujson.Object, at path, each func(name string, v *hujson.Value, at path)) {
 	seen := map[string]*hujson.ObjectMember{}
 	for i := range object.Members {
@@ -214,7 +214,7 @@ func (d *decoder) members(object *hujson.Object, at path, each func(name string,
 		name := text(m.Name.Value)
 		here := at.key(name)
 		if first, twice := seen[name]; twice {
-			d.twice(first, m, here)
+			d.duplicate(first, m, here)
 			continue
 		}
 		seen[name] = m
@@ -244,19 +244,19 @@ func (d *decoder) list(to reflect.Value, v *hujson.Value, at path) {
 	to.Set(out)
 }
 
-// free decodes a value of any type as encoding/json does: nil never occurs but for null.
-func (d *decoder) free(v *hujson.Value, at path) any {
+// untyped decodes any value as encoding/json does. Only null gives nil.
+func (d *decoder) untyped(v *hujson.Value, at path) any {
 	switch x := v.Value.(type) {
 	case *hujson.Object:
 		out := make(map[string]any, len(x.Members))
-		d.members(x, at, func(name string, v *hujson.Value, here path) { out[name] = d.free(v, here) })
+		d.members(x, at, func(name string, v *hujson.Value, here path) { out[name] = d.untyped(v, here) })
 		return out
 	case *hujson.Array:
 		out := make([]any, len(x.Elements))
 		for i := range x.Elements {
-			out[i] = d.free(&x.Elements[i], at.index(i))
+			out[i] = d.untyped(&x.Elements[i], at.index(i))
 		}
 		return out
 	}
-	return d.freeScalar(v, at)
+	return d.untypedScalar(v, at)
 }

@@ -1,6 +1,5 @@
-// Package decode decodes JSON that people write (comments and trailing commas
-// allowed) and HCL into Go structs, strictly: every unknown key, wrong type and bad value
-// is reported with its file, line, column and key, and all of them at once.
+// Package decode strictly decodes HCL, and JSON with comments and trailing commas, into Go structs. It reports every
+// unknown key, wrong type and bad value at once, each with its file, line, column and key.
 package decode
 
 import (
@@ -12,92 +11,84 @@ import (
 
 // Options adjusts Decode. The zero value is the strictest setting.
 type Options struct {
-	// File takes the text as people's files are taken: HCL as well as JSON, whichever it holds, and values as Consul
-	// has them in files. A list of one stands for its element, 8080.0 is a whole number, and a duration is text.
+	// File applies the rules for config files. The text may be HCL or JSON, and values follow Consul: a list of one
+	// stands for its element, 8080.0 is an integer, and a duration is a string.
 	File bool
-	// Former is asked about each key that the struct lacks, before Known is; nil knows none.
+	// Former, if not nil, translates renamed keys. It is asked about each unknown key before Known.
 	Former func(key ForeignKey) (now Former, known bool)
-	// Warn is told what works and is better written otherwise; nil: nobody is.
+	// Warn, if not nil, receives input that works but should be written differently.
 	Warn func(Problem)
-	// AllowUnknown ignores keys that the struct lacks instead of refusing them.
+	// AllowUnknown ignores unknown keys.
 	AllowUnknown bool
-	// Known is asked about each key that the struct lacks, before it is called
-	// unknown; nil knows none. When it answers known, a refusal becomes a problem
-	// of that key, and without one the key and all below it is skipped.
+	// Known, if not nil, is asked about each key that the struct lacks. If it returns known, a non-empty refusal
+	// becomes that key's problem, and otherwise the key and its value are skipped.
 	Known func(key ForeignKey) (refusal string, known bool)
-	// Texts are types whose values stand in documents as strings that the caller reads.
+	// Texts maps types to functions that parse them from strings.
 	Texts map[reflect.Type]TextReader
-	// Given reports whether a document before this one had a list at a path. Such a
-	// list is added to, any other replaced. nil: none had.
+	// Given, if not nil, reports whether an earlier document had a list at a path. Such a list is extended; any other
+	// is replaced.
 	Given func(at string) bool
-	// Positions, when not nil, is filled with the place of every value that was met.
+	// Positions, if not nil, receives the position of every value.
 	Positions *Positions
-	// Shapes is kept by callers who decode many documents; nil remembers nothing.
+	// Shapes, if not nil, caches reflection results across documents.
 	Shapes *Shapes
 	// MaxBytes is the largest input in bytes. 0: DefaultMaxBytes.
 	MaxBytes int
 }
 
-// TextReader reads the text at a path into the value that to points to. Its error is a problem of that place.
+// TextReader parses the string at a path into *to. Its error is reported at that position.
 type TextReader func(at string, to any, text string) error
 
 // ForeignKey is a key that a struct lacks.
 type ForeignKey struct {
 	// Path is folded (see [Fold]) and carries no indexes: "services.check.dockercontainerid".
 	Path string
-	// Text is the path for people: "services[0].check.docker_container_id".
+	// Text is the path for messages: "services[0].check.docker_container_id".
 	Text string
-	// Value is the text of a string, and empty for other values.
+	// Value is the value if it is a string, and otherwise empty.
 	Value string
-	// Idle is true when the value asks for nothing: null, false, 0, "", or a list or object of only such.
+	// Idle is true for null, false, 0, "", and lists or objects of only such values.
 	Idle bool
 }
 
-// Former says what has taken the place of a former key. The value counts as that key's.
+// Former describes the successor of a renamed key. The value is decoded as that key's.
 type Former struct {
 	Key string // a path from the same object, such as "telemetry.statsd_address"
-	// List, when not nil, makes the value the last element of a list, behind these.
+	// List, if not nil, turns the value into a list: these elements followed by the value.
 	List []string
-	// Warning is told; empty: that the key is Key now.
+	// Warning replaces the default warning, which names Key.
 	Warning string
 }
 
 const (
-	// DefaultMaxBytes is the largest input unless Options say otherwise. Parsing
-	// may take some sixty times its size in memory.
+	// DefaultMaxBytes is the default input limit. Parsing may take about sixty times the input's size in memory.
 	DefaultMaxBytes = 4 << 20
 	// MaxDepth is how deep objects and arrays may be nested.
 	MaxDepth = 64
-	// maxProblems is after how many problems a document is given up.
+	// maxProblems is the number of problems after which decoding stops.
 	maxProblems = 1000
 )
 
-// Decode decodes data into the value that into points to and returns everything
-// wrong with it; name stands in the problems as the file. Empty input, or input
-// of comments only, decodes as {}. What the document does not have, or has with a
-// problem, keeps its former value; the rest is set, and maps get more members.
+// Decode decodes data into *into and returns all problems, with name as their file. Empty input decodes as {}. Fields
+// that are missing or have a problem keep their values, and maps are extended.
 //
-// Keys of objects match struct fields without regard to case and underscores. A
-// field's keys are those of its tag `key:"canonical,alias,..."`, or else its
-// name; `key:"-"` has none, and the fields of an embedded struct count as the
-// struct's own. `key:"dns_config.node_ttl"` is a key of the object dns_config,
-// which needs no struct. A null is as good as no key at all. Durations are
-// strings such as "10s" or numbers of nanoseconds.
+// Keys match struct fields regardless of case and underscores. Null counts as a missing key. Durations are strings such
+// as "10s", or nanoseconds. Tags name the keys:
+//   - `key:"canonical,alias"` sets a field's keys. The default is its name, and `key:"-"` has none.
+//   - `key:"dns_config.node_ttl"` is a key in the object dns_config, which needs no struct.
+//   - A star flattens a struct: each of its tagged fields replaces the star. `key:"*"` keeps the names,
+//     `key:"ports.*"` nests them, and `key:"*_wan"` turns retry_join into retry_join_wan.
+//   - `without:"name ..."` omits some flattened keys.
 //
-// A struct with a star in its tag is spread: those of its fields that have a tag
-// are keys of the struct around it, by their names in place of the star.
-// `key:"*"` takes them as they are, `key:"ports.*"` puts them into an object,
-// `key:"*_wan"` makes retry_join_wan of retry_join. The tag `without:"name ..."` leaves some out.
+// The fields of an embedded struct count as the outer struct's. If a pointer's target has a method Preset(), Decode
+// calls it first to set defaults.
 //
-// A value behind a pointer that has a method Preset() gets it called before its
-// keys are decoded, to be given what keys that are left out mean.
-//
-// Decode panics when into is not a pointer, or for a field of a type it does not
-// handle (channels, functions, arrays and the like); no input makes it panic.
+// Decode panics if into is not a pointer or has a field of an unsupported type, such as a channel. No input makes it
+// panic.
 func Decode(name string, data []byte, into any, opts Options) Problems {
 	target := reflect.ValueOf(into)
 	if target.Kind() != reflect.Pointer || target.IsNil() {
-		panic(fmt.Sprintf("document: Decode into %T", into))
+		panic(fmt.Sprintf("decode: Decode into %T", into))
 	}
 	in := input{name: name, data: data, maxBytes: opts.MaxBytes, file: opts.File}
 	text, root, problem := in.parse()
@@ -129,7 +120,7 @@ type decoder struct {
 	problems Problems
 }
 
-// warn tells of something that works all the same.
+// warn reports input that works but should change.
 func (d *decoder) warn(offset int, at path, format string, args ...any) {
 	if d.opts.Warn != nil {
 		d.opts.Warn(d.problem(offset, at, format, args...))
@@ -141,7 +132,7 @@ func (d *decoder) report(offset int, at path, format string, args ...any) {
 	d.add(d.problem(offset, at, format, args...))
 }
 
-// tolerate reports a problem that former releases did not see.
+// tolerate reports a problem that earlier releases accepted.
 func (d *decoder) tolerate(offset int, at path, format string, args ...any) {
 	p := d.problem(offset, at, format, args...)
 	p.Tolerated = true
@@ -163,7 +154,7 @@ func (d *decoder) add(p Problem) {
 	}
 }
 
-// full reports whether the document has been given up.
+// full reports whether the problem limit is reached.
 func (d *decoder) full() bool { return len(d.problems) >= maxProblems }
 
 // wants reports a value of the wrong type.
@@ -171,7 +162,7 @@ func (d *decoder) wants(v *hujson.Value, at path, what string) {
 	d.report(v.StartOffset, at, "wants %s, has %s", what, describe(v))
 }
 
-// describe names the type of a value for people.
+// describe names a value's type for a message.
 func describe(v *hujson.Value) string {
 	switch v.Value.Kind() {
 	case '{':

@@ -11,9 +11,9 @@ import (
 	"github.com/tailscale/hujson"
 )
 
-// lone returns the element of a list of one where a file has that for a value of another kind. Programs that turn
-// HCL into JSON write every object so, and Consul takes it.
-func (d *decoder) lone(v *hujson.Value) *hujson.Value {
+// unwrap returns the element of a one-element list in a file. HCL-to-JSON converters write every object that way, and
+// Consul accepts it.
+func (d *decoder) unwrap(v *hujson.Value) *hujson.Value {
 	for d.opts.File {
 		array, ok := v.Value.(*hujson.Array)
 		if !ok || len(array.Elements) != 1 {
@@ -24,9 +24,8 @@ func (d *decoder) lone(v *hujson.Value) *hujson.Value {
 	return v
 }
 
-// whole writes a whole number without the decimal point that programs give it which calculate with floating-point
-// numbers. Others come back as they are.
-func whole(literal string) string {
+// trimFraction turns a literal such as 8080.0 into an integer. It returns other literals unchanged.
+func trimFraction(literal string) string {
 	if !strings.ContainsAny(literal, ".eE") {
 		return literal
 	}
@@ -37,11 +36,11 @@ func whole(literal string) string {
 	return strconv.FormatInt(int64(n), 10)
 }
 
-// bareDuration judges a duration that a file states as a number. Such a one counts nanoseconds, and seconds are meant:
-// a timeout of 5 ns fails every check.
+// bareDuration checks a duration that a file gives as a number. That means nanoseconds, but the author probably meant
+// seconds, and a timeout of 5 ns fails every check.
 func (d *decoder) bareDuration(t time.Duration, v *hujson.Value, at path) {
 	switch {
-	case t <= 0: // nothing, or not for the decoder to judge
+	case t <= 0: // zero is unambiguous, and validation rejects negative values
 	case t >= time.Millisecond:
 		d.warn(v.StartOffset, at, "%d means nanoseconds; write %q", t.Nanoseconds(), t.String())
 	default:
@@ -57,8 +56,7 @@ func listsObjects(t reflect.Type) bool {
 	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Struct
 }
 
-// plural returns the key that takes several of what f takes one of, and how many objects a value lists; 0 when there is
-// no such key.
+// plural returns the plural key of f and the number of objects in v. The number is 0 if there is no such key.
 func (s *shape) plural(f field, v *hujson.Value) (name string, several int) {
 	many := s.fields[Fold(f.name)+"s"]
 	array, ok := v.Value.(*hujson.Array)
@@ -68,15 +66,15 @@ func (s *shape) plural(f field, v *hujson.Value) (name string, several int) {
 	return many.name, len(array.Elements)
 }
 
-// blocks gathers the blocks of HCL that come more than once where the struct has a list for them, under their own name
-// or its plural: two service {} are services.
+// blocks merges repeated HCL blocks into the struct's list under their name or its plural. Two service {} blocks become
+// services.
 func (s *shape) blocks(members []hujson.ObjectMember) []hujson.ObjectMember {
 	count := map[string]int{}
 	for i := range members {
 		count[s.fields[Fold(text(members[i].Name.Value))].name]++
 	}
 	var out []hujson.ObjectMember
-	lists := map[string]int{} // canonical name of a list -> its place in out
+	lists := map[string]int{} // position of each list in out, by canonical name
 	for _, m := range members {
 		f := s.fields[Fold(text(m.Name.Value))]
 		if many := s.fields[Fold(f.name)+"s"]; many.list && count[f.name] > 1 {
@@ -98,7 +96,7 @@ func (s *shape) blocks(members []hujson.ObjectMember) []hujson.ObjectMember {
 	return out
 }
 
-// elements are those of a list, or a lone value.
+// elements returns a list's elements, or else the value alone.
 func elements(v hujson.Value) []hujson.Value {
 	if array, ok := v.Value.(*hujson.Array); ok {
 		return array.Elements
@@ -106,7 +104,7 @@ func elements(v hujson.Value) []hujson.Value {
 	return []hujson.Value{v}
 }
 
-// former returns a member under the name that its key has now, if the struct lacks it and it is a former one.
+// former returns a member with a renamed key under its current name.
 func (d *decoder) former(m *hujson.ObjectMember, at path, known bool) (now *hujson.ObjectMember, ok bool) {
 	if known || d.opts.Former == nil {
 		return nil, false
@@ -131,8 +129,8 @@ func (d *decoder) former(m *hujson.ObjectMember, at path, known bool) (now *hujs
 	return now, true
 }
 
-// within decodes a member whose name is a path, such as "telemetry.statsd_address", as if it stood in its table.
-func (d *decoder) within(to reflect.Value, shape *shape, m *hujson.ObjectMember, at path) {
+// nested decodes a member whose name is a path, such as "telemetry.statsd_address", as if it were inside its table.
+func (d *decoder) nested(to reflect.Value, shape *shape, m *hujson.ObjectMember, at path) {
 	table, rest, nested := strings.Cut(text(m.Name.Value), ".")
 	inner := *m
 	if !nested {
@@ -145,5 +143,5 @@ func (d *decoder) within(to reflect.Value, shape *shape, m *hujson.ObjectMember,
 		to = to.FieldByIndex(f.index)
 		f.table = d.opts.Shapes.of(to.Type())
 	}
-	d.within(to, f.table, &inner, at.key(table))
+	d.nested(to, f.table, &inner, at.key(table))
 }

@@ -15,14 +15,14 @@ import (
 	"github.com/tailscale/hujson"
 )
 
-// parseHCL returns the syntax tree of HCL 1, the version that Consul reads, in the form that JSON has: one decoder
-// judges both. Offsets count in text, which has no "\r\n". Blocks that come more than once stay members of the same
-// name, for only the decoder knows where a list is wanted; see [shape.blocks].
-func parseHCL(text []byte) (root *hujson.Value, problem *fault) {
+// parseHCL parses HCL 1, which Consul uses, into a JSON syntax tree, so that one decoder handles both. text must not
+// contain "\r" before line feeds. Repeated blocks stay separate members, because only the decoder knows where a list is
+// wanted; see [shape.blocks].
+func parseHCL(text []byte) (root *hujson.Value, problem *syntaxError) {
 	c := &converter{}
 	defer func() {
-		if p := recover(); p != nil { // the library's answer to bad escapes and numbers
-			root, problem = nil, &fault{c.at, "cannot be read as HCL: " + clip(strings.Map(printable, fmt.Sprint(p)), 80)}
+		if p := recover(); p != nil { // the library panics on bad escapes and numbers
+			root, problem = nil, &syntaxError{c.at, "cannot be read as HCL: " + clip(strings.Map(printable, fmt.Sprint(p)), 80)}
 		}
 	}()
 	if problem := scanHCL(text); problem != nil {
@@ -34,18 +34,18 @@ func parseHCL(text []byte) (root *hujson.Value, problem *fault) {
 	}
 	list, ok := file.Node.(*ast.ObjectList)
 	if !ok {
-		return nil, &fault{0, "cannot be read as HCL"}
+		return nil, &syntaxError{0, "cannot be read as HCL"}
 	}
 	return c.items(list, 0), nil
 }
 
-// scanHCL looks at brackets and quotes before the parser does, which recurses, and tells the end of the file when
-// something is left open.
-func scanHCL(text []byte) (problem *fault) {
+// scanHCL checks brackets and quotes before the parser runs. The parser recurses without a limit, and reports an
+// unclosed bracket only at the end of the file.
+func scanHCL(text []byte) (problem *syntaxError) {
 	s := scanner.New(text)
 	s.Error = func(at token.Pos, message string) {
 		if problem == nil {
-			problem = &fault{min(at.Offset, len(text)), wordsHCL(message)}
+			problem = &syntaxError{min(at.Offset, len(text)), rewordHCL(message)}
 		}
 	}
 	var open []token.Token
@@ -54,17 +54,17 @@ func scanHCL(text []byte) (problem *fault) {
 		switch t.Type {
 		case token.LBRACE, token.LBRACK:
 			if open = append(open, t); len(open) > MaxDepth {
-				return &fault{t.Pos.Offset, "is nested too deep"}
+				return &syntaxError{t.Pos.Offset, "is nested too deep"}
 			}
 		case token.RBRACE, token.RBRACK:
 			if len(open) == 0 || (open[len(open)-1].Type == token.LBRACE) != (t.Type == token.RBRACE) {
-				return &fault{t.Pos.Offset, fmt.Sprintf("unexpected '%s'", t.Text)}
+				return &syntaxError{t.Pos.Offset, fmt.Sprintf("unexpected '%s'", t.Text)}
 			}
 			open = open[:len(open)-1]
 		case token.EOF:
 			if problem == nil && len(open) > 0 {
 				last := open[len(open)-1]
-				return &fault{last.Pos.Offset, fmt.Sprintf("'%s' is not closed", last.Text)}
+				return &syntaxError{last.Pos.Offset, fmt.Sprintf("'%s' is not closed", last.Text)}
 			}
 			return problem
 		}
@@ -78,11 +78,11 @@ func scanHCL(text []byte) (problem *fault) {
 	}
 }
 
-// syntaxHCL places a parser's error and says it in words of the file's.
-func syntaxHCL(text []byte, err error) *fault {
+// syntaxHCL locates a parser error and rewords it in terms of the file.
+func syntaxHCL(text []byte, err error) *syntaxError {
 	at, ok := errors.AsType[*parser.PosError](err)
 	if !ok {
-		return &fault{0, wordsHCL(err.Error())}
+		return &syntaxError{0, rewordHCL(err.Error())}
 	}
 	offset := min(at.Pos.Offset, len(text))
 	rest := text[offset:]
@@ -94,22 +94,22 @@ func syntaxHCL(text []byte, err error) *fault {
 	switch {
 	case strings.HasPrefix(message, "Unknown token") && strings.Contains(message, "IDENT"),
 		strings.HasPrefix(message, "unexpected token while parsing list: IDENT"):
-		return &fault{offset, fmt.Sprintf("text needs quotes: %q", word)}
+		return &syntaxError{offset, fmt.Sprintf("text needs quotes: %q", word)}
 	case strings.HasPrefix(message, "Unknown token"), strings.HasPrefix(message, "unexpected token"), strings.HasPrefix(message, "expected: IDENT"):
-		return &fault{offset, fmt.Sprintf("unexpected %q", word)}
+		return &syntaxError{offset, fmt.Sprintf("unexpected %q", word)}
 	}
-	return &fault{offset, wordsHCL(message)}
+	return &syntaxError{offset, rewordHCL(message)}
 }
 
-// wordsHCL replaces the library's names of tokens.
-func wordsHCL(message string) string {
+// rewordHCL replaces the library's token names.
+func rewordHCL(message string) string {
 	message = strings.NewReplacer("literal not terminated", "string is not closed on its line", "comment not terminated", "comment is not closed",
 		"LBRACE", "'{'", "RBRACE", "'}'", "LBRACK", "'['", "RBRACK", "']'", "COMMA", "','", "ASSIGN", "'='", "EOF", "the end of the file").Replace(message)
 	return clip(strings.Map(printable, message), 120)
 }
 
-// converter makes JSON's tree of HCL's.
-type converter struct{ at int } // offset of the token that was met last
+// converter converts an HCL syntax tree to JSON's.
+type converter struct{ at int } // offset of the last token
 
 func (c *converter) items(list *ast.ObjectList, offset int) *hujson.Value {
 	object := &hujson.Object{}
@@ -141,7 +141,7 @@ func (c *converter) node(n ast.Node) hujson.Value {
 	panic(fmt.Sprintf("unexpected %T", n))
 }
 
-// literal writes a token as JSON has it.
+// literal converts a token to a JSON literal.
 func (c *converter) literal(t token.Token) hujson.Value {
 	c.at = t.Pos.Offset
 	var text []byte

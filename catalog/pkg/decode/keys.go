@@ -1,30 +1,143 @@
 package decode
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 )
 
-// Key is a key that documents may have for a struct.
+// field is the target of a key: a struct field, or a nested table of more keys.
+type field struct {
+	name  string // canonical
+	index []int  // as reflect.Value.FieldByIndex takes it
+	table *shape // nil for a field
+	list  bool   // holds a list of objects
+}
+
+// shape holds the keys of an object that decodes into a struct.
+type shape struct {
+	fields map[string]field // by folded key, aliases included
+	names  []string         // every key as tagged, for suggestions
+}
+
+func newShape() *shape { return &shape{fields: map[string]field{}} }
+
+// Shapes caches the keys of struct types across calls of Decode, which helps with many small documents. The zero value
+// is ready to use and safe for concurrent use. It grows only with the number of types.
+type Shapes struct{ byType sync.Map } // reflect.Type -> *shape
+
+func (k *Shapes) of(t reflect.Type) *shape {
+	if s, known := k.byType.Load(t); known {
+		return s.(*shape)
+	}
+	s := newShape()
+	for _, key := range Keys(t) {
+		s.add(t, key)
+	}
+	k.byType.Store(t, s)
+	return s
+}
+
+// add registers a key of t, and the tables along its path.
+func (s *shape) add(t reflect.Type, key Key) {
+	path := strings.Split(key.Name, ".")
+	name := path[len(path)-1]
+	for _, table := range path[:len(path)-1] {
+		f, known := s.fields[Fold(table)]
+		if !known {
+			f = field{name: table, table: newShape()}
+			s.fields[Fold(table)] = f
+			s.names = append(s.names, table)
+		}
+		if f.table == nil {
+			panic(fmt.Sprintf("decode: %q of %v is a table and a value", table, t))
+		}
+		s = f.table
+	}
+	for _, alias := range append([]string{name}, key.Aliases...) {
+		if _, taken := s.fields[Fold(alias)]; taken {
+			panic(fmt.Sprintf("decode: two fields of %v have the key %q", t, alias))
+		}
+		s.fields[Fold(alias)] = field{name: name, index: key.index(), list: listsObjects(key.Type)}
+		s.names = append(s.names, alias)
+	}
+}
+
+// Suggest returns the name that an unknown key resembles, or "".
+func Suggest(key string, names []string) string {
+	folded := Fold(key)
+	if len(folded) > 64 {
+		return ""
+	}
+	best, least := "", 1+len(folded)/4+1
+	for _, name := range names {
+		if n := distance(folded, Fold(name)); n < least {
+			best, least = name, n
+		}
+	}
+	return best
+}
+
+// distance returns the optimal string alignment distance: the insertions, deletions, substitutions and adjacent swaps
+// that turn a into b.
+func distance(a, b string) int {
+	before, last := make([]int, len(b)+1), make([]int, len(b)+1)
+	for j := range last {
+		last[j] = j
+	}
+	for i := 1; i <= len(a); i++ {
+		row := make([]int, len(b)+1)
+		row[0] = i
+		for j := 1; j <= len(b); j++ {
+			change := last[j-1]
+			if a[i-1] != b[j-1] {
+				change++
+			}
+			row[j] = min(last[j]+1, row[j-1]+1, change)
+			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+				row[j] = min(row[j], before[j-2]+1)
+			}
+		}
+		before, last = last, row
+	}
+	return last[len(b)]
+}
+
+// quote formats a key for a path. It quotes a key that could break the line or hide where it ends.
+func quote(key string) string {
+	plain := key != "" && len(key) <= 64 && !strings.ContainsFunc(key, func(r rune) bool {
+		return r <= ' ' || r == '"' || r > '~'
+	})
+	if plain {
+		return key
+	}
+	return strconv.Quote(clip(key, 64))
+}
+
+func bracket(i int) string { return "[" + strconv.Itoa(i) + "]" }
+
+// Key is a document key of a struct.
 type Key struct {
-	Name    string   // the way to it: "dns_config.node_ttl"
-	Aliases []string // other names of its last part
+	Name    string   // its path: "dns_config.node_ttl"
+	Aliases []string // other names for the last element
 	Type    reflect.Type
 
 	field  reflect.StructField
-	around []reflect.StructField // the fields that lead to the one around it, from the struct itself on
+	around []reflect.StructField // the enclosing fields, outermost first
 }
 
-// Keys returns the keys of a struct in the order of its fields. The keys of
-// structs that are values of their own are not among them; see [Decode].
+// Keys returns a struct's keys in field order. It does not descend into structs that are values of their own; see
+// [Decode].
 func Keys(t reflect.Type) []Key {
 	return keysOf(nil, t, nil, "*", false)
 }
 
-// keysOf adds the keys of t, which stands behind the fields around. Its keys take
-// the place of the star in pattern. Of a struct that is spread only the fields with a tag have some.
-func keysOf(to []Key, t reflect.Type, around []reflect.StructField, pattern string, spread bool) []Key {
+// keysOf appends the keys of t, which is nested in the fields around. Each key replaces the star in pattern. In a
+// flattened struct only tagged fields have keys.
+func keysOf(to []Key, t reflect.Type, around []reflect.StructField, pattern string, flattened bool) []Key {
 	for i := range t.NumField() {
 		f := t.Field(i)
 		tag := f.Tag.Get("key")
@@ -36,8 +149,8 @@ func keysOf(to []Key, t reflect.Type, around []reflect.StructField, pattern stri
 			}
 			to = keysOf(to, inner, append(slices.Clone(around), f), strings.Replace(pattern, "*", tag, 1), true)
 		case f.Anonymous && f.Type.Kind() == reflect.Struct && tag == "":
-			to = keysOf(to, f.Type, append(slices.Clone(around), f), pattern, spread)
-		case !f.IsExported() || tag == "-" || tag == "" && spread:
+			to = keysOf(to, f.Type, append(slices.Clone(around), f), pattern, flattened)
+		case !f.IsExported() || tag == "-" || tag == "" && flattened:
 		default:
 			if tag == "" {
 				tag = f.Name
@@ -56,7 +169,7 @@ func keysOf(to []Key, t reflect.Type, around []reflect.StructField, pattern stri
 	return to
 }
 
-// Tag returns a tag of the key's field, or else of the nearest field around it that has it.
+// Tag returns a tag of the key's field, or else of the nearest enclosing field that has it.
 func (k Key) Tag(name string) string {
 	if text, ok := k.field.Tag.Lookup(name); ok {
 		return text
@@ -69,7 +182,7 @@ func (k Key) Tag(name string) string {
 	return ""
 }
 
-// In returns the key's value in a struct of the type that [Keys] was asked about.
+// In returns the key's field in v, a struct of the type given to [Keys].
 func (k Key) In(v reflect.Value) reflect.Value { return v.FieldByIndex(k.index()) }
 
 func (k Key) index() []int {

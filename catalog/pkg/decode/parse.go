@@ -14,8 +14,8 @@ import (
 	"github.com/tailscale/hujson"
 )
 
-// fault is a problem at a byte offset.
-type fault struct {
+// syntaxError is a problem at a byte offset.
+type syntaxError struct {
 	offset  int
 	message string
 }
@@ -26,28 +26,28 @@ type input struct {
 	data     []byte
 	maxBytes int  // 0: DefaultMaxBytes
 	file     bool // may hold HCL
-	hcl      bool // does; set by parse
+	hcl      bool // holds HCL; set by parse
 }
 
-// parse returns the text that offsets count in and its syntax tree, which is nil
-// for a text of nothing but blanks and comments.
-func (in *input) parse() ([]byte, *hujson.Value, *fault) {
+// parse returns the text that offsets refer to, and its syntax tree. The tree is nil if there are only blanks and
+// comments.
+func (in *input) parse() ([]byte, *hujson.Value, *syntaxError) {
 	data := in.data
 	if limit := cmp.Or(in.maxBytes, DefaultMaxBytes); len(data) > limit {
-		return nil, nil, &fault{0, fmt.Sprintf("has %d bytes, the limit is %d", len(data), limit)}
+		return nil, nil, &syntaxError{0, fmt.Sprintf("has %d bytes, the limit is %d", len(data), limit)}
 	}
 	data = bytes.TrimPrefix(data, []byte("\ufeff")) // some editors leave a byte order mark
 	if isUTF16(data) {
-		return nil, nil, &fault{0, "is UTF-16 text; save it as UTF-8"}
+		return nil, nil, &syntaxError{0, "is UTF-16 text; save it as UTF-8"}
 	}
 	if i := invalidUTF8(data); i >= 0 {
-		return data, nil, &fault{i, "is not UTF-8 text"}
+		return data, nil, &syntaxError{i, "is not UTF-8 text"}
 	}
 	if in.file && bytes.HasPrefix(data, []byte("```")) {
-		return data, nil, &fault{0, "begins with ```, which belongs to Markdown; remove the lines with it"}
+		return data, nil, &syntaxError{0, "begins with ```, which belongs to Markdown; remove the lines with it"}
 	}
 	if in.file && !bytes.Contains(data, []byte("\n")) {
-		data = bytes.ReplaceAll(data, []byte("\r"), []byte("\n")) // or a comment would go on to the end of the file
+		data = bytes.ReplaceAll(data, []byte("\r"), []byte("\n")) // otherwise a comment would run to the end of the file
 	}
 	if in.file && looksLikeHCL(data) {
 		text := bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
@@ -59,10 +59,10 @@ func (in *input) parse() ([]byte, *hujson.Value, *fault) {
 	return parseJSON(data)
 }
 
-// extension is the end of the text's name, in lower case.
+// extension returns the file name's extension in lower case.
 func (in *input) extension() string { return strings.ToLower(filepath.Ext(in.name)) }
 
-// parsedAs tells how a text was read where its name does not.
+// parsedAs returns a note on the syntax used, if the file name suggests another.
 func (in *input) parsedAs() string {
 	switch ext := in.extension(); {
 	case in.hcl && ext != ".hcl":
@@ -73,9 +73,9 @@ func (in *input) parsedAs() string {
 	return ""
 }
 
-// looksLikeHCL reports whether a text begins with neither an object nor a list of JSON.
+// looksLikeHCL reports whether a text starts with something other than a JSON object or list.
 func looksLikeHCL(data []byte) bool {
-	hash := false // a comment that JSON with comments does not have
+	hash := false // saw a # comment, which JSON lacks
 	for len(data) > 0 {
 		data = bytes.TrimLeft(data, " \t\r\n")
 		switch {
@@ -91,18 +91,18 @@ func looksLikeHCL(data []byte) bool {
 	return hash
 }
 
-// isUTF16 reports whether a text is in the encoding that Windows calls Unicode, with or without its mark.
+// isUTF16 reports whether a text is UTF-16, with or without a byte order mark.
 func isUTF16(b []byte) bool {
 	return bytes.HasPrefix(b, []byte{0xff, 0xfe}) || bytes.HasPrefix(b, []byte{0xfe, 0xff}) ||
 		len(b) > 1 && (b[0] == 0) != (b[1] == 0)
 }
 
-func parseJSON(data []byte) ([]byte, *hujson.Value, *fault) {
+func parseJSON(data []byte) ([]byte, *hujson.Value, *syntaxError) {
 	empty, problem := scan(data)
 	if empty || problem != nil {
 		return data, nil, problem
 	}
-	// The parser wants even the last comment line ended. Clone, because it keeps the text.
+	// The parser needs a line feed after a final comment, and keeps a reference to the text.
 	text := append(slices.Clone(data), '\n')
 	root, err := hujson.Parse(text)
 	if err != nil {
@@ -111,8 +111,8 @@ func parseJSON(data []byte) ([]byte, *hujson.Value, *fault) {
 	return text, &root, nil
 }
 
-// syntax finds the place of a parser's error, which it tells only in its text.
-func syntax(text []byte, err error) *fault {
+// syntax extracts the position from a parser error, which has it only in its text.
+func syntax(text []byte, err error) *syntaxError {
 	message := err.Error()
 	if cause := errors.Unwrap(err); cause != nil {
 		message = cause.Error()
@@ -120,16 +120,16 @@ func syntax(text []byte, err error) *fault {
 	message = clip(strings.Map(printable, message), 80)
 	var line, column int
 	if _, scanErr := fmt.Sscanf(err.Error(), "hujson: line %d, column %d:", &line, &column); scanErr != nil {
-		return &fault{0, message}
+		return &syntaxError{0, message}
 	}
 	offset := 0
 	for ; line > 1; line-- {
 		offset = endOf(text, offset, "\n")
 	}
-	return &fault{min(offset+column-1, len(text)), message}
+	return &syntaxError{min(offset+column-1, len(text)), message}
 }
 
-// printable keeps a terminal safe from what the text holds.
+// printable replaces characters that could control a terminal.
 func printable(r rune) rune {
 	if !unicode.IsPrint(r) {
 		return '?'
@@ -148,10 +148,79 @@ func invalidUTF8(b []byte) int {
 	return -1
 }
 
-// clip shortens a text from outside for a message.
+// clip shortens untrusted text for a message.
 func clip(s string, limit int) string {
 	if len(s) > limit {
 		s = strings.ToValidUTF8(s[:limit], "") + "..."
 	}
 	return s
+}
+
+// scan checks brackets, strings and comments before the parser runs. The parser recurses without a limit, and reports
+// an unclosed bracket only at the end of the file.
+func scan(b []byte) (empty bool, problem *syntaxError) {
+	empty = true
+	var open []int // offsets of brackets not yet closed
+	for n := 0; n < len(b); n++ {
+		switch c := b[n]; {
+		case c == ' ', c == '\t', c == '\r', c == '\n':
+			continue
+		case c == '/' && bytes.HasPrefix(b[n:], []byte("//")):
+			n = endOf(b, n, "\n") - 1
+			continue
+		case c == '/' && bytes.HasPrefix(b[n:], []byte("/*")):
+			end := bytes.Index(b[n+2:], []byte("*/"))
+			if end < 0 {
+				return false, &syntaxError{n, "comment is not closed"}
+			}
+			n += 2 + end + 1
+			continue
+		case c == '"':
+			end, problem := scanString(b, n)
+			if problem != nil {
+				return false, problem
+			}
+			n = end
+		case c == '{', c == '[':
+			if open = append(open, n); len(open) > MaxDepth {
+				return false, &syntaxError{n, "is nested too deep"}
+			}
+		case c == '}', c == ']':
+			if len(open) == 0 || b[open[len(open)-1]] != c-2 { // in ASCII, '[' and '{' come two before ']' and '}'
+				return false, nil // the parser's message is better
+			}
+			open = open[:len(open)-1]
+		}
+		empty = false
+	}
+	if len(open) > 0 {
+		at := open[len(open)-1]
+		return false, &syntaxError{at, "'" + string(b[at]) + "' is not closed"}
+	}
+	return empty, nil
+}
+
+// scanString returns the offset of the quote that ends the string beginning at start.
+func scanString(b []byte, start int) (int, *syntaxError) {
+	for n := start + 1; n < len(b); n++ {
+		switch c := b[n]; {
+		case c == '"':
+			return n, nil
+		case c == '\n' || c == '\r':
+			return 0, &syntaxError{start, "string is not closed on its line"}
+		case c < ' ':
+			return 0, &syntaxError{n, "control character in a string; write it as an escape"}
+		case c == '\\' && n+1 < len(b) && (b[n+1] == '"' || b[n+1] == '\\'):
+			n++
+		}
+	}
+	return 0, &syntaxError{start, "string is not closed"}
+}
+
+// endOf returns the offset after the next occurrence of end at or after from, or len(b).
+func endOf(b []byte, from int, end string) int {
+	if i := bytes.Index(b[from:], []byte(end)); i >= 0 {
+		return from + i + len(end)
+	}
+	return len(b)
 }

@@ -2,18 +2,21 @@ package decode
 
 import (
 	"errors"
+	"slices"
+	"sort"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
-// Problem is one thing wrong with a document.
+// Problem is one error in a document.
 type Problem struct {
 	File    string // as given to Decode; may be empty
 	Line    int    // from 1; 0: no particular place
 	Column  int    // in characters, from 1
 	Key     string // path such as "services[0].check.interval"; empty: the document itself
 	Message string
-	// Tolerated is true for what former releases took without a word: an agent that started with it still does.
+	// Tolerated marks input that earlier releases accepted. An agent still starts with it.
 	Tolerated bool `json:"-"`
 }
 
@@ -36,7 +39,7 @@ func (p Problem) Error() string {
 	return b.String()
 }
 
-// Problems is everything wrong with one or more documents, in the order it was met.
+// Problems lists the errors of one or more documents, in the order found.
 type Problems []Problem
 
 // Join returns the problems' texts with sep between them.
@@ -48,7 +51,7 @@ func (p Problems) Join(sep string) string {
 	return strings.Join(texts, sep)
 }
 
-// Split returns the problems that an agent must not start with, and those that are tolerated.
+// Split separates the problems that prevent a start from the tolerated ones.
 func (p Problems) Split() (fatal, tolerated Problems) {
 	for _, q := range p {
 		if q.Tolerated {
@@ -60,10 +63,127 @@ func (p Problems) Split() (fatal, tolerated Problems) {
 	return fatal, tolerated
 }
 
-// Err returns nil when there are no problems, else an error that lists them one a line.
+// Err returns an error with one problem per line, or nil if there are none.
 func (p Problems) Err() error {
 	if len(p) == 0 {
 		return nil
 	}
 	return errors.New(p.Join("\n"))
+}
+
+// lines turns byte offsets into lines and columns.
+type lines struct {
+	text   []byte
+	begins []int // offsets
+}
+
+func newLines(text []byte) lines {
+	l := lines{text: text, begins: []int{0}}
+	for i, c := range text {
+		if c == '\n' {
+			l.begins = append(l.begins, i+1)
+		}
+	}
+	return l
+}
+
+// at returns the line and column of a byte offset, both from 1. Columns count characters.
+func (l lines) at(offset int) (line, column int) {
+	i := sort.SearchInts(l.begins, offset+1) - 1
+	return i + 1, utf8.RuneCount(l.text[l.begins[i]:min(offset, len(l.text))]) + 1
+}
+
+// path locates a value in a document, in three forms.
+type path struct {
+	text    string // for messages: "services[0].check.interval"
+	folded  string // for Positions: "services[0].check.interval" with every key folded
+	pattern string // for Options.Known: "services.check.interval"
+}
+
+// key descends into an object's member.
+func (p path) key(name string) path {
+	if p.full() {
+		return p
+	}
+	folded := Fold(name[:min(len(name), maxPathBytes)])
+	if p.text == "" {
+		return path{text: quote(name), folded: folded, pattern: folded}
+	}
+	return path{text: p.text + "." + quote(name), folded: p.folded + "." + folded, pattern: p.pattern + "." + folded}
+}
+
+// maxPathBytes is the length at which a path stops growing. Each value copies its parent's path, so long paths take quadratic memory.
+const maxPathBytes = 512
+
+func (p path) full() bool { return len(p.folded) >= maxPathBytes }
+
+// index descends into a list's element.
+func (p path) index(i int) path {
+	if p.full() {
+		return p
+	}
+	at := bracket(i)
+	return path{text: p.text + at, folded: p.folded + at, pattern: p.pattern}
+}
+
+// Positions maps a document's values to lines and columns.
+type Positions struct {
+	name    string
+	lines   lines
+	offsets map[string]int // by folded path
+}
+
+func (p *Positions) reset(name string, l lines) {
+	*p = Positions{name: name, lines: l, offsets: map[string]int{}}
+}
+
+// Has reports whether the document has a value at a path (see At).
+func (p *Positions) Has(at string) bool {
+	_, ok := p.offsets[foldPath(at)]
+	return ok
+}
+
+// At returns the line and column of the value at a path such as "services[1].check.interval". Keys match as in Decode.
+// For a missing value it returns the nearest enclosing one.
+func (p *Positions) At(at string) (line, column int) {
+	for at = foldPath(at); at != ""; at = parent(at) {
+		if offset, ok := p.offsets[at]; ok {
+			return p.lines.at(offset)
+		}
+	}
+	if p.lines.begins == nil {
+		return 1, 1
+	}
+	return p.lines.at(p.offsets[""])
+}
+
+// Problem returns a problem at the value with the given path.
+func (p *Positions) Problem(at, message string) Problem {
+	line, column := p.At(at)
+	return Problem{File: p.name, Line: line, Column: column, Key: at, Message: message}
+}
+
+// File returns the document's name.
+func (p *Positions) File() string { return p.name }
+
+// parent cuts the last key or index off a path.
+func parent(at string) string {
+	return at[:max(strings.LastIndexAny(at, ".["), 0)]
+}
+
+// foldPath folds the keys of a path. Dots and brackets stay.
+func foldPath(at string) string { return Fold(at) }
+
+// Fold returns the form in which keys are compared: ASCII lower case without underscores.
+func Fold(key string) string {
+	if !strings.ContainsFunc(key, func(r rune) bool { return r == '_' || 'A' <= r && r <= 'Z' }) {
+		return key
+	}
+	b := slices.DeleteFunc([]byte(key), func(c byte) bool { return c == '_' })
+	for i, c := range b {
+		if 'A' <= c && c <= 'Z' {
+			b[i] = c + 'a' - 'A'
+		}
+	}
+	return string(b)
 }

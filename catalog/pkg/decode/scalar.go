@@ -13,16 +13,16 @@ import (
 	"github.com/tailscale/hujson"
 )
 
-// text returns the string that a literal stands for.
+// text returns a literal's string value.
 func text(v hujson.ValueTrimmed) string {
 	literal, _ := v.(hujson.Literal)
 	if n := len(literal); n >= 2 && literal[0] == '"' && bytes.IndexByte(literal, '\\') < 0 {
-		return string(literal[1 : n-1]) // nothing to unescape, and parse has seen to the rest
+		return string(literal[1 : n-1]) // no escapes, and parse has validated the rest
 	}
 	return literal.String()
 }
 
-// read has a caller's function read a string.
+// read decodes a string with a TextReader.
 func (d *decoder) read(to reflect.Value, v *hujson.Value, at path, read TextReader) {
 	if v.Value.Kind() != '"' {
 		d.wants(v, at, "a string")
@@ -63,7 +63,7 @@ func (d *decoder) number(to reflect.Value, v *hujson.Value, at path) {
 	}
 	literal, bits := text(v.Value), to.Type().Bits
 	if k := to.Kind(); d.opts.File && k != reflect.Float32 && k != reflect.Float64 {
-		literal = whole(literal)
+		literal = trimFraction(literal)
 	}
 	var err error
 	switch to.Kind() {
@@ -83,15 +83,15 @@ func (d *decoder) number(to reflect.Value, v *hujson.Value, at path) {
 			to.SetFloat(n)
 		}
 	default:
-		panic(fmt.Sprintf("document: no way to decode %v", to.Type()))
+		panic(fmt.Sprintf("decode: no way to decode %v", to.Type()))
 	}
 	if err != nil {
-		d.report(v.StartOffset, at, "%s", numberFault(literal, err))
+		d.report(v.StartOffset, at, "%s", numberProblem(literal, err))
 	}
 }
 
-// numberFault says why a JSON number does not fit where it stands.
-func numberFault(literal string, err error) string {
+// numberProblem explains why a JSON number does not fit its field.
+func numberProblem(literal string, err error) string {
 	shown := clip(literal, 40)
 	switch {
 	case errors.Is(err, strconv.ErrRange):
@@ -121,8 +121,8 @@ func (d *decoder) duration(to reflect.Value, v *hujson.Value, at path) {
 	}
 }
 
-// freeScalar decodes a literal that may be of any type.
-func (d *decoder) freeScalar(v *hujson.Value, at path) any {
+// untypedScalar decodes a literal of any type.
+func (d *decoder) untypedScalar(v *hujson.Value, at path) any {
 	var out any
 	if err := json.Unmarshal(v.Value.(hujson.Literal), &out); err != nil {
 		d.report(v.StartOffset, at, "%s is out of range", clip(text(v.Value), 40))

@@ -6,32 +6,32 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
 	"time"
+
+	"muster/catalog/pkg/checksum"
 )
 
-// The file is lines of text. The first names format and version. Each other one is a checksum and
-// a JSON array of key and value; null removes the key, and the last line with a key counts. The
-// empty key has the time of the write.
+// The file is text. Its first line names the format and version. Each other line is a checksum and a JSON array of key
+// and value. Null deletes the key, and the last line for a key wins. The empty key holds the time of the write.
 const (
 	header      = "muster-journal 1\n"
 	filePrefix  = "journal-"
 	damagedName = "journal.damaged"
-	// smallFile is the size up to which a file is never worth rewriting.
+	// smallFile is the size up to which a file is never compacted.
 	smallFile = 256 << 10
 )
 
 type file struct {
-	path  string
-	open  *os.File // nil: everything must be written anew
-	size  int64
-	whole int64 // size when it was last written as a whole
+	path          string
+	open          *os.File // nil: the next write rewrites the file
+	size          int64
+	rewrittenSize int64 // size after the last rewrite
 }
 
-// load reads the values, and the time of the last write. No file has neither.
+// load returns the values and the time of the last write. Both are zero if there is no file.
 func (f *file) load() (values map[string]json.RawMessage, alive time.Time, err error) {
 	in, err := os.Open(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -49,7 +49,7 @@ func (f *file) load() (values map[string]json.RawMessage, alive time.Time, err e
 	for n := 2; ; n++ {
 		line, err := r.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			break // a line without an end was cut off by the death of its writer
+			break // an unterminated line is a write that a crash cut off
 		}
 		if err != nil {
 			return nil, alive, err
@@ -74,7 +74,7 @@ func (f *file) load() (values map[string]json.RawMessage, alive time.Time, err e
 
 func decodeLine(line []byte) (key string, value json.RawMessage, err error) {
 	sum, body, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(" "))
-	if string(sum) != checksum(body) {
+	if string(sum) != lineSum(body) {
 		return "", nil, errors.New("damaged: the checksum does not match")
 	}
 	if err := json.Unmarshal(body, &[2]any{&key, &value}); err != nil {
@@ -88,12 +88,12 @@ func encodeLine(to *bytes.Buffer, key string, value any) error {
 	if err != nil {
 		return fmt.Errorf("%q: %w", key, err)
 	}
-	fmt.Fprintf(to, "%s %s\n", checksum(body), body)
+	fmt.Fprintf(to, "%s %s\n", lineSum(body), body)
 	return nil
 }
 
-func checksum(body []byte) string {
-	return fmt.Sprintf("%08x", crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
+func lineSum(body []byte) string {
+	return fmt.Sprintf("%08x", checksum.Sum(body))
 }
 
 func encode(to *bytes.Buffer, values map[string]any, now time.Time) error {
@@ -105,10 +105,10 @@ func encode(to *bytes.Buffer, values map[string]any, now time.Time) error {
 	return encodeLine(to, "", now.Round(0).UTC())
 }
 
-// wantsAll reports whether the next write must have all values.
-func (f *file) wantsAll() bool { return f.open == nil || f.size > smallFile+4*f.whole }
+// needsRewrite reports whether the next write must rewrite all values.
+func (f *file) needsRewrite() bool { return f.open == nil || f.size > smallFile+4*f.rewrittenSize }
 
-// append adds lines for values. If that fails everything is written anew the next time.
+// append adds lines for values. After a failure, the next write rewrites the file.
 func (f *file) append(values map[string]any, now time.Time) error {
 	var out bytes.Buffer
 	if err := encode(&out, values, now); err != nil {
@@ -123,7 +123,7 @@ func (f *file) append(values map[string]any, now time.Time) error {
 	return err
 }
 
-// replace writes a new file with all values, and puts it in place of the old one.
+// replace atomically rewrites the file with all values.
 func (f *file) replace(values map[string]any, now time.Time) error {
 	f.close()
 	out := bytes.NewBufferString(header)
@@ -141,7 +141,7 @@ func (f *file) replace(values map[string]any, now time.Time) error {
 	if err != nil {
 		return errors.Join(err, to.Close())
 	}
-	f.open, f.size, f.whole = to, int64(out.Len()), int64(out.Len())
+	f.open, f.size, f.rewrittenSize = to, int64(out.Len()), int64(out.Len())
 	return nil
 }
 

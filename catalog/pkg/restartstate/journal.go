@@ -1,11 +1,13 @@
-// Package restartstate keeps what a process knows for its next life on the same boot of the host.
+// Package restartstate keeps a process's state across its restarts within one boot of the host.
 //
-// A [Journal] is one file of values by key. It survives kill -9, because a write is complete
-// once the kernel has it. It is never synced to the disk: after a reboot the file is of no use,
-// since the programs that its values are about have died too. So a write costs microseconds.
+// A [Journal] is one file of values by key. It survives kill -9, because a write is complete once the kernel has it. It
+// is never synced, so a write costs microseconds. After a reboot the file is useless anyway, because the programs that
+// it describes have died too.
 package restartstate
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -17,29 +19,29 @@ import (
 )
 
 const (
-	// soonGap is the least time between two writes when a change must not be lost.
+	// soonGap is the minimum time between writes for urgent changes.
 	soonGap = 20 * time.Millisecond
-	// laterGap is the same for changes that are worth less, such as heartbeats.
+	// laterGap is the same for less urgent changes, such as heartbeats.
 	laterGap = time.Second
-	// aliveEvery is how often an idle journal notes that its process is alive.
-	aliveEvery = 10 * time.Second
-	// claimTime is how long values of the former life wait for somebody to ask for them.
-	claimTime = time.Minute
+	// aliveInterval is how often an idle journal records that its process is alive.
+	aliveInterval = 10 * time.Second
+	// claimTimeout is how long the previous process's values are kept if nobody asks for them.
+	claimTimeout = time.Minute
 )
 
-// Journal keeps values. A nil Journal keeps nothing. All methods are safe for concurrent use.
+// Journal stores values. A nil Journal stores nothing. It is safe for concurrent use.
 type Journal struct {
 	file *file
 	log  *slog.Logger
 	away time.Duration
-	// first: there was no journal in the directory, not even of an earlier boot.
+	// first means that the directory held no journal, not even from an earlier boot.
 	first bool
 
 	mu       sync.Mutex
-	former   map[string]json.RawMessage // values of the former life that nobody has asked for
+	previous map[string]json.RawMessage // the previous process's values that nobody has asked for yet
 	values   map[string]any             // current values, never modified
-	changed  map[string]bool            // keys whose value the file does not have
-	troubled bool                       // the last write failed, and the log says so
+	changed  map[string]bool            // keys whose value is not in the file yet
+	failing  bool                       // the last write failed and was logged
 
 	soon, later chan struct{} // capacity 1
 	done        chan struct{}
@@ -47,26 +49,25 @@ type Journal struct {
 	writer      sync.WaitGroup
 }
 
-// Open opens the journal of this life in a directory, and removes those of earlier ones. life is
-// the result of [Life]; without one nothing is kept, and the Journal is nil. A damaged file is set
-// aside: the log says so, and only its values are lost.
-func Open(dir, life string, log *slog.Logger) (*Journal, error) {
-	if dir == "" || life == "" {
+// Open opens the journal for an epoch, as returned by [Epoch], and removes those of other epochs. Without a directory
+// or an epoch it returns a nil Journal. A damaged file is renamed and logged, and only its values are lost.
+func Open(dir, epoch string, log *slog.Logger) (*Journal, error) {
+	if dir == "" || epoch == "" {
 		return nil, nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
-	path := filepath.Join(dir, filePrefix+life)
+	path := filepath.Join(dir, filePrefix+epoch)
 	n, err := removeOthers(dir, path)
 	if err != nil {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
 	j := &Journal{
-		first: n == 0, file: &file{path: path}, log: log, former: map[string]json.RawMessage{}, values: map[string]any{}, changed: map[string]bool{},
+		first: n == 0, file: &file{path: path}, log: log, previous: map[string]json.RawMessage{}, values: map[string]any{}, changed: map[string]bool{},
 		soon: make(chan struct{}, 1), later: make(chan struct{}, 1), done: make(chan struct{}),
 	}
-	former, alive, err := j.file.load()
+	previous, alive, err := j.file.load()
 	switch {
 	case err != nil:
 		aside := filepath.Join(dir, damagedName)
@@ -75,14 +76,14 @@ func Open(dir, life string, log *slog.Logger) (*Journal, error) {
 			return nil, fmt.Errorf("journal: %w", err)
 		}
 	case !alive.IsZero():
-		j.former = former
+		j.previous = previous
 		j.away = max(time.Since(alive), 0)
 	}
 	j.writer.Go(j.write)
 	return j, nil
 }
 
-// removeOthers removes the journals of earlier lives, and returns how many there were of any.
+// removeOthers removes the journals of other epochs. It returns how many journals it found, including its own.
 func removeOthers(dir, own string) (int, error) {
 	all, err := filepath.Glob(filepath.Join(dir, filePrefix+"*"))
 	if err != nil {
@@ -99,35 +100,34 @@ func removeOthers(dir, own string) (int, error) {
 	return len(all), nil
 }
 
-// Away is how long no process had the journal open, to about ten seconds. 0: there is no former life.
+// Away returns how long the journal was closed, to within about ten seconds. It is 0 if there was no previous process.
 func (j *Journal) Away() time.Duration {
-	if j == nil || j.away < aliveEvery {
+	if j == nil || j.away < aliveInterval {
 		return 0
 	}
 	return j.away
 }
 
-// First reports whether no process has kept a journal here before, as after an upgrade from a
-// release without one.
+// First reports whether the directory never held a journal, as after an upgrade from a release without one.
 func (j *Journal) First() bool { return j != nil && j.first }
 
-// recall returns the value that a key had in the former life.
+// recall returns the previous process's value for a key.
 func (j *Journal) recall(key string) json.RawMessage {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	raw, ok := j.former[key]
+	raw, ok := j.previous[key]
 	if !ok {
 		return nil
 	}
-	delete(j.former, key)
+	delete(j.previous, key)
 	j.values[key] = raw
 	return raw
 }
 
-// set changes the value of a key; nil removes it.
+// set changes a key's value. Nil deletes it.
 func (j *Journal) set(key string, value any, wake chan struct{}) {
 	j.mu.Lock()
-	delete(j.former, key)
+	delete(j.previous, key)
 	if value == nil {
 		delete(j.values, key)
 	} else {
@@ -137,11 +137,11 @@ func (j *Journal) set(key string, value any, wake chan struct{}) {
 	j.mu.Unlock()
 	select {
 	case wake <- struct{}{}:
-	default: // asked already
+	default: // a wake-up is already pending
 	}
 }
 
-// Close writes what is left to write.
+// Close writes the pending changes and stops the writer.
 func (j *Journal) Close() error {
 	if j == nil {
 		return nil
@@ -151,10 +151,10 @@ func (j *Journal) Close() error {
 	return nil
 }
 
-// write writes changes, the first after a quiet time at once, until the journal is closed.
+// write saves changes until the journal is closed. The first change after a quiet period is written immediately.
 func (j *Journal) write() {
 	defer j.file.close()
-	claims := time.Now().Add(claimTime)
+	claims := time.Now().Add(claimTimeout)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var last time.Time
@@ -176,31 +176,31 @@ func (j *Journal) write() {
 			by(last.Add(laterGap))
 		case <-timer.C:
 			if time.Now().After(claims) {
-				j.forgetFormer()
+				j.dropUnclaimed()
 			}
 			j.flush()
 			last = time.Now()
-			next = last.Add(aliveEvery)
-			timer.Reset(aliveEvery)
+			next = last.Add(aliveInterval)
+			timer.Reset(aliveInterval)
 		}
 	}
 }
 
-func (j *Journal) forgetFormer() {
+func (j *Journal) dropUnclaimed() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for key := range j.former {
+	for key := range j.previous {
 		j.changed[key] = true
 	}
-	clear(j.former)
+	clear(j.previous)
 }
 
-// flush writes what changed, or everything where that is due.
+// flush appends the changes, or rewrites the file if that is due.
 func (j *Journal) flush() {
 	j.mu.Lock()
-	if len(j.changed)+len(j.values)+len(j.former) == 0 {
+	if len(j.changed)+len(j.values)+len(j.previous) == 0 {
 		j.mu.Unlock()
-		return // an agent without checks leaves the disk alone
+		return // an agent without checks writes nothing
 	}
 	changed := make(map[string]any, len(j.changed))
 	for key := range j.changed {
@@ -208,9 +208,9 @@ func (j *Journal) flush() {
 	}
 	clear(j.changed)
 	var all map[string]any
-	if j.file.wantsAll() {
+	if j.file.needsRewrite() {
 		all = maps.Clone(j.values)
-		for key, raw := range j.former {
+		for key, raw := range j.previous {
 			all[key] = raw
 		}
 	}
@@ -222,8 +222,60 @@ func (j *Journal) flush() {
 	} else {
 		err = j.file.append(changed, time.Now())
 	}
-	if err != nil && !j.troubled {
+	if err != nil && !j.failing {
 		j.log.Error("state of checks cannot be saved: a restart of the agent will lose it", "file", j.file.path, "error", err)
 	}
-	j.troubled = err != nil
+	j.failing = err != nil
+}
+
+// Section is the part of a journal that holds values of one type.
+type Section[T any] struct {
+	journal *Journal
+	name    string
+}
+
+// In returns the section with a name. Each name must be used with only one type. j may be nil.
+func In[T any](j *Journal, name string) Section[T] { return Section[T]{j, name + "/"} }
+
+// Recall returns the previous process's last value for a key. A value that this build cannot decode counts as missing.
+func (s Section[T]) Recall(key string) (value T, ok bool) {
+	if s.journal == nil {
+		return value, false
+	}
+	raw := s.journal.recall(s.name + key)
+	if raw == nil || json.Unmarshal(raw, &value) != nil {
+		return *new(T), false
+	}
+	return value, true
+}
+
+// Keep writes a value within milliseconds. The value must not change afterwards.
+func (s Section[T]) Keep(key string, value T) {
+	if s.journal != nil {
+		s.journal.set(s.name+key, value, s.journal.soon)
+	}
+}
+
+// KeepLater writes a value within a second, together with others.
+func (s Section[T]) KeepLater(key string, value T) {
+	if s.journal != nil {
+		s.journal.set(s.name+key, value, s.journal.later)
+	}
+}
+
+// Forget removes a key.
+func (s Section[T]) Forget(key string) {
+	if s.journal != nil {
+		s.journal.set(s.name+key, nil, s.journal.soon)
+	}
+}
+
+// Fingerprint hashes a value, so that saved state is not applied to a different one.
+func Fingerprint(v any) string {
+	body, err := json.Marshal(v)
+	if err != nil {
+		return "" // matches no saved fingerprint
+	}
+	sum := sha256.Sum256(body)
+	return hex.EncodeToString(sum[:8])
 }

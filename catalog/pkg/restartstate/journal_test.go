@@ -18,10 +18,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 type note struct{ Text string }
 
-func open(t *testing.T, dir, life string) (*Journal, *bytes.Buffer) {
+func open(t *testing.T, dir, epoch string) (*Journal, *bytes.Buffer) {
 	t.Helper()
 	log := &bytes.Buffer{}
-	j, err := Open(dir, life, slog.New(slog.NewTextHandler(log, nil)))
+	j, err := Open(dir, epoch, slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestWhatNobodyRecallsIsForgotten(t *testing.T) {
 		j.Close()
 		j, _ = open(t, dir, "boot1")
 		recalled(j, "a")
-		time.Sleep(claimTime + 2*aliveEvery)
+		time.Sleep(claimTimeout + 2*aliveInterval)
 		j.Close()
 		j, _ = open(t, dir, "boot1")
 		if got := recalled(j, "a", "b"); got != "1 -" {
@@ -117,7 +117,7 @@ func TestAway(t *testing.T) {
 		for _, want := range []time.Duration{0, 0, time.Hour} {
 			time.Sleep(want)
 			j, _ := open(t, dir, "boot1")
-			if got := j.Away(); got < want || got > want+aliveEvery {
+			if got := j.Away(); got < want || got > want+aliveInterval {
 				t.Errorf("away for %v, want %v", got, want)
 			}
 			In[note](j, "notes").Keep("a", note{"1"})
@@ -220,7 +220,7 @@ func TestFailedWriteIsMadeUpFor(t *testing.T) {
 		if err := os.Rename(dir+"x", dir); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(aliveEvery)
+		time.Sleep(aliveInterval)
 		j.Close()
 		if j, _ = open(t, dir, "boot1"); recalled(j, "a") != "1" {
 			t.Error("the value was lost")

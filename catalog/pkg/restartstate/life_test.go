@@ -27,7 +27,7 @@ func proc(t *testing.T, boot, firstName, firstStart string) string {
 }
 
 func TestLife(t *testing.T) {
-	now := Life(proc(t, "boot1", "systemd", "19"))
+	now := Epoch(proc(t, "boot1", "systemd", "19"))
 	for _, c := range []struct {
 		name string
 		proc string
@@ -37,11 +37,11 @@ func TestLife(t *testing.T) {
 		{"the host was rebooted", proc(t, "boot2", "systemd", "19"), false},
 		{"the container was restarted, with the programs in it", proc(t, "boot1", "systemd", "4711"), false},
 	} {
-		if got := Life(c.proc); got == "" || (got == now) != c.same {
+		if got := Epoch(c.proc); got == "" || (got == now) != c.same {
 			t.Errorf("%s: %q, and before %q", c.name, got, now)
 		}
 	}
-	if got := Life(t.TempDir()); got != "" {
+	if got := Epoch(t.TempDir()); got != "" {
 		t.Errorf("without procfs: %q", got)
 	}
 }

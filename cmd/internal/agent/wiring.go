@@ -87,7 +87,7 @@ func (a *Agent) build(cfg *config.Config) error {
 	a.remoteViews = federation.NewViews(a.directory, datadir.Path(dir, viewDir), func(dc string) (*view.View, error) { return a.newView(cfg, dc) }, a.logs.Logger)
 
 	// This node's registrations, and the loop that syncs them to the catalog.
-	if a.journal, err = restartstate.Open(datadir.Path(dir, "local"), restartstate.Life("/proc"), a.logs.With("component", "local")); err != nil {
+	if a.journal, err = restartstate.Open(datadir.Path(dir, "local"), restartstate.Epoch("/proc"), a.logs.With("component", "local")); err != nil {
 		return err
 	}
 	a.closers.add("journal", a.journal.Close)
@@ -151,7 +151,7 @@ func (a *Agent) build(cfg *config.Config) error {
 // buildObserver builds the observer, which probes the checks of other nodes. It has its own runner, so that it cannot
 // delay this agent's checks, and it only connects where the egress policy allows.
 func (a *Agent) buildObserver(cfg *config.Config) error {
-	seen, err := restartstate.Open(datadir.Path(cfg.DataDir, "observer"), restartstate.Life("/proc"), a.logs.With("component", "observer"))
+	seen, err := restartstate.Open(datadir.Path(cfg.DataDir, "observer"), restartstate.Epoch("/proc"), a.logs.With("component", "observer"))
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,5 @@
-// Package atomicfile replaces and removes files so that a crash or a power
-// cut leaves either the old state or the new one, never a part.
+// Package atomicfile replaces and removes files so that a crash or power cut leaves either the old state or the new
+// one.
 package atomicfile
 
 import (
@@ -11,10 +11,10 @@ import (
 	"strings"
 )
 
-// tempPrefix marks files that are being written, and by whom.
+// tempPrefix marks muster's temporary files.
 const tempPrefix = ".tmp-muster-"
 
-// Sweep removes the temporary files that a crash during a Replace has left in a directory.
+// Sweep removes the temporary files that an interrupted Replace left in a directory.
 func Sweep(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -31,8 +31,7 @@ func Sweep(dir string) error {
 	return nil
 }
 
-// Replace makes data the content of a file, which need not exist, readable by its
-// owner alone. When it returns nil the data is on the disk.
+// Replace creates or replaces a file that only its owner can read. When it returns nil, the data is on disk.
 func Replace(path string, data []byte) error {
 	return ReplaceBy(path, func(w io.Writer) error {
 		_, err := w.Write(data)
@@ -40,7 +39,7 @@ func Replace(path string, data []byte) error {
 	})
 }
 
-// Publish is Replace for a file that everybody may read.
+// Publish is Replace for a world-readable file.
 func Publish(path string, data []byte) error {
 	return replaceBy(path, 0o644, func(w io.Writer) error {
 		_, err := w.Write(data)
@@ -48,14 +47,13 @@ func Publish(path string, data []byte) error {
 	})
 }
 
-// ReplaceBy is Replace for content that write makes piece by piece. When write fails
-// the file stays what it was, and that error comes back.
+// ReplaceBy is Replace for streamed content. If write fails, the file is unchanged and ReplaceBy returns that error.
 func ReplaceBy(path string, write func(io.Writer) error) error {
 	return replaceBy(path, ownerOnly, write)
 }
 
-// ReplaceUnsynced is Replace without the wait for the disk. A crash of the process leaves the old data or the new.
-// A power cut may also leave a damaged file, so it is for files with a checksum that can be made again.
+// ReplaceUnsynced is Replace without fsync. A process crash leaves the old or the new data, but a power cut may leave a
+// damaged file. Use it for checksummed files that can be rebuilt.
 func ReplaceUnsynced(path string, data []byte) error {
 	temp := filepath.Join(filepath.Dir(path), tempPrefix+filepath.Base(path))
 	if err := os.WriteFile(temp, data, ownerOnly); err != nil {
@@ -64,7 +62,7 @@ func ReplaceUnsynced(path string, data []byte) error {
 	return os.Rename(temp, path)
 }
 
-// ownerOnly is the mode that temporary files are made with.
+// ownerOnly is the mode of new temporary files.
 const ownerOnly = 0o600
 
 func replaceBy(path string, mode fs.FileMode, write func(io.Writer) error) (err error) {
@@ -97,7 +95,7 @@ func replaceBy(path string, mode fs.FileMode, write func(io.Writer) error) (err 
 	return syncDir(filepath.Dir(path))
 }
 
-// removeTemp closes and removes a temporary file that may be closed, or renamed, already.
+// removeTemp closes and removes a temporary file that may already be closed or renamed.
 func removeTemp(f *os.File) error {
 	err := f.Close()
 	if errors.Is(err, fs.ErrClosed) {
@@ -109,7 +107,7 @@ func removeTemp(f *os.File) error {
 	return err
 }
 
-// Remove removes a file for good. One that is not there is removed already.
+// Remove durably removes a file. A missing file is no error.
 func Remove(path string) error {
 	err := os.Remove(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -2,8 +2,8 @@ package packed
 
 import "strings"
 
-// words are what many rows repeat: what muster writes itself, and what its users often do. Rows in memory refer to them, no data on disk does, so
-// they may change. The first ones take an octet less.
+// words are strings that many rows repeat. Only rows in memory refer to them, so the list may change. References to the
+// first ones are one byte shorter.
 var words = [...]string{
 	"passing", "10s", "http", "tcp", "ttl", "5s", "30s", "1m0s", "critical", "warning", "dc1", "Service '", "' check",
 	"HTTP GET http://", "HTTP GET https://", ": 200 OK Output: ", ": 200 OK", "TCP connect ", ": Success",
@@ -12,22 +12,22 @@ var words = [...]string{
 	"grpc", "script", "udp", "icmp", "docker", "alias", "primary", "production", "version",
 }
 
-// phrases are the words that stand in the midst of texts. Of two that begin alike, the longer one comes first.
+// phrases are the words that occur inside longer strings. A phrase comes before any phrase that is its prefix.
 var phrases = words[11:19]
 
-// common holds all words, places says where.
-var common, places = func() (string, map[string]int) {
+// dictionary is all words joined, and wordOffsets maps each word to its offset.
+var dictionary, wordOffsets = func() (string, map[string]int) {
 	all, at := strings.Join(words[:], ""), 0
-	places := make(map[string]int, len(words))
+	offsets := make(map[string]int, len(words))
 	for _, w := range words {
-		places[w] = at
+		offsets[w] = at
 		at += len(w)
 	}
-	return all, places
+	return all, offsets
 }()
 
-// Most texts are no words, and most octets begin no phrase. These tables tell so faster than a search: the lengths of the words that begin
-// with an octet, a bit each, and which octets begin a phrase.
+// These tables reject most strings faster than a lookup. lengths has, per first byte, one bit for each word length.
+// beginsPhrase marks the first bytes of phrases.
 var lengths, beginsPhrase = func() (lengths [256]uint64, begins [256]bool) {
 	for _, w := range words {
 		lengths[w[0]] |= 1 << len(w)
@@ -38,5 +38,5 @@ var lengths, beginsPhrase = func() (lengths [256]uint64, begins [256]bool) {
 	return lengths, begins
 }()
 
-// mayBeCommon reports whether a text that is not empty may be a word.
-func mayBeCommon(s string) bool { return lengths[s[0]]&(1<<len(s)) != 0 }
+// mayBeWord reports whether a non-empty string could be in the dictionary.
+func mayBeWord(s string) bool { return lengths[s[0]]&(1<<len(s)) != 0 }

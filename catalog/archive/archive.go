@@ -1,3 +1,13 @@
+// Package archive reads and writes snapshot files: the replicated state at one raft index, for backup, inspection and
+// restore.
+//
+// A file is a single-member gzip stream (RFC 1952) of a ustar archive with these files, in this order:
+//   - meta.json: a [Meta]
+//   - state.bin: the output of [state.Snapshot.Persist]
+//   - SHA256SUMS: the checksums of the other two, for sha256sum -c
+//
+// Readers reject anything else: other files, duplicates, trailing data and oversized members. They may report damage
+// only at the end of the state, so run [Verify] before acting on the content.
 package archive
 
 import (
@@ -9,12 +19,12 @@ import (
 )
 
 const (
-	// Format is what every archive calls itself.
+	// Format identifies muster's archives.
 	Format = "muster-snapshot"
-	// Version is that of the archives this build writes, and the only one it reads.
+	// Version is the only archive version that this build writes and reads.
 	Version = 1
-	// MaxStateBytes is the largest state that an archive holds, unpacked.
-	MaxStateBytes = 8<<30 - 1 // as far as the size field of ustar goes
+	// MaxStateBytes is the largest uncompressed state in an archive.
+	MaxStateBytes = 8<<30 - 1 // the limit of ustar's size field
 
 	maxMetaBytes = 64 << 10
 	maxSumsBytes = 1 << 10
@@ -27,27 +37,27 @@ const (
 	sumsName  = "SHA256SUMS"
 )
 
-// About is what a state does not know of itself.
+// About is the metadata that does not come from the state.
 type About struct {
-	Term       uint64 // raft term at which the snapshot was taken; 0: not known
+	Term       uint64 // raft term of the snapshot; 0: unknown
 	Created    time.Time
-	Current    time.Time `json:",omitzero"` // when the state was last known to be current; zero: when the snapshot was created
+	Current    time.Time `json:",omitzero"` // when the state was last known to be current; zero: at creation
 	Datacenter string
 	Node       string // name of the agent that wrote it
 	Build      string // version of muster that wrote it
 }
 
-// Meta says what a snapshot is.
+// Meta describes a snapshot.
 type Meta struct {
 	Format  string // [Format]
 	Version int    // [Version]
 	Index   uint64 // raft index of the state
 	About
 	Counts     catalog.Counts
-	StateBytes int64 // size of the state, unpacked
+	StateBytes int64 // uncompressed
 }
 
-// parseMeta reads a Meta and refuses those of files that this build cannot read.
+// parseMeta parses a Meta and rejects formats that this build cannot read.
 func parseMeta(text []byte) (Meta, error) {
 	var m Meta
 	if err := json.Unmarshal(text, &m); err != nil {

@@ -10,17 +10,15 @@ import (
 	"strings"
 )
 
-// singleProgram are the names of init processes that run one program, which then is the only
-// one of its container.
+// singleProgram lists init processes that run only one program in a container.
 var singleProgram = []string{"tini", "docker-init", "podman-init", "catatonit", "dumb-init"}
 
-// Life names the time since when the programs beside this process can have been running. proc is
-// where procfs is mounted. Empty: the system does not tell, as on anything but Linux.
+// Epoch identifies the period during which the programs beside this process can have kept running. proc is the mount
+// point of procfs. The result is empty if the system does not say, as outside Linux.
 //
-// It is the boot of the host. In a container it is also the life of PID 1, because the
-// programs beside the agent die with that. PID 1 does not count if the agent is the only program of its
-// container: then the programs that it checks are elsewhere, and outlive it.
-func Life(proc string) string {
+// An epoch is one boot of the host. In a container it also ends with PID 1, which takes the other programs with it. PID
+// 1 does not count if the agent is its container's only program, because the checked programs then run elsewhere.
+func Epoch(proc string) string {
 	boot := read(proc, "sys/kernel/random/boot_id")
 	if boot == "" {
 		return ""
@@ -42,9 +40,9 @@ func read(proc, name string) string {
 	return strings.TrimSpace(string(data))
 }
 
-// startTime returns when a process started, in clock ticks since the boot, from its stat file.
+// startTime extracts a process's start time, in clock ticks since boot, from its stat file.
 func startTime(stat string) string {
-	const field = 19 // 22nd of all; those after the name, which may hold blanks, begin with the 3rd
+	const field = 19 // field 22, counted from field 3, which follows the name; the name may contain blanks
 	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
 	if len(fields) <= field {
 		return ""

@@ -2,13 +2,80 @@ package acl
 
 import (
 	"cmp"
+	"encoding/base64"
+	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
+
+	"muster/catalog/pkg/decode"
 )
 
-// Bounds of what requests may hold, so that a row stays far below the largest record of a snapshot.
+// MaxBody is the largest ACL request in bytes. It fits rules of the maximum size with every line break and quote
+// escaped.
+const MaxBody = 2*MaxRulesSize + 64<<10
+
+// DecodeBody decodes a [Token], [Policy] or [Role] from a request. It accepts hashes, times and indexes, because
+// clients send back what they read. It rejects unknown fields, because a misspelt one could leave a token without a
+// policy or a policy without limits.
+func DecodeBody(body []byte, into any) error {
+	what := reflect.TypeOf(into).Elem().Name()
+	if len(body) > MaxBody {
+		return errorf(TooLarge, "%s decoding failed: the body has %d bytes, the limit is %d", what, len(body), MaxBody)
+	}
+	problems := decode.Decode("", body, into, decode.Options{
+		Known: foreignField,
+		Texts: map[reflect.Type]decode.TextReader{
+			reflect.TypeFor[time.Time](): readTime,
+			reflect.TypeFor[[]byte]():    readBytes,
+		},
+	})
+	if len(problems) > 0 {
+		return errorf(Invalid, "%s decoding failed: %s", what, problems[:min(len(problems), maxShown)].Join("; "))
+	}
+	return nil
+}
+
+// foreignField accepts or rejects the fields that only Consul has.
+func foreignField(key decode.ForeignKey) (refusal string, known bool) {
+	switch key.Path {
+	case "namespace", "partition":
+		if key.Idle || key.Value == "default" {
+			return "", true
+		}
+		return "muster has none, leave it out", true
+	case "authmethod", "authmethodnamespace", "legacy", "rules":
+		if key.Idle {
+			return "", true
+		}
+		return "cannot be set for this object", true
+	case "templatedpolicies.templateid":
+		return "", true
+	}
+	return "", false
+}
+
+func readTime(_ string, to any, text string) error {
+	at, err := time.Parse(time.RFC3339Nano, text)
+	if err != nil {
+		return errorf(Invalid, "%.40q is not a time, write it as \"2026-01-02T15:04:05Z\"", text)
+	}
+	*to.(*time.Time) = at
+	return nil
+}
+
+func readBytes(_ string, to any, text string) error {
+	b, err := base64.StdEncoding.DecodeString(text)
+	if err != nil {
+		return errorf(Invalid, "is not base64")
+	}
+	*to.(*[]byte) = b
+	return nil
+}
+
+// Limits of requests. They keep a row far below the largest snapshot record.
 const (
 	maxNameSize     = 128
 	maxRoleNameSize = 256
@@ -19,7 +86,7 @@ const (
 
 func isUUID(text string) bool { return len(text) == 36 && uuid.Validate(text) == nil }
 
-// checkID returns why an ID cannot be that of something new.
+// checkID validates the ID of a new object.
 func checkID(what, id string) error {
 	switch {
 	case strings.HasPrefix(id, reservedIDs):
@@ -67,7 +134,7 @@ func checkDescription(text string) error {
 	return nil
 }
 
-// isIdentity reports whether an identity may have a name. Consul's rule is stricter than that for services and nodes.
+// isIdentity reports whether name is valid for an identity. Consul's rule is stricter than that for services and nodes.
 func isIdentity(name string) bool {
 	return len(name) <= maxIdentitySize && isWord(name, "-_") && name == folded(name) && strings.Trim(name, "-_") == name
 }
@@ -88,7 +155,7 @@ func checkLength(list string, n int) error {
 	return nil
 }
 
-// check returns what is wrong with the identities and templates of a request. Owner is "token" or "role".
+// check validates a request's identities and templates. owner is "token" or "role".
 func (g *Grants) check(owner string, local bool) error {
 	if err := cmp.Or(
 		checkLength("ServiceIdentities", len(g.ServiceIdentities)),
@@ -138,7 +205,7 @@ func (g *Grants) check(owner string, local bool) error {
 	return nil
 }
 
-// unique returns a list without repetitions, in its order.
+// unique removes duplicates and keeps the order.
 func unique[T any](list []T, same func(a, b T) bool) []T {
 	var kept []T
 	for _, e := range list {
@@ -149,8 +216,8 @@ func unique[T any](list []T, same func(a, b T) bool) []T {
 	return kept
 }
 
-// tidied returns the grants without repetitions.
-func (g Grants) tidied() Grants {
+// deduplicated returns the grants without duplicates.
+func (g Grants) deduplicated() Grants {
 	return Grants{
 		Policies: unique(g.Policies, func(a, b Link) bool { return a == b }),
 		ServiceIdentities: unique(g.ServiceIdentities, func(a, b ServiceIdentity) bool {
