@@ -2,7 +2,7 @@ package catalog
 
 import "testing"
 
-func TestGuardsThatCannotBe(t *testing.T) {
+func TestInvalidGuards(t *testing.T) {
 	for field, g := range map[string]Guard{
 		"when_all_critical": {WhenAllCritical: "some"},
 		"brake_percent":     {BrakePercent: 100},

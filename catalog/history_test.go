@@ -14,8 +14,8 @@ func TestHistoryBranches(t *testing.T) {
 	}{
 		{of: Lineage{byte(maxOrigins + 3)}, index: 10*maxOrigins + 30, ok: true},
 		{of: Lineage{5}, index: 50, ok: true},
-		{of: Lineage{1}}, // forgotten
-		{of: h.Lineage},  // it did not come from itself
+		{of: Lineage{1}}, // dropped from the origins
+		{of: h.Lineage},  // a history is not its own origin
 	} {
 		if index, ok := h.From(tc.of); index != tc.index || ok != tc.ok {
 			t.Errorf("from %v: %d, %v", tc.of, index, ok)

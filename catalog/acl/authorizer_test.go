@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	_ "muster/catalog/pkg/testseed"
 	"pgregory.net/rapid"
 )
 
@@ -118,7 +119,7 @@ func naive(rules []Rule, fallback Level, r Resource, name string) Level {
 	return best
 }
 
-// TestDecideAsNaive compares the compiled form with the plain reading of the rules.
+// The compiled tree must match a scan of the rules.
 func TestDecideAsNaive(t *testing.T) {
 	names := rapid.StringMatching(`[abAB/]{0,5}`)
 	resources := rapid.SampledFrom([]Resource{Key, Service, ACL, Event})
@@ -141,7 +142,7 @@ func TestDecideAsNaive(t *testing.T) {
 		if got, want := a.Decide(r, name).Level, naive(rules, fallback, r, name); got != want {
 			t.Fatalf("%v %q: got %v, want %v", r, name, got, want)
 		}
-		// Names below: every label, and one that no exact rule is for.
+		// Try every label below the prefix, and one name without an exact rule.
 		least := naive(rules, fallback, r, name+"~")
 		for _, rule := range rules {
 			label, prefix := rule.Name, name

@@ -8,7 +8,7 @@ import (
 )
 
 func TestCreateToken(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p := l.policy(1, "Web", "")
 	hour := noon.Add(time.Hour)
 	got, err := l.CreateToken(Token{
@@ -29,7 +29,7 @@ func TestCreateToken(t *testing.T) {
 }
 
 func TestRefusedTokens(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	l.token(1, Token{})
 	soon, past := noon.Add(time.Second), noon.Add(-time.Second)
 	template := func(name, value string) Token {
@@ -77,7 +77,7 @@ func TestRefusedTokens(t *testing.T) {
 }
 
 func TestUpdateToken(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p := l.policy(1, "p", "")
 	secret := l.token(2, Token{ExpirationTTL: time.Hour})
 	hour, other := noon.Add(time.Hour), noon.Add(2*time.Hour)
@@ -120,7 +120,7 @@ func TestUpdateToken(t *testing.T) {
 }
 
 func TestCloneToken(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p := l.policy(1, "p", "")
 	l.token(2, Token{Description: "first", Grants: Grants{Policies: []Link{p}}})
 	l.do(l.CloneToken(id(2), "", fresh(3)))
@@ -138,7 +138,7 @@ func TestCloneToken(t *testing.T) {
 }
 
 func TestPolicyRequests(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	taken := l.policy(1, "taken", "")
 	everything, _ := l.Policy(GlobalManagementID)
 	create := func(p Policy) error { _, err := l.CreatePolicy(p, fresh(2)); return err }
@@ -178,7 +178,7 @@ func TestPolicyRequests(t *testing.T) {
 }
 
 func TestRoleRequests(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	taken := l.role(1, "taken", Grants{})
 	create := func(r Role) error { _, err := l.CreateRole(r, fresh(2)); return err }
 	change := func(r Role) error { _, err := l.UpdateRole(r); return err }

@@ -12,7 +12,7 @@ import (
 )
 
 func TestResolve(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	read := l.policy(1, "read", `key_prefix "" { policy = "read" }`)
 	far := l.policy(2, "far", `key_prefix "" { policy = "write" }`, "dc2")
 	role := l.role(3, "web", Grants{Policies: []Link{read}, ServiceIdentities: []ServiceIdentity{{"web", []string{"DC1"}}, {"db", []string{"dc2"}}}})
@@ -52,8 +52,8 @@ func TestResolve(t *testing.T) {
 	}
 }
 
-func TestTokensStopAtOnce(t *testing.T) {
-	l := newLedger(t)
+func TestDeletedTokensStopImmediately(t *testing.T) {
+	l := newFixture(t)
 	r := NewResolver("dc1", Deny)
 	if _, err := r.Resolve(l.Tables, id(1), noon); err != ErrNotBootstrapped {
 		t.Error("before the bootstrap:", err)
@@ -87,7 +87,7 @@ func TestTokensStopAtOnce(t *testing.T) {
 }
 
 func TestTokensShareAuthorizers(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p, q := l.policy(1, "p", `acl = "read"`), l.policy(2, "q", `key "a" { policy = "read" }`)
 	role := l.role(3, "r", Grants{Policies: []Link{q, p}})
 	secrets := []string{
@@ -119,7 +119,7 @@ func TestTokensShareAuthorizers(t *testing.T) {
 }
 
 func TestResolveDNS(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	r := NewResolver("dc1", Deny)
 	may := func(secret string, want bool) {
 		t.Helper()
@@ -136,9 +136,9 @@ func TestResolveDNS(t *testing.T) {
 	may("", false)
 }
 
-// TestUnreadablePolicy covers a policy that a newer server wrote. It may deny something.
+// A policy that only a newer server can parse may deny something.
 func TestUnreadablePolicy(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	l.do(Change{SetPolicy: &Policy{ID: id(1), Name: "new", Rules: `galaxy = "read"`}}, nil)
 	l.token(2, Token{Grants: Grants{Policies: []Link{{ID: id(1)}, {ID: GlobalManagementID}}}})
 	_, err := NewResolver("dc1", Write).Resolve(l.Tables, secret(2), noon)
@@ -199,9 +199,9 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
-// TestMemoryIsBounded covers tokens that come and go, and a policy that changes all the time.
-func TestMemoryIsBounded(t *testing.T) {
-	l := newLedger(t)
+// The cache stays bounded while tokens come and go and a policy keeps changing.
+func TestCacheIsBounded(t *testing.T) {
+	l := newFixture(t)
 	p := l.policy(1, "p", "")
 	kept := l.token(2, Token{Grants: Grants{Policies: []Link{p}}})
 	r := NewResolver("dc1", Deny)
@@ -220,9 +220,9 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// TestResolveMeanwhile has readers of old and new versions use one resolver.
-func TestResolveMeanwhile(t *testing.T) {
-	l := newLedger(t)
+// Readers of old and new versions share one resolver.
+func TestResolveConcurrently(t *testing.T) {
+	l := newFixture(t)
 	p := l.policy(1, "p", `acl = "read"`)
 	secret := l.token(2, Token{Grants: Grants{Policies: []Link{p}}})
 	versions := []Tables{l.Tables}
@@ -246,7 +246,7 @@ func TestResolveMeanwhile(t *testing.T) {
 }
 
 func BenchmarkResolve(b *testing.B) {
-	l := newLedger(b)
+	l := newFixture(b)
 	p := l.policy(1, "p", `service_prefix "" { policy = "read" }`)
 	var secrets []string
 	for n := range 10000 {
@@ -265,7 +265,7 @@ func BenchmarkResolve(b *testing.B) {
 }
 
 func BenchmarkLoad(b *testing.B) {
-	l := newLedger(b)
+	l := newFixture(b)
 	p := l.policy(1, "p", `service_prefix "" { policy = "read" }`)
 	var tokens []*Token
 	for n := range 10000 {
@@ -277,7 +277,7 @@ func BenchmarkLoad(b *testing.B) {
 }
 
 func BenchmarkApply(b *testing.B) {
-	l := newLedger(b)
+	l := newFixture(b)
 	for n := range 10000 {
 		l.token(10000+n, Token{})
 	}
@@ -290,7 +290,7 @@ func BenchmarkApply(b *testing.B) {
 }
 
 func TestRedactedTablesHaveNoSecrets(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	secret := l.token(1, Token{})
 	var text bytes.Buffer
 	for row := range l.Redact().TokenRows() {

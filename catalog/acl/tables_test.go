@@ -22,17 +22,17 @@ func secret(n int) string { return "2" + id(n)[1:] }
 
 func fresh(n int) Fresh { return Fresh{ID: id(n), Secret: secret(n), Now: noon} }
 
-// ledger is tables that requests change, as the state does it: drafted first, then applied.
-type ledger struct {
+// fixture applies requests to tables as the state does: first drafted, then applied.
+type fixture struct {
 	t     testing.TB
 	index uint64
 	Tables
 }
 
-func newLedger(t testing.TB) *ledger { return &ledger{t: t, index: 10, Tables: New()} }
+func newFixture(t testing.TB) *fixture { return &fixture{t: t, index: 10, Tables: New()} }
 
-// do applies what became of a request.
-func (l *ledger) do(c Change, err error) {
+// do applies a drafted change.
+func (l *fixture) do(c Change, err error) {
 	l.t.Helper()
 	l.index++
 	if err == nil {
@@ -43,27 +43,27 @@ func (l *ledger) do(c Change, err error) {
 	}
 }
 
-func (l *ledger) policy(n int, name, rules string, datacenters ...string) Link {
+func (l *fixture) policy(n int, name, rules string, datacenters ...string) Link {
 	l.t.Helper()
 	l.do(l.CreatePolicy(Policy{Name: name, Rules: rules, Datacenters: datacenters}, fresh(n)))
 	return Link{ID: id(n)}
 }
 
-func (l *ledger) role(n int, name string, g Grants) Link {
+func (l *fixture) role(n int, name string, g Grants) Link {
 	l.t.Helper()
 	l.do(l.CreateRole(Role{Name: name, Grants: g}, fresh(n)))
 	return Link{ID: id(n)}
 }
 
-// token makes a token and returns its secret.
-func (l *ledger) token(n int, in Token) string {
+// token creates a token and returns its secret.
+func (l *fixture) token(n int, in Token) string {
 	l.t.Helper()
 	l.do(l.CreateToken(in, fresh(n)))
 	return secret(n)
 }
 
 func TestDeletionsFollowLinks(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	keep, drop := l.policy(1, "keep", ""), l.policy(2, "Drop", "")
 	role := l.role(3, "role", Grants{Policies: []Link{drop, keep}})
 	l.token(4, Token{Grants: Grants{Policies: []Link{{Name: "dROP"}, {Name: "keep"}, drop}}, Roles: []Link{{Name: "Role"}}})
@@ -93,7 +93,7 @@ func TestDeletionsFollowLinks(t *testing.T) {
 }
 
 func TestLinksFollowNames(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p := l.policy(1, "old", "")
 	l.token(2, Token{Grants: Grants{Policies: []Link{p}}})
 	l.do(l.UpdatePolicy(Policy{ID: p.ID, Name: "new"}))
@@ -106,7 +106,7 @@ func TestLinksFollowNames(t *testing.T) {
 }
 
 func TestTokenLists(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p := l.policy(1, "p", "")
 	r := l.role(2, "r", Grants{})
 	web := []ServiceIdentity{{ServiceName: "web"}}
@@ -134,7 +134,7 @@ func TestTokenLists(t *testing.T) {
 }
 
 func TestRoleLists(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p := l.policy(1, "p", "")
 	l.role(2, "with", Grants{Policies: []Link{p}})
 	l.role(3, "without", Grants{})
@@ -150,7 +150,7 @@ func TestRoleLists(t *testing.T) {
 }
 
 func TestExpand(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p, q := l.policy(1, "p", ""), l.policy(2, "q", "")
 	r := l.role(3, "r", Grants{Policies: []Link{p, q}, NodeIdentities: []NodeIdentity{{"n", "dc2"}}})
 	l.token(4, Token{Roles: []Link{r}, Grants: Grants{Policies: []Link{p}, ServiceIdentities: []ServiceIdentity{{ServiceName: "web"}}}})
@@ -166,7 +166,7 @@ func TestExpand(t *testing.T) {
 }
 
 func TestExpired(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	for n, ttl := range map[int]time.Duration{1: time.Hour, 2: time.Minute, 3: 0, 4: 90 * time.Second} {
 		l.token(n, Token{ExpirationTTL: ttl})
 	}
@@ -180,11 +180,11 @@ func TestExpired(t *testing.T) {
 }
 
 func TestBootstrap(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	if _, err := l.BootstrapToken("root", 0, fresh(1)); err == nil {
 		t.Error("a secret that is no UUID is accepted")
 	}
-	late, _ := l.BootstrapToken("", 0, fresh(2)) // was drafted while there was none
+	late, _ := l.BootstrapToken("", 0, fresh(2)) // drafted before the first bootstrap
 	l.index = 6
 	l.do(l.BootstrapToken(secret(5), 0, fresh(1)))
 	if token, _ := l.Token(id(1)); l.Bootstrapped() != 7 || token.SecretID != secret(5) || token.Policies[0].Name != "global-management" {
@@ -212,7 +212,7 @@ func TestBootstrap(t *testing.T) {
 }
 
 func TestInitialToken(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	l.do(InitialToken("root", fresh(1)), nil)
 	if l.Bootstrapped() != l.index || l.CanBootstrap(0) == nil {
 		t.Error("a bootstrap is still allowed")
@@ -228,9 +228,9 @@ func TestInitialToken(t *testing.T) {
 	}
 }
 
-// TestApplyRefuses covers what was fine when it was drafted, and is not any more when its turn comes in the log.
+// These changes were valid when drafted, and no longer are when the log applies them.
 func TestApplyRefuses(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p := l.policy(1, "p", "")
 	l.token(2, Token{})
 	l.role(3, "r", Grants{})
@@ -266,7 +266,7 @@ func TestApplyRefuses(t *testing.T) {
 	}
 }
 
-// indexes returns all that a version holds, by key.
+// indexes returns everything that a version holds, by key.
 func (t Tables) indexes() map[string]any {
 	all := map[string]any{"bootstrapped": t.bootstrapped}
 	for k, v := range t.tokens.Prefix("") {
@@ -290,7 +290,7 @@ func (t Tables) indexes() map[string]any {
 	return all
 }
 
-// difference returns what two versions do not have in common.
+// difference describes how two versions differ.
 func difference(a, b Tables) string {
 	var text strings.Builder
 	one, other := a.indexes(), b.indexes()
@@ -336,8 +336,8 @@ func reload(t interface{ Fatal(...any) }, from Tables) Tables {
 	return Load(from.Bootstrapped(), tokens, policies, roles)
 }
 
-// TestAnyChanges applies random changes. Tables that changed step by step have what those have that are made of the same rows,
-// and copies of client agents that followed are those that are made at once.
+// After random changes, the tables equal those loaded from the same rows. A client's copy that followed the changes
+// equals one made at once.
 func TestAnyChanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		some := rapid.IntRange(1, 5)

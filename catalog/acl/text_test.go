@@ -87,7 +87,7 @@ Policies:
 }
 
 func TestExpandedText(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p := l.policy(1, "read", "acl = \"read\"\nkeyring = \"read\"\n")
 	r := l.role(2, "web", Grants{Policies: []Link{p}, NodeIdentities: []NodeIdentity{{"n1", "dc1"}}})
 	l.token(3, Token{Description: "d", Roles: []Link{r}, Grants: Grants{Policies: []Link{p}, TemplatedPolicies: []TemplatedPolicy{{TemplateName: "builtin/nomad-server"}}}})

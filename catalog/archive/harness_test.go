@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/state"
@@ -15,7 +17,7 @@ import (
 
 var about = About{Term: 3, Created: time.Date(2026, 11, 23, 9, 30, 0, 0, time.FixedZone("", 3600)), Datacenter: "dc1", Node: "n1", Build: "1.2.3"}
 
-// sample returns a state with a few rows of every kind that people put there.
+// sample returns a state with a few rows of every kind that users create.
 func sample(t testing.TB) *state.State {
 	t.Helper()
 	s := state.New()
@@ -41,7 +43,7 @@ func apply(t testing.TB, s *state.State, c command.Command) {
 	}
 }
 
-// persisted is a state as its own package writes it.
+// persisted returns the output of Persist.
 func persisted(t testing.TB, s *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -106,3 +108,5 @@ func gzipped(t testing.TB, pieces ...[]byte) []byte {
 	}
 	return b.Bytes()
 }
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

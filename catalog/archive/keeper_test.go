@@ -21,8 +21,8 @@ import (
 	"muster/catalog/state"
 )
 
-// keeping is a keeper under test, in time that costs nothing.
-type keeping struct {
+// keeperFixture runs a keeper in virtual time.
+type keeperFixture struct {
 	*testing.T
 	dir     string
 	state   *state.State
@@ -51,8 +51,8 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// run starts a keeper with an interval of an hour. Between its turns everything may be changed.
-func (k *keeping) run() {
+// run starts a keeper with an interval of an hour. Its fields may be changed between attempts.
+func (k *keeperFixture) run() {
 	k.Helper()
 	keeper, err := NewKeeper(KeeperConfig{
 		Dir: k.dir, Interval: time.Hour, Retain: k.retain, Snapshot: k.state.Snapshot,
@@ -68,11 +68,11 @@ func (k *keeping) run() {
 	k.stop = func() { cancel(); <-done }
 }
 
-// expect lets time pass and compares what is in the directory then.
-func (k *keeping) expect(what string, pass time.Duration, want ...string) {
+// expect advances time and then compares the directory's content.
+func (k *keeperFixture) expect(what string, pass time.Duration, want ...string) {
 	k.Helper()
 	if pass > 0 {
-		time.Sleep(pass) // of the bubble's time
+		time.Sleep(pass) // virtual time
 	}
 	synctest.Wait()
 	entries, err := os.ReadDir(k.dir)
@@ -90,10 +90,10 @@ func (k *keeping) expect(what string, pass time.Duration, want ...string) {
 }
 
 // inBubble runs a test that begins at midnight of 1 January 2000.
-func inBubble(t *testing.T, test func(k *keeping)) {
+func inBubble(t *testing.T, test func(k *keeperFixture)) {
 	dir := filepath.Join(t.TempDir(), "a", "snapshots")
 	synctest.Test(t, func(t *testing.T) {
-		k := &keeping{T: t, dir: dir, state: sample(t), retain: 2}
+		k := &keeperFixture{T: t, dir: dir, state: sample(t), retain: 2}
 		k.leading.Store(true)
 		k.run()
 		defer func() { k.stop() }()
@@ -101,10 +101,10 @@ func inBubble(t *testing.T, test func(k *keeping)) {
 	})
 }
 
-func (k *keeping) change() { apply(k, k.state, &command.SetKey{Key: []byte("key")}) }
+func (k *keeperFixture) change() { apply(k, k.state, &command.SetKey{Key: []byte("key")}) }
 
 func TestKeeperKeepsTheNewest(t *testing.T) {
-	inBubble(t, func(k *keeping) {
+	inBubble(t, func(k *keeperFixture) {
 		foreign := []string{"muster-1-19990101T000000Z.snap.bak", "my.snap", "muster-007-19990101T000000Z.snap", "muster-1-19991301T000000Z.snap"}
 		for _, name := range foreign {
 			if err := os.WriteFile(filepath.Join(k.dir, name), nil, 0o600); err != nil {
@@ -132,9 +132,9 @@ func TestKeeperKeepsTheNewest(t *testing.T) {
 	})
 }
 
-// TestKeeperOfAnEmptyCluster: all servers lost their disks, and the new cluster's snapshots push out all but the last good one.
+// After all servers lost their disks, the new cluster's snapshots push out all but the last good one.
 func TestKeeperOfAnEmptyCluster(t *testing.T) {
-	inBubble(t, func(k *keeping) {
+	inBubble(t, func(k *keeperFixture) {
 		k.change()
 		k.expect("the first", time.Hour, "muster-7-20000101T010000Z.snap")
 		k.change()
@@ -155,7 +155,7 @@ func TestKeeperOfAnEmptyCluster(t *testing.T) {
 }
 
 func TestKeeperWritesPrivateArchives(t *testing.T) {
-	inBubble(t, func(k *keeping) {
+	inBubble(t, func(k *keeperFixture) {
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		path := filepath.Join(k.dir, "muster-6-20000101T010000Z.snap")
@@ -176,9 +176,9 @@ func TestKeeperWritesPrivateArchives(t *testing.T) {
 	})
 }
 
-// A restart neither puts the next snapshot off nor makes one before its time.
-func TestKeeperGoesOnAfterRestarts(t *testing.T) {
-	inBubble(t, func(k *keeping) {
+// A restart neither delays the next snapshot nor makes it early.
+func TestKeeperKeepsScheduleAcrossRestarts(t *testing.T) {
+	inBubble(t, func(k *keeperFixture) {
 		k.expect("the first", time.Hour, "muster-6-20000101T010000Z.snap")
 		k.change()
 		for range 3 {
@@ -203,7 +203,7 @@ func TestKeeperGoesOnAfterRestarts(t *testing.T) {
 
 // A clock that went back makes the new snapshot look like the oldest. It is kept.
 func TestKeeperWithAClockSetBack(t *testing.T) {
-	inBubble(t, func(k *keeping) {
+	inBubble(t, func(k *keeperFixture) {
 		future := []string{"muster-4-20300101T000000Z.snap", "muster-5-20310101T000000Z.snap"}
 		for _, name := range future {
 			if err := os.WriteFile(filepath.Join(k.dir, name), nil, 0o600); err != nil {
@@ -216,8 +216,8 @@ func TestKeeperWithAClockSetBack(t *testing.T) {
 	})
 }
 
-func TestKeeperTellsOfFailuresAndGoesOn(t *testing.T) {
-	inBubble(t, func(k *keeping) {
+func TestKeeperReportsFailuresAndContinues(t *testing.T) {
+	inBubble(t, func(k *keeperFixture) {
 		if err := errors.Join(os.Remove(k.dir), os.WriteFile(k.dir, nil, 0o600)); err != nil {
 			k.Fatal(err)
 		}
@@ -226,7 +226,7 @@ func TestKeeperTellsOfFailuresAndGoesOn(t *testing.T) {
 		if !strings.Contains(k.log.String(), "periodic snapshot failed") || !k.failing.Load() {
 			k.Errorf("log: %s", &k.log)
 		}
-		if err := os.Remove(k.dir); err != nil { // it makes the directory again
+		if err := os.Remove(k.dir); err != nil { // the keeper creates the directory again
 			k.Fatal(err)
 		}
 		k.expect("soon after", retryAfter, "muster-6-20000101T010500Z.snap")
@@ -236,9 +236,9 @@ func TestKeeperTellsOfFailuresAndGoesOn(t *testing.T) {
 	})
 }
 
-// A damaged backup of the present state does not keep the keeper from making a good one.
+// The keeper replaces a damaged backup of the current state.
 func TestKeeperReplacesDamagedBackups(t *testing.T) {
-	inBubble(t, func(k *keeping) {
+	inBubble(t, func(k *keeperFixture) {
 		const first = "muster-6-20000101T010000Z.snap"
 		k.expect("the first", time.Hour, first)
 		path := filepath.Join(k.dir, first)
@@ -283,5 +283,23 @@ func TestInterruptedWritesFail(t *testing.T) {
 	cancel()
 	if _, err := Write(w, sample(t).Snapshot(), about); err == nil || ctx.Err() == nil {
 		t.Error("a snapshot was written to its end")
+	}
+}
+
+func TestNewest(t *testing.T) {
+	dir := t.TempDir()
+	if index, made, err := Newest(dir); err != nil || index != 0 || !made.IsZero() {
+		t.Errorf("of an empty directory: %d, %v, %v", index, made, err)
+	}
+	for _, name := range []string{"muster-9-20260101T000000Z.snap", "muster-12-20260102T000000Z.snap", "muster-10-20260101T120000Z.snap", "mine.snap"} {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if index, made, err := Newest(dir); err != nil || index != 12 || !made.Equal(time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)) {
+		t.Errorf("%d, %v, %v", index, made, err)
+	}
+	if _, _, err := Newest(filepath.Join(dir, "none")); err == nil {
+		t.Error("a directory that is not there has a snapshot")
 	}
 }

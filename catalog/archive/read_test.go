@@ -6,15 +6,18 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"io"
+	"maps"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"muster/catalog/command"
+	_ "muster/catalog/pkg/testseed"
 	"muster/catalog/state"
 )
 
-// refused checks that nothing gets through, neither for Verify nor for a state that restores at once.
+// refused checks that both Verify and a direct restore reject the data.
 func refused(t testing.TB, what string, data []byte) error {
 	t.Helper()
 	m, err := Verify(bytes.NewReader(data), nil)
@@ -24,8 +27,8 @@ func refused(t testing.TB, what string, data []byte) error {
 	return err
 }
 
-// harmless reports whether an altered archive is refused or says what the original says.
-// Some bits of gzip carry nothing: the time in its header, say, or which one of two equal strings is repeated.
+// harmless reports whether an altered archive is rejected or has the original's content. Some bits of gzip carry no
+// content, such as the time in its header.
 func harmless(t testing.TB, data []byte, original Meta, state []byte) (refused, harmless bool) {
 	t.Helper()
 	m, err := Verify(bytes.NewReader(data), nil)
@@ -84,7 +87,7 @@ func TestMangledArchivesAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	rapid.Check(t, func(r *rapid.T) {
-		// Below gzip, so that its own sum is right and only ours can tell.
+		// Alter the data inside gzip, so that only muster's checksums can detect it.
 		bad := bytes.Clone(plain)
 		at := rapid.IntRange(0, len(bad)-1)
 		for range rapid.IntRange(1, 4).Draw(r, "cuts") {
@@ -202,7 +205,7 @@ func TestForeignArchivesAreRefused(t *testing.T) {
 	}
 }
 
-// A small file that unpacks to a large one is seen through before it has unpacked.
+// A decompression bomb is rejected before it is decompressed.
 func TestBombsAreRefused(t *testing.T) {
 	m := Meta{Format: Format, Version: Version, StateBytes: 1 << 30}
 	text, err := json.Marshal(m)
@@ -215,7 +218,7 @@ func TestBombsAreRefused(t *testing.T) {
 		"zeros":                  {{Header: header(stateName, m, 1<<30)}},
 		"a state over the limit": {{Header: &tar.Header{Name: stateName, Size: MaxStateBytes + 1, Typeflag: tar.TypeReg}}},
 		"a state under another":  {{Header: header("state", m, 1<<30)}},
-		// The length of a row alone must not take memory.
+		// A row's claimed length alone must not allocate memory.
 		"a row without limits": {{header(stateName, m, 1<<30), []byte("muster\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x01\xff\xff\xff\xff")}},
 	} {
 		reader, writer := io.Pipe()
@@ -257,7 +260,7 @@ func FuzzVerify(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// What was verified can be restored, by whoever reads it again, and is what it says.
+		// A verified archive can be restored and matches its Meta.
 		_, stream, err := Open(bytes.NewReader(data))
 		if err != nil {
 			t.Fatal(err)
@@ -267,4 +270,60 @@ func FuzzVerify(f *testing.F) {
 			t.Fatalf("%v: restored to %d of %+v", err, s.Applied(), m)
 		}
 	})
+}
+
+func TestInspect(t *testing.T) {
+	s := state.New()
+	for _, key := range []string{"web/a/1", "web/a/2", "web/b", "/x", "top", "\xff/y"} {
+		apply(t, s, &command.SetKey{Key: []byte(key), Value: []byte("value")})
+	}
+	data := archived(t, s)
+	counts := func(list []Rows) (out map[string]int, total int64) {
+		out = map[string]int{}
+		for i, rows := range list {
+			out[rows.Name] = rows.Count
+			total += rows.Bytes
+			if rows.Bytes <= 0 || i > 0 && rows.Bytes > list[i-1].Bytes {
+				t.Errorf("%+v does not stand where its size belongs", rows)
+			}
+		}
+		return out, total
+	}
+	for groups, want := range map[KeyGroups]map[string]int{
+		{}:                                {},
+		{Prefix: "web"}:                   {},
+		{Depth: 1}:                        {"web": 3, "": 1, "top": 1, "\xff": 1},
+		{Depth: 2, Prefix: "web/"}:        {"web/a": 2, "web/b": 1},
+		{Depth: 9, Prefix: "web/a/"}:      {"web/a/1": 1, "web/a/2": 1},
+		{Depth: 1, Prefix: "no such key"}: {},
+	} {
+		found, err := Inspect(bytes.NewReader(data), groups)
+		if err != nil || found.Meta.Index != 6 {
+			t.Fatalf("%+v, %v", found, err)
+		}
+		if got, _ := counts(found.Keys); !maps.Equal(got, want) {
+			t.Errorf("%+v: %v, want %v", groups, got, want)
+		}
+		kinds, total := counts(found.Kinds)
+		if kinds["keys"] != 6 || total >= found.Meta.StateBytes || total < found.Meta.StateBytes-100 {
+			t.Errorf("kinds %v take %d bytes of %d", kinds, total, found.Meta.StateBytes)
+		}
+	}
+	if found, err := Inspect(bytes.NewReader(data[:len(data)-1]), KeyGroups{}); err == nil || found.Kinds != nil {
+		t.Errorf("a cut archive: %+v, %v", found, err)
+	}
+}
+
+func TestFirstElements(t *testing.T) {
+	for _, tc := range []struct {
+		key   string
+		depth int
+		want  string
+	}{
+		{"a/b/c", 1, "a"}, {"a/b/c", 2, "a/b"}, {"a/b/c", 3, "a/b/c"}, {"a/b/c", 9, "a/b/c"}, {"a/", 1, "a"}, {"a/", 2, "a/"}, {"/a", 1, ""}, {"", 2, ""}, {"a", 1, "a"},
+	} {
+		if got := firstElements(tc.key, tc.depth); got != tc.want {
+			t.Errorf("%q at depth %d: %q, want %q", tc.key, tc.depth, got, tc.want)
+		}
+	}
 }

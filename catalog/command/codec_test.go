@@ -1,13 +1,18 @@
 package command
 
 import (
+	"bytes"
 	"encoding/json"
+	"os"
 	"reflect"
+	"strconv"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"muster/catalog/internal/testfill"
+	_ "muster/catalog/pkg/testseed"
 )
 
 // TestFastCodec compares the fast codec with encoding/json.
@@ -91,4 +96,46 @@ func FuzzFastDecode(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestDecodeRefuses(t *testing.T) {
+	for name, data := range map[string]string{
+		"nothing":            "",
+		"newer version":      "\x02\x01{}",
+		"unknown kind":       "\x01\x63{}",
+		"bad body":           "\x01\x01{",
+		"nested batch":       "\x01\x06" + `[{"Kind":6,"Body":[]}]`,
+		"once in a batch":    "\x01\x06" + `[{"Kind":7,"Body":{}}]`,
+		"once in a once":     "\x01\x07" + `{"ID":"00000000000000000000000000000000","Kind":7,"Body":{}}`,
+		"once of a short id": "\x01\x07" + `{"ID":"00","Kind":4,"Body":{}}`,
+		"once of nothing":    "\x01\x07{}",
+	} {
+		if c, err := Decode([]byte(data)); err == nil {
+			t.Errorf("%s: decoded to %T", name, c)
+		}
+	}
+}
+
+// testdata/dd41eac.txt has one command of each kind as that release encodes it, with every field set. Each line is a
+// kind and its JSON. This test fails if a rename changes a key.
+func TestReleasedCommandsKeepTheirBytes(t *testing.T) {
+	text, err := os.ReadFile("testdata/dd41eac.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(text)) {
+		number, body, _ := strings.Cut(strings.TrimSpace(line), " ")
+		k, err := strconv.Atoi(number)
+		if err != nil {
+			t.Fatal(err)
+		}
+		entry := append([]byte{1, byte(k)}, body...)
+		c, err := Decode(entry)
+		if err != nil {
+			t.Fatalf("kind %d: %v", k, err)
+		}
+		if again, err := Encode(c); err != nil || !bytes.Equal(again, entry) {
+			t.Errorf("%T: %v\n got %q\nwant %q", c, err, again, entry)
+		}
+	}
 }

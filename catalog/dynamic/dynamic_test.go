@@ -107,7 +107,7 @@ func TestCheckKey(t *testing.T) {
 	}
 }
 
-// TestSecretsAreHidden from whoever prints or logs a key.
+// Printing or logging a key hides its secret.
 func TestSecretsAreHidden(t *testing.T) {
 	k := Key{Name: "k", Secret: Secret("0123456789abcdef")}
 	var log bytes.Buffer

@@ -13,6 +13,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	_ "muster/catalog/pkg/testseed"
 )
 
 var noon = time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
@@ -47,7 +48,7 @@ func withACLs(t *testing.T) *State {
 	return s
 }
 
-// TestACLLevel: as long as older servers may be there, nothing reaches the rows, the followers or the snapshots.
+// Below level 2, no ACL change reaches the rows, the followers or the snapshots.
 func TestACLLevel(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetLevel{Level: catalog.LevelACL - 1, Lineage: catalog.Lineage{1}})
@@ -94,8 +95,8 @@ func TestACLErrorsKeepTheirCodes(t *testing.T) {
 	}
 }
 
-// TestACLMarks: each list has an index of its own, which moves with what the list shows.
-func TestACLMarks(t *testing.T) {
+// Each list has its own index, which moves with what the list shows.
+func TestACLQueryIndexes(t *testing.T) {
 	s := withACLs(t)
 	for _, tt := range []struct {
 		command command.Command
@@ -126,7 +127,7 @@ func TestACLMarks(t *testing.T) {
 	}
 }
 
-// TestRestoreACL: a snapshot brings back the tokens that it has, deleted ones too, and takes away the others.
+// A restore brings back the snapshot's tokens, even deleted ones, and removes all others.
 func TestRestoreACL(t *testing.T) {
 	s := withACLs(t)
 	saved := persistedBytes(t, s)
@@ -154,7 +155,7 @@ func TestRestoreACL(t *testing.T) {
 	}
 }
 
-// TestFollowACL has copies follow a state: one that knows ACLs, and one of an older version.
+// One follower knows ACLs, and the other is of an older release.
 func TestFollowACL(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetLevel{Level: catalog.LevelACL, Lineage: catalog.Lineage{1}})
@@ -212,7 +213,7 @@ func TestFollowACL(t *testing.T) {
 		rows     []byte
 		kinds    bool
 	}{{"current", current, rowsOf(s.Changes().Rows()), true}, {"older", older, rowsOf(s.Changes().RowsForLevel(catalog.LevelACL - 1)), false}} {
-		// Copies that were fed step by step have no lineage, which their source had before.
+		// Followers that got only changes lack the lineage, which was set earlier.
 		tt.follower.Apply(head, &command.SetLineage{Lineage: catalog.Lineage{1}})
 		if !bytes.Equal(discovery(t, tt.follower.Snapshot()), tt.rows) {
 			t.Errorf("%s: the copy is\n%q, the rows are\n%q", tt.name, discovery(t, tt.follower.Snapshot()), tt.rows)
@@ -231,7 +232,7 @@ func TestFollowACL(t *testing.T) {
 	}
 }
 
-// drawACL draws changes of a few rows, many of which are refused.
+// drawACL draws changes to a few rows. Many of them fail.
 func drawACL(t *rapid.T) *command.ChangeACL {
 	id := func(name string) int { return rapid.IntRange(1, 4).Draw(t, name) }
 	var c *command.ChangeACL
@@ -254,7 +255,7 @@ func drawACL(t *rapid.T) *command.ChangeACL {
 	return c
 }
 
-// TestACLCopiesAreEqual: whoever follows, and whoever restores a snapshot, has the rows of the source.
+// Followers and restored states have the same ACL rows as their source.
 func TestACLCopiesAreEqual(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		source := New()

@@ -13,7 +13,7 @@ import (
 	"muster/catalog/command"
 )
 
-// place is a coordinate at so many milliseconds from the middle, with a height of 1 ms.
+// place returns a coordinate ms milliseconds from the origin, with a height of 1 ms.
 func place(ms float64) catalog.Coordinate {
 	return catalog.Coordinate{Vec: []float64{ms / 1000, 0, 0, 0, 0, 0, 0, 0}, Height: 0.001}
 }
@@ -33,7 +33,7 @@ func (m *model) diffCoordinates(s *Snapshot) error {
 	return nil
 }
 
-func markCoordinates(s *Snapshot, out map[string]QueryIndex) {
+func coordinateIndexes(s *Snapshot, out map[string]QueryIndex) {
 	_, out["coordinates"] = s.Coordinates()
 	for _, n := range modelNodes {
 		_, out["coordinate "+n] = s.Coordinate(n)
@@ -49,7 +49,7 @@ func answerCoordinates(s *Snapshot, out map[string]string) {
 	}
 }
 
-// atPlaces returns nodes n1, n2, ... at places; NaN stands for a node without one.
+// atPlaces returns a state with nodes n1, n2, ... at the given distances. NaN means no coordinate.
 func atPlaces(t *testing.T, ms ...float64) *script {
 	s := newScript(t)
 	for i, at := range ms {
@@ -89,13 +89,13 @@ func TestRTT(t *testing.T) {
 	}
 }
 
-// Rows of one distance, and those of unknown distance, keep their order.
+// Rows with equal or unknown distance keep their order.
 func TestSortNear(t *testing.T) {
 	s := atPlaces(t, 3, 0, math.NaN(), -3, 1, math.NaN()).state.Snapshot()
 	for from, want := range map[string]string{
 		"n2": "n2 n2b n5 n1 n4 n3 n6", "n1": "n1 n5 n2 n2b n4 n3 n6", "n6": "n6 n1 n2 n3 n4 n5 n2b", "none": "n1 n2 n3 n4 n5 n6 n2b", "": "n1 n2 n3 n4 n5 n6 n2b",
 	} {
-		rows := strings.Fields("n1 n2 n3 n4 n5 n6 n2b") // n2b is also of n2
+		rows := strings.Fields("n1 n2 n3 n4 n5 n6 n2b") // n2b is also on n2
 		SortNear(s, from, rows, func(row string) string { return strings.TrimSuffix(row, "b") })
 		if got := strings.Join(rows, " "); got != want {
 			t.Errorf("from %q: %s, want %s", from, got, want)
@@ -127,7 +127,7 @@ func TestCoordinatesRefused(t *testing.T) {
 	}
 }
 
-// A move wakes who waits for coordinates, and nobody who waits for the node or its services.
+// A move wakes watchers of coordinates, but none of the node or its services.
 func TestMovesWakeNobodyElse(t *testing.T) {
 	s := atPlaces(t, 1, 2)
 	snap := s.state.Snapshot()
@@ -155,7 +155,7 @@ func TestMovesWakeNobodyElse(t *testing.T) {
 	}
 }
 
-// Followers have the coordinates too: those in the rows, and moves since. They go with the node.
+// Followers get coordinates from rows and from changes. Removing the node removes them.
 func TestCoordinatesAreFollowed(t *testing.T) {
 	s := atPlaces(t, 1, 2)
 	changes, follower := s.state.Changes(), New()
@@ -191,7 +191,7 @@ func TestCoordinatesAreFollowed(t *testing.T) {
 }
 
 func TestMoved(t *testing.T) {
-	base := place(10) // 10 ms away: 1.1 ms are noticeable
+	base := place(10) // at 10 ms, a move of 1.1 ms counts
 	for _, c := range []struct {
 		name string
 		next catalog.Coordinate

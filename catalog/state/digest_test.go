@@ -19,13 +19,13 @@ func someZoneKeys() *zonekeys.Set {
 	return zonekeys.New(zonekeys.Key{Public: make([]byte, 64), Private: []byte("private")}, zonekeys.DefaultHoldDown, time.Unix(1e9, 0).UTC())
 }
 
-// drawForState draws a command for any table, often one that a state accepts.
+// drawForState draws a command for any table. Many of them succeed.
 func drawForState(t *rapid.T, s *Snapshot) command.Command {
 	node := rapid.SampledFrom(modelNodes).Draw(t, "node")
 	switch rapid.IntRange(0, 15).Draw(t, "table") {
 	case 0:
 		return &command.SetLevel{Level: s.level + 1 - s.level/catalog.Level, Lineage: s.lineage}
-	case 1, 2, 3: // what level 1 stores, and renames
+	case 1, 2, 3: // level 1 fields, and renames
 		r := drawRegister(t, node)
 		r.Node.ID = rapid.SampledFrom([]string{"", queryID(1), queryID(2)}).Draw(t, "node id")
 		if r.Instance != nil {
@@ -62,7 +62,7 @@ func drawForState(t *rapid.T, s *Snapshot) command.Command {
 	return drawAny(t, s.Index)
 }
 
-// logged returns a command as a server reads it from the log.
+// logged returns a command after a round trip through the log's encoding.
 func logged(t rapid.TB, c command.Command) command.Command {
 	data, err := command.Encode(c)
 	if err == nil {
@@ -85,8 +85,8 @@ func digestOf(t rapid.TB, s *State, index uint64) Digest {
 // withoutIndex returns the rows of a persisted state.
 func withoutIndex(persisted []byte) []byte { return persisted[len(persistMagic)+8 : len(persisted)-32] }
 
-// TestServersHaveEqualDigests feeds one log to two servers. One applies it entry by entry. The other one applies it in batches, and restarts from
-// its own snapshots or loads those of the first.
+// Two servers get the same log. One applies it entry by entry. The other applies batches, and restarts from its own
+// snapshots or the first one's.
 func TestServersHaveEqualDigests(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		first, second := New(), New()
@@ -97,7 +97,7 @@ func TestServersHaveEqualDigests(t *testing.T) {
 			for range rapid.IntRange(1, 4).Draw(t, "entries") {
 				rows, was := persisted(t, first), digestOf(t, first, first.Applied())
 				index, c := first.Applied()+rapid.Uint64Range(1, 2).Draw(t, "gap"), drawForState(t, first.Snapshot())
-				_, _ = first.Apply(index, logged(t, c)) // failures are part of it
+				_, _ = first.Apply(index, logged(t, c)) // failures are part of the test
 				batch, want[index] = append(batch, LogEntry{index, logged(t, c)}), digestOf(t, first, index)
 				now := want[index]
 				now.Index = was.Index
@@ -133,8 +133,8 @@ func TestServersHaveEqualDigests(t *testing.T) {
 	})
 }
 
-// TestCopiesHoldWhatWasStored has followers of each kind follow a state through all levels, with restarts from what they saved.
-func TestCopiesHoldWhatWasStored(t *testing.T) {
+// Followers of each kind follow a state through all levels, and restart from what they saved.
+func TestFollowersHoldWhatWasStored(t *testing.T) {
 	type kind struct {
 		name  string
 		level int
@@ -185,7 +185,7 @@ func TestCopiesHoldWhatWasStored(t *testing.T) {
 	})
 }
 
-// TestDigestIsStable fails if rows are hashed in another way than in earlier releases. Then raise DigestVersion.
+// This fails if rows are hashed differently than in earlier releases. Then raise DigestVersion.
 func TestDigestIsStable(t *testing.T) {
 	s := filled(t)
 	guarded := instance("n2", "10.0.0.2", "db1", "db", &catalog.Check{ID: "up", ServiceID: "db1", Status: catalog.Passing, Output: "<ok>"})
@@ -202,7 +202,7 @@ func TestDigestIsStable(t *testing.T) {
 	}
 }
 
-func TestDigestsOfThePast(t *testing.T) {
+func TestPastDigests(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetKey{Key: []byte("k")}, &command.SetLevel{Level: 1})
 	if _, ok := s.DigestAt(1); ok {

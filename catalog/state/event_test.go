@@ -48,8 +48,8 @@ func restoredState(t *testing.T, s *State) *State {
 	return out
 }
 
-// TestEventIDTellsTheIndex takes ids for numbers as Consul's clients do.
-func TestEventIDTellsTheIndex(t *testing.T) {
+// Consul's clients derive an event's index from its ID.
+func TestEventIDEncodesTheIndex(t *testing.T) {
 	for _, seed := range []uint64{0, 1<<64 - 1, 0x1234567890abcdef} {
 		for _, index := range []uint64{1, 77, 1 << 40} {
 			id := eventID(seed, index)
@@ -67,7 +67,7 @@ func TestEventIDTellsTheIndex(t *testing.T) {
 	}
 }
 
-func TestEventConcerns(t *testing.T) {
+func TestEventMatches(t *testing.T) {
 	on := []*catalog.Instance{{Name: "web", Tags: []string{"v1", "blue"}}, {Name: "db", Tags: []string{"primary"}}}
 	for _, tt := range []struct {
 		node, service, tag string
@@ -80,11 +80,11 @@ func TestEventConcerns(t *testing.T) {
 		{"", "web|cache", "", true},
 		{"", "^we$", "", false},
 		{"", "web", "v1", true},
-		{"", "web", "primary", false}, // another service's
+		{"", "web", "primary", false}, // a tag of another service
 		{"", "db", "prim", true},
 		{"n1", "db", "^primary$", true},
 		{"n2", "db", "^primary$", false},
-		{"(", "", "", false}, // passed by another version
+		{"(", "", "", false}, // accepted by another release
 	} {
 		e := &catalog.Event{NodeFilter: tt.node, ServiceFilter: tt.service, TagFilter: tt.tag}
 		e.Compile()
@@ -118,24 +118,5 @@ func TestBadEvents(t *testing.T) {
 	}
 	if _, err := New().Apply(1, bad); err != nil {
 		t.Errorf("what compiles decides about the state: %v", err)
-	}
-}
-
-func TestPatternIsBounded(t *testing.T) {
-	for text, ok := range map[string]bool{
-		"":                       true,
-		"^web-(a|b)*$":           true,
-		"a{1000}":                true,
-		"(a{100}){100}":          false,
-		"((a{10}){10}){10}{10}":  false,
-		"(?:x{0,1000}){0,1000}":  false,
-		strings.Repeat("(", 512): false,
-		strings.Repeat("a", 513): false,
-		`\pL+`:                   true,
-		"[^-]":                   true,
-	} {
-		if _, err := catalog.CompilePattern("p", text); (err == nil) != ok {
-			t.Errorf("%.40q: %v", text, err)
-		}
 	}
 }

@@ -64,8 +64,8 @@ func rowsOfSnapshot(data []byte) (rows []snapshotRow) {
 	return rows
 }
 
-// FuzzSnapshotRow replaces or adds one row of a snapshot and gives it a valid checksum. A state that takes the snapshot must
-// answer queries, apply commands, and write a snapshot that it takes again.
+// FuzzSnapshotRow replaces or adds one row of a snapshot and fixes the checksum. A state that accepts the snapshot must
+// answer queries, apply commands, and write a snapshot that it accepts again.
 func FuzzSnapshotRow(f *testing.F) {
 	source := filled(f)
 	for _, c := range []command.Command{

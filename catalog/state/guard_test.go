@@ -13,9 +13,9 @@ import (
 	"muster/catalog/command"
 )
 
-// guardScript runs a transcript of results on a service "web" of instances on nodes of
-// their own. A line is a verb and names: "new a b" registers, "pass", "warn", "fail" report,
-// "maint", "unmaint", "gone", "node-fail", "node-pass", "forget" (the fall), "ramp N" (moves the slow start), "lift".
+// guardScript runs a transcript against a service "web" with one instance per node. Each line is a verb and instance
+// names. "new" registers, and "pass", "warn" and "fail" report. The other verbs are "maint", "unmaint", "gone",
+// "node-fail", "node-pass", "forget" (expires a failure), "ramp N" (advances a slow start) and "lift".
 func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 	t.Helper()
 	for line := range strings.SplitSeq(script, ";") {
@@ -71,7 +71,7 @@ func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 	}
 }
 
-// guardsOf reads like "brake 2/4: a fell, b ramp 3".
+// guardsOf formats brakes and transitions, such as "brake 2/4: a fell, b ramp 3".
 func guardsOf(s *Snapshot) string {
 	var out []string
 	brakes, _ := s.Brakes()
@@ -147,7 +147,7 @@ func TestGuardsOnTranscripts(t *testing.T) {
 	}
 }
 
-func TestGuardOfAnotherKindForgets(t *testing.T) {
+func TestChangedGuardDropsTransition(t *testing.T) {
 	s := New()
 	guardScript(t, s, &catalog.Guard{BrakePercent: 50}, "new a b c; pass a b c; fail a b")
 	guardScript(t, s, nil, "new a b")
@@ -173,8 +173,7 @@ func TestGuardIsWatched(t *testing.T) {
 	}
 }
 
-// TestGuardsAreReplicated has random commands on guarded instances applied, in one go or
-// one by one, restored, and followed by changes: all come to the same rows.
+// Random commands on guarded instances give the same rows in one batch, one by one, after a restore and on a follower.
 func TestGuardsAreReplicated(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, again := New(), New()
@@ -224,7 +223,7 @@ func TestGuardsAreReplicated(t *testing.T) {
 	})
 }
 
-// checkGuards holds what guards remember against the rows as they are.
+// checkGuards checks that transitions and brakes agree with the instances.
 func checkGuards(t *rapid.T, s *Snapshot) {
 	turns, _ := s.Turns()
 	failed := map[string]int{}

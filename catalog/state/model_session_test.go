@@ -36,8 +36,8 @@ func (m *model) createSession(c *command.CreateSession) (ok, failed bool) {
 	return true, false
 }
 
-// settle ends the sessions whose node or checks do not bear them any more.
-func (m *model) settle(index uint64) {
+// endOrphanedSessions ends the sessions whose node or checks are gone or critical.
+func (m *model) endOrphanedSessions(index uint64) {
 	for id, s := range m.sessions {
 		_, alive := m.nodes[s.Node]
 		for _, check := range slices.Concat(s.NodeChecks, s.ServiceChecks) {
@@ -72,7 +72,7 @@ func (m *model) endSession(index uint64, id string) {
 	}
 }
 
-// lock decides about the lock of a key that is being written.
+// lock applies the lock conditions of a key write.
 func (m *model) lock(c *command.SetKey, p *modelPair) (ok, failed bool) {
 	_, delayed := m.delays[string(c.Key)]
 	_, known := m.sessions[c.Acquire]
@@ -125,7 +125,7 @@ func (m *model) diffLocks(s *Snapshot) error {
 
 var modelSessions = []string{"s1", "s2", "s3"}
 
-// drawLock makes a command about sessions and locks.
+// drawLock draws a command about sessions and locks.
 func drawLock(t *rapid.T, node string, key []byte, at uint64) command.Command {
 	id := rapid.SampledFrom(modelSessions).Draw(t, "session")
 	switch rapid.IntRange(0, 9).Draw(t, "of locks") {
@@ -147,7 +147,7 @@ func drawLock(t *rapid.T, node string, key []byte, at uint64) command.Command {
 	}
 }
 
-func markSessions(s *Snapshot, out map[string]QueryIndex) {
+func sessionIndexes(s *Snapshot, out map[string]QueryIndex) {
 	_, out["sessions"] = s.Sessions()
 	for _, n := range modelNodes {
 		_, out["sessions on "+n] = s.SessionsOn(n)

@@ -42,7 +42,7 @@ func newModel() *model {
 }
 
 func (m *model) apply(index uint64, c command.Command) (ok bool, failed bool) {
-	defer m.settle(index)
+	defer m.endOrphanedSessions(index)
 	switch c := c.(type) {
 	case *command.Register:
 		return m.register(index, c)
@@ -126,7 +126,7 @@ func (m *model) register(index uint64, c *command.Register) (ok, failed bool) {
 	}
 	for _, k := range c.Checks {
 		m.checks[n][k.ID] = modelCheck{k.ServiceID, k.Status}
-		m.settle(index)
+		m.endOrphanedSessions(index)
 	}
 	return true, false
 }
@@ -233,7 +233,7 @@ var (
 	statuses      = []catalog.Status{catalog.Passing, catalog.Warning, catalog.Critical}
 )
 
-// drawCommand makes any command over a vocabulary small enough that commands meet.
+// drawCommand draws any command, from so few names that commands collide.
 func drawCommand(t *rapid.T, last uint64) command.Command {
 	node := rapid.SampledFrom(modelNodes).Draw(t, "node")
 	key := []byte(rapid.SampledFrom(modelKeys).Draw(t, "key"))
@@ -281,8 +281,8 @@ func drawRegister(t *rapid.T, node string) *command.Register {
 	return r
 }
 
-// marks reads the index of every resource a client could watch.
-func marks(s *Snapshot) map[string]QueryIndex {
+// queryIndexes returns the query index of every resource that a client could watch.
+func queryIndexes(s *Snapshot) map[string]QueryIndex {
 	out := map[string]QueryIndex{}
 	_, out["nodes"] = s.Nodes()
 	_, out["services"] = s.Services()
@@ -299,12 +299,12 @@ func marks(s *Snapshot) map[string]QueryIndex {
 	for _, k := range modelKeys {
 		_, out["key "+k] = s.Pair(k)
 	}
-	markCoordinates(s, out)
-	markSessions(s, out)
+	coordinateIndexes(s, out)
+	sessionIndexes(s, out)
 	return out
 }
 
-// answers renders what each of those watchers would be shown.
+// answers renders the result of each of those queries.
 func answers(s *Snapshot) map[string]string {
 	out := map[string]string{}
 	nodes, _ := s.Nodes()
@@ -356,9 +356,8 @@ func fired(c <-chan struct{}) bool {
 	}
 }
 
-// TestStateAgainstModel runs random commands against the model and holds the
-// promises of blocking queries: an answer never changes without its index rising
-// and its channel closing, and no index ever falls.
+// Random commands must match the model and keep the promises of blocking queries: a result never changes without its
+// index rising and its channel closing, and no index falls.
 func TestStateAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		state, m := New(), newModel()
@@ -370,7 +369,7 @@ func TestStateAgainstModel(t *testing.T) {
 				c = &command.SetLevel{Level: rapid.IntRange(0, catalog.Level).Draw(t, "level")}
 			}
 			before := state.Snapshot()
-			oldMarks, oldAnswers := marks(before), answers(before)
+			oldMarks, oldAnswers := queryIndexes(before), answers(before)
 
 			res, err := state.Apply(index, c)
 			ok, failed := m.apply(index, c)
@@ -382,7 +381,7 @@ func TestStateAgainstModel(t *testing.T) {
 			if err := m.diff(after); err != nil {
 				t.Fatalf("after %T %+v: %v", c, c, err)
 			}
-			checkMarks(t, oldMarks, marks(after), oldAnswers, answers(after))
+			checkQueryIndexes(t, oldMarks, queryIndexes(after), oldAnswers, answers(after))
 
 			if rapid.IntRange(0, 9).Draw(t, "restore") == 0 {
 				state = restored(t, state)
@@ -394,7 +393,7 @@ func TestStateAgainstModel(t *testing.T) {
 	})
 }
 
-func checkMarks(t *rapid.T, was, is map[string]QueryIndex, reports, says map[string]string) {
+func checkQueryIndexes(t *rapid.T, was, is map[string]QueryIndex, reports, says map[string]string) {
 	for what, old := range was {
 		now := is[what]
 		if now.Index < old.Index || now.Index < 1 {
@@ -432,7 +431,7 @@ func restored(t *rapid.T, s *State) *State {
 	return fresh
 }
 
-// replay applies a log to a fresh state, as another replica would: through the wire form.
+// replay applies a log to a new state through its encoding, as another server would.
 func replay(t *rapid.T, log []command.Command) *State {
 	s := New()
 	for i, c := range log {

@@ -12,15 +12,15 @@ import (
 	"muster/catalog/command"
 )
 
-// mapPlaces are datacenters by name, with the instances of services; one that is nil cannot be asked.
-type mapPlaces struct {
+// mapSource holds each datacenter's instances by service. A nil datacenter cannot be queried.
+type mapSource struct {
 	in      map[string]map[string][]catalog.Entry
 	nearest []string
-	fitness map[string]catalog.FailoverStatus
+	status  map[string]catalog.FailoverStatus
 	asked   []string
 }
 
-func (p *mapPlaces) Entries(dc, service string) ([]catalog.Entry, error) {
+func (p *mapSource) Entries(dc, service string) ([]catalog.Entry, error) {
 	p.asked = append(p.asked, dc+"/"+service)
 	services, known := p.in[dc]
 	switch {
@@ -32,11 +32,11 @@ func (p *mapPlaces) Entries(dc, service string) ([]catalog.Entry, error) {
 	return services[service], nil
 }
 
-func (p *mapPlaces) Datacenters() []string { return p.nearest }
+func (p *mapSource) Datacenters() []string { return p.nearest }
 
-func (p *mapPlaces) Fitness(dc string) catalog.FailoverStatus { return p.fitness[catalog.Fold(dc)] }
+func (p *mapSource) Fitness(dc string) catalog.FailoverStatus { return p.status[catalog.Fold(dc)] }
 
-// entry is an instance with a check; words are tags, or key=value of its meta.
+// entry returns an instance with a check. Each word is a tag, or key=value for its meta.
 func entry(node string, status catalog.Status, words ...string) catalog.Entry {
 	e := catalog.Entry{Node: &catalog.Node{Name: node, Meta: map[string]string{"rack": node}}, Instance: &catalog.Instance{Node: node, ID: node, Meta: map[string]string{}}}
 	for _, w := range words {
@@ -74,7 +74,7 @@ func TestRunChooses(t *testing.T) {
 		" ":       {NodeMeta: map[string]string{"rack": "b"}, OnlyPassing: true},
 	} {
 		q.Service = "web"
-		p := &mapPlaces{in: map[string]map[string][]catalog.Entry{"": {"web": web}}}
+		p := &mapSource{in: map[string]map[string][]catalog.Entry{"": {"web": web}}}
 		got := (&catalog.PreparedQuery{Service: q}).Run("dc1", p)
 		if namesOf(got.Found) != strings.TrimSpace(want) || len(got.Seen) != 4 || got.Failovers != 0 || got.Unknown != nil {
 			t.Errorf("%+v: %q, want %q; %+v", q, namesOf(got.Found), want, got)
@@ -104,7 +104,7 @@ func TestRunFailsOver(t *testing.T) {
 		{"a service here", catalog.QueryFailover{Targets: []catalog.QueryTarget{{Service: "spare"}}}, "/web /spare", "one", "", 1, false},
 		{"a service elsewhere", catalog.QueryFailover{Targets: []catalog.QueryTarget{{Datacenter: "dc2"}, {Datacenter: "dc3", Service: "spare"}}}, "/web dc2/web dc3/spare", "spare-three", "dc3", 2, false},
 	} {
-		p := &mapPlaces{nearest: []string{"dc1", "dc2", "dc3"}, in: map[string]map[string][]catalog.Entry{
+		p := &mapSource{nearest: []string{"dc1", "dc2", "dc3"}, in: map[string]map[string][]catalog.Entry{
 			"": {"web": down, "spare": {entry("one", catalog.Passing)}}, "dc2": {"web": down}, "dc3": up("three"), "dc5": nil,
 		}}
 		got := (&catalog.PreparedQuery{Service: catalog.ServiceQuery{Service: "web", Failover: tt.failover}}).Run("dc1", p)
@@ -120,8 +120,8 @@ func TestRunFailsOver(t *testing.T) {
 	}
 }
 
-// TestRunPassesOverTheLost: a datacenter that is out of reach is used if no other has an instance, one that was taken out never.
-func TestRunPassesOverTheLost(t *testing.T) {
+// An unreachable datacenter is used only if no other has an instance. An excluded one is never used.
+func TestRunUsesLostDatacentersLast(t *testing.T) {
 	lost, fit, stopped := catalog.FailoverLost, catalog.FailoverOK, catalog.FailoverStopped
 	for _, tt := range []struct {
 		name     string
@@ -148,8 +148,8 @@ func TestRunPassesOverTheLost(t *testing.T) {
 		if tt.apIsDown {
 			ap = map[string][]catalog.Entry{}
 		}
-		p := &mapPlaces{
-			nearest: []string{"dc1", "us", "ap"}, fitness: map[string]catalog.FailoverStatus{"us": tt.us, "ap": tt.ap},
+		p := &mapSource{
+			nearest: []string{"dc1", "us", "ap"}, status: map[string]catalog.FailoverStatus{"us": tt.us, "ap": tt.ap},
 			in: map[string]map[string][]catalog.Entry{"": {}, "us": {"web": {entry("us-1", catalog.Passing)}}, "US": nil, "ap": ap},
 		}
 		got := (&catalog.PreparedQuery{Service: catalog.ServiceQuery{Service: "web", Failover: tt.failover}}).Run("dc1", p)
@@ -180,7 +180,7 @@ func TestArrange(t *testing.T) {
 		if got := namesOf(entries); got != "b c a d" {
 			t.Fatalf("from n2: %s", got)
 		}
-		snap.Arrange(entries, "n4", rng) // of which nobody knows where it is
+		snap.Arrange(entries, "n4", rng) // it has no coordinate
 		if got := namesOf(entries); !strings.HasPrefix(got, "d ") {
 			t.Fatalf("from n4: %s", got)
 		}

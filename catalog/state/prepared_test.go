@@ -15,10 +15,10 @@ import (
 	"muster/catalog/command"
 )
 
-// queryID is the id of a test's query.
+// queryID returns the ID of a test's query.
 func queryID(n int) string { return fmt.Sprintf("00000000-0000-4000-8000-%012d", n) }
 
-// drawPrepared makes a command about prepared queries, of a few names and sessions.
+// drawPrepared draws a command about prepared queries, from a few names and sessions.
 func drawPrepared(t *rapid.T) command.Command {
 	q := catalog.PreparedQuery{
 		ID:      queryID(rapid.IntRange(0, 4).Draw(t, "query")),
@@ -35,13 +35,13 @@ func drawPrepared(t *rapid.T) command.Command {
 	return &command.SetPreparedQuery{Query: q, Update: rapid.Bool().Draw(t, "update")}
 }
 
-// TestFindPreparedQuery compares lookups by the indexes with a look at every query.
+// Indexed lookups must match a scan of all queries.
 func TestFindPreparedQuery(t *testing.T) {
 	names := []string{"a", "A", "a-", "a-b", "a-b.c", "x.a-b.c", "c", "b.c", "ab", "abc", "b", "z", "."}
 	rapid.Check(t, func(t *rapid.T) {
 		s := New()
 		for i := range rapid.IntRange(1, 20).Draw(t, "commands") {
-			_, _ = s.Apply(uint64(i+1), drawPrepared(t)) // some are refused
+			_, _ = s.Apply(uint64(i+1), drawPrepared(t)) // some fail
 		}
 		snap := s.Snapshot()
 		all, _ := snap.PreparedQueries()
@@ -55,7 +55,7 @@ func TestFindPreparedQuery(t *testing.T) {
 			}
 		}
 		for _, name := range names {
-			if got, want := snap.findQuery(name), findByLooking(all, name); got != want {
+			if got, want := snap.findQuery(name), findByScan(all, name); got != want {
 				t.Fatalf("%q is %+v, want %+v", name, got, want)
 			}
 			below := slices.ContainsFunc(all, func(q *catalog.PreparedQuery) bool {
@@ -68,7 +68,7 @@ func TestFindPreparedQuery(t *testing.T) {
 	})
 }
 
-func findByLooking(all []*catalog.PreparedQuery, name string) *catalog.PreparedQuery {
+func findByScan(all []*catalog.PreparedQuery, name string) *catalog.PreparedQuery {
 	var best *catalog.PreparedQuery
 	for _, q := range all {
 		switch {
@@ -90,7 +90,7 @@ func TestPreparedQueryByID(t *testing.T) {
 	if q, _ := snap.FindPreparedQuery(queryID(10)); q == nil || q.ID != queryID(10) {
 		t.Errorf("by its id: %+v", q)
 	}
-	for _, id := range []string{queryID(11), queryID(12), ""} { // no template has that for its name, not even one for all
+	for _, id := range []string{queryID(11), queryID(12), ""} { // an ID never matches a template, not even the catch-all
 		if q, _ := snap.FindPreparedQuery(id); q != nil {
 			t.Errorf("%q is %+v", id, q)
 		}
@@ -181,7 +181,8 @@ func TestRender(t *testing.T) {
 	}
 }
 
-// TestQueryToken: older servers do not keep it, so no server does before level 2. Followers get its hash, in steps and in rows.
+// Older servers drop a query's token, so no server stores it before level 2. Followers get its hash, from changes and
+// from rows.
 func TestQueryToken(t *testing.T) {
 	for level, kept := range map[int]string{catalog.LevelACL - 1: "", catalog.LevelACL: aclSecret(1)} {
 		s := New()
@@ -203,5 +204,51 @@ func TestQueryToken(t *testing.T) {
 		if bytes.Contains(told, []byte(aclSecret(1))) || bytes.Count(told, []byte("TokenHash")) != 2*min(len(kept), 1) {
 			t.Errorf("level %d: followers are told %s", level, told)
 		}
+	}
+}
+
+func TestQueryQuota(t *testing.T) {
+	const random = "6ba7b810-9dad-41d1-80b4-00c04fd430c8"
+	full, other := queryID(901), queryID(902) // accessor IDs
+	set := func(id string, kilobytes int) *command.SetPreparedQuery {
+		tags := slices.Repeat([]string{strings.Repeat("a", 496)}, 2*kilobytes)
+		return &command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: id, Service: catalog.ServiceQuery{Service: "web", Tags: tags}}}
+	}
+	nth := func(n int, accessor string) string { return QueryID(queryID(n)[28:]+random[8:], accessor) }
+	s := New()
+	for n := range 33 { // the state accepts more than a quota, as in earlier releases
+		apply(t, s, set(nth(n, full), 32), set(nth(n, ""), 32))
+	}
+	apply(t, s, set(nth(40, full), 0), set(nth(40, ""), 0), set(nth(40, other), 0))
+	named := set(nth(50, acl.AnonymousID), 0)
+	named.Query.Name = "q"
+	for _, tt := range []struct {
+		name, accessor, rules string
+		command               *command.SetPreparedQuery
+		want                  string
+	}{
+		{"a new query", other, "", set(nth(50, other), 32), ""},
+		{"a query grows", other, "", set(nth(40, other), 32), ""},
+		{"over the quota", full, "", set(nth(50, full), 0), "may take 1048576 bytes"},
+		{"growing over the quota", other, "", set(nth(40, full), 1), "may take"},
+		{"an update of the same size", full, "", set(nth(1, full), 32), ""},
+		{"an operator", full, "operator write", set(nth(50, full), 32), ""},
+		{"the quota of another token", full, "", set(nth(50, other), 0), "another token"},
+		{"over the shared quota", other, "", set(nth(50, ""), 0), "may take"},
+		{"an older query is edited", acl.AnonymousID, "", set(nth(40, ""), 1), ""},
+		{"an older query gets large", other, "", set(nth(40, ""), 8), "may take"},
+		{"anonymous", acl.AnonymousID, "", set(nth(50, acl.AnonymousID), 0), "anonymous token lacks permission 'query:write'"},
+		{"anonymous with a rule", acl.AnonymousID, "query q write", named, ""},
+	} {
+		who := callerWith(t, shorthand(tt.rules))
+		who.AccessorID = tt.accessor
+		err := Authorize(tt.command, s.Snapshot(), who)
+		if (err == nil) != (tt.want == "") || err != nil && (catalog.CodeOf(err) != catalog.Denied || !strings.Contains(err.Error(), tt.want)) {
+			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
+		}
+	}
+	allowed := acl.Caller{AccessorID: acl.AnonymousID, Authorizer: acl.Compile(acl.Write)}
+	if err := Authorize(set(nth(50, ""), 32), s.Snapshot(), allowed); err != nil {
+		t.Errorf("with a default policy of allow: %v", err)
 	}
 }

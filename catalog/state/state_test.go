@@ -1,11 +1,13 @@
 package state
 
 import (
-	"errors"
+	"bytes"
 	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
+
+	"pgregory.net/rapid"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -24,7 +26,7 @@ func instance(node, address, id, service string, checks ...*catalog.Check) *comm
 	return &command.Register{Node: catalog.Node{Name: node, Address: address}, Instance: &catalog.Instance{ID: id, Name: service, Weights: catalog.DefaultWeights}, Checks: checks}
 }
 
-// TestWatchesAreExact names, for each change, the only resources it may wake.
+// Each case lists the only resources that its change may wake.
 func TestWatchesAreExact(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -53,12 +55,12 @@ func TestWatchesAreExact(t *testing.T) {
 				instance("n2", "10.0.0.2", "cache1", "cache"))
 			before := map[string]QueryIndex{}
 			for _, w := range watched {
-				before[w] = markOf(s, w)
+				before[w] = queryIndexOf(s, w)
 			}
 			apply(t, s, tt.change)
 			var woken []string
 			for _, w := range watched {
-				if markOf(s, w).Index > before[w].Index {
+				if queryIndexOf(s, w).Index > before[w].Index {
 					woken = append(woken, w)
 					if !fired(before[w].Changed) {
 						t.Errorf("%s: index rose without a wake-up", w)
@@ -72,7 +74,7 @@ func TestWatchesAreExact(t *testing.T) {
 	}
 }
 
-func markOf(s *State, what string) QueryIndex {
+func queryIndexOf(s *State, what string) QueryIndex {
 	kind, name, _ := strings.Cut(what, " ")
 	if kind == "node" {
 		return s.Snapshot().NodeMark(name)
@@ -184,9 +186,8 @@ func TestBatchGoesOnPastFailures(t *testing.T) {
 	}
 }
 
-// TestGravesAreBounded deletes more keys than are remembered: the index of a
-// prefix still never falls, and what is kept stays within the bound.
-func TestGravesAreBounded(t *testing.T) {
+// After more deletions than there are tombstones, a prefix's index still never falls.
+func TestTombstonesAreBounded(t *testing.T) {
 	s := New()
 	for i := range maxTombstones + 10 {
 		key := fmt.Appendf(nil, "k/%d", i)
@@ -233,31 +234,88 @@ func TestReached(t *testing.T) {
 	}
 }
 
-func TestDecodeRefuses(t *testing.T) {
-	for name, data := range map[string]string{
-		"nothing":            "",
-		"newer version":      "\x02\x01{}",
-		"unknown kind":       "\x01\x63{}",
-		"bad body":           "\x01\x01{",
-		"nested batch":       "\x01\x06" + `[{"Kind":6,"Body":[]}]`,
-		"once in a batch":    "\x01\x06" + `[{"Kind":7,"Body":{}}]`,
-		"once in a once":     "\x01\x07" + `{"ID":"00000000000000000000000000000000","Kind":7,"Body":{}}`,
-		"once of a short id": "\x01\x07" + `{"ID":"00","Kind":4,"Body":{}}`,
-		"once of nothing":    "\x01\x07{}",
-	} {
-		if c, err := command.Decode([]byte(data)); err == nil {
-			t.Errorf("%s: decoded to %T", name, c)
+// Applying a log in random batches gives the same rows, indexes and results as applying it entry by entry. Servers
+// batch differently and must still agree.
+func TestApplyAllIsApplyOneByOne(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		single, chunks := New(), New()
+		var steps []LogEntry
+		var want []ApplyResult
+		for i := range rapid.IntRange(1, 30).Draw(t, "length") {
+			step := LogEntry{Index: uint64(i + 1)}
+			if rapid.IntRange(0, 9).Draw(t, "empty") == 0 {
+				single.Advance(step.Index)
+				want = append(want, ApplyResult{})
+			} else {
+				step.Command = drawCommand(t, step.Index)
+				res, err := single.Apply(step.Index, step.Command)
+				want = append(want, ApplyResult{res, err})
+			}
+			steps = append(steps, step)
 		}
+		for len(steps) > 0 {
+			n := rapid.IntRange(1, len(steps)).Draw(t, "piece")
+			for i, got := range chunks.ApplyAll(steps[:n]) {
+				if got.Result.OK != want[i].Result.OK || catalog.CodeOf(got.Err) != catalog.CodeOf(want[i].Err) {
+					t.Fatalf("%T: %+v, one by one %+v", steps[i].Command, got, want[i])
+				}
+			}
+			steps, want = steps[n:], want[n:]
+		}
+		if chunks.Applied() != single.Applied() || !bytes.Equal(persisted(t, chunks), persisted(t, single)) {
+			t.Fatal("the states differ")
+		}
+	})
+}
+
+func TestApplyAllNotifiesForEveryEntry(t *testing.T) {
+	s := New()
+	apply(t, s, instance("n1", "10.0.0.1", "web1", "web"), instance("n1", "10.0.0.1", "db1", "db"), instance("n2", "10.0.0.2", "cache1", "cache"))
+	before := s.Snapshot()
+	web, db, cache := queryIndexOf(s, "service web"), queryIndexOf(s, "service db"), queryIndexOf(s, "service cache")
+	s.ApplyAll([]LogEntry{
+		{Index: 10, Command: instance("n2", "10.0.0.2", "web2", "web")},
+		{Index: 11, Command: &command.SetStatus{Node: "n1", CheckID: "none", Status: catalog.Passing}}, // fails
+		{Index: 12, Command: &command.Deregister{Node: "n1", ServiceID: "db1"}},
+		{Index: 13},
+	})
+	if !fired(web.Changed) || !fired(db.Changed) || fired(cache.Changed) {
+		t.Errorf("told web %t, db %t, cache %t", fired(web.Changed), fired(db.Changed), fired(cache.Changed))
+	}
+	if got := queryIndexOf(s, "service web").Index; got != 10 {
+		t.Errorf("web changed at %d, want its own step's 10", got)
+	}
+	after := s.Snapshot()
+	if after.Index != 13 || len(after.InstancesOf("web")) != 2 || after.HasService("db") {
+		t.Errorf("state at %d", after.Index)
+	}
+	if len(before.InstancesOf("web")) != 1 || !before.HasService("db") || after.Moment() == before.Moment() {
+		t.Error("the snapshot from before moved, or passes for the present one")
+	}
+	if s.ApplyAll(nil) != nil || s.Applied() != 13 {
+		t.Error("no steps did something")
 	}
 }
 
-func TestCodes(t *testing.T) {
-	cause := errors.New("disk on fire")
-	err := fmt.Errorf("apply: %w", catalog.Errorf(catalog.Unavailable, "no leader: %w", cause))
-	if catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, cause) || err.Error() != "apply: no leader: disk on fire" {
-		t.Errorf("%v has code %s", err, catalog.CodeOf(err))
+// emptyCommands returns one command of every kind that the log can hold. The Once holds a SetKey.
+func emptyCommands(t *testing.T) []command.Command {
+	all := []command.Command{&command.Once{Command: &command.SetKey{}}}
+	for kind := range 256 {
+		if c, err := command.Decode(append([]byte{1, byte(kind)}, "null"...)); err == nil {
+			all = append(all, c)
+		}
 	}
-	if catalog.CodeOf(nil) != "" || catalog.CodeOf(cause) != catalog.Internal {
-		t.Errorf("codes %q and %q", catalog.CodeOf(nil), catalog.CodeOf(cause))
+	if len(all) < 31 {
+		t.Fatalf("found only %d kinds of commands", len(all))
+	}
+	return all
+}
+
+// TestEveryKindIsApplied fails, by a panic in dispatch, for a kind of command that has no case there.
+func TestEveryKindIsApplied(t *testing.T) {
+	for _, c := range emptyCommands(t) {
+		if _, err := New().Apply(1, c); catalog.CodeOf(err) == catalog.Internal {
+			t.Errorf("%T: %v", c, err)
+		}
 	}
 }

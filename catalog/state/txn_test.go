@@ -19,7 +19,7 @@ func kvOp(verb, key string, adjust func(*command.TxnKV)) command.TxnOp {
 	return command.TxnOp{KV: o}
 }
 
-// txn applies a transaction and renders what came of it.
+// txn applies a transaction and renders its outcome.
 func (s *script) txn(ops ...command.TxnOp) string {
 	s.t.Helper()
 	s.index++
@@ -106,7 +106,7 @@ func TestTxnVerbs(t *testing.T) {
 	}
 }
 
-func TestTxnsThatAreNone(t *testing.T) {
+func TestMalformedTxns(t *testing.T) {
 	s := newScript(t)
 	for name, c := range map[string]*command.Txn{
 		"no kind":      {Ops: []command.TxnOp{{}}},
@@ -121,7 +121,7 @@ func TestTxnsThatAreNone(t *testing.T) {
 	}
 }
 
-// TestTxnLimitDuringUpgrade: servers of the last release refuse more than 64 operations when they apply them.
+// Level 0 servers reject more than 64 operations when they apply them.
 func TestTxnLimitDuringUpgrade(t *testing.T) {
 	of := func(n int) *command.Txn {
 		c := &command.Txn{}
@@ -144,8 +144,8 @@ func TestTxnLimitDuringUpgrade(t *testing.T) {
 	}
 }
 
-// TestTxnIsAllOrNothing holds transactions against the same operations one by one: one that fails
-// leaves every byte and every watch, and followers hear only of what is theirs.
+// A transaction must match its operations applied one by one. A failed one changes no byte and fires no watch.
+// Followers get only their own rows.
 func TestTxnIsAllOrNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		state, index := New(), uint64(1)
@@ -161,7 +161,7 @@ func TestTxnIsAllOrNothing(t *testing.T) {
 				c.Ops = append(c.Ops, drawOp(t, index))
 			}
 			before := state.Snapshot()
-			old, reports := marks(before), answers(before)
+			old, reports := queryIndexes(before), answers(before)
 			rows := persisted(t, state)
 			res, err := state.Apply(index, c)
 			if err != nil {
@@ -171,7 +171,7 @@ func TestTxnIsAllOrNothing(t *testing.T) {
 				t.Fatalf("%+v", res)
 			}
 			if res.OK {
-				checkMarks(t, old, marks(state.Snapshot()), reports, answers(state.Snapshot()))
+				checkQueryIndexes(t, old, queryIndexes(state.Snapshot()), reports, answers(state.Snapshot()))
 			} else {
 				after := persisted(t, state)
 				if head := len(persistMagic) + 8; !bytes.Equal(rows[head:len(rows)-32], after[head:len(after)-32]) {
@@ -189,7 +189,7 @@ func TestTxnIsAllOrNothing(t *testing.T) {
 	})
 }
 
-// drawOp makes an operation that may fail.
+// drawOp draws an operation that may fail.
 func drawOp(t *rapid.T, last uint64) command.TxnOp {
 	key, node := rapid.SampledFrom(modelKeys).Draw(t, "key"), rapid.SampledFrom(modelNodes).Draw(t, "node")
 	at := rapid.Uint64Range(0, last).Draw(t, "at")
@@ -206,7 +206,7 @@ func drawOp(t *rapid.T, last uint64) command.TxnOp {
 		func(o *command.TxnKV) { o.Index, o.Session = at, rapid.SampledFrom(modelSessions).Draw(t, "session") })
 }
 
-// TestTxnReadsNoMoreThanAReplyHolds beside what it writes; one that only reads may.
+// A transaction that writes may read no more than one reply holds. A read-only one may.
 func TestTxnReadsNoMoreThanAReplyHolds(t *testing.T) {
 	s := newScript(t)
 	for i := range 5 {
@@ -224,7 +224,7 @@ func TestTxnReadsNoMoreThanAReplyHolds(t *testing.T) {
 	}
 }
 
-// TestRepeatedTxn is not applied again, and says the same unless that was much.
+// A retry is not applied again. It returns the same result, unless that was too large to remember.
 func TestRepeatedTxn(t *testing.T) {
 	for size, kept := range map[int]bool{10: true, maxDedupData: false} {
 		s := newScript(t, &command.SetKey{Key: []byte("k"), Value: bytes.Repeat([]byte("x"), size)})

@@ -10,10 +10,10 @@ import (
 	"muster/catalog/command"
 )
 
-// all returns what a query does: the answer, then its mark or channel.
+// all collects a query's return values: the result, then its index or channel.
 func all(results ...any) []any { return results }
 
-// queries are those whose answers depend on who asks. The state is that of fullState.
+// queries are the methods whose results depend on the caller. They run on fullState.
 var queries = map[string]func(*Snapshot) []any{
 	"Node":                  func(s *Snapshot) []any { return all(s.Node("N1")) },
 	"NodeByID":              func(s *Snapshot) []any { return all(s.NodeByID(queryID(1))) },
@@ -81,24 +81,24 @@ var queries = map[string]func(*Snapshot) []any{
 	},
 }
 
-// open are the other methods, and why they need no caller.
-var open = map[string][]string{
-	"says who asks": {"As", "Omitted"},
-	"is a mark, which stays as it is": {
+// unfiltered lists the other methods, by the reason why they need no caller.
+var unfiltered = map[string][]string{
+	"sets the caller": {"As", "Omitted"},
+	"is a query index, which is not filtered": {
 		"ServiceMark", "NodeMark", "RecordsMark", "InstancesMark", "RowsMark", "ChecksMark", "TokensMark", "PoliciesMark", "RolesMark", "ACLChanged", "HistoryChanged", "Version",
 	},
 	"is about the state as a whole, and its route asks for a permission": {
 		"ACL", "ACLIndex", "TakesACL", "TakesDNS", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "EndedRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "TakesZoneKeys", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "History", "Level", "Lineage", "MixTag", "Moment", "Persist", "PersistDiscovery", "Pieces",
 	},
-	"answers no caller":                      {"ChangedInstances"},
-	"orders rows that the caller has":        {"Arrange", "Near", "OrderFrom", "WatchNear"},
-	"says more of a row that the caller has": {"AsSeenBy", "EntryOf", "Held", "Unsettled"},
+	"refuses a filtered snapshot":               {"ChangedInstances"},
+	"orders rows that the caller has":           {"Arrange", "Near", "OrderFrom", "WatchNear"},
+	"adds to a row that the caller already has": {"AsSeenBy", "EntryOf", "Held", "Unsettled"},
 	"is for those who execute a query, which needs permissions on what it finds": {
 		"FindPreparedQuery", "HasPreparedQuery", "HasPreparedQueryBelow", "WatchPreparedQueryBelow",
 	},
 }
 
-// fullState has something for each query.
+// fullState has a result for each query.
 func fullState(t testing.TB) *State {
 	s := guardedState(t)
 	web := &catalog.Instance{ID: "a", Name: "web", Address: "10.1.0.1", Weights: catalog.DefaultWeights}
@@ -119,13 +119,13 @@ func fullState(t testing.TB) *State {
 	return s
 }
 
-// TestQueriesAskWhoAsks fails for a query that nobody has thought of: it belongs into queries, or with a reason into open.
-func TestQueriesAskWhoAsks(t *testing.T) {
+// This fails for a new method of Snapshot. Add it to queries, or with a reason to unfiltered.
+func TestEveryQueryFiltersOrSaysWhyNot(t *testing.T) {
 	snap := fullState(t).Snapshot()
 	for m := range reflect.TypeFor[*Snapshot]().Methods() {
 		query, asks := queries[m.Name]
 		isOpen := false
-		for _, names := range open {
+		for _, names := range unfiltered {
 			isOpen = isOpen || slices.Contains(names, m.Name)
 		}
 		if asks == isOpen {
@@ -157,7 +157,7 @@ func none(answer any) bool {
 	return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
 }
 
-// TestPermissionsOfRows names what a caller sees of the rows of fullState.
+// Each case lists what a caller sees of fullState.
 func TestPermissionsOfRows(t *testing.T) {
 	names := func(rows []*catalog.Instance) (out []string) {
 		for _, i := range rows {
@@ -191,7 +191,7 @@ func TestPermissionsOfRows(t *testing.T) {
 	}
 }
 
-// TestQueriesWithoutAName are known by their IDs, so only those who manage tokens see them in lists.
+// A query without a name is protected only by its ID, so lists show it only to management tokens.
 func TestQueriesWithoutAName(t *testing.T) {
 	for rules, listed := range map[string]int{"query_prefix '' read": 1, "acl write": 1, "acl read": 0, "query_prefix '' read, acl write": 2} {
 		s := guardedState(t).Snapshot().As(callerWith(t, shorthand(rules)))
@@ -204,7 +204,7 @@ func TestQueriesWithoutAName(t *testing.T) {
 	}
 }
 
-// TestWatchOfAHiddenService fires when an instance comes that the caller may see.
+// The watch of a hidden service fires when a visible instance appears.
 func TestWatchOfAHiddenService(t *testing.T) {
 	s := guardedState(t)
 	entries, changed := s.Snapshot().As(callerWith(t, shorthand("service web read, node n3 read"))).WatchEntries("web")
@@ -214,10 +214,10 @@ func TestWatchOfAHiddenService(t *testing.T) {
 	}
 }
 
-// TestNoCallerCostsNothing covers a KV get and what DNS asks.
+// Without a caller, a KV get and the DNS lookups allocate nothing extra.
 func TestNoCallerCostsNothing(t *testing.T) {
 	s := fullState(t).Snapshot()
-	const unpacked = 1 // the row that is handed out
+	const unpacked = 1 // the returned row
 	for name, query := range map[string]func(){
 		"a key": func() { s.Pair("app/a") }, "a node": func() { s.WatchNode("n1") }, "a service": func() { s.HasService("web") },
 	} {

@@ -10,7 +10,7 @@ import (
 	"muster/catalog/command"
 )
 
-// zoneState returns a state at the level of zones, with rows to change.
+// zoneState returns a state at catalog.LevelDNS with some rows.
 func zoneState(t testing.TB) *State {
 	s := New()
 	guarded := instance("n2", "10.0.0.2", "db1", "db", &catalog.Check{ID: "db", ServiceID: "db1", Status: catalog.Passing})
@@ -24,7 +24,7 @@ func zoneState(t testing.TB) *State {
 	return s
 }
 
-// TestSerial names changes and whether they are changes of the zone.
+// Each case is a command and whether it raises the serial.
 func TestSerial(t *testing.T) {
 	output := func(id, text string) *command.SetStatus {
 		return &command.SetStatus{Node: "n1", CheckID: id, Status: catalog.Passing, Output: text}
@@ -111,7 +111,7 @@ func TestRaiseSerial(t *testing.T) {
 	}
 }
 
-// TestSerialSurvives makes sure that snapshots carry the serial, and that a restore is a change.
+// Snapshots carry the serial, and a restore raises it.
 func TestSerialSurvives(t *testing.T) {
 	s := zoneState(t)
 	apply(t, s, &command.RaiseSerial{Above: 1 << 20}, &command.SetKey{Key: []byte("k")})
@@ -136,7 +136,7 @@ func TestSerialSurvives(t *testing.T) {
 	}
 }
 
-// TestZoneJournal makes sure that all servers keep the same versions, however their log is cut into batches.
+// All servers keep the same zone versions, however they batch the log.
 func TestZoneJournal(t *testing.T) {
 	log := []command.Command{
 		instance("n3", "10.0.0.3", "a", "new"), &command.SetKey{Key: []byte("k")}, instance("n3", "10.0.0.3", "b", "new"),

@@ -13,7 +13,7 @@ func key(n byte) Key {
 	return Key{Public: public, Private: Secret{n}}
 }
 
-// states spells a set as "1 active, 2 coming".
+// states formats a set as "1 active, 2 coming".
 func states(s *Set) string {
 	var out []string
 	for _, k := range s.Keys {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	_ "muster/catalog/pkg/testseed"
 	"pgregory.net/rapid"
 )
 
@@ -26,8 +27,7 @@ func keysIn(low, high int) Span[treeRow] {
 	}
 }
 
-// TestTreeAgainstMap writes random batches: each version of the tree holds what a map
-// held at that time, in order, whatever later batches, kept or dropped, do.
+// After random batches, every version of the tree still equals its map, whatever later batches did.
 func TestTreeAgainstMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		type version struct {
@@ -77,7 +77,7 @@ func TestTreeAgainstMap(t *testing.T) {
 	})
 }
 
-// TestTreeLosesItsRoot removes the rows that stand above others, until none is left.
+// Removing the root's rows again and again empties the tree.
 func TestTreeLosesItsRoot(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var tr Tree[treeRow]
@@ -128,7 +128,7 @@ func checkTree(t *rapid.T, tr *Tree[treeRow], rows map[int]treeRow, s Span[treeR
 	}
 }
 
-// TestBuiltTrees builds trees of all sizes up to where they get a third level, and of some beyond.
+// Build works for every size up to three levels, and for some larger ones.
 func TestBuiltTrees(t *testing.T) {
 	var all []*treeRow
 	for i := range 50_000 {
@@ -149,7 +149,7 @@ func TestBuiltTrees(t *testing.T) {
 	}
 }
 
-// checkNodes holds the tree's shape, and returns its height.
+// checkNodes verifies the tree's shape and returns its height.
 func checkNodes(t rapid.TB, n *node[treeRow], root bool) int {
 	if n == nil {
 		return 0

@@ -8,7 +8,7 @@ import (
 )
 
 func TestRow(t *testing.T) {
-	long := strings.Repeat("0123456789abcdef", 2048) // its size takes three octets
+	long := strings.Repeat("0123456789abcdef", 2048) // its length takes three bytes
 	for _, body := range []string{"", "x", "a text of some length", long} {
 		var w Writer
 		w.Text("web-17")
@@ -75,7 +75,7 @@ func TestProse(t *testing.T) {
 	}
 }
 
-// TestRepetition keeps what a row repeats, and what all rows do, from being written again.
+// Repeated and common strings are stored as references.
 func TestRepetition(t *testing.T) {
 	var w Writer
 	w.Text("service-00042-3")

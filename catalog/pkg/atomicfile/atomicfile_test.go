@@ -56,7 +56,7 @@ func TestReplaceFails(t *testing.T) {
 	}
 }
 
-// A ReplaceBy that gives up half-way leaves the old content, and tells why in the caller's own words.
+// A ReplaceBy that fails halfway leaves the old content and returns the caller's error.
 func TestReplaceByGivesUp(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "f")

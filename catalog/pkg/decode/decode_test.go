@@ -206,7 +206,7 @@ func TestPositions(t *testing.T) {
 		"checks[1].interval": {6, 18},
 		"Checks[1].Interval": {6, 18},
 		"checks[0].id":       {4, 17},
-		"checks[0].check_id": {4, 5}, // only the canonical key is known: the nearest around it
+		"checks[0].check_id": {4, 5}, // only the canonical key has a position, so this gives the enclosing value
 		"checks[0].interval": {4, 5},
 		"checks[7]":          {3, 13},
 		"weights.passing":    {1, 1},
@@ -245,7 +245,7 @@ func TestProblemText(t *testing.T) {
 	}
 }
 
-// Every key of the definitions must decode, whatever way it is written.
+// Every key of the definitions decodes in every spelling.
 func TestDefinitionsDecode(t *testing.T) {
 	text := `{"ID":"a1","Name":"api","Tags":["v1"],"Address":"10.0.0.1","Port":80,
 	  "TaggedAddresses":{"lan":{"Address":"10.0.0.1","Port":81}},"Meta":{"k":"v"},"Weights":{"Passing":2,"Warning":1},

@@ -9,9 +9,10 @@ import (
 	"pgregory.net/rapid"
 
 	"muster/catalog/pkg/decode"
+	_ "muster/catalog/pkg/testseed"
 )
 
-// FuzzDecode holds two promises: no input panics, and every problem has its place within the input.
+// FuzzDecode checks that no input panics, and that every problem has a position within the input.
 func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{
 		"", "{}", "{\"port\": 1,}", "// x", "/*", "\ufeff{}", "[[[[", "{\"a\":", "{\"free\": null}", "null", "\"\\ud800\"",
@@ -23,7 +24,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var o outer
 		var pos decode.Positions
-		// A line may end with a carriage return alone. A problem at the end may stand on the line behind it.
+		// A line may end with only a carriage return. A problem at the end may be on the following line.
 		lines := 1 + strings.Count(string(data), "\n") + strings.Count(string(data), "\r") - strings.Count(string(data), "\r\n") + 1
 		for _, p := range slices.Concat(
 			decode.Decode("f", data, &o, decode.Options{File: true}),
@@ -40,7 +41,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// What encoding/json writes of any value, Decode reads back, comments thrown in or not.
+// Decode reads back whatever encoding/json writes, with or without added comments.
 func TestReadsWhatJSONWrites(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		meta := rapid.MapOf(rapid.String(), rapid.String()).Draw(t, "meta")

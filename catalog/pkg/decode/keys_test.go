@@ -18,7 +18,7 @@ type pool struct {
 	Derived string
 }
 
-// settings are laid out as their users like them, not as documents have them.
+// settings has a Go layout that differs from the document's.
 type settings struct {
 	LAN   pool              `key:"*" reload:"yes"`
 	WAN   *pool             `key:"*_wan"`

@@ -29,7 +29,7 @@ func open(t *testing.T, dir, epoch string) (*Journal, *bytes.Buffer) {
 	return j, log
 }
 
-// recalled returns the notes of a journal's former life by key, "-" for none.
+// recalled returns the previous process's notes by key, with "-" for none.
 func recalled(j *Journal, keys ...string) string {
 	var out []string
 	for _, key := range keys {
@@ -42,7 +42,7 @@ func recalled(j *Journal, keys ...string) string {
 	return strings.Join(out, " ")
 }
 
-// killed copies the files of a directory, as a process finds them that follows one killed just now.
+// killed copies a directory, as the next process would find it after kill -9.
 func killed(t *testing.T, dir string) string {
 	t.Helper()
 	next := t.TempDir()
@@ -92,7 +92,7 @@ func TestValuesOutliveTheProcess(t *testing.T) {
 
 func (j *Journal) dir() string { return filepath.Dir(j.file.path) }
 
-func TestWhatNobodyRecallsIsForgotten(t *testing.T) {
+func TestUnclaimedValuesAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		j, _ := open(t, dir, "boot1")
@@ -128,7 +128,7 @@ func TestAway(t *testing.T) {
 	})
 }
 
-// TestWritesAreCoalesced counts what 500 flips and 1,000 heartbeats a second cost.
+// Counts the writes for 500 transitions and 1,000 heartbeats a second.
 func TestWritesAreCoalesced(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -202,8 +202,8 @@ func TestDamagedFileCostsOnlyItsValues(t *testing.T) {
 	}
 }
 
-// TestFailedWriteIsMadeUpFor takes the directory away for a while.
-func TestFailedWriteIsMadeUpFor(t *testing.T) {
+// The directory is missing for a while.
+func TestFailedWriteIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "d")
 		j, log := open(t, dir, "boot1")

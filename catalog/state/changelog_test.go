@@ -11,21 +11,21 @@ import (
 	"muster/catalog/command"
 )
 
-// follower is a copy of a state, kept by its changes alone.
+// follower is a copy of a state that is updated only from its change log.
 type follower struct {
 	source, follower *State
 	changes          *ChangeLog
 	resyncs          int
 }
 
-// limit has less be kept than is otherwise.
+// limit lowers the change log's limits.
 func (c *ChangeLog) limit(steps, bytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.maxChanges, c.maxBytes = steps, bytes
 }
 
-// catchUp brings the copy to where its source is, as a feed would.
+// catchUp applies the source's pending changes, as a feed would.
 func (f *follower) catchUp(t rapid.TB) {
 	list, head, ok := f.changes.Since(f.follower.Applied())
 	for !ok {
@@ -63,7 +63,7 @@ func discovery(t interface{ Fatal(...any) }, s *Snapshot) []byte {
 	return b.Bytes()
 }
 
-// drawAny draws commands of every kind, those that come again included.
+// drawAny draws commands of every kind, including retries.
 func drawAny(t *rapid.T, last uint64) command.Command {
 	switch rapid.IntRange(0, 9).Draw(t, "wrapped") {
 	case 0, 1:
@@ -75,7 +75,7 @@ func drawAny(t *rapid.T, last uint64) command.Command {
 	}
 }
 
-// drawPart draws a command that may stand in a Once.
+// drawPart draws a command that a Once may hold.
 func drawPart(t *rapid.T, last uint64) command.Command {
 	switch rapid.IntRange(0, 23).Draw(t, "part") {
 	case 20, 21, 22, 23:
@@ -103,8 +103,8 @@ func drawBatch(t *rapid.T, last uint64) *command.Batch {
 	return b
 }
 
-// TestFollowersAreEqual has two copies follow a state, one reading often, the other seldom, over
-// a ring of random size, with restores in between: at equal index they hold what the source does.
+// One follower reads often and one rarely, with a change log of random size and restores in between. At equal indexes
+// both equal the source.
 func TestFollowersAreEqual(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		source := New()
@@ -122,7 +122,7 @@ func TestFollowersAreEqual(t *testing.T) {
 			if got, want := discovery(t, f.follower.Snapshot()), discovery(t, now); !bytes.Equal(got, want) {
 				t.Fatalf("at %d the copy, after %d resyncs, is\n%q, want\n%q", now.Index, f.resyncs, got, want)
 			}
-			got, want := marks(f.follower.Snapshot()), marks(now)
+			got, want := queryIndexes(f.follower.Snapshot()), queryIndexes(now)
 			for _, what := range []string{"nodes", "services", "checks", "node n1", "service web"} {
 				if got[what].Index != want[what].Index {
 					t.Fatalf("index of %s is %d, want %d", what, got[what].Index, want[what].Index)
@@ -150,7 +150,7 @@ func TestFollowersAreEqual(t *testing.T) {
 			case 0:
 				kept = persisted(t, source)
 			case 1:
-				if kept != nil { // back in time: indexes repeat with other commands
+				if kept != nil { // back in time: indexes repeat with different commands
 					if err := source.Restore(bytes.NewReader(kept)); err != nil {
 						t.Fatal(err)
 					}
@@ -244,7 +244,7 @@ func TestChangesAreBounded(t *testing.T) {
 	}
 }
 
-func TestChangesTell(t *testing.T) {
+func TestChangeLogNotifies(t *testing.T) {
 	s := New()
 	c := s.Changes()
 	first := c.Changed()
@@ -274,7 +274,7 @@ func TestChangesTell(t *testing.T) {
 func TestKeepChanges(t *testing.T) {
 	s := New()
 	s.KeepChanges(3 * sizeOf(agent("n", "0")))
-	for range 2 { // a Restore begins other changes, with the same limit
+	for range 2 { // a restore starts a new log with the same limit
 		for i := range 10 {
 			apply(t, s, agent(fmt.Sprintf("n%d", i), "0"))
 		}
@@ -292,4 +292,81 @@ func TestKeepChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// rowIndexes returns the ModifyIndex of every row in a snapshot.
+func rowIndexes(s *Snapshot) map[RowRef]uint64 {
+	rows := map[RowRef]uint64{}
+	nodes, _ := s.Nodes()
+	for _, n := range nodes {
+		name := catalog.Fold(n.Name)
+		rows[RowRef{Node: name}] = n.ModifyIndex
+		for _, i := range s.InstancesOn(n.Name) {
+			rows[RowRef{Node: name, ServiceID: i.ID}] = i.ModifyIndex
+		}
+		for _, c := range s.ChecksOn(n.Name) {
+			rows[RowRef{Node: name, CheckID: c.ID}] = c.ModifyIndex
+		}
+	}
+	return rows
+}
+
+// A change names every row that it modified, or the row that stands for it, whether it is encoded or not.
+func TestTouched(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		state := New()
+		encode := rapid.Bool().Draw(t, "encoded")
+		for index := uint64(1); index <= 20; index++ {
+			before := state.Snapshot()
+			owners := map[string]string{} // of checks, by row
+			for i := range before.Instances {
+				for _, c := range before.ChecksOfInstance(i.Node, i.ID) {
+					owners[catalog.Fold(c.Node)+"/"+c.ID] = i.ID
+				}
+			}
+			if _, err := state.Apply(index, drawCommand(t, index)); err != nil {
+				continue
+			}
+			named := touchedAt(t, state, index, encode)
+			after := rowIndexes(state.Snapshot())
+			was := rowIndexes(before)
+			for place, at := range was {
+				now, there := after[place]
+				implied := !there && named[RowRef{Node: place.Node}] ||
+					place.CheckID != "" && named[RowRef{Node: place.Node, ServiceID: owners[place.Node+"/"+place.CheckID]}]
+				if (!there || now != at) && !named[place] && !implied {
+					t.Fatalf("%+v has changed at %d, and the step does not say so: %v", place, index, named)
+				}
+			}
+			for place := range after {
+				if _, old := was[place]; !old && !named[place] {
+					t.Fatalf("%+v has come at %d, and the step does not say so: %v", place, index, named)
+				}
+			}
+		}
+	})
+}
+
+func touchedAt(t *rapid.T, state *State, index uint64, encode bool) map[RowRef]bool {
+	steps, _, ok := state.Changes().Since(index - 1)
+	if !ok {
+		t.Fatal("the step is not kept")
+	}
+	named := map[RowRef]bool{}
+	for _, step := range steps {
+		if encode {
+			if _, err := step.Encode(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		touched, err := step.Touched(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, place := range touched {
+			place.Node = catalog.Fold(place.Node)
+			named[place] = true
+		}
+	}
+	return named
 }

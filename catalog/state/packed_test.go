@@ -2,16 +2,69 @@ package state
 
 import (
 	"bytes"
+	"encoding/json"
+	"reflect"
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/internal/testfill"
 )
 
+// Packing preserves any value in any field, because other releases' logs and forged ones may hold anything.
+func TestPackingRoundTrip(t *testing.T) {
+	t.Run("nodes", rapid.MakeCheck(roundTrips(packNode, unpackNode)))
+	t.Run("instances", rapid.MakeCheck(roundTrips(packInstance, unpackInstance)))
+	t.Run("checks", rapid.MakeCheck(roundTrips(packCheck, unpackCheck)))
+}
+
+func roundTrips[T, P any](pack func(*T) P, unpack func(P) *T) func(*rapid.T) {
+	return func(t *rapid.T) {
+		want := rapid.Make[T]().Draw(t, "row")
+		if i, is := any(&want).(*catalog.Instance); is && i.Mesh != nil {
+			i.Mesh.Proxy, i.Mesh.Connect = json.RawMessage(`{"a":1}`), nil
+		}
+		got := unpack(pack(&want))
+		if asJSON(t, got) != asJSON(t, &want) {
+			t.Fatalf("%s\nbecame\n%s", asJSON(t, &want), asJSON(t, got))
+		}
+	}
+}
+
+func asJSON(t *rapid.T, row any) string {
+	body, err := json.Marshal(row)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(body)
+}
+
+// This fails for a new field that packing omits.
+func TestEveryFieldIsPacked(t *testing.T) {
+	for _, pair := range []struct{ want, got any }{
+		{filledRow[catalog.Node](), unpackNode(packNode(filledRow[catalog.Node]()))},
+		{filledRow[catalog.Instance](), unpackInstance(packInstance(filledRow[catalog.Instance]()))},
+		{filledRow[catalog.Check](), unpackCheck(packCheck(filledRow[catalog.Check]()))},
+	} {
+		if !reflect.DeepEqual(pair.got, pair.want) {
+			t.Errorf("%+v\nbecame\n%+v", pair.want, pair.got)
+		}
+	}
+}
+
+// filledRow returns a row without zero fields.
+func filledRow[T any]() *T {
+	row := new(T)
+	testfill.Fill(reflect.ValueOf(row).Elem(), func() string { return "some text" })
+	return row
+}
+
 func TestSameAsSeesDNS(t *testing.T) {
-	for i, a := range wishes {
-		for j, b := range wishes {
+	for i, a := range dnsSettings {
+		for j, b := range dnsSettings {
 			var copied *catalog.InstanceDNS
 			if b != nil {
 				c := *b
@@ -27,9 +80,9 @@ func TestSameAsSeesDNS(t *testing.T) {
 	}
 }
 
-// TestDNSIsKept sends every wish through a command of the log and a snapshot on disk.
+// DNS settings survive the log's encoding and a snapshot.
 func TestDNSIsKept(t *testing.T) {
-	for i, want := range wishes {
+	for i, want := range dnsSettings {
 		data, err := command.Encode(&command.Register{Node: catalog.Node{Name: "n", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "a", Name: "a", DNS: want}})
 		if err != nil {
 			t.Fatal(err)
@@ -58,8 +111,8 @@ func TestDNSIsKept(t *testing.T) {
 	}
 }
 
-// wishes are pairwise different.
-var wishes = []*catalog.InstanceDNS{
+// dnsSettings are pairwise different.
+var dnsSettings = []*catalog.InstanceDNS{
 	nil, {Priority: catalog.DefaultPriority}, {Priority: 0}, {Priority: 1, TTL: new(time.Duration(0))}, {Priority: 1, TTL: new(time.Minute)},
 	{Priority: 1, ALPN: []string{"h2"}}, {Priority: 1, ALPN: []string{"h2", "h3"}}, {Priority: 1, ALPN: []string{"h3", "h2"}},
 }

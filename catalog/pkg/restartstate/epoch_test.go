@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// proc makes a procfs with what Life reads.
+// proc creates a procfs with the files that Epoch reads.
 func proc(t *testing.T, boot, firstName, firstStart string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -26,7 +26,7 @@ func proc(t *testing.T, boot, firstName, firstStart string) string {
 	return dir
 }
 
-func TestLife(t *testing.T) {
+func TestEpoch(t *testing.T) {
 	now := Epoch(proc(t, "boot1", "systemd", "19"))
 	for _, c := range []struct {
 		name string

@@ -2,7 +2,9 @@ package state
 
 import (
 	"errors"
+	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"muster/catalog"
@@ -10,7 +12,7 @@ import (
 	"muster/catalog/command"
 )
 
-// callerWith returns a caller whose token has rules, and nothing else.
+// callerWith returns a caller with exactly the given rules.
 func callerWith(t testing.TB, rules string) acl.Caller {
 	t.Helper()
 	parsed, err := acl.ParseRules(rules)
@@ -20,7 +22,7 @@ func callerWith(t testing.TB, rules string) acl.Caller {
 	return acl.Caller{AccessorID: "me", Authorizer: acl.Compile(acl.Deny, parsed)}
 }
 
-// shorthand spells rules such as "key_prefix app/ write, operator read" as HCL.
+// shorthand converts rules such as "key_prefix app/ write, operator read" to HCL.
 func shorthand(text string) string {
 	var rules strings.Builder
 	for rule := range strings.SplitSeq(text, ", ") {
@@ -37,7 +39,7 @@ func shorthand(text string) string {
 const everything = "key_prefix '' write, node_prefix '' write, service_prefix '' write, session_prefix '' write, event_prefix '' write, " +
 	"query_prefix '' write, agent_prefix '' write, acl write, operator write, keyring write"
 
-// guardedState has node n1 with web and db, node n2 with web, and a row of everything else that has an owner.
+// guardedState has node n1 with web and db, node n2 with web, and one of every other row that has an owner.
 func guardedState(t testing.TB) *State {
 	s := New()
 	n1 := catalog.Node{ID: queryID(1), Name: "n1", Address: "10.0.0.1"}
@@ -55,7 +57,7 @@ func guardedState(t testing.TB) *State {
 	return s
 }
 
-func TestPermit(t *testing.T) {
+func TestAuthorize(t *testing.T) {
 	n1, n3 := catalog.Node{Name: "N1"}, catalog.Node{Name: "n3", Address: "10.0.0.3"}
 	same := catalog.Node{Name: "N1", Address: "10.0.0.1"}
 	key := func(key string, tree bool) command.Command { return &command.DeleteKey{Key: []byte(key), Tree: tree} }
@@ -174,10 +176,10 @@ func TestOlderAgentRemovesChecks(t *testing.T) {
 	}
 }
 
-type strange struct{ command.Command }
+type unknownCommand struct{ command.Command }
 
-func TestPermitRefusesTheUnknown(t *testing.T) {
-	for _, c := range []command.Command{nil, strange{}, &command.Once{}, &command.Batch{Commands: []command.Command{strange{}}}} {
+func TestAuthorizeDeniesUnknownCommands(t *testing.T) {
+	for _, c := range []command.Command{nil, unknownCommand{}, &command.Once{}, &command.Batch{Commands: []command.Command{unknownCommand{}}}} {
 		if err := Authorize(c, New().Snapshot(), callerWith(t, shorthand(everything))); catalog.CodeOf(err) != catalog.Denied {
 			t.Errorf("%T: %v", c, err)
 		}
@@ -200,5 +202,101 @@ func TestAuthorizeDecidesEveryKind(t *testing.T) {
 		if _, refused := errors.AsType[*acl.PermissionError](err); refused == free {
 			t.Errorf("%T without a permission: %v", c, err)
 		}
+	}
+}
+
+// lacking formats each error's operation and missing permission.
+func lacking(errs []command.TxnError) string {
+	var out []string
+	for _, e := range errs {
+		_, what, _ := strings.Cut(e.What, " lacks permission '")
+		out = append(out, fmt.Sprint(e.OpIndex, " ", strings.Replace(what, "' on", "", 1)))
+	}
+	return strings.Join(out, ", ")
+}
+
+func TestAuthorizeTxn(t *testing.T) {
+	node := func(verb string, n catalog.Node) command.TxnOp {
+		return command.TxnOp{Node: &command.TxnNode{Verb: verb, Node: n}}
+	}
+	service := func(verb, id, name string) command.TxnOp {
+		return command.TxnOp{Service: &command.TxnService{Verb: verb, Instance: catalog.Instance{Node: "n1", ID: id, Name: name}}}
+	}
+	check := func(verb, id, owner string) command.TxnOp {
+		return command.TxnOp{Check: &command.TxnCheck{Verb: verb, Check: catalog.Check{Node: "n1", ID: id, ServiceID: owner, Status: catalog.Passing}}}
+	}
+	kv := func(verb, key string) command.TxnOp { return kvOp(verb, key, nil) }
+	snap := guardedState(t).Snapshot()
+	for _, tt := range []struct {
+		rules   string
+		ops     []command.TxnOp
+		refused string // operations, each with the end of its missing permission
+	}{
+		{"", []command.TxnOp{kv("get", "a"), kv("get-tree", ""), kv("get-or-empty", "a"), node("get", catalog.Node{Name: "n1"}), service("get", "a", ""), check("get", "up", "")}, ""},
+		{"", []command.TxnOp{kv("check-index", "a"), kv("check-session", "b"), kv("check-not-exists", "c")}, `0 key:read "a", 1 key:read "b", 2 key:write "c"`},
+		{"key a write", []command.TxnOp{kv("set", "a"), kv("set", "b"), kv("get", "b"), kv("delete", "c")}, `1 key:write "b", 3 key:write "c"`},
+		{"key_prefix a write, key ab read", []command.TxnOp{kv("delete-tree", "a"), kv("delete-tree", "ab"), kv("delete-tree", "ac")}, `0 key:write "a", 1 key:write "ab"`},
+		{"key a read", []command.TxnOp{kv("lock", "a"), kv("unlock", "a"), kv("cas", "a"), kv("delete-cas", "a")}, `0 key:write "a", 1 key:write "a", 2 key:write "a", 3 key:write "a"`},
+		{"node n3 write", []command.TxnOp{node("set", catalog.Node{Name: "n3", Address: "10.0.0.3"}), node("delete", catalog.Node{ID: queryID(1)})}, `1 node:write "n1"`},
+		{"service web write", []command.TxnOp{service("set", "b", "web"), service("delete", "b", "web"), service("delete-cas", "a", "db")}, `0 service:write "db", 1 node:write "n1"`},
+		{"service web write", []command.TxnOp{service("set", "c", "web"), check("set", "new", "c"), check("delete", "new", "")}, ""},
+		{"service web write, node_prefix n write", []command.TxnOp{node("set", catalog.Node{ID: queryID(1), Name: "n3", Address: "10.0.0.1"}),
+			{Service: &command.TxnService{Verb: "set", Instance: catalog.Instance{Node: "n3", ID: "b", Name: "web"}}}}, `1 service:write "db"`},
+	} {
+		err := Authorize(&command.Txn{Ops: tt.ops}, snap, callerWith(t, shorthand(tt.rules)))
+		refusal, refused := errors.AsType[*TxnDeniedError](err)
+		if _, denial := errors.AsType[*acl.PermissionError](err); refused != (tt.refused != "") || refused != denial || refused != (err != nil) {
+			t.Errorf("%s: %v, want refused %q", tt.rules, err, tt.refused)
+		}
+		if refused && lacking(refusal.Errors) != tt.refused {
+			t.Errorf("%s: refused %s, want %s", tt.rules, lacking(refusal.Errors), tt.refused)
+		}
+	}
+}
+
+func TestTxnAs(t *testing.T) {
+	s := guardedState(t).Snapshot()
+	for _, tt := range []struct {
+		rules string
+		ops   []command.TxnOp
+		want  string // keys, then errors
+	}{
+		{"key app/a read", []command.TxnOp{kvOp("get", "app/a", nil), kvOp("get", "app/secret/b", nil), kvOp("get", "missing", nil)}, "app/a=@7 "},
+		{"key_prefix '' read", []command.TxnOp{kvOp("get", "app/a", nil), kvOp("get", "missing", nil)}, `app/a=@7 1: key "missing" doesn't exist; `},
+		{"key app/a read", []command.TxnOp{kvOp("get-tree", "", nil)}, "app/a=@7 "},
+		{"key app/a read", []command.TxnOp{kvOp("check-not-exists", "app/a", nil)}, "0: Permission denied: token with AccessorID 'me' lacks permission 'key:write' on \"app/a\"; "},
+	} {
+		if got := renderTxn(s.As(callerWith(t, shorthand(tt.rules))).Txn(&command.Txn{Ops: tt.ops})); got != tt.want {
+			t.Errorf("%s: %s, want %s", tt.rules, got, tt.want)
+		}
+	}
+}
+
+// For the race detector: Authorize tries transactions on rows that the state keeps writing, and concurrent queries
+// share one snapshot's omitted flag.
+func TestAuthorizeDuringWrites(t *testing.T) {
+	s := guardedState(t)
+	me := callerWith(t, shorthand("node_prefix '' write"))
+	seen := s.Snapshot().As(me)
+	var readers sync.WaitGroup
+	for range 4 {
+		readers.Go(func() {
+			for range 200 {
+				c := &command.Txn{Ops: []command.TxnOp{{Node: &command.TxnNode{Verb: "set", Node: catalog.Node{Name: "tried", Address: "10.0.0.7"}}}, {Node: &command.TxnNode{Verb: "delete", Node: catalog.Node{Name: "n1"}}}}}
+				if err := Authorize(c, s.Snapshot(), me); err != nil {
+					t.Error(err)
+				}
+				if seen.Pairs("app/"); !seen.Omitted() {
+					t.Error("nothing was omitted")
+				}
+			}
+		})
+	}
+	for range 500 {
+		apply(t, s, instance("n1", "10.0.0.1", "a", "web"), &command.Deregister{Node: "n1", ServiceID: "a"})
+	}
+	readers.Wait()
+	if snap := s.Snapshot(); snap.Node("tried") != nil || snap.Node("n1") == nil {
+		t.Error("what was tried out has come into the state")
 	}
 }

@@ -14,12 +14,12 @@ import (
 	"muster/catalog/command"
 )
 
-// observed is the definition of a check that so many agents are to observe.
+// observed returns the definition of a check with the given number of observers.
 func observed(observers int) *catalog.CheckDefinition {
 	return &catalog.CheckDefinition{TCP: "10.0.0.9:80", Interval: time.Second, Observers: observers, Status: catalog.Passing}
 }
 
-func spelt(letters string) []catalog.Status {
+func statusesOf(letters string) []catalog.Status {
 	var out []catalog.Status
 	for _, l := range letters {
 		out = append(out, map[rune]catalog.Status{'p': catalog.Passing, 'w': catalog.Warning, 'c': catalog.Critical}[l])
@@ -27,27 +27,27 @@ func spelt(letters string) []catalog.Status {
 	return out
 }
 
-func TestDecide(t *testing.T) {
+func TestMedianStatus(t *testing.T) {
 	for _, c := range []struct {
 		now, said string
 		expected  int
 		want      string
 	}{
-		{"c", "", 0, "c"}, {"p", "", 1, "p"}, {"p", "", 3, "p"}, // nobody spoke
+		{"c", "", 0, "c"}, {"p", "", 1, "p"}, {"p", "", 3, "p"}, // no reports
 		{"c", "p", 1, "p"}, {"p", "c", 1, "c"}, {"c", "w", 1, "w"}, // one of one
-		{"c", "p", 2, "c"}, {"c", "p", 3, "c"}, // half have spoken at most
+		{"c", "p", 2, "c"}, {"c", "p", 3, "c"}, // at most half have reported
 		{"c", "pp", 3, "p"}, {"c", "pp", 4, "c"}, {"c", "ppp", 5, "p"}, // more than half have
 		{"c", "pc", 2, "c"}, {"p", "pc", 2, "p"}, {"w", "pc", 2, "w"}, // a tie changes nothing
-		{"c", "pw", 2, "w"}, {"p", "wc", 2, "w"}, // it moves no further than between them
-		{"p", "cpp", 3, "p"}, {"p", "ppc", 3, "p"}, {"c", "ccp", 3, "c"}, {"c", "pcc", 3, "c"}, // one liar of three
+		{"c", "pw", 2, "w"}, {"p", "wc", 2, "w"}, // it moves only as far as the two middle values
+		{"p", "cpp", 3, "p"}, {"p", "ppc", 3, "p"}, {"c", "ccp", 3, "c"}, {"c", "pcc", 3, "c"}, // one of three is wrong
 		{"p", "cpc", 3, "c"}, {"c", "cpp", 3, "p"}, // two agree
-		{"p", "pwc", 3, "w"}, {"c", "wwp", 3, "w"}, // the middle one
+		{"p", "pwc", 3, "w"}, {"c", "wwp", 3, "w"}, // the median
 		{"c", "ppcc", 4, "c"}, {"p", "ppcc", 4, "p"}, {"c", "pppc", 4, "p"}, {"p", "cccp", 4, "c"}, // four
 		{"p", "ppccc", 5, "c"}, {"c", "pppcc", 5, "p"}, // five
-		{"p", "cc", 1, "c"}, // more than there should be: one has yet to withdraw
+		{"p", "cc", 1, "c"}, // more than expected: one has not withdrawn yet
 	} {
-		got := medianStatus(spelt(c.now)[0], spelt(c.said), c.expected)
-		if got != spelt(c.want)[0] {
+		got := medianStatus(statusesOf(c.now)[0], statusesOf(c.said), c.expected)
+		if got != statusesOf(c.want)[0] {
 			t.Errorf("now %s, said %q of %d: %s", c.now, c.said, c.expected, got)
 		}
 	}
@@ -63,26 +63,26 @@ func health(name string, s catalog.Status) command.Command {
 	return &command.SetStatus{Node: name, CheckID: catalog.SerfHealth, Status: s}
 }
 
-// sees is an observer's verdict on the check that TestObserve is about.
+// sees returns an observer's result for TestObserve's check.
 func sees(observer string, s catalog.Status) command.Command {
 	return &command.Observe{Node: "ext", CheckID: "up", Observer: observer, Defined: 5, Status: s, Output: observer + " says " + string(s)}
 }
 
-// external registers it, on a node without an agent.
+// external registers that check on a node without an agent.
 func external(observers int) command.Command {
 	return &command.Register{Node: catalog.Node{Name: "ext", Address: "10.0.0.9"}, Instance: &catalog.Instance{ID: "db", Name: "db"},
 		Checks: []*catalog.Check{{ID: "up", ServiceID: "db", Status: catalog.Critical, Definition: observed(observers)}}}
 }
 
-// Each line is what happens to three agents and the check, which is critical at first, and then how it stands.
+// Each case lists commands for three agents and an initially critical check, and the expected outcome.
 func TestObserve(t *testing.T) {
 	p, w, c := catalog.Passing, catalog.Warning, catalog.Critical
 	for name, run := range map[string]struct {
 		observers int
 		commands  []command.Command
 		status    catalog.Status
-		rows      string // observers that have a say
-		output    string // how it begins
+		rows      string // observers with a stored result
+		output    string // expected prefix
 	}{
 		"nobody has looked":             {3, nil, c, "", ""},
 		"one of three":                  {3, []command.Command{sees("a1", p)}, c, "a1", ""},
@@ -111,7 +111,7 @@ func TestObserve(t *testing.T) {
 			s := New()
 			apply(t, s, &command.SetKey{Key: []byte("k")}, agent("a1", "9"), agent("a2", "9"), agent("a3", "9"), external(run.observers))
 			for i, command := range run.commands {
-				s.Apply(uint64(10+i), command) // some are refused
+				s.Apply(uint64(10+i), command) // some fail
 			}
 			snap := s.Snapshot()
 			k := snap.Check("ext", "up")
@@ -129,7 +129,7 @@ func TestObserve(t *testing.T) {
 	}
 }
 
-// An owner is one of its check's observers, and has no more say than another.
+// The owner is one of the check's observers and has one vote.
 func TestOwnerObserves(t *testing.T) {
 	own := func(s catalog.Status) command.Command {
 		return &command.Register{Node: catalog.Node{Name: "a1"}, SkipNodeUpdate: true, Own: true, Checks: []*catalog.Check{{ID: "up", Status: s, Definition: &catalog.CheckDefinition{TCP: "h:1", Observers: 3}}}}
@@ -146,7 +146,7 @@ func TestOwnerObserves(t *testing.T) {
 		{by("a2", catalog.Critical), catalog.Critical}, {by("a3", catalog.Passing), catalog.Passing},
 		{&command.Observe{Node: "a1", CheckID: "up", Observer: "a1", Status: catalog.Critical}, catalog.Critical}, {own(catalog.Passing), catalog.Passing},
 		{health("a2", catalog.Critical), catalog.Passing}, {by("a3", catalog.Critical), catalog.Passing}, // two are left, and a tie
-		{health("a3", catalog.Critical), catalog.Passing}, {own(catalog.Critical), catalog.Critical}, // it is alone
+		{health("a3", catalog.Critical), catalog.Passing}, {own(catalog.Critical), catalog.Critical}, // it is the only one left
 	} {
 		if _, err := s.Apply(uint64(10+i), step.command); err != nil {
 			t.Fatal(err)
@@ -164,8 +164,8 @@ func TestOwnerObserves(t *testing.T) {
 	}
 }
 
-// Observers that were expected and die without a word leave the rest unsettled.
-func TestUnsettled(t *testing.T) {
+// If expected observers die without reporting, the check needs aggregation.
+func TestNeedsAggregation(t *testing.T) {
 	s := New()
 	apply(t, s, agent("a1", "9"), agent("a2", "9"), agent("a3", "9"), agent("a4", "0"), external(3))
 	apply := func(i uint64, c command.Command) {
@@ -219,7 +219,7 @@ func TestValidateObserved(t *testing.T) {
 	}
 }
 
-// drawObserved draws what observers do to the nodes of the model.
+// drawObserved draws a command about observers of the model's nodes.
 func drawObserved(t *rapid.T) command.Command {
 	name := func(label string) string { return rapid.SampledFrom([]string{"n1", "N1", "n2", "n3"}).Draw(t, label) }
 	status := func() catalog.Status {
@@ -238,8 +238,7 @@ func drawObserved(t *rapid.T) command.Command {
 	}
 }
 
-// Whatever happens, every observation is of a check that is observed, by one who may, and a
-// state made from rows is the state that the commands made.
+// Every observation belongs to an observed check and a valid observer, and a restored state equals the original.
 func TestObservationsHold(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := New()
@@ -270,8 +269,8 @@ func TestObservationsHold(t *testing.T) {
 	})
 }
 
-// Who follows changes hears of a check that an observer's death brought to another status.
-func TestSettledIsTouched(t *testing.T) {
+// The change log names a check whose status changed because an observer died.
+func TestAggregatedCheckIsTouched(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetKey{Key: []byte("k")}, agent("a1", "9"), agent("a2", "9"), agent("a3", "9"), external(3))
 	apply(t, s, sees("a1", catalog.Passing), sees("a2", catalog.Passing), sees("a3", catalog.Critical), sees("a2", catalog.Critical))

@@ -12,8 +12,8 @@ import (
 	"muster/catalog/command"
 )
 
-// said is what a state has of datacenters, in words.
-func said(d *catalog.Datacenters) string {
+// describeDatacenters formats a list of datacenters.
+func describeDatacenters(d *catalog.Datacenters) string {
 	if d == nil {
 		return "never set"
 	}
@@ -64,8 +64,8 @@ func TestDatacenters(t *testing.T) {
 		_, before := s.Snapshot().Datacenters()
 		res, err := s.Apply(uint64(i+1), tt.command)
 		now, mark := s.Snapshot().Datacenters()
-		if res.OK != tt.ok || catalog.CodeOf(err) != tt.fails || said(now) != tt.want {
-			t.Errorf("%d: %+v: %v %v, %q, want %q", i+1, tt.command, res.OK, err, said(now), tt.want)
+		if res.OK != tt.ok || catalog.CodeOf(err) != tt.fails || describeDatacenters(now) != tt.want {
+			t.Errorf("%d: %+v: %v %v, %q, want %q", i+1, tt.command, res.OK, err, describeDatacenters(now), tt.want)
 		}
 		told := false
 		select {
@@ -80,7 +80,7 @@ func TestDatacenters(t *testing.T) {
 		if err := copied.Restore(bytes.NewReader(persistedBytes(t, s))); err != nil {
 			t.Fatal(err)
 		}
-		if again, _ := copied.Snapshot().Datacenters(); said(again) != said(now) || !slices.EqualFunc(knownOf(again), knownOf(now), func(a, b catalog.Datacenter) bool { return fmt.Sprint(a) == fmt.Sprint(b) }) {
+		if again, _ := copied.Snapshot().Datacenters(); describeDatacenters(again) != describeDatacenters(now) || !slices.EqualFunc(knownOf(again), knownOf(now), func(a, b catalog.Datacenter) bool { return fmt.Sprint(a) == fmt.Sprint(b) }) {
 			t.Errorf("%d: restored as %+v", i+1, again)
 		}
 	}
@@ -93,7 +93,7 @@ func knownOf(d *catalog.Datacenters) []catalog.Datacenter {
 	return d.Known
 }
 
-// TestDatacentersAreNotInTheFeed: followers of older versions could not read the row.
+// Followers of older releases could not read the row.
 func TestDatacentersAreNotInTheFeed(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetDatacenters{Known: []catalog.Datacenter{{Name: "elsewhere"}}})
@@ -103,5 +103,44 @@ func TestDatacentersAreNotInTheFeed(t *testing.T) {
 	}
 	if steps, _, _ := s.Changes().Since(0); bytes.Contains(rows.Bytes(), []byte("elsewhere")) || len(steps) > 0 {
 		t.Errorf("%d steps, rows %q", len(steps), rows.Bytes())
+	}
+}
+
+func TestAutopilot(t *testing.T) {
+	s := New()
+	was, mark := s.Snapshot().Autopilot()
+	if was != catalog.DefaultAutopilot() || mark.Index != 1 {
+		t.Errorf("at first: %+v at %d", was, mark.Index)
+	}
+	changed := was
+	changed.MinQuorum, changed.CleanupDeadServers = 3, false
+	for i, step := range []struct {
+		c      *command.SetAutopilot
+		want   string
+		quorum uint
+		index  uint64
+	}{
+		{&command.SetAutopilot{Config: changed, CAS: true, Index: 1}, "ok false", 0, 0},
+		{&command.SetAutopilot{Config: catalog.Autopilot{LastContactThreshold: -1}}, "ok false invalid autopilot: LastContactThreshold -1ns and ServerStabilizationTime 0s must not be negative", 0, 0},
+		{&command.SetAutopilot{Config: changed, CAS: true}, "ok true", 3, 3},
+		{&command.SetAutopilot{Config: was, CAS: true}, "ok false", 3, 3},
+		{&command.SetAutopilot{Config: was, CAS: true, Index: 3}, "ok true", 0, 5},
+		{&command.SetAutopilot{Config: changed}, "ok true", 3, 6},
+	} {
+		_, before := s.Snapshot().Autopilot()
+		if got := outcomeText(s.Apply(uint64(i+1), step.c)); got != step.want {
+			t.Errorf("step %d: %s, want %s", i+1, got, step.want)
+		}
+		now, mark := s.Snapshot().Autopilot()
+		if now.MinQuorum != step.quorum || now.ModifyIndex != step.index || mark.Index != max(1, step.index) {
+			t.Errorf("step %d: quorum %d at %d, want %d at %d", i+1, now.MinQuorum, now.ModifyIndex, step.quorum, step.index)
+		}
+		if moved := mark.Index != before.Index; fired(before.Changed) != moved {
+			t.Errorf("step %d: watch fired %v, want %v", i+1, !moved, moved)
+		}
+	}
+	now, _ := restoredFrom(t, s).Snapshot().Autopilot()
+	if changed.CreateIndex, changed.ModifyIndex = 3, 6; now != changed {
+		t.Errorf("restored: %+v, want %+v", now, changed)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// TestDecodeBody has clients send back what they have read.
+// Clients send back what they have read.
 func TestDecodeBody(t *testing.T) {
-	l := newLedger(t)
+	l := newFixture(t)
 	p := l.policy(1, "p", `key_prefix "" { policy = "read" }`, "dc1")
 	r := l.role(2, "r", Grants{Policies: []Link{p}, NodeIdentities: []NodeIdentity{{"n", "dc1"}}})
 	l.token(3, Token{ExpirationTTL: time.Hour, Roles: []Link{r}, Grants: Grants{

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestFromAfar(t *testing.T) {
+func TestForWAN(t *testing.T) {
 	plain := &Node{Name: "n", Address: "10.0.0.1", TaggedAddresses: map[string]string{"lan": "10.0.0.1", "lan_ipv4": "10.0.0.1"}}
 	if got := plain.FromAfar(); got != plain {
 		t.Errorf("a node without an address for others became %+v", got)

@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	_ "muster/catalog/pkg/testseed"
 )
 
 func once(id byte, c command.Command) *command.Once {
@@ -21,8 +22,8 @@ func TestOnce(t *testing.T) {
 	tests := []struct {
 		name    string
 		command command.Command
-		then    command.Command // applied between the first and the second time
-		want    string          // outcome, of both times
+		then    command.Command // applied between the first attempt and the retry
+		want    string          // outcome of both attempts
 	}{
 		{"a write that matched", create, &command.SetKey{Key: []byte("k"), Value: []byte("theirs")}, "ok true"},
 		{"a write that did not match", &command.SetKey{Key: []byte("k"), CAS: true, Index: 9}, create, "ok false"},
@@ -87,15 +88,15 @@ func restoredFrom(t *testing.T, s *State) *State {
 	return fresh
 }
 
-// numbered is the i-th of a series of writes of one key, whose ids are in no order.
+// numbered returns the i-th of a series of writes to one key.
 func numbered(i int) *command.Once {
 	o := &command.Once{Command: &command.SetKey{Key: []byte("k"), Value: fmt.Append(nil, i)}}
 	binary.BigEndian.PutUint64(o.ID[:], uint64(i)+1) // IDs begin with the time
 	return o
 }
 
-// TestOnceIsForgotten has outcomes last as long as their span, from when they came last.
-func TestOnceIsForgotten(t *testing.T) {
+// An outcome lasts for DedupWindow after its latest attempt.
+func TestOnceExpires(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		s := New()
 		at := func(index uint64, i int, want string) {
@@ -115,7 +116,7 @@ func TestOnceIsForgotten(t *testing.T) {
 		}
 		at(10+DedupWindow, 0, "19") // the first one again
 		at(11+DedupWindow, 100, "100")
-		at(11+2*DedupWindow, 0, "100") // it has come since
+		at(11+2*DedupWindow, 0, "100") // it was retried in between
 		if n := s.Snapshot().dedup.len(); n != 21 {
 			t.Errorf("%d are remembered; a repetition makes no room", n)
 		}
@@ -133,8 +134,7 @@ func TestOnceIsForgotten(t *testing.T) {
 	}
 }
 
-// TestOnceIsBounded pushes out the oldest outcomes when all together would take too
-// much, and charges them the same after a restart.
+// The oldest outcomes are dropped at the size limit, and cost the same after a restart.
 func TestOnceIsBounded(t *testing.T) {
 	s := New()
 	apply(t, s, numbered(0))
@@ -154,7 +154,7 @@ func TestOnceIsBounded(t *testing.T) {
 	}
 }
 
-// BenchmarkDedupTable reports what the outcomes of a whole span keep of the heap, and take of a snapshot.
+// BenchmarkDedupTable reports the heap and snapshot size of a full window of outcomes.
 func BenchmarkDedupTable(b *testing.B) {
 	for b.Loop() {
 		s := New()
@@ -179,6 +179,46 @@ func BenchmarkDedupTable(b *testing.B) {
 	}
 }
 
+// A Once fails if it may be the retry of one whose outcome was dropped.
+func TestOnceComesTooLate(t *testing.T) {
+	write := func(id byte, origin uint64) *command.Once {
+		return &command.Once{ID: [16]byte{id}, Origin: origin, Command: &command.SetKey{Key: []byte{'k', id}}}
+	}
+	s := New()
+	at := func(index uint64, c *command.Once, want error) {
+		t.Helper()
+		s = restoredFrom(t, s)
+		res, err := s.Apply(index, c)
+		if !errors.Is(err, want) || res.OK != (want == nil) || want != nil && (catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, command.ErrOutcomeUnknown)) {
+			t.Errorf("%d of %d at %d: %+v, %v; want %v", c.ID[0], c.Origin, index, res, err, want)
+		}
+	}
+	const span = DedupWindow
+	at(10, write(1, 8), nil)
+	at(20, write(2, 8), nil)
+	at(span, write(2, 8), nil) // remembered, whatever its origin
+	at(span+1, write(3, 5), nil)
+	at(span+12, write(4, span), nil) // the first, applied at 10, is dropped
+	at(span+13, write(1, 8), command.ErrTooLate)
+	at(span+14, write(5, 9), command.ErrTooLate) // it is new, but the state cannot know that
+	at(span+15, write(6, 10), nil)
+	at(span+16, write(7, 0), nil)
+	at(span+17, write(2, 8), nil)
+	if p, _ := s.Snapshot().Pair("k\x01"); p == nil || p.ModifyIndex != 10 {
+		t.Errorf("it was applied again: %+v", p)
+	}
+	if p, _ := s.Snapshot().Pair("k\x05"); p != nil {
+		t.Errorf("applied, and said not to be: %+v", p)
+	}
+	// A command sent before a restore must not apply after it.
+	file := persistedBytes(t, s)
+	if err := s.RestoreAt(bytes.NewReader(file), span+30); err != nil {
+		t.Fatal(err)
+	}
+	at(span+31, write(8, span+29), command.ErrTooLate)
+	at(span+32, write(9, span+30), nil)
+}
+
 func TestOnceOnTheWire(t *testing.T) {
 	c := &command.Once{ID: [16]byte{1, 2, 0xff}, Command: &command.Batch{Commands: []command.Command{&command.SetKey{Key: []byte("k")}, &command.Deregister{Node: "n"}}}}
 	data, err := command.Encode(c)
@@ -200,128 +240,4 @@ func TestOnceOnTheWire(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
-}
-
-func TestAutopilot(t *testing.T) {
-	s := New()
-	was, mark := s.Snapshot().Autopilot()
-	if was != catalog.DefaultAutopilot() || mark.Index != 1 {
-		t.Errorf("at first: %+v at %d", was, mark.Index)
-	}
-	changed := was
-	changed.MinQuorum, changed.CleanupDeadServers = 3, false
-	for i, step := range []struct {
-		c      *command.SetAutopilot
-		want   string
-		quorum uint
-		index  uint64
-	}{
-		{&command.SetAutopilot{Config: changed, CAS: true, Index: 1}, "ok false", 0, 0},
-		{&command.SetAutopilot{Config: catalog.Autopilot{LastContactThreshold: -1}}, "ok false invalid autopilot: LastContactThreshold -1ns and ServerStabilizationTime 0s must not be negative", 0, 0},
-		{&command.SetAutopilot{Config: changed, CAS: true}, "ok true", 3, 3},
-		{&command.SetAutopilot{Config: was, CAS: true}, "ok false", 3, 3},
-		{&command.SetAutopilot{Config: was, CAS: true, Index: 3}, "ok true", 0, 5},
-		{&command.SetAutopilot{Config: changed}, "ok true", 3, 6},
-	} {
-		_, before := s.Snapshot().Autopilot()
-		if got := outcomeText(s.Apply(uint64(i+1), step.c)); got != step.want {
-			t.Errorf("step %d: %s, want %s", i+1, got, step.want)
-		}
-		now, mark := s.Snapshot().Autopilot()
-		if now.MinQuorum != step.quorum || now.ModifyIndex != step.index || mark.Index != max(1, step.index) {
-			t.Errorf("step %d: quorum %d at %d, want %d at %d", i+1, now.MinQuorum, now.ModifyIndex, step.quorum, step.index)
-		}
-		if moved := mark.Index != before.Index; fired(before.Changed) != moved {
-			t.Errorf("step %d: watch fired %v, want %v", i+1, !moved, moved)
-		}
-	}
-	now, _ := restoredFrom(t, s).Snapshot().Autopilot()
-	if changed.CreateIndex, changed.ModifyIndex = 3, 6; now != changed {
-		t.Errorf("restored: %+v, want %+v", now, changed)
-	}
-}
-
-func TestLineage(t *testing.T) {
-	s := New()
-	for i, step := range []struct {
-		set  catalog.Lineage
-		want string
-	}{
-		{catalog.Lineage{}, "ok false invalid lineage is missing"},
-		{catalog.Lineage{7}, "ok true"},
-		{catalog.Lineage{8}, "ok false"},
-	} {
-		if got := outcomeText(s.Apply(uint64(i+1), &command.SetLineage{Lineage: step.set})); got != step.want {
-			t.Errorf("step %d: %s, want %s", i+1, got, step.want)
-		}
-	}
-	if got := restoredFrom(t, s).Snapshot().Lineage(); got != (catalog.Lineage{7}) {
-		t.Errorf("restored: %v", got)
-	}
-	fresh := New()
-	if err := fresh.Restore(bytes.NewReader(discovery(t, s.Snapshot()))); err != nil || fresh.Snapshot().Lineage() != (catalog.Lineage{7}) {
-		t.Errorf("a copy has lineage %v, %v", fresh.Snapshot().Lineage(), err)
-	}
-}
-
-// TestRestoreAtIsAnotherHistory restores an older state as a new fact, which nothing may be compared with by index.
-func TestRestoreAtIsAnotherHistory(t *testing.T) {
-	saved := filled(t)
-	data := persistedBytes(t, saved)
-	at := func(index uint64) *Snapshot {
-		s := New()
-		if err := s.RestoreAt(bytes.NewReader(data), index); err != nil {
-			t.Fatal(err)
-		}
-		return s.Snapshot()
-	}
-	one, again, other := at(50), at(50), at(51)
-	if one.Lineage() != again.Lineage() || one.Lineage() == other.Lineage() || one.Lineage() == saved.Snapshot().Lineage() {
-		t.Errorf("lineages %v, %v, %v of %v", one.Lineage(), again.Lineage(), other.Lineage(), saved.Snapshot().Lineage())
-	}
-	_, key := one.Pair("k\xff\x00")
-	_, settings := one.Autopilot()
-	if key.Index != 50 || settings.Index != 50 {
-		t.Errorf("a key is at %d, settings at %d, want 50", key.Index, settings.Index)
-	}
-}
-
-// TestOnceComesTooLate refuses a Once that may be a copy of one whose outcome was forgotten.
-func TestOnceComesTooLate(t *testing.T) {
-	write := func(id byte, origin uint64) *command.Once {
-		return &command.Once{ID: [16]byte{id}, Origin: origin, Command: &command.SetKey{Key: []byte{'k', id}}}
-	}
-	s := New()
-	at := func(index uint64, c *command.Once, want error) {
-		t.Helper()
-		s = restoredFrom(t, s)
-		res, err := s.Apply(index, c)
-		if !errors.Is(err, want) || res.OK != (want == nil) || want != nil && (catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, command.ErrOutcomeUnknown)) {
-			t.Errorf("%d of %d at %d: %+v, %v; want %v", c.ID[0], c.Origin, index, res, err, want)
-		}
-	}
-	const span = DedupWindow
-	at(10, write(1, 8), nil)
-	at(20, write(2, 8), nil)
-	at(span, write(2, 8), nil) // remembered, whatever its origin
-	at(span+1, write(3, 5), nil)
-	at(span+12, write(4, span), nil) // the first, applied at 10, is forgotten
-	at(span+13, write(1, 8), command.ErrTooLate)
-	at(span+14, write(5, 9), command.ErrTooLate) // it never came before, which nobody knows
-	at(span+15, write(6, 10), nil)
-	at(span+16, write(7, 0), nil)
-	at(span+17, write(2, 8), nil)
-	if p, _ := s.Snapshot().Pair("k\x01"); p == nil || p.ModifyIndex != 10 {
-		t.Errorf("it was applied again: %+v", p)
-	}
-	if p, _ := s.Snapshot().Pair("k\x05"); p != nil {
-		t.Errorf("applied, and said not to be: %+v", p)
-	}
-	// What was sent before a restore has no place in what was restored.
-	file := persistedBytes(t, s)
-	if err := s.RestoreAt(bytes.NewReader(file), span+30); err != nil {
-		t.Fatal(err)
-	}
-	at(span+31, write(8, span+29), command.ErrTooLate)
-	at(span+32, write(9, span+30), nil)
 }

@@ -1,6 +1,9 @@
 package catalog
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestHideURLTokens(t *testing.T) {
 	for text, want := range map[string]string{
@@ -13,6 +16,25 @@ func TestHideURLTokens(t *testing.T) {
 	} {
 		if got := HideURLTokens(text); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestPatternIsBounded(t *testing.T) {
+	for text, ok := range map[string]bool{
+		"":                       true,
+		"^web-(a|b)*$":           true,
+		"a{1000}":                true,
+		"(a{100}){100}":          false,
+		"((a{10}){10}){10}{10}":  false,
+		"(?:x{0,1000}){0,1000}":  false,
+		strings.Repeat("(", 512): false,
+		strings.Repeat("a", 513): false,
+		`\pL+`:                   true,
+		"[^-]":                   true,
+	} {
+		if _, err := CompilePattern("p", text); (err == nil) != ok {
+			t.Errorf("%.40q: %v", text, err)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"muster/catalog/state"
 )
 
-// registration is the i-th of a series: ten instances to a service, a check each, a thousand nodes.
+// registration returns the i-th of a series with ten instances per service, one check each, and 1,000 nodes.
 func registration(i int) *command.Register {
 	id := fmt.Sprintf("service-%05d-%d", i/10, i%10)
 	name := fmt.Sprintf("service-%05d", i/10)
@@ -25,7 +25,7 @@ func registration(i int) *command.Register {
 	}
 }
 
-// register puts count registrations into a new state, batch of them at a time.
+// register applies count registrations in batches of the given size.
 func register(b testing.TB, st *state.State, from, count, batch int) {
 	b.Helper()
 	for i := 0; i < count; i += batch {
@@ -41,8 +41,7 @@ func register(b testing.TB, st *state.State, from, count, batch int) {
 	}
 }
 
-// BenchmarkRegister registers instances that are new, beside 100,000 others: one to
-// a log entry alone, and as the log hands them over when sixteen clients write.
+// BenchmarkRegister adds instances to 100,000 others: one per batch, and sixteen per batch as under concurrent clients.
 func BenchmarkRegister(b *testing.B) {
 	const before = 100_000
 	for _, batch := range []int{1, 16} {
@@ -57,7 +56,7 @@ func BenchmarkRegister(b *testing.B) {
 	}
 }
 
-// BenchmarkHeap reports what an instance with a check keeps of the heap.
+// BenchmarkHeap reports the heap that an instance with a check retains.
 func BenchmarkHeap(b *testing.B) {
 	const count = 100_000
 	for b.Loop() {
@@ -73,7 +72,7 @@ func BenchmarkHeap(b *testing.B) {
 	}
 }
 
-// BenchmarkRead looks up what a DNS question does, in a catalog of 100,000 instances.
+// BenchmarkRead does the lookups of a DNS query in a catalog of 100,000 instances.
 func BenchmarkRead(b *testing.B) {
 	state := state.New()
 	register(b, state, 0, 100_000, 64)
@@ -118,5 +117,61 @@ func BenchmarkSetKey(b *testing.B) {
 			st.ApplyAll(steps)
 			steps = steps[:0]
 		}
+	}
+}
+
+// onHost returns the i-th instance as an agent registers it: ten per host, ten per service, with an HTTP check.
+func onHost(i int) *command.Register {
+	host := i * 7919 % 100_000 / 10
+	name, ip := fmt.Sprintf("service-%05d", i/10), fmt.Sprintf("10.%d.%d.%d", 1+host>>16, host>>8&255, host&255)
+	id, port := fmt.Sprintf("%s-%d", name, i%10), 20000+i%10
+	r := &command.Register{
+		Node: catalog.Node{
+			ID: fmt.Sprintf("%08x-4b7e-4c1a-9f52-%012x", host*2654435761&0xffffffff, host), Name: fmt.Sprintf("host-%05d", host), Address: ip, Datacenter: "dc1",
+			TaggedAddresses: map[string]string{"lan": ip, "lan_ipv4": ip, "wan": ip, "wan_ipv4": ip},
+			Meta:            map[string]string{catalog.MetaObserves: "100"},
+		},
+		Instance: &catalog.Instance{
+			ID: id, Name: name, Tags: []string{"production", "v1"}, Address: ip, Port: port, Weights: catalog.DefaultWeights,
+			Meta: map[string]string{"version": fmt.Sprintf("1.%d.%d", i/10%20, i%3), "team": fmt.Sprintf("team-%d", i/10%50)},
+		},
+		Checks: []*catalog.Check{{
+			ID: "service:" + id, Name: "Service '" + name + "' check", Status: catalog.Passing, ServiceID: id, Type: "http", Interval: "10s", Timeout: "5s",
+			Output: fmt.Sprintf("HTTP GET http://%s:%d/health: 200 OK Output: ok", ip, port),
+		}},
+	}
+	if i%10 == 0 {
+		r.Checks = append(r.Checks, &catalog.Check{ID: catalog.SerfHealth, Name: "Serf Health Status", Status: catalog.Passing, Output: "Agent alive and reachable"})
+	}
+	return r
+}
+
+// BenchmarkHeapOfClient reports a client's heap per instance, with its check and a tenth of a host. -memprofile FILE
+// -memprofilerate 512 shows where it goes.
+func BenchmarkHeapOfClient(b *testing.B) {
+	const count = 100_000
+	source := state.New()
+	for i := range count {
+		if _, err := source.Apply(uint64(i+1), onHost(i)); err != nil {
+			b.Fatal(err)
+		}
+	}
+	var rows bytes.Buffer
+	if err := source.Snapshot().PersistDiscovery(&rows); err != nil {
+		b.Fatal(err)
+	}
+	source = nil
+	for b.Loop() {
+		var before, after runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&before)
+		state := state.New()
+		if err := state.Restore(bytes.NewReader(rows.Bytes())); err != nil {
+			b.Fatal(err)
+		}
+		runtime.GC()
+		runtime.ReadMemStats(&after)
+		b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/count, "heap-B/instance")
+		runtime.KeepAlive(state)
 	}
 }
