@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"strings"
 	"sync"
 	"time"
 
@@ -75,8 +74,6 @@ func (i *Index) describe(self *api.AgentSelf, cfg *Config) {
 		Version: a.Version, Revision: a.Revision, BuildDate: a.BuildDate,
 	}
 }
-
-func some(names []string) string { return strings.Join(names, ", ") }
 
 // Size limits, before compression.
 const (

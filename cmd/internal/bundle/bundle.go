@@ -10,10 +10,12 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/doctor"
 )
 
@@ -34,7 +36,7 @@ const maxRounds = 3600
 func (c *Config) Validate() error {
 	for _, name := range c.Captures {
 		if !slices.Contains(Captures(), name) {
-			return fmt.Errorf("-capture %q is not one of %s", name, some(Captures()))
+			return fmt.Errorf("-capture %q is not one of %s", name, strings.Join(Captures(), ", "))
 		}
 	}
 	switch {
@@ -61,16 +63,16 @@ func Collect(ctx context.Context, w io.Writer, cfg Config) (Index, error) {
 	if err != nil {
 		return Index{}, err
 	}
-	g := &collector{cfg: cfg, out: newWriter(w, cfg.Name), hasProfiles: self.DebugConfig["EnableDebug"] == true}
-	g.index.describe(self, &cfg)
+	col := &collector{cfg: cfg, out: newWriter(w, cfg.Name), hasProfiles: self.DebugConfig["EnableDebug"] == true}
+	col.index.describe(self, &cfg)
 	runCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	g.out.onError = func(err error) { cancel(err) } // stop collecting once the output fails
-	g.run(runCtx)
-	g.index.Ended = time.Now().UTC()
-	g.index.Interrupted = ctx.Err() != nil
-	slices.SortStableFunc(g.index.Captures, Captured.compare)
-	return g.index, errors.Join(g.out.index(&g.index), g.out.close())
+	col.out.onError = func(err error) { cancel(err) } // stop collecting once the output fails
+	col.run(runCtx)
+	col.index.Ended = time.Now().UTC()
+	col.index.Interrupted = ctx.Err() != nil
+	slices.SortStableFunc(col.index.Captures, Captured.compare)
+	return col.index, errors.Join(col.out.index(&col.index), col.out.close())
 }
 
 // collector holds the state of one call of Collect.
@@ -84,62 +86,57 @@ type collector struct {
 }
 
 // run collects the selected captures. The slow ones run concurrently.
-func (g *collector) run(ctx context.Context) {
+func (col *collector) run(ctx context.Context) {
 	var work sync.WaitGroup
-	if g.cfg.wants("logs") {
-		work.Go(func() { g.logs(ctx) })
+	if col.cfg.wants("logs") {
+		work.Go(func() { col.logs(ctx) })
 	}
-	if g.cfg.wants("doctor") {
-		work.Go(func() { g.doctor(ctx) })
+	if col.cfg.wants("doctor") {
+		work.Go(func() { col.doctor(ctx) })
 	}
-	if g.cfg.wants("pprof") && !g.hasProfiles {
-		g.record(Captured{Capture: "pprof", At: time.Now().UTC(), Error: "the agent gives no profiles: enable_debug is not set"})
+	if col.cfg.wants("pprof") && !col.hasProfiles {
+		col.record(Captured{Capture: "pprof", At: time.Now().UTC(), Error: "the agent gives no profiles: enable_debug is not set"})
 	}
 	for _, s := range sources {
 		if s.when == concurrent {
-			work.Go(func() { g.fetch(ctx, s, s.file) })
+			work.Go(func() { col.fetch(ctx, s, s.file) })
 		}
 	}
 	for _, s := range sources {
 		if s.when == once {
-			g.fetch(ctx, s, s.file)
+			col.fetch(ctx, s, s.file)
 		}
 	}
-	g.rounds(ctx)
+	col.rounds(ctx)
 	work.Wait()
 }
 
 // rounds fetches the periodic sources once per interval.
-func (g *collector) rounds(ctx context.Context) {
-	if !g.cfg.wants("metrics") && (!g.cfg.wants("pprof") || !g.hasProfiles) {
+func (col *collector) rounds(ctx context.Context) {
+	if !col.cfg.wants("metrics") && (!col.cfg.wants("pprof") || !col.hasProfiles) {
 		return
 	}
 	began := time.Now()
 	for i := 0; ; i++ {
 		for _, s := range sources {
 			if s.when == periodic {
-				g.fetch(ctx, s, fmt.Sprintf("%04d/%s", i, s.file))
+				col.fetch(ctx, s, fmt.Sprintf("%04d/%s", i, s.file))
 			}
 		}
-		next := began.Add(time.Duration(i+1) * g.cfg.Interval)
-		if next.After(began.Add(g.cfg.Duration)) {
+		next := began.Add(time.Duration(i+1) * col.cfg.Interval)
+		if next.After(began.Add(col.cfg.Duration)) || wait.Sleep(ctx, time.Until(next)) != nil {
 			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Until(next)):
 		}
 	}
 }
 
 // fetch captures one source, if it is selected.
-func (g *collector) fetch(ctx context.Context, s source, file string) {
-	if !g.cfg.wants(s.capture) || s.profile && !g.hasProfiles {
+func (col *collector) fetch(ctx context.Context, s source, file string) {
+	if !col.cfg.wants(s.capture) || s.profile && !col.hasProfiles {
 		return
 	}
-	g.capture(ctx, s.capture, file, func() ([]byte, bool, error) {
-		a, err := g.cfg.Agent.Raw(ctx, s.path, s.query(&g.cfg), maxFile)
+	col.capture(ctx, s.capture, file, func() ([]byte, bool, error) {
+		a, err := col.cfg.Agent.Raw(ctx, s.path, s.query(&col.cfg), maxFile)
 		if err != nil || s.redact == nil {
 			return a.Body, a.Cut, err
 		}
@@ -149,7 +146,7 @@ func (g *collector) fetch(ctx context.Context, s source, file string) {
 }
 
 // capture runs one capture, adds its data to the bundle, and records it in the index.
-func (g *collector) capture(ctx context.Context, name, file string, take func() (data []byte, cut bool, err error)) {
+func (col *collector) capture(ctx context.Context, name, file string, take func() (data []byte, cut bool, err error)) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -158,7 +155,7 @@ func (g *collector) capture(ctx context.Context, name, file string, take func() 
 	data, cut, err := take()
 	c.Took, c.Bytes, c.Cut = time.Since(began).Round(time.Millisecond).String(), len(data), cut
 	if len(data) > 0 {
-		err = errors.Join(err, g.out.add(file, data))
+		err = errors.Join(err, col.out.add(file, data))
 	}
 	if len(data) == 0 {
 		c.File = ""
@@ -166,19 +163,19 @@ func (g *collector) capture(ctx context.Context, name, file string, take func() 
 	if err != nil {
 		c.Error = redactText(err.Error())
 	}
-	g.record(c)
+	col.record(c)
 }
 
-func (g *collector) record(c Captured) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.index.Captures = append(g.index.Captures, c)
+func (col *collector) record(c Captured) {
+	col.mu.Lock()
+	defer col.mu.Unlock()
+	col.index.Captures = append(col.index.Captures, c)
 }
 
 // doctor captures the findings of "muster doctor".
-func (g *collector) doctor(ctx context.Context) {
-	g.capture(ctx, "doctor", "doctor.json", func() ([]byte, bool, error) {
-		found := doctor.Run(ctx, doctor.Target{Agent: g.cfg.Agent, Version: g.cfg.Version})
+func (col *collector) doctor(ctx context.Context) {
+	col.capture(ctx, "doctor", "doctor.json", func() ([]byte, bool, error) {
+		found := doctor.Run(ctx, doctor.Target{Agent: col.cfg.Agent, Version: col.cfg.Version})
 		data, err := encode(found)
 		if err == nil {
 			data, err = redactJSON(data) // findings may quote an error or a line of the configuration
@@ -188,11 +185,11 @@ func (g *collector) doctor(ctx context.Context) {
 }
 
 // logs records the agent's log for the duration.
-func (g *collector) logs(ctx context.Context) {
-	g.capture(ctx, "logs", "muster.log", func() ([]byte, bool, error) {
-		ctx, cancel := context.WithTimeout(ctx, g.cfg.Duration)
+func (col *collector) logs(ctx context.Context) {
+	col.capture(ctx, "logs", "muster.log", func() ([]byte, bool, error) {
+		ctx, cancel := context.WithTimeout(ctx, col.cfg.Duration)
 		defer cancel()
-		lines, err := g.cfg.Agent.Monitor(ctx, "debug", false)
+		lines, err := col.cfg.Agent.Monitor(ctx, "debug", false)
 		if err != nil {
 			return nil, false, err
 		}

@@ -2,12 +2,12 @@ package top
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 )
 
 // Agent is the part of [client.Client] that top uses.
@@ -96,7 +96,8 @@ func (f *Feed) forward(ctx context.Context, send func(any)) {
 
 // follow reads the change stream. After a failure it resumes from the last position.
 func (f *Feed) follow(ctx context.Context) {
-	since, retry := client.Place{}, minRetryDelay
+	var since client.Place
+	backoff := wait.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
 	for ctx.Err() == nil {
 		stream, cancel := context.WithCancel(ctx)
 		f.mu.Lock()
@@ -110,7 +111,8 @@ func (f *Feed) follow(ctx context.Context) {
 			if err := f.handleChange(stream, c, connected); err != nil {
 				return err
 			}
-			connected, retry = true, minRetryDelay
+			connected = true
+			backoff.Reset()
 			if c.Event != "" {
 				since = c.At // the index can go down when the catalog is replaced
 			}
@@ -123,8 +125,7 @@ func (f *Feed) follow(ctx context.Context) {
 			continue
 		}
 		f.enqueue(ctx, Disconnected{time.Now(), err})
-		pause(ctx, retry-rand.N(retry/4)) // jitter, so that many clients do not reconnect together
-		retry = min(2*retry, maxRetryDelay)
+		_ = wait.Sleep(ctx, wait.Jitter(backoff.Next())) // the loop ends with ctx
 	}
 }
 
@@ -151,7 +152,7 @@ func (f *Feed) handleChange(ctx context.Context, c client.Change, connected bool
 
 // poll samples the agent's metrics. It backs off while that fails.
 func (f *Feed) poll(ctx context.Context) {
-	retry := f.interval
+	backoff := wait.Backoff{Min: 2 * f.interval, Max: max(f.interval, maxRetryDelay)}
 	for ctx.Err() == nil {
 		began := time.Now()
 		s := TakeSample(ctx, f.agent)
@@ -159,12 +160,13 @@ func (f *Feed) poll(ctx context.Context) {
 			return
 		}
 		f.enqueue(ctx, s)
+		delay := f.interval
 		if s.Err == nil {
-			retry = f.interval
+			backoff.Reset()
 		} else {
-			retry = max(f.interval, min(2*retry, maxRetryDelay))
+			delay = backoff.Next()
 		}
-		pause(ctx, retry-time.Since(began))
+		_ = wait.Sleep(ctx, delay-time.Since(began)) // the loop ends with ctx
 	}
 }
 
@@ -184,17 +186,4 @@ func TakeSample(ctx context.Context, agent Agent) Sample {
 		s.Raft = raft
 	}
 	return s
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 )
 
 // Report is the output of "top -once -format json".
@@ -56,7 +57,9 @@ func Once(ctx context.Context, agent Agent, interval time.Duration) (*Model, err
 	m.Update(Loaded{time.Now(), nodes})
 	for i := range 2 {
 		if i > 0 {
-			pause(ctx, interval)
+			if err := wait.Sleep(ctx, interval); err != nil {
+				return nil, err
+			}
 		}
 		s := TakeSample(ctx, agent)
 		if s.Err != nil {

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/coreos/go-systemd/v22/journal"
 	"github.com/urfave/cli/v2"
@@ -262,16 +261,4 @@ func (l *stickyErrWriter) Write(p []byte) (int, error) {
 		l.onBrokenPipe()
 	}
 	return n, err
-}
-
-// Pause waits for a time. The error is that of a ctx that ended before.
-func Pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
 }

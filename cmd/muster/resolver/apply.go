@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/hostdns"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
@@ -85,19 +86,13 @@ const (
 func (s *commandSet) checkUntilOK(parent context.Context, h *hostdns.Host, p *hostdns.Plan, at netip.AddrPort) error {
 	ctx, cancel := context.WithTimeout(parent, checkTimeout)
 	defer cancel()
-	retry := time.NewTicker(checkInterval)
-	defer retry.Stop()
 	for {
 		report, err := newChecker(h, nil, &p.Target).Check(parent, &p.Target, p.Resolver, at, hostdns.DefaultName(p.Zones[0]))
 		if err != nil {
 			return err
 		}
-		if !report.OK && report.Hops[0].OK {
-			select {
-			case <-retry.C:
-				continue
-			case <-ctx.Done():
-			}
+		if !report.OK && report.Hops[0].OK && wait.Sleep(ctx, checkInterval) == nil {
+			continue
 		}
 		if parent.Err() != nil {
 			return fmt.Errorf("the files are in place, but not checked: %w", context.Cause(parent))

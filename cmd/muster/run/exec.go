@@ -19,6 +19,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
@@ -149,7 +150,7 @@ func (s *commandSet) submitJob(ctx context.Context, c *cli.Context, agent *clien
 	if ok, err := agent.AcquireKey(ctx, path.Join(prefix, session, "job"), text, 0, session); err != nil || !ok {
 		return errors.Join(errors.New("the job could not be written"), err)
 	}
-	if err := console.Pause(ctx, c.Duration("wait-repl")); err != nil {
+	if err := wait.Sleep(ctx, c.Duration("wait-repl")); err != nil {
 		return err
 	}
 	trigger, err := json.Marshal(struct{ Prefix, Session string }{prefix, session})
@@ -198,11 +199,11 @@ func (r *execReport) follow(ctx context.Context) error {
 		case err != nil:
 			return err
 		default:
-			found, err := r.handleKeys(ctx, names)
+			fresh, err := r.handleKeys(ctx, names)
 			if err != nil {
 				return err
 			}
-			if index = at; found {
+			if index = at; fresh {
 				lastReply = time.Now()
 			}
 		}
@@ -218,9 +219,9 @@ func (r *execReport) follow(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if found, err := r.handleKeys(ctx, names); err != nil {
+			if fresh, err := r.handleKeys(ctx, names); err != nil {
 				return err
-			} else if !found {
+			} else if !fresh {
 				return r.end(outstanding)
 			}
 			lastReply = time.Now()
@@ -282,14 +283,14 @@ func (r *execReport) listKeys(ctx context.Context, index uint64, limit time.Dura
 }
 
 // handleKeys prints the replies in new keys. The keys are sorted, so those of a node come in the order ack, exit, out.
-func (r *execReport) handleKeys(ctx context.Context, names []string) (news bool, err error) {
+func (r *execReport) handleKeys(ctx context.Context, names []string) (fresh bool, err error) {
 	var exits []string
 	for _, name := range names {
 		node, what, found := strings.Cut(strings.TrimPrefix(name, r.base+"/"), "/")
 		if !found || r.seen[name] {
 			continue
 		}
-		r.seen[name], news = true, true
+		r.seen[name], fresh = true, true
 		if r.nodes[node] == nil {
 			r.nodes[node] = &execNode{}
 			if r.verbose {
@@ -302,7 +303,7 @@ func (r *execReport) handleKeys(ctx context.Context, names []string) (news bool,
 		case strings.HasPrefix(what, "out/"):
 			pair, err := r.agent.Key(ctx, name, client.Query{})
 			if err != nil {
-				return news, err
+				return fresh, err
 			}
 			r.output(node, string(pair.Value))
 		}
@@ -310,11 +311,11 @@ func (r *execReport) handleKeys(ctx context.Context, names []string) (news bool,
 	for _, node := range exits { // print exit codes after all output
 		pair, err := r.agent.Key(ctx, r.base+"/"+node+"/exit", client.Query{})
 		if err != nil {
-			return news, err
+			return fresh, err
 		}
 		r.exit(node, string(pair.Value))
 	}
-	return news, nil
+	return fresh, nil
 }
 
 // output prints the complete lines of a chunk of output and keeps the rest.

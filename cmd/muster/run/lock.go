@@ -14,6 +14,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 	"muster/cmd/muster/console"
 	"muster/probes/child"
 )
@@ -150,11 +151,11 @@ func (l *lock) monitor(ctx context.Context, retries int) (lost bool) {
 			return true
 		case err != nil:
 			failed, index = failed+1, 0
-			_ = console.Pause(ctx, monitorRetryDelay) // the loop ends with ctx
+			_ = wait.Sleep(ctx, monitorRetryDelay) // the loop ends with ctx
 		case !l.held(pairs):
 			return true
 		case at == index:
-			_ = console.Pause(ctx, 200*time.Millisecond) // a stopping agent answers immediately
+			_ = wait.Sleep(ctx, 200*time.Millisecond) // a stopping agent answers immediately
 			fallthrough
 		default:
 			failed, index = 0, at
@@ -254,7 +255,7 @@ func (l *lock) acquire(ctx context.Context) error {
 		}
 		if index = at; free { // the end of a lock delay does not wake a blocking query
 			index = 0
-			if err := console.Pause(ctx, lockDelayRetry); err != nil {
+			if err := wait.Sleep(ctx, lockDelayRetry); err != nil {
 				return err
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/catalog/client"
-	"muster/cmd/muster/console"
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -62,7 +62,7 @@ func (h *heldSession) validUntil() time.Time { return *h.until.Load() }
 // passes.
 func (h *heldSession) renew(ctx context.Context) {
 	defer close(h.done)
-	for delay := sessionRenew; console.Pause(ctx, delay) == nil; {
+	for delay := sessionRenew; wait.Sleep(ctx, delay) == nil; {
 		sent := time.Now()
 		try, cancel := context.WithTimeout(ctx, min(sessionRenew, h.validUntil().Sub(sent)))
 		err := h.agent.RenewSession(try, h.id)

@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 	"muster/cmd/muster/console"
 )
 
@@ -153,19 +154,19 @@ func (s *commandSet) drain(c *cli.Context) error {
 		_, was := before[nodeMaintenance]
 		undo = !was
 	}
-	wait, err := agent.Drain(c.Context, service, c.String("reason"))
+	delay, err := agent.Drain(c.Context, service, c.String("reason"))
 	if err != nil {
 		return err
 	}
 	if c.IsSet("wait") {
-		wait = c.Duration("wait")
+		delay = c.Duration("wait")
 	}
 	what := "The node"
 	if service != "" {
 		what = fmt.Sprintf("Service %q", service)
 	}
-	fmt.Fprintf(s.Stdout, "%s is out of answers, waiting %v for those given before\n", what, wait)
-	if err := console.Pause(c.Context, wait); err != nil {
+	fmt.Fprintf(s.Stdout, "%s is out of answers, waiting %v for those given before\n", what, delay)
+	if err := wait.Sleep(c.Context, delay); err != nil {
 		return err
 	}
 	if !leaves {
