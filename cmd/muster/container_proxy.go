@@ -56,7 +56,7 @@ func (s *commandSet) containerProxy(c *cli.Context) error {
 		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	context.AfterFunc(ctx, func() { _ = server.Close() })
-	log.Info("the agent may watch containers", "socket", at)
+	log.Info("serving the container engine's read-only API", "socket", at)
 	if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
@@ -67,7 +67,7 @@ func (s *commandSet) containerProxy(c *cli.Context) error {
 func listenProxySocket(path string) (net.Listener, error) {
 	if conn, err := net.Dial("unix", path); err == nil {
 		conn.Close()
-		return nil, fmt.Errorf("%s: another program listens there", path)
+		return nil, fmt.Errorf("%s: another program is listening on this socket", path)
 	}
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == os.ModeSocket {
 		if err := os.Remove(path); err != nil {

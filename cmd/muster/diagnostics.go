@@ -139,7 +139,7 @@ func (s *commandSet) debug(c *cli.Context) error {
 	}
 	how := "Saved"
 	if index.Interrupted {
-		how = "Interrupted; saved what there was of"
+		how = "Interrupted; saved partial"
 	}
 	fmt.Fprintf(s.Stdout, "%s debug bundle: %s\n", how, name+bundleSuffix)
 	return nil
@@ -219,7 +219,7 @@ func (s *commandSet) topCommand() *cli.Command {
 		Description: "Shows services by health, changes as they happen, DNS queries per second, the leader and the age of the agent's data.\n" +
 			"Press ? for the keys. If standard output is not a terminal, it prints the state once, as with -once.",
 		Flags: console.AgentFlags(
-			&cli.DurationFlag{Name: "interval", Value: time.Second, Usage: "`TIME` between two updates of the figures",
+			&cli.DurationFlag{Name: "interval", Value: time.Second, Usage: "`TIME` between two updates of the metrics",
 				Action: func(c *cli.Context, d time.Duration) error {
 					if d < minTopInterval {
 						return console.Usagef(c, "-interval %v is under %v", d, minTopInterval)

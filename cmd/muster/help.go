@@ -23,7 +23,7 @@ func (s *commandSet) completionCommand() *cli.Command {
 		Name:  "completion",
 		Usage: "print the shell completion script",
 		Subcommands: []*cli.Command{{
-			Name: "words", Usage: "print what fits the last of some words", ArgsUsage: "-- WORD...", Hidden: true,
+			Name: "words", Usage: "print the completions of the last word", ArgsUsage: "-- WORD...", Hidden: true,
 			Action: s.completeWords,
 		}},
 	}

@@ -271,7 +271,7 @@ func TestTLSFlags(t *testing.T) {
 		{"-http-addr ADDR", nil, 1, "", "name its authority with -ca-file or MUSTER_CACERT"},
 		{"-http-addr ADDR -ca-file DIR/cert -tls-server-name other.test", nil, 1, "", "-tls-server-name)"},
 		{"-ca-file DIR/none", nil, 1, "", "-ca-file: open "},
-		{"-ca-file DIR/nothing", nil, 1, "", "-ca-file: no certificate is in there"},
+		{"-ca-file DIR/nothing", nil, 1, "", "-ca-file: contains no certificate"},
 		{"-ca-path DIR/none", nil, 1, "", "-ca-path: open "},
 		{"-client-cert DIR/cert", nil, 2, "", "-client-cert and -client-key must be set together"},
 		{"-client-cert DIR/key -client-key DIR/key", nil, 1, "", "-client-cert, -client-key: "},

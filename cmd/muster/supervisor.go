@@ -49,7 +49,7 @@ type supervisor struct {
 }
 
 // errSecondSignal means that a second stop signal cut the shutdown short.
-var errSecondSignal = errors.New("stopped at once, at the second signal")
+var errSecondSignal = errors.New("stopped immediately by a second signal")
 
 // start calls begin, which may be slow. Signals that arrive meanwhile are queued for run. If start returns
 // errSecondSignal, begin may still be running.
@@ -168,7 +168,7 @@ func newServiceManager(log *slog.Logger) *serviceManager {
 	m := &serviceManager{interval: statusInterval, log: log, send: func(state string) (bool, error) { return systemd.SdNotify(false, state) }}
 	limit, err := systemd.SdWatchdogEnabled(false)
 	if err != nil {
-		log.Warn("the service manager's watchdog is not served", "error", err)
+		log.Warn("cannot read systemd's watchdog settings: no keep-alives are sent", "error", err)
 	}
 	if limit > 0 {
 		m.watchdog, m.interval = true, min(limit/3, statusInterval)

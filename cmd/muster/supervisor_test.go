@@ -77,10 +77,10 @@ func TestSupervise(t *testing.T) {
 		{name: "a reload that fails", signals: []os.Signal{syscall.SIGHUP, syscall.SIGTERM}, reload: errors.New("a.json:1:2\nb.json:3:4"),
 			did: "reload close", logged: "problem=b.json:3:4"},
 		{name: "SIGHUP while stopping", signals: []os.Signal{syscall.SIGTERM, syscall.SIGHUP}, stops: 5 * time.Second, did: "close"},
-		{name: "a second signal", signals: []os.Signal{syscall.SIGTERM, os.Interrupt}, stops: time.Minute, did: "close", err: "at the second signal"},
+		{name: "a second signal", signals: []os.Signal{syscall.SIGTERM, os.Interrupt}, stops: time.Minute, did: "close", err: "by a second signal"},
 		{name: "too slow", signals: []os.Signal{syscall.SIGTERM}, stops: time.Minute, did: "close", err: "did not stop within 10s"},
 		{name: "signals while starting", starts: 5 * time.Second, signals: []os.Signal{syscall.SIGHUP, syscall.SIGTERM}, did: "reload close"},
-		{name: "two signals while starting", starts: time.Minute, signals: []os.Signal{syscall.SIGTERM, os.Interrupt}, err: "at the second signal"},
+		{name: "two signals while starting", starts: time.Minute, signals: []os.Signal{syscall.SIGTERM, os.Interrupt}, err: "by a second signal"},
 		{name: "cannot go on", ends: true, did: "close", err: "disk broken"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -98,7 +98,7 @@ func newWriter(w io.Writer, dir string) *writer {
 	return &writer{dir: dir, zip: zip, tar: tar.NewWriter(zip), left: maxTotal}
 }
 
-var errFull = errors.New("left out: the bundle is as large as it may be")
+var errFull = errors.New("left out: the bundle has reached its size limit")
 
 // add writes a file.
 func (w *writer) add(name string, data []byte) error {

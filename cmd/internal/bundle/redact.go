@@ -31,7 +31,7 @@ func redactJSON(document []byte) ([]byte, error) {
 	dec.UseNumber()
 	var v any
 	if err := dec.Decode(&v); err != nil {
-		return nil, fmt.Errorf("left out, since it is no JSON that secrets could be taken out of: %w", err)
+		return nil, fmt.Errorf("left out: it is not valid JSON, so secrets cannot be removed: %w", err)
 	}
 	return encode(redactValue(v))
 }

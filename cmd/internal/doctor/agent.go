@@ -173,7 +173,7 @@ func evaluateAgentError(agentErr error, at string, known bool, configured []stri
 	case !known:
 		remedy += "; with -config-dir, doctor also checks its configuration"
 	case len(other) > 0 && len(other) == len(configured):
-		remedy = "start it; its files have it answer at " + strings.TrimPrefix(other[0], "tcp://") + ", which -http-addr is to name"
+		remedy = "start it; its config files set the HTTP address to " + strings.TrimPrefix(other[0], "tcp://") + ", so pass that to -http-addr"
 	}
 	if refusal, is := errors.AsType[*client.Error](agentErr); is && refusal.Status == http.StatusForbidden {
 		why, _, _ := strings.Cut(refusal.Message, ". ")

@@ -25,7 +25,7 @@ func TestEvaluateAgentError(t *testing.T) {
 		{findingsCase{"right address", evaluateAgentError(refused, refused.Addr, true, []string{"tcp://127.0.0.1:8500"}), "FAIL nothing listens at http://127.0.0.1:8500"},
 			"start it, or choose another agent with -http-addr"},
 		{findingsCase{"another address", evaluateAgentError(errors.New("timeout"), refused.Addr, true, []string{"tcp://10.0.0.1:8500"}), "FAIL timeout"},
-			"start it; its files have it answer at 10.0.0.1:8500, which -http-addr is to name"},
+			"start it; its config files set the HTTP address to 10.0.0.1:8500, so pass that to -http-addr"},
 	} {
 		tc.check(t)
 		if got := tc.found[0].Remedy; got != tc.remedy {

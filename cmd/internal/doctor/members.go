@@ -300,7 +300,7 @@ func (f gossipFacts) evaluate() []Finding {
 	case f.alive > 1 && f.udpNeverAnswered && f.uptime > pingedAfter:
 		return warn(udp, "TCP reaches %s of other members, but none has ever answered the agent over UDP", terminal.Count(f.dialled, "port"))
 	case f.hasLag && f.lag >= highLag:
-		return warn(udp, "TCP reaches %s of other members, but the agent falls behind: strain %.0f of 7", terminal.Count(f.dialled, "port"), f.lag)
+		return warn(udp, "TCP reaches %s of other members, but the agent falls behind: gossip lag %.0f (0 is best, 7 worst)", terminal.Count(f.dialled, "port"), f.lag)
 	case f.alive <= 1:
 		return ok("no other member is alive")
 	}
@@ -308,7 +308,7 @@ func (f gossipFacts) evaluate() []Finding {
 	if f.udpAnswered {
 		text += ", and UDP works"
 	}
-	return ok("%s, strain %.0f of 7", text, f.lag)
+	return ok("%s; gossip lag %.0f (0 is best, 7 worst)", text, f.lag)
 }
 
 func gossipAddress(m api.AgentMember) string {

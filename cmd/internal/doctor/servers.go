@@ -96,7 +96,7 @@ func (f quorumFacts) evaluateServers() []Finding {
 	case len(unhealthy) > 0:
 		return fail("check them and the network between them. Replace servers that are gone for good", "%s; not healthy: %s", state, shortList(unhealthy))
 	case len(joining) > 0:
-		return warn("that takes ten seconds", "%s; without a vote yet: %s", state, strings.Join(joining, ", "))
+		return warn("wait: a new server gets its vote after about ten seconds", "%s; without a vote yet: %s", state, strings.Join(joining, ", "))
 	case f.dev:
 		return ok("%s", state)
 	case voters == 1:

@@ -151,7 +151,7 @@ func Reload(ctx context.Context, h *Host, k Kind, run Runner) (did string, err e
 		return "", fmt.Errorf("there is nothing to reload for %s", k.Title())
 	}
 	if !h.Live() {
-		return "", errors.New("the host does not run")
+		return "", errors.New("the host is not running")
 	}
 	if h.exists("/run/systemd/system") {
 		args := strings.Fields(method.command)
@@ -178,5 +178,5 @@ func Reload(ctx context.Context, h *Host, k Kind, run Runner) (did string, err e
 		}
 		return fmt.Sprintf("sent a SIGHUP to %s (pid %d)", method.program, pid), nil
 	}
-	return "", fmt.Errorf("systemd does not run here, and cannot be asked: %s", method.byHand)
+	return "", fmt.Errorf("systemd is not running on this host: %s", method.byHand)
 }

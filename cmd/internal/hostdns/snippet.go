@@ -118,7 +118,7 @@ func (t *Target) Trust(anchors []Anchor) error {
 		}
 		if !a.valid() {
 			t.Anchors = nil
-			return fmt.Errorf("%q is no trust anchor for %s", a.DS, a.Zone)
+			return fmt.Errorf("%q is not a valid trust anchor for %s", a.DS, a.Zone)
 		}
 		t.Anchors = append(t.Anchors, a)
 	}

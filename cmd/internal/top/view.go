@@ -130,16 +130,16 @@ enter   open: instances, then checks
 esc     back
 /       filter by words
 f       only failing ones
-p       pause, and go on
+p       pause and resume
 q       quit
 ctrl-z  suspend
 
 An instance is as bad as the worst of
-its checks and its node's. DNS is what
-the agent was asked between two looks;
+its checks and its node's. DNS shows
+the queries since the last update;
 "cached" is the share of answers from
 its cache. Changes are those seen since
-this was started.
+top was started.
 
 Any key goes back.`
 	var out []string
@@ -171,7 +171,7 @@ func (m *Model) connectionStatus() []segment {
 	case m.streamOutage.err != nil:
 		out = append(out, segment{fmt.Sprintf("not reachable since %s (%s): %s", m.streamOutage.since.Format(timeLayout), formatAge(m.now.Sub(m.streamOutage.since)), terminal.OneLine(m.streamOutage.err.Error())), bad})
 	case m.sampleOutage.err != nil:
-		out = append(out, segment{fmt.Sprintf("no figures since %s: %s", m.sampleOutage.since.Format(timeLayout), terminal.OneLine(m.sampleOutage.err.Error())), bad})
+		out = append(out, segment{fmt.Sprintf("no metrics since %s: %s", m.sampleOutage.since.Format(timeLayout), terminal.OneLine(m.sampleOutage.err.Error())), bad})
 	case m.cluster == nil:
 		out = append(out, segment{"reading the catalog", caution})
 	case !m.paused:

@@ -235,7 +235,7 @@ func (con *Console) rootCAs(c *cli.Context) (*x509.CertPool, error) {
 		found = pool.AppendCertsFromPEM(text) || found
 	}
 	if !found {
-		return nil, fmt.Errorf("%s: no certificate is in there", from)
+		return nil, fmt.Errorf("%s: contains no certificate", from)
 	}
 	return pool, nil
 }

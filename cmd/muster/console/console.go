@@ -169,7 +169,7 @@ func onUsageError(c *cli.Context, err error, _ bool) error {
 }
 
 // ErrReported fails a command that has already printed the reason.
-var ErrReported = errors.New("the command has said why it failed")
+var ErrReported = errors.New("the command failed and has printed the reason")
 
 // ChildError is the failure of a program that a command ran. muster then exits with code 2.
 type ChildError struct{ Code int }
@@ -217,7 +217,7 @@ func ToJournal() bool {
 }
 
 // errBrokenPipe ends a command whose output is no longer read, as in `muster monitor | head`.
-var errBrokenPipe = errors.New("nobody reads the output any more")
+var errBrokenPipe = errors.New("the output pipe was closed")
 
 // Interruptible returns a context that is cancelled on a signal, when the terminal closes, or when the output pipe
 // closes. The command should then clean up and return.

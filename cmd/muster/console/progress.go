@@ -71,7 +71,7 @@ func (p *Progress) line() string {
 	case p.total <= 0:
 		return fmt.Sprintf("%s: %s so far", p.what, FormatSize(done))
 	case done >= p.total:
-		return fmt.Sprintf("%s: %s are through, the answer is not here yet", p.what, FormatSize(done))
+		return fmt.Sprintf("%s: %s transferred, waiting for the response", p.what, FormatSize(done))
 	default:
 		return fmt.Sprintf("%s: %s of %s (%d %%)", p.what, FormatSize(done), FormatSize(p.total), done*100/p.total)
 	}

@@ -22,7 +22,7 @@ func TestProgressLines(t *testing.T) {
 		p.End()
 		p.End()
 		time.Sleep(time.Minute)
-		want := "Saving: 1.0 KiB of 4.0 KiB (25 %)\nSaving: 2.0 KiB of 4.0 KiB (50 %)\nSaving: 3.0 KiB of 4.0 KiB (75 %)\nSaving: 4.0 KiB are through, the answer is not here yet\n"
+		want := "Saving: 1.0 KiB of 4.0 KiB (25 %)\nSaving: 2.0 KiB of 4.0 KiB (50 %)\nSaving: 3.0 KiB of 4.0 KiB (75 %)\nSaving: 4.0 KiB transferred, waiting for the response\n"
 		if out.String() != want {
 			t.Errorf("printed\n%swant\n%s", &out, want)
 		}

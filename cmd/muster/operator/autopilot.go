@@ -77,7 +77,7 @@ func (s *commandSet) autopilotSet(c *cli.Context) error {
 		return err
 	}
 	if !written {
-		return errors.New("somebody else changed the settings at the same moment; look at them and try again")
+		return errors.New("somebody else changed the settings at the same moment; review them and try again")
 	}
 	fmt.Fprintln(s.Stdout, "Configuration updated!")
 	return nil

@@ -37,7 +37,7 @@ func (s *commandSet) apply(c *cli.Context) error {
 		return errors.New("no agent answers, and what muster wrote here before differs from the defaults: start the agent, or give both -domain and -dns-addr")
 	}
 	if p.anchorsErr != nil && p.DropsAnchors(h) {
-		return fmt.Errorf("the resolver has trust anchors, and it is not known whether muster still signs the zones: %v; -no-trust-anchors removes them all the same", p.anchorsErr)
+		return fmt.Errorf("the resolver has trust anchors, and it is not known whether muster still signs the zones: %v; -no-trust-anchors removes them anyway", p.anchorsErr)
 	}
 	ctx, stop := s.Interruptible(c) // an interrupt must not leave the files half changed
 	defer stop()

@@ -64,7 +64,7 @@ func (s *commandSet) makePlan(c *cli.Context) (*hostdns.Host, *hostPlan, error) 
 		p.Notes = append(p.Notes, text)
 	}
 	if _, gone := errors.AsType[*client.UnreachableError](anchorsErr); anchorsErr != nil && !gone && p.Refused == "" {
-		p.Notes = append(p.Notes, fmt.Sprintf("no trust anchors are written, as the agent does not tell whether muster signs the zones: %v", anchorsErr))
+		p.Notes = append(p.Notes, fmt.Sprintf("no trust anchors are written, because the agent did not report whether muster signs the zones: %v", anchorsErr))
 	}
 	return h, &hostPlan{p, settings.from, settings.defaulted, anchorsErr}, nil
 }

@@ -83,7 +83,7 @@ func noAnchorsFlag() cli.Flag {
 
 func withFlag() cli.Flag {
 	return &cli.StringFlag{
-		Name: "with", Usage: "the `PROGRAM` that resolves names here: " + kindNames(), DefaultText: "what resolv.conf leads to",
+		Name: "with", Usage: "the `PROGRAM` that resolves names here: " + kindNames(), DefaultText: "detected from resolv.conf",
 		Action: func(c *cli.Context, name string) error {
 			if !slices.Contains(hostdns.Kinds(), hostdns.Kind(name)) {
 				return console.Usagef(c, "-with %q is not one of %s", name, kindNames())
@@ -106,5 +106,5 @@ func rootFlag() cli.Flag {
 }
 
 func atFlag() cli.Flag {
-	return &cli.StringFlag{Name: "at", Usage: "`ADDRESS` or ADDRESS:PORT of the resolver", DefaultText: "where it listens, as far as can be seen"}
+	return &cli.StringFlag{Name: "at", Usage: "`ADDRESS` or ADDRESS:PORT of the resolver", DefaultText: "detected from the listening sockets"}
 }

@@ -220,7 +220,7 @@ func TestResolverOfSignedZones(t *testing.T) {
 		{"plan", "", "", insecure, 0},
 		{"plan", "404 ", "", insecure, 0},
 		{"plan", `200 {"Signed": false, "Zones": []}`, "", insecure, 0},
-		{"plan", "403 Permission denied", "no trust anchors are written, as the agent does not tell whether muster signs the zones: the agent answered 403: Permission denied", insecure, 0},
+		{"plan", "403 Permission denied", "no trust anchors are written, because the agent did not report whether muster signs the zones: the agent answered 403: Permission denied", insecure, 0},
 		{"plan", signed, "", anchor, 0},
 		{"apply", signed, "wrote /etc/unbound/", anchor, 0},
 		{"apply", "", "the resolver has trust anchors, and it is not known whether muster still signs the zones: cannot reach an agent", anchor, 1},

@@ -31,14 +31,14 @@ func (s *commandSet) lockCommand() *cli.Command {
 			"Flags go before PREFIX. Exit code 1: the lock was not obtained, or was lost.",
 		Flags: console.AgentFlags(
 			&cli.IntFlag{Name: "n", Value: 1, Usage: "allow this many `HOLDERS` at a time; use the same number everywhere"},
-			&cli.StringFlag{Name: "name", Usage: "`NAME` of the session, for people", DefaultText: "made of the command"},
+			&cli.StringFlag{Name: "name", Usage: "`NAME` of the session, for people", DefaultText: "derived from the command"},
 			console.SwitchFlag("pass-stdin", "let the command read standard input"),
 			&cli.DurationFlag{Name: "try", Usage: "give up if the lock is not free within `DURATION`", DefaultText: "never"},
 			&cli.DurationFlag{Name: "timeout", Usage: "the same as -try", DefaultText: "never"},
 			&cli.IntFlag{Name: "monitor-retry", Value: 3, Usage: "retry reading the lock `TIMES` times, two seconds apart, before it counts as lost"},
 			console.SwitchFlag("child-exit-code", "exit with 2 if the command fails; without this, a failing command exits with 0"),
 			shellFlag(),
-			&cli.StringFlag{Name: "datacenter", Usage: "lock in `DC`; the session is on a server there, and ends only when its time is over", DefaultText: "the agent's own"},
+			&cli.StringFlag{Name: "datacenter", Usage: "lock in `DC`; the session is on a server there, so only its TTL ends it if this host fails", DefaultText: "the agent's own"},
 		),
 		Action: s.lock,
 	}

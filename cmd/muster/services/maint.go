@@ -165,7 +165,7 @@ func (s *commandSet) drain(c *cli.Context) error {
 	if service != "" {
 		what = fmt.Sprintf("Service %q", service)
 	}
-	fmt.Fprintf(s.Stdout, "%s is out of answers, waiting %v for those given before\n", what, delay)
+	fmt.Fprintf(s.Stdout, "%s is out of DNS answers, waiting %v for cached answers to expire\n", what, delay)
 	if err := wait.Sleep(c.Context, delay); err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (s *commandSet) drain(c *cli.Context) error {
 		if err := agent.SetMaintenance(c.Context, "", false, "", 0); err != nil {
 			return fmt.Errorf("%w; the node is still in maintenance: %w", refused, err)
 		}
-		fmt.Fprintln(s.Stdout, "The cluster needs this agent: it does not leave, and the node is in answers again")
+		fmt.Fprintln(s.Stdout, "The cluster needs this agent: it does not leave, and the node is back in DNS answers")
 	}
 	if err != nil {
 		return err

@@ -44,18 +44,18 @@ func TestDrain(t *testing.T) {
 	const refusal = "409 the other servers could not elect a leader"
 	for _, e := range []consoletest.Example{
 		{Args: "drain", Responses: map[string]string{checks: "200 {}", node: `200 {"Wait":"1ms"}`, leave: "200 "}, Requests: checks + "\n" + node + "\n" + leave,
-			Stdout: "The node is out of answers, waiting 1ms for those given before\nGraceful leave complete\n"},
+			Stdout: "The node is out of DNS answers, waiting 1ms for cached answers to expire\nGraceful leave complete\n"},
 		{Args: "drain", Responses: map[string]string{checks: "200 {}", node: `200 {"Wait":"1ms"}`, leave: refusal, back: "200 "},
 			Requests: checks + "\n" + node + "\n" + leave + "\n" + back, Code: 1, Stderr: "could not elect a leader",
-			Stdout: "The node is out of answers, waiting 1ms for those given before\n" +
-				"The cluster needs this agent: it does not leave, and the node is in answers again\n"},
+			Stdout: "The node is out of DNS answers, waiting 1ms for cached answers to expire\n" +
+				"The cluster needs this agent: it does not leave, and the node is back in DNS answers\n"},
 		{Args: "drain", Responses: map[string]string{checks: `200 {"_node_maintenance": {}}`, node: `200 {"Wait":"1ms"}`, leave: refusal},
 			Requests: checks + "\n" + node + "\n" + leave, Code: 1, Stderr: "could not elect a leader",
-			Stdout: "The node is out of answers, waiting 1ms for those given before\n"},
+			Stdout: "The node is out of DNS answers, waiting 1ms for cached answers to expire\n"},
 		{Args: "drain -stay -wait 2ms", Responses: map[string]string{node: `200 {"Wait":"1h"}`}, Requests: node,
-			Stdout: "The node is out of answers, waiting 2ms for those given before\nThe node is drained\n"},
+			Stdout: "The node is out of DNS answers, waiting 2ms for cached answers to expire\nThe node is drained\n"},
 		{Args: "drain -service web -reason update", Responses: map[string]string{web: `200 {"Wait":"1ms"}`}, Requests: web,
-			Stdout: "Service \"web\" is out of answers, waiting 1ms for those given before\nService \"web\" is drained\n"},
+			Stdout: "Service \"web\" is out of DNS answers, waiting 1ms for cached answers to expire\nService \"web\" is drained\n"},
 		{Args: "drain -service web -reason update", Responses: map[string]string{web: `404 this agent has no service with id "web"`}, Requests: web, Code: 1, Stderr: "no service"},
 		{Args: "drain -stay", Responses: map[string]string{node: `200 {"Wait":"soon"}`}, Requests: node, Code: 1, Stderr: "a wait of"},
 		{Args: "drain -wait=-1s", Code: 2, Stderr: "-wait is negative"},

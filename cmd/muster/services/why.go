@@ -208,7 +208,7 @@ func brakeText(b *api.Brake) string {
 	if b.Lifted {
 		return text + "; lifted by an operator, so that failing ones are left out"
 	}
-	return text + `; "muster operator brake lift ` + b.Service + `" has failing ones left out`
+	return text + `; "muster operator brake lift ` + b.Service + `" removes the failing ones from answers`
 }
 
 func consideredRows(n *api.ExplainedName) [][]string {
