@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -24,6 +25,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/console/consoletest"
@@ -38,7 +40,7 @@ func startInProcess(t *testing.T, args ...string) (addr string, ended <-chan int
 	code := make(chan int, 1)
 	up := make(chan string, 1)
 	go func() {
-		args = append([]string{"muster", "agent", "-log-json", "-http-port", "0", "-dns-port", "0", "-server-port", "0"}, args...)
+		args = append([]string{"muster"}, agentArgs(args...)...)
 		code <- program.Run(ctx, args, nil, io.Discard, stderr, func(string) string { return "" })
 		_ = stderr.Close()
 	}()
@@ -66,6 +68,7 @@ func startInProcess(t *testing.T, args ...string) (addr string, ended <-chan int
 
 // The commands work against a real agent as they do against the fake one.
 func TestCommandsAgainstAnAgent(t *testing.T) {
+	t.Parallel()
 	dir := consoletest.WriteFiles(t, map[string]string{"db.json": `{"service": {"name": "db", "port": 5432, "check": {"ttl": "10m", "status": "passing"}}}`})
 	service := filepath.Join(consoletest.WriteFiles(t, map[string]string{"web.json": `{"service": {"name": "web", "id": "w/1", "port": 80, "check": {"ttl": "30s"}}}`}), "web.json")
 	pid := filepath.Join(t.TempDir(), "pid")
@@ -75,7 +78,7 @@ func TestCommandsAgainstAnAgent(t *testing.T) {
 		stdout      string // a regular expression
 		code        int
 	}{
-		{args: "members", stdout: `(?s)^Node .*\nn1  +127\.0\.0\.1:8301  alive   server  ` + regexp.QuoteMeta(readBuildInfo().Version) + ` .*dc1\n$`},
+		{args: "members", stdout: `(?s)^Node .*\nn1  +127\.0\.0\.1:\d+  alive   server  ` + regexp.QuoteMeta(readBuildInfo().Version) + ` .*dc1\n$`},
 		{args: "kv put -flags 7 a/b one", stdout: "Success"},
 		{args: "kv put -cas -modify-index 1 a/b two", code: 1},
 		{args: "kv get a/b", stdout: "^one\n$"},
@@ -130,7 +133,7 @@ func TestCommandsAgainstAnAgent(t *testing.T) {
 	if stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": addr}, "leave"); code != 0 {
 		t.Fatalf("leave: %s%s", stdout, stderr)
 	}
-	if code := <-ended; code != 0 {
+	if code := testwait.Receive(t, "the agent to exit", ended); code != 0 {
 		t.Errorf("the agent ended with exit code %d", code)
 	}
 	if _, err := os.Stat(pid); !os.IsNotExist(err) {
@@ -147,9 +150,9 @@ func TestAgentThatCannotStart(t *testing.T) {
 	_, port, _ := net.SplitHostPort(busy.Addr().String())
 	bad := consoletest.WriteFiles(t, map[string]string{"bad.json": `{"ports": {"dns": 99999}}`})
 	for args, want := range map[string]string{
-		"agent -dev -config-dir " + bad:                                                     "bad.json:1:19: ports.dns: ",
-		"agent -dev -server-port 0 -dns-port 0 -http-port " + port:                          "address already in use",
-		"agent -dev -server-port 0 -dns-port 0 -http-port 0 -pid-file " + bad + "/none/pid": "write pid file",
+		"agent -dev -config-dir " + bad: "bad.json:1:19: ports.dns: ",
+		"agent -dev -serf-lan-port 0 -serf-wan-port 0 -server-port 0 -dns-port 0 -http-port " + port:                          "address already in use",
+		"agent -dev -serf-lan-port 0 -serf-wan-port 0 -server-port 0 -dns-port 0 -http-port 0 -pid-file " + bad + "/none/pid": "write pid file",
 		"agent":                      "data",
 		"agent -dev -node-meta rack": "-node-meta \"rack\" is not KEY:VALUE",
 		"agent -dev extra":           `unexpected argument "extra"`,
@@ -304,6 +307,7 @@ func TestPIDFile(t *testing.T) {
 
 // The agent keeps working, and stops when told to, if the reader of its log hangs or exits.
 func TestLogReaderHangs(t *testing.T) {
+	t.Parallel()
 	for _, dies := range []bool{false, true} {
 		r, w, err := os.Pipe()
 		if err != nil {
@@ -314,7 +318,7 @@ func TestLogReaderHangs(t *testing.T) {
 		if err := os.WriteFile(config, []byte(`{"dns_config": {"query_log": 1}}`), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cmd := exec.Command(binary(t), "agent", "-dev", "-node", "n1", "-log-json", "-log-level", "debug", "-http-port", "0", "-dns-port", "0", "-server-port", "0", "-config-file", config)
+		cmd := exec.Command(binary(t), agentArgs("-dev", "-node", "n1", "-log-level", "debug", "-config-file", config)...)
 		cmd.Stderr = w
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
@@ -338,7 +342,7 @@ func TestLogReaderHangs(t *testing.T) {
 		} else {
 			go func() { _, _ = w.Write(make([]byte, 1<<20)) }() // fills the pipe
 		}
-		client := http.Client{Timeout: 10 * time.Second}
+		client := http.Client{Timeout: testwait.Timeout}
 		names := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "udp", p.dns)
 		}}
@@ -352,13 +356,13 @@ func TestLogReaderHangs(t *testing.T) {
 				t.Fatalf("reader dies %v: %v", dies, err)
 			}
 			_ = resp.Body.Close()
-			if _, err := names.LookupHost(t.Context(), "n1.node.consul."); err != nil {
-				t.Fatalf("reader dies %v: %v", dies, err)
-			}
+			testwait.NoError(t, fmt.Sprint("a DNS answer, reader dies: ", dies), func() error {
+				_, err := names.LookupHost(t.Context(), "n1.node.consul.")
+				return err
+			})
 		}
-		began := time.Now()
-		if code := p.stop(syscall.SIGTERM); code != 0 || time.Since(began) > 10*time.Second {
-			t.Errorf("reader dies %v: exit code %d after %v", dies, code, time.Since(began))
+		if code := p.stop(syscall.SIGTERM); code != 0 { // an agent that exceeds stopTimeout exits with 1
+			t.Errorf("reader dies %v: exit code %d", dies, code)
 		}
 	}
 }

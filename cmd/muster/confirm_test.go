@@ -40,6 +40,7 @@ func openTerminal(t *testing.T) (user, program *os.File) {
 
 // Commands that stop an agent or delete all keys ask for confirmation on a terminal.
 func TestDestructiveCommandsConfirm(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		args, answer string
 		asked        bool // the prompt appears

@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -46,6 +47,7 @@ func wantFindings(t *testing.T, found, want map[string]string) {
 
 // TestDoctor checks a running agent, a stopped one, and one with an invalid config file.
 func TestDoctor(t *testing.T) {
+	t.Parallel()
 	data, config := t.TempDir(), t.TempDir()
 	const fixed = `{"ports": {"serf_lan": 17392, "serf_wan": 17393}, "server": true, "bootstrap": true, "bind_addr": "127.88.9.1", "node_name": "n1",
 		"encrypt": "b2xkb2xkb2xkb2xkb2xkbw=="}`
@@ -53,7 +55,7 @@ func TestDoctor(t *testing.T) {
 	if err := os.WriteFile(file, []byte(fixed), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	agent := startProcess(t, "-config-dir", config, "-data-dir", data, "-dns-port", "17394")
+	agent := startProcess(t, "-config-dir", config, "-data-dir", data, "-serf-lan-port", "17392", "-serf-wan-port", "17393", "-dns-port", "17394")
 	var found map[string]string
 	eventually(t, "a leader", func() (bool, string) {
 		var code int
@@ -64,7 +66,7 @@ func TestDoctor(t *testing.T) {
 		"agent": "ok n1, a server in dc1, version " + readBuildInfo().Version, "catalog": "ok index ", "quorum": "warn 1 server with a vote, none may fail",
 		"members": "ok 1 alive, 1 server among them", "datacenters": "ok no other is known", "versions": "ok all members are " + readBuildInfo().Version,
 		"ports": "ok 6 ports, all the agent's", "gossip": "ok no other member is alive", "keyring": "ok WAN: 1 member, the same key on all\nok LAN",
-		"certificates": "ok none are in use", "resolver": "warn ", // the text depends on the machine's resolver
+		"certificates": "ok none are in use", "resolver": "warn the machine's resolver does not answer",
 		"config": "ok no mistake in ", "snapshots": "warn the servers make none",
 	})
 	if got := found["clock"]; !strings.Contains(got, "the agent's machine agrees") {
@@ -96,7 +98,7 @@ func TestDoctor(t *testing.T) {
 }
 
 func TestRunbookHint(t *testing.T) {
-	const any = "\nRunbook: /ui/docs/runbook.md on any agent\n"
+	const anyAgent = "\nRunbook: /ui/docs/runbook.md on any agent\n"
 	for _, c := range []struct {
 		agent string
 		found doctor.Finding
@@ -104,8 +106,8 @@ func TestRunbookHint(t *testing.T) {
 	}{
 		{"http://127.0.0.1:8500", doctor.Finding{Check: "clock", Level: doctor.OK}, ""},
 		{"http://127.0.0.1:8500", doctor.Finding{Check: "disk", Level: doctor.Warn}, "\nRunbook: http://127.0.0.1:8500/ui/docs/runbook.md\n"},
-		{"http://127.0.0.1:8500", doctor.Finding{Check: "agent", Level: doctor.Fail}, any},
-		{"unix:///run/muster.sock", doctor.Finding{Check: "disk", Level: doctor.Fail}, any},
+		{"http://127.0.0.1:8500", doctor.Finding{Check: "agent", Level: doctor.Fail}, anyAgent},
+		{"unix:///run/muster.sock", doctor.Finding{Check: "disk", Level: doctor.Fail}, anyAgent},
 	} {
 		if got := runbookHint(c.agent, []doctor.Finding{c.found}); got != c.want {
 			t.Errorf("%v: %q, want %q", c, got, c.want)
@@ -181,7 +183,6 @@ func TestDebugWithoutSecrets(t *testing.T) {
 	at := strings.TrimPrefix(echo.URL, "http://")
 	config := map[string]any{
 		"node_name": "n1", "server": true, "bootstrap": true, "bind_addr": "127.88.9.2", "data_dir": "data", "encrypt": key, "enable_debug": true, "log_level": "debug",
-		"ports": map[string]any{"serf_lan": 17492, "serf_wan": 17493},
 		"tls": map[string]any{"internal_rpc": map[string]any{
 			"ca_file": "muster-agent-ca.pem", "cert_file": "dc1-server-consul-0.pem", "key_file": "dc1-server-consul-0-key.pem",
 			"verify_incoming": true, "verify_outgoing": true, "verify_server_hostname": true}},
@@ -215,7 +216,8 @@ func TestDebugWithoutSecrets(t *testing.T) {
 	if _, stderr, code := consoletest.Run(t, program, "", env, "kv", "put", "k", "secret-value"); code != 0 {
 		t.Fatal(stderr)
 	}
-	stdout, stderr, code := consoletest.Run(t, program, "", env, "debug", "-duration", "3s", "-interval", "1s", "-output", "b")
+	stdout, stderr, code := consoletest.Run(t, program, "", env, "debug", "-duration", "2s", "-interval", "1s", "-output", "b")
+	stderr = regexp.MustCompile(`(?m)^Gathering: .*\n`).ReplaceAllString(stderr, "") // progress, on a busy machine
 	if code != 0 || stdout != "Saved debug bundle: b.tar.gz\n" || stderr != "" {
 		t.Fatalf("exit code %d, %q, %q", code, stdout, stderr)
 	}

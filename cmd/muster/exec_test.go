@@ -9,11 +9,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/muster/console/consoletest"
 )
 
@@ -27,7 +28,7 @@ func execCluster(t *testing.T) (server, worker *process) {
 		}
 		return dir
 	}
-	server = startProcess(t, "-dev", "-node", "n1", "-serf-lan-port", "0", "-serf-wan-port", "0", "-config-dir", config(`{"disable_remote_exec": false}`))
+	server = startProcess(t, "-dev", "-node", "n1", "-config-dir", config(`{"disable_remote_exec": false}`))
 	api, err := client.New(client.Config{Addr: server.http})
 	if err != nil {
 		t.Fatal(err)
@@ -41,10 +42,10 @@ func execCluster(t *testing.T) (server, worker *process) {
 		}
 		return join != "", fmt.Sprint(members, err)
 	})
-	join2 := []string{"-bind", "127.0.0.1", "-serf-lan-port", "0", "-retry-join", join}
-	worker = startProcess(t, append(join2, "-node", "n2", "-data-dir", t.TempDir(), "-config-dir",
+	clientArgs := []string{"-bind", "127.0.0.1", "-retry-join", join}
+	worker = startProcess(t, append(clientArgs, "-node", "n2", "-data-dir", t.TempDir(), "-config-dir",
 		config(`{"disable_remote_exec": false, "remote_exec_allow": ["echo *", "sleep 600"], "service": {"name": "web"}}`))...)
-	startProcess(t, append(join2, "-node", "n3", "-data-dir", t.TempDir())...)
+	startProcess(t, append(clientArgs, "-node", "n3", "-data-dir", t.TempDir())...)
 	eventually(t, "the nodes in the catalog", func() (bool, string) {
 		nodes, err := api.NodesOf(t.Context(), "web", client.Query{})
 		all, _ := api.Nodes(t.Context(), client.Query{})
@@ -55,7 +56,9 @@ func execCluster(t *testing.T) (server, worker *process) {
 
 // TestExec runs commands on a cluster and checks their output.
 func TestExec(t *testing.T) {
+	t.Parallel()
 	server, client := execCluster(t)
+	var wg sync.WaitGroup // each command idles for -wait at its end, so they run concurrently
 	for _, tc := range []struct {
 		args, stdin string
 		want        []string // lines of the output
@@ -71,17 +74,21 @@ func TestExec(t *testing.T) {
 		{"exec -node n1 -timeout 200ms sleep 600", "", []string{"==> n1: finished with exit code 143", "n1: killed after 200ms"}, 1, "failed on 1 node(s)"},
 		{"exec -node n3 -wait 500ms true", "", []string{"0 / 0 node(s) completed / acknowledged"}, 1, "no node accepted the command"},
 	} {
-		stdout, stderr, code := consoletest.Run(t, program, tc.stdin, map[string]string{"CONSUL_HTTP_ADDR": client.http}, strings.Fields(tc.args)...)
-		got := strings.Split(strings.TrimSpace(stdout), "\n")
-		for _, line := range tc.want {
-			if !slices.Contains(got, line) {
-				t.Errorf("%s: no line %q in\n%s", tc.args, line, stdout)
+		wg.Go(func() {
+			args := slices.Insert(strings.Fields(tc.args), 1, "-wait", "5s") // time for nodes on a busy machine to acknowledge
+			stdout, stderr, code := consoletest.Run(t, program, tc.stdin, map[string]string{"CONSUL_HTTP_ADDR": client.http}, args...)
+			got := strings.Split(strings.TrimSpace(stdout), "\n")
+			for _, line := range tc.want {
+				if !slices.Contains(got, line) {
+					t.Errorf("%s: no line %q in\n%s", tc.args, line, stdout)
+				}
 			}
-		}
-		if code != tc.code || !strings.Contains(stderr, tc.stderr) {
-			t.Errorf("%s: exit code %d, stderr %q", tc.args, code, stderr)
-		}
+			if code != tc.code || !strings.Contains(stderr, tc.stderr) {
+				t.Errorf("%s: exit code %d, stderr %q", tc.args, code, stderr)
+			}
+		})
 	}
+	wg.Wait()
 	server.mu.Lock()
 	log := server.log.String()
 	server.mu.Unlock()
@@ -96,6 +103,7 @@ func TestExec(t *testing.T) {
 
 // exec does not wait for a node that has failed.
 func TestExecNodeDies(t *testing.T) {
+	t.Parallel()
 	server, client := execCluster(t)
 	type end struct {
 		stdout, stderr string
@@ -104,7 +112,7 @@ func TestExecNodeDies(t *testing.T) {
 	ended := make(chan end, 1)
 	go func() {
 		var e end
-		e.stdout, e.stderr, e.code = consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": server.http}, "exec", "-node", "n2", "sleep", "600")
+		e.stdout, e.stderr, e.code = consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": server.http}, "exec", "-wait", "5s", "-node", "n2", "sleep", "600")
 		ended <- e
 	}()
 	eventually(t, "acknowledgement", func() (bool, string) {
@@ -112,37 +120,29 @@ func TestExecNodeDies(t *testing.T) {
 		return code == 200 && strings.Contains(keys, "/n2/ack"), keys
 	})
 	client.stop(syscall.SIGKILL)
-	select {
-	case e := <-ended:
-		if e.code != 1 || !strings.Contains(e.stdout, "0 / 1 node(s)") || !strings.Contains(e.stderr, "before the command had ended: n2") {
-			t.Errorf("exit code %d\n%s%s", e.code, e.stdout, e.stderr)
-		}
-	case <-time.After(time.Minute):
-		t.Fatal("it waits for a dead node")
+	e := testwait.Receive(t, "exec to give up on the dead node", ended)
+	if e.code != 1 || !strings.Contains(e.stdout, "0 / 1 node(s)") || !strings.Contains(e.stderr, "before the command had ended: n2") {
+		t.Errorf("exit code %d\n%s%s", e.code, e.stdout, e.stderr)
 	}
 }
 
 // The remote command is killed when the caller is interrupted.
 func TestExecInterrupted(t *testing.T) {
+	t.Parallel()
 	server, client := execCluster(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan int, 1)
 	var stderr bytes.Buffer
 	go func() {
-		ended <- program.Run(ctx, []string{"muster", "exec", "-http-addr", server.http, "-node", "n2", "sleep", "600"}, nil, &bytes.Buffer{}, &stderr, func(string) string { return "" })
+		ended <- program.Run(ctx, []string{"muster", "exec", "-http-addr", server.http, "-wait", "1m", "-node", "n2", "sleep", "600"}, nil, &bytes.Buffer{}, &stderr, func(string) string { return "" })
 	}()
 	eventually(t, "acknowledgement", func() (bool, string) {
 		code, keys := server.get("/v1/kv/_rexec/?keys")
 		return code == 200 && strings.Contains(keys, "/n2/ack"), keys
 	})
 	cancel()
-	select {
-	case code := <-ended:
-		if code != 1 {
-			t.Errorf("exit code %d, %s", code, &stderr)
-		}
-	case <-time.After(20 * time.Second):
-		t.Fatal("the caller did not end")
+	if code := testwait.Receive(t, "exec to end", ended); code != 1 {
+		t.Errorf("exit code %d, %s", code, &stderr)
 	}
 	eventually(t, "end of the command", func() (bool, string) {
 		client.mu.Lock()
@@ -153,11 +153,12 @@ func TestExecInterrupted(t *testing.T) {
 
 // exec works with no more permissions than it needs in Consul.
 func TestExecWithConsulsPolicies(t *testing.T) {
+	t.Parallel()
 	const root, agent, caller = "10000000-0000-4000-8000-000000000001", "10000000-0000-4000-8000-000000000002", "10000000-0000-4000-8000-000000000003"
 	const keys = `key_prefix "_rexec" { policy = "write" } `
 	dir := consoletest.WriteFiles(t, map[string]string{"c.json": `{"disable_remote_exec": false,
 		"acl": {"enabled": true, "default_policy": "deny", "tokens": {"initial_management": "` + root + `", "agent": "` + agent + `"}}}`})
-	server := startProcess(t, "-dev", "-node", "n1", "-serf-lan-port", "0", "-serf-wan-port", "0", "-config-dir", dir)
+	server := startProcess(t, "-dev", "-node", "n1", "-config-dir", dir)
 	run := func(token string, args ...string) (ok bool, output string) {
 		stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": server.http, "CONSUL_HTTP_TOKEN": token}, args...)
 		return code == 0, stdout + stderr

@@ -42,6 +42,7 @@ func TestCompletionWords(t *testing.T) {
 
 // TestCompletionInShells loads each script into its shell and completes a line.
 func TestCompletionInShells(t *testing.T) {
+	t.Parallel()
 	for shell, script := range map[string]string{
 		"bash": `source <(muster completion bash); complete -p muster >/dev/null || exit 1
 			COMP_WORDS=(muster kv ge); COMP_CWORD=2; _muster; printf '%s\n' "${COMPREPLY[@]}"`,

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/console/consoletest"
 )
@@ -75,17 +76,13 @@ func (l *locker) lose(session string, ended chan string) {
 	if err := l.agent.DestroySession(l.t.Context(), session); err != nil || session == "" {
 		l.t.Fatalf("session %q: %v", session, err)
 	}
-	select {
-	case stderr := <-ended:
-		if !strings.Contains(stderr, "the lock was lost") {
-			l.t.Errorf("a lost lock ended with %q", stderr)
-		}
-	case <-time.After(20 * time.Second):
-		l.t.Fatal("the command outlived its lock")
+	if stderr := testwait.Receive(l.t, "the command to end with its lock", ended); !strings.Contains(stderr, "the lock was lost") {
+		l.t.Errorf("a lost lock ended with %q", stderr)
 	}
 }
 
 func TestLock(t *testing.T) {
+	t.Parallel()
 	l := newLocker(t)
 	if out, _ := l.run(0, "lock -pass-stdin app cat;_exit_3"); !strings.HasPrefix(out, "fed") {
 		t.Errorf("printed %q", out)
@@ -102,13 +99,14 @@ func TestLock(t *testing.T) {
 	if _, stderr := l.run(1, "lock -try 300ms app echo no"); !strings.Contains(stderr, "not be acquired in time") {
 		t.Errorf("stderr %q", stderr)
 	}
-	if _, stderr := l.run(1, "lock -n 2 -try 300ms app echo no"); !strings.Contains(stderr, "is not a lock for several holders") {
+	if _, stderr := l.run(1, "lock -n 2 app echo no"); !strings.Contains(stderr, "is not a lock for several holders") {
 		t.Errorf("stderr %q", stderr)
 	}
 	l.lose(held.Session, ended)
 }
 
 func TestSemaphore(t *testing.T) {
+	t.Parallel()
 	l := newLocker(t)
 	first := l.hold("lock -n 2 app")
 	l.hold("lock -n 2 app")
@@ -144,8 +142,8 @@ func TestSemaphore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if stderr := <-first; !strings.Contains(stderr, "the lock was lost") {
-		t.Errorf("a lost place ended with %q", stderr)
+	if stderr := testwait.Receive(t, "the command to end", first); !strings.Contains(stderr, "the lock was lost") {
+		t.Errorf("a lost slot ended with %q", stderr)
 	}
 }
 
@@ -206,6 +204,7 @@ func (b *background) wait() int {
 
 // The child of lock and watch ends with them, whichever signal stops them.
 func TestChildEndsWithCommand(t *testing.T) {
+	t.Parallel()
 	hup := make(chan os.Signal, 1) // under nohup, the commands would inherit an ignored SIGHUP
 	signal.Notify(hup, syscall.SIGHUP)
 	defer signal.Stop(hup)
@@ -242,6 +241,7 @@ func TestChildEndsWithCommand(t *testing.T) {
 
 // A command ends when the pipe that it writes to is closed.
 func TestBrokenPipe(t *testing.T) {
+	t.Parallel()
 	l := newLocker(t)
 	for _, args := range [][]string{{"lock", "app", "(while sleep 0.01; do echo x; done) & PID"}, {"watch", "-type", "nodes", "(while sleep 0.01; do echo x; done) & PID"}} {
 		t.Run(args[0], func(t *testing.T) {
@@ -260,6 +260,7 @@ func TestBrokenPipe(t *testing.T) {
 
 // Under nohup, SIGHUP does not end lock.
 func TestLockNohup(t *testing.T) {
+	t.Parallel()
 	l := newLocker(t)
 	file := filepath.Join(t.TempDir(), "file")
 	cmd := exec.Command("nohup", binary(t), "lock", "app", "touch "+file+"; while [ -e "+file+" ]; do sleep 0.01; done; echo done")
@@ -287,6 +288,7 @@ func TestLockNohup(t *testing.T) {
 
 // watch runs the handler for each change on a real agent, until it is interrupted.
 func TestWatchProcess(t *testing.T) {
+	t.Parallel()
 	p := startProcess(t, "-dev", "-node", "n1")
 	env := map[string]string{"CONSUL_HTTP_ADDR": p.http}
 	eventually(t, "writing", func() (bool, string) {
@@ -312,12 +314,7 @@ func TestWatchProcess(t *testing.T) {
 	}
 	handled("Zmlyc3Q=\nc2Vjb25k\n")
 	cancel()
-	select {
-	case code := <-ended:
-		if code != 0 {
-			t.Errorf("exit code %d", code)
-		}
-	case <-time.After(10 * time.Second):
-		t.Fatal("the watch did not end")
+	if code := testwait.Receive(t, "the watch to end", ended); code != 0 {
+		t.Errorf("exit code %d", code)
 	}
 }

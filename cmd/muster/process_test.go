@@ -2,10 +2,12 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
-	"muster/probes/child"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,6 +17,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/testwait"
+	"muster/probes/child"
 )
 
 // built is the real binary. The first test that needs it builds it.
@@ -24,9 +29,12 @@ var built struct {
 	err  error
 }
 
-// binary returns the path of the real binary.
+// binary returns the path of the real binary. It skips the test in short mode, because linking takes seconds.
 func binary(t *testing.T) string {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs the real binary")
+	}
 	built.once.Do(func() {
 		if built.dir, built.err = os.MkdirTemp("", "muster-test-"); built.err != nil {
 			return
@@ -46,11 +54,23 @@ func TestMain(m *testing.M) {
 	if child.IsSupervisor(os.Args) { // `muster lock` runs this executable as its supervisor process
 		os.Exit(child.Supervise(os.Args))
 	}
+	// doctor asks the machine's resolver. No test may depend on that, or send queries to it.
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("no resolver in tests")
+	}}
 	code := m.Run()
 	if built.dir != "" {
 		os.RemoveAll(built.dir)
 	}
 	os.Exit(code)
+}
+
+// agentArgs returns the arguments of an agent on ephemeral ports, so that tests can run in parallel. Flags in args
+// override these.
+func agentArgs(args ...string) []string {
+	return append([]string{
+		"agent", "-log-json", "-http-port", "0", "-dns-port", "0", "-server-port", "0", "-serf-lan-port", "0", "-serf-wan-port", "0",
+	}, args...)
 }
 
 // process is the real binary, running as an agent on ephemeral ports.
@@ -68,8 +88,7 @@ type process struct {
 // startProcess runs `muster agent` with args and waits until it listens.
 func startProcess(t *testing.T, args ...string) *process {
 	t.Helper()
-	args = append([]string{"agent", "-log-json", "-http-port", "0", "-dns-port", "0", "-server-port", "0"}, args...)
-	p := &process{t: t, cmd: exec.Command(binary(t), args...), gone: make(chan struct{})}
+	p := &process{t: t, cmd: exec.Command(binary(t), agentArgs(args...)...), gone: make(chan struct{})}
 	stdout, err := p.cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -93,8 +112,8 @@ func startProcess(t *testing.T, args ...string) *process {
 	case <-up:
 	case <-p.gone:
 		t.Fatal("the agent ended at start")
-	case <-time.After(20 * time.Second):
-		t.Fatal("the agent did not come up within 20 s")
+	case <-time.After(testwait.Timeout):
+		t.Fatal("the agent did not start listening")
 	}
 	return p
 }
@@ -130,11 +149,7 @@ func (p *process) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 func (p *process) stop(s syscall.Signal) int {
 	p.t.Helper()
 	p.signal(s)
-	select {
-	case <-p.gone:
-	case <-time.After(15 * time.Second):
-		p.t.Fatal("the agent is still there 15 s after the signal")
-	}
+	testwait.Receive(p.t, "the agent to exit", p.gone)
 	return p.cmd.ProcessState.ExitCode()
 }
 
@@ -152,18 +167,13 @@ func (p *process) get(path string) (int, string) {
 	return resp.StatusCode, string(body)
 }
 
-// eventually polls until ok says yes, within ten seconds.
+// eventually is testwait.NoError for a condition that describes the current state as text.
 func eventually(t *testing.T, what string, ok func() (bool, string)) {
 	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
-	for {
-		done, state := ok()
-		if done {
-			return
+	testwait.NoError(t, what, func() error {
+		if done, state := ok(); !done {
+			return errors.New(state)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: still %s", what, state)
-		}
-		<-time.After(10 * time.Millisecond)
-	}
+		return nil
+	})
 }

@@ -35,6 +35,7 @@ func TestQueryUsage(t *testing.T) {
 
 // TestWhyAndQuery runs both commands against a real agent.
 func TestWhyAndQuery(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	var crowd []string
 	for i := range 60 {
@@ -157,6 +158,7 @@ func TestQueryWithoutReply(t *testing.T) {
 
 // TestProbeToDig queries the real binary with dig while a probed service fails and recovers, and across a reload.
 func TestProbeToDig(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("dig"); err != nil {
 		t.Skip("SKIPPED: dig is not installed (Debian: bind9-dnsutils)")
 	}
@@ -251,6 +253,7 @@ func (p *process) putOK(path string) {
 
 // TestRealResolvers configures real resolvers below a directory to forward to a real agent, and undoes that.
 func TestRealResolvers(t *testing.T) {
+	t.Parallel()
 	for _, r := range []struct {
 		program, main, text string // text is the main config file, a format for root, address and port
 		args                []string
@@ -267,7 +270,7 @@ func TestRealResolvers(t *testing.T) {
 include-toplevel: "%[1]s/etc/unbound/unbound.conf.d/*.conf"
 forward-zone:
   name: "."
-  forward-addr: 192.0.2.1
+  forward-addr: 127.0.0.1@1
 remote-control:
   control-enable: no
 `, []string{"-d", "-c"}},

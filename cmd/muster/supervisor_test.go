@@ -17,6 +17,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
 // fakeDaemon records the calls that it gets, and can be slow to stop.
@@ -146,17 +148,17 @@ func TestWatchdogNeedsHealthyAgent(t *testing.T) {
 		m := noServiceManager()
 		m.interval, m.watchdog = 10*time.Second, true
 		m.send = func(state string) (bool, error) { sent = append(sent, state); return true, nil }
-		hang, stop, looks := make(chan struct{}), make(chan struct{}), 0
+		hang, stop, polls := make(chan struct{}), make(chan struct{}), 0
 		go m.reportStatus(stop, func() (string, error) {
-			switch looks++; looks {
+			switch polls++; polls {
 			case 3:
 				return "", errors.New("disk broken")
 			case 5:
 				<-hang
 			}
-			return fmt.Sprintf("index %d", looks/2), nil
+			return fmt.Sprintf("index %d", polls/2), nil
 		})
-		<-time.After(time.Hour)
+		time.Sleep(time.Hour)
 		synctest.Wait()
 		want := []string{"WATCHDOG=1\nSTATUS=index 0", "WATCHDOG=1\nSTATUS=index 1", "WATCHDOG=1\nSTATUS=index 2"}
 		if !slices.Equal(sent, want) {
@@ -169,6 +171,7 @@ func TestWatchdogNeedsHealthyAgent(t *testing.T) {
 
 // TestNotifiesSystemd starts an agent as systemd would, and reads its notifications.
 func TestNotifiesSystemd(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
@@ -177,7 +180,7 @@ func TestNotifiesSystemd(t *testing.T) {
 	defer conn.Close()
 	next := func(want func(string) bool) string {
 		t.Helper()
-		if err := conn.SetReadDeadline(time.Now().Add(20 * time.Second)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(testwait.Timeout)); err != nil {
 			t.Fatal(err)
 		}
 		for buf := make([]byte, 4096); ; {
@@ -193,8 +196,7 @@ func TestNotifiesSystemd(t *testing.T) {
 	begins := func(prefix string) func(string) bool {
 		return func(text string) bool { return strings.HasPrefix(text, prefix) }
 	}
-	cmd := exec.Command(binary(t), "agent", "-dev", "-http-port", "0", "-dns-port", "0", "-server-port", "0",
-		"-serf-lan-port", "0", "-serf-wan-port", "0")
+	cmd := exec.Command(binary(t), agentArgs("-dev")...)
 	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+path, "WATCHDOG_USEC=3000000")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -218,6 +220,7 @@ func TestNotifiesSystemd(t *testing.T) {
 
 // TestSocketActivation passes a TCP and a UDP socket to the real binary, as systemd does.
 func TestSocketActivation(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

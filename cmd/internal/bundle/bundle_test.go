@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -89,20 +90,36 @@ func unpack(t *testing.T, data []byte) (map[string]string, Index) {
 	return files, index
 }
 
+// untilLongEnough calls run with doubling durations until it reports that its data arrived in time. The log stream
+// needs a real connection, so these tests cannot use virtual time.
+func untilLongEnough(t *testing.T, run func(time.Duration) bool) {
+	t.Helper()
+	d := 25 * time.Millisecond
+	testwait.Until(t, "a run that is long enough", func() bool {
+		d *= 2
+		return run(d)
+	})
+}
+
 func TestCollect(t *testing.T) {
 	answers := map[string]string{
 		"/v1/agent/self": self(true), "/v1/agent/host": `{}`, "/v1/agent/members": `[]`, "/v1/agent/checks/standing": `[{"Output":"token=hunter2"}]`,
 		"/v1/agent/metrics": "a 1\n", "/debug/pprof/heap": "h", "/debug/pprof/goroutine": "g", "/debug/pprof/profile": "p", "/debug/pprof/trace": "t",
 	}
 	agent := fakeAgent(t, answers, logOneLine)
-	var out bytes.Buffer
-	const each = 100 * time.Millisecond
-	result, err := Collect(t.Context(), &out, Config{Agent: agent, Version: "1", Duration: 2 * each, Interval: each, Name: "b",
-		Captures: []string{"agent", "host", "members", "checks", "operator", "metrics", "logs", "pprof"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, index := unpack(t, out.Bytes())
+	var result, index Index
+	var files map[string]string
+	untilLongEnough(t, func(interval time.Duration) bool {
+		var out bytes.Buffer
+		var err error
+		result, err = Collect(t.Context(), &out, Config{Agent: agent, Version: "1", Duration: 2 * interval, Interval: interval, Name: "b",
+			Captures: []string{"agent", "host", "members", "checks", "operator", "metrics", "logs", "pprof"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		files, index = unpack(t, out.Bytes())
+		return files["muster.log"] != ""
+	})
 	for name, want := range map[string]string{
 		"muster.log": "INF a line\n", "0000/metrics.json": "a 1\n", "0000/metrics.prom": "a 1\n", "0002/heap.prof": "h", "0002/goroutine.prof": "g",
 		"profile.prof": "p", "trace.out": "t", "host.json": "{}\n", "members.json": "[]\n",
@@ -140,19 +157,24 @@ func TestCollectWithoutProfiles(t *testing.T) {
 
 // An interrupted run keeps what it has collected.
 func TestCollectInterrupted(t *testing.T) {
-	ctx, interrupt := context.WithCancel(t.Context())
-	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false), "/v1/agent/metrics": "a 1\n"}, func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, "INF before\n")
-		_ = http.NewResponseController(w).Flush()
-		time.AfterFunc(50*time.Millisecond, interrupt)
-		<-r.Context().Done()
+	var index Index
+	var files map[string]string
+	untilLongEnough(t, func(delay time.Duration) bool {
+		ctx, interrupt := context.WithCancel(t.Context())
+		agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false), "/v1/agent/metrics": "a 1\n"}, func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.WriteString(w, "INF before\n")
+			_ = http.NewResponseController(w).Flush()
+			time.AfterFunc(delay, interrupt)
+			<-r.Context().Done()
+		})
+		var out bytes.Buffer
+		_, err := Collect(ctx, &out, Config{Agent: agent, Duration: time.Hour, Interval: time.Minute, Name: "b", Captures: []string{"logs", "metrics"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		files, index = unpack(t, out.Bytes())
+		return files["muster.log"] != "" && files["0000/metrics.prom"] != ""
 	})
-	var out bytes.Buffer
-	_, err := Collect(ctx, &out, Config{Agent: agent, Duration: time.Hour, Interval: time.Minute, Name: "b", Captures: []string{"logs", "metrics"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, index := unpack(t, out.Bytes())
 	if !index.Interrupted || files["muster.log"] != "INF before\n" || files["0000/metrics.json"] == "" || len(index.Errors()) != 0 {
 		t.Errorf("%+v, log %q", index, files["muster.log"])
 	}
@@ -160,8 +182,11 @@ func TestCollectInterrupted(t *testing.T) {
 
 // The log and the whole bundle are limited in size. The index is always written.
 func TestCollectBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("redacts and compresses 16 MiB")
+	}
 	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false)}, func(w http.ResponseWriter, r *http.Request) {
-		line := bytes.Repeat([]byte("a line\n"), 1<<14)
+		line := []byte(strings.Repeat("a long line ", 1<<13) + "\n")
 		for r.Context().Err() == nil {
 			if _, err := w.Write(line); err != nil {
 				return

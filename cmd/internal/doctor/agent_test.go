@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/catalog/client"
@@ -36,24 +37,23 @@ func TestEvaluateAgentError(t *testing.T) {
 
 // The config files are read even if the agent hangs.
 func TestCollectInfoFromHungAgent(t *testing.T) {
-	release := make(chan struct{})
-	srv := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
-	defer srv.Close()
-	defer close(release)
-	agent, err := client.New(client.Config{Addr: srv.URL})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer agent.Close()
-	dir := t.TempDir()
-	text := `{"data_dir": "` + dir + `", "bind_addr": "127.0.0.1", "node_name": "n7"}`
-	if err := os.WriteFile(filepath.Join(dir, "a.json"), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c := collectInfo(t.Context(), Target{Agent: agent, Timeout: time.Second, Paths: []string{filepath.Join(dir, "a.json")}})
-	if c.agentErr == nil || c.loadErr != nil || c.cfg == nil || c.settings.NodeName != "n7" {
-		t.Errorf("silence %v, unusable %v, settings %+v", c.agentErr, c.loadErr, c.settings)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		hang := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		agent, err := client.New(client.Config{Via: hang})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer agent.Close()
+		dir := t.TempDir()
+		text := `{"data_dir": "` + dir + `", "bind_addr": "127.0.0.1", "node_name": "n7"}`
+		if err := os.WriteFile(filepath.Join(dir, "a.json"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c := collectInfo(t.Context(), Target{Agent: agent, Timeout: time.Second, Paths: []string{filepath.Join(dir, "a.json")}})
+		if c.agentErr == nil || c.loadErr != nil || c.cfg == nil || c.settings.NodeName != "n7" {
+			t.Errorf("agentErr %v, loadErr %v, settings %+v", c.agentErr, c.loadErr, c.settings)
+		}
+	})
 }
 
 // collectInfo decodes the agent's settings, and recognizes a remote agent by its host name.

@@ -128,7 +128,7 @@ func TestFullReadKeepsChangeTimes(t *testing.T) {
 		}
 	}
 	if silent != 0 {
-		t.Errorf("%d events of nothing", silent)
+		t.Errorf("%d events without a change", silent)
 	}
 	for range 60 {
 		w.step()
@@ -143,6 +143,6 @@ func TestFullReadKeepsChangeTimes(t *testing.T) {
 		}
 	}
 	if events == 0 {
-		t.Error("nothing was told of")
+		t.Error("no events")
 	}
 }

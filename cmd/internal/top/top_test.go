@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/pkg/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -43,7 +44,7 @@ func TestRun(t *testing.T) {
 		"ended":  func(_ io.Writer, cancel context.CancelFunc) { cancel() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			a := &fakeAgent{nodes: []api.NodeInfo{{Node: "n1", Services: []*api.NodeService{{ID: "a", Service: "shopping-cart"}}}}}
 			a.stream = func(ctx context.Context, _ int, take func(client.Change) error) error {
@@ -56,21 +57,16 @@ func TestRun(t *testing.T) {
 			input, keys := io.Pipe()
 			defer keys.Close()
 			out := &fakeTerminal{}
-			over := make(chan error, 1)
+			done := make(chan error, 1)
 			go func() {
-				over <- Run(ctx, Config{Agent: a, Interval: 50 * time.Millisecond, Input: input, Output: out})
+				done <- Run(ctx, Config{Agent: a, Interval: 50 * time.Millisecond, Input: input, Output: out})
 			}()
-			for !out.has("shopping-cart") {
-				select {
-				case err := <-over:
-					t.Fatalf("ended: %v", err)
-				case <-ctx.Done():
-					t.Fatalf("drew %q", out.String())
-				case <-time.After(10 * time.Millisecond):
-				}
+			testwait.Until(t, "the first frame", func() bool { return len(done) > 0 || out.has("shopping-cart") })
+			if len(done) > 0 {
+				t.Fatalf("ended early: %v", <-done)
 			}
 			end(keys, cancel)
-			if err := <-over; err != nil {
+			if err := testwait.Receive(t, "Run to return", done); err != nil {
 				t.Error(err)
 			}
 		})

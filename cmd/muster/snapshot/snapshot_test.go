@@ -94,7 +94,8 @@ func TestSnapshotSaveWarnings(t *testing.T) {
 		t.Errorf("the better snapshot is lost: %v", err)
 	}
 	var b bytes.Buffer
-	about := archive.About{Node: "n1", Created: time.Now(), Current: time.Now().Add(-time.Hour)}
+	now := time.Now()
+	about := archive.About{Node: "n1", Created: now, Current: now.Add(-time.Hour)}
 	if _, err := archive.Write(&b, state.New().Snapshot(), about); err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/muster/console/consoletest"
 	"muster/consensus/certs"
 	"muster/consensus/transport"
@@ -146,12 +147,12 @@ func TestTLSFilesWorkTogether(t *testing.T) {
 		{"dc1-server-consul-1", transport.ProtoRaft, ""}, // signed by the other CA
 		{"dc1-server-consul-1", transport.ProtoRPC, ""},
 	} {
-		c, err := port(agent(tc.base, false)).Layer(tc.proto).Dial(m.Addr().String(), 20*time.Second)
+		c, err := port(agent(tc.base, false)).Layer(tc.proto).Dial(m.Addr().String(), testwait.Timeout)
 		if err != nil {
 			t.Errorf("%s, protocol %d: %v", tc.base, tc.proto, err)
 			continue
 		}
-		err = c.SetDeadline(time.Now().Add(20 * time.Second))
+		err = c.SetDeadline(time.Now().Add(testwait.Timeout))
 		got, readErr := io.ReadAll(c)
 		if err = errors.Join(err, c.Close()); err != nil && tc.want != "" {
 			t.Error(err)
