@@ -15,9 +15,15 @@ import (
 	"time"
 )
 
+func TestLongKillUnderWriteLoad(t *testing.T) {
+	t.Parallel()
+	killUnderWriteLoad(t, 20)
+}
+
 // Sessions and locks survive when a client agent is killed and started again after 3 s. That includes sessions that
 // depend on service checks, although nobody updates the TTL check again.
 func TestLongLocksSurviveAgentRestart(t *testing.T) {
+	t.Parallel()
 	server := startProcess(t, "-server", "-bootstrap", "-node", "s1", "-bind", "127.0.0.1", "-data-dir", t.TempDir())
 	var members []struct{ Port int }
 	eventually(t, "the server's gossip address", func() (bool, string) {

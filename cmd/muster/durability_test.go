@@ -13,11 +13,15 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// TestKillUnderWriteLoad kills the real binary with SIGKILL while clients write,
-// twenty times over the same data directory. Every acknowledged write is there afterwards.
 func TestKillUnderWriteLoad(t *testing.T) {
 	t.Parallel()
-	const rounds, writers = 20, 8
+	killUnderWriteLoad(t, 4)
+}
+
+// killUnderWriteLoad kills the real binary with SIGKILL while clients write, repeatedly on the same data directory.
+// Every acknowledged write must survive.
+func killUnderWriteLoad(t *testing.T, rounds int) {
+	const writers = 8
 	dir := t.TempDir()
 	const seed = 1
 	random := rand.New(rand.NewPCG(seed, 1))

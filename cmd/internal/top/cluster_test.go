@@ -100,7 +100,11 @@ func dump(c *cluster) string {
 
 // Applying the stream of changes gives the same cluster as a full read.
 func TestStreamMatchesFullRead(t *testing.T) {
-	for seed := range uint64(50) {
+	seeds := uint64(50)
+	if testing.Short() {
+		seeds = 5
+	}
+	for seed := range seeds {
 		w := &randomCatalog{rng: rand.New(rand.NewPCG(seed, 1)), nodes: map[string]*api.NodeInfo{}}
 		c := loadCluster(nil, nil, time.Time{}, nil)
 		for i := range 300 {
