@@ -1,11 +1,11 @@
 /*
- * echo: the least a DNS server can do. It takes a question, sets QR and sends
- * it back; what it costs is what the kernel asks for receiving and sending.
+ * echo: the cheapest possible DNS server. It sets QR in each query and sends it
+ * back, so its cost is the kernel's cost of receiving and sending.
  *
  *     echo PORT [TLS-PORT CERTIFICATE KEY]
  *
  * UDP: batches of 64 by recvmmsg and sendmmsg, one thread.
- * TCP: one epoll thread; every message that one read brings goes out in one write.
+ * TCP: one epoll thread; all messages of one read are sent in one write.
  * TLS: see tls.c.
  */
 #define _GNU_SOURCE
@@ -83,7 +83,7 @@ static void serve_udp(int fd)
 		}
 		for (int sent = 0; sent < n;) {
 			int m = sendmmsg(fd, batch + sent, n - sent, 0);
-			sent += m > 0 ? m : 1; /* one that cannot be sent is lost */
+			sent += m > 0 ? m : 1; /* drop a message that cannot be sent */
 		}
 	}
 }

@@ -1,4 +1,4 @@
-/* What the echo over TCP and the one over TLS share. */
+/* Declarations shared by the TCP and TLS echoes. */
 #include <stddef.h>
 
 #define BATCH 64
@@ -6,7 +6,7 @@
 
 struct stream {
 	int fd;
-	size_t have; /* octets of a message that is not whole yet */
+	size_t have; /* octets of an incomplete message */
 	unsigned char data[STREAM];
 };
 

@@ -1,5 +1,5 @@
 /*
- * The echo over TLS: what a bare record costs with OpenSSL. One epoll thread;
+ * The echo over TLS: measures the cost of a bare OpenSSL record. One epoll thread;
  * all messages that have arrived on a connection go out in one record.
  */
 #include <arpa/inet.h>
@@ -19,7 +19,7 @@ struct session {
 	struct stream s;
 };
 
-/* flush sends the whole messages that have arrived. It returns 0 when the connection has failed. */
+/* flush sends the complete messages that have arrived. It returns 0 when the connection has failed. */
 static int flush(struct session *c)
 {
 	struct stream *s = &c->s;
@@ -38,14 +38,14 @@ static int flush(struct session *c)
 }
 
 /*
- * answer_tls reads until OpenSSL has nothing left: epoll does not know of what it keeps.
+ * answer_tls reads until OpenSSL has nothing left: epoll cannot see OpenSSL's buffer.
  * It returns 0 when the stream has ended.
  */
 static int answer_tls(struct session *c)
 {
 	struct stream *s = &c->s;
 
-	ERR_clear_error(); /* SSL_get_error would take another connection's error for one of this */
+	ERR_clear_error(); /* SSL_get_error would otherwise report another connection's error */
 	for (;;) {
 		int n = SSL_read(c->ssl, s->data + s->have, STREAM - s->have);
 		if (n <= 0)
@@ -69,7 +69,7 @@ static void accept_tls(SSL_CTX *ctx, int poll, int listener)
 	c->s.fd = fd;
 	c->ssl = SSL_new(ctx);
 	SSL_set_fd(c->ssl, fd);
-	SSL_set_accept_state(c->ssl); /* the first reads do the handshake: others are answered meanwhile */
+	SSL_set_accept_state(c->ssl); /* the first reads do the handshake, so it blocks no other connection */
 	struct epoll_event ev = {.events = EPOLLIN, .data.ptr = c};
 	check(epoll_ctl(poll, EPOLL_CTL_ADD, fd, &ev) == 0, "epoll_ctl");
 }

@@ -103,7 +103,7 @@ func TestAgrees(t *testing.T) {
 			want = nil
 		}
 		if agrees(command{text: c.command, want: want}, c.got) != c.agrees {
-			t.Errorf("%s: %q and %q: it is not %v that they agree", c.command, c.want, c.got, c.agrees)
+			t.Errorf("%s: match of %q and %q is not %v", c.command, c.want, c.got, c.agrees)
 		}
 	}
 }

@@ -1,20 +1,20 @@
 //go:build linux
 
-// Package replay has no program: its tests run the transcripts of the documentation
-// against agents of the real binary, and compare what they print.
+// Package replay tests the manual. The default tests check its links, tables and replay directives.
+// With the build tag "long", TestReplay runs its transcripts against real agents and compares the output.
 //
-// A comment before a block, which readers do not see, says what it needs:
+// An HTML comment before a block says how to replay it:
 //
-//	<!-- replay: dev -->                        an agent -dev with the example services
-//	<!-- replay: cluster -->                    server1, server2, server3 and web1, set up as the README says
-//	<!-- replay: shell -->                      no agent
-//	<!-- replay: cluster anew -->               not the cluster of the blocks before
-//	<!-- replay: no, why not -->                it is not run
-//	<!-- replay: cluster file PATH on web1 -->  the block is no transcript but this file of a host
+//	<!-- replay: dev -->                        with an agent -dev that has the example services
+//	<!-- replay: cluster -->                    with server1, server2, server3 and web1, set up as the README says
+//	<!-- replay: shell -->                      without an agent
+//	<!-- replay: cluster anew -->               with a new cluster
+//	<!-- replay: no, why not -->                not at all
+//	<!-- replay: cluster file PATH on web1 -->  the block is not a transcript, and is written to this file
 //
-// Further lines of the comment are done before the block: "$ command" and "web1$ command", which
-// are tried until they succeed; "start", "stop", "kill" and "wipe" with a host (and flags, to start);
-// "end", which ends what commands left running. Blocks of a page with the same need share its agents.
+// Further lines of the comment are steps that run before the block. "$ command" and "web1$ command" are retried
+// until they succeed. "start", "stop", "kill" and "wipe" take a host, and "start" also takes flags.
+// "end" kills the background commands. The blocks of a page that name the same setting share its agents.
 package replay
 
 import (
@@ -50,8 +50,8 @@ var mark = regexp.MustCompile(`^(dev|cluster|shell)( anew)?(?: file (\S+)(?: on 
 // blocks reads the fenced blocks of a page, and tells of comments that cannot be understood or speak of no block.
 func blocks(page, text string) (list []block, errs []error) {
 	var open *block // inside of a fence
-	var said *block // by a comment, until the next block
-	within := false // a comment of several lines
+	var pending *block // by a comment, until the next block
+	inComment := false // a comment of several lines
 	indent := ""    // of the fence
 	for i, line := range strings.Split(text, "\n") {
 		bare := strings.TrimSpace(line)
@@ -64,27 +64,27 @@ func blocks(page, text string) (list []block, errs []error) {
 			open.lines = append(open.lines, strings.TrimPrefix(line, indent))
 		case begins:
 			comment, ends := strings.CutSuffix(comment, "-->")
-			within = !ends
+			inComment = !ends
 			m := mark.FindStringSubmatch(strings.TrimSpace(comment))
 			if m == nil {
-				fail("the comment does not say how the block is replayed")
+				fail("invalid replay directive")
 				m = make([]string, 6)
 			}
-			said = &block{marked: true, setting: m[1] + m[5], anew: m[2] != "", file: m[3], host: m[4]}
-		case within:
-			if within = bare != "-->"; within {
-				said.steps = append(said.steps, bare)
+			pending = &block{marked: true, setting: m[1] + m[5], anew: m[2] != "", file: m[3], host: m[4]}
+		case inComment:
+			if inComment = bare != "-->"; inComment {
+				pending.steps = append(pending.steps, bare)
 			}
 		case strings.HasPrefix(bare, "```"):
-			if open = said; open == nil {
+			if open = pending; open == nil {
 				open = &block{}
 			}
-			said = nil
+			pending = nil
 			open.page, open.line, open.kind = page, i+1, bare[3:]
 			indent = line[:strings.Index(line, "```")]
-		case bare != "" && said != nil:
-			fail("a comment on replaying stands before no block")
-			said = nil
+		case bare != "" && pending != nil:
+			fail("no block follows the replay directive")
+			pending = nil
 		}
 	}
 	return list, errs
@@ -110,7 +110,7 @@ func commands(lines []string) (list []command, err error) {
 		case m != nil:
 			list = append(list, command{host: m[1], text: m[2]})
 		case last < 0:
-			return nil, fmt.Errorf("%q stands before the first prompt", line)
+			return nil, fmt.Errorf("%q precedes the first prompt", line)
 		default:
 			list[last].want = append(list[last].want, line)
 		}
@@ -142,14 +142,14 @@ func read(t *testing.T, page string) []block {
 }
 
 // Nothing is left out silently.
-func TestEveryTranscriptSaysHowItIsReplayed(t *testing.T) {
+func TestEveryTranscriptHasADirective(t *testing.T) {
 	for _, page := range pages(t) {
 		for _, b := range read(t, page) {
 			if b.kind == "console" && !b.marked {
 				t.Errorf("%s: a transcript without <!-- replay: ... --> before it", b.at())
 			}
 			if (b.kind != "console") != (b.file != "") && b.marked && b.setting != "no" {
-				t.Errorf("%s: it is either a transcript, or a file", b.at())
+				t.Errorf("%s: a block must be either a transcript or a file", b.at())
 			}
 		}
 	}
@@ -166,7 +166,7 @@ func TestBlocks(t *testing.T) {
 	if got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
-	if fmt.Sprint(errs) != "[p.md:16: the comment does not say how the block is replayed p.md:20: a comment on replaying stands before no block]" {
+	if fmt.Sprint(errs) != "[p.md:16: invalid replay directive p.md:20: no block follows the replay directive]" {
 		t.Error(errs)
 	}
 	cmds, err := commands(list[1].lines)
@@ -174,6 +174,6 @@ func TestBlocks(t *testing.T) {
 		t.Errorf("%q, %v", cmds, err)
 	}
 	if _, err := commands([]string{"c"}); err == nil {
-		t.Error("output without a command is taken")
+		t.Error("output without a command is accepted")
 	}
 }

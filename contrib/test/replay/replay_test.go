@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && long
 
 package replay
 
@@ -23,7 +23,7 @@ var reads = regexp.MustCompile(`^(dig |for name in |curl -N |curl -s '?http|must
 func TestReplay(t *testing.T) {
 	for _, tool := range []string{"dig", "curl", "jq", "bash", "python3"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("SKIPPED: %s is not installed", tool)
+			t.Fatalf("%s is not installed", tool)
 		}
 	}
 	muster := os.Getenv("MUSTER") // a program to run in place of one built from this tree
@@ -41,6 +41,7 @@ func TestReplay(t *testing.T) {
 	config := clusterConfig(t, list[0])
 	for _, page := range list {
 		t.Run(filepath.Base(page), func(t *testing.T) {
+			t.Parallel() // pages mostly wait, and each has its own addresses
 			stages := map[string]*stage{}
 			for _, b := range read(t, page) {
 				if !b.marked || b.setting == "no" {
@@ -51,11 +52,11 @@ func TestReplay(t *testing.T) {
 					s.close()
 				}
 				if s == nil || b.anew {
-					given := "{}"
+					agentConfig := "{}"
 					if b.setting == "cluster" {
-						given = config
+						agentConfig = config
 					}
-					s = newStage(t, b.setting, muster, given)
+					s = newStage(t, b.setting, muster, agentConfig)
 					stages[b.setting] = s
 				}
 				s.replay(b)
@@ -72,7 +73,7 @@ func clusterConfig(t *testing.T, readme string) string {
 			return strings.Join(b.lines, "\n")
 		}
 	}
-	t.Fatal("the README does not say what stands in muster.json")
+	t.Fatal("the README has no block for muster.json")
 	return ""
 }
 
@@ -103,7 +104,7 @@ func (s *stage) replay(b block) {
 			if got, err = s.run(c); agrees(c, got) {
 				return nil
 			}
-			return errors.Join(errors.New("it prints otherwise"), err)
+			return errors.Join(errors.New("the output differs"), err)
 		}
 		err := try(s.t.Context())
 		if err != nil && reads.MatchString(c.text) {

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && long
 
 package replay
 
@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -21,6 +22,13 @@ import (
 
 // numbers are the hosts of the cluster, by the last number of their addresses on the pages, 10.0.0.N.
 var numbers = map[string]int{"server1": 1, "server2": 2, "server3": 3, "server4": 4, "server5": 5, "server6": 6, "web1": 11}
+
+// A sandbox uses the networks 127.secondOctet.2N and 127.secondOctet.2N+1, where N counts the sandboxes.
+// The octet is random so that concurrent runs do not collide.
+var (
+	secondOctet = 20 + rand.IntN(200)
+	sandboxes   atomic.Int32
+)
 
 // stage is what the blocks of a page with one setting are run on.
 type stage struct {
@@ -44,7 +52,7 @@ func newStage(t *testing.T, setting, muster, config string) *stage {
 	t.Helper()
 	s := &stage{t: t, dir: t.TempDir(), hosts: map[string]*host{}}
 	t.Cleanup(s.close)
-	a, b := 20+rand.IntN(200), 2*rand.IntN(127)
+	a, b := secondOctet, 2*sandboxes.Add(1)
 	switch setting {
 	case "cluster":
 		s.first = "server1"
@@ -122,7 +130,7 @@ func (s *stage) write(h *host, path, text string) {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(s.dir, "work", path)
 	} else if !strings.HasPrefix(path, s.dir) {
-		s.t.Fatalf("%s is no path of a host", path)
+		s.t.Fatalf("%s is not a path of a host", path)
 	}
 	must(s.t, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(h.in.Replace(text)), 0o600))
 }
@@ -150,7 +158,7 @@ func (s *stage) step(line string) {
 		}
 		s.end = nil
 	case h == nil:
-		s.t.Fatalf("%q is no step", line)
+		s.t.Fatalf("unknown step %q", line)
 	case verb == "start":
 		must(s.t, h.start(filepath.Join(s.dir, "bin/muster"), strings.Fields(h.in.Replace(flags))))
 	case verb == "stop":
@@ -160,7 +168,7 @@ func (s *stage) step(line string) {
 	case verb == "wipe":
 		must(s.t, os.RemoveAll(h.dir+"/var/lib/muster"))
 	default:
-		s.t.Fatalf("%q is no step", line)
+		s.t.Fatalf("unknown step %q", line)
 	}
 }
 
@@ -199,7 +207,7 @@ func (s *stage) run(c command) (string, error) {
 		h = s.hosts[s.first]
 	}
 	if h == nil {
-		s.t.Fatalf("%s$ is nobody's prompt", c.host)
+		s.t.Fatalf("unknown host in the prompt %s$", c.host)
 	}
 	out, err := os.CreateTemp(s.dir, "out")
 	must(s.t, err)
@@ -239,7 +247,7 @@ func (s *stage) close() {
 			s.t.Error(err)
 		}
 		if log, err := os.ReadFile(h.dir + "/log"); err == nil && s.t.Failed() {
-			s.t.Logf("log of %s, its end:\n%s", h.name, log[max(0, len(log)-1000):])
+			s.t.Logf("end of the log of %s:\n%s", h.name, log[max(0, len(log)-1000):])
 		}
 	}
 }

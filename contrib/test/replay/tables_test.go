@@ -36,7 +36,7 @@ func tableFaults(text string) (faults []string) {
 		case head == 0:
 			head, columns = i+1, cells
 			if i+1 == len(lines) || !ruler.MatchString(strings.TrimSpace(lines[i+1])) {
-				faults = append(faults, fmt.Sprintf("%d: no line |---| follows the head of the table", i+1))
+				faults = append(faults, fmt.Sprintf("%d: no line |---| follows the table header", i+1))
 			}
 		case cells != columns:
 			faults = append(faults, fmt.Sprintf("%d: %d cells in a table of %d columns", i+1, cells, columns))
@@ -61,8 +61,8 @@ func TestTableFaults(t *testing.T) {
 	for text, want := range map[string][]string{
 		"| a | b |\n|---|---|\n| `x|y` | 2 |":       nil,
 		"```\n| a |\n```":                           nil,
-		"| a | b |\n| 1 | 2 |":                      {"1: no line |---| follows the head of the table"},
-		"| a | b |\n|---|---|\n\n| 1 | 2 |":         {"4: no line |---| follows the head of the table"},
+		"| a | b |\n| 1 | 2 |":                      {"1: no line |---| follows the table header"},
+		"| a | b |\n|---|---|\n\n| 1 | 2 |":         {"4: no line |---| follows the table header"},
 		"  | a | b |\n  |---|---|\n  | 1 | 2 | 3 |": {"3: 3 cells in a table of 2 columns"},
 	} {
 		if got := tableFaults(text); !slices.Equal(got, want) {

@@ -1,4 +1,4 @@
-// A muster agent of the tests' own, on addresses of its own, and what it is asked and told.
+// Starts muster agents for the tests, each on its own loopback address, and calls their HTTP API.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -9,18 +9,23 @@ import { join } from "node:path";
 
 const binary = process.env.MUSTER;
 
-// until waits for what a function gives to be true; what never comes is an error that says so.
-export async function until(what, call, milliseconds = 15000) {
-  for (const end = Date.now() + milliseconds; ; ) {
-    const got = await call().catch(() => null);
-    if (got) return got;
-    if (Date.now() > end) throw new Error(`not in time: ${what}`);
+// timeout only ends a wait that would hang. It is long enough for a busy machine and asserts nothing about speed.
+export const timeout = 60000;
+
+// eventually repeats a function until it does not throw. The pages render asynchronously, so use it for assertions on them.
+export async function eventually(check) {
+  for (const deadline = Date.now() + timeout; ; ) {
+    try {
+      return await check();
+    } catch (error) {
+      if (Date.now() > deadline) throw error;
+    }
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
 
 export class Agent {
-  // start runs a server in memory with the UI on.
+  // start runs an in-memory server with the UI enabled.
   static async start(address, config = {}) {
     assert.ok(binary, "MUSTER must name the binary");
     const dir = await mkdtemp(join(tmpdir(), "muster-ui-"));
@@ -28,7 +33,7 @@ export class Agent {
     const agent = new Agent();
     Object.assign(agent, { base: `http://${address}:8500`, dir, log: "" });
     agent.run();
-    await until("the agent leads", async () => (await agent.get("/v1/status/leader")).includes(":"));
+    await eventually(async () => assert.match(await agent.get("/v1/status/leader"), /:/));
     return agent;
   }
 
@@ -39,9 +44,9 @@ export class Agent {
 
   async kill(signal = "SIGINT") {
     if (this.process.exitCode !== null || this.process.signalCode !== null) return;
-    const gone = once(this.process, "exit");
+    const exited = once(this.process, "exit");
     this.process.kill(signal);
-    await gone;
+    await exited;
   }
 
   async stop() {
@@ -49,7 +54,7 @@ export class Agent {
     await rm(this.dir, { recursive: true });
   }
 
-  async ask(method, path, body) {
+  async request(method, path, body) {
     const headers = this.token ? { "X-Consul-Token": this.token } : {};
     const response = await fetch(this.base + path, { method, headers, body: body === undefined || typeof body === "string" || body instanceof Uint8Array ? body : JSON.stringify(body) });
     const text = await response.text();
@@ -57,14 +62,14 @@ export class Agent {
     return text;
   }
 
-  put(path, body) { return this.ask("PUT", path, body); }
+  put(path, body) { return this.request("PUT", path, body); }
 
-  async get(path) { return JSON.parse(await this.ask("GET", path)); }
+  async get(path) { return JSON.parse(await this.request("GET", path)); }
 }
 
-// many registers services with instances, ten on each node, in transactions as large as they may be.
-// A "big" one has as many again, without checks.
-export async function many(agent, services, instances) {
+// registerMany registers services with ten instances per node, in transactions of the maximum size.
+// The service "big" gets as many instances again, without checks.
+export async function registerMany(agent, services, instances) {
   const ops = [];
   for (let n = 0; n < instances / 10; n++) {
     const node = `node-${String(n).padStart(4, "0")}`;
@@ -76,5 +81,5 @@ export async function many(agent, services, instances) {
       ops.push({ Check: { Verb: "set", Check: { Node: node, CheckID: `c-${i}`, Name: "alive", ServiceID: `${name}-${i}`, Status: i % 97 === 0 ? "critical" : "passing", Output: "" } } });
     }
   }
-  for (let i = 0; i < ops.length; i += 62) await agent.put("/v1/txn", ops.slice(i, i + 62)); // two nodes with all that is on them
+  for (let i = 0; i < ops.length; i += 62) await agent.put("/v1/txn", ops.slice(i, i + 62)); // two nodes with their services and checks
 }

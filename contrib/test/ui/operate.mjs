@@ -1,8 +1,8 @@
-// What an operator needs in trouble: the order of services, their worst checks, maintenance, other datacenters.
+// Tests what an operator needs in an incident: the order of services, their worst checks, maintenance, other datacenters.
 
 import assert from "node:assert/strict";
-import { Agent } from "./agent.mjs";
-import { to } from "./pages.mjs";
+import { Agent, eventually } from "./agent.mjs";
+import { visit } from "./pages.mjs";
 
 const row = (view, text) => view.locator("table.list tbody tr[data-key]", { has: view.getByRole("link", { name: text, exact: true }) });
 
@@ -11,21 +11,21 @@ export const steps = {
     const output = "dial tcp 192.0.2.2:80: connect: connection refused\nsecond line";
     await agent.put("/v1/catalog/register", { Node: "db2", Address: "192.0.2.2", SkipNodeUpdate: true, Service: { ID: "queue-1", Service: "queue", Port: 80 },
       Check: { Name: "port", CheckID: "queue-port", ServiceID: "queue-1", Status: "passing", Output: "" } });
-    await to(view, agent.base, "#/services");
+    await visit(view, agent.base, "#/services");
     await row(view, "queue").waitFor();
     await agent.put("/v1/catalog/register", { Node: "db2", SkipNodeUpdate: true, Address: "192.0.2.2", Check: { Name: "port", CheckID: "queue-port", ServiceID: "queue-1", Status: "critical", Output: output } });
     await row(view, "queue").locator(".badge.critical").waitFor();
-    assert.deepEqual((await view.locator("table.list tr[data-key] a").allTextContents()).slice(0, 3), ["queue", "checkout", "mail"]);
-    assert.match(await row(view, "queue").textContent(), /0 of 1/);
-    assert.match(await row(view, "queue").locator("td.worst").textContent(), /^dial tcp 192\.0\.2\.2:80: connect: connection refused · for \d+ s$/);
-    assert.equal(await row(view, "checkout").locator(".badge.warning").count(), 1);
-    await to(view, agent.base, "#/nodes");
-    await row(view, "db2").locator(".badge.passing").waitFor(); // the node itself is well
+    await eventually(async () => assert.deepEqual((await view.locator("table.list tr[data-key] a").allTextContents()).slice(0, 3), ["queue", "checkout", "mail"]));
+    await eventually(async () => assert.match(await row(view, "queue").textContent(), /0 of 1/));
+    await eventually(async () => assert.match(await row(view, "queue").locator("td.worst").textContent(), /^dial tcp 192\.0\.2\.2:80: connect: connection refused · for \d+ (s|min)$/));
+    await eventually(async () => assert.equal(await row(view, "checkout").locator(".badge.warning").count(), 1));
+    await visit(view, agent.base, "#/nodes");
+    await row(view, "db2").locator(".badge.passing").waitFor(); // the node itself is healthy
     await row(view, "db2").getByText("1 critical").waitFor();
   },
 
   async "a service that is deregistered while it is shown"({ view, agent }) {
-    await to(view, agent.base, "#/services/queue");
+    await visit(view, agent.base, "#/services/queue");
     await view.locator(".pane h2", { hasText: "queue-1" }).waitFor();
     await agent.put("/v1/catalog/deregister", { Node: "db2", ServiceID: "queue-1" });
     await view.getByText("Service queue has no instances.").waitFor();
@@ -33,7 +33,7 @@ export const steps = {
   },
 
   async "maintenance starts and ends here, and names the command for other nodes"({ view, agent }) {
-    await to(view, agent.base, "#/services/cart");
+    await visit(view, agent.base, "#/services/cart");
     await view.getByRole("button", { name: "Start maintenance" }).click();
     await view.getByLabel("Reason").fill("new <b>disk</b>");
     await view.getByRole("dialog").getByRole("button", { name: "Start maintenance" }).click();
@@ -47,15 +47,11 @@ export const steps = {
     const eu = await Agent.start("127.61.7.6", { datacenter: "eu", node_name: "eu1", services: [{ name: "web-of-eu", port: 80 }] });
     try {
       await eu.put(`/v1/agent/join/${new URL(agent.base).hostname}?wan`);
-      await to(view, agent.base, "#/services");
-      for (const end = Date.now() + 15000; await view.getByLabel("Datacenter").count() === 0 && Date.now() < end;) {
-        await view.reload(); // the menu is made when the page is opened
-        await view.locator("#live[data-state=live]").waitFor();
-        await view.waitForLoadState("networkidle", { timeout: 500 }).catch(() => {}); // the stream never idles
-      }
+      await eventually(async () => assert.ok((await agent.get("/v1/catalog/datacenters")).includes("eu")));
+      await visit(view, agent.base, "#/services"); // the menu is built when the page loads
       await view.getByLabel("Datacenter").selectOption("eu");
       await row(view, "web-of-eu").waitFor();
-      assert.equal(await row(view, "checkout").count(), 0);
+      await eventually(async () => assert.equal(await row(view, "checkout").count(), 0));
       await eu.put("/v1/agent/service/register", { Name: "late", Port: 1 });
       await row(view, "late").waitFor();
       await view.getByRole("link", { name: "Nodes" }).click();
@@ -69,7 +65,7 @@ export const steps = {
   async "an agent without services shows how to register one"({ view }) {
     const empty = await Agent.start("127.61.7.5");
     try {
-      await to(view, empty.base, "#/services");
+      await visit(view, empty.base, "#/services");
       await view.getByText("No services yet").waitFor();
       await empty.put("/v1/agent/service/register", { Name: "web", Port: 8080 });
       await row(view, "web").waitFor();

@@ -1,13 +1,13 @@
-// A thousand services with ten thousand instances: how long it takes until they are there, to
-// scroll, to filter, and to follow a change.
+// Measures loading, scrolling, filtering and live updates with 1,000 services and 10,000 instances.
 
 import assert from "node:assert/strict";
-import { to } from "./pages.mjs";
+import { eventually } from "./agent.mjs";
+import { visit } from "./pages.mjs";
 
-// slowest is wide: the machine may be shared. What was measured is printed.
-const slowest = 3000;
+// maxMilliseconds is ten times the slowest step on two cores. It catches a change of complexity, but not a busy machine.
+const maxMilliseconds = 15000;
 
-// frames scrolls a list from end to end in a second and gives the median and longest time between two frames.
+// frames scrolls a list from end to end in 60 frames and returns the median and longest time between two frames.
 function frames() {
   const list = document.querySelector(".rows");
   return new Promise((resolve) => {
@@ -24,30 +24,30 @@ function frames() {
   });
 }
 
-const timed = async (figures, name, call) => {
+const timed = async (measurements, name, call) => {
   const start = performance.now();
   await call();
-  figures[name] = Math.round(performance.now() - start);
+  measurements[name] = Math.round(performance.now() - start);
 };
 
 export const steps = {
-  async "1,000 services with 10,000 instances"({ view, agent, figures }) {
+  async "1,000 services with 10,000 instances"({ view, agent, measurements }) {
     const key = (name) => view.locator(`tr[data-key="${name}"]`);
-    await timed(figures, "1,000 services, 10,000 instances: shown after, ms", async () => {
-      await to(view, agent.base, "#/services");
+    await timed(measurements, "1,000 services, 10,000 instances: shown after, ms", async () => {
+      await visit(view, agent.base, "#/services");
       await key("svc-0000").waitFor();
     });
     const scrolled = await view.evaluate(frames);
-    [figures["scrolling 1,000 services: median frame, ms"], figures["scrolling 1,000 services: longest frame, ms"]] = scrolled.frames;
+    [measurements["scrolling 1,000 services: median frame, ms"], measurements["scrolling 1,000 services: longest frame, ms"]] = scrolled.frames;
     assert.ok(scrolled.rows < 80, `${scrolled.rows} rows exist`);
-    figures["filtering them: ms"] = await view.evaluate(() => {
+    measurements["filtering them: ms"] = await view.evaluate(() => {
       const box = document.getElementById("filter"), start = performance.now();
       box.value = "svc-07";
       box.dispatchEvent(new Event("input"));
       document.body.getBoundingClientRect();
       return Math.round(performance.now() - start);
     });
-    assert.deepEqual(await view.locator("tr[data-key] a").evaluateAll((links) => [links.length > 10, links.filter((l) => !l.textContent.startsWith("svc-07")).length]), [true, 0]);
+    await eventually(async () => assert.deepEqual(await view.locator("tr[data-key] a").evaluateAll((links) => [links.length > 10, links.filter((l) => !l.textContent.startsWith("svc-07")).length]), [true, 0]));
     await view.locator("#filter").fill("");
     await key("svc-0000").waitFor();
     const last = () => agent.put("/v1/catalog/register", { Node: "node-0100", SkipNodeUpdate: true, Address: "10.0.100.1", Check: { CheckID: "c-1000", Name: "alive", ServiceID: "svc-0000-1000", Status: "warning" } });
@@ -57,28 +57,28 @@ export const steps = {
       return document.querySelector('tr[data-key="svc-0000"] .bar').getAttribute("aria-label");
     });
     assert.match(watched, /1 critical/);
-    await timed(figures, "a change among them: seen after, ms", async () => {
+    await timed(measurements, "a change among them: shown after, ms", async () => {
       await last();
       await key("svc-0000").locator('.bar[aria-label*="warning"]').waitFor();
     });
-    figures["a change among them: longest task, ms (0: under 50)"] = Math.round(await view.evaluate(() => window.worstTask));
+    measurements["a change among them: longest task, ms (0: under 50)"] = Math.round(await view.evaluate(() => window.worstTask));
   },
 
-  async "10,000 instances of one service"({ view, agent, figures }) {
-    await timed(figures, "a service with 10,000 instances: shown after, ms", async () => {
-      await to(view, agent.base, "#/services/big");
+  async "10,000 instances of one service"({ view, agent, measurements }) {
+    await timed(measurements, "a service with 10,000 instances: shown after, ms", async () => {
+      await visit(view, agent.base, "#/services/big");
       await view.locator("tr[data-key]").first().waitFor();
     });
-    assert.match(await view.locator(".count").textContent(), /10000 of 10000/);
+    await eventually(async () => assert.match(await view.locator(".count").textContent(), /10000 of 10000/));
     const { frames: [median, longest], rows } = await view.evaluate(frames);
-    Object.assign(figures, { "scrolling 10,000 instances: median frame, ms": median, "scrolling 10,000 instances: longest frame, ms": longest });
+    Object.assign(measurements, { "scrolling 10,000 instances: median frame, ms": median, "scrolling 10,000 instances: longest frame, ms": longest });
     assert.ok(rows < 80, `${rows} rows exist`);
     await view.keyboard.press("j");
     await view.keyboard.press("j");
-    assert.ok(await view.evaluate(() => document.activeElement.closest("tr")));
+    await eventually(async () => assert.ok(await view.evaluate(() => document.activeElement.closest("tr"))));
   },
 };
 
-export function judge(figures) {
-  for (const [name, value] of Object.entries(figures)) if (name.includes(", ms")) assert.ok(value < slowest, `${name} ${value}`);
+export function checkTimings(measurements) {
+  for (const [name, value] of Object.entries(measurements)) if (name.includes(", ms")) assert.ok(value < maxMilliseconds, `${name} ${value}`);
 }

@@ -8,7 +8,7 @@ const consul = new Consul({ host, port: Number(port) });
 const prefix = `node-${process.pid}`;
 const seconds = (n) => new Promise((done) => setTimeout(done, n * 1000));
 
-// until repeats a look until it finds something.
+// until polls until the function returns a truthy value.
 async function until(what, look) {
   for (const end = Date.now() + 30_000; ; await seconds(0.05)) {
     const found = await look();
@@ -23,7 +23,7 @@ const flows = {
     assert.equal(await consul.kv.set(`${prefix}/a`, "hello"), true);
     const pair = await consul.kv.get(`${prefix}/a`);
     assert.deepEqual([pair.Key, pair.Value, pair.Flags, pair.LockIndex], [`${prefix}/a`, "hello", 0, 0]);
-    assert(!(await consul.kv.set({ key: `${prefix}/a`, value: "no", cas: "1" }))); // the client makes undefined of false
+    assert(!(await consul.kv.set({ key: `${prefix}/a`, value: "no", cas: "1" }))); // the client turns false into undefined
     assert.equal(await consul.kv.set({ key: `${prefix}/a`, value: "yes", cas: String(pair.ModifyIndex) }), true);
     assert.deepEqual(await consul.kv.keys(`${prefix}/`), [`${prefix}/a`]);
     assert.equal((await consul.kv.get({ key: `${prefix}/`, recurse: true }))[0].Value, "yes");
@@ -108,4 +108,4 @@ const flows = {
 
 for (const flow of Object.values(flows)) await flow();
 console.log(`npm consul: ${Object.keys(flows).length} flows`);
-process.exit(0); // connections of the ended watch would keep it
+process.exit(0); // the ended watch's connections would keep the process alive
