@@ -1,4 +1,4 @@
-// Package docs is muster's manual. The program carries its pages, so that every agent can show them.
+// Package docs embeds the manual, so that every agent can serve it.
 package docs
 
 import "embed"

@@ -1,4 +1,4 @@
-// Package percentile tells what most of many durations do not exceed.
+// Package percentile computes percentiles of durations.
 package percentile
 
 import (
@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// Of returns the least of a sorted list that at least p percent of it do not
-// exceed (the nearest rank, so always one of the list); 0 of an empty list.
+// Of returns the nearest-rank percentile p of a sorted list, or 0 if the list is empty.
 func Of(sorted []time.Duration, p float64) time.Duration {
 	if len(sorted) == 0 {
 		return 0

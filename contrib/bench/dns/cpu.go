@@ -11,11 +11,10 @@ import (
 	"time"
 )
 
-// tick is the unit of CPU times in /proc; Linux has shown 100 a second to programs for decades.
+// tick is the unit of CPU times in /proc. Linux fixes it at 100 per second for user space.
 const tick = time.Second / 100
 
-// groupCPU returns the CPU time, user and system, that the living processes of a
-// group have used in all their threads.
+// groupCPU returns the user and system CPU time of all threads of a process group's running processes.
 func groupCPU(pgid int) (time.Duration, error) {
 	paths, err := filepath.Glob("/proc/[0-9]*/stat")
 	if err != nil {
@@ -26,7 +25,7 @@ func groupCPU(pgid int) (time.Duration, error) {
 	for _, path := range paths {
 		data, err := os.ReadFile(path)
 		if err != nil {
-			continue // it has ended meanwhile
+			continue // the process has exited
 		}
 		group, used, err := parseStat(string(data))
 		if err != nil {
@@ -45,9 +44,9 @@ func groupCPU(pgid int) (time.Duration, error) {
 
 // parseStat reads the process group and the CPU time from a line of /proc/PID/stat (proc(5)).
 func parseStat(line string) (pgid int, used time.Duration, err error) {
-	// The command's name stands in parentheses and may hold anything.
+	// The command name is in parentheses and may contain any character.
 	fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
-	const pgrp, utime, stime = 5 - 3, 14 - 3, 15 - 3 // proc(5) counts from 1, and the first two are cut off
+	const pgrp, utime, stime = 5 - 3, 14 - 3, 15 - 3 // proc(5) counts from 1, and the first two fields are cut off
 	if len(fields) <= stime {
 		return 0, 0, fmt.Errorf("%d fields are too few", len(fields))
 	}

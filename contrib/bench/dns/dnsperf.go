@@ -11,23 +11,22 @@ import (
 	"time"
 )
 
-// How dnsperf asks. 200 questions under way fill batches of 64 and do not
-// overflow a socket buffer of the default size, which would lose some.
+// The settings of dnsperf. 200 outstanding queries fill batches of 64, and do not overflow a default socket buffer.
 const (
 	clientSockets = 10
 	outstanding   = 200
 )
 
-// load is what dnsperf found.
+// load is the result of a dnsperf run.
 type load struct {
 	sent, completed, lost int
 	qps                   float64
 	bytes                 int            // of the average response
-	rcodes                map[string]int // responses of each
+	rcodes                map[string]int // number of responses by code
 }
 
-// runDnsperf asks a server the questions of a file for a while. rate bounds the
-// questions a second; 0 is as many as it takes.
+// runDnsperf sends the queries of a file to a server for a period. rate limits the queries per second; 0 means no
+// limit.
 func runDnsperf(ctx context.Context, s *server, file string, period time.Duration, rate int, mode string) (load, error) {
 	if mode == "doh" {
 		return runH2load(ctx, s, file, period)

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// runH2load is runDnsperf over HTTPS: the DoH of dnsperf 2.10 stops when several answers come together.
+// runH2load replaces runDnsperf for HTTPS. The DoH mode of dnsperf 2.10 stalls when several responses arrive together.
 func runH2load(ctx context.Context, s *server, file string, period time.Duration) (load, error) {
 	uris := file + ".uris"
 	if err := writeURIs(file, uris); err != nil {
@@ -30,7 +30,7 @@ func runH2load(ctx context.Context, s *server, file string, period time.Duration
 	return parseH2load(string(out), period)
 }
 
-// writeURIs writes the requests for the questions of a file.
+// writeURIs converts a file of queries to DoH URIs.
 func writeURIs(questions, path string) error {
 	in, err := os.Open(questions)
 	if err != nil {
@@ -58,11 +58,11 @@ var (
 func parseH2load(out string, period time.Duration) (load, error) {
 	counts, traffic := h2loadRequests.FindStringSubmatch(out), h2loadTraffic.FindStringSubmatch(out)
 	if counts == nil || traffic == nil {
-		return load{}, fmt.Errorf("h2load tells no counts: %.500q", out)
+		return load{}, fmt.Errorf("no counts in the output of h2load: %.500q", out)
 	}
 	var n [4]int
 	for i, text := range append(counts[1:], traffic[1]) {
-		n[i], _ = strconv.Atoi(text) // digits
+		n[i], _ = strconv.Atoi(text) // the patterns match only digits
 	}
 	if n[2] == 0 {
 		return load{}, fmt.Errorf("no query was answered: %.500q", out)

@@ -16,14 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sampleRate is how many questions a second the sampler adds to dnsperf's load.
+// sampleRate is the queries per second that the latency sampler adds to dnsperf's load.
 const sampleRate = 1000
 
-// sample asks a server at a low, steady rate and returns how long each answer
-// took. The end of a trip is the kernel's stamp of the datagram's arrival, so
-// that the wait for a turn on the crowded load core is not charged to the
-// server, as it is in dnsperf's own figures. Every question has an id of its own
-// among those under way; one that is not answered is not in the list.
+// sample sends queries at a low, steady rate and returns the round-trip times of the answered ones. It uses the
+// kernel's receive timestamps. dnsperf's own latencies include the wait for the busy load core, which is not the
+// server's fault. Every outstanding query has its own ID.
 func sample(ctx context.Context, addr string, lines []string, period time.Duration) ([]time.Duration, error) {
 	conn, err := net.Dial("udp", addr)
 	if err != nil {
@@ -51,13 +49,13 @@ func sample(ctx context.Context, addr string, lines []string, period time.Durati
 	if err != nil {
 		return nil, err
 	}
-	return trips(<-sent, arrived), nil
+	return roundTrips(<-sent, arrived), nil
 }
 
-// ids is how many ids a DNS message can have.
+// ids is the number of DNS message IDs.
 const ids = 1 << 16
 
-// packAll packs as many questions as there are ids, one for each.
+// packAll packs one query for each ID.
 func packAll(lines []string) ([][]byte, error) {
 	queries := make([][]byte, ids)
 	for id := range queries {
@@ -71,7 +69,7 @@ func packAll(lines []string) ([][]byte, error) {
 	return queries, nil
 }
 
-// sendSamples sends questions until the period or the ids are over, and returns when each id left.
+// sendSamples sends queries until the period ends or the IDs run out, and returns the send time of each ID.
 func sendSamples(ctx context.Context, conn net.Conn, queries [][]byte, period time.Duration) []time.Time {
 	sent := make([]time.Time, ids)
 	pace := time.NewTicker(time.Second / sampleRate)
@@ -88,13 +86,13 @@ func sendSamples(ctx context.Context, conn net.Conn, queries [][]byte, period ti
 		}
 		at := time.Now()
 		if _, err := conn.Write(query); err == nil {
-			sent[id] = at // a question that could not be sent has no trip
+			sent[id] = at // an unsent query has no round trip
 		}
 	}
 	return sent
 }
 
-// receiveSamples returns when the answer to each id arrived.
+// receiveSamples returns the receive time of each ID.
 func receiveSamples(conn *net.UDPConn, end time.Time) ([]time.Time, error) {
 	arrived := make([]time.Time, ids)
 	if err := conn.SetReadDeadline(end); err != nil {
@@ -109,7 +107,7 @@ func receiveSamples(conn *net.UDPConn, end time.Time) ([]time.Time, error) {
 		if err != nil {
 			return nil, err
 		}
-		at, err := stamp(control[:oobn])
+		at, err := receiveTime(control[:oobn])
 		if err != nil {
 			return nil, err
 		}
@@ -119,8 +117,8 @@ func receiveSamples(conn *net.UDPConn, end time.Time) ([]time.Time, error) {
 	}
 }
 
-// stamp finds the kernel's time of arrival among control messages.
-func stamp(control []byte) (time.Time, error) {
+// receiveTime extracts the kernel's timestamp from control messages.
+func receiveTime(control []byte) (time.Time, error) {
 	messages, err := unix.ParseSocketControlMessage(control)
 	if err != nil {
 		return time.Time{}, err
@@ -135,12 +133,12 @@ func stamp(control []byte) (time.Time, error) {
 	return time.Time{}, errors.New("a datagram came without the kernel's time stamp")
 }
 
-// trips returns the sorted durations of the questions that were answered.
-func trips(sent, arrived []time.Time) []time.Duration {
+// roundTrips returns the sorted round-trip times of the answered queries.
+func roundTrips(sent, arrived []time.Time) []time.Duration {
 	var all []time.Duration
 	for id := range sent {
 		if !sent[id].IsZero() && !arrived[id].IsZero() {
-			// Both are wall clock: the kernel knows no other here.
+			// Use the wall clock, because the kernel's timestamp has no monotonic reading.
 			all = append(all, arrived[id].Sub(sent[id].Round(0)))
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// describeMachine says on what the figures were taken, on one line.
+// describeMachine returns one line about the hardware, the programs and the load.
 func describeMachine(o options) string {
 	model, cpus := cpuModel()
 	return fmt.Sprintf("machine: %d x %s, %s, %s; servers on CPU %s, load on CPU %s; %s, %s, %s, dnsperf %s; %d rounds of %s; load average %s",
@@ -23,8 +23,7 @@ func describeMachine(o options) string {
 		o.rounds, o.period, loadAverage())
 }
 
-// version returns the line in which a program tells its version. Some tell it
-// among other things, and end with an error.
+// version returns a program's version line. Some programs print it among other text and exit with an error.
 func version(program string, args ...string) string {
 	out, _ := exec.Command(program, args...).CombinedOutput()
 	for line := range bytes.Lines(out) {
@@ -36,7 +35,7 @@ func version(program string, args ...string) string {
 	return program + " of unknown version"
 }
 
-// cpuModel returns what the processors are called, and how many there are.
+// cpuModel returns the model and the number of CPUs.
 func cpuModel() (model string, n int) {
 	data, err := os.ReadFile("/proc/cpuinfo")
 	if err != nil {
@@ -55,7 +54,6 @@ func cpuModel() (model string, n int) {
 	return model, n
 }
 
-// loadAverage tells whether others are at work on the machine.
 func loadAverage() string {
 	data, err := os.ReadFile("/proc/loadavg")
 	if err != nil {

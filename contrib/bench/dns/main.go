@@ -1,12 +1,10 @@
 //go:build linux
 
-// Command dns measures what muster's DNS costs beside a bare echo, Knot DNS and
-// NSD: server CPU per query, queries per second, and latency under half load.
-// dns.sh builds what it needs and runs it; start there.
+// Command dns compares muster's DNS with a bare echo, Knot DNS and NSD: server CPU per query, queries per second, and
+// latency under half load. Run it through dns.sh, which builds what it needs.
 //
-// The program itself, and dnsperf with it, runs on the core it was started on;
-// each server runs with one worker on the core named by -core. All servers hold
-// the same names and stay up for all rounds, idle but for the one being asked.
+// This program and dnsperf run on the core that it was started on. Each server runs with one worker on the core named
+// by -core. All servers serve the same names and stay up for all rounds. Only one is under load at a time.
 package main
 
 import (
@@ -25,18 +23,17 @@ import (
 	"time"
 )
 
-// options say what to measure, and with which programs.
 type options struct {
 	workloads []*workload
 	period    time.Duration // of one measurement
 	rounds    int
 	core      string    // CPU of the servers
-	dir       string    // for everything that is written
+	dir       string    // for all output files
 	json      io.Writer // one line per measurement; nil: none
-	muster    string    // programs
+	muster    string    // paths of the binaries
 	echo      string
 	load      string
-	rate      int // changes a second under churn
+	rate      int // changes per second under churn
 }
 
 func main() {
@@ -54,7 +51,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	defer closeJSON()
-	if err := certify(ctx, o); err != nil {
+	if err := createCertificates(ctx, o); err != nil {
 		return err
 	}
 	machine := describeMachine(o)
@@ -73,11 +70,11 @@ func run(ctx context.Context, args []string) error {
 	return printTable(os.Stdout, o.workloads, all)
 }
 
-// cert and key are the files of the certificate that all servers show.
+// cert and key return the paths of the certificate that all servers use.
 func (o options) cert() string { return filepath.Join(o.dir, "dc1-client-consul-0.pem") }
 func (o options) key() string  { return filepath.Join(o.dir, "dc1-client-consul-0-key.pem") }
 
-func certify(ctx context.Context, o options) error {
+func createCertificates(ctx context.Context, o options) error {
 	for _, args := range [][]string{{"tls", "ca", "create"}, {"tls", "cert", "create", "-client"}} {
 		cmd := exec.CommandContext(ctx, o.muster, args...)
 		cmd.Dir = o.dir
@@ -108,7 +105,7 @@ func parse(args []string) (o options, closeJSON func() error, err error) {
 		o.period = 3 * time.Second
 	}
 	if o.dir == "" || o.muster == "" || o.echo == "" || o.load == "" {
-		return o, nil, errors.New("-dir, -muster, -echo and -load are needed; dns.sh gives them")
+		return o, nil, errors.New("-dir, -muster, -echo and -load are needed; dns.sh sets them")
 	}
 	if o.rounds < 1 || o.rate < 1 || o.period < time.Second {
 		return o, nil, errors.New("-rounds and -rate must be at least 1, -period at least 1s")

@@ -11,7 +11,7 @@ import (
 	"muster/contrib/bench/names"
 )
 
-// measurement is one figure of one round.
+// measurement is the result of one trial.
 type measurement struct {
 	Workload string  `json:"workload"`
 	Variant  string  `json:"variant,omitempty"`
@@ -20,7 +20,7 @@ type measurement struct {
 	Queries  int     `json:"queries"`
 	Lost     int     `json:"lost"`
 	QPS      float64 `json:"qps"`
-	CPU      float64 `json:"cpu_us"` // server's, per query; per change when nobody asks
+	CPU      float64 `json:"cpu_us"` // of the server per query, or per change if there are no queries
 	Busy     float64 `json:"busy"`   // share of the server's core
 	Bytes    int     `json:"bytes"`  // of the average response
 	Changes  float64 `json:"changes_per_second,omitempty"`
@@ -30,7 +30,7 @@ type measurement struct {
 	Where    string  `json:"cpu_goes_to,omitempty"`
 }
 
-// measureSet starts the servers with one catalog and goes through its workloads.
+// measureSet starts the servers with one catalog and runs its workloads.
 func measureSet(ctx context.Context, o options, set names.Set) (all []measurement, err error) {
 	fmt.Fprintf(os.Stderr, "starting servers with %d instances of %d services\n", set.Len(), set.Services)
 	servers, err := startAll(ctx, o, set)
@@ -55,14 +55,13 @@ func measureSet(ctx context.Context, o options, set names.Set) (all []measuremen
 	return all, nil
 }
 
-// warmUp is how long each server is asked before a workload's figures are taken,
-// long enough for a cache to have seen every name.
+// warmUp is the time under load before a workload is measured. It lets a cache see every name.
 const warmUp = 2 * time.Second
 
-// measureWorkload runs the rounds of one workload. Within a round the servers
-// take turns, so that a disturbance of the machine seldom hits one alone.
+// measureWorkload runs the rounds of one workload. Each round measures all servers, so that a disturbance rarely
+// affects only one.
 func measureWorkload(ctx context.Context, o options, w *workload, servers []*server) ([]measurement, error) {
-	lines := w.questions(w.set)
+	lines := w.queries(w.set)
 	file, err := write(o.dir, w.name+".questions", lines)
 	if err != nil {
 		return nil, err
@@ -86,7 +85,7 @@ func measureWorkload(ctx context.Context, o options, w *workload, servers []*ser
 				if !w.has(v, s.name) {
 					continue
 				}
-				t := turn{o: o, w: w, v: v, s: s, file: file, lines: lines}
+				t := trial{o: o, w: w, v: v, s: s, file: file, lines: lines}
 				if v.half {
 					t.rate = int(full[s.name] / 2)
 				}

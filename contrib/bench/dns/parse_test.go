@@ -45,7 +45,7 @@ func TestParseDnsperf(t *testing.T) {
 	}
 	for _, bad := range []string{"", "Queries completed: many", "Queries completed: 0 (0%)\nQueries per second: 0.0"} {
 		if _, err := parseDnsperf(bad); err == nil {
-			t.Errorf("%q passes for a result", bad)
+			t.Errorf("%q is accepted as a result", bad)
 		}
 	}
 }
@@ -58,7 +58,7 @@ func TestParseStat(t *testing.T) {
 	}
 	for _, bad := range []string{"", "1 (x) S 1", "1 (x) S 1 2 3 4 5 6 7 8 9 10 much 12 13"} {
 		if _, _, err := parseStat(bad); err == nil {
-			t.Errorf("%q passes for a stat line", bad)
+			t.Errorf("%q is accepted as a stat line", bad)
 		}
 	}
 }
@@ -73,18 +73,18 @@ func TestGroupCPU(t *testing.T) {
 	}
 }
 
-func TestStamp(t *testing.T) {
+func TestReceiveTime(t *testing.T) {
 	control := make([]byte, unix.CmsgSpace(16))
 	binary.NativeEndian.PutUint64(control, uint64(unix.CmsgLen(16)))
 	binary.NativeEndian.PutUint32(control[8:], unix.SOL_SOCKET)
 	binary.NativeEndian.PutUint32(control[12:], unix.SCM_TIMESTAMPNS)
 	binary.NativeEndian.PutUint64(control[16:], 1700000000)
 	binary.NativeEndian.PutUint64(control[24:], 123456789)
-	at, err := stamp(control)
+	at, err := receiveTime(control)
 	if err != nil || !at.Equal(time.Unix(1700000000, 123456789)) {
 		t.Errorf("%s, %v", at, err)
 	}
-	if _, err := stamp(nil); err == nil {
+	if _, err := receiveTime(nil); err == nil {
 		t.Error("a datagram without a stamp has one")
 	}
 }

@@ -17,11 +17,11 @@ import (
 	"time"
 )
 
-// profilePeriod is how long muster's CPU time is looked at.
+// profilePeriod is the length of muster's CPU profile.
 const profilePeriod = 3 * time.Second
 
-// parts are what muster's CPU time goes to, by the beginning of a function's name. The first that fits counts.
-var parts = []struct {
+// categories group the functions of a profile by name prefix. The first match wins.
+var categories = []struct {
 	name     string
 	prefixes []string
 }{
@@ -33,7 +33,7 @@ var parts = []struct {
 	{"scheduler, memory", []string{""}},
 }
 
-// profile loads muster once more and tells where its CPU time goes.
+// profile loads muster once more and returns its CPU time by category.
 func profile(ctx context.Context, o options, w *workload, s *server, file string) (string, error) {
 	loaded := make(chan error, 1)
 	go func() {
@@ -76,7 +76,7 @@ func fetchProfile(ctx context.Context, s *server, path string) error {
 	return os.WriteFile(path, body, 0o600)
 }
 
-// shares adds up the lines of "pprof -top": flat time, its share, its sum, and the same with callees, then the function.
+// shares sums the output of "pprof -top" by category. Its columns are flat, flat%, sum%, cum, cum% and the function.
 func shares(top string) string {
 	found := map[string]float64{}
 	for line := range strings.Lines(top) {
@@ -88,16 +88,16 @@ func shares(top string) string {
 		if err != nil || !strings.HasSuffix(f[1], "%") {
 			continue
 		}
-		i := slices.IndexFunc(parts, func(p struct {
+		i := slices.IndexFunc(categories, func(p struct {
 			name     string
 			prefixes []string
 		}) bool {
 			return slices.ContainsFunc(p.prefixes, func(prefix string) bool { return strings.HasPrefix(f[5], prefix) })
 		})
-		found[parts[i].name] += share
+		found[categories[i].name] += share
 	}
 	var out []string
-	for _, p := range parts {
+	for _, p := range categories {
 		out = append(out, fmt.Sprintf("%s %.0f%%", p.name, found[p.name]))
 	}
 	return strings.Join(out, ", ")

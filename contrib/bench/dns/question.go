@@ -11,7 +11,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// reply is what matters here of a server's answer.
+// reply summarizes a DNS response.
 type reply struct {
 	rcode   string // as dnsperf spells it
 	answers int
@@ -23,7 +23,7 @@ func pack(id uint16, name, qtype string) ([]byte, error) {
 	types := map[string]dnsmessage.Type{"A": dnsmessage.TypeA, "SRV": dnsmessage.TypeSRV, "SOA": dnsmessage.TypeSOA}
 	t, known := types[qtype]
 	if !known {
-		return nil, fmt.Errorf("type %q is not asked here", qtype)
+		return nil, fmt.Errorf("type %q is not supported", qtype)
 	}
 	qname, err := dnsmessage.NewName(strings.TrimSuffix(name, ".") + ".")
 	if err != nil {
@@ -41,8 +41,8 @@ func pack(id uint16, name, qtype string) ([]byte, error) {
 	return m.Pack()
 }
 
-// ask sends one question over UDP.
-func ask(addr, name, qtype string) (reply, error) {
+// queryUDP sends one query and waits for the response.
+func queryUDP(addr, name, qtype string) (reply, error) {
 	query, err := pack(1, name, qtype)
 	if err != nil {
 		return reply{}, err
@@ -75,8 +75,7 @@ func ask(addr, name, qtype string) (reply, error) {
 	return reply{rcode: rcode, answers: len(m.Answers), size: n}, nil
 }
 
-// verify asks a server the first and the last of a workload's questions, and
-// refuses to measure it when it answers anything but what it should.
+// verify sends a workload's first and last query, so that a server with wrong answers is not measured.
 func (w *workload) verify(s *server, lines []string) error {
 	want := reply{rcode: "NOERROR", answers: w.records}
 	if w.records == 0 {
@@ -87,7 +86,7 @@ func (w *workload) verify(s *server, lines []string) error {
 	}
 	for _, line := range []string{lines[0], lines[len(lines)-1]} {
 		name, qtype, _ := strings.Cut(line, " ")
-		got, err := ask(s.addr(), name, qtype)
+		got, err := queryUDP(s.addr(), name, qtype)
 		if err != nil {
 			return fmt.Errorf("%s: %s: %w", s.name, line, err)
 		}

@@ -19,20 +19,19 @@ import (
 	"muster/contrib/bench/names"
 )
 
-// server is a DNS server under test: a process group of its own on a core of its own.
+// server is a DNS server under test. It runs in its own process group on the servers' core.
 type server struct {
-	name string
-	port int // DNS, on 127.0.0.1
-	dot  int // DNS over TLS; 0: it has none
-	doh  int // DNS over HTTPS
-	http int // muster's API; 0: it has none
-	cmd  *exec.Cmd
-	log  string        // file of what it says
-	gone chan struct{} // closed when it has ended
+	name   string
+	port   int // DNS, on 127.0.0.1
+	dot    int // DNS over TLS; 0: it has none
+	doh    int // DNS over HTTPS
+	http   int // muster's API; 0: it has none
+	cmd    *exec.Cmd
+	log    string        // path of its log
+	exited chan struct{} // closed when it has ended
 }
 
-// startAll starts every server with a set's names. After an error those that
-// were started are in the list all the same.
+// startAll starts every server with a set's names. After an error it still returns the servers that have started.
 func startAll(ctx context.Context, o options, set names.Set) ([]*server, error) {
 	var all []*server
 	for _, start := range []func(options, string, names.Set) (*server, error){startEcho, startMuster, startKnot, startNSD} {
@@ -85,9 +84,8 @@ func startEcho(o options, dir string, _ names.Set) (*server, error) {
 	return launch(o, dir, &server{name: "echo", port: port, dot: dot}, nil, o.echo, strconv.Itoa(port), strconv.Itoa(dot), o.cert(), o.key())
 }
 
-// startMuster starts a server with its state on disk, as in production, and one
-// worker. It picks its ports itself and says which: whoever is written to must
-// be this very process.
+// startMuster starts a server with one worker and, as in production, its state on disk. The server picks its own ports
+// and logs them, so that registrations cannot reach another process.
 func startMuster(o options, dir string, _ names.Set) (*server, error) {
 	s := &server{name: "muster"}
 	conf, err := write(dir, "muster.json", []string{fmt.Sprintf(`{"enable_debug": true, "ports": {"dns_tls": 0, "dns_https": 0}, "tls": {"dns": {"cert_file": %q, "key_file": %q}}}`, o.cert(), o.key())})
@@ -102,23 +100,24 @@ func startMuster(o options, dir string, _ names.Set) (*server, error) {
 	}
 	for deadline := time.Now().Add(time.Minute); s.port == 0 || s.http == 0; {
 		select {
-		case <-s.gone:
-			return nil, fmt.Errorf("muster ended: %s", s.said())
+		case <-s.exited:
+			return nil, fmt.Errorf("muster ended: %s", s.readLog())
 		case <-time.After(100 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {
 			s.stop()
-			return nil, fmt.Errorf("muster does not say where it listens: %s", s.said())
+			return nil, fmt.Errorf("muster has not logged its ports: %s", s.readLog())
 		}
-		s.port, s.http = listening(s.said(), "dns"), listening(s.said(), "http")
-		s.dot, s.doh = listening(s.said(), "dns-tls"), listening(s.said(), "dns-https")
+		s.port, s.http = listening(s.readLog(), "dns"), listening(s.readLog(), "http")
+		s.dot, s.doh = listening(s.readLog(), "dns-tls"), listening(s.readLog(), "dns-https")
 	}
 	return s, nil
 }
 
 var listens = regexp.MustCompile(`(?m)listening protocol=(\S+) addr(?:ess)?=127\.0\.0\.1:(\d+)$`)
 
-// listening finds the port of a protocol in muster's log, which may be that of an older release; 0: it is not there (yet).
+// listening returns the port of a protocol from muster's log, or 0 if it is not logged yet. It also reads the logs of
+// older releases.
 func listening(log, protocol string) int {
 	whole := log[:strings.LastIndexByte(log, '\n')+1]
 	for _, m := range listens.FindAllStringSubmatch(whole, -1) {
@@ -165,7 +164,7 @@ func configure(dir string, set names.Set, conf func(dir, zone string, port int) 
 
 // launch starts a program on the servers' core. It dies with this program.
 func launch(o options, dir string, s *server, env []string, program string, args ...string) (*server, error) {
-	s.log, s.gone = filepath.Join(dir, "log"), make(chan struct{})
+	s.log, s.exited = filepath.Join(dir, "log"), make(chan struct{})
 	log, err := os.Create(s.log)
 	if err != nil {
 		return nil, err
@@ -179,14 +178,13 @@ func launch(o options, dir string, s *server, env []string, program string, args
 		return nil, fmt.Errorf("%s: %w", s.name, err)
 	}
 	go func() {
-		defer close(s.gone)
-		_ = s.cmd.Wait() // how it ended is of interest only before it should have
+		defer close(s.exited)
+		_ = s.cmd.Wait() // an early exit is reported with the log
 	}()
 	return s, nil
 }
 
-// said returns what the server wrote to its log.
-func (s *server) said() string {
+func (s *server) readLog() string {
 	text, err := os.ReadFile(s.log)
 	if err != nil {
 		return err.Error()
@@ -201,12 +199,12 @@ func (s *server) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
-		if got, err := ask(s.addr(), names.Domain, "SOA"); err == nil && (s.name == "echo" || got.rcode == "NOERROR") {
+		if got, err := queryUDP(s.addr(), names.Domain, "SOA"); err == nil && (s.name == "echo" || got.rcode == "NOERROR") {
 			return nil
 		}
 		select {
-		case <-s.gone:
-			return fmt.Errorf("%s ended: %s", s.name, s.said())
+		case <-s.exited:
+			return fmt.Errorf("%s ended: %s", s.name, s.readLog())
 		case <-ctx.Done():
 			return fmt.Errorf("%s does not answer: %w", s.name, ctx.Err())
 		case <-time.After(100 * time.Millisecond):
@@ -214,14 +212,14 @@ func (s *server) awaitReady(ctx context.Context) error {
 	}
 }
 
-// stop ends the server's whole group and waits for its first process.
+// stop terminates the server's process group and waits for its leader.
 func (s *server) stop() {
-	_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGTERM) // gone already is fine
+	_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGTERM) // the group may have exited
 	select {
-	case <-s.gone:
+	case <-s.exited:
 	case <-time.After(15 * time.Second):
 		_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGKILL)
-		<-s.gone
+		<-s.exited
 	}
 }
 
@@ -241,8 +239,8 @@ func setFlags(s *server, set names.Set) []string {
 	}
 }
 
-// freePort returns a port that nobody listens on, by UDP or TCP. Somebody may take
-// it at once; the server then does not start. Nothing is ever written to such a port.
+// freePort returns a port that is free for UDP and TCP. If another process takes it first, the server fails to start.
+// Such a port never receives registrations.
 func freePort() (int, error) {
 	for range 100 {
 		tcp, err := net.Listen("tcp", "127.0.0.1:0")

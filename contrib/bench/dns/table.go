@@ -32,12 +32,11 @@ func (s series) median(of func(measurement) float64) float64 {
 	return median(values)
 }
 
-// ratio returns the median of what the rounds say by themselves: server and
-// yardstick were measured moments apart there.
-func (s series) ratio(yardstick series, of func(measurement) float64) float64 {
+// ratio returns the median of the per-round ratios. Within a round, server and baseline were measured moments apart.
+func (s series) ratio(baseline series, of func(measurement) float64) float64 {
 	var values []float64
 	for _, m := range s {
-		for _, y := range yardstick {
+		for _, y := range baseline {
 			if y.Round == m.Round && of(y) > 0 {
 				values = append(values, of(m)/of(y))
 			}
@@ -46,7 +45,7 @@ func (s series) ratio(yardstick series, of func(measurement) float64) float64 {
 	return median(values)
 }
 
-// median returns the middle of a list, 0 of an empty one.
+// median returns 0 for an empty list.
 func median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -59,19 +58,19 @@ func cpuOf(m measurement) float64 { return m.CPU }
 func qpsOf(m measurement) float64 { return m.QPS }
 func p99Of(m measurement) float64 { return m.P99 }
 
-// printTable prints the medians of all workloads, and how muster stands against what is wanted.
+// printTable prints the medians of all workloads, and compares muster with the targets.
 func printTable(to io.Writer, workloads []*workload, all []measurement) error {
 	out := tabwriter.NewWriter(to, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprint(out, "workload\tserver\tus/query\tof echo\tqueries/s\tof echo\tbusy\toctets\tlost\tp50 us\tp99 us\t\n")
 	for _, w := range workloads {
 		for _, v := range w.variants {
-			yardstick := pick(all, w.name, v.label, "echo")
-			if len(yardstick) == 0 {
-				yardstick = pick(all, cmp.Or(w.beside, w.name), "", "echo")
+			baseline := pick(all, w.name, v.label, "echo")
+			if len(baseline) == 0 {
+				baseline = pick(all, cmp.Or(w.baseline, w.name), "", "echo")
 			}
 			for _, server := range []string{"echo", "muster", "knot", "nsd"} {
 				if s := pick(all, w.name, v.label, server); len(s) > 0 {
-					s.print(out, w.name+suffix(v.label), yardstick, v.idle)
+					s.print(out, w.name+suffix(v.label), baseline, v.idle)
 				}
 			}
 		}
@@ -100,14 +99,14 @@ func suffix(label string) string {
 	return ", " + label
 }
 
-// print writes one row. Without questions there is only the CPU time of a change.
-func (s series) print(out io.Writer, name string, yardstick series, idle bool) {
+// print writes one row. Without queries it has only the CPU time per change.
+func (s series) print(out io.Writer, name string, baseline series, idle bool) {
 	if idle {
 		fmt.Fprintf(out, "%s\t%s\t%.0f/change\t\t\t\t%.0f%%\t\t\t\t\t\n", name, s[0].Server, s.median(cpuOf), 100*s.median(func(m measurement) float64 { return m.Busy }))
 		return
 	}
 	fmt.Fprintf(out, "%s\t%s\t%.2f\t%.2f\t%.0f\t%.2f\t%.0f%%\t%d\t%.0f\t", name, s[0].Server,
-		s.median(cpuOf), s.ratio(yardstick, cpuOf), s.median(qpsOf), s.ratio(yardstick, qpsOf),
+		s.median(cpuOf), s.ratio(baseline, cpuOf), s.median(qpsOf), s.ratio(baseline, qpsOf),
 		100*s.median(func(m measurement) float64 { return m.Busy }), s[0].Bytes,
 		s.median(func(m measurement) float64 { return float64(m.Lost) }))
 	if s[0].Samples > 0 {
@@ -117,11 +116,11 @@ func (s series) print(out io.Writer, name string, yardstick series, idle bool) {
 	}
 }
 
-// wanted are the figures muster is held to.
-var wanted = []struct {
+// targets are the limits that muster should meet.
+var targets = []struct {
 	workload, variant, than string
 	of                      func(measurement) float64
-	most                    float64
+	limit                   float64
 	unit                    string
 }{
 	{"a1k", "", "echo", cpuOf, 1.15, "x CPU per query"},
@@ -135,10 +134,10 @@ var wanted = []struct {
 	{"a100k", "half load", "", p99Of, 500, "us p99"},
 }
 
-// verdicts compares muster with what is wanted, as far as that was measured.
+// verdicts compares muster with the targets that were measured.
 func verdicts(all []measurement) []string {
 	var lines []string
-	for _, want := range wanted {
+	for _, want := range targets {
 		s := pick(all, want.workload, want.variant, "muster")
 		if len(s) == 0 {
 			continue
@@ -148,10 +147,10 @@ func verdicts(all []measurement) []string {
 			got, of = s.ratio(pick(all, want.workload, "", want.than), want.of), " of "+want.than
 		}
 		verdict := "reached"
-		if got > want.most {
+		if got > want.limit {
 			verdict = "MISSED"
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s%s: muster %.2f%s%s, wanted <= %g", verdict, want.workload, suffix(want.variant), got, want.unit, of, want.most))
+		lines = append(lines, fmt.Sprintf("%s: %s%s: muster %.2f%s%s, wanted <= %g", verdict, want.workload, suffix(want.variant), got, want.unit, of, want.limit))
 	}
 	return lines
 }

@@ -21,7 +21,7 @@ func TestMedian(t *testing.T) {
 	}
 }
 
-// rounds makes the figures of one server in each round.
+// rounds returns one measurement of a server per round.
 func rounds(workload, variant, server string, cpu ...float64) []measurement {
 	var all []measurement
 	for i, c := range cpu {
@@ -31,7 +31,7 @@ func rounds(workload, variant, server string, cpu ...float64) []measurement {
 }
 
 func TestRatiosComparePerRound(t *testing.T) {
-	// Round 2 was disturbed for both: medians of the absolute figures would say 2.
+	// Round 2 was disturbed for both. The ratio of the medians would be 2.
 	all := slices.Concat(rounds("a1k", "", "echo", 1, 10, 2), rounds("a1k", "", "muster", 1.1, 11, 4))
 	if got := pick(all, "a1k", "", "muster").ratio(pick(all, "a1k", "", "echo"), cpuOf); got < 1.099 || got > 1.101 {
 		t.Errorf("ratio %v, want 1.1", got)
@@ -80,7 +80,7 @@ func TestWorkloads(t *testing.T) {
 	}
 	set := names.Set{Services: 50, Each: 2, Nodes: 5}
 	for _, w := range workloads() {
-		lines := w.questions(set)
+		lines := w.queries(set)
 		if len(lines) == 0 {
 			t.Errorf("%s asks nothing", w.name)
 		}

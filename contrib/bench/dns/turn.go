@@ -15,20 +15,19 @@ import (
 	"muster/contrib/percentile"
 )
 
-// turn is one server's turn in a round.
-type turn struct {
+// trial is the measurement of one server in one round.
+type trial struct {
 	o     options
 	w     *workload
 	v     variant
 	s     *server
-	file  string   // the questions
-	lines []string // the same
-	rate  int      // questions a second; 0: as many as it takes
+	file  string   // path of the queries
+	lines []string // the lines of that file
+	rate  int      // queries per second; 0: no limit
 }
 
-// measure loads the server for a period, in the way the variant says, and
-// compares its CPU time before and after.
-func (t *turn) measure(ctx context.Context) (measurement, error) {
+// measure runs the variant for a period and computes the server's CPU time.
+func (t *trial) measure(ctx context.Context) (measurement, error) {
 	before, err := groupCPU(t.s.cmd.Process.Pid)
 	if err != nil {
 		return measurement{}, fmt.Errorf("%s: %w", t.s.name, err)
@@ -53,8 +52,8 @@ func (t *turn) measure(ctx context.Context) (measurement, error) {
 	return m, nil
 }
 
-// load runs what the variant asks for, all at once, and fills in what it found.
-func (t *turn) load(ctx context.Context, m *measurement) error {
+// load runs the parts of the variant concurrently and records their results.
+func (t *trial) load(ctx context.Context, m *measurement) error {
 	var all sync.WaitGroup
 	var errs [3]error
 	if t.v.churn {
@@ -64,14 +63,14 @@ func (t *turn) load(ctx context.Context, m *measurement) error {
 		all.Go(func() { errs[1] = t.sample(ctx, m) })
 	}
 	if !t.v.idle {
-		all.Go(func() { errs[2] = t.ask(ctx, m) })
+		all.Go(func() { errs[2] = t.runQueries(ctx, m) })
 	}
 	all.Wait()
 	return errors.Join(errs[:]...)
 }
 
-// churn changes the catalog during the turn and returns how many changes a second that were.
-func (t *turn) churn(ctx context.Context) (float64, error) {
+// churn changes the catalog during the trial and returns the changes per second.
+func (t *trial) churn(ctx context.Context) (float64, error) {
 	args := append([]string{"churn", "-for", t.o.period.String(), "-rate", strconv.Itoa(t.o.rate)}, setFlags(t.s, t.w.set)...)
 	out, err := exec.CommandContext(ctx, t.o.load, args...).Output()
 	if err != nil {
@@ -86,7 +85,7 @@ func (t *turn) churn(ctx context.Context) (float64, error) {
 	return done.PerSecond, nil
 }
 
-func (t *turn) sample(ctx context.Context, m *measurement) error {
+func (t *trial) sample(ctx context.Context, m *measurement) error {
 	all, err := sample(ctx, t.s.addr(), t.lines, t.o.period)
 	if err != nil {
 		return fmt.Errorf("latency of %s: %w", t.s.name, err)
@@ -100,8 +99,8 @@ func (t *turn) sample(ctx context.Context, m *measurement) error {
 	return nil
 }
 
-// ask runs dnsperf. Any response code but the expected one makes the figure worthless.
-func (t *turn) ask(ctx context.Context, m *measurement) error {
+// runQueries runs dnsperf. Any unexpected response code invalidates the measurement.
+func (t *trial) runQueries(ctx context.Context, m *measurement) error {
 	found, err := runDnsperf(ctx, t.s, t.file, t.o.period, t.rate, t.w.mode)
 	if err != nil {
 		return err

@@ -20,47 +20,47 @@ var (
 	large = names.Set{Services: 10000, Each: 10, Nodes: 1000}
 )
 
-// workload is one way to ask. Every server is asked in every workload unless only says otherwise.
+// workload is a query pattern. It runs against every server, unless only is set.
 type workload struct {
 	name  string
 	about string
 	set   names.Set
-	// questions are lines of dnsperf's input; it reads them over and over.
-	questions func(names.Set) []string
-	// records is how many answer records a right answer has.
+	// queries returns dnsperf's input lines, which it repeats.
+	queries func(names.Set) []string
+	// records is the number of answer records in a correct response.
 	records int
 	mode    string // of dnsperf: "tcp", "dot" or "doh"; empty: UDP
-	// beside names the workload whose echo is the yardstick; empty: this one's.
-	beside   string
-	profiled bool     // tell where muster's CPU time goes
+	// baseline names the workload whose echo the results are compared with; empty means this one.
+	baseline string
+	profiled bool     // report muster's CPU profile
 	only     []string // servers; nil: all
 	// variants are the ways in which each server is measured; the zero variant is full load.
 	variants []variant
 }
 
-// variant is what goes on beside, or in place of, full load.
+// variant modifies or replaces full load.
 type variant struct {
 	label string
 	only  []string // servers; nil: those of the workload
 	churn bool     // the catalog changes meanwhile
-	idle  bool     // nobody asks
-	half  bool     // dnsperf sends half of what the server last took; latency is sampled
+	idle  bool     // no queries
+	half  bool     // dnsperf sends half of the server's last throughput, and latency is sampled
 }
 
 // workloads is the table of everything this program measures.
 func workloads() []*workload {
 	full := []variant{{}}
 	return []*workload{
-		{name: "a1k", about: "1,000 names, 3 A each", set: small, questions: inTurn("A"), records: 3,
+		{name: "a1k", about: "1,000 names, 3 A each", set: small, queries: roundRobin("A"), records: 3,
 			variants: []variant{{}, {label: "half load", half: true}}},
-		{name: "a100k", about: "10,000 names at random, 10 A each (100,000 instances)", set: large, questions: atRandom("A"), records: 10,
+		{name: "a100k", about: "10,000 names at random, 10 A each (100,000 instances)", set: large, queries: atRandom("A"), records: 10,
 			variants: []variant{{}, {label: "half load", half: true}}},
-		{name: "srv", about: "1,000 names, 3 SRV each with their A (NSD leaves those out: it adds NS to every answer or no addresses to any)", set: small, questions: inTurn("SRV"), records: 3, variants: full},
-		{name: "nxdomain", about: "random unknown names", set: small, questions: unknown, variants: full},
-		{name: "tcp", about: "1,000 names, 3 A each, over TCP", set: small, questions: inTurn("A"), records: 3, mode: "tcp", variants: full},
-		{name: "dot", about: "1,000 names, 3 A each, over TLS", set: small, questions: inTurn("A"), records: 3, mode: "dot", profiled: true, only: []string{"echo", "muster", "nsd"}, variants: full},
-		{name: "doh", about: "1,000 names, 3 A each, over HTTPS (HTTP/2), beside the echo over TLS", set: small, questions: inTurn("A"), records: 3, mode: "doh", beside: "dot", profiled: true, only: []string{"muster"}, variants: full},
-		{name: "churn", about: "a1k while the catalog changes", set: small, questions: inTurn("A"), records: 3, only: []string{"echo", "muster"},
+		{name: "srv", about: "1,000 names, 3 SRV each with their A (NSD leaves those out: it adds NS to every answer or no addresses to any)", set: small, queries: roundRobin("SRV"), records: 3, variants: full},
+		{name: "nxdomain", about: "random unknown names", set: small, queries: unknownNames, variants: full},
+		{name: "tcp", about: "1,000 names, 3 A each, over TCP", set: small, queries: roundRobin("A"), records: 3, mode: "tcp", variants: full},
+		{name: "dot", about: "1,000 names, 3 A each, over TLS", set: small, queries: roundRobin("A"), records: 3, mode: "dot", profiled: true, only: []string{"echo", "muster", "nsd"}, variants: full},
+		{name: "doh", about: "1,000 names, 3 A each, over HTTPS (HTTP/2), beside the echo over TLS", set: small, queries: roundRobin("A"), records: 3, mode: "doh", baseline: "dot", profiled: true, only: []string{"muster"}, variants: full},
+		{name: "churn", about: "a1k while the catalog changes", set: small, queries: roundRobin("A"), records: 3, only: []string{"echo", "muster"},
 			variants: []variant{
 				{},
 				{label: "churn", only: []string{"muster"}, churn: true},
@@ -106,7 +106,7 @@ func (w *workload) has(v variant, server string) bool {
 	return (w.only == nil || slices.Contains(w.only, server)) && (v.only == nil || slices.Contains(v.only, server))
 }
 
-func inTurn(qtype string) func(names.Set) []string {
+func roundRobin(qtype string) func(names.Set) []string {
 	return func(set names.Set) []string {
 		lines := make([]string, set.Services)
 		for i := range lines {
@@ -116,37 +116,36 @@ func inTurn(qtype string) func(names.Set) []string {
 	}
 }
 
-// atRandom asks twenty times as often as there are names; the seed is fixed, so
-// that all servers are asked the same.
+// atRandom returns twenty queries per name. The seed is fixed, so that all servers get the same queries.
 func atRandom(qtype string) func(names.Set) []string {
 	return func(set names.Set) []string {
-		dice := rand.New(rand.NewPCG(1, 2))
+		rng := rand.New(rand.NewPCG(1, 2))
 		lines := make([]string, 20*set.Services)
 		for i := range lines {
-			lines[i] = set.QName(dice.IntN(set.Services)) + " " + qtype
+			lines[i] = set.QName(rng.IntN(set.Services)) + " " + qtype
 		}
 		return lines
 	}
 }
 
-// unknown is long enough for no name to come twice within a few seconds.
-func unknown(names.Set) []string {
-	dice := rand.New(rand.NewPCG(3, 4))
+// unknownNames returns so many names that none repeats within a few seconds.
+func unknownNames(names.Set) []string {
+	rng := rand.New(rand.NewPCG(3, 4))
 	lines := make([]string, 1_000_000)
 	for i := range lines {
-		lines[i] = fmt.Sprintf("no-%016x.service.%s A", dice.Uint64(), names.Domain)
+		lines[i] = fmt.Sprintf("no-%016x.service.%s A", rng.Uint64(), names.Domain)
 	}
 	return lines
 }
 
-// write puts lines into a file of dir and returns its path.
+// write creates a file in dir and returns its path.
 func write(dir, name string, lines []string) (string, error) {
 	path := filepath.Join(dir, name)
 	f, err := os.Create(path)
 	if err != nil {
 		return "", err
 	}
-	defer f.Close() // after an error; the Close that counts is below
+	defer f.Close() // for the error paths; the checked Close is below
 	out := bufio.NewWriter(f)
 	for _, line := range lines {
 		fmt.Fprintln(out, line)

@@ -8,8 +8,7 @@ import (
 	"muster/contrib/bench/names"
 )
 
-// zoneFile returns the lines of a zone that holds what muster answers for a set:
-// the same names, records, TTLs and SOA values.
+// zoneFile returns a zone with the names, records, TTLs and SOA values that muster serves for a set.
 func zoneFile(set names.Set) []string {
 	lines := []string{
 		"$TTL 0",
@@ -30,7 +29,7 @@ func zoneFile(set names.Set) []string {
 	return lines
 }
 
-// knotConf is Knot's configuration: one worker, one zone, nothing beside it.
+// knotConf returns a minimal configuration for Knot, with one worker and one zone.
 func knotConf(dir, zone string, port int) []string {
 	return []string{
 		"server:",
@@ -58,7 +57,7 @@ func knotConf(dir, zone string, port int) []string {
 	}
 }
 
-// nsdConf is NSD's configuration: one server process, one zone, answers as short as the others'.
+// nsdConf returns a configuration for NSD with one process, one zone and minimal responses, like the other servers.
 func nsdConf(o options, dir, zone string, port, dot int) []string {
 	return []string{
 		"server:",

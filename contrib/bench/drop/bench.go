@@ -12,45 +12,46 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/pkg/wait"
 	"muster/contrib/cluster/fleet"
 )
 
 const (
-	// port is what every endpoint listens on, and firstIP the last number of the first one's address.
+	// port is the port of every endpoint. firstIP is the last octet of the first endpoint's address.
 	port    = 9000
 	firstIP = 101
-	// stay is how long agents have to make out that an endpoint is back before it is
-	// closed again: they look at pid files every second, and hold off targets that hang up within three.
-	stay = 3500 * time.Millisecond
-	// patience bounds every wait for an instance to come or go.
-	patience = 20 * time.Second
-	// outOfStep bounds a random pause, so that deaths and starts fall anywhere between two lookups of the sockets.
-	outOfStep = 200 * time.Millisecond
-	// afterwards is how long an instance that is out must stay out.
-	afterwards = 30 * time.Millisecond
+	// minUptime is how long an endpoint runs before it is killed again. Agents read pid files every second, and back
+	// off from targets that close within three seconds.
+	minUptime = 3500 * time.Millisecond
+	// awaitTimeout limits each wait for an instance to appear or disappear.
+	awaitTimeout = 20 * time.Second
+	// maxJitter limits a random pause, so that deaths and starts fall anywhere between two polls of the sockets.
+	maxJitter = 200 * time.Millisecond
+	// minAbsence is how long a removed instance must stay out of DNS.
+	minAbsence = 30 * time.Millisecond
 )
 
 // bench measures on a running cluster.
 type bench struct {
 	*fleet.Cluster
-	chance *rand.Rand
-	net    string
-	dir    string // for pid files
-	every  time.Duration
+	rng   *rand.Rand
+	net   string
+	dir   string // for pid files
+	every time.Duration
 }
 
-// service is the one under test, of one kind, with its endpoints and what is seen of it.
+// service is the service under test, with one kind of check.
 type service struct {
 	*bench
-	kind      string
-	endpoints []*endpoint
-	sights    []*sight // by agent
-	done      chan struct{}
-	watching  sync.WaitGroup
+	kind         string
+	endpoints    []*endpoint
+	observations []*observation // by agent
+	done         chan struct{}
+	watching     sync.WaitGroup
 }
 
-// checks are the probes under test by their kinds. Those that are woken have a long interval,
-// so that it has little part in the figures. The agents watch the listening sockets of all.
+// checks are the probes under test, by kind. Event-driven kinds have a long interval, so that it barely affects the
+// results. The agents watch the listening sockets for all kinds.
 var checks = map[string]map[string]any{
 	"plain":    {"interval": "10s"}, // by HTTP
 	"interval": {"interval": "100ms"},
@@ -58,8 +59,8 @@ var checks = map[string]map[string]any{
 	"pid":      {"interval": "2s"}, // and the pid file
 }
 
-// open starts the endpoints, registers the instances, each with the agent whose turn
-// it is, and returns once every agent shows all of them.
+// open starts the endpoints and registers them round-robin with the agents. It returns once every agent shows all of
+// them.
 func (b *bench) open(ctx context.Context, kind string) (*service, error) {
 	s := &service{bench: b, kind: kind, done: make(chan struct{})}
 	if err := s.watch(); err != nil {
@@ -100,10 +101,10 @@ func (s *service) name() string              { return "drop-" + s.kind }
 func (s *service) id(i int) string           { return fmt.Sprintf("drop-%s-%d", s.kind, i) }
 func (s *service) prober(i int) *fleet.Agent { return s.Agents[i%len(s.Agents)] }
 
-// watch begins to ask every agent for the service.
+// watch starts polling every agent for the service.
 func (s *service) watch() error {
 	for _, a := range s.Agents {
-		query, err := question(s.name() + ".service.consul")
+		query, err := packQuery(s.name() + ".service.consul")
 		if err != nil {
 			return err
 		}
@@ -111,8 +112,8 @@ func (s *service) watch() error {
 		if err != nil {
 			return err
 		}
-		w := &watcher{conn: conn, query: query, base: firstIP, sight: &sight{}}
-		s.sights = append(s.sights, w.sight)
+		w := &watcher{conn: conn, query: query, base: firstIP, observation: &observation{}}
+		s.observations = append(s.observations, w.observation)
 		s.watching.Go(func() {
 			defer conn.Close()
 			w.watch(s.every, s.done)
@@ -121,7 +122,7 @@ func (s *service) watch() error {
 	return nil
 }
 
-// close takes the service away.
+// close kills the endpoints and deregisters the service.
 func (s *service) close(ctx context.Context) error {
 	var errs []error
 	for i, e := range s.endpoints {
@@ -131,7 +132,7 @@ func (s *service) close(ctx context.Context) error {
 	}
 	close(s.done)
 	s.watching.Wait()
-	for i, v := range s.sights {
+	for i, v := range s.observations {
 		if v.lost > 0 {
 			errs = append(errs, fmt.Errorf("%s lost %d of %d answers, first: %w", s.Agents[i].Name, v.lost, v.asked, v.first))
 		}
@@ -139,43 +140,43 @@ func (s *service) close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// await waits until all agents show an instance, or none does, and returns when the last one began to.
+// await waits until all agents show an instance, or none does. It returns when the last agent changed.
 func (s *service) await(ctx context.Context, i int, shown bool) (last time.Time, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
-	for a, v := range s.sights {
+	for a, v := range s.observations {
 		for {
-			is, since := v.of(i)
+			is, since := v.state(i)
 			if is == shown && (!shown || !since.IsZero()) {
 				if since.After(last) {
 					last = since
 				}
 				break
 			}
-			if rest(ctx, time.Millisecond); ctx.Err() != nil {
-				return last, fmt.Errorf("%s did not come to show %s as it is (answers: %t) within %v", s.Agents[a].Name, s.id(i), shown, patience)
+			if wait.Sleep(ctx, time.Millisecond) != nil {
+				return last, fmt.Errorf("%s did not change %s to shown=%t within %v", s.Agents[a].Name, s.id(i), shown, awaitTimeout)
 			}
 		}
 	}
 	return last, nil
 }
 
-// drop is what came of one endpoint's death.
+// drop is the measurement of one endpoint's death.
 type drop struct {
-	death, seen time.Duration // from the death, and from when a probe saw it, until no agent showed the instance
-	notice      time.Duration // from the death to when a probe saw it
+	death, seen time.Duration // from the death, and from its detection, until no agent showed the instance
+	notice      time.Duration // from the death to its detection
 	returned    time.Duration // from when it listened again until every agent showed it
-	back        bool          // somebody showed the instance again although it was dead
+	back        bool          // an agent showed the dead instance again
 }
 
-// drop closes an endpoint, waits until nobody shows it, and brings it back.
+// drop kills an endpoint, waits until no agent shows it, and restarts it.
 func (s *service) drop(ctx context.Context, i int) (drop, error) {
 	e := s.endpoints[i]
 	if _, err := s.await(ctx, i, true); err != nil {
 		return drop{}, err
 	}
-	e.settled(ctx, stay)
-	rest(ctx, time.Duration(s.chance.Int64N(int64(outOfStep))))
+	e.awaitUptime(ctx, minUptime)
+	_ = wait.Sleep(ctx, time.Duration(s.rng.Int64N(int64(maxJitter))))
 	died, err := e.kill()
 	if err != nil {
 		return drop{}, err
@@ -184,17 +185,17 @@ func (s *service) drop(ctx context.Context, i int) (drop, error) {
 	if err != nil {
 		return drop{}, err
 	}
-	rest(ctx, afterwards)
-	seen, err := s.seen(ctx, i, died)
+	_ = wait.Sleep(ctx, minAbsence)
+	seen, err := s.detectedAt(ctx, i, died)
 	if err != nil {
 		return drop{}, err
 	}
 	d := drop{death: gone.Sub(died), seen: gone.Sub(seen), notice: seen.Sub(died)}
-	for _, v := range s.sights {
-		is, since := v.of(i)
+	for _, v := range s.observations {
+		is, since := v.state(i)
 		d.back = d.back || is || since.After(gone)
 	}
-	rest(ctx, time.Duration(s.chance.Int64N(int64(outOfStep))))
+	_ = wait.Sleep(ctx, time.Duration(s.rng.Int64N(int64(maxJitter))))
 	if err := e.start(); err != nil {
 		return d, err
 	}
@@ -203,8 +204,8 @@ func (s *service) drop(ctx context.Context, i int) (drop, error) {
 	return d, err
 }
 
-// seen asks the probing agent when its probe saw a death. All clocks are this machine's.
-func (s *service) seen(ctx context.Context, i int, died time.Time) (time.Time, error) {
+// detectedAt returns when the probing agent detected a death. All processes share this machine's clock.
+func (s *service) detectedAt(ctx context.Context, i int, died time.Time) (time.Time, error) {
 	var history []struct {
 		At time.Time
 		To string
@@ -217,5 +218,5 @@ func (s *service) seen(ctx context.Context, i int, died time.Time) (time.Time, e
 			return last.At, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%s does not say when it saw the death of %s", s.prober(i).Name, s.id(i))
+	return time.Time{}, fmt.Errorf("%s has no history entry for the death of %s", s.prober(i).Name, s.id(i))
 }

@@ -11,14 +11,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/catalog/pkg/wait"
 	"muster/contrib/cluster/fleet"
 )
 
 const (
-	// costChecks is how many checks the cost of watching is measured with, each with a socket of its own.
+	// costChecks is the number of checks, each with its own socket, that the cost of the listener watch is measured
+	// with.
 	costChecks = 100
-	// costWanted is the most that watching them may add, in percent of a core.
-	costWanted = 0.3
+	// costTarget is the most CPU that the watch may add, in percent of a core.
+	costTarget = 0.3
 )
 
 // cost is the CPU time of two clients with the same checks, in percent of a core.
@@ -35,14 +37,14 @@ func (b *bench) cost(ctx context.Context, lasts time.Duration) (*cost, error) {
 	watching, off := b.Clients()[0], b.Clients()[1]
 	off.Settings["disable_listener_watch"] = true
 	for _, a := range b.Clients() {
-		if err := a.End(syscall.SIGTERM); err != nil {
+		if err := a.Stop(syscall.SIGTERM); err != nil {
 			return nil, err
 		}
 		if err := a.Start(); err != nil {
 			return nil, err
 		}
 	}
-	if err := b.AwaitWhole(ctx); err != nil {
+	if err := b.AwaitHealthy(ctx); err != nil {
 		return nil, err
 	}
 	for i := range costChecks {
@@ -59,7 +61,7 @@ func (b *bench) cost(ctx context.Context, lasts time.Duration) (*cost, error) {
 			}
 		}
 	}
-	rest(ctx, 5*time.Second) // for the first probes
+	_ = wait.Sleep(ctx, 5*time.Second) // for the first probes
 	var watched []struct{ CheckID string }
 	if err := b.Call(ctx, watching, "GET", "/v1/agent/checks/standing?filter=Listener==watched", nil, &watched); err != nil {
 		return nil, err
@@ -71,7 +73,7 @@ func (b *bench) cost(ctx context.Context, lasts time.Duration) (*cost, error) {
 	if err != nil {
 		return nil, err
 	}
-	rest(ctx, lasts)
+	_ = wait.Sleep(ctx, lasts)
 	after, err := cpuTimes(watching, off)
 	if err != nil {
 		return nil, err

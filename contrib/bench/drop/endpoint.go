@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"muster/catalog/pkg/wait"
 	"net"
 	"net/http"
 	"os"
@@ -16,15 +17,15 @@ import (
 	"time"
 )
 
-// endpoint is a process that answers HTTP requests: what instances run.
+// endpoint is the process behind an instance. It answers HTTP requests.
 type endpoint struct {
 	address string // host:port
 	pidFile string
-	cmd     *exec.Cmd // nil: it does not run
+	cmd     *exec.Cmd // nil while it is not running
 	since   time.Time // when it last began to listen
 }
 
-// listen is what an endpoint's process does, until it is killed.
+// listen is the main function of an endpoint's process.
 func listen(address string) error {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
@@ -61,7 +62,7 @@ func (e *endpoint) start() error {
 		return fmt.Errorf("endpoint %s does not listen: %w", e.address, err)
 	}
 	e.since = time.Now()
-	// Renamed into place: an agent never reads half of it.
+	// Rename the file into place, so that an agent never reads a partial pid.
 	next := filepath.Join(filepath.Dir(e.pidFile), "next.pid")
 	if err := os.WriteFile(next, []byte(strconv.Itoa(cmd.Process.Pid)), 0o600); err != nil {
 		return err
@@ -69,7 +70,7 @@ func (e *endpoint) start() error {
 	return os.Rename(next, e.pidFile)
 }
 
-// kill ends the process, if it runs, and returns the moment just before.
+// kill kills the process, if it is running, and returns the time just before.
 func (e *endpoint) kill() (time.Time, error) {
 	at := time.Now()
 	if e.cmd == nil {
@@ -77,21 +78,13 @@ func (e *endpoint) kill() (time.Time, error) {
 	}
 	err := e.cmd.Process.Kill()
 	if err == nil {
-		_ = e.cmd.Wait() // that it was killed is no news
+		_ = e.cmd.Wait() // the exit status of a killed process is irrelevant
 	}
 	e.cmd = nil
 	return at, err
 }
 
-// settled waits until the process has run for a while: an agent has found it by
-// then, and holds on to it.
-func (e *endpoint) settled(ctx context.Context, age time.Duration) {
-	rest(ctx, time.Until(e.since.Add(age)))
-}
-
-func rest(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+// awaitUptime waits until the process has run long enough for an agent to watch it.
+func (e *endpoint) awaitUptime(ctx context.Context, age time.Duration) {
+	_ = wait.Sleep(ctx, time.Until(e.since.Add(age)))
 }

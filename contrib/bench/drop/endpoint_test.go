@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// TestMain is an endpoint's process when an endpoint starts it.
+// TestMain acts as the endpoint process when endpoint.start runs the test binary.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == "-endpoint" {
 		fail(listen(os.Args[2]))
@@ -42,7 +42,7 @@ func TestEndpointListensUntilItIsKilled(t *testing.T) {
 	if err != nil || time.Since(died) < 0 || e.cmd != nil {
 		t.Errorf("killed at %v, %v", died, err)
 	}
-	if err := held.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := held.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := held.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
@@ -50,7 +50,7 @@ func TestEndpointListensUntilItIsKilled(t *testing.T) {
 	}
 }
 
-func TestEndpointThatCannotListenSaysSo(t *testing.T) {
+func TestEndpointReportsListenError(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -24,13 +24,13 @@ type flips struct {
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
 	began   time.Time
-	index   uint64 // of the log then
+	index   uint64 // raft index at the start
 	mu      sync.Mutex
 	done    int
 	errs    []error
 }
 
-// startFlips registers as many instances of another service, each with a check that its owner reports on, and flips them.
+// startFlips registers n instances of another service, each with a TTL check, and starts flipping them.
 func (b *bench) startFlips(ctx context.Context, n int) (*flips, error) {
 	f := &flips{bench: b, n: n}
 	for i := range n {
@@ -59,7 +59,7 @@ func (b *bench) startFlips(ctx context.Context, n int) (*flips, error) {
 func flipID(i int) string                 { return fmt.Sprintf("flip-%d", i) }
 func (f *flips) agent(i int) *fleet.Agent { return f.Agents[i%len(f.Agents)] }
 
-// flip reports on the checks of one agent, evenly over each second.
+// flip updates the checks of one agent, spread evenly over each second.
 func (f *flips) flip(ctx context.Context, agent int) {
 	var own []int
 	for i := agent; i < f.n; i += len(f.Agents) {
@@ -82,7 +82,7 @@ func (f *flips) flip(ctx context.Context, agent int) {
 		}
 		err := f.Call(ctx, f.Agents[agent], "PUT", "/v1/agent/check/"+word+"/"+flipID(own[n%len(own)]), nil, nil)
 		if ctx.Err() != nil {
-			return // it may have come too late
+			return // the update may have been cancelled
 		}
 		f.mu.Lock()
 		f.done++
@@ -91,8 +91,8 @@ func (f *flips) flip(ctx context.Context, agent int) {
 	}
 }
 
-// stop ends the flipping, has every check pass, waits until all agents know, and returns
-// how many flips and log entries a second there were.
+// stop ends the flipping, sets every check to passing and waits until all agents see that. It returns the flips and the
+// log entries per second.
 func (f *flips) stop(ctx context.Context) (each, entries float64, err error) {
 	took := time.Since(f.began).Seconds()
 	index, err := f.bench.index(ctx)
@@ -145,7 +145,7 @@ func (f *flips) awaitPassing(ctx context.Context) error {
 	return nil
 }
 
-// index returns how far the raft log has come.
+// index returns the leader's catalog index.
 func (b *bench) index(ctx context.Context) (uint64, error) {
 	leader, err := b.Leader(ctx)
 	if err != nil {
@@ -155,7 +155,7 @@ func (b *bench) index(ctx context.Context) (uint64, error) {
 	return uint64(v), err
 }
 
-// metric reads one of an agent's figures.
+// metric returns the value of one of an agent's metrics.
 func metric(ctx context.Context, a *fleet.Agent, name string) (float64, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.HTTP()+"/v1/agent/metrics?format=prometheus", nil)
 	if err != nil {
@@ -166,10 +166,10 @@ func metric(ctx context.Context, a *fleet.Agent, name string) (float64, error) {
 		return 0, err
 	}
 	defer resp.Body.Close()
-	return read(resp.Body, name)
+	return parseMetric(resp.Body, name)
 }
 
-func read(text io.Reader, name string) (float64, error) {
+func parseMetric(text io.Reader, name string) (float64, error) {
 	lines := bufio.NewScanner(text)
 	for lines.Scan() {
 		if rest, ok := strings.CutPrefix(lines.Text(), name+" "); ok {
@@ -179,5 +179,5 @@ func read(text io.Reader, name string) (float64, error) {
 	if err := lines.Err(); err != nil {
 		return 0, err
 	}
-	return 0, fmt.Errorf("there is no figure called %s", name)
+	return 0, fmt.Errorf("no metric %s", name)
 }

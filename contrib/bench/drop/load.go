@@ -11,7 +11,7 @@ import (
 	"muster/contrib/cluster/fleet"
 )
 
-// load asks all agents for a name, at a steady rate.
+// load sends queries for one name to all agents at a steady rate.
 type load struct {
 	done           chan struct{}
 	workers        sync.WaitGroup
@@ -22,10 +22,10 @@ type load struct {
 // loadEvery is how often a sender sends what is due.
 const loadEvery = 2 * time.Millisecond
 
-// startLoad sends so many questions a second, spread evenly over agents, whether or not they are answered.
+// startLoad sends rate queries per second, spread evenly over the agents. It does not wait for responses.
 func startLoad(agents []*fleet.Agent, name string, rate int) (*load, error) {
 	l := &load{done: make(chan struct{}), began: time.Now()}
-	query, err := question(name)
+	query, err := packQuery(name)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func startLoad(agents []*fleet.Agent, name string, rate int) (*load, error) {
 		}
 		share := (rate + i) / len(agents)
 		l.workers.Go(func() {
-			defer conn.Close() // which ends count
+			defer conn.Close() // ends count
 			l.send(conn, query, share)
 		})
 		l.workers.Go(func() { l.count(conn) })
@@ -54,7 +54,7 @@ func (l *load) send(conn net.Conn, query []byte, rate int) {
 			return
 		case <-tick.C:
 		}
-		// Never more than a tenth of a second at once, should the machine have paused.
+		// After a stall, catch up on at most a tenth of a second.
 		due := int(time.Since(l.began).Seconds() * float64(rate))
 		for sent = max(sent, due-rate/10); sent < due; sent++ {
 			if _, err := conn.Write(query); err == nil {
@@ -73,7 +73,7 @@ func (l *load) count(conn net.Conn) {
 	}
 }
 
-// stop ends the load and returns how many questions a second were sent and answered.
+// stop ends the load and returns the queries sent and answered per second.
 func (l *load) stop() (sent, answered float64) {
 	close(l.done)
 	l.workers.Wait()

@@ -1,10 +1,10 @@
 //go:build linux
 
-// Command drop measures how fast an instance that died leaves the answers of a whole
-// cluster: real processes, three servers and two clients on addresses of 127.0.0.0/8,
-// and twenty instances of one service, each a process, whose checks are spread over the
-// agents. It kills one instance at a time and asks every agent's DNS every two
-// milliseconds until none shows it. contrib/bench/drop.sh builds and runs it.
+// Command drop measures how fast a dead instance leaves the DNS answers of a whole cluster.
+//
+// It runs three servers, two clients and twenty instances of one service as processes in 127.0.0.0/8. The checks are
+// spread over the agents. It kills one instance at a time, and queries every agent every two milliseconds until none
+// returns it. contrib/bench/drop.sh builds and runs it.
 package main
 
 import (
@@ -27,7 +27,7 @@ type options struct {
 	drops            int
 	kinds            []string
 	every            time.Duration
-	load             int // questions a second
+	load             int // queries per second
 	flips            int // checks
 	flipFor          time.Duration
 	costFor          time.Duration
@@ -41,19 +41,19 @@ const servers, clients = 3, 2
 func main() {
 	var o options
 	kinds, at := "", ""
-	flag.StringVar(&o.muster, "muster", "", "the program to measure")
+	flag.StringVar(&o.muster, "muster", "", "the binary to measure")
 	flag.StringVar(&o.dir, "dir", "", "directory for data and logs, which must be empty")
-	flag.StringVar(&o.net, "net", "", "first three numbers of all addresses, such as 127.0.7 (default: left to chance)")
-	flag.IntVar(&o.drops, "drops", 200, "how many endpoints of each kind are closed, calm and again under load")
-	flag.StringVar(&kinds, "kinds", "plain,interval,hold,pid", "what makes probes look")
-	flag.DurationVar(&o.every, "every", 2*time.Millisecond, "time between two questions to one agent")
-	flag.IntVar(&o.load, "load", 10000, "further questions a second, spread over the agents; 0: not measured under load")
+	flag.StringVar(&o.net, "net", "", "first three octets of all addresses, such as 127.0.7 (default: random)")
+	flag.IntVar(&o.drops, "drops", 200, "how many endpoints of each kind are killed, without and with load")
+	flag.StringVar(&kinds, "kinds", "plain,interval,hold,pid", "kinds of checks to measure")
+	flag.DurationVar(&o.every, "every", 2*time.Millisecond, "time between two queries to one agent")
+	flag.IntVar(&o.load, "load", 10000, "additional queries per second, spread over the agents; 0: not measured under load")
 	flag.IntVar(&o.flips, "flips", 500, "checks that change their status each second; 0: not measured beside flips")
-	flag.DurationVar(&o.flipFor, "flip-for", time.Minute, "for how long they do")
+	flag.DurationVar(&o.flipFor, "flip-for", time.Minute, "how long the checks flip")
 	flag.DurationVar(&o.costFor, "cost-for", time.Minute, "for how long the CPU time of 100 watched checks is measured; 0: not measured")
-	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano()), "of what is left to chance")
-	flag.BoolVar(&o.strict, "strict", false, "fail when something took longer than wanted (default: that is for people to judge)")
-	flag.StringVar(&at, "endpoint", "", "be an endpoint that listens here, and nothing else")
+	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano()), "seed of the random choices")
+	flag.BoolVar(&o.strict, "strict", false, "fail if a target is missed")
+	flag.StringVar(&at, "endpoint", "", "only act as an endpoint on this address")
 	flag.Parse()
 	if at != "" {
 		fail(listen(at))
@@ -64,9 +64,9 @@ func main() {
 	r := &report{Seed: o.seed, Drops: o.drops}
 	err := run(ctx, o, r)
 	if err == nil {
-		err = r.judge(o.strict)
+		err = r.validate(o.strict)
 	}
-	r.conclude(err)
+	r.setVerdict(err)
 	r.print(os.Stdout)
 	if err != nil {
 		fail(err)
@@ -78,7 +78,7 @@ func fail(err error) {
 	os.Exit(1)
 }
 
-// run measures everything, and fills the report as far as it comes.
+// run measures everything. After an error, the report has the results so far.
 func run(ctx context.Context, o options, r *report) (err error) {
 	if o.muster == "" || o.dir == "" {
 		return errors.New("-muster and -dir are needed")
@@ -88,9 +88,9 @@ func run(ctx context.Context, o options, r *report) (err error) {
 			return fmt.Errorf("-kinds: %q is not one of plain, interval, hold, pid", k)
 		}
 	}
-	chance := rand.New(rand.NewPCG(o.seed, 0))
+	rng := rand.New(rand.NewPCG(o.seed, 0))
 	if o.net == "" {
-		o.net = fmt.Sprintf("127.%d.%d", 1+chance.IntN(254), chance.IntN(256)) // two runs must not meet
+		o.net = fmt.Sprintf("127.%d.%d", 1+rng.IntN(254), rng.IntN(256)) // concurrent runs must not collide
 	}
 	c := fleet.New(fleet.Options{Muster: o.muster, Dir: o.dir, Net: o.net, Servers: servers, Clients: clients})
 	defer func() {
@@ -103,11 +103,11 @@ func run(ctx context.Context, o options, r *report) (err error) {
 	if err := c.Start(ctx); err != nil {
 		return err
 	}
-	b := &bench{Cluster: c, chance: chance, net: o.net, dir: o.dir, every: o.every}
+	b := &bench{Cluster: c, rng: rng, net: o.net, dir: o.dir, every: o.every}
 	return b.measure(ctx, o, r)
 }
 
-// measure goes through all phases.
+// measure runs all phases.
 func (b *bench) measure(ctx context.Context, o options, r *report) error {
 	for _, kind := range o.kinds {
 		if err := b.kind(ctx, kind, o, r); err != nil {
@@ -128,7 +128,7 @@ func (b *bench) measure(ctx context.Context, o options, r *report) error {
 	return nil
 }
 
-// kind measures one kind of check, calm and under load.
+// kind measures one kind of check, without and with load.
 func (b *bench) kind(ctx context.Context, kind string, o options, r *report) (err error) {
 	s, err := b.open(ctx, kind)
 	defer func() { err = errors.Join(err, s.close(context.WithoutCancel(ctx))) }()
@@ -171,9 +171,9 @@ func (b *bench) besideFlips(ctx context.Context, o options, r *report) (err erro
 	return err
 }
 
-// drops closes endpoints one after the other for as long as more says so.
+// drops kills endpoints one by one while more returns true.
 func (s *service) drops(ctx context.Context, row *row, more func(done int) bool) error {
-	before, err := s.own(ctx)
+	before, err := s.readMetrics(ctx)
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (s *service) drops(ctx context.Context, row *row, more func(done int) bool)
 		}
 		row.add(d)
 	}
-	after, err := s.own(ctx)
-	row.own(before, after)
+	after, err := s.readMetrics(ctx)
+	row.setMetrics(before, after)
 	return err
 }

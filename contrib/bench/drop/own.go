@@ -9,24 +9,24 @@ import (
 	"time"
 )
 
-// own is what the agents' metrics say of failures, summed over all agents since their start.
-type own struct {
-	applied, answered tally
+// agentMetrics holds the agents' failure latency metrics, summed over all agents.
+type agentMetrics struct {
+	applied, answered histogram
 	machine           float64 // load average
 }
 
-// tally is the sum and count of a histogram, in seconds.
-type tally struct{ sum, count float64 }
+// histogram is the sum, in seconds, and the count of a histogram.
+type histogram struct{ sum, count float64 }
 
 // since returns the mean since an earlier reading, in milliseconds; 0 if nothing was observed.
-func (t tally) since(before tally) float64 {
+func (t histogram) since(before histogram) float64 {
 	if n := t.count - before.count; n > 0 {
 		return milliseconds(time.Duration((t.sum - before.sum) / n * float64(time.Second)))
 	}
 	return 0
 }
 
-func (b *bench) own(ctx context.Context) (o own, err error) {
+func (b *bench) readMetrics(ctx context.Context) (o agentMetrics, err error) {
 	for _, a := range b.Agents {
 		for name, into := range map[string]*float64{
 			"muster_failure_seen_to_applied_seconds_sum": &o.applied.sum, "muster_failure_seen_to_applied_seconds_count": &o.applied.count,
@@ -53,8 +53,8 @@ func loadAverage() (load float64, err error) {
 	return load, err
 }
 
-// own notes what the agents said between two readings.
-func (w *row) own(before, after own) {
+// setMetrics records the change of the agents' metrics between two readings.
+func (w *row) setMetrics(before, after agentMetrics) {
 	w.Applied, w.Answer = after.applied.since(before.applied), after.answered.since(before.answered)
 	w.Machine = after.machine
 }

@@ -12,7 +12,7 @@ import (
 	"muster/contrib/percentile"
 )
 
-// report is what a run saw.
+// report is the result of a run.
 type report struct {
 	Seed  uint64 `json:"seed"`
 	Drops int    `json:"drops_wanted"`
@@ -23,7 +23,7 @@ type report struct {
 
 	Cost *cost `json:"cpu_percent,omitempty"`
 
-	Verdict string `json:"verdict"` // "ok", or what is wrong
+	Verdict string `json:"verdict"` // "ok", or the error
 }
 
 // row is one kind of check in one phase. Times are in milliseconds.
@@ -34,17 +34,17 @@ type row struct {
 	Back      int     `json:"came_back"` // dead instances that an agent showed again
 	DeathP50  float64 `json:"death_p50"` // from the death of the process until no agent's DNS shows it
 	DeathP99  float64 `json:"death_p99"`
-	SeenP50   float64 `json:"seen_p50"` // from when the probe saw it
+	SeenP50   float64 `json:"seen_p50"` // from the detection by the probe
 	SeenP99   float64 `json:"seen_p99"`
-	NoticeP50 float64 `json:"notice_p50"` // from the death to when the probe saw it
+	NoticeP50 float64 `json:"notice_p50"` // from the death to its detection
 	NoticeP99 float64 `json:"notice_p99"`
 	ReturnP50 float64 `json:"return_p50"` // from when it listens again until every agent's DNS shows it
 	ReturnP99 float64 `json:"return_p99"`
-	// Applied and Answer are means of what the probing agents' own metrics say: from sight until it
-	// was committed, and until their own DNS knew.
+	// Applied and Answer are means from the probing agents' metrics: from detection until the commit, and until their
+	// own DNS changed.
 	Applied  float64 `json:"applied_mean"`
 	Answer   float64 `json:"own_answer_mean"`
-	Machine  float64 `json:"load_average"`               // of the machine in the last minute: what else it was busy with counts
+	Machine  float64 `json:"load_average"`               // of the last minute, including other work
 	Asked    float64 `json:"asked_per_second,omitempty"` // by the load
 	Answered float64 `json:"answered_per_second,omitempty"`
 
@@ -63,28 +63,28 @@ func (w *row) add(d drop) {
 		w.Back++
 	}
 	w.death, w.seen, w.notice = append(w.death, d.death), append(w.seen, d.seen), append(w.notice, d.notice)
-	w.DeathP50, w.DeathP99 = figures(w.death)
-	w.SeenP50, w.SeenP99 = figures(w.seen)
-	w.NoticeP50, w.NoticeP99 = figures(w.notice)
+	w.DeathP50, w.DeathP99 = percentiles(w.death)
+	w.SeenP50, w.SeenP99 = percentiles(w.seen)
+	w.NoticeP50, w.NoticeP99 = percentiles(w.notice)
 	w.returned = append(w.returned, d.returned)
-	w.ReturnP50, w.ReturnP99 = figures(w.returned)
+	w.ReturnP50, w.ReturnP99 = percentiles(w.returned)
 }
 
-// figures are the longest of the better half and of 99 in a hundred, in milliseconds.
-func figures(all []time.Duration) (p50, p99 float64) {
+// percentiles returns p50 and p99 in milliseconds.
+func percentiles(all []time.Duration) (p50, p99 float64) {
 	sorted := slices.Sorted(slices.Values(all))
 	return milliseconds(percentile.Of(sorted, 50)), milliseconds(percentile.Of(sorted, 99))
 }
 
-// milliseconds rounds to tenths, in a way that JSON shows no more digits than that.
+// milliseconds rounds to tenths, so that JSON shows at most one decimal.
 func milliseconds(d time.Duration) float64 {
 	return float64(d.Round(100*time.Microsecond)/(100*time.Microsecond)) / 10
 }
 
-// returnWanted is the longest that a restarted instance may stay out of DNS (p99), in milliseconds.
-const returnWanted = 500
+// returnTarget limits the p99 of the time until a restarted instance is back in DNS, in milliseconds.
+const returnTarget = 500
 
-// limits are what is wanted of a row; 0: nothing.
+// limits returns the targets of a row. 0 means none.
 func (w *row) limits() (seenP50, seenP99, deathP99 float64) {
 	if w.Phase == "calm" {
 		seenP50, seenP99 = 20, 100
@@ -99,16 +99,16 @@ func (w *row) limits() (seenP50, seenP99, deathP99 float64) {
 	return 0, 250, 0
 }
 
-// print writes a table for people and a line for programs.
+// print writes a table and one line of JSON.
 func (r *report) print(out io.Writer) {
 	fmt.Fprintf(out, "milliseconds until no agent's DNS shows a dead instance\n\n")
-	fmt.Fprintf(out, "%-8s%-10s%6s   %-24s%-24s%-24s%s\n", "", "", "drops", "from its death", "from the probe's sight", "death to sight", "back after it listens")
+	fmt.Fprintf(out, "%-8s%-10s%6s   %-24s%-24s%-24s%s\n", "", "", "drops", "from its death", "from its detection", "death to detection", "back after it listens")
 	fmt.Fprintf(out, "%-8s%-10s%6s   %-24s%-24s%-24s%s\n", "phase", "kind", "", "p50 / p99 (wanted)", "p50 / p99 (wanted)", "p50 / p99", "p50 / p99 (wanted)")
 	for _, w := range r.Rows {
 		seenP50, seenP99, deathP99 := w.limits()
 		fmt.Fprintf(out, "%-8s%-10s%6d   %-24s%-24s%-24s%s\n", w.Phase, w.Kind, w.Drops,
 			pair(w.DeathP50, w.DeathP99, 0, deathP99), pair(w.SeenP50, w.SeenP99, seenP50, seenP99), pair(w.NoticeP50, w.NoticeP99, 0, 0),
-			pair(w.ReturnP50, w.ReturnP99, 0, returnWanted))
+			pair(w.ReturnP50, w.ReturnP99, 0, returnTarget))
 	}
 	fmt.Fprintln(out)
 	for _, w := range r.Rows {
@@ -119,7 +119,7 @@ func (r *report) print(out io.Writer) {
 		fmt.Fprintf(out, "%s, %s: agents say %.1f to commit, %.1f to their own answer (means%s); load average of the machine %.1f\n",
 			w.Phase, w.Kind, w.Applied, w.Answer, whose, w.Machine)
 		if w.Asked > 0 {
-			fmt.Fprintf(out, "load during %s: %.0f questions a second, %.0f answered\n", w.Kind, w.Asked, w.Answered)
+			fmt.Fprintf(out, "load during %s: %.0f queries per second, %.0f answered\n", w.Kind, w.Asked, w.Answered)
 		}
 	}
 	if r.FlipRate > 0 {
@@ -127,7 +127,7 @@ func (r *report) print(out io.Writer) {
 	}
 	if c := r.Cost; c != nil {
 		fmt.Fprintf(out, "cost: %d watched checks add %.2f %% of a core (wanted %.1f): %.2f with the watch, %.2f without; load average of the machine %.1f\n",
-			costChecks, c.added(), costWanted, c.Watching, c.Off, c.Machine)
+			costChecks, c.added(), costTarget, c.Watching, c.Off, c.Machine)
 	}
 	fmt.Fprintf(out, "verdict: %s\n", r.Verdict)
 	line, err := json.Marshal(r)
@@ -137,7 +137,7 @@ func (r *report) print(out io.Writer) {
 	fmt.Fprintf(out, "%s\n", line)
 }
 
-// pair shows two figures and what is wanted of them, as far as something is.
+// pair formats p50 and p99 with their targets, if any.
 func pair(p50, p99, want50, want99 float64) string {
 	s := fmt.Sprintf("%.1f / %.1f", p50, p99)
 	switch {
@@ -149,12 +149,12 @@ func pair(p50, p99, want50, want99 float64) string {
 	return s
 }
 
-// judge returns an error when something was measured badly or, if strict, is slower than wanted.
-func (r *report) judge(strict bool) error {
+// validate returns an error if a measurement is invalid or, with strict, misses its target.
+func (r *report) validate(strict bool) error {
 	for _, w := range r.Rows {
 		switch {
 		case w.Drops == 0 || w.Phase != "flips" && w.Drops != r.Drops:
-			return fmt.Errorf("%s, %s: %d drops happened, %d were to", w.Phase, w.Kind, w.Drops, r.Drops)
+			return fmt.Errorf("%s, %s: %d drops happened, want %d", w.Phase, w.Kind, w.Drops, r.Drops)
 		case w.Back > 0:
 			return fmt.Errorf("%s, %s: %d dead instances came back", w.Phase, w.Kind, w.Back)
 		}
@@ -166,18 +166,18 @@ func (r *report) judge(strict bool) error {
 			what      string
 			got, want float64
 		}{
-			{"from sight, p50", w.SeenP50, seenP50},
-			{"from sight, p99", w.SeenP99, seenP99},
+			{"from detection, p50", w.SeenP50, seenP50},
+			{"from detection, p99", w.SeenP99, seenP99},
 			{"from death, p99", w.DeathP99, deathP99},
-			{"back, p99", w.ReturnP99, returnWanted},
+			{"back, p99", w.ReturnP99, returnTarget},
 		} {
 			if f.want > 0 && f.got > f.want {
 				return fmt.Errorf("%s, %s: %s is %.1f ms, wanted %.0f", w.Phase, w.Kind, f.what, f.got, f.want)
 			}
 		}
 	}
-	if strict && r.Cost != nil && r.Cost.added() > costWanted {
-		return fmt.Errorf("cost: %.2f %% of a core, wanted %.1f", r.Cost.added(), costWanted)
+	if strict && r.Cost != nil && r.Cost.added() > costTarget {
+		return fmt.Errorf("cost: %.2f %% of a core, wanted %.1f", r.Cost.added(), costTarget)
 	}
 	if strict && r.EntryRate*5 > r.FlipRate {
 		return fmt.Errorf("flips: %.0f a second made %.0f log entries, wanted a fifth", r.FlipRate, r.EntryRate)
@@ -185,8 +185,7 @@ func (r *report) judge(strict bool) error {
 	return nil
 }
 
-// conclude writes the verdict.
-func (r *report) conclude(err error) {
+func (r *report) setVerdict(err error) {
 	r.Verdict = "ok"
 	if err != nil {
 		r.Verdict = err.Error()

@@ -22,39 +22,39 @@ func good() *report {
 	return r
 }
 
-func TestJudge(t *testing.T) {
-	if err := good().judge(true); err != nil {
-		t.Errorf("a good run is judged: %v", err)
+func TestValidate(t *testing.T) {
+	if err := good().validate(true); err != nil {
+		t.Errorf("a good run fails: %v", err)
 	}
 	for want, c := range map[string]struct {
 		strict bool
 		spoil  func(*report)
 	}{
-		"calm, interval: 1 drops happened, 2 were to":              {false, func(r *report) { r.Rows[0].Drops = 1 }},
-		"load, hold: 1 dead instances came back":                   {false, func(r *report) { r.Rows[3].Back = 1 }},
-		"calm, hold: from death, p99 is 50.1 ms, wanted 50":        {true, func(r *report) { r.Rows[2].DeathP99 = 50.1 }},
-		"calm, interval: from sight, p50 is 20.1 ms, wanted 20":    {true, func(r *report) { r.Rows[0].SeenP50 = 20.1 }},
-		"load, interval: from sight, p99 is 250.1 ms, wanted 250":  {true, func(r *report) { r.Rows[1].SeenP99 = 250.1 }},
-		"flips: 500 a second made 101 log entries, wanted a fifth": {true, func(r *report) { r.EntryRate = 101 }},
-		"calm, plain: from death, p99 is 251.0 ms, wanted 250":     {true, func(r *report) { r.Rows[0].Kind, r.Rows[0].DeathP99 = "plain", 251 }},
-		"calm, hold: back, p99 is 501.0 ms, wanted 500":            {true, func(r *report) { r.Rows[2].ReturnP99 = 501 }},
-		"cost: 0.40 % of a core, wanted 0.3":                       {true, func(r *report) { r.Cost = &cost{Watching: 0.9, Off: 0.5} }},
-		"flips, hold: 0 drops happened, 2 were to":                 {false, func(r *report) { r.row("flips", "hold") }},
+		"calm, interval: 1 drops happened, want 2":                    {false, func(r *report) { r.Rows[0].Drops = 1 }},
+		"load, hold: 1 dead instances came back":                      {false, func(r *report) { r.Rows[3].Back = 1 }},
+		"calm, hold: from death, p99 is 50.1 ms, wanted 50":           {true, func(r *report) { r.Rows[2].DeathP99 = 50.1 }},
+		"calm, interval: from detection, p50 is 20.1 ms, wanted 20":   {true, func(r *report) { r.Rows[0].SeenP50 = 20.1 }},
+		"load, interval: from detection, p99 is 250.1 ms, wanted 250": {true, func(r *report) { r.Rows[1].SeenP99 = 250.1 }},
+		"flips: 500 a second made 101 log entries, wanted a fifth":    {true, func(r *report) { r.EntryRate = 101 }},
+		"calm, plain: from death, p99 is 251.0 ms, wanted 250":        {true, func(r *report) { r.Rows[0].Kind, r.Rows[0].DeathP99 = "plain", 251 }},
+		"calm, hold: back, p99 is 501.0 ms, wanted 500":               {true, func(r *report) { r.Rows[2].ReturnP99 = 501 }},
+		"cost: 0.40 % of a core, wanted 0.3":                          {true, func(r *report) { r.Cost = &cost{Watching: 0.9, Off: 0.5} }},
+		"flips, hold: 0 drops happened, want 2":                       {false, func(r *report) { r.row("flips", "hold") }},
 	} {
 		r := good()
 		c.spoil(r)
-		if err := r.judge(c.strict); err == nil || err.Error() != want {
-			t.Errorf("judged %v, want %s", err, want)
+		if err := r.validate(c.strict); err == nil || err.Error() != want {
+			t.Errorf("got %v, want %s", err, want)
 		}
-		if err := r.judge(false); c.strict && err != nil {
+		if err := r.validate(false); c.strict && err != nil {
 			t.Errorf("slow is not wrong, but judged: %v", err)
 		}
 	}
 }
 
-func TestOwnFiguresAreOfTheTimeBetween(t *testing.T) {
+func TestAgentMetricsCoverTheInterval(t *testing.T) {
 	w := &row{}
-	w.own(own{applied: tally{1, 10}, answered: tally{2, 10}, machine: 9}, own{applied: tally{1.03, 13}, answered: tally{2, 10}, machine: 1.5})
+	w.setMetrics(agentMetrics{applied: histogram{1, 10}, answered: histogram{2, 10}, machine: 9}, agentMetrics{applied: histogram{1.03, 13}, answered: histogram{2, 10}, machine: 1.5})
 	if w.Applied != 10 || w.Answer != 0 || w.Machine != 1.5 {
 		t.Errorf("own figures are %v, %v, %v", w.Applied, w.Answer, w.Machine)
 	}
@@ -62,7 +62,7 @@ func TestOwnFiguresAreOfTheTimeBetween(t *testing.T) {
 
 func TestPrintEndsInALineOfJSON(t *testing.T) {
 	r := good()
-	r.conclude(nil)
+	r.setVerdict(nil)
 	var out bytes.Buffer
 	r.print(&out)
 	if text := out.String(); !strings.Contains(text, "12.0 / 15.0 (-/50)") || !strings.Contains(text, "10.0 / 11.0 (20/100)") {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// instances is how many the service under test has.
+// instances is the number of instances of the service under test.
 const instances = 20
 
 // set is a set of instances, by their numbers.
@@ -21,18 +21,18 @@ type set uint32
 
 const everyone set = 1<<instances - 1
 
-// sight is what one agent's DNS shows of the service.
-type sight struct {
+// observation is what one agent's DNS shows of the service.
+type observation struct {
 	mu    sync.Mutex
 	shown set                  // in the last answer
-	since [instances]time.Time // when the answer came that began what shown says of each
+	since [instances]time.Time // when each instance last appeared or disappeared
 	asked int
 	lost  int
-	first error // why an answer was lost
+	first error // why the first answer was lost
 }
 
-// saw notes an answer that arrived at a time.
-func (s *sight) saw(now set, at time.Time) {
+// record stores an answer and its arrival time.
+func (s *observation) record(now set, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked++
@@ -42,7 +42,7 @@ func (s *sight) saw(now set, at time.Time) {
 	s.shown = now
 }
 
-func (s *sight) missed(err error) {
+func (s *observation) recordLoss(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked++
@@ -51,25 +51,25 @@ func (s *sight) missed(err error) {
 	}
 }
 
-// of returns whether an instance is shown, and since when that is so.
-func (s *sight) of(i int) (shown bool, since time.Time) {
+// state returns whether an instance is shown, and since when.
+func (s *observation) state(i int) (shown bool, since time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.shown&(1<<i) != 0, s.since[i]
 }
 
-// watcher asks one agent for the service all the time.
+// watcher polls one agent for the service.
 type watcher struct {
-	conn  net.Conn
-	query []byte
-	base  byte // last number of the address of instance 0
-	sight *sight
+	conn        net.Conn
+	query       []byte
+	base        byte // last octet of the address of instance 0
+	observation *observation
 }
 
 // answerWait is how long an answer may take before it counts as lost.
 const answerWait = time.Second
 
-// watch asks every so often until done is closed.
+// watch polls until done is closed.
 func (w *watcher) watch(every time.Duration, done <-chan struct{}) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -80,16 +80,16 @@ func (w *watcher) watch(every time.Duration, done <-chan struct{}) {
 			return
 		case <-tick.C:
 		}
-		if got, err := w.ask(id, buf); err != nil {
-			w.sight.missed(err)
+		if got, err := w.poll(id, buf); err != nil {
+			w.observation.recordLoss(err)
 		} else {
-			w.sight.saw(got, time.Now())
+			w.observation.record(got, time.Now())
 		}
 	}
 }
 
-// ask sends the question and returns what its answer shows.
-func (w *watcher) ask(id uint16, buf []byte) (set, error) {
+// poll sends the query and returns the instances in the answer.
+func (w *watcher) poll(id uint16, buf []byte) (set, error) {
 	w.query[0], w.query[1] = byte(id>>8), byte(id)
 	if err := w.conn.SetDeadline(time.Now().Add(answerWait)); err != nil {
 		return 0, err
@@ -102,15 +102,15 @@ func (w *watcher) ask(id uint16, buf []byte) (set, error) {
 		if err != nil {
 			return 0, err
 		}
-		if n > 2 && buf[0] == w.query[0] && buf[1] == w.query[1] { // else late, and counted as lost
+		if n > 2 && buf[0] == w.query[0] && buf[1] == w.query[1] { // other responses are late and already counted as lost
 			return shownBy(buf[:n], w.base)
 		}
 	}
 }
 
-var errCut = errors.New("the answer is truncated, so it does not show who is left out")
+var errTruncated = errors.New("the answer is truncated, so it does not show which instances are missing")
 
-// shownBy reads an answer.
+// shownBy returns the instances in a packed response.
 func shownBy(answer []byte, base byte) (set, error) {
 	var p dnsmessage.Parser
 	h, err := p.Start(answer)
@@ -118,7 +118,7 @@ func shownBy(answer []byte, base byte) (set, error) {
 	case err != nil:
 		return 0, err
 	case h.Truncated:
-		return 0, errCut
+		return 0, errTruncated
 	case h.RCode != dnsmessage.RCodeSuccess && h.RCode != dnsmessage.RCodeNameError:
 		return 0, fmt.Errorf("answered with %s", h.RCode)
 	}
@@ -135,22 +135,22 @@ func shownBy(answer []byte, base byte) (set, error) {
 			return 0, err
 		}
 		a, ok := r.Body.(*dnsmessage.AResource)
-		if i := int(a4(a)) - int(base); ok && i >= 0 && i < instances {
+		if i := int(lastOctet(a)) - int(base); ok && i >= 0 && i < instances {
 			shown |= 1 << i
 		}
 	}
 }
 
-// a4 is the last number of an address; 0 of none.
-func a4(a *dnsmessage.AResource) byte {
+// lastOctet returns 0 for nil.
+func lastOctet(a *dnsmessage.AResource) byte {
 	if a == nil {
 		return 0
 	}
 	return a.A[3]
 }
 
-// question packs a question for the addresses of a name, which allows long answers.
-func question(name string) ([]byte, error) {
+// packQuery packs an A query with EDNS, which allows long answers.
+func packQuery(name string) ([]byte, error) {
 	qname, err := dnsmessage.NewName(name + ".")
 	if err != nil {
 		return nil, err

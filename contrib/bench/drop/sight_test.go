@@ -11,7 +11,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// answerWith packs an answer with an A record for each last number.
+// answerWith packs a response with an A record for each last octet.
 func answerWith(t *testing.T, h dnsmessage.Header, last ...byte) []byte {
 	t.Helper()
 	h.Response = true
@@ -52,17 +52,17 @@ func TestShownBy(t *testing.T) {
 	}
 }
 
-func TestSightKnowsSinceWhen(t *testing.T) {
+func TestObservationRecordsChangeTimes(t *testing.T) {
 	at := func(ms int) time.Time { return time.Unix(1000, 0).Add(time.Duration(ms) * time.Millisecond) }
-	s := &sight{}
+	s := &observation{}
 	for i, now := range []set{everyone, everyone, everyone &^ 2, everyone &^ 2, everyone &^ 6} {
-		s.saw(now, at(i))
+		s.record(now, at(i))
 	}
 	for i, want := range []struct {
 		shown bool
 		since int
 	}{{true, 0}, {false, 2}, {false, 4}} {
-		if shown, since := s.of(i); shown != want.shown || !since.Equal(at(want.since)) {
+		if shown, since := s.state(i); shown != want.shown || !since.Equal(at(want.since)) {
 			t.Errorf("instance %d: shown %t since %v", i, shown, since)
 		}
 	}
@@ -70,24 +70,24 @@ func TestSightKnowsSinceWhen(t *testing.T) {
 
 func TestAwaitTakesTheLastAgent(t *testing.T) {
 	at := time.Unix(1000, 0)
-	first, second := &sight{}, &sight{}
-	first.saw(everyone, at)
-	second.saw(everyone, at)
-	first.saw(everyone&^1, at.Add(2*time.Second))
-	second.saw(everyone&^1, at.Add(time.Second))
-	s := &service{sights: []*sight{first, second}}
+	first, second := &observation{}, &observation{}
+	first.record(everyone, at)
+	second.record(everyone, at)
+	first.record(everyone&^1, at.Add(2*time.Second))
+	second.record(everyone&^1, at.Add(time.Second))
+	s := &service{observations: []*observation{first, second}}
 	last, err := s.await(context.Background(), 0, false)
 	if err != nil || !last.Equal(at.Add(2*time.Second)) {
 		t.Errorf("gone at %v, %v", last, err)
 	}
 }
 
-func TestRead(t *testing.T) {
+func TestParseMetric(t *testing.T) {
 	text := "# HELP a b\nmuster_catalog_index_other 3\nmuster_catalog_index 1.5e+03\n"
-	if v, err := read(strings.NewReader(text), "muster_catalog_index"); err != nil || v != 1500 {
+	if v, err := parseMetric(strings.NewReader(text), "muster_catalog_index"); err != nil || v != 1500 {
 		t.Errorf("read %v, %v", v, err)
 	}
-	if _, err := read(strings.NewReader(text), "muster_catalog"); err == nil {
+	if _, err := parseMetric(strings.NewReader(text), "muster_catalog"); err == nil {
 		t.Error("a figure that is not there was read")
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus/rpc"
 	"muster/consensus/transport"
@@ -24,14 +25,14 @@ import (
 )
 
 const (
-	// changes is how often a check changes while followers are watched, changeEvery how long after the last time.
+	// The number of check changes during the measurement, and the pause between them.
 	changes, changeEvery = 100, 50 * time.Millisecond
-	// indexAt is where a feed says first up to which index it leads.
+	// indexAt is the offset of the first index in a feed.
 	indexAt = 13 + 9 + 8
 )
 
-// crowd is many followers of a cluster's servers. Each opens its feed as a client agent does, and keeps nothing of it.
-type crowd struct {
+// swarm is a set of simulated clients. Each opens a feed like a client agent, and discards the data.
+type swarm struct {
 	all     []*follower
 	ctx     context.Context
 	end     context.CancelFunc
@@ -39,33 +40,33 @@ type crowd struct {
 	change  atomic.Pointer[change]
 }
 
-// change is one that followers are waited for.
+// change is a catalog change that all followers must receive.
 type change struct {
-	mark  []byte // stands in its command
-	began time.Time
-	mu    sync.Mutex
-	took  []time.Duration
+	marker []byte // unique bytes in its command
+	began  time.Time
+	mu     sync.Mutex
+	took   []time.Duration
 }
 
 type follower struct {
-	crowd     *crowd
+	swarm     *swarm
 	dialer    *transport.Dialer
 	forwarder *rpc.Forwarder
-	server    atomic.Pointer[string] // that feeds it; nil: none
+	server    atomic.Pointer[string] // address of its feed's server, or nil
 	since     uint64
 }
 
-// gather has n followers join, each from an address of its own.
-func gather(ctx context.Context, c *fleet.Cluster, o options, n int) (*crowd, error) {
+// startSwarm starts n followers, each with its own address.
+func startSwarm(ctx context.Context, c *fleet.Cluster, o options, n int) (*swarm, error) {
 	var servers []string
 	for _, s := range c.Servers() {
 		servers = append(servers, s.IP+":8300")
 	}
-	w := &crowd{}
+	w := &swarm{}
 	w.ctx, w.end = context.WithCancel(ctx)
 	for i := range n {
 		from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(fmt.Sprintf("%s.%d.%d", o.net, 100+i/250, 1+i%250))}}
-		f := &follower{crowd: w, dialer: transport.NewDialer(transport.Config{Dial: from.DialContext})}
+		f := &follower{swarm: w, dialer: transport.NewDialer(transport.Config{Dial: from.DialContext})}
 		st := state.New()
 		f.forwarder = rpc.NewForwarder(rpc.ForwarderConfig{
 			Node: fmt.Sprint("follower", i), Name: fmt.Sprint("follower", i), Datacenter: "dc1",
@@ -74,20 +75,20 @@ func gather(ctx context.Context, c *fleet.Cluster, o options, n int) (*crowd, er
 		w.all = append(w.all, f)
 		w.running.Go(f.follow)
 	}
-	return w, fleet.Await(ctx, func(context.Context) error { return w.fed("") })
+	return w, fleet.Await(ctx, func(context.Context) error { return w.checkFeeds("") })
 }
 
-// fed reports whether every follower has a feed, and of another server than the one named.
-func (w *crowd) fed(but string) error {
+// checkFeeds returns nil if every follower has a feed from a server other than the named one.
+func (w *swarm) checkFeeds(except string) error {
 	for i, f := range w.all {
-		if s := f.server.Load(); s == nil || *s == but {
-			return fmt.Errorf("follower %d is not fed", i)
+		if s := f.server.Load(); s == nil || *s == except {
+			return fmt.Errorf("follower %d has no feed", i)
 		}
 	}
 	return nil
 }
 
-func (w *crowd) close() error {
+func (w *swarm) close() error {
 	w.end()
 	var err error
 	for _, f := range w.all {
@@ -97,12 +98,12 @@ func (w *crowd) close() error {
 	return err
 }
 
-// follow opens one feed after the other.
+// follow reads the feed, and reopens it when it ends.
 func (f *follower) follow() {
-	for f.crowd.ctx.Err() == nil {
-		body, err := f.forwarder.Feed(f.crowd.ctx, "", f.since, false)
+	for f.swarm.ctx.Err() == nil {
+		body, err := f.forwarder.Feed(f.swarm.ctx, "", f.since, false)
 		if err != nil {
-			_ = pause(f.crowd.ctx, 50*time.Millisecond)
+			_ = wait.Sleep(f.swarm.ctx, 50*time.Millisecond)
 			continue
 		}
 		server := body.(interface{ Server() string }).Server()
@@ -113,7 +114,7 @@ func (f *follower) follow() {
 	}
 }
 
-// read takes a feed to its end.
+// read reads a feed to its end.
 func (f *follower) read(body io.Reader) {
 	head, buf, seen := make([]byte, indexAt+8), make([]byte, 16<<10), (*change)(nil)
 	if _, err := io.ReadFull(body, head); err != nil {
@@ -122,7 +123,7 @@ func (f *follower) read(body io.Reader) {
 	f.since = binary.BigEndian.Uint64(head[indexAt:])
 	for {
 		n, err := body.Read(buf)
-		if c := f.crowd.change.Load(); c != nil && c != seen && bytes.Contains(buf[:n], c.mark) {
+		if c := f.swarm.change.Load(); c != nil && c != seen && bytes.Contains(buf[:n], c.marker) {
 			seen = c
 			c.arrived()
 		}
@@ -139,23 +140,23 @@ func (c *change) arrived() {
 	c.took = append(c.took, took)
 }
 
-// following is what many followers cost and get.
+// following holds the measurements with many followers.
 type following struct {
 	P50   float64 `json:"change_p50_ms"`
 	P99   float64 `json:"change_p99_ms"`
 	CPU   float64 `json:"cpu_us_per_change_and_follower"` // of the servers
-	Moved float64 `json:"moved_s"`                        // from a server's death to the last follower's next feed
-	Grown float64 `json:"grown"`                          // memory of the other servers then, in relation to before
+	Moved float64 `json:"moved_s"`                        // from a server's death until the last follower has a new feed
+	Grown float64 `json:"grown"`                          // memory of the other servers after the death, relative to before
 }
 
 // watchFollowers measures changes and the death of a server with many followers.
 func watchFollowers(ctx context.Context, o options, s *subject) (err error) {
-	w, err := gather(ctx, s.cluster, o, o.followers)
+	w, err := startSwarm(ctx, s.cluster, o, o.followers)
 	defer func() { err = errors.Join(err, w.close()) }()
 	if err != nil {
 		return err
 	}
-	if err := pause(ctx, 2*time.Second); err != nil {
+	if err := wait.Sleep(ctx, 2*time.Second); err != nil {
 		return err
 	}
 	if err := w.measureChanges(ctx, s); err != nil {
@@ -164,7 +165,7 @@ func watchFollowers(ctx context.Context, o options, s *subject) (err error) {
 	return w.measureDeath(ctx, s)
 }
 
-func (w *crowd) measureChanges(ctx context.Context, s *subject) error {
+func (w *swarm) measureChanges(ctx context.Context, s *subject) error {
 	leader, err := s.cluster.Leader(ctx)
 	if err != nil {
 		return err
@@ -175,9 +176,9 @@ func (w *crowd) measureChanges(ctx context.Context, s *subject) error {
 	}
 	var took []time.Duration
 	for i := range changes {
-		c := &change{mark: fmt.Appendf(nil, "mark-%06d-", i), began: time.Now()}
+		c := &change{marker: fmt.Appendf(nil, "mark-%06d-", i), began: time.Now()}
 		w.change.Store(c)
-		body := map[string]any{"Node": "marked", "Address": "10.0.0.1", "Check": map[string]any{"Name": "mark", "Status": "passing", "Output": string(c.mark)}}
+		body := map[string]any{"Node": "marked", "Address": "10.0.0.1", "Check": map[string]any{"Name": "mark", "Status": "passing", "Output": string(c.marker)}}
 		if err := s.cluster.Call(ctx, leader, "PUT", "/v1/catalog/register", body, nil); err != nil {
 			return err
 		}
@@ -192,7 +193,7 @@ func (w *crowd) measureChanges(ctx context.Context, s *subject) error {
 			return err
 		}
 		took = append(took, c.took...)
-		if err := pause(ctx, changeEvery); err != nil {
+		if err := wait.Sleep(ctx, changeEvery); err != nil {
 			return err
 		}
 	}
@@ -201,14 +202,14 @@ func (w *crowd) measureChanges(ctx context.Context, s *subject) error {
 		return err
 	}
 	slices.Sort(took)
-	f := &s.figures.Following
+	f := &s.results.Following
 	f.P50, f.P99 = percentile.Of(took, 50).Seconds()*1e3, percentile.Of(took, 99).Seconds()*1e3
 	f.CPU = (after - before).Seconds() * 1e6 / float64(changes*len(w.all))
 	return nil
 }
 
-// measureDeath kills a server that does not lead.
-func (w *crowd) measureDeath(ctx context.Context, s *subject) error {
+// measureDeath kills a server that is not the leader.
+func (w *swarm) measureDeath(ctx context.Context, s *subject) error {
 	leader, err := s.cluster.Leader(ctx)
 	if err != nil {
 		return err
@@ -227,13 +228,13 @@ func (w *crowd) measureDeath(ctx context.Context, s *subject) error {
 		memory[a] = u.anon
 	}
 	began := time.Now()
-	if err := victim.End(syscall.SIGKILL); err != nil {
+	if err := victim.Stop(syscall.SIGKILL); err != nil {
 		return err
 	}
-	if err := fleet.Await(ctx, func(context.Context) error { return w.fed(victim.IP + ":8300") }); err != nil {
+	if err := fleet.Await(ctx, func(context.Context) error { return w.checkFeeds(victim.IP + ":8300") }); err != nil {
 		return err
 	}
-	f := &s.figures.Following
+	f := &s.results.Following
 	f.Moved = time.Since(began).Seconds()
 	for range 20 {
 		for a, before := range memory {
@@ -243,7 +244,7 @@ func (w *crowd) measureDeath(ctx context.Context, s *subject) error {
 			}
 			f.Grown = max(f.Grown, float64(u.anon)/float64(before))
 		}
-		if err := pause(ctx, 100*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/archive"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/contrib/bench/names"
 	"muster/contrib/cluster/fleet"
@@ -27,12 +28,12 @@ import (
 // answerTime bounds how long an agent may take until its first answer.
 const answerTime = 2 * time.Minute
 
-// large measures what agents need to start with a large catalog on disk, and to save and restore a snapshot of it. One
-// program comes after the other, so that each has the machine to itself.
-func large(ctx context.Context, o options, all []*subject, out io.Writer) error {
+// measureLargeCatalog measures the start with a large catalog on disk, and saving and restoring its snapshot. The
+// binaries run one after the other, so that each has the whole machine.
+func measureLargeCatalog(ctx context.Context, o options, all []*subject, out io.Writer) error {
 	set := names.Set{Services: max(1, o.instances/10), Each: 10, Nodes: max(1, o.instances/30)}
 	file := filepath.Join(o.dir, "catalog.snap")
-	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) { // else an earlier run has left it
+	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) { // otherwise reuse the file of an earlier run
 		if err := writeCatalog(file, set); err != nil {
 			return fmt.Errorf("make a snapshot: %w", err)
 		}
@@ -51,13 +52,13 @@ func large(ctx context.Context, o options, all []*subject, out io.Writer) error 
 	return t.Flush()
 }
 
-// measureLarge takes one program through all of it.
+// measureLarge runs these measurements for one binary.
 func (s *subject) measureLarge(ctx context.Context, out io.Writer, file string, set names.Set) error {
 	server, client := s.cluster.Servers()[0], s.cluster.Clients()[0]
 	if err := s.cluster.Start(ctx); err != nil {
 		return err
 	}
-	tell := func(what string, f func() error) error {
+	measureStep := func(what string, f func() error) error {
 		before, err := readUsage(server.PID())
 		if err == nil {
 			err = forgetPeak(server.PID())
@@ -84,14 +85,14 @@ func (s *subject) measureLarge(ctx context.Context, out io.Writer, file string, 
 		}
 	}
 	answers := func(a *fleet.Agent) error { return firstAnswer(ctx, a.DNS(), set.QName(set.Services-1)) }
-	if err := tell("restore a snapshot into an empty server", snapshot("restore", file)); err != nil {
+	if err := measureStep("restore a snapshot into an empty server", snapshot("restore", file)); err != nil {
 		return err
 	}
 	if err := answers(client); err != nil {
 		return err
 	}
-	for _, a := range []*fleet.Agent{client, server} { // a client saves its copy when it ends
-		if err := a.End(syscall.SIGTERM); err != nil {
+	for _, a := range []*fleet.Agent{client, server} { // a client saves its copy when it stops
+		if err := a.Stop(syscall.SIGTERM); err != nil {
 			return err
 		}
 	}
@@ -108,44 +109,44 @@ func (s *subject) measureLarge(ctx context.Context, out io.Writer, file string, 
 		fmt.Fprintf(out, "%s: %s\t%.2f s\t%.2f s\t\t%d MiB\n", s.label, what, took.Seconds(), u.cpu.Seconds(), u.peak>>10)
 		return err
 	}
-	if err := start(client, "start a client, no server there"); err != nil {
+	if err := start(client, "start a client, without a server"); err != nil {
 		return err
 	}
 	if err := start(server, "start a server"); err != nil {
 		return err
 	}
-	if err := client.End(syscall.SIGTERM); err != nil {
+	if err := client.Stop(syscall.SIGTERM); err != nil {
 		return err
 	}
 	if err := start(client, "start a client"); err != nil {
 		return err
 	}
-	if err := pause(ctx, settleTime); err != nil {
+	if err := wait.Sleep(ctx, settleTime); err != nil {
 		return err
 	}
-	if err := tell("save a snapshot", snapshot("save", file+".saved")); err != nil {
+	if err := measureStep("save a snapshot", snapshot("save", file+".saved")); err != nil {
 		return err
 	}
-	if err := pause(ctx, settleTime); err != nil {
+	if err := wait.Sleep(ctx, settleTime); err != nil {
 		return err
 	}
-	return tell("restore a snapshot", snapshot("restore", file))
+	return measureStep("restore a snapshot", snapshot("restore", file))
 }
 
-// settleTime is how long the server is left alone before something is measured that depends on its memory.
+// settleTime is the idle time before a measurement that depends on the server's memory.
 const settleTime = 5 * time.Second
 
-// firstAnswer waits for records. A question that comes before the agent has its ports open is lost, so it is asked again and again.
+// firstAnswer polls until the name has records. Queries are lost until the agent has opened its ports.
 func firstAnswer(ctx context.Context, addr, name string) error {
 	for end := time.Now().Add(answerTime); ; {
-		got, err := fleet.Ask(addr, name, 50*time.Millisecond)
+		got, err := fleet.Query(addr, name, 50*time.Millisecond)
 		switch {
 		case err == nil && got == fleet.Found:
 			return nil
 		case time.Now().After(end):
 			return fmt.Errorf("%s answers %s after %v: %v", addr, got, answerTime, err)
 		}
-		if err := pause(ctx, 5*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return err
 		}
 	}

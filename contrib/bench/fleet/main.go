@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command fleet runs clusters of three servers and two clients as processes of this machine, leaves them
-// alone, and prints what each agent costs. contrib/bench/fleet.sh builds and runs it.
+// Command fleet runs clusters of three servers and two clients as local processes, and prints the resource usage of
+// idle agents. contrib/bench/fleet.sh builds and runs it.
 package main
 
 import (
@@ -18,23 +18,24 @@ import (
 	"syscall"
 	"time"
 
+	"muster/catalog/pkg/wait"
 	"muster/contrib/cluster/fleet"
 )
 
 type options struct {
-	muster    string // the program
-	released  string // the program to compare it with; "": none
+	muster    string // path of the binary
+	released  string // binary to compare it with, if any
 	dir       string // for data and logs
-	net       string // the first two numbers of all addresses
+	net       string // first two octets of all addresses
 	quiet     time.Duration
 	settle    time.Duration
-	writes    int            // keys a second while clients are measured again
-	followers int            // of the servers, beside the clients
-	members   int            // of the cluster, beside the agents
-	settings  map[string]any // of the agents of muster
+	writes    int            // keys per second during the second measurement of clients
+	followers int            // simulated clients that only read the feed
+	members   int            // simulated members that only gossip
+	settings  map[string]any // configuration of the measured binary's agents
 	json      string
 
-	instances int // of a large catalog, which is measured instead; 0: none
+	instances int // if not 0, measure a catalog of this size instead
 }
 
 func main() {
@@ -48,15 +49,15 @@ func main() {
 
 func parse(args []string) (o options, err error) {
 	f := flag.NewFlagSet("fleet", flag.ExitOnError)
-	f.StringVar(&o.muster, "muster", "muster", "the program to measure")
+	f.StringVar(&o.muster, "muster", "muster", "the binary to measure")
 	f.StringVar(&o.released, "released", "", "a program to measure next to it, at the same time")
 	f.StringVar(&o.dir, "dir", "", "an empty or new directory for data and logs")
-	f.StringVar(&o.net, "net", "127.24", "the first two numbers of the agents' addresses")
+	f.StringVar(&o.net, "net", "127.24", "the first two octets of the agents' addresses")
 	f.DurationVar(&o.quiet, "quiet", time.Minute, "how long CPU time is counted")
-	f.DurationVar(&o.settle, "settle", 30*time.Second, "how long the clusters are left alone before")
-	f.IntVar(&o.writes, "writes", 100, "keys written per second while the clients are measured again; 0: leave that out")
+	f.DurationVar(&o.settle, "settle", 30*time.Second, "idle time before the measurement")
+	f.IntVar(&o.writes, "writes", 100, "keys written per second while the clients are measured again; 0 skips this part")
 	f.IntVar(&o.instances, "instances", 0, "measure instead how agents start, save and restore with so many instances")
-	f.IntVar(&o.followers, "followers", 1000, "clients that do nothing but follow the servers, for the last part; 0: leave that out")
+	f.IntVar(&o.followers, "followers", 1000, "clients that do nothing but follow the servers, for the last part; 0 skips this part")
 	f.IntVar(&o.members, "members", 0, "agents that do nothing but gossip and join before the clients are measured again; 1,000 take a minute on two cores")
 	f.StringVar(&o.json, "json", "", "a file for the figures as JSON")
 	f.Func("config", "configuration in JSON for the agents of the measured program, to try settings", func(text string) error {
@@ -66,7 +67,7 @@ func parse(args []string) (o options, err error) {
 		return o, err
 	}
 	if o.dir == "" || f.NArg() > 0 {
-		return o, errors.New("-dir is needed, and nothing but flags")
+		return o, errors.New("-dir is required, and arguments are not allowed")
 	}
 	return o, nil
 }
@@ -91,7 +92,7 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 		return err
 	}
 	if o.instances > 0 {
-		return large(ctx, o, all, out)
+		return measureLargeCatalog(ctx, o, all, out)
 	}
 	for i, s := range all {
 		s.cluster = fleet.New(fleet.Options{
@@ -104,7 +105,7 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 			return fmt.Errorf("%s: %w", s.label, err)
 		}
 	}
-	if err := pause(ctx, o.settle); err != nil {
+	if err := wait.Sleep(ctx, o.settle); err != nil {
 		return err
 	}
 	if err := measure(ctx, o, all); err != nil {
@@ -119,13 +120,4 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 		}
 	}
 	return report(out, o, all)
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

@@ -9,21 +9,22 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/pkg/wait"
 	"muster/contrib/cluster/fleet"
 )
 
-// subject is one program, and the cluster that runs it.
+// subject is a binary under test and its cluster.
 type subject struct {
 	label, program string
 	settings       map[string]any
 	cluster        *fleet.Cluster
-	figures        figures
+	results        results
 }
 
-// figures are what an agent of each kind costs, the mean of those there are.
-type figures struct {
+// results holds the mean cost of each kind of agent.
+type results struct {
 	Client    cost      `json:"client"`
-	Server    cost      `json:"server"` // that does not lead
+	Server    cost      `json:"server"` // not the leader
 	Leader    cost      `json:"leader"`
 	Among     cost      `json:"client_among_members"`
 	Written   cost      `json:"client_while_others_write"`
@@ -37,10 +38,10 @@ type cost struct {
 	Anon    float64 `json:"anonymous_mib"`
 }
 
-// measure fills in the figures of all programs, which are measured during the same time.
+// measure fills in the results. All binaries are measured at the same time.
 func measure(ctx context.Context, o options, all []*subject) (failed error) {
 	quiet := make([]map[*fleet.Agent]cost, len(all))
-	if err := during(ctx, o.quiet, all, quiet); err != nil {
+	if err := sampleUsage(ctx, o.quiet, all, quiet); err != nil {
 		return err
 	}
 	for i, s := range all {
@@ -48,7 +49,7 @@ func measure(ctx context.Context, o options, all []*subject) (failed error) {
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.label, err)
 		}
-		f := &s.figures
+		f := &s.results
 		f.Leader = quiet[i][leader]
 		f.Client = mean(quiet[i], s.cluster.Clients(), nil)
 		f.Server = mean(quiet[i], s.cluster.Servers(), leader)
@@ -69,17 +70,17 @@ func measure(ctx context.Context, o options, all []*subject) (failed error) {
 	for i, s := range all {
 		writers.Go(func() { errs[i] = write(writing, s.cluster, o.writes) })
 	}
-	errs[len(all)] = during(ctx, o.quiet/2, all, busy)
+	errs[len(all)] = sampleUsage(ctx, o.quiet/2, all, busy)
 	stop()
 	writers.Wait()
 	for i, s := range all {
-		s.figures.Written = mean(busy[i], s.cluster.Clients(), nil)
+		s.results.Written = mean(busy[i], s.cluster.Clients(), nil)
 	}
 	return errors.Join(errs...)
 }
 
-// during counts for a while what each agent uses.
-func during(ctx context.Context, d time.Duration, all []*subject, into []map[*fleet.Agent]cost) error {
+// sampleUsage measures each agent's cost over the duration d.
+func sampleUsage(ctx context.Context, d time.Duration, all []*subject, into []map[*fleet.Agent]cost) error {
 	before := map[*fleet.Agent]usage{}
 	began := time.Now()
 	for _, s := range all {
@@ -91,7 +92,7 @@ func during(ctx context.Context, d time.Duration, all []*subject, into []map[*fl
 			before[a] = u
 		}
 	}
-	if err := pause(ctx, d); err != nil {
+	if err := wait.Sleep(ctx, d); err != nil {
 		return err
 	}
 	took := time.Since(began).Seconds()
@@ -111,12 +112,12 @@ func during(ctx context.Context, d time.Duration, all []*subject, into []map[*fl
 	return nil
 }
 
-// mean is the cost of one of some agents, without one that is counted apart.
-func mean(costs map[*fleet.Agent]cost, of []*fleet.Agent, but *fleet.Agent) cost {
+// mean returns the mean cost of the agents, excluding one.
+func mean(costs map[*fleet.Agent]cost, of []*fleet.Agent, except *fleet.Agent) cost {
 	var sum cost
 	n := 0.0
 	for _, a := range of {
-		if a == but {
+		if a == except {
 			continue
 		}
 		c := costs[a]
@@ -126,7 +127,7 @@ func mean(costs map[*fleet.Agent]cost, of []*fleet.Agent, but *fleet.Agent) cost
 	return cost{sum.CPU / n, sum.Wakeups / n, sum.Anon / n}
 }
 
-// write writes so many keys a second through a server that does not lead, until ctx ends.
+// write writes rate keys per second through a follower until ctx ends.
 func write(ctx context.Context, c *fleet.Cluster, rate int) error {
 	leader, err := c.Leader(ctx)
 	if err != nil {

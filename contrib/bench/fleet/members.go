@@ -12,19 +12,21 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/wait"
 	"muster/consensus/gossip"
 	"muster/contrib/cluster/fleet"
 )
 
-// members are agents of a cluster that do nothing but gossip.
+// members are simulated agents that only gossip.
 type members []*gossip.Pool
 
-// joining is how long all may take to meet.
-const joining = 5 * time.Minute
+// joinTimeout limits the time until all agents know all members.
+const joinTimeout = 5 * time.Minute
 
-// measureAmong has many members join each cluster, and measures its clients then. The members stay until they are closed.
+// measureAmong joins many members to each cluster, and then measures its clients. The members stay until they are
+// closed.
 func measureAmong(ctx context.Context, o options, all []*subject) (m members, err error) {
-	debug.SetGCPercent(400) // each member keeps all others in mind
+	debug.SetGCPercent(400) // each member stores all others
 	for i, s := range all {
 		servers := s.cluster.Servers()
 		first := len(m)
@@ -41,32 +43,32 @@ func measureAmong(ctx context.Context, o options, all []*subject) (m members, er
 				return m, fmt.Errorf("%s: %w", s.label, err)
 			}
 		}
-		for n, p := range m[first:] { // The servers know all by now, and tell the first ones of the last.
+		for n, p := range m[first:] { // The servers now know all members. A second join tells the early members about the late ones.
 			if err := join(ctx, p, servers[n%len(servers)]); err != nil {
 				return m, fmt.Errorf("%s: %w", s.label, err)
 			}
 		}
 	}
-	late, cancel := context.WithTimeout(ctx, joining)
+	late, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	for _, s := range all {
-		for err := errors.New("not asked yet"); err != nil; err = s.know(late, o.members) {
-			if pause(late, time.Second) != nil {
+		for err := errors.New("not asked yet"); err != nil; err = s.checkMembers(late, o.members) {
+			if wait.Sleep(late, time.Second) != nil {
 				return m, fmt.Errorf("%s: %w", s.label, err)
 			}
 		}
 	}
 	costs := make([]map[*fleet.Agent]cost, len(all))
-	if err := errors.Join(pause(ctx, o.settle), during(ctx, o.quiet, all, costs)); err != nil {
+	if err := errors.Join(wait.Sleep(ctx, o.settle), sampleUsage(ctx, o.quiet, all, costs)); err != nil {
 		return m, err
 	}
 	for i, s := range all {
-		s.figures.Among = mean(costs[i], s.cluster.Clients(), nil)
+		s.results.Among = mean(costs[i], s.cluster.Clients(), nil)
 	}
 	return m, nil
 }
 
-// start starts a member that is alone.
+// start starts a member that has not joined yet.
 func start(name, at string) (*gossip.Pool, error) {
 	bind, err := netip.ParseAddrPort(at)
 	if err != nil {
@@ -74,7 +76,8 @@ func start(name, at string) (*gossip.Pool, error) {
 	}
 	p, err := gossip.New(gossip.Config{
 		Name: name, ID: name, Datacenter: "dc1", Build: "0", Level: catalog.Level, Bind: bind,
-		// So many that join at once on one machine would be busy for long with telling each other of all. They learn it from the servers.
+		// Gossip between so many members on one machine would take too long. They learn the member list from the
+		// servers instead.
 		Timing: gossip.Timing{RetransmitMult: 1, GossipNodes: 1, GossipInterval: time.Hour},
 	})
 	if err != nil {
@@ -83,13 +86,13 @@ func start(name, at string) (*gossip.Pool, error) {
 	return p, p.Start()
 }
 
-// join has a member exchange with a server whom they know.
+// join makes a member exchange its member list with a server.
 func join(ctx context.Context, p *gossip.Pool, by *fleet.Agent) error {
 	return p.JoinForever(ctx, func() []string { return []string{by.IP + ":8301"} }, time.Second, 0)
 }
 
-// know returns an error while an agent does not know that all members live.
-func (s *subject) know(ctx context.Context, members int) error {
+// checkMembers returns nil if every agent sees all members alive.
+func (s *subject) checkMembers(ctx context.Context, members int) error {
 	for _, a := range s.cluster.Agents {
 		var known []struct{ Status int }
 		if err := s.cluster.Call(ctx, a, "GET", "/v1/agent/members", nil, &known); err != nil {
@@ -102,13 +105,13 @@ func (s *subject) know(ctx context.Context, members int) error {
 			}
 		}
 		if want := members + len(s.cluster.Agents); alive != want {
-			return fmt.Errorf("%s knows %d living members of %d", a.Name, alive, want)
+			return fmt.Errorf("%s knows %d live members of %d", a.Name, alive, want)
 		}
 	}
 	return nil
 }
 
-// close ends all members at once.
+// close closes all members concurrently.
 func (m members) close() error {
 	var closing sync.WaitGroup
 	errs := make([]error, len(m))

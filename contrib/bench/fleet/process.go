@@ -13,15 +13,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// usage is what a process has cost so far, and what it holds now.
+// usage is the resource usage of a process.
 type usage struct {
 	cpu     time.Duration // user and system, of all threads
-	wakeups int           // how often a thread went to sleep, and so was woken
+	wakeups int           // voluntary context switches
 	anon    int           // RssAnon in KiB: resident memory without file pages, which the kernel can drop
 	peak    int           // highest RssAnon in KiB since the start or forgetPeak; an estimate
 }
 
-// readUsage asks the kernel, which counts for each process apart: the machine's other work is not in it.
+// readUsage reads the kernel's counters for one process, which exclude the machine's other work.
 func readUsage(pid int) (usage, error) {
 	var u usage
 	var ts unix.Timespec
@@ -64,12 +64,12 @@ func readUsage(pid int) (usage, error) {
 	return u, nil
 }
 
-// forgetPeak begins to look for the peak of a process's memory anew (proc(5), clear_refs).
+// forgetPeak resets the process's peak memory. See clear_refs in proc(5).
 func forgetPeak(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 }
 
-// field returns the number behind a name in /proc/PID/status (proc(5)).
+// field returns a numeric field of /proc/PID/status.
 func field(status, name string) (int, error) {
 	for line := range strings.Lines(status) {
 		label, value, _ := strings.Cut(line, ":")

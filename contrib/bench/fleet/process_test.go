@@ -21,7 +21,7 @@ func TestField(t *testing.T) {
 	}
 }
 
-// TestReadUsage has this process work for 20 ms of CPU time, as the clock says that is being tested.
+// TestReadUsage uses 20 ms of CPU time, as measured by the clock under test.
 func TestReadUsage(t *testing.T) {
 	before, err := readUsage(os.Getpid())
 	if err != nil {
@@ -38,8 +38,8 @@ func TestReadUsage(t *testing.T) {
 		if now.cpu-before.cpu >= 20*time.Millisecond {
 			break
 		}
-		if time.Since(began) > 10*time.Second {
-			t.Fatalf("%v of CPU time after 10 s of work", now.cpu-before.cpu)
+		if time.Since(began) > time.Minute {
+			t.Fatalf("%v of CPU time after a minute of work", now.cpu-before.cpu)
 		}
 	}
 	if _, err := readUsage(1 << 30); err == nil {

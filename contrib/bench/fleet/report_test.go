@@ -19,8 +19,8 @@ func TestMean(t *testing.T) {
 }
 
 func TestReport(t *testing.T) {
-	one := &subject{label: "this tree", figures: figures{Client: cost{CPU: 0.08, Anon: 9.5}, Leader: cost{CPU: 0.4}}}
-	other := &subject{label: "released", figures: figures{Client: cost{CPU: 1.05, Anon: 22}, Leader: cost{CPU: 2.5}}}
+	one := &subject{label: "this tree", results: results{Client: cost{CPU: 0.08, Anon: 9.5}, Leader: cost{CPU: 0.4}}}
+	other := &subject{label: "released", results: results{Client: cost{CPU: 1.05, Anon: 22}, Leader: cost{CPU: 2.5}}}
 	var out strings.Builder
 	if err := report(&out, options{json: filepath.Join(t.TempDir(), "figures")}, []*subject{one, other}); err != nil {
 		t.Fatal(err)

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// ask looks every service up once and wants the right number of addresses.
-func ask(o options) (int, error) {
+// lookUpAll resolves every service once and checks the number of addresses.
+func lookUpAll(o options) (int, error) {
 	resolver := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, network, o.dns)
 	}}
 	var next atomic.Int64
-	return each(o.clients, func(int) (int, error) {
+	return runWorkers(o.clients, func(int) (int, error) {
 		for done := 0; ; done++ {
 			n := int(next.Add(1)) - 1
 			if n >= o.set.Services {

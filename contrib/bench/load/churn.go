@@ -6,13 +6,13 @@ import (
 	"muster/contrib/bench/names"
 )
 
-// churn takes instances out of the answers and puts them back, each change one
-// request, at a steady rate over all services in turn. It ends with every instance passing.
+// churn fails and restores instances at a steady rate, round-robin over the services, with one request per change. At
+// the end all instances pass.
 func churn(o options) (int, error) {
 	workers := min(o.clients, o.rate, o.set.Services)
 	end := time.Now().Add(o.period)
-	return each(workers, func(worker int) (int, error) {
-		d, err := openDoor(o.http)
+	return runWorkers(workers, func(worker int) (int, error) {
+		d, err := dialAPI(o.http)
 		if err != nil {
 			return 0, err
 		}
@@ -21,7 +21,7 @@ func churn(o options) (int, error) {
 		tick := time.NewTicker(interval)
 		defer tick.Stop()
 		for done := 0; ; done++ {
-			if done%2 == 0 && time.Now().After(end) {
+			if done > 0 && done%2 == 0 && time.Now().After(end) {
 				return done, nil
 			}
 			if err := d.put("/v1/catalog/register", change(o.set, worker, workers, done)); err != nil {
@@ -32,8 +32,8 @@ func churn(o options) (int, error) {
 	})
 }
 
-// change is a worker's change number n: even ones take an instance of the next of
-// the worker's services out, odd ones bring it back.
+// change returns a worker's nth change. An even change fails an instance of the worker's next service, and an odd one
+// restores it.
 func change(set names.Set, worker, workers, n int) registration {
 	own := (set.Services - worker + workers - 1) / workers // services of this worker
 	i := set.Instance(worker + n/2%own*workers)

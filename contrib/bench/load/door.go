@@ -13,29 +13,28 @@ import (
 	"time"
 )
 
-// door is one connection to the agent's HTTP API. It does less than net/http's
-// client and so leaves more of the machine to the agent.
-type door struct {
+// apiConn is a connection to the agent's HTTP API. It uses less CPU than net/http's client, which leaves more for the
+// agent.
+type apiConn struct {
 	conn net.Conn
 	in   *bufio.Reader
 	out  bytes.Buffer
 }
 
-// patience bounds one request: whoever is slower than this has failed.
-const patience = time.Minute
+const requestTimeout = time.Minute
 
-func openDoor(addr string) (*door, error) {
+func dialAPI(addr string) (*apiConn, error) {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	return &door{conn: conn, in: bufio.NewReader(conn)}, nil
+	return &apiConn{conn: conn, in: bufio.NewReader(conn)}, nil
 }
 
-func (d *door) close() { d.conn.Close() }
+func (d *apiConn) close() { d.conn.Close() }
 
 // put sends v as JSON; any status but 200 is an error.
-func (d *door) put(path string, v any) error {
+func (d *apiConn) put(path string, v any) error {
 	body, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -44,7 +43,7 @@ func (d *door) put(path string, v any) error {
 	fmt.Fprintf(&d.out, "PUT %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n",
 		path, d.conn.RemoteAddr(), len(body))
 	d.out.Write(body)
-	if err := d.conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := d.conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return err
 	}
 	if _, err := d.conn.Write(d.out.Bytes()); err != nil {
@@ -65,8 +64,8 @@ func (d *door) put(path string, v any) error {
 	return nil
 }
 
-// each runs n workers and returns how much they did, and why they did not do more.
-func each(n int, work func(worker int) (int, error)) (int, error) {
+// runWorkers runs n workers concurrently, and returns the sum of their counts and their errors.
+func runWorkers(n int, work func(worker int) (int, error)) (int, error) {
 	done, errs := make([]int, n), make([]error, n)
 	var all sync.WaitGroup
 	for w := range n {

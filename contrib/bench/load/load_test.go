@@ -63,7 +63,7 @@ func TestRegisterSendsEveryInstanceOnce(t *testing.T) {
 	}
 }
 
-func TestRegisterTellsWhyItFailed(t *testing.T) {
+func TestRegisterReportsErrors(t *testing.T) {
 	a := &api{fail: http.StatusServiceUnavailable}
 	if _, err := register(options{set: set, http: serve(t, a), clients: 2}); err == nil || !strings.Contains(err.Error(), "503 Service Unavailable: no room") {
 		t.Errorf("error %v", err)
@@ -83,7 +83,7 @@ func TestChurnChangesEachTimeAndLeavesAllPassing(t *testing.T) {
 			was = s
 		}
 		if r.Check.Status == was {
-			t.Fatalf("%s is told to be %s, which it was", id, was)
+			t.Fatalf("%s is set to %s, which it already was", id, was)
 		}
 		status[id] = r.Check.Status
 	}

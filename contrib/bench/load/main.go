@@ -1,11 +1,8 @@
-// Command load fills a muster agent with the benchmarks' catalog, changes it, and
-// asks for it. It speaks the public HTTP API and DNS only, so it fits any agent that does.
+// Command load generates load for the benchmarks. It uses only the public HTTP API and DNS, so it works with any
+// compatible agent.
 //
-//	load register   registers every instance of the set, with one check each
-//	load churn      changes the health of instances, -rate times a second
-//	load ask        asks DNS for every service of the set once
-//
-// Each prints what it did as one line of JSON.
+// "load register" registers every instance of the set with one check. "load churn" changes the health of instances
+// -rate times per second. "load ask" resolves every service once. Each prints its result as one line of JSON.
 package main
 
 import (
@@ -19,7 +16,7 @@ import (
 	"muster/contrib/bench/names"
 )
 
-// options of all the commands; each reads those it needs.
+// options are shared by all commands.
 type options struct {
 	set     names.Set
 	http    string // host:port
@@ -29,7 +26,7 @@ type options struct {
 	period  time.Duration
 }
 
-// report is what a command has done.
+// report is the result of a command.
 type report struct {
 	Command   string  `json:"command"`
 	Clients   int     `json:"clients"`
@@ -46,7 +43,7 @@ func main() {
 }
 
 func run(args []string) error {
-	commands := map[string]func(options) (int, error){"register": register, "churn": churn, "ask": ask}
+	commands := map[string]func(options) (int, error){"register": register, "churn": churn, "ask": lookUpAll}
 	if len(args) == 0 || commands[args[0]] == nil {
 		return errors.New("usage: load register|churn|ask [flags]")
 	}

@@ -30,8 +30,8 @@ type check struct {
 // register puts every instance of the set into the catalog.
 func register(o options) (int, error) {
 	var next atomic.Int64
-	return each(o.clients, func(int) (int, error) {
-		d, err := openDoor(o.http)
+	return runWorkers(o.clients, func(int) (int, error) {
+		d, err := dialAPI(o.http)
 		if err != nil {
 			return 0, err
 		}
@@ -41,15 +41,15 @@ func register(o options) (int, error) {
 			if n >= o.set.Len() {
 				return done, nil
 			}
-			if err := d.put("/v1/catalog/register", full(o.set.Instance(n))); err != nil {
+			if err := d.put("/v1/catalog/register", fullRegistration(o.set.Instance(n))); err != nil {
 				return done, err
 			}
 		}
 	})
 }
 
-// full registers an instance, its node and its check, as a registrator would.
-func full(i names.Instance) registration {
+// fullRegistration returns the registration of an instance, its node and its check.
+func fullRegistration(i names.Instance) registration {
 	return registration{
 		Node: i.Node, Address: i.NodeAddress.String(),
 		Service: &service{

@@ -1,5 +1,4 @@
-// Package names decides which names the benchmarks register, serve and ask, so
-// that every server under test holds the same ones.
+// Package names generates the catalog of the benchmarks, so that every server under test serves the same names.
 package names
 
 import (
@@ -35,11 +34,11 @@ func (s Set) Len() int { return s.Services * s.Each }
 // Service returns the name of service i.
 func (s Set) Service(i int) string { return fmt.Sprintf("svc-%05d", i) }
 
-// QName returns the name that asks for service i, without its last dot.
+// QName returns the DNS name of service i, without the final dot.
 func (s Set) QName(i int) string { return s.Service(i) + ".service." + Domain }
 
-// Instance returns instance n, n in 0..Len()-1. Neighbours belong to different
-// services, so that whoever registers in order fills all services evenly.
+// Instance returns instance n, for n from 0 to Len()-1. Consecutive instances belong to different services, so
+// registering in order fills all services evenly.
 func (s Set) Instance(n int) Instance {
 	service, k := n%s.Services, n/s.Services
 	node := n % s.Nodes

@@ -10,15 +10,15 @@ import (
 	"muster/contrib/cluster/fleet"
 )
 
-// cluster is what is broken.
+// cluster is the cluster under test.
 type cluster struct{ *fleet.Cluster }
 
 const (
-	steady = "api.service.consul"    // always there
-	mortal = "mortal.service.consul" // on the last client only
+	steadyName = "api.service.consul"    // must always resolve
+	victimName = "mortal.service.consul" // on the last client only
 )
 
-// populate registers what the questions are about.
+// populate registers the queried services and waits until every agent returns them.
 func (c *cluster) populate(ctx context.Context) error {
 	err := fleet.Await(ctx, func(ctx context.Context) error {
 		err := c.Call(ctx, c.Agents[0], "PUT", "/v1/catalog/register", map[string]any{
@@ -33,8 +33,8 @@ func (c *cluster) populate(ctx context.Context) error {
 		return err
 	}
 	for _, a := range c.Running() {
-		for _, name := range []string{steady, mortal} {
-			err := fleet.Await(ctx, func(context.Context) error { return wants(a, name, fleet.Found) })
+		for _, name := range []string{steadyName, victimName} {
+			err := fleet.Await(ctx, func(context.Context) error { return checkAnswer(a, name, fleet.Found) })
 			if err != nil {
 				return err
 			}
@@ -43,8 +43,8 @@ func (c *cluster) populate(ctx context.Context) error {
 	return nil
 }
 
-func wants(a *fleet.Agent, name string, want fleet.Answer) error {
-	got, err := fleet.Ask(a.DNS(), name, time.Second)
+func checkAnswer(a *fleet.Agent, name string, want fleet.Answer) error {
+	got, err := fleet.Query(a.DNS(), name, time.Second)
 	if err == nil && got != want {
 		err = fmt.Errorf("%s answers %s to %s", a.Name, got, name)
 	}

@@ -11,47 +11,48 @@ import (
 	"syscall"
 	"time"
 
+	"muster/catalog/pkg/wait"
 	"muster/contrib/cluster/fleet"
 )
 
-// kept are services with one instance each, on the first client, that no restart of the client may
-// take out of answers. Each has a check, a session that depends on it, and a lock.
-type kept struct {
+// stableServices are single-instance services on the first client. They must stay in DNS while that client restarts.
+// Each has a check, a session that depends on the check, and a lock.
+type stableServices struct {
 	c        *cluster
-	program  net.Listener      // what the checks look at
+	target   net.Listener      // target of the checks
 	sessions map[string]string // by service
 	cancel   context.CancelFunc
 	done     chan struct{}
 }
 
 const (
-	keptTTL = "10s"
-	beat    = 3 * time.Second // between two heartbeats: most restarts fall between them
+	heartbeatTTL      = "10s"
+	heartbeatInterval = 3 * time.Second // long enough that most restarts fall between two heartbeats
 )
 
-// keptChecks are the checks by the name of their service.
-func keptChecks(target string) map[string]map[string]any {
+// stableChecks returns the check of each stable service, by service name.
+func stableChecks(target string) map[string]map[string]any {
 	return map[string]map[string]any{
-		"heartbeat": {"TTL": keptTTL},
+		"heartbeat": {"TTL": heartbeatTTL},
 		"interval":  {"TCP": target, "Interval": "10s"},
 		"hold":      {"TCP": target, "Interval": "10s", "Hold": true},
 	}
 }
 
-// names are the names that questions are about: always there.
-func names() []string {
-	out := []string{steady}
-	for service := range keptChecks("") {
+// queriedNames returns the names that must always resolve.
+func queriedNames() []string {
+	out := []string{steadyName}
+	for service := range stableChecks("") {
 		out = append(out, service+".service.consul")
 	}
 	slices.Sort(out)
 	return out
 }
 
-func (c *cluster) keeper() *fleet.Agent { return c.Clients()[0] }
+func (c *cluster) stableClient() *fleet.Agent { return c.Clients()[0] }
 
-// startKept registers the services, locks their locks and begins to send heartbeats.
-func (c *cluster) startKept(ctx context.Context) (*kept, error) {
+// startStable registers the services, acquires their locks and starts the heartbeats.
+func (c *cluster) startStable(ctx context.Context) (*stableServices, error) {
 	program, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -62,21 +63,21 @@ func (c *cluster) startKept(ctx context.Context) (*kept, error) {
 			if err != nil {
 				return // closed
 			}
-			go func() { defer conn.Close(); _, _ = conn.Read(make([]byte, 1)) }() // until the other side hangs up
+			go func() { defer conn.Close(); _, _ = conn.Read(make([]byte, 1)) }() // until the peer closes
 		}
 	}()
-	for service, check := range keptChecks(program.Addr().String()) {
+	for service, check := range stableChecks(program.Addr().String()) {
 		check["CheckID"] = service
-		err := c.Call(ctx, c.keeper(), "PUT", "/v1/agent/service/register", map[string]any{"Name": service, "Port": 80, "Check": check}, nil)
+		err := c.Call(ctx, c.stableClient(), "PUT", "/v1/agent/service/register", map[string]any{"Name": service, "Port": 80, "Check": check}, nil)
 		if err != nil {
 			return nil, errors.Join(err, program.Close())
 		}
 	}
-	k := &kept{c: c, program: program, sessions: map[string]string{}, done: make(chan struct{})}
+	k := &stableServices{c: c, target: program, sessions: map[string]string{}, done: make(chan struct{})}
 	beating, cancel := context.WithCancel(context.Background())
 	k.cancel = cancel
-	go k.beat(beating)
-	for service := range keptChecks("") {
+	go k.sendHeartbeats(beating)
+	for service := range stableChecks("") {
 		if err := fleet.Await(ctx, func(ctx context.Context) error { return k.lock(ctx, service) }); err != nil {
 			k.stop()
 			return nil, err
@@ -89,31 +90,31 @@ func (c *cluster) startKept(ctx context.Context) (*kept, error) {
 	return k, nil
 }
 
-func (k *kept) stop() {
+func (k *stableServices) stop() {
 	k.cancel()
 	<-k.done
-	_ = k.program.Close()
+	_ = k.target.Close()
 }
 
-// beat sends heartbeats as a program does that does not try again when one fails.
-func (k *kept) beat(ctx context.Context) {
+// sendHeartbeats behaves like an application that does not retry a failed heartbeat.
+func (k *stableServices) sendHeartbeats(ctx context.Context) {
 	defer close(k.done)
 	for ctx.Err() == nil {
 		try, cancel := context.WithTimeout(ctx, time.Second)
-		_ = k.c.Call(try, k.c.keeper(), "PUT", "/v1/agent/check/pass/heartbeat", nil, nil)
+		_ = k.c.Call(try, k.c.stableClient(), "PUT", "/v1/agent/check/pass/heartbeat", nil, nil)
 		cancel()
-		rest(ctx, beat)
+		_ = wait.Sleep(ctx, heartbeatInterval)
 	}
 }
 
-func (k *kept) lock(ctx context.Context, service string) error {
+func (k *stableServices) lock(ctx context.Context, service string) error {
 	var session struct{ ID string }
 	body := map[string]any{"Checks": []string{"serfHealth", service}}
-	if err := k.c.Call(ctx, k.c.keeper(), "PUT", "/v1/session/create", body, &session); err != nil {
+	if err := k.c.Call(ctx, k.c.stableClient(), "PUT", "/v1/session/create", body, &session); err != nil {
 		return err
 	}
 	var locked bool
-	if err := k.c.Call(ctx, k.c.keeper(), "PUT", "/v1/kv/lock/"+service+"?acquire="+session.ID, nil, &locked); err != nil {
+	if err := k.c.Call(ctx, k.c.stableClient(), "PUT", "/v1/kv/lock/"+service+"?acquire="+session.ID, nil, &locked); err != nil {
 		return err
 	}
 	if !locked {
@@ -123,11 +124,11 @@ func (k *kept) lock(ctx context.Context, service string) error {
 	return nil
 }
 
-// await waits until every agent that is up answers with every service.
-func (k *kept) await(ctx context.Context) error {
+// await waits until every running agent returns every service.
+func (k *stableServices) await(ctx context.Context) error {
 	for _, a := range k.c.Running() {
-		for _, name := range names() {
-			if err := fleet.Await(ctx, func(context.Context) error { return wants(a, name, fleet.Found) }); err != nil {
+		for _, name := range queriedNames() {
+			if err := fleet.Await(ctx, func(context.Context) error { return checkAnswer(a, name, fleet.Found) }); err != nil {
 				return err
 			}
 		}
@@ -135,8 +136,8 @@ func (k *kept) await(ctx context.Context) error {
 	return nil
 }
 
-// lost counts the locks that changed hands, or were free for a while.
-func (k *kept) lost(ctx context.Context) (int, error) {
+// lostLocks counts the locks that were released or taken by another session.
+func (k *stableServices) lostLocks(ctx context.Context) (int, error) {
 	n := 0
 	for service, session := range k.sessions {
 		var entries []struct {
@@ -156,16 +157,16 @@ func (k *kept) lost(ctx context.Context) (int, error) {
 	return n, nil
 }
 
-// soon is how long an agent may be away before the others may count it as dead.
-const soon = time.Second
+// maxDowntime is how long an agent may be down before the others may declare it dead.
+const maxDowntime = time.Second
 
-// restartKeeper stops the client with a signal that does not make it leave, and starts it again. Where
-// the machine was too slow for the others to wait, what was missed is not counted and it is done once more.
-func (k *kept) restartKeeper(ctx context.Context, sig syscall.Signal, q *questions) error {
+// restartClient stops the client with a signal that does not make it leave, and starts it again. If the restart exceeds
+// maxDowntime, its failed queries are discarded and it is repeated.
+func (k *stableServices) restartClient(ctx context.Context, sig syscall.Signal, q *querier) error {
 	const tries = 5
 	for range tries {
-		a, before := k.c.keeper(), q.missed()
-		if err := a.End(sig); err != nil {
+		a, before := k.c.stableClient(), q.droppedCount()
+		if err := a.Stop(sig); err != nil {
 			return err
 		}
 		ended := time.Now()
@@ -175,13 +176,13 @@ func (k *kept) restartKeeper(ctx context.Context, sig syscall.Signal, q *questio
 		if err := k.c.AwaitUp(ctx, a); err != nil {
 			return err
 		}
-		if time.Since(ended) <= soon {
+		if time.Since(ended) <= maxDowntime {
 			return nil
 		}
 		if err := k.await(ctx); err != nil {
 			return err
 		}
-		q.excuse(before)
+		q.truncateDropped(before)
 	}
-	return fmt.Errorf("this machine is too slow: %s was away for more than %v %d times", k.c.keeper().Name, soon, tries)
+	return fmt.Errorf("this machine is too slow: %s was down for more than %v %d times", k.c.stableClient().Name, maxDowntime, tries)
 }

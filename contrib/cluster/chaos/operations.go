@@ -16,14 +16,14 @@ import (
 
 // operator changes a running cluster as contrib/docs/changes.md says.
 type operator struct {
-	c      *cluster
-	f      faults
-	muster string // the program
-	tls    string // directory of the certificates
-	round  int    // from 0 on. In odd rounds what was switched on is switched off
+	c        *cluster
+	monitors monitors
+	muster   string // path of the binary
+	tls      string // directory of the certificates
+	round    int    // counts from 0; odd rounds turn off what even rounds turned on
 }
 
-// operations are the changes, in their order. Each leaves a cluster that is well.
+// operations lists the changes in order. Each leaves the cluster healthy.
 var operations = []struct {
 	name string
 	do   func(*operator, context.Context) error
@@ -39,13 +39,13 @@ var operations = []struct {
 	{"rolling restart", (*operator).restartAll},
 }
 
-// operate does all operations once.
+// operate runs all operations once.
 func (o *operator) operate(ctx context.Context, r *report) error {
 	for _, op := range operations {
 		began := time.Now()
 		err := op.do(o, ctx)
 		if err == nil {
-			err = fleet.Await(ctx, o.c.Voting)
+			err = fleet.Await(ctx, o.c.CheckVoters)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", op.name, err)
@@ -62,10 +62,10 @@ func (o *operator) grow(ctx context.Context) error {
 			return err
 		}
 	}
-	return o.c.AwaitWhole(ctx)
+	return o.c.AwaitHealthy(ctx)
 }
 
-// shrink has the spare servers leave for good.
+// shrink makes the spare servers leave.
 func (o *operator) shrink(ctx context.Context) error {
 	for _, a := range o.c.Spares() {
 		if err := o.leave(ctx, a); err != nil {
@@ -75,7 +75,7 @@ func (o *operator) shrink(ctx context.Context) error {
 	return nil
 }
 
-// replace has a new machine take the place of a server that leaves.
+// replace makes a server leave and starts it again with an empty data directory.
 func (o *operator) replace(ctx context.Context) error {
 	a := o.c.Servers()[0]
 	if err := o.leave(ctx, a); err != nil {
@@ -84,24 +84,24 @@ func (o *operator) replace(ctx context.Context) error {
 	if err := a.Start(); err != nil {
 		return err
 	}
-	return o.c.AwaitWhole(ctx)
+	return o.c.AwaitHealthy(ctx)
 }
 
-// leave has an agent leave, and empties its data directory.
+// leave makes an agent leave and empties its data directory.
 func (o *operator) leave(ctx context.Context, a *fleet.Agent) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	a.Retire()
+	a.MarkDown()
 	if err := o.c.Call(ctx, a, "PUT", "/v1/agent/leave", nil, nil); err != nil {
 		return err
 	}
-	if err := a.Gone("its leave"); err != nil {
+	if err := a.Wait("its leave"); err != nil {
 		return err
 	}
 	return a.Wipe()
 }
 
-// refuse kills two servers of five and asks a third to leave: the last two could elect no leader.
+// refuse kills two of five servers and checks that a third may not leave, because the last two have no quorum.
 func (o *operator) refuse(ctx context.Context) error {
 	leader, err := o.c.Leader(ctx)
 	if err != nil {
@@ -110,11 +110,11 @@ func (o *operator) refuse(ctx context.Context) error {
 	followers := slices.DeleteFunc(slices.Concat(o.c.Servers(), o.c.Spares()), func(a *fleet.Agent) bool { return a == leader })
 	dead := followers[:2]
 	for _, a := range dead {
-		if err := a.End(syscall.SIGKILL); err != nil {
+		if err := a.Stop(syscall.SIGKILL); err != nil {
 			return err
 		}
 	}
-	err = fleet.Await(ctx, func(ctx context.Context) error { return o.are(ctx, "failed", 4, dead) })
+	err = fleet.Await(ctx, func(ctx context.Context) error { return o.checkStatus(ctx, "failed", 4, dead) })
 	if err != nil {
 		return err
 	}
@@ -122,17 +122,17 @@ func (o *operator) refuse(ctx context.Context) error {
 	defer cancel()
 	err = o.c.Call(asked, followers[2], "PUT", "/v1/agent/leave", nil, nil)
 	if err == nil || !strings.Contains(err.Error(), "409 Conflict") {
-		return fmt.Errorf("%s was to be refused: %w", followers[2].Name, errors.Join(errors.New("the leave was answered otherwise"), err))
+		return fmt.Errorf("the leave of %s was not refused with 409: %w", followers[2].Name, errors.Join(errors.New("unexpected response"), err))
 	}
 	for _, a := range dead {
 		if err := a.Start(); err != nil {
 			return err
 		}
 	}
-	return o.c.AwaitWhole(ctx)
+	return o.c.AwaitHealthy(ctx)
 }
 
-// rename gives two of the three first servers other names, which sort before the former ones, in odd rounds behind them.
+// rename renames two of the first three servers. The new names sort before the old ones, and after them in odd rounds.
 func (o *operator) rename(ctx context.Context) error {
 	for _, a := range o.c.Servers()[:2] {
 		before := a.Node
@@ -144,7 +144,7 @@ func (o *operator) rename(ctx context.Context) error {
 		}
 		former := &fleet.Agent{Node: before}
 		err := fleet.Await(ctx, func(ctx context.Context) error {
-			return errors.Join(o.are(ctx, "alive", 1, []*fleet.Agent{a}), o.are(ctx, "left", 3, []*fleet.Agent{former}))
+			return errors.Join(o.checkStatus(ctx, "alive", 1, []*fleet.Agent{a}), o.checkStatus(ctx, "left", 3, []*fleet.Agent{former}))
 		})
 		if err != nil {
 			return err
@@ -153,27 +153,27 @@ func (o *operator) rename(ctx context.Context) error {
 	return nil
 }
 
-// reload gives all agents a service and more addresses to join. Only the service is taken at once.
+// reload adds a service and a join address to all agents. Only the service takes effect without a restart.
 func (o *operator) reload(ctx context.Context) error {
 	service := fmt.Sprintf("reloaded%d", o.round)
 	for _, a := range o.c.Agents {
 		a.Settings["service"] = map[string]any{"name": service, "port": 80}
-		a.Settings["retry_join"] = []string{o.c.Spares()[o.round%extra].IP}
+		a.Settings["retry_join"] = []string{o.c.Spares()[o.round%spareServers].IP}
 	}
 	for _, a := range o.c.Running() {
 		if err := a.Configure(); err != nil {
 			return err
 		}
-		var said fleet.Text
-		if err := o.c.Call(ctx, a, "PUT", "/v1/agent/reload", nil, &said); err != nil {
+		var body fleet.Text
+		if err := o.c.Call(ctx, a, "PUT", "/v1/agent/reload", nil, &body); err != nil {
 			return err
 		}
-		if !strings.Contains(string(said), "restart of the agent is needed for retry_join") {
-			return fmt.Errorf("%s says of its reload: %s", a.Name, said)
+		if !strings.Contains(string(body), "restart of the agent is needed for retry_join") {
+			return fmt.Errorf("unexpected reload response from %s: %s", a.Name, body)
 		}
 	}
 	for _, a := range o.c.Running() {
-		if err := fleet.Await(ctx, func(context.Context) error { return wants(a, service+".service.consul", fleet.Found) }); err != nil {
+		if err := fleet.Await(ctx, func(context.Context) error { return checkAnswer(a, service+".service.consul", fleet.Found) }); err != nil {
 			return err
 		}
 	}
@@ -184,8 +184,8 @@ func (o *operator) reload(ctx context.Context) error {
 func (o *operator) restartAll(ctx context.Context) error {
 	for _, a := range o.c.Running() {
 		restart := func() error { return o.c.restart(ctx, a, syscall.SIGTERM) }
-		if a == o.c.keeper() {
-			restart = func() error { return o.f.kept.restartKeeper(ctx, syscall.SIGTERM, o.f.questions) }
+		if a == o.c.stableClient() {
+			restart = func() error { return o.monitors.stable.restartClient(ctx, syscall.SIGTERM, o.monitors.queries) }
 		}
 		if err := restart(); err != nil {
 			return fmt.Errorf("restart of %s: %w", a.Name, err)
@@ -194,14 +194,14 @@ func (o *operator) restartAll(ctx context.Context) error {
 	return nil
 }
 
-// member is what an agent says of another.
+// member is an entry of /v1/agent/members.
 type member struct {
 	Name   string
-	Status int // as Consul counts: 1 alive, 3 left, 4 failed
+	Status int // 1 alive, 3 left, 4 failed
 	Tags   map[string]string
 }
 
-// members are those that the leader knows. It is the first to count a former name as left.
+// members returns the leader's member list. The leader is the first to mark an old name as left.
 func (o *operator) members(ctx context.Context) (list []member, err error) {
 	leader, err := o.c.Leader(ctx)
 	if err != nil {
@@ -211,15 +211,15 @@ func (o *operator) members(ctx context.Context) (list []member, err error) {
 	return list, err
 }
 
-// are returns nil when members have a status.
-func (o *operator) are(ctx context.Context, word string, status int, agents []*fleet.Agent) error {
+// checkStatus returns nil if all the agents have the status.
+func (o *operator) checkStatus(ctx context.Context, word string, status int, agents []*fleet.Agent) error {
 	list, err := o.members(ctx)
 	if err != nil {
 		return err
 	}
 	for _, a := range agents {
 		if !slices.ContainsFunc(list, func(m member) bool { return m.Name == a.Node && m.Status == status }) {
-			return fmt.Errorf("%s does not count as %s", a.Node, word)
+			return fmt.Errorf("%s is not %s", a.Node, word)
 		}
 	}
 	return nil

@@ -13,41 +13,41 @@ import (
 	"muster/contrib/cluster/fleet"
 )
 
-// questions go to all agents all the time.
-type questions struct {
-	asked   atomic.Int64
-	slowest atomic.Int64 // time an answer took, in nanoseconds
+// querier sends DNS queries to all agents continuously.
+type querier struct {
+	sent    atomic.Int64
+	slowest atomic.Int64 // response time in nanoseconds
 	done    chan struct{}
 	once    sync.Once
-	askers  sync.WaitGroup
+	workers sync.WaitGroup
 	mu      sync.Mutex
-	failed  []string // what went wrong on agents that were up
-	dropped []string // the same, of the kept services
+	failed  []string // failures on agents that were up
+	dropped []string // the same for the stable services
 }
 
-func (c *cluster) startQuestions(every time.Duration) *questions {
-	q := &questions{done: make(chan struct{})}
+func (c *cluster) startQuerier(every time.Duration) *querier {
+	q := &querier{done: make(chan struct{})}
 	for _, a := range c.Agents {
-		q.askers.Go(func() { q.askAll(a, every) })
+		q.workers.Go(func() { q.queryAgent(a, every) })
 	}
 	return q
 }
 
-func (q *questions) stop() {
+func (q *querier) stop() {
 	q.once.Do(func() { close(q.done) })
-	q.askers.Wait()
+	q.workers.Wait()
 }
 
-// askAll asks one agent for the services that are always there, and counts as failed what it
-// does not answer well within a second, unless it was going down or not up.
-func (q *questions) askAll(a *fleet.Agent, every time.Duration) {
+// queryAgent queries one agent in a loop. A query fails if it gets no records within a second, unless the agent is down
+// or stopping.
+func (q *querier) queryAgent(a *fleet.Agent, every time.Duration) {
 	conn, err := net.Dial("udp", a.DNS())
 	if err != nil {
-		q.fail(a, steady, err)
+		q.fail(a, steadyName, err)
 		return
 	}
 	defer conn.Close()
-	all := names()
+	all := queriedNames()
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for id := uint16(1); ; id++ {
@@ -62,12 +62,12 @@ func (q *questions) askAll(a *fleet.Agent, every time.Duration) {
 		}
 		sent := time.Now()
 		name := all[int(id)%len(all)]
-		got, err := fleet.AskOn(conn, id, name, time.Second)
+		got, err := fleet.QueryConn(conn, id, name, time.Second)
 		took := time.Since(sent)
 		if a.Epoch() != epoch {
 			continue // it went down meanwhile
 		}
-		q.asked.Add(1)
+		q.sent.Add(1)
 		if err == nil && got != fleet.Found {
 			err = errors.New(got.String())
 		}
@@ -75,39 +75,39 @@ func (q *questions) askAll(a *fleet.Agent, every time.Duration) {
 			q.fail(a, name, err)
 			continue
 		}
-		q.took(took)
+		q.observe(took)
 	}
 }
 
-// took notes how long an answer took.
-func (q *questions) took(d time.Duration) {
+// observe records a response time.
+func (q *querier) observe(d time.Duration) {
 	for {
-		most := q.slowest.Load()
-		if int64(d) <= most || q.slowest.CompareAndSwap(most, int64(d)) {
+		slowest := q.slowest.Load()
+		if int64(d) <= slowest || q.slowest.CompareAndSwap(slowest, int64(d)) {
 			return
 		}
 	}
 }
 
-func (q *questions) fail(a *fleet.Agent, name string, err error) {
+func (q *querier) fail(a *fleet.Agent, name string, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	to := &q.failed
-	if name != steady {
+	if name != steadyName {
 		to = &q.dropped
 	}
 	*to = append(*to, fmt.Sprintf("%s %s, %s: %v", time.Now().Format("15:04:05.000"), a.Name, name, err))
 }
 
-// missed is how many questions about kept services have failed.
-func (q *questions) missed() int {
+// droppedCount returns the number of failed queries for stable services.
+func (q *querier) droppedCount() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.dropped)
 }
 
-// excuse forgets all such failures but the first n.
-func (q *questions) excuse(n int) {
+// truncateDropped keeps only the first n of those failures.
+func (q *querier) truncateDropped(n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.dropped = q.dropped[:n]

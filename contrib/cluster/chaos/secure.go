@@ -16,14 +16,14 @@ import (
 	"muster/contrib/cluster/fleet"
 )
 
-// stage is a step of a change that all agents take before any takes the next.
+// stage is one step of a rolling change. All agents complete it before any starts the next.
 type stage struct {
 	settings map[string]any
-	tag      string // what members show when they have taken it
+	tag      string // value of the member tag after this stage
 }
 
-// due are the stages of a round: in even rounds all of them, in odd rounds the way back from the last to the first.
-func due(stages []stage, round int) []stage {
+// stagesOfRound returns all stages in even rounds. In odd rounds it returns the way back from the last to the first.
+func stagesOfRound(stages []stage, round int) []stage {
 	stages = slices.Clone(stages)
 	if round%2 == 1 {
 		slices.Reverse(stages)
@@ -32,16 +32,16 @@ func due(stages []stage, round int) []stage {
 	return stages
 }
 
-// pass takes all agents through the stages that are due.
-func (o *operator) pass(ctx context.Context, stages []stage, tag string, set func(*fleet.Agent, map[string]any)) error {
-	for i, s := range due(stages, o.round) {
+// rollOut takes all agents through the stages of the round.
+func (o *operator) rollOut(ctx context.Context, stages []stage, tag string, set func(*fleet.Agent, map[string]any)) error {
+	for i, s := range stagesOfRound(stages, o.round) {
 		for _, a := range o.c.Agents {
 			set(a, s.settings)
 		}
 		if err := o.restartAll(ctx); err != nil {
 			return fmt.Errorf("step %d: %w", i+1, err)
 		}
-		err := fleet.Await(ctx, func(ctx context.Context) error { return o.show(ctx, tag, s.tag) })
+		err := fleet.Await(ctx, func(ctx context.Context) error { return o.checkTag(ctx, tag, s.tag) })
 		if err != nil {
 			return fmt.Errorf("step %d: %w", i+1, err)
 		}
@@ -49,8 +49,8 @@ func (o *operator) pass(ctx context.Context, stages []stage, tag string, set fun
 	return nil
 }
 
-// show returns nil when all running agents are members with a tag.
-func (o *operator) show(ctx context.Context, tag, want string) error {
+// checkTag returns nil if all running agents are alive members with the tag's value.
+func (o *operator) checkTag(ctx context.Context, tag, want string) error {
 	list, err := o.members(ctx)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (o *operator) show(ctx context.Context, tag, want string) error {
 	return nil
 }
 
-// encrypt takes gossip from plain text to encryption.
+// encrypt enables gossip encryption in stages.
 func (o *operator) encrypt(ctx context.Context) error {
 	key, made := o.c.Agents[0].Settings["encrypt"]
 	if !made {
@@ -80,11 +80,11 @@ func (o *operator) encrypt(ctx context.Context) error {
 	verify := func(incoming, outgoing bool) map[string]any {
 		return map[string]any{"encrypt": key, "encrypt_verify_incoming": incoming, "encrypt_verify_outgoing": outgoing}
 	}
-	return o.pass(ctx, []stage{{verify(false, false), "accepted"}, {verify(false, true), "sent"}, {verify(true, true), "required"}}, "encryption",
+	return o.rollOut(ctx, []stage{{verify(false, false), "accepted"}, {verify(false, true), "sent"}, {verify(true, true), "required"}}, "encryption",
 		func(a *fleet.Agent, settings map[string]any) { maps.Copy(a.Settings, settings) })
 }
 
-// secure takes the server port from plain text to TLS.
+// secure enables TLS on the server port in stages.
 func (o *operator) secure(ctx context.Context) error {
 	if err := o.certificates(ctx); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (o *operator) secure(ctx context.Context) error {
 		return out
 	}
 	stages := []stage{{verify(), ""}, {verify("verify_outgoing"), "1"}, {verify("verify_outgoing", "verify_incoming", "verify_server_hostname"), "1"}}
-	return o.pass(ctx, stages, "tls", func(a *fleet.Agent, settings map[string]any) {
+	return o.rollOut(ctx, stages, "tls", func(a *fleet.Agent, settings map[string]any) {
 		name := "dc1-server-consul-0"
 		if slices.Contains(o.c.Clients(), a) {
 			name = "dc1-client-consul-0"
@@ -109,7 +109,7 @@ func (o *operator) secure(ctx context.Context) error {
 	})
 }
 
-// certificates makes a CA and its certificates, once.
+// certificates creates a CA and its certificates, unless they exist.
 func (o *operator) certificates(ctx context.Context) error {
 	if _, err := os.Stat(o.tls); err == nil {
 		return nil

@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/pkg/wait"
 	"muster/contrib/cluster/fleet"
 )
 
-// writer writes one key after the other, each through the next agent that is up,
-// and remembers when writes were acknowledged.
+// writer writes keys one by one, round-robin through the agents that are up, and records the acknowledgements.
 type writer struct {
 	c      *cluster
 	cancel context.CancelFunc
@@ -27,9 +27,8 @@ type ack struct {
 	at  time.Time
 }
 
-// writeTime is how long a write is given. It waits out an election; who gives up
-// sooner does not see that.
-const writeTime = 10 * time.Second
+// writeTimeout is long enough for a write to wait out an election.
+const writeTimeout = 10 * time.Second
 
 func (c *cluster) startWriter() *writer {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -46,12 +45,12 @@ func (w *writer) run(ctx context.Context) {
 		if a := w.c.Agents[i%len(w.c.Agents)]; a.Up() {
 			w.write(ctx, a, fmt.Sprintf("chaos/%d", i))
 		}
-		rest(ctx, 2*time.Millisecond)
+		_ = wait.Sleep(ctx, 2*time.Millisecond)
 	}
 }
 
 func (w *writer) write(ctx context.Context, a *fleet.Agent, key string) {
-	try, cancel := context.WithTimeout(ctx, writeTime)
+	try, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	err := w.c.Call(try, a, "PUT", "/v1/kv/"+key, "v", nil)
 	w.mu.Lock()
@@ -63,13 +62,13 @@ func (w *writer) write(ctx context.Context, a *fleet.Agent, key string) {
 	}
 }
 
-// gapAfter waits until writes go on after a moment, and returns how long they paused.
+// gapAfter waits until writes resume after a moment, and returns the length of the gap.
 func (w *writer) gapAfter(ctx context.Context, moment time.Time) (gap time.Duration, err error) {
 	err = fleet.Await(ctx, func(context.Context) error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		var on bool
-		if gap, on = pause(w.acked, moment); !on {
+		if gap, on = longestGap(w.acked, moment); !on {
 			return fmt.Errorf("nothing was written since %s", moment.Format(time.TimeOnly))
 		}
 		return nil
@@ -77,12 +76,12 @@ func (w *writer) gapAfter(ctx context.Context, moment time.Time) (gap time.Durat
 	return gap, err
 }
 
-// onTheWay is how long after a leader's death writes may still be acknowledged that it had committed.
-const onTheWay = 100 * time.Millisecond
+// inFlight is how long after a leader's death its committed writes may still be acknowledged.
+const inFlight = 100 * time.Millisecond
 
-// pause returns the longest time without an acknowledgement, from the last one before a
-// moment to the first that cannot have been on its way then; on is false while there is none.
-func pause(acked []ack, moment time.Time) (longest time.Duration, on bool) {
+// longestGap returns the longest time between acknowledgements, from the last one before moment to the first one after
+// moment+inFlight. on is false until that acknowledgement exists.
+func longestGap(acked []ack, moment time.Time) (longest time.Duration, on bool) {
 	before := moment
 	for _, a := range acked {
 		if a.at.Before(moment) {
@@ -90,7 +89,7 @@ func pause(acked []ack, moment time.Time) (longest time.Duration, on bool) {
 			continue
 		}
 		longest = max(longest, a.at.Sub(before))
-		if a.at.After(moment.Add(onTheWay)) {
+		if a.at.After(moment.Add(inFlight)) {
 			return longest, true
 		}
 		before = a.at
@@ -98,8 +97,8 @@ func pause(acked []ack, moment time.Time) (longest time.Duration, on bool) {
 	return 0, false
 }
 
-// lost counts the acknowledged keys that are not there.
-func (c *cluster) lost(ctx context.Context, w *writer) (int, error) {
+// lostWrites counts the acknowledged keys that are missing.
+func (c *cluster) lostWrites(ctx context.Context, w *writer) (int, error) {
 	var keys []string
 	err := fleet.Await(ctx, func(ctx context.Context) error {
 		return c.Call(ctx, c.Agents[0], "GET", "/v1/kv/chaos/?keys&consistent", nil, &keys)

@@ -17,8 +17,8 @@ import (
 type Agent struct {
 	Name     string
 	IP       string
-	Node     string         // its name in the cluster, from its next start on
-	Settings map[string]any // what its configuration file says from its next start, or from Configure, on
+	Node     string         // node name, used from the next start
+	Settings map[string]any // configuration, written by Start and Configure
 	args     []string
 	muster   string
 	dir      string
@@ -26,8 +26,8 @@ type Agent struct {
 	up    atomic.Bool
 	epoch atomic.Uint64
 
-	cmd  *exec.Cmd
-	gone chan struct{} // closed when the process has ended
+	cmd    *exec.Cmd
+	exited chan struct{} // closed when the process has ended
 }
 
 // DNS is host:port of the agent's DNS.
@@ -36,16 +36,16 @@ func (a *Agent) DNS() string { return a.IP + ":8600" }
 // HTTP is the URL of the agent's HTTP API, without a path.
 func (a *Agent) HTTP() string { return "http://" + a.IP + ":8500" }
 
-// Up reports whether the agent owes answers: from the first it gave until it is told to stop.
+// Up reports whether the agent must answer. That holds from its first answer until it is told to stop.
 func (a *Agent) Up() bool { return a.up.Load() }
 
-// Epoch rises with each change of Up, so that a question sent before one is told from one sent after.
+// Epoch increases with each change of Up. It reveals that an agent stopped during a query.
 func (a *Agent) Epoch() uint64 { return a.epoch.Load() }
 
 // Running reports whether the process was started and not ended.
 func (a *Agent) Running() bool { return a.cmd != nil }
 
-// PID is the number of an agent's process, which must run.
+// PID returns the process ID. The agent must be running.
 func (a *Agent) PID() int { return a.cmd.Process.Pid }
 
 // Start starts the process.
@@ -64,11 +64,11 @@ func (a *Agent) Start() error {
 	if err := a.cmd.Start(); err != nil {
 		return fmt.Errorf("%s: %w", a.Name, err)
 	}
-	a.gone = make(chan struct{})
-	go func(cmd *exec.Cmd, gone chan struct{}) {
-		defer close(gone)
-		_ = cmd.Wait() // that it was killed is no news
-	}(a.cmd, a.gone)
+	a.exited = make(chan struct{})
+	go func(cmd *exec.Cmd, exited chan struct{}) {
+		defer close(exited)
+		_ = cmd.Wait() // the exit status of a killed process is irrelevant
+	}(a.cmd, a.exited)
 	return nil
 }
 
@@ -92,17 +92,17 @@ func (a *Agent) data() string { return filepath.Join(a.dir, "data") }
 // Wipe empties the data directory of an agent that does not run.
 func (a *Agent) Wipe() error { return os.RemoveAll(a.data()) }
 
-// Retire is told before an agent is asked to leave: from then on it owes no answers.
-func (a *Agent) Retire() { a.setUp(false) }
+// MarkDown makes Up false. Call it before asking the agent to leave.
+func (a *Agent) MarkDown() { a.setUp(false) }
 
-// End sends a signal and waits for the process to end.
-func (a *Agent) End(sig syscall.Signal) error {
+// Stop sends a signal and waits for the process to exit.
+func (a *Agent) Stop(sig syscall.Signal) error {
 	a.setUp(false)
 	if a.cmd == nil {
 		return nil
 	}
 	select {
-	case <-a.gone:
+	case <-a.exited:
 		a.cmd = nil
 		return nil
 	default:
@@ -110,18 +110,18 @@ func (a *Agent) End(sig syscall.Signal) error {
 	if err := a.cmd.Process.Signal(sig); err != nil {
 		return fmt.Errorf("%s: %w", a.Name, err)
 	}
-	return a.Gone(sig.String())
+	return a.Wait(sig.String())
 }
 
-// Gone waits for the process to end after a signal, or another reason to.
-func (a *Agent) Gone(why string) error {
+// Wait waits for the process to exit, and kills it after 20 seconds. why names the cause for the error.
+func (a *Agent) Wait(why string) error {
 	defer func() { a.cmd = nil }()
 	select {
-	case <-a.gone:
+	case <-a.exited:
 		return nil
 	case <-time.After(20 * time.Second):
 		_ = a.cmd.Process.Kill()
-		<-a.gone
+		<-a.exited
 		return fmt.Errorf("%s did not stop within 20 s of %s", a.Name, why)
 	}
 }

@@ -1,7 +1,6 @@
 //go:build linux
 
-// Package fleet runs a muster cluster of real processes on addresses of 127.0.0.0/8,
-// for programs that break or measure one.
+// Package fleet runs a muster cluster as processes in 127.0.0.0/8, for fault injection and benchmarks.
 package fleet
 
 import (
@@ -18,26 +17,28 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 const (
-	// patience bounds every wait for something the cluster should do by itself.
-	patience = 30 * time.Second
-	// tryTime bounds each look whether it has.
-	tryTime = 2 * time.Second
+	// awaitTimeout limits a call of Await.
+	awaitTimeout = 30 * time.Second
+	// attemptTimeout limits each attempt within it.
+	attemptTimeout = 2 * time.Second
 )
 
-// Options say what a cluster consists of.
+// Options describe a cluster.
 type Options struct {
-	Muster  string // the program
+	Muster  string // path of the binary
 	Dir     string // for data and logs
-	Net     string // the first three numbers of all addresses; agents have .1 and so on, servers first
+	Net     string // first three octets of all addresses; agents count from .1, servers first
 	Servers int
-	Spares  int // further servers, which Start leaves out
+	Spares  int // additional servers, which Start does not start
 	Clients int
 }
 
-// Cluster is a number of agents, none of which need run.
+// Cluster is a set of agents, which may be running or not.
 type Cluster struct {
 	Agents  []*Agent // servers first, then spare ones, then clients
 	servers int
@@ -76,13 +77,13 @@ func (c *Cluster) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := c.AwaitWhole(ctx); err != nil {
+	if err := c.AwaitHealthy(ctx); err != nil {
 		return fmt.Errorf("formation: %w", err)
 	}
 	return nil
 }
 
-// Servers returns the servers that make the cluster.
+// Servers returns the initial servers.
 func (c *Cluster) Servers() []*Agent { return c.Agents[:c.servers] }
 
 // Spares returns the servers that are started later, if at all.
@@ -101,20 +102,21 @@ func running(all []*Agent) []*Agent {
 // Last returns the last client.
 func (c *Cluster) Last() *Agent { return c.Agents[len(c.Agents)-1] }
 
-// KillAll ends every process. How agents stop has been seen by then.
+// KillAll kills every process.
 func (c *Cluster) KillAll() error {
 	var errs []error
 	for _, a := range c.Agents {
-		errs = append(errs, a.End(syscall.SIGKILL))
+		errs = append(errs, a.Stop(syscall.SIGKILL))
 	}
 	c.http.CloseIdleConnections()
 	return errors.Join(errs...)
 }
 
-// Text is an answer that is no JSON.
+// Text is a response body that is not JSON.
 type Text string
 
-// Call makes one request, which ctx bounds, and decodes the answer, if into is not nil. A *Text takes it as it is.
+// Call sends an HTTP request to an agent. It decodes the JSON response unless into is nil. A *Text receives the raw
+// body.
 func (c *Cluster) Call(ctx context.Context, a *Agent, method, path string, body any, into any) error {
 	data, err := json.Marshal(body)
 	if err != nil {
@@ -148,26 +150,24 @@ func (c *Cluster) Call(ctx context.Context, a *Agent, method, path string, body 
 
 // Await polls until ready returns no error.
 func Await(ctx context.Context, ready func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
 	for {
-		try, done := context.WithTimeout(ctx, tryTime)
+		try, done := context.WithTimeout(ctx, attemptTimeout)
 		err := ready(try)
 		done()
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 10*time.Millisecond) != nil {
 			return err
-		case <-time.After(10 * time.Millisecond):
 		}
 	}
 }
 
-// AwaitWhole waits until all running servers vote, and all running agents answer DNS.
-func (c *Cluster) AwaitWhole(ctx context.Context) error {
-	if err := Await(ctx, c.Voting); err != nil {
+// AwaitHealthy waits until all running servers are voters and all running agents answer DNS.
+func (c *Cluster) AwaitHealthy(ctx context.Context) error {
+	if err := Await(ctx, c.CheckVoters); err != nil {
 		return err
 	}
 	for _, a := range c.Running() {
@@ -178,8 +178,8 @@ func (c *Cluster) AwaitWhole(ctx context.Context) error {
 	return nil
 }
 
-// Voting returns nil once all running servers vote and one leads.
-func (c *Cluster) Voting(ctx context.Context) error {
+// CheckVoters returns nil if there is a leader and the voters are exactly the running servers.
+func (c *Cluster) CheckVoters(ctx context.Context) error {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return err
@@ -206,34 +206,34 @@ func (c *Cluster) Voting(ctx context.Context) error {
 	return nil
 }
 
-// voters are the servers that run.
+// voters returns the running servers.
 func (c *Cluster) voters() []*Agent { return running(c.Agents[:c.servers+c.spares]) }
 
-// Leader returns the agent that leads, as all running servers see it.
+// Leader returns the leader, if all running servers agree on it.
 func (c *Cluster) Leader(ctx context.Context) (*Agent, error) {
-	said := ""
+	agreed := ""
 	for _, a := range c.voters() {
 		var addr string
 		if err := c.Call(ctx, a, "GET", "/v1/status/leader", nil, &addr); err != nil {
 			return nil, err
 		}
-		if addr == "" || said != "" && said != addr {
-			return nil, fmt.Errorf("no agreed leader: %q and %q", said, addr)
+		if addr == "" || agreed != "" && agreed != addr {
+			return nil, fmt.Errorf("no agreed leader: %q and %q", agreed, addr)
 		}
-		said = addr
+		agreed = addr
 	}
 	for _, a := range c.voters() {
-		if strings.HasPrefix(said, a.IP+":") {
+		if strings.HasPrefix(agreed, a.IP+":") {
 			return a, nil
 		}
 	}
-	return nil, fmt.Errorf("the leader %q is not running", said)
+	return nil, fmt.Errorf("the leader %q is not running", agreed)
 }
 
-// AwaitUp waits for an agent's first good answer; from then on it owes them.
+// AwaitUp waits for an agent's first good answer, and then marks it as up.
 func (c *Cluster) AwaitUp(ctx context.Context, a *Agent) error {
 	err := Await(ctx, func(context.Context) error {
-		got, err := Ask(a.DNS(), "consul.service.consul", time.Second)
+		got, err := Query(a.DNS(), "consul.service.consul", time.Second)
 		if err == nil && got != Found {
 			err = fmt.Errorf("%s answers %s", a.Name, got)
 		}

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// Answer is what came of a question.
+// Answer is the outcome of a DNS query.
 type Answer int
 
 const (
@@ -19,21 +19,21 @@ const (
 	Bad // any other rcode, or no record
 )
 
-// String says how the question was answered.
-func (a Answer) String() string { return [...]string{"with records", "NXDOMAIN", "badly"}[a] }
+// String describes the outcome.
+func (a Answer) String() string { return [...]string{"with records", "NXDOMAIN", "with an error"}[a] }
 
-// Ask sends one question over UDP and waits for its answer.
-func Ask(addr, name string, wait time.Duration) (Answer, error) {
+// Query sends an A query over UDP and waits for the response.
+func Query(addr, name string, timeout time.Duration) (Answer, error) {
 	conn, err := net.Dial("udp", addr)
 	if err != nil {
 		return Bad, err
 	}
 	defer conn.Close()
-	return AskOn(conn, 1, name, wait)
+	return QueryConn(conn, 1, name, timeout)
 }
 
-// AskOn sends one question over a connection and waits for the answer with its id.
-func AskOn(conn net.Conn, id uint16, name string, wait time.Duration) (Answer, error) {
+// QueryConn sends an A query over conn and waits for the response with the same ID.
+func QueryConn(conn net.Conn, id uint16, name string, timeout time.Duration) (Answer, error) {
 	qname, err := dnsmessage.NewName(name + ".")
 	if err != nil {
 		return Bad, err
@@ -46,7 +46,7 @@ func AskOn(conn net.Conn, id uint16, name string, wait time.Duration) (Answer, e
 	if err != nil {
 		return Bad, err
 	}
-	if err := conn.SetDeadline(time.Now().Add(wait)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return Bad, err
 	}
 	if _, err := conn.Write(query); err != nil {
@@ -62,7 +62,7 @@ func AskOn(conn net.Conn, id uint16, name string, wait time.Duration) (Answer, e
 			return Bad, err
 		}
 		if m.ID != id {
-			continue // late, and counted already
+			continue // a late response to a query that has timed out
 		}
 		switch {
 		case m.RCode == dnsmessage.RCodeSuccess && len(m.Answers) > 0:

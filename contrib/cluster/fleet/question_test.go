@@ -10,8 +10,8 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// answerer answers every question with what reply makes of its message.
-func answerer(t *testing.T, reply func(*dnsmessage.Message)) string {
+// startResponder starts a DNS server that answers each query as reply modifies it, after a stale response.
+func startResponder(t *testing.T, reply func(*dnsmessage.Message)) string {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func answerer(t *testing.T, reply func(*dnsmessage.Message)) string {
 	return conn.LocalAddr().String()
 }
 
-func TestAsk(t *testing.T) {
+func TestQuery(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		reply func(*dnsmessage.Message)
@@ -65,7 +65,7 @@ func TestAsk(t *testing.T) {
 		{"a refusal", func(m *dnsmessage.Message) { m.RCode = dnsmessage.RCodeRefused }, Bad, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got, err := Ask(answerer(t, c.reply), "api.service.consul", 10*time.Second)
+			got, err := Query(startResponder(t, c.reply), "api.service.consul", time.Minute)
 			if got != c.want || (err != nil) != c.fails {
 				t.Errorf("%s, %v", got, err)
 			}

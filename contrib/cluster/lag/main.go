@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command lag runs three servers and two clients as processes and measures how long
-// after its commit at the leader a change shows in the DNS of each of the five.
+// Command lag measures the time from a commit on the leader until each agent's DNS shows the change. It runs three
+// servers and two clients as processes.
 package main
 
 import (
@@ -30,8 +30,8 @@ func main() {
 }
 
 func run(ctx context.Context) (err error) {
-	muster := flag.String("muster", "muster", "the program to run")
-	prefix := flag.String("net", "127.8.8", "the first three numbers of all addresses")
+	muster := flag.String("muster", "muster", "the binary to run")
+	prefix := flag.String("net", "127.8.8", "the first three octets of all addresses")
 	changes := flag.Int("changes", 1000, "how many changes to make")
 	flag.Parse()
 	dir, err := os.MkdirTemp("", "muster-lag")
@@ -63,15 +63,15 @@ func run(ctx context.Context) (err error) {
 		slices.Sort(all)
 		role := ""
 		if a == leader {
-			role = " (leads)"
+			role = " (leader)"
 		}
-		fmt.Printf("%s%s: %d changes, p50 %v, p99 %v, most %v\n", a.Name, role, len(all), percentile.Of(all, 50), percentile.Of(all, 99), percentile.Of(all, 100))
+		fmt.Printf("%s%s: %d changes, p50 %v, p99 %v, max %v\n", a.Name, role, len(all), percentile.Of(all, 50), percentile.Of(all, 99), percentile.Of(all, 100))
 	}
 	return nil
 }
 
-// change registers a service that is new, and takes the time from the leader's word
-// that it is committed to the first answer of each agent that has it.
+// change registers a new service, and records the time from the leader's acknowledgement to each agent's first answer
+// with it.
 func change(ctx context.Context, c *fleet.Cluster, leader *fleet.Agent, n int, took [][]time.Duration) error {
 	name := fmt.Sprintf("lag%d", n)
 	seen, errs := make([]time.Time, len(c.Agents)), make([]error, len(c.Agents))
@@ -92,7 +92,7 @@ func change(ctx context.Context, c *fleet.Cluster, leader *fleet.Agent, n int, t
 	return err
 }
 
-// await asks one agent over and over until it has records, and returns when it had.
+// await polls an agent until the name has records, and returns that time.
 func await(a *fleet.Agent, name string) (time.Time, error) {
 	conn, err := net.Dial("udp", a.DNS())
 	if err != nil {
@@ -100,14 +100,14 @@ func await(a *fleet.Agent, name string) (time.Time, error) {
 	}
 	defer conn.Close()
 	for id, deadline := uint16(1), time.Now().Add(10*time.Second); time.Now().Before(deadline); id++ {
-		answer, err := fleet.AskOn(conn, id, name, time.Second)
+		answer, err := fleet.QueryConn(conn, id, name, time.Second)
 		if err != nil {
 			return time.Time{}, fmt.Errorf("%s: %w", a.Name, err)
 		}
 		if answer == fleet.Found {
 			return time.Now(), nil
 		}
-		<-time.After(200 * time.Microsecond)
+		time.Sleep(200 * time.Microsecond)
 	}
-	return time.Time{}, fmt.Errorf("%s never had %s", a.Name, name)
+	return time.Time{}, fmt.Errorf("%s never returned %s", a.Name, name)
 }

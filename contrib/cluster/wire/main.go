@@ -1,18 +1,15 @@
 //go:build linux
 
-// Command wire joins network namespaces by links whose delay can be set, and which can be cut, while
-// they are in use. It needs no netem, which many kernels lack.
+// Command wire connects network namespaces by links that can be delayed and cut while in use. It does not need netem,
+// which many kernels lack.
 //
-//	wire NAMESPACE=NETWORK ...
+// Usage: wire NAMESPACE=NETWORK ...
 //
-// Each namespace gets an interface "wire"; packets for an address of another NETWORK, such as
-// 10.1.2.0/24, come out there. Commands on standard input, one a line:
+// Each namespace gets an interface "wire", which receives the packets for its NETWORK, such as 10.1.2.0/24. Standard
+// input takes one command per line: "delay A B 40ms" delays both directions between two namespaces, "cut A B" drops all
+// their packets, and "restore A B" ends that.
 //
-//	delay A B 40ms   each way between two namespaces
-//	cut A B          drop everything between them
-//	mend A B         end that
-//
-// Every command is answered by a line, the start by "ready".
+// It prints "ready" at the start, and one line after each command.
 package main
 
 import (
@@ -36,14 +33,14 @@ func main() {
 	}
 }
 
-// end is the interface in one namespace.
-type end struct {
+// endpoint is the interface in one namespace.
+type endpoint struct {
 	name    string
 	network netip.Prefix
 	device  *os.File
 }
 
-// link is one direction between two ends.
+// link is one direction between two endpoints.
 type link struct {
 	delay atomic.Int64 // time.Duration
 	cut   atomic.Bool
@@ -55,14 +52,14 @@ type packet struct {
 	due  time.Time
 }
 
-// backlog is how many packets may be on their way in one direction; more are dropped, as by a router.
+// backlog limits the packets in flight on a link. Further packets are dropped.
 const backlog = 4096
 
 func run(args []string) error {
 	if len(args) < 2 {
 		return errors.New("name at least two namespaces, each as NAMESPACE=NETWORK")
 	}
-	var ends []*end
+	var endpoints []*endpoint
 	for _, arg := range args {
 		name, text, _ := strings.Cut(arg, "=")
 		network, err := netip.ParsePrefix(text)
@@ -73,23 +70,23 @@ func run(args []string) error {
 		if err != nil {
 			return fmt.Errorf("namespace %s: %w", name, err)
 		}
-		ends = append(ends, &end{name, network, device})
+		endpoints = append(endpoints, &endpoint{name, network, device})
 	}
 	links := map[[2]string]*link{}
-	for _, from := range ends {
-		for _, to := range ends {
+	for _, from := range endpoints {
+		for _, to := range endpoints {
 			l := &link{queue: make(chan packet, backlog)}
 			links[[2]string{from.name, to.name}] = l
-			go l.carry(to.device)
+			go l.deliver(to.device)
 		}
 	}
-	for _, from := range ends {
-		go from.read(ends, links)
+	for _, from := range endpoints {
+		go from.read(endpoints, links)
 	}
 	fmt.Println("ready")
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
-		if err := obey(strings.Fields(lines.Text()), links); err != nil {
+		if err := execute(strings.Fields(lines.Text()), links); err != nil {
 			return fmt.Errorf("%q: %w", lines.Text(), err)
 		}
 		fmt.Println("done")
@@ -97,13 +94,12 @@ func run(args []string) error {
 	return lines.Err()
 }
 
-// obey carries out one command.
-func obey(words []string, links map[[2]string]*link) error {
+func execute(words []string, links map[[2]string]*link) error {
 	if len(words) < 3 {
-		return errors.New("a command is: delay A B DURATION, cut A B, mend A B")
+		return errors.New("a command is: delay A B DURATION, cut A B, restore A B")
 	}
-	there, back := links[[2]string{words[1], words[2]}], links[[2]string{words[2], words[1]}]
-	if there == nil || back == nil {
+	forward, reverse := links[[2]string{words[1], words[2]}], links[[2]string{words[2], words[1]}]
+	if forward == nil || reverse == nil {
 		return errors.New("no such namespaces")
 	}
 	switch {
@@ -112,19 +108,19 @@ func obey(words []string, links map[[2]string]*link) error {
 		if err != nil {
 			return err
 		}
-		there.delay.Store(int64(d))
-		back.delay.Store(int64(d))
-	case words[0] == "cut", words[0] == "mend":
-		there.cut.Store(words[0] == "cut")
-		back.cut.Store(words[0] == "cut")
+		forward.delay.Store(int64(d))
+		reverse.delay.Store(int64(d))
+	case words[0] == "cut", words[0] == "restore":
+		forward.cut.Store(words[0] == "cut")
+		reverse.cut.Store(words[0] == "cut")
 	default:
 		return errors.New("unknown command")
 	}
 	return nil
 }
 
-// read takes packets off an interface and puts each on its link.
-func (e *end) read(ends []*end, links map[[2]string]*link) {
+// read routes the packets of an interface to their links.
+func (e *endpoint) read(endpoints []*endpoint, links map[[2]string]*link) {
 	buf := make([]byte, 1<<16)
 	for {
 		n, err := e.device.Read(buf)
@@ -136,7 +132,7 @@ func (e *end) read(ends []*end, links map[[2]string]*link) {
 			continue
 		}
 		to := netip.AddrFrom4([4]byte(buf[16:20]))
-		for _, other := range ends {
+		for _, other := range endpoints {
 			if l := links[[2]string{e.name, other.name}]; other != e && other.network.Contains(to) && !l.cut.Load() {
 				select {
 				case l.queue <- packet{append([]byte(nil), buf[:n]...), time.Now().Add(time.Duration(l.delay.Load()))}:
@@ -147,17 +143,18 @@ func (e *end) read(ends []*end, links map[[2]string]*link) {
 	}
 }
 
-// carry delivers packets in their order, each when it is due.
-func (l *link) carry(to *os.File) {
+// deliver writes each packet when it is due, in order.
+func (l *link) deliver(to *os.File) {
 	for p := range l.queue {
 		time.Sleep(time.Until(p.due))
 		if !l.cut.Load() {
-			_, _ = to.Write(p.data) // an interface that is down takes nothing: the packet is lost
+			_, _ = to.Write(p.data) // the packet is lost if the interface is down
 		}
 	}
 }
 
-// open makes the interface in a namespace. The thread that was there is not used again: it ends with its goroutine.
+// open creates the interface in a namespace. The thread stays locked, so that it exits with its goroutine and is never
+// reused.
 func open(namespace string) (*os.File, error) {
 	type result struct {
 		file *os.File
@@ -174,12 +171,12 @@ func open(namespace string) (*os.File, error) {
 }
 
 func tun(namespace string) (*os.File, error) {
-	there, err := os.Open("/run/netns/" + namespace)
+	forward, err := os.Open("/run/netns/" + namespace)
 	if err != nil {
 		return nil, err
 	}
-	defer there.Close()
-	if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
+	defer forward.Close()
+	if err := unix.Setns(int(forward.Fd()), unix.CLONE_NEWNET); err != nil {
 		return nil, fmt.Errorf("enter it: %w", err)
 	}
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)

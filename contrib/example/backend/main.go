@@ -1,5 +1,5 @@
-// Command backend is something for the example's probe to watch: a web server
-// that answers every request with the address it listens on.
+// Command backend is the target of the example's probe: a web server that answers every request with its listen
+// address.
 package main
 
 import (

@@ -26,7 +26,7 @@ func TestAgentChecks(t *testing.T) {
 	})
 }
 
-// TestAgentHealth stands apart: checks of the node count for all its instances.
+// TestAgentHealth runs alone, because node checks affect all instances of the node.
 func TestAgentHealth(t *testing.T) {
 	flows(t, map[string]func(*flow){
 		"by id":               healthByID,
@@ -46,7 +46,7 @@ func nodeMaintenance(f *flow) {
 		f.ok(err)
 		c := checks[api.NodeMaint]
 		if reason == "" {
-			reason = c.Notes // some default, which says as much
+			reason = c.Notes // the default output, which has the same meaning
 		}
 		f.is("check", c, &api.AgentCheck{Node: f.agent.name, CheckID: api.NodeMaint, Name: "Node Maintenance Mode", Status: "critical", Notes: reason, Type: "maintenance"})
 		f.is("a reason", c.Notes != "", true)
@@ -67,7 +67,7 @@ func nodeMaintenance(f *flow) {
 	}
 }
 
-// checkKinds registers every kind of check against targets that live, and waits for each to pass.
+// checkKinds registers every kind of check against live targets, and waits for each to pass.
 func checkKinds(f *flow) {
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != "POST" || r.Header.Get("X-Probe") != "1" {
@@ -76,7 +76,7 @@ func checkKinds(f *flow) {
 	}))
 	f.Cleanup(web.Close)
 	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
-	secure.Config.ErrorLog = log.New(io.Discard, "", 0) // a check of TCP says nothing after the handshake
+	secure.Config.ErrorLog = log.New(io.Discard, "", 0) // a TCP check sends nothing after the handshake
 	secure.StartTLS()
 	f.Cleanup(secure.Close)
 	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
@@ -224,7 +224,7 @@ func refusedChecks(f *flow) {
 		err := f.Agent().CheckRegister(&api.AgentCheckRegistration{Name: f.key("c"), AgentServiceCheck: def})
 		f.fails(what, err, 400, "")
 	}
-	// A check that no agent can run is there, and critical.
+	// A check that no agent can run is registered as critical.
 	f.hold(&api.AgentServiceRegistration{Name: f.key("web"), Check: &api.AgentServiceCheck{CheckID: f.key("docker"), DockerContainerID: "x", Args: []string{"true"}, Interval: "1s"}})
 	checks, err := f.Agent().Checks()
 	f.ok(err)

@@ -32,7 +32,7 @@ func TestAgent(t *testing.T) {
 	})
 }
 
-// agentOwnWrites: who registers finds the service at once.
+// agentOwnWrites checks that a registration is visible to its client immediately.
 func agentOwnWrites(f *flow) {
 	f.hold(&api.AgentServiceRegistration{Name: f.key("web"), Check: &api.AgentServiceCheck{CheckID: f.key("ttl"), TTL: "1m"}})
 	for _, healthy := range []int{1, 0, 1} {
@@ -136,7 +136,7 @@ func agentMonitor(f *flow) {
 		ctx, cancel := context.WithCancel(f.Context())
 		lines, err := monitor("debug", ctx.Done(), (&api.QueryOptions{}).WithContext(ctx))
 		f.ok(err)
-		_, _, err = f.Health().State("any", nil) // which is logged
+		_, _, err = f.Health().State("any", nil) // produces a log line
 		f.ok(err)
 		if line := soon(f, "a line of the log", lines); line == "" {
 			f.Error("an empty line")
@@ -296,7 +296,7 @@ func agentServiceMaintenance(f *flow) {
 		return len(list) == 1 && list[0].Checks.AggregatedStatus() == api.HealthMaint
 	})
 	f.ok(f.Agent().DisableServiceMaintenance(name))
-	f.ok(f.Agent().DisableServiceMaintenance(name)) // again is no error
+	f.ok(f.Agent().DisableServiceMaintenance(name)) // repeating it is not an error
 	f.until("back", func() bool {
 		list, _, err := f.Health().Service(name, "", true, nil)
 		f.ok(err)
@@ -306,15 +306,15 @@ func agentServiceMaintenance(f *flow) {
 }
 
 func agentJoin(f *flow) {
-	f.ok(f.Agent().Join(f.agent.address, false)) // itself, or one it has met, is no error
+	f.ok(f.Agent().Join(f.agent.address, false)) // joining itself or a known member is not an error
 	if f.agent.name != "single" {
-		f.ok(f.Agent().Join(theWorld.servers[2].address, false))
+		f.ok(f.Agent().Join(testEnv.servers[2].address, false))
 	}
-	f.fails("nobody there", f.Agent().Join(theWorld.net+".99", false), 500, "join "+theWorld.net+".99")
+	f.fails("nobody there", f.Agent().Join(testEnv.net+".99", false), 500, "join "+testEnv.net+".99")
 }
 
-// agentTagOverride: tags that others changed in the catalog stay until the owner
-// registers others, as Patroni does when it becomes the leader.
+// agentTagOverride checks that tags changed in the catalog stay until the owner registers different tags, as Patroni
+// does when it becomes the leader.
 func agentTagOverride(f *flow) {
 	reg := &api.AgentServiceRegistration{Name: f.key("db"), Tags: []string{"replica"}, EnableTagOverride: true}
 	f.hold(reg)

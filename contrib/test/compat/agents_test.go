@@ -20,28 +20,28 @@ type agent struct {
 	name    string
 	address string
 	args    []string
-	more    string // further settings, as the text of a config file
+	more    string // additional configuration file, as text
 	dir     string
 	binary  string
 	cmd     *exec.Cmd
 	exited  chan struct{}
 }
 
-// http is where the agent's API is.
+// http returns the host:port of the agent's API.
 func (a *agent) http() string { return a.address + ":8500" }
 
-// startWithin bounds how long agents take to be of use, on a machine that does much else.
+// startWithin limits an agent's start. It allows for a busy machine.
 const startWithin = 60 * time.Second
 
-// settings of all agents: check states travel at once, script checks may run.
+// settings is the configuration of all agents. Check updates are sent immediately, and script checks are allowed.
 const settings = `{
 	"enable_script_checks": true, "check_update_interval": "0s", "leave_on_terminate": false,
 	"enable_debug": true,
 	"node_meta": {"rack": "r1"}
 }`
 
-// start starts all agents and waits until each answers, its cluster complete.
-func (w *world) start() error {
+// start starts all agents and waits until each sees its whole cluster.
+func (w *environment) start() error {
 	w.single = w.agent("single", 10, "-server", "-bootstrap")
 	for i := 1; i <= 3; i++ {
 		w.servers = append(w.servers, w.agent("server"+strconv.Itoa(i), i, "-server", "-bootstrap-expect", "3", "-retry-join", w.net+".1"))
@@ -60,9 +60,9 @@ func (w *world) start() error {
 	return nil
 }
 
-func (w *world) all() []*agent { return append([]*agent{w.single, w.client}, w.servers...) }
+func (w *environment) all() []*agent { return append([]*agent{w.single, w.client}, w.servers...) }
 
-func (w *world) agent(name string, number int, args ...string) *agent {
+func (w *environment) agent(name string, number int, args ...string) *agent {
 	a := &agent{name: name, address: fmt.Sprintf("%s.%d", w.net, number), dir: filepath.Join(w.dir, name), binary: w.binary}
 	a.args = append([]string{
 		"agent", "-node", name, "-bind", a.address, "-client", a.address,
@@ -90,7 +90,7 @@ func (a *agent) start() error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = log.Close() }() // the process has its own
+	defer func() { _ = log.Close() }() // the process has its own descriptor
 	a.cmd, a.exited = exec.Command(a.binary, args...), make(chan struct{})
 	a.cmd.Stdout, a.cmd.Stderr = log, log
 	a.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -104,7 +104,7 @@ func (a *agent) start() error {
 	return nil
 }
 
-// await waits until an agent knows a leader and sees so many healthy nodes.
+// await waits until an agent knows a leader and sees that many healthy nodes.
 func (a *agent) await(nodes int) error {
 	c, err := a.newClient(http.DefaultTransport)
 	if err != nil {
@@ -132,7 +132,7 @@ func (a *agent) newClient(transport http.RoundTripper) (*api.Client, error) {
 	return api.NewClient(cfg)
 }
 
-// end sends a signal to an agent and waits for its end.
+// end sends a signal to an agent and waits for it to exit.
 func (a *agent) end(signal syscall.Signal) {
 	if a.cmd == nil || a.cmd.Process == nil {
 		return
@@ -146,7 +146,7 @@ func (a *agent) end(signal syscall.Signal) {
 	}
 }
 
-func (w *world) stop() {
+func (w *environment) stop() {
 	for _, a := range w.all() {
 		if a != nil {
 			a.end(syscall.SIGKILL)

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/consul/api"
 )
 
-// TestBlocking has every read that takes WaitIndex wait for a change of its own,
-// sleep through changes of others, and return when the wait is over.
+// TestBlocking checks every read that takes WaitIndex. It must wake on a relevant change, ignore other changes, and
+// return when the wait time ends.
 func TestBlocking(t *testing.T) {
 	flows(t, map[string]func(*flow){
 		"key": func(f *flow) {
@@ -81,13 +81,13 @@ func TestBlocking(t *testing.T) {
 				return meta, err
 			}, f.serviceChanges)
 		},
-		"the client goes":    clientGoes,
+		"the client goes":    clientDisconnects,
 		"a cached read":      cachedWakes,
 		"an index of before": indexOfBefore,
 	})
 }
 
-// TestBlockingOnAll is of reads that any change of the catalog may wake, one after the other.
+// TestBlockingOnAll runs, one at a time, the reads that any catalog change may wake.
 func TestBlockingOnAll(t *testing.T) {
 	flows(t, map[string]func(*flow){
 		"all": func(f *flow) {
@@ -134,7 +134,7 @@ func (f *flow) put(key string) func() {
 	}
 }
 
-// newService puts an instance into the catalog, serviceChanges changes its tags and health.
+// newService registers an instance in the catalog. serviceChanges changes its tags and health.
 func (f *flow) newService() {
 	f.Helper()
 	f.register(f.key("n"), f.web("web"), "passing", nil)
@@ -152,7 +152,7 @@ func (f *flow) readKey(key string) func(*api.QueryOptions) (*api.QueryMeta, erro
 	}
 }
 
-// wait begins a read that blocks.
+// wait starts a blocking read.
 func (f *flow) wait(read func(*api.QueryOptions) (*api.QueryMeta, error), index uint64) <-chan *api.QueryMeta {
 	out := make(chan *api.QueryMeta, 1)
 	go func() {
@@ -166,8 +166,8 @@ func (f *flow) wait(read func(*api.QueryOptions) (*api.QueryMeta, error), index 
 	return out
 }
 
-// wakes wants a read to time out when nothing changes, to sleep while something else
-// does, and to wake by a change of its own, with an index that rises.
+// wakes checks that a read times out without a change, ignores unrelated changes, and wakes with a higher index on a
+// relevant change.
 func (f *flow) wakes(read func(*api.QueryOptions) (*api.QueryMeta, error), change func()) {
 	f.Helper()
 	first, err := read(nil)
@@ -195,7 +195,7 @@ func (f *flow) wakes(read func(*api.QueryOptions) (*api.QueryMeta, error), chang
 	}
 }
 
-func clientGoes(f *flow) {
+func clientDisconnects(f *flow) {
 	ctx, cancel := context.WithTimeout(f.Context(), 200*time.Millisecond)
 	defer cancel()
 	meta, err := f.readKey(f.key("k"))(nil)
@@ -206,7 +206,7 @@ func clientGoes(f *flow) {
 	}
 }
 
-// cachedWakes blocks on the copy that the agent itself holds.
+// cachedWakes blocks on the agent's local copy.
 func cachedWakes(f *flow) {
 	read := func(q *api.QueryOptions) (*api.QueryMeta, error) {
 		if q == nil {
@@ -225,7 +225,7 @@ func cachedWakes(f *flow) {
 	f.wakes(read, f.serviceChanges)
 }
 
-// indexOfBefore: an index that was passed long ago answers at once.
+// indexOfBefore checks that a read with an old index returns immediately.
 func indexOfBefore(f *flow) {
 	f.put("k")()
 	meta, err := f.readKey(f.key("k"))(&api.QueryOptions{WaitIndex: 1, WaitTime: time.Minute})

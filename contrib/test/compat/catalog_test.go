@@ -19,7 +19,7 @@ func TestCatalog(t *testing.T) {
 	})
 }
 
-// register puts a node with an instance and a check on it into the catalog, until the test ends.
+// register adds a node with an instance and a check to the catalog, until the test ends.
 func (f *flow) register(node string, service *api.AgentService, status string, meta map[string]string) {
 	f.Helper()
 	reg := &api.CatalogRegistration{Node: node, Address: "192.0.2.9", NodeMeta: meta, Service: service}
@@ -81,7 +81,7 @@ func catalogUse(f *flow) {
 	_, err = f.Catalog().Deregister(&api.CatalogDeregistration{Node: node}, nil)
 	f.ok(err)
 	_, err = f.Catalog().Deregister(&api.CatalogDeregistration{Node: node}, nil)
-	f.ok(err) // again is no error
+	f.ok(err) // repeating it is not an error
 }
 
 func catalogDefaults(f *flow) {

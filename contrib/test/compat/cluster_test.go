@@ -8,10 +8,9 @@ import (
 	"github.com/hashicorp/consul/api"
 )
 
-// TestLeaderKilled: through the client agent of a cluster, a lock is held and a
-// blocking query waits on while the leader is killed and another is elected.
+// TestLeaderKilled checks that a lock and a blocking query through a client agent survive the death of the leader.
 func TestLeaderKilled(t *testing.T) {
-	f := newFlow(t, theWorld.client)
+	f := newFlow(t, testEnv.client)
 	holder, other := f.session(&api.SessionEntry{TTL: "60s"}), f.session(nil)
 	held, _, err := f.KV().Acquire(&api.KVPair{Key: f.key("l"), Session: holder, Value: []byte("mine")}, nil)
 	f.ok(err)
@@ -19,7 +18,7 @@ func TestLeaderKilled(t *testing.T) {
 	leader, err := f.Status().Leader()
 	f.ok(err)
 	var dead *agent
-	for _, s := range theWorld.servers {
+	for _, s := range testEnv.servers {
 		if s.address+":8300" == leader {
 			dead = s
 		}
@@ -49,17 +48,17 @@ func TestLeaderKilled(t *testing.T) {
 	if err := dead.start(); err != nil {
 		t.Fatal(err)
 	}
-	for _, a := range append(theWorld.servers, theWorld.client) {
+	for _, a := range append(testEnv.servers, testEnv.client) {
 		if err := a.await(4); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// TestEveryAgent: what one agent of the cluster writes, each of them reads at once.
+// TestEveryAgent checks that every agent can read a write through any agent immediately.
 func TestEveryAgent(t *testing.T) {
-	writer := newFlow(t, theWorld.client)
-	for _, a := range append(theWorld.servers, theWorld.client) {
+	writer := newFlow(t, testEnv.client)
+	for _, a := range append(testEnv.servers, testEnv.client) {
 		f := newFlow(t, a)
 		key := f.key(a.name)
 		_, err := writer.KV().Put(&api.KVPair{Key: key, Value: []byte("v")}, nil)
@@ -72,7 +71,7 @@ func TestEveryAgent(t *testing.T) {
 			}
 		}
 		f.register(f.key("n-"+a.name), f.web(a.name), "passing", nil)
-		for _, b := range theWorld.servers {
+		for _, b := range testEnv.servers {
 			list, _, err := newFlow(t, b).Health().Service(f.key("web"), "", true, nil)
 			f.ok(err)
 			f.is("read on "+b.name, entryIDs(list), []string{f.key(a.name)})

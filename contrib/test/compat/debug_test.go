@@ -53,7 +53,7 @@ func agentMetricsStream(f *flow) {
 	}
 }
 
-// agentHashOfLists waits for the agent's services and checks, narrowed down to a service of the flow's own.
+// agentHashOfLists blocks on the agent's services and checks, filtered to the flow's own service.
 func agentHashOfLists(f *flow) {
 	reg := &api.AgentServiceRegistration{Name: f.key("web"), Port: 1, Check: &api.AgentServiceCheck{TTL: "1h", CheckID: f.key("c")}}
 	f.hold(reg)

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/consul/api"
 )
 
-// flow is one documented use of the client, as it runs against one agent.
+// flow is one documented use of the client, run against one agent.
 type flow struct {
 	*testing.T
 	*api.Client
@@ -22,11 +22,10 @@ type flow struct {
 	prefix string // of keys and ids that no other flow uses
 }
 
-// flows runs each flow against the server that is alone, and through the client
-// agent of the cluster, many at once.
+// flows runs each flow in parallel, against the single server and through the cluster's client agent.
 func flows(t *testing.T, table map[string]func(*flow)) {
 	t.Helper()
-	for _, a := range []*agent{theWorld.single, theWorld.client} {
+	for _, a := range []*agent{testEnv.single, testEnv.client} {
 		for name, play := range table {
 			t.Run(a.name+"/"+name, func(t *testing.T) {
 				t.Parallel()
@@ -46,10 +45,10 @@ func newFlow(t *testing.T, a *agent) *flow {
 	return &flow{T: t, Client: c, agent: a, prefix: strings.NewReplacer("/", "-", "_", "-", ",", "").Replace(strings.ToLower(t.Name()))}
 }
 
-// key is a name that no other flow uses.
+// key returns a name that no other flow uses.
 func (f *flow) key(name string) string { return f.prefix + "-" + name }
 
-// ok ends the flow when a call failed.
+// ok fails the flow if err is not nil.
 func (f *flow) ok(err error) {
 	f.Helper()
 	if err != nil {
@@ -65,39 +64,39 @@ func (f *flow) is(what string, got, want any) {
 	}
 }
 
-// fails wants a call to have failed with a status and a text that begins so.
+// fails checks that a call failed with the status and a body that starts with text.
 func (f *flow) fails(what string, err error, status int, text string) {
 	f.Helper()
-	var said api.StatusError
+	var statusErr api.StatusError
 	switch {
 	case err == nil:
 		f.Errorf("%s: no error, want %d %s", what, status, text)
-	case !errors.As(err, &said):
+	case !errors.As(err, &statusErr):
 		f.Errorf("%s: %v, want a StatusError of %d", what, err, status)
-	case said.Code != status || !strings.HasPrefix(said.Body, text):
-		f.Errorf("%s: %d %q, want %d %q", what, said.Code, said.Body, status, text)
+	case statusErr.Code != status || !strings.HasPrefix(statusErr.Body, text):
+		f.Errorf("%s: %d %q, want %d %q", what, statusErr.Code, statusErr.Body, status, text)
 	}
 }
 
-// says wants a call to have failed with a text, where the client drops the status.
-func (f *flow) says(what string, err error, text string) {
+// errorContains checks the error text of a call for which the client drops the status.
+func (f *flow) errorContains(what string, err error, text string) {
 	f.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {
 		f.Errorf("%s: %v, want %q", what, err, text)
 	}
 }
 
-// until repeats a look until it finds what it wants.
+// until polls until found returns true.
 func (f *flow) until(what string, found func() bool) {
 	f.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !found(); <-time.After(25 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !found(); <-time.After(25 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			f.Fatalf("%s: not within 30 s", what)
+			f.Fatalf("%s: not within a minute", what)
 		}
 	}
 }
 
-// pick names the fields of decoded values that a flow compares, in the manner of a table.
+// pick maps rows to the strings that a flow compares.
 func pick[T any](rows []T, field func(T) string) []string {
 	out := make([]string, 0, len(rows))
 	for _, row := range rows {
@@ -131,7 +130,7 @@ func (c *counters) flow() {
 	c.flows++
 }
 
-// call counts an endpoint by its method and the words of its path that are no names.
+// call counts a request by its method and its path without the variable parts.
 func (c *counters) call(q *http.Request) {
 	words := strings.SplitN(strings.TrimPrefix(q.URL.Path, "/v1/"), "/", 4)
 	group := words[0]

@@ -101,7 +101,7 @@ func healthNear(f *flow) {
 	f.ok(err)
 }
 
-// healthServers: the servers are the service "consul", their nodes carry serfHealth.
+// healthServers checks that the servers are the service "consul" and that their nodes have serfHealth.
 func healthServers(f *flow) {
 	list, _, err := f.Health().Service("consul", "", true, nil)
 	f.ok(err)

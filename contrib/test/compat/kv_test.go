@@ -99,7 +99,7 @@ func checkAndSet(f *flow) {
 	f.ok(err)
 	f.is("value", string(pair.Value), "only if absent, absent")
 	stale := *pair
-	pair.Value = []byte("the right index") // the same value again would be no change
+	pair.Value = []byte("the right index") // writing the same value would not be a change
 	done, _, err := f.KV().CAS(pair, nil)
 	f.ok(err)
 	f.is("the right index", done, true)

@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/consul/api"
 )
 
-// TestLockCommand: `muster lock` and the client's Lock and Semaphore take turns at one prefix.
+// TestLockCommand checks that `muster lock` and the client's Lock and Semaphore exclude each other on one prefix.
 func TestLockCommand(t *testing.T) {
 	flows(t, map[string]func(*flow){
 		"command first":   commandFirst,
@@ -28,7 +28,7 @@ func TestLockCommand(t *testing.T) {
 	})
 }
 
-// locker is a `muster lock` whose command says that it runs and ends when it is told to.
+// locker is a `muster lock` process. Its command reports that it runs, and exits on request.
 type locker struct {
 	*exec.Cmd
 	stdin  io.WriteCloser
@@ -36,13 +36,13 @@ type locker struct {
 	stderr *strings.Builder
 }
 
-// lockCommand runs `muster lock` with flags and a shell line under it.
+// lockCommand runs `muster lock` with flags and a shell command.
 func (f *flow) lockCommand(line string, flags ...string) *locker {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), startWithin)
 	f.Cleanup(cancel)
 	args := append([]string{"lock", "-http-addr", f.agent.http(), "-pass-stdin", "-child-exit-code"}, flags...)
-	l := &locker{Cmd: exec.CommandContext(ctx, theWorld.binary, append(args, f.key("p"), line)...), stderr: &strings.Builder{}}
+	l := &locker{Cmd: exec.CommandContext(ctx, testEnv.binary, append(args, f.key("p"), line)...), stderr: &strings.Builder{}}
 	l.Stderr = l.stderr
 	var err error
 	l.stdin, err = l.StdinPipe()
@@ -54,10 +54,10 @@ func (f *flow) lockCommand(line string, flags ...string) *locker {
 	return l
 }
 
-// holding is a line under a lock that lasts until its input ends.
+// holding is a shell command that runs until its input ends.
 const holding = "echo held; cat"
 
-// held returns once the command runs.
+// held waits until the command runs.
 func (l *locker) held(f *flow) {
 	f.Helper()
 	if line, err := l.stdout.ReadString('\n'); err != nil || line != "held\n" {
@@ -73,10 +73,10 @@ func (l *locker) end(f *flow) {
 	}
 }
 
-// refused wants a command not to get a place within its time.
+// refused checks that the command times out without getting the lock.
 func (l *locker) refused(f *flow, why string) {
 	f.Helper()
-	_ = l.stdin.Close() // it may be gone
+	_ = l.stdin.Close() // it may have exited
 	if err := l.Wait(); err == nil || !strings.Contains(l.stderr.String(), why) {
 		f.Errorf("%v, said %q, want %q", err, l.stderr, why)
 	}
@@ -144,7 +144,7 @@ func semaphoreFirst(f *flow) {
 	f.ok(s.Release())
 }
 
-// lockOrSemaphore: a prefix is one of the two, and neither side takes it for the other.
+// lockOrSemaphore checks that neither side uses a lock's prefix as a semaphore, or the reverse.
 func lockOrSemaphore(f *flow) {
 	holder := f.lockCommand(holding)
 	holder.held(f)
@@ -155,7 +155,7 @@ func lockOrSemaphore(f *flow) {
 	holder.end(f)
 }
 
-// shared has commands and clients contend for places that are directories: to make one that is there fails.
+// shared makes commands and clients contend for slots. Each slot is a directory, so creating an occupied one fails.
 func shared(f *flow, places int) {
 	const each = 3
 	dir := f.TempDir()
@@ -182,7 +182,7 @@ func shared(f *flow, places int) {
 	}
 }
 
-// place is how the client gets one of some places, and gives it back.
+// place acquires and releases a slot with the client.
 func (f *flow) place(places int) (take func(<-chan struct{}) (<-chan struct{}, error), leave func() error) {
 	if places > 1 {
 		s, err := f.SemaphorePrefix(f.key("p"), places)
@@ -202,7 +202,7 @@ func turn(take func(<-chan struct{}) (<-chan struct{}, error), leave func() erro
 	for i := range places {
 		at := filepath.Join(dir, strconv.Itoa(i))
 		if err = os.Mkdir(at, 0o700); err == nil {
-			<-time.After(50 * time.Millisecond) // for an intruder to come
+			<-time.After(50 * time.Millisecond) // gives a second holder time to appear
 			err = os.Remove(at)
 			break
 		}

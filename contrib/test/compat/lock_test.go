@@ -26,7 +26,7 @@ func TestSemaphore(t *testing.T) {
 	})
 }
 
-// soon fails the flow when nothing arrives on a channel.
+// soon fails the flow if nothing arrives on a channel.
 func soon[T any](f *flow, what string, c <-chan T) (v T) {
 	f.Helper()
 	select {
@@ -133,8 +133,8 @@ func lockConflict(f *flow) {
 	f.is("key of another use", err, api.ErrLockConflict)
 }
 
-// electionRecipe is leader election as the guides tell it: candidates acquire one
-// key, the others watch it, and the next is chosen when the leader's session ends.
+// electionRecipe is the leader election of Consul's guides. Candidates acquire one key and watch it. The next one wins
+// when the leader's session ends.
 func electionRecipe(f *flow) {
 	key := f.key("leader")
 	leader, next := f.session(&api.SessionEntry{TTL: "10s", LockDelay: time.Microsecond}), f.session(&api.SessionEntry{TTL: "10s"})

@@ -1,9 +1,8 @@
-// Package compat drives Consul's own Go client, unmodified, through its documented
-// flows against real muster agents: a server that is alone, and a cluster of three
-// servers and a client agent. It is a module of its own, so that the daemon does not
-// inherit the client.
+// Package compat runs the documented flows of Consul's unmodified Go client against muster: a single server, and a
+// cluster of three servers and a client agent. It is a separate module, so that the daemon does not depend on the
+// client.
 //
-// The environment variable MUSTER names the binary to run; without it one is built.
+// The environment variable MUSTER names the binary. Without it, one is built.
 package compat
 
 import (
@@ -16,19 +15,19 @@ import (
 	"testing"
 )
 
-// world is what the tests run against.
-type world struct {
+// environment holds the agents that the tests use.
+type environment struct {
 	binary string
 	dir    string
-	net    string // the first three numbers of all addresses
+	net    string // first three octets of all addresses
 	single *agent
 	// servers and client are the cluster.
 	servers []*agent
 	client  *agent
 }
 
-// theWorld is set by TestMain before any test runs.
-var theWorld *world
+// testEnv is set by TestMain before any test runs.
+var testEnv *environment
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -56,9 +55,9 @@ func runTests(m *testing.M) (code int, err error) {
 			fmt.Fprintln(os.Stderr, "compat: the agents' logs are in", dir)
 		}
 	}()
-	w := &world{
+	w := &environment{
 		dir: dir, binary: os.Getenv("MUSTER"),
-		net: fmt.Sprintf("127.%d.%d", 1+rand.IntN(250), rand.IntN(256)), // other runs on this machine have others
+		net: fmt.Sprintf("127.%d.%d", 1+rand.IntN(250), rand.IntN(256)), // random, so that concurrent runs do not collide
 	}
 	if w.binary == "" {
 		w.binary = filepath.Join(dir, "muster")
@@ -72,7 +71,7 @@ func runTests(m *testing.M) (code int, err error) {
 	if err := w.start(); err != nil {
 		return 1, err
 	}
-	theWorld = w
+	testEnv = w
 	code = m.Run()
 	tally.print(os.Stdout)
 	return code, nil

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/consul/api"
 )
 
-// TestRefused: what muster does not have fails with a clear status, and nothing of it happens.
+// TestRefused checks that unsupported features fail with a clear status and have no effect.
 func TestRefused(t *testing.T) {
 	flows(t, map[string]func(*flow){
 		"ACL":      noACL,
@@ -39,7 +39,7 @@ func noACL(f *flow) {
 	} {
 		f.fails(what, call(), 401, "ACL support disabled")
 	}
-	// A token that clients send all the same is no hindrance.
+	// A token is ignored.
 	_, _, err := f.KV().Get(f.key("k"), &api.QueryOptions{Token: "any"})
 	f.ok(err)
 }
@@ -67,7 +67,7 @@ func noMesh(f *flow) {
 	} {
 		f.fails(what, call(), 404, noEndpoint)
 	}
-	// What a service says for a mesh is kept.
+	// A service's mesh settings are stored.
 	f.hold(&api.AgentServiceRegistration{Name: f.key("p"), Kind: api.ServiceKindConnectProxy, Port: 1,
 		Proxy: &api.AgentServiceConnectProxyConfig{DestinationServiceName: "web"}})
 	entries, _, err := f.Health().Service(f.key("p"), "", false, nil)
@@ -77,7 +77,7 @@ func noMesh(f *flow) {
 	}
 }
 
-// emptyMesh: who looks beside the plain instances for those of a mesh finds none, and is not woken.
+// emptyMesh checks that a query for mesh instances returns none, and does not wake.
 func emptyMesh(f *flow) {
 	f.newService()
 	q := &api.QueryOptions{WaitIndex: 1, WaitTime: 50 * time.Millisecond}
@@ -95,8 +95,8 @@ func emptyMesh(f *flow) {
 	f.is("gateways", len(gateways), 0)
 }
 
-// noScopes: what names a part of a catalog other than this one is refused, as by a Consul without them, and not
-// passed over.
+// noScopes checks that other namespaces, partitions and peers are refused instead of ignored, as Consul does without
+// them.
 func noScopes(f *flow) {
 	key := f.key("k")
 	_, err := f.KV().Put(&api.KVPair{Key: key}, &api.WriteOptions{Namespace: "team"})

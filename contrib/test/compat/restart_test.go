@@ -8,13 +8,13 @@ import (
 	"github.com/hashicorp/consul/api"
 )
 
-// TestLoneServerRestarts: a lock that is held through a client agent outlives a kill of the only server, which comes
-// back: what watches it waits on, and so do requests that come meanwhile.
+// TestLoneServerRestarts checks that a lock held through a client agent survives a kill and restart of the only server.
+// Watches and new requests wait for the server.
 func TestLoneServerRestarts(t *testing.T) {
-	w := theWorld
+	w := testEnv
 	server := w.agent("lone", 30, "-server", "-bootstrap")
 	guest := w.agent("guest", 31, "-retry-join", server.address)
-	guest.more = `{"performance": {"rpc_hold_timeout": "60s"}}` // a machine that does much else takes its time
+	guest.more = `{"performance": {"rpc_hold_timeout": "60s"}}` // allows for a busy machine
 	for _, a := range []*agent{server, guest} {
 		if err := a.start(); err != nil {
 			t.Fatal(err)
@@ -40,7 +40,7 @@ func TestLoneServerRestarts(t *testing.T) {
 		}
 		read <- err
 	}()
-	<-time.After(500 * time.Millisecond) // longer than it takes to fail
+	<-time.After(500 * time.Millisecond) // longer than an immediate failure would take
 	if err := server.start(); err != nil {
 		t.Fatal(err)
 	}

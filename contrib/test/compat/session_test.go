@@ -22,7 +22,7 @@ func TestSession(t *testing.T) {
 	})
 }
 
-// session makes a session that ends with the test at the latest.
+// session creates a session that is destroyed when the test ends.
 func (f *flow) session(s *api.SessionEntry) string {
 	f.Helper()
 	id, _, err := f.Session().Create(s, nil)
@@ -49,7 +49,7 @@ func sessionDefaults(f *flow) {
 	f.ok(err)
 	f.is("destroyed", f.info(id), (*api.SessionEntry)(nil))
 	_, err = f.Session().Destroy(id, nil)
-	f.ok(err) // once more is no error
+	f.ok(err) // repeating it is not an error
 }
 
 func sessionFields(f *flow) {
@@ -96,7 +96,7 @@ func sessionRenew(f *flow) {
 	_, err = f.Session().Destroy(id, nil)
 	f.ok(err)
 	s, _, err = f.Session().Renew(id, nil)
-	f.ok(err) // the client makes nil of 404
+	f.ok(err) // the client turns 404 into nil
 	f.is("renewed, gone", s, (*api.SessionEntry)(nil))
 }
 
@@ -145,7 +145,7 @@ func sessionEndedByCheck(f *flow) {
 	f.fails("critical check", err, 500, "Check '"+check+"' is in critical state")
 }
 
-// nodeCheck is the status in the catalog of a check of the agent's node.
+// nodeCheck returns the catalog's status of a check on the agent's node.
 func (f *flow) nodeCheck(id string) string {
 	f.Helper()
 	checks, _, err := f.Health().Node(f.agent.name, nil)

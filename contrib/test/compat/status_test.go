@@ -28,7 +28,7 @@ func (f *flow) servers() []string {
 	if f.agent.name == "single" {
 		return []string{f.agent.address + ":8300"}
 	}
-	return []string{theWorld.servers[0].address + ":8300", theWorld.servers[1].address + ":8300", theWorld.servers[2].address + ":8300"}
+	return []string{testEnv.servers[0].address + ":8300", testEnv.servers[1].address + ":8300", testEnv.servers[2].address + ":8300"}
 }
 
 func statusReads(f *flow) {
@@ -134,8 +134,8 @@ func operatorKeyring(f *flow) {
 	f.fails("install without encryption", err, 400, "gossip is not encrypted: this agent has no key (encrypt)")
 }
 
-// TestSnapshot saves, changes, and restores what was, on both worlds. It stands
-// alone: a restore takes the state away from under any other flow.
+// TestSnapshot saves a snapshot, changes data and restores it, on the single server and the cluster. It runs alone,
+// because a restore would break any other flow.
 func TestSnapshot(t *testing.T) {
 	flows(t, map[string]func(*flow){"save and restore": snapshotFlow})
 }

@@ -151,9 +151,9 @@ func txnTooMany(f *flow) {
 		ops = append(ops, f.kvOp(api.KVSet, "a", "1"))
 	}
 	_, _, _, err := f.Txn().Txn(ops, nil)
-	f.says("129 operations", err, "Transaction contains too many operations (129 > 128)")
+	f.errorContains("129 operations", err, "Transaction contains too many operations (129 > 128)")
 	_, _, _, err = f.Txn().Txn(api.TxnOps{{KV: &api.KVTxnOp{Verb: "bend", Key: "a"}}}, nil)
-	f.says("unknown verb", err, `"bend"`)
+	f.errorContains("unknown verb", err, `"bend"`)
 }
 
 func txnOld(f *flow) {

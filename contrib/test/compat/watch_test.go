@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/consul/api/watch"
 )
 
-// TestWatch runs the client's watch plans, which are what `consul watch` runs.
+// TestWatch runs the client's watch plans, which `consul watch` uses.
 func TestWatch(t *testing.T) {
 	flows(t, map[string]func(*flow){
 		"key": func(f *flow) {
@@ -59,7 +59,7 @@ func TestWatch(t *testing.T) {
 	})
 }
 
-// watch runs a plan until the flow ends; what its handler is given comes as JSON.
+// watch runs a plan until the flow ends, and delivers its results as JSON.
 func (f *flow) watch(params map[string]any) <-chan string {
 	f.Helper()
 	plan, err := watch.Parse(params)
@@ -83,7 +83,7 @@ func (f *flow) watch(params map[string]any) <-chan string {
 	return seen
 }
 
-// sees waits until the handler was given something that names it.
+// sees waits for a result that contains the value.
 func (f *flow) sees(seen <-chan string, name string) {
 	f.Helper()
 	for {
@@ -96,7 +96,7 @@ func (f *flow) sees(seen <-chan string, name string) {
 	}
 }
 
-// mentions reports whether a value stands anywhere in decoded JSON.
+// mentions reports whether decoded JSON contains a value.
 func mentions(value any, name string) bool {
 	switch v := value.(type) {
 	case string:

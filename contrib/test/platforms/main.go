@@ -1,5 +1,5 @@
-// Command platforms checks that muster compiles on other systems. It finds what the compiler's
-// type checker finds, in a fraction of the time: it makes no code, and reads no function of a dependency.
+// Command platforms checks that muster compiles on other systems. It only runs the type checker and skips the function
+// bodies of dependencies, so it is much faster than a build.
 //
 // Usage: go run ./contrib/test/platforms [GOOS/GOARCH ...]
 package main
@@ -20,7 +20,7 @@ import (
 	"sync"
 )
 
-// platforms are those that people build muster for, next to linux/amd64. contrib/docs/operations.md lists them.
+// platforms are the supported targets besides linux/amd64. contrib/docs/operations.md lists them.
 var platforms = []string{"linux/arm64", "darwin/arm64", "freebsd/amd64", "windows/amd64"}
 
 func main() {
@@ -42,11 +42,11 @@ func main() {
 	}
 }
 
-// source is one package, as "go list" tells of it.
+// source is a package in the output of "go list".
 type source struct {
 	Dir, ImportPath string
 	GoFiles         []string
-	ImportMap       map[string]string // import paths that mean another package, such as vendored ones
+	ImportMap       map[string]string // import paths that resolve to another package, such as vendored ones
 	Module          *struct{ Main bool }
 }
 
@@ -69,7 +69,7 @@ func check(platform, program string) error {
 		return err
 	}
 	done := map[string]*types.Package{"unsafe": types.Unsafe}
-	var wrong []error
+	var errs []error
 	for i, s := range sources { // dependencies come first
 		if s.ImportPath == "unsafe" {
 			continue
@@ -85,12 +85,12 @@ func check(platform, program string) error {
 				}
 				return nil, fmt.Errorf("no package %s", path)
 			}),
-			Error: func(err error) { wrong = append(wrong, err) },
+			Error: func(err error) { errs = append(errs, err) },
 		}
-		// Check returns the first of the errors that Error is told of.
+		// Check's error is only the first of those that Error has received.
 		done[s.ImportPath], _ = config.Check(s.ImportPath, files, parsed[i], nil)
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
 type importer func(path string) (*types.Package, error)
@@ -101,11 +101,11 @@ func (i importer) Import(path string) (*types.Package, error) { return i(path) }
 func list(system, machine, program string) ([]source, error) {
 	command := exec.Command("go", "list", "-deps", "-json=Dir,ImportPath,GoFiles,ImportMap,Module", program)
 	command.Env = append(os.Environ(), "GOOS="+system, "GOARCH="+machine, "CGO_ENABLED=0")
-	var said strings.Builder
-	command.Stderr = &said
+	var stderr strings.Builder
+	command.Stderr = &stderr
 	out, err := command.Output()
 	if err != nil {
-		return nil, fmt.Errorf("go list: %w: %s", err, said.String())
+		return nil, fmt.Errorf("go list: %w: %s", err, stderr.String())
 	}
 	var all []source
 	for decoder := json.NewDecoder(strings.NewReader(string(out))); ; {
@@ -121,17 +121,17 @@ func list(system, machine, program string) ([]source, error) {
 
 // parse reads the files of all packages.
 func parse(files *token.FileSet, sources []source) ([][]*ast.File, error) {
-	parsed, wrong := make([][]*ast.File, len(sources)), make([]error, len(sources))
+	parsed, errs := make([][]*ast.File, len(sources)), make([]error, len(sources))
 	var group sync.WaitGroup
 	for i, s := range sources {
 		group.Go(func() {
 			for _, name := range s.GoFiles {
 				file, err := parser.ParseFile(files, filepath.Join(s.Dir, name), nil, parser.SkipObjectResolution)
-				wrong[i] = errors.Join(wrong[i], err)
+				errs[i] = errors.Join(errs[i], err)
 				parsed[i] = append(parsed[i], file)
 			}
 		})
 	}
 	group.Wait()
-	return parsed, errors.Join(wrong...)
+	return parsed, errors.Join(errs...)
 }

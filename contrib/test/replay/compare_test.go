@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// unstable is what differs from run to run, and what stands for it in a comparison.
+// unstable lists the patterns that differ between runs, and their placeholders.
 var unstable = []struct {
 	what *regexp.Regexp
 	as   string
@@ -24,37 +24,38 @@ var unstable = []struct {
 	{regexp.MustCompile(`\b(\d+(\.\d+)?(ns|µs|ms|h|m|s))+\b\+?`), "AGE"},
 	{regexp.MustCompile(`\b\d+(\.\d+)? (B|KiB)`), "SIZE"},
 	{regexp.MustCompile(`(?i)(index\w*"?[ :=]+|\bterm[ =]+|\bid[ :]+|\bresyncs[ =]+)\d+`), "${1}N"},
-	// Who feeds a client, and who made a snapshot.
+	// The server that feeds a client, and the one that made a snapshot.
 	{regexp.MustCompile(`^( *server += ).*`), "${1}SERVER"},
 	{regexp.MustCompile(`^(Node +)server\d$`), "${1}SERVER"},
-	// Who leads: in the lists of raft's members, and in those of their health.
+	// The leader, in the lists of raft peers and of server health.
 	{regexp.MustCompile(`(leader|follower) +(true|false) +(\d) +\d+ +(-|\d+ commits)`), "ROLE $2 $3 N N"},
 	{regexp.MustCompile(`(alive|failed) +(true|false) +(true|false) +(true|false) +AGE`), "$1 ROLE $3 $4 AGE"},
 	{regexp.MustCompile(`[ \t]+`), " "},
 }
 
-// settled is a line without what differs from run to run.
-func settled(line string) string {
+// normalize replaces the parts of a line that differ between runs.
+func normalize(line string) string {
 	for _, u := range unstable {
 		line = u.what.ReplaceAllString(line, u.as)
 	}
 	return strings.TrimRight(line, " ")
 }
 
-// shuffled are commands whose lines come in any order.
-var shuffled = regexp.MustCompile(`^(dig|muster (why|operator))\b`)
+// unordered matches the commands whose output lines have no fixed order.
+var unordered = regexp.MustCompile(`^(dig|muster (why|operator))\b`)
 
-// agrees reports whether a command printed what the page has. "..." there stands for anything, alone on a line for any lines.
-func agrees(c command, got string) bool {
+// outputMatches reports whether a command's output matches the transcript. There, "..." matches any text, or any lines
+// if it is alone on its line.
+func outputMatches(c command, got string) bool {
 	var have []string
 	for line := range strings.Lines(strings.TrimRight(got, "\n ")) {
-		have = append(have, settled(strings.TrimRight(line, "\n")))
+		have = append(have, normalize(strings.TrimRight(line, "\n")))
 	}
 	var want []string
 	for _, line := range c.want {
-		want = append(want, settled(line))
+		want = append(want, normalize(line))
 	}
-	if shuffled.MatchString(c.text) && !slices.Contains(want, "...") {
+	if unordered.MatchString(c.text) && !slices.Contains(want, "...") {
 		slices.Sort(have)
 		slices.Sort(want)
 	}
@@ -73,7 +74,7 @@ func agrees(c command, got string) bool {
 	return regexp.MustCompile(pattern + "$").MatchString(text)
 }
 
-func TestAgrees(t *testing.T) {
+func TestOutputMatches(t *testing.T) {
 	for _, c := range []struct {
 		command, want, got string
 		agrees             bool
@@ -102,7 +103,7 @@ func TestAgrees(t *testing.T) {
 		if c.want == "" {
 			want = nil
 		}
-		if agrees(command{text: c.command, want: want}, c.got) != c.agrees {
+		if outputMatches(command{text: c.command, want: want}, c.got) != c.agrees {
 			t.Errorf("%s: match of %q and %q is not %v", c.command, c.want, c.got, c.agrees)
 		}
 	}

@@ -13,10 +13,10 @@ import (
 var (
 	link    = regexp.MustCompile(`\]\(([^)#\s]*)(?:#([^)\s]*))?\)`)
 	heading = regexp.MustCompile(`(?m)^#+ (.*)$`)
-	dropped = regexp.MustCompile(`[^\p{L}\p{N} _-]`) // from a heading, to make what links to it say
+	dropped = regexp.MustCompile(`[^\p{L}\p{N} _-]`) // removed from a heading to get its anchor
 )
 
-// TestLinks: what the pages point at, in the repository, is there.
+// TestLinks checks that all relative links and their anchors exist.
 func TestLinks(t *testing.T) {
 	anchors := func(page string) map[string]bool {
 		text, err := os.ReadFile(page)

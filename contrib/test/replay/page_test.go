@@ -27,32 +27,32 @@ import (
 	"testing"
 )
 
-const top = "../../.." // of the repository
+const repoRoot = "../../.."
 
 // block is a fenced block of a page.
 type block struct {
 	page    string
 	line    int    // of its fence
-	kind    string // what the fence says
-	marked  bool   // whether a comment speaks of it
+	kind    string // language of the fence
+	marked  bool   // has a replay directive
 	setting string // dev, cluster, shell, no
 	anew    bool
-	file    string   // the path the block is a file at; empty: it is a transcript
+	file    string   // path to write the block to; empty for a transcript
 	host    string   // of the file
-	steps   []string // to be done before
+	steps   []string // run before the block
 	lines   []string
 }
 
 func (b *block) at() string { return fmt.Sprintf("%s:%d", filepath.Base(b.page), b.line) }
 
-var mark = regexp.MustCompile(`^(dev|cluster|shell)( anew)?(?: file (\S+)(?: on (\S+))?)?$|^(no), \S`)
+var directive = regexp.MustCompile(`^(dev|cluster|shell)( anew)?(?: file (\S+)(?: on (\S+))?)?$|^(no), \S`)
 
-// blocks reads the fenced blocks of a page, and tells of comments that cannot be understood or speak of no block.
-func blocks(page, text string) (list []block, errs []error) {
-	var open *block // inside of a fence
-	var pending *block // by a comment, until the next block
-	inComment := false // a comment of several lines
-	indent := ""    // of the fence
+// parseBlocks returns the fenced blocks of a page, and an error for each invalid or dangling replay directive.
+func parseBlocks(page, text string) (list []block, errs []error) {
+	var open *block    // the block whose fence is open
+	var pending *block // the directive that waits for its block
+	inComment := false // inside a multi-line directive
+	indent := ""       // of the fence
 	for i, line := range strings.Split(text, "\n") {
 		bare := strings.TrimSpace(line)
 		fail := func(what string) { errs = append(errs, fmt.Errorf("%s:%d: %s", filepath.Base(page), i+1, what)) }
@@ -65,7 +65,7 @@ func blocks(page, text string) (list []block, errs []error) {
 		case begins:
 			comment, ends := strings.CutSuffix(comment, "-->")
 			inComment = !ends
-			m := mark.FindStringSubmatch(strings.TrimSpace(comment))
+			m := directive.FindStringSubmatch(strings.TrimSpace(comment))
 			if m == nil {
 				fail("invalid replay directive")
 				m = make([]string, 6)
@@ -90,17 +90,17 @@ func blocks(page, text string) (list []block, errs []error) {
 	return list, errs
 }
 
-// command is a line of a transcript and what it printed.
+// command is a command of a transcript and its expected output.
 type command struct {
-	host string // whose prompt it is; empty: the first one's
+	host string // from the prompt; empty for the default host
 	text string
 	want []string
 }
 
 var prompt = regexp.MustCompile(`^([a-z0-9]*)\$ (.*)`)
 
-// commands takes a transcript apart. A command goes on to where its quotes are closed.
-func commands(lines []string) (list []command, err error) {
+// parseCommands splits a transcript into commands. A command continues until its single quotes are closed.
+func parseCommands(lines []string) (list []command, err error) {
 	for _, line := range lines {
 		last := len(list) - 1
 		m := prompt.FindStringSubmatch(line)
@@ -118,14 +118,14 @@ func commands(lines []string) (list []command, err error) {
 	return list, nil
 }
 
-// pages are the README and all pages of the documentation.
+// pages returns the paths of the README and all pages of the manual.
 func pages(t *testing.T) []string {
 	t.Helper()
-	list, err := filepath.Glob(filepath.Join(top, "contrib/docs/*.md"))
+	list, err := filepath.Glob(filepath.Join(repoRoot, "contrib/docs/*.md"))
 	if err != nil || len(list) < 8 {
 		t.Fatalf("pages: %v, %v", list, err)
 	}
-	return slices.Insert(list, 0, filepath.Join(top, "README.md"))
+	return slices.Insert(list, 0, filepath.Join(repoRoot, "README.md"))
 }
 
 func read(t *testing.T, page string) []block {
@@ -134,14 +134,14 @@ func read(t *testing.T, page string) []block {
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, errs := blocks(page, string(text))
+	list, errs := parseBlocks(page, string(text))
 	for _, err := range errs {
 		t.Error(err)
 	}
 	return list
 }
 
-// Nothing is left out silently.
+// No transcript may be skipped silently.
 func TestEveryTranscriptHasADirective(t *testing.T) {
 	for _, page := range pages(t) {
 		for _, b := range read(t, page) {
@@ -155,8 +155,8 @@ func TestEveryTranscriptHasADirective(t *testing.T) {
 	}
 }
 
-func TestBlocks(t *testing.T) {
-	list, errs := blocks("p.md", "<!-- replay: cluster file /a on web1\n$ x\n-->\n```json\n{}\n```\n  ```console\n  $ a '\n  b'\n    c\n  ```\n"+
+func TestParseBlocks(t *testing.T) {
+	list, errs := parseBlocks("p.md", "<!-- replay: cluster file /a on web1\n$ x\n-->\n```json\n{}\n```\n  ```console\n  $ a '\n  b'\n    c\n  ```\n"+
 		"<!-- replay: no, why -->\n\n```console\n```\n<!-- replay: no -->\n```\n```\n<!-- replay: dev -->\ntext\n")
 	got := fmt.Sprintf("%+v", list)
 	want := "[{page:p.md line:4 kind:json marked:true setting:cluster anew:false file:/a host:web1 steps:[$ x] lines:[{}]}" +
@@ -169,11 +169,11 @@ func TestBlocks(t *testing.T) {
 	if fmt.Sprint(errs) != "[p.md:16: invalid replay directive p.md:20: no block follows the replay directive]" {
 		t.Error(errs)
 	}
-	cmds, err := commands(list[1].lines)
+	cmds, err := parseCommands(list[1].lines)
 	if fmt.Sprintf("%q", cmds) != `[{"" "a '\nb'" ["  c"]}]` || err != nil {
 		t.Errorf("%q, %v", cmds, err)
 	}
-	if _, err := commands([]string{"c"}); err == nil {
+	if _, err := parseCommands([]string{"c"}); err == nil {
 		t.Error("output without a command is accepted")
 	}
 }

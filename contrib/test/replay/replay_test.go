@@ -15,9 +15,9 @@ import (
 	"muster/contrib/cluster/fleet"
 )
 
-// reads are commands that change nothing, or nothing more when repeated. So they are repeated until they print what the page has,
-// because probes, gossip and elections take their time.
-var reads = regexp.MustCompile(`^(dig |for name in |curl -N |curl -s '?http|muster (consul compare|why|query|members|info|checks|kv (get|put)|catalog|rtt|watch|operator (raft list-peers|autopilot health))\b)`)
+// idempotent matches the commands that are safe to repeat. They are retried until their output matches, because probes,
+// gossip and elections take time.
+var idempotent = regexp.MustCompile(`^(dig |for name in |curl -N |curl -s '?http|muster (consul compare|why|query|members|info|checks|kv (get|put)|catalog|rtt|watch|operator (raft list-peers|autopilot health))\b)`)
 
 // TestReplay runs the transcripts of all pages.
 func TestReplay(t *testing.T) {
@@ -26,7 +26,7 @@ func TestReplay(t *testing.T) {
 			t.Fatalf("%s is not installed", tool)
 		}
 	}
-	muster := os.Getenv("MUSTER") // a program to run in place of one built from this tree
+	muster := os.Getenv("MUSTER") // a binary to use instead of a build of this tree
 	if muster == "" {
 		muster = filepath.Join(t.TempDir(), "muster")
 		if out, err := exec.Command("go", "build", "-o", muster, "muster/cmd/muster").CombinedOutput(); err != nil {
@@ -42,12 +42,12 @@ func TestReplay(t *testing.T) {
 	for _, page := range list {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			t.Parallel() // pages mostly wait, and each has its own addresses
-			stages := map[string]*stage{}
+			bySetting := map[string]*sandbox{}
 			for _, b := range read(t, page) {
 				if !b.marked || b.setting == "no" {
 					continue
 				}
-				s := stages[b.setting]
+				s := bySetting[b.setting]
 				if s != nil && b.anew {
 					s.close()
 				}
@@ -56,8 +56,8 @@ func TestReplay(t *testing.T) {
 					if b.setting == "cluster" {
 						agentConfig = config
 					}
-					s = newStage(t, b.setting, muster, agentConfig)
-					stages[b.setting] = s
+					s = newSandbox(t, b.setting, muster, agentConfig)
+					bySetting[b.setting] = s
 				}
 				s.replay(b)
 			}
@@ -65,7 +65,7 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// clusterConfig is the file that the README has people put on every host.
+// clusterConfig returns the configuration file that the README puts on every host.
 func clusterConfig(t *testing.T, readme string) string {
 	t.Helper()
 	for _, b := range read(t, readme) {
@@ -77,8 +77,8 @@ func clusterConfig(t *testing.T, readme string) string {
 	return ""
 }
 
-// replay does what stands before a block, then the block.
-func (s *stage) replay(b block) {
+// replay runs a block's steps and then the block.
+func (s *sandbox) replay(b block) {
 	s.t.Helper()
 	for _, step := range b.steps {
 		s.step(step)
@@ -86,7 +86,7 @@ func (s *stage) replay(b block) {
 	if b.file != "" {
 		name := b.host
 		if name == "" {
-			name = s.first
+			name = s.defaultHost
 		}
 		if s.hosts[name] == nil {
 			s.t.Fatalf("%s: there is no host %q", b.at(), name)
@@ -94,20 +94,20 @@ func (s *stage) replay(b block) {
 		s.write(s.hosts[name], b.file, strings.Join(b.lines, "\n"))
 		return
 	}
-	list, err := commands(b.lines)
+	list, err := parseCommands(b.lines)
 	if err != nil {
 		s.t.Errorf("%s: %v", b.at(), err)
 	}
 	for _, c := range list {
 		got := ""
 		try := func(context.Context) (err error) {
-			if got, err = s.run(c); agrees(c, got) {
+			if got, err = s.run(c); outputMatches(c, got) {
 				return nil
 			}
 			return errors.Join(errors.New("the output differs"), err)
 		}
 		err := try(s.t.Context())
-		if err != nil && reads.MatchString(c.text) {
+		if err != nil && idempotent.MatchString(c.text) {
 			err = fleet.Await(s.t.Context(), try)
 		}
 		if err != nil {

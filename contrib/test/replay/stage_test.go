@@ -20,8 +20,8 @@ import (
 	"muster/contrib/cluster/fleet"
 )
 
-// numbers are the hosts of the cluster, by the last number of their addresses on the pages, 10.0.0.N.
-var numbers = map[string]int{"server1": 1, "server2": 2, "server3": 3, "server4": 4, "server5": 5, "server6": 6, "web1": 11}
+// hostNumbers maps each host of the cluster to the N of its address in the manual, 10.0.0.N.
+var hostNumbers = map[string]int{"server1": 1, "server2": 2, "server3": 3, "server4": 4, "server5": 5, "server6": 6, "web1": 11}
 
 // A sandbox uses the networks 127.secondOctet.2N and 127.secondOctet.2N+1, where N counts the sandboxes.
 // The octet is random so that concurrent runs do not collide.
@@ -30,17 +30,17 @@ var (
 	sandboxes   atomic.Int32
 )
 
-// stage is what the blocks of a page with one setting are run on.
-type stage struct {
-	t     *testing.T
-	dir   string
-	first string // whose a prompt without a name is
-	hosts map[string]*host
-	end   []func() // ends what commands left running
+// sandbox runs the blocks of one page that share a setting.
+type sandbox struct {
+	t           *testing.T
+	dir         string
+	defaultHost string // host of a prompt without a name
+	hosts       map[string]*host
+	killers     []func() // kill the background commands
 }
 
-// host is a machine of the pages: on this one a directory and two addresses, with the usual ports.
-// bind is what the pages call 10.0.0.N, client what is 127.0.0.1 there.
+// host simulates a machine of the manual with a directory and two addresses, and uses the default ports. bind replaces
+// 10.0.0.N, and client replaces 127.0.0.1.
 type host struct {
 	name, dir, bind, client string
 	flags                   []string
@@ -48,15 +48,15 @@ type host struct {
 	in, out                 *strings.Replacer
 }
 
-func newStage(t *testing.T, setting, muster, config string) *stage {
+func newSandbox(t *testing.T, setting, muster, config string) *sandbox {
 	t.Helper()
-	s := &stage{t: t, dir: t.TempDir(), hosts: map[string]*host{}}
+	s := &sandbox{t: t, dir: t.TempDir(), hosts: map[string]*host{}}
 	t.Cleanup(s.close)
 	a, b := secondOctet, 2*sandboxes.Add(1)
 	switch setting {
 	case "cluster":
-		s.first = "server1"
-		for name, n := range numbers {
+		s.defaultHost = "server1"
+		for name, n := range hostNumbers {
 			h := &host{name: name, bind: fmt.Sprintf("127.%d.%d.%d", a, b, n), client: fmt.Sprintf("127.%d.%d.%d", a, b+1, n)}
 			if name != "web1" {
 				h.flags = []string{"-server", "-bootstrap-expect", "3"}
@@ -64,10 +64,10 @@ func newStage(t *testing.T, setting, muster, config string) *stage {
 			s.hosts[name] = h
 		}
 	case "dev":
-		s.first = "vm"
+		s.defaultHost = "vm"
 		s.hosts["vm"] = &host{name: "vm", bind: fmt.Sprintf("127.%d.%d.1", a, b), client: fmt.Sprintf("127.%d.%d.1", a, b), flags: []string{"-dev"}}
 	case "shell":
-		s.first = "vm"
+		s.defaultHost = "vm"
 		s.hosts["vm"] = &host{name: "vm", client: "127.0.0.1"}
 	}
 	must(t, os.MkdirAll(filepath.Join(s.dir, "bin"), 0o700), os.MkdirAll(filepath.Join(s.dir, "work"), 0o700),
@@ -79,16 +79,16 @@ func newStage(t *testing.T, setting, muster, config string) *stage {
 		must(t, os.MkdirAll(h.dir+"/var/lib", 0o700))
 		s.write(h, "/etc/muster.d/muster.json", config)
 	}
-	s.begin(setting)
+	s.start(setting)
 	return s
 }
 
-// begin starts what runs before the first block, and waits until it works.
-func (s *stage) begin(setting string) {
+// start starts the agents of a setting and waits until they are ready.
+func (s *sandbox) start(setting string) {
 	s.t.Helper()
 	switch setting {
 	case "dev":
-		files, err := filepath.Glob(filepath.Join(top, "contrib/example/*.json"))
+		files, err := filepath.Glob(filepath.Join(repoRoot, "contrib/example/*.json"))
 		must(s.t, err)
 		for _, f := range files {
 			text, err := os.ReadFile(f)
@@ -106,11 +106,11 @@ func (s *stage) begin(setting string) {
 	}
 }
 
-// translate makes what turns the words of a page into those of this machine, and back.
+// translate builds the replacers between the manual's paths and addresses and the real ones.
 func (h *host) translate(all map[string]*host) {
 	pairs := [][2]string{{"/etc/muster.d", h.dir + "/etc/muster.d"}, {"/var/lib/muster", h.dir + "/var/lib/muster"}}
 	if len(all) > 1 {
-		for name, n := range numbers {
+		for name, n := range hostNumbers {
 			pairs = append(pairs, [2]string{fmt.Sprintf("10.0.0.%d", n), all[name].bind})
 		}
 		slices.SortFunc(pairs[2:], func(a, b [2]string) int { return len(b[0]) - len(a[0]) }) // 10.0.0.11 before 10.0.0.1
@@ -123,8 +123,8 @@ func (h *host) translate(all map[string]*host) {
 	h.in, h.out = strings.NewReplacer(in...), strings.NewReplacer(out...)
 }
 
-// write makes a file of a host. One without a leading slash is where commands run.
-func (s *stage) write(h *host, path, text string) {
+// write creates a file on a host. A relative path is in the working directory of the commands.
+func (s *sandbox) write(h *host, path, text string) {
 	s.t.Helper()
 	path = h.in.Replace(path)
 	if !filepath.IsAbs(path) {
@@ -135,10 +135,10 @@ func (s *stage) write(h *host, path, text string) {
 	must(s.t, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(h.in.Replace(text)), 0o600))
 }
 
-// step does a line of a comment.
-func (s *stage) step(line string) {
+// step runs one step of a replay directive.
+func (s *sandbox) step(line string) {
 	s.t.Helper()
-	if c, err := commands([]string{line}); err == nil {
+	if c, err := parseCommands([]string{line}); err == nil {
 		must(s.t, fleet.Await(s.t.Context(), func(context.Context) error {
 			out, err := s.run(c[0])
 			if err != nil {
@@ -153,10 +153,10 @@ func (s *stage) step(line string) {
 	h := s.hosts[name]
 	switch {
 	case line == "end":
-		for _, end := range s.end {
+		for _, end := range s.killers {
 			end()
 		}
-		s.end = nil
+		s.killers = nil
 	case h == nil:
 		s.t.Fatalf("unknown step %q", line)
 	case verb == "start":
@@ -172,7 +172,7 @@ func (s *stage) step(line string) {
 	}
 }
 
-// start runs the agent of a host as the pages say, but at its addresses.
+// start starts the host's agent.
 func (h *host) start(muster string, flags []string) error {
 	log, err := os.OpenFile(h.dir+"/log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -186,7 +186,7 @@ func (h *host) start(muster string, flags []string) error {
 	return h.agent.Start()
 }
 
-// stop ends the agent of a host, if one runs, or waits until it has ended by itself.
+// stop signals the host's agent, if it has one, and waits for it to exit.
 func (h *host) stop(sig syscall.Signal) error {
 	if h.agent == nil {
 		return nil
@@ -194,17 +194,17 @@ func (h *host) stop(sig syscall.Signal) error {
 	if err := h.agent.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
-	_ = h.agent.Wait() // that it was killed is no news
+	_ = h.agent.Wait() // the exit status of a killed process is irrelevant
 	h.agent = nil
 	return nil
 }
 
-// run has a shell run a command of a page and returns what it printed, in the page's words.
-func (s *stage) run(c command) (string, error) {
+// run runs a command in bash. It returns the output with the manual's paths and addresses.
+func (s *sandbox) run(c command) (string, error) {
 	s.t.Helper()
 	h := s.hosts[c.host]
 	if c.host == "" {
-		h = s.hosts[s.first]
+		h = s.hosts[s.defaultHost]
 	}
 	if h == nil {
 		s.t.Fatalf("unknown host in the prompt %s$", c.host)
@@ -215,14 +215,14 @@ func (s *stage) run(c command) (string, error) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
 	text := h.in.Replace(c.text)
-	if strings.HasPrefix(text, "curl -N") { // it does not end by itself
+	if strings.HasPrefix(text, "curl -N") { // it never exits
 		text = "timeout 2 " + text
 	}
 	cmd := exec.CommandContext(ctx, "bash", "-c", text)
-	cmd.Stdout, cmd.Stderr = out, out // a file: what stays in the background holds up nobody
+	cmd.Stdout, cmd.Stderr = out, out // with a pipe, Wait would wait for background commands
 	cmd.Dir = filepath.Join(s.dir, "work")
 	if strings.HasPrefix(text, "go ") {
-		cmd.Dir = top
+		cmd.Dir = repoRoot
 	}
 	cmd.Env = append(os.Environ(), "LC_ALL=C", "CURL_HOME="+s.dir, "MUSTER_HTTP_ADDR="+h.client+":8500", "PATH="+s.dir+"/bin:"+os.Getenv("PATH"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -230,7 +230,7 @@ func (s *stage) run(c command) (string, error) {
 		return "", err
 	}
 	if strings.HasSuffix(text, "&") {
-		s.end = append(s.end, func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }) // all may be gone by then
+		s.killers = append(s.killers, func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }) // the group may have exited
 	}
 	err = cmd.Wait()
 	printed, readErr := os.ReadFile(out.Name())
@@ -238,8 +238,8 @@ func (s *stage) run(c command) (string, error) {
 	return h.out.Replace(string(printed)), err
 }
 
-func (s *stage) close() {
-	for _, end := range s.end {
+func (s *sandbox) close() {
+	for _, end := range s.killers {
 		end()
 	}
 	for _, h := range s.hosts {

@@ -17,9 +17,9 @@ var (
 	code  = regexp.MustCompile("`[^`]*`")
 )
 
-// tableFaults lists the tables that readers see as plain text, and rows whose cells have no column.
+// tableFaults reports tables that would render as plain text, and rows with the wrong number of cells.
 func tableFaults(text string) (faults []string) {
-	fenced, head := false, 0 // head is the line of the table's head, from 1
+	fenced, head := false, 0 // head is the 1-based line of the table's header
 	columns := 0
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {

@@ -1,6 +1,5 @@
-// Package prometheus runs Prometheus' own consul_sd against a running agent, whose
-// host:port is in CONSUL_HTTP_ADDR. It is a module of its own because of what
-// Prometheus needs; Debian's package is built without consul_sd.
+// Package prometheus runs Prometheus' consul_sd against the agent at CONSUL_HTTP_ADDR. Debian's package is built
+// without consul_sd. This is a separate module because of Prometheus' many dependencies.
 package prometheus
 
 import (
@@ -58,7 +57,7 @@ func TestConsulSD(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if conf.Services != nil { // a service that is gone from all of them is no longer watched
+			if conf.Services != nil { // a service that has no instances left is no longer watched
 				await(t, seen)
 			}
 		})

@@ -15,24 +15,24 @@ import (
 	"github.com/hashicorp/consul/api"
 )
 
-// doors are the lone servers of two datacenters that know of each other. The first is asked over TLS,
-// by those who have a certificate, and over a unix socket.
-type doors struct {
+// listeners holds the single servers of two federated datacenters. The first also listens with mutual TLS and on a unix
+// socket.
+type listeners struct {
 	east, west *agent
 	socket     string
 	certs      string // directory of certificates
 }
 
-// TestDoors drives the client through each door of an agent, and from there to another datacenter.
-func TestDoors(t *testing.T) {
-	d := openDoors(t)
+// TestListeners runs the client through each listener of an agent, and from there to another datacenter.
+func TestListeners(t *testing.T) {
+	d := startListeners(t)
 	for name, enter := range map[string]func(*api.Config){
 		"tls":  func(c *api.Config) { c.Address, c.TLSConfig = d.secure(), d.trust("dc1-cli-consul-0") },
 		"unix": func(c *api.Config) { c.Address = "unix://" + d.socket },
 	} {
 		for what, play := range map[string]func(*flow){
 			"kv": putGetDelete, "lock": lockUnlock, "semaphore": semaphoreUse, "blocking": blockKey, "service": agentService,
-			"other datacenter": func(f *flow) { abroad(f, d) },
+			"other datacenter": func(f *flow) { remoteDatacenter(f, d) },
 		} {
 			t.Run(name+"/"+what, func(t *testing.T) {
 				t.Parallel()
@@ -40,13 +40,13 @@ func TestDoors(t *testing.T) {
 			})
 		}
 	}
-	t.Run("strangers", func(t *testing.T) { strangers(t, d) })
+	t.Run("untrustedClients", func(t *testing.T) { untrustedClients(t, d) })
 }
 
-func openDoors(t *testing.T) *doors {
+func startListeners(t *testing.T) *listeners {
 	t.Helper()
-	w := theWorld
-	d := &doors{east: w.agent("east", 20, "-server", "-bootstrap"), certs: t.TempDir()}
+	w := testEnv
+	d := &listeners{east: w.agent("east", 20, "-server", "-bootstrap"), certs: t.TempDir()}
 	d.west = w.agent("west", 21, "-server", "-bootstrap", "-datacenter", "dc2", "-retry-join-wan", d.east.address, "-retry-interval-wan", "500ms")
 	d.socket = filepath.Join(d.certs, "http.sock")
 	for _, args := range [][]string{
@@ -76,11 +76,11 @@ func openDoors(t *testing.T) *doors {
 	return d
 }
 
-// secure is where the east is asked over TLS.
-func (d *doors) secure() string { return "https://" + d.east.address + ":8501" }
+// secure returns the TLS address of the datacenter east.
+func (d *listeners) secure() string { return "https://" + d.east.address + ":8501" }
 
-// trust is the CA of the agents, with a certificate to show, if one is named.
-func (d *doors) trust(own string) api.TLSConfig {
+// trust returns a TLS configuration with the agents' CA, and with a client certificate if one is named.
+func (d *listeners) trust(own string) api.TLSConfig {
 	c := api.TLSConfig{CAFile: filepath.Join(d.certs, "muster-agent-ca.pem")}
 	if own != "" {
 		c.CertFile, c.KeyFile = filepath.Join(d.certs, own+".pem"), filepath.Join(d.certs, own+"-key.pem")
@@ -88,10 +88,10 @@ func (d *doors) trust(own string) api.TLSConfig {
 	return c
 }
 
-// flow enters by a door that a configuration of the client names.
-func (d *doors) flow(t *testing.T, enter func(*api.Config)) *flow {
+// flow returns a flow that uses the listener of a client configuration.
+func (d *listeners) flow(t *testing.T, enter func(*api.Config)) *flow {
 	t.Helper()
-	f := newFlow(t, d.east) // its client is that of the plain door
+	f := newFlow(t, d.east) // its client uses the plaintext listener
 	cfg := api.DefaultConfig()
 	enter(cfg)
 	c, err := api.NewClient(cfg)
@@ -101,14 +101,14 @@ func (d *doors) flow(t *testing.T, enter func(*api.Config)) *flow {
 	return f
 }
 
-// blockKey: a query waits for its key, and for no other.
+// blockKey checks that a blocking query wakes only for its own key.
 func blockKey(f *flow) {
 	f.put("k")()
 	f.wakes(f.readKey(f.key("k")), f.put("k"))
 }
 
-// abroad reads and writes the other datacenter through this one.
-func abroad(f *flow, d *doors) {
+// remoteDatacenter reads and writes the other datacenter through this one.
+func remoteDatacenter(f *flow, d *listeners) {
 	f.until("both datacenters are known", func() bool {
 		all, err := f.Catalog().Datacenters()
 		f.ok(err)
@@ -127,7 +127,7 @@ func abroad(f *flow, d *doors) {
 	f.is("at home", pair, (*api.KVPair)(nil))
 	nodes, _, err := f.Catalog().Nodes(q)
 	f.ok(err)
-	nodes = slices.DeleteFunc(nodes, func(n *api.Node) bool { return strings.HasPrefix(n.Node, "testdoors-") }) // of the same flow through another door
+	nodes = slices.DeleteFunc(nodes, func(n *api.Node) bool { return strings.HasPrefix(n.Node, "testdoors-") }) // from the same flow through another listener
 	f.is("nodes", pick(nodes, func(n *api.Node) string { return n.Node + " " + n.Datacenter }), []string{"west dc2"})
 	servers, _, err := f.Health().Service("consul", "", true, q)
 	f.ok(err)
@@ -162,8 +162,9 @@ func abroad(f *flow, d *doors) {
 	f.fails("an unknown datacenter", err, 500, "No path to datacenter")
 }
 
-// strangers: who has no certificate, one of another CA, or knows another CA, gets nowhere; and the socket is its owner's alone.
-func strangers(t *testing.T, d *doors) {
+// untrustedClients checks that TLS fails without a certificate, with one of another CA, or with trust in another CA. It
+// also checks that only the owner can use the socket.
+func untrustedClients(t *testing.T, d *listeners) {
 	ask := func(tls api.TLSConfig) error {
 		cfg := api.DefaultConfig()
 		cfg.Address, cfg.TLSConfig = d.secure(), tls
