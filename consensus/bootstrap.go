@@ -1,55 +1,34 @@
 package consensus
 
 import (
-	"fmt"
-
-	"muster/consensus/disk"
+	"context"
+	"errors"
 
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/consensus/disk"
+	"muster/consensus/internal/raftlog"
+	"muster/consensus/logstore"
 )
 
 // Keys in the stable store.
 const (
-	keyID        = disk.KeyID
 	keyBootstrap = disk.KeyBootstrap // "begun" or "done"; absent if this server never bootstrapped
 	keyRaftTerm  = "CurrentTerm"     // written by raft
 )
-
-// notFound is the in-memory store's error text for a missing key. Raft compares the text too.
-const notFound = "not found"
 
 const (
 	bootstrapBegun = "begun"
 	bootstrapDone  = disk.BootstrapDone
 )
 
-// claim binds the directory to a node ID, or checks the ID it is bound to. Votes cast under one ID must not be reused
-// or forgotten under another.
-func claim(cfg Config, s *Backend) error {
-	existing, err := raft.HasExistingState(s.Log, s.Stable, s.Snapshots)
-	if err != nil {
-		return fmt.Errorf("read raft state of %s: %w", cfg.Dir, err)
-	}
-	id, err := note(s.Stable, keyID)
-	switch {
-	case err != nil:
-		return fmt.Errorf("read node id of %s: %w", cfg.Dir, err)
-	case id == "" && existing:
-		return fmt.Errorf("data directory %s holds raft state without a node id: it was not written by muster, or only in part", cfg.Dir)
-	case id == "":
-		return s.Stable.Set([]byte(keyID), []byte(cfg.ID))
-	case id != cfg.ID:
-		return fmt.Errorf("data directory %s belongs to node id %s, but this node's id is %s: restore the former node id or use another directory", cfg.Dir, id, cfg.ID)
-	}
-	return nil
-}
-
 // bootstrap creates a single-server cluster if cfg.Bootstrap is set and there is no raft state yet.
-func bootstrap(cfg Config, s *Backend) error {
+func bootstrap(cfg Config, s *logstore.Backend) error {
 	if err := repairInterruptedBootstrap(s); err != nil {
 		return err
 	}
-	existing, err := raft.HasExistingState(s.Log, s.Stable, s.Snapshots)
+	existing, err := s.HasState()
 	switch {
 	case err != nil:
 		return err
@@ -62,7 +41,7 @@ func bootstrap(cfg Config, s *Backend) error {
 	mark := func(val string) error { return s.Stable.Set([]byte(keyBootstrap), []byte(val)) }
 	return withBootstrapMarks(mark, func() error {
 		alone := configurationOf([]Server{{ID: cfg.ID, Address: cfg.Address, Voter: true}})
-		if err := raft.BootstrapCluster(cfg.raftConfig(bridge(cfg.Logger)), s.Log, s.Stable, s.Snapshots, nil, alone); err != nil {
+		if err := raft.BootstrapCluster(cfg.raftConfig(raftlog.New(cfg.Logger)), s.Log, s.Stable, s.Snapshots, nil, alone); err != nil {
 			return err
 		}
 		cfg.Logger.Info("new cluster bootstrapped", "id", cfg.ID, "address", cfg.Address)
@@ -85,8 +64,8 @@ func withBootstrapMarks(mark func(string) error, bootstrap func() error) error {
 // repairInterruptedBootstrap completes an interrupted bootstrap if the log was written, and undoes it otherwise. A
 // bootstrap writes term 1, in which nobody votes. A later term comes from a cluster that this server has met since, and
 // is kept.
-func repairInterruptedBootstrap(s *Backend) error {
-	mark, err := note(s.Stable, keyBootstrap)
+func repairInterruptedBootstrap(s *logstore.Backend) error {
+	mark, err := s.Value(keyBootstrap)
 	if err != nil || mark != bootstrapBegun {
 		return err
 	}
@@ -97,7 +76,7 @@ func repairInterruptedBootstrap(s *Backend) error {
 	if last > 0 {
 		return s.Stable.Set([]byte(keyBootstrap), []byte(bootstrapDone))
 	}
-	term, err := number(s.Stable, keyRaftTerm)
+	term, err := s.Number(keyRaftTerm)
 	if err != nil {
 		return err
 	}
@@ -107,20 +86,95 @@ func repairInterruptedBootstrap(s *Backend) error {
 	return s.Stable.SetUint64([]byte(keyRaftTerm), 0)
 }
 
-// Value reads a string from the stable store. It returns "" for a missing key.
-func note(s raft.StableStore, key string) (string, error) {
-	val, err := s.Get([]byte(key))
-	if err != nil && err.Error() == notFound {
-		return "", nil
+// HasState reports whether this replica belongs or once belonged to a cluster: it was bootstrapped, added, or asked for
+// its vote. Such a replica never bootstraps. HasState also returns true if the disk cannot be read.
+func (r *Replica) HasState() bool {
+	if m := r.raft.Load(); m != nil {
+		return m.LastIndex() > 0 || m.CurrentTerm() > 0
 	}
-	return string(val), err
+	existing, err := r.store.Backend().HasState()
+	return existing || err != nil
 }
 
-// Number reads a number from the stable store. It returns 0 for a missing key.
-func number(s raft.StableStore, key string) (uint64, error) {
-	n, err := s.GetUint64([]byte(key))
-	if err != nil && err.Error() != notFound {
-		return 0, fmt.Errorf("read %s: %w", key, err)
+// Bootstrap makes this replica a member of a new cluster, before or after Start. The list must include this replica as
+// a voter. Call it on one server, or with the same list on several. One is enough once a majority is running, because
+// servers without state vote for the first candidate.
+//
+// It fails with Conflict if there is state already, and with Invalid for a bad list. It is atomic across a crash.
+func (r *Replica) Bootstrap(servers []Server) error {
+	if err := checkServers(servers, r.cfg.ID); err != nil {
+		return err
 	}
-	return n, nil
+	if r.HasState() {
+		return errHasState()
+	}
+	mark := func(val string) error {
+		return r.store.SetValue("mark bootstrap", keyBootstrap, []byte(val))
+	}
+	configuration := configurationOf(servers)
+	err := withBootstrapMarks(mark, func() error { return r.writeFirstConfiguration(configuration) })
+	switch {
+	case errors.Is(err, raft.ErrCantBootstrap):
+		return errHasState()
+	case err != nil:
+		return catalog.Errorf(catalog.Unavailable, "bootstrap: %w", err)
+	}
+	r.log.Info("new cluster bootstrapped", "servers", len(servers))
+	if m := r.raft.Load(); m != nil {
+		return r.electImmediately(m)
+	}
+	return nil
+}
+
+// writeFirstConfiguration bootstraps the stores directly, or through raft if it is running.
+func (r *Replica) writeFirstConfiguration(c raft.Configuration) error {
+	if r.raft.Load() == nil {
+		return raft.BootstrapCluster(r.cfg.raftConfig(r.raftLog.Named("raft")), r.store, r.store, r.store.Backend().Snapshots, nil, c)
+	}
+	return r.call(context.Background(), func(m *raft.Raft) error { return m.BootstrapCluster(c).Error() })
+}
+
+func errHasState() error {
+	return catalog.Errorf(catalog.Conflict, "this server belongs to a cluster already")
+}
+
+// checkServers validates servers as a raft configuration in which id is a voter.
+func checkServers(servers []Server, id string) error {
+	ids, addresses := map[string]bool{}, map[string]bool{}
+	voters, member := 0, false
+	for _, s := range servers {
+		if err := s.validate(); err != nil {
+			return err
+		}
+		switch {
+		case ids[s.ID]:
+			return catalog.Errorf(catalog.Invalid, "server id %s appears twice", s.ID)
+		case addresses[s.Address]:
+			return catalog.Errorf(catalog.Invalid, "server address %s appears twice", s.Address)
+		}
+		ids[s.ID], addresses[s.Address] = true, true
+		if s.Voter {
+			voters++
+		}
+		member = member || s.ID == id && s.Voter
+	}
+	switch {
+	case voters == 0:
+		return catalog.Errorf(catalog.Invalid, "no server has a vote")
+	case !member:
+		return catalog.Errorf(catalog.Invalid, "this server, id %s, has no vote in it", id)
+	}
+	return nil
+}
+
+func configurationOf(servers []Server) raft.Configuration {
+	var c raft.Configuration
+	for _, s := range servers {
+		suffrage := raft.Nonvoter
+		if s.Voter {
+			suffrage = raft.Voter
+		}
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address), Suffrage: suffrage})
+	}
+	return c
 }

@@ -5,22 +5,15 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"net"
 	"time"
-
-	"muster/catalog"
-	"muster/metrics"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-)
 
-// Port is raft's share of the server port. Accepted connections carry raft from their first byte, and Dial reaches the
-// same share on another server. Close must unblock Accept and close all connections.
-type Port interface {
-	net.Listener
-	Dial(addr string, timeout time.Duration) (net.Conn, error)
-}
+	"muster/catalog"
+	"muster/consensus/raftnet"
+	"muster/metrics"
+)
 
 // Config configures a Replica.
 type Config struct {
@@ -32,7 +25,7 @@ type Config struct {
 	// Address is the host:port at which other servers reach Transport. It may change between restarts.
 	Address string
 	// Transport carries raft's connections. The replica closes it.
-	Transport Port
+	Transport raftnet.Port
 	// Locate returns the current host:port of the server with the given ID. If it is nil or returns "", the address in
 	// the raft configuration is used. It is called for each connection and must not block.
 	Locate func(id string) string
@@ -109,8 +102,8 @@ func (c Config) withDefaults() (Config, error) {
 	if c.TrailingLogs == 0 {
 		c.TrailingLogs = 10240
 	}
-	if len(c.ID) > MaxIDLength {
-		missing = append(missing, fmt.Errorf("consensus: ID has %d bytes, %d at most", len(c.ID), MaxIDLength))
+	if len(c.ID) > raftnet.MaxIDLength {
+		missing = append(missing, fmt.Errorf("consensus: ID has %d bytes, %d at most", len(c.ID), raftnet.MaxIDLength))
 	}
 	return c, errors.Join(missing...)
 }
@@ -118,6 +111,10 @@ func (c Config) withDefaults() (Config, error) {
 // lease returns how long no other leader can be elected after this one sent a message that a quorum answered. A
 // follower waits a heartbeat timeout before it gives up on its leader. The remaining fifth allows for clock drift.
 func (c Config) lease() time.Duration { return c.HeartbeatTimeout * 4 / 5 }
+
+// commitTimeout is how often, at most, an idle leader sends each follower an empty request besides its heartbeats. It
+// is twice raft's default, to save CPU time. Followers do not wait for it to learn of a commit; see package raftnet.
+const commitTimeout = 100 * time.Millisecond
 
 // raftConfig returns the configuration for the raft library.
 func (c Config) raftConfig(logger hclog.Logger) *raft.Config {
@@ -130,6 +127,7 @@ func (c Config) raftConfig(logger hclog.Logger) *raft.Config {
 	rc.LeaderLeaseTimeout = c.HeartbeatTimeout
 	// Raft counts only entries, not bytes, so snapshotLoop decides when to snapshot and compact.
 	rc.SnapshotThreshold, rc.TrailingLogs = math.MaxUint64, math.MaxUint64
+	rc.CommitTimeout = commitTimeout
 	rc.NoLegacyTelemetry = true
 	// Only the replica decides when raft stops.
 	rc.ShutdownOnRemove = false

@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/state"
+	"muster/consensus/logstore"
 )
 
 func TestCheckServers(t *testing.T) {
@@ -136,8 +137,8 @@ func TestInterruptedClusterBootstrap(t *testing.T) {
 			cfg.Bootstrap = false
 			snapshots := raft.NewInmemSnapshotStore()
 			reopen := func() *Replica {
-				r, err := open(cfg, state.New(), func(hclog.Logger) (*Backend, error) {
-					return &Backend{Log: f, Stable: f, Snapshots: snapshots, Close: func() error { return nil }}, nil
+				r, err := open(cfg, state.New(), func(hclog.Logger) (*logstore.Backend, error) {
+					return &logstore.Backend{Log: f, Stable: f, Snapshots: snapshots, Close: func() error { return nil }}, nil
 				})
 				if err != nil {
 					t.Fatal(err)
@@ -169,7 +170,7 @@ func TestInterruptedClusterBootstrap(t *testing.T) {
 // A member whose bootstrap was cut short may have given its vote to another since.
 func TestSettleBootstrapKeepsVotes(t *testing.T) {
 	for _, tc := range []struct{ term, want uint64 }{{0, 0}, {1, 0}, {2, 2}, {7, 7}} {
-		s := NewMemoryBackend()
+		s := logstore.NewMemoryBackend()
 		if err := errors.Join(s.Stable.Set([]byte(keyBootstrap), []byte(bootstrapBegun)), s.Stable.SetUint64([]byte(keyRaftTerm), tc.term)); err != nil {
 			t.Fatal(err)
 		}

@@ -1,8 +1,10 @@
 package consensus
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"sync/atomic"
 
@@ -10,6 +12,7 @@ import (
 
 	"muster/catalog/command"
 	"muster/catalog/state"
+	"muster/consensus/logstore"
 )
 
 // fsm applies committed log entries to the state. Raft calls it from one goroutine.
@@ -19,21 +22,21 @@ import (
 type fsm struct {
 	state         *state.State
 	fail          func(error)
-	onCommit      func(Position)           // optional; gets the last entry of each batch before it is applied
+	onCommit      func(logstore.Position)  // optional; gets the last entry of each batch before it is applied
 	checkSnapshot func(index uint64) error // optional; may veto loading a snapshot
 	restoring     func() bool              // optional; reports whether a user's restore is in progress
 	onChange      func()                   // optional; called after the state has changed
 	onSnapshot    func(index uint64) error // optional; called after a snapshot was loaded
 	snapshotErr   error                    // the last result of checkSnapshot
 	waitDurable   func(index uint64) error // optional; waits until an entry is on the local disk
-	onApplied     func(Position)           // optional; gets the last applied entry before any caller gets a result
+	onApplied     func(logstore.Position)  // optional; gets the last applied entry before any caller gets a result
 
 	configIndex atomic.Uint64 // index of the last applied raft configuration
 
-	mu          sync.Mutex // held while the state changes
-	delivered   Position   // the last entry that raft delivered; the term is 0 after a snapshot
-	hasSnapshot bool       // a snapshot has been loaded
-	err         error      // why the FSM has halted
+	mu          sync.Mutex        // held while the state changes
+	delivered   logstore.Position // the last entry that raft delivered; the term is 0 after a snapshot
+	hasSnapshot bool              // a snapshot has been loaded
+	err         error             // why the FSM has halted
 }
 
 // applyResult is the FSM's response to one command.
@@ -57,7 +60,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	responses := make([]any, len(logs))
 	if unwritten == nil && f.onCommit != nil {
-		f.onCommit(Position{last.Index, last.Term})
+		f.onCommit(logstore.PositionOf(last))
 	}
 	// Skip entries that replayCommitted applied at startup. Nobody waits for their results.
 	known := 0
@@ -72,7 +75,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		if n := len(results); n > 0 && f.onApplied != nil {
 			end := logs[known+n-1]
-			f.onApplied(Position{end.Index, end.Term})
+			f.onApplied(logstore.PositionOf(end))
 		}
 		if f.onChange != nil {
 			f.onChange()
@@ -82,7 +85,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 	}
 	if f.err == nil {
-		f.delivered = Position{last.Index, last.Term}
+		f.delivered = logstore.PositionOf(last)
 	}
 	for i := range responses {
 		if responses[i] == nil {
@@ -163,3 +166,72 @@ func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 
 // Release implements raft.FSMSnapshot.
 func (s fsmSnapshot) Release() {}
+
+// Restore implements raft.FSM. An ordinary snapshot keeps the index in its own header, which can be slightly below
+// raft's. No-ops and barriers are not part of the state, and all replicas must end up at the same index.
+func (f *fsm) Restore(rc io.ReadCloser) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer rc.Close()
+	if f.err != nil {
+		return f.err
+	}
+	err := f.load(rc)
+	if err == nil && f.onChange != nil {
+		f.onChange()
+	}
+	if err != nil && f.restoring != nil && f.restoring() {
+		// Raft would panic on an error. It is safe to return nil: nothing more is applied, and raft is about to be
+		// stopped.
+		f.err = fmt.Errorf("restore: %w", err)
+		f.fail(f.err)
+		return nil
+	}
+	return err
+}
+
+func (f *fsm) load(rc io.ReadCloser) error {
+	index, err := logstore.SnapshotIndex(rc)
+	if err != nil {
+		return err
+	}
+	if f.checkSnapshot != nil {
+		if f.snapshotErr = f.checkSnapshot(index); f.snapshotErr != nil {
+			return f.snapshotErr
+		}
+	}
+	if f.delivered.Index == 0 && index <= f.state.Applied() {
+		f.delivered, f.hasSnapshot = logstore.Position{Index: index}, true // raft restarts after a pause, and the state is already ahead
+		return nil
+	}
+	if err := f.restoreState(bufio.NewReader(rc), index); err != nil {
+		return err
+	}
+	f.delivered, f.hasSnapshot = logstore.Position{Index: index}, true
+	if f.onApplied != nil {
+		f.onApplied(f.delivered)
+	}
+	if f.onSnapshot != nil {
+		return f.onSnapshot(index)
+	}
+	return nil
+}
+
+// restoreState replaces the state by the snapshot at index.
+func (f *fsm) restoreState(in *bufio.Reader, index uint64) error {
+	head, err := in.Peek(len(restoredMagic))
+	switch {
+	case err != nil: // Restore reports a short read
+	case string(head) == restoredMagic:
+		in.Discard(len(head))
+		return f.state.RestoreAt(in, index)
+	case string(head) == continuedMagic:
+		in.Discard(len(head))
+		h, err := readHistory(in)
+		if err != nil {
+			return fmt.Errorf("history of the snapshot: %w", err)
+		}
+		return f.state.RestoreAs(in, index, h)
+	}
+	return f.state.Restore(in)
+}

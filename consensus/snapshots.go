@@ -2,13 +2,18 @@ package consensus
 
 import (
 	"context"
+	"encoding/binary"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"time"
 
-	"muster/catalog"
-	"muster/catalog/beat"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
+	"muster/catalog/state"
+	"muster/consensus/logstore"
 )
 
 // Snapshot takes a snapshot now and compacts the log. It also succeeds if there is nothing new to write. If ctx ends
@@ -18,7 +23,7 @@ func (r *Replica) Snapshot(ctx context.Context) error {
 		if err := m.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return err
 		}
-		return r.shorten()
+		return r.store.Compact(r.cfg.TrailingLogs, r.cfg.LogBytes)
 	})
 	if err != nil {
 		return catalog.Errorf(catalog.Unavailable, "snapshot: %w", err)
@@ -26,41 +31,18 @@ func (r *Replica) Snapshot(ctx context.Context) error {
 	return nil
 }
 
-// Compact removes old entries. It keeps the newest maxEntries for lagging followers, up to maxBytes in size. It always
-// keeps the entries after the older of two snapshots, so that the server can start from that one.
-func (r *Replica) shorten() error {
-	s := r.stores.Load()
-	snapshots, err := s.Snapshots.List()
-	if err != nil || len(snapshots) == 0 {
-		return err
-	}
-	if len(snapshots) == 1 && r.cfg.Dir != "" {
-		return nil
-	}
-	older := snapshots[len(snapshots)-1].Index
-	last, err := s.Log.LastIndex()
-	if err != nil {
-		return err
-	}
-	keep := max(1, s.sizes().Within(r.cfg.LogBytes))
-	if last > r.cfg.TrailingLogs {
-		keep = max(keep, last-r.cfg.TrailingLogs+1)
-	}
-	return TrimLog(r.fuse, min(keep-1, older))
-}
-
 // snapshotLoop takes snapshots when they are due. Raft would only count entries, and at long intervals, so large values
 // could fill the disk in between.
 func (r *Replica) snapshotLoop() {
 	every := min(3*time.Second, r.cfg.SnapshotInterval)
-	tick := beat.NewTicker(every)
-	defer tick.Stop()
-	newest := r.newestSnapshot()
-	for count := time.Now().Add(r.cfg.SnapshotInterval); ; {
+	timer := time.NewTimer(every)
+	defer timer.Stop()
+	newest := r.store.Backend().NewestSnapshot()
+	for nextCount := time.Now().Add(r.cfg.SnapshotInterval); ; {
 		select {
-		case <-tick.C:
-			tick.Again()
-		case <-r.fuse.grown:
+		case <-timer.C:
+			timer.Reset(every)
+		case <-r.store.Grown():
 		case <-r.failed:
 			return
 		case <-r.stop:
@@ -69,53 +51,150 @@ func (r *Replica) snapshotLoop() {
 		if !r.Ready() || r.Paused() != nil {
 			continue // still catching up, or the disk is full
 		}
-		s := r.stores.Load()
-		due := s.sizes().After(newest.Index) >= max(r.cfg.LogBytes, newest.Size)
-		if !due && time.Now().After(count) {
-			count = time.Now().Add(r.cfg.SnapshotInterval)
+		s := r.store.Backend()
+		due := s.BytesAfter(newest.Index) >= max(r.cfg.LogBytes, newest.Size)
+		if !due && time.Now().After(nextCount) {
+			nextCount = time.Now().Add(r.cfg.SnapshotInterval)
 			last, err := s.Log.LastIndex()
 			due = err == nil && last >= newest.Index+r.cfg.SnapshotThreshold
 		}
 		if !due {
 			continue
 		}
-		tick.Reset(every)
+		timer.Reset(every)
 		if err := r.Snapshot(context.Background()); err != nil {
 			r.log.Warn("no snapshot was taken: the raft log grows until one is", "error", err, "next_try", r.cfg.SnapshotInterval)
-			tick.Reset(r.cfg.SnapshotInterval)
+			timer.Reset(r.cfg.SnapshotInterval)
 		}
-		newest = r.newestSnapshot()
+		newest = r.store.Backend().NewestSnapshot()
 	}
-}
-
-// NewestSnapshot returns the metadata of the newest snapshot. Its index is 0 if there is none.
-func (r *Replica) newestSnapshot() raft.SnapshotMeta {
-	all, err := r.stores.Load().Snapshots.List()
-	if err != nil || len(all) == 0 {
-		return raft.SnapshotMeta{} // the next attempt to take a snapshot reports the error
-	}
-	return *all[0]
-}
-
-// TrimLog removes the entries that a stored snapshot covers.
-func TrimLog(logs raft.LogStore, snapshot uint64) error {
-	first, err := logs.FirstIndex()
-	if err != nil || first == 0 || first > snapshot {
-		return err
-	}
-	last, err := logs.LastIndex()
-	if err != nil {
-		return err
-	}
-	return logs.DeleteRange(first, min(last, snapshot))
 }
 
 // onSnapshotInstalled trims the log after a snapshot from a leader or a restore. Later entries stay, because raft
 // remembers the old end of the log and replaces entries only if it finds them. For the same reason the store is not a
 // [raft.MonotonicLogStore], whose whole log raft would delete here.
 func (r *Replica) onSnapshotInstalled(snapshot uint64) error {
-	if !r.fuse.live.Load() {
+	if !r.store.RaftRunning() {
 		return nil // raft is loading its own snapshot at startup
 	}
-	return TrimLog(r.fuse, snapshot)
+	return logstore.TrimLog(r.store, snapshot)
+}
+
+// restoredMagic starts a raft snapshot created by a user's restore. The state that follows is loaded as a change at the
+// snapshot's index. Any other snapshot is loaded with its indexes unchanged.
+const restoredMagic = "muster restored\x01"
+
+// continuedMagic replaces restoredMagic from level 1 on. The new history precedes the state, as JSON prefixed by its
+// length in two bytes.
+const continuedMagic = "muster restored\x02"
+
+// maxHistoryBytes is the size of the largest history that all releases can read there.
+const maxHistoryBytes = 16 << 10
+
+// maxRestoredIndex keeps a forged snapshot from exhausting raft's index space.
+const maxRestoredIndex = 1 << 62
+
+// Restore replaces the state of the whole cluster by a persisted state, and returns once a quorum has it. Indexes never
+// go backwards: to readers, everything changes at once. Writes in flight fail with an unknown outcome.
+//
+// Damaged, truncated or foreign input is refused with Invalid before anything changes. The error is Unavailable if this
+// replica is not the leader or the outcome is unknown.
+func (r *Replica) Restore(ctx context.Context, saved io.Reader) error {
+	if err := r.requireLeader(ctx); err != nil {
+		return err
+	}
+	now := r.state.Snapshot()
+	head, err := restoreHeader(now.History().Branch(catalog.NewLineage(), 0))
+	if err != nil {
+		return err
+	}
+	all, err := r.openSpool(head)
+	if err != nil {
+		return err
+	}
+	defer all.Close()
+	index, err := spoolAndVerify(saved, all, now.Level())
+	if err != nil {
+		return err
+	}
+	return r.installSnapshot(ctx, all, index)
+}
+
+// installSnapshot has raft install a snapshot on all servers, at an index above the given one.
+func (r *Replica) installSnapshot(ctx context.Context, snapshot *logstore.Spool, index uint64) error {
+	err := r.write(ctx, func(m *raft.Raft) error {
+		r.restoring.Add(1)
+		defer r.restoring.Add(-1)
+		meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: index, Size: snapshot.Size()}
+		return m.Restore(meta, snapshot.Reader(), 0)
+	})
+	if err == nil {
+		err = r.Err() // the FSM halts if it cannot load the verified snapshot
+	}
+	if err != nil {
+		return catalog.Errorf(catalog.Unavailable, "restore: %w", err)
+	}
+	return nil
+}
+
+func (r *Replica) isRestoring() bool { return r.restoring.Load() > 0 }
+
+// restoreHeader returns the header of a raft snapshot that restores a state into history h.
+func restoreHeader(h catalog.History) ([]byte, error) {
+	if h.Level == 0 {
+		return []byte(restoredMagic), nil
+	}
+	text, err := json.Marshal(h)
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > maxHistoryBytes {
+		return nil, fmt.Errorf("the history has %d bytes, the limit is %d", len(text), maxHistoryBytes)
+	}
+	return append(binary.BigEndian.AppendUint16([]byte(continuedMagic), uint16(len(text))), text...), nil
+}
+
+// readHistory reads the history that follows continuedMagic.
+func readHistory(in io.Reader) (h catalog.History, err error) {
+	var size uint16
+	if err := binary.Read(in, binary.BigEndian, &size); err != nil {
+		return h, err
+	}
+	text := make([]byte, size)
+	if _, err := io.ReadFull(in, text); err != nil {
+		return h, err
+	}
+	err = json.Unmarshal(text, &h)
+	return h, err
+}
+
+// openSpool returns a spool that starts with head.
+func (r *Replica) openSpool(head []byte) (*logstore.Spool, error) {
+	s, err := logstore.NewSpool(r.cfg.Dir)
+	if err == nil {
+		if _, err = s.Write(head); err != nil {
+			s.Close()
+		}
+	}
+	if err != nil {
+		return nil, catalog.Errorf(catalog.Unavailable, "restore: %w", err)
+	}
+	return s, nil
+}
+
+// spoolAndVerify copies a persisted state to the spool, checks that it decodes, and returns its index. It refuses a
+// state that needs a higher feature level.
+func spoolAndVerify(saved io.Reader, into *logstore.Spool, level int) (index uint64, err error) {
+	found, err := state.Inspect(io.TeeReader(saved, into), nil)
+	switch {
+	case into.Err() != nil:
+		return 0, catalog.Errorf(catalog.Unavailable, "restore: %w", into.Err())
+	case err != nil:
+		return 0, catalog.Errorf(catalog.Invalid, "restore: %w", err)
+	case found.Level > level:
+		return 0, catalog.Errorf(catalog.Conflict, "restore: the snapshot uses rules of level %d, the cluster is at level %d: upgrade every server first", found.Level, level)
+	case found.Index > maxRestoredIndex:
+		return 0, catalog.Errorf(catalog.Invalid, "restore: index %d is out of range", found.Index)
+	}
+	return found.Index, nil
 }

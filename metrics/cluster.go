@@ -2,11 +2,12 @@ package metrics
 
 import (
 	"math"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Cluster tells what concerns the whole datacenter.
+// Cluster describes the state of the whole datacenter.
 type Cluster struct {
 	leader prometheus.Gauge
 	backup prometheus.Gauge
@@ -19,7 +20,7 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 	c := &Cluster{
 		leader: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name:        "muster_leader_known",
-			Help:        "1 while this agent knows a leader of its datacenter, which the label names, else 0.",
+			Help:        "1 while this agent knows the leader of its datacenter, else 0.",
 			ConstLabels: prometheus.Labels{"datacenter": datacenter},
 		}),
 		backup: prometheus.NewGauge(prometheus.GaugeOpts{
@@ -29,11 +30,11 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 	}
 	c.healthy = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "muster_autopilot_healthy",
-		Help: "1 if the leader finds all servers healthy, else 0. NaN on agents that do not lead.",
+		Help: "1 if the leader finds all servers healthy, else 0. NaN except on the leader.",
 	})
 	c.tolerance = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "muster_autopilot_failure_tolerance",
-		Help: "Servers that may fail while the rest can still elect a leader. NaN on agents that do not lead.",
+		Help: "Servers that may fail while the rest can still elect a leader. NaN except on the leader.",
 	})
 	c.differs = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "muster_server_data_differs",
@@ -49,32 +50,114 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 }
 
 // LeaderKnown records whether this agent knows a leader.
-func (c *Cluster) LeaderKnown(known bool) { c.leader.Set(oneIf(known)) }
+func (c *Cluster) LeaderKnown(known bool) { c.leader.Set(boolValue(known)) }
 
-// BackupFailed records how the last backup ended.
-func (c *Cluster) BackupFailed(failed bool) { c.backup.Set(oneIf(failed)) }
+// BackupFailed records whether the last backup failed.
+func (c *Cluster) BackupFailed(failed bool) { c.backup.Set(boolValue(failed)) }
 
-// DataDiffers records what this server found when it compared its data with that of the others.
+// DataDiffers records the result of comparing this server's data with that of the others.
 func (c *Cluster) DataDiffers(differs, withdrawn bool) {
-	c.differs.Set(oneIf(differs))
-	c.withdrawn.Set(oneIf(withdrawn))
+	c.differs.Set(boolValue(differs))
+	c.withdrawn.Set(boolValue(withdrawn))
 }
 
-// Autopilot records what the leader finds of the servers.
+// Autopilot records the leader's view of the servers' health.
 func (c *Cluster) Autopilot(healthy bool, tolerance int) {
-	c.healthy.Set(oneIf(healthy))
+	c.healthy.Set(boolValue(healthy))
 	c.tolerance.Set(float64(tolerance))
 }
 
-// NotLeading records that this agent does not lead, and so does not know how the servers do.
+// NotLeading clears the autopilot gauges, which only the leader can know.
 func (c *Cluster) NotLeading() {
 	c.healthy.Set(math.NaN())
 	c.tolerance.Set(math.NaN())
 }
 
-func oneIf(is bool) float64 {
+func boolValue(is bool) float64 {
 	if is {
 		return 1
 	}
 	return 0
 }
+
+// Raft describes this server's raft member.
+type Raft struct {
+	term, commit, applied, last prometheus.Gauge
+	leader, peers               prometheus.Gauge
+	contact, stalled, full      prometheus.Gauge
+	separated                   prometheus.Gauge
+	elections                   prometheus.Counter
+	commitTime                  prometheus.Observer
+	applyErrors                 prometheus.Counter
+}
+
+func newRaft(reg prometheus.Registerer) *Raft {
+	gauge := func(name, help string) prometheus.Gauge {
+		g := prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
+		reg.MustRegister(g)
+		return g
+	}
+	counter := func(name, help string) prometheus.Counter {
+		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+		reg.MustRegister(c)
+		return c
+	}
+	commitTime := prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name:    "muster_raft_commit_seconds",
+		Help:    "Time from submitting a command to raft until it is applied.",
+		Buckets: latencyBuckets,
+	})
+	reg.MustRegister(commitTime)
+	return &Raft{
+		term:        gauge("muster_raft_term", "Current raft term."),
+		commit:      gauge("muster_raft_commit_index", "Index of the last committed log entry."),
+		applied:     gauge("muster_raft_applied_index", "Index of the last applied log entry."),
+		last:        gauge("muster_raft_last_index", "Index of the last log entry on disk."),
+		leader:      gauge("muster_raft_is_leader", "1 if this server is the leader, else 0."),
+		peers:       gauge("muster_raft_peers", "Voting members of the raft configuration."),
+		contact:     gauge("muster_raft_last_contact_seconds", "Time since the leader was last heard; 0 on the leader."),
+		stalled:     gauge("muster_raft_disk_stalled", "1 while a write to disk is overdue and this server has withdrawn, else 0."),
+		separated:   gauge("muster_raft_separated_servers", "Servers with another history, with which this one exchanges no votes and no log entries."),
+		full:        gauge("muster_raft_disk_full", "1 while the disk has no space for the log and this server has left the cluster, else 0."),
+		elections:   counter("muster_raft_leader_changes_total", "Times this server saw the leader change."),
+		commitTime:  commitTime,
+		applyErrors: counter("muster_raft_apply_failures_total", "Commands that could not be committed."),
+	}
+}
+
+// RaftStatus is the state of a raft member at one moment.
+type RaftStatus struct {
+	Term, Commit, Applied, Last uint64
+	Leader                      bool
+	Peers                       int           // voting members
+	Contact                     time.Duration // since the last contact with the leader
+}
+
+// Set records the status.
+func (r *Raft) Set(s RaftStatus) {
+	r.term.Set(float64(s.Term))
+	r.commit.Set(float64(s.Commit))
+	r.applied.Set(float64(s.Applied))
+	r.last.Set(float64(s.Last))
+	r.leader.Set(boolValue(s.Leader))
+	r.peers.Set(float64(s.Peers))
+	r.contact.Set(s.Contact.Seconds())
+}
+
+// DiskStalled records whether a write to disk is overdue.
+func (r *Raft) DiskStalled(stalled bool) { r.stalled.Set(boolValue(stalled)) }
+
+// DiskFull records whether the disk has no space for the log.
+func (r *Raft) DiskFull(full bool) { r.full.Set(boolValue(full)) }
+
+// Separated records how many servers have a different cluster history.
+func (r *Raft) Separated(n int) { r.separated.Set(float64(n)) }
+
+// LeaderChanged counts a change of leader.
+func (r *Raft) LeaderChanged() { r.elections.Inc() }
+
+// Committed records the time from submitting a command to applying it.
+func (r *Raft) Committed(took time.Duration) { r.commitTime.Observe(took.Seconds()) }
+
+// ApplyFailed counts a command that could not be committed.
+func (r *Raft) ApplyFailed() { r.applyErrors.Inc() }

@@ -6,31 +6,31 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Path is how a question came by its answer.
+// Path is the route that a query took through the answer cache.
 type Path string
 
-// The paths.
+// Values of Path.
 const (
 	Hit      Path = "hit"      // from the answer cache
-	Negative Path = "negative" // NXDOMAIN: the catalog had no such name, and the rest of the reply was at hand; nothing is kept
-	Miss     Path = "miss"     // one that the cache could have held: decided, and kept there if it may be
-	Slow     Path = "slow"     // one that the cache is not asked for: with options of EDNS, say, or to be forwarded
+	Negative Path = "negative" // NXDOMAIN from a prepared reply, for a name that the catalog lacks; nothing is cached
+	Miss     Path = "miss"     // eligible for the cache but not in it; resolved, and cached if allowed
+	Slow     Path = "slow"     // bypasses the cache, for example because of EDNS options or forwarding
 )
 
-// DNS counts questions and what became of them.
+// DNS counts queries and their outcomes.
 type DNS struct {
-	queries  map[Path]map[string]map[string]prometheus.Counter // path, type, rcode
-	types    fixed
-	rcodes   fixed
+	queries  map[Path]map[string]map[string]prometheus.Counter // by path, type and rcode
+	types    labelSet
+	rcodes   labelSet
 	duration prometheus.Observer
 	dropped  prometheus.Counter
-	abuse    dnsAbuse
+	limits   dnsLimits
 	unsigned map[Unsigned]prometheus.Counter
 }
 
 func newDNS(reg prometheus.Registerer) *DNS {
-	types := newFixed("A", "AAAA", "ANY", "CNAME", "HTTPS", "MX", "NS", "PTR", "SOA", "SRV", "SVCB", "TXT")
-	rcodes := newFixed("NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "BADVERS")
+	types := newLabelSet("A", "AAAA", "ANY", "CNAME", "HTTPS", "MX", "NS", "PTR", "SOA", "SRV", "SVCB", "TXT")
+	rcodes := newLabelSet("NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "BADVERS")
 	vec := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_dns_queries_total",
 		Help: "DNS queries answered, by type, response code and path through the answer cache: hit, negative, miss or slow.",
@@ -45,14 +45,14 @@ func newDNS(reg prometheus.Registerer) *DNS {
 		Help: "Packets that got no answer: responses (QR=1) and those too short for a header.",
 	})
 	reg.MustRegister(vec, duration, dropped)
-	d := &DNS{queries: map[Path]map[string]map[string]prometheus.Counter{}, types: types, rcodes: rcodes, duration: duration, dropped: dropped, abuse: newDNSAbuse(reg), unsigned: newUnsigned(reg)}
+	d := &DNS{queries: map[Path]map[string]map[string]prometheus.Counter{}, types: types, rcodes: rcodes, duration: duration, dropped: dropped, limits: newDNSLimits(reg), unsigned: newUnsigned(reg)}
 	for _, p := range []Path{Hit, Negative, Miss, Slow} {
 		d.queries[p] = map[string]map[string]prometheus.Counter{}
 		for t := range types {
 			d.queries[p][t] = map[string]prometheus.Counter{}
 			for r := range rcodes {
 				if p == Negative && r != "NXDOMAIN" {
-					continue // has no other
+					continue // this path has no other rcode
 				}
 				d.queries[p][t][r] = vec.WithLabelValues(t, r, string(p))
 			}
@@ -61,15 +61,197 @@ func newDNS(reg prometheus.Registerer) *DNS {
 	return d
 }
 
-// Query counts one answered question. Unknown types and codes count as "other".
+// Query counts one answered query. Unknown types and rcodes count as "other".
 func (d *DNS) Query(path Path, qtype, rcode string, took time.Duration) {
 	d.counter(path, qtype, rcode).Inc()
 	d.duration.Observe(took.Seconds())
 }
 
 func (d *DNS) counter(path Path, qtype, rcode string) prometheus.Counter {
-	return d.queries[path][d.types.of(qtype)][d.rcodes.of(rcode)]
+	return d.queries[path][d.types.normalize(qtype)][d.rcodes.normalize(rcode)]
 }
 
 // Dropped counts one packet that must not be answered.
 func (d *DNS) Dropped() { d.dropped.Inc() }
+
+// Tally counts answers on the fast paths, [Hit] and [Negative], for one goroutine. It touches shared counters only in
+// Flush.
+type Tally struct {
+	d     *DNS
+	cells []cell
+	dirty []int // indexes of the non-zero cells
+}
+
+type cell struct {
+	counter prometheus.Counter
+	n       uint64
+}
+
+// NewTally returns a tally for one goroutine.
+func (d *DNS) NewTally() *Tally { return &Tally{d: d} }
+
+// Cell returns the index to pass to Count for a path, query type and rcode.
+func (t *Tally) Cell(path Path, qtype, rcode string) int {
+	c := t.d.counter(path, qtype, rcode)
+	for i := range t.cells {
+		if t.cells[i].counter == c {
+			return i
+		}
+	}
+	t.cells = append(t.cells, cell{counter: c})
+	return len(t.cells) - 1
+}
+
+// Count counts one answer.
+func (t *Tally) Count(cell int) {
+	c := &t.cells[cell]
+	if c.n == 0 {
+		t.dirty = append(t.dirty, cell)
+	}
+	c.n++
+}
+
+// Flush adds the counts to the shared counters and resets them. took is the duration of the latest answers. The
+// histogram gets this one sample instead of one per answer.
+func (t *Tally) Flush(took time.Duration) {
+	if len(t.dirty) == 0 {
+		return
+	}
+	for _, i := range t.dirty {
+		t.cells[i].counter.Add(float64(t.cells[i].n))
+		t.cells[i].n = 0
+	}
+	t.dirty = t.dirty[:0]
+	t.d.duration.Observe(took.Seconds())
+}
+
+// ReplyClass is a kind of reply that has its own rate limit.
+type ReplyClass string
+
+// Values of ReplyClass.
+const (
+	Answers   ReplyClass = "answer"   // NOERROR
+	NXDomains ReplyClass = "nxdomain" // NXDOMAIN
+	Errors    ReplyClass = "error"    // everything else
+)
+
+// LimitAction is what a rate-limited client gets instead of its reply.
+type LimitAction string
+
+// Values of LimitAction.
+const (
+	LimitDrop LimitAction = "drop" // nothing
+	LimitSlip LimitAction = "slip" // a truncated reply, so that it retries over TCP
+)
+
+// Cookie is the result of validating a query's DNS cookie.
+type Cookie string
+
+// Values of Cookie.
+const (
+	CookieClient    Cookie = "client"    // only a client cookie
+	CookieGood      Cookie = "good"      // a valid server cookie
+	CookieBad       Cookie = "bad"       // a foreign or expired server cookie
+	CookieMalformed Cookie = "malformed" // FORMERR
+)
+
+// ConnEnd is the reason why the server closed or refused a TCP connection.
+type ConnEnd string
+
+// The possible reasons.
+const (
+	ConnHostFull ConnEnd = "host_limit" // the per-host limit is reached
+	ConnFull     ConnEnd = "limit"      // the total limit is reached, and no connection is idle
+	ConnEvicted  ConnEnd = "evicted"    // it was idle the longest, and a new connection needed its slot
+	ConnIdle     ConnEnd = "idle"       // idle timeout
+	ConnSlow     ConnEnd = "slow"       // the client did not finish a query or read a reply in time
+	ConnGarbage  ConnEnd = "garbage"    // the client sent something other than a DNS message
+
+	ConnHandshake ConnEnd = "handshake" // the TLS handshake failed, for example on an untrusted certificate
+)
+
+// dnsLimits counts rate limiting, cookies and connection limits.
+type dnsLimits struct {
+	limited map[ReplyClass]map[LimitAction]prometheus.Counter
+	cookies map[Cookie]prometheus.Counter
+	ends    map[ConnEnd]prometheus.Counter
+	open    prometheus.Gauge
+}
+
+func newDNSLimits(reg prometheus.Registerer) dnsLimits {
+	limited := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "muster_dns_rate_limited_total",
+		Help: "UDP replies that the rate limit withheld, by kind of reply and by what was sent instead: nothing (drop) or a truncated reply (slip).",
+	}, []string{"reply", "action"})
+	cookies := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "muster_dns_cookies_total",
+		Help: "Queries with a DNS cookie, by the result of its check.",
+	}, []string{"cookie"})
+	ends := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "muster_dns_tcp_ended_total",
+		Help: "DNS connections that the server closed or refused, by reason.",
+	}, []string{"reason"})
+	open := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_dns_tcp_connections",
+		Help: "DNS connections that are open.",
+	})
+	reg.MustRegister(limited, cookies, ends, open)
+	a := dnsLimits{
+		limited: map[ReplyClass]map[LimitAction]prometheus.Counter{}, cookies: map[Cookie]prometheus.Counter{},
+		ends: map[ConnEnd]prometheus.Counter{}, open: open,
+	}
+	for _, c := range []ReplyClass{Answers, NXDomains, Errors} {
+		a.limited[c] = map[LimitAction]prometheus.Counter{}
+		for _, action := range []LimitAction{LimitDrop, LimitSlip} {
+			a.limited[c][action] = limited.WithLabelValues(string(c), string(action))
+		}
+	}
+	for _, c := range []Cookie{CookieClient, CookieGood, CookieBad, CookieMalformed} {
+		a.cookies[c] = cookies.WithLabelValues(string(c))
+	}
+	for _, e := range []ConnEnd{ConnHostFull, ConnFull, ConnEvicted, ConnIdle, ConnSlow, ConnGarbage, ConnHandshake} {
+		a.ends[e] = ends.WithLabelValues(string(e))
+	}
+	return a
+}
+
+// Limited counts one reply that the rate limit suppressed.
+func (d *DNS) Limited(reply ReplyClass, action LimitAction) { d.limits.limited[reply][action].Inc() }
+
+// Cookie counts one query with a cookie.
+func (d *DNS) Cookie(c Cookie) { d.limits.cookies[c].Inc() }
+
+// ConnOpened counts one accepted TCP connection.
+func (d *DNS) ConnOpened() { d.limits.open.Inc() }
+
+// ConnClosed counts the end of an accepted connection.
+func (d *DNS) ConnClosed() { d.limits.open.Dec() }
+
+// ConnEnded counts one TCP connection that the server closed or refused.
+func (d *DNS) ConnEnded(why ConnEnd) { d.limits.ends[why].Inc() }
+
+// Unsigned is the reason why an answer could not be signed.
+type Unsigned string
+
+// The possible reasons.
+const (
+	UnsignedBusy     Unsigned = "busy"      // the signing budget is exhausted
+	UnsignedNoServer Unsigned = "no_server" // this agent has no private key, and no server signed the answer
+	UnsignedError    Unsigned = "error"     // details are in the log
+)
+
+func newUnsigned(reg prometheus.Registerer) map[Unsigned]prometheus.Counter {
+	vec := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "muster_dns_unsigned_total",
+		Help: "Questions that got SERVFAIL because their answer could not be signed (DNSSEC), by reason.",
+	}, []string{"reason"})
+	reg.MustRegister(vec)
+	out := map[Unsigned]prometheus.Counter{}
+	for _, why := range []Unsigned{UnsignedBusy, UnsignedNoServer, UnsignedError} {
+		out[why] = vec.WithLabelValues(string(why))
+	}
+	return out
+}
+
+// Unsigned counts one answer that could not be signed.
+func (d *DNS) Unsigned(why Unsigned) { d.unsigned[why].Inc() }

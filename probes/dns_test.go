@@ -121,10 +121,10 @@ func TestDNSFaultyServers(t *testing.T) {
 		want     string
 	}{
 		{"nobody", gone.LocalAddr().String(), longTimeout, "refused"},
-		{"silent", serveUDP(t, silent), shortTimeout, "no answer within 200ms"},
-		{"answers another query", changed(func(m *dns.Msg) { m.Id++ }), shortTimeout, "no answer within 200ms"},
+		{"silent", serveUDP(t, silent), shortTimeout, "no answer within 50ms"},
+		{"answers another query", changed(func(m *dns.Msg) { m.Id++ }), shortTimeout, "no answer within 50ms"},
 		{"answers another question", changed(func(m *dns.Msg) { m.Question[0].Name = "x." }), shortTimeout, "no answer"},
-		{"sends the query back", serveUDP(t, func(p []byte) []byte { return p }), shortTimeout, "no answer within 200ms"},
+		{"sends the query back", serveUDP(t, func(p []byte) []byte { return p }), shortTimeout, "no answer within 50ms"},
 		{"half a message", serveUDP(t, func(p []byte) []byte { return packed(t, zone(t, p))[:30] }), longTimeout, "no DNS message"},
 		{"ends after a record", serveUDP(t, func(p []byte) []byte {
 			const lastRecord = 16 // bytes of an A record with a compressed name
@@ -193,5 +193,19 @@ func TestDNSOverTCP(t *testing.T) {
 				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 			}
 		})
+	}
+}
+
+func TestDNSOversizedReply(t *testing.T) {
+	at := serveUDP(t, func(p []byte) []byte {
+		m := zone(t, p)
+		for range 1000 {
+			m.Answer = append(m.Answer, m.Answer[1])
+		}
+		return packed(t, m)
+	})
+	res := runProbe(t, openDNS, catalog.CheckDefinition{DNS: at, DNSName: "web.example"}, longTimeout)
+	if res.Status != catalog.Critical || !strings.Contains(res.Output, "no DNS message") {
+		t.Errorf("got %s %q", res.Status, res.Output)
 	}
 }

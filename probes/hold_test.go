@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/health"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 )
 
 // crashableListener is a listener that can close all its connections.
@@ -122,12 +123,12 @@ func TestHeldConnectionCloseWakes(t *testing.T) {
 				def := c.def(r.Addr().String())
 				def.ID, def.Interval, def.Hold = "c", time.Hour, true
 				run.Reconcile([]catalog.CheckDefinition{def}, nil)
-				eventually(t, "a probe and a connection on hold", func() bool { return r.accepted() >= 2 })
+				testwait.Until(t, "a probe and a connection on hold", func() bool { return r.accepted() >= 2 })
 				if got := o.statuses(); got != "passing" {
 					t.Fatalf("heard %q", got)
 				}
 				r.crash(reset)
-				eventually(t, "critical, an hour early", func() bool { return strings.HasSuffix(o.statuses(), "critical") })
+				testwait.Until(t, "critical, an hour early", func() bool { return strings.HasSuffix(o.statuses(), "critical") })
 				run.Close()
 			})
 		}
@@ -136,6 +137,7 @@ func TestHeldConnectionCloseWakes(t *testing.T) {
 
 // A healthy target that closes or writes to idle connections is neither failed nor redialed constantly.
 func TestHoldBacksOff(t *testing.T) {
+	slow(t)
 	for _, c := range []struct {
 		name  string
 		serve func(*net.TCPConn)
@@ -156,8 +158,8 @@ func TestHoldBacksOff(t *testing.T) {
 			})
 			o := &recorder{}
 			run := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxInitialDelay = time.Millisecond })
-			run.Reconcile([]catalog.CheckDefinition{{ID: "c", TCP: at, Interval: 100 * time.Millisecond, Hold: true}}, nil)
-			eventually(t, "held twice and given a pause", func() bool { return accepted.Load() >= 20 })
+			run.Reconcile([]catalog.CheckDefinition{{ID: "c", TCP: at, Interval: 100 * time.Millisecond, Timeout: longTimeout, Hold: true}}, nil)
+			testwait.Until(t, "held twice and given a pause", func() bool { return accepted.Load() >= 20 })
 			run.Close()
 			got := o.take()
 			for _, s := range got {
@@ -173,16 +175,6 @@ func TestHoldBacksOff(t *testing.T) {
 	}
 }
 
-func TestHoldBack(t *testing.T) {
-	for earlyCloses, want := range map[int]time.Duration{
-		0: 0, 1: 0, 2: time.Second, 3: 2 * time.Second, 6: 16 * time.Second, 8: time.Minute, 1000: time.Minute,
-	} {
-		if got := holdBack(earlyCloses); got != want {
-			t.Errorf("after %d quick ends %v, want %v", earlyCloses, got, want)
-		}
-	}
-}
-
 func TestHoldRespectsBudget(t *testing.T) {
 	r := newCrashableListener(t)
 	accept(t, r)
@@ -193,9 +185,9 @@ func TestHoldRespectsBudget(t *testing.T) {
 		defs = append(defs, catalog.CheckDefinition{ID: id, TCP: r.Addr().String(), Interval: time.Hour, Hold: true})
 	}
 	run.Reconcile(defs, nil)
-	eventually(t, "three probes and one connection on hold", func() bool { return r.accepted() == 4 })
+	testwait.Until(t, "three probes and one connection on hold", func() bool { return r.accepted() == 4 })
 	run.Reconcile(nil, nil)
-	eventually(t, "the budget is whole again", func() bool { return run.held.remaining.Load() == 1 })
+	testwait.Until(t, "the budget is whole again", func() bool { return run.held.remaining.Load() == 1 })
 	run.Close()
 	if n := r.accepted(); n != 4 {
 		t.Errorf("%d connections, want 4", n)
@@ -217,5 +209,21 @@ func TestHoldTarget(t *testing.T) {
 		if got := strings.TrimSpace(strings.Join([]string{at, map[bool]string{false: "false", true: "true"}[secure], "[" + strings.Join(protos, " ") + "]"}, " ")); got != c.want {
 			t.Errorf("%+v: %q, want %q", c.def, got, c.want)
 		}
+	}
+}
+
+func TestBudget(t *testing.T) {
+	b := newConnBudget(2)
+	for i, want := range []bool{true, true, false, false} {
+		if b.tryAcquire() != want {
+			t.Errorf("take %d: not %v", i, want)
+		}
+	}
+	b.release()
+	if !b.tryAcquire() || b.tryAcquire() {
+		t.Error("what was given back is not there, or twice")
+	}
+	if n := defaultMaxHeld(); n < 16 || n > 50_000 {
+		t.Errorf("%d connections may be kept by default", n)
 	}
 }

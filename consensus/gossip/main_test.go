@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -14,14 +13,15 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"muster/catalog/pkg/testwait"
 )
 
-// TestMain looks for goroutines left behind. memberlist's last probe may take
-// some of its intervals to find that it was shut down.
+// TestMain checks for leaked goroutines. memberlist's last probe can outlive Shutdown by several intervals.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	var err error
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for end := time.Now().Add(testwait.Timeout); time.Now().Before(end); {
 		if err = goleak.Find(); err == nil {
 			break
 		}
@@ -33,20 +33,17 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// patience is how long a test waits for what it expects; nothing takes that long but on a machine that is stuck.
-const patience = 30 * time.Second
-
 var loopback = netip.MustParseAddrPort("127.0.0.1:0")
 
-// eager is the timing of 46c727c, with which tests need not wait long for the failure of members that nobody looks after.
-var eager = Timing{ProbeInterval: 100 * time.Millisecond, ProbeTimeout: 40 * time.Millisecond, SuspicionMult: 10}
+// fastTiming is the timing of 46c727c. It quickly detects failures of members that no server watches.
+var fastTiming = Timing{ProbeInterval: 100 * time.Millisecond, ProbeTimeout: 40 * time.Millisecond, SuspicionMult: 10}
 
-// usual is the default timing.
-func usual(c *Config) { c.Timing = Timing{} }
+// defaultTiming is a config option that selects the default timing.
+func defaultTiming(c *Config) { c.Timing = Timing{} }
 
 // agent returns the configuration of a test agent.
 func agent(name string, change ...func(*Config)) Config {
-	cfg := Config{Name: name, ID: "id-of-" + name, Datacenter: "dc1", Build: "1.2.3", Level: ableLevel, Bind: loopback, Timing: eager}
+	cfg := Config{Name: name, ID: "id-of-" + name, Datacenter: "dc1", Build: "1.2.3", Level: pingRequestLevel, Bind: loopback, Timing: fastTiming}
 	for _, c := range change {
 		c(&cfg)
 	}
@@ -55,18 +52,29 @@ func agent(name string, change ...func(*Config)) Config {
 
 func server(c *Config) { c.Server, c.RPCPort, c.Expect = true, 8300, 3 }
 
-func in(dir string) func(*Config) { return func(c *Config) { c.Dir, c.KeepKeys = dir, true } }
+func withDir(dir string) func(*Config) { return func(c *Config) { c.Dir, c.KeepKeys = dir, true } }
 
-func keyed(keys ...[]byte) func(*Config) { return func(c *Config) { c.Keys = keys } }
+func withKeys(keys ...[]byte) func(*Config) { return func(c *Config) { c.Keys = keys } }
 
-// start runs an agent until the end of the test.
-func start(t testing.TB, cfg Config) *Pool {
+// newPool creates an agent that is closed at the end of the test.
+func newPool(t testing.TB, cfg Config) *Pool {
 	t.Helper()
+	if u, ok := cfg.Transport.(unplugged); ok {
+		p := u.net.plug(cfg.Bind)
+		cfg.Bind, cfg.Transport = p.addr, p
+	}
 	p, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { stop(t, p) })
+	return p
+}
+
+// start runs an agent until the end of the test.
+func start(t testing.TB, cfg Config) *Pool {
+	t.Helper()
+	p := newPool(t, cfg)
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +99,7 @@ func join(t testing.TB, p *Pool, to ...*Pool) {
 	}
 }
 
-// form starts agents that know one another.
+// form starts agents and waits until all know each other.
 func form(t testing.TB, cfgs ...Config) []*Pool {
 	t.Helper()
 	var pools []*Pool
@@ -126,10 +134,10 @@ func all(members map[string]Member, s Status) bool {
 	return true
 }
 
-// await waits until a pool's members are as they should be.
+// await waits until a pool's members satisfy ok.
 func await(t testing.TB, p *Pool, what string, ok func(map[string]Member) bool) {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testwait.Timeout)
 	for {
 		changed := p.Changed()
 		if ok(byName(p)) {
@@ -138,45 +146,31 @@ func await(t testing.TB, p *Pool, what string, ok func(map[string]Member) bool) 
 		select {
 		case <-changed:
 		case <-deadline:
-			t.Fatalf("%s waited for %s in vain, has %+v", p.cfg.Name, what, p.Members())
+			t.Fatalf("%s timed out waiting for %s; its members are %+v", p.cfg.Name, what, p.Members())
 		}
 	}
 }
 
-// becomes waits until a pool gives a member a status.
-func becomes(t testing.TB, p *Pool, name string, s Status) {
+// awaitStatus waits until a pool gives a member a status.
+func awaitStatus(t testing.TB, p *Pool, name string, s Status) {
 	t.Helper()
 	await(t, p, name+" to be "+string(s), func(m map[string]Member) bool { return m[name].Status == s && !m[name].Remembered })
 }
 
-// until waits for what no channel tells of.
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.After(patience); !ok(); {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited for %s in vain", what)
-		}
-	}
-}
-
-// journal is a log that tests read.
-type journal struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (j *journal) Write(p []byte) (int, error) {
+func (j *logBuffer) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.buf.Write(p)
 }
 
-// lines returns the lines that hold all of the words.
-func (j *journal) lines(words ...string) (found []string) {
+// lines returns the lines that contain all of the words.
+func (j *logBuffer) lines(words ...string) (found []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 next:
@@ -191,12 +185,6 @@ next:
 	return found
 }
 
-func logging(j *journal) func(*Config) {
+func withLog(j *logBuffer) func(*Config) {
 	return func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(j, nil)) }
-}
-
-func within(t testing.TB, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,7 +14,7 @@ import (
 	"muster/catalog/command"
 )
 
-// A command is made repeatable where it may come twice and that would show.
+// A command is wrapped in a Once if it may be sent twice and is not idempotent.
 func TestWhatIsWrapped(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
@@ -32,7 +33,7 @@ func TestWhatIsWrapped(t *testing.T) {
 		{"deregister, forwarded", 3, true, &command.Deregister{Node: "n"}, false},
 		{"batch of rows", 3, true, batch(register("n"), &command.Deregister{Node: "n"}), false},
 		{"batch with a key", 3, true, batch(register("n"), set("k")), true},
-		{"wrapped already", 3, true, once(set("k"), 7), true},
+		{"wrapped already", 3, true, wrapOnce(set("k"), 7), true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, tc.servers)
@@ -62,14 +63,14 @@ func TestWhatIsWrapped(t *testing.T) {
 	}
 }
 
-// A write reaches the leader in one hop from wherever it comes, and shows in the writer's own state.
+// A write from any agent reaches the leader, and then shows in the writer's own state.
 func TestForward(t *testing.T) {
 	c := newCluster(t, 3)
 	for name, f := range map[string]*Forwarder{
 		"leader": c.agent(c.nodes[0]), "follower": c.agent(c.nodes[1]), "client": c.agent(nil),
-		"client that errs about the leader":  c.agent(nil, knows(c.nodes[1].addr)),
-		"client that knows no leader":        c.agent(nil, knows("")),
-		"client with a leader long gone":     c.agent(nil, knows("127.0.0.1:1")),
+		"client that errs about the leader":  c.agent(nil, fixedLeader(c.nodes[1].addr)),
+		"client that knows no leader":        c.agent(nil, fixedLeader("")),
+		"client with a leader long gone":     c.agent(nil, fixedLeader("127.0.0.1:1")),
 		"follower that does not know itself": c.agent(c.nodes[2], func(cfg *ForwarderConfig) { cfg.Address = "" }),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -91,8 +92,8 @@ func TestForward(t *testing.T) {
 	}
 }
 
-// The writer waits for its own state, but not for ever.
-func TestOwnStateLags(t *testing.T) {
+// A writer waits for its own state, but only for a limited time.
+func TestWriteWaitsForLocalState(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(c.nodes[1])
 	c.nodes[1].lags.Store(true)
@@ -104,7 +105,7 @@ func TestOwnStateLags(t *testing.T) {
 		t.Fatalf("returned before the state had it: %v", err)
 	case <-time.After(20 * time.Millisecond):
 	}
-	c.nodes[1].arrive()
+	c.nodes[1].stopLagging()
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -114,8 +115,8 @@ func TestOwnStateLags(t *testing.T) {
 	}
 }
 
-// lossOf returns a fault that happens once.
-func lossOf(do func(context.Context) error) (func(context.Context) error, *atomic.Int64) {
+// failOnce returns a fault that fires only on the first call, and a count of all calls.
+func failOnce(do func(context.Context) error) (func(context.Context) error, *atomic.Int64) {
 	calls := new(atomic.Int64)
 	return func(ctx context.Context) error {
 		if calls.Add(1) == 1 {
@@ -125,7 +126,7 @@ func lossOf(do func(context.Context) error) (func(context.Context) error, *atomi
 	}, calls
 }
 
-// Whatever happens to the reply, the write is applied once and its first result is told.
+// Whatever happens to the reply, the write is applied once and its first result is returned.
 func TestLostReply(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -136,15 +137,15 @@ func TestLostReply(t *testing.T) {
 			return func(context.Context) error { c.nodes[0].ln.cut(); return nil }
 		}},
 		{"leader does not know", true, func(*cluster) func(context.Context) error {
-			return func(context.Context) error { return unknown.err("leadership was lost") }
+			return func(context.Context) error { return effectUnknown.err("leadership was lost") }
 		}},
 		{"leader here does not know", false, func(*cluster) func(context.Context) error {
-			return func(context.Context) error { return unknown.err("leadership was lost") }
+			return func(context.Context) error { return effectUnknown.err("leadership was lost") }
 		}},
 		{"leader falls silent and another is elected", true, func(c *cluster) func(context.Context) error {
 			return func(ctx context.Context) error {
 				c.lead(c.nodes[1].addr)
-				<-ctx.Done() // the asker goes to the new one
+				<-ctx.Done() // the caller moves to the new leader
 				return ctx.Err()
 			}
 		}},
@@ -153,7 +154,7 @@ func TestLostReply(t *testing.T) {
 				c.lead("")
 				go c.nodes[0].die()
 				time.AfterFunc(50*time.Millisecond, func() { c.lead(c.nodes[2].addr) })
-				return unknown.err("going down")
+				return effectUnknown.err("going down")
 			}
 		}},
 	} {
@@ -164,7 +165,7 @@ func TestLostReply(t *testing.T) {
 				member = nil
 			}
 			f := c.agent(member, func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
-			lose, _ := lossOf(tc.lose(c))
+			lose, _ := failOnce(tc.lose(c))
 			c.nodes[0].fault(faults{after: lose})
 			res, err := f.Apply(within(t), create("k"))
 			if err != nil || !res.OK {
@@ -181,10 +182,10 @@ func TestLostReply(t *testing.T) {
 	}
 }
 
-// A command that shows when it comes twice is not repeated unless it was sent so from the first.
-func TestAloneAndUnknown(t *testing.T) {
+// A command that was not wrapped before its first attempt is not retried after an unknown outcome.
+func TestUnwrappedWriteIsNotRetried(t *testing.T) {
 	c := newCluster(t, 1)
-	c.nodes[0].fault(faults{after: func(context.Context) error { return unknown.err("the disk failed") }})
+	c.nodes[0].fault(faults{after: func(context.Context) error { return effectUnknown.err("the disk failed") }})
 	_, err := c.agent(c.nodes[0]).Apply(within(t), set("k"))
 	if !errors.Is(err, command.ErrOutcomeUnknown) || catalog.CodeOf(err) != catalog.Unavailable {
 		t.Errorf("%v", err)
@@ -194,7 +195,7 @@ func TestAloneAndUnknown(t *testing.T) {
 	}
 }
 
-// A write waits for a leader as long as it may.
+// A write waits for a leader.
 func TestElection(t *testing.T) {
 	c := newCluster(t, 3)
 	for i, f := range []*Forwarder{c.agent(c.nodes[0]), c.agent(c.nodes[1]), c.agent(nil)} {
@@ -213,13 +214,13 @@ func TestElection(t *testing.T) {
 	}
 }
 
-// A write that is refused as late is sent as another one if no attempt is in doubt, and else not again.
+// A write that is refused as too late is sent with a new ID, unless an earlier outcome is unknown.
 func TestTooLate(t *testing.T) {
-	tooLate := func(context.Context) error { return late.err("") }
+	tooLate := func(context.Context) error { return effectTooLate.err("") }
 	for name, from := range map[string]int{"here": 0, "forwarded": 1} {
 		c := newCluster(t, 3)
 		f := c.agent(c.nodes[from])
-		refuse, calls := lossOf(func(ctx context.Context) error {
+		refuse, calls := failOnce(func(ctx context.Context) error {
 			c.nodes[0].append(set("meanwhile"))
 			return tooLate(ctx)
 		})
@@ -231,8 +232,8 @@ func TestTooLate(t *testing.T) {
 			t.Errorf("%s: its origin is still %d", name, o.Origin)
 		}
 
-		lose, _ := lossOf(func(context.Context) error { return unknown.err("leadership was lost") })
-		refuse, attempts := lossOf(func(context.Context) error { return nil })
+		lose, _ := failOnce(func(context.Context) error { return effectUnknown.err("leadership was lost") })
+		refuse, attempts := failOnce(func(context.Context) error { return nil })
 		c.nodes[0].fault(faults{after: lose, before: func(ctx context.Context) error {
 			if err := refuse(ctx); err != nil || attempts.Load() == 1 {
 				return err
@@ -246,8 +247,7 @@ func TestTooLate(t *testing.T) {
 	}
 }
 
-// A client whose copy stands still knows how far the log is from the replies to its writes, and from the
-// refusal of one that came too late.
+// A client with a stale copy learns the log's index from replies to its writes, including a too-late refusal.
 func TestOriginOfAClient(t *testing.T) {
 	c := newCluster(t, 3)
 	f := c.agent(nil)
@@ -267,9 +267,9 @@ func TestOriginOfAClient(t *testing.T) {
 	if got := origins(); !slices.Equal(got, []uint64{0, 1}) {
 		t.Errorf("origins %d", got)
 	}
-	refuse, calls := lossOf(func(context.Context) error {
+	refuse, calls := failOnce(func(context.Context) error {
 		c.nodes[0].append(set("meanwhile"))
-		return late.err("")
+		return effectTooLate.err("")
 	})
 	c.nodes[0].fault(faults{before: refuse})
 	if _, err := f.Apply(within(t), set("k")); err != nil || calls.Load() != 2 {
@@ -277,5 +277,170 @@ func TestOriginOfAClient(t *testing.T) {
 	}
 	if got := origins(); !slices.Equal(got, []uint64{0, 1, 3}) {
 		t.Errorf("origins %d: the second try must be of the index that the refusal came with", got)
+	}
+}
+
+// An attempt that hangs ends at its timeout.
+func TestAttemptIsBounded(t *testing.T) {
+	c := newCluster(t, 2)
+	hang, calls := failOnce(func(ctx context.Context) error { <-ctx.Done(); return effectUnknown.err("hanging") })
+	c.nodes[0].fault(faults{after: hang})
+	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = 50 * time.Millisecond })
+	if res, err := f.Apply(within(t), create("k")); err != nil || !res.OK || calls.Load() < 2 {
+		t.Errorf("%+v, %v after %d attempts", res, err, calls.Load())
+	}
+}
+
+// After a timeout the error states the write's outcome exactly once.
+func TestWriteTimeout(t *testing.T) {
+	hang := func(ctx context.Context) error { <-ctx.Done(); return effectUnknown.err("still waiting") }
+	refuse := func(context.Context) error { return effectNone.err("leadership is being handed over") }
+	for _, tc := range []struct {
+		name   string
+		leader bool
+		faults faults
+		want   error
+		text   string
+	}{
+		{"no leader", false, faults{}, command.ErrNothingWritten, "no leader"},
+		{"refused", true, faults{before: refuse}, command.ErrNothingWritten, "handed over"},
+		{"hanging", true, faults{before: hang}, command.ErrOutcomeUnknown, ""},
+		{"unknown", true, faults{after: func(context.Context) error { return effectUnknown.err("lost") }}, command.ErrOutcomeUnknown, "lost"},
+	} {
+		for _, local := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, local %t", tc.name, local), func(t *testing.T) {
+				c := newCluster(t, 3)
+				if !tc.leader {
+					c.lead("")
+				}
+				c.nodes[0].fault(tc.faults)
+				from := c.nodes[1]
+				if local {
+					from = c.nodes[0]
+				}
+				ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
+				defer cancel()
+				_, err := c.agent(from).Apply(ctx, set("k"))
+				if catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, tc.want) || !strings.Contains(err.Error(), tc.text) {
+					t.Fatalf("%v", err)
+				}
+				both := errors.Is(err, command.ErrNothingWritten) && errors.Is(err, command.ErrOutcomeUnknown)
+				if both || strings.Count(err.Error(), tc.want.Error()) != 1 {
+					t.Errorf("unclear: %v", err)
+				}
+			})
+		}
+	}
+}
+
+// A single server with a full disk fails immediately. One of several forwards the write to the leader.
+func TestFullDisk(t *testing.T) {
+	full := errors.New("no space left on device")
+	alone := newCluster(t, 1)
+	alone.lead("")
+	alone.nodes[0].paused = full
+	_, err := alone.agent(alone.nodes[0]).Apply(t.Context(), set("k"))
+	if !errors.Is(err, command.ErrNothingWritten) || !strings.Contains(err.Error(), full.Error()) {
+		t.Errorf("Apply on the only server: %v", err)
+	}
+	if _, err := alone.agent(alone.nodes[0]).Read(t.Context(), catalog.Default); err == nil || !strings.Contains(err.Error(), full.Error()) {
+		t.Errorf("Read on the only server: %v", err)
+	}
+	c := newCluster(t, 3)
+	c.nodes[1].paused = full
+	if res, err := c.agent(c.nodes[1]).Apply(t.Context(), set("k")); err != nil || !res.OK {
+		t.Errorf("Apply on one of three: %+v, %v", res, err)
+	}
+}
+
+// An unknown outcome stays unknown, whatever later attempts return.
+func TestUnknownOutcomeSticks(t *testing.T) {
+	c := newCluster(t, 2)
+	lose, _ := failOnce(func(context.Context) error { c.lead(""); return effectUnknown.err("leadership was lost") })
+	c.nodes[0].fault(faults{after: lose})
+	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
+	defer cancel()
+	_, err := c.agent(c.nodes[1]).Apply(ctx, set("k"))
+	if !errors.Is(err, command.ErrOutcomeUnknown) || errors.Is(err, command.ErrNothingWritten) || !strings.Contains(err.Error(), "no leader") {
+		t.Error(err)
+	}
+}
+
+// The leader gets the writer's deadline.
+func TestDeadlinePropagates(t *testing.T) {
+	c := newCluster(t, 2)
+	left := make(chan time.Duration, 1)
+	c.nodes[0].fault(faults{before: func(ctx context.Context) error {
+		deadline, _ := ctx.Deadline()
+		left <- time.Until(deadline)
+		return nil
+	}})
+	f := c.agent(c.nodes[1], func(cfg *ForwarderConfig) { cfg.Attempt = time.Hour })
+	for _, wait := range []time.Duration{time.Minute / 2, 10 * time.Minute, 0} {
+		ctx, cancel := context.WithCancel(context.Background())
+		want := defaultTimeout
+		if wait > 0 {
+			ctx, cancel = context.WithTimeout(ctx, wait)
+			want = min(wait, maxWait)
+		}
+		if _, err := f.Apply(ctx, set("k")); err != nil {
+			t.Fatal(err)
+		}
+		cancel()
+		if got := <-left; got > want || got < want-patience/4 {
+			t.Errorf("%v to wait, the leader has %v", wait, got)
+		}
+	}
+}
+
+// The leader sees the writer's cancellation.
+func TestCancelPropagates(t *testing.T) {
+	c := newCluster(t, 2)
+	began, ended := make(chan struct{}), make(chan struct{})
+	c.nodes[0].fault(faults{before: func(ctx context.Context) error {
+		close(began)
+		<-ctx.Done()
+		close(ended)
+		return effectUnknown.err("given up")
+	}})
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { _, err := c.agent(c.nodes[1]).Apply(ctx, set("k")); done <- err }()
+	<-began
+	cancel()
+	select {
+	case <-ended:
+	case <-time.After(patience):
+		t.Fatal("the leader still tries")
+	}
+	if err := <-done; !errors.Is(err, command.ErrOutcomeUnknown) {
+		t.Error(err)
+	}
+}
+
+func TestTooLarge(t *testing.T) {
+	c := newCluster(t, 2)
+	huge := &command.SetKey{Key: []byte("k"), Value: make([]byte, command.MaxCommandBytes)}
+	if _, err := c.agent(c.nodes[1]).Apply(within(t), huge); catalog.CodeOf(err) != catalog.TooLarge {
+		t.Error(err)
+	}
+	if n := len(c.written()); n != 0 {
+		t.Errorf("%d commands written", n)
+	}
+}
+
+func TestClosed(t *testing.T) {
+	c := newCluster(t, 2)
+	f := c.agent(c.nodes[1])
+	c.nodes[0].fault(faults{before: func(ctx context.Context) error { f.cancel(); <-ctx.Done(); return ctx.Err() }})
+	if _, err := f.Apply(within(t), set("k")); catalog.CodeOf(err) != catalog.Unavailable {
+		t.Error(err)
+	}
+	f.Close()
+	if _, err := f.Apply(within(t), set("k")); !errors.Is(err, command.ErrNothingWritten) {
+		t.Error(err)
+	}
+	if _, err := f.Read(within(t), catalog.Default); catalog.CodeOf(err) != catalog.Unavailable {
+		t.Error(err)
 	}
 }

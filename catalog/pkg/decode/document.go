@@ -16,6 +16,9 @@ type Options struct {
 	File bool
 	// Former, if not nil, translates renamed keys. It is asked about each unknown key before Known.
 	Former func(key ForeignKey) (now Former, known bool)
+	// Lenient is asked about a key whose value is idle (see [ForeignKey]) and cannot be decoded. If it returns true, the
+	// key counts as absent and gets a warning instead of a problem. It may be nil.
+	Lenient func(key ForeignKey) bool
 	// Warn, if not nil, receives input that works but should be written differently.
 	Warn func(Problem)
 	// AllowUnknown ignores unknown keys.
@@ -51,7 +54,7 @@ type ForeignKey struct {
 	Idle bool
 }
 
-// Former describes the successor of a renamed key. The value is decoded as that key's.
+// Former names the successor of a former key. The value counts as the successor's. An idle value is ignored.
 type Former struct {
 	Key string // a path from the same object, such as "telemetry.statsd_address"
 	// List, if not nil, turns the value into a list: these elements followed by the value.

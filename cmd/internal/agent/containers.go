@@ -123,7 +123,7 @@ func (c *containerSync) register() {
 	for _, p := range problems {
 		now[p.Error()] = true
 		if !c.problems[p.Error()] {
-			c.log.Warn("labels of a container", "problem", p)
+			c.log.Warn("a container has invalid labels", "problem", p)
 		}
 	}
 	c.problems = now
@@ -144,9 +144,9 @@ func (c *containerSync) behind(why error) {
 	}
 }
 
-// ContainersDoor returns a socket proxy that lets an unprivileged agent watch the container engine. It uses the first
+// ContainerProxy returns a socket proxy that lets an unprivileged agent watch the container engine. It uses the first
 // of the sockets that accepts connections. Call end after the last request.
-func ContainersDoor(sockets []string, log *slog.Logger) (door http.Handler, end func()) {
+func ContainerProxy(sockets []string, log *slog.Logger) (proxy http.Handler, end func()) {
 	engine := docker.NewEngine(sockets...)
 	return docker.Door(engine, log), engine.Close
 }

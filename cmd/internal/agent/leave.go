@@ -110,7 +110,7 @@ func (a *Agent) leaveRaft(ctx context.Context, step rpc.LeaveStep) error {
 		err := a.askLeader(ctx, step)
 		switch {
 		case catalog.CodeOf(err) == catalog.Denied:
-			a.logs.Warn("the leader does not take this server out of raft at its request: the token acl.tokens.agent may not write this node. It does so later", "error", err)
+			a.logs.Warn("the leader refused to remove this server from raft now, because acl.tokens.agent may not write this node; it removes the server later", "error", err)
 			return nil
 		case errors.Is(err, rpc.ErrOldServer):
 			return nil // an older leader removes this server when gossip reports that it left
@@ -149,11 +149,11 @@ func (a *Agent) awaitRemoval(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
-		in := false
+		votes := false
 		for _, s := range a.node.Replica.Servers() {
-			in = in || s.Voter && s.ID == a.node.ID
+			votes = votes || s.Voter && s.ID == a.node.ID
 		}
-		if !in {
+		if !votes {
 			return
 		}
 		_ = wait.Sleep(ctx, 50*time.Millisecond)
@@ -174,7 +174,7 @@ func (a *Agent) handOver() error {
 	return nil
 }
 
-// release is that of the leader's duties, for other servers.
+// release performs a step of another server's removal. It reads a.leader late, because Start sets it.
 func (a *Agent) release(ctx context.Context, id string, step rpc.LeaveStep) error {
 	return a.leader.Release(ctx, id, step)
 }

@@ -8,13 +8,13 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
-// A script runs once for each change, not again for one after reloads and restarts, and what it says is in the log.
+// A script runs once per change, even across reloads and restarts, and its output is logged.
 func TestWatchScript(t *testing.T) {
 	dataDir, file := t.TempDir(), filepath.Join(t.TempDir(), "handled")
 	script := fmt.Sprintf("sed 's/.*\"Value\":\"\\([^\"]*\\).*/\\1/' >>%s; echo handled $CONSUL_INDEX", file)
@@ -27,7 +27,7 @@ func TestWatchScript(t *testing.T) {
 	files := map[string]string{"w.json": string(text)}
 	handled := func(a *testAgent, want string) {
 		t.Helper()
-		eventually(t, "handled", want, func() string {
+		testwait.Equal(t, "handled", want, func() string {
 			text, _ := os.ReadFile(file)
 			return strings.Join(strings.Fields(string(text)), " ")
 		})
@@ -53,7 +53,7 @@ func TestWatchScript(t *testing.T) {
 	a = startAgent(t, dataDir, files)
 	a.setKey("b", "1")
 	a.setKey("a", "2")
-	handled(a, "null MQ== Mg==") // nothing for 1, which it has seen
+	handled(a, "null MQ== Mg==") // 1 is not delivered again
 	a.write("w.json", `{"enable_local_script_checks": true}`)
 	if line, err := a.Reload(); err != nil || line != "watches" {
 		t.Fatal(line, err)
@@ -63,27 +63,19 @@ func TestWatchScript(t *testing.T) {
 	}
 }
 
-// A server is told by requests; one that refuses is told of in the log.
+// An HTTP handler receives each change, and its errors are logged.
 func TestWatchHTTP(t *testing.T) {
-	type told struct{ method, index, header, body string }
-	got := make(chan told, 10)
+	type request struct{ method, index, header, body string }
+	got := make(chan request, 10)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		got <- told{r.Method, r.Header.Get("X-Consul-Index"), r.Header.Get("X-Mine"), strings.TrimSpace(string(body))}
+		got <- request{r.Method, r.Header.Get("X-Consul-Index"), r.Header.Get("X-Mine"), strings.TrimSpace(string(body))}
 		http.Error(w, "not today", http.StatusTeapot)
 	}))
 	defer srv.Close()
 	a := startAgent(t, "", map[string]string{"w.json": `{"watches": [{"type": "keyprefix", "prefix": "a/", "handler_type": "http",
 		"http_handler_config": {"path": "` + srv.URL + `", "method": "PUT", "header": {"x-mine": ["yes"]}}}]}`})
-	next := func() told {
-		select {
-		case n := <-got:
-			return n
-		case <-time.After(20 * time.Second):
-			t.Fatal("nothing was told")
-			return told{}
-		}
-	}
+	next := func() request { return testwait.Receive(t, "a request of the handler", got) }
 	if n := next(); n.method != "PUT" || n.header != "yes" || n.body != "null" || n.index == "" {
 		t.Errorf("at first %+v", n)
 	}
@@ -92,28 +84,4 @@ func TestWatchHTTP(t *testing.T) {
 		t.Errorf("after a change %+v", n)
 	}
 	a.logged("watch handler failed", "418 I'm a teapot")
-}
-
-func (a *testAgent) setKey(key, value string) {
-	a.t.Helper()
-	eventually(a.t, "write of "+key, "200 true", func() string {
-		code, text, err := a.try(http.MethodPut, "/v1/kv/"+key, value)
-		if err != nil {
-			return err.Error()
-		}
-		return fmt.Sprint(code, " ", strings.TrimSpace(text))
-	})
-}
-
-// logged waits for a line of the log that has all parts.
-func (a *testAgent) logged(parts ...string) {
-	a.t.Helper()
-	eventually(a.t, "log with "+strings.Join(parts, " and "), "found", func() string {
-		for line := range strings.Lines(a.log.String()) {
-			if !slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(line, p) }) {
-				return "found"
-			}
-		}
-		return "nothing"
-	})
 }

@@ -1,37 +1,42 @@
-// Package bundle gathers what helps others to understand an agent, as a .tar.gz without secrets.
+// Package bundle collects an agent's diagnostics in a .tar.gz file, with secrets removed.
 package bundle
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/doctor"
 )
 
-// Config says what to gather.
+// Config says what to collect.
 type Config struct {
 	Agent    *client.Client
-	Version  string        // of the program that gathers
-	Duration time.Duration // how long the log is listened to, and metrics are read
-	Interval time.Duration // from one reading of metrics to the next
-	Captures []string      // what to gather, of [Captures]; empty: everything
-	Name     string        // of the directory that all files are in
+	Version  string        // of this program
+	Duration time.Duration // how long to record the log and the metrics
+	Interval time.Duration // between two readings of the metrics
+	Captures []string      // a subset of [Captures]; empty means all
+	Name     string        // of the top directory in the archive
 }
 
-// maxRounds bounds the readings of metrics.
+// maxRounds limits how often the metrics are read.
 const maxRounds = 3600
 
-// Validate finds what cannot be done. It names flags.
+// Validate checks the configuration. Its errors name the flags of "muster debug".
 func (c *Config) Validate() error {
 	for _, name := range c.Captures {
 		if !slices.Contains(Captures(), name) {
-			return fmt.Errorf("-capture %q is not one of %s", name, some(Captures()))
+			return fmt.Errorf("-capture %q is not one of %s", name, strings.Join(Captures(), ", "))
 		}
 	}
 	switch {
@@ -49,103 +54,99 @@ func (c *Config) wants(capture string) bool {
 	return len(c.Captures) == 0 || slices.Contains(c.Captures, capture)
 }
 
-// Collect writes a bundle to w. It ends after the duration, or when ctx does: what there is by
-// then is in the bundle, and the index tells that it was interrupted. The error is that
-// the agent does not answer at all, and nothing was written, or that w failed.
+// Collect writes a bundle to w. It returns after cfg.Duration. If ctx ends earlier, the bundle has what was collected
+// so far, and its index is marked as interrupted.
+//
+// Collect fails if the agent does not answer at all, in which case nothing is written, or if w fails.
 func Collect(ctx context.Context, w io.Writer, cfg Config) (Index, error) {
 	self, err := cfg.Agent.Self(ctx)
 	if err != nil {
 		return Index{}, err
 	}
-	g := &gathering{cfg: cfg, out: newWriter(w, cfg.Name), profiled: self.DebugConfig["EnableDebug"] == true}
-	g.index.about(self, &cfg)
-	during, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	g.out.failed = func(err error) { end(err) } // nothing more is of use
-	g.gather(during)
-	g.index.Ended = time.Now().UTC()
-	g.index.Interrupted = ctx.Err() != nil
-	slices.SortStableFunc(g.index.Captures, Captured.compare)
-	return g.index, errors.Join(g.out.index(&g.index), g.out.close())
+	col := &collector{cfg: cfg, out: newWriter(w, cfg.Name), hasProfiles: self.DebugConfig["EnableDebug"] == true}
+	col.index.describe(self, &cfg)
+	runCtx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	col.out.onError = func(err error) { cancel(err) } // stop collecting once the output fails
+	col.run(runCtx)
+	col.index.Ended = time.Now().UTC()
+	col.index.Interrupted = ctx.Err() != nil
+	slices.SortStableFunc(col.index.Captures, Captured.compare)
+	return col.index, errors.Join(col.out.index(&col.index), col.out.close())
 }
 
-// gathering is a bundle that is being made.
-type gathering struct {
-	cfg      Config
-	out      *writer
-	profiled bool // the agent gives profiles
+// collector holds the state of one call of Collect.
+type collector struct {
+	cfg         Config
+	out         *writer
+	hasProfiles bool // the agent serves profiles
 
 	mu    sync.Mutex
 	index Index
 }
 
-// gather captures everything that is wanted, side by side where it takes time.
-func (g *gathering) gather(ctx context.Context) {
+// run collects the selected captures. The slow ones run concurrently.
+func (col *collector) run(ctx context.Context) {
 	var work sync.WaitGroup
-	if g.cfg.wants("logs") {
-		work.Go(func() { g.logs(ctx) })
+	if col.cfg.wants("logs") {
+		work.Go(func() { col.logs(ctx) })
 	}
-	if g.cfg.wants("doctor") {
-		work.Go(func() { g.doctor(ctx) })
+	if col.cfg.wants("doctor") {
+		work.Go(func() { col.doctor(ctx) })
 	}
-	if g.cfg.wants("pprof") && !g.profiled {
-		g.note(Captured{Capture: "pprof", At: time.Now().UTC(), Error: "the agent gives no profiles: enable_debug is not set"})
+	if col.cfg.wants("pprof") && !col.hasProfiles {
+		col.record(Captured{Capture: "pprof", At: time.Now().UTC(), Error: "the agent gives no profiles: enable_debug is not set"})
 	}
 	for _, s := range sources {
-		if s.when == during {
-			work.Go(func() { g.fetch(ctx, s, s.file) })
+		if s.when == concurrent {
+			work.Go(func() { col.fetch(ctx, s, s.file) })
 		}
 	}
 	for _, s := range sources {
 		if s.when == once {
-			g.fetch(ctx, s, s.file)
+			col.fetch(ctx, s, s.file)
 		}
 	}
-	g.rounds(ctx)
+	col.rounds(ctx)
 	work.Wait()
 }
 
-// rounds captures what is captured again and again.
-func (g *gathering) rounds(ctx context.Context) {
-	if !g.cfg.wants("metrics") && (!g.cfg.wants("pprof") || !g.profiled) {
+// rounds fetches the periodic sources once per interval.
+func (col *collector) rounds(ctx context.Context) {
+	if !col.cfg.wants("metrics") && (!col.cfg.wants("pprof") || !col.hasProfiles) {
 		return
 	}
 	began := time.Now()
 	for i := 0; ; i++ {
 		for _, s := range sources {
-			if s.when == always {
-				g.fetch(ctx, s, fmt.Sprintf("%04d/%s", i, s.file))
+			if s.when == periodic {
+				col.fetch(ctx, s, fmt.Sprintf("%04d/%s", i, s.file))
 			}
 		}
-		next := began.Add(time.Duration(i+1) * g.cfg.Interval)
-		if next.After(began.Add(g.cfg.Duration)) {
+		next := began.Add(time.Duration(i+1) * col.cfg.Interval)
+		if next.After(began.Add(col.cfg.Duration)) || wait.Sleep(ctx, time.Until(next)) != nil {
 			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Until(next)):
 		}
 	}
 }
 
-// fetch captures one source, if it is wanted.
-func (g *gathering) fetch(ctx context.Context, s source, file string) {
-	if !g.cfg.wants(s.capture) || s.profile && !g.profiled {
+// fetch captures one source, if it is selected.
+func (col *collector) fetch(ctx context.Context, s source, file string) {
+	if !col.cfg.wants(s.capture) || s.profile && !col.hasProfiles {
 		return
 	}
-	g.capture(ctx, s.capture, file, func() ([]byte, bool, error) {
-		a, err := g.cfg.Agent.Raw(ctx, s.path, s.query(&g.cfg), maxFile)
-		if err != nil || s.clean == nil {
+	col.capture(ctx, s.capture, file, func() ([]byte, bool, error) {
+		a, err := col.cfg.Agent.Raw(ctx, s.path, s.query(&col.cfg), maxFile)
+		if err != nil || s.redact == nil {
 			return a.Body, a.Cut, err
 		}
-		clean, err := s.clean(a.Body)
+		clean, err := s.redact(a.Body)
 		return clean, a.Cut, err
 	})
 }
 
-// capture runs one capture, puts what it gives into the bundle and notes it.
-func (g *gathering) capture(ctx context.Context, name, file string, take func() (data []byte, cut bool, err error)) {
+// capture runs one capture, adds its data to the bundle, and records it in the index.
+func (col *collector) capture(ctx context.Context, name, file string, take func() (data []byte, cut bool, err error)) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -154,31 +155,110 @@ func (g *gathering) capture(ctx context.Context, name, file string, take func() 
 	data, cut, err := take()
 	c.Took, c.Bytes, c.Cut = time.Since(began).Round(time.Millisecond).String(), len(data), cut
 	if len(data) > 0 {
-		err = errors.Join(err, g.out.add(file, data))
+		err = errors.Join(err, col.out.add(file, data))
 	}
 	if len(data) == 0 {
 		c.File = ""
 	}
 	if err != nil {
-		c.Error = text(err.Error())
+		c.Error = redactText(err.Error())
 	}
-	g.note(c)
+	col.record(c)
 }
 
-func (g *gathering) note(c Captured) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.index.Captures = append(g.index.Captures, c)
+func (col *collector) record(c Captured) {
+	col.mu.Lock()
+	defer col.mu.Unlock()
+	col.index.Captures = append(col.index.Captures, c)
 }
 
-// doctor captures what the doctor finds.
-func (g *gathering) doctor(ctx context.Context) {
-	g.capture(ctx, "doctor", "doctor.json", func() ([]byte, bool, error) {
-		found := doctor.Examine(ctx, doctor.Patient{Agent: g.cfg.Agent, Version: g.cfg.Version})
+// doctor captures the findings of "muster doctor".
+func (col *collector) doctor(ctx context.Context) {
+	col.capture(ctx, "doctor", "doctor.json", func() ([]byte, bool, error) {
+		found := doctor.Run(ctx, doctor.Target{Agent: col.cfg.Agent, Version: col.cfg.Version})
 		data, err := encode(found)
 		if err == nil {
-			data, err = cleanJSON(data) // findings may quote an error, or a line of the configuration
+			data, err = redactJSON(data) // findings may quote an error or a line of the configuration
 		}
 		return data, false, err
 	})
+}
+
+// logs records the agent's log for the duration.
+func (col *collector) logs(ctx context.Context) {
+	col.capture(ctx, "logs", "muster.log", func() ([]byte, bool, error) {
+		ctx, cancel := context.WithTimeout(ctx, col.cfg.Duration)
+		defer cancel()
+		lines, err := col.cfg.Agent.Monitor(ctx, "debug", false)
+		if err != nil {
+			return nil, false, err
+		}
+		defer lines.Close()
+		var log bytes.Buffer
+		n, err := io.CopyN(&log, lines, maxFile)
+		switch {
+		case n == maxFile:
+			err = nil
+		case ctx.Err() != nil:
+			err = nil // the duration is over, or the user interrupted
+		case err == nil || errors.Is(err, io.EOF):
+			err = errors.New("the agent ended its log")
+		}
+		return []byte(redactText(log.String())), n == maxFile, err
+	})
+}
+
+// source is a file of the bundle that comes from one request.
+type source struct {
+	capture     string // name of the capture that includes it
+	file        string
+	path        string
+	when        schedule
+	params      url.Values
+	profile     bool          // needs enable_debug
+	maxDuration time.Duration // caps the duration of a timed profile; 0 for other sources
+	// redact removes secrets. It is nil if the source cannot contain any.
+	redact func([]byte) ([]byte, error)
+}
+
+// schedule says when a source is fetched.
+type schedule int
+
+const (
+	once       schedule = iota // at the start
+	periodic                   // in every interval
+	concurrent                 // once, concurrently with everything else
+)
+
+// sources lists everything except the log and doctor's findings.
+var sources = []source{
+	{capture: "agent", file: "agent.json", path: "/v1/agent/self", redact: redactJSON},
+	{capture: "host", file: "host.json", path: "/v1/agent/host", redact: redactJSON},
+	{capture: "members", file: "members.json", path: "/v1/agent/members", redact: redactJSON},
+	{capture: "checks", file: "checks.json", path: "/v1/agent/checks/standing", redact: redactJSON},
+	{capture: "operator", file: "raft.json", path: "/v1/operator/raft/configuration", params: url.Values{"stale": {""}}, redact: redactJSON},
+	{capture: "operator", file: "autopilot.json", path: "/v1/operator/autopilot/state", redact: redactJSON},
+	{capture: "operator", file: "autopilot-config.json", path: "/v1/operator/autopilot/configuration", params: url.Values{"stale": {""}}, redact: redactJSON},
+	{capture: "operator", file: "usage.json", path: "/v1/operator/usage", params: url.Values{"stale": {""}}, redact: redactJSON},
+
+	{capture: "metrics", file: "metrics.json", path: "/v1/agent/metrics", when: periodic},
+	{capture: "metrics", file: "metrics.prom", path: "/v1/agent/metrics", when: periodic, params: url.Values{"format": {"prometheus"}}},
+	{capture: "pprof", file: "heap.prof", path: "/debug/pprof/heap", when: periodic, profile: true},
+	{capture: "pprof", file: "goroutine.prof", path: "/debug/pprof/goroutine", when: periodic, profile: true},
+
+	{capture: "pprof", file: "profile.prof", path: "/debug/pprof/profile", when: concurrent, profile: true, maxDuration: 30 * time.Second},
+	{capture: "pprof", file: "trace.out", path: "/debug/pprof/trace", when: concurrent, profile: true, maxDuration: 5 * time.Second},
+}
+
+func (s *source) query(cfg *Config) url.Values {
+	if s.maxDuration == 0 {
+		return s.params
+	}
+	seconds := max(1, int(min(s.maxDuration, cfg.Duration).Seconds()))
+	return url.Values{"seconds": {strconv.Itoa(seconds)}}
+}
+
+// Captures returns the names of all captures.
+func Captures() []string {
+	return []string{"agent", "checks", "doctor", "host", "logs", "members", "metrics", "operator", "pprof"}
 }

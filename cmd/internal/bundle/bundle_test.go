@@ -18,11 +18,12 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fakeAgent answers every path of a table, and its log until the client goes.
+// fakeAgent answers requests from a table by path, and serves its log with monitor.
 func fakeAgent(t *testing.T, answers map[string]string, monitor func(http.ResponseWriter, *http.Request)) *client.Client {
 	t.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -45,8 +46,8 @@ func fakeAgent(t *testing.T, answers map[string]string, monitor func(http.Respon
 	return c
 }
 
-// logging writes a line and holds the stream open.
-func logging(w http.ResponseWriter, r *http.Request) {
+// logOneLine writes one line and keeps the stream open.
+func logOneLine(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, "INF a line\n")
 	_ = http.NewResponseController(w).Flush()
 	<-r.Context().Done()
@@ -89,20 +90,36 @@ func unpack(t *testing.T, data []byte) (map[string]string, Index) {
 	return files, index
 }
 
+// untilLongEnough calls run with doubling durations until it reports that its data arrived in time. The log stream
+// needs a real connection, so these tests cannot use virtual time.
+func untilLongEnough(t *testing.T, run func(time.Duration) bool) {
+	t.Helper()
+	d := 25 * time.Millisecond
+	testwait.Until(t, "a run that is long enough", func() bool {
+		d *= 2
+		return run(d)
+	})
+}
+
 func TestCollect(t *testing.T) {
 	answers := map[string]string{
 		"/v1/agent/self": self(true), "/v1/agent/host": `{}`, "/v1/agent/members": `[]`, "/v1/agent/checks/standing": `[{"Output":"token=hunter2"}]`,
 		"/v1/agent/metrics": "a 1\n", "/debug/pprof/heap": "h", "/debug/pprof/goroutine": "g", "/debug/pprof/profile": "p", "/debug/pprof/trace": "t",
 	}
-	agent := fakeAgent(t, answers, logging)
-	var out bytes.Buffer
-	const each = 100 * time.Millisecond
-	told, err := Collect(t.Context(), &out, Config{Agent: agent, Version: "1", Duration: 2 * each, Interval: each, Name: "b",
-		Captures: []string{"agent", "host", "members", "checks", "operator", "metrics", "logs", "pprof"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, index := unpack(t, out.Bytes())
+	agent := fakeAgent(t, answers, logOneLine)
+	var result, index Index
+	var files map[string]string
+	untilLongEnough(t, func(interval time.Duration) bool {
+		var out bytes.Buffer
+		var err error
+		result, err = Collect(t.Context(), &out, Config{Agent: agent, Version: "1", Duration: 2 * interval, Interval: interval, Name: "b",
+			Captures: []string{"agent", "host", "members", "checks", "operator", "metrics", "logs", "pprof"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		files, index = unpack(t, out.Bytes())
+		return files["muster.log"] != ""
+	})
 	for name, want := range map[string]string{
 		"muster.log": "INF a line\n", "0000/metrics.json": "a 1\n", "0000/metrics.prom": "a 1\n", "0002/heap.prof": "h", "0002/goroutine.prof": "g",
 		"profile.prof": "p", "trace.out": "t", "host.json": "{}\n", "members.json": "[]\n",
@@ -114,7 +131,7 @@ func TestCollect(t *testing.T) {
 	if strings.Contains(files["checks.json"], "hunter2") || !strings.Contains(files["checks.json"], hidden) {
 		t.Errorf("checks: %s", files["checks.json"])
 	}
-	if index.Interrupted || index.Agent.Node != "n1" || index.Version != "1" || index.Ended.Before(index.Began) || len(index.Captures) != len(told.Captures) {
+	if index.Interrupted || index.Agent.Node != "n1" || index.Version != "1" || index.Ended.Before(index.Began) || len(index.Captures) != len(result.Captures) {
 		t.Errorf("index %+v", index)
 	}
 	if got := fmt.Sprint(index.Errors()); got != "[operator: the agent answered 404: no such thing]" {
@@ -125,7 +142,7 @@ func TestCollect(t *testing.T) {
 	}
 }
 
-// Without enable_debug no profile is asked for, and the index says why there is none.
+// Without enable_debug no profile is requested, and the index says why.
 func TestCollectWithoutProfiles(t *testing.T) {
 	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false)}, nil)
 	var out bytes.Buffer
@@ -138,30 +155,38 @@ func TestCollectWithoutProfiles(t *testing.T) {
 	}
 }
 
-// Whoever interrupts gets what there is.
+// An interrupted run keeps what it has collected.
 func TestCollectInterrupted(t *testing.T) {
-	ctx, interrupt := context.WithCancel(t.Context())
-	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false), "/v1/agent/metrics": "a 1\n"}, func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, "INF before\n")
-		_ = http.NewResponseController(w).Flush()
-		time.AfterFunc(50*time.Millisecond, interrupt)
-		<-r.Context().Done()
+	var index Index
+	var files map[string]string
+	untilLongEnough(t, func(delay time.Duration) bool {
+		ctx, interrupt := context.WithCancel(t.Context())
+		agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false), "/v1/agent/metrics": "a 1\n"}, func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.WriteString(w, "INF before\n")
+			_ = http.NewResponseController(w).Flush()
+			time.AfterFunc(delay, interrupt)
+			<-r.Context().Done()
+		})
+		var out bytes.Buffer
+		_, err := Collect(ctx, &out, Config{Agent: agent, Duration: time.Hour, Interval: time.Minute, Name: "b", Captures: []string{"logs", "metrics"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		files, index = unpack(t, out.Bytes())
+		return files["muster.log"] != "" && files["0000/metrics.prom"] != ""
 	})
-	var out bytes.Buffer
-	_, err := Collect(ctx, &out, Config{Agent: agent, Duration: time.Hour, Interval: time.Minute, Name: "b", Captures: []string{"logs", "metrics"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, index := unpack(t, out.Bytes())
 	if !index.Interrupted || files["muster.log"] != "INF before\n" || files["0000/metrics.json"] == "" || len(index.Errors()) != 0 {
 		t.Errorf("%+v, log %q", index, files["muster.log"])
 	}
 }
 
-// A log, or all files together, that are too much are cut, and the index is there all the same.
+// The log and the whole bundle are limited in size. The index is always written.
 func TestCollectBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("redacts and compresses 16 MiB")
+	}
 	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false)}, func(w http.ResponseWriter, r *http.Request) {
-		line := bytes.Repeat([]byte("a line\n"), 1<<14)
+		line := []byte(strings.Repeat("a long line ", 1<<13) + "\n")
 		for r.Context().Err() == nil {
 			if _, err := w.Write(line); err != nil {
 				return
@@ -190,20 +215,20 @@ func TestCollectBounded(t *testing.T) {
 	}
 }
 
-// full fails as a full disk does.
-type full struct{ room int }
+// fullDisk is a writer that fails after some bytes.
+type fullDisk struct{ free int }
 
-func (f *full) Write(p []byte) (int, error) {
-	if f.room -= len(p); f.room < 0 {
+func (f *fullDisk) Write(p []byte) (int, error) {
+	if f.free -= len(p); f.free < 0 {
 		return 0, errors.New("no space left")
 	}
 	return len(p), nil
 }
 
-// A disk that is full ends everything at once, and is told of once.
+// A full disk stops all captures and is reported once.
 func TestCollectOnFullDisk(t *testing.T) {
-	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false), "/v1/agent/metrics": "a 1\n"}, logging)
-	_, err := Collect(t.Context(), &full{20}, Config{Agent: agent, Duration: time.Hour, Interval: time.Minute, Name: "b", Captures: []string{"logs", "metrics"}})
+	agent := fakeAgent(t, map[string]string{"/v1/agent/self": self(false), "/v1/agent/metrics": "a 1\n"}, logOneLine)
+	_, err := Collect(t.Context(), &fullDisk{20}, Config{Agent: agent, Duration: time.Hour, Interval: time.Minute, Name: "b", Captures: []string{"logs", "metrics"}})
 	if err == nil || strings.Count(err.Error(), "no space left") != 1 {
 		t.Errorf("%v", err)
 	}

@@ -5,63 +5,65 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
 	"muster/dns"
 )
 
-// Addresses are where an agent listens and where others find it.
+// Addresses are the addresses that an agent listens on and advertises.
 type Addresses struct {
-	BindAddr         netip.Addr   `key:"bind_addr"`          // of the server port, and of gossip unless the next two are set
-	SerfLANAddr      netip.Addr   `key:"serf_lan"`           // of gossip; the zero Addr: BindAddr
-	SerfWANAddr      netip.Addr   `key:"serf_wan"`           // of gossip between datacenters; the zero Addr: BindAddr
-	AdvertiseAddr    netip.Addr   `key:"advertise_addr"`     // of the node as others see it, and of services that have none
-	AdvertiseAddrWAN netip.Addr   `key:"advertise_addr_wan"` // of this server as other datacenters see it
-	ClientAddrs      []netip.Addr `key:"client_addr"`        // of DNS, HTTP and HTTPS
+	BindAddr         netip.Addr   `key:"bind_addr"`          // for the server port, and the default for gossip
+	SerfLANAddr      netip.Addr   `key:"serf_lan"`           // for LAN gossip; zero means BindAddr
+	SerfWANAddr      netip.Addr   `key:"serf_wan"`           // for WAN gossip; zero means BindAddr
+	AdvertiseAddr    netip.Addr   `key:"advertise_addr"`     // the node's address, and the default for its services
+	AdvertiseAddrWAN netip.Addr   `key:"advertise_addr_wan"` // this server's address for other datacenters
+	ClientAddrs      []netip.Addr `key:"client_addr"`        // for DNS, HTTP and HTTPS
 
-	// The node's addresses of both families, for those who look up its tagged addresses. Agents use none of them. The
-	// zero Addr: there is none but AdvertiseAddr, or AdvertiseAddrWAN.
+	// These only become tagged addresses of the node; agents do not connect to them. If one is zero, the node has only
+	// AdvertiseAddr or AdvertiseAddrWAN.
 	AdvertiseIPv4    netip.Addr `key:"advertise_addr_ipv4"`
 	AdvertiseIPv6    netip.Addr `key:"advertise_addr_ipv6"`
 	AdvertiseIPv4WAN netip.Addr `key:"advertise_addr_wan_ipv4"`
 	AdvertiseIPv6WAN netip.Addr `key:"advertise_addr_wan_ipv6"`
 
-	// Further is where an agent on all addresses is reached by others that have no way to AdvertiseAddr, because they have
-	// no address of its family. The zero Addr: nowhere.
+	// OtherFamilyAddr is the address in the IP family that AdvertiseAddr is not in. It lets agents that lack the family
+	// of AdvertiseAddr reach an agent that listens on "::". Zero means none.
 	Further netip.Addr
 
-	HTTPAddrs  Listeners    `key:"addresses.http"`  // IP addresses or "unix:///path"; empty: ClientAddrs
-	HTTPSAddrs []netip.Addr `key:"addresses.https"` // empty: ClientAddrs
-	DNSAddrs   []netip.Addr `key:"addresses.dns"`   // empty: ClientAddrs
+	HTTPAddrs  Listeners    `key:"addresses.http"`  // IP addresses or "unix:///path"; empty means ClientAddrs
+	HTTPSAddrs []netip.Addr `key:"addresses.https"` // empty means ClientAddrs
+	DNSAddrs   []netip.Addr `key:"addresses.dns"`   // empty means ClientAddrs
 
-	// Not Consul's: DNS over TLS, HTTPS and QUIC, for those who are not to have it in plain text. Empty: as DNSAddrs.
+	// Separate addresses for encrypted DNS, for clients that must not get plaintext DNS. Empty means DNSAddrs. Not in
+	// Consul.
 	DNSTLSAddrs   []netip.Addr `key:"addresses.dns_tls"`
 	DNSHTTPSAddrs []netip.Addr `key:"addresses.dns_https"`
 	DNSQUICAddrs  []netip.Addr `key:"addresses.dns_quic"`
 }
 
-// Listeners are addresses that may be unix sockets.
+// Listeners is a list of IP addresses or unix sockets.
 type Listeners []string
 
-// Ports are the agent's ports: -1 is off, 0 any free one.
+// Ports are the agent's ports. -1 turns a port off, and 0 picks a free one.
 type Ports struct {
 	DNS      int `key:"dns"`       // UDP and TCP
-	DNSTLS   int `key:"dns_tls"`   // RFC 7858; not Consul's
-	DNSHTTPS int `key:"dns_https"` // RFC 8484; not Consul's
-	DNSQUIC  int `key:"dns_quic"`  // RFC 9250, UDP; not Consul's
+	DNSTLS   int `key:"dns_tls"`   // RFC 7858; not in Consul
+	DNSHTTPS int `key:"dns_https"` // RFC 8484; not in Consul
+	DNSQUIC  int `key:"dns_quic"`  // RFC 9250, UDP; not in Consul
 	HTTP     int `key:"http"`
 	HTTPS    int `key:"https"`
-	Server   int `key:"server"`   // raft and rpc, of servers; never off
-	SerfLAN  int `key:"serf_lan"` // gossip, UDP and TCP; never off
-	SerfWAN  int `key:"serf_wan"` // gossip between datacenters, UDP and TCP, of servers
+	Server   int `key:"server"`   // raft and RPC on servers; cannot be off
+	SerfLAN  int `key:"serf_lan"` // LAN gossip, UDP and TCP; cannot be off
+	SerfWAN  int `key:"serf_wan"` // WAN gossip on servers, UDP and TCP
 }
 
-// HTTPListen returns the addresses of the HTTP API, "ip:port" or "unix:///path"; none when it is off.
+// HTTPListen returns the HTTP API's addresses as "ip:port" or "unix:///path". It is empty if HTTP is off.
 func (c *Config) HTTPListen() []string {
 	hosts := c.HTTPAddrs
 	if len(hosts) == 0 {
-		hosts = texts(c.ClientAddrs)
+		hosts = toStrings(c.ClientAddrs)
 	}
 	var out []string
 	for _, host := range hosts {
@@ -75,32 +77,32 @@ func (c *Config) HTTPListen() []string {
 	return out
 }
 
-// DNSListen returns the addresses of the DNS server, "ip:port"; none when it is off.
+// DNSListen returns the DNS server's addresses as "ip:port". It is empty if DNS is off.
 func (c *Config) DNSListen() []string {
 	return c.clientListen(c.DNSAddrs, c.Ports.DNS)
 }
 
-// DNSTLSListen returns the addresses of DNS over TLS, "ip:port"; none when it is off.
+// DNSTLSListen is like DNSListen, for DNS over TLS.
 func (c *Config) DNSTLSListen() []string {
 	return c.clientListen(orDNS(c, c.DNSTLSAddrs), c.Ports.DNSTLS)
 }
 
-// DNSHTTPSListen returns the addresses of DNS over HTTPS, "ip:port"; none when it is off.
+// DNSHTTPSListen is like DNSListen, for DNS over HTTPS.
 func (c *Config) DNSHTTPSListen() []string {
 	return c.clientListen(orDNS(c, c.DNSHTTPSAddrs), c.Ports.DNSHTTPS)
 }
 
-// DNSQUICListen returns the addresses of DNS over QUIC, "ip:port"; none when it is off.
+// DNSQUICListen is like DNSListen, for DNS over QUIC.
 func (c *Config) DNSQUICListen() []string {
 	return c.clientListen(orDNS(c, c.DNSQUICAddrs), c.Ports.DNSQUIC)
 }
 
-// EncryptsDNS reports whether DNS has a port that shows a certificate.
+// EncryptsDNS reports whether any encrypted DNS port is on.
 func (c *Config) EncryptsDNS() bool {
 	return c.Ports.DNSTLS >= 0 || c.Ports.DNSHTTPS >= 0 || c.Ports.DNSQUIC >= 0
 }
 
-// orDNS returns the addresses of an encrypted form of DNS, which are those of plain DNS unless it has its own.
+// orDNS returns own, or the addresses of plaintext DNS if own is empty.
 func orDNS(c *Config, own []netip.Addr) []netip.Addr {
 	if len(own) == 0 {
 		return c.DNSAddrs
@@ -108,12 +110,12 @@ func orDNS(c *Config, own []netip.Addr) []netip.Addr {
 	return own
 }
 
-// HTTPSListen returns the addresses of the HTTP API over TLS, "ip:port"; none when it is off.
+// HTTPSListen returns the HTTPS API's addresses as "ip:port". It is empty if HTTPS is off.
 func (c *Config) HTTPSListen() []string {
 	return c.clientListen(c.HTTPSAddrs, c.Ports.HTTPS)
 }
 
-// clientListen joins a port with the addresses that belong to it, or else those for clients.
+// clientListen joins a port with addrs, or with ClientAddrs if addrs is empty.
 func (c *Config) clientListen(addrs []netip.Addr, port int) []string {
 	if port < 0 {
 		return nil
@@ -121,25 +123,24 @@ func (c *Config) clientListen(addrs []netip.Addr, port int) []string {
 	if len(addrs) == 0 {
 		addrs = c.ClientAddrs
 	}
-	out := texts(addrs)
+	out := toStrings(addrs)
 	for i, host := range out {
 		out[i] = net.JoinHostPort(host, strconv.Itoa(port))
 	}
 	return out
 }
 
-// ServerListen returns the address of the server port, "ip:port".
+// ServerListen returns the address of the server port as "ip:port".
 func (c *Config) ServerListen() string {
 	return net.JoinHostPort(c.BindAddr.String(), strconv.Itoa(c.Ports.Server))
 }
 
-// SerfLANListen returns the address of gossip; its port is 0 for any free one.
+// SerfLANListen returns the address of LAN gossip. Port 0 means any free port.
 func (c *Config) SerfLANListen() netip.AddrPort {
 	return netip.AddrPortFrom(cmp.Or(c.SerfLANAddr, c.BindAddr), uint16(c.Ports.SerfLAN))
 }
 
-// SerfWANListen returns the address of gossip between datacenters; on is false
-// when this agent takes no part in that: it is off, or this is no server.
+// SerfWANListen returns the address of WAN gossip. on is false on clients and if the port is off.
 func (c *Config) SerfWANListen() (at netip.AddrPort, on bool) {
 	if !c.Server || c.Ports.SerfWAN < 0 {
 		return netip.AddrPort{}, false
@@ -147,7 +148,7 @@ func (c *Config) SerfWANListen() (at netip.AddrPort, on bool) {
 	return netip.AddrPortFrom(cmp.Or(c.SerfWANAddr, c.BindAddr), uint16(c.Ports.SerfWAN)), true
 }
 
-// TaggedAddresses are the addresses of this node, by the names that Consul's clients look under.
+// TaggedAddresses returns this node's addresses under the tags that Consul clients use.
 func (c *Config) TaggedAddresses() map[string]string {
 	lan, wan := c.AdvertiseAddr, cmp.Or(c.AdvertiseAddrWAN, c.AdvertiseAddr)
 	out := map[string]string{}
@@ -180,7 +181,7 @@ func (c *Config) DNSConfig() dns.Config {
 	return d
 }
 
-func texts[T fmt.Stringer](items []T) []string {
+func toStrings[T fmt.Stringer](items []T) []string {
 	out := make([]string, len(items))
 	for i, item := range items {
 		out[i] = item.String()
@@ -194,11 +195,176 @@ func loopbackOnly() []netip.Addr {
 
 const unixPrefix = "unix://"
 
-// carrierNAT (RFC 6598) is not routed publicly; overlay networks use it.
+// carrierNAT (RFC 6598) is not routed publicly. Overlay networks use it.
 var carrierNAT = netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64}), 10)
 
-// isPublic reports whether anybody on the internet may reach an address.
+// isPublic reports whether an address is routable on the internet.
 func isPublic(a netip.Addr) bool {
 	a = a.Unmap()
 	return a.IsGlobalUnicast() && !a.IsPrivate() && !carrierNAT.Contains(a)
+}
+
+func (b *builder) addresses() {
+	c := &b.cfg
+	b.advertise("advertise_addr", c.AdvertiseAddr)
+	b.advertise("advertise_addr_wan", c.AdvertiseAddrWAN)
+	b.advertiseFamily("advertise_addr_ipv4", c.AdvertiseIPv4, "IPv4", netip.Addr.Is4)
+	b.advertiseFamily("advertise_addr_ipv6", c.AdvertiseIPv6, "IPv6", netip.Addr.Is6)
+	b.advertiseFamily("advertise_addr_wan_ipv4", c.AdvertiseIPv4WAN, "IPv4", netip.Addr.Is4)
+	b.advertiseFamily("advertise_addr_wan_ipv6", c.AdvertiseIPv6WAN, "IPv6", netip.Addr.Is6)
+	b.refuseLinkLocal("bind_addr", c.BindAddr)
+	b.refuseLinkLocal("serf_lan", c.SerfLANAddr)
+	b.refuseLinkLocal("serf_wan", c.SerfWANAddr)
+	b.port(&c.Ports.DNS, "ports.dns", -1)
+	b.port(&c.Ports.DNSTLS, "ports.dns_tls", -1)
+	b.port(&c.Ports.DNSHTTPS, "ports.dns_https", -1)
+	b.port(&c.Ports.DNSQUIC, "ports.dns_quic", -1)
+	b.port(&c.Ports.HTTP, "ports.http", -1)
+	b.port(&c.Ports.HTTPS, "ports.https", -1)
+	b.port(&c.Ports.Server, "ports.server", 0)
+	b.port(&c.Ports.SerfLAN, "ports.serf_lan", 0)
+	b.port(&c.Ports.SerfWAN, "ports.serf_wan", -1)
+}
+
+// advertise validates an advertise address.
+func (b *builder) advertise(key string, a netip.Addr) {
+	if a.IsUnspecified() || a.IsMulticast() {
+		b.problem(key, "%s is not an address that others can reach", a)
+	}
+	b.refuseLinkLocal(key, a)
+}
+
+// advertiseFamily validates an advertise address that must be in one IP family.
+func (b *builder) advertiseFamily(key string, a netip.Addr, name string, family func(netip.Addr) bool) {
+	if a.IsValid() && !family(a) {
+		b.problem(key, "%s is no %s address", a, name)
+		return
+	}
+	b.advertise(key, a)
+}
+
+// refuseLinkLocal refuses addresses that are valid on one link only, such as fe80::1%eth0.
+func (b *builder) refuseLinkLocal(key string, a netip.Addr) {
+	if a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast() {
+		b.problem(key, "%s works only on one link of this machine, so other agents cannot use it: choose an address that does not begin with fe80", a)
+	}
+}
+
+// readAddr parses one address, or a template that yields one.
+func readAddr(b *builder, key string, to any, from string) error {
+	text, known := b.expand(key, from)
+	if !known || from == "" {
+		return nil
+	}
+	if found := strings.Fields(text); text != from && len(found) != 1 {
+		return fmt.Errorf("%q gives %d addresses, one is needed: %.200q", from, len(found), text)
+	}
+	a, err := b.parseAddr(key, strings.TrimSpace(text))
+	if err == nil {
+		*to.(*netip.Addr) = a
+	}
+	return err
+}
+
+// readAddrs parses addresses separated by spaces. Validate evaluates no templates, so the zero Addr stands in for their
+// result.
+func readAddrs(b *builder, key string, to any, from string) error {
+	addrs := to.(*[]netip.Addr)
+	if list, known := b.expand(key, from); known {
+		*addrs = b.parseAddrs(key, strings.Fields(list))
+	} else {
+		*addrs = []netip.Addr{{}}
+	}
+	return nil
+}
+
+// readListeners is like readAddrs, but also accepts unix sockets.
+func readListeners(b *builder, key string, to any, from string) error {
+	out := to.(*Listeners)
+	list, known := b.expand(key, from)
+	if !known {
+		*out = toStrings([]netip.Addr{{}})
+		return nil
+	}
+	var sockets, rest []string
+	for _, text := range strings.Fields(list) {
+		path, unix := strings.CutPrefix(text, unixPrefix)
+		switch {
+		case unix && !strings.HasPrefix(path, "/"):
+			b.problem(key, "%q is not unix:///path", text)
+		case unix:
+			sockets = append(sockets, text)
+		default:
+			rest = append(rest, text)
+		}
+	}
+	if len(rest) > 0 || len(sockets) == 0 {
+		*out = toStrings(b.parseAddrs(key, rest))
+	}
+	*out = append(*out, sockets...)
+	return nil
+}
+
+func (b *builder) parseAddrs(key string, list []string) []netip.Addr {
+	var out []netip.Addr
+	for _, text := range list {
+		a, err := b.parseAddr(key, text)
+		if err != nil {
+			b.problem(key, "%v", err)
+			continue
+		}
+		if slices.Contains(out, a) {
+			b.problem(key, "%s is given twice", a)
+			continue
+		}
+		out = append(out, a)
+	}
+	if len(list) == 0 {
+		b.problem(key, "has no address; to turn a port off, set it to -1")
+	}
+	return withoutCovered(out)
+}
+
+// withoutCovered removes the addresses that a wildcard in the list covers, because the port cannot be bound twice. "::"
+// covers both families.
+func withoutCovered(list []netip.Addr) []netip.Addr {
+	if slices.Contains(list, netip.IPv6Unspecified()) {
+		return []netip.Addr{netip.IPv6Unspecified()}
+	}
+	if slices.Contains(list, netip.IPv4Unspecified()) {
+		return slices.DeleteFunc(list, func(a netip.Addr) bool { return a.Is4() && !a.IsUnspecified() })
+	}
+	return list
+}
+
+func (b *builder) parseAddr(key, text string) (netip.Addr, error) {
+	a, err := netip.ParseAddr(b.unbracket(key, text))
+	if err != nil || strings.Contains(a.Zone(), "]") { // [fe80::1%eth0]:80
+		return netip.Addr{}, fmt.Errorf("%q is not an IP address", text)
+	}
+	return a.Unmap(), nil
+}
+
+// unbracket removes the brackets around an IPv6 address. It tolerates a single bracket, as earlier releases did.
+func (b *builder) unbracket(key, text string) string {
+	bare, opens := strings.CutPrefix(text, "[")
+	bare, closes := strings.CutSuffix(bare, "]")
+	if opens == closes {
+		return bare
+	}
+	if _, err := netip.ParseAddr(bare); err != nil || strings.Contains(bare, "]") {
+		return text
+	}
+	p := b.problemAt(key, "%q has one bracket: write %q", text, bare)
+	p.Tolerated = true
+	b.problems = append(b.problems, p)
+	return bare
+}
+
+// port validates a port number. least is -1 for ports that can be off.
+func (b *builder) port(n *int, key string, least int) {
+	if *n < least || *n > 65535 {
+		b.problem(key, "port %d is outside %d..65535", *n, least)
+		*n = -1 // avoid follow-up reports of clashes
+	}
 }

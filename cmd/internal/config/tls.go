@@ -2,18 +2,22 @@ package config
 
 import (
 	"crypto/tls"
+	"os"
+	"reflect"
 	"slices"
+	"strings"
 
+	"muster/catalog/pkg/decode"
 	"muster/consensus/certs"
 )
 
-// TLS is the certificates of the doors that can have them. Role, datacenter
-// and domain are filled in by [Config.RPCCerts], [Config.HTTPSCerts] and [Config.DNSCerts].
+// TLS holds the TLS settings of each endpoint. [Config.RPCCerts], [Config.HTTPSCerts] and [Config.DNSCerts] add the
+// role, datacenter and domain.
 type TLS struct {
-	RPC   certs.Config `key:"tls.internal_rpc.*"`                                           // the server port: raft and rpc, both ways
-	HTTPS certs.Config `key:"tls.https.*" without:"verify_outgoing verify_server_hostname"` // the HTTP API over TLS
-	// DNS is for DNS over TLS, HTTPS and QUIC. Ordinary resolvers show no certificate, so VerifyIncoming is never taken from
-	// the settings for all doors.
+	RPC   certs.Config `key:"tls.internal_rpc.*"`                                           // raft and RPC, incoming and outgoing
+	HTTPS certs.Config `key:"tls.https.*" without:"verify_outgoing verify_server_hostname"` // the HTTPS API
+	// DNS applies to DNS over TLS, HTTPS and QUIC. Ordinary resolvers have no client certificate, so it never inherits
+	// VerifyIncoming.
 	DNS certs.Config `key:"tls.dns.*" without:"verify_outgoing verify_server_hostname"`
 }
 
@@ -21,35 +25,35 @@ func defaultTLS() TLS {
 	return TLS{RPC: certs.Config{MinVersion: tls.VersionTLS12}, HTTPS: certs.Config{MinVersion: tls.VersionTLS12}, DNS: certs.Config{MinVersion: tls.VersionTLS12}}
 }
 
-// RPCCerts returns the complete certificates of the server port, for servers to
-// answer with and for every agent to dial with. They may be off.
-func (c *Config) RPCCerts() certs.Config { return c.owned(c.TLS.RPC) }
+// RPCCerts returns the complete TLS settings with which servers accept RPC connections and all agents dial them. TLS
+// may be off.
+func (c *Config) RPCCerts() certs.Config { return c.withIdentity(c.TLS.RPC) }
 
-// HTTPSCerts returns the complete certificates of HTTPS; they are on when its port is.
-func (c *Config) HTTPSCerts() certs.Config { return c.owned(c.TLS.HTTPS) }
+// HTTPSCerts returns the complete TLS settings of the HTTPS API.
+func (c *Config) HTTPSCerts() certs.Config { return c.withIdentity(c.TLS.HTTPS) }
 
-// DNSCerts returns the complete certificates of DNS over TLS, HTTPS and QUIC; they are on when one of their ports is.
-func (c *Config) DNSCerts() certs.Config { return c.owned(c.TLS.DNS) }
+// DNSCerts returns the complete TLS settings of DNS over TLS, HTTPS and QUIC.
+func (c *Config) DNSCerts() certs.Config { return c.withIdentity(c.TLS.DNS) }
 
-func (c *Config) owned(d certs.Config) certs.Config {
+func (c *Config) withIdentity(d certs.Config) certs.Config {
 	d.Server, d.Datacenter, d.Domain = c.Server, c.Datacenter, c.DNS.Domain
 	return d
 }
 
-// tls judges the certificates of the doors that are open: what is not served may lack something.
+// tls validates the TLS endpoints that are in use. Unused ones may be incomplete.
 func (b *builder) tls() {
-	rpc, https, dns := b.doors[0], b.doors[1], b.doors[2]
-	b.doors = b.doors[:1]
-	b.judgeDoor(rpc)
+	rpc, https, dns := b.tlsEndpoints[0], b.tlsEndpoints[1], b.tlsEndpoints[2]
+	b.tlsEndpoints = b.tlsEndpoints[:1]
+	b.validateTLSEndpoint(rpc)
 	if rpc.VerifyIncoming && !rpc.VerifyOutgoing && !rpc.VerifyServerHostname {
-		b.warn(rpc.from["verify_incoming"] + " without verify_outgoing: this agent refuses plain text, and speaks it to servers")
+		b.warn(rpc.keyOf["verify_incoming"] + " without verify_outgoing: this agent refuses plain text, and speaks it to servers")
 	}
 	if b.cfg.Ports.HTTPS >= 0 {
-		b.judgeDoor(https)
-		if https.bare() && !b.brokenTLS() {
+		b.validateTLSEndpoint(https)
+		if https.lacksCert() && !b.invalidTLS() {
 			b.warn("ports.https has no certificate, so every connection to it fails: set cert_file and key_file, in tls.https or tls.defaults")
 		} else {
-			b.doors = append(b.doors, https)
+			b.tlsEndpoints = append(b.tlsEndpoints, https)
 		}
 	}
 	for _, p := range []struct {
@@ -59,14 +63,124 @@ func (b *builder) tls() {
 		if p.port < 0 {
 			continue
 		}
-		if dns.bare() && !b.brokenTLS() {
+		if dns.lacksCert() && !b.invalidTLS() {
 			b.problem(p.key, "needs a certificate: set cert_file and key_file, in tls.dns or tls.defaults")
-		} else if !slices.Contains(b.doors, dns) {
-			b.judgeDoor(dns)
-			b.doors = append(b.doors, dns)
+		} else if !slices.Contains(b.tlsEndpoints, dns) {
+			b.validateTLSEndpoint(dns)
+			b.tlsEndpoints = append(b.tlsEndpoints, dns)
 		}
 	}
 }
 
-// bare reports whether a door has no certificate to show.
-func (d *door) bare() bool { return d.CertFile == "" && d.KeyFile == "" }
+func (d *tlsEndpoint) lacksCert() bool { return d.CertFile == "" && d.KeyFile == "" }
+
+// tlsEndpoint is the TLS configuration of RPC, HTTPS or DNS.
+type tlsEndpoint struct {
+	*certs.Config
+	keyOf map[string]string // setting name -> the config key that set it; absent if unset
+}
+
+// resolveTLS fills in each endpoint's unset TLS settings from the defaults.
+func (b *builder) resolveTLS() {
+	o := b.extra
+	b.tlsEndpoints = []*tlsEndpoint{
+		b.resolveTLSEndpoint("tls.internal_rpc.", &b.cfg.TLS.RPC, "verify_incoming_rpc", o.VerifyIncomingRPC),
+		b.resolveTLSEndpoint("tls.https.", &b.cfg.TLS.HTTPS, "verify_incoming_https", o.VerifyIncomingHTTPS),
+		b.resolveTLSEndpoint("tls.dns.", &b.cfg.TLS.DNS, "", false),
+	}
+	for _, table := range []string{"tls.internal_rpc.", "tls.https.", "tls.dns.", "tls.defaults.", ""} {
+		delete(b.pending, table+"tls_min_version") // a value that no endpoint uses is not validated
+	}
+}
+
+// resolveTLSEndpoint takes each setting from the first place that has it: the endpoint's table, tls.defaults, or
+// Consul's old top-level keys. legacyKey is an old key for this endpoint's verify_incoming, with the value verify. It
+// overrides both kinds of default. An endpoint without a legacyKey never inherits verify_incoming.
+func (b *builder) resolveTLSEndpoint(table string, to *certs.Config, legacyKey string, verify bool) *tlsEndpoint {
+	d := &tlsEndpoint{to, map[string]string{}}
+	for _, own := range decode.Keys(reflect.TypeFor[TLS]()) {
+		name, mine := strings.CutPrefix(own.Name, table)
+		if !mine {
+			continue
+		}
+		for _, place := range []struct {
+			table string
+			certs *certs.Config
+		}{{table, to}, {"tls.defaults.", &b.extra.TLSDefaults}, {"", &b.extra.FormerTLS}} {
+			if legacyKey == "" && name == "verify_incoming" && place.table != table {
+				break
+			}
+			if key := place.table + name; b.given(key) {
+				b.readText(key)
+				tlsField(to, name).Set(tlsField(place.certs, name))
+				d.keyOf[name] = key
+				break
+			}
+		}
+	}
+	if legacyKey != "" && b.given(legacyKey) && !b.given(table+"verify_incoming") {
+		d.VerifyIncoming, d.keyOf["verify_incoming"] = verify, legacyKey
+	}
+	return d
+}
+
+// tlsField returns the field of c that has the config key name.
+func tlsField(c *certs.Config, name string) reflect.Value {
+	keys := decode.Keys(reflect.TypeFor[certs.Config]())
+	i := slices.IndexFunc(keys, func(k decode.Key) bool { return k.Name == name })
+	return keys[i].In(reflect.ValueOf(c).Elem())
+}
+
+func readVersion(_ *builder, _ string, to any, text string) error {
+	version, err := certs.ParseVersion(text)
+	if version != 0 {
+		*to.(*certs.Version) = version
+	}
+	return err
+}
+
+// validateTLSEndpoint reports settings that need another setting.
+func (b *builder) validateTLSEndpoint(d *tlsEndpoint) {
+	hasCA := d.CAFile != "" || d.CAPath != ""
+	for _, r := range []struct {
+		setting string // the one that has the requirement
+		on      bool
+		lacks   bool
+		what    string
+	}{
+		{"cert_file", d.CertFile != "", d.KeyFile == "", "key_file"},
+		{"key_file", d.KeyFile != "", d.CertFile == "", "cert_file"},
+		{"verify_incoming", d.VerifyIncoming, !hasCA, "ca_file or ca_path"},
+		{"verify_incoming", d.VerifyIncoming, d.CertFile == "" && d.KeyFile == "", "cert_file and key_file"},
+		{"verify_outgoing", d.VerifyOutgoing, !hasCA, "ca_file or ca_path"},
+		{"verify_server_hostname", d.VerifyServerHostname, !hasCA, "ca_file or ca_path"},
+	} {
+		if r.on && r.lacks && !b.invalidTLS() {
+			b.problemOnce(d.keyOf[r.setting], "needs %s", r.what)
+		}
+	}
+}
+
+// invalidTLS reports whether a TLS setting failed to decode. It would wrongly appear to be missing.
+func (b *builder) invalidTLS() bool {
+	return b.invalid("tls") || b.invalid("ca_file") || b.invalid("ca_path") || b.invalid("cert_file") || b.invalid("key_file")
+}
+
+// checkTLSFiles checks that the files can be opened. The code that loads them validates their content.
+func (b *builder) checkTLSFiles() {
+	for _, d := range b.tlsEndpoints {
+		for _, f := range []struct{ setting, path string }{
+			{"ca_file", d.CAFile}, {"ca_path", d.CAPath}, {"cert_file", d.CertFile}, {"key_file", d.KeyFile},
+		} {
+			if f.path == "" {
+				continue
+			}
+			file, err := os.Open(f.path)
+			if err == nil {
+				_ = file.Close() // read-only
+				continue
+			}
+			b.problemOnce(d.keyOf[f.setting], "%q cannot be read: %s", f.path, withoutPath(err))
+		}
+	}
+}

@@ -1,20 +1,27 @@
 package top
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
 	"strings"
+	"time"
 
+	"muster/catalog/api"
 	"muster/cmd/internal/terminal"
 )
 
-// layout is how the lines of the screen are shared out.
+// layout divides the lines of the screen.
 type layout struct {
-	head []string // of the screen
-	body int      // rows of the list or lines of the text, below a title and, with a list, its head
-	pane int      // lines below, their title included; 0: none
-	foot int
+	header []string // the rendered header
+	body   int      // rows of the list or lines of text, without the title and the column headings
+	pane   int      // lines of the lower pane, including its title; 0 for no pane
+	footer int
 }
 
-// layout shares the screen out. What is low has no pane, and less of a head.
+// layout computes the layout. A short screen gets no pane and a smaller header.
 func (m *Model) layout() layout {
 	lines := 2
 	switch {
@@ -23,33 +30,33 @@ func (m *Model) layout() layout {
 	case m.height >= 14:
 		lines = 3
 	}
-	l := layout{head: m.paint.flow(m.head(), m.width, lines)}
+	l := layout{header: m.paint.flow(m.header(), m.width, lines)}
 	if m.height >= 8 {
-		l.head = append(l.head, m.paint.flow(m.dns(), m.width, 1)...)
+		l.header = append(l.header, m.paint.flow(m.dns(), m.width, 1)...)
 	}
 	if m.typing || m.height >= 14 {
-		l.foot = 1
+		l.footer = 1
 	}
 	if m.height >= 16 {
 		switch m.page {
-		case ofServices:
+		case servicesPage:
 			l.pane = m.height / 3
-		case ofInstances:
+		case instancesPage:
 			l.pane = m.height * 2 / 5
 		}
 	}
-	l.body = m.height - len(l.head) - 1 - l.pane - l.foot
-	if m.page != ofChecks {
-		l.body-- // the head of the list
+	l.body = m.height - len(l.header) - 1 - l.pane - l.footer
+	if m.page != checksPage {
+		l.body-- // the column headings
 	}
 	l.body = max(l.body, 1)
 	return l
 }
 
-// body is how many rows there is room for.
+// body returns how many rows fit on the screen.
 func (m *Model) body() int { return m.layout().body }
 
-// View draws the screen: lines parted by newlines, as many as there is room for, none longer than that.
+// View renders the screen as lines separated by newlines. It never exceeds the terminal's size.
 func (m *Model) View() string {
 	m.arrange()
 	lines := m.helpLines()
@@ -67,54 +74,54 @@ func (m *Model) lines() []string {
 	var body, pane []string
 	heading := 1
 	switch m.page {
-	case ofServices:
+	case servicesPage:
 		body, pane = m.serviceLines(l.body), m.eventLines(l.pane)
 		heading++
-	case ofInstances:
+	case instancesPage:
 		body, pane = m.instanceLines(l.body), m.checkPane(l.pane)
 		heading++
-	case ofChecks:
+	case checksPage:
 		body = m.checkPage(l.body)
 	}
-	lines := append(l.head, filled(body, l.body+heading)...)
-	lines = append(lines, filled(pane, l.pane)...)
-	if l.foot > 0 {
-		lines = append(lines, m.foot())
+	lines := append(l.header, padLines(body, l.body+heading)...)
+	lines = append(lines, padLines(pane, l.pane)...)
+	if l.footer > 0 {
+		lines = append(lines, m.footer())
 	}
 	return lines
 }
 
-// filled makes lines n lines.
-func filled(lines []string, n int) []string {
+// padLines pads or truncates lines to exactly n.
+func padLines(lines []string, n int) []string {
 	for len(lines) < n {
 		lines = append(lines, "")
 	}
 	return lines[:n]
 }
 
-// rule is a title over what follows.
+// rule draws a horizontal line with a title.
 func (m *Model) rule(text string) string {
 	text = terminal.Clip("── "+text+" ", m.width)
 	return m.paint.draw(faint, text+strings.Repeat("─", max(m.width-terminal.Width(text), 0)))
 }
 
-// foot is the filter as it is typed, or what keys there are.
-func (m *Model) foot() string {
+// footer draws the filter while it is being typed, and otherwise the key hints.
+func (m *Model) footer() string {
 	if m.typing {
 		text := "/" + *m.filter()
-		if over := terminal.Width(text) + 1 - m.width; over > 0 { // its end is what is typed
+		if over := terminal.Width(text) + 1 - m.width; over > 0 { // keep the end visible, where the user types
 			_, text = terminal.Cut(text, over)
 		}
-		return m.paint.draw(title, text) + m.paint.draw(chosen, "_")
+		return m.paint.draw(title, text) + m.paint.draw(highlight, "_")
 	}
 	keys := "q quit  ? help  / filter  f failing  p pause  enter open"
-	if m.page != ofServices {
+	if m.page != servicesPage {
 		keys = "esc back  " + keys
 	}
 	return m.paint.draw(faint, terminal.Clip(keys, m.width))
 }
 
-// helpLines is the page of help.
+// helpLines returns the help page.
 func (m *Model) helpLines() []string {
 	text := `muster top: the worst first
 
@@ -123,16 +130,16 @@ enter   open: instances, then checks
 esc     back
 /       filter by words
 f       only failing ones
-p       pause, and go on
+p       pause and resume
 q       quit
 ctrl-z  suspend
 
 An instance is as bad as the worst of
-its checks and its node's. DNS is what
-the agent was asked between two looks;
+its checks and its node's. DNS shows
+the queries since the last update;
 "cached" is the share of answers from
 its cache. Changes are those seen since
-this was started.
+top was started.
 
 Any key goes back.`
 	var out []string
@@ -140,4 +147,152 @@ Any key goes back.`
 		out = append(out, terminal.Clip(strings.TrimSuffix(line, "\n"), m.width))
 	}
 	return out
+}
+
+const (
+	timeLayout   = "15:04:05"
+	servfail     = "SERVFAIL"
+	staleSeconds = 2 // normally the leader is heard from much more often
+)
+
+// header returns the header's segments, the most important first.
+func (m *Model) header() []segment {
+	segments := append([]segment{{"muster top", title}}, m.connectionStatus()...)
+	if m.shown == nil {
+		return segments
+	}
+	return slices.Concat(segments, m.shown.agent(), m.shown.cluster(), m.shown.catalog())
+}
+
+// connectionStatus says whether the display is live, paused or disconnected.
+func (m *Model) connectionStatus() []segment {
+	var out []segment
+	switch {
+	case m.streamOutage.err != nil:
+		out = append(out, segment{fmt.Sprintf("not reachable since %s (%s): %s", m.streamOutage.since.Format(timeLayout), formatAge(m.now.Sub(m.streamOutage.since)), terminal.OneLine(m.streamOutage.err.Error())), bad})
+	case m.sampleOutage.err != nil:
+		out = append(out, segment{fmt.Sprintf("no metrics since %s: %s", m.sampleOutage.since.Format(timeLayout), terminal.OneLine(m.sampleOutage.err.Error())), bad})
+	case m.cluster == nil:
+		out = append(out, segment{"reading the catalog", caution})
+	case !m.paused:
+		out = append(out, segment{"live", good})
+	}
+	if m.paused {
+		text := "PAUSED"
+		switch n := len(m.held); {
+		case m.heldRows > maxHeldRows:
+			text += ", too many changes to keep"
+		case n > 0:
+			text += fmt.Sprintf(", %d behind", n)
+		}
+		out = append(out, segment{text, caution})
+	}
+	return out
+}
+
+// agent describes the agent that top is connected to.
+func (s *Sample) agent() []segment {
+	c := s.Self.Config
+	role := "client"
+	if c.Server {
+		role = "server"
+	}
+	return []segment{{terminal.OneLine(fmt.Sprintf("%s, %s in %s, %s", c.NodeName, role, c.Datacenter, c.Own())), title}}
+}
+
+// leader returns the leader's name and address. An unknown name is replaced by the address. Both are empty if there is
+// no leader.
+func (s *Sample) leader() (name, address string) {
+	address = s.Self.Stats["consul"]["leader_addr"]
+	if address == "" || s.Raft == nil {
+		return address, address
+	}
+	i := slices.IndexFunc(s.Raft.Servers, func(p api.RaftPeer) bool { return p.Address == address })
+	if i < 0 {
+		return address, address
+	}
+	return s.Raft.Servers[i].Node, address
+}
+
+// servers counts the servers and the voters. s.Raft must not be nil.
+func (s *Sample) servers() (all, voters int) {
+	for _, p := range s.Raft.Servers {
+		if p.Voter {
+			voters++
+		}
+	}
+	return len(s.Raft.Servers), voters
+}
+
+// cluster describes the leader, the servers and the members.
+func (s *Sample) cluster() []segment {
+	lead := segment{"no leader", bad}
+	if name, _ := s.leader(); name != "" {
+		lead = segment{"leader " + terminal.OneLine(name), normal}
+	}
+	if f := s.Metrics; f.Term > 0 {
+		lead.text += fmt.Sprintf(", term %.0f, last index %.0f", f.Term, f.LastIndex)
+	}
+	out := []segment{lead}
+	if s.Raft != nil {
+		servers, voters := s.servers()
+		out = append(out, segment{terminal.Count(servers, "server") + ", " + terminal.Count(voters, "voter"), normal})
+	}
+	members := segment{fmt.Sprintf("members: %.0f alive, %.0f failed", s.Metrics.Alive, s.Metrics.Failed), normal}
+	if s.Metrics.Failed > 0 {
+		members.style = bad
+	}
+	return append(out, members)
+}
+
+// catalog describes the index and age of the agent's catalog.
+func (s *Sample) catalog() []segment {
+	f := s.Metrics
+	p := segment{fmt.Sprintf("catalog at %.0f, %s old", f.CatalogIndex, formatAge(time.Duration(f.BehindSeconds*float64(time.Second)))), normal}
+	if f.BehindEntries > 0 {
+		p.text += fmt.Sprintf(", %.0f entries behind", f.BehindEntries)
+	}
+	if f.BehindEntries > 0 || f.BehindSeconds > staleSeconds {
+		p.style = caution
+	}
+	return []segment{p}
+}
+
+// dns describes the DNS queries between the last two samples.
+func (m *Model) dns() []segment {
+	if !m.hasRates {
+		return []segment{{"DNS -", title}}
+	}
+	r := &m.rates
+	out := []segment{{"DNS " + perSecond(r.Queries), title}}
+	weight := func(rcode string) float64 {
+		if rcode == servfail {
+			return math.Inf(1) // first, so that a narrow screen still shows it
+		}
+		return r.ByRcode[rcode]
+	}
+	rcodes := slices.SortedFunc(maps.Keys(r.ByRcode), func(a, b string) int {
+		return cmp.Or(cmp.Compare(weight(b), weight(a)), strings.Compare(a, b))
+	})
+	for _, rcode := range rcodes {
+		if n := r.ByRcode[rcode]; n > 0 {
+			p := segment{terminal.OneLine(rcode) + " " + perSecond(n), normal}
+			if rcode == servfail {
+				p.style = bad
+			}
+			out = append(out, p)
+		}
+	}
+	if !math.IsNaN(r.Cached) {
+		out = append(out, segment{fmt.Sprintf("cached %.0f %%", r.Cached*100), normal},
+			segment{"p50 " + formatLatency(r.P50) + ", p99 " + formatLatency(r.P99), normal})
+	}
+	return out
+}
+
+func perSecond(n float64) string {
+	if n >= 1000 {
+		return fmt.Sprintf("%.0f/s", n)
+	}
+	return fmt.Sprintf("%.1f/s", n)
 }

@@ -8,8 +8,8 @@ import (
 	"muster/consensus/gossip"
 )
 
-// The port of a server's gossip with other datacenters shows among its tags, as Consul's does.
-func TestShownMemberTellsOfTheWANPort(t *testing.T) {
+// A server's WAN gossip port shows in its tags, as in Consul.
+func TestMemberHasWANPortTag(t *testing.T) {
 	m := gossip.Member{Server: true, RPC: netip.MustParseAddrPort("10.0.0.1:8300"), Tags: map[string]string{cluster.TagWAN: "[2001:db8::1]:8402"}}
 	if got := apiMember(&m).Tags["wan_join_port"]; got != "8402" {
 		t.Errorf("port %q", got)

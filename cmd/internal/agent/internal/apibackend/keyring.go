@@ -140,7 +140,7 @@ func (o *Operator) change(ctx context.Context, key string, localOnly bool, c key
 		}
 	}
 	if len(failed) > 0 {
-		return catalog.Errorf(catalog.Unavailable, "some have not changed their keys: %s. Repeat the command when they answer", strings.Join(failed, "; "))
+		return catalog.Errorf(catalog.Unavailable, "some members have not changed their keys: %s. Repeat the command when they answer", strings.Join(failed, "; "))
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func (o *Operator) keyringClient(dc string) *client.Client {
 			r.Header.Set("X-Consul-Token", o.Enforcer.Secret(dc))
 		}
 		proxy.ServeHTTP(w, r)
-	})}) // New only fails on a bad address, and proxy is none
+	})}) // New only fails on a bad address, and there is none
 	return c
 }
 
@@ -203,7 +203,11 @@ func (o *Operator) failedRing(dc string, err error) httpapi.KeyRing {
 		why = gossip.ErrNotEncrypted.Error()
 	}
 	r := httpapi.KeyRing{Datacenter: dc, Messages: map[string]string{}}
-	for _, m := range o.Node.WAN.Members() {
+	var members []gossip.Member
+	if o.Node.WAN != nil {
+		members = o.Node.WAN.Members()
+	}
+	for _, m := range members {
 		if catalog.EqualFold(m.Datacenter, dc) && m.Status != gossip.Left {
 			r.Messages[m.Name] = why
 		}
@@ -242,7 +246,7 @@ func (c keyChange) allReady(rings []httpapi.KeyRing, key string) error {
 	for _, r := range rings {
 		if len(r.Messages) > 0 {
 			names := slices.Sorted(maps.Keys(r.Messages))
-			return catalog.Errorf(catalog.Unavailable, "no key was changed: %s does not answer in full: %s: %s. "+
+			return catalog.Errorf(catalog.Unavailable, "no key was changed: %s did not answer completely: %s: %s. "+
 				"Repeat the command when it does, or remove servers that are gone for good: muster force-leave -wan -prune SERVER.DATACENTER",
 				ringName(&r), strings.Join(names, ", "), r.Messages[names[0]])
 		}
@@ -257,7 +261,7 @@ func (c keyChange) allReady(rings []httpapi.KeyRing, key string) error {
 
 func ringName(r *httpapi.KeyRing) string {
 	if r.WAN {
-		return "the pool of all datacenters"
+		return "the WAN pool"
 	}
 	return "datacenter " + r.Datacenter
 }

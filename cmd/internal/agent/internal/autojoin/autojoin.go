@@ -75,10 +75,10 @@ func (r *Resolver) lookup(ctx context.Context, query string) []string {
 	case ctx.Err() != nil:
 		return last.addresses
 	case err != nil:
-		r.log.Warn("cannot ask the cloud which agents to join", "retry_join", config.ShownJoin(query), "again_in", cacheTime, "error", err)
+		r.log.Warn("cannot query the cloud provider for agents to join", "retry_join", config.RedactJoin(query), "again_in", cacheTime, "error", err)
 		found = last.addresses
 	case len(found) == 0:
-		r.log.Warn("the cloud lists no agents to join", "retry_join", config.ShownJoin(query), "again_in", cacheTime)
+		r.log.Warn("the cloud lists no agents to join", "retry_join", config.RedactJoin(query), "again_in", cacheTime)
 	}
 	if r.cache == nil {
 		r.cache = map[string]result{}
@@ -105,7 +105,7 @@ func runHelper(ctx context.Context, query string) ([]string, error) {
 		lines := strings.Split(strings.TrimSpace(stderr.String()), "\n")
 		return nil, fmt.Errorf("%s: %s", helperName, cmp.Or(lines[len(lines)-1], end.String()))
 	}
-	return strings.Fields(out.String()), nil
+	return strings.Fields(out.buf.String()), nil
 }
 
 func findHelper() (string, error) {
@@ -117,18 +117,18 @@ func findHelper() (string, error) {
 	}
 	program, err := exec.LookPath(helperName)
 	if err != nil {
-		return "", fmt.Errorf("%s, which asks clouds, is neither beside muster nor in PATH: it comes with the packages", helperName)
+		return "", fmt.Errorf("%s, which queries cloud providers, is neither beside muster nor in PATH: it is part of the muster packages", helperName)
 	}
 	return program, nil
 }
 
-// limitedBuffer keeps the first maxOutput bytes.
-type limitedBuffer struct{ bytes.Buffer }
+// limitedBuffer keeps the first maxOutput bytes. It does not embed the buffer, whose ReadFrom would bypass the limit.
+type limitedBuffer struct{ buf bytes.Buffer }
 
 // Write implements io.Writer.
 func (b *limitedBuffer) Write(p []byte) (int, error) {
-	if free := maxOutput - b.Len(); free > 0 {
-		b.Buffer.Write(p[:min(free, len(p))])
+	if free := maxOutput - b.buf.Len(); free > 0 {
+		b.buf.Write(p[:min(free, len(p))])
 	}
 	return len(p), nil
 }

@@ -2,7 +2,9 @@ package autojoin
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -13,8 +15,8 @@ import (
 	"time"
 )
 
-// TestCloudsAreAsked: seldom, and one that fails leaves what it said last.
-func TestCloudsAreAsked(t *testing.T) {
+// TestQueriesAreCached: seldom, and one that fails leaves what it said last.
+func TestQueriesAreCached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const query = "provider=aws tag_key=x"
 		asked := 0
@@ -38,7 +40,7 @@ func TestCloudsAreAsked(t *testing.T) {
 	})
 }
 
-func TestAskCloud(t *testing.T) {
+func TestRunHelper(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	if _, err := runHelper(t.Context(), "provider=aws"); err == nil || !strings.Contains(err.Error(), "neither beside muster nor in PATH") {
@@ -53,5 +55,12 @@ func TestAskCloud(t *testing.T) {
 	}
 	if _, err := runHelper(t.Context(), "provider=bad"); err == nil || err.Error() != "muster-discover: no region" {
 		t.Errorf("a failure: %v", err)
+	}
+}
+
+func TestOutputIsLimited(t *testing.T) {
+	var out limitedBuffer
+	if _, err := io.Copy(&out, io.LimitReader(rand.Reader, 2*maxOutput)); err != nil || out.buf.Len() != maxOutput {
+		t.Errorf("kept %d bytes, error %v", out.buf.Len(), err)
 	}
 }

@@ -109,7 +109,7 @@ func (tg *Tags) Current(inSync bool) map[string]string {
 		t[TagTLS] = "1"
 	}
 	if further := tg.Node.Config().Further; further.IsValid() {
-		t[gossip.TagFurther] = further.String()
+		t[gossip.TagAltAddr] = further.String()
 	}
 	if tg.Node.WAN != nil {
 		t[TagWAN] = tg.Node.WAN.Addr().String()

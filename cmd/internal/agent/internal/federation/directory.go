@@ -88,7 +88,7 @@ func (dir *Directory) nearestByGossip() []string {
 func (dir *Directory) Servers(dc string) []string {
 	at := dir.Node.RemoteServers(dc)
 	d := dir.Replicated().Find(dc)
-	if d == nil || len(d.Others) == 0 {
+	if len(at) == 0 || d == nil || len(d.Others) == 0 { // at is empty without a WAN pool
 		return at
 	}
 	others := map[string]bool{}
@@ -170,7 +170,7 @@ func (dir *Directory) Coordinates() []api.CoordinateDatacenter {
 	return out
 }
 
-// directoryXdistances returns the median round-trip time from this server to each datacenter's servers, by folded name.
+// distances returns the median round-trip time from this server to each datacenter's servers, by folded name.
 func (dir *Directory) distances() map[string]time.Duration {
 	if dir.Node.WAN == nil {
 		return nil

@@ -144,7 +144,7 @@ func (vs *Views) follow(ctx context.Context, dc string) {
 		delete(vs.followers, dc)
 		if !vs.failed[dc] { // log once: every poll retries
 			vs.failed[dc] = true
-			vs.fail(dc, "datacenter is not followed", err)
+			vs.fail(dc, "cannot open the view of a remote datacenter", err)
 		}
 		return
 	}
@@ -177,11 +177,11 @@ func (vs *Views) admit(names []string, ready bool) (admitted []string) {
 }
 
 // retain drops all datacenters except the given ones, and deletes their saved copies.
-func (vs *Views) retain(but []string) {
+func (vs *Views) retain(keep []string) {
 	vs.mu.Lock()
 	gone := map[string]*follower{}
 	for dc, f := range vs.followers {
-		if !slices.ContainsFunc(but, func(name string) bool { return catalog.EqualFold(name, dc) }) {
+		if !slices.ContainsFunc(keep, func(name string) bool { return catalog.EqualFold(name, dc) }) {
 			gone[dc] = f
 			delete(vs.followers, dc)
 		}
@@ -191,7 +191,7 @@ func (vs *Views) retain(but []string) {
 		f.stop()
 		<-f.done
 		if err := f.view.Discard(); err != nil {
-			vs.fail(dc, "the copy of a datacenter that was removed stays on the disk", err)
+			vs.fail(dc, "cannot delete the saved copy of a removed datacenter", err)
 		}
 	}
 }

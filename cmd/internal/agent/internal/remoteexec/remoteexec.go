@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/catalog"
@@ -52,6 +53,8 @@ const (
 func Run(ctx context.Context, cfg Config) {
 	known := map[string]bool{}
 	slots := make(chan struct{}, maxJobs)
+	var running sync.WaitGroup
+	defer running.Wait()
 	for first := true; ctx.Err() == nil; first = false {
 		snap, node := cfg.Snapshot(), cfg.Node
 		on := snap.InstancesOn(node)
@@ -71,19 +74,16 @@ func Run(ctx context.Context, cfg Config) {
 			case <-ctx.Done():
 				return
 			}
-			go func() {
+			running.Go(func() {
 				defer func() { <-slots }()
 				handle(ctx, cfg, e.Payload)
-			}()
+			})
 		}
 		known = present
 		select {
 		case <-mark.Changed:
 		case <-ctx.Done():
 		}
-	}
-	for range maxJobs { // wait for the running jobs
-		slots <- struct{}{}
 	}
 }
 
@@ -92,7 +92,7 @@ func handle(ctx context.Context, cfg Config, payload []byte) {
 	log := cfg.Logger
 	var trigger struct{ Prefix, Session string }
 	if err := json.Unmarshal(payload, &trigger); err != nil || trigger.Prefix == "" || trigger.Session == "" || strings.Contains(trigger.Session, "/") {
-		log.Warn("remote execution: the event cannot be understood", "error", err)
+		log.Warn("remote execution: malformed event", "error", err)
 		return
 	}
 	self, err := cfg.Client()
@@ -124,8 +124,8 @@ func handle(ctx context.Context, cfg Config, payload []byte) {
 }
 
 var (
-	errGone         = errors.New("the request is no more")
-	errAcknowledged = errors.New("this node has acknowledged it before")
+	errGone         = errors.New("the request has ended")
+	errAcknowledged = errors.New("this node has already acknowledged the request")
 )
 
 // execution is one request on this node.
