@@ -2,9 +2,11 @@ package dns
 
 import (
 	"strings"
+	"unsafe"
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/dynamic"
 )
 
 // nowhere returns why a name of this form exists in no catalog. It is not ok when the catalog has to say.
@@ -40,8 +42,48 @@ func (a *Access) permits(q request) bool {
 
 // collected is what is made of the catalog when names are asked for that it would take too long to look for.
 type collected struct {
-	below nodeSuffixes
-	tags  serviceTags
+	below  nodeSuffixes
+	tags   serviceTags
+	labels [16]string // scratch space; a name with more labels below the origin gets a full lookup
+}
+
+// Absent reports whether a name certainly does not exist, and if so in which zone and why. The reason is the one that
+// Resolve would give. If ok is false the name may or may not exist.
+//
+// The name is lower case. It and the origin are in wire format. The reason may share memory with the name. Absent
+// allocates nothing once the index is built, and its result is valid only for this view.
+func (r *Resolver) Absent(name []byte, v View, index *collected) (origin string, why Reason, ok bool) {
+	z, labels := r.below(name, index.labels[:0])
+	if len(labels) == 0 || z.reverse || z.static.has(name[:len(name)-len(z.wire)]) {
+		return "", Reason{}, false
+	}
+	if last := labels[len(labels)-1]; last == serverLabel || last == mailboxLabel {
+		return "", Reason{}, false // the SOA record would be compressed against this name, so no template fits
+	}
+	if s := v.Snapshot; s.RecordsIndex() > 0 && s.HasRecords(dynamic.MakeName(labels, false)) {
+		return "", Reason{}, false
+	}
+	why, ok = r.absent(parseName(labels), v, index)
+	return z.wire, why, ok
+}
+
+// below returns the zone that owns a name, folded and in wire form, and appends to into the labels of the name below the
+// zone's origin, in the name's own memory. There are none when no zone does, or when they are more than into has room for.
+func (r *Resolver) below(name []byte, into []string) (*zone, []string) {
+	for at := 0; name[at] != 0; {
+		for _, z := range r.zones {
+			if string(name[at:]) == z.wire { // the first to be met is the longest
+				return z, into
+			}
+		}
+		if len(into) == cap(into) {
+			break
+		}
+		size := int(name[at])
+		into = append(into, unsafe.String(&name[at+1], size))
+		at += 1 + size
+	}
+	return nil, nil
 }
 
 // absent returns why a name below a domain of ours, where nothing is configured, does

@@ -58,7 +58,7 @@ func newServer(t *testing.T, listen string) *dns.Server {
 	t.Helper()
 	cfg := dns.DefaultConfig()
 	cfg.Addrs, cfg.NSID = []string{listen}, "me"
-	s, err := dns.New(cfg, live{dnstest.Catalog(t, watchedWorld)}, deps())
+	s, err := dns.New(cfg, live{dnstest.Catalog(t, watchedWorld)}, dns.ServerDeps{Deps: deps()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func TestDatagramsAreNotSharedWithStrangers(t *testing.T) {
 	s := newServer(t, "127.0.0.1:0")
 	cfg := dns.DefaultConfig()
 	cfg.Addrs = []string{s.Addrs()[0].String()}
-	if other, err := dns.New(cfg, live{dnstest.Catalog(t, watchedWorld)}, deps()); err == nil {
+	if other, err := dns.New(cfg, live{dnstest.Catalog(t, watchedWorld)}, dns.ServerDeps{Deps: deps()}); err == nil {
 		_ = other.Close()
 		t.Error("a second server has the address")
 	}

@@ -53,7 +53,7 @@ func TestHitsAreLogged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cache := h.NewCache(true, 1)
+	cache := h.NewCacheDriver(true, 1)
 	for _, c := range []struct{ name, path, rcode, reason string }{
 		{"Web.service.consul.", "miss", "NOERROR", ""}, {"Web.service.consul.", "hit", "NOERROR", ""},
 		{"None.service.consul.", "negative", "NXDOMAIN", "no service"}, {"n1.node.consul.", "miss", "NOERROR", "no records of this type"},

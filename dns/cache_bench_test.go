@@ -57,7 +57,7 @@ func TestHitAllocatesNothing(t *testing.T) {
 
 func hitAllocatesNothing(t *testing.T, access *dns.Access) {
 	h := handler(t, &guarded{live{catalogOf(t, 2, 50)}, access}, func(c *dns.Config) { c.UDPAnswerLimit = 20 })
-	cache, out := h.NewCache(true, 1), make([]byte, 1232)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, q := range []struct {
 		name  string
 		qtype uint16
@@ -90,7 +90,7 @@ func benchmarkHitsOf(b *testing.B, src dns.Source, services int, qtype uint16, c
 	for i := range queries {
 		queries[i] = packed(b, fmt.Sprintf("s%d.service.consul.", i*7919%services), qtype, 1232)
 	}
-	cache, out := h.NewCache(true, 1), make([]byte, 1232)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, q := range queries {
 		cache.Answer(out, q, localhost)
 	}
@@ -139,7 +139,7 @@ func BenchmarkHitOfMany(b *testing.B) {
 // benchmarkOnce asks for names that begin with a run of an 'a', each once.
 func benchmarkOnce(b *testing.B, name string, services, instances int) {
 	h := handler(b, live{catalogOf(b, services, instances)}, nil)
-	cache, out := h.NewCache(true, 1), make([]byte, 1232)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	query := packed(b, name, mdns.TypeA, 1232)
 	first := bytes.IndexByte(query, 'a')
 	cache.Begin()

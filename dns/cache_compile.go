@@ -22,10 +22,10 @@ const (
 
 // compile decides a question and makes the image of its answer. It is a slow one when
 // every reply needs a decision of its own, and nil when no image may be kept: the slow path tells why.
-func (c *cache) compile(q *plain) (im *image) { return c.compileFrom(q, &watch{}) }
+func (c *cache) compile(q *plain) (im *image) { return c.compileFrom(q, Subset{}) }
 
 // compileFrom is compile with a watch that may say what to look at.
-func (c *cache) compileFrom(q *plain, seen *watch) (im *image) {
+func (c *cache) compileFrom(q *plain, only Subset) (im *image) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.h.log.Error("dns answer not compiled", "name", q.wireKey(), "panic", p, "stack", string(debug.Stack()))
@@ -46,8 +46,8 @@ func (c *cache) compileFrom(q *plain, seen *watch) (im *image) {
 	if question.signed {
 		rng = c.h.rng // chance decides about orders alone
 	}
-	a := c.set.resolver.resolve(question, c.view, rng, nil, seen)
-	if seen.abroad || seen.personal || !c.keepable(&a) {
+	a, seen := c.set.resolver.ResolveTracked(question, c.view, rng, only)
+	if seen.Uncacheable || !c.keepable(&a) {
 		return nil
 	}
 	var renew time.Time
@@ -57,8 +57,8 @@ func (c *cache) compileFrom(q *plain, seen *watch) (im *image) {
 			return nil
 		}
 	}
-	apart := !question.signed && (seen.only != nil || a.crowd >= c.h.large.from) && c.apart(q, &a, seen)
-	if seen.only != nil {
+	apart := !question.signed && (only.Entries != nil || a.crowd >= c.h.large.from) && c.apart(q, &a, seen)
+	if only.Entries != nil {
 		a.Extra = nil
 	}
 	if !c.luck.used && len(seen.marks) <= maxMarks {
@@ -113,7 +113,7 @@ func (c *cache) pack(q *plain, query *query, a *Answer, draws []draw, apart bool
 	var units, glue []dns.RR
 	if len(draws) > 0 {
 		fixed := len(m.Answer) - len(draws[0].shares)
-		if len(draws) > 1 || fixed < 0 || len(m.Ns) > 0 || a.Reason.Kind != OK || !draws[0].made(m.Answer[fixed:]) {
+		if len(draws) > 1 || fixed < 0 || len(m.Ns) > 0 || a.Reason.Kind != OK || !drawnFrom(draws[0], m.Answer[fixed:]) {
 			return nil
 		}
 		m.Answer, units = m.Answer[:fixed], m.Answer[fixed:]
@@ -147,7 +147,7 @@ func (c *cache) pack(q *plain, query *query, a *Answer, draws []draw, apart bool
 }
 
 // made reports whether records are those that a draw was about.
-func (d draw) made(records []dns.RR) bool {
+func drawnFrom(d draw, records []dns.RR) bool {
 	return !slices.ContainsFunc(records, func(rr dns.RR) bool {
 		return rr.Header().Name != d.owner || rr.Header().Rrtype != records[0].Header().Rrtype
 	})

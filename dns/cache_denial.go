@@ -9,7 +9,7 @@ import (
 // denial is what replies to names that do not exist, in one zone and for one kind of reason, have in common:
 // all but the name. It is cut out of the reply that the slow path has for one of them.
 type denial struct {
-	zone *zone
+	zone string // origin in wire format
 	kind Kind
 
 	head     [headSize]byte
@@ -27,9 +27,9 @@ const (
 )
 
 // find returns the denial of a zone and a kind of reason, or nil.
-func (d *denier) find(z *zone, kind Kind) *denial {
+func (d *denier) find(origin string, kind Kind) *denial {
 	for i := range d.ready {
-		if d.ready[i].zone == z && d.ready[i].kind == kind {
+		if d.ready[i].zone == origin && d.ready[i].kind == kind {
 			return &d.ready[i]
 		}
 	}
@@ -38,7 +38,7 @@ func (d *denier) find(z *zone, kind Kind) *denial {
 
 // prepare makes the denial of a zone and a kind of reason out of the answer to the question
 // at hand. It is nil, and the slow path has to answer, if that is of another form than expected.
-func (c *cache) prepare(z *zone, kind Kind) *denial {
+func (c *cache) prepare(origin string, kind Kind) *denial {
 	q := &c.plain
 	im := c.compile(q)
 	if im == nil || im.slow || im.reason.Kind != kind || im.rcode() != dns.RcodeNameError || im.opt-im.fixed != denialOPT ||
@@ -47,7 +47,7 @@ func (c *cache) prepare(z *zone, kind Kind) *denial {
 	}
 	n := q.end()
 	d := denial{
-		zone: z, kind: kind, head: [headSize]byte(im.wire), soa: im.wire[n:im.fixed], serial: int(im.serial) - n,
+		zone: origin, kind: kind, head: [headSize]byte(im.wire), soa: im.wire[n:im.fixed], serial: int(im.serial) - n,
 		opt: im.wire[im.fixed:im.opt],
 	}
 	if !d.findPointers(q) {
@@ -58,7 +58,7 @@ func (c *cache) prepare(z *zone, kind Kind) *denial {
 }
 
 // origin is a pointer to where the zone's origin begins in a question (RFC 1035 section 4.1.4).
-func (d *denial) origin(q *plain) uint16 { return 0xc000 | uint16(headSize+q.name-len(d.zone.wire)) }
+func (d *denial) origin(q *plain) uint16 { return 0xc000 | uint16(headSize+q.name-len(d.zone)) }
 
 // findPointers finds the pointers in the names of the SOA record: owner, MNAME, RNAME. Others than to the origin are none of a denial.
 func (d *denial) findPointers(q *plain) bool {

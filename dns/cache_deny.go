@@ -3,17 +3,13 @@ package dns
 import (
 	"net/netip"
 	"runtime/debug"
-	"unsafe"
 
 	"github.com/miekg/dns"
 
-	"muster/catalog/dynamic"
 	"muster/metrics"
 )
 
 const (
-	// maxDenied is how many labels below our domain a name may have to be denied at once.
-	maxDenied = 16
 	// deniedTypes are the types for which they are. Nearly all that clients ask for are below, ANY too.
 	deniedTypes = 256
 )
@@ -22,11 +18,10 @@ const (
 // can make those up without end. It keeps nothing of them, so it neither grows nor drives
 // anything out, and it asks the snapshot at hand, so nothing has to be watched.
 type denier struct {
-	ready  []denial // by zone and kind, each made when it is first needed
-	made   *collected
-	cells  [deniedTypes]int16 // of the tally, plus 1; 0: not known yet, negative: the type is never answered
-	labels [maxDenied]string  // of the name at hand, and only as long as that
-	text   [2 * maxText]byte
+	ready []denial // by zone and kind, each made when it is first needed
+	made  *collected
+	cells [deniedTypes]int16 // of the tally, plus 1; 0: not known yet, negative: the type is never answered
+	text  [2 * maxText]byte
 }
 
 // forget lets go of what is no longer so with other settings or another catalog.
@@ -40,13 +35,13 @@ func (c *cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	z, why, ok := c.absent()
+	origin, why, ok := c.absent()
 	if !ok {
 		return 0, false
 	}
-	form := d.find(z, why.Kind)
+	form := d.find(origin, why.Kind)
 	if form == nil {
-		if form = c.prepare(z, why.Kind); form == nil {
+		if form = c.prepare(origin, why.Kind); form == nil {
 			return 0, false
 		}
 	}
@@ -71,46 +66,14 @@ func (c *cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 
 // absent looks whether the name at hand certainly does not exist, in which zone, and why.
 // What it returns may lie in the query, and is good as long as that.
-func (c *cache) absent() (z *zone, why Reason, ok bool) {
+func (c *cache) absent() (origin string, why Reason, ok bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.h.log.Error("dns name not denied", "name", c.plain.wireKey(), "panic", p, "stack", string(debug.Stack()))
 			ok = false
 		}
 	}()
-	name := c.plain.key[:c.plain.name]
-	r := c.set.resolver
-	z, labels := r.below(name, c.denier.labels[:0])
-	if len(labels) == 0 || z.reverse || z.static.has(name[:len(name)-len(z.wire)]) {
-		return nil, Reason{}, false
-	}
-	if last := labels[len(labels)-1]; last == serverLabel || last == mailboxLabel {
-		return nil, Reason{}, false // a name in the SOA record would be a pointer to it: no denial has that
-	}
-	if s := c.view.Snapshot; s.RecordsIndex() > 0 && s.HasRecords(dynamic.MakeName(labels, false)) {
-		return nil, Reason{}, false
-	}
-	why, ok = r.absent(parseName(labels), c.view, c.denier.made)
-	return z, why, ok
-}
-
-// below returns the zone that owns a name, folded and in wire form, and appends to into the labels of the name below the
-// zone's origin, in the name's own memory. There are none when no zone does, or when they are more than into has room for.
-func (r *Resolver) below(name []byte, into []string) (*zone, []string) {
-	for at := 0; name[at] != 0; {
-		for _, z := range r.zones {
-			if string(name[at:]) == z.wire { // the first to be met is the longest
-				return z, into
-			}
-		}
-		if len(into) == cap(into) {
-			break
-		}
-		size := int(name[at])
-		into = append(into, unsafe.String(&name[at+1], size))
-		at += 1 + size
-	}
-	return nil, nil
+	return c.set.resolver.Absent(c.plain.key[:c.plain.name], c.view, c.denier.made)
 }
 
 // deniedCell returns where replies to the question's type are counted. It is not ok when

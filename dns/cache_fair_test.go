@@ -13,7 +13,7 @@ import (
 )
 
 // addressesOf asks a cache for the addresses of service s0, as one client of many, and returns their last 16 bits, in order.
-func addressesOf(t *testing.T, cache dns.Cache, out, query []byte, client int) []int {
+func addressesOf(t *testing.T, cache dns.CacheDriver, out, query []byte, client int) []int {
 	n, ok := cache.Answer(out, query, netip.AddrFrom4([4]byte{10, byte(client >> 16), byte(client >> 8), byte(client)}))
 	if !ok {
 		t.Fatal("not from the cache")
@@ -40,7 +40,7 @@ func TestHitsAreFair(t *testing.T) {
 		{10000, 3, 20000, 33.7, 10},
 	} {
 		h := handler(t, live{catalogOf(t, 1, c.instances)}, func(cfg *dns.Config) { cfg.ARecordLimit = c.limit })
-		cache, out, query := h.NewCache(true, 1).Seed(), make([]byte, 1232), packed(t, "s0.service.consul.", mdns.TypeA, 0)
+		cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), packed(t, "s0.service.consul.", mdns.TypeA, 0)
 		first, any, total := make([]int, c.classes), make([]int, c.classes), 0
 		for client := range c.draws {
 			got := addressesOf(t, cache, out, query, client)
@@ -84,7 +84,7 @@ func TestHitsAreDrawnByWeight(t *testing.T) {
 		}})
 	}
 	h := handler(t, live{s}, func(cfg *dns.Config) { cfg.ARecordLimit = 5 })
-	cache, out, query := h.NewCache(true, 1).Seed(), make([]byte, 1232), packed(t, "s0.service.consul.", mdns.TypeA, 0)
+	cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), packed(t, "s0.service.consul.", mdns.TypeA, 0)
 	const draws = 40000
 	pairs, last := map[[2]int]int{}, map[int]int{}
 	for client := range draws {

@@ -51,7 +51,7 @@ type pair struct {
 	h     *dns.Handler
 	slow  *dns.Handler // keeps nothing
 	cfg   dns.Config
-	cache map[bool]dns.Cache // by whether it is for UDP
+	cache map[bool]dns.CacheDriver // by whether it is for UDP
 }
 
 type live struct{ *catalog.State }
@@ -71,7 +71,7 @@ func newPair(t *rapid.T) *pair {
 	dns.LargeFrom(p.h, rapid.SampledFrom([]int{1, 5, math.MaxInt}).Draw(t, "large"))
 	dns.LargeFrom(p.slow, math.MaxInt)
 	dns.CheckPatches(p.h, func(what string) { t.Fatal(what) })
-	p.cache = map[bool]dns.Cache{true: p.h.NewCache(true, 1), false: p.h.NewCache(false, 1)}
+	p.cache = map[bool]dns.CacheDriver{true: p.h.NewCacheDriver(true, 1), false: p.h.NewCacheDriver(false, 1)}
 	for range rapid.IntRange(0, 20).Draw(t, "rows") {
 		p.change(t)
 	}
@@ -94,7 +94,7 @@ func newPair(t *rapid.T) *pair {
 func (p *pair) reload(t *rapid.T) {
 	p.cfg = drawConfig(t)
 	for _, h := range []*dns.Handler{p.h, p.slow} {
-		if err := dns.ReloadHandler(h, p.cfg); err != nil {
+		if err := h.Reload(p.cfg); err != nil {
 			t.Fatal(err)
 		}
 	}

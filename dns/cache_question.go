@@ -85,3 +85,7 @@ func foldInto(dst, name []byte) {
 		dst[i] = c
 	}
 }
+
+// IsSimpleQuery reports whether a message has the form that a [Cache] can answer: one question of class IN, and no EDNS
+// options.
+func IsSimpleQuery(msg []byte) bool { return new(plain).read(msg) }

@@ -44,7 +44,7 @@ func TestPlain(t *testing.T) {
 			m.Extra = []mdns.RR{&mdns.A{Hdr: mdns.RR_Header{Name: ".", Rrtype: mdns.TypeA, Class: mdns.ClassINET}}}
 		}), false},
 	} {
-		if got := dns.ReadPlain(c.wire); got != c.want {
+		if got := dns.IsSimpleQuery(c.wire); got != c.want {
 			t.Errorf("%s: plain is %t", name, got)
 		}
 	}
@@ -75,14 +75,14 @@ func withNSID(m *mdns.Msg) {
 func FuzzPlain(f *testing.F) {
 	state := dnstest.Catalog(f, "node n1 10.0.0.1\nservice n1 web addr=10.1.0.1 port=80\n")
 	h := handler(f, live{state}, nil)
-	cache := h.NewCache(true, 1)
+	cache := h.NewCacheDriver(true, 1)
 	for _, ask := range []string{"web.service.consul. A", "WEB.service.consul. SRV", "consul. SOA", "none.node.consul. A"} {
 		f.Add(packedWith(f, ask, nil))
 		f.Add(packedWith(f, ask, func(m *mdns.Msg) { m.SetEdns0(600, true) }))
 		f.Add(packedWith(f, ask, withNSID))
 	}
 	f.Fuzz(func(t *testing.T, query []byte) {
-		if len(query) > 1232 || dns.ReadPlain(query) && !dns.ReadQuery(query) {
+		if len(query) > 1232 || dns.IsSimpleQuery(query) && !dns.ReadQuery(query) {
 			if len(query) <= 1232 {
 				t.Fatalf("%x is plain, but the slow path cannot read it", query)
 			}

@@ -21,7 +21,7 @@ import (
 // desk is a cache and what it counts.
 type desk struct {
 	t     *testing.T
-	cache dns.Cache
+	cache dns.CacheDriver
 	reg   *metrics.Registry
 }
 
@@ -36,7 +36,7 @@ func newDesk(t *testing.T, src dns.Source, change func(*dns.Config)) (*desk, *dn
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &desk{t, h.NewCache(true, 1), reg}, h
+	return &desk{t, h.NewCacheDriver(true, 1), reg}, h
 }
 
 // answer asks the cache and returns the texts of the answer's records, or else the response code. It is
@@ -212,7 +212,7 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 	var workers sync.WaitGroup
 	for range 4 {
 		workers.Go(func() {
-			cache, out := h.NewCache(true, 4), make([]byte, 1232)
+			cache, out := h.NewCacheDriver(true, 4), make([]byte, 1232)
 			query := packed(t, "web.service.consul.", mdns.TypeA, 0)
 			for {
 				select {
@@ -314,7 +314,7 @@ func TestStrangersDriveOutNothing(t *testing.T) {
 		t.Errorf("%d answers of %d octets, want %d of %d", now, bytes, before, octets)
 	}
 
-	small := h.NewCacheOf(100_000)
+	small := h.NewCacheDriverOf(100_000)
 	for i := range 3000 {
 		small.Answer(out, packed(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), localhost)
 		small.Answer(out, packed(t, "s1.service.consul.", mdns.TypeA, 0), localhost) // asked all the time

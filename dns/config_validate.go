@@ -197,7 +197,7 @@ func (l *Limits) validate(p *problems) {
 }
 
 // upstreams are the settings of recursors. A recursor that is named twice is one.
-func (c *Config) upstreams() upstream.Config {
+func upstreamConfig(c *Config) upstream.Config {
 	u := upstream.Config{Random: c.RecursorStrategy == Random, Timeout: c.RecursorTimeout, CacheBytes: c.RecursorCache}
 	for _, r := range c.Recursors {
 		if a, err := recursorAddr(r); err == nil && !slices.Contains(u.Addrs, a) { // validated, so there is no error

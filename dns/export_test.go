@@ -12,23 +12,25 @@ import (
 	"muster/dns/dnssec"
 )
 
-// Cache lets tests ask a worker's cache, as a worker does.
-type Cache struct{ c *cache }
+// CacheDriver lets tests ask a worker's cache, as a worker does.
+type CacheDriver struct{ c *cache }
 
-// NewCache returns the cache of one of several workers.
-func (h *Handler) NewCache(udp bool, workers int) Cache { return Cache{h.newCache(udp, workers)} }
+// NewCacheDriver returns the cache of one of several workers.
+func (h *Handler) NewCacheDriver(udp bool, workers int) CacheDriver {
+	return CacheDriver{h.newCache(udp, workers)}
+}
 
 // Answer writes the reply to one query into out. It is not ok when the slow path has to answer.
-func (c Cache) Answer(out, query []byte, client netip.Addr) (n int, ok bool) {
+func (c CacheDriver) Answer(out, query []byte, client netip.Addr) (n int, ok bool) {
 	c.c.begin()
 	defer c.c.end()
 	return c.Again(out, query, client)
 }
 
 // Begin and Again are Answer for the queries of a batch.
-func (c Cache) Begin() { c.c.begin() }
+func (c CacheDriver) Begin() { c.c.begin() }
 
-func (c Cache) Again(out, query []byte, client netip.Addr) (n int, ok bool) {
+func (c CacheDriver) Again(out, query []byte, client netip.Addr) (n int, ok bool) {
 	if n, ok = c.c.answer(out, copy(out, query), client); n > ownSize {
 		copy(out, c.c.reply(out, n))
 	}
@@ -36,7 +38,7 @@ func (c Cache) Again(out, query []byte, client netip.Addr) (n int, ok bool) {
 }
 
 // Denies is Answer for names that are denied at once. It is not ok when something else has to answer.
-func (c Cache) Denies(out, query []byte, client netip.Addr) (n int, ok bool) {
+func (c CacheDriver) Denies(out, query []byte, client netip.Addr) (n int, ok bool) {
 	c.c.begin()
 	defer c.c.end()
 	if !c.c.open || !c.c.plain.read(query) {
@@ -47,10 +49,7 @@ func (c Cache) Denies(out, query []byte, client netip.Addr) (n int, ok bool) {
 }
 
 // Kept returns how many answers the table holds, and how many bytes they take.
-func (c Cache) Kept() (answers, bytes int) { return c.c.known.count, c.c.known.bytes }
-
-// ReadPlain reports whether the fast path takes a message for a plain query.
-func ReadPlain(wire []byte) bool { return new(plain).read(wire) }
+func (c CacheDriver) Kept() (answers, bytes int) { return c.c.known.count, c.c.known.bytes }
 
 // ReadQuery reports whether the slow path can read a message.
 func ReadQuery(wire []byte) bool {
@@ -61,9 +60,6 @@ func ReadQuery(wire []byte) bool {
 	_, code := readQuery(head, wire)
 	return code == 0
 }
-
-// ReloadHandler replaces a handler's configuration.
-func ReloadHandler(h *Handler, cfg Config) error { return h.reload(cfg) }
 
 // Whole is the slow path's reply to a query, not cut to any size.
 func Whole(h *Handler, wire []byte, udp bool) []byte {
@@ -79,24 +75,24 @@ func Whole(h *Handler, wire []byte, udp bool) []byte {
 	return out
 }
 
-// NewCacheOf returns a cache whose table is bounded to so many bytes.
-func (h *Handler) NewCacheOf(bytes int) Cache {
+// NewCacheDriverOf returns a cache whose table is bounded to so many bytes.
+func (h *Handler) NewCacheDriverOf(bytes int) CacheDriver {
 	c := h.newCache(true, 1)
 	c.known.most = bytes
-	return Cache{c}
+	return CacheDriver{c}
 }
 
 // Has reports whether an answer to a query is kept in the table.
-func (c Cache) Has(query []byte) bool {
+func (c CacheDriver) Has(query []byte) bool {
 	q := new(plain)
 	return q.read(query) && c.c.known.find(maphash.Bytes(c.c.seed, q.wireKey()), q.wireKey()) != nil
 }
 
 // Idle hands over what was counted.
-func (c Cache) Idle() { c.c.idle() }
+func (c CacheDriver) Idle() { c.c.idle() }
 
 // Seed makes what the cache draws the same in every run.
-func (c Cache) Seed() Cache { c.c.picker.Rand.Seed(1, 2); return c }
+func (c CacheDriver) Seed() CacheDriver { c.c.picker.Rand.Seed(1, 2); return c }
 
 // ReadSingly has a server that is not started read its packets one by one.
 func ReadSingly(s *Server) error {
@@ -127,7 +123,7 @@ func NewNodeSuffixes() NodeSuffixes { return NodeSuffixes{new(nodeSuffixes)} }
 func (n NodeSuffixes) Has(s *catalog.Snapshot, name string) bool { return n.n.has(s, name) }
 
 // KeptImage identifies what the table keeps of a query; nil: nothing.
-func KeptImage(c Cache, query []byte) any {
+func KeptImage(c CacheDriver, query []byte) any {
 	q := new(plain)
 	if !q.read(query) {
 		return nil
@@ -154,7 +150,7 @@ func SignedSets(h *Handler, name string, qtype uint16) (madeUp, known []string) 
 }
 
 // SetAhead has a cache believe that its clock was ahead when it last looked.
-func (c Cache) SetAhead(by time.Duration) { c.c.now = c.c.now.Add(by) }
+func (c CacheDriver) SetAhead(by time.Duration) { c.c.now = c.c.now.Add(by) }
 
 // LargeFrom sets from how many instances on a handler keeps answers for all workers together.
 func LargeFrom(h *Handler, instances int) { h.large.from = instances }
@@ -174,7 +170,7 @@ func AnswerLarge(h *Handler, wire []byte, client netip.Addr, udp bool) (reply []
 }
 
 // KeptWire identifies the memory of what the table keeps of a query. It must be kept.
-func KeptWire(c Cache, query []byte) *byte { return &KeptImage(c, query).(*image).wire[0] }
+func KeptWire(c CacheDriver, query []byte) *byte { return &KeptImage(c, query).(*image).wire[0] }
 
 // CheckPatches has each image that was patched compared with one that is made anew. It returns how many there were.
 func CheckPatches(h *Handler, failed func(what string)) *int {

@@ -27,7 +27,7 @@ func TestAllAddresses(t *testing.T) {
 			}
 		}
 	}
-	if second, err := dns.New(configOn(s.Addrs()[0].String()), current(dnstest.Catalog(t, world)), deps()); err == nil {
+	if second, err := dns.New(configOn(s.Addrs()[0].String()), current(dnstest.Catalog(t, world)), dns.ServerDeps{Deps: deps()}); err == nil {
 		_ = second.Close()
 		t.Error("the port can be taken twice")
 	}

@@ -40,7 +40,7 @@ func FuzzMessage(f *testing.F) {
 	for i, c := range matrix() {
 		f.Add(c.message(f, uint16(i)), i%2 == 0)
 	}
-	cache, out := h.NewCache(true, 1), make([]byte, 4096)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 4096)
 	f.Fuzz(func(t *testing.T, query []byte, udp bool) {
 		if err := checkReply(query, dnstest.Exchange(h, query, udp), udp); err != nil {
 			t.Fatal(err)

@@ -2,14 +2,12 @@ package dns
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/hex"
 	"errors"
 	"hash/maphash"
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
-	"os"
 	"runtime/debug"
 	"strconv"
 	"sync/atomic"
@@ -17,6 +15,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"muster/catalog/pkg/throttle"
 	"muster/dns/balance"
 	"muster/dns/cookie"
 	"muster/dns/dnssec"
@@ -34,6 +33,13 @@ type ResponseWriter interface {
 	Write(reply []byte) error
 }
 
+// StreamWriter is a ResponseWriter whose transport can carry several replies to one query, as a zone transfer needs.
+type StreamWriter interface {
+	ResponseWriter
+	// Stream does nothing. It marks the type.
+	Stream()
+}
+
 // Deps are what a handler reports to. Metrics is required; a nil Logger drops what is said, and
 // without Recursor the tries of recursors are not counted.
 type Deps struct {
@@ -47,14 +53,6 @@ type Deps struct {
 
 	// Transfers serves copies of the zones. Nil: they are refused.
 	Transfers Transfers
-
-	// Sockets were opened by whoever started the process. A server takes those of its
-	// addresses in place of binding them, and any called SocketName. They stay their
-	// owner's, who may close them after New.
-	Sockets []*os.File
-
-	// TLS, HTTPS and QUIC are for the listeners of Config.TLSAddrs, Config.HTTPSAddrs and Config.QUICAddrs. Nil: there are none.
-	TLS, HTTPS, QUIC *tls.Config
 }
 
 // settings is everything a reload replaces, as one value: a query sees the old or the new, never a mixture.
@@ -81,10 +79,10 @@ type Handler struct {
 	book     *dnssec.Book
 	signed   signedQuestions
 	large    largeAnswers
-	unsigned pauseUntil // when servers may be asked for signatures again
+	unsigned atomic.Int64 // when servers may be asked for signatures again
 	updates  PassOn
-	unpassed LogPace // updates that did not get to the leader
-	unsealed LogPace // bad signatures
+	unpassed throttle.Log // updates that did not get to the leader
+	unsealed throttle.Log // bad signatures
 
 	transfers Transfers // nil: nobody serves copies of the zones here
 }
@@ -101,7 +99,7 @@ func NewHandler(cfg Config, src Source, deps Deps) (*Handler, error) {
 	h.signed.seed, h.large.from = maphash.MakeSeed(), largeCrowd
 	now := time.Now()
 	h.cookies, h.rates = cookie.New(now), ratelimit.NewTable(now)
-	if err := h.reload(cfg); err != nil {
+	if err := h.Reload(cfg); err != nil {
 		return nil, err
 	}
 	h.forwards = make(chan struct{}, cfg.Limits.Forwards)
@@ -114,8 +112,8 @@ type global struct{}
 
 func (global) Uint64() uint64 { return rand.Uint64() }
 
-// reload replaces the settings, or leaves them when the configuration does not validate.
-func (h *Handler) reload(cfg Config) error {
+// Reload replaces the configuration atomically. It keeps the old one if the new one is invalid.
+func (h *Handler) Reload(cfg Config) error {
 	resolver, err := NewResolver(cfg)
 	if err != nil {
 		return err
@@ -125,7 +123,7 @@ func (h *Handler) reload(cfg Config) error {
 		before = set.recursor
 	}
 	h.current.Store(&settings{
-		cfg: cfg, resolver: resolver, recursor: upstream.New(cfg.upstreams(), before, h.log, h.upstream), nsid: hex.EncodeToString([]byte(cfg.NSID)),
+		cfg: cfg, resolver: resolver, recursor: upstream.New(upstreamConfig(&cfg), before, h.log, h.upstream), nsid: hex.EncodeToString([]byte(cfg.NSID)),
 		rate: ratelimit.New(ratelimit.Settings{
 			Answers: cfg.RateLimit, Errors: cfg.RateLimitErrors, Size: ownSize, Slip: cfg.RateLimitSlip, Exempt: cfg.RateLimitExempt,
 		}, h.rates),

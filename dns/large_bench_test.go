@@ -37,7 +37,7 @@ func BenchmarkLarge(b *testing.B) {
 	for _, udp := range []bool{false, true} {
 		for _, qtype := range []uint16{mdns.TypeSRV, mdns.TypeA, mdns.TypeAAAA} {
 			h := handler(b, live{state}, nil)
-			cache, out := h.NewCache(udp, 1), make([]byte, mdns.MaxMsgSize)
+			cache, out := h.NewCacheDriver(udp, 1), make([]byte, mdns.MaxMsgSize)
 			query := packed(b, "large.service.consul.", qtype, 1232)
 			ask := func() {
 				if _, ok := cache.Answer(out, query, localhost); !ok {

@@ -79,7 +79,7 @@ func (c *cache) patch(l *largeAnswer, q *plain) *image {
 	if witness == 0 {
 		return nil
 	}
-	part := c.compileFrom(q, &watch{service: old.of.service, only: entries})
+	part := c.compileFrom(q, Subset{Service: old.of.service, Entries: entries})
 	if part == nil || part.of.service == "" || part.fixed != old.fixed || part.opt != old.opt || part.serial != old.serial ||
 		!bytes.Equal(part.wire[:part.text], old.wire[:old.text]) {
 		return nil

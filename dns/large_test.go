@@ -31,7 +31,7 @@ func TestLargeOverTCP(t *testing.T) {
 			query := packed(t, fmt.Sprintf("s%d.service.consul.", size), qtype, 1232)
 			client := netip.MustParseAddr("10.0.0.7")
 			out := make([]byte, mdns.MaxMsgSize)
-			n, ok := h.NewCache(false, 1).Answer(out, query, client)
+			n, ok := h.NewCacheDriver(false, 1).Answer(out, query, client)
 			if !ok {
 				t.Errorf("%d instances, %s: not from the cache", size, mdns.TypeToString[qtype])
 				continue
@@ -64,7 +64,7 @@ func TestLargeOverTCP(t *testing.T) {
 func TestLargeOnce(t *testing.T) {
 	state := largeCatalog(t, 600)
 	h := handler(t, live{state}, nil)
-	caches := []dns.Cache{h.NewCache(false, 2), h.NewCache(false, 2), h.NewCache(true, 1)}
+	caches := []dns.CacheDriver{h.NewCacheDriver(false, 2), h.NewCacheDriver(false, 2), h.NewCacheDriver(true, 1)}
 	query, out := packed(t, "large.service.consul.", mdns.TypeA, 1232), make([]byte, mdns.MaxMsgSize)
 	cookie := new(mdns.Msg).SetQuestion("large.service.consul.", mdns.TypeA)
 	cookie.SetEdns0(1232, false)
@@ -154,7 +154,7 @@ func TestLargeWhileChanging(t *testing.T) {
 	var workers sync.WaitGroup
 	for i := range 4 {
 		workers.Go(func() {
-			cache, out := h.NewCache(false, 4), make([]byte, mdns.MaxMsgSize)
+			cache, out := h.NewCacheDriver(false, 4), make([]byte, mdns.MaxMsgSize)
 			for {
 				select {
 				case <-stop:

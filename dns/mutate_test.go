@@ -36,7 +36,7 @@ func TestMutations(t *testing.T) {
 		workers.Go(func() {
 			rng := rand.New(rand.NewPCG(uint64(report.Seed), uint64(w)))
 			codes, fast := map[int]int{}, 0
-			cache, out := h.NewCache(true, 1), make([]byte, 4096)
+			cache, out := h.NewCacheDriver(true, 1), make([]byte, 4096)
 			for i := w; i < report.Messages && !t.Failed(); i += runtime.GOMAXPROCS(0) {
 				udp := rng.IntN(2) == 0
 				query := mutate(rng, seeds)

@@ -54,7 +54,7 @@ func socketPair(t *testing.T, host, name string) (netip.AddrPort, []*os.File) {
 func serverOn(t *testing.T, listen []string, files []*os.File) (*dns.Server, string, error) {
 	t.Helper()
 	var log bytes.Buffer
-	cfg, d := dns.DefaultConfig(), deps()
+	cfg, d := dns.DefaultConfig(), dns.ServerDeps{Deps: deps()}
 	cfg.Addrs, cfg.NSID = listen, "me"
 	d.Sockets, d.Logger = files, slog.New(slog.NewTextHandler(&log, nil))
 	s, err := dns.New(cfg, live{dnstest.Catalog(t, watchedWorld)}, d)

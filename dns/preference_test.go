@@ -176,7 +176,7 @@ func TestCacheKeepsTheOrder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cache := h.NewCache(true, 1)
+		cache := h.NewCacheDriver(true, 1)
 		for range 10 {
 			if i := rapid.IntRange(0, 2*nodes).Draw(t, "moves"); 0 < i && i < nodes { // all distances differ as long as n0 is at one end
 				do(t, s, coordinate(fmt.Sprint("n", i), 2*rapid.IntRange(0, nodes).Draw(t, "to")*nodes+2*i+1)) // to a distance of its own
@@ -205,7 +205,7 @@ func TestPreferredHits(t *testing.T) {
 		h := handler(t, live{s}, func(c *dns.Config) {
 			c.SortByRTT, c.Node, c.PreferLocal, c.Locality = sorts, "me", true, catalog.Locality{Region: "eu", Zone: "a"}
 		})
-		cache, out, query := h.NewCache(true, 1), make([]byte, 1232), packed(t, "web.service.consul.", mdns.TypeSRV, 1232)
+		cache, out, query := h.NewCacheDriver(true, 1), make([]byte, 1232), packed(t, "web.service.consul.", mdns.TypeSRV, 1232)
 		hit := func() {
 			if _, ok := cache.Answer(out, query, netip.MustParseAddr("127.0.0.1")); !ok {
 				t.Fatal("not from the cache")

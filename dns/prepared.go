@@ -80,7 +80,7 @@ func (l *lookup) runAs(q *catalog.PreparedQuery) *lookup {
 	c.snap.gate = newGate(own)
 	c.snap.saw(l.view.Snapshot.ACLChanged())
 	if !own.Expires.IsZero() {
-		c.snap.sawClient() // kept answers have no clock
+		c.snap.sawAbroad() // kept answers have no clock
 	}
 	return &c
 }

@@ -113,7 +113,7 @@ func TestQueryLogTellsThePath(t *testing.T) {
 	cfg, d := dns.DefaultConfig(), deps()
 	cfg.Addrs, cfg.QueryLog = []string{"127.0.0.1:0"}, 1
 	d.Logger = slog.New(slog.NewTextHandler(&out, nil))
-	s, err := dns.New(cfg, current(dnstest.Catalog(t, world)), d)
+	s, err := dns.New(cfg, current(dnstest.Catalog(t, world)), dns.ServerDeps{Deps: d})
 	if err != nil {
 		t.Fatal(err)
 	}

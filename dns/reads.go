@@ -23,11 +23,9 @@ type reads struct {
 type watch struct {
 	marks []<-chan struct{} // closed when something that was read has changed
 	draws []draw
-	// abroad says that something was read of another datacenter, or of which there
-	// are; kept answers follow this one's catalog alone.
-	abroad bool
-	// personal says that the answer depends on who asks.
-	personal bool
+	// Uncacheable is set if the answer depends on something that Watches does not cover: another datacenter, the list
+	// of datacenters, the client's address or the time.
+	Uncacheable bool
 
 	service string            // whose instances were answered; empty: none's
 	some    []catalog.Touched // a few of them
@@ -56,13 +54,7 @@ func (w *watch) sawTogether(are bool) {
 
 func (w *watch) sawAbroad() {
 	if w != nil {
-		w.abroad = true
-	}
-}
-
-func (w *watch) sawClient() {
-	if w != nil {
-		w.personal = true
+		w.Uncacheable = true
 	}
 }
 
@@ -150,7 +142,7 @@ func (r reads) HasPreparedQueryBelow(suffix string) bool {
 // OrderFrom is not watched where it follows a row: then it depends on who asks.
 func (r reads) OrderFrom(near string, o catalog.QueryOrigin) string {
 	if near == "_ip" {
-		r.sawClient()
+		r.sawAbroad()
 	}
 	return r.snap.OrderFrom(near, o)
 }

@@ -251,7 +251,7 @@ func TestCloseEndsWaits(t *testing.T) {
 	cfg := dns.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
 	cfg.Recursors, cfg.RecursorTimeout = []string{silent.addr}, time.Hour
-	s, err := dns.New(cfg, current(catalog.New()), deps())
+	s, err := dns.New(cfg, current(catalog.New()), dns.ServerDeps{Deps: deps()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -180,7 +180,7 @@ func TestRecursorReload(t *testing.T) {
 	cfg := dns.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
 	withRecursors(a.addr)(&cfg)
-	s, err := dns.New(cfg, current(catalog.New()), deps())
+	s, err := dns.New(cfg, current(catalog.New()), dns.ServerDeps{Deps: deps()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -105,6 +105,19 @@ func (r *Resolver) Resolve(q Question, v View, rng *rand.Rand) Answer {
 	return r.resolve(q, v, rng, nil, nil)
 }
 
+// Subset restricts a lookup to some instances of one service. The zero value restricts nothing.
+type Subset struct {
+	Service string
+	Entries []catalog.Entry
+}
+
+// ResolveTracked is Resolve for an answer that will be cached. It also returns what the answer depends on. Where Resolve
+// would select and shuffle records, the answer has all of them, and Dependencies.Draws says how to select.
+func (r *Resolver) ResolveTracked(q Question, v View, rng *rand.Rand, only Subset) (Answer, *watch) {
+	deps := &watch{service: only.Service, only: only.Entries}
+	return r.resolve(q, v, rng, nil, deps), deps
+}
+
 // resolve is Resolve; a trace that is not nil is told of every step, a watch of all that was read.
 func (r *Resolver) resolve(q Question, v View, rng *rand.Rand, t *trace, w *watch) Answer {
 	labels := splitName(q.Name)

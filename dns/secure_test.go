@@ -55,7 +55,7 @@ func serveSecure(t testing.TB, src dns.Source, change func(*dns.Config)) (s *dns
 	if change != nil {
 		change(&cfg)
 	}
-	d := deps()
+	d := dns.ServerDeps{Deps: deps()}
 	d.TLS = &tls.Config{Certificates: []tls.Certificate{own}, NextProtos: []string{"dot"}}
 	d.HTTPS = &tls.Config{Certificates: []tls.Certificate{own}, NextProtos: []string{"h2", "http/1.1"}}
 	d.QUIC = &tls.Config{Certificates: []tls.Certificate{own}, NextProtos: []string{"doq"}}

@@ -2,16 +2,21 @@ package dns
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/wait"
+	"muster/metrics"
 )
 
 // drainTime is how long Close waits for queries that wait for others: recursors, slow readers.
@@ -20,11 +25,13 @@ const drainTime = time.Second
 // Server carries queries and replies over UDP and TCP, in plain text, over TLS, over HTTPS and over QUIC.
 type Server struct {
 	*Handler
-	cfg    Config // as New got it: Addrs and Limits never change
-	binds  []binding
-	conns  conns
-	slots  chan struct{} // one token per query being decided
-	caches []*tcpCache   // where plain queries over TCP are answered
+	log     *slog.Logger
+	metrics *metrics.DNS
+	cfg     Config // as New got it: Addrs and Limits never change
+	binds   []binding
+	conns   conns
+	slots   chan struct{} // one token per query being decided
+	caches  []*tcpCache   // where plain queries over TCP are answered
 
 	secure     []secureBinding // those of Config.TLSAddrs, then those of Config.HTTPSAddrs
 	handshakes chan struct{}   // one token per TLS handshake that computes
@@ -38,6 +45,17 @@ type Server struct {
 	running sync.WaitGroup // every goroutine of the server
 	start   sync.Once
 	close   sync.Once
+}
+
+// ServerDeps are the dependencies of a Server and of its handler.
+type ServerDeps struct {
+	Deps
+	// Sockets were opened by the service manager. The server uses those that match its addresses instead of binding,
+	// and all that are named SocketName. The caller keeps the files and may close them after New.
+	Sockets []*os.File
+	// TLS, HTTPS and QUIC configure the listeners of Config.TLSAddrs, Config.HTTPSAddrs and Config.QUICAddrs. Each may
+	// be nil if it has no addresses.
+	TLS, HTTPS, QUIC *tls.Config
 }
 
 // binding is the sockets of one address.
@@ -60,17 +78,20 @@ func (b binding) close() {
 
 // New validates the configuration and binds its addresses. The server answers from
 // Start on, and holds the sockets until Close.
-func New(cfg Config, src Source, deps Deps) (*Server, error) {
-	h, err := NewHandler(cfg, src, deps)
+func New(cfg Config, src Source, deps ServerDeps) (*Server, error) {
+	if deps.Logger == nil {
+		deps.Logger = slog.New(slog.DiscardHandler)
+	}
+	h, err := NewHandler(cfg, src, deps.Deps)
 	if err != nil {
 		return nil, err
 	}
 	s := &Server{
-		Handler: h, cfg: cfg, conns: newConns(cfg.Limits),
+		Handler: h, log: deps.Logger, metrics: deps.Metrics, cfg: cfg, conns: newConns(cfg.Limits),
 		slots: make(chan struct{}, cfg.Limits.InFlight), closing: make(chan struct{}),
 		handshakes: make(chan struct{}, handshakesAtOnce()),
 	}
-	s.caches = h.newTCPCaches()
+	s.caches = newTCPCaches(h, cfg.Limits.Idle)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if err = s.listen(deps.Sockets); err == nil {
 		err = s.refuseLoop(cfg)
@@ -136,7 +157,7 @@ func (s *Server) Reload(cfg Config) error {
 	if err := s.refuseLoop(cfg); err != nil {
 		return err
 	}
-	return s.reload(cfg)
+	return s.Handler.Reload(cfg)
 }
 
 // refuseLoop refuses recursors that are this server itself.
@@ -204,10 +225,5 @@ func (s *Server) failedRead(what string, err error) bool {
 		return false
 	}
 	s.log.Warn("dns socket failed", "socket", what, "error", err)
-	select {
-	case <-s.closing:
-		return false
-	case <-time.After(50 * time.Millisecond):
-		return true
-	}
+	return wait.SleepOrWake(s.ctx, 50*time.Millisecond, s.closing) == nil
 }

@@ -30,7 +30,7 @@ func serve(t testing.TB, src dns.Source, change func(*dns.Config)) (*dns.Server,
 	if change != nil {
 		change(&cfg)
 	}
-	s, err := dns.New(cfg, src, deps())
+	s, err := dns.New(cfg, src, dns.ServerDeps{Deps: deps()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func port(a netip.AddrPort) string { _, p, _ := net.SplitHostPort(a.String()); r
 func TestPortTaken(t *testing.T) {
 	s, cfg := serve(t, current(catalog.New()), nil)
 	cfg.Addrs = []string{s.Addrs()[0].String()}
-	if _, err := dns.New(cfg, current(catalog.New()), deps()); err == nil || !strings.Contains(err.Error(), cfg.Addrs[0]) {
+	if _, err := dns.New(cfg, current(catalog.New()), dns.ServerDeps{Deps: deps()}); err == nil || !strings.Contains(err.Error(), cfg.Addrs[0]) {
 		t.Errorf("second server on %s: %v", cfg.Addrs[0], err)
 	}
 }

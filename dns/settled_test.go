@@ -30,7 +30,7 @@ func TestClientsKeepTheirRecords(t *testing.T) {
 		{"s60.service.consul. A", 1232, 20, 0, 20},
 	} {
 		h := handler(t, src, func(cfg *dns.Config) { cfg.ARecordLimit, cfg.UDPAnswerLimit = c.aLimit, c.limit })
-		cache, choices := h.NewCache(true, 1), map[string]bool{}
+		cache, choices := h.NewCacheDriver(true, 1), map[string]bool{}
 		for client := range 10 {
 			from := netip.AddrFrom4([4]byte{10, 0, 0, byte(client)})
 			m := new(mdns.Msg)

@@ -60,7 +60,7 @@ func (h *Handler) special(ctx context.Context, w ResponseWriter, head head, wire
 	if end += 4; head.opcode != dns.OpcodeQuery || head.counts[0] != 1 || !ok || len(wire) < end {
 		return w, head, wire, false
 	}
-	_, stream := w.(*tcpReply) // HTTPS takes one message alone
+	_, stream := w.(StreamWriter) // HTTPS takes one message alone
 	qtype := binary.BigEndian.Uint16(wire[end-4:])
 	copies := qtype == dns.TypeAXFR || qtype == dns.TypeIXFR
 	var key *dynamic.Key
@@ -91,7 +91,7 @@ func (h *Handler) special(ctx context.Context, w ResponseWriter, head head, wire
 
 // keyring returns the rows with the keys for a query that may be signed, given what follows its question; nil: there are none.
 func (h *Handler) keyring(head head, rest []byte) *catalog.Snapshot {
-	if !head.maySign(rest) {
+	if !maySign(head, rest) {
 		return nil
 	}
 	if snap := h.src.View().Snapshot; snap != nil && snap.HasTSIGKeys() {
@@ -101,7 +101,7 @@ func (h *Handler) keyring(head head, rest []byte) *catalog.Snapshot {
 }
 
 // maySign reports whether there may be a signature in what follows the question. Most queries have an OPT record there and nothing else.
-func (h head) maySign(rest []byte) bool {
+func maySign(h head, rest []byte) bool {
 	return h.counts[3] > 1 || h.counts[3] == 1 && (len(rest) < 3 || rest[0] != 0 || binary.BigEndian.Uint16(rest[1:]) != dns.TypeOPT)
 }
 

@@ -3,7 +3,6 @@ package dns
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
@@ -128,9 +127,6 @@ func (h *Handler) askToSign(ctx context.Context, to *Signing, q Question, now ti
 	}
 	return reply
 }
-
-// pauseUntil is a time in nanoseconds since 1970 before which nothing is tried again.
-type pauseUntil = atomic.Int64
 
 func withoutOPT(records []dns.RR) []dns.RR {
 	out := make([]dns.RR, 0, len(records))

@@ -14,7 +14,7 @@ import (
 
 func TestSignedHitAllocatesNothing(t *testing.T) {
 	h := handler(t, &signedView{catalogOf(t, 2, 5), newSigning(t)}, nil)
-	cache, out := h.NewCache(true, 1), make([]byte, 1232)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, qtype := range []uint16{mdns.TypeA, mdns.TypeSRV, mdns.TypeAAAA} {
 		query := signedQuery(t, "s0.service.consul.", qtype)
 		dnstest.Exchange(h, query, true)
@@ -34,7 +34,7 @@ func BenchmarkSignedHit(b *testing.B) {
 	h := handler(b, &signedView{catalogOf(b, 1, 3), newSigning(b)}, nil)
 	query := signedQuery(b, "s0.service.consul.", mdns.TypeA)
 	dnstest.Exchange(h, query, true)
-	cache, out := h.NewCache(true, 1), make([]byte, 1232)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	cache.Answer(out, query, localhost)
 	cache.Begin()
 	b.ReportAllocs()
@@ -52,7 +52,7 @@ func BenchmarkHitWhileSigning(b *testing.B) {
 		b.Run("flood="+flood, func(b *testing.B) {
 			h := handler(b, &signedView{catalogOf(b, 1, 3), newSigning(b)}, nil)
 			query := packed(b, "s0.service.consul.", mdns.TypeA, 1232)
-			cache, out := h.NewCache(true, 1), make([]byte, 1232)
+			cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 			cache.Answer(out, query, localhost)
 			cache.Begin()
 			var stop atomic.Bool
@@ -88,13 +88,13 @@ func BenchmarkHitWhileSigning(b *testing.B) {
 // flood asks for signatures of names that nobody has asked for before.
 type flood struct {
 	h          *dns.Handler
-	cache      dns.Cache
+	cache      dns.CacheDriver
 	query, out []byte
 	n          uint64
 }
 
 func newFlood(t testing.TB, h *dns.Handler) *flood {
-	return &flood{h: h, cache: h.NewCache(true, 1), query: signedQuery(t, "aaaaaaaaaaaaaaaa.service.consul.", mdns.TypeA), out: make([]byte, 1232)}
+	return &flood{h: h, cache: h.NewCacheDriver(true, 1), query: signedQuery(t, "aaaaaaaaaaaaaaaa.service.consul.", mdns.TypeA), out: make([]byte, 1232)}
 }
 
 func (f *flood) next() []byte {

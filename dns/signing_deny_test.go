@@ -64,7 +64,7 @@ func TestMadeUpSets(t *testing.T) {
 
 func TestSignaturesAfterClockIsSetBack(t *testing.T) {
 	h := handler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
-	query, out, c := signedQuery(t, "web.service.consul.", mdns.TypeA), make([]byte, mdns.MaxMsgSize), h.NewCache(true, 1)
+	query, out, c := signedQuery(t, "web.service.consul.", mdns.TypeA), make([]byte, mdns.MaxMsgSize), h.NewCacheDriver(true, 1)
 	dnstest.Exchange(h, query, true)
 	kept := func() int {
 		t.Helper()

@@ -171,7 +171,7 @@ func TestSignedAnswers(t *testing.T) {
 	view := &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}
 	h := handler(t, view, signedConfig)
 	for _, udp := range []bool{true, false} {
-		cache := h.NewCache(udp, 1)
+		cache := h.NewCacheDriver(udp, 1)
 		for _, c := range signedAnswers {
 			query := signedQuery(t, c.name, c.qtype)
 			for _, way := range []string{"slow path", "cache"} {

@@ -36,7 +36,7 @@ func TestUnfragmentedNetworks(t *testing.T) {
 		h, client := handler(t, src, c.change), netip.MustParseAddr(c.from)
 		query := packed(t, "s60.service.consul.", mdns.TypeSRV, c.size)
 		fast := make([]byte, mdns.MaxMsgSize)
-		n, ok := h.NewCache(true, 1).Answer(fast, query, client)
+		n, ok := h.NewCacheDriver(true, 1).Answer(fast, query, client)
 		if !ok {
 			t.Fatal("not from the cache")
 		}
@@ -55,7 +55,7 @@ func TestUnfragmentedNetworks(t *testing.T) {
 // TestLargeHits: a large reply allocates nothing, and those to other clients are as they were.
 func TestLargeHits(t *testing.T) {
 	h := handler(t, live{crowd(t, 60)}, nil)
-	cache, out := h.NewCache(true, 1), make([]byte, mdns.MaxMsgSize)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, mdns.MaxMsgSize)
 	for _, size := range []uint16{8192, 1232} {
 		query := packed(t, "s60.service.consul.", mdns.TypeSRV, size)
 		cache.Answer(out, query, localhost)
@@ -117,7 +117,7 @@ func serverOf(t *testing.T, state *catalog.State, listen string) *dns.Server {
 	t.Helper()
 	cfg := dns.DefaultConfig()
 	cfg.Addrs, cfg.NSID = []string{listen}, "me"
-	s, err := dns.New(cfg, live{state}, deps())
+	s, err := dns.New(cfg, live{state}, dns.ServerDeps{Deps: deps()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -236,6 +236,7 @@ type tcpReply struct {
 	late  bool   // the client did not take the reply in time
 }
 
+func (w *tcpReply) Stream()   {}
 func (w *tcpReply) UDP() bool { return false }
 
 func (w *tcpReply) Client() netip.Addr { return w.client }

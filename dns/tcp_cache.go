@@ -27,10 +27,10 @@ const mostWished = 512
 const mostReplies = 64 << 10
 
 // newTCPCaches returns as many caches as can be asked at once.
-func (h *Handler) newTCPCaches() []*tcpCache {
+func newTCPCaches(h *Handler, idle time.Duration) []*tcpCache {
 	caches := make([]*tcpCache, runtime.GOMAXPROCS(0))
 	for i := range caches {
-		caches[i] = &tcpCache{cache: h.newCache(false, len(caches)), idle: h.current.Load().cfg.Limits.Idle}
+		caches[i] = &tcpCache{cache: h.newCache(false, len(caches)), idle: idle}
 	}
 	return caches
 }
@@ -41,7 +41,7 @@ func (h *Handler) newTCPCaches() []*tcpCache {
 func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *tcpConn, out []byte) (replies []byte, ok bool) {
 	var room [mostWished]byte
 	query, wished := withoutWishes(query, room[:])
-	if !new(plain).read(query) {
+	if !IsSimpleQuery(query) {
 		return nil, false // spares the others the wait
 	}
 	d.mu.Lock()

@@ -22,7 +22,7 @@ type secureBinding struct {
 }
 
 // listenSecure binds the addresses of encrypted DNS.
-func (s *Server) listenSecure(deps Deps) error {
+func (s *Server) listenSecure(deps ServerDeps) error {
 	for _, kind := range []struct {
 		name  string
 		addrs []string

@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/pkg/throttle"
 	"muster/dns/tsig"
 	"muster/dns/update"
 	"muster/metrics"
@@ -31,7 +32,7 @@ type Updater struct {
 
 	one    sync.Mutex // at a time, so that one does not spoil the other's check
 	past   pastUpdates
-	denied LogPace // messages without a good signature
+	denied throttle.Log // messages without a good signature
 }
 
 // maxTries is how often an update is decided anew because another server changed records in between.

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/wait"
 	"muster/dns"
 	"muster/metrics"
 )
@@ -69,7 +71,7 @@ func (f *follower) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		zone, changed := f.State.Snapshot().Zone()
 		if zone == nil || !zone.Settings.Equal(f.set.settings) { // nobody would get a copy yet
-			rest(ctx, changed, 0)
+			_ = wait.SleepOrWake(ctx, lastLook, changed)
 			continue
 		}
 		serial := zone.Serial()
@@ -96,29 +98,16 @@ func (f *follower) run(ctx context.Context) {
 			failing = false
 		}
 		if err == nil && has == serial {
-			rest(ctx, changed, lastLook)
+			_ = wait.SleepOrWake(ctx, lastLook, changed)
 			pause = firstLook
 		} else {
 			if err == nil && catalog.SerialBefore(serial, has) {
 				f.ahead(has)
 			}
-			rest(ctx, changed, pause)
+			_ = wait.SleepOrWake(ctx, cmp.Or(pause, lastLook), changed)
 			pause = min(2*pause, lastLook)
 		}
-		rest(ctx, nil, spacing)
-	}
-}
-
-// rest waits for a change, but not for longer than a time; 0: for as long as it takes.
-func rest(ctx context.Context, changed <-chan struct{}, most time.Duration) {
-	var over <-chan time.Time
-	if most > 0 {
-		over = time.After(most)
-	}
-	select {
-	case <-ctx.Done():
-	case <-changed:
-	case <-over:
+		_ = wait.Sleep(ctx, spacing)
 	}
 }
 

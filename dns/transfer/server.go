@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/pkg/throttle"
 	"muster/dns"
 	"muster/metrics"
 )
@@ -38,7 +39,7 @@ type Server struct {
 	slots   chan struct{} // one token per transfer under way
 	newer   chan uint32   // serials that secondaries have and the zones have not
 	follow  followers
-	denied  dns.LogPace            // clients that may not have a copy
+	denied  throttle.Log           // clients that may not have a copy
 	refused atomic.Pointer[string] // what the log said last of why nobody gets a copy
 }
 

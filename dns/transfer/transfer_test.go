@@ -55,7 +55,7 @@ func start(t *testing.T, change func(*dns.Config)) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := dns.New(r.cfg, local{r.state}, dns.Deps{Metrics: metrics.New(metrics.Build{}).DNS, Transfers: r.server})
+	d, err := dns.New(r.cfg, local{r.state}, dns.ServerDeps{Deps: dns.Deps{Metrics: metrics.New(metrics.Build{}).DNS, Transfers: r.server}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,8 @@ import (
 )
 
 func (a *Agent) buildDNS(cfg *config.Config) error {
-	deps := dns.Deps{Logger: a.logs.With("component", "dns"), Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Sockets: a.opts.Sockets, Updates: a.passUpdate}
+	deps := dns.ServerDeps{Sockets: a.opts.Sockets}
+	deps.Deps = dns.Deps{Logger: a.logs.With("component", "dns"), Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Updates: a.passUpdate}
 	if a.replica != nil {
 		if err := a.buildTransfer(cfg); err != nil {
 			return err
