@@ -6,45 +6,46 @@ import (
 	"muster/catalog"
 )
 
-// Copy is another datacenter's catalog as this agent had it. The zero value is none.
-type Copy struct {
+// RemoteCopy identifies this agent's copy of another datacenter's catalog. The zero value means none.
+type RemoteCopy struct {
 	Datacenter string
 	Index      uint64
 	Age        time.Duration
 }
 
-// abroad answers for a name of another datacenter, from what this agent holds of it.
-func (l *lookup) abroad(r request, qtype uint16) Answer {
+// remoteDatacenter answers a name in another datacenter from this agent's copy of its catalog.
+func (l *lookup) remoteDatacenter(r request, qtype uint16) Answer {
 	limit, own := l.maxAgeOf[catalog.Fold(r.dc)]
 	if !own {
 		limit = l.maxAge
 	}
-	there, why := l.over(r.dc, limit)
+	there, why := l.inDatacenter(r.dc, limit)
 	switch {
 	case there != nil:
 		a := there.local(r, qtype)
 		a.Stale = a.Stale || there.stale
-		if a.Copy == (Copy{}) { // else an alias or a prepared query led on
+		if a.Copy == (RemoteCopy{}) { // otherwise an alias or a prepared query has set it
 			a.Copy = there.copy
 		}
 		return a
 	case why == UnknownDatacenter:
 		return l.nxdomain(Reason{Kind: why, Subject: r.dc})
 	}
-	return failed(why)
+	return Failed(why)
 }
 
-// over returns the lookup in another datacenter, or nil and why there can be none. Its copy may be as old as limit.
-func (l *lookup) over(dc string, limit time.Duration) (there *lookup, why Kind) {
+// inDatacenter returns a copy of the lookup that reads another datacenter, or nil and the reason. limit is the maximum
+// age of that datacenter's catalog.
+func (l *lookup) inDatacenter(dc string, limit time.Duration) (there *lookup, why Kind) {
 	c := *l
 	if catalog.EqualFold(dc, l.cfg.Datacenter) {
-		c.snap, c.dc, c.stale, c.copy = reads{l.view.Snapshot, l.snap.watch, l.snap.gate, false}, l.cfg.Datacenter, false, Copy{}
+		c.snap, c.dc, c.stale, c.copy = reader{l.view.Snapshot, l.snap.Dependencies, l.snap.aclFilter, false}, l.cfg.Datacenter, false, RemoteCopy{}
 		return &c, OK
 	}
 	if l.view.Remote == nil {
 		return nil, UnknownDatacenter
 	}
-	l.snap.sawAbroad()
+	l.snap.markUncacheable()
 	v, known := l.view.Remote(dc)
 	switch {
 	case !known:
@@ -54,7 +55,7 @@ func (l *lookup) over(dc string, limit time.Duration) (there *lookup, why Kind) 
 	case v.Age > limit:
 		return nil, TooStale
 	}
-	c.copy = Copy{catalog.Fold(dc), v.Snapshot.Index, v.Age}
-	c.snap, c.dc, c.stale = reads{v.Snapshot, l.snap.watch, l.snap.gate, l.cfg.TranslateWAN}, catalog.Fold(dc), v.Age > l.cfg.StaleAfter
+	c.copy = RemoteCopy{catalog.Fold(dc), v.Snapshot.Index, v.Age}
+	c.snap, c.dc, c.stale = reader{v.Snapshot, l.snap.Dependencies, l.snap.aclFilter, l.cfg.TranslateWAN}, catalog.Fold(dc), v.Age > l.cfg.StaleAfter
 	return &c, OK
 }

@@ -9,8 +9,8 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// nowhere returns why a name of this form exists in no catalog. It is not ok when the catalog has to say.
-func (q request) nowhere() (why Reason, ok bool) {
+// neverExists returns the reason if a name of this form cannot exist in any catalog.
+func (q request) neverExists() (why Reason, ok bool) {
 	switch q.form {
 	case formMesh:
 		return Reason{Kind: NoMesh}, true
@@ -20,28 +20,29 @@ func (q request) nowhere() (why Reason, ok bool) {
 	return Reason{}, false
 }
 
-// ancestor reports whether the name exists for the sake of those below it, whatever the catalog has:
-// _tcp.service, _TAG.service and _ANY.query are the ancestors of RFC 2782 names.
-func (q request) ancestor() bool {
+// isSRVAncestor reports whether the name always exists because RFC 2782 names can be below it. These are _tcp.service,
+// _TAG.service and _ANY.query.
+func (q request) isSRVAncestor() bool {
 	if q.form == formPrepared {
 		return !q.noAlias && q.label[0] == '_' && strings.IndexByte(q.label, '.') < 0
 	}
 	return q.form == formService && q.tag == "" && !q.srvOnly && q.service != "" && q.service[0] == '_'
 }
 
-// permits reports whether what decides about a name may be read.
+// permits reports whether the token may read the rows that decide whether the name exists.
 func (a *Access) permits(q request) bool {
 	switch q.form {
 	case formService, formInstance:
-		return a.may(acl.Service, q.service)
+		return a.canRead(acl.Service, q.service)
 	case formNode:
-		return a.may(acl.Node, q.node)
+		return a.canRead(acl.Node, q.node)
 	}
 	return true
 }
 
-// collected is what is made of the catalog when names are asked for that it would take too long to look for.
-type collected struct {
+// NameIndex lets [Resolver.Absent] answer without scanning all nodes or instances. The zero value is ready to use. It
+// belongs to one goroutine and one catalog history.
+type NameIndex struct {
 	below  nodeSuffixes
 	tags   serviceTags
 	labels [16]string // scratch space; a name with more labels below the origin gets a full lookup
@@ -52,8 +53,8 @@ type collected struct {
 //
 // The name is lower case. It and the origin are in wire format. The reason may share memory with the name. Absent
 // allocates nothing once the index is built, and its result is valid only for this view.
-func (r *Resolver) Absent(name []byte, v View, index *collected) (origin string, why Reason, ok bool) {
-	z, labels := r.below(name, index.labels[:0])
+func (r *Resolver) Absent(name []byte, v View, index *NameIndex) (origin string, why Reason, ok bool) {
+	z, labels := r.splitZone(name, index.labels[:0])
 	if len(labels) == 0 || z.reverse || z.static.has(name[:len(name)-len(z.wire)]) {
 		return "", Reason{}, false
 	}
@@ -63,16 +64,16 @@ func (r *Resolver) Absent(name []byte, v View, index *collected) (origin string,
 	if s := v.Snapshot; s.RecordsIndex() > 0 && s.HasRecords(dynamic.MakeName(labels, false)) {
 		return "", Reason{}, false
 	}
-	why, ok = r.absent(parseName(labels), v, index)
+	why, ok = r.absentInCatalog(parseName(labels), v, index)
 	return z.wire, why, ok
 }
 
-// below returns the zone that owns a name, folded and in wire form, and appends to into the labels of the name below the
-// zone's origin, in the name's own memory. There are none when no zone does, or when they are more than into has room for.
-func (r *Resolver) below(name []byte, into []string) (*zone, []string) {
+// splitZone returns the zone of a lower-case name in wire format, and appends the labels below the origin to into. The
+// labels share the name's memory. It returns nothing if no zone matches or into is too small.
+func (r *Resolver) splitZone(name []byte, into []string) (*zone, []string) {
 	for at := 0; name[at] != 0; {
 		for _, z := range r.zones {
-			if string(name[at:]) == z.wire { // the first to be met is the longest
+			if string(name[at:]) == z.wire { // the first match is the longest
 				return z, into
 			}
 		}
@@ -86,14 +87,13 @@ func (r *Resolver) below(name []byte, into []string) (*zone, []string) {
 	return nil, nil
 }
 
-// absent returns why a name below a domain of ours, where nothing is configured, does
-// not exist. It says what derived would and asks the catalog for names and tags alone, which
-// takes no memory of its own and leaves nothing to be watched. It is not ok when that does not settle it.
-func (r *Resolver) absent(q request, v View, made *collected) (why Reason, ok bool) {
+// absentInCatalog reports whether the catalog certainly does not have a name, and why. It must agree with fromCatalog.
+// It reads only names and tags, so it allocates nothing and needs no watch.
+func (r *Resolver) absentInCatalog(q request, v View, made *NameIndex) (why Reason, ok bool) {
 	if q.dc != "" && !catalog.EqualFold(q.dc, r.cfg.Datacenter) {
 		return Reason{Kind: UnknownDatacenter, Subject: q.dc}, !v.knows(q.dc)
 	}
-	if why, ok := q.nowhere(); ok {
+	if why, ok := q.neverExists(); ok {
 		return why, true
 	}
 	if !v.Access.permits(q) {
@@ -103,13 +103,13 @@ func (r *Resolver) absent(q request, v View, made *collected) (why Reason, ok bo
 	switch q.form {
 	case formService:
 		if s.HasService(q.service) {
-			return Reason{Kind: UnknownTag, Subject: q.tag}, q.tag != "" && !made.tags.might(s, q.service, q.tag) && v.Access.open()
+			return Reason{Kind: UnknownTag, Subject: q.tag}, q.tag != "" && !made.tags.mightExist(s, q.service, q.tag) && v.Access.Unrestricted()
 		}
-		return Reason{Kind: UnknownService, Subject: q.service}, !q.ancestor()
+		return Reason{Kind: UnknownService, Subject: q.service}, !q.isSRVAncestor()
 	case formInstance:
 		return Reason{Kind: UnknownInstance, Subject: q.label}, !s.HasService(q.service)
 	case formPrepared:
-		return Reason{Kind: NoPreparedQuery}, !q.ancestor() && !s.HasPreparedQuery(q.query) && !s.HasPreparedQueryBelow(q.label) &&
+		return Reason{Kind: NoPreparedQuery}, !q.isSRVAncestor() && !s.HasPreparedQuery(q.query) && !s.HasPreparedQueryBelow(q.label) &&
 			(q.stem == "" || !s.HasPreparedQueryBelow(q.stem))
 	case formNode:
 		return Reason{Kind: UnknownNode, Subject: q.node}, s.Node(q.node) == nil && !made.below.has(s, q.node)

@@ -29,12 +29,12 @@ func send(t *testing.T, h *dns.Handler, ask, cookie string, tcp bool) (query, re
 		query.SetEdns0(1232, true)
 		query.IsEdns0().Option = []mdns.EDNS0{&mdns.EDNS0_COOKIE{Code: mdns.EDNS0COOKIE, Cookie: cookie}}
 	}
-	wire, err := query.Pack()
+	msg, err := query.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
 	w := &dnstest.Writer{From: netip.MustParseAddr(stranger), OverUDP: !tcp}
-	h.ServeWire(t.Context(), w, wire)
+	h.ServeWire(t.Context(), w, msg)
 	if len(w.Replies) == 0 {
 		return query, nil
 	}

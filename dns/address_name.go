@@ -12,7 +12,7 @@ import (
 	"muster/catalog"
 )
 
-// hexLabel is the label of an address in HEX.addr names: 8 or 32 hex digits.
+// hexLabel returns the label of an address in HEX.addr names: 8 or 32 hex digits.
 func hexLabel(a netip.Addr) string {
 	var digits [32]byte
 	if a.Is4() {
@@ -23,8 +23,8 @@ func hexLabel(a netip.Addr) string {
 	return string(hex.AppendEncode(digits[:0], b[:]))
 }
 
-// targetLabel names all addresses of an instance of its own: its IPv4 address, its IPv6 address, or one after the
-// other. One label for both lets a resolver that follows an SRV record find either, and needs no row to be found by.
+// targetLabel returns the HEX.addr label of an instance: its IPv4 address, its IPv6 address, or both in a row. With one
+// label for both, a resolver that follows an SRV record finds either address without a catalog lookup.
 func targetLabel(at addresses) string {
 	if at.v4.IsValid() && at.v6.IsValid() {
 		return hexLabel(at.v4) + hexLabel(at.v6)
@@ -32,22 +32,22 @@ func targetLabel(at addresses) string {
 	return hexLabel(at.primary)
 }
 
-// parseTarget is the inverse of targetLabel. further is the IPv6 address of a label that has both.
-func parseTarget(s string) (a, further netip.Addr, ok bool) {
+// parseTarget is the inverse of targetLabel. If the label has two addresses, second is the IPv6 address.
+func parseTarget(s string) (a, second netip.Addr, ok bool) {
 	const digits4, digits6 = 8, 32
 	if len(s) != digits4+digits6 {
 		a, ok = parseHex(s)
-		return a, further, ok
+		return a, second, ok
 	}
 	a, ok4 := parseHex(s[:digits4])
-	further, ok6 := parseHex(s[digits4:])
-	return a, further, ok4 && ok6
+	second, ok6 := parseHex(s[digits4:])
+	return a, second, ok4 && ok6
 }
 
-// addressOf is the address in a HEX.addr name that a question is about.
+// addressOf returns the address in a HEX.addr name that matches the query type.
 func (r *request) addressOf(qtype uint16) netip.Addr {
-	if qtype == dns.TypeAAAA && r.further.IsValid() {
-		return r.further
+	if qtype == dns.TypeAAAA && r.second.IsValid() {
+		return r.second
 	}
 	return r.addr
 }
@@ -64,7 +64,7 @@ func parseHex(s string) (netip.Addr, bool) {
 	return netip.AddrFromSlice(b)
 }
 
-// bitsPerLabel is how many bits of an address one label of its reverse name holds.
+// bitsPerLabel returns how many bits of an address one label of its reverse name holds.
 func bitsPerLabel(a netip.Addr) int {
 	if a.Is4() {
 		return 8
@@ -72,7 +72,7 @@ func bitsPerLabel(a netip.Addr) int {
 	return 4
 }
 
-// reverseAddr returns the address whose complete reverse name labels are (RFC 1035 section 3.5, RFC 3596 section 2.5).
+// reverseAddr parses a complete reverse name (RFC 1035 section 3.5, RFC 3596 section 2.5).
 func reverseAddr(labels []label) (netip.Addr, bool) {
 	n := len(labels)
 	if n < 2 || !catalog.EqualFold(labels[n-1].text, "arpa") {
@@ -103,20 +103,20 @@ func reverseAddr(labels []label) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// privateZones are the reverse zones of private, shared and loopback addresses. No server in the world can
-// answer for them, and whoever asks here should not have to go on asking (RFC 6303, RFC 7793).
+// privateZones returns the reverse zones of private, shared and loopback addresses. No public server can answer for
+// them, so they are served locally (RFC 6303, RFC 7793).
 func privateZones() []*zone {
 	var zones []*zone
 	for _, n := range slices.Concat(private(), loopback(), shared()) {
-		for _, p := range onLabels(n) {
+		for _, p := range splitAtLabels(n) {
 			zones = append(zones, newZone(reverseOrigin(p), true))
 		}
 	}
 	return zones
 }
 
-// onLabels splits a network into those that end on a label of their reverse names.
-func onLabels(n netip.Prefix) []netip.Prefix {
+// splitAtLabels splits a network into subnets whose prefixes end on a label boundary of the reverse name.
+func splitAtLabels(n netip.Prefix) []netip.Prefix {
 	step := bitsPerLabel(n.Addr())
 	bits := (n.Bits() + step - 1) / step * step
 	out := make([]netip.Prefix, 1<<(bits-n.Bits()))
@@ -129,7 +129,7 @@ func onLabels(n netip.Prefix) []netip.Prefix {
 	return out
 }
 
-// reverseOrigin is the origin of a network's reverse zone. The prefix ends on a label.
+// reverseOrigin returns the origin of a network's reverse zone. The prefix must end on a label boundary.
 func reverseOrigin(p netip.Prefix) string {
 	p = p.Masked()
 	var parts []string

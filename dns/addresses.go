@@ -14,19 +14,18 @@ const (
 	lanIPv6 = "lan_ipv6"
 )
 
-// addresses are what an instance or a node can be reached at.
+// addresses holds the addresses of an instance or a node.
 type addresses struct {
 	v4, v6 netip.Addr
 	// host is a fully qualified name, set only when neither v4 nor v6 is.
 	host string
-	// own tells that they are the instance's, not its node's.
+	// own is set if the addresses are the instance's and not its node's.
 	own bool
-	// primary is the address that HEX.addr targets are made of: the one registered as
-	// the address itself, or else v4 before v6.
+	// primary is used for HEX.addr targets. It has the family of the registered address; otherwise IPv4 comes first.
 	primary netip.Addr
 }
 
-// of returns the address a record type holds; it is invalid when there is none.
+// of returns the address for a record type. It is invalid if there is none.
 func (a addresses) of(qtype uint16) netip.Addr {
 	switch qtype {
 	case dns.TypeA:
@@ -37,7 +36,7 @@ func (a addresses) of(qtype uint16) netip.Addr {
 	return netip.Addr{}
 }
 
-// all returns the valid ones of v4 and v6.
+// all returns the IP addresses that are set.
 func (a addresses) all() []netip.Addr {
 	var out []netip.Addr
 	for _, ip := range []netip.Addr{a.v4, a.v6} {
@@ -50,7 +49,7 @@ func (a addresses) all() []netip.Addr {
 
 func (a addresses) none() bool { return !a.v4.IsValid() && !a.v6.IsValid() && a.host == "" }
 
-// addressesFrom reads an address field and the tagged addresses over it.
+// addressesFrom parses an address field. Tagged addresses override it.
 func addressesFrom(address, tagged4, tagged6 string) addresses {
 	var a addresses
 	main := parseIP(address)
@@ -76,10 +75,10 @@ func addressesFrom(address, tagged4, tagged6 string) addresses {
 	return a
 }
 
-// parseIP returns the address in s as DNS can carry it, or an invalid one.
+// parseIP returns an invalid address if s is not an address that DNS can carry.
 func parseIP(s string) netip.Addr {
 	if s == "" {
-		return netip.Addr{} // an error would take memory
+		return netip.Addr{} // a parse error would allocate
 	}
 	a, err := netip.ParseAddr(s)
 	if err != nil || a.Zone() != "" {
@@ -92,8 +91,8 @@ func nodeAddresses(n *catalog.Node) addresses {
 	return addressesFrom(n.Address, n.TaggedAddresses[lanIPv4], n.TaggedAddresses[lanIPv6])
 }
 
-// instanceAddresses returns where an instance is reached: at its own address, else at
-// its node's. A host name that is the name asked for says nothing, so the node's counts then too.
+// instanceAddresses returns the instance's own addresses, or else its node's. A host name that equals the query name
+// would be a loop, so the node's addresses are used then too.
 func instanceAddresses(e *catalog.Entry, asked string) addresses {
 	i := e.Instance
 	address := i.Address
@@ -103,13 +102,13 @@ func instanceAddresses(e *catalog.Entry, asked string) addresses {
 	own := addressesFrom(address, i.TaggedAddresses[lanIPv4].Address, i.TaggedAddresses[lanIPv6].Address)
 	own.own = true
 	if address != "" {
-		return own // none at all when the address is unusable: the node's would be a wrong answer
+		return own // empty if the address is unusable; the node's would be a wrong answer
 	}
 	node := nodeAddresses(e.Node)
 	if own.none() {
 		return node
 	}
-	// Only tagged addresses are the instance's own: the node fills in the other family.
+	// The instance has only tagged addresses. The node supplies the other family.
 	if !own.v4.IsValid() {
 		own.v4 = node.v4
 	}

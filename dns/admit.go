@@ -11,47 +11,48 @@ import (
 	"muster/metrics"
 )
 
-// takeCookie judges a query's COOKIE option and makes that of the reply.
-func (h *Handler) takeCookie(q *query, now time.Time) {
+// checkCookie verifies a query's COOKIE option and prepares the option for the reply.
+func (h *Handler) checkCookie(q *query, now time.Time) {
 	switch {
-	case q.edns.cookie == nil:
+	case q.edns.Cookie == nil:
 		return
-	case !q.edns.cookie.WellFormed():
+	case !q.edns.Cookie.WellFormed():
 		h.metrics.Cookie(metrics.CookieMalformed)
 		return
 	}
-	q.cookie, q.cookies = h.cookies.Answer(q.edns.cookie, q.client, now)
+	q.cookie, q.cookies = h.cookies.Answer(q.edns.Cookie, q.client, now)
 	h.metrics.Cookie(cookieNames[q.cookie])
 }
 
-// cookieNames are the states as metrics name them.
+// cookieNames maps cookie states to metric labels.
 var cookieNames = map[cookie.State]metrics.Cookie{
 	cookie.ClientOnly: metrics.CookieClient, cookie.Bad: metrics.CookieBad, cookie.Good: metrics.CookieGood,
 }
 
-// rateNames are the classes of replies as metrics name them.
+// rateNames maps reply classes to metric labels.
 var rateNames = [...]metrics.ReplyClass{
 	ratelimit.Answer: metrics.Answers, ratelimit.NXDomain: metrics.NXDomains, ratelimit.Error: metrics.Errors,
 }
 
-// limit puts a reply over UDP to the rate limit, unless its client has shown a cookie of ours and so is real. What comes back is the reply, a
-// truncated one, or one without wire form: nothing is to be sent. q is nil when the query could not be read.
-func (h *Handler) limit(set *settings, client netip.Addr, wire []byte, q *query, r reply, now time.Time) reply {
+// rateLimit applies the rate limit to a UDP reply. A valid cookie proves the client's address and exempts it. The
+// result is the same reply, a truncated one, or one without a message if nothing is to be sent. q is nil for a
+// malformed query.
+func (h *Handler) rateLimit(set *settings, client netip.Addr, msg []byte, q *query, r reply, now time.Time) reply {
 	if q != nil && q.cookie == cookie.Good {
 		return r
 	}
 	class := ratelimit.ClassOf(r.rcode)
-	switch set.rate.Allow(client, class, len(r.wire), now) {
+	switch set.rate.Allow(client, class, len(r.msg), now) {
 	case ratelimit.Drop:
 		h.metrics.Limited(rateNames[class], metrics.Withheld)
-		r.wire = nil
+		r.msg = nil
 	case ratelimit.Truncate:
 		h.metrics.Limited(rateNames[class], metrics.Truncated)
 		if q == nil {
-			return r // a bare header, no longer than any query
+			return r // only a header, which is no longer than the query
 		}
-		r.wire = appendSlip(make([]byte, 0, plainSize), wire, q.end, slip{
-			rcode: r.rcode, ra: set.offersRecursion(client), edns: q.edns.present, do: q.edns.do, cookie: q.cookies,
+		r.msg = appendSlip(make([]byte, 0, MinUDPSize), msg, q.end, slip{
+			rcode: r.rcode, ra: set.offersRecursion(client), edns: q.edns.Present, do: q.edns.DO, cookie: q.cookies,
 		})
 		if class != ratelimit.Error {
 			r.rcode = dns.RcodeSuccess

@@ -8,18 +8,18 @@ import (
 	"muster/catalog"
 )
 
-// maxAliases is how many CNAMEs in a row are followed within our zones.
-const maxAliases = 8
+// MaxAliases is the longest CNAME chain that is followed.
+const MaxAliases = 8
 
-// alias answers with a CNAME and, for a target within our zones, with what the
-// type asked has there. The rcode is that of the last name in the chain (RFC 6604).
+// alias answers with a CNAME. If the target is in our zones, the answer includes the target's records, and the rcode is
+// that of the last name in the chain (RFC 6604).
 func (l *lookup) alias(target string, ttl uint32, qtype uint16) Answer {
 	cname := &dns.CNAME{Hdr: header(l.name, dns.TypeCNAME, ttl), Target: target}
 	a := Answer{Authoritative: true, Answer: []dns.RR{cname}}
 	if qtype == dns.TypeCNAME || qtype == dns.TypeANY {
 		return a
 	}
-	follow, ours := l.within(target)
+	follow, ours := l.follower(target)
 	switch {
 	case !ours:
 		a.Outside = target
@@ -33,16 +33,16 @@ func (l *lookup) alias(target string, ttl uint32, qtype uint16) Answer {
 	return a
 }
 
-// within tells whether a name lies in one of our zones, and how to look it up
-// there; the latter is nil when the chain of CNAMEs came round or got too long.
-func (l *lookup) within(name string) (look func(qtype uint16) Answer, ours bool) {
+// follower reports whether a name is in our zones, and returns a function that looks it up. The function is nil if the
+// CNAME chain loops or is too long.
+func (l *lookup) follower(name string) (look func(qtype uint16) Answer, ours bool) {
 	labels := splitName(name)
 	z := l.zoneOf(labels)
 	if z == nil {
 		return nil, false
 	}
 	visited := append(slices.Clone(l.visited), catalog.Fold(l.name))
-	if len(visited) >= maxAliases || slices.Contains(visited, catalog.Fold(name)) {
+	if len(visited) >= MaxAliases || slices.Contains(visited, catalog.Fold(name)) {
 		return nil, true
 	}
 	return func(qtype uint16) Answer {

@@ -152,11 +152,11 @@ func (a attack) message(t *testing.T) []byte {
 	if a.cookie {
 		m.IsEdns0().Option = []mdns.EDNS0{&mdns.EDNS0_COOKIE{Code: mdns.EDNS0COOKIE, Cookie: "0102030405060708"}}
 	}
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return wire
+	return msg
 }
 
 // forge sends a query over UDP in a stranger's name.

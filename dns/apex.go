@@ -8,8 +8,8 @@ import (
 	"muster/catalog"
 )
 
-// apexOwn reports whether the apex has a type of itself: whatever is configured there, these stay ours.
-func apexOwn(qtype uint16) bool {
+// isApexType reports whether the server always generates this type at the apex, whatever records are configured there.
+func isApexType(qtype uint16) bool {
 	return qtype == dns.TypeSOA || qtype == dns.TypeNS || qtype == dns.TypeDNSKEY || qtype == dns.TypeANY
 }
 
@@ -17,7 +17,7 @@ func apexOwn(qtype uint16) bool {
 func (l *lookup) apex(qtype uint16) (a Answer) {
 	live, ns, glue := l.nameServers()
 	if l.trace != nil {
-		defer func() { l.settle(live, a.Answer, qtype) }()
+		defer func() { l.recordVerdicts(live, a.Answer, qtype) }()
 	}
 	switch qtype {
 	case dns.TypeSOA:
@@ -40,8 +40,8 @@ func (l *lookup) apex(qtype uint16) (a Answer) {
 	return l.nodata(Reason{Kind: NoSuchType})
 }
 
-// servers returns the servers whose checks are not critical. Unlike for services a
-// warning never hides them: a zone without name servers helps nobody.
+// servers returns the servers whose checks are not critical. A warning never hides a server, even with only_passing,
+// because a zone needs name servers.
 func (l *lookup) servers(tally *Tally) []candidate {
 	var out []candidate
 	entries := l.snap.Servers()
@@ -53,13 +53,13 @@ func (l *lookup) servers(tally *Tally) []candidate {
 		if status != catalog.Critical && status != catalog.Maintenance && len(at.all()) > 0 {
 			out = append(out, candidate{Entry: e, at: at, seen: seen})
 		} else if len(at.all()) == 0 && byHealth(status) == Unused {
-			seen.become(NoAddress)
+			seen.setVerdict(NoAddress)
 		}
 	}
 	return out
 }
 
-// nameServers returns the healthy servers, the zone's NS RRset of them, and the addresses of its targets.
+// nameServers returns the healthy servers, the zone's NS records, and their glue.
 func (l *lookup) nameServers() (live []candidate, ns, addrs []dns.RR) {
 	l.step.ttl(l.nodeTTL, nodeTTLKey)
 	g := glue{lookup: l, ttl: l.nodeTTL, seen: map[string]bool{}}
@@ -74,14 +74,14 @@ func (l *lookup) nameServers() (live []candidate, ns, addrs []dns.RR) {
 	for _, name := range l.cfg.Transfer.NameServers {
 		name, known := originOf(name), len(g.records)
 		g.addHostOnce(name)
-		if l.zoneOf(splitName(name)) == nil || len(g.records) > known { // a name of ours that does not resolve helps nobody
+		if l.zoneOf(splitName(name)) == nil || len(g.records) > known { // skip a name in our zones that does not resolve
 			ns = append(ns, &dns.NS{Hdr: header(l.origin, dns.TypeNS, l.nodeTTL), Ns: name})
 		}
 	}
 	return live, ns, g.records
 }
 
-// nameServer answers for ns.DOMAIN, the SOA's MNAME: the addresses of the healthy servers.
+// nameServer answers ns.DOMAIN, the SOA's MNAME, with the addresses of the healthy servers.
 func (l *lookup) nameServer(qtype uint16) Answer {
 	var tally Tally
 	live := l.servers(&tally)
@@ -95,7 +95,7 @@ func (l *lookup) nameServer(qtype uint16) Answer {
 		live[i].weight = 1
 	}
 	l.step.ttl(l.nodeTTL, nodeTTLKey)
-	a := l.reached(live, l.nodeTTL, qtype)
-	l.settle(live, a.Answer, qtype)
+	a := l.addressAnswer(live, l.nodeTTL, qtype)
+	l.recordVerdicts(live, a.Answer, qtype)
 	return a
 }

@@ -8,107 +8,107 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// batch is a worker at work on what came in together.
+// batch is the state of a worker that reads a socket in batches.
 type batch struct {
 	*udpWorker
 	*batchSocket
 	*packets
-	used  int   // packets that the last turn received
-	first int   // the first of those that is to be answered yet
-	watch bool  // the socket is being watched
-	err   error // that ended the last turn; nil: none
+	used    int   // packets received by the last poll
+	first   int   // first packet whose reply is not sent yet
+	watched bool  // the socket is registered with epoll
+	err     error // error of the last poll
 }
 
 // serve reads and answers queries a batch at a time.
 func (c *batchSocket) serve(w *udpWorker) {
 	b := &batch{udpWorker: w, batchSocket: c, packets: newPackets(c.wildcard), used: batchSize}
 	raw, err := c.epoll.SyscallConn()
-	turn := b.turn // one closure for all turns
-	for err == nil || w.s.failedRead("udp", err) {
+	turn := b.poll // allocate the closure once
+	for err == nil || w.s.retryRead("udp", err) {
 		if err = raw.Read(turn); err == nil {
 			err, b.err = b.err, nil
 		}
 	}
 }
 
-// busy is how many packets in one turn make it worth to end the watch, and to begin it again later.
-const busy = 8
+// busyBatch is the batch size from which it pays to remove the socket from epoll and add it again later.
+const busyBatch = 8
 
-// turn reads the packets that wait, answers them and sends the answers. It returns
-// false when none waits, for the runtime to call it again when one does.
-func (b *batch) turn(epoll uintptr) bool {
+// poll reads the waiting packets, answers them and sends the replies. It returns false if there are none. The runtime
+// then calls it again when a packet arrives.
+func (b *batch) poll(epoll uintptr) bool {
 	b.rearm(b.used)
 	b.used = 0
 	n, errno := b.receive(b.fd)
 	switch {
 	case errno == unix.EAGAIN:
-		b.cache.idle()
-		if b.watch {
+		b.cache.Idle()
+		if b.watched {
 			return false
 		}
-		b.err = b.watched(epoll, true) // tells at once of packets that came meanwhile
-		b.watch = b.err == nil
-		return !b.watch
+		b.err = b.setWatched(epoll, true) // epoll reports packets that arrived in between
+		b.watched = b.err == nil
+		return !b.watched
 	case errno != 0:
 		if errno != unix.EINTR {
 			b.err = errno
 		}
 		return true
-	case b.watch && n >= busy:
-		b.err = b.watched(epoll, false)
-		b.watch = b.err != nil
+	case b.watched && n >= busyBatch:
+		b.err = b.setWatched(epoll, false)
+		b.watched = b.err != nil
 	}
 	b.used, b.first = n, 0
-	b.cache.begin()
+	b.cache.Begin()
 	for i := range n {
-		b.decide(i)
+		b.handle(i)
 	}
 	b.flush(n)
-	b.cache.end()
-	runtime.Gosched() // queries may come without end, and this goroutine never waits in a system call
+	b.cache.End()
+	runtime.Gosched() // under load this goroutine never blocks, so it has to yield
 	return true
 }
 
-// decide answers one packet received, or has it answered.
-func (b *batch) decide(i int) {
+// handle answers packet i from the cache, or passes it to the slow path.
+func (b *batch) handle(i int) {
 	query, client := b.query(i), b.client(i)
-	size, ok := b.cache.answer(b.messages[i][:], len(query), client)
-	if size > ownSize {
-		b.sendLarge(i, b.cache.reply(nil, size))
+	size, ok := b.cache.Answer(b.messages[i][:], len(query), client)
+	if size > UDPSize {
+		b.sendLarge(i, b.cache.Reply(nil, size))
 		return
 	}
 	if size > 0 {
-		b.answer(i, size)
+		b.setReply(i, size)
 		return
 	}
 	b.flush(i)
 	b.first = i + 1
 	if !ok && b.answerable(query) {
 		b.s.slots <- struct{}{}
-		b.slow(&packetReply{h: b.s.Handler, batchSocket: b.batchSocket, client: client, to: b.returnTo(i)}, query)
+		b.slow(&packetReply{h: b.s.Handler, batchSocket: b.batchSocket, client: client, to: b.replyAddr(i)}, query)
 	}
 }
 
-// sendLarge sends a reply that the packet's own buffer has no room for.
+// sendLarge sends a reply that does not fit the packet's own buffer.
 func (b *batch) sendLarge(i int, reply []byte) {
 	b.flush(i)
 	b.vec[i].Base = &reply[0]
-	b.answer(i, len(reply))
+	b.setReply(i, len(reply))
 	b.flush(i + 1)
 	b.vec[i].Base = &b.messages[i][0]
 }
 
-// flush sends the answers from first up to end.
+// flush sends the replies to the packets [first, end).
 func (b *batch) flush(end int) {
 	for full := 0; b.first < end; {
 		n, errno := b.send(b.fd, b.first, end)
 		switch {
 		case errno == 0, errno == unix.EINTR:
-		case errno == unix.EAGAIN && full < sendPatience:
+		case errno == unix.EAGAIN && full < maxSendWaits:
 			full++
-			b.waitForRoom()
-		case errno == unix.EMSGSIZE && b.shorten(b.first): // and sent again
-		default: // it is about the first packet
+			b.waitWritable()
+		case errno == unix.EMSGSIZE && b.truncate(b.first): // retry with the shorter reply
+		default: // the error concerns the first packet
 			b.s.log.Debug("dns reply not sent", "client", b.client(b.first), "error", errno)
 			n = 1
 		}
@@ -116,21 +116,21 @@ func (b *batch) flush(end int) {
 	}
 }
 
-// shorten cuts the reply to a packet to what the network takes, and reports whether that helps.
-func (b *batch) shorten(i int) bool {
-	size := b.s.shorten(unsafe.Slice(b.vec[i].Base, b.vec[i].Len), b.client(i))
+// truncate shortens reply i to the path MTU, and reports whether it can be sent again.
+func (b *batch) truncate(i int) bool {
+	size := b.s.Truncate(unsafe.Slice(b.vec[i].Base, b.vec[i].Len), b.client(i))
 	if size > 0 {
 		b.vec[i].SetLen(size)
 	}
 	return size > 0
 }
 
-// packetReply takes the reply to one packet.
+// packetReply is the ResponseWriter for one packet of a batch.
 type packetReply struct {
 	h *Handler
 	*batchSocket
 	client netip.Addr
-	to     returnTo
+	to     replyAddr
 }
 
 func (w *packetReply) UDP() bool { return true }
@@ -143,11 +143,11 @@ func (w *packetReply) Write(reply []byte) error {
 		case errno == 0:
 			return nil
 		case errno == unix.EINTR:
-		case errno == unix.EAGAIN && full < sendPatience:
+		case errno == unix.EAGAIN && full < maxSendWaits:
 			full++
-			w.waitForRoom()
+			w.waitWritable()
 		case errno == unix.EMSGSIZE:
-			size := w.h.shorten(reply, w.client)
+			size := w.h.Truncate(reply, w.client)
 			if size == 0 {
 				return errno
 			}

@@ -10,13 +10,12 @@ import (
 )
 
 const (
-	// batchSize is how many packets one system call moves: enough to make its price small beside theirs.
+	// batchSize is the number of packets per system call. It makes the cost of the call negligible.
 	batchSize = 64
-	// stride is the size of a message's buffer. No query is longer than what we announce to
-	// take, no reply than what we send; the odd number of cache lines keeps the buffers
-	// of a batch from competing for the same few places in the processor's cache.
-	stride = ownSize + 112
-	// controlSize holds the control message that tells where a packet was sent to (ip(7), ipv6(7)).
+	// stride is the size of a packet buffer. It fits any query or reply of the size that we announce. It is an odd
+	// number of cache lines, so that the buffers do not compete for the same CPU cache sets.
+	stride = UDPSize + 112
+	// controlSize fits the control message with a packet's destination address (ip(7), ipv6(7)).
 	controlSize = 64
 )
 
@@ -26,15 +25,14 @@ type packet struct {
 	size   uint32
 }
 
-// packets is the memory of a batch. Its parts point at one another, for the kernel.
-// A reply goes out of the buffers its query came into.
+// packets holds the buffers of a batch, linked as the kernel needs them. A reply is sent from the buffer of its query.
 type packets struct {
 	all      [batchSize]packet
 	vec      [batchSize]unix.Iovec
 	peer     [batchSize]unix.RawSockaddrInet6 // or RawSockaddrInet4
 	control  [batchSize][controlSize]byte
 	messages [batchSize][stride]byte
-	wildcard bool // the packets come with the address they were sent to
+	wildcard bool // packets carry their destination address
 }
 
 func newPackets(wildcard bool) *packets {
@@ -48,12 +46,12 @@ func newPackets(wildcard bool) *packets {
 	return p
 }
 
-// rearm makes the first n packets ready to receive again.
+// rearm prepares the first n packets for receiving again.
 func (p *packets) rearm(n int) {
 	for i := range p.all[:n] {
 		h := &p.all[i].header
 		h.Namelen = unix.SizeofSockaddrInet6
-		p.vec[i].SetLen(ownSize)
+		p.vec[i].SetLen(UDPSize)
 		if p.wildcard {
 			h.Control = &p.control[i][0]
 			h.SetControllen(controlSize)
@@ -61,8 +59,8 @@ func (p *packets) rearm(n int) {
 	}
 }
 
-// batchesWork reports whether the calls for batches are there, and allowed.
-func batchesWork() bool {
+// batchesSupported reports whether recvmmsg and sendmmsg exist and are allowed.
+func batchesSupported() bool {
 	for _, call := range []uintptr{unix.SYS_RECVMMSG, unix.SYS_SENDMMSG} {
 		const none = ^uintptr(0)
 		if _, _, errno := unix.RawSyscall6(call, none, 0, 0, unix.MSG_DONTWAIT, 0, 0); errno != unix.EBADF {
@@ -72,16 +70,16 @@ func batchesWork() bool {
 	return true
 }
 
-// The calls for batches are raw ones: they never wait, and the scheduler, which takes the
-// processor away from calls that last as long as sending a batch, would cost more than they.
+// The batch calls use RawSyscall because they never block. With Syscall, the scheduler would take the processor away
+// during a long send, which costs more than the call.
 
-// receive reads the packets that wait on a socket, and returns how many.
+// receive reads the waiting packets and returns their number.
 func (p *packets) receive(fd int) (int, syscall.Errno) {
 	n, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG, uintptr(fd), uintptr(unsafe.Pointer(&p.all)), batchSize, unix.MSG_DONTWAIT, 0, 0)
 	return int(n), errno
 }
 
-// send sends the packets [from, to), and returns how many of them the kernel took: with an error, none.
+// send sends the packets [from, to) and returns how many the kernel accepted. That is 0 on error.
 func (p *packets) send(fd, from, to int) (int, syscall.Errno) {
 	n, _, errno := unix.RawSyscall6(unix.SYS_SENDMMSG, uintptr(fd), uintptr(unsafe.Pointer(&p.all[from])), uintptr(to-from), unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 {
@@ -90,31 +88,30 @@ func (p *packets) send(fd, from, to int) (int, syscall.Errno) {
 	return int(n), 0
 }
 
-// query returns the bytes of a packet received.
-func (p *packets) query(i int) []byte { return p.messages[i][:min(p.all[i].size, ownSize)] }
+// query returns the bytes of packet i.
+func (p *packets) query(i int) []byte { return p.messages[i][:min(p.all[i].size, UDPSize)] }
 
-// client returns the address that a packet came from.
+// client returns the source address of packet i.
 func (p *packets) client(i int) netip.Addr {
 	a := &p.peer[i]
 	if a.Family == unix.AF_INET {
 		return netip.AddrFrom4((*unix.RawSockaddrInet4)(unsafe.Pointer(a)).Addr)
 	}
-	return netip.AddrFrom16(a.Addr) // without its zone, which no network of the configuration has
+	return netip.AddrFrom16(a.Addr) // without the zone, which no configured network has
 }
 
-// returnTo says how to answer one packet.
-type returnTo struct {
+// replyAddr holds the addresses for the reply to one packet.
+type replyAddr struct {
 	peer     unix.RawSockaddrInet6
 	peerSize uint32
-	control  []byte // says which address of ours the reply leaves from; nil: routing does
+	control  []byte // selects the source address; nil leaves that to routing
 }
 
-func (p *packets) returnTo(i int) returnTo {
-	return returnTo{p.peer[i], p.all[i].header.Namelen, bytes.Clone(p.source(i))}
+func (p *packets) replyAddr(i int) replyAddr {
+	return replyAddr{p.peer[i], p.all[i].header.Namelen, bytes.Clone(p.source(i))}
 }
 
-// send sends one message.
-func (r *returnTo) send(fd int, msg []byte) syscall.Errno {
+func (r *replyAddr) send(fd int, msg []byte) syscall.Errno {
 	vec := unix.Iovec{Base: &msg[0]}
 	vec.SetLen(len(msg))
 	h := unix.Msghdr{Name: (*byte)(unsafe.Pointer(&r.peer)), Namelen: r.peerSize, Iov: &vec}
@@ -127,17 +124,16 @@ func (r *returnTo) send(fd int, msg []byte) syscall.Errno {
 	return errno
 }
 
-// answer makes a packet received one to send: the reply, of so many octets, lies in its buffer.
-func (p *packets) answer(i, size int) {
+// setReply turns packet i into an outgoing packet. The reply must already be in its buffer.
+func (p *packets) setReply(i, size int) {
 	p.vec[i].SetLen(size)
 	if h := &p.all[i].header; h.Control != nil && p.source(i) == nil {
 		h.Control, h.Controllen = nil, 0
 	}
 }
 
-// source returns the control message with which a reply leaves from the address that
-// a packet was sent to, or nil if routing decides. Only link-local addresses name
-// an interface: others may be reached by a way that the query did not come.
+// source returns the control message that makes a reply leave from the address that the query was sent to. It is nil if
+// routing decides. Only link-local addresses pin the interface, because other routes may be asymmetric.
 func (p *packets) source(i int) []byte {
 	h := &p.all[i].header
 	if h.Control == nil || h.Controllen < unix.SizeofCmsghdr || h.Flags&unix.MSG_CTRUNC != 0 {
@@ -148,11 +144,11 @@ func (p *packets) source(i int) []byte {
 	switch c := (*unix.Cmsghdr)(unsafe.Pointer(&control[0])); {
 	case c.Level == unix.IPPROTO_IP && c.Type == unix.IP_PKTINFO && len(data) >= unix.SizeofInet4Pktinfo:
 		info := (*unix.Inet4Pktinfo)(unsafe.Pointer(&data[0]))
-		info.Ifindex = 0 // Spec_dst is the address of ours that answers, be the packet's a broadcast one
+		info.Ifindex = 0 // Spec_dst is our own address, even for a broadcast
 	case c.Level == unix.IPPROTO_IPV6 && c.Type == unix.IPV6_PKTINFO && len(data) >= unix.SizeofInet6Pktinfo:
 		info := (*unix.Inet6Pktinfo)(unsafe.Pointer(&data[0]))
 		if info.Addr[0] == 0xff {
-			return nil // sent to a group, which cannot be a source
+			return nil // a multicast address cannot be a source
 		}
 		if info.Addr[0] != 0xfe || info.Addr[1]&0xc0 != 0x80 {
 			info.Ifindex = 0

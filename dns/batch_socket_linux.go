@@ -11,17 +11,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// batchSocket is a socket that is read in batches. The runtime's poller does not know
-// it: a socket somebody waits for wakes him with every packet it sends, too, only to say that there
-// is room for more. So it is watched only while its worker waits, by an epoll instance of its
-// own, and that is what the runtime polls.
+// batchSocket is a UDP socket that is read in batches.
+//
+// It is not registered with the runtime's poller, because a polled socket also signals "writable" after every packet
+// that it sends. Instead it is added to a private epoll instance while its worker is idle, and the runtime polls that
+// instance.
 type batchSocket struct {
 	fd       int
-	wildcard bool // it has several addresses: replies leave from the one asked
+	wildcard bool // bound to all addresses; replies must leave from the query's destination
 	epoll    *os.File
 }
 
-// listenBatch opens a socket. Errors carry the system's error number.
+// listenBatch opens a socket. Errors wrap the errno.
 func listenBatch(network string, addr netip.AddrPort) (udpSocket, error) {
 	fail := func(call string, err error) (udpSocket, error) {
 		return nil, &net.OpError{Op: "listen", Net: network, Addr: net.UDPAddrFromAddrPort(addr), Err: os.NewSyscallError(call, err)}
@@ -50,8 +51,8 @@ func listenBatch(network string, addr netip.AddrPort) (udpSocket, error) {
 	return b, nil
 }
 
-// adoptBatch is listenBatch for a socket that is bound already. The socket is
-// duplicated: the one handed in is to be closed.
+// adoptBatch is listenBatch for a socket that is already bound. It duplicates the descriptor, so the caller closes its
+// own.
 func adoptBatch(network string, raw syscall.RawConn, addr netip.Addr) (udpSocket, error) {
 	b := &batchSocket{fd: -1, wildcard: addr.IsUnspecified()}
 	var err error
@@ -59,7 +60,7 @@ func adoptBatch(network string, raw syscall.RawConn, addr netip.Addr) (udpSocket
 	if err = errors.Join(err, e); err != nil {
 		return nil, os.NewSyscallError("fcntl", err)
 	}
-	if err := b.setDestination(network); err != nil {
+	if err := b.setReceiveOptions(network); err != nil {
 		b.close()
 		return nil, os.NewSyscallError("setsockopt", err)
 	}
@@ -70,13 +71,13 @@ func adoptBatch(network string, raw syscall.RawConn, addr netip.Addr) (udpSocket
 	return b, nil
 }
 
-// openEpoll makes the instance that watches the socket, or names the call that failed.
+// openEpoll creates the epoll instance. On error it also returns the name of the failed call.
 func (b *batchSocket) openEpoll(network string) (call string, err error) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return "epoll_create1", err
 	}
-	if err := unix.SetNonblock(epoll, true); err != nil { // for the runtime to take it into its poller
+	if err := unix.SetNonblock(epoll, true); err != nil { // makes the runtime poll it
 		_ = unix.Close(epoll)
 		return "fcntl", err
 	}
@@ -84,7 +85,6 @@ func (b *batchSocket) openEpoll(network string) (call string, err error) {
 	return "", nil
 }
 
-// sockaddr returns an address as the kernel takes it.
 func sockaddr(addr netip.AddrPort) (unix.Sockaddr, int, error) {
 	if addr.Addr().Is4() {
 		return &unix.SockaddrInet4{Port: int(addr.Port()), Addr: addr.Addr().As4()}, unix.AF_INET, nil
@@ -105,12 +105,11 @@ func (b *batchSocket) setOptions(network string) error {
 	if network == "udp6" {
 		err = errors.Join(err, unix.SetsockoptInt(b.fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 1))
 	}
-	return errors.Join(err, b.setDestination(network))
+	return errors.Join(err, b.setReceiveOptions(network))
 }
 
-// setDestination has the kernel tell where packets were sent to if that can differ, and
-// makes room for them.
-func (b *batchSocket) setDestination(network string) (err error) {
+// setReceiveOptions enlarges the receive buffer and, on a wildcard socket, asks for destination addresses.
+func (b *batchSocket) setReceiveOptions(network string) (err error) {
 	switch {
 	case !b.wildcard:
 	case network == "udp6":
@@ -122,20 +121,20 @@ func (b *batchSocket) setDestination(network string) (err error) {
 	return err
 }
 
-// watched begins or ends the watch, of which epoll is the descriptor.
-func (b *batchSocket) watched(epoll uintptr, on bool) error {
+// setWatched adds the socket to the epoll instance or removes it.
+func (b *batchSocket) setWatched(epoll uintptr, on bool) error {
 	if on {
 		return unix.EpollCtl(int(epoll), unix.EPOLL_CTL_ADD, b.fd, &unix.EpollEvent{Events: unix.EPOLLIN})
 	}
 	return unix.EpollCtl(int(epoll), unix.EPOLL_CTL_DEL, b.fd, nil)
 }
 
-// sendPatience is how many times a reply waits for room in the socket before it is
-// dropped. The network empties the socket, so it will hardly be more than one.
-const sendPatience = 10
+// maxSendWaits is how often a reply waits for space in the send buffer before it is dropped. One wait is nearly always
+// enough.
+const maxSendWaits = 10
 
-// waitForRoom waits until the socket has room, or for a while. Sending tells which.
-func (b *batchSocket) waitForRoom() {
+// waitWritable waits up to 100 ms for space in the send buffer.
+func (b *batchSocket) waitWritable() {
 	const milliseconds = 100
 	_, _ = unix.Poll([]unix.PollFd{{Fd: int32(b.fd), Events: unix.POLLOUT}}, milliseconds)
 }

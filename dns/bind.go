@@ -7,10 +7,10 @@ import (
 	"syscall"
 )
 
-// bindAttempts bounds the search for a port that is free over UDP and TCP alike.
+// bindAttempts limits the search for a port that is free for both UDP and TCP.
 const bindAttempts = 10
 
-// bind opens the sockets of an address. Port 0 finds one port for all of them.
+// bind opens the sockets of an address. Port 0 picks one port for all of them.
 func bind(addr netip.AddrPort) (binding, error) {
 	for attempt := 1; ; attempt++ {
 		b, err := bindOnce(addr, addr.Addr() == netip.IPv6Unspecified())
@@ -18,9 +18,9 @@ func bind(addr netip.AddrPort) (binding, error) {
 			return b, nil
 		}
 		if errors.Is(err, syscall.EADDRINUSE) && addr.Port() != 0 {
-			if addr.Addr() == netip.IPv6Unspecified() { // IPv6 is better than no DNS
+			if addr.Addr() == netip.IPv6Unspecified() { // IPv6 alone is better than no DNS
 				if b, failed := bindOnce(addr, false); failed == nil {
-					b.without4 = err
+					b.ipv4Err = err
 					return b, nil
 				}
 			}
@@ -32,8 +32,8 @@ func bind(addr netip.AddrPort) (binding, error) {
 	}
 }
 
-// bindOnce opens one socket for TCP. Those for UDP are of one family each, also for "::" if it is to serve both: so no
-// client has an IPv4 address in IPv6 form, which no network of the configuration holds.
+// bindOnce opens one TCP socket and the UDP sockets. Each UDP socket has one family, even for "::". Otherwise clients
+// would have IPv4-mapped addresses, which match no configured network.
 func bindOnce(addr netip.AddrPort, both bool) (b binding, err error) {
 	defer func() {
 		if err != nil {
@@ -54,10 +54,10 @@ func bindOnce(addr netip.AddrPort, both bool) (b binding, err error) {
 	}
 	b.addr = netip.AddrPortFrom(addr.Addr(), b.tcp.Addr().(*net.TCPAddr).AddrPort().Port())
 	for family, host := range hosts {
-		for range sharing() {
+		for range socketsPerAddress() {
 			udp, err := listenUDP("udp"+family, netip.AddrPortFrom(host, b.addr.Port()))
 			if len(hosts) > 1 && errors.Is(err, syscall.EAFNOSUPPORT) {
-				break // a system without IPv6
+				break // the system has no IPv6
 			}
 			if err != nil {
 				return b, err

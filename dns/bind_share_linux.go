@@ -10,21 +10,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sharing is how many UDP sockets one address gets: the kernel spreads clients over
-// them, and each has a worker.
-func sharing() int { return runtime.GOMAXPROCS(0) }
+// socketsPerAddress returns the number of UDP sockets per address. The kernel spreads clients over them, and each has a
+// worker.
+func socketsPerAddress() int { return runtime.GOMAXPROCS(0) }
 
-// listenUDP opens a socket that is read in batches, if the kernel, or a filter around
-// the process, does not refuse the call.
+// listenUDP opens a batch socket, or an ordinary one if the kernel or a seccomp filter refuses the batch calls.
 func listenUDP(network string, addr netip.AddrPort) (udpSocket, error) {
-	if !batchesWork() {
+	if !batchesSupported() {
 		return listenSingle(network, addr)
 	}
 	return listenBatch(network, addr)
 }
 
-// adopt takes over a socket that is bound already, whoever bound it. That it be shared, or
-// is for one family alone, was his to say.
+// adopt takes over a bound socket. It leaves SO_REUSEPORT and IPV6_V6ONLY as the socket's creator set them.
 func adopt(c *net.UDPConn) (udpSocket, error) {
 	network, addr := "udp6", addrOf(c.LocalAddr())
 	if addr.Is4() {
@@ -32,21 +30,21 @@ func adopt(c *net.UDPConn) (udpSocket, error) {
 	}
 	raw, err := c.SyscallConn()
 	if err == nil {
-		e := raw.Control(func(fd uintptr) { err = setWhole(network, int(fd)) })
+		e := raw.Control(func(fd uintptr) { err = disableFragmentation(network, int(fd)) })
 		err = errors.Join(err, e)
 	}
 	if err != nil {
 		_ = c.Close()
 		return nil, err
 	}
-	if !batchesWork() {
+	if !batchesSupported() {
 		return adoptSingle(c)
 	}
 	defer c.Close()
 	return adoptBatch(network, raw, addr)
 }
 
-// shareAddress is setSharing for sockets of the standard library.
+// shareAddress is setSharing for net.ListenConfig.
 func shareAddress(network, _ string, c syscall.RawConn) error {
 	var err error
 	if e := c.Control(func(fd uintptr) { err = setSharing(network, int(fd)) }); e != nil {
@@ -55,17 +53,16 @@ func shareAddress(network, _ string, c syscall.RawConn) error {
 	return err
 }
 
-// setSharing lets several sockets have one address. Another process cannot join them
-// unnoticed: the address' TCP socket, which is bound first, is not shared. Replies are
-// set to go whole.
+// setSharing lets several sockets bind one address, and disables fragmentation. A second agent cannot join unnoticed,
+// because the TCP socket is bound first and is not shared.
 func setSharing(network string, fd int) error {
-	return errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1), setWhole(network, fd))
+	return errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1), disableFragmentation(network, fd))
 }
 
-// setWhole has replies go out in one piece or not at all (RFC 9715): no forged fragment can become
-// part of one, no forged ICMP message can shrink what we think the path takes, and the kernel
-// spares itself the numbers that fragments are put together by.
-func setWhole(network string, fd int) error {
+// disableFragmentation makes the kernel send a reply in one piece or not at all (RFC 9715). Forged fragments then
+// cannot alter a reply, and forged ICMP messages cannot lower the path MTU. The kernel also saves generating fragment
+// IDs.
+func disableFragmentation(network string, fd int) error {
 	level, option, probe := unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_PROBE
 	if network == "udp6" {
 		level, option, probe = unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, unix.IPV6_PMTUDISC_PROBE

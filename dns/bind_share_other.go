@@ -8,9 +8,8 @@ import (
 	"syscall"
 )
 
-// sharing is how many UDP sockets one address gets. Elsewhere than on Linux the kernel
-// does not spread clients over several.
-func sharing() int { return 1 }
+// socketsPerAddress returns 1, because only Linux spreads clients over several sockets.
+func socketsPerAddress() int { return 1 }
 
 func shareAddress(_, _ string, _ syscall.RawConn) error { return nil }
 

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// maxBrowsed is how many services an answer to _services names at most, and maxBrowsedUDP how many
-	// are looked up for one over UDP, where they are more than fit.
+	// maxBrowsed limits the services in an answer to _services. maxBrowsedUDP is the limit over UDP; it is more than
+	// fits a reply.
 	maxBrowsed, maxBrowsedUDP = 2048, 128
-	// maxDescribed is up to how many instances a list of them describes, in its additional section.
+	// maxDescribed is the largest list of instances that gets their SRV and TXT records in the additional section.
 	maxDescribed = 16
 )
 
-// parseBrowse reads what stands left of _dns-sd._udp.
+// parseBrowse parses the labels left of _dns-sd._udp.
 func parseBrowse(labels []string) request {
 	if len(labels) == 0 {
 		return request{form: formNonTerminal}
@@ -35,8 +35,8 @@ func parseBrowse(labels []string) request {
 	return request{}
 }
 
-// browse answers names below _dns-sd._udp: which domain to browse (RFC 6763 section
-// 11), and which services there are (section 9), be they healthy or not.
+// browse answers names below _dns-sd._udp: the domain to browse (RFC 6763 section 11) and the list of services, healthy
+// or not (section 9).
 func (l *lookup) browse(label string, qtype uint16) Answer {
 	if qtype != dns.TypePTR && qtype != dns.TypeANY {
 		return l.nodata(Reason{Kind: NoSuchType})
@@ -50,20 +50,20 @@ func (l *lookup) browse(label string, qtype uint16) Answer {
 			most = maxBrowsedUDP
 		}
 		for _, name := range l.snap.ServiceNames(most) {
-			if service := "_" + name; len(service) <= maxLabel && catalog.ValidServiceName(name) == nil {
+			if service := "_" + name; len(service) <= MaxLabel && catalog.ValidServiceName(name) == nil {
 				targets = append(targets, under(service+"._tcp", domain))
 			}
 		}
 	}
-	if len(targets) == 0 && l.snap.withheld() != nil {
-		return l.nxdomain(Reason{}) // which is a refusal
+	if len(targets) == 0 && l.snap.denial() != nil {
+		return l.nxdomain(Reason{}) // becomes REFUSED
 	}
 	l.step.ttl(l.nodeTTL, nodeTTLKey)
-	return l.pointTo(targets, l.nodeTTL, NoSuchType)
+	return l.ptrAnswer(targets, l.nodeTTL, NoSuchType)
 }
 
-// pointTo answers with PTR records, in random order.
-func (l *lookup) pointTo(targets []string, ttl uint32, otherwise Kind) Answer {
+// ptrAnswer answers with PTR records in random order.
+func (l *lookup) ptrAnswer(targets []string, ttl uint32, otherwise Kind) Answer {
 	targets = slices.DeleteFunc(targets, func(t string) bool {
 		_, ok := dns.IsDomainName(t)
 		return !ok
@@ -72,12 +72,12 @@ func (l *lookup) pointTo(targets []string, ttl uint32, otherwise Kind) Answer {
 	for i, t := range targets {
 		out[i] = &dns.PTR{Hdr: header(l.name, dns.TypePTR, ttl), Ptr: t}
 	}
-	return l.found(l.anyOrder(out), otherwise)
+	return l.found(l.shuffled(out), otherwise)
 }
 
-// instances answers _NAME._tcp.DOMAIN with the names of the healthy instances (RFC
-// 6763 section 4.1). A few of them are described at once (section 12.1).
-func (l *lookup) instances(live []candidate, ttl uint32) Answer {
+// browseInstances answers _NAME._tcp.DOMAIN with the names of the healthy instances (RFC 6763 section 4.1). A short
+// list also gets additional records (section 12.1).
+func (l *lookup) browseInstances(live []candidate, ttl uint32) Answer {
 	var names []string
 	var extra []dns.RR
 	have := map[string]bool{} // two instances may share a target
@@ -96,27 +96,27 @@ func (l *lookup) instances(live []candidate, ttl uint32) Answer {
 			}
 		}
 	}
-	a := l.pointTo(names, ttl, NoSuchType)
+	a := l.ptrAnswer(names, ttl, NoSuchType)
 	if len(a.Answer) > 0 {
 		a.Extra = extra
 	}
 	return a
 }
 
-// describe is what a client that chose an instance asks for next.
+// describe returns the SRV, TXT and address records that a client needs after it has chosen an instance.
 func (l *lookup) describe(name string, c candidate) []dns.RR {
-	one := l.aside()
+	one := l.untraced()
 	one.name = name
 	ttl := one.serviceTTL(c.Instance.Name, []candidate{c})
-	srv := one.services([]candidate{c}, ttl)
+	srv := one.srvAnswer([]candidate{c}, ttl)
 	return slices.Concat(srv.Answer, []dns.RR{one.attributes(c, ttl)}, srv.Extra)
 }
 
-// instance answers for one instance by its DNS-SD name.
+// instance answers the DNS-SD name of one instance.
 func (l *lookup) instance(r request, qtype uint16) (a Answer) {
 	entries := l.snap.EntriesNamed(r.service, r.label)
 	var tally Tally
-	live := l.candidates(entries, l.tagWish(entries, r.tag), &tally)
+	live := l.candidates(entries, l.tagFilter(entries, r.tag), &tally)
 	switch {
 	case tally.Total() == 0:
 		return l.nxdomain(Reason{Kind: UnknownInstance, Subject: r.label})
@@ -124,26 +124,26 @@ func (l *lookup) instance(r request, qtype uint16) (a Answer) {
 		return l.nxdomain(Reason{Kind: Unhealthy, Tally: tally})
 	}
 	if l.trace != nil {
-		defer func() { l.settle(live, a.Answer, qtype) }()
+		defer func() { l.recordVerdicts(live, a.Answer, qtype) }()
 	}
 	ttl := l.serviceTTL(r.service, live)
 	switch {
 	case qtype == dns.TypeSRV:
-		return l.services(live, ttl)
-	case qtype == dns.TypeTXT, qtype == dns.TypeANY: // RFC 8482: one RRset of them
+		return l.srvAnswer(live, ttl)
+	case qtype == dns.TypeTXT, qtype == dns.TypeANY: // ANY gets one RRset (RFC 8482)
 		return l.found([]dns.RR{l.attributes(live[0], ttl)}, NoSuchType)
 	}
 	return l.nodata(Reason{Kind: NoSuchType})
 }
 
-// attributes is the one TXT record of an instance: the meta that is shared with DNS
-// (RFC 6763 section 6), an empty string when there is none.
+// attributes returns an instance's DNS-SD TXT record (RFC 6763 section 6). It holds the meta keys that are enabled for
+// DNS, or one empty string.
 func (l *lookup) attributes(c candidate, ttl uint32) dns.RR {
 	t := &dns.TXT{Hdr: header(l.name, dns.TypeTXT, ttl)}
 	for _, key := range slices.Sorted(maps.Keys(c.Instance.Meta)) {
 		text := key + "=" + c.Instance.Meta[key]
 		if l.sharesMeta(key) && attributeKey(key) && len(text) <= 255 {
-			t.Txt = append(t.Txt, strings.ReplaceAll(text, `\`, `\\`)) // as the packer wants it
+			t.Txt = append(t.Txt, strings.ReplaceAll(text, `\`, `\\`)) // miekg/dns expects escapes
 		}
 	}
 	if len(t.Txt) == 0 {
@@ -157,19 +157,19 @@ func attributeKey(key string) bool {
 	return key != "" && !strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' || r == '=' })
 }
 
-// instanceLabel is the one label that names an instance in DNS-SD: ID.NODE, or when
-// that is too long its beginning and a sum of it all.
+// instanceLabel returns an instance's DNS-SD label, ID.NODE. A label that is too long is cut and ends in a hash.
 func instanceLabel(i *catalog.Instance) string {
 	text := i.ID + "." + i.Node
-	if len(text) <= maxLabel {
+	if len(text) <= MaxLabel {
 		return text
 	}
 	sum := sha256.Sum256([]byte(text))
 	tail := "-" + hex.EncodeToString(sum[:4])
-	return strings.ToValidUTF8(text[:maxLabel-len(tail)], "") + tail
+	return strings.ToValidUTF8(text[:MaxLabel-len(tail)], "") + tail
 }
 
-// escapeLabel is a label in presentation form (RFC 1035 section 5.1), spelled as names from the wire are.
+// escapeLabel returns a label in presentation format (RFC 1035 section 5.1), escaped as miekg/dns does when it unpacks
+// a name.
 func escapeLabel(text string) string {
 	if !strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c > '~' || strings.ContainsRune(`.'@;()"\`, c) }) {
 		return text
@@ -189,25 +189,25 @@ func escapeLabel(text string) string {
 	return b.String()
 }
 
-// ServiceNames are the names of services, each once, no more than limit.
-func (r reads) ServiceNames(limit int) []string {
+// ServiceNames returns up to limit distinct service names.
+func (r reader) ServiceNames(limit int) []string {
 	most := limit
-	if !r.open() {
-		most = math.MaxInt // the limit is for those that may be read
+	if !r.Unrestricted() {
+		most = math.MaxInt // the limit applies after ACL filtering
 	}
-	names, mark := r.snap.ServiceNames(most)
-	r.saw(mark.Changed)
+	names, selector := r.snap.ServiceNames(most)
+	r.watch(selector.Changed)
 	names = r.services(names)
 	return names[:min(len(names), limit)]
 }
 
-// EntriesNamed returns the instances of a service that have a label in DNS-SD: one,
-// unless there are some that DNS cannot tell apart.
-func (r reads) EntriesNamed(service, label string) []catalog.Entry {
-	if !r.lets(acl.Service, service) {
+// EntriesNamed returns the instances of a service with a DNS-SD label. There are several only if DNS cannot tell them
+// apart.
+func (r reader) EntriesNamed(service, label string) []catalog.Entry {
+	if !r.require(acl.Service, service) {
 		return nil
 	}
-	r.saw(r.snap.ServiceMark(service).Changed)
+	r.watch(r.snap.ServiceMark(service).Changed)
 	var out []catalog.Entry
 	for _, i := range r.snap.InstancesOf(service) {
 		if catalog.EqualFold(instanceLabel(i), label) {

@@ -12,189 +12,191 @@ import (
 )
 
 const (
-	// cacheBytes bounds the answers kept in memory, by all workers together. A worker
-	// may have leastBytes in any case, so that on hosts with many processors each still has what it is asked for.
-	cacheBytes, leastBytes = 128 << 20, 8 << 20
-	// slotBytes is what a kept image costs beside its own bytes: two places of the table, the struct.
+	// cacheBytes limits the cached responses of all workers together. Each worker gets at least minCacheBytes, so that
+	// its cache stays useful on a host with many processors.
+	cacheBytes, minCacheBytes = 128 << 20, 8 << 20
+	// slotBytes is the overhead of a cached response: the struct and two table slots.
 	slotBytes = 400
-	// tallyEvery is how long counts may wait for others to see them, while queries come without a pause.
-	tallyEvery = 100 * time.Millisecond
+	// flushInterval is the longest time that a busy worker holds back its metrics.
+	flushInterval = 100 * time.Millisecond
 )
 
-// cache answers plain questions from answers it has compiled before. It is one
-// worker's own: workers share nothing when they answer. A worker that has received queries calls
-// begin, answers them, and calls end.
+// Cache answers simple queries from packed responses. This is the fast path: a hit allocates nothing.
 //
-// No answer outlives what it was made of. An image is looked at before each use, unless the
-// catalog's [catalog.Moment] is the one at which it was last looked at.
-type cache struct {
+// Each worker has its own Cache, which is not safe for concurrent use. For each batch of queries the worker calls
+// Begin, then Answer for each query, then End.
+//
+// A response never outlives the rows it was made from. It is checked before each use, unless the catalog's
+// [catalog.Moment] is unchanged since the last check.
+type Cache struct {
 	h   *Handler
 	udp bool
 
-	known  answerTable // what the catalog says
-	other  answerShelf // what anybody can make up
-	denier denier
-	// crowded is made when it is first needed.
-	crowded *crowded
-	seed    maphash.Seed
+	table     answerTable // answers from catalog rows
+	synthetic fixedTable  // answers to names that clients can invent
+	denier    denier
+	// busy is built on first use.
+	busy *busyTemplate
+	seed maphash.Seed
 
-	// Of the queries being answered.
-	set    *settings
-	view   View
-	serial uint32   // of the zones
-	access *Access  // that images were made with
-	signed *Signing // likewise; nil: our zones are not signed
-	now    time.Time
-	open   bool   // images may be used
-	turn   uint64 // counts calls of begin
-	since  uint64 // the turn at which moment began: what was used since then holds
-	moment catalog.Moment
-	narrow bool // some networks take less than our usual size
-	plain  plain
+	// State of the current batch.
+	set        *settings
+	view       View
+	serial     uint32   // SOA serial
+	access     *Access  // permissions that the cached responses were made with
+	signing    *Signing // keys that they were signed with; nil if DNSSEC is off
+	now        time.Time
+	usable     bool   // the view is ready and fresh, so cached responses may be used
+	batch      uint64 // counts calls of Begin
+	validSince uint64 // batch in which moment was first seen; responses used since then are valid
+	moment     catalog.Moment
+	pathLimits bool // some networks have a path MTU below the usual reply size
+	query      simpleQuery
 
 	picker  balance.Picker
-	luck    luck
-	rng     *rand.Rand // whose source is luck
-	room    [1024]byte // in which most answers are packed
-	scratch []byte     // and single records
-	large   []byte     // a reply larger than most, see answerLarge
+	source  trackedSource
+	rng     *rand.Rand // reads from source
+	packBuf [1024]byte // buffer for packing most responses
+	scratch []byte     // buffer for packing single records
+	large   []byte     // buffer for oversized UDP replies; see answerLarge
 	tally   *metrics.Tally
-	tallied time.Time
-	took    time.Duration // of the queries answered last
+	flushed time.Time
+	took    time.Duration // duration of the last batch
 }
 
-// newCache returns the cache of one of several workers, for queries over UDP or over TCP.
-func (h *Handler) newCache(udp bool, workers int) *cache {
-	c := &cache{
+// NewCache returns a cache for one worker, for UDP or for TCP. The memory limit is divided by the number of workers.
+func (h *Handler) NewCache(udp bool, workers int) *Cache {
+	c := &Cache{
 		h: h, udp: udp, seed: maphash.MakeSeed(), tally: h.metrics.NewTally(),
-		known:  answerTable{most: max(cacheBytes/workers, leastBytes)},
+		table:  answerTable{maxBytes: max(cacheBytes/workers, minCacheBytes)},
 		picker: balance.Picker{Rand: rand.NewPCG(rand.Uint64(), rand.Uint64())},
 	}
-	c.rng = rand.New(&c.luck)
+	c.rng = rand.New(&c.source)
 	return c
 }
 
-// begin takes notice of the settings and the catalog as they are at the moment. Queries
-// received before get no answer from before.
-func (c *cache) begin() {
+// Begin starts a batch. It reads the current configuration and catalog, so the queries received before the call see all
+// changes made before it.
+func (c *Cache) Begin() {
 	set, view, before := c.h.current.Load(), c.h.src.View(), c.now
-	c.now, c.turn, c.narrow = time.Now(), c.turn+1, c.h.paths.Any()
-	c.open = view.Ready && view.Age <= set.cfg.StaleAfter
-	if !c.open {
+	c.now, c.batch, c.pathLimits = time.Now(), c.batch+1, c.h.paths.Any()
+	c.usable = view.Ready && view.Age <= set.cfg.StaleAfter
+	if !c.usable {
 		return
 	}
 	now := view.Snapshot.Moment()
-	if set != c.set || view.Access != c.access || view.Signing != c.signed || !now.SameState(c.moment) || c.signed != nil && setBack(before, c.now) {
-		c.known, c.other = answerTable{most: c.known.most}, answerShelf{}
-		c.denier.forget()
+	if set != c.set || view.Access != c.access || view.Signing != c.signing || !now.SameState(c.moment) || c.signing != nil && clockSetBack(before, c.now) {
+		c.table, c.synthetic = answerTable{maxBytes: c.table.maxBytes}, fixedTable{}
+		c.denier.reset()
 	}
 	if now != c.moment {
-		c.since = c.turn
+		c.validSince = c.batch
 	}
-	c.set, c.view, c.serial, c.access, c.signed, c.moment = set, view, view.serial(), view.Access, view.Signing, now
+	c.set, c.view, c.serial, c.access, c.signing, c.moment = set, view, view.ZoneSerial(), view.Access, view.Signing, now
 }
 
-// end lets go of the catalog.
-func (c *cache) end() {
+// End finishes a batch and releases the catalog snapshot.
+func (c *Cache) End() {
 	c.view = View{}
 	c.took = time.Since(c.now)
-	if c.now.Sub(c.tallied) > tallyEvery {
-		c.idle()
+	if c.now.Sub(c.flushed) > flushInterval {
+		c.Idle()
 	}
 }
 
-// idle hands over what was counted.
-func (c *cache) idle() {
+// Idle flushes the metrics. Call it before the worker waits for more queries.
+func (c *Cache) Idle() {
 	c.tally.Flush(c.took)
-	c.tallied = c.now
+	c.flushed = c.now
 }
 
-// answer turns a query of n octets in msg into its reply and returns the reply's size: 0 when
-// nothing is to be sent. msg has room for a reply of our own size, over TCP for any; where a larger one
-// is, the method reply knows. If it is not ok the slow path has to answer, and the query is as it was.
-func (c *cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool) {
-	q := &c.plain
-	if !c.open || !q.read(msg[:n]) {
+// Answer replaces the query in msg[:n] by its reply and returns the reply's size, or 0 if nothing is to be sent. Get
+// the bytes with [Cache.Reply]. msg must hold 1232 bytes for UDP and 65535 for TCP.
+//
+// If ok is false, the query is unchanged and the caller must pass it to [Handler.ServeWire].
+func (c *Cache) Answer(msg []byte, n int, client netip.Addr) (size int, ok bool) {
+	q := &c.query
+	if !c.usable || !q.read(msg[:n]) {
 		return 0, false
 	}
 	path := metrics.Hit
 	hash := maphash.Bytes(c.seed, q.wireKey())
 	if c.limited() {
-		hash = ^hash // another answer, which has a place of its own
+		hash = ^hash // a different answer needs a different slot
 	}
-	signs := c.signs()
+	signs := c.wantsSignatures()
 	if signs {
 		hash ^= 1 // likewise
 	}
-	im := c.find(hash, q.wireKey())
-	if im == nil || signs && im.renew.Before(c.now) {
+	resp := c.find(hash, q.wireKey())
+	if resp == nil || signs && resp.renew.Before(c.now) {
 		if !signs {
 			if size, ok = c.deny(msg, client); ok {
 				return size, true
 			}
 		} else if !c.h.signed.has(q) {
-			return c.refuse(msg, client) // signatures take too long to be made here
+			return c.rejectIfBusy(msg, client) // signing is too slow for a worker
 		}
 		path = metrics.Miss
-		if im = c.compileOnce(q); im == nil {
+		if resp = c.compileShared(q); resp == nil {
 			return 0, false
 		}
-		c.keep(hash, im)
+		c.store(hash, resp)
 	}
-	if im.slow {
+	if resp.slow {
 		return 0, false
 	}
-	var to replyTo
-	c.circumstances(&to, client)
-	to.text = q.edns.present && im.opt < im.text && contains(c.set.cfg.ExplainNetworks, client)
-	if int(im.most) >= to.limit {
-		to.turn = balance.TurnOf(client, c.now.Unix())
-		if c.takesMore(&to, client) {
-			return c.answerLarge(msg, n, im, path, &to, client)
+	var to replyParams
+	c.fillParams(&to, client)
+	to.text = q.edns.Present && resp.opt < resp.text && contains(c.set.cfg.ExplainNetworks, client)
+	if int(resp.maxSize) >= to.limit {
+		to.seed = balance.ClientSeed(client, c.now.Unix())
+		if c.raiseLimit(&to, client) {
+			return c.answerLarge(msg, n, resp, path, &to, client)
 		}
 	}
-	if size = im.write(msg, q, &to, &c.picker); size == 0 {
+	if size = resp.write(msg, q, &to, &c.picker); size == 0 {
 		return 0, false
 	}
 	if c.udp {
-		size = c.limit(msg, size, im.rcode(), client)
+		size = c.rateLimit(msg, size, resp.rcode(), client)
 	}
 	if size > 0 {
-		c.count(path, msg, im, client)
+		c.count(path, msg, resp, client)
 	}
 	return size, true
 }
 
-// signs reports whether the reply to the query at hand has signatures.
-func (c *cache) signs() bool { return c.signed != nil && c.plain.edns.do }
+// wantsSignatures reports whether the reply to the current query is signed.
+func (c *Cache) wantsSignatures() bool { return c.signing != nil && c.query.edns.DO }
 
-// limited reports whether Config.UDPAnswerLimit applies to the query at hand.
-func (c *cache) limited() bool { return !c.plain.edns.present && c.udp && c.set.cfg.UDPAnswerLimit > 0 }
+// limited reports whether Config.UDPAnswerLimit applies to the current query.
+func (c *Cache) limited() bool { return !c.query.edns.Present && c.udp && c.set.cfg.UDPAnswerLimit > 0 }
 
-// find returns the image of a question that holds, or nil.
-func (c *cache) find(hash uint64, key []byte) *image {
-	s := c.known.find(hash, key)
+// find returns the cached response to a question if it is still valid, or nil.
+func (c *Cache) find(hash uint64, key []byte) *packedResponse {
+	s := c.table.find(hash, key)
 	if s == nil {
-		if s = c.other.find(hash, key); s == nil {
+		if s = c.synthetic.find(hash, key); s == nil {
 			return nil
 		}
 	}
-	if s.used < c.since && !s.holds() {
+	if s.used < c.validSince && !s.valid() {
 		return nil
 	}
-	s.used = c.turn
-	return s.image
+	s.used = c.batch
+	return s.packedResponse
 }
 
-// keep holds on to a new image, in place of any other of its question. What only the
-// catalog's owners can bring about goes into the table; what a client can think up, names
-// without records and names that are addresses, onto the shelf, where it drives out nothing else.
-func (c *cache) keep(hash uint64, im *image) {
-	s := answerSlot{hash: hash, used: c.turn, image: im}
-	if im.positive() && len(im.marks) > 0 {
-		c.known.keep(s, c.picker.Rand)
+// store caches a response and replaces any other for the same question. Positive answers from catalog rows go into the
+// main table. Clients can invent all other names without limit, so those go into the fixed table, where they evict
+// nothing important.
+func (c *Cache) store(hash uint64, resp *packedResponse) {
+	s := answerSlot{hash: hash, used: c.batch, packedResponse: resp}
+	if resp.positive() && len(resp.watches) > 0 {
+		c.table.store(s, c.picker.Rand)
 		return
 	}
-	c.known.remove(hash, im.key())
-	c.other.keep(s)
+	c.table.remove(hash, resp.key())
+	c.synthetic.store(s)
 }

@@ -40,11 +40,11 @@ func packed(t testing.TB, name string, qtype, size uint16) []byte {
 	if size > 0 {
 		m.SetEdns0(size, false)
 	}
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return wire
+	return msg
 }
 
 var localhost = netip.MustParseAddr("127.0.0.1")

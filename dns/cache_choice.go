@@ -2,50 +2,50 @@ package dns
 
 import "muster/dns/balance"
 
-// choice is what an image knows of its units when they differ: in size, in priority
-// or weight where a limit cuts them, or in the additional records that belong to them.
-type choice struct {
+// selection describes a response's selectable records when a plain shuffle is not enough: they differ in size, priority
+// or weight, or they have glue.
+type selection struct {
 	balance.Plan
-	at       []uint32 // where in wire each unit begins, and where the last ends
-	smallest int      // unit, in octets
+	at       []uint32 // offset of each record, and the end of the last
+	smallest int      // size of the smallest record
 
-	// targets are the additional records of all targets, by the index that of gives for
-	// each unit. of is nil when there are none.
-	targets [][]glueRecord
-	of      []uint32
-	shared  bool // some units have one target
-	tail    int  // octets that the names of all targets end in
+	// targets holds the glue of each target. targetOf maps a record to its target, and is nil if there is no glue.
+	targets  [][]glueRecord
+	targetOf []uint32
+	shared   bool // some records have the same target
+	tail     int  // length of the suffix that all target names share
 }
 
-func (im *image) unit(i uint32) []byte { return im.wire[im.choice.at[i]:im.choice.at[i+1]] }
+func (resp *packedResponse) record(i uint32) []byte {
+	return resp.data[resp.selection.at[i]:resp.selection.at[i+1]]
+}
 
-// writeChoice appends to the n octets of msg as many units as fit into limit octets,
-// then their additional records, and sets counts and TC.
-func (im *image) writeChoice(msg []byte, n, limit int, to *replyTo, p *balance.Picker) int {
-	c := im.choice
-	picks := im.picks(limit-n, to, p)
+// writeSelection appends to msg[:n] as many records as fit in limit bytes, then their glue. It sets the counts and TC.
+func (resp *packedResponse) writeSelection(msg []byte, n, limit int, to *replyParams, p *balance.Picker) int {
+	c := resp.selection
+	picks := resp.picks(limit-n, to, p)
 	first := n
 	for _, i := range picks {
-		n += copy(msg[n:], im.unit(i))
+		n += copy(msg[n:], resp.record(i))
 	}
 	addCount(msg[6:], len(picks))
 	switch {
 	case len(picks) < c.Keep:
 		if to.markTC {
-			msg[2] |= bitTC
+			msg[2] |= BitTC
 		}
-	case c.of != nil:
-		return im.writeGlue(msg, first, n, limit, picks)
+	case c.targetOf != nil:
+		return resp.writeGlue(msg, first, n, limit, picks)
 	}
 	return n
 }
 
-// picks draws as many units as there is room for.
-func (im *image) picks(room int, to *replyTo, p *balance.Picker) []uint32 {
-	c := im.choice
+// picks selects as many records as fit in space bytes.
+func (resp *packedResponse) picks(room int, to *replyParams, p *balance.Picker) []uint32 {
+	c := resp.selection
 	sizes := c.at
-	if c.smallest == int(im.each) {
-		sizes = nil // their number says it all
+	if c.smallest == int(resp.maxRecord) {
+		sizes = nil // all have the same size
 	}
-	return p.Pick(&c.Plan, min(c.Keep, room/c.smallest), to.turn, sizes, room)
+	return p.Pick(&c.Plan, min(c.Keep, room/c.smallest), to.seed, sizes, room)
 }

@@ -6,65 +6,68 @@ import (
 	"github.com/miekg/dns"
 )
 
-// denial is what replies to names that do not exist, in one zone and for one kind of reason, have in common:
-// all but the name. It is cut out of the reply that the slow path has for one of them.
-type denial struct {
+// nxdomainTemplate is the NXDOMAIN reply for one zone and one kind of reason, without the query name. It is cut from
+// the resolver's answer to the first such name.
+type nxdomainTemplate struct {
 	zone string // origin in wire format
 	kind Kind
 
-	head     [headSize]byte
+	head     [HeaderSize]byte
 	soa      []byte   // the authority section
-	pointers []uint16 // where in soa there are pointers to the zone's origin in the question
-	serial   int      // where in soa its serial stands
-	opt      []byte   // an OPT record with an extended error without text, DO clear
+	pointers []uint16 // offsets in soa of compression pointers to the origin in the question
+	serial   int      // offset in soa of the serial
+	opt      []byte   // OPT record with DO clear and an extended error without text
 }
 
-// Of an OPT record of ours with one extended error: its size, and where the octets of its data and of the option are counted.
+// The layout of an OPT record with one extended error: its size, and the offsets of RDLENGTH and of the option length.
 const (
-	denialOPT  = 1 + recordFixed + 4 + 2
-	optData    = 1 + recordFixed - 2
-	optErrSize = 1 + recordFixed + 2
+	denialOPT  = 1 + RecordFixed + 4 + 2
+	optData    = 1 + RecordFixed - 2
+	optErrSize = 1 + RecordFixed + 2
 )
 
-// find returns the denial of a zone and a kind of reason, or nil.
-func (d *denier) find(origin string, kind Kind) *denial {
-	for i := range d.ready {
-		if d.ready[i].zone == origin && d.ready[i].kind == kind {
-			return &d.ready[i]
+// find returns the template for a zone and a kind of reason, or nil.
+func (d *denier) find(origin string, kind Kind) *nxdomainTemplate {
+	for i := range d.templates {
+		if d.templates[i].zone == origin && d.templates[i].kind == kind {
+			return &d.templates[i]
 		}
 	}
 	return nil
 }
 
-// prepare makes the denial of a zone and a kind of reason out of the answer to the question
-// at hand. It is nil, and the slow path has to answer, if that is of another form than expected.
-func (c *cache) prepare(origin string, kind Kind) *denial {
-	q := &c.plain
-	im := c.compile(q)
-	if im == nil || im.slow || im.reason.Kind != kind || im.rcode() != dns.RcodeNameError || im.opt-im.fixed != denialOPT ||
-		im.serial == 0 || binary.BigEndian.Uint64(im.wire[4:]) != 1<<48|1<<16 { // one question, one record of authority
+// buildTemplate builds a template from the answer to the current query. It returns nil if that answer has an unexpected
+// layout; the slow path must answer then.
+func (c *Cache) buildTemplate(origin string, kind Kind) *nxdomainTemplate {
+	q := &c.query
+	resp := c.compile(q)
+	if resp == nil || resp.slow || resp.reason.Kind != kind || resp.rcode() != dns.RcodeNameError || resp.opt-resp.fixed != denialOPT ||
+		resp.serial == 0 || binary.BigEndian.Uint64(resp.data[4:]) != 1<<48|1<<16 { // one question, one authority record
 		return nil
 	}
 	n := q.end()
-	d := denial{
-		zone: origin, kind: kind, head: [headSize]byte(im.wire), soa: im.wire[n:im.fixed], serial: int(im.serial) - n,
-		opt: im.wire[im.fixed:im.opt],
+	d := nxdomainTemplate{
+		zone: origin, kind: kind, head: [HeaderSize]byte(resp.data), soa: resp.data[n:resp.fixed], serial: int(resp.serial) - n,
+		opt: resp.data[resp.fixed:resp.opt],
 	}
 	if !d.findPointers(q) {
 		return nil
 	}
-	c.denier.ready = append(c.denier.ready, d)
-	return &c.denier.ready[len(c.denier.ready)-1]
+	c.denier.templates = append(c.denier.templates, d)
+	return &c.denier.templates[len(c.denier.templates)-1]
 }
 
-// origin is a pointer to where the zone's origin begins in a question (RFC 1035 section 4.1.4).
-func (d *denial) origin(q *plain) uint16 { return 0xc000 | uint16(headSize+q.name-len(d.zone)) }
+// origin returns a compression pointer to the zone's origin in the question (RFC 1035 section 4.1.4).
+func (d *nxdomainTemplate) origin(q *simpleQuery) uint16 {
+	return 0xc000 | uint16(HeaderSize+q.name-len(d.zone))
+}
 
-// findPointers finds the pointers in the names of the SOA record: owner, MNAME, RNAME. Others than to the origin are none of a denial.
-func (d *denial) findPointers(q *plain) bool {
+// findPointers locates the compression pointers in the SOA record's owner, MNAME and RNAME. It fails unless all point
+// to the origin.
+func (d *nxdomainTemplate) findPointers(q *simpleQuery) bool {
 	at := 0
-	for _, between := range []int{recordFixed, 0, 0} {
-		end, compressed, ok := skipName(d.soa, at)
+	for _, between := range []int{RecordFixed, 0, 0} {
+		end, compressed, ok := SkipName(d.soa, at)
 		if !ok {
 			return false
 		}
@@ -79,12 +82,12 @@ func (d *denial) findPointers(q *plain) bool {
 	return at == d.serial
 }
 
-// write turns a query into its reply, in place, and returns the reply's size. The text is for
-// the extended error, if there is room for it. With 0 it has changed nothing: the reply does not fit.
-func (d *denial) write(msg []byte, q *plain, to *replyTo, text []byte) int {
+// write replaces the query in msg by its reply and returns the size. The EDE text is included if it fits. If the reply
+// does not fit, write returns 0 and leaves msg unchanged.
+func (d *nxdomainTemplate) write(msg []byte, q *simpleQuery, to *replyParams, text []byte) int {
 	n := q.end()
 	size := n + len(d.soa)
-	if q.edns.present {
+	if q.edns.Present {
 		size += len(d.opt)
 	}
 	if size > to.limit {
@@ -93,19 +96,19 @@ func (d *denial) write(msg []byte, q *plain, to *replyTo, text []byte) int {
 	if size+len(text) > to.limit {
 		text = nil
 	}
-	writeHead(msg, d.head[:], to.recursion)
+	writeHeader(msg, d.head[:], to.recursion)
 	soa := msg[n:]
 	n += copy(soa, d.soa)
 	for _, at := range d.pointers {
 		binary.BigEndian.PutUint16(soa[at:], d.origin(q))
 	}
 	binary.BigEndian.PutUint32(soa[d.serial:], to.serial)
-	if !q.edns.present {
+	if !q.edns.Present {
 		return n
 	}
 	opt := msg[n:]
 	n += copy(opt, d.opt)
-	if q.edns.do {
+	if q.edns.DO {
 		opt[7] |= 1 << 7
 	}
 	addCount(opt[optData:], len(text))

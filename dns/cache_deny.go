@@ -10,27 +10,27 @@ import (
 )
 
 const (
-	// deniedTypes are the types for which they are. Nearly all that clients ask for are below, ANY too.
+	// deniedTypes is the number of query types, from 0, that get a fast NXDOMAIN. It includes ANY and nearly all types
+	// in use.
 	deniedTypes = 256
 )
 
-// denier is what a worker needs to deny names that the catalog has not got: anybody
-// can make those up without end. It keeps nothing of them, so it neither grows nor drives
-// anything out, and it asks the snapshot at hand, so nothing has to be watched.
+// denier answers NXDOMAIN for names that are not in the catalog. Clients can invent such names without limit, so it
+// stores nothing per name. It reads the current snapshot, so it needs no watches.
 type denier struct {
-	ready []denial // by zone and kind, each made when it is first needed
-	made  *collected
-	cells [deniedTypes]int16 // of the tally, plus 1; 0: not known yet, negative: the type is never answered
-	text  [2 * maxText]byte
+	templates []nxdomainTemplate // by zone and kind, built on first use
+	index     *NameIndex
+	cells     [deniedTypes]int16 // metrics cell plus 1; 0 if not looked up yet, negative if the type is always refused
+	text      [2 * MaxErrorText]byte
 }
 
-// forget lets go of what is no longer so with other settings or another catalog.
-func (d *denier) forget() { d.ready, d.made = nil, new(collected) }
+// reset drops the state that depends on the configuration or the catalog's history.
+func (d *denier) reset() { d.templates, d.index = nil, new(NameIndex) }
 
-// deny turns the query in msg into its reply if its name certainly does not exist. The reply is what
-// the slow path says. If it is not ok nothing is decided, and the query is as it was.
-func (c *cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
-	q, d := &c.plain, &c.denier
+// deny replaces the query in msg by NXDOMAIN if the name certainly does not exist. The reply equals that of the slow
+// path. If ok is false, the query is unchanged.
+func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
+	q, d := &c.query, &c.denier
 	cell, ok := c.deniedCell()
 	if !ok {
 		return 0, false
@@ -41,21 +41,21 @@ func (c *cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 	}
 	form := d.find(origin, why.Kind)
 	if form == nil {
-		if form = c.prepare(origin, why.Kind); form == nil {
+		if form = c.buildTemplate(origin, why.Kind); form == nil {
 			return 0, false
 		}
 	}
 	var text []byte
-	if q.edns.present && contains(c.set.cfg.ExplainNetworks, client) {
-		text = printable(why.appendText(d.text[:0]))
+	if q.edns.Present && contains(c.set.cfg.ExplainNetworks, client) {
+		text = Printable(why.Append(d.text[:0]))
 	}
-	var to replyTo
-	c.circumstances(&to, client)
+	var to replyParams
+	c.fillParams(&to, client)
 	if size = form.write(msg, q, &to, text); size == 0 {
 		return 0, false
 	}
 	if c.udp {
-		size = c.limit(msg, size, dns.RcodeNameError, client)
+		size = c.rateLimit(msg, size, dns.RcodeNameError, client)
 	}
 	if size > 0 {
 		c.tally.Count(cell)
@@ -64,22 +64,21 @@ func (c *cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 	return size, true
 }
 
-// absent looks whether the name at hand certainly does not exist, in which zone, and why.
-// What it returns may lie in the query, and is good as long as that.
-func (c *cache) absent() (origin string, why Reason, ok bool) {
+// absent calls [resolve.Resolver.Absent] for the current query. The reason is valid until the next query is read.
+func (c *Cache) absent() (origin string, why Reason, ok bool) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.h.log.Error("dns name not denied", "name", c.plain.wireKey(), "panic", p, "stack", string(debug.Stack()))
+			c.h.log.Error("dns name not denied", "name", c.query.wireKey(), "panic", p, "stack", string(debug.Stack()))
 			ok = false
 		}
 	}()
-	return c.set.resolver.Absent(c.plain.key[:c.plain.name], c.view, c.denier.made)
+	return c.set.resolver.Absent(c.query.key[:c.query.name], c.view, c.denier.index)
 }
 
-// deniedCell returns where replies to the question's type are counted. It is not ok when
-// names are not denied to that type: there may be another answer for it, whatever the name.
-func (c *cache) deniedCell() (cell int, ok bool) {
-	qtype := c.plain.qtype
+// deniedCell returns the metrics cell for NXDOMAIN replies to the current query type. If ok is false, the type does not
+// get a fast NXDOMAIN, because its answer may not depend on the name.
+func (c *Cache) deniedCell() (cell int, ok bool) {
+	qtype := c.query.qtype
 	if qtype >= deniedTypes {
 		return 0, false
 	}
@@ -87,7 +86,7 @@ func (c *cache) deniedCell() (cell int, ok bool) {
 	if *known == 0 {
 		*known = -1
 		if _, refused := refuseType(qtype); !refused {
-			*known = int16(1 + c.tally.Cell(metrics.Negative, dns.TypeToString[qtype], rcodeName(dns.RcodeNameError)))
+			*known = int16(1 + c.tally.Cell(metrics.Negative, dns.TypeToString[qtype], RcodeName(dns.RcodeNameError)))
 		}
 	}
 	return int(*known) - 1, *known > 0

@@ -72,8 +72,8 @@ func (p *pair) deny(t *rapid.T, query []byte) (why string, ok bool) {
 }
 
 // inLower is a message with all octets that could be letters in lower case.
-func inLower(wire []byte) []byte {
-	out := bytes.Clone(wire)
+func inLower(msg []byte) []byte {
+	out := bytes.Clone(msg)
 	for i, c := range out {
 		if 'A' <= c && c <= 'Z' {
 			out[i] = c + 'a' - 'A'

@@ -41,7 +41,7 @@ func TestHitsAreFair(t *testing.T) {
 	} {
 		h := handler(t, live{catalogOf(t, 1, c.instances)}, func(cfg *dns.Config) { cfg.ARecordLimit = c.limit })
 		cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), packed(t, "s0.service.consul.", mdns.TypeA, 0)
-		first, any, total := make([]int, c.classes), make([]int, c.classes), 0
+		first, found, total := make([]int, c.classes), make([]int, c.classes), 0
 		for client := range c.draws {
 			got := addressesOf(t, cache, out, query, client)
 			first[got[0]*c.classes/c.instances]++
@@ -51,15 +51,15 @@ func TestHitsAreFair(t *testing.T) {
 					t.Fatalf("%d of %d: %d twice in %v", c.limit, c.instances, i, got)
 				}
 				seen[i] = true
-				any[i*c.classes/c.instances]++
+				found[i*c.classes/c.instances]++
 				total++
 			}
 		}
 		if x := chiSquaredEven(first, c.draws); x > c.bound {
 			t.Errorf("%d of %d: first places %v, chi-squared %.1f", c.limit, c.instances, first, x)
 		}
-		if x := chiSquaredEven(any, total); x > c.bound {
-			t.Errorf("%d of %d: places %v, chi-squared %.1f", c.limit, c.instances, any, x)
+		if x := chiSquaredEven(found, total); x > c.bound {
+			t.Errorf("%d of %d: places %v, chi-squared %.1f", c.limit, c.instances, found, x)
 		}
 	}
 }

@@ -7,44 +7,46 @@ import (
 	"muster/dns/balance"
 )
 
-// image is an answer as it goes out, compiled once and then copied: what differs
-// between two replies is written into the copy. An image never changes. Its fields stand in
-// the order of their use: the first fill one line of the processor's cache.
-type image struct {
-	// wire is in one piece what a reply is made of: the header, the question (folded) and the
-	// records that every reply holds; an OPT record, for clients that sent one; the same with the
-	// texts of extended errors, for those who may read them, if there are any; and the units,
-	// records of which a reply holds some or all.
-	wire             []byte
-	fixed, opt, text uint32 // where the first three parts end
-	keep             uint32 // units that a reply holds, if they fit
-	each             uint16 // octets of every unit, or of the largest; 0: there are none
-	most             uint16 // octets of the longest reply; as many as any has if that is longer, or if a limit always leaves records out
-	name             uint8  // octets of the question's name
-	slow             bool   // the question is the slow path's: there is nothing but the question
-	serial           uint16 // where the serial of an SOA record stands: it follows the catalog's index; 0: none
-	choice           *choice
-	cell             int // of the tally
-	crowd            int // as in Answer
-	of               members
+// packedResponse is an answer in wire format. It is packed once; each reply copies it and patches what differs. It is
+// immutable. The fields that a hit reads come first, and fill one CPU cache line.
+type packedResponse struct {
+	// data holds four parts in a row:
+	//  1. The header, the lower-case question and the records that every reply has.
+	//  2. The OPT record.
+	//  3. The OPT record with EDE texts, if there are any.
+	//  4. The selectable records, of which a reply has some or all.
+	data             []byte
+	fixed, opt, text uint32 // ends of the first three parts
+	keep             uint32 // selectable records per reply, if they fit
+	maxRecord        uint16 // size of the largest selectable record; 0 if there are none
+	maxSize          uint16 // size of the longest reply; 65535 if it is longer or a limit always drops records
+	name             uint8  // length of the query name
+	slow             bool   // only the slow path can answer; data has just the question
+	serial           uint16 // offset of the SOA serial, which each reply patches; 0 if there is none
+	selection        *selection
+	cell             int // metrics cell
+	instances        int // as in resolve.Answer
+	patch            patchInfo
 
-	marks  []<-chan struct{} // the image holds until one of them is closed
-	reason Reason
-	size   int       // bytes in memory, about
-	renew  time.Time // if it has signatures: when the first of them is old
+	watches []<-chan struct{} // the response is valid until one of them is closed
+	reason  Reason
+	size    int       // approximate memory use in bytes
+	renew   time.Time // when the first signature is due for renewal, if it is signed
 }
 
-// key is what the image's question is known by: name and type.
-func (im *image) key() []byte { return im.wire[headSize : headSize+int(im.name)+2] }
+// key returns the cache key: query name and type.
+func (resp *packedResponse) key() []byte { return resp.data[HeaderSize : HeaderSize+int(resp.name)+2] }
 
-func (im *image) rcode() int { return int(im.wire[3] & 0xf) }
+func (resp *packedResponse) rcode() int { return int(resp.data[3] & 0xf) }
 
-// positive reports whether the answer has records of the name.
-func (im *image) positive() bool { return im.each > 0 || im.wire[6]|im.wire[7] != 0 }
+// positive reports whether the response has answer records.
+func (resp *packedResponse) positive() bool {
+	return resp.maxRecord > 0 || resp.data[6]|resp.data[7] != 0
+}
 
-// holds reports whether nothing has changed that the image was made of.
-func (im *image) holds() bool {
-	for _, m := range im.marks {
+// valid reports whether the rows that the response was made from are unchanged.
+func (resp *packedResponse) valid() bool {
+	for _, m := range resp.watches {
 		select {
 		case <-m:
 			return false
@@ -54,50 +56,50 @@ func (im *image) holds() bool {
 	return true
 }
 
-// replyTo is what of a client's circumstances shows in its reply.
-type replyTo struct {
-	limit     int          // octets
-	serial    uint32       // of our zones
-	recursion bool         // there are recursors for this client
-	text      bool         // it may read the texts of extended errors
-	markTC    bool         // TC is set when records are left out
-	turn      balance.Turn // of the client, if not all records are sent
+// replyParams holds the parts of a reply that depend on the client or the time.
+type replyParams struct {
+	limit     int          // bytes
+	serial    uint32       // SOA serial
+	recursion bool         // the client may use the recursors
+	text      bool         // the client may see EDE texts
+	markTC    bool         // set TC when records are left out
+	seed      balance.Seed // selects the records if not all are sent
 }
 
-// Bits of a header's third and fourth octet.
+// Flags in the third and fourth byte of a header.
 const (
-	bitRD, bitTC = 1 << 0, 1 << 1
-	bitCD, bitRA = 1 << 4, 1 << 7
+	BitRD, BitTC = 1 << 0, 1 << 1
+	BitCD, BitRA = 1 << 4, 1 << 7
 )
 
-// write turns a query into its reply, in place, and returns the reply's size. msg has room
-// for to.limit octets. With 0 it has changed nothing: only the slow path can tell what to leave out.
-func (im *image) write(msg []byte, q *plain, to *replyTo, p *balance.Picker) int {
+// write replaces the query in msg by its reply and returns the size. msg must hold to.limit bytes. If the fixed part
+// and one record do not fit, write returns 0 and leaves msg unchanged for the slow path.
+func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p *balance.Picker) int {
 	var opt []byte
-	if q.edns.present {
-		opt = im.wire[im.fixed:im.opt]
-		if to.text && im.opt < im.text && int(im.fixed+im.text-im.opt) <= to.limit {
-			opt = im.wire[im.opt:im.text]
+	if q.edns.Present {
+		opt = resp.data[resp.fixed:resp.opt]
+		if to.text && resp.opt < resp.text && int(resp.fixed+resp.text-resp.opt) <= to.limit {
+			opt = resp.data[resp.opt:resp.text]
 		}
 	}
-	room := to.limit - int(im.fixed) - len(opt)
-	if room < int(im.each) {
+	room := to.limit - int(resp.fixed) - len(opt)
+	if room < int(resp.maxRecord) {
 		return 0
 	}
-	writeHead(msg, im.wire, to.recursion)
+	writeHeader(msg, resp.data, to.recursion)
 	n := q.end()
-	n += copy(msg[n:], im.wire[n:im.fixed])
-	if im.serial > 0 {
-		binary.BigEndian.PutUint32(msg[im.serial:], to.serial)
+	n += copy(msg[n:], resp.data[n:resp.fixed])
+	if resp.serial > 0 {
+		binary.BigEndian.PutUint32(msg[resp.serial:], to.serial)
 	}
-	if im.choice != nil {
-		n = im.writeChoice(msg, n, n+room, to, p)
-	} else if im.each > 0 {
-		n = im.writeUnits(msg, n, room, to, p)
+	if resp.selection != nil {
+		n = resp.writeSelection(msg, n, n+room, to, p)
+	} else if resp.maxRecord > 0 {
+		n = resp.writeShuffled(msg, n, room, to, p)
 	}
 	if opt != nil {
 		copy(msg[n:], opt)
-		if q.edns.do {
+		if q.edns.DO {
 			msg[n+7] |= 1 << 7
 		}
 		n += len(opt)
@@ -106,31 +108,31 @@ func (im *image) write(msg []byte, q *plain, to *replyTo, p *balance.Picker) int
 	return n
 }
 
-// writeHead turns a query's header into that of a reply, of which an example is at hand.
-func writeHead(msg, like []byte, recursion bool) {
-	msg[2] = msg[2]&bitRD | like[2]
-	msg[3] = msg[3]&bitCD | like[3]
+// writeHeader turns the query's header in msg into a reply header like the template. It keeps the ID, RD and CD.
+func writeHeader(msg, like []byte, recursion bool) {
+	msg[2] = msg[2]&BitRD | like[2]
+	msg[3] = msg[3]&BitCD | like[3]
 	if recursion {
-		msg[3] |= bitRA
+		msg[3] |= BitRA
 	}
-	copy(msg[4:headSize], like[4:headSize])
+	copy(msg[4:HeaderSize], like[4:HeaderSize])
 }
 
-// writeUnits appends units of one size, of which no one goes before another, in random order.
-func (im *image) writeUnits(msg []byte, n, room int, to *replyTo, p *balance.Picker) int {
-	units, each := im.wire[im.text:], int(im.each)
-	m := min(int(im.keep), room/each)
+// writeShuffled appends selectable records of equal size and priority in random order.
+func (resp *packedResponse) writeShuffled(msg []byte, n, room int, to *replyParams, p *balance.Picker) int {
+	records, each := resp.data[resp.text:], int(resp.maxRecord)
+	m := min(int(resp.keep), room/each)
 	addCount(msg[6:], m)
-	if m < int(im.keep) && to.markTC {
-		msg[2] |= bitTC
+	if m < int(resp.keep) && to.markTC {
+		msg[2] |= BitTC
 	}
-	for _, i := range p.Some(len(units)/each, m, to.turn) {
-		n += copy(msg[n:], units[int(i)*each:][:each])
+	for _, i := range p.Some(len(records)/each, m, to.seed) {
+		n += copy(msg[n:], records[int(i)*each:][:each])
 	}
 	return n
 }
 
-// addCount adds to one of a header's counts of records.
+// addCount adds n to a big-endian 16-bit field.
 func addCount(count []byte, n int) {
 	binary.BigEndian.PutUint16(count, binary.BigEndian.Uint16(count)+uint16(n))
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/miekg/dns"
 )
 
-// addOPT appends the OPT record of replies, DO clear, without and with the texts of
-// extended errors. It fails when there are options of another kind.
-func (im *image) addOPT(a *Answer) bool {
-	errors := a.extended(true)
+// addOPT appends the OPT record with DO clear, without and with EDE texts. It fails if the answer needs any other
+// option.
+func (resp *packedResponse) addOPT(a *Answer) bool {
+	errors := a.ExtendedErrors(true)
 	texts := false
 	for _, o := range errors {
 		e, ok := o.(*dns.EDNS0_EDE)
@@ -18,21 +18,21 @@ func (im *image) addOPT(a *Answer) bool {
 		}
 		texts = texts || e.ExtraText != ""
 	}
-	im.wire = appendErrors(im.wire, errors, false)
-	im.opt = uint32(len(im.wire))
+	resp.data = appendErrors(resp.data, errors, false)
+	resp.opt = uint32(len(resp.data))
 	if texts {
-		im.wire = appendErrors(im.wire, errors, true)
+		resp.data = appendErrors(resp.data, errors, true)
 	}
-	im.text = uint32(len(im.wire))
+	resp.text = uint32(len(resp.data))
 	return true
 }
 
-// appendErrors appends an OPT record of ours with extended errors, see [opt].
+// appendErrors appends an OPT record with extended errors. It is the packed form of [wire.NewOPT].
 func appendErrors(b []byte, errors []dns.EDNS0, texts bool) []byte {
 	b = append(b, 0)
 	b = binary.BigEndian.AppendUint16(b, dns.TypeOPT)
-	b = binary.BigEndian.AppendUint16(b, ownSize)
-	b = append(b, 0, 0, 0, 0, 0, 0) // code, version, flags; size of data
+	b = binary.BigEndian.AppendUint16(b, UDPSize)
+	b = append(b, 0, 0, 0, 0, 0, 0) // extended rcode, version, flags, RDLENGTH
 	data := len(b)
 	for _, o := range errors {
 		e, text := o.(*dns.EDNS0_EDE), ""
@@ -48,19 +48,19 @@ func appendErrors(b []byte, errors []dns.EDNS0, texts bool) []byte {
 	return b
 }
 
-// findSerial looks for the SOA record of an answer, of which there is one at most.
-func (im *image) findSerial() bool {
-	off, _, ok := skipName(im.wire, headSize)
+// findSerial locates the SOA serial. It fails if there is more than one SOA record.
+func (resp *packedResponse) findSerial() bool {
+	off, _, ok := SkipName(resp.data, HeaderSize)
 	if off += 4; !ok {
 		return false
 	}
-	for off < int(im.fixed) {
-		r, end, ok := nextRecord(im.wire, off)
-		if !ok || r.rtype == dns.TypeSOA && (im.serial > 0 || end > dns.MaxMsgSize) {
+	for off < int(resp.fixed) {
+		r, end, ok := NextRecord(resp.data, off)
+		if !ok || r.Type == dns.TypeSOA && (resp.serial > 0 || end > dns.MaxMsgSize) {
 			return false
 		}
-		if r.rtype == dns.TypeSOA {
-			im.serial = uint16(end - 20) // serial, refresh, retry, expire, minimum
+		if r.Type == dns.TypeSOA {
+			resp.serial = uint16(end - 20) // serial, refresh, retry, expire, minimum
 		}
 		off = end
 	}

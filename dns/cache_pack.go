@@ -11,27 +11,26 @@ import (
 	"muster/dns/balance"
 )
 
-// packer puts the records of a drawn answer into wire form, one by one, as they
-// would come out behind the fixed part of the message.
+// packer packs selectable records one by one, each as if it directly followed the fixed part of the message.
 type packer struct {
-	names   map[string]int // of the fixed part, by which owners are compressed; nil: they are not
-	scratch []byte
-	at      int    // where the fixed part ends
-	members bool   // the image says where each unit belongs
-	owner   []byte // of the units, as it stands in each; nil: there was none yet
+	names     map[string]int // compression table of the fixed part; nil if compression is off
+	scratch   []byte
+	at        int    // end of the fixed part
+	positions bool   // record each record's ring position, for patching
+	owner     []byte // packed owner of the records; nil before the first
 
-	targets map[string]uint32 // of the units, folded, by their index
-	first   []placed          // the first unit of each
+	targets map[string]uint32 // index of each lower-case target name
+	first   []targetRecord    // first record of each target
 }
 
-// names returns the names in a message, and where, as compression finds them.
-func (s *settings) names(m *dns.Msg) map[string]int {
+// compressionTable returns the names in a message with their offsets, or nil if compression is off.
+func (s *settings) compressionTable(m *dns.Msg) map[string]int {
 	if s.cfg.DisableCompression {
 		return nil
 	}
 	names := map[string]int{}
-	scratch := make([]byte, m.Len()+maxName)
-	off, err := dns.PackDomainName(m.Question[0].Name, scratch, headSize, names, true)
+	scratch := make([]byte, m.Len()+MaxName)
+	off, err := dns.PackDomainName(m.Question[0].Name, scratch, HeaderSize, names, true)
 	off += 4
 	for _, rr := range m.Answer {
 		if err == nil {
@@ -41,86 +40,85 @@ func (s *settings) names(m *dns.Msg) map[string]int {
 	return names
 }
 
-// drawn appends to an image's wire the units of a draw and the additional records of
-// their targets. It fails for records that say something else at another place of a message.
-func (p *packer) drawn(im *image, units []dns.RR, from draw, glue []dns.RR) bool {
-	plan, order := balance.NewPlan(from.shares, from.keep)
-	c := &choice{Plan: plan, smallest: dns.MaxMsgSize}
-	if c.Weighed() && c.Keep > maxWeighed {
+// packDraw appends a draw's records and their glue to a response. It fails if a record's bytes depend on its position
+// in the message.
+func (p *packer) packDraw(resp *packedResponse, records []dns.RR, from Draw, glue []dns.RR) bool {
+	plan, order := balance.NewPlan(from.Shares, from.Keep)
+	c := &selection{Plan: plan, smallest: dns.MaxMsgSize}
+	if c.Weighted() && c.Keep > maxWeighted {
 		return false
 	}
 	for _, i := range order {
-		if !p.addUnit(im, c, units[i]) {
+		if !p.addRecord(resp, c, records[i]) {
 			return false
 		}
 	}
-	im.keep = uint32(c.Keep)
-	c.at = append(c.at, uint32(len(im.wire)))
-	if from.keep >= len(units) && len(im.wire)-int(im.text) > dns.MaxMsgSize {
-		glue = nil // no reply has room for it
+	resp.keep = uint32(c.Keep)
+	c.at = append(c.at, uint32(len(resp.data)))
+	if from.Keep >= len(records) && len(resp.data)-int(resp.text) > dns.MaxMsgSize {
+		glue = nil // it would never fit
 	}
-	if p.members {
-		im.of.order = make([]unitPlace, len(order))
+	if p.positions {
+		resp.patch.order = make([]ringPosition, len(order))
 		for i, at := range order {
-			s := from.shares[at]
-			im.of.order[i] = unitPlace{s.Priority, s.Place()}
+			s := from.Shares[at]
+			resp.patch.order[i] = ringPosition{s.Priority, s.Position()}
 		}
 	}
 	if len(glue) == 0 {
-		c.of, c.shared = nil, false
-	} else if !p.addGlue(im, c, glue) {
+		c.targetOf, c.shared = nil, false
+	} else if !p.addGlue(resp, c, glue) {
 		return false
 	} else {
-		c.tail = c.commonTail(im.wire)
+		c.tail = c.commonTail(resp.data)
 	}
-	if len(glue) > 0 || !c.Even(len(units)) || c.smallest < int(im.each) {
-		im.choice = c
+	if len(glue) > 0 || !c.Even(len(records)) || c.smallest < int(resp.maxRecord) {
+		resp.selection = c
 	}
 	return true
 }
 
-// addUnit packs one unit.
-func (p *packer) addUnit(im *image, c *choice, rr dns.RR) bool {
+func (p *packer) addRecord(resp *packedResponse, c *selection, rr dns.RR) bool {
 	target, ok := targetOf(rr)
 	if !ok {
 		return false
 	}
-	end, ok := p.packUnit(rr)
+	end, ok := p.packRecord(rr)
 	if !ok || end-p.at > math.MaxUint16 {
 		return false
 	}
-	c.at = append(c.at, uint32(len(im.wire)))
-	im.wire = append(im.wire, p.scratch[p.at:end]...)
-	im.each, c.smallest = max(im.each, uint16(end-p.at)), min(c.smallest, end-p.at)
+	c.at = append(c.at, uint32(len(resp.data)))
+	resp.data = append(resp.data, p.scratch[p.at:end]...)
+	resp.maxRecord, c.smallest = max(resp.maxRecord, uint16(end-p.at)), min(c.smallest, end-p.at)
 	folded := catalog.Fold(target)
 	index, known := p.targets[folded]
 	if !known {
 		index = uint32(len(p.targets))
 		p.targets[folded] = index
-		p.first = append(p.first, placed{rr, target, uint32(len(c.at) - 1)})
+		p.first = append(p.first, targetRecord{rr, target, uint32(len(c.at) - 1)})
 	}
 	c.shared = c.shared || known
-	c.of = append(c.of, index)
+	c.targetOf = append(c.targetOf, index)
 	return true
 }
 
-// packUnit packs a unit into the scratch message. The first one shows how their owner is spelled.
-func (p *packer) packUnit(rr dns.RR) (end int, ok bool) {
+// packRecord packs a record into the scratch buffer. Later records reuse the packed owner of the first.
+func (p *packer) packRecord(rr dns.RR) (end int, ok bool) {
 	if p.owner != nil {
-		p.makeRoom(p.at + len(p.owner) + dns.Len(rr))
-		if end, ok = PackBehindOwner(rr, p.scratch, p.at+copy(p.scratch[p.at:], p.owner)); ok {
+		p.grow(p.at + len(p.owner) + dns.Len(rr))
+		if end, ok = PackWithoutOwner(rr, p.scratch, p.at+copy(p.scratch[p.at:], p.owner)); ok {
 			return end, true
 		}
 	}
 	end, _, ok = p.packFirst(rr)
-	if at, _, named := skipName(p.scratch, p.at); ok && named && p.owner == nil {
+	if at, _, named := SkipName(p.scratch, p.at); ok && named && p.owner == nil {
 		p.owner = bytes.Clone(p.scratch[p.at:at])
 	}
 	return end, ok
 }
 
-// packFirst packs a unit as if it were the first, and returns the names that are then in the message: its target is no name for other
-// units to be compressed against.
+// packFirst packs a record as if it were the first, and returns the resulting compression table. The table is a copy,
+// because other records must not point into this one.
 func (p *packer) packFirst(rr dns.RR) (end int, names map[string]int, ok bool) {
 	if p.names != nil {
 		names = maps.Clone(p.names)
@@ -129,29 +127,29 @@ func (p *packer) packFirst(rr dns.RR) (end int, names map[string]int, ok bool) {
 	return end, names, ok
 }
 
-// placed is the first unit of a target.
-type placed struct {
+// targetRecord is the first record that has a certain target.
+type targetRecord struct {
 	rr     dns.RR
 	target string
-	unit   uint32
+	record uint32
 }
 
-// makeRoom has the scratch message grow to a size and somewhat more, which [PackBehindOwner] wants to see.
-func (p *packer) makeRoom(size int) {
+// grow extends the scratch buffer to size plus the slack that [wire.PackWithoutOwner] needs.
+func (p *packer) grow(size int) {
 	if size += 32; size > len(p.scratch) {
 		p.scratch = append(p.scratch, make([]byte, size-len(p.scratch))...)
 	}
 }
 
-// pack packs a record at off of the scratch message, which grows with it.
+// pack packs a record at off in the scratch buffer.
 func (p *packer) pack(rr dns.RR, off int, names map[string]int) (end int, ok bool) {
-	p.makeRoom(off + dns.Len(rr))
+	p.grow(off + dns.Len(rr))
 	end, err := dns.PackRR(rr, p.scratch, off, names, names != nil)
 	return end, err == nil
 }
 
-// targetOf returns the name that additional records of a record are owned by, "" if
-// there are none. It is not ok for records whose data compression may shorten.
+// targetOf returns the name that owns a record's glue, or "" if it has none. ok is false for types whose data may be
+// compressed.
 func targetOf(rr dns.RR) (target string, ok bool) {
 	switch rr := rr.(type) {
 	case *dns.A, *dns.AAAA, *dns.TXT:
@@ -166,10 +164,10 @@ func targetOf(rr dns.RR) (target string, ok bool) {
 	return "", false
 }
 
-// bytes is how much memory the choice takes, about.
-func (c *choice) bytes() int {
+// bytes estimates the selection's memory use.
+func (c *selection) bytes() int {
 	const itself, perTarget, perRecord = 160, 24, 12
-	n := itself + 4*(cap(c.at)+cap(c.of)) + c.Plan.Bytes()
+	n := itself + 4*(cap(c.at)+cap(c.targetOf)) + c.Plan.Bytes()
 	for _, t := range c.targets {
 		n += perTarget + perRecord*cap(t)
 	}

@@ -247,12 +247,12 @@ func drawQuery(t *rapid.T) []byte {
 		"9.0.0.10.in-addr.arpa.", "12.1.0.10.in-addr.arpa.", "1.2.3.4.in-addr.arpa.", "0.10.in-addr.arpa.", "example.com.", ".",
 		"_services._dns-sd._udp.consul.", "b._dns-sd._udp.consul.", `we\.ird.service.consul.`, `\000\255.node.consul.`,
 	}).Draw(t, "name")
-	wire := make([]byte, 255)
-	end, err := mdns.PackDomainName(mixCase(name, rapid.Uint64().Draw(t, "case")), wire, 0, nil, false)
+	msg := make([]byte, 255)
+	end, err := mdns.PackDomainName(mixCase(name, rapid.Uint64().Draw(t, "case")), msg, 0, nil, false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return drawMessage(t, wire[:end])
+	return drawMessage(t, msg[:end])
 }
 
 // drawMessage is a query for a name in wire form.
@@ -268,12 +268,12 @@ func drawMessage(t *rapid.T, name []byte) []byte {
 	if size := rapid.SampledFrom([]int{-1, 0, 511, 512, 540, 600, 1000, 1232, 4096}).Draw(t, "edns"); size >= 0 {
 		m.SetEdns0(uint16(size), rapid.Bool().Draw(t, "do"))
 	}
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
 	const at = 12 // where the root stands now
-	return slices.Concat(wire[:at], name, wire[at+1:])
+	return slices.Concat(msg[:at], name, msg[at+1:])
 }
 
 func mixCase(name string, bits uint64) string {
@@ -326,18 +326,18 @@ func udpLimit(query *mdns.Msg, client netip.Addr) int {
 }
 
 // questionIn is the question of a message as it stands there.
-func questionIn(wire []byte) []byte {
+func questionIn(msg []byte) []byte {
 	end := 12
-	for wire[end] != 0 {
-		end += 1 + int(wire[end])
+	for msg[end] != 0 {
+		end += 1 + int(msg[end])
 	}
-	return wire[12 : end+5]
+	return msg[12 : end+5]
 }
 
-func unpack(t *rapid.T, wire []byte) *mdns.Msg {
+func unpack(t *rapid.T, msg []byte) *mdns.Msg {
 	m := new(mdns.Msg)
-	if err := m.Unpack(wire); err != nil {
-		t.Fatalf("%x: %v", wire, err)
+	if err := m.Unpack(msg); err != nil {
+		t.Fatalf("%x: %v", msg, err)
 	}
 	return m
 }

@@ -58,11 +58,11 @@ func packedWith(t testing.TB, ask string, change func(*mdns.Msg)) []byte {
 	if change != nil {
 		change(m)
 	}
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return wire
+	return msg
 }
 
 func withNSID(m *mdns.Msg) {

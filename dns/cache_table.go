@@ -6,36 +6,35 @@ import (
 	"math/rand/v2"
 )
 
-// answerSlot is one place of a table.
 type answerSlot struct {
 	hash uint64
-	used uint64 // turn of the cache at which it was last found, or kept
-	*image
+	used uint64 // batch in which it was last found or stored
+	*packedResponse
 }
 
-// is reports whether the slot holds the image of a question.
+// is reports whether the slot holds the response for a key.
 func (s *answerSlot) is(hash uint64, key []byte) bool {
-	return s.image != nil && s.hash == hash && bytes.Equal(s.key(), key)
+	return s.packedResponse != nil && s.hash == hash && bytes.Equal(s.key(), key)
 }
 
-// answerTable is a hash table with linear probing. It grows with what it holds and is
-// bounded in bytes: above that, images that were not used for long make place.
+// answerTable is a hash table with linear probing. It grows up to a limit in bytes, and then evicts responses that were
+// not used recently.
 type answerTable struct {
-	slots []answerSlot // a power of two, half of them free at least
-	count int
-	bytes int
-	most  int // bytes
+	slots    []answerSlot // a power of two, at most half full
+	count    int
+	bytes    int
+	maxBytes int // bytes
 }
 
 const firstSlots = 64
 
-// find returns the slot of a question, or nil.
+// find returns the slot for a key, or nil.
 func (t *answerTable) find(hash uint64, key []byte) *answerSlot {
 	if t.count == 0 {
 		return nil
 	}
 	mask := uint64(len(t.slots) - 1)
-	for i := hash & mask; t.slots[i].image != nil; i = (i + 1) & mask {
+	for i := hash & mask; t.slots[i].packedResponse != nil; i = (i + 1) & mask {
 		if t.slots[i].is(hash, key) {
 			return &t.slots[i]
 		}
@@ -43,9 +42,9 @@ func (t *answerTable) find(hash uint64, key []byte) *answerSlot {
 	return nil
 }
 
-// keep holds on to an image. One larger than all there is room for is not kept.
-func (t *answerTable) keep(s answerSlot, rng *rand.PCG) {
-	if s.size > t.most {
+// store adds or replaces a response. It ignores one that is larger than the whole table.
+func (t *answerTable) store(s answerSlot, rng *rand.PCG) {
+	if s.size > t.maxBytes {
 		return
 	}
 	if old := t.find(s.hash, s.key()); old != nil {
@@ -59,16 +58,16 @@ func (t *answerTable) keep(s answerSlot, rng *rand.PCG) {
 		t.count++
 		t.bytes += s.size
 	}
-	for t.bytes > t.most {
+	for t.bytes > t.maxBytes {
 		t.evict(rng)
 	}
 }
 
-// put fills the first free slot from where the hash points.
+// put fills the first free slot at or after the hash position.
 func (t *answerTable) put(s answerSlot) {
 	mask := uint64(len(t.slots) - 1)
 	i := s.hash & mask
-	for t.slots[i].image != nil {
+	for t.slots[i].packedResponse != nil {
 		i = (i + 1) & mask
 	}
 	t.slots[i] = s
@@ -78,14 +77,14 @@ func (t *answerTable) grow() {
 	old := t.slots
 	t.slots = make([]answerSlot, max(2*len(old), firstSlots))
 	for _, s := range old {
-		if s.image != nil {
+		if s.packedResponse != nil {
 			t.put(s)
 		}
 	}
 }
 
-// evict drops one image of a few met at random: the one unused for the longest. Those
-// asked for all the time stay, whatever a stranger makes up meanwhile.
+// evict drops the least recently used response of a random sample. Popular responses therefore stay during a flood of
+// other names.
 func (t *answerTable) evict(rng *rand.PCG) {
 	const sample = 8
 	mask := uint64(len(t.slots) - 1)
@@ -93,7 +92,7 @@ func (t *answerTable) evict(rng *rand.PCG) {
 	oldest := at
 	for seen := 0; seen < min(sample, t.count); at = (at + 1) & mask {
 		s := &t.slots[at]
-		if s.image == nil {
+		if s.packedResponse == nil {
 			continue
 		}
 		if seen == 0 || s.used < t.slots[oldest].used {
@@ -104,7 +103,7 @@ func (t *answerTable) evict(rng *rand.PCG) {
 	t.drop(oldest)
 }
 
-// remove drops the image of a question, if it is there.
+// remove drops the response for a key, if there is one.
 func (t *answerTable) remove(hash uint64, key []byte) {
 	if t.find(hash, key) == nil {
 		return
@@ -117,12 +116,12 @@ func (t *answerTable) remove(hash uint64, key []byte) {
 	t.drop(i)
 }
 
-// drop frees a slot, and moves up those behind it that could not have theirs because of it.
+// drop frees a slot and shifts back the entries that had probed past it.
 func (t *answerTable) drop(free uint64) {
 	mask := uint64(len(t.slots) - 1)
 	t.bytes -= t.slots[free].size
 	t.count--
-	for i := (free + 1) & mask; t.slots[i].image != nil; i = (i + 1) & mask {
+	for i := (free + 1) & mask; t.slots[i].packedResponse != nil; i = (i + 1) & mask {
 		if (i-t.slots[i].hash)&mask >= (i-free)&mask {
 			t.slots[free] = t.slots[i]
 			free = i
@@ -131,28 +130,28 @@ func (t *answerTable) drop(free uint64) {
 	t.slots[free] = answerSlot{}
 }
 
-// answerShelf holds images of questions that anybody can make up: names that do not exist,
-// addresses spelled as names. It never grows, and what comes takes the place of what was there.
-type answerShelf struct {
-	slots []answerSlot // pairs: a question has two places
+// fixedTable caches responses for names that clients can invent, such as missing names and HEX.addr names. It is
+// two-way set associative and never grows.
+type fixedTable struct {
+	slots []answerSlot // in pairs; a key can be in either slot of its pair
 }
 
 const (
-	shelfSlots = 4096
-	// shelfImage is the largest image a shelf takes, in bytes. All of them together stay below 8 MiB.
-	shelfImage = 2048
+	fixedSlots = 4096
+	// maxFixedEntry is the size in bytes of the largest response in a fixedTable. It keeps the table below 8 MiB.
+	maxFixedEntry = 2048
 )
 
-func (t *answerShelf) pair(hash uint64) []answerSlot {
+func (t *fixedTable) pair(hash uint64) []answerSlot {
 	if t.slots == nil {
-		t.slots = make([]answerSlot, shelfSlots)
+		t.slots = make([]answerSlot, fixedSlots)
 	}
-	at := hash % (shelfSlots / 2) * 2
+	at := hash % (fixedSlots / 2) * 2
 	return t.slots[at : at+2]
 }
 
-// find returns the slot of a question, or nil.
-func (t *answerShelf) find(hash uint64, key []byte) *answerSlot {
+// find returns the slot for a key, or nil.
+func (t *fixedTable) find(hash uint64, key []byte) *answerSlot {
 	pair := t.pair(hash)
 	for i := range pair {
 		if pair[i].is(hash, key) {
@@ -162,9 +161,9 @@ func (t *answerShelf) find(hash uint64, key []byte) *answerSlot {
 	return nil
 }
 
-// keep holds on to an image, in the place of the one unused for longer.
-func (t *answerShelf) keep(s answerSlot) {
-	if s.size > shelfImage {
+// store adds a response in place of the less recently used one of its pair.
+func (t *fixedTable) store(s answerSlot) {
+	if s.size > maxFixedEntry {
 		return
 	}
 	if old := t.find(s.hash, s.key()); old != nil {

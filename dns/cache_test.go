@@ -221,15 +221,15 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 				default:
 				}
 				mu.RLock()
-				least := applied
+				lowest := applied
 				mu.RUnlock()
 				n, ok := cache.Answer(out, query, localhost)
 				if !ok {
 					t.Error("not answered")
 					return
 				}
-				if got := binary.BigEndian.Uint32(out[n-4:]); got < 11<<24+least && least > 0 {
-					t.Errorf("told %d after %d was applied", got-11<<24, least)
+				if got := binary.BigEndian.Uint32(out[n-4:]); got < 11<<24+lowest && lowest > 0 {
+					t.Errorf("told %d after %d was applied", got-11<<24, lowest)
 					return
 				}
 			}

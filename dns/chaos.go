@@ -6,7 +6,7 @@ import (
 	"muster/catalog"
 )
 
-// chaos answers class CH: who this server is (RFC 4892), when enabled.
+// chaos answers the class CH names that identify this server (RFC 4892), if they are enabled.
 func (s *settings) chaos(q dns.Question) Answer {
 	refused := Answer{Rcode: dns.RcodeRefused, Reason: Reason{Kind: ClassRefused}}
 	if !s.cfg.EnableChaos {
@@ -25,7 +25,7 @@ func (s *settings) chaos(q dns.Question) Answer {
 	a := Answer{Authoritative: true}
 	if q.Qtype == dns.TypeTXT || q.Qtype == dns.TypeANY {
 		hdr := dns.RR_Header{Name: q.Name, Rrtype: dns.TypeTXT, Class: dns.ClassCHAOS}
-		a.Answer = []dns.RR{&dns.TXT{Hdr: hdr, Txt: txtStrings(text)}}
+		a.Answer = []dns.RR{&dns.TXT{Hdr: hdr, Txt: TXTStrings(text)}}
 	}
 	return a
 }

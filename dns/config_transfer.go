@@ -12,18 +12,20 @@ import (
 	"muster/catalog"
 )
 
-// Transfer says who may copy the zones, and who is told of changes. Clients with a TSIG key that allows it may always.
+// Transfer says who may transfer the zones and who gets NOTIFY messages. A TSIG key that allows transfers works from
+// any address.
 type Transfer struct {
-	// Networks may copy the zones without a key.
+	// Networks may transfer the zones without a key.
 	Networks []netip.Prefix `key:"networks"`
-	// Secondaries are the servers that the leader tells of changes, "ip" or "ip:port". They may copy the zones without a key
-	// only if they are in Networks.
+	// Secondaries are the servers that the leader notifies of changes, "ip" or "ip:port". They need a key unless they
+	// are in Networks.
 	Secondaries []string `key:"secondaries"`
-	// Key is the name of the TSIG key that signs what the secondaries are told and asked. Empty: it is not signed.
+	// Key names the TSIG key that signs NOTIFY messages and SOA queries to secondaries. If it is empty, they are not
+	// signed.
 	Key string `key:"key"`
-	// NameServers are names of secondaries for the NS records of all zones. One in a zone of ours has to resolve.
+	// NameServers are names of secondaries, added to the NS records of all zones. A name in our zones must resolve.
 	NameServers []string `key:"name_servers"`
-	// Signers are secondaries that sign the zones themselves. While DNSSEC is on, nobody else gets a copy.
+	// Signers are secondaries that sign the zones themselves. While DNSSEC is on, only they may transfer.
 	Signers []netip.Prefix `key:"signers"`
 }
 
@@ -77,7 +79,7 @@ func (c *Config) validateTransfer(p *problems) {
 	}
 }
 
-// ZoneSettings returns the settings that shape the zones, with a checksum of each.
+// ZoneSettings returns a checksum of each setting that affects the zones' content.
 func (c *Config) ZoneSettings() catalog.ZoneSettings {
 	sorted := func(texts []string, as func(string) string) []string {
 		out := make([]string, len(texts))

@@ -13,7 +13,7 @@ import (
 	"muster/dns/upstream"
 )
 
-// Validate returns everything wrong with a configuration. Fields carry the names of the configuration keys.
+// Validate returns all problems of a configuration, each with its configuration key.
 func (c *Config) Validate() catalog.Problems {
 	p := problems{}
 	for i, a := range slices.Concat(c.Addrs, c.TLSAddrs, c.HTTPSAddrs, c.QUICAddrs) {
@@ -23,7 +23,7 @@ func (c *Config) Validate() catalog.Problems {
 	}
 	before := len(p.list)
 	c.validateZones(&p)
-	if len(p.list) == before { // records are read within the zones
+	if len(p.list) == before { // records can only be parsed with valid zones
 		_, records := c.statics(c.domains())
 		p.list = append(p.list, records.list...)
 	}
@@ -104,7 +104,7 @@ func (c *Config) validateTimes(p *problems) {
 		if d.value < 0 {
 			p.add(d.field, "%s is negative", d.value)
 		}
-		if d.ttl && d.value > maxTTL*time.Second {
+		if d.ttl && d.value > MaxTTL*time.Second {
 			p.add(d.field, "%s is over what a TTL holds (RFC 2181 section 8)", d.value)
 		}
 	}
@@ -117,14 +117,14 @@ func (c *Config) validateTimes(p *problems) {
 		p.add("dns_config.min_service_ttl", "%s is over max_service_ttl (%s)", c.MinServiceTTL, c.MaxServiceTTL)
 	}
 	for name, ttl := range c.ServiceTTL {
-		if ttl < 0 || ttl > maxTTL*time.Second {
+		if ttl < 0 || ttl > MaxTTL*time.Second {
 			p.add("dns_config.service_ttl."+name, "%s is not a TTL (RFC 2181 section 8)", ttl)
 		}
 		if i := strings.IndexByte(name, '*'); i >= 0 && i != len(name)-1 {
 			p.add("dns_config.service_ttl."+name, "'*' is allowed only at the end")
 		}
 	}
-	if c.SOA.MinTTL > maxTTL {
+	if c.SOA.MinTTL > MaxTTL {
 		p.add("dns_config.soa.min_ttl", "%d is over what a TTL holds (RFC 2181 section 8)", c.SOA.MinTTL)
 	}
 	if c.RecursorTimeout <= 0 {
@@ -134,7 +134,7 @@ func (c *Config) validateTimes(p *problems) {
 
 func (c *Config) validateLists(p *problems) {
 	for i, r := range c.Recursors {
-		if _, err := recursorAddr(r); err != nil {
+		if _, err := ParseRecursor(r); err != nil {
 			p.add(fmt.Sprintf("recursors[%d]", i), "%v", err)
 		}
 	}
@@ -196,20 +196,20 @@ func (l *Limits) validate(p *problems) {
 	}
 }
 
-// upstreams are the settings of recursors. A recursor that is named twice is one.
+// upstreamConfig returns the settings for the recursors, without duplicate addresses.
 func upstreamConfig(c *Config) upstream.Config {
 	u := upstream.Config{Random: c.RecursorStrategy == Random, Timeout: c.RecursorTimeout, CacheBytes: c.RecursorCache}
 	for _, r := range c.Recursors {
-		if a, err := recursorAddr(r); err == nil && !slices.Contains(u.Addrs, a) { // validated, so there is no error
+		if a, err := ParseRecursor(r); err == nil && !slices.Contains(u.Addrs, a) { // the configuration is validated
 			u.Addrs = append(u.Addrs, a)
 		}
 	}
 	return u
 }
 
-// recursorAddr reads "ip" or "ip:port"; the port defaults to 53.
-func recursorAddr(s string) (netip.AddrPort, error) {
-	a, err := netip.ParseAddrPort(s) // first: "[fe80::1%eth0]:53" would also do as an address in the zone "eth0]:53"
+// ParseRecursor parses "ip" or "ip:port". The default port is 53.
+func ParseRecursor(s string) (netip.AddrPort, error) {
+	a, err := netip.ParseAddrPort(s) // try this first: "[fe80::1%eth0]:53" would also parse as an address with the zone "eth0]:53"
 	if err == nil && a.Port() > 0 {
 		return a, nil
 	}
@@ -219,7 +219,7 @@ func recursorAddr(s string) (netip.AddrPort, error) {
 	return netip.AddrPort{}, fmt.Errorf("%q is neither ip nor ip:port", s)
 }
 
-// pointsAt reports whether a listener's address is what a recursor address reaches: a loop.
+// pointsAt reports whether a recursor's address reaches this listener, which would be a loop.
 func pointsAt(listener net.Addr, recursor netip.AddrPort) bool {
 	l, err := netip.ParseAddrPort(listener.String())
 	if err != nil || l.Port() != recursor.Port() {

@@ -9,33 +9,32 @@ import (
 	"muster/metrics"
 )
 
-// conns counts TCP connections and knows the open ones.
-type conns struct {
+// connTable tracks the open connections of all transports and enforces the connection limits.
+type connTable struct {
 	total, perHost int // limits
 
 	mu      sync.Mutex
-	order   *list.List // of *tcpConn that are open, those silent for the longest first
+	order   *list.List // of *clientConn, longest idle first
 	byHost  map[netip.Addr]int
 	stopped bool
 }
 
-func newConns(l Limits) conns {
-	return conns{total: l.Conns, perHost: l.ConnsPerHost, order: list.New(), byHost: map[netip.Addr]int{}}
+func newConnTable(l Limits) connTable {
+	return connTable{total: l.Conns, perHost: l.ConnsPerHost, order: list.New(), byHost: map[netip.Addr]int{}}
 }
 
-// host is what connections are counted by: an address, and in IPv6, where one host has
-// as many of them as it likes, a /64.
+// host returns the key for the limit per host: the address, or its /64 for IPv6, where a host can have many addresses.
 func host(a netip.Addr) netip.Addr {
 	if a = a.Unmap(); a.Is6() {
-		p, _ := a.WithZone("").Prefix(64) // no error: the length fits
+		p, _ := a.WithZone("").Prefix(64) // cannot fail: the length is valid
 		return p.Addr()
 	}
 	return a
 }
 
-// admit counts a connection in, or says why not. When there are as many as there may be it counts
-// out the one that has been idle for the longest, which the caller is to close.
-func (c *conns) admit(conn *tcpConn, now time.Time) (evicted *tcpConn, refused metrics.ConnEnd) {
+// admit adds a connection, or returns why it is refused. If the table is full, it evicts the longest idle connection,
+// which the caller must close.
+func (c *connTable) admit(conn *clientConn, now time.Time) (evicted *clientConn, refused metrics.ConnEnd) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -50,41 +49,41 @@ func (c *conns) admit(conn *tcpConn, now time.Time) (evicted *tcpConn, refused m
 		c.remove(evicted)
 	}
 	conn.since = now
-	conn.place = c.order.PushBack(conn)
+	conn.element = c.order.PushBack(conn)
 	c.byHost[host(conn.client)]++
 	return evicted, ""
 }
 
-func (c *conns) oldestIdle() *tcpConn {
+func (c *connTable) oldestIdle() *clientConn {
 	for e := c.order.Front(); e != nil; e = e.Next() {
-		if conn := e.Value.(*tcpConn); conn.busy == 0 {
+		if conn := e.Value.(*clientConn); conn.busy == 0 {
 			return conn
 		}
 	}
 	return nil
 }
 
-// begin counts a query that is to be answered, unless the connection was counted out.
-func (c *conns) begin(conn *tcpConn) bool {
+// begin marks the start of a query. It reports false if the connection was evicted.
+func (c *connTable) begin(conn *clientConn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn.busy++
-	return conn.place != nil
+	return conn.element != nil
 }
 
-// end counts it as answered. Having its answer last makes a connection the youngest of the idle.
-func (c *conns) end(conn *tcpConn, now time.Time) {
+// end marks the end of a query and restarts the connection's idle time.
+func (c *connTable) end(conn *clientConn, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn.busy--
 	conn.since = now
-	if conn.place != nil {
-		c.order.MoveToBack(conn.place)
+	if conn.element != nil {
+		c.order.MoveToBack(conn.element)
 	}
 }
 
-// idleSince returns since when a connection has been idle: now, while a query is being answered.
-func (c *conns) idleSince(conn *tcpConn, now time.Time) time.Time {
+// idleSince returns when a connection became idle, or now if it has a query in progress.
+func (c *connTable) idleSince(conn *clientConn, now time.Time) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if conn.busy > 0 {
@@ -93,40 +92,39 @@ func (c *conns) idleSince(conn *tcpConn, now time.Time) time.Time {
 	return conn.since
 }
 
-// release counts a connection out, if that was not done yet.
-func (c *conns) release(conn *tcpConn) {
+// release removes a connection unless it was evicted.
+func (c *connTable) release(conn *clientConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.remove(conn)
 }
 
-func (c *conns) remove(conn *tcpConn) {
-	if conn.place == nil {
+func (c *connTable) remove(conn *clientConn) {
+	if conn.element == nil {
 		return
 	}
-	c.order.Remove(conn.place)
-	conn.place = nil
+	c.order.Remove(conn.element)
+	conn.element = nil
 	h := host(conn.client)
 	if c.byHost[h]--; c.byHost[h] == 0 {
 		delete(c.byHost, h)
 	}
 }
 
-// stopReading ends the input of every connection and admits no more. Replies still go out.
-func (c *conns) stopReading() {
+// stopReading closes the read side of every connection and admits no more. Replies still go out.
+func (c *connTable) stopReading() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stopped = true
 	for e := c.order.Front(); e != nil; e = e.Next() {
-		_ = e.Value.(*tcpConn).CloseRead()
+		_ = e.Value.(*clientConn).CloseRead()
 	}
 }
 
-// closeAll closes every connection.
-func (c *conns) closeAll() {
+func (c *connTable) closeAll() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for e := c.order.Front(); e != nil; e = e.Next() {
-		_ = e.Value.(*tcpConn).Close()
+		_ = e.Value.(*clientConn).Close()
 	}
 }

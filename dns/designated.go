@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	// designatedOrigin is the zone in which each resolver tells its clients how else it can be asked (RFC 9462). No other
-	// resolver can answer for this one: what recursors say of it would lead clients past us.
+	// designatedOrigin is the zone in which a resolver advertises its encrypted transports (RFC 9462). It is never
+	// forwarded, because a recursor's answer would send clients to that recursor.
 	designatedOrigin = "resolver.arpa."
-	// designatedLabel is the name in it that has records.
+	// designatedLabel is the only name in that zone with records.
 	designatedLabel = "_dns"
 	// httpsTemplate is the path of DNS over HTTPS as a URI template (RFC 9461 section 5).
-	httpsTemplate = httpsPath + "{?dns}"
+	httpsTemplate = DoHPath + "{?dns}"
 )
 
-// designatedZone is resolver.arpa. It has neither services nor nodes.
+// designatedZone returns resolver.arpa, which has no services or nodes.
 func designatedZone() *zone {
 	z := newZone(designatedOrigin, true)
 	z.designated = true
 	return z
 }
 
-// designated answers within resolver.arpa.
+// designated answers names in resolver.arpa.
 func (l *lookup) designated(below []string, qtype uint16) Answer {
 	switch {
 	case len(below) == 0 && (qtype == dns.TypeSOA || qtype == dns.TypeNS):
@@ -54,7 +54,7 @@ func (l *lookup) designated(below []string, qtype uint16) Answer {
 		alpn  string
 		path  string
 	}{{l.cfg.TLSAddrs, "dot", ""}, {l.cfg.HTTPSAddrs, "h2", httpsTemplate}, {l.cfg.QUICAddrs, "doq", ""}} {
-		port := portOfAny(way.addrs)
+		port := firstPort(way.addrs)
 		if port == 0 {
 			continue
 		}
@@ -74,8 +74,8 @@ func (l *lookup) designated(below []string, qtype uint16) Answer {
 	return a
 }
 
-// portOfAny returns the port that addresses have in common; 0: there are none, or it is any free one.
-func portOfAny(addrs []string) uint16 {
+// firstPort returns the port of the first address; all have the same. It is 0 if there is no address or no fixed port.
+func firstPort(addrs []string) uint16 {
 	if len(addrs) == 0 {
 		return 0
 	}

@@ -1,10 +1,8 @@
-// Package dns answers DNS questions from the service catalog.
+// Package dns turns DNS query messages into reply messages. It has no sockets.
 //
-// [Resolver.Resolve] is the heart: a pure function from a question and a view of
-// the catalog to records and the [Reason] for them. [Handler] turns one query
-// message into one reply around it, and [Server] carries messages over UDP and TCP.
+// [Handler.ServeWire] is the slow path. It parses a query, resolves it with package resolve, forwards or signs it if
+// needed, and writes the reply. A [Cache] is the fast path: it answers simple queries from packed responses without
+// allocating. [Updater] applies dynamic updates on the leader. Package server connects all this to the network.
 //
-// Within this package the name dns is github.com/miekg/dns, which no other
-// package of muster imports. DESIGN.md in this directory tells of the stages and
-// the invariants each keeps.
+// Within this package the name dns is github.com/miekg/dns. DESIGN.md has the invariants.
 package dns

@@ -11,92 +11,92 @@ import (
 )
 
 const (
-	// ownSize is the UDP payload size we announce, and the most we send to clients outside of
-	// Config.UnfragmentedNetworks: it crosses every common path in one piece.
-	ownSize = 1232
-	// plainSize is the most a client without EDNS takes over UDP (RFC 1035 section 4.2.1).
-	plainSize = 512
-	// maxText bounds the text of an extended error.
-	maxText = 160
+	// UDPSize is the UDP payload size that we announce. It crosses every common path without fragmentation. Only
+	// clients in unfragmented networks get larger replies.
+	UDPSize = 1232
+	// MinUDPSize is the largest UDP reply to a client without EDNS (RFC 1035 section 4.2.1).
+	MinUDPSize = 512
+	// MaxErrorText limits the text of an extended error.
+	MaxErrorText = 160
 )
 
-// edns is what a query's OPT record asks for (RFC 6891).
-type edns struct {
-	present   bool
-	version   uint8
-	size      uint16
-	do        bool
-	malformed bool          // an option is not as it must be: FORMERR
+// EDNS is the parsed OPT record of a query (RFC 6891).
+type EDNS struct {
+	Present   bool
+	Version   uint8
+	Size      uint16
+	DO        bool
+	Malformed bool          // an option is invalid; the reply is FORMERR
 	nsid      bool          // RFC 5001
-	keepalive bool          // RFC 7828
+	Keepalive bool          // RFC 7828
 	padding   bool          // RFC 7830
-	subnet    []byte        // client subnet as sent, with scope 0 (RFC 7871); nil: none
-	cookie    cookie.Option // nil: none
+	Subnet    []byte        // client subnet option as sent (RFC 7871), or nil
+	Cookie    cookie.Option // nil if there is none
 }
 
-// udpSize is the most octets of a reply over UDP, wherever it goes.
-func (e edns) udpSize() int {
-	if !e.present {
-		return plainSize
+// UDPLimit returns the size limit of a UDP reply that may cross any network.
+func (e EDNS) UDPLimit() int {
+	if !e.Present {
+		return MinUDPSize
 	}
-	return min(max(int(e.size), plainSize), ownSize)
+	return min(max(int(e.Size), MinUDPSize), UDPSize)
 }
 
-// opt returns an OPT record of ours, DO as given.
-func opt(do bool) *dns.OPT {
+// NewOPT returns an OPT record that announces UDPSize.
+func NewOPT(do bool) *dns.OPT {
 	o := &dns.OPT{Hdr: dns.RR_Header{Name: ".", Rrtype: dns.TypeOPT}}
-	o.SetUDPSize(ownSize)
+	o.SetUDPSize(UDPSize)
 	if do {
 		o.SetDo()
 	}
 	return o
 }
 
-// options are what the reply's OPT record may carry, if the query calls for it.
-type options struct {
-	nsid     string        // hexadecimal; empty: none
-	cookie   []byte        // nil: none
-	idle     time.Duration // how long a silent connection stays open; 0: not over a connection
-	errors   []dns.EDNS0
-	personal bool // the answer depends on the client subnet
+// ReplyOptions are the options that a reply can carry. Most are sent only if the query asks for them.
+type ReplyOptions struct {
+	NSID     string        // hexadecimal; empty if there is none
+	Cookie   []byte        // nil if there is none
+	Idle     time.Duration // idle timeout of the connection; 0 for UDP
+	Errors   []dns.EDNS0
+	Personal bool // the answer depends on the client subnet
 }
 
-// reply returns the OPT record of the reply, nil when the query had none.
-func (e edns) reply(own options) *dns.OPT {
-	if !e.present {
+// ReplyOPT returns the OPT record for the reply, or nil if the query had none.
+func (e EDNS) ReplyOPT(own ReplyOptions) *dns.OPT {
+	if !e.Present {
 		return nil
 	}
-	o := opt(e.do)
-	if e.nsid && own.nsid != "" {
-		o.Option = append(o.Option, &dns.EDNS0_NSID{Code: dns.EDNS0NSID, Nsid: own.nsid})
+	o := NewOPT(e.DO)
+	if e.nsid && own.NSID != "" {
+		o.Option = append(o.Option, &dns.EDNS0_NSID{Code: dns.EDNS0NSID, Nsid: own.NSID})
 	}
-	if e.subnet != nil && !e.malformed {
-		// As sent, with scope 0: the answer holds for every client (RFC 7871 section 7.2.1).
-		subnet := e.subnet
-		if own.personal && len(subnet) > 3 {
+	if e.Subnet != nil && !e.Malformed {
+		// Scope 0 says that the answer is valid for every client (RFC 7871 section 7.2.1).
+		subnet := e.Subnet
+		if own.Personal && len(subnet) > 3 {
 			subnet = slices.Clone(subnet)
-			subnet[3] = subnet[2] // and otherwise for those of this subnet
+			subnet[3] = subnet[2] // the answer is valid only for this subnet
 		}
 		o.Option = append(o.Option, &dns.EDNS0_LOCAL{Code: dns.EDNS0SUBNET, Data: subnet})
 	}
-	if own.cookie != nil {
-		o.Option = append(o.Option, &dns.EDNS0_LOCAL{Code: dns.EDNS0COOKIE, Data: own.cookie})
+	if own.Cookie != nil {
+		o.Option = append(o.Option, &dns.EDNS0_LOCAL{Code: dns.EDNS0COOKIE, Data: own.Cookie})
 	}
-	if e.keepalive && own.idle > 0 {
+	if e.Keepalive && own.Idle > 0 {
 		// Over UDP the option must not be sent (RFC 7828 section 3.3.2).
-		o.Option = append(o.Option, &dns.EDNS0_TCP_KEEPALIVE{Code: dns.EDNS0TCPKEEPALIVE, Timeout: keepaliveUnits(own.idle)})
+		o.Option = append(o.Option, &dns.EDNS0_TCP_KEEPALIVE{Code: dns.EDNS0TCPKEEPALIVE, Timeout: keepaliveUnits(own.Idle)})
 	}
-	o.Option = append(o.Option, own.errors...)
+	o.Option = append(o.Option, own.Errors...)
 	return o
 }
 
-// keepaliveUnits is a time in the units of the keepalive option, 100 ms.
+// keepaliveUnits converts a duration to the option's unit of 100 ms.
 func keepaliveUnits(idle time.Duration) uint16 {
 	return uint16(min(max(idle/(100*time.Millisecond), 1), 1<<16-1))
 }
 
-// extended returns an answer's extended errors (RFC 8914): staleness, then the reason.
-func (a *Answer) extended(withText bool) []dns.EDNS0 {
+// ExtendedErrors returns an answer's extended errors (RFC 8914): first staleness, then the reason.
+func (a *Answer) ExtendedErrors(withText bool) []dns.EDNS0 {
 	var out []dns.EDNS0
 	if a.Stale {
 		code := dns.ExtendedErrorCodeStaleAnswer
@@ -105,7 +105,7 @@ func (a *Answer) extended(withText bool) []dns.EDNS0 {
 		}
 		e := &dns.EDNS0_EDE{InfoCode: code}
 		if c := a.Copy; withText && c.Datacenter != "" {
-			e.ExtraText = string(printable(fmt.Appendf(nil, "the copy of datacenter %q is %v old", c.Datacenter, c.Age.Round(time.Second))))
+			e.ExtraText = string(Printable(fmt.Appendf(nil, "the copy of datacenter %q is %v old", c.Datacenter, c.Age.Round(time.Second))))
 		}
 		out = append(out, e)
 	}
@@ -114,14 +114,14 @@ func (a *Answer) extended(withText bool) []dns.EDNS0 {
 	}
 	e := &dns.EDNS0_EDE{InfoCode: a.Reason.Code()}
 	if withText {
-		e.ExtraText = string(printable(a.Reason.appendText(nil)))
+		e.ExtraText = string(Printable(a.Reason.Append(nil)))
 	}
 	return append(out, e)
 }
 
-// printable cuts a text, in place, to maxText octets of ASCII. Subjects come quoted, so little is lost.
-func printable(text []byte) []byte {
-	text = text[:min(len(text), maxText)]
+// Printable cuts text to MaxErrorText bytes and replaces all but printable ASCII, in place.
+func Printable(text []byte) []byte {
+	text = text[:min(len(text), MaxErrorText)]
 	for i, c := range text {
 		if c < ' ' || c > '~' {
 			text[i] = '?'
@@ -130,15 +130,15 @@ func printable(text []byte) []byte {
 	return text
 }
 
-// stripText takes the texts of extended errors off a message, and reports whether there were any.
+// stripText removes the texts of extended errors, and reports whether there were any.
 func stripText(m *dns.Msg) bool {
-	any := false
+	found := false
 	if o := m.IsEdns0(); o != nil {
 		for _, option := range o.Option {
 			if e, ok := option.(*dns.EDNS0_EDE); ok && e.ExtraText != "" {
-				e.ExtraText, any = "", true
+				e.ExtraText, found = "", true
 			}
 		}
 	}
-	return any
+	return found
 }

@@ -8,51 +8,51 @@ import (
 	"muster/dns/cookie"
 )
 
-// readEDNS reads the records behind the question, of which only an OPT matters. It fails when
-// they are not what the header claims, when octets follow them, when there are several OPT, one
-// outside the additional section, or one that is not owned by the root (RFC 6891 section 6.1.1).
-func readEDNS(wire []byte, off int, counts [4]uint16) (e edns, ok bool) {
+// ReadEDNS scans the records from off to the end of the message and parses the OPT record. It fails if the counts are
+// wrong or bytes are left over. It also fails if OPT is repeated, outside the additional section, or not owned by the
+// root (RFC 6891 section 6.1.1).
+func ReadEDNS(msg []byte, off int, counts [4]uint16) (e EDNS, ok bool) {
 	for section := 1; section < len(counts); section++ {
 		for range counts[section] {
-			var r record
-			if r, off, ok = nextRecord(wire, off); !ok {
-				return edns{}, false
+			var r Record
+			if r, off, ok = NextRecord(msg, off); !ok {
+				return EDNS{}, false
 			}
-			if r.rtype != dns.TypeOPT {
+			if r.Type != dns.TypeOPT {
 				continue
 			}
-			if section != 3 || e.present || !r.root {
-				return edns{}, false
+			if section != 3 || e.Present || !r.root {
+				return EDNS{}, false
 			}
-			e = ednsOf(r)
+			e = parseOPT(r)
 		}
 	}
-	return e, off == len(wire)
+	return e, off == len(msg)
 }
 
-// strayEDNS reads the OPT record of a message whose header rules out an answer. Messages of
-// every opcode but the youngest have their sections where those of queries have them.
-func strayEDNS(h head, wire []byte) edns {
-	off, ok := skipQuestions(wire, h.counts[0])
+// FindEDNS returns the OPT record of a message with any number of questions. It returns the zero value if the message
+// is malformed. All opcodes but DSO have the same section layout as a query.
+func FindEDNS(h Header, msg []byte) EDNS {
+	off, ok := SkipQuestions(msg, h.Counts[0])
 	if !ok {
-		return edns{}
+		return EDNS{}
 	}
-	e, ok := readEDNS(wire, off, h.counts)
+	e, ok := ReadEDNS(msg, off, h.Counts)
 	if !ok {
-		return edns{}
+		return EDNS{}
 	}
 	return e
 }
 
-// ednsOf reads an OPT record. What the options of a version above ours mean is unknown, so they are not read.
-func ednsOf(r record) edns {
-	e := edns{present: true, version: uint8(r.ttl >> 16), size: r.class, do: r.ttl&0x8000 != 0}
-	if e.version > 0 {
+// parseOPT parses an OPT record. It skips the options of unknown EDNS versions.
+func parseOPT(r Record) EDNS {
+	e := EDNS{Present: true, Version: uint8(r.TTL >> 16), Size: r.Class, DO: r.TTL&0x8000 != 0}
+	if e.Version > 0 {
 		return e
 	}
-	for data := r.data; len(data) > 0; {
+	for data := r.Data; len(data) > 0; {
 		if len(data) < 4 || len(data)-4 < int(binary.BigEndian.Uint16(data[2:])) {
-			e.malformed = true
+			e.Malformed = true
 			return e
 		}
 		code, end := binary.BigEndian.Uint16(data), 4+int(binary.BigEndian.Uint16(data[2:]))
@@ -62,26 +62,26 @@ func ednsOf(r record) edns {
 	return e
 }
 
-// option reads one option. Unknown ones are ignored (RFC 6891 section 6.1.2), and so is a second one of a kind.
-func (e *edns) option(code uint16, data []byte) {
+// option parses one option. It ignores unknown options (RFC 6891 section 6.1.2) and repeated ones.
+func (e *EDNS) option(code uint16, data []byte) {
 	switch {
 	case code == dns.EDNS0NSID:
 		e.nsid = true
 	case code == dns.EDNS0TCPKEEPALIVE:
-		e.keepalive = true
+		e.Keepalive = true
 	case code == dns.EDNS0PADDING:
 		e.padding = true
-	case code == dns.EDNS0SUBNET && e.subnet == nil:
-		e.subnet = data
-		e.malformed = e.malformed || !subnetWellFormed(data)
-	case code == dns.EDNS0COOKIE && e.cookie == nil:
-		e.cookie = data
-		e.malformed = e.malformed || !cookie.Option(data).WellFormed()
+	case code == dns.EDNS0SUBNET && e.Subnet == nil:
+		e.Subnet = data
+		e.Malformed = e.Malformed || !subnetWellFormed(data)
+	case code == dns.EDNS0COOKIE && e.Cookie == nil:
+		e.Cookie = data
+		e.Malformed = e.Malformed || !cookie.Option(data).WellFormed()
 	}
 }
 
-// subnetWellFormed checks a query's client subnet (RFC 7871 sections 6 and 7.1.2): scope 0, and
-// the address cut to the octets that hold its prefix, the bits behind that being zero.
+// subnetWellFormed checks a query's client subnet option (RFC 7871 sections 6 and 7.1.2). The scope must be 0, and the
+// address must have no bytes or bits beyond the prefix.
 func subnetWellFormed(data []byte) bool {
 	if len(data) < 4 || data[3] != 0 {
 		return false

@@ -11,8 +11,8 @@ var (
 	errNoReply = errors.New("there is no reply")
 )
 
-// exchange answers one query of a connection that somebody else reads and writes.
-func (s *Server) exchange(c *tcpConn, query []byte) ([]byte, error) {
+// exchange answers one query for a transport that does its own framing: HTTPS or QUIC.
+func (s *Server) exchange(c *clientConn, query []byte) ([]byte, error) {
 	evicted := !s.conns.begin(c)
 	defer func() { s.conns.end(c, time.Now()) }()
 	if evicted {
@@ -23,25 +23,25 @@ func (s *Server) exchange(c *tcpConn, query []byte) ([]byte, error) {
 	}
 	s.slots <- struct{}{}
 	defer func() { <-s.slots }()
-	w := &heldReply{client: c.client}
+	w := &bufferedReply{client: c.client}
 	s.ServeWire(s.ctx, w, query)
 	if w.reply == nil {
 		return nil, errNoReply
 	}
-	return pad(w.reply, query), nil
+	return Pad(w.reply, query), nil
 }
 
-// heldReply keeps the reply to one query.
-type heldReply struct {
+// bufferedReply is a ResponseWriter that stores the reply.
+type bufferedReply struct {
 	client netip.Addr
 	reply  []byte
 }
 
-func (w *heldReply) UDP() bool { return false }
+func (w *bufferedReply) UDP() bool { return false }
 
-func (w *heldReply) Client() netip.Addr { return w.client }
+func (w *bufferedReply) Client() netip.Addr { return w.client }
 
-func (w *heldReply) Write(reply []byte) error {
+func (w *bufferedReply) Write(reply []byte) error {
 	w.reply = append([]byte(nil), reply...)
 	return nil
 }

@@ -13,35 +13,35 @@ import (
 )
 
 // CacheDriver lets tests ask a worker's cache, as a worker does.
-type CacheDriver struct{ c *cache }
+type CacheDriver struct{ c *Cache }
 
 // NewCacheDriver returns the cache of one of several workers.
 func (h *Handler) NewCacheDriver(udp bool, workers int) CacheDriver {
-	return CacheDriver{h.newCache(udp, workers)}
+	return CacheDriver{h.NewCache(udp, workers)}
 }
 
 // Answer writes the reply to one query into out. It is not ok when the slow path has to answer.
 func (c CacheDriver) Answer(out, query []byte, client netip.Addr) (n int, ok bool) {
-	c.c.begin()
-	defer c.c.end()
+	c.c.Begin()
+	defer c.c.End()
 	return c.Again(out, query, client)
 }
 
 // Begin and Again are Answer for the queries of a batch.
-func (c CacheDriver) Begin() { c.c.begin() }
+func (c CacheDriver) Begin() { c.c.Begin() }
 
 func (c CacheDriver) Again(out, query []byte, client netip.Addr) (n int, ok bool) {
-	if n, ok = c.c.answer(out, copy(out, query), client); n > ownSize {
-		copy(out, c.c.reply(out, n))
+	if n, ok = c.c.Answer(out, copy(out, query), client); n > UDPSize {
+		copy(out, c.c.Reply(out, n))
 	}
 	return n, ok
 }
 
 // Denies is Answer for names that are denied at once. It is not ok when something else has to answer.
 func (c CacheDriver) Denies(out, query []byte, client netip.Addr) (n int, ok bool) {
-	c.c.begin()
-	defer c.c.end()
-	if !c.c.open || !c.c.plain.read(query) {
+	c.c.Begin()
+	defer c.c.End()
+	if !c.c.usable || !c.c.query.read(query) {
 		return 0, false
 	}
 	copy(out, query)
@@ -49,25 +49,25 @@ func (c CacheDriver) Denies(out, query []byte, client netip.Addr) (n int, ok boo
 }
 
 // Kept returns how many answers the table holds, and how many bytes they take.
-func (c CacheDriver) Kept() (answers, bytes int) { return c.c.known.count, c.c.known.bytes }
+func (c CacheDriver) Kept() (answers, bytes int) { return c.c.table.count, c.c.table.bytes }
 
 // ReadQuery reports whether the slow path can read a message.
-func ReadQuery(wire []byte) bool {
-	head, ok := readHead(wire)
-	if !ok || head.response {
+func ReadQuery(msg []byte) bool {
+	head, ok := ReadHeader(msg)
+	if !ok || head.Response {
 		return false
 	}
-	_, code := readQuery(head, wire)
+	_, code := readQuery(head, msg)
 	return code == 0
 }
 
 // Whole is the slow path's reply to a query, not cut to any size.
-func Whole(h *Handler, wire []byte, udp bool) []byte {
-	head, _ := readHead(wire)
-	q, _ := readQuery(head, wire)
+func Whole(h *Handler, msg []byte, udp bool) []byte {
+	head, _ := ReadHeader(msg)
+	q, _ := readQuery(head, msg)
 	q.udp = udp
 	set := h.current.Load()
-	m := set.compose(q, h.decide(context.Background(), set, q))
+	m := set.compose(q, h.answerQuestion(context.Background(), set, q))
 	out, err := m.Pack()
 	if err != nil {
 		panic(err)
@@ -77,19 +77,19 @@ func Whole(h *Handler, wire []byte, udp bool) []byte {
 
 // NewCacheDriverOf returns a cache whose table is bounded to so many bytes.
 func (h *Handler) NewCacheDriverOf(bytes int) CacheDriver {
-	c := h.newCache(true, 1)
-	c.known.most = bytes
+	c := h.NewCache(true, 1)
+	c.table.maxBytes = bytes
 	return CacheDriver{c}
 }
 
 // Has reports whether an answer to a query is kept in the table.
 func (c CacheDriver) Has(query []byte) bool {
-	q := new(plain)
-	return q.read(query) && c.c.known.find(maphash.Bytes(c.c.seed, q.wireKey()), q.wireKey()) != nil
+	q := new(simpleQuery)
+	return q.read(query) && c.c.table.find(maphash.Bytes(c.c.seed, q.wireKey()), q.wireKey()) != nil
 }
 
 // Idle hands over what was counted.
-func (c CacheDriver) Idle() { c.c.idle() }
+func (c CacheDriver) Idle() { c.c.Idle() }
 
 // Seed makes what the cache draws the same in every run.
 func (c CacheDriver) Seed() CacheDriver { c.c.picker.Rand.Seed(1, 2); return c }
@@ -124,65 +124,67 @@ func (n NodeSuffixes) Has(s *catalog.Snapshot, name string) bool { return n.n.ha
 
 // KeptImage identifies what the table keeps of a query; nil: nothing.
 func KeptImage(c CacheDriver, query []byte) any {
-	q := new(plain)
+	q := new(simpleQuery)
 	if !q.read(query) {
 		return nil
 	}
-	return c.c.known.find(maphash.Bytes(c.c.seed, q.wireKey()), q.wireKey()).image
+	return c.c.table.find(maphash.Bytes(c.c.seed, q.wireKey()), q.wireKey()).packedResponse
 }
 
 // SignedSets returns the record sets in the answer to a question that needs signatures: those that anybody can bring about, and the others.
-func SignedSets(h *Handler, name string, qtype uint16) (madeUp, known []string) {
+func SignedSets(h *Handler, name string, qtype uint16) (synthetic, known []string) {
 	set, view := h.current.Load(), h.src.View()
-	s := signer{resolver: set.resolver, view: view, rng: h.rng, get: func(of dnssec.Set) (*dnssec.Signed, error) {
-		if of.MadeUp {
-			madeUp = append(madeUp, of.Records[0].String())
+	s := Signer{Resolver: set.resolver, View: view, Rand: h.rng, Get: func(of dnssec.Set) (*dnssec.Signed, error) {
+		if of.Synthetic {
+			synthetic = append(synthetic, of.Records[0].String())
 		} else {
 			known = append(known, of.Records[0].String())
 		}
 		return &dnssec.Signed{Records: of.Records}, nil
 	}}
-	a := set.resolver.Resolve(Question{Name: name, Type: qtype, signed: true}, view, h.rng)
-	if err := s.sign(name, qtype, false, &a); err != nil {
+	a := set.resolver.Resolve(Question{Name: name, Type: qtype, Signed: true}, view, h.rng)
+	if err := s.Sign(name, qtype, false, &a); err != nil {
 		panic(err)
 	}
-	return madeUp, known
+	return synthetic, known
 }
 
 // SetAhead has a cache believe that its clock was ahead when it last looked.
 func (c CacheDriver) SetAhead(by time.Duration) { c.c.now = c.c.now.Add(by) }
 
 // LargeFrom sets from how many instances on a handler keeps answers for all workers together.
-func LargeFrom(h *Handler, instances int) { h.large.from = instances }
+func LargeFrom(h *Handler, instances int) { h.large.minInstances = instances }
 
 // AnswerLarge has a query answered as the slow path answers one about a large service. It is not ok when that needs a decision of its own.
-func AnswerLarge(h *Handler, wire []byte, client netip.Addr, udp bool) (reply []byte, ok bool) {
-	head, _ := readHead(wire)
-	q, code := readQuery(head, wire)
+func AnswerLarge(h *Handler, msg []byte, client netip.Addr, udp bool) (reply []byte, ok bool) {
+	head, _ := ReadHeader(msg)
+	q, code := readQuery(head, msg)
 	if code != 0 {
 		return nil, false
 	}
 	set := h.current.Load()
 	q.client, q.udp = client.Unmap(), udp
 	q.size = h.paths.Limit(q.client, set.udpSize(q.edns, q.client), time.Now())
-	r, ok := h.answerLarge(set, wire, q, true)
-	return r.wire, ok
+	r, ok := h.answerLarge(set, msg, q, true)
+	return r.msg, ok
 }
 
 // KeptWire identifies the memory of what the table keeps of a query. It must be kept.
-func KeptWire(c CacheDriver, query []byte) *byte { return &KeptImage(c, query).(*image).wire[0] }
+func KeptWire(c CacheDriver, query []byte) *byte {
+	return &KeptImage(c, query).(*packedResponse).data[0]
+}
 
 // CheckPatches has each image that was patched compared with one that is made anew. It returns how many there were.
 func CheckPatches(h *Handler, failed func(what string)) *int {
 	n := new(int)
-	h.large.patched = func(im, anew *image) {
+	h.large.patched = func(resp, rebuilt *packedResponse) {
 		*n++
-		a, b := *im, *anew
-		for _, i := range []*image{&a, &b} {
-			i.marks, i.size, i.cell, i.crowd, i.of.some = nil, 0, 0, 0, nil
+		a, b := *resp, *rebuilt
+		for _, i := range []*packedResponse{&a, &b} {
+			i.watches, i.size, i.cell, i.instances, i.patch.sample = nil, 0, 0, 0, nil
 		}
 		if !reflect.DeepEqual(a, b) {
-			failed(fmt.Sprintf("patched\n%+v\n%+v\nanew\n%+v\n%+v", a, a.choice, b, b.choice))
+			failed(fmt.Sprintf("patched\n%+v\n%+v\nanew\n%+v\n%+v", a, a.selection, b, b.selection))
 		}
 	}
 	return n

@@ -9,13 +9,12 @@ import (
 	"muster/dns/upstream"
 )
 
-// recurses reports whether recursors may be asked on behalf of a query.
+// recurses reports whether the query asks for recursion and its client may have it.
 func (s *settings) recurses(q *query) bool {
 	return q.msg.RecursionDesired && s.offersRecursion(q.client)
 }
 
-// forward answers a question outside our zones with what a recursor says, when
-// this client may have that, else with the refusal it was handed.
+// forward answers a query outside our zones from the recursors. It returns refusal if the client may not use them.
 func (h *Handler) forward(ctx context.Context, set *settings, q *query, refusal Answer) Answer {
 	if !set.recurses(q) {
 		if set.recursor != nil && q.msg.RecursionDesired {
@@ -23,41 +22,40 @@ func (h *Handler) forward(ctx context.Context, set *settings, q *query, refusal 
 		}
 		return refusal
 	}
-	if asked, err := upstream.Ask(q.question, false, false); err == nil && set.recursor.Loops(asked) {
+	if asked, err := upstream.NewQuestion(q.question, false, false); err == nil && set.recursor.IsLoop(asked) {
 		refusal.Reason = Reason{Kind: ForwardLoop}
 		return refusal
 	}
-	m, why := h.ask(ctx, set, q, q.question)
+	m, why := h.askRecursors(ctx, set, q, q.question)
 	if m == nil {
 		return Answer{Rcode: dns.RcodeServerFailure, Reason: why}
 	}
 	return Answer{
 		Rcode: m.Rcode, Answer: m.Answer, Ns: m.Ns, Extra: m.Extra,
-		Cut: m.Truncated, Validated: m.AuthenticatedData && (q.ad || q.edns.do),
+		Truncated: m.Truncated, Validated: m.AuthenticatedData && (q.ad || q.edns.DO),
 	}
 }
 
-// follow completes an answer whose last CNAME leads out of our zones, with the
-// records of the type asked. The TTLs are the recursor's.
+// follow completes an answer whose last CNAME leaves our zones. The added records keep the recursor's TTLs.
 func (h *Handler) follow(ctx context.Context, set *settings, q *query, a Answer) Answer {
-	m, why := h.ask(ctx, set, q, dns.Question{Name: a.Outside, Qtype: q.question.Qtype, Qclass: dns.ClassINET})
+	m, why := h.askRecursors(ctx, set, q, dns.Question{Name: a.Outside, Qtype: q.question.Qtype, Qclass: dns.ClassINET})
 	if m == nil {
 		return Answer{Rcode: dns.RcodeServerFailure, Reason: why}
 	}
 	chain := chainFrom(a.Outside, q.question.Qtype, m.Answer)
-	a.Rcode, a.Cut = m.Rcode, m.Truncated
+	a.Rcode, a.Truncated = m.Rcode, m.Truncated
 	a.Answer = append(a.Answer, chain...)
 	if !hasType(chain, q.question.Qtype) {
-		a.Ns = m.Ns // says how long the lack of records may be cached
+		a.Ns = m.Ns // has the TTL for negative caching
 	}
 	return a
 }
 
-// chainFrom picks the CNAMEs that lead on from a name and the records at their end.
-// What else an upstream sent is none of the question's business.
+// chainFrom returns the CNAME chain that starts at name and the records at its end. It drops unrelated records that a
+// recursor sent.
 func chainFrom(name string, qtype uint16, records []dns.RR) []dns.RR {
 	var out []dns.RR
-	for range maxAliases {
+	for range MaxAliases {
 		next := ""
 		for _, rr := range records {
 			h := rr.Header()
@@ -97,15 +95,15 @@ func hasType(records []dns.RR, t uint16) bool {
 	return false
 }
 
-// ask finds what the recursors say to a question: from what they said before, or by asking
-// unless too many already wait for them. A nil message comes with the reason.
-func (h *Handler) ask(ctx context.Context, set *settings, q *query, question dns.Question) (*dns.Msg, Reason) {
-	asked, err := upstream.Ask(question, q.edns.do, q.msg.CheckingDisabled)
+// askRecursors returns the recursors' reply, from their cache if possible. If it fails, or too many queries are
+// waiting, it returns nil and the reason.
+func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, question dns.Question) (*dns.Msg, Reason) {
+	asked, err := upstream.NewQuestion(question, q.edns.DO, q.msg.CheckingDisabled)
 	if err != nil {
 		h.log.Error("question cannot be put to recursors", "error", err)
 		return nil, Reason{Kind: InternalError}
 	}
-	reply, ok := set.recursor.Kept(asked)
+	reply, ok := set.recursor.Cached(asked)
 	if !ok {
 		select {
 		case h.forwards <- struct{}{}:

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// maxTargets is how many targets of SRV records are looked up for one reply.
+	// maxTargets limits the SRV targets that are looked up for one reply.
 	maxTargets = 16
-	// targetWait bounds the wait for their addresses. The reply is good without them.
+	// targetWait limits the wait for the addresses of SRV targets. The reply is valid without them.
 	targetWait = 500 * time.Millisecond
 )
 
-// targetsOutside returns the host names that SRV records of an answer point to and that lie in no zone of ours, each once.
-func (r *Resolver) targetsOutside(a *Answer) []string {
+// ExternalTargets returns the distinct SRV targets of an answer that are outside our zones, up to 16.
+func (r *Resolver) ExternalTargets(a *Answer) []string {
 	var out []string
 	for _, rr := range a.Answer {
 		srv, ok := rr.(*dns.SRV)
@@ -34,8 +34,8 @@ func (r *Resolver) targetsOutside(a *Answer) []string {
 	return out
 }
 
-// addTargets adds to an answer what recursors say of the addresses of targets (RFC 2782). What they do not
-// say in time is left out.
+// addTargets asks the recursors for the addresses of SRV targets and adds them to the answer (RFC 2782). Late replies
+// are left out.
 func (h *Handler) addTargets(ctx context.Context, set *settings, q *query, a Answer, targets []string) Answer {
 	ctx, cancel := context.WithTimeout(ctx, targetWait)
 	defer cancel()
@@ -45,7 +45,7 @@ func (h *Handler) addTargets(ctx context.Context, set *settings, q *query, a Ans
 	for i, target := range targets {
 		for k, qtype := range types {
 			asking.Go(func() {
-				if m, _ := h.ask(ctx, set, q, dns.Question{Name: target, Qtype: qtype, Qclass: dns.ClassINET}); m != nil {
+				if m, _ := h.askRecursors(ctx, set, q, dns.Question{Name: target, Qtype: qtype, Qclass: dns.ClassINET}); m != nil {
 					found[i*len(types)+k] = chainFrom(target, qtype, m.Answer)
 				}
 			})

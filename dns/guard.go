@@ -6,42 +6,42 @@ import (
 	"muster/catalog"
 )
 
-// Keeping is why a critical instance is answered all the same. The set is closed.
-type Keeping int
+// KeepReason says why a guard keeps a critical instance in answers.
+type KeepReason int
 
 // The reasons to keep an instance.
 const (
-	NotKept     Keeping = iota
-	ByBrake             // too many failed at once to be believed
-	LastPassing         // all are critical, and it was among the last to pass
-	AllCritical         // all are critical, and it is to be answered then
+	NotKept     KeepReason = iota
+	ByBrake                // too many instances failed at once
+	LastPassing            // all are critical, and this one was among the last to pass
+	AllCritical            // all are critical, and the guard says to answer with all
 )
 
-// keepings holds what a keeping is called: for programs, and for people.
-var keepings = map[Keeping]struct{ code, text string }{
+// keepReasons holds the code and the description of each KeepReason.
+var keepReasons = map[KeepReason]struct{ code, text string }{
 	ByBrake:     {"brake", "critical, kept by the brake"},
 	LastPassing: {"last-passing", "all are critical, this one was among the last to pass"},
 	AllCritical: {"all-critical", "all are critical, and it is to be answered then"},
 }
 
-// Code is the keeping for programs: lower-case letters and dashes, empty for NotKept.
-func (k Keeping) Code() string { return keepings[k].code }
+// Code returns a stable identifier of lower-case letters and dashes. It is empty for NotKept.
+func (k KeepReason) Code() string { return keepReasons[k].code }
 
-// String says it to a person.
-func (k Keeping) String() string { return keepings[k].text }
+// String returns a description for people.
+func (k KeepReason) String() string { return keepReasons[k].text }
 
-// guards is what the guards of a service come to at the moment. The zero value is that of one without guards.
+// guards is the current guard state of a service. The zero value means that it has no guards.
 type guards struct {
-	snap   reads
+	snap   reader
 	on     bool // some instance has a guard
 	braked bool
 	none   bool // no instance is healthy
 }
 
-// guards looks at the whole service that some instances are of.
+// guards returns the guard state of the service that the entries belong to.
 func (l *lookup) guards(entries []catalog.Entry) guards {
 	if !slices.ContainsFunc(entries, func(e catalog.Entry) bool { return e.Instance.Guard != nil }) {
-		return guards{} // and nothing can change that but one of the rows read
+		return guards{} // only a change to the rows already read can alter this
 	}
 	service := entries[0].Instance.Name
 	b, all := l.snap.Brake(service), l.snap.Entries(service)
@@ -52,8 +52,8 @@ func (l *lookup) guards(entries []catalog.Entry) guards {
 	}
 }
 
-// keeps tells whether a critical instance is answered, and why.
-func (g *guards) keeps(i *catalog.Instance) Keeping {
+// keeps returns why a critical instance stays in answers, or NotKept.
+func (g *guards) keeps(i *catalog.Instance) KeepReason {
 	if !g.on || i.Guard == nil || !g.braked && !g.none {
 		return NotKept
 	}
@@ -72,7 +72,7 @@ func (g *guards) keeps(i *catalog.Instance) Keeping {
 	return NotKept
 }
 
-// rampOf is how much of its weight a healthy instance has, in parts of catalog.RampSteps.
+// rampOf returns the fraction of its weight that a healthy instance has, in steps of 1/catalog.RampSteps.
 func (g *guards) rampOf(i *catalog.Instance) int {
 	if g.on && i.Guard != nil {
 		if turn := g.snap.Turn(i); turn != nil && !turn.Fell {
@@ -85,8 +85,8 @@ func (g *guards) rampOf(i *catalog.Instance) int {
 // maxWeight is the largest weight of an SRV record (RFC 2782).
 const maxWeight = 65535
 
-// slowStart gives candidates that start slowly their part of the weight. The weights of
-// all are multiplied first, for the usual weight of 1 has no parts; what counts are their proportions.
+// slowStart reduces the weights of instances in slow start. It first scales up all weights, because the usual weight of
+// 1 cannot be divided. Only the proportions matter.
 func slowStart(live []candidate) {
 	largest, starting := 1, false
 	for _, c := range live {

@@ -196,7 +196,7 @@ func TestGuardsAreExplained(t *testing.T) {
 	if b := step.Brake; b == nil || b.Failed != 2 || b.Of != 3 {
 		t.Errorf("brake %+v", b)
 	}
-	for i, want := range []dns.Keeping{dns.ByBrake, dns.NotKept, dns.ByBrake} {
+	for i, want := range []dns.KeepReason{dns.ByBrake, dns.NotKept, dns.ByBrake} {
 		c := step.Considered[i]
 		if c.Kept != want || !c.Verdict.In() {
 			t.Errorf("%s: kept %v, %v", c.Node.Name, c.Kept, c.Verdict)
@@ -293,14 +293,14 @@ func TestLongestTTL(t *testing.T) {
 	cfg := dns.DefaultConfig()
 	cfg.ServiceTTL = map[string]time.Duration{"web": 30 * time.Second, "*": 5 * time.Second}
 	cfg.MaxServiceTTL = time.Minute
-	wish := func(d time.Duration) *catalog.InstanceDNS { return &catalog.InstanceDNS{TTL: &d} }
+	options := func(d time.Duration) *catalog.InstanceDNS { return &catalog.InstanceDNS{TTL: &d} }
 	for _, tt := range []struct {
 		name string
 		asks *catalog.InstanceDNS
 		want time.Duration
 	}{
 		{"web", nil, 30 * time.Second}, {"Web", &catalog.InstanceDNS{}, 30 * time.Second}, {"db", nil, 5 * time.Second},
-		{"db", wish(10 * time.Second), 10 * time.Second}, {"db", wish(time.Hour), time.Minute}, {"web", wish(time.Second), 30 * time.Second},
+		{"db", options(10 * time.Second), 10 * time.Second}, {"db", options(time.Hour), time.Minute}, {"web", options(time.Second), 30 * time.Second},
 	} {
 		if got := cfg.LongestTTL(&catalog.Instance{Name: tt.name, DNS: tt.asks}); got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)

@@ -25,8 +25,8 @@ import (
 	"muster/metrics"
 )
 
-// ResponseWriter takes the reply to one query. Write is called once at most, but for zone transfers over TCP, and
-// does not keep the bytes; it may block no longer than the transport's write deadline.
+// ResponseWriter receives the reply to one query. Write is called at most once, except for a zone transfer on a
+// [StreamWriter]. It must not keep the bytes, or block beyond the transport's write deadline.
 type ResponseWriter interface {
 	Client() netip.Addr
 	UDP() bool
@@ -40,54 +40,53 @@ type StreamWriter interface {
 	Stream()
 }
 
-// Deps are what a handler reports to. Metrics is required; a nil Logger drops what is said, and
-// without Recursor the tries of recursors are not counted.
+// Deps are the dependencies of a Handler. Only Metrics is required.
 type Deps struct {
 	Logger  *slog.Logger
 	Metrics *metrics.DNS
 
 	Recursor *metrics.Recursor
 
-	// Updates has the leader make dynamic updates. Nil: they are not implemented.
-	Updates PassOn
+	// Updates forwards dynamic updates to the leader. If it is nil, they get NOTIMP.
+	Updates UpdateForwarder
 
-	// Transfers serves copies of the zones. Nil: they are refused.
+	// Transfers serves zone transfers. If it is nil, they are refused.
 	Transfers Transfers
 }
 
-// settings is everything a reload replaces, as one value: a query sees the old or the new, never a mixture.
+// settings holds everything that a reload replaces. A query sees either the old or the new settings, never a mixture.
 type settings struct {
 	cfg      Config
 	resolver *Resolver
-	recursor *upstream.Resolver // nil: none
+	recursor *upstream.Resolver // nil if there is none
 	nsid     string             // hexadecimal
 	rate     *ratelimit.Limit
 }
 
 // Handler turns query messages into reply messages.
 type Handler struct {
-	src      Source
-	log      *slog.Logger
-	metrics  *metrics.DNS
-	upstream *metrics.Recursor
-	rng      *rand.Rand
-	current  atomic.Pointer[settings]
-	forwards chan struct{} // one token per query that waits for recursors
-	cookies  *cookie.Checker
-	rates    *ratelimit.Table
-	paths    pathmtu.Paths
-	book     *dnssec.Book
-	signed   signedQuestions
-	large    largeAnswers
-	unsigned atomic.Int64 // when servers may be asked for signatures again
-	updates  PassOn
-	unpassed throttle.Log // updates that did not get to the leader
-	unsealed throttle.Log // bad signatures
+	src                Source
+	log                *slog.Logger
+	metrics            *metrics.DNS
+	upstream           *metrics.Recursor
+	rng                *rand.Rand
+	current            atomic.Pointer[settings]
+	forwards           chan struct{} // one token per query that waits for a recursor or a signing server
+	cookies            *cookie.Checker
+	rates              *ratelimit.Table
+	paths              pathmtu.Paths
+	signatures         *dnssec.SignatureCache
+	signed             signedQuestions
+	large              largeAnswers
+	signingPausedUntil atomic.Int64 // Unix nanoseconds before which no server is asked for signatures
+	updates            UpdateForwarder
+	forwardErrorLog    throttle.Log
+	badTSIGLog         throttle.Log
 
-	transfers Transfers // nil: nobody serves copies of the zones here
+	transfers Transfers // nil if this agent serves no zone transfers
 }
 
-// NewHandler makes a handler for a configuration, which it validates. It starts nothing.
+// NewHandler validates the configuration and returns a handler. It starts no goroutines.
 func NewHandler(cfg Config, src Source, deps Deps) (*Handler, error) {
 	if deps.Metrics == nil {
 		return nil, errors.New("dns: metrics are missing")
@@ -95,8 +94,8 @@ func NewHandler(cfg Config, src Source, deps Deps) (*Handler, error) {
 	if deps.Logger == nil {
 		deps.Logger = slog.New(slog.DiscardHandler)
 	}
-	h := &Handler{src: src, log: deps.Logger, metrics: deps.Metrics, upstream: deps.Recursor, updates: deps.Updates, transfers: deps.Transfers, rng: rand.New(global{}), book: dnssec.NewBook()}
-	h.signed.seed, h.large.from = maphash.MakeSeed(), largeCrowd
+	h := &Handler{src: src, log: deps.Logger, metrics: deps.Metrics, upstream: deps.Recursor, updates: deps.Updates, transfers: deps.Transfers, rng: rand.New(GlobalSource{}), signatures: dnssec.NewSignatureCache()}
+	h.signed.seed, h.large.minInstances = maphash.MakeSeed(), largeService
 	now := time.Now()
 	h.cookies, h.rates = cookie.New(now), ratelimit.NewTable(now)
 	if err := h.Reload(cfg); err != nil {
@@ -106,11 +105,11 @@ func NewHandler(cfg Config, src Source, deps Deps) (*Handler, error) {
 	return h, nil
 }
 
-// global draws from the process' generator, which is safe for concurrent use and
-// has no seed: as a stateless source it makes a rand.Rand that many may share.
-type global struct{}
+// GlobalSource is a rand.Source that reads the process-wide generator. It has no state, so a rand.Rand made from it is
+// safe for concurrent use.
+type GlobalSource struct{}
 
-func (global) Uint64() uint64 { return rand.Uint64() }
+func (GlobalSource) Uint64() uint64 { return rand.Uint64() }
 
 // Reload replaces the configuration atomically. It keeps the old one if the new one is invalid.
 func (h *Handler) Reload(cfg Config) error {
@@ -125,138 +124,137 @@ func (h *Handler) Reload(cfg Config) error {
 	h.current.Store(&settings{
 		cfg: cfg, resolver: resolver, recursor: upstream.New(upstreamConfig(&cfg), before, h.log, h.upstream), nsid: hex.EncodeToString([]byte(cfg.NSID)),
 		rate: ratelimit.New(ratelimit.Settings{
-			Answers: cfg.RateLimit, Errors: cfg.RateLimitErrors, Size: ownSize, Slip: cfg.RateLimitSlip, Exempt: cfg.RateLimitExempt,
+			Answers: cfg.RateLimit, Errors: cfg.RateLimitErrors, Size: UDPSize, Slip: cfg.RateLimitSlip, Exempt: cfg.RateLimitExempt,
 		}, h.rates),
 	})
 	return nil
 }
 
-// ServeWire answers one query message. This is the one place that writes to a
-// client. ctx bounds the wait for recursors; nothing else waits.
-func (h *Handler) ServeWire(ctx context.Context, w ResponseWriter, wire []byte) {
+// ServeWire answers one query message. ctx limits the wait for recursors and other servers.
+func (h *Handler) ServeWire(ctx context.Context, w ResponseWriter, msg []byte) {
 	started := time.Now()
-	head, ok := readHead(wire)
-	if !ok || head.response {
+	head, ok := ReadHeader(msg)
+	if !ok || head.Response {
 		h.metrics.Dropped()
 		return
 	}
-	w, head, wire, done := h.special(ctx, w, head, wire)
+	w, head, msg, done := h.preprocess(ctx, w, head, msg)
 	if done {
 		return
 	}
 	set := h.current.Load()
-	q, code := readQuery(head, wire)
+	q, code := readQuery(head, msg)
 	if code == dns.RcodeSuccess {
 		q.client, q.udp = w.Client().Unmap(), w.UDP()
-		h.takeCookie(q, started)
+		h.checkCookie(q, started)
 		q.size = h.paths.Limit(q.client, set.udpSize(q.edns, q.client), started)
 	}
 	var r reply
-	if head.opcode == dns.OpcodeUpdate && h.updates != nil {
-		r = h.passUpdate(ctx, w, head, wire)
+	if head.Opcode == dns.OpcodeUpdate && h.updates != nil {
+		r = h.forwardUpdate(ctx, w, head, msg)
 	} else {
-		r = h.answer(ctx, set, head, wire, q, code)
+		r = h.answer(ctx, set, head, msg, q, code)
 	}
 	if w.UDP() {
-		r = h.limit(set, w.Client(), wire, q, r, started)
+		r = h.rateLimit(set, w.Client(), msg, q, r, started)
 	}
-	if r.wire == nil {
+	if r.msg == nil {
 		return
 	}
-	if err := w.Write(r.wire); err != nil {
+	if err := w.Write(r.msg); err != nil {
 		h.log.Debug("dns reply not sent", "client", w.Client(), "error", err)
 	}
 	took := time.Since(started)
-	h.metrics.Query(metrics.Slow, r.qtype, rcodeName(r.rcode), took)
+	h.metrics.Query(metrics.Slow, r.qtype, RcodeName(r.rcode), took)
 	if set.sampled(h.rng) {
 		h.logQuery(w.Client(), metrics.Slow, q, r, took)
 	}
 }
 
-// reply is a reply in wire form and what is said of it.
+// reply is a packed reply with its labels for metrics and logs.
 type reply struct {
-	wire   []byte
+	msg    []byte
 	rcode  int
-	qtype  string // for the metrics
+	qtype  string // metric label
 	reason Reason
 }
 
-// answer makes the reply to a query, or to one that code says cannot be read. A panic on
-// the way is a bug that must not take the agent down: it becomes SERVFAIL.
-func (h *Handler) answer(ctx context.Context, set *settings, head head, wire []byte, q *query, code int) (r reply) {
+// answer builds the reply to a query. If code is not NOERROR, the query was malformed and gets that code. A panic
+// becomes SERVFAIL, so that a bug does not stop the agent.
+func (h *Handler) answer(ctx context.Context, set *settings, head Header, msg []byte, q *query, code int) (r reply) {
 	defer func() {
 		if p := recover(); p != nil {
-			h.log.Error("dns reply failed", "query", hex.EncodeToString(wire), "panic", p, "stack", string(debug.Stack()))
-			r = h.bare(head, nil, dns.RcodeServerFailure, "other")
+			h.log.Error("dns reply failed", "query", hex.EncodeToString(msg), "panic", p, "stack", string(debug.Stack()))
+			r = h.errorReply(head, nil, dns.RcodeServerFailure, "other")
 		}
 	}()
 	if code != dns.RcodeSuccess {
-		return h.bare(head, wire, code, "other")
+		return h.errorReply(head, msg, code, "other")
 	}
-	if r, ok := h.answerLarge(set, wire, q, false); ok {
+	if r, ok := h.answerLarge(set, msg, q, false); ok {
 		return r
 	}
-	a := h.decide(ctx, set, q)
-	if a.crowd >= h.large.from && !a.signed {
-		if r, ok := h.answerLarge(set, wire, q, true); ok {
+	a := h.answerQuestion(ctx, set, q)
+	if a.Instances >= h.large.minInstances && !a.Signed {
+		if r, ok := h.answerLarge(set, msg, q, true); ok {
 			return r
 		}
 	}
 	m := set.compose(q, a)
 	qtype := dns.TypeToString[q.question.Qtype]
-	if a.signed {
-		packed, err := packWhole(m, q.limit(), q.udp)
+	if a.Signed {
+		packed, err := PackSigned(m, q.limit(), q.udp)
 		if err != nil {
 			h.log.Error("signed dns reply does not pack", "name", q.question.Name, "type", qtype, "error", err)
-			return h.bare(head, wire, dns.RcodeServerFailure, qtype)
+			return h.errorReply(head, msg, dns.RcodeServerFailure, qtype)
 		}
-		return reply{wire: packed, rcode: m.Rcode, qtype: qtype, reason: a.Reason}
+		return reply{msg: packed, rcode: m.Rcode, qtype: qtype, reason: a.Reason}
 	}
-	packed, cut, err := pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
+	packed, cut, err := Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
 	if cut && a.Authoritative && a.Outside == "" {
-		// Chance decided what was left out. The client's turn has to.
-		q.settled = true
-		a = h.decide(ctx, set, q)
+		// The dropped records were random. Resolve again so that the client's seed selects them.
+		q.stableOrder = true
+		a = h.answerQuestion(ctx, set, q)
 		m = set.compose(q, a)
-		packed, _, err = pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
+		packed, _, err = Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
 	}
 	if err != nil {
 		h.log.Error("dns reply does not pack", "name", q.question.Name, "type", qtype, "error", err)
-		return h.bare(head, wire, dns.RcodeServerFailure, qtype)
+		return h.errorReply(head, msg, dns.RcodeServerFailure, qtype)
 	}
-	return reply{wire: packed, rcode: m.Rcode, qtype: qtype, reason: a.Reason}
+	return reply{msg: packed, rcode: m.Rcode, qtype: qtype, reason: a.Reason}
 }
 
-// bare makes a reply that says no more than a code.
-func (h *Handler) bare(head head, wire []byte, rcode int, qtype string) reply {
-	packed, err := head.bare(wire, rcode).Pack()
+// errorReply builds a reply that has only a response code.
+func (h *Handler) errorReply(head Header, msg []byte, rcode int, qtype string) reply {
+	packed, err := head.ErrorReply(msg, rcode).Pack()
 	if err != nil {
 		panic("dns: a bare header does not pack: " + err.Error())
 	}
-	r := reply{wire: packed, rcode: rcode, qtype: qtype}
+	r := reply{msg: packed, rcode: rcode, qtype: qtype}
 	if rcode == dns.RcodeServerFailure {
 		r.reason.Kind = InternalError
 	}
 	return r
 }
 
-// decide finds the answer to a readable query. A panic on the way must not look like
-// a missing name either: it becomes SERVFAIL, with the question and an extended error.
-func (h *Handler) decide(ctx context.Context, set *settings, q *query) (a Answer) {
+// answerQuestion finds the answer to a well-formed query. A panic becomes SERVFAIL with an extended error, so that it
+// cannot look like a missing name.
+func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (a Answer) {
 	defer func() {
 		if p := recover(); p != nil {
 			h.log.Error("dns question failed", "name", q.question.Name, "type", q.question.Qtype, "panic", p, "stack", string(debug.Stack()))
-			a = failed(InternalError)
+			a = Failed(InternalError)
 		}
 	}()
-	if early, done := set.refuse(q); done {
+	if early, done := set.earlyAnswer(q); done {
 		return early
 	}
 	view, question := h.src.View(), Question{
-		Name: q.question.Name, Type: q.question.Qtype, UDP: q.udp, NoEDNS: !q.edns.present, Client: q.origin(),
-		turn: balance.TurnOf(q.origin(), time.Now().Unix()), settled: q.settled,
+		Name: q.question.Name, Type: q.question.Qtype, UDP: q.udp, NoEDNS: !q.edns.Present, Client: q.origin(),
+		Seed: balance.ClientSeed(q.origin(), time.Now().Unix()), StableOrder: q.stableOrder,
 	}
-	if view.Signing != nil && q.edns.do {
+	if view.Signing != nil && q.edns.DO {
 		a = h.resolveSigned(ctx, set, question, view)
 	} else {
 		a = set.resolver.Resolve(question, view, h.rng)
@@ -268,19 +266,19 @@ func (h *Handler) decide(ctx context.Context, set *settings, q *query) (a Answer
 		return h.follow(ctx, set, q, a)
 	}
 	if set.recurses(q) {
-		if targets := set.resolver.targetsOutside(&a); len(targets) > 0 {
+		if targets := set.resolver.ExternalTargets(&a); len(targets) > 0 {
 			return h.addTargets(ctx, set, q, a, targets)
 		}
 	}
 	return a
 }
 
-// refuse answers what needs no look at the catalog.
-func (s *settings) refuse(q *query) (Answer, bool) {
+// earlyAnswer answers the queries that need no catalog.
+func (s *settings) earlyAnswer(q *query) (Answer, bool) {
 	switch {
-	case q.edns.version > 0:
+	case q.edns.Version > 0:
 		return Answer{Rcode: dns.RcodeBadVers}, true
-	case q.edns.malformed:
+	case q.edns.Malformed:
 		return Answer{Rcode: dns.RcodeFormatError}, true
 	case q.empty() && q.cookie == cookie.Bad:
 		return Answer{Rcode: dns.RcodeBadCookie}, true
@@ -294,7 +292,7 @@ func (s *settings) refuse(q *query) (Answer, bool) {
 	return refuseType(q.question.Qtype)
 }
 
-// refuseType answers questions of a type that no name has.
+// refuseType rejects query types that no name can have.
 func refuseType(qtype uint16) (Answer, bool) {
 	switch qtype {
 	case dns.TypeNone, dns.TypeOPT, dns.TypeTSIG:
@@ -305,44 +303,44 @@ func refuseType(qtype uint16) (Answer, bool) {
 	return Answer{}, false
 }
 
-// offersRecursion reports whether recursors are asked for a client.
+// offersRecursion reports whether a client may use the recursors.
 func (s *settings) offersRecursion(client netip.Addr) bool {
 	return s.recursor != nil && contains(s.cfg.RecursorNetworks, client)
 }
 
-// udpSize is the most octets of a reply over UDP to a client.
-func (s *settings) udpSize(e edns, client netip.Addr) int {
-	if e.present && e.size > ownSize && contains(s.cfg.UnfragmentedNetworks, client) {
-		return int(e.size)
+// udpSize returns the size limit of a UDP reply to a client.
+func (s *settings) udpSize(e EDNS, client netip.Addr) int {
+	if e.Present && e.Size > UDPSize && contains(s.cfg.UnfragmentedNetworks, client) {
+		return int(e.Size)
 	}
-	return e.udpSize()
+	return e.UDPLimit()
 }
 
-// compose makes the reply message of an answer. The OPT record comes last.
+// compose builds the reply message for an answer. The OPT record comes last.
 func (s *settings) compose(q *query, a Answer) *dns.Msg {
 	m := &dns.Msg{
 		MsgHdr: dns.MsgHdr{
 			Id: q.msg.Id, Response: true, Authoritative: a.Authoritative, Rcode: a.Rcode,
 			RecursionDesired: q.msg.RecursionDesired, CheckingDisabled: q.msg.CheckingDisabled,
-			RecursionAvailable: s.offersRecursion(q.client), AuthenticatedData: a.Validated, Truncated: a.Cut,
+			RecursionAvailable: s.offersRecursion(q.client), AuthenticatedData: a.Validated, Truncated: a.Truncated,
 		},
 		Compress: !s.cfg.DisableCompression,
 		Question: q.msg.Question,
 		Answer:   a.Answer, Ns: a.Ns, Extra: a.Extra,
 	}
-	own := options{nsid: s.nsid, cookie: q.cookies, personal: a.Personal, errors: a.extended(contains(s.cfg.ExplainNetworks, q.client))}
+	own := ReplyOptions{NSID: s.nsid, Cookie: q.cookies, Personal: a.Personal, Errors: a.ExtendedErrors(contains(s.cfg.ExplainNetworks, q.client))}
 	if !q.udp {
-		own.idle = s.cfg.Limits.Idle
+		own.Idle = s.cfg.Limits.Idle
 	}
-	if o := q.edns.reply(own); o != nil {
+	if o := q.edns.ReplyOPT(own); o != nil {
 		m.Extra = append(m.Extra, o)
 	}
 	return m
 }
 
-func rcodeName(code int) string {
+func RcodeName(code int) string {
 	if code == dns.RcodeBadVers {
-		return "BADVERS" // miekg names 16 after TSIG
+		return "BADVERS" // miekg/dns calls 16 BADSIG
 	}
 	if name, ok := dns.RcodeToString[code]; ok {
 		return name

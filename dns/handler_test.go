@@ -19,9 +19,9 @@ func TestPanicIsServfail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := h.answer(t.Context(), h.current.Load(), head{id: 7, rd: true}, nil, new(query), dns.RcodeSuccess) // a query without a message
+	r := h.answer(t.Context(), h.current.Load(), Header{ID: 7, RD: true}, nil, new(query), dns.RcodeSuccess) // a query without a message
 	m := new(dns.Msg)
-	if err := m.Unpack(r.wire); err != nil || m.Id != 7 || m.Rcode != dns.RcodeServerFailure || r.rcode != m.Rcode || r.reason.Kind != InternalError {
+	if err := m.Unpack(r.msg); err != nil || m.Id != 7 || m.Rcode != dns.RcodeServerFailure || r.rcode != m.Rcode || r.reason.Kind != InternalError {
 		t.Errorf("%s (%v), code %d, %s", m, err, r.rcode, r.reason)
 	}
 }

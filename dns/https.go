@@ -21,8 +21,8 @@ import (
 	"muster/metrics"
 )
 
-// httpsPath is the only path that DNS over HTTPS serves. A DNS client must not reach anything else.
-const httpsPath = "/dns-query"
+// DoHPath is the only path that DNS over HTTPS serves. A DNS client must not reach anything else.
+const DoHPath = "/dns-query"
 
 const (
 	// dnsMessageType is the media type of queries and replies (RFC 8484 section 6).
@@ -59,7 +59,7 @@ func (s *Server) newHTTPServer() *http.Server {
 
 // httpsConn is a connection that net/http reads and writes.
 type httpsConn struct {
-	*tcpConn
+	*clientConn
 	pipeline chan struct{} // one token per query that is being resolved
 }
 
@@ -97,10 +97,10 @@ func (s *Server) serveHTTP(t *tlsStream) {
 		return
 	}
 	c := t.records.https
-	s.closeWhenIdle(c.tcpConn, t.records.closed)
+	s.closeWhenIdle(c.clientConn, t.records.closed)
 	if t.records.writeTimedOut.Load() {
 		s.metrics.ConnEnded(metrics.ConnSlow)
-	} else if _, err := s.idleUntil(c.tcpConn); err != nil {
+	} else if _, err := s.idleUntil(c.clientConn); err != nil {
 		s.countEnd(err)
 	}
 	for range cap(c.pipeline) {
@@ -110,7 +110,7 @@ func (s *Server) serveHTTP(t *tlsStream) {
 
 // closeWhenIdle waits until a connection is closed. The idle timeout of net/http starts again with every request, valid
 // or not, so this function closes a connection that carries no DNS queries.
-func (s *Server) closeWhenIdle(c *tcpConn, closed <-chan struct{}) {
+func (s *Server) closeWhenIdle(c *clientConn, closed <-chan struct{}) {
 	for {
 		until, _ := s.idleUntil(c)
 		left := time.Until(until.Add(goAwayTime))
@@ -163,7 +163,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	header, status := w.Header(), http.StatusOK
 	if failure == nil {
 		header.Set("Content-Type", dnsMessageType)
-		header.Set("Cache-Control", "max-age="+strconv.FormatUint(uint64(lifetime(body)), 10))
+		header.Set("Cache-Control", "max-age="+strconv.FormatUint(uint64(cacheLifetime(body)), 10))
 	} else if status = failure.status; failure.text != "" {
 		header.Set("Content-Type", "text/plain; charset=utf-8")
 		body = []byte(failure.text + "\n")
@@ -193,7 +193,7 @@ func (s *Server) answerRequest(c *httpsConn, r *http.Request) ([]byte, *httpErro
 	default:
 		return nil, &httpError{http.StatusServiceUnavailable, "too many queries at once"}
 	}
-	reply, err := s.exchange(c.tcpConn, query)
+	reply, err := s.exchange(c.clientConn, query)
 	switch {
 	case errors.Is(err, errEvicted):
 		return nil, &httpError{http.StatusServiceUnavailable, err.Error()}
@@ -205,7 +205,7 @@ func (s *Server) answerRequest(c *httpsConn, r *http.Request) ([]byte, *httpErro
 
 // readRequest returns the DNS query that a request carries.
 func readRequest(r *http.Request) ([]byte, *httpError) {
-	if r.URL.Path != httpsPath {
+	if r.URL.Path != DoHPath {
 		return nil, &httpError{status: http.StatusNotFound}
 	}
 	var query []byte
@@ -232,43 +232,43 @@ func readRequest(r *http.Request) ([]byte, *httpError) {
 	if len(query) > maxQuery {
 		return nil, &httpError{http.StatusRequestEntityTooLarge, fmt.Sprintf("a DNS message can have at most %d octets", maxQuery)}
 	}
-	if h, ok := readHead(query); !ok || h.response {
+	if h, ok := ReadHeader(query); !ok || h.Response {
 		return nil, &httpError{http.StatusBadRequest, "this is not a DNS query"}
 	}
 	return query, nil
 }
 
-// lifetime is how many seconds HTTP may keep a reply: the least TTL of its answers, or for one without any,
-// as long as its SOA record says that there are none (RFC 8484 section 5.1, RFC 2308 section 5).
-func lifetime(reply []byte) uint32 {
-	h, ok := readHead(reply)
+// cacheLifetime returns how many seconds HTTP caches may keep a reply. That is the lowest TTL of its answers, or else
+// the negative TTL of its SOA record (RFC 8484 section 5.1, RFC 2308 section 5).
+func cacheLifetime(reply []byte) uint32 {
+	h, ok := ReadHeader(reply)
 	if !ok {
 		return 0
 	}
 	if rcode := int(reply[3] & 0xf); rcode != dns.RcodeSuccess && rcode != dns.RcodeNameError {
 		return 0
 	}
-	off, ok := skipQuestions(reply, h.counts[0])
+	off, ok := SkipQuestions(reply, h.Counts[0])
 	if !ok {
 		return 0
 	}
-	least, any := uint32(maxTTL), false
-	for i := range int(h.counts[1]) + int(h.counts[2]) {
-		var r record
-		if r, off, ok = nextRecord(reply, off); !ok {
+	lowest, found := uint32(MaxTTL), false
+	for i := range int(h.Counts[1]) + int(h.Counts[2]) {
+		var r Record
+		if r, off, ok = NextRecord(reply, off); !ok {
 			return 0
 		}
-		answer := i < int(h.counts[1])
-		if !answer && (h.counts[1] > 0 || r.rtype != dns.TypeSOA || len(r.data) < 4) {
+		answer := i < int(h.Counts[1])
+		if !answer && (h.Counts[1] > 0 || r.Type != dns.TypeSOA || len(r.Data) < 4) {
 			continue
 		}
-		least, any = min(least, r.ttl), true
+		lowest, found = min(lowest, r.TTL), true
 		if !answer {
-			least = min(least, binary.BigEndian.Uint32(r.data[len(r.data)-4:])) // its last field
+			lowest = min(lowest, binary.BigEndian.Uint32(r.Data[len(r.Data)-4:])) // SOA MINIMUM
 		}
 	}
-	if !any {
+	if !found {
 		return 0
 	}
-	return least
+	return lowest
 }

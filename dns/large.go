@@ -10,61 +10,61 @@ import (
 )
 
 const (
-	// largeCrowd is from how many instances on an answer is large.
-	largeCrowd = 500
-	// largeBytes bounds what is kept of large answers beside that which the workers keep themselves.
+	// largeService is the number of instances from which an answer counts as large.
+	largeService = 500
+	// largeBytes limits the shared cache of large responses. It is in addition to the workers' caches.
 	largeBytes = cacheBytes / 4
 )
 
-// largeAnswers are images of answers about services with many instances. They take long to make, so it is done once for all workers, and
-// queries with options, which no worker answers, are answered from them, too.
+// largeAnswers caches the responses for services with many instances. They are slow to build, so all workers share
+// them. The slow path also uses them for queries with EDNS options.
 type largeAnswers struct {
-	from int // instances
-	// patched is told of each image that was patched, and what it would be if it were made anew. Nil but in tests.
-	patched func(im, anew *image)
+	minInstances int // minimum number of instances
+	// patched is a test hook. It gets each patched response and a freshly built one.
+	patched func(resp, rebuilt *packedResponse)
 	count   atomic.Int32
 
-	mu    sync.Mutex
-	known map[string]*largeAnswer
-	bytes int
-	uses  uint64
+	mu      sync.Mutex
+	entries map[string]*largeAnswer
+	bytes   int
+	uses    uint64
 }
 
-// largeAnswer is one of them.
+// largeAnswer is one entry of largeAnswers.
 type largeAnswer struct {
 	key  string
-	size int    // under the lock of all
+	size int    // guarded by largeAnswers.mu
 	used uint64 // likewise
 
-	mu     sync.Mutex // held while the image is made: others wait for it
-	image  *image     // nil: there is none
+	mu     sync.Mutex      // held while the response is built
+	resp   *packedResponse // nil if it cannot be cached
 	set    *settings
 	access *Access
-	moment catalog.Moment // at which image was made, or could not be made
-	// version is that of the rows of which image was made.
+	moment catalog.Moment // when the response was built, or failed to build
+	// version is the version of the snapshot that the response was built from.
 	version uint64
 }
 
-// largeKey is what a question is known by here. limited is that of [cache].
-func (q *plain) largeKey(room []byte, udp, limited bool) []byte {
+// largeKey appends the question's key in largeAnswers to buf. For limited, see [Cache.limited].
+func (q *simpleQuery) largeKey(room []byte, udp, limited bool) []byte {
 	kind := byte(0)
 	if limited {
 		kind |= 1
 	}
-	if udp && q.qtype == dns.TypeANY { // which has fewer records then
+	if udp && q.qtype == dns.TypeANY { // ANY gets fewer records over UDP
 		kind |= 2
 	}
 	return append(append(room, q.wireKey()...), kind)
 }
 
-// find returns what is known of a question, nil if its answer was not large so far.
+// find returns the entry for a key, or nil.
 func (s *largeAnswers) find(key []byte) *largeAnswer {
 	if s.count.Load() == 0 {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := s.known[string(key)]
+	l := s.entries[string(key)]
 	if l != nil {
 		s.uses++
 		l.used = s.uses
@@ -72,122 +72,122 @@ func (s *largeAnswers) find(key []byte) *largeAnswer {
 	return l
 }
 
-// note begins to keep the answer to a question.
-func (s *largeAnswers) note(key []byte) *largeAnswer {
+// add returns the entry for a key, and creates it if needed.
+func (s *largeAnswers) add(key []byte) *largeAnswer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := s.known[string(key)]
+	l := s.entries[string(key)]
 	if l == nil {
-		if s.known == nil {
-			s.known = map[string]*largeAnswer{}
+		if s.entries == nil {
+			s.entries = map[string]*largeAnswer{}
 		}
 		l = &largeAnswer{key: string(key)}
-		s.known[l.key] = l
+		s.entries[l.key] = l
 	}
 	s.uses++
 	l.used = s.uses
-	s.count.Store(int32(len(s.known)))
+	s.count.Store(int32(len(s.entries)))
 	return l
 }
 
-// weigh takes notice of how many bytes an answer has. When all have too many, those go that were not asked for the longest.
-func (s *largeAnswers) weigh(l *largeAnswer, size int) {
+// setSize records an entry's size, and evicts the least recently used entries while the total is over the limit.
+func (s *largeAnswers) setSize(l *largeAnswer, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.known[l.key] != l {
+	if s.entries[l.key] != l {
 		return
 	}
 	s.bytes += size - l.size
 	l.size = size
 	for s.bytes > largeBytes {
 		oldest := l
-		for _, o := range s.known {
+		for _, o := range s.entries {
 			if o.used < oldest.used {
 				oldest = o
 			}
 		}
-		delete(s.known, oldest.key)
+		delete(s.entries, oldest.key)
 		s.bytes -= oldest.size
 	}
-	s.count.Store(int32(len(s.known)))
+	s.count.Store(int32(len(s.entries)))
 }
 
-// compileOnce is compile, for all workers together if the answer is large. When such an answer has to be made anew the image is nil: the
-// slow path does that, and the worker goes on.
-func (c *cache) compileOnce(q *plain) *image {
-	if c.signs() {
+// compileShared is compile, but shares large responses between workers. It returns nil if a large response must be
+// rebuilt. The slow path does that, so that the worker is not held up.
+func (c *Cache) compileShared(q *simpleQuery) *packedResponse {
+	if c.wantsSignatures() {
 		return c.compile(q)
 	}
-	var room [maxName + 3]byte
+	var room [MaxName + 3]byte
 	key := q.largeKey(room[:0], c.udp, c.limited())
 	if l := c.h.large.find(key); l != nil {
 		if !l.mu.TryLock() {
 			return nil
 		}
 		defer l.mu.Unlock()
-		if !l.holds(c) {
+		if !l.valid(c) {
 			return nil
 		}
-		return l.own(c, q)
+		return l.copyFor(c, q)
 	}
-	im := c.compile(q)
-	if im != nil && im.crowd >= c.h.large.from {
-		l := c.h.large.note(key)
+	resp := c.compile(q)
+	if resp != nil && resp.instances >= c.h.large.minInstances {
+		l := c.h.large.add(key)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.put(c, im)
+		l.put(c, resp)
 	}
-	return im
+	return resp
 }
 
-// get returns the image as it is now, made anew if something has changed; nil if it cannot be made.
-func (l *largeAnswer) get(c *cache, q *plain) *image {
+// get returns the current response. It patches or rebuilds an outdated one, and returns nil if that fails.
+func (l *largeAnswer) get(c *Cache, q *simpleQuery) *packedResponse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.holds(c) {
-		return l.own(c, q)
+	if l.valid(c) {
+		return l.copyFor(c, q)
 	}
-	c.begin() // it may have waited for the lock
-	if !c.open {
+	c.Begin() // the view may have changed during the wait for the lock
+	if !c.usable {
 		return nil
 	}
-	var im *image
+	var resp *packedResponse
 	if l.set == c.set && l.access == c.access && l.moment.SameState(c.moment) {
-		im = c.patch(l, q)
-		if im != nil && c.h.large.patched != nil {
-			c.h.large.patched(im, c.compile(q))
+		resp = c.patch(l, q)
+		if resp != nil && c.h.large.patched != nil {
+			c.h.large.patched(resp, c.compile(q))
 		}
 	}
-	if im == nil {
-		im = c.compile(q)
+	if resp == nil {
+		resp = c.compile(q)
 	}
-	l.put(c, im)
-	return l.own(c, q)
+	l.put(c, resp)
+	return l.copyFor(c, q)
 }
 
-// holds reports whether there would be no other image now.
-func (l *largeAnswer) holds(c *cache) bool {
+// valid reports whether building the response again would give the same result.
+func (l *largeAnswer) valid(c *Cache) bool {
 	if l.set != c.set || l.access != c.access || !l.moment.SameState(c.moment) {
 		return false
 	}
-	return l.image == nil && l.moment == c.moment || l.image != nil && l.image.holds()
+	return l.resp == nil && l.moment == c.moment || l.resp != nil && l.resp.valid()
 }
 
-// own returns the image for a worker. What is large in it is shared.
-func (l *largeAnswer) own(c *cache, q *plain) *image {
-	if l.image == nil {
+// copyFor returns a shallow copy of the response with the worker's own metrics cell.
+func (l *largeAnswer) copyFor(c *Cache, q *simpleQuery) *packedResponse {
+	if l.resp == nil {
 		return nil
 	}
-	own := *l.image
+	own := *l.resp
 	own.cell = c.cellOf(&own, q.qtype)
 	return &own
 }
 
-func (l *largeAnswer) put(c *cache, im *image) {
-	l.image, l.set, l.access, l.moment, l.version = im, c.set, c.access, c.moment, c.view.Snapshot.Version()
+func (l *largeAnswer) put(c *Cache, resp *packedResponse) {
+	l.resp, l.set, l.access, l.moment, l.version = resp, c.set, c.access, c.moment, c.view.Snapshot.Version()
 	size := slotBytes
-	if im != nil {
-		size = im.size
+	if resp != nil {
+		size = resp.size
 	}
-	c.h.large.weigh(l, size)
+	c.h.large.setSize(l, size)
 }

@@ -11,55 +11,57 @@ import (
 	"muster/dns/balance"
 )
 
-// mostPatched is how many instances may have changed so that an image is patched. Beyond that it is made anew.
-const mostPatched = 64
+// maxPatched is the number of changed instances up to which a response is patched and not rebuilt.
+const maxPatched = 64
 
-// members says which instances an image is made of, if each record depends on one of them alone.
-type members struct {
-	service string            // empty: they have to be looked at together
-	order   []unitPlace       // of the units
-	some    []catalog.Touched // a few of them
+// patchInfo maps a response's records to instances. It is set only if each record depends on a single instance.
+type patchInfo struct {
+	service string            // empty if the response cannot be patched
+	order   []ringPosition    // one per selectable record
+	sample  []catalog.Touched // a few of the instances
 }
 
-// unitPlace is what units stand in the order of, see [balance.NewPlan].
-type unitPlace struct {
+// ringPosition is the sort key of a selectable record; see [balance.NewPlan].
+type ringPosition struct {
 	priority int
-	place    uint64
+	position uint64
 }
 
-func (a unitPlace) compare(b unitPlace) int {
-	return cmp.Or(cmp.Compare(a.priority, b.priority), cmp.Compare(a.place, b.place))
+func (a ringPosition) compare(b ringPosition) int {
+	return cmp.Or(cmp.Compare(a.priority, b.priority), cmp.Compare(a.position, b.position))
 }
 
-// apart reports whether an answer has a record for each instance, or none, and no limit but that of the message.
-func (c *cache) apart(q *plain, a *Answer, seen *watch) bool {
+// patchable reports whether an answer has one record per instance, or no records, and no limit other than the message
+// size.
+func (c *Cache) patchable(q *simpleQuery, a *Answer, seen *Dependencies) bool {
 	switch {
-	case seen.some == nil, seen.joined, c.set.cfg.ARecordLimit > 0, c.limited():
+	case seen.Sample == nil, seen.Coupled, c.set.cfg.ARecordLimit > 0, c.limited():
 		return false
 	case q.qtype != dns.TypeA && q.qtype != dns.TypeAAAA && q.qtype != dns.TypeSRV:
 		return false
-	case len(seen.draws) == 0:
+	case len(seen.Draws) == 0:
 		return len(a.Answer) == 0
 	}
-	return len(seen.draws) == 1
+	return len(seen.Draws) == 1
 }
 
-// patch returns the image of a large answer after some of its instances have changed, or nil if it has to be made anew. The resolver
-// answers as if there were only those and one more, which has not changed: if its record is another one now, or anything beside the
-// records, then more has changed than single instances.
-func (c *cache) patch(l *largeAnswer, q *plain) *image {
-	old, snap := l.image, c.view.Snapshot
-	if old == nil || old.of.service == "" || snap.Version() < l.version {
+// patch updates a large response after a few instances have changed. It returns nil if the response must be rebuilt.
+//
+// The resolver sees only the changed instances and one unchanged instance, the witness. If the witness's record or the
+// fixed part of the response differs, the change affects more than single instances.
+func (c *Cache) patch(l *largeAnswer, q *simpleQuery) *packedResponse {
+	old, snap := l.resp, c.view.Snapshot
+	if old == nil || old.patch.service == "" || snap.Version() < l.version {
 		return nil
 	}
-	names, ok := snap.ChangedInstances(old.of.service, l.version, mostPatched)
+	names, ok := snap.ChangedInstances(old.patch.service, l.version, maxPatched)
 	if !ok {
 		return nil
 	}
 	var entries []catalog.Entry
 	look := func(n catalog.Touched) bool {
 		i := snap.Instance(n.Node, n.ServiceID)
-		if i == nil || !catalog.EqualFold(i.Name, old.of.service) {
+		if i == nil || !catalog.EqualFold(i.Name, old.patch.service) {
 			return false
 		}
 		entries = append(entries, snap.EntryOf(i))
@@ -67,117 +69,118 @@ func (c *cache) patch(l *largeAnswer, q *plain) *image {
 	}
 	changed := make(map[uint64]bool, len(names))
 	for _, n := range names {
-		changed[balance.Place(n.Node, n.ServiceID)] = true
+		changed[balance.Position(n.Node, n.ServiceID)] = true
 		look(n)
 	}
 	witness := uint64(0)
-	for _, n := range old.of.some {
-		if at := balance.Place(n.Node, n.ServiceID); witness == 0 && !changed[at] && look(n) {
+	for _, n := range old.patch.sample {
+		if at := balance.Position(n.Node, n.ServiceID); witness == 0 && !changed[at] && look(n) {
 			witness = at
 		}
 	}
 	if witness == 0 {
 		return nil
 	}
-	part := c.compileFrom(q, Subset{Service: old.of.service, Entries: entries})
-	if part == nil || part.of.service == "" || part.fixed != old.fixed || part.opt != old.opt || part.serial != old.serial ||
-		!bytes.Equal(part.wire[:part.text], old.wire[:old.text]) {
+	part := c.compileSubset(q, Subset{Service: old.patch.service, Entries: entries})
+	if part == nil || part.patch.service == "" || part.fixed != old.fixed || part.opt != old.opt || part.serial != old.serial ||
+		!bytes.Equal(part.data[:part.text], old.data[:old.text]) {
 		return nil
 	}
-	if len(old.of.order) == 0 && len(part.of.order) == 0 { // no instance has such a record
-		im := *old
-		im.marks = part.marks
-		return &im
+	if len(old.patch.order) == 0 && len(part.patch.order) == 0 { // no instance has a record of this type
+		resp := *old
+		resp.watches = part.watches
+		return &resp
 	}
-	return old.with(part, changed, witness)
+	return old.merge(part, changed, witness)
 }
 
-// with returns an image with the units of part in place of those that changed.
-func (im *image) with(part *image, changed map[uint64]bool, witness uint64) *image {
-	if len(im.of.order) == 0 || len(part.of.order) == 0 {
+// merge returns a copy of the response in which the records of the changed instances come from part.
+func (resp *packedResponse) merge(part *packedResponse, changed map[uint64]bool, witness uint64) *packedResponse {
+	if len(resp.patch.order) == 0 || len(part.patch.order) == 0 {
 		return nil
 	}
-	next := *im
-	next.marks, next.choice, next.each = part.marks, nil, 0
-	next.wire = append(make([]byte, 0, len(im.wire)+len(part.wire)-int(part.text)), im.wire[:im.text]...)
-	next.of.order = make([]unitPlace, 0, len(im.of.order)+len(part.of.order))
-	c := &choice{at: make([]uint32, 0, cap(next.of.order)+1), smallest: math.MaxInt}
-	add := func(unit []byte, at unitPlace) {
-		if n := len(next.of.order); n > 0 && next.of.order[n-1].priority != at.priority {
+	next := *resp
+	next.watches, next.selection, next.maxRecord = part.watches, nil, 0
+	next.data = append(make([]byte, 0, len(resp.data)+len(part.data)-int(part.text)), resp.data[:resp.text]...)
+	next.patch.order = make([]ringPosition, 0, len(resp.patch.order)+len(part.patch.order))
+	c := &selection{at: make([]uint32, 0, cap(next.patch.order)+1), smallest: math.MaxInt}
+	add := func(record []byte, at ringPosition) {
+		if n := len(next.patch.order); n > 0 && next.patch.order[n-1].priority != at.priority {
 			c.Ends = append(c.Ends, uint32(n))
 		}
-		next.of.order, c.at = append(next.of.order, at), append(c.at, uint32(len(next.wire)))
-		next.wire = append(next.wire, unit...)
-		next.each, c.smallest = max(next.each, uint16(len(unit))), min(c.smallest, len(unit))
+		next.patch.order, c.at = append(next.patch.order, at), append(c.at, uint32(len(next.data)))
+		next.data = append(next.data, record...)
+		next.maxRecord, c.smallest = max(next.maxRecord, uint16(len(record))), min(c.smallest, len(record))
 	}
 	reached := part.endpoints(witness)
-	var room [maxName + 2]byte
+	var room [MaxName + 2]byte
 	k, known := 0, false
-	for i, at := range im.of.order {
-		for ; k < len(part.of.order) && part.of.order[k].compare(at) < 0; k++ {
-			if part.of.order[k].place != witness {
-				add(part.unitAt(k), part.of.order[k])
+	for i, at := range resp.patch.order {
+		for ; k < len(part.patch.order) && part.patch.order[k].compare(at) < 0; k++ {
+			if part.patch.order[k].position != witness {
+				add(part.recordAt(k), part.patch.order[k])
 			}
 		}
-		if changed[at.place] {
+		if changed[at.position] {
 			continue
 		}
-		unit := im.unitAt(i)
-		if at.place == witness {
-			if known = k < len(part.of.order) && part.of.order[k] == at && bytes.Equal(part.unitAt(k), unit); !known {
+		record := resp.recordAt(i)
+		if at.position == witness {
+			if known = k < len(part.patch.order) && part.patch.order[k] == at && bytes.Equal(part.recordAt(k), record); !known {
 				return nil
 			}
 		}
-		if reached[string(endpointIn(unit, room[:]))] {
-			return nil // two instances have one record
+		if reached[string(endpointIn(record, room[:]))] {
+			return nil // two instances share a record
 		}
-		add(unit, at)
+		add(record, at)
 	}
-	for ; k < len(part.of.order); k++ {
-		if part.of.order[k].place != witness {
-			add(part.unitAt(k), part.of.order[k])
+	for ; k < len(part.patch.order); k++ {
+		if part.patch.order[k].position != witness {
+			add(part.recordAt(k), part.patch.order[k])
 		}
 	}
-	n := len(next.of.order)
+	n := len(next.patch.order)
 	if !known || n < 2 {
 		return nil
 	}
-	c.at, c.Ends, c.Keep = append(c.at, uint32(len(next.wire))), append(c.Ends, uint32(n)), n
-	next.keep, next.most = uint32(n), uint16(min(len(next.wire), math.MaxUint16))
-	if len(c.Ends) > 1 || c.smallest < int(next.each) {
-		next.choice = c
+	c.at, c.Ends, c.Keep = append(c.at, uint32(len(next.data))), append(c.Ends, uint32(n)), n
+	next.keep, next.maxSize = uint32(n), uint16(min(len(next.data), math.MaxUint16))
+	if len(c.Ends) > 1 || c.smallest < int(next.maxRecord) {
+		next.selection = c
 	}
-	next.weigh()
+	next.computeSize()
 	return &next
 }
 
-// unitAt returns a unit of an image without additional records.
-func (im *image) unitAt(i int) []byte {
-	if im.choice != nil {
-		return im.unit(uint32(i))
+// recordAt returns selectable record i of a response without glue.
+func (resp *packedResponse) recordAt(i int) []byte {
+	if resp.selection != nil {
+		return resp.record(uint32(i))
 	}
-	return im.wire[int(im.text)+i*int(im.each):][:im.each]
+	return resp.data[int(resp.text)+i*int(resp.maxRecord):][:resp.maxRecord]
 }
 
-// endpoints returns what the units point to, but for that of the witness.
-func (im *image) endpoints(witness uint64) map[string]bool {
+// endpoints returns the endpoints of all selectable records except the witness's.
+func (resp *packedResponse) endpoints(witness uint64) map[string]bool {
 	out := map[string]bool{}
-	var room [maxName + 2]byte
-	for i, at := range im.of.order {
-		if at.place != witness {
-			out[string(endpointIn(im.unitAt(i), room[:]))] = true
+	var room [MaxName + 2]byte
+	for i, at := range resp.patch.order {
+		if at.position != witness {
+			out[string(endpointIn(resp.recordAt(i), room[:]))] = true
 		}
 	}
 	return out
 }
 
-// endpointIn returns what tells an A, AAAA or SRV record from the others of its set: the address, or port and target, folded.
-func endpointIn(unit, room []byte) []byte {
-	data, _, _ := skipName(unit, 0)
-	isSRV := unit[data+1] == byte(dns.TypeSRV)
-	if data += recordFixed; isSRV {
+// endpointIn returns what identifies an A, AAAA or SRV record within its set: the address, or the port and the
+// lower-case target.
+func endpointIn(record, room []byte) []byte {
+	data, _, _ := SkipName(record, 0)
+	isSRV := record[data+1] == byte(dns.TypeSRV)
+	if data += RecordFixed; isSRV {
 		data += 4
 	}
-	foldInto(room, unit[data:])
-	return room[:len(unit)-data]
+	foldInto(room, record[data:])
+	return room[:len(record)-data]
 }

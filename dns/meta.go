@@ -10,15 +10,15 @@ import (
 	"muster/catalog"
 )
 
-// rawPrefix begins, in any case, the meta keys whose value alone becomes the TXT record.
+// rawPrefix marks meta keys whose value becomes the TXT record without the key. It is case-insensitive.
 const rawPrefix = "rfc1035-"
 
-// metaTXT is the TXT records of the meta keys that are wanted, in the order of the keys.
-func metaTXT(owner string, meta map[string]string, ttl uint32, wanted func(string) bool) []dns.RR {
+// metaTXT returns a TXT record for each wanted meta key, sorted by key.
+func metaTXT(owner string, meta map[string]string, ttl uint32, want func(string) bool) []dns.RR {
 	var out []dns.RR
 	for _, k := range slices.Sorted(maps.Keys(meta)) {
-		if wanted(k) {
-			out = append(out, &dns.TXT{Hdr: header(owner, dns.TypeTXT, ttl), Txt: txtStrings(metaText(k, meta[k]))})
+		if want(k) {
+			out = append(out, &dns.TXT{Hdr: header(owner, dns.TypeTXT, ttl), Txt: TXTStrings(metaText(k, meta[k]))})
 		}
 	}
 	return out
@@ -26,7 +26,7 @@ func metaTXT(owner string, meta map[string]string, ttl uint32, wanted func(strin
 
 func everyKey(string) bool { return true }
 
-// metaText is a meta pair as TXT records carry it.
+// metaText formats a meta pair for a TXT record.
 func metaText(key, value string) string {
 	if len(key) >= len(rawPrefix) && catalog.EqualFold(key[:len(rawPrefix)], rawPrefix) {
 		return value
@@ -34,8 +34,7 @@ func metaText(key, value string) string {
 	return rfc1464Key(key) + "=" + strings.ReplaceAll(value, "`", "``")
 }
 
-// rfc1464Key quotes an attribute name (RFC 1464 section 2): '`' and '=' anywhere,
-// and blanks at either end.
+// rfc1464Key escapes an attribute name (RFC 1464 section 2): '`' and '=' anywhere, and blanks at either end.
 func rfc1464Key(key string) string {
 	inner := strings.Trim(key, " \t")
 	lead := key[:len(key)-len(strings.TrimLeft(key, " \t"))]
@@ -55,9 +54,9 @@ func rfc1464Key(key string) string {
 	return b.String()
 }
 
-// txtStrings cuts text into the character strings of a TXT record, 255 octets
-// each at most (RFC 1035 section 3.3), with backslashes escaped as the packer wants them.
-func txtStrings(text string) []string {
+// TXTStrings splits text into the strings of a TXT record, of at most 255 bytes each (RFC 1035 section 3.3). It escapes
+// backslashes for miekg/dns.
+func TXTStrings(text string) []string {
 	const most = 255
 	var out []string
 	for len(text) > most {
@@ -71,7 +70,7 @@ func txtStrings(text string) []string {
 	return out
 }
 
-// instanceTXT is the TXT RRset of a service: the meta its instances share with DNS, each text once.
+// instanceTXT returns the TXT records of a service: the distinct meta pairs that are enabled for DNS.
 func (l *lookup) instanceTXT(live []candidate, ttl uint32) []dns.RR {
 	var out []dns.RR
 	seen := map[string]bool{}
@@ -86,7 +85,7 @@ func (l *lookup) instanceTXT(live []candidate, ttl uint32) []dns.RR {
 	return out
 }
 
-// sharesMeta reports whether an instance meta key was opted in to.
+// sharesMeta reports whether Config.ServiceMetaTXT includes a key.
 func (l *lookup) sharesMeta(key string) bool {
 	return slices.ContainsFunc(l.metaKeys, func(k string) bool {
 		if prefix, ok := strings.CutSuffix(k, "*"); ok {

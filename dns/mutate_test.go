@@ -114,11 +114,11 @@ func goodMessages(t *testing.T) (out [][]byte) {
 			if len(out)%2 == 0 {
 				m.SetEdns0(1232, true)
 			}
-			wire, err := m.Pack()
+			msg, err := m.Pack()
 			if err != nil {
 				t.Fatal(err)
 			}
-			out = append(out, wire)
+			out = append(out, msg)
 		}
 	}
 	return out

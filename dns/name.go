@@ -7,14 +7,13 @@ import (
 	"muster/catalog"
 )
 
-// label is one label of a name. Text holds its octets with escapes undone, At
-// where it begins in the name's presentation form.
+// label is one label of a name. text is unescaped, and at is its offset in the name's presentation format.
 type label struct {
 	text string
 	at   int
 }
 
-// splitName cuts a name in presentation form into labels. The root has none.
+// splitName splits a name in presentation format into labels. The root has none.
 func splitName(name string) []label {
 	if name == "." || name == "" {
 		return nil
@@ -24,7 +23,7 @@ func splitName(name string) []label {
 	for i := 0; i < len(name); i++ {
 		switch name[i] {
 		case '\\':
-			i++ // an escaped dot is no end; the digits of \DDD are none either
+			i++ // skip the escaped byte; the other digits of \DDD cannot be dots
 		case '.':
 			out = append(out, label{unescape(name[start:i]), start})
 			start = i + 1
@@ -60,14 +59,14 @@ func unescape(s string) string {
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// form is what a name below one of our domains asks for, by its shape alone.
+// form classifies a name in our domains by its syntax alone.
 type form int
 
 const (
-	formNone        form = iota // fits no form: the name cannot exist
+	formNone        form = iota // matches no form, so it cannot exist
 	formApex                    // the zone itself
 	formNameServer              // ns, the SOA's MNAME
-	formNonTerminal             // only ever the ancestor of other names
+	formNonTerminal             // exists only as the ancestor of other names
 	formService
 	formNode
 	formAddr
@@ -77,38 +76,38 @@ const (
 	formMesh     // connect, virtual, ingress
 )
 
-// keywords are the labels that tell a name's form. The rightmost one in a name counts.
+// keywords are the labels that determine a name's form. The rightmost one counts.
 var keywords = map[string]form{
 	"service": formService, "node": formNode, "addr": formAddr, "query": formPrepared,
 	"connect": formMesh, "virtual": formMesh, "ingress": formMesh,
 }
 
-// request is a name below one of our domains, understood.
+// request is a parsed name in one of our domains.
 type request struct {
 	form    form
-	dc      string // as asked; empty: this agent's own
+	dc      string // as sent; empty for the local datacenter
 	service string
-	tag     string // empty: any; of several labels: see tagged
-	srvOnly bool   // _NAME._tcp.DOMAIN: the short form holds SRV records and nothing else
-	// _NAME._tcp.service and _NAME._TAG.service hold no CNAME: a resolver that learnt of it would look
-	// for their SRV records elsewhere (RFC 2181 section 10.1).
+	tag     string // empty for any; may have several labels, see tagMatcher
+	srvOnly bool   // _NAME._tcp.DOMAIN, which has no address records
+	// noAlias is set for _NAME._tcp.service and _NAME._TAG.service. They never have a CNAME, because a resolver that
+	// cached it would look for their SRV records at its target (RFC 2181 section 10.1).
 	noAlias bool
 	node    string
 	query   string // name or id of a prepared query
 	addr    netip.Addr
-	further netip.Addr // the IPv6 address of a name that stands for one of each family
-	// what stands left of _NAME._tcp (formInstance), of _dns-sd._udp (formBrowse) or of query (formPrepared)
+	second  netip.Addr // the IPv6 address, if the name has one of each family
+	// label is the part left of _NAME._tcp (formInstance), of _dns-sd._udp (formBrowse) or of query (formPrepared).
 	label string
-	stem  string // of formPrepared: what stands left of _ANY, if that is the last label
+	stem  string // formPrepared: the part left of a final _ANY label
 }
 
-// parseName reads the labels of a name with its zone's origin taken off.
+// parseName parses the labels of a name below its zone's origin.
 func parseName(labels []string) request {
 	dotted := false
 	for i, l := range labels {
 		dot := strings.IndexByte(l, '.') >= 0
 		if l == "" || dot && i > 0 {
-			return request{} // a dot within a label cannot be told from one between labels below
+			return request{} // once labels are joined, a dot inside one would look like a separator
 		}
 		dotted = dotted || dot
 	}
@@ -119,7 +118,7 @@ func parseName(labels []string) request {
 	return r
 }
 
-// parseForm reads labels of which the first may have a dot in it.
+// parseForm parses labels of which only the first may contain a dot.
 func parseForm(labels []string) request {
 	switch {
 	case len(labels) == 0:
@@ -132,37 +131,37 @@ func parseForm(labels []string) request {
 		if !ok {
 			continue
 		}
-		return located(parseSubject(f, labels[:k]), labels[k+1:])
+		return withDatacenter(parseSubject(f, labels[:k]), labels[k+1:])
 	}
 	return parseShort(labels)
 }
 
-// parseShort reads names without a keyword: datacenters, the short SRV form, and what DNS-SD makes of that.
+// parseShort parses names without a keyword: datacenters, the short SRV form and DNS-SD names.
 func parseShort(labels []string) request {
 	under := func(i int) bool { return i < len(labels) && labels[i][0] == '_' }
 	for i := range min(len(labels), 2) {
 		if under(i) && under(i+1) && catalog.EqualFold(labels[i], "_dns-sd") && catalog.EqualFold(labels[i+1], "_udp") {
-			return located(parseBrowse(labels[:i]), labels[i+2:])
+			return withDatacenter(parseBrowse(labels[:i]), labels[i+2:])
 		}
 	}
 	switch {
 	case under(1) && under(2):
 		r := rfc2782(labels[1], labels[2])
 		r.form, r.label = formInstance, labels[0]
-		return located(r, labels[3:])
+		return withDatacenter(r, labels[3:])
 	case under(0) && under(1):
 		r := rfc2782(labels[0], labels[1])
 		r.srvOnly = true
-		return located(r, labels[2:])
+		return withDatacenter(r, labels[2:])
 	case under(0):
-		return located(request{form: formNonTerminal}, labels[1:])
+		return withDatacenter(request{form: formNonTerminal}, labels[1:])
 	case len(labels) == 1 && catalog.EqualFold(labels[0], "dc"):
 		return request{form: formNonTerminal}
 	}
-	return located(request{form: formNonTerminal}, labels)
+	return withDatacenter(request{form: formNonTerminal}, labels)
 }
 
-// parseSubject reads the labels left of a keyword.
+// parseSubject parses the labels left of a keyword.
 func parseSubject(f form, labels []string) request {
 	n := len(labels)
 	if n == 0 && f != formMesh {
@@ -179,8 +178,8 @@ func parseSubject(f form, labels []string) request {
 	case formNode:
 		return request{form: f, node: strings.Join(labels, ".")}
 	case formAddr:
-		if a, further, ok := parseTarget(labels[0]); ok && n == 1 {
-			return request{form: f, addr: a, further: further}
+		if a, second, ok := parseTarget(labels[0]); ok && n == 1 {
+			return request{form: f, addr: a, second: second}
 		}
 		return request{}
 	case formPrepared:
@@ -189,7 +188,7 @@ func parseSubject(f form, labels []string) request {
 	return request{form: f}
 }
 
-// rfc2782 reads _NAME._tcp and _NAME._TAG.
+// rfc2782 parses _NAME._tcp and _NAME._TAG.
 func rfc2782(name, proto string) request {
 	r := request{form: formService, service: name[1:]}
 	if !catalog.EqualFold(proto, "_tcp") {
@@ -198,8 +197,8 @@ func rfc2782(name, proto string) request {
 	return r
 }
 
-// located adds the datacenter named by the labels right of a form: none, DC or DC.dc.
-func located(r request, labels []string) request {
+// withDatacenter parses the labels right of a form: none, DC or DC.dc.
+func withDatacenter(r request, labels []string) request {
 	switch {
 	case len(labels) == 0:
 	case len(labels) == 1, len(labels) == 2 && catalog.EqualFold(labels[1], "dc"):

@@ -43,7 +43,7 @@ func TestParseName(t *testing.T) {
 		"dc":                            {form: formNonTerminal},
 		"c0a80001.addr":                 {form: formAddr, addr: netip.MustParseAddr("192.168.0.1")},
 		"c0a8000.addr":                  {},
-		"c0a8000120010db8000000000000000000000001.addr": {form: formAddr, addr: netip.MustParseAddr("192.168.0.1"), further: netip.MustParseAddr("2001:db8::1")},
+		"c0a8000120010db8000000000000000000000001.addr": {form: formAddr, addr: netip.MustParseAddr("192.168.0.1"), second: netip.MustParseAddr("2001:db8::1")},
 		"c0a8000120010db80000000000000000000000zz.addr": {},
 		"x.query":                 {form: formPrepared, query: "x", label: "x"},
 		"x.y.query.dc1":           {form: formPrepared, query: "x.y", label: "x.y", dc: "dc1"},
@@ -76,8 +76,8 @@ func FuzzName(f *testing.F) {
 		"\x0220\x0210\x01a\x07in-addr\x04arpa\x00", "\x080a000001\x04addr\x00"} {
 		f.Add([]byte(s))
 	}
-	f.Fuzz(func(t *testing.T, wire []byte) {
-		name, _, err := dns.UnpackDomainName(wire, 0)
+	f.Fuzz(func(t *testing.T, msg []byte) {
+		name, _, err := dns.UnpackDomainName(msg, 0)
 		if err != nil {
 			return
 		}
@@ -129,7 +129,7 @@ func TestOnLabels(t *testing.T) {
 		"fe80::/10":     "fe80::/12 fe90::/12 fea0::/12 feb0::/12",
 		"::1/128":       "::1/128",
 	} {
-		if got := strings.Trim(fmt.Sprint(onLabels(netip.MustParsePrefix(network))), "[]"); got != want {
+		if got := strings.Trim(fmt.Sprint(splitAtLabels(netip.MustParsePrefix(network))), "[]"); got != want {
 			t.Errorf("%s: %s, want %s", network, got, want)
 		}
 	}

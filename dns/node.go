@@ -6,7 +6,7 @@ import (
 	"muster/catalog"
 )
 
-// node answers for a node, whatever its health: its name is who it is, not what it offers.
+// node answers a node's name. Health does not matter, because the name identifies a machine and not a service.
 func (l *lookup) node(name string, qtype uint16) (a Answer) {
 	n := l.snap.Node(name)
 	if n == nil {
@@ -18,7 +18,9 @@ func (l *lookup) node(name string, qtype uint16) (a Answer) {
 	at := nodeAddresses(n)
 	if l.trace != nil {
 		seen := l.considerNode(n, l.nodeTTL)
-		defer func() { l.settle([]candidate{{Entry: &catalog.Entry{Node: n}, at: at, seen: seen}}, a.Answer, qtype) }()
+		defer func() {
+			l.recordVerdicts([]candidate{{Entry: &catalog.Entry{Node: n}, at: at, seen: seen}}, a.Answer, qtype)
+		}()
 	}
 	if catalog.EqualFold(at.host, l.name) {
 		at = addresses{}
@@ -43,7 +45,7 @@ func (l *lookup) node(name string, qtype uint16) (a Answer) {
 	return a
 }
 
-// addressesAt answers an A or AAAA question with the one address of that family.
+// addressesAt answers an A or AAAA query with the one address of that family.
 func (l *lookup) addressesAt(at addresses, qtype uint16) Answer {
 	if ip := at.of(qtype); ip.IsValid() {
 		return l.found([]dns.RR{addressRecord(l.name, ip, l.nodeTTL)}, NoSuchType)
@@ -54,7 +56,7 @@ func (l *lookup) addressesAt(at addresses, qtype uint16) Answer {
 	return l.nodata(Reason{Kind: WrongFamily})
 }
 
-// anyOfNode answers ANY: over TCP with all there is, over UDP with one RRset.
+// anyOfNode answers ANY with all records over TCP, and with one RRset over UDP.
 func (l *lookup) anyOfNode(at addresses, meta []dns.RR) Answer {
 	var records []dns.RR
 	for _, ip := range at.all() {
@@ -64,7 +66,7 @@ func (l *lookup) anyOfNode(at addresses, meta []dns.RR) Answer {
 	case !l.udp:
 		records = append(records, meta...)
 	case len(records) > 0:
-		records = records[:1] // one address of a family is its whole RRset
+		records = records[:1] // one address is a whole RRset
 	default:
 		records = meta
 	}

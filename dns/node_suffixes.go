@@ -2,42 +2,41 @@ package dns
 
 import "muster/catalog"
 
-// nodeSuffixes tells which names have nodes below them: node names may have several
-// labels. It is one worker's own. Asking the catalog takes a walk over all nodes, so after
-// some walks the answers to all such questions are collected, for as long as no node changes.
+// nodeSuffixes answers whether a name has nodes below it; node names may have several labels. The catalog has to scan
+// all nodes for that. So after a few scans, all suffixes are collected and used until a node changes.
 type nodeSuffixes struct {
-	moment  catalog.Moment  // at which it was last looked whether nodes have changed
-	changed <-chan struct{} // closed when they have; nil: nothing is collected
-	walks   int
-	ends    map[string]struct{} // what follows a dot in the nodes' names, folded
+	moment   catalog.Moment  // when changed was last checked
+	changed  <-chan struct{} // closed when a node changes; nil if nothing is collected
+	scans    int
+	suffixes map[string]struct{} // lower-case suffixes of node names
 }
 
-// worthIt is how many walks cost more than to collect.
-const worthIt = 16
+// maxScans is the number of scans that cost about as much as collecting the suffixes.
+const maxScans = 16
 
-// has is [catalog.Snapshot.HasNodeBelow] of a folded name.
+// has is HasNodeBelow for a lower-case name.
 func (n *nodeSuffixes) has(s *catalog.Snapshot, name string) bool {
 	if now := s.Moment(); now != n.moment {
 		n.moment = now
 		select {
 		case <-n.changed:
-			n.changed, n.ends, n.walks = nil, nil, 0
+			n.changed, n.suffixes, n.scans = nil, nil, 0
 		default:
 		}
 	}
 	if n.changed == nil {
-		if n.walks++; n.walks < worthIt {
+		if n.scans++; n.scans < maxScans {
 			return s.HasNodeBelow(name)
 		}
 		n.collect(s)
 	}
-	return has(n.ends, name)
+	return has(n.suffixes, name)
 }
 
 func (n *nodeSuffixes) collect(s *catalog.Snapshot) {
-	nodes, mark := s.Nodes()
-	n.changed, n.ends = mark.Changed, map[string]struct{}{}
+	nodes, selector := s.Nodes()
+	n.changed, n.suffixes = selector.Changed, map[string]struct{}{}
 	for _, node := range nodes {
-		addEnds(n.ends, catalog.Fold(node.Name))
+		addSuffixes(n.suffixes, catalog.Fold(node.Name))
 	}
 }

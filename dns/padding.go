@@ -8,100 +8,100 @@ import (
 )
 
 const (
-	// paddedBlock is what the size of a padded reply is a multiple of (RFC 8467 section 4.1).
+	// paddedBlock is the block size of padded replies (RFC 8467 section 4.1).
 	paddedBlock = 468
-	// optionHead is the size of an option's code and length.
-	optionHead = 4
+	// optionHeader is the size of an option's code and length.
+	optionHeader = 4
 )
 
-// wishes are what a query over a connection may ask for in options that say nothing of its question.
-type wishes struct {
-	padding   bool // RFC 7830
-	keepalive bool // RFC 7828
+// HopOptions are the EDNS options that concern the connection and do not affect the answer.
+type HopOptions struct {
+	Padding   bool // RFC 7830
+	Keepalive bool // RFC 7828
 }
 
-// withoutWishes returns a query without the options that are wishes, copied to room if there are any. It is
-// the query itself if it has none, or others beside them, or more octets than there is room.
-func withoutWishes(query, room []byte) ([]byte, wishes) {
-	var w wishes
-	end, _, ok := skipName(query, headSize)
+// StripHopOptions returns a copy of the query in buf without its hop options, so that the cache can answer it. It
+// returns the query itself if it has no hop options, has other options too, or does not fit buf.
+func StripHopOptions(query, room []byte) ([]byte, HopOptions) {
+	var w HopOptions
+	end, _, ok := SkipName(query, HeaderSize)
 	opt := end + 4
-	if !ok || len(query) <= opt+plainOPT || len(query) > len(room) || query[11] != 1 || query[opt] != 0 ||
+	if !ok || len(query) <= opt+EmptyOPTSize || len(query) > len(room) || query[11] != 1 || query[opt] != 0 ||
 		binary.BigEndian.Uint16(query[opt+1:]) != dns.TypeOPT {
-		return query, wishes{}
+		return query, HopOptions{}
 	}
-	options := query[opt+plainOPT:]
-	if int(binary.BigEndian.Uint16(query[opt+plainOPT-2:])) != len(options) {
-		return query, wishes{}
+	options := query[opt+EmptyOPTSize:]
+	if int(binary.BigEndian.Uint16(query[opt+EmptyOPTSize-2:])) != len(options) {
+		return query, HopOptions{}
 	}
 	for len(options) > 0 {
-		if len(options) < optionHead {
-			return query, wishes{}
+		if len(options) < optionHeader {
+			return query, HopOptions{}
 		}
 		code, size := binary.BigEndian.Uint16(options), int(binary.BigEndian.Uint16(options[2:]))
 		switch {
-		case len(options) < optionHead+size:
-			return query, wishes{}
+		case len(options) < optionHeader+size:
+			return query, HopOptions{}
 		case code == dns.EDNS0PADDING:
-			w.padding = true
+			w.Padding = true
 		case code == dns.EDNS0TCPKEEPALIVE:
-			w.keepalive = true
+			w.Keepalive = true
 		default:
-			return query, wishes{}
+			return query, HopOptions{}
 		}
-		options = options[optionHead+size:]
+		options = options[optionHeader+size:]
 	}
-	n := copy(room, query[:opt+plainOPT])
+	n := copy(room, query[:opt+EmptyOPTSize])
 	room[n-2], room[n-1] = 0, 0
 	return room[:n], w
 }
 
-// fulfil adds to a reply of n octets in msg what its client wished for, and returns its new size. A reply
-// that does not end in an OPT record stays as it is: its client has none, or it is signed.
-func (w wishes) fulfil(msg []byte, n int, idle time.Duration) int {
-	if w == (wishes{}) {
+// Apply adds the options to the reply in msg[:n] and returns its new size. It does not change a reply that does not end
+// in an OPT record, which means that the client has no EDNS or the reply has a TSIG.
+func (w HopOptions) Apply(msg []byte, n int, idle time.Duration) int {
+	if w == (HopOptions{}) {
 		return n
 	}
 	at := lastOPT(msg[:n])
 	if at == 0 {
 		return n
 	}
-	if w.keepalive && n+optionHead+2 <= len(msg) {
+	if w.Keepalive && n+optionHeader+2 <= len(msg) {
 		binary.BigEndian.PutUint16(msg[n:], dns.EDNS0TCPKEEPALIVE)
 		binary.BigEndian.PutUint16(msg[n+2:], 2)
 		binary.BigEndian.PutUint16(msg[n+4:], keepaliveUnits(idle))
-		n += optionHead + 2
+		n += optionHeader + 2
 	}
-	if w.padding && n+optionHead <= len(msg) {
-		size := min((n+optionHead+paddedBlock-1)/paddedBlock*paddedBlock, dns.MaxMsgSize, len(msg))
+	if w.Padding && n+optionHeader <= len(msg) {
+		size := min((n+optionHeader+paddedBlock-1)/paddedBlock*paddedBlock, dns.MaxMsgSize, len(msg))
 		binary.BigEndian.PutUint16(msg[n:], dns.EDNS0PADDING)
-		binary.BigEndian.PutUint16(msg[n+2:], uint16(size-n-optionHead))
-		clear(msg[n+optionHead : size])
+		binary.BigEndian.PutUint16(msg[n+2:], uint16(size-n-optionHeader))
+		clear(msg[n+optionHeader : size])
 		n = size
 	}
-	binary.BigEndian.PutUint16(msg[at+plainOPT-2:], uint16(n-at-plainOPT))
+	binary.BigEndian.PutUint16(msg[at+EmptyOPTSize-2:], uint16(n-at-EmptyOPTSize))
 	return n
 }
 
-// lastOPT returns where the OPT record begins that ends a message, 0 if none does.
+// lastOPT returns the offset of the OPT record that ends a message, or 0.
 func lastOPT(msg []byte) int {
-	h, ok := readHead(msg)
+	h, ok := ReadHeader(msg)
 	if !ok {
 		return 0
 	}
-	off, ok := skipQuestions(msg, h.counts[0])
+	off, ok := SkipQuestions(msg, h.Counts[0])
 	if !ok {
 		return 0
 	}
 	at := 0
-	for range int(h.counts[1]) + int(h.counts[2]) + int(h.counts[3]) {
-		var r record
+	for range int(h.Counts[1]) + int(h.Counts[2]) + int(h.Counts[3]) {
+		var r Record
 		start := off
-		if r, off, ok = nextRecord(msg, off); !ok {
+		if r, off, ok = NextRecord(msg, off); !ok {
 			return 0
 		}
 		at = 0
-		if r.rtype == dns.TypeOPT {
+		if r.Type == dns.TypeOPT {
 			at = start
 		}
 	}
@@ -111,13 +111,13 @@ func lastOPT(msg []byte) int {
 	return at
 }
 
-// pad returns a reply, padded if its query was.
-func pad(reply, query []byte) []byte {
-	h, ok := readHead(query)
-	if !ok || !strayEDNS(h, query).padding {
+// Pad returns the reply, padded if the query was padded.
+func Pad(reply, query []byte) []byte {
+	h, ok := ReadHeader(query)
+	if !ok || !FindEDNS(h, query).padding {
 		return reply
 	}
-	msg := make([]byte, len(reply)+optionHead+paddedBlock)
+	msg := make([]byte, len(reply)+optionHeader+paddedBlock)
 	n := copy(msg, reply)
-	return msg[:wishes{padding: true}.fulfil(msg, n, 0)]
+	return msg[:HopOptions{Padding: true}.Apply(msg, n, 0)]
 }

@@ -15,11 +15,11 @@ func asking(t *testing.T, options ...dns.EDNS0) []byte {
 	m.Id = 7
 	m.SetEdns0(1232, false)
 	m.IsEdns0().Option = options
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return wire
+	return msg
 }
 
 func TestWithoutWishes(t *testing.T) {
@@ -27,22 +27,22 @@ func TestWithoutWishes(t *testing.T) {
 	padding := &dns.EDNS0_PADDING{Padding: make([]byte, 60)}
 	keepalive := &dns.EDNS0_TCP_KEEPALIVE{Code: dns.EDNS0TCPKEEPALIVE}
 	nsid := &dns.EDNS0_NSID{Code: dns.EDNS0NSID}
-	long := &dns.EDNS0_PADDING{Padding: make([]byte, mostWished)}
+	long := &dns.EDNS0_PADDING{Padding: make([]byte, maxStrippedQuery)}
 	for name, tc := range map[string]struct {
 		query []byte
-		want  wishes
+		want  HopOptions
 		bare  bool
 	}{
-		"none":      {bare, wishes{}, true},
-		"padding":   {asking(t, padding), wishes{padding: true}, true},
-		"both":      {asking(t, keepalive, padding), wishes{padding: true, keepalive: true}, true},
-		"another":   {asking(t, padding, nsid), wishes{}, false},
-		"too long":  {asking(t, long), wishes{}, false},
-		"cut":       {asking(t, padding)[:80], wishes{}, false},
-		"left over": {append(asking(t, padding), 0), wishes{}, false},
+		"none":      {bare, HopOptions{}, true},
+		"padding":   {asking(t, padding), HopOptions{Padding: true}, true},
+		"both":      {asking(t, keepalive, padding), HopOptions{Padding: true, Keepalive: true}, true},
+		"another":   {asking(t, padding, nsid), HopOptions{}, false},
+		"too long":  {asking(t, long), HopOptions{}, false},
+		"cut":       {asking(t, padding)[:80], HopOptions{}, false},
+		"left over": {append(asking(t, padding), 0), HopOptions{}, false},
 	} {
 		before := bytes.Clone(tc.query)
-		got, w := withoutWishes(tc.query, make([]byte, mostWished))
+		got, w := StripHopOptions(tc.query, make([]byte, maxStrippedQuery))
 		if w != tc.want || bytes.Equal(got, bare) != tc.bare || !bytes.Equal(tc.query, before) {
 			t.Errorf("%s: %+v, %x", name, w, got)
 		}
@@ -65,26 +65,26 @@ func TestFulfil(t *testing.T) {
 		if opt {
 			m.SetEdns0(1232, false)
 		}
-		wire, err := m.Pack()
+		msg, err := m.Pack()
 		if err != nil {
 			t.Fatal(err)
 		}
-		return wire
+		return msg
 	}
 	for name, tc := range map[string]struct {
 		reply []byte
-		w     wishes
+		w     HopOptions
 		want  int // octets; 0: as before
 	}{
-		"small":          {reply(10, true), wishes{padding: true}, 468},
-		"large":          {reply(600, true), wishes{padding: true}, 936},
-		"at the end":     {reply(61475, true), wishes{padding: true}, 0},
-		"keepalive":      {reply(10, true), wishes{keepalive: true}, len(reply(10, true)) + 6},
-		"no EDNS":        {reply(10, false), wishes{padding: true, keepalive: true}, 0},
-		"nothing wished": {reply(10, true), wishes{}, 0},
+		"small":          {reply(10, true), HopOptions{Padding: true}, 468},
+		"large":          {reply(600, true), HopOptions{Padding: true}, 936},
+		"at the end":     {reply(61475, true), HopOptions{Padding: true}, 0},
+		"keepalive":      {reply(10, true), HopOptions{Keepalive: true}, len(reply(10, true)) + 6},
+		"no EDNS":        {reply(10, false), HopOptions{Padding: true, Keepalive: true}, 0},
+		"nothing wished": {reply(10, true), HopOptions{}, 0},
 	} {
 		msg := make([]byte, dns.MaxMsgSize)
-		n := tc.w.fulfil(msg, copy(msg, tc.reply), 10*time.Second)
+		n := tc.w.Apply(msg, copy(msg, tc.reply), 10*time.Second)
 		if tc.want == 0 {
 			tc.want = len(tc.reply)
 		}

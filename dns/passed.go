@@ -11,13 +11,13 @@ import (
 	"muster/catalog"
 )
 
-// SocketName is the name of sockets that a server answers on whatever their address
-// (FileDescriptorName= of a systemd socket unit).
+// SocketName marks inherited sockets that the server uses whatever their address. It is the FileDescriptorName= of a
+// systemd socket unit.
 const SocketName = "dns"
 
-// takeOver makes bindings of sockets that the process was handed at its start. Each
-// address needs one listening for TCP, and one for UDP or more. The files stay the caller's.
-func takeOver(files []*os.File) (all []passed, err error) {
+// adoptAll groups inherited sockets by address. Each address needs one TCP listener and at least one UDP socket. The
+// caller keeps the files.
+func adoptAll(files []*os.File) (all []inherited, err error) {
 	defer func() {
 		if err != nil {
 			for _, p := range all {
@@ -26,15 +26,15 @@ func takeOver(files []*os.File) (all []passed, err error) {
 		}
 	}()
 	for _, f := range files {
-		l, c, err := open(f)
+		l, c, err := openFile(f)
 		if err != nil {
 			return all, fmt.Errorf("socket %q that was passed: %w", f.Name(), err)
 		}
 		addr := addrPortOf(l, c)
-		i := slices.IndexFunc(all, func(p passed) bool { return p.addr == addr })
+		i := slices.IndexFunc(all, func(p inherited) bool { return p.addr == addr })
 		if i < 0 {
 			i = len(all)
-			all = append(all, passed{binding: binding{addr: addr}, name: f.Name()})
+			all = append(all, inherited{binding: binding{addr: addr}, name: f.Name()})
 		}
 		if l != nil {
 			if all[i].tcp != nil {
@@ -53,14 +53,14 @@ func takeOver(files []*os.File) (all []passed, err error) {
 	return all, nil
 }
 
-// passed is the sockets of one address that were passed, under the name of the first.
-type passed struct {
+// inherited holds the inherited sockets of one address, and the name of the first.
+type inherited struct {
 	binding
 	name string
 }
 
-// whole reports what is missing, if anything.
-func (p *passed) whole() error {
+// validate returns an error if the TCP or the UDP socket is missing.
+func (p *inherited) validate() error {
 	switch {
 	case p.tcp == nil:
 		return catalog.Errorf(catalog.Invalid, "of %s only a socket for UDP was passed: DNS needs ListenStream= beside ListenDatagram=", p.addr)
@@ -70,8 +70,8 @@ func (p *passed) whole() error {
 	return nil
 }
 
-// open finds out what a file is: one that listens for TCP, or one for UDP.
-func open(f *os.File) (*net.TCPListener, *net.UDPConn, error) {
+// openFile returns a file as either a TCP listener or a UDP socket.
+func openFile(f *os.File) (*net.TCPListener, *net.UDPConn, error) {
 	l, err := net.FileListener(f)
 	if err == nil {
 		if tcp, ok := l.(*net.TCPListener); ok {
@@ -101,15 +101,15 @@ func addrPortOf(l *net.TCPListener, c *net.UDPConn) netip.AddrPort {
 	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
 }
 
-// listen binds the server's addresses. Sockets that were passed take the place of those
-// of their address, and those called SocketName are added. The others are not used.
+// listen binds the server's addresses. It uses an inherited socket instead if one has the address, and adds those named
+// SocketName. Other inherited sockets are ignored with a warning.
 func (s *Server) listen(files []*os.File) error {
-	given, err := takeOver(files)
+	given, err := adoptAll(files)
 	if err != nil {
 		return err
 	}
-	pick := func(wanted func(p passed) bool) (*passed, bool) {
-		i := slices.IndexFunc(given, wanted)
+	pick := func(want func(p inherited) bool) (*inherited, bool) {
+		i := slices.IndexFunc(given, want)
 		if i < 0 {
 			return nil, false
 		}
@@ -125,9 +125,9 @@ func (s *Server) listen(files []*os.File) error {
 	}()
 	for _, a := range s.cfg.Addrs {
 		addr := netip.MustParseAddrPort(a) // validated
-		if p, ok := pick(func(p passed) bool { return p.addr == addr }); ok {
+		if p, ok := pick(func(p inherited) bool { return p.addr == addr }); ok {
 			s.binds = append(s.binds, p.binding)
-			if err := p.whole(); err != nil {
+			if err := p.validate(); err != nil {
 				return err
 			}
 			continue
@@ -136,19 +136,19 @@ func (s *Server) listen(files []*os.File) error {
 		if err != nil {
 			return err
 		}
-		if b.without4 != nil {
+		if b.ipv4Err != nil {
 			s.log.Warn("DNS answers on IPv6 only: another program has the port on an IPv4 address. List the addresses to use instead of ::",
-				"address", a, "error", b.without4)
+				"address", a, "error", b.ipv4Err)
 		}
 		s.binds = append(s.binds, b)
 	}
 	for {
-		p, ok := pick(func(p passed) bool { return p.name == SocketName })
+		p, ok := pick(func(p inherited) bool { return p.name == SocketName })
 		if !ok {
 			return nil
 		}
 		s.binds = append(s.binds, p.binding)
-		if err := p.whole(); err != nil {
+		if err := p.validate(); err != nil {
 			return err
 		}
 	}

@@ -11,23 +11,23 @@ import (
 	"muster/catalog"
 )
 
-// Plain makes zones that any DNS server can hold a copy of: every name with all of its records, whoever asks. The records are
-// those that a [Resolver] answers with.
-type Plain struct {
+// ZoneExporter turns the catalog into ordinary zones for zone transfers. The records are those that a [Resolver]
+// answers with, without any selection per client.
+type ZoneExporter struct {
 	r        *Resolver
 	networks map[*zone]netip.Prefix // of the reverse zones
-	fixed    map[*zone][]dns.RR     // configured records
+	static   map[*zone][]dns.RR     // static records
 }
 
-// NewPlain returns what makes the zones of a configuration.
-func NewPlain(cfg Config) (*Plain, error) {
-	// What depends on the client, on this agent or on the size of a message is no part of a zone.
+// NewZoneExporter validates a configuration and returns the exporter for its zones.
+func NewZoneExporter(cfg Config) (*ZoneExporter, error) {
+	// Turn off all that depends on the client, on this agent or on the message size.
 	cfg.ARecordLimit, cfg.UDPAnswerLimit, cfg.PreferLocal, cfg.SortByRTT, cfg.EnableAdditionalNodeMetaTXT = 0, 0, false, false, false
 	r, err := NewResolver(cfg)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plain{r: r, networks: map[*zone]netip.Prefix{}, fixed: map[*zone][]dns.RR{}}
+	p := &ZoneExporter{r: r, networks: map[*zone]netip.Prefix{}, static: map[*zone][]dns.RR{}}
 	for _, z := range r.zones {
 		for _, n := range cfg.ReverseNetworks {
 			if z.reverse && reverseOrigin(n) == z.origin {
@@ -41,25 +41,25 @@ func NewPlain(cfg Config) (*Plain, error) {
 			if z.origin == s.zone.origin {
 				rr := dns.Copy(s.rr)
 				rr.Header().Name = catalog.Fold(rr.Header().Name)
-				p.fixed[z] = append(p.fixed[z], rr)
+				p.static[z] = append(p.static[z], rr)
 			}
 		}
 	}
 	return p, nil
 }
 
-// Zone returns the zone of an origin, nil if that is not one of ours.
-func (p *Plain) Zone(origin string) *PlainZone {
+// Zone returns the zone with an origin, or nil if it is not ours.
+func (p *ZoneExporter) Zone(origin string) *ExportedZone {
 	for _, z := range p.r.zones {
 		if z.origin == catalog.Fold(dns.Fqdn(origin)) {
-			return &PlainZone{Plain: p, zone: z}
+			return &ExportedZone{ZoneExporter: p, zone: z}
 		}
 	}
 	return nil
 }
 
 // Origins returns the names of all zones.
-func (p *Plain) Origins() []string {
+func (p *ZoneExporter) Origins() []string {
 	out := make([]string, len(p.r.zones))
 	for i, z := range p.r.zones {
 		out[i] = z.origin
@@ -67,22 +67,22 @@ func (p *Plain) Origins() []string {
 	return out
 }
 
-// PlainZone is one of the zones of a [Plain].
-type PlainZone struct {
-	*Plain
+// ExportedZone is one zone of a [ZoneExporter].
+type ExportedZone struct {
+	*ZoneExporter
 	zone *zone
 }
 
-// SOA returns the zone's SOA record with a serial.
-func (z *PlainZone) SOA(serial uint32) *dns.SOA {
-	return z.at(nil, &View{Serial: serial, Told: true}).soa()
+// SOA returns the zone's SOA record with the given serial.
+func (z *ExportedZone) SOA(serial uint32) *dns.SOA {
+	return z.lookup(nil, &View{Serial: serial, Told: true}).soa()
 }
 
-// at returns a lookup in the zone. It takes all records in the order of the catalog.
-func (z *PlainZone) at(s *catalog.Snapshot, v *View) *lookup {
+// lookup returns a lookup in the zone that yields all records in catalog order.
+func (z *ExportedZone) lookup(s *catalog.Snapshot, v *View) *lookup {
 	l := &lookup{
-		Resolver: z.r, view: *v, snap: reads{snap: s, watch: &watch{}}, dc: z.r.cfg.Datacenter, rng: rand.New(global{}),
-		zone: z.zone, name: z.zone.origin, origin: z.zone.origin, domain: z.zone.origin, bare: true,
+		Resolver: z.r, view: *v, snap: reader{snap: s, Dependencies: &Dependencies{}}, dc: z.r.cfg.Datacenter, rng: rand.New(GlobalSource{}),
+		zone: z.zone, name: z.zone.origin, origin: z.zone.origin, domain: z.zone.origin, noGlue: true,
 	}
 	l.view.Snapshot, l.view.Ready = s, true
 	if z.zone.reverse {
@@ -91,43 +91,44 @@ func (z *PlainZone) at(s *catalog.Snapshot, v *View) *lookup {
 	return l
 }
 
-// plainer emits the records of one zone as of one version of the catalog.
-type plainer struct {
+// zoneWriter emits the records of one zone from one snapshot.
+type zoneWriter struct {
 	*lookup
-	in   netip.Prefix // of a reverse zone
+	in   netip.Prefix // network of a reverse zone
 	emit func(dns.RR) bool
-	done bool // emit wants no more
-	// addressed has the HEX.addr names that were emitted, nil while they are not wanted.
-	addressed map[string]struct{}
-	suffix    string // of HEX.addr names
+	done bool // emit returned false
+	// emitted holds the HEX.addr names that were written.
+	emitted map[string]struct{}
+	suffix  string // of HEX.addr names
 }
 
-func (z *PlainZone) plainer(s *catalog.Snapshot, emit func(dns.RR) bool) *plainer {
-	l := z.at(s, &View{})
-	return &plainer{lookup: l, in: z.networks[z.zone], emit: emit, addressed: map[string]struct{}{}, suffix: ".addr." + catalog.Fold(l.dc) + "." + l.origin}
+func (z *ExportedZone) writer(s *catalog.Snapshot, emit func(dns.RR) bool) *zoneWriter {
+	l := z.lookup(s, &View{})
+	return &zoneWriter{lookup: l, in: z.networks[z.zone], emit: emit, emitted: map[string]struct{}{}, suffix: ".addr." + catalog.Fold(l.dc) + "." + l.origin}
 }
 
-// Records calls emit for each record but the SOA, until it returns false. It may write to the record, and must not keep it.
-func (z *PlainZone) Records(s *catalog.Snapshot, emit func(dns.RR) bool) {
-	p := z.plainer(s, emit)
-	p.ofApex()
-	p.ofWritten(nil)
+// Records calls emit for each record except the SOA, until emit returns false. emit may modify a record but must not
+// keep it.
+func (z *ExportedZone) Records(s *catalog.Snapshot, emit func(dns.RR) bool) {
+	p := z.writer(s, emit)
+	p.writeApex()
+	p.writeDynamic(nil)
 	if z.zone.reverse {
-		p.ofAddresses()
+		p.writeReverse()
 		return
 	}
-	p.put(z.fixed[z.zone]...)
+	p.put(z.static[z.zone]...)
 	names, _ := s.ServiceNames(math.MaxInt)
 	for _, name := range names {
-		p.ofService(name)
+		p.writeService(name)
 	}
 	nodes, _ := s.Nodes()
 	for _, n := range nodes {
-		p.ofNode(n)
+		p.writeNode(n)
 	}
 }
 
-func (p *plainer) put(records ...dns.RR) {
+func (p *zoneWriter) put(records ...dns.RR) {
 	for _, rr := range records {
 		if p.done {
 			return
@@ -136,8 +137,8 @@ func (p *plainer) put(records ...dns.RR) {
 	}
 }
 
-// ofApex emits the NS records, and in a domain the addresses of the SOA record's MNAME.
-func (p *plainer) ofApex() {
+// writeApex emits the NS records and, in a forward zone, the addresses of the SOA's MNAME.
+func (p *zoneWriter) writeApex() {
 	live, ns, _ := p.nameServers()
 	p.put(ns...)
 	if p.zone.reverse {
@@ -152,27 +153,27 @@ func (p *plainer) ofApex() {
 		}
 	}
 	for _, c := range live {
-		p.ofTarget(c)
+		p.writeTarget(c)
 	}
 }
 
-// ofTarget emits the addresses of a HEX.addr name, if SRV or NS records give that for an instance.
-func (p *plainer) ofTarget(c candidate) {
+// writeTarget emits the addresses of an instance's SRV or NS target if that is a HEX.addr name.
+func (p *zoneWriter) writeTarget(c candidate) {
 	name := catalog.Fold(p.target(c.Node, c.at))
 	if !strings.HasSuffix(name, p.suffix) {
 		return
 	}
-	if _, known := p.addressed[name]; known {
+	if _, known := p.emitted[name]; known {
 		return
 	}
-	p.addressed[name] = struct{}{}
+	p.emitted[name] = struct{}{}
 	for _, a := range c.at.all() {
 		p.put(addressRecord(name, a, p.nodeTTL))
 	}
 }
 
-// ofNode emits the records of a node, below the domain and below its datacenter.
-func (p *plainer) ofNode(n *catalog.Node) {
+// writeNode emits a node's records, without and with the datacenter in the name.
+func (p *zoneWriter) writeNode(n *catalog.Node) {
 	labels := strings.Split(catalog.Fold(n.Name), ".")
 	for _, name := range p.owners(labels, "node", request{form: formNode, node: n.Name}) {
 		at := nodeAddresses(n)
@@ -190,9 +191,9 @@ func (p *plainer) ofNode(n *catalog.Node) {
 	}
 }
 
-// owners returns the names of labels below a keyword, without and with the datacenter. Names are left out that DNS cannot carry,
-// that mean something else, or that configured records answer for.
-func (p *plainer) owners(labels []string, keyword string, want request) []string {
+// owners returns the names for labels below a keyword, without and with the datacenter. It skips names that are
+// invalid, that parse as something else, or that have static records.
+func (p *zoneWriter) owners(labels []string, keyword string, want request) []string {
 	var out []string
 	dc := catalog.Fold(p.dc)
 	for _, tail := range [][]string{{keyword}, {keyword, dc}} {
@@ -204,7 +205,7 @@ func (p *plainer) owners(labels []string, keyword string, want request) []string
 		if read.dc != "" {
 			want.dc = dc
 		}
-		if !same(read, want) {
+		if !sameRequest(read, want) {
 			continue
 		}
 		if records, _ := p.zone.static.at(all); len(records) > 0 {
@@ -223,11 +224,11 @@ func (p *plainer) owners(labels []string, keyword string, want request) []string
 	return out
 }
 
-// same reports whether a name means what it was made of.
-func same(read, want request) bool {
+// sameRequest reports whether two parsed names mean the same.
+func sameRequest(read, want request) bool {
 	return read.form == want.form && catalog.EqualFold(read.dc, want.dc) && catalog.EqualFold(read.service, want.service) &&
 		catalog.EqualFold(read.tag, want.tag) && catalog.EqualFold(read.node, want.node)
 }
 
-// Origin is the name of the zone.
-func (z *PlainZone) Origin() string { return z.zone.origin }
+// Origin returns the zone's name.
+func (z *ExportedZone) Origin() string { return z.zone.origin }

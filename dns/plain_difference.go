@@ -11,23 +11,23 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// mostCompared is how many instances of changed services are compared in any case, however few others there are.
-const mostCompared = 2000
+// minDiffLimit is the number of instances that Diff always compares, however small the catalog is.
+const minDiffLimit = 2000
 
-// Difference returns the records that a later version of the catalog no longer has and those that it has more, given what may have
-// changed. It is not ok if that is so much that a whole copy costs less.
-func (z *PlainZone) Difference(from, to *catalog.Snapshot, parts catalog.ZoneParts) (gone, added []dns.RR, ok bool) {
-	c := newChanged(from, to, parts)
-	if c.instances(to)+c.instances(from) > max(mostCompared, to.Counts().Instances/2) {
+// Diff returns the records that were removed and added between two snapshots. parts says what may have changed. ok is
+// false if a full transfer would be cheaper.
+func (z *ExportedZone) Diff(from, to *catalog.Snapshot, parts catalog.ZoneParts) (gone, added []dns.RR, ok bool) {
+	c := newChangeSet(from, to, parts)
+	if c.instances(to)+c.instances(from) > max(minDiffLimit, to.Counts().Instances/2) {
 		return nil, nil, false
 	}
-	before, after := records{}, records{}
-	old := z.plainer(from, before.add)
-	now := z.plainer(to, after.add)
+	before, after := recordSet{}, recordSet{}
+	old := z.writer(from, before.add)
+	now := z.writer(to, after.add)
 	c.emit(old)
 	c.emit(now)
-	old.emitAddresses(now)
-	now.emitAddresses(old)
+	old.writeSharedTargets(now)
+	now.writeSharedTargets(old)
 	for key := range after {
 		if _, both := before[key]; both {
 			delete(before, key)
@@ -37,25 +37,25 @@ func (z *PlainZone) Difference(from, to *catalog.Snapshot, parts catalog.ZonePar
 	return before.sorted(), after.sorted(), true
 }
 
-// records are those of a zone in wire form, for comparison.
-type records map[string]struct{}
+// recordSet is a set of records in wire format.
+type recordSet map[string]struct{}
 
-func (r records) add(rr dns.RR) bool {
+func (r recordSet) add(rr dns.RR) bool {
 	var room [1024]byte
-	wire := room[:]
-	if n := dns.Len(rr); n > len(wire) {
-		wire = make([]byte, n+1)
+	msg := room[:]
+	if n := dns.Len(rr); n > len(msg) {
+		msg = make([]byte, n+1)
 	}
-	if end, err := dns.PackRR(rr, wire, 0, nil, false); err == nil { // a transfer leaves out what does not pack, too
-		r[string(wire[:end])] = struct{}{}
+	if end, err := dns.PackRR(rr, msg, 0, nil, false); err == nil { // a full transfer skips such records too
+		r[string(msg[:end])] = struct{}{}
 	}
 	return true
 }
 
-func (r records) sorted() []dns.RR {
+func (r recordSet) sorted() []dns.RR {
 	out := make([]dns.RR, 0, len(r))
-	for _, wire := range slices.Sorted(maps.Keys(r)) {
-		rr, _, err := dns.UnpackRR([]byte(wire), 0)
+	for _, msg := range slices.Sorted(maps.Keys(r)) {
+		rr, _, err := dns.UnpackRR([]byte(msg), 0)
 		if err != nil {
 			panic("dns: a packed record does not unpack: " + err.Error())
 		}
@@ -64,16 +64,16 @@ func (r records) sorted() []dns.RR {
 	return out
 }
 
-// changed is what may differ between two versions of a zone.
-type changed struct {
+// changeSet holds what may differ between two versions of a zone.
+type changeSet struct {
 	services, nodes map[string]struct{}
 	addresses       map[netip.Addr]struct{}
-	records         map[dynamic.Name]struct{} // of updates
+	records         map[dynamic.Name]struct{} // owners of dynamic records
 }
 
-// newChanged looks up what the rows that changed make records of, before and after.
-func newChanged(from, to *catalog.Snapshot, parts catalog.ZoneParts) *changed {
-	c := &changed{map[string]struct{}{}, map[string]struct{}{}, map[netip.Addr]struct{}{}, map[dynamic.Name]struct{}{}}
+// newChangeSet finds the names and addresses that the changed rows produce in either snapshot.
+func newChangeSet(from, to *catalog.Snapshot, parts catalog.ZoneParts) *changeSet {
+	c := &changeSet{map[string]struct{}{}, map[string]struct{}{}, map[netip.Addr]struct{}{}, map[dynamic.Name]struct{}{}}
 	for _, n := range parts.Records {
 		c.records[n] = struct{}{}
 	}
@@ -95,7 +95,7 @@ func newChanged(from, to *catalog.Snapshot, parts catalog.ZoneParts) *changed {
 			}
 		}
 		for s := range maps.Clone(c.services) {
-			for _, i := range snap.InstancesOf(s) { // guards change them together
+			for _, i := range snap.InstancesOf(s) { // a guard can change all its instances at once
 				if i.Guard != nil {
 					ownAddressesOf(i, address)
 				}
@@ -105,8 +105,8 @@ func newChanged(from, to *catalog.Snapshot, parts catalog.ZoneParts) *changed {
 	return c
 }
 
-// instances counts those of the services that are compared.
-func (c *changed) instances(s *catalog.Snapshot) int {
+// instances counts the instances of the changed services.
+func (c *changeSet) instances(s *catalog.Snapshot) int {
 	n := 0
 	for name := range c.services {
 		n += len(s.InstancesOf(name))
@@ -114,46 +114,47 @@ func (c *changed) instances(s *catalog.Snapshot) int {
 	return n
 }
 
-// emit has one version emit its records of all that changed.
-func (c *changed) emit(p *plainer) {
-	p.ofApex()
-	p.ofWritten(c.writes)
+// emit writes one snapshot's records for everything in the set.
+func (c *changeSet) emit(p *zoneWriter) {
+	p.writeApex()
+	p.writeDynamic(c.affectsDynamic)
 	if p.zone.reverse {
 		for a := range c.addresses {
 			if p.in.Contains(a) {
-				p.ofPointer(a)
+				p.writePTR(a)
 			}
 		}
 		return
 	}
 	for name := range c.services {
-		p.ofService(name)
+		p.writeService(name)
 	}
 	for name := range c.nodes {
 		if n := p.snap.snap.Node(name); n != nil {
-			p.ofNode(n)
+			p.writeNode(n)
 		}
 	}
 }
 
-// emitAddresses emits the HEX.addr names that only the other version has so far, where instances of further services have them.
-func (p *plainer) emitAddresses(other *plainer) {
-	for _, name := range slices.Collect(maps.Keys(other.addressed)) {
-		if _, known := p.addressed[name]; !known {
-			p.addressElsewhere(name)
+// writeSharedTargets emits the HEX.addr names that only the other snapshot has emitted, if an unchanged service still
+// uses them.
+func (p *zoneWriter) writeSharedTargets(other *zoneWriter) {
+	for _, name := range slices.Collect(maps.Keys(other.emitted)) {
+		if _, known := p.emitted[name]; !known {
+			p.writeTargetIfUsed(name)
 		}
 	}
 }
 
-// addressElsewhere emits a HEX.addr name if an instance of any service is answered with it.
-func (p *plainer) addressElsewhere(name string) {
+// writeTargetIfUsed emits a HEX.addr name if it is the target of any answered instance.
+func (p *zoneWriter) writeTargetIfUsed(name string) {
 	a, _, ok := parseTarget(splitName(name)[0].text)
 	if !ok {
 		return
 	}
 	s := p.snap.snap
 	at := s.InstancesAt(a)
-	for _, n := range s.NodesAt(a) { // whose name DNS does not carry, or whose instances add an address of the other family
+	for _, n := range s.NodesAt(a) { // used if the node's name is invalid in DNS, or its instances add an address of the other family
 		at = append(at, s.InstancesOn(n.Name)...)
 	}
 	for _, i := range at {
@@ -162,15 +163,15 @@ func (p *plainer) addressElsewhere(name string) {
 		if !catalog.EqualFold(p.target(c.Node, c.at), name) {
 			continue
 		}
-		if e.Status() != catalog.Passing || e.Outdated() { // then it depends on the others of its service
+		if e.Status() != catalog.Passing || e.Outdated() { // it may be answered, depending on the other instances
 			entries := s.Entries(i.Name)
-			if !slices.ContainsFunc(p.candidates(entries, p.tagWish(entries, ""), new(Tally)), func(c candidate) bool {
-				return c.Instance.Node == i.Node && c.Instance.ID == i.ID // each reader gets its own copy of a row
+			if !slices.ContainsFunc(p.candidates(entries, p.tagFilter(entries, ""), new(Tally)), func(c candidate) bool {
+				return c.Instance.Node == i.Node && c.Instance.ID == i.ID // each read returns a new copy of a row
 			}) {
 				continue
 			}
 		}
-		p.ofTarget(c)
+		p.writeTarget(c)
 		return
 	}
 }

@@ -6,13 +6,13 @@ import (
 	"muster/catalog"
 )
 
-// ofAddresses emits the PTR records of a reverse zone.
-func (p *plainer) ofAddresses() {
+// writeReverse emits the PTR records of a reverse zone.
+func (p *zoneWriter) writeReverse() {
 	seen := map[netip.Addr]struct{}{}
 	once := func(a netip.Addr) {
 		if _, known := seen[a]; !known && p.in.Contains(a) {
 			seen[a] = struct{}{}
-			p.ofPointer(a)
+			p.writePTR(a)
 		}
 	}
 	nodes, _ := p.snap.snap.Nodes()
@@ -27,9 +27,9 @@ func (p *plainer) ofAddresses() {
 	}
 }
 
-// ofPointer emits the PTR records of an address.
-func (p *plainer) ofPointer(a netip.Addr) {
-	*p.snap.watch = watch{}
+// writePTR emits the PTR records of an address.
+func (p *zoneWriter) writePTR(a netip.Addr) {
+	*p.snap.Dependencies = Dependencies{}
 	p.name = reverseOrigin(hostPrefix(a))
 	p.put(p.pointers(a, new(Tally))...)
 }
@@ -40,7 +40,7 @@ func addressesOf(n *catalog.Node, yield func(netip.Addr)) {
 	}
 }
 
-// ownAddressesOf yields the addresses that an instance states itself.
+// ownAddressesOf yields the addresses that an instance was registered with.
 func ownAddressesOf(i *catalog.Instance, yield func(netip.Addr)) {
 	for _, a := range addressesFrom(i.Address, i.TaggedAddresses[lanIPv4].Address, i.TaggedAddresses[lanIPv6].Address).all() {
 		yield(a)

@@ -9,94 +9,95 @@ import (
 	"muster/catalog"
 )
 
-// ofService emits the records of a service: of all healthy instances, and of those with each single tag or named port.
-func (p *plainer) ofService(name string) {
-	*p.snap.watch = watch{}
+// writeService emits a service's records: for all healthy instances, and for each tag and named port.
+func (p *zoneWriter) writeService(name string) {
+	*p.snap.Dependencies = Dependencies{}
 	entries := p.snap.snap.Entries(name)
 	folded := catalog.Fold(name)
-	p.ofMark(entries, folded, "")
+	p.writeSelector(entries, folded, "")
 	seen := map[string]bool{}
 	for _, e := range entries {
-		for mark := range marks(e.Instance) {
-			if mark = catalog.Fold(mark); mark != "" && !seen[mark] {
-				seen[mark] = true
-				p.ofMark(entries, folded, mark)
+		for selector := range selectors(e.Instance) {
+			if selector = catalog.Fold(selector); selector != "" && !seen[selector] {
+				seen[selector] = true
+				p.writeSelector(entries, folded, selector)
 			}
 		}
 	}
 }
 
-// ofMark emits the records of the healthy instances that have a mark; empty: of all.
-func (p *plainer) ofMark(entries []catalog.Entry, service, mark string) {
-	r := request{form: formService, service: service, tag: mark, noAlias: true}
+// writeSelector emits the records of the healthy instances that have a selector. An empty selector matches all.
+func (p *zoneWriter) writeSelector(entries []catalog.Entry, service, selector string) {
+	r := request{form: formService, service: service, tag: selector, noAlias: true}
 	labels := []string{service}
-	if mark != "" {
-		labels = append(strings.Split(mark, "."), service)
+	if selector != "" {
+		labels = append(strings.Split(selector, "."), service)
 	}
 	owners := p.owners(labels, "service", r)
-	pointed := p.serviceRecordOwners(service, mark, r)
-	if len(owners)+len(pointed) == 0 || p.done {
+	srvOwners := p.srvOwners(service, selector, r)
+	if len(owners)+len(srvOwners) == 0 || p.done {
 		return
 	}
-	if !p.namesItself(entries, append(owners, pointed...)) {
-		p.ofOwners(entries, r, owners, pointed)
+	if !p.namesItself(entries, append(owners, srvOwners...)) {
+		p.writeOwners(entries, r, owners, srvOwners)
 		return
 	}
 	for _, name := range owners {
-		p.ofOwners(entries, r, []string{name}, nil)
+		p.writeOwners(entries, r, []string{name}, nil)
 	}
-	for _, name := range pointed {
-		p.ofOwners(entries, r, nil, []string{name})
+	for _, name := range srvOwners {
+		p.writeOwners(entries, r, nil, []string{name})
 	}
 }
 
-// namesItself reports whether an instance has one of the names for its address, which answers for that name do not follow.
-func (p *plainer) namesItself(entries []catalog.Entry, names []string) bool {
+// namesItself reports whether an instance's address is one of the names. The answer for such a name uses the node's
+// address, so it differs from the others.
+func (p *zoneWriter) namesItself(entries []catalog.Entry, names []string) bool {
 	return slices.ContainsFunc(entries, func(e catalog.Entry) bool {
 		address := originOf(e.Instance.Address)
 		return strings.HasSuffix(address, "."+p.origin) && slices.Contains(names, address)
 	})
 }
 
-// ofOwners emits the records that a request finds at names that have all of them, and at names that have SRV records alone.
-func (p *plainer) ofOwners(entries []catalog.Entry, r request, owners, pointed []string) {
-	p.name = append(owners, pointed...)[0]
-	live := p.candidates(entries, p.tagWish(entries, r.tag), new(Tally))
+// writeOwners emits a request's records: all types at owners, and only SRV at srvOwners.
+func (p *zoneWriter) writeOwners(entries []catalog.Entry, r request, owners, srvOwners []string) {
+	p.name = append(owners, srvOwners...)[0]
+	live := p.candidates(entries, p.tagFilter(entries, r.tag), new(Tally))
 	if len(live) == 0 {
 		return
 	}
-	atPort(live, r.tag)
+	useNamedPort(live, r.tag)
 	ttl := p.serviceTTL(r.service, live)
 	srv := p.serve(r, live, ttl, dns.TypeSRV).Answer
-	p.putAt(pointed, srv)
+	p.putAt(srvOwners, srv)
 	if len(owners) > 0 {
 		p.putAt(owners, srv)
 		for _, t := range p.typesOf(live) {
-			// A name that would have a CNAME keeps its SRV records alone: other servers take no CNAME beside them.
+			// Other servers reject a CNAME beside other records, so such a name gets only its SRV records.
 			p.putAt(owners, p.serve(r, live, ttl, t).Answer)
 		}
 	}
 	if r.tag == "" {
 		for _, c := range live {
-			p.ofTarget(c)
+			p.writeTarget(c)
 		}
 	}
 }
 
-// serviceRecordOwners are the names as RFC 2782 has them. They hold SRV records alone.
-func (p *plainer) serviceRecordOwners(service, mark string, want request) []string {
+// srvOwners returns a service's RFC 2782 names, which have only SRV records.
+func (p *zoneWriter) srvOwners(service, selector string, want request) []string {
 	switch {
-	case mark == "":
+	case selector == "":
 		labels := []string{"_" + service, "_tcp"}
 		return append(p.owners(labels, "service", want), p.owners(labels, "", want)...)
-	case strings.IndexByte(mark, '.') >= 0:
+	case strings.IndexByte(selector, '.') >= 0:
 		return nil
 	}
-	return p.owners([]string{"_" + service, "_" + mark}, "service", want)
+	return p.owners([]string{"_" + service, "_" + selector}, "service", want)
 }
 
-// typesOf returns which types beside SRV instances have records of.
-func (p *plainer) typesOf(live []candidate) []uint16 {
+// typesOf returns the record types other than SRV that the instances have.
+func (p *zoneWriter) typesOf(live []candidate) []uint16 {
 	var types []uint16
 	v4, v6, bound := false, false, false
 	for _, c := range live {
@@ -117,8 +118,8 @@ func (p *plainer) typesOf(live []candidate) []uint16 {
 	return types
 }
 
-// putAt emits records under each of several names.
-func (p *plainer) putAt(owners []string, records []dns.RR) {
+// putAt emits the records once for each owner.
+func (p *zoneWriter) putAt(owners []string, records []dns.RR) {
 	for _, name := range owners {
 		for _, rr := range records {
 			rr.Header().Name = name

@@ -18,7 +18,7 @@ import (
 )
 
 // zoneOf returns the records of a zone as text, with names in lower case.
-func zoneOf(t testing.TB, z *dns.PlainZone, s *catalog.Snapshot) map[string]mdns.RR {
+func zoneOf(t testing.TB, z *dns.ExportedZone, s *catalog.Snapshot) map[string]mdns.RR {
 	t.Helper()
 	out := map[string]mdns.RR{}
 	z.Records(s, func(rr mdns.RR) bool {
@@ -47,7 +47,7 @@ service n1 taken port=10`)
 	cfg.AltDomain, cfg.Records = "corp", []string{"www CNAME web.service", "taken.service A 192.0.2.1"}
 	cfg.ReverseNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	cfg.Transfer.NameServers = []string{"ns1.example.org", "n1.node.consul", "n9.node.consul"}
-	p, err := dns.NewPlain(cfg)
+	p, err := dns.NewZoneExporter(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +138,7 @@ func TestPlainZoneIsWhatIsAnswered(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		cfg := drawConfig(rt)
 		cfg.ARecordLimit, cfg.UDPAnswerLimit, cfg.PreferLocal, cfg.SortByRTT = 0, 0, false, false
-		p, err := dns.NewPlain(cfg)
+		p, err := dns.NewZoneExporter(cfg)
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -208,11 +208,11 @@ func compareWithAnswers(t *rapid.T, h *dns.Handler, zone map[string]mdns.RR) {
 	}
 	for q, want := range sets {
 		m := &mdns.Msg{Question: []mdns.Question{q}}
-		wire, err := m.Pack()
+		msg, err := m.Pack()
 		if err != nil {
 			t.Fatal(err)
 		}
-		reply := unpack(t, exchange(&dnstest.Writer{}, h, wire))
+		reply := unpack(t, exchange(&dnstest.Writer{}, h, msg))
 		var got []string
 		for _, rr := range reply.Answer {
 			if rr.Header().Rrtype == q.Qtype && strings.EqualFold(rr.Header().Name, q.Name) {
@@ -229,7 +229,7 @@ func compareWithAnswers(t *rapid.T, h *dns.Handler, zone map[string]mdns.RR) {
 
 // Two instances share an address, and one is removed. The address keeps its name, because the other is still answered, with a warning.
 func TestDifferenceKeepsASharedAddress(t *testing.T) {
-	p, err := dns.NewPlain(dns.DefaultConfig())
+	p, err := dns.NewZoneExporter(dns.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -248,7 +248,7 @@ func TestDifferenceKeepsASharedAddress(t *testing.T) {
 		}
 		versions = append(versions, state.Snapshot())
 	}
-	gone, _, _ := p.Zone("consul.").Difference(versions[1], versions[2], catalog.ZoneParts{Services: []string{"goes"}})
+	gone, _, _ := p.Zone("consul.").Diff(versions[1], versions[2], catalog.ZoneParts{Services: []string{"goes"}})
 	if len(gone) == 0 {
 		t.Error("nothing is removed")
 	}
@@ -259,13 +259,13 @@ func TestDifferenceKeepsASharedAddress(t *testing.T) {
 	}
 }
 
-func compareWithDifference(t testing.TB, rt *rapid.T, z *dns.PlainZone, steps []catalog.ZoneStep, now *catalog.Snapshot) {
+func compareWithDifference(t testing.TB, rt *rapid.T, z *dns.ExportedZone, steps []catalog.ZoneStep, now *catalog.Snapshot) {
 	var parts catalog.ZoneParts
 	for _, s := range steps[1:] {
 		parts.Add(s.Parts)
 	}
 	was, is := zoneOf(t, z, steps[0].Snapshot), zoneOf(t, z, now)
-	gone, added, ok := z.Difference(steps[0].Snapshot, steps[len(steps)-1].Snapshot, parts)
+	gone, added, ok := z.Diff(steps[0].Snapshot, steps[len(steps)-1].Snapshot, parts)
 	if !ok {
 		rt.Fatal("few changes are too many")
 	}

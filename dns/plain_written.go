@@ -5,8 +5,8 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// ofWritten emits the records of dynamic updates at the names that are wanted, unless the catalog has the name.
-func (p *plainer) ofWritten(wanted func(dynamic.Name, request) bool) {
+// writeDynamic emits the dynamic records at the wanted names, or at all names if wanted is nil.
+func (p *zoneWriter) writeDynamic(want func(dynamic.Name, request) bool) {
 	if p.snap.snap.RecordsIndex() == 0 {
 		return
 	}
@@ -26,14 +26,14 @@ func (p *plainer) ofWritten(wanted func(dynamic.Name, request) bool) {
 		if !owner.Absolute() {
 			read = parseName(owner.Labels())
 		}
-		if wanted == nil || wanted(owner, read) {
-			p.writtenAt(at, read)
+		if want == nil || want(owner, read) {
+			p.writeDynamicAt(at, read)
 		}
 	}
 }
 
-// writtenAt emits the records at one name.
-func (p *plainer) writtenAt(records []*dynamic.Record, read request) {
+// writeDynamicAt emits the dynamic records of one name, unless static records or the catalog hide them.
+func (p *zoneWriter) writeDynamicAt(records []*dynamic.Record, read request) {
 	owner := records[0].Owner
 	name := owner.String()
 	switch {
@@ -46,17 +46,17 @@ func (p *plainer) writtenAt(records []*dynamic.Record, read request) {
 		return
 	}
 	if owner.Absolute() {
-		if a, whole := owner.Address(); whole && known(p.snap, a) {
+		if a, whole := owner.Address(); whole && hasAddress(p.snap, a) {
 			return
 		}
-	} else if fixed, _ := p.zone.static.at(owner.Labels()); len(fixed) > 0 || !writable(owner.Labels()) || p.claimed(read) != "" {
+	} else if fixed, _ := p.zone.static.at(owner.Labels()); len(fixed) > 0 || !writable(owner.Labels()) || p.catalogOwner(read) != "" {
 		return
 	}
-	p.put(unpacked(records, name)...)
+	p.put(unpackDynamic(records, name)...)
 }
 
-// writes reports whether what changed may show or hide records of updates at a name.
-func (c *changed) writes(n dynamic.Name, read request) bool {
+// affectsDynamic reports whether the changes may show or hide dynamic records at a name.
+func (c *changeSet) affectsDynamic(n dynamic.Name, read request) bool {
 	if _, changed := c.records[n]; changed {
 		return true
 	}

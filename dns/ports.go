@@ -7,11 +7,11 @@ import (
 	"muster/catalog"
 )
 
-// A named port of an instance is part of a name as a tag is: PORT.port.SERVICE.service.
+// portKeyword selects a named port in the position of a tag: PORT.port.SERVICE.service.
 const portKeyword = ".port"
 
-// marks are what may stand left of a service's name for an instance: its tags, and its ports as NAME.port.
-func marks(i *catalog.Instance) iter.Seq[string] {
+// selectors yields what can select an instance left of its service's name: its tags, and its named ports as NAME.port.
+func selectors(i *catalog.Instance) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, tag := range i.Tags {
 			if !yield(tag) {
@@ -26,27 +26,26 @@ func marks(i *catalog.Instance) iter.Seq[string] {
 	}
 }
 
-// marked reports whether an instance has a mark.
-func marked(i *catalog.Instance, mark string) bool {
-	return i.HasTag(mark) || portOf(i, mark) != 0
+func hasSelector(i *catalog.Instance, selector string) bool {
+	return i.HasTag(selector) || portOf(i, selector) != 0
 }
 
-// portOf returns the port that a mark names, 0 if it names none.
-func portOf(i *catalog.Instance, mark string) int {
+// portOf returns the port that a selector names, or 0.
+func portOf(i *catalog.Instance, selector string) int {
 	if len(i.Ports) == 0 {
 		return 0
 	}
-	name, ok := strings.CutSuffix(catalog.Fold(mark), portKeyword)
+	name, ok := strings.CutSuffix(catalog.Fold(selector), portKeyword)
 	if !ok {
 		return 0
 	}
 	return i.NamedPort(name)
 }
 
-// atPort gives candidates the port that a mark names.
-func atPort(live []candidate, mark string) {
+// useNamedPort replaces the candidates' ports by the one that a selector names.
+func useNamedPort(live []candidate, selector string) {
 	for n := range live {
-		port := portOf(live[n].Instance, mark)
+		port := portOf(live[n].Instance, selector)
 		if port == 0 || port == live[n].Instance.Port {
 			continue
 		}

@@ -9,24 +9,22 @@ import (
 	"muster/catalog"
 )
 
-// maxRank bounds the ranks within a priority: those farther away are all alike. With a
-// priority of 16 bits before it a rank still makes an int of 32.
+// maxRank limits the distance ranks within a priority; farther instances share the last rank. A 16-bit priority and a
+// rank fit a 32-bit int together.
 const maxRank = 1<<15 - 1
 
-// Preference tells what the distance from this agent did to the instances of an answer. The
-// zero Preference: nothing.
+// Preference describes how distance from this agent affected an answer. The zero value means that it did not.
 type Preference struct {
-	// From is the node by whose distance they were ordered; empty: they were not.
+	// From is the node from which distances were measured. It is empty if the instances were not sorted.
 	From string
-	// Kept of so many instances that could have been answered are in Within, a zone or a region, which had enough.
+	// Kept is how many of the Of eligible instances are in Within, a zone or region that had enough of them.
 	Kept, Of int
 	Within   string
 }
 
-// prefer orders candidates for a record by their distance from this agent, and leaves out
-// those too far away, as far as that is configured. It does not change its argument.
+// prefer applies Config.SortByRTT and Config.PreferLocal to the candidates. It does not modify its argument.
 func (l *lookup) prefer(set []candidate) []candidate {
-	sorts := l.cfg.SortByRTT && catalog.EqualFold(l.dc, l.cfg.Datacenter) // nodes of others have no distance
+	sorts := l.cfg.SortByRTT && catalog.EqualFold(l.dc, l.cfg.Datacenter) // coordinates are valid only within a datacenter
 	cuts := l.cfg.PreferLocal && l.cfg.Locality.Region != ""
 	if !l.prefers || !sorts && !cuts || len(set) == 0 {
 		return set
@@ -48,7 +46,7 @@ func (l *lookup) prefer(set []candidate) []candidate {
 	return out
 }
 
-// distance is how far away an instance is: what is compared first stands first.
+// distance orders instances by locality first, then by round trip time.
 type distance struct {
 	tier catalog.Tier
 	rtt  time.Duration
@@ -58,8 +56,7 @@ func (d distance) compare(o distance) int {
 	return cmp.Or(cmp.Compare(d.tier, o.tier), cmp.Compare(d.rtt, o.rtt))
 }
 
-// nearby returns, of each priority, the candidates in this agent's zone if enough of them
-// pass, else those in its region, else all; and how far away each is.
+// nearby returns the candidates that Config.PreferLocal keeps, and the distance of each.
 func (l *lookup) nearby(set []candidate) (kept []candidate, far []distance) {
 	type group struct{ passing [catalog.Elsewhere + 1]int }
 	groups, tiers := map[int]*group{}, make([]catalog.Tier, len(set))
@@ -82,7 +79,7 @@ func (l *lookup) nearby(set []candidate) (kept []candidate, far []distance) {
 			enough += g.passing[most]
 		}
 		if tiers[i] > most {
-			c.seen.become(NotLocal)
+			c.seen.setVerdict(NotLocal)
 			continue
 		}
 		widest = max(widest, most)
@@ -92,13 +89,13 @@ func (l *lookup) nearby(set []candidate) (kept []candidate, far []distance) {
 	return kept, far
 }
 
-// measure fills in the estimated round trips.
+// measure fills in the estimated round trip times.
 func (l *lookup) measure(set []candidate, far []distance) {
 	near := l.snap.Near(l.cfg.Node)
 	for i, c := range set {
 		rtt, known := near.RTT(c.Node.Name)
 		if known {
-			c.seen.measured(rtt)
+			c.seen.setRTT(rtt)
 		} else {
 			rtt = math.MaxInt64
 		}
@@ -109,7 +106,7 @@ func (l *lookup) measure(set []candidate, far []distance) {
 	}
 }
 
-// keptNear records what preferring near ones left.
+// keptNear records the effect of Config.PreferLocal.
 func (s *Step) keptNear(l catalog.Locality, widest catalog.Tier, kept, of int) {
 	if s == nil || kept == of {
 		return

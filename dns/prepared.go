@@ -8,7 +8,7 @@ import (
 	"muster/catalog"
 )
 
-// preparedQuery reads what stands left of query: a name, which may have dots, or _NAME._ANY as RFC 2782 has it.
+// preparedQuery parses the labels left of "query": a name, which may have dots, or _NAME._ANY as in RFC 2782.
 func preparedQuery(labels []string, joined string) request {
 	r := request{form: formPrepared, query: joined, label: joined}
 	if last := labels[len(labels)-1]; len(labels) > 1 && last[0] == '_' {
@@ -20,9 +20,9 @@ func preparedQuery(labels []string, joined string) request {
 	return r
 }
 
-// prepared answers for a prepared query, from what it finds in this datacenter or another.
+// prepared answers a prepared query, from this datacenter or a failover datacenter.
 func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
-	name := catalog.Fold(r.query) // how the question was spelled must not show in what a template makes of it
+	name := catalog.Fold(r.query) // the query's letter case must not affect a template's result
 	q := l.snap.FindPreparedQuery(name)
 	if q == nil {
 		return l.noQuery(r, Reason{Kind: NoPreparedQuery})
@@ -31,19 +31,19 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	l = l.runAs(q)
 	l.step.query(q)
 	places := &queryPlaces{lookup: l}
-	defer func() { a.Stale = a.Stale || places.stale }() // also when there is nothing to be answered
+	defer func() { a.Stale = a.Stale || places.stale }() // also for negative answers
 	got := q.Run(l.dc, places)
 	there := l
 	if got.Datacenter != "" {
-		there, _ = l.over(got.Datacenter, l.maxAge) // it was there before
+		there, _ = l.inDatacenter(got.Datacenter, l.maxAge) // Run has just read it
 	}
 	var tally Tally
-	live := there.candidates(got.Seen, there.rank(q, got, wish{
-		asked: q.Service.Wants, lacking: Unwanted, status: q.Service.Status, onlyPassing: q.Service.OnlyPassing,
+	live := there.candidates(got.Seen, there.rank(q, got, instanceFilter{
+		matches: q.Service.Wants, mismatch: Unwanted, status: q.Service.Status, onlyPassing: q.Service.OnlyPassing,
 	}), &tally)
 	switch {
 	case len(live) == 0 && got.Unknown != nil:
-		return failed(places.why)
+		return Failed(places.why)
 	case len(live) == 0 && len(got.Seen) == 0:
 		return l.noQuery(r, Reason{Kind: UnknownService, Subject: got.Service})
 	case len(live) == 0 && tally.Total() == 0:
@@ -60,14 +60,14 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	}
 	a = there.serve(r, live, ttl, qtype)
 	a.Stale = a.Stale || there.stale || got.Lost
-	if a.Copy == (Copy{}) {
+	if a.Copy == (RemoteCopy{}) {
 		a.Copy = there.copy
 	}
 	a.Personal = q.Service.Near == "_ip"
 	return a
 }
 
-// runAs returns the lookup with the access that a query has by a token of its own.
+// runAs returns a lookup with the permissions of the prepared query's own token, if it has one.
 func (l *lookup) runAs(q *catalog.PreparedQuery) *lookup {
 	if l.view.Access == nil || l.view.Access.Captured == nil {
 		return l
@@ -77,21 +77,21 @@ func (l *lookup) runAs(q *catalog.PreparedQuery) *lookup {
 		return l
 	}
 	c := *l
-	c.snap.gate = newGate(own)
-	c.snap.saw(l.view.Snapshot.ACLChanged())
+	c.snap.aclFilter = newACLFilter(own)
+	c.snap.watch(l.view.Snapshot.ACLChanged())
 	if !own.Expires.IsZero() {
-		c.snap.sawAbroad() // kept answers have no clock
+		c.snap.markUncacheable() // the cache would not notice the expiry
 	}
 	return &c
 }
 
-// noQuery is the answer when there is nothing to be answered. Names may still stand below:
-// a query's name may have dots, and _ANY.query is the ancestor of RFC 2782 names.
+// noQuery answers a prepared query without results. It gives NODATA if names can exist below: a query's name may have
+// dots, and _ANY.query is the ancestor of RFC 2782 names.
 func (l *lookup) noQuery(r request, why Reason) Answer {
-	if l.snap.withheld() != nil {
+	if l.snap.denial() != nil {
 		return l.nxdomain(why)
 	}
-	if r.ancestor() || l.snap.HasPreparedQueryBelow(r.label) || r.stem != "" && l.snap.HasPreparedQueryBelow(r.stem) {
+	if r.isSRVAncestor() || l.snap.HasPreparedQueryBelow(r.label) || r.stem != "" && l.snap.HasPreparedQueryBelow(r.stem) {
 		if why.Kind == NoPreparedQuery {
 			why.Kind = EmptyNonTerminal
 		}
@@ -100,9 +100,9 @@ func (l *lookup) noQuery(r request, why Reason) Answer {
 	return l.nxdomain(why)
 }
 
-// rank adds to what a query wants the order it wants it in: who is nearer goes before, as if it
-// had the lower priority. Nothing is known of distances between datacenters.
-func (l *lookup) rank(q *catalog.PreparedQuery, got catalog.QueryAnswer, w wish) wish {
+// rank adds the query's Near order to a filter. The rank takes precedence over the priority. There are no distances to
+// nodes in other datacenters.
+func (l *lookup) rank(q *catalog.PreparedQuery, got catalog.QueryAnswer, w instanceFilter) instanceFilter {
 	if q.Service.Near == "" || got.Datacenter != "" {
 		return w
 	}
@@ -131,11 +131,11 @@ func (l *lookup) rank(q *catalog.PreparedQuery, got catalog.QueryAnswer, w wish)
 	return w
 }
 
-// queryPlaces is where prepared queries look: in what a lookup knows.
+// queryPlaces gives a prepared query access to the datacenters that a lookup knows.
 type queryPlaces struct {
 	*lookup
 	stale bool
-	why   Kind // the place asked last, of those that could not be, was not known for
+	why   Kind // why the last unavailable datacenter could not be read
 }
 
 // Entries implements catalog.QueryPlaces.
@@ -143,7 +143,7 @@ func (p *queryPlaces) Entries(dc, service string) ([]catalog.Entry, error) {
 	if dc == "" {
 		return p.snap.Entries(service), nil
 	}
-	there, view := p.over(dc, p.maxAge)
+	there, view := p.inDatacenter(dc, p.maxAge)
 	if there == nil {
 		if view == UnknownDatacenter {
 			return nil, catalog.Errorf(catalog.NotFound, "no datacenter %q", dc)
@@ -161,7 +161,7 @@ func (p *queryPlaces) Datacenters() []string {
 	if p.view.Datacenters == nil {
 		return nil
 	}
-	p.snap.sawAbroad()
+	p.snap.markUncacheable()
 	return p.view.Datacenters()
 }
 
@@ -170,7 +170,7 @@ func (p *queryPlaces) Fitness(dc string) catalog.Fitness {
 	if p.view.Remote == nil {
 		return catalog.Fit
 	}
-	p.snap.sawAbroad()
+	p.snap.markUncacheable()
 	switch v, _ := p.view.Remote(dc); {
 	case v.Stopped:
 		return catalog.Stopped
@@ -180,13 +180,13 @@ func (p *queryPlaces) Fitness(dc string) catalog.Fitness {
 	return catalog.Fit
 }
 
-// subnetAddr is the address of a client subnet option (RFC 7871 section 6); invalid if it has none.
-func subnetAddr(data []byte) netip.Addr {
+// SubnetAddr returns the address in a client subnet option (RFC 7871 section 6). It is invalid if there is none.
+func SubnetAddr(data []byte) netip.Addr {
 	if len(data) < 4 {
 		return netip.Addr{}
 	}
 	full := make([]byte, 4)
-	if data[1] == 2 { // the family: IPv6
+	if data[1] == 2 { // family 2 is IPv6
 		full = make([]byte, 16)
 	}
 	copy(full, data[4:])

@@ -6,7 +6,7 @@ func (c candidate) share() balance.Share {
 	return balance.Share{Priority: c.order, Weight: c.weight, Instance: c.Instance}
 }
 
-// priority is that of the candidate's SRV record (RFC 2782).
+// priority returns the candidate's SRV priority (RFC 2782).
 func (c candidate) priority() int { return min(max(c.Instance.Priority(), 0), 65535) }
 
 func shares(in []candidate) []balance.Share {

@@ -9,93 +9,92 @@ import (
 	"muster/dns/cookie"
 )
 
-// headSize is the size of a message header (RFC 1035 section 4.1.1).
-const headSize = 12
+// HeaderSize is the size of a message header (RFC 1035 section 4.1.1).
+const HeaderSize = 12
 
-// head is the fixed part of a message.
-type head struct {
-	id       uint16
-	response bool
-	opcode   int
-	rd, cd   bool
-	ad       bool      // the client wants to know whether the answer was validated (RFC 6840 section 5.7)
-	counts   [4]uint16 // questions, answers, authority, additional
+// Header is a parsed message header.
+type Header struct {
+	ID       uint16
+	Response bool
+	Opcode   int
+	RD, CD   bool
+	AD       bool      // the client wants AD in a validated reply (RFC 6840 section 5.7)
+	Counts   [4]uint16 // questions, answers, authority, additional
 }
 
-func readHead(b []byte) (h head, ok bool) {
-	if len(b) < headSize {
+func ReadHeader(b []byte) (h Header, ok bool) {
+	if len(b) < HeaderSize {
 		return h, false
 	}
 	bits := binary.BigEndian.Uint16(b[2:])
-	h = head{
-		id: binary.BigEndian.Uint16(b), response: bits&(1<<15) != 0, opcode: int(bits>>11) & 0xf,
-		rd: bits&(1<<8) != 0, cd: bits&(1<<4) != 0, ad: bits&(1<<5) != 0,
+	h = Header{
+		ID: binary.BigEndian.Uint16(b), Response: bits&(1<<15) != 0, Opcode: int(bits>>11) & 0xf,
+		RD: bits&(1<<8) != 0, CD: bits&(1<<4) != 0, AD: bits&(1<<5) != 0,
 	}
-	for i := range h.counts {
-		h.counts[i] = binary.BigEndian.Uint16(b[4+2*i:])
+	for i := range h.Counts {
+		h.Counts[i] = binary.BigEndian.Uint16(b[4+2*i:])
 	}
 	return h, true
 }
 
-// bare is the reply to a query that cannot be answered: the header, and OPT if the query
-// had one that can be read. Without it the client would take us for a server that has no EDNS.
-func (h head) bare(wire []byte, rcode int) *dns.Msg {
-	m := &dns.Msg{MsgHdr: dns.MsgHdr{Id: h.id, Response: true, Opcode: h.opcode, RecursionDesired: h.rd, Rcode: rcode}}
-	if e := strayEDNS(h, wire); e.present {
-		m.Extra = []dns.RR{opt(e.do)}
+// ErrorReply returns the reply to a query that cannot be answered. It has a header, and an OPT record if the query had
+// a readable one. Without OPT the client would conclude that we do not support EDNS.
+func (h Header) ErrorReply(msg []byte, rcode int) *dns.Msg {
+	m := &dns.Msg{MsgHdr: dns.MsgHdr{Id: h.ID, Response: true, Opcode: h.Opcode, RecursionDesired: h.RD, Rcode: rcode}}
+	if e := FindEDNS(h, msg); e.Present {
+		m.Extra = []dns.RR{NewOPT(e.DO)}
 	}
 	return m
 }
 
-// query is a query message, understood.
+// query is a parsed query message.
 type query struct {
-	msg      *dns.Msg // header and question alone
-	question dns.Question
-	end      int // where the question ends in the message
-	edns     edns
-	ad       bool // as in head
-	client   netip.Addr
-	udp      bool
-	size     int  // the most octets of a reply over UDP
-	settled  bool // see [Question]
-	cookie   cookie.State
-	cookies  []byte // the reply's COOKIE option; nil: none
+	msg         *dns.Msg // header and question only
+	question    dns.Question
+	end         int // offset after the question
+	edns        EDNS
+	ad          bool // as in wire.Header
+	client      netip.Addr
+	udp         bool
+	size        int  // size limit of a UDP reply
+	stableOrder bool // see resolve.Question
+	cookie      cookie.State
+	cookies     []byte // COOKIE option for the reply, or nil
 }
 
-// readQuery reads a message that is not a response. A code other than NOERROR says
-// why it cannot be answered; the bare reply is then all there is to say.
-func readQuery(h head, wire []byte) (*query, int) {
+// readQuery parses a message that is not a response. A code other than NOERROR means that it gets only an error reply.
+func readQuery(h Header, msg []byte) (*query, int) {
 	switch {
-	case h.opcode != dns.OpcodeQuery:
+	case h.Opcode != dns.OpcodeQuery:
 		return nil, dns.RcodeNotImplemented
-	case h.counts[0] > 1 || h.counts[1] > 0 || h.counts[2] > 1 || h.counts[3] > 2:
+	case h.Counts[0] > 1 || h.Counts[1] > 0 || h.Counts[2] > 1 || h.Counts[3] > 2:
 		// IXFR carries an SOA in the authority section; OPT and TSIG may both be present.
 		return nil, dns.RcodeFormatError
 	}
-	q := &query{end: headSize, ad: h.ad, msg: &dns.Msg{MsgHdr: dns.MsgHdr{Id: h.id, RecursionDesired: h.rd, CheckingDisabled: h.cd}}}
-	if h.counts[0] == 1 && !q.readQuestion(wire) {
+	q := &query{end: HeaderSize, ad: h.AD, msg: &dns.Msg{MsgHdr: dns.MsgHdr{Id: h.ID, RecursionDesired: h.RD, CheckingDisabled: h.CD}}}
+	if h.Counts[0] == 1 && !q.readQuestion(msg) {
 		return nil, dns.RcodeFormatError
 	}
-	e, ok := readEDNS(wire, q.end, h.counts)
-	if !ok || h.counts[0] == 0 && e.cookie == nil {
+	e, ok := ReadEDNS(msg, q.end, h.Counts)
+	if !ok || h.Counts[0] == 0 && e.Cookie == nil {
 		return nil, dns.RcodeFormatError
 	}
 	q.edns = e
 	return q, dns.RcodeSuccess
 }
 
-// readQuestion reads the question. Its name comes first in the message, so there
-// is nothing that it could be compressed against (RFC 1035 section 4.1.4).
-func (q *query) readQuestion(wire []byte) bool {
-	end, compressed, ok := skipName(wire, headSize)
-	if !ok || compressed || len(wire) < end+4 {
+// readQuestion parses the question. Its name is the first in the message, so it cannot be compressed (RFC 1035 section
+// 4.1.4).
+func (q *query) readQuestion(msg []byte) bool {
+	end, compressed, ok := SkipName(msg, HeaderSize)
+	if !ok || compressed || len(msg) < end+4 {
 		return false
 	}
-	name, _, err := dns.UnpackDomainName(wire, headSize)
+	name, _, err := dns.UnpackDomainName(msg, HeaderSize)
 	if err != nil {
 		return false
 	}
-	q.question = dns.Question{Name: name, Qtype: binary.BigEndian.Uint16(wire[end:]), Qclass: binary.BigEndian.Uint16(wire[end+2:])}
+	q.question = dns.Question{Name: name, Qtype: binary.BigEndian.Uint16(msg[end:]), Qclass: binary.BigEndian.Uint16(msg[end+2:])}
 	q.msg.Question = []dns.Question{q.question}
 	q.end = end + 4
 	return true
@@ -104,15 +103,15 @@ func (q *query) readQuestion(wire []byte) bool {
 // empty reports whether the query has no question and asks for a cookie only (RFC 7873 section 5.4).
 func (q *query) empty() bool { return len(q.msg.Question) == 0 }
 
-// origin is on whose behalf the query is: its client subnet's, or else its client.
+// origin returns the address of the client subnet option if there is one, or else the client's.
 func (q *query) origin() netip.Addr {
-	if a := subnetAddr(q.edns.subnet); a.IsValid() && !q.edns.malformed {
+	if a := SubnetAddr(q.edns.Subnet); a.IsValid() && !q.edns.Malformed {
 		return a.Unmap()
 	}
 	return q.client
 }
 
-// limit is the most octets the reply may have.
+// limit returns the size limit of the reply.
 func (q *query) limit() int {
 	if q.udp {
 		return q.size

@@ -15,7 +15,7 @@ import (
 	"muster/metrics"
 )
 
-// The codes with which connections and streams end (RFC 9250 section 8.4).
+// Error codes for connections and streams (RFC 9250 section 8.4).
 const (
 	doqNoError          = 0
 	doqInternalError    = 1
@@ -43,12 +43,13 @@ func (s *Server) listenQUIC(cfg *tls.Config) error {
 			return fmt.Errorf("DNS over QUIC: %w", err)
 		}
 		t := &quic.Transport{
-			Conn: udp, ConnContext: s.greetQUIC,
-			// Nothing is computed or counted for an address before it is proven, as with TCP. Who comes back has a token.
+			Conn: udp, ConnContext: s.admitQUIC,
+			// Require a Retry, or a token from an earlier connection, before an address counts or costs CPU time.
+			// Otherwise forged addresses could lock a client out, also over TCP.
 			VerifySourceAddress: func(net.Addr) bool { return true },
 		}
 		var l *quic.Listener
-		OpenQUIC(func() { l, err = t.Listen(cfg, s.quicConfig()) })
+		Quietly(func() { l, err = t.Listen(cfg, s.quicConfig()) })
 		if err != nil {
 			return errors.Join(fmt.Errorf("DNS over QUIC: %w", err), udp.Close())
 		}
@@ -58,21 +59,22 @@ func (s *Server) listenQUIC(cfg *tls.Config) error {
 	return nil
 }
 
-// OpenQUIC has open open a QUIC socket. quic-go would say on stderr that the kernel gives it smaller buffers than downloads need.
-func OpenQUIC(open func()) {
+// Quietly calls open, which opens a QUIC socket, and suppresses quic-go's warning on stderr about small kernel buffers.
+// DNS does not need large ones.
+func Quietly(open func()) {
 	const key = "QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING"
 	if _, set := os.LookupEnv(key); !set {
-		_ = os.Setenv(key, "true") // no error: the key is a valid one
-		defer os.Unsetenv(key)     // programs that we start need not know
+		_ = os.Setenv(key, "true") // cannot fail: the key is valid
+		defer os.Unsetenv(key)     // keep it from child processes
 	}
 	open()
 }
 
 func (s *Server) quicConfig() *quic.Config {
-	const window = 2 * maxQuery // of a stream, which has one query
+	const window = 2 * maxQuery // a stream carries one query
 	l := s.cfg.Limits
 	return &quic.Config{
-		HandshakeIdleTimeout: l.Read / 2, // the whole may take twice as long
+		HandshakeIdleTimeout: l.Read / 2, // quic-go allows twice this for the whole handshake
 		MaxIdleTimeout:       l.Idle,
 		MaxIncomingStreams:   int64(l.Pipeline), MaxIncomingUniStreams: -1,
 		InitialStreamReceiveWindow: window, MaxStreamReceiveWindow: window,
@@ -89,18 +91,19 @@ func (s *Server) QUICAddrs() []netip.AddrPort {
 	return out
 }
 
-// quicLink is a QUIC connection as conns knows it. Queries come by its streams: nobody reads or writes the link itself.
+// quicLink represents a QUIC connection in the connTable. Queries arrive on streams, so the link itself is never read
+// or written.
 type quicLink struct {
-	net.Conn // nil
-	peer     net.Addr
-	shaken   chan *quic.Conn // has the connection once its handshake is done
+	net.Conn    // always nil
+	peer        net.Addr
+	established chan *quic.Conn // receives the connection after the handshake
 
-	reading, open context.Context // end when no more queries are to be read, and when all is to end
+	reading, open context.Context // reading ends when no more queries may be read, open when the connection must close
 	stop, end     context.CancelFunc
 }
 
 func newQUICLink(peer net.Addr) *quicLink {
-	l := &quicLink{peer: peer, shaken: make(chan *quic.Conn, 1)}
+	l := &quicLink{peer: peer, established: make(chan *quic.Conn, 1)}
 	l.open, l.end = context.WithCancel(context.Background())
 	l.reading, l.stop = context.WithCancel(l.open)
 	return l
@@ -111,15 +114,15 @@ func (l *quicLink) RemoteAddr() net.Addr { return l.peer }
 // CloseRead implements stream.
 func (l *quicLink) CloseRead() error { l.stop(); return nil }
 
-// Close ends the connection. It waits for nobody, so it may be called under a lock.
+// Close ends the connection. It never blocks, so it may be called under a lock.
 func (l *quicLink) Close() error { l.end(); return nil }
 
 type quicKey struct{}
 
-// greetQUIC counts a connection in before its handshake, or refuses it. ctx ends with the connection.
-func (s *Server) greetQUIC(ctx context.Context, client *quic.ClientInfo) (context.Context, error) {
+// admitQUIC admits or refuses a connection before its handshake. ctx ends with the connection.
+func (s *Server) admitQUIC(ctx context.Context, client *quic.ClientInfo) (context.Context, error) {
 	l := newQUICLink(client.RemoteAddr)
-	c := newTCPConn(l, s.cfg.Limits)
+	c := newClientConn(l, s.cfg.Limits)
 	c.secure = true
 	s.admit(c, func() { s.serveLink(ctx, c, l) })
 	if l.open.Err() != nil {
@@ -128,7 +131,7 @@ func (s *Server) greetQUIC(ctx context.Context, client *quic.ClientInfo) (contex
 	return context.WithValue(ctx, quicKey{}, l), nil
 }
 
-// serveQUIC hands connections whose handshake is done to those who wait for them, until the server closes.
+// serveQUIC hands established connections to their serveLink goroutines until the server closes.
 func (s *Server) serveQUIC(b quicBinding) {
 	for {
 		conn, err := b.listener.Accept(context.Background())
@@ -139,21 +142,21 @@ func (s *Server) serveQUIC(b quicBinding) {
 			s.log.Error("dns over quic has ended: restart the agent", "address", b.addr, "error", err)
 			return
 		}
-		conn.Context().Value(quicKey{}).(*quicLink).shaken <- conn
+		conn.Context().Value(quicKey{}).(*quicLink).established <- conn
 	}
 }
 
-// serveLink serves a connection from its handshake on.
-func (s *Server) serveLink(ctx context.Context, c *tcpConn, l *quicLink) {
+// serveLink waits for the handshake and then serves the connection.
+func (s *Server) serveLink(ctx context.Context, c *clientConn, l *quicLink) {
 	defer l.end()
-	s.conns.begin(c) // a handshake is not idle
+	s.conns.begin(c) // a handshake does not count as idle
 	var conn *quic.Conn
 	select {
-	case conn = <-l.shaken:
+	case conn = <-l.established:
 	case <-ctx.Done():
 		s.metrics.ConnEnded(metrics.ConnHandshake)
 		s.log.Debug("quic handshake of a dns client failed", "client", c.client, "error", context.Cause(ctx))
-	case <-l.reading.Done(): // the server closes
+	case <-l.reading.Done(): // the server is closing
 	}
 	s.conns.end(c, time.Now())
 	if conn != nil {
@@ -161,7 +164,7 @@ func (s *Server) serveLink(ctx context.Context, c *tcpConn, l *quicLink) {
 	}
 }
 
-// closeQUIC takes no more connections. Those that are open go on.
+// closeQUIC stops accepting connections. Open ones continue.
 func (s *Server) closeQUIC() {
 	for _, b := range s.quic {
 		_ = b.listener.Close()

@@ -15,8 +15,8 @@ import (
 	"muster/metrics"
 )
 
-// serveStreams answers the queries of a connection, each on a stream of its own.
-func (s *Server) serveStreams(c *tcpConn, l *quicLink, conn *quic.Conn) {
+// serveStreams answers the queries of a connection. Each has its own stream.
+func (s *Server) serveStreams(c *clientConn, l *quicLink, conn *quic.Conn) {
 	defer context.AfterFunc(l.open, func() { _ = conn.CloseWithError(doqNoError, "") })()
 	var replies sync.WaitGroup
 	for {
@@ -38,7 +38,7 @@ func (s *Server) serveStreams(c *tcpConn, l *quicLink, conn *quic.Conn) {
 }
 
 // nextStream returns the stream of the next query, or fails when the connection has been idle for too long.
-func (s *Server) nextStream(c *tcpConn, l *quicLink, conn *quic.Conn) (*quic.Stream, error) {
+func (s *Server) nextStream(c *clientConn, l *quicLink, conn *quic.Conn) (*quic.Stream, error) {
 	for {
 		until, err := s.idleUntil(c)
 		if err != nil {
@@ -56,9 +56,9 @@ func (s *Server) nextStream(c *tcpConn, l *quicLink, conn *quic.Conn) (*quic.Str
 	}
 }
 
-// serveStream answers the query of a stream. What breaks the rules of DNS over QUIC ends the connection (RFC 9250 section 4.3.3).
-func (s *Server) serveStream(c *tcpConn, conn *quic.Conn, stream *quic.Stream) {
-	_ = stream.SetReadDeadline(time.Now().Add(c.limits.Read)) // never fails, nor does the other one
+// serveStream answers the query on a stream. A protocol error closes the connection (RFC 9250 section 4.3.3).
+func (s *Server) serveStream(c *clientConn, conn *quic.Conn, stream *quic.Stream) {
+	_ = stream.SetReadDeadline(time.Now().Add(c.limits.Read)) // setting a deadline never fails
 	query, err := readStream(stream)
 	if err != nil {
 		s.refuseStream(conn, stream, err)
@@ -85,7 +85,8 @@ func (s *Server) serveStream(c *tcpConn, conn *quic.Conn, stream *quic.Stream) {
 	s.log.Debug("dns reply not sent", "client", c.client, "error", err)
 }
 
-// refuseStream ends what a stream without a query belongs to: itself if its client gave it up, else the connection.
+// refuseStream handles a stream without a valid query. If the client cancelled it, only the stream ends; otherwise the
+// connection is closed.
 func (s *Server) refuseStream(conn *quic.Conn, stream *quic.Stream, err error) {
 	switch {
 	case errors.Is(err, errNoQuery):
@@ -93,14 +94,14 @@ func (s *Server) refuseStream(conn *quic.Conn, stream *quic.Stream, err error) {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		s.metrics.ConnEnded(metrics.ConnSlow)
 		err = errors.New("the query does not end")
-	default: // the client has cancelled it, or is gone
+	default: // the client cancelled the stream or is gone
 		stream.CancelWrite(doqRequestCancelled)
 		return
 	}
 	_ = conn.CloseWithError(doqProtocolError, err.Error())
 }
 
-// readStream returns the query of a stream: one message behind its length, and then the end (RFC 9250 section 4.2).
+// readStream reads a stream, which must hold exactly one length-prefixed query (RFC 9250 section 4.2).
 func readStream(r io.Reader) ([]byte, error) {
 	framed, err := io.ReadAll(io.LimitReader(r, 2+maxQuery+1))
 	if err != nil {
@@ -109,17 +110,17 @@ func readStream(r io.Reader) ([]byte, error) {
 	if len(framed) > 2+maxQuery {
 		return nil, fmt.Errorf("%w: a DNS message of more than %d octets is not read", errNoQuery, maxQuery)
 	}
-	if len(framed) < 2+headSize || int(binary.BigEndian.Uint16(framed)) != len(framed)-2 {
+	if len(framed) < 2+HeaderSize || int(binary.BigEndian.Uint16(framed)) != len(framed)-2 {
 		return nil, fmt.Errorf("%w: a stream has one DNS message behind its length", errNoQuery)
 	}
 	query := framed[2:]
-	h, _ := readHead(query) // it is long enough
+	h, _ := ReadHeader(query) // the length was checked
 	switch {
-	case h.response:
+	case h.Response:
 		return nil, fmt.Errorf("%w: this is a response", errNoQuery)
-	case h.id != 0:
+	case h.ID != 0:
 		return nil, fmt.Errorf("%w: the message ID has to be 0", errNoQuery)
-	case strayEDNS(h, query).keepalive:
+	case FindEDNS(h, query).Keepalive:
 		return nil, fmt.Errorf("%w: edns-tcp-keepalive is for TCP", errNoQuery)
 	}
 	return query, nil

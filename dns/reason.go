@@ -13,41 +13,41 @@ import (
 // Kind classifies why an answer is what it is. The set is closed.
 type Kind int
 
-// The kinds of reason. The comment names what Reason.Subject holds, if anything.
+// The kinds of reason. A comment that starts with "Subject" says what Reason.Subject holds.
 const (
 	OK                Kind = iota
 	NoSuchType             // the name exists and has no records of the type asked
-	WrongFamily            // addresses exist, of the other family only
-	EmptyNonTerminal       // names exist below this one, nothing at it
-	UnknownService         // the service
-	UnknownTag             // the tag; no instance of the service carries it
+	WrongFamily            // the name has addresses only of the other family
+	EmptyNonTerminal       // names exist below this one, but it has no records
+	UnknownService         // Subject is the service
+	UnknownTag             // Subject is a tag that no instance of the service has
 	Unhealthy              // no instance is healthy enough; Tally counts them
-	UnknownNode            // the node
-	UnknownInstance        // the label; no instance of the service has it as its DNS-SD name
-	UnknownDatacenter      // the datacenter
-	UnknownAddress         // a reverse name whose address nothing healthy has; Tally counts instances there
-	NoPreparedQuery        // NAME.query: there is none of this name
-	NoneWanted             // no instance is what a prepared query asks for
+	UnknownNode            // Subject is the node
+	UnknownInstance        // Subject is a DNS-SD label that no instance of the service has
+	UnknownDatacenter      // Subject is the datacenter
+	UnknownAddress         // nothing healthy has the address of a reverse name; Tally counts the instances there
+	NoPreparedQuery        // there is no prepared query of this name
+	NoneWanted             // no instance matches the prepared query
 	NoMesh                 // connect, virtual and ingress names: there is no mesh
-	BadName                // fits no form of name
-	NotDesignated          // a name in resolver.arpa that no resolver has
-	AliasLoop              // the name at which a chain of CNAMEs came round
-	NotInZone              // the name lies in no zone of ours
+	BadName                // the name matches no form
+	NotDesignated          // an unknown name in resolver.arpa
+	AliasLoop              // Subject is the name at which a CNAME chain loops
+	NotInZone              // the name is outside our zones
 	NotReady               // the catalog has not been loaded yet
-	TooStale               // the catalog's copy is older than allowed
+	TooStale               // the local copy of the catalog is too old
 	Prohibited             // this client may not use the recursors
-	NoPermission           // the token and what it lacks; whether the name exists is not told
-	UpstreamFailed         // the error; no recursor answered
+	NoPermission           // Subject names the token and the missing permission; the name may or may not exist
+	UpstreamFailed         // no recursor answered; Subject is the error
 	Overloaded             // too many queries wait for recursors
-	ForwardLoop            // the question is our own, sent back by a recursor
+	ForwardLoop            // a recursor sent our own query back
 	ClassRefused           // a class other than IN
-	TypeRefused            // AXFR, IXFR and other types that ask for more than records
-	InternalError          // a failure of muster itself
-	SigningBusy            // signatures have taken all the time that they may
-	NotSigned              // no server is in reach that could sign the answer
+	TypeRefused            // AXFR, IXFR and other meta types
+	InternalError          // a bug in muster
+	SigningBusy            // the CPU budget for signing is exhausted
+	NotSigned              // no server that could sign the answer is reachable
 )
 
-// Reason says why an answer is what it is. Everything that explains answers is made of it.
+// Reason says why an answer is what it is. Extended errors, explanations and the query log all use it.
 type Reason struct {
 	Kind    Kind
 	Subject string
@@ -57,7 +57,7 @@ type Reason struct {
 // Tally counts the instances that were considered, by the worst status of their checks.
 type Tally struct {
 	Passing, Warning, Critical, Maintenance int
-	OnlyPassing                             bool // the warning ones were left out
+	OnlyPassing                             bool // instances in warning were left out
 }
 
 func (t *Tally) add(s catalog.Status) {
@@ -73,10 +73,10 @@ func (t *Tally) add(s catalog.Status) {
 	}
 }
 
-// Total is the number of instances considered.
+// Total returns the number of instances considered.
 func (t Tally) Total() int { return t.Passing + t.Warning + t.Critical + t.Maintenance }
 
-// String reads like "3 instances: 2 critical, 1 in maintenance".
+// String returns a text like "3 instances: 2 critical, 1 in maintenance".
 func (t Tally) String() string {
 	var parts []string
 	for _, p := range []struct {
@@ -100,11 +100,11 @@ func (t Tally) String() string {
 	return text
 }
 
-// String explains the reason to a person in one line. It is empty for OK.
-func (r Reason) String() string { return string(r.appendText(nil)) }
+// String returns a one-line description. It is empty for OK.
+func (r Reason) String() string { return string(r.Append(nil)) }
 
-// appendText appends the text of String.
-func (r Reason) appendText(b []byte) []byte {
+// Append appends the text of String to b.
+func (r Reason) Append(b []byte) []byte {
 	switch r.Kind {
 	case UnknownService:
 		return appendQuoted(append(b, "no service "...), r.Subject)
@@ -134,7 +134,7 @@ func (r Reason) appendText(b []byte) []byte {
 	return append(b, reasons[r.Kind].text...)
 }
 
-// appendQuoted appends what %q makes of a text, and is quick about the names that people give.
+// appendQuoted is strconv.AppendQuote with a fast path for plain ASCII.
 func appendQuoted(b []byte, s string) []byte {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
@@ -173,5 +173,5 @@ var reasons = map[Kind]struct {
 	NotSigned:        {text: "no server in reach to sign the answer", code: dns.ExtendedErrorCodeNoReachableAuthority},
 }
 
-// Code is the extended error code of a reason (RFC 8914). There is none for OK.
+// Code returns the extended error code (RFC 8914). It has no meaning for OK.
 func (r Reason) Code() uint16 { return reasons[r.Kind].code }

@@ -6,11 +6,11 @@ import (
 	"github.com/miekg/dns"
 )
 
-// PackBehindOwner packs an A, AAAA or SRV record without its owner at off of a buffer, and returns where it ends. These are nearly all
-// records that there are, and the library takes several times as long for them. It is not ok for records of other types, and for those
-// that do not fit or have no wire form.
-func PackBehindOwner(rr dns.RR, buf []byte, off int) (end int, ok bool) {
-	data := off + recordFixed
+// PackWithoutOwner packs an A, AAAA or SRV record without its owner at buf[off:] and returns the end. These are nearly
+// all our records, and miekg/dns takes several times as long for them. ok is false for other types, and for records
+// that are invalid or do not fit.
+func PackWithoutOwner(rr dns.RR, buf []byte, off int) (end int, ok bool) {
+	data := off + RecordFixed
 	if data+16 > len(buf) {
 		return 0, false
 	}

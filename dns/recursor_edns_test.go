@@ -110,11 +110,11 @@ func TestCutWithinRecord(t *testing.T) {
 		m := new(mdns.Msg).SetReply(q)
 		m.Truncated = true
 		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1")}
-		wire, err := m.Pack()
+		msg, err := m.Pack()
 		if err != nil {
 			t.Error(err)
 		}
-		_, _ = w.Write(wire[:len(wire)-3])
+		_, _ = w.Write(msg[:len(msg)-3])
 	})}
 	done := make(chan struct{})
 	go func() {

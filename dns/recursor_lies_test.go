@@ -111,9 +111,9 @@ func TestUselessReplies(t *testing.T) {
 		says  string
 	}{
 		"records that are none": {func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
-			wire, _ := m.Pack()
-			wire[7] = 9 // as many answers
-			_, _ = w.Write(append(wire, 0xc0, 12, 0, 1))
+			msg, _ := m.Pack()
+			msg[7] = 9 // as many answers
+			_, _ = w.Write(append(msg, 0xc0, 12, 0, 1))
 		}, "reply cannot be read"},
 		"a code of its own": {func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
 			m.Rcode = 11
@@ -138,7 +138,7 @@ func TestWrongSource(t *testing.T) {
 	u := newScripted(t, func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
 		forged := m.Copy()
 		forged.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 203.0.113.66")}
-		wire, err := forged.Pack()
+		msg, err := forged.Pack()
 		if err != nil {
 			t.Error(err)
 		}
@@ -147,7 +147,7 @@ func TestWrongSource(t *testing.T) {
 			if err != nil {
 				continue // not every system has 127.0.0.2
 			}
-			_, _ = stranger.WriteTo(wire, w.RemoteAddr())
+			_, _ = stranger.WriteTo(msg, w.RemoteAddr())
 			_ = stranger.Close()
 		}
 		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1")}
@@ -182,11 +182,11 @@ func TestPortsAndIDs(t *testing.T) {
 func TestForwardLoop(t *testing.T) {
 	var h atomic.Pointer[dns.Handler]
 	back := newScripted(t, func(_ string, w mdns.ResponseWriter, q, _ *mdns.Msg) {
-		wire, err := q.Pack()
+		msg, err := q.Pack()
 		if err != nil {
 			t.Error(err)
 		}
-		if reply := dnstest.Exchange(h.Load(), wire, true); reply != nil {
+		if reply := dnstest.Exchange(h.Load(), msg, true); reply != nil {
 			_, _ = w.Write(reply)
 		}
 	})

@@ -11,23 +11,23 @@ import (
 	"muster/dns/balance"
 )
 
-// Question is what a resolver is asked, class IN understood.
+// Question is a question of class IN.
 type Question struct {
-	Name string // fully qualified, in presentation form, spelled as asked
+	Name string // fully qualified, in presentation format, in the client's letter case
 	Type uint16
 	UDP  bool // asked over UDP: ANY gets one RRset (RFC 8482)
-	// NoEDNS tells of a question over UDP that it came without EDNS: Config.UDPAnswerLimit applies.
+	// NoEDNS is set if the query had no OPT record. Over UDP, Config.UDPAnswerLimit then applies.
 	NoEDNS bool
-	// Client is who asks, or on whose behalf; answers that begin near it depend on it. Invalid: not known.
+	// Client is the client's address or subnet. Prepared queries can sort by distance from it. It may be invalid.
 	Client netip.Addr
 
-	unwritten bool         // without the records of dynamic updates
-	turn      balance.Turn // whose choice of records it is when a limit leaves some out; 0: nobody's
-	settled   bool         // not all records will fit: they are to stand in the order of that choice
-	signed    bool         // the answer will be signed: all clients get the same choice
+	skipDynamic bool         // ignore dynamic records
+	Seed        balance.Seed // selects the records when a limit drops some; 0 picks a random seed
+	StableOrder bool         // not all records will fit, so order them as the seed selects them
+	Signed      bool         // the answer will be signed, so all clients get the same selection
 }
 
-// Answer is what a resolver says and why. The records are the caller's.
+// Answer is the result of a question, with the reason. The caller owns the records.
 type Answer struct {
 	Rcode         int
 	Authoritative bool
@@ -37,36 +37,35 @@ type Answer struct {
 	Reason        Reason
 	// Stale marks an answer from a view older than Config.StaleAfter.
 	Stale bool
-	// Copy is what the answer comes from if it is from another datacenter.
-	Copy Copy
-	// Outside is the target of the answer's last CNAME when it lies in no zone of
-	// ours; whoever may ask recursors goes on from there with the type asked.
+	// Copy is set if the answer comes from another datacenter.
+	Copy RemoteCopy
+	// Outside is the target of the last CNAME if it is outside our zones. The caller may resolve it through the
+	// recursors.
 	Outside string
 	// Personal marks an answer that depends on Question.Client.
 	Personal bool
-	// Cut and Validated are what a recursor says of its answer: that some of it is missing, and that its
-	// signatures are good. Both are never so of our own.
-	Cut, Validated bool
+	// Truncated and Validated are the TC and AD flags of a recursor's reply. They are never set for our own answers.
+	Truncated, Validated bool
 
-	signed bool // its record sets go whole or not at all
-	crowd  int  // how many instances it was made of, if it is one about a service
+	Signed    bool // it has signatures, so an RRset must not be sent in part
+	Instances int  // number of instances read, if the answer is about a service
 }
 
-// Resolver answers questions from views of the catalog. It is immutable, has no
-// clock and does no I/O: the same question, view and random numbers give the same answer.
+// Resolver answers questions from views of the catalog. It is immutable, reads no clock and does no I/O. The same
+// question, view and random numbers give the same answer.
 type Resolver struct {
 	cfg      Config
 	zones    []*zone
-	private  []*zone // zones that nobody else can answer for, see [privateZones] and [designatedZone]
+	private  []*zone // zones that are never forwarded; see [privateZones] and [designatedZone]
 	ttls     ttls
 	nodeTTL  uint32
 	maxAge   time.Duration
-	maxAgeOf map[string]time.Duration // in place of maxAge for questions about other datacenters, by folded name
+	maxAgeOf map[string]time.Duration // overrides maxAge for other datacenters, by lower-case name
 	metaKeys []string
 }
 
-// NewResolver makes the resolver of a configuration, which it validates and keeps:
-// the caller must not change its slices afterwards.
+// NewResolver validates a configuration and returns its resolver. The caller must not modify the configuration's slices
+// and maps afterwards.
 func NewResolver(cfg Config) (*Resolver, error) {
 	if err := cfg.Validate().Err(); err != nil {
 		return nil, err
@@ -113,13 +112,13 @@ type Subset struct {
 
 // ResolveTracked is Resolve for an answer that will be cached. It also returns what the answer depends on. Where Resolve
 // would select and shuffle records, the answer has all of them, and Dependencies.Draws says how to select.
-func (r *Resolver) ResolveTracked(q Question, v View, rng *rand.Rand, only Subset) (Answer, *watch) {
-	deps := &watch{service: only.Service, only: only.Entries}
+func (r *Resolver) ResolveTracked(q Question, v View, rng *rand.Rand, only Subset) (Answer, *Dependencies) {
+	deps := &Dependencies{Service: only.Service, only: only.Entries}
 	return r.resolve(q, v, rng, nil, deps), deps
 }
 
-// resolve is Resolve; a trace that is not nil is told of every step, a watch of all that was read.
-func (r *Resolver) resolve(q Question, v View, rng *rand.Rand, t *trace, w *watch) Answer {
+// resolve is Resolve with an optional trace and optional dependency tracking.
+func (r *Resolver) resolve(q Question, v View, rng *rand.Rand, t *trace, w *Dependencies) Answer {
 	labels := splitName(q.Name)
 	z := r.zoneOf(labels)
 	addr, reverse := reverseAddr(labels)
@@ -130,22 +129,22 @@ func (r *Resolver) resolve(q Question, v View, rng *rand.Rand, t *trace, w *watc
 		}
 	}
 	if !v.Ready {
-		return failed(NotReady)
+		return Failed(NotReady)
 	}
 	if v.Age > r.maxAge {
-		return failed(TooStale)
+		return Failed(TooStale)
 	}
-	seen := reads{v.Snapshot, w, newGate(v.Access), false}
+	seen := reader{v.Snapshot, w, newACLFilter(v.Access), false}
 	switch {
 	case z != nil:
-	case reverse && known(seen, addr):
+	case reverse && hasAddress(seen, addr):
 		z = newZone(reverseOrigin(hostPrefix(addr)), true)
 	case private != nil:
 		z = private
 	default:
 		return notInZone()
 	}
-	l := &lookup{Resolver: r, view: v, snap: seen, dc: r.cfg.Datacenter, rng: rng, udp: q.UDP, limited: q.UDP && q.NoEDNS, client: q.Client, turn: q.turn, settled: q.settled, signed: q.signed, unwritten: q.unwritten, trace: t}
+	l := &lookup{Resolver: r, view: v, snap: seen, dc: r.cfg.Datacenter, rng: rng, udp: q.UDP, limited: q.UDP && q.NoEDNS, client: q.Client, seed: q.Seed, stableOrder: q.StableOrder, signed: q.Signed, skipDynamic: q.skipDynamic, trace: t}
 	a := l.in(z, labels, q.Name).answer(labels, q.Type)
 	a.Stale = a.Stale || v.Age > r.cfg.StaleAfter
 	return a
@@ -155,47 +154,47 @@ func notInZone() Answer {
 	return Answer{Rcode: dns.RcodeRefused, Reason: Reason{Kind: NotInZone}}
 }
 
-func failed(k Kind) Answer {
+func Failed(k Kind) Answer {
 	return Answer{Rcode: dns.RcodeServerFailure, Reason: Reason{Kind: k}}
 }
 
-// lookup is one question on its way through one snapshot.
+// lookup is the state of resolving one name.
 type lookup struct {
 	*Resolver
-	view View   // of this datacenter
-	snap reads  // of the datacenter the name is in
-	dc   string // that one's name
+	view View   // of the local datacenter
+	snap reader // of the datacenter that the name is in
+	dc   string // name of that datacenter
 	rng  *rand.Rand
 	udp  bool
-	// limited says that Config.UDPAnswerLimit applies.
+	// limited is set if Config.UDPAnswerLimit applies.
 	limited bool
-	// prefers says that the name is a service's: near instances may come before others, or instead of them.
-	prefers   bool
-	client    netip.Addr
-	turn      balance.Turn
-	settled   bool
-	signed    bool
-	unwritten bool // as in Question
-	bare      bool // nobody looks at additional records of SRV records
-	stale     bool // snap is a copy that was not confirmed for a while, or has only outdated instances of the service
-	copy      Copy // what snap is, if it is of another datacenter
+	// prefers is set for service names, to which the distance settings apply.
+	prefers     bool
+	client      netip.Addr
+	seed        balance.Seed
+	stableOrder bool
+	signed      bool
+	skipDynamic bool       // as in Question
+	noGlue      bool       // skip the glue of SRV records
+	stale       bool       // snap is old, or all instances of the service are outdated
+	copy        RemoteCopy // set if snap is from another datacenter
 
-	trace   *trace // nil: nobody asks why
-	step    *Step  // of the name looked up; nil likewise
+	trace   *trace // nil unless the answer is being explained
+	step    *Step  // trace of the current name; nil likewise
 	zone    *zone
-	name    string   // the name looked up, spelled as asked
-	origin  string   // the zone's origin, spelled as in name
-	domain  string   // what the names in our records end in: origin, or our domain in a reverse zone
-	visited []string // names that CNAMEs led through to here, folded
+	name    string   // the current name, in the client's letter case
+	origin  string   // the zone's origin, in the same case
+	domain  string   // suffix of the names in our records: origin, or our domain in a reverse zone
+	visited []string // lower-case names of the CNAME chain so far
 }
 
 // in returns a copy of the lookup for a name in a zone.
 func (l *lookup) in(z *zone, labels []label, name string) *lookup {
 	c := *l
-	// An alias leads to what anybody is answered who asks for its target, whoever had a prepared query run.
-	c.snap.gate = newGate(l.view.Access)
+	// A CNAME target is resolved with the ordinary permissions, even after a prepared query with its own token.
+	c.snap.aclFilter = newACLFilter(l.view.Access)
 	c.zone, c.name, c.step, c.prefers = z, name, l.trace.begin(z, name), false
-	c.origin = name[labels[len(labels)-len(z.labels)].at:] // no zone of ours is the root
+	c.origin = name[labels[len(labels)-len(z.labels)].at:] // no zone is the root
 	c.domain = c.origin
 	if z.reverse {
 		c.domain = c.zones[0].origin
@@ -210,48 +209,48 @@ func (l *lookup) answer(labels []label, qtype uint16) Answer {
 		return l.designated(texts(labels[:below]), qtype)
 	}
 	if l.zone.reverse {
-		return l.pointer(labels, below == 0, qtype)
+		return l.reverse(labels, below == 0, qtype)
 	}
 	name := texts(labels[:below])
 	records, exists := l.zone.static.at(name)
-	if len(records) > 0 && (below > 0 || !apexOwn(qtype)) {
-		return l.fixed(records, qtype, "static record", "dns_records")
+	if len(records) > 0 && (below > 0 || !isApexType(qtype)) {
+		return l.staticAnswer(records, qtype, "static record", "dns_records")
 	}
-	place := l.zone.place(labels)
-	if writable(name) && (below > 0 || !apexOwn(qtype)) {
-		a, there, ok := l.written(place, func() string { return l.claimed(parseName(name)) }, qtype)
+	place := l.zone.dynamicName(labels)
+	if writable(name) && (below > 0 || !isApexType(qtype)) {
+		a, there, ok := l.dynamicAnswer(place, func() string { return l.catalogOwner(parseName(name)) }, qtype)
 		if ok {
 			return a
 		}
 		exists = exists || there
 	}
-	a := l.derived(parseName(name), qtype)
-	if a.Rcode != dns.RcodeSuccess && !exists && !l.unwritten {
+	a := l.fromCatalog(parseName(name), qtype)
+	if a.Rcode != dns.RcodeSuccess && !exists && !l.skipDynamic {
 		at, below, changed := l.view.Snapshot.WatchRecords(place)
-		l.snap.saw(changed) // a kept denial ends when an update writes below the name
+		l.snap.watch(changed) // an update below the name must invalidate a cached NXDOMAIN
 		exists = len(at) > 0 || below
 	}
 	if exists && (a.Rcode == dns.RcodeNameError || a.Reason.Kind == NoPermission) && len(a.Answer) == 0 {
-		return l.nodata(Reason{Kind: EmptyNonTerminal}) // a configured record stands below, or one of an update
+		return l.nodata(Reason{Kind: EmptyNonTerminal}) // a static or dynamic record exists below
 	}
 	return a
 }
 
-// derived answers for a name of the lookup's domain from the catalog.
-func (l *lookup) derived(r request, qtype uint16) Answer {
+// fromCatalog answers a name in one of our domains from the catalog.
+func (l *lookup) fromCatalog(r request, qtype uint16) Answer {
 	l.step.read(r)
 	if r.dc != "" && !catalog.EqualFold(r.dc, l.cfg.Datacenter) {
-		return l.abroad(r, qtype)
+		return l.remoteDatacenter(r, qtype)
 	}
-	home, _ := l.over(l.cfg.Datacenter, l.maxAge) // an alias may have led here from abroad
+	home, _ := l.inDatacenter(l.cfg.Datacenter, l.maxAge) // a CNAME may have led here from another datacenter
 	a := home.local(r, qtype)
 	a.Stale = a.Stale || home.stale
 	return a
 }
 
-// local answers for a name of the datacenter that the lookup is in.
+// local answers a name from the lookup's current datacenter.
 func (l *lookup) local(r request, qtype uint16) Answer {
-	if why, so := r.nowhere(); so {
+	if why, so := r.neverExists(); so {
 		return l.nxdomain(why)
 	}
 	switch r.form {
@@ -277,7 +276,7 @@ func (l *lookup) local(r request, qtype uint16) Answer {
 	panic("dns: a form of name without an answer")
 }
 
-// found is an answer with records. Without any it is NODATA for the reason given.
+// found returns an answer with the records, or NODATA with the given reason if there are none.
 func (l *lookup) found(records []dns.RR, otherwise Kind) Answer {
 	if len(records) == 0 {
 		return l.nodata(Reason{Kind: otherwise})
@@ -285,7 +284,7 @@ func (l *lookup) found(records []dns.RR, otherwise Kind) Answer {
 	return Answer{Authoritative: true, Answer: records}
 }
 
-// addr answers HEX.addr names, whose address stands in the name.
+// addr answers a HEX.addr name with the address that it encodes.
 func (l *lookup) addr(a netip.Addr, qtype uint16) Answer {
 	if t := typeOf(a); qtype != t && qtype != dns.TypeANY {
 		if qtype == dns.TypeA || qtype == dns.TypeAAAA {

@@ -9,24 +9,24 @@ import (
 	"muster/catalog"
 )
 
-// known reports whether the catalog has an address, healthy or not.
-func known(s reads, a netip.Addr) bool {
+// hasAddress reports whether a node or an instance has the address, healthy or not.
+func hasAddress(s reader, a netip.Addr) bool {
 	return len(s.NodesAt(a)) > 0 || len(s.InstancesAt(a)) > 0
 }
 
-// hostPrefix is the network that is one address. Outside the configured networks
-// that is all we are authoritative for.
+// hostPrefix returns the prefix of a single address. Outside the configured networks, we are authoritative only for
+// that.
 func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
 
-// pointer answers within a reverse zone.
-func (l *lookup) pointer(labels []label, apex bool, qtype uint16) Answer {
+// reverse answers a name in a reverse zone.
+func (l *lookup) reverse(labels []label, apex bool, qtype uint16) Answer {
 	if apex && (qtype == dns.TypeSOA || qtype == dns.TypeNS || qtype == dns.TypeDNSKEY) {
 		l.step.read(request{form: formApex})
 		return l.apex(qtype)
 	}
 	addr, whole := reverseAddr(labels)
-	a, below, ok := l.written(l.zone.place(labels), func() string {
-		if whole && known(l.snap, addr) {
+	a, below, ok := l.dynamicAnswer(l.zone.dynamicName(labels), func() string {
+		if whole && hasAddress(l.snap, addr) {
 			return "a node or service at " + addr.String()
 		}
 		return ""
@@ -39,7 +39,7 @@ func (l *lookup) pointer(labels []label, apex bool, qtype uint16) Answer {
 	}
 	if !whole {
 		l.step.read(request{})
-		if shortReverse(labels) {
+		if isPartialReverse(labels) {
 			l.step.read(request{form: formNonTerminal})
 			return l.nodata(Reason{Kind: EmptyNonTerminal})
 		}
@@ -50,7 +50,7 @@ func (l *lookup) pointer(labels []label, apex bool, qtype uint16) Answer {
 	records := l.pointers(addr, &tally)
 	switch {
 	case len(records) == 0:
-		l.snap.missAddress()
+		l.snap.denyAddress()
 		return l.nxdomain(Reason{Kind: UnknownAddress, Tally: tally})
 	case qtype != dns.TypePTR && qtype != dns.TypeANY:
 		return l.nodata(Reason{Kind: NoSuchType})
@@ -58,8 +58,8 @@ func (l *lookup) pointer(labels []label, apex bool, qtype uint16) Answer {
 	return l.found(records, NoSuchType)
 }
 
-// shortReverse reports whether a name could stand above complete reverse names.
-func shortReverse(labels []label) bool {
+// isPartialReverse reports whether a name can be an ancestor of complete reverse names.
+func isPartialReverse(labels []label) bool {
 	labels = slices.Clone(labels)
 	full := 4 + 2
 	if catalog.EqualFold(labels[len(labels)-2].text, "ip6") {
@@ -72,8 +72,8 @@ func shortReverse(labels []label) bool {
 	return ok
 }
 
-// pointers is all names an address has: the nodes, then the services with a healthy instance that
-// states it as its own. Instances that use their node's address are found through the node.
+// pointers returns the PTR records of an address: first the nodes, then the services with a healthy instance at that
+// address. Instances that use their node's address get no record of their own.
 func (l *lookup) pointers(a netip.Addr, tally *Tally) []dns.RR {
 	var out []dns.RR
 	have := map[string]bool{}
@@ -82,7 +82,7 @@ func (l *lookup) pointers(a netip.Addr, tally *Tally) []dns.RR {
 		if _, ok := dns.IsDomainName(name); !ok {
 			return
 		}
-		seen.become(Answered)
+		seen.setVerdict(Answered)
 		if have[catalog.Fold(name)] {
 			return
 		}
@@ -106,9 +106,9 @@ func (l *lookup) pointers(a netip.Addr, tally *Tally) []dns.RR {
 				add(i.Name, "service", l.serviceTTL(i.Name, []candidate{{Entry: &catalog.Entry{Instance: i}}}), seen)
 			}
 		} else if status == catalog.Warning {
-			seen.become(NotPassing)
+			seen.setVerdict(NotPassing)
 		}
 	}
-	oneTTL(out)
+	unifyTTL(out)
 	return out
 }

@@ -50,8 +50,8 @@ func serveSecure(t testing.TB, src dns.Source, change func(*dns.Config)) (s *dns
 	t.Helper()
 	own, roots := identity(t)
 	cfg := dns.DefaultConfig()
-	any := []string{"127.0.0.1:0"}
-	cfg.Addrs, cfg.TLSAddrs, cfg.HTTPSAddrs, cfg.QUICAddrs = any, any, any, any
+	found := []string{"127.0.0.1:0"}
+	cfg.Addrs, cfg.TLSAddrs, cfg.HTTPSAddrs, cfg.QUICAddrs = found, found, found, found
 	if change != nil {
 		change(&cfg)
 	}
@@ -81,11 +81,11 @@ func padded(t testing.TB, id uint16, name string, qtype uint16, pad bool, more .
 	if m.IsEdns0().Option = more; pad {
 		m.IsEdns0().Option = append(more, &mdns.EDNS0_PADDING{Padding: make([]byte, 30)})
 	}
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return wire
+	return msg
 }
 
 // TestOverTLS asks on one connection, in one piece, what the cache and what the slow path answer, with and without padding.
@@ -314,12 +314,12 @@ func TestDesignated(t *testing.T) {
 			qname, qtype, _ := strings.Cut(question, " ")
 			m := new(mdns.Msg)
 			m.SetQuestion(qname, mdns.StringToType[qtype])
-			wire, err := m.Pack()
+			msg, err := m.Pack()
 			if err != nil {
 				t.Fatal(err)
 			}
 			reply := new(mdns.Msg)
-			if err := reply.Unpack(dns.Whole(h, wire, false)); err != nil {
+			if err := reply.Unpack(dns.Whole(h, msg, false)); err != nil {
 				t.Fatal(err)
 			}
 			got := mdns.RcodeToString[reply.Rcode]

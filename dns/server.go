@@ -19,25 +19,25 @@ import (
 	"muster/metrics"
 )
 
-// drainTime is how long Close waits for queries that wait for others: recursors, slow readers.
+// drainTime is how long Close waits for queries that are held up by recursors or slow clients.
 const drainTime = time.Second
 
-// Server carries queries and replies over UDP and TCP, in plain text, over TLS, over HTTPS and over QUIC.
+// Server serves DNS over UDP, TCP, TLS, HTTPS and QUIC.
 type Server struct {
 	*Handler
 	log     *slog.Logger
 	metrics *metrics.DNS
-	cfg     Config // as New got it: Addrs and Limits never change
+	cfg     Config // as passed to New; only the addresses and Limits are used, which never change
 	binds   []binding
-	conns   conns
-	slots   chan struct{} // one token per query being decided
-	caches  []*tcpCache   // where plain queries over TCP are answered
+	conns   connTable
+	slots   chan struct{} // one token per query on the slow path
+	caches  []*tcpCache   // shared by the connections of all transports
 
-	secure     []secureBinding // those of Config.TLSAddrs, then those of Config.HTTPSAddrs
-	handshakes chan struct{}   // one token per TLS handshake that computes
-	https      *http.Server    // nil: off
-	queue      httpsQueue      // of its connections
-	quic       []quicBinding   // those of Config.QUICAddrs
+	secure     []secureBinding // Config.TLSAddrs, then Config.HTTPSAddrs
+	handshakes chan struct{}   // one token per TLS handshake that is using the CPU
+	https      *http.Server    // nil if DNS over HTTPS is off
+	queue      httpsQueue      // feeds connections to https
+	quic       []quicBinding   // Config.QUICAddrs
 
 	ctx     context.Context // ends when Close stops waiting
 	cancel  context.CancelFunc
@@ -58,13 +58,13 @@ type ServerDeps struct {
 	TLS, HTTPS, QUIC *tls.Config
 }
 
-// binding is the sockets of one address.
+// binding holds the UDP and TCP sockets of one address.
 type binding struct {
 	addr netip.AddrPort
 	udp  []udpSocket // the kernel spreads clients over them
 	tcp  *net.TCPListener
-	// without4 is why "::" serves IPv6 alone; nil: it serves both families.
-	without4 error
+	// ipv4Err says why "::" serves only IPv6. It is nil if it serves both families.
+	ipv4Err error
 }
 
 func (b binding) close() {
@@ -87,14 +87,14 @@ func New(cfg Config, src Source, deps ServerDeps) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		Handler: h, log: deps.Logger, metrics: deps.Metrics, cfg: cfg, conns: newConns(cfg.Limits),
+		Handler: h, log: deps.Logger, metrics: deps.Metrics, cfg: cfg, conns: newConnTable(cfg.Limits),
 		slots: make(chan struct{}, cfg.Limits.InFlight), closing: make(chan struct{}),
-		handshakes: make(chan struct{}, handshakesAtOnce()),
+		handshakes: make(chan struct{}, maxHandshakes()),
 	}
 	s.caches = newTCPCaches(h, cfg.Limits.Idle)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if err = s.listen(deps.Sockets); err == nil {
-		err = s.refuseLoop(cfg)
+		err = s.checkLoop(cfg)
 	}
 	if err == nil {
 		err = s.listenSecure(deps)
@@ -109,8 +109,7 @@ func New(cfg Config, src Source, deps ServerDeps) (*Server, error) {
 	return s, nil
 }
 
-// Addrs returns the addresses the server is bound to: those of Config.Addrs in their order,
-// then those of sockets that were passed.
+// Addrs returns the bound addresses: those of Config.Addrs in order, then those of inherited sockets.
 func (s *Server) Addrs() []netip.AddrPort {
 	out := make([]netip.AddrPort, len(s.binds))
 	for i, b := range s.binds {
@@ -119,7 +118,7 @@ func (s *Server) Addrs() []netip.AddrPort {
 	return out
 }
 
-// Start begins to answer.
+// Start starts serving.
 func (s *Server) Start() {
 	s.start.Do(func() {
 		sockets := 0
@@ -128,7 +127,7 @@ func (s *Server) Start() {
 		}
 		for _, b := range s.binds {
 			for _, c := range b.udp {
-				w := &udpWorker{s: s, cache: s.newCache(true, sockets)}
+				w := &udpWorker{s: s, cache: s.NewCache(true, sockets)}
 				s.running.Go(func() { c.serve(w) })
 			}
 			s.running.Go(func() { s.serveTCP(b.tcp) })
@@ -145,7 +144,7 @@ func (s *Server) Start() {
 	})
 }
 
-// Reload replaces the configuration, whole or, on error, not at all. Addresses and Limits cannot change.
+// Reload replaces the configuration. On error nothing changes. The addresses and Limits cannot change.
 func (s *Server) Reload(cfg Config) error {
 	if !slices.Equal(cfg.Addrs, s.cfg.Addrs) || !slices.Equal(cfg.TLSAddrs, s.cfg.TLSAddrs) || !slices.Equal(cfg.HTTPSAddrs, s.cfg.HTTPSAddrs) ||
 		!slices.Equal(cfg.QUICAddrs, s.cfg.QUICAddrs) {
@@ -154,18 +153,18 @@ func (s *Server) Reload(cfg Config) error {
 	if cfg.Limits != s.cfg.Limits {
 		return catalog.Errorf(catalog.Invalid, "dns: limits change with a restart only")
 	}
-	if err := s.refuseLoop(cfg); err != nil {
+	if err := s.checkLoop(cfg); err != nil {
 		return err
 	}
 	return s.Handler.Reload(cfg)
 }
 
-// refuseLoop refuses recursors that are this server itself.
-func (s *Server) refuseLoop(cfg Config) error {
+// checkLoop returns an error if a recursor is this server itself.
+func (s *Server) checkLoop(cfg Config) error {
 	for _, r := range cfg.Recursors {
-		to, err := recursorAddr(r)
+		to, err := ParseRecursor(r)
 		if err != nil {
-			continue // Validate tells
+			continue // Validate reports it
 		}
 		for _, b := range s.binds {
 			if pointsAt(net.UDPAddrFromAddrPort(b.addr), to) {
@@ -176,14 +175,14 @@ func (s *Server) refuseLoop(cfg Config) error {
 	return nil
 }
 
-// Close stops reading, lets queries under way finish for a moment, and returns when
-// every goroutine of the server has ended. Calling it again waits for the same.
+// Close stops reading, gives running queries a second to finish, and waits for the server's goroutines. It is
+// idempotent.
 func (s *Server) Close() error {
 	s.close.Do(func() {
 		close(s.closing)
 		for _, b := range s.binds {
 			for _, c := range b.udp {
-				c.wake() // and keep it for replies still to come
+				c.wake() // the socket stays open for pending replies
 			}
 			if b.tcp != nil {
 				_ = b.tcp.Close()
@@ -195,12 +194,12 @@ func (s *Server) Close() error {
 		s.closeHTTP()
 		s.closeQUIC()
 		s.conns.stopReading()
-		impatient := time.AfterFunc(drainTime, func() {
+		forceClose := time.AfterFunc(drainTime, func() {
 			s.cancel()
 			s.conns.closeAll()
 		})
 		s.running.Wait()
-		impatient.Stop()
+		forceClose.Stop()
 		s.cancel()
 		for _, b := range s.binds {
 			b.close()
@@ -213,9 +212,9 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// failedRead handles the error of a read or accept: false means that the loop ends.
-// Other errors (descriptors used up, say) pass, so the loop tries again after a moment.
-func (s *Server) failedRead(what string, err error) bool {
+// retryRead handles an error from read or accept, and reports whether the loop should continue. Errors such as EMFILE
+// are temporary, so it logs them and pauses briefly.
+func (s *Server) retryRead(what string, err error) bool {
 	select {
 	case <-s.closing:
 		return false

@@ -141,11 +141,11 @@ func frame(t testing.TB, id uint16, name string) []byte {
 	m.Id = id
 	m.SetEdns0(1232, false)
 	m.IsEdns0().Option = append(m.IsEdns0().Option, &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID}) // no plain query
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append(binary.BigEndian.AppendUint16(nil, uint16(len(wire))), wire...)
+	return append(binary.BigEndian.AppendUint16(nil, uint16(len(msg))), msg...)
 }
 
 // nextID reads one reply and returns its id.
@@ -154,23 +154,23 @@ func nextID(r io.Reader) (uint16, error) {
 	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
 		return 0, err
 	}
-	wire := make([]byte, size)
-	if _, err := io.ReadFull(r, wire); err != nil {
+	msg := make([]byte, size)
+	if _, err := io.ReadFull(r, msg); err != nil {
 		return 0, err
 	}
-	return binary.BigEndian.Uint16(wire), nil
+	return binary.BigEndian.Uint16(msg), nil
 }
 
-// gate is a source that holds back the first question until the gate opens.
-type gate struct {
+// aclFilter is a source that holds back the first question until the gate opens.
+type aclFilter struct {
 	dns.Source
-	first atomic.Bool
-	open  chan struct{}
+	first        atomic.Bool
+	Unrestricted chan struct{}
 }
 
-func (g *gate) View() dns.View {
+func (g *aclFilter) View() dns.View {
 	if g.first.CompareAndSwap(false, true) {
-		<-g.open
+		<-g.Unrestricted
 	}
 	return g.Source.View()
 }
@@ -178,7 +178,7 @@ func (g *gate) View() dns.View {
 // TestPipeline holds that replies over TCP overtake a slow one, that queries sent
 // before the client's end of stream are all answered, and more of them than miekg's default of 128.
 func TestPipeline(t *testing.T) {
-	g := &gate{Source: current(dnstest.Catalog(t, world)), open: make(chan struct{})}
+	g := &aclFilter{Source: current(dnstest.Catalog(t, world)), Unrestricted: make(chan struct{})}
 	s, _ := serve(t, g, nil)
 	conn := dial(t, s)
 	const queries = 300
@@ -196,7 +196,7 @@ func TestPipeline(t *testing.T) {
 		}
 		seen[id] = true
 	}
-	close(g.open)
+	close(g.Unrestricted)
 	id, err := nextID(conn)
 	if err != nil {
 		t.Fatal(err)

@@ -15,66 +15,66 @@ import (
 type candidate struct {
 	*catalog.Entry
 	weight int
-	ramp   int // how much of its weight it has, in parts of catalog.RampSteps
+	ramp   int // fraction of its weight in slow start, in steps of 1/catalog.RampSteps
 	at     addresses
-	order  int         // lower ones are chosen first: the priority, unless distance has a say
-	seen   *Considered // nil: nobody asks why
+	order  int         // lower is selected first; the priority, combined with any distance rank
+	seen   *Considered // nil unless the answer is being explained
 }
 
-// wish says which of a service's instances are asked for, and how healthy they must be.
-type wish struct {
-	asked       func(*catalog.Entry) bool
-	lacking     Verdict // of those that are not asked for
+// instanceFilter selects the instances of a service, and says how healthy they must be.
+type instanceFilter struct {
+	matches     func(*catalog.Entry) bool
+	mismatch    Verdict // verdict for instances that do not match
 	status      func(*catalog.Entry) catalog.Status
 	onlyPassing bool
-	rank        func(*catalog.Entry) int // goes before the priority; nil: all are equal
+	rank        func(*catalog.Entry) int // takes precedence over the priority; may be nil
 }
 
-// tagWish asks for the instances with a tag part, as [tagged] has it.
-func (l *lookup) tagWish(entries []catalog.Entry, tag string) wish {
-	carries := tagged(entries, tag)
-	return wish{
-		asked: func(e *catalog.Entry) bool { return carries(e.Instance) }, lacking: LacksTag,
+// tagFilter selects the instances that match a name's tag part; see [tagMatcher].
+func (l *lookup) tagFilter(entries []catalog.Entry, tag string) instanceFilter {
+	carries := tagMatcher(entries, tag)
+	return instanceFilter{
+		matches: func(e *catalog.Entry) bool { return carries(e.Instance) }, mismatch: LacksTag,
 		status: (*catalog.Entry).Status, onlyPassing: l.cfg.OnlyPassing,
 	}
 }
 
-// service answers for a service, whichever form of name asked for it.
+// service answers any form of a service's name.
 func (l *lookup) service(r request, qtype uint16) Answer {
 	entries := l.snap.Entries(r.service)
 	if len(entries) == 0 {
-		if r.ancestor() {
+		if r.isSRVAncestor() {
 			return l.nodata(Reason{Kind: EmptyNonTerminal})
 		}
 		return l.nxdomain(Reason{Kind: UnknownService, Subject: r.service})
 	}
 	var tally Tally
-	live := l.candidates(entries, l.tagWish(entries, r.tag), &tally)
+	live := l.candidates(entries, l.tagFilter(entries, r.tag), &tally)
 	if len(live) == 0 {
 		return l.noInstance(entries, r, tally)
 	}
-	atPort(live, r.tag)
+	useNamedPort(live, r.tag)
 	l.prefers = true
-	l.snap.sawService(r.service, live)
-	l.snap.sawTogether(r.tag != "" || l.cfg.SortByRTT || l.cfg.PreferLocal || !l.snap.open() || l.snap.afar || slices.ContainsFunc(entries, needsOthers))
+	l.snap.addService(r.service, live)
+	l.snap.markCoupled(r.tag != "" || l.cfg.SortByRTT || l.cfg.PreferLocal || !l.snap.Unrestricted() || l.snap.translateWAN || slices.ContainsFunc(entries, affectsOthers))
 	a := l.serve(r, live, l.serviceTTL(r.service, live), qtype)
-	if len(a.Answer) > 0 || qtype == dns.TypeA || qtype == dns.TypeAAAA { // other types can be made up
-		a.crowd = len(entries)
+	if len(a.Answer) > 0 || qtype == dns.TypeA || qtype == dns.TypeAAAA { // clients can invent other types, which must not fill the cache of large answers
+		a.Instances = len(entries)
 	}
 	return a
 }
 
-// serve answers with what is asked of healthy instances.
+// serve answers a query type from healthy instances.
 func (l *lookup) serve(r request, live []candidate, ttl uint32, qtype uint16) (a Answer) {
 	if l.trace != nil {
-		l.step.Withheld = l.snap.withheld()
-		defer func() { l.settle(live, a.Answer, qtype) }()
+		l.step.Withheld = l.snap.denial()
+		defer func() { l.recordVerdicts(live, a.Answer, qtype) }()
 	}
 	switch {
 	case r.srvOnly && qtype == dns.TypePTR:
-		return l.instances(live, ttl)
+		return l.browseInstances(live, ttl)
 	case qtype == dns.TypeSRV, r.srvOnly && qtype == dns.TypeANY:
-		return l.services(live, ttl)
+		return l.srvAnswer(live, ttl)
 	case r.srvOnly:
 		return l.nodata(Reason{Kind: NoSuchType})
 	case qtype == dns.TypeTXT:
@@ -89,16 +89,17 @@ func (l *lookup) serve(r request, live []candidate, ttl uint32, qtype uint16) (a
 	if r.noAlias && !slices.ContainsFunc(live, candidate.hasIP) {
 		return l.nodata(Reason{Kind: NoSuchType})
 	}
-	return l.reached(live, ttl, qtype)
+	return l.addressAnswer(live, ttl, qtype)
 }
 
-// needsOthers reports whether an instance changes what is answered of others.
-func needsOthers(e catalog.Entry) bool {
+// affectsOthers reports whether an instance can change the records of other instances.
+func affectsOthers(e catalog.Entry) bool {
 	return e.Instance.Guard != nil || e.Instance.DNS != nil && e.Instance.DNS.TTL != nil || e.Outdated()
 }
 
-// having returns the candidates that have something. They are not to be written to.
-func having(live []candidate, has func(*candidate) bool) []candidate {
+// filterCandidates returns the candidates that match. The result may be the argument itself, so it must not be
+// modified.
+func filterCandidates(live []candidate, has func(*candidate) bool) []candidate {
 	n := 0
 	for i := range live {
 		if has(&live[i]) {
@@ -119,8 +120,8 @@ func having(live []candidate, has func(*candidate) bool) []candidate {
 
 func (c candidate) hasIP() bool { return c.at.v4.IsValid() || c.at.v6.IsValid() }
 
-// candidates returns the instances that are asked for and healthy enough, and counts those asked for.
-func (l *lookup) candidates(entries []catalog.Entry, w wish, tally *Tally) []candidate {
+// candidates returns the instances that match a filter and are healthy enough. It counts all that match in tally.
+func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Tally) []candidate {
 	live := make([]candidate, 0, len(entries))
 	tally.OnlyPassing = w.onlyPassing
 	guards := l.guards(entries)
@@ -128,28 +129,28 @@ func (l *lookup) candidates(entries []catalog.Entry, w wish, tally *Tally) []can
 		e := &entries[i]
 		status := w.status(e)
 		seen := l.step.considerEntry(e, status, l.name)
-		if !w.asked(e) {
-			seen.become(w.lacking)
+		if !w.matches(e) {
+			seen.setVerdict(w.mismatch)
 			continue
 		}
 		tally.add(status)
 		weight, ramp := e.Instance.Weights.Passing, catalog.RampSteps
-		keeping := NotKept
+		kept := NotKept
 		if status == catalog.Critical {
-			keeping = guards.keeps(e.Instance)
+			kept = guards.keeps(e.Instance)
 		}
 		switch {
-		case keeping != NotKept:
-			seen.keep(keeping)
+		case kept != NotKept:
+			seen.setKept(kept)
 		case status == catalog.Warning && !w.onlyPassing:
 			weight = e.Instance.Weights.Warning
 		case status != catalog.Passing:
 			if status == catalog.Warning {
-				seen.become(NotPassing)
+				seen.setVerdict(NotPassing)
 			}
 			continue
 		}
-		if keeping == NotKept {
+		if kept == NotKept {
 			ramp = guards.rampOf(e.Instance)
 		}
 		weight = min(max(weight, 0), maxWeight)
@@ -160,17 +161,17 @@ func (l *lookup) candidates(entries []catalog.Entry, w wish, tally *Tally) []can
 		}
 		live = append(live, c)
 	}
-	live = l.reporting(live)
+	live = l.dropOutdated(live)
 	slowStart(live)
 	for _, c := range live {
-		c.seen.weigh(c.weight, c.ramp)
+		c.seen.setWeight(c.weight, c.ramp)
 	}
 	return live
 }
 
-// reporting leaves out instances whose agents reach no server: they may have died since. If there are no others, they are
-// answered, and the answer is stale.
-func (l *lookup) reporting(live []candidate) []candidate {
+// dropOutdated drops instances whose agents cannot reach a server, because they may have failed since. If no others are
+// left, it keeps them and marks the answer stale.
+func (l *lookup) dropOutdated(live []candidate) []candidate {
 	outdated := 0
 	for _, c := range live {
 		if c.Outdated() {
@@ -186,17 +187,17 @@ func (l *lookup) reporting(live []candidate) []candidate {
 	}
 	return slices.DeleteFunc(live, func(c candidate) bool {
 		if c.Outdated() {
-			c.seen.become(NotReporting)
+			c.seen.setVerdict(NotReporting)
 		}
 		return c.Outdated()
 	})
 }
 
-// noInstance is the answer when no healthy instance carries the tag asked for.
+// noInstance answers a service name that has no healthy instance with the tag.
 func (l *lookup) noInstance(entries []catalog.Entry, r request, tally Tally) Answer {
 	if r.tag != "" {
-		for _, c := range l.aside().candidates(entries, l.tagWish(nil, ""), new(Tally)) {
-			for tag := range marks(c.Instance) {
+		for _, c := range l.untraced().candidates(entries, l.tagFilter(nil, ""), new(Tally)) {
+			for tag := range selectors(c.Instance) {
 				if strings.HasSuffix(catalog.Fold(tag), "."+catalog.Fold(r.tag)) {
 					return l.nodata(Reason{Kind: EmptyNonTerminal}) // a.b.NAME.service exists below b.NAME.service
 				}
@@ -209,13 +210,13 @@ func (l *lookup) noInstance(entries []catalog.Entry, r request, tally Tally) Ans
 	return l.nxdomain(Reason{Kind: Unhealthy, Tally: tally})
 }
 
-// reached answers with the addresses of instances. A CNAME stands for a host name
-// only when no instance has an IP address, of whichever family: it tolerates nothing beside it.
-func (l *lookup) reached(live []candidate, ttl uint32, qtype uint16) Answer {
-	v4 := having(live, func(c *candidate) bool { return c.at.v4.IsValid() })
-	v6 := having(live, func(c *candidate) bool { return c.at.v6.IsValid() })
-	hosts := having(live, func(c *candidate) bool { return c.at.host != "" })
-	l.snap.sawTogether(len(hosts) > 0)
+// addressAnswer answers with the instances' addresses. A host name becomes a CNAME only if no instance has an IP
+// address of either family, because a CNAME must stand alone.
+func (l *lookup) addressAnswer(live []candidate, ttl uint32, qtype uint16) Answer {
+	v4 := filterCandidates(live, func(c *candidate) bool { return c.at.v4.IsValid() })
+	v6 := filterCandidates(live, func(c *candidate) bool { return c.at.v6.IsValid() })
+	hosts := filterCandidates(live, func(c *candidate) bool { return c.at.host != "" })
+	l.snap.markCoupled(len(hosts) > 0)
 	if len(v4)+len(v6) == 0 && len(hosts) > 0 {
 		hosts = l.prefer(hosts)
 		pick := l.pick(shares(hosts), 1)[0]
@@ -240,7 +241,8 @@ func (l *lookup) reached(live []candidate, ttl uint32, qtype uint16) Answer {
 	return l.nodata(Reason{Kind: NoSuchType})
 }
 
-// addressSet is the RRset of the candidates' addresses: each address once, with the share of all that have it.
+// addressSet returns the A or AAAA records of the candidates. An address that several share appears once, with their
+// combined weight.
 func (l *lookup) addressSet(in []candidate, ttl uint32, qtype uint16) []dns.RR {
 	in = l.prefer(in)
 	addrs, w := make([]netip.Addr, 0, len(in)), make([]balance.Share, 0, len(in))
@@ -249,9 +251,9 @@ func (l *lookup) addressSet(in []candidate, ttl uint32, qtype uint16) []dns.RR {
 		c := &in[n]
 		a := c.at.of(qtype)
 		i, ok := at[a]
-		l.snap.sawTogether(ok)
+		l.snap.markCoupled(ok)
 		if ok {
-			w[i] = w[i].Together(c.share())
+			w[i] = w[i].Merge(c.share())
 			continue
 		}
 		at[a] = len(addrs)
@@ -265,7 +267,7 @@ func (l *lookup) addressSet(in []candidate, ttl uint32, qtype uint16) []dns.RR {
 	return out
 }
 
-// limit is how many of n records may be answered, given a limit of their type.
+// limit returns how many of n records may be answered. ofType is the limit for their type, or 0.
 func (l *lookup) limit(n, ofType int) int {
 	of := n
 	if ofType > 0 {

@@ -7,29 +7,29 @@ import (
 )
 
 const (
-	// tagSets is of how many services the tags are kept, and mostTags how many of one: together some 5 MiB at most.
-	tagSets, mostTags = 64, 1024
+	// tagSets is the number of services whose tags are cached, and maxTags the limit per service. Together they take at
+	// most about 5 MiB.
+	tagSets, maxTags = 64, 1024
 )
 
-// serviceTags tells which tags no instance of a service carries, so that names with tags that people make
-// up take no look at every instance. It is one worker's own.
+// serviceTags caches the tags of services, so that a query with an unknown tag need not scan all instances.
 type serviceTags struct{ sets [tagSets]*tagSet }
 
-// tagSet is the tags of all instances of a service, healthy or not, folded.
+// tagSet holds the lower-case tags of all instances of a service, healthy or not.
 type tagSet struct {
-	service string
-	moment  catalog.Moment  // at which it was last looked whether the service has changed
-	changed <-chan struct{} // closed when it has
-	many    bool            // more than are kept
-	tags    map[string]struct{}
-	ends    map[string]struct{} // what follows a dot in them: the ancestors of their names
+	service  string
+	moment   catalog.Moment  // when changed was last checked
+	changed  <-chan struct{} // closed when the service changes
+	many     bool            // over maxTags; the maps are nil
+	tags     map[string]struct{}
+	suffixes map[string]struct{} // suffixes of dotted tags, which are empty non-terminals
 }
 
-// might reports whether the name of a service with a tag part may exist; see [tagged] for what
-// that means. Both are folded. With false it certainly does not.
-func (t *serviceTags) might(s *catalog.Snapshot, service, tag string) bool {
+// mightExist reports false if a service name with this tag part certainly does not exist; see [tagMatcher]. Both
+// arguments are lower case.
+func (t *serviceTags) mightExist(s *catalog.Snapshot, service, tag string) bool {
 	set := t.of(s, service)
-	if set.many || has(set.tags, tag) || has(set.ends, tag) {
+	if set.many || has(set.tags, tag) || has(set.suffixes, tag) {
 		return true
 	}
 	for label := range strings.SplitSeq(tag, ".") {
@@ -37,7 +37,7 @@ func (t *serviceTags) might(s *catalog.Snapshot, service, tag string) bool {
 			return false
 		}
 	}
-	return true // each has some instance: one may have them all
+	return true // each label is a tag of some instance, and one may have them all
 }
 
 func has(set map[string]struct{}, name string) bool {
@@ -52,14 +52,14 @@ func (t *serviceTags) of(s *catalog.Snapshot, service string) *tagSet {
 		at = 31*at + uint(service[i])
 	}
 	set := &t.sets[at%tagSets]
-	if *set == nil || (*set).service != service || !(*set).holds(s) {
+	if *set == nil || (*set).service != service || !(*set).valid(s) {
 		*set = newTagSet(s, strings.Clone(service))
 	}
 	return *set
 }
 
-// holds reports whether nothing has changed.
-func (t *tagSet) holds(s *catalog.Snapshot) bool {
+// valid reports whether the service is unchanged.
+func (t *tagSet) valid(s *catalog.Snapshot) bool {
 	if now := s.Moment(); now != t.moment {
 		select {
 		case <-t.changed:
@@ -72,23 +72,23 @@ func (t *tagSet) holds(s *catalog.Snapshot) bool {
 }
 
 func newTagSet(s *catalog.Snapshot, service string) *tagSet {
-	t := &tagSet{service: service, moment: s.Moment(), changed: s.ServiceMark(service).Changed, tags: map[string]struct{}{}, ends: map[string]struct{}{}}
+	t := &tagSet{service: service, moment: s.Moment(), changed: s.ServiceMark(service).Changed, tags: map[string]struct{}{}, suffixes: map[string]struct{}{}}
 	for _, i := range s.InstancesOf(service) {
-		for tag := range marks(i) {
+		for tag := range selectors(i) {
 			tag = catalog.Fold(tag)
 			t.tags[tag] = struct{}{}
-			addEnds(t.ends, tag)
+			addSuffixes(t.suffixes, tag)
 		}
-		if len(t.tags)+len(t.ends) > mostTags {
-			t.many, t.tags, t.ends = true, nil, nil
+		if len(t.tags)+len(t.suffixes) > maxTags {
+			t.many, t.tags, t.suffixes = true, nil, nil
 			break
 		}
 	}
 	return t
 }
 
-// addEnds adds what follows each of the dots in a name.
-func addEnds(ends map[string]struct{}, name string) {
+// addSuffixes adds the part after each dot in a name.
+func addSuffixes(ends map[string]struct{}, name string) {
 	for {
 		_, after, dotted := strings.Cut(name, ".")
 		if !dotted {

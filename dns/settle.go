@@ -9,15 +9,15 @@ import (
 	"muster/catalog"
 )
 
-// settle tells, from the records that were answered, what became of each candidate.
-func (l *lookup) settle(live []candidate, records []dns.RR, qtype uint16) {
+// recordVerdicts sets each candidate's verdict from the records in the answer.
+func (l *lookup) recordVerdicts(live []candidate, records []dns.RR, qtype uint16) {
 	if l.trace == nil {
 		return
 	}
 	have := map[string]bool{}
 	alias := false
 	for _, rr := range records {
-		if rr.Header().Name == l.name { // others are what an alias led to
+		if rr.Header().Name == l.name { // other owners belong to a CNAME's target
 			have[recordKey(rr)] = true
 			alias = alias || rr.Header().Rrtype == dns.TypeCNAME
 		}
@@ -25,18 +25,18 @@ func (l *lookup) settle(live []candidate, records []dns.RR, qtype uint16) {
 	for _, c := range live {
 		switch {
 		case slices.ContainsFunc(l.recordKeys(c), func(k string) bool { return have[k] }):
-			c.seen.become(Answered)
+			c.seen.setVerdict(Answered)
 		case c.seen.Verdict == NotLocal:
 		case alias:
-			c.seen.become(NotDrawn)
+			c.seen.setVerdict(NotDrawn)
 		default:
-			c.seen.become(passedOver(c, qtype))
+			c.seen.setVerdict(unansweredVerdict(c, qtype))
 		}
 	}
 }
 
-// passedOver is the verdict on a healthy candidate of which no record was answered.
-func passedOver(c candidate, qtype uint16) Verdict {
+// unansweredVerdict returns the verdict for a healthy candidate that has no record in the answer.
+func unansweredVerdict(c candidate, qtype uint16) Verdict {
 	switch {
 	case c.at.none():
 		return NoAddress
@@ -51,7 +51,7 @@ func passedOver(c candidate, qtype uint16) Verdict {
 	return Unused
 }
 
-// recordKey says what a record holds of an instance: its type and its data as far as they identify whom it is of.
+// recordKey returns a record's type and the part of its data that identifies an instance.
 func recordKey(rr dns.RR) string {
 	var data any
 	switch rr := rr.(type) {
@@ -77,7 +77,7 @@ func recordKey(rr dns.RR) string {
 	return fmt.Sprint(rr.Header().Rrtype, data)
 }
 
-// recordKeys are the keys of all records that a candidate may have.
+// recordKeys returns the keys of all records that a candidate can have.
 func (l *lookup) recordKeys(c candidate) []string {
 	target := l.target(c.Node, c.at)
 	records := []dns.RR{

@@ -44,13 +44,13 @@ func TestClientsKeepTheirRecords(t *testing.T) {
 			}
 			first, orders := "", map[string]bool{}
 			for i := range 12 {
-				wire := make([]byte, 1232)
-				if n, ok := cache.Answer(wire, query, from); i%3 > 0 && ok {
-					wire = wire[:n]
+				msg := make([]byte, 1232)
+				if n, ok := cache.Answer(msg, query, from); i%3 > 0 && ok {
+					msg = msg[:n]
 				} else {
-					wire = exchange(&dnstest.Writer{From: from, OverUDP: true}, h, query)
+					msg = exchange(&dnstest.Writer{From: from, OverUDP: true}, h, query)
 				}
-				if err := m.Unpack(wire); err != nil {
+				if err := m.Unpack(msg); err != nil {
 					t.Fatal(err)
 				}
 				var records []string

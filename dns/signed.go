@@ -13,22 +13,22 @@ import (
 	"muster/dns/tsig"
 )
 
-// Transfers answers those who copy the zones.
+// Transfers serves zone transfers.
 type Transfers interface {
-	// Transfer answers a query of type AXFR or IXFR, by as many writes to w as it takes. The query has no signature any more; key is the one
-	// that it was signed with, nil if it was not. Over UDP there is one write.
+	// Transfer answers an AXFR or IXFR query with any number of writes, but only one over UDP. The query's TSIG record
+	// has been verified and removed. key is the key that signed it, or nil.
 	Transfer(ctx context.Context, w ResponseWriter, query []byte, key *dynamic.Key)
 }
 
-// signedWriter signs each reply to a signed query.
-type signedWriter struct {
+// tsigWriter signs each reply to a signed query.
+type tsigWriter struct {
 	ResponseWriter
 	signature *tsig.Signature
 }
 
-// Write implements ResponseWriter. A reply over UDP that has no room for the signature sends the client to TCP.
-func (w *signedWriter) Write(reply []byte) error {
-	if w.UDP() && len(reply)+w.signature.Size() > ownSize {
+// Write implements ResponseWriter. A UDP reply without space for the signature is truncated.
+func (w *tsigWriter) Write(reply []byte) error {
+	if w.UDP() && len(reply)+w.signature.Size() > UDPSize {
 		reply = cutToQuestion(reply)
 	}
 	return w.ResponseWriter.Write(w.signature.Sign(reply, time.Now()))
@@ -36,61 +36,62 @@ func (w *signedWriter) Write(reply []byte) error {
 
 // cutToQuestion returns a truncated reply without records.
 func cutToQuestion(reply []byte) []byte {
-	end, ok := skipQuestions(reply, binary.BigEndian.Uint16(reply[4:]))
+	end, ok := SkipQuestions(reply, binary.BigEndian.Uint16(reply[4:]))
 	if !ok {
 		return reply
 	}
 	reply = append([]byte(nil), reply[:end]...)
 	reply[2] |= 1 << 1 // TC
-	clear(reply[6:headSize])
+	clear(reply[6:HeaderSize])
 	return reply
 }
 
-// special checks the signature of a query, and has those answered that ask for a copy of a zone. Who signs expects a signed reply, which
-// secondary servers do for SOA queries too. It returns the query without signature, unless it is done with it. Without any keys
-// signatures are ignored, as on client agents.
-func (h *Handler) special(ctx context.Context, w ResponseWriter, head head, wire []byte) (_ ResponseWriter, _ head, _ []byte, done bool) {
+// preprocess verifies a query's TSIG and hands zone transfers to Transfers. If done is false, the caller answers the
+// returned query, which has no TSIG record, through the returned writer. That writer signs the reply, as secondaries
+// expect for SOA queries too. If there are no keys, as on client agents, signatures are ignored.
+func (h *Handler) preprocess(ctx context.Context, w ResponseWriter, head Header, msg []byte) (_ ResponseWriter, _ Header, _ []byte, done bool) {
 	defer func() {
-		if p := recover(); p != nil { // a bug that must not take the agent down
+		if p := recover(); p != nil { // a bug must not stop the agent
 			h.log.Error("signed dns query or zone transfer failed", "client", w.Client(), "panic", p, "stack", string(debug.Stack()))
 			done = true
 		}
 	}()
-	end, _, ok := skipName(wire, headSize)
-	if end += 4; head.opcode != dns.OpcodeQuery || head.counts[0] != 1 || !ok || len(wire) < end {
-		return w, head, wire, false
+	end, _, ok := SkipName(msg, HeaderSize)
+	if end += 4; head.Opcode != dns.OpcodeQuery || head.Counts[0] != 1 || !ok || len(msg) < end {
+		return w, head, msg, false
 	}
-	_, stream := w.(StreamWriter) // HTTPS takes one message alone
-	qtype := binary.BigEndian.Uint16(wire[end-4:])
+	_, stream := w.(StreamWriter) // HTTPS and QUIC carry a single reply
+	qtype := binary.BigEndian.Uint16(msg[end-4:])
 	copies := qtype == dns.TypeAXFR || qtype == dns.TypeIXFR
 	var key *dynamic.Key
-	if snap := h.keyring(head, wire[end:]); snap != nil {
-		query, signature, err := tsig.Verify(wire, snap.TSIGKey, time.Now())
+	if snap := h.keyring(head, msg[end:]); snap != nil {
+		query, signature, err := tsig.Verify(msg, snap.TSIGKey, time.Now())
 		if err != nil && copies {
-			h.write(w, h.bare(head, wire, dns.RcodeFormatError, "other"))
-			return w, head, wire, true
+			h.write(w, h.errorReply(head, msg, dns.RcodeFormatError, "other"))
+			return w, head, msg, true
 		}
-		if err == nil && signature != nil { // other malformed queries get their error later on
-			w, wire, key = &signedWriter{w, signature}, query, signature.Key
-			head, _ = readHead(wire)
+		if err == nil && signature != nil { // other malformed queries get their error later
+			w, msg, key = &tsigWriter{w, signature}, query, signature.Key
+			head, _ = ReadHeader(msg)
 			if signature.Error != 0 {
-				if h.unsealed.Allow() {
+				if h.badTSIGLog.Allow() {
 					h.log.Info("signature of a dns query refused", "client", w.Client(), "error", dns.RcodeToString[int(signature.Error)])
 				}
-				h.write(w, h.bare(head, wire, dns.RcodeNotAuth, "other"))
-				return w, head, wire, true
+				h.write(w, h.errorReply(head, msg, dns.RcodeNotAuth, "other"))
+				return w, head, msg, true
 			}
 		}
 	}
 	if copies && h.transfers != nil && (stream || w.UDP()) {
-		h.transfers.Transfer(ctx, w, wire, key)
-		return w, head, wire, true
+		h.transfers.Transfer(ctx, w, msg, key)
+		return w, head, msg, true
 	}
-	return w, head, wire, false
+	return w, head, msg, false
 }
 
-// keyring returns the rows with the keys for a query that may be signed, given what follows its question; nil: there are none.
-func (h *Handler) keyring(head head, rest []byte) *catalog.Snapshot {
+// keyring returns the snapshot with the TSIG keys, or nil if there are no keys or the query cannot be signed. rest is
+// what follows the question.
+func (h *Handler) keyring(head Header, rest []byte) *catalog.Snapshot {
 	if !maySign(head, rest) {
 		return nil
 	}
@@ -100,13 +101,13 @@ func (h *Handler) keyring(head head, rest []byte) *catalog.Snapshot {
 	return nil
 }
 
-// maySign reports whether there may be a signature in what follows the question. Most queries have an OPT record there and nothing else.
-func maySign(h head, rest []byte) bool {
-	return h.counts[3] > 1 || h.counts[3] == 1 && (len(rest) < 3 || rest[0] != 0 || binary.BigEndian.Uint16(rest[1:]) != dns.TypeOPT)
+// maySign reports whether a TSIG record may follow the question. Most queries have only an OPT record there.
+func maySign(h Header, rest []byte) bool {
+	return h.Counts[3] > 1 || h.Counts[3] == 1 && (len(rest) < 3 || rest[0] != 0 || binary.BigEndian.Uint16(rest[1:]) != dns.TypeOPT)
 }
 
 func (h *Handler) write(w ResponseWriter, r reply) {
-	if err := w.Write(r.wire); err != nil {
+	if err := w.Write(r.msg); err != nil {
 		h.log.Debug("dns reply not sent", "client", w.Client(), "error", err)
 	}
 }

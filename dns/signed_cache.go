@@ -13,42 +13,43 @@ import (
 	"muster/dns/dnssec"
 )
 
-// farAhead is when answers are renewed that have no signature, although the client asked for some.
-const farAhead = 100 * 365 * 24 * time.Hour
+// neverRenew is the renewal delay for answers that have no signature although the client set DO.
+const neverRenew = 100 * 365 * 24 * time.Hour
 
-// addSignatures gives an answer the signatures that are kept. It is not ok when one is missing or old: the slow path makes them.
-func (c *cache) addSignatures(q Question, a *Answer, seen *watch) (renew time.Time, ok bool) {
-	s := signer{resolver: c.set.resolver, view: c.view, rng: c.h.rng, seen: seen, get: func(set dnssec.Set) (*dnssec.Signed, error) {
-		signed := c.h.book.Kept(c.signed.Keys, set, c.now)
+// addSignatures adds cached signatures to an answer. ok is false if one is missing or due for renewal; only the slow
+// path signs.
+func (c *Cache) addSignatures(q Question, a *Answer, seen *Dependencies) (renew time.Time, ok bool) {
+	s := Signer{Resolver: c.set.resolver, View: c.view, Rand: c.h.rng, Deps: seen, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
+		signed := c.h.signatures.Lookup(c.signing.Keys, set, c.now)
 		if signed == nil || !c.now.Before(signed.Renew) {
-			return nil, errNotKept
+			return nil, errNoSignature
 		}
 		return signed, nil
 	}}
-	if s.sign(q.Name, q.Type, q.UDP, a) != nil {
+	if s.Sign(q.Name, q.Type, q.UDP, a) != nil {
 		return renew, false
 	}
-	if !a.signed {
-		return c.now.Add(farAhead), true
+	if !a.Signed {
+		return c.now.Add(neverRenew), true
 	}
 	if slices.ContainsFunc(a.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeSOA }) {
-		return renew, false // it is signed with its serial, which moves without any row that is watched
+		return renew, false // the signature covers the serial, which changes without a watch firing
 	}
 	if c.udp {
 		m := &dns.Msg{Compress: true, Question: []dns.Question{{Name: q.Name, Qtype: q.Type, Qclass: dns.ClassINET}}, Answer: a.Answer, Ns: a.Ns, Extra: a.Extra}
-		if !fitWhole(m, ownSize-denialOPT) {
-			a.Extra = m.Extra // more would send each query to the slow path
+		if !FitSigned(m, UDPSize-denialOPT) {
+			a.Extra = m.Extra // with more glue, every query would take the slow path
 		}
 	}
-	if n := sameAddresses(a); n > 1 {
+	if n := trailingAddresses(a); n > 1 {
 		shares := make([]balance.Share, n)
-		seen.draws = []draw{{a.Answer[len(a.Answer)-1].Header().Name, shares, n}}
+		seen.Draws = []Draw{{a.Answer[len(a.Answer)-1].Header().Name, shares, n}}
 	}
-	return s.until, true
+	return s.Renew, true
 }
 
-// sameAddresses returns how many records at the end of an answer are addresses of one name, which may stand in any order.
-func sameAddresses(a *Answer) int {
+// trailingAddresses counts the address records of one owner at the end of an answer. They can be shuffled.
+func trailingAddresses(a *Answer) int {
 	if len(a.Answer) == 0 || len(a.Ns)+len(a.Extra) > 0 || a.Reason.Kind != OK {
 		return 0
 	}
@@ -66,29 +67,30 @@ func sameAddresses(a *Answer) int {
 	return n
 }
 
-// signedQuestions remembers which questions had a signed answer: to look for that in vain takes a worker longer than a hundred
-// answers from its cache. Questions drive out each other, and a wrong yes costs that look.
+// signedQuestions remembers which questions have had a signed answer. A failed search for cached signatures costs a
+// worker more than a hundred cache hits, so it only tries for these. Entries overwrite each other; a false positive
+// costs one search.
 type signedQuestions struct {
 	seed  maphash.Seed
 	slots [1 << 14]atomic.Uint64
 }
 
-func (s *signedQuestions) slot(q *plain) (*atomic.Uint64, uint64) {
+func (s *signedQuestions) slot(q *simpleQuery) (*atomic.Uint64, uint64) {
 	hash := maphash.Bytes(s.seed, q.wireKey())
 	return &s.slots[hash%uint64(len(s.slots))], hash
 }
 
-func (s *signedQuestions) has(q *plain) bool {
+func (s *signedQuestions) has(q *simpleQuery) bool {
 	slot, hash := s.slot(q)
 	return slot.Load() == hash
 }
 
-// note remembers a question that was answered. Its name is in lower case.
-func (s *signedQuestions) note(q Question) {
-	var p plain
+// add records a question. Its name must be lower case.
+func (s *signedQuestions) add(q Question) {
+	var p simpleQuery
 	end, err := dns.PackDomainName(q.Name, p.key[:], 0, nil, false)
 	if err != nil {
-		return // and each such query goes the slow way
+		return // such queries always take the slow path
 	}
 	p.name = end
 	binary.BigEndian.PutUint16(p.key[end:], q.Type)
@@ -96,5 +98,5 @@ func (s *signedQuestions) note(q Question) {
 	slot.Store(hash)
 }
 
-// setBack reports whether the clock was set back so far that signatures from before may not hold yet.
-func setBack(before, now time.Time) bool { return now.Unix() < before.Unix()-60 }
+// clockSetBack reports whether the clock jumped back so far that cached signatures may not be valid yet.
+func clockSetBack(before, now time.Time) bool { return now.Unix() < before.Unix()-60 }

@@ -2,16 +2,16 @@ package dns
 
 import "github.com/miekg/dns"
 
-// fitWhole trims a message with signatures to limit octets. Without some of its records a set is no longer what was signed, so only
-// additional records go one by one, after the texts of extended errors. It reports whether all others had to go.
-func fitWhole(m *dns.Msg, limit int) (cut bool) {
+// FitSigned is [Fit] for a message with DNSSEC signatures. A partial RRset would not validate, so it drops only EDE
+// texts and additional records. If that is not enough, it drops all records and reports true.
+func FitSigned(m *dns.Msg, limit int) (cut bool) {
 	if m.Len() <= limit || stripText(m) && m.Len() <= limit {
 		return false
 	}
 	var opt []dns.RR
 	extra := m.Extra
 	if o := m.IsEdns0(); o != nil {
-		opt, extra = []dns.RR{o}, extra[:len(extra)-1] // composed last
+		opt, extra = []dns.RR{o}, extra[:len(extra)-1] // OPT comes last
 	}
 	shrink(len(extra), m, limit, func(n int) { m.Extra = append(extra[:n:n], opt...) })
 	if m.Len() <= limit {
@@ -21,15 +21,15 @@ func fitWhole(m *dns.Msg, limit int) (cut bool) {
 	return true
 }
 
-// packWhole is [pack] for a message with signatures. A client that does not get all of it is told to ask over TCP.
-func packWhole(m *dns.Msg, limit int, udp bool) (wire []byte, err error) {
-	cut := fitWhole(m, limit)
+// PackSigned is [Pack] for a message with DNSSEC signatures. Over UDP it always sets TC if the answer does not fit.
+func PackSigned(m *dns.Msg, limit int, udp bool) (msg []byte, err error) {
+	cut := FitSigned(m, limit)
 	for {
 		m.Truncated = m.Truncated || cut && udp
-		wire, err = m.Pack()
-		if err != nil || len(wire) <= limit || cut {
-			return wire, err
+		msg, err = m.Pack()
+		if err != nil || len(msg) <= limit || cut {
+			return msg, err
 		}
-		cut = fitWhole(m, limit-(len(wire)-limit)) // rarely, a wire form comes out longer than it was measured
+		cut = FitSigned(m, limit-(len(msg)-limit)) // in rare cases Pack is longer than Len
 	}
 }

@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	// signingWait bounds the wait for a server that signs an answer.
+	// signingWait limits the wait for a server to sign an answer.
 	signingWait = 2 * time.Second
-	// signingPause is for how long no server is asked after one did not answer. Meanwhile there is what is kept.
+	// signingPause is how long only cached signatures are used after a server failed to answer.
 	signingPause = time.Second
 )
 
-// resolveSigned answers a question of a client that wants signatures. Names in the answer are in lower case, so that one signature does for
-// all spellings, also where none can be told apart from data (RFC 9460).
+// resolveSigned answers a query that has DO set. Names in the answer are lower case, so that one signature fits every
+// spelling. That matters for names in record data that validators do not fold (RFC 9460).
 func (h *Handler) resolveSigned(ctx context.Context, set *settings, q Question, view View) Answer {
-	q.Name, q.signed = catalog.Fold(q.Name), true
+	q.Name, q.Signed = catalog.Fold(q.Name), true
 	a := h.findSigned(ctx, set, q, view)
 	if a.Rcode != dns.RcodeServerFailure {
-		h.signed.note(q)
+		h.signed.add(q)
 	}
 	return a
 }
@@ -33,74 +33,74 @@ func (h *Handler) resolveSigned(ctx context.Context, set *settings, q Question, 
 func (h *Handler) findSigned(ctx context.Context, set *settings, q Question, view View) Answer {
 	a := set.resolver.Resolve(q, view, h.rng)
 	now := time.Now()
-	s := signer{resolver: set.resolver, view: view, rng: h.rng, get: func(set dnssec.Set) (*dnssec.Signed, error) {
-		return h.book.Sign(view.Signing.Keys, set, now)
+	s := Signer{Resolver: set.resolver, View: view, Rand: h.rng, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
+		return h.signatures.Sign(view.Signing.Keys, set, now)
 	}}
 	if view.Signing.Ask != nil {
-		return h.borrowSignatures(ctx, q, a, &s, now)
+		return h.fetchSignatures(ctx, q, a, &s, now)
 	}
-	return h.signedOr(s.sign(q.Name, q.Type, q.UDP, &a), a)
+	return h.signedOrFailure(s.Sign(q.Name, q.Type, q.UDP, &a), a)
 }
 
-// signedOr returns an answer unless it could not be signed.
-func (h *Handler) signedOr(err error, a Answer) Answer {
+// signedOrFailure returns the answer if err is nil, or else the matching SERVFAIL.
+func (h *Handler) signedOrFailure(err error, a Answer) Answer {
 	switch {
 	case err == nil:
 		return a
 	case errors.Is(err, dnssec.ErrBusy):
 		h.metrics.Unsigned(metrics.UnsignedBusy)
-		return failed(SigningBusy)
-	case errors.Is(err, errNotKept):
+		return Failed(SigningBusy)
+	case errors.Is(err, errNoSignature):
 		h.metrics.Unsigned(metrics.UnsignedNoServer)
-		return failed(NotSigned)
+		return Failed(NotSigned)
 	}
 	h.metrics.Unsigned(metrics.UnsignedError)
 	h.log.Error("dns answer not signed", "error", err)
-	return failed(InternalError)
+	return Failed(InternalError)
 }
 
-// borrowSignatures signs an answer for an agent without private keys: with what it keeps, else with what a server says to the
-// question. What is kept are signatures of record sets. So they fit until the rows change that the sets are made of, and again if these change back.
-func (h *Handler) borrowSignatures(ctx context.Context, q Question, a Answer, s *signer, now time.Time) Answer {
+// fetchSignatures signs an answer on an agent without private keys. It uses cached signatures, and asks a server if any
+// is missing or old. Signatures are cached by RRset content, so they fit for as long as the records are the same.
+func (h *Handler) fetchSignatures(ctx context.Context, q Question, a Answer, s *Signer, now time.Time) Answer {
 	old := false
-	s.get = func(set dnssec.Set) (*dnssec.Signed, error) {
-		signed := h.book.Kept(s.view.Signing.Keys, set, now)
+	s.Get = func(set dnssec.Set) (*dnssec.Signed, error) {
+		signed := h.signatures.Lookup(s.View.Signing.Keys, set, now)
 		if signed == nil {
-			return nil, errNotKept
+			return nil, errNoSignature
 		}
 		old = old || !now.Before(signed.Renew)
 		return signed, nil
 	}
 	own := a
-	err := s.sign(q.Name, q.Type, q.UDP, &own)
+	err := s.Sign(q.Name, q.Type, q.UDP, &own)
 	if err == nil && !old {
 		return own
 	}
-	reply := h.askToSign(ctx, s.view.Signing, q, now)
+	reply := h.requestSigned(ctx, s.View.Signing, q, now)
 	if reply == nil {
-		return h.signedOr(err, own)
+		return h.signedOrFailure(err, own)
 	}
-	h.book.Learn(s.view.Signing.Keys, reply, now)
+	h.signatures.Learn(s.View.Signing.Keys, reply, now)
 	again := a
-	if s.sign(q.Name, q.Type, q.UDP, &again) == nil {
+	if s.Sign(q.Name, q.Type, q.UDP, &again) == nil {
 		return again
 	}
-	// The server knows newer rows, or is configured otherwise. Its answer is as good, if this agent may tell all that there is.
-	if reply.Rcode == dns.RcodeServerFailure || !s.view.Access.open() {
-		return h.signedOr(errNotKept, own)
+	// The server has newer rows or another configuration. Its answer can be used unless ACLs restrict this agent.
+	if reply.Rcode == dns.RcodeServerFailure || !s.View.Access.Unrestricted() {
+		return h.signedOrFailure(errNoSignature, own)
 	}
 	return Answer{
-		Rcode: reply.Rcode, Authoritative: reply.Authoritative, Answer: reply.Answer, Ns: reply.Ns, Extra: withoutOPT(reply.Extra), signed: true,
+		Rcode: reply.Rcode, Authoritative: reply.Authoritative, Answer: reply.Answer, Ns: reply.Ns, Extra: withoutOPT(reply.Extra), Signed: true,
 	}
 }
 
-// askToSign has a server answer a question with signatures. It returns nil when none does.
-func (h *Handler) askToSign(ctx context.Context, to *Signing, q Question, now time.Time) *dns.Msg {
-	if now.UnixNano() < h.unsigned.Load() {
+// requestSigned asks a server for the signed answer. It returns nil on failure.
+func (h *Handler) requestSigned(ctx context.Context, to *Signing, q Question, now time.Time) *dns.Msg {
+	if now.UnixNano() < h.signingPausedUntil.Load() {
 		return nil
 	}
 	m := new(dns.Msg).SetQuestion(q.Name, q.Type)
-	m.RecursionDesired = false // where our zones end this agent asks its own recursors
+	m.RecursionDesired = false // this agent asks its own recursors for names outside our zones
 	m.SetEdns0(dns.MaxMsgSize, true)
 	query, err := m.Pack()
 	if err != nil {
@@ -116,12 +116,12 @@ func (h *Handler) askToSign(ctx context.Context, to *Signing, q Question, now ti
 	ctx, cancel := context.WithTimeout(ctx, signingWait)
 	defer cancel()
 	reply := new(dns.Msg)
-	wire, err := to.Ask(ctx, query)
+	msg, err := to.Ask(ctx, query)
 	if err == nil {
-		err = reply.Unpack(wire)
+		err = reply.Unpack(msg)
 	}
 	if err != nil {
-		h.unsigned.Store(now.Add(signingPause).UnixNano())
+		h.signingPausedUntil.Store(now.Add(signingPause).UnixNano())
 		h.log.Debug("no server signs answers", "error", err)
 		return nil
 	}

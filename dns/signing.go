@@ -14,49 +14,49 @@ import (
 	"muster/dns/dnssec"
 )
 
-// Signing is how our zones are signed. A change has another pointer.
+// Signing holds the DNSSEC keys of our zones. It is immutable; a change creates a new value.
 type Signing struct {
 	Keys *dnssec.Keys
-	// Ask has a server answer a query message, for an agent without private keys; nil on servers.
+	// Ask sends a query message to a server. It is set only on agents without private keys.
 	Ask func(ctx context.Context, query []byte) (reply []byte, err error)
 }
 
 const (
-	// signedTurn decides for all clients alike which records a limit leaves in an answer with signatures: each choice is a
-	// record set of its own, and costs a signature. Agents of all versions have to have the same value here.
-	signedTurn balance.Turn = 0x9e3779b97f4a7c15
-	// maxSignedExtra is how many record sets of an additional section are signed. More would not fit in a UDP message.
+	// signedSeed selects the records of a signed answer for all clients, because each distinct selection costs a
+	// signature. It must be the same in all releases.
+	signedSeed balance.Seed = 0x9e3779b97f4a7c15
+	// maxSignedExtra limits the signed RRsets in the additional section. More would not fit a UDP reply.
 	maxSignedExtra = 10
-	// signedRoom is what an answer over TCP has to spare for signatures.
-	signedRoom = 4 << 10
+	// signatureSpace is reserved for signatures in a TCP reply.
+	signatureSpace = 4 << 10
 )
 
-// signer gives an answer the signatures of its record sets, and the proof of what it denies.
-type signer struct {
-	resolver *Resolver
-	view     View
-	rng      *rand.Rand
-	seen     *watch // of the answer; nil: it is not kept
-	get      func(dnssec.Set) (*dnssec.Signed, error)
+// Signer adds DNSSEC signatures and proofs of non-existence to one answer.
+type Signer struct {
+	Resolver *Resolver
+	View     View
+	Rand     *rand.Rand
+	Deps     *Dependencies // of the answer; nil unless it will be cached
+	Get      func(dnssec.Set) (*dnssec.Signed, error)
 
-	until time.Time // when the first signature is to be renewed
+	Renew time.Time // set by Sign: when the first signature is due for renewal
 }
 
-// errNotKept says that a signature is to be made, where there is no time for that.
-var errNotKept = errors.New("the signature is not kept")
+// errNoSignature means that a signature is not cached and cannot be made here.
+var errNoSignature = errors.New("the signature is not kept")
 
-// sign signs the answer to a question. Names that lie in no zone that is signed stay as they are.
-func (s *signer) sign(name string, qtype uint16, udp bool, a *Answer) error {
+// Sign signs the answer to a question. Records outside our zones stay unsigned.
+func (s *Signer) Sign(name string, qtype uint16, udp bool, a *Answer) error {
 	if a.Rcode != dns.RcodeSuccess && a.Rcode != dns.RcodeNameError || !a.Authoritative {
 		return nil
 	}
 	denies := len(a.Ns) > 0 && a.Ns[0].Header().Rrtype == dns.TypeSOA
 	if !denies {
-		a.Ns = nil // name servers beside an answer: to leave them out is cheaper
+		a.Ns = nil // dropping the optional NS records is cheaper than signing them
 	}
 	end := endOfAliases(name, a.Answer)
 	m := &dns.Msg{Compress: true, Answer: a.Answer, Ns: a.Ns}
-	if fit(m, dns.MaxMsgSize-signedRoom) {
+	if Fit(m, dns.MaxMsgSize-signatureSpace) {
 		a.Answer, a.Extra = m.Answer, nil
 	}
 	var err error
@@ -68,27 +68,27 @@ func (s *signer) sign(name string, qtype uint16, udp bool, a *Answer) error {
 			return err
 		}
 	}
-	if len(sets(a.Extra)) > maxSignedExtra {
+	if len(rrsets(a.Extra)) > maxSignedExtra {
 		a.Extra = nil
 	}
 	a.Extra, err = s.section(a.Extra, true)
-	a.signed = true
+	a.Signed = true
 	return err
 }
 
-// section signs the record sets of a section. Signatures come first in an answer, so that the records at its end can be put in any
-// order, and last among additional records, where they are the first to go.
-func (s *signer) section(records []dns.RR, last bool) ([]dns.RR, error) {
+// section signs the RRsets of a section. In the answer section signatures come first, so that the records at the end
+// can be shuffled. In the additional section they come last, so that truncation drops them first.
+func (s *Signer) section(records []dns.RR, last bool) ([]dns.RR, error) {
 	out := make([]dns.RR, 0, len(records)+2)
-	for _, set := range sets(records) {
+	for _, set := range rrsets(records) {
 		owner := set[0].Header().Name
-		z := s.resolver.zoneOf(splitName(owner))
+		z := s.Resolver.zoneOf(splitName(owner))
 		if z == nil {
 			out = append(out, set...)
 			continue
 		}
-		oneTTL(set)
-		signed, err := s.one(dnssec.Set{Records: set, Zone: z.origin, MadeUp: s.endless(z, owner)})
+		unifyTTL(set)
+		signed, err := s.signSet(dnssec.Set{Records: set, Zone: z.origin, Synthetic: s.isSynthetic(z, owner)})
 		if err != nil {
 			return nil, err
 		}
@@ -101,15 +101,15 @@ func (s *signer) section(records []dns.RR, last bool) ([]dns.RR, error) {
 	return out, nil
 }
 
-func (s *signer) one(set dnssec.Set) (*dnssec.Signed, error) {
-	signed, err := s.get(set)
-	if err == nil && (s.until.IsZero() || signed.Renew.Before(s.until)) {
-		s.until = signed.Renew
+func (s *Signer) signSet(set dnssec.Set) (*dnssec.Signed, error) {
+	signed, err := s.Get(set)
+	if err == nil && (s.Renew.IsZero() || signed.Renew.Before(s.Renew)) {
+		s.Renew = signed.Renew
 	}
 	return signed, err
 }
 
-// endOfAliases returns the name at the end of a chain of CNAMEs that begins at a name.
+// endOfAliases returns the last name of the CNAME chain that starts at name.
 func endOfAliases(name string, records []dns.RR) string {
 	for range records {
 		i := slices.IndexFunc(records, func(rr dns.RR) bool {
@@ -123,8 +123,8 @@ func endOfAliases(name string, records []dns.RR) string {
 	return catalog.Fold(name)
 }
 
-// sets returns records by owner and type, in the order in which they first come.
-func sets(records []dns.RR) [][]dns.RR {
+// rrsets groups records by owner and type, in order of first appearance.
+func rrsets(records []dns.RR) [][]dns.RR {
 	type key struct {
 		owner  string
 		rrtype uint16

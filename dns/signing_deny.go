@@ -9,38 +9,38 @@ import (
 	"muster/dns/dnssec"
 )
 
-// deny puts into an answer the signed proof that a name or its records do not exist.
-func (s *signer) deny(name string, qtype uint16, a *Answer) error {
-	z := s.resolver.zoneOf(splitName(name))
+// deny adds the signed proof that a name or a type does not exist.
+func (s *Signer) deny(name string, qtype uint16, a *Answer) error {
+	z := s.Resolver.zoneOf(splitName(name))
 	if z == nil {
 		return nil
 	}
 	ttl := a.Ns[0].Header().Ttl
 	var proof []dns.RR
 	var err error
-	madeUp := false // the wildcard that is denied, too
+	synthetic := false // whether clients can invent the denied wildcard too
 	if a.Rcode == dns.RcodeNameError {
-		closer, encloser := s.closest(z, name)
-		madeUp = z.reverse && encloser != z.origin || s.endless(z, encloser)
-		proof, err = dnssec.Deny(closer, encloser, z.origin, ttl)
+		closer, encloser := s.closestEncloser(z, name)
+		synthetic = z.reverse && encloser != z.origin || s.isSynthetic(z, encloser)
+		proof, err = dnssec.DenyName(closer, encloser, z.origin, ttl)
 	} else {
 		asked := qtype
 		if qtype == dns.TypeNSEC {
 			asked = dns.TypeNone // the proof itself is the answer
 		}
 		proof = make([]dns.RR, 1)
-		proof[0], err = dnssec.Lack(name, asked, name == z.origin, ttl)
+		proof[0], err = dnssec.DenyType(name, asked, name == z.origin, ttl)
 	}
 	if err != nil {
 		return err
 	}
-	soa, err := s.one(dnssec.Set{Records: a.Ns[:1], Zone: z.origin, AnySerial: true})
+	soa, err := s.signSet(dnssec.Set{Records: a.Ns[:1], Zone: z.origin, AnySerial: true})
 	if err != nil {
 		return err
 	}
 	a.Ns = append(slices.Clone(soa.Records), soa.Signatures...)
 	for i, rr := range proof {
-		signed, err := s.one(dnssec.Set{Records: []dns.RR{rr}, Zone: z.origin, MadeUp: i == 0 || madeUp})
+		signed, err := s.signSet(dnssec.Set{Records: []dns.RR{rr}, Zone: z.origin, Synthetic: i == 0 || synthetic})
 		if err != nil {
 			return err
 		}
@@ -52,16 +52,16 @@ func (s *signer) deny(name string, qtype uint16, a *Answer) error {
 	return nil
 }
 
-// closest returns the nearest ancestor of a missing name that exists, and the name below it that does not.
-func (s *signer) closest(z *zone, name string) (closer, encloser string) {
+// closestEncloser returns the nearest existing ancestor of a missing name, and the next closer name below it.
+func (s *Signer) closestEncloser(z *zone, name string) (closer, encloser string) {
 	labels := splitName(name)
 	encloser = z.origin
 	for i := len(labels) - len(z.labels) - 1; i > 0; i-- {
 		closer = name[labels[i].at:]
-		// No name has this type, so the answer is short and says only whether the name exists.
-		q := Question{Name: closer, Type: dns.TypeNULL, signed: true}
-		a := s.resolver.resolve(q, s.view, s.rng, nil, s.seen)
-		if a.Rcode == dns.RcodeNameError && len(a.Answer) == 0 { // with a CNAME the name exists, and its target does not
+		// No name has this type, so the answer only says whether the name exists.
+		q := Question{Name: closer, Type: dns.TypeNULL, Signed: true}
+		a := s.Resolver.resolve(q, s.View, s.Rand, nil, s.Deps)
+		if a.Rcode == dns.RcodeNameError && len(a.Answer) == 0 { // with a CNAME, the name exists and only its target is missing
 			return closer, encloser
 		}
 		encloser = closer
@@ -69,9 +69,9 @@ func (s *signer) closest(z *zone, name string) (closer, encloser string) {
 	return name, encloser
 }
 
-// endless reports whether a name that exists is one of those that anybody can make up: names that spell an address, and
-// those that the template of a prepared query takes.
-func (s *signer) endless(z *zone, name string) bool {
+// isSynthetic reports whether clients can invent existing names of this kind without limit. These are HEX.addr names
+// and names that match a prepared query template.
+func (s *Signer) isSynthetic(z *zone, name string) bool {
 	if z.reverse || name == z.origin {
 		return false
 	}
@@ -80,7 +80,7 @@ func (s *signer) endless(z *zone, name string) bool {
 	case formAddr:
 		return true
 	case formPrepared:
-		q, _ := s.view.Snapshot.FindPreparedQuery(catalog.Fold(r.query))
+		q, _ := s.View.Snapshot.FindPreparedQuery(catalog.Fold(r.query))
 		return q != nil && q.Template != nil
 	}
 	return false

@@ -54,9 +54,9 @@ func TestMadeUpSets(t *testing.T) {
 		{"x.1.2.3.10.in-addr.arpa.", "x.1.2.4.10.in-addr.arpa."},
 		{"x.1.8.b.d.0.1.0.0.2.ip6.arpa.", "x.2.8.b.d.0.1.0.0.2.ip6.arpa."},
 	} {
-		madeUp, first := dns.SignedSets(h, names[0], mdns.TypeA)
+		synthetic, first := dns.SignedSets(h, names[0], mdns.TypeA)
 		_, second := dns.SignedSets(h, names[1], mdns.TypeA)
-		if len(madeUp) == 0 || !slices.Equal(first, second) {
+		if len(synthetic) == 0 || !slices.Equal(first, second) {
 			t.Errorf("%s and %s: %q and %q are signed as if they were of the catalog", names[0], names[1], first, second)
 		}
 	}

@@ -56,11 +56,11 @@ func signedQuery(t testing.TB, name string, qtype uint16) []byte {
 	t.Helper()
 	m := new(mdns.Msg).SetQuestion(name, qtype)
 	m.SetEdns0(1232, true)
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return wire
+	return msg
 }
 
 // validated returns what an answer says, "" for nothing, and why a validating resolver would not believe it.
@@ -175,9 +175,9 @@ func TestSignedAnswers(t *testing.T) {
 		for _, c := range signedAnswers {
 			query := signedQuery(t, c.name, c.qtype)
 			for _, way := range []string{"slow path", "cache"} {
-				var wire []byte
+				var msg []byte
 				if way == "slow path" {
-					wire = dnstest.Exchange(h, query, udp)
+					msg = dnstest.Exchange(h, query, udp)
 				} else {
 					out := make([]byte, mdns.MaxMsgSize)
 					n, ok := cache.Answer(out, query, localhost)
@@ -188,10 +188,10 @@ func TestSignedAnswers(t *testing.T) {
 						t.Errorf("%s %s: not from the cache", c.name, mdns.TypeToString[c.qtype])
 						continue
 					}
-					wire = out[:n]
+					msg = out[:n]
 				}
 				m := new(mdns.Msg)
-				if err := m.Unpack(wire); err != nil {
+				if err := m.Unpack(msg); err != nil {
 					t.Fatal(err)
 				}
 				got, err := validated(m, view.signing.Keys, c.name, c.qtype)

@@ -40,13 +40,13 @@ func TestUnfragmentedNetworks(t *testing.T) {
 		if !ok {
 			t.Fatal("not from the cache")
 		}
-		for way, wire := range map[string][]byte{"cache": fast[:n], "slow path": exchange(&dnstest.Writer{From: client, OverUDP: true}, h, query)} {
+		for way, msg := range map[string][]byte{"cache": fast[:n], "slow path": exchange(&dnstest.Writer{From: client, OverUDP: true}, h, query)} {
 			m := new(mdns.Msg)
-			if err := m.Unpack(wire); err != nil {
+			if err := m.Unpack(msg); err != nil {
 				t.Fatal(err)
 			}
-			if whole := len(m.Answer) == 60 && len(m.Extra) == 2*60+1 && !m.Truncated; whole != c.whole || !whole && len(wire) > 1232 {
-				t.Errorf("%+v, %s: %d answers and %d additional in %d octets, TC %t", c, way, len(m.Answer), len(m.Extra), len(wire), m.Truncated)
+			if whole := len(m.Answer) == 60 && len(m.Extra) == 2*60+1 && !m.Truncated; whole != c.whole || !whole && len(msg) > 1232 {
+				t.Errorf("%+v, %s: %d answers and %d additional in %d octets, TC %t", c, way, len(m.Answer), len(m.Extra), len(msg), m.Truncated)
 			}
 		}
 	}

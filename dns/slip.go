@@ -8,18 +8,17 @@ import (
 	"muster/dns/ratelimit"
 )
 
-// slip says what the reply to a limited client carries.
+// slip describes the reply to a rate-limited client.
 type slip struct {
 	rcode    int
 	ra       bool // recursion is available to this client
-	edns, do bool // the query had an OPT record; with DO
+	edns, do bool // the query had an OPT record, and DO
 	cookie   []byte
 }
 
-// appendSlip appends the reply that a limited client gets in place of an answer: the question, and
-// TC, so that a real client asks again over TCP while the owner of a forged address gets no more
-// than was sent in his name. Errors cannot be had over TCP either; they keep their code. query is
-// the message, which end is known of: where its question, if any, ends.
+// appendSlip appends the reply to a rate-limited client: the question with TC set. A real client retries over TCP, and
+// the owner of a forged address gets no more bytes than the attacker sent. Errors keep their code, because TCP would
+// give the same. end is the offset after the query's question.
 func appendSlip(dst, query []byte, end int, s slip) []byte {
 	const qr, tc, rd, ra, cd = 1 << 15, 1 << 9, 1 << 8, 1 << 7, 1 << 4
 	flags := qr | binary.BigEndian.Uint16(query[2:])&(rd|cd)
@@ -36,7 +35,7 @@ func appendSlip(dst, query []byte, end int, s slip) []byte {
 	if s.edns {
 		dst[len(dst)-1] = 1
 	}
-	dst = append(dst, query[headSize:end]...)
+	dst = append(dst, query[HeaderSize:end]...)
 	if !s.edns {
 		return dst
 	}
@@ -46,7 +45,7 @@ func appendSlip(dst, query []byte, end int, s slip) []byte {
 	}
 	dst = append(dst, 0)
 	dst = binary.BigEndian.AppendUint16(dst, dns.TypeOPT)
-	dst = binary.BigEndian.AppendUint16(dst, ownSize)
+	dst = binary.BigEndian.AppendUint16(dst, UDPSize)
 	dst = binary.BigEndian.AppendUint32(dst, ttl)
 	if s.cookie == nil {
 		return append(dst, 0, 0)

@@ -8,38 +8,38 @@ import (
 	"muster/dns/balance"
 )
 
-// leastSRV is the size of the smallest SRV record: a compressed owner, priority, weight and port, the root.
-const leastSRV = 2 + recordFixed + 6 + 1
+// minSRVSize is the size of the smallest SRV record: a compressed owner and the root as target.
+const minSRVSize = 2 + RecordFixed + 6 + 1
 
-// services answers with SRV records (RFC 2782), one per target and port, and the
-// targets' addresses in the additional section, each once.
-func (l *lookup) services(live []candidate, ttl uint32) Answer {
+// srvAnswer answers with one SRV record per target and port (RFC 2782). The additional section has each target's
+// addresses once.
+func (l *lookup) srvAnswer(live []candidate, ttl uint32) Answer {
 	type endpoint struct {
 		target string
 		port   int
 	}
-	live = l.prefer(having(live, func(c *candidate) bool { return !c.at.none() }))
-	set, targets, chances := make([]*candidate, 0, len(live)), make([]string, 0, len(live)), make([]balance.Share, 0, len(live))
+	live = l.prefer(filterCandidates(live, func(c *candidate) bool { return !c.at.none() }))
+	set, targets, shares := make([]*candidate, 0, len(live)), make([]string, 0, len(live)), make([]balance.Share, 0, len(live))
 	at := make(map[endpoint]int, len(live))
 	for n := range live {
 		c := &live[n]
 		t := l.target(c.Node, c.at)
 		key := endpoint{catalog.Fold(t), c.Instance.Port}
 		i, dup := at[key]
-		l.snap.sawTogether(dup || c.at.host != "")
+		l.snap.markCoupled(dup || c.at.host != "")
 		if dup {
-			if c.share().Better(chances[i]) {
-				set[i], chances[i] = c, c.share()
+			if c.share().Better(shares[i]) {
+				set[i], shares[i] = c, c.share()
 			}
 			continue
 		}
 		at[key] = len(set)
-		set, targets, chances = append(set, c), append(targets, t), append(chances, c.share())
+		set, targets, shares = append(set, c), append(targets, t), append(shares, c.share())
 	}
-	picks := l.pick(chances, l.limit(len(set), 0))
+	picks := l.pick(shares, l.limit(len(set), 0))
 	answer, records := make([]dns.RR, len(picks)), make([]dns.SRV, len(picks))
 	g := glue{lookup: l, ttl: ttl, seen: map[string]bool{}}
-	bare := l.bare || len(picks) > dns.MaxMsgSize/leastSRV // then no message has room for more
+	bare := l.noGlue || len(picks) > dns.MaxMsgSize/minSRVSize // glue would never fit
 	for n, i := range picks {
 		records[n] = dns.SRV{
 			Hdr: header(l.name, dns.TypeSRV, ttl), Priority: uint16(set[i].priority()),
@@ -55,15 +55,16 @@ func (l *lookup) services(live []candidate, ttl uint32) Answer {
 	return a
 }
 
-// target is the name that SRV and NS records give for an instance, "" if it has no address:
-// its host name; HEX.addr for addresses of its own; else its node's name, unless DNS cannot carry that or would refuse to answer it.
+// target returns the SRV or NS target of an instance, or "" if it has no address. That is its host name if it has one,
+// or else its node's name. It is a HEX.addr name if the instance has its own address, or if the node's name is invalid
+// or hidden by ACLs.
 func (l *lookup) target(n *catalog.Node, at addresses) string {
 	switch {
 	case at.none():
 		return ""
 	case at.host != "":
 		return at.host
-	case !at.own && catalog.ValidNodeName(n.Name) == nil && l.snap.shows(acl.Node, n.Name):
+	case !at.own && catalog.ValidNodeName(n.Name) == nil && l.snap.visible(acl.Node, n.Name):
 		name := under(n.Name+".node."+l.dc, l.domain)
 		if _, ok := dns.IsDomainName(name); ok {
 			return name
@@ -80,7 +81,7 @@ type glue struct {
 	records []dns.RR
 }
 
-// add adds the addresses of an instance's target; false tells that it was there already.
+// add adds the addresses of an instance's target. It reports false if the target was added before.
 func (g *glue) add(target string, c candidate) bool {
 	key := catalog.Fold(target)
 	if g.seen[key] {
@@ -99,10 +100,10 @@ func (g *glue) add(target string, c candidate) bool {
 
 // addHost adds the addresses of a host name within our zones.
 func (g *glue) addHost(host string) {
-	have := map[string]bool{} // an alias on the way is found once per type
+	have := map[string]bool{} // a CNAME would be found once per type
 	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
-		sub, ok := g.aside().within(host)
-		if !ok || sub == nil { // sub is nil for the name itself, which is being answered
+		sub, ok := g.untraced().follower(host)
+		if !ok || sub == nil { // sub is nil for the name that is being answered
 			return
 		}
 		for _, rr := range sub(t).Answer {

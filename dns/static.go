@@ -7,12 +7,11 @@ import (
 	"muster/dns/balance"
 )
 
-// statics are the configured records of a zone by the key of their owner. A key
-// without records stands for a name with only other names below it.
+// statics holds a zone's static records by staticKey. A key without records is an empty non-terminal.
 type statics map[string][]dns.RR
 
-// staticKey is a name below a zone's origin in wire form, folded. Unlike a text it
-// cannot take a dot within a label for one between two.
+// staticKey returns labels in lower-case wire format. Unlike text, that keeps a dot inside a label apart from a
+// separator.
 func staticKey(labels []string) string {
 	var key []byte
 	for _, l := range labels {
@@ -22,7 +21,7 @@ func staticKey(labels []string) string {
 	return string(key)
 }
 
-// add puts a record at a name, and makes all names above it exist.
+// add adds a record, and makes all ancestors of its name exist.
 func (s statics) add(labels []string, rr dns.RR) {
 	key := staticKey(labels)
 	s[key] = append(s[key], rr)
@@ -32,7 +31,7 @@ func (s statics) add(labels []string, rr dns.RR) {
 	}
 }
 
-// at returns the records at a name, none if there are none, and whether the name exists for their sake.
+// at returns the records at a name. exists is also true if there are records only below it.
 func (s statics) at(labels []string) (records []dns.RR, exists bool) {
 	if len(s) == 0 {
 		return nil, false
@@ -41,21 +40,22 @@ func (s statics) at(labels []string) (records []dns.RR, exists bool) {
 	return records, exists
 }
 
-// has reports whether the name of a key exists for their sake.
+// has reports whether there are records at or below a key.
 func (s statics) has(key []byte) bool {
 	_, exists := s[string(key)]
 	return exists
 }
 
-// fixed answers from the configured records at the name, or those of updates, which answer for it alone. from says whose TTLs they have.
-func (l *lookup) fixed(records []dns.RR, qtype uint16, form, from string) Answer {
+// staticAnswer answers from the static or dynamic records at the name. form and from describe the records and their TTL
+// in the trace.
+func (l *lookup) staticAnswer(records []dns.RR, qtype uint16, form, from string) Answer {
 	l.step.readAs(Reading{Form: form})
 	if alias, ok := records[0].(*dns.CNAME); ok {
 		l.step.ttl(alias.Hdr.Ttl, from)
-		return l.alias(l.respelled(alias.Target), alias.Hdr.Ttl, qtype)
+		return l.alias(l.matchCase(alias.Target), alias.Hdr.Ttl, qtype)
 	}
 	if qtype == dns.TypeANY && l.udp {
-		qtype = records[0].Header().Rrtype // one RRset of them (RFC 8482)
+		qtype = records[0].Header().Rrtype // ANY gets one RRset (RFC 8482)
 	}
 	var out []dns.RR
 	for _, rr := range records {
@@ -66,7 +66,7 @@ func (l *lookup) fixed(records []dns.RR, qtype uint16, form, from string) Answer
 	if len(out) == 0 {
 		return l.nodata(Reason{Kind: NoSuchType})
 	}
-	out = l.anyOrder(out)
+	out = l.shuffled(out)
 	l.step.ttl(out[0].Header().Ttl, from)
 	g := glue{lookup: l, seen: map[string]bool{}}
 	for _, rr := range out {
@@ -80,21 +80,21 @@ func (l *lookup) fixed(records []dns.RR, qtype uint16, form, from string) Answer
 	return Answer{Authoritative: true, Answer: out, Extra: g.records}
 }
 
-// ownCopy is a configured record as the answer to this question.
+// ownCopy returns a copy of a static record with the query's name and letter case.
 func (l *lookup) ownCopy(rr dns.RR) dns.RR {
 	rr = dns.Copy(rr)
 	rr.Header().Name = l.name
 	switch rr := rr.(type) {
 	case *dns.MX:
-		rr.Mx = l.respelled(rr.Mx)
+		rr.Mx = l.matchCase(rr.Mx)
 	case *dns.SRV:
-		rr.Target = l.respelled(rr.Target)
+		rr.Target = l.matchCase(rr.Target)
 	}
 	return rr
 }
 
-// respelled is a name with our domain, if it ends in that, spelled as the question did.
-func (l *lookup) respelled(name string) string {
+// matchCase returns name with our domain, if it ends in that, in the query's letter case.
+func (l *lookup) matchCase(name string) string {
 	if cut := len(name) - len(l.origin); cut == 0 || cut > 0 && name[cut-1] == '.' {
 		if catalog.EqualFold(name[cut:], l.origin) {
 			return name[:cut] + l.origin
@@ -103,8 +103,8 @@ func (l *lookup) respelled(name string) string {
 	return name
 }
 
-// anyOrder returns records in random order.
-func (l *lookup) anyOrder(records []dns.RR) []dns.RR {
+// shuffled returns the records in random order.
+func (l *lookup) shuffled(records []dns.RR) []dns.RR {
 	out := make([]dns.RR, 0, len(records))
 	for _, i := range l.pick(make([]balance.Share, len(records)), len(records)) {
 		out = append(out, records[i])
@@ -112,7 +112,7 @@ func (l *lookup) anyOrder(records []dns.RR) []dns.RR {
 	return out
 }
 
-// addHostOnce is addHost for a name that may come several times.
+// addHostOnce is addHost, but skips a name that was added before.
 func (g *glue) addHostOnce(host string) {
 	if key := catalog.Fold(host); !g.seen[key] {
 		g.seen[key] = true

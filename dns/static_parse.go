@@ -9,13 +9,13 @@ import (
 	"github.com/miekg/dns"
 )
 
-// staticTypes are the types that configured records may have.
+// staticTypes are the types that static records may have.
 var staticTypes = map[uint16]bool{
 	dns.TypeA: true, dns.TypeAAAA: true, dns.TypeCNAME: true, dns.TypeTXT: true, dns.TypeMX: true,
 	dns.TypeSRV: true, dns.TypeCAA: true, dns.TypeSSHFP: true, dns.TypeTLSA: true,
 }
 
-// staticRecord is a configured record in one of our zones.
+// staticRecord is a parsed entry of Config.Records.
 type staticRecord struct {
 	rr     dns.RR
 	zone   *zone
@@ -23,7 +23,7 @@ type staticRecord struct {
 	index  int      // in Config.Records
 }
 
-// domains are the zones that services and nodes stand in.
+// domains returns the zones that hold services and nodes.
 func (c *Config) domains() []*zone {
 	out := []*zone{newZone(originOf(c.Domain), false)}
 	if c.AltDomain != "" {
@@ -32,7 +32,7 @@ func (c *Config) domains() []*zone {
 	return out
 }
 
-// statics reads Config.Records into the zones given. What has a problem is left out.
+// statics parses Config.Records for the given zones. It skips invalid records and reports them.
 func (c *Config) statics(zones []*zone) (out []staticRecord, p problems) {
 	at := map[string][]staticRecord{} // by owner
 	for i, text := range c.Records {
@@ -45,7 +45,7 @@ func (c *Config) statics(zones []*zone) (out []staticRecord, p problems) {
 		for _, r := range read {
 			r.index = i
 			owner := r.zone.origin + "\x00" + staticKey(r.labels)
-			if other, why := against(at[owner], r.rr); why != "" {
+			if other, why := conflict(at[owner], r.rr); why != "" {
 				p.add(field, "%s: %s: %s", quoted(text), why, quoted(c.Records[other]))
 				break
 			}
@@ -56,7 +56,7 @@ func (c *Config) statics(zones []*zone) (out []staticRecord, p problems) {
 	return out, p
 }
 
-// readStatic reads one record. An absolute owner lies in one zone; a relative one in each.
+// readStatic parses one record. An absolute owner gives one record, and a relative owner one per zone.
 func (c *Config) readStatic(text string, zones []*zone) ([]staticRecord, error) {
 	owner, _, _ := strings.Cut(strings.ReplaceAll(text, "\t", " "), " ")
 	switch {
@@ -73,14 +73,14 @@ func (c *Config) readStatic(text string, zones []*zone) ([]staticRecord, error) 
 	}
 	var out []staticRecord
 	for _, z := range zones {
-		rr, err := parseStatic(text, z.origin, seconds(min(max(c.NodeTTL, 0), maxTTL*time.Second)))
+		rr, err := parseStatic(text, z.origin, seconds(min(max(c.NodeTTL, 0), MaxTTL*time.Second)))
 		if err != nil {
 			return nil, err
 		}
 		name := splitName(rr.Header().Name)
-		in := zoneAmong(zones, name) // not z when the other domain lies below this one
+		in := zoneAmong(zones, name) // not z if the other domain is below this one
 		if in == nil {
-			return nil, errors.New("holds no record") // but a type that a line's end made look like one
+			return nil, errors.New("holds no record") // the parser can return a record for a truncated line
 		}
 		r := staticRecord{rr: rr, zone: in, labels: texts(name[:len(name)-len(in.labels)])}
 		if why := c.reserved(r.labels, rr.Header().Rrtype); why != "" {
@@ -91,13 +91,13 @@ func (c *Config) readStatic(text string, zones []*zone) ([]staticRecord, error) 
 	return out, nil
 }
 
-// parseStatic reads zone text (RFC 1035 section 5.1) that holds one record of a type we take.
+// parseStatic parses zone file text (RFC 1035 section 5.1) with exactly one record of a supported type.
 func parseStatic(text, origin string, ttl uint32) (dns.RR, error) {
-	p := dns.NewZoneParser(strings.NewReader(text+"\n"), origin, "") // what ends without a line's end is read less strictly
+	p := dns.NewZoneParser(strings.NewReader(text+"\n"), origin, "") // the parser is less strict without the final newline
 	p.SetDefaultTTL(ttl)
 	rr, ok := p.Next()
 	if err := p.Err(); err != nil {
-		return nil, errors.New(zoneFault(err))
+		return nil, errors.New(parseErrorText(err))
 	}
 	if !ok {
 		return nil, errors.New("holds no record")
@@ -111,28 +111,29 @@ func parseStatic(text, origin string, ttl uint32) (dns.RR, error) {
 		return nil, fmt.Errorf("class %s: only IN is served", dns.Class(h.Class))
 	case !staticTypes[h.Rrtype]:
 		return nil, fmt.Errorf("type %s: records may be A, AAAA, CNAME, TXT, MX, SRV, CAA, SSHFP or TLSA", dns.Type(h.Rrtype))
-	case h.Ttl > maxTTL:
+	case h.Ttl > MaxTTL:
 		return nil, fmt.Errorf("TTL %d is over what a TTL holds (RFC 2181 section 8)", h.Ttl)
 	}
-	return rr, packable(rr)
+	return rr, checkPackable(rr)
 }
 
-// packable returns why a record cannot be sent. The parser takes records without data, which updates know.
-func packable(rr dns.RR) error {
-	wire := make([]byte, dns.Len(rr)+dns.MinMsgSize)
-	end, err := dns.PackRR(rr, wire, 0, nil, false)
+// checkPackable returns an error if a record cannot be sent. The parser accepts records without data, which are valid
+// only in updates.
+func checkPackable(rr dns.RR) error {
+	msg := make([]byte, dns.Len(rr)+dns.MinMsgSize)
+	end, err := dns.PackRR(rr, msg, 0, nil, false)
 	if err != nil {
-		return errors.New(zoneFault(err))
+		return errors.New(parseErrorText(err))
 	}
-	back, _, err := dns.UnpackRR(wire[:end], 0)
+	back, _, err := dns.UnpackRR(msg[:end], 0)
 	if err != nil || back.Header().Rdlength == 0 {
 		return fmt.Errorf("has no data for type %s", dns.Type(rr.Header().Rrtype))
 	}
 	return nil
 }
 
-// zoneFault is a parser's error without the parts that say nothing about a single line.
-func zoneFault(err error) string {
+// parseErrorText returns a parser error without its prefix and line number.
+func parseErrorText(err error) string {
 	text := strings.TrimPrefix(err.Error(), "dns: ")
 	if at := strings.LastIndex(text, " at line: 1:"); at >= 0 {
 		text = text[:at]
@@ -140,8 +141,8 @@ func zoneFault(err error) string {
 	return text
 }
 
-// against returns why a record cannot stand beside those of its name, and the index of the one that bars it.
-func against(there []staticRecord, rr dns.RR) (index int, why string) {
+// conflict returns why a record cannot be added to those at its name, and the index of the conflicting record.
+func conflict(there []staticRecord, rr dns.RR) (index int, why string) {
 	for _, o := range there {
 		a, b := o.rr.Header(), rr.Header()
 		switch {
@@ -164,7 +165,7 @@ func texts(labels []label) []string {
 	return out
 }
 
-// quoted is a record's text for a problem of one line.
+// quoted quotes and shortens a record's text for an error message.
 func quoted(text string) string {
 	const most = 80
 	if len(text) > most {

@@ -10,7 +10,7 @@ import (
 	"muster/catalog"
 )
 
-// reserved returns why a configured record may not stand at a name below a domain, or "".
+// reserved returns why a static or dynamic record may not have this name, or "".
 func (c *Config) reserved(labels []string, rrtype uint16) string {
 	for _, l := range labels {
 		switch {
@@ -26,11 +26,11 @@ func (c *Config) reserved(labels []string, rrtype uint16) string {
 		return "the domain itself has SOA and NS records, and there can be no other record beside a CNAME"
 	case r.form == formNameServer:
 		return "ns is the name of this domain's servers"
-	case r.form == formService && r.tag == "" && catalog.EqualFold(r.service, catalog.ServersService) && c.ours(r):
+	case r.form == formService && r.tag == "" && catalog.EqualFold(r.service, catalog.ServersService) && c.isLocal(r):
 		return "the name is that of this domain's servers"
 	case r.form == formBrowse:
 		return "muster generates the names under _dns-sd._udp"
-	case r.form == formNonTerminal && c.ours(r) && !attribute(labels):
+	case r.form == formNonTerminal && c.isLocal(r) && !isAttributeName(labels):
 		return "the name is reserved for names below it"
 	}
 	if word := keyword(labels); word != "" && word != "service" && word != "node" {
@@ -39,18 +39,17 @@ func (c *Config) reserved(labels []string, rrtype uint16) string {
 	return ""
 }
 
-// ours reports whether a name means this datacenter.
-func (c *Config) ours(r request) bool {
+// isLocal reports whether a name refers to this datacenter.
+func (c *Config) isLocal(r request) bool {
 	return r.dc == "" || catalog.EqualFold(r.dc, c.Datacenter)
 }
 
-// attribute reports whether a name such as _dmarc says something of the domain, rather than
-// being the ancestor of RFC 2782 names.
-func attribute(labels []string) bool {
+// isAttributeName reports whether a name is like _dmarc, and not an ancestor of RFC 2782 names.
+func isAttributeName(labels []string) bool {
 	return labels[0][0] == '_' && !catalog.EqualFold(labels[0], "_tcp") && !catalog.EqualFold(labels[0], "_udp")
 }
 
-// keyword returns the label that tells a name's form, "" if there is none.
+// keyword returns the label that determines a name's form, or "".
 func keyword(labels []string) string {
 	for _, l := range slices.Backward(labels) {
 		if _, ok := keywords[catalog.Fold(l)]; ok {
@@ -60,38 +59,37 @@ func keyword(labels []string) string {
 	return ""
 }
 
-// RecordNames are the names of Config.Records, to be held against those of the catalog.
+// RecordNames holds the names of Config.Records, to find conflicts with services and nodes.
 type RecordNames struct{ at []recordName }
 
-// recordName is one of them, understood as the catalog's names are.
+// recordName is the parsed owner of a static record.
 type recordName struct {
 	request
 	index int
 }
 
-// RecordNames returns the names of those of Records that have no problem.
+// RecordNames returns the names of the valid entries of Records.
 func (c *Config) RecordNames() RecordNames {
 	var n RecordNames
 	read, _ := c.statics(c.domains())
 	for _, r := range read {
-		if q := parseName(r.labels); c.ours(q) {
+		if q := parseName(r.labels); c.isLocal(q) {
 			n.at = append(n.at, recordName{q, r.index})
 		}
 	}
 	return n
 }
 
-// OfService returns the indexes of the records that stand at a name of a service:
-// its own, or one with its tags.
+// OfService returns the indexes of the records that hide a name of the service, with or without tags.
 func (n RecordNames) OfService(def *catalog.ServiceDefinition) []int {
 	i := &catalog.Instance{Tags: def.Tags}
 	entries := []catalog.Entry{{Instance: i}}
 	return n.where(func(r recordName) bool {
-		return r.form == formService && catalog.EqualFold(r.service, def.Name) && tagged(entries, r.tag)(i)
+		return r.form == formService && catalog.EqualFold(r.service, def.Name) && tagMatcher(entries, r.tag)(i)
 	})
 }
 
-// OfNode returns the indexes of the records that stand at a node's name.
+// OfNode returns the indexes of the records that hide a node's name.
 func (n RecordNames) OfNode(name string) []int {
 	return n.where(func(r recordName) bool { return r.form == formNode && catalog.EqualFold(r.node, name) })
 }

@@ -9,9 +9,8 @@ import (
 	"muster/catalog"
 )
 
-// bindings answers with HTTPS or SVCB records (RFC 9460) of the instances that state
-// protocols; ok is false when none does. An instance whose name would be an alias
-// has none: a client that knows the CNAME asks at its target.
+// bindings answers with HTTPS or SVCB records (RFC 9460) for the instances that declare protocols. ok is false if there
+// are none, or if the name is a CNAME; a client then asks at the CNAME's target.
 func (l *lookup) bindings(live []candidate, ttl uint32, qtype uint16) (a Answer, ok bool) {
 	var set []candidate
 	addressed := false
@@ -36,7 +35,7 @@ func (l *lookup) bindings(live []candidate, ttl uint32, qtype uint16) (a Answer,
 	return a, true
 }
 
-// protocols are what an instance speaks at its port, nil when it does not say.
+// protocols returns the ALPN IDs that an instance declares, or nil.
 func (c candidate) protocols() []string {
 	if c.Instance == nil || c.Instance.DNS == nil || len(c.Instance.DNS.ALPN) == 0 {
 		return nil
@@ -44,8 +43,8 @@ func (c candidate) protocols() []string {
 	return c.Instance.DNS.ALPN
 }
 
-// ranksOf numbers the priorities from 1 in their order: a SvcPriority of 0 would make
-// an alias (RFC 9460 section 2.4.2), while an SRV priority may be 0.
+// ranksOf maps SRV priorities to ranks from 1. An SRV priority may be 0, but a SvcPriority of 0 means AliasMode (RFC
+// 9460 section 2.4.2).
 func ranksOf(set []candidate) []uint16 {
 	var priorities []int
 	for _, c := range set {
@@ -61,8 +60,7 @@ func ranksOf(set []candidate) []uint16 {
 	return out
 }
 
-// binding is the record of one instance: where it is and what it speaks. The
-// addresses go along as hints, those of the target that SRV names.
+// binding returns the HTTPS or SVCB record of one instance, with its addresses as hints.
 func (l *lookup) binding(c candidate, target string, rank uint16, ttl uint32, qtype uint16) dns.RR {
 	s := dns.SVCB{Hdr: header(l.name, qtype, ttl), Priority: rank, Target: target}
 	s.Value = append(s.Value, &dns.SVCBAlpn{Alpn: c.protocols()})
@@ -82,7 +80,7 @@ func (l *lookup) binding(c candidate, target string, rank uint16, ttl uint32, qt
 	return &s
 }
 
-// bindingKey tells whose binding a record is.
+// bindingKey identifies the instance of an HTTPS or SVCB record.
 func bindingKey(s *dns.SVCB) string {
 	key := catalog.Fold(s.Target)
 	for _, v := range s.Value {

@@ -7,14 +7,13 @@ import (
 	"muster/catalog"
 )
 
-// tagged returns how a name's tag part chooses instances. All its labels together
-// are one tag if any instance carries that, healthy or not; else each label is a
-// tag of its own, and an instance has to carry them all. No labels ask for nothing.
-func tagged(entries []catalog.Entry, tag string) func(*catalog.Instance) bool {
+// tagMatcher returns the filter for a name's tag part. If any instance, healthy or not, has the whole part as one tag,
+// that tag is required. Otherwise each label is a required tag. An empty part matches all instances.
+func tagMatcher(entries []catalog.Entry, tag string) func(*catalog.Instance) bool {
 	if tag == "" {
 		return func(*catalog.Instance) bool { return true }
 	}
-	whole := func(i *catalog.Instance) bool { return marked(i, tag) }
+	whole := func(i *catalog.Instance) bool { return hasSelector(i, tag) }
 	if strings.IndexByte(tag, '.') < 0 ||
 		slices.ContainsFunc(entries, func(e catalog.Entry) bool { return whole(e.Instance) }) {
 		return whole

@@ -22,23 +22,23 @@ func (s *Server) serveTCP(l *net.TCPListener) {
 	for {
 		conn, err := l.AcceptTCP()
 		if err != nil {
-			if !s.failedRead("tcp", err) {
+			if !s.retryRead("tcp", err) {
 				return
 			}
 			continue
 		}
-		s.take(conn)
+		s.serveStreamConn(conn)
 	}
 }
 
-// take serves a connection in plain text.
-func (s *Server) take(conn stream) {
-	c := newTCPConn(conn, s.cfg.Limits)
+// serveStreamConn admits and serves an unencrypted connection.
+func (s *Server) serveStreamConn(conn stream) {
+	c := newClientConn(conn, s.cfg.Limits)
 	s.admit(c, func() { s.serveConn(c) })
 }
 
-// admit has a connection served, if there is room for it.
-func (s *Server) admit(c *tcpConn, serve func()) {
+// admit runs serve in a new goroutine if the connection limits allow it, and otherwise closes the connection.
+func (s *Server) admit(c *clientConn, serve func()) {
 	c.cache = s.caches[rand.IntN(len(s.caches))]
 	evicted, refused := s.conns.admit(c, time.Now())
 	if evicted != nil {
@@ -58,12 +58,11 @@ func (s *Server) admit(c *tcpConn, serve func()) {
 	})
 }
 
-// serveConn reads the queries of one connection and answers each on a goroutine of
-// its own, so that replies go out as they are ready (RFC 7766 section 6.2.1.1).
-// When the client has sent its last query, replies under way still reach it.
-func (s *Server) serveConn(c *tcpConn) {
+// serveConn reads and answers the queries of one connection. Each query on the slow path gets a goroutine, so replies
+// go out as they are ready (RFC 7766 section 6.2.1.1). Pending replies are still sent after the client half-closes.
+func (s *Server) serveConn(c *clientConn) {
 	defer c.Close()
-	defer c.farewell()
+	defer c.sendCloseNotify()
 	var replies sync.WaitGroup
 	defer replies.Wait()
 	r := bufio.NewReaderSize(c, maxQuery+2)
@@ -76,22 +75,22 @@ func (s *Server) serveConn(c *tcpConn) {
 		}
 		if err != nil {
 			s.countEnd(err)
-			return // gone, silent or slow for too long, or not speaking DNS: in each case the end
+			return // the client is gone, idle, too slow, or not speaking DNS
 		}
 		if !s.conns.begin(c) {
 			return // evicted
 		}
-		// A client that does not take its replies is given no more of them to keep.
-		c.turn <- struct{}{}
-		<-c.turn
-		if s.serveKept(c, query, r) {
+		// Wait for a blocked write, so that unread replies do not pile up.
+		c.writeLock <- struct{}{}
+		<-c.writeLock
+		if s.serveCached(c, query, r) {
 			continue
 		}
 		query = bytes.Clone(query)
 		pipeline <- struct{}{}
 		s.slots <- struct{}{}
 		replies.Go(func() {
-			w := &tcpReply{tcpConn: c, query: query, free: sync.OnceFunc(func() { <-s.slots })}
+			w := &tcpReply{clientConn: c, query: query, free: sync.OnceFunc(func() { <-s.slots })}
 			s.ServeWire(s.ctx, w, query)
 			w.free()
 			if w.late {
@@ -103,14 +102,14 @@ func (s *Server) serveConn(c *tcpConn) {
 	}
 }
 
-// serveKept sends the replies that the cache has to a query and to those behind it,
-// or reports that the query needs more thought.
-func (s *Server) serveKept(c *tcpConn, query []byte, r *bufio.Reader) bool {
+// serveCached answers a query, and the buffered ones after it, from the cache. It reports false if the first needs the
+// slow path.
+func (s *Server) serveCached(c *clientConn, query []byte, r *bufio.Reader) bool {
 	replies, ok := c.cache.serve(query, r, c, c.out[:0])
 	if !ok {
 		return false
 	}
-	if cap(replies) <= mostKeptOut {
+	if cap(replies) <= maxReusedBuffer {
 		c.out = replies
 	}
 	late, err := c.send(replies)
@@ -124,12 +123,12 @@ func (s *Server) serveKept(c *tcpConn, query []byte, r *bufio.Reader) bool {
 	return true
 }
 
-// mostKeptOut is the size up to which a connection keeps the buffer of its replies.
-const mostKeptOut = 8 << 10
+// maxReusedBuffer is the largest reply buffer that a connection keeps.
+const maxReusedBuffer = 8 << 10
 
-// await returns when the next query has begun, or fails when the connection has been idle for
-// too long. It is not idle while an answer is due (RFC 7766 section 6.2.3).
-func (s *Server) await(c *tcpConn, r *bufio.Reader) error {
+// await waits for the first byte of the next query, or fails after the idle timeout. A connection with a pending answer
+// is not idle (RFC 7766 section 6.2.3).
+func (s *Server) await(c *clientConn, r *bufio.Reader) error {
 	for r.Buffered() == 0 {
 		until, err := s.idleUntil(c)
 		if err != nil {
@@ -145,8 +144,8 @@ func (s *Server) await(c *tcpConn, r *bufio.Reader) error {
 	return nil
 }
 
-// idleUntil returns when a connection will have been idle for too long, or errIdle if it has been.
-func (s *Server) idleUntil(c *tcpConn) (time.Time, error) {
+// idleUntil returns a connection's idle deadline, with errIdle if it has passed.
+func (s *Server) idleUntil(c *clientConn) (time.Time, error) {
 	now := time.Now()
 	until := s.conns.idleSince(c, now).Add(c.limits.Idle)
 	if !until.After(now) {
@@ -155,7 +154,7 @@ func (s *Server) idleUntil(c *tcpConn) (time.Time, error) {
 	return until, nil
 }
 
-// countEnd counts the end of a connection's input, unless its client ended it.
+// countEnd counts why reading ended, unless the client closed the connection.
 func (s *Server) countEnd(err error) {
 	switch {
 	case errors.Is(err, errIdle):
@@ -172,46 +171,46 @@ var (
 	errNoQuery = errors.New("what was sent has no query's length")
 )
 
-// stream is a connection that can be closed half.
+// stream is a connection that can be half-closed.
 type stream interface {
 	net.Conn
 	CloseRead() error
 }
 
-// tcpConn is one connection.
-type tcpConn struct {
+// clientConn is a client's connection over TCP, TLS, HTTPS or QUIC.
+type clientConn struct {
 	stream
-	limits Limits
-	client netip.Addr
-	turn   chan struct{} // holds one token while a reply is being written
-	cache  *tcpCache     // where its plain queries are answered
-	secure bool          // nobody on the way can read it
-	out    []byte        // replies to those
+	limits    Limits
+	client    netip.Addr
+	writeLock chan struct{} // held while a reply is being written
+	cache     *tcpCache
+	secure    bool   // encrypted, so replies may be padded
+	out       []byte // reused buffer for cached replies
 
-	// Kept by conns, under its lock.
-	place *list.Element // nil when it is not counted
-	busy  int           // queries being answered
-	since time.Time     // when the last of them was, or it came
+	// Guarded by connTable.mu.
+	element *list.Element // nil if it is not in the table
+	busy    int           // queries in progress
+	since   time.Time     // when it was accepted or its last query ended
 }
 
-func newTCPConn(conn stream, limits Limits) *tcpConn {
-	return &tcpConn{stream: conn, limits: limits, client: addrOf(conn.RemoteAddr()), turn: make(chan struct{}, 1)}
+func newClientConn(conn stream, limits Limits) *clientConn {
+	return &clientConn{stream: conn, limits: limits, client: addrOf(conn.RemoteAddr()), writeLock: make(chan struct{}, 1)}
 }
 
-// next returns the query that has begun. It is good until r is read from again.
-func (c *tcpConn) next(r *bufio.Reader) ([]byte, error) {
+// next returns the query whose first byte has arrived. The slice is valid until the next read from r.
+func (c *clientConn) next(r *bufio.Reader) ([]byte, error) {
 	if t, ok := c.stream.(*tlsStream); ok {
-		t.gather(r)
+		t.readAvailable(r)
 	}
 	if query := peekQuery(r); query != nil && len(query) <= maxQuery {
-		_, _ = r.Discard(2 + len(query)) // it is there
+		_, _ = r.Discard(2 + len(query)) // cannot fail: the bytes are buffered
 		return query, nil
 	}
 	return c.read(r)
 }
 
-// read returns the query that has begun and is not whole yet. However it is cut up, it must end within the read time.
-func (c *tcpConn) read(r *bufio.Reader) ([]byte, error) {
+// read reads a query that is not completely buffered. All of it must arrive within Limits.Read.
+func (c *clientConn) read(r *bufio.Reader) ([]byte, error) {
 	if err := c.SetReadDeadline(time.Now().Add(c.limits.Read)); err != nil {
 		return nil, err
 	}
@@ -220,7 +219,7 @@ func (c *tcpConn) read(r *bufio.Reader) ([]byte, error) {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint16(size[:])
-	if n < headSize || n > maxQuery {
+	if n < HeaderSize || n > maxQuery {
 		return nil, errNoQuery
 	}
 	query := make([]byte, n)
@@ -228,12 +227,12 @@ func (c *tcpConn) read(r *bufio.Reader) ([]byte, error) {
 	return query, err
 }
 
-// tcpReply takes the reply to one query of a connection.
+// tcpReply is the ResponseWriter for one query on a TCP or TLS connection.
 type tcpReply struct {
-	*tcpConn
+	*clientConn
 	query []byte
-	free  func() // gives back the query's slot
-	late  bool   // the client did not take the reply in time
+	free  func() // releases the query's slot
+	late  bool   // the write timed out
 }
 
 func (w *tcpReply) Stream()   {}
@@ -241,12 +240,11 @@ func (w *tcpReply) UDP() bool { return false }
 
 func (w *tcpReply) Client() netip.Addr { return w.client }
 
-// Write sends the reply in one piece. A client that does not take it in time is cut
-// off; the slot is given back first, so that it holds up nobody else.
+// Write sends the reply in one write. It releases the slot first, so that a slow client holds up no other.
 func (w *tcpReply) Write(reply []byte) error {
 	w.free()
 	if w.secure {
-		reply = pad(reply, w.query)
+		reply = Pad(reply, w.query)
 	}
 	framed := make([]byte, 2+len(reply))
 	binary.BigEndian.PutUint16(framed, uint16(len(reply)))
@@ -256,15 +254,15 @@ func (w *tcpReply) Write(reply []byte) error {
 	return err
 }
 
-// send writes framed replies. A client that does not take them in time is late and cut off.
-func (c *tcpConn) send(framed []byte) (late bool, err error) {
-	c.turn <- struct{}{}
-	defer func() { <-c.turn }()
+// send writes length-prefixed replies. If the write fails it closes the connection; late reports a timeout.
+func (c *clientConn) send(framed []byte) (late bool, err error) {
+	c.writeLock <- struct{}{}
+	defer func() { <-c.writeLock }()
 	return c.write(framed)
 }
 
-// write is send for whoever has the turn.
-func (c *tcpConn) write(framed []byte) (late bool, err error) {
+// write is send for a caller that holds writeLock.
+func (c *clientConn) write(framed []byte) (late bool, err error) {
 	if err := c.SetWriteDeadline(time.Now().Add(c.limits.Write)); err != nil {
 		return false, err
 	}

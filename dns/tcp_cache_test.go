@@ -23,11 +23,11 @@ func plainFrame(t testing.TB, id uint16, name string, qtype uint16) []byte {
 	m := new(mdns.Msg)
 	m.SetQuestion(name, qtype)
 	m.Id = id
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append(binary.BigEndian.AppendUint16(nil, uint16(len(wire))), wire...)
+	return append(binary.BigEndian.AppendUint16(nil, uint16(len(msg))), msg...)
 }
 
 // TestPipelinedPlainQueries sends plain queries and others mixed, in one piece, in pieces cut anywhere, and
@@ -93,12 +93,12 @@ func nextReply(t *testing.T, conn net.Conn) *mdns.Msg {
 	if _, err := io.ReadFull(conn, size[:]); err != nil {
 		t.Fatal(err)
 	}
-	wire := make([]byte, binary.BigEndian.Uint16(size[:]))
-	if _, err := io.ReadFull(conn, wire); err != nil {
+	msg := make([]byte, binary.BigEndian.Uint16(size[:]))
+	if _, err := io.ReadFull(conn, msg); err != nil {
 		t.Fatal(err)
 	}
 	m := new(mdns.Msg)
-	if err := m.Unpack(wire); err != nil {
+	if err := m.Unpack(msg); err != nil {
 		t.Fatal(err)
 	}
 	return m

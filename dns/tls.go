@@ -13,7 +13,7 @@ import (
 	"muster/metrics"
 )
 
-// secureBinding is the socket of one address for DNS over TLS or over HTTPS.
+// secureBinding is the listener of one address for DNS over TLS or HTTPS.
 type secureBinding struct {
 	addr netip.AddrPort
 	tcp  *net.TCPListener
@@ -21,7 +21,7 @@ type secureBinding struct {
 	http bool
 }
 
-// listenSecure binds the addresses of encrypted DNS.
+// listenSecure binds the addresses of DNS over TLS and HTTPS.
 func (s *Server) listenSecure(deps ServerDeps) error {
 	for _, kind := range []struct {
 		name  string
@@ -50,7 +50,7 @@ func (s *Server) listenSecure(deps ServerDeps) error {
 	return nil
 }
 
-// networkOf returns what net.ListenTCP is told of an address: "::" is all addresses of both families.
+// networkOf returns the arguments for net.ListenTCP. "::" means all addresses of both families.
 func networkOf(text string) (string, *net.TCPAddr) {
 	a := netip.MustParseAddrPort(text) // validated
 	tcp := net.TCPAddrFromAddrPort(a)
@@ -81,19 +81,19 @@ func (s *Server) serveSecure(b secureBinding) {
 	for {
 		conn, err := b.tcp.AcceptTCP()
 		if err != nil {
-			if !s.failedRead("tls", err) {
+			if !s.retryRead("tls", err) {
 				return
 			}
 			continue
 		}
 		t := newTLSStream(conn, b.tls, s.handshakes)
-		c := newTCPConn(t, s.cfg.Limits)
+		c := newClientConn(t, s.cfg.Limits)
 		c.secure = true
 		if b.http {
 			t.records.https = &httpsConn{c, make(chan struct{}, c.limits.Pipeline)}
 		}
 		s.admit(c, func() {
-			if err := t.greet(c.limits.Read); err != nil {
+			if err := t.handshake(c.limits.Read); err != nil {
 				s.metrics.ConnEnded(metrics.ConnHandshake)
 				s.log.Debug("tls handshake of a dns client failed", "client", c.client, "error", err)
 				_ = t.Close()
@@ -108,11 +108,11 @@ func (s *Server) serveSecure(b secureBinding) {
 	}
 }
 
-// handshakesAtOnce is how many handshakes may compute at the same time: each takes as long as a
-// thousand answers, and these are not to wait behind a crowd of new clients.
-func handshakesAtOnce() int { return max(1, runtime.GOMAXPROCS(0)/2) }
+// maxHandshakes returns how many handshakes may use the CPU at once. Each costs as much as a thousand answers, so a
+// burst of new clients could otherwise delay queries.
+func maxHandshakes() int { return max(1, runtime.GOMAXPROCS(0)/2) }
 
-// tlsStream is a TLS connection of a client.
+// tlsStream is a client's TLS connection.
 type tlsStream struct {
 	*tls.Conn
 	records *tlsRecords
@@ -123,14 +123,14 @@ func newTLSStream(conn *net.TCPConn, cfg *tls.Config, handshakes chan struct{}) 
 	return &tlsStream{Conn: tls.Server(r, cfg), records: r}
 }
 
-// greet does the handshake, which must end in time.
-func (t *tlsStream) greet(within time.Duration) error {
+// handshake runs the TLS handshake with a timeout.
+func (t *tlsStream) handshake(within time.Duration) error {
 	if err := t.SetDeadline(time.Now().Add(within)); err != nil {
 		return err
 	}
-	t.records.compute(true)
+	t.records.setComputing(true)
 	err := t.Handshake()
-	t.records.compute(false)
+	t.records.setComputing(false)
 	t.records.handshakes = nil
 	if err != nil {
 		return err
@@ -138,10 +138,10 @@ func (t *tlsStream) greet(within time.Duration) error {
 	return t.SetDeadline(time.Time{})
 }
 
-// Close ends the connection at once. It waits for nobody, so it may be called under a lock.
+// Close closes the connection without a TLS alert. It never blocks, so it may be called under a lock.
 func (t *tlsStream) Close() error { return t.records.Close() }
 
-// CloseRead ends the input, but for that of net/http, which has its own way to end.
+// CloseRead closes the read side. It does nothing for HTTPS, where net/http shuts the connection down.
 func (t *tlsStream) CloseRead() error {
 	if t.records.https != nil {
 		return nil
@@ -149,23 +149,24 @@ func (t *tlsStream) CloseRead() error {
 	return t.records.CloseRead()
 }
 
-// farewell tells a client of TLS that nothing more will come, as it otherwise cannot know.
-func (c *tcpConn) farewell() {
+// sendCloseNotify tells a TLS client that no more replies will come.
+func (c *clientConn) sendCloseNotify() {
 	if t, ok := c.stream.(*tlsStream); ok {
-		_ = t.CloseWrite() // a client that is gone has nothing to be told
+		_ = t.CloseWrite() // fails only if the client is gone
 	}
 }
 
-// gather reads on while whole records have arrived, so that queries that come together are answered together.
-func (t *tlsStream) gather(r *bufio.Reader) {
-	t.records.hasty = true
+// readAvailable buffers all complete records that have arrived, so that queries that arrive together are answered
+// together.
+func (t *tlsStream) readAvailable(r *bufio.Reader) {
+	t.records.nonblocking = true
 	for r.Buffered() < r.Size() {
 		if _, err := r.Peek(r.Buffered() + 1); err != nil {
-			break // nothing more yet; any other error comes again
+			break // no more data yet; a real error recurs on the next read
 		}
 	}
-	t.records.hasty = false
+	t.records.nonblocking = false
 }
 
-// errNotYet is a deadline that has passed at once: crypto/tls takes up again where it was after those.
-var errNotYet = os.ErrDeadlineExceeded
+// errWouldBlock is a timeout error, because crypto/tls can resume reading after one.
+var errWouldBlock = os.ErrDeadlineExceeded

@@ -10,22 +10,23 @@ import (
 )
 
 const (
-	// recordHead is the size of what stands before each TLS record (RFC 8446 section 5.1).
-	recordHead = 5
-	// recordBuffer holds what one read from the kernel may bring: records of some 40 queries.
+	// recordHeader is the size of a TLS record header (RFC 8446 section 5.1).
+	recordHeader = 5
+	// recordBuffer is the size of the read buffer. It holds the records of about 40 queries.
 	recordBuffer = 4096
 )
 
-// tlsRecords hands crypto/tls what a client sends, record by record. So one read from the kernel brings many
-// of them, and it is known whether another one is there whole.
+// tlsRecords passes a client's bytes to crypto/tls one record at a time. It buffers the rest, so it knows whether
+// another complete record has arrived.
 type tlsRecords struct {
 	*net.TCPConn
-	buf     []byte
-	at, end int  // what is buffered
-	left    int  // octets of the present record still to be handed over
-	hasty   bool // fail rather than wait for a record
+	buf         []byte
+	at, end     int  // bounds of the buffered data
+	left        int  // bytes of the current record not yet returned
+	nonblocking bool // return errWouldBlock instead of waiting for a record
 
-	// During the handshake: a place for each that may compute. It is given back while the client is waited for.
+	// handshakes is the server's semaphore, or nil after the handshake. The token is released while waiting for the
+	// client.
 	handshakes chan struct{}
 	computing  bool
 
@@ -39,16 +40,16 @@ type tlsRecords struct {
 func (r *tlsRecords) Read(p []byte) (int, error) {
 	for r.left == 0 {
 		have := r.end - r.at
-		if have >= recordHead {
-			size := recordHead + int(binary.BigEndian.Uint16(r.buf[r.at+3:]))
-			if r.hasty && have < size {
-				return 0, errNotYet
+		if have >= recordHeader {
+			size := recordHeader + int(binary.BigEndian.Uint16(r.buf[r.at+3:]))
+			if r.nonblocking && have < size {
+				return 0, errWouldBlock
 			}
 			r.left = size
 			break
 		}
-		if r.hasty {
-			return 0, errNotYet
+		if r.nonblocking {
+			return 0, errWouldBlock
 		}
 		if err := r.fill(); err != nil {
 			return 0, err
@@ -65,7 +66,7 @@ func (r *tlsRecords) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// fill reads more from the kernel.
+// fill reads more from the socket.
 func (r *tlsRecords) fill() error {
 	if r.buf == nil {
 		r.buf = make([]byte, recordBuffer)
@@ -73,19 +74,19 @@ func (r *tlsRecords) fill() error {
 	r.end = copy(r.buf, r.buf[r.at:r.end])
 	r.at = 0
 	if r.handshakes != nil {
-		r.compute(false)
-		defer r.compute(true)
+		r.setComputing(false)
+		defer r.setComputing(true)
 	}
 	n, err := r.TCPConn.Read(r.buf[r.end:])
 	r.end += n
 	if n > 0 {
-		return nil // an error comes again
+		return nil // an error recurs on the next read
 	}
 	return err
 }
 
-// compute takes a place among the handshakes that compute, or gives it back.
-func (r *tlsRecords) compute(on bool) {
+// setComputing acquires or releases a handshake token.
+func (r *tlsRecords) setComputing(on bool) {
 	if on == r.computing {
 		return
 	}

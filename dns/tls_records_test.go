@@ -46,18 +46,18 @@ func FuzzTLSRecords(f *testing.F) {
 			if _, err := client.Write(part); err != nil {
 				t.Fatal(err)
 			}
-			for sent += len(part); read < min(recordEnd, sent) || read+recordHead <= sent; {
+			for sent += len(part); read < min(recordEnd, sent) || read+recordHeader <= sent; {
 				if read == recordEnd {
-					recordEnd += recordHead + int(binary.BigEndian.Uint16(stream[read+3:]))
-					r.hasty = true
+					recordEnd += recordHeader + int(binary.BigEndian.Uint16(stream[read+3:]))
+					r.nonblocking = true
 				}
 				n, err := r.Read(buf)
 				switch {
-				case r.hasty && errors.Is(err, errNotYet):
-					r.hasty = false
+				case r.nonblocking && errors.Is(err, errWouldBlock):
+					r.nonblocking = false
 				case err != nil || n == 0 || read+n > recordEnd || !bytes.HasPrefix(stream[read:sent], buf[:n]):
 					t.Fatalf("at %d of a record that ends at %d: read %x, %v", read, recordEnd, buf[:n], err)
-				case r.hasty && recordEnd > sent:
+				case r.nonblocking && recordEnd > sent:
 					t.Fatalf("a hasty read began a record that ends at %d, and %d octets were sent", recordEnd, sent)
 				}
 				read += n

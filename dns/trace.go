@@ -7,12 +7,11 @@ import (
 	"muster/catalog"
 )
 
-// trace is filled in by a lookup that is to be explained. Everything that records
-// hangs off it by pointers that are nil in every other lookup, and does nothing then:
-// an explanation is the answer's own path, not a second one.
+// trace records the steps of a lookup that is being explained. In all other lookups the trace and step pointers are
+// nil, and their methods do nothing. So an explanation takes the same code path as the answer.
 type trace struct{ steps []*Step }
 
-// begin adds the step of a name that is about to be looked up.
+// begin adds the step for a name that is about to be looked up.
 func (t *trace) begin(z *zone, name string) *Step {
 	if t == nil {
 		return nil
@@ -22,31 +21,31 @@ func (t *trace) begin(z *zone, name string) *Step {
 	return s
 }
 
-// Step is one name looked up in one zone: the name asked for, or one that a CNAME led to.
+// Step is the lookup of one name: the query name or a CNAME target.
 type Step struct {
-	Name string // spelled as it was looked up
+	Name string // in the letter case that was looked up
 	Zone string // origin of the zone that owns it
 	Reading
-	// Considered are the instances and nodes looked at, in the order of the catalog.
+	// Considered are the instances and nodes that were examined, in catalog order.
 	Considered []*Considered
-	// TTLs are those of the records found here or, when there are none, of their lack.
+	// TTLs are the TTLs of the records found, or the negative TTL if there are none.
 	TTLs []TTL
-	// Cut tells of a limit that left records out; the zero Cut: none did.
+	// Cut is set if a limit left records out.
 	Cut Cut
-	// Brake is that of the service, also if it was lifted; nil: there is none.
+	// Brake is the service's brake, even if it was lifted, or nil.
 	Brake *catalog.Brake
-	// Withheld is why some instances are not among those considered: they may not be read. Nil: all are.
+	// Withheld is the missing permission if ACLs hid some instances, or nil.
 	Withheld *Reason
-	// Preference tells what distance did to the instances.
+	// Preference describes the effect of distance.
 	Preference Preference
-	// Written are the records of dynamic updates at the name.
-	Written Written
+	// Written holds the dynamic records at the name.
+	Written DynamicRecords
 }
 
-// Cut is a choice by weight: a limit lets so many of the records into one answer.
+// Cut says that a limit let only Kept out of Of records into the answer.
 type Cut struct{ Kept, Of int }
 
-// Reading is what a name was taken for. What does not apply is empty.
+// Reading is how a name was parsed. Fields that do not apply are empty.
 type Reading struct {
 	Form       string // such as "service", "node", "no form"
 	Service    string
@@ -54,10 +53,10 @@ type Reading struct {
 	Node       string
 	Query      string // name of a prepared query, or its id if it has none
 	Address    string
-	Datacenter string // as the name states it
+	Datacenter string // as written in the name
 }
 
-// String reads like `service "web" with tag "v1"`.
+// String returns a text like `service "web" with tag "v1"`.
 func (r Reading) String() string {
 	s, service := r.Form, " %q"
 	if r.Query != "" {
@@ -73,20 +72,20 @@ func (r Reading) String() string {
 	return s
 }
 
-// TTL is how long something may be kept, in seconds, and the configuration key that says so, or words.
+// TTL is a time to live in seconds. From names the configuration key or other source that set it.
 type TTL struct {
 	Seconds uint32
 	From    string
 }
 
-// formNames are the forms of names for people.
+// formNames describes each form for people.
 var formNames = map[form]string{
 	formNone: "not a known form of name", formApex: "the zone itself", formNameServer: "the zone's servers",
 	formNonTerminal: "a name with only other names below it", formService: "service", formNode: "node",
 	formAddr: "address", formInstance: "instance of service", formBrowse: "browsing", formPrepared: "prepared query", formMesh: "service mesh",
 }
 
-// read records what a name was taken for.
+// read records how a name was parsed.
 func (s *Step) read(r request) {
 	if s == nil {
 		return
@@ -97,43 +96,41 @@ func (s *Step) read(r request) {
 	}
 }
 
-// query records which prepared query a name stands for, with all that a template made of the name.
+// query records the service of a prepared query, after template expansion.
 func (s *Step) query(q *catalog.PreparedQuery) {
 	if s != nil {
 		s.Service = q.Service.Service
 	}
 }
 
-// readAs records what a name was taken for that is not one of the domain's forms.
+// readAs is read for names that have none of the domain's forms.
 func (s *Step) readAs(r Reading) {
 	if s != nil {
 		s.Reading = r
 	}
 }
 
-// ttl records how long records may be kept.
 func (s *Step) ttl(seconds uint32, from string) {
 	if t := (TTL{seconds, from}); s != nil && !slices.Contains(s.TTLs, t) {
 		s.TTLs = append(s.TTLs, t)
 	}
 }
 
-// limit records that a limit keeps so many of the records.
+// limit records that a limit left records out.
 func (s *Step) limit(kept, of int) {
 	if s != nil && kept < of {
 		s.Cut = Cut{s.Cut.Kept + kept, s.Cut.Of + of}
 	}
 }
 
-// brake records the brake of a service.
 func (s *Step) brake(b *catalog.Brake) {
 	if s != nil {
 		s.Brake = b
 	}
 }
 
-// lack takes back what was recorded of records, for there are none after all.
-func (s *Step) lack() {
+// clearRecords discards what was recorded about records, because the answer turned out to be negative.
+func (s *Step) clearRecords() {
 	if s == nil {
 		return
 	}
@@ -145,8 +142,7 @@ func (s *Step) lack() {
 	}
 }
 
-// consider records an instance or, without one, a node. Until something else is
-// said it counts as healthy with nothing of the type asked.
+// consider records an instance, or a node if there is no instance. The default verdict is Unused.
 func (s *Step) consider(c Considered, at addresses) *Considered {
 	if s == nil {
 		return nil
@@ -158,13 +154,13 @@ func (s *Step) consider(c Considered, at addresses) *Considered {
 		c.Addresses = append(c.Addresses, at.host)
 	}
 	if i := c.Instance; i != nil && i.Address != "" && at.none() {
-		c.Addresses = append(c.Addresses, i.Address) // for people to see why
+		c.Addresses = append(c.Addresses, i.Address) // show the unusable address
 	}
 	s.Considered = append(s.Considered, &c)
 	return &c
 }
 
-// considerEntry records an instance and judges it by its health alone.
+// considerEntry records an instance with the verdict that its health gives.
 func (s *Step) considerEntry(e *catalog.Entry, status catalog.Status, name string) *Considered {
 	if s == nil {
 		return nil
@@ -191,8 +187,8 @@ func (l *lookup) considerNode(n *catalog.Node, ttl uint32) *Considered {
 	return l.step.consider(Considered{Node: n, Checks: checks, Status: catalog.Worst(checks)}, nodeAddresses(n))
 }
 
-// aside returns a copy of the lookup for what is looked at beside the answer: it leaves no trace.
-func (l *lookup) aside() *lookup {
+// untraced returns a copy of the lookup that adds nothing to the trace. It is for glue and other side lookups.
+func (l *lookup) untraced() *lookup {
 	c := *l
 	c.trace, c.step = nil, nil
 	return &c

@@ -9,15 +9,15 @@ import (
 	"github.com/miekg/dns"
 )
 
-// leastRecord is the size of the smallest record: a compressed owner, the fixed fields, one octet.
-const leastRecord = 2 + 10 + 1
+// minRecordSize is the size of the smallest record: a compressed owner, the fixed fields and one byte.
+const minRecordSize = 2 + 10 + 1
 
-// fit trims a message to limit octets: first the texts of extended errors, then
-// additional records from the end, then authority beside answers, then answers
-// from the end. OPT stays. It reports whether an answer was left out, be it a negative one's SOA.
-func fit(m *dns.Msg, limit int) (cut bool) {
-	if most := limit / leastRecord; len(m.Answer) > most {
-		// Spares measuring what cannot fit: a service may have ten thousand instances.
+// Fit trims a message to limit bytes. It drops EDE texts first, then additional records, then the authority records of
+// a positive answer, then answers, each from the end. OPT stays. It reports whether it dropped an answer or the SOA
+// record of a negative answer.
+func Fit(m *dns.Msg, limit int) (cut bool) {
+	if most := limit / minRecordSize; len(m.Answer) > most {
+		// Avoid measuring records that cannot fit; a service may have ten thousand instances.
 		m.Answer, cut = m.Answer[:most], true
 	}
 	if m.Len() <= limit || stripText(m) && m.Len() <= limit {
@@ -26,7 +26,7 @@ func fit(m *dns.Msg, limit int) (cut bool) {
 	o := m.IsEdns0()
 	extra := m.Extra
 	if o != nil {
-		extra = extra[:len(extra)-1] // composed last
+		extra = extra[:len(extra)-1] // OPT comes last
 	}
 	shrink(len(extra), m, limit, func(n int) {
 		m.Extra = extra[:n:n]
@@ -46,12 +46,12 @@ func fit(m *dns.Msg, limit int) (cut bool) {
 	return cut || len(m.Answer) < len(answer)
 }
 
-// shrink keeps the most of n records, by calling keep, with which the message fits, or none.
+// shrink calls keep with the largest count up to n for which the message fits, or with 0.
 func shrink(n int, m *dns.Msg, limit int, keep func(int)) {
 	if m.Len() <= limit {
 		return
 	}
-	// The first count that is too many, less one.
+	// Find the first count that is too large.
 	most := sort.Search(n+1, func(k int) bool {
 		keep(k)
 		return m.Len() > limit
@@ -59,27 +59,28 @@ func shrink(n int, m *dns.Msg, limit int, keep func(int)) {
 	keep(max(most, 0))
 }
 
-// pack returns a message's wire form, within limit. markTC sets TC when an answer record is left
-// out of a UDP reply; with all of them gone it is set in any case, so that nothing looks like success.
-// A message that has TC set already keeps it. cut reports whether an answer record was left out.
-func pack(m *dns.Msg, limit int, udp, markTC bool) (wire []byte, cut bool, err error) {
-	before, cut := m.Truncated, fit(m, limit)
+// Pack trims a message with [Fit] and packs it. cut reports whether an answer was dropped.
+//
+// Over UDP, a dropped answer sets TC if markTC is true. TC is always set if no answer is left, so that the reply cannot
+// look like NODATA. A TC flag that is already set stays.
+func Pack(m *dns.Msg, limit int, udp, markTC bool) (msg []byte, cut bool, err error) {
+	before, cut := m.Truncated, Fit(m, limit)
 	for {
 		m.Truncated = before || udp && cut && (markTC || len(m.Answer) == 0)
-		wire, err := m.Pack()
-		if err != nil || len(wire) <= limit {
-			return wire, cut, err
+		msg, err := m.Pack()
+		if err != nil || len(msg) <= limit {
+			return msg, cut, err
 		}
-		// Rarely, a wire form comes out longer than it was measured.
+		// In rare cases Pack is longer than Len.
 		answers := len(m.Answer)
 		if !dropLast(m) {
-			return wire, cut, nil
+			return msg, cut, nil
 		}
 		cut = cut || len(m.Answer) < answers
 	}
 }
 
-// dropLast removes one more record, if there is one but OPT.
+// dropLast removes one record other than OPT, and reports whether there was one.
 func dropLast(m *dns.Msg) bool {
 	if n := len(m.Extra); n > 1 && m.IsEdns0() != nil { // OPT comes last
 		m.Extra = append(m.Extra[:n-2:n-2], m.Extra[n-1])
@@ -94,26 +95,26 @@ func dropLast(m *dns.Msg) bool {
 	return false
 }
 
-// cutWire shortens a reply in wire form, in place, and returns its new size: records go from the end, and additional ones
-// whole, but OPT stays. TC is set when others than additional ones went.
-func cutWire(msg []byte, limit int) int {
-	head, ok := readHead(msg)
-	end, _, ok2 := skipName(msg, headSize)
-	if !ok || !ok2 || head.counts[0] != 1 {
+// Truncate shortens a packed reply in place and returns its new size. It drops all additional records except OPT, and
+// then other records from the end until the reply fits. It sets TC if it drops any of the latter.
+func Truncate(msg []byte, limit int) int {
+	head, ok := ReadHeader(msg)
+	end, _, ok2 := SkipName(msg, HeaderSize)
+	if !ok || !ok2 || head.Counts[0] != 1 {
 		return len(msg)
 	}
 	end += 4
 	var opt []byte
-	ends := []int{end} // of each record before the additional section, the question first
-	for section := 1; section < len(head.counts); section++ {
-		for range head.counts[section] {
-			r, next, ok := nextRecord(msg, end)
+	ends := []int{end} // ends of the question and of each answer and authority record
+	for section := 1; section < len(head.Counts); section++ {
+		for range head.Counts[section] {
+			r, next, ok := NextRecord(msg, end)
 			if !ok {
 				return len(msg)
 			}
 			if section < 3 {
 				ends = append(ends, next)
-			} else if r.rtype == dns.TypeOPT {
+			} else if r.Type == dns.TypeOPT {
 				opt = msg[end:next]
 			}
 			end = next
@@ -123,9 +124,9 @@ func cutWire(msg []byte, limit int) int {
 	for kept > 0 && ends[kept]+len(opt) > limit {
 		kept--
 	}
-	answers := min(kept, int(head.counts[1]))
+	answers := min(kept, int(head.Counts[1]))
 	if kept < len(ends)-1 {
-		msg[2] |= bitTC
+		msg[2] |= BitTC
 	}
 	binary.BigEndian.PutUint16(msg[6:], uint16(answers))
 	binary.BigEndian.PutUint16(msg[8:], uint16(kept-answers))
@@ -133,11 +134,11 @@ func cutWire(msg []byte, limit int) int {
 	return ends[kept] + copy(msg[ends[kept]:], opt)
 }
 
-// shorten makes a reply that the way to its client did not take one that it does: it ends earlier, with TC. It is
-// cut in place; the size is 0 if that is no use.
-func (h *Handler) shorten(reply []byte, client netip.Addr) (size int) {
+// Truncate handles a UDP reply that the kernel refused with EMSGSIZE. It remembers the client's path MTU, shortens the
+// reply in place and returns the new size. It returns 0 if that does not help.
+func (h *Handler) Truncate(reply []byte, client netip.Addr) (size int) {
 	limit := h.paths.Learn(client, len(reply), time.Now())
-	if size = cutWire(reply, limit); size >= len(reply) || size > limit {
+	if size = Truncate(reply, limit); size >= len(reply) || size > limit {
 		return 0
 	}
 	h.log.Debug("dns reply shortened to what the network takes", "client", client, "octets", limit)

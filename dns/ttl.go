@@ -9,7 +9,7 @@ import (
 	"muster/catalog"
 )
 
-// ttls finds the TTL of a service.
+// ttls holds the rules of Config.ServiceTTL.
 type ttls struct {
 	exact    map[string]uint32
 	prefixes []prefixTTL // longest first
@@ -22,7 +22,7 @@ type prefixTTL struct {
 
 func newTTLs(rules map[string]time.Duration) ttls {
 	t := ttls{exact: map[string]uint32{}}
-	for _, key := range slices.Sorted(maps.Keys(rules)) { // sorted: keys that differ in case only must not race
+	for _, key := range slices.Sorted(maps.Keys(rules)) { // sorted, so that keys that differ only in case have a fixed winner
 		name, ttl := catalog.Fold(key), rules[key]
 		if prefix, ok := strings.CutSuffix(name, "*"); ok {
 			t.prefixes = append(t.prefixes, prefixTTL{name, prefix, seconds(ttl)})
@@ -34,8 +34,8 @@ func newTTLs(rules map[string]time.Duration) ttls {
 	return t
 }
 
-// rule returns the TTL of a service in seconds and the key of the rule that says so:
-// exact name, longest prefix. ok is false, and the TTL 0, when none does.
+// rule returns a service's TTL in seconds and the key of the matching rule. An exact name wins over the longest prefix.
+// Without a match the TTL is 0 and ok is false.
 func (t ttls) rule(service string) (ttl uint32, key string, ok bool) {
 	service = catalog.Fold(service)
 	if ttl, ok := t.exact[service]; ok {
@@ -49,16 +49,16 @@ func (t ttls) rule(service string) (ttl uint32, key string, ok bool) {
 	return 0, "", false
 }
 
-// nodeTTLKey is the key that node names, addr names and name servers take their TTL from.
+// nodeTTLKey is the configuration key for the TTL of node names, addr names and name servers.
 const nodeTTLKey = "dns_config.node_ttl"
 
-// serviceTTL is the TTL of the records that instances of a service make together: the
-// least of what they ask for, and of what is configured if any asks for nothing.
+// serviceTTL returns the TTL of a service's RRset: the lowest that any instance requests. The configured TTL counts for
+// instances that request none.
 func (l *lookup) serviceTTL(service string, of []candidate) uint32 {
 	ttl, key, ok := l.ttls.rule(service)
-	var first *catalog.Instance // whose wish is the least
-	if least, who, all := l.wished(of); who != nil && (all || least < ttl) {
-		ttl, first = least, who
+	var first *catalog.Instance // the instance with the lowest request
+	if lowest, who, all := l.requestedTTL(of); who != nil && (all || lowest < ttl) {
+		ttl, first = lowest, who
 	}
 	switch {
 	case l.step == nil:
@@ -72,32 +72,32 @@ func (l *lookup) serviceTTL(service string, of []candidate) uint32 {
 	return ttl
 }
 
-// LongestTTL is how long an answer that holds an instance may be cached at most.
+// LongestTTL returns the longest time for which an answer with this instance can be cached.
 func (c *Config) LongestTTL(i *catalog.Instance) time.Duration {
 	ttl, _, _ := newTTLs(c.ServiceTTL).rule(i.Name)
 	longest := time.Duration(ttl) * time.Second
-	if wish := i.DNS; wish != nil && wish.TTL != nil {
-		longest = max(longest, min(max(*wish.TTL, c.MinServiceTTL), c.MaxServiceTTL))
+	if options := i.DNS; options != nil && options.TTL != nil {
+		longest = max(longest, min(max(*options.TTL, c.MinServiceTTL), c.MaxServiceTTL))
 	}
 	return longest
 }
 
-// wished returns the least TTL that instances ask for, within the bounds, who asks for it, and
-// whether all ask for one.
-func (l *lookup) wished(of []candidate) (least uint32, who *catalog.Instance, all bool) {
+// requestedTTL returns the lowest TTL that instances request, within the configured bounds. It also returns that
+// instance, and whether all instances request a TTL.
+func (l *lookup) requestedTTL(of []candidate) (lowest uint32, who *catalog.Instance, all bool) {
 	all = true
 	for _, c := range of {
-		wish := c.Instance.DNS
-		if wish == nil || wish.TTL == nil {
+		options := c.Instance.DNS
+		if options == nil || options.TTL == nil {
 			all = false
 			continue
 		}
-		ttl := seconds(max(min(*wish.TTL, l.cfg.MaxServiceTTL), l.cfg.MinServiceTTL))
-		if who == nil || ttl < least {
-			least, who = ttl, c.Instance
+		ttl := seconds(max(min(*options.TTL, l.cfg.MaxServiceTTL), l.cfg.MinServiceTTL))
+		if who == nil || ttl < lowest {
+			lowest, who = ttl, c.Instance
 		}
 	}
-	return least, who, all
+	return lowest, who, all
 }
 
 func seconds(d time.Duration) uint32 { return uint32(d / time.Second) }

@@ -15,41 +15,39 @@ import (
 )
 
 const (
-	// maxQuery is the longest query that is read. Real ones stay far below.
+	// maxQuery is the longest query that is read. Real queries are far shorter.
 	maxQuery = 4096
-	// receiveBuffer is how many bytes of queries, as the kernel counts them, may wait in a
-	// socket: a burst must not be lost while the worker has no processor.
+	// receiveBuffer is the SO_RCVBUF size. It keeps a burst from being lost while the worker waits for a processor.
 	receiveBuffer = 1 << 20
 )
 
-// udpSocket is one UDP socket on an address, and the way it is read.
+// udpSocket is a UDP socket with its read loop.
 type udpSocket interface {
-	// serve reads queries, and has the worker answer them, until wake is called.
+	// serve reads and answers queries until wake is called.
 	serve(w *udpWorker)
 	// wake ends serve. Replies may still be written.
 	wake()
 	close()
 }
 
-// udpWorker answers the queries of one socket on one goroutine, as long as its cache
-// knows the answers. Others it hands to goroutines of their own.
+// udpWorker answers the queries of one socket from its cache, on one goroutine. Each query on the slow path gets a new
+// goroutine.
 type udpWorker struct {
 	s     *Server
-	cache *cache
+	cache *Cache
 }
 
-// answerable reports whether a packet may have a reply, and counts those that may not.
+// answerable reports whether a packet is a query. It counts others as dropped.
 func (w *udpWorker) answerable(query []byte) bool {
-	head, ok := readHead(query)
-	if !ok || head.response {
+	head, ok := ReadHeader(query)
+	if !ok || head.Response {
 		w.s.metrics.Dropped()
 		return false
 	}
 	return true
 }
 
-// slow answers a query on a goroutine of its own, which gives back the slot that was
-// taken for it. The query is copied.
+// slow answers a copy of the query on a new goroutine. The caller has taken a slot, which the goroutine releases.
 func (w *udpWorker) slow(reply ResponseWriter, query []byte) {
 	query = bytes.Clone(query)
 	w.s.running.Go(func() {
@@ -58,7 +56,7 @@ func (w *udpWorker) slow(reply ResponseWriter, query []byte) {
 	})
 }
 
-// listenSingle opens a socket that is read packet by packet, as any system can.
+// listenSingle opens a socket that is read one packet at a time. It works on every system.
 func listenSingle(network string, addr netip.AddrPort) (udpSocket, error) {
 	config := net.ListenConfig{Control: shareAddress}
 	c, err := config.ListenPacket(context.Background(), network, addr.String())
@@ -67,7 +65,7 @@ func listenSingle(network string, addr netip.AddrPort) (udpSocket, error) {
 	}
 	s := singleSocket{c.(*net.UDPConn)}
 	if addr.Addr().IsUnspecified() {
-		if err := tellDestination(s.UDPConn, addr.Addr()); err != nil {
+		if err := enablePacketInfo(s.UDPConn, addr.Addr()); err != nil {
 			s.close()
 			return nil, err
 		}
@@ -76,16 +74,16 @@ func listenSingle(network string, addr netip.AddrPort) (udpSocket, error) {
 	return s, nil
 }
 
-// tellDestination makes the kernel say which of our addresses a packet was sent to:
-// on a host with several, the reply must leave from that one.
-func tellDestination(c *net.UDPConn, a netip.Addr) error {
+// enablePacketInfo makes the kernel report each packet's destination address. On a host with several addresses, the
+// reply must leave from that one.
+func enablePacketInfo(c *net.UDPConn, a netip.Addr) error {
 	if a.Is4() {
 		return ipv4.NewPacketConn(c).SetControlMessage(ipv4.FlagDst|ipv4.FlagInterface, true)
 	}
 	return ipv6.NewPacketConn(c).SetControlMessage(ipv6.FlagDst|ipv6.FlagInterface, true)
 }
 
-// singleSocket is a socket that is read packet by packet.
+// singleSocket is a socket that is read one packet at a time.
 type singleSocket struct{ *net.UDPConn }
 
 func (c singleSocket) wake()  { _ = c.SetReadDeadline(time.Unix(1, 0)) }
@@ -96,19 +94,19 @@ func (c singleSocket) serve(w *udpWorker) {
 	for {
 		n, session, err := dns.ReadFromSessionUDP(c.UDPConn, msg)
 		if err != nil {
-			if !w.s.failedRead("udp", err) {
+			if !w.s.retryRead("udp", err) {
 				return
 			}
 			continue
 		}
 		reply := &udpReply{h: w.s.Handler, conn: c.UDPConn, session: session}
-		w.cache.begin()
-		size, ok := w.cache.answer(msg, n, reply.Client())
-		w.cache.end()
-		w.cache.idle()
+		w.cache.Begin()
+		size, ok := w.cache.Answer(msg, n, reply.Client())
+		w.cache.End()
+		w.cache.Idle()
 		switch {
 		case size > 0:
-			if err := reply.Write(w.cache.reply(msg, size)); err != nil {
+			if err := reply.Write(w.cache.Reply(msg, size)); err != nil {
 				w.s.log.Debug("dns reply not sent", "client", reply.Client(), "error", err)
 			}
 		case !ok && w.answerable(msg[:n]):
@@ -118,7 +116,7 @@ func (c singleSocket) serve(w *udpWorker) {
 	}
 }
 
-// udpReply takes the reply to one packet.
+// udpReply is the ResponseWriter for one packet of a singleSocket.
 type udpReply struct {
 	h       *Handler
 	conn    *net.UDPConn
@@ -132,7 +130,7 @@ func (w *udpReply) Client() netip.Addr { return addrOf(w.session.RemoteAddr()) }
 func (w *udpReply) Write(reply []byte) error {
 	_, err := dns.WriteToSessionUDP(w.conn, reply, w.session)
 	if errors.Is(err, syscall.EMSGSIZE) {
-		if size := w.h.shorten(reply, w.Client()); size > 0 {
+		if size := w.h.Truncate(reply, w.Client()); size > 0 {
 			_, err = dns.WriteToSessionUDP(w.conn, reply[:size], w.session)
 		}
 	}
@@ -150,10 +148,10 @@ func addrOf(a net.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// adoptSingle is listenSingle for a socket that is bound already.
+// adoptSingle is listenSingle for a socket that is already bound.
 func adoptSingle(c *net.UDPConn) (udpSocket, error) {
 	if addr := addrOf(c.LocalAddr()); addr.IsUnspecified() {
-		if err := tellDestination(c, addr); err != nil {
+		if err := enablePacketInfo(c, addr); err != nil {
 			_ = c.Close()
 			return nil, err
 		}

@@ -20,47 +20,49 @@ import (
 	"muster/metrics"
 )
 
-// Updater makes dynamic updates on the leader (RFC 2136): it checks the signature, decides by the newest rows, and commits what comes of it.
+// Updater applies dynamic updates on the leader (RFC 2136). It verifies the signature, evaluates the update against the
+// latest rows, and commits the change.
 type Updater struct {
 	Handler  *Handler
 	Snapshot func() *catalog.Snapshot
-	// Commit writes a command into the log. When it returns, Snapshot shows it.
+	// Commit writes a command to the raft log. When it returns, Snapshot shows the change.
 	Commit func(context.Context, catalog.Command) (catalog.Result, error)
 	Logger *slog.Logger
-	// Metrics counts the updates. Nil: nobody does.
+	// Metrics counts the updates. It may be nil.
 	Metrics *metrics.Updates
 
-	one    sync.Mutex // at a time, so that one does not spoil the other's check
-	past   pastUpdates
-	denied throttle.Log // messages without a good signature
+	mu        sync.Mutex // serializes updates, so that one cannot invalidate another's prerequisites
+	replays   replayCache
+	deniedLog throttle.Log // for messages without a valid signature
 }
 
-// maxTries is how often an update is decided anew because another server changed records in between.
+// maxTries limits how often an update is evaluated when other changes to records get in between.
 const maxTries = 5
 
-// Answer makes the update of a message and returns the reply. An error means that nobody knows whether it was made: then there is no reply.
-func (u *Updater) Answer(ctx context.Context, client netip.Addr, wire []byte) (reply []byte, err error) {
-	head, ok := readHead(wire)
-	if !ok || head.response || head.opcode != dns.OpcodeUpdate {
+// Answer applies an update message and returns the reply. An error means that the outcome is unknown, and the client
+// must get no reply.
+func (u *Updater) Answer(ctx context.Context, client netip.Addr, msg []byte) (reply []byte, err error) {
+	head, ok := ReadHeader(msg)
+	if !ok || head.Response || head.Opcode != dns.OpcodeUpdate {
 		return nil, nil
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			u.Logger.Error("dns update failed", "message", hex.EncodeToString(wire), "panic", p, "stack", string(debug.Stack()))
-			reply, err = u.bare(head, wire, dns.RcodeServerFailure), nil
+			u.Logger.Error("dns update failed", "message", hex.EncodeToString(msg), "panic", p, "stack", string(debug.Stack()))
+			reply, err = u.errorReply(head, msg, dns.RcodeServerFailure), nil
 		}
 	}()
 	rows := u.Snapshot()
 	if keys, _ := rows.TSIGKeys(); len(keys) == 0 {
-		return u.bare(head, wire, dns.RcodeNotImplemented), nil // as before there were updates
+		return u.errorReply(head, msg, dns.RcodeNotImplemented), nil // without keys, updates are off
 	}
 	now := time.Now()
-	rest, signature, err := tsig.Verify(wire, rows.TSIGKey, now)
+	rest, signature, err := tsig.Verify(msg, rows.TSIGKey, now)
 	m := new(dns.Msg)
 	if err != nil || m.Unpack(rest) != nil || len(m.Question) != 1 || m.Question[0].Qtype != dns.TypeSOA {
-		return u.bare(head, wire, dns.RcodeFormatError), nil
+		return u.errorReply(head, msg, dns.RcodeFormatError), nil
 	}
-	refused, repeated, err := u.decide(ctx, m, signature)
+	refused, repeated, err := u.process(ctx, m, signature)
 	switch {
 	case err != nil:
 		u.Metrics.Answered("failed")
@@ -85,15 +87,15 @@ func (u *Updater) Answer(ctx context.Context, client netip.Addr, wire []byte) (r
 		out.Rcode, text = refused.Rcode, refused.Text
 	}
 	if o := m.IsEdns0(); o != nil {
-		own := opt(o.Do())
+		own := NewOPT(o.Do())
 		if text != "" {
-			own.Option = append(own.Option, &dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeOther, ExtraText: text[:min(len(text), maxText)]})
+			own.Option = append(own.Option, &dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeOther, ExtraText: text[:min(len(text), MaxErrorText)]})
 		}
 		out.Extra = []dns.RR{own}
 	}
 	packed, err := out.Pack()
 	if err != nil {
-		return u.bare(head, wire, dns.RcodeServerFailure), nil
+		return u.errorReply(head, msg, dns.RcodeServerFailure), nil
 	}
 	if signature != nil {
 		packed = signature.Sign(packed, now)
@@ -101,25 +103,24 @@ func (u *Updater) Answer(ctx context.Context, client netip.Addr, wire []byte) (r
 	return packed, nil
 }
 
-// bare says no more than a code.
-func (u *Updater) bare(head head, wire []byte, rcode int) []byte {
-	return u.Handler.bare(head, wire, rcode, "other").wire
+func (u *Updater) errorReply(head Header, msg []byte, rcode int) []byte {
+	return u.Handler.errorReply(head, msg, rcode, "other").msg
 }
 
-// decide checks who asks, and makes the update unless the very same message was answered before.
-func (u *Updater) decide(ctx context.Context, m *dns.Msg, signature *tsig.Signature) (refused *update.Refusal, repeated bool, err error) {
+// process checks the signature and applies the update, unless the same message was answered before.
+func (u *Updater) process(ctx context.Context, m *dns.Msg, signature *tsig.Signature) (refused *update.Refusal, repeated bool, err error) {
 	switch {
 	case signature == nil:
 		return &update.Refusal{Rcode: dns.RcodeRefused, Text: "updates have to be signed with a key"}, false, nil
 	case signature.Error != 0:
 		return &update.Refusal{Rcode: dns.RcodeNotAuth, Text: "TSIG: " + dns.RcodeToString[int(signature.Error)]}, false, nil
 	}
-	u.one.Lock()
-	defer u.one.Unlock()
-	if err := ctx.Err(); err != nil { // others took all of its time
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if err := ctx.Err(); err != nil { // it timed out waiting for other updates
 		return nil, false, err
 	}
-	if rcode, known := u.past.find(signature); known {
+	if rcode, known := u.replays.find(signature); known {
 		if rcode != dns.RcodeSuccess {
 			refused = &update.Refusal{Rcode: rcode, Text: "the same message was refused before"}
 		}
@@ -132,16 +133,16 @@ func (u *Updater) decide(ctx context.Context, m *dns.Msg, signature *tsig.Signat
 	if refused != nil {
 		rcode = refused.Rcode
 	}
-	u.past.add(signature, rcode, time.Now())
+	u.replays.add(signature, rcode, time.Now())
 	return refused, false, nil
 }
 
-// commit checks what is asked for, and commits the change.
+// commit evaluates the update and commits the change.
 func (u *Updater) commit(ctx context.Context, m *dns.Msg, signature *tsig.Signature) (*update.Refusal, error) {
 	set := u.Handler.current.Load()
 	for range maxTries {
 		rows := u.Snapshot()
-		z := set.resolver.updated(m.Question[0], u.Handler.src.View(), rows)
+		z := set.resolver.UpdateZone(m.Question[0], u.Handler.src.View(), rows)
 		if z == nil {
 			return &update.Refusal{Rcode: dns.RcodeNotAuth, Text: m.Question[0].Name + " is not a zone of this server"}, nil
 		}
@@ -173,7 +174,7 @@ func (u *Updater) log(client netip.Addr, m *dns.Msg, signature *tsig.Signature, 
 		u.Logger.Debug("dns update made", "client", client, "key", key, "zone", m.Question[0].Name, "changes", len(m.Ns))
 		return
 	}
-	if signature != nil && signature.Error == 0 || u.denied.Allow() {
+	if signature != nil && signature.Error == 0 || u.deniedLog.Allow() {
 		u.Logger.Info("dns update refused", "client", client, "key", key, "zone", m.Question[0].Name, "why", refused.Error())
 	}
 }

@@ -8,26 +8,26 @@ import (
 	"github.com/miekg/dns"
 )
 
-// PassOn has the leader answer a message, which may be this very agent. Without a reply the client gets none, so that it asks again. An error becomes SERVFAIL,
-// and [ErrNoUpdates] NOTIMP.
-type PassOn func(ctx context.Context, client netip.Addr, udp bool, wire []byte) (reply []byte, err error)
+// UpdateForwarder sends an update message to the leader, which may be this agent, and returns its reply. If there is no
+// reply, the client gets none and retries. [ErrNoUpdates] becomes NOTIMP, and other errors SERVFAIL.
+type UpdateForwarder func(ctx context.Context, client netip.Addr, udp bool, msg []byte) (reply []byte, err error)
 
-// ErrNoUpdates says that the leader runs a version that knows no updates.
+// ErrNoUpdates means that the leader's version does not support dynamic updates.
 var ErrNoUpdates = errors.New("the leader runs a version that knows no dynamic updates")
 
-// passUpdate answers an update with what the leader says.
-func (h *Handler) passUpdate(ctx context.Context, w ResponseWriter, head head, wire []byte) reply {
-	packed, err := h.updates(ctx, w.Client().Unmap(), w.UDP(), wire)
+// forwardUpdate answers an update with the leader's reply. The leader signs it, so it is passed on unchanged.
+func (h *Handler) forwardUpdate(ctx context.Context, w ResponseWriter, head Header, msg []byte) reply {
+	packed, err := h.updates(ctx, w.Client().Unmap(), w.UDP(), msg)
 	switch {
 	case errors.Is(err, ErrNoUpdates):
-		return h.bare(head, wire, dns.RcodeNotImplemented, "other")
+		return h.errorReply(head, msg, dns.RcodeNotImplemented, "other")
 	case err != nil:
-		if h.unpassed.Allow() {
+		if h.forwardErrorLog.Allow() {
 			h.log.Warn("dns update not passed on to the leader", "client", w.Client(), "error", err)
 		}
-		return h.bare(head, wire, dns.RcodeServerFailure, "other")
-	case len(packed) < headSize:
+		return h.errorReply(head, msg, dns.RcodeServerFailure, "other")
+	case len(packed) < HeaderSize:
 		return reply{qtype: "other"}
 	}
-	return reply{wire: packed, rcode: int(packed[3] & 0xf), qtype: "other"}
+	return reply{msg: packed, rcode: int(packed[3] & 0xf), qtype: "other"}
 }

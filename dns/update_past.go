@@ -6,36 +6,36 @@ import (
 	"muster/dns/tsig"
 )
 
-// maxPast is how many updates are remembered. Beyond that the oldest are forgotten.
-const maxPast = 1 << 16
+// maxReplayEntries limits the replay cache. Beyond it the oldest entries are dropped.
+const maxReplayEntries = 1 << 16
 
-// pastUpdates remembers how updates were answered for as long as their signatures are valid. The same message again gets the same code and
-// changes nothing: the client missed the reply, or somebody replays a recorded message.
-type pastUpdates struct {
+// replayCache remembers the rcode of each update until its signature expires. A repeated message gets the same rcode
+// and changes nothing, whether the client missed the reply or an attacker replays it.
+type replayCache struct {
 	rcodes map[string]int // by the MAC of the message
-	order  []pastUpdate   // the oldest first
+	order  []replayEntry  // oldest first
 }
 
-// waitMost is more than a message waits between the check of its signature and its turn.
-const waitMost = time.Minute
+// maxQueueTime exceeds the time that a message can wait between its signature check and its evaluation.
+const maxQueueTime = time.Minute
 
-type pastUpdate struct {
-	mac  string
-	ends time.Time
+type replayEntry struct {
+	mac     string
+	expires time.Time
 }
 
-func (p *pastUpdates) find(s *tsig.Signature) (rcode int, known bool) {
+func (p *replayCache) find(s *tsig.Signature) (rcode int, known bool) {
 	rcode, known = p.rcodes[s.MAC()]
 	return rcode, known
 }
 
-func (p *pastUpdates) add(s *tsig.Signature, rcode int, now time.Time) {
+func (p *replayCache) add(s *tsig.Signature, rcode int, now time.Time) {
 	if p.rcodes == nil {
 		p.rcodes = map[string]int{}
 	}
 	p.rcodes[s.MAC()] = rcode
-	p.order = append(p.order, pastUpdate{s.MAC(), s.Ends().Add(waitMost)})
-	for len(p.order) > maxPast || p.order[0].ends.Before(now) {
+	p.order = append(p.order, replayEntry{s.MAC(), s.Expires().Add(maxQueueTime)})
+	for len(p.order) > maxReplayEntries || p.order[0].expires.Before(now) {
 		delete(p.rcodes, p.order[0].mac)
 		if p.order = p.order[1:]; len(p.order) == 0 {
 			return

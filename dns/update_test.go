@@ -71,18 +71,18 @@ func (u *zoneUpdater) sign(key, zone string, unused []string, records ...string)
 		m.Insert([]mdns.RR{rr})
 	}
 	m.SetEdns0(1232, false)
-	wire, mac := []byte(nil), ""
+	msg, mac := []byte(nil), ""
 	var err error
 	if key == "" {
-		wire, err = m.Pack()
+		msg, err = m.Pack()
 	} else {
 		m.SetTsig(key+".", mdns.HmacSHA256, 300, time.Now().Unix())
-		wire, mac, err = mdns.TsigGenerate(m, base64.StdEncoding.EncodeToString(tsigSecret), "", false)
+		msg, mac, err = mdns.TsigGenerate(m, base64.StdEncoding.EncodeToString(tsigSecret), "", false)
 	}
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	return signed{wire, m.Id, mac}
+	return signed{msg, m.Id, mac}
 }
 
 func (u *zoneUpdater) exchange(m signed) string {

@@ -10,27 +10,28 @@ import (
 	"muster/dns/update"
 )
 
-// updatedZone is a zone as updates see it.
-type updatedZone struct {
+// updateZone implements update.Zone.
+type updateZone struct {
 	*Resolver
 	zone *zone
 	view View
 	rows *catalog.Snapshot
 }
 
-// updated returns the zone of a zone section, or nil for one that is not ours.
-func (r *Resolver) updated(q dns.Question, v View, rows *catalog.Snapshot) update.Zone {
+// UpdateZone returns the zone that an update's zone section names, or nil if it is not ours. rows replaces the view's
+// snapshot.
+func (r *Resolver) UpdateZone(q dns.Question, v View, rows *catalog.Snapshot) update.Zone {
 	labels := splitName(q.Name)
-	z := r.homeOf(labels)
+	z := r.anyZoneOf(labels)
 	if z == nil || len(z.labels) != len(labels) || q.Qclass != dns.ClassINET {
 		return nil
 	}
 	v.Snapshot = rows
-	return &updatedZone{r, z, v, rows}
+	return &updateZone{r, z, v, rows}
 }
 
-// homeOf returns the zone that owns a name, a private reverse zone too, or nil.
-func (r *Resolver) homeOf(labels []label) *zone {
+// anyZoneOf is zoneOf, but includes the private zones.
+func (r *Resolver) anyZoneOf(labels []label) *zone {
 	if z := r.zoneOf(labels); z != nil {
 		return z
 	}
@@ -38,16 +39,16 @@ func (r *Resolver) homeOf(labels []label) *zone {
 }
 
 // Place implements update.Zone.
-func (u *updatedZone) Place(owner string) (dynamic.Name, bool) {
+func (u *updateZone) Place(owner string) (dynamic.Name, bool) {
 	labels := splitName(owner)
-	if u.homeOf(labels) != u.zone {
+	if u.anyZoneOf(labels) != u.zone {
 		return "", false
 	}
-	return u.zone.place(labels), true
+	return u.zone.dynamicName(labels), true
 }
 
-// place returns where records of updates are kept for a name in the zone.
-func (z *zone) place(labels []label) dynamic.Name {
+// dynamicName returns the key under which the dynamic records of a name are stored.
+func (z *zone) dynamicName(labels []label) dynamic.Name {
 	if z.reverse {
 		return dynamic.MakeName(texts(labels), true)
 	}
@@ -55,7 +56,7 @@ func (z *zone) place(labels []label) dynamic.Name {
 }
 
 // Reserved implements update.Zone.
-func (u *updatedZone) Reserved(n dynamic.Name, rrtype uint16) string {
+func (u *updateZone) Reserved(n dynamic.Name, rrtype uint16) string {
 	for _, l := range n.Labels() {
 		switch {
 		case l == "*":
@@ -64,8 +65,8 @@ func (u *updatedZone) Reserved(n dynamic.Name, rrtype uint16) string {
 			return "a label ends in octet 255, which stands for the end of a gap between signed names"
 		}
 	}
-	seen := reads{snap: u.rows}
-	if a, whole := n.Address(); whole && known(seen, a) {
+	seen := reader{snap: u.rows}
+	if a, whole := n.Address(); whole && hasAddress(seen, a) {
 		return "a node or service in the catalog has the address"
 	}
 	if n.Absolute() {
@@ -81,25 +82,25 @@ func (u *updatedZone) Reserved(n dynamic.Name, rrtype uint16) string {
 	if why := u.cfg.reserved(labels, rrtype); why != "" {
 		return why
 	}
-	if keyword(labels) != "" && !challenge(labels) {
+	if keyword(labels) != "" && !isACMEChallenge(labels) {
 		return "names of services and nodes come from the catalog; only _acme-challenge may be written below them"
 	}
 	q := parseName(labels)
-	if q.dc != "" && !u.cfg.ours(q) && u.view.knows(q.dc) {
+	if q.dc != "" && !u.cfg.isLocal(q) && u.view.knows(q.dc) {
 		return "it is a name of datacenter " + q.dc
 	}
 	l := &lookup{Resolver: u.Resolver, view: u.view, snap: seen}
-	if by := l.claimed(q); by != "" {
+	if by := l.catalogOwner(q); by != "" {
 		return "it is the name of " + by
 	}
 	return ""
 }
 
-// Made implements update.Zone.
-func (u *updatedZone) Made(owner string) []dns.RR {
+// Generated implements update.Zone.
+func (u *updateZone) Generated(owner string) []dns.RR {
 	v := u.view
-	v.Age = 0 // the leader's rows
-	l := u.resolve(Question{Name: owner, Type: dns.TypeANY, unwritten: true}, v, rand.New(global{}), nil, nil)
+	v.Age = 0 // the leader's rows are current
+	l := u.resolve(Question{Name: owner, Type: dns.TypeANY, skipDynamic: true}, v, rand.New(GlobalSource{}), nil, nil)
 	var out []dns.RR
 	for _, rr := range l.Answer {
 		if catalog.EqualFold(rr.Header().Name, owner) {

@@ -6,27 +6,27 @@ import (
 	"muster/catalog"
 )
 
-// Verdict is what became of an instance or node that a lookup considered. The set is closed.
+// Verdict says whether an instance or node is in the answer, and if not, why.
 type Verdict int
 
 // The verdicts.
 const (
-	Unused        Verdict = iota // healthy, and has no records of the type asked
+	Unused        Verdict = iota // healthy, but has no records of the query type
 	Answered                     // in the answer
-	IsCritical                   // a check of it, or of its node, is critical
-	InMaintenance                // it, or its node, was taken out of service
-	NotPassing                   // in warning, which only_passing leaves out
-	LacksTag                     // does not carry what was asked for
-	OtherFamily                  // has addresses, of the other family only
+	IsCritical                   // one of its checks or its node's checks is critical
+	InMaintenance                // it or its node is in maintenance
+	NotPassing                   // in warning, and only_passing is set
+	LacksTag                     // does not have the tag
+	OtherFamily                  // has addresses only of the other family
 	NoAddress                    // has no address that is valid in DNS
-	Superseded                   // has a host name, while others have addresses: a CNAME stands alone
-	NotLocal                     // too far away, while enough are near
-	NotReporting                 // its agent reaches no server, while those of others do
-	Unwanted                     // has not the tags or the meta that a prepared query asks for
-	NotDrawn                     // a limit left it out; which ones are drawn anew for every answer
+	Superseded                   // has a host name while others have addresses; a CNAME must stand alone
+	NotLocal                     // too far away, and enough instances are near
+	NotReporting                 // its agent cannot reach a server, and others can
+	Unwanted                     // lacks the tags or meta that a prepared query requires
+	NotDrawn                     // left out by a limit; the selection differs between answers
 )
 
-// verdicts holds what a verdict is called: for programs, and for people.
+// verdicts holds the code and the description of each Verdict.
 var verdicts = map[Verdict]struct{ code, text string }{
 	Unused:        {"no-such-type", "has no records of this type"},
 	Answered:      {"answered", "in the answer"},
@@ -43,16 +43,16 @@ var verdicts = map[Verdict]struct{ code, text string }{
 	NotDrawn:      {"not-drawn", "left out by a limit, by chance and weight"},
 }
 
-// Code is the verdict for programs: one word of lower-case letters and dashes.
+// Code returns a stable identifier of lower-case letters and dashes.
 func (v Verdict) Code() string { return verdicts[v].code }
 
-// String says it to a person.
+// String returns a description for people.
 func (v Verdict) String() string { return verdicts[v].text }
 
-// In reports whether the answer holds a record of it.
+// In reports whether the answer has a record for the instance or node.
 func (v Verdict) In() bool { return v == Answered }
 
-// byHealth is the verdict that a status alone leads to.
+// byHealth returns the verdict that follows from a status alone.
 func byHealth(s catalog.Status) Verdict {
 	switch s {
 	case catalog.Critical:
@@ -63,33 +63,33 @@ func byHealth(s catalog.Status) Verdict {
 	return Unused
 }
 
-// Considered is an instance, or a node, that a lookup looked at, and what became of
-// it. The rows are the catalog's: nobody may change them.
+// Considered is an instance or node that a lookup examined, with the verdict. The rows belong to the catalog and must
+// not be modified.
 type Considered struct {
 	Node     *catalog.Node
-	Instance *catalog.Instance // nil: the node itself was asked for
+	Instance *catalog.Instance // nil for a node
 	Checks   []*catalog.Check  // of the node, then of the instance
 	Status   catalog.Status    // the worst of them
-	// Addresses are those that DNS knows it by: IPv4, IPv6, or else a host name. Empty: none.
+	// Addresses are its IPv4 and IPv6 addresses, or else its host name.
 	Addresses []string
-	Weight    int  // in effect, given the status
-	Weighed   bool // there is a weight in effect
-	Ramp      int  // how much of its weight it has in a slow start, in percent; 0: it is not starting
-	Kept      Keeping
-	// RTT is the estimated round trip from this agent's node, where that matters; nil: it does not, or is not known.
+	Weight    int  // effective weight for its status
+	Weighed   bool // Weight is set
+	Ramp      int  // percentage of its weight during slow start; otherwise 0
+	Kept      KeepReason
+	// RTT is the estimated round trip time from this agent's node. It is nil if it is unknown or was not used.
 	RTT     *time.Duration
 	Verdict Verdict
 }
 
-// become records a verdict. It may be called on nil.
-func (c *Considered) become(v Verdict) {
+// setVerdict does nothing on nil, like the other setters.
+func (c *Considered) setVerdict(v Verdict) {
 	if c != nil {
 		c.Verdict = v
 	}
 }
 
-// weigh records the weight in effect, and the part of a slow start that it is. It may be called on nil.
-func (c *Considered) weigh(w, ramp int) {
+// setWeight records the effective weight and the progress of a slow start.
+func (c *Considered) setWeight(w, ramp int) {
 	if c == nil {
 		return
 	}
@@ -99,21 +99,20 @@ func (c *Considered) weigh(w, ramp int) {
 	}
 }
 
-// keep records why a critical one stays, and that it counts as healthy. It may be called on nil.
-func (c *Considered) keep(k Keeping) {
+// setKept records that a guard keeps a critical instance, which then counts as healthy.
+func (c *Considered) setKept(k KeepReason) {
 	if c != nil {
 		c.Kept, c.Verdict = k, Unused
 	}
 }
 
-// measured records how far away it is. It may be called on nil.
-func (c *Considered) measured(rtt time.Duration) {
+func (c *Considered) setRTT(rtt time.Duration) {
 	if c != nil {
 		c.RTT = &rtt
 	}
 }
 
-// Against reports whether a check is one of those that gave it its status, when that is not passing.
+// Against reports whether a check causes a status other than passing.
 func (c *Considered) Against(check *catalog.Check) bool {
 	return c.Status != catalog.Passing && catalog.Worst([]*catalog.Check{check}) == c.Status
 }

@@ -6,8 +6,8 @@ import (
 	"muster/catalog"
 )
 
-// Source is where the server gets what it answers from. View is called once per
-// query, from many goroutines at once, and must not block.
+// Source supplies the catalog to answer from. View is called for every query or batch, from many goroutines, and must
+// not block.
 type Source interface{ View() View }
 
 // View is the catalog as an agent knows it at one moment.
@@ -16,29 +16,30 @@ type View struct {
 	Snapshot *catalog.Snapshot
 	// Ready is false until the catalog has been loaded for the first time.
 	Ready bool
-	// Age is the time since the view was last known to be current; 0 on a leader.
+	// Age is the time since the view was last known to be current. It is 0 on a leader.
 	Age time.Duration
-	// Stopped says of another datacenter that prepared queries do not fail over to it.
+	// Stopped is set on a remote view if prepared queries must not fail over to that datacenter.
 	Stopped bool
-	// Remote returns what this agent holds of another datacenter's catalog, false
-	// for one it has never heard of. Nil: there is no other. A name's case is free.
+	// Remote returns this agent's view of another datacenter, or false if it is unknown. Names are case-insensitive.
+	// Remote may be nil.
 	Remote func(dc string) (View, bool)
-	// Datacenters returns the names of all known datacenters, the nearest first, for those who look for
-	// one near by. Nil: there is no other.
+	// Datacenters returns the names of all known datacenters, nearest first. It may be nil.
 	Datacenters func() []string
-	// Access is what the token of DNS may read, here and in other datacenters. Nil: ACLs are off. That of views that Remote returns is not used.
+	// Access holds the DNS token's permissions in all datacenters. It is nil if ACLs are off. It is ignored in remote
+	// views.
 	Access *Access
-	// Signing is how our zones are signed. Nil: not at all.
+	// Signing is nil if DNSSEC is off.
 	Signing *Signing
 	// Node is the name of this agent's node.
 	Node string
-	// Serial is that of the zones, where Told says so; otherwise the snapshot has it.
+	// Serial overrides the snapshot's zone serial if HasSerial is set.
 	Serial uint32
 	Told   bool
 }
 
-// serial is the serial of SOA records. Until all servers know when the zones change it moves with every write.
-func (v *View) serial() uint32 {
+// ZoneSerial returns the SOA serial. Until all servers track zone changes, it is the catalog index, which moves with
+// every write.
+func (v *View) ZoneSerial() uint32 {
 	if v.Told {
 		return v.Serial
 	}
@@ -48,7 +49,7 @@ func (v *View) serial() uint32 {
 	return uint32(v.Snapshot.Index)
 }
 
-// knows reports whether there is another datacenter of this name.
+// knows reports whether a remote datacenter has this name.
 func (v View) knows(dc string) bool {
 	if v.Remote == nil {
 		return false

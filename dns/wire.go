@@ -3,35 +3,35 @@ package dns
 import "encoding/binary"
 
 const (
-	// maxName and maxLabel are the most octets of a name and of a label (RFC 1035 section 2.3.4).
-	maxName, maxLabel = 255, 63
-	// recordFixed is the size of a record's fields between its owner and its data.
-	recordFixed = 10
+	// MaxName and MaxLabel are the size limits of a name and a label (RFC 1035 section 2.3.4).
+	MaxName, MaxLabel = 255, 63
+	// RecordFixed is the size of a record's fields between its owner and its data.
+	RecordFixed = 10
 )
 
-// skipName returns where the name at off ends. A compression pointer ends it, and is not followed.
-func skipName(wire []byte, off int) (end int, compressed, ok bool) {
-	for start := off; off < len(wire); {
-		n := int(wire[off])
+// SkipName returns the end of the name at off. A compression pointer ends the name and is not followed.
+func SkipName(msg []byte, off int) (end int, compressed, ok bool) {
+	for start := off; off < len(msg); {
+		n := int(msg[off])
 		switch {
 		case n == 0:
-			return off + 1, false, off+1-start <= maxName
+			return off + 1, false, off+1-start <= MaxName
 		case n >= 0xc0:
-			return off + 2, true, off+2 <= len(wire)
-		case n > maxLabel:
-			return 0, false, false // label types of old that nobody may use (RFC 6891 section 5)
+			return off + 2, true, off+2 <= len(msg)
+		case n > MaxLabel:
+			return 0, false, false // obsolete label types (RFC 6891 section 5)
 		}
 		off += 1 + n
 	}
 	return 0, false, false
 }
 
-// skipQuestions returns where the question section of a message ends, given how many questions it has.
-func skipQuestions(wire []byte, questions uint16) (end int, ok bool) {
-	end = headSize
+// SkipQuestions returns the end of the question section.
+func SkipQuestions(msg []byte, questions uint16) (end int, ok bool) {
+	end = HeaderSize
 	for range questions {
-		name, _, ok := skipName(wire, end)
-		if !ok || name+4 > len(wire) {
+		name, _, ok := SkipName(msg, end)
+		if !ok || name+4 > len(msg) {
 			return 0, false
 		}
 		end = name + 4
@@ -39,30 +39,30 @@ func skipQuestions(wire []byte, questions uint16) (end int, ok bool) {
 	return end, true
 }
 
-// record is one resource record as it lies in a message.
-type record struct {
+// Record is a resource record in a message. Data shares the message's memory.
+type Record struct {
 	root  bool // the owner is the root
-	rtype uint16
-	class uint16
-	ttl   uint32
-	data  []byte
+	Type  uint16
+	Class uint16
+	TTL   uint32
+	Data  []byte
 }
 
-// nextRecord reads the record at off, and returns where it ends.
-func nextRecord(wire []byte, off int) (r record, end int, ok bool) {
-	fixed, _, ok := skipName(wire, off)
-	if !ok || len(wire) < fixed+recordFixed {
+// NextRecord parses the record at off and returns its end.
+func NextRecord(msg []byte, off int) (r Record, end int, ok bool) {
+	fixed, _, ok := SkipName(msg, off)
+	if !ok || len(msg) < fixed+RecordFixed {
 		return r, 0, false
 	}
-	r = record{
-		root: wire[off] == 0, rtype: binary.BigEndian.Uint16(wire[fixed:]),
-		class: binary.BigEndian.Uint16(wire[fixed+2:]), ttl: binary.BigEndian.Uint32(wire[fixed+4:]),
+	r = Record{
+		root: msg[off] == 0, Type: binary.BigEndian.Uint16(msg[fixed:]),
+		Class: binary.BigEndian.Uint16(msg[fixed+2:]), TTL: binary.BigEndian.Uint32(msg[fixed+4:]),
 	}
-	data := fixed + recordFixed
-	end = data + int(binary.BigEndian.Uint16(wire[fixed+8:]))
-	if end > len(wire) {
+	data := fixed + RecordFixed
+	end = data + int(binary.BigEndian.Uint16(msg[fixed+8:]))
+	if end > len(msg) {
 		return r, 0, false
 	}
-	r.data = wire[data:end]
+	r.Data = msg[data:end]
 	return r, end, true
 }

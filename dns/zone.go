@@ -6,14 +6,14 @@ import (
 	"muster/catalog"
 )
 
-// maxTTL is the largest TTL there is (RFC 2181 section 8).
-const maxTTL = 1<<31 - 1
+// MaxTTL is the largest valid TTL (RFC 2181 section 8).
+const MaxTTL = 1<<31 - 1
 
 // zone is a subtree of names this server is authoritative for.
 type zone struct {
 	origin  string // lower case, fully qualified
 	labels  []string
-	wire    string // the origin in wire form
+	wire    string // the origin in wire format
 	reverse bool   // holds PTR records rather than services and nodes
 	static  statics
 
@@ -29,13 +29,13 @@ func newZone(origin string, reverse bool) *zone {
 	return z
 }
 
-// originOf returns a domain as the origin of a zone.
+// originOf returns a domain in lower case with a final dot.
 func originOf(domain string) string {
 	return catalog.Fold(strings.TrimSuffix(domain, ".")) + "."
 }
 
-// holds reports whether a name lies at or below the zone's origin.
-func (z *zone) holds(name []label) bool {
+// contains reports whether a name is at or below the zone's origin.
+func (z *zone) contains(name []label) bool {
 	off := len(name) - len(z.labels)
 	if off < 0 {
 		return false
@@ -48,21 +48,20 @@ func (z *zone) holds(name []label) bool {
 	return true
 }
 
-// zoneOf returns the zone that owns a name, the one with the longest origin if
-// several hold it, or nil.
+// zoneOf returns the zone with the longest origin that contains a name, or nil.
 func (r *Resolver) zoneOf(name []label) *zone { return zoneAmong(r.zones, name) }
 
 func zoneAmong(zones []*zone, name []label) *zone {
 	var best *zone
 	for _, z := range zones {
-		if z.holds(name) && (best == nil || len(z.labels) > len(best.labels)) {
+		if z.contains(name) && (best == nil || len(z.labels) > len(best.labels)) {
 			best = z
 		}
 	}
 	return best
 }
 
-// Zones returns the names of the zones that are signed if any is, fully qualified.
+// Zones returns the fully qualified names of the configured zones. DNSSEC signs all of them.
 func (c *Config) Zones() []string {
 	var out []string
 	for _, z := range c.domains() {

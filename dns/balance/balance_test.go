@@ -34,17 +34,17 @@ func crew(n int, even bool) []Share {
 
 // TestChoiceIsSettled: a client has the same records for as long as its turn lasts, in changing order, whether the limit is
 // one of number or the message is cut later. Clients differ.
-func TestChoiceIsSettled(t *testing.T) {
+func TestChoiceIsSettled(seed *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))
 	for _, even := range []bool{true, false} {
 		set := crew(60, even)
 		for _, k := range []int{2, 5, 30} {
 			choices := map[string]bool{}
 			for client := range 20 {
-				turn := Turn(scramble(uint64(client + 1)))
+				turn := Seed(scramble(uint64(client + 1)))
 				want := Choose(rng, set, k, turn, true)
-				if whole := Choose(rng, set, 60, turn, true)[:k]; even && k >= fewKept && !slices.Equal(whole, want) {
-					t.Errorf("%d of 60: %v, cut later %v", k, want, whole)
+				if whole := Choose(rng, set, 60, turn, true)[:k]; even && k >= minArc && !slices.Equal(whole, want) {
+					seed.Errorf("%d of 60: %v, cut later %v", k, want, whole)
 				}
 				slices.Sort(want)
 				orders := map[string]bool{}
@@ -52,28 +52,28 @@ func TestChoiceIsSettled(t *testing.T) {
 					got := Choose(rng, set, k, turn, false)
 					orders[fmt.Sprint(got)] = true
 					if slices.Sort(got); !slices.Equal(got, want) {
-						t.Fatalf("%d of 60, weights even %t: %v, then %v", k, even, want, got)
+						seed.Fatalf("%d of 60, weights even %t: %v, then %v", k, even, want, got)
 					}
 				}
 				if len(orders) == 1 {
-					t.Errorf("%d of 60, weights even %t: one order", k, even)
+					seed.Errorf("%d of 60, weights even %t: one order", k, even)
 				}
 				choices[fmt.Sprint(want)] = true
 			}
 			if len(choices) < 10 {
-				t.Errorf("%d of 60, weights even %t: %d choices of 20 clients", k, even, len(choices))
+				seed.Errorf("%d of 60, weights even %t: %d choices of 20 clients", k, even, len(choices))
 			}
 		}
 	}
 }
 
 // TestChoiceStays: one instance more or less changes two records of a choice at most.
-func TestChoiceStays(t *testing.T) {
+func TestChoiceStays(seed *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))
 	for _, n := range []int{40, 60, 200} {
 		for _, k := range []int{2, 5, 30} {
 			for client := range 50 {
-				turn, set := Turn(scramble(uint64(client+1))), crew(n, true)
+				turn, set := Seed(scramble(uint64(client+1))), crew(n, true)
 				ids := func(set []Share) map[string]bool {
 					out := map[string]bool{}
 					for _, i := range Choose(rng, set, k, turn, false) {
@@ -90,7 +90,7 @@ func TestChoiceStays(t *testing.T) {
 					}
 				}
 				if lost > 2 {
-					t.Errorf("%d of %d: %d changed with one instance", k, n, lost)
+					seed.Errorf("%d of %d: %d changed with one instance", k, n, lost)
 				}
 			}
 		}
@@ -98,39 +98,39 @@ func TestChoiceStays(t *testing.T) {
 }
 
 // TestOneOfMany: a limit of one record spreads the load over all, by a new choice each time.
-func TestOneOfMany(t *testing.T) {
+func TestOneOfMany(seed *testing.T) {
 	rng, seen := rand.New(rand.NewPCG(9, 9)), map[int]bool{}
 	for range 200 {
 		seen[Choose(rng, crew(5, true), 1, 7, false)[0]] = true
 	}
 	if len(seen) != 5 {
-		t.Errorf("one client got %v", seen)
+		seed.Errorf("one client got %v", seen)
 	}
 }
 
 // TestTurns: a client's turn lasts, and each ends at a moment of its own.
-func TestTurns(t *testing.T) {
+func TestTurns(seed *testing.T) {
 	ends := map[int64]bool{}
 	for i := range 50 {
 		client := netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})
-		changes, last := 0, TurnOf(client, 1_700_000_000)
-		for s := range int64(turnLife) {
-			if now := TurnOf(client, 1_700_000_001+s); now != last {
+		changes, last := 0, ClientSeed(client, 1_700_000_000)
+		for s := range int64(seedLifetime) {
+			if now := ClientSeed(client, 1_700_000_001+s); now != last {
 				changes, last = changes+1, now
 				ends[s] = true
 			}
 		}
 		if changes != 1 {
-			t.Errorf("%s: %d changes in %d s", client, changes, turnLife)
+			seed.Errorf("%s: %d changes in %d s", client, changes, seedLifetime)
 		}
 	}
 	if len(ends) < 40 {
-		t.Errorf("turns of 50 clients end at %d moments", len(ends))
+		seed.Errorf("turns of 50 clients end at %d moments", len(ends))
 	}
 }
 
 // TestChoose draws every number of records, with a fixed seed.
-func TestChoose(t *testing.T) {
+func TestChoose(seed *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	set := []Share{{Priority: 10, Weight: 5}, {Priority: 1, Weight: 0}, {Priority: 10, Weight: 0}, {Priority: 2, Weight: 7}, {Priority: 1, Weight: 3}, {Priority: 65535, Weight: 9}}
 	classes := []int{1, 1, 2, 10, 10, 65535}
@@ -144,24 +144,24 @@ func TestChoose(t *testing.T) {
 				seen[i] = true
 			}
 			if want := classes[:min(k, len(set))]; !slices.Equal(priorities, want) || len(seen) != len(want) {
-				t.Fatalf("%d of them: %v with priorities %v, want %v", k, got, priorities, want)
+				seed.Fatalf("%d of them: %v with priorities %v, want %v", k, got, priorities, want)
 			}
 			if k == 1 && got[0] != 4 {
-				t.Fatalf("drew %v: weight 0 comes last within a priority", got)
+				seed.Fatalf("drew %v: weight 0 comes last within a priority", got)
 			}
 			if k == 4 && got[3] != 0 {
-				t.Fatalf("drew %v: weight 0 comes last where the cut falls", got)
+				seed.Fatalf("drew %v: weight 0 comes last where the cut falls", got)
 			}
 		}
 	}
 	if got := Choose(rng, nil, 3, 0, false); len(got) != 0 {
-		t.Errorf("drew %v of nothing", got)
+		seed.Errorf("drew %v of nothing", got)
 	}
 }
 
 // TestChooseIsFair: where the cut falls, weights decide; a class that fits whole is shuffled
 // uniformly. The bounds are the 99.9 % points of chi-squared for 2 degrees of freedom.
-func TestChooseIsFair(t *testing.T) {
+func TestChooseIsFair(seed *testing.T) {
 	const draws = 30000
 	rng := rand.New(rand.NewPCG(7, 8))
 	set := []Share{{Priority: 5, Weight: 8}, {Priority: 1, Weight: 1}, {Priority: 5, Weight: 3}, {Priority: 1, Weight: 100}, {Priority: 5, Weight: 1}, {Priority: 1, Weight: 10}}
@@ -172,28 +172,28 @@ func TestChooseIsFair(t *testing.T) {
 		cut[got[3]/2]++
 	}
 	if x := chiSquared(first, []float64{draws / 3.0, draws / 3.0, draws / 3.0}); x > 13.8 {
-		t.Errorf("first places %v, chi-squared %.1f", first, x)
+		seed.Errorf("first places %v, chi-squared %.1f", first, x)
 	}
 	if x := chiSquared(cut, []float64{draws * 8 / 12., draws * 3 / 12., draws * 1 / 12.}); x > 13.8 {
-		t.Errorf("last places %v, chi-squared %.1f", cut, x)
+		seed.Errorf("last places %v, chi-squared %.1f", cut, x)
 	}
 }
 
-func TestTogether(t *testing.T) {
+func TestTogether(seed *testing.T) {
 	for _, c := range [][3]Share{
 		{{Priority: 1, Weight: 5}, {Priority: 1, Weight: 3}, {Priority: 1, Weight: 8}},
 		{{Priority: 1, Weight: 5}, {Priority: 2, Weight: 9}, {Priority: 1, Weight: 5}},
 		{{Priority: 2, Weight: 9}, {Priority: 1, Weight: 5}, {Priority: 1, Weight: 5}},
 	} {
-		if got := c[0].Together(c[1]); got != c[2] {
-			t.Errorf("%v and %v make %v, want %v", c[0], c[1], got, c[2])
+		if got := c[0].Merge(c[1]); got != c[2] {
+			seed.Errorf("%v and %v make %v, want %v", c[0], c[1], got, c[2])
 		}
 	}
 }
 
 // TestPickAllocatesNothing draws from one plan again and again, as answers are given from the cache. A message that has room for fewer
 // records holds those that come first for the client.
-func TestPickAllocatesNothing(t *testing.T) {
+func TestPickAllocatesNothing(seed *testing.T) {
 	sizes := make([]uint32, 61)
 	for i := range sizes {
 		sizes[i] = uint32(i * 10)
@@ -201,18 +201,18 @@ func TestPickAllocatesNothing(t *testing.T) {
 	for _, even := range []bool{true, false} {
 		for _, keep := range []int{3, 30} {
 			plan, order := NewPlan(crew(60, even), keep)
-			if plan.Even(60) != (even && keep >= fewKept) || plan.Weighed() == even || len(order) != 60 {
-				t.Errorf("%d of 60, weights even %t: %+v", keep, even, plan)
+			if plan.Even(60) != (even && keep >= minArc) || plan.Weighted() == even || len(order) != 60 {
+				seed.Errorf("%d of 60, weights even %t: %+v", keep, even, plan)
 			}
 			p := Picker{Rand: rand.NewPCG(1, 2)}
 			whole := slices.Clone(p.Pick(&plan, keep, 7, nil, 0))
 			n := testing.AllocsPerRun(100, func() {
 				if got := p.Pick(&plan, keep, 7, sizes, 25); len(got) != 2 || !slices.Contains(whole, got[0]) || !slices.Contains(whole, got[1]) {
-					t.Errorf("%d of 60, weights even %t: %v with room for two of %v", keep, even, got, whole)
+					seed.Errorf("%d of 60, weights even %t: %v with room for two of %v", keep, even, got, whole)
 				}
 			})
 			if n != 0 {
-				t.Errorf("%d of 60, weights even %t: %v allocations", keep, even, n)
+				seed.Errorf("%d of 60, weights even %t: %v allocations", keep, even, n)
 			}
 		}
 	}

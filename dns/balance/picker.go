@@ -9,132 +9,130 @@ import (
 	"sort"
 )
 
-// Picker draws records in a time that does not depend on how many there are to choose from,
-// and without allocating. It is one worker's own.
+// Picker selects records without allocating, in a time that does not depend on their total number. It is not safe for
+// concurrent use.
 //
-// What a limit leaves is the same for a client for a while: the turn decides which records
-// they are, chance alone in which order they stand. They hardly change when one more record
-// comes or one goes.
+// The seed decides which records a limit keeps, so a client gets the same ones for a while. Their order is random.
+// Adding or removing one record changes a selection by one or two records.
 type Picker struct {
 	Rand  *rand.PCG
 	picks []uint32
-	near  []ranked // of a choice within a window
-	drawn []timed  // of a choice by weight
+	near  []ranked // scratch space for nearest
+	drawn []timed  // scratch space for weighted draws
 	taken []span
 }
 
-// Turn is whose choice it is, and when.
-type Turn uint64
+// Seed determines a client's selection of records; see [ClientSeed].
+type Seed uint64
 
-// span is the part of the sum of all weights that one record holds.
+// span is one record's interval within the sum of all weights.
 type span struct{ from, size uint64 }
 
-// ranked is a record and its rank for a client: the lowest are chosen.
+// ranked is a record with its rank for one seed. The lowest ranks are selected.
 type ranked struct {
 	rank uint64
 	pick uint32
 }
 
-// timed is a record drawn by weight, and when: the weight is how often it would come in a unit of time.
+// timed is a record in a weighted draw. Each record arrives after an exponential delay whose rate is its weight.
 type timed struct {
 	at     float64
 	pick   uint32
 	weight float64
 }
 
-// mix puts what was picked from first on in random order, by Fisher and Yates' shuffle. Each random number serves for two
-// steps; the bias of n/2^32 shows to nobody.
-func (p *Picker) mix(first int) {
+// shuffle applies a Fisher-Yates shuffle to picks[first:]. Each random number serves two steps; the bias of n/2^32 is
+// negligible.
+func (p *Picker) shuffle(first int) {
 	picks := p.picks[first:]
 	for i := uint64(len(picks)); i > 1; i -= 2 {
-		luck := p.Rand.Uint64()
-		j, k := luck>>32*i>>32, luck&math.MaxUint32*(i-1)>>32
+		random := p.Rand.Uint64()
+		j, k := random>>32*i>>32, random&math.MaxUint32*(i-1)>>32
 		picks[i-1], picks[j] = picks[j], picks[i-1]
 		picks[i-2], picks[k] = picks[k], picks[i-2]
 	}
 }
 
-// Some returns most of the numbers below n in random order. They are the picker's until the next draw.
-func (p *Picker) Some(n, most int, t Turn) []uint32 {
+// Some returns limit of the numbers below n in random order. The slice is valid until the next call.
+func (p *Picker) Some(n, limit int, seed Seed) []uint32 {
 	p.picks = p.picks[:0]
-	p.arc(0, n, most, t)
-	p.mix(0)
+	p.arc(0, n, limit, seed)
+	p.shuffle(0)
 	return p.picks
 }
 
-// Pick returns the records that an answer carries, most of them at most. They are the picker's until the next draw.
-// If sizes is not nil it says where each record begins, and there is room for so many octets.
-func (p *Picker) Pick(w *Plan, most int, t Turn, sizes []uint32, room int) []uint32 {
+// Pick returns up to limit records for one reply. The slice is valid until the next call. If sizes is not nil, it holds
+// the offset of each record, and the selection must fit in space bytes.
+func (p *Picker) Pick(w *Plan, limit int, seed Seed, sizes []uint32, space int) []uint32 {
 	if w.Keep == 1 {
-		t = Turn(p.Rand.Uint64()) // who has one record at a time wants another each time
+		seed = Seed(p.Rand.Uint64()) // a client that gets a single record should get a different one each time
 	}
 	p.picks = p.picks[:0]
 	from := 0
 	for g, end := range w.Ends {
-		first, k := len(p.picks), min(most-len(p.picks), int(end)-from)
+		first, k := len(p.picks), min(limit-len(p.picks), int(end)-from)
 		last := g == len(w.Ends)-1
 		switch {
 		case last && w.sums != nil:
-			room = p.byWeight(w, from, k, t, sizes, room)
-		case last && w.places != nil && k > 0:
-			p.nearest(w, from, k, t)
-			room = p.fit(first, sizes, room)
-			p.mix(first)
+			space = p.byWeight(w, from, k, seed, sizes, space)
+		case last && w.positions != nil && k > 0:
+			p.nearest(w, from, k, seed)
+			space = p.fit(first, sizes, space)
+			p.shuffle(first)
 		default:
-			p.arc(from, int(end), k, t)
-			room = p.fit(first, sizes, room)
-			p.mix(first)
+			p.arc(from, int(end), k, seed)
+			space = p.fit(first, sizes, space)
+			p.shuffle(first)
 		}
-		if from = int(end); len(p.picks) == most || room < 0 {
+		if from = int(end); len(p.picks) == limit || space < 0 {
 			break
 		}
 	}
 	return p.picks
 }
 
-// order returns the records of a draw in the order in which a client gets them when not all
-// fit: cut anywhere, what is left is what Pick returns.
-func (p *Picker) order(w *Plan, t Turn) []uint32 {
+// order returns the records in selection order: every prefix is the set that Pick returns for that count.
+func (p *Picker) order(w *Plan, seed Seed) []uint32 {
 	p.picks = p.picks[:0]
 	from := 0
 	for g, end := range w.Ends {
 		k, last := min(w.Keep-len(p.picks), int(end)-from), g == len(w.Ends)-1
 		switch {
 		case last && w.sums != nil:
-			p.draw(w, from, k, t)
+			p.draw(w, from, k, seed)
 			for _, d := range p.drawn {
 				p.picks = append(p.picks, d.pick)
 			}
-			p.zeroes(w, from, k-len(p.drawn), t)
-		case last && w.places != nil:
-			p.nearest(w, from, k, t)
+			p.zeroes(w, from, k-len(p.drawn), seed)
+		case last && w.positions != nil:
+			p.nearest(w, from, k, seed)
 		default:
-			p.arc(from, int(end), k, t)
+			p.arc(from, int(end), k, seed)
 		}
 		from = int(end)
 	}
 	return p.picks
 }
 
-// fit drops the last records picked, from first on, that there is no room for. It returns the room left, below 0 if it dropped any.
-func (p *Picker) fit(first int, sizes []uint32, room int) int {
+// fit drops the picks from first on that do not fit. It returns the space left, which is negative if it dropped any.
+func (p *Picker) fit(first int, sizes []uint32, space int) int {
 	if sizes == nil {
-		return room
+		return space
 	}
 	for k, i := range p.picks[first:] {
-		if room -= int(sizes[i+1] - sizes[i]); room < 0 {
+		if space -= int(sizes[i+1] - sizes[i]); space < 0 {
 			p.picks = p.picks[:first+k]
 			break
 		}
 	}
-	return room
+	return space
 }
 
-// arc picks k of the numbers in [from, end): those that follow one another from where the turn points
-// to. Records stand in a circle in an order of their own, see [ring].
-func (p *Picker) arc(from, end, k int, t Turn) {
+// arc picks k consecutive numbers in [from, end), wrapping around. The seed sets the start. See [ring] for the order of
+// records.
+func (p *Picker) arc(from, end, k int, seed Seed) {
 	n := uint32(end - from)
-	hi, _ := bits.Mul64(uint64(t), uint64(n))
+	hi, _ := bits.Mul64(uint64(seed), uint64(n))
 	start := uint32(hi)
 	for i := start; i < min(start+uint32(k), n); i++ {
 		p.picks = append(p.picks, uint32(from)+i)
@@ -144,14 +142,14 @@ func (p *Picker) arc(from, end, k int, t Turn) {
 	}
 }
 
-// nearest picks k records of the last group, which begins at from: out of a window of neighbours those whose places rank
-// lowest for the turn. So those of different clients have no more in common than chance makes them have.
-func (p *Picker) nearest(w *Plan, from, k int, t Turn) {
+// nearest picks k records of the last group, which starts at from. It takes a window of neighbors on the ring and keeps
+// those that rank lowest for the seed. So clients do not share whole selections.
+func (p *Picker) nearest(w *Plan, from, k int, seed Seed) {
 	first := len(p.picks)
-	p.arc(from, from+len(w.places), min(len(w.places), windowPerRecord*(w.Keep-from)), t)
+	p.arc(from, from+len(w.positions), min(len(w.positions), windowPerRecord*(w.Keep-from)), seed)
 	p.near = p.near[:0]
 	for _, i := range p.picks[first:] {
-		r := ranked{scramble(uint64(t) ^ w.places[int(i)-from]), i}
+		r := ranked{scramble(uint64(seed) ^ w.positions[int(i)-from]), i}
 		at := len(p.near)
 		if at < k {
 			p.near = append(p.near, r)
@@ -169,19 +167,20 @@ func (p *Picker) nearest(w *Plan, from, k int, t Turn) {
 	}
 }
 
-// byWeight picks k records of the last group, which begins at from, in an order that follows the weights, too.
-func (p *Picker) byWeight(w *Plan, from, k int, t Turn, sizes []uint32, room int) int {
+// byWeight picks k records of the last group, which starts at from. Both selection and order follow the weights.
+func (p *Picker) byWeight(w *Plan, from, k int, seed Seed, sizes []uint32, space int) int {
 	first := len(p.picks)
-	end := p.draw(w, from, k, t)
+	end := p.draw(w, from, k, seed)
 	for _, d := range p.drawn {
 		p.picks = append(p.picks, d.pick)
 	}
-	room = p.fit(first, sizes, room)
+	space = p.fit(first, sizes, space)
 	if kept := len(p.picks) - first; kept < len(p.drawn) {
 		end = p.drawn[kept].at
 		p.drawn = p.drawn[:kept]
 	}
-	// Records that come before the end of the draw do so in any order that chance would have brought them in.
+	// Draw new arrival times, given that these records arrived before end. First places then stay proportional to the
+	// weights.
 	for i := range p.drawn {
 		d := &p.drawn[i]
 		d.at = -math.Log1p(float64(p.Rand.Uint64()>>11)/(1<<53)*math.Expm1(-d.weight*end)) / d.weight
@@ -190,20 +189,19 @@ func (p *Picker) byWeight(w *Plan, from, k int, t Turn, sizes []uint32, room int
 	for i, d := range p.drawn {
 		p.picks[first+i] = d.pick
 	}
-	if rest := k - len(p.drawn); rest > 0 && room >= 0 {
+	if rest := k - len(p.drawn); rest > 0 && space >= 0 {
 		first = len(p.picks)
-		p.zeroes(w, from, rest, t)
-		room = p.fit(first, sizes, room)
-		p.mix(first)
+		p.zeroes(w, from, rest, seed)
+		space = p.fit(first, sizes, space)
+		p.shuffle(first)
 	}
-	return room
+	return space
 }
 
-// draw draws k records of the last group, which begins at from, each with the probability of its weight among
-// those that are left, and returns when the next one would have come. What was taken is skipped: the
-// sums say where a record would stand, and every span before it moves it on.
-func (p *Picker) draw(w *Plan, from, k int, t Turn) (end float64) {
-	left, x := w.sums[len(w.sums)-1], uint64(t)
+// draw selects k records of the last group by weight, without replacement. It returns the arrival time of the next
+// record. To skip selected records, it moves the drawn position past each of their spans.
+func (p *Picker) draw(w *Plan, from, k int, seed Seed) (end float64) {
+	left, x := w.sums[len(w.sums)-1], uint64(seed)
 	p.taken, p.drawn = p.taken[:0], p.drawn[:0]
 	for left > 0 {
 		x += golden
@@ -227,10 +225,10 @@ func (p *Picker) draw(w *Plan, from, k int, t Turn) (end float64) {
 	return math.Inf(1)
 }
 
-// zeroes picks k of the records of weight 0 of the last group.
-func (p *Picker) zeroes(w *Plan, from, k int, t Turn) {
+// zeroes picks k of the last group's records of weight 0.
+func (p *Picker) zeroes(w *Plan, from, k int, seed Seed) {
 	first := len(p.picks)
-	p.arc(0, len(w.zeroes), k, t)
+	p.arc(0, len(w.zeroes), k, seed)
 	for i := range p.picks[first:] {
 		p.picks[first+i] = w.zeroes[p.picks[first+i]]
 	}

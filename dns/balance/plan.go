@@ -1,23 +1,23 @@
 package balance
 
 const (
-	// fewKept is from how many records on a choice is of neighbours in the circle. Fewer are chosen from a
-	// window of so many neighbours for each of them.
-	fewKept, windowPerRecord = 16, 4
+	// A selection of at least minArc records is a contiguous arc of the ring. A smaller one is taken from a window of
+	// windowPerRecord neighbors per record.
+	minArc, windowPerRecord = 16, 4
 )
 
-// Plan says how records are drawn: group after group, each in random order; of the group in
-// which the limit falls, a part: evenly or, if their weights differ, by these.
+// Plan says how to select records. Priority groups are taken in order, each shuffled. The group in which the limit
+// falls is taken in part, by weight if its weights differ.
 type Plan struct {
-	Keep   int      // how many of the records an answer holds
-	Ends   []uint32 // where each group ends; records stand in the order of their groups
-	places []uint64 // of the last group, if few of its records are kept
-	sums   []uint64 // of the last group, if part of it is drawn by weight: the weights before each record, and all; else nil
-	zeroes []uint32 // of that group, the records of weight 0: they come when nothing else is left
+	Keep      int      // number of records per answer
+	Ends      []uint32 // end of each priority group
+	positions []uint64 // ring positions of the last group, if few of its records are kept
+	sums      []uint64 // prefix sums of the last group's weights; nil unless it is drawn by weight
+	zeroes    []uint32 // that group's records of weight 0, which are selected last
 }
 
-// NewPlan returns how keep of the records of shares are drawn, and the order that they have to stand in for that, as indexes of shares: that
-// of their priorities and, within one, of their places.
+// NewPlan returns the plan for selecting keep records. The caller must store the records in the returned order, which
+// holds indexes of shares sorted by priority and ring position.
 func NewPlan(shares []Share, keep int) (p Plan, order []int) {
 	order = ring(shares)
 	sorted := make([]Share, len(order))
@@ -27,7 +27,7 @@ func NewPlan(shares []Share, keep int) (p Plan, order []int) {
 	return planOf(sorted, keep), order
 }
 
-// planOf is NewPlan for shares that stand in that order.
+// planOf is NewPlan for shares that are already sorted.
 func planOf(shares []Share, keep int) Plan {
 	w := Plan{Keep: min(keep, len(shares))}
 	from := 0
@@ -37,7 +37,7 @@ func planOf(shares []Share, keep int) Plan {
 		}
 		w.Ends = append(w.Ends, uint32(i+1))
 		if i+1 > w.Keep {
-			w.part(shares[from:i+1], from)
+			w.planPartial(shares[from:i+1], from)
 		}
 		if i+1 >= w.Keep {
 			break
@@ -47,16 +47,16 @@ func planOf(shares []Share, keep int) Plan {
 	return w
 }
 
-// part prepares the draw from the last group, which begins at from.
-func (w *Plan) part(group []Share, from int) {
+// planPartial prepares the selection from the last group, which starts at from.
+func (w *Plan) planPartial(group []Share, from int) {
 	even := true
 	for _, s := range group {
 		even = even && max(s.Weight, 0) == max(group[0].Weight, 0)
 	}
 	if even {
-		if w.Keep-from < fewKept {
+		if w.Keep-from < minArc {
 			for _, s := range group {
-				w.places = append(w.places, s.Place())
+				w.positions = append(w.positions, s.Position())
 			}
 		}
 		return
@@ -72,13 +72,13 @@ func (w *Plan) part(group []Share, from int) {
 	w.sums = append(w.sums, sum)
 }
 
-// Weighed reports whether records are drawn by weight, which takes time with the square of their number.
-func (w *Plan) Weighed() bool { return w.sums != nil }
+// Weighted reports whether records are drawn by weight, which takes quadratic time.
+func (w *Plan) Weighted() bool { return w.sums != nil }
 
-// Even reports whether n records are all that there are and are drawn as [Picker.Some] does, which needs no plan.
+// Even reports whether [Picker.Some] gives the same selection of n records, so that the plan is not needed.
 func (w *Plan) Even(n int) bool {
-	return w.sums == nil && w.places == nil && len(w.Ends) == 1 && int(w.Ends[0]) == n
+	return w.sums == nil && w.positions == nil && len(w.Ends) == 1 && int(w.Ends[0]) == n
 }
 
-// Bytes is how much memory the plan takes beside its own fields.
-func (w *Plan) Bytes() int { return 4*(cap(w.Ends)+cap(w.zeroes)) + 8*(cap(w.sums)+cap(w.places)) }
+// Bytes returns the size of the plan's slices.
+func (w *Plan) Bytes() int { return 4*(cap(w.Ends)+cap(w.zeroes)) + 8*(cap(w.sums)+cap(w.positions)) }

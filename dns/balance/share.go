@@ -6,21 +6,21 @@ import (
 	"muster/catalog"
 )
 
-// Share is what decides how a record takes part in a choice.
+// Share holds what selection needs to know about a record.
 type Share struct {
-	Priority int               // lower ones are chosen first
-	Weight   int               // among those of one priority
-	Instance *catalog.Instance // the record is of; nil: of none
+	Priority int               // lower is selected first
+	Weight   int               // within a priority
+	Instance *catalog.Instance // gives the ring position; may be nil
 }
 
-// Better reports whether s is chosen before o.
+// Better reports whether s has a lower priority than o, or the same priority and a higher weight.
 func (s Share) Better(o Share) bool {
 	return s.Priority < o.Priority || s.Priority == o.Priority && s.Weight > o.Weight
 }
 
-// Together is the share of a record that two instances have in common: it is as
-// good as the better of them, and of equals it weighs as much as both.
-func (s Share) Together(o Share) Share {
+// Merge returns the share of a record that two instances have in common. The lower priority wins; with equal priorities
+// the weights add up.
+func (s Share) Merge(o Share) Share {
 	switch {
 	case o.Priority < s.Priority:
 		return o
@@ -30,23 +30,24 @@ func (s Share) Together(o Share) Share {
 	return s
 }
 
-// Choose returns k of the indexes of shares: all of the lowest priority before any of the next, each priority
-// in random order. Where the cut falls, weights and the turn decide; turn 0 is nobody's, and drawn anew.
-// With settled they stand in the order in which what is left of them stays the same, wherever it is cut.
-func Choose(rng *rand.Rand, shares []Share, k int, t Turn, settled bool) []int {
+// Choose returns k indexes of shares, by ascending priority and shuffled within each priority. Weights and the seed
+// decide within the priority where the limit falls. Seed 0 picks a random seed.
+//
+// If stable is set, the result is in selection order, so that truncating it keeps the client's selection.
+func Choose(rng *rand.Rand, shares []Share, k int, seed Seed, stable bool) []int {
 	if len(shares) < 2 {
-		return make([]int, min(k, len(shares))) // and no luck is needed
+		return make([]int, min(k, len(shares))) // must not use rng, or the answer could not be cached
 	}
 	p := Picker{Rand: rand.NewPCG(rng.Uint64(), rng.Uint64())}
-	if t == 0 {
-		t = Turn(rng.Uint64())
+	if seed == 0 {
+		seed = Seed(rng.Uint64())
 	}
 	w, order := NewPlan(shares, k)
 	var picks []uint32
-	if settled {
-		picks = p.order(&w, t)
+	if stable {
+		picks = p.order(&w, seed)
 	} else {
-		picks = p.Pick(&w, w.Keep, t, nil, 0)
+		picks = p.Pick(&w, w.Keep, seed, nil, 0)
 	}
 	out := make([]int, len(picks))
 	for i, at := range picks {

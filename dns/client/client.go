@@ -1,4 +1,4 @@
-// Package client asks DNS servers over UDP, TCP, TLS, HTTPS and QUIC, and tells what they reply in the words of DNS.
+// Package client sends one DNS query over UDP, TCP, TLS, HTTPS or QUIC, and returns the reply as text fields.
 package client
 
 import (
@@ -16,27 +16,27 @@ import (
 	"muster/dns"
 )
 
-// Options say how a question is put to a server.
+// Options say how to send a query.
 type Options struct {
-	TCP   bool        // at once, rather than when the reply over UDP is cut short
-	TLS   *tls.Config // ask over TLS, and trust whom this says; nil: in plain text
+	TCP   bool        // use TCP at once, and not only after a truncated UDP reply
+	TLS   *tls.Config // use TLS with this configuration; nil for plain DNS
 	HTTPS bool        // with TLS: over HTTPS
 	QUIC  bool        // with TLS: over QUIC
-	// Unvalidated has a validating resolver return what it cannot validate, too (CD, and DO, which some want with it).
+	// Unvalidated sets CD, so that a validating resolver also returns what it cannot validate. It sets DO too, which
+	// some resolvers require for that.
 	Unvalidated bool
-	Timeout     time.Duration // of each transport; 0: five seconds
+	Timeout     time.Duration // per transport; 0 means five seconds
 }
 
 const (
 	defaultTimeout = 5 * time.Second
-	// udpSize is the longest reply over UDP that we take: it crosses every common path in one piece.
+	// udpSize is the announced UDP payload size. It crosses every common path without fragmentation.
 	udpSize = 1232
 )
 
-// Query puts a question of class IN to a server, "host:port", and returns what it
-// replied, whatever that says. RD is set and EDNS spoken. A reply that is cut short
-// over UDP is fetched again over TCP. The errors say that there was no reply, or
-// that the question cannot be asked.
+// Query sends a question of class IN to server, a "host:port", and returns the reply whatever its rcode. It sets RD and
+// uses EDNS. It retries a truncated UDP reply over TCP. An error means that the question is invalid or there was no
+// reply.
 func Query(ctx context.Context, server, name, qtype string, o Options) (*Reply, error) {
 	q, err := dns.NewQuestion(name, qtype, !o.TCP && o.TLS == nil)
 	if err != nil {
@@ -56,7 +56,7 @@ func Query(ctx context.Context, server, name, qtype string, o Options) (*Reply, 
 		return exchange(ctx, "tcp", server, q, o)
 	}
 	r, err := exchange(ctx, "udp", server, q, o)
-	if err != nil || !r.cut {
+	if err != nil || !r.truncated {
 		return r, err
 	}
 	whole, err := exchange(ctx, "tcp", server, q, o)
@@ -91,50 +91,48 @@ func exchange(ctx context.Context, network, server string, q dns.Question, o Opt
 		return nil, noReply(ctx, network, server, timeout, err)
 	}
 	for {
-		wire, err := conn.ReadMsgHeader(nil)
+		msg, err := conn.ReadMsgHeader(nil)
 		if errors.Is(err, mdns.ErrShortRead) {
 			continue
 		}
 		if err != nil {
 			return nil, noReply(ctx, network, server, timeout, err)
 		}
-		if !answers(wire, m) {
-			continue // late, or forged; waiting goes on
+		if !isReplyTo(msg, m) {
+			continue // late or forged; keep waiting
 		}
 		reply := new(mdns.Msg)
-		if err := reply.Unpack(wire); err != nil {
+		if err := reply.Unpack(msg); err != nil {
 			return nil, fmt.Errorf("the reply of %s cannot be read: %w", server, err)
 		}
 		r := newReply(reply)
-		r.Server, r.Protocol, r.Took, r.Size = raw.RemoteAddr().String(), network, time.Since(begun), len(wire)
+		r.Server, r.Protocol, r.Took, r.Size = raw.RemoteAddr().String(), network, time.Since(begun), len(msg)
 		return r, nil
 	}
 }
 
-// newQuery returns the message that asks a question.
 func newQuery(q dns.Question, o Options) *mdns.Msg {
 	m := new(mdns.Msg)
-	m.SetQuestion(q.Name, q.Type) // RD, and an id at random
+	m.SetQuestion(q.Name, q.Type) // sets RD and a random ID
 	m.CheckingDisabled = o.Unvalidated
 	m.SetEdns0(udpSize, o.Unvalidated)
 	return m
 }
 
-// answers reports whether a message is a reply to a query: by its id and, unless it
-// is a bare header, by its question.
-func answers(wire []byte, query *mdns.Msg) bool {
+// isReplyTo reports whether a message has the query's ID and, unless it has no question, the query's question.
+func isReplyTo(msg []byte, query *mdns.Msg) bool {
 	m := new(mdns.Msg)
-	_ = m.Unpack(wire) // what is wrong behind the question is told by who reads the whole
+	_ = m.Unpack(msg) // the caller reports errors after the question
 	if !m.Response || m.Id != query.Id {
 		return false
 	}
-	if binary.BigEndian.Uint16(wire[4:]) == 0 { // questions
+	if binary.BigEndian.Uint16(msg[4:]) == 0 { // QDCOUNT
 		return true
 	}
 	return len(m.Question) == 1 && m.Question[0] == query.Question[0]
 }
 
-// noReply words the failure of an exchange.
+// noReply returns a readable error for a failed exchange.
 func noReply(ctx context.Context, network, server string, timeout time.Duration, err error) error {
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		err = errors.New("this port does not speak TLS")

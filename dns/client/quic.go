@@ -14,13 +14,13 @@ import (
 	"muster/dns"
 )
 
-// Codes that end a connection (RFC 9250 section 4.3).
+// Error codes for closing a connection (RFC 9250 section 4.3).
 const noError, requestCancelled = 0, 3
 
 // exchangeQUIC sends one query over QUIC (RFC 9250).
 func exchangeQUIC(ctx context.Context, server string, q dns.Question, o Options) (*Reply, error) {
 	m := newQuery(q, o)
-	m.Id = 0 // streams tell replies apart
+	m.Id = 0 // required; the stream identifies the reply
 	padQuery(m)
 	query, err := m.Pack()
 	if err != nil {
@@ -32,20 +32,20 @@ func exchangeQUIC(ctx context.Context, server string, q dns.Question, o Options)
 	cfg.NextProtos = []string{"doq"}
 	begun := time.Now()
 	var conn *quic.Conn
-	dns.OpenQUIC(func() { conn, err = quic.DialAddr(ctx, server, cfg, &quic.Config{HandshakeIdleTimeout: o.Timeout}) })
+	dns.Quietly(func() { conn, err = quic.DialAddr(ctx, server, cfg, &quic.Config{HandshakeIdleTimeout: o.Timeout}) })
 	if err != nil {
 		return nil, noReply(ctx, "quic", server, o.Timeout, err)
 	}
 	defer conn.CloseWithError(noError, "")
 	defer context.AfterFunc(ctx, func() { _ = conn.CloseWithError(requestCancelled, "") })()
-	wire, err := overStream(ctx, conn, query)
+	msg, err := overStream(ctx, conn, query)
 	if err != nil {
 		return nil, noReply(ctx, "quic", server, o.Timeout, err)
 	}
-	return ownReply(m, wire, server, conn.RemoteAddr().String(), "quic", time.Since(begun))
+	return parseReply(m, msg, server, conn.RemoteAddr().String(), "quic", time.Since(begun))
 }
 
-// overStream sends a query on a stream of its own, and returns the reply.
+// overStream sends a query on a new stream and returns the reply.
 func overStream(ctx context.Context, conn *quic.Conn, query []byte) ([]byte, error) {
 	stream, err := conn.OpenStreamSync(ctx)
 	if err != nil {

@@ -11,29 +11,29 @@ import (
 	"muster/dns"
 )
 
-// Reply is a server's reply in the words of DNS, as [Query] got it.
+// Reply is a server's reply, as returned by [Query].
 type Reply struct {
 	Server   string        // host:port that replied
 	Protocol string        // "udp", "tcp", "tls", "https" or "quic"
-	Retried  bool          // it was cut short over UDP and fetched over TCP
+	Retried  bool          // the UDP reply was truncated, so this one came over TCP
 	Took     time.Duration `json:"TookNanoseconds"`
-	Size     int           // octets
+	Size     int           // bytes
 
 	ID     uint16
 	Opcode string
 	Rcode  string
-	Flags  []string // those set, in the order of the header: "qr", "aa", "tc", "rd", "ra", "ad", "cd"
+	Flags  []string // the flags that are set, in header order: "qr", "aa", "tc", "rd", "ra", "ad", "cd"
 
-	Question   string // "NAME CLASS TYPE"; empty: the reply repeats none
+	Question   string // "NAME CLASS TYPE"; empty if the reply has no question
 	Answer     []string
 	Authority  []string
 	Additional []string // without OPT
-	EDNS       *EDNS    // nil: the reply has no OPT record
+	EDNS       *EDNS    // nil if the reply has no OPT record
 
-	cut bool // TC
+	truncated bool // TC
 }
 
-// EDNS is what a reply's OPT record says (RFC 6891).
+// EDNS is a reply's OPT record (RFC 6891).
 type EDNS struct {
 	Version uint8
 	UDPSize uint16
@@ -49,7 +49,7 @@ type ExtendedError struct {
 	Text string
 }
 
-// String reads like "0 (Other): no service "web"".
+// String returns a text like "0 (Other): no service "web"".
 func (e ExtendedError) String() string {
 	s := fmt.Sprintf("%d (%s)", e.Code, e.Name)
 	if e.Text != "" {
@@ -62,7 +62,7 @@ func newReply(m *mdns.Msg) *Reply {
 	a := dns.Answer{Rcode: m.Rcode}
 	r := &Reply{
 		ID: m.Id, Opcode: mdns.OpcodeToString[m.Opcode], Rcode: a.RcodeName(), Flags: []string{},
-		Answer: dns.ZoneText(m.Answer), Authority: dns.ZoneText(m.Ns), cut: m.Truncated,
+		Answer: dns.ZoneText(m.Answer), Authority: dns.ZoneText(m.Ns), truncated: m.Truncated,
 	}
 	for _, f := range []struct {
 		set  bool

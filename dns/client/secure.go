@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// queryBlock is what the size of a query over TLS is a multiple of (RFC 8467 section 4.1).
+	// queryBlock is the block size of padded queries (RFC 8467 section 4.1).
 	queryBlock = 128
-	// optionHead is the size of an option's code and length.
-	optionHead = 4
-	// httpsPath is where servers are asked over HTTPS, and httpsType the media type of queries and replies (RFC 8484).
+	// optionHeader is the size of an option's code and length.
+	optionHeader = 4
+	// httpsPath is the path of DNS over HTTPS, and httpsType the media type of its messages (RFC 8484).
 	httpsPath, httpsType = "/dns-query", "application/dns-message"
 )
 
@@ -35,17 +35,17 @@ func (o *Options) dial(ctx context.Context, network, server string) (net.Conn, e
 	return (&tls.Dialer{Config: cfg}).DialContext(ctx, "tcp", server)
 }
 
-// padQuery fills a query up, so that its size tells little of the name in it.
+// padQuery pads a query, so that its size reveals little about the name.
 func padQuery(m *mdns.Msg) {
 	o := m.IsEdns0()
-	over := (m.Len() + optionHead) % queryBlock
+	over := (m.Len() + optionHeader) % queryBlock
 	o.Option = append(o.Option, &mdns.EDNS0_PADDING{Padding: make([]byte, (queryBlock-over)%queryBlock)})
 }
 
 // exchangeHTTPS sends one query by POST to /dns-query.
 func exchangeHTTPS(ctx context.Context, server string, q dns.Question, o Options) (*Reply, error) {
 	m := newQuery(q, o)
-	m.Id = 0 // so that replies can be kept on the way (RFC 8484 section 4.1)
+	m.Id = 0 // lets HTTP caches store the reply (RFC 8484 section 4.1)
 	padQuery(m)
 	query, err := m.Pack()
 	if err != nil {
@@ -68,7 +68,7 @@ func exchangeHTTPS(ctx context.Context, server string, q dns.Question, o Options
 		return nil, noReply(ctx, "https", server, o.Timeout, err)
 	}
 	defer resp.Body.Close()
-	wire, err := io.ReadAll(io.LimitReader(resp.Body, mdns.MaxMsgSize+1))
+	msg, err := io.ReadAll(io.LimitReader(resp.Body, mdns.MaxMsgSize+1))
 	if err != nil {
 		return nil, noReply(ctx, "https", server, o.Timeout, err)
 	}
@@ -76,19 +76,19 @@ func exchangeHTTPS(ctx context.Context, server string, q dns.Question, o Options
 	if kind := resp.Header.Get("Content-Type"); resp.StatusCode != http.StatusOK || kind != httpsType {
 		return nil, fmt.Errorf("%s (https): the server replies %s (%s) at %s, and no DNS message", server, resp.Status, kind, httpsPath)
 	}
-	return ownReply(m, wire, server, at, "https", took)
+	return parseReply(m, msg, server, at, "https", took)
 }
 
-// ownReply reads the reply to a query that has a request or a stream of its own.
-func ownReply(query *mdns.Msg, wire []byte, server, at, protocol string, took time.Duration) (*Reply, error) {
-	if !answers(wire, query) {
+// parseReply parses the reply from an HTTP response or a QUIC stream, where no other reply can arrive.
+func parseReply(query *mdns.Msg, msg []byte, server, at, protocol string, took time.Duration) (*Reply, error) {
+	if !isReplyTo(msg, query) {
 		return nil, fmt.Errorf("%s (%s): the reply is to another question", server, protocol)
 	}
 	reply := new(mdns.Msg)
-	if err := reply.Unpack(wire); err != nil {
+	if err := reply.Unpack(msg); err != nil {
 		return nil, fmt.Errorf("the reply of %s cannot be read: %w", server, err)
 	}
 	r := newReply(reply)
-	r.Server, r.Protocol, r.Took, r.Size = at, protocol, took, len(wire)
+	r.Server, r.Protocol, r.Took, r.Size = at, protocol, took, len(msg)
 	return r, nil
 }

@@ -1,5 +1,5 @@
-// Package cookie makes and checks DNS cookies (RFC 7873, 9018). A client that sends back a cookie of ours received it at its
-// address, so the address is not forged.
+// Package cookie creates and verifies DNS cookies (RFC 7873, RFC 9018). A client that returns our cookie has received
+// it at its address, so the address is not forged.
 package cookie
 
 import (
@@ -15,39 +15,39 @@ import (
 )
 
 const (
-	// secretAge is how long a secret makes new cookies. It stays good for checking as long again,
-	// which is longer than any cookie it made.
+	// secretAge is how long a secret is used for new cookies. It is then accepted for as long again, which outlasts its
+	// cookies.
 	secretAge = 24 * time.Hour
-	// maxAge is how long a server cookie is good, and maxAhead how far in the future
-	// its time may lie (RFC 9018 section 4.3).
+	// maxAge is how long a server cookie is valid, and maxAhead how far in the future its timestamp may be (RFC 9018
+	// section 4.3).
 	maxAge   = time.Hour
 	maxAhead = 5 * time.Minute
-	// renewAge is the age from which a good cookie is answered with a new one.
+	// renewAge is the age at which a valid cookie is replaced.
 	renewAge = maxAge / 2
 
 	clientCookieSize = 8
 	serverCookieSize = 16
-	// Server cookies of others are 8 to 32 octets long (RFC 7873 section 4).
-	leastServerCookie, mostServerCookie = 8, 32
+	// Other servers' cookies have 8 to 32 bytes (RFC 7873 section 4).
+	minServerCookie, maxServerCookie = 8, 32
 )
 
 // Option is a COOKIE option's data: the client's cookie, then the server's if the client has one.
 type Option []byte
 
-// WellFormed reports whether the option has a length it may have (RFC 7873 section 5.2.2).
+// WellFormed reports whether the option has a valid length (RFC 7873 section 5.2.2).
 func (o Option) WellFormed() bool {
 	server := len(o) - clientCookieSize
-	return server == 0 || server >= leastServerCookie && server <= mostServerCookie
+	return server == 0 || server >= minServerCookie && server <= maxServerCookie
 }
 
-// State is what a query's COOKIE option tells of the client.
+// State is the result of verifying a query's COOKIE option.
 type State int
 
 const (
 	None       State = iota // no option
-	ClientOnly              // the client knows no server cookie yet
-	Bad                     // a server cookie that is not one of ours, or too old
-	Good                    // the client received it at this address: the address is not forged
+	ClientOnly              // the client has no server cookie yet
+	Bad                     // the server cookie is not ours, or has expired
+	Good                    // the server cookie is valid, so the address is not forged
 )
 
 // secretPair holds the keys of server cookies.
@@ -58,14 +58,14 @@ type secretPair struct {
 
 // make returns the server cookie for a client (RFC 9018 section 4).
 func (s *secretPair) make(client []byte, from netip.Addr, now time.Time) [serverCookieSize]byte {
-	c := [serverCookieSize]byte{0: 1} // version, three octets reserved
+	c := [serverCookieSize]byte{0: 1} // version, then three reserved bytes
 	binary.BigEndian.PutUint32(c[4:], uint32(now.Unix()))
 	binary.LittleEndian.PutUint64(c[8:], hash(s.current, client, c[:8], from))
 	return c
 }
 
-// judge tells what an option is worth at a time, and whether a good one is due for renewal.
-func (s *secretPair) judge(o Option, from netip.Addr, now time.Time) (state State, renew bool) {
+// verify checks an option, and reports whether the client needs a new cookie.
+func (s *secretPair) verify(o Option, from netip.Addr, now time.Time) (state State, renew bool) {
 	client, server := o[:clientCookieSize], o[clientCookieSize:]
 	switch {
 	case len(server) == 0:
@@ -73,7 +73,7 @@ func (s *secretPair) judge(o Option, from netip.Addr, now time.Time) (state Stat
 	case len(server) != serverCookieSize || server[0] != 1:
 		return Bad, true
 	}
-	// The difference is one of serial numbers, which the year 2106 does not end (RFC 9018 section 4.3).
+	// Serial number arithmetic keeps working after the year 2106 (RFC 9018 section 4.3).
 	age := time.Duration(int32(uint32(now.Unix())-binary.BigEndian.Uint32(server[4:]))) * time.Second
 	if age > maxAge || age < -maxAhead {
 		return Bad, true
@@ -93,7 +93,7 @@ func matches(secret [16]byte, client, server []byte, from netip.Addr) bool {
 	return subtle.ConstantTimeCompare(want[:], server[8:]) == 1
 }
 
-// hash hashes the client's cookie, the clear part of the server's and the client's address.
+// hash hashes the client cookie, the server cookie's first eight bytes and the client's address.
 func hash(secret [16]byte, client, clear []byte, from netip.Addr) uint64 {
 	var b [clientCookieSize + 8 + 16]byte
 	in := append(append(b[:0], client...), clear...)
@@ -107,28 +107,28 @@ func hash(secret [16]byte, client, clear []byte, from netip.Addr) uint64 {
 	return siphash.Sum64(secret, in)
 }
 
-// Checker checks cookies and makes new ones. It holds the secrets of one server and replaces them in time. They are drawn
-// anew at each start: a cookie of an earlier run is a bad one and gets a good one in return.
+// Checker verifies and creates cookies, and rotates its secrets. Secrets are not saved. After a restart an old cookie
+// is Bad, and its client gets a new one.
 type Checker struct {
-	secrets atomic.Pointer[secretPair]
-	turning sync.Mutex
+	secrets  atomic.Pointer[secretPair]
+	rotating sync.Mutex
 }
 
-// New returns a Checker with a secret of its own.
+// New returns a Checker with a random secret.
 func New(now time.Time) *Checker {
 	c := new(Checker)
 	c.secrets.Store(&secretPair{current: newSecret(), since: now})
 	return c
 }
 
-// at returns the secrets for a moment. The first query after their time makes the new ones.
+// at returns the current secrets. It rotates them if they are due.
 func (c *Checker) at(now time.Time) *secretPair {
 	s := c.secrets.Load()
 	if now.Sub(s.since) < secretAge {
 		return s
 	}
-	c.turning.Lock()
-	defer c.turning.Unlock()
+	c.rotating.Lock()
+	defer c.rotating.Unlock()
 	if s = c.secrets.Load(); now.Sub(s.since) >= secretAge {
 		s = &secretPair{current: newSecret(), previous: s.current, since: now}
 		c.secrets.Store(s)
@@ -137,15 +137,14 @@ func (c *Checker) at(now time.Time) *secretPair {
 }
 
 func newSecret() (s [16]byte) {
-	_, _ = rand.Read(s[:]) // never fails: it ends the process rather than return an error
+	_, _ = rand.Read(s[:]) // never returns an error
 	return s
 }
 
-// Answer judges a query's option and returns the option of the reply: the client's cookie
-// and a server cookie that is good for a while.
+// Answer verifies a query's option and returns the option for the reply, which has a valid server cookie.
 func (c *Checker) Answer(o Option, from netip.Addr, now time.Time) (State, []byte) {
 	secrets := c.at(now)
-	state, renew := secrets.judge(o, from, now)
+	state, renew := secrets.verify(o, from, now)
 	if !renew {
 		return state, o
 	}

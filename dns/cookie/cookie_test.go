@@ -68,7 +68,7 @@ func TestCookieVectors(t *testing.T) {
 	}
 	// The hash of A.3 is good: only its age is not.
 	s := secretPair{current: secret(t, first)}
-	state, _ := s.judge(unhex(t, "fc93fc62807ddb8601abcdef5cf78f71a314227b6679ebf5"), netip.MustParseAddr("203.0.113.203"), time.Unix(1559728000, 0))
+	state, _ := s.verify(unhex(t, "fc93fc62807ddb8601abcdef5cf78f71a314227b6679ebf5"), netip.MustParseAddr("203.0.113.203"), time.Unix(1559728000, 0))
 	if state != Good {
 		t.Errorf("A.3 in its time: state %d", state)
 	}

@@ -9,65 +9,67 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Book keeps the signatures of record sets by what they sign. A set that changes has another place, and one that comes back has its old
-// signatures. Safe for concurrent use.
-type Book struct {
-	mu        sync.Mutex
-	known     generations // sets that the catalog or the configuration has
-	madeUp    generations // sets that anybody can bring about by asking
-	forKnown  allowance
-	forMadeUp allowance
+// SignatureCache caches signatures by the content of the RRset, and limits the CPU time spent on signing. An RRset that
+// changes and changes back finds its old signatures. It is safe for concurrent use.
+type SignatureCache struct {
+	mu              sync.Mutex
+	known           generations // RRsets from the catalog or the configuration
+	synthetic       generations // RRsets that clients can invent
+	knownBudget     cpuBudget
+	syntheticBudget cpuBudget
 }
 
-// How many sets are kept: about 600 bytes each.
+// The cache sizes in RRsets. Each takes about 600 bytes.
 const (
-	keptKnown  = 1 << 15
-	keptMadeUp = 1 << 12
+	maxKnown     = 1 << 15
+	maxSynthetic = 1 << 12
 )
 
-// NewBook returns an empty book. Of the processors' time, signatures of sets that anybody can make up take an eighth at most.
-func NewBook() *Book {
+// NewSignatureCache returns an empty cache. Signing may use half of the CPU time for known RRsets, and an eighth for
+// synthetic ones.
+func NewSignatureCache() *SignatureCache {
 	processors := float64(runtime.GOMAXPROCS(0))
-	return &Book{
-		known: generations{most: keptKnown}, madeUp: generations{most: keptMadeUp},
-		forKnown: allowance{share: processors / 2}, forMadeUp: allowance{share: processors / 8},
+	return &SignatureCache{
+		known: generations{capacity: maxKnown}, synthetic: generations{capacity: maxSynthetic},
+		knownBudget: cpuBudget{share: processors / 2}, syntheticBudget: cpuBudget{share: processors / 8},
 	}
 }
 
-// ErrBusy says that signatures have taken all the time that they may.
+// ErrBusy means that the CPU budget for signing is exhausted.
 var ErrBusy = errors.New("too many signatures are requested")
 
-// Set is a record set and what is to be known for its signature.
+// Set is an RRset to be signed.
 type Set struct {
 	Records []dns.RR // of one owner, type and TTL
 	Zone    string
-	// MadeUp says that anybody can bring about such sets without end.
-	MadeUp bool
-	// AnySerial is for the SOA record of a negative answer, which only says for how long that holds: it may have the serial of before.
+	// Synthetic marks RRsets that clients can invent without limit.
+	Synthetic bool
+	// AnySerial is for the SOA record of a negative answer. Only its TTLs matter there, so a cached record with an
+	// older serial may be used.
 	AnySerial bool
 }
 
 // Signed is a record set with its signatures.
 type Signed struct {
 	Records, Signatures []dns.RR
-	Renew               time.Time // from when on others should be made
+	Renew               time.Time // when new signatures should be made
 	begins, expires     time.Time
 	tag                 uint16
 }
 
-// Kept returns a set with the signatures that are kept of it, nil if there are none that hold.
-func (b *Book) Kept(k *Keys, s Set, now time.Time) *Signed {
-	place, err := placeOf(s)
+// Lookup returns the RRset with its cached signatures, or nil if there are no valid ones.
+func (b *SignatureCache) Lookup(k *Keys, s Set, now time.Time) *Signed {
+	id, err := keyOf(s)
 	if err != nil {
 		return nil
 	}
 	b.mu.Lock()
-	found := b.known.find(place)
+	found := b.known.find(id)
 	if found == nil {
-		found = b.madeUp.find(place)
+		found = b.synthetic.find(id)
 	}
 	b.mu.Unlock()
-	// Signatures of a clock that was ahead begin in the future.
+	// If the clock was ahead when they were made, the signatures are not valid yet.
 	if found == nil || found.tag != k.keys[k.active].tag || now.Before(found.begins) || !now.Before(found.expires) {
 		return nil
 	}
@@ -79,18 +81,18 @@ func (b *Book) Kept(k *Keys, s Set, now time.Time) *Signed {
 	return &of
 }
 
-// Admits reports whether an answer may be begun that needs the signature of a set that anybody can bring about. It costs next to nothing.
-func (b *Book) Admits(now time.Time) bool { return b.forMadeUp.admits(now) }
+// Admits reports whether there is budget to start an answer that needs a synthetic RRset signed. It is cheap.
+func (b *SignatureCache) Admits(now time.Time) bool { return b.syntheticBudget.admits(now) }
 
-// Sign returns a set with signatures: those kept, or new ones if it is time for that.
-func (b *Book) Sign(k *Keys, s Set, now time.Time) (*Signed, error) {
-	kept := b.Kept(k, s, now)
+// Sign returns the RRset with cached signatures, or with new ones if those are missing or due for renewal.
+func (b *SignatureCache) Sign(k *Keys, s Set, now time.Time) (*Signed, error) {
+	kept := b.Lookup(k, s, now)
 	if kept != nil && now.Before(kept.Renew) {
 		return kept, nil
 	}
-	from := &b.forKnown
-	if s.MadeUp {
-		from = &b.forMadeUp
+	from := &b.knownBudget
+	if s.Synthetic {
+		from = &b.syntheticBudget
 	}
 	reserved, ok := from.take(now)
 	if !ok {
@@ -105,23 +107,24 @@ func (b *Book) Sign(k *Keys, s Set, now time.Time) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.keep(k, s, signatures)
+	return b.store(k, s, signatures)
 }
 
-// Learn keeps the signatures of a server's reply, for an agent that has no private keys. What is not signed with the active key is passed over.
-func (b *Book) Learn(k *Keys, reply *dns.Msg, now time.Time) {
+// Learn caches the signatures in a server's reply, for an agent without private keys. It ignores RRsets that do not
+// verify with the active key.
+func (b *SignatureCache) Learn(k *Keys, reply *dns.Msg, now time.Time) {
 	b.learn(k, reply.Answer, false, now)
 	b.learn(k, reply.Ns, true, now)
 	b.learn(k, reply.Extra, false, now)
 }
 
-func (b *Book) learn(k *Keys, section []dns.RR, authority bool, now time.Time) {
+func (b *SignatureCache) learn(k *Keys, section []dns.RR, authority bool, now time.Time) {
 	for _, rr := range section {
 		sig, ok := rr.(*dns.RRSIG)
 		if !ok || sig.KeyTag != k.keys[k.active].tag || !sig.ValidityPeriod(now) {
 			continue
 		}
-		s := Set{Zone: sig.SignerName, MadeUp: sig.TypeCovered == dns.TypeNSEC, AnySerial: authority && sig.TypeCovered == dns.TypeSOA}
+		s := Set{Zone: sig.SignerName, Synthetic: sig.TypeCovered == dns.TypeNSEC, AnySerial: authority && sig.TypeCovered == dns.TypeSOA}
 		var signatures []dns.RR
 		for _, rr := range section {
 			switch of, isSig := rr.(*dns.RRSIG); {
@@ -133,35 +136,36 @@ func (b *Book) learn(k *Keys, section []dns.RR, authority bool, now time.Time) {
 			}
 		}
 		if len(s.Records) > 0 && b.verify(k, sig, s, now) {
-			_, _ = b.keep(k, s, signatures) // fails for what cannot be packed, which did not come in a message
+			_, _ = b.store(k, s, signatures) // fails only for records that cannot be packed, and these were just unpacked
 		}
 	}
 }
 
-// verify reports whether a signature is good. To find that out takes as long as to make one.
-func (b *Book) verify(k *Keys, sig *dns.RRSIG, s Set, now time.Time) bool {
-	if !s.MadeUp {
+// verify reports whether a signature is valid. That costs as much as signing, so synthetic RRsets use the budget.
+func (b *SignatureCache) verify(k *Keys, sig *dns.RRSIG, s Set, now time.Time) bool {
+	if !s.Synthetic {
 		return sig.Verify(k.keys[k.active].at(sig.SignerName), s.Records) == nil
 	}
-	reserved, ok := b.forMadeUp.take(now)
+	reserved, ok := b.syntheticBudget.take(now)
 	if !ok {
 		return false
 	}
 	began := time.Now()
 	err := sig.Verify(k.keys[k.active].at(sig.SignerName), s.Records)
-	b.forMadeUp.took(reserved, time.Since(began))
+	b.syntheticBudget.took(reserved, time.Since(began))
 	return err == nil
 }
 
-func (b *Book) keep(k *Keys, s Set, signatures []dns.RR) (*Signed, error) {
-	place, err := placeOf(s)
+func (b *SignatureCache) store(k *Keys, s Set, signatures []dns.RR) (*Signed, error) {
+	id, err := keyOf(s)
 	if err != nil {
 		return nil, err
 	}
 	of := &Signed{Records: s.Records, Signatures: signatures, tag: k.keys[k.active].tag}
 	for _, rr := range signatures {
 		sig := rr.(*dns.RRSIG)
-		// Times of signatures count modulo 2^32 seconds (RFC 4034 section 3.1.5). These are ours, and near.
+		// Signature times are modulo 2^32 seconds (RFC 4034 section 3.1.5). These are our own and recent, so wraparound
+		// is ignored.
 		begins, ends := time.Unix(int64(sig.Inception), 0), time.Unix(int64(sig.Expiration), 0)
 		if of.expires.IsZero() || ends.Before(of.expires) {
 			of.expires, of.Renew = ends, begins.Add(ends.Sub(begins)/2)
@@ -172,17 +176,17 @@ func (b *Book) keep(k *Keys, s Set, signatures []dns.RR) (*Signed, error) {
 	}
 	kept := *of
 	if !s.AnySerial {
-		kept.Records = nil // the place says what they are
+		kept.Records = nil // the key identifies them
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.shelf(s).keep(place, &kept)
+	b.partition(s).store(id, &kept)
 	return of, nil
 }
 
-func (b *Book) shelf(s Set) *generations {
-	if s.MadeUp {
-		return &b.madeUp
+func (b *SignatureCache) partition(s Set) *generations {
+	if s.Synthetic {
+		return &b.synthetic
 	}
 	return &b.known
 }

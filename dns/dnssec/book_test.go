@@ -40,7 +40,7 @@ func newKeys(t *testing.T) *Keys {
 
 func TestBook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k, b := newKeys(t), NewBook()
+		k, b := newKeys(t), NewSignatureCache()
 		two := records(t, "web.consul. 0 IN A 10.0.0.1", "web.consul. 0 IN A 10.0.0.2")
 		sign := func(s Set) *Signed {
 			t.Helper()
@@ -69,7 +69,7 @@ func TestBook(t *testing.T) {
 		if again := sign(Set{Records: two, Zone: "consul."}); again.Signatures[0] == first.Signatures[0] {
 			t.Error("a signature was not renewed after half of its time")
 		}
-		if newKeys := newKeys(t); b.Kept(newKeys, Set{Records: two, Zone: "consul."}, time.Now()) != nil {
+		if newKeys := newKeys(t); b.Lookup(newKeys, Set{Records: two, Zone: "consul."}, time.Now()) != nil {
 			t.Error("a signature of another key is used")
 		}
 	})
@@ -92,9 +92,9 @@ func TestLearn(t *testing.T) {
 		{"a set with a record too many", slices.Concat(set, forged, sigs), false},
 		{"a set without signature", set, false},
 	} {
-		b := NewBook()
+		b := NewSignatureCache()
 		b.Learn(k, &dns.Msg{Answer: c.reply}, time.Now())
-		if got := b.Kept(k, Set{Records: set, Zone: "consul."}, time.Now()) != nil; got != c.want {
+		if got := b.Lookup(k, Set{Records: set, Zone: "consul."}, time.Now()) != nil; got != c.want {
 			t.Errorf("%s: kept %v, want %v", c.what, got, c.want)
 		}
 	}
@@ -102,16 +102,16 @@ func TestLearn(t *testing.T) {
 
 // Names that do not exist must not take the time that signatures of services need.
 func TestMadeUpNamesAreBounded(t *testing.T) {
-	k, b := newKeys(t), NewBook()
+	k, b := newKeys(t), NewSignatureCache()
 	now := time.Now() // which stands still, so nothing is refilled
-	b.forMadeUp.each = time.Millisecond
+	b.syntheticBudget.each = time.Millisecond
 	signed := 0
 	for i := 0; ; i++ {
-		denied, err := Deny("n"+time.Duration(i).String()+".consul.", "consul.", "consul.", 0)
+		denied, err := DenyName("n"+time.Duration(i).String()+".consul.", "consul.", "consul.", 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = b.Sign(k, Set{Records: denied[:1], Zone: "consul.", MadeUp: true}, now)
+		_, err = b.Sign(k, Set{Records: denied[:1], Zone: "consul.", Synthetic: true}, now)
 		if errors.Is(err, ErrBusy) {
 			break
 		}
@@ -130,7 +130,7 @@ func TestMadeUpNamesAreBounded(t *testing.T) {
 
 // A clock that was ahead, as those of machines may be that have just started, leaves signatures that do not hold yet.
 func TestClockSetBack(t *testing.T) {
-	k, b, now := newKeys(t), NewBook(), time.Now()
+	k, b, now := newKeys(t), NewSignatureCache(), time.Now()
 	set := Set{Records: records(t, "web.consul. 0 IN A 10.0.0.1"), Zone: "consul."}
 	if _, err := b.Sign(k, set, now.Add(24*time.Hour)); err != nil {
 		t.Fatal(err)

@@ -5,48 +5,49 @@ import (
 	"time"
 )
 
-// generations keep what was used lately: when the young one is full it becomes the old one, and what nobody asked for since is dropped.
+// generations is an approximate LRU cache. When the young map is full it replaces the old one. A hit in the old map
+// copies the entry to the young one.
 type generations struct {
-	most       int // of both
-	young, old map[place]*Signed
+	capacity   int // entries in both maps
+	young, old map[setKey]*Signed
 }
 
-func (g *generations) find(at place) *Signed {
+func (g *generations) find(at setKey) *Signed {
 	if s := g.young[at]; s != nil {
 		return s
 	}
 	s := g.old[at]
 	if s != nil {
-		g.keep(at, s)
+		g.store(at, s)
 	}
 	return s
 }
 
-func (g *generations) keep(at place, s *Signed) {
-	if g.young == nil || len(g.young) >= g.most/2 {
-		g.old, g.young = g.young, make(map[place]*Signed)
+func (g *generations) store(at setKey, s *Signed) {
+	if g.young == nil || len(g.young) >= g.capacity/2 {
+		g.old, g.young = g.young, make(map[setKey]*Signed)
 	}
 	g.young[at] = s
 }
 
-// allowance bounds the processors' time that signatures take. It is measured, so it holds on slow machines, and when the machine has
-// other things to do there are fewer signatures.
-type allowance struct {
-	share float64 // of one processor, so it may be above 1
+// cpuBudget is a token bucket for the time spent on signing. It uses measured durations, so a slow or busy machine
+// makes fewer signatures.
+type cpuBudget struct {
+	share float64 // refill rate in processors; may exceed 1
 
 	mu   sync.Mutex
 	left time.Duration
 	last time.Time
-	each time.Duration // what a signature takes, about
+	each time.Duration // moving average of a signature's duration
 
-	admitted time.Time // when the last answer was begun while time was short
+	admitted time.Time // last admission while the budget was low
 }
 
-// atOnce is how much may be taken at once after a rest.
-const atOnce = 200 * time.Millisecond
+// maxBurst is the size of the bucket.
+const maxBurst = 200 * time.Millisecond
 
-// take reserves time for another signature, or reports that there is none.
-func (a *allowance) take(now time.Time) (reserved time.Duration, ok bool) {
+// take reserves time for one signature. ok is false if the budget is exhausted.
+func (a *cpuBudget) take(now time.Time) (reserved time.Duration, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.refill(now)
@@ -57,24 +58,24 @@ func (a *allowance) take(now time.Time) (reserved time.Duration, ok bool) {
 	return a.each, true
 }
 
-func (a *allowance) refill(now time.Time) {
+func (a *cpuBudget) refill(now time.Time) {
 	if a.last.IsZero() {
-		a.left = atOnce
+		a.left = maxBurst
 	} else if passed := now.Sub(a.last); passed > 0 {
-		a.left = min(a.left+time.Duration(float64(min(passed, time.Second))*a.share), atOnce)
+		a.left = min(a.left+time.Duration(float64(min(passed, time.Second))*a.share), maxBurst)
 	}
 	if a.last.Before(now) {
 		a.last = now
 	}
 }
 
-// admits reports whether it makes sense to begin with an answer that needs a signature. When time is short, answers are begun no more
-// often than there is time for one: each of the others would be work for nothing.
-func (a *allowance) admits(now time.Time) bool {
+// admits reports whether to start an answer that needs a signature. When the budget is low, it admits answers only at
+// the refill rate, because the work on any others would be wasted.
+func (a *cpuBudget) admits(now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.refill(now)
-	if a.left > atOnce/2 {
+	if a.left > maxBurst/2 {
 		return true
 	}
 	if a.left <= 0 || float64(now.Sub(a.admitted))*a.share < float64(a.each) {
@@ -84,8 +85,8 @@ func (a *allowance) admits(now time.Time) bool {
 	return true
 }
 
-// took settles what a signature has really taken.
-func (a *allowance) took(reserved, d time.Duration) {
+// took corrects a reservation by the measured duration.
+func (a *cpuBudget) took(reserved, d time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.left -= d - reserved

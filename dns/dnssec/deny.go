@@ -6,9 +6,9 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Deny returns NSEC records that say that a name of a zone and all below it do not exist, and that no wildcard stands in for it (RFC 4470).
-// The name stands right below encloser, which exists. They cover hardly more than the two names.
-func Deny(name, encloser, zone string, ttl uint32) ([]dns.RR, error) {
+// DenyName returns minimally covering NSEC records (RFC 4470). They prove that a name and all names below it do not
+// exist, and that no wildcard matches. name must be a child of encloser, which exists.
+func DenyName(name, encloser, zone string, ttl uint32) ([]dns.RR, error) {
 	own, err := wireOf(name)
 	if err != nil {
 		return nil, err
@@ -27,16 +27,16 @@ func Deny(name, encloser, zone string, ttl uint32) ([]dns.RR, error) {
 		if len(out) == 1 && bytes.Equal(own, wildcard) {
 			break
 		}
-		first, next := before(denied), after(denied)
+		first, next := predecessor(denied), successor(denied)
 		if !bytes.HasSuffix(next, apex) {
-			next = apex // the last name of a zone is followed by the first
+			next = apex // the last NSEC record points back to the apex
 		}
 		record, err := nsec(first, next, ttl)
 		if err != nil {
 			return nil, err
 		}
 		record.TypeBitMap = []uint16{dns.TypeRRSIG, dns.TypeNSEC}
-		if bytes.Equal(first, parent) { // which exists
+		if bytes.Equal(first, parent) { // the parent exists
 			record.TypeBitMap = typesBut(0, bytes.Equal(parent, apex))
 		}
 		out = append(out, record)
@@ -44,16 +44,16 @@ func Deny(name, encloser, zone string, ttl uint32) ([]dns.RR, error) {
 	return out, nil
 }
 
-// Lack returns the NSEC record that says that a name has no records of a type. It lists all other types that names of ours can have: a type
-// too many only makes resolvers ask, one too few would deny records that exist.
-func Lack(name string, qtype uint16, apex bool, ttl uint32) (dns.RR, error) {
+// DenyType returns the NSEC record that proves that a name has no records of a type. It lists all other possible types.
+// An extra type only costs resolvers a query, while a missing one would deny existing records.
+func DenyType(name string, qtype uint16, apex bool, ttl uint32) (dns.RR, error) {
 	own, err := wireOf(name)
 	if err != nil {
 		return nil, err
 	}
 	next := join([]byte{0}, own)
 	if len(next) > maxName {
-		next = after(own) // nothing fits below the name
+		next = successor(own) // the name is too long to have children
 	}
 	record, err := nsec(own, next, ttl)
 	if err != nil {
@@ -63,26 +63,26 @@ func Lack(name string, qtype uint16, apex bool, ttl uint32) (dns.RR, error) {
 	return record, nil
 }
 
-// lastType is the last type that is listed. Dynamic updates may bring any, but nobody uses those above.
+// lastType is the highest type that is listed. Dynamic updates can add higher ones, but those are not in use.
 const lastType = dns.TypeAMTRELAY
 
-// typesBut returns the types that a name may have, in their order, but for one.
+// typesBut returns the types that a name can have, in order, without qtype.
 func typesBut(qtype uint16, apex bool) []uint16 {
 	out := make([]uint16, 0, 128)
 	for t := dns.TypeA; t <= lastType; t++ {
 		switch t {
 		case qtype:
 			continue
-		case dns.TypeNS, dns.TypeSOA, dns.TypeDNSKEY: // elsewhere they would make the name a delegation
+		case dns.TypeNS, dns.TypeSOA, dns.TypeDNSKEY: // below the apex they would mean a delegation
 			if !apex {
 				continue
 			}
-		case dns.TypeCNAME, dns.TypeDNAME: // a name with one of these is answered by it
+		case dns.TypeCNAME, dns.TypeDNAME: // a name with one of these would have been answered with it
 			continue
 		case dns.TypeMD, dns.TypeMF, dns.TypeNXT, dns.TypeOPT, dns.TypeDS, dns.TypeNSEC3, dns.TypeNSEC3PARAM, dns.TypeCDS, dns.TypeCDNSKEY:
 			continue
 		}
-		if t < 128 || t > 255 { // those between are for questions
+		if t < 128 || t > 255 { // 128 to 255 are meta types
 			out = append(out, t)
 		}
 	}

@@ -50,7 +50,7 @@ func TestDeny(t *testing.T) {
 		{full + "." + full + "." + full + "." + full[:53] + ".consul.", full + "." + full + "." + full[:53] + ".consul.", "consul.", []string{"a.consul."}, "", ""},
 		{"9.1.0.10.in-addr.arpa.", "1.0.10.in-addr.arpa.", "10.in-addr.arpa.", []string{"8.1.0.10.in-addr.arpa.", "90.1.0.10.in-addr.arpa.", "10.1.0.10.in-addr.arpa."}, "", ""},
 	} {
-		records, err := Deny(c.name, c.encloser, c.zone, 7)
+		records, err := DenyName(c.name, c.encloser, c.zone, 7)
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -99,7 +99,7 @@ func TestLack(t *testing.T) {
 			[]uint16{dns.TypeAAAA, dns.TypeCNAME, dns.TypeDNAME, dns.TypeNS, dns.TypeSOA, dns.TypeDNSKEY, dns.TypeDS, dns.TypeANY}},
 		{"consul.", dns.TypeA, true, []uint16{dns.TypeAAAA, dns.TypeNS, dns.TypeSOA, dns.TypeDNSKEY, dns.TypeNSEC}, []uint16{dns.TypeA, dns.TypeCNAME, dns.TypeDS}},
 	} {
-		rr, err := Lack(c.name, c.qtype, c.apex, 5)
+		rr, err := DenyType(c.name, c.qtype, c.apex, 5)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,6 @@
-// Package dnssec signs record sets and proves that names and records do not exist, while the question waits (RFC 4034, 4035, 4470).
+// Package dnssec signs RRsets online and proves that names and types do not exist (RFC 4034, RFC 4035, RFC 4470).
 //
-// One key does it all. A second one to sign the records would shorten the time for which a stolen key is of use where a parent zone
-// can name a new key within a day. Zones like consul have no parent. Every resolver holds the key itself as its trust anchor, so a
-// second key would only be one more thing to lose.
+// It uses a single key for everything. A separate zone signing key limits the use of a stolen key only if a parent zone
+// can publish a new one quickly. Zones like consul have no parent: every resolver has the key as its trust anchor. So a
+// second key would only be one more secret to lose.
 package dnssec

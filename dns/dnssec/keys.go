@@ -16,7 +16,7 @@ import (
 	"muster/catalog/zonekeys"
 )
 
-// Keys are the keys of the zones, ready for use. Those of client agents have no private part.
+// Keys are the parsed keys of the zones. On client agents they have no private part.
 type Keys struct {
 	set    *zonekeys.Set
 	keys   []key
@@ -32,7 +32,7 @@ type key struct {
 
 const flagsOfKey = dns.ZONE | dns.SEP
 
-// NewKey makes a key.
+// NewKey generates an ECDSA P-256 key.
 func NewKey(now time.Time) (zonekeys.Key, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -46,14 +46,14 @@ func NewKey(now time.Time) (zonekeys.Key, error) {
 	if err != nil {
 		return zonekeys.Key{}, fmt.Errorf("encode a key: %w", err)
 	}
-	// RFC 6605 leaves out the octet that says that the point is not compressed.
+	// RFC 6605 omits the byte that marks an uncompressed point.
 	return zonekeys.Key{Created: now, Public: point[1:], Private: der}, nil
 }
 
 func parsePrivate(der []byte) (*ecdsa.PrivateKey, error) {
 	parsed, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
-		return nil, errors.New("the private key is not in PKCS #8") // the parser's error may show parts of it
+		return nil, errors.New("the private key is not in PKCS #8") // the parser's error could reveal key material
 	}
 	private, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok || private.Curve != elliptic.P256() {
@@ -62,7 +62,7 @@ func parsePrivate(der []byte) (*ecdsa.PrivateKey, error) {
 	return private, nil
 }
 
-// Load makes a set of keys ready for use.
+// Load parses a set of keys.
 func Load(set *zonekeys.Set) (*Keys, error) {
 	k := &Keys{set: set, active: -1}
 	for i, from := range set.Keys {
@@ -107,7 +107,7 @@ func (k *key) at(zone string) *dns.DNSKEY {
 	return &record
 }
 
-// Anchor is what resolvers are told to trust for a zone.
+// Anchor is a trust anchor for resolvers.
 type Anchor struct {
 	Zone   string
 	Tag    uint16
@@ -116,7 +116,7 @@ type Anchor struct {
 	DNSKEY string // the data of the DNSKEY record
 }
 
-// Anchors returns the trust anchors of a zone. There is none for a key that is revoked.
+// Anchors returns a zone's trust anchors, one per key that is not revoked.
 func (k *Keys) Anchors(zone string) []Anchor {
 	var out []Anchor
 	for i := range k.keys {

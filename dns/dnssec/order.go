@@ -6,7 +6,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Names here are in wire form and lower case. Their canonical order (RFC 4034 section 6.1) compares labels from the right, octet by octet.
+// Names in these functions are lower case and in wire format. The canonical order (RFC 4034 section 6.1) compares
+// labels from the right, byte by byte.
 
 const (
 	maxName  = 255
@@ -19,18 +20,19 @@ func wireOf(name string) ([]byte, error) {
 	return wire[:end], err
 }
 
-// before returns a name that stands before another one and its siblings that end in no octet 255: nothing of ours lies between.
-func before(name []byte) []byte {
+// predecessor returns a name that sorts shortly before name. Only names with a label that ends in byte 255 lie between
+// them, and we have none.
+func predecessor(name []byte) []byte {
 	size := int(name[0])
 	label, rest := bytes.Clone(name[1:1+size]), name[1+size:]
 	last := label[size-1]
 	switch {
 	case last == 0 && size == 1:
-		return rest // the first name below its parent
+		return rest // name is its parent's first child
 	case last == 0:
-		return below(label[:size-1], rest)
+		return lastBelow(label[:size-1], rest)
 	case last == '[':
-		last = '@' // upper case counts as lower
+		last = '@' // skip the upper-case letters, which sort as lower case
 	default:
 		last--
 	}
@@ -38,11 +40,11 @@ func before(name []byte) []byte {
 	if size < maxLabel && len(name) < maxName {
 		return join(append(label, 0xff), rest)
 	}
-	return below(label, rest)
+	return lastBelow(label, rest)
 }
 
-// below returns the last name below a label, or the label's own name if nothing fits there.
-func below(label, rest []byte) []byte {
+// lastBelow returns a late name below a label, or the label's own name if it is too long to have children.
+func lastBelow(label, rest []byte) []byte {
 	own := join(label, rest)
 	if len(own)+2 > maxName {
 		return own
@@ -50,8 +52,8 @@ func below(label, rest []byte) []byte {
 	return join([]byte{0xff}, own)
 }
 
-// after returns the name that follows another one and all below that. It is empty when there is none before the root's end.
-func after(name []byte) []byte {
+// successor returns the first name after name and all its descendants, or nil if there is none.
+func successor(name []byte) []byte {
 	size := int(name[0])
 	if size == 0 {
 		return nil
@@ -62,7 +64,7 @@ func after(name []byte) []byte {
 	}
 	label = bytes.TrimRight(label, "\xff")
 	if len(label) == 0 {
-		return after(rest)
+		return successor(rest)
 	}
 	last := &label[len(label)-1]
 	if *last++; *last == 'A' {

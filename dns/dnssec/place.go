@@ -7,17 +7,17 @@ import (
 	"github.com/miekg/dns"
 )
 
-// place is where the signatures of a set are: a hash of its records, in whatever order they stand.
-type place [sha256.Size]byte
+// setKey is the cache key of an RRset: a hash of its records that ignores their order.
+type setKey [sha256.Size]byte
 
-func placeOf(s Set) (place, error) {
+func keyOf(s Set) (setKey, error) {
 	packed := make([]string, len(s.Records))
 	var room [512]byte
 	for i, rr := range s.Records {
 		if soa, ok := rr.(*dns.SOA); ok && s.AnySerial {
-			any := *soa
-			any.Serial = 0
-			rr = &any
+			withoutSerial := *soa
+			withoutSerial.Serial = 0
+			rr = &withoutSerial
 		}
 		buf := room[:]
 		if need := dns.Len(rr) + 1; need > len(buf) {
@@ -25,7 +25,7 @@ func placeOf(s Set) (place, error) {
 		}
 		end, err := dns.PackRR(rr, buf, 0, nil, false)
 		if err != nil {
-			return place{}, err
+			return setKey{}, err
 		}
 		packed[i] = string(buf[:end])
 	}
@@ -38,5 +38,5 @@ func placeOf(s Set) (place, error) {
 	for _, p := range packed {
 		h.Write([]byte(p))
 	}
-	return place(h.Sum(nil)), nil
+	return setKey(h.Sum(nil)), nil
 }

@@ -8,18 +8,17 @@ import (
 )
 
 const (
-	// Validity is how long a signature holds. Somebody on the path can show an old answer again for as long, and client agents
-	// that lose all servers can go on with what they keep for at least half of it.
+	// Validity is how long a signature is valid. An on-path attacker can replay an old answer for that long. A client
+	// agent that loses all servers can use its cached signatures for at least half of it.
 	Validity = 4 * 24 * time.Hour
-	// early is how far the clock of a resolver may be behind ours.
-	early = time.Hour
+	// clockSkew is how far a resolver's clock may be behind ours.
+	clockSkew = time.Hour
 )
 
-// errNoPrivate is for agents that have no private keys.
 var errNoPrivate = errors.New("this agent has no private key")
 
-// Sign returns the signatures of a record set of a zone: of the active key, and of all keys for the set of the keys. The records have one owner,
-// type and TTL. Names in them must be spelled as they go out, in lower case below the zone.
+// Sign signs an RRset with the active key, or with all keys if it is the DNSKEY set. The records must have the same
+// owner, type and TTL. Names must be spelled as they will be sent, in lower case below the zone.
 func (k *Keys) Sign(set []dns.RR, zone string, now time.Time) ([]dns.RR, error) {
 	head := set[0].Header()
 	name := head.Name
@@ -35,7 +34,7 @@ func (k *Keys) Sign(set []dns.RR, zone string, now time.Time) ([]dns.RR, error) 
 		sig := &dns.RRSIG{
 			Hdr:       dns.RR_Header{Name: name, Rrtype: dns.TypeRRSIG, Class: dns.ClassINET, Ttl: head.Ttl},
 			Algorithm: dns.ECDSAP256SHA256, KeyTag: k.keys[i].tag, SignerName: zone,
-			Inception: uint32(now.Add(-early).Unix()), Expiration: uint32(now.Add(Validity).Unix()),
+			Inception: uint32(now.Add(-clockSkew).Unix()), Expiration: uint32(now.Add(Validity).Unix()),
 		}
 		if err := sig.Sign(k.keys[i].private, set); err != nil {
 			return nil, err
@@ -46,7 +45,8 @@ func (k *Keys) Sign(set []dns.RR, zone string, now time.Time) ([]dns.RR, error) 
 	return out, nil
 }
 
-// withLiteralOwner returns a set for miekg/dns to sign. That takes each owner for a wildcard that begins with an asterisk, also "*web.consul.".
+// withLiteralOwner escapes a leading asterisk in the owner. miekg/dns would otherwise sign a name like "*web.consul."
+// as a wildcard.
 func withLiteralOwner(set []dns.RR) []dns.RR {
 	name := set[0].Header().Name
 	if len(name) < 2 || name[0] != '*' || name[1] == '.' {

@@ -12,8 +12,8 @@ import (
 	"muster/dns"
 )
 
-// Case is a question and the reply expected. Records are zone text, one a line;
-// a missing TTL means 0, a missing class IN. Their order does not matter.
+// Case is a query and the expected reply. Records are in zone file format, one per line, in any order. The default TTL
+// is 0 and the default class is IN.
 type Case struct {
 	Name string // of the subtest; empty: Ask
 	Ask  string // "NAME TYPE" or "NAME TYPE CLASS"
@@ -23,11 +23,11 @@ type Case struct {
 	EDNS string // OPT of the query: size, then "do", "nsid", "ecs=PREFIX", "v=N", "unknown"; empty: none
 
 	Rcode  string // empty: NOERROR
-	Flags  string // of the reply beside qr; empty: "aa"; "-": none
+	Flags  string // reply flags other than qr; empty: "aa"; "-": none
 	Answer string
 	Ns     string
 	Extra  string // without OPT
-	// Pick expects that many of Answer's records, whichever, instead of all.
+	// Pick expects any Pick of Answer's records instead of all.
 	Pick int
 	// EDE lists extended errors, "CODE" or "CODE TEXT", joined by "; ". Compared when EDNS is set.
 	EDE string
@@ -149,7 +149,7 @@ func same(t *testing.T, section string, want, got []string) {
 // Records parses zone text into the sorted texts of its records.
 func Records(t testing.TB, zone string) []string {
 	t.Helper()
-	text := "$TTL 0\n" // so that no line takes the TTL of the one above
+	text := "$TTL 0\n" // so that a line does not inherit the previous TTL
 	for line := range strings.SplitSeq(zone, "\n") {
 		text += strings.TrimSpace(line) + "\n" // a leading blank would mean "same owner"
 	}
@@ -200,7 +200,7 @@ func flagsOf(m *mdns.Msg) string {
 	return strings.Join(out, " ")
 }
 
-// EDE returns the extended errors of a reply as Case.EDE has them.
+// EDE returns a reply's extended errors in the format of Case.EDE.
 func EDE(m *mdns.Msg) string {
 	var out []string
 	if o := m.IsEdns0(); o != nil {

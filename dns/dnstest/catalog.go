@@ -82,7 +82,7 @@ func (b *builder) service(node, name string, o parsed) *catalog.Register {
 			i.TaggedAddresses[k] = catalog.ServiceAddress{Address: v}
 		}
 	}
-	i.DNS = b.wishes(o)
+	i.DNS = b.dnsOptions(o)
 	check := &catalog.Check{ID: "service:" + i.ID, ServiceID: i.ID, Status: catalog.Status(o.or("status", "passing"))}
 	if check.Status == catalog.Maintenance {
 		check.ID, check.Status = catalog.ServiceMaintenancePrefix+i.ID, catalog.Critical
@@ -90,8 +90,8 @@ func (b *builder) service(node, name string, o parsed) *catalog.Register {
 	return &catalog.Register{Node: b.nodes[node], Instance: i, Checks: []*catalog.Check{check}}
 }
 
-// wishes is what a service asks of DNS, nil if nothing.
-func (b *builder) wishes(o parsed) *catalog.InstanceDNS {
+// dnsOptions returns an instance's DNS options, or nil if it has none.
+func (b *builder) dnsOptions(o parsed) *catalog.InstanceDNS {
 	b.t.Helper()
 	d := catalog.InstanceDNS{}
 	d.Preset()

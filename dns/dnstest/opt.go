@@ -43,7 +43,7 @@ func optOf(t testing.TB, text string) *mdns.OPT {
 	return o
 }
 
-// limit is the size the reply may have by muster's one rule, with the default configuration.
+// limit returns the size limit of the reply with the default configuration.
 func (c Case) limit() int {
 	if c.TCP {
 		return mdns.MaxMsgSize

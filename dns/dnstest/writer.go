@@ -1,5 +1,5 @@
-// Package dnstest puts questions to a DNS handler in memory and compares its
-// answers with zone text.
+// Package dnstest has fixtures for DNS tests. It builds catalogs from text, queries a handler in memory, and compares
+// the replies with zone file text.
 package dnstest
 
 import (
@@ -12,7 +12,7 @@ import (
 	"muster/dns"
 )
 
-// Writer is a client in memory: it keeps the replies it is sent.
+// Writer is an in-memory client that stores its replies.
 type Writer struct {
 	From    netip.Addr
 	OverUDP bool

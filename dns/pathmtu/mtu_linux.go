@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mtu is the longest packet that goes to an address whole, as far as the system knows; 0: it does not.
+// mtu returns the path MTU to an address as the kernel knows it, or 0.
 func mtu(to netip.Addr) int {
 	const anyPort = 53 // connecting sends nothing
 	to = to.Unmap()

@@ -4,5 +4,5 @@ package pathmtu
 
 import "net/netip"
 
-// mtu is known on Linux alone.
+// mtu returns 0, because the path MTU is read only on Linux.
 func mtu(netip.Addr) int { return 0 }

@@ -1,4 +1,4 @@
-// Package pathmtu remembers how large a message over UDP may be on the way to a client, for the few to whom our usual size does not go in one piece.
+// Package pathmtu remembers the UDP size limit of the few networks whose path MTU is too small for a reply.
 package pathmtu
 
 import (
@@ -11,28 +11,28 @@ import (
 )
 
 const (
-	// life is how long it is remembered what a path takes (RFC 1191 section 6.3): it may have changed.
-	life = 10 * time.Minute
-	// most is how many networks are remembered.
-	most = 1024
+	// lifetime is how long a limit is remembered, because paths change (RFC 1191 section 6.3).
+	lifetime = 10 * time.Minute
+	// maxNetworks limits the table. When it is full, it starts empty again.
+	maxNetworks = 1024
 )
 
-// Paths remembers the networks to which messages of our usual size, or those of a client's own choice, do not go
-// whole. There are hardly ever any, and every reply asks: so it is copied when it changes, and nil while it is empty.
+// Paths holds the size limits by network. Every reply reads it and it is nearly always empty, so it is copied on write
+// and nil while empty.
 type Paths struct {
 	mu    sync.Mutex
 	known atomic.Pointer[map[netip.Prefix]limit]
 }
 
 type limit struct {
-	octets int // of a message over UDP
+	octets int // largest UDP payload
 	until  time.Time
 }
 
-// Any reports whether there are such networks.
+// Any reports whether any limit was learned.
 func (p *Paths) Any() bool { return p.known.Load() != nil }
 
-// Limit returns how much of size octets the way to a client takes.
+// Limit returns size, or the client's limit if that is lower.
 func (p *Paths) Limit(client netip.Addr, size int, now time.Time) int {
 	known := p.known.Load()
 	if known == nil {
@@ -45,7 +45,7 @@ func (p *Paths) Limit(client netip.Addr, size int, now time.Time) int {
 	return min(size, l.octets)
 }
 
-// Learn takes note of a message of size octets that the way to a client did not take, and returns how many it takes.
+// Learn records that a message of size bytes to a client was too large, and returns the new limit.
 func (p *Paths) Learn(client netip.Addr, size int, now time.Time) int {
 	headers := 20 + 8
 	if client.Unmap().Is6() {
@@ -53,30 +53,30 @@ func (p *Paths) Learn(client netip.Addr, size int, now time.Time) int {
 	}
 	octets := min(mtu(client), dns.MaxMsgSize) - headers
 	if octets <= 0 || octets >= size {
-		octets = dns.MinMsgSize // the system does not tell
+		octets = dns.MinMsgSize // the kernel does not know the MTU
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	next := map[netip.Prefix]limit{}
-	if known := p.known.Load(); known != nil && len(*known) < most {
+	if known := p.known.Load(); known != nil && len(*known) < maxNetworks {
 		for key, l := range *known {
 			if now.Before(l.until) {
 				next[key] = l
 			}
 		}
 	}
-	next[network(client)] = limit{octets, now.Add(life)}
+	next[network(client)] = limit{octets, now.Add(lifetime)}
 	p.known.Store(&next)
 	return octets
 }
 
-// network is what clients are remembered by: a /24, or a /56 in IPv6.
+// network returns a client's /24, or its /56 for IPv6.
 func network(client netip.Addr) netip.Prefix {
 	client = client.Unmap()
 	bits := 56
 	if client.Is4() {
 		bits = 24
 	}
-	p, _ := client.Prefix(bits) // no error: the length fits
+	p, _ := client.Prefix(bits) // cannot fail: the length is valid
 	return p
 }

@@ -24,12 +24,12 @@ func TestPaths(t *testing.T) {
 		want   int
 	}{
 		{"127.0.1.1", 1232, 0, 512},
-		{"127.0.1.255", 1232, life, 512},
+		{"127.0.1.255", 1232, lifetime, 512},
 		{"::ffff:127.0.1.2", 1232, 0, 512},
 		{"127.0.1.1", 300, 0, 300},
 		{"127.0.2.1", 1232, 0, 1232},
 		{"::1", 1232, 0, 1232},
-		{"127.0.1.1", 1232, life + time.Second, 1232},
+		{"127.0.1.1", 1232, lifetime + time.Second, 1232},
 	} {
 		if got := p.Limit(netip.MustParseAddr(c.client), c.size, now.Add(c.after)); got != c.want {
 			t.Errorf("%s, %d octets after %v: %d, want %d", c.client, c.size, c.after, got, c.want)
@@ -41,9 +41,9 @@ func TestPaths(t *testing.T) {
 func TestPathsAreBounded(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	var p Paths
-	for i := range most + 1 {
+	for i := range maxNetworks + 1 {
 		p.Learn(netip.AddrFrom4([4]byte{127, byte(i >> 8), byte(i), 1}), 1232, now)
-		if known := len(*p.known.Load()); known != i%most+1 {
+		if known := len(*p.known.Load()); known != i%maxNetworks+1 {
 			t.Fatalf("%d networks known after %d", known, i+1)
 		}
 	}

@@ -1,7 +1,5 @@
-// Package ratelimit limits how many replies over UDP go to one network.
-//
-// A forged source address turns replies into a weapon against its owner. So replies to one network are limited in number, each kind
-// apart: names that do not exist never use up what is there for those that do.
+// Package ratelimit limits the rate of UDP replies to each network, so that queries with a forged source address cannot
+// flood its owner. Each class of reply has its own limit, so NXDOMAIN replies never use up the budget for answers.
 package ratelimit
 
 import (
@@ -14,11 +12,11 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Class is the kind of a reply, as the rate limit counts them.
+// Class is a kind of reply with its own limit.
 type Class uint8
 
 const (
-	Answer   Class = iota // NOERROR, with records or without
+	Answer   Class = iota // NOERROR, with or without records
 	NXDomain              // the name does not exist
 	Error                 // everything else
 	classes
@@ -35,34 +33,34 @@ func ClassOf(rcode int) Class {
 	return Error
 }
 
-// Decision is what becomes of a reply.
+// Decision says what to do with a reply.
 type Decision uint8
 
 const (
-	Send     Decision = iota // it is sent
-	Truncate                 // one that sends the client to TCP is sent in its place
-	Drop                     // nothing is sent
+	Send     Decision = iota // send it
+	Truncate                 // send a truncated reply, so that the client retries over TCP
+	Drop                     // send nothing
 )
 
-// Settings say how much is allowed.
+// Settings configure a Limit.
 type Settings struct {
-	Answers int            // a second to one network, of class Answer; 0: no limit
-	Errors  int            // likewise of NXDomain and, apart from them, of Error
-	Size    int            // octets of a usual reply; a larger one counts as several
-	Slip    int            // of so many replies over the limit, one is truncated and the others are dropped; 0: all are dropped
+	Answers int            // replies of class Answer per second and network; 0 means no limit
+	Errors  int            // the same for NXDomain and, separately, for Error
+	Size    int            // bytes of a usual reply; a larger one counts as several
+	Slip    int            // every Slip-th reply over the limit is truncated, not dropped; 0 drops all
 	Exempt  []netip.Prefix // networks without a limit
 }
 
-// Limit decides which replies over UDP are sent. It is immutable but for its table.
+// Limit decides which UDP replies are sent. Only its table is mutable.
 type Limit struct {
-	every  [classes]time.Duration // between two replies in the long run; 0: no limit
+	every  [classes]time.Duration // average interval between replies; 0 means no limit
 	size   int
 	slip   uint32
 	exempt []netip.Prefix
 	table  *Table
 }
 
-// New returns a limit that goes on from what a table remembers.
+// New returns a limit that keeps its state in t, which survives reloads.
 func New(s Settings, t *Table) *Limit {
 	l := &Limit{size: s.Size, slip: uint32(s.Slip), exempt: s.Exempt, table: t}
 	for class, perSecond := range [classes]int{Answer: s.Answers, NXDomain: s.Errors, Error: s.Errors} {
@@ -73,8 +71,8 @@ func New(s Settings, t *Table) *Limit {
 	return l
 }
 
-// Allow decides on one reply of size octets over UDP to a client that has shown no cookie of ours. It takes any
-// number of callers at once and allocates nothing. now must carry a monotonic reading.
+// Allow decides on a UDP reply of size bytes to a client without a valid cookie. It is safe for concurrent use and
+// allocates nothing. now must have a monotonic reading.
 func (l *Limit) Allow(client netip.Addr, class Class, size int, now time.Time) Decision {
 	every := l.every[class]
 	if every == 0 {
@@ -88,12 +86,12 @@ func (l *Limit) Allow(client netip.Addr, class Class, size int, now time.Time) D
 	}
 	counts := time.Duration(1)
 	if size > l.size {
-		counts += time.Duration((size - 1) / l.size) // as many as its octets would make
+		counts += time.Duration((size - 1) / l.size) // round up to whole replies
 	}
-	return l.table.take(keyOf(client, class), now.Sub(l.table.born), every, counts, l.slip)
+	return l.table.take(keyOf(client, class), now.Sub(l.table.start), every, counts, l.slip)
 }
 
-// keyOf names a client's network, /24 or /56, and a class. It is never 0.
+// keyOf combines a client's /24 or /56 with a class. It is never 0.
 func keyOf(client netip.Addr, class Class) uint64 {
 	const used, six = 1 << 63, 1 << 62
 	key := used | uint64(class)<<56
@@ -107,23 +105,22 @@ func keyOf(client netip.Addr, class Class) uint64 {
 }
 
 const (
-	// Max is the highest limit a second that can be told apart from none.
+	// Max is the highest supported rate per second.
 	Max = 10_000_000
-	// sets times ways networks and classes are remembered, in 1 MiB.
+	// The table has sets*ways entries, in 1 MiB.
 	sets, ways = 8192, 5
-	// burst is how long a network may have been silent to its advantage: what it
-	// would have been allowed in that time it may have at once.
+	// burst is the time's worth of replies that an idle network may get at once.
 	burst = time.Second
 )
 
-// Table remembers when each network's next reply is due. It is of fixed size.
+// Table records when each network's next reply is due. Its size is fixed.
 type Table struct {
-	born time.Time
-	seed maphash.Seed // keeps strangers from choosing networks that meet in one set
-	sets [sets]set
+	start time.Time
+	seed  maphash.Seed // keeps attackers from choosing networks that collide
+	sets  [sets]set
 }
 
-// set fills two cache lines: workers that serve different networks seldom meet.
+// set fills two CPU cache lines, so workers rarely contend for one.
 type set struct {
 	mu   sync.Mutex
 	ways [ways]entry
@@ -131,14 +128,14 @@ type set struct {
 
 type entry struct {
 	key    uint64
-	due    time.Duration // since born: when all replies so far would have been sent, evenly spaced
+	due    time.Duration // when the replies so far would have been sent at the average rate, relative to start
 	denied uint32
 }
 
-// NewTable returns a table that remembers nothing yet. now must carry a monotonic reading.
-func NewTable(now time.Time) *Table { return &Table{born: now, seed: maphash.MakeSeed()} }
+// NewTable returns an empty table. now must have a monotonic reading.
+func NewTable(now time.Time) *Table { return &Table{start: now, seed: maphash.MakeSeed()} }
 
-// take counts one reply, as so many. at is the time since the table was born.
+// take charges a key for counts replies. at is relative to the table's start.
 func (t *Table) take(key uint64, at, every, counts time.Duration, slip uint32) Decision {
 	set := &t.sets[maphash.Comparable(t.seed, key)%sets]
 	set.mu.Lock()
@@ -158,19 +155,19 @@ func (t *Table) take(key uint64, at, every, counts time.Duration, slip uint32) D
 	return Drop
 }
 
-// entry returns a key's entry. A new key takes the place of the one nearest to being
-// forgotten anyway, so that a flood of many networks does not free one that is limited.
+// entry returns a key's entry. A new key replaces the entry with the earliest due time, so that a flood from many
+// networks cannot evict a limited one.
 func (s *set) entry(key uint64) *entry {
-	least := &s.ways[0]
+	earliest := &s.ways[0]
 	for i := range s.ways {
 		e := &s.ways[i]
 		if e.key == key {
 			return e
 		}
-		if e.due < least.due {
-			least = e
+		if e.due < earliest.due {
+			earliest = e
 		}
 	}
-	*least = entry{key: key}
-	return least
+	*earliest = entry{key: key}
+	return earliest
 }

@@ -1,4 +1,4 @@
-// Package siphash is a fast keyed hash. Without the key nobody can choose data that has a given hash.
+// Package siphash implements a fast keyed hash. Without the key, nobody can choose data with a given hash.
 package siphash
 
 import (
@@ -6,8 +6,8 @@ import (
 	"math/bits"
 )
 
-// Sum64 is SipHash-2-4 of data under a key of 128 bits, the keyed hash that RFC 9018 section
-// 4.4 builds server cookies with. (J.-P. Aumasson and D. J. Bernstein, "SipHash: a fast short-input PRF".)
+// Sum64 returns SipHash-2-4 of data under a 128-bit key. RFC 9018 section 4.4 requires it for server cookies. See J.-P.
+// Aumasson and D. J. Bernstein, "SipHash: a fast short-input PRF".
 func Sum64(key [16]byte, data []byte) uint64 {
 	k0, k1 := binary.LittleEndian.Uint64(key[:8]), binary.LittleEndian.Uint64(key[8:])
 	s := state{k0 ^ 0x736f6d6570736575, k1 ^ 0x646f72616e646f6d, k0 ^ 0x6c7967656e657261, k1 ^ 0x7465646279746573}
@@ -29,7 +29,7 @@ func Sum64(key [16]byte, data []byte) uint64 {
 // state is the hash's four words.
 type state [4]uint64
 
-// word takes in eight octets, with the two rounds that are the name's 2.
+// word absorbs eight bytes with two rounds.
 func (s *state) word(m uint64) {
 	s[3] ^= m
 	s.round()

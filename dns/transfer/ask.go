@@ -13,16 +13,16 @@ import (
 	mdns "github.com/miekg/dns"
 )
 
-// notify tells the secondary that the zone has another serial (RFC 1996).
-func (f *follower) notify(ctx context.Context, serial uint32) error {
+// notify sends a NOTIFY with the zone's serial (RFC 1996).
+func (f *secondary) notify(ctx context.Context, serial uint32) error {
 	m := new(mdns.Msg).SetNotify(f.zone.Origin())
 	m.Answer = []mdns.RR{f.zone.SOA(serial)}
 	_, err := f.exchange(ctx, m)
 	return err
 }
 
-// serial asks the secondary which version it has.
-func (f *follower) serial(ctx context.Context) (uint32, error) {
+// serial queries the secondary's serial.
+func (f *secondary) serial(ctx context.Context) (uint32, error) {
 	m := new(mdns.Msg).SetQuestion(f.zone.Origin(), mdns.TypeSOA)
 	m.RecursionDesired = false
 	reply, err := f.exchange(ctx, m)
@@ -37,8 +37,8 @@ func (f *follower) serial(ctx context.Context) (uint32, error) {
 
 var errNoCopy = errors.New("it has no copy of the zone")
 
-func (f *follower) exchange(ctx context.Context, m *mdns.Msg) (*mdns.Msg, error) {
-	c := &mdns.Client{Timeout: replyTime, Dialer: &net.Dialer{Timeout: replyTime, LocalAddr: f.set.sourceFor(f.addr.Addr())}}
+func (f *secondary) exchange(ctx context.Context, m *mdns.Msg) (*mdns.Msg, error) {
+	c := &mdns.Client{Timeout: replyTimeout, Dialer: &net.Dialer{Timeout: replyTimeout, LocalAddr: f.set.sourceFor(f.addr.Addr())}}
 	if name := f.set.cfg.Key; name != "" {
 		key := f.State.Snapshot().TSIGKey(name)
 		if key == nil {
@@ -49,13 +49,14 @@ func (f *follower) exchange(ctx context.Context, m *mdns.Msg) (*mdns.Msg, error)
 		m.SetTsig(owner, mdns.Fqdn(key.Algorithm), 300, time.Now().Unix())
 	}
 	reply, _, err := c.ExchangeContext(ctx, m, f.addr.String())
-	if err == nil && f.set.cfg.Key != "" && reply.IsTsig() == nil { // the library accepts that
+	if err == nil && f.set.cfg.Key != "" && reply.IsTsig() == nil { // miekg/dns accepts an unsigned reply
 		return nil, fmt.Errorf("its reply (%s) is not signed: does it know key %q (dns_config.transfer.key)?", mdns.RcodeToString[reply.Rcode], f.set.cfg.Key)
 	}
 	return reply, err
 }
 
-// sourceFor returns the address to speak from: the one that the secondary copies from, if DNS listens on certain addresses. Nil: any.
+// sourceFor returns the source address for messages to a secondary, or nil for any. Secondaries expect NOTIFY from the
+// address that they transfer from, so it is a listen address if DNS has specific ones.
 func (z *zones) sourceFor(to netip.Addr) net.Addr {
 	for _, text := range z.listens {
 		a, err := netip.ParseAddrPort(text)

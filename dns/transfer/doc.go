@@ -1,2 +1,2 @@
-// Package transfer lets other DNS servers copy the zones (RFC 5936, RFC 1995) and tells them of changes (RFC 1996).
+// Package transfer serves zone transfers (RFC 5936, RFC 1995) and notifies secondaries of changes (RFC 1996).
 package transfer

@@ -15,103 +15,104 @@ import (
 )
 
 const (
-	// replyTime is how long a secondary has to answer.
-	replyTime = 500 * time.Millisecond
-	// spacing is the least time between two rounds: changes come in bursts. A secondary that has not followed is looked at again
-	// after a time that doubles from firstLook to lastLook. Once that is againAfter it is told again, each time.
-	spacing             = 50 * time.Millisecond
-	againAfter          = time.Second
-	firstLook, lastLook = 100 * time.Millisecond, 30 * time.Second
+	// replyTimeout is how long a secondary has to answer.
+	replyTimeout = 500 * time.Millisecond
+	// minInterval is the shortest time between two rounds, because changes come in bursts. A secondary that is behind
+	// is polled at intervals that double from minPoll to maxPoll. From renotifyAfter on, each poll also repeats the
+	// NOTIFY.
+	minInterval      = 50 * time.Millisecond
+	renotifyAfter    = time.Second
+	minPoll, maxPoll = 100 * time.Millisecond, 30 * time.Second
 )
 
-// follower is a listed secondary with one of the zones. It is told of each change until it has it.
-type follower struct {
+// secondary tracks one zone on one configured secondary, and notifies it until it has the current serial.
+type secondary struct {
 	*Server
 	set  *zones
 	name string // as configured
 	addr netip.AddrPort
-	zone *dns.PlainZone
+	zone *dns.ExportedZone
 
 	mu     sync.Mutex
 	has    uint32
-	known  bool      // it has told its serial
-	behind time.Time // since when there is a newer one; zero: there is none
-	err    error     // of the last question
+	known  bool      // has is set
+	behind time.Time // since when it has been behind; zero if it is current
+	err    error     // error of the last poll
 }
 
-// followers are those of the present term as leader.
-type followers struct {
+// secondaries is the list for the current term as leader.
+type secondaries struct {
 	mu  sync.Mutex
-	all []*follower
+	all []*secondary
 }
 
-func (f *followers) clear() { f.set(nil) }
+func (f *secondaries) clear() { f.set(nil) }
 
-func (f *followers) set(all []*follower) {
+func (f *secondaries) set(all []*secondary) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.all = all
 }
 
-func (s *Server) followersOf(set *zones) []*follower {
-	var all []*follower
+func (s *Server) secondariesOf(set *zones) []*secondary {
+	var all []*secondary
 	for i, addr := range set.cfg.SecondaryAddrs() {
-		for _, origin := range set.plain.Origins() {
-			all = append(all, &follower{Server: s, set: set, name: set.cfg.Secondaries[i], addr: addr, zone: set.plain.Zone(origin)})
+		for _, origin := range set.exporter.Origins() {
+			all = append(all, &secondary{Server: s, set: set, name: set.cfg.Secondaries[i], addr: addr, zone: set.exporter.Zone(origin)})
 		}
 	}
-	s.follow.set(all)
+	s.tracked.set(all)
 	return all
 }
 
-// run tells the secondary of changes until ctx ends.
-func (f *follower) run(ctx context.Context) {
-	var told uint32
+// run notifies the secondary of changes until ctx ends.
+func (f *secondary) run(ctx context.Context) {
+	var notified uint32
 	pause, failing := time.Duration(0), false
 	for ctx.Err() == nil {
 		zone, changed := f.State.Snapshot().Zone()
-		if zone == nil || !zone.Settings.Equal(f.set.settings) { // nobody would get a copy yet
-			_ = wait.SleepOrWake(ctx, lastLook, changed)
+		if zone == nil || !zone.Settings.Equal(f.set.settings) { // transfers would still be refused
+			_ = wait.SleepOrWake(ctx, maxPoll, changed)
 			continue
 		}
 		serial := zone.Serial()
-		if told != serial {
-			pause = firstLook
+		if notified != serial {
+			pause = minPoll
 		}
-		if told != serial || pause >= againAfter {
+		if notified != serial || pause >= renotifyAfter {
 			if err := f.notify(ctx, serial); err == nil {
-				told = serial
+				notified = serial
 			}
 		}
 		has, err := f.serial(ctx)
-		f.note(has, serial, err)
+		f.record(has, serial, err)
 		switch {
-		case errors.Is(err, errNoCopy) && f.zone.Origin() != f.set.plain.Origins()[0]: // it need not have all
-			pause = lastLook
+		case errors.Is(err, errNoCopy) && f.zone.Origin() != f.set.exporter.Origins()[0]: // a secondary need not have every zone
+			pause = maxPoll
 		case err != nil:
 			if !failing && ctx.Err() == nil {
 				f.Logger.Warn("secondary dns server does not answer for the zone, trying again", "secondary", f.name, "zone", f.zone.Origin(), "error", err)
 			}
-			failing, pause = true, max(pause, replyTime)
+			failing, pause = true, max(pause, replyTimeout)
 		case failing:
 			f.Logger.Info("secondary dns server answers again", "secondary", f.name, "zone", f.zone.Origin())
 			failing = false
 		}
 		if err == nil && has == serial {
-			_ = wait.SleepOrWake(ctx, lastLook, changed)
-			pause = firstLook
+			_ = wait.SleepOrWake(ctx, maxPoll, changed)
+			pause = minPoll
 		} else {
 			if err == nil && catalog.SerialBefore(serial, has) {
-				f.ahead(has)
+				f.reportAhead(has)
 			}
-			_ = wait.SleepOrWake(ctx, cmp.Or(pause, lastLook), changed)
-			pause = min(2*pause, lastLook)
+			_ = wait.SleepOrWake(ctx, cmp.Or(pause, maxPoll), changed)
+			pause = min(2*pause, maxPoll)
 		}
-		_ = wait.Sleep(ctx, spacing)
+		_ = wait.Sleep(ctx, minInterval)
 	}
 }
 
-func (f *follower) note(has, serial uint32, err error) {
+func (f *secondary) record(has, serial uint32, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.err = err
@@ -126,20 +127,20 @@ func (f *follower) note(has, serial uint32, err error) {
 	}
 }
 
-// Status is how far a listed secondary is with a zone, as the leader sees it.
+// Status is a secondary's progress with a zone, as the leader sees it.
 type Status struct {
 	metrics.Secondary
 	Err error // why its serial is not known
 }
 
-// Secondaries returns how far the listed secondaries are. Only the leader knows.
+// Secondaries returns the status of the configured secondaries. It is empty except on the leader.
 func (s *Server) Secondaries() []Status {
-	s.follow.mu.Lock()
-	defer s.follow.mu.Unlock()
+	s.tracked.mu.Lock()
+	defer s.tracked.mu.Unlock()
 	var out []Status
-	for _, f := range s.follow.all {
+	for _, f := range s.tracked.all {
 		f.mu.Lock()
-		if errors.Is(f.err, errNoCopy) && f.zone.Origin() != f.set.plain.Origins()[0] {
+		if errors.Is(f.err, errNoCopy) && f.zone.Origin() != f.set.exporter.Origins()[0] {
 			f.mu.Unlock()
 			continue
 		}

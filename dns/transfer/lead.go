@@ -9,21 +9,22 @@ import (
 )
 
 const (
-	// applyTime bounds a command, and retryPause is the time after one that failed.
-	applyTime  = 5 * time.Second
-	retryPause = time.Second
+	// applyTimeout limits a raft command, and retryPause is the delay after a failed one.
+	applyTimeout = 5 * time.Second
+	retryPause   = time.Second
 )
 
-// ahead notes that a secondary has a newer serial than the zones: the cluster was built anew, or an old state was restored.
-func (s *Server) ahead(serial uint32) {
+// reportAhead reports that a secondary's serial is newer than ours. That happens after the cluster was rebuilt or
+// restored.
+func (s *Server) reportAhead(serial uint32) {
 	select {
 	case s.newer <- serial:
-	default: // the next look finds it again
+	default: // the next poll reports it again
 	}
 }
 
-// Run raises the serial above that of secondaries that have a newer one, until ctx ends. They would ignore all changes otherwise. The command
-// compares again, so that a server that lags behind does no harm.
+// Run raises the serial above any newer serial that a secondary reports, until ctx ends. The secondary would otherwise
+// ignore all changes. The command compares the serials again, so a lagging server does no harm.
 func (s *Server) Run(ctx context.Context) {
 	for {
 		select {
@@ -42,19 +43,19 @@ func (s *Server) Run(ctx context.Context) {
 }
 
 func (s *Server) apply(ctx context.Context, c catalog.Command) (catalog.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, applyTime)
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	return s.Raft.Apply(ctx, c)
 }
 
-// Lead does the duties of the leader until ctx ends: its settings are those of the zones, and it tells the secondaries of changes.
+// Lead runs the leader's duties until ctx ends. It publishes this server's zone settings and notifies the secondaries.
 func (s *Server) Lead(ctx context.Context) {
 	for ctx.Err() == nil {
 		set := s.current.Load()
 		within, cancel := context.WithCancel(ctx)
 		var work sync.WaitGroup
-		work.Go(func() { s.shape(within, set) })
-		for _, f := range s.followersOf(set) {
+		work.Go(func() { s.publishSettings(within, set) })
+		for _, f := range s.secondariesOf(set) {
 			work.Go(func() { f.run(within) })
 		}
 		select {
@@ -63,12 +64,12 @@ func (s *Server) Lead(ctx context.Context) {
 		}
 		cancel()
 		work.Wait()
-		s.follow.clear()
+		s.tracked.clear()
 	}
 }
 
-// shape keeps the settings in the catalog those of this server.
-func (s *Server) shape(ctx context.Context, set *zones) {
+// publishSettings keeps the zone settings in the catalog equal to this server's.
+func (s *Server) publishSettings(ctx context.Context, set *zones) {
 	for ctx.Err() == nil {
 		zone, changed := s.State.Snapshot().Zone()
 		var retry <-chan time.Time

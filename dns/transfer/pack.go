@@ -8,14 +8,14 @@ import (
 	"muster/dns"
 )
 
-// packer packs records one after the other into a message. Many in a row have one owner, which is looked up once.
+// packer packs records into one message. Consecutive records often have the same owner, so it caches the last one.
 type packer struct {
 	names map[string]int
-	owner string // the last one that was packed, and a pointer to it
+	owner string // the last owner; at is a compression pointer to it
 	at    uint16
 }
 
-// pack appends a record at off of buf and returns where it ends. After an error another message has to be begun.
+// pack packs a record at buf[off:] and returns the end. After an error the caller must start a new message.
 func (p *packer) pack(rr mdns.RR, buf []byte, off int) (end int, err error) {
 	switch rr.(type) {
 	case *mdns.A, *mdns.AAAA, *mdns.SRV:
@@ -25,7 +25,7 @@ func (p *packer) pack(rr mdns.RR, buf []byte, off int) (end int, err error) {
 	if off, err = p.packOwner(rr.Header().Name, buf, off); err != nil {
 		return 0, err
 	}
-	end, ok := dns.PackBehindOwner(rr, buf, off)
+	end, ok := dns.PackWithoutOwner(rr, buf, off)
 	if !ok {
 		return 0, mdns.ErrBuf
 	}
@@ -45,7 +45,7 @@ func (p *packer) packOwner(name string, buf []byte, off int) (end int, err error
 		return 0, err
 	}
 	p.owner, p.at = name, 0xc000|uint16(off)
-	if end-off == 2 { // it is a pointer itself
+	if end-off == 2 { // the owner was packed as a pointer
 		p.at = binary.BigEndian.Uint16(buf[off:])
 	}
 	return end, nil

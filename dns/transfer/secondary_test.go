@@ -33,12 +33,12 @@ func listen(t *testing.T, answer mdns.HandlerFunc) string {
 func TestSecondary(t *testing.T) {
 	var has atomic.Uint32
 	has.Store(5000)
-	told := make(chan uint32, 100)
+	notified := make(chan uint32, 100)
 	secondary := listen(t, func(w mdns.ResponseWriter, q *mdns.Msg) {
 		m := new(mdns.Msg).SetReply(q)
 		m.Authoritative = true
 		if q.Opcode == mdns.OpcodeNotify {
-			told <- q.Answer[0].(*mdns.SOA).Serial
+			notified <- q.Answer[0].(*mdns.SOA).Serial
 		} else {
 			m.Answer = []mdns.RR{&mdns.SOA{Hdr: mdns.RR_Header{Name: q.Question[0].Name, Rrtype: mdns.TypeSOA, Class: mdns.ClassINET}, Ns: "a.", Mbox: "b.", Serial: has.Load()}}
 		}
@@ -56,7 +56,7 @@ func TestSecondary(t *testing.T) {
 		late := time.After(10 * time.Second)
 		for {
 			select {
-			case serial := <-told:
+			case serial := <-notified:
 				if ok(serial) {
 					has.Store(serial)
 					return serial
@@ -67,8 +67,8 @@ func TestSecondary(t *testing.T) {
 		}
 	}
 	above := await("a serial above its own", func(s uint32) bool { return s > 5000 })
-	for len(told) > 0 {
-		<-told
+	for len(notified) > 0 {
+		<-notified
 	}
 	deadline := time.Now().Add(10 * time.Second)
 	for s := r.server.Secondaries(); len(s) != 1 || s[0].Lag != 0 || s[0].Err != nil || s[0].Serial != above; s = r.server.Secondaries() {

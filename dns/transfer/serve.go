@@ -10,12 +10,13 @@ import (
 	"muster/dns"
 )
 
-// serve answers a query that is allowed: by differences if they are wanted and known, else by the whole zone.
-func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *mdns.Msg, zone *dns.PlainZone, trusted bool) {
+// serve answers an authorized query: incrementally if the client asks for that and the journal has its serial, and
+// otherwise with the whole zone.
+func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *mdns.Msg, zone *dns.ExportedZone, trusted bool) {
 	began := time.Now()
 	now := s.State.Changes().Snapshot()
 	row, _ := now.Zone()
-	if row == nil { // restored meanwhile
+	if row == nil { // a restore removed it
 		s.reply(w, q, mdns.RcodeServerFailure)
 		return
 	}
@@ -23,15 +24,15 @@ func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *mdns.Msg, z
 	kind, serial := "full", row.Serial()
 	if has, asked := serialOf(q); asked {
 		if trusted && catalog.SerialBefore(serial, has) {
-			s.ahead(has)
+			s.reportAhead(has)
 		}
 		steps, known := s.State.ZoneJournal().Since(has)
 		switch {
-		case w.UDP() || !catalog.SerialBefore(has, serial): // over UDP this sends the client to TCP (RFC 1995 section 2)
+		case w.UDP() || !catalog.SerialBefore(has, serial): // over UDP this makes the client retry over TCP (RFC 1995 section 2)
 			out.add(zone.SOA(serial))
 			s.report(out, zone, "none", serial, began)
 			return
-		case known && differences(out, zone, steps):
+		case known && sendIncremental(out, zone, steps):
 			s.report(out, zone, "differences", steps[len(steps)-1].Serial, began)
 			return
 		}
@@ -46,7 +47,7 @@ func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *mdns.Msg, z
 	s.report(out, zone, kind, serial, began)
 }
 
-// serialOf returns the serial that a client has, if it asks for differences.
+// serialOf returns the client's serial from an IXFR query.
 func serialOf(q *mdns.Msg) (serial uint32, ok bool) {
 	if q.Question[0].Qtype != mdns.TypeIXFR || len(q.Ns) != 1 {
 		return 0, false
@@ -58,14 +59,15 @@ func serialOf(q *mdns.Msg) (serial uint32, ok bool) {
 	return soa.Serial, true
 }
 
-// differences sends what changed from the first version to the last, as one step. It is false if that is too much.
-func differences(out *stream, zone *dns.PlainZone, steps []catalog.ZoneStep) bool {
+// sendIncremental sends the changes from the first version to the last as one step. It reports false, and sends
+// nothing, if a full transfer is cheaper.
+func sendIncremental(out *stream, zone *dns.ExportedZone, steps []catalog.ZoneStep) bool {
 	var parts catalog.ZoneParts
 	for _, s := range steps[1:] {
 		parts.Add(s.Parts)
 	}
 	from, to := steps[0], steps[len(steps)-1]
-	gone, added, ok := zone.Difference(from.Snapshot, to.Snapshot, parts)
+	gone, added, ok := zone.Diff(from.Snapshot, to.Snapshot, parts)
 	if !ok {
 		return false
 	}
@@ -83,7 +85,7 @@ func differences(out *stream, zone *dns.PlainZone, steps []catalog.ZoneStep) boo
 	return true
 }
 
-func (s *Server) report(out *stream, zone *dns.PlainZone, kind string, serial uint32, began time.Time) {
+func (s *Server) report(out *stream, zone *dns.ExportedZone, kind string, serial uint32, began time.Time) {
 	if err := out.end(); err != nil {
 		s.Logger.Info("zone transfer broken off", "zone", zone.Origin(), "client", out.w.Client(), "error", err)
 		return

@@ -18,70 +18,71 @@ import (
 	"muster/metrics"
 )
 
-// applier hands commands to the leader, wherever it is.
+// applier sends commands to the leader.
 type applier interface {
 	Apply(context.Context, catalog.Command) (catalog.Result, error)
 }
 
-// Deps are what a server works with. All are required but Metrics.
+// Deps are the dependencies of a Server. All but Metrics are required.
 type Deps struct {
 	State   *catalog.State
-	Ready   func() bool // the state is loaded
+	Ready   func() bool // reports whether the state is loaded
 	Raft    applier
 	Logger  *slog.Logger
 	Metrics *metrics.Secondaries
 }
 
-// Server serves copies of the zones.
+// Server serves zone transfers.
 type Server struct {
 	Deps
-	current atomic.Pointer[zones]
-	slots   chan struct{} // one token per transfer under way
-	newer   chan uint32   // serials that secondaries have and the zones have not
-	follow  followers
-	denied  throttle.Log           // clients that may not have a copy
-	refused atomic.Pointer[string] // what the log said last of why nobody gets a copy
+	current   atomic.Pointer[zones]
+	slots     chan struct{} // one token per running transfer
+	newer     chan uint32   // serials of secondaries that are ahead of us
+	tracked   secondaries
+	deniedLog throttle.Log           // for unauthorized clients
+	refused   atomic.Pointer[string] // last logged reason for refusing all transfers
 }
 
-// zones are what a configuration makes of the catalog.
+// zones holds everything that a reload replaces.
 type zones struct {
-	plain    *dns.Plain
+	exporter *dns.ZoneExporter
 	cfg      dns.Transfer
 	settings catalog.ZoneSettings
-	listens  []string      // where DNS is served
-	changed  chan struct{} // closed when others apply
+	listens  []string      // DNS listen addresses
+	changed  chan struct{} // closed by the next reload
 }
 
 const (
-	// versions is how many changes back a secondary may be that gets differences.
-	versions = 2000
-	// transfers is how many are served at once. Others wait.
-	transfers = 8
+	// journalVersions is how many versions a secondary may be behind and still get an incremental transfer.
+	journalVersions = 2000
+	// maxTransfers limits concurrent transfers. Others wait.
+	maxTransfers = 8
 )
 
-// New returns a server for a configuration. It answers at once.
+// New returns a server that is ready to answer.
 func New(cfg dns.Config, deps Deps) (*Server, error) {
-	s := &Server{Deps: deps, slots: make(chan struct{}, transfers), newer: make(chan uint32, 1)}
+	s := &Server{Deps: deps, slots: make(chan struct{}, maxTransfers), newer: make(chan uint32, 1)}
 	return s, s.Reload(cfg)
 }
 
-// Reload replaces the configuration or, on error, leaves it.
+// Reload replaces the configuration. On error nothing changes.
 func (s *Server) Reload(cfg dns.Config) error {
-	plain, err := dns.NewPlain(cfg)
+	exporter, err := dns.NewZoneExporter(cfg)
 	if err != nil {
 		return err
 	}
-	next := &zones{plain: plain, cfg: cfg.Transfer, settings: cfg.ZoneSettings(), listens: cfg.Addrs, changed: make(chan struct{})}
+	next := &zones{exporter: exporter, cfg: cfg.Transfer, settings: cfg.ZoneSettings(), listens: cfg.Addrs, changed: make(chan struct{})}
 	if before := s.current.Swap(next); before != nil {
 		close(before.changed)
 	}
 	if len(next.cfg.Networks)+len(next.cfg.Secondaries) > 0 {
-		s.State.ZoneJournal().Keep(versions)
+		s.State.ZoneJournal().Keep(journalVersions)
 	}
 	return nil
 }
 
-// Differing returns the keys of settings that differ from those of the leader, so that this server must not serve copies.
+// Differing returns the keys of the zone settings that differ from the leader's. While there are any, this server
+// refuses transfers.
 func (s *Server) Differing() []string {
 	zone, _ := s.State.Snapshot().Zone()
 	if zone == nil {
@@ -99,19 +100,19 @@ func (s *Server) Transfer(ctx context.Context, w dns.ResponseWriter, query []byt
 	}
 	set := s.current.Load()
 	name := q.Question[0].Name
-	if err := set.allows(s.State.Snapshot(), w.Client(), key); err != nil {
-		if s.denied.Allow() {
+	if err := set.authorize(s.State.Snapshot(), w.Client(), key); err != nil {
+		if s.deniedLog.Allow() {
 			s.Logger.Info("zone transfer refused", "zone", name, "client", w.Client(), "reason", err)
 		}
 		s.reply(w, q, mdns.RcodeRefused)
 		return
 	}
-	zone := set.plain.Zone(name)
+	zone := set.exporter.Zone(name)
 	if zone == nil || q.Question[0].Qclass != mdns.ClassINET {
 		s.reply(w, q, mdns.RcodeNotAuth)
 		return
 	}
-	if err := s.able(set); err != nil {
+	if err := s.checkReady(set); err != nil {
 		text := err.Error()
 		if before := s.refused.Swap(&text); before == nil || *before != text {
 			s.Logger.Warn("no zone transfers from this server", "reason", err)
@@ -120,8 +121,8 @@ func (s *Server) Transfer(ctx context.Context, w dns.ResponseWriter, query []byt
 		return
 	}
 	s.refused.Store(nil)
-	s.State.ZoneJournal().Keep(versions)
-	if w.UDP() { // one packet, and the sender may be forged: its serial proves nothing
+	s.State.ZoneJournal().Keep(journalVersions)
+	if w.UDP() { // the source may be forged, so only a key makes the serial trustworthy
 		s.serve(ctx, w, q, zone, key != nil)
 		return
 	}
@@ -131,11 +132,11 @@ func (s *Server) Transfer(ctx context.Context, w dns.ResponseWriter, query []byt
 	case <-ctx.Done():
 		return
 	}
-	s.serve(ctx, w, q, zone, key != nil || set.lists(w.Client()))
+	s.serve(ctx, w, q, zone, key != nil || set.isSecondary(w.Client()))
 }
 
-// allows returns why a client gets no copy.
-func (z *zones) allows(s *catalog.Snapshot, client netip.Addr, key *dynamic.Key) error {
+// authorize returns an error if a client may not transfer.
+func (z *zones) authorize(s *catalog.Snapshot, client netip.Addr, key *dynamic.Key) error {
 	in := func(networks []netip.Prefix) bool {
 		return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(client.Unmap().WithZone("")) })
 	}
@@ -151,13 +152,13 @@ func (z *zones) allows(s *catalog.Snapshot, client netip.Addr, key *dynamic.Key)
 	return errors.New("its address is not in dns_config.transfer.networks, and it is not signed with a key")
 }
 
-// lists reports whether an address is that of a listed secondary.
-func (z *zones) lists(client netip.Addr) bool {
+// isSecondary reports whether an address belongs to a configured secondary.
+func (z *zones) isSecondary(client netip.Addr) bool {
 	return slices.ContainsFunc(z.cfg.SecondaryAddrs(), func(a netip.AddrPort) bool { return a.Addr().Unmap() == client.Unmap() })
 }
 
-// able returns why nobody gets a copy from this server.
-func (s *Server) able(set *zones) error {
+// checkReady returns an error if this server cannot serve any transfer.
+func (s *Server) checkReady(set *zones) error {
 	if !s.Ready() {
 		return errors.New("the catalog is being loaded")
 	}

@@ -10,17 +10,18 @@ import (
 )
 
 const (
-	headSize = 12
-	// room is what a message leaves for its signature.
-	room = 512
-	// fullMessage is the most octets of records in a message.
-	fullMessage = mdns.MaxMsgSize - 1 - room
-	// reached is how much of a message compression pointers reach. No record is begun behind it: names would be spelled out there.
-	reached = 1 << 14
+	headerSize = 12
+	// tsigSpace is reserved in each message for its signature.
+	tsigSpace = 512
+	// fullMessage is the size limit of a message without its signature.
+	fullMessage = mdns.MaxMsgSize - 1 - tsigSpace
+	// pointerLimit is how far compression pointers reach. A message ends there, because later names could not be
+	// compressed.
+	pointerLimit = 1 << 14
 )
 
-// stream packs records into messages, and sends each as soon as it is full. So a transfer takes the memory of one
-// message, however large the zone.
+// stream packs records into messages and sends each when it is full. So a transfer needs the memory of one message,
+// however large the zone is.
 type stream struct {
 	ctx   context.Context
 	w     dns.ResponseWriter
@@ -41,7 +42,7 @@ func newStream(ctx context.Context, w dns.ResponseWriter, q *mdns.Msg) *stream {
 	return s
 }
 
-// begin starts a message. The question stands in the first one alone (RFC 5936 section 2.2.1).
+// begin starts a message. Only the first has the question (RFC 5936 section 2.2.1).
 func (s *stream) begin(first bool) {
 	m := &mdns.Msg{MsgHdr: mdns.MsgHdr{Id: s.query.Id, Response: true, Authoritative: true}}
 	if first {
@@ -54,11 +55,11 @@ func (s *stream) begin(first bool) {
 	}
 	s.at, s.count, s.pack = len(head), 0, packer{names: map[string]int{}}
 	if first {
-		s.pack.names[s.query.Question[0].Name] = headSize
+		s.pack.names[s.query.Question[0].Name] = headerSize
 	}
 }
 
-// add appends a record. It is false once the transfer has failed.
+// add appends a record. It reports false once the transfer has failed.
 func (s *stream) add(rr mdns.RR) bool {
 	for s.err == nil {
 		end, err := s.pack.pack(rr, s.buf[:fullMessage], s.at)
@@ -66,13 +67,13 @@ func (s *stream) add(rr mdns.RR) bool {
 			s.at = end
 			s.count++
 			s.records++
-			if s.at >= reached {
+			if s.at >= pointerLimit {
 				s.flush()
 				s.begin(false)
 			}
 			return true
 		}
-		if s.count == 0 { // no message has room for it, or it has a name that DNS cannot carry
+		if s.count == 0 { // skip a record that is too large or has an invalid name
 			s.begin(s.records == 0)
 			return true
 		}
@@ -82,7 +83,7 @@ func (s *stream) add(rr mdns.RR) bool {
 	return false
 }
 
-// flush sends the present message.
+// flush sends the current message.
 func (s *stream) flush() {
 	if s.err != nil || s.count == 0 {
 		return
@@ -92,10 +93,10 @@ func (s *stream) flush() {
 	}
 	binary.BigEndian.PutUint16(s.buf[6:], uint16(s.count))
 	s.bytes += s.at
-	s.err = s.w.Write(s.buf[:s.at]) // a signature has room behind it
+	s.err = s.w.Write(s.buf[:s.at]) // the buffer has space for a signature
 }
 
-// end sends what is left and returns why the transfer failed.
+// end sends the last message and returns the transfer's error, if any.
 func (s *stream) end() error {
 	s.flush()
 	return s.err

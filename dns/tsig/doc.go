@@ -1,3 +1,3 @@
-// Package tsig checks the signatures of queries that were made with a shared key, and signs the replies (RFC 8945). It works on
-// messages in wire form, so that whoever streams a large zone need not build records first.
+// Package tsig verifies queries that are signed with a shared key, and signs the replies (RFC 8945). It works on packed
+// messages, so a zone transfer can be streamed.
 package tsig

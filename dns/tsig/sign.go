@@ -10,13 +10,13 @@ import (
 	"github.com/miekg/dns"
 )
 
-// fudge is by how many seconds the clocks of client and server may differ.
+// fudge is the allowed clock difference in seconds.
 const fudge = 300
 
 // timeSize is the length of a time in a TSIG record.
 const timeSize = 6
 
-// Size returns how many octets Sign adds to a reply at most.
+// Size returns the maximum number of bytes that Sign adds.
 func (s *Signature) Size() int {
 	size := len(s.owner) + 10 + len(s.algorithm) + timeSize + 2 + 2 + 2 + 2 + 2 + timeSize
 	if s.Key != nil {
@@ -25,15 +25,15 @@ func (s *Signature) Size() int {
 	return size
 }
 
-// Sign appends a signature to a packed reply and returns it. The messages of a zone transfer are signed one after the other, in the order in
-// which they are sent. If the query had no good signature the record says why, and its reply must have the code NOTAUTH. A reply of less
-// than a header comes back as it is.
+// Sign appends a TSIG record to a packed reply. The messages of a zone transfer must be signed in the order in which
+// they are sent. If the query's signature was bad, the record has the error, and the reply must have the code NOTAUTH.
+// A reply shorter than a header is returned unchanged.
 func (s *Signature) Sign(reply []byte, now time.Time) []byte {
 	if len(reply) < 12 {
 		return reply
 	}
 	signed, other := uint64(now.Unix()), []byte(nil)
-	if s.Error == dns.RcodeBadTime { // the client's time, so that it takes the reply, and ours beside it
+	if s.Error == dns.RcodeBadTime { // sign with the client's time so that it accepts the reply, and add ours
 		signed, other = s.signed, appendTime(nil, signed)
 	}
 	var sum []byte
@@ -66,14 +66,14 @@ func (s *Signature) Sign(reply []byte, now time.Time) []byte {
 	return append(b, other...)
 }
 
-// variables are the parts of the record that are signed beside the message (RFC 8945 section 4.3.3).
-func (s *Signature) variables(signed uint64, fudge, fault uint16, other []byte) []byte {
+// variables returns the TSIG fields that are signed with the message (RFC 8945 section 4.3.3).
+func (s *Signature) variables(signed uint64, fudge, errorCode uint16, other []byte) []byte {
 	b := append([]byte(nil), s.owner...)
 	b = binary.BigEndian.AppendUint16(b, dns.ClassANY)
 	b = binary.BigEndian.AppendUint32(b, 0)
 	b = append(b, s.algorithm...)
 	b = binary.BigEndian.AppendUint16(appendTime(b, signed), fudge)
-	b = binary.BigEndian.AppendUint16(b, fault)
+	b = binary.BigEndian.AppendUint16(b, errorCode)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(other)))
 	return append(b, other...)
 }
@@ -82,8 +82,8 @@ func appendTime(b []byte, t uint64) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(b, uint16(t>>32)), uint32(t))
 }
 
-// wire returns a name that came off a message in wire form, in lower case.
-func wire(name string) []byte {
+// packName returns an unpacked name in lower-case wire format.
+func packName(name string) []byte {
 	b := make([]byte, 256)
 	end, err := dns.PackDomainName(strings.ToLower(name), b, 0, nil, false)
 	if err != nil {
@@ -92,7 +92,7 @@ func wire(name string) []byte {
 	return b[:end]
 }
 
-// unhex undoes what the library makes of octets.
+// unhex decodes a field that miekg/dns has hex-encoded.
 func unhex(text string) []byte {
 	b, err := hex.DecodeString(text)
 	if err != nil {

@@ -16,42 +16,42 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// ErrFormat is a signature that cannot be read. The query gets FORMERR, and the reply no signature.
+// ErrFormat means that the TSIG record is malformed. The query gets an unsigned FORMERR.
 var ErrFormat = errors.New("malformed TSIG record")
 
-// Signature is that of a query, and what its reply is signed with.
+// Signature is a query's verified signature. It also signs the replies.
 type Signature struct {
 	// Key signed the query. It is nil if Error is BADKEY.
 	Key *dynamic.Key
-	// Error is 0 for a good signature. Otherwise the reply is NOTAUTH, and says so: dns.RcodeBadKey, dns.RcodeBadSig, dns.RcodeBadTime or
-	// dns.RcodeBadTrunc.
+	// Error is 0 for a valid signature. Otherwise it is dns.RcodeBadKey, dns.RcodeBadSig, dns.RcodeBadTime or
+	// dns.RcodeBadTrunc, and the reply is NOTAUTH.
 	Error uint16
 
-	owner, algorithm []byte // wire form, in lower case
+	owner, algorithm []byte // lower-case wire format
 	signed           uint64 // when the client signed
 	fudge            uint16
-	mac              []byte // of the message before: the query, or the envelope signed last
-	begun            bool   // a first reply was signed
+	mac              []byte // MAC of the previous message: the query or the last reply
+	begun            bool   // the first reply has been signed
 }
 
-// MAC returns the code of the query, which no other message has. Call it before Sign.
+// MAC returns the query's MAC, which identifies the message. Call it before Sign.
 func (s *Signature) MAC() string { return string(s.mac) }
 
-// Ends returns when the signature becomes too old.
-func (s *Signature) Ends() time.Time { return time.Unix(int64(s.signed)+int64(s.fudge), 0) }
+// Expires returns when the signature expires.
+func (s *Signature) Expires() time.Time { return time.Unix(int64(s.signed)+int64(s.fudge), 0) }
 
-// record is a TSIG record as it stands in a message.
+// record is a parsed TSIG record.
 type record struct {
 	owner, algorithm string
 	signed           uint64
 	fudge            uint16
 	mac              []byte
-	id, fault        uint16
+	id, errorCode    uint16
 	other            []byte
 }
 
-// Verify checks the signature of a query with the keys that a function knows by name. Without a signature, s is nil and rest the query.
-// Otherwise rest is the query without the TSIG record. The signature counts only if its Error is 0.
+// Verify checks a query's signature. key looks up a key by name. For an unsigned query, s is nil and rest is the query.
+// Otherwise rest is the query without its TSIG record, and the signature is valid only if s.Error is 0.
 func Verify(query []byte, key func(name string) *dynamic.Key, now time.Time) (rest []byte, s *Signature, err error) {
 	at, err := find(query)
 	if at < 0 || err != nil {
@@ -63,7 +63,7 @@ func Verify(query []byte, key func(name string) *dynamic.Key, now time.Time) (re
 	}
 	rest = append([]byte(nil), query[:at]...)
 	binary.BigEndian.PutUint16(rest[10:], binary.BigEndian.Uint16(rest[10:])-1)
-	s = &Signature{owner: wire(r.owner), algorithm: wire(r.algorithm), signed: r.signed, fudge: r.fudge, mac: r.mac}
+	s = &Signature{owner: packName(r.owner), algorithm: packName(r.algorithm), signed: r.signed, fudge: r.fudge, mac: r.mac}
 	k := key(r.owner)
 	if k == nil || !strings.EqualFold(strings.TrimSuffix(r.algorithm, "."), k.Algorithm) {
 		s.Error = dns.RcodeBadKey
@@ -76,7 +76,7 @@ func Verify(query []byte, key func(name string) *dynamic.Key, now time.Time) (re
 	}
 	mac.Write(binary.BigEndian.AppendUint16(nil, r.id))
 	mac.Write(rest[2:])
-	mac.Write(s.variables(r.signed, r.fudge, r.fault, r.other))
+	mac.Write(s.variables(r.signed, r.fudge, r.errorCode, r.other))
 	late := now.Unix() - int64(r.signed)
 	switch {
 	case !hmac.Equal(mac.Sum(nil)[:len(r.mac)], r.mac):
@@ -91,7 +91,7 @@ func Verify(query []byte, key func(name string) *dynamic.Key, now time.Time) (re
 
 var hashes = map[string]func() hash.Hash{"hmac-sha256": sha256.New, "hmac-sha384": sha512.New384, "hmac-sha512": sha512.New}
 
-// find returns where the TSIG record of a message begins, -1 without one. It has to be the last record of all.
+// find returns the offset of a message's TSIG record, or -1. It must be the last record.
 func find(m []byte) (int, error) {
 	if len(m) < 12 {
 		return -1, fmt.Errorf("%w: a message of %d octets", ErrFormat, len(m))
@@ -128,7 +128,7 @@ func find(m []byte) (int, error) {
 	return at, nil
 }
 
-// read reads the record at an offset, the last of its message.
+// read parses the TSIG record at an offset.
 func read(m []byte, at int) (record, error) {
 	rr, _, err := dns.UnpackRR(m, at)
 	if err != nil {
@@ -146,6 +146,6 @@ func read(m []byte, at int) (record, error) {
 	}
 	return record{
 		owner: t.Hdr.Name, algorithm: t.Algorithm, signed: t.TimeSigned, fudge: t.Fudge, mac: unhex(t.MAC),
-		id: t.OrigId, fault: t.Error, other: unhex(t.OtherData),
+		id: t.OrigId, errorCode: t.Error, other: unhex(t.OtherData),
 	}, nil
 }

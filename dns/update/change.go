@@ -7,7 +7,7 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// change compares what is there with what there was.
+// change returns the command that turns the records before the update into those after it.
 func (u *update) change() (*catalog.ChangeRecords, *Refusal) {
 	c := &catalog.ChangeRecords{Basis: u.rows.RecordsIndex(), Key: u.key.Name, KeyIndex: u.key.ModifyIndex}
 	for _, n := range u.names {
@@ -22,7 +22,7 @@ func (u *update) change() (*catalog.ChangeRecords, *Refusal) {
 				c.Put = append(c.Put, *r)
 			}
 		}
-		for _, r := range u.before[n] { // in their order, not that of the map
+		for _, r := range u.before[n] { // not the map, whose order is random
 			if was[idOf(r)] != nil {
 				c.Remove = append(c.Remove, r.ID)
 			}

@@ -10,7 +10,7 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// dataOf returns the data of a record in wire form, without compression.
+// dataOf returns a record's data in wire format, without compression.
 func dataOf(rr dns.RR) ([]byte, error) {
 	wire := make([]byte, dns.Len(rr)+dns.MinMsgSize)
 	end, err := dns.PackRR(rr, wire, 0, nil, false)
@@ -27,13 +27,13 @@ func dataOf(rr dns.RR) ([]byte, error) {
 	return wire[at:end:end], nil
 }
 
-// RR returns a stored record as the library has it, with an owner.
+// RR converts a stored record to a miekg/dns record with the given owner.
 func RR(r *dynamic.Record, owner string) (dns.RR, error) {
 	rr, _, err := dns.UnpackRRWithHeader(dns.RR_Header{Name: owner, Rrtype: r.Type, Class: dns.ClassINET, Ttl: r.TTL, Rdlength: uint16(len(r.Data))}, r.Data, 0)
 	return rr, err
 }
 
-// Text returns the type and the data of a record as zone files have them.
+// Text returns a record's type and data in zone file format.
 func Text(r *dynamic.Record) (rtype, data string) {
 	rtype = dns.Type(r.Type).String()
 	if rr, err := RR(r, "."); err == nil {
@@ -44,7 +44,7 @@ func Text(r *dynamic.Record) (rtype, data string) {
 	return rtype, fmt.Sprintf("\\# %d %x", len(r.Data), r.Data) // RFC 3597 section 5
 }
 
-// same reports whether a stored record has the data of another one. Names are compared without regard to case.
+// same reports whether a stored record has the same data as rr. Names are compared case-insensitively.
 func same(r *dynamic.Record, rr dns.RR) bool {
 	stored, err := RR(r, rr.Header().Name)
 	if err != nil {

@@ -1,3 +1,3 @@
-// Package update decides what a dynamic update of a DNS zone comes to (RFC 2136). It is pure: message, zone and rows in, one change of the
-// replicated state or a response code out.
+// Package update evaluates dynamic updates (RFC 2136). It is pure: it takes a message, a zone and a snapshot, and
+// returns one raft command or a refusal.
 package update

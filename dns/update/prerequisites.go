@@ -8,15 +8,15 @@ import (
 	"muster/catalog/dynamic"
 )
 
-// set is a record set, by owner and type.
+// set identifies an RRset.
 type set struct {
 	owner dynamic.Name
 	rtype uint16
 }
 
-// prerequisites checks what has to hold before anything is changed (RFC 2136 section 3.2).
+// prerequisites checks the prerequisite section (RFC 2136 section 3.2).
 func (u *update) prerequisites(list []dns.RR) *Refusal {
-	wanted := map[set][]dns.RR{} // sets that must be there with these very records
+	wanted := map[set][]dns.RR{} // RRsets that must have exactly these records
 	for _, rr := range list {
 		h := rr.Header()
 		n, ok := u.Place(h.Name)
@@ -25,10 +25,10 @@ func (u *update) prerequisites(list []dns.RR) *Refusal {
 			return refuse(dns.RcodeFormatError, "%s: a prerequisite has no TTL", h.Name)
 		case !ok:
 			return refuse(dns.RcodeNotZone, "%s is outside the zone", h.Name)
-		case h.Class == dns.ClassINET && h.Rdlength > 0 && !meta(h.Rrtype):
+		case h.Class == dns.ClassINET && h.Rdlength > 0 && !isMetaType(h.Rrtype):
 			wanted[set{n, h.Rrtype}] = append(wanted[set{n, h.Rrtype}], rr)
 			continue
-		case h.Class != dns.ClassANY && h.Class != dns.ClassNONE || h.Rdlength != 0 || meta(h.Rrtype) && h.Rrtype != dns.TypeANY:
+		case h.Class != dns.ClassANY && h.Class != dns.ClassNONE || h.Rdlength != 0 || isMetaType(h.Rrtype) && h.Rrtype != dns.TypeANY:
 			return refuse(dns.RcodeFormatError, "%s: no form of prerequisite", h.Name)
 		}
 		there := u.has(h.Name, n, h.Rrtype)
@@ -51,13 +51,13 @@ func (u *update) prerequisites(list []dns.RR) *Refusal {
 	return nil
 }
 
-// has reports whether a name has records of a type, or with ANY any at all.
+// has reports whether a name has records of a type, or of any type for ANY.
 func (u *update) has(owner string, n dynamic.Name, rtype uint16) bool {
 	return slices.ContainsFunc(u.records(n), func(r *dynamic.Record) bool { return rtype == dns.TypeANY || r.Type == rtype }) ||
-		slices.ContainsFunc(u.madeAt(n, owner), func(rr dns.RR) bool { return rtype == dns.TypeANY || rr.Header().Rrtype == rtype })
+		slices.ContainsFunc(u.generatedAt(n, owner), func(rr dns.RR) bool { return rtype == dns.TypeANY || rr.Header().Rrtype == rtype })
 }
 
-// equals reports whether a set has the records given and no others. Their TTLs do not matter.
+// equals reports whether an RRset has exactly the given records. TTLs are ignored.
 func (u *update) equals(s set, records []dns.RR) bool {
 	owner := records[0].Header().Name
 	var there []dns.RR
@@ -66,7 +66,7 @@ func (u *update) equals(s set, records []dns.RR) bool {
 			there = append(there, rr)
 		}
 	}
-	for _, rr := range u.madeAt(s.owner, owner) {
+	for _, rr := range u.generatedAt(s.owner, owner) {
 		if rr.Header().Rrtype == s.rtype {
 			there = append(there, rr)
 		}

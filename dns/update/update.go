@@ -12,15 +12,15 @@ import (
 
 // Zone is the zone that an update is for.
 type Zone interface {
-	// Place returns where the records of an owner are kept. It is not ok for one outside the zone.
+	// Place returns the key under which an owner's records are stored. ok is false for an owner outside the zone.
 	Place(owner string) (n dynamic.Name, ok bool)
-	// Reserved returns why no update may add a record there, or "".
+	// Reserved returns why updates may not add a record of this name and type, or "".
 	Reserved(n dynamic.Name, rrtype uint16) string
-	// Made returns the records that the zone has at an owner beside those of updates.
-	Made(owner string) []dns.RR
+	// Generated returns the records at an owner that do not come from updates.
+	Generated(owner string) []dns.RR
 }
 
-// Refusal is why an update is not made, for the client.
+// Refusal tells the client why an update was not applied.
 type Refusal struct {
 	Rcode int
 	Text  string
@@ -32,28 +32,28 @@ func refuse(rcode int, format string, args ...any) *Refusal {
 	return &Refusal{rcode, fmt.Sprintf(format, args...)}
 }
 
-// update is one on its way.
+// update is the state of one evaluation.
 type update struct {
 	Zone
 	rows *catalog.Snapshot
 	key  *dynamic.Key
 	now  time.Time
 
-	before map[dynamic.Name][]*dynamic.Record // as stored, of all names that were looked at
-	after  map[dynamic.Name][]*dynamic.Record
-	names  []dynamic.Name // in the order in which they were looked at
-	made   map[dynamic.Name][]dns.RR
+	before    map[dynamic.Name][]*dynamic.Record // stored records of every name that was read
+	after     map[dynamic.Name][]*dynamic.Record
+	names     []dynamic.Name // in the order of first use
+	generated map[dynamic.Name][]dns.RR
 }
 
-// Evaluate returns the change that an update makes with a key, nil if it makes none. The message has its zone section, which is known to be
-// that of z. Either the whole update is made or nothing.
+// Evaluate returns the command for an update that was signed with key, or nil if it changes nothing. The caller has
+// checked that the zone section names z. The update is atomic.
 func Evaluate(m *dns.Msg, z Zone, rows *catalog.Snapshot, key *dynamic.Key, now time.Time) (*catalog.ChangeRecords, *Refusal) {
 	u := &update{Zone: z, rows: rows, key: key, now: now.UTC().Truncate(time.Second),
-		before: map[dynamic.Name][]*dynamic.Record{}, after: map[dynamic.Name][]*dynamic.Record{}, made: map[dynamic.Name][]dns.RR{}}
+		before: map[dynamic.Name][]*dynamic.Record{}, after: map[dynamic.Name][]*dynamic.Record{}, generated: map[dynamic.Name][]dns.RR{}}
 	if r := u.prerequisites(m.Answer); r != nil {
 		return nil, r
 	}
-	for _, rr := range m.Ns { // all of them before the first change (RFC 2136 section 3.4.1)
+	for _, rr := range m.Ns { // check all before the first change (RFC 2136 section 3.4.1)
 		if r := u.check(rr); r != nil {
 			return nil, r
 		}
@@ -66,7 +66,7 @@ func Evaluate(m *dns.Msg, z Zone, rows *catalog.Snapshot, key *dynamic.Key, now 
 	return u.change()
 }
 
-// records returns those that updates added at a name, as they are by now.
+// records returns the dynamic records at a name, including this update's changes so far.
 func (u *update) records(n dynamic.Name) []*dynamic.Record {
 	list, known := u.after[n]
 	if !known {
@@ -77,17 +77,17 @@ func (u *update) records(n dynamic.Name) []*dynamic.Record {
 	return list
 }
 
-// madeAt returns what the zone has at a name beside the records of updates. It is made once, however many prerequisites ask for it.
-func (u *update) madeAt(n dynamic.Name, owner string) []dns.RR {
-	list, known := u.made[n]
+// generatedAt caches Zone.Generated, which many prerequisites may need.
+func (u *update) generatedAt(n dynamic.Name, owner string) []dns.RR {
+	list, known := u.generated[n]
 	if !known {
-		list = u.Made(owner)
-		u.made[n] = list
+		list = u.Generated(owner)
+		u.generated[n] = list
 	}
 	return list
 }
 
-// check refuses what cannot be done, or not with this key.
+// check refuses a change that is invalid or that the key does not allow.
 func (u *update) check(rr dns.RR) *Refusal {
 	h := rr.Header()
 	n, ok := u.Place(h.Name)
@@ -100,12 +100,12 @@ func (u *update) check(rr dns.RR) *Refusal {
 		return refuse(dns.RcodeFormatError, "%s: class %s", h.Name, dns.Class(h.Class))
 	case !adds && h.Ttl != 0, h.Class == dns.ClassANY && h.Rdlength != 0, h.Class != dns.ClassANY && h.Rdlength == 0:
 		return refuse(dns.RcodeFormatError, "%s: a TTL or data where there may be none, or none where there must be", h.Name)
-	case meta(h.Rrtype) && (h.Rrtype != dns.TypeANY || h.Class != dns.ClassANY):
+	case isMetaType(h.Rrtype) && (h.Rrtype != dns.TypeANY || h.Class != dns.ClassANY):
 		return refuse(dns.RcodeFormatError, "%s: no record has type %s", h.Name, dns.Type(h.Rrtype))
 	case !u.key.MayWrite(n):
 		return refuse(dns.RcodeRefused, "key %s may not write %s", u.key.Name, n)
-	case adds && ours[h.Rrtype] != "":
-		return refuse(dns.RcodeRefused, "%s records are %s", dns.Type(h.Rrtype), ours[h.Rrtype])
+	case adds && reservedTypes[h.Rrtype] != "":
+		return refuse(dns.RcodeRefused, "%s records are %s", dns.Type(h.Rrtype), reservedTypes[h.Rrtype])
 	}
 	if adds {
 		if why := u.Reserved(n, h.Rrtype); why != "" {
@@ -115,15 +115,15 @@ func (u *update) check(rr dns.RR) *Refusal {
 	return nil
 }
 
-// ours are the types that updates cannot add, and why.
-var ours = map[uint16]string{
+// reservedTypes are the types that updates cannot add, with the reason.
+var reservedTypes = map[uint16]string{
 	dns.TypeSOA: "made by the servers", dns.TypeNS: "made by the servers; parts of the zone cannot be delegated",
 	dns.TypeDNAME: "not served", dns.TypeRRSIG: "made by the servers", dns.TypeNSEC: "made by the servers",
 	dns.TypeNSEC3: "made by the servers", dns.TypeNSEC3PARAM: "made by the servers", dns.TypeDNSKEY: "made by the servers",
 }
 
-// meta reports whether a type is one of questions or messages, which no record in a zone has.
-func meta(t uint16) bool {
+// isMetaType reports whether a type is valid only in questions or messages, and never in a zone.
+func isMetaType(t uint16) bool {
 	return t == dns.TypeNone || t == dns.TypeOPT || t >= 128 && t <= 255
 }
 
@@ -148,7 +148,7 @@ func (u *update) apply(rr dns.RR) *Refusal {
 	return nil
 }
 
-// add adds a record, or writes it again. All records of a set have the TTL of the last one (RFC 2181 section 5.2).
+// add adds or refreshes a record. The whole RRset gets its TTL (RFC 2181 section 5.2).
 func (u *update) add(n dynamic.Name, rr dns.RR) *Refusal {
 	h := rr.Header()
 	data, err := dataOf(rr)
@@ -169,7 +169,7 @@ func (u *update) add(n dynamic.Name, rr dns.RR) *Refusal {
 		alias := r.Type == dns.TypeCNAME
 		switch {
 		case alias != (h.Rrtype == dns.TypeCNAME):
-			return nil // a CNAME stands alone; what comes second is ignored (RFC 2136 section 3.4.2.2)
+			return nil // a CNAME must stand alone, so the later record is ignored (RFC 2136 section 3.4.2.2)
 		case alias, r.Type == h.Rrtype && same(r, rr):
 			continue
 		case r.Type == h.Rrtype && r.TTL != next.TTL:

@@ -35,7 +35,7 @@ func (zone) Reserved(n dynamic.Name, _ uint16) string {
 	return ""
 }
 
-func (zone) Made(owner string) []dns.RR {
+func (zone) Generated(owner string) []dns.RR {
 	switch strings.ToLower(owner) {
 	case "web.service.consul.":
 		return []dns.RR{record("web.service.consul. A 10.0.0.1")}
@@ -250,7 +250,7 @@ type countedZone struct {
 	made *int
 }
 
-func (z countedZone) Made(owner string) []dns.RR { *z.made++; return z.zone.Made(owner) }
+func (z countedZone) Generated(owner string) []dns.RR { *z.made++; return z.zone.Generated(owner) }
 
 // TestPrerequisitesCostOnce: a message has room for thousands of prerequisites, and a service for as many records.
 func TestPrerequisitesCostOnce(t *testing.T) {

@@ -6,24 +6,23 @@ import (
 	"time"
 )
 
-// entryOverhead is what an entry takes beside its key and reply: structs, map slot, allocator slack.
+// entryOverhead is an entry's memory beyond its key and reply: structs, map slot and allocator slack.
 const entryOverhead = 320
 
-// replyCache keeps what upstreams said for as long as TTLs permit, in bounded memory. A
-// quarter of that is for negative answers and failures, so that random names drive out only
-// their like. It has no clock; times are handed in. It is safe for concurrent use.
+// replyCache caches upstream replies for their TTL, within a size limit. Negative replies and failures have a separate
+// quarter, so that random names evict only each other. Callers pass the time. It is safe for concurrent use.
 type replyCache struct {
 	mu       sync.Mutex
-	positive shelf
-	negative shelf
+	positive partition
+	negative partition
 }
 
-// newReplyCache makes a cache of at most so many bytes. 0 keeps nothing.
+// newReplyCache returns a cache with a limit in bytes. With 0 it stores nothing.
 func newReplyCache(bytes int) *replyCache {
-	return &replyCache{positive: newShelf(bytes - bytes/4), negative: newShelf(bytes / 4)}
+	return &replyCache{positive: newPartition(bytes - bytes/4), negative: newPartition(bytes / 4)}
 }
 
-// get returns what is known of a question, with its age.
+// get returns the cached reply with its age.
 func (c *replyCache) get(key string, now time.Time) (Reply, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -33,8 +32,7 @@ func (c *replyCache) get(key string, now time.Time) (Reply, bool) {
 	return c.negative.get(key, now)
 }
 
-// put keeps what was found just now for as long as it may be kept, in place of
-// what was known, and returns the bytes taken by all.
+// put replaces the cached reply, and returns the cache's new size in bytes.
 func (c *replyCache) put(key string, f Reply, now time.Time) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,63 +46,63 @@ func (c *replyCache) put(key string, f Reply, now time.Time) int {
 	return c.positive.size + c.negative.size
 }
 
-// shelf is a part of a cache with a bound of its own. The entries used longest ago go first.
-type shelf struct {
+// partition is an LRU cache with its own size limit.
+type partition struct {
 	max, size int // bytes
 	entries   map[string]*list.Element
-	order     *list.List // of *keptReply, the one used last in front
+	order     *list.List // of *cacheEntry, most recently used first
 }
 
-type keptReply struct {
-	key  string
-	what Reply
-	put  time.Time
+type cacheEntry struct {
+	key   string
+	reply Reply
+	put   time.Time
 }
 
-func newShelf(bytes int) shelf {
-	return shelf{max: bytes, entries: map[string]*list.Element{}, order: list.New()}
+func newPartition(bytes int) partition {
+	return partition{max: bytes, entries: map[string]*list.Element{}, order: list.New()}
 }
 
-func (s *shelf) get(key string, now time.Time) (Reply, bool) {
+func (s *partition) get(key string, now time.Time) (Reply, bool) {
 	e, ok := s.entries[key]
 	if !ok {
 		return Reply{}, false
 	}
-	kept := e.Value.(*keptReply)
+	kept := e.Value.(*cacheEntry)
 	age := now.Sub(kept.put)
-	if age < 0 || age >= kept.what.life { // a clock set back tells nothing of the age
+	if age < 0 || age >= kept.reply.ttl { // after the clock was set back, the age is unknown
 		s.remove(key)
 		return Reply{}, false
 	}
 	s.order.MoveToFront(e)
-	f := kept.what
+	f := kept.reply
 	f.age = uint32((age + time.Second - 1) / time.Second)
 	return f, true
 }
 
-func (s *shelf) put(key string, f Reply, now time.Time) {
-	e := &keptReply{key: key, what: f, put: now}
-	if f.life <= 0 || e.bytes() > s.max/8 { // no single one may drive out the many
+func (s *partition) put(key string, f Reply, now time.Time) {
+	e := &cacheEntry{key: key, reply: f, put: now}
+	if f.ttl <= 0 || e.bytes() > s.max/8 { // one entry must not evict many
 		return
 	}
 	s.entries[key] = s.order.PushFront(e)
 	s.size += e.bytes()
 	for s.size > s.max {
-		s.remove(s.order.Back().Value.(*keptReply).key)
+		s.remove(s.order.Back().Value.(*cacheEntry).key)
 	}
 }
 
-func (s *shelf) remove(key string) {
+func (s *partition) remove(key string) {
 	if e, ok := s.entries[key]; ok {
-		s.size -= s.order.Remove(e).(*keptReply).bytes()
+		s.size -= s.order.Remove(e).(*cacheEntry).bytes()
 		delete(s.entries, key)
 	}
 }
 
-func (e *keptReply) bytes() int {
-	n := entryOverhead + len(e.key) + cap(e.what.wire)
-	if e.what.err != nil {
-		n += len(e.what.err.Error())
+func (e *cacheEntry) bytes() int {
+	n := entryOverhead + len(e.key) + cap(e.reply.msg)
+	if e.reply.err != nil {
+		n += len(e.reply.err.Error())
 	}
 	return n
 }

@@ -59,7 +59,7 @@ func TestLifeOf(t *testing.T) {
 		"alias without its target": {0, dns.TypeA, "a.example. 50 CNAME b.example.", 0, true},
 		"nothing":                  {0, dns.TypeA, "", 0, true},
 	} {
-		life, negative := lifeOf(replyText(t, c.rcode, "a.example.", c.text), c.qtype)
+		life, negative := cacheTTL(replyText(t, c.rcode, "a.example.", c.text), c.qtype)
 		if life != c.life || negative != c.negative {
 			t.Errorf("%s: %s, negative %t; want %s, %t", name, life, negative, c.life, c.negative)
 		}
@@ -69,11 +69,11 @@ func TestLifeOf(t *testing.T) {
 // keep reads a reply as if it came from an upstream.
 func keep(t testing.TB, q Question, m *dns.Msg) Reply {
 	t.Helper()
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := readReply(wire, q)
+	f, err := readReply(msg, q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func keep(t testing.TB, q Question, m *dns.Msg) Reply {
 
 func question(t testing.TB, name string) Question {
 	t.Helper()
-	q, err := Ask(dns.Question{Name: name, Qtype: dns.TypeA}, false, false)
+	q, err := NewQuestion(dns.Question{Name: name, Qtype: dns.TypeA}, false, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,8 +95,8 @@ func TestKeptReply(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	q := question(t, "www.example.")
 	f := keep(t, q, replyText(t, 0, "wWw.eXample.", "wWw.eXample. 10 CNAME host.eXample.\nhost.eXample. 12 A 192.0.2.1 -- -- other. 15 A 192.0.2.9"))
-	if size := c.put(q.key(), f, at(100)); size < len(f.wire) {
-		t.Errorf("%d bytes for a reply of %d", size, len(f.wire))
+	if size := c.put(q.key(), f, at(100)); size < len(f.msg) {
+		t.Errorf("%d bytes for a reply of %d", size, len(f.msg))
 	}
 	for _, c2 := range []struct {
 		now  float64
@@ -177,7 +177,7 @@ func TestCacheIsBounded(t *testing.T) {
 		c.put(q.key(), keep(t, q, replyText(t, 3, fmt.Sprintf("n%d.example.", i), "-- example. 300 SOA ns.example. h.example. 1 2 3 4 60")), at(1))
 	}
 	failure := func(i int) {
-		c.put(fmt.Sprintf("f%d", i), Reply{err: errors.New(strings.Repeat("x", 100)), negative: true, life: failureLife}, at(1))
+		c.put(fmt.Sprintf("f%d", i), Reply{err: errors.New(strings.Repeat("x", 100)), negative: true, ttl: failureTTL}, at(1))
 	}
 	positive := func(i int) {
 		name := fmt.Sprintf("p%d.example.", i)
@@ -211,7 +211,7 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 	big := used
 	big.qtype = dns.TypeTXT
-	c.put(big.key(), Reply{wire: make([]byte, size/8), life: time.Hour}, at(2))
+	c.put(big.key(), Reply{msg: make([]byte, size/8), ttl: time.Hour}, at(2))
 	if _, ok := c.get(big.key(), at(2)); ok {
 		t.Error("a reply that takes the room of many was kept")
 	}
@@ -227,31 +227,31 @@ func TestReplacing(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	size := 0
 	for i, f := range []Reply{
-		{wire: make([]byte, 30), life: time.Hour}, {wire: make([]byte, 30), life: time.Minute},
-		{wire: make([]byte, 30), life: time.Minute, negative: true}, {wire: make([]byte, 30), life: time.Minute},
+		{msg: make([]byte, 30), ttl: time.Hour}, {msg: make([]byte, 30), ttl: time.Minute},
+		{msg: make([]byte, 30), ttl: time.Minute, negative: true}, {msg: make([]byte, 30), ttl: time.Minute},
 	} {
 		n := c.put("k", f, at(float64(i)))
-		if got, ok := c.get("k", at(float64(i))); !ok || got.negative != f.negative || got.life != f.life || size > 0 && n != size {
+		if got, ok := c.get("k", at(float64(i))); !ok || got.negative != f.negative || got.ttl != f.ttl || size > 0 && n != size {
 			t.Errorf("%d: %+v, %d bytes", i, got, n)
 		}
 		size = n
 	}
-	if n := c.put("k", Reply{wire: make([]byte, 30)}, at(9)); n != 0 { // TTL 0
+	if n := c.put("k", Reply{msg: make([]byte, 30)}, at(9)); n != 0 { // TTL 0
 		t.Errorf("%d bytes for a reply that may not be kept", n)
 	}
 }
 
 func TestFailuresAreKeptBriefly(t *testing.T) {
 	c := newReplyCache(1 << 20)
-	c.put("k", Reply{err: errors.New("all dead"), negative: true, life: failureLife}, at(0))
+	c.put("k", Reply{err: errors.New("all dead"), negative: true, ttl: failureTTL}, at(0))
 	if f, ok := c.get("k", at(1.9)); !ok || f.err == nil {
 		t.Error("forgotten at once")
 	}
 	if _, ok := c.get("k", at(2)); ok {
 		t.Error("kept for too long")
 	}
-	c.put("k", Reply{err: errors.New("all dead"), negative: true, life: failureLife}, at(3))
-	c.put("k", Reply{wire: make([]byte, 30), life: time.Minute}, at(4))
+	c.put("k", Reply{err: errors.New("all dead"), negative: true, ttl: failureTTL}, at(3))
+	c.put("k", Reply{msg: make([]byte, 30), ttl: time.Minute}, at(4))
 	if f, ok := c.get("k", at(4)); !ok || f.err != nil {
 		t.Error("a failure hid what was found after it")
 	}

@@ -1,2 +1,2 @@
-// Package upstream asks other resolvers, and remembers what they say and how well they are.
+// Package upstream forwards queries to recursors. It caches their replies and tracks their health.
 package upstream

@@ -6,78 +6,76 @@ import (
 )
 
 const (
-	// ednsPatience is how long an upstream of which nothing is known may be silent before the question
-	// is put to it without EDNS as well: some drop what they do not understand (RFC 6891 section 7).
-	ednsPatience = 200 * time.Millisecond
-	// ednsSilences is how many questions in a row it has to answer without EDNS alone. One may be a lost packet.
+	// ednsTimeout is how long to wait for an upstream of unknown ability before the query is also sent without EDNS.
+	// Some drop queries that they do not understand (RFC 6891 section 7).
+	ednsTimeout = 200 * time.Millisecond
+	// ednsSilences is how many queries in a row must be answered only without EDNS before EDNS is turned off. One could
+	// be a lost packet.
 	ednsSilences = 2
-	// plainLife is how long an upstream is asked without EDNS before it gets another chance: it may have been renewed.
-	plainLife = 15 * time.Minute
+	// noEDNSLifetime is how long EDNS stays off for an upstream. It may have been upgraded by then.
+	noEDNSLifetime = 15 * time.Minute
 )
 
-// speech is how to ask an upstream.
-type speech int
+// ednsMode says how to query an upstream.
+type ednsMode int
 
 const (
-	guessing   speech = iota // with EDNS, and without if that brings nothing
-	speaksEDNS               // with EDNS
-	plainOnly                // without
+	ednsUnknown ednsMode = iota // with EDNS, and without if there is no reply
+	ednsOn                      // with EDNS
+	ednsOff                     // without
 )
 
-// ednsMemory is what is remembered of an upstream and EDNS. The zero value knows
-// nothing. It has no clock; times are handed in.
-type ednsMemory struct {
-	mu       sync.Mutex
-	speaks   bool
-	silences int
-	plain    time.Time // until when it is asked without EDNS
+// ednsState tracks whether an upstream supports EDNS. The zero value means unknown. Callers pass the time.
+type ednsState struct {
+	mu        sync.Mutex
+	supported bool
+	silences  int
+	offUntil  time.Time // EDNS is off until then
 }
 
-// at returns how to ask at a time.
-func (m *ednsMemory) at(now time.Time) speech {
+// mode returns how to query the upstream now.
+func (m *ednsState) mode(now time.Time) ednsMode {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
-	case now.Before(m.plain):
-		return plainOnly
-	case m.speaks:
-		return speaksEDNS
+	case now.Before(m.offUntil):
+		return ednsOff
+	case m.supported:
+		return ednsOn
 	}
-	return guessing
+	return ednsUnknown
 }
 
-// answered takes note of a reply to a question with EDNS.
-func (m *ednsMemory) answered() {
+// answered records a reply to a query with EDNS.
+func (m *ednsState) answered() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.speaks, m.silences = true, 0
+	m.supported, m.silences = true, 0
 }
 
-// silent takes note of a reply to the question without EDNS when the one with it brought none. It
-// reports whether the upstream is asked without from now on.
-func (m *ednsMemory) silent(now time.Time) bool {
+// silent records that only the query without EDNS was answered. It reports whether that turned EDNS off.
+func (m *ednsState) silent(now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.silences++; m.silences < ednsSilences || now.Before(m.plain) {
+	if m.silences++; m.silences < ednsSilences || now.Before(m.offUntil) {
 		return false
 	}
-	m.plain = now.Add(plainLife)
+	m.offUntil = now.Add(noEDNSLifetime)
 	return true
 }
 
-// refused takes note of an upstream that says itself that it does not know EDNS, and
-// reports whether that is news.
-func (m *ednsMemory) refused(now time.Time) bool {
+// refused records that the upstream rejected EDNS. It reports whether that turned EDNS off.
+func (m *ednsState) refused(now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	news := !now.Before(m.plain)
-	m.speaks, m.plain = false, now.Add(plainLife)
+	news := !now.Before(m.offUntil)
+	m.supported, m.offUntil = false, now.Add(noEDNSLifetime)
 	return news
 }
 
-// unheard takes note of a question with no reply at all: what was known may have changed.
-func (m *ednsMemory) unheard() {
+// timedOut records a query without any reply, after which EDNS support is unknown again.
+func (m *ednsState) timedOut() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.speaks = false
+	m.supported = false
 }

@@ -8,23 +8,23 @@ import (
 
 // TestEDNSMemory tells stories of one upstream and EDNS, and how it is asked in the end.
 func TestEDNSMemory(t *testing.T) {
-	for story, want := range map[string]speech{
-		"":                                  guessing,
-		"answered":                          speaksEDNS,
-		"silent":                            guessing, // a packet may have been lost
-		"silent, silent":                    plainOnly,
-		"silent, answered, silent":          speaksEDNS,
-		"silent, silent, later":             guessing, // another chance
-		"silent, silent, later, silent":     plainOnly,
-		"refused":                           plainOnly,
-		"refused, later":                    guessing,
-		"refused, later, answered":          speaksEDNS,
-		"answered, refused":                 plainOnly, // replaced by another software
-		"answered, unheard":                 guessing,
-		"answered, unheard, silent, silent": plainOnly,
-		"refused, later, answered, silent":  speaksEDNS,
+	for story, want := range map[string]ednsMode{
+		"":                                  ednsUnknown,
+		"answered":                          ednsOn,
+		"silent":                            ednsUnknown, // a packet may have been lost
+		"silent, silent":                    ednsOff,
+		"silent, answered, silent":          ednsOn,
+		"silent, silent, later":             ednsUnknown, // another chance
+		"silent, silent, later, silent":     ednsOff,
+		"refused":                           ednsOff,
+		"refused, later":                    ednsUnknown,
+		"refused, later, answered":          ednsOn,
+		"answered, refused":                 ednsOff, // replaced by another software
+		"answered, unheard":                 ednsUnknown,
+		"answered, unheard, silent, silent": ednsOff,
+		"refused, later, answered, silent":  ednsOn,
 	} {
-		var m ednsMemory
+		var m ednsState
 		now := at(0)
 		for event := range strings.SplitSeq(story, ", ") {
 			now = now.Add(time.Second)
@@ -36,12 +36,12 @@ func TestEDNSMemory(t *testing.T) {
 			case "refused":
 				m.refused(now)
 			case "unheard":
-				m.unheard()
+				m.timedOut()
 			case "later":
-				now = now.Add(plainLife)
+				now = now.Add(noEDNSLifetime)
 			}
 		}
-		if got := m.at(now); got != want {
+		if got := m.mode(now); got != want {
 			t.Errorf("%s: %d, want %d", story, got, want)
 		}
 	}

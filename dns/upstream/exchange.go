@@ -13,63 +13,62 @@ import (
 )
 
 const (
-	// maxReply is the longest reply read over UDP. It is more than we announce: some send more.
+	// maxReply is the longest UDP reply that is read. Some upstreams send more than we announce.
 	maxReply = 4096
-	// maxMisses is how many packets that do not belong to a query are ignored before the
-	// question goes over TCP, where nobody off the path can forge.
+	// maxMisses is how many mismatched packets make a query switch to TCP, where an off-path attacker cannot forge
+	// replies.
 	maxMisses = 3
 )
 
 var (
-	errDoubtful = errors.New("reply over UDP may be forged")
-	errNotOurs  = errors.New("reply over TCP does not belong to the query")
-	errCutTCP   = errors.New("reply over TCP is cut short")
+	errMaybeForged  = errors.New("reply over UDP may be forged")
+	errMismatch     = errors.New("reply over TCP does not belong to the query")
+	errTruncatedTCP = errors.New("reply over TCP is cut short")
 )
 
-// exchanger carries one question to one upstream and the reply back.
+// exchanger sends one query to one upstream.
 type exchanger struct {
-	timeout time.Duration // of one transport
-	marks   *loopMarks
+	timeout time.Duration // per transport
+	loops   *loopDetector
 	log     *slog.Logger
 	metrics *metrics.Recursor
 }
 
-// ask puts a question over UDP, and again over TCP when the reply is cut short or
-// doubtful. If TCP does not work a reply that was cut short is better than none. rtt is how long the
-// reply over UDP took.
+// ask queries over UDP, and again over TCP if the reply is truncated or may be forged. If TCP fails, it returns a
+// truncated reply rather than none. rtt is the duration of the UDP exchange.
 func (x *exchanger) ask(ctx context.Context, u *upstream, q Question) (f Reply, rtt time.Duration, err error) {
 	begun := time.Now()
-	wire, plain, err := x.overUDP(ctx, u, q)
+	msg, noEDNS, err := x.overUDP(ctx, u, q)
 	rtt = time.Since(begun)
-	if err == nil && !cutShort(wire) {
-		f, err = readReply(wire, q)
+	if err == nil && !isTruncated(msg) {
+		f, err = readReply(msg, q)
 		return f, rtt, err
 	}
-	if err != nil && !errors.Is(err, errDoubtful) {
+	if err != nil && !errors.Is(err, errMaybeForged) {
 		return Reply{}, rtt, err
 	}
-	whole, failed := x.overTCP(ctx, u, q, plain)
+	whole, failed := x.overTCP(ctx, u, q, noEDNS)
 	switch {
 	case failed == nil:
 		f, err = readReply(whole, q)
 	case err == nil && ctx.Err() == nil:
-		f, err = readCut(wire, q)
+		f, err = readTruncated(msg, q)
 	default:
 		err = failed
 	}
 	return f, rtt, err
 }
 
-// overTCP asks on a connection of its own. A reply in other letter case shows an upstream
-// that folds names: it is sent lower case from then on.
-func (x *exchanger) overTCP(ctx context.Context, u *upstream, q Question, plain bool) ([]byte, error) {
-	query := q.query(!u.folds.Load(), !plain && u.edns.at(time.Now()) != plainOnly)
-	conn, hangUp, err := x.dial(ctx, "tcp", u)
+// overTCP queries on a new connection. If the reply changes the letter case, the upstream gets lower-case names from
+// then on.
+func (x *exchanger) overTCP(ctx context.Context, u *upstream, q Question, noEDNS bool) ([]byte, error) {
+	query := q.query(!u.folds.Load(), !noEDNS && u.edns.mode(time.Now()) != ednsOff)
+	conn, closeConn, err := x.dial(ctx, "tcp", u)
 	if err != nil {
 		return nil, err
 	}
-	defer hangUp()
-	defer x.marks.add(query, u)()
+	defer closeConn()
+	defer x.loops.add(query, u)()
 	if _, err := conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(query))), query...)); err != nil {
 		return nil, err
 	}
@@ -81,22 +80,21 @@ func (x *exchanger) overTCP(ctx context.Context, u *upstream, q Question, plain 
 	if _, err := io.ReadFull(conn, reply); err != nil {
 		return nil, err
 	}
-	switch judgeReply(query, reply) {
-	case foreign:
+	switch matchReply(query, reply) {
+	case mismatch:
 		x.metrics.Tried("mismatch")
-		return nil, errNotOurs
+		return nil, errMismatch
 	case otherCase:
 		u.folds.Store(true)
 	}
-	if cutShort(reply) {
-		return nil, errCutTCP
+	if isTruncated(reply) {
+		return nil, errTruncatedTCP
 	}
 	return reply, nil
 }
 
-// dial opens a socket to an upstream that lives until the timeout, the end of ctx or
-// hangUp, whichever is first.
-func (x *exchanger) dial(ctx context.Context, network string, u *upstream) (conn net.Conn, hangUp func(), err error) {
+// dial connects to an upstream. The socket works until the timeout, the end of ctx or the call of closeConn.
+func (x *exchanger) dial(ctx context.Context, network string, u *upstream) (conn net.Conn, closeConn func(), err error) {
 	deadline := time.Now().Add(x.timeout)
 	conn, err = (&net.Dialer{Deadline: deadline}).DialContext(ctx, network, u.addr.String())
 	if err != nil {

@@ -3,31 +3,30 @@ package upstream
 import "time"
 
 const (
-	// maxStrikes is how many late or unusable replies in a row make an upstream count as down.
+	// maxStrikes is how many late or unusable replies in a row mark an upstream as down.
 	maxStrikes = 3
-	// minBackoff and maxBackoff bound the time for which an upstream that is down is
-	// asked last. It doubles with each failure.
+	// minBackoff and maxBackoff bound how long an upstream that is down is tried last. The time doubles with each
+	// failure.
 	minBackoff, maxBackoff = time.Second, time.Minute
-	// minDelay bounds from below the wait for a reply before a second upstream is asked: a
-	// resolver that has to ask others takes tens of milliseconds and is well.
+	// minDelay is the shortest wait before a second upstream is asked. A healthy resolver needs tens of milliseconds to
+	// recurse.
 	minDelay = 50 * time.Millisecond
-	// firstDelay is that wait while nothing is known of an upstream.
+	// firstDelay is that wait for an upstream without RTT samples.
 	firstDelay = 200 * time.Millisecond
 )
 
-// health is what is remembered of one upstream. The zero value knows nothing and counts
-// as up. It has no clock; times are handed in.
+// health tracks one upstream. The zero value counts as up. Callers pass the time.
 type health struct {
-	srtt, rttvar time.Duration // of replies over UDP, smoothed as RFC 6298 section 2 has it; 0: none yet
+	srtt, rttvar time.Duration // of UDP replies, smoothed as in RFC 6298 section 2; 0 before the first
 
 	strikes  int  // late or unusable replies since the last good one
 	down     bool // tried last until retry
-	failures int  // doubles the backoff; a good reply halves it, so flapping costs more and more
+	failures int  // exponent of the backoff; a good reply only halves it, which penalizes flapping
 	since    time.Time
-	retry    time.Time // when down: the moment of the next probe
+	retry    time.Time // time of the next probe, while down
 }
 
-// answered takes note of a good reply.
+// answered records a good reply.
 func (h *health) answered(rtt time.Duration) {
 	rtt = max(rtt, time.Microsecond)
 	if h.srtt == 0 {
@@ -39,8 +38,8 @@ func (h *health) answered(rtt time.Duration) {
 	h.strikes, h.down, h.failures = 0, false, h.failures/2
 }
 
-// failed takes note of a try that got no reply. Tries begun before the last failure was
-// seen tell nothing new: a hundred that wait for a dead upstream are one failure.
+// failed records an attempt without a reply. It ignores attempts that began before the last failure, so that many
+// queries to a dead upstream count as one failure.
 func (h *health) failed(begun, now time.Time) {
 	if h.down && begun.Before(h.since) {
 		return
@@ -50,8 +49,8 @@ func (h *health) failed(begun, now time.Time) {
 	h.strikes, h.down, h.since, h.retry = 0, true, now, now.Add(backoff)
 }
 
-// strike takes note of a try that was late, or got a reply of no use. Several in a row are a
-// failure, and so is a single one of an upstream that is down already.
+// strike records a late or unusable reply. Several in a row count as a failure, and so does one while the upstream is
+// down.
 func (h *health) strike(begun, now time.Time) {
 	h.strikes++
 	if h.down || h.strikes >= maxStrikes {
@@ -62,8 +61,7 @@ func (h *health) strike(begun, now time.Time) {
 // due reports whether an upstream that is down should be probed.
 func (h *health) due(now time.Time) bool { return h.down && !now.Before(h.retry) }
 
-// delay is the time after which a reply is late: longer than all but few replies took.
-// limit is the time one try may take.
+// delay returns the time after which a reply counts as late. limit is the timeout of one attempt.
 func (h *health) delay(limit time.Duration) time.Duration {
 	d := firstDelay
 	if h.srtt > 0 {

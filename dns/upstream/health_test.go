@@ -43,13 +43,13 @@ func TestHealth(t *testing.T) {
 			if event == "" {
 				continue
 			}
-			times, what, _ := strings.Cut(event, " ")
+			times, reply, _ := strings.Cut(event, " ")
 			begun, now := 0.0, 0.0
 			if n, _ := fmt.Sscanf(times, "%g>%g", &begun, &now); n < 2 {
 				begun = now + parse(t, times)
 				now = begun
 			}
-			switch what {
+			switch reply {
 			case "ok":
 				h.answered(time.Millisecond)
 			case "fail":
@@ -119,7 +119,7 @@ func TestOrder(t *testing.T) {
 	}
 	fail := func(i int, now float64) {
 		t.Helper()
-		if down, _ := p.note(p.list[i-1], func(h *health) { h.failed(at(now), at(now)) }); !down {
+		if down, _ := p.update(p.list[i-1], func(h *health) { h.failed(at(now), at(now)) }); !down {
 			t.Errorf("%d did not go down", i)
 		}
 	}
@@ -136,7 +136,7 @@ func TestOrder(t *testing.T) {
 	want(2, "3412")   // which has it until 4
 	want(2.5, "1342") // and 1 is
 	want(3, "3421")
-	if _, back := p.note(p.list[1], func(h *health) { h.answered(time.Millisecond) }); !back {
+	if _, back := p.update(p.list[1], func(h *health) { h.answered(time.Millisecond) }); !back {
 		t.Error("2 did not come back")
 	}
 	want(3, "2341")
@@ -148,7 +148,7 @@ func TestOrder(t *testing.T) {
 }
 
 func TestHedgesAreBounded(t *testing.T) {
-	var h hedges
+	var h hedgeBudget
 	spend := func() (n int) {
 		for h.spend() {
 			n++

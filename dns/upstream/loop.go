@@ -8,24 +8,25 @@ import (
 	"github.com/miekg/dns"
 )
 
-// minLetters is how many letters a name needs for its random case to be a mark: others
-// who mix the case as well hit the same one in 4096 times, and must ask at the same moment.
+// minLetters is how many letters a name needs for its random case to identify our query. Another client that mixes case
+// matches it once in 4096 times, and must ask at the same moment.
 const minLetters = 12
 
-// loopMarks are the spellings in which questions are at upstreams right now. A question that comes
-// in spelled as one of them is that question on its way back: an upstream forwards to us. An EDNS
-// option would be a surer mark, but forwarders drop those and pass on the name as it is.
-// Names with few letters are not marked; a loop of theirs waits for itself and ends with the try.
-// The zero value is ready.
-type loopMarks struct {
+// loopDetector holds the exact spelling of each query that is waiting for an upstream. An incoming query with the same
+// spelling is our own, forwarded back to us. An EDNS option would be more reliable, but forwarders drop options and
+// keep the name.
+//
+// Names with few letters are not tracked. Such a loop joins its own flight and ends with the timeout. The zero value is
+// ready to use.
+type loopDetector struct {
 	mu  sync.Mutex
-	out map[string]*upstream // by name, type and class in wire form
+	out map[string]*upstream // by name, type and class in wire format
 }
 
-// add marks a query as being at u until release is called.
-func (k *loopMarks) add(query []byte, u *upstream) (release func()) {
+// add tracks a query to u until release is called.
+func (k *loopDetector) add(query []byte, u *upstream) (release func()) {
 	spelled := string(questionIn(query))
-	if !marked(spelled) {
+	if !distinctive(spelled) {
 		return func() {}
 	}
 	k.mu.Lock()
@@ -41,9 +42,9 @@ func (k *loopMarks) add(query []byte, u *upstream) (release func()) {
 	}
 }
 
-// back returns the upstream that a question must have come back from; nil: none. The
-// name is in wire form, spelled as it came in.
-func (k *loopMarks) back(name []byte, qtype uint16) *upstream {
+// find returns the upstream that must have sent a question back, or nil. The name is in wire format, in the case in
+// which it arrived.
+func (k *loopDetector) find(name []byte, qtype uint16) *upstream {
 	b := binary.BigEndian.AppendUint16(bytes.Clone(name), qtype)
 	b = binary.BigEndian.AppendUint16(b, dns.ClassINET)
 	k.mu.Lock()
@@ -51,9 +52,8 @@ func (k *loopMarks) back(name []byte, qtype uint16) *upstream {
 	return k.out[string(b)]
 }
 
-// marked reports whether a spelling is one that hardly anyone else would choose: it
-// has enough letters, in both cases.
-func marked(spelled string) bool {
+// distinctive reports whether a question has enough letters, in both cases, to be recognized.
+func distinctive(spelled string) bool {
 	lower, upper := 0, 0
 	for i := range len(spelled) - 4 {
 		switch c := spelled[i]; {

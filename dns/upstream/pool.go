@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// upstream is one resolver that questions are put to.
+// upstream is one recursor.
 type upstream struct {
 	addr   netip.AddrPort
-	folds  atomic.Bool // changes the letter case of questions, so a mixed case tells nothing
-	loops  atomic.Bool // sent our own questions back to us
-	edns   ednsMemory
+	folds  atomic.Bool // it does not preserve letter case, so 0x20 is off
+	loops  atomic.Bool // it has sent our own queries back
+	edns   ednsState
 	health health // guarded by the pool's lock
 }
 
-// upstreamPool is the upstreams of one configuration and what is remembered of them.
+// upstreamPool holds the configured upstreams and guards their health.
 type upstreamPool struct {
 	list []*upstream // as configured
 	mu   sync.Mutex
@@ -32,10 +32,9 @@ func newPool(addrs []netip.AddrPort) *upstreamPool {
 	return p
 }
 
-// order is the order in which to try the upstreams for one question: those that are up as
-// configured, or shuffled, then those that are down. One that is due for a probe takes its
-// place among the first for this question; further questions find it last again for the
-// length of lease, so that a dead upstream holds up one question and not all of them.
+// order returns the upstreams in the order to try for one query: those that are up, as configured or shuffled, then
+// those that are down. One that is due for a probe counts as up for this query. It is then last again for lease, so
+// that a dead upstream delays only one query.
 func (p *upstreamPool) order(now time.Time, random bool, lease time.Duration) []*upstream {
 	list := p.list
 	if random {
@@ -62,15 +61,15 @@ func (p *upstreamPool) order(now time.Time, random bool, lease time.Duration) []
 	return append(out, down...)
 }
 
-// delay is how long to wait for a reply of u before another is asked.
+// delay returns how long to wait for u before another upstream is asked.
 func (p *upstreamPool) delay(u *upstream, limit time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return u.health.delay(limit)
 }
 
-// note changes the memory of u, and reports whether that took it down or brought it back.
-func (p *upstreamPool) note(u *upstream, change func(*health)) (down, back bool) {
+// update changes the health of u, and reports whether it went down or came back.
+func (p *upstreamPool) update(u *upstream, change func(*health)) (down, back bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	was := u.health.down
@@ -79,43 +78,42 @@ func (p *upstreamPool) note(u *upstream, change func(*health)) (down, back bool)
 }
 
 const (
-	// hedgeShare is how many questions pay for one second try, and hedgeBurst how many tries can
-	// be saved up: a slow network must not get twice the questions for being slow.
+	// One hedged request is allowed per hedgeShare queries, with a burst of hedgeBurst. So a slow network does not get
+	// twice the traffic.
 	hedgeShare, hedgeBurst = 8, 64
 )
 
-// hedges is the allowance of second tries made because a first reply is late. The
-// zero value has the full burst.
-type hedges struct {
-	mu   sync.Mutex
-	owed int // eighths of a try: what has been spent and not earned again
+// hedgeBudget limits hedged requests, which are sent when a reply is late. The zero value has the full burst.
+type hedgeBudget struct {
+	mu    sync.Mutex
+	spent int // spent and not yet earned back, in 1/hedgeShare of a request
 }
 
-// earn counts one question.
-func (h *hedges) earn() {
+// earn credits one query.
+func (h *hedgeBudget) earn() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.owed = max(h.owed-1, 0)
+	h.spent = max(h.spent-1, 0)
 }
 
-// spend reports whether a second try may be made, and counts it.
-func (h *hedges) spend() bool {
+// spend reports whether a hedged request is allowed, and charges for it.
+func (h *hedgeBudget) spend() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.owed+hedgeShare > hedgeBurst*hedgeShare {
+	if h.spent+hedgeShare > hedgeBurst*hedgeShare {
 		return false
 	}
-	h.owed += hedgeShare
+	h.spent += hedgeShare
 	return true
 }
 
-// SpendHedges uses up the allowance of second tries for good, and takes all upstreams for ones that
-// speak EDNS. It is for tests that count questions.
-func (r *Resolver) SpendHedges() {
+// DisableHedging turns off hedged requests and assumes that all upstreams support EDNS. It is for tests that count
+// queries.
+func (r *Resolver) DisableHedging() {
 	for _, u := range r.pool.list {
 		u.edns.answered()
 	}
 	r.hedges.mu.Lock()
 	defer r.hedges.mu.Unlock()
-	r.hedges.owed = 1 << 30
+	r.hedges.spent = 1 << 30
 }

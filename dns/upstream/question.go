@@ -10,23 +10,23 @@ import (
 )
 
 const (
-	// headSize is the size of a message header (RFC 1035 section 4.1.1).
-	headSize = 12
-	// payloadSize is the largest reply over UDP that upstreams are to send: it crosses all usual paths unfragmented.
+	// HeaderSize is the size of a message header (RFC 1035 section 4.1.1).
+	headerSize = 12
+	// payloadSize is the announced UDP payload size. It crosses every common path without fragmentation.
 	payloadSize = 1232
 )
 
-// Question is a question as it is put to upstreams, class IN understood. It is read only.
+// Question is a question of class IN for the upstreams. It is immutable.
 type Question struct {
-	text    string // the name as the client spells it
-	spelled []byte // the same in wire form
-	name    []byte // the same, letters in lower case
+	text    string // the name in the client's letter case
+	spelled []byte // the same in wire format
+	name    []byte // the same in lower case
 	qtype   uint16
 	do, cd  bool
 }
 
-// Ask makes a question from that of a client and its DO and CD flags.
-func Ask(q dns.Question, do, cd bool) (Question, error) {
+// NewQuestion converts a client's question and its DO and CD flags.
+func NewQuestion(q dns.Question, do, cd bool) (Question, error) {
 	spelled, err := wireName(q.Name)
 	if err != nil {
 		return Question{}, err
@@ -36,7 +36,7 @@ func Ask(q dns.Question, do, cd bool) (Question, error) {
 	return Question{text: q.Name, spelled: spelled, name: name, qtype: q.Qtype, do: do, cd: cd}, nil
 }
 
-// wireName is the wire form of a name, spelled as given.
+// wireName packs a name without changing its case.
 func wireName(name string) ([]byte, error) {
 	buf := make([]byte, 256)
 	n, err := dns.PackDomainName(name, buf, 0, nil, false)
@@ -46,7 +46,7 @@ func wireName(name string) ([]byte, error) {
 	return buf[:n:n], nil
 }
 
-// key tells questions apart: two with the same key have the same answer.
+// key returns the cache key.
 func (q Question) key() string {
 	b := make([]byte, 0, len(q.name)+3)
 	b = append(b, q.name...)
@@ -64,12 +64,12 @@ func (q Question) key() string {
 // optSize is the size of the OPT record at the end of a query.
 const optSize = 11
 
-// query makes a message that asks the question: RD set, id random, EDNS with our size. AD asks whether the
-// answer was validated (RFC 6840 section 5.7).
-// With mixed the letters of the name are in random case ("0x20"), which a forger has to guess as well.
+// query builds a query message with RD and a random ID. It also sets AD, which asks for AD in the reply (RFC 6840
+// section 5.7), so that all clients can share cached replies. If mixed is set, the name gets random letter case
+// ("0x20"), which a forger must guess too.
 func (q Question) query(mixed, edns bool) []byte {
 	const rd, ad, cd, do = 1 << 8, 1 << 5, 1 << 4, 1 << 15
-	b := make([]byte, headSize, headSize+len(q.name)+4+optSize)
+	b := make([]byte, headerSize, headerSize+len(q.name)+4+optSize)
 	_, _ = rand.Read(b[:2]) // never fails
 	flags := uint16(rd | ad)
 	if q.cd {
@@ -79,7 +79,7 @@ func (q Question) query(mixed, edns bool) []byte {
 	b[5] = 1 // one question
 	b = append(b, q.name...)
 	if mixed {
-		mixCase(b[headSize:])
+		mixCase(b[headerSize:])
 	}
 	b = binary.BigEndian.AppendUint16(b, q.qtype)
 	b = binary.BigEndian.AppendUint16(b, dns.ClassINET)
@@ -87,7 +87,7 @@ func (q Question) query(mixed, edns bool) []byte {
 		return b
 	}
 	b[11] = 1        // one additional record
-	b = append(b, 0) // which is OPT: owner, type, size, DO, no options
+	b = append(b, 0) // OPT: owner, type, size, flags, no options
 	b = binary.BigEndian.AppendUint16(b, dns.TypeOPT)
 	b = binary.BigEndian.AppendUint16(b, payloadSize)
 	flags = 0
@@ -97,23 +97,22 @@ func (q Question) query(mixed, edns bool) []byte {
 	return append(b, 0, 0, byte(flags>>8), 0, 0, 0)
 }
 
-// questionIn is the question of a query of ours, in wire form.
+// questionIn returns the question section of one of our queries.
 func questionIn(query []byte) []byte {
 	if query[11] == 1 {
-		return query[headSize : len(query)-optSize]
+		return query[headerSize : len(query)-optSize]
 	}
-	return query[headSize:]
+	return query[headerSize:]
 }
 
-// withoutOPT returns a query as it is without EDNS.
+// withoutOPT returns a copy of a query without EDNS.
 func withoutOPT(query []byte) []byte {
-	plain := bytes.Clone(query[:headSize+len(questionIn(query))])
-	plain[11] = 0
-	return plain
+	noEDNS := bytes.Clone(query[:headerSize+len(questionIn(query))])
+	noEDNS[11] = 0
+	return noEDNS
 }
 
-// mixCase draws the case of each letter of a name in wire form. Lengths of labels are
-// below 64 and so never letters.
+// mixCase randomizes the case of a name in wire format. Label lengths are below 64, so they are never letters.
 func mixCase(name []byte) {
 	coins := make([]byte, len(name))
 	_, _ = rand.Read(coins) // never fails
@@ -126,7 +125,7 @@ func mixCase(name []byte) {
 
 func isLower(c byte) bool { return 'a' <= c && c <= 'z' }
 
-// lowerName folds a name in wire form in place.
+// lowerName lower-cases a name in wire format in place.
 func lowerName(name []byte) {
 	for i, c := range name {
 		if 'A' <= c && c <= 'Z' {
@@ -135,27 +134,26 @@ func lowerName(name []byte) {
 	}
 }
 
-// belonging says how a reply relates to a query.
-type belonging int
+// match says how well a reply matches a query.
+type match int
 
 const (
-	foreign   belonging = iota // no reply, or to something else: late or forged
-	otherCase                  // id and question are right but for the letter case
-	belongs
+	mismatch  match = iota // not a reply to this query: late or forged
+	otherCase              // ID and question match, except for letter case
+	exactMatch
 )
 
-// judgeReply compares a reply with the query it was received for, in wire form. A
-// question stands uncompressed in both: there is nothing before it to point to.
-func judgeReply(query, reply []byte) belonging {
+// matchReply compares a packed reply with its query. The question is never compressed, because nothing precedes it.
+func matchReply(query, reply []byte) match {
 	sent := questionIn(query)
-	end := headSize + len(sent)
+	end := headerSize + len(sent)
 	if len(reply) < end || !bytes.Equal(reply[:2], query[:2]) ||
 		reply[2]&0xf8 != 0x80 || reply[4] != 0 || reply[5] != 1 { // QR, opcode QUERY, one question
-		return foreign
+		return mismatch
 	}
-	echoed := reply[headSize:end]
+	echoed := reply[headerSize:end]
 	if bytes.Equal(sent, echoed) {
-		return belongs
+		return exactMatch
 	}
 	a, b := bytes.Clone(sent), bytes.Clone(echoed)
 	lowerName(a[:len(a)-4])
@@ -163,8 +161,8 @@ func judgeReply(query, reply []byte) belonging {
 	if bytes.Equal(a, b) {
 		return otherCase
 	}
-	return foreign
+	return mismatch
 }
 
-// cutShort reports whether a message that belongs to a query has TC set.
-func cutShort(reply []byte) bool { return reply[2]&2 != 0 }
+// isTruncated reports whether a reply has TC set.
+func isTruncated(reply []byte) bool { return reply[2]&2 != 0 }

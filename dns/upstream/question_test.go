@@ -41,7 +41,7 @@ func TestUpstreamQuery(t *testing.T) {
 		}
 	}
 	q := question(t, "www.example.com.")
-	if wire := q.query(false, true); !bytes.Contains(wire, q.name) {
+	if msg := q.query(false, true); !bytes.Contains(msg, q.name) {
 		t.Error("a plain query is not in lower case")
 	}
 }
@@ -49,65 +49,65 @@ func TestUpstreamQuery(t *testing.T) {
 func TestJudgeReply(t *testing.T) {
 	q := question(t, "www.example.com.")
 	query := q.query(true, true)
-	query[headSize+1], query[headSize+2] = 'W', 'w'
+	query[headerSize+1], query[headerSize+2] = 'W', 'w'
 	end := len(query) - 11
 	for name, c := range map[string]struct {
 		change func(b []byte) []byte
-		want   belonging
+		want   match
 	}{
-		"the reply":        {func(b []byte) []byte { return b }, belongs},
-		"with more":        {func(b []byte) []byte { return append(b, "anything"...) }, belongs},
-		"without OPT":      {func(b []byte) []byte { return b[:end] }, belongs},
-		"our own query":    {func(b []byte) []byte { b[2] &^= 0x80; return b }, foreign},
-		"other id":         {func(b []byte) []byte { b[0]++; return b }, foreign},
-		"other id, low":    {func(b []byte) []byte { b[1]++; return b }, foreign},
-		"other opcode":     {func(b []byte) []byte { b[2] |= 0x10; return b }, foreign},
-		"no question":      {func(b []byte) []byte { b[5] = 0; return b }, foreign},
-		"many questions":   {func(b []byte) []byte { b[4] = 1; return b }, foreign},
-		"other name":       {func(b []byte) []byte { b[headSize+1] = 'x'; return b }, foreign},
-		"other type":       {func(b []byte) []byte { b[end-3] = 28; return b }, foreign},
-		"type in the case": {func(b []byte) []byte { b[end-3] ^= 0x20; return b }, foreign},
-		"other class":      {func(b []byte) []byte { b[end-1] = 3; return b }, foreign},
-		"cut":              {func(b []byte) []byte { return b[:end-1] }, foreign},
-		"a scrap":          {func(b []byte) []byte { return b[:1] }, foreign},
-		"nothing":          {func([]byte) []byte { return nil }, foreign},
-		"folded":           {func(b []byte) []byte { b[headSize+1] = 'w'; return b }, otherCase},
+		"the reply":        {func(b []byte) []byte { return b }, exactMatch},
+		"with more":        {func(b []byte) []byte { return append(b, "anything"...) }, exactMatch},
+		"without OPT":      {func(b []byte) []byte { return b[:end] }, exactMatch},
+		"our own query":    {func(b []byte) []byte { b[2] &^= 0x80; return b }, mismatch},
+		"other id":         {func(b []byte) []byte { b[0]++; return b }, mismatch},
+		"other id, low":    {func(b []byte) []byte { b[1]++; return b }, mismatch},
+		"other opcode":     {func(b []byte) []byte { b[2] |= 0x10; return b }, mismatch},
+		"no question":      {func(b []byte) []byte { b[5] = 0; return b }, mismatch},
+		"many questions":   {func(b []byte) []byte { b[4] = 1; return b }, mismatch},
+		"other name":       {func(b []byte) []byte { b[headerSize+1] = 'x'; return b }, mismatch},
+		"other type":       {func(b []byte) []byte { b[end-3] = 28; return b }, mismatch},
+		"type in the case": {func(b []byte) []byte { b[end-3] ^= 0x20; return b }, mismatch},
+		"other class":      {func(b []byte) []byte { b[end-1] = 3; return b }, mismatch},
+		"cut":              {func(b []byte) []byte { return b[:end-1] }, mismatch},
+		"a scrap":          {func(b []byte) []byte { return b[:1] }, mismatch},
+		"nothing":          {func([]byte) []byte { return nil }, mismatch},
+		"folded":           {func(b []byte) []byte { b[headerSize+1] = 'w'; return b }, otherCase},
 	} {
 		reply := slices.Clone(query)
 		reply[2] |= 0x80
-		if got := judgeReply(query, c.change(reply)); got != c.want {
+		if got := matchReply(query, c.change(reply)); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
 	}
 }
 
 func TestLoopMarks(t *testing.T) {
-	var k loopMarks
+	var k loopDetector
 	u := &upstream{}
 	long, short := question(t, "www.example.com."), question(t, "a.example.")
 	query := long.query(true, true)
-	for !marked(string(questionIn(query))) { // in the one case in 8192 that chance drew one case only
+	for !distinctive(string(questionIn(query))) { // in the one case in 8192 that chance drew one case only
 		query = long.query(true, true)
 	}
 	release := k.add(query, u)
-	spelled := query[headSize : headSize+len(long.name)]
-	if k.back(spelled, dns.TypeA) != u {
+	spelled := query[headerSize : headerSize+len(long.name)]
+	if k.find(spelled, dns.TypeA) != u {
 		t.Error("our own question is not known again")
 	}
 	other := bytes.Clone(spelled)
 	other[1] ^= 0x20
-	if k.back(other, dns.TypeA) != nil || k.back(spelled, dns.TypeAAAA) != nil || k.back(long.name, dns.TypeA) != nil {
+	if k.find(other, dns.TypeA) != nil || k.find(spelled, dns.TypeAAAA) != nil || k.find(long.name, dns.TypeA) != nil {
 		t.Error("another question is taken for ours")
 	}
 	release()
-	if k.back(spelled, dns.TypeA) != nil {
+	if k.find(spelled, dns.TypeA) != nil {
 		t.Error("known after it is over")
 	}
 	query = short.query(true, true)
 	defer k.add(query, u)()
-	plain := long.query(false, true)
-	defer k.add(plain, u)()
-	if k.back(query[headSize:headSize+len(short.name)], dns.TypeA) != nil || k.back(long.name, dns.TypeA) != nil {
+	noEDNS := long.query(false, true)
+	defer k.add(noEDNS, u)()
+	if k.find(query[headerSize:headerSize+len(short.name)], dns.TypeA) != nil || k.find(long.name, dns.TypeA) != nil {
 		t.Error("a spelling that others may choose is taken for ours")
 	}
 }

@@ -8,14 +8,15 @@ import (
 	"time"
 )
 
-// errLost ends the tries that are still under way when one has brought an answer.
+// errLost cancels the remaining attempts when one has succeeded.
 var errLost = errors.New("another upstream was faster")
 
-// race asks the upstreams in order until one says NOERROR or NXDOMAIN. The next one is asked
-// as soon as a try fails, and once per question also when a reply is late: then the first good
-// one wins. A lone upstream is asked again instead, since packets get lost. Never are more than
-// two tries under way, and it returns when all of them have ended. A reply that was cut short is taken
-// when nobody has the whole.
+// race asks the upstreams in order until one replies NOERROR or NXDOMAIN. The next is asked as soon as an attempt
+// fails, and once per query also when a reply is late. The first good reply wins. A single upstream is asked again
+// instead, because packets get lost.
+//
+// At most two attempts run at once, and race waits for all of them to end. It returns a truncated reply only if no
+// upstream gave a complete one.
 func (r *Resolver) race(ctx context.Context, q Question) Reply {
 	order := r.pool.order(time.Now(), r.random, r.timeout)
 	if len(order) == 1 {
@@ -45,11 +46,11 @@ func (r *Resolver) race(ctx context.Context, q Question) Reply {
 	for waiting > 0 {
 		select {
 		case f := <-tries:
-			if f.err == nil && !f.cut {
+			if f.err == nil && !f.truncated {
 				return f
 			}
 			waiting--
-			if f.cut {
+			if f.truncated {
 				cut = f
 			} else {
 				failures = append(failures, f.err.Error())
@@ -67,10 +68,10 @@ func (r *Resolver) race(ctx context.Context, q Question) Reply {
 		}
 	}
 	if ctx.Err() != nil {
-		return Reply{err: errGivenUp}
+		return Reply{err: errCanceled}
 	}
-	if cut.cut {
+	if cut.truncated {
 		return cut
 	}
-	return Reply{err: errors.New(strings.Join(failures, "; ")), negative: true, life: failureLife}
+	return Reply{err: errors.New(strings.Join(failures, "; ")), negative: true, ttl: failureTTL}
 }

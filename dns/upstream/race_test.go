@@ -38,7 +38,7 @@ func newStage(timeout time.Duration, scripts ...script) *stage {
 		addrs = append(addrs, netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(i+1)))
 	}
 	s.Resolver = &Resolver{
-		learned: &learned{pool: newPool(addrs), cache: newReplyCache(1 << 20)}, timeout: timeout,
+		sharedState: &sharedState{pool: newPool(addrs), cache: newReplyCache(1 << 20)}, timeout: timeout,
 		log: slog.New(slog.DiscardHandler),
 	}
 	s.ask = func(ctx context.Context, u *upstream, q Question) (Reply, time.Duration, error) {
@@ -57,7 +57,7 @@ func newStage(timeout time.Duration, scripts ...script) *stage {
 		}
 		switch do.says {
 		case "ok":
-			return Reply{wire: []byte{byte(port)}, life: time.Minute}, do.after, nil
+			return Reply{msg: []byte{byte(port)}, ttl: time.Minute}, do.after, nil
 		case "refused":
 			return Reply{}, 0, refusal(dns.RcodeServerFailure)
 		case "gone":
@@ -83,7 +83,7 @@ func (s *stage) asks(ctx context.Context) string {
 	defer s.mu.Unlock()
 	end := "fails"
 	if f.err == nil {
-		end = fmt.Sprint(f.wire[0])
+		end = fmt.Sprint(f.msg[0])
 	}
 	return fmt.Sprintf("%s: %s@%d", strings.Join(s.log, " "), end, time.Since(s.begun).Milliseconds())
 }
@@ -174,7 +174,7 @@ func TestGivenUp(t *testing.T) {
 		s := newStage(2*time.Second, dead)
 		for range 5 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			if f := s.Resolve(ctx, Question{}); !errors.Is(f.err, errGivenUp) || f.life != 0 {
+			if f := s.Resolve(ctx, Question{}); !errors.Is(f.err, errCanceled) || f.ttl != 0 {
 				t.Errorf("found %+v", f)
 			}
 			cancel()
@@ -205,7 +205,7 @@ func TestStorm(t *testing.T) {
 		if len(s.log) != 1 {
 			t.Errorf("upstream was asked %d times", len(s.log))
 		}
-		if _, ok := s.Kept(Question{}); !ok {
+		if _, ok := s.Cached(Question{}); !ok {
 			t.Error("nothing was kept")
 		}
 		s.set(scripts, 0, script{0, "gone"})
@@ -217,7 +217,7 @@ func TestStorm(t *testing.T) {
 		if len(s.log) != 2 {
 			t.Errorf("upstream was asked %d times, its failure was not remembered", len(s.log))
 		}
-		time.Sleep(failureLife)
+		time.Sleep(failureTTL)
 		s.Resolve(t.Context(), Question{cd: true})
 		if len(s.log) != 3 {
 			t.Error("failure was remembered for too long")
@@ -232,7 +232,7 @@ func TestFlightChangesHands(t *testing.T) {
 		first, leave := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			if f := s.Resolve(first, Question{}); !errors.Is(f.err, errGivenUp) {
+			if f := s.Resolve(first, Question{}); !errors.Is(f.err, errCanceled) {
 				t.Errorf("the one that left got %+v", f)
 			}
 		})
@@ -240,7 +240,7 @@ func TestFlightChangesHands(t *testing.T) {
 		impatient, cancel := context.WithTimeout(t.Context(), 10*ms)
 		defer cancel()
 		wg.Go(func() {
-			if f := s.Resolve(impatient, Question{}); !errors.Is(f.err, errGivenUp) {
+			if f := s.Resolve(impatient, Question{}); !errors.Is(f.err, errCanceled) {
 				t.Errorf("the impatient one got %+v", f)
 			}
 		})
@@ -267,7 +267,7 @@ func TestFlightOfAPanic(t *testing.T) {
 		defer func() { _ = recover() }()
 		f.do(t.Context(), "k", func() Reply { panic("bug") })
 	}()
-	if what, shared := f.do(t.Context(), "k", func() Reply { return Reply{life: 1} }); shared || what.life != 1 {
-		t.Errorf("found %+v, shared %t", what, shared)
+	if reply, shared := f.do(t.Context(), "k", func() Reply { return Reply{ttl: 1} }); shared || reply.ttl != 1 {
+		t.Errorf("found %+v, shared %t", reply, shared)
 	}
 }

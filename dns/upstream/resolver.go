@@ -14,18 +14,18 @@ import (
 	"muster/metrics"
 )
 
-// Config says whom to ask, and how.
+// Config configures a Resolver.
 type Config struct {
-	Addrs      []netip.AddrPort // none twice
-	Random     bool             // the order in which they are asked; false: as they stand
-	Timeout    time.Duration    // of one try over one transport
-	CacheBytes int              // for replies; 0: none is kept
+	Addrs      []netip.AddrPort // without duplicates
+	Random     bool             // try them in random order
+	Timeout    time.Duration    // per attempt and transport
+	CacheBytes int              // 0 turns the cache off
 }
 
-// Resolver puts questions to upstreams. A change of settings makes another one, which
-// takes over what this one has learned when it is about the same upstreams.
+// Resolver forwards questions to upstreams. A reload creates a new Resolver, which keeps the cache and the health data
+// if the upstreams and the cache size are the same.
 type Resolver struct {
-	*learned
+	*sharedState
 	random  bool
 	timeout time.Duration
 	ask     func(ctx context.Context, u *upstream, q Question) (f Reply, rtt time.Duration, err error)
@@ -33,18 +33,18 @@ type Resolver struct {
 	metrics *metrics.Recursor
 }
 
-// learned is what is known of a list of upstreams and of what they said.
-type learned struct {
+// sharedState is the part of a Resolver that survives reloads.
+type sharedState struct {
 	addrs   []netip.AddrPort
 	bytes   int
 	pool    *upstreamPool
-	hedges  hedges
+	hedges  hedgeBudget
 	cache   *replyCache
 	flights flights
-	marks   loopMarks
+	loops   loopDetector
 }
 
-// New returns nil when there is no upstream. before is the resolver it replaces, or nil.
+// New returns a resolver, or nil if there is no upstream. before is the resolver that it replaces, or nil.
 func New(cfg Config, before *Resolver, log *slog.Logger, counts *metrics.Recursor) *Resolver {
 	if len(cfg.Addrs) == 0 {
 		counts.Cached(0)
@@ -52,17 +52,17 @@ func New(cfg Config, before *Resolver, log *slog.Logger, counts *metrics.Recurso
 	}
 	r := &Resolver{random: cfg.Random, timeout: cfg.Timeout, log: log, metrics: counts}
 	if before != nil && slices.Equal(before.addrs, cfg.Addrs) && before.bytes == cfg.CacheBytes {
-		r.learned = before.learned
+		r.sharedState = before.sharedState
 	} else {
-		r.learned = &learned{addrs: cfg.Addrs, bytes: cfg.CacheBytes, pool: newPool(cfg.Addrs), cache: newReplyCache(cfg.CacheBytes)}
+		r.sharedState = &sharedState{addrs: cfg.Addrs, bytes: cfg.CacheBytes, pool: newPool(cfg.Addrs), cache: newReplyCache(cfg.CacheBytes)}
 		counts.Cached(0)
 	}
-	r.ask = (&exchanger{timeout: r.timeout, marks: &r.marks, log: log, metrics: counts}).ask
+	r.ask = (&exchanger{timeout: r.timeout, loops: &r.loops, log: log, metrics: counts}).ask
 	return r
 }
 
-// Kept returns what is known without asking, if anything.
-func (r *Resolver) Kept(q Question) (Reply, bool) {
+// Cached returns the cached reply, if there is one.
+func (r *Resolver) Cached(q Question) (Reply, bool) {
 	f, ok := r.cache.get(q.key(), time.Now())
 	if ok {
 		r.metrics.Looked("hit")
@@ -70,11 +70,11 @@ func (r *Resolver) Kept(q Question) (Reply, bool) {
 	return f, ok
 }
 
-// Resolve asks the upstreams, once for all who have the same question at the same time.
+// Resolve asks the upstreams. Concurrent calls with the same question share one query.
 func (r *Resolver) Resolve(ctx context.Context, q Question) Reply {
 	key := q.key()
 	f, shared := r.flights.do(ctx, key, func() Reply {
-		// It may have been answered between the look into the cache and now.
+		// Another flight may have filled the cache since the caller checked it.
 		if f, ok := r.cache.get(key, time.Now()); ok {
 			return f
 		}
@@ -90,23 +90,22 @@ func (r *Resolver) Resolve(ctx context.Context, q Question) Reply {
 	return f
 }
 
-// try asks one upstream and takes note of how that went.
-// A panic on the way must not take the agent down: it is an error like others.
-func (r *Resolver) try(ctx context.Context, u *upstream, q Question) (what Reply) {
+// try asks one upstream and updates its health. A panic becomes an error, so that a bug does not stop the agent.
+func (r *Resolver) try(ctx context.Context, u *upstream, q Question) (reply Reply) {
 	defer func() {
 		if p := recover(); p != nil {
 			r.log.Error("recursor's reply failed", "recursor", u.addr, "panic", p, "stack", string(debug.Stack()))
-			what = Reply{err: fmt.Errorf("recursor %s: internal error", u.addr)}
+			reply = Reply{err: fmt.Errorf("recursor %s: internal error", u.addr)}
 		}
 	}()
 	begun := time.Now()
 	f, rtt, err := r.ask(ctx, u, q)
-	result := r.judge(ctx, err)
+	result := r.classify(ctx, err)
 	if result == "" {
-		return Reply{err: errGivenUp}
+		return Reply{err: errCanceled}
 	}
 	r.metrics.Tried(result)
-	r.remember(u, result, begun, rtt)
+	r.record(u, result, begun, rtt)
 	switch {
 	case result == "ok":
 		r.metrics.Replied(time.Since(begun))
@@ -117,9 +116,9 @@ func (r *Resolver) try(ctx context.Context, u *upstream, q Question) (what Reply
 	return Reply{err: fmt.Errorf("recursor %s: %w", u.addr, err)}
 }
 
-// judge names what became of a try, as the metrics do. Empty: the question was given
-// up, which says nothing about the upstream.
-func (r *Resolver) judge(ctx context.Context, err error) string {
+// classify returns the metric label for an attempt's result. It is empty if the caller gave up, which says nothing
+// about the upstream.
+func (r *Resolver) classify(ctx context.Context, err error) string {
 	_, refused := errors.AsType[refusal](err)
 	network, _ := errors.AsType[net.Error](err)
 	switch {
@@ -137,17 +136,17 @@ func (r *Resolver) judge(ctx context.Context, err error) string {
 	return "other"
 }
 
-// remember takes note of what became of a try, and logs when an upstream goes down or comes back.
-func (r *Resolver) remember(u *upstream, result string, begun time.Time, rtt time.Duration) {
+// record updates an upstream's health, and logs when it goes down or comes back.
+func (r *Resolver) record(u *upstream, result string, begun time.Time, rtt time.Duration) {
 	now := time.Now()
-	down, back := r.pool.note(u, func(h *health) {
+	down, back := r.pool.update(u, func(h *health) {
 		switch result {
 		case "ok":
 			h.answered(rtt)
 		case "refused":
 			h.strike(begun, now)
 		case "lost":
-			// One that was asked only just now has not been slow.
+			// An attempt that has only just started was not slow.
 			if now.Sub(begun) >= h.delay(r.timeout) {
 				h.strike(begun, now)
 			}
@@ -163,9 +162,9 @@ func (r *Resolver) remember(u *upstream, result string, begun time.Time, rtt tim
 	}
 }
 
-// Loops reports whether a question that came in is one of ours that an upstream has sent back.
-func (r *Resolver) Loops(q Question) bool {
-	u := r.marks.back(q.spelled, q.qtype)
+// IsLoop reports whether an incoming question is our own, sent back by an upstream.
+func (r *Resolver) IsLoop(q Question) bool {
+	u := r.loops.find(q.spelled, q.qtype)
 	if u == nil {
 		return false
 	}

@@ -12,42 +12,42 @@ import (
 	"github.com/miekg/dns"
 )
 
-// overUDP sends a query and waits for the reply that belongs to it; plain tells that it came to the
-// query without EDNS. Each query has a socket of its own: the kernel draws its port at random, like
-// our id, and being connected takes packets of that upstream alone. A pool would save two system
-// calls a miss, and give forgers ports that stay; the cache saves more.
-func (x *exchanger) overUDP(ctx context.Context, u *upstream, q Question) (reply []byte, plain bool, err error) {
-	how := u.edns.at(time.Now())
-	query := q.query(!u.folds.Load(), how != plainOnly)
-	conn, hangUp, err := x.dial(ctx, "udp", u)
+// overUDP sends a query and waits for the matching reply. noEDNS reports that the reply is to the query without EDNS.
+//
+// Each query gets a new connected socket, so the kernel picks a random port and drops packets from other sources. A
+// socket pool would save two system calls per cache miss, but give forgers fixed ports.
+func (x *exchanger) overUDP(ctx context.Context, u *upstream, q Question) (reply []byte, noEDNS bool, err error) {
+	mode := u.edns.mode(time.Now())
+	query := q.query(!u.folds.Load(), mode != ednsOff)
+	conn, closeConn, err := x.dial(ctx, "udp", u)
 	if err != nil {
 		return nil, false, err
 	}
-	defer hangUp()
-	defer x.marks.add(query, u)()
+	defer closeConn()
+	defer x.loops.add(query, u)()
 	if _, err := conn.Write(query); err != nil {
 		return nil, false, err
 	}
-	t := &talk{exchanger: x, conn: conn, upstream: u, query: query, how: how, until: time.Now().Add(x.timeout)}
-	return t.listen()
+	t := &udpExchange{exchanger: x, conn: conn, upstream: u, query: query, mode: mode, until: time.Now().Add(x.timeout)}
+	return t.receive()
 }
 
-// talk is a question over UDP that waits for its reply.
-type talk struct {
+// udpExchange is a UDP query that is waiting for its reply.
+type udpExchange struct {
 	*exchanger
 	conn     net.Conn
 	upstream *upstream
-	how      speech
+	mode     ednsMode
 	until    time.Time
 	query    []byte
-	again    []byte // the query without EDNS, once it is sent after the one with it
-	refused  bool   // the one with it was not understood
+	retry    []byte // the retry without EDNS, once it has been sent
+	refused  bool   // the upstream rejected the query with EDNS
 }
 
-// listen waits for a reply that belongs to the question.
-func (t *talk) listen() (reply []byte, plain bool, err error) {
-	if t.how == guessing {
-		if err := t.conn.SetReadDeadline(time.Now().Add(min(ednsPatience, t.timeout/2))); err != nil {
+// receive waits for a matching reply.
+func (t *udpExchange) receive() (reply []byte, noEDNS bool, err error) {
+	if t.mode == ednsUnknown {
+		if err := t.conn.SetReadDeadline(time.Now().Add(min(ednsTimeout, t.timeout/2))); err != nil {
 			return nil, false, err
 		}
 	}
@@ -55,10 +55,10 @@ func (t *talk) listen() (reply []byte, plain bool, err error) {
 	for misses := 0; misses < maxMisses; {
 		n, err := t.conn.Read(buf)
 		late := errors.Is(err, os.ErrDeadlineExceeded)
-		if late && t.how == guessing && t.again == nil {
-			err = t.repeat()
+		if late && t.mode == ednsUnknown && t.retry == nil {
+			err = t.retryWithoutEDNS()
 		} else if late {
-			t.upstream.edns.unheard()
+			t.upstream.edns.timedOut()
 		}
 		if err != nil {
 			return nil, false, err
@@ -67,34 +67,34 @@ func (t *talk) listen() (reply []byte, plain bool, err error) {
 			continue
 		}
 		got := buf[:n]
-		if t.again != nil && judgeReply(t.again, got) == belongs {
-			t.learn()
+		if t.retry != nil && matchReply(t.retry, got) == exactMatch {
+			t.recordNoEDNS()
 			return bytes.Clone(got), true, nil
 		}
-		if t.how != plainOnly && t.again == nil && refusesEDNS(t.query, got) {
+		if t.mode != ednsOff && t.retry == nil && refusesEDNS(t.query, got) {
 			t.refused = true
-			if err := t.repeat(); err != nil {
+			if err := t.retryWithoutEDNS(); err != nil {
 				return nil, false, err
 			}
 			continue
 		}
-		b := judgeReply(t.query, got)
-		if b == belongs {
-			if t.how != plainOnly {
+		b := matchReply(t.query, got)
+		if b == exactMatch {
+			if t.mode != ednsOff {
 				t.upstream.edns.answered()
 			}
-			return bytes.Clone(got), t.how == plainOnly, nil
+			return bytes.Clone(got), t.mode == ednsOff, nil
 		}
 		t.metrics.Tried("mismatch")
 		if misses++; b == otherCase {
 			break
 		}
 	}
-	return nil, false, errDoubtful
+	return nil, false, errMaybeForged
 }
 
-// learn takes note of a reply to the query without EDNS.
-func (t *talk) learn() {
+// recordNoEDNS records a reply to the retry without EDNS.
+func (t *udpExchange) recordNoEDNS() {
 	now, news := time.Now(), false
 	if t.refused {
 		news = t.upstream.edns.refused(now)
@@ -106,29 +106,29 @@ func (t *talk) learn() {
 	}
 }
 
-// repeat sends the query without EDNS, under an id of its own that tells to which of the two a reply is.
-func (t *talk) repeat() error {
-	t.again = withoutOPT(t.query)
-	for bytes.Equal(t.again[:2], t.query[:2]) {
-		_, _ = rand.Read(t.again[:2]) // never fails
+// retryWithoutEDNS sends the query again without OPT. It has a new ID, which tells the two replies apart.
+func (t *udpExchange) retryWithoutEDNS() error {
+	t.retry = withoutOPT(t.query)
+	for bytes.Equal(t.retry[:2], t.query[:2]) {
+		_, _ = rand.Read(t.retry[:2]) // never fails
 	}
 	if err := t.conn.SetReadDeadline(t.until); err != nil {
 		return err
 	}
-	_, err := t.conn.Write(t.again)
+	_, err := t.conn.Write(t.retry)
 	return err
 }
 
-// refusesEDNS reports whether a packet says that the query's OPT record was not understood. Who has
-// understood it sends one of his own, and means something else. Some send back the header alone.
+// refusesEDNS reports whether a reply rejects the query's OPT record. A FORMERR that has its own OPT record means
+// something else. Some upstreams send only a header.
 func refusesEDNS(query, reply []byte) bool {
-	if len(reply) < headSize || !bytes.Equal(reply[:2], query[:2]) || reply[2]&0xf8 != 0x80 {
+	if len(reply) < headerSize || !bytes.Equal(reply[:2], query[:2]) || reply[2]&0xf8 != 0x80 {
 		return false
 	}
 	if code := reply[3] & 0xf; code != dns.RcodeFormatError && code != dns.RcodeNotImplemented {
 		return false
 	}
-	if reply[4]|reply[5] != 0 && judgeReply(query, reply) != belongs {
+	if reply[4]|reply[5] != 0 && matchReply(query, reply) != exactMatch {
 		return false
 	}
 	m := new(dns.Msg)
