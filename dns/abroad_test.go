@@ -28,11 +28,11 @@ service far back id=back-9 addr=web.service.consul port=80`)
 		"stale": {Snapshot: there.Snapshot(), Ready: true, Age: 2 * time.Hour},
 		"new":   {},
 	}
-	src := fixed{Snapshot: state.Snapshot(), Ready: true, Remote: func(dc string) (dns.View, bool) {
+	src := fixedSource{Snapshot: state.Snapshot(), Ready: true, Remote: func(dc string) (dns.View, bool) {
 		v, known := views[catalog.Fold(dc)]
 		return v, known
 	}}
-	h := handler(t, src, func(c *dns.Config) { c.MaxStale = time.Hour })
+	h := newHandler(t, src, func(c *dns.Config) { c.MaxStale = time.Hour })
 	consul := soa("consul.", "consul.", state) // of the zone as this agent serves it, not of the other catalog
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "web.service.consul. A", Answer: "web.service.consul. A 10.0.0.11"},
@@ -64,7 +64,7 @@ func TestAgeOfOtherDatacenters(t *testing.T) {
 	q := asks("web")
 	q.Failover.Datacenters = []string{"us"}
 	prepare(t, here, catalog.PreparedQuery{Name: "web", Service: q})
-	src := fixed{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (dns.View, bool) {
+	src := fixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (dns.View, bool) {
 		return dns.View{Snapshot: there.Snapshot(), Ready: true, Age: 20 * time.Second}, true
 	}}
 	for _, tt := range []struct {
@@ -83,7 +83,7 @@ func TestAgeOfOtherDatacenters(t *testing.T) {
 		}, "SERVFAIL", "SERVFAIL", "SERVFAIL"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			h := handler(t, src, tt.change)
+			h := newHandler(t, src, tt.change)
 			for name, want := range map[string]string{"web.service.us.consul.": tt.us, "web.service.ap.consul.": tt.ap, "web.query.consul.": tt.failover} {
 				c := dnstest.Case{Ask: name + " A", Answer: name + " A 10.9.0.1", Rcode: want}
 				if want != "" {
@@ -164,11 +164,11 @@ func TestTranslatedAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	src := fixed{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (dns.View, bool) {
+	src := fixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (dns.View, bool) {
 		return dns.View{Snapshot: there.Snapshot(), Ready: true}, true
 	}}
 	for translate, want := range map[bool][3]string{false: {"10.9.0.1", "10.9.0.2", "80 0a090002"}, true: {"192.0.2.1", "192.0.2.2", "8080 c0000202"}} {
-		dnstest.Run(t, handler(t, src, func(c *dns.Config) { c.TranslateWAN = translate }), []dnstest.Case{
+		dnstest.Run(t, newHandler(t, src, func(c *dns.Config) { c.TranslateWAN = translate }), []dnstest.Case{
 			{Ask: "far.node.dc2.consul. A", Answer: "far.node.dc2.consul. A " + want[0]},
 			{Ask: "web.service.dc2.consul. A", Answer: "web.service.dc2.consul. A " + want[0]},
 			{Ask: "db.service.dc2.consul. A", Answer: "db.service.dc2.consul. A " + want[1]},

@@ -49,9 +49,9 @@ service n1 far id=f1 addr=db.service.consul
 
 func TestAccess(t *testing.T) {
 	state := dnstest.Catalog(t, guardedWorld)
-	view := current(state)
+	view := sourceOf(state)
 	view.Access = reader(t, "service:web service:safe service:sick service:far service:none node:n1 node:a.rack node:rack node:gone")
-	h := handler(t, view, func(c *dns.Config) { c.Records = []string{"x.conf.service 0 TXT configured"} })
+	h := newHandler(t, view, func(c *dns.Config) { c.Records = []string{"x.conf.service 0 TXT configured"} })
 	const address = "node:read and service:read on all names, so it is not told whether something has the address"
 	refused := func(ask, lacks string) dnstest.Case {
 		return dnstest.Case{Ask: ask, Rcode: "REFUSED", Flags: "-", EDNS: "1232", EDE: "18 token a1 lacks " + lacks}
@@ -95,10 +95,10 @@ func TestAccess(t *testing.T) {
 // TestNoAccess is a token that does not exist: the zone answers, and nothing in it.
 func TestNoAccess(t *testing.T) {
 	state := dnstest.Catalog(t, guardedWorld)
-	view := current(state)
+	view := sourceOf(state)
 	view.Access = dns.NewAccess(acl.Caller{}, acl.ErrNotFound)
 	const ede = "18 the token that answers go by is refused: ACL not found"
-	dnstest.Run(t, handler(t, view, nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, view, nil), []dnstest.Case{
 		{Ask: "web.service.consul. A", Rcode: "REFUSED", Flags: "-", EDNS: "1232", EDE: ede},
 		{Ask: "n1.node.consul. A", Rcode: "REFUSED", Flags: "-", EDNS: "1232", EDE: ede},
 		{Ask: "_services._dns-sd._udp.consul. PTR", Rcode: "REFUSED", Flags: "-", EDNS: "1232", EDE: ede},
@@ -109,19 +109,19 @@ func TestNoAccess(t *testing.T) {
 
 // guarded is a catalog with what the token of DNS may read at the moment.
 type guarded struct {
-	live
+	liveSource
 	access *dns.Access
 }
 
 func (g *guarded) View() dns.View {
-	v := g.live.View()
+	v := g.liveSource.View()
 	v.Access = g.access
 	return v
 }
 
 // TestAccessTakenAtOnce: an answer that was kept is not given once the token may not have it, and the other way round.
 func TestAccessTakenAtOnce(t *testing.T) {
-	src := &guarded{live: live{dnstest.Catalog(t, guardedWorld)}}
+	src := &guarded{liveSource: liveSource{dnstest.Catalog(t, guardedWorld)}}
 	d, _ := newDesk(t, src, nil)
 	for _, step := range []struct{ may, ask, answer, path string }{
 		{readsAll, "db.service.consul. A", "10.2.0.1", "miss"},
@@ -154,7 +154,7 @@ func TestAccessTakenAtOnce(t *testing.T) {
 func TestCapturedAccess(t *testing.T) {
 	state := dnstest.Catalog(t, guardedWorld)
 	prepare(t, state, catalog.PreparedQuery{Name: "own", Service: asks("db")}, catalog.PreparedQuery{Name: "plain", Service: asks("db")})
-	src := &guarded{live{state}, reader(t, "service:web node:*")}
+	src := &guarded{liveSource{state}, reader(t, "service:web node:*")}
 	own := reader(t, readsAll)
 	src.access.Captured = func(q *catalog.PreparedQuery) *dns.Access {
 		if q.Name == "own" {

@@ -60,3 +60,14 @@ func (h *Handler) rateLimit(set *settings, client netip.Addr, msg []byte, q *que
 	}
 	return r
 }
+
+// Truncate handles a UDP reply that the kernel refused with EMSGSIZE. It remembers the client's path MTU, shortens the
+// reply in place and returns the new size. It returns 0 if that does not help.
+func (h *Handler) Truncate(reply []byte, client netip.Addr) (size int) {
+	limit := h.paths.Learn(client, len(reply), time.Now())
+	if size = Truncate(reply, limit); size >= len(reply) || size > limit {
+		return 0
+	}
+	h.log.Debug("dns reply shortened to what the network takes", "client", client, "octets", limit)
+	return size
+}

@@ -78,8 +78,8 @@ func TestAmplification(t *testing.T) {
 
 // amplification measures every attack and returns the worst of each kind as a table.
 func amplification(t *testing.T) string {
-	src := current(prize(t))
-	h := handler(t, src, func(c *dns.Config) { c.RateLimit, c.RateLimitErrors, c.ServiceMetaTXT = 0, 0, []string{"*"} })
+	src := sourceOf(prize(t))
+	h := newHandler(t, src, func(c *dns.Config) { c.RateLimit, c.RateLimitErrors, c.ServiceMetaTXT = 0, 0, []string{"*"} })
 	worst := map[string]rival{}
 	for _, a := range attacks {
 		for _, edns := range []bool{false, true} {
@@ -133,7 +133,7 @@ func slips(t *testing.T, src dns.Source) (out []rival) {
 		{kind: "slip for an unknown name", ask: "z.service.consul. A"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h := handler(t, src, func(c *dns.Config) { c.RateLimit, c.RateLimitErrors, c.RateLimitSlip = 1, 1, 1 })
+			h := newHandler(t, src, func(c *dns.Config) { c.RateLimit, c.RateLimitErrors, c.RateLimitSlip = 1, 1, 1 })
 			query := a.message(t)
 			forge(h, query)
 			out = append(out, rival{a, len(query), len(forge(h, query))})
@@ -161,7 +161,7 @@ func (a attack) message(t *testing.T) []byte {
 
 // forge sends a query over UDP in a stranger's name.
 func forge(h *dns.Handler, query []byte) []byte {
-	w := &dnstest.Writer{From: netip.MustParseAddr(stranger), OverUDP: true}
+	w := &dnstest.Writer{From: netip.MustParseAddr(publicClient), OverUDP: true}
 	h.ServeWire(context.Background(), w, query)
 	return w.Replies[0]
 }

@@ -11,6 +11,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -58,7 +59,7 @@ func newServer(t *testing.T, listen string) *dns.Server {
 	t.Helper()
 	cfg := dns.DefaultConfig()
 	cfg.Addrs, cfg.NSID = []string{listen}, "me"
-	s, err := dns.New(cfg, live{dnstest.Catalog(t, watchedWorld)}, dns.ServerDeps{Deps: deps()})
+	s, err := dns.New(cfg, liveSource{dnstest.Catalog(t, smallWorld)}, dns.ServerDeps{Deps: newDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,13 +80,13 @@ func burst(t *testing.T, to netip.AddrPort) {
 		var query []byte
 		switch id % 5 {
 		case 0, 1:
-			query = packed(t, "web.service.consul.", mdns.TypeA, 1232)
+			query = packQuery(t, "web.service.consul.", mdns.TypeA, 1232)
 		case 2:
-			query = packed(t, fmt.Sprintf("none%d.service.consul.", id), mdns.TypeSRV, 0)
+			query = packQuery(t, fmt.Sprintf("none%d.service.consul.", id), mdns.TypeSRV, 0)
 		case 3:
-			query = packedWith(t, "db.service.consul. SRV", withNSID)
+			query = packQueryWith(t, "db.service.consul. SRV", withNSID)
 		case 4:
-			query = packed(t, "web.service.consul.", mdns.TypeA, 0)
+			query = packQuery(t, "web.service.consul.", mdns.TypeA, 0)
 			query[2] |= 0x80 // a response
 		}
 		binary.BigEndian.PutUint16(query, id)
@@ -96,7 +97,7 @@ func burst(t *testing.T, to netip.AddrPort) {
 			t.Fatal(err)
 		}
 	}
-	if err := conn.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(testwait.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	reply := make([]byte, 4096)
@@ -134,7 +135,7 @@ func TestQuietSocketWakes(t *testing.T) {
 	s := newServer(t, "127.0.0.1:0")
 	s.Start()
 	for range 20 {
-		if got := addresses(lookup(t, "udp", s.Addrs()[0].String(), "web.service.consul.", mdns.TypeA)); got != "10.1.0.1" {
+		if got := answerIPs(lookup(t, "udp", s.Addrs()[0].String(), "web.service.consul.", mdns.TypeA)); got != "10.1.0.1" {
 			t.Fatalf("got %s", got)
 		}
 		burst(t, s.Addrs()[0])
@@ -147,7 +148,7 @@ func TestDatagramsAreNotSharedWithStrangers(t *testing.T) {
 	s := newServer(t, "127.0.0.1:0")
 	cfg := dns.DefaultConfig()
 	cfg.Addrs = []string{s.Addrs()[0].String()}
-	if other, err := dns.New(cfg, live{dnstest.Catalog(t, watchedWorld)}, dns.ServerDeps{Deps: deps()}); err == nil {
+	if other, err := dns.New(cfg, liveSource{dnstest.Catalog(t, smallWorld)}, dns.ServerDeps{Deps: newDeps()}); err == nil {
 		_ = other.Close()
 		t.Error("a second server has the address")
 	}

@@ -41,7 +41,7 @@ func TestBrowse(t *testing.T) {
 		}
 		return text
 	}
-	dnstest.Run(t, handler(t, current(state), nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, sourceOf(state), nil), []dnstest.Case{
 		{Ask: "b._dns-sd._udp.consul. PTR", Answer: "b._dns-sd._udp.consul. PTR consul."},
 		{Ask: "LB._DNS-SD._UDP.Consul. PTR", Answer: "LB._DNS-SD._UDP.Consul. PTR Consul."},
 		{Ask: "db._dns-sd._udp.dc1.consul. ANY", Answer: "db._dns-sd._udp.dc1.consul. PTR dc1.consul."},
@@ -58,7 +58,7 @@ func TestBrowse(t *testing.T) {
 
 func TestBrowseNothing(t *testing.T) {
 	state := dnstest.Catalog(t, "node n 10.0.0.1")
-	dnstest.Run(t, handler(t, current(state), nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, sourceOf(state), nil), []dnstest.Case{
 		{Ask: "_services._dns-sd._udp.consul. PTR", Ns: soa("consul.", "consul.", state)},
 	})
 }
@@ -66,7 +66,7 @@ func TestBrowseNothing(t *testing.T) {
 func TestInstancesByName(t *testing.T) {
 	state := dnstest.Catalog(t, browsed)
 	consul := soa("consul.", "consul.", state)
-	h := handler(t, current(state), func(c *dns.Config) { c.ServiceMetaTXT = []string{"version", "path", "missing"} })
+	h := newHandler(t, sourceOf(state), func(c *dns.Config) { c.ServiceMetaTXT = []string{"version", "path", "missing"} })
 	srv1 := `web-1\.n1._web._tcp.consul. SRV 1 1 80 0a010001.addr.dc1.consul.`
 	txt1 := `web-1\.n1._web._tcp.consul. TXT "path=/a\\b" "version=1"`
 	glue1 := "0a010001.addr.dc1.consul. A 10.1.0.1"
@@ -114,7 +114,7 @@ func TestInstancesByName(t *testing.T) {
 
 // TestEveryInstanceHasAName follows each PTR and finds one SRV, whatever the id.
 func TestEveryInstanceHasAName(t *testing.T) {
-	h := handler(t, current(dnstest.Catalog(t, browsed)), nil)
+	h := newHandler(t, sourceOf(dnstest.Catalog(t, browsed)), nil)
 	for service, want := range map[string]int{"big": 2, "dup": 2, "web": 2, "odd": 1} {
 		list, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "_" + service + "._tcp.consul. PTR", TCP: true})
 		if len(list.Answer) != want {
@@ -144,7 +144,7 @@ func TestBrowseMany(t *testing.T) {
 	for i := range 3000 {
 		fmt.Fprintf(&text, "service n s%04d addr=10.1.%d.%d\nservice n many id=m%d addr=10.2.%d.%d\n", i, i/250, i%250+1, i, i/250, i%250+1)
 	}
-	h := handler(t, current(dnstest.Catalog(t, text.String())), nil)
+	h := newHandler(t, sourceOf(dnstest.Catalog(t, text.String())), nil)
 	for _, name := range []string{"_services._dns-sd._udp.consul.", "_many._tcp.consul."} {
 		udp, _ := dnstest.Ask(t, h, dnstest.Case{Ask: name + " PTR", EDNS: "1232"})
 		tcp, _ := dnstest.Ask(t, h, dnstest.Case{Ask: name + " PTR", TCP: true})

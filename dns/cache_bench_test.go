@@ -34,7 +34,7 @@ func catalogOf(t testing.TB, services, instances int) *catalog.State {
 	return s
 }
 
-func packed(t testing.TB, name string, qtype, size uint16) []byte {
+func packQuery(t testing.TB, name string, qtype, size uint16) []byte {
 	m := new(mdns.Msg)
 	m.SetQuestion(name, qtype)
 	if size > 0 {
@@ -56,7 +56,7 @@ func TestHitAllocatesNothing(t *testing.T) {
 }
 
 func hitAllocatesNothing(t *testing.T, access *dns.Access) {
-	h := handler(t, &guarded{live{catalogOf(t, 2, 50)}, access}, func(c *dns.Config) { c.UDPAnswerLimit = 20 })
+	h := newHandler(t, &guarded{liveSource{catalogOf(t, 2, 50)}, access}, func(c *dns.Config) { c.UDPAnswerLimit = 20 })
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, q := range []struct {
 		name  string
@@ -66,7 +66,7 @@ func hitAllocatesNothing(t *testing.T, access *dns.Access) {
 		{"s0.service.consul.", mdns.TypeA, 1232}, {"s1.service.consul.", mdns.TypeSRV, 1232}, {"S1.service.consul.", mdns.TypeSRV, 0},
 		{"none.service.consul.", mdns.TypeA, 1232}, {"n1.node.consul.", mdns.TypeA, 0}, {"0a000001.addr.consul.", mdns.TypeA, 0},
 	} {
-		query := packed(t, q.name, q.qtype, q.size)
+		query := packQuery(t, q.name, q.qtype, q.size)
 		cache.Answer(out, query, localhost)
 		hit := func() {
 			if _, ok := cache.Answer(out, query, localhost); !ok {
@@ -81,14 +81,14 @@ func hitAllocatesNothing(t *testing.T, access *dns.Access) {
 
 // benchmarkHits asks for services in turn, as one batch.
 func benchmarkHits(b *testing.B, services, instances int, qtype uint16, change func(*dns.Config)) {
-	benchmarkHitsOf(b, live{catalogOf(b, services, instances)}, services, qtype, change)
+	benchmarkHitsOf(b, liveSource{catalogOf(b, services, instances)}, services, qtype, change)
 }
 
 func benchmarkHitsOf(b *testing.B, src dns.Source, services int, qtype uint16, change func(*dns.Config)) {
-	h := handler(b, src, change)
+	h := newHandler(b, src, change)
 	queries := make([][]byte, services)
 	for i := range queries {
-		queries[i] = packed(b, fmt.Sprintf("s%d.service.consul.", i*7919%services), qtype, 1232)
+		queries[i] = packQuery(b, fmt.Sprintf("s%d.service.consul.", i*7919%services), qtype, 1232)
 	}
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, q := range queries {
@@ -114,7 +114,7 @@ func BenchmarkHit100kNames(b *testing.B) { benchmarkHits(b, 100000, 1, mdns.Type
 
 // BenchmarkHitByToken is BenchmarkHit without and with ACLs. What a token may read is settled when an answer is made, so all three cost the same.
 func BenchmarkHitByToken(b *testing.B) {
-	state := live{catalogOf(b, 1000, 3)}
+	state := liveSource{catalogOf(b, 1000, 3)}
 	for _, c := range []struct {
 		name   string
 		access *dns.Access
@@ -138,9 +138,9 @@ func BenchmarkHitOfMany(b *testing.B) {
 
 // benchmarkOnce asks for names that begin with a run of an 'a', each once.
 func benchmarkOnce(b *testing.B, name string, services, instances int) {
-	h := handler(b, live{catalogOf(b, services, instances)}, nil)
+	h := newHandler(b, liveSource{catalogOf(b, services, instances)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
-	query := packed(b, name, mdns.TypeA, 1232)
+	query := packQuery(b, name, mdns.TypeA, 1232)
 	first := bytes.IndexByte(query, 'a')
 	cache.Begin()
 	b.ReportAllocs()
@@ -170,8 +170,8 @@ func BenchmarkNXDomain(b *testing.B) {
 
 // BenchmarkSlowPath is what a hit saves.
 func BenchmarkSlowPath(b *testing.B) {
-	h := handler(b, live{catalogOf(b, 1000, 3)}, nil)
-	query := packed(b, "s7.service.consul.", mdns.TypeA, 1232)
+	h := newHandler(b, liveSource{catalogOf(b, 1000, 3)}, nil)
+	query := packQuery(b, "s7.service.consul.", mdns.TypeA, 1232)
 	b.ReportAllocs()
 	for b.Loop() {
 		dns.Whole(h, query, true)

@@ -39,8 +39,8 @@ func TestHitsAreFair(t *testing.T) {
 		{10000, 0, 5000, 33.7, 10}, // as many as fit into the message
 		{10000, 3, 20000, 33.7, 10},
 	} {
-		h := handler(t, live{catalogOf(t, 1, c.instances)}, func(cfg *dns.Config) { cfg.ARecordLimit = c.limit })
-		cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), packed(t, "s0.service.consul.", mdns.TypeA, 0)
+		h := newHandler(t, liveSource{catalogOf(t, 1, c.instances)}, func(cfg *dns.Config) { cfg.ARecordLimit = c.limit })
+		cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), packQuery(t, "s0.service.consul.", mdns.TypeA, 0)
 		first, found, total := make([]int, c.classes), make([]int, c.classes), 0
 		for client := range c.draws {
 			got := addressesOf(t, cache, out, query, client)
@@ -83,8 +83,8 @@ func TestHitsAreDrawnByWeight(t *testing.T) {
 			DNS: &catalog.InstanceDNS{Priority: w.priority},
 		}})
 	}
-	h := handler(t, live{s}, func(cfg *dns.Config) { cfg.ARecordLimit = 5 })
-	cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), packed(t, "s0.service.consul.", mdns.TypeA, 0)
+	h := newHandler(t, liveSource{s}, func(cfg *dns.Config) { cfg.ARecordLimit = 5 })
+	cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), packQuery(t, "s0.service.consul.", mdns.TypeA, 0)
 	const draws = 40000
 	pairs, last := map[[2]int]int{}, map[int]int{}
 	for client := range draws {

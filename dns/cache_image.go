@@ -66,12 +66,6 @@ type replyParams struct {
 	seed      balance.Seed // selects the records if not all are sent
 }
 
-// Flags in the third and fourth byte of a header.
-const (
-	BitRD, BitTC = 1 << 0, 1 << 1
-	BitCD, BitRA = 1 << 4, 1 << 7
-)
-
 // write replaces the query in msg by its reply and returns the size. msg must hold to.limit bytes. If the fixed part
 // and one record do not fit, write returns 0 and leaves msg unchanged for the slow path.
 func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p *balance.Picker) int {

@@ -54,18 +54,18 @@ type pair struct {
 	cache map[bool]dns.CacheDriver // by whether it is for UDP
 }
 
-type live struct{ *catalog.State }
+type liveSource struct{ *catalog.State }
 
-func (s live) View() dns.View { return dns.View{Snapshot: s.Snapshot(), Ready: true, Node: "n0"} }
+func (s liveSource) View() dns.View { return dns.View{Snapshot: s.Snapshot(), Ready: true, Node: "n0"} }
 
 func newPair(t *rapid.T) *pair {
 	p := &pair{state: catalog.New()}
 	p.cfg = drawConfig(t)
 	var err error
-	if p.h, err = dns.NewHandler(p.cfg, live{p.state}, deps()); err != nil {
+	if p.h, err = dns.NewHandler(p.cfg, liveSource{p.state}, newDeps()); err != nil {
 		t.Fatal(err)
 	}
-	if p.slow, err = dns.NewHandler(p.cfg, live{p.state}, deps()); err != nil {
+	if p.slow, err = dns.NewHandler(p.cfg, liveSource{p.state}, newDeps()); err != nil {
 		t.Fatal(err)
 	}
 	dns.LargeFrom(p.h, rapid.SampledFrom([]int{1, 5, math.MaxInt}).Draw(t, "large"))
@@ -373,7 +373,7 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 func (p *pair) universe(t *rapid.T, query []byte, udp bool) *mdns.Msg {
 	cfg := p.cfg
 	cfg.ARecordLimit, cfg.UDPAnswerLimit = 0, 0
-	h, err := dns.NewHandler(cfg, live{p.state}, deps())
+	h, err := dns.NewHandler(cfg, liveSource{p.state}, newDeps())
 	if err != nil {
 		t.Fatal(err)
 	}

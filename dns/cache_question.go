@@ -2,9 +2,6 @@ package dns
 
 import "encoding/binary"
 
-// EmptyOPTSize is the size of an OPT record without options.
-const EmptyOPTSize = 1 + RecordFixed
-
 // simpleQuery is a query in the form that nearly every client sends: one question of class IN, and at most an OPT
 // record without options. All others take the slow path.
 type simpleQuery struct {

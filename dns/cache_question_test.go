@@ -11,7 +11,7 @@ import (
 
 // TestPlain tells which queries the fast path takes: nothing in them that it would overlook.
 func TestPlain(t *testing.T) {
-	pack := func(ask string, change func(*mdns.Msg)) []byte { return packedWith(t, ask, change) }
+	pack := func(ask string, change func(*mdns.Msg)) []byte { return packQueryWith(t, ask, change) }
 	base := pack("web.service.consul. A", nil)
 	with := func(at int, b byte) []byte { c := append([]byte(nil), base...); c[at] = b; return c }
 	for name, c := range map[string]struct {
@@ -50,8 +50,8 @@ func TestPlain(t *testing.T) {
 	}
 }
 
-// packedWith is the wire form of a query, as changed.
-func packedWith(t testing.TB, ask string, change func(*mdns.Msg)) []byte {
+// packQueryWith is the wire form of a query, as changed.
+func packQueryWith(t testing.TB, ask string, change func(*mdns.Msg)) []byte {
 	t.Helper()
 	m := new(mdns.Msg)
 	dnstest.Question(t, m, ask)
@@ -74,12 +74,12 @@ func withNSID(m *mdns.Msg) {
 // understand the same: a cached reply to it is the slow path's.
 func FuzzPlain(f *testing.F) {
 	state := dnstest.Catalog(f, "node n1 10.0.0.1\nservice n1 web addr=10.1.0.1 port=80\n")
-	h := handler(f, live{state}, nil)
+	h := newHandler(f, liveSource{state}, nil)
 	cache := h.NewCacheDriver(true, 1)
 	for _, ask := range []string{"web.service.consul. A", "WEB.service.consul. SRV", "consul. SOA", "none.node.consul. A"} {
-		f.Add(packedWith(f, ask, nil))
-		f.Add(packedWith(f, ask, func(m *mdns.Msg) { m.SetEdns0(600, true) }))
-		f.Add(packedWith(f, ask, withNSID))
+		f.Add(packQueryWith(f, ask, nil))
+		f.Add(packQueryWith(f, ask, func(m *mdns.Msg) { m.SetEdns0(600, true) }))
+		f.Add(packQueryWith(f, ask, withNSID))
 	}
 	f.Fuzz(func(t *testing.T, query []byte) {
 		if len(query) > 1232 || dns.IsSimpleQuery(query) && !dns.ReadQuery(query) {

@@ -109,7 +109,7 @@ func apply(t *testing.T, s *catalog.State, commands ...catalog.Command) {
 	}
 }
 
-const watchedWorld = `
+const smallWorld = `
 node n1 10.0.0.1 meta.a=1
 node n2 10.0.0.2
 service n1 web id=w1 addr=10.1.0.1 port=80
@@ -156,8 +156,8 @@ func TestVisibleAtOnce(t *testing.T) {
 		{"1.0.0.10.in-addr.arpa. PTR", "n1.node.dc1.consul.", &catalog.Register{Node: node("n1", "10.0.0.7")}, "NXDOMAIN", nil},
 		{"web.service.consul. A", "10.1.0.1", &catalog.SetKey{Key: []byte("k")}, "10.1.0.1", []string{"web.service.consul. A", "none.service.consul. A"}},
 	} {
-		s := dnstest.Catalog(t, watchedWorld)
-		d, _ := newDesk(t, live{s}, nil)
+		s := dnstest.Catalog(t, smallWorld)
+		d, _ := newDesk(t, liveSource{s}, nil)
 		got, path := d.ask(c.ask)
 		first, again := "miss", "hit"
 		if c.before == "NXDOMAIN" && !strings.Contains(c.ask, "PTR") {
@@ -186,8 +186,8 @@ func TestVisibleAtOnce(t *testing.T) {
 
 // A name without healthy instances is kept as one that does not exist, until an update writes a record below it.
 func TestDenialEndsWithRecordBelow(t *testing.T) {
-	s := dnstest.Catalog(t, watchedWorld)
-	d, _ := newDesk(t, live{s}, nil)
+	s := dnstest.Catalog(t, smallWorld)
+	d, _ := newDesk(t, liveSource{s}, nil)
 	const ask = "down.service.consul. A"
 	if got := []string{d.answer(ask), d.answer(ask)}; got[0] != "NXDOMAIN" || got[1] != "NXDOMAIN" {
 		t.Errorf("before the update: %q", got)
@@ -204,8 +204,8 @@ func TestDenialEndsWithRecordBelow(t *testing.T) {
 // TestNothingFromBeforeAfterApply changes an address over and over while others ask. Whoever
 // asks after a change has been applied must not be told an older one.
 func TestNothingFromBeforeAfterApply(t *testing.T) {
-	s := dnstest.Catalog(t, watchedWorld)
-	_, h := newDesk(t, live{s}, nil)
+	s := dnstest.Catalog(t, smallWorld)
+	_, h := newDesk(t, liveSource{s}, nil)
 	var mu sync.RWMutex // of applied
 	applied := uint32(0)
 	done := make(chan struct{})
@@ -213,7 +213,7 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 	for range 4 {
 		workers.Go(func() {
 			cache, out := h.NewCacheDriver(true, 4), make([]byte, 1232)
-			query := packed(t, "web.service.consul.", mdns.TypeA, 0)
+			query := packQuery(t, "web.service.consul.", mdns.TypeA, 0)
 			for {
 				select {
 				case <-done:
@@ -251,7 +251,7 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 
 // TestStaleViewsAreNotKept holds that the cache keeps out of what depends on the view's age.
 func TestStaleViewsAreNotKept(t *testing.T) {
-	s := dnstest.Catalog(t, watchedWorld)
+	s := dnstest.Catalog(t, smallWorld)
 	v := dns.View{Snapshot: s.Snapshot(), Ready: true}
 	src := &adjustable{v}
 	d, _ := newDesk(t, src, nil)
@@ -281,7 +281,7 @@ func (a *adjustable) View() dns.View { return a.View_ }
 
 // TestNameServersAreDrawnAnew holds that what was drawn in a way that cannot be kept is not.
 func TestNameServersAreDrawnAnew(t *testing.T) {
-	d, _ := newDesk(t, live{dnstest.Catalog(t, world+"\nnode srv2 10.0.0.2\nservice srv2 consul port=8300\n")}, nil)
+	d, _ := newDesk(t, liveSource{dnstest.Catalog(t, world+"\nnode srv2 10.0.0.2\nservice srv2 consul port=8300\n")}, nil)
 	if got, path := d.ask("consul. NS"); path != "" {
 		t.Errorf("%q by %s", got, path)
 	}
@@ -296,9 +296,9 @@ func TestNameServersAreDrawnAnew(t *testing.T) {
 // TestStrangersDriveOutNothing asks for a million octets of made-up names: what is kept of
 // the catalog's own stays, and no more than the bound is kept at all.
 func TestStrangersDriveOutNothing(t *testing.T) {
-	d, h := newDesk(t, live{catalogOf(t, 3000, 2)}, nil)
+	d, h := newDesk(t, liveSource{catalogOf(t, 3000, 2)}, nil)
 	for i := range 3000 {
-		d.cache.Answer(make([]byte, 1232), packed(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), localhost)
+		d.cache.Answer(make([]byte, 1232), packQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), localhost)
 	}
 	before, octets := d.cache.Kept()
 	if before != 3000 {
@@ -306,9 +306,9 @@ func TestStrangersDriveOutNothing(t *testing.T) {
 	}
 	out := make([]byte, 1232)
 	for i := range 20000 {
-		d.cache.Answer(out, packed(t, fmt.Sprintf("x%d.service.consul.", i), mdns.TypeA, 0), localhost)
-		d.cache.Answer(out, packed(t, fmt.Sprintf("_x%d.service.consul.", i), mdns.TypeA, 0), localhost)
-		d.cache.Answer(out, packed(t, fmt.Sprintf("%08x.addr.consul.", i), mdns.TypeA, 0), localhost)
+		d.cache.Answer(out, packQuery(t, fmt.Sprintf("x%d.service.consul.", i), mdns.TypeA, 0), localhost)
+		d.cache.Answer(out, packQuery(t, fmt.Sprintf("_x%d.service.consul.", i), mdns.TypeA, 0), localhost)
+		d.cache.Answer(out, packQuery(t, fmt.Sprintf("%08x.addr.consul.", i), mdns.TypeA, 0), localhost)
 	}
 	if now, bytes := d.cache.Kept(); now != before || bytes != octets {
 		t.Errorf("%d answers of %d octets, want %d of %d", now, bytes, before, octets)
@@ -316,13 +316,13 @@ func TestStrangersDriveOutNothing(t *testing.T) {
 
 	small := h.NewCacheDriverOf(100_000)
 	for i := range 3000 {
-		small.Answer(out, packed(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), localhost)
-		small.Answer(out, packed(t, "s1.service.consul.", mdns.TypeA, 0), localhost) // asked all the time
+		small.Answer(out, packQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), localhost)
+		small.Answer(out, packQuery(t, "s1.service.consul.", mdns.TypeA, 0), localhost) // asked all the time
 		if _, bytes := small.Kept(); bytes > 100_000 {
 			t.Fatalf("%d octets kept", bytes)
 		}
 	}
-	if n, _ := small.Kept(); n < 50 || !small.Has(packed(t, "s1.service.consul.", mdns.TypeA, 0)) {
+	if n, _ := small.Kept(); n < 50 || !small.Has(packQuery(t, "s1.service.consul.", mdns.TypeA, 0)) {
 		t.Errorf("of %d answers kept none is that to the question asked all the time", n)
 	}
 }

@@ -4,11 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns/client"
 )
 
 func TestClientAsksOurServer(t *testing.T) {
-	s, _ := serve(t, current(crowd(t, 1, 60)), nil)
+	s, _ := startServer(t, sourceOf(largeCatalogOf(t, 1, 60)), nil)
 	server := s.Addrs()[0].String()
 	for _, c := range []struct {
 		name, qtype string
@@ -24,7 +25,7 @@ func TestClientAsksOurServer(t *testing.T) {
 		{name: "nope.service.consul", qtype: "A", rcode: "NXDOMAIN", flags: "qr aa rd", protocol: "udp", errors: `0 (Other): no service "nope"`},
 		{name: "example.com", qtype: "TYPE65280", rcode: "REFUSED", flags: "qr rd", protocol: "udp", errors: "20 (Not Authoritative): not in a zone of this server"},
 	} {
-		r, err := client.Query(t.Context(), server, c.name, c.qtype, client.Options{TCP: c.tcp, Timeout: patience})
+		r, err := client.Query(t.Context(), server, c.name, c.qtype, client.Options{TCP: c.tcp, Timeout: testwait.Timeout})
 		if err != nil {
 			t.Fatalf("%s %s: %v", c.name, c.qtype, err)
 		}
@@ -40,7 +41,7 @@ func TestClientAsksOurServer(t *testing.T) {
 			t.Errorf("%s %s: %+v", c.name, c.qtype, r)
 		}
 	}
-	r, err := client.Query(t.Context(), server, "S1.service.consul.", "A", client.Options{Timeout: patience})
+	r, err := client.Query(t.Context(), server, "S1.service.consul.", "A", client.Options{Timeout: testwait.Timeout})
 	if err != nil || r.Question != "S1.service.consul. IN A" || r.Answer[0] != "S1.service.consul. 0 IN A 10.1.0.1" {
 		t.Errorf("texts: %+v, %v", r, err)
 	}

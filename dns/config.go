@@ -201,14 +201,3 @@ func prefixes(texts ...string) []netip.Prefix {
 	}
 	return out
 }
-
-// contains reports whether any of networks holds a.
-func contains(networks []netip.Prefix, a netip.Addr) bool {
-	a = a.Unmap().WithZone("")
-	for _, n := range networks {
-		if n.Contains(a) {
-			return true
-		}
-	}
-	return false
-}

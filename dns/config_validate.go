@@ -2,7 +2,6 @@ package dns
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"muster/catalog"
 	"muster/dns/ratelimit"
-	"muster/dns/upstream"
 )
 
 // Validate returns all problems of a configuration, each with its configuration key.
@@ -196,17 +194,6 @@ func (l *Limits) validate(p *problems) {
 	}
 }
 
-// upstreamConfig returns the settings for the recursors, without duplicate addresses.
-func upstreamConfig(c *Config) upstream.Config {
-	u := upstream.Config{Random: c.RecursorStrategy == Random, Timeout: c.RecursorTimeout, CacheBytes: c.RecursorCache}
-	for _, r := range c.Recursors {
-		if a, err := ParseRecursor(r); err == nil && !slices.Contains(u.Addrs, a) { // the configuration is validated
-			u.Addrs = append(u.Addrs, a)
-		}
-	}
-	return u
-}
-
 // ParseRecursor parses "ip" or "ip:port". The default port is 53.
 func ParseRecursor(s string) (netip.AddrPort, error) {
 	a, err := netip.ParseAddrPort(s) // try this first: "[fe80::1%eth0]:53" would also parse as an address with the zone "eth0]:53"
@@ -217,13 +204,4 @@ func ParseRecursor(s string) (netip.AddrPort, error) {
 		return netip.AddrPortFrom(a, 53), nil
 	}
 	return netip.AddrPort{}, fmt.Errorf("%q is neither ip nor ip:port", s)
-}
-
-// pointsAt reports whether a recursor's address reaches this listener, which would be a loop.
-func pointsAt(listener net.Addr, recursor netip.AddrPort) bool {
-	l, err := netip.ParseAddrPort(listener.String())
-	if err != nil || l.Port() != recursor.Port() {
-		return false
-	}
-	return l.Addr().Unmap() == recursor.Addr().Unmap() || l.Addr().IsUnspecified() && recursor.Addr().IsLoopback()
 }

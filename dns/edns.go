@@ -1,7 +1,6 @@
 package dns
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -95,30 +94,6 @@ func keepaliveUnits(idle time.Duration) uint16 {
 	return uint16(min(max(idle/(100*time.Millisecond), 1), 1<<16-1))
 }
 
-// ExtendedErrors returns an answer's extended errors (RFC 8914): first staleness, then the reason.
-func (a *Answer) ExtendedErrors(withText bool) []dns.EDNS0 {
-	var out []dns.EDNS0
-	if a.Stale {
-		code := dns.ExtendedErrorCodeStaleAnswer
-		if a.Rcode == dns.RcodeNameError {
-			code = dns.ExtendedErrorCodeStaleNXDOMAINAnswer
-		}
-		e := &dns.EDNS0_EDE{InfoCode: code}
-		if c := a.Copy; withText && c.Datacenter != "" {
-			e.ExtraText = string(Printable(fmt.Appendf(nil, "the copy of datacenter %q is %v old", c.Datacenter, c.Age.Round(time.Second))))
-		}
-		out = append(out, e)
-	}
-	if a.Reason.Kind == OK {
-		return out
-	}
-	e := &dns.EDNS0_EDE{InfoCode: a.Reason.Code()}
-	if withText {
-		e.ExtraText = string(Printable(a.Reason.Append(nil)))
-	}
-	return append(out, e)
-}
-
 // Printable cuts text to MaxErrorText bytes and replaces all but printable ASCII, in place.
 func Printable(text []byte) []byte {
 	text = text[:min(len(text), MaxErrorText)]
@@ -142,3 +117,6 @@ func stripText(m *dns.Msg) bool {
 	}
 	return found
 }
+
+// EmptyOPTSize is the size of an OPT record without options.
+const EmptyOPTSize = 1 + RecordFixed

@@ -2,6 +2,7 @@ package dns
 
 import (
 	"encoding/binary"
+	"net/netip"
 
 	"github.com/miekg/dns"
 
@@ -92,4 +93,18 @@ func subnetWellFormed(data []byte) bool {
 		return false
 	}
 	return bits%8 == 0 || addr[len(addr)-1]<<(bits%8) == 0
+}
+
+// SubnetAddr returns the address in a client subnet option (RFC 7871 section 6). It is invalid if there is none.
+func SubnetAddr(data []byte) netip.Addr {
+	if len(data) < 4 {
+		return netip.Addr{}
+	}
+	full := make([]byte, 4)
+	if data[1] == 2 { // family 2 is IPv6
+		full = make([]byte, 16)
+	}
+	copy(full, data[4:])
+	a, _ := netip.AddrFromSlice(full)
+	return a
 }

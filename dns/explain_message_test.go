@@ -10,7 +10,7 @@ import (
 
 // TestExplainMessage holds what a handler adds: refusals, recursors, and what fits.
 func TestExplainMessage(t *testing.T) {
-	h := handler(t, current(crowd(t, 1, 60)), func(c *dns.Config) { c.Recursors = []string{"192.0.2.53"} })
+	h := newHandler(t, sourceOf(largeCatalogOf(t, 1, 60)), func(c *dns.Config) { c.Recursors = []string{"192.0.2.53"} })
 	for _, c := range []struct {
 		ask  string
 		tcp  bool

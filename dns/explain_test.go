@@ -239,7 +239,7 @@ func resolver(t *testing.T, change func(*dns.Config)) *dns.Resolver {
 	return r
 }
 
-func worldView(t *testing.T) dns.View { return dns.View(current(dnstest.Catalog(t, world))) }
+func worldView(t *testing.T) dns.View { return dns.View(sourceOf(dnstest.Catalog(t, world))) }
 
 func question(t *testing.T, ask string) dns.Question {
 	t.Helper()

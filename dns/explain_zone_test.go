@@ -14,7 +14,7 @@ import (
 // TestExplainZone: what explanations say of names that Consul's zone lacks. Of each
 // instance considered its id and verdict are compared.
 func TestExplainZone(t *testing.T) {
-	view := dns.View(current(dnstest.Catalog(t, `
+	view := dns.View(sourceOf(dnstest.Catalog(t, `
 		node n1 10.0.0.1
 		service n1 web id=a addr=10.1.0.1 port=1 alpn=h2 priority=2 ttl=9s tags=x,y
 		service n1 web id=b addr=10.1.0.2 port=2 alpn=h2 priority=7 tags=x

@@ -8,7 +8,6 @@ import (
 	"reflect"
 	"time"
 
-	"muster/catalog"
 	"muster/dns/dnssec"
 )
 
@@ -93,34 +92,6 @@ func (c CacheDriver) Idle() { c.c.Idle() }
 
 // Seed makes what the cache draws the same in every run.
 func (c CacheDriver) Seed() CacheDriver { c.c.picker.Rand.Seed(1, 2); return c }
-
-// ReadSingly has a server that is not started read its packets one by one.
-func ReadSingly(s *Server) error {
-	for i, b := range s.binds {
-		for k, c := range b.udp {
-			c.close()
-			network := "udp4"
-			if b.addr.Addr().Is6() {
-				network = "udp6"
-			}
-			single, err := listenSingle(network, b.addr)
-			if err != nil {
-				return err
-			}
-			s.binds[i].udp[k] = single
-		}
-	}
-	return nil
-}
-
-// NodeSuffixes lets tests ask for names with nodes below them, as a worker does.
-type NodeSuffixes struct{ n *nodeSuffixes }
-
-// NewNodeSuffixes knows nothing yet.
-func NewNodeSuffixes() NodeSuffixes { return NodeSuffixes{new(nodeSuffixes)} }
-
-// Has reports whether there are nodes below a folded name.
-func (n NodeSuffixes) Has(s *catalog.Snapshot, name string) bool { return n.n.has(s, name) }
 
 // KeptImage identifies what the table keeps of a query; nil: nothing.
 func KeptImage(c CacheDriver, query []byte) any {

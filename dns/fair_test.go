@@ -28,7 +28,7 @@ func TestSubsetsAreFair(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		view := dns.View(current(dnstest.Catalog(t, text)))
+		view := dns.View(sourceOf(dnstest.Catalog(t, text)))
 		for _, qtype := range []uint16{mdns.TypeA, mdns.TypeAAAA, mdns.TypeSRV} {
 			rng := rand.New(rand.NewPCG(uint64(seed), uint64(qtype)))
 			var pairs [4][4]int
@@ -67,7 +67,7 @@ func which(rr mdns.RR) int {
 
 // TestStaticOrder: configured records take turns like any.
 func TestStaticOrder(t *testing.T) {
-	h := handler(t, current(dnstest.Catalog(t, "node n 10.0.0.1")), withRecords("www A 192.0.2.1", "www A 192.0.2.2"))
+	h := newHandler(t, sourceOf(dnstest.Catalog(t, "node n 10.0.0.1")), withRecords("www A 192.0.2.1", "www A 192.0.2.2"))
 	first := map[string]bool{}
 	for i := 0; len(first) < 2; i++ {
 		if i == 200 {

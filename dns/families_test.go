@@ -15,19 +15,19 @@ func TestAllAddresses(t *testing.T) {
 	if !hasIPv6() {
 		t.Skip("this host has no IPv6")
 	}
-	s, _ := serve(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Addrs = []string{"[::]:0"} })
+	s, _ := startServer(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Addrs = []string{"[::]:0"} })
 	if len(s.Addrs()) != 1 {
 		t.Fatalf("bound to %v", s.Addrs())
 	}
 	for _, host := range []string{"127.0.0.1", "127.0.0.3", "::1"} {
 		to := net.JoinHostPort(host, port(s.Addrs()[0]))
 		for _, network := range []string{"udp", "tcp"} {
-			if got := addresses(lookup(t, network, to, "web.service.consul.", mdns.TypeA)); got != "10.1.0.1 10.1.0.2" {
+			if got := answerIPs(lookup(t, network, to, "web.service.consul.", mdns.TypeA)); got != "10.1.0.1 10.1.0.2" {
 				t.Errorf("%s %s: %s", network, to, got)
 			}
 		}
 	}
-	if second, err := dns.New(configOn(s.Addrs()[0].String()), current(dnstest.Catalog(t, world)), dns.ServerDeps{Deps: deps()}); err == nil {
+	if second, err := dns.New(configOn(s.Addrs()[0].String()), sourceOf(dnstest.Catalog(t, world)), dns.ServerDeps{Deps: newDeps()}); err == nil {
 		_ = second.Close()
 		t.Error("the port can be taken twice")
 	}
@@ -44,8 +44,8 @@ func TestAllAddressesBesideStub(t *testing.T) {
 	}
 	defer stub.Close()
 	_, port, _ := net.SplitHostPort(stub.Addr().String())
-	serve(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Addrs = []string{"[::]:" + port} })
-	if got := addresses(lookup(t, "udp", "[::1]:"+port, "web.service.consul.", mdns.TypeA)); got != "10.1.0.1 10.1.0.2" {
+	startServer(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Addrs = []string{"[::]:" + port} })
+	if got := answerIPs(lookup(t, "udp", "[::1]:"+port, "web.service.consul.", mdns.TypeA)); got != "10.1.0.1 10.1.0.2" {
 		t.Error(got)
 	}
 }
@@ -61,8 +61,8 @@ func TestRecursorInZone(t *testing.T) {
 	if _, err := net.InterfaceByName("lo"); err != nil || !hasIPv6() {
 		t.Skip("this host has no IPv6, or no interface lo")
 	}
-	src := current(dnstest.Catalog(t, world))
-	up, _ := serve(t, src, func(c *dns.Config) { c.Addrs, c.Domain = []string{"[::1]:0"}, "up.example" })
+	src := sourceOf(dnstest.Catalog(t, world))
+	up, _ := startServer(t, src, func(c *dns.Config) { c.Addrs, c.Domain = []string{"[::1]:0"}, "up.example" })
 	h := forwarder(t, src, withRecursors("[::1%lo]:"+port(up.Addrs()[0])))
 	dnstest.Run(t, h, []dnstest.Case{{Ask: "n2.node.up.example. A", With: "rd", Answer: "n2.node.up.example. A 10.0.0.12", Flags: "rd ra"}})
 }

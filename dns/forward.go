@@ -2,6 +2,7 @@ package dns
 
 import (
 	"context"
+	"slices"
 
 	"github.com/miekg/dns"
 
@@ -122,4 +123,15 @@ func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, que
 		return nil, Reason{Kind: InternalError}
 	}
 	return m, Reason{}
+}
+
+// upstreamConfig returns the settings for the recursors, without duplicate addresses.
+func upstreamConfig(c *Config) upstream.Config {
+	u := upstream.Config{Random: c.RecursorStrategy == Random, Timeout: c.RecursorTimeout, CacheBytes: c.RecursorCache}
+	for _, r := range c.Recursors {
+		if a, err := ParseRecursor(r); err == nil && !slices.Contains(u.Addrs, a) { // the configuration is validated
+			u.Addrs = append(u.Addrs, a)
+		}
+	}
+	return u
 }

@@ -7,32 +7,10 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
-
-	"muster/catalog"
 )
 
-const (
-	// maxTargets limits the SRV targets that are looked up for one reply.
-	maxTargets = 16
-	// targetWait limits the wait for the addresses of SRV targets. The reply is valid without them.
-	targetWait = 500 * time.Millisecond
-)
-
-// ExternalTargets returns the distinct SRV targets of an answer that are outside our zones, up to 16.
-func (r *Resolver) ExternalTargets(a *Answer) []string {
-	var out []string
-	for _, rr := range a.Answer {
-		srv, ok := rr.(*dns.SRV)
-		if !ok || len(out) == maxTargets {
-			break
-		}
-		same := func(name string) bool { return catalog.EqualFold(name, srv.Target) }
-		if !slices.ContainsFunc(out, same) && r.zoneOf(splitName(srv.Target)) == nil {
-			out = append(out, srv.Target)
-		}
-	}
-	return out
-}
+// targetWait limits the wait for the addresses of SRV targets. The reply is valid without them.
+const targetWait = 500 * time.Millisecond
 
 // addTargets asks the recursors for the addresses of SRV targets and adds them to the answer (RFC 2782). Late replies
 // are left out.

@@ -27,7 +27,7 @@ func TestTargetsOutside(t *testing.T) {
 			m.Answer = []mdns.RR{rr(t, q.Name+" 70 AAAA 2001:db8::1")}
 		}
 	})
-	h := handler(t, current(dnstest.Catalog(t, `
+	h := newHandler(t, sourceOf(dnstest.Catalog(t, `
 node n1 10.0.0.1
 service n1 web id=1 addr=www.example.com port=1
 service n1 web id=2 addr=WWW.example.com port=2

@@ -20,7 +20,7 @@ import (
 // SERVFAIL), silence for responses and scraps only, replies that unpack, that keep id and
 // opcode, and that fit what the client can take.
 func FuzzMessage(f *testing.F) {
-	h := handler(f, current(dnstest.Catalog(f, world)), func(c *dns.Config) { c.EnableChaos, c.NSID = true, "x" })
+	h := newHandler(f, sourceOf(dnstest.Catalog(f, world)), func(c *dns.Config) { c.EnableChaos, c.NSID = true, "x" })
 	for _, ask := range []string{"web.service.consul. SRV", "consul. SOA", "n1.node.consul. ANY", "11.0.0.10.in-addr.arpa. PTR",
 		"loop-a.service.consul. A", "version.bind. TXT CH"} {
 		m := new(mdns.Msg)
@@ -78,7 +78,7 @@ func checkReply(query, reply []byte, udp bool) error {
 // FuzzFraming holds of every run of octets over TCP, however it is cut up: each message that is no
 // response, up to the first length that no query has, gets one reply, whole; then the connection ends.
 func FuzzFraming(f *testing.F) {
-	s, _ := serve(f, current(dnstest.Catalog(f, world)), func(c *dns.Config) { c.Addrs, c.Limits.ConnsPerHost = nil, 1000 })
+	s, _ := startServer(f, sourceOf(dnstest.Catalog(f, world)), func(c *dns.Config) { c.Addrs, c.Limits.ConnsPerHost = nil, 1000 })
 	query := frame(f, 7, "web.service.consul.")
 	for _, seed := range [][]byte{
 		query, bytes.Repeat(query, 3), query[:5], {0}, {0, 0}, {0, 12}, {0xff, 0xff, 1}, append(bytes.Clone(query), 0, 3, 1, 2, 3),
@@ -88,7 +88,7 @@ func FuzzFraming(f *testing.F) {
 		f.Add(seed, byte(2))
 	}
 	f.Fuzz(func(t *testing.T, sent []byte, cut byte) {
-		conn := connect(t, s, stranger)
+		conn := connect(t, s, publicClient)
 		defer conn.Close()
 		go func() {
 			for piece := range slices.Chunk(sent, int(cut)+1) {

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"runtime/debug"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -94,7 +93,7 @@ func NewHandler(cfg Config, src Source, deps Deps) (*Handler, error) {
 	if deps.Logger == nil {
 		deps.Logger = slog.New(slog.DiscardHandler)
 	}
-	h := &Handler{src: src, log: deps.Logger, metrics: deps.Metrics, upstream: deps.Recursor, updates: deps.Updates, transfers: deps.Transfers, rng: rand.New(GlobalSource{}), signatures: dnssec.NewSignatureCache()}
+	h := &Handler{src: src, log: deps.Logger, metrics: deps.Metrics, upstream: deps.Recursor, updates: deps.Updates, transfers: deps.Transfers, rng: rand.New(balance.GlobalSource{}), signatures: dnssec.NewSignatureCache()}
 	h.signed.seed, h.large.minInstances = maphash.MakeSeed(), largeService
 	now := time.Now()
 	h.cookies, h.rates = cookie.New(now), ratelimit.NewTable(now)
@@ -104,12 +103,6 @@ func NewHandler(cfg Config, src Source, deps Deps) (*Handler, error) {
 	h.forwards = make(chan struct{}, cfg.Limits.Forwards)
 	return h, nil
 }
-
-// GlobalSource is a rand.Source that reads the process-wide generator. It has no state, so a rand.Rand made from it is
-// safe for concurrent use.
-type GlobalSource struct{}
-
-func (GlobalSource) Uint64() uint64 { return rand.Uint64() }
 
 // Reload replaces the configuration atomically. It keeps the old one if the new one is invalid.
 func (h *Handler) Reload(cfg Config) error {
@@ -338,12 +331,13 @@ func (s *settings) compose(q *query, a Answer) *dns.Msg {
 	return m
 }
 
-func RcodeName(code int) string {
-	if code == dns.RcodeBadVers {
-		return "BADVERS" // miekg/dns calls 16 BADSIG
+// contains reports whether any of networks holds a.
+func contains(networks []netip.Prefix, a netip.Addr) bool {
+	a = a.Unmap().WithZone("")
+	for _, n := range networks {
+		if n.Contains(a) {
+			return true
+		}
 	}
-	if name, ok := dns.RcodeToString[code]; ok {
-		return name
-	}
-	return strconv.Itoa(code)
+	return false
 }

@@ -21,9 +21,6 @@ import (
 	"muster/metrics"
 )
 
-// DoHPath is the only path that DNS over HTTPS serves. A DNS client must not reach anything else.
-const DoHPath = "/dns-query"
-
 const (
 	// dnsMessageType is the media type of queries and replies (RFC 8484 section 6).
 	dnsMessageType = "application/dns-message"

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -33,7 +34,7 @@ func TestHTTPSLimits(t *testing.T) {
 	for i := range 500 {
 		fmt.Fprintf(rows, "service n1 crowd id=crowd-%d addr=10.5.%d.%d port=%d\n", i, i/250, i%250, i+1)
 	}
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, rows.String())), func(c *dns.Config) {
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, rows.String())), func(c *dns.Config) {
 		c.Limits.Read, c.Limits.Write = 2*time.Second, 2*time.Second
 	})
 	dial := func(t *testing.T) *tls.Conn {
@@ -43,7 +44,7 @@ func TestHTTPSLimits(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = conn.Close() })
-		_ = conn.SetDeadline(time.Now().Add(patience))
+		_ = conn.SetDeadline(time.Now().Add(testwait.Timeout))
 		return conn
 	}
 	for what, request := range map[string]string{
@@ -66,7 +67,7 @@ func TestHTTPSLimits(t *testing.T) {
 			}
 		})
 	}
-	target := "/dns-query?dns=" + base64.RawURLEncoding.EncodeToString(packed(t, "crowd.service.consul.", mdns.TypeSRV, 0))
+	target := "/dns-query?dns=" + base64.RawURLEncoding.EncodeToString(packQuery(t, "crowd.service.consul.", mdns.TypeSRV, 0))
 	t.Run("replies over HTTP/1.1 that nobody reads", func(t *testing.T) {
 		t.Parallel()
 		conn, many := dial(t), strings.Repeat("GET "+target+" HTTP/1.1\r\nHost: a\r\n\r\n", 100)
@@ -117,7 +118,7 @@ func dialH2(t *testing.T, s *dns.Server, cfg *tls.Config, settings ...http2.Sett
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testwait.Timeout))
 	c := &h2Client{Framer: http2.NewFramer(conn, conn), t: t}
 	c.hpack, c.ReadMetaHeaders = hpack.NewEncoder(&c.block), hpack.NewDecoder(4096, nil)
 	_, err = io.WriteString(conn, http2.ClientPreface)
@@ -160,8 +161,8 @@ func (c *h2Client) next() string {
 // TestHTTP2Limits checks that the limits per client reach the HTTP/2 server of net/http.
 func TestHTTP2Limits(t *testing.T) {
 	t.Parallel()
-	src := current(dnstest.Catalog(t, world))
-	target := "/dns-query?dns=" + base64.RawURLEncoding.EncodeToString(packed(t, "web.service.consul.", mdns.TypeA, 0))
+	src := sourceOf(dnstest.Catalog(t, world))
+	target := "/dns-query?dns=" + base64.RawURLEncoding.EncodeToString(packQuery(t, "web.service.consul.", mdns.TypeA, 0))
 	filler := hpack.HeaderField{Name: "filler", Value: strings.Repeat("a", 6000)}
 	for name, c := range map[string]struct {
 		limit    func(*dns.Limits)
@@ -227,7 +228,7 @@ func TestHTTPSIdle(t *testing.T) {
 		t.Skip("waits for a timeout")
 	}
 	t.Parallel()
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Limits.Idle = time.Second })
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Limits.Idle = time.Second })
 	client, stream := dialH2(t, s, cfg), uint32(1)
 	untilCut(t, func() error {
 		time.Sleep(20 * time.Millisecond) // only limits the load

@@ -36,9 +36,9 @@ func BenchmarkLarge(b *testing.B) {
 	state := largeCatalog(b, 20000)
 	for _, udp := range []bool{false, true} {
 		for _, qtype := range []uint16{mdns.TypeSRV, mdns.TypeA, mdns.TypeAAAA} {
-			h := handler(b, live{state}, nil)
+			h := newHandler(b, liveSource{state}, nil)
 			cache, out := h.NewCacheDriver(udp, 1), make([]byte, mdns.MaxMsgSize)
-			query := packed(b, "large.service.consul.", qtype, 1232)
+			query := packQuery(b, "large.service.consul.", qtype, 1232)
 			ask := func() {
 				if _, ok := cache.Answer(out, query, localhost); !ok {
 					dnstest.Exchange(h, query, udp)

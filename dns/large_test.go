@@ -23,12 +23,12 @@ import (
 // TestLargeOverTCP: the cache answers for services of every size, also where additional records have targets that no compression
 // pointer reaches. A client has the same records from it as on the slow path, and each additional record belongs to one of them.
 func TestLargeOverTCP(t *testing.T) {
-	state := crowd(t, 300, 450, 800, 2500)
+	state := largeCatalogOf(t, 300, 450, 800, 2500)
 	for _, size := range []int{300, 450, 800, 2500} {
 		for _, qtype := range []uint16{mdns.TypeSRV, mdns.TypeA, mdns.TypeAAAA} {
-			h, alone := handler(t, live{state}, nil), handler(t, live{state}, nil)
+			h, alone := newHandler(t, liveSource{state}, nil), newHandler(t, liveSource{state}, nil)
 			dns.LargeFrom(alone, math.MaxInt)
-			query := packed(t, fmt.Sprintf("s%d.service.consul.", size), qtype, 1232)
+			query := packQuery(t, fmt.Sprintf("s%d.service.consul.", size), qtype, 1232)
 			client := netip.MustParseAddr("10.0.0.7")
 			out := make([]byte, mdns.MaxMsgSize)
 			n, ok := h.NewCacheDriver(false, 1).Answer(out, query, client)
@@ -63,9 +63,9 @@ func TestLargeOverTCP(t *testing.T) {
 // TestLargeOnce: an answer about a large service is made once for all workers and for queries with options, and anew after a change.
 func TestLargeOnce(t *testing.T) {
 	state := largeCatalog(t, 600)
-	h := handler(t, live{state}, nil)
+	h := newHandler(t, liveSource{state}, nil)
 	caches := []dns.CacheDriver{h.NewCacheDriver(false, 2), h.NewCacheDriver(false, 2), h.NewCacheDriver(true, 1)}
-	query, out := packed(t, "large.service.consul.", mdns.TypeA, 1232), make([]byte, mdns.MaxMsgSize)
+	query, out := packQuery(t, "large.service.consul.", mdns.TypeA, 1232), make([]byte, mdns.MaxMsgSize)
 	cookie := new(mdns.Msg).SetQuestion("large.service.consul.", mdns.TypeA)
 	cookie.SetEdns0(1232, false)
 	cookie.IsEdns0().Option = []mdns.EDNS0{&mdns.EDNS0_COOKIE{Code: mdns.EDNS0COOKIE, Cookie: "0123456789abcdef"}}
@@ -104,7 +104,7 @@ func TestLargeOnce(t *testing.T) {
 func TestLargePatched(t *testing.T) {
 	const instances = 3600
 	state := largeCatalog(t, instances)
-	h := handler(t, live{state}, nil)
+	h := newHandler(t, liveSource{state}, nil)
 	patched := dns.CheckPatches(h, func(what string) { t.Fatalf("%.2000s", what) })
 	rng := rand.New(rand.NewPCG(1, 2))
 	const rounds = 60
@@ -132,7 +132,7 @@ func TestLargePatched(t *testing.T) {
 			}
 		}
 		for _, qtype := range []uint16{mdns.TypeA, mdns.TypeAAAA, mdns.TypeSRV} {
-			if _, ok := dns.AnswerLarge(h, packed(t, "large.service.consul.", qtype, 1232), localhost, false); !ok {
+			if _, ok := dns.AnswerLarge(h, packQuery(t, "large.service.consul.", qtype, 1232), localhost, false); !ok {
 				t.Fatal("not answered")
 			}
 		}
@@ -146,8 +146,8 @@ func TestLargePatched(t *testing.T) {
 // before the question.
 func TestLargeWhileChanging(t *testing.T) {
 	state := largeCatalog(t, 600)
-	h := handler(t, live{state}, nil)
-	query := packed(t, "large.service.consul.", mdns.TypeA, 1232)
+	h := newHandler(t, liveSource{state}, nil)
+	query := packQuery(t, "large.service.consul.", mdns.TypeA, 1232)
 	first := netip.MustParseAddr("10.1.0.0").AsSlice()
 	var begun, applied, checked atomic.Int64 // changes; after an odd number of them the first instance is down
 	stop := make(chan struct{})

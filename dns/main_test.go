@@ -13,23 +13,23 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fixed is a source whose view never changes.
-type fixed dns.View
+// fixedSource is a source whose view never changes.
+type fixedSource dns.View
 
-func (f fixed) View() dns.View { return dns.View(f) }
+func (f fixedSource) View() dns.View { return dns.View(f) }
 
-func current(s *catalog.State) fixed { return fixed{Snapshot: s.Snapshot(), Ready: true} }
+func sourceOf(s *catalog.State) fixedSource { return fixedSource{Snapshot: s.Snapshot(), Ready: true} }
 
-func deps() dns.Deps { return dns.Deps{Metrics: metrics.New(metrics.Build{}).DNS} }
+func newDeps() dns.Deps { return dns.Deps{Metrics: metrics.New(metrics.Build{}).DNS} }
 
-// handler answers from a catalog text with the default configuration, as changed.
-func handler(t testing.TB, src dns.Source, change func(*dns.Config)) *dns.Handler {
+// newHandler answers from a catalog text with the default configuration, as changed.
+func newHandler(t testing.TB, src dns.Source, change func(*dns.Config)) *dns.Handler {
 	t.Helper()
 	cfg := dns.DefaultConfig()
 	if change != nil {
 		change(&cfg)
 	}
-	h, err := dns.NewHandler(cfg, src, deps())
+	h, err := dns.NewHandler(cfg, src, newDeps())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -24,14 +25,14 @@ func TestMatrix(t *testing.T) {
 	for i := range 100 {
 		fmt.Fprintf(&catalog, "service n1 big id=big-%d addr=10.20.0.%d\n", i, i+1)
 	}
-	s, _ := serve(t, current(dnstest.Catalog(t, catalog.String())), func(c *dns.Config) { c.NSID = "srv1" })
+	s, _ := startServer(t, sourceOf(dnstest.Catalog(t, catalog.String())), func(c *dns.Config) { c.NSID = "srv1" })
 	for _, network := range []string{"udp", "tcp"} {
 		conn, err := net.Dial(network, s.Addrs()[0].String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(testwait.Timeout)); err != nil {
 			t.Fatal(err)
 		}
 		for i, c := range matrix() {

@@ -40,11 +40,11 @@ func TestFlagsAndRefusals(t *testing.T) {
 			cases = append(cases, c)
 		}
 	}
-	dnstest.Run(t, handler(t, current(state), nil), cases)
+	dnstest.Run(t, newHandler(t, sourceOf(state), nil), cases)
 }
 
 func TestChaos(t *testing.T) {
-	h := handler(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) {
+	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) {
 		c.EnableChaos, c.Version, c.NSID = true, "muster 1", "srv1"
 	})
 	dnstest.Run(t, h, []dnstest.Case{
@@ -56,7 +56,7 @@ func TestChaos(t *testing.T) {
 }
 
 func TestEDNS(t *testing.T) {
-	h := handler(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) { c.NSID = "srv1" })
+	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) { c.NSID = "srv1" })
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "web.service.consul. A", EDNS: "4096 v=1", Rcode: "BADVERS", Flags: "-"},
 		{Ask: "web.service.consul. A", EDNS: "4096 unknown", Answer: webA},
@@ -91,7 +91,7 @@ func TestEDNS(t *testing.T) {
 
 // TestBareReplies holds what is answered to messages that cannot be read.
 func TestBareReplies(t *testing.T) {
-	h := handler(t, current(dnstest.Catalog(t, world)), nil)
+	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), nil)
 	question := "03776562" + "0773657276696365" + "06636f6e73756c" + "00" + "0001" + "0001" // web.service.consul. A IN
 	opt := "00" + "0029" + "04d0" + "00000000" + "0000"
 	for name, c := range map[string]struct{ send, want string }{
@@ -127,8 +127,8 @@ func TestBareReplies(t *testing.T) {
 func TestViews(t *testing.T) {
 	state := dnstest.Catalog(t, world)
 	consul := soa("consul.", "consul.", state)
-	view := func(ready bool, age time.Duration) fixed {
-		return fixed{Snapshot: state.Snapshot(), Ready: ready, Age: age}
+	view := func(ready bool, age time.Duration) fixedSource {
+		return fixedSource{Snapshot: state.Snapshot(), Ready: ready, Age: age}
 	}
 	servfail := func(ede string) []dnstest.Case {
 		var out []dnstest.Case
@@ -139,18 +139,18 @@ func TestViews(t *testing.T) {
 	}
 	notReady := servfail("14 the catalog is not loaded yet")
 	tooStale := servfail("22 no contact with a server for longer than stale data may be used")
-	dnstest.Run(t, handler(t, fixed{}, nil), append(notReady,
+	dnstest.Run(t, newHandler(t, fixedSource{}, nil), append(notReady,
 		dnstest.Case{Ask: "example.com. A", Rcode: "REFUSED", Flags: "-"}))
-	dnstest.Run(t, handler(t, view(true, 5*time.Second), nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, view(true, 5*time.Second), nil), []dnstest.Case{
 		{Ask: "web.service.consul. A", EDNS: "1232", Answer: webA}})
-	dnstest.Run(t, handler(t, view(true, time.Hour), nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, view(true, time.Hour), nil), []dnstest.Case{
 		{Ask: "web.service.consul. A", EDNS: "1232", Answer: webA, EDE: "3"},
 		{Ask: "web.service.consul. A", Answer: webA},
 		{Ask: "nope.service.consul. A", EDNS: "1232", Rcode: "NXDOMAIN", Ns: consul, EDE: `19; 0 no service "nope"`},
 		{Ask: "web.service.consul. AAAA", EDNS: "1232", Ns: consul, EDE: `3; 0 the name has only addresses of the other family`},
 	})
-	dnstest.Run(t, handler(t, view(true, time.Hour), func(c *dns.Config) { c.MaxStale = time.Minute }), tooStale)
-	dnstest.Run(t, handler(t, view(true, 6*time.Second), func(c *dns.Config) { c.AllowStale = false }), tooStale)
+	dnstest.Run(t, newHandler(t, view(true, time.Hour), func(c *dns.Config) { c.MaxStale = time.Minute }), tooStale)
+	dnstest.Run(t, newHandler(t, view(true, 6*time.Second), func(c *dns.Config) { c.AllowStale = false }), tooStale)
 }
 
 // panics is a source that is broken.
@@ -159,7 +159,7 @@ type panics struct{}
 func (panics) View() dns.View { panic("broken") }
 
 func TestInternalErrorIsServfail(t *testing.T) {
-	dnstest.Run(t, handler(t, panics{}, nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, panics{}, nil), []dnstest.Case{
 		{Ask: "web.service.consul. A", EDNS: "1232", Rcode: "SERVFAIL", Flags: "-", EDE: "0 internal error"},
 	})
 }

@@ -54,22 +54,6 @@ func rfc1464Key(key string) string {
 	return b.String()
 }
 
-// TXTStrings splits text into the strings of a TXT record, of at most 255 bytes each (RFC 1035 section 3.3). It escapes
-// backslashes for miekg/dns.
-func TXTStrings(text string) []string {
-	const most = 255
-	var out []string
-	for len(text) > most {
-		out = append(out, text[:most])
-		text = text[most:]
-	}
-	out = append(out, text)
-	for i, s := range out {
-		out[i] = strings.ReplaceAll(s, `\`, `\\`)
-	}
-	return out
-}
-
 // instanceTXT returns the TXT records of a service: the distinct meta pairs that are enabled for DNS.
 func (l *lookup) instanceTXT(live []candidate, ttl uint32) []dns.RR {
 	var out []dns.RR

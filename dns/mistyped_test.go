@@ -16,13 +16,13 @@ func TestMistypedAddresses(t *testing.T) {
 		service n1 web id=web-2 addr=10.1.0.2
 		service n1 lone addr=010.0.0.1
 		service n1 name addr=db7.example`)
-	h := handler(t, current(state), nil)
+	h := newHandler(t, sourceOf(state), nil)
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "web.service.consul. A", Answer: "web.service.consul. A 10.1.0.2"},
 		{Ask: "lone.service.consul. A", Ns: soa("consul.", "consul.", state), EDNS: "1232", EDE: "0 the name has no records of this type"},
 		{Ask: "name.service.consul. CNAME", Answer: "name.service.consul. CNAME db7.example."},
 	})
-	e := resolver(t, nil).Explain(question(t, "lone.service.consul. A"), dns.View(current(state)), rand.New(rand.NewPCG(1, 2)))
+	e := resolver(t, nil).Explain(question(t, "lone.service.consul. A"), dns.View(sourceOf(state)), rand.New(rand.NewPCG(1, 2)))
 	if got := consideredLine(e.Steps[0].Considered[0]); got != "out n1/lone no-address 010.0.0.1 weight=1" {
 		t.Errorf("explained as %s", got)
 	}

@@ -25,7 +25,7 @@ func TestMutations(t *testing.T) {
 		Seed, Messages, Fast, Replies, NoError, Refused, Unreadable int
 		Verdict                                                     string
 	}{Seed: setting(t, "MUSTER_DNS_SEED", 1), Messages: setting(t, "MUSTER_DNS_MUTATIONS", 50_000), Verdict: "failed"}
-	h := handler(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) {
+	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) {
 		c.EnableChaos, c.NSID, c.Version = true, "srv1", "1"
 		c.ReverseNetworks, c.ServiceMetaTXT = prefixes("10.0.0.0/8"), []string{"*"}
 	})

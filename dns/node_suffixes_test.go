@@ -15,7 +15,7 @@ func TestNodeSuffixesKeepUp(t *testing.T) {
 		return &catalog.Register{Node: catalog.Node{Name: name, Datacenter: "dc1", Address: "10.0.0.1"}}
 	}
 	s := catalog.New()
-	ends := dns.NewNodeSuffixes()
+	ends := new(dns.NameIndex)
 	for step, c := range []catalog.Command{
 		put("plain"), put("web1.Rack2.example"), &catalog.SetKey{Key: []byte("k")}, put("web2.rack2.example"), &catalog.Deregister{Node: "web1.rack2.example"},
 		put("x.other"), &catalog.Deregister{Node: "web2.rack2.example"}, put("rack2"), &catalog.Deregister{Node: "x.other"},
@@ -24,7 +24,7 @@ func TestNodeSuffixesKeepUp(t *testing.T) {
 		snapshot := s.Snapshot()
 		for range 40 { // enough for all ways to know it
 			for _, name := range []string{"example", "rack2.example", "rack2", "web1.rack2.example", "ack2.example", "other", "plain", "none"} {
-				if got, want := ends.Has(snapshot, name), snapshot.HasNodeBelow(name); got != want {
+				if got, want := ends.HasNodeBelow(snapshot, name), snapshot.HasNodeBelow(name); got != want {
 					t.Fatalf("step %d: nodes below %s: %t, want %t", step, name, got, want)
 				}
 			}
@@ -40,10 +40,10 @@ func BenchmarkNodeSuffixes(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	snapshot, ends := s.Snapshot(), dns.NewNodeSuffixes()
+	snapshot, ends := s.Snapshot(), new(dns.NameIndex)
 	b.ReportAllocs()
 	for b.Loop() {
-		if ends.Has(snapshot, "nobody") {
+		if ends.HasNodeBelow(snapshot, "nobody") {
 			b.Fatal("there is none")
 		}
 	}

@@ -27,7 +27,7 @@ func TestWithoutWishes(t *testing.T) {
 	padding := &dns.EDNS0_PADDING{Padding: make([]byte, 60)}
 	keepalive := &dns.EDNS0_TCP_KEEPALIVE{Code: dns.EDNS0TCPKEEPALIVE}
 	nsid := &dns.EDNS0_NSID{Code: dns.EDNS0NSID}
-	long := &dns.EDNS0_PADDING{Padding: make([]byte, maxStrippedQuery)}
+	long := &dns.EDNS0_PADDING{Padding: make([]byte, 512)}
 	for name, tc := range map[string]struct {
 		query []byte
 		want  HopOptions
@@ -42,7 +42,7 @@ func TestWithoutWishes(t *testing.T) {
 		"left over": {append(asking(t, padding), 0), HopOptions{}, false},
 	} {
 		before := bytes.Clone(tc.query)
-		got, w := StripHopOptions(tc.query, make([]byte, maxStrippedQuery))
+		got, w := StripHopOptions(tc.query, make([]byte, 512))
 		if w != tc.want || bytes.Equal(got, bare) != tc.bare || !bytes.Equal(tc.query, before) {
 			t.Errorf("%s: %+v, %x", name, w, got)
 		}
@@ -59,7 +59,7 @@ func TestFulfil(t *testing.T) {
 		m.Compress = true
 		for size > 0 {
 			n := min(size, 200)
-			m.Answer = append(m.Answer, &dns.TXT{Hdr: header("web.service.consul.", dns.TypeTXT, 0), Txt: []string{string(bytes.Repeat([]byte("x"), n))}})
+			m.Answer = append(m.Answer, &dns.TXT{Hdr: dns.RR_Header{Name: "web.service.consul.", Rrtype: dns.TypeTXT, Class: dns.ClassINET, Ttl: 0}, Txt: []string{string(bytes.Repeat([]byte("x"), n))}})
 			size -= n
 		}
 		if opt {

@@ -54,10 +54,10 @@ func socketPair(t *testing.T, host, name string) (netip.AddrPort, []*os.File) {
 func serverOn(t *testing.T, listen []string, files []*os.File) (*dns.Server, string, error) {
 	t.Helper()
 	var log bytes.Buffer
-	cfg, d := dns.DefaultConfig(), dns.ServerDeps{Deps: deps()}
+	cfg, d := dns.DefaultConfig(), dns.ServerDeps{Deps: newDeps()}
 	cfg.Addrs, cfg.NSID = listen, "me"
 	d.Sockets, d.Logger = files, slog.New(slog.NewTextHandler(&log, nil))
-	s, err := dns.New(cfg, live{dnstest.Catalog(t, watchedWorld)}, d)
+	s, err := dns.New(cfg, liveSource{dnstest.Catalog(t, smallWorld)}, d)
 	if err == nil {
 		t.Cleanup(func() { _ = s.Close() })
 	}

@@ -35,7 +35,7 @@ func TestSmallMTU(t *testing.T) {
 		return
 	}
 	raiseLoopback(t, mtu)
-	state := crowd(t, 60)
+	state := largeCatalogOf(t, 60)
 	for _, way := range []string{"batches", "singles"} {
 		s := serverOf(t, state, "127.0.0.1:0")
 		if way == "singles" {

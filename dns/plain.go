@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/dns/balance"
 )
 
 // ZoneExporter turns the catalog into ordinary zones for zone transfers. The records are those that a [Resolver]
@@ -81,7 +82,7 @@ func (z *ExportedZone) SOA(serial uint32) *dns.SOA {
 // lookup returns a lookup in the zone that yields all records in catalog order.
 func (z *ExportedZone) lookup(s *catalog.Snapshot, v *View) *lookup {
 	l := &lookup{
-		Resolver: z.r, view: *v, snap: reader{snap: s, Dependencies: &Dependencies{}}, dc: z.r.cfg.Datacenter, rng: rand.New(GlobalSource{}),
+		Resolver: z.r, view: *v, snap: reader{snap: s, Dependencies: &Dependencies{}}, dc: z.r.cfg.Datacenter, rng: rand.New(balance.GlobalSource{}),
 		zone: z.zone, name: z.zone.origin, origin: z.zone.origin, domain: z.zone.origin, noGlue: true,
 	}
 	l.view.Snapshot, l.view.Ready = s, true

@@ -165,7 +165,7 @@ func TestPlainZoneIsWhatIsAnswered(t *testing.T) {
 		for range rapid.IntRange(1, 12).Draw(rt, "later changes") {
 			change()
 		}
-		h, err := dns.NewHandler(cfg, live{state}, deps())
+		h, err := dns.NewHandler(cfg, liveSource{state}, newDeps())
 		if err != nil {
 			rt.Fatal(err)
 		}

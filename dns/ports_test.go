@@ -20,7 +20,7 @@ func TestNamedPorts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	h := handler(t, current(state), nil)
+	h := newHandler(t, sourceOf(state), nil)
 	consul := soa("consul.", "consul.", state)
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "web.service.consul. SRV", Answer: `web.service.consul. SRV 1 1 80 n1.node.dc1.consul.

@@ -1,7 +1,6 @@
 package dns
 
 import (
-	"net/netip"
 	"slices"
 	"time"
 
@@ -178,18 +177,4 @@ func (p *queryPlaces) Fitness(dc string) catalog.Fitness {
 		return catalog.Lost
 	}
 	return catalog.Fit
-}
-
-// SubnetAddr returns the address in a client subnet option (RFC 7871 section 6). It is invalid if there is none.
-func SubnetAddr(data []byte) netip.Addr {
-	if len(data) < 4 {
-		return netip.Addr{}
-	}
-	full := make([]byte, 4)
-	if data[1] == 2 { // family 2 is IPv6
-		full = make([]byte, 16)
-	}
-	copy(full, data[4:])
-	a, _ := netip.AddrFromSlice(full)
-	return a
 }

@@ -9,44 +9,6 @@ import (
 	"muster/dns/cookie"
 )
 
-// HeaderSize is the size of a message header (RFC 1035 section 4.1.1).
-const HeaderSize = 12
-
-// Header is a parsed message header.
-type Header struct {
-	ID       uint16
-	Response bool
-	Opcode   int
-	RD, CD   bool
-	AD       bool      // the client wants AD in a validated reply (RFC 6840 section 5.7)
-	Counts   [4]uint16 // questions, answers, authority, additional
-}
-
-func ReadHeader(b []byte) (h Header, ok bool) {
-	if len(b) < HeaderSize {
-		return h, false
-	}
-	bits := binary.BigEndian.Uint16(b[2:])
-	h = Header{
-		ID: binary.BigEndian.Uint16(b), Response: bits&(1<<15) != 0, Opcode: int(bits>>11) & 0xf,
-		RD: bits&(1<<8) != 0, CD: bits&(1<<4) != 0, AD: bits&(1<<5) != 0,
-	}
-	for i := range h.Counts {
-		h.Counts[i] = binary.BigEndian.Uint16(b[4+2*i:])
-	}
-	return h, true
-}
-
-// ErrorReply returns the reply to a query that cannot be answered. It has a header, and an OPT record if the query had
-// a readable one. Without OPT the client would conclude that we do not support EDNS.
-func (h Header) ErrorReply(msg []byte, rcode int) *dns.Msg {
-	m := &dns.Msg{MsgHdr: dns.MsgHdr{Id: h.ID, Response: true, Opcode: h.Opcode, RecursionDesired: h.RD, Rcode: rcode}}
-	if e := FindEDNS(h, msg); e.Present {
-		m.Extra = []dns.RR{NewOPT(e.DO)}
-	}
-	return m
-}
-
 // query is a parsed query message.
 type query struct {
 	msg         *dns.Msg // header and question only

@@ -10,6 +10,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -18,10 +19,10 @@ import (
 func logged(t *testing.T, every int, ask func(*dns.Handler)) []map[string]any {
 	t.Helper()
 	var out bytes.Buffer
-	cfg, d := dns.DefaultConfig(), deps()
+	cfg, d := dns.DefaultConfig(), newDeps()
 	cfg.QueryLog = every
 	d.Logger = slog.New(slog.NewJSONHandler(&out, nil))
-	h, err := dns.NewHandler(cfg, current(dnstest.Catalog(t, world)), d)
+	h, err := dns.NewHandler(cfg, sourceOf(dnstest.Catalog(t, world)), d)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,15 +111,15 @@ func (l *lockedBuffer) String() string {
 // worker answers, and once in a way that the cache is not asked for.
 func TestQueryLogTellsThePath(t *testing.T) {
 	var out lockedBuffer
-	cfg, d := dns.DefaultConfig(), deps()
+	cfg, d := dns.DefaultConfig(), newDeps()
 	cfg.Addrs, cfg.QueryLog = []string{"127.0.0.1:0"}, 1
 	d.Logger = slog.New(slog.NewTextHandler(&out, nil))
-	s, err := dns.New(cfg, current(dnstest.Catalog(t, world)), dns.ServerDeps{Deps: d})
+	s, err := dns.New(cfg, sourceOf(dnstest.Catalog(t, world)), dns.ServerDeps{Deps: d})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Start()
-	conn, err := mdns.DialTimeout("udp", s.Addrs()[0].String(), patience)
+	conn, err := mdns.DialTimeout("udp", s.Addrs()[0].String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +131,7 @@ func TestQueryLogTellsThePath(t *testing.T) {
 			m.SetEdns0(1232, false)
 			m.IsEdns0().Option = []mdns.EDNS0{&mdns.EDNS0_NSID{Code: mdns.EDNS0NSID}}
 		}
-		if _, _, err := (&mdns.Client{Timeout: patience}).ExchangeWithConn(m, conn); err != nil {
+		if _, _, err := (&mdns.Client{Timeout: testwait.Timeout}).ExchangeWithConn(m, conn); err != nil {
 			t.Fatal(err)
 		}
 	}

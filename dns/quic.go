@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"time"
 
 	"github.com/quic-go/quic-go"
 
+	"muster/dns/internal/quicsock"
 	"muster/metrics"
 )
 
@@ -49,7 +49,7 @@ func (s *Server) listenQUIC(cfg *tls.Config) error {
 			VerifySourceAddress: func(net.Addr) bool { return true },
 		}
 		var l *quic.Listener
-		Quietly(func() { l, err = t.Listen(cfg, s.quicConfig()) })
+		quicsock.Quietly(func() { l, err = t.Listen(cfg, s.quicConfig()) })
 		if err != nil {
 			return errors.Join(fmt.Errorf("DNS over QUIC: %w", err), udp.Close())
 		}
@@ -57,17 +57,6 @@ func (s *Server) listenQUIC(cfg *tls.Config) error {
 		s.quic = append(s.quic, quicBinding{netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()), udp, t, l})
 	}
 	return nil
-}
-
-// Quietly calls open, which opens a QUIC socket, and suppresses quic-go's warning on stderr about small kernel buffers.
-// DNS does not need large ones.
-func Quietly(open func()) {
-	const key = "QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING"
-	if _, set := os.LookupEnv(key); !set {
-		_ = os.Setenv(key, "true") // cannot fail: the key is valid
-		defer os.Unsetenv(key)     // keep it from child processes
-	}
-	open()
 }
 
 func (s *Server) quicConfig() *quic.Config {

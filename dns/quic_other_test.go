@@ -8,13 +8,14 @@ import (
 	mdns "github.com/miekg/dns"
 	"golang.org/x/net/quic"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns/dnstest"
 )
 
 // TestOtherQUIC has an implementation that is not the server's own ask: two of one make might agree on a mistake.
 func TestOtherQUIC(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), nil)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), nil)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 	defer cancel()
 	cfg.NextProtos, cfg.ServerName, cfg.MinVersion = []string{"doq"}, "127.0.0.1", 0x0304
 	end, err := quic.Listen("udp", "127.0.0.1:0", nil)

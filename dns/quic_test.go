@@ -15,6 +15,7 @@ import (
 	mdns "github.com/miekg/dns"
 	"github.com/quic-go/quic-go"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns"
 	"muster/dns/client"
 	"muster/dns/dnstest"
@@ -23,7 +24,7 @@ import (
 // overQUIC connects to a server over QUIC.
 func overQUIC(t testing.TB, s *dns.Server, cfg *tls.Config) (*quic.Conn, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 	defer cancel()
 	cfg = cfg.Clone()
 	cfg.NextProtos = []string{"doq"}
@@ -50,7 +51,7 @@ func tell(t testing.TB, conn *quic.Conn, octets []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	_ = stream.SetDeadline(time.Now().Add(patience))
+	_ = stream.SetDeadline(time.Now().Add(testwait.Timeout))
 	if _, err := stream.Write(octets); err != nil {
 		return nil, err
 	}
@@ -66,7 +67,7 @@ func framed(query []byte) []byte {
 
 // TestOverQUIC asks what the cache and what the slow path answer, with and without padding, many at once.
 func TestOverQUIC(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), nil)
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), nil)
 	conn := dialQUIC(t, s, cfg)
 	nsid := &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID} // only the slow path answers that
 	cases := []struct {
@@ -105,7 +106,7 @@ func TestOverQUIC(t *testing.T) {
 
 // TestQUICRules has each break of the rules end its connection with DOQ_PROTOCOL_ERROR, and say why.
 func TestQUICRules(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), nil)
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), nil)
 	good := padded(t, 0, "n1.node.consul.", mdns.TypeA, false)
 	response := append([]byte(nil), good...)
 	response[2] |= 0x80
@@ -131,7 +132,7 @@ func TestQUICRules(t *testing.T) {
 
 // TestQUICLimits has connections over QUIC count with those over TCP.
 func TestQUICLimits(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Limits.ConnsPerHost = 1 })
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Limits.ConnsPerHost = 1 })
 	first := dialQUIC(t, s, cfg)
 	if _, err := overQUIC(t, s, cfg); err == nil {
 		t.Error("a second connection of a host that may have one")
@@ -141,12 +142,12 @@ func TestQUICLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer plain.Close()
-	_ = plain.SetDeadline(time.Now().Add(patience))
+	_ = plain.SetDeadline(time.Now().Add(testwait.Timeout))
 	if _, err := plain.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a connection over TCP beside it: %v", err)
 	}
 	_ = first.CloseWithError(0, "")
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(testwait.Timeout); ; {
 		c, err := overQUIC(t, s, cfg)
 		if err == nil {
 			_ = c.CloseWithError(0, "")
@@ -160,7 +161,7 @@ func TestQUICLimits(t *testing.T) {
 
 // TestQUICResumes connects twice and looks whether the second time was short. Early data could be replayed, and is off.
 func TestQUICResumes(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), nil)
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), nil)
 	cfg.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	for i, want := range []bool{false, true} {
 		conn := dialQUIC(t, s, cfg)
@@ -175,20 +176,20 @@ func TestQUICResumes(t *testing.T) {
 
 // TestQUICIdle has a connection end by which nothing is asked.
 func TestQUICIdle(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Limits.Idle = 300 * time.Millisecond })
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Limits.Idle = 300 * time.Millisecond })
 	select {
 	case <-dialQUIC(t, s, cfg).Context().Done():
-	case <-time.After(patience):
+	case <-time.After(testwait.Timeout):
 		t.Error("an idle connection stays open")
 	}
 }
 
 // TestClientOverQUIC asks as muster query does, and is told why there is no reply.
 func TestClientOverQUIC(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), nil)
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), nil)
 	at := s.QUICAddrs()[0].String()
 	for want, cfg := range map[string]*tls.Config{"": cfg, "unknown authority": {}, "other.example": {RootCAs: cfg.RootCAs, ServerName: "other.example"}} {
-		r, err := client.Query(t.Context(), at, "n1.node.consul", "A", client.Options{TLS: cfg, QUIC: true, Timeout: patience})
+		r, err := client.Query(t.Context(), at, "n1.node.consul", "A", client.Options{TLS: cfg, QUIC: true, Timeout: testwait.Timeout})
 		switch {
 		case want == "" && (err != nil || r.Protocol != "quic" || len(r.Answer) != 1 || r.Server != at || r.Size != 468):
 			t.Errorf("%+v, %v", r, err)
@@ -200,7 +201,7 @@ func TestClientOverQUIC(t *testing.T) {
 
 // TestQUICFarewell closes a server while a client is connected, which is told.
 func TestQUICFarewell(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), nil)
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), nil)
 	conn := dialQUIC(t, s, cfg)
 	if _, err := tell(t, conn, framed(padded(t, 0, "n1.node.consul.", mdns.TypeA, false))); err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -175,3 +176,27 @@ var reasons = map[Kind]struct {
 
 // Code returns the extended error code (RFC 8914). It has no meaning for OK.
 func (r Reason) Code() uint16 { return reasons[r.Kind].code }
+
+// ExtendedErrors returns an answer's extended errors (RFC 8914): first staleness, then the reason.
+func (a *Answer) ExtendedErrors(withText bool) []dns.EDNS0 {
+	var out []dns.EDNS0
+	if a.Stale {
+		code := dns.ExtendedErrorCodeStaleAnswer
+		if a.Rcode == dns.RcodeNameError {
+			code = dns.ExtendedErrorCodeStaleNXDOMAINAnswer
+		}
+		e := &dns.EDNS0_EDE{InfoCode: code}
+		if c := a.Copy; withText && c.Datacenter != "" {
+			e.ExtraText = string(Printable(fmt.Appendf(nil, "the copy of datacenter %q is %v old", c.Datacenter, c.Age.Round(time.Second))))
+		}
+		out = append(out, e)
+	}
+	if a.Reason.Kind == OK {
+		return out
+	}
+	e := &dns.EDNS0_EDE{InfoCode: a.Reason.Code()}
+	if withText {
+		e.ExtraText = string(Printable(a.Reason.Append(nil)))
+	}
+	return append(out, e)
+}

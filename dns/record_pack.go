@@ -2,6 +2,7 @@ package dns
 
 import (
 	"encoding/binary"
+	"strings"
 
 	"github.com/miekg/dns"
 )
@@ -35,4 +36,20 @@ func PackWithoutOwner(rr dns.RR, buf []byte, off int) (end int, ok bool) {
 	binary.BigEndian.PutUint32(buf[off+4:], h.Ttl)
 	binary.BigEndian.PutUint16(buf[off+8:], uint16(end-data))
 	return end, true
+}
+
+// TXTStrings splits text into the strings of a TXT record, of at most 255 bytes each (RFC 1035 section 3.3). It escapes
+// backslashes for miekg/dns.
+func TXTStrings(text string) []string {
+	const most = 255
+	var out []string
+	for len(text) > most {
+		out = append(out, text[:most])
+		text = text[most:]
+	}
+	out = append(out, text)
+	for i, s := range out {
+		out[i] = strings.ReplaceAll(s, `\`, `\\`)
+	}
+	return out
 }

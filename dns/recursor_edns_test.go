@@ -40,7 +40,7 @@ func TestRecursorsWithoutEDNS(t *testing.T) {
 				m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 0 A 192.0.2.1")}
 				_ = w.WriteMsg(m)
 			})
-			h := handler(t, current(catalog.New()), withRecursors(u.addr))
+			h := newHandler(t, sourceOf(catalog.New()), withRecursors(u.addr))
 			for range questions {
 				dnstest.Run(t, h, []dnstest.Case{{Ask: "example.com. A", With: "rd", EDNS: "1232", Flags: "rd ra", Answer: "example.com. 0 A 192.0.2.1"}})
 			}
@@ -58,7 +58,7 @@ func TestFormatErrorOfEDNS(t *testing.T) {
 		m.Rcode = mdns.RcodeFormatError
 		m.SetEdns0(1232, false)
 	})
-	dnstest.Run(t, forwarder(t, current(catalog.New()), withRecursors(u.addr)), []dnstest.Case{
+	dnstest.Run(t, forwarder(t, sourceOf(catalog.New()), withRecursors(u.addr)), []dnstest.Case{
 		{Ask: "example.com. A", With: "rd", EDNS: "1232", Rcode: "SERVFAIL", Flags: "rd ra", EDE: "23 recursor " + u.addr + ": says FORMERR"},
 	})
 	if n := u.asked.Load(); n != 1 {
@@ -86,7 +86,7 @@ func TestCutReplies(t *testing.T) {
 				}
 			})
 			short := func(c *dns.Config) { c.RecursorTimeout = 300 * time.Millisecond }
-			src := current(catalog.New())
+			src := sourceOf(catalog.New())
 			h := forwarder(t, src, func(c *dns.Config) { withRecursors(u.addr)(c); short(c) })
 			cut := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "tc rd ra", Answer: "example.com. 300 A 192.0.2.1"}
 			dnstest.Run(t, h, []dnstest.Case{cut, cut}) // it is not kept either
@@ -125,5 +125,5 @@ func TestCutWithinRecord(t *testing.T) {
 		_ = pc.Close()
 		<-done
 	}()
-	dnstest.Run(t, forwarder(t, current(catalog.New()), withRecursors(pc.LocalAddr().String())), []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "tc rd ra"}})
+	dnstest.Run(t, forwarder(t, sourceOf(catalog.New()), withRecursors(pc.LocalAddr().String())), []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "tc rd ra"}})
 }

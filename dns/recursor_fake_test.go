@@ -74,7 +74,7 @@ func withRecursors(addrs ...string) func(*dns.Config) {
 // forwarder is a handler that makes no second tries because a reply is late.
 func forwarder(t *testing.T, src dns.Source, change func(*dns.Config)) *dns.Handler {
 	t.Helper()
-	return handler(t, src, change).WithoutHedges()
+	return newHandler(t, src, change).WithoutHedges()
 }
 
 // always answers every question with one address.

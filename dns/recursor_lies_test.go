@@ -36,7 +36,7 @@ func TestLyingUpstreams(t *testing.T) {
 		"query":    func(m *mdns.Msg) { m.Response = false },
 		"case":     func(m *mdns.Msg) { m.Question[0].Name = swapCase(m.Question[0].Name) },
 	}
-	src := current(catalog.New())
+	src := sourceOf(catalog.New())
 	for name, change := range lies {
 		answered := dnstest.Case{Name: name + " first", Ask: "www.example.com. A", With: "rd", Flags: "rd ra", Answer: "www.example.com. 300 A 192.0.2.1"}
 		first := newScripted(t, func(network string, w mdns.ResponseWriter, _, m *mdns.Msg) {
@@ -95,7 +95,7 @@ func TestFoldingUpstream(t *testing.T) {
 		m.Question[0].Name = strings.ToLower(m.Question[0].Name)
 		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 0 A 192.0.2.1")}
 	})
-	h := forwarder(t, current(catalog.New()), withRecursors(u.addr))
+	h := forwarder(t, sourceOf(catalog.New()), withRecursors(u.addr))
 	for range 5 {
 		dnstest.Run(t, h, []dnstest.Case{{Ask: "wwW.exaMple.coM. A", With: "rd", Flags: "rd ra", Answer: "wwW.exaMple.coM. A 192.0.2.1"}})
 	}
@@ -122,7 +122,7 @@ func TestUselessReplies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			u := newScripted(t, c.serve)
-			h := forwarder(t, current(catalog.New()), func(cfg *dns.Config) {
+			h := forwarder(t, sourceOf(catalog.New()), func(cfg *dns.Config) {
 				cfg.Recursors, cfg.RecursorTimeout = []string{u.addr}, time.Minute
 			})
 			reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "www.example.com. A", With: "rd", EDNS: "1232"})
@@ -153,7 +153,7 @@ func TestWrongSource(t *testing.T) {
 		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1")}
 		_ = w.WriteMsg(m)
 	})
-	dnstest.Run(t, forwarder(t, current(catalog.New()), withRecursors(u.addr)), []dnstest.Case{
+	dnstest.Run(t, forwarder(t, sourceOf(catalog.New()), withRecursors(u.addr)), []dnstest.Case{
 		{Ask: "www.example.com. A", With: "rd", Flags: "rd ra", Answer: "www.example.com. 300 A 192.0.2.1"},
 	})
 }
@@ -166,7 +166,7 @@ func TestPortsAndIDs(t *testing.T) {
 		seen <- [2]uint16{q.Id, netip.MustParseAddrPort(w.RemoteAddr().String()).Port()}
 		_ = w.WriteMsg(m)
 	})
-	h := forwarder(t, current(catalog.New()), withRecursors(u.addr))
+	h := forwarder(t, sourceOf(catalog.New()), withRecursors(u.addr))
 	ids, ports := map[uint16]bool{}, map[uint16]bool{}
 	for range questions {
 		dnstest.Ask(t, h, dnstest.Case{Ask: "www.example.com. A", With: "rd"})
@@ -190,14 +190,14 @@ func TestForwardLoop(t *testing.T) {
 			_, _ = w.Write(reply)
 		}
 	})
-	h.Store(forwarder(t, current(catalog.New()), withRecursors(back.addr)))
+	h.Store(forwarder(t, sourceOf(catalog.New()), withRecursors(back.addr)))
 	dnstest.Run(t, h.Load(), []dnstest.Case{{Ask: "www.long-enough.example.com. A", With: "rd", EDNS: "1232", Rcode: "SERVFAIL", Flags: "rd ra",
 		EDE: "23 recursor " + back.addr + ": says REFUSED"}})
 	if n := back.asked.Load(); n != 1 {
 		t.Errorf("the question went round %d times", n)
 	}
 	// A short name has no mark. It waits for itself, and goes round no further.
-	h.Store(forwarder(t, current(catalog.New()), func(c *dns.Config) {
+	h.Store(forwarder(t, sourceOf(catalog.New()), func(c *dns.Config) {
 		withRecursors(back.addr)(c)
 		c.RecursorTimeout = 300 * time.Millisecond
 	}))
@@ -214,7 +214,7 @@ func TestDeadUpstreamIsAskedLast(t *testing.T) {
 	m := metrics.New(metrics.Build{})
 	cfg := dns.DefaultConfig()
 	cfg.Recursors, cfg.RecursorTimeout = []string{silent.addr, good.addr}, time.Minute
-	h, err := dns.NewHandler(cfg, current(catalog.New()), dns.Deps{Metrics: m.DNS, Recursor: m.Recursor})
+	h, err := dns.NewHandler(cfg, sourceOf(catalog.New()), dns.Deps{Metrics: m.DNS, Recursor: m.Recursor})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -251,7 +251,7 @@ func TestCloseEndsWaits(t *testing.T) {
 	cfg := dns.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
 	cfg.Recursors, cfg.RecursorTimeout = []string{silent.addr}, time.Hour
-	s, err := dns.New(cfg, current(catalog.New()), dns.ServerDeps{Deps: deps()})
+	s, err := dns.New(cfg, sourceOf(catalog.New()), dns.ServerDeps{Deps: newDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}

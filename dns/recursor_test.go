@@ -31,7 +31,7 @@ func TestForward(t *testing.T) {
 		m.Extra = append(m.Extra, &mdns.OPT{Hdr: mdns.RR_Header{Name: ".", Rrtype: mdns.TypeOPT}})
 	})
 	state := dnstest.Catalog(t, world)
-	h := forwarder(t, current(state), withRecursors(good.addr))
+	h := forwarder(t, sourceOf(state), withRecursors(good.addr))
 	consul := soa("consul.", "consul.", state)
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "exAmple.com. A", With: "rd", Flags: "rd ra", Answer: "exAmple.com. 300 A 192.0.2.1"},
@@ -64,7 +64,7 @@ func TestRecursorsFail(t *testing.T) {
 	refuses := newUpstream(t, func(_ string, m *mdns.Msg) { m.Rcode = mdns.RcodeRefused })
 	good := newUpstream(t, always(t, "300"))
 	silent := newUpstream(t, func(_ string, m *mdns.Msg) { m.Id = 0 })
-	src := current(dnstest.Catalog(t, world))
+	src := sourceOf(dnstest.Catalog(t, world))
 	ask := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "rd ra", Answer: "example.com. 300 A 192.0.2.1"}
 
 	dead := deadAddr(t)
@@ -98,7 +98,7 @@ func TestOverload(t *testing.T) {
 		<-release
 		m.Answer = []mdns.RR{rr(t, "example.com. 300 A 192.0.2.1")}
 	})
-	h := forwarder(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) {
+	h := forwarder(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) {
 		withRecursors(slow.addr)(c)
 		c.Limits.Forwards = 1
 	})
@@ -121,7 +121,7 @@ func TestOverload(t *testing.T) {
 
 func TestRandomStrategy(t *testing.T) {
 	a, b := newUpstream(t, always(t, "0")), newUpstream(t, always(t, "0"))
-	h := forwarder(t, current(catalog.New()), func(c *dns.Config) {
+	h := forwarder(t, sourceOf(catalog.New()), func(c *dns.Config) {
 		withRecursors(a.addr, b.addr)(c)
 		c.RecursorStrategy = dns.Random
 	})
@@ -140,7 +140,7 @@ func TestReplyIsKept(t *testing.T) {
 		m.Compress = true // so that names point into the question, and have its case
 		m.Answer = []mdns.RR{rr(t, q.Name+" 3600 CNAME cdn."+q.Name), rr(t, "cdn."+q.Name+" 3600 A 192.0.2.1")}
 	})
-	h := forwarder(t, current(dnstest.Catalog(t, world)), withRecursors(u.addr))
+	h := forwarder(t, sourceOf(dnstest.Catalog(t, world)), withRecursors(u.addr))
 	for _, c := range []struct {
 		ask, with, edns, from string
 		asked                 int32 // so far
@@ -180,7 +180,7 @@ func TestRecursorReload(t *testing.T) {
 	cfg := dns.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
 	withRecursors(a.addr)(&cfg)
-	s, err := dns.New(cfg, current(catalog.New()), dns.ServerDeps{Deps: deps()})
+	s, err := dns.New(cfg, sourceOf(catalog.New()), dns.ServerDeps{Deps: newDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns"
 	"muster/dns/client"
 	"muster/dns/dnstest"
@@ -55,7 +56,7 @@ func serveSecure(t testing.TB, src dns.Source, change func(*dns.Config)) (s *dns
 	if change != nil {
 		change(&cfg)
 	}
-	d := dns.ServerDeps{Deps: deps()}
+	d := dns.ServerDeps{Deps: newDeps()}
 	d.TLS = &tls.Config{Certificates: []tls.Certificate{own}, NextProtos: []string{"dot"}}
 	d.HTTPS = &tls.Config{Certificates: []tls.Certificate{own}, NextProtos: []string{"h2", "http/1.1"}}
 	d.QUIC = &tls.Config{Certificates: []tls.Certificate{own}, NextProtos: []string{"doq"}}
@@ -90,14 +91,14 @@ func padded(t testing.TB, id uint16, name string, qtype uint16, pad bool, more .
 
 // TestOverTLS asks on one connection, in one piece, what the cache and what the slow path answer, with and without padding.
 func TestOverTLS(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), nil)
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), nil)
 	cfg.NextProtos = []string{"dot"}
 	conn, err := tls.Dial("tcp", overTLS(s), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testwait.Timeout))
 	if p := conn.ConnectionState().NegotiatedProtocol; p != "dot" {
 		t.Errorf("speaks %q", p)
 	}
@@ -147,14 +148,14 @@ func TestOverTLS(t *testing.T) {
 
 // TestTLSResumes connects twice and looks whether the second time was short.
 func TestTLSResumes(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), nil)
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), nil)
 	cfg.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	for i, want := range []bool{false, true} {
 		conn, err := tls.Dial("tcp", overTLS(s), cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = conn.SetDeadline(time.Now().Add(patience))
+		_ = conn.SetDeadline(time.Now().Add(testwait.Timeout))
 		c := &mdns.Conn{Conn: conn}
 		if _, err := c.Write(padded(t, 1, "n1.node.consul.", mdns.TypeA, false)); err != nil {
 			t.Fatal(err)
@@ -171,13 +172,13 @@ func TestTLSResumes(t *testing.T) {
 
 // TestSecureLimits has connections in plain text and over TLS count as one, and those that never shake hands end.
 func TestConnsPerHostCountAllProtocols(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Limits.ConnsPerHost, c.Limits.Idle = 1, time.Minute })
-	c, err := mdns.DialTimeout("tcp", s.Addrs()[0].String(), patience)
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) { c.Limits.ConnsPerHost, c.Limits.Idle = 1, time.Minute })
+	c, err := mdns.DialTimeout("tcp", s.Addrs()[0].String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(testwait.Timeout))
 	if err := c.WriteMsg(new(mdns.Msg).SetQuestion("web.service.consul.", mdns.TypeA)); err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +192,7 @@ func TestConnsPerHostCountAllProtocols(t *testing.T) {
 }
 
 func TestSilentHandshakeEnds(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) {
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) {
 		c.Limits.ConnsPerHost, c.Limits.Read = 1, 300*time.Millisecond
 	})
 	silent, err := net.Dial("tcp", overHTTPS(s))
@@ -199,11 +200,11 @@ func TestSilentHandshakeEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	_ = silent.SetDeadline(time.Now().Add(patience))
+	_ = silent.SetDeadline(time.Now().Add(testwait.Timeout))
 	if n, err := silent.Read(make([]byte, 1)); n > 0 || err == nil || strings.Contains(err.Error(), "timeout") {
 		t.Errorf("a handshake that does not begin: %d octets, %v", n, err)
 	}
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(testwait.Timeout); ; {
 		c, err := tls.Dial("tcp", overTLS(s), cfg)
 		if err == nil {
 			_ = c.Close()
@@ -216,7 +217,7 @@ func TestSilentHandshakeEnds(t *testing.T) {
 }
 
 func TestOverHTTPS(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) {
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) {
 		c.NodeTTL, c.ServiceTTL, c.SOA.MinTTL = 30*time.Second, map[string]time.Duration{"web": 7 * time.Second}, 5
 	})
 	web, missing := padded(t, 0, "web.service.consul.", mdns.TypeA, false), padded(t, 0, "nope.service.consul.", mdns.TypeA, true)
@@ -228,7 +229,7 @@ func TestOverHTTPS(t *testing.T) {
 		if !http2 {
 			transport.TLSClientConfig.NextProtos = []string{"http/1.1"}
 		}
-		client := &http.Client{Transport: transport, Timeout: patience}
+		client := &http.Client{Transport: transport, Timeout: testwait.Timeout}
 		for _, tc := range []struct {
 			name, method, path, kind string
 			body                     []byte
@@ -289,7 +290,7 @@ func TestOverHTTPS(t *testing.T) {
 
 // TestDesignated asks how else this agent can be asked. Recursors never hear of it: there is none at that address.
 func TestDesignated(t *testing.T) {
-	world := current(dnstest.Catalog(t, world))
+	world := sourceOf(dnstest.Catalog(t, world))
 	for name, change := range map[string]func(*dns.Config){
 		"all": func(c *dns.Config) {
 			c.TLSAddrs, c.HTTPSAddrs, c.QUICAddrs = []string{"0.0.0.0:853"}, []string{"0.0.0.0:443"}, []string{"0.0.0.0:853"}
@@ -297,7 +298,7 @@ func TestDesignated(t *testing.T) {
 		"one":  func(c *dns.Config) { c.TLSAddrs = []string{"0.0.0.0:853"} },
 		"none": nil,
 	} {
-		h := handler(t, world, func(c *dns.Config) {
+		h := newHandler(t, world, func(c *dns.Config) {
 			c.Node, c.Recursors = "n1", []string{"127.0.0.1:1"}
 			if change != nil {
 				change(c)
@@ -341,7 +342,7 @@ func TestDesignated(t *testing.T) {
 
 // TestClientOverTLS asks as muster query does, and is told why there is no reply.
 func TestClientOverTLS(t *testing.T) {
-	s, cfg := serveSecure(t, current(dnstest.Catalog(t, world)), nil)
+	s, cfg := serveSecure(t, sourceOf(dnstest.Catalog(t, world)), nil)
 	other := &tls.Config{RootCAs: cfg.RootCAs, ServerName: "other.example"}
 	for _, tc := range []struct {
 		server string
@@ -356,7 +357,7 @@ func TestClientOverTLS(t *testing.T) {
 		{overTLS(s), false, other, "other.example"},
 		{s.Addrs()[0].String(), false, cfg, "may not speak TLS"},
 	} {
-		r, err := client.Query(t.Context(), tc.server, "n1.node.consul", "A", client.Options{TLS: tc.tls, HTTPS: tc.https, Timeout: patience})
+		r, err := client.Query(t.Context(), tc.server, "n1.node.consul", "A", client.Options{TLS: tc.tls, HTTPS: tc.https, Timeout: testwait.Timeout})
 		switch {
 		case err != nil && !strings.Contains(err.Error(), tc.want):
 			t.Errorf("%s: %v, want %q", tc.server, err, tc.want)

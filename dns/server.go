@@ -226,3 +226,12 @@ func (s *Server) retryRead(what string, err error) bool {
 	s.log.Warn("dns socket failed", "socket", what, "error", err)
 	return wait.SleepOrWake(s.ctx, 50*time.Millisecond, s.closing) == nil
 }
+
+// pointsAt reports whether a recursor's address reaches this listener, which would be a loop.
+func pointsAt(listener net.Addr, recursor netip.AddrPort) bool {
+	l, err := netip.ParseAddrPort(listener.String())
+	if err != nil || l.Port() != recursor.Port() {
+		return false
+	}
+	return l.Addr().Unmap() == recursor.Addr().Unmap() || l.Addr().IsUnspecified() && recursor.Addr().IsLoopback()
+}

@@ -16,21 +16,19 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
 
-// patience bounds every wait on a socket of these tests.
-const patience = 20 * time.Second
-
-func serve(t testing.TB, src dns.Source, change func(*dns.Config)) (*dns.Server, dns.Config) {
+func startServer(t testing.TB, src dns.Source, change func(*dns.Config)) (*dns.Server, dns.Config) {
 	t.Helper()
 	cfg := dns.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
 	if change != nil {
 		change(&cfg)
 	}
-	s, err := dns.New(cfg, src, dns.ServerDeps{Deps: deps()})
+	s, err := dns.New(cfg, src, dns.ServerDeps{Deps: newDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,14 +45,14 @@ func lookup(t *testing.T, network, addr, name string, qtype uint16) *mdns.Msg {
 	t.Helper()
 	m := new(mdns.Msg)
 	m.SetQuestion(name, qtype)
-	reply, _, err := (&mdns.Client{Net: network, Timeout: patience}).Exchange(m, addr)
+	reply, _, err := (&mdns.Client{Net: network, Timeout: testwait.Timeout}).Exchange(m, addr)
 	if err != nil {
 		t.Fatalf("%s %s: %v", network, name, err)
 	}
 	return reply
 }
 
-func addresses(m *mdns.Msg) string {
+func answerIPs(m *mdns.Msg) string {
 	var out []string
 	for _, rr := range m.Answer {
 		if a, ok := rr.(*mdns.A); ok {
@@ -66,8 +64,8 @@ func addresses(m *mdns.Msg) string {
 }
 
 func TestSockets(t *testing.T) {
-	src := current(dnstest.Catalog(t, world))
-	s, cfg := serve(t, src, func(c *dns.Config) {
+	src := sourceOf(dnstest.Catalog(t, world))
+	s, cfg := startServer(t, src, func(c *dns.Config) {
 		c.Addrs = []string{"127.0.0.1:0", "0.0.0.0:0"}
 		c.Limits.InFlight, c.Limits.Forwards = 2, 1 // fewer than the questions below
 	})
@@ -78,7 +76,7 @@ func TestSockets(t *testing.T) {
 		}
 		to := net.JoinHostPort(host, port(addr))
 		for _, network := range []string{"udp", "tcp"} {
-			if got := addresses(lookup(t, network, to, "web.service.consul.", mdns.TypeA)); got != "10.1.0.1 10.1.0.2" {
+			if got := answerIPs(lookup(t, network, to, "web.service.consul.", mdns.TypeA)); got != "10.1.0.1 10.1.0.2" {
 				t.Errorf("%s %s: %s", network, to, got)
 			}
 		}
@@ -88,7 +86,7 @@ func TestSockets(t *testing.T) {
 	if err := s.Reload(cfg); err != nil {
 		t.Fatal(err)
 	}
-	if got := addresses(lookup(t, "udp", addr, "web.service.alt.", mdns.TypeA)); got != "10.1.0.1" {
+	if got := answerIPs(lookup(t, "udp", addr, "web.service.alt.", mdns.TypeA)); got != "10.1.0.1" {
 		t.Errorf("after reload: %s", got)
 	}
 	for name, change := range map[string]func(*dns.Config){
@@ -105,7 +103,7 @@ func TestSockets(t *testing.T) {
 			t.Errorf("reload with bad %s: %v", name, err)
 		}
 	}
-	if got := addresses(lookup(t, "udp", addr, "web.service.alt.", mdns.TypeA)); got != "10.1.0.1" {
+	if got := answerIPs(lookup(t, "udp", addr, "web.service.alt.", mdns.TypeA)); got != "10.1.0.1" {
 		t.Errorf("after refused reloads: %s", got)
 	}
 }
@@ -113,21 +111,21 @@ func TestSockets(t *testing.T) {
 func port(a netip.AddrPort) string { _, p, _ := net.SplitHostPort(a.String()); return p }
 
 func TestPortTaken(t *testing.T) {
-	s, cfg := serve(t, current(catalog.New()), nil)
+	s, cfg := startServer(t, sourceOf(catalog.New()), nil)
 	cfg.Addrs = []string{s.Addrs()[0].String()}
-	if _, err := dns.New(cfg, current(catalog.New()), dns.ServerDeps{Deps: deps()}); err == nil || !strings.Contains(err.Error(), cfg.Addrs[0]) {
+	if _, err := dns.New(cfg, sourceOf(catalog.New()), dns.ServerDeps{Deps: newDeps()}); err == nil || !strings.Contains(err.Error(), cfg.Addrs[0]) {
 		t.Errorf("second server on %s: %v", cfg.Addrs[0], err)
 	}
 }
 
 func dial(t *testing.T, s *dns.Server) *net.TCPConn {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", s.Addrs()[0].String(), patience)
+	conn, err := net.DialTimeout("tcp", s.Addrs()[0].String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testwait.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	return conn.(*net.TCPConn)
@@ -161,14 +159,14 @@ func nextID(r io.Reader) (uint16, error) {
 	return binary.BigEndian.Uint16(msg), nil
 }
 
-// aclFilter is a source that holds back the first question until the gate opens.
-type aclFilter struct {
+// blockingSource is a source that holds back the first question until the gate opens.
+type blockingSource struct {
 	dns.Source
 	first        atomic.Bool
 	Unrestricted chan struct{}
 }
 
-func (g *aclFilter) View() dns.View {
+func (g *blockingSource) View() dns.View {
 	if g.first.CompareAndSwap(false, true) {
 		<-g.Unrestricted
 	}
@@ -178,8 +176,8 @@ func (g *aclFilter) View() dns.View {
 // TestPipeline holds that replies over TCP overtake a slow one, that queries sent
 // before the client's end of stream are all answered, and more of them than miekg's default of 128.
 func TestPipeline(t *testing.T) {
-	g := &aclFilter{Source: current(dnstest.Catalog(t, world)), Unrestricted: make(chan struct{})}
-	s, _ := serve(t, g, nil)
+	g := &blockingSource{Source: sourceOf(dnstest.Catalog(t, world)), Unrestricted: make(chan struct{})}
+	s, _ := startServer(t, g, nil)
 	conn := dial(t, s)
 	const queries = 300
 	go func() {
@@ -211,8 +209,8 @@ func TestPipeline(t *testing.T) {
 }
 
 func TestTCPLimits(t *testing.T) {
-	src := current(dnstest.Catalog(t, world))
-	s, _ := serve(t, src, func(c *dns.Config) {
+	src := sourceOf(dnstest.Catalog(t, world))
+	s, _ := startServer(t, src, func(c *dns.Config) {
 		c.Limits.ConnsPerHost = 2
 		c.Limits.Read = 50 * time.Millisecond
 	})
@@ -244,7 +242,7 @@ func TestTCPLimits(t *testing.T) {
 	if _, err := nextID(second); err == nil {
 		t.Error("a query of 65535 octets was read")
 	}
-	for deadline := time.Now().Add(patience); ; { // their places become free
+	for deadline := time.Now().Add(testwait.Timeout); ; { // their places become free
 		if answered(dial(t, s)) == nil {
 			break
 		}
@@ -255,7 +253,7 @@ func TestTCPLimits(t *testing.T) {
 }
 
 func TestIdle(t *testing.T) {
-	s, _ := serve(t, current(catalog.New()), func(c *dns.Config) { c.Limits.Idle = 20 * time.Millisecond })
+	s, _ := startServer(t, sourceOf(catalog.New()), func(c *dns.Config) { c.Limits.Idle = 20 * time.Millisecond })
 	if _, err := nextID(dial(t, s)); !errors.Is(err, io.EOF) {
 		t.Errorf("an idle connection: %v", err)
 	}
@@ -268,7 +266,7 @@ func TestClose(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	s, _ := serve(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) {
+	s, _ := startServer(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) {
 		c.Recursors, c.RecursorTimeout = []string{silent.LocalAddr().String()}, time.Hour
 	})
 	conn := dial(t, s)
@@ -285,10 +283,10 @@ func TestClose(t *testing.T) {
 	}()
 	select {
 	case <-closed:
-	case <-time.After(patience):
+	case <-time.After(testwait.Timeout):
 		t.Fatal("Close hangs")
 	}
-	if _, err := net.DialTimeout("tcp", s.Addrs()[0].String(), patience); err == nil {
+	if _, err := net.DialTimeout("tcp", s.Addrs()[0].String(), testwait.Timeout); err == nil {
 		t.Error("still listening")
 	}
 }

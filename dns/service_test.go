@@ -11,7 +11,7 @@ import (
 
 func TestService(t *testing.T) {
 	state := dnstest.Catalog(t, world)
-	h := handler(t, current(state), nil)
+	h := newHandler(t, sourceOf(state), nil)
 	consul := soa("consul.", "consul.", state)
 	both := `web.service.consul. A 10.1.0.1
 		web.service.consul. A 10.1.0.2`
@@ -63,7 +63,7 @@ func TestService(t *testing.T) {
 
 func TestTagsAndShortForms(t *testing.T) {
 	state := dnstest.Catalog(t, world)
-	h := handler(t, current(state), nil)
+	h := newHandler(t, sourceOf(state), nil)
 	consul := soa("consul.", "consul.", state)
 	srv := func(owner string) string {
 		return owner + ` SRV 1 10 80 0a010001.addr.dc1.consul.
@@ -102,7 +102,7 @@ func TestTagsAndShortForms(t *testing.T) {
 
 func TestSRV(t *testing.T) {
 	state := dnstest.Catalog(t, world)
-	h := handler(t, current(state), nil)
+	h := newHandler(t, sourceOf(state), nil)
 	consul := soa("consul.", "consul.", state)
 	dnstest.Run(t, h, []dnstest.Case{
 		{Name: "own address", Ask: "six.service.consul. SRV",
@@ -138,7 +138,7 @@ func TestSRV(t *testing.T) {
 
 func TestAliases(t *testing.T) {
 	state := dnstest.Catalog(t, world)
-	h := handler(t, current(state), nil)
+	h := newHandler(t, sourceOf(state), nil)
 	consul := soa("consul.", "consul.", state)
 	loop := `loop-a.service.consul. CNAME loop-b.service.consul.
 		loop-b.service.consul. CNAME loop-a.service.consul.`
@@ -165,7 +165,7 @@ func TestAliases(t *testing.T) {
 }
 
 func TestServiceTXT(t *testing.T) {
-	h := handler(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) { c.ServiceMetaTXT = []string{"version", "public-*"} })
+	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) { c.ServiceMetaTXT = []string{"version", "public-*"} })
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "txt.service.consul. TXT", Answer: `txt.service.consul. TXT "version=1"
 			txt.service.consul. TXT "public-a=y"`},
@@ -175,7 +175,7 @@ func TestServiceTXT(t *testing.T) {
 
 func TestHealthAndTTLs(t *testing.T) {
 	state := dnstest.Catalog(t, world)
-	h := handler(t, current(state), func(c *dns.Config) {
+	h := newHandler(t, sourceOf(state), func(c *dns.Config) {
 		c.OnlyPassing = true
 		c.NodeTTL = 7 * time.Second
 		c.SOA = dns.SOA{Refresh: 1, Retry: 2, Expire: 3, MinTTL: 4}

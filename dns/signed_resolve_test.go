@@ -16,7 +16,7 @@ import (
 func TestBorrowedSignatures(t *testing.T) {
 	state := dnstest.Catalog(t, signedCatalog)
 	signing := newSigning(t)
-	server := handler(t, &signedView{state, signing}, signedConfig)
+	server := newHandler(t, &signedView{state, signing}, signedConfig)
 	asked, gone := 0, false
 	view := &signedView{state, &dns.Signing{Keys: signing.Keys, Ask: func(_ context.Context, query []byte) ([]byte, error) {
 		if asked++; gone {
@@ -24,7 +24,7 @@ func TestBorrowedSignatures(t *testing.T) {
 		}
 		return dnstest.Exchange(server, query, false), nil
 	}}}
-	client := handler(t, view, signedConfig)
+	client := newHandler(t, view, signedConfig)
 	ask := func(name string, qtype uint16) string {
 		t.Helper()
 		m := new(mdns.Msg)

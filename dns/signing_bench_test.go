@@ -13,7 +13,7 @@ import (
 )
 
 func TestSignedHitAllocatesNothing(t *testing.T) {
-	h := handler(t, &signedView{catalogOf(t, 2, 5), newSigning(t)}, nil)
+	h := newHandler(t, &signedView{catalogOf(t, 2, 5), newSigning(t)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, qtype := range []uint16{mdns.TypeA, mdns.TypeSRV, mdns.TypeAAAA} {
 		query := signedQuery(t, "s0.service.consul.", qtype)
@@ -31,7 +31,7 @@ func TestSignedHitAllocatesNothing(t *testing.T) {
 }
 
 func BenchmarkSignedHit(b *testing.B) {
-	h := handler(b, &signedView{catalogOf(b, 1, 3), newSigning(b)}, nil)
+	h := newHandler(b, &signedView{catalogOf(b, 1, 3), newSigning(b)}, nil)
 	query := signedQuery(b, "s0.service.consul.", mdns.TypeA)
 	dnstest.Exchange(h, query, true)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
@@ -50,8 +50,8 @@ func BenchmarkSignedHit(b *testing.B) {
 func BenchmarkHitWhileSigning(b *testing.B) {
 	for _, flood := range []string{"none", "unsigned", "signed"} {
 		b.Run("flood="+flood, func(b *testing.B) {
-			h := handler(b, &signedView{catalogOf(b, 1, 3), newSigning(b)}, nil)
-			query := packed(b, "s0.service.consul.", mdns.TypeA, 1232)
+			h := newHandler(b, &signedView{catalogOf(b, 1, 3), newSigning(b)}, nil)
+			query := packQuery(b, "s0.service.consul.", mdns.TypeA, 1232)
 			cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 			cache.Answer(out, query, localhost)
 			cache.Begin()
@@ -111,7 +111,7 @@ func (f *flood) next() []byte {
 // TestFloodOfSignatures: when denials have taken the time that they may, others are refused as the slow path refuses them, without any
 // memory; services still get their signatures.
 func TestFloodOfSignatures(t *testing.T) {
-	h := handler(t, &signedView{catalogOf(t, 2, 3), newSigning(t)}, nil)
+	h := newHandler(t, &signedView{catalogOf(t, 2, 3), newSigning(t)}, nil)
 	f := newFlood(t, h)
 	refused := func(reply []byte) bool { return reply[3]&0xf == mdns.RcodeServerFailure }
 	deadline := time.Now().Add(time.Minute)

@@ -15,7 +15,7 @@ import (
 
 // A resolver keeps denials and answers with them by itself, so they must not cover a CNAME that leads nowhere.
 func TestDenialsSpareAliases(t *testing.T) {
-	h := handler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
+	h := newHandler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
 	m := new(mdns.Msg)
 	if err := m.Unpack(dnstest.Exchange(h, signedQuery(t, "a.below.broken.consul.", mdns.TypeA), false)); err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func TestMadeUpSets(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	h := handler(t, &signedView{state, newSigning(t)}, func(c *dns.Config) {
+	h := newHandler(t, &signedView{state, newSigning(t)}, func(c *dns.Config) {
 		signedConfig(c)
 		c.ReverseNetworks = append(c.ReverseNetworks, netip.MustParsePrefix("2001:db8::/32"))
 	})
@@ -63,7 +63,7 @@ func TestMadeUpSets(t *testing.T) {
 }
 
 func TestSignaturesAfterClockIsSetBack(t *testing.T) {
-	h := handler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
+	h := newHandler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
 	query, out, c := signedQuery(t, "web.service.consul.", mdns.TypeA), make([]byte, mdns.MaxMsgSize), h.NewCacheDriver(true, 1)
 	dnstest.Exchange(h, query, true)
 	kept := func() int {

@@ -169,7 +169,7 @@ func signedConfig(c *dns.Config) {
 
 func TestSignedAnswers(t *testing.T) {
 	view := &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}
-	h := handler(t, view, signedConfig)
+	h := newHandler(t, view, signedConfig)
 	for _, udp := range []bool{true, false} {
 		cache := h.NewCacheDriver(udp, 1)
 		for _, c := range signedAnswers {

@@ -16,7 +16,7 @@ import (
 // TestUnfragmentedNetworks: clients there get as much as they ask for, from the cache and on the slow path; others no
 // more than crosses every path.
 func TestUnfragmentedNetworks(t *testing.T) {
-	src := live{crowd(t, 60)}
+	src := liveSource{largeCatalogOf(t, 60)}
 	jumbo := func(c *dns.Config) { c.UnfragmentedNetworks = []netip.Prefix{netip.MustParsePrefix("10.7.0.0/16")} }
 	for _, c := range []struct {
 		from   string
@@ -31,10 +31,10 @@ func TestUnfragmentedNetworks(t *testing.T) {
 		{"10.7.0.1", 8192, nil, false},
 		{"10.7.0.1", 8192, jumbo, true},
 		{"127.0.0.1", 8192, jumbo, false}, // the key replaces its default
-		{stranger, 8192, jumbo, false},
+		{publicClient, 8192, jumbo, false},
 	} {
-		h, client := handler(t, src, c.change), netip.MustParseAddr(c.from)
-		query := packed(t, "s60.service.consul.", mdns.TypeSRV, c.size)
+		h, client := newHandler(t, src, c.change), netip.MustParseAddr(c.from)
+		query := packQuery(t, "s60.service.consul.", mdns.TypeSRV, c.size)
 		fast := make([]byte, mdns.MaxMsgSize)
 		n, ok := h.NewCacheDriver(true, 1).Answer(fast, query, client)
 		if !ok {
@@ -54,10 +54,10 @@ func TestUnfragmentedNetworks(t *testing.T) {
 
 // TestLargeHits: a large reply allocates nothing, and those to other clients are as they were.
 func TestLargeHits(t *testing.T) {
-	h := handler(t, live{crowd(t, 60)}, nil)
+	h := newHandler(t, liveSource{largeCatalogOf(t, 60)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, mdns.MaxMsgSize)
 	for _, size := range []uint16{8192, 1232} {
-		query := packed(t, "s60.service.consul.", mdns.TypeSRV, size)
+		query := packQuery(t, "s60.service.consul.", mdns.TypeSRV, size)
 		cache.Answer(out, query, localhost)
 		if n := testing.AllocsPerRun(100, func() { cache.Answer(out, query, localhost) }); n > 0 {
 			t.Errorf("size %d: %v allocations", size, n)
@@ -68,7 +68,7 @@ func TestLargeHits(t *testing.T) {
 // TestLargeOverUDP asks servers on loopback, through their sockets, for more and for less than fits the buffers of a
 // batch; and for more than the interface takes, which is cut to that.
 func TestLargeOverUDP(t *testing.T) {
-	state := crowd(t, 1, 60, 2500)
+	state := largeCatalogOf(t, 1, 60, 2500)
 	for _, way := range []string{"batches", "singles"} {
 		for _, listen := range []string{"127.0.0.1:0", "0.0.0.0:0", "[::1]:0"} {
 			if listen[0] == '[' && !hasIPv6() {
@@ -117,7 +117,7 @@ func serverOf(t *testing.T, state *catalog.State, listen string) *dns.Server {
 	t.Helper()
 	cfg := dns.DefaultConfig()
 	cfg.Addrs, cfg.NSID = []string{listen}, "me"
-	s, err := dns.New(cfg, live{state}, dns.ServerDeps{Deps: deps()})
+	s, err := dns.New(cfg, liveSource{state}, dns.ServerDeps{Deps: newDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,8 @@
 package dns
 
 import (
+	"slices"
+
 	"github.com/miekg/dns"
 
 	"muster/catalog"
@@ -113,4 +115,23 @@ func (g *glue) addHost(host string) {
 			}
 		}
 	}
+}
+
+// maxTargets limits the SRV targets that are looked up for one reply.
+const maxTargets = 16
+
+// ExternalTargets returns the distinct SRV targets of an answer that are outside our zones, up to 16.
+func (r *Resolver) ExternalTargets(a *Answer) []string {
+	var out []string
+	for _, rr := range a.Answer {
+		srv, ok := rr.(*dns.SRV)
+		if !ok || len(out) == maxTargets {
+			break
+		}
+		same := func(name string) bool { return catalog.EqualFold(name, srv.Target) }
+		if !slices.ContainsFunc(out, same) && r.zoneOf(splitName(srv.Target)) == nil {
+			out = append(out, srv.Target)
+		}
+	}
+	return out
 }

@@ -25,7 +25,7 @@ func TestStaticRecords(t *testing.T) {
 		service srv1 web addr=10.1.0.1 port=80 tags=t
 		service srv1 taken addr=10.1.0.2 tags=t`)
 	consul := soa("consul.", "consul.", state)
-	h := handler(t, current(state), func(c *dns.Config) {
+	h := newHandler(t, sourceOf(state), func(c *dns.Config) {
 		c.NodeTTL = 7 * time.Second
 		c.Records = []string{
 			"www 60 IN A 192.0.2.1", "www 60 A 192.0.2.2", "WWW.consul. AAAA 2001:db8::1",
@@ -92,7 +92,7 @@ func TestStaticRecords(t *testing.T) {
 
 func TestStaticRecordsOfTwoDomains(t *testing.T) {
 	state := dnstest.Catalog(t, "node n 10.0.0.1\nservice n web addr=10.1.0.1")
-	h := handler(t, current(state), func(c *dns.Config) {
+	h := newHandler(t, sourceOf(state), func(c *dns.Config) {
 		c.AltDomain = "alt.example"
 		c.Records = []string{"www CNAME web.service", "one.consul. A 192.0.2.1", "two.alt.example. CNAME web.service"}
 	})
@@ -104,7 +104,7 @@ func TestStaticRecordsOfTwoDomains(t *testing.T) {
 		{Ask: "two.alt.example. CNAME", Answer: "two.alt.example. CNAME web.service.alt.example."},
 		{Ask: "two.consul. A", Rcode: "NXDOMAIN", Ns: soa("consul.", "consul.", state)},
 	})
-	h = handler(t, current(state), func(c *dns.Config) {
+	h = newHandler(t, sourceOf(state), func(c *dns.Config) {
 		c.AltDomain = "x.consul"
 		c.Records = []string{"a.x A 192.0.2.1"}
 	})
@@ -209,8 +209,8 @@ func TestRecordNames(t *testing.T) {
 // TestStaticRecordsReload: a reload takes other records, or none of them when one is wrong.
 func TestStaticRecordsReload(t *testing.T) {
 	state := dnstest.Catalog(t, "node n 10.0.0.1")
-	s, cfg := serve(t, current(state), withRecords("www A 192.0.2.1"))
-	ask := func() string { return addresses(lookup(t, "udp", s.Addrs()[0].String(), "www.consul.", 1)) }
+	s, cfg := startServer(t, sourceOf(state), withRecords("www A 192.0.2.1"))
+	ask := func() string { return answerIPs(lookup(t, "udp", s.Addrs()[0].String(), "www.consul.", 1)) }
 	if got := ask(); got != "192.0.2.1" {
 		t.Fatalf("at first %q", got)
 	}
@@ -250,7 +250,7 @@ func FuzzRecord(f *testing.F) {
 			t.Fatalf("%q is a record only to us: %v", text, err)
 		}
 		h := rr.Header()
-		a := r.Resolve(dns.Question{Name: h.Name, Type: h.Rrtype, UDP: true}, dns.View(current(state)), rand.New(rand.NewPCG(1, 1)))
+		a := r.Resolve(dns.Question{Name: h.Name, Type: h.Rrtype, UDP: true}, dns.View(sourceOf(state)), rand.New(rand.NewPCG(1, 1)))
 		if len(a.Answer) == 0 || a.Answer[0].Header().Rrtype != h.Rrtype || a.Answer[0].Header().Name != h.Name {
 			t.Fatalf("%q is answered with %v", text, a)
 		}

@@ -29,7 +29,7 @@ func TestBindings(t *testing.T) {
 		web.service.consul. 5 HTTPS 1 0a010002.addr.dc1.consul. alpn="h2" port="443" ipv4hint="10.1.0.2"`
 	glue := `0a010001.addr.dc1.consul. 5 A 10.1.0.1
 		0a010002.addr.dc1.consul. 5 A 10.1.0.2`
-	h := handler(t, current(state), nil)
+	h := newHandler(t, sourceOf(state), nil)
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "web.service.consul. HTTPS", Answer: web, Extra: glue},
 		{Ask: "web.service.consul. SVCB", Answer: strings.ReplaceAll(web, "HTTPS", "SVCB"), Extra: glue},

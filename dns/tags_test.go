@@ -16,7 +16,7 @@ func TestTagsTogether(t *testing.T) {
 		service n1 web id=w5 addr=10.1.0.5 tags=x,y
 		service n1 ill addr=10.2.0.1 tags=a,b status=critical`)
 	consul := soa("consul.", "consul.", state)
-	dnstest.Run(t, handler(t, current(state), nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, sourceOf(state), nil), []dnstest.Case{
 		{Ask: "v1.blue.web.service.consul. A", Answer: "v1.blue.web.service.consul. A 10.1.0.1"},
 		{Name: "in any order and case", Ask: "BLUE.V1.web.service.consul. A", Answer: "BLUE.V1.web.service.consul. A 10.1.0.1"},
 		{Ask: "eu.v1.blue.web.service.dc1.consul. A", Answer: "eu.v1.blue.web.service.dc1.consul. A 10.1.0.1"},

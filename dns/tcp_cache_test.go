@@ -57,7 +57,7 @@ func TestPipelinedPlainQueries(t *testing.T) {
 	}
 	for name, piece := range map[string]int{"in one piece": len(sent), "in pieces of 5": 5, "octet by octet": 1, "in pieces of 50": 50} {
 		t.Run(name, func(t *testing.T) {
-			s, _ := serve(t, current(dnstest.Catalog(t, world)), nil)
+			s, _ := startServer(t, sourceOf(dnstest.Catalog(t, world)), nil)
 			conn := dial(t, s)
 			go func() {
 				for rest := sent; len(rest) > 0; {
@@ -108,7 +108,7 @@ func nextReply(t *testing.T, conn net.Conn) *mdns.Msg {
 // in the write time, and holds up nobody meanwhile.
 func TestUnreadPlainReplies(t *testing.T) {
 	inBubble(t, nil, func(t *testing.T, s *dns.Server, _ *slow) {
-		deaf, other := connect(t, s, stranger), connect(t, s, "203.0.113.10")
+		deaf, other := connect(t, s, publicClient), connect(t, s, "203.0.113.10")
 		start := time.Now()
 		var asking sync.WaitGroup
 		asking.Go(func() {
@@ -137,7 +137,7 @@ func TestUnreadPlainReplies(t *testing.T) {
 func TestPlainOverTCPSeesChanges(t *testing.T) {
 	state := dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 only status=passing")
 	check := state.Snapshot().ChecksOfService("only")[0]
-	s, _ := serve(t, live{state}, nil)
+	s, _ := startServer(t, liveSource{state}, nil)
 	conn := dial(t, s)
 	for i := range 20 {
 		status := []catalog.Status{catalog.Critical, catalog.Passing}[i%2]

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns"
 	"muster/dns/dnstest"
 )
@@ -88,10 +89,10 @@ func (s *slow) count() int {
 
 // inBubble runs a test on a server without sockets, by a clock that moves when everybody waits.
 func inBubble(t *testing.T, change func(*dns.Config), test func(t *testing.T, s *dns.Server, src *slow)) {
-	world := current(dnstest.Catalog(t, world))
+	world := sourceOf(dnstest.Catalog(t, world))
 	synctest.Test(t, func(t *testing.T) {
 		src := &slow{Source: world}
-		s, _ := serve(t, src, func(c *dns.Config) {
+		s, _ := startServer(t, src, func(c *dns.Config) {
 			c.Addrs = nil
 			if change != nil {
 				change(c)
@@ -153,7 +154,7 @@ func TestConnectionTimes(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, nil, func(t *testing.T, s *dns.Server, src *slow) {
 				src.set(c.think)
-				conn := connect(t, s, stranger)
+				conn := connect(t, s, publicClient)
 				var acting sync.WaitGroup
 				defer acting.Wait()
 				acting.Go(func() { c.act(conn, frame(t, 1, "web.service.consul.")) })
@@ -169,7 +170,7 @@ func TestConnectionTimes(t *testing.T) {
 // few of its queries answered, and that others are served meanwhile, with a single slot for all.
 func TestUnreadReplies(t *testing.T) {
 	inBubble(t, func(c *dns.Config) { c.Limits.InFlight, c.Limits.Forwards = 2, 1 }, func(t *testing.T, s *dns.Server, src *slow) {
-		deaf, other := connect(t, s, stranger), connect(t, s, "203.0.113.10")
+		deaf, other := connect(t, s, publicClient), connect(t, s, "203.0.113.10")
 		start := time.Now()
 		var asking sync.WaitGroup
 		asking.Go(func() {
@@ -286,7 +287,7 @@ func TestHostsByNetwork(t *testing.T) {
 
 // TestUnreadBySocket is TestUnreadReplies with the kernel's buffers and the longest replies.
 func TestUnreadBySocket(t *testing.T) {
-	s, _ := serve(t, current(crowd(t, 3000)), func(c *dns.Config) {
+	s, _ := startServer(t, sourceOf(largeCatalogOf(t, 3000)), func(c *dns.Config) {
 		c.Limits.Write, c.Limits.InFlight, c.Limits.Forwards = 200*time.Millisecond, 2, 1
 	})
 	deaf := dial(t, s)
@@ -320,7 +321,7 @@ func TestUnreadBySocket(t *testing.T) {
 	}()
 	select {
 	case <-cut:
-	case <-time.After(patience):
+	case <-time.After(testwait.Timeout):
 		t.Error("a client that never reads is not cut off")
 	}
 }

@@ -2,9 +2,7 @@ package dns
 
 import (
 	"encoding/binary"
-	"net/netip"
 	"sort"
-	"time"
 
 	"github.com/miekg/dns"
 )
@@ -132,15 +130,4 @@ func Truncate(msg []byte, limit int) int {
 	binary.BigEndian.PutUint16(msg[8:], uint16(kept-answers))
 	binary.BigEndian.PutUint16(msg[10:], uint16(min(len(opt), 1)))
 	return ends[kept] + copy(msg[ends[kept]:], opt)
-}
-
-// Truncate handles a UDP reply that the kernel refused with EMSGSIZE. It remembers the client's path MTU, shortens the
-// reply in place and returns the new size. It returns 0 if that does not help.
-func (h *Handler) Truncate(reply []byte, client netip.Addr) (size int) {
-	limit := h.paths.Learn(client, len(reply), time.Now())
-	if size = Truncate(reply, limit); size >= len(reply) || size > limit {
-		return 0
-	}
-	h.log.Debug("dns reply shortened to what the network takes", "client", client, "octets", limit)
-	return size
 }

@@ -35,7 +35,7 @@ func (u *zoneUpdater) apply(c catalog.Command) {
 }
 
 func newZoneUpdater(t *testing.T, state *catalog.State, adjust func(*dns.Config)) (*zoneUpdater, *dns.Handler) {
-	h := handler(t, live{state}, adjust)
+	h := newHandler(t, liveSource{state}, adjust)
 	u := &zoneUpdater{t: t, state: state, Updater: &dns.Updater{Handler: h, Snapshot: state.Snapshot, Logger: slog.New(slog.DiscardHandler)}}
 	u.Commit = func(_ context.Context, c catalog.Command) (catalog.Result, error) {
 		return state.Apply(state.Applied()+1, c)

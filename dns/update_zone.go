@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/dns/balance"
 	"muster/dns/update"
 )
 
@@ -100,7 +101,7 @@ func (u *updateZone) Reserved(n dynamic.Name, rrtype uint16) string {
 func (u *updateZone) Generated(owner string) []dns.RR {
 	v := u.view
 	v.Age = 0 // the leader's rows are current
-	l := u.resolve(Question{Name: owner, Type: dns.TypeANY, skipDynamic: true}, v, rand.New(GlobalSource{}), nil, nil)
+	l := u.resolve(Question{Name: owner, Type: dns.TypeANY, skipDynamic: true}, v, rand.New(balance.GlobalSource{}), nil, nil)
 	var out []dns.RR
 	for _, rr := range l.Answer {
 		if catalog.EqualFold(rr.Header().Name, owner) {

@@ -51,12 +51,12 @@ func TestPriorities(t *testing.T) {
 		}
 		return text
 	}
-	dnstest.Run(t, handler(t, current(state), nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, sourceOf(state), nil), []dnstest.Case{
 		{Ask: "db.service.consul. SRV", EDNS: "1232", Answer: srv(6), Extra: glue(6)},
 		{Name: "one endpoint has the better share", Ask: "same.service.consul. SRV", Answer: "same.service.consul. SRV 2 4 1 0a020001.addr.dc1.consul.",
 			Extra: "0a020001.addr.dc1.consul. A 10.2.0.1"},
 	})
-	limited := handler(t, current(state), func(c *dns.Config) { c.UDPAnswerLimit = 3 })
+	limited := newHandler(t, sourceOf(state), func(c *dns.Config) { c.UDPAnswerLimit = 3 })
 	for range 20 { // whatever is drawn, the lower priorities are in
 		dnstest.Run(t, limited, []dnstest.Case{
 			{Ask: "db.service.consul. SRV", Answer: srv(3), Extra: glue(3)},
@@ -73,7 +73,7 @@ func TestTruncationKeepsTheLowestPriorities(t *testing.T) {
 	for i := range 60 {
 		text += fmt.Sprintf("service n s id=%d addr=10.1.0.%d port=1 priority=%d\n", i, i+1, i%3)
 	}
-	h := handler(t, current(dnstest.Catalog(t, text)), nil)
+	h := newHandler(t, sourceOf(dnstest.Catalog(t, text)), nil)
 	reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "s.service.consul. SRV", EDNS: "1232"})
 	last := uint16(0)
 	for _, rr := range reply.Answer {
@@ -90,7 +90,7 @@ func TestTruncationKeepsTheLowestPriorities(t *testing.T) {
 
 func TestTTLsAskedFor(t *testing.T) {
 	state := dnstest.Catalog(t, ranked)
-	h := handler(t, current(state), func(c *dns.Config) {
+	h := newHandler(t, sourceOf(state), func(c *dns.Config) {
 		c.ServiceTTL = map[string]time.Duration{"*": 35 * time.Second}
 		c.MinServiceTTL, c.MaxServiceTTL = 15*time.Second, 10*time.Minute
 		c.NodeTTL = time.Minute
@@ -113,7 +113,7 @@ func TestTTLsAskedFor(t *testing.T) {
 				once\.n1._once._tcp.consul. 50 TXT ""
 				0a030401.addr.dc1.consul. 50 A 10.3.4.1`},
 	})
-	dnstest.Run(t, handler(t, current(state), nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, sourceOf(state), nil), []dnstest.Case{
 		{Name: "by default up to an hour", Ask: "long.service.consul. A", Answer: "long.service.consul. 3600 A 10.3.2.1"},
 		{Ask: "none.service.consul. A", Answer: "none.service.consul. A 10.3.3.1"},
 	})

@@ -6,9 +6,6 @@ import (
 	"muster/catalog"
 )
 
-// MaxTTL is the largest valid TTL (RFC 2181 section 8).
-const MaxTTL = 1<<31 - 1
-
 // zone is a subtree of names this server is authoritative for.
 type zone struct {
 	origin  string // lower case, fully qualified

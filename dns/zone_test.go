@@ -17,7 +17,7 @@ func TestNodes(t *testing.T) {
 			` + owner + ` TXT "free text"
 			`
 	}
-	dnstest.Run(t, handler(t, current(state), nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, sourceOf(state), nil), []dnstest.Case{
 		{Ask: "n1.node.consul. A", Answer: "n1.node.consul. A 10.0.0.11"},
 		{Ask: "N1.Node.dc1.consul. AAAA", Answer: "N1.Node.dc1.consul. AAAA 2001:db8::11"},
 		{Ask: "n2.node.consul. AAAA", Ns: consul, EDNS: "1232", EDE: "0 the name has only addresses of the other family"},
@@ -49,7 +49,7 @@ func TestNodes(t *testing.T) {
 		{Ask: "0a00.addr.consul. A", Rcode: "NXDOMAIN", Ns: consul},
 		{Ask: "x.0a00000b.addr.consul. A", Rcode: "NXDOMAIN", Ns: consul},
 	})
-	dnstest.Run(t, handler(t, current(state), func(c *dns.Config) { c.EnableAdditionalNodeMetaTXT = true }), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, sourceOf(state), func(c *dns.Config) { c.EnableAdditionalNodeMetaTXT = true }), []dnstest.Case{
 		{Name: "meta beside an address", Ask: "n1.node.consul. A", Answer: "n1.node.consul. A 10.0.0.11", Extra: meta("n1.node.consul.")},
 		{Name: "meta beside SRV", Ask: "upper.service.consul. SRV", Answer: "upper.service.consul. SRV 1 1 9000 n1.node.dc1.consul.",
 			Extra: meta("n1.node.dc1.consul.") + `n1.node.dc1.consul. A 10.0.0.11
@@ -83,7 +83,7 @@ func TestApexAndNonTerminals(t *testing.T) {
 			cases = append(cases, dnstest.Case{Ask: name + qtype, Ns: consul})
 		}
 	}
-	dnstest.Run(t, handler(t, current(state), nil), cases)
+	dnstest.Run(t, newHandler(t, sourceOf(state), nil), cases)
 }
 
 func TestNoServers(t *testing.T) {
@@ -91,7 +91,7 @@ func TestNoServers(t *testing.T) {
 		node s 10.0.0.1
 		service s consul port=8300 status=critical`)
 	consul := soa("consul.", "consul.", state)
-	dnstest.Run(t, handler(t, current(state), nil), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, sourceOf(state), nil), []dnstest.Case{
 		{Ask: "consul. SOA", Answer: consul},
 		{Ask: "consul. NS", Ns: consul},
 		{Ask: "ns.consul. A", Ns: consul, EDNS: "1232", EDE: "0 1 instance: 1 critical"},
@@ -100,7 +100,7 @@ func TestNoServers(t *testing.T) {
 
 func TestAltDomain(t *testing.T) {
 	state := dnstest.Catalog(t, world)
-	h := handler(t, current(state), func(c *dns.Config) {
+	h := newHandler(t, sourceOf(state), func(c *dns.Config) {
 		c.Domain = "sd.corp.example."
 		c.AltDomain = "Alt"
 	})
@@ -119,7 +119,7 @@ func TestAltDomain(t *testing.T) {
 
 func TestNestedDomains(t *testing.T) {
 	state := dnstest.Catalog(t, world)
-	h := handler(t, current(state), func(c *dns.Config) { c.AltDomain = "x.consul" })
+	h := newHandler(t, sourceOf(state), func(c *dns.Config) { c.AltDomain = "x.consul" })
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "nope.service.x.consul. A", Rcode: "NXDOMAIN", Ns: soa("x.consul.", "x.consul.", state)},
 		{Ask: "nope.service.consul. A", Rcode: "NXDOMAIN", Ns: soa("consul.", "consul.", state)},
@@ -156,8 +156,8 @@ func TestReverse(t *testing.T) {
 		{Name: "link-local", Ask: "1.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.a.e.f.ip6.arpa. PTR", Rcode: "NXDOMAIN", Ns: soa("a.e.f.ip6.arpa.", "consul.", state)},
 		{Ask: "foo.arpa. PTR", Rcode: "REFUSED", Flags: "-"},
 	}
-	dnstest.Run(t, handler(t, current(state), nil), cases)
-	h := handler(t, current(state), func(c *dns.Config) {
+	dnstest.Run(t, newHandler(t, sourceOf(state), nil), cases)
+	h := newHandler(t, sourceOf(state), func(c *dns.Config) {
 		c.ReverseNetworks = []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16"), netip.MustParsePrefix("2001:db8::/32")}
 	})
 	dnstest.Run(t, h, append(cases[:3:3], []dnstest.Case{
@@ -173,7 +173,7 @@ func TestReverse(t *testing.T) {
 		{Name: "private beside the network", Ask: "1.0.99.10.in-addr.arpa. PTR", Rcode: "NXDOMAIN", Ns: soa("10.in-addr.arpa.", "consul.", state)},
 		{Ask: "0.8.b.d.0.1.0.0.2.ip6.arpa. PTR", Ns: soa("8.b.d.0.1.0.0.2.ip6.arpa.", "consul.", state)},
 	}...))
-	dnstest.Run(t, handler(t, current(state), withRecursors(deadAddr(t))), []dnstest.Case{
+	dnstest.Run(t, newHandler(t, sourceOf(state), withRecursors(deadAddr(t))), []dnstest.Case{
 		{Name: "a recursor may know", Ask: "99.0.0.10.in-addr.arpa. PTR", Rcode: "REFUSED", Flags: "ra"},
 	})
 }

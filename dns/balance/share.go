@@ -55,3 +55,9 @@ func Choose(rng *rand.Rand, shares []Share, k int, seed Seed, stable bool) []int
 	}
 	return out
 }
+
+// GlobalSource is a rand.Source that reads the process-wide generator. It has no state, so a rand.Rand made from it is
+// safe for concurrent use.
+type GlobalSource struct{}
+
+func (GlobalSource) Uint64() uint64 { return rand.Uint64() }

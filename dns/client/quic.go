@@ -12,6 +12,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"muster/dns"
+	"muster/dns/internal/quicsock"
 )
 
 // Error codes for closing a connection (RFC 9250 section 4.3).
@@ -32,7 +33,7 @@ func exchangeQUIC(ctx context.Context, server string, q dns.Question, o Options)
 	cfg.NextProtos = []string{"doq"}
 	begun := time.Now()
 	var conn *quic.Conn
-	dns.Quietly(func() { conn, err = quic.DialAddr(ctx, server, cfg, &quic.Config{HandshakeIdleTimeout: o.Timeout}) })
+	quicsock.Quietly(func() { conn, err = quic.DialAddr(ctx, server, cfg, &quic.Config{HandshakeIdleTimeout: o.Timeout}) })
 	if err != nil {
 		return nil, noReply(ctx, "quic", server, o.Timeout, err)
 	}
