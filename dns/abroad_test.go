@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestOtherDatacenters asks for names of datacenters that this agent holds, in
@@ -22,18 +22,18 @@ node far 10.9.0.1
 service far web id=web-9 port=90 tags=blue
 service far sick id=sick-9 status=critical
 service far back id=back-9 addr=web.service.consul port=80`)
-	views := map[string]dns.View{
+	views := map[string]resolve.View{
 		"dc2":   {Snapshot: there.Snapshot(), Ready: true},
 		"old":   {Snapshot: there.Snapshot(), Ready: true, Age: time.Minute},
 		"stale": {Snapshot: there.Snapshot(), Ready: true, Age: 2 * time.Hour},
 		"new":   {},
 	}
-	src := fixedSource{Snapshot: state.Snapshot(), Ready: true, Remote: func(dc string) (dns.View, bool) {
+	src := dnstest.FixedSource{Snapshot: state.Snapshot(), Ready: true, Remote: func(dc string) (resolve.View, bool) {
 		v, known := views[catalog.Fold(dc)]
 		return v, known
 	}}
-	h := newHandler(t, src, func(c *dns.Config) { c.MaxStale = time.Hour })
-	consul := soa("consul.", "consul.", state) // of the zone as this agent serves it, not of the other catalog
+	h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.MaxStale = time.Hour })
+	consul := dnstest.SOA("consul.", "consul.", state) // of the zone as this agent serves it, not of the other catalog
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "web.service.consul. A", Answer: "web.service.consul. A 10.0.0.11"},
 		{Ask: "web.service.dc2.consul. A", Answer: "web.service.dc2.consul. A 10.9.0.1"},
@@ -64,26 +64,26 @@ func TestAgeOfOtherDatacenters(t *testing.T) {
 	q := asks("web")
 	q.Failover.Datacenters = []string{"us"}
 	prepare(t, here, catalog.PreparedQuery{Name: "web", Service: q})
-	src := fixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (dns.View, bool) {
-		return dns.View{Snapshot: there.Snapshot(), Ready: true, Age: 20 * time.Second}, true
+	src := dnstest.FixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
+		return resolve.View{Snapshot: there.Snapshot(), Ready: true, Age: 20 * time.Second}, true
 	}}
 	for _, tt := range []struct {
 		name     string
-		change   func(*dns.Config)
+		change   func(*resolve.Config)
 		us, ap   string // rcodes
 		failover string
 	}{
-		{"default", func(*dns.Config) {}, "", "", ""},
-		{"less for us", func(c *dns.Config) { c.MaxStaleOf = map[string]time.Duration{"US": 10 * time.Second} }, "SERVFAIL", "", ""},
-		{"more for us", func(c *dns.Config) {
+		{"default", func(*resolve.Config) {}, "", "", ""},
+		{"less for us", func(c *resolve.Config) { c.MaxStaleOf = map[string]time.Duration{"US": 10 * time.Second} }, "SERVFAIL", "", ""},
+		{"more for us", func(c *resolve.Config) {
 			c.MaxStale, c.MaxStaleOf = 10*time.Second, map[string]time.Duration{"us": 30 * time.Second}
 		}, "", "SERVFAIL", "SERVFAIL"},
-		{"nothing stale", func(c *dns.Config) {
+		{"nothing stale", func(c *resolve.Config) {
 			c.AllowStale, c.MaxStaleOf = false, map[string]time.Duration{"us": 30 * time.Second}
 		}, "SERVFAIL", "SERVFAIL", "SERVFAIL"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			h := newHandler(t, src, tt.change)
+			h := dnstest.NewHandler(t, src, tt.change)
 			for name, want := range map[string]string{"web.service.us.consul.": tt.us, "web.service.ap.consul.": tt.ap, "web.query.consul.": tt.failover} {
 				c := dnstest.Case{Ask: name + " A", Answer: name + " A 10.9.0.1", Rcode: want}
 				if want != "" {
@@ -101,17 +101,17 @@ func TestExplainTellsTheAgeOfTheCopy(t *testing.T) {
 	q := asks("db")
 	q.Failover.Datacenters = []string{"us"}
 	prepare(t, here, catalog.PreparedQuery{Name: "db", Service: q})
-	view := dns.View{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (dns.View, bool) {
-		return dns.View{Snapshot: there.Snapshot(), Ready: true, Age: time.Hour}, true
+	view := resolve.View{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
+		return resolve.View{Snapshot: there.Snapshot(), Ready: true, Age: time.Hour}, true
 	}}
-	r, err := dns.NewResolver(dns.DefaultConfig())
+	r, err := resolve.NewResolver(resolve.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, from := range map[string]string{
 		"n1.node.consul": "", "web.service.US.consul": "us", "none.service.us.consul": "us", "away.service.consul": "us", "db.query.consul": "us",
 	} {
-		question, err := dns.NewQuestion(name, "A", true)
+		question, err := resolve.NewQuestion(name, "A", true)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -131,8 +131,8 @@ func TestOtherDatacentersAreNotKept(t *testing.T) {
 	here := dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 away addr=web.service.dc2.consul")
 	there := dnstest.Catalog(t, "node far 10.9.0.1\nservice far web")
 	known := false
-	d, _ := newDesk(t, &adjustable{dns.View{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (dns.View, bool) {
-		return dns.View{Snapshot: there.Snapshot(), Ready: true}, known
+	d, _ := newDesk(t, &adjustable{resolve.View{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
+		return resolve.View{Snapshot: there.Snapshot(), Ready: true}, known
 	}}}, nil)
 	for _, name := range []string{"web.service.dc2.consul. A", "away.service.consul. A"} {
 		if got, path := d.ask(name); path == "hit" {
@@ -164,11 +164,11 @@ func TestTranslatedAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	src := fixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (dns.View, bool) {
-		return dns.View{Snapshot: there.Snapshot(), Ready: true}, true
+	src := dnstest.FixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
+		return resolve.View{Snapshot: there.Snapshot(), Ready: true}, true
 	}}
 	for translate, want := range map[bool][3]string{false: {"10.9.0.1", "10.9.0.2", "80 0a090002"}, true: {"192.0.2.1", "192.0.2.2", "8080 c0000202"}} {
-		dnstest.Run(t, newHandler(t, src, func(c *dns.Config) { c.TranslateWAN = translate }), []dnstest.Case{
+		dnstest.Run(t, dnstest.NewHandler(t, src, func(c *resolve.Config) { c.TranslateWAN = translate }), []dnstest.Case{
 			{Ask: "far.node.dc2.consul. A", Answer: "far.node.dc2.consul. A " + want[0]},
 			{Ask: "web.service.dc2.consul. A", Answer: "web.service.dc2.consul. A " + want[0]},
 			{Ask: "db.service.dc2.consul. A", Answer: "db.service.dc2.consul. A " + want[1]},

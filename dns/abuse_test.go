@@ -11,10 +11,9 @@ import (
 
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 	"muster/metrics"
 )
-
-const publicClient = "203.0.113.9"
 
 // send puts a query to a handler from a stranger, over UDP unless told otherwise, with
 // a COOKIE option in hexadecimal unless that is empty. A nil reply means that there was none.
@@ -33,7 +32,7 @@ func send(t *testing.T, h *dns.Handler, ask, cookie string, tcp bool) (query, re
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &dnstest.Writer{From: netip.MustParseAddr(publicClient), OverUDP: !tcp}
+	w := &dnstest.Writer{From: netip.MustParseAddr(dnstest.PublicClient), OverUDP: !tcp}
 	h.ServeWire(t.Context(), w, msg)
 	if len(w.Replies) == 0 {
 		return query, nil
@@ -59,7 +58,7 @@ func cookieOf(m *mdns.Msg) string {
 // TestCookies holds what becomes of a COOKIE option: never a refusal of a question, never silence.
 func TestCookies(t *testing.T) {
 	const client, forged = "0102030405060708", "0102030405060708010000005cf79f111f8130c3eee29480"
-	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), nil)
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	for _, tcp := range []bool{false, true} {
 		_, reply := send(t, h, "web.service.consul. A", client, tcp)
 		good := cookieOf(reply)
@@ -105,10 +104,10 @@ func TestReplyRateLimit(t *testing.T) { synctest.Test(t, testReplyRateLimit) }
 
 // testReplyRateLimit runs while the clock stands still.
 func testReplyRateLimit(t *testing.T) {
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	cfg.RateLimit, cfg.RateLimitErrors, cfg.RateLimitSlip = 1, 1, 2
 	reg := metrics.New(metrics.Build{})
-	h, err := dns.NewHandler(cfg, sourceOf(dnstest.Catalog(t, world)), dns.Deps{Metrics: reg.DNS})
+	h, err := dns.NewHandler(cfg, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), dns.Deps{Metrics: reg.DNS})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +155,7 @@ func testReplyRateLimit(t *testing.T) {
 			}
 		}
 	}
-	w := &dnstest.Writer{From: netip.MustParseAddr(publicClient), OverUDP: true}
+	w := &dnstest.Writer{From: netip.MustParseAddr(dnstest.PublicClient), OverUDP: true}
 	for range 10 {
 		h.ServeWire(t.Context(), w, make([]byte, 12)) // cannot be read, and counts as an error
 	}

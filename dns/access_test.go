@@ -7,12 +7,12 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // reader is what a token with some rules may read by DNS. Each word is RESOURCE:NAME, and a trailing '*' is for a prefix.
-func reader(t testing.TB, words string) *dns.Access {
+func readToken(t testing.TB, words string) *resolve.Access {
 	t.Helper()
 	var text strings.Builder
 	for word := range strings.FieldsSeq(words) {
@@ -26,7 +26,7 @@ func reader(t testing.TB, words string) *dns.Access {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return dns.NewAccess(acl.Caller{AccessorID: "a1", Authorizer: acl.Compile(acl.Deny, rules)}, nil)
+	return resolve.NewAccess(acl.Caller{AccessorID: "a1", Authorizer: acl.Compile(acl.Deny, rules)}, nil)
 }
 
 const readsAll = "service:* node:*"
@@ -49,15 +49,15 @@ service n1 far id=f1 addr=db.service.consul
 
 func TestAccess(t *testing.T) {
 	state := dnstest.Catalog(t, guardedWorld)
-	view := sourceOf(state)
-	view.Access = reader(t, "service:web service:safe service:sick service:far service:none node:n1 node:a.rack node:rack node:gone")
-	h := newHandler(t, view, func(c *dns.Config) { c.Records = []string{"x.conf.service 0 TXT configured"} })
+	view := dnstest.SourceOf(state)
+	view.Access = readToken(t, "service:web service:safe service:sick service:far service:none node:n1 node:a.rack node:rack node:gone")
+	h := dnstest.NewHandler(t, view, func(c *resolve.Config) { c.Records = []string{"x.conf.service 0 TXT configured"} })
 	const address = "node:read and service:read on all names, so it is not told whether something has the address"
 	refused := func(ask, lacks string) dnstest.Case {
 		return dnstest.Case{Ask: ask, Rcode: "REFUSED", Flags: "-", EDNS: "1232", EDE: "18 token a1 lacks " + lacks}
 	}
 	denied := func(ask, ede string) dnstest.Case {
-		return dnstest.Case{Ask: ask, Rcode: "NXDOMAIN", Ns: soa("consul.", "consul.", state), EDNS: "1232", EDE: ede}
+		return dnstest.Case{Ask: ask, Rcode: "NXDOMAIN", Ns: dnstest.SOA("consul.", "consul.", state), EDNS: "1232", EDE: ede}
 	}
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "web.service.consul. A", Answer: "web.service.consul. A 10.1.0.1"},
@@ -78,8 +78,8 @@ func TestAccess(t *testing.T) {
 		refused("cage.node.consul. A", `node:read on "cage"`),
 
 		{Name: "an alias to what may not be read", Ask: "far.service.consul. A", Rcode: "REFUSED", Flags: "-", Answer: "far.service.consul. CNAME db.service.consul."},
-		{Name: "an ancestor of a configured record", Ask: "conf.service.consul. A", Ns: soa("consul.", "consul.", state)},
-		{Name: "an ancestor", Ask: "rack.node.consul. A", Ns: soa("consul.", "consul.", state)},
+		{Name: "an ancestor of a configured record", Ask: "conf.service.consul. A", Ns: dnstest.SOA("consul.", "consul.", state)},
+		{Name: "an ancestor", Ask: "rack.node.consul. A", Ns: dnstest.SOA("consul.", "consul.", state)},
 		{Name: "an address in the name", Ask: "0a020001.addr.consul. A", Answer: "0a020001.addr.consul. A 10.2.0.1"},
 		{Name: "the zone", Ask: "consul. NS", Answer: "consul. NS n1.node.dc1.consul.\nconsul. NS 0a00000c.addr.dc1.consul.",
 			Extra: "n1.node.dc1.consul. A 10.0.0.11\n0a00000c.addr.dc1.consul. A 10.0.0.12"},
@@ -95,33 +95,33 @@ func TestAccess(t *testing.T) {
 // TestNoAccess is a token that does not exist: the zone answers, and nothing in it.
 func TestNoAccess(t *testing.T) {
 	state := dnstest.Catalog(t, guardedWorld)
-	view := sourceOf(state)
-	view.Access = dns.NewAccess(acl.Caller{}, acl.ErrNotFound)
+	view := dnstest.SourceOf(state)
+	view.Access = resolve.NewAccess(acl.Caller{}, acl.ErrNotFound)
 	const ede = "18 the token that answers go by is refused: ACL not found"
-	dnstest.Run(t, newHandler(t, view, nil), []dnstest.Case{
+	dnstest.Run(t, dnstest.NewHandler(t, view, nil), []dnstest.Case{
 		{Ask: "web.service.consul. A", Rcode: "REFUSED", Flags: "-", EDNS: "1232", EDE: ede},
 		{Ask: "n1.node.consul. A", Rcode: "REFUSED", Flags: "-", EDNS: "1232", EDE: ede},
 		{Ask: "_services._dns-sd._udp.consul. PTR", Rcode: "REFUSED", Flags: "-", EDNS: "1232", EDE: ede},
-		{Ask: "consul. SOA", Answer: soa("consul.", "consul.", state), Ns: "consul. NS 0a00000b.addr.dc1.consul.\nconsul. NS 0a00000c.addr.dc1.consul.",
+		{Ask: "consul. SOA", Answer: dnstest.SOA("consul.", "consul.", state), Ns: "consul. NS 0a00000b.addr.dc1.consul.\nconsul. NS 0a00000c.addr.dc1.consul.",
 			Extra: "0a00000b.addr.dc1.consul. A 10.0.0.11\n0a00000c.addr.dc1.consul. A 10.0.0.12"},
 	})
 }
 
 // guarded is a catalog with what the token of DNS may read at the moment.
 type guarded struct {
-	liveSource
-	access *dns.Access
+	dnstest.LiveSource
+	access *resolve.Access
 }
 
-func (g *guarded) View() dns.View {
-	v := g.liveSource.View()
+func (g *guarded) View() resolve.View {
+	v := g.LiveSource.View()
 	v.Access = g.access
 	return v
 }
 
 // TestAccessTakenAtOnce: an answer that was kept is not given once the token may not have it, and the other way round.
 func TestAccessTakenAtOnce(t *testing.T) {
-	src := &guarded{liveSource: liveSource{dnstest.Catalog(t, guardedWorld)}}
+	src := &guarded{LiveSource: dnstest.LiveSource{dnstest.Catalog(t, guardedWorld)}}
 	d, _ := newDesk(t, src, nil)
 	for _, step := range []struct{ may, ask, answer, path string }{
 		{readsAll, "db.service.consul. A", "10.2.0.1", "miss"},
@@ -138,7 +138,7 @@ func TestAccessTakenAtOnce(t *testing.T) {
 		{readsAll, "db.service.consul. A", "10.2.0.1", "miss"},
 	} {
 		if step.may != "" {
-			src.access = reader(t, step.may)
+			src.access = readToken(t, step.may)
 		}
 		answer, path := d.ask(step.ask)
 		if answer == "10.1.0.2, 10.1.0.1" {
@@ -154,9 +154,9 @@ func TestAccessTakenAtOnce(t *testing.T) {
 func TestCapturedAccess(t *testing.T) {
 	state := dnstest.Catalog(t, guardedWorld)
 	prepare(t, state, catalog.PreparedQuery{Name: "own", Service: asks("db")}, catalog.PreparedQuery{Name: "plain", Service: asks("db")})
-	src := &guarded{liveSource{state}, reader(t, "service:web node:*")}
-	own := reader(t, readsAll)
-	src.access.Captured = func(q *catalog.PreparedQuery) *dns.Access {
+	src := &guarded{dnstest.LiveSource{state}, readToken(t, "service:web node:*")}
+	own := readToken(t, readsAll)
+	src.access.Captured = func(q *catalog.PreparedQuery) *resolve.Access {
 		if q.Name == "own" {
 			return own
 		}
@@ -172,12 +172,12 @@ func TestCapturedAccess(t *testing.T) {
 	try("plain.query.consul. A", "REFUSED", "miss")
 	try("own.query.consul. A", "10.2.0.1", "miss")
 	try("own.query.consul. A", "10.2.0.1", "hit")
-	own = reader(t, "node:*")
-	apply(t, state, &catalog.SetLevel{Level: 2, Lineage: catalog.Lineage{1}},
+	own = readToken(t, "node:*")
+	dnstest.Apply(t, state, &catalog.SetLevel{Level: 2, Lineage: catalog.Lineage{1}},
 		&catalog.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: preparedID(9), Name: "p"}}})
 	try("own.query.consul. A", "REFUSED", "miss")
-	own = reader(t, readsAll)
+	own = readToken(t, readsAll)
 	own.Expires = time.Now().Add(time.Hour)
-	apply(t, state, &catalog.ChangeACL{Change: acl.Change{DeletePolicy: preparedID(9)}})
+	dnstest.Apply(t, state, &catalog.ChangeACL{Change: acl.Change{DeletePolicy: preparedID(9)}})
 	try("own.query.consul. A", "", "")
 }

@@ -16,6 +16,7 @@ import (
 	"muster/catalog"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 const amplificationPage = "../contrib/docs/amplification.md"
@@ -78,8 +79,8 @@ func TestAmplification(t *testing.T) {
 
 // amplification measures every attack and returns the worst of each kind as a table.
 func amplification(t *testing.T) string {
-	src := sourceOf(prize(t))
-	h := newHandler(t, src, func(c *dns.Config) { c.RateLimit, c.RateLimitErrors, c.ServiceMetaTXT = 0, 0, []string{"*"} })
+	src := dnstest.SourceOf(prize(t))
+	h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.RateLimit, c.RateLimitErrors, c.ServiceMetaTXT = 0, 0, []string{"*"} })
 	worst := map[string]rival{}
 	for _, a := range attacks {
 		for _, edns := range []bool{false, true} {
@@ -125,7 +126,7 @@ func amplification(t *testing.T) string {
 }
 
 // slips measures what a client over the limit gets, while the clock stands still.
-func slips(t *testing.T, src dns.Source) (out []rival) {
+func slips(t *testing.T, src resolve.Source) (out []rival) {
 	for _, a := range []attack{
 		{kind: "slip", ask: "a.service.consul. SRV"},
 		{kind: "slip with EDNS", ask: "a.service.consul. SRV", edns: true},
@@ -133,7 +134,7 @@ func slips(t *testing.T, src dns.Source) (out []rival) {
 		{kind: "slip for an unknown name", ask: "z.service.consul. A"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h := newHandler(t, src, func(c *dns.Config) { c.RateLimit, c.RateLimitErrors, c.RateLimitSlip = 1, 1, 1 })
+			h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.RateLimit, c.RateLimitErrors, c.RateLimitSlip = 1, 1, 1 })
 			query := a.message(t)
 			forge(h, query)
 			out = append(out, rival{a, len(query), len(forge(h, query))})
@@ -161,7 +162,7 @@ func (a attack) message(t *testing.T) []byte {
 
 // forge sends a query over UDP in a stranger's name.
 func forge(h *dns.Handler, query []byte) []byte {
-	w := &dnstest.Writer{From: netip.MustParseAddr(publicClient), OverUDP: true}
+	w := &dnstest.Writer{From: netip.MustParseAddr(dnstest.PublicClient), OverUDP: true}
 	h.ServeWire(context.Background(), w, query)
 	return w.Replies[0]
 }

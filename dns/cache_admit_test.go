@@ -13,13 +13,14 @@ import (
 
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 	"muster/metrics"
 )
 
 // TestRateLimitOfHits holds that kept answers are under the same limit as others.
 func TestRateLimitOfHits(t *testing.T) {
-	d, _ := newDesk(t, liveSource{dnstest.Catalog(t, smallWorld)}, func(c *dns.Config) { c.RateLimit, c.RateLimitSlip = 4, 2 })
-	stranger, query := netip.MustParseAddr("192.0.2.1"), packQuery(t, "web.service.consul.", mdns.TypeA, 1232)
+	d, _ := newDesk(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, func(c *resolve.Config) { c.RateLimit, c.RateLimitSlip = 4, 2 })
+	stranger, query := netip.MustParseAddr("192.0.2.1"), dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 1232)
 	var sizes []int
 	for range 8 {
 		out := make([]byte, 1232)
@@ -45,9 +46,9 @@ func TestRateLimitOfHits(t *testing.T) {
 // TestHitsAreLogged holds that the query log tells of kept answers as of others.
 func TestHitsAreLogged(t *testing.T) {
 	var text bytes.Buffer
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	cfg.QueryLog = 1
-	h, err := dns.NewHandler(cfg, liveSource{dnstest.Catalog(t, smallWorld)}, dns.Deps{
+	h, err := dns.NewHandler(cfg, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, dns.Deps{
 		Metrics: metrics.New(metrics.Build{}).DNS, Logger: slog.New(slog.NewTextHandler(&text, nil)),
 	})
 	if err != nil {
@@ -59,7 +60,7 @@ func TestHitsAreLogged(t *testing.T) {
 		{"None.service.consul.", "negative", "NXDOMAIN", "no service"}, {"n1.node.consul.", "miss", "NOERROR", "no records of this type"},
 	} {
 		text.Reset()
-		cache.Answer(make([]byte, 1232), packQuery(t, c.name, mdns.TypeSRV, 0), localhost)
+		cache.Answer(make([]byte, 1232), dnstest.PackQuery(t, c.name, mdns.TypeSRV, 0), dnstest.Localhost)
 		for _, want := range []string{"client=127.0.0.1", "name=" + c.name, "type=SRV", "rcode=" + c.rcode, "path=" + c.path, c.reason} {
 			if !strings.Contains(text.String(), want) {
 				t.Errorf("log lacks %s: %s", want, text.String())
@@ -70,12 +71,12 @@ func TestHitsAreLogged(t *testing.T) {
 
 // TestDenialsAreLimited holds that denials are under the same limit as others, and counted.
 func TestDenialsAreLimited(t *testing.T) {
-	d, _ := newDesk(t, liveSource{dnstest.Catalog(t, smallWorld)}, func(c *dns.Config) { c.RateLimitErrors, c.RateLimitSlip = 4, 2 })
+	d, _ := newDesk(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, func(c *resolve.Config) { c.RateLimitErrors, c.RateLimitSlip = 4, 2 })
 	stranger := netip.MustParseAddr("192.0.2.1")
 	var rcodes []int
 	for i := range 8 {
 		out := make([]byte, 1232)
-		n, ok := d.cache.Answer(out, packQuery(t, fmt.Sprintf("x%d.service.consul.", i), mdns.TypeA, 1232), stranger)
+		n, ok := d.cache.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("x%d.service.consul.", i), mdns.TypeA, 1232), stranger)
 		m, rcode := new(mdns.Msg), -1
 		if n > 0 {
 			if err := m.Unpack(out[:n]); err != nil {

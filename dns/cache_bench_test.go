@@ -3,13 +3,14 @@ package dns_test
 import (
 	"bytes"
 	"fmt"
-	"net/netip"
 	"testing"
 
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
 	"muster/dns"
+	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // catalogOf returns a state with services s0, s1, ... of so many instances each.
@@ -34,29 +35,14 @@ func catalogOf(t testing.TB, services, instances int) *catalog.State {
 	return s
 }
 
-func packQuery(t testing.TB, name string, qtype, size uint16) []byte {
-	m := new(mdns.Msg)
-	m.SetQuestion(name, qtype)
-	if size > 0 {
-		m.SetEdns0(size, false)
-	}
-	msg, err := m.Pack()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return msg
-}
-
-var localhost = netip.MustParseAddr("127.0.0.1")
-
 // TestHitAllocatesNothing holds for every shape of kept answer, also when the catalog has moved elsewhere.
 func TestHitAllocatesNothing(t *testing.T) {
 	t.Run("ACLs off", func(t *testing.T) { hitAllocatesNothing(t, nil) })
-	t.Run("ACLs on", func(t *testing.T) { hitAllocatesNothing(t, reader(t, readsAll)) })
+	t.Run("ACLs on", func(t *testing.T) { hitAllocatesNothing(t, readToken(t, readsAll)) })
 }
 
-func hitAllocatesNothing(t *testing.T, access *dns.Access) {
-	h := newHandler(t, &guarded{liveSource{catalogOf(t, 2, 50)}, access}, func(c *dns.Config) { c.UDPAnswerLimit = 20 })
+func hitAllocatesNothing(t *testing.T, access *resolve.Access) {
+	h := dnstest.NewHandler(t, &guarded{dnstest.LiveSource{catalogOf(t, 2, 50)}, access}, func(c *resolve.Config) { c.UDPAnswerLimit = 20 })
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, q := range []struct {
 		name  string
@@ -66,10 +52,10 @@ func hitAllocatesNothing(t *testing.T, access *dns.Access) {
 		{"s0.service.consul.", mdns.TypeA, 1232}, {"s1.service.consul.", mdns.TypeSRV, 1232}, {"S1.service.consul.", mdns.TypeSRV, 0},
 		{"none.service.consul.", mdns.TypeA, 1232}, {"n1.node.consul.", mdns.TypeA, 0}, {"0a000001.addr.consul.", mdns.TypeA, 0},
 	} {
-		query := packQuery(t, q.name, q.qtype, q.size)
-		cache.Answer(out, query, localhost)
+		query := dnstest.PackQuery(t, q.name, q.qtype, q.size)
+		cache.Answer(out, query, dnstest.Localhost)
 		hit := func() {
-			if _, ok := cache.Answer(out, query, localhost); !ok {
+			if _, ok := cache.Answer(out, query, dnstest.Localhost); !ok {
 				t.Fatalf("%s: not from the cache", q.name)
 			}
 		}
@@ -80,25 +66,25 @@ func hitAllocatesNothing(t *testing.T, access *dns.Access) {
 }
 
 // benchmarkHits asks for services in turn, as one batch.
-func benchmarkHits(b *testing.B, services, instances int, qtype uint16, change func(*dns.Config)) {
-	benchmarkHitsOf(b, liveSource{catalogOf(b, services, instances)}, services, qtype, change)
+func benchmarkHits(b *testing.B, services, instances int, qtype uint16, change func(*resolve.Config)) {
+	benchmarkHitsOf(b, dnstest.LiveSource{catalogOf(b, services, instances)}, services, qtype, change)
 }
 
-func benchmarkHitsOf(b *testing.B, src dns.Source, services int, qtype uint16, change func(*dns.Config)) {
-	h := newHandler(b, src, change)
+func benchmarkHitsOf(b *testing.B, src resolve.Source, services int, qtype uint16, change func(*resolve.Config)) {
+	h := dnstest.NewHandler(b, src, change)
 	queries := make([][]byte, services)
 	for i := range queries {
-		queries[i] = packQuery(b, fmt.Sprintf("s%d.service.consul.", i*7919%services), qtype, 1232)
+		queries[i] = dnstest.PackQuery(b, fmt.Sprintf("s%d.service.consul.", i*7919%services), qtype, 1232)
 	}
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, q := range queries {
-		cache.Answer(out, q, localhost)
+		cache.Answer(out, q, dnstest.Localhost)
 	}
 	cache.Begin()
 	b.ReportAllocs()
 	i := 0
 	for b.Loop() {
-		if n, ok := cache.Again(out, queries[i], localhost); !ok || n == 0 {
+		if n, ok := cache.Again(out, queries[i], dnstest.Localhost); !ok || n == 0 {
 			b.Fatal("not from the cache")
 		}
 		if i++; i == services {
@@ -114,11 +100,11 @@ func BenchmarkHit100kNames(b *testing.B) { benchmarkHits(b, 100000, 1, mdns.Type
 
 // BenchmarkHitByToken is BenchmarkHit without and with ACLs. What a token may read is settled when an answer is made, so all three cost the same.
 func BenchmarkHitByToken(b *testing.B) {
-	state := liveSource{catalogOf(b, 1000, 3)}
+	state := dnstest.LiveSource{catalogOf(b, 1000, 3)}
 	for _, c := range []struct {
 		name   string
-		access *dns.Access
-	}{{"off", nil}, {"all", reader(b, readsAll)}, {"some", reader(b, "service:s* node:n*")}} {
+		access *resolve.Access
+	}{{"off", nil}, {"all", readToken(b, readsAll)}, {"some", readToken(b, "service:s* node:n*")}} {
 		b.Run(c.name, func(b *testing.B) { benchmarkHitsOf(b, &guarded{state, c.access}, 1000, mdns.TypeA, nil) })
 	}
 }
@@ -131,16 +117,16 @@ func BenchmarkHitOfMany(b *testing.B) {
 	}
 	for _, n := range []int{1, 3, 100, 10000} {
 		b.Run(fmt.Sprint("three/", n), func(b *testing.B) {
-			benchmarkHits(b, 1, n, mdns.TypeA, func(c *dns.Config) { c.ARecordLimit = 3 })
+			benchmarkHits(b, 1, n, mdns.TypeA, func(c *resolve.Config) { c.ARecordLimit = 3 })
 		})
 	}
 }
 
 // benchmarkOnce asks for names that begin with a run of an 'a', each once.
 func benchmarkOnce(b *testing.B, name string, services, instances int) {
-	h := newHandler(b, liveSource{catalogOf(b, services, instances)}, nil)
+	h := dnstest.NewHandler(b, dnstest.LiveSource{catalogOf(b, services, instances)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
-	query := packQuery(b, name, mdns.TypeA, 1232)
+	query := dnstest.PackQuery(b, name, mdns.TypeA, 1232)
 	first := bytes.IndexByte(query, 'a')
 	cache.Begin()
 	b.ReportAllocs()
@@ -150,7 +136,7 @@ func benchmarkOnce(b *testing.B, name string, services, instances int) {
 			query[at] = 'a'
 		}
 		query[at]++
-		if _, ok := cache.Again(out, query, localhost); !ok {
+		if _, ok := cache.Again(out, query, dnstest.Localhost); !ok {
 			b.Fatal("not from the cache")
 		}
 	}
@@ -170,8 +156,8 @@ func BenchmarkNXDomain(b *testing.B) {
 
 // BenchmarkSlowPath is what a hit saves.
 func BenchmarkSlowPath(b *testing.B) {
-	h := newHandler(b, liveSource{catalogOf(b, 1000, 3)}, nil)
-	query := packQuery(b, "s7.service.consul.", mdns.TypeA, 1232)
+	h := dnstest.NewHandler(b, dnstest.LiveSource{catalogOf(b, 1000, 3)}, nil)
+	query := dnstest.PackQuery(b, "s7.service.consul.", mdns.TypeA, 1232)
 	b.ReportAllocs()
 	for b.Loop() {
 		dns.Whole(h, query, true)

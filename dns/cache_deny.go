@@ -1,11 +1,14 @@
 package dns
 
 import (
+	"encoding/binary"
 	"net/netip"
 	"runtime/debug"
 
 	"github.com/miekg/dns"
 
+	"muster/dns/internal/wire"
+	"muster/dns/resolve"
 	"muster/metrics"
 )
 
@@ -19,13 +22,13 @@ const (
 // stores nothing per name. It reads the current snapshot, so it needs no watches.
 type denier struct {
 	templates []nxdomainTemplate // by zone and kind, built on first use
-	index     *NameIndex
+	index     *resolve.NameIndex
 	cells     [deniedTypes]int16 // metrics cell plus 1; 0 if not looked up yet, negative if the type is always refused
-	text      [2 * MaxErrorText]byte
+	text      [2 * wire.MaxErrorText]byte
 }
 
 // reset drops the state that depends on the configuration or the catalog's history.
-func (d *denier) reset() { d.templates, d.index = nil, new(NameIndex) }
+func (d *denier) reset() { d.templates, d.index = nil, new(resolve.NameIndex) }
 
 // deny replaces the query in msg by NXDOMAIN if the name certainly does not exist. The reply equals that of the slow
 // path. If ok is false, the query is unchanged.
@@ -47,7 +50,7 @@ func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 	}
 	var text []byte
 	if q.edns.Present && contains(c.set.cfg.ExplainNetworks, client) {
-		text = Printable(why.Append(d.text[:0]))
+		text = wire.Printable(why.Append(d.text[:0]))
 	}
 	var to replyParams
 	c.fillParams(&to, client)
@@ -65,7 +68,7 @@ func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 }
 
 // absent calls [resolve.Resolver.Absent] for the current query. The reason is valid until the next query is read.
-func (c *Cache) absent() (origin string, why Reason, ok bool) {
+func (c *Cache) absent() (origin string, why resolve.Reason, ok bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.h.log.Error("dns name not denied", "name", c.query.wireKey(), "panic", p, "stack", string(debug.Stack()))
@@ -86,8 +89,119 @@ func (c *Cache) deniedCell() (cell int, ok bool) {
 	if *known == 0 {
 		*known = -1
 		if _, refused := refuseType(qtype); !refused {
-			*known = int16(1 + c.tally.Cell(metrics.Negative, dns.TypeToString[qtype], RcodeName(dns.RcodeNameError)))
+			*known = int16(1 + c.tally.Cell(metrics.Negative, dns.TypeToString[qtype], wire.RcodeName(dns.RcodeNameError)))
 		}
 	}
 	return int(*known) - 1, *known > 0
+}
+
+// nxdomainTemplate is the NXDOMAIN reply for one zone and one kind of reason, without the query name. It is cut from
+// the resolver's answer to the first such name.
+type nxdomainTemplate struct {
+	zone string // origin in wire format
+	kind resolve.Kind
+
+	head     [wire.HeaderSize]byte
+	soa      []byte   // the authority section
+	pointers []uint16 // offsets in soa of compression pointers to the origin in the question
+	serial   int      // offset in soa of the serial
+	opt      []byte   // OPT record with DO clear and an extended error without text
+}
+
+// The layout of an OPT record with one extended error: its size, and the offsets of RDLENGTH and of the option length.
+const (
+	denialOPT  = 1 + wire.RecordFixed + 4 + 2
+	optData    = 1 + wire.RecordFixed - 2
+	optErrSize = 1 + wire.RecordFixed + 2
+)
+
+// find returns the template for a zone and a kind of reason, or nil.
+func (d *denier) find(origin string, kind resolve.Kind) *nxdomainTemplate {
+	for i := range d.templates {
+		if d.templates[i].zone == origin && d.templates[i].kind == kind {
+			return &d.templates[i]
+		}
+	}
+	return nil
+}
+
+// buildTemplate builds a template from the answer to the current query. It returns nil if that answer has an unexpected
+// layout; the slow path must answer then.
+func (c *Cache) buildTemplate(origin string, kind resolve.Kind) *nxdomainTemplate {
+	q := &c.query
+	resp := c.compile(q)
+	if resp == nil || resp.slow || resp.reason.Kind != kind || resp.rcode() != dns.RcodeNameError || resp.opt-resp.fixed != denialOPT ||
+		resp.serial == 0 || binary.BigEndian.Uint64(resp.data[4:]) != 1<<48|1<<16 { // one question, one authority record
+		return nil
+	}
+	n := q.end()
+	d := nxdomainTemplate{
+		zone: origin, kind: kind, head: [wire.HeaderSize]byte(resp.data), soa: resp.data[n:resp.fixed], serial: int(resp.serial) - n,
+		opt: resp.data[resp.fixed:resp.opt],
+	}
+	if !d.findPointers(q) {
+		return nil
+	}
+	c.denier.templates = append(c.denier.templates, d)
+	return &c.denier.templates[len(c.denier.templates)-1]
+}
+
+// origin returns a compression pointer to the zone's origin in the question (RFC 1035 section 4.1.4).
+func (d *nxdomainTemplate) origin(q *simpleQuery) uint16 {
+	return 0xc000 | uint16(wire.HeaderSize+q.name-len(d.zone))
+}
+
+// findPointers locates the compression pointers in the SOA record's owner, MNAME and RNAME. It fails unless all point
+// to the origin.
+func (d *nxdomainTemplate) findPointers(q *simpleQuery) bool {
+	at := 0
+	for _, between := range []int{wire.RecordFixed, 0, 0} {
+		end, compressed, ok := wire.SkipName(d.soa, at)
+		if !ok {
+			return false
+		}
+		if compressed {
+			if binary.BigEndian.Uint16(d.soa[end-2:]) != d.origin(q) {
+				return false
+			}
+			d.pointers = append(d.pointers, uint16(end-2))
+		}
+		at = end + between
+	}
+	return at == d.serial
+}
+
+// write replaces the query in msg by its reply and returns the size. The EDE text is included if it fits. If the reply
+// does not fit, write returns 0 and leaves msg unchanged.
+func (d *nxdomainTemplate) write(msg []byte, q *simpleQuery, to *replyParams, text []byte) int {
+	n := q.end()
+	size := n + len(d.soa)
+	if q.edns.Present {
+		size += len(d.opt)
+	}
+	if size > to.limit {
+		return 0
+	}
+	if size+len(text) > to.limit {
+		text = nil
+	}
+	writeHeader(msg, d.head[:], to.recursion)
+	soa := msg[n:]
+	n += copy(soa, d.soa)
+	for _, at := range d.pointers {
+		binary.BigEndian.PutUint16(soa[at:], d.origin(q))
+	}
+	binary.BigEndian.PutUint32(soa[d.serial:], to.serial)
+	if !q.edns.Present {
+		return n
+	}
+	opt := msg[n:]
+	n += copy(opt, d.opt)
+	if q.edns.DO {
+		opt[7] |= 1 << 7
+	}
+	addCount(opt[optData:], len(text))
+	addCount(opt[optErrSize:], len(text))
+	addCount(msg[10:], 1)
+	return n + copy(msg[n:], text)
 }

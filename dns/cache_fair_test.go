@@ -10,6 +10,8 @@ import (
 
 	"muster/catalog"
 	"muster/dns"
+	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // addressesOf asks a cache for the addresses of service s0, as one client of many, and returns their last 16 bits, in order.
@@ -39,8 +41,8 @@ func TestHitsAreFair(t *testing.T) {
 		{10000, 0, 5000, 33.7, 10}, // as many as fit into the message
 		{10000, 3, 20000, 33.7, 10},
 	} {
-		h := newHandler(t, liveSource{catalogOf(t, 1, c.instances)}, func(cfg *dns.Config) { cfg.ARecordLimit = c.limit })
-		cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), packQuery(t, "s0.service.consul.", mdns.TypeA, 0)
+		h := dnstest.NewHandler(t, dnstest.LiveSource{catalogOf(t, 1, c.instances)}, func(cfg *resolve.Config) { cfg.ARecordLimit = c.limit })
+		cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), dnstest.PackQuery(t, "s0.service.consul.", mdns.TypeA, 0)
 		first, found, total := make([]int, c.classes), make([]int, c.classes), 0
 		for client := range c.draws {
 			got := addressesOf(t, cache, out, query, client)
@@ -78,13 +80,13 @@ func chiSquaredEven(counts []int, total int) float64 {
 func TestHitsAreDrawnByWeight(t *testing.T) {
 	s := catalog.New()
 	for i, w := range []struct{ weight, priority int }{{6, 1}, {3, 1}, {0, 1}, {1, 1}, {0, 1}, {9, 0}} {
-		apply(t, s, &catalog.Register{Node: catalog.Node{Name: "n", Address: "10.0.0.1", Datacenter: "dc1"}, Instance: &catalog.Instance{
+		dnstest.Apply(t, s, &catalog.Register{Node: catalog.Node{Name: "n", Address: "10.0.0.1", Datacenter: "dc1"}, Instance: &catalog.Instance{
 			ID: fmt.Sprint(i), Name: "s0", Address: fmt.Sprintf("10.0.0.%d", i), Weights: catalog.Weights{Passing: w.weight},
 			DNS: &catalog.InstanceDNS{Priority: w.priority},
 		}})
 	}
-	h := newHandler(t, liveSource{s}, func(cfg *dns.Config) { cfg.ARecordLimit = 5 })
-	cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), packQuery(t, "s0.service.consul.", mdns.TypeA, 0)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(cfg *resolve.Config) { cfg.ARecordLimit = 5 })
+	cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), dnstest.PackQuery(t, "s0.service.consul.", mdns.TypeA, 0)
 	const draws = 40000
 	pairs, last := map[[2]int]int{}, map[int]int{}
 	for client := range draws {

@@ -17,6 +17,7 @@ import (
 	"muster/catalog"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestCacheSaysWhatTheSlowPathSays holds that a cached reply is the slow path's, but for
@@ -50,22 +51,18 @@ type pair struct {
 	state *catalog.State
 	h     *dns.Handler
 	slow  *dns.Handler // keeps nothing
-	cfg   dns.Config
+	cfg   resolve.Config
 	cache map[bool]dns.CacheDriver // by whether it is for UDP
 }
-
-type liveSource struct{ *catalog.State }
-
-func (s liveSource) View() dns.View { return dns.View{Snapshot: s.Snapshot(), Ready: true, Node: "n0"} }
 
 func newPair(t *rapid.T) *pair {
 	p := &pair{state: catalog.New()}
 	p.cfg = drawConfig(t)
 	var err error
-	if p.h, err = dns.NewHandler(p.cfg, liveSource{p.state}, newDeps()); err != nil {
+	if p.h, err = dns.NewHandler(p.cfg, dnstest.LiveSource{p.state}, dnstest.NewDeps()); err != nil {
 		t.Fatal(err)
 	}
-	if p.slow, err = dns.NewHandler(p.cfg, liveSource{p.state}, newDeps()); err != nil {
+	if p.slow, err = dns.NewHandler(p.cfg, dnstest.LiveSource{p.state}, dnstest.NewDeps()); err != nil {
 		t.Fatal(err)
 	}
 	dns.LargeFrom(p.h, rapid.SampledFrom([]int{1, 5, math.MaxInt}).Draw(t, "large"))
@@ -100,8 +97,8 @@ func (p *pair) reload(t *rapid.T) {
 	}
 }
 
-func drawConfig(t *rapid.T) dns.Config {
-	cfg := dns.DefaultConfig()
+func drawConfig(t *rapid.T) resolve.Config {
+	cfg := resolve.DefaultConfig()
 	cfg.RateLimit, cfg.RateLimitErrors = 0, 0
 	some := func(label string, of ...int) int { return rapid.SampledFrom(of).Draw(t, label) }
 	cfg.ARecordLimit, cfg.UDPAnswerLimit = some("a_record_limit", 0, 0, 1, 3), some("udp_answer_limit", 0, 0, 2, 5)
@@ -373,7 +370,7 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 func (p *pair) universe(t *rapid.T, query []byte, udp bool) *mdns.Msg {
 	cfg := p.cfg
 	cfg.ARecordLimit, cfg.UDPAnswerLimit = 0, 0
-	h, err := dns.NewHandler(cfg, liveSource{p.state}, newDeps())
+	h, err := dns.NewHandler(cfg, dnstest.LiveSource{p.state}, dnstest.NewDeps())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 
 // TestPlain tells which queries the fast path takes: nothing in them that it would overlook.
 func TestPlain(t *testing.T) {
-	pack := func(ask string, change func(*mdns.Msg)) []byte { return packQueryWith(t, ask, change) }
+	pack := func(ask string, change func(*mdns.Msg)) []byte { return dnstest.PackQueryWith(t, ask, change) }
 	base := pack("web.service.consul. A", nil)
 	with := func(at int, b byte) []byte { c := append([]byte(nil), base...); c[at] = b; return c }
 	for name, c := range map[string]struct {
@@ -37,7 +37,7 @@ func TestPlain(t *testing.T) {
 		"cut":             {base[:len(base)-1], false},
 		"header alone":    {base[:12], false},
 		"behind the end":  {append(with(0, 1), 0), false},
-		"nsid":            {pack("web.service.consul. A", withNSID), false},
+		"nsid":            {pack("web.service.consul. A", dnstest.WithNSID), false},
 		"edns version":    {pack("web.service.consul. A", func(m *mdns.Msg) { m.SetEdns0(4096, true).IsEdns0().SetVersion(1) }), false},
 		"owner of OPT":    {pack("web.service.consul. A", func(m *mdns.Msg) { m.SetEdns0(4096, true).Extra[0].Header().Name = "x." }), false},
 		"other additional": {pack("web.service.consul. A", func(m *mdns.Msg) {
@@ -50,36 +50,16 @@ func TestPlain(t *testing.T) {
 	}
 }
 
-// packQueryWith is the wire form of a query, as changed.
-func packQueryWith(t testing.TB, ask string, change func(*mdns.Msg)) []byte {
-	t.Helper()
-	m := new(mdns.Msg)
-	dnstest.Question(t, m, ask)
-	if change != nil {
-		change(m)
-	}
-	msg, err := m.Pack()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return msg
-}
-
-func withNSID(m *mdns.Msg) {
-	o := m.SetEdns0(4096, false).IsEdns0()
-	o.Option = append(o.Option, &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID})
-}
-
 // FuzzPlain holds that what the fast path takes the slow path can read, and that both
 // understand the same: a cached reply to it is the slow path's.
 func FuzzPlain(f *testing.F) {
 	state := dnstest.Catalog(f, "node n1 10.0.0.1\nservice n1 web addr=10.1.0.1 port=80\n")
-	h := newHandler(f, liveSource{state}, nil)
+	h := dnstest.NewHandler(f, dnstest.LiveSource{state}, nil)
 	cache := h.NewCacheDriver(true, 1)
 	for _, ask := range []string{"web.service.consul. A", "WEB.service.consul. SRV", "consul. SOA", "none.node.consul. A"} {
-		f.Add(packQueryWith(f, ask, nil))
-		f.Add(packQueryWith(f, ask, func(m *mdns.Msg) { m.SetEdns0(600, true) }))
-		f.Add(packQueryWith(f, ask, withNSID))
+		f.Add(dnstest.PackQueryWith(f, ask, nil))
+		f.Add(dnstest.PackQueryWith(f, ask, func(m *mdns.Msg) { m.SetEdns0(600, true) }))
+		f.Add(dnstest.PackQueryWith(f, ask, dnstest.WithNSID))
 	}
 	f.Fuzz(func(t *testing.T, query []byte) {
 		if len(query) > 1232 || dns.IsSimpleQuery(query) && !dns.ReadQuery(query) {
@@ -89,7 +69,7 @@ func FuzzPlain(f *testing.F) {
 			return
 		}
 		out := make([]byte, 1232)
-		n, ok := cache.Answer(out, query, localhost)
+		n, ok := cache.Answer(out, query, dnstest.Localhost)
 		if !ok {
 			return
 		}

@@ -15,6 +15,7 @@ import (
 	"muster/catalog/dynamic"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 	"muster/metrics"
 )
 
@@ -25,9 +26,9 @@ type desk struct {
 	reg   *metrics.Registry
 }
 
-func newDesk(t *testing.T, src dns.Source, change func(*dns.Config)) (*desk, *dns.Handler) {
+func newDesk(t *testing.T, src resolve.Source, change func(*resolve.Config)) (*desk, *dns.Handler) {
 	t.Helper()
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	if change != nil {
 		change(&cfg)
 	}
@@ -50,7 +51,7 @@ func (d *desk) answer(ask string) string {
 		d.t.Fatal(err)
 	}
 	out := make([]byte, 1232)
-	n, ok := d.cache.Answer(out, query, localhost)
+	n, ok := d.cache.Answer(out, query, dnstest.Localhost)
 	if !ok {
 		return ""
 	}
@@ -100,25 +101,6 @@ func (d *desk) paths() map[string]float64 {
 	return out
 }
 
-func apply(t *testing.T, s *catalog.State, commands ...catalog.Command) {
-	t.Helper()
-	for _, c := range commands {
-		if _, err := s.Apply(s.Applied()+1, c); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-const smallWorld = `
-node n1 10.0.0.1 meta.a=1
-node n2 10.0.0.2
-service n1 web id=w1 addr=10.1.0.1 port=80
-service n2 db id=d1 addr=10.2.0.1 port=1
-service n1 far id=f1 addr=web.service.consul
-service n1 plain id=p1 port=9
-service n2 down id=x1 status=critical
-`
-
 // TestVisibleAtOnce changes one thing and asks again: the next answer shows it. Answers
 // that do not depend on it come from the cache as before.
 func TestVisibleAtOnce(t *testing.T) {
@@ -156,8 +138,8 @@ func TestVisibleAtOnce(t *testing.T) {
 		{"1.0.0.10.in-addr.arpa. PTR", "n1.node.dc1.consul.", &catalog.Register{Node: node("n1", "10.0.0.7")}, "NXDOMAIN", nil},
 		{"web.service.consul. A", "10.1.0.1", &catalog.SetKey{Key: []byte("k")}, "10.1.0.1", []string{"web.service.consul. A", "none.service.consul. A"}},
 	} {
-		s := dnstest.Catalog(t, smallWorld)
-		d, _ := newDesk(t, liveSource{s}, nil)
+		s := dnstest.Catalog(t, dnstest.SmallWorld)
+		d, _ := newDesk(t, dnstest.LiveSource{s}, nil)
 		got, path := d.ask(c.ask)
 		first, again := "miss", "hit"
 		if c.before == "NXDOMAIN" && !strings.Contains(c.ask, "PTR") {
@@ -172,7 +154,7 @@ func TestVisibleAtOnce(t *testing.T) {
 		if got, path := d.ask(c.ask); got != c.before || path != again {
 			t.Errorf("%s: again %q by %s, want %q", c.ask, got, path, c.before)
 		}
-		apply(t, s, c.change)
+		dnstest.Apply(t, s, c.change)
 		if got, _ := d.ask(c.ask); got != c.after {
 			t.Errorf("%s after %+v: %q, want %q", c.ask, c.change, got, c.after)
 		}
@@ -186,13 +168,13 @@ func TestVisibleAtOnce(t *testing.T) {
 
 // A name without healthy instances is kept as one that does not exist, until an update writes a record below it.
 func TestDenialEndsWithRecordBelow(t *testing.T) {
-	s := dnstest.Catalog(t, smallWorld)
-	d, _ := newDesk(t, liveSource{s}, nil)
+	s := dnstest.Catalog(t, dnstest.SmallWorld)
+	d, _ := newDesk(t, dnstest.LiveSource{s}, nil)
 	const ask = "down.service.consul. A"
 	if got := []string{d.answer(ask), d.answer(ask)}; got[0] != "NXDOMAIN" || got[1] != "NXDOMAIN" {
 		t.Errorf("before the update: %q", got)
 	}
-	apply(t, s, &catalog.ChangeRecords{Checked: true, Put: []dynamic.Record{{
+	dnstest.Apply(t, s, &catalog.ChangeRecords{Checked: true, Put: []dynamic.Record{{
 		ID:  dynamic.ID{Owner: dynamic.MakeName([]string{"_acme-challenge", "down", "service"}, false), Type: mdns.TypeTXT, Data: []byte("\x01x")},
 		Key: "k", Written: time.Unix(1, 0), TTL: 60,
 	}}})
@@ -204,8 +186,8 @@ func TestDenialEndsWithRecordBelow(t *testing.T) {
 // TestNothingFromBeforeAfterApply changes an address over and over while others ask. Whoever
 // asks after a change has been applied must not be told an older one.
 func TestNothingFromBeforeAfterApply(t *testing.T) {
-	s := dnstest.Catalog(t, smallWorld)
-	_, h := newDesk(t, liveSource{s}, nil)
+	s := dnstest.Catalog(t, dnstest.SmallWorld)
+	_, h := newDesk(t, dnstest.LiveSource{s}, nil)
 	var mu sync.RWMutex // of applied
 	applied := uint32(0)
 	done := make(chan struct{})
@@ -213,7 +195,7 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 	for range 4 {
 		workers.Go(func() {
 			cache, out := h.NewCacheDriver(true, 4), make([]byte, 1232)
-			query := packQuery(t, "web.service.consul.", mdns.TypeA, 0)
+			query := dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 0)
 			for {
 				select {
 				case <-done:
@@ -223,7 +205,7 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 				mu.RLock()
 				lowest := applied
 				mu.RUnlock()
-				n, ok := cache.Answer(out, query, localhost)
+				n, ok := cache.Answer(out, query, dnstest.Localhost)
 				if !ok {
 					t.Error("not answered")
 					return
@@ -238,7 +220,7 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 	for i := range uint32(3000) {
 		var a [4]byte
 		binary.BigEndian.PutUint32(a[:], 11<<24+i+1)
-		apply(t, s, &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
+		dnstest.Apply(t, s, &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 			ID: "w1", Name: "web", Address: netip.AddrFrom4(a).String(), Weights: catalog.DefaultWeights,
 		}})
 		mu.Lock()
@@ -251,12 +233,12 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 
 // TestStaleViewsAreNotKept holds that the cache keeps out of what depends on the view's age.
 func TestStaleViewsAreNotKept(t *testing.T) {
-	s := dnstest.Catalog(t, smallWorld)
-	v := dns.View{Snapshot: s.Snapshot(), Ready: true}
+	s := dnstest.Catalog(t, dnstest.SmallWorld)
+	v := resolve.View{Snapshot: s.Snapshot(), Ready: true}
 	src := &adjustable{v}
 	d, _ := newDesk(t, src, nil)
 	d.ask("web.service.consul. A")
-	for name, view := range map[string]dns.View{
+	for name, view := range map[string]resolve.View{
 		"not ready": {}, "stale": {Snapshot: v.Snapshot, Ready: true, Age: 6e9},
 	} {
 		src.View_ = view
@@ -275,13 +257,13 @@ func TestStaleViewsAreNotKept(t *testing.T) {
 	}
 }
 
-type adjustable struct{ View_ dns.View }
+type adjustable struct{ View_ resolve.View }
 
-func (a *adjustable) View() dns.View { return a.View_ }
+func (a *adjustable) View() resolve.View { return a.View_ }
 
 // TestNameServersAreDrawnAnew holds that what was drawn in a way that cannot be kept is not.
 func TestNameServersAreDrawnAnew(t *testing.T) {
-	d, _ := newDesk(t, liveSource{dnstest.Catalog(t, world+"\nnode srv2 10.0.0.2\nservice srv2 consul port=8300\n")}, nil)
+	d, _ := newDesk(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.World+"\nnode srv2 10.0.0.2\nservice srv2 consul port=8300\n")}, nil)
 	if got, path := d.ask("consul. NS"); path != "" {
 		t.Errorf("%q by %s", got, path)
 	}
@@ -296,9 +278,9 @@ func TestNameServersAreDrawnAnew(t *testing.T) {
 // TestStrangersDriveOutNothing asks for a million octets of made-up names: what is kept of
 // the catalog's own stays, and no more than the bound is kept at all.
 func TestStrangersDriveOutNothing(t *testing.T) {
-	d, h := newDesk(t, liveSource{catalogOf(t, 3000, 2)}, nil)
+	d, h := newDesk(t, dnstest.LiveSource{catalogOf(t, 3000, 2)}, nil)
 	for i := range 3000 {
-		d.cache.Answer(make([]byte, 1232), packQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), localhost)
+		d.cache.Answer(make([]byte, 1232), dnstest.PackQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
 	}
 	before, octets := d.cache.Kept()
 	if before != 3000 {
@@ -306,9 +288,9 @@ func TestStrangersDriveOutNothing(t *testing.T) {
 	}
 	out := make([]byte, 1232)
 	for i := range 20000 {
-		d.cache.Answer(out, packQuery(t, fmt.Sprintf("x%d.service.consul.", i), mdns.TypeA, 0), localhost)
-		d.cache.Answer(out, packQuery(t, fmt.Sprintf("_x%d.service.consul.", i), mdns.TypeA, 0), localhost)
-		d.cache.Answer(out, packQuery(t, fmt.Sprintf("%08x.addr.consul.", i), mdns.TypeA, 0), localhost)
+		d.cache.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("x%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
+		d.cache.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("_x%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
+		d.cache.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("%08x.addr.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
 	}
 	if now, bytes := d.cache.Kept(); now != before || bytes != octets {
 		t.Errorf("%d answers of %d octets, want %d of %d", now, bytes, before, octets)
@@ -316,13 +298,13 @@ func TestStrangersDriveOutNothing(t *testing.T) {
 
 	small := h.NewCacheDriverOf(100_000)
 	for i := range 3000 {
-		small.Answer(out, packQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), localhost)
-		small.Answer(out, packQuery(t, "s1.service.consul.", mdns.TypeA, 0), localhost) // asked all the time
+		small.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
+		small.Answer(out, dnstest.PackQuery(t, "s1.service.consul.", mdns.TypeA, 0), dnstest.Localhost) // asked all the time
 		if _, bytes := small.Kept(); bytes > 100_000 {
 			t.Fatalf("%d octets kept", bytes)
 		}
 	}
-	if n, _ := small.Kept(); n < 50 || !small.Has(packQuery(t, "s1.service.consul.", mdns.TypeA, 0)) {
+	if n, _ := small.Kept(); n < 50 || !small.Has(dnstest.PackQuery(t, "s1.service.consul.", mdns.TypeA, 0)) {
 		t.Errorf("of %d answers kept none is that to the question asked all the time", n)
 	}
 }

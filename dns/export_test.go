@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"muster/dns/dnssec"
+	"muster/dns/internal/wire"
+	"muster/dns/resolve"
 )
 
 // CacheDriver lets tests ask a worker's cache, as a worker does.
@@ -30,7 +32,7 @@ func (c CacheDriver) Answer(out, query []byte, client netip.Addr) (n int, ok boo
 func (c CacheDriver) Begin() { c.c.Begin() }
 
 func (c CacheDriver) Again(out, query []byte, client netip.Addr) (n int, ok bool) {
-	if n, ok = c.c.Answer(out, copy(out, query), client); n > UDPSize {
+	if n, ok = c.c.Answer(out, copy(out, query), client); n > wire.UDPSize {
 		copy(out, c.c.Reply(out, n))
 	}
 	return n, ok
@@ -52,7 +54,7 @@ func (c CacheDriver) Kept() (answers, bytes int) { return c.c.table.count, c.c.t
 
 // ReadQuery reports whether the slow path can read a message.
 func ReadQuery(msg []byte) bool {
-	head, ok := ReadHeader(msg)
+	head, ok := wire.ReadHeader(msg)
 	if !ok || head.Response {
 		return false
 	}
@@ -62,7 +64,7 @@ func ReadQuery(msg []byte) bool {
 
 // Whole is the slow path's reply to a query, not cut to any size.
 func Whole(h *Handler, msg []byte, udp bool) []byte {
-	head, _ := ReadHeader(msg)
+	head, _ := wire.ReadHeader(msg)
 	q, _ := readQuery(head, msg)
 	q.udp = udp
 	set := h.current.Load()
@@ -105,7 +107,7 @@ func KeptImage(c CacheDriver, query []byte) any {
 // SignedSets returns the record sets in the answer to a question that needs signatures: those that anybody can bring about, and the others.
 func SignedSets(h *Handler, name string, qtype uint16) (synthetic, known []string) {
 	set, view := h.current.Load(), h.src.View()
-	s := Signer{Resolver: set.resolver, View: view, Rand: h.rng, Get: func(of dnssec.Set) (*dnssec.Signed, error) {
+	s := resolve.Signer{Resolver: set.resolver, View: view, Rand: h.rng, Get: func(of dnssec.Set) (*dnssec.Signed, error) {
 		if of.Synthetic {
 			synthetic = append(synthetic, of.Records[0].String())
 		} else {
@@ -113,7 +115,7 @@ func SignedSets(h *Handler, name string, qtype uint16) (synthetic, known []strin
 		}
 		return &dnssec.Signed{Records: of.Records}, nil
 	}}
-	a := set.resolver.Resolve(Question{Name: name, Type: qtype, Signed: true}, view, h.rng)
+	a := set.resolver.Resolve(resolve.Question{Name: name, Type: qtype, Signed: true}, view, h.rng)
 	if err := s.Sign(name, qtype, false, &a); err != nil {
 		panic(err)
 	}
@@ -128,7 +130,7 @@ func LargeFrom(h *Handler, instances int) { h.large.minInstances = instances }
 
 // AnswerLarge has a query answered as the slow path answers one about a large service. It is not ok when that needs a decision of its own.
 func AnswerLarge(h *Handler, msg []byte, client netip.Addr, udp bool) (reply []byte, ok bool) {
-	head, _ := ReadHeader(msg)
+	head, _ := wire.ReadHeader(msg)
 	q, code := readQuery(head, msg)
 	if code != 0 {
 		return nil, false

@@ -3,10 +3,13 @@ package dns
 import (
 	"context"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/dns/resolve"
 	"muster/dns/upstream"
 )
 
@@ -16,32 +19,32 @@ func (s *settings) recurses(q *query) bool {
 }
 
 // forward answers a query outside our zones from the recursors. It returns refusal if the client may not use them.
-func (h *Handler) forward(ctx context.Context, set *settings, q *query, refusal Answer) Answer {
+func (h *Handler) forward(ctx context.Context, set *settings, q *query, refusal resolve.Answer) resolve.Answer {
 	if !set.recurses(q) {
 		if set.recursor != nil && q.msg.RecursionDesired {
-			refusal.Reason.Kind = Prohibited
+			refusal.Reason.Kind = resolve.Prohibited
 		}
 		return refusal
 	}
 	if asked, err := upstream.NewQuestion(q.question, false, false); err == nil && set.recursor.IsLoop(asked) {
-		refusal.Reason = Reason{Kind: ForwardLoop}
+		refusal.Reason = resolve.Reason{Kind: resolve.ForwardLoop}
 		return refusal
 	}
 	m, why := h.askRecursors(ctx, set, q, q.question)
 	if m == nil {
-		return Answer{Rcode: dns.RcodeServerFailure, Reason: why}
+		return resolve.Answer{Rcode: dns.RcodeServerFailure, Reason: why}
 	}
-	return Answer{
+	return resolve.Answer{
 		Rcode: m.Rcode, Answer: m.Answer, Ns: m.Ns, Extra: m.Extra,
 		Truncated: m.Truncated, Validated: m.AuthenticatedData && (q.ad || q.edns.DO),
 	}
 }
 
 // follow completes an answer whose last CNAME leaves our zones. The added records keep the recursor's TTLs.
-func (h *Handler) follow(ctx context.Context, set *settings, q *query, a Answer) Answer {
+func (h *Handler) follow(ctx context.Context, set *settings, q *query, a resolve.Answer) resolve.Answer {
 	m, why := h.askRecursors(ctx, set, q, dns.Question{Name: a.Outside, Qtype: q.question.Qtype, Qclass: dns.ClassINET})
 	if m == nil {
-		return Answer{Rcode: dns.RcodeServerFailure, Reason: why}
+		return resolve.Answer{Rcode: dns.RcodeServerFailure, Reason: why}
 	}
 	chain := chainFrom(a.Outside, q.question.Qtype, m.Answer)
 	a.Rcode, a.Truncated = m.Rcode, m.Truncated
@@ -56,7 +59,7 @@ func (h *Handler) follow(ctx context.Context, set *settings, q *query, a Answer)
 // recursor sent.
 func chainFrom(name string, qtype uint16, records []dns.RR) []dns.RR {
 	var out []dns.RR
-	for range MaxAliases {
+	for range resolve.MaxAliases {
 		next := ""
 		for _, rr := range records {
 			h := rr.Header()
@@ -98,11 +101,11 @@ func hasType(records []dns.RR, t uint16) bool {
 
 // askRecursors returns the recursors' reply, from their cache if possible. If it fails, or too many queries are
 // waiting, it returns nil and the reason.
-func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, question dns.Question) (*dns.Msg, Reason) {
+func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, question dns.Question) (*dns.Msg, resolve.Reason) {
 	asked, err := upstream.NewQuestion(question, q.edns.DO, q.msg.CheckingDisabled)
 	if err != nil {
 		h.log.Error("question cannot be put to recursors", "error", err)
-		return nil, Reason{Kind: InternalError}
+		return nil, resolve.Reason{Kind: resolve.InternalError}
 	}
 	reply, ok := set.recursor.Cached(asked)
 	if !ok {
@@ -110,28 +113,60 @@ func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, que
 		case h.forwards <- struct{}{}:
 			defer func() { <-h.forwards }()
 		default:
-			return nil, Reason{Kind: Overloaded}
+			return nil, resolve.Reason{Kind: resolve.Overloaded}
 		}
 		reply = set.recursor.Resolve(ctx, asked)
 	}
 	if err := reply.Err(); err != nil {
-		return nil, Reason{Kind: UpstreamFailed, Subject: err.Error()}
+		return nil, resolve.Reason{Kind: resolve.UpstreamFailed, Subject: err.Error()}
 	}
 	m, err := reply.Message(asked)
 	if err != nil {
 		h.log.Error("reply of a recursor cannot be handed on", "error", err)
-		return nil, Reason{Kind: InternalError}
+		return nil, resolve.Reason{Kind: resolve.InternalError}
 	}
-	return m, Reason{}
+	return m, resolve.Reason{}
 }
 
 // upstreamConfig returns the settings for the recursors, without duplicate addresses.
-func upstreamConfig(c *Config) upstream.Config {
-	u := upstream.Config{Random: c.RecursorStrategy == Random, Timeout: c.RecursorTimeout, CacheBytes: c.RecursorCache}
+func upstreamConfig(c *resolve.Config) upstream.Config {
+	u := upstream.Config{Random: c.RecursorStrategy == resolve.Random, Timeout: c.RecursorTimeout, CacheBytes: c.RecursorCache}
 	for _, r := range c.Recursors {
-		if a, err := ParseRecursor(r); err == nil && !slices.Contains(u.Addrs, a) { // the configuration is validated
+		if a, err := resolve.ParseRecursor(r); err == nil && !slices.Contains(u.Addrs, a) { // the configuration is validated
 			u.Addrs = append(u.Addrs, a)
 		}
 	}
 	return u
+}
+
+// targetWait limits the wait for the addresses of SRV targets. The reply is valid without them.
+const targetWait = 500 * time.Millisecond
+
+// addTargets asks the recursors for the addresses of SRV targets and adds them to the answer (RFC 2782). Late replies
+// are left out.
+func (h *Handler) addTargets(ctx context.Context, set *settings, q *query, a resolve.Answer, targets []string) resolve.Answer {
+	ctx, cancel := context.WithTimeout(ctx, targetWait)
+	defer cancel()
+	types := []uint16{dns.TypeA, dns.TypeAAAA}
+	found := make([][]dns.RR, len(targets)*len(types))
+	var asking sync.WaitGroup
+	for i, target := range targets {
+		for k, qtype := range types {
+			asking.Go(func() {
+				if m, _ := h.askRecursors(ctx, set, q, dns.Question{Name: target, Qtype: qtype, Qclass: dns.ClassINET}); m != nil {
+					found[i*len(types)+k] = chainFrom(target, qtype, m.Answer)
+				}
+			})
+		}
+	}
+	asking.Wait()
+	a.Extra = slices.Clip(a.Extra)
+	for _, records := range found {
+		for _, rr := range records {
+			if !slices.ContainsFunc(a.Extra, func(have dns.RR) bool { return dns.IsDuplicate(have, rr) }) {
+				a.Extra = append(a.Extra, rr)
+			}
+		}
+	}
+	return a
 }

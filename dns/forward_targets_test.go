@@ -6,8 +6,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestTargetsOutside: recursors know the addresses of host names that SRV records point to.
@@ -27,14 +27,14 @@ func TestTargetsOutside(t *testing.T) {
 			m.Answer = []mdns.RR{rr(t, q.Name+" 70 AAAA 2001:db8::1")}
 		}
 	})
-	h := newHandler(t, sourceOf(dnstest.Catalog(t, `
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, `
 node n1 10.0.0.1
 service n1 web id=1 addr=www.example.com port=1
 service n1 web id=2 addr=WWW.example.com port=2
 service n1 web id=3 addr=six.example.com port=3
 service n1 web id=4 port=4
-service n1 slow addr=silent.example.com port=5`)), func(c *dns.Config) {
-		withRecursors(u.addr)(c)
+service n1 slow addr=silent.example.com port=5`)), func(c *resolve.Config) {
+		dnstest.WithRecursors(u.addr)(c)
 		c.Records = []string{"_ldap._tcp SRV 0 5 389 six.example.com."}
 	})
 	const answer = `web.service.consul. SRV 1 1 1 www.example.com.

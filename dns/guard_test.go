@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"muster/catalog"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // guardedFleet is a service "web" of one instance on each of some nodes, all passing: "a" is 10.0.0.1 and so on.
@@ -47,13 +47,13 @@ func statuses(t *testing.T, s *catalog.State, text string) {
 }
 
 // answersOf lists who answers a name: last octets of addresses, or of SRV records targets and weights.
-func answersOf(t *testing.T, s *catalog.State, cfg dns.Config, name string, qtype uint16) string {
+func answersOf(t *testing.T, s *catalog.State, cfg resolve.Config, name string, qtype uint16) string {
 	t.Helper()
-	r, err := dns.NewResolver(cfg)
+	r, err := resolve.NewResolver(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := r.Resolve(dns.Question{Name: name, Type: qtype}, dns.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
+	a := r.Resolve(resolve.Question{Name: name, Type: qtype}, resolve.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
 	var out []string
 	for _, rr := range a.Answer {
 		switch rr := rr.(type) {
@@ -113,7 +113,7 @@ func TestGuardedAnswers(t *testing.T) {
 			if tt.ask == "" {
 				tt.ask = "web.service.consul."
 			}
-			if got := answersOf(t, s, dns.DefaultConfig(), tt.ask, mdns.TypeA); got != tt.want {
+			if got := answersOf(t, s, resolve.DefaultConfig(), tt.ask, mdns.TypeA); got != tt.want {
 				t.Errorf("%s answers %q, want %q", tt.ask, got, tt.want)
 			}
 		})
@@ -127,7 +127,7 @@ func TestLastPassing(t *testing.T) {
 	tend(t, s, 0)
 	statuses(t, s, "b c critical")
 	tend(t, s, 0)
-	if got := answersOf(t, s, dns.DefaultConfig(), "web.service.consul.", mdns.TypeA); got != "b c" {
+	if got := answersOf(t, s, resolve.DefaultConfig(), "web.service.consul.", mdns.TypeA); got != "b c" {
 		t.Errorf("answers %q", got)
 	}
 }
@@ -147,7 +147,7 @@ func TestSlowStart(t *testing.T) {
 	s := guardedFleet(t, "a b", &catalog.Guard{SlowStart: 10 * time.Second})
 	says := func(want string) {
 		t.Helper()
-		if got := answersOf(t, s, dns.DefaultConfig(), "web.service.consul.", mdns.TypeSRV); got != want {
+		if got := answersOf(t, s, resolve.DefaultConfig(), "web.service.consul.", mdns.TypeSRV); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
@@ -177,7 +177,7 @@ func TestSlowStartKeepsProportions(t *testing.T) {
 	}
 	statuses(t, s, "a critical")
 	statuses(t, s, "a passing")
-	if got := answersOf(t, s, dns.DefaultConfig(), "web.service.consul.", mdns.TypeSRV); got != "a:10 b:65535" {
+	if got := answersOf(t, s, resolve.DefaultConfig(), "web.service.consul.", mdns.TypeSRV); got != "a:10 b:65535" {
 		t.Error(got)
 	}
 }
@@ -187,16 +187,16 @@ func TestGuardsAreExplained(t *testing.T) {
 	statuses(t, s, "a b critical")
 	statuses(t, s, "c critical")
 	statuses(t, s, "b passing")
-	r, err := dns.NewResolver(dns.DefaultConfig())
+	r, err := resolve.NewResolver(resolve.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := r.Explain(dns.Question{Name: "web.service.consul.", Type: mdns.TypeA}, dns.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
+	e := r.Explain(resolve.Question{Name: "web.service.consul.", Type: mdns.TypeA}, resolve.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
 	step := e.Steps[0]
 	if b := step.Brake; b == nil || b.Failed != 2 || b.Of != 3 {
 		t.Errorf("brake %+v", b)
 	}
-	for i, want := range []dns.KeepReason{dns.ByBrake, dns.NotKept, dns.ByBrake} {
+	for i, want := range []resolve.KeepReason{resolve.ByBrake, resolve.NotKept, resolve.ByBrake} {
 		c := step.Considered[i]
 		if c.Kept != want || !c.Verdict.In() {
 			t.Errorf("%s: kept %v, %v", c.Node.Name, c.Kept, c.Verdict)
@@ -258,7 +258,7 @@ func allTo(s *catalog.Snapshot, status catalog.Status) catalog.Command {
 func TestGuardThatAsksForNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		plain, guarded := catalog.New(), catalog.New()
-		r, err := dns.NewResolver(drawConfig(t))
+		r, err := resolve.NewResolver(drawConfig(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -275,9 +275,9 @@ func TestGuardThatAsksForNothing(t *testing.T) {
 			_, _ = guarded.Apply(guarded.Applied()+1, c)
 			for _, name := range []string{"s0.service.consul.", "s1.service.consul.", "blue.s0.service.consul."} {
 				for _, qtype := range []uint16{mdns.TypeA, mdns.TypeSRV} {
-					q := dns.Question{Name: name, Type: qtype}
+					q := resolve.Question{Name: name, Type: qtype}
 					says := func(s *catalog.State) string {
-						a := r.Resolve(q, dns.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
+						a := r.Resolve(q, resolve.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
 						return fmt.Sprint(a.Rcode, a.Answer, a.Extra, a.Reason)
 					}
 					if want, got := says(plain), says(guarded); got != want {
@@ -290,7 +290,7 @@ func TestGuardThatAsksForNothing(t *testing.T) {
 }
 
 func TestLongestTTL(t *testing.T) {
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	cfg.ServiceTTL = map[string]time.Duration{"web": 30 * time.Second, "*": 5 * time.Second}
 	cfg.MaxServiceTTL = time.Minute
 	options := func(d time.Duration) *catalog.InstanceDNS { return &catalog.InstanceDNS{TTL: &d} }

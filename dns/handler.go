@@ -14,12 +14,15 @@ import (
 
 	"github.com/miekg/dns"
 
+	"muster/catalog"
 	"muster/catalog/pkg/throttle"
 	"muster/dns/balance"
 	"muster/dns/cookie"
 	"muster/dns/dnssec"
+	"muster/dns/internal/wire"
 	"muster/dns/pathmtu"
 	"muster/dns/ratelimit"
+	"muster/dns/resolve"
 	"muster/dns/upstream"
 	"muster/metrics"
 )
@@ -55,8 +58,8 @@ type Deps struct {
 
 // settings holds everything that a reload replaces. A query sees either the old or the new settings, never a mixture.
 type settings struct {
-	cfg      Config
-	resolver *Resolver
+	cfg      resolve.Config
+	resolver *resolve.Resolver
 	recursor *upstream.Resolver // nil if there is none
 	nsid     string             // hexadecimal
 	rate     *ratelimit.Limit
@@ -64,7 +67,7 @@ type settings struct {
 
 // Handler turns query messages into reply messages.
 type Handler struct {
-	src                Source
+	src                resolve.Source
 	log                *slog.Logger
 	metrics            *metrics.DNS
 	upstream           *metrics.Recursor
@@ -86,7 +89,7 @@ type Handler struct {
 }
 
 // NewHandler validates the configuration and returns a handler. It starts no goroutines.
-func NewHandler(cfg Config, src Source, deps Deps) (*Handler, error) {
+func NewHandler(cfg resolve.Config, src resolve.Source, deps Deps) (*Handler, error) {
 	if deps.Metrics == nil {
 		return nil, errors.New("dns: metrics are missing")
 	}
@@ -105,8 +108,8 @@ func NewHandler(cfg Config, src Source, deps Deps) (*Handler, error) {
 }
 
 // Reload replaces the configuration atomically. It keeps the old one if the new one is invalid.
-func (h *Handler) Reload(cfg Config) error {
-	resolver, err := NewResolver(cfg)
+func (h *Handler) Reload(cfg resolve.Config) error {
+	resolver, err := resolve.NewResolver(cfg)
 	if err != nil {
 		return err
 	}
@@ -117,7 +120,7 @@ func (h *Handler) Reload(cfg Config) error {
 	h.current.Store(&settings{
 		cfg: cfg, resolver: resolver, recursor: upstream.New(upstreamConfig(&cfg), before, h.log, h.upstream), nsid: hex.EncodeToString([]byte(cfg.NSID)),
 		rate: ratelimit.New(ratelimit.Settings{
-			Answers: cfg.RateLimit, Errors: cfg.RateLimitErrors, Size: UDPSize, Slip: cfg.RateLimitSlip, Exempt: cfg.RateLimitExempt,
+			Answers: cfg.RateLimit, Errors: cfg.RateLimitErrors, Size: wire.UDPSize, Slip: cfg.RateLimitSlip, Exempt: cfg.RateLimitExempt,
 		}, h.rates),
 	})
 	return nil
@@ -126,7 +129,7 @@ func (h *Handler) Reload(cfg Config) error {
 // ServeWire answers one query message. ctx limits the wait for recursors and other servers.
 func (h *Handler) ServeWire(ctx context.Context, w ResponseWriter, msg []byte) {
 	started := time.Now()
-	head, ok := ReadHeader(msg)
+	head, ok := wire.ReadHeader(msg)
 	if !ok || head.Response {
 		h.metrics.Dropped()
 		return
@@ -158,7 +161,7 @@ func (h *Handler) ServeWire(ctx context.Context, w ResponseWriter, msg []byte) {
 		h.log.Debug("dns reply not sent", "client", w.Client(), "error", err)
 	}
 	took := time.Since(started)
-	h.metrics.Query(metrics.Slow, r.qtype, RcodeName(r.rcode), took)
+	h.metrics.Query(metrics.Slow, r.qtype, wire.RcodeName(r.rcode), took)
 	if set.sampled(h.rng) {
 		h.logQuery(w.Client(), metrics.Slow, q, r, took)
 	}
@@ -169,12 +172,12 @@ type reply struct {
 	msg    []byte
 	rcode  int
 	qtype  string // metric label
-	reason Reason
+	reason resolve.Reason
 }
 
 // answer builds the reply to a query. If code is not NOERROR, the query was malformed and gets that code. A panic
 // becomes SERVFAIL, so that a bug does not stop the agent.
-func (h *Handler) answer(ctx context.Context, set *settings, head Header, msg []byte, q *query, code int) (r reply) {
+func (h *Handler) answer(ctx context.Context, set *settings, head wire.Header, msg []byte, q *query, code int) (r reply) {
 	defer func() {
 		if p := recover(); p != nil {
 			h.log.Error("dns reply failed", "query", hex.EncodeToString(msg), "panic", p, "stack", string(debug.Stack()))
@@ -196,20 +199,20 @@ func (h *Handler) answer(ctx context.Context, set *settings, head Header, msg []
 	m := set.compose(q, a)
 	qtype := dns.TypeToString[q.question.Qtype]
 	if a.Signed {
-		packed, err := PackSigned(m, q.limit(), q.udp)
+		packed, err := wire.PackSigned(m, q.limit(), q.udp)
 		if err != nil {
 			h.log.Error("signed dns reply does not pack", "name", q.question.Name, "type", qtype, "error", err)
 			return h.errorReply(head, msg, dns.RcodeServerFailure, qtype)
 		}
 		return reply{msg: packed, rcode: m.Rcode, qtype: qtype, reason: a.Reason}
 	}
-	packed, cut, err := Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
+	packed, cut, err := wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
 	if cut && a.Authoritative && a.Outside == "" {
 		// The dropped records were random. Resolve again so that the client's seed selects them.
 		q.stableOrder = true
 		a = h.answerQuestion(ctx, set, q)
 		m = set.compose(q, a)
-		packed, _, err = Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
+		packed, _, err = wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
 	}
 	if err != nil {
 		h.log.Error("dns reply does not pack", "name", q.question.Name, "type", qtype, "error", err)
@@ -219,31 +222,31 @@ func (h *Handler) answer(ctx context.Context, set *settings, head Header, msg []
 }
 
 // errorReply builds a reply that has only a response code.
-func (h *Handler) errorReply(head Header, msg []byte, rcode int, qtype string) reply {
+func (h *Handler) errorReply(head wire.Header, msg []byte, rcode int, qtype string) reply {
 	packed, err := head.ErrorReply(msg, rcode).Pack()
 	if err != nil {
 		panic("dns: a bare header does not pack: " + err.Error())
 	}
 	r := reply{msg: packed, rcode: rcode, qtype: qtype}
 	if rcode == dns.RcodeServerFailure {
-		r.reason.Kind = InternalError
+		r.reason.Kind = resolve.InternalError
 	}
 	return r
 }
 
 // answerQuestion finds the answer to a well-formed query. A panic becomes SERVFAIL with an extended error, so that it
 // cannot look like a missing name.
-func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (a Answer) {
+func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (a resolve.Answer) {
 	defer func() {
 		if p := recover(); p != nil {
 			h.log.Error("dns question failed", "name", q.question.Name, "type", q.question.Qtype, "panic", p, "stack", string(debug.Stack()))
-			a = Failed(InternalError)
+			a = resolve.Failed(resolve.InternalError)
 		}
 	}()
 	if early, done := set.earlyAnswer(q); done {
 		return early
 	}
-	view, question := h.src.View(), Question{
+	view, question := h.src.View(), resolve.Question{
 		Name: q.question.Name, Type: q.question.Qtype, UDP: q.udp, NoEDNS: !q.edns.Present, Client: q.origin(),
 		Seed: balance.ClientSeed(q.origin(), time.Now().Unix()), StableOrder: q.stableOrder,
 	}
@@ -253,7 +256,7 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 		a = set.resolver.Resolve(question, view, h.rng)
 	}
 	switch {
-	case a.Reason.Kind == NotInZone:
+	case a.Reason.Kind == resolve.NotInZone:
 		return h.forward(ctx, set, q, a)
 	case a.Outside != "" && set.recurses(q):
 		return h.follow(ctx, set, q, a)
@@ -267,33 +270,33 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 }
 
 // earlyAnswer answers the queries that need no catalog.
-func (s *settings) earlyAnswer(q *query) (Answer, bool) {
+func (s *settings) earlyAnswer(q *query) (resolve.Answer, bool) {
 	switch {
 	case q.edns.Version > 0:
-		return Answer{Rcode: dns.RcodeBadVers}, true
+		return resolve.Answer{Rcode: dns.RcodeBadVers}, true
 	case q.edns.Malformed:
-		return Answer{Rcode: dns.RcodeFormatError}, true
+		return resolve.Answer{Rcode: dns.RcodeFormatError}, true
 	case q.empty() && q.cookie == cookie.Bad:
-		return Answer{Rcode: dns.RcodeBadCookie}, true
+		return resolve.Answer{Rcode: dns.RcodeBadCookie}, true
 	case q.empty():
-		return Answer{}, true
+		return resolve.Answer{}, true
 	case q.question.Qclass == dns.ClassCHAOS:
 		return s.chaos(q.question), true
 	case q.question.Qclass != dns.ClassINET:
-		return Answer{Rcode: dns.RcodeRefused, Reason: Reason{Kind: ClassRefused}}, true
+		return resolve.Answer{Rcode: dns.RcodeRefused, Reason: resolve.Reason{Kind: resolve.ClassRefused}}, true
 	}
 	return refuseType(q.question.Qtype)
 }
 
 // refuseType rejects query types that no name can have.
-func refuseType(qtype uint16) (Answer, bool) {
+func refuseType(qtype uint16) (resolve.Answer, bool) {
 	switch qtype {
 	case dns.TypeNone, dns.TypeOPT, dns.TypeTSIG:
-		return Answer{Rcode: dns.RcodeFormatError}, true
+		return resolve.Answer{Rcode: dns.RcodeFormatError}, true
 	case dns.TypeAXFR, dns.TypeIXFR, dns.TypeMAILA, dns.TypeMAILB, dns.TypeTKEY:
-		return Answer{Rcode: dns.RcodeRefused, Reason: Reason{Kind: TypeRefused}}, true
+		return resolve.Answer{Rcode: dns.RcodeRefused, Reason: resolve.Reason{Kind: resolve.TypeRefused}}, true
 	}
-	return Answer{}, false
+	return resolve.Answer{}, false
 }
 
 // offersRecursion reports whether a client may use the recursors.
@@ -302,15 +305,15 @@ func (s *settings) offersRecursion(client netip.Addr) bool {
 }
 
 // udpSize returns the size limit of a UDP reply to a client.
-func (s *settings) udpSize(e EDNS, client netip.Addr) int {
-	if e.Present && e.Size > UDPSize && contains(s.cfg.UnfragmentedNetworks, client) {
+func (s *settings) udpSize(e wire.EDNS, client netip.Addr) int {
+	if e.Present && e.Size > wire.UDPSize && contains(s.cfg.UnfragmentedNetworks, client) {
 		return int(e.Size)
 	}
 	return e.UDPLimit()
 }
 
 // compose builds the reply message for an answer. The OPT record comes last.
-func (s *settings) compose(q *query, a Answer) *dns.Msg {
+func (s *settings) compose(q *query, a resolve.Answer) *dns.Msg {
 	m := &dns.Msg{
 		MsgHdr: dns.MsgHdr{
 			Id: q.msg.Id, Response: true, Authoritative: a.Authoritative, Rcode: a.Rcode,
@@ -321,7 +324,7 @@ func (s *settings) compose(q *query, a Answer) *dns.Msg {
 		Question: q.msg.Question,
 		Answer:   a.Answer, Ns: a.Ns, Extra: a.Extra,
 	}
-	own := ReplyOptions{NSID: s.nsid, Cookie: q.cookies, Personal: a.Personal, Errors: a.ExtendedErrors(contains(s.cfg.ExplainNetworks, q.client))}
+	own := wire.ReplyOptions{NSID: s.nsid, Cookie: q.cookies, Personal: a.Personal, Errors: a.ExtendedErrors(contains(s.cfg.ExplainNetworks, q.client))}
 	if !q.udp {
 		own.Idle = s.cfg.Limits.Idle
 	}
@@ -340,4 +343,87 @@ func contains(networks []netip.Prefix, a netip.Addr) bool {
 		}
 	}
 	return false
+}
+
+// chaos answers the class CH names that identify this server (RFC 4892), if they are enabled.
+func (s *settings) chaos(q dns.Question) resolve.Answer {
+	refused := resolve.Answer{Rcode: dns.RcodeRefused, Reason: resolve.Reason{Kind: resolve.ClassRefused}}
+	if !s.cfg.EnableChaos {
+		return refused
+	}
+	text := ""
+	switch catalog.Fold(q.Name) {
+	case "version.bind.":
+		text = s.cfg.Version
+	case "id.server.":
+		text = s.cfg.NSID
+	}
+	if text == "" {
+		return refused
+	}
+	a := resolve.Answer{Authoritative: true}
+	if q.Qtype == dns.TypeTXT || q.Qtype == dns.TypeANY {
+		hdr := dns.RR_Header{Name: q.Name, Rrtype: dns.TypeTXT, Class: dns.ClassCHAOS}
+		a.Answer = []dns.RR{&dns.TXT{Hdr: hdr, Txt: wire.TXTStrings(text)}}
+	}
+	return a
+}
+
+// Explain returns the answer that an EDNS client on loopback would get now, and why. It asks no recursor.
+func (h *Handler) Explain(question resolve.Question) resolve.Explanation {
+	set := h.current.Load()
+	e := set.resolver.Explain(question, h.src.View(), h.rng)
+	q, code := queryOf(question)
+	if code != dns.RcodeSuccess {
+		e.Answer, e.Steps = resolve.Answer{Rcode: code}, nil
+		return e
+	}
+	if early, done := set.earlyAnswer(q); done {
+		e.Answer, e.Steps = early, nil
+	}
+	if set.recursor != nil && (e.Answer.Reason.Kind == resolve.NotInZone || e.Answer.Outside != "") {
+		e.Recursors = set.cfg.Recursors
+	}
+	m := set.compose(q, e.Answer)
+	msg, _, err := wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
+	if err != nil {
+		e.Answer = resolve.Failed(resolve.InternalError)
+		return e
+	}
+	e.Message = resolve.Message{Limit: q.limit(), Size: len(msg), Sent: len(m.Answer), Truncated: m.Truncated}
+	return e
+}
+
+// queryOf returns the query that a client on loopback would send for a question. A code other than NOERROR means that
+// the query would be malformed.
+func queryOf(question resolve.Question) (*query, int) {
+	m := new(dns.Msg)
+	m.SetQuestion(question.Name, question.Type)
+	m.Extra = []dns.RR{wire.NewOPT(false)}
+	msg, err := m.Pack()
+	if err != nil {
+		return nil, dns.RcodeFormatError
+	}
+	head, _ := wire.ReadHeader(msg)
+	q, code := readQuery(head, msg)
+	if code == dns.RcodeSuccess {
+		q.client, q.udp, q.size = netip.IPv6Loopback(), question.UDP, wire.UDPSize
+	}
+	return q, code
+}
+
+// sampled reports whether to log a query. The sample is random, so that periodic queries cannot always escape it.
+func (s *settings) sampled(rng *rand.Rand) bool {
+	n := s.cfg.QueryLog
+	return n > 0 && (n == 1 || rng.IntN(n) == 0)
+}
+
+// logQuery writes a line of the query log. q is nil for a malformed query.
+func (h *Handler) logQuery(client netip.Addr, path metrics.Path, q *query, r reply, took time.Duration) {
+	var question dns.Question
+	if q != nil {
+		question = q.question
+	}
+	h.log.Info("dns query", "client", client.Unmap(), "name", question.Name, "type", dns.Type(question.Qtype).String(),
+		"rcode", wire.RcodeName(r.rcode), "path", string(path), "took", took, "reason", r.reason.String())
 }

@@ -36,11 +36,11 @@ func BenchmarkLarge(b *testing.B) {
 	state := largeCatalog(b, 20000)
 	for _, udp := range []bool{false, true} {
 		for _, qtype := range []uint16{mdns.TypeSRV, mdns.TypeA, mdns.TypeAAAA} {
-			h := newHandler(b, liveSource{state}, nil)
+			h := dnstest.NewHandler(b, dnstest.LiveSource{state}, nil)
 			cache, out := h.NewCacheDriver(udp, 1), make([]byte, mdns.MaxMsgSize)
-			query := packQuery(b, "large.service.consul.", qtype, 1232)
+			query := dnstest.PackQuery(b, "large.service.consul.", qtype, 1232)
 			ask := func() {
-				if _, ok := cache.Answer(out, query, localhost); !ok {
+				if _, ok := cache.Answer(out, query, dnstest.Localhost); !ok {
 					dnstest.Exchange(h, query, udp)
 				}
 			}

@@ -23,12 +23,12 @@ import (
 // TestLargeOverTCP: the cache answers for services of every size, also where additional records have targets that no compression
 // pointer reaches. A client has the same records from it as on the slow path, and each additional record belongs to one of them.
 func TestLargeOverTCP(t *testing.T) {
-	state := largeCatalogOf(t, 300, 450, 800, 2500)
+	state := dnstest.LargeCatalogOf(t, 300, 450, 800, 2500)
 	for _, size := range []int{300, 450, 800, 2500} {
 		for _, qtype := range []uint16{mdns.TypeSRV, mdns.TypeA, mdns.TypeAAAA} {
-			h, alone := newHandler(t, liveSource{state}, nil), newHandler(t, liveSource{state}, nil)
+			h, alone := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil), dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
 			dns.LargeFrom(alone, math.MaxInt)
-			query := packQuery(t, fmt.Sprintf("s%d.service.consul.", size), qtype, 1232)
+			query := dnstest.PackQuery(t, fmt.Sprintf("s%d.service.consul.", size), qtype, 1232)
 			client := netip.MustParseAddr("10.0.0.7")
 			out := make([]byte, mdns.MaxMsgSize)
 			n, ok := h.NewCacheDriver(false, 1).Answer(out, query, client)
@@ -63,9 +63,9 @@ func TestLargeOverTCP(t *testing.T) {
 // TestLargeOnce: an answer about a large service is made once for all workers and for queries with options, and anew after a change.
 func TestLargeOnce(t *testing.T) {
 	state := largeCatalog(t, 600)
-	h := newHandler(t, liveSource{state}, nil)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
 	caches := []dns.CacheDriver{h.NewCacheDriver(false, 2), h.NewCacheDriver(false, 2), h.NewCacheDriver(true, 1)}
-	query, out := packQuery(t, "large.service.consul.", mdns.TypeA, 1232), make([]byte, mdns.MaxMsgSize)
+	query, out := dnstest.PackQuery(t, "large.service.consul.", mdns.TypeA, 1232), make([]byte, mdns.MaxMsgSize)
 	cookie := new(mdns.Msg).SetQuestion("large.service.consul.", mdns.TypeA)
 	cookie.SetEdns0(1232, false)
 	cookie.IsEdns0().Option = []mdns.EDNS0{&mdns.EDNS0_COOKIE{Code: mdns.EDNS0COOKIE, Cookie: "0123456789abcdef"}}
@@ -76,11 +76,11 @@ func TestLargeOnce(t *testing.T) {
 	for round := range 4 {
 		want := 600 - round%2
 		if round > 0 {
-			if _, ok := caches[0].Answer(out, query, localhost); !ok { // which would mean that it did not see the change
+			if _, ok := caches[0].Answer(out, query, dnstest.Localhost); !ok { // which would mean that it did not see the change
 				t.Fatalf("round %d: nothing is kept", round)
 			}
 			change(t, state, round-1)
-			if _, ok := caches[0].Answer(out, query, localhost); ok {
+			if _, ok := caches[0].Answer(out, query, dnstest.Localhost); ok {
 				t.Errorf("round %d: a worker makes a large answer anew", round)
 			}
 		}
@@ -89,7 +89,7 @@ func TestLargeOnce(t *testing.T) {
 			t.Fatalf("round %d: %v, %d records and options %v, want %d records and a cookie", round, err, len(m.Answer), m.IsEdns0().Option, want)
 		}
 		for i, c := range caches {
-			if _, ok := c.Answer(out, query, localhost); !ok {
+			if _, ok := c.Answer(out, query, dnstest.Localhost); !ok {
 				t.Fatalf("round %d, worker %d: not from the cache", round, i)
 			}
 			if dns.KeptWire(c, query) != dns.KeptWire(caches[0], query) {
@@ -104,7 +104,7 @@ func TestLargeOnce(t *testing.T) {
 func TestLargePatched(t *testing.T) {
 	const instances = 3600
 	state := largeCatalog(t, instances)
-	h := newHandler(t, liveSource{state}, nil)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
 	patched := dns.CheckPatches(h, func(what string) { t.Fatalf("%.2000s", what) })
 	rng := rand.New(rand.NewPCG(1, 2))
 	const rounds = 60
@@ -132,7 +132,7 @@ func TestLargePatched(t *testing.T) {
 			}
 		}
 		for _, qtype := range []uint16{mdns.TypeA, mdns.TypeAAAA, mdns.TypeSRV} {
-			if _, ok := dns.AnswerLarge(h, packQuery(t, "large.service.consul.", qtype, 1232), localhost, false); !ok {
+			if _, ok := dns.AnswerLarge(h, dnstest.PackQuery(t, "large.service.consul.", qtype, 1232), dnstest.Localhost, false); !ok {
 				t.Fatal("not answered")
 			}
 		}
@@ -146,8 +146,8 @@ func TestLargePatched(t *testing.T) {
 // before the question.
 func TestLargeWhileChanging(t *testing.T) {
 	state := largeCatalog(t, 600)
-	h := newHandler(t, liveSource{state}, nil)
-	query := packQuery(t, "large.service.consul.", mdns.TypeA, 1232)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
+	query := dnstest.PackQuery(t, "large.service.consul.", mdns.TypeA, 1232)
 	first := netip.MustParseAddr("10.1.0.0").AsSlice()
 	var begun, applied, checked atomic.Int64 // changes; after an odd number of them the first instance is down
 	stop := make(chan struct{})
@@ -162,7 +162,7 @@ func TestLargeWhileChanging(t *testing.T) {
 				default:
 				}
 				before := applied.Load()
-				n, ok := cache.Answer(out, query, localhost)
+				n, ok := cache.Answer(out, query, dnstest.Localhost)
 				reply := out[:n]
 				if !ok || i == 3 {
 					reply = dnstest.Exchange(h, query, false)

@@ -14,18 +14,18 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog/pkg/testwait"
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestMatrix puts every shape to a server through its sockets. Zero deviations are allowed.
 func TestMatrix(t *testing.T) {
 	var catalog strings.Builder
-	catalog.WriteString(world)
+	catalog.WriteString(dnstest.World)
 	for i := range 100 {
 		fmt.Fprintf(&catalog, "service n1 big id=big-%d addr=10.20.0.%d\n", i, i+1)
 	}
-	s, _ := startServer(t, sourceOf(dnstest.Catalog(t, catalog.String())), func(c *dns.Config) { c.NSID = "srv1" })
+	s, _ := dnstest.StartServer(t, dnstest.SourceOf(dnstest.Catalog(t, catalog.String())), func(c *resolve.Config) { c.NSID = "srv1" })
 	for _, network := range []string{"udp", "tcp"} {
 		conn, err := net.Dial(network, s.Addrs()[0].String())
 		if err != nil {

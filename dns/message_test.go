@@ -11,12 +11,13 @@ import (
 
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 const webA = "web.service.consul. A 10.1.0.1\nweb.service.consul. A 10.1.0.2"
 
 func TestFlagsAndRefusals(t *testing.T) {
-	state := dnstest.Catalog(t, world)
+	state := dnstest.Catalog(t, dnstest.World)
 	var cases []dnstest.Case
 	for _, tcp := range []bool{false, true} {
 		for _, c := range []dnstest.Case{
@@ -26,7 +27,7 @@ func TestFlagsAndRefusals(t *testing.T) {
 				EDE: "20 not in a zone of this server"},
 			{Name: "root", Ask: ". NS", Rcode: "REFUSED", Flags: "-"},
 			{Name: "no text for strangers", Ask: "nope.service.consul. A", From: "203.0.113.9", EDNS: "1232", Rcode: "NXDOMAIN",
-				Ns: soa("consul.", "consul.", state), EDE: "0"},
+				Ns: dnstest.SOA("consul.", "consul.", state), EDE: "0"},
 			{Name: "class CH", Ask: "web.service.consul. A CH", Rcode: "REFUSED", Flags: "-", EDNS: "1232", EDE: "21 only class IN is served"},
 			{Name: "class ANY", Ask: "web.service.consul. A ANY", Rcode: "REFUSED", Flags: "-"},
 			{Name: "class HS", Ask: "web.service.consul. A HS", Rcode: "REFUSED", Flags: "-"},
@@ -40,11 +41,11 @@ func TestFlagsAndRefusals(t *testing.T) {
 			cases = append(cases, c)
 		}
 	}
-	dnstest.Run(t, newHandler(t, sourceOf(state), nil), cases)
+	dnstest.Run(t, dnstest.NewHandler(t, dnstest.SourceOf(state), nil), cases)
 }
 
 func TestChaos(t *testing.T) {
-	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) {
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) {
 		c.EnableChaos, c.Version, c.NSID = true, "muster 1", "srv1"
 	})
 	dnstest.Run(t, h, []dnstest.Case{
@@ -56,7 +57,7 @@ func TestChaos(t *testing.T) {
 }
 
 func TestEDNS(t *testing.T) {
-	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) { c.NSID = "srv1" })
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) { c.NSID = "srv1" })
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "web.service.consul. A", EDNS: "4096 v=1", Rcode: "BADVERS", Flags: "-"},
 		{Ask: "web.service.consul. A", EDNS: "4096 unknown", Answer: webA},
@@ -91,7 +92,7 @@ func TestEDNS(t *testing.T) {
 
 // TestBareReplies holds what is answered to messages that cannot be read.
 func TestBareReplies(t *testing.T) {
-	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), nil)
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	question := "03776562" + "0773657276696365" + "06636f6e73756c" + "00" + "0001" + "0001" // web.service.consul. A IN
 	opt := "00" + "0029" + "04d0" + "00000000" + "0000"
 	for name, c := range map[string]struct{ send, want string }{
@@ -125,10 +126,10 @@ func TestBareReplies(t *testing.T) {
 }
 
 func TestViews(t *testing.T) {
-	state := dnstest.Catalog(t, world)
-	consul := soa("consul.", "consul.", state)
-	view := func(ready bool, age time.Duration) fixedSource {
-		return fixedSource{Snapshot: state.Snapshot(), Ready: ready, Age: age}
+	state := dnstest.Catalog(t, dnstest.World)
+	consul := dnstest.SOA("consul.", "consul.", state)
+	view := func(ready bool, age time.Duration) dnstest.FixedSource {
+		return dnstest.FixedSource{Snapshot: state.Snapshot(), Ready: ready, Age: age}
 	}
 	servfail := func(ede string) []dnstest.Case {
 		var out []dnstest.Case
@@ -139,27 +140,79 @@ func TestViews(t *testing.T) {
 	}
 	notReady := servfail("14 the catalog is not loaded yet")
 	tooStale := servfail("22 no contact with a server for longer than stale data may be used")
-	dnstest.Run(t, newHandler(t, fixedSource{}, nil), append(notReady,
+	dnstest.Run(t, dnstest.NewHandler(t, dnstest.FixedSource{}, nil), append(notReady,
 		dnstest.Case{Ask: "example.com. A", Rcode: "REFUSED", Flags: "-"}))
-	dnstest.Run(t, newHandler(t, view(true, 5*time.Second), nil), []dnstest.Case{
+	dnstest.Run(t, dnstest.NewHandler(t, view(true, 5*time.Second), nil), []dnstest.Case{
 		{Ask: "web.service.consul. A", EDNS: "1232", Answer: webA}})
-	dnstest.Run(t, newHandler(t, view(true, time.Hour), nil), []dnstest.Case{
+	dnstest.Run(t, dnstest.NewHandler(t, view(true, time.Hour), nil), []dnstest.Case{
 		{Ask: "web.service.consul. A", EDNS: "1232", Answer: webA, EDE: "3"},
 		{Ask: "web.service.consul. A", Answer: webA},
 		{Ask: "nope.service.consul. A", EDNS: "1232", Rcode: "NXDOMAIN", Ns: consul, EDE: `19; 0 no service "nope"`},
 		{Ask: "web.service.consul. AAAA", EDNS: "1232", Ns: consul, EDE: `3; 0 the name has only addresses of the other family`},
 	})
-	dnstest.Run(t, newHandler(t, view(true, time.Hour), func(c *dns.Config) { c.MaxStale = time.Minute }), tooStale)
-	dnstest.Run(t, newHandler(t, view(true, 6*time.Second), func(c *dns.Config) { c.AllowStale = false }), tooStale)
+	dnstest.Run(t, dnstest.NewHandler(t, view(true, time.Hour), func(c *resolve.Config) { c.MaxStale = time.Minute }), tooStale)
+	dnstest.Run(t, dnstest.NewHandler(t, view(true, 6*time.Second), func(c *resolve.Config) { c.AllowStale = false }), tooStale)
 }
 
 // panics is a source that is broken.
 type panics struct{}
 
-func (panics) View() dns.View { panic("broken") }
+func (panics) View() resolve.View { panic("broken") }
 
 func TestInternalErrorIsServfail(t *testing.T) {
-	dnstest.Run(t, newHandler(t, panics{}, nil), []dnstest.Case{
+	dnstest.Run(t, dnstest.NewHandler(t, panics{}, nil), []dnstest.Case{
 		{Ask: "web.service.consul. A", EDNS: "1232", Rcode: "SERVFAIL", Flags: "-", EDE: "0 internal error"},
 	})
+}
+
+// TestDesignated asks how else this agent can be asked. Recursors never hear of it: there is none at that address.
+func TestDesignated(t *testing.T) {
+	base := dnstest.SourceOf(dnstest.Catalog(t, dnstest.World))
+	for name, change := range map[string]func(*resolve.Config){
+		"all": func(c *resolve.Config) {
+			c.TLSAddrs, c.HTTPSAddrs, c.QUICAddrs = []string{"0.0.0.0:853"}, []string{"0.0.0.0:443"}, []string{"0.0.0.0:853"}
+		},
+		"one":  func(c *resolve.Config) { c.TLSAddrs = []string{"0.0.0.0:853"} },
+		"none": nil,
+	} {
+		h := dnstest.NewHandler(t, base, func(c *resolve.Config) {
+			c.Node, c.Recursors = "n1", []string{"127.0.0.1:1"}
+			if change != nil {
+				change(c)
+			}
+		})
+		for question, want := range map[string]string{
+			"_dns.resolver.arpa. SVCB": map[string]string{
+				"all": `NOERROR 1 n1.node.dc1.consul. alpn="dot" port="853"; 2 n1.node.dc1.consul. alpn="h2" port="443" dohpath="/dns-query{?dns}"; 3 n1.node.dc1.consul. alpn="doq" port="853"; 2 more`,
+				"one": `NOERROR 1 n1.node.dc1.consul. alpn="dot" port="853"; 2 more`, "none": "NOERROR SOA",
+			}[name],
+			"_dns.resolver.arpa. A": "NOERROR SOA", "resolver.arpa. A": "NOERROR SOA",
+			"x.resolver.arpa. SVCB": "NXDOMAIN SOA", "x._dns.resolver.arpa. SVCB": "NXDOMAIN SOA",
+		} {
+			qname, qtype, _ := strings.Cut(question, " ")
+			m := new(mdns.Msg)
+			m.SetQuestion(qname, mdns.StringToType[qtype])
+			msg, err := m.Pack()
+			if err != nil {
+				t.Fatal(err)
+			}
+			reply := new(mdns.Msg)
+			if err := reply.Unpack(dns.Whole(h, msg, false)); err != nil {
+				t.Fatal(err)
+			}
+			got := mdns.RcodeToString[reply.Rcode]
+			for i, rr := range reply.Answer {
+				got += strings.Repeat(";", min(i, 1)) + " " + strings.TrimPrefix(rr.String(), rr.Header().String())
+			}
+			if len(reply.Ns) > 0 {
+				got += " " + mdns.TypeToString[reply.Ns[0].Header().Rrtype]
+			}
+			if len(reply.Extra) > 0 {
+				got += "; " + string(rune('0'+len(reply.Extra))) + " more"
+			}
+			if got != want {
+				t.Errorf("%s, %s: %s, want %s", name, question, got, want)
+			}
+		}
+	}
 }

@@ -14,8 +14,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestMutations damages good messages in every way that comes to mind and holds of each reply what
@@ -25,9 +25,9 @@ func TestMutations(t *testing.T) {
 		Seed, Messages, Fast, Replies, NoError, Refused, Unreadable int
 		Verdict                                                     string
 	}{Seed: setting(t, "MUSTER_DNS_SEED", 1), Messages: setting(t, "MUSTER_DNS_MUTATIONS", 50_000), Verdict: "failed"}
-	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) {
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) {
 		c.EnableChaos, c.NSID, c.Version = true, "srv1", "1"
-		c.ReverseNetworks, c.ServiceMetaTXT = prefixes("10.0.0.0/8"), []string{"*"}
+		c.ReverseNetworks, c.ServiceMetaTXT = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, []string{"*"}
 	})
 	seeds, loopback := goodMessages(t), netip.MustParseAddr("127.0.0.1")
 	var mu sync.Mutex

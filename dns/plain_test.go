@@ -15,10 +15,11 @@ import (
 	"muster/catalog/dynamic"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // zoneOf returns the records of a zone as text, with names in lower case.
-func zoneOf(t testing.TB, z *dns.ExportedZone, s *catalog.Snapshot) map[string]mdns.RR {
+func zoneOf(t testing.TB, z *resolve.ExportedZone, s *catalog.Snapshot) map[string]mdns.RR {
 	t.Helper()
 	out := map[string]mdns.RR{}
 	z.Records(s, func(rr mdns.RR) bool {
@@ -43,11 +44,11 @@ service n1 web id=web-2 addr=10.1.0.2 port=81 status=critical
 service n1 far addr=www.example.com port=8
 service n1 own addr=10.1.0.3 port=9
 service n1 taken port=10`)
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	cfg.AltDomain, cfg.Records = "corp", []string{"www CNAME web.service", "taken.service A 192.0.2.1"}
 	cfg.ReverseNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	cfg.Transfer.NameServers = []string{"ns1.example.org", "n1.node.consul", "n9.node.consul"}
-	p, err := dns.NewZoneExporter(cfg)
+	p, err := resolve.NewZoneExporter(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +139,7 @@ func TestPlainZoneIsWhatIsAnswered(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		cfg := drawConfig(rt)
 		cfg.ARecordLimit, cfg.UDPAnswerLimit, cfg.PreferLocal, cfg.SortByRTT = 0, 0, false, false
-		p, err := dns.NewZoneExporter(cfg)
+		p, err := resolve.NewZoneExporter(cfg)
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -165,7 +166,7 @@ func TestPlainZoneIsWhatIsAnswered(t *testing.T) {
 		for range rapid.IntRange(1, 12).Draw(rt, "later changes") {
 			change()
 		}
-		h, err := dns.NewHandler(cfg, liveSource{state}, newDeps())
+		h, err := dns.NewHandler(cfg, dnstest.LiveSource{state}, dnstest.NewDeps())
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -229,7 +230,7 @@ func compareWithAnswers(t *rapid.T, h *dns.Handler, zone map[string]mdns.RR) {
 
 // Two instances share an address, and one is removed. The address keeps its name, because the other is still answered, with a warning.
 func TestDifferenceKeepsASharedAddress(t *testing.T) {
-	p, err := dns.NewZoneExporter(dns.DefaultConfig())
+	p, err := resolve.NewZoneExporter(resolve.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,7 +260,7 @@ func TestDifferenceKeepsASharedAddress(t *testing.T) {
 	}
 }
 
-func compareWithDifference(t testing.TB, rt *rapid.T, z *dns.ExportedZone, steps []catalog.ZoneStep, now *catalog.Snapshot) {
+func compareWithDifference(t testing.TB, rt *rapid.T, z *resolve.ExportedZone, steps []catalog.ZoneStep, now *catalog.Snapshot) {
 	var parts catalog.ZoneParts
 	for _, s := range steps[1:] {
 		parts.Add(s.Parts)

@@ -13,6 +13,7 @@ import (
 	"muster/catalog"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // coordinate is so many milliseconds from the middle.
@@ -59,9 +60,9 @@ func spread(t testing.TB, text string) *catalog.State {
 // lastOctets asks and returns the last octets of the addresses or targets answered, in their order.
 func lastOctets(t *testing.T, h *dns.Handler, qtype uint16) string {
 	t.Helper()
-	w := &dnstest.Writer{From: localhost, OverUDP: true}
+	w := &dnstest.Writer{From: dnstest.Localhost, OverUDP: true}
 	m := new(mdns.Msg)
-	if err := m.Unpack(exchange(w, h, packQuery(t, "web.service.consul.", qtype, 0))); err != nil {
+	if err := m.Unpack(exchange(w, h, dnstest.PackQuery(t, "web.service.consul.", qtype, 0))); err != nil {
 		t.Fatal(err)
 	}
 	var out []string
@@ -88,19 +89,19 @@ n7 eu/b -40 warning  -`
 func TestSortByRTT(t *testing.T) {
 	s := spread(t, places)
 	for limit, want := range map[int]string{0: "1 3 4 2 7 5", 2: "1 3"} {
-		h := newHandler(t, liveSource{s}, func(c *dns.Config) { c.SortByRTT, c.Node, c.UDPAnswerLimit = true, "me", limit })
+		h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(c *resolve.Config) { c.SortByRTT, c.Node, c.UDPAnswerLimit = true, "me", limit })
 		for _, qtype := range []uint16{mdns.TypeA, mdns.TypeSRV} {
 			if got := lastOctets(t, h, qtype); got != want {
 				t.Errorf("limit %d, %s: %s, want %s", limit, mdns.TypeToString[qtype], got, want)
 			}
 		}
 	}
-	h := newHandler(t, liveSource{s}, func(c *dns.Config) { c.SortByRTT, c.Node = true, "n7" })
+	h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(c *resolve.Config) { c.SortByRTT, c.Node = true, "n7" })
 	if got := lastOctets(t, h, mdns.TypeA); got != "7 1 3 4 2 5" {
 		t.Errorf("from n7: %s", got)
 	}
 	ranked := spread(t, "me eu/a 0 passing 2\nn2 eu/a 30 passing 1\nn3 eu/a 20 passing 2\nn4 eu/a 40 passing 1")
-	h = newHandler(t, liveSource{ranked}, func(c *dns.Config) { c.SortByRTT, c.Node = true, "me" })
+	h = dnstest.NewHandler(t, dnstest.LiveSource{ranked}, func(c *resolve.Config) { c.SortByRTT, c.Node = true, "me" })
 	if got := lastOctets(t, h, mdns.TypeSRV); got != "2 4 1 3" {
 		t.Errorf("priorities come first: %s", got)
 	}
@@ -122,7 +123,7 @@ func TestPreferLocal(t *testing.T) {
 		{"a warning does not count", "me - 0 passing -\nn2 eu/a 9 warning -\nn3 eu/b 5 passing -", "eu/a", 1, "2 3"},
 		{"each priority by itself", "me us/a 0 passing 1\nn2 us/a 1 passing 1\nn3 eu/a 2 passing 2\nn4 us/a 3 passing 2", "eu/a", 1, "1 2 3"},
 	} {
-		h := newHandler(t, liveSource{spread(t, c.world)}, func(cfg *dns.Config) {
+		h := dnstest.NewHandler(t, dnstest.LiveSource{spread(t, c.world)}, func(cfg *resolve.Config) {
 			cfg.SortByRTT, cfg.Node, cfg.PreferLocal, cfg.PreferLocalMin = true, "me", true, c.min
 			cfg.Locality.Region, cfg.Locality.Zone, _ = strings.Cut(c.zone, "/")
 		})
@@ -139,13 +140,13 @@ func TestPreferLocalByFamily(t *testing.T) {
 	s := spread(t, places)
 	do(t, s, &catalog.Register{Node: catalog.Node{Name: "n3"}, SkipNodeUpdate: true,
 		Instance: &catalog.Instance{ID: "six", Name: "web", Address: "2001:db8::1", Weights: catalog.DefaultWeights}})
-	h := newHandler(t, liveSource{s}, func(c *dns.Config) { c.PreferLocal, c.Locality = true, catalog.Locality{Region: "eu", Zone: "a"} })
+	h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(c *resolve.Config) { c.PreferLocal, c.Locality = true, catalog.Locality{Region: "eu", Zone: "a"} })
 	dnstest.Run(t, h, []dnstest.Case{{Ask: "web.service.consul. AAAA", Answer: "web.service.consul. AAAA 2001:db8::1"}})
 }
 
 // Nothing changes while both are off, whatever is known of distances.
 func TestPreferenceIsOff(t *testing.T) {
-	h := newHandler(t, liveSource{spread(t, places)}, func(c *dns.Config) { c.Node, c.Locality = "me", catalog.Locality{Region: "eu", Zone: "a"} })
+	h := dnstest.NewHandler(t, dnstest.LiveSource{spread(t, places)}, func(c *resolve.Config) { c.Node, c.Locality = "me", catalog.Locality{Region: "eu", Zone: "a"} })
 	orders := map[string]bool{}
 	for range 100 {
 		got := lastOctets(t, h, mdns.TypeA)
@@ -169,10 +170,10 @@ func TestCacheKeepsTheOrder(t *testing.T) {
 				Instance: &catalog.Instance{ID: "web", Name: "web", Port: i, Weights: catalog.Weights{Passing: i % 4, Warning: 1}, DNS: &catalog.InstanceDNS{Priority: i / 20}}},
 				coordinate(fmt.Sprint("n", i), 2*i))
 		}
-		cfg := dns.DefaultConfig()
+		cfg := resolve.DefaultConfig()
 		cfg.SortByRTT, cfg.Node = true, "n0"
 		cfg.ARecordLimit, cfg.UDPAnswerLimit = rapid.SampledFrom([]int{0, 0, 1, 7}).Draw(t, "a_record_limit"), rapid.SampledFrom([]int{0, 0, 3, 25}).Draw(t, "udp_answer_limit")
-		h, err := dns.NewHandler(cfg, liveSource{s}, newDeps())
+		h, err := dns.NewHandler(cfg, dnstest.LiveSource{s}, dnstest.NewDeps())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -189,8 +190,8 @@ func TestCacheKeepsTheOrder(t *testing.T) {
 				t.Fatal(err)
 			}
 			out := make([]byte, 1232)
-			n, ok := cache.Answer(out, query, localhost)
-			want := exchange(&dnstest.Writer{From: localhost, OverUDP: true}, h, query)
+			n, ok := cache.Answer(out, query, dnstest.Localhost)
+			want := exchange(&dnstest.Writer{From: dnstest.Localhost, OverUDP: true}, h, query)
 			if !ok || !bytes.Equal(out[:n], want) {
 				t.Fatalf("%v, cache says\n%x\nslow path\n%x", ok, out[:n], want)
 			}
@@ -202,10 +203,10 @@ func TestCacheKeepsTheOrder(t *testing.T) {
 func TestPreferredHits(t *testing.T) {
 	s := spread(t, places)
 	for _, sorts := range []bool{true, false} {
-		h := newHandler(t, liveSource{s}, func(c *dns.Config) {
+		h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(c *resolve.Config) {
 			c.SortByRTT, c.Node, c.PreferLocal, c.Locality = sorts, "me", true, catalog.Locality{Region: "eu", Zone: "a"}
 		})
-		cache, out, query := h.NewCacheDriver(true, 1), make([]byte, 1232), packQuery(t, "web.service.consul.", mdns.TypeSRV, 1232)
+		cache, out, query := h.NewCacheDriver(true, 1), make([]byte, 1232), dnstest.PackQuery(t, "web.service.consul.", mdns.TypeSRV, 1232)
 		hit := func() {
 			if _, ok := cache.Answer(out, query, netip.MustParseAddr("127.0.0.1")); !ok {
 				t.Fatal("not from the cache")
@@ -225,11 +226,11 @@ func TestPreferredHits(t *testing.T) {
 }
 
 func TestPreferenceExplained(t *testing.T) {
-	h := newHandler(t, liveSource{spread(t, places)}, func(c *dns.Config) {
+	h := dnstest.NewHandler(t, dnstest.LiveSource{spread(t, places)}, func(c *resolve.Config) {
 		c.SortByRTT, c.Node, c.PreferLocal, c.Locality = true, "me", true, catalog.Locality{Region: "eu", Zone: "a"}
 	})
-	step := h.Explain(dns.Question{Name: "web.service.consul.", Type: mdns.TypeA}).Steps[0]
-	if want := (dns.Preference{From: "me", Kept: 2, Of: 6, Within: "zone a of region eu"}); step.Preference != want {
+	step := h.Explain(resolve.Question{Name: "web.service.consul.", Type: mdns.TypeA}).Steps[0]
+	if want := (resolve.Preference{From: "me", Kept: 2, Of: 6, Within: "zone a of region eu"}); step.Preference != want {
 		t.Errorf("%+v, want %+v", step.Preference, want)
 	}
 	var got []string

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // preparedID is the id of a test's prepared query.
@@ -57,8 +57,8 @@ service n1 sick id=sick status=critical`)
 		catalog.PreparedQuery{Name: "none", Service: asks("none")}, catalog.PreparedQuery{Name: "a.dotted", Service: asks("six")},
 		catalog.PreparedQuery{Name: "tag-", Template: &catalog.QueryTemplate{Regexp: "^tag-(.*)$"}, Service: tagged},
 	)
-	h := newHandler(t, liveSource{state}, func(c *dns.Config) { c.ServiceTTL = map[string]time.Duration{"web": 5 * time.Second} })
-	consul := soa("consul.", "consul.", state)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, func(c *resolve.Config) { c.ServiceTTL = map[string]time.Duration{"web": 5 * time.Second} })
+	consul := dnstest.SOA("consul.", "consul.", state)
 	const both = "web.query.consul. 30 A 10.1.0.1\nweb.query.consul. 30 A 10.0.0.12"
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "web.query.consul. A", Answer: both},
@@ -109,16 +109,16 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 	back.Failover.Datacenters = []string{"dc1"}
 	prepare(t, home, catalog.PreparedQuery{Name: "nearest", Service: nearest}, catalog.PreparedQuery{Name: "listed", Service: listed}, catalog.PreparedQuery{Name: "lost", Service: lost})
 	prepare(t, far, catalog.PreparedQuery{Name: "back", Service: back})
-	src := fixedSource{Snapshot: home.Snapshot(), Ready: true, Datacenters: func() []string { return []string{"dc1", "dc2"} }, Remote: func(dc string) (dns.View, bool) {
+	src := dnstest.FixedSource{Snapshot: home.Snapshot(), Ready: true, Datacenters: func() []string { return []string{"dc1", "dc2"} }, Remote: func(dc string) (resolve.View, bool) {
 		switch catalog.Fold(dc) {
 		case "dc2":
-			return dns.View{Snapshot: far.Snapshot(), Ready: true, Age: time.Minute}, true
+			return resolve.View{Snapshot: far.Snapshot(), Ready: true, Age: time.Minute}, true
 		case "new":
-			return dns.View{}, true
+			return resolve.View{}, true
 		}
-		return dns.View{}, false
+		return resolve.View{}, false
 	}}
-	dnstest.Run(t, newHandler(t, src, nil), []dnstest.Case{
+	dnstest.Run(t, dnstest.NewHandler(t, src, nil), []dnstest.Case{
 		{Ask: "nearest.query.consul. SRV", Answer: "nearest.query.consul. SRV 1 1 9 far.node.dc2.consul.", Extra: "far.node.dc2.consul. A 10.9.0.1", EDNS: "1232", EDE: `3 the copy of datacenter "dc2" is 1m0s old`},
 		{Ask: "listed.query.consul. A", Answer: "listed.query.consul. A 10.9.0.1"},
 		{Name: "nobody can tell", Ask: "lost.query.consul. A", Flags: "-", Rcode: "SERVFAIL"},
@@ -144,7 +144,7 @@ service n3 web port=1`)
 	}
 	prepare(t, state, catalog.PreparedQuery{Name: "n3", Service: near("n3")}, catalog.PreparedQuery{Name: "agent", Service: near("_agent")},
 		catalog.PreparedQuery{Name: "me", Service: near("_ip")}, catalog.PreparedQuery{Name: "nobody", Service: near("nobody")})
-	src := fixedSource{Snapshot: state.Snapshot(), Ready: true, Node: "n2"}
+	src := dnstest.FixedSource{Snapshot: state.Snapshot(), Ready: true, Node: "n2"}
 	d, h := newDesk(t, src, nil)
 	order := func(answer string) string {
 		var out []string
@@ -192,15 +192,15 @@ func TestExplainsPreparedQueries(t *testing.T) {
 	q := asks("${match(1)}")
 	q.Tags = []string{"!blue"}
 	prepare(t, state, catalog.PreparedQuery{Name: "not-", Template: &catalog.QueryTemplate{Regexp: "not-(.*)"}, Service: q})
-	r, err := dns.NewResolver(dns.DefaultConfig())
+	r, err := resolve.NewResolver(resolve.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
-	question, err := dns.NewQuestion("not-web.query.consul", "A", true)
+	question, err := resolve.NewQuestion("not-web.query.consul", "A", true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := r.Explain(question, liveSource{state}.View(), rand.New(rand.NewPCG(1, 2)))
+	e := r.Explain(question, dnstest.LiveSource{state}.View(), rand.New(rand.NewPCG(1, 2)))
 	if got := e.Steps[0].String(); got != `prepared query "not-web" for service "web"` {
 		t.Errorf("read as %s", got)
 	}
@@ -235,14 +235,14 @@ func TestPreparedQueriesPassOverTheLost(t *testing.T) {
 		{"us is taken out, ap is lost", 0, lost, true, "10.2.0.1", `3 the copy of datacenter "ap" is 3s old`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			views := map[string]dns.View{
+			views := map[string]resolve.View{
 				"us": {Snapshot: us.Snapshot(), Ready: true, Age: tt.us, Stopped: tt.stopped}, "ap": {Snapshot: ap.Snapshot(), Ready: true, Age: tt.ap},
 			}
-			src := fixedSource{
+			src := dnstest.FixedSource{
 				Snapshot: home.Snapshot(), Ready: true, Datacenters: func() []string { return []string{"dc1", "us", "ap"} },
-				Remote: func(dc string) (dns.View, bool) { v, known := views[catalog.Fold(dc)]; return v, known },
+				Remote: func(dc string) (resolve.View, bool) { v, known := views[catalog.Fold(dc)]; return v, known },
 			}
-			h := newHandler(t, src, func(c *dns.Config) { c.FailoverMaxAge = 2 * time.Second })
+			h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.FailoverMaxAge = 2 * time.Second })
 			for _, name := range []string{"listed.query.consul.", "nearest.query.consul."} {
 				dnstest.Run(t, h, []dnstest.Case{{Ask: name + " A", Answer: name + " A " + tt.want, EDNS: "1232", EDE: tt.ede}})
 			}

@@ -13,16 +13,18 @@ import (
 	"muster/catalog/pkg/testwait"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
+	"muster/dns/server"
 )
 
 // logged asks questions of a handler with a query log and returns the lines written, decoded.
 func logged(t *testing.T, every int, ask func(*dns.Handler)) []map[string]any {
 	t.Helper()
 	var out bytes.Buffer
-	cfg, d := dns.DefaultConfig(), newDeps()
+	cfg, d := resolve.DefaultConfig(), dnstest.NewDeps()
 	cfg.QueryLog = every
 	d.Logger = slog.New(slog.NewJSONHandler(&out, nil))
-	h, err := dns.NewHandler(cfg, sourceOf(dnstest.Catalog(t, world)), d)
+	h, err := dns.NewHandler(cfg, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), d)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,10 +113,10 @@ func (l *lockedBuffer) String() string {
 // worker answers, and once in a way that the cache is not asked for.
 func TestQueryLogTellsThePath(t *testing.T) {
 	var out lockedBuffer
-	cfg, d := dns.DefaultConfig(), newDeps()
+	cfg, d := resolve.DefaultConfig(), dnstest.NewDeps()
 	cfg.Addrs, cfg.QueryLog = []string{"127.0.0.1:0"}, 1
 	d.Logger = slog.New(slog.NewTextHandler(&out, nil))
-	s, err := dns.New(cfg, sourceOf(dnstest.Catalog(t, world)), dns.ServerDeps{Deps: d})
+	s, err := server.New(cfg, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), server.Deps{Deps: d})
 	if err != nil {
 		t.Fatal(err)
 	}

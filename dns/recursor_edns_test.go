@@ -8,8 +8,8 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestRecursorsWithoutEDNS asks upstreams that do not know the OPT record, each in the way of some
@@ -40,7 +40,7 @@ func TestRecursorsWithoutEDNS(t *testing.T) {
 				m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 0 A 192.0.2.1")}
 				_ = w.WriteMsg(m)
 			})
-			h := newHandler(t, sourceOf(catalog.New()), withRecursors(u.addr))
+			h := dnstest.NewHandler(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(u.addr))
 			for range questions {
 				dnstest.Run(t, h, []dnstest.Case{{Ask: "example.com. A", With: "rd", EDNS: "1232", Flags: "rd ra", Answer: "example.com. 0 A 192.0.2.1"}})
 			}
@@ -58,7 +58,7 @@ func TestFormatErrorOfEDNS(t *testing.T) {
 		m.Rcode = mdns.RcodeFormatError
 		m.SetEdns0(1232, false)
 	})
-	dnstest.Run(t, forwarder(t, sourceOf(catalog.New()), withRecursors(u.addr)), []dnstest.Case{
+	dnstest.Run(t, forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(u.addr)), []dnstest.Case{
 		{Ask: "example.com. A", With: "rd", EDNS: "1232", Rcode: "SERVFAIL", Flags: "rd ra", EDE: "23 recursor " + u.addr + ": says FORMERR"},
 	})
 	if n := u.asked.Load(); n != 1 {
@@ -85,9 +85,9 @@ func TestCutReplies(t *testing.T) {
 					serve(w, m)
 				}
 			})
-			short := func(c *dns.Config) { c.RecursorTimeout = 300 * time.Millisecond }
-			src := sourceOf(catalog.New())
-			h := forwarder(t, src, func(c *dns.Config) { withRecursors(u.addr)(c); short(c) })
+			short := func(c *resolve.Config) { c.RecursorTimeout = 300 * time.Millisecond }
+			src := dnstest.SourceOf(catalog.New())
+			h := forwarder(t, src, func(c *resolve.Config) { dnstest.WithRecursors(u.addr)(c); short(c) })
 			cut := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "tc rd ra", Answer: "example.com. 300 A 192.0.2.1"}
 			dnstest.Run(t, h, []dnstest.Case{cut, cut}) // it is not kept either
 			if u.tcp.Load() != 2 {
@@ -96,7 +96,7 @@ func TestCutReplies(t *testing.T) {
 			whole := newUpstream(t, func(_ string, m *mdns.Msg) {
 				m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1"), rr(t, m.Question[0].Name+" 300 A 192.0.2.2")}
 			})
-			h = forwarder(t, src, func(c *dns.Config) { withRecursors(u.addr, whole.addr)(c); short(c) })
+			h = forwarder(t, src, func(c *resolve.Config) { dnstest.WithRecursors(u.addr, whole.addr)(c); short(c) })
 			dnstest.Run(t, h, []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "rd ra", Answer: "example.com. 300 A 192.0.2.1\nexample.com. 300 A 192.0.2.2"}})
 		})
 	}
@@ -125,5 +125,5 @@ func TestCutWithinRecord(t *testing.T) {
 		_ = pc.Close()
 		<-done
 	}()
-	dnstest.Run(t, forwarder(t, sourceOf(catalog.New()), withRecursors(pc.LocalAddr().String())), []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "tc rd ra"}})
+	dnstest.Run(t, forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(pc.LocalAddr().String())), []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "tc rd ra"}})
 }

@@ -3,12 +3,12 @@ package dns_test
 import (
 	"sync/atomic"
 	"testing"
-	"time"
 
 	mdns "github.com/miekg/dns"
 
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // upstream is a resolver on loopback that answers as told. It serves until the test ends.
@@ -47,14 +47,6 @@ func newScripted(t *testing.T, serve func(network string, w mdns.ResponseWriter,
 	return u
 }
 
-// deadAddr is an address where nobody listens.
-func deadAddr(t *testing.T) string {
-	t.Helper()
-	l, pc := dnstest.Listen(t)
-	_, _ = l.Close(), pc.Close()
-	return l.Addr().String()
-}
-
 func rr(t *testing.T, text string) mdns.RR {
 	t.Helper()
 	r, err := mdns.NewRR(text)
@@ -64,17 +56,10 @@ func rr(t *testing.T, text string) mdns.RR {
 	return r
 }
 
-func withRecursors(addrs ...string) func(*dns.Config) {
-	return func(c *dns.Config) {
-		c.Recursors = addrs
-		c.RecursorTimeout = 10 * time.Second
-	}
-}
-
 // forwarder is a handler that makes no second tries because a reply is late.
-func forwarder(t *testing.T, src dns.Source, change func(*dns.Config)) *dns.Handler {
+func forwarder(t *testing.T, src resolve.Source, change func(*resolve.Config)) *dns.Handler {
 	t.Helper()
-	return newHandler(t, src, change).WithoutHedges()
+	return dnstest.NewHandler(t, src, change).WithoutHedges()
 }
 
 // always answers every question with one address.

@@ -14,6 +14,8 @@ import (
 	"muster/catalog"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
+	"muster/dns/server"
 	"muster/metrics"
 )
 
@@ -36,7 +38,7 @@ func TestLyingUpstreams(t *testing.T) {
 		"query":    func(m *mdns.Msg) { m.Response = false },
 		"case":     func(m *mdns.Msg) { m.Question[0].Name = swapCase(m.Question[0].Name) },
 	}
-	src := sourceOf(catalog.New())
+	src := dnstest.SourceOf(catalog.New())
 	for name, change := range lies {
 		answered := dnstest.Case{Name: name + " first", Ask: "www.example.com. A", With: "rd", Flags: "rd ra", Answer: "www.example.com. 300 A 192.0.2.1"}
 		first := newScripted(t, func(network string, w mdns.ResponseWriter, _, m *mdns.Msg) {
@@ -46,7 +48,7 @@ func TestLyingUpstreams(t *testing.T) {
 			truth(m)
 			_ = w.WriteMsg(m)
 		})
-		dnstest.Run(t, forwarder(t, src, withRecursors(first.addr)), []dnstest.Case{answered})
+		dnstest.Run(t, forwarder(t, src, dnstest.WithRecursors(first.addr)), []dnstest.Case{answered})
 		if doubted := first.tcp.Load() > 0; doubted != (name == "case") {
 			t.Errorf("%s: asked over TCP for one lie: %t", name, doubted)
 		}
@@ -62,7 +64,7 @@ func TestLyingUpstreams(t *testing.T) {
 			truth(m)
 			_ = w.WriteMsg(m)
 		})
-		dnstest.Run(t, forwarder(t, src, withRecursors(flood.addr)), []dnstest.Case{answered})
+		dnstest.Run(t, forwarder(t, src, dnstest.WithRecursors(flood.addr)), []dnstest.Case{answered})
 		if flood.tcp.Load() != 1 {
 			t.Errorf("%s: asked %d times over TCP", name, flood.tcp.Load())
 		}
@@ -74,8 +76,8 @@ func TestLyingUpstreams(t *testing.T) {
 				lie(w, m, change)
 			}
 		})
-		h := forwarder(t, src, func(c *dns.Config) {
-			withRecursors(always.addr)(c)
+		h := forwarder(t, src, func(c *resolve.Config) {
+			dnstest.WithRecursors(always.addr)(c)
 			c.RecursorTimeout = time.Second
 		})
 		dnstest.Run(t, h, []dnstest.Case{{Name: name + " always", Ask: "www.example.com. A", With: "rd", Rcode: "SERVFAIL", Flags: "rd ra"}})
@@ -95,7 +97,7 @@ func TestFoldingUpstream(t *testing.T) {
 		m.Question[0].Name = strings.ToLower(m.Question[0].Name)
 		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 0 A 192.0.2.1")}
 	})
-	h := forwarder(t, sourceOf(catalog.New()), withRecursors(u.addr))
+	h := forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(u.addr))
 	for range 5 {
 		dnstest.Run(t, h, []dnstest.Case{{Ask: "wwW.exaMple.coM. A", With: "rd", Flags: "rd ra", Answer: "wwW.exaMple.coM. A 192.0.2.1"}})
 	}
@@ -122,7 +124,7 @@ func TestUselessReplies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			u := newScripted(t, c.serve)
-			h := forwarder(t, sourceOf(catalog.New()), func(cfg *dns.Config) {
+			h := forwarder(t, dnstest.SourceOf(catalog.New()), func(cfg *resolve.Config) {
 				cfg.Recursors, cfg.RecursorTimeout = []string{u.addr}, time.Minute
 			})
 			reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "www.example.com. A", With: "rd", EDNS: "1232"})
@@ -153,7 +155,7 @@ func TestWrongSource(t *testing.T) {
 		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1")}
 		_ = w.WriteMsg(m)
 	})
-	dnstest.Run(t, forwarder(t, sourceOf(catalog.New()), withRecursors(u.addr)), []dnstest.Case{
+	dnstest.Run(t, forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(u.addr)), []dnstest.Case{
 		{Ask: "www.example.com. A", With: "rd", Flags: "rd ra", Answer: "www.example.com. 300 A 192.0.2.1"},
 	})
 }
@@ -166,7 +168,7 @@ func TestPortsAndIDs(t *testing.T) {
 		seen <- [2]uint16{q.Id, netip.MustParseAddrPort(w.RemoteAddr().String()).Port()}
 		_ = w.WriteMsg(m)
 	})
-	h := forwarder(t, sourceOf(catalog.New()), withRecursors(u.addr))
+	h := forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(u.addr))
 	ids, ports := map[uint16]bool{}, map[uint16]bool{}
 	for range questions {
 		dnstest.Ask(t, h, dnstest.Case{Ask: "www.example.com. A", With: "rd"})
@@ -190,15 +192,15 @@ func TestForwardLoop(t *testing.T) {
 			_, _ = w.Write(reply)
 		}
 	})
-	h.Store(forwarder(t, sourceOf(catalog.New()), withRecursors(back.addr)))
+	h.Store(forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(back.addr)))
 	dnstest.Run(t, h.Load(), []dnstest.Case{{Ask: "www.long-enough.example.com. A", With: "rd", EDNS: "1232", Rcode: "SERVFAIL", Flags: "rd ra",
 		EDE: "23 recursor " + back.addr + ": says REFUSED"}})
 	if n := back.asked.Load(); n != 1 {
 		t.Errorf("the question went round %d times", n)
 	}
 	// A short name has no mark. It waits for itself, and goes round no further.
-	h.Store(forwarder(t, sourceOf(catalog.New()), func(c *dns.Config) {
-		withRecursors(back.addr)(c)
+	h.Store(forwarder(t, dnstest.SourceOf(catalog.New()), func(c *resolve.Config) {
+		dnstest.WithRecursors(back.addr)(c)
 		c.RecursorTimeout = 300 * time.Millisecond
 	}))
 	dnstest.Run(t, h.Load(), []dnstest.Case{{Ask: "a.b. A", With: "rd", Rcode: "SERVFAIL", Flags: "rd ra"}})
@@ -212,9 +214,9 @@ func TestDeadUpstreamIsAskedLast(t *testing.T) {
 	silent := newUpstream(t, func(_ string, m *mdns.Msg) { m.Id = 0 })
 	good := newUpstream(t, always(t, "0"))
 	m := metrics.New(metrics.Build{})
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	cfg.Recursors, cfg.RecursorTimeout = []string{silent.addr, good.addr}, time.Minute
-	h, err := dns.NewHandler(cfg, sourceOf(catalog.New()), dns.Deps{Metrics: m.DNS, Recursor: m.Recursor})
+	h, err := dns.NewHandler(cfg, dnstest.SourceOf(catalog.New()), dns.Deps{Metrics: m.DNS, Recursor: m.Recursor})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -248,10 +250,10 @@ func TestCloseEndsWaits(t *testing.T) {
 		m.Id = 0
 		asked <- struct{}{}
 	})
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
 	cfg.Recursors, cfg.RecursorTimeout = []string{silent.addr}, time.Hour
-	s, err := dns.New(cfg, sourceOf(catalog.New()), dns.ServerDeps{Deps: newDeps()})
+	s, err := server.New(cfg, dnstest.SourceOf(catalog.New()), server.Deps{Deps: dnstest.NewDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package dns_test
 
 import (
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -8,8 +9,9 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
+	"muster/dns/server"
 )
 
 func TestForward(t *testing.T) {
@@ -30,9 +32,9 @@ func TestForward(t *testing.T) {
 		}
 		m.Extra = append(m.Extra, &mdns.OPT{Hdr: mdns.RR_Header{Name: ".", Rrtype: mdns.TypeOPT}})
 	})
-	state := dnstest.Catalog(t, world)
-	h := forwarder(t, sourceOf(state), withRecursors(good.addr))
-	consul := soa("consul.", "consul.", state)
+	state := dnstest.Catalog(t, dnstest.World)
+	h := forwarder(t, dnstest.SourceOf(state), dnstest.WithRecursors(good.addr))
+	consul := dnstest.SOA("consul.", "consul.", state)
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "exAmple.com. A", With: "rd", Flags: "rd ra", Answer: "exAmple.com. 300 A 192.0.2.1"},
 		{Name: "validated, for who asks by DO", Ask: "example.com. A", With: "rd", EDNS: "1232 do", TCP: true, Flags: "rd ra ad", Answer: "example.com. 300 A 192.0.2.1"},
@@ -64,11 +66,11 @@ func TestRecursorsFail(t *testing.T) {
 	refuses := newUpstream(t, func(_ string, m *mdns.Msg) { m.Rcode = mdns.RcodeRefused })
 	good := newUpstream(t, always(t, "300"))
 	silent := newUpstream(t, func(_ string, m *mdns.Msg) { m.Id = 0 })
-	src := sourceOf(dnstest.Catalog(t, world))
+	src := dnstest.SourceOf(dnstest.Catalog(t, dnstest.World))
 	ask := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "rd ra", Answer: "example.com. 300 A 192.0.2.1"}
 
-	dead := deadAddr(t)
-	dnstest.Run(t, forwarder(t, src, withRecursors(broken.addr, dead, refuses.addr, good.addr)), []dnstest.Case{ask})
+	dead := dnstest.DeadAddr(t)
+	dnstest.Run(t, forwarder(t, src, dnstest.WithRecursors(broken.addr, dead, refuses.addr, good.addr)), []dnstest.Case{ask})
 	if broken.asked.Load() != 1 || refuses.asked.Load() != 1 {
 		t.Error("recursors were not asked in sequence")
 	}
@@ -78,12 +80,12 @@ func TestRecursorsFail(t *testing.T) {
 	viaAlias.Ask, viaAlias.Flags = "far.service.consul. A", "rd ra"
 	afar := fails
 	afar.From, afar.EDE = "10.9.9.9", "23"
-	h := forwarder(t, src, withRecursors(broken.addr, refuses.addr))
+	h := forwarder(t, src, dnstest.WithRecursors(broken.addr, refuses.addr))
 	dnstest.Run(t, h, []dnstest.Case{fails, viaAlias, afar, fails})
 	if n := broken.asked.Load(); n != 3 { // the last two were answered from memory
 		t.Errorf("asked %d times for what failed just now", n)
 	}
-	h = forwarder(t, src, func(c *dns.Config) {
+	h = forwarder(t, src, func(c *resolve.Config) {
 		c.Recursors, c.RecursorTimeout = []string{silent.addr}, 50*time.Millisecond
 	})
 	fails.EDE = "23 recursor " + silent.addr + ": no reply in 50ms"
@@ -98,8 +100,8 @@ func TestOverload(t *testing.T) {
 		<-release
 		m.Answer = []mdns.RR{rr(t, "example.com. 300 A 192.0.2.1")}
 	})
-	h := forwarder(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) {
-		withRecursors(slow.addr)(c)
+	h := forwarder(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) {
+		dnstest.WithRecursors(slow.addr)(c)
 		c.Limits.Forwards = 1
 	})
 	done := make(chan struct{})
@@ -121,9 +123,9 @@ func TestOverload(t *testing.T) {
 
 func TestRandomStrategy(t *testing.T) {
 	a, b := newUpstream(t, always(t, "0")), newUpstream(t, always(t, "0"))
-	h := forwarder(t, sourceOf(catalog.New()), func(c *dns.Config) {
-		withRecursors(a.addr, b.addr)(c)
-		c.RecursorStrategy = dns.Random
+	h := forwarder(t, dnstest.SourceOf(catalog.New()), func(c *resolve.Config) {
+		dnstest.WithRecursors(a.addr, b.addr)(c)
+		c.RecursorStrategy = resolve.Random
 	})
 	for range 60 { // one of them left out by chance: 2^-59
 		dnstest.Ask(t, h, dnstest.Case{Ask: "example.com. A", With: "rd"})
@@ -140,7 +142,7 @@ func TestReplyIsKept(t *testing.T) {
 		m.Compress = true // so that names point into the question, and have its case
 		m.Answer = []mdns.RR{rr(t, q.Name+" 3600 CNAME cdn."+q.Name), rr(t, "cdn."+q.Name+" 3600 A 192.0.2.1")}
 	})
-	h := forwarder(t, sourceOf(dnstest.Catalog(t, world)), withRecursors(u.addr))
+	h := forwarder(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), dnstest.WithRecursors(u.addr))
 	for _, c := range []struct {
 		ask, with, edns, from string
 		asked                 int32 // so far
@@ -177,27 +179,27 @@ func TestReplyIsKept(t *testing.T) {
 // TestRecursorReload holds what a reload keeps: what was learned of the same recursors, and nothing else.
 func TestRecursorReload(t *testing.T) {
 	a, b := newUpstream(t, always(t, "3600")), newUpstream(t, always(t, "3600"))
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
-	withRecursors(a.addr)(&cfg)
-	s, err := dns.New(cfg, sourceOf(catalog.New()), dns.ServerDeps{Deps: newDeps()})
+	dnstest.WithRecursors(a.addr)(&cfg)
+	s, err := server.New(cfg, dnstest.SourceOf(catalog.New()), server.Deps{Deps: dnstest.NewDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
 	for _, c := range []struct {
 		name         string
-		change       func(*dns.Config)
+		change       func(*resolve.Config)
 		askedA, also int32
 	}{
-		{"first", func(*dns.Config) {}, 1, 0},
-		{"other settings", func(c *dns.Config) { c.NodeTTL, c.RecursorTimeout = time.Minute, time.Minute }, 1, 0},
-		{"other strategy", func(c *dns.Config) { c.RecursorStrategy = dns.Random }, 1, 0},
-		{"other recursors", func(c *dns.Config) { c.Recursors = []string{b.addr} }, 1, 1},
-		{"back again", func(c *dns.Config) { c.Recursors = []string{a.addr} }, 2, 1},
-		{"other size", func(c *dns.Config) { c.RecursorCache = 1 << 20 }, 3, 1},
-		{"no cache", func(c *dns.Config) { c.RecursorCache = 0 }, 4, 1},
-		{"still none", func(c *dns.Config) { c.NodeTTL = 0 }, 5, 1},
+		{"first", func(*resolve.Config) {}, 1, 0},
+		{"other settings", func(c *resolve.Config) { c.NodeTTL, c.RecursorTimeout = time.Minute, time.Minute }, 1, 0},
+		{"other strategy", func(c *resolve.Config) { c.RecursorStrategy = resolve.Random }, 1, 0},
+		{"other recursors", func(c *resolve.Config) { c.Recursors = []string{b.addr} }, 1, 1},
+		{"back again", func(c *resolve.Config) { c.Recursors = []string{a.addr} }, 2, 1},
+		{"other size", func(c *resolve.Config) { c.RecursorCache = 1 << 20 }, 3, 1},
+		{"no cache", func(c *resolve.Config) { c.RecursorCache = 0 }, 4, 1},
+		{"still none", func(c *resolve.Config) { c.NodeTTL = 0 }, 5, 1},
 	} {
 		c.change(&cfg)
 		if err := s.Reload(cfg); err != nil {
@@ -215,4 +217,15 @@ func TestRecursorReload(t *testing.T) {
 	if reply, _ := dnstest.Ask(t, s.Handler, dnstest.Case{Ask: "example.com. A", With: "rd"}); reply.Rcode != mdns.RcodeRefused {
 		t.Errorf("answered without recursors: %s", reply)
 	}
+}
+
+// TestRecursorInZone: a recursor's address may have a zone, and a port behind it.
+func TestRecursorInZone(t *testing.T) {
+	if _, err := net.InterfaceByName("lo"); err != nil || !dnstest.HasIPv6() {
+		t.Skip("this host has no IPv6, or no interface lo")
+	}
+	src := dnstest.SourceOf(dnstest.Catalog(t, dnstest.World))
+	up, _ := dnstest.StartServer(t, src, func(c *resolve.Config) { c.Addrs, c.Domain = []string{"[::1]:0"}, "up.example" })
+	h := forwarder(t, src, dnstest.WithRecursors("[::1%lo]:"+dnstest.PortOf(up.Addrs()[0])))
+	dnstest.Run(t, h, []dnstest.Case{{Ask: "n2.node.up.example. A", With: "rd", Answer: "n2.node.up.example. A 10.0.0.12", Flags: "rd ra"}})
 }

@@ -8,7 +8,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // Instances of agents that reach no server are answered only if there are no others, and then as stale.
@@ -34,17 +34,17 @@ func TestInstancesWhoseStatusMayBeOutdated(t *testing.T) {
 				statuses(t, s, n+" critical")
 			}
 		}
-		cfg := dns.DefaultConfig()
+		cfg := resolve.DefaultConfig()
 		for _, name := range []string{"web.service.consul.", "_web._tcp.service.consul."} {
 			if got := answersOf(t, s, cfg, name, mdns.TypeA); got != tc.want {
 				t.Errorf("%s: %s has %s, want %s", tc.name, name, got, tc.want)
 			}
 		}
-		r, err := dns.NewResolver(cfg)
+		r, err := resolve.NewResolver(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		a := r.Resolve(dns.Question{Name: "web.service.consul.", Type: mdns.TypeA}, dns.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
+		a := r.Resolve(resolve.Question{Name: "web.service.consul.", Type: mdns.TypeA}, resolve.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
 		if a.Stale != tc.stale {
 			t.Errorf("%s: stale is %v", tc.name, a.Stale)
 		}

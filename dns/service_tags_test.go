@@ -14,7 +14,7 @@ import (
 // denied again when none has, whatever the instances' health; over more services than tags are kept of.
 func TestTagsComeAndGo(t *testing.T) {
 	s := dnstest.Catalog(t, "node n1 10.0.0.1")
-	d, _ := newDesk(t, liveSource{s}, nil)
+	d, _ := newDesk(t, dnstest.LiveSource{s}, nil)
 	instance := func(service int, tags ...string) catalog.Command {
 		return &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 			ID: fmt.Sprint("i", service), Name: fmt.Sprint("s", service), Address: "10.1.0.1", Weights: catalog.DefaultWeights, Tags: tags,
@@ -22,7 +22,7 @@ func TestTagsComeAndGo(t *testing.T) {
 	}
 	const services = 150
 	for i := range services {
-		apply(t, s, instance(i, fmt.Sprint("own", i)))
+		dnstest.Apply(t, s, instance(i, fmt.Sprint("own", i)))
 	}
 	for i := range services { // after those of others
 		if got := d.answer(fmt.Sprintf("none.s%d.service.consul. A", i)); got != "NXDOMAIN" {
@@ -44,10 +44,10 @@ func TestTagsComeAndGo(t *testing.T) {
 		{[]string{"v1.Beta"}, "v2.beta", "NXDOMAIN"}, {[]string{"a", "b"}, "a.b", "10.1.0.1"}, {[]string{"a", "b"}, "a.c", "NXDOMAIN"}, {nil, "a", "NXDOMAIN"},
 	} {
 		for i := range services {
-			apply(t, s, instance(i, step.tags...))
+			dnstest.Apply(t, s, instance(i, step.tags...))
 			name := fmt.Sprintf("%s.s%d.service.consul.", step.name, i)
 			got := d.answer(name + " A")
-			_, denied := d.cache.Denies(make([]byte, 1232), packQuery(t, name, mdns.TypeA, 0), localhost)
+			_, denied := d.cache.Denies(make([]byte, 1232), dnstest.PackQuery(t, name, mdns.TypeA, 0), dnstest.Localhost)
 			if got != step.answer || denied != (got == "NXDOMAIN") {
 				t.Fatalf("%s with tags %v: %q, denied without a lookup: %t, want %q", name, step.tags, got, denied, step.answer)
 			}
@@ -62,16 +62,16 @@ func TestManyTagsAreNotKept(t *testing.T) {
 		tags = append(tags, fmt.Sprint("t", i))
 	}
 	s := dnstest.Catalog(t, "node n1 10.0.0.1")
-	apply(t, s, &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
+	dnstest.Apply(t, s, &catalog.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 		ID: "i", Name: "web", Address: "10.1.0.1", Weights: catalog.DefaultWeights, Tags: tags,
 	}})
-	d, _ := newDesk(t, liveSource{s}, nil)
+	d, _ := newDesk(t, dnstest.LiveSource{s}, nil)
 	for ask, want := range map[string]string{"t7.web.service.consul. A": "10.1.0.1", "none.web.service.consul. A": "NXDOMAIN"} {
 		if got, path := d.ask(ask); got != want || path != "miss" {
 			t.Errorf("%s: %q by %q", ask, got, path)
 		}
 	}
-	if _, ok := d.cache.Denies(make([]byte, 1232), packQuery(t, "none.web.service.consul.", mdns.TypeA, 0), localhost); ok {
+	if _, ok := d.cache.Denies(make([]byte, 1232), dnstest.PackQuery(t, "none.web.service.consul.", mdns.TypeA, 0), dnstest.Localhost); ok {
 		t.Error("denied by what is not known")
 	}
 }

@@ -8,14 +8,14 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestClientsKeepTheirRecords: what a limit leaves of an answer is the same for a client, from the cache and
 // on the slow path, which clients with cookies take. Other clients have other records.
 func TestClientsKeepTheirRecords(t *testing.T) {
-	src := liveSource{largeCatalogOf(t, 60)}
+	src := dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}
 	for _, c := range []struct {
 		ask           string
 		size          uint16
@@ -29,7 +29,7 @@ func TestClientsKeepTheirRecords(t *testing.T) {
 		{"s60.service.consul. A", 1232, 5, 0, 5},
 		{"s60.service.consul. A", 1232, 20, 0, 20},
 	} {
-		h := newHandler(t, src, func(cfg *dns.Config) { cfg.ARecordLimit, cfg.UDPAnswerLimit = c.aLimit, c.limit })
+		h := dnstest.NewHandler(t, src, func(cfg *resolve.Config) { cfg.ARecordLimit, cfg.UDPAnswerLimit = c.aLimit, c.limit })
 		cache, choices := h.NewCacheDriver(true, 1), map[string]bool{}
 		for client := range 10 {
 			from := netip.AddrFrom4([4]byte{10, 0, 0, byte(client)})

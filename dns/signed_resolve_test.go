@@ -8,23 +8,23 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // A client agent answers with the signatures of a server, also when none is left.
 func TestBorrowedSignatures(t *testing.T) {
 	state := dnstest.Catalog(t, signedCatalog)
 	signing := newSigning(t)
-	server := newHandler(t, &signedView{state, signing}, signedConfig)
+	server := dnstest.NewHandler(t, &signedView{state, signing}, signedConfig)
 	asked, gone := 0, false
-	view := &signedView{state, &dns.Signing{Keys: signing.Keys, Ask: func(_ context.Context, query []byte) ([]byte, error) {
+	view := &signedView{state, &resolve.Signing{Keys: signing.Keys, Ask: func(_ context.Context, query []byte) ([]byte, error) {
 		if asked++; gone {
 			return nil, errors.New("no server")
 		}
 		return dnstest.Exchange(server, query, false), nil
 	}}}
-	client := newHandler(t, view, signedConfig)
+	client := dnstest.NewHandler(t, view, signedConfig)
 	ask := func(name string, qtype uint16) string {
 		t.Helper()
 		m := new(mdns.Msg)

@@ -13,14 +13,14 @@ import (
 )
 
 func TestSignedHitAllocatesNothing(t *testing.T) {
-	h := newHandler(t, &signedView{catalogOf(t, 2, 5), newSigning(t)}, nil)
+	h := dnstest.NewHandler(t, &signedView{catalogOf(t, 2, 5), newSigning(t)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, qtype := range []uint16{mdns.TypeA, mdns.TypeSRV, mdns.TypeAAAA} {
 		query := signedQuery(t, "s0.service.consul.", qtype)
 		dnstest.Exchange(h, query, true)
-		cache.Answer(out, query, localhost)
+		cache.Answer(out, query, dnstest.Localhost)
 		hit := func() {
-			if _, ok := cache.Answer(out, query, localhost); !ok {
+			if _, ok := cache.Answer(out, query, dnstest.Localhost); !ok {
 				t.Fatalf("%s: not from the cache", mdns.TypeToString[qtype])
 			}
 		}
@@ -31,15 +31,15 @@ func TestSignedHitAllocatesNothing(t *testing.T) {
 }
 
 func BenchmarkSignedHit(b *testing.B) {
-	h := newHandler(b, &signedView{catalogOf(b, 1, 3), newSigning(b)}, nil)
+	h := dnstest.NewHandler(b, &signedView{catalogOf(b, 1, 3), newSigning(b)}, nil)
 	query := signedQuery(b, "s0.service.consul.", mdns.TypeA)
 	dnstest.Exchange(h, query, true)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
-	cache.Answer(out, query, localhost)
+	cache.Answer(out, query, dnstest.Localhost)
 	cache.Begin()
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, ok := cache.Again(out, query, localhost); !ok {
+		if _, ok := cache.Again(out, query, dnstest.Localhost); !ok {
 			b.Fatal("not from the cache")
 		}
 	}
@@ -50,10 +50,10 @@ func BenchmarkSignedHit(b *testing.B) {
 func BenchmarkHitWhileSigning(b *testing.B) {
 	for _, flood := range []string{"none", "unsigned", "signed"} {
 		b.Run("flood="+flood, func(b *testing.B) {
-			h := newHandler(b, &signedView{catalogOf(b, 1, 3), newSigning(b)}, nil)
-			query := packQuery(b, "s0.service.consul.", mdns.TypeA, 1232)
+			h := dnstest.NewHandler(b, &signedView{catalogOf(b, 1, 3), newSigning(b)}, nil)
+			query := dnstest.PackQuery(b, "s0.service.consul.", mdns.TypeA, 1232)
 			cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
-			cache.Answer(out, query, localhost)
+			cache.Answer(out, query, dnstest.Localhost)
 			cache.Begin()
 			var stop atomic.Bool
 			var denied, refused int
@@ -73,7 +73,7 @@ func BenchmarkHitWhileSigning(b *testing.B) {
 				}
 			}()
 			for b.Loop() {
-				if _, ok := cache.Again(out, query, localhost); !ok {
+				if _, ok := cache.Again(out, query, dnstest.Localhost); !ok {
 					b.Fatal("not from the cache")
 				}
 			}
@@ -102,7 +102,7 @@ func (f *flood) next() []byte {
 	for i := range 16 {
 		f.query[13+i] = 'a' + byte(f.n>>(4*i)&15)
 	}
-	if n, ok := f.cache.Answer(f.out, f.query, localhost); ok {
+	if n, ok := f.cache.Answer(f.out, f.query, dnstest.Localhost); ok {
 		return f.out[:n]
 	}
 	return dnstest.Exchange(f.h, f.query, true)
@@ -111,7 +111,7 @@ func (f *flood) next() []byte {
 // TestFloodOfSignatures: when denials have taken the time that they may, others are refused as the slow path refuses them, without any
 // memory; services still get their signatures.
 func TestFloodOfSignatures(t *testing.T) {
-	h := newHandler(t, &signedView{catalogOf(t, 2, 3), newSigning(t)}, nil)
+	h := dnstest.NewHandler(t, &signedView{catalogOf(t, 2, 3), newSigning(t)}, nil)
 	f := newFlood(t, h)
 	refused := func(reply []byte) bool { return reply[3]&0xf == mdns.RcodeServerFailure }
 	deadline := time.Now().Add(time.Minute)
@@ -122,7 +122,7 @@ func TestFloodOfSignatures(t *testing.T) {
 		if !refused(f.next()) {
 			continue
 		}
-		fast, ok := f.cache.Answer(f.out, f.query, localhost)
+		fast, ok := f.cache.Answer(f.out, f.query, dnstest.Localhost)
 		slow := dnstest.Exchange(h, f.query, true)
 		if !ok || !refused(slow) {
 			continue // there was time again

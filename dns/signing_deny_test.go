@@ -11,11 +11,12 @@ import (
 	"muster/catalog"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // A resolver keeps denials and answers with them by itself, so they must not cover a CNAME that leads nowhere.
 func TestDenialsSpareAliases(t *testing.T) {
-	h := newHandler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
+	h := dnstest.NewHandler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
 	m := new(mdns.Msg)
 	if err := m.Unpack(dnstest.Exchange(h, signedQuery(t, "a.below.broken.consul.", mdns.TypeA), false)); err != nil {
 		t.Fatal(err)
@@ -42,7 +43,7 @@ func TestMadeUpSets(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	h := newHandler(t, &signedView{state, newSigning(t)}, func(c *dns.Config) {
+	h := dnstest.NewHandler(t, &signedView{state, newSigning(t)}, func(c *resolve.Config) {
 		signedConfig(c)
 		c.ReverseNetworks = append(c.ReverseNetworks, netip.MustParsePrefix("2001:db8::/32"))
 	})
@@ -63,12 +64,12 @@ func TestMadeUpSets(t *testing.T) {
 }
 
 func TestSignaturesAfterClockIsSetBack(t *testing.T) {
-	h := newHandler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
+	h := dnstest.NewHandler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
 	query, out, c := signedQuery(t, "web.service.consul.", mdns.TypeA), make([]byte, mdns.MaxMsgSize), h.NewCacheDriver(true, 1)
 	dnstest.Exchange(h, query, true)
 	kept := func() int {
 		t.Helper()
-		if _, ok := c.Answer(out, query, localhost); !ok {
+		if _, ok := c.Answer(out, query, dnstest.Localhost); !ok {
 			t.Fatal("not from the cache")
 		}
 		n, _ := c.Kept()
@@ -76,7 +77,7 @@ func TestSignaturesAfterClockIsSetBack(t *testing.T) {
 	}
 	other := signedQuery(t, "web1.node.consul.", mdns.TypeA)
 	dnstest.Exchange(h, other, true)
-	if _, ok := c.Answer(out, other, localhost); !ok || kept() != 2 {
+	if _, ok := c.Answer(out, other, dnstest.Localhost); !ok || kept() != 2 {
 		t.Fatal("answers are not kept")
 	}
 	c.SetAhead(24 * time.Hour)

@@ -13,19 +13,19 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/zonekeys"
-	"muster/dns"
 	"muster/dns/dnssec"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // signedView is a catalog whose zones are signed.
 type signedView struct {
 	*catalog.State
-	signing *dns.Signing
+	signing *resolve.Signing
 }
 
-func (s *signedView) View() dns.View {
-	return dns.View{Snapshot: s.Snapshot(), Ready: true, Node: "n1", Signing: s.signing}
+func (s *signedView) View() resolve.View {
+	return resolve.View{Snapshot: s.Snapshot(), Ready: true, Node: "n1", Signing: s.signing}
 }
 
 const signedCatalog = `
@@ -39,7 +39,7 @@ const signedCatalog = `
 	service n1 down port=80 status=critical
 `
 
-func newSigning(t testing.TB) *dns.Signing {
+func newSigning(t testing.TB) *resolve.Signing {
 	t.Helper()
 	key, err := dnssec.NewKey(time.Now())
 	if err != nil {
@@ -49,7 +49,7 @@ func newSigning(t testing.TB) *dns.Signing {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &dns.Signing{Keys: keys}
+	return &resolve.Signing{Keys: keys}
 }
 
 func signedQuery(t testing.TB, name string, qtype uint16) []byte {
@@ -162,14 +162,14 @@ var signedAnswers = []struct {
 	{"10.in-addr.arpa.", mdns.TypeDNSKEY, "DNSKEY NOERROR"},
 }
 
-func signedConfig(c *dns.Config) {
+func signedConfig(c *resolve.Config) {
 	c.Records = []string{"mail MX 10 web.service.consul.", "broken CNAME none.service.consul."}
 	c.ReverseNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 }
 
 func TestSignedAnswers(t *testing.T) {
 	view := &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}
-	h := newHandler(t, view, signedConfig)
+	h := dnstest.NewHandler(t, view, signedConfig)
 	for _, udp := range []bool{true, false} {
 		cache := h.NewCacheDriver(udp, 1)
 		for _, c := range signedAnswers {
@@ -180,7 +180,7 @@ func TestSignedAnswers(t *testing.T) {
 					msg = dnstest.Exchange(h, query, udp)
 				} else {
 					out := make([]byte, mdns.MaxMsgSize)
-					n, ok := cache.Answer(out, query, localhost)
+					n, ok := cache.Answer(out, query, dnstest.Localhost)
 					if !ok && c.qtype == mdns.TypeSOA {
 						continue // the serial is signed with it
 					}

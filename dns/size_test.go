@@ -7,30 +7,17 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
-
-// largeCatalogOf is a catalog with services of the sizes given, whose instances have an IPv4
-// and an IPv6 address each, and a node with much meta.
-func largeCatalogOf(t testing.TB, sizes ...int) *catalog.State {
-	var text strings.Builder
-	text.WriteString("node n 10.0.0.1 meta.long=" + strings.Repeat("x", 700) + "\n")
-	for _, n := range sizes {
-		for i := range n {
-			fmt.Fprintf(&text, "service n s%d id=s%d-%d port=%d addr=10.1.%d.%d lan_ipv6=2001:db8::%x\n", n, n, i, i+1, i/250, i%250+1, i+1)
-		}
-	}
-	return dnstest.Catalog(t, text.String())
-}
 
 // TestSizes asks for services of every size over every transport: no reply is too
 // long (Ask sees to that), TC is set exactly when records are missing over UDP, OPT stays.
 func TestSizes(t *testing.T) {
-	src := sourceOf(largeCatalogOf(t, 1, 60, 5000))
+	src := dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60, 5000))
 	for _, compression := range []bool{true, false} {
-		h := newHandler(t, src, func(c *dns.Config) { c.DisableCompression = !compression })
+		h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.DisableCompression = !compression })
 		for _, n := range []int{1, 60, 5000} {
 			for _, qtype := range []string{"A", "AAAA", "SRV"} {
 				for _, c := range []dnstest.Case{{}, {EDNS: "512"}, {EDNS: "100"}, {EDNS: "1000 do"}, {EDNS: "65535"}, {TCP: true}, {TCP: true, EDNS: "512"}} {
@@ -54,7 +41,7 @@ func TestSizes(t *testing.T) {
 
 // TestFill holds that a truncated reply is as full as it can be.
 func TestFill(t *testing.T) {
-	h := newHandler(t, sourceOf(largeCatalogOf(t, 1, 60)), nil)
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60)), nil)
 	for _, c := range []struct {
 		dnstest.Case
 		answers, extra int
@@ -76,9 +63,9 @@ func TestFill(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	src := sourceOf(largeCatalogOf(t, 1, 60))
-	limited := newHandler(t, src, func(c *dns.Config) { c.ARecordLimit, c.UDPAnswerLimit = 4, 2 })
-	only := newHandler(t, src, func(c *dns.Config) { c.ARecordLimit = 4 })
+	src := dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60))
+	limited := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.ARecordLimit, c.UDPAnswerLimit = 4, 2 })
+	only := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.ARecordLimit = 4 })
 	for _, c := range []struct {
 		h    *dns.Handler
 		ask  dnstest.Case
@@ -102,14 +89,14 @@ func TestLimits(t *testing.T) {
 
 // TestWeightOfAnAddress holds that an address weighs what all its instances weigh together.
 func TestWeightOfAnAddress(t *testing.T) {
-	h := newHandler(t, sourceOf(dnstest.Catalog(t, world)), func(c *dns.Config) { c.ARecordLimit = 1 })
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) { c.ARecordLimit = 1 })
 	for range 30 {
 		dnstest.Run(t, h, []dnstest.Case{{Ask: "heavy.service.consul. A", Answer: "heavy.service.consul. A 10.5.1.1"}})
 	}
 }
 
 func TestTruncateOff(t *testing.T) {
-	h := newHandler(t, sourceOf(largeCatalogOf(t, 1, 60)), func(c *dns.Config) { c.EnableTruncate = false })
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60)), func(c *resolve.Config) { c.EnableTruncate = false })
 	reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "s60.service.consul. A"})
 	if reply.Truncated || len(reply.Answer) != 29 {
 		t.Errorf("%d answers, TC %t", len(reply.Answer), reply.Truncated)
@@ -121,7 +108,7 @@ func TestTruncateOff(t *testing.T) {
 }
 
 func TestLongMeta(t *testing.T) {
-	h := newHandler(t, sourceOf(largeCatalogOf(t, 1, 60)), nil)
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60)), nil)
 	reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "n.node.consul. TXT", EDNS: "1232"})
 	if len(reply.Answer) != 1 {
 		t.Fatalf("%d answers", len(reply.Answer))

@@ -9,13 +9,14 @@ import (
 
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 	"muster/metrics"
 )
 
 func TestUnsignedAnswersAreCounted(t *testing.T) {
 	reg := metrics.New(metrics.Build{})
-	signing := &dns.Signing{Keys: newSigning(t).Keys, Ask: func(context.Context, []byte) ([]byte, error) { return nil, errors.New("no server") }}
-	h, err := dns.NewHandler(dns.DefaultConfig(), &signedView{dnstest.Catalog(t, signedCatalog), signing}, dns.Deps{Metrics: reg.DNS})
+	signing := &resolve.Signing{Keys: newSigning(t).Keys, Ask: func(context.Context, []byte) ([]byte, error) { return nil, errors.New("no server") }}
+	h, err := dns.NewHandler(resolve.DefaultConfig(), &signedView{dnstest.Catalog(t, signedCatalog), signing}, dns.Deps{Metrics: reg.DNS})
 	if err != nil {
 		t.Fatal(err)
 	}

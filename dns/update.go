@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/throttle"
+	"muster/dns/internal/wire"
 	"muster/dns/tsig"
 	"muster/dns/update"
 	"muster/metrics"
@@ -42,7 +43,7 @@ const maxTries = 5
 // Answer applies an update message and returns the reply. An error means that the outcome is unknown, and the client
 // must get no reply.
 func (u *Updater) Answer(ctx context.Context, client netip.Addr, msg []byte) (reply []byte, err error) {
-	head, ok := ReadHeader(msg)
+	head, ok := wire.ReadHeader(msg)
 	if !ok || head.Response || head.Opcode != dns.OpcodeUpdate {
 		return nil, nil
 	}
@@ -87,9 +88,9 @@ func (u *Updater) Answer(ctx context.Context, client netip.Addr, msg []byte) (re
 		out.Rcode, text = refused.Rcode, refused.Text
 	}
 	if o := m.IsEdns0(); o != nil {
-		own := NewOPT(o.Do())
+		own := wire.NewOPT(o.Do())
 		if text != "" {
-			own.Option = append(own.Option, &dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeOther, ExtraText: text[:min(len(text), MaxErrorText)]})
+			own.Option = append(own.Option, &dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeOther, ExtraText: text[:min(len(text), wire.MaxErrorText)]})
 		}
 		out.Extra = []dns.RR{own}
 	}
@@ -103,7 +104,7 @@ func (u *Updater) Answer(ctx context.Context, client netip.Addr, msg []byte) (re
 	return packed, nil
 }
 
-func (u *Updater) errorReply(head Header, msg []byte, rcode int) []byte {
+func (u *Updater) errorReply(head wire.Header, msg []byte, rcode int) []byte {
 	return u.Handler.errorReply(head, msg, rcode, "other").msg
 }
 
@@ -176,5 +177,66 @@ func (u *Updater) log(client netip.Addr, m *dns.Msg, signature *tsig.Signature, 
 	}
 	if signature != nil && signature.Error == 0 || u.deniedLog.Allow() {
 		u.Logger.Info("dns update refused", "client", client, "key", key, "zone", m.Question[0].Name, "why", refused.Error())
+	}
+}
+
+// UpdateForwarder sends an update message to the leader, which may be this agent, and returns its reply. If there is no
+// reply, the client gets none and retries. [ErrNoUpdates] becomes NOTIMP, and other errors SERVFAIL.
+type UpdateForwarder func(ctx context.Context, client netip.Addr, udp bool, msg []byte) (reply []byte, err error)
+
+// ErrNoUpdates means that the leader's version does not support dynamic updates.
+var ErrNoUpdates = errors.New("the leader runs a version that knows no dynamic updates")
+
+// forwardUpdate answers an update with the leader's reply. The leader signs it, so it is passed on unchanged.
+func (h *Handler) forwardUpdate(ctx context.Context, w ResponseWriter, head wire.Header, msg []byte) reply {
+	packed, err := h.updates(ctx, w.Client().Unmap(), w.UDP(), msg)
+	switch {
+	case errors.Is(err, ErrNoUpdates):
+		return h.errorReply(head, msg, dns.RcodeNotImplemented, "other")
+	case err != nil:
+		if h.forwardErrorLog.Allow() {
+			h.log.Warn("dns update not passed on to the leader", "client", w.Client(), "error", err)
+		}
+		return h.errorReply(head, msg, dns.RcodeServerFailure, "other")
+	case len(packed) < wire.HeaderSize:
+		return reply{qtype: "other"}
+	}
+	return reply{msg: packed, rcode: int(packed[3] & 0xf), qtype: "other"}
+}
+
+// maxReplayEntries limits the replay cache. Beyond it the oldest entries are dropped.
+const maxReplayEntries = 1 << 16
+
+// replayCache remembers the rcode of each update until its signature expires. A repeated message gets the same rcode
+// and changes nothing, whether the client missed the reply or an attacker replays it.
+type replayCache struct {
+	rcodes map[string]int // by the MAC of the message
+	order  []replayEntry  // oldest first
+}
+
+// maxQueueTime exceeds the time that a message can wait between its signature check and its evaluation.
+const maxQueueTime = time.Minute
+
+type replayEntry struct {
+	mac     string
+	expires time.Time
+}
+
+func (p *replayCache) find(s *tsig.Signature) (rcode int, known bool) {
+	rcode, known = p.rcodes[s.MAC()]
+	return rcode, known
+}
+
+func (p *replayCache) add(s *tsig.Signature, rcode int, now time.Time) {
+	if p.rcodes == nil {
+		p.rcodes = map[string]int{}
+	}
+	p.rcodes[s.MAC()] = rcode
+	p.order = append(p.order, replayEntry{s.MAC(), s.Expires().Add(maxQueueTime)})
+	for len(p.order) > maxReplayEntries || p.order[0].expires.Before(now) {
+		delete(p.rcodes, p.order[0].mac)
+		if p.order = p.order[1:]; len(p.order) == 0 {
+			return
+		}
 	}
 }

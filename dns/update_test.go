@@ -16,6 +16,7 @@ import (
 	"muster/catalog/dynamic"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // zoneUpdater sends signed updates to a catalog.
@@ -34,8 +35,8 @@ func (u *zoneUpdater) apply(c catalog.Command) {
 	}
 }
 
-func newZoneUpdater(t *testing.T, state *catalog.State, adjust func(*dns.Config)) (*zoneUpdater, *dns.Handler) {
-	h := newHandler(t, liveSource{state}, adjust)
+func newZoneUpdater(t *testing.T, state *catalog.State, adjust func(*resolve.Config)) (*zoneUpdater, *dns.Handler) {
+	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, adjust)
 	u := &zoneUpdater{t: t, state: state, Updater: &dns.Updater{Handler: h, Snapshot: state.Snapshot, Logger: slog.New(slog.DiscardHandler)}}
 	u.Commit = func(_ context.Context, c catalog.Command) (catalog.Result, error) {
 		return state.Apply(state.Applied()+1, c)
@@ -112,7 +113,7 @@ func TestUpdates(t *testing.T) {
 		node srv1 10.0.0.1
 		service srv1 consul port=8300
 		service srv1 web addr=10.1.0.1 port=80`)
-	u, h := newZoneUpdater(t, state, func(c *dns.Config) {
+	u, h := newZoneUpdater(t, state, func(c *resolve.Config) {
 		c.AltDomain, c.Records = "alt.example", []string{"www A 192.0.2.1"}
 		c.ReverseNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	})
@@ -148,7 +149,7 @@ func TestUpdates(t *testing.T) {
 			t.Errorf("%s in %s: %s, want %s", tt.records, tt.zone, got, tt.want)
 		}
 	}
-	ns := soa("consul.", "consul.", state)
+	ns := dnstest.SOA("consul.", "consul.", state)
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "A.dhcp.consul. A", Answer: "A.dhcp.consul. 60 A 10.9.0.1"},
 		{Ask: "a.dhcp.alt.example. A", Answer: "a.dhcp.alt.example. 60 A 10.9.0.1"},
@@ -169,7 +170,7 @@ func TestUpdates(t *testing.T) {
 		{Ask: "_ldap._tcp.consul. SRV", Answer: "_ldap._tcp.consul. SRV 1 1 389 n2.node.dc1.consul.", Extra: "n2.node.dc1.consul. A 10.9.0.1"},
 		{Ask: "1.0.9.10.in-addr.arpa. PTR", Answer: "1.0.9.10.in-addr.arpa. PTR n2.node.dc1.consul."},
 	})
-	q, err := dns.NewQuestion("_ldap._tcp.consul", "SRV", true)
+	q, err := resolve.NewQuestion("_ldap._tcp.consul", "SRV", true)
 	if err != nil {
 		t.Fatal(err)
 	}

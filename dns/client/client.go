@@ -13,7 +13,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // Options say how to send a query.
@@ -38,7 +38,7 @@ const (
 // uses EDNS. It retries a truncated UDP reply over TCP. An error means that the question is invalid or there was no
 // reply.
 func Query(ctx context.Context, server, name, qtype string, o Options) (*Reply, error) {
-	q, err := dns.NewQuestion(name, qtype, !o.TCP && o.TLS == nil)
+	q, err := resolve.NewQuestion(name, qtype, !o.TCP && o.TLS == nil)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func Query(ctx context.Context, server, name, qtype string, o Options) (*Reply, 
 }
 
 // exchange sends one query over one transport and waits for the reply to it.
-func exchange(ctx context.Context, network, server string, q dns.Question, o Options) (*Reply, error) {
+func exchange(ctx context.Context, network, server string, q resolve.Question, o Options) (*Reply, error) {
 	m, timeout := newQuery(q, o), o.Timeout
 	if network == "tls" {
 		padQuery(m)
@@ -111,7 +111,7 @@ func exchange(ctx context.Context, network, server string, q dns.Question, o Opt
 	}
 }
 
-func newQuery(q dns.Question, o Options) *mdns.Msg {
+func newQuery(q resolve.Question, o Options) *mdns.Msg {
 	m := new(mdns.Msg)
 	m.SetQuestion(q.Name, q.Type) // sets RD and a random ID
 	m.CheckingDisabled = o.Unvalidated

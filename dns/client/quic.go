@@ -11,15 +11,15 @@ import (
 	mdns "github.com/miekg/dns"
 	"github.com/quic-go/quic-go"
 
-	"muster/dns"
 	"muster/dns/internal/quicsock"
+	"muster/dns/resolve"
 )
 
 // Error codes for closing a connection (RFC 9250 section 4.3).
 const noError, requestCancelled = 0, 3
 
 // exchangeQUIC sends one query over QUIC (RFC 9250).
-func exchangeQUIC(ctx context.Context, server string, q dns.Question, o Options) (*Reply, error) {
+func exchangeQUIC(ctx context.Context, server string, q resolve.Question, o Options) (*Reply, error) {
 	m := newQuery(q, o)
 	m.Id = 0 // required; the stream identifies the reply
 	padQuery(m)

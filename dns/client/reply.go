@@ -8,7 +8,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // Reply is a server's reply, as returned by [Query].
@@ -59,10 +59,10 @@ func (e ExtendedError) String() string {
 }
 
 func newReply(m *mdns.Msg) *Reply {
-	a := dns.Answer{Rcode: m.Rcode}
+	a := resolve.Answer{Rcode: m.Rcode}
 	r := &Reply{
 		ID: m.Id, Opcode: mdns.OpcodeToString[m.Opcode], Rcode: a.RcodeName(), Flags: []string{},
-		Answer: dns.ZoneText(m.Answer), Authority: dns.ZoneText(m.Ns), truncated: m.Truncated,
+		Answer: resolve.ZoneText(m.Answer), Authority: resolve.ZoneText(m.Ns), truncated: m.Truncated,
 	}
 	for _, f := range []struct {
 		set  bool
@@ -87,7 +87,7 @@ func newReply(m *mdns.Msg) *Reply {
 		}
 		extra = append(extra, rr)
 	}
-	r.Additional = dns.ZoneText(extra)
+	r.Additional = resolve.ZoneText(extra)
 	return r
 }
 

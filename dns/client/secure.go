@@ -13,7 +13,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 const (
@@ -43,7 +43,7 @@ func padQuery(m *mdns.Msg) {
 }
 
 // exchangeHTTPS sends one query by POST to /dns-query.
-func exchangeHTTPS(ctx context.Context, server string, q dns.Question, o Options) (*Reply, error) {
+func exchangeHTTPS(ctx context.Context, server string, q resolve.Question, o Options) (*Reply, error) {
 	m := newQuery(q, o)
 	m.Id = 0 // lets HTTP caches store the reply (RFC 8484 section 4.1)
 	padQuery(m)

@@ -9,15 +9,15 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 	"muster/dns/transfer"
 )
 
 // BenchmarkTransfer is a whole copy of a zone with 10,000 instances of 1,000 services, as contrib/bench/transfer.sh has them, without a network.
 func BenchmarkTransfer(b *testing.B) {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	cfg, state := dns.DefaultConfig(), catalog.New()
+	cfg, state := resolve.DefaultConfig(), catalog.New()
 	cfg.Transfer.Networks = []netip.Prefix{netip.PrefixFrom(loopback, 32)}
 	all := []catalog.Command{&catalog.SetLevel{Level: catalog.Level}, &catalog.SetZone{Settings: cfg.ZoneSettings()}}
 	for i := range 10000 {

@@ -10,7 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/wait"
-	"muster/dns"
+	"muster/dns/resolve"
 	"muster/metrics"
 )
 
@@ -31,7 +31,7 @@ type secondary struct {
 	set  *zones
 	name string // as configured
 	addr netip.AddrPort
-	zone *dns.ExportedZone
+	zone *resolve.ExportedZone
 
 	mu     sync.Mutex
 	has    uint32

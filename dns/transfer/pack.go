@@ -5,7 +5,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/dns"
+	"muster/dns/internal/wire"
 )
 
 // packer packs records into one message. Consecutive records often have the same owner, so it caches the last one.
@@ -25,7 +25,7 @@ func (p *packer) pack(rr mdns.RR, buf []byte, off int) (end int, err error) {
 	if off, err = p.packOwner(rr.Header().Name, buf, off); err != nil {
 		return 0, err
 	}
-	end, ok := dns.PackWithoutOwner(rr, buf, off)
+	end, ok := wire.PackWithoutOwner(rr, buf, off)
 	if !ok {
 		return 0, mdns.ErrBuf
 	}

@@ -11,13 +11,13 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestOddQuestions are refused whoever asks.
 func TestOddQuestions(t *testing.T) {
-	r := start(t, func(c *dns.Config) { c.Transfer.Networks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} })
+	r := start(t, func(c *resolve.Config) { c.Transfer.Networks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} })
 	chaos := new(mdns.Msg).SetAxfr("consul.")
 	chaos.Question[0].Qclass = mdns.ClassCHAOS
 	malformed := new(mdns.Msg).SetAxfr("consul.")
@@ -49,7 +49,7 @@ func TestOddQuestions(t *testing.T) {
 // TestForgedSerial: the sender of a UDP packet is anybody, so what it claims to have does not raise the serial.
 func TestForgedSerial(t *testing.T) {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	r := start(t, func(c *dns.Config) {
+	r := start(t, func(c *resolve.Config) {
 		c.Transfer.Networks, c.Transfer.Secondaries = []netip.Prefix{netip.PrefixFrom(loopback, 32)}, []string{"127.0.0.1:1"}
 	})
 	ask := func(has uint32, udp bool) {
@@ -84,7 +84,7 @@ func TestSaysWhyNobodyCopies(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := r.state.Snapshot().TSIGKey("copy")
-	for _, change := range []func(*dns.Config){func(c *dns.Config) { c.NodeTTL = time.Minute }, func(c *dns.Config) { c.OnlyPassing = !c.OnlyPassing }} {
+	for _, change := range []func(*resolve.Config){func(c *resolve.Config) { c.NodeTTL = time.Minute }, func(c *resolve.Config) { c.OnlyPassing = !c.OnlyPassing }} {
 		other := r.cfg
 		change(&other)
 		r.apply(&catalog.SetZone{Settings: other.ZoneSettings()})

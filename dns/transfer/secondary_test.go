@@ -9,7 +9,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // listen starts a DNS server for the test and returns its address.
@@ -44,7 +44,7 @@ func TestSecondary(t *testing.T) {
 		}
 		_ = w.WriteMsg(m)
 	})
-	r := start(t, func(c *dns.Config) { c.Transfer.Secondaries = []string{secondary} })
+	r := start(t, func(c *resolve.Config) { c.Transfer.Secondaries = []string{secondary} })
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{}, 2)
 	go func() { r.server.Run(ctx); ended <- struct{}{} }()
@@ -87,7 +87,7 @@ func TestUnsignedReply(t *testing.T) {
 		m.Answer = []mdns.RR{&mdns.SOA{Hdr: mdns.RR_Header{Name: q.Question[0].Name, Rrtype: mdns.TypeSOA, Class: mdns.ClassINET}, Ns: "a.", Mbox: "b.", Serial: 1_000_000}}
 		_ = w.WriteMsg(m)
 	})
-	r := start(t, func(c *dns.Config) { c.Transfer.Secondaries, c.Transfer.Key = []string{secondary}, "copy" })
+	r := start(t, func(c *resolve.Config) { c.Transfer.Secondaries, c.Transfer.Key = []string{secondary}, "copy" })
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { r.server.Lead(ctx); close(ended) }()

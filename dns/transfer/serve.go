@@ -8,11 +8,12 @@ import (
 
 	"muster/catalog"
 	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // serve answers an authorized query: incrementally if the client asks for that and the journal has its serial, and
 // otherwise with the whole zone.
-func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *mdns.Msg, zone *dns.ExportedZone, trusted bool) {
+func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *mdns.Msg, zone *resolve.ExportedZone, trusted bool) {
 	began := time.Now()
 	now := s.State.Changes().Snapshot()
 	row, _ := now.Zone()
@@ -61,7 +62,7 @@ func serialOf(q *mdns.Msg) (serial uint32, ok bool) {
 
 // sendIncremental sends the changes from the first version to the last as one step. It reports false, and sends
 // nothing, if a full transfer is cheaper.
-func sendIncremental(out *stream, zone *dns.ExportedZone, steps []catalog.ZoneStep) bool {
+func sendIncremental(out *stream, zone *resolve.ExportedZone, steps []catalog.ZoneStep) bool {
 	var parts catalog.ZoneParts
 	for _, s := range steps[1:] {
 		parts.Add(s.Parts)
@@ -85,7 +86,7 @@ func sendIncremental(out *stream, zone *dns.ExportedZone, steps []catalog.ZoneSt
 	return true
 }
 
-func (s *Server) report(out *stream, zone *dns.ExportedZone, kind string, serial uint32, began time.Time) {
+func (s *Server) report(out *stream, zone *resolve.ExportedZone, kind string, serial uint32, began time.Time) {
 	if err := out.end(); err != nil {
 		s.Logger.Info("zone transfer broken off", "zone", zone.Origin(), "client", out.w.Client(), "error", err)
 		return

@@ -15,6 +15,7 @@ import (
 	"muster/catalog/dynamic"
 	"muster/catalog/pkg/throttle"
 	"muster/dns"
+	"muster/dns/resolve"
 	"muster/metrics"
 )
 
@@ -45,8 +46,8 @@ type Server struct {
 
 // zones holds everything that a reload replaces.
 type zones struct {
-	exporter *dns.ZoneExporter
-	cfg      dns.Transfer
+	exporter *resolve.ZoneExporter
+	cfg      resolve.Transfer
 	settings catalog.ZoneSettings
 	listens  []string      // DNS listen addresses
 	changed  chan struct{} // closed by the next reload
@@ -60,14 +61,14 @@ const (
 )
 
 // New returns a server that is ready to answer.
-func New(cfg dns.Config, deps Deps) (*Server, error) {
+func New(cfg resolve.Config, deps Deps) (*Server, error) {
 	s := &Server{Deps: deps, slots: make(chan struct{}, maxTransfers), newer: make(chan uint32, 1)}
 	return s, s.Reload(cfg)
 }
 
 // Reload replaces the configuration. On error nothing changes.
-func (s *Server) Reload(cfg dns.Config) error {
-	exporter, err := dns.NewZoneExporter(cfg)
+func (s *Server) Reload(cfg resolve.Config) error {
+	exporter, err := resolve.NewZoneExporter(cfg)
 	if err != nil {
 		return err
 	}

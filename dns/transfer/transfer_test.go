@@ -16,6 +16,8 @@ import (
 	"muster/catalog"
 	"muster/catalog/dynamic"
 	"muster/dns"
+	"muster/dns/resolve"
+	"muster/dns/server"
 	"muster/dns/transfer"
 	"muster/metrics"
 )
@@ -27,7 +29,7 @@ func (l local) Apply(_ context.Context, c catalog.Command) (catalog.Result, erro
 	return l.state.Apply(l.state.Applied()+1, c)
 }
 
-func (l local) View() dns.View { return dns.View{Snapshot: l.state.Snapshot(), Ready: true} }
+func (l local) View() resolve.View { return resolve.View{Snapshot: l.state.Snapshot(), Ready: true} }
 
 const secret = "0123456789abcdef0123456789abcdef"
 
@@ -37,11 +39,11 @@ type rig struct {
 	state  *catalog.State
 	server *transfer.Server
 	addr   string
-	cfg    dns.Config
+	cfg    resolve.Config
 }
 
-func start(t *testing.T, change func(*dns.Config)) *rig {
-	r := &rig{t: t, state: catalog.New(), cfg: dns.DefaultConfig()}
+func start(t *testing.T, change func(*resolve.Config)) *rig {
+	r := &rig{t: t, state: catalog.New(), cfg: resolve.DefaultConfig()}
 	r.cfg.Addrs = []string{"127.0.0.1:0"}
 	if change != nil {
 		change(&r.cfg)
@@ -55,7 +57,7 @@ func start(t *testing.T, change func(*dns.Config)) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := dns.New(r.cfg, local{r.state}, dns.ServerDeps{Deps: dns.Deps{Metrics: metrics.New(metrics.Build{}).DNS, Transfers: r.server}})
+	d, err := server.New(r.cfg, local{r.state}, server.Deps{Deps: dns.Deps{Metrics: metrics.New(metrics.Build{}).DNS, Transfers: r.server}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,16 +117,16 @@ func TestWhoMayCopy(t *testing.T) {
 	loopback := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	for _, tt := range []struct {
 		name, zone, key string
-		change          func(*dns.Config)
+		change          func(*resolve.Config)
 		refusal         string
 	}{
 		{name: "nobody by default", zone: "consul.", refusal: "rcode: 5"},
 		{name: "by key", zone: "consul.", key: "copy"},
 		{name: "a key that may not", zone: "consul.", key: "write", refusal: "rcode: 5"},
 		{name: "an unknown key", zone: "consul.", key: "other", refusal: "bad authentication"},
-		{name: "by network", zone: "consul.", change: func(c *dns.Config) { c.Transfer.Networks = loopback }},
+		{name: "by network", zone: "consul.", change: func(c *resolve.Config) { c.Transfer.Networks = loopback }},
 		{name: "another zone", zone: "example.org.", key: "copy", refusal: "bad authentication"},
-		{name: "the second domain", zone: "corp.", key: "copy", change: func(c *dns.Config) { c.AltDomain = "corp" }},
+		{name: "the second domain", zone: "corp.", key: "copy", change: func(c *resolve.Config) { c.AltDomain = "corp" }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := start(t, tt.change)

@@ -13,7 +13,7 @@ import (
 	"muster/catalog/beat"
 	"muster/catalog/view"
 	"muster/cmd/internal/config"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // abroad is the catalogs of other datacenters, as views that this agent keeps from when it first hears
@@ -33,7 +33,7 @@ type abroad struct {
 	// maxAge is failover_max_age.
 	maxAge func() time.Duration
 	// remote is source, and nearest the order in which to fail over. They are values, for DNS asks for them with each batch of packets.
-	remote  func(dc string) (dns.View, bool)
+	remote  func(dc string) (resolve.View, bool)
 	nearest func() []string
 
 	mu     sync.Mutex

@@ -4,7 +4,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/httpapi"
 	"muster/catalog/view"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // snapshot is what prepared queries are answered from for a datacenter, over HTTP. However old that
@@ -21,13 +21,13 @@ func (b *abroad) snapshot(dc string) (*catalog.Snapshot, error) {
 }
 
 // source is what DNS answers from for a datacenter.
-func (b *abroad) source(dc string) (dns.View, bool) {
+func (b *abroad) source(dc string) (resolve.View, bool) {
 	v, known := b.find(dc)
 	if v == nil {
-		return dns.View{}, known
+		return resolve.View{}, known
 	}
 	s := v.Status()
-	return dns.View{Snapshot: v.State().Snapshot(), Ready: s.Ready, Age: s.Age, Stopped: b.outOfFailover(dc, v)}, true
+	return resolve.View{Snapshot: v.State().Snapshot(), Ready: s.Ready, Age: s.Age, Stopped: b.outOfFailover(dc, v)}, true
 }
 
 // copy tells how good what this agent holds of a datacenter is.

@@ -30,6 +30,7 @@ import (
 	"muster/consensus/leader"
 	"muster/consensus/rpc"
 	"muster/dns"
+	"muster/dns/server"
 	"muster/dns/transfer"
 	"muster/metrics"
 	"muster/probes"
@@ -106,7 +107,7 @@ type Agent struct {
 	runner    *probes.Runner
 	observer  *remote.Observer
 	sources   source.Board
-	dns       *dns.Server // nil: off
+	dns       *server.Server // nil: off
 	signed    signingMemory
 	updater   *dns.Updater     // nil on clients
 	http      *httpapi.Server  // without addresses when it is off

@@ -10,7 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // dnsMemory remembers what DNS may tell: it asks at every batch of queries.
@@ -27,8 +27,8 @@ type dnsAccess struct {
 
 	who     acl.Caller
 	err     error
-	expires time.Time   // zero: never
-	may     *dns.Access // nil: everything, because refusals are only reported
+	expires time.Time       // zero: never
+	may     *resolve.Access // nil: everything, because refusals are only reported
 }
 
 // downRule says how to decide: by the tables, or in one way for everybody because no server was heard of for too long.
@@ -39,7 +39,7 @@ type downRule struct {
 
 // forDNS returns what DNS may tell from a snapshot that was last known to be current some time ago. It is the same
 // as before for as long as the token may read the same.
-func (x *access) forDNS(s *catalog.Snapshot, age time.Duration) *dns.Access {
+func (x *access) forDNS(s *catalog.Snapshot, age time.Duration) *resolve.Access {
 	tables, secret, rule := s.ACL(), x.tokens.current().ForDNS(), downRule{byCopy: true}
 	if x.standing != nil {
 		rule.everybody, rule.byCopy = x.settings.CutOff(age, true)
@@ -62,7 +62,7 @@ func (x *access) forDNS(s *catalog.Snapshot, age time.Duration) *dns.Access {
 	case x.settings.ReportOnly:
 		now.tell(x.log, "DNS would refuse names")
 	default:
-		now.may = dns.NewAccess(now.who, now.err)
+		now.may = resolve.NewAccess(now.who, now.err)
 		now.may.Captured = x.captured
 		now.tell(x.log, "DNS refuses names")
 	}
@@ -71,14 +71,14 @@ func (x *access) forDNS(s *catalog.Snapshot, age time.Duration) *dns.Access {
 }
 
 // captured returns what a prepared query may read by its own token, nil if it has none. A token that is not known may read nothing.
-func (x *access) captured(q *catalog.PreparedQuery) *dns.Access {
+func (x *access) captured(q *catalog.PreparedQuery) *resolve.Access {
 	hash := q.Captured()
 	if hash == nil {
 		return nil
 	}
 	tables := x.snapshot().ACL()
 	who, err := x.ResolveHash(tables, *hash, time.Now())
-	own := dns.NewAccess(who, err)
+	own := resolve.NewAccess(who, err)
 	own.Expires = expiryOf(tables, who)
 	return own
 }

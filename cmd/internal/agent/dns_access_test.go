@@ -10,7 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 func aclID(n int) string { return fmt.Sprintf("10000000-0000-4000-8000-%012d", n) }
@@ -38,7 +38,7 @@ func TestAccessOfDNS(t *testing.T) {
 		}
 		x.settings.DownPolicy = "deny"
 		tomorrow := time.Now().Add(24 * time.Hour)
-		var last *dns.Access
+		var last *resolve.Access
 		for _, step := range []struct {
 			name    string
 			do      catalog.Command

@@ -1,15 +1,15 @@
 package agent
 
-import "muster/dns"
+import "muster/dns/resolve"
 
 // answers is an agent as its DNS server's source: the catalog that raft or a view
 // feeds, and how long ago that was last known to be current.
 type answers Agent
 
 // View implements dns.Source.
-func (s *answers) View() dns.View {
+func (s *answers) View() resolve.View {
 	a := (*Agent)(s)
-	v := dns.View{
+	v := resolve.View{
 		Snapshot: a.state.Snapshot(), Ready: a.answersDNS(), Age: a.age(), Remote: a.abroad.remote,
 		Datacenters: a.abroad.nearest, Node: a.cfg.Load().NodeName,
 	}

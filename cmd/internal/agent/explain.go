@@ -8,7 +8,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/httpapi"
-	"muster/dns"
+	"muster/dns/resolve"
 	"muster/dns/update"
 )
 
@@ -21,7 +21,7 @@ func (x *explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 	if !strings.Contains(name, ".") {
 		name += ".service." + cfg.DNS.Domain
 	}
-	q, err := dns.NewQuestion(name, qtype, !tcp)
+	q, err := resolve.NewQuestion(name, qtype, !tcp)
 	if err != nil {
 		return api.Explanation{}, err
 	}
@@ -29,7 +29,7 @@ func (x *explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 	a := &e.Answer
 	out := api.Explanation{
 		Name: q.Name, Type: q.TypeName(), TCP: tcp, Rcode: a.RcodeName(),
-		Answer: dns.ZoneText(a.Answer), Authority: dns.ZoneText(a.Ns), Additional: dns.ZoneText(a.Extra),
+		Answer: resolve.ZoneText(a.Answer), Authority: resolve.ZoneText(a.Ns), Additional: resolve.ZoneText(a.Extra),
 		Reason: a.Reason.String(), ErrorCode: int(a.Reason.Code()), Stale: a.Stale,
 		Names:     make([]api.ExplainedName, len(e.Steps)),
 		Recursors: append([]string{}, e.Recursors...),
@@ -45,7 +45,7 @@ func (x *explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 	return out, nil
 }
 
-func (x *explainer) name(s *dns.Step) api.ExplainedName {
+func (x *explainer) name(s *resolve.Step) api.ExplainedName {
 	out := api.ExplainedName{
 		Name: s.Name, Zone: s.Zone, ReadAs: s.Reading.String(),
 		Form: s.Form, Service: s.Service, Tag: s.Tag, Node: s.Node, Query: s.Query, Address: s.Address, Datacenter: s.Datacenter,
@@ -77,14 +77,14 @@ func (x *explainer) name(s *dns.Step) api.ExplainedName {
 	return out
 }
 
-func (x *explainer) considered(c *dns.Considered) api.ExplainedInstance {
+func (x *explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	out := api.ExplainedInstance{
 		Node: c.Node.Name, Tags: []string{}, Addresses: append([]string{}, c.Addresses...),
 		Status: string(c.Status), In: c.Verdict.In(), Verdict: c.Verdict.Code(), Why: c.Verdict.String(),
 		Checks: make([]api.ExplainedCheck, len(c.Checks)),
 	}
 	switch {
-	case c.Kept != dns.NotKept:
+	case c.Kept != resolve.NotKept:
 		out.Guard, out.GuardWhy = c.Kept.Code(), c.Kept.String()
 	case c.Ramp > 0:
 		out.Guard, out.GuardWhy = "slow-start", fmt.Sprintf("came back lately, has %d %% of its weight", c.Ramp)

@@ -11,8 +11,8 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/zonekeys"
 	"muster/consensus/rpc"
-	"muster/dns"
 	"muster/dns/dnssec"
+	"muster/dns/resolve"
 )
 
 // signingMemory remembers what was made of the keys of the DNS zones: DNS asks for it at every batch of queries.
@@ -20,11 +20,11 @@ type signingMemory struct{ last atomic.Pointer[loadedKeys] }
 
 type loadedKeys struct {
 	set     *zonekeys.Set
-	signing *dns.Signing // nil: the zones are not signed, or the keys cannot be used
+	signing *resolve.Signing // nil: the zones are not signed, or the keys cannot be used
 }
 
 // signing returns how DNS signs answers. It is the same as before for as long as the keys are.
-func (a *Agent) signing(s *catalog.Snapshot) *dns.Signing {
+func (a *Agent) signing(s *catalog.Snapshot) *resolve.Signing {
 	set := s.ZoneKeySet()
 	if a.replica == nil {
 		set = a.view.ZoneKeys()
@@ -39,7 +39,7 @@ func (a *Agent) signing(s *catalog.Snapshot) *dns.Signing {
 		if err != nil {
 			a.logs.With("component", "dns").Error("the DNS zones are not signed, and validating resolvers reject all answers", "error", err)
 		} else {
-			now.signing = &dns.Signing{Keys: keys}
+			now.signing = &resolve.Signing{Keys: keys}
 			if a.replica == nil {
 				now.signing.Ask = a.askSigned
 			}

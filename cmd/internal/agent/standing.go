@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"muster/catalog"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // Standing is how the agent stands, in a line for people. It asks every part that
@@ -20,7 +20,7 @@ func (a *Agent) Standing() (string, error) {
 	}
 	cfg := a.config()
 	if a.dns != nil {
-		q, err := dns.NewQuestion(cfg.DNS.Domain, "SOA", true)
+		q, err := resolve.NewQuestion(cfg.DNS.Domain, "SOA", true)
 		if err != nil {
 			return "", fmt.Errorf("ask for the zone: %w", err)
 		}

@@ -10,11 +10,13 @@ import (
 	"muster/catalog/httpapi/ui"
 	"muster/cmd/internal/config"
 	"muster/dns"
+	"muster/dns/resolve"
+	"muster/dns/server"
 	"muster/dns/update"
 )
 
 func (a *Agent) buildDNS(cfg *config.Config) error {
-	deps := dns.ServerDeps{Sockets: a.opts.Sockets}
+	deps := server.Deps{Sockets: a.opts.Sockets}
 	deps.Deps = dns.Deps{Logger: a.logs.With("component", "dns"), Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Updates: a.passUpdate}
 	if a.replica != nil {
 		if err := a.buildTransfer(cfg); err != nil {
@@ -36,14 +38,14 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 			}
 		}
 	}
-	if a.dns, err = dns.New(a.dnsConfig(cfg), (*answers)(a), deps); err != nil {
+	if a.dns, err = server.New(a.dnsConfig(cfg), (*answers)(a), deps); err != nil {
 		return portHint(err, cfg.Ports)
 	}
 	a.closers.add("dns", a.dns.Close)
 	return nil
 }
 
-func (a *Agent) dnsConfig(cfg *config.Config) dns.Config {
+func (a *Agent) dnsConfig(cfg *config.Config) resolve.Config {
 	d := cfg.DNSConfig()
 	d.Version = "muster " + a.opts.Version
 	return d

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // Addresses are where an agent listens and where others find it.
@@ -173,7 +173,7 @@ func familyTag(tag string, a netip.Addr) string {
 }
 
 // DNSConfig returns the complete settings of the DNS server.
-func (c *Config) DNSConfig() dns.Config {
+func (c *Config) DNSConfig() resolve.Config {
 	d := c.DNS
 	d.Addrs, d.Datacenter, d.Node, d.Locality = c.DNSListen(), c.Datacenter, c.NodeName, c.Locality
 	d.TLSAddrs, d.HTTPSAddrs, d.QUICAddrs = c.DNSTLSListen(), c.DNSHTTPSListen(), c.DNSQUICListen()

@@ -7,7 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // Config is the settings of one agent, resolved and valid as [Load] returns
@@ -40,7 +40,7 @@ type Config struct {
 
 	// DNS holds the zones, recursors and all of dns_config. Addrs and Datacenter
 	// are filled in by [Config.DNSConfig].
-	DNS dns.Config `key:"*"`
+	DNS resolve.Config `key:"*"`
 
 	HTTP   HTTPSettings `key:"*"`
 	Limits Limits       `key:"limits.*" reload:"no"`
@@ -152,7 +152,7 @@ func DefaultConfig() Config {
 		Autopilot:             catalog.DefaultAutopilot(),
 		SnapshotAgent:         SnapshotAgent{Retain: 30},
 		ACL:                   acl.DefaultConfig(),
-		DNS:                   dns.DefaultConfig(),
+		DNS:                   resolve.DefaultConfig(),
 		HTTP:                  HTTPSettings{ConsulVersion: consulVersion, Sockets: SocketSettings{Mode: 0o600}},
 		Limits:                Limits{HTTPMaxConnsPerClient: 200, RPCMaxConnsPerClient: 200, RPCHandshakeTimeout: 5 * time.Second},
 		CheckUpdateInterval:   5 * time.Minute,

@@ -1,3 +1,4 @@
+// Package quicsock holds what the QUIC server and client share about opening sockets.
 package quicsock
 
 import "os"

@@ -1,0 +1,302 @@
+package dns
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	"muster/dns/balance"
+	"muster/dns/internal/wire"
+	"muster/dns/resolve"
+)
+
+// packedResponse is an answer in wire format. It is packed once; each reply copies it and patches what differs. It is
+// immutable. The fields that a hit reads come first, and fill one CPU cache line.
+type packedResponse struct {
+	// data holds four parts in a row:
+	//  1. The header, the lower-case question and the records that every reply has.
+	//  2. The OPT record.
+	//  3. The OPT record with EDE texts, if there are any.
+	//  4. The selectable records, of which a reply has some or all.
+	data             []byte
+	fixed, opt, text uint32 // ends of the first three parts
+	keep             uint32 // selectable records per reply, if they fit
+	maxRecord        uint16 // size of the largest selectable record; 0 if there are none
+	maxSize          uint16 // size of the longest reply; 65535 if it is longer or a limit always drops records
+	name             uint8  // length of the query name
+	slow             bool   // only the slow path can answer; data has just the question
+	serial           uint16 // offset of the SOA serial, which each reply patches; 0 if there is none
+	selection        *selection
+	cell             int // metrics cell
+	instances        int // as in resolve.Answer
+	patch            patchInfo
+
+	watches []<-chan struct{} // the response is valid until one of them is closed
+	reason  resolve.Reason
+	size    int       // approximate memory use in bytes
+	renew   time.Time // when the first signature is due for renewal, if it is signed
+}
+
+// key returns the cache key: query name and type.
+func (resp *packedResponse) key() []byte {
+	return resp.data[wire.HeaderSize : wire.HeaderSize+int(resp.name)+2]
+}
+
+func (resp *packedResponse) rcode() int { return int(resp.data[3] & 0xf) }
+
+// positive reports whether the response has answer records.
+func (resp *packedResponse) positive() bool {
+	return resp.maxRecord > 0 || resp.data[6]|resp.data[7] != 0
+}
+
+// valid reports whether the rows that the response was made from are unchanged.
+func (resp *packedResponse) valid() bool {
+	for _, m := range resp.watches {
+		select {
+		case <-m:
+			return false
+		default:
+		}
+	}
+	return true
+}
+
+// replyParams holds the parts of a reply that depend on the client or the time.
+type replyParams struct {
+	limit     int          // bytes
+	serial    uint32       // SOA serial
+	recursion bool         // the client may use the recursors
+	text      bool         // the client may see EDE texts
+	markTC    bool         // set TC when records are left out
+	seed      balance.Seed // selects the records if not all are sent
+}
+
+// write replaces the query in msg by its reply and returns the size. msg must hold to.limit bytes. If the fixed part
+// and one record do not fit, write returns 0 and leaves msg unchanged for the slow path.
+func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p *balance.Picker) int {
+	var opt []byte
+	if q.edns.Present {
+		opt = resp.data[resp.fixed:resp.opt]
+		if to.text && resp.opt < resp.text && int(resp.fixed+resp.text-resp.opt) <= to.limit {
+			opt = resp.data[resp.opt:resp.text]
+		}
+	}
+	room := to.limit - int(resp.fixed) - len(opt)
+	if room < int(resp.maxRecord) {
+		return 0
+	}
+	writeHeader(msg, resp.data, to.recursion)
+	n := q.end()
+	n += copy(msg[n:], resp.data[n:resp.fixed])
+	if resp.serial > 0 {
+		binary.BigEndian.PutUint32(msg[resp.serial:], to.serial)
+	}
+	if resp.selection != nil {
+		n = resp.writeSelection(msg, n, n+room, to, p)
+	} else if resp.maxRecord > 0 {
+		n = resp.writeShuffled(msg, n, room, to, p)
+	}
+	if opt != nil {
+		copy(msg[n:], opt)
+		if q.edns.DO {
+			msg[n+7] |= 1 << 7
+		}
+		n += len(opt)
+		addCount(msg[10:], 1)
+	}
+	return n
+}
+
+// writeHeader turns the query's header in msg into a reply header like the template. It keeps the ID, RD and CD.
+func writeHeader(msg, like []byte, recursion bool) {
+	msg[2] = msg[2]&wire.BitRD | like[2]
+	msg[3] = msg[3]&wire.BitCD | like[3]
+	if recursion {
+		msg[3] |= wire.BitRA
+	}
+	copy(msg[4:wire.HeaderSize], like[4:wire.HeaderSize])
+}
+
+// writeShuffled appends selectable records of equal size and priority in random order.
+func (resp *packedResponse) writeShuffled(msg []byte, n, room int, to *replyParams, p *balance.Picker) int {
+	records, each := resp.data[resp.text:], int(resp.maxRecord)
+	m := min(int(resp.keep), room/each)
+	addCount(msg[6:], m)
+	if m < int(resp.keep) && to.markTC {
+		msg[2] |= wire.BitTC
+	}
+	for _, i := range p.Some(len(records)/each, m, to.seed) {
+		n += copy(msg[n:], records[int(i)*each:][:each])
+	}
+	return n
+}
+
+// addCount adds n to a big-endian 16-bit field.
+func addCount(count []byte, n int) {
+	binary.BigEndian.PutUint16(count, binary.BigEndian.Uint16(count)+uint16(n))
+}
+
+// selection describes a response's selectable records when a plain shuffle is not enough: they differ in size, priority
+// or weight, or they have glue.
+type selection struct {
+	balance.Plan
+	at       []uint32 // offset of each record, and the end of the last
+	smallest int      // size of the smallest record
+
+	// targets holds the glue of each target. targetOf maps a record to its target, and is nil if there is no glue.
+	targets  [][]glueRecord
+	targetOf []uint32
+	shared   bool // some records have the same target
+	tail     int  // length of the suffix that all target names share
+}
+
+func (resp *packedResponse) record(i uint32) []byte {
+	return resp.data[resp.selection.at[i]:resp.selection.at[i+1]]
+}
+
+// writeSelection appends to msg[:n] as many records as fit in limit bytes, then their glue. It sets the counts and TC.
+func (resp *packedResponse) writeSelection(msg []byte, n, limit int, to *replyParams, p *balance.Picker) int {
+	c := resp.selection
+	picks := resp.picks(limit-n, to, p)
+	first := n
+	for _, i := range picks {
+		n += copy(msg[n:], resp.record(i))
+	}
+	addCount(msg[6:], len(picks))
+	switch {
+	case len(picks) < c.Keep:
+		if to.markTC {
+			msg[2] |= wire.BitTC
+		}
+	case c.targetOf != nil:
+		return resp.writeGlue(msg, first, n, limit, picks)
+	}
+	return n
+}
+
+// picks selects as many records as fit in space bytes.
+func (resp *packedResponse) picks(room int, to *replyParams, p *balance.Picker) []uint32 {
+	c := resp.selection
+	sizes := c.at
+	if c.smallest == int(resp.maxRecord) {
+		sizes = nil // all have the same size
+	}
+	return p.Pick(&c.Plan, min(c.Keep, room/c.smallest), to.seed, sizes, room)
+}
+
+// glueRecord locates one additional record in a packed response. Its owner is a pointer to the target name, which is
+// back bytes into the answer record. If back is 0, the owner needs no patching.
+type glueRecord struct {
+	from, to uint32
+	back     uint16
+}
+
+// maxPointer is the highest offset that a compression pointer can reach.
+const maxPointer = 1<<14 - 1
+
+// writeGlue appends the glue of the picked records, once per target, until a record does not fit. The picked records
+// start at offset first.
+func (resp *packedResponse) writeGlue(msg []byte, first, n, limit int, picks []uint32) int {
+	c, at, records := resp.selection, first, 0
+	defer func() { addCount(msg[10:], records) }()
+	for k, i := range picks {
+		record := resp.record(i)
+		if target := c.targetOf[i]; !c.shared || c.isFirst(target, picks[:k]) {
+			for _, g := range c.targets[target] {
+				end := 0
+				if g.back == 0 || at+int(g.back) <= maxPointer {
+					end = resp.putGlue(msg[:limit], n, g, at)
+				} else {
+					end = resp.putFarGlue(msg[:limit], n, g, record, first, resp.record(picks[0]))
+				}
+				if end == 0 {
+					return n
+				}
+				n = end
+				records++
+			}
+		}
+		at += len(record)
+	}
+	return n
+}
+
+// putGlue appends a glue record for the answer record at offset at. It returns the new end, or 0 if the record does not
+// fit.
+func (resp *packedResponse) putGlue(msg []byte, n int, g glueRecord, at int) (end int) {
+	rr := resp.data[g.from:g.to]
+	if n+len(rr) > len(msg) {
+		return 0
+	}
+	copy(msg[n:], rr)
+	if g.back > 0 {
+		binary.BigEndian.PutUint16(msg[n:], 0xc000|uint16(at+int(g.back)))
+	}
+	return n + len(rr)
+}
+
+// putFarGlue is putGlue for an answer record beyond maxPointer. It spells out the target name up to the common suffix,
+// and points to that suffix in the first answer record.
+func (resp *packedResponse) putFarGlue(msg []byte, n int, g glueRecord, record []byte, first int, firstUnit []byte) (end int) {
+	from, to := targetIn(record)
+	_, firstEnd := targetIn(firstUnit)
+	name, rest := record[from:to-resp.selection.tail], resp.data[g.from+2:g.to]
+	if n+len(name)+2+len(rest) > len(msg) {
+		return 0
+	}
+	n += copy(msg[n:], name)
+	if resp.selection.tail > 0 {
+		binary.BigEndian.PutUint16(msg[n:], 0xc000|uint16(first+firstEnd-resp.selection.tail))
+		n += 2
+	}
+	return n + copy(msg[n:], rest)
+}
+
+// isFirst reports whether no earlier pick has this target.
+func (c *selection) isFirst(target uint32, before []uint32) bool {
+	for _, i := range before {
+		if c.targetOf[i] == target {
+			return false
+		}
+	}
+	return true
+}
+
+// targetIn returns the bounds of the target name in a packed SRV, SVCB or HTTPS record.
+func targetIn(record []byte) (from, to int) {
+	from, _, _ = wire.SkipName(record, 0)
+	srv := record[from+1] == 33
+	if from += wire.RecordFixed + 2; srv { // skip the priority
+		from += 4 // skip weight and port
+	}
+	to, _, _ = wire.SkipName(record, from)
+	return from, to
+}
+
+// commonTail returns the length of the whole labels that all target names end in, or 0 if they share only the root.
+func (c *selection) commonTail(msg []byte) int {
+	var tail []byte
+	for i := range c.targetOf {
+		record := msg[c.at[i]:c.at[i+1]]
+		from, to := targetIn(record)
+		if i == 0 {
+			tail = record[from:to]
+		}
+		tail = sharedTail(tail, record[from:to])
+	}
+	if len(tail) < 2 {
+		return 0
+	}
+	return len(tail)
+}
+
+func sharedTail(a, b []byte) []byte {
+	for !bytes.Equal(a, b) {
+		if len(a) >= len(b) {
+			a = a[1+a[0]:]
+		} else {
+			b = b[1+b[0]:]
+		}
+	}
+	return a
+}

@@ -1,0 +1,182 @@
+package dnstest
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	mdns "github.com/miekg/dns"
+
+	"muster/catalog"
+	"muster/dns"
+	"muster/dns/resolve"
+	"muster/metrics"
+)
+
+// FixedSource is a source whose view never changes.
+type FixedSource resolve.View
+
+func (f FixedSource) View() resolve.View { return resolve.View(f) }
+
+func SourceOf(s *catalog.State) FixedSource { return FixedSource{Snapshot: s.Snapshot(), Ready: true} }
+
+func NewDeps() dns.Deps { return dns.Deps{Metrics: metrics.New(metrics.Build{}).DNS} }
+
+// NewHandler answers from a catalog text with the default configuration, as changed.
+func NewHandler(t testing.TB, src resolve.Source, change func(*resolve.Config)) *dns.Handler {
+	t.Helper()
+	cfg := resolve.DefaultConfig()
+	if change != nil {
+		change(&cfg)
+	}
+	h, err := dns.NewHandler(cfg, src, NewDeps())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+// SOA is the zone text of a SOA record with the default times, at the state's index.
+func SOA(origin, domain string, s *catalog.State) string {
+	return fmt.Sprintf("%s SOA ns.%s hostmaster.%s %d 3600 600 86400 0", origin, domain, domain, s.Applied())
+}
+
+// World is what most tables ask about.
+const World = `
+node srv1 10.0.0.1
+service srv1 consul port=8300
+check srv1 serfHealth passing
+
+node n1 10.0.0.11 lan_ipv6=2001:db8::11 meta.rack=r1 meta.rfc1035-note=free_text meta.a=b
+node n2 10.0.0.12
+node Big.Node.Example 10.0.0.13
+node sick 10.0.0.14
+check sick serfHealth critical
+node tired 10.0.0.15
+check tired load warning
+node host-node outside.example.com
+
+service n1 web id=web-1 addr=10.1.0.1 port=80 tags=blue,v1.green weights=10/2
+service n2 web id=web-2 addr=10.1.0.2 port=80 tags=red weights=5/3 status=warning
+service n2 web id=web-3 addr=10.1.0.3 port=80 tags=blue status=critical
+service n1 Upper id=u1 port=9000
+service n2 six addr=2001:db8::6 port=66
+service n2 dual addr=10.2.0.1 lan_ipv4=10.2.0.9 lan_ipv6=2001:db8:2::1 port=1
+service sick gone addr=10.3.0.1 port=1
+service n1 down id=down-1 addr=10.3.0.2 status=critical tags=t
+service n2 down id=down-2 addr=10.3.0.3 status=critical
+service n2 down id=down-3 addr=10.3.0.4 status=maintenance
+service tired slow addr=10.4.0.1 port=4 weights=9/2
+service n1 alias addr=web.service.consul port=7
+service n1 far addr=www.example.com port=8
+service n1 loop-a addr=loop-b.service.consul
+service n1 loop-b addr=loop-a.service.consul
+service n1 self addr=self.service.consul port=3
+service n1 mixed id=m1 addr=www.example.com
+service n2 mixed id=m2 addr=10.5.0.1
+service n1 mixed6 id=m3 addr=www.example.com
+service n2 mixed6 id=m4 addr=2001:db8::55
+service n1 heavy id=h1 addr=10.5.1.1 weights=5/1
+service n2 heavy id=h2 addr=10.5.1.1 weights=0/0
+service n2 heavy id=h3 addr=10.5.1.2 weights=0/0
+service n1 deadend addr=nothing.service.consul port=5
+service n1 node addr=10.6.0.1
+service n1 same id=s1 addr=10.7.0.1 port=1
+service n2 same id=s2 addr=10.7.0.1 port=2
+service n2 same id=s3 addr=10.7.0.1 port=2
+service n1 txt id=t1 addr=10.8.0.1 meta.version=1 meta.secret=x
+service n2 txt id=t2 addr=10.8.0.2 meta.version=1 meta.public-a=y
+service n1 _under addr=10.9.0.1
+`
+
+type LiveSource struct{ *catalog.State }
+
+func (s LiveSource) View() resolve.View {
+	return resolve.View{Snapshot: s.Snapshot(), Ready: true, Node: "n0"}
+}
+
+func PackQuery(t testing.TB, name string, qtype, size uint16) []byte {
+	m := new(mdns.Msg)
+	m.SetQuestion(name, qtype)
+	if size > 0 {
+		m.SetEdns0(size, false)
+	}
+	msg, err := m.Pack()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return msg
+}
+
+var Localhost = netip.MustParseAddr("127.0.0.1")
+
+// PackQueryWith is the wire form of a query, as changed.
+func PackQueryWith(t testing.TB, ask string, change func(*mdns.Msg)) []byte {
+	t.Helper()
+	m := new(mdns.Msg)
+	Question(t, m, ask)
+	if change != nil {
+		change(m)
+	}
+	msg, err := m.Pack()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return msg
+}
+
+func WithNSID(m *mdns.Msg) {
+	o := m.SetEdns0(4096, false).IsEdns0()
+	o.Option = append(o.Option, &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID})
+}
+
+func Apply(t *testing.T, s *catalog.State, commands ...catalog.Command) {
+	t.Helper()
+	for _, c := range commands {
+		if _, err := s.Apply(s.Applied()+1, c); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+const SmallWorld = `
+node n1 10.0.0.1 meta.a=1
+node n2 10.0.0.2
+service n1 web id=w1 addr=10.1.0.1 port=80
+service n2 db id=d1 addr=10.2.0.1 port=1
+service n1 far id=f1 addr=web.service.consul
+service n1 plain id=p1 port=9
+service n2 down id=x1 status=critical
+`
+
+// LargeCatalogOf is a catalog with services of the sizes given, whose instances have an IPv4
+// and an IPv6 address each, and a node with much meta.
+func LargeCatalogOf(t testing.TB, sizes ...int) *catalog.State {
+	var text strings.Builder
+	text.WriteString("node n 10.0.0.1 meta.long=" + strings.Repeat("x", 700) + "\n")
+	for _, n := range sizes {
+		for i := range n {
+			fmt.Fprintf(&text, "service n s%d id=s%d-%d port=%d addr=10.1.%d.%d lan_ipv6=2001:db8::%x\n", n, n, i, i+1, i/250, i%250+1, i+1)
+		}
+	}
+	return Catalog(t, text.String())
+}
+
+const PublicClient = "203.0.113.9"
+
+func WithRecursors(addrs ...string) func(*resolve.Config) {
+	return func(c *resolve.Config) {
+		c.Recursors = addrs
+		c.RecursorTimeout = 10 * time.Second
+	}
+}
+
+// DeadAddr is an address where nobody listens.
+func DeadAddr(t *testing.T) string {
+	t.Helper()
+	l, pc := Listen(t)
+	_, _ = l.Close(), pc.Close()
+	return l.Addr().String()
+}

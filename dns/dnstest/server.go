@@ -1,0 +1,67 @@
+package dnstest
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	mdns "github.com/miekg/dns"
+
+	"muster/catalog/pkg/testwait"
+	"muster/dns/resolve"
+	"muster/dns/server"
+)
+
+func StartServer(t testing.TB, src resolve.Source, change func(*resolve.Config)) (*server.Server, resolve.Config) {
+	t.Helper()
+	cfg := resolve.DefaultConfig()
+	cfg.Addrs = []string{"127.0.0.1:0"}
+	if change != nil {
+		change(&cfg)
+	}
+	s, err := server.New(cfg, src, server.Deps{Deps: NewDeps()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Start()
+	t.Cleanup(func() {
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return s, cfg
+}
+
+func QueryServer(t *testing.T, network, addr, name string, qtype uint16) *mdns.Msg {
+	t.Helper()
+	m := new(mdns.Msg)
+	m.SetQuestion(name, qtype)
+	reply, _, err := (&mdns.Client{Net: network, Timeout: testwait.Timeout}).Exchange(m, addr)
+	if err != nil {
+		t.Fatalf("%s %s: %v", network, name, err)
+	}
+	return reply
+}
+
+func AnswerIPs(m *mdns.Msg) string {
+	var out []string
+	for _, rr := range m.Answer {
+		if a, ok := rr.(*mdns.A); ok {
+			out = append(out, a.A.String())
+		}
+	}
+	slices.Sort(out)
+	return strings.Join(out, " ")
+}
+
+func HasIPv6() bool {
+	c, err := net.ListenPacket("udp", "[::1]:0")
+	if err == nil {
+		_ = c.Close()
+	}
+	return err == nil
+}
+
+func PortOf(a netip.AddrPort) string { _, p, _ := net.SplitHostPort(a.String()); return p }

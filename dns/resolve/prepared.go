@@ -1,0 +1,180 @@
+package resolve
+
+import (
+	"slices"
+	"time"
+
+	"muster/catalog"
+)
+
+// preparedQuery parses the labels left of "query": a name, which may have dots, or _NAME._ANY as in RFC 2782.
+func preparedQuery(labels []string, joined string) request {
+	r := request{form: formPrepared, query: joined, label: joined}
+	if last := labels[len(labels)-1]; len(labels) > 1 && last[0] == '_' {
+		r.stem = joined[:len(joined)-len(last)-1]
+		if r.stem[0] == '_' {
+			r.query, r.noAlias = r.stem[1:], true
+		}
+	}
+	return r
+}
+
+// prepared answers a prepared query, from this datacenter or a failover datacenter.
+func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
+	name := catalog.Fold(r.query) // the query's letter case must not affect a template's result
+	q := l.snap.FindPreparedQuery(name)
+	if q == nil {
+		return l.noQuery(r, Reason{Kind: NoPreparedQuery})
+	}
+	q = q.Render(name)
+	l = l.runAs(q)
+	l.step.query(q)
+	places := &queryPlaces{lookup: l}
+	defer func() { a.Stale = a.Stale || places.stale }() // also for negative answers
+	got := q.Run(l.dc, places)
+	there := l
+	if got.Datacenter != "" {
+		there, _ = l.inDatacenter(got.Datacenter, l.maxAge) // Run has just read it
+	}
+	var tally Tally
+	live := there.candidates(got.Seen, there.rank(q, got, instanceFilter{
+		matches: q.Service.Wants, mismatch: Unwanted, status: q.Service.Status, onlyPassing: q.Service.OnlyPassing,
+	}), &tally)
+	switch {
+	case len(live) == 0 && got.Unknown != nil:
+		return Failed(places.why)
+	case len(live) == 0 && len(got.Seen) == 0:
+		return l.noQuery(r, Reason{Kind: UnknownService, Subject: got.Service})
+	case len(live) == 0 && tally.Total() == 0:
+		return l.noQuery(r, Reason{Kind: NoneWanted})
+	case len(live) == 0:
+		return l.noQuery(r, Reason{Kind: Unhealthy, Tally: tally})
+	}
+	var ttl uint32
+	if own, ok := q.DNSTTL(); ok {
+		ttl = seconds(own)
+		l.step.ttl(ttl, "DNS.TTL of the prepared query")
+	} else {
+		ttl = l.serviceTTL(got.Service, live)
+	}
+	a = there.serve(r, live, ttl, qtype)
+	a.Stale = a.Stale || there.stale || got.Lost
+	if a.Copy == (RemoteCopy{}) {
+		a.Copy = there.copy
+	}
+	a.Personal = q.Service.Near == "_ip"
+	return a
+}
+
+// runAs returns a lookup with the permissions of the prepared query's own token, if it has one.
+func (l *lookup) runAs(q *catalog.PreparedQuery) *lookup {
+	if l.view.Access == nil || l.view.Access.Captured == nil {
+		return l
+	}
+	own := l.view.Access.Captured(q)
+	if own == nil {
+		return l
+	}
+	c := *l
+	c.snap.aclFilter = newACLFilter(own)
+	c.snap.watch(l.view.Snapshot.ACLChanged())
+	if !own.Expires.IsZero() {
+		c.snap.markUncacheable() // the cache would not notice the expiry
+	}
+	return &c
+}
+
+// noQuery answers a prepared query without results. It gives NODATA if names can exist below: a query's name may have
+// dots, and _ANY.query is the ancestor of RFC 2782 names.
+func (l *lookup) noQuery(r request, why Reason) Answer {
+	if l.snap.denial() != nil {
+		return l.nxdomain(why)
+	}
+	if r.isSRVAncestor() || l.snap.HasPreparedQueryBelow(r.label) || r.stem != "" && l.snap.HasPreparedQueryBelow(r.stem) {
+		if why.Kind == NoPreparedQuery {
+			why.Kind = EmptyNonTerminal
+		}
+		return l.nodata(why)
+	}
+	return l.nxdomain(why)
+}
+
+// rank adds the query's Near order to a filter. The rank takes precedence over the priority. There are no distances to
+// nodes in other datacenters.
+func (l *lookup) rank(q *catalog.PreparedQuery, got catalog.QueryAnswer, w instanceFilter) instanceFilter {
+	if q.Service.Near == "" || got.Datacenter != "" {
+		return w
+	}
+	from := l.snap.OrderFrom(q.Service.Near, catalog.QueryOrigin{Agent: l.view.Node, Client: l.client})
+	if from == "" {
+		return w
+	}
+	near := l.snap.Near(from)
+	var distances []time.Duration
+	distance := func(e *catalog.Entry) time.Duration {
+		rtt, known := near.RTT(e.Node.Name)
+		if !known {
+			return 1<<63 - 1
+		}
+		return rtt
+	}
+	for i := range got.Seen {
+		distances = append(distances, distance(&got.Seen[i]))
+	}
+	slices.Sort(distances)
+	distances = slices.Compact(distances)
+	w.rank = func(e *catalog.Entry) int {
+		at, _ := slices.BinarySearch(distances, distance(e))
+		return at
+	}
+	return w
+}
+
+// queryPlaces gives a prepared query access to the datacenters that a lookup knows.
+type queryPlaces struct {
+	*lookup
+	stale bool
+	why   Kind // why the last unavailable datacenter could not be read
+}
+
+// Entries implements catalog.QueryPlaces.
+func (p *queryPlaces) Entries(dc, service string) ([]catalog.Entry, error) {
+	if dc == "" {
+		return p.snap.Entries(service), nil
+	}
+	there, view := p.inDatacenter(dc, p.maxAge)
+	if there == nil {
+		if view == UnknownDatacenter {
+			return nil, catalog.Errorf(catalog.NotFound, "no datacenter %q", dc)
+		}
+		p.why = view
+		return nil, catalog.Errorf(catalog.Unavailable, "datacenter %q cannot be asked", dc)
+	}
+	entries := there.snap.Entries(service)
+	p.stale = there.stale
+	return entries, nil
+}
+
+// Datacenters implements catalog.QueryPlaces.
+func (p *queryPlaces) Datacenters() []string {
+	if p.view.Datacenters == nil {
+		return nil
+	}
+	p.snap.markUncacheable()
+	return p.view.Datacenters()
+}
+
+// Fitness implements catalog.QueryPlaces.
+func (p *queryPlaces) Fitness(dc string) catalog.Fitness {
+	if p.view.Remote == nil {
+		return catalog.Fit
+	}
+	p.snap.markUncacheable()
+	switch v, _ := p.view.Remote(dc); {
+	case v.Stopped:
+		return catalog.Stopped
+	case v.Age > p.cfg.FailoverMaxAge:
+		return catalog.Lost
+	}
+	return catalog.Fit
+}

@@ -1,0 +1,23 @@
+package server
+
+// ReadSingly has a server that is not started read its packets one by one.
+func ReadSingly(s *Server) error {
+	for i, b := range s.binds {
+		for k, c := range b.udp {
+			c.close()
+			network := "udp4"
+			if b.addr.Addr().Is6() {
+				network = "udp6"
+			}
+			single, err := listenSingle(network, b.addr)
+			if err != nil {
+				return err
+			}
+			s.binds[i].udp[k] = single
+		}
+	}
+	return nil
+}
+
+// Take has a server serve a connection as if it had been accepted.
+func (s *Server) Take(conn stream) { s.serveStreamConn(conn) }

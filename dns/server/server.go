@@ -1,0 +1,239 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/pkg/wait"
+	"muster/dns"
+	"muster/dns/resolve"
+	"muster/metrics"
+)
+
+// drainTime is how long Close waits for queries that are held up by recursors or slow clients.
+const drainTime = time.Second
+
+// Server serves DNS over UDP, TCP, TLS, HTTPS and QUIC.
+type Server struct {
+	*dns.Handler
+	log     *slog.Logger
+	metrics *metrics.DNS
+	cfg     resolve.Config // as passed to New; only the addresses and Limits are used, which never change
+	binds   []binding
+	conns   connTable
+	slots   chan struct{} // one token per query on the slow path
+	caches  []*tcpCache   // shared by the connections of all transports
+
+	secure     []secureBinding // Config.TLSAddrs, then Config.HTTPSAddrs
+	handshakes chan struct{}   // one token per TLS handshake that is using the CPU
+	https      *http.Server    // nil if DNS over HTTPS is off
+	queue      httpsQueue      // feeds connections to https
+	quic       []quicBinding   // Config.QUICAddrs
+
+	ctx     context.Context // ends when Close stops waiting
+	cancel  context.CancelFunc
+	closing chan struct{}
+	running sync.WaitGroup // every goroutine of the server
+	start   sync.Once
+	close   sync.Once
+}
+
+// Deps are the dependencies of a Server and of its handler.
+type Deps struct {
+	dns.Deps
+	// Sockets were opened by the service manager. The server uses those that match its addresses instead of binding,
+	// and all that are named SocketName. The caller keeps the files and may close them after New.
+	Sockets []*os.File
+	// TLS, HTTPS and QUIC configure the listeners of Config.TLSAddrs, Config.HTTPSAddrs and Config.QUICAddrs. Each may
+	// be nil if it has no addresses.
+	TLS, HTTPS, QUIC *tls.Config
+}
+
+// binding holds the UDP and TCP sockets of one address.
+type binding struct {
+	addr netip.AddrPort
+	udp  []udpSocket // the kernel spreads clients over them
+	tcp  *net.TCPListener
+	// ipv4Err says why "::" serves only IPv6. It is nil if it serves both families.
+	ipv4Err error
+}
+
+func (b binding) close() {
+	for _, c := range b.udp {
+		c.close()
+	}
+	if b.tcp != nil {
+		_ = b.tcp.Close()
+	}
+}
+
+// New validates the configuration and binds its addresses. The server answers from
+// Start on, and holds the sockets until Close.
+func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
+	if deps.Logger == nil {
+		deps.Logger = slog.New(slog.DiscardHandler)
+	}
+	h, err := dns.NewHandler(cfg, src, deps.Deps)
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{
+		Handler: h, log: deps.Logger, metrics: deps.Metrics, cfg: cfg, conns: newConnTable(cfg.Limits),
+		slots: make(chan struct{}, cfg.Limits.InFlight), closing: make(chan struct{}),
+		handshakes: make(chan struct{}, maxHandshakes()),
+	}
+	s.caches = newTCPCaches(h, cfg.Limits.Idle)
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	if err = s.listen(deps.Sockets); err == nil {
+		err = s.checkLoop(cfg)
+	}
+	if err == nil {
+		err = s.listenSecure(deps)
+	}
+	if err == nil {
+		err = s.listenQUIC(deps.QUIC)
+	}
+	if err != nil {
+		s.Close()
+		return nil, fmt.Errorf("dns: %w", err)
+	}
+	return s, nil
+}
+
+// Addrs returns the bound addresses: those of Config.Addrs in order, then those of inherited sockets.
+func (s *Server) Addrs() []netip.AddrPort {
+	out := make([]netip.AddrPort, len(s.binds))
+	for i, b := range s.binds {
+		out[i] = b.addr
+	}
+	return out
+}
+
+// Start starts serving.
+func (s *Server) Start() {
+	s.start.Do(func() {
+		sockets := 0
+		for _, b := range s.binds {
+			sockets += len(b.udp)
+		}
+		for _, b := range s.binds {
+			for _, c := range b.udp {
+				w := &udpWorker{s: s, cache: s.NewCache(true, sockets)}
+				s.running.Go(func() { c.serve(w) })
+			}
+			s.running.Go(func() { s.serveTCP(b.tcp) })
+		}
+		for _, b := range s.secure {
+			s.running.Go(func() { s.serveSecure(b) })
+		}
+		for _, b := range s.quic {
+			s.running.Go(func() { s.serveQUIC(b) })
+		}
+		if s.https != nil {
+			s.running.Go(func() { _ = s.https.Serve(s.queue) }) // ends when the server closes
+		}
+	})
+}
+
+// Reload replaces the configuration. On error nothing changes. The addresses and Limits cannot change.
+func (s *Server) Reload(cfg resolve.Config) error {
+	if !slices.Equal(cfg.Addrs, s.cfg.Addrs) || !slices.Equal(cfg.TLSAddrs, s.cfg.TLSAddrs) || !slices.Equal(cfg.HTTPSAddrs, s.cfg.HTTPSAddrs) ||
+		!slices.Equal(cfg.QUICAddrs, s.cfg.QUICAddrs) {
+		return catalog.Errorf(catalog.Invalid, "dns: addresses change with a restart only")
+	}
+	if cfg.Limits != s.cfg.Limits {
+		return catalog.Errorf(catalog.Invalid, "dns: limits change with a restart only")
+	}
+	if err := s.checkLoop(cfg); err != nil {
+		return err
+	}
+	return s.Handler.Reload(cfg)
+}
+
+// checkLoop returns an error if a recursor is this server itself.
+func (s *Server) checkLoop(cfg resolve.Config) error {
+	for _, r := range cfg.Recursors {
+		to, err := resolve.ParseRecursor(r)
+		if err != nil {
+			continue // Validate reports it
+		}
+		for _, b := range s.binds {
+			if pointsAt(net.UDPAddrFromAddrPort(b.addr), to) {
+				return catalog.Errorf(catalog.Invalid, "recursor %s is this server itself", r)
+			}
+		}
+	}
+	return nil
+}
+
+// Close stops reading, gives running queries a second to finish, and waits for the server's goroutines. It is
+// idempotent.
+func (s *Server) Close() error {
+	s.close.Do(func() {
+		close(s.closing)
+		for _, b := range s.binds {
+			for _, c := range b.udp {
+				c.wake() // the socket stays open for pending replies
+			}
+			if b.tcp != nil {
+				_ = b.tcp.Close()
+			}
+		}
+		for _, b := range s.secure {
+			_ = b.tcp.Close()
+		}
+		s.closeHTTP()
+		s.closeQUIC()
+		s.conns.stopReading()
+		forceClose := time.AfterFunc(drainTime, func() {
+			s.cancel()
+			s.conns.closeAll()
+		})
+		s.running.Wait()
+		forceClose.Stop()
+		s.cancel()
+		for _, b := range s.binds {
+			b.close()
+		}
+		for _, b := range s.quic {
+			b.close()
+		}
+	})
+	s.running.Wait()
+	return nil
+}
+
+// retryRead handles an error from read or accept, and reports whether the loop should continue. Errors such as EMFILE
+// are temporary, so it logs them and pauses briefly.
+func (s *Server) retryRead(what string, err error) bool {
+	select {
+	case <-s.closing:
+		return false
+	default:
+	}
+	if errors.Is(err, net.ErrClosed) {
+		return false
+	}
+	s.log.Warn("dns socket failed", "socket", what, "error", err)
+	return wait.SleepOrWake(s.ctx, 50*time.Millisecond, s.closing) == nil
+}
+
+// pointsAt reports whether a recursor's address reaches this listener, which would be a loop.
+func pointsAt(listener net.Addr, recursor netip.AddrPort) bool {
+	l, err := netip.ParseAddrPort(listener.String())
+	if err != nil || l.Port() != recursor.Port() {
+		return false
+	}
+	return l.Addr().Unmap() == recursor.Addr().Unmap() || l.Addr().IsUnspecified() && recursor.Addr().IsLoopback()
+}

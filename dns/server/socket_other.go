@@ -1,0 +1,20 @@
+//go:build !linux
+
+package server
+
+import (
+	"net"
+	"net/netip"
+	"syscall"
+)
+
+// socketsPerAddress returns 1, because only Linux spreads clients over several sockets.
+func socketsPerAddress() int { return 1 }
+
+func shareAddress(_, _ string, _ syscall.RawConn) error { return nil }
+
+func listenUDP(network string, addr netip.AddrPort) (udpSocket, error) {
+	return listenSingle(network, addr)
+}
+
+func adopt(c *net.UDPConn) (udpSocket, error) { return adoptSingle(c) }

@@ -1,0 +1,354 @@
+package server
+
+import (
+	"bufio"
+	"bytes"
+	"container/list"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"runtime"
+	"sync"
+	"time"
+
+	mdns "github.com/miekg/dns"
+
+	"muster/dns"
+	"muster/dns/internal/wire"
+	"muster/dns/resolve"
+	"muster/metrics"
+)
+
+// serveTCP accepts connections until the server closes.
+func (s *Server) serveTCP(l *net.TCPListener) {
+	for {
+		conn, err := l.AcceptTCP()
+		if err != nil {
+			if !s.retryRead("tcp", err) {
+				return
+			}
+			continue
+		}
+		s.serveStreamConn(conn)
+	}
+}
+
+// serveStreamConn admits and serves an unencrypted connection.
+func (s *Server) serveStreamConn(conn stream) {
+	c := newClientConn(conn, s.cfg.Limits)
+	s.admit(c, func() { s.serveConn(c) })
+}
+
+// admit runs serve in a new goroutine if the connection limits allow it, and otherwise closes the connection.
+func (s *Server) admit(c *clientConn, serve func()) {
+	c.cache = s.caches[rand.IntN(len(s.caches))]
+	evicted, refused := s.conns.admit(c, time.Now())
+	if evicted != nil {
+		s.metrics.ConnEnded(metrics.ConnEvicted)
+		_ = evicted.Close()
+	}
+	if refused != "" {
+		s.metrics.ConnEnded(refused)
+		_ = c.Close()
+		return
+	}
+	s.metrics.ConnOpened()
+	s.running.Go(func() {
+		defer s.metrics.ConnClosed()
+		defer s.conns.release(c)
+		serve()
+	})
+}
+
+// serveConn reads and answers the queries of one connection. Each query on the slow path gets a goroutine, so replies
+// go out as they are ready (RFC 7766 section 6.2.1.1). Pending replies are still sent after the client half-closes.
+func (s *Server) serveConn(c *clientConn) {
+	defer c.Close()
+	defer c.sendCloseNotify()
+	var replies sync.WaitGroup
+	defer replies.Wait()
+	r := bufio.NewReaderSize(c, maxQuery+2)
+	pipeline := make(chan struct{}, c.limits.Pipeline)
+	for {
+		err := s.await(c, r)
+		var query []byte
+		if err == nil {
+			query, err = c.next(r)
+		}
+		if err != nil {
+			s.countEnd(err)
+			return // the client is gone, idle, too slow, or not speaking DNS
+		}
+		if !s.conns.begin(c) {
+			return // evicted
+		}
+		// Wait for a blocked write, so that unread replies do not pile up.
+		c.writeLock <- struct{}{}
+		<-c.writeLock
+		if s.serveCached(c, query, r) {
+			continue
+		}
+		query = bytes.Clone(query)
+		pipeline <- struct{}{}
+		s.slots <- struct{}{}
+		replies.Go(func() {
+			w := &tcpReply{clientConn: c, query: query, free: sync.OnceFunc(func() { <-s.slots })}
+			s.ServeWire(s.ctx, w, query)
+			w.free()
+			if w.late {
+				s.metrics.ConnEnded(metrics.ConnSlow)
+			}
+			s.conns.end(c, time.Now())
+			<-pipeline
+		})
+	}
+}
+
+// serveCached answers a query, and the buffered ones after it, from the cache. It reports false if the first needs the
+// slow path.
+func (s *Server) serveCached(c *clientConn, query []byte, r *bufio.Reader) bool {
+	replies, ok := c.cache.serve(query, r, c, c.out[:0])
+	if !ok {
+		return false
+	}
+	if cap(replies) <= maxReusedBuffer {
+		c.out = replies
+	}
+	late, err := c.send(replies)
+	if late {
+		s.metrics.ConnEnded(metrics.ConnSlow)
+	}
+	if err != nil {
+		s.log.Debug("dns reply not sent", "client", c.client, "error", err)
+	}
+	s.conns.end(c, time.Now())
+	return true
+}
+
+// maxReusedBuffer is the largest reply buffer that a connection keeps.
+const maxReusedBuffer = 8 << 10
+
+// await waits for the first byte of the next query, or fails after the idle timeout. A connection with a pending answer
+// is not idle (RFC 7766 section 6.2.3).
+func (s *Server) await(c *clientConn, r *bufio.Reader) error {
+	for r.Buffered() == 0 {
+		until, err := s.idleUntil(c)
+		if err != nil {
+			return err
+		}
+		if err := c.SetReadDeadline(until); err != nil {
+			return err
+		}
+		if _, err := r.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return err
+		}
+	}
+	return nil
+}
+
+// idleUntil returns a connection's idle deadline, with errIdle if it has passed.
+func (s *Server) idleUntil(c *clientConn) (time.Time, error) {
+	now := time.Now()
+	until := s.conns.idleSince(c, now).Add(c.limits.Idle)
+	if !until.After(now) {
+		return until, errIdle
+	}
+	return until, nil
+}
+
+// countEnd counts why reading ended, unless the client closed the connection.
+func (s *Server) countEnd(err error) {
+	switch {
+	case errors.Is(err, errIdle):
+		s.metrics.ConnEnded(metrics.ConnIdle)
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		s.metrics.ConnEnded(metrics.ConnSlow)
+	case errors.Is(err, errNoQuery):
+		s.metrics.ConnEnded(metrics.ConnGarbage)
+	}
+}
+
+var (
+	errIdle    = errors.New("connection is idle")
+	errNoQuery = errors.New("what was sent has no query's length")
+)
+
+// stream is a connection that can be half-closed.
+type stream interface {
+	net.Conn
+	CloseRead() error
+}
+
+// clientConn is a client's connection over TCP, TLS, HTTPS or QUIC.
+type clientConn struct {
+	stream
+	limits    resolve.Limits
+	client    netip.Addr
+	writeLock chan struct{} // held while a reply is being written
+	cache     *tcpCache
+	secure    bool   // encrypted, so replies may be padded
+	out       []byte // reused buffer for cached replies
+
+	// Guarded by connTable.mu.
+	element *list.Element // nil if it is not in the table
+	busy    int           // queries in progress
+	since   time.Time     // when it was accepted or its last query ended
+}
+
+func newClientConn(conn stream, limits resolve.Limits) *clientConn {
+	return &clientConn{stream: conn, limits: limits, client: addrOf(conn.RemoteAddr()), writeLock: make(chan struct{}, 1)}
+}
+
+// next returns the query whose first byte has arrived. The slice is valid until the next read from r.
+func (c *clientConn) next(r *bufio.Reader) ([]byte, error) {
+	if t, ok := c.stream.(*tlsStream); ok {
+		t.readAvailable(r)
+	}
+	if query := peekQuery(r); query != nil && len(query) <= maxQuery {
+		_, _ = r.Discard(2 + len(query)) // cannot fail: the bytes are buffered
+		return query, nil
+	}
+	return c.read(r)
+}
+
+// read reads a query that is not completely buffered. All of it must arrive within Limits.Read.
+func (c *clientConn) read(r *bufio.Reader) ([]byte, error) {
+	if err := c.SetReadDeadline(time.Now().Add(c.limits.Read)); err != nil {
+		return nil, err
+	}
+	var size [2]byte
+	if _, err := io.ReadFull(r, size[:]); err != nil {
+		return nil, err
+	}
+	n := binary.BigEndian.Uint16(size[:])
+	if n < wire.HeaderSize || n > maxQuery {
+		return nil, errNoQuery
+	}
+	query := make([]byte, n)
+	_, err := io.ReadFull(r, query)
+	return query, err
+}
+
+// tcpReply is the ResponseWriter for one query on a TCP or TLS connection.
+type tcpReply struct {
+	*clientConn
+	query []byte
+	free  func() // releases the query's slot
+	late  bool   // the write timed out
+}
+
+func (w *tcpReply) Stream()   {}
+func (w *tcpReply) UDP() bool { return false }
+
+func (w *tcpReply) Client() netip.Addr { return w.client }
+
+// Write sends the reply in one write. It releases the slot first, so that a slow client holds up no other.
+func (w *tcpReply) Write(reply []byte) error {
+	w.free()
+	if w.secure {
+		reply = wire.Pad(reply, w.query)
+	}
+	framed := make([]byte, 2+len(reply))
+	binary.BigEndian.PutUint16(framed, uint16(len(reply)))
+	copy(framed[2:], reply)
+	var err error
+	w.late, err = w.send(framed)
+	return err
+}
+
+// send writes length-prefixed replies. If the write fails it closes the connection; late reports a timeout.
+func (c *clientConn) send(framed []byte) (late bool, err error) {
+	c.writeLock <- struct{}{}
+	defer func() { <-c.writeLock }()
+	return c.write(framed)
+}
+
+// write is send for a caller that holds writeLock.
+func (c *clientConn) write(framed []byte) (late bool, err error) {
+	if err := c.SetWriteDeadline(time.Now().Add(c.limits.Write)); err != nil {
+		return false, err
+	}
+	if _, err := c.stream.Write(framed); err != nil {
+		_ = c.Close()
+		return errors.Is(err, os.ErrDeadlineExceeded), err
+	}
+	return false, nil
+}
+
+// tcpCache is a cache that connections share. The lock is held only while replies are built, never during I/O.
+type tcpCache struct {
+	mu    sync.Mutex
+	cache *dns.Cache
+	idle  time.Duration // announced in the keepalive option
+	msg   [mdns.MaxMsgSize]byte
+}
+
+// maxStrippedQuery is the longest query with hop options that the cache answers. Padded queries have 128 bytes (RFC
+// 8467 section 4.1).
+const maxStrippedQuery = 512
+
+// maxBatchedReplies is how many bytes of replies a connection collects before it sends them.
+const maxBatchedReplies = 64 << 10
+
+// newTCPCaches returns one cache per processor.
+func newTCPCaches(h *dns.Handler, idle time.Duration) []*tcpCache {
+	caches := make([]*tcpCache, runtime.GOMAXPROCS(0))
+	for i := range caches {
+		caches[i] = &tcpCache{cache: h.NewCache(false, len(caches)), idle: idle}
+	}
+	return caches
+}
+
+// serve answers a query from the cache, and then the complete queries buffered in r until one needs the slow path. It
+// appends the length-prefixed replies to out and discards the answered queries from r. ok is false if the first query
+// needs the slow path. r may be nil.
+func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byte) (replies []byte, ok bool) {
+	var room [maxStrippedQuery]byte
+	query, hop := wire.StripHopOptions(query, room[:])
+	if !dns.IsSimpleQuery(query) {
+		return nil, false // without taking the lock
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.cache.Begin()
+	defer d.cache.Idle()
+	defer d.cache.End()
+	size, ok := d.cache.Answer(d.msg[:], copy(d.msg[:], query), c.client)
+	if !ok {
+		return nil, false
+	}
+	for {
+		hop.Padding = hop.Padding && c.secure
+		size = hop.Apply(d.msg[:], size, d.idle)
+		out = binary.BigEndian.AppendUint16(out, uint16(size))
+		out = append(out, d.msg[:size]...)
+		next := peekQuery(r)
+		if next == nil || len(out) > maxBatchedReplies {
+			return out, true
+		}
+		framed := 2 + len(next)
+		next, hop = wire.StripHopOptions(next, room[:])
+		if size, ok = d.cache.Answer(d.msg[:], copy(d.msg[:], next), c.client); !ok {
+			return out, true
+		}
+		_, _ = r.Discard(framed) // cannot fail: the bytes are buffered
+	}
+}
+
+// peekQuery returns the next query if it is completely buffered. The slice is valid until the next read from r.
+func peekQuery(r *bufio.Reader) []byte {
+	if r == nil || r.Buffered() < 2 {
+		return nil
+	}
+	size, _ := r.Peek(2)
+	n := int(binary.BigEndian.Uint16(size))
+	if n < wire.HeaderSize || r.Buffered() < 2+n {
+		return nil
+	}
+	framed, _ := r.Peek(2 + n)
+	return framed[2:]
+}

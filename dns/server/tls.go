@@ -1,0 +1,279 @@
+package server
+
+import (
+	"bufio"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/metrics"
+)
+
+// secureBinding is the listener of one address for DNS over TLS or HTTPS.
+type secureBinding struct {
+	addr netip.AddrPort
+	tcp  *net.TCPListener
+	tls  *tls.Config
+	http bool
+}
+
+// listenSecure binds the addresses of DNS over TLS and HTTPS.
+func (s *Server) listenSecure(deps Deps) error {
+	for _, kind := range []struct {
+		name  string
+		addrs []string
+		tls   *tls.Config
+		http  bool
+	}{{"DNS over TLS", s.cfg.TLSAddrs, deps.TLS, false}, {"DNS over HTTPS", s.cfg.HTTPSAddrs, deps.HTTPS, true}} {
+		if len(kind.addrs) == 0 {
+			continue
+		}
+		if kind.tls == nil {
+			return fmt.Errorf("%s has no certificate", kind.name)
+		}
+		if kind.http {
+			s.https, s.queue = s.newHTTPServer(), httpsQueue{make(chan net.Conn), s.closing}
+		}
+		for _, a := range kind.addrs {
+			l, err := net.ListenTCP(networkOf(a))
+			if err != nil {
+				return fmt.Errorf("%s: %w", kind.name, err)
+			}
+			addr := l.Addr().(*net.TCPAddr).AddrPort()
+			s.secure = append(s.secure, secureBinding{netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()), l, kind.tls, kind.http})
+		}
+	}
+	return nil
+}
+
+// networkOf returns the arguments for net.ListenTCP. "::" means all addresses of both families.
+func networkOf(text string) (string, *net.TCPAddr) {
+	a := netip.MustParseAddrPort(text) // validated
+	tcp := net.TCPAddrFromAddrPort(a)
+	switch {
+	case a.Addr().Is4():
+		return "tcp4", tcp
+	case a.Addr().IsUnspecified():
+		tcp.IP = nil
+		return "tcp", tcp
+	}
+	return "tcp6", tcp
+}
+
+// SecureAddrs returns the addresses of DNS over TLS and over HTTPS, in the order of the configuration.
+func (s *Server) SecureAddrs() (tls, https []netip.AddrPort) {
+	for _, b := range s.secure {
+		if b.http {
+			https = append(https, b.addr)
+		} else {
+			tls = append(tls, b.addr)
+		}
+	}
+	return tls, https
+}
+
+// serveSecure accepts connections until the server closes.
+func (s *Server) serveSecure(b secureBinding) {
+	for {
+		conn, err := b.tcp.AcceptTCP()
+		if err != nil {
+			if !s.retryRead("tls", err) {
+				return
+			}
+			continue
+		}
+		t := newTLSStream(conn, b.tls, s.handshakes)
+		c := newClientConn(t, s.cfg.Limits)
+		c.secure = true
+		if b.http {
+			t.records.https = &httpsConn{c, make(chan struct{}, c.limits.Pipeline)}
+		}
+		s.admit(c, func() {
+			if err := t.handshake(c.limits.Read); err != nil {
+				s.metrics.ConnEnded(metrics.ConnHandshake)
+				s.log.Debug("tls handshake of a dns client failed", "client", c.client, "error", err)
+				_ = t.Close()
+				return
+			}
+			if b.http {
+				s.serveHTTP(t)
+			} else {
+				s.serveConn(c)
+			}
+		})
+	}
+}
+
+// maxHandshakes returns how many handshakes may use the CPU at once. Each costs as much as a thousand answers, so a
+// burst of new clients could otherwise delay queries.
+func maxHandshakes() int { return max(1, runtime.GOMAXPROCS(0)/2) }
+
+// tlsStream is a client's TLS connection.
+type tlsStream struct {
+	*tls.Conn
+	records *tlsRecords
+}
+
+func newTLSStream(conn *net.TCPConn, cfg *tls.Config, handshakes chan struct{}) *tlsStream {
+	r := &tlsRecords{TCPConn: conn, handshakes: handshakes, closed: make(chan struct{})}
+	return &tlsStream{Conn: tls.Server(r, cfg), records: r}
+}
+
+// handshake runs the TLS handshake with a timeout.
+func (t *tlsStream) handshake(within time.Duration) error {
+	if err := t.SetDeadline(time.Now().Add(within)); err != nil {
+		return err
+	}
+	t.records.setComputing(true)
+	err := t.Handshake()
+	t.records.setComputing(false)
+	t.records.handshakes = nil
+	if err != nil {
+		return err
+	}
+	return t.SetDeadline(time.Time{})
+}
+
+// Close closes the connection without a TLS alert. It never blocks, so it may be called under a lock.
+func (t *tlsStream) Close() error { return t.records.Close() }
+
+// CloseRead closes the read side. It does nothing for HTTPS, where net/http shuts the connection down.
+func (t *tlsStream) CloseRead() error {
+	if t.records.https != nil {
+		return nil
+	}
+	return t.records.CloseRead()
+}
+
+// sendCloseNotify tells a TLS client that no more replies will come.
+func (c *clientConn) sendCloseNotify() {
+	if t, ok := c.stream.(*tlsStream); ok {
+		_ = t.CloseWrite() // fails only if the client is gone
+	}
+}
+
+// readAvailable buffers all complete records that have arrived, so that queries that arrive together are answered
+// together.
+func (t *tlsStream) readAvailable(r *bufio.Reader) {
+	t.records.nonblocking = true
+	for r.Buffered() < r.Size() {
+		if _, err := r.Peek(r.Buffered() + 1); err != nil {
+			break // no more data yet; a real error recurs on the next read
+		}
+	}
+	t.records.nonblocking = false
+}
+
+// errWouldBlock is a timeout error, because crypto/tls can resume reading after one.
+var errWouldBlock = os.ErrDeadlineExceeded
+
+const (
+	// recordHeader is the size of a TLS record header (RFC 8446 section 5.1).
+	recordHeader = 5
+	// recordBuffer is the size of the read buffer. It holds the records of about 40 queries.
+	recordBuffer = 4096
+)
+
+// tlsRecords passes a client's bytes to crypto/tls one record at a time. It buffers the rest, so it knows whether
+// another complete record has arrived.
+type tlsRecords struct {
+	*net.TCPConn
+	buf         []byte
+	at, end     int  // bounds of the buffered data
+	left        int  // bytes of the current record not yet returned
+	nonblocking bool // return errWouldBlock instead of waiting for a record
+
+	// handshakes is the server's semaphore, or nil after the handshake. The token is released while waiting for the
+	// client.
+	handshakes chan struct{}
+	computing  bool
+
+	https         *httpsConn  // nil for DNS over TLS
+	writeTimedOut atomic.Bool // the client did not read in time; net/http does not report this
+	once          sync.Once
+	closed        chan struct{}
+}
+
+// Read implements net.Conn.
+func (r *tlsRecords) Read(p []byte) (int, error) {
+	for r.left == 0 {
+		have := r.end - r.at
+		if have >= recordHeader {
+			size := recordHeader + int(binary.BigEndian.Uint16(r.buf[r.at+3:]))
+			if r.nonblocking && have < size {
+				return 0, errWouldBlock
+			}
+			r.left = size
+			break
+		}
+		if r.nonblocking {
+			return 0, errWouldBlock
+		}
+		if err := r.fill(); err != nil {
+			return 0, err
+		}
+	}
+	if r.at == r.end {
+		if err := r.fill(); err != nil {
+			return 0, err
+		}
+	}
+	n := copy(p, r.buf[r.at:min(r.end, r.at+r.left)])
+	r.at += n
+	r.left -= n
+	return n, nil
+}
+
+// fill reads more from the socket.
+func (r *tlsRecords) fill() error {
+	if r.buf == nil {
+		r.buf = make([]byte, recordBuffer)
+	}
+	r.end = copy(r.buf, r.buf[r.at:r.end])
+	r.at = 0
+	if r.handshakes != nil {
+		r.setComputing(false)
+		defer r.setComputing(true)
+	}
+	n, err := r.TCPConn.Read(r.buf[r.end:])
+	r.end += n
+	if n > 0 {
+		return nil // an error recurs on the next read
+	}
+	return err
+}
+
+// setComputing acquires or releases a handshake token.
+func (r *tlsRecords) setComputing(on bool) {
+	if on == r.computing {
+		return
+	}
+	if r.computing = on; on {
+		r.handshakes <- struct{}{}
+	} else {
+		<-r.handshakes
+	}
+}
+
+// Close implements net.Conn.
+func (r *tlsRecords) Close() error {
+	r.once.Do(func() { close(r.closed) })
+	return r.TCPConn.Close()
+}
+
+// Write implements net.Conn.
+func (r *tlsRecords) Write(p []byte) (int, error) {
+	n, err := r.TCPConn.Write(p)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		r.writeTimedOut.Store(true)
+	}
+	return n, err
+}

@@ -1,0 +1,164 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"syscall"
+	"time"
+
+	mdns "github.com/miekg/dns"
+	"golang.org/x/net/ipv4"
+	"golang.org/x/net/ipv6"
+
+	"muster/dns"
+	"muster/dns/internal/wire"
+)
+
+const (
+	// maxQuery is the longest query that is read. Real queries are far shorter.
+	maxQuery = 4096
+	// receiveBuffer is the SO_RCVBUF size. It keeps a burst from being lost while the worker waits for a processor.
+	receiveBuffer = 1 << 20
+)
+
+// udpSocket is a UDP socket with its read loop.
+type udpSocket interface {
+	// serve reads and answers queries until wake is called.
+	serve(w *udpWorker)
+	// wake ends serve. Replies may still be written.
+	wake()
+	close()
+}
+
+// udpWorker answers the queries of one socket from its cache, on one goroutine. Each query on the slow path gets a new
+// goroutine.
+type udpWorker struct {
+	s     *Server
+	cache *dns.Cache
+}
+
+// answerable reports whether a packet is a query. It counts others as dropped.
+func (w *udpWorker) answerable(query []byte) bool {
+	head, ok := wire.ReadHeader(query)
+	if !ok || head.Response {
+		w.s.metrics.Dropped()
+		return false
+	}
+	return true
+}
+
+// slow answers a copy of the query on a new goroutine. The caller has taken a slot, which the goroutine releases.
+func (w *udpWorker) slow(reply dns.ResponseWriter, query []byte) {
+	query = bytes.Clone(query)
+	w.s.running.Go(func() {
+		defer func() { <-w.s.slots }()
+		w.s.ServeWire(w.s.ctx, reply, query)
+	})
+}
+
+// listenSingle opens a socket that is read one packet at a time. It works on every system.
+func listenSingle(network string, addr netip.AddrPort) (udpSocket, error) {
+	config := net.ListenConfig{Control: shareAddress}
+	c, err := config.ListenPacket(context.Background(), network, addr.String())
+	if err != nil {
+		return nil, err
+	}
+	s := singleSocket{c.(*net.UDPConn)}
+	if addr.Addr().IsUnspecified() {
+		if err := enablePacketInfo(s.UDPConn, addr.Addr()); err != nil {
+			s.close()
+			return nil, err
+		}
+	}
+	_ = s.SetReadBuffer(receiveBuffer) // the kernel may grant less
+	return s, nil
+}
+
+// enablePacketInfo makes the kernel report each packet's destination address. On a host with several addresses, the
+// reply must leave from that one.
+func enablePacketInfo(c *net.UDPConn, a netip.Addr) error {
+	if a.Is4() {
+		return ipv4.NewPacketConn(c).SetControlMessage(ipv4.FlagDst|ipv4.FlagInterface, true)
+	}
+	return ipv6.NewPacketConn(c).SetControlMessage(ipv6.FlagDst|ipv6.FlagInterface, true)
+}
+
+// singleSocket is a socket that is read one packet at a time.
+type singleSocket struct{ *net.UDPConn }
+
+func (c singleSocket) wake()  { _ = c.SetReadDeadline(time.Unix(1, 0)) }
+func (c singleSocket) close() { _ = c.Close() }
+
+func (c singleSocket) serve(w *udpWorker) {
+	msg := make([]byte, maxQuery)
+	for {
+		n, session, err := mdns.ReadFromSessionUDP(c.UDPConn, msg)
+		if err != nil {
+			if !w.s.retryRead("udp", err) {
+				return
+			}
+			continue
+		}
+		reply := &udpReply{h: w.s.Handler, conn: c.UDPConn, session: session}
+		w.cache.Begin()
+		size, ok := w.cache.Answer(msg, n, reply.Client())
+		w.cache.End()
+		w.cache.Idle()
+		switch {
+		case size > 0:
+			if err := reply.Write(w.cache.Reply(msg, size)); err != nil {
+				w.s.log.Debug("dns reply not sent", "client", reply.Client(), "error", err)
+			}
+		case !ok && w.answerable(msg[:n]):
+			w.s.slots <- struct{}{}
+			w.slow(reply, msg[:n])
+		}
+	}
+}
+
+// udpReply is the ResponseWriter for one packet of a singleSocket.
+type udpReply struct {
+	h       *dns.Handler
+	conn    *net.UDPConn
+	session *mdns.SessionUDP
+}
+
+func (w *udpReply) UDP() bool { return true }
+
+func (w *udpReply) Client() netip.Addr { return addrOf(w.session.RemoteAddr()) }
+
+func (w *udpReply) Write(reply []byte) error {
+	_, err := mdns.WriteToSessionUDP(w.conn, reply, w.session)
+	if errors.Is(err, syscall.EMSGSIZE) {
+		if size := w.h.Truncate(reply, w.Client()); size > 0 {
+			_, err = mdns.WriteToSessionUDP(w.conn, reply[:size], w.session)
+		}
+	}
+	return err
+}
+
+// addrOf returns the IP address of a socket address.
+func addrOf(a net.Addr) netip.Addr {
+	switch a := a.(type) {
+	case *net.UDPAddr:
+		return a.AddrPort().Addr().Unmap()
+	case *net.TCPAddr:
+		return a.AddrPort().Addr().Unmap()
+	}
+	return netip.Addr{}
+}
+
+// adoptSingle is listenSingle for a socket that is already bound.
+func adoptSingle(c *net.UDPConn) (udpSocket, error) {
+	if addr := addrOf(c.LocalAddr()); addr.IsUnspecified() {
+		if err := enablePacketInfo(c, addr); err != nil {
+			_ = c.Close()
+			return nil, err
+		}
+	}
+	_ = c.SetReadBuffer(receiveBuffer) // the kernel may grant less
+	return singleSocket{c}, nil
+}

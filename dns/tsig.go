@@ -1,0 +1,114 @@
+package dns
+
+import (
+	"context"
+	"encoding/binary"
+	"runtime/debug"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"muster/catalog"
+	"muster/catalog/dynamic"
+	"muster/dns/internal/wire"
+	"muster/dns/tsig"
+)
+
+// Transfers serves zone transfers.
+type Transfers interface {
+	// Transfer answers an AXFR or IXFR query with any number of writes, but only one over UDP. The query's TSIG record
+	// has been verified and removed. key is the key that signed it, or nil.
+	Transfer(ctx context.Context, w ResponseWriter, query []byte, key *dynamic.Key)
+}
+
+// tsigWriter signs each reply to a signed query.
+type tsigWriter struct {
+	ResponseWriter
+	signature *tsig.Signature
+}
+
+// Write implements ResponseWriter. A UDP reply without space for the signature is truncated.
+func (w *tsigWriter) Write(reply []byte) error {
+	if w.UDP() && len(reply)+w.signature.Size() > wire.UDPSize {
+		reply = cutToQuestion(reply)
+	}
+	return w.ResponseWriter.Write(w.signature.Sign(reply, time.Now()))
+}
+
+// cutToQuestion returns a truncated reply without records.
+func cutToQuestion(reply []byte) []byte {
+	end, ok := wire.SkipQuestions(reply, binary.BigEndian.Uint16(reply[4:]))
+	if !ok {
+		return reply
+	}
+	reply = append([]byte(nil), reply[:end]...)
+	reply[2] |= 1 << 1 // TC
+	clear(reply[6:wire.HeaderSize])
+	return reply
+}
+
+// preprocess verifies a query's TSIG and hands zone transfers to Transfers. If done is false, the caller answers the
+// returned query, which has no TSIG record, through the returned writer. That writer signs the reply, as secondaries
+// expect for SOA queries too. If there are no keys, as on client agents, signatures are ignored.
+func (h *Handler) preprocess(ctx context.Context, w ResponseWriter, head wire.Header, msg []byte) (_ ResponseWriter, _ wire.Header, _ []byte, done bool) {
+	defer func() {
+		if p := recover(); p != nil { // a bug must not stop the agent
+			h.log.Error("signed dns query or zone transfer failed", "client", w.Client(), "panic", p, "stack", string(debug.Stack()))
+			done = true
+		}
+	}()
+	end, _, ok := wire.SkipName(msg, wire.HeaderSize)
+	if end += 4; head.Opcode != dns.OpcodeQuery || head.Counts[0] != 1 || !ok || len(msg) < end {
+		return w, head, msg, false
+	}
+	_, stream := w.(StreamWriter) // HTTPS and QUIC carry a single reply
+	qtype := binary.BigEndian.Uint16(msg[end-4:])
+	copies := qtype == dns.TypeAXFR || qtype == dns.TypeIXFR
+	var key *dynamic.Key
+	if snap := h.keyring(head, msg[end:]); snap != nil {
+		query, signature, err := tsig.Verify(msg, snap.TSIGKey, time.Now())
+		if err != nil && copies {
+			h.write(w, h.errorReply(head, msg, dns.RcodeFormatError, "other"))
+			return w, head, msg, true
+		}
+		if err == nil && signature != nil { // other malformed queries get their error later
+			w, msg, key = &tsigWriter{w, signature}, query, signature.Key
+			head, _ = wire.ReadHeader(msg)
+			if signature.Error != 0 {
+				if h.badTSIGLog.Allow() {
+					h.log.Info("signature of a dns query refused", "client", w.Client(), "error", dns.RcodeToString[int(signature.Error)])
+				}
+				h.write(w, h.errorReply(head, msg, dns.RcodeNotAuth, "other"))
+				return w, head, msg, true
+			}
+		}
+	}
+	if copies && h.transfers != nil && (stream || w.UDP()) {
+		h.transfers.Transfer(ctx, w, msg, key)
+		return w, head, msg, true
+	}
+	return w, head, msg, false
+}
+
+// keyring returns the snapshot with the TSIG keys, or nil if there are no keys or the query cannot be signed. rest is
+// what follows the question.
+func (h *Handler) keyring(head wire.Header, rest []byte) *catalog.Snapshot {
+	if !maySign(head, rest) {
+		return nil
+	}
+	if snap := h.src.View().Snapshot; snap != nil && snap.HasTSIGKeys() {
+		return snap
+	}
+	return nil
+}
+
+// maySign reports whether a TSIG record may follow the question. Most queries have only an OPT record there.
+func maySign(h wire.Header, rest []byte) bool {
+	return h.Counts[3] > 1 || h.Counts[3] == 1 && (len(rest) < 3 || rest[0] != 0 || binary.BigEndian.Uint16(rest[1:]) != dns.TypeOPT)
+}
+
+func (h *Handler) write(w ResponseWriter, r reply) {
+	if err := w.Write(r.msg); err != nil {
+		h.log.Debug("dns reply not sent", "client", w.Client(), "error", err)
+	}
+}
