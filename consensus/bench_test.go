@@ -7,11 +7,13 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
+
+	"muster/catalog/command"
+	"muster/catalog/state"
+	"muster/consensus/logstore"
 )
 
 // countedDisk counts the log's fsyncs.
@@ -45,12 +47,12 @@ func BenchmarkApply(b *testing.B) {
 				if dir {
 					cfg.Dir = b.TempDir()
 				}
-				st := catalog.New()
-				r, err := open(cfg, st, func(logger hclog.Logger) (*stores, error) {
+				st := state.New()
+				r, err := open(cfg, st, func(logger hclog.Logger) (*logstore.Backend, error) {
 					if dir {
-						return openDisk(cfg.Dir, disk, logger)
+						return logstore.OpenDiskBackend(cfg.Dir, disk, logger)
 					}
-					return openMemory(), nil
+					return logstore.NewMemoryBackend(), nil
 				})
 				if err != nil {
 					b.Fatal(err)
@@ -76,7 +78,7 @@ func write(b *testing.B, r *Replica, writers int, disk *countedDisk) {
 				if n > int64(b.N) {
 					return
 				}
-				c := &catalog.SetKey{Key: fmt.Appendf(nil, "bench/%d", n%1000), Value: value}
+				c := &command.SetKey{Key: fmt.Appendf(nil, "bench/%d", n%1000), Value: value}
 				if _, err := r.Apply(context.Background(), c); err != nil {
 					b.Error(err)
 					return

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"muster/catalog"
-
-	"github.com/hashicorp/raft"
+	"muster/catalog/command"
 )
 
 // kill ends a member as its death would: all its connections break at once.
@@ -120,7 +120,7 @@ func TestPartitionedLeader(t *testing.T) {
 	})
 	c.isolate(old, true)
 	l := c.leader(old)
-	if _, err := l.Apply(within(t), &catalog.SetKey{Key: []byte("k"), Value: []byte("new")}); err != nil {
+	if _, err := l.Apply(within(t), &command.SetKey{Key: []byte("k"), Value: []byte("new")}); err != nil {
 		t.Fatal(err)
 	}
 	changed := time.Now()
@@ -156,13 +156,13 @@ func TestPartitionedLeader(t *testing.T) {
 func TestLeaseEnds(t *testing.T) {
 	c := form(t, 3, calm)
 	l := c.leader()
-	m, term := l.raft.Load(), l.led.Load()
+	m, term := l.raft.Load(), l.leaderTerm.Load()
 	lease := l.Replica.cfg.lease()
-	if !l.followed(m, term, time.Now().Add(-lease)) {
+	if !l.quorumRespondedSince(m, term, time.Now().Add(-lease)) {
 		t.Error("it has no lease while all is well")
 	}
 	c.isolate(l, true)
-	until(t, "the lease ends", func() bool { return !l.followed(m, term, time.Now().Add(-lease)) })
+	until(t, "the lease ends", func() bool { return !l.quorumRespondedSince(m, term, time.Now().Add(-lease)) })
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	t.Logf("leads still: %v", l.IsLeader())
@@ -256,9 +256,7 @@ func TestFollowersHearOfCommits(t *testing.T) {
 	l := c.leader()
 	for _, m := range c.others(l) {
 		until(t, "replication runs through a pipeline", func() bool {
-			l.wire.mu.Lock()
-			defer l.wire.mu.Unlock()
-			return len(l.wire.lines) == 2 && m.Ready()
+			return l.transport.Pipelines() == 2 && m.Ready()
 		})
 	}
 	var worst, sum time.Duration
@@ -275,7 +273,7 @@ func TestFollowersHearOfCommits(t *testing.T) {
 		sum, worst = sum+took, max(worst, took)
 	}
 	t.Logf("after the leader: %v in the mean, %v at worst", sum/n, worst)
-	if sum/n > raft.DefaultConfig().CommitTimeout {
+	if sum/n > commitTimeout/2 {
 		t.Errorf("followers wait for the commit timeout: %v in the mean", sum/n)
 	}
 }
@@ -341,5 +339,23 @@ func TestReturnedFollowerIsCurrent(t *testing.T) {
 	}
 	if shortest >= 500*time.Millisecond {
 		t.Errorf("it took %v at least", shortest)
+	}
+}
+
+// The death of a leader is one line on each of the others that asks it for anything.
+func TestLeaderDeathIsToldOnce(t *testing.T) {
+	c := form(t, 3, nil)
+	dead := c.leader()
+	if err := dead.Close(); err != nil {
+		t.Fatal(err)
+	}
+	c.put([]*member{dead}, "after")
+	for _, m := range c.others(dead) {
+		if n := strings.Count(m.log.String(), `"level":"WARN"`) + strings.Count(m.log.String(), `"level":"ERROR"`); n > 1 {
+			t.Errorf("%d complaints of %s:\n%s", n, m.cfg.ID, m.log)
+		}
+	}
+	if leader := c.leader(dead); strings.Count(leader.log.String(), "server does not answer") != 1 {
+		t.Errorf("the new leader does not say that the former one is away:\n%s", leader.log)
 	}
 }

@@ -4,49 +4,49 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
-	"muster/catalog"
-
 	"github.com/hashicorp/raft"
+
+	"muster/catalog"
 )
 
-// Read returns once the state is fresh enough for a mode; the caller then takes
-// a snapshot of the state. Stale returns at once, and fails only while there is no state: see
-// [Replica.Loaded]. Default needs this replica to lead and to have sent, within the length of a lease, messages that a
-// quorum has answered. Consistent has a quorum confirm leadership after the call.
-// The error is Unavailable when there is no leader here, the replica has stopped or ctx ended.
+// Read returns once the state is fresh enough for the given mode. The caller then takes a snapshot of the state.
+//
+// Stale returns immediately, and fails only if no state is loaded; see [Replica.Loaded]. Default requires leadership
+// and a valid lease. Consistent has a quorum confirm leadership after the call starts.
+//
+// The error is Unavailable if this replica is not the leader, has stopped, or ctx ends.
 func (r *Replica) Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error) {
 	if mode == catalog.Stale {
 		if !r.Loaded() {
 			return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "%w", errNotLoaded)
 		}
-		return r.freshness(), nil
+		return r.staleFreshness(), nil
 	}
-	if err := r.freshen(ctx, mode); err != nil {
+	if err := r.awaitFresh(ctx, mode); err != nil {
 		return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "%w", err)
 	}
 	return catalog.Freshness{KnownLeader: true}, nil
 }
 
-func (r *Replica) freshen(ctx context.Context, mode catalog.Consistency) error {
-	index, err := r.confirmed(ctx, mode)
+func (r *Replica) awaitFresh(ctx context.Context, mode catalog.Consistency) error {
+	index, err := r.confirmedCommitIndex(ctx, mode)
 	if err != nil {
 		return err
 	}
-	return r.reach(ctx, index)
+	return r.awaitApplied(ctx, index)
 }
 
-// reach waits until the state holds every command up to a committed index.
-//
-// Raft keeps its no-op and barrier entries to itself, so the state's applied index
-// can stay below the committed one for ever. What counts is the last entry at or
-// below index that the state gets to see.
-func (r *Replica) reach(ctx context.Context, index uint64) error {
-	if r.held() >= index {
+// awaitApplied waits until the state holds every command up to a committed index. Raft never passes no-ops and barriers
+// to the FSM, so the state's index can stay below the commit index forever. It therefore waits for the last entry that
+// does reach the FSM.
+func (r *Replica) awaitApplied(ctx context.Context, index uint64) error {
+	if r.appliedThrough() >= index {
 		return nil
 	}
-	target, err := r.lastSeenByState(index)
+	target, err := r.lastFSMIndex(index)
 	if err != nil {
 		return err
 	}
@@ -57,30 +57,30 @@ func (r *Replica) reach(ctx context.Context, index uint64) error {
 			return context.Cause(ctx)
 		case <-r.failed:
 			return fmt.Errorf("%w: %w", errFailed, r.err)
-		case <-r.dead:
+		case <-r.halted:
 			return errUnanswered
 		}
 	}
-	r.settle(index)
+	r.markAppliedThrough(index)
 	return nil
 }
 
-// settle remembers that the state holds all entries up to a committed index.
-func (r *Replica) settle(index uint64) {
-	for old := r.settled.Load(); old < index && !r.settled.CompareAndSwap(old, index); {
-		old = r.settled.Load()
+// markAppliedThrough records that the state holds all entries up to a committed index.
+func (r *Replica) markAppliedThrough(index uint64) {
+	for old := r.appliedMark.Load(); old < index && !r.appliedMark.CompareAndSwap(old, index); {
+		old = r.appliedMark.Load()
 	}
 }
 
-// lastSeenByState returns the index of the last entry at or below a committed
-// index that raft passes to the fsm, or what has been applied already if there is none above that.
-func (r *Replica) lastSeenByState(index uint64) (uint64, error) {
-	applied := r.held()
+// lastFSMIndex returns the index of the last entry at or below a committed index that raft passes to the FSM. If all
+// such entries are applied, it returns the state's index.
+func (r *Replica) lastFSMIndex(index uint64) (uint64, error) {
+	applied := r.appliedThrough()
 	for ; index > applied; index-- {
 		var l raft.Log
-		err := r.stores.Load().logs.GetLog(index, &l)
+		err := r.store.Backend().Log.GetLog(index, &l)
 		if errors.Is(err, raft.ErrLogNotFound) {
-			break // a snapshot covers it, and the state was in it
+			break // compacted, so the state already has it
 		}
 		if err != nil {
 			return 0, fmt.Errorf("read log entry %d: %w", index, err)
@@ -92,16 +92,129 @@ func (r *Replica) lastSeenByState(index uint64) (uint64, error) {
 	return r.state.Applied(), nil
 }
 
-// freshness describes what a stale read sees.
-func (r *Replica) freshness() catalog.Freshness {
+// staleFreshness describes how old the result of a stale read can be.
+func (r *Replica) staleFreshness() catalog.Freshness {
 	f := catalog.Freshness{KnownLeader: r.Leader() != "", LastContact: r.Age()}
 	m := r.raft.Load()
-	if m == nil || !r.leads(m) {
+	if m == nil || !r.isEstablishedLeader(m) {
 		return f
 	}
-	// While a lease lasts nobody else can have been elected. After that, another may have led and written.
-	if silent := time.Since(r.followedAt(m, r.led.Load())); silent > r.cfg.lease() {
+	// Once the lease has expired, another leader may have been elected and accepted writes.
+	if silent := time.Since(r.quorumContact(m, r.leaderTerm.Load())); silent > r.cfg.lease() {
 		f.LastContact = silent
 	}
 	return f
+}
+
+// ReadIndex supports reads on other servers. A server that has applied the returned index is as fresh as a Read in the
+// same mode on this one, and every server eventually applies that index. It returns 0 for stale reads. It fails with
+// Unavailable when Read would.
+func (r *Replica) ReadIndex(ctx context.Context, mode catalog.Consistency) (uint64, error) {
+	if mode == catalog.Stale {
+		return 0, nil
+	}
+	index, err := r.confirmedCommitIndex(ctx, mode)
+	if err == nil {
+		index, err = r.lastFSMIndex(index)
+	}
+	if err != nil {
+		return 0, catalog.Errorf(catalog.Unavailable, "%w", err)
+	}
+	return index, nil
+}
+
+// confirmedCommitIndex confirms leadership as the mode requires. It returns an index that covers every write
+// acknowledged before the call.
+func (r *Replica) confirmedCommitIndex(ctx context.Context, mode catalog.Consistency) (uint64, error) {
+	began := time.Now()
+	if err := r.awaitLeadership(ctx); err != nil {
+		return 0, err
+	}
+	m := r.raft.Load()
+	index, term := r.commitIndex(m), r.leaderTerm.Load()
+	since := began
+	if mode == catalog.Default && r.leaseVoidTerm.Load() != term {
+		since = began.Add(-r.cfg.lease())
+	}
+	// Loop, because VerifyLeader also counts responses to messages sent before the call.
+	for !r.quorumRespondedSince(m, term, since) {
+		if r.leaderTerm.Load() != term {
+			return 0, r.notLeaderError()
+		}
+		if err := r.call(ctx, func(m *raft.Raft) error { return m.VerifyLeader().Error() }); err != nil {
+			return 0, fmt.Errorf("leadership not confirmed: %w", err)
+		}
+	}
+	return index, nil
+}
+
+// quorumRespondedSince reports whether a quorum has answered messages that this replica sent in term, at or after
+// since.
+func (r *Replica) quorumRespondedSince(m *raft.Raft, term uint64, since time.Time) bool {
+	return !r.quorumContact(m, term).Before(since)
+}
+
+// quorumContact returns the latest send time for which a quorum has responded in term. For the only voter it is now.
+func (r *Replica) quorumContact(m *raft.Raft, term uint64) time.Time {
+	now := time.Now()
+	var sent []time.Time
+	for _, s := range m.GetConfiguration().Configuration().Servers {
+		switch {
+		case s.Suffrage != raft.Voter:
+		case s.ID == raft.ServerID(r.cfg.ID):
+			sent = append(sent, now)
+		default:
+			sent = append(sent, r.transport.Contacts().LastContact(s.ID, term))
+		}
+	}
+	if len(sent) == 0 {
+		return time.Time{}
+	}
+	slices.SortFunc(sent, func(a, b time.Time) int { return b.Compare(a) })
+	return sent[len(sent)/2]
+}
+
+// awaitLeadership returns nil once this replica is the established leader. It waits only between election and
+// establishment, and otherwise fails immediately.
+func (r *Replica) awaitLeadership(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err := r.fenceErr(); err != nil {
+		return err
+	}
+	m := r.raft.Load()
+	if m == nil {
+		return errNotStarted
+	}
+	for {
+		_, changed := r.leaderStatus.watch()
+		if r.isEstablishedLeader(m) {
+			return nil
+		}
+		if err := r.checkHealthy(); err != nil {
+			return err
+		}
+		switch {
+		case m.State() != raft.Leader || r.transfers.Load() > 0:
+			return r.notLeaderError()
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-r.failed:
+			return fmt.Errorf("%w: %w", errFailed, r.err)
+		case <-r.halted:
+			return errUnanswered
+		}
+	}
+}
+
+// notLeaderError returns the error for a call that needs the leader.
+func (r *Replica) notLeaderError() error {
+	if leader := r.Leader(); leader != "" && leader != r.cfg.Address {
+		return fmt.Errorf("this server does not lead, the leader is %s", leader)
+	}
+	return errors.New("no leader")
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/balance"
 	"muster/dns/internal/wire"
 	"muster/dns/ratelimit"
@@ -54,7 +54,7 @@ type Cache struct {
 	usable     bool   // the view is ready and fresh, so cached responses may be used
 	batch      uint64 // counts calls of Begin
 	validSince uint64 // batch in which moment was first seen; responses used since then are valid
-	moment     catalog.Moment
+	moment     state.Generation
 	pathLimits bool // some networks have a path MTU below the usual reply size
 	query      simpleQuery
 
@@ -264,10 +264,10 @@ func (c *Cache) rateLimit(msg []byte, n, rcode int, client netip.Addr) int {
 	class := ratelimit.ClassOf(rcode)
 	switch c.set.rate.Allow(client, class, n, c.now) {
 	case ratelimit.Drop:
-		c.h.metrics.Limited(rateNames[class], metrics.Withheld)
+		c.h.metrics.Limited(rateNames[class], metrics.LimitDrop)
 		return 0
 	case ratelimit.Truncate:
-		c.h.metrics.Limited(rateNames[class], metrics.Truncated)
+		c.h.metrics.Limited(rateNames[class], metrics.LimitSlip)
 		e := &c.query.edns
 		// The reply has the query's ID, flags and question at the same offsets, so it can stand in for the query.
 		return len(appendSlip(msg[:0], msg, c.query.end(), slip{

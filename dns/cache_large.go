@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/balance"
 	"muster/dns/internal/wire"
 	"muster/dns/resolve"
@@ -48,7 +49,7 @@ type largeAnswer struct {
 	resp   *packedResponse // nil if it cannot be cached
 	set    *settings
 	access *resolve.Access
-	moment catalog.Moment // when the response was built, or failed to build
+	moment state.Generation // when the response was built, or failed to build
 	// version is the version of the snapshot that the response was built from.
 	version uint64
 }
@@ -257,9 +258,9 @@ const maxPatched = 64
 
 // patchInfo maps a response's records to instances. It is set only if each record depends on a single instance.
 type patchInfo struct {
-	service string            // empty if the response cannot be patched
-	order   []ringPosition    // one per selectable record
-	sample  []catalog.Touched // a few of the instances
+	service string         // empty if the response cannot be patched
+	order   []ringPosition // one per selectable record
+	sample  []state.RowRef // a few of the instances
 }
 
 // ringPosition is the sort key of a selectable record; see [balance.NewPlan].
@@ -300,7 +301,7 @@ func (c *Cache) patch(l *largeAnswer, q *simpleQuery) *packedResponse {
 		return nil
 	}
 	var entries []catalog.Entry
-	look := func(n catalog.Touched) bool {
+	look := func(n state.RowRef) bool {
 		i := snap.Instance(n.Node, n.ServiceID)
 		if i == nil || !catalog.EqualFold(i.Name, old.patch.service) {
 			return false

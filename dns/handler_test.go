@@ -5,7 +5,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/internal/wire"
 	"muster/dns/resolve"
 	"muster/metrics"
@@ -14,7 +14,7 @@ import (
 type empty struct{}
 
 func (empty) View() resolve.View {
-	return resolve.View{Snapshot: catalog.New().Snapshot(), Ready: true}
+	return resolve.View{Snapshot: state.New().Snapshot(), Ready: true}
 }
 
 // TestPanicIsServfail holds that no bug on the way to a reply is more than one failed query.

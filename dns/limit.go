@@ -46,10 +46,10 @@ func (h *Handler) rateLimit(set *settings, client netip.Addr, msg []byte, q *que
 	class := ratelimit.ClassOf(r.rcode)
 	switch set.rate.Allow(client, class, len(r.msg), now) {
 	case ratelimit.Drop:
-		h.metrics.Limited(rateNames[class], metrics.Withheld)
+		h.metrics.Limited(rateNames[class], metrics.LimitDrop)
 		r.msg = nil
 	case ratelimit.Truncate:
-		h.metrics.Limited(rateNames[class], metrics.Truncated)
+		h.metrics.Limited(rateNames[class], metrics.LimitSlip)
 		if q == nil {
 			return r // only a header, which is no longer than the query
 		}

@@ -7,7 +7,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 )
@@ -40,7 +40,7 @@ func TestRecursorsWithoutEDNS(t *testing.T) {
 				m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 0 A 192.0.2.1")}
 				_ = w.WriteMsg(m)
 			})
-			h := dnstest.NewHandler(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(u.addr))
+			h := dnstest.NewHandler(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr))
 			for range questions {
 				dnstest.Run(t, h, []dnstest.Case{{Ask: "example.com. A", With: "rd", EDNS: "1232", Flags: "rd ra", Answer: "example.com. 0 A 192.0.2.1"}})
 			}
@@ -58,7 +58,7 @@ func TestFormatErrorOfEDNS(t *testing.T) {
 		m.Rcode = mdns.RcodeFormatError
 		m.SetEdns0(1232, false)
 	})
-	dnstest.Run(t, forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(u.addr)), []dnstest.Case{
+	dnstest.Run(t, forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr)), []dnstest.Case{
 		{Ask: "example.com. A", With: "rd", EDNS: "1232", Rcode: "SERVFAIL", Flags: "rd ra", EDE: "23 recursor " + u.addr + ": says FORMERR"},
 	})
 	if n := u.asked.Load(); n != 1 {
@@ -86,7 +86,7 @@ func TestCutReplies(t *testing.T) {
 				}
 			})
 			short := func(c *resolve.Config) { c.RecursorTimeout = 300 * time.Millisecond }
-			src := dnstest.SourceOf(catalog.New())
+			src := dnstest.SourceOf(state.New())
 			h := forwarder(t, src, func(c *resolve.Config) { dnstest.WithRecursors(u.addr)(c); short(c) })
 			cut := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "tc rd ra", Answer: "example.com. 300 A 192.0.2.1"}
 			dnstest.Run(t, h, []dnstest.Case{cut, cut}) // it is not kept either
@@ -125,5 +125,5 @@ func TestCutWithinRecord(t *testing.T) {
 		_ = pc.Close()
 		<-done
 	}()
-	dnstest.Run(t, forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(pc.LocalAddr().String())), []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "tc rd ra"}})
+	dnstest.Run(t, forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(pc.LocalAddr().String())), []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "tc rd ra"}})
 }

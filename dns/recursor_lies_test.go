@@ -11,7 +11,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
@@ -38,7 +38,7 @@ func TestLyingUpstreams(t *testing.T) {
 		"query":    func(m *mdns.Msg) { m.Response = false },
 		"case":     func(m *mdns.Msg) { m.Question[0].Name = swapCase(m.Question[0].Name) },
 	}
-	src := dnstest.SourceOf(catalog.New())
+	src := dnstest.SourceOf(state.New())
 	for name, change := range lies {
 		answered := dnstest.Case{Name: name + " first", Ask: "www.example.com. A", With: "rd", Flags: "rd ra", Answer: "www.example.com. 300 A 192.0.2.1"}
 		first := newScripted(t, func(network string, w mdns.ResponseWriter, _, m *mdns.Msg) {
@@ -97,7 +97,7 @@ func TestFoldingUpstream(t *testing.T) {
 		m.Question[0].Name = strings.ToLower(m.Question[0].Name)
 		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 0 A 192.0.2.1")}
 	})
-	h := forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(u.addr))
+	h := forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr))
 	for range 5 {
 		dnstest.Run(t, h, []dnstest.Case{{Ask: "wwW.exaMple.coM. A", With: "rd", Flags: "rd ra", Answer: "wwW.exaMple.coM. A 192.0.2.1"}})
 	}
@@ -124,7 +124,7 @@ func TestUselessReplies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			u := newScripted(t, c.serve)
-			h := forwarder(t, dnstest.SourceOf(catalog.New()), func(cfg *resolve.Config) {
+			h := forwarder(t, dnstest.SourceOf(state.New()), func(cfg *resolve.Config) {
 				cfg.Recursors, cfg.RecursorTimeout = []string{u.addr}, time.Minute
 			})
 			reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "www.example.com. A", With: "rd", EDNS: "1232"})
@@ -155,7 +155,7 @@ func TestWrongSource(t *testing.T) {
 		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1")}
 		_ = w.WriteMsg(m)
 	})
-	dnstest.Run(t, forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(u.addr)), []dnstest.Case{
+	dnstest.Run(t, forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr)), []dnstest.Case{
 		{Ask: "www.example.com. A", With: "rd", Flags: "rd ra", Answer: "www.example.com. 300 A 192.0.2.1"},
 	})
 }
@@ -168,7 +168,7 @@ func TestPortsAndIDs(t *testing.T) {
 		seen <- [2]uint16{q.Id, netip.MustParseAddrPort(w.RemoteAddr().String()).Port()}
 		_ = w.WriteMsg(m)
 	})
-	h := forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(u.addr))
+	h := forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr))
 	ids, ports := map[uint16]bool{}, map[uint16]bool{}
 	for range questions {
 		dnstest.Ask(t, h, dnstest.Case{Ask: "www.example.com. A", With: "rd"})
@@ -192,14 +192,14 @@ func TestForwardLoop(t *testing.T) {
 			_, _ = w.Write(reply)
 		}
 	})
-	h.Store(forwarder(t, dnstest.SourceOf(catalog.New()), dnstest.WithRecursors(back.addr)))
+	h.Store(forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(back.addr)))
 	dnstest.Run(t, h.Load(), []dnstest.Case{{Ask: "www.long-enough.example.com. A", With: "rd", EDNS: "1232", Rcode: "SERVFAIL", Flags: "rd ra",
 		EDE: "23 recursor " + back.addr + ": says REFUSED"}})
 	if n := back.asked.Load(); n != 1 {
 		t.Errorf("the question went round %d times", n)
 	}
 	// A short name has no mark. It waits for itself, and goes round no further.
-	h.Store(forwarder(t, dnstest.SourceOf(catalog.New()), func(c *resolve.Config) {
+	h.Store(forwarder(t, dnstest.SourceOf(state.New()), func(c *resolve.Config) {
 		dnstest.WithRecursors(back.addr)(c)
 		c.RecursorTimeout = 300 * time.Millisecond
 	}))
@@ -216,7 +216,7 @@ func TestDeadUpstreamIsAskedLast(t *testing.T) {
 	m := metrics.New(metrics.Build{})
 	cfg := resolve.DefaultConfig()
 	cfg.Recursors, cfg.RecursorTimeout = []string{silent.addr, good.addr}, time.Minute
-	h, err := dns.NewHandler(cfg, dnstest.SourceOf(catalog.New()), dns.Deps{Metrics: m.DNS, Recursor: m.Recursor})
+	h, err := dns.NewHandler(cfg, dnstest.SourceOf(state.New()), dns.Deps{Metrics: m.DNS, Recursor: m.Recursor})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -253,7 +253,7 @@ func TestCloseEndsWaits(t *testing.T) {
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
 	cfg.Recursors, cfg.RecursorTimeout = []string{silent.addr}, time.Hour
-	s, err := server.New(cfg, dnstest.SourceOf(catalog.New()), server.Deps{Deps: dnstest.NewDeps()})
+	s, err := server.New(cfg, dnstest.SourceOf(state.New()), server.Deps{Deps: dnstest.NewDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}

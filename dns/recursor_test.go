@@ -8,7 +8,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 	"muster/dns/server"
@@ -123,7 +123,7 @@ func TestOverload(t *testing.T) {
 
 func TestRandomStrategy(t *testing.T) {
 	a, b := newUpstream(t, always(t, "0")), newUpstream(t, always(t, "0"))
-	h := forwarder(t, dnstest.SourceOf(catalog.New()), func(c *resolve.Config) {
+	h := forwarder(t, dnstest.SourceOf(state.New()), func(c *resolve.Config) {
 		dnstest.WithRecursors(a.addr, b.addr)(c)
 		c.RecursorStrategy = resolve.Random
 	})
@@ -182,7 +182,7 @@ func TestRecursorReload(t *testing.T) {
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
 	dnstest.WithRecursors(a.addr)(&cfg)
-	s, err := server.New(cfg, dnstest.SourceOf(catalog.New()), server.Deps{Deps: dnstest.NewDeps()})
+	s, err := server.New(cfg, dnstest.SourceOf(state.New()), server.Deps{Deps: dnstest.NewDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}

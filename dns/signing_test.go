@@ -11,7 +11,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 	"muster/dns/dnssec"
 	"muster/dns/dnstest"
@@ -20,7 +20,7 @@ import (
 
 // signedView is a catalog whose zones are signed.
 type signedView struct {
-	*catalog.State
+	*state.State
 	signing *resolve.Signing
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 	"muster/dns/internal/wire"
 	"muster/dns/tsig"
 )
@@ -92,7 +92,7 @@ func (h *Handler) preprocess(ctx context.Context, w ResponseWriter, head wire.He
 
 // keyring returns the snapshot with the TSIG keys, or nil if there are no keys or the query cannot be signed. rest is
 // what follows the question.
-func (h *Handler) keyring(head wire.Header, rest []byte) *catalog.Snapshot {
+func (h *Handler) keyring(head wire.Header, rest []byte) *state.Snapshot {
 	if !maySign(head, rest) {
 		return nil
 	}

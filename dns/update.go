@@ -14,7 +14,9 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/throttle"
+	"muster/catalog/state"
 	"muster/dns/internal/wire"
 	"muster/dns/tsig"
 	"muster/dns/update"
@@ -25,9 +27,9 @@ import (
 // latest rows, and commits the change.
 type Updater struct {
 	Handler  *Handler
-	Snapshot func() *catalog.Snapshot
+	Snapshot func() *state.Snapshot
 	// Commit writes a command to the raft log. When it returns, Snapshot shows the change.
-	Commit func(context.Context, catalog.Command) (catalog.Result, error)
+	Commit func(context.Context, command.Command) (command.Result, error)
 	Logger *slog.Logger
 	// Metrics counts the updates. It may be nil.
 	Metrics *metrics.Updates
@@ -74,7 +76,7 @@ func (u *Updater) Answer(ctx context.Context, client netip.Addr, msg []byte) (re
 	default:
 		u.Metrics.Answered("made")
 	}
-	if errors.Is(err, catalog.ErrOutcomeUnknown) {
+	if errors.Is(err, command.ErrOutcomeUnknown) {
 		return nil, err
 	}
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Checks counts what this agent's probes do and how fast their verdicts arrive.
+// Checks counts this agent's probes, and measures how fast failures reach the catalog and DNS.
 type Checks struct {
 	states   map[string]prometheus.Gauge
 	duration map[string]prometheus.Observer
@@ -14,11 +14,11 @@ type Checks struct {
 	applied  prometheus.Observer
 	answered prometheus.Observer
 	woken    map[string]prometheus.Counter
-	kinds    fixed
+	kinds    labelSet
 }
 
 func newChecks(reg prometheus.Registerer) *Checks {
-	kinds := newFixed("http", "tcp", "udp", "grpc", "dns", "icmp", "script", "os_service", "file", "ttl", "alias")
+	kinds := newLabelSet("http", "tcp", "udp", "grpc", "dns", "icmp", "script", "os_service", "file", "ttl", "alias")
 	states := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "muster_checks",
 		Help: "Checks registered with this agent, by status.",
@@ -30,7 +30,7 @@ func newChecks(reg prometheus.Registerer) *Checks {
 	}, []string{"kind"})
 	results := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_probe_results_total",
-		Help: "Probes run, by kind of check and the status they saw; none: the agent itself could not look.",
+		Help: "Probes run, by kind of check and result. The status none means that the agent could not run the probe.",
 	}, []string{"kind", "status"})
 	applied := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "muster_failure_seen_to_applied_seconds",
@@ -75,21 +75,98 @@ func (c *Checks) Set(passing, warning, critical int) {
 	c.states["critical"].Set(float64(critical))
 }
 
-// Probed records one probe: its kind, the status it saw ("none" if the agent
-// could not look) and how long it took.
+// Probed records one probe: its kind, its status ("none" if inconclusive) and its duration.
 func (c *Checks) Probed(kind, status string, took time.Duration) {
-	kind = c.kinds.of(kind)
+	kind = c.kinds.normalize(kind)
 	c.duration[kind].Observe(took.Seconds())
 	if n, ok := c.results[kind][status]; ok {
 		n.Inc()
 	}
 }
 
-// Woken records a probe that was asked for between intervals: by "connection", "process" or "listener".
+// Woken counts a request for an extra probe. by is "connection", "process" or "listener".
 func (c *Checks) Woken(by string) { c.woken[by].Inc() }
 
-// Applied records how long a verdict that turned critical took to be committed.
+// Applied records the time from a check turning critical to the commit of that change.
 func (c *Checks) Applied(took time.Duration) { c.applied.Observe(took.Seconds()) }
 
-// Answered records how long it took until this agent's answers left the instance out.
+// Answered records the time from a check turning critical until this agent's DNS omits the instance.
 func (c *Checks) Answered(took time.Duration) { c.answered.Observe(took.Seconds()) }
+
+// Guards describes how service guards affect this agent's DNS answers.
+type Guards struct {
+	brakes    map[string]prometheus.Gauge
+	engaged   prometheus.Counter
+	instances map[string]prometheus.Gauge
+}
+
+func newGuards(reg prometheus.Registerer) *Guards {
+	brakes := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "muster_guard_brakes",
+		Help: "Services of which too many instances failed together. While the brake is on, DNS keeps the failing ones; lifted, it does not.",
+	}, []string{"state"})
+	engaged := prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "muster_guard_brakes_total",
+		Help: "Brakes that started, as seen by this agent.",
+	})
+	instances := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "muster_guard_instances",
+		Help: "Instances that guards track: fallen (recently turned critical) and starting (their weight still grows).",
+	}, []string{"state"})
+	reg.MustRegister(brakes, engaged, instances)
+	g := &Guards{brakes: map[string]prometheus.Gauge{}, engaged: engaged, instances: map[string]prometheus.Gauge{}}
+	for _, s := range []string{"on", "lifted"} {
+		g.brakes[s] = brakes.WithLabelValues(s)
+	}
+	for _, s := range []string{"fallen", "starting"} {
+		g.instances[s] = instances.WithLabelValues(s)
+	}
+	return g
+}
+
+// Set records the numbers of active and lifted brakes, and of recently failed and slow-starting instances.
+func (g *Guards) Set(on, lifted, fallen, starting int) {
+	g.brakes["on"].Set(float64(on))
+	g.brakes["lifted"].Set(float64(lifted))
+	g.instances["fallen"].Set(float64(fallen))
+	g.instances["starting"].Set(float64(starting))
+}
+
+// Engaged counts a brake that became active.
+func (g *Guards) Engaged() { g.engaged.Inc() }
+
+// Observers describes this agent's external probes.
+type Observers struct {
+	targets, short, disagreements prometheus.Gauge
+	recorded                      prometheus.Counter
+}
+
+func newObservers(reg prometheus.Registerer) *Observers {
+	gauge := func(name, help string) prometheus.Gauge {
+		g := prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
+		reg.MustRegister(g)
+		return g
+	}
+	o := &Observers{
+		targets:       gauge("muster_observer_targets", "Checks of other nodes that this agent observes."),
+		short:         gauge("muster_observer_short", "Missing observers of checks in the cluster, because no agent is enabled for this or none has capacity."),
+		disagreements: gauge("muster_observer_dissent", "Checks for which the result of this agent differs from that of most observers."),
+		recorded: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "muster_observer_commands_total", Help: "Commands with which this agent recorded the status of checks that it observes.",
+		}),
+	}
+	reg.MustRegister(o.recorded)
+	return o
+}
+
+// SetTargets records how many checks this agent observes, and how many observers the cluster lacks.
+func (o *Observers) SetTargets(targets, short int) {
+	o.targets.Set(float64(targets))
+	o.short.Set(float64(short))
+}
+
+// SetDisagreements records for how many targets this agent's result differs from the check's status.
+func (o *Observers) SetDisagreements(n int) { o.disagreements.Set(float64(n)) }
+
+// Recorded counts applied commands.
+func (o *Observers) Recorded(n int) { o.recorded.Add(float64(n)) }

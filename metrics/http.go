@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"math"
 	"slices"
 	"strconv"
 	"sync"
@@ -35,14 +36,14 @@ func newHTTP(reg prometheus.Registerer) *HTTP {
 	return h
 }
 
-// Route makes the series of a route template.
+// Route creates the series of a route template.
 func (h *HTTP) Route(template string) { h.requests.add(template) }
 
-// Started counts a request in; Served counts it out.
+// Started counts a request as in flight, until Served is called.
 func (h *HTTP) Started() { h.inFlight.Inc() }
 
-// Served records a request to a route that Route made. waits tells that it
-// blocked or streamed, so that its duration says nothing about the server.
+// Served records a finished request. The template must have been passed to Route. waits marks a blocking or streaming
+// request, whose duration is not recorded.
 func (h *HTTP) Served(template string, code int, took time.Duration, waits bool) {
 	h.inFlight.Dec()
 	h.requests.count(template, code)
@@ -51,16 +52,16 @@ func (h *HTTP) Served(template string, code int, took time.Duration, waits bool)
 	}
 }
 
-// httpCodes are the status codes muster sends; each route has a series for all from the start.
+// httpCodes are the status codes that muster sends, sorted. Each route has a series for each from the start.
 var httpCodes = []int{200, 204, 304, 307, 400, 403, 404, 405, 409, 413, 421, 429, 500, 503}
 
-// requests are the counters of all routes and status codes. There are so many that a counter of the library for each would be a
-// sixth of an idle client's heap. So the library's form of them exists only while somebody reads.
+// requests holds the counters of all routes and status codes as plain integers. A library counter for each would take a
+// sixth of an idle client's heap, so those exist only during a scrape.
 type requests struct {
 	series *prometheus.Desc
 
 	mu     sync.RWMutex
-	routes map[string][]atomic.Uint64 // by template: a counter for each of httpCodes, and one for others
+	routes map[string][]atomic.Uint64 // by template: one counter per entry of httpCodes, and one for other codes
 }
 
 func newRequests() *requests {
@@ -104,4 +105,83 @@ func (r *requests) Collect(out chan<- prometheus.Metric) {
 			out <- prometheus.MustNewConstMetric(r.series, prometheus.CounterValue, float64(counters[i].Load()), template, code)
 		}
 	}
+}
+
+// ACL counts requests that ACLs refuse.
+type ACL struct {
+	refusals      map[[3]string]prometheus.Counter
+	registrations prometheus.Gauge
+	resources     labelSet
+	levels        labelSet
+}
+
+func newACL(reg prometheus.Registerer) *ACL {
+	refusals := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "muster_acl_refusals_total",
+		Help: "Requests without permission, by the missing permission. With resource token the token is unknown, with results a list was filtered. Reported requests were allowed.",
+	}, []string{"resource", "level", "outcome"})
+	registrations := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_acl_refused_registrations",
+		Help: "Registrations of this agent that ACLs refuse now. The catalog lacks them, or has an outdated version.",
+	})
+	reg.MustRegister(refusals, registrations)
+	a := &ACL{
+		registrations: registrations,
+		refusals:      map[[3]string]prometheus.Counter{},
+		resources:     newLabelSet("acl", "agent", "event", "key", "keyring", "node", "operator", "query", "service", "session", "token", "results"),
+		levels:        newLabelSet("read", "list", "write"),
+	}
+	for resource := range a.resources {
+		for level := range a.levels {
+			for _, outcome := range []string{"refused", "reported"} {
+				a.refusals[[3]string{resource, level, outcome}] = refusals.WithLabelValues(resource, level, outcome)
+			}
+		}
+	}
+	return a
+}
+
+// Refused counts a request that lacks a level of access to a resource. reported means that it was allowed in
+// report-only mode.
+func (a *ACL) Refused(resource, level string, reported bool) {
+	outcome := "refused"
+	if reported {
+		outcome = "reported"
+	}
+	a.refusals[[3]string{a.resources.normalize(resource), a.levels.normalize(level), outcome}].Inc()
+}
+
+// SetRefusedRegistrations sets how many registrations of this agent ACLs refuse.
+func (a *ACL) SetRefusedRegistrations(n int) { a.registrations.Set(float64(n)) }
+
+// Certs holds the expiry times of this agent's certificates.
+type Certs struct {
+	server, https, dns prometheus.Gauge
+}
+
+func newCerts(reg prometheus.Registerer) *Certs {
+	vec := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "muster_certificate_expiry_timestamp_seconds",
+		Help: "Unix time at which the certificate in use expires, by listener (the label door); NaN if there is none.",
+	}, []string{"door"})
+	reg.MustRegister(vec)
+	c := &Certs{server: vec.WithLabelValues("server"), https: vec.WithLabelValues("https"), dns: vec.WithLabelValues("dns")}
+	c.Set(time.Time{}, time.Time{}, time.Time{})
+	return c
+}
+
+// Set records when the certificates of the server port, HTTPS and encrypted DNS expire. The zero time means no
+// certificate.
+func (c *Certs) Set(server, https, dns time.Time) {
+	c.server.Set(unixOrNone(server))
+	c.https.Set(unixOrNone(https))
+	c.dns.Set(unixOrNone(dns))
+}
+
+// unixOrNone returns NaN for the zero time. NaN triggers no alert, whereas 0 would look like an expired certificate.
+func unixOrNone(t time.Time) float64 {
+	if t.IsZero() {
+		return math.NaN()
+	}
+	return float64(t.Unix())
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -16,13 +17,24 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 )
 
-const (
-	soon   = 200 * time.Millisecond // timeout of probes that get no answer at all
-	enough = 2 * time.Second        // timeout of probes that get half of one, on a slow machine too
-	long   = 20 * time.Second       // timeout of probes that are not to run out of time
-)
+func TestHTTPMalformedResponses(t *testing.T) {
+	for _, c := range []struct{ name, text, want string }{
+		{"two lengths", "HTTP/1.1 200 OK\r\nContent-Length: 3\r\nContent-Length: 5\r\n\r\nabcde", "Content-Length"},
+		{"a status that is none", "HTTP/1.1 2000 OK\r\n\r\n", "malformed HTTP status code"},
+		{"a status beyond all", "HTTP/1.1 999 Fine\r\nContent-Length: 0\r\n\r\n", "999"},
+		{"HTTP/2 unasked", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "malformed HTTP"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: "http://" + listen(t, answers(c.text))}, longTimeout)
+			if res.Status != catalog.Critical || !strings.Contains(res.Output, c.want) {
+				t.Errorf("got %s %q, want critical, saying %q", res.Status, res.Output, c.want)
+			}
+		})
+	}
+}
 
 func TestHTTPStatusCodes(t *testing.T) {
 	s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
@@ -39,7 +51,7 @@ func TestHTTPStatusCodes(t *testing.T) {
 		300: catalog.Critical, 304: catalog.Critical, 400: catalog.Critical, 404: catalog.Critical, 500: catalog.Critical, 503: catalog.Critical,
 	} {
 		url := fmt.Sprintf("%s/%d", s.URL, code)
-		res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: url}, long)
+		res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: url}, longTimeout)
 		if res.Status != want {
 			t.Errorf("%d: %s, want %s", code, res.Status, want)
 		}
@@ -47,13 +59,13 @@ func TestHTTPStatusCodes(t *testing.T) {
 			t.Errorf("output %q does not begin with %q", res.Output, begin)
 		}
 	}
-	res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL + "/200"}, long)
+	res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL + "/200"}, longTimeout)
 	if want := "HTTP GET " + s.URL + "/200: 200 OK Output: this is 200"; res.Output != want {
 		t.Errorf("output %q, want %q", res.Output, want)
 	}
 }
 
-func TestHTTPSendsWhatTheDefinitionSays(t *testing.T) {
+func TestHTTPRequest(t *testing.T) {
 	s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		user, _, _ := r.BasicAuth()
@@ -72,7 +84,7 @@ func TestHTTPSendsWhatTheDefinitionSays(t *testing.T) {
 		{"user of the url", catalog.CheckDefinition{HTTP: "http://joe:secret@" + addr}, "GET|" + addr + "|muster-probe||joe|"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			res := lookOnce(t, openHTTP, c.def, long)
+			res := runProbe(t, openHTTP, c.def, longTimeout)
 			if _, got, _ := strings.Cut(res.Output, "Output: "); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
@@ -83,8 +95,8 @@ func TestHTTPSendsWhatTheDefinitionSays(t *testing.T) {
 	}
 }
 
-func TestHTTPTargetsThatMisbehave(t *testing.T) {
-	slow := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
+func TestHTTPFaultyTargets(t *testing.T) {
+	mute := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 	})
 	plain := serveHTTP(t, false, func(http.ResponseWriter, *http.Request) {})
@@ -95,23 +107,23 @@ func TestHTTPTargetsThatMisbehave(t *testing.T) {
 		timeout time.Duration
 		want    string // part of the output
 	}{
-		{"nobody listens", "http://" + nobody(t), long, "refused"},
-		{"no such host", "http://no-such-host.invalid/", long, "no-such-host.invalid"},
-		{"no answer to the request", slow.URL, soon, "no answer within 200ms"},
-		{"connected, never accepted", "http://" + listen(t, nil), soon, "no answer within 200ms"},
-		{"TLS handshake never answered", "https://" + listen(t, nil), soon, "no answer within 200ms"},
-		{"reset at once", "http://" + listen(t, reset), long, ""},
-		{"closed without an answer", "http://" + listen(t, answers("")), long, ""},
-		{"not HTTP", "http://" + listen(t, answers("SSH-2.0-OpenSSH_9.6\r\n")), long, "malformed HTTP"},
-		{"endless header", "http://" + listen(t, answers("HTTP/1.1 200 OK\r\nX: "+strings.Repeat("x", 200<<10))), long, "exceeded"},
-		{"certificate nobody trusts", secure.URL, long, "certificate"},
-		{"TLS to a plain server", strings.Replace(plain.URL, "http", "https", 1), long, "HTTPS client"},
-		{"plain to a TLS server", strings.Replace(secure.URL, "https", "http", 1), long, "400"},
-		{"another scheme", "file:///etc/passwd", long, "neither http nor https"},
-		{"no URL", "http://[::1", long, "missing ']'"},
+		{"nobody listens", "http://" + closedPort(t), longTimeout, "refused"},
+		{"no such host", "http://no-such-host.invalid/", longTimeout, "no-such-host.invalid"},
+		{"no answer to the request", mute.URL, shortTimeout, "no answer within 50ms"},
+		{"connected, never accepted", "http://" + listen(t, nil), shortTimeout, "no answer within 50ms"},
+		{"TLS handshake never answered", "https://" + listen(t, nil), shortTimeout, "no answer within 50ms"},
+		{"reset at once", "http://" + listen(t, reset), longTimeout, ""},
+		{"closed without an answer", "http://" + listen(t, answers("")), longTimeout, ""},
+		{"not HTTP", "http://" + listen(t, answers("SSH-2.0-OpenSSH_9.6\r\n")), longTimeout, "malformed HTTP"},
+		{"endless header", "http://" + listen(t, answers("HTTP/1.1 200 OK\r\nX: "+strings.Repeat("x", 200<<10))), longTimeout, "exceeded"},
+		{"certificate nobody trusts", secure.URL, longTimeout, "certificate"},
+		{"TLS to a plain server", strings.Replace(plain.URL, "http", "https", 1), longTimeout, "HTTPS client"},
+		{"plain to a TLS server", strings.Replace(secure.URL, "https", "http", 1), longTimeout, "400"},
+		{"another scheme", "file:///etc/passwd", longTimeout, "neither http nor https"},
+		{"no URL", "http://[::1", longTimeout, "missing ']'"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: c.url, Interval: time.Second}, c.timeout)
+			res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: c.url, Interval: time.Second}, c.timeout)
 			if res.Status != catalog.Critical || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want critical, saying %q", res.Status, res.Output, c.want)
 			}
@@ -120,6 +132,7 @@ func TestHTTPTargetsThatMisbehave(t *testing.T) {
 }
 
 func TestHTTPStatusDecidesOverABrokenBody(t *testing.T) {
+	t.Parallel()
 	const half = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf"
 	stream := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, "half")
@@ -137,11 +150,13 @@ func TestHTTPStatusDecidesOverABrokenBody(t *testing.T) {
 		"endless": stream.URL,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			if res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: url}, time.Hour); res.Status != catalog.Passing || !strings.HasSuffix(res.Output, "Output: half") {
+			if name == "endless" {
+				slow(t) // waits for bodyWait
+			}
+			if res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: url}, longTimeout); res.Status != catalog.Passing || !strings.HasSuffix(res.Output, "Output: half") {
 				t.Errorf("got %+v, want passing", res)
 			}
-			res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: url, ExpectBody: "whole"}, enough)
+			res := timeOutAfter(t, "200 OK", openHTTP, catalog.CheckDefinition{HTTP: url, ExpectBody: "whole"})
 			if res.Status != catalog.Critical || !strings.Contains(res.Output, "200 OK, then the body broke off") {
 				t.Errorf("with expect_body: got %+v, want critical", res)
 			}
@@ -151,7 +166,7 @@ func TestHTTPStatusDecidesOverABrokenBody(t *testing.T) {
 
 func TestHTTPBodyIsReadToItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, wanted := range []answer{{}, {body: pattern("x")}} {
+		for _, wanted := range []httpExpectation{{}, {body: compilePattern("x")}} {
 			body := strings.NewReader(strings.Repeat("x", 1<<20))
 			start, err := wanted.read(body, func() { t.Error("hung up") })
 			if err != nil || len(start) != catalog.MaxCheckOutput || body.Len() != 0 {
@@ -173,7 +188,7 @@ func TestHTTPHugeBodyIsNotRead(t *testing.T) {
 			}
 		}
 	})
-	res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL}, long)
+	res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL}, longTimeout)
 	if res.Status != catalog.Passing || len(res.Output) > catalog.MaxCheckOutput+200 {
 		t.Errorf("got %s with %d bytes of output", res.Status, len(res.Output))
 	}
@@ -191,7 +206,7 @@ func TestHTTPTLSOptions(t *testing.T) {
 		defer mu.Unlock()
 		names = append(names, r.TLS.ServerName)
 	})
-	res := lookOnce(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL, TLSSkipVerify: true, TLSServerName: "web.example"}, long)
+	res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: s.URL, TLSSkipVerify: true, TLSServerName: "web.example"}, longTimeout)
 	if res.Status != catalog.Passing || !slices.Equal(names, []string{"web.example"}) {
 		t.Errorf("got %s %q with server names %q", res.Status, res.Output, names)
 	}
@@ -205,10 +220,10 @@ func TestHTTPIgnoresProxiesOfTheEnvironment(t *testing.T) {
 	t.Setenv("HTTP_PROXY", s.URL)
 	t.Setenv("http_proxy", s.URL)
 	t.Setenv("NO_PROXY", "direct.invalid")
-	for url, applies := range map[string]bool{"http://no-such-host.invalid/": true, "http://direct.invalid/": false, "http://" + nobody(t): false} {
+	for url, applies := range map[string]bool{"http://no-such-host.invalid/": true, "http://direct.invalid/": false, "http://" + closedPort(t): false} {
 		def := catalog.CheckDefinition{HTTP: url}
-		look, done := openHTTP(&def, nil)
-		res := look(t.Context(), &def)
+		run, done := openHTTP(&def, nil)
+		res := run(t.Context(), &def)
 		done()
 		if res.Status != catalog.Critical || strings.Contains(res.Output, "HTTP_PROXY is set") != applies {
 			t.Errorf("%s: %+v", url, res)
@@ -233,13 +248,187 @@ func TestEveryHTTPProbeOpensAConnection(t *testing.T) {
 		s.StartTLS()
 		defer s.Close()
 		def := catalog.CheckDefinition{HTTP: s.URL, TLSSkipVerify: true, Interval: time.Second}
-		look, done := openHTTP(&def, nil)
+		run, done := openHTTP(&def, nil)
 		defer done()
 		for i := range int64(3) {
-			if res := look(t.Context(), &def); res.Status != catalog.Passing || opened.Load() != i+1 {
+			if res := run(t.Context(), &def); res.Status != catalog.Passing || opened.Load() != i+1 {
 				t.Errorf("HTTP/2 %t, probe %d: %+v over connection %d", http2, i+1, res, opened.Load())
 			}
-			eventually(t, "the connection is closed", func() bool { return open.Load() == 0 })
+			testwait.Until(t, "the connection is closed", func() bool { return open.Load() == 0 })
 		}
+	}
+}
+
+func TestHTTPExpectations(t *testing.T) {
+	s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
+		var code int
+		fmt.Sscan(strings.TrimPrefix(r.URL.Path, "/"), &code)
+		w.WriteHeader(code)
+		fmt.Fprint(w, "state: good\n", strings.Repeat("x", 5000), "late")
+	})
+	for _, c := range []struct {
+		code         int
+		status, body string
+		want         catalog.Status
+		says         string
+	}{
+		{401, "200-299,401", "", catalog.Passing, ": 401 Unauthorized Output: state"},
+		{204, "200", "", catalog.Critical, "204 No Content is not expected."},
+		{429, "200,429", "", catalog.Passing, "429"},
+		{429, "200", "", catalog.Critical, "not expected"},
+		{200, "", "state: (good|fair)", catalog.Passing, "200 OK Output"},
+		{200, "", "state: bad", catalog.Critical, `but the body does not match "state: bad". Output: state: good`},
+		{200, "", "late", catalog.Critical, "does not match"}, // beyond the part that is read
+		{429, "", "good", catalog.Warning, "429"},
+		{429, "", "bad", catalog.Critical, "does not match"},
+		{500, "", "good", catalog.Critical, "500 Internal Server Error Output"},
+		{500, "500", "good", catalog.Passing, "500"},
+	} {
+		def := catalog.CheckDefinition{HTTP: fmt.Sprintf("%s/%d", s.URL, c.code), ExpectStatus: c.status, ExpectBody: c.body}
+		res := runProbe(t, openHTTP, def, longTimeout)
+		if res.Status != c.want || !strings.Contains(res.Output, c.says) {
+			t.Errorf("%d, expected %q %q: %s %.200q, want %s, saying %q", c.code, c.status, c.body, res.Status, res.Output, c.want, c.says)
+		}
+	}
+}
+
+func TestHTTP2(t *testing.T) {
+	proto := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Proto) })
+	serve := func(secure bool, protos ...func(*http.Protocols, bool)) string {
+		s := httptest.NewUnstartedServer(proto)
+		s.Config.ErrorLog = log.New(io.Discard, "", 0)
+		s.Config.Protocols = &http.Protocols{}
+		for _, set := range protos {
+			set(s.Config.Protocols, true)
+		}
+		if secure {
+			s.EnableHTTP2 = s.Config.Protocols.HTTP2()
+			s.StartTLS()
+		} else {
+			s.Start()
+		}
+		t.Cleanup(s.Close)
+		return s.URL
+	}
+	h1, h2, h2c := (*http.Protocols).SetHTTP1, (*http.Protocols).SetHTTP2, (*http.Protocols).SetUnencryptedHTTP2
+	for _, c := range []struct {
+		name, url string
+		http2     bool
+		status    catalog.Status
+		want      string
+	}{
+		{"h2", serve(true, h1, h2), true, catalog.Passing, "HTTP/2.0"},
+		{"h2, not asked for", serve(true, h2), false, catalog.Passing, "HTTP/2.0"},
+		{"HTTP/1, not asked for", serve(true, h1), false, catalog.Passing, "HTTP/1.1"},
+		{"h2c", serve(false, h2c), true, catalog.Passing, "HTTP/2.0"},
+		{"TLS server without it", serve(true, h1), true, catalog.Critical, ""},
+		{"plain server without it", serve(false, h1), true, catalog.Critical, ""},
+		{"slow", "http://" + listen(t, nil), true, catalog.Critical, "no answer within"},
+		{"reset", "http://" + listen(t, reset), true, catalog.Critical, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			timeout := longTimeout
+			if c.name == "slow" {
+				timeout = shortTimeout
+			}
+			for _, interval := range []time.Duration{time.Second, time.Minute} {
+				def := catalog.CheckDefinition{HTTP: c.url, HTTP2: c.http2, TLSSkipVerify: true, Interval: interval}
+				res := runProbe(t, openHTTP, def, timeout)
+				if res.Status != c.status || !strings.Contains(res.Output, c.want) {
+					t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
+				}
+			}
+		})
+	}
+}
+
+func TestHTTPTLSFiles(t *testing.T) {
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, "%d certificates", len(r.TLS.PeerCertificates))
+	}))
+	s.Config.ErrorLog = log.New(io.Discard, "", 0)
+	s.TLS = &tls.Config{ClientAuth: tls.RequestClientCert}
+	s.StartTLS()
+	t.Cleanup(s.Close)
+	ca, key := caFileOf(t, s), keyFileOf(t, s)
+	for _, c := range []struct {
+		name          string
+		ca, cert, key string
+		status        catalog.Status
+		want          string
+	}{
+		{"authority", ca, "", "", catalog.Passing, "0 certificates"},
+		{"client certificate", ca, ca, key, catalog.Passing, "1 certificates"},
+		{"authority that signed nothing", key, "", "", catalog.Critical, "holds no certificate"},
+		{"no such file", ca + "x", "", "", catalog.Critical, "tls_ca_file"},
+		{"key that is none", ca, ca, ca, catalog.Critical, "tls_cert_file"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			def := catalog.CheckDefinition{HTTP: s.URL, TLSCAFile: c.ca, TLSCertFile: c.cert, TLSKeyFile: c.key}
+			res := runProbe(t, openHTTP, def, longTimeout)
+			if res.Status != c.status || !strings.Contains(res.Output, c.want) {
+				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
+			}
+		})
+	}
+}
+
+// Many checks open a limited number of connections at once, and keep none open.
+func TestHTTPManyChecks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("opens 1000 connections")
+	}
+	var open, peak atomic.Int64
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		switch state {
+		case http.StateNew:
+			for n := open.Add(1); ; {
+				if old := peak.Load(); n <= old || peak.CompareAndSwap(old, n) {
+					break
+				}
+			}
+		case http.StateClosed:
+			open.Add(-1)
+		}
+	}
+	s.Start()
+	defer s.Close()
+	o := &recorder{}
+	r := newRunner(t, o, nil, func(c *Config) { c.MaxConcurrent = 20 })
+	var defs []catalog.CheckDefinition
+	for i := range 1000 {
+		defs = append(defs, catalog.CheckDefinition{ID: fmt.Sprint(i), HTTP: s.URL, Interval: time.Hour, Timeout: longTimeout})
+	}
+	r.Reconcile(defs, nil)
+	seen := map[string]bool{}
+	testwait.Until(t, "every check passes", func() bool {
+		for _, x := range o.take() {
+			seen[x.id] = x.status == catalog.Passing
+		}
+		return len(seen) == 1000
+	})
+	for id, ok := range seen {
+		if !ok {
+			t.Errorf("check %s does not pass", id)
+		}
+	}
+	// The server may not have noticed yet that some connections are closed.
+	if n := peak.Load(); n > 100+3*20 {
+		t.Errorf("%d connections were open at once, want about 20", n)
+	}
+	testwait.Until(t, "none stays open", func() bool { return open.Load() == 0 })
+}
+
+func TestHTTPOutputHidesToken(t *testing.T) {
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("token") != "s3cret" {
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer target.Close()
+	res := probeHTTP(t.Context(), target.Client(), &catalog.CheckDefinition{HTTP: target.URL + "/?token=s3cret"}, httpExpectation{})
+	if res.Status != catalog.Passing || !strings.Contains(res.Output, "?token=<hidden>") || strings.Contains(res.Output, "s3cret") {
+		t.Errorf("%s: %s", res.Status, res.Output)
 	}
 }

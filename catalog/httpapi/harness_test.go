@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,7 +16,17 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 	"muster/metrics"
+)
+
+// Headers between agents. The tests spell them out, because released versions depend on them.
+const (
+	hopHeader       = "X-Muster-Passed"
+	behindHeader    = "X-Muster-Behind"
+	translateHeader = "X-Muster-From-Afar"
 )
 
 // patience is how long tests wait for what must happen; only failures take that long.
@@ -23,7 +34,7 @@ const patience = 20 * time.Second
 
 // fakeConsensus applies commands at once, one index each.
 type fakeConsensus struct {
-	state *catalog.State
+	state *state.State
 	empty atomic.Bool // nothing was loaded: stale reads fail
 
 	mu       sync.Mutex
@@ -33,12 +44,12 @@ type fakeConsensus struct {
 	reads    []catalog.Consistency // modes asked for
 }
 
-func (f *fakeConsensus) Apply(_ context.Context, c catalog.Command) (catalog.Result, error) {
+func (f *fakeConsensus) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.commands++
 	if f.failure != nil {
-		return catalog.Result{}, f.failure
+		return command.Result{}, f.failure
 	}
 	f.index++
 	return f.state.Apply(f.index, c)
@@ -105,8 +116,9 @@ func (l *lockedBuffer) String() string {
 // fixture is a server on loopback with a real state behind it.
 type fixture struct {
 	*Server
+	deps      Deps
 	t         *testing.T
-	state     *catalog.State
+	state     *state.State
 	consensus *fakeConsensus
 	metrics   *metrics.Registry
 	log       *lockedBuffer
@@ -115,7 +127,7 @@ type fixture struct {
 
 func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	t.Helper()
-	state := catalog.New()
+	state := state.New()
 	f := &fixture{
 		t: t, state: state, consensus: &fakeConsensus{state: state},
 		metrics: metrics.New(metrics.Build{}), log: &lockedBuffer{},
@@ -133,7 +145,7 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Server = s
+	f.Server, f.deps = s, deps
 	transport := &http.Transport{DisableCompression: true}
 	f.client = &http.Client{Transport: transport, Timeout: patience, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
@@ -264,4 +276,11 @@ func expectJSON(t *testing.T, what, got, want string) {
 	if want = strings.Join(lines, ""); got != want {
 		t.Errorf("%s:\n got %s\nwant %s", what, got, want)
 	}
+}
+
+// routesUnder returns the routes whose templates have one of the prefixes.
+func (f *fixture) routesUnder(prefixes ...string) []endpoint.Route {
+	return slices.DeleteFunc(slices.Clone(f.routes), func(rt endpoint.Route) bool {
+		return !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(rt.Template, p) })
+	})
 }

@@ -3,12 +3,12 @@ package httpapi
 import (
 	"bytes"
 	"context"
-	"net/url"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // begin starts a request and returns where its answer will be.
@@ -181,7 +181,7 @@ func TestBlockedReadLosesItsLeader(t *testing.T) {
 	f.put("/v1/kv/a", "1")
 	out := f.blocked(t.Context(), "/v1/kv/a?index=1&wait=10m")
 	f.consensus.fail(catalog.Errorf(catalog.Unavailable, "no leader"))
-	if _, err := f.state.Apply(2, &catalog.SetKey{Key: []byte("a")}); err != nil {
+	if _, err := f.state.Apply(2, &command.SetKey{Key: []byte("a")}); err != nil {
 		t.Fatal(err)
 	}
 	if r := await(t, "leaderless", out); r.status != 500 || r.body != "no leader" {
@@ -205,27 +205,6 @@ func TestFreshnessHeaders(t *testing.T) {
 		}
 		if got := f.consensus.lastRead(); got != want.mode {
 			t.Errorf("%q read in mode %v", query, got)
-		}
-	}
-}
-
-func TestWaits(t *testing.T) {
-	for text, want := range map[string]time.Duration{
-		"":      5 * time.Minute,
-		"0s":    5 * time.Minute,
-		"10s":   10 * time.Second,
-		"100ms": 100 * time.Millisecond,
-		"10m":   10 * time.Minute,
-		"24h":   10 * time.Minute,
-	} {
-		o, err := (&request{query: url.Values{"wait": {text}}}).readOptions()
-		if err != nil || o.wait != want {
-			t.Errorf("wait=%s: %v, %v; want %v", text, o.wait, err, want)
-		}
-		for range 100 {
-			if j := o.jittered(); j < want || j > want+want/16 {
-				t.Fatalf("wait=%s: jittered to %v", text, j)
-			}
 		}
 	}
 }

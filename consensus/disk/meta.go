@@ -9,8 +9,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/metadb"
@@ -18,43 +20,44 @@ import (
 	"go.etcd.io/bbolt"
 
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/checksum"
 )
 
-// metaCopy lies beside wal-meta.db and holds the same, with a checksum.
+// metaCopy is a checksummed copy of the contents of wal-meta.db, in the same directory.
 const metaCopy = "wal-meta.copy"
 
-// facts are what wal-meta.db holds: the segments of the log, and the stable store with
-// the term, the vote and our own keys.
-type facts struct {
+// metadata is the contents of wal-meta.db: the list of segments, and the stable store with the term, the vote and our
+// own keys. The field names are JSON keys in metaCopy.
+type metadata struct {
 	State  types.PersistentState
 	Stable map[string][]byte
-	// TxID is the number of the transaction that wrote the facts.
+	// TxID is the ID of the database transaction that wrote this metadata.
 	TxID int
-	// Sum is the checksum of wal-meta.db as it was after that.
+	// Sum is the checksum of wal-meta.db after that transaction.
 	Sum uint32
 }
 
-// metaStore keeps the facts in wal-meta.db, as the wal does, and in a copy. The database has
-// no checksum over its contents, and its library may crash the process over a damaged
-// file. So the file is opened only if it is, byte for byte, what was written last.
+// metaStore keeps the metadata in wal-meta.db, in raft-wal's format, and in a copy. The database has no content
+// checksum, and bbolt can crash the process on a damaged file. So it is opened for writing only if it matches the
+// checksum in the copy, and is rebuilt otherwise.
 type metaStore struct {
 	dir string
 	log hclog.Logger
 
-	mu    sync.Mutex // guards writing
-	db    *bbolt.DB
-	facts facts
-	// voteTerm is the first half of a vote, which is written together with the second.
+	mu   sync.Mutex // serializes writes
+	db   *bbolt.DB
+	data metadata
+	// voteTerm is the first half of a vote. It is written together with the second.
 	voteTerm []byte
-	stable   atomic.Pointer[map[string][]byte] // what readers see
+	stable   atomic.Pointer[map[string][]byte] // immutable view for readers
 }
 
-// errNoMeta tells that term and vote are lost.
+// errNoMeta reports that the term and vote are lost.
 var errNoMeta = errors.New("neither it nor its copy " + metaCopy + " can be read, so the terms and votes of this server are lost. " +
 	"Restore the data directory from a backup; or, if other servers hold the data, remove this server from the cluster " +
 	"(muster operator raft remove-peer) and start it with an empty data directory")
 
-// openMeta opens the store in a directory, or makes it. Of a damaged file and its copy the good one counts.
+// openMeta opens or creates the store in dir. If the database or its copy is damaged, the other one is used.
 func openMeta(dir string, log hclog.Logger) (*metaStore, error) {
 	path := filepath.Join(dir, metadb.FileName)
 	file, err := os.ReadFile(path)
@@ -62,41 +65,41 @@ func openMeta(dir string, log hclog.Logger) (*metaStore, error) {
 		return nil, err
 	}
 	copied, copyErr := readCopy(filepath.Join(dir, metaCopy))
-	m := &metaStore{dir: dir, log: log, facts: copied}
-	if copyErr == nil && err == nil && checksum(file) == copied.Sum {
+	m := &metaStore{dir: dir, log: log, data: copied}
+	if copyErr == nil && err == nil && checksum.Sum(file) == copied.Sum {
 		return m, m.open()
 	}
 	missing := errors.Is(err, fs.ErrNotExist)
-	var own facts
+	var own metadata
 	if !missing {
 		own, err = readDB(path)
 	}
 	switch {
 	case err == nil && copyErr != nil:
-		// The copy is missing in a directory of an older version.
+		// Directories of older releases have no copy.
 		if !errors.Is(copyErr, fs.ErrNotExist) {
 			log.Warn("damaged file is written again, nothing is lost", "file", filepath.Join(dir, metaCopy), "error", copyErr)
 		}
-		m.facts = own
+		m.data = own
 	case err == nil && own.TxID > copied.TxID:
-		m.facts = own // an older version wrote to it, or the copy was not written any more
+		m.data = own // an older release wrote the database, or the copy is outdated
 	case copyErr == nil:
 		if err == nil {
-			err = errChecksum
+			err = checksum.ErrMismatch
 		}
 		log.Warn("damaged file is replaced by its copy, nothing is lost", "file", path, "error", err)
 	case missing && errors.Is(copyErr, fs.ErrNotExist):
 		if err := expectNoSegments(dir); err != nil {
 			return nil, err
 		}
-		m.facts = facts{}
+		m.data = metadata{}
 	default:
 		return nil, &Damage{File: path, Cause: errNoMeta}
 	}
 	return m, m.rewrite()
 }
 
-// expectNoSegments fails if there is a log: the wal would remove it for want of a list of its segments.
+// expectNoSegments fails if dir has segments. Without metadata that lists them, raft-wal would delete them.
 func expectNoSegments(dir string) error {
 	segments, err := filepath.Glob(filepath.Join(dir, "*.wal"))
 	if err == nil && len(segments) > 0 {
@@ -105,16 +108,16 @@ func expectNoSegments(dir string) error {
 	return err
 }
 
-// rewrite makes a new database of the facts. The copy is written first, so that a crash
-// at any point leaves one file with all of them.
+// rewrite creates a new database from the metadata. It writes the copy first, so that a crash at any point leaves one
+// complete file.
 func (m *metaStore) rewrite() error {
-	if m.facts.TxID > 0 {
+	if m.data.TxID > 0 {
 		if err := m.writeCopy(atomicfile.Replace); err != nil {
 			return err
 		}
 	}
 	path := filepath.Join(m.dir, metadb.FileName)
-	if err := writeDB(path, m.facts); err != nil {
+	if err := writeDB(path, m.data); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	if err := m.open(); err != nil {
@@ -124,7 +127,7 @@ func (m *metaStore) rewrite() error {
 }
 
 func (m *metaStore) open() (err error) {
-	m.stable.Store(&m.facts.Stable)
+	m.stable.Store(&m.data.Stable)
 	m.db, err = bbolt.Open(filepath.Join(m.dir, metadb.FileName), 0o600, nil)
 	if err != nil {
 		return fmt.Errorf("open %s: %w", metadb.FileName, err)
@@ -132,14 +135,14 @@ func (m *metaStore) open() (err error) {
 	return nil
 }
 
-// fileWriter replaces a file.
+// fileWriter replaces a file atomically.
 type fileWriter func(path string, data []byte) error
 
-// update changes the database, then the copy. The caller has changed the facts. A copy that
-// cannot be written is only behind: the database counts while its transaction is newer.
+// update writes a change to the database and then the copy. The caller has already changed m.data. Failing to write the
+// copy is harmless, because a database with a newer transaction takes precedence.
 func (m *metaStore) update(write fileWriter, change func(*bbolt.Tx) error) error {
 	err := m.db.Update(func(tx *bbolt.Tx) error {
-		m.facts.TxID = tx.ID()
+		m.data.TxID = tx.ID()
 		return change(tx)
 	})
 	if err != nil {
@@ -156,29 +159,29 @@ func (m *metaStore) writeCopy(write fileWriter) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	m.facts.Sum = checksum(file)
-	data, err := json.Marshal(m.facts)
+	m.data.Sum = checksum.Sum(file)
+	data, err := json.Marshal(m.data)
 	if err != nil {
 		return err
 	}
-	return write(filepath.Join(m.dir, metaCopy), seal(data))
+	return write(filepath.Join(m.dir, metaCopy), checksum.PrependHeader(data))
 }
 
-func readCopy(path string) (facts, error) {
+func readCopy(path string) (metadata, error) {
 	file, err := os.ReadFile(path)
 	if err != nil {
-		return facts{}, err
+		return metadata{}, err
 	}
-	data, err := unseal(file)
+	data, err := checksum.CutHeader(file)
 	if err != nil {
-		return facts{}, err
+		return metadata{}, err
 	}
-	var f facts
+	var f metadata
 	return f, json.Unmarshal(data, &f)
 }
 
 // Load implements types.MetaStore.
-func (m *metaStore) Load(string) (types.PersistentState, error) { return m.facts.State, nil }
+func (m *metaStore) Load(string) (types.PersistentState, error) { return m.data.State, nil }
 
 // CommitState implements types.MetaStore.
 func (m *metaStore) CommitState(s types.PersistentState) error {
@@ -188,7 +191,7 @@ func (m *metaStore) CommitState(s types.PersistentState) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.facts.State = s
+	m.data.State = s
 	return m.update(atomicfile.Replace, func(tx *bbolt.Tx) error {
 		return tx.Bucket([]byte(metadb.MetaBucket)).Put([]byte(metadb.MetaKey), data)
 	})
@@ -199,14 +202,14 @@ func (m *metaStore) GetStable(key []byte) ([]byte, error) {
 	return bytes.Clone((*m.stable.Load())[string(key)]), nil
 }
 
-// Raft stores a vote under these keys, in this order, and grants it after the second.
+// Raft writes a vote under these keys, in this order, and grants it after the second.
 const (
 	keyVoteTerm      = "LastVoteTerm"
 	keyVoteCandidate = "LastVoteCand"
 )
 
-// SetStable implements types.MetaStore. An election waits for these writes, so they cost few fsyncs: a vote is
-// one transaction, and the copy is not synced. After a power cut the copy may be old or empty, and the database counts.
+// SetStable implements types.MetaStore. Elections wait for these writes, so it saves fsyncs: a vote is one transaction,
+// and the copy is not synced. After a power loss the copy may be old or empty, and the database takes precedence.
 func (m *metaStore) SetStable(key, value []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -221,10 +224,10 @@ func (m *metaStore) SetStable(key, value []byte) error {
 		}
 	}
 	stable := map[string][]byte{}
-	maps.Copy(stable, m.facts.Stable)
+	maps.Copy(stable, m.data.Stable)
 	maps.Copy(stable, changes)
 	maps.DeleteFunc(stable, func(_ string, v []byte) bool { return v == nil })
-	m.facts.Stable = stable
+	m.data.Stable = stable
 	err := m.update(atomicfile.ReplaceUnsynced, func(tx *bbolt.Tx) (err error) {
 		b := tx.Bucket([]byte(metadb.StableBucket))
 		for k, v := range changes {
@@ -248,4 +251,91 @@ func (m *metaStore) Close() error {
 		return nil
 	}
 	return m.db.Close()
+}
+
+// readDB reads the metadata from a database that may be damaged. bbolt panics on some damage, and faults when it reads
+// past the end of a truncated file.
+func readDB(path string) (f metadata, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			f, err = metadata{}, fmt.Errorf("database cannot be read: %v", p)
+		}
+	}()
+	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
+		return metadata{}, errors.Join(err, errors.New("file is empty")) // bbolt would initialize it
+	}
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	if err != nil {
+		return metadata{}, err
+	}
+	defer db.Close()
+	f.Stable = map[string][]byte{}
+	err = db.View(func(tx *bbolt.Tx) error {
+		f.TxID = tx.ID()
+		meta, stable := tx.Bucket([]byte(metadb.MetaBucket)), tx.Bucket([]byte(metadb.StableBucket))
+		if meta == nil || stable == nil {
+			return errors.New("a part of the database is missing")
+		}
+		if raw := meta.Get([]byte(metadb.MetaKey)); raw != nil {
+			if err := json.Unmarshal(raw, &f.State); err != nil {
+				return err
+			}
+		}
+		return stable.ForEach(func(k, v []byte) error {
+			f.Stable[string(k)] = append([]byte{}, v...)
+			return nil
+		})
+	})
+	return f, err
+}
+
+// writeDB atomically replaces the database by a new one with the given metadata.
+func writeDB(path string, f metadata) error {
+	temp := path + ".tmp"
+	if err := os.RemoveAll(temp); err != nil {
+		return err
+	}
+	db, err := bbolt.Open(temp, 0o600, nil)
+	if err != nil {
+		return err
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		meta, err := tx.CreateBucket([]byte(metadb.MetaBucket))
+		if err != nil {
+			return err
+		}
+		stable, err := tx.CreateBucket([]byte(metadb.StableBucket))
+		if err != nil {
+			return err
+		}
+		if f.State.NextSegmentID > 0 {
+			data, err := json.Marshal(f.State)
+			if err != nil {
+				return err
+			}
+			if err := meta.Put([]byte(metadb.MetaKey), data); err != nil {
+				return err
+			}
+		}
+		for k, v := range f.Stable {
+			if err := stable.Put([]byte(k), v); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err := errors.Join(err, db.Close()); err != nil {
+		return err
+	}
+	return errors.Join(os.Rename(temp, path), syncDir(filepath.Dir(path)))
+}
+
+// syncDir makes renames in a directory durable.
+func syncDir(path string) error {
+	d, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/hashicorp/memberlist"
@@ -17,42 +18,41 @@ import (
 
 const (
 	maxKey      = 32
-	maxKeys     = 32 // on a ring: a list of them must fit into one message
+	maxKeys     = 32 // the list must fit into one message
 	keyringFile = "keyring.json"
 )
 
-// keyring is this agent's keys: what memberlist uses, and the file.
+// keyring holds this agent's keys, in memberlist and on disk.
 type keyring struct {
-	path string // "": not kept
+	path string // "" means that the keys are not saved
 	ring *memberlist.Keyring
 
-	mu sync.Mutex // serialises changes
+	mu sync.Mutex // serializes changes
 }
 
-// keyFile is the body of keyring.json; the first key encrypts.
+// keyFile is the body of keyring.json. The first key encrypts.
 type keyFile struct{ Keys [][]byte }
 
-// openKeyring returns the keys of the file. Without a file, or if it is damaged, it returns the
-// given ones, and writes them there. nil: there are none. differs tells that the keys of the file are
-// used and that its first key is not the first one given.
+// openKeyring loads the keys from the file. If the file is missing or damaged, it uses the given keys and saves them.
+// It returns nil if there are no keys. differs means that the file's primary key is not the first given one.
 func openKeyring(path string, given [][]byte, log *slog.Logger) (k *keyring, differs bool, err error) {
 	keys := given
 	if path != "" {
-		var kept keyFile
-		err := readFile(path, &kept)
+		var saved keyFile
+		err := readFile(path, &saved)
 		missing := errors.Is(err, fs.ErrNotExist)
 		switch {
-		case err == nil && len(kept.Keys) == 0:
+		case err == nil && len(saved.Keys) == 0:
 			return nil, false, fmt.Errorf("keyring: %s holds no keys; remove it to gossip without encryption", path)
 		case err == nil:
-			keys = kept.Keys
+			keys = saved.Keys
 			if differs = len(given) > 0 && !bytes.Equal(given[0], keys[0]); len(given) == 0 {
 				log.Warn("encrypt is not set, and gossip is encrypted with the keys of keyring.json; remove the file to gossip without encryption", "file", path)
 			}
 		case !missing && !atomicfile.IsDamage(err):
-			return nil, false, fmt.Errorf("keyring: %w", atomicfile.Explain(err)) // it may be whole
+			return nil, false, fmt.Errorf("keyring: %w", atomicfile.Explain(err)) // the file may be intact
 		case !missing && len(given) == 0:
-			// Without a key the agent would listen to anybody.
+			// Without a key the agent would accept gossip from anybody.
 			return nil, false, fmt.Errorf("keyring: %s: %w; set encrypt to the cluster's key, which `muster keyring -list` shows on another agent, and remove the file",
 				path, err)
 		case !missing:
@@ -78,7 +78,7 @@ func openKeyring(path string, given [][]byte, log *slog.Logger) (k *keyring, dif
 	return &keyring{path: path, ring: ring}, differs, nil
 }
 
-// keyringPath is where the keys of a pool are kept, "" for nowhere.
+// keyringPath returns the path of keyring.json, or "" if keys are not saved.
 func keyringPath(cfg *Config) string {
 	if cfg.Dir == "" || !cfg.KeepKeys {
 		return ""
@@ -89,20 +89,20 @@ func keyringPath(cfg *Config) string {
 // keys returns the keys, the primary first.
 func (k *keyring) keys() [][]byte { return slices.Clone(k.ring.GetKeys()) }
 
-// change does an operation on this agent's keys: on disk first, so that what was
-// answered holds after a crash, too.
+// change applies an operation to this agent's keys. It writes the file first, so that an acknowledged change survives a
+// crash.
 func (k *keyring) change(op keyOp, key []byte) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	keys := k.keys()
 	at := slices.IndexFunc(keys, func(have []byte) bool { return bytes.Equal(have, key) })
 	switch {
-	case op == keyList, op == keySpare && at != 0:
+	case op == keyList, op == keyNotPrimary && at != 0:
 		return nil
 	case op == keyInstall && at >= 0, op == keyRemove && at < 0:
-		return nil // done already: an operation that did not reach all can be repeated
+		return nil // already done; an operation that missed some members can be repeated
 	case op == keyInstall && len(keys) >= maxKeys:
-		return fmt.Errorf("there are %d keys already, the most there may be", len(keys))
+		return fmt.Errorf("the keyring is full: it has %d keys", len(keys))
 	case op == keyInstall:
 		if err := memberlist.ValidateKey(key); err != nil {
 			return err
@@ -115,7 +115,7 @@ func (k *keyring) change(op keyOp, key []byte) error {
 	case op == keyUse:
 		keys = slices.Insert(slices.Delete(keys, at, at+1), 0, key)
 	case at == 0:
-		return errors.New("the key is the one that encrypts: use another first")
+		return errors.New("this is the primary key, which encrypts gossip: use another key first")
 	default:
 		keys = slices.Delete(keys, at, at+1)
 	}
@@ -134,9 +134,9 @@ func (k *keyring) change(op keyOp, key []byte) error {
 	}
 }
 
-// drop takes a key off the ring, to leave the given ones. memberlist's RemoveKey
-// shifts entries within an array that others read without a lock, but for the
-// last one, which it merely cuts off. So the key is made the last first; each step makes a new array.
+// drop removes key from the ring, which leaves the keys in left. memberlist's RemoveKey shifts an array that others
+// read without a lock, unless the key is the last one. So drop first moves the key to the end; each UseKey allocates a
+// new array.
 func (k *keyring) drop(left [][]byte, key []byte) error {
 	if have := k.keys(); !bytes.Equal(have[len(have)-1], key) {
 		for _, other := range slices.Backward(left) {
@@ -146,4 +146,90 @@ func (k *keyring) drop(left [][]byte, key []byte) error {
 		}
 	}
 	return k.ring.RemoveKey(key)
+}
+
+// Encryption is the stage of an agent's gossip encryption. A running cluster moves one stage at a time, in either
+// direction, agent by agent. Agents in the same or in adjacent stages understand each other.
+type Encryption uint8
+
+// The stages, in order.
+const (
+	EncryptionUnknown  Encryption = iota // the member's release does not report it
+	EncryptionOff                        // no key
+	EncryptionAccepted                   // has the key, sends plaintext, accepts both
+	EncryptionSent                       // sends ciphertext, accepts both
+	EncryptionRequired                   // refuses plaintext
+)
+
+// String returns the name of the stage, or "" if it is unknown.
+func (e Encryption) String() string {
+	return [...]string{"", "off", "accepted", "sent", "required"}[e]
+}
+
+// errSendPlainOnly refuses a combination in which agents would reject each other's messages.
+var errSendPlainOnly = errors.New("an agent that sends plain text must accept it, too")
+
+func (c *Config) encryption(hasKey bool) Encryption {
+	switch {
+	case !hasKey:
+		return EncryptionOff
+	case c.SendPlain:
+		return EncryptionAccepted
+	case c.AcceptPlain:
+		return EncryptionSent
+	}
+	return EncryptionRequired
+}
+
+// Encryption returns this agent's encryption stage.
+func (p *Pool) Encryption() Encryption { return p.keyManager.encryption() }
+
+// Mismatch says why this agent and another running one cannot read each other's gossip. It is empty if they can.
+type Mismatch string
+
+// The mismatches.
+const (
+	NoKeyHere    Mismatch = "this agent has no gossip key, and the other encrypts"
+	NoKeyThere   Mismatch = "the other agent has no gossip key, and this one encrypts"
+	PlainRefused Mismatch = "this agent sends plain text, and the other refuses that"
+	PlainSent    Mismatch = "the other agent sends plain text, and this one refuses that"
+	OtherKey     Mismatch = "the gossip keys differ"
+)
+
+// MismatchIn finds the mismatch in the text of a join error, such as that of JoinError. memberlist has no typed errors
+// for it, and the peer's error arrives as text after "remote error".
+func MismatchIn(text string) Mismatch {
+	_, remote, theirs := strings.Cut(text, "remote error: ")
+	if theirs {
+		text = remote
+	}
+	noKey := strings.Contains(text, "remote state is encrypted and encryption is not configured")
+	plain := strings.Contains(text, "encryption is configured but remote state is not encrypted")
+	switch {
+	case noKey && theirs:
+		return NoKeyThere
+	case noKey:
+		return NoKeyHere
+	case plain && theirs:
+		return PlainRefused
+	case plain:
+		return PlainSent
+	case strings.Contains(text, "no installed keys could decrypt"):
+		return OtherKey
+	}
+	return ""
+}
+
+// setMismatch records why gossip with a failed member does not work.
+func (t *memberTable) setMismatch(name string, why Mismatch) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.byName[name]
+	if e == nil || e.Status != Failed || e.Mismatch == why {
+		return
+	}
+	if e.Mismatch = why; why != "" {
+		t.log.throttled("mismatch", slog.LevelWarn, "member runs, but gossip with it fails", "member", name, "reason", string(why))
+	}
+	t.markChanged()
 }

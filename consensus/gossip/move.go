@@ -2,6 +2,9 @@ package gossip
 
 import (
 	"errors"
+	"io"
+	"log"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
@@ -11,91 +14,161 @@ import (
 )
 
 const (
-	// maxVacated bounds how often an agent takes back its old address after a start. If others still have it then,
-	// somebody else is there: the data directory was copied.
-	maxVacated = 5
-	// vacateWait bounds how long the word of it may take.
-	vacateWait = 2 * time.Second
+	// maxVacates limits how often an agent vacates its old address after a start. If others still report the address
+	// then, another agent runs there with a copy of the data directory.
+	maxVacates = 5
+	// proxyLeaveTimeout limits how long leaveAs waits for its broadcast.
+	proxyLeaveTimeout = 2 * time.Second
 )
 
-// displace takes note of where another agent thinks that this one is.
-func (p *Pool) displace(at netip.AddrPort) {
-	if at != p.at {
-		p.displaced.Store(&at)
-		notify(p.stirred)
+// noteStaleAddr records the address that another member has for this agent, if it is not the current one.
+func (p *Pool) noteStaleAddr(at netip.AddrPort) {
+	if at != p.addr {
+		p.staleAddr.Store(&at)
+		signal(p.staleAddrSet)
 	}
 }
 
-// vacate has the others forget an address that this agent had before it started again. memberlist takes a new
-// address for a member only once the old one is found dead. Where the old one still leads here, as
-// behind a NAT or with several interfaces, that never happens. So the agent leaves from there: as a second
-// memberlist, which speaks through the same sockets and hears nothing. Then it meets the others, and hears from those
-// who still have the old address.
+// vacate makes the other members forget the address that this agent had before its restart. memberlist accepts a new
+// address only after the old one is found dead. That never happens if the old one still leads here, as behind a NAT or
+// with several interfaces. So the agent leaves from the old address, and then joins again to learn who still has it.
 func (p *Pool) vacate(old netip.AddrPort, others []Member) error {
 	var addresses []string
 	for _, m := range others {
 		addresses = append(addresses, netip.AddrPortFrom(m.Addr, m.Port).String())
 	}
-	if err := p.leaveFor(p.cfg.Name, old, &delegate{p}, addresses); err != nil {
+	if err := p.leaveAs(p.cfg.Name, old, &delegate{p}, addresses); err != nil {
 		return err
 	}
-	p.displaced.Store(nil)
+	p.staleAddr.Store(nil)
 	_, err := p.Join(p.ctx, addresses)
 	return err
 }
 
-// leaveFor has a name leave the pool from an address, by way of members at some others.
-func (p *Pool) leaveFor(name string, at netip.AddrPort, of memberlist.Delegate, by []string) error {
-	c := p.settings()
-	c.Name, c.Transport, c.Delegate = name, &errand{Transport: p.net, from: at}, of
+// leaveAs announces that the member with a name and address leaves. It runs a second memberlist that sends through the
+// pool's sockets and receives no packets. That one joins the members at the addresses via, and then leaves.
+func (p *Pool) leaveAs(name string, at netip.AddrPort, delegate memberlist.Delegate, via []string) error {
+	c := p.memberlistConfig(&sendOnlyTransport{Transport: p.transport, from: at})
+	c.Name, c.Delegate = name, delegate
 	c.AdvertiseAddr, c.AdvertisePort = advertised(at), int(at.Port())
 	c.Events, c.Merge, c.Conflict, c.Ping = nil, nil, nil, nil
-	c.Alive = &narrow{name: name, by: by}
-	c.ProbeInterval, c.PushPullInterval, c.GossipInterval = time.Hour, 0, 50*time.Millisecond
+	c.Logger = log.New(io.Discard, "", 0) // it would warn of every member that it ignores
+	c.Alive = &memberFilter{name: name, via: via}
+	c.ProbeInterval, c.PushPullInterval, c.GossipInterval = time.Hour, 0, 10*time.Millisecond
 	list, err := memberlist.Create(c)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = list.Shutdown() }() // which has nothing to close
-	if _, err := list.Join(by); err != nil {
+	defer func() { _ = list.Shutdown() }() // it owns no sockets
+	if _, err := list.Join(via); err != nil {
 		return err
 	}
-	return list.Leave(vacateWait)
+	return list.Leave(proxyLeaveTimeout)
 }
 
-// narrow knows itself and some members by their addresses. Who knows a whole pool would first tell of each member, and
-// then that it leaves: among 1,000 that takes a second.
-type narrow struct {
+// memberFilter limits the memberlist of leaveAs to itself and the members at a few addresses. Otherwise it would first
+// broadcast every member that it learns, which takes a second for 1,000 members.
+type memberFilter struct {
 	name string
-	by   []string
+	via  []string
 }
 
-var errNarrow = errors.New(refusedMark + "of no use to who leaves") // the mark keeps it out of the log
+var errFiltered = errors.New("not needed to announce the departure")
 
 // NotifyAlive implements memberlist.AliveDelegate.
-func (d *narrow) NotifyAlive(n *memberlist.Node) error {
-	if n.Name == d.name || slices.Contains(d.by, n.Address()) {
+func (d *memberFilter) NotifyAlive(n *memberlist.Node) error {
+	if n.Name == d.name || slices.Contains(d.via, n.Address()) {
 		return nil
 	}
-	return errNarrow
+	return errFiltered
 }
 
-// errand is a transport for one who only speaks.
-type errand struct {
+// sendOnlyTransport is a Transport that receives nothing and advertises another address.
+type sendOnlyTransport struct {
 	Transport
 	from netip.AddrPort
 }
 
 // FinalAdvertiseAddr implements Transport.
-func (e *errand) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+func (e *sendOnlyTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return e.from.Addr().AsSlice(), int(e.from.Port()), nil
 }
 
 // PacketCh implements Transport.
-func (e *errand) PacketCh() <-chan *Packet { return nil }
+func (e *sendOnlyTransport) PacketCh() <-chan *Packet { return nil }
 
 // StreamCh implements Transport.
-func (e *errand) StreamCh() <-chan net.Conn { return nil }
+func (e *sendOnlyTransport) StreamCh() <-chan net.Conn { return nil }
 
-// Shutdown implements Transport: the sockets are the pool's.
-func (e *errand) Shutdown() error { return nil }
+// Shutdown implements Transport. It does nothing, because the pool owns the sockets.
+func (e *sendOnlyTransport) Shutdown() error { return nil }
+
+// declareDead makes all agents, including older releases, consider a member dead. memberlist accepts that only from the
+// member itself, so this agent leaves in its name. A live member refutes it, as it would a suspicion.
+func (p *Pool) declareDead(m Member) {
+	last, known := p.members.metaOf(m.Name)
+	if !known || last.Run != m.Run || !p.detector.sameRunAlive(m) {
+		return // it restarted, or others declared it dead first and would see it alive for a moment
+	}
+	data, err := last.encode()
+	if err == nil {
+		err = p.leaveAs(m.Name, netip.AddrPortFrom(m.Addr, m.Port), deadMemberDelegate{&delegate{p}, data}, []string{p.addr.String()})
+	}
+	if err != nil && p.ctx.Err() == nil {
+		p.log.throttled("declare dead", slog.LevelWarn, "cannot announce the failure of a member; other agents will detect it later", "member", m.Name, "error", err)
+	}
+}
+
+// deadMemberDelegate returns the failed member's last metadata.
+type deadMemberDelegate struct {
+	*delegate
+	meta []byte
+}
+
+// NodeMeta implements memberlist.Delegate.
+func (d deadMemberDelegate) NodeMeta(int) []byte { return d.meta }
+
+// blockTime is how long nothing is sent to an address that an agent has moved from. On a LAN the address is found dead
+// before that. Each message from the new address restarts the time.
+const blockTime = 30 * time.Second
+
+var errMoved = errors.New("the agent has moved to another address")
+
+// isSameAgent reports whether two members with one name are one agent that lists both addresses as its own. An agent on
+// another host with a copied data directory does not.
+func isSameAgent(a, b candidate) bool {
+	lists := func(a, b candidate) bool { return a.meta.Tags[TagAltAddr] == b.addr.Addr().String() }
+	return a.meta.ID == b.meta.ID && a.addr.Port() == b.addr.Port() && (lists(a, b) || lists(b, a))
+}
+
+// blockOldAddr stops traffic to the old address of a member that has moved. An agent that listens on all addresses
+// still answers at the old one, so memberlist would never find it dead and accept the new one.
+func (p *Pool) blockOldAddr(a, b candidate) {
+	s, ok := p.transport.(interface {
+		block(old, now netip.AddrPort)
+	})
+	switch {
+	case !ok || a.name == p.cfg.Name:
+	case a.meta.Run < b.meta.Run:
+		s.block(a.addr, b.addr)
+	}
+}
+
+func (s *Sockets) block(old, now netip.AddrPort) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.blocked, now)
+	s.blocked[old] = time.Now().Add(blockTime)
+}
+
+// isBlocked reports whether an agent has recently moved from an address.
+func (s *Sockets) isBlocked(at netip.AddrPort) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	until, left := s.blocked[at]
+	if left && time.Now().After(until) {
+		delete(s.blocked, at)
+		return false
+	}
+	return left
+}

@@ -2,24 +2,28 @@ package transport
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync"
 	"time"
+
+	"muster/catalog/pkg/throttle"
+	"muster/catalog/pkg/wait"
 )
 
-// Mux owns the listener of the server port and every connection that came in
-// through it or was dialed by one of its layers.
+// Mux owns the server port's listener and all connections accepted on it or dialed by its layers.
 type Mux struct {
-	cfg     Config
-	ln      net.Listener // nil: it only dials
-	refused *refusals
+	cfg      Config
+	ln       net.Listener // nil for a Dialer
+	refusals throttle.Log
 
-	ctx    context.Context // ends at Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
-	work   sync.WaitGroup // the accept loop and connections that have not been handed to a layer
+	work   sync.WaitGroup // the accept loop, and connections not yet handed to a layer
 
 	mu      sync.Mutex
 	started bool
@@ -31,7 +35,7 @@ type Mux struct {
 
 // Listen binds the port. No connection is served before Start.
 func Listen(cfg Config) (*Mux, error) {
-	ln, err := net.Listen("tcp", strings.TrimPrefix(cfg.Addr, "[::]")) // without a host: all families that the system has
+	ln, err := net.Listen("tcp", strings.TrimPrefix(cfg.Addr, "[::]")) // an empty host binds all available address families
 	if err != nil {
 		return nil, fmt.Errorf("server port: %w", err)
 	}
@@ -41,18 +45,18 @@ func Listen(cfg Config) (*Mux, error) {
 func newMux(ln net.Listener, cfg Config) *Mux {
 	cfg = cfg.withDefaults()
 	m := &Mux{
-		cfg: cfg, ln: ln, refused: newRefusals(cfg.Logger),
+		cfg: cfg, ln: ln, refusals: throttle.Log{Interval: 10 * time.Second},
 		layers: map[byte]*Layer{}, conns: map[*conn]struct{}{}, sources: map[string]int{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
 
-// Addr is the address that was bound.
+// Addr returns the bound address.
 func (m *Mux) Addr() net.Addr { return m.ln.Addr() }
 
-// Layer returns the share of the port that belongs to a protocol, the same one
-// each time. Connections of a protocol nobody has asked for are refused.
+// Layer returns the layer for a protocol, and creates it on first use. Connections for protocols without a layer are
+// refused.
 func (m *Mux) Layer(proto byte) *Layer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -64,7 +68,7 @@ func (m *Mux) Layer(proto byte) *Layer {
 	return l
 }
 
-// Start begins to accept connections. Calls after the first, or after Close, do nothing.
+// Start starts accepting connections. It does nothing if called again or after Close.
 func (m *Mux) Start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -75,8 +79,7 @@ func (m *Mux) Start() {
 	m.work.Go(m.accept)
 }
 
-// Close stops listening, closes every layer and every connection, and returns
-// when the mux's goroutines have ended.
+// Close stops listening, closes all layers and connections, and waits for the mux's goroutines.
 func (m *Mux) Close() error {
 	m.mu.Lock()
 	first := !m.closed
@@ -92,43 +95,38 @@ func (m *Mux) Close() error {
 	return err
 }
 
-// accept hands connections to goroutines until the mux closes. Errors other than
-// that are taken to pass (out of descriptors, a connection reset before it was
-// accepted): giving up would leave a running server that nobody can reach.
+// accept accepts connections until the mux is closed. It retries all other errors, such as running out of file
+// descriptors, because giving up would leave a running server unreachable.
 func (m *Mux) accept() {
-	const least, most = 5 * time.Millisecond, time.Second
-	delay := least
+	backoff := wait.Backoff{Min: 5 * time.Millisecond, Max: time.Second}
 	for {
 		c, err := m.ln.Accept()
 		if err == nil {
-			delay = least
+			backoff.Reset()
 			m.serve(c)
 			continue
 		}
 		if m.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 			return
 		}
-		m.refused.log("cannot accept connections on the server port", "error", err)
-		select {
-		case <-time.After(delay):
-			delay = min(2*delay, most)
-		case <-m.ctx.Done():
+		m.logRefusal("cannot accept connections on the server port", "error", err)
+		if wait.Sleep(m.ctx, backoff.Next()) != nil {
 			return
 		}
 	}
 }
 
-// serve admits a fresh connection and reads its protocol in a goroutine of its
-// own, so that a peer that says nothing keeps nobody else waiting.
+// serve applies the per-source limit, and then reads the protocol in a new goroutine so that a silent peer blocks
+// nobody.
 func (m *Mux) serve(raw net.Conn) {
 	c := newConn(raw, m)
 	c.source = sourceOf(raw)
 	m.mu.Lock()
-	closed, many := m.closed, m.sources[c.source] >= m.cfg.MaxPerSource
-	if closed || many {
+	closed, overLimit := m.closed, m.sources[c.source] >= m.cfg.MaxPerSource
+	if closed || overLimit {
 		m.mu.Unlock()
 		if !closed {
-			m.refused.log("connection refused: too many from this address", "remote", raw.RemoteAddr(), "limit", m.cfg.MaxPerSource)
+			m.logRefusal("connection refused: too many from this address", "remote", raw.RemoteAddr(), "limit", m.cfg.MaxPerSource)
 		}
 		raw.Close()
 		return
@@ -139,39 +137,39 @@ func (m *Mux) serve(raw net.Conn) {
 	m.mu.Unlock()
 }
 
-// route finds out the protocol and hands the connection to its layer.
+// route reads the protocol and hands the connection to its layer.
 func (m *Mux) route(c *conn) {
 	proto, err := m.admit(c)
 	if err != nil {
 		if m.ctx.Err() == nil && !errors.Is(err, errSilent) {
-			m.refused.log("connection refused", "remote", c.RemoteAddr(), "reason", err)
+			m.logRefusal("connection refused", "remote", c.RemoteAddr(), "reason", err)
 		}
-		c.cut()
+		c.abort()
 		return
 	}
 	m.mu.Lock()
 	l := m.layers[proto]
 	m.mu.Unlock()
 	if l == nil {
-		m.refused.log("connection refused: unknown protocol", "remote", c.RemoteAddr(), "first_byte", proto)
-		c.cut()
+		m.logRefusal("connection refused: unknown protocol", "remote", c.RemoteAddr(), "first_byte", proto)
+		c.abort()
 		return
 	}
 	l.deliver(c)
 }
 
-// closeConns cuts the connections that match.
+// closeConns aborts the matching connections.
 func (m *Mux) closeConns(match func(*conn) bool) {
 	m.mu.Lock()
-	var doomed []*conn
+	var matched []*conn
 	for c := range m.conns {
 		if match(c) {
-			doomed = append(doomed, c)
+			matched = append(matched, c)
 		}
 	}
 	m.mu.Unlock()
-	for _, c := range doomed {
-		c.cut()
+	for _, c := range matched {
+		c.abort()
 	}
 }
 
@@ -180,4 +178,73 @@ func sourceOf(c net.Conn) string {
 		return a.IP.String()
 	}
 	return c.RemoteAddr().String()
+}
+
+// logRefusal logs at most one line every ten seconds, so that a port scanner cannot fill the disk.
+func (m *Mux) logRefusal(msg string, args ...any) {
+	if suppressed, ok := m.refusals.AllowKey(""); ok {
+		m.cfg.Logger.Warn(msg, append(args, "unlogged_before", suppressed)...)
+	}
+}
+
+// errSilent reports a peer that connected and closed without sending anything, as a port check does.
+var errSilent = errors.New("it closed the connection without sending anything")
+
+// admit performs the TLS handshake if the peer asks for one, reads the protocol byte, and checks that the peer may use
+// that protocol. It runs in the connection's own goroutine.
+func (m *Mux) admit(c *conn) (proto byte, err error) {
+	if proto, err = m.readProto(c); err != nil {
+		if errors.Is(err, io.EOF) {
+			err = errSilent
+		}
+		return 0, err
+	}
+	policy := m.cfg.TLS
+	switch {
+	case proto != ProtoTLS && policy != nil && policy.VerifyIncoming():
+		return 0, errors.New("it does not speak TLS, which verify_incoming asks for")
+	case proto != ProtoTLS:
+		return proto, nil
+	case policy == nil:
+		return 0, errors.New("it uses TLS, which is not configured here")
+	}
+	config := policy.ServerConfig()
+	if config == nil {
+		return 0, errors.New("it uses TLS, but this agent has no certificate")
+	}
+	secure := tls.Server(c.raw, config)
+	if err := handshake(m.ctx, secure, m.cfg.HandshakeTimeout); err != nil {
+		return 0, err
+	}
+	c.secure(secure)
+	if proto, err = m.readProto(c); err != nil {
+		return 0, err
+	}
+	if proto == ProtoRaft {
+		if err := policy.AuthorizeRaft(secure.ConnectionState()); err != nil {
+			return 0, fmt.Errorf("it may not speak raft: %w", err)
+		}
+	}
+	return proto, nil
+}
+
+// readProto reads the protocol byte.
+func (m *Mux) readProto(c *conn) (byte, error) {
+	var first [1]byte
+	_ = c.SetReadDeadline(time.Now().Add(m.cfg.FirstByteTimeout)) // fails only on a closed connection, and then Read fails too
+	if _, err := io.ReadFull(c, first[:]); err != nil {
+		return 0, fmt.Errorf("it did not name a protocol: %w", err)
+	}
+	_ = c.SetReadDeadline(time.Time{})
+	return first[0], nil
+}
+
+// handshake performs a client or server TLS handshake with a timeout.
+func handshake(ctx context.Context, c *tls.Conn, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err := c.HandshakeContext(ctx); err != nil {
+		return fmt.Errorf("TLS handshake: %w", err)
+	}
+	return nil
 }

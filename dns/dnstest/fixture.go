@@ -9,7 +9,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/resolve"
 	"muster/metrics"
@@ -20,7 +21,7 @@ type FixedSource resolve.View
 
 func (f FixedSource) View() resolve.View { return resolve.View(f) }
 
-func SourceOf(s *catalog.State) FixedSource { return FixedSource{Snapshot: s.Snapshot(), Ready: true} }
+func SourceOf(s *state.State) FixedSource { return FixedSource{Snapshot: s.Snapshot(), Ready: true} }
 
 func NewDeps() dns.Deps { return dns.Deps{Metrics: metrics.New(metrics.Build{}).DNS} }
 
@@ -39,7 +40,7 @@ func NewHandler(t testing.TB, src resolve.Source, change func(*resolve.Config)) 
 }
 
 // SOA is the zone text of a SOA record with the default times, at the state's index.
-func SOA(origin, domain string, s *catalog.State) string {
+func SOA(origin, domain string, s *state.State) string {
 	return fmt.Sprintf("%s SOA ns.%s hostmaster.%s %d 3600 600 86400 0", origin, domain, domain, s.Applied())
 }
 
@@ -91,7 +92,7 @@ service n2 txt id=t2 addr=10.8.0.2 meta.version=1 meta.public-a=y
 service n1 _under addr=10.9.0.1
 `
 
-type LiveSource struct{ *catalog.State }
+type LiveSource struct{ *state.State }
 
 func (s LiveSource) View() resolve.View {
 	return resolve.View{Snapshot: s.Snapshot(), Ready: true, Node: "n0"}
@@ -132,7 +133,7 @@ func WithNSID(m *mdns.Msg) {
 	o.Option = append(o.Option, &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID})
 }
 
-func Apply(t *testing.T, s *catalog.State, commands ...catalog.Command) {
+func Apply(t *testing.T, s *state.State, commands ...command.Command) {
 	t.Helper()
 	for _, c := range commands {
 		if _, err := s.Apply(s.Applied()+1, c); err != nil {
@@ -153,7 +154,7 @@ service n2 down id=x1 status=critical
 
 // LargeCatalogOf is a catalog with services of the sizes given, whose instances have an IPv4
 // and an IPv6 address each, and a node with much meta.
-func LargeCatalogOf(t testing.TB, sizes ...int) *catalog.State {
+func LargeCatalogOf(t testing.TB, sizes ...int) *state.State {
 	var text strings.Builder
 	text.WriteString("node n 10.0.0.1 meta.long=" + strings.Repeat("x", 700) + "\n")
 	for _, n := range sizes {

@@ -7,6 +7,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 // neverExists returns the reason if a name of this form cannot exist in any catalog.
@@ -120,8 +121,8 @@ func (r *Resolver) absentInCatalog(q request, v View, made *NameIndex) (why Reas
 // nodeSuffixes answers whether a name has nodes below it; node names may have several labels. The catalog has to scan
 // all nodes for that. So after a few scans, all suffixes are collected and used until a node changes.
 type nodeSuffixes struct {
-	moment   catalog.Moment  // when changed was last checked
-	changed  <-chan struct{} // closed when a node changes; nil if nothing is collected
+	moment   state.Generation // when changed was last checked
+	changed  <-chan struct{}  // closed when a node changes; nil if nothing is collected
 	scans    int
 	suffixes map[string]struct{} // lower-case suffixes of node names
 }
@@ -130,7 +131,7 @@ type nodeSuffixes struct {
 const maxScans = 16
 
 // has is HasNodeBelow for a lower-case name.
-func (n *nodeSuffixes) has(s *catalog.Snapshot, name string) bool {
+func (n *nodeSuffixes) has(s *state.Snapshot, name string) bool {
 	if now := s.Moment(); now != n.moment {
 		n.moment = now
 		select {
@@ -148,7 +149,7 @@ func (n *nodeSuffixes) has(s *catalog.Snapshot, name string) bool {
 	return has(n.suffixes, name)
 }
 
-func (n *nodeSuffixes) collect(s *catalog.Snapshot) {
+func (n *nodeSuffixes) collect(s *state.Snapshot) {
 	nodes, selector := s.Nodes()
 	n.changed, n.suffixes = selector.Changed, map[string]struct{}{}
 	for _, node := range nodes {
@@ -168,16 +169,16 @@ type serviceTags struct{ sets [tagSets]*tagSet }
 // tagSet holds the lower-case tags of all instances of a service, healthy or not.
 type tagSet struct {
 	service  string
-	moment   catalog.Moment  // when changed was last checked
-	changed  <-chan struct{} // closed when the service changes
-	many     bool            // over maxTags; the maps are nil
+	moment   state.Generation // when changed was last checked
+	changed  <-chan struct{}  // closed when the service changes
+	many     bool             // over maxTags; the maps are nil
 	tags     map[string]struct{}
 	suffixes map[string]struct{} // suffixes of dotted tags, which are empty non-terminals
 }
 
 // mightExist reports false if a service name with this tag part certainly does not exist; see [tagMatcher]. Both
 // arguments are lower case.
-func (t *serviceTags) mightExist(s *catalog.Snapshot, service, tag string) bool {
+func (t *serviceTags) mightExist(s *state.Snapshot, service, tag string) bool {
 	set := t.of(s, service)
 	if set.many || has(set.tags, tag) || has(set.suffixes, tag) {
 		return true
@@ -196,7 +197,7 @@ func has(set map[string]struct{}, name string) bool {
 }
 
 // of returns the tags of a service.
-func (t *serviceTags) of(s *catalog.Snapshot, service string) *tagSet {
+func (t *serviceTags) of(s *state.Snapshot, service string) *tagSet {
 	at := uint(0)
 	for i := range len(service) {
 		at = 31*at + uint(service[i])
@@ -209,7 +210,7 @@ func (t *serviceTags) of(s *catalog.Snapshot, service string) *tagSet {
 }
 
 // valid reports whether the service is unchanged.
-func (t *tagSet) valid(s *catalog.Snapshot) bool {
+func (t *tagSet) valid(s *state.Snapshot) bool {
 	if now := s.Moment(); now != t.moment {
 		select {
 		case <-t.changed:
@@ -221,7 +222,7 @@ func (t *tagSet) valid(s *catalog.Snapshot) bool {
 	return true
 }
 
-func newTagSet(s *catalog.Snapshot, service string) *tagSet {
+func newTagSet(s *state.Snapshot, service string) *tagSet {
 	t := &tagSet{service: service, moment: s.Moment(), changed: s.ServiceMark(service).Changed, tags: map[string]struct{}{}, suffixes: map[string]struct{}{}}
 	for _, i := range s.InstancesOf(service) {
 		for tag := range selectors(i) {

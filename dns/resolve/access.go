@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 )
 
 // Access holds the read permissions of the token that DNS uses. Nil means that ACLs are off.
@@ -138,7 +139,7 @@ func permitted[R any](g *aclFilter, rows []R, may func(R) bool) []R {
 }
 
 // nodeBelow reports whether a readable node is below name. The caller has checked that some node is.
-func (g *aclFilter) nodeBelow(s *catalog.Snapshot, name string) bool {
+func (g *aclFilter) nodeBelow(s *state.Snapshot, name string) bool {
 	if g.Unrestricted() {
 		return true
 	}

@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 // minDiffLimit is the number of instances that Diff always compares, however small the catalog is.
@@ -16,7 +17,7 @@ const minDiffLimit = 2000
 
 // Diff returns the records that were removed and added between two snapshots. parts says what may have changed. ok is
 // false if a full transfer would be cheaper.
-func (z *ExportedZone) Diff(from, to *catalog.Snapshot, parts catalog.ZoneParts) (gone, added []dns.RR, ok bool) {
+func (z *ExportedZone) Diff(from, to *state.Snapshot, parts state.ZoneDelta) (gone, added []dns.RR, ok bool) {
 	c := newChangeSet(from, to, parts)
 	if c.instances(to)+c.instances(from) > max(minDiffLimit, to.Counts().Instances/2) {
 		return nil, nil, false
@@ -72,7 +73,7 @@ type changeSet struct {
 }
 
 // newChangeSet finds the names and addresses that the changed rows produce in either snapshot.
-func newChangeSet(from, to *catalog.Snapshot, parts catalog.ZoneParts) *changeSet {
+func newChangeSet(from, to *state.Snapshot, parts state.ZoneDelta) *changeSet {
 	c := &changeSet{map[string]struct{}{}, map[string]struct{}{}, map[netip.Addr]struct{}{}, map[dynamic.Name]struct{}{}}
 	for _, n := range parts.Records {
 		c.records[n] = struct{}{}
@@ -81,7 +82,7 @@ func newChangeSet(from, to *catalog.Snapshot, parts catalog.ZoneParts) *changeSe
 	for _, s := range parts.Services {
 		c.services[catalog.Fold(s)] = struct{}{}
 	}
-	for _, snap := range []*catalog.Snapshot{from, to} {
+	for _, snap := range []*state.Snapshot{from, to} {
 		for _, name := range parts.Nodes {
 			c.nodes[catalog.Fold(name)] = struct{}{}
 			if n := snap.Node(name); n != nil {
@@ -106,7 +107,7 @@ func newChangeSet(from, to *catalog.Snapshot, parts catalog.ZoneParts) *changeSe
 }
 
 // instances counts the instances of the changed services.
-func (c *changeSet) instances(s *catalog.Snapshot) int {
+func (c *changeSet) instances(s *state.Snapshot) int {
 	n := 0
 	for name := range c.services {
 		n += len(s.InstancesOf(name))

@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 	"muster/dns/balance"
 	"muster/dns/update"
 )
@@ -98,12 +99,12 @@ type updateZone struct {
 	*Resolver
 	zone *zone
 	view View
-	rows *catalog.Snapshot
+	rows *state.Snapshot
 }
 
 // UpdateZone returns the zone that an update's zone section names, or nil if it is not ours. rows replaces the view's
 // snapshot.
-func (r *Resolver) UpdateZone(q dns.Question, v View, rows *catalog.Snapshot) update.Zone {
+func (r *Resolver) UpdateZone(q dns.Question, v View, rows *state.Snapshot) update.Zone {
 	labels := splitName(q.Name)
 	z := r.anyZoneOf(labels)
 	if z == nil || len(z.labels) != len(labels) || q.Qclass != dns.ClassINET {

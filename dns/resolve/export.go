@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/balance"
 )
 
@@ -81,7 +82,7 @@ func (z *ExportedZone) SOA(serial uint32) *dns.SOA {
 }
 
 // lookup returns a lookup in the zone that yields all records in catalog order.
-func (z *ExportedZone) lookup(s *catalog.Snapshot, v *View) *lookup {
+func (z *ExportedZone) lookup(s *state.Snapshot, v *View) *lookup {
 	l := &lookup{
 		Resolver: z.r, view: *v, snap: reader{snap: s, Dependencies: &Dependencies{}}, dc: z.r.cfg.Datacenter, rng: rand.New(balance.GlobalSource{}),
 		zone: z.zone, name: z.zone.origin, origin: z.zone.origin, domain: z.zone.origin, noGlue: true,
@@ -104,14 +105,14 @@ type zoneWriter struct {
 	suffix  string // of HEX.addr names
 }
 
-func (z *ExportedZone) writer(s *catalog.Snapshot, emit func(dns.RR) bool) *zoneWriter {
+func (z *ExportedZone) writer(s *state.Snapshot, emit func(dns.RR) bool) *zoneWriter {
 	l := z.lookup(s, &View{})
 	return &zoneWriter{lookup: l, in: z.networks[z.zone], emit: emit, emitted: map[string]struct{}{}, suffix: ".addr." + catalog.Fold(l.dc) + "." + l.origin}
 }
 
 // Records calls emit for each record except the SOA, until emit returns false. emit may modify a record but must not
 // keep it.
-func (z *ExportedZone) Records(s *catalog.Snapshot, emit func(dns.RR) bool) {
+func (z *ExportedZone) Records(s *state.Snapshot, emit func(dns.RR) bool) {
 	p := z.writer(s, emit)
 	p.writeApex()
 	p.writeDynamic(nil)

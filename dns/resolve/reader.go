@@ -6,13 +6,14 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/state"
 	"muster/dns/balance"
 )
 
 // reader is a lookup's access to a snapshot. It records what was read in the Dependencies, if there are any, and
 // applies the ACL filter. A read that bypasses it must add its own watch, or cached answers miss changes.
 type reader struct {
-	snap *catalog.Snapshot
+	snap *state.Snapshot
 	*Dependencies
 	*aclFilter
 	translateWAN bool // return WAN addresses for nodes and instances
@@ -26,10 +27,10 @@ type Dependencies struct {
 	// of datacenters, the client's address or the time.
 	Uncacheable bool
 
-	Service string            // the service whose instances were answered, if any
-	Sample  []catalog.Touched // a few of the instances
-	Coupled bool              // some record depends on more than one instance
-	only    []catalog.Entry   // if not nil, replaces the instances of Service
+	Service string          // the service whose instances were answered, if any
+	Sample  []state.RowRef  // a few of the instances
+	Coupled bool            // some record depends on more than one instance
+	only    []catalog.Entry // if not nil, replaces the instances of Service
 }
 
 // addService records that the answer is made from a service's instances. Like all these methods, it does nothing on
@@ -41,7 +42,7 @@ func (w *Dependencies) addService(name string, live []candidate) {
 	w.Coupled = w.Coupled || w.Sample != nil // a second service
 	w.Service = name
 	for _, i := range [...]int{0, len(live) / 2, len(live) - 1} {
-		w.Sample = append(w.Sample, catalog.Touched{Node: live[i].Instance.Node, ServiceID: live[i].Instance.ID})
+		w.Sample = append(w.Sample, state.RowRef{Node: live[i].Instance.Node, ServiceID: live[i].Instance.ID})
 	}
 }
 
@@ -163,9 +164,9 @@ func (r reader) Brake(service string) *catalog.Brake {
 }
 
 // Turn returns an instance's last health transition. Call Brake first, which adds the watch.
-func (r reader) Turn(i *catalog.Instance) *catalog.Turn { return r.snap.Turn(i.Node, i.ID) }
+func (r reader) Turn(i *catalog.Instance) *catalog.HealthTransition { return r.snap.Turn(i.Node, i.ID) }
 
-func (r reader) Near(node string) catalog.Near {
+func (r reader) Near(node string) state.Near {
 	n, changed := r.snap.WatchNear(node)
 	r.watch(changed)
 	return n

@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/internal/wire"
 )
 
@@ -19,7 +20,7 @@ type Source interface{ View() View }
 // View is the catalog as an agent knows it at one moment.
 type View struct {
 	// Snapshot may be nil while Ready is false.
-	Snapshot *catalog.Snapshot
+	Snapshot *state.Snapshot
 	// Ready is false until the catalog has been loaded for the first time.
 	Ready bool
 	// Age is the time since the view was last known to be current. It is 0 on a leader.

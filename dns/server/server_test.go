@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/testwait"
+	"muster/catalog/state"
 	"muster/dns/client"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
@@ -67,9 +68,9 @@ func TestSockets(t *testing.T) {
 }
 
 func TestPortTaken(t *testing.T) {
-	s, cfg := dnstest.StartServer(t, dnstest.SourceOf(catalog.New()), nil)
+	s, cfg := dnstest.StartServer(t, dnstest.SourceOf(state.New()), nil)
 	cfg.Addrs = []string{s.Addrs()[0].String()}
-	if _, err := server.New(cfg, dnstest.SourceOf(catalog.New()), server.Deps{Deps: dnstest.NewDeps()}); err == nil || !strings.Contains(err.Error(), cfg.Addrs[0]) {
+	if _, err := server.New(cfg, dnstest.SourceOf(state.New()), server.Deps{Deps: dnstest.NewDeps()}); err == nil || !strings.Contains(err.Error(), cfg.Addrs[0]) {
 		t.Errorf("second server on %s: %v", cfg.Addrs[0], err)
 	}
 }
@@ -209,7 +210,7 @@ func TestTCPLimits(t *testing.T) {
 }
 
 func TestIdle(t *testing.T) {
-	s, _ := dnstest.StartServer(t, dnstest.SourceOf(catalog.New()), func(c *resolve.Config) { c.Limits.Idle = 20 * time.Millisecond })
+	s, _ := dnstest.StartServer(t, dnstest.SourceOf(state.New()), func(c *resolve.Config) { c.Limits.Idle = 20 * time.Millisecond })
 	if _, err := nextID(dial(t, s)); !errors.Is(err, io.EOF) {
 		t.Errorf("an idle connection: %v", err)
 	}

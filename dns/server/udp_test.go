@@ -11,8 +11,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
 	"muster/catalog/pkg/testwait"
+	"muster/catalog/state"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 	"muster/dns/server"
@@ -66,7 +66,7 @@ func TestLargeOverUDP(t *testing.T) {
 	}
 }
 
-func serverOf(t *testing.T, state *catalog.State, listen string) *server.Server {
+func serverOf(t *testing.T, state *state.State, listen string) *server.Server {
 	t.Helper()
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs, cfg.NSID = []string{listen}, "me"

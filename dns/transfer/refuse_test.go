@@ -10,7 +10,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/command"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 )
@@ -87,7 +87,7 @@ func TestSaysWhyNobodyCopies(t *testing.T) {
 	for _, change := range []func(*resolve.Config){func(c *resolve.Config) { c.NodeTTL = time.Minute }, func(c *resolve.Config) { c.OnlyPassing = !c.OnlyPassing }} {
 		other := r.cfg
 		change(&other)
-		r.apply(&catalog.SetZone{Settings: other.ZoneSettings()})
+		r.apply(&command.SetZone{Settings: other.ZoneSettings()})
 		for range 3 {
 			r.server.Transfer(t.Context(), &dnstest.Writer{}, wire, key)
 		}

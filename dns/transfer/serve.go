@@ -7,6 +7,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/resolve"
 )
@@ -62,8 +63,8 @@ func serialOf(q *mdns.Msg) (serial uint32, ok bool) {
 
 // sendIncremental sends the changes from the first version to the last as one step. It reports false, and sends
 // nothing, if a full transfer is cheaper.
-func sendIncremental(out *stream, zone *resolve.ExportedZone, steps []catalog.ZoneStep) bool {
-	var parts catalog.ZoneParts
+func sendIncremental(out *stream, zone *resolve.ExportedZone, steps []state.ZoneVersion) bool {
+	var parts state.ZoneDelta
 	for _, s := range steps[1:] {
 		parts.Add(s.Parts)
 	}

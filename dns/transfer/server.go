@@ -12,8 +12,10 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
 	"muster/catalog/pkg/throttle"
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/resolve"
 	"muster/metrics"
@@ -21,12 +23,12 @@ import (
 
 // applier sends commands to the leader.
 type applier interface {
-	Apply(context.Context, catalog.Command) (catalog.Result, error)
+	Apply(context.Context, command.Command) (command.Result, error)
 }
 
 // Deps are the dependencies of a Server. All but Metrics are required.
 type Deps struct {
-	State   *catalog.State
+	State   *state.State
 	Ready   func() bool // reports whether the state is loaded
 	Raft    applier
 	Logger  *slog.Logger
@@ -137,7 +139,7 @@ func (s *Server) Transfer(ctx context.Context, w dns.ResponseWriter, query []byt
 }
 
 // authorize returns an error if a client may not transfer.
-func (z *zones) authorize(s *catalog.Snapshot, client netip.Addr, key *dynamic.Key) error {
+func (z *zones) authorize(s *state.Snapshot, client netip.Addr, key *dynamic.Key) error {
 	in := func(networks []netip.Prefix) bool {
 		return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(client.Unmap().WithZone("")) })
 	}

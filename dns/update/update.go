@@ -6,8 +6,9 @@ import (
 
 	"github.com/miekg/dns"
 
-	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 // Zone is the zone that an update is for.
@@ -35,7 +36,7 @@ func refuse(rcode int, format string, args ...any) *Refusal {
 // update is the state of one evaluation.
 type update struct {
 	Zone
-	rows *catalog.Snapshot
+	rows *state.Snapshot
 	key  *dynamic.Key
 	now  time.Time
 
@@ -47,7 +48,7 @@ type update struct {
 
 // Evaluate returns the command for an update that was signed with key, or nil if it changes nothing. The caller has
 // checked that the zone section names z. The update is atomic.
-func Evaluate(m *dns.Msg, z Zone, rows *catalog.Snapshot, key *dynamic.Key, now time.Time) (*catalog.ChangeRecords, *Refusal) {
+func Evaluate(m *dns.Msg, z Zone, rows *state.Snapshot, key *dynamic.Key, now time.Time) (*command.ChangeRecords, *Refusal) {
 	u := &update{Zone: z, rows: rows, key: key, now: now.UTC().Truncate(time.Second),
 		before: map[dynamic.Name][]*dynamic.Record{}, after: map[dynamic.Name][]*dynamic.Record{}, generated: map[dynamic.Name][]dns.RR{}}
 	if r := u.prerequisites(m.Answer); r != nil {

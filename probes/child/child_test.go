@@ -13,11 +13,13 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"muster/catalog/pkg/testwait"
 )
 
 func TestMain(m *testing.M) {
-	if IsGuard(os.Args) {
-		os.Exit(Guard(os.Args))
+	if IsSupervisor(os.Args) {
+		os.Exit(Supervise(os.Args))
 	}
 	goleak.VerifyTestMain(m)
 }
@@ -41,9 +43,9 @@ func TestRun(t *testing.T) {
 		if tc.stdin != "" {
 			c.Stdin = strings.NewReader(tc.stdin)
 		}
-		end, err := Run(t.Context(), c)
-		if err != nil || end.Code() != tc.code || out.String() != tc.out || errs.String() != tc.errs {
-			t.Errorf("%s: code %d, out %q, err %q, %v", tc.script, end.Code(), &out, &errs, err)
+		exit, err := Run(t.Context(), c)
+		if err != nil || exit.Code() != tc.code || out.String() != tc.out || errs.String() != tc.errs {
+			t.Errorf("%s: code %d, out %q, err %q, %v", tc.script, exit.Code(), &out, &errs, err)
 		}
 	}
 }
@@ -54,12 +56,13 @@ func TestRunCannotStart(t *testing.T) {
 	}
 }
 
-// TestRunEnded ends a program that has children, one that obeys SIGTERM and one that does not.
-func TestRunEnded(t *testing.T) {
+// TestRunCanceled cancels programs with children: one that obeys SIGTERM and one that ignores it.
+func TestRunCanceled(t *testing.T) {
 	for _, tc := range []struct {
-		trap string
-		code int
-	}{{"", 128 + 15}, {"trap '' TERM;", 128 + 9}} {
+		trap  string
+		grace time.Duration
+		code  int
+	}{{"", testwait.Timeout, 128 + 15}, {"trap '' TERM;", 50 * time.Millisecond, 128 + 9}} {
 		pidFile := filepath.Join(t.TempDir(), "pid")
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cause := errors.New("enough")
@@ -69,19 +72,15 @@ func TestRunEnded(t *testing.T) {
 		go func() {
 			defer close(done)
 			script := tc.trap + "sleep 600 & echo $! > " + pidFile + ".new; mv " + pidFile + ".new " + pidFile + "; wait; sleep 600"
-			end, err := Run(ctx, Command{Args: []string{"/bin/sh", "-c", script}, Stdout: &out, Stderr: &out, Grace: 200 * time.Millisecond})
-			if end.Code() != tc.code || !errors.Is(err, cause) {
-				t.Errorf("%q: code %d, %v", tc.trap, end.Code(), err)
+			exit, err := Run(ctx, Command{Args: []string{"/bin/sh", "-c", script}, Stdout: &out, Stderr: &out, Grace: tc.grace})
+			if exit.Code() != tc.code || !errors.Is(err, cause) {
+				t.Errorf("%q: code %d, %v", tc.trap, exit.Code(), err)
 			}
 		}()
 		pid := waitForPid(t, pidFile)
 		cancel(cause)
 		<-done
-		for end := time.Now().Add(10 * time.Second); alive(pid); {
-			if time.Now().After(end) {
-				t.Fatalf("%q: a child outlived its group", tc.trap)
-			}
-		}
+		waitForExit(t, pid)
 	}
 }
 
@@ -91,38 +90,41 @@ func alive(pid int) bool {
 		return syscall.Kill(pid, 0) == nil && !os.IsNotExist(err)
 	}
 	_, state, _ := strings.Cut(string(stat), ") ")
-	return !strings.HasPrefix(state, "Z") // dead, and its parent has yet to notice
+	return !strings.HasPrefix(state, "Z") // a zombie
 }
 
-func waitForPid(t *testing.T, file string) int {
+func waitForPid(t *testing.T, file string) (pid int) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); {
-		if text, err := os.ReadFile(file); err == nil {
-			pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			return pid
+	testwait.NoError(t, "the program to start", func() error {
+		text, err := os.ReadFile(file)
+		if err == nil {
+			pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
 		}
-	}
-	t.Fatal("the program did not start")
-	return 0
+		return err
+	})
+	return pid
 }
 
-// TestRunLeaves lets a process live that a program left in the background and that goes on writing, or kills it.
-func TestRunLeaves(t *testing.T) {
+func waitForExit(t *testing.T, pid int) {
+	t.Helper()
+	testwait.Until(t, "the process to exit", func() bool { return !alive(pid) })
+}
+
+// TestRunLeaveRunning checks that a background process that keeps writing survives with LeaveRunning, and is killed
+// without it.
+func TestRunLeaveRunning(t *testing.T) {
 	for _, leave := range []bool{true, false} {
 		dir := t.TempDir()
 		pidFile, writes := filepath.Join(dir, "pid"), filepath.Join(dir, "writes")
 		script := "(while echo x; do echo x >> " + writes + "; sleep 0.01; done) & echo $! > " + pidFile
 		var out Tail
-		end, err := Run(t.Context(), Command{Args: []string{"/bin/sh", "-c", script}, Stdout: &out, Stderr: &out, LeaveRunning: leave})
-		if err != nil || !end.Success() || leave != (end.Killed == "") {
-			t.Fatalf("left running %v: %v, killed %q, %v", leave, end, end.Killed, err)
+		exit, err := Run(t.Context(), Command{Args: []string{"/bin/sh", "-c", script}, Stdout: &out, Stderr: &out, LeaveRunning: leave})
+		if err != nil || !exit.Success() || leave != (exit.Killed == "") {
+			t.Fatalf("left running %v: %v, killed %q, %v", leave, exit, exit.Killed, err)
 		}
 		pid := waitForPid(t, pidFile)
 		if !leave {
-			waitForEnd(t, pid)
+			waitForExit(t, pid)
 			continue
 		}
 		size := func() int64 {
@@ -132,11 +134,13 @@ func TestRunLeaves(t *testing.T) {
 			}
 			return info.Size()
 		}
-		for start := size(); size() < start+10; time.Sleep(time.Millisecond) {
+		start := size()
+		testwait.Until(t, "more output", func() bool {
 			if !alive(pid) {
 				t.Fatal("a process that was left running died")
 			}
-		}
+			return size() >= start+10
+		})
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
 }

@@ -7,28 +7,29 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 )
 
-// Servers leave one after the other, and never so that the rest has no leader.
+// Servers can leave one by one, but not if the rest would lose the quorum.
 func TestServersLeave(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	dead := c.servers()[0]
 	c.kill(dead)
-	c.noticed(dead.name)
+	c.awaitDead(dead.name)
 	leader := c.leader()
 	for _, a := range c.servers() {
 		if code, text := a.call("PUT", "/v1/agent/leave", ""); code != 409 || !strings.Contains(text, "First start "+dead.name) {
 			t.Errorf("%s leaves: %d %s", a.name, code, text)
 		}
-		if code, text := leader.call("DELETE", "/v1/operator/raft/peer?id="+a.id, ""); code != 409 || !strings.Contains(text, "First start "+dead.name) {
+		if code, text := leader.call("DELETE", "/v1/operator/raft/peer?id="+a.node.ID, ""); code != 409 || !strings.Contains(text, "First start "+dead.name) {
 			t.Errorf("%s is removed: %d %s", a.name, code, text)
 		}
 	}
 	leader = c.leader()
 	leader.want("PUT", "/v1/kv/k", "x", 200, "true")
-	leader.want("DELETE", "/v1/operator/raft/peer?id="+dead.id, "", 200, "")
+	leader.want("DELETE", "/v1/operator/raft/peer?id="+dead.node.ID, "", 200, "")
 	for _, a := range c.servers() {
 		a.want("PUT", "/v1/agent/leave", "", 200, "")
 		<-a.Done()
@@ -42,9 +43,9 @@ func TestServersLeave(t *testing.T) {
 	}
 }
 
-// What an agent registered goes once when it leaves, and nobody brings it back while the agent still answers.
+// A leaving agent's registrations are removed once, and do not reappear while the agent still serves.
 func TestLeavingAgentStaysAway(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := setup{tweak: func(cfg *config.Config) { cfg.LeaveDrainTime = 2 * time.Second }}.startCluster(t, nil, 3, 1)
 	leader := c.leader()
 	follower := c.servers()[0]
@@ -73,7 +74,7 @@ func TestLeavingAgentStaysAway(t *testing.T) {
 		if got := <-writes; len(got) != 2 {
 			t.Errorf("the node of %s was there and gone by turns: %q", a.name, got)
 		}
-		if servers := leader.replica.Servers(); a == follower && len(servers) != 2 {
+		if servers := leader.node.Replica.Servers(); a == follower && len(servers) != 2 {
 			t.Errorf("raft still has %+v", servers)
 		}
 		leader.resolves("after", "web.service.consul", "")
@@ -84,11 +85,11 @@ func TestLeavingAgentStaysAway(t *testing.T) {
 	}
 }
 
-// presence returns how the rows of a node change in an agent's catalog until ctx ends.
+// presence records how a node's rows change in an agent's catalog until ctx ends.
 func presence(ctx context.Context, a *testAgent, node string) []string {
 	var seen []string
 	for {
-		snap := a.state.Snapshot()
+		snap := a.node.State.Snapshot()
 		changed := snap.NodeMark(node).Changed
 		now := fmt.Sprintf("node %t, %d services", snap.Node(node) != nil, len(snap.InstancesOn(node)))
 		if len(seen) == 0 || seen[len(seen)-1] != now {
@@ -102,9 +103,9 @@ func presence(ctx context.Context, a *testAgent, node string) []string {
 	}
 }
 
-// retry_max ends an agent that has met nobody. One that finds the others again by itself goes on.
+// retry_max stops an agent that has met nobody. An agent that finds its old peers continues.
 func TestRetryMax(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 0)
 	s := c.servers()[0]
 	if err := s.Close(); err != nil {
@@ -116,16 +117,16 @@ func TestRetryMax(t *testing.T) {
 	again := s.setup
 	again.tweak, again.join = nobody, nil
 	back := again.start(t)
-	eventually(t, "it says that it goes on", "true", func() string {
+	testwait.Equal(t, "it says that it goes on", "true", func() string {
 		return fmt.Sprint(strings.Contains(back.log.String(), "no address to join answers"))
 	})
 	lonely := setup{name: "lonely", client: true, dataDir: t.TempDir(), tweak: nobody}.start(t)
-	lonely.dead = true // Close tells why it ended
+	lonely.dead = true // Close returns the join error
 	select {
 	case <-lonely.Done():
 	case <-back.Done():
 		t.Error("a member ended")
-	case <-time.After(20 * time.Second):
+	case <-time.After(testwait.Timeout):
 		t.Error("an agent without any other goes on")
 	}
 }

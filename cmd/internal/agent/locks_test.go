@@ -1,29 +1,37 @@
 package agent
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"net/http"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/testwait"
+	"muster/catalog/pkg/wait"
 )
 
-// contendersPerAgent contend at the same time.
+// contendersPerAgent is the number of concurrent contenders per agent.
 const contendersPerAgent = 2
 
-// TestLocks has clients of all agents of a cluster contend for a few locks while servers,
-// agents and wires fail. By their own view no two may hold a lock at once, and no two may have held it
-// at one lock index. MUSTER_LOCKS is how many hand-overs are wanted at least: with it the run is long,
-// meets all faults, and has clients go away without a word, whose sessions end with their TTL. MUSTER_HISTORY_SEED is what chance begins with.
+// TestLocks has clients of all agents contend for a few locks while servers, clients and the network fail. No two may
+// believe that they hold a lock at the same time, or hold it at the same lock index.
+//
+// MUSTER_LOCKS sets the minimum number of hand-overs. It also selects the long run, which injects all faults and has
+// clients abandon their sessions. MUSTER_HISTORY_SEED sets the random seed.
 func TestLocks(t *testing.T) {
+	scenario(t)
 	want, long := 40, false
 	if text := os.Getenv("MUSTER_LOCKS"); text != "" {
 		var err error
@@ -35,21 +43,21 @@ func TestLocks(t *testing.T) {
 	_, seed := historySettings(t)
 	report := lockReport{Seed: seed, Verdict: "failed"}
 	defer func() { report.print(t) }()
-	c := setup{tweak: homes(t, rand.New(rand.NewPCG(seed, 2<<32)))}.startCluster(t, newTestNetwork(), 3, 2)
-	v := newAdversary(c, seed)
+	c := setup{tweak: stablePorts(t, rand.New(rand.NewPCG(seed, 2<<32)))}.startCluster(t, newTestNetwork(), 3, 2)
+	v := newNemesis(c, seed)
 	v.faults = lockFaults(long)
-	began, taken, mute := time.Now(), &atomic.Int64{}, &atomic.Bool{}
-	mute.Store(long)
+	began, taken, abandon := time.Now(), &atomic.Int64{}, &atomic.Bool{}
+	abandon.Store(long)
 	ctx, stop := context.WithCancel(t.Context())
 	var working sync.WaitGroup
 	finish := sync.OnceFunc(func() { stop(); working.Wait() })
-	defer finish() // also if the cluster never settles
+	defer finish() // even if the cluster never recovers
 	var all []*contender
 	for range contendersPerAgent {
 		for _, a := range c.running() {
 			k := &contender{
-				id: len(all), began: began, door: func() string { return v.door(a.name) }, http: &http.Client{Transport: &http.Transport{}},
-				rng: rand.New(rand.NewPCG(seed, uint64(len(all)))), mute: mute, taken: taken,
+				id: len(all), began: began, agentURL: func() string { return v.agentURL(a.name) }, http: &http.Client{Transport: &http.Transport{}},
+				rng: rand.New(rand.NewPCG(seed, uint64(len(all)))), abandon: abandon, taken: taken,
 			}
 			all = append(all, k)
 			working.Go(func() { k.work(ctx) })
@@ -59,32 +67,33 @@ func TestLocks(t *testing.T) {
 	faulty, over := context.WithCancel(ctx)
 	defer over()
 	working.Go(func() {
-		// Locks that went to the session that had them before are no hand-overs, but few.
+		// A few acquisitions are by the previous holder and are not hand-overs.
 		for taken.Load() < int64(want+want/4) && ctx.Err() == nil {
-			rest(ctx, 50*time.Millisecond)
+			_ = wait.Sleep(ctx, 50*time.Millisecond)
 		}
 		over()
 	})
 	v.run(faulty, 2*time.Minute)
 	c.net.lose(nil)
-	if mute.Swap(false) {
-		// Each new leader gave the sessions that nobody renews their whole time anew. Now they end.
-		rest(ctx, 2*lockTTL)
+	if abandon.Swap(false) {
+		// Each new leader restarted the TTL of the abandoned sessions. Wait for them to expire.
+		_ = wait.Sleep(ctx, 2*lockTTL)
 	}
 	finish()
-	c.settled()
+	c.awaitStable()
 	report.Seconds = int(time.Since(began).Seconds())
-	lasting := wholeOf(all)
+	lasting := mergeHistories(all)
 	everyLockIsFree(t, c)
-	report.judge(t, v, lasting, want, long)
+	report.check(t, v, lasting, want, long)
 }
 
-// lockFaults are those of TestHistory, and the death of an agent that all notice; a short run meets only some.
+// lockFaults returns the faults of TestHistory, plus a client that stays down until it is detected. A short run uses a
+// subset.
 func lockFaults(long bool) []fault {
-	dead := fault{"client dead", false, func(v *adversary) bool {
+	dead := fault{"client dead", false, func(v *nemesis) bool {
 		a := v.c.by[[]string{"c1", "c2"}[v.rng.IntN(2)]]
 		v.crash(a)
-		v.c.noticed(a.name)
+		v.c.awaitDead(a.name)
 		v.pause(500)
 		v.reopen(a)
 		return true
@@ -96,18 +105,18 @@ func lockFaults(long bool) []fault {
 	return append(short, dead)
 }
 
-func wholeOf(all []*contender) *lockHistory {
+func mergeHistories(all []*contender) *lockHistory {
 	whole := &lockHistory{}
 	for _, k := range all {
 		whole.holds = append(whole.holds, k.holds...)
-		whole.sights = append(whole.sights, k.sights...)
+		whole.reads = append(whole.reads, k.reads...)
 		whole.early = append(whole.early, k.early...)
-		whole.odd = append(whole.odd, k.odd...)
+		whole.unexpected = append(whole.unexpected, k.unexpected...)
 	}
 	return whole
 }
 
-// everyLockIsFree waits until each lock can be taken: sessions of clients that went away have ended.
+// everyLockIsFree waits until each lock can be acquired, which shows that abandoned sessions have ended.
 func everyLockIsFree(t *testing.T, c *testCluster) {
 	t.Helper()
 	a := c.by["s1"]
@@ -126,16 +135,16 @@ func everyLockIsFree(t *testing.T, c *testCluster) {
 	}
 }
 
-// lockReport is the one line that a run leaves.
+// lockReport is the summary line of a run.
 type lockReport struct {
 	Seed      uint64
 	Seconds   int
 	Holds     int
 	Reads     int
-	HandOvers map[ending]int // by how the holder before lost the lock
+	HandOvers map[ending]int // by how the previous hold ended
 	Total     int            // hand-overs
 	Faults    map[string]int
-	Broken    int // connections, with what they brought
+	Broken    int // connections broken with data in flight
 	Verdict   string
 }
 
@@ -150,9 +159,9 @@ func (r *lockReport) print(t *testing.T) {
 	t.Logf("%s", line)
 }
 
-func (r *lockReport) judge(t *testing.T, v *adversary, h *lockHistory, want int, long bool) {
+func (r *lockReport) check(t *testing.T, v *nemesis, h *lockHistory, want int, long bool) {
 	t.Helper()
-	r.Holds, r.Reads, r.HandOvers, r.Faults, r.Broken = len(h.holds), len(h.sights), h.handOvers(), v.happened, v.broken
+	r.Holds, r.Reads, r.HandOvers, r.Faults, r.Broken = len(h.holds), len(h.reads), h.handOvers(), v.happened, v.broken
 	for _, n := range r.HandOvers {
 		r.Total += n
 	}
@@ -173,9 +182,137 @@ func (r *lockReport) judge(t *testing.T, v *adversary, h *lockHistory, want int,
 	if r.Total < want {
 		t.Errorf("%d hand-overs, want %d", r.Total, want)
 	}
-	complain(t, h.odd)
-	found := h.objections(heartbeatTimeout * 4 / 5)
+	reportFirst(t, h.unexpected)
+	found := h.violations(heartbeatTimeout * 4 / 5)
 	for _, who := range slices.Sorted(maps.Keys(found)) {
-		complain(t, found[who])
+		reportFirst(t, found[who])
+	}
+}
+
+// lockBugs lists the injected bugs, each with the checkers that must find it.
+var lockBugs = []struct {
+	name   string
+	by     []string
+	inject func(p *buggyTransport, r *http.Request) (*http.Response, error)
+}{
+	{"none", nil, func(_ *buggyTransport, r *http.Request) (*http.Response, error) { return pass(r) }},
+	{"the lock index does not rise", []string{"index"}, func(_ *buggyTransport, r *http.Request) (*http.Response, error) {
+		return rewritten(r, func(row map[string]any) { row["LockIndex"] = float64(1) })
+	}},
+	{"the lock index falls", []string{"index"}, func(_ *buggyTransport, r *http.Request) (*http.Response, error) {
+		return rewritten(r, func(row map[string]any) { row["LockIndex"] = 1e6 - row["LockIndex"].(float64) })
+	}},
+	{"a session ends early", []string{"overlap", "early", "sight"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
+		id, renewal := strings.CutPrefix(r.URL.Path, "/v1/session/renew/")
+		if !renewal || !p.every(5) {
+			return pass(r)
+		}
+		resp, err := pass(r)
+		if err == nil {
+			err = drop(pass(sideRequest(r, "/v1/session/destroy/"+id)))
+		}
+		return resp, err
+	}},
+	{"a lock is taken from its holder", []string{"overlap", "sight"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
+		resp, err := pass(r)
+		session := r.URL.Query().Get("acquire")
+		id, renewal := strings.CutPrefix(r.URL.Path, "/v1/session/renew/")
+		p.mu.Lock()
+		if session != "" {
+			p.kept[session] = r
+		}
+		locked := p.kept[id]
+		p.mu.Unlock()
+		if renewal && locked != nil && err == nil && p.every(5) {
+			err = drop(pass(sideRequest(r, locked.URL.Path+"?release="+id)))
+		}
+		return resp, err
+	}},
+	{"two are told that they hold a lock", []string{"early"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
+		resp, err := pass(r)
+		if r.URL.Query().Has("acquire") && err == nil && resp.StatusCode == http.StatusOK && p.every(10) {
+			if err := drop(resp, nil); err != nil {
+				return nil, err
+			}
+			return fakeResponse(http.StatusOK, "true"), nil
+		}
+		return resp, err
+	}},
+	{"locks know no delay", []string{"overlap"}, func(_ *buggyTransport, r *http.Request) (*http.Response, error) {
+		if r.URL.Path != "/v1/session/create" {
+			return pass(r)
+		}
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			return nil, err
+		}
+		c := r.Clone(r.Context())
+		body = bytes.ReplaceAll(body, []byte(`"200ms"`), []byte(`"0s"`))
+		c.Body, c.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+		return pass(c)
+	}},
+}
+
+// sideRequest returns a PUT request to the same agent as r.
+func sideRequest(r *http.Request, path string) *http.Request {
+	req, err := http.NewRequestWithContext(context.Background(), http.MethodPut, "http://"+r.URL.Host+path, nil)
+	if err != nil {
+		panic(err) // the arguments are valid
+	}
+	return req
+}
+
+// rewritten forwards a request and modifies the rows in the response to a read.
+func rewritten(r *http.Request, change func(row map[string]any)) (*http.Response, error) {
+	resp, err := pass(r)
+	if err != nil || r.Method != http.MethodGet || resp.StatusCode != http.StatusOK {
+		return resp, err
+	}
+	defer resp.Body.Close()
+	var rows []map[string]any
+	if err := json.NewDecoder(resp.Body).Decode(&rows); err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		change(row)
+	}
+	body, err := json.Marshal(rows)
+	return fakeResponse(http.StatusOK, string(body)), err
+}
+
+// The checkers of TestLocks find bugs that are injected in front of a correct agent.
+func TestLocksFindInjectedBugs(t *testing.T) {
+	scenario(t)
+	for _, bug := range lockBugs {
+		t.Run(bug.name, func(t *testing.T) {
+			a := startAgent(t, "", nil)
+			defer http.DefaultTransport.(*http.Transport).CloseIdleConnections()
+			url := "http://" + a.Agent.http.Addrs()[0].String()
+			endpoint, began, taken := &buggyTransport{inject: bug.inject, kept: map[string]*http.Request{}}, time.Now(), &atomic.Int64{}
+			ctx, stop := context.WithCancel(testwait.Context(t))
+			defer stop()
+			var working sync.WaitGroup
+			all := make([]*contender, 8)
+			for i := range all {
+				k := &contender{id: i, began: began, agentURL: func() string { return url }, http: &http.Client{Transport: endpoint}, rng: rand.New(rand.NewPCG(1, uint64(i))), abandon: &atomic.Bool{}, taken: taken}
+				all[i] = k
+				working.Go(func() { k.work(ctx) })
+			}
+			for taken.Load() < 80 && ctx.Err() == nil {
+				_ = wait.Sleep(ctx, 10*time.Millisecond)
+			}
+			stop()
+			working.Wait()
+			h := mergeHistories(all)
+			found := h.violations(0)
+			for _, who := range []string{"early", "index", "overlap", "sight"} {
+				must := slices.Contains(bug.by, who)
+				if objects := len(found[who]) > 0; must && !objects || objects && bug.by == nil {
+					t.Errorf("%s objects: %t\n%q", who, objects, found[who])
+				}
+			}
+			t.Logf("%d holds, hand-overs %v, objections: early %d, index %d, overlap %d, sight %d", len(h.holds), h.handOvers(),
+				len(found["early"]), len(found["index"]), len(found["overlap"]), len(found["sight"]))
+		})
 	}
 }

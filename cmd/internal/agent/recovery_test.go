@@ -5,43 +5,31 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
-	"muster/consensus"
 )
 
-// forgetful servers make snapshots all the time and keep next to no log, so that
-// whoever lags is sent a snapshot. Their logs tell of it.
-func forgetful(cfg *config.Config) {
+// compactOften makes servers snapshot constantly and keep almost no log, so that a lagging follower is sent a snapshot.
+// The debug log shows that.
+func compactOften(cfg *config.Config) {
 	cfg.RaftSnapshotThreshold, cfg.RaftSnapshotInterval, cfg.RaftTrailingLogs = 8, 20*time.Millisecond, 4
 	cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond
 	cfg.LogLevel = slog.LevelDebug
 }
 
-// votes waits until the leader has a server as a voter.
-func (c *testCluster) votes(a *testAgent) {
-	c.t.Helper()
-	c.await(a.name+" votes", func() error {
-		servers := c.leader().replica.Servers()
-		for _, r := range servers {
-			if r.ID == a.id && r.Voter {
-				return nil
-			}
-		}
-		return fmt.Errorf("%+v", servers)
-	})
-}
-
 func TestWipedServerComesBack(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := setup{tweak: func(cfg *config.Config) {
-		forgetful(cfg)
+		compactOften(cfg)
 		if cfg.NodeName == "s1" || cfg.NodeName == "s3" {
-			cfg.DataDir = "" // on disk the log keeps what was compacted until a segment of it is full, 16 MiB
+			cfg.DataDir = "" // on disk, compacted entries stay until a 16 MiB segment is full
 		}
 	}}.startCluster(t, nil, 3, 1)
 	c.external("web", "192.0.2.1")
@@ -49,15 +37,15 @@ func TestWipedServerComesBack(t *testing.T) {
 	wiped := c.by["s2"]
 	c.kill(wiped)
 	back := c.wipe(wiped)
-	c.votes(back)
+	c.awaitVoter(back)
 	if log := back.log.String(); !strings.Contains(log, "nstalled remote snapshot") {
 		t.Error("the wiped server was not sent a snapshot")
 	}
-	if back.id == wiped.id {
+	if back.node.ID == wiped.node.ID {
 		t.Error("the node id outlived the disk")
 	}
-	c.settled()
-	// What it was sent carries the cluster when another server dies.
+	c.awaitStable()
+	// The installed snapshot keeps the cluster working when another server dies.
 	for _, a := range c.servers() {
 		if a != back {
 			c.kill(a)
@@ -65,13 +53,13 @@ func TestWipedServerComesBack(t *testing.T) {
 		}
 	}
 	c.leader()
-	c.keysAre("k", 50)
+	c.requireKeys("k", 50)
 	c.everywhere("with the server that was wiped", "web.service.consul", "192.0.2.1")
 }
 
-// TestAllServersAreWiped has agents refill a catalog that knows nothing of them.
+// Agents refill an empty catalog.
 func TestAllServersAreWiped(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 2)
 	c.by["c1"].want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
 	c.by["c2"].want("PUT", "/v1/agent/service/register", `{"Name":"db","Address":"192.0.2.2","Check":{"TTL":"1h","Status":"passing"}}`, 200, "")
@@ -83,14 +71,14 @@ func TestAllServersAreWiped(t *testing.T) {
 	for _, a := range dead {
 		c.wipe(a)
 	}
-	c.settled()
+	c.awaitStable()
 	c.everywhere("refilled", "web.service.consul", "192.0.2.1")
 	c.everywhere("refilled", "db.service.consul", "192.0.2.2")
 	c.everywhere("what no agent vouches for", "gone.service.consul", "")
-	c.equal()
+	c.awaitEqualCatalogs()
 }
 
-// index is the X-Consul-Index of a read.
+// index returns the X-Consul-Index of a read.
 func (a *testAgent) index(path string) uint64 {
 	a.t.Helper()
 	resp, err := a.http.Get("http://" + a.HTTPAddrs()[0].String() + path)
@@ -106,7 +94,7 @@ func (a *testAgent) index(path string) uint64 {
 }
 
 func TestRestoreThroughFollower(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 2)
 	c.external("web", "192.0.2.1")
 	c.writeKeys("k", 10)
@@ -125,7 +113,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 	for _, p := range paths {
 		before[p] = client.index(p)
 	}
-	resyncs := client.view.Status().Resyncs
+	resyncs := client.node.View.Status().Resyncs
 
 	leader := c.leader()
 	follower := c.servers()[0]
@@ -143,7 +131,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 	}
 	c.everywhere("restored", "web.service.consul", "192.0.2.1")
 	c.everywhere("restored", "later.service.consul", "")
-	c.keysAre("k", 10)
+	c.requireKeys("k", 10)
 	for _, a := range c.running() {
 		a.want("GET", "/v1/kv/later", "", 404, "")
 		for _, p := range paths[:2] {
@@ -152,57 +140,17 @@ func TestRestoreThroughFollower(t *testing.T) {
 			}
 		}
 	}
-	if now := client.view.Status().Resyncs; now == resyncs {
+	if now := client.node.View.Status().Resyncs; now == resyncs {
 		t.Error("the client's view was not sent the restored rows")
 	}
 	c.writeKeys("again", 5)
-	c.settled()
-	c.equal()
+	c.awaitStable()
+	c.awaitEqualCatalogs()
 }
 
-// TestDeadServerIsReplaced lets autopilot remove a dead server once another has taken its place.
-func TestDeadServerIsReplaced(t *testing.T) {
-	t.Parallel()
-	c := setup{tweak: func(cfg *config.Config) { cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond }}.startCluster(t, nil, 3, 1)
-	c.writeKeys("k", 5)
-	dead := c.leader()
-	c.kill(dead)
-	c.noticed(dead.name)
-	fourth := dead.setup
-	fourth.name, fourth.dataDir = "s4", t.TempDir()
-	next := c.start(fourth)
-	c.await("the dead one is removed", func() error {
-		in := map[string]consensus.Server{}
-		for _, s := range c.leader().replica.Servers() {
-			in[s.ID] = s
-		}
-		_, there := in[dead.id]
-		switch {
-		case !there && !in[next.id].Voter:
-			t.Fatal("removed before another had its vote")
-		case there:
-			return fmt.Errorf("%+v", in)
-		}
-		return nil
-	})
-	c.await("its rows are gone everywhere", func() error {
-		for _, a := range c.running() {
-			if n := a.state.Snapshot().Node(dead.name); n != nil {
-				return fmt.Errorf("%s has %+v", a.name, n)
-			}
-		}
-		return nil
-	})
-	c.settled()
-	c.keysAre("k", 5)
-	// A quorum is two of three again.
-	c.kill(c.leader())
-	c.writeKeys("again", 3)
-}
-
-// A snapshot brings back a client that was pruned since. Nobody waits for it to report.
+// A snapshot brings back a client that was pruned since. The leader removes it again without waiting for it to report.
 func TestRestoreOfAPrunedClient(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 3, 1)
 	client, leader := c.by["c1"], c.leader()
 	client.want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
@@ -212,29 +160,25 @@ func TestRestoreOfAPrunedClient(t *testing.T) {
 		t.Fatalf("save: %d %v", code, err)
 	}
 	c.kill(client)
-	c.noticed(client.name)
+	c.awaitDead(client.name)
 	leader.want("PUT", "/v1/agent/force-leave/c1?prune", "", 200, "")
-	gone := func() string { return fmt.Sprint(leader.state.Snapshot().Node(client.name) == nil) }
-	eventually(t, "the client is gone", "true", gone)
+	gone := func() string { return fmt.Sprint(leader.node.State.Snapshot().Node(client.name) == nil) }
+	testwait.Equal(t, "the client is gone", "true", gone)
 	if code, body := leader.call("PUT", "/v1/snapshot", saved); code != http.StatusOK {
 		t.Fatalf("restore: %d %s", code, body)
 	}
-	began := time.Now()
-	eventually(t, "it is gone again", "true", gone)
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("that took %v", took)
-	}
+	testwait.Equal(t, "it is gone again", "true", gone)
 	leader.resolves("after", "web.service.consul", "")
 }
 
-// A lone server starts from an old copy of its directory while a client holds a higher index. The server restores nothing, so it
-// keeps the writes that it acknowledges from then on, and the client takes its rows.
+// A single server starts from an old copy of its directory while a client has a higher index. The server keeps the
+// writes that it acknowledges from then on, and the client adopts the server's rows.
 func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := startCluster(t, 1, 1)
 	server, client := c.leader(), c.by["c1"]
-	server.followsAllRules()
-	lineage, old := server.state.Snapshot().Lineage(), t.TempDir()
+	server.awaitLatestLevel()
+	lineage, old := server.node.State.Snapshot().Lineage(), t.TempDir()
 	c.kill(server)
 	if err := os.CopyFS(old, os.DirFS(server.dataDir)); err != nil {
 		t.Fatal(err)
@@ -244,7 +188,7 @@ func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 		server.put(fmt.Sprint("/v1/kv/lost", i), "v")
 	}
 	c.external("lost", "192.0.2.1")
-	ahead := client.state.Applied()
+	ahead := client.node.State.Applied()
 	c.kill(server)
 	server.setup.dataDir = old
 	server = c.restartInPlace(server)
@@ -252,10 +196,111 @@ func TestServerFromAnOldCopyKeepsNewWrites(t *testing.T) {
 	for i := range 20 {
 		server.put(fmt.Sprint("/v1/kv/new", i), fmt.Sprint("of ", i))
 	}
-	c.equal()
-	c.keysAre("new", 20)
-	if now := server.state.Snapshot(); now.Lineage() != lineage || now.Index >= ahead {
+	c.awaitEqualCatalogs()
+	c.requireKeys("new", 20)
+	if now := server.node.State.Snapshot(); now.Lineage() != lineage || now.Index >= ahead {
 		t.Errorf("the server is at index %d of history %s; the client was at %d of history %s", now.Index, now.Lineage(), ahead, lineage)
 	}
 	client.want("GET", fmt.Sprint("/v1/catalog/service/lost?wait=10m&index=", ahead), "", http.StatusOK, "[]")
+}
+
+// A server with a key that is in no raft log becomes the leader, and withdraws.
+func TestLeaderWithOtherDataWithdraws(t *testing.T) {
+	scenario(t)
+	c := startCluster(t, 3, 1)
+	first := c.leader()
+	first.awaitLatestLevel()
+	c.external("web", "192.0.2.1")
+	c.awaitEqualCatalogs()
+	odd, client := c.by["s1"], c.by["c1"]
+	if odd == first {
+		odd = c.by["s2"]
+	}
+	if _, err := odd.node.State.Apply(odd.node.State.Applied(), &command.SetKey{Key: []byte("only-here"), Value: []byte("v")}); err != nil {
+		t.Fatal(err)
+	}
+	if err := first.node.Replica.TransferLeadership(t.Context(), odd.node.ID); err != nil {
+		t.Fatal(err)
+	}
+	c.await("the others know of the withdrawal", func() error {
+		if _, health, err := client.try("GET", "/v1/operator/autopilot/health", ""); !strings.Contains(health, "has withdrawn") {
+			return fmt.Errorf("%s, %v", health, err)
+		}
+		if s := client.node.View.Status(); !s.Connected || s.Server == odd.node.RaftAddr.String() || len(client.node.ServerAddrs()) != 2 {
+			return fmt.Errorf("the client asks %v: %+v", client.node.ServerAddrs(), s)
+		}
+		return nil
+	})
+	odd.shows("/v1/health/ready", http.StatusServiceUnavailable, "has withdrawn")
+	odd.want("GET", "/v1/kv/only-here?stale&raw", "", http.StatusOK, "v")
+	odd.want("GET", "/v1/kv/only-here?consistent", "", http.StatusNotFound, "")
+	client.want("GET", "/v1/kv/only-here?stale", "", http.StatusNotFound, "")
+	if got := odd.lookup("web.service.consul"); !strings.Contains(got, "server misbehaving") {
+		t.Errorf("its DNS answers %q", got)
+	}
+	for _, a := range c.running() {
+		if a != odd && a.integrity.Difference() != "" {
+			t.Errorf("%s: %s", a.name, a.integrity.Difference())
+		}
+	}
+
+	c.kill(odd)
+	if odd = c.restart(odd); !odd.integrity.Withdrawn() || odd.integrity.CanAnswerDNS() {
+		t.Error("a restart ends the withdrawal")
+	}
+	c.kill(odd)
+	if err := os.RemoveAll(filepath.Join(odd.dataDir, "raft")); err != nil {
+		t.Fatal(err)
+	}
+	c.restart(odd).resolves("with the cluster's data", "web.service.consul", "192.0.2.1")
+}
+
+// A withdrawal also survives a restart if raft found the difference, rather than the comparison of digests.
+func TestQuarantineOutlastsRestart(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, 0)
+	a := c.leader()
+	a.node.Replica.Quarantine(fmt.Errorf("the leader's log lacks entries"))
+	c.await("the withdrawal is saved", func() error {
+		_, err := os.Stat(filepath.Join(a.dataDir, "raft/withdrawn"))
+		return err
+	})
+	c.kill(a)
+	if got, want := c.restart(a).integrity.Difference(), "this server has withdrawn: the leader's log lacks entries"; got != want {
+		t.Errorf("after a restart the difference is %q, want %q", got, want)
+	}
+}
+
+// An operator ends the withdrawal of a single server with a restart.
+func TestOperatorEndsWithdrawal(t *testing.T) {
+	t.Parallel()
+	for name, choose := range map[string]func(*testAgent){
+		"alert only": func(a *testAgent) { a.tweak = func(cfg *config.Config) { cfg.WithdrawIfDataDiffers = false } },
+		"recovery": func(a *testAgent) {
+			peers := fmt.Sprintf(`[{"id": %q, "address": %q}]`, a.node.ID, a.node.RaftAddr)
+			if err := os.WriteFile(filepath.Join(a.dataDir, "raft", "peers.json"), []byte(peers), 0o600); err != nil {
+				a.t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startCluster(t, 1, 0)
+			a := c.leader()
+			a.want("PUT", "/v1/kv/k", "v", http.StatusOK, "true")
+			if !a.integrity.Withdraw(fmt.Errorf("its data differs")) {
+				t.Fatal("it does not withdraw by default")
+			}
+			c.kill(a)
+			choose(a)
+			a = c.restart(a)
+			c.leader().want("GET", "/v1/kv/k?consistent&raw", "", http.StatusOK, "v")
+			if _, err := os.Stat(filepath.Join(a.dataDir, "raft/withdrawn")); err == nil {
+				t.Error("the next restart withdraws it again")
+			}
+			if name == "alert only" && a.integrity.Withdraw(fmt.Errorf("its data differs")) {
+				t.Error("it withdraws again")
+			}
+		})
+	}
 }

@@ -2,15 +2,19 @@ package config
 
 import (
 	"fmt"
+	"io/fs"
 	"math"
 	"net/netip"
 	"os"
+	"os/user"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
 
 	"muster/catalog"
+	"muster/catalog/httpapi"
 )
 
 func (b *builder) http() {
@@ -29,14 +33,13 @@ func (b *builder) http() {
 		}
 	}
 	b.responseHeaders()
-	if v := c.ConsulVersion; v != "" && !semantic.MatchString(v) {
+	if v := c.ConsulVersion; v != "" && !semverPattern.MatchString(v) {
 		b.problem("http_config.consul_version", "%q is not a version such as 1.21.0", v)
 	}
 	b.limits()
 	b.ui()
 }
 
-// responseHeaders judges what is to stand in answers.
 func (b *builder) responseHeaders() {
 	for _, name := range sortedKeys(b.cfg.HTTP.ResponseHeaders) {
 		if value := b.cfg.HTTP.ResponseHeaders[name]; !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
@@ -45,8 +48,8 @@ func (b *builder) responseHeaders() {
 	}
 }
 
-// semantic matches a version without anything behind its three numbers.
-var semantic = regexp.MustCompile(`^(0|[1-9]\d{0,5})(\.(0|[1-9]\d{0,5})){2}$`)
+// semverPattern matches a version of exactly three numbers.
+var semverPattern = regexp.MustCompile(`^(0|[1-9]\d{0,5})(\.(0|[1-9]\d{0,5})){2}$`)
 
 func (b *builder) limits() {
 	c := &b.cfg.Limits
@@ -55,12 +58,12 @@ func (b *builder) limits() {
 	if c.RPCHandshakeTimeout <= 0 {
 		b.problem("limits.rpc_handshake_timeout", "must be more than 0")
 	}
-	if b.others.KVMaxValueSize != catalog.MaxValueBytes {
+	if b.extra.KVMaxValueSize != catalog.MaxValueBytes {
 		b.problem("limits.kv_max_value_size", "is %d and cannot be changed in this version", catalog.MaxValueBytes)
 	}
 }
 
-// connections judges a number of connections, of which 0 stands for no limit.
+// connections validates a connection limit and replaces 0 with noLimit.
 func (b *builder) connections(n *int, key string, noLimit int) {
 	switch {
 	case *n < 0:
@@ -70,9 +73,9 @@ func (b *builder) connections(n *int, key string, noLimit int) {
 	}
 }
 
-// ui settles what two tables may say, of which ui and ui_dir count more.
+// ui merges the UI settings. ui and ui_dir override ui_config.
 func (b *builder) ui() {
-	c, o := &b.cfg, b.others
+	c, o := &b.cfg, b.extra
 	if !b.given("ui_dir") && o.UIConfig.Dir != "" {
 		c.UIDir = o.UIConfig.Dir
 	}
@@ -88,7 +91,7 @@ func (b *builder) ui() {
 	}
 }
 
-// uiDir makes sure that there is something to serve.
+// uiDir checks that the UI directory exists.
 func (b *builder) uiDir() {
 	dir := b.cfg.UIDir
 	if dir == "" || !b.cfg.UI {
@@ -101,4 +104,69 @@ func (b *builder) uiDir() {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		b.problem(key, "%q is not a directory that can be read", dir)
 	}
+}
+
+// SocketSettings sets the owner and mode of unix sockets. Write permission on the file grants access.
+type SocketSettings struct {
+	User  string      `key:"user"`  // name or number; empty means the agent's user
+	Group string      `key:"group"` // name or number; empty means the group of User
+	Mode  fs.FileMode `key:"mode"`
+}
+
+// readMode parses octal permissions.
+func readMode(b *builder, key string, to any, text string) error {
+	if text == "" {
+		return nil
+	}
+	mode, err := strconv.ParseUint(text, 8, 32)
+	if err != nil || mode > uint64(fs.ModePerm) || mode&0o600 != 0o600 {
+		return fmt.Errorf("%q is not an octal mode in which the owner may read and write, such as \"0660\"", text)
+	}
+	*to.(*fs.FileMode) = fs.FileMode(mode)
+	if mode&0o002 != 0 {
+		b.warn(fmt.Sprintf("%s: with %s every user of this machine may use HTTP through its sockets", key, text))
+	}
+	return nil
+}
+
+// File resolves the user and group to numeric IDs.
+func (s *SocketSettings) File() (file httpapi.SocketFile, err error) {
+	file.Mode = s.Mode
+	file.UID, err = idOf("unix_sockets.user", s.User, func(name string) (string, error) {
+		u, err := user.Lookup(name)
+		if err != nil {
+			return "", err
+		}
+		return u.Uid, nil
+	})
+	if err != nil {
+		return file, err
+	}
+	file.GID, err = idOf("unix_sockets.group", s.Group, func(name string) (string, error) {
+		g, err := user.LookupGroup(name)
+		if err != nil {
+			return "", err
+		}
+		return g.Gid, nil
+	})
+	return file, err
+}
+
+// idOf resolves a name or number to an ID. It returns nil for an empty name.
+func idOf(key, name string, lookup func(string) (string, error)) (*int, error) {
+	if name == "" {
+		return nil, nil
+	}
+	text := name
+	if _, err := strconv.ParseUint(name, 10, 31); err != nil {
+		if text, err = lookup(name); err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
+		}
+	}
+	n, err := strconv.ParseUint(text, 10, 31)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %q has the id %q, which is no number", key, name, text)
+	}
+	id := int(n)
+	return &id, nil
 }

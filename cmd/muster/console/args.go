@@ -1,10 +1,13 @@
 package console
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"muster/catalog/pkg/decode"
 )
 
 // expandHelp turns "help kv get" into "kv get -h".
@@ -15,21 +18,19 @@ func expandHelp(args []string) []string {
 	return slices.Concat(args[:1], args[2:], []string{"-h"})
 }
 
-// reorder moves the flags of a command before its arguments, since the flag
-// parser stops at the first argument: "kv get web/ -recurse" means what it says.
-// What follows "--" is never a flag.
+// reorder moves a command's flags in front of its arguments, because the flag parser stops at the first argument. So
+// "kv get web/ -recurse" works. Nothing after "--" is a flag.
 //
-// "kv put" keeps its order. A value may look like a flag ("kv put offset -5"),
-// and a value must never be lost to a guess. Nor do commands that run others:
-// what follows the first argument is for these.
+// Some commands keep their order. The value of "kv put" may look like a flag, as in "kv put offset -5", and must never
+// be mistaken for one. Commands that run another program pass everything after their first argument to it.
 func reorder(commands []*cli.Command, args []string) []string {
-	command, at := find(commands, args)
+	command, at := findCommand(commands, args)
 	switch {
 	case command == nil:
 		return args
 	case at+1 < len(args) && isHelp(args[at+1]):
 		return args[:at+2]
-	case args[at-1] == "kv" && command.Name == "put", at == 1 && slices.Contains(runsOthers(), command.Name):
+	case args[at-1] == "kv" && command.Name == "put", at == 1 && slices.Contains(wrapperCommands(), command.Name):
 		return args
 	}
 	var flags, rest []string
@@ -39,12 +40,12 @@ func reorder(commands []*cli.Command, args []string) []string {
 			rest = append(rest, args[i+1:]...)
 			i = len(args)
 		case isHelp(arg):
-			return append(args[:at+1:at+1], arg) // the library would look for a topic among the arguments
+			return append(args[:at+1:at+1], arg) // the library would treat the arguments as a help topic
 		case len(arg) < 2 || arg[0] != '-':
 			rest = append(rest, arg)
-		case TakesNext(command, arg):
+		case TakesValue(command, arg):
 			if i+1 == len(args) {
-				return args // the parser says that the value is missing
+				return args // the parser reports the missing value
 			}
 			flags = append(flags, arg, args[i+1])
 			i++
@@ -55,15 +56,15 @@ func reorder(commands []*cli.Command, args []string) []string {
 	return slices.Concat(args[:at+1], flags, []string{"--"}, rest)
 }
 
-// runsOthers are the commands whose arguments are a command of their own.
-func runsOthers() []string { return []string{"exec", "lock", "watch"} }
+// wrapperCommands returns the commands whose arguments are another command line.
+func wrapperCommands() []string { return []string{"exec", "lock", "watch"} }
 
 func isHelp(arg string) bool {
 	return slices.Contains([]string{"-h", "--h", "-help", "--help"}, arg)
 }
 
-// find returns the command without subcommands that args name, and where its name stands.
-func find(commands []*cli.Command, args []string) (*cli.Command, int) {
+// findCommand returns the leaf command that args name, and the index of its name.
+func findCommand(commands []*cli.Command, args []string) (*cli.Command, int) {
 	for i := 1; i < len(args); i++ {
 		at := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(args[i]) })
 		if at < 0 {
@@ -77,8 +78,8 @@ func find(commands []*cli.Command, args []string) (*cli.Command, int) {
 	return nil, 0
 }
 
-// TakesNext reports whether a flag's value is the argument that follows it.
-func TakesNext(c *cli.Command, arg string) bool {
+// TakesValue reports whether the flag arg takes the next argument as its value.
+func TakesValue(c *cli.Command, arg string) bool {
 	name := strings.TrimPrefix(arg[1:], "-")
 	for _, f := range c.Flags {
 		if slices.Contains(f.Names(), name) {
@@ -87,4 +88,102 @@ func TakesNext(c *cli.Command, arg string) bool {
 		}
 	}
 	return false
+}
+
+// consulAlternatives maps each Consul command that muster lacks to advice on what to use instead.
+var consulAlternatives = map[string]string{
+	"config":           "muster has no config entries. Settings are in the agent's configuration files; check them with \"muster validate\"",
+	"connect":          "muster has no service mesh. Programs find each other by DNS; \"muster why NAME\" shows the answer and the reasons",
+	"intention":        "muster has no service mesh, so it has no intentions. Firewalls limit who may connect; ACL policies limit who may look up a service (\"muster acl policy\")",
+	"license":          "muster needs no license",
+	"login":            "muster has no auth methods. Create a token with \"muster acl token create\"",
+	"logout":           "muster has no auth methods. Delete a token with \"muster acl token delete\"",
+	"namespace":        "muster has no namespaces. Put the team into the service's name, and limit access with ACL policies (\"muster acl policy\")",
+	"partition":        "muster has no partitions. Use one datacenter for each; \"muster join -wan\" connects them",
+	"peering":          "muster has no peerings. Connect datacenters with \"muster join -wan\"",
+	"resource":         "muster has no resource API. See \"muster catalog\", \"muster services\" and \"muster kv\"",
+	"troubleshoot":     "Use \"muster doctor\" for the agent and the cluster, and \"muster why NAME\" for one name",
+	"acl auth-method":  "muster has no auth methods. Create tokens with \"muster acl token create\"",
+	"acl binding-rule": "muster has no auth methods. Create tokens with \"muster acl token create\"",
+	"operator area":    "muster has no network areas. Connect datacenters with \"muster join -wan\"",
+	"services export":  "muster has no peerings. Connected datacenters see each other's services: \"muster join -wan\"",
+}
+
+// unknownCommand returns the usage error for an unknown command.
+func unknownCommand(c *cli.Context, name string, commands []*cli.Command) error {
+	_, group, _ := strings.Cut(c.Command.HelpName, " ")
+	if text := consulAlternatives[strings.TrimSpace(group+" "+name)]; text != "" {
+		return Usagef(c, "there is no command %q. %s", name, text)
+	}
+	var names []string
+	for _, known := range commands {
+		if !known.Hidden {
+			names = append(names, known.Names()...)
+		}
+	}
+	return Usagef(c, "there is no command %q%s", name, didYouMean("", name, names))
+}
+
+// unknownFlag returns the message for an unknown flag.
+func unknownFlag(c *cli.Context, name string) string {
+	commands := c.Command.Subcommands
+	if c.Command.Name == c.App.Name {
+		commands = c.App.Commands
+	}
+	if example := commandWith(commands, name); example != "" {
+		return fmt.Sprintf("-%s goes after the command, for example: %s %s -%s", name, c.Command.HelpName, example, name)
+	}
+	return "there is no flag -" + name + didYouMean("-", name, flagNames(c.Command))
+}
+
+// commandWith returns the path of a command that has the flag, or "" if none does.
+func commandWith(commands []*cli.Command, name string) string {
+	common := []string{"list", "get", "members"} // prefer these as examples
+	commands = slices.SortedStableFunc(slices.Values(commands), func(a, b *cli.Command) int {
+		return slices.Index(common, b.Name) - slices.Index(common, a.Name)
+	})
+	for _, c := range commands {
+		if name == "h" || name == "help" || c.Hidden {
+			continue
+		}
+		if len(c.Subcommands) > 0 {
+			if below := commandWith(c.Subcommands, name); below != "" {
+				return c.Name + " " + below
+			}
+		} else if slices.Contains(flagNames(c), name) {
+			return c.Name
+		}
+	}
+	return ""
+}
+
+func flagNames(c *cli.Command) []string {
+	var names []string
+	for _, f := range c.Flags {
+		names = append(names, f.Names()...)
+	}
+	return names
+}
+
+// didYouMean suggests the known word that is closest to a mistyped one. It returns "" if none is close.
+func didYouMean(prefix, typed string, known []string) string {
+	near := decode.Suggest(typed, known)
+	if near == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (did you mean %q?)", prefix+near)
+}
+
+// CheckArgs returns a usage error if a command has too few or too many arguments. what names them in order.
+func CheckArgs(c *cli.Context, minArgs, maxArgs int, what ...string) error {
+	n := c.NArg()
+	switch {
+	case n < minArgs:
+		return Usagef(c, "%s is missing", what[n])
+	case n > maxArgs && maxArgs == 0:
+		return Usagef(c, "unexpected argument %q", c.Args().First())
+	case n > maxArgs:
+		return Usagef(c, "unexpected argument %q after %s", c.Args().Get(maxArgs), what[maxArgs-1])
+	}
+	return nil
 }
