@@ -13,10 +13,10 @@ import (
 	"muster/catalog"
 )
 
-// MemberStatus is what an agent is to its peers; the numbers are what Consul's clients know.
+// MemberStatus is an agent's status in gossip. The numbers are Consul's.
 type MemberStatus int
 
-// String is the status's name in Consul's commands, "unknown" for what is none.
+// String returns the name that Consul's commands print, or "unknown" for an invalid status.
 func (m MemberStatus) String() string {
 	names := [...]string{"none", "alive", "leaving", "left", "failed"}
 	if m < 0 || int(m) >= len(names) {
@@ -25,7 +25,7 @@ func (m MemberStatus) String() string {
 	return names[m]
 }
 
-// The statuses of a member.
+// The member statuses.
 const (
 	MemberNone MemberStatus = iota
 	MemberAlive
@@ -34,12 +34,12 @@ const (
 	MemberFailed
 )
 
-// AgentMember is one agent of the cluster. The protocol numbers are Serf's, which
-// clients decode and nobody here speaks; they say "compatible".
+// AgentMember is one agent of the cluster. The protocol numbers are Serf's. muster does not use them, and reports
+// values that clients accept as compatible.
 type AgentMember struct {
 	Name        string
 	Addr        string // without port
-	Port        uint16 // of gossip
+	Port        uint16 // gossip port
 	Tags        map[string]string
 	Status      int // see MemberStatus
 	ProtocolMin uint8
@@ -50,73 +50,73 @@ type AgentMember struct {
 	DelegateCur uint8
 }
 
-// Version returns the version of the member itself.
+// Version returns the member's muster version.
 func (m AgentMember) Version() string {
 	build, _, _ := strings.Cut(m.Tags["build"], ":") // a revision may follow
 	return cmp.Or(m.Tags[TagVersion], build)
 }
 
-// Tags of members that Consul's agents do not have.
+// Member tags that Consul's agents do not have.
 const (
-	// TagVersion is the version of the member itself. Its tag "build" begins with the version of Consul that clients are told.
+	// TagVersion is the member's muster version. The tag "build" starts with the Consul version that clients see.
 	TagVersion = "muster"
-	// TagEncryption is how far a member encrypts gossip: off, accepted, sent or required. Older releases do not tell.
+	// TagEncryption is the member's gossip encryption mode: off, accepted, sent or required. Older releases do not set
+	// it.
 	TagEncryption = "encryption"
-	// TagACL is the ACL mode in a member's configuration, such as off or deny. Older releases do not tell.
+	// TagACL is the ACL mode in the member's configuration, such as off or deny. Older releases do not set it.
 	TagACL = "acl"
-	// TagMismatch is why a failed member that runs and the agent that was asked do not understand each other.
+	// TagMismatch is set on a failed member that is still running. It says why that member and the queried agent cannot
+	// gossip.
 	TagMismatch = "gossip_error"
 )
 
-// AgentSelf is what an agent tells of itself. Every value is an object, because
-// Consul's Go client decodes it into a map of maps.
+// AgentSelf describes an agent. Every value is an object, because Consul's Go client decodes it into a map of maps.
 type AgentSelf struct {
 	Config      AgentConfig
-	DebugConfig map[string]any      // the settings that clients look at, by Consul's names; see [Self]
-	Coord       *catalog.Coordinate `json:",omitempty"` // of the agent at present; null where coordinates are off
+	DebugConfig map[string]any      // the settings that clients read, under Consul's names
+	Coord       *catalog.Coordinate `json:",omitempty"` // the agent's current coordinate; omitted if coordinates are disabled
 	Member      AgentMember
 	Meta        map[string]string // of the node
 	Stats       map[string]map[string]string
-	Datacenters map[string]OtherDatacenter `json:",omitempty"` // the others, by name
+	Datacenters map[string]OtherDatacenter `json:",omitempty"` // the other datacenters, by name
 }
 
-// OtherDatacenter is what an agent sees of another datacenter.
+// OtherDatacenter is an agent's view of another datacenter.
 type OtherDatacenter struct {
-	Servers   int        // that gossip knows and that have not left; 0 on client agents, which do not know them
-	Alive     int        // of these
-	CopyIndex uint64     // of the copy that this agent holds of its catalog; 0: there is none
-	CopyAge   string     // since the copy was last known to be current, such as "1m5s"; empty: there is none
-	LostSince *time.Time `json:",omitempty"` // it is out of reach, and answers are stale; null: it is in reach
+	Servers   int        // known from gossip and not left; 0 on client agents, which do not know them
+	Alive     int        // how many of Servers are alive
+	CopyIndex uint64     // index of this agent's replica of that catalog; 0: there is none
+	CopyAge   string     // since the replica was last known to be current, such as "1m5s"; empty: there is none
+	LostSince *time.Time `json:",omitempty"` // set while it is unreachable and answers are stale
 }
 
-// AgentConfig is the part of an agent's configuration that clients look at.
+// AgentConfig is the part of an agent's configuration that clients read.
 type AgentConfig struct {
 	Datacenter        string
-	PrimaryDatacenter string // the same: there is one
+	PrimaryDatacenter string // always equal to Datacenter
 	NodeName          string
 	NodeID            string
 	Revision          string
 	Server            bool
-	Version           string // of the Consul whose API this is, see [Config.ConsulVersion]
-	MusterVersion     string // the agent's own; older releases do not tell it apart
+	Version           string // the Consul version that the agent reports for compatibility
+	MusterVersion     string // the agent's own version; older releases have it in Version
 	BuildDate         string // RFC 3339
 }
 
-// Own returns the version of the agent itself.
+// Own returns the agent's muster version.
 func (c AgentConfig) Own() string { return cmp.Or(c.MusterVersion, c.Version) }
 
-// AgentVersion is the build of an agent.
+// AgentVersion describes an agent's build.
 type AgentVersion struct {
 	SHA          string
 	BuildDate    string // RFC 3339
-	HumanVersion string // as AgentConfig.Version
+	HumanVersion string // see AgentConfig.Version
 	FIPS         string // always empty
 
 	MusterVersion string
 }
 
-// AgentHost is the machine an agent runs on. What could not be learnt is null,
-// and Errors says why.
+// AgentHost describes the machine that an agent runs on. Unavailable parts are null, and Errors says why.
 type AgentHost struct {
 	Memory         *mem.VirtualMemoryStat
 	CPU            []cpu.InfoStat
@@ -126,11 +126,11 @@ type AgentHost struct {
 	Errors         []string
 }
 
-// AgentService is an instance as it was registered with this agent.
+// AgentService is an instance as registered with an agent.
 type AgentService struct {
-	Kind              string `json:",omitempty"` // of the mesh, like SocketPath, Proxy and Connect; see meshBody
+	Kind              string `json:",omitempty"` // a mesh field without effect, like SocketPath, Proxy and Connect
 	ID                string
-	Service           string // its name
+	Service           string // name
 	Tags              []string
 	Meta              map[string]string
 	Port              int
@@ -139,58 +139,58 @@ type AgentService struct {
 	Address           string
 	TaggedAddresses   map[string]ServiceAddress
 	Weights           Weights
-	Source            string `json:",omitempty"` // "file", "http", or what it was copied from
+	Source            string `json:",omitempty"` // "file", "http", or the system it was copied from
 	EnableTagOverride bool
 	DNS               *ServiceDNS       `json:",omitempty"`
 	Locality          *catalog.Locality `json:",omitempty"`
 	Guard             *ServiceGuard     `json:",omitempty"`
 	Proxy             *Proxy            `json:",omitempty"`
 	Connect           *Connect          `json:",omitempty"`
-	// ContentHash changes with any of the above. Only a single service has it.
+	// ContentHash changes with any of the fields above. It is set only when a single service is read.
 	ContentHash string `json:",omitempty"`
 	Datacenter  string
 }
 
-// AgentHealth is an instance of this agent with all its health depends on.
+// AgentHealth is an instance of an agent with all checks that its health depends on.
 type AgentHealth struct {
 	AggregatedStatus string // passing, warning, critical or maintenance
 	Service          *AgentService
-	Checks           []*HealthCheck // of the node, then of the instance
+	Checks           []*HealthCheck // the node's first, then the instance's
 }
 
-// AgentSource is something that this agent takes services from. muster's own; Consul has nothing like it.
+// AgentSource is a source of an agent's services. Consul has no equivalent.
 type AgentSource struct {
-	Name     string    // "file", "http", or what its services have as external-source in their meta
+	Name     string    // "file", "http", or the external-source value in its services' meta
 	Kind     string    // "file", "http", "containers", "consul"
-	Current  bool      // the catalog follows it; otherwise it has what was last known
-	Since    time.Time // since when that has been so
-	Error    string    // the last failure, also once it is over
+	Current  bool      // the catalog is in sync with it; otherwise the last known services remain
+	Since    time.Time // when Current last changed
+	Error    string    // the last error, even if it is resolved
 	Services int       // instances that came from it
 }
 
-// CheckStanding is a check of this agent as the agent itself knows it, which is more
-// and newer than what the catalog does. muster's own; Consul has nothing like it.
+// CheckStanding is the state of a check at its own agent, which is newer and more detailed than the catalog's. Consul
+// has no equivalent.
 type CheckStanding struct {
 	CheckID     string
 	Name        string
 	Type        string
-	ServiceID   string // empty: a check of the node
+	ServiceID   string // empty for a node check
 	ServiceName string
 	Status      string
-	Since       time.Time // of the status
-	OrBefore    bool      // Since is when this agent began to know
-	Age         string    // of the status, a Go duration
+	Since       time.Time // when Status last changed
+	OrBefore    bool      // the status may be older: Since is when this agent first saw it
+	Age         string    // time since Since, as a Go duration
 	Output      string
 	Notes       string
-	Interval    string // a Go duration; empty: has none
-	// Next is when it is looked at next or, of a ttl check, expires; null: not known. NextIn is
-	// the time until then, a Go duration, "0s" while it is being looked at.
+	Interval    string // a Go duration; empty: none
+	// Next is when the check runs next or, for a TTL check, expires. It is null if unknown. NextIn is the time until
+	// then as a Go duration, and "0s" while the check runs.
 	Next   *time.Time
 	NextIn string
-	// LastHour is how often the status changed in the last hour, as far as is remembered.
+	// LastHour counts the status changes in the last hour, as far as the history reaches.
 	LastHour int
-	// Listener says whether the listening socket of the target is watched: "watched", "closed", "hidden",
-	// "remote", "unavailable" or "off". Empty: not known yet, or the check has no such socket.
+	// Listener says whether the target's listening socket is watched: "watched", "closed", "hidden", "remote",
+	// "unavailable" or "off". It is empty if that is not known yet, or if the check has no such socket.
 	Listener string
 }
 
@@ -199,19 +199,18 @@ type CheckTransition struct {
 	At     time.Time
 	From   string
 	To     string
-	Reason string // first line of the output that came with it
+	Reason string // first line of the check's output
 }
 
-// Drained is what follows from a drain.
+// Drained is the result of a drain.
 type Drained struct {
-	// Wait is how long answers that still name what was drained may be held by those who got them, as a Go duration.
+	// Wait is how long clients may still cache answers from before the drain, as a Go duration.
 	Wait string
 }
 
-// AgentMetrics is what an agent's series did in an interval, in the shape that readers
-// of Consul's telemetry know.
+// AgentMetrics holds an agent's metrics for one interval, in the format of Consul's telemetry.
 type AgentMetrics struct {
-	Timestamp string // when the interval began
+	Timestamp string // start of the interval
 	Gauges    []AgentGauge
 	Points    []struct{} // always empty
 	Counters  []AgentSamples
@@ -225,12 +224,12 @@ type AgentGauge struct {
 	Labels map[string]string
 }
 
-// AgentSamples sums up what was counted or observed. Of a counter each step is an
-// observation of 1; of a histogram Min, Max and Stddev are as near as its buckets tell.
+// AgentSamples summarizes a counter or histogram. Each increment of a counter is an observation of 1. For a histogram,
+// Min, Max and Stddev are estimated from its buckets.
 type AgentSamples struct {
 	Name   string
 	Count  uint64
-	Rate   float64 // Sum by second
+	Rate   float64 // Sum per second
 	Sum    float64
 	Min    float64
 	Max    float64

@@ -7,10 +7,10 @@ import (
 	"muster/catalog"
 )
 
-// Node is a node as catalog and health endpoints show it.
+// Node is a node as the catalog and health endpoints return it.
 type Node struct {
 	ID              string
-	Node            string // its name
+	Node            string // name
 	Address         string
 	Datacenter      string
 	TaggedAddresses map[string]string
@@ -20,24 +20,23 @@ type Node struct {
 	ModifyIndex     uint64
 }
 
-// Weights of an instance, as SRV answers carry them.
+// Weights are an instance's weights in SRV answers.
 type Weights struct{ Passing, Warning int }
 
-// ServiceAddress is an address with a port of its own.
+// ServiceAddress is an address with its own port.
 type ServiceAddress struct {
 	Address string
 	Port    int
 }
 
-// ServiceDNS is what the owner of an instance asks of DNS; none when nothing was asked.
+// ServiceDNS holds an instance's DNS settings. It is omitted if there are none.
 type ServiceDNS struct {
 	Priority int      // of the SRV record
-	TTL      string   `json:",omitempty"` // such as "30s"; empty: as the agent is configured
+	TTL      string   `json:",omitempty"` // such as "30s"; empty: the agent's configuration applies
 	ALPN     []string `json:",omitempty"` // protocols, such as "h2"
 }
 
-// ServiceGuard is what the owner of an instance wants when checks fail in numbers;
-// none when nothing was asked.
+// ServiceGuard holds an instance's settings for mass check failures. It is omitted if there are none.
 type ServiceGuard struct {
 	WhenAllCritical string `json:",omitempty"` // "none", "last_passing" or "all"
 	BrakePercent    int    `json:",omitempty"`
@@ -53,7 +52,7 @@ type CatalogService struct {
 	Datacenter               string
 	TaggedAddresses          map[string]string
 	NodeMeta                 map[string]string
-	ServiceKind              string // of the mesh, like ServiceSocketPath, ServiceProxy and ServiceConnect; see meshBody
+	ServiceKind              string // a mesh field without effect, like ServiceSocketPath, ServiceProxy and ServiceConnect
 	ServiceID                string
 	ServiceName              string
 	ServiceTags              []string
@@ -76,9 +75,9 @@ type CatalogService struct {
 
 // NodeService is an instance without its node.
 type NodeService struct {
-	Kind              string `json:",omitempty"` // of the mesh, like SocketPath, Proxy and Connect; see meshBody
+	Kind              string `json:",omitempty"` // a mesh field without effect, like SocketPath, Proxy and Connect
 	ID                string
-	Service           string // its name
+	Service           string // name
 	Tags              []string
 	Address           string
 	TaggedAddresses   map[string]ServiceAddress
@@ -98,7 +97,7 @@ type NodeService struct {
 	ModifyIndex       uint64
 }
 
-// HealthCheck is a check as catalog and health endpoints show it.
+// HealthCheck is a check as the catalog and health endpoints return it.
 type HealthCheck struct {
 	Node        string
 	CheckID     string
@@ -118,15 +117,15 @@ type HealthCheck struct {
 	ModifyIndex uint64
 }
 
-// ServiceEntry is an instance with its node and all checks its health depends on.
+// ServiceEntry is an instance with its node and all checks that its health depends on.
 type ServiceEntry struct {
 	Node    *Node
 	Service *NodeService
 	Checks  []*HealthCheck
 }
 
-// CheckDefinition is how a check of the catalog is probed by agents that do not own it, in
-// Consul's form with muster's own keys behind. All empty: nobody probes it.
+// CheckDefinition tells other agents how to probe a check in the catalog. Consul's keys come first, then muster's own.
+// If all are empty, no agent probes the check.
 type CheckDefinition struct {
 	HTTP                           string              `json:",omitempty"`
 	Header                         map[string][]string `json:",omitempty"`
@@ -139,7 +138,7 @@ type CheckDefinition struct {
 	UDP                            string              `json:",omitempty"`
 	GRPC                           string              `json:",omitempty"`
 	GRPCUseTLS                     bool                `json:",omitempty"`
-	Interval                       string              `json:",omitempty"` // a Go duration, like the next two
+	Interval                       string              `json:",omitempty"` // a Go duration, like the next two fields
 	Timeout                        string              `json:",omitempty"`
 	DeregisterCriticalServiceAfter string              `json:",omitempty"`
 	DNS                            string              `json:",omitempty"`
@@ -149,7 +148,7 @@ type CheckDefinition struct {
 	NotProbed                      string              `json:",omitempty"` // why no agent probes it
 }
 
-// NodeServices is a node with its instances by id.
+// NodeServices is a node with its instances by ID.
 type NodeServices struct {
 	Node     *Node
 	Services map[string]*NodeService
@@ -161,82 +160,82 @@ type NodeServiceList struct {
 	Services []*NodeService
 }
 
-// NodeInfo is a node with all that is on it.
+// NodeInfo is a node with its instances and checks.
 type NodeInfo struct {
 	ID              string
-	Node            string // its name
+	Node            string // name
 	Address         string
 	Datacenter      string
 	TaggedAddresses map[string]string
 	Meta            map[string]string
 	Locality        *catalog.Locality `json:",omitempty"`
 	Services        []*NodeService
-	Checks          []*HealthCheck // of the node and of all its instances
-	CreateIndex     uint64         // of the node alone
+	Checks          []*HealthCheck // of the node and all its instances
+	CreateIndex     uint64         // of the node row only
 	ModifyIndex     uint64
 }
 
-// CheckObserver is what one agent sees of a check that others than its owner observe.
+// CheckObserver is one observing agent's result for a check.
 type CheckObserver struct {
 	Node     string
-	Status   string // empty: it abstains, and Output says why
+	Status   string // empty: the observer abstains, and Output says why
 	Output   string
-	Dissents bool // it does not see what decided
+	Dissents bool // its result differs from the check's status
 }
 
-// ObservedCheck is such a check with its observers. muster's own; Consul has nothing like it.
+// ObservedCheck is a check with its observers. Consul has no equivalent.
 type ObservedCheck struct {
 	Node      string
 	CheckID   string
 	Name      string
-	ServiceID string // empty: a check of the node
-	Status    string // as its observers decided
-	Asked     int    // how many there should be
+	ServiceID string // empty for a node check
+	Status    string // as decided by its observers
+	Asked     int    // the number of observers that the check asks for
 	Observers []CheckObserver
 }
 
-// Proxy is what an instance says of itself as a proxy. Clients decode it without asking.
+// Proxy holds an instance's mesh proxy settings. It is always present, because clients decode it unconditionally.
 type Proxy struct {
 	Mode        string
 	MeshGateway struct{}
 	Expose      struct{}
-	said        json.RawMessage
+	raw         json.RawMessage
 }
 
-// MarshalJSON gives back what the owner said.
+// MarshalJSON returns the settings as they were registered.
 func (p Proxy) MarshalJSON() ([]byte, error) {
-	if p.said != nil {
-		return p.said, nil
+	if p.raw != nil {
+		return p.raw, nil
 	}
 	type plain Proxy
 	return json.Marshal(plain(p))
 }
 
 // NewProxy returns a Proxy that encodes as raw. A nil raw gives the zero value.
-func NewProxy(raw json.RawMessage) Proxy { return Proxy{said: raw} }
+func NewProxy(raw json.RawMessage) Proxy { return Proxy{raw: raw} }
 
-// Connect is the same of its part in the mesh.
-type Connect struct{ said json.RawMessage }
+// Connect holds an instance's mesh settings.
+type Connect struct{ raw json.RawMessage }
 
-// MarshalJSON gives back what the owner said.
+// MarshalJSON returns the settings as they were registered.
 func (c Connect) MarshalJSON() ([]byte, error) {
-	if c.said != nil {
-		return c.said, nil
+	if c.raw != nil {
+		return c.raw, nil
 	}
 	return []byte("{}"), nil
 }
 
 // NewConnect returns a Connect that encodes as raw. A nil raw gives the zero value.
-func NewConnect(raw json.RawMessage) Connect { return Connect{said: raw} }
+func NewConnect(raw json.RawMessage) Connect { return Connect{raw: raw} }
 
-// CARoots are the certificates that a mesh trusts.
+// CARoots are the root certificates of a mesh.
 type CARoots struct {
 	ActiveRootID string
 	TrustDomain  string
 	Roots        []CARoot
 }
 
-// CARoot is one of them.
+// CARoot is one root certificate.
 type CARoot struct {
 	ID, Name string
 	RootCert string // PEM
@@ -245,14 +244,14 @@ type CARoot struct {
 	CreateIndex, ModifyIndex uint64
 }
 
-// CoordinateEntry is where a node, or with the WAN's coordinates a server, is.
+// CoordinateEntry is the network coordinate of a node, or the WAN coordinate of a server.
 type CoordinateEntry struct {
 	Node    string
 	Segment string // always empty
 	Coord   *catalog.Coordinate
 }
 
-// RTT estimates a round trip between two places of one kind. It fails if one of them is none.
+// RTT estimates the round-trip time between two entries of the same pool. It fails if either lacks a valid coordinate.
 func (e CoordinateEntry) RTT(o CoordinateEntry) (time.Duration, error) {
 	for _, end := range []CoordinateEntry{e, o} {
 		if end.Coord == nil {
@@ -265,46 +264,46 @@ func (e CoordinateEntry) RTT(o CoordinateEntry) (time.Duration, error) {
 	return e.Coord.RTT(o.Coord), nil
 }
 
-// CoordinateDatacenter is where the servers of a datacenter are, among all datacenters.
+// CoordinateDatacenter holds the WAN coordinates of one datacenter's servers.
 type CoordinateDatacenter struct {
 	Datacenter  string
 	AreaID      string // always "wan"
 	Coordinates []CoordinateEntry
 }
 
-// Event is an event as Consul's clients see it.
+// Event is a user event.
 type Event struct {
 	ID            string
 	Name          string
-	Payload       []byte // in base64; null when there is none
+	Payload       []byte // base64; null if there is none
 	NodeFilter    string
 	ServiceFilter string
 	TagFilter     string
 	Version       int    // always 1
-	LTime         uint64 // raft index at which it was fired; 0 in the answer to who fires it
+	LTime         uint64 // raft index at which it was fired; 0 in the response to event/fire
 }
 
-// EventHeartbeat is how often a stream without changes says that it is alive.
+// EventHeartbeat is the interval of keep-alive messages on an idle change stream.
 const EventHeartbeat = 15 * time.Second
 
-// CatalogChange is one message of the stream: the rows that have changed, as they are now.
-// Of a row that is gone its place is told; a node takes all that was on it with it, a service its checks.
+// CatalogChange is one message of the change stream. It holds the current values of the changed rows, and the keys of
+// deleted rows. Deleting a node implies deleting everything on it, and deleting a service implies its checks.
 type CatalogChange struct {
-	Index    uint64 // of the catalog that the rows are of; also the id of the message
-	Lineage  string `json:",omitempty"` // names the history that the index is of; empty: it has no name yet
+	Index    uint64 // the catalog's index, which is also the message's ID
+	Lineage  string `json:",omitempty"` // ID of the history that Index belongs to; empty if it has none yet
 	Nodes    []*Node
 	Services []StreamedService
 	Checks   []*HealthCheck
 	Gone     []GoneRow
 }
 
-// StreamedService is an instance and where it is.
+// StreamedService is an instance with its node's name.
 type StreamedService struct {
 	Node string
 	*NodeService
 }
 
-// GoneRow is a node, or on it a service or a check.
+// GoneRow identifies a deleted node, service or check.
 type GoneRow struct {
 	Node      string
 	ServiceID string `json:",omitempty"`

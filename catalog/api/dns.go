@@ -2,23 +2,22 @@ package api
 
 import "time"
 
-// Explanation is what a DNS server answers to a question, and why.
+// Explanation is a DNS server's answer to a question, with the reasons for it.
 type Explanation struct {
 	Name  string // fully qualified
 	Type  string
 	TCP   bool   // asked over TCP
 	Rcode string // such as "NOERROR", "NXDOMAIN"
-	// Answer, Authority and Additional are records in zone-file text, in an order drawn
-	// anew for every answer.
+	// Answer, Authority and Additional are records in zone file format. Their order is random for each answer.
 	Answer     []string
 	Authority  []string
 	Additional []string
 	Reason     string // why there is no answer; empty when there is one
-	ErrorCode  int    // extended error (RFC 8914) that goes with the reason; 0 is "other"
-	Stale      bool   // from a view that has not been confirmed for a while
+	ErrorCode  int    // extended DNS error (RFC 8914) for Reason; 0 is "other"
+	Stale      bool   // the agent's catalog has not been confirmed recently
 
-	Names     []ExplainedName // as looked up: the name asked for, then those that aliases led to
-	Recursors []string        // asked for the rest, which this explanation does not do
+	Names     []ExplainedName // in lookup order: the question's name, then alias targets
+	Recursors []string        // would resolve the rest; the explanation does not query them
 	Message   ExplainedMessage
 	Agent     ExplainedAgent
 }
@@ -27,62 +26,64 @@ type Explanation struct {
 type ExplainedName struct {
 	Name       string
 	Zone       string
-	ReadAs     string // for people: `service "web" with tag "v1"`
-	Form       string // the parts of it; what does not apply is empty
+	ReadAs     string // human-readable, such as `service "web" with tag "v1"`
+	Form       string // this and the next fields are the parsed name; unused ones are empty
 	Service    string
 	Tag        string
 	Node       string
-	Query      string // name or id of a prepared query
+	Query      string // name or ID of a prepared query
 	Address    string
 	Datacenter string
 	TTL        []ExplainedTTL
-	Kept       int // records that a limit lets into one answer; 0: there was no limit to apply
-	Of         int // records there were to choose from; 0 likewise
-	// Near is the node that records are ordered by the distance from; without it order is by chance.
+	Kept       int // records that the answer limit allows; 0 if no limit applied
+	Of         int // records before the limit; 0 if no limit applied
+	// Near is the node by whose distance the records are sorted. Without it the order is random.
 	Near string `json:",omitempty"`
-	// Withheld says what the token that DNS uses lacks to answer more instances.
+	// Withheld names the permission that the DNS token lacks to see more instances.
 	Withheld string `json:",omitempty"`
-	// Refused says which registrations of the service at this agent ACLs refuse, and why. The catalog may be outdated for them.
+	// Refused lists this agent's registrations of the service that ACLs deny, with reasons. The catalog may be outdated
+	// for them.
 	Refused []string `json:",omitempty"`
-	// LocalKept of LocalOf instances are in LocalWithin, a zone or region of this agent, which has enough.
+	// LocalKept of LocalOf instances are in LocalWithin, which is this agent's zone or region and has enough instances.
 	LocalKept   int    `json:",omitempty"`
 	LocalOf     int    `json:",omitempty"`
 	LocalWithin string `json:",omitempty"`
-	Brake       *Brake `json:",omitempty"` // of the service; null: there is none
-	// Written are the records of dynamic updates at the name. HiddenBy is what has the name in the catalog, so that they are not answered.
+	Brake       *Brake `json:",omitempty"` // the service's brake, if any
+	// Written are the dynamic records at the name. HiddenBy is the catalog entry with the same name, which takes
+	// precedence over them.
 	Written    []DNSRecord `json:",omitempty"`
 	HiddenBy   string      `json:",omitempty"`
 	Considered []ExplainedInstance
 }
 
-// ExplainedTTL is how long records, or their lack, may be kept, and what says so.
+// ExplainedTTL is the TTL of records or of a negative answer, and its origin.
 type ExplainedTTL struct {
 	Seconds uint32
-	From    string // a configuration key, or words
+	From    string // a configuration key, or a description
 }
 
-// ExplainedInstance is an instance that was considered or, without ID, a node.
+// ExplainedInstance is a candidate instance, or a candidate node if ID is empty.
 type ExplainedInstance struct {
 	Node      string
 	ID        string
 	Service   string
-	Source    string `json:",omitempty"` // "file", "http", that of another "agent", or what it was copied from, such as "docker"
+	Source    string `json:",omitempty"` // "file", "http", "agent" for another agent, or the system it was copied from, such as "docker"
 	Tags      []string
 	Addresses []string // IPv4, IPv6, or else a host name
-	URLs      []string `json:",omitempty"` // addresses and tagged addresses that are URLs, which DNS leaves out
+	URLs      []string `json:",omitempty"` // addresses and tagged addresses that are URLs, which DNS omits
 	Port      int
-	Weight    *int   // in effect; null where weights play no part
-	RTT       string `json:",omitempty"` // a Go duration, estimated, from Near; empty where it plays no part or is not known
-	Region    string `json:",omitempty"` // where it runs, if somebody has said
+	Weight    *int   // effective weight; null if weights do not apply
+	RTT       string `json:",omitempty"` // estimated from Near, as a Go duration; empty if unused or unknown
+	Region    string `json:",omitempty"` // where it runs, if registered
 	Zone      string `json:",omitempty"`
 	Status    string
-	In        bool   // the answer holds a record of it
+	In        bool   // the answer contains a record for it
 	Verdict   string // such as "answered", "critical", "lacks-tag"
-	Why       string // the verdict for people
-	// Guard is what a guard does for it: "brake", "last-passing" or "all-critical" keep it in
-	// answers although it is critical, "slow-start" has its weight grow. Empty: nothing.
+	Why       string // human-readable form of Verdict
+	// Guard is the guard that affects the instance, if any. "brake", "last-passing" and "all-critical" keep it in
+	// answers although it is critical. "slow-start" raises its weight gradually.
 	Guard    string
-	GuardWhy string // the same for people
+	GuardWhy string // human-readable form of the field above
 	Checks   []ExplainedCheck
 }
 
@@ -92,100 +93,104 @@ type ExplainedCheck struct {
 	Name        string
 	Type        string
 	Status      string
-	OfNode      bool // it watches the node, not the instance alone
-	Against     bool // it is what keeps the instance out, or its weight down
+	OfNode      bool // it is a node check
+	Against     bool // it excludes the instance or lowers its weight
 	Output      string
-	Notes       string     // the reason, of a maintenance check
-	ModifyIndex uint64     // raft index of the last change of the check, its output included
-	Since       *time.Time // of the status; null where only another agent could know
-	OrBefore    bool       // Since is when this agent began to know
-	// Transitions are the last changes of the status, oldest first; null where only another agent could know.
+	Notes       string     // for a maintenance check, the reason
+	ModifyIndex uint64     // raft index of the check's last change, including changes of its output
+	Since       *time.Time // when Status last changed; null if only another agent knows
+	OrBefore    bool       // the status may be older: Since is when this agent first saw it
+	// Transitions are the last status changes, oldest first. They are null if only another agent knows.
 	Transitions []CheckTransition
-	Listener    string          `json:",omitempty"` // as in [CheckStanding], of a check of this agent
-	ListenerWhy string          `json:",omitempty"` // the same for people
-	Observers   []CheckObserver `json:",omitempty"` // of a check that agents other than its owner observe
+	Listener    string          `json:",omitempty"` // see [CheckStanding]; only for checks of this agent
+	ListenerWhy string          `json:",omitempty"` // human-readable form of the field above
+	Observers   []CheckObserver `json:",omitempty"` // only for checks that other agents observe
 }
 
-// ExplainedMessage is how the answer fits its message, for a client that takes the largest we send.
+// ExplainedMessage says how the answer fits into a message of the largest size that the server sends.
 type ExplainedMessage struct {
-	Limit     int // octets it may have
-	Size      int // octets it has
-	Sent      int // answer records in it
+	Limit     int // maximum size in bytes
+	Size      int // actual size in bytes
+	Sent      int // number of answer records
 	Truncated bool
 }
 
-// ExplainedAgent is who answered, and from what.
+// ExplainedAgent describes the agent that answered, and its data.
 type ExplainedAgent struct {
 	Node       string
 	Datacenter string
 	Version    string
-	// CopyOf is the other datacenter whose catalog the answer comes from; empty: it comes from that of Datacenter.
+	// CopyOf is the other datacenter whose catalog the answer comes from. It is empty for the agent's own.
 	CopyOf string `json:",omitempty"`
 	Ready  bool   // the catalog is loaded
-	Index  uint64 // of the catalog that the answer comes from, as this agent knows it
-	Age    string // a Go duration: since that was last known to be current; "0s" on a leader
+	Index  uint64 // index of that catalog at this agent
+	Age    string // since it was last known to be current, as a Go duration; "0s" on a leader
 }
 
-// DNSKey is a key for dynamic updates of the DNS zones and for copies of them.
+// DNSKey is a TSIG key for dynamic updates and zone transfers.
 type DNSKey struct {
 	Name      string
 	Algorithm string
-	// Secret is in the answer to the request that made the key, and nowhere else.
+	// Secret is returned only by the request that sets it.
 	Secret []byte `json:",omitempty"`
-	// Transfer allows to copy the zones.
+	// Transfer allows zone transfers.
 	Transfer bool
-	// Names are those that the key may write, relative to the domain. A * stands for one label or several, a network for its reverse names.
+	// Names are the names that the key may write, relative to the domain. A * matches one or more labels. A network
+	// stands for its reverse names.
 	Names []string
-	// Lifetime is how long a record stays that the key does not write again, a Go duration; empty: until it is deleted.
+	// Lifetime is how long a record remains unless it is written again, as a Go duration. Empty means until it is
+	// deleted.
 	Lifetime string
-	Records  int // that the key wrote
+	Records  int // number of records that the key has written
 
 	CreateIndex, ModifyIndex uint64
 }
 
 // DNSRecord is a record that a dynamic update added.
 type DNSRecord struct {
-	Name    string // relative to the domain, which is @; reverse names end with a dot
+	Name    string // relative to the domain, which itself is @; reverse names end with a dot
 	Type    string
 	TTL     uint32
-	Data    string // as zone files have it
-	Key     string // that wrote it last
+	Data    string // in zone file format
+	Key     string // the key that last wrote it
 	Written time.Time
-	Ends    *time.Time `json:",omitempty"` // when it is removed unless it is written again
+	Ends    *time.Time `json:",omitempty"` // when it expires unless it is written again
 
 	CreateIndex, ModifyIndex uint64
 }
 
-// DNSSEC is how the DNS zones are signed.
+// DNSSEC describes how the DNS zones are signed.
 type DNSSEC struct {
 	Signed bool
-	// HoldDown is how long resolvers look at a new key before they trust it by themselves (RFC 5011), a Go duration.
+	// HoldDown is how long resolvers must see a new key before they trust it automatically (RFC 5011), as a Go
+	// duration.
 	HoldDown string
 	Keys     []DNSSECKey
-	Zones    []DNSSECZone // none if they are not signed
-	// AwaitsConfirmation says that a rollover goes on only after an operator has said that all resolvers trust the new key.
+	Zones    []DNSSECZone // empty if the zones are unsigned
+	// AwaitsConfirmation means that a rollover is waiting for an operator to confirm that all resolvers trust the new
+	// key.
 	AwaitsConfirmation bool
-	// Restored says that the keys come from a snapshot that was restored. It may be older than the last rollover.
+	// Restored means that the keys come from a restored snapshot, which may be older than the last rollover.
 	Restored    bool
 	ModifyIndex uint64
 }
 
-// DNSSECKey is a key of the zones, without what is secret.
+// DNSSECKey is the public part of a zone key.
 type DNSSECKey struct {
-	KeyTag  uint16 // of its anchor
+	KeyTag  uint16 // key tag of its trust anchor
 	State   string // coming, active, leaving or revoked
 	Since   time.Time
 	Created time.Time
-	Next    *time.Time // when it comes to its next state; null: not by time
+	Next    *time.Time // time of its next state change; null if that is not timed
 }
 
-// DNSSECZone is a zone with what resolvers are told to trust for it.
+// DNSSECZone is a zone with its trust anchors.
 type DNSSECZone struct {
 	Name    string // fully qualified
 	Anchors []DNSSECAnchor
 }
 
-// DNSSECAnchor is the data of the DS and of the DNSKEY record of a key.
+// DNSSECAnchor holds the data of a key's DS and DNSKEY records.
 type DNSSECAnchor struct {
 	KeyTag     uint16
 	State      string

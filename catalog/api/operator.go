@@ -2,16 +2,16 @@ package api
 
 import "time"
 
-// RaftConfiguration is who takes part in raft.
+// RaftConfiguration lists the members of raft.
 type RaftConfiguration struct {
 	Servers []RaftPeer
-	Index   uint64 // in the log
+	Index   uint64 // log index of the configuration
 }
 
-// RaftPeer is one server of it.
+// RaftPeer is one server in the raft configuration.
 type RaftPeer struct {
-	ID              string // in raft: the node's UUID
-	Node            string // name of its node; "(unknown)" when no member has the id
+	ID              string // raft ID, which is the node's UUID
+	Node            string // node name; "(unknown)" if no member has the ID
 	Address         string // host:port
 	Leader          bool
 	ProtocolVersion string // of hashicorp/raft: "3"
@@ -19,12 +19,12 @@ type RaftPeer struct {
 	LastIndex       uint64 // of its log; 0: unknown
 }
 
-// RaftTransfer is the answer to a change of the leader.
+// RaftTransfer is the result of a leadership transfer.
 type RaftTransfer struct {
 	Success bool
 }
 
-// AutopilotConfig is how the leader looks after the servers; see [catalog.Autopilot].
+// AutopilotConfig holds the settings by which the leader manages the servers. See [catalog.Autopilot].
 type AutopilotConfig struct {
 	CleanupDeadServers      bool
 	LastContactThreshold    string // a duration
@@ -38,52 +38,52 @@ type AutopilotConfig struct {
 	ModifyIndex             uint64
 }
 
-// AutopilotHealth is the health of the servers as the leader sees it.
+// AutopilotHealth is the leader's view of the servers' health.
 type AutopilotHealth struct {
-	Healthy          bool // all of them
-	FailureTolerance int  // healthy voters that may be lost before the quorum is
+	Healthy          bool // all servers are healthy
+	FailureTolerance int  // healthy voters that can fail without losing the quorum
 	Servers          []AutopilotServerHealth
 }
 
-// AutopilotServerHealth is the health of one of them.
+// AutopilotServerHealth is the health of one server.
 type AutopilotServerHealth struct {
-	ID            string // in raft: the node's UUID
+	ID            string // raft ID, which is the node's UUID
 	Name          string
 	Address       string // host:port
 	SerfStatus    string // alive, leaving, left, failed or none
-	Version       string // as AgentConfig.Version
+	Version       string // see AgentConfig.Version
 	MusterVersion string `json:",omitempty"`
 	Leader        bool
-	LastContact   string // a duration; negative: the leader never heard it
+	LastContact   string // a duration; negative if the leader has never heard from it
 	LastTerm      uint64
 	LastIndex     uint64
 	Healthy       bool
-	Problem       string `json:",omitempty"` // why it is not healthy, if that is known
+	Problem       string `json:",omitempty"` // why it is unhealthy, if known
 	Voter         bool
 	StableSince   time.Time
-	ClockOffset   string `json:",omitempty"` // a duration: by how much its clock is ahead of the leader's
-	SlowDisk      string `json:",omitempty"` // a duration: how long a write to its disk takes, if that is slow
+	ClockOffset   string `json:",omitempty"` // a duration: how far its clock is ahead of the leader's
+	SlowDisk      string `json:",omitempty"` // a duration: how long a disk write takes, if that is slow
 }
 
-// AutopilotState is the same with other names, and somewhat more.
+// AutopilotState is like AutopilotHealth, with other field names and more detail.
 type AutopilotState struct {
 	Healthy                    bool
 	FailureTolerance           int
-	OptimisticFailureTolerance int // the same: there are no redundancy zones
+	OptimisticFailureTolerance int // equal to FailureTolerance, because there are no redundancy zones
 	Servers                    map[string]AutopilotServer
-	Leader                     string // id; empty: none
+	Leader                     string // ID; empty: none
 	Voters                     []string
 }
 
-// AutopilotServer is one server of it.
+// AutopilotServer is one server in AutopilotState.
 type AutopilotServer struct {
 	ID            string
 	Name          string
 	Address       string // host:port
 	NodeStatus    string // alive, leaving, left, failed or none
-	Version       string // as AgentConfig.Version
+	Version       string // see AgentConfig.Version
 	MusterVersion string `json:",omitempty"`
-	LastContact   string // a duration; negative: the leader never heard it
+	LastContact   string // a duration; negative if the leader has never heard from it
 	LastTerm      uint64
 	LastIndex     uint64
 	Healthy       bool
@@ -91,77 +91,78 @@ type AutopilotServer struct {
 	ReadReplica   bool   // always false
 	Status        string // leader, voter or non-voter
 	Meta          map[string]string
-	NodeType      string // always voter: what it is or will be
+	NodeType      string // always "voter", its current or future role
 }
 
-// Keyring tells how the keys of a gossip pool are spread over its members.
+// Keyring reports the distribution of keys in one gossip pool.
 type Keyring struct {
-	WAN         bool // the pool of the servers of all datacenters
+	WAN         bool // the pool of all datacenters' servers
 	Datacenter  string
 	Segment     string            // always empty
-	Messages    map[string]string `json:",omitempty"` // member to what went wrong there
-	Keys        map[string]int    // key to the number of members that hold it
-	PrimaryKeys map[string]int    // key to the number of members that encrypt with it
+	Messages    map[string]string `json:",omitempty"` // errors by member name
+	Keys        map[string]int    // number of members that hold each key
+	PrimaryKeys map[string]int    // number of members that encrypt with each key
 	NumNodes    int
 }
 
-// KeysHeader says which keys a request is about that a server of another datacenter makes. With KeysOfDatacenter
-// it is those of this datacenter's agents: the other one sees to the rest.
+// KeysHeader sets the scope of a keyring request from a server of another datacenter. With KeysOfDatacenter, the
+// request applies only to the receiver's datacenter, and the sender handles the other pools.
 const (
 	KeysHeader       = "X-Muster-Keys"
 	KeysOfDatacenter = "datacenter"
 )
 
-// Brake is a service of which too many instances failed together to be left out of DNS answers.
+// Brake describes a service of which too many instances failed at once. They stay in DNS answers.
 type Brake struct {
 	Service string
-	Index   uint64 // of the log, at which it began
-	Percent int    // of the healthy instances might have failed
-	Failed  int    // instances that had failed when it began
-	Of      int    // instances that had been healthy before
-	Lifted  bool   // by an operator; answers leave the failing ones out
+	Index   uint64 // log index at which it engaged
+	Percent int    // share of the healthy instances that was allowed to fail
+	Failed  int    // instances that had failed when it engaged
+	Of      int    // instances that were healthy before
+	Lifted  bool   // an operator has lifted it, so answers omit the failing instances
 }
 
-// Datacenter is a datacenter as the server that answers knows it.
+// Datacenter is a datacenter as the responding server knows it.
 type Datacenter struct {
 	Name string
-	// Servers are the members of the WAN pool that have not left; null for the server's own datacenter.
+	// Servers are its members of the WAN pool that have not left. It is null for the server's own datacenter.
 	Servers []string
-	RTT     string // a Go duration: the median round trip that the order is made by; empty: not measured
-	// Age is how long ago this server's copy of the catalog was last current, a Go duration; empty: there is none yet.
+	RTT     string // median round-trip time, which sets the order, as a Go duration; empty: not measured
+	// Age is how long ago this server's replica of that catalog was current, as a Go duration. It is empty if there is
+	// no replica yet.
 	Age string
-	// Lost says that the copy is older than failover_max_age. LostSince is when it was last current.
+	// Lost means that the replica is missing or older than failover_max_age. LostSince is when it was last current.
 	Lost      bool
 	LostSince *time.Time
-	// Maintenance says that prepared queries do not fail over to the datacenter.
+	// Maintenance means that prepared queries do not fail over to the datacenter.
 	Maintenance       bool
 	MaintenanceReason string
-	// History is the beginning of the name of the catalog's history; empty: not known.
+	// History is the start of the ID of that catalog's history. It is empty if unknown.
 	History string
-	// Others are servers that use the name with the data of another history. They are not asked.
+	// Others are servers that use the datacenter's name but have another history. They are never queried.
 	Others []OtherServer
 }
 
-// OtherServer is a server with another history than the rest of its datacenter.
+// OtherServer is a server whose history differs from the rest of its datacenter.
 type OtherServer struct {
 	Name    string
 	History string
-	Leader  string // host:port; empty: the server is left over from an earlier history and belongs to no living cluster
+	Leader  string // host:port; empty if the server is left over from an earlier history and belongs to no running cluster
 }
 
-// Usage is the sizes of datacenters by their names.
+// Usage holds the sizes of datacenters, by name.
 type Usage struct {
 	Usage map[string]DatacenterUsage
 }
 
-// DatacenterUsage is the size of one.
+// DatacenterUsage is the size of one datacenter.
 type DatacenterUsage struct {
 	Nodes                    int
-	Services                 int // names
+	Services                 int // distinct service names
 	ServiceInstances         int
-	ConnectServiceInstances  map[string]int // by kind, always 0: there is no mesh
-	BillableServiceInstances int            // those that are no server of ours
+	ConnectServiceInstances  map[string]int // by kind; always 0, because there is no mesh
+	BillableServiceInstances int            // instances other than muster's servers
 }
 
-// RestoreTimeout bounds how long a verified snapshot takes to become the state.
+// RestoreTimeout limits how long a server takes to restore a verified snapshot.
 const RestoreTimeout = 10 * time.Minute

@@ -1,11 +1,11 @@
 package api
 
-// PreparedQuery is a prepared query as Consul's clients see it, and the body to make one.
+// PreparedQuery is a prepared query. It is also the body that creates one.
 type PreparedQuery struct {
 	ID          string
 	Name        string
 	Session     string
-	Token       string // whose permissions it has; <hidden> to those who do not manage tokens
+	Token       string // the query runs with this token; <hidden> unless the caller manages tokens
 	Template    QueryTemplate
 	Service     ServiceQuery
 	DNS         QueryDNS
@@ -13,14 +13,14 @@ type PreparedQuery struct {
 	ModifyIndex uint64
 }
 
-// QueryTemplate is all empty for a query that is no template.
+// QueryTemplate is empty unless the query is a template.
 type QueryTemplate struct {
 	Type            string // name_prefix_match
 	Regexp          string
 	RemoveEmptyTags bool
 }
 
-// ServiceQuery says which instances are wanted.
+// ServiceQuery selects the instances of a prepared query.
 type ServiceQuery struct {
 	Service        string
 	Near           string
@@ -33,32 +33,32 @@ type ServiceQuery struct {
 	Connect        bool // always false
 }
 
-// QueryFailover says where to look when there is no healthy instance at home.
+// QueryFailover says where to look if the local datacenter has no healthy instance.
 type QueryFailover struct {
 	NearestN    int
 	Datacenters []string
 	Targets     []QueryTarget
 }
 
-// QueryTarget is where to look next.
+// QueryTarget is one failover target.
 type QueryTarget struct {
 	Datacenter string
-	Service    string `json:",omitempty"` // empty: the query's own
+	Service    string `json:",omitempty"` // empty: the query's service
 }
 
-// QueryDNS is how DNS answers for a query.
+// QueryDNS holds the DNS settings of a prepared query.
 type QueryDNS struct {
-	TTL string // such as "10s"; empty: as the agent is configured
+	TTL string // such as "10s"; empty: the agent's configuration applies
 }
 
-// QueryResult is what a query has found.
+// QueryResult is the result of executing a prepared query.
 type QueryResult struct {
 	Service    string
 	Nodes      []*ServiceEntry
 	DNS        QueryDNS
-	Datacenter string // in which it was found
-	Failovers  int    // how many other places were asked
+	Datacenter string // where the instances were found
+	Failovers  int    // the number of failover targets that were tried
 }
 
-// ExplainedQuery is a template filled in for a name, or a query as it is.
+// ExplainedQuery is a prepared query with its template rendered for a name.
 type ExplainedQuery struct{ Query *PreparedQuery }

@@ -11,58 +11,58 @@ import (
 
 const aclPath = "/v1/acl/"
 
-// ACLRows are the tokens, the policies or the roles of a cluster.
+// ACLRows gives access to the tokens, policies or roles of a cluster.
 type ACLRows[T any] struct {
 	client    *Client
-	one, many string // in paths
+	one, many string // singular and plural, as used in paths
 }
 
-// Tokens returns access to tokens. Their ID is the accessor.
+// Tokens gives access to tokens. Their ID is the accessor ID.
 func (c *Client) Tokens() ACLRows[acl.Token] { return ACLRows[acl.Token]{c, "token", "tokens"} }
 
-// Policies returns access to policies.
+// Policies gives access to policies.
 func (c *Client) Policies() ACLRows[acl.Policy] { return ACLRows[acl.Policy]{c, "policy", "policies"} }
 
-// Roles returns access to roles.
+// Roles gives access to roles.
 func (c *Client) Roles() ACLRows[acl.Role] { return ACLRows[acl.Role]{c, "role", "roles"} }
 
-// List returns all rows. Policies have no rules there.
+// List returns all rows. Policies are listed without their rules.
 func (r ACLRows[T]) List(ctx context.Context, q Query) ([]T, error) {
 	return get[[]T](ctx, r.client, aclPath+r.many, "", q.values())
 }
 
-// Read returns the row with an ID.
+// Read returns the row with the ID.
 func (r ACLRows[T]) Read(ctx context.Context, id string, q Query) (T, error) {
 	return get[T](ctx, r.client, aclPath+r.one+"/", id, q.values())
 }
 
-// Named returns the policy or role with a name.
+// Named returns the policy or role with the name.
 func (r ACLRows[T]) Named(ctx context.Context, name string, q Query) (T, error) {
 	return get[T](ctx, r.client, aclPath+r.one+"/name/", name, q.values())
 }
 
-// Create makes a row and returns it with all that the agent has added.
+// Create creates a row and returns it as stored.
 func (r ACLRows[T]) Create(ctx context.Context, row T, q Query) (T, error) {
-	return sendACL[T](ctx, r.client, apiCall{method: http.MethodPut, path: aclPath + r.one, query: q.values()}, row)
+	return sendJSON[T](ctx, r.client, apiCall{method: http.MethodPut, path: aclPath + r.one, query: q.values()}, row)
 }
 
-// Update replaces the row with an ID.
+// Update replaces the row with the ID.
 func (r ACLRows[T]) Update(ctx context.Context, id string, row T, q Query) (T, error) {
-	return sendACL[T](ctx, r.client, apiCall{method: http.MethodPut, path: aclPath + r.one + "/", name: id, query: q.values()}, row)
+	return sendJSON[T](ctx, r.client, apiCall{method: http.MethodPut, path: aclPath + r.one + "/", name: id, query: q.values()}, row)
 }
 
-// Delete removes the row with an ID.
+// Delete deletes the row with the ID.
 func (r ACLRows[T]) Delete(ctx context.Context, id string, q Query) error {
 	_, err := r.client.call(ctx, apiCall{method: http.MethodDelete, path: aclPath + r.one + "/", name: id, query: q.values()})
 	return err
 }
 
-// Bootstrap makes the first management token, with a secret of the caller's choice or, if that is empty, a random one.
+// Bootstrap creates the first management token. An empty secret generates a random one.
 func (c *Client) Bootstrap(ctx context.Context, secret string) (acl.Token, error) {
 	body := struct {
 		BootstrapSecret string `json:",omitempty"`
 	}{secret}
-	return sendACL[acl.Token](ctx, c, apiCall{method: http.MethodPut, path: aclPath + "bootstrap"}, body)
+	return sendJSON[acl.Token](ctx, c, apiCall{method: http.MethodPut, path: aclPath + "bootstrap"}, body)
 }
 
 // OwnToken returns the token that the client uses.
@@ -70,17 +70,17 @@ func (c *Client) OwnToken(ctx context.Context, q Query) (acl.Token, error) {
 	return c.Tokens().Read(ctx, "self", q)
 }
 
-// ExpandedToken returns a token with all that decides what it may do. The accessor "self" is the client's own.
+// ExpandedToken returns a token with its policies and roles. The accessor "self" means the client's own token.
 func (c *Client) ExpandedToken(ctx context.Context, accessor string, q Query) (acl.ExpandedToken, error) {
 	query := q.values()
 	query.Set("expanded", "true")
 	return get[acl.ExpandedToken](ctx, c, aclPath+"token/", accessor, query)
 }
 
-// CloneToken makes a token that may do what another one may. An empty description is that of the other one.
+// CloneToken creates a token with the permissions of another. An empty description copies the original's.
 func (c *Client) CloneToken(ctx context.Context, accessor, description string, q Query) (acl.Token, error) {
 	path := aclPath + "token/" + accessor + "/clone"
-	return sendACL[acl.Token](ctx, c, apiCall{method: http.MethodPut, path: path, query: q.values()}, struct{ Description string }{description})
+	return sendJSON[acl.Token](ctx, c, apiCall{method: http.MethodPut, path: path, query: q.values()}, struct{ Description string }{description})
 }
 
 // Templates returns the templated policies by name.
@@ -93,13 +93,13 @@ func (c *Client) Template(ctx context.Context, name string, q Query) (acl.Templa
 	return get[acl.Template](ctx, c, aclPath+"templated-policy/name/", name, q.values())
 }
 
-// PreviewTemplate returns the policy that a template makes of its variables.
+// PreviewTemplate returns the policy that a template renders for the variables.
 func (c *Client) PreviewTemplate(ctx context.Context, name string, variables acl.TemplateVariables, q Query) (acl.Policy, error) {
 	call := apiCall{method: http.MethodPost, path: aclPath + "templated-policy/preview/", name: name, query: q.values()}
-	return sendACL[acl.Policy](ctx, c, call, variables)
+	return sendJSON[acl.Policy](ctx, c, call, variables)
 }
 
-// SetAgentToken replaces a token that the agent itself uses, such as "agent" or "dns".
+// SetAgentToken replaces one of the agent's own tokens, such as "agent" or "dns".
 func (c *Client) SetAgentToken(ctx context.Context, kind, secret string) error {
 	body, err := json.Marshal(struct{ Token string }{secret})
 	if err != nil {
@@ -109,8 +109,8 @@ func (c *Client) SetAgentToken(ctx context.Context, kind, secret string) error {
 	return err
 }
 
-// sendACL performs a call with a body in JSON and decodes the answer.
-func sendACL[T any](ctx context.Context, c *Client, call apiCall, body any) (out T, err error) {
+// sendJSON performs a call with a JSON body and decodes the response.
+func sendJSON[T any](ctx context.Context, c *Client, call apiCall, body any) (out T, err error) {
 	if call.body, err = json.Marshal(body); err != nil {
 		return out, fmt.Errorf("encode the request: %w", err)
 	}

@@ -13,27 +13,27 @@ import (
 	"muster/catalog/api"
 )
 
-// Self returns what the agent tells of itself.
+// Self describes the agent.
 func (c *Client) Self(ctx context.Context) (*api.AgentSelf, error) {
 	return get[*api.AgentSelf](ctx, c, "/v1/agent/self", "", nil)
 }
 
-// Host returns what the machine is like that the agent runs on.
+// Host describes the machine that the agent runs on.
 func (c *Client) Host(ctx context.Context) (*api.AgentHost, error) {
 	return get[*api.AgentHost](ctx, c, "/v1/agent/host", "", nil)
 }
 
-// AgentServices returns the instances registered at this agent by id.
+// AgentServices returns the instances registered with the agent, by ID.
 func (c *Client) AgentServices(ctx context.Context, q Query) (map[string]api.AgentService, error) {
 	return get[map[string]api.AgentService](ctx, c, "/v1/agent/services", "", q.values())
 }
 
-// AgentChecks returns the checks registered at this agent by id.
+// AgentChecks returns the checks registered with the agent, by ID.
 func (c *Client) AgentChecks(ctx context.Context, q Query) (map[string]api.HealthCheck, error) {
 	return get[map[string]api.HealthCheck](ctx, c, "/v1/agent/checks", "", q.values())
 }
 
-// AgentStandings returns what the agent itself knows of its checks, in the order of their ids.
+// AgentStandings returns the agent's own state of its checks, sorted by ID.
 func (c *Client) AgentStandings(ctx context.Context, filter string) ([]api.CheckStanding, error) {
 	query := url.Values{}
 	if filter != "" {
@@ -42,7 +42,7 @@ func (c *Client) AgentStandings(ctx context.Context, filter string) ([]api.Check
 	return get[[]api.CheckStanding](ctx, c, "/v1/agent/checks/standing", "", query)
 }
 
-// Sources returns where the agent's services come from, and how that stands.
+// Sources returns the sources of the agent's services, and their sync state.
 func (c *Client) Sources(ctx context.Context) ([]api.AgentSource, error) {
 	return get[[]api.AgentSource](ctx, c, "/v1/agent/sources", "", nil)
 }
@@ -52,22 +52,21 @@ func (c *Client) put(ctx context.Context, path, name string, query url.Values, b
 	return strings.TrimSpace(string(answer)), err
 }
 
-// DeregisterService removes an instance of this agent by its id.
+// DeregisterService removes an instance from the agent.
 func (c *Client) DeregisterService(ctx context.Context, id string) error {
 	_, err := c.put(ctx, "/v1/agent/service/deregister/", id, nil, nil)
 	return err
 }
 
-// SetMaintenance turns maintenance of an instance of this agent, or with an empty
-// id of its node, on or off. The reason is for people and may be empty. It ends by
-// itself after the time it lasts, with 0 never.
-func (c *Client) SetMaintenance(ctx context.Context, serviceID string, on bool, reason string, lasts time.Duration) error {
+// SetMaintenance turns maintenance on or off for an instance of the agent, or for its node if the ID is empty. The
+// reason may be empty. Maintenance ends by itself after the duration, unless that is 0.
+func (c *Client) SetMaintenance(ctx context.Context, serviceID string, on bool, reason string, duration time.Duration) error {
 	query := url.Values{"enable": {strconv.FormatBool(on)}}
 	if reason != "" {
 		query.Set("reason", reason)
 	}
-	if lasts > 0 {
-		query.Set("expires", lasts.String())
+	if duration > 0 {
+		query.Set("expires", duration.String())
 	}
 	path := "/v1/agent/maintenance"
 	if serviceID != "" {
@@ -77,8 +76,8 @@ func (c *Client) SetMaintenance(ctx context.Context, serviceID string, on bool, 
 	return err
 }
 
-// Drain takes an instance of this agent, or with an empty id its node, out of answers. It
-// returns how long answers from before may still be held by others.
+// Drain removes an instance of the agent from answers, or its node if the ID is empty. It returns how long others may
+// still cache older answers.
 func (c *Client) Drain(ctx context.Context, serviceID, reason string) (wait time.Duration, err error) {
 	query := url.Values{}
 	if serviceID != "" {
@@ -98,8 +97,7 @@ func (c *Client) Drain(ctx context.Context, serviceID, reason string) (wait time
 	return wait, nil
 }
 
-// Reload makes the agent read its configuration again. It returns what changed
-// in words, empty when the agent does not say.
+// Reload makes the agent reload its configuration. It returns a summary of the changes, which may be empty.
 func (c *Client) Reload(ctx context.Context) (string, error) {
 	return c.put(ctx, "/v1/agent/reload", "", nil, nil)
 }
@@ -121,8 +119,8 @@ func (c *Client) Metrics(ctx context.Context) ([]byte, error) {
 	return c.call(ctx, apiCall{method: http.MethodGet, path: "/v1/agent/metrics", query: url.Values{"format": {"prometheus"}}})
 }
 
-// Monitor streams the agent's log from a level upwards, as JSON lines when asked.
-// The stream lasts until ctx ends or the caller closes it.
+// Monitor streams the agent's log at a level and above, optionally as JSON lines. The stream lasts until ctx ends or
+// the caller closes it.
 func (c *Client) Monitor(ctx context.Context, level string, asJSON bool) (io.ReadCloser, error) {
 	query := url.Values{"loglevel": {level}}
 	if asJSON {

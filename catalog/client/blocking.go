@@ -9,19 +9,17 @@ import (
 	"strconv"
 )
 
-// Read is what a blocking read asks for. Behind Path, which begins with /v1/, stands the
-// name of a row or a key, or neither.
+// Read describes a blocking read. Path starts with /v1/. Name or Key, if set, is escaped and appended to it.
 type Read struct {
 	Path, Name, Key string
 	Query           url.Values // without index and wait
-	Whole           bool       // refuse an answer from which ACLs have left something out
+	Whole           bool       // fail if ACLs have filtered the result
 }
 
-// Blocking reads until what is asked for is newer than an index, or for about three quarters of the
-// client's timeout; index 0 does not wait. It returns the answer as it is, nil when there is no such
-// thing, and its index.
+// Blocking waits until the result is newer than index, or for about three quarters of the client's timeout. Index 0
+// does not wait. It returns the raw body, which is nil for a 404, and the result's index.
 func (c *Client) Blocking(ctx context.Context, read Read, index uint64) (body []byte, at uint64, err error) {
-	ctx, cancel := c.bounded(ctx)
+	ctx, cancel := c.withTimeout(ctx)
 	defer cancel()
 	query := url.Values{}
 	for name, values := range read.Query {
@@ -31,21 +29,21 @@ func (c *Client) Blocking(ctx context.Context, read Read, index uint64) (body []
 		query.Set("index", strconv.FormatUint(index, 10))
 		query.Set("wait", (c.timeout * 3 / 4).String())
 	}
-	call := apiCall{method: http.MethodGet, path: read.Path, name: read.Name, key: read.Key, query: query, also: http.StatusNotFound}
+	call := apiCall{method: http.MethodGet, path: read.Path, name: read.Name, key: read.Key, query: query, okStatus: http.StatusNotFound}
 	resp, err := c.send(ctx, call)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer resp.Body.Close()
 	if body, err = io.ReadAll(resp.Body); err != nil {
-		return nil, 0, c.failed(ctx, call, err)
+		return nil, 0, c.transportError(ctx, call, err)
 	}
 	at, err = strconv.ParseUint(resp.Header.Get("X-Consul-Index"), 10, 64)
 	if err != nil || at == 0 {
-		return nil, 0, fmt.Errorf("%s %s: the answer %d of %s has no index", call.method, call.at(), resp.StatusCode, c.addr)
+		return nil, 0, fmt.Errorf("%s %s: the answer %d of %s has no index", call.method, call.fullPath(), resp.StatusCode, c.addr)
 	}
 	if read.Whole && resp.Header.Get("X-Consul-Results-Filtered-By-Acls") == "true" {
-		return nil, 0, fmt.Errorf("%s %s: %s leaves out what the token may not read", call.method, call.at(), c.addr)
+		return nil, 0, fmt.Errorf("%s %s: %s leaves out what the token may not read", call.method, call.fullPath(), c.addr)
 	}
 	if resp.StatusCode == http.StatusNotFound {
 		body = nil

@@ -8,20 +8,20 @@ import (
 	"muster/catalog/api"
 )
 
-// NodeServices is a node with its instances by id.
+// NodeServices is a node with its instances by ID.
 type NodeServices struct {
 	Node     *api.Node
 	Services map[string]api.NodeService
 }
 
-// get reads path and the name behind it.
+// get reads path with name appended, and decodes the response.
 func get[T any](ctx context.Context, c *Client, path, name string, query url.Values) (T, error) {
 	var out T
 	err := c.decode(ctx, apiCall{method: http.MethodGet, path: path, name: name, query: query}, &out)
 	return out, err
 }
 
-// Datacenters returns the names of the known datacenters, the nearest first.
+// Datacenters returns the names of the known datacenters, nearest first.
 func (c *Client) Datacenters(ctx context.Context, q Query) ([]string, error) {
 	return get[[]string](ctx, c, "/v1/catalog/datacenters", "", q.values())
 }
@@ -31,7 +31,7 @@ func (c *Client) Nodes(ctx context.Context, q Query) ([]api.Node, error) {
 	return get[[]api.Node](ctx, c, "/v1/catalog/nodes", "", q.values())
 }
 
-// NodesOf returns the nodes that carry an instance of a service, each once and without its indexes.
+// NodesOf returns the nodes that have an instance of the service. Each appears once, without its indexes.
 func (c *Client) NodesOf(ctx context.Context, service string, q Query) ([]api.Node, error) {
 	rows, err := get[[]api.CatalogService](ctx, c, "/v1/catalog/service/", service, q.values())
 	if err != nil {
@@ -56,7 +56,7 @@ func (c *Client) Services(ctx context.Context, q Query) (map[string][]string, er
 	return get[map[string][]string](ctx, c, "/v1/catalog/services", "", q.values())
 }
 
-// NodeServices returns a node with its instances; nil when there is no such node.
+// NodeServices returns a node with its instances, or nil if the node does not exist.
 func (c *Client) NodeServices(ctx context.Context, node string, q Query) (*NodeServices, error) {
 	// Consul answers null for a node that does not exist.
 	out, err := get[*NodeServices](ctx, c, "/v1/catalog/node/", node, q.values())
@@ -66,7 +66,7 @@ func (c *Client) NodeServices(ctx context.Context, node string, q Query) (*NodeS
 	return out, err
 }
 
-// Health returns the instances of a service; with passing those alone that no check speaks against.
+// Health returns the instances of a service. With passing it returns only those whose checks all pass.
 func (c *Client) Health(ctx context.Context, service string, passing bool, q Query) ([]api.ServiceEntry, error) {
 	query := q.values()
 	if passing {
@@ -75,7 +75,7 @@ func (c *Client) Health(ctx context.Context, service string, passing bool, q Que
 	return get[[]api.ServiceEntry](ctx, c, "/v1/health/service/", service, query)
 }
 
-// Leader returns the raft leader as host:port, empty when none is known.
+// Leader returns the raft leader as host:port, or "" if none is known.
 func (c *Client) Leader(ctx context.Context) (string, error) {
 	return get[string](ctx, c, "/v1/status/leader", "", nil)
 }

@@ -17,41 +17,38 @@ import (
 )
 
 const (
-	// maxSilence is how long a stream of changes may be silent: three of the beats it has when nothing changes.
+	// maxSilence is how long a change stream may be silent: three heartbeats.
 	maxSilence = 3 * api.EventHeartbeat
-	// maxMessage bounds one message.
+	// maxMessage limits the size of one message.
 	maxMessage = 64 << 20
 )
 
-// errSilence is why a stream of which nothing comes any more is given up.
 var errSilence = fmt.Errorf("no data for %v", maxSilence)
 
-// Place is a place in the history of a catalog, up to which a client has seen all
-// changes. The zero value is none.
+// Place is a position in a catalog's history, up to which a client has seen all changes. The zero value means none.
 type Place struct {
 	Index   uint64
-	Lineage string // names the history; empty: it is not known, and the index is trusted
+	Lineage string // ID of the history; if it is empty, the agent trusts the index
 }
 
-// Change is one message of the stream of changes.
+// Change is one message of the change stream.
 type Change struct {
-	// Event is "begin", "change" or "reset", as GET /v1/events/stream tells them.
-	// Empty: the agent is there, and has nothing to tell.
+	// Event is "begin", "change" or "reset", as in GET /v1/events/stream. It is empty for a heartbeat.
 	Event string
-	// At is where to go on when the stream breaks. Without an index: where it was.
+	// At is where to resume if the stream breaks. If its index is 0, the previous position still applies.
 	At Place
-	// Change is what has changed; nil unless the event is "change".
+	// Change holds the changed rows. It is nil unless Event is "change".
 	Change *api.CatalogChange
 }
 
-// NodeInfos returns all nodes with all that is on them.
+// NodeInfos returns all nodes with their instances and checks.
 func (c *Client) NodeInfos(ctx context.Context, q Query) ([]api.NodeInfo, error) {
 	return get[[]api.NodeInfo](ctx, c, "/v1/internal/ui/nodes", "", q.values())
 }
 
-// Changes follows the changes of nodes, services and checks behind a place, with none from now on, and
-// has take called for each message in turn, by the goroutine that calls it. It returns when ctx ends, the stream breaks or falls silent,
-// or take fails; never without an error.
+// Changes streams the changes of nodes, services and checks after since, or from now on if since is zero. It calls take
+// for each message, on the calling goroutine. It always returns an error: when ctx ends, the stream breaks or stays
+// silent, or take fails.
 func (c *Client) Changes(ctx context.Context, since Place, take func(Change) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -75,14 +72,14 @@ func (c *Client) Changes(ctx context.Context, since Place, take func(Change) err
 	for lines.Scan() {
 		silence.Reset(maxSilence)
 		if lines.Text() != "" {
-			if err := message.line(lines.Bytes()); err != nil {
-				return c.failed(ctx, call, err)
+			if err := message.parseLine(lines.Bytes()); err != nil {
+				return c.transportError(ctx, call, err)
 			}
 			continue
 		}
-		lineage = cmp.Or(message.At.Lineage, lineage) // not every message names it
+		lineage = cmp.Or(message.At.Lineage, lineage) // not every message includes it
 		message.At.Lineage = lineage
-		silence.Stop() // take may take its time
+		silence.Stop() // take may be slow
 		if err := take(message); err != nil {
 			return err
 		}
@@ -93,11 +90,11 @@ func (c *Client) Changes(ctx context.Context, since Place, take func(Change) err
 	if err == nil {
 		err = errors.New("the agent ended the stream")
 	}
-	return c.failed(ctx, call, err)
+	return c.transportError(ctx, call, err)
 }
 
-// line adds a line of a message to it.
-func (m *Change) line(line []byte) (err error) {
+// parseLine adds one line of a server-sent event to the message.
+func (m *Change) parseLine(line []byte) (err error) {
 	field, value, _ := strings.Cut(string(line), ": ")
 	switch field {
 	case "id":

@@ -16,23 +16,23 @@ import (
 	"time"
 )
 
-// Config says which agent a Client talks to and how.
+// Config says which agent a Client talks to, and how.
 type Config struct {
 	// Addr is the agent's HTTP address: "host:port", "http://host:port",
 	// "https://host:port" or "unix:///path". Empty: 127.0.0.1:8500.
 	Addr string
 	// Secure makes "host:port" mean https.
 	Secure bool
-	// Via serves the requests in this process; nothing is dialled then, and answers are not streamed. Nil: they go to Addr.
+	// Via, if set, serves the requests in this process instead of Addr. Responses are then not streamed.
 	Via http.Handler
-	// TLS says whom https trusts and what it shows. Nil: the system's roots, and nothing.
+	// TLS sets the trusted roots and the client certificate for https. Nil means the system's roots and no certificate.
 	TLS *tls.Config
 	// Token is sent as X-Consul-Token. Empty: none is sent.
 	Token string
-	// Timeout bounds each request from dialling to the last byte of the answer;
-	// a stream's it bounds up to the answer's header. 0: one minute.
+	// Timeout limits each request, from dialing to the last byte of the response. For a stream it covers only the
+	// response headers. 0: one minute.
 	Timeout time.Duration
-	// MaxConns bounds the connections, which are then kept for the next requests. 0: no bound.
+	// MaxConns limits the connections, and keeps that many open for reuse. 0: no limit.
 	MaxConns int
 }
 
@@ -40,13 +40,13 @@ const (
 	defaultAddr    = "127.0.0.1:8500"
 	defaultTimeout = time.Minute
 	dialTimeout    = 5 * time.Second
-	errorBytes     = 4 << 10 // of an error's body, the rest is not read
+	errorBytes     = 4 << 10 // how much of an error response is read
 )
 
-// Client speaks to the HTTP API of one agent. It is safe for concurrent use.
+// Client talks to the HTTP API of one agent. It is safe for concurrent use.
 type Client struct {
 	base    url.URL
-	addr    string // as people should read it
+	addr    string // for messages
 	token   string
 	timeout time.Duration
 	http    *http.Client
@@ -55,7 +55,7 @@ type Client struct {
 	datacenter string // see [Client.In]
 }
 
-// New makes a client. It opens no connection; the error is about the address.
+// New returns a client. It opens no connection, and fails only for an invalid address.
 func New(cfg Config) (*Client, error) {
 	if cfg.Addr == "" {
 		cfg.Addr = defaultAddr
@@ -85,19 +85,19 @@ func New(cfg Config) (*Client, error) {
 	}
 	var trip http.RoundTripper = transport
 	if cfg.Via != nil {
-		trip, addr = via{cfg.Via}, "this agent"
+		trip, addr = inProcess{cfg.Via}, "this agent"
 	}
 	return &Client{
 		base: base, addr: addr, token: cfg.Token, timeout: cfg.Timeout, hidden: new(atomic.Bool),
 		http: &http.Client{
 			Transport: trip,
-			// The token is for the agent that was named, not for whomever it points at.
+			// Do not follow redirects: the token is only for the configured agent.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}, nil
 }
 
-// splitAddress splits an address into the URL to ask and, when it names one, the unix socket to dial.
+// splitAddress returns the base URL of an address and, for a unix address, the socket's path.
 func splitAddress(addr string, secure bool) (base url.URL, socket string, err error) {
 	if path, ok := strings.CutPrefix(addr, "unix://"); ok {
 		if path == "" {
@@ -123,26 +123,26 @@ func splitAddress(addr string, secure bool) (base url.URL, socket string, err er
 // Addr returns the address the client talks to, with its scheme.
 func (c *Client) Addr() string { return c.addr }
 
-// ResultsHidden reports whether ACLs may have left something out of an answer to this client. Agents tell that only to callers
-// with a token. Without one, it reports whether the default policy is deny.
+// ResultsHidden reports whether ACLs may have filtered a response to this client. Agents report that only to callers
+// with a token. Without a token, it reports whether the default policy is deny.
 func (c *Client) ResultsHidden() bool { return c.hidden.Load() }
 
-// Close drops idle connections.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// apiCall is one request. Behind path stands the name of a row, which is one
-// segment whatever it holds, or a key; both arrive as they are.
+// apiCall is one request. name is appended to path as a single segment, and key with its slashes. Both are escaped so
+// that they arrive unchanged.
 type apiCall struct {
 	method, path, name, key string
 	query                   url.Values
 	body                    []byte
-	also                    int // a status beside 200..299 that is no failure; 0: none
+	okStatus                int // a status outside 200..299 that also counts as success; 0: none
 }
 
-// at is the path for people.
-func (c apiCall) at() string { return c.path + c.name + c.key }
+// fullPath returns the unescaped path.
+func (c apiCall) fullPath() string { return c.path + c.name + c.key }
 
-// send performs a call and returns an answer that is no failure, whose body the caller closes.
+// send performs a call and returns a successful response. The caller closes its body.
 func (c *Client) send(ctx context.Context, call apiCall) (*http.Response, error) {
 	req, err := c.request(ctx, call, bytes.NewReader(call.body))
 	if err != nil {
@@ -151,10 +151,9 @@ func (c *Client) send(ctx context.Context, call apiCall) (*http.Response, error)
 	return c.do(c.http, call, req)
 }
 
-// request makes the request of a call.
 func (c *Client) request(ctx context.Context, call apiCall, body io.Reader) (*http.Request, error) {
 	u := c.base
-	u.Path = call.at()
+	u.Path = call.fullPath()
 	u.RawPath = call.path + escapeName(call.name) + escapeKey(call.key)
 	u.RawQuery = call.query.Encode()
 	if c.datacenter != "" && !call.query.Has("dc") {
@@ -170,31 +169,31 @@ func (c *Client) request(ctx context.Context, call apiCall, body io.Reader) (*ht
 	return req, nil
 }
 
-// do sends a call's request by a client of the caller's choice.
-func (c *Client) do(by *http.Client, call apiCall, req *http.Request) (*http.Response, error) {
+// do sends a request with the given HTTP client. It turns a failure status into an Error.
+func (c *Client) do(httpClient *http.Client, call apiCall, req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
-	resp, err := by.Do(req)
+	resp, err := httpClient.Do(req)
 	if err != nil {
-		return nil, c.failed(ctx, call, err)
+		return nil, c.transportError(ctx, call, err)
 	}
 	if h := resp.Header; h.Get("X-Consul-Results-Filtered-By-Acls") == "true" || c.token == "" && h.Get("X-Consul-Default-Acl-Policy") == "deny" {
 		c.hidden.Store(true)
 	}
-	if resp.StatusCode/100 == 2 || resp.StatusCode == call.also {
+	if resp.StatusCode/100 == 2 || resp.StatusCode == call.okStatus {
 		return resp, nil
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, errorBytes))
 	if err != nil {
-		return nil, c.failed(ctx, call, err)
+		return nil, c.transportError(ctx, call, err)
 	}
 	line, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
-	return nil, &Error{Method: call.method, Path: call.at(), Status: resp.StatusCode, Message: strings.TrimSpace(line)}
+	return nil, &Error{Method: call.method, Path: call.fullPath(), Status: resp.StatusCode, Message: strings.TrimSpace(line)}
 }
 
-// call performs a call within the client's timeout and returns the whole body of its answer.
+// call performs a call within the client's timeout and returns the whole response body.
 func (c *Client) call(ctx context.Context, call apiCall) ([]byte, error) {
-	ctx, cancel := c.bounded(ctx)
+	ctx, cancel := c.withTimeout(ctx)
 	defer cancel()
 	resp, err := c.send(ctx, call)
 	if err != nil {
@@ -203,32 +202,32 @@ func (c *Client) call(ctx context.Context, call apiCall) ([]byte, error) {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return nil, c.failed(ctx, call, err)
+		return nil, c.transportError(ctx, call, err)
 	}
 	return body, nil
 }
 
-// bounded returns a context that ends with the client's timeout.
-func (c *Client) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+// withTimeout returns a context that ends after the client's timeout.
+func (c *Client) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no answer in %v", c.timeout))
 }
 
-// decode performs a call and decodes the JSON of its answer.
+// decode performs a call and decodes its JSON response.
 func (c *Client) decode(ctx context.Context, call apiCall, into any) error {
 	body, err := c.call(ctx, call)
 	if err != nil {
 		return err
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("%s %s: the answer of %s is not what was expected: %w", call.method, call.at(), c.addr, err)
+		return fmt.Errorf("%s %s: the answer of %s is not what was expected: %w", call.method, call.fullPath(), c.addr, err)
 	}
 	return nil
 }
 
-// failed says what went wrong below HTTP.
-func (c *Client) failed(ctx context.Context, call apiCall, err error) error {
+// transportError describes a failure below HTTP.
+func (c *Client) transportError(ctx context.Context, call apiCall, err error) error {
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
-		err = wrapped.Err // the URL is said below, once
+		err = wrapped.Err // the message below already names the path
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return &UnreachableError{Addr: c.addr, Err: op.Err}
@@ -236,5 +235,5 @@ func (c *Client) failed(ctx context.Context, call apiCall, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause
 	}
-	return fmt.Errorf("%s %s at %s: %w", call.method, call.at(), c.addr, err)
+	return fmt.Errorf("%s %s at %s: %w", call.method, call.fullPath(), c.addr, err)
 }

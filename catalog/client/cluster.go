@@ -7,15 +7,15 @@ import (
 	"muster/catalog/api"
 )
 
-// Members returns the members the agent knows of, of the WAN pool when wan is set,
-// that a go-bexpr filter keeps; an empty one keeps all.
+// Members returns the members that the agent knows, or those of the WAN pool if wan is set. filter is a go-bexpr
+// expression, and may be empty.
 func (c *Client) Members(ctx context.Context, wan bool, filter string) ([]api.AgentMember, error) {
 	query := Query{Filter: filter}.values()
 	setFlag(query, "wan", wan)
 	return get[[]api.AgentMember](ctx, c, "/v1/agent/members", "", query)
 }
 
-// Join makes the agent known to the cluster of a member, with wan to another datacenter.
+// Join makes the agent join the cluster of the member at address, or with wan another datacenter.
 func (c *Client) Join(ctx context.Context, address string, wan bool) error {
 	query := url.Values{}
 	setFlag(query, "wan", wan)
@@ -23,7 +23,7 @@ func (c *Client) Join(ctx context.Context, address string, wan bool) error {
 	return err
 }
 
-// ForceLeave has a failed member count as left, with prune be forgotten at once.
+// ForceLeave marks a failed member as left, or with prune removes it at once.
 func (c *Client) ForceLeave(ctx context.Context, node string, prune, wan bool) error {
 	query := url.Values{}
 	setFlag(query, "prune", prune)
@@ -32,7 +32,7 @@ func (c *Client) ForceLeave(ctx context.Context, node string, prune, wan bool) e
 	return err
 }
 
-// setFlag adds a parameter when it is on.
+// setFlag adds the parameter if on is true.
 func setFlag(query url.Values, name string, on bool) {
 	if on {
 		query.Set(name, "1")

@@ -6,14 +6,15 @@ import (
 	"muster/catalog/api"
 )
 
-// NoServer lists the agents that are alive and reach no server. The cluster cannot know how their services are.
+// NoServer lists the live agents that cannot reach a server. The cluster cannot know the health of their services.
 func NoServer(members []api.AgentMember) []string {
 	return aliveWhere(members, func(m api.AgentMember) bool { return m.Tags["no-server"] != "" })
 }
 
-// PlainText lists the agents that do not use TLS to reach servers, if others do. Agents of versions that do not tell are left out: they differ in build.
+// PlainText lists the agents that reach servers without TLS while others use it. It considers only versions of which
+// some agent uses TLS, because older versions do not report it.
 func PlainText(members []api.AgentMember) []string {
-	builds := map[string]bool{} // of those that use TLS
+	builds := map[string]bool{} // versions of the agents that use TLS
 	for _, m := range members {
 		if m.Tags["tls"] != "" {
 			builds[m.Version()] = true
@@ -22,11 +23,11 @@ func PlainText(members []api.AgentMember) []string {
 	return aliveWhere(members, func(m api.AgentMember) bool { return m.Tags["tls"] == "" && builds[m.Version()] })
 }
 
-// aliveWhere returns the sorted names of those members alive of which something holds.
-func aliveWhere(members []api.AgentMember, holds func(api.AgentMember) bool) []string {
+// aliveWhere returns the sorted names of the live members that match.
+func aliveWhere(members []api.AgentMember, match func(api.AgentMember) bool) []string {
 	var names []string
 	for _, m := range members {
-		if api.MemberStatus(m.Status) == api.MemberAlive && holds(m) {
+		if api.MemberStatus(m.Status) == api.MemberAlive && match(m) {
 			names = append(names, m.Name)
 		}
 	}

@@ -7,12 +7,12 @@ import (
 	"muster/catalog/api"
 )
 
-// Coordinates returns where the nodes of a datacenter are.
+// Coordinates returns the network coordinates of a datacenter's nodes.
 func (c *Client) Coordinates(ctx context.Context, q Query) ([]api.CoordinateEntry, error) {
 	return get[[]api.CoordinateEntry](ctx, c, "/v1/coordinate/nodes", "", q.values())
 }
 
-// CoordinateDatacenters returns where the servers of all datacenters are.
+// CoordinateDatacenters returns the WAN coordinates of the servers of all datacenters.
 func (c *Client) CoordinateDatacenters(ctx context.Context) ([]api.CoordinateDatacenter, error) {
 	return get[[]api.CoordinateDatacenter](ctx, c, "/v1/coordinate/datacenters", "", url.Values{})
 }

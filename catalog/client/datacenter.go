@@ -1,8 +1,8 @@
 package client
 
-// In returns a client of the same agent that asks it for a datacenter wherever a request names none.
+// In returns a client for the same agent whose requests default to the given datacenter.
 func (c *Client) In(datacenter string) *Client {
-	there := *c
-	there.datacenter = datacenter
-	return &there
+	scoped := *c
+	scoped.datacenter = datacenter
+	return &scoped
 }

@@ -21,22 +21,23 @@ func (c *Client) DNSSEC(ctx context.Context, q Query) (*api.DNSSEC, error) {
 	return get[*api.DNSSEC](ctx, c, dnssecPath, "", q.values())
 }
 
-// EnableDNSSEC has the zones signed with a new key. A hold-down time of 0 is the usual one.
+// EnableDNSSEC signs the zones with a new key. A hold-down time of 0 means the default.
 func (c *Client) EnableDNSSEC(ctx context.Context, holdDown time.Duration, datacenter string) error {
 	return c.changeDNSSEC(ctx, map[string]any{"Action": "enable", "HoldDown": holdDown.String()}, datacenter)
 }
 
-// RollDNSSEC begins to replace the key. With timed the old one goes by itself; else after [Client.ConfirmDNSSEC].
+// RollDNSSEC starts a key rollover. With timed, the old key is retired automatically; otherwise after
+// [Client.ConfirmDNSSEC].
 func (c *Client) RollDNSSEC(ctx context.Context, timed bool, datacenter string) error {
 	return c.changeDNSSEC(ctx, map[string]any{"Action": "roll", "Timed": timed}, datacenter)
 }
 
-// ConfirmDNSSEC says that all resolvers have the new key as a trust anchor.
+// ConfirmDNSSEC confirms that all resolvers have the new key as a trust anchor.
 func (c *Client) ConfirmDNSSEC(ctx context.Context, datacenter string) error {
 	return c.changeDNSSEC(ctx, map[string]any{"Action": "confirm"}, datacenter)
 }
 
-// DisableDNSSEC ends the signing and deletes the keys. Resolvers that still have a trust anchor reject all answers.
+// DisableDNSSEC stops signing and deletes the keys. Resolvers that still have a trust anchor reject all answers.
 func (c *Client) DisableDNSSEC(ctx context.Context, datacenter string) error {
 	return c.changeDNSSEC(ctx, map[string]any{"Action": "disable"}, datacenter)
 }
@@ -55,7 +56,7 @@ func (c *Client) ExportZoneKeys(ctx context.Context, q Query) (*zonekeys.Set, er
 	return get[*zonekeys.Set](ctx, c, dnssecKeysPath, "", q.values())
 }
 
-// ImportZoneKeys replaces the keys of the DNS zones by what ExportZoneKeys returned elsewhere, in JSON.
+// ImportZoneKeys replaces the keys of the DNS zones. keys is the result of ExportZoneKeys as JSON.
 func (c *Client) ImportZoneKeys(ctx context.Context, keys []byte, datacenter string) error {
 	_, err := c.call(ctx, apiCall{method: http.MethodPut, path: dnssecKeysPath, query: Query{Datacenter: datacenter}.values(), body: keys})
 	return err

@@ -1,3 +1,5 @@
-// Package client talks to the HTTP API of one agent. The command line, the agent's own watches and
-// the tests use it. Answers have the types of package httpapi, which serves them.
+// Package client talks to the HTTP API of one agent. The command line, the agent's own watches and users' programs use
+// it. Responses have the types of package api.
+//
+// Its exported names, and the types that it takes and returns, stay compatible between releases.
 package client

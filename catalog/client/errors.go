@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// Error is an answer of the agent that is not a success.
+// Error is a response with a failure status.
 type Error struct {
 	Method, Path string // of the request
 	Status       int    // HTTP status code
@@ -21,7 +21,7 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("the agent answered %d: %s", e.Status, e.Message)
 }
 
-// UnreachableError is the failure to open a connection to the agent.
+// UnreachableError is a failure to connect to the agent.
 type UnreachableError struct {
 	Addr string // with its scheme
 	Err  error
@@ -35,7 +35,7 @@ func (e *UnreachableError) Error() string {
 // Unwrap returns the cause.
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
-// IsNotFound reports whether the agent answered that what was asked for does not exist.
+// IsNotFound reports whether the agent responded with 404.
 func IsNotFound(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && e.Status == http.StatusNotFound

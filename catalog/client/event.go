@@ -8,17 +8,18 @@ import (
 	"muster/catalog/api"
 )
 
-// Event is an event to fire, and whom it means. Filters are regular expressions; empty: any.
+// Event is an event to fire. Node, Service and Tag are regular expressions that select the receivers; an empty one
+// matches all.
 type Event struct {
 	Name       string
 	Payload    []byte // at most 4 KiB
-	Node       string // filter of node names
-	Service    string // filter of the services of a node
-	Tag        string // filter of these services' tags; needs Service
+	Node       string // matches node names
+	Service    string // matches the services on a node
+	Tag        string // matches those services' tags; requires Service
 	Datacenter string // empty: the agent's own
 }
 
-// FireEvent fires an event and returns it, with its id.
+// FireEvent fires an event and returns it with its ID.
 func (c *Client) FireEvent(ctx context.Context, e Event) (*api.Event, error) {
 	query := url.Values{}
 	for param, value := range map[string]string{"node": e.Node, "service": e.Service, "tag": e.Tag, "dc": e.Datacenter} {

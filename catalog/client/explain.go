@@ -7,8 +7,7 @@ import (
 	"muster/catalog/api"
 )
 
-// Explain returns what the agent's DNS server answers to a question, and why. With an
-// empty type it asks for A.
+// Explain returns what the agent's DNS server answers to a question, and why. An empty type means A.
 func (c *Client) Explain(ctx context.Context, name, qtype string, tcp bool) (*api.Explanation, error) {
 	query := url.Values{"name": {name}}
 	if qtype != "" {

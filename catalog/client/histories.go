@@ -9,8 +9,8 @@ import (
 	"muster/catalog/api"
 )
 
-// Histories groups the servers that are alive by the data that they hold, the largest group first. More than one group means
-// that servers answer differently. Servers that have no data yet are left out.
+// Histories groups the live servers by the history of their data, largest group first. More than one group means that
+// servers give different answers. Servers without data are omitted.
 func Histories(members []api.AgentMember) []HistoryGroup {
 	var groups []HistoryGroup
 	for _, m := range members {
@@ -33,7 +33,7 @@ func Histories(members []api.AgentMember) []HistoryGroup {
 	return groups
 }
 
-// HistoryGroup is some servers with the same data.
+// HistoryGroup is a set of servers with the same history.
 type HistoryGroup struct {
 	ID      string
 	Servers []string

@@ -11,7 +11,7 @@ import (
 
 const kvPath = "/v1/kv/"
 
-// Key returns one key; [IsNotFound] tells of the error when there is none.
+// Key returns one key. If it does not exist, [IsNotFound] is true for the error.
 func (c *Client) Key(ctx context.Context, key string, q Query) (*api.Pair, error) {
 	var pairs []api.Pair
 	call := apiCall{method: http.MethodGet, path: kvPath, key: key, query: q.values()}
@@ -19,12 +19,12 @@ func (c *Client) Key(ctx context.Context, key string, q Query) (*api.Pair, error
 		return nil, err
 	}
 	if len(pairs) == 0 {
-		return nil, &Error{Method: call.method, Path: call.at(), Status: http.StatusNotFound}
+		return nil, &Error{Method: call.method, Path: call.fullPath(), Status: http.StatusNotFound}
 	}
 	return &pairs[0], nil
 }
 
-// Keys returns every key that begins with prefix, in order; none is no error.
+// Keys returns all keys with the prefix, in order. An empty result is not an error.
 func (c *Client) Keys(ctx context.Context, prefix string, q Query) ([]api.Pair, error) {
 	pairs := []api.Pair{}
 	query := q.values()
@@ -36,8 +36,8 @@ func (c *Client) Keys(ctx context.Context, prefix string, q Query) ([]api.Pair, 
 	return pairs, err
 }
 
-// KeyNames returns the names of the keys that begin with prefix, each cut behind
-// the first separator that follows the prefix; an empty separator cuts nothing. None is no error.
+// KeyNames returns the names of the keys with the prefix. Each is cut after the first separator that follows the
+// prefix, unless the separator is empty. An empty result is not an error.
 func (c *Client) KeyNames(ctx context.Context, prefix, separator string, q Query) ([]string, error) {
 	names := []string{}
 	query := q.values()
@@ -55,7 +55,7 @@ func (c *Client) KeyNames(ctx context.Context, prefix, separator string, q Query
 // Write holds the conditions of a write to a key.
 type Write struct {
 	Datacenter string // empty: the agent's own
-	CAS        bool   // only if the key's ModifyIndex is Index; Index 0: only if there is no such key
+	CAS        bool   // write only if the key's ModifyIndex is Index; Index 0: only if the key does not exist
 	Index      uint64
 }
 
@@ -67,7 +67,7 @@ func (w Write) values() url.Values {
 	return v
 }
 
-// SetKey writes a key. It returns false when the condition did not hold.
+// SetKey writes a key. It returns false if the condition does not hold.
 func (c *Client) SetKey(ctx context.Context, key string, value []byte, flags uint64, w Write) (bool, error) {
 	query := w.values()
 	if flags != 0 {
@@ -78,14 +78,14 @@ func (c *Client) SetKey(ctx context.Context, key string, value []byte, flags uin
 	return written, err
 }
 
-// DeleteKey removes a key. It returns false when the condition did not hold.
+// DeleteKey deletes a key. It returns false if the condition does not hold.
 func (c *Client) DeleteKey(ctx context.Context, key string, w Write) (bool, error) {
 	var deleted bool
 	err := c.decode(ctx, apiCall{method: http.MethodDelete, path: kvPath, key: key, query: w.values()}, &deleted)
 	return deleted, err
 }
 
-// DeleteKeys removes every key that begins with prefix; an empty prefix is all keys.
+// DeleteKeys deletes all keys with the prefix. An empty prefix deletes all keys.
 func (c *Client) DeleteKeys(ctx context.Context, prefix, datacenter string) error {
 	query := Query{Datacenter: datacenter}.values()
 	query.Set("recurse", "")

@@ -16,30 +16,30 @@ const (
 	autopilotPath = "/v1/operator/autopilot/configuration"
 )
 
-// RaftConfiguration returns who takes part in raft.
+// RaftConfiguration returns the members of raft.
 func (c *Client) RaftConfiguration(ctx context.Context, q Query) (*api.RaftConfiguration, error) {
 	return get[*api.RaftConfiguration](ctx, c, "/v1/operator/raft/configuration", "", q.values())
 }
 
-// RemoveRaftPeerByID takes the server with an id out of the raft configuration. An
-// empty datacenter is the agent's own.
+// RemoveRaftPeerByID removes the server with the ID from the raft configuration. An empty datacenter means the agent's
+// own.
 func (c *Client) RemoveRaftPeerByID(ctx context.Context, id, datacenter string) error {
 	return c.removeRaftPeer(ctx, "id", id, datacenter)
 }
 
-// RemoveRaftPeerAt takes the server at a host:port out of the raft configuration.
+// RemoveRaftPeerAt removes the server at a host:port from the raft configuration.
 func (c *Client) RemoveRaftPeerAt(ctx context.Context, address, datacenter string) error {
 	return c.removeRaftPeer(ctx, "address", address, datacenter)
 }
 
-func (c *Client) removeRaftPeer(ctx context.Context, by, value, datacenter string) error {
+func (c *Client) removeRaftPeer(ctx context.Context, httpClient, value, datacenter string) error {
 	query := Query{Datacenter: datacenter}.values()
-	query.Set(by, value)
+	query.Set(httpClient, value)
 	_, err := c.call(ctx, apiCall{method: http.MethodDelete, path: raftPeerPath, query: query})
 	return err
 }
 
-// TransferLeader hands leadership to the server with an id, with "" to the fittest.
+// TransferLeader transfers leadership to the server with the ID, or to the most up-to-date one if the ID is empty.
 func (c *Client) TransferLeader(ctx context.Context, id, datacenter string) error {
 	query := Query{Datacenter: datacenter}.values()
 	if id != "" {
@@ -53,13 +53,12 @@ func (c *Client) TransferLeader(ctx context.Context, id, datacenter string) erro
 	return err
 }
 
-// AutopilotConfig returns how the leader looks after the servers.
+// AutopilotConfig returns the autopilot settings.
 func (c *Client) AutopilotConfig(ctx context.Context, q Query) (*api.AutopilotConfig, error) {
 	return get[*api.AutopilotConfig](ctx, c, autopilotPath, "", q.values())
 }
 
-// SetAutopilotConfig replaces the settings unless somebody else has since they were
-// read; false means that they have.
+// SetAutopilotConfig replaces the settings. It returns false if they have changed since cfg was read.
 func (c *Client) SetAutopilotConfig(ctx context.Context, cfg *api.AutopilotConfig, datacenter string) (bool, error) {
 	body, err := json.Marshal(cfg)
 	if err != nil {
@@ -72,32 +71,31 @@ func (c *Client) SetAutopilotConfig(ctx context.Context, cfg *api.AutopilotConfi
 	return written, err
 }
 
-// AutopilotHealth returns the health of the servers; that some are ill is no error.
+// AutopilotHealth returns the health of the servers. Unhealthy servers are not an error.
 func (c *Client) AutopilotHealth(ctx context.Context, q Query) (*api.AutopilotHealth, error) {
 	var out api.AutopilotHealth
 	err := c.decode(ctx, apiCall{
-		method: http.MethodGet, path: "/v1/operator/autopilot/health", query: q.values(), also: http.StatusTooManyRequests,
+		method: http.MethodGet, path: "/v1/operator/autopilot/health", query: q.values(), okStatus: http.StatusTooManyRequests,
 	}, &out)
 	return &out, err
 }
 
-// AutopilotState returns the servers and what the leader knows of each.
+// AutopilotState returns the leader's view of each server.
 func (c *Client) AutopilotState(ctx context.Context, q Query) (*api.AutopilotState, error) {
 	return get[*api.AutopilotState](ctx, c, "/v1/operator/autopilot/state", "", q.values())
 }
 
-// Usage returns the size of a datacenter by its name.
+// Usage returns the sizes of datacenters, by name.
 func (c *Client) Usage(ctx context.Context, q Query) (*api.Usage, error) {
 	return get[*api.Usage](ctx, c, "/v1/operator/usage", "", q.values())
 }
 
-// Brakes returns the services of which failing instances are kept in answers, or
-// would be had no operator lifted their brakes.
+// Brakes returns the services whose brake has engaged, including those that an operator has lifted.
 func (c *Client) Brakes(ctx context.Context, q Query) ([]api.Brake, error) {
 	return get[[]api.Brake](ctx, c, "/v1/operator/brakes", "", q.values())
 }
 
-// LiftBrake has answers leave out the failing instances of a braked service.
+// LiftBrake lifts a service's brake, so that answers omit its failing instances.
 func (c *Client) LiftBrake(ctx context.Context, service, datacenter string) error {
 	query := Query{Datacenter: datacenter}.values()
 	query.Set("service", service)
@@ -105,12 +103,13 @@ func (c *Client) LiftBrake(ctx context.Context, service, datacenter string) erro
 	return err
 }
 
-// DatacenterStates returns all datacenters as a server knows them, its own first, then the nearest.
+// DatacenterStates returns all datacenters as a server knows them: its own first, then by distance.
 func (c *Client) DatacenterStates(ctx context.Context, q Query) ([]api.Datacenter, error) {
 	return get[[]api.Datacenter](ctx, c, "/v1/operator/datacenters", "", q.values())
 }
 
-// SetDatacenterMaintenance takes a datacenter out of failover, or puts it back, for the datacenter of a Query.
+// SetDatacenterMaintenance takes the datacenter name out of failover, or puts it back. The setting applies to queries
+// in datacenter; empty means the agent's own.
 func (c *Client) SetDatacenterMaintenance(ctx context.Context, name string, enable bool, reason, datacenter string) error {
 	query := Query{Datacenter: datacenter}.values()
 	query.Set("name", name)
@@ -122,7 +121,7 @@ func (c *Client) SetDatacenterMaintenance(ctx context.Context, name string, enab
 	return err
 }
 
-// RemoveDatacenter has a datacenter forgotten that has no server alive.
+// RemoveDatacenter makes the cluster forget a datacenter that has no live server.
 func (c *Client) RemoveDatacenter(ctx context.Context, name, datacenter string) error {
 	query := Query{Datacenter: datacenter}.values()
 	query.Set("name", name)
@@ -130,10 +129,10 @@ func (c *Client) RemoveDatacenter(ctx context.Context, name, datacenter string) 
 	return err
 }
 
-// KeyringOptions is how a request about gossip keys is spread.
+// KeyringOptions control how a keyring request is distributed.
 type KeyringOptions struct {
-	RelayFactor int  // for Consul's agents, 0..5; muster's have no use for it
-	LocalOnly   bool // ask no other datacenter; for listing alone
+	RelayFactor int  // 0..5; only Consul's agents use it
+	LocalOnly   bool // do not ask other datacenters; only for listing
 }
 
 func (k KeyringOptions) values() url.Values {
@@ -145,24 +144,24 @@ func (k KeyringOptions) values() url.Values {
 	return v
 }
 
-// GossipKeys tells how the gossip keys are spread over the members of each pool.
+// GossipKeys returns the distribution of gossip keys in each pool.
 func (c *Client) GossipKeys(ctx context.Context, k KeyringOptions) ([]api.Keyring, error) {
 	return get[[]api.Keyring](ctx, c, keyringPath, "", k.values())
 }
 
 const keyringPath = "/v1/operator/keyring"
 
-// InstallKey gives all members a further key.
+// InstallKey adds a key on all members.
 func (c *Client) InstallKey(ctx context.Context, key string, k KeyringOptions) error {
 	return c.changeKeys(ctx, http.MethodPost, key, k)
 }
 
-// UseKey makes all members encrypt with a key they hold.
+// UseKey makes all members encrypt with an installed key.
 func (c *Client) UseKey(ctx context.Context, key string, k KeyringOptions) error {
 	return c.changeKeys(ctx, http.MethodPut, key, k)
 }
 
-// RemoveKey makes all members forget a key that is not in use.
+// RemoveKey removes a key that is not in use from all members.
 func (c *Client) RemoveKey(ctx context.Context, key string, k KeyringOptions) error {
 	return c.changeKeys(ctx, http.MethodDelete, key, k)
 }

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// Query holds the parameters that reads share. The zero value asks the
-// agent's own datacenter for everything in default consistency.
+// Query holds the parameters that reads share. The zero value reads everything from the agent's datacenter, with
+// default consistency.
 type Query struct {
 	Datacenter string   // empty: the agent's own
-	Stale      bool     // any server may answer from what it has
+	Stale      bool     // any server may answer from its own state
 	Filter     string   // a go-bexpr expression; empty: everything
 	Near       string   // node to sort by distance from; "_agent" is the agent's own
-	NodeMeta   []string // "key:value" pairs a node must carry
-	Global     bool     // of usage: all datacenters that are known
+	NodeMeta   []string // "key:value" pairs that a node must have
+	Global     bool     // for Usage: include all known datacenters
 }
 
 func (q Query) values() url.Values {
@@ -40,16 +40,16 @@ func (q Query) values() url.Values {
 	return v
 }
 
-// escapeName escapes a name so that it stays one segment of a path.
+// escapeName escapes a name so that it stays one path segment.
 func escapeName(name string) string {
 	if strings.Trim(name, ".") == "" {
-		return strings.ReplaceAll(name, ".", "%2E") // a path cleaner would take it for a step upwards
+		return strings.ReplaceAll(name, ".", "%2E") // a path cleaner would resolve "." and ".."
 	}
 	return url.PathEscape(name)
 }
 
-// escapeKey escapes a key for the end of a path. Slashes stay readable unless
-// a path cleaner would take out what stands between them: "a//b" and "a/../b" are keys of their own.
+// escapeKey escapes a key for the end of a path. Slashes stay unescaped unless a path cleaner would change the key:
+// "a//b" and "a/../b" are distinct keys.
 func escapeKey(key string) string {
 	segments := strings.Split(key, "/")
 	unclean := func(s string) bool { return s == "." || s == ".." }

@@ -7,17 +7,17 @@ import (
 	"net/url"
 )
 
-// Answer is an answer of the agent as it came.
+// Answer is a raw response.
 type Answer struct {
 	Header http.Header
 	Body   []byte
-	Cut    bool // there was more of it than was asked for
+	Cut    bool // the body was longer than the limit
 }
 
-// Raw reads a path, which begins with a slash and needs no escapes, and keeps up to most bytes of the answer.
-// It may take the client's timeout.
-func (c *Client) Raw(ctx context.Context, path string, query url.Values, most int64) (Answer, error) {
-	ctx, cancel := c.bounded(ctx)
+// Raw reads a path and keeps up to limit bytes of the response. The path must start with a slash and need no escaping.
+// The client's timeout applies.
+func (c *Client) Raw(ctx context.Context, path string, query url.Values, limit int64) (Answer, error) {
+	ctx, cancel := c.withTimeout(ctx)
 	defer cancel()
 	call := apiCall{method: http.MethodGet, path: path, query: query}
 	resp, err := c.send(ctx, call)
@@ -25,13 +25,13 @@ func (c *Client) Raw(ctx context.Context, path string, query url.Values, most in
 		return Answer{}, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, most+1))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
 	if err != nil {
-		return Answer{}, c.failed(ctx, call, err)
+		return Answer{}, c.transportError(ctx, call, err)
 	}
 	a := Answer{Header: resp.Header, Body: body}
-	if int64(len(body)) > most {
-		a.Body, a.Cut = body[:most], true
+	if int64(len(body)) > limit {
+		a.Body, a.Cut = body[:limit], true
 	}
 	return a, nil
 }

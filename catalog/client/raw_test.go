@@ -17,10 +17,10 @@ func TestRaw(t *testing.T) {
 		w.Header().Set("X-Here", r.URL.RawQuery)
 		_, _ = io.WriteString(w, "0123456789")
 	}, nil)
-	for most, want := range map[int64]string{10: "0123456789", 4: "0123"} {
-		a, err := c.Raw(t.Context(), "/v1/x", url.Values{"a": {"b"}}, most)
-		if err != nil || string(a.Body) != want || a.Cut != (most < 10) || a.Header.Get("X-Here") != "a=b" {
-			t.Errorf("%d: %q, %v, %v, %v", most, a.Body, a.Cut, a.Header, err)
+	for limit, want := range map[int64]string{10: "0123456789", 4: "0123"} {
+		a, err := c.Raw(t.Context(), "/v1/x", url.Values{"a": {"b"}}, limit)
+		if err != nil || string(a.Body) != want || a.Cut != (limit < 10) || a.Header.Get("X-Here") != "a=b" {
+			t.Errorf("%d: %q, %v, %v, %v", limit, a.Body, a.Cut, a.Header, err)
 		}
 	}
 	if _, err := c.Raw(t.Context(), "/v1/y", nil, 10); !IsNotFound(err) {

@@ -8,14 +8,14 @@ import (
 	"muster/catalog"
 )
 
-// Service is a service as its owner states it.
+// Service is the definition of a service to register.
 type Service = catalog.ServiceDefinition
 
-// RegisterService adds a service at the agent or replaces the one with its id.
-// Checks that it had and def lacks stay, as with Consul's clients.
+// RegisterService registers a service with the agent, or replaces the one with its ID. As with Consul's clients,
+// existing checks that def lacks remain.
 func (c *Client) RegisterService(ctx context.Context, def Service) error {
-	// The field names are keys of the API but for case and underscores, zero
-	// values mean there what they mean here, and durations may be nanoseconds.
+	// The struct can be sent as it is: the API ignores case and underscores in keys, gives zero values the same
+	// meaning, and accepts durations in nanoseconds.
 	body, err := json.Marshal(def)
 	if err != nil {
 		return fmt.Errorf("encode service %q: %w", def.Name, err)

@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// Session is a session to make.
+// Session is a session to create.
 type Session struct {
 	Name      string
-	Node      string        // its checks do not matter then: the session ends by its TTL. Empty: the agent's own
+	Node      string        // empty: the agent's node; if set, the session ignores checks and ends only by its TTL
 	TTL       time.Duration // 10s to 24h
-	Delete    bool          // its keys are deleted when it ends, rather than released
-	LockDelay time.Duration // how long its keys cannot be acquired when it ended without releasing them
+	Delete    bool          // delete its keys when it ends, instead of releasing them
+	LockDelay time.Duration // how long its keys cannot be acquired after it ends without releasing them
 }
 
-// CreateSession makes a session and returns its id.
+// CreateSession creates a session and returns its ID.
 func (c *Client) CreateSession(ctx context.Context, s Session) (string, error) {
 	behavior := "release"
 	if s.Delete {
@@ -37,25 +37,25 @@ func (c *Client) CreateSession(ctx context.Context, s Session) (string, error) {
 	return out.ID, err
 }
 
-// RenewSession has a session live for its TTL from now on; [IsNotFound] tells of the error when it has ended.
+// RenewSession restarts a session's TTL. If the session has ended, [IsNotFound] is true for the error.
 func (c *Client) RenewSession(ctx context.Context, id string) error {
 	_, err := c.put(ctx, "/v1/session/renew/", id, nil, nil)
 	return err
 }
 
-// DestroySession ends a session, which need not be there.
+// DestroySession ends a session. It succeeds even if the session does not exist.
 func (c *Client) DestroySession(ctx context.Context, id string) error {
 	_, err := c.put(ctx, "/v1/session/destroy/", id, nil, nil)
 	return err
 }
 
-// AcquireKey writes a key and locks it for a session. It returns false when another one holds it,
-// or held it a moment ago.
+// AcquireKey writes a key and locks it for a session. It returns false if another session holds the lock, or during the
+// lock delay.
 func (c *Client) AcquireKey(ctx context.Context, key string, value []byte, flags uint64, session string) (bool, error) {
 	return c.lockKey(ctx, "acquire", key, value, flags, session)
 }
 
-// ReleaseKey writes a key and unlocks it. It returns false when the session does not hold it.
+// ReleaseKey writes a key and unlocks it. It returns false if the session does not hold the lock.
 func (c *Client) ReleaseKey(ctx context.Context, key string, value []byte, flags uint64, session string) (bool, error) {
 	return c.lockKey(ctx, "release", key, value, flags, session)
 }

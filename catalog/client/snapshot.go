@@ -13,42 +13,41 @@ import (
 
 const snapshotPath = "/v1/snapshot"
 
-// continueTimeout is how long a large body waits for the agent to say that it
-// wants it (RFC 9110 section 10.1.1). One that refuses, or passes on, says so first.
+// continueTimeout is how long a large body waits for "100 Continue" (RFC 9110 section 10.1.1). That lets the agent
+// refuse or forward the request before the body is sent.
 const continueTimeout = 5 * time.Second
 
-// SaveSnapshot returns the state of the cluster as an archive, which the caller reads,
-// verifies and closes. It comes from the leader, or with q.Stale from any server. Reads
-// fail when nothing comes for the client's timeout.
+// SaveSnapshot returns the cluster's state as an archive. The caller reads, verifies and closes it. It comes from the
+// leader, or with q.Stale from any server. A read fails if no data arrives within the client's timeout.
 func (c *Client) SaveSnapshot(ctx context.Context, q Query) (io.ReadCloser, error) {
-	ctx, stall := c.stalling(ctx)
+	ctx, stall := c.withStallTimeout(ctx)
 	call := apiCall{method: http.MethodGet, path: snapshotPath, query: q.values()}
 	resp, err := c.send(ctx, call)
 	if err != nil {
 		stall.end()
 		return nil, err
 	}
-	failed := func(err error) error { return c.failed(ctx, call, err) }
-	return &steady{r: resp.Body, stall: stall, failed: failed, close: resp.Body.Close}, nil
+	failed := func(err error) error { return c.transportError(ctx, call, err) }
+	return &progressReader{r: resp.Body, stall: stall, wrapErr: failed, close: resp.Body.Close}, nil
 }
 
-// RestoreSnapshot replaces the state of the cluster by an archive of a size. It fails
-// when nothing of the archive is taken for the client's timeout, or when the cluster has
-// not taken all of it within a quarter of an hour afterwards; only then is the outcome unknown.
+// RestoreSnapshot replaces the cluster's state by an archive of the given size. It fails if the upload stalls for the
+// client's timeout, or if the restore takes more than 15 minutes after the upload. Only in the second case is the
+// outcome unknown.
 func (c *Client) RestoreSnapshot(ctx context.Context, archive io.Reader, size int64, datacenter string) (warning string, err error) {
-	ctx, stall := c.stalling(ctx)
+	ctx, stall := c.withStallTimeout(ctx)
 	defer stall.end()
 	call := apiCall{method: http.MethodPut, path: snapshotPath, query: Query{Datacenter: datacenter}.values()}
-	req, err := c.request(ctx, call, &steady{r: archive, stall: stall})
+	req, err := c.request(ctx, call, &progressReader{r: archive, stall: stall})
 	if err != nil {
 		return "", err
 	}
 	req.ContentLength = size
 	req.Header.Set("Content-Type", "application/octet-stream")
 	req.Header.Set("Expect", "100-continue")
-	by, done := c.patient()
+	httpClient, done := c.restoreClient()
 	defer done()
-	resp, err := c.do(by, call, req)
+	resp, err := c.do(httpClient, call, req)
 	if err != nil {
 		return "", err
 	}
@@ -57,63 +56,63 @@ func (c *Client) RestoreSnapshot(ctx context.Context, archive io.Reader, size in
 	return strings.TrimSpace(string(text)), err
 }
 
-// patient returns a client that waits for an answer as long as a restore may take.
-func (c *Client) patient() (by *http.Client, done func()) {
-	by = &http.Client{Transport: c.http.Transport, CheckRedirect: c.http.CheckRedirect}
+// restoreClient returns an HTTP client that waits for a response as long as a restore may take.
+func (c *Client) restoreClient() (httpClient *http.Client, done func()) {
+	httpClient = &http.Client{Transport: c.http.Transport, CheckRedirect: c.http.CheckRedirect}
 	t, ok := c.http.Transport.(*http.Transport)
 	if !ok {
-		return by, func() {}
+		return httpClient, func() {}
 	}
 	t = t.Clone()
-	t.ResponseHeaderTimeout = api.RestoreTimeout + api.RestoreTimeout/2 // beside the restore there is the verifying
+	t.ResponseHeaderTimeout = api.RestoreTimeout + api.RestoreTimeout/2 // the server also needs time to verify the archive
 	t.ExpectContinueTimeout = continueTimeout
-	by.Transport = t
-	return by, t.CloseIdleConnections
+	httpClient.Transport = t
+	return httpClient, t.CloseIdleConnections
 }
 
-// stall ends a context when a stream stands still.
-type stall struct {
+// stallTimer cancels a context when a stream makes no progress.
+type stallTimer struct {
 	timer  *time.Timer
 	limit  time.Duration
 	cancel context.CancelCauseFunc
 }
 
-// stalling returns a context that ends when a stream, once it was begun, stands still for the client's timeout.
-func (c *Client) stalling(ctx context.Context) (context.Context, *stall) {
+// withStallTimeout returns a context that ends if a stream makes no progress for the client's timeout.
+func (c *Client) withStallTimeout(ctx context.Context) (context.Context, *stallTimer) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	s := &stall{limit: c.timeout, cancel: cancel}
+	s := &stallTimer{limit: c.timeout, cancel: cancel}
 	s.timer = time.AfterFunc(s.limit, func() { cancel(fmt.Errorf("no progress for %v", s.limit)) })
 	return ctx, s
 }
 
-func (s *stall) end() {
+func (s *stallTimer) end() {
 	s.timer.Stop()
 	s.cancel(nil)
 }
 
-// steady is a stream that a stall watches.
-type steady struct {
-	r      io.Reader
-	stall  *stall
-	failed func(error) error // words what Read returns; nil: as it is
-	close  func() error      // nil: whoever made r closes it
+// progressReader resets a stallTimer on every read.
+type progressReader struct {
+	r       io.Reader
+	stall   *stallTimer
+	wrapErr func(error) error // wraps read errors; may be nil
+	close   func() error      // nil: the caller closes r
 }
 
 // Read implements io.Reader.
-func (s *steady) Read(b []byte) (int, error) {
+func (s *progressReader) Read(b []byte) (int, error) {
 	s.stall.timer.Reset(s.stall.limit)
 	n, err := s.r.Read(b)
 	if err != nil {
 		s.stall.timer.Stop()
 	}
-	if err != nil && err != io.EOF && s.failed != nil {
-		err = s.failed(err)
+	if err != nil && err != io.EOF && s.wrapErr != nil {
+		err = s.wrapErr(err)
 	}
 	return n, err
 }
 
 // Close implements io.Closer.
-func (s *steady) Close() error {
+func (s *progressReader) Close() error {
 	if s.close == nil {
 		return nil
 	}

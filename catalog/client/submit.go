@@ -7,7 +7,7 @@ import (
 	"net/http"
 )
 
-// Submit sends a body as JSON, with PUT, to a path that needs no escapes.
+// Submit sends body as JSON with PUT. The path must need no escaping.
 func (c *Client) Submit(ctx context.Context, path string, body any) error {
 	text, err := json.Marshal(body)
 	if err != nil {

@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// access is what clients of this agent's own addresses may do. Who passes requests on between
-// agents is not asked: it judged them by its own.
+// access restricts what clients of this agent's own listeners may do. Forwarded requests skip it, because the first
+// agent has applied its own rules.
 type access struct {
-	blocked []string       // prefixes of paths that nobody is served; see Config.BlockedPaths
-	writers []netip.Prefix // where writes may come from; none: from anywhere
+	blocked []string       // path prefixes that are never served; see Config.BlockedPaths
+	writers []netip.Prefix // networks that may write; empty: all
 }
 
-// refuse says why a request is not served; nil: it is.
-func (a *access) refuse(r *http.Request) error {
+// check returns an error if the request must not be served.
+func (a *access) check(r *http.Request) error {
 	path := r.URL.Path
-	plain := path // "/v1/kv//a" may find the key "a", see orWithoutSlash
+	plain := path // "/v1/kv//a" can return the key "a"
 	if key, ok := strings.CutPrefix(path, "/v1/kv/"); ok {
 		plain = "/v1/kv/" + strings.TrimLeft(key, "/")
 	}
 	for _, prefix := range a.blocked {
-		if begins(path, prefix) || begins(plain, prefix) {
+		if hasPathPrefix(path, prefix) || hasPathPrefix(plain, prefix) {
 			return endpoint.Errorf(http.StatusForbidden, "this path is blocked by the agent's configuration (http_config.block_endpoints)")
 		}
 	}
@@ -33,9 +33,8 @@ func (a *access) refuse(r *http.Request) error {
 	return nil
 }
 
-// begins compares a path as the names in it are read: decoded, and those of nodes and services in
-// any case, keys as they are.
-func begins(path, prefix string) bool {
+// hasPathPrefix compares a decoded path the way its names are matched: keys exactly, everything else ignoring case.
+func hasPathPrefix(path, prefix string) bool {
 	if len(path) < len(prefix) {
 		return false
 	}
@@ -43,8 +42,8 @@ func begins(path, prefix string) bool {
 	return begin == prefix || !strings.HasPrefix(prefix, "/v1/kv/") && strings.EqualFold(begin, prefix)
 }
 
-// mayWrite reports whether writes are accepted from where a request comes from. Who may use a unix
-// socket is said by the mode of its file.
+// mayWrite reports whether the client's address may write. A unix socket always may, because its file mode controls
+// access.
 func (a *access) mayWrite(r *http.Request) bool {
 	if len(a.writers) == 0 || endpoint.OverUnixSocket(r) {
 		return true
@@ -59,7 +58,7 @@ func (a *access) mayWrite(r *http.Request) bool {
 	})
 }
 
-// otherLoopback is the loopback address of the other family: a program of this host may connect to either.
+// otherLoopback returns the loopback address of the other IP family. A local program may connect over either.
 func otherLoopback(a netip.Addr) netip.Addr {
 	if a.Is4() {
 		return netip.IPv6Loopback()

@@ -7,25 +7,25 @@ import (
 	"time"
 )
 
-// refusal is sent to a connection over the limit, before any byte of it is read.
-const refusal = "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain; charset=utf-8\r\n" +
+// tooManyConns is sent to a connection over the limit, before any of it is read.
+const tooManyConns = "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain; charset=utf-8\r\n" +
 	"Connection: close\r\nContent-Length: 38\r\n\r\ntoo many connections from this address"
 
 // connLimit counts the open connections of each source address.
 type connLimit struct {
-	most int // under 1: no limit
+	max int // less than 1: no limit
 
 	mu   sync.Mutex
 	open map[netip.Addr]int
 }
 
-func newConnLimit(most int) *connLimit {
-	return &connLimit{most: most, open: map[netip.Addr]int{}}
+func newConnLimit(maxConns int) *connLimit {
+	return &connLimit{max: maxConns, open: map[netip.Addr]int{}}
 }
 
 // wrap applies the limit to a listener. Sources without an IP address are not limited.
 func (l *connLimit) wrap(ln net.Listener) net.Listener {
-	if l.most < 1 {
+	if l.max < 1 {
 		return ln
 	}
 	return &limitedListener{Listener: ln, limit: l}
@@ -34,7 +34,7 @@ func (l *connLimit) wrap(ln net.Listener) net.Listener {
 func (l *connLimit) enter(a netip.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open[a] >= l.most {
+	if l.open[a] >= l.max {
 		return false
 	}
 	l.open[a]++
@@ -69,15 +69,15 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		if l.limit.enter(source) {
 			return &limitedConn{Conn: conn, leave: sync.OnceFunc(func() { l.limit.leave(source) })}, nil
 		}
-		refuse(conn)
+		reject(conn)
 	}
 }
 
-// refuse tells a client why it is cut off. The few bytes fit any fresh socket's
-// buffer, so this does not hold up Accept; errors are the client's own loss.
-func refuse(conn net.Conn) {
+// reject tells a client why it is disconnected. The response fits into a new socket's buffer, so this does not delay
+// Accept.
+func reject(conn net.Conn) {
 	_ = conn.SetDeadline(time.Now().Add(time.Second))
-	_, _ = conn.Write([]byte(refusal))
+	_, _ = conn.Write([]byte(tooManyConns))
 	_ = conn.Close()
 }
 
@@ -86,7 +86,7 @@ type limitedConn struct {
 	leave func()
 }
 
-// Close closes the connection and makes place for another.
+// Close closes the connection and frees its slot.
 func (c *limitedConn) Close() error {
 	c.leave()
 	return c.Conn.Close()

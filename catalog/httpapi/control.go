@@ -7,11 +7,11 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-// controlPaths are what the control socket serves.
+// controlPaths are the routes that the control socket serves.
 var controlPaths = []string{"/v1/agent/reload", "/v1/health/live", "/v1/health/ready"}
 
-// listenControl binds the control socket: a service manager reloads the agent there, and health checks ask whether it is
-// ready, wherever the API listens. An agent without it does all else, so that a failure is only logged.
+// listenControl binds the control socket. Service managers and health checks use it to reload the agent and to check
+// readiness, wherever the API listens. Everything else works without it, so a failure is only logged.
 func (s *Server) listenControl() {
 	if s.cfg.ControlSocket == "" {
 		return
@@ -24,7 +24,7 @@ func (s *Server) listenControl() {
 	s.plain = append(s.plain, ln)
 }
 
-// guardControl takes the place of guard there: http_config does not bind the agent's own user.
+// guardControl replaces guard on the control socket. http_config does not restrict the agent's own user.
 func guardControl(rt *endpoint.Route) error {
 	if rt == nil || !slices.Contains(controlPaths, rt.Template) {
 		return endpoint.Errorf(http.StatusForbidden, "the control socket serves only %v", controlPaths)

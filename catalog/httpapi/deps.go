@@ -19,32 +19,31 @@ import (
 	"muster/metrics"
 )
 
-// Deps are what the server serves from. All but DNS, UI and Places are needed, and
-// Operator and Zones on servers only.
+// Deps are the components that the server uses. A field is required unless its comment allows nil.
 type Deps struct {
 	State          State
 	Consensus      Consensus
 	Registrations  Registrations
 	Agent          Agent
-	Sources        func() []api.AgentSource                   // where this agent's services come from; nil: not known
-	SourceOf       func(*catalog.Instance) string             // the one among them of an instance; nil: not known
-	Operator       Operator                                   // what administers the cluster; called on servers alone
-	Places                                                    // the other agents of the cluster; the zero value knows none
+	Sources        func() []api.AgentSource                   // where this agent's services come from; may be nil
+	SourceOf       func(*catalog.Instance) string             // the source of one instance; may be nil
+	Operator       Operator                                   // nil on client agents
+	Places                                                    // the other agents; the zero value means none
 	Sessions       Sessions                                   // nil on client agents
-	Abroad         Abroad                                     // nil: there is no other datacenter
-	ACL            *ACL                                       // nil: ACLs are off
-	Snapshots      Snapshotter                                // nil: no snapshots are served
-	DNS            Explainer                                  // nil: DNS is off
-	Zones          ZoneSigner                                 // makes keys of the DNS zones; called on servers alone
-	RecordText     func(*dynamic.Record) (rtype, data string) // of dynamic updates, as zone files have it
-	Ready          func() bool                                // whether this agent may be sent traffic
-	Unfit          func() error                               // why this agent is not ready even with a catalog. May be nil itself
-	Paused         func() error                               // why this agent, which answers, cannot write for now; nil if it can. May be nil itself
+	Abroad         Abroad                                     // nil: there are no other datacenters
+	ACL            *ACL                                       // nil: ACLs are disabled
+	Snapshots      Snapshotter                                // nil: snapshots are not served
+	DNS            Explainer                                  // nil: DNS is disabled
+	Zones          ZoneSigner                                 // nil on client agents
+	RecordText     func(*dynamic.Record) (rtype, data string) // formats a dynamic record as in a zone file
+	Ready          func() bool                                // whether the catalog is loaded
+	Unfit          func() error                               // why the agent is not ready even with a catalog; may be nil
+	Paused         func() error                               // why the agent cannot write for now; may be nil
 	Metrics        *metrics.HTTP
 	MetricsHandler http.Handler // serves /metrics
 	Series         Series       // for agent/metrics as JSON
 	Logs           Logs         // for agent/monitor
-	UI             http.Handler // serves /ui/; nil: the UI is off
+	UI             http.Handler // serves /ui/; nil: the UI is disabled
 	Logger         *slog.Logger
 }
 

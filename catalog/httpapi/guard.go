@@ -11,14 +11,14 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-// hostList holds the names a Host header may carry. A browser lured to a hostile
-// page sends that page's name even after its DNS was rebound to this agent.
+// hostList holds the names that a Host header may contain. It defends against DNS rebinding: a browser on a hostile
+// page still sends that page's name.
 type hostList struct {
 	names    map[string]bool
-	suffixes []string // each begins with a dot
+	suffixes []string // each starts with a dot
 }
 
-// privateSuffixes end names that no stranger can point at an agent: they have no place in the public DNS.
+// privateSuffixes do not exist in the public DNS, so an outsider cannot point such a name at an agent.
 var privateSuffixes = []string{".localhost", ".internal", ".local", ".svc.cluster.local"}
 
 func newHostList(allowed []string) *hostList {
@@ -38,8 +38,8 @@ func newHostList(allowed []string) *hostList {
 // AllowHosts replaces [Config.AllowedHosts].
 func (s *Server) AllowHosts(names []string) { s.hosts.Store(newHostList(names)) }
 
-// permits reports whether a Host header is an IP address, a listed name, or a name without a dot: that is one of
-// the local network, such as a container's. An empty one (HTTP/1.0) comes from no browser.
+// permits reports whether a Host header is an IP address, a listed name, or a name without a dot, such as a
+// container's. An empty header (HTTP/1.0) is permitted, because browsers never send one.
 func (l *hostList) permits(host string) bool {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
@@ -57,16 +57,15 @@ func (l *hostList) permits(host string) bool {
 	return err == nil
 }
 
-// Passed serves requests that other agents of the cluster pass on, which come in
-// where no browser can speak. They carry the Host and Origin that the first agent
-// has judged by its own rules.
+// Passed returns the handler for requests that other agents forward to the server port, which browsers cannot reach.
+// The first agent has already checked Host and Origin by its own rules.
 func (s *Server) Passed() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.ServeHTTP(w, endpoint.MarkFromAgent(r))
 	})
 }
 
-// guard refuses what only a browser acting for a foreign page would send, and what the configuration closes.
+// guard rejects cross-site requests, unknown host names, and whatever the configuration blocks.
 func (s *Server) guard(r *http.Request) error {
 	if endpoint.FromAgent(r) {
 		return nil
@@ -78,5 +77,5 @@ func (s *Server) guard(r *http.Request) error {
 	if err := s.csrf.Check(r); err != nil {
 		return endpoint.Errorf(http.StatusForbidden, "cross-site %s refused", r.Method)
 	}
-	return s.access.refuse(r)
+	return s.access.check(r)
 }

@@ -15,14 +15,14 @@ import (
 
 const (
 	unixScheme = "unix://"
-	// socketMode keeps other users from a unix socket.
+	// socketMode keeps other users from using a unix socket.
 	socketMode = 0o600
 )
 
-// SocketFile says whom the file of a unix socket lets in: who may write to it may use the API.
+// SocketFile sets the owner and mode of a unix socket. Anyone who may write to the file may use the API.
 type SocketFile struct {
-	Mode     fs.FileMode // its permissions. 0: 0600
-	UID, GID *int        // who owns it. nil: the process's user, its group
+	Mode     fs.FileMode // 0: 0600
+	UID, GID *int        // nil: the user or group of the process
 }
 
 // listenAll binds every address, or none.
@@ -38,7 +38,7 @@ func listenAll(addresses []string, file SocketFile, limit *connLimit) ([]net.Lis
 	return bound, nil
 }
 
-// closeAll closes listeners, some of which may be closed already.
+// closeAll closes listeners. Some may be closed already.
 func closeAll(listeners []net.Listener) error {
 	var errs []error
 	for _, ln := range listeners {
@@ -57,8 +57,8 @@ func addrs(listeners []net.Listener) []net.Addr {
 	return out
 }
 
-// networkOf is how to listen on an address. 0.0.0.0 takes IPv6 as well, as it does in Consul, but where there are IPv6
-// addresses beside it.
+// networkOf returns the network to listen on. As in Consul, 0.0.0.0 also accepts IPv6, unless IPv6 addresses are listed
+// too.
 func networkOf(addr string, all []string) string {
 	if strings.HasPrefix(addr, "0.0.0.0:") && slices.ContainsFunc(all, func(a string) bool { return strings.HasPrefix(a, "[") }) {
 		return "tcp4"
@@ -70,7 +70,7 @@ func networkOf(addr string, all []string) string {
 func listen(network, addr string, file SocketFile) (net.Listener, error) {
 	path, isUnix := strings.CutPrefix(addr, unixScheme)
 	if !isUnix {
-		return net.Listen(network, strings.TrimPrefix(addr, "[::]")) // without a host: all families that the system has
+		return net.Listen(network, strings.TrimPrefix(addr, "[::]")) // without a host, it listens on all families that the system has
 	}
 	if err := removeDeadSocket(path); err != nil {
 		return nil, err
@@ -79,14 +79,14 @@ func listen(network, addr string, file SocketFile) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := file.set(path); err != nil {
+	if err := file.apply(path); err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
 	return ln, nil
 }
 
-// set gives a file its owner and then its permissions, which before let nobody else write.
-func (f SocketFile) set(path string) error {
+// apply sets the owner first and then the mode. Until then, no other user can write to the file.
+func (f SocketFile) apply(path string) error {
 	if f.UID != nil || f.GID != nil {
 		if err := os.Lchown(path, orKeep(f.UID), orKeep(f.GID)); err != nil {
 			return err
@@ -95,7 +95,7 @@ func (f SocketFile) set(path string) error {
 	return os.Chmod(path, cmp.Or(f.Mode.Perm(), socketMode))
 }
 
-// orKeep is an id as chown takes it.
+// orKeep returns the ID, or -1, which makes chown keep the current one.
 func orKeep(id *int) int {
 	if id == nil {
 		return -1
@@ -103,8 +103,8 @@ func orKeep(id *int) int {
 	return *id
 }
 
-// removeDeadSocket removes the socket that a killed agent left behind. It leaves
-// alone what is no socket and a socket that somebody still answers.
+// removeDeadSocket removes the socket that a killed agent left behind. It refuses to remove other files, or a socket
+// that is still in use.
 func removeDeadSocket(path string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -12,7 +12,7 @@ import (
 // unmatched names paths without a route in metrics and logs.
 const unmatched = "unmatched"
 
-// ServeHTTP serves one request, whatever happens in its handler.
+// ServeHTTP serves one request. It recovers from panics in the handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	start := time.Now()
 	r = withoutLeadingSlashes(r)
@@ -38,14 +38,14 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.metrics.Served(template, out.code(), took, waited)
 		s.log.Debug("http request", "method", r.Method, "route", template, "status", out.code(), "took", took, "from", r.RemoteAddr)
 		if p != nil && out.aborted {
-			panic(http.ErrAbortHandler) // net/http then cuts the connection, so that half an answer does not pass for one
+			panic(http.ErrAbortHandler) // net/http then closes the connection, so that a partial response cannot pass for a complete one
 		}
 	}()
 	waited = s.serve(out, r, rt, args)
 }
 
-// withoutLeadingSlashes serves "//v1/kv/a" as "/v1/kv/a": clients ask for it when the address that they are given ends in
-// a slash. A redirect would not do, because Go's client follows it with a GET.
+// withoutLeadingSlashes turns "//v1/kv/a" into "/v1/kv/a". Clients send such paths if their configured address ends in
+// a slash. A redirect would not work, because Go's client follows it with a GET.
 func withoutLeadingSlashes(r *http.Request) *http.Request {
 	if !strings.HasPrefix(r.URL.Path, "//") {
 		return r
@@ -58,7 +58,7 @@ func withoutLeadingSlashes(r *http.Request) *http.Request {
 	return r
 }
 
-// panicked turns a handler's panic into a 500, or when the answer has begun, into a cut connection.
+// panicked turns a handler's panic into a 500. If the response has started, it aborts the connection instead.
 func (s *Server) panicked(w *recorder, template string, p any) {
 	w.aborted = w.status != 0
 	if p == http.ErrAbortHandler {
@@ -91,11 +91,11 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *endpoint.Rout
 	return s.dispatcher.Serve(w, r, rt, args)
 }
 
-// recorder remembers the status code that was sent.
+// recorder records the status code that was sent.
 type recorder struct {
 	http.ResponseWriter
-	status  int  // 0: nothing was sent yet
-	aborted bool // the connection must not be used on
+	status  int  // 0: nothing has been sent yet
+	aborted bool // the connection must not be reused
 }
 
 // WriteHeader implements http.ResponseWriter.

@@ -18,58 +18,56 @@ import (
 )
 
 const (
-	// headerTimeout bounds the arrival of a request's header.
+	// headerTimeout limits the time to receive a request's headers.
 	headerTimeout = 5 * time.Second
 	// idleTimeout is how long a connection may wait for its next request.
 	idleTimeout = 2 * time.Minute
-	// drainTimeout is how long Close lets requests finish before it cuts them.
+	// drainTimeout is how long Close lets requests finish before it closes their connections.
 	drainTimeout = 5 * time.Second
-	// maxHeaderBytes is what net/http is told; it allows itself 4 KiB more, which makes 16 KiB.
+	// maxHeaderBytes plus the 4 KiB that net/http adds makes a limit of 16 KiB.
 	maxHeaderBytes = 12 << 10
-	// DefaultMaxConnsPerClient is http_max_conns_per_client when nobody sets it.
+	// DefaultMaxConnsPerClient is the default of http_max_conns_per_client.
 	DefaultMaxConnsPerClient = 200
 )
 
-// Config says where and to whom the API is served.
+// Config says where the API listens and whom it serves.
 type Config struct {
-	// Addresses to listen on: "host:port" (port 0 picks one) or "unix:///path".
-	// TLSAddresses are those that speak TLS, and need TLS. With none of either the
-	// API serves only what other agents pass on; see Passed.
+	// Addresses and TLSAddresses are "host:port" (port 0 picks one) or "unix:///path". TLSAddresses requires TLS.
+	// Without any address, the API serves only forwarded requests; see Passed.
 	Addresses, TLSAddresses []string
-	// SocketFile is for those of them that are unix sockets.
+	// SocketFile applies to the addresses that are unix sockets.
 	SocketFile SocketFile
-	// ControlSocket is the path of a unix socket for the service manager and health checks on this
-	// machine. It serves controlPaths alone, and is open to the agent's user and root. Empty: none.
+	// ControlSocket is the path of a unix socket for the service manager and local health checks. It serves only
+	// reload, liveness and readiness, and only the agent's user and root can open it. Empty: none.
 	ControlSocket string
-	// TLS has the certificates, or finds them anew for each connection. It should
-	// offer "h2" and "http/1.1", also in what its GetConfigForClient returns.
+	// TLS holds the certificates, or looks them up for each connection. It should offer "h2" and "http/1.1", and so
+	// should the result of its GetConfigForClient.
 	TLS *tls.Config
-	// Datacenter is this agent's own; requests with another ?dc= are passed on.
+	// Datacenter is this agent's datacenter. Requests with another ?dc are forwarded.
 	Datacenter string
-	// Node is this agent's node name, which ?near=_agent means.
+	// Node is this agent's node name.
 	Node string
-	// AllowedHosts are names that may stand in the Host header beside IP addresses and names that
-	// only exist in private networks. One that begins with a dot permits all names under it.
+	// AllowedHosts are the names that the Host header may contain, in addition to IP addresses and private names. An
+	// entry that starts with a dot allows all names under it.
 	AllowedHosts []string
-	// BlockedPaths are beginnings of paths, compared with the decoded path, that are not served: 403.
+	// BlockedPaths are prefixes of decoded paths that get 403.
 	BlockedPaths []string
-	// WritesFrom are the networks from which requests other than GET and HEAD are served, of others
-	// they get 403. Empty: from anywhere. Unix sockets are open to whoever may use them.
+	// WritesFrom are the networks that may send methods other than GET and HEAD. Others get 403. Empty: all may. Unix
+	// sockets are not restricted.
 	WritesFrom []netip.Prefix
-	// ConsulVersion is told as the version of all agents, for clients that will not speak with
-	// what they take for an old Consul. Empty: each agent's own is.
+	// ConsulVersion is reported as the version of all agents, for clients that refuse to talk to an old Consul. Empty:
+	// each agent's own version is reported.
 	ConsulVersion string
-	// TranslateWAN shows nodes and instances of other datacenters by the addresses that they have for those outside.
+	// TranslateWAN shows nodes and instances of other datacenters with their WAN addresses.
 	TranslateWAN bool
-	// ResponseHeaders stand in every answer that does not set them itself.
+	// ResponseHeaders are added to every response that does not set them itself.
 	ResponseHeaders map[string]string
-	// MaxConnsPerClient bounds the connections of one source address. 0 means
-	// DefaultMaxConnsPerClient, a negative number no bound. Unix sockets have none.
+	// MaxConnsPerClient limits the connections from one source address. 0 means DefaultMaxConnsPerClient, and a
+	// negative number means no limit. Unix sockets are not limited.
 	MaxConnsPerClient int
-	// HoldTimeout bounds how long a request waits for a leader and a quorum
-	// (rpc_hold_timeout). 0: DefaultHoldTimeout.
+	// HoldTimeout limits how long a request waits for a leader and a quorum (rpc_hold_timeout). 0: DefaultHoldTimeout.
 	HoldTimeout time.Duration
-	// EnableDebug serves the process's profiles to its own machine.
+	// EnableDebug serves the process's profiles to local clients.
 	EnableDebug bool
 }
 
@@ -84,18 +82,18 @@ type Server struct {
 	hosts      atomic.Pointer[hostList]
 	access     access
 	plain      []net.Listener
-	secure     []net.Listener // still without TLS
+	secure     []net.Listener // not yet wrapped in TLS
 	http       *http.Server
 	csrf       *http.CrossOriginProtection
 
 	closing  chan struct{} // closed when blocking queries and streams must end
 	stopOnce sync.Once
 	stopErr  error
-	serving  sync.WaitGroup // Serve calls
-	conns    sync.WaitGroup // connections
+	serving  sync.WaitGroup // running Serve calls
+	conns    sync.WaitGroup // open connections
 }
 
-// New checks the configuration and binds every address, or none.
+// New validates the configuration and binds every address, or none.
 func New(cfg Config, deps Deps) (*Server, error) {
 	if len(cfg.TLSAddresses) > 0 && cfg.TLS == nil {
 		return nil, errors.New("https: there is no certificate")
@@ -138,7 +136,7 @@ func (s *Server) newHTTPServer() *http.Server {
 	return &http.Server{
 		Handler:           s,
 		Protocols:         protocols,
-		TLSConfig:         s.cfg.TLS.Clone(), // net/http writes to it
+		TLSConfig:         s.cfg.TLS.Clone(), // net/http modifies it
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
@@ -160,7 +158,7 @@ func (s *Server) Addrs() []net.Addr { return addrs(s.plain)[:len(s.cfg.Addresses
 // TLSAddrs returns the bound addresses in the order of Config.TLSAddresses.
 func (s *Server) TLSAddrs() []net.Addr { return addrs(s.secure) }
 
-// Start begins to serve. It must be called at most once.
+// Start begins serving. It must be called at most once.
 func (s *Server) Start() {
 	for _, ln := range s.plain {
 		s.serveOn(ln, func() error { return s.http.Serve(ln) })
@@ -178,9 +176,8 @@ func (s *Server) serveOn(ln net.Listener, serve func() error) {
 	})
 }
 
-// Close stops to listen, answers blocking queries with what they have, lets other
-// requests finish for a few seconds, and returns when all connections have ended.
-// It is safe to call more than once, also without Start.
+// Close stops listening and ends blocking queries with their current result. Other requests get a few seconds to
+// finish. Close returns when all connections have ended. It may be called more than once, and without Start.
 func (s *Server) Close() error {
 	s.stopOnce.Do(func() {
 		close(s.closing)
@@ -190,7 +187,7 @@ func (s *Server) Close() error {
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = s.http.Close()
 		}
-		s.stopErr = errors.Join(err, closeAll(s.plain), closeAll(s.secure)) // those that Serve has not closed
+		s.stopErr = errors.Join(err, closeAll(s.plain), closeAll(s.secure)) // in case Serve has not closed them
 		s.serving.Wait()
 		s.conns.Wait()
 	})

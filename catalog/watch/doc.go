@@ -1,8 +1,6 @@
-// Package watch follows one thing of the catalog by blocking reads of the HTTP API, and calls a
-// handler once for each change of it.
+// Package watch follows one catalog resource with blocking reads of the HTTP API, and calls a handler once per change.
 //
-// A watch reads, hands over, and then waits for a newer index. While a handler runs nothing is
-// read: changes that pile up meanwhile are one change. What was handed over last is remembered by
-// its index and a checksum, on disk if there is a place for it, before the handler is called: a handler
-// is never called twice for one index, and one that died with its agent is not called again.
+// A watch reads, calls the handler, and then waits for a newer index. It does not read while the handler runs, so
+// changes in that time are merged into one. Before it calls the handler, it records the index and a checksum, on disk
+// if a file is configured. So a handler never runs twice for one index, even if the agent dies while it runs.
 package watch

@@ -8,32 +8,32 @@ import (
 	"strings"
 )
 
-// Plan is what to watch. Each field but Type is for some types only.
+// Plan says what to watch. Each field after Type applies only to the types that its comment names.
 type Plan struct {
 	Type        string   // see Types
 	Key         string   // key
 	Prefix      string   // keyprefix
-	Service     string   // service; checks: those of its instances
-	Tags        []string // service: instances that have all of them
-	PassingOnly bool     // service: without instances that a check speaks against
+	Service     string   // service; checks: the checks of its instances
+	Tags        []string // service: instances that have all these tags
+	PassingOnly bool     // service: only instances whose checks all pass
 	State       string   // checks: passing, warning, critical; empty: any
 	Name        string   // event; empty: all events
-	Filter      string   // nodes, services, service, checks: an expression as the API takes it
-	Stale       bool     // any server may answer from what it has; not for events
+	Filter      string   // nodes, services, service, checks: a ?filter expression
+	Stale       bool     // any server may answer from its own state; not for events
 	Datacenter  string   // empty: the agent's own; not for events
-	// Fresh leaves out what was there before the watch first looked. It is for events, which are a list of the past.
+	// Fresh skips the events that were fired before the watch first ran.
 	Fresh bool
 }
 
-// Types are the types of watches.
+// Types returns the types of watches.
 func Types() []string {
 	return []string{"checks", "event", "key", "keyprefix", "nodes", "service", "services"}
 }
 
-// Problem is what is wrong with one field of a plan; the field's name is that of Consul's parameter.
+// Problem is an error in one field of a plan. Field is the name of Consul's parameter.
 type Problem struct{ Field, Message string }
 
-// Validate reports what is wrong with a plan.
+// Validate returns the problems of a plan.
 func (p *Plan) Validate() []Problem {
 	var out []Problem
 	if !slices.Contains(Types(), p.Type) {
@@ -46,7 +46,7 @@ func (p *Plan) Validate() []Problem {
 	for _, f := range []struct {
 		name     string
 		set      bool
-		needs    bool // the types cannot do without
+		needs    bool // required by those types
 		belongTo string
 	}{
 		{"key", p.Key != "", true, "key"},
@@ -77,13 +77,13 @@ func (p *Plan) Validate() []Problem {
 	return out
 }
 
-// Request is what a plan reads: behind the path stands a name or a key.
+// Request is the read that a plan makes. Name or Key, if set, is appended to Path.
 type Request struct {
 	Path, Name, Key string
 	Query           url.Values
 }
 
-// Request returns what a valid plan reads.
+// Request returns the read of a valid plan.
 func (p *Plan) Request() Request {
 	q := url.Values{}
 	for name, value := range map[string]string{"dc": p.Datacenter, "filter": p.Filter} {
@@ -127,9 +127,9 @@ func (p *Plan) Request() Request {
 	}
 }
 
-// shape turns an answer, nil where there is none, into what handlers get: as Consul hands it
-// over, a key is an object, and what is not there is null.
-func (p *Plan) shape(body []byte) (json.RawMessage, error) {
+// payload converts a response body into the handler's input, in Consul's format: a key is a single object, and a nil
+// body is null.
+func (p *Plan) payload(body []byte) (json.RawMessage, error) {
 	if body == nil {
 		return json.RawMessage("null"), nil
 	}

@@ -63,7 +63,7 @@ func TestShape(t *testing.T) {
 			body = []byte(tc.body)
 		}
 		p := Plan{Type: tc.kind}
-		got, err := p.shape(body)
+		got, err := p.payload(body)
 		if err != nil {
 			got = []byte("error")
 		}

@@ -14,18 +14,18 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// Seen is what a handler was called for last. The zero value: nothing yet.
+// Seen records the last result that a handler was called for. The zero value means none.
 type Seen struct {
-	Index  uint64   // of the answer
-	Sum    string   // of what was handed over, in hexadecimal
-	Events []string `json:",omitempty"` // ids of events, the newest last; at most maxSeenEvents
+	Index  uint64   // of the response
+	Sum    string   // SHA-256 of the handler's input, in hexadecimal
+	Events []string `json:",omitempty"` // event IDs, newest last; at most maxSeenEvents
 }
 
-// maxSeenEvents is twice what an agent lists, so that none comes back as new.
+// maxSeenEvents is twice the number of events that an agent lists, so that no old event looks new.
 const maxSeenEvents = 512
 
-// news decides what of an answer is to be handed over; nil: nothing of it. after is what has been seen then.
-func (p *Plan) news(seen Seen, body json.RawMessage, index uint64) (news json.RawMessage, after Seen, err error) {
+// changes returns the part of a result that the handler must get, or nil, and the new value of seen.
+func (p *Plan) changes(seen Seen, body json.RawMessage, index uint64) (data json.RawMessage, after Seen, err error) {
 	if p.Type == "event" {
 		return p.newEvents(seen, body, index)
 	}
@@ -37,7 +37,7 @@ func (p *Plan) news(seen Seen, body json.RawMessage, index uint64) (news json.Ra
 	return body, after, nil
 }
 
-// newEvents hands over the events whose ids were not seen: the list may shrink, and grow again by old ones.
+// newEvents returns the events with unseen IDs. It compares IDs because old events can leave the list and reappear.
 func (p *Plan) newEvents(seen Seen, body json.RawMessage, index uint64) (json.RawMessage, Seen, error) {
 	var rows []json.RawMessage
 	if err := json.Unmarshal(body, &rows); err != nil {
@@ -59,14 +59,14 @@ func (p *Plan) newEvents(seen Seen, body json.RawMessage, index uint64) (json.Ra
 	if len(fresh) == 0 || p.Fresh && seen.Index == 0 {
 		return nil, after, nil
 	}
-	news, err := json.Marshal(fresh)
-	return news, after, err
+	data, err := json.Marshal(fresh)
+	return data, after, err
 }
 
-// fileMagic begins the files of this package; the number is the version.
+// fileMagic starts a watch's state file. The number is the format version.
 const fileMagic = "muster-watch 1"
 
-// load reads what was seen from a file; there need not be one.
+// load reads the state file. A missing file is not an error.
 func load(path string) (Seen, error) {
 	var s Seen
 	data, err := os.ReadFile(path)
@@ -83,7 +83,7 @@ func load(path string) (Seen, error) {
 	return s, json.Unmarshal(body, &s)
 }
 
-// save writes it, for the owner alone.
+// save writes the state file, readable only by its owner.
 func (s Seen) save(path string) error {
 	body, err := json.Marshal(s)
 	if err != nil {

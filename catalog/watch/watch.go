@@ -6,36 +6,37 @@ import (
 	"time"
 )
 
-// Reader reads what is asked for when it is newer than an index; with index 0 at once. The body is
-// nil when there is no such thing, and the caller's.
+// Reader performs a blocking read. Index 0 does not wait. The body is nil if the resource does not exist, and belongs
+// to the caller.
 type Reader func(ctx context.Context, r Request, index uint64) (body []byte, at uint64, err error)
 
-// Watch is a plan that is carried out.
+// Watch runs a plan.
 type Watch struct {
-	Plan Plan // valid
+	Plan Plan // must be valid
 	Read Reader
-	// Handle is called with what changed, in JSON, and its index. Its error ends the watch.
-	Handle func(ctx context.Context, index uint64, news json.RawMessage) error
-	// File keeps what was handed over last. Empty: nothing is kept.
+	// Handle is called with the changed data as JSON, and its index. An error ends the watch.
+	Handle func(ctx context.Context, index uint64, data json.RawMessage) error
+	// File stores what the handler saw last. If it is empty, nothing is stored.
 	File string
-	// Damaged is told why File cannot be read. The handler then runs for what there is now. Needed with File.
+	// Damaged is called if File cannot be read. The handler then runs for the current data. It is required if File is
+	// set.
 	Damaged func(error)
-	// Failed is told why nothing can be read, or kept, and how often in a row that was so. An
-	// error of it ends the watch. Reading is tried again after a while.
+	// Failed is called when a read or a save fails, with the number of consecutive failures. If it returns an error,
+	// the watch ends. Otherwise the watch retries with backoff.
 	Failed func(err error, times int) error
-	// Debounce is how long to wait after a change for those that follow it. 0: not at all.
+	// Debounce is how long to wait after a change for further changes. 0 does not wait.
 	Debounce time.Duration
 }
 
-// Bounds of the pause after a failure, which doubles each time.
+// Bounds of the backoff after a failure.
 const (
 	firstRetry = time.Second
 	lastRetry  = time.Minute
-	// idlePause is between reads that came back without waiting: an agent that stops answers so.
+	// idlePause separates reads that return without a change, as they do while an agent shuts down.
 	idlePause = 200 * time.Millisecond
 )
 
-// Run watches until ctx ends, which is no error, or the handler or Failed says so.
+// Run watches until ctx ends, and then returns nil. It returns earlier with an error of Handle or Failed.
 func (w *Watch) Run(ctx context.Context) error {
 	seen, failures := Seen{}, 0
 	if w.File != "" {
@@ -46,7 +47,7 @@ func (w *Watch) Run(ctx context.Context) error {
 		}
 	}
 	for ctx.Err() == nil {
-		index, err := w.look(ctx, &seen)
+		index, err := w.poll(ctx, &seen)
 		if err == nil {
 			failures = 0
 			err = w.await(ctx, index)
@@ -70,36 +71,36 @@ func (w *Watch) Run(ctx context.Context) error {
 // handlerError is an error of Handle.
 type handlerError struct{ error }
 
-// look reads once, and hands over what is new.
-func (w *Watch) look(ctx context.Context, seen *Seen) (index uint64, err error) {
+// poll reads once, and calls the handler if anything is new.
+func (w *Watch) poll(ctx context.Context, seen *Seen) (index uint64, err error) {
 	body, index, err := w.Read(ctx, w.Plan.Request(), 0)
 	if err != nil {
 		return 0, err
 	}
-	shaped, err := w.Plan.shape(body)
+	payload, err := w.Plan.payload(body)
 	if err != nil {
 		return 0, err
 	}
-	news, after, err := w.Plan.news(*seen, shaped, index)
+	data, after, err := w.Plan.changes(*seen, payload, index)
 	if err != nil {
 		return 0, err
 	}
-	if w.File != "" && (news != nil || len(after.Events) != len(seen.Events) || seen.Index == 0) {
+	if w.File != "" && (data != nil || len(after.Events) != len(seen.Events) || seen.Index == 0) {
 		if err := after.save(w.File); err != nil {
-			return 0, err // before the handler has run: it runs when this is mended
+			return 0, err // the handler has not run; it will once saving works again
 		}
 	}
 	*seen = after
-	if news == nil {
+	if data == nil {
 		return index, nil
 	}
-	if err := w.Handle(ctx, index, news); err != nil {
+	if err := w.Handle(ctx, index, data); err != nil {
 		return index, handlerError{err}
 	}
 	return index, nil
 }
 
-// await returns when there is something newer than an index.
+// await blocks until the resource's index differs from index.
 func (w *Watch) await(ctx context.Context, index uint64) error {
 	for ctx.Err() == nil {
 		_, at, err := w.Read(ctx, w.Plan.Request(), index)
@@ -121,12 +122,12 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// Once reads what a plan speaks of as it is now, as a handler gets it, and its index.
+// Once reads the plan's resource once. It returns the data as a handler would get it, and its index.
 func Once(ctx context.Context, p Plan, read Reader) (json.RawMessage, uint64, error) {
 	body, index, err := read(ctx, p.Request(), 0)
 	if err != nil {
 		return nil, 0, err
 	}
-	shaped, err := p.shape(body)
-	return shaped, index, err
+	payload, err := p.payload(body)
+	return payload, index, err
 }

@@ -75,8 +75,8 @@ func watching(t *testing.T, s *source, kind, file string, handle func() error, f
 		ctx, cancel := context.WithCancel(t.Context())
 		w := Watch{
 			Plan: Plan{Type: kind, Fresh: kind == "event"}, Read: s.read, File: file, Debounce: 100 * time.Millisecond,
-			Handle: func(_ context.Context, index uint64, news json.RawMessage) error {
-				got = append(got, fmt.Sprintf("%d %s", index, news))
+			Handle: func(_ context.Context, index uint64, data json.RawMessage) error {
+				got = append(got, fmt.Sprintf("%d %s", index, data))
 				if handle != nil {
 					return handle()
 				}

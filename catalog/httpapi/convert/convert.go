@@ -20,7 +20,7 @@ func Node(n *catalog.Node) *api.Node {
 }
 
 func CatalogService(n *catalog.Node, i *catalog.Instance) *api.CatalogService {
-	kind, socket, proxy, connect := shapeMesh(i.Mesh)
+	kind, socket, proxy, connect := meshFields(i.Mesh)
 	return &api.CatalogService{
 		ID: n.ID, Node: n.Name, Address: n.Address, Datacenter: n.Datacenter,
 		TaggedAddresses: NonNilMap(n.TaggedAddresses), NodeMeta: NonNilMap(n.Meta),
@@ -34,7 +34,7 @@ func CatalogService(n *catalog.Node, i *catalog.Instance) *api.CatalogService {
 }
 
 func Service(i *catalog.Instance) *api.NodeService {
-	kind, socket, proxy, connect := shapeMesh(i.Mesh)
+	kind, socket, proxy, connect := meshFields(i.Mesh)
 	return &api.NodeService{
 		ID: i.ID, Service: i.Name, Tags: NonNil(i.Tags), Address: i.Address,
 		TaggedAddresses: Addresses(i.TaggedAddresses), Meta: NonNilMap(i.Meta), Port: i.Port, Ports: i.Ports,
@@ -48,7 +48,7 @@ func Check(c *catalog.Check) *api.HealthCheck {
 	return &api.HealthCheck{
 		Node: c.Node, CheckID: c.ID, Name: c.Name, Status: string(c.Status), Notes: c.Notes, Output: c.Output,
 		ServiceID: c.ServiceID, ServiceName: c.ServiceName, ServiceTags: NonNil(c.ServiceTags),
-		Type: c.Type, Interval: c.Interval, Timeout: c.Timeout, Definition: shapeDefinition(c.Definition),
+		Type: c.Type, Interval: c.Interval, Timeout: c.Timeout, Definition: checkDefinition(c.Definition),
 		CreateIndex: c.CreateIndex, ModifyIndex: c.ModifyIndex,
 	}
 }
@@ -86,7 +86,7 @@ func Guard(g *catalog.Guard) *api.ServiceGuard {
 	}
 }
 
-// durationText writes a duration that may be left out.
+// OptionalDuration formats a duration, or returns "" for 0.
 func OptionalDuration(d time.Duration) string {
 	if d == 0 {
 		return ""
@@ -94,11 +94,11 @@ func OptionalDuration(d time.Duration) string {
 	return d.String()
 }
 
-// each converts a list; the result is empty rather than nil.
-func Each[A, B any](rows []A, shape func(A) B) []B {
+// Each converts a list. The result is never nil.
+func Each[A, B any](rows []A, convert func(A) B) []B {
 	out := make([]B, len(rows))
 	for i, row := range rows {
-		out[i] = shape(row)
+		out[i] = convert(row)
 	}
 	return out
 }
@@ -117,7 +117,7 @@ func NonNilMap[V any](m map[string]V) map[string]V {
 	return m
 }
 
-func shapeDefinition(d *catalog.CheckDefinition) api.CheckDefinition {
+func checkDefinition(d *catalog.CheckDefinition) api.CheckDefinition {
 	if d == nil {
 		return api.CheckDefinition{}
 	}
@@ -133,8 +133,8 @@ func shapeDefinition(d *catalog.CheckDefinition) api.CheckDefinition {
 	return out
 }
 
-// shapeMesh returns what an instance says for a mesh; the zero values if that is nothing.
-func shapeMesh(m *catalog.Mesh) (kind, socket string, p api.Proxy, c api.Connect) {
+// meshFields returns an instance's mesh settings, or zero values if it has none.
+func meshFields(m *catalog.Mesh) (kind, socket string, p api.Proxy, c api.Connect) {
 	if m == nil {
 		return
 	}
@@ -152,13 +152,13 @@ func Pair(p *catalog.Pair) *api.Pair {
 	return out
 }
 
-// ShapeBrake makes a row what clients see of it.
+// Brake converts a brake.
 func Brake(b *catalog.Brake) *api.Brake {
 	return &api.Brake{Service: b.Service, Index: b.Index, Percent: b.Percent, Failed: b.Failed, Of: b.Of, Lifted: b.Lifted}
 }
 
-// ShapeObservers returns who observes a check and what they see, in the order of their
-// names; nil where nobody but its owner is to.
+// Observers returns the observers of a check and their results, sorted by name. It returns nil for a check that only
+// its owner runs.
 func Observers(snap *state.Snapshot, c *catalog.Check) []api.CheckObserver {
 	if c.Definition == nil {
 		return nil
@@ -170,14 +170,14 @@ func Observers(snap *state.Snapshot, c *catalog.Check) []api.CheckObserver {
 	})
 }
 
-// ShapeTransitions returns transitions in the form of the API, oldest first, never nil.
+// Transitions converts a check's history, oldest first. The result is never nil.
 func Transitions(history []catalog.Transition) []api.CheckTransition {
 	return Each(history, func(t catalog.Transition) api.CheckTransition {
 		return api.CheckTransition{At: t.At, From: string(t.From), To: string(t.To), Reason: t.Reason}
 	})
 }
 
-// ShapeDNSRecord returns a record for clients. Text says what type it has, and its data as zone files have them.
+// DNSRecord converts a dynamic record. text returns its type and data as in a zone file.
 func DNSRecord(r *dynamic.Record, text func(*dynamic.Record) (rtype, data string)) api.DNSRecord {
 	out := api.DNSRecord{
 		Name: r.Owner.String(), TTL: r.TTL, Key: r.Key, Written: r.Written, CreateIndex: r.CreateIndex, ModifyIndex: r.ModifyIndex,
@@ -190,8 +190,8 @@ func DNSRecord(r *dynamic.Record, text func(*dynamic.Record) (rtype, data string
 	return out
 }
 
-// The samples are rows on which a ?filter is tried before it is used. Each list
-// has one element, so that a selector which leads through it is tried too.
+// A ?filter is tried on a sample row before it is used. Each list in a sample has one element, so that selectors
+// through the list are checked too.
 
 func SampleNode() *api.Node { return &api.Node{} }
 
@@ -207,7 +207,8 @@ func SampleEntry() *api.ServiceEntry {
 	return &api.ServiceEntry{Node: SampleNode(), Service: SampleService(), Checks: []*api.HealthCheck{SampleCheck()}}
 }
 
-// fromAfar replaces the addresses of nodes and instances in an answer by those that other datacenters reach them at.
+// UseWANAddresses replaces the addresses of the nodes and instances in a response by their WAN addresses. It ignores
+// other types.
 func UseWANAddresses(value any) {
 	switch v := value.(type) {
 	case []*api.Node:
@@ -219,7 +220,7 @@ func UseWANAddresses(value any) {
 			if wan := c.TaggedAddresses["wan"]; wan != "" {
 				c.Address = wan
 			}
-			c.ServiceAddress, c.ServicePort = serviceFromAfar(c.ServiceAddress, c.ServicePort, c.ServiceTaggedAddresses)
+			c.ServiceAddress, c.ServicePort = wanAddress(c.ServiceAddress, c.ServicePort, c.ServiceTaggedAddresses)
 		}
 	case []*api.ServiceEntry:
 		for _, e := range v {
@@ -246,12 +247,12 @@ func translateNode(n *api.Node) {
 }
 
 func translateService(i *api.NodeService) {
-	i.Address, i.Port = serviceFromAfar(i.Address, i.Port, i.TaggedAddresses)
+	i.Address, i.Port = wanAddress(i.Address, i.Port, i.TaggedAddresses)
 }
 
-func serviceFromAfar(address string, port int, tagged map[string]api.ServiceAddress) (string, int) {
-	seen := (&catalog.Instance{Address: address, Port: port, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": catalog.ServiceAddress(tagged["wan"])}}).FromAfar()
-	return seen.Address, seen.Port
+func wanAddress(address string, port int, tagged map[string]api.ServiceAddress) (string, int) {
+	wan := (&catalog.Instance{Address: address, Port: port, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": catalog.ServiceAddress(tagged["wan"])}}).FromAfar()
+	return wan.Address, wan.Port
 }
 
 // Version returns the version that clients are told for an agent: consulVersion if it is set, else the agent's own. It

@@ -1,4 +1,4 @@
-// Package filter keeps the rows that a ?filter expression describes, as Consul does.
+// Package filter evaluates ?filter expressions the way Consul does.
 package filter
 
 import (
@@ -11,27 +11,27 @@ import (
 )
 
 const (
-	// maxSteps bounds the work of parsing an expression, which grows fast with nested parentheses.
+	// maxSteps limits the work of parsing, which grows fast with nested parentheses.
 	maxSteps = 1_000_000
-	// maxDepth bounds the work of evaluating one: each any or all within
-	// another multiplies it by the length of a list.
+	// maxDepth limits the work of evaluation. Each nested any or all multiplies it by the length of a list.
 	maxDepth = 3
-	// maxPatternSize bounds the memory of all regular expressions in one expression; see [catalog.PatternSize]. Patterns
-	// without counted repetitions and Unicode classes stay below it, even if they fill the request's header.
+	// maxPatternSize limits the memory of all regular expressions in one expression; see [catalog.PatternSize].
+	// Patterns without counted repetitions or Unicode classes stay below it, even if they fill the request's headers.
 	maxPatternSize = 32 << 10
 )
 
-// Filter is a compiled expression; nil keeps every row.
+// Filter is a compiled expression. A nil Filter matches every row.
 type Filter[T any] struct {
-	keeps condition
+	match condition
 }
 
-// badFilter is how Consul begins to tell of an expression that it cannot read. Clients look for the words.
+// badFilter is how Consul's error for an invalid expression starts. Clients match it.
 const badFilter = "Failed to create boolean expression evaluator: "
 
-// New compiles an expression, "" being none, for rows like the sample, which must have one element
-// in each list: every comparison is tried on it, so that a wrong selector or value
-// is refused even when there are no rows, or "and" would not get that far.
+// New compiles an expression for rows of the sample's type. It returns nil for an empty expression.
+//
+// Every comparison is tried on the sample, which must have one element in each list. So a bad selector or value is
+// rejected even if there are no rows, or if short-circuiting would skip it.
 func New[T any](text string, sample func() T) (*Filter[T], error) {
 	if text == "" {
 		return nil, nil
@@ -40,27 +40,27 @@ func New[T any](text string, sample func() T) (*Filter[T], error) {
 	if err != nil {
 		return nil, catalog.Errorf(catalog.Invalid, "filter: "+badFilter+"%w", err)
 	}
-	if nested(tree) > maxDepth {
+	if nestingDepth(tree) > maxDepth {
 		return nil, catalog.Errorf(catalog.Invalid, "filter: any and all may be nested %d deep, not more", maxDepth)
 	}
 	if patternSize(tree) > maxPatternSize {
 		return nil, catalog.Errorf(catalog.Invalid, "filter: the regular expressions are too large; write + or * in place of counts such as {1000}")
 	}
-	keeps, err := compile(tree, sample())
+	match, err := compile(tree, sample())
 	if err != nil {
 		return nil, catalog.Errorf(catalog.Invalid, "filter: "+badFilter+"%w", err)
 	}
-	return &Filter[T]{keeps}, nil
+	return &Filter[T]{match}, nil
 }
 
-// Only returns the rows that the filter keeps, in order.
+// Only returns the rows that match, in order.
 func (f *Filter[T]) Only(rows []T) ([]T, error) {
 	if f == nil {
 		return rows, nil
 	}
 	out := make([]T, 0, len(rows))
 	for _, row := range rows {
-		ok, err := f.keeps(row)
+		ok, err := f.match(row)
 		if err != nil {
 			return nil, catalog.Errorf(catalog.Invalid, "filter: %w", err)
 		}
@@ -71,9 +71,8 @@ func (f *Filter[T]) Only(rows []T) ([]T, error) {
 	return out, nil
 }
 
-// parse parses an expression. The parser would read "/x" and "" as JSON
-// pointers even where a value stands; Consul's clients know no pointers, so plain
-// strings are handed to it between backquotes.
+// parse parses an expression. The parser reads "/x" and "" as JSON pointers, even in place of a value. Consul's clients
+// do not use pointers, so plain strings are backquoted first.
 func parse(text string) (grammar.Expression, error) {
 	tree, err := grammar.Parse("", []byte(backquoted(text)), grammar.MaxExpressions(maxSteps))
 	if err != nil {
@@ -106,20 +105,20 @@ func backquoted(text string) string {
 	return b.String() + text
 }
 
-// nested returns how deep collections stand within one another.
-func nested(tree grammar.Expression) int {
+// nestingDepth returns how deeply collection expressions are nested.
+func nestingDepth(tree grammar.Expression) int {
 	switch e := tree.(type) {
 	case *grammar.UnaryExpression:
-		return nested(e.Operand)
+		return nestingDepth(e.Operand)
 	case *grammar.BinaryExpression:
-		return max(nested(e.Left), nested(e.Right))
+		return max(nestingDepth(e.Left), nestingDepth(e.Right))
 	case *grammar.CollectionExpression:
-		return 1 + nested(e.Inner)
+		return 1 + nestingDepth(e.Inner)
 	}
 	return 0
 }
 
-// patternSize adds up the regular expressions of an expression. It stops counting above the limit.
+// patternSize adds up the sizes of an expression's regular expressions. It stops counting above the limit.
 func patternSize(tree grammar.Expression) int {
 	switch e := tree.(type) {
 	case *grammar.UnaryExpression:
@@ -137,11 +136,11 @@ func patternSize(tree grammar.Expression) int {
 	return 0
 }
 
-// condition decides on one row.
+// condition evaluates one row.
 type condition func(row any) (bool, error)
 
-// compile makes a condition of a parsed expression. "and", "or" and "not"
-// are evaluated here; comparisons and collections go to bexpr one by one.
+// compile turns a parsed expression into a condition. It evaluates "and", "or" and "not" itself, and passes each
+// comparison and collection to bexpr.
 func compile(tree grammar.Expression, sample any) (condition, error) {
 	switch e := tree.(type) {
 	case *grammar.UnaryExpression:
@@ -170,7 +169,7 @@ func negation(c condition) condition {
 	}
 }
 
-// junction is "or" when decided is true, else "and": the left side decides alone if it can.
+// junction is a short-circuiting "or" if decided is true, else "and".
 func junction(left, right condition, decided bool) condition {
 	return func(row any) (bool, error) {
 		if ok, err := left(row); err != nil || ok == decided {

@@ -9,13 +9,12 @@ import (
 	"github.com/hashicorp/go-bexpr/grammar"
 )
 
-// eachName is the variable of the collections that expression makes. No row has such a field.
+// eachName is the loop variable in the collections that expression generates. No row has such a field.
 const eachName = "each_element"
 
-// expression writes a parsed expression out again as Consul's clients mean it: a
-// selector that leads through a list, such as Checks.Status, becomes "any Checks
-// as x { x.Status ... }", one through a map of structs asks for the key first, and
-// a negated match is the negation of all that.
+// expression prints a parsed expression with the meaning that Consul's clients expect. A selector through a list, such
+// as Checks.Status, becomes "any Checks as x { x.Status ... }". A selector through a map of structs first tests for the
+// key. A negated match negates the whole result.
 func expression(tree grammar.Expression, sample any) string {
 	switch e := tree.(type) {
 	case *grammar.UnaryExpression:
@@ -31,10 +30,10 @@ func expression(tree grammar.Expression, sample any) string {
 	case *grammar.MatchExpression:
 		return matchText(e, sample)
 	}
-	panic(fmt.Sprintf("filter: expression of type %T", tree)) // the grammar makes no other
+	panic(fmt.Sprintf("filter: expression of type %T", tree)) // the grammar has no other types
 }
 
-// group puts parentheses round all but a match. Fewer of them parse faster.
+// group puts parentheses around everything but a match. Fewer parentheses parse faster.
 func group(tree grammar.Expression, sample any) string {
 	text := expression(tree, sample)
 	if _, isMatch := tree.(*grammar.MatchExpression); isMatch {
@@ -52,7 +51,7 @@ func matchText(e *grammar.MatchExpression, sample any) string {
 		element := selector(append([]string{eachName}, path[n:]...))
 		text = fmt.Sprintf("(any %s as %s { %s })", selector(path[:n]), eachName, comparison(element, operator, e.Value))
 	case reflect.Map:
-		// bexpr takes a missing key for a mistake when the path goes on behind it.
+		// bexpr treats a missing key as an error if the path continues after it.
 		text = fmt.Sprintf("(%s in %s and %s)", literal(path[n]), selector(path[:n]), text)
 	}
 	if negated {
@@ -61,9 +60,9 @@ func matchText(e *grammar.MatchExpression, sample any) string {
 	return text
 }
 
-// container finds the first part of a path that leads through a list by a name
-// that is no index, or through a map of structs to a field. It returns how many
-// parts lead to it, and reflect.Slice, reflect.Map, or reflect.Invalid when there is none.
+// container finds the first part of a path that goes through a list without an index, or through a map of structs to a
+// field. It returns the number of parts before it and its kind: reflect.Slice, reflect.Map, or reflect.Invalid if there
+// is none.
 func container(t reflect.Type, path []string) (int, reflect.Kind) {
 	for i, part := range path {
 		for t.Kind() == reflect.Pointer {
@@ -93,7 +92,7 @@ func container(t reflect.Type, path []string) (int, reflect.Kind) {
 	return 0, reflect.Invalid
 }
 
-// positive returns the operator that a negated one negates.
+// positive returns the positive form of an operator, and whether it was negated.
 func positive(op grammar.MatchOperator) (_ grammar.MatchOperator, negated bool) {
 	switch op {
 	case grammar.MatchNotEqual:
@@ -112,7 +111,7 @@ func positive(op grammar.MatchOperator) (_ grammar.MatchOperator, negated bool) 
 	return op, false
 }
 
-// comparison writes a match with one of the operators that positive returns.
+// comparison prints a match with one of the operators that positive returns.
 func comparison(selector string, op grammar.MatchOperator, value *grammar.MatchValue) string {
 	switch op {
 	case grammar.MatchEqual:
@@ -127,7 +126,7 @@ func comparison(selector string, op grammar.MatchOperator, value *grammar.MatchV
 	return selector + " is nil"
 }
 
-// selector writes a path so that any key of a map can stand in it.
+// selector prints a path in a form that allows any map key.
 func selector(path []string) string {
 	text := path[0]
 	for _, part := range path[1:] {
@@ -136,8 +135,8 @@ func selector(path []string) string {
 	return text
 }
 
-// literal writes a string that the grammar reads as one and nothing else: between
-// backquotes where possible, else quoted with no quote inside.
+// literal prints a string so that the grammar reads exactly that string. It uses backquotes if possible, and otherwise
+// double quotes with no quote character inside.
 func literal(value string) string {
 	if strconv.CanBackquote(value) {
 		return "`" + value + "`"

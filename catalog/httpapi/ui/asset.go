@@ -13,24 +13,24 @@ import (
 	"time"
 )
 
-// asset is a file as it is sent. Browsers ask each time whether it is still the
-// same (no-cache), so that pages of two versions of the program never mix.
+// asset is a built-in file, ready to send. Browsers revalidate it every time (no-cache), so files from two versions of
+// muster never mix.
 type asset struct {
-	kind   string // media type
-	tag    string // ETag, without its quotes
-	plain  []byte
-	zipped []byte // nil: packing makes it no smaller
+	mediaType string // media type
+	tag       string // ETag, without its quotes
+	plain     []byte
+	zipped    []byte // nil if compression does not make it smaller
 }
 
-// kinds are the media types of what is built in; the machine's own table may say otherwise.
-var kinds = map[string]string{
+// mediaTypes are fixed for the built-in files, because the host's MIME table may differ.
+var mediaTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8",
 	".css": "text/css; charset=utf-8", ".svg": "image/svg+xml",
 }
 
-// pack reads all files and packs them, once.
-func pack(files fs.FS) (map[string]asset, error) {
-	packed := map[string]asset{}
+// loadAssets reads and compresses all files.
+func loadAssets(files fs.FS) (map[string]asset, error) {
+	assets := map[string]asset{}
 	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -40,19 +40,19 @@ func pack(files fs.FS) (map[string]asset, error) {
 			return err
 		}
 		sum := sha256.Sum256(text)
-		a := asset{kind: kinds[path.Ext(name)], tag: hex.EncodeToString(sum[:12]), plain: text}
-		if a.kind == "" {
-			a.kind = mime.TypeByExtension(path.Ext(name))
+		a := asset{mediaType: mediaTypes[path.Ext(name)], tag: hex.EncodeToString(sum[:12]), plain: text}
+		if a.mediaType == "" {
+			a.mediaType = mime.TypeByExtension(path.Ext(name))
 		}
 		if z, err := zip(text); err != nil {
 			return err
 		} else if len(z) < len(text) {
 			a.zipped = z
 		}
-		packed[name] = a
+		assets[name] = a
 		return nil
 	})
-	return packed, err
+	return assets, err
 }
 
 func zip(text []byte) ([]byte, error) {
@@ -68,13 +68,13 @@ func zip(text []byte) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// serve sends the asset, packed where the browser takes that, or 304 when it has it.
+// serve sends the asset, compressed if the browser accepts that, or 304 if the browser has it.
 func (a asset) serve(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
-	h.Set("Content-Type", a.kind)
+	h.Set("Content-Type", a.mediaType)
 	h.Set("Vary", "Accept-Encoding")
 	body, tag := a.plain, a.tag
-	if a.zipped != nil && takesGzip(r) {
+	if a.zipped != nil && acceptsGzip(r) {
 		h.Set("Content-Encoding", "gzip")
 		body, tag = a.zipped, a.tag+"-gzip"
 	}
@@ -82,9 +82,9 @@ func (a asset) serve(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
 }
 
-// takesGzip reports whether a browser takes gzip. All do; one that weighs its
-// codings by "q" gets the plain file.
-func takesGzip(r *http.Request) bool {
+// acceptsGzip reports whether a browser accepts gzip. All do. A client that weights its codings with "q" gets the plain
+// file.
+func acceptsGzip(r *http.Request) bool {
 	for item := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
 		if strings.TrimSpace(item) == "gzip" {
 			return true

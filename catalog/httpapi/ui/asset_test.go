@@ -21,8 +21,8 @@ func get(path string, header ...string) *httptest.ResponseRecorder {
 }
 
 func TestGzipAndETag(t *testing.T) {
-	plain, packed := get("/ui/app.js"), get("/ui/app.js", "Accept-Encoding", "gzip, deflate, br")
-	z, err := gzip.NewReader(packed.Body)
+	plain, assets := get("/ui/app.js"), get("/ui/app.js", "Accept-Encoding", "gzip, deflate, br")
+	z, err := gzip.NewReader(assets.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func TestGzipAndETag(t *testing.T) {
 	if err != nil || string(text) != plain.Body.String() {
 		t.Errorf("unpacked: %d bytes, %v; want %d", len(text), err, plain.Body.Len())
 	}
-	tags := map[string]string{"": plain.Header().Get("ETag"), "gzip": packed.Header().Get("ETag")}
+	tags := map[string]string{"": plain.Header().Get("ETag"), "gzip": assets.Header().Get("ETag")}
 	if tags[""] == "" || tags["gzip"] == "" || tags[""] == tags["gzip"] {
 		t.Errorf("tags %q: two forms need one each", tags)
 	}
@@ -59,9 +59,9 @@ func TestGzipAndETag(t *testing.T) {
 func TestSize(t *testing.T) {
 	const most = 100_000
 	sum := 0
-	for name, a := range Handler("").(handler).packed {
-		if a.kind == "" || a.tag == "" {
-			t.Errorf("%s: type %q, tag %q", name, a.kind, a.tag)
+	for name, a := range Handler("").(handler).assets {
+		if a.mediaType == "" || a.tag == "" {
+			t.Errorf("%s: type %q, tag %q", name, a.mediaType, a.tag)
 		}
 		size := len(a.plain)
 		if a.zipped != nil {

@@ -18,8 +18,8 @@ import (
 	"muster/contrib/docs"
 )
 
-// Manual returns what serves a file below /ui/, if it is a page of the manual: docs/NAME.md, so that links between pages work.
-// Agents serve these pages even if the UI is off, because alerts link to the runbook.
+// Manual returns a handler for a file below /ui/ if it is a page of the manual. Pages are served as docs/NAME.md, so
+// that the links between them work. Agents serve them even if the UI is disabled, because alerts link to the runbook.
 func Manual(file string) (http.Handler, bool) {
 	name, below := strings.CutPrefix(file, "docs/")
 	if !below {
@@ -27,23 +27,23 @@ func Manual(file string) (http.Handler, bool) {
 	}
 	if name == "manual.css" {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			secure(w.Header())
+			setSecurityHeaders(w.Header())
 			http.ServeFileFS(w, r, static, "static/manual.css")
 		}), true
 	}
 	markdown, err := fs.ReadFile(docs.Pages, name)
 	if err != nil {
-		return nil, false // there is no other error: the files are part of the program
+		return nil, false // embedded files fail only if they do not exist
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		secure(w.Header())
+		setSecurityHeaders(w.Header())
 		page, err := render(markdown)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}
-		w.Header().Set("Content-Type", kinds[".html"])
-		_, _ = w.Write(page) // a browser that has gone needs no answer
+		w.Header().Set("Content-Type", mediaTypes[".html"])
+		_, _ = w.Write(page) // fails only if the browser is gone
 	}), true
 }
 
@@ -66,11 +66,11 @@ var (
 	notInID = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// renderer reads Markdown as code hosts do: transcripts stay inside the steps that they belong to.
+// renderer parses Markdown as code hosts do, so that transcripts stay inside their list items.
 var renderer = goldmark.New(goldmark.WithExtensions(extension.Table))
 
-// render makes HTML of a page. It leaves out what the program does not carry: HTML in the page, images, and links to files of the
-// repository, of which it keeps the words.
+// render converts a page to HTML. It drops what is not embedded: raw HTML, images, and links to repository files, whose
+// text it keeps.
 func render(markdown []byte) ([]byte, error) {
 	source := comment.ReplaceAll(markdown, nil)
 	tree := renderer.Parser().Parse(text.NewReader(source))
@@ -88,9 +88,9 @@ func render(markdown []byte) ([]byte, error) {
 				missing = append(missing, n)
 			}
 		case *ast.Heading:
-			words := words(n, source)
+			words := plainText(n, source)
 			title = cmp.Or(title, words)
-			n.SetAttributeString("id", strings.ReplaceAll(notInID.ReplaceAllString(strings.ToLower(words), ""), " ", "-")) // as code hosts make them
+			n.SetAttributeString("id", strings.ReplaceAll(notInID.ReplaceAllString(strings.ToLower(words), ""), " ", "-")) // the same anchors as on code hosts
 		}
 		return ast.WalkContinue, nil
 	})
@@ -110,14 +110,14 @@ func render(markdown []byte) ([]byte, error) {
 	return fmt.Appendf(nil, frame, html.EscapeString(title), &body), nil
 }
 
-// words returns the text of a node without its markup.
-func words(n ast.Node, source []byte) string {
+// plainText returns the text of a node without its markup.
+func plainText(n ast.Node, source []byte) string {
 	var b strings.Builder
 	for part := n.FirstChild(); part != nil; part = part.NextSibling() {
 		if t, is := part.(*ast.Text); is {
 			b.Write(t.Value(source))
 		}
-		b.WriteString(words(part, source))
+		b.WriteString(plainText(part, source))
 	}
 	return b.String()
 }

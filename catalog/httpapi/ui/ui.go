@@ -1,5 +1,5 @@
-// Package ui is the web pages of an agent: services and their health, nodes, keys,
-// sessions, DNS and the cluster, read from the documented HTTP API by the browser.
+// Package ui is an agent's web UI for services, health, nodes, keys, sessions, DNS and the cluster. The browser reads
+// all data from the documented HTTP API.
 package ui
 
 import (
@@ -13,14 +13,13 @@ import (
 //go:embed static
 var static embed.FS
 
-// policy lets a page load its own files and ask its own agent, and nothing else:
-// a name or an output that someone registered can then not become a script.
+// policy lets a page load only its own files and contact only its own agent. So a registered name or a check's output
+// cannot run as a script.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; font-src 'self'; " +
 	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// Handler serves the files of dir under /ui/, or with an empty dir those built
-// in. It is read anew for each request. Directories are shown by their
-// index.html or not at all.
+// Handler serves the files in dir under /ui/, reading them for each request. If dir is empty, it serves the built-in
+// files. A directory is served as its index.html, and never listed.
 func Handler(dir string) http.Handler {
 	if dir != "" {
 		return handler{files: os.DirFS(dir)}
@@ -29,17 +28,16 @@ func Handler(dir string) http.Handler {
 	if err != nil {
 		panic("ui: " + err.Error()) // the name is a constant
 	}
-	packed, err := pack(files)
+	assets, err := loadAssets(files)
 	if err != nil {
-		panic("ui: " + err.Error()) // the files are part of the program
+		panic("ui: " + err.Error()) // the files are embedded
 	}
-	return handler{files, packed}
+	return handler{files, assets}
 }
 
-// handler serves files.
 type handler struct {
 	files  fs.FS
-	packed map[string]asset // those that are known not to change; nil: none
+	assets map[string]asset // the built-in files; nil for a directory on disk
 }
 
 // ServeHTTP implements http.Handler.
@@ -48,27 +46,27 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "/ui/", http.StatusTemporaryRedirect)
 		return
 	}
-	secure(w.Header())
+	setSecurityHeaders(w.Header())
 	name, ok := h.file(strings.TrimPrefix(r.URL.Path, "/ui/"))
 	if !ok {
 		http.Error(w, "no such page", http.StatusNotFound)
 		return
 	}
-	if a, known := h.packed[name]; known {
+	if a, known := h.assets[name]; known {
 		a.serve(w, r)
 		return
 	}
 	http.ServeFileFS(w, r, h.files, name)
 }
 
-func secure(header http.Header) {
+func setSecurityHeaders(header http.Header) {
 	header.Set("Content-Security-Policy", policy)
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Referrer-Policy", "no-referrer")
 	header.Set("Cache-Control", "no-cache")
 }
 
-// file returns the file that a path under /ui/ shows, and whether there is one.
+// file returns the file that a path under /ui/ refers to, and whether it exists.
 func (h handler) file(name string) (string, bool) {
 	if name == "" || strings.HasSuffix(name, "/") {
 		name += "index.html"
@@ -80,7 +78,7 @@ func (h handler) file(name string) (string, bool) {
 	return name, err == nil && info.Mode().IsRegular()
 }
 
-// hidden reports whether a part of a path begins with a dot: such files are nobody's pages.
+// hidden reports whether a path has a part that starts with a dot. Such files are never served.
 func hidden(name string) bool {
 	for part := range strings.SplitSeq(name, "/") {
 		if strings.HasPrefix(part, ".") {

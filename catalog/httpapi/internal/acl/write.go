@@ -13,29 +13,29 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-// aclDraft returns the change that a request asks for.
-type aclDraft func(r *endpoint.Request, t acl.Tables, who acl.Caller) (acl.Change, error)
+// changeFunc returns the change that a request asks for.
+type changeFunc func(r *endpoint.Request, t acl.Tables, caller acl.Caller) (acl.Change, error)
 
-// draftNew drafts a new row of the body.
-func draftNew[T any](create func(acl.Tables, T, acl.Fresh) (acl.Change, error)) aclDraft {
+// createRow creates a row from the body.
+func createRow[T any](create func(acl.Tables, T, acl.Fresh) (acl.Change, error)) changeFunc {
 	return func(r *endpoint.Request, t acl.Tables, _ acl.Caller) (acl.Change, error) {
 		var in T
-		if err := decodeACL(r, &in); err != nil {
+		if err := decodeBody(r, &in); err != nil {
 			return acl.Change{}, err
 		}
-		return create(t, in, newRow())
+		return create(t, in, freshValues())
 	}
 }
 
-// draftUpdate drafts an update: the body replaces the row that the path names. If the body has an ID, it must be the same.
-func draftUpdate[T any](param, field string, id func(*T) *string, update func(acl.Tables, T) (acl.Change, error)) aclDraft {
+// updateRow replaces the row that the path names by the body. If the body has an ID, it must match the path.
+func updateRow[T any](param, field string, id func(*T) *string, update func(acl.Tables, T) (acl.Change, error)) changeFunc {
 	return func(r *endpoint.Request, t acl.Tables, _ acl.Caller) (acl.Change, error) {
 		path, err := r.PathName(param)
 		if err != nil {
 			return acl.Change{}, err
 		}
 		var in T
-		if err := decodeACL(r, &in); err != nil {
+		if err := decodeBody(r, &in); err != nil {
 			return acl.Change{}, err
 		}
 		at := id(&in)
@@ -47,31 +47,31 @@ func draftUpdate[T any](param, field string, id func(*T) *string, update func(ac
 	}
 }
 
-// draftDelete drafts the end of the row that the path names.
-func draftDelete(param string, del func(t acl.Tables, id string, by acl.Caller) (acl.Change, error)) aclDraft {
-	return func(r *endpoint.Request, t acl.Tables, who acl.Caller) (acl.Change, error) {
+// deleteRow deletes the row that the path names.
+func deleteRow(param string, del func(t acl.Tables, id string, by acl.Caller) (acl.Change, error)) changeFunc {
+	return func(r *endpoint.Request, t acl.Tables, caller acl.Caller) (acl.Change, error) {
 		id, err := r.PathName(param)
 		if err != nil {
 			return acl.Change{}, err
 		}
-		return del(t, id, who)
+		return del(t, id, caller)
 	}
 }
 
 var (
-	updateToken = draftUpdate("accessor", "AccessorID", func(t *acl.Token) *string { return &t.AccessorID },
+	updateToken = updateRow("accessor", "AccessorID", func(t *acl.Token) *string { return &t.AccessorID },
 		func(t acl.Tables, in acl.Token) (acl.Change, error) { return t.UpdateToken(in, time.Now()) })
-	updatePolicy = draftUpdate("id", "ID", func(p *acl.Policy) *string { return &p.ID }, acl.Tables.UpdatePolicy)
-	updateRole   = draftUpdate("id", "ID", func(r *acl.Role) *string { return &r.ID }, acl.Tables.UpdateRole)
+	updatePolicy = updateRow("id", "ID", func(p *acl.Policy) *string { return &p.ID }, acl.Tables.UpdatePolicy)
+	updateRole   = updateRow("id", "ID", func(r *acl.Role) *string { return &r.ID }, acl.Tables.UpdateRole)
 
-	deleteToken = draftDelete("accessor", func(t acl.Tables, id string, by acl.Caller) (acl.Change, error) {
+	deleteToken = deleteRow("accessor", func(t acl.Tables, id string, by acl.Caller) (acl.Change, error) {
 		return t.DeleteToken(id, by.AccessorID)
 	})
-	deletePolicy = draftDelete("id", func(t acl.Tables, id string, _ acl.Caller) (acl.Change, error) { return t.DeletePolicy(id) })
-	deleteRole   = draftDelete("id", func(t acl.Tables, id string, _ acl.Caller) (acl.Change, error) { return t.DeleteRole(id) })
+	deletePolicy = deleteRow("id", func(t acl.Tables, id string, _ acl.Caller) (acl.Change, error) { return t.DeletePolicy(id) })
+	deleteRole   = deleteRow("id", func(t acl.Tables, id string, _ acl.Caller) (acl.Change, error) { return t.DeleteRole(id) })
 )
 
-// cloneToken drafts a token like the one that the path names. Clients send a whole token, of which the description alone counts.
+// cloneToken copies the token that the path names. Clients send a whole token, but only its description is used.
 func cloneToken(r *endpoint.Request, t acl.Tables, _ acl.Caller) (acl.Change, error) {
 	accessor, err := r.PathName("accessor")
 	if err != nil {
@@ -83,19 +83,19 @@ func cloneToken(r *endpoint.Request, t acl.Tables, _ acl.Caller) (acl.Change, er
 			return acl.Change{}, err
 		}
 	}
-	return t.CloneToken(accessor, in.Description, newRow())
+	return t.CloneToken(accessor, in.Description, freshValues())
 }
 
-var errBootstrapAbroad = catalog.Errorf(catalog.Denied, "Permission denied: a bootstrap is not forwarded to another datacenter; send it to an agent there")
+var errRemoteBootstrap = catalog.Errorf(catalog.Denied, "Permission denied: a bootstrap is not forwarded to another datacenter; send it to an agent there")
 
-// bootstrapACL makes the first management token for whoever asks first, at the leader.
-func (h *handlers) bootstrapACL(r *endpoint.Request) (endpoint.Response, error) {
-	// Servers of earlier releases do forward it, so the receiver checks, too.
+// bootstrap creates the first management token, on the leader, for whoever asks first.
+func (h *handlers) bootstrap(r *endpoint.Request) (endpoint.Response, error) {
+	// Servers of earlier releases do forward a bootstrap, so the receiver checks too.
 	if !r.IsLocalDatacenter(r.Query.Get("dc")) || r.FromRemoteDatacenter() {
-		return endpoint.Response{}, errBootstrapAbroad
+		return endpoint.Response{}, errRemoteBootstrap
 	}
-	if a, passed, err := r.Forward(endpoint.OnLeader, ""); passed || err != nil {
-		return a, err
+	if res, forwarded, err := r.Forward(endpoint.OnLeader, ""); forwarded || err != nil {
+		return res, err
 	}
 	var in struct{ BootstrapSecret string }
 	if len(r.Body) > 0 {
@@ -103,19 +103,20 @@ func (h *handlers) bootstrapACL(r *endpoint.Request) (endpoint.Response, error) 
 			return endpoint.Response{}, err
 		}
 	}
-	snap, err := h.currentACL(r)
+	snap, err := h.freshSnapshot(r)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	reset, allowed := h.resetIndex()
 	if cfg := h.ACL.Config(); cfg.Secondary(h.Datacenter) && snap.ACL().Bootstrapped() == 0 && !allowed {
-		// Consul refuses it there, so whoever brings Consul's files does not expect an open bootstrap.
+		// Consul refuses a bootstrap in a secondary datacenter, so users with Consul's config files do not expect it to
+		// be open.
 		return endpoint.Response{}, catalog.Errorf(catalog.Denied, "Permission denied: primary_datacenter is %q, and its tokens are not replicated. "+
 			"To bootstrap this datacenter, write 0 into acl-bootstrap-reset in the leader's data directory, or set acl.tokens.initial_management", cfg.PrimaryDatacenter)
 	}
-	c, err := snap.ACL().BootstrapToken(in.BootstrapSecret, reset, newRow())
+	c, err := snap.ACL().BootstrapToken(in.BootstrapSecret, reset, freshValues())
 	if err == nil {
-		snap, err = h.changeACL(r, c)
+		snap, err = h.commit(r, c)
 	}
 	if err != nil {
 		return endpoint.Response{}, endpoint.ACLError(err)
@@ -126,13 +127,13 @@ func (h *handlers) bootstrapACL(r *endpoint.Request) (endpoint.Response, error) 
 	h.Log.Info("ACLs were bootstrapped", "accessor", c.SetToken.AccessorID, "from", r.RemoteAddr)
 	t, _ := snap.ACL().Token(c.SetToken.AccessorID)
 	return endpoint.JSON(struct {
-		ID string // the secret, for clients of old
+		ID string // the secret, for old clients
 		acl.Token
 	}{c.SetToken.SecretID, t}), nil
 }
 
-// resetIndex returns what the operator has written to allow one more bootstrap. It is not ok if there is nothing of use. The refusal that
-// follows names the right index.
+// resetIndex reads the index that an operator wrote to allow one more bootstrap. ok is false if the file is missing or
+// invalid. The refusal that follows names the right index.
 func (h *handlers) resetIndex() (index uint64, ok bool) {
 	text, err := os.ReadFile(h.ACL.ResetFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -147,7 +148,7 @@ func (h *handlers) resetIndex() (index uint64, ok bool) {
 	return index, err == nil
 }
 
-// setAgentToken replaces a token that this agent itself uses.
+// setAgentToken replaces one of this agent's own tokens.
 func (h *handlers) setAgentToken(r *endpoint.Request) (endpoint.Response, error) {
 	var in struct{ Token string }
 	if err := r.Decode(&in); err != nil {

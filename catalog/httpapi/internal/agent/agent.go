@@ -53,8 +53,7 @@ func Routes(d Deps) []endpoint.Route {
 	return slices.Concat(h.agentRoutes(), h.processRoutes(), h.debugRoutes())
 }
 
-// agentRoutes are the paths that speak of this agent alone: what it is, what was
-// registered with it, and its life. They answer from this process and wait for no leader.
+// agentRoutes are the paths under /v1/agent.
 func (h *handlers) agentRoutes() []endpoint.Route {
 	return []endpoint.Route{
 		endpoint.NewRoute("/v1/agent/self", endpoint.Local, endpoint.Get(endpoint.AgentRead, h.agentSelf)),
@@ -75,7 +74,7 @@ func (h *handlers) agentRoutes() []endpoint.Route {
 		endpoint.NewRoute("/v1/agent/health/service/name/{name}", endpoint.Local, endpoint.Get(endpoint.PerObject, h.agentHealthByName)),
 
 		endpoint.NewRoute("/v1/agent/checks", endpoint.Local, endpoint.Get(endpoint.PerObject, h.agentChecks)),
-		endpoint.NewRoute("/v1/agent/checks/standing", endpoint.Local, endpoint.Get(endpoint.PerObject, h.agentStandings)),
+		endpoint.NewRoute("/v1/agent/checks/standing", endpoint.Local, endpoint.Get(endpoint.PerObject, h.agentCheckStates)),
 		endpoint.NewRoute("/v1/agent/check/{id}/history", endpoint.Local, endpoint.Get(endpoint.PerObject, h.agentCheckHistory)),
 		endpoint.NewRoute("/v1/agent/check/register", endpoint.Local, endpoint.Put(endpoint.PerObject, h.agentRegisterCheck)),
 		endpoint.NewRoute("/v1/agent/check/deregister/{id}", endpoint.Local, endpoint.Put(endpoint.PerObject, h.agentDeregisterCheck)),
@@ -93,80 +92,79 @@ func (h *handlers) agentRoutes() []endpoint.Route {
 	}
 }
 
-// Registrations is what this node itself registered. All methods are safe for
-// concurrent use; errors carry catalog codes; rows handed out must not be modified.
+// Registrations are the services and checks registered with this agent. Its methods are safe for concurrent use, and
+// its errors carry catalog codes. Returned rows must not be modified.
 type Registrations interface {
 	Instances() []*catalog.Instance
 	Checks() []*catalog.Check
-	// Changed is closed at the next change of anything above.
+	// Changed returns a channel that is closed when Instances or Checks change.
 	Changed() <-chan struct{}
-	// Standing is what the agent itself knows of one of the checks; ok is false when there is none with this id.
+	// CheckState returns the agent's own state of a check. ok is false for an unknown ID.
 	Standing(checkID string) (s catalog.CheckState, ok bool)
-	// Observed is Standing of a check on another node that this agent observes; ok is false when it does not.
+	// Observed is like CheckState, for a check on another node. ok is false if this agent does not observe it.
 	Observed(node, checkID string) (s catalog.CheckState, ok bool)
-	// Next is when a check is looked at next or, of a ttl check, expires. Zero: not known.
+	// Next returns when a check runs next or, for a TTL check, expires. It is zero if unknown.
 	Next(checkID string) time.Time
-	// Register adds or replaces a service and, with replaceChecks, removes those
-	// checks of it that def does not have. It is persisted.
+	// Register adds or replaces a service, and persists it. With replaceChecks it removes the service's checks that def
+	// lacks.
 	Register(def catalog.ServiceDefinition, replaceChecks bool) error
 	RegisterCheck(def catalog.CheckDefinition) error
 	Deregister(serviceID string) error
 	DeregisterCheck(checkID string) error
-	// SetMaintenance takes a service, or with an empty id the node, out of answers or puts
-	// it back. It ends by itself after the time it lasts, with 0 never.
-	SetMaintenance(serviceID string, on bool, reason string, lasts time.Duration) error
-	// Drain takes a service, or with an empty id the node, out of answers until the agent
-	// restarts or somebody puts it back, and tells how long others may still hold older answers.
+	// SetMaintenance turns maintenance on or off for a service, or for the node if the ID is empty. Maintenance ends by
+	// itself after the duration, unless that is 0.
+	SetMaintenance(serviceID string, on bool, reason string, duration time.Duration) error
+	// Drain removes a service from answers, or the node if the ID is empty. That lasts until the agent restarts or
+	// maintenance is turned off. Drain returns how long others may still cache older answers.
 	Drain(serviceID, reason string) (wait time.Duration, err error)
-	// UpdateTTL is a heartbeat: Invalid for a check that is no ttl check, NotFound for an unknown id.
+	// UpdateTTL records a heartbeat. The error is Invalid if the check is not a TTL check, and NotFound for an unknown
+	// ID.
 	UpdateTTL(checkID string, status catalog.Status, output string) error
 }
 
-// Agent is the process around the API.
+// Agent is the process that runs the API.
 type Agent interface {
 	// Self describes this agent.
 	Self() Self
-	// Members are all agents of this datacenter, this one included, or with wan the
-	// servers of all datacenters, under names of the form NODE.DATACENTER. A client
-	// agent has no WAN pool: Invalid.
+	// Members returns all agents of this datacenter, including this one. With wan it returns the servers of all
+	// datacenters, named NODE.DATACENTER. A client agent has no WAN pool and returns Invalid.
 	Members(wan bool) ([]Member, error)
-	// Join makes the agent known to a cluster, with wan to another datacenter,
-	// through a member's "host" or "host:port". Unavailable when nobody answers there.
+	// Join joins a cluster, or with wan another datacenter, through a member at "host" or "host:port". The error is
+	// Unavailable if nobody answers.
 	Join(ctx context.Context, address string, wan bool) error
-	// ForceLeave has a failed member count as left, with prune be forgotten at
-	// once. NotFound when there is none of that name.
+	// ForceLeave marks a failed member as left, or with prune removes it at once. The error is NotFound for an unknown
+	// name.
 	ForceLeave(ctx context.Context, name string, prune, wan bool) error
-	// Reload reads the configuration again, all or nothing, and tells what changed in a line for people.
+	// Reload applies the configuration again, completely or not at all. It returns a one-line summary of the changes.
 	Reload(ctx context.Context) (changed string, err error)
-	// Leave withdraws this agent from the cluster and stops it. It returns before the process ends.
+	// Leave removes this agent from the cluster and stops it. It returns before the process ends.
 	Leave(ctx context.Context) error
 }
 
 // Self describes this agent.
 type Self struct {
 	Node      catalog.Node
-	Coord     *catalog.Coordinate // where in the network it is; nil: not known
+	Coord     *catalog.Coordinate // network coordinate; nil: unknown
 	Server    bool
 	Version   string
 	Revision  string
 	BuildDate string // RFC 3339
-	// Settings are those in force that clients look at, by Consul's names. None is a secret.
+	// Settings are the active settings that clients read, under Consul's names. None is a secret.
 	Settings map[string]any
-	// Stats are figures by group, as `muster info` prints them. Groups and figures go
-	// by Consul's names where it has them: consul (server, leader, leader_addr), raft
-	// (state, term, last_log_index, ...), serf_lan and serf_wan (members, failed,
-	// left, ...); others, such as view and tls, are muster's own.
+	// Stats are grouped values, as `muster info` prints them. They use Consul's names where those exist: consul
+	// (server, leader, leader_addr), raft (state, term, last_log_index, ...), serf_lan and serf_wan (members, failed,
+	// left, ...). Other groups, such as view and tls, are muster's own.
 	Stats map[string]map[string]string
-	// Datacenters are the others, by name.
+	// Datacenters are the other datacenters, by name.
 	Datacenters map[string]api.OtherDatacenter
 }
 
-// Member is one agent as gossip, or a lone agent itself, knows it.
+// Member is one agent as known from gossip. An agent without gossip lists only itself.
 type Member struct {
 	Name    string
 	Address string // without port
 	Port    uint16 // gossip port
 	Status  api.MemberStatus
-	Version string            // the member's own
+	Version string            // muster's version
 	Tags    map[string]string // "role", "dc", "id", ... as Consul names them
 }

@@ -17,51 +17,51 @@ import (
 	"muster/metrics"
 )
 
-// Series reads all of an agent's series at one moment.
+// Series reads all of an agent's metrics at one moment.
 type Series interface {
 	Read() (metrics.Reading, error)
 }
 
-// metricsInterval is how long an interval is at least, as Consul's is by default.
+// metricsInterval is the shortest interval, which is Consul's default.
 const metricsInterval = 10 * time.Second
 
-// intervals makes intervals of the readings of series.
+// intervals turns cumulative readings into the per-interval values that Consul reports.
 type intervals struct {
 	series Series
 
-	mu    sync.Mutex
-	began time.Time // of the interval to come
-	last  metrics.Reading
-	shown *api.AgentMetrics // the last interval; nil: none yet
+	mu       sync.Mutex
+	start    time.Time // start of the current interval
+	last     metrics.Reading
+	finished *api.AgentMetrics // the last finished interval; nil: none yet
 }
 
 func newIntervals(series Series, now time.Time) *intervals {
-	return &intervals{series: series, began: now}
+	return &intervals{series: series, start: now}
 }
 
-// show returns the interval that ends now, or while that would be too short the last
-// one. The first begins with the agent, so it may be short or long.
-func (i *intervals) show(now time.Time) (*api.AgentMetrics, error) {
+// current ends the interval and returns it. If it would be too short, current returns the previous one. The first
+// interval starts with the agent, so it can have any length.
+func (i *intervals) current(now time.Time) (*api.AgentMetrics, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.shown != nil && now.Sub(i.began) < metricsInterval {
-		return i.shown, nil
+	if i.finished != nil && now.Sub(i.start) < metricsInterval {
+		return i.finished, nil
 	}
 	return i.end(now)
 }
 
-// end ends the interval now. The caller holds mu, or is alone.
+// end ends the interval. The caller must hold mu, or be the only user.
 func (i *intervals) end(now time.Time) (*api.AgentMetrics, error) {
 	reading, err := i.series.Read()
 	if err != nil {
 		return nil, err
 	}
-	i.shown = shapeInterval(reading.Since(i.last), i.began, now.Sub(i.began))
-	i.began, i.last = now, reading
-	return i.shown, nil
+	i.finished = convertInterval(reading.Since(i.last), i.start, now.Sub(i.start))
+	i.start, i.last = now, reading
+	return i.finished, nil
 }
 
-// agentMetrics serves the series as JSON, or as Prometheus' text with ?format=prometheus.
+// agentMetrics serves the metrics as JSON, or in Prometheus' text format with ?format=prometheus.
 func (h *handlers) agentMetrics(r *endpoint.Request) (endpoint.Response, error) {
 	switch format := r.Query.Get("format"); format {
 	case "prometheus":
@@ -70,20 +70,20 @@ func (h *handlers) agentMetrics(r *endpoint.Request) (endpoint.Response, error) 
 	default:
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "format: %.40q is neither prometheus nor json", format)
 	}
-	shown, err := h.intervals.show(time.Now())
+	interval, err := h.intervals.current(time.Now())
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	out := *shown
-	out.Gauges = append(runtimeGauges(), shown.Gauges...)
+	out := *interval
+	out.Gauges = append(runtimeGauges(), interval.Gauges...)
 	return endpoint.JSON(out), nil
 }
 
-func shapeInterval(i metrics.Interval, began time.Time, took time.Duration) *api.AgentMetrics {
-	i.Gauges = slices.DeleteFunc(i.Gauges, func(v metrics.Value) bool { return math.IsNaN(v.Value) }) // JSON has none
+func convertInterval(i metrics.Interval, start time.Time, took time.Duration) *api.AgentMetrics {
+	i.Gauges = slices.DeleteFunc(i.Gauges, func(v metrics.Value) bool { return math.IsNaN(v.Value) }) // JSON has no NaN
 	seconds := max(took, time.Millisecond).Seconds()
 	return &api.AgentMetrics{
-		Timestamp: began.UTC().Round(time.Second).Format("2006-01-02 15:04:05 -0700 MST"),
+		Timestamp: start.UTC().Round(time.Second).Format("2006-01-02 15:04:05 -0700 MST"),
 		Gauges: convert.Each(i.Gauges, func(v metrics.Value) api.AgentGauge {
 			return api.AgentGauge{Name: v.Name, Value: v.Value, Labels: convert.NonNilMap(v.Labels)}
 		}),
@@ -93,13 +93,13 @@ func shapeInterval(i metrics.Interval, began time.Time, took time.Duration) *api
 			if v.Value == 0 {
 				one = 0
 			}
-			return shapeSamples(metrics.Spread{Name: v.Name, Labels: v.Labels, Count: uint64(v.Value), Sum: v.Value, Min: one, Max: one}, seconds)
+			return convertSamples(metrics.Spread{Name: v.Name, Labels: v.Labels, Count: uint64(v.Value), Sum: v.Value, Min: one, Max: one}, seconds)
 		}),
-		Samples: convert.Each(i.Samples, func(v metrics.Spread) api.AgentSamples { return shapeSamples(v, seconds) }),
+		Samples: convert.Each(i.Samples, func(v metrics.Spread) api.AgentSamples { return convertSamples(v, seconds) }),
 	}
 }
 
-func shapeSamples(v metrics.Spread, seconds float64) api.AgentSamples {
+func convertSamples(v metrics.Spread, seconds float64) api.AgentSamples {
 	out := api.AgentSamples{
 		Name: v.Name, Count: v.Count, Rate: v.Sum / seconds, Sum: v.Sum,
 		Min: v.Min, Max: v.Max, Stddev: v.Stddev, Labels: convert.NonNilMap(v.Labels),
@@ -110,10 +110,10 @@ func shapeSamples(v metrics.Spread, seconds float64) api.AgentSamples {
 	return out
 }
 
-// runtimeGauges are those of the process under the names that they have in Consul, where the host is part of them.
+// runtimeGauges returns the Go runtime's gauges under Consul's names, which include the host name.
 func runtimeGauges() []api.AgentGauge {
 	prefix := "consul."
-	if host, err := os.Hostname(); err == nil { // else Consul leaves it out, too
+	if host, err := os.Hostname(); err == nil { // Consul also omits an unknown host name
 		prefix += host + "."
 	}
 	var m runtime.MemStats
@@ -132,8 +132,8 @@ func runtimeGauges() []api.AgentGauge {
 	return out
 }
 
-// agentMetricsStream tells of every interval as it ends, a line of JSON each, until
-// the client goes away or the server closes.
+// agentMetricsStream sends a line of JSON at the end of each interval, until the client disconnects or the server
+// closes.
 func (h *handlers) agentMetricsStream(*endpoint.Request) (endpoint.Response, error) {
 	return endpoint.Response{Blocked: true, Handler: http.HandlerFunc(h.streamMetrics)}, nil
 }
@@ -147,20 +147,20 @@ func (h *handlers) streamMetrics(w http.ResponseWriter, r *http.Request) {
 	var err error
 	if own.last, err = h.Series.Read(); err != nil {
 		h.Log.Error("the agent's metrics cannot be read", "error", err)
-		panic(http.ErrAbortHandler) // so that it does not pass for a stream that came to its end
+		panic(http.ErrAbortHandler) // so that the client does not see a normal end of the stream
 	}
 	tick := time.NewTicker(metricsInterval)
 	defer tick.Stop()
 	control := http.NewResponseController(w)
 	w.WriteHeader(http.StatusOK)
 	for {
-		// An HTTP/2 stream dies of a deadline even between writes, so there is none then.
+		// Clear the deadline between writes, because an expired deadline kills an idle HTTP/2 stream.
 		if control.Flush() != nil || control.SetWriteDeadline(time.Time{}) != nil {
 			return
 		}
 		select {
 		case <-tick.C:
-			if own.tell(w, control) != nil {
+			if own.send(w, control) != nil {
 				return
 			}
 		case <-h.Closing:
@@ -171,8 +171,8 @@ func (h *handlers) streamMetrics(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// tell writes the interval that ends now.
-func (i *intervals) tell(w http.ResponseWriter, control *http.ResponseController) error {
+// send ends the interval and writes it.
+func (i *intervals) send(w http.ResponseWriter, control *http.ResponseController) error {
 	ended, err := i.end(time.Now())
 	if err != nil {
 		return err

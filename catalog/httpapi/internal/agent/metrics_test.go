@@ -49,7 +49,7 @@ func TestMetricsIntervals(t *testing.T) {
 		{0, 60 * time.Second, 0, 0, "2026-11-01 12:00:12 +0000 UTC"},
 	} {
 		serve(c.before)
-		m, err := i.show(start.Add(c.at))
+		m, err := i.current(start.Add(c.at))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -113,11 +113,11 @@ func TestMetricsStream(t *testing.T) {
 			s.streamMetrics(p, req)
 		}()
 		<-p.opened // at once: the client sees that it is connected
-		began := time.Now()
+		start := time.Now()
 		for n, add := range []int{3, 0, 50} {
 			serve(add)
 			line := <-p.lines
-			if since := time.Since(began); since != time.Duration(n+1)*metricsInterval {
+			if since := time.Since(start); since != time.Duration(n+1)*metricsInterval {
 				t.Errorf("line %d after %v", n, since)
 			}
 			var m api.AgentMetrics

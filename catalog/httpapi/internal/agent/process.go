@@ -25,7 +25,7 @@ func (h *handlers) processRoutes() []endpoint.Route {
 	}
 }
 
-// root sends people who open the address in a browser to the UI.
+// root redirects browsers to the UI.
 func (h *handlers) root(*endpoint.Request) (endpoint.Response, error) {
 	if h.UI == nil {
 		return endpoint.Response{}, endpoint.Errorf(http.StatusNotFound, "the UI is off; the API is under /v1/")
@@ -47,13 +47,13 @@ func (h *handlers) metrics(*endpoint.Request) (endpoint.Response, error) {
 	return endpoint.Response{Handler: h.MetricsHandler}, nil
 }
 
-// live answers as long as the process can answer at all.
+// live succeeds whenever the process can respond.
 func (h *handlers) live(*endpoint.Request) (endpoint.Response, error) {
 	return endpoint.Text("alive"), nil
 }
 
-// ready answers 200 once this agent has a state to answer from, and 503 before, which load balancers and Kubernetes look for.
-// An agent whose disk is full keeps answering, and says so.
+// ready returns 200 once the agent has a state to answer from, and 503 before that, as load balancers and Kubernetes
+// expect. An agent with a full disk stays ready and mentions it in the body.
 func (h *handlers) ready(*endpoint.Request) (endpoint.Response, error) {
 	if h.Unfit != nil {
 		if err := h.Unfit(); err != nil {
@@ -72,10 +72,10 @@ func (h *handlers) ready(*endpoint.Request) (endpoint.Response, error) {
 	return endpoint.Text(text), nil
 }
 
-// maxProfileSeconds is how long a profile may take.
+// maxProfileSeconds limits the duration of a profile.
 const maxProfileSeconds = 600
 
-// debugRoutes are the profiles of the process. Without enable_debug there are none.
+// debugRoutes serve the process's profiles. They exist only with enable_debug.
 func (h *handlers) debugRoutes() []endpoint.Route {
 	if !h.EnableDebug {
 		return nil
@@ -85,7 +85,7 @@ func (h *handlers) debugRoutes() []endpoint.Route {
 	}
 }
 
-// profiles are those that take time, and how they are taken; all others are looked up by name.
+// profiles are those with a handler of their own. All others are looked up by name.
 var profiles = map[string]http.HandlerFunc{
 	"":        pprof.Index,
 	"cmdline": pprof.Cmdline,
@@ -94,22 +94,22 @@ var profiles = map[string]http.HandlerFunc{
 	"trace":   pprof.Trace,
 }
 
-// namedProfiles are what the runtime keeps. Others that a library may add are not shown.
+// namedProfiles are the runtime's profiles. Profiles that libraries register are not served.
 var namedProfiles = []string{"allocs", "block", "goroutine", "heap", "mutex", "threadcreate"}
 
-// profile serves one, to processes of this machine alone: it shows addresses and
-// what stands in memory, and takes its time from everybody else.
+// profile serves a profile to local clients only, because it reveals addresses and memory contents and slows down the
+// agent.
 func (h *handlers) profile(r *endpoint.Request) (endpoint.Response, error) {
 	if !endpoint.OverUnixSocket(r.Request) && !fromLoopback(r.RemoteAddr) {
 		return endpoint.Response{}, catalog.Errorf(catalog.Denied, "profiles are available only on the agent's own machine")
 	}
 	name := r.Args["profile"]
-	take, ok := profiles[name]
+	serve, ok := profiles[name]
 	if !ok {
 		if !slices.Contains(namedProfiles, name) {
 			return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "no profile %.40q", name)
 		}
-		take = pprof.Handler(name).ServeHTTP
+		serve = pprof.Handler(name).ServeHTTP
 	}
 	seconds, err := r.Uint("seconds")
 	if err != nil {
@@ -119,24 +119,22 @@ func (h *handlers) profile(r *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "seconds: %d is more than %d", seconds, maxProfileSeconds)
 	}
 	r.ClearWriteDeadline()
-	return endpoint.Response{Blocked: true, Handler: take}, nil
+	return endpoint.Response{Blocked: true, Handler: serve}, nil
 }
 
-// fromLoopback reports whether an address is of this machine.
 func fromLoopback(address string) bool {
 	from, err := netip.ParseAddrPort(address)
 	return err == nil && from.Addr().Unmap().IsLoopback()
 }
 
-// Logs is where agent/monitor listens in.
+// Logs is the source of agent/monitor.
 type Logs interface {
-	// Subscribe returns the log lines from now on, at level or above, each with its
-	// newline, until ctx ends; the channel may be closed then. A reader that falls
-	// behind loses lines; it never makes anyone wait.
+	// Subscribe returns future log lines at level or above, each with its newline, until ctx ends. The channel may be
+	// closed then. A slow reader loses lines and never blocks the logger.
 	Subscribe(ctx context.Context, level slog.Level, json bool) <-chan []byte
 }
 
-// logLevels are the levels a monitor may ask for, by the names Consul has for them.
+// logLevels maps Consul's level names to slog levels.
 var logLevels = map[string]slog.Level{
 	"":      slog.LevelInfo,
 	"trace": slog.LevelDebug - 4,
@@ -147,7 +145,7 @@ var logLevels = map[string]slog.Level{
 	"error": slog.LevelError,
 }
 
-// agentMonitor streams the agent's log until the client goes away or the server closes.
+// agentMonitor streams the agent's log until the client disconnects or the server closes.
 func (h *handlers) agentMonitor(r *endpoint.Request) (endpoint.Response, error) {
 	name := r.Query.Get("loglevel")
 	level, ok := logLevels[catalog.Fold(name)]
@@ -159,11 +157,11 @@ func (h *handlers) agentMonitor(r *endpoint.Request) (endpoint.Response, error) 
 		return endpoint.Response{}, err
 	}
 	return endpoint.Response{Blocked: true, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h.stream(w, r, level, json)
+		h.streamLogs(w, r, level, json)
 	})}, nil
 }
 
-func (h *handlers) stream(w http.ResponseWriter, r *http.Request, level slog.Level, json bool) {
+func (h *handlers) streamLogs(w http.ResponseWriter, r *http.Request, level slog.Level, json bool) {
 	w.Header().Set("Content-Type", endpoint.PlainText)
 	if r.Method == http.MethodHead {
 		return
@@ -172,7 +170,7 @@ func (h *handlers) stream(w http.ResponseWriter, r *http.Request, level slog.Lev
 	control := http.NewResponseController(w)
 	w.WriteHeader(http.StatusOK)
 	for {
-		// An HTTP/2 stream dies of a deadline even between writes, so there is none then.
+		// Clear the deadline between writes, because an expired deadline kills an idle HTTP/2 stream.
 		if control.Flush() != nil || control.SetWriteDeadline(time.Time{}) != nil {
 			return
 		}
@@ -189,7 +187,7 @@ func (h *handlers) stream(w http.ResponseWriter, r *http.Request, level slog.Lev
 	}
 }
 
-// writeLines writes a line and what else is there, and reports whether the client takes it.
+// writeLines writes a line and any others that are ready. It reports whether the writes succeeded.
 func writeLines(w http.ResponseWriter, control *http.ResponseController, line []byte, more <-chan []byte) bool {
 	for {
 		if control.SetWriteDeadline(time.Now().Add(endpoint.WriteTimeout)) != nil {
@@ -201,7 +199,7 @@ func writeLines(w http.ResponseWriter, control *http.ResponseController, line []
 		select {
 		case next, ok := <-more:
 			if !ok {
-				return true // the channel says so again
+				return true // the caller sees the closed channel next
 			}
 			line = next
 		default:

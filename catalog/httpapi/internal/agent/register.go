@@ -16,8 +16,8 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// agentRegisterService registers an instance and its checks with this agent.
-// With ?replace-existing-checks its checks are then those of the body and no others.
+// agentRegisterService registers an instance and its checks with this agent. With ?replace-existing-checks it removes
+// the instance's other checks.
 func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response, error) {
 	replace, err := r.Flag("replace-existing-checks")
 	if err != nil {
@@ -27,8 +27,8 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 		catalog.ServiceDefinition
 		registration.MeshFields
 	}
-	foreign := foreignChecks{}
-	if err := r.DecodeWith(&body, foreign.key); err != nil {
+	unsupported := unsupportedChecks{}
+	if err := r.DecodeWith(&body, unsupported.checkKey); err != nil {
 		return endpoint.Response{}, err
 	}
 	def := body.ServiceDefinition
@@ -38,18 +38,18 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 		})
 	}
 	if def.Check != nil {
-		foreign.mark("check", def.Check)
+		unsupported.mark("check", def.Check)
 		if reflect.ValueOf(*def.Check).IsZero() { // "Check": {} means none
 			def.Check = nil
 		}
 	}
 	for i := range def.Checks {
-		foreign.mark(fmt.Sprintf("checks[%d]", i), &def.Checks[i])
+		unsupported.mark(fmt.Sprintf("checks[%d]", i), &def.Checks[i])
 	}
-	if err := h.registersService(r, def); err != nil {
+	if err := h.authorizeRegisterService(r, def); err != nil {
 		return endpoint.Response{}, err
 	}
-	def.Token = h.broughtToken(r)
+	def.Token = h.registrationToken(r)
 	if def.Check != nil {
 		def.Check.Token = ""
 	}
@@ -67,18 +67,18 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 	return endpoint.Response{}, nil
 }
 
-// agentRegisterCheck registers a check of the node, or of an instance registered with this agent.
+// agentRegisterCheck registers a check for the node, or for an instance of this agent.
 func (h *handlers) agentRegisterCheck(r *endpoint.Request) (endpoint.Response, error) {
 	var def catalog.CheckDefinition
-	foreign := foreignChecks{}
-	if err := r.DecodeWith(&def, foreign.key); err != nil {
+	unsupported := unsupportedChecks{}
+	if err := r.DecodeWith(&def, unsupported.checkKey); err != nil {
 		return endpoint.Response{}, err
 	}
-	foreign.mark("", &def)
-	if err := h.registersCheck(r, def); err != nil {
+	unsupported.mark("", &def)
+	if err := h.authorizeRegisterCheck(r, def); err != nil {
 		return endpoint.Response{}, err
 	}
-	def.Token = h.broughtToken(r)
+	def.Token = h.registrationToken(r)
 	return endpoint.Response{}, h.Registrations.RegisterCheck(def)
 }
 
@@ -87,7 +87,7 @@ func (h *handlers) agentDeregisterService(r *endpoint.Request) (endpoint.Respons
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if err := h.changesInstance(r, id); err != nil {
+	if err := h.authorizeInstanceWrite(r, id); err != nil {
 		return endpoint.Response{}, err
 	}
 	return endpoint.Response{}, h.Registrations.Deregister(id)
@@ -98,29 +98,29 @@ func (h *handlers) agentDeregisterCheck(r *endpoint.Request) (endpoint.Response,
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if err := h.changesCheck(r, id); err != nil {
+	if err := h.authorizeCheckWrite(r, id); err != nil {
 		return endpoint.Response{}, err
 	}
 	return endpoint.Response{}, h.Registrations.DeregisterCheck(id)
 }
 
-// foreignCheckKeys are keys that make a check one of a kind that muster has not got, by their folded name.
-var foreignCheckKeys = map[string]*catalog.ForeignCheck{
+// unsupportedCheckKeys are the keys of check types that muster cannot run, by folded name.
+var unsupportedCheckKeys = map[string]*catalog.ForeignCheck{
 	"dockercontainerid": {Type: "docker", Why: "muster runs no checks in containers"},
 	"h2ping":            {Type: "h2ping", Why: "muster has no h2ping checks: use http with http2, or grpc"},
 }
 
-// foreignChecks collects checks that this agent cannot run from the keys that a decoder does not know. They are by where
-// they stand: "" or "check" or "checks[1]".
-type foreignChecks map[string]*catalog.ForeignCheck
+// unsupportedChecks collects the checks that this agent cannot run while a body is decoded. The map key is the check's
+// position: "", "check" or "checks[1]".
+type unsupportedChecks map[string]*catalog.ForeignCheck
 
-// key judges the keys of a registration with this agent.
-func (f foreignChecks) key(key decode.ForeignKey) (refusal string, known bool) {
+// checkKey is the endpoint.KeyCheck for registrations with the agent.
+func (f unsupportedChecks) checkKey(key decode.ForeignKey) (refusal string, known bool) {
 	parent, name := "", key.Path
 	if i := strings.LastIndexByte(key.Path, '.'); i >= 0 {
 		parent, name = key.Path[:i], key.Path[i+1:]
 	}
-	if kind := foreignCheckKeys[name]; kind != nil && (parent == "" || parent == "check" || parent == "checks") {
+	if kind := unsupportedCheckKeys[name]; kind != nil && (parent == "" || parent == "check" || parent == "checks") {
 		if !key.Idle {
 			at, _, _ := strings.Cut(key.Text, ".")
 			if parent == "" {
@@ -136,9 +136,9 @@ func (f foreignChecks) key(key decode.ForeignKey) (refusal string, known bool) {
 	return endpoint.RejectScopeKeys(key)
 }
 
-// mark gives a check what was found out about it. Programs are registered with what Consul would run; such a check
-// is critical here, and its output says why.
-func (f foreignChecks) mark(at string, c *catalog.CheckDefinition) {
+// mark flags a check that cannot run. Registration still succeeds, because programs register whatever Consul would
+// accept. The check is critical, and its output says why.
+func (f unsupportedChecks) mark(at string, c *catalog.CheckDefinition) {
 	c.Foreign = f[at]
 	if c.TCP != "" {
 		if _, _, err := net.SplitHostPort(c.TCP); err != nil {
@@ -147,7 +147,7 @@ func (f foreignChecks) mark(at string, c *catalog.CheckDefinition) {
 	}
 }
 
-// The three short forms of a heartbeat; ?note becomes the output.
+// The three short forms of a heartbeat. ?note becomes the output.
 
 func (h *handlers) agentCheckPass(r *endpoint.Request) (endpoint.Response, error) {
 	return h.heartbeat(r, catalog.Passing)
@@ -166,19 +166,19 @@ func (h *handlers) heartbeat(r *endpoint.Request, status catalog.Status) (endpoi
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if err := h.changesCheck(r, id); err != nil {
+	if err := h.authorizeCheckWrite(r, id); err != nil {
 		return endpoint.Response{}, err
 	}
 	return endpoint.Response{}, h.Registrations.UpdateTTL(id, status, r.Query.Get("note"))
 }
 
-// agentCheckUpdate is a heartbeat that says it all in its body.
+// agentCheckUpdate is a heartbeat with the status and output in its body.
 func (h *handlers) agentCheckUpdate(r *endpoint.Request) (endpoint.Response, error) {
 	id, err := r.PathName("id")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if err := h.changesCheck(r, id); err != nil {
+	if err := h.authorizeCheckWrite(r, id); err != nil {
 		return endpoint.Response{}, err
 	}
 	var body struct {
@@ -203,16 +203,16 @@ func (h *handlers) agentServiceMaintenance(r *endpoint.Request) (endpoint.Respon
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if err := h.changesInstance(r, id); err != nil {
+	if err := h.authorizeInstanceWrite(r, id); err != nil {
 		return endpoint.Response{}, err
 	}
 	return h.setMaintenance(r, id)
 }
 
-// maxMaintenance is the longest time after which maintenance ends by itself.
+// maxMaintenance is the largest value of ?expires.
 const maxMaintenance = 365 * 24 * time.Hour
 
-// setMaintenance reads ?enable, which must be there, ?reason and, how long it is to last, ?expires.
+// setMaintenance parses ?enable (required), ?reason and ?expires.
 func (h *handlers) setMaintenance(r *endpoint.Request, serviceID string) (endpoint.Response, error) {
 	if r.Query.Get("enable") == "" {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "enable: set enable=true or enable=false")
@@ -221,25 +221,25 @@ func (h *handlers) setMaintenance(r *endpoint.Request, serviceID string) (endpoi
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	var lasts time.Duration
+	var duration time.Duration
 	if text := r.Query.Get("expires"); text != "" {
-		lasts, err = time.ParseDuration(text)
+		duration, err = time.ParseDuration(text)
 		switch {
 		case err != nil:
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: invalid duration %.40q, write it as 10m", text)
-		case lasts < time.Second || lasts > maxMaintenance:
-			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: %v is outside %v..%v", lasts, time.Second, maxMaintenance)
+		case duration < time.Second || duration > maxMaintenance:
+			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: %v is outside %v..%v", duration, time.Second, maxMaintenance)
 		case !on:
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: goes with enable=true only")
 		}
 	}
-	return endpoint.Response{}, h.Registrations.SetMaintenance(serviceID, on, r.Query.Get("reason"), lasts)
+	return endpoint.Response{}, h.Registrations.SetMaintenance(serviceID, on, r.Query.Get("reason"), duration)
 }
 
-// agentDrain takes the node, or ?service, out of answers for good or until the agent restarts.
+// agentDrain removes the node, or ?service, from answers until the agent restarts or maintenance is turned off.
 func (h *handlers) agentDrain(r *endpoint.Request) (endpoint.Response, error) {
 	service := r.Query.Get("service")
-	if err := h.changesInstance(r, service); err != nil {
+	if err := h.authorizeInstanceWrite(r, service); err != nil {
 		return endpoint.Response{}, err
 	}
 	wait, err := h.Registrations.Drain(service, r.Query.Get("reason"))
@@ -249,26 +249,26 @@ func (h *handlers) agentDrain(r *endpoint.Request) (endpoint.Response, error) {
 	return endpoint.JSON(api.Drained{Wait: wait.String()}), nil
 }
 
-// What is registered with this agent is judged by its own list, which is ahead of the catalog.
+// Requests are authorized against the agent's own registrations, which are newer than the catalog.
 
-// readsInstance returns why the caller may not read an instance of this agent, or nil.
-func readsInstance(r *endpoint.Request, i *catalog.Instance) error {
+// checkInstanceRead returns an error if the caller may not read an instance of this agent.
+func checkInstanceRead(r *endpoint.Request, i *catalog.Instance) error {
 	return r.Check(acl.Service, acl.Read, i.Name)
 }
 
-// onCheck is the same for a check, and for any level.
-func onCheck(r *endpoint.Request, level acl.Level, c *catalog.Check) error {
+// checkAccess returns an error if the caller lacks the level on the check's service, or on its node for a node check.
+func checkAccess(r *endpoint.Request, level acl.Level, c *catalog.Check) error {
 	if c.ServiceID == "" {
 		return r.Check(acl.Node, level, c.Node)
 	}
 	return r.Check(acl.Service, level, c.ServiceName)
 }
 
-func readsCheck(r *endpoint.Request, c *catalog.Check) error { return onCheck(r, acl.Read, c) }
+func checkCheckRead(r *endpoint.Request, c *catalog.Check) error { return checkAccess(r, acl.Read, c) }
 
-// changesInstance returns why the caller may not change an instance of this agent, or with an empty id its node. One that is not there needs
-// no permission: clients remove things twice, and expect 404.
-func (h *handlers) changesInstance(r *endpoint.Request, id string) error {
+// authorizeInstanceWrite authorizes a change of an instance, or of the node if the ID is empty. An unknown instance
+// needs no permission, because clients deregister twice and expect 404.
+func (h *handlers) authorizeInstanceWrite(r *endpoint.Request, id string) error {
 	if r.Caller().Authorizer == nil {
 		return nil
 	}
@@ -281,20 +281,20 @@ func (h *handlers) changesInstance(r *endpoint.Request, id string) error {
 	return nil
 }
 
-// changesCheck is changesInstance for a check.
-func (h *handlers) changesCheck(r *endpoint.Request, id string) error {
+// authorizeCheckWrite is like authorizeInstanceWrite, for a check.
+func (h *handlers) authorizeCheckWrite(r *endpoint.Request, id string) error {
 	if r.Caller().Authorizer == nil {
 		return nil
 	}
 	if c := h.registeredCheck(id); c != nil {
-		return r.Enforce(onCheck(r, acl.Write, c))
+		return r.Enforce(checkAccess(r, acl.Write, c))
 	}
 	return nil
 }
 
-// registersService returns why the caller may not register a service. It takes permission on its name, on that of the instance which has the
-// id so far, and on the owners of all checks that it replaces.
-func (h *handlers) registersService(r *endpoint.Request, def catalog.ServiceDefinition) error {
+// authorizeRegisterService requires write access to the new name, to the name that the ID has now, and to the owners of
+// all checks that the registration replaces.
+func (h *handlers) authorizeRegisterService(r *endpoint.Request, def catalog.ServiceDefinition) error {
 	if r.Caller().Authorizer == nil {
 		return nil
 	}
@@ -302,35 +302,35 @@ func (h *handlers) registersService(r *endpoint.Request, def catalog.ServiceDefi
 	if err := r.Authorize(acl.Service, acl.Write, def.Name); err != nil {
 		return err
 	}
-	if err := h.changesInstance(r, def.ID); err != nil {
+	if err := h.authorizeInstanceWrite(r, def.ID); err != nil {
 		return err
 	}
 	for i := range def.Checks {
-		if err := h.changesCheck(r, def.Checks[i].ID); err != nil {
+		if err := h.authorizeCheckWrite(r, def.Checks[i].ID); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// broughtToken returns the token that the agent registers something with in the catalog: that of the request, whatever the body
-// says. Empty: the agent's own, which may change.
-func (h *handlers) broughtToken(r *endpoint.Request) acl.Secret {
+// registrationToken returns the token with which the agent syncs a registration to the catalog. It is the request's
+// token, whatever the body says. Empty means the agent's own token, which may change.
+func (h *handlers) registrationToken(r *endpoint.Request) acl.Secret {
 	if !r.Enforced() || r.Secret() == string(h.ACL.Config().Tokens.Default) {
 		return ""
 	}
 	return acl.Secret(r.Secret())
 }
 
-// registersCheck returns why the caller may not register a check. It takes permission on the owner that it is to have, and on the one that it has.
-func (h *handlers) registersCheck(r *endpoint.Request, def catalog.CheckDefinition) error {
-	if err := h.changesInstance(r, def.ServiceID); err != nil {
+// authorizeRegisterCheck requires write access to both the new and the current owner of the check.
+func (h *handlers) authorizeRegisterCheck(r *endpoint.Request, def catalog.CheckDefinition) error {
+	if err := h.authorizeInstanceWrite(r, def.ServiceID); err != nil {
 		return err
 	}
-	return h.changesCheck(r, def.Normalize().ID)
+	return h.authorizeCheckWrite(r, def.Normalize().ID)
 }
 
-// registeredCheck returns the check with an id, or nil.
+// registeredCheck returns the check with the ID, or nil.
 func (h *handlers) registeredCheck(id string) *catalog.Check {
 	for _, c := range h.Registrations.Checks() {
 		if c.ID == id {
@@ -341,9 +341,9 @@ func (h *handlers) registeredCheck(id string) *catalog.Check {
 }
 
 func readableInstances(r *endpoint.Request, all []*catalog.Instance) []*catalog.Instance {
-	return endpoint.Readable(r, all, func(i *catalog.Instance) error { return readsInstance(r, i) })
+	return endpoint.Readable(r, all, func(i *catalog.Instance) error { return checkInstanceRead(r, i) })
 }
 
 func readableChecks(r *endpoint.Request, all []*catalog.Check) []*catalog.Check {
-	return endpoint.Readable(r, all, func(c *catalog.Check) error { return readsCheck(r, c) })
+	return endpoint.Readable(r, all, func(c *catalog.Check) error { return checkCheckRead(r, c) })
 }

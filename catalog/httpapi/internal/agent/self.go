@@ -46,7 +46,7 @@ func (h *handlers) agentSelf(*endpoint.Request) (endpoint.Response, error) {
 	}
 	for _, m := range members {
 		if m.Name == self.Node.Name {
-			out.Member = h.shapeMember(m)
+			out.Member = h.convertMember(m)
 		}
 	}
 	return endpoint.JSON(out), nil
@@ -57,11 +57,11 @@ func (h *handlers) agentVersion(*endpoint.Request) (endpoint.Response, error) {
 	return endpoint.JSON(api.AgentVersion{SHA: self.Revision, BuildDate: self.BuildDate, HumanVersion: strings.TrimPrefix(convert.Version(h.ConsulVersion, self.Version), "v"), MusterVersion: self.Version}), nil
 }
 
-// allSegments is what Consul's clients call the agents of all network segments, of which there are none.
+// allSegments is Consul's name for all network segments. muster has no segments.
 const allSegments = "_all"
 
-// shapeMember gives a member the tags that every agent of Consul has.
-func (h *handlers) shapeMember(m Member) api.AgentMember {
+// convertMember converts a member, and adds the tags that every Consul agent has.
+func (h *handlers) convertMember(m Member) api.AgentMember {
 	tags := maps.Clone(convert.NonNilMap(m.Tags))
 	tags["segment"] = ""
 	if m.Version != "" {
@@ -76,8 +76,7 @@ func (h *handlers) shapeMember(m Member) api.AgentMember {
 
 func sampleMember() api.AgentMember { return api.AgentMember{Tags: map[string]string{}} }
 
-// agentMembers lists the agents of this datacenter, with ?wan the servers of all
-// of them under the names they go by there.
+// agentMembers lists the agents of this datacenter, or with ?wan the servers of all datacenters.
 func (h *handlers) agentMembers(r *endpoint.Request) (endpoint.Response, error) {
 	wan, err := r.Flag("wan")
 	if err != nil {
@@ -86,7 +85,7 @@ func (h *handlers) agentMembers(r *endpoint.Request) (endpoint.Response, error) 
 	if segment := r.Query.Get("segment"); segment != "" && segment != allSegments {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "segment: %.40q does not exist; there are no segments", segment)
 	}
-	keep, err := filter.New(r.Query.Get("filter"), sampleMember)
+	rowFilter, err := filter.New(r.Query.Get("filter"), sampleMember)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -101,7 +100,7 @@ func (h *handlers) agentMembers(r *endpoint.Request) (endpoint.Response, error) 
 		}
 		return r.Check(acl.Node, acl.Read, node)
 	})
-	members, err := keep.Only(convert.Each(known, h.shapeMember))
+	members, err := rowFilter.Only(convert.Each(known, h.convertMember))
 	return endpoint.JSON(members), err
 }
 
@@ -124,7 +123,7 @@ func (h *handlers) agentHost(r *endpoint.Request) (endpoint.Response, error) {
 	return endpoint.JSON(out), nil
 }
 
-// agentSources lists the sources of this agent.
+// agentSources lists where this agent's services come from.
 func (h *handlers) agentSources(*endpoint.Request) (endpoint.Response, error) {
 	sources := []api.AgentSource{}
 	if h.Sources != nil {
@@ -133,7 +132,7 @@ func (h *handlers) agentSources(*endpoint.Request) (endpoint.Response, error) {
 	return endpoint.JSON(sources), nil
 }
 
-// agentReload reads the configuration again and answers with what changed, in words.
+// agentReload reloads the configuration and responds with a summary of the changes.
 func (h *handlers) agentReload(r *endpoint.Request) (endpoint.Response, error) {
 	changed, err := h.Agent.Reload(r.Context())
 	if err != nil {
@@ -142,12 +141,11 @@ func (h *handlers) agentReload(r *endpoint.Request) (endpoint.Response, error) {
 	return endpoint.Text(endpoint.OneLine(changed)), nil
 }
 
-// agentLeave takes this agent out of the cluster and ends it.
 func (h *handlers) agentLeave(r *endpoint.Request) (endpoint.Response, error) {
 	return endpoint.Response{}, h.Agent.Leave(r.Context())
 }
 
-// agentJoin makes this agent known to a cluster, with ?wan to another datacenter.
+// agentJoin joins a cluster, or with ?wan another datacenter.
 func (h *handlers) agentJoin(r *endpoint.Request) (endpoint.Response, error) {
 	address, err := r.PathName("address")
 	if err != nil {
@@ -160,7 +158,7 @@ func (h *handlers) agentJoin(r *endpoint.Request) (endpoint.Response, error) {
 	return endpoint.Response{}, h.Agent.Join(r.Context(), address, wan)
 }
 
-// agentForceLeave has a failed member count as left, with ?prune be forgotten at once.
+// agentForceLeave marks a failed member as left, or with ?prune removes it at once.
 func (h *handlers) agentForceLeave(r *endpoint.Request) (endpoint.Response, error) {
 	name, err := r.PathName("node")
 	if err != nil {

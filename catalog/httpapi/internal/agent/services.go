@@ -16,7 +16,7 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-func (h *handlers) shapeAgentService(i *catalog.Instance) *api.AgentService {
+func (h *handlers) convertService(i *catalog.Instance) *api.AgentService {
 	out := &api.AgentService{
 		ID: i.ID, Service: i.Name, Tags: convert.NonNil(i.Tags), Meta: convert.NonNilMap(i.Meta), Port: i.Port, Ports: i.Ports, Address: i.Address,
 		TaggedAddresses: convert.Addresses(i.TaggedAddresses), Weights: api.Weights(i.Weights),
@@ -39,16 +39,16 @@ func (h *handlers) shapeAgentService(i *catalog.Instance) *api.AgentService {
 
 func sampleAgentService() *api.AgentService { return &api.AgentService{Tags: []string{""}} }
 
-// agentServices maps the id of each registered instance to it. It waits with ?hash.
+// agentServices returns the registered instances by ID. It blocks on ?hash.
 func (h *handlers) agentServices(r *endpoint.Request) (endpoint.Response, error) {
-	keep, err := filter.New(r.Query.Get("filter"), sampleAgentService)
+	rowFilter, err := filter.New(r.Query.Get("filter"), sampleAgentService)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return h.byHash(r, func() (local, error) {
-		services, err := keep.Only(convert.Each(readableInstances(r, h.Registrations.Instances()), h.shapeAgentService))
+	return h.readByHash(r, func() (hashedResult, error) {
+		services, err := rowFilter.Only(convert.Each(readableInstances(r, h.Registrations.Instances()), h.convertService))
 		if err != nil {
-			return local{}, err
+			return hashedResult{}, err
 		}
 		out := make(map[string]*api.AgentService, len(services))
 		for _, service := range services {
@@ -58,28 +58,28 @@ func (h *handlers) agentServices(r *endpoint.Request) (endpoint.Response, error)
 	})
 }
 
-// agentService shows one instance. It waits with ?hash, and also ends when the instance is gone.
+// agentService returns one instance. It blocks on ?hash, and also returns when the instance is removed.
 func (h *handlers) agentService(r *endpoint.Request) (endpoint.Response, error) {
 	id, err := r.PathName("id")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return h.byHash(r, func() (local, error) {
+	return h.readByHash(r, func() (hashedResult, error) {
 		i := h.registered(id)
 		if i == nil {
-			return local{}, endpoint.Errorf(http.StatusNotFound, "unknown service ID: %.100s", id)
+			return hashedResult{}, endpoint.Errorf(http.StatusNotFound, "unknown service ID: %.100s", id)
 		}
-		if err := r.Enforce(readsInstance(r, i)); err != nil {
-			return local{}, err
+		if err := r.Enforce(checkInstanceRead(r, i)); err != nil {
+			return hashedResult{}, err
 		}
-		service := h.shapeAgentService(i)
+		service := h.convertService(i)
 		hash, err := contentHash(service)
 		service.ContentHash = hash
-		return local{service, hash}, err
+		return hashedResult{service, hash}, err
 	})
 }
 
-// registered returns the instance with an id, or nil.
+// registered returns the instance with the ID, or nil.
 func (h *handlers) registered(id string) *catalog.Instance {
 	for _, i := range h.Registrations.Instances() {
 		if i.ID == id {
@@ -89,16 +89,16 @@ func (h *handlers) registered(id string) *catalog.Instance {
 	return nil
 }
 
-// agentChecks maps the id of each registered check to it and its last verdict. It waits with ?hash.
+// agentChecks returns the registered checks by ID, with their last results. It blocks on ?hash.
 func (h *handlers) agentChecks(r *endpoint.Request) (endpoint.Response, error) {
-	keep, err := filter.New(r.Query.Get("filter"), convert.SampleCheck)
+	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleCheck)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return h.byHash(r, func() (local, error) {
-		checks, err := keep.Only(convert.Each(readableChecks(r, h.Registrations.Checks()), convert.Check))
+	return h.readByHash(r, func() (hashedResult, error) {
+		checks, err := rowFilter.Only(convert.Each(readableChecks(r, h.Registrations.Checks()), convert.Check))
 		if err != nil {
-			return local{}, err
+			return hashedResult{}, err
 		}
 		out := make(map[string]*api.HealthCheck, len(checks))
 		for _, check := range checks {
@@ -108,51 +108,49 @@ func (h *handlers) agentChecks(r *endpoint.Request) (endpoint.Response, error) {
 	})
 }
 
-// local is what a look at the agent's own registrations found.
-type local struct {
+// hashedResult is the result of a read of the agent's own registrations.
+type hashedResult struct {
 	value any
-	hash  string // of all of the value
+	hash  string // of the whole value
 }
 
-// byHash serves a read of what is registered with this agent, which no index counts.
-// With ?hash it waits until the answer is no longer the one with that hash, or ?wait is
-// over. look is called again after every change. It starts no goroutine.
-func (h *handlers) byHash(r *endpoint.Request, look func() (local, error)) (endpoint.Response, error) {
+// readByHash serves a read of the agent's own registrations, which have no raft index. With ?hash it blocks until the
+// result has another hash or ?wait passes. It calls query again after every change, and starts no goroutine.
+func (h *handlers) readByHash(r *endpoint.Request, query func() (hashedResult, error)) (endpoint.Response, error) {
 	opts, err := r.ReadOptions()
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	hash := r.Query.Get("hash")
-	over := hash == ""
+	done := hash == ""
 	waiter := r.NewWaiter(opts)
 	defer waiter.Stop()
-	a := endpoint.Response{}
+	res := endpoint.Response{}
 	for {
 		changed := h.Registrations.Changed()
 		r.Filtered = false
-		found, err := look()
+		found, err := query()
 		if err != nil {
-			return a, err
+			return res, err
 		}
-		if over || found.hash != hash {
-			a.JSON = found.value
-			a.Header = http.Header{"X-Consul-Contenthash": {found.hash}}
-			return a, nil
+		if done || found.hash != hash {
+			res.JSON = found.value
+			res.Header = http.Header{"X-Consul-Contenthash": {found.hash}}
+			return res, nil
 		}
-		a.Blocked = true
-		if over, err = waiter.Wait(changed, nil); err != nil {
-			return a, err
+		res.Blocked = true
+		if done, err = waiter.Wait(changed, nil); err != nil {
+			return res, err
 		}
 	}
 }
 
-// hashed is a value with its hash.
-func hashed(value any) (local, error) {
+func hashed(value any) (hashedResult, error) {
 	hash, err := contentHash(value)
-	return local{value, hash}, err
+	return hashedResult{value, hash}, err
 }
 
-// contentHash sums up all fields; encoding/json writes maps in the order of their keys.
+// contentHash hashes all fields. It is stable because encoding/json sorts map keys.
 func contentHash(value any) (string, error) {
 	text, err := json.Marshal(value)
 	if err != nil {
@@ -162,7 +160,7 @@ func contentHash(value any) (string, error) {
 	return hex.EncodeToString(sum[:8]), nil
 }
 
-// checksFor picks the checks that an instance's health depends on: of the node, then its own.
+// checksFor returns the checks that an instance's health depends on: the node's first, then its own.
 func checksFor(i *catalog.Instance, checks []*catalog.Check) []*catalog.Check {
 	var out []*catalog.Check
 	for _, owner := range []string{"", i.ID} {
@@ -175,17 +173,17 @@ func checksFor(i *catalog.Instance, checks []*catalog.Check) []*catalog.Check {
 	return out
 }
 
-// shapeHealth counts all checks, and shows those that the caller may read.
-func (h *handlers) shapeHealth(r *endpoint.Request, i *catalog.Instance, checks []*catalog.Check) api.AgentHealth {
+// convertHealth aggregates all checks, but lists only those that the caller may read.
+func (h *handlers) convertHealth(r *endpoint.Request, i *catalog.Instance, checks []*catalog.Check) api.AgentHealth {
 	return api.AgentHealth{
 		AggregatedStatus: string(catalog.Worst(checks)),
-		Service:          h.shapeAgentService(i),
+		Service:          h.convertService(i),
 		Checks:           convert.Each(readableChecks(r, checks), convert.Check),
 	}
 }
 
-// agentHealthByID tells the health of one instance, also by the status code, so
-// that load balancers need not read the body.
+// agentHealthByID reports the health of one instance. The status code reflects it, so load balancers need not read the
+// body.
 func (h *handlers) agentHealthByID(r *endpoint.Request) (endpoint.Response, error) {
 	id, err := r.PathName("id")
 	if err != nil {
@@ -194,18 +192,17 @@ func (h *handlers) agentHealthByID(r *endpoint.Request) (endpoint.Response, erro
 	i := h.registered(id)
 	if i == nil {
 		unknown := api.AgentHealth{AggregatedStatus: string(catalog.Critical), Checks: []*api.HealthCheck{}}
-		return sayHealth(r, http.StatusNotFound, unknown, fmt.Sprintf("ServiceId %s not found", endpoint.OneLine(id)))
+		return healthResponse(r, http.StatusNotFound, unknown, fmt.Sprintf("ServiceId %s not found", endpoint.OneLine(id)))
 	}
-	if err := r.Enforce(readsInstance(r, i)); err != nil {
+	if err := r.Enforce(checkInstanceRead(r, i)); err != nil {
 		return endpoint.Response{}, err
 	}
 	checks := checksFor(i, h.Registrations.Checks())
 	status := catalog.Worst(checks)
-	return sayHealth(r, codeOfHealth(status), h.shapeHealth(r, i, checks), string(status))
+	return healthResponse(r, healthStatusCode(status), h.convertHealth(r, i, checks), string(status))
 }
 
-// agentHealthByName tells the health of all instances of a service on this agent;
-// the status code is that of the worst.
+// agentHealthByName reports the health of a service's instances on this agent. The status code reflects the worst one.
 func (h *handlers) agentHealthByName(r *endpoint.Request) (endpoint.Response, error) {
 	name, err := r.PathName("name")
 	if err != nil {
@@ -222,26 +219,26 @@ func (h *handlers) agentHealthByName(r *endpoint.Request) (endpoint.Response, er
 			continue
 		}
 		checks := checksFor(i, registered)
-		found = append(found, h.shapeHealth(r, i, checks))
+		found = append(found, h.convertHealth(r, i, checks))
 		all = append(all, checks...)
 	}
 	if len(found) == 0 {
-		return sayHealth(r, http.StatusNotFound, found, fmt.Sprintf("ServiceName %s Not Found", endpoint.OneLine(name)))
+		return healthResponse(r, http.StatusNotFound, found, fmt.Sprintf("ServiceName %s Not Found", endpoint.OneLine(name)))
 	}
 	worst := catalog.Worst(all)
-	return sayHealth(r, codeOfHealth(worst), found, string(worst))
+	return healthResponse(r, healthStatusCode(worst), found, string(worst))
 }
 
-// sayHealth answers with a status code and a body in JSON, or with ?format=text in a word.
-func sayHealth(r *endpoint.Request, code int, value any, text string) (endpoint.Response, error) {
+// healthResponse returns JSON, or with ?format=text only the status word.
+func healthResponse(r *endpoint.Request, code int, value any, text string) (endpoint.Response, error) {
 	if r.Query.Get("format") == "text" {
 		return endpoint.Response{Status: code, Raw: []byte(text), ContentType: endpoint.PlainText}, nil
 	}
 	return endpoint.Response{Status: code, JSON: value}, nil
 }
 
-// codeOfHealth is the status code by which Consul tells health.
-func codeOfHealth(status catalog.Status) int {
+// healthStatusCode returns Consul's HTTP status for a health status.
+func healthStatusCode(status catalog.Status) int {
 	switch status {
 	case catalog.Passing:
 		return http.StatusOK
@@ -252,14 +249,14 @@ func codeOfHealth(status catalog.Status) int {
 	}
 }
 
-func shapeStanding(c *catalog.Check, s *catalog.CheckState, next, now time.Time) api.CheckStanding {
+func convertCheckState(c *catalog.Check, s *catalog.CheckState, next, now time.Time) api.CheckStanding {
 	out := api.CheckStanding{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, ServiceID: c.ServiceID, ServiceName: c.ServiceName,
-		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: forPeople(now.Sub(s.Since)),
+		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: roundDuration(now.Sub(s.Since)),
 		Output: s.Output, Notes: c.Notes, Interval: c.Interval, Listener: string(s.Listener),
 	}
 	if !next.IsZero() {
-		out.Next, out.NextIn = &next, forPeople(next.Sub(now))
+		out.Next, out.NextIn = &next, roundDuration(next.Sub(now))
 	}
 	for _, t := range s.Transitions {
 		if now.Sub(t.At) < time.Hour {
@@ -269,8 +266,8 @@ func shapeStanding(c *catalog.Check, s *catalog.CheckState, next, now time.Time)
 	return out
 }
 
-// forPeople rounds a duration to what is worth reading; one below zero is 0.
-func forPeople(d time.Duration) string {
+// roundDuration formats a duration with a precision that is easy to read. A negative one becomes 0.
+func roundDuration(d time.Duration) string {
 	unit := time.Second
 	if d < 10*time.Second {
 		unit = 10 * time.Millisecond
@@ -278,51 +275,51 @@ func forPeople(d time.Duration) string {
 	return max(d, 0).Round(unit).String()
 }
 
-func sampleStanding() api.CheckStanding { return api.CheckStanding{Next: &time.Time{}} }
+func sampleCheckState() api.CheckStanding { return api.CheckStanding{Next: &time.Time{}} }
 
-// agentStandings lists the checks of this agent in the order of their ids.
-func (h *handlers) agentStandings(r *endpoint.Request) (endpoint.Response, error) {
-	keep, err := filter.New(r.Query.Get("filter"), sampleStanding)
+// agentCheckStates lists the states of this agent's checks, sorted by ID.
+func (h *handlers) agentCheckStates(r *endpoint.Request) (endpoint.Response, error) {
+	rowFilter, err := filter.New(r.Query.Get("filter"), sampleCheckState)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	all := []api.CheckStanding{}
 	now := time.Now()
 	for _, c := range readableChecks(r, h.Registrations.Checks()) {
-		if standing, ok := h.Registrations.Standing(c.ID); ok { // else it went meanwhile
-			all = append(all, shapeStanding(c, &standing, h.Registrations.Next(c.ID), now))
+		if checkState, ok := h.Registrations.Standing(c.ID); ok { // otherwise it has just been removed
+			all = append(all, convertCheckState(c, &checkState, h.Registrations.Next(c.ID), now))
 		}
 	}
-	checks, err := keep.Only(all)
+	checks, err := rowFilter.Only(all)
 	return endpoint.JSON(checks), err
 }
 
-// agentCheckHistory lists the last changes of a check's status, oldest first: of a check of this agent or, with
-// ?node, of one on another node, as this agent saw them that observes it.
+// agentCheckHistory lists a check's last status changes, oldest first. With ?node it lists what this agent has observed
+// of a check on another node.
 func (h *handlers) agentCheckHistory(r *endpoint.Request) (endpoint.Response, error) {
 	id, err := r.PathName("id")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	standing, ok := h.Registrations.Standing(id)
+	checkState, ok := h.Registrations.Standing(id)
 	node := r.Query.Get("node")
-	elsewhere := node != "" && !catalog.EqualFold(node, h.Node)
+	remote := node != "" && !catalog.EqualFold(node, h.Node)
 	check := h.registeredCheck(id)
-	if elsewhere {
+	if remote {
 		check = r.UnfilteredSnapshot().Check(node, id)
 	}
 	if check != nil {
-		if err := r.Enforce(readsCheck(r, check)); err != nil {
+		if err := r.Enforce(checkCheckRead(r, check)); err != nil {
 			return endpoint.Response{}, err
 		}
 	}
 	switch {
-	case elsewhere:
-		if standing, ok = h.Registrations.Observed(node, id); !ok {
+	case remote:
+		if checkState, ok = h.Registrations.Observed(node, id); !ok {
 			return endpoint.Response{}, endpoint.Errorf(http.StatusNotFound, "this agent does not observe a check with id %.100q on node %.100q; /v1/catalog/observers/NODE tells who does", id, node)
 		}
 	case !ok:
 		return endpoint.Response{}, endpoint.Errorf(http.StatusNotFound, "this agent has no check with id %.100q", id)
 	}
-	return endpoint.JSON(convert.Transitions(standing.Transitions)), nil
+	return endpoint.JSON(convert.Transitions(checkState.Transitions)), nil
 }

@@ -10,7 +10,7 @@ func TestForPeople(t *testing.T) {
 		-time.Second: "0s", 0: "0s", 4 * time.Millisecond: "0s", 123456 * time.Microsecond: "120ms",
 		9994 * time.Millisecond: "9.99s", 10400 * time.Millisecond: "10s", time.Hour: "1h0m0s",
 	} {
-		if got := forPeople(d); got != want {
+		if got := roundDuration(d); got != want {
 			t.Errorf("%v: %q, want %q", d, got, want)
 		}
 	}

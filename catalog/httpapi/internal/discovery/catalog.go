@@ -27,7 +27,7 @@ func (h *handlers) catalogRoutes() []endpoint.Route {
 	}
 }
 
-// datacenters lists the known ones, the nearest first.
+// datacenters lists the known datacenters, nearest first.
 func (h *handlers) datacenters(*endpoint.Request) (endpoint.Response, error) {
 	if h.Datacenters == nil {
 		return endpoint.JSON([]string{h.Datacenter}), nil
@@ -36,54 +36,53 @@ func (h *handlers) datacenters(*endpoint.Request) (endpoint.Response, error) {
 }
 
 func (h *handlers) catalogNodes(r *endpoint.Request) (endpoint.Response, error) {
-	keep, err := filter.New(r.Query.Get("filter"), convert.SampleNode)
+	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleNode)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	meta, near := nodeMeta(r), r.Near()
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		rows, mark := snap.Nodes()
+		rows, index := snap.Nodes()
 		nodes := []*api.Node{}
 		for _, n := range rows {
 			if hasMeta(n, meta) {
 				nodes = append(nodes, convert.Node(n))
 			}
 		}
-		nodes, err := keep.Only(nodes)
+		nodes, err := rowFilter.Only(nodes)
 		sortNear(snap, near, nodes, func(n *api.Node) string { return n.Node })
-		return endpoint.Result{Value: nodes, Mark: mark}, err
+		return endpoint.Result{Value: nodes, Mark: index}, err
 	})
 }
 
-// catalogServices maps every service to the tags of its instances. ?filter and
-// ?node-meta choose among the instances.
+// catalogServices maps every service to the tags of its instances. ?filter and ?node-meta select the instances.
 func (h *handlers) catalogServices(r *endpoint.Request) (endpoint.Response, error) {
-	keep, err := filter.New(r.Query.Get("filter"), convert.SampleCatalogService)
+	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleCatalogService)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	meta := nodeMeta(r)
-	if keep == nil && meta == nil {
+	if rowFilter == nil && meta == nil {
 		return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-			services, mark := snap.Services()
+			services, index := snap.Services()
 			for name, tags := range services {
 				services[name] = convert.NonNil(tags)
 			}
-			return endpoint.Result{Value: services, Mark: mark}, nil
+			return endpoint.Result{Value: services, Mark: index}, nil
 		})
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		_, nodes := snap.Nodes()
-		f := endpoint.Result{Mark: snap.InstancesMark(), Also: nodes}
+		result := endpoint.Result{Mark: snap.InstancesMark(), Also: nodes}
 		rows := []*api.CatalogService{}
 		for i := range snap.Instances {
 			if n := snap.Node(i.Node); hasMeta(n, meta) {
 				rows = append(rows, convert.CatalogService(n, i))
 			}
 		}
-		rows, err := keep.Only(rows)
-		f.Value = tagsByService(rows)
-		return f, err
+		rows, err := rowFilter.Only(rows)
+		result.Value = tagsByService(rows)
+		return result, err
 	})
 }
 
@@ -98,13 +97,13 @@ func tagsByService(rows []*api.CatalogService) map[string][]string {
 	return out
 }
 
-// catalogService lists the instances of a service, whatever their health.
+// catalogService lists the instances of a service, regardless of their health.
 func (h *handlers) catalogService(r *endpoint.Request) (endpoint.Response, error) {
 	service, err := r.PathName("service")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	keep, err := filter.New(r.Query.Get("filter"), convert.SampleCatalogService)
+	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleCatalogService)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -116,13 +115,13 @@ func (h *handlers) catalogService(r *endpoint.Request) (endpoint.Response, error
 				rows = append(rows, convert.CatalogService(n, i))
 			}
 		}
-		rows, err := keep.Only(rows)
+		rows, err := rowFilter.Only(rows)
 		sortNear(snap, near, rows, func(c *api.CatalogService) string { return c.Node })
 		return endpoint.Result{Value: rows, Mark: snap.ServiceMark(service)}, err
 	})
 }
 
-// catalogNode shows a node with its instances; null for an unknown one, as Consul.
+// catalogNode returns a node with its instances. For an unknown node it returns null, as Consul does.
 func (h *handlers) catalogNode(r *endpoint.Request) (endpoint.Response, error) {
 	return h.readNode(r, func(n *api.Node, services []*api.NodeService) any {
 		if n == nil {
@@ -136,20 +135,20 @@ func (h *handlers) catalogNode(r *endpoint.Request) (endpoint.Response, error) {
 	})
 }
 
-// catalogNodeServices shows the same as catalogNode with a list instead of a map.
+// catalogNodeServices is like catalogNode, with a list of instances instead of a map.
 func (h *handlers) catalogNodeServices(r *endpoint.Request) (endpoint.Response, error) {
 	return h.readNode(r, func(n *api.Node, services []*api.NodeService) any {
 		return &api.NodeServiceList{Node: n, Services: services}
 	})
 }
 
-// readNode reads a node (nil: unknown) and those of its instances that the filter keeps.
-func (h *handlers) readNode(r *endpoint.Request, shape func(*api.Node, []*api.NodeService) any) (endpoint.Response, error) {
+// readNode reads a node and its instances that match ?filter. format gets a nil node if it is unknown.
+func (h *handlers) readNode(r *endpoint.Request, format func(*api.Node, []*api.NodeService) any) (endpoint.Response, error) {
 	name, err := r.PathName("node")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	keep, err := filter.New(r.Query.Get("filter"), convert.SampleService)
+	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleService)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -158,12 +157,12 @@ func (h *handlers) readNode(r *endpoint.Request, shape func(*api.Node, []*api.No
 		if n := snap.Node(name); n != nil {
 			node = convert.Node(n)
 		}
-		services, err := keep.Only(convert.Each(snap.InstancesOn(name), convert.Service))
-		return endpoint.Result{Value: shape(node, services), Mark: snap.NodeMark(name)}, err
+		services, err := rowFilter.Only(convert.Each(snap.InstancesOn(name), convert.Service))
+		return endpoint.Result{Value: format(node, services), Mark: snap.NodeMark(name)}, err
 	})
 }
 
-// hasTags reports whether an instance carries all tags.
+// hasTags reports whether an instance has all the tags.
 func hasTags(i *catalog.Instance, tags []string) bool {
 	for _, tag := range tags {
 		if !i.HasTag(tag) {
@@ -173,7 +172,7 @@ func hasTags(i *catalog.Instance, tags []string) bool {
 	return true
 }
 
-// nodeMeta reads ?node-meta=key:value, which may be repeated: a node must have all of them.
+// nodeMeta parses ?node-meta=key:value, which may be repeated.
 func nodeMeta(r *endpoint.Request) map[string]string {
 	var want map[string]string
 	for _, pair := range r.Query["node-meta"] {
@@ -186,7 +185,7 @@ func nodeMeta(r *endpoint.Request) map[string]string {
 	return want
 }
 
-// hasMeta reports whether a node carries every wanted key with its value.
+// hasMeta reports whether a node has all the keys with their values.
 func hasMeta(n *catalog.Node, want map[string]string) bool {
 	for key, value := range want {
 		if have, ok := n.Meta[key]; !ok || have != value {
@@ -196,7 +195,7 @@ func hasMeta(n *catalog.Node, want map[string]string) bool {
 	return true
 }
 
-// sortNear orders rows by their distance from the node that ?near names.
+// sortNear sorts rows by their distance from the node near, if that is set.
 func sortNear[T any](snap *state.Snapshot, near string, rows []T, nodeOf func(T) string) {
 	if near != "" {
 		state.SortNear(snap, near, rows, nodeOf)
@@ -207,10 +206,10 @@ func sampleNodeInfo() *api.NodeInfo {
 	return &api.NodeInfo{Services: []*api.NodeService{convert.SampleService()}, Checks: []*api.HealthCheck{convert.SampleCheck()}}
 }
 
-// internalUINodes lists all nodes with all that is on them, which is the whole catalog at
-// one index. Consul's UI asks it so, and so do ours and muster top.
+// internalUINodes lists all nodes with their instances and checks, which is the whole catalog at one index. Consul's
+// UI, muster's UI and muster top use it.
 func (h *handlers) internalUINodes(r *endpoint.Request) (endpoint.Response, error) {
-	keep, err := filter.New(r.Query.Get("filter"), sampleNodeInfo)
+	rowFilter, err := filter.New(r.Query.Get("filter"), sampleNodeInfo)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -220,16 +219,16 @@ func (h *handlers) internalUINodes(r *endpoint.Request) (endpoint.Response, erro
 		nodes := []*api.NodeInfo{}
 		for _, n := range rows {
 			if hasMeta(n, meta) {
-				nodes = append(nodes, shapeNodeInfo(snap, n))
+				nodes = append(nodes, convertNodeInfo(snap, n))
 			}
 		}
-		nodes, err := keep.Only(nodes)
+		nodes, err := rowFilter.Only(nodes)
 		sortNear(snap, near, nodes, func(n *api.NodeInfo) string { return n.Node })
 		return endpoint.Result{Value: nodes, Mark: snap.RowsMark()}, err
 	})
 }
 
-func shapeNodeInfo(snap *state.Snapshot, n *catalog.Node) *api.NodeInfo {
+func convertNodeInfo(snap *state.Snapshot, n *catalog.Node) *api.NodeInfo {
 	return &api.NodeInfo{
 		ID: n.ID, Node: n.Name, Address: n.Address, Datacenter: n.Datacenter,
 		TaggedAddresses: convert.NonNilMap(n.TaggedAddresses), Meta: convert.NonNilMap(n.Meta), Locality: n.Locality,
@@ -238,7 +237,7 @@ func shapeNodeInfo(snap *state.Snapshot, n *catalog.Node) *api.NodeInfo {
 	}
 }
 
-// catalogObservers lists the checks of a node that others than its agent observe, in the order of their ids.
+// catalogObservers lists the checks of a node that other agents observe, sorted by ID.
 func (h *handlers) catalogObservers(r *endpoint.Request) (endpoint.Response, error) {
 	name, err := r.PathName("node")
 	if err != nil {

@@ -19,22 +19,22 @@ func (h *handlers) coordinateRoutes() []endpoint.Route {
 	}
 }
 
-func shapeCoordinate(c *catalog.NodeCoordinate) api.CoordinateEntry {
+func convertCoordinate(c *catalog.NodeCoordinate) api.CoordinateEntry {
 	return api.CoordinateEntry{Node: c.Node, Coord: &c.Coord}
 }
 
-// coordinateNodes lists where the nodes of this datacenter are.
+// coordinateNodes lists the coordinates of this datacenter's nodes.
 func (h *handlers) coordinateNodes(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		rows, mark := snap.Coordinates()
-		if r.Query.Get("segment") != "" { // there are no others than that without a name
+		rows, index := snap.Coordinates()
+		if r.Query.Get("segment") != "" { // only the default segment exists
 			rows = nil
 		}
-		return endpoint.Result{Value: convert.Each(rows, shapeCoordinate), Mark: mark}, nil
+		return endpoint.Result{Value: convert.Each(rows, convertCoordinate), Mark: index}, nil
 	})
 }
 
-// coordinateNode is a list of one, or 404.
+// coordinateNode responds with a list of one coordinate, or 404.
 func (h *handlers) coordinateNode(r *endpoint.Request) (endpoint.Response, error) {
 	node, err := r.PathName("node")
 	if err != nil {
@@ -44,11 +44,11 @@ func (h *handlers) coordinateNode(r *endpoint.Request) (endpoint.Response, error
 		if err := r.Check(acl.Node, acl.Read, node); err != nil {
 			return endpoint.Result{}, err
 		}
-		row, mark := snap.Coordinate(node)
+		row, index := snap.Coordinate(node)
 		if row == nil || r.Query.Get("segment") != "" {
-			return endpoint.Result{Mark: mark, Missing: true}, nil
+			return endpoint.Result{Mark: index, Missing: true}, nil
 		}
-		return endpoint.Result{Value: []api.CoordinateEntry{shapeCoordinate(row)}, Mark: mark}, nil
+		return endpoint.Result{Value: []api.CoordinateEntry{convertCoordinate(row)}, Mark: index}, nil
 	})
 }
 
@@ -67,14 +67,14 @@ type coordinateBody struct {
 	Coord      *catalog.Coordinate
 }
 
-// coordinateUpdate says where a node is that no agent runs on. Of a node that is not
-// registered nothing is kept, and nothing said, as with Consul.
+// coordinateUpdate sets the coordinate of a node without an agent. As in Consul, an unregistered node is silently
+// ignored.
 func (h *handlers) coordinateUpdate(r *endpoint.Request) (endpoint.Response, error) {
 	var body coordinateBody
 	if err := r.DecodeWith(&body, endpoint.RejectScopeKeys); err != nil {
 		return endpoint.Response{}, err
 	}
-	if a, passed, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); passed || err != nil {
+	if a, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
 		return a, err
 	}
 	switch {

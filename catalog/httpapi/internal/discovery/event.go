@@ -20,20 +20,20 @@ func (h *handlers) eventRoutes() []endpoint.Route {
 	}
 }
 
-func shapeEvent(e *catalog.Event) *api.Event {
+func convertEvent(e *catalog.Event) *api.Event {
 	return &api.Event{
 		ID: e.ID, Name: e.Name, Payload: e.Payload,
 		NodeFilter: e.NodeFilter, ServiceFilter: e.ServiceFilter, TagFilter: e.TagFilter, Version: 1, LTime: e.Index,
 	}
 }
 
-// fireEvent makes an event of the body, which is its payload.
+// fireEvent fires an event with the body as its payload.
 func (h *handlers) fireEvent(r *endpoint.Request) (endpoint.Response, error) {
 	name, err := r.PathName("name")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if internal(name) && name != catalog.ExecEvent {
+	if isInternal(name) && name != catalog.ExecEvent {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "name: %.40q begins with an underscore, which is for events that agents fire themselves", name)
 	}
 	c := &command.FireEvent{
@@ -56,24 +56,24 @@ func (h *handlers) fireEvent(r *endpoint.Request) (endpoint.Response, error) {
 	}), nil
 }
 
-// internal reports whether an event is for agents, not for people.
-func internal(name string) bool { return strings.HasPrefix(name, "_") }
+// isInternal reports whether an event is meant for agents and not for users.
+func isInternal(name string) bool { return strings.HasPrefix(name, "_") }
 
-// listEvents lists the events that mean this agent. Every agent holds them all and
-// decides by its own name and what is registered on its node.
+// listEvents lists the events that match this agent. Every agent holds all events, and matches them against its node
+// name and its instances.
 func (h *handlers) listEvents(r *endpoint.Request) (endpoint.Response, error) {
 	wanted, err := eventFilter(r)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		on := r.UnfilteredSnapshot().InstancesOn(h.Node) // also those that the caller may not read
-		events, mark := snap.Events(func(e *catalog.Event) bool { return wanted(e) && e.Concerns(h.Node, on) })
-		return endpoint.Result{Value: convert.Each(events, shapeEvent), Mark: mark}, nil
+		on := r.UnfilteredSnapshot().InstancesOn(h.Node) // including those that the caller may not read
+		events, index := snap.Events(func(e *catalog.Event) bool { return wanted(e) && e.Concerns(h.Node, on) })
+		return endpoint.Result{Value: convert.Each(events, convertEvent), Mark: index}, nil
 	})
 }
 
-// eventFilter reads ?name, the very name of an event, and ?node, ?service and ?tag, regular
+// eventFilter parses ?name, ?node, ?service and ?tag. ?name must equal the event's name. The others are regular
 // expressions that the event's own filters must match.
 func eventFilter(r *endpoint.Request) (func(*catalog.Event) bool, error) {
 	var filters [3]*regexp.Regexp
@@ -90,7 +90,7 @@ func eventFilter(r *endpoint.Request) (func(*catalog.Event) bool, error) {
 	}
 	name := r.Query.Get("name")
 	return func(e *catalog.Event) bool {
-		if internal(e.Name) || name != "" && e.Name != name {
+		if isInternal(e.Name) || name != "" && e.Name != name {
 			return false
 		}
 		for i, text := range []string{e.NodeFilter, e.ServiceFilter, e.TagFilter} {

@@ -19,7 +19,7 @@ func (h *handlers) healthRoutes() []endpoint.Route {
 	}
 }
 
-// healthNode lists all checks on a node, those of its instances included.
+// healthNode lists all checks on a node, including those of its instances.
 func (h *handlers) healthNode(r *endpoint.Request) (endpoint.Response, error) {
 	node, err := r.PathName("node")
 	if err != nil {
@@ -41,7 +41,7 @@ func (h *handlers) healthChecks(r *endpoint.Request) (endpoint.Response, error) 
 	})
 }
 
-// healthState lists the checks that have a status, or with "any" all of them.
+// healthState lists the checks with a status, or all checks for "any".
 func (h *handlers) healthState(r *endpoint.Request) (endpoint.Response, error) {
 	st := catalog.Status(r.Args["state"])
 	if st != "any" && !st.Valid() {
@@ -54,16 +54,16 @@ func (h *handlers) healthState(r *endpoint.Request) (endpoint.Response, error) {
 
 // readChecks reads checks and applies ?filter, ?node-meta and ?near.
 func (h *handlers) readChecks(r *endpoint.Request, find func(*state.Snapshot) ([]*catalog.Check, state.QueryIndex)) (endpoint.Response, error) {
-	keep, err := filter.New(r.Query.Get("filter"), convert.SampleCheck)
+	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleCheck)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	meta, near := nodeMeta(r), r.Near()
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		rows, mark := find(snap)
-		f := endpoint.Result{Mark: mark}
+		rows, index := find(snap)
+		result := endpoint.Result{Mark: index}
 		if meta != nil {
-			_, f.Also = snap.Nodes()
+			_, result.Also = snap.Nodes()
 		}
 		checks := []*api.HealthCheck{}
 		for _, c := range rows {
@@ -71,15 +71,15 @@ func (h *handlers) readChecks(r *endpoint.Request, find func(*state.Snapshot) ([
 				checks = append(checks, convert.Check(c))
 			}
 		}
-		checks, err := keep.Only(checks)
+		checks, err := rowFilter.Only(checks)
 		sortNear(snap, near, checks, func(c *api.HealthCheck) string { return c.Node })
-		f.Value = checks
-		return f, err
+		result.Value = checks
+		return result, err
 	})
 }
 
-// healthService lists the instances of a service with their nodes and checks;
-// ?passing leaves out those with any check, of the node or their own, that is not passing.
+// healthService lists the instances of a service with their nodes and checks. ?passing omits an instance unless all its
+// checks and its node's checks pass.
 func (h *handlers) healthService(r *endpoint.Request) (endpoint.Response, error) {
 	service, err := r.PathName("service")
 	if err != nil {
@@ -89,7 +89,7 @@ func (h *handlers) healthService(r *endpoint.Request) (endpoint.Response, error)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	keep, err := filter.New(r.Query.Get("filter"), convert.SampleEntry)
+	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleEntry)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -101,15 +101,14 @@ func (h *handlers) healthService(r *endpoint.Request) (endpoint.Response, error)
 				entries = append(entries, convert.Entry(e))
 			}
 		}
-		entries, err := keep.Only(entries)
+		entries, err := rowFilter.Only(entries)
 		sortNear(snap, near, entries, func(e *api.ServiceEntry) string { return e.Node.Node })
 		return endpoint.Result{Value: entries, Mark: snap.ServiceMark(service)}, err
 	})
 }
 
-// meshRoutes are Consul's lists of who takes part in its service mesh. There is none, so
-// they are empty, as those of a Consul that nothing of a mesh is registered with: programs that look there beside the
-// plain lists go on. What would configure a mesh is no path of ours.
+// meshRoutes are Consul's lists of service mesh members. They are always empty, as in a Consul without mesh
+// registrations, so programs that query them keep working. Routes that configure a mesh are not served.
 func (h *handlers) meshRoutes() []endpoint.Route {
 	return []endpoint.Route{
 		endpoint.NewRoute("/v1/health/connect/{service}", endpoint.ViewData, endpoint.Get(endpoint.Requires(acl.Service, acl.Read, "service"), emptyList("service", convert.SampleEntry))),
@@ -120,7 +119,7 @@ func (h *handlers) meshRoutes() []endpoint.Route {
 	}
 }
 
-// caRoots names an active root without a certificate. Consul's test kits wait for one before they begin.
+// caRoots returns an active root without a certificate. Consul's test kits wait for one before they start.
 func caRoots(*endpoint.Request) (endpoint.Response, error) {
 	const id = "none"
 	return endpoint.JSON(api.CARoots{ActiveRootID: id, TrustDomain: "none.consul", Roots: []api.CARoot{{
@@ -128,8 +127,8 @@ func caRoots(*endpoint.Request) (endpoint.Response, error) {
 	}}}), nil
 }
 
-// emptyList is a list that nothing ever gets into, with the parameters of the list that it stands beside: ?filter, too,
-// where there is a sample of its rows. One who waits for a change waits the whole time.
+// emptyList serves a list that is always empty. It validates the usual parameters, including ?filter if there is a
+// sample row. A blocking query waits until it times out.
 func emptyList[T any](param string, sample func() T) endpoint.Handler {
 	return func(r *endpoint.Request) (endpoint.Response, error) {
 		if _, err := r.PathName(param); err != nil {

@@ -14,18 +14,17 @@ import (
 	"muster/catalog/state"
 )
 
-// targetGroup is what Prometheus' http_sd reads.
+// targetGroup is the format of Prometheus' http_sd.
 type targetGroup struct {
 	Targets []string          `json:"targets"`
 	Labels  map[string]string `json:"labels"`
 }
 
-// prometheusSD lists instances as targets of Prometheus, with the labels of its
-// consul_sd, so relabelling rules move over as they are. ?service and ?tag, which may be repeated,
-// ?node-meta and ?filter, over what health/service lists, narrow it down; ?passing leaves out instances
-// that do not pass. It does not block: Prometheus asks at intervals.
+// prometheusSD lists instances as Prometheus targets. The labels are those of consul_sd, so existing relabeling rules
+// keep working. ?service and ?tag (both repeatable), ?node-meta, ?passing and ?filter narrow the list; ?filter sees the
+// entries of health/service. It never blocks, because Prometheus polls.
 func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) {
-	keep, err := filter.New(r.Query.Get("filter"), convert.SampleEntry)
+	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleEntry)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -42,14 +41,14 @@ func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) 
 		return endpoint.Response{}, err
 	}
 	names, tags, meta := r.Query["service"], r.Query["tag"], nodeMeta(r)
-	f, err := r.RunQuery(func(snap *state.Snapshot) (endpoint.Result, error) {
+	result, err := r.RunQuery(func(snap *state.Snapshot) (endpoint.Result, error) {
 		groups := []targetGroup{}
 		for i := range snap.Instances {
 			e := snap.EntryOf(i)
-			if !named(i, names) || !hasTags(i, tags) || !hasMeta(e.Node, meta) || passing && e.Status() != catalog.Passing {
+			if !inServices(i, names) || !hasTags(i, tags) || !hasMeta(e.Node, meta) || passing && e.Status() != catalog.Passing {
 				continue
 			}
-			kept, err := keep.Only([]*api.ServiceEntry{convert.Entry(e)})
+			kept, err := rowFilter.Only([]*api.ServiceEntry{convert.Entry(e)})
 			if err != nil {
 				return endpoint.Result{}, err
 			}
@@ -62,11 +61,11 @@ func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) 
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return endpoint.Response{JSON: f.Value, Meta: &endpoint.QueryMeta{Index: f.Mark.Index, Freshness: fresh}}, nil
+	return endpoint.Response{JSON: result.Value, Meta: &endpoint.QueryMeta{Index: result.Mark.Index, Freshness: fresh}}, nil
 }
 
-// named reports whether an instance is of one of the services, or there are none.
-func named(i *catalog.Instance, services []string) bool {
+// inServices reports whether an instance belongs to one of the services. An empty list matches all.
+func inServices(i *catalog.Instance, services []string) bool {
 	return len(services) == 0 || slices.ContainsFunc(services, func(name string) bool { return catalog.EqualFold(name, i.Name) })
 }
 
@@ -87,7 +86,7 @@ func target(e catalog.Entry) targetGroup {
 		metaLabel + "service_address": i.Address,
 		metaLabel + "service_id":      i.ID,
 		metaLabel + "service_port":    strconv.Itoa(i.Port),
-		metaLabel + "tags":            "," + strings.Join(i.Tags, ",") + ",", // so that a pattern finds ",TAG," wherever it stands
+		metaLabel + "tags":            "," + strings.Join(i.Tags, ",") + ",", // the outer commas let a pattern match ",TAG," at any position
 	}
 	addLabels(labels, "metadata_", n.Meta)
 	addLabels(labels, "tagged_address_", n.TaggedAddresses)
@@ -95,7 +94,7 @@ func target(e catalog.Entry) targetGroup {
 	return targetGroup{Targets: []string{net.JoinHostPort(address, strconv.Itoa(i.Port))}, Labels: labels}
 }
 
-// addLabels adds what a map holds. What cannot stand in the name of a label becomes "_".
+// addLabels adds a label for each map entry. Characters that are invalid in a label name become "_".
 func addLabels(labels map[string]string, kind string, from map[string]string) {
 	for k, v := range from {
 		labels[metaLabel+kind+strings.Map(labelRune, k)] = v

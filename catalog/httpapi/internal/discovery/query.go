@@ -22,7 +22,7 @@ import (
 
 func (h *handlers) preparedRoutes() []endpoint.Route {
 	return []endpoint.Route{
-		// Client agents have no tokens to show, so reads go to a server even with ?stale.
+		// Client agents do not hold the queries' tokens, so reads go to a server even with ?stale.
 		endpoint.NewRoute("/v1/query", endpoint.ServerData,
 			endpoint.Get(endpoint.PerObject, h.getPreparedQueries), endpoint.Post(endpoint.PerObject, h.createPreparedQuery),
 		),
@@ -34,33 +34,33 @@ func (h *handlers) preparedRoutes() []endpoint.Route {
 	}
 }
 
-// errNoPreparedQuery is what Consul says of a query that is not there.
+// errNoPreparedQuery has Consul's text.
 var errNoPreparedQuery = endpoint.Errorf(http.StatusNotFound, "Query not found")
 
 func (h *handlers) getPreparedQueries(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		all, mark := snap.PreparedQueries()
-		return endpoint.Result{Value: convert.Each(all, func(q *catalog.PreparedQuery) *api.PreparedQuery { return shapePrepared(r, q) }), Mark: mark}, nil
+		all, index := snap.PreparedQueries()
+		return endpoint.Result{Value: convert.Each(all, func(q *catalog.PreparedQuery) *api.PreparedQuery { return convertQuery(r, q) }), Mark: index}, nil
 	})
 }
 
-// getPreparedQuery answers with a list of one query.
+// getPreparedQuery responds with a list of one query.
 func (h *handlers) getPreparedQuery(r *endpoint.Request) (endpoint.Response, error) {
 	id, err := r.PathName("id")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		q, mark := snap.PreparedQuery(id)
+		q, index := snap.PreparedQuery(id)
 		if q == nil {
-			return endpoint.Result{}, h.whyNoQuery(r, id)
+			return endpoint.Result{}, h.missingQueryError(r, id)
 		}
-		return endpoint.Result{Value: []*api.PreparedQuery{shapePrepared(r, q)}, Mark: mark}, nil
+		return endpoint.Result{Value: []*api.PreparedQuery{convertQuery(r, q)}, Mark: index}, nil
 	})
 }
 
-// whyNoQuery says why the caller does not find a query by its ID: it may not read it, or there is none.
-func (h *handlers) whyNoQuery(r *endpoint.Request, id string) error {
+// missingQueryError explains why the caller cannot find a query: it may not read it, or it does not exist.
+func (h *handlers) missingQueryError(r *endpoint.Request, id string) error {
 	if q, _ := r.UnfilteredSnapshot().PreparedQuery(id); q != nil {
 		if err := r.Check(acl.Query, acl.Read, q.Name); err != nil {
 			return err
@@ -77,7 +77,7 @@ func (h *handlers) createPreparedQuery(r *endpoint.Request) (endpoint.Response, 
 	return endpoint.JSON(struct{ ID string }{id}), nil
 }
 
-// updatePreparedQuery answers with an empty body, as Consul does.
+// updatePreparedQuery responds with an empty body, as Consul does.
 func (h *handlers) updatePreparedQuery(r *endpoint.Request) (endpoint.Response, error) {
 	id, err := r.PathName("id")
 	if err != nil {
@@ -86,7 +86,7 @@ func (h *handlers) updatePreparedQuery(r *endpoint.Request) (endpoint.Response, 
 	return endpoint.Response{}, h.setPreparedQuery(r, id, true)
 }
 
-// setPreparedQuery makes a query of the body, or puts it in the place of another.
+// setPreparedQuery creates or replaces a query.
 func (h *handlers) setPreparedQuery(r *endpoint.Request, id string, update bool) error {
 	if len(r.Body) == 0 {
 		return catalog.Errorf(catalog.Invalid, "body: is missing; a query is an object with a Service")
@@ -127,8 +127,9 @@ func (h *handlers) deletePreparedQuery(r *endpoint.Request) (endpoint.Response, 
 
 const templateType = "name_prefix_match"
 
-// shapePrepared gives a query back as it was sent: clients compare the two. So lists and maps that were left out are null.
-func shapePrepared(r *endpoint.Request, q *catalog.PreparedQuery) *api.PreparedQuery {
+// convertQuery returns a query as it was sent, because clients compare the two. Omitted lists and maps therefore stay
+// null.
+func convertQuery(r *endpoint.Request, q *catalog.PreparedQuery) *api.PreparedQuery {
 	s := &q.Service
 	out := &api.PreparedQuery{
 		ID: q.ID, Name: q.Name, Session: q.Session, Token: q.Token, DNS: api.QueryDNS{TTL: q.TTL}, CreateIndex: q.CreateIndex, ModifyIndex: q.ModifyIndex,
@@ -150,13 +151,13 @@ func shapePrepared(r *endpoint.Request, q *catalog.PreparedQuery) *api.PreparedQ
 	return out
 }
 
-// managesTokens reports whether the caller may see the tokens of queries. Report-only mode takes the authorizer away to show all rows,
-// and must not show these.
+// managesTokens reports whether the caller may see the tokens of queries. Report-only mode removes the authorizer to
+// show all rows, and must not reveal the tokens.
 func managesTokens(r *endpoint.Request) bool {
 	return !r.Enforced() || r.Caller().Authorizer != nil && r.Check(acl.ACL, acl.Write, "") == nil
 }
 
-// preparedBody is the body that makes a query: with what clients of a mesh may ask for, so that it can be refused.
+// preparedBody is the body that creates a query. It includes the mesh and peering fields so that they can be rejected.
 type preparedBody struct {
 	ID       string
 	Name     string
@@ -180,26 +181,26 @@ type preparedBody struct {
 
 type targetBody struct{ Peer, Datacenter, Service, Namespace, Partition string }
 
-// query checks the body and makes a query of it, but for its id.
+// query validates the body and returns a query with the given ID.
 func (b *preparedBody) query(id string) (*catalog.PreparedQuery, error) {
-	s, f := &b.Service, &b.Service.Failover
-	elsewhere := s.SamenessGroup + s.Peer
-	for _, t := range f.Targets {
-		elsewhere += t.Peer
+	s, result := &b.Service, &b.Service.Failover
+	peering := s.SamenessGroup + s.Peer
+	for _, t := range result.Targets {
+		peering += t.Peer
 	}
 	switch {
 	case s.Connect:
 		return nil, catalog.Errorf(catalog.Invalid, "Service.Connect: there is no service mesh")
-	case elsewhere != "":
+	case peering != "":
 		return nil, catalog.Errorf(catalog.Invalid, "Service: there are no peers and sameness groups, only datacenters")
 	}
 	q := &catalog.PreparedQuery{ID: id, Name: b.Name, Session: b.Session, Token: b.Token, TTL: b.DNS.TTL, Service: catalog.ServiceQuery{
 		Service: s.Service, Near: s.Near, OnlyPassing: s.OnlyPassing, IgnoreCheckIDs: s.IgnoreCheckIDs,
 		Tags: s.Tags, NodeMeta: s.NodeMeta, ServiceMeta: s.ServiceMeta,
-		Failover: catalog.QueryFailover{NearestN: f.NearestN, Datacenters: f.Datacenters},
+		Failover: catalog.QueryFailover{NearestN: result.NearestN, Datacenters: result.Datacenters},
 	}}
-	q.Service.Failover.Targets = slices.Grow(q.Service.Failover.Targets, len(f.Targets))
-	for _, t := range f.Targets {
+	q.Service.Failover.Targets = slices.Grow(q.Service.Failover.Targets, len(result.Targets))
+	for _, t := range result.Targets {
 		q.Service.Failover.Targets = append(q.Service.Failover.Targets, catalog.QueryTarget{Datacenter: t.Datacenter, Service: t.Service})
 	}
 	if t := b.Template; t != nil && t.Type+t.Regexp != "" {
@@ -211,33 +212,33 @@ func (b *preparedBody) query(id string) (*catalog.PreparedQuery, error) {
 	return q, q.Validate()
 }
 
-// queryPlaces is where queries look: at home, and in what is held of other datacenters.
-type queryPlaces struct {
+// querySource gives a prepared query its data: the local catalog and the replicas of other datacenters.
+type querySource struct {
 	*handlers
-	r    *endpoint.Request
-	who  acl.Caller      // who looks; without an authorizer everything is seen
-	home *state.Snapshot // as they may see it
+	r      *endpoint.Request
+	caller acl.Caller      // without an authorizer, everything is visible
+	local  *state.Snapshot // filtered for caller
 }
 
-// places returns where a query looks, with the permissions of its own token if it has one. Who is not asked for permissions,
-// and so sees everything, does so here too.
-func (h *handlers) places(r *endpoint.Request, q *catalog.PreparedQuery, snap *state.Snapshot) (queryPlaces, error) {
-	p := queryPlaces{h, r, r.Caller(), snap}
+// querySource returns the data that a query runs on. If the query has its own token, that token's permissions apply. A
+// caller who is exempt from ACLs still sees everything.
+func (h *handlers) querySource(r *endpoint.Request, q *catalog.PreparedQuery, snap *state.Snapshot) (querySource, error) {
+	p := querySource{h, r, r.Caller(), snap}
 	own := q.Captured()
-	if own == nil || p.who.Authorizer == nil {
+	if own == nil || p.caller.Authorizer == nil {
 		return p, nil
 	}
-	who, err := h.ACL.Resolver.ResolveHash(snap.ACL(), *own, time.Now())
+	caller, err := h.ACL.Resolver.ResolveHash(snap.ACL(), *own, time.Now())
 	if err != nil {
 		return p, r.Enforce(err)
 	}
-	p.who, p.home = who, snap.As(who)
+	p.caller, p.local = caller, snap.As(caller)
 	return p, nil
 }
 
-// Entries implements catalog.QueryPlaces.
-func (p queryPlaces) Entries(dc, service string) ([]catalog.Entry, error) {
-	snap := p.home
+// Entries returns the instances of a service. An empty dc means this datacenter.
+func (p querySource) Entries(dc, service string) ([]catalog.Entry, error) {
+	snap := p.local
 	if dc != "" {
 		if p.RemoteCatalog == nil {
 			return nil, catalog.Errorf(catalog.NotFound, "no datacenter %q", dc)
@@ -246,8 +247,8 @@ func (p queryPlaces) Entries(dc, service string) ([]catalog.Entry, error) {
 		if snap, err = p.RemoteCatalog(dc); err != nil {
 			return nil, err
 		}
-		if p.who.Authorizer != nil {
-			snap = snap.As(p.who)
+		if p.caller.Authorizer != nil {
+			snap = snap.As(p.caller)
 		}
 	}
 	entries := snap.Entries(service)
@@ -255,25 +256,24 @@ func (p queryPlaces) Entries(dc, service string) ([]catalog.Entry, error) {
 	return entries, nil
 }
 
-// Datacenters implements catalog.QueryPlaces.
-func (p queryPlaces) Datacenters() []string {
+// Datacenters returns the known datacenters, nearest first.
+func (p querySource) Datacenters() []string {
 	if p.Deps.Datacenters == nil {
 		return nil
 	}
 	return p.Deps.Datacenters()
 }
 
-// Fitness implements catalog.QueryPlaces.
-func (p queryPlaces) Fitness(dc string) catalog.FailoverStatus {
+func (p querySource) Fitness(dc string) catalog.FailoverStatus {
 	if p.ReplicaStatus == nil {
 		return catalog.FailoverOK
 	}
 	return p.ReplicaStatus(dc).Fitness
 }
 
-// elsewhereThanHome passes a request for another datacenter on. The agent that is asked serves all
-// others itself, so that "_agent" and "_ip" mean what they say.
-func (h *handlers) elsewhereThanHome(r *endpoint.Request) (a endpoint.Response, passed bool, err error) {
+// forwardIfRemote forwards only requests for another datacenter. The agent that was asked runs all other queries
+// itself, so that "_agent" and "_ip" refer to it and its client.
+func (h *handlers) forwardIfRemote(r *endpoint.Request) (a endpoint.Response, forwarded bool, err error) {
 	dc := r.Query.Get("dc")
 	if r.IsLocalDatacenter(dc) {
 		return endpoint.Response{}, false, nil
@@ -281,27 +281,27 @@ func (h *handlers) elsewhereThanHome(r *endpoint.Request) (a endpoint.Response, 
 	return r.Forward(endpoint.ViewData, dc)
 }
 
-// readPrepared finds the query of the path, fills it in, and answers with what show makes of it.
-func (h *handlers) readPrepared(r *endpoint.Request, show func(*state.Snapshot, *catalog.PreparedQuery) (any, error)) (endpoint.Response, error) {
-	if a, passed, err := h.elsewhereThanHome(r); passed || err != nil {
+// readPrepared finds the query that the path names, renders its template, and responds with the result of run.
+func (h *handlers) readPrepared(r *endpoint.Request, run func(*state.Snapshot, *catalog.PreparedQuery) (any, error)) (endpoint.Response, error) {
+	if a, forwarded, err := h.forwardIfRemote(r); forwarded || err != nil {
 		return a, err
 	}
 	name, err := r.PathName("id")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	delete(r.Query, "index") // neither waits, as with Consul
+	delete(r.Query, "index") // execute and explain never block, as in Consul
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		q, _ := snap.FindPreparedQuery(name)
 		if q == nil {
 			return endpoint.Result{}, errNoPreparedQuery
 		}
-		value, err := show(snap, q.Render(name))
+		value, err := run(snap, q.Render(name))
 		return endpoint.Result{Value: value, Mark: state.QueryIndex{Index: snap.Index}}, err
 	})
 }
 
-// executePreparedQuery takes ?near, for queries that name no node themselves, and ?limit.
+// executePreparedQuery runs a query. It accepts ?limit, and ?near if the query sets no Near itself.
 func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response, error) {
 	limit, err := r.Uint("limit")
 	if err != nil {
@@ -312,13 +312,13 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 	} else if connect {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "connect: there is no service mesh")
 	}
-	from := "" // the datacenter that answers
+	from := "" // the datacenter that has the result
 	a, err := h.readPrepared(r, func(snap *state.Snapshot, q *catalog.PreparedQuery) (any, error) {
-		places, err := h.places(r, q, snap)
+		source, err := h.querySource(r, q, snap)
 		if err != nil {
 			return nil, err
 		}
-		got := q.Run(h.Datacenter, places)
+		got := q.Run(h.Datacenter, source)
 		if got.Unknown != nil {
 			return nil, got.Unknown
 		}
@@ -326,7 +326,7 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 		if near == "" {
 			near = r.Query.Get("near")
 		}
-		first := snap.OrderFrom(near, catalog.QueryOrigin{Agent: h.Node, Client: client(r)})
+		first := snap.OrderFrom(near, catalog.QueryOrigin{Agent: h.Node, Client: clientAddr(r)})
 		snap.Arrange(got.Found, first, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 		if limit > 0 && limit < uint64(len(got.Found)) {
 			got.Found = got.Found[:limit]
@@ -344,8 +344,8 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 		return out, nil
 	})
 	if from != "" && a.Meta != nil && h.ReplicaStatus != nil {
-		held := h.ReplicaStatus(from)
-		a.Meta.Freshness = catalog.Freshness{KnownLeader: held.KnownLeader, LastContact: max(held.Age, a.Meta.Freshness.LastContact)}
+		replica := h.ReplicaStatus(from)
+		a.Meta.Freshness = catalog.Freshness{KnownLeader: replica.KnownLeader, LastContact: max(replica.Age, a.Meta.Freshness.LastContact)}
 	}
 	return a, err
 }
@@ -353,20 +353,20 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 func (h *handlers) explainPreparedQuery(r *endpoint.Request) (endpoint.Response, error) {
 	return h.readPrepared(r, func(snap *state.Snapshot, q *catalog.PreparedQuery) (any, error) {
 		if seen, _ := snap.PreparedQuery(q.ID); seen == nil {
-			return nil, h.whyNoQuery(r, q.ID)
+			return nil, h.missingQueryError(r, q.ID)
 		}
-		return api.ExplainedQuery{Query: shapePrepared(r, q)}, nil
+		return api.ExplainedQuery{Query: convertQuery(r, q)}, nil
 	})
 }
 
-// client is the address of who asks: the first of X-Forwarded-For, or else the connection's. It
-// is invalid when neither tells. Only orders may depend on it: anybody can send such a header.
-func client(r *endpoint.Request) netip.Addr {
+// clientAddr returns the first address in X-Forwarded-For, else the connection's address, else an invalid one. Anyone
+// can send that header, so use the result only for sorting.
+func clientAddr(r *endpoint.Request) netip.Addr {
 	first, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ",")
 	if a, err := netip.ParseAddr(strings.TrimSpace(first)); err == nil {
 		return a.Unmap()
 	}
-	host, _, _ := net.SplitHostPort(r.RemoteAddr) // a unix socket has none
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // unix sockets have no address
 	a, _ := netip.ParseAddr(host)
 	return a.Unmap()
 }

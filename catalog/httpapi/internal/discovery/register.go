@@ -31,7 +31,7 @@ type registerBody struct {
 	Checks          []checkBody
 }
 
-// serviceBody is an instance within it.
+// serviceBody is the instance in a registration.
 type serviceBody struct {
 	ID                string // empty: Service
 	Service           string // the name
@@ -41,18 +41,18 @@ type serviceBody struct {
 	Ports             []catalog.ServicePort
 	TaggedAddresses   map[string]catalog.ServiceAddress
 	Meta              map[string]string
-	Weights           *catalog.Weights // nil or all zero: the default
+	Weights           *catalog.Weights // nil or all zero: the defaults
 	EnableTagOverride bool
 	DNS               *catalog.InstanceDNS
 	Locality          *catalog.Locality
 	Guard             *catalog.Guard
-	ModifyIndex       uint64 // of a cas in a transaction
+	ModifyIndex       uint64 // for the cas verb in a transaction
 	registration.MeshFields
 }
 
-// checkBody is a check within it.
+// checkBody is a check in a registration.
 type checkBody struct {
-	Node      string // empty or that of the registration
+	Node      string // empty, or the registration's node
 	CheckID   string // empty: Name
 	Name      string // empty: CheckID
 	Status    catalog.Status
@@ -62,19 +62,19 @@ type checkBody struct {
 	Type      string
 	Interval  string
 	Timeout   string
-	// Definition, on a node without an agent, says how agents are to probe the check.
+	// Definition tells agents how to probe the check of a node without an agent.
 	Definition *catalog.CheckDefinition
 
-	ModifyIndex uint64 // of a cas in a transaction
+	ModifyIndex uint64 // for the cas verb in a transaction
 }
 
-// register writes a node, and on it an instance and checks, straight into the catalog.
+// register writes a node, and optionally an instance and checks, directly into the catalog.
 func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 	var body registerBody
 	if err := r.DecodeWith(&body, endpoint.RejectScopeKeys); err != nil {
 		return endpoint.Response{}, err
 	}
-	if a, passed, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); passed || err != nil {
+	if a, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
 		return a, err
 	}
 	cmd, err := body.command(h.Datacenter)
@@ -90,7 +90,7 @@ func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 	return a, err
 }
 
-// command checks the body and turns it into a command.
+// command validates the body and turns it into a command.
 func (b *registerBody) command(datacenter string) (*command.Register, error) {
 	if err := b.validNode(); err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func (b *registerBody) validNode() error {
 	return nil
 }
 
-// validAddress accepts nothing, an IP address that others can reach, or a host name.
+// validAddress accepts an empty string, a reachable IP address, or a host name.
 func validAddress(field, address string) error {
 	if address == "" {
 		return nil
@@ -169,10 +169,10 @@ func validAddress(field, address string) error {
 	return nil
 }
 
-// instance checks the body by the rules every service definition obeys.
+// instance validates the body like any other service definition.
 func (b *serviceBody) instance() (*catalog.Instance, error) {
 	if b.Weights != nil && *b.Weights == (catalog.Weights{}) {
-		b.Weights = nil // how clients with plain structs say nothing
+		b.Weights = nil // clients with plain structs send zero for "unset"
 	}
 	def := catalog.ServiceDefinition{
 		ID: b.ID, Name: b.Service, Tags: b.Tags, Address: b.Address, Port: b.Port, Ports: b.Ports, Mesh: b.MeshFields.Mesh(),
@@ -219,7 +219,7 @@ func (b *checkBody) check(node string) (*catalog.Check, error) {
 	return c, endpoint.ValidName("Check.ServiceID", c.ServiceID)
 }
 
-// clipOutput keeps as much of a check's output as the catalog holds, in whole characters.
+// clipOutput truncates a check's output to the catalog's limit, at a character boundary.
 func clipOutput(output string) string {
 	if len(output) <= catalog.MaxCheckOutput {
 		return output
@@ -239,13 +239,13 @@ type deregisterBody struct {
 	CheckID    string
 }
 
-// deregister removes an instance, a check, or a node with all that is on it.
+// deregister removes an instance, a check, or a node with everything on it.
 func (h *handlers) deregister(r *endpoint.Request) (endpoint.Response, error) {
 	var body deregisterBody
 	if err := r.DecodeWith(&body, endpoint.RejectScopeKeys); err != nil {
 		return endpoint.Response{}, err
 	}
-	if a, passed, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); passed || err != nil {
+	if a, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
 		return a, err
 	}
 	if body.Node == "" {
@@ -259,10 +259,10 @@ func (h *handlers) deregister(r *endpoint.Request) (endpoint.Response, error) {
 	return r.ApplyAndReply(&command.Deregister{Node: body.Node, ServiceID: body.ServiceID, CheckID: body.CheckID})
 }
 
-// externalInterval is how often a target is probed whose definition does not say, as by consul-esm.
+// externalInterval is the probe interval of a definition without one, as in consul-esm.
 const externalInterval = 30 * time.Second
 
-// probe returns the definition by which agents are to probe a check of the catalog; nil: they are not to.
+// probe returns the definition that agents use to probe the check, or nil if there is none.
 func (b *checkBody) probe() *catalog.CheckDefinition {
 	d := b.Definition
 	if d == nil || d.Kind() == catalog.KindNone {
@@ -271,10 +271,10 @@ func (b *checkBody) probe() *catalog.CheckDefinition {
 	if d.Interval == 0 {
 		d.Interval = externalInterval
 	}
-	d.Status = "" // that of the registration counts
+	d.Status = "" // the registration's status applies
 	problems := d.Validate(true)
 	problems = append(problems, d.ValidateObserved()...)
-	if len(problems) > 0 { // the check keeps the status that it comes with
+	if len(problems) > 0 { // the check is not probed, and keeps its registered status
 		d.Foreign = &catalog.ForeignCheck{Type: string(d.Kind()), Why: problems[0].Error()}
 	}
 	return d.Probe()

@@ -17,12 +17,12 @@ import (
 	"muster/catalog/state"
 )
 
-// eventSteps is how many steps of the log one message tells of at most.
-const eventSteps = 256
+// maxEntriesPerMessage limits how many log entries one message covers.
+const maxEntriesPerMessage = 256
 
-// eventStream streams changes of nodes, services and checks as server-sent events, from
-// the agent's own catalog. A client that was cut off goes on with Last-Event-ID, or ?index: it misses
-// nothing, or is told by "reset" to read everything anew. Rows that changed several times since are told of once.
+// eventStream streams changes of nodes, services and checks as server-sent events, from the agent's own catalog. A
+// client resumes with Last-Event-ID or ?index. It then either misses nothing, or gets "reset" and must read everything
+// again. A row that changed several times is sent once.
 func (h *handlers) eventStream(q *endpoint.Request) (endpoint.Response, error) {
 	since, err := resumeAt(q)
 	if err != nil {
@@ -33,11 +33,11 @@ func (h *handlers) eventStream(q *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, err
 	}
 	return endpoint.Response{Blocked: true, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h.streamEvents(w, r, since, lineage, &sight{r: q})
+		h.streamEvents(w, r, since, lineage, &streamView{r: q})
 	})}, nil
 }
 
-// resumeAt returns the index that a client has seen all changes up to, 0 if it begins.
+// resumeAt returns the index up to which the client has seen all changes, or 0 for a new client.
 func resumeAt(r *endpoint.Request) (uint64, error) {
 	field, text := "Last-Event-ID", r.Header.Get("Last-Event-ID")
 	if text == "" {
@@ -53,7 +53,7 @@ func resumeAt(r *endpoint.Request) (uint64, error) {
 	return index, nil
 }
 
-// lineageOf returns the history that a client's index is of, zero when it does not say.
+// lineageOf returns the history that the client's index belongs to, or zero if the client does not say.
 func lineageOf(r *endpoint.Request) (l catalog.Lineage, err error) {
 	if text := r.Query.Get("lineage"); text != "" && l.UnmarshalText([]byte(text)) != nil {
 		return l, catalog.Errorf(catalog.Invalid, "lineage: %.40q is none", text)
@@ -61,62 +61,62 @@ func lineageOf(r *endpoint.Request) (l catalog.Lineage, err error) {
 	return l, nil
 }
 
-// eventWriter is one client's stream.
+// eventWriter writes one client's stream.
 type eventWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
-	sent    uint64 // the id that the client has
+	sent    uint64 // the last event ID that the client has
 }
 
-func (h *handlers) streamEvents(w http.ResponseWriter, r *http.Request, since uint64, lineage catalog.Lineage, v *sight) {
+func (h *handlers) streamEvents(w http.ResponseWriter, r *http.Request, since uint64, lineage catalog.Lineage, v *streamView) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	if r.Method == http.MethodHead {
 		return
 	}
-	beat := time.NewTicker(api.EventHeartbeat)
-	defer beat.Stop()
+	heartbeat := time.NewTicker(api.EventHeartbeat)
+	defer heartbeat.Stop()
 	e := &eventWriter{w: w, control: http.NewResponseController(w), sent: since}
-	if _, err := v.renew(); err != nil {
+	if _, err := v.refresh(); err != nil {
 		return
 	}
 	changes := h.Changes()
 	begin := changes.Snapshot()
-	v.knows(begin)
-	if since == 0 && e.mark("begin", begin) != nil {
+	v.remember(begin)
+	if since == 0 && e.sendPosition("begin", begin) != nil {
 		return
 	}
-	if since != 0 && e.write(":\n\n") != nil { // a client that goes on knows at once that it is heard
+	if since != 0 && e.write(":\n\n") != nil { // shows a resuming client at once that it is connected
 		return
 	}
-	// What is gone since a client was cut off cannot be told to one that sees a part only.
-	for ahead := elsewhere(begin, since, lineage) || since != 0 && v.partial; ; ahead = false {
-		moved, before := changes.Changed(), changes.Snapshot()
-		steps, head, ok := changes.Since(e.sent)
-		other, err := v.renew()
+	// A client with a partial view cannot resume: there is no way to tell which deleted rows it was allowed to see.
+	for reset := cannotResume(begin, since, lineage) || since != 0 && v.partial; ; reset = false {
+		changed, before := changes.Changed(), changes.Snapshot()
+		entries, head, ok := changes.Since(e.sent)
+		permissionsChanged, err := v.refresh()
 		if err != nil {
 			return
 		}
-		if !ok || ahead || other {
+		if !ok || reset || permissionsChanged {
 			changes = h.Changes()
 			begin = changes.Snapshot()
-			v.knows(begin)
-			if e.mark("reset", begin) != nil {
+			v.remember(begin)
+			if e.sendPosition("reset", begin) != nil {
 				return
 			}
 			continue
 		}
-		if len(steps) > 0 {
+		if len(entries) > 0 {
 			now := changes.Snapshot()
-			if e.tell(v, now, steps) != nil {
+			if e.sendChanges(v, now, entries) != nil {
 				return
 			}
-			v.knows(before, now)
+			v.remember(before, now)
 		}
 		select {
-		case <-moved:
-		case <-beat.C:
-			if e.beat(head) != nil {
+		case <-changed:
+		case <-heartbeat.C:
+			if e.heartbeat(head) != nil {
 				return
 			}
 		case <-h.Closing:
@@ -127,22 +127,23 @@ func (h *handlers) streamEvents(w http.ResponseWriter, r *http.Request, since ui
 	}
 }
 
-// elsewhere reports whether a client that goes on has an index of another catalog, or of an agent ahead of us.
-func elsewhere(snap *state.Snapshot, since uint64, lineage catalog.Lineage) bool {
+// cannotResume reports whether the client's index comes from another history, or from an agent that is ahead of this
+// one.
+func cannotResume(snap *state.Snapshot, since uint64, lineage catalog.Lineage) bool {
 	return since > snap.Index || since > 0 && lineage != catalog.Lineage{} && lineage != snap.Lineage()
 }
 
-// tell sends what steps have changed.
-func (e *eventWriter) tell(v *sight, now *state.Snapshot, steps []*state.Change) error {
-	seen := v.of(now)
-	for len(steps) > 0 {
-		n := min(len(steps), eventSteps)
-		change, err := changed(v, seen, steps[:n], e.sent)
+// sendChanges sends the rows that the log entries have changed.
+func (e *eventWriter) sendChanges(v *streamView, now *state.Snapshot, entries []*state.Change) error {
+	seen := v.filter(now)
+	for len(entries) > 0 {
+		n := min(len(entries), maxEntriesPerMessage)
+		change, err := changedRows(v, seen, entries[:n], e.sent)
 		if err != nil {
-			return err // cannot be: the same steps were decoded or made here before
+			return err // unreachable: this agent has already decoded or created these entries
 		}
-		change.Index, change.Lineage = steps[n-1].Index, lineageText(now)
-		if steps = steps[n:]; v.partial && isEmpty(&change) {
+		change.Index, change.Lineage = entries[n-1].Index, lineageText(now)
+		if entries = entries[n:]; v.partial && isEmpty(&change) {
 			e.sent = change.Index
 			continue
 		}
@@ -157,13 +158,13 @@ func (e *eventWriter) tell(v *sight, now *state.Snapshot, steps []*state.Change)
 	return nil
 }
 
-// changed looks up the rows that steps touched. Those not changed since an index are left out.
-func changed(v *sight, snap *state.Snapshot, steps []*state.Change, since uint64) (api.CatalogChange, error) {
+// changedRows looks up the rows that the entries touched. It omits rows that have not changed since the index.
+func changedRows(v *streamView, snap *state.Snapshot, entries []*state.Change, since uint64) (api.CatalogChange, error) {
 	e := api.CatalogChange{Nodes: []*api.Node{}, Services: []api.StreamedService{}, Checks: []*api.HealthCheck{}, Gone: []api.GoneRow{}}
 	var touched []state.RowRef
-	for _, step := range steps {
+	for _, entry := range entries {
 		var err error
-		if touched, err = step.Touched(touched); err != nil {
+		if touched, err = entry.Touched(touched); err != nil {
 			return e, err
 		}
 	}
@@ -190,32 +191,32 @@ func isEmpty(e *api.CatalogChange) bool {
 	return len(e.Nodes)+len(e.Services)+len(e.Checks)+len(e.Gone) == 0
 }
 
-func addRow(e *api.CatalogChange, v *sight, snap *state.Snapshot, t state.RowRef, since uint64) {
-	there := true
+func addRow(e *api.CatalogChange, v *streamView, snap *state.Snapshot, t state.RowRef, since uint64) {
+	exists := true
 	switch {
 	case t.CheckID != "":
 		c := snap.Check(t.Node, t.CheckID)
-		if there = c != nil; there && c.ModifyIndex > since {
+		if exists = c != nil; exists && c.ModifyIndex > since {
 			e.Checks = append(e.Checks, convert.Check(c))
 		}
 	case t.ServiceID != "":
 		i := snap.Instance(t.Node, t.ServiceID)
-		if there = i != nil; there && i.ModifyIndex > since {
+		if exists = i != nil; exists && i.ModifyIndex > since {
 			e.Services = append(e.Services, api.StreamedService{Node: i.Node, NodeService: convert.Service(i)})
 		}
 	default:
 		n := snap.Node(t.Node)
-		if there = n != nil; there && n.ModifyIndex > since {
+		if exists = n != nil; exists && n.ModifyIndex > since {
 			e.Nodes = append(e.Nodes, convert.Node(n))
 		}
 	}
-	if !there && v.had(t) {
+	if !exists && v.sawRow(t) {
 		e.Gone = append(e.Gone, api.GoneRow(t))
 	}
 }
 
-// mark tells where the stream is: that it begins, or that the client has missed changes.
-func (e *eventWriter) mark(event string, snap *state.Snapshot) error {
+// sendPosition sends a "begin" or "reset" event with the current index.
+func (e *eventWriter) sendPosition(event string, snap *state.Snapshot) error {
 	at := struct {
 		Index   uint64
 		Lineage string `json:",omitempty"`
@@ -227,7 +228,7 @@ func (e *eventWriter) mark(event string, snap *state.Snapshot) error {
 	return e.send(event, at.Index, string(data))
 }
 
-// lineageText is the name of a catalog's history, empty when it has none yet.
+// lineageText returns the ID of the catalog's history, or "" if it has none yet.
 func lineageText(snap *state.Snapshot) string {
 	if snap.Lineage() == (catalog.Lineage{}) {
 		return ""
@@ -235,8 +236,8 @@ func lineageText(snap *state.Snapshot) string {
 	return snap.Lineage().String()
 }
 
-// beat keeps the stream open, and the client's id where the log is.
-func (e *eventWriter) beat(head uint64) error {
+// heartbeat keeps the stream open and advances the client's event ID to the head of the log.
+func (e *eventWriter) heartbeat(head uint64) error {
 	if head == e.sent {
 		return e.write(":\n\n")
 	}
@@ -259,58 +260,59 @@ func (e *eventWriter) write(text string) error {
 	if err := e.control.Flush(); err != nil {
 		return err
 	}
-	// An HTTP/2 stream dies of a deadline even between writes, so there is none then.
+	// Clear the deadline between writes, because an expired deadline kills an idle HTTP/2 stream.
 	return e.control.SetWriteDeadline(time.Time{})
 }
 
-// sight is what a stream may tell its client. Rows that are gone cannot be asked for their names, so it remembers the catalog as the client
-// knew it.
-type sight struct {
-	r       *endpoint.Request
-	by      *acl.Authorizer
-	partial bool // there may be rows that the client must not hear of
-	// knew is the catalog before and at the last message; none as long as the client may see everything.
-	knew []*state.Snapshot
+// streamView decides what a stream may show its client. A deleted row cannot be authorized by name any more, so the
+// view keeps the snapshots that the client has seen.
+type streamView struct {
+	r          *endpoint.Request
+	authorizer *acl.Authorizer
+	partial    bool // some rows may be hidden from the client
+	// seen holds the catalog before and at the last message. It is nil while the client may see everything.
+	seen []*state.Snapshot
 }
 
-// renew looks up anew what the client may see, and reports whether that has changed. The error is that it may see nothing any more.
-func (v *sight) renew() (changed bool, err error) {
+// refresh resolves the client's permissions again and reports whether they have changed. It fails if the stream must
+// end.
+func (v *streamView) refresh() (changed bool, err error) {
 	if v.r.FollowACLMode() {
 		return false, errors.New("the ACL mode of the servers has changed")
 	}
 	if !v.r.Enforced() {
 		return false, nil
 	}
-	if err := v.r.Reauthenticate(v.r.UnfilteredSnapshot().ACL()); err != nil || v.r.Caller().Authorizer == v.by {
+	if err := v.r.Reauthenticate(v.r.UnfilteredSnapshot().ACL()); err != nil || v.r.Caller().Authorizer == v.authorizer {
 		return false, err
 	}
-	v.by = v.r.Caller().Authorizer
-	all := func(of acl.Resource) bool { return v.by.DecideBelow(of, "").Allows(acl.Read) }
+	v.authorizer = v.r.Caller().Authorizer
+	all := func(of acl.Resource) bool { return v.authorizer.DecideBelow(of, "").Allows(acl.Read) }
 	v.partial = !v.r.ReportOnly() && !(all(acl.Node) && all(acl.Service))
 	return true, nil
 }
 
-// of returns the part of a catalog that the client may see.
-func (v *sight) of(snap *state.Snapshot) *state.Snapshot {
+// filter returns the part of a snapshot that the client may see.
+func (v *streamView) filter(snap *state.Snapshot) *state.Snapshot {
 	if !v.partial {
 		return snap
 	}
 	return snap.As(v.r.Caller())
 }
 
-// knows notes what the client knows from now on.
-func (v *sight) knows(snaps ...*state.Snapshot) {
-	v.knew = nil
+// remember records the snapshots that the client has seen.
+func (v *streamView) remember(snaps ...*state.Snapshot) {
+	v.seen = nil
 	if v.partial {
 		for _, snap := range snaps {
-			v.knew = append(v.knew, v.of(snap))
+			v.seen = append(v.seen, v.filter(snap))
 		}
 	}
 }
 
-// had reports whether the client may know of a row that is gone.
-func (v *sight) had(t state.RowRef) bool {
-	return !v.partial || slices.ContainsFunc(v.knew, func(snap *state.Snapshot) bool {
+// sawRow reports whether the client may have seen a row that is now deleted.
+func (v *streamView) sawRow(t state.RowRef) bool {
+	return !v.partial || slices.ContainsFunc(v.seen, func(snap *state.Snapshot) bool {
 		switch {
 		case t.CheckID != "":
 			return snap.Check(t.Node, t.CheckID) != nil

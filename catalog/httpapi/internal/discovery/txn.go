@@ -14,7 +14,7 @@ import (
 	"muster/catalog/state"
 )
 
-// maxTxnBytes is the largest body of a transaction, which may carry one large value or many small ones.
+// maxTxnBytes is the largest transaction body. It may hold one large value or many small ones.
 const maxTxnBytes = endpoint.MaxBodyBytes
 
 // txnBody is one operation of a transaction.
@@ -52,7 +52,7 @@ type txnNodeBody struct {
 	ModifyIndex     uint64
 }
 
-// txnResult is what an operation gave back.
+// txnResult is the result of one operation.
 type txnResult struct {
 	KV      *api.Pair        `json:",omitempty"`
 	Node    *api.Node        `json:",omitempty"`
@@ -60,13 +60,13 @@ type txnResult struct {
 	Check   *api.HealthCheck `json:",omitempty"`
 }
 
-// txnAnswer is the body of the answer: one of the two is null.
-type txnAnswer struct {
+// txnResponse is the response body. One of its fields is null.
+type txnResponse struct {
 	Results []txnResult
 	Errors  []command.TxnError
 }
 
-// txn applies operations, all or none. Where none writes it is a read, and takes its parameters.
+// txn applies all operations or none. A transaction without writes is a read and accepts the read parameters.
 func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 	var body []txnBody
 	if len(r.Body) == 0 {
@@ -94,7 +94,7 @@ func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 		}
 		return endpoint.Response{}, err
 	}
-	// A client agent has no keys. It sends the transaction to the leader, which answers a read without a raft entry.
+	// A client agent holds no keys. It sends the transaction to the leader, which serves a read without a raft entry.
 	if c.ReadOnly() && !h.ClientAgent {
 		return h.readTxn(r, c)
 	}
@@ -106,13 +106,13 @@ func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 	if !known {
 		return endpoint.Response{}, endpoint.Errorf(http.StatusInternalServerError, "the transaction was applied, but its result was lost; read the data again")
 	}
-	rows = h.readable(r, rows)
+	rows = h.readableRows(r, rows)
 	r.Filtered = r.Filtered || r.Enforced() && res.Omitted()
 	return txnReply(rows, errs), nil
 }
 
-// readable leaves out of what a transaction gave back what the caller may not read.
-func (h *handlers) readable(r *endpoint.Request, rows []command.TxnRow) []command.TxnRow {
+// readableRows removes the results that the caller may not read.
+func (h *handlers) readableRows(r *endpoint.Request, rows []command.TxnRow) []command.TxnRow {
 	if r.Caller().Authorizer == nil {
 		return rows
 	}
@@ -144,12 +144,12 @@ func (h *handlers) readTxn(r *endpoint.Request, c *command.Txn) (endpoint.Respon
 
 func txnReply(rows []command.TxnRow, errs []command.TxnError) endpoint.Response {
 	if len(errs) > 0 {
-		return endpoint.Response{Status: http.StatusConflict, JSON: txnAnswer{Errors: errs}}
+		return endpoint.Response{Status: http.StatusConflict, JSON: txnResponse{Errors: errs}}
 	}
-	return endpoint.JSON(txnAnswer{Results: convert.Each(rows, shapeTxnRow)})
+	return endpoint.JSON(txnResponse{Results: convert.Each(rows, convertTxnRow)})
 }
 
-func shapeTxnRow(row command.TxnRow) txnResult {
+func convertTxnRow(row command.TxnRow) txnResult {
 	switch {
 	case row.KV != nil:
 		return txnResult{KV: convert.Pair(row.KV)}
@@ -162,7 +162,7 @@ func shapeTxnRow(row command.TxnRow) txnResult {
 	}
 }
 
-// op checks one operation. What names a row must be plain; what is written obeys the rules of catalog/register.
+// op validates one operation. Rows that it writes must meet the rules of catalog/register.
 func (b *txnBody) op(datacenter string) (command.TxnOp, error) {
 	kinds := 0
 	for _, set := range []bool{b.KV != nil, b.Node != nil, b.Service != nil, b.Check != nil} {
@@ -183,8 +183,8 @@ func (b *txnBody) op(datacenter string) (command.TxnOp, error) {
 	return b.checkOp()
 }
 
-// sets reports whether a verb on a row writes what the operation carries.
-func sets(verb string) bool { return verb == "set" || verb == "cas" }
+// writesRow reports whether a verb stores the row that the operation carries.
+func writesRow(verb string) bool { return verb == "set" || verb == "cas" }
 
 func (b *txnBody) kvOp() (op command.TxnOp, err error) {
 	kv := b.KV
@@ -207,7 +207,7 @@ func (b *txnBody) nodeOp(datacenter string) (op command.TxnOp, err error) {
 		ID: n.ID, Name: n.Node, Address: n.Address, Datacenter: datacenter,
 		TaggedAddresses: n.TaggedAddresses, Meta: n.Meta, Locality: n.Locality, ModifyIndex: n.ModifyIndex,
 	}}
-	if sets(b.Node.Verb) {
+	if writesRow(b.Node.Verb) {
 		whole := registerBody{Node: n.Node, ID: n.ID, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Locality: n.Locality}
 		return op, whole.validNode()
 	}
@@ -219,7 +219,7 @@ func (b *txnBody) nodeOp(datacenter string) (op command.TxnOp, err error) {
 
 func (b *txnBody) serviceOp() (op command.TxnOp, err error) {
 	i := &catalog.Instance{ID: b.Service.Service.ID}
-	if sets(b.Service.Verb) {
+	if writesRow(b.Service.Verb) {
 		if i, err = b.Service.Service.instance(); err != nil {
 			return op, err
 		}

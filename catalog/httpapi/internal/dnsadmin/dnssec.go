@@ -14,13 +14,12 @@ import (
 	"muster/catalog/zonekeys"
 )
 
-// ZoneSigner makes keys for the DNS zones, and trust anchors of them.
+// ZoneSigner generates DNSSEC keys and their trust anchors.
 type ZoneSigner interface {
 	NewKey() (zonekeys.Key, error)
 	Anchors(*zonekeys.Set) ([]api.DNSSECZone, error)
 }
 
-// dnssecRoutes are the paths about the keys of the DNS zones.
 func (h *handlers) dnssecRoutes() []endpoint.Route {
 	return []endpoint.Route{
 		endpoint.NewRoute("/v1/operator/dnssec", endpoint.OnServer,
@@ -35,9 +34,9 @@ func (h *handlers) dnssecRoutes() []endpoint.Route {
 func (h *handlers) dnssec(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		out := api.DNSSEC{Keys: []api.DNSSECKey{}, Zones: []api.DNSSECZone{}}
-		set, mark := snap.ZoneKeys()
+		set, index := snap.ZoneKeys()
 		if set == nil {
-			return endpoint.Result{Value: out, Mark: mark}, nil
+			return endpoint.Result{Value: out, Mark: index}, nil
 		}
 		zones, err := h.Zones.Anchors(set)
 		if err != nil {
@@ -50,17 +49,17 @@ func (h *handlers) dnssec(r *endpoint.Request) (endpoint.Response, error) {
 		}
 		for i := range set.Keys {
 			k := &set.Keys[i]
-			shown := api.DNSSECKey{KeyTag: k.Tag(), State: string(k.State), Since: k.Since, Created: k.Created}
+			key := api.DNSSECKey{KeyTag: k.Tag(), State: string(k.State), Since: k.Since, Created: k.Created}
 			if at, known := set.Due(k); known {
-				shown.Next = &at
+				key.Next = &at
 			}
-			out.Keys = append(out.Keys, shown)
+			out.Keys = append(out.Keys, key)
 		}
-		return endpoint.Result{Value: out, Mark: mark}, nil
+		return endpoint.Result{Value: out, Mark: index}, nil
 	})
 }
 
-// dnssecBody says what is to become of the signatures.
+// dnssecBody is the body of a change to DNSSEC.
 type dnssecBody struct {
 	Action   string
 	HoldDown time.Duration
@@ -79,52 +78,52 @@ func (h *handlers) changeDNSSEC(r *endpoint.Request) (endpoint.Response, error) 
 	if err := snap.TakesZoneKeys(); err != nil {
 		return endpoint.Response{}, err
 	}
-	was := snap.ZoneKeySet()
-	if was == nil && body.Action != "enable" {
+	old := snap.ZoneKeySet()
+	if old == nil && body.Action != "enable" {
 		return endpoint.Response{}, catalog.Errorf(catalog.Conflict, "the DNS zones are not signed")
 	}
-	next, err := h.nextZoneKeys(was, &body)
+	next, err := h.nextZoneKeys(old, &body)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return h.setZoneKeys(r, was, next)
+	return h.setZoneKeys(r, old, next)
 }
 
-// nextZoneKeys returns the keys after an action, nil for none.
-func (h *handlers) nextZoneKeys(was *zonekeys.Set, body *dnssecBody) (next *zonekeys.Set, err error) {
+// nextZoneKeys returns the key set after an action, or nil if the zones become unsigned.
+func (h *handlers) nextZoneKeys(old *zonekeys.Set, body *dnssecBody) (next *zonekeys.Set, err error) {
 	now := time.Now().UTC()
 	switch body.Action {
 	case "enable", "roll":
-		if was != nil && body.Action == "enable" {
+		if old != nil && body.Action == "enable" {
 			return nil, catalog.Errorf(catalog.Conflict, "the DNS zones are signed already")
 		}
 		key, err := h.Zones.NewKey()
 		if err != nil {
 			return nil, err
 		}
-		if was == nil {
+		if old == nil {
 			next := zonekeys.New(key, cmp.Or(body.HoldDown, zonekeys.DefaultHoldDown), now)
 			if err := next.Valid(); err != nil {
 				return nil, catalog.Errorf(catalog.Invalid, "HoldDown: %w", err)
 			}
 			return next, nil
 		}
-		next, err = was.Roll(key, body.Timed, now)
+		next, err = old.Roll(key, body.Timed, now)
 		if err != nil {
 			return nil, catalog.Errorf(catalog.Conflict, "%w", err)
 		}
 	case "confirm":
-		if next, err = was.Confirm(); err != nil {
+		if next, err = old.Confirm(); err != nil {
 			return nil, catalog.Errorf(catalog.Conflict, "%w", err)
 		}
 	}
-	return next, nil // none to disable
+	return next, nil // nil for "disable"
 }
 
-func (h *handlers) setZoneKeys(r *endpoint.Request, was, next *zonekeys.Set) (endpoint.Response, error) {
+func (h *handlers) setZoneKeys(r *endpoint.Request, old, next *zonekeys.Set) (endpoint.Response, error) {
 	c := &command.SetZoneKeys{Keys: next}
-	if was != nil {
-		c.Index = was.ModifyIndex
+	if old != nil {
+		c.Index = old.ModifyIndex
 	}
 	res, err := r.Apply(c)
 	if err == nil && !res.OK {
@@ -133,18 +132,19 @@ func (h *handlers) setZoneKeys(r *endpoint.Request, was, next *zonekeys.Set) (en
 	return endpoint.Response{}, err
 }
 
-// exportZoneKeys answers with the private keys, for another datacenter or a name server that signs the zones by itself.
+// exportZoneKeys responds with the private keys, for another datacenter or for a name server that signs the zones
+// itself.
 func (h *handlers) exportZoneKeys(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		set, mark := snap.ZoneKeys()
+		set, index := snap.ZoneKeys()
 		if set == nil {
 			return endpoint.Result{}, catalog.Errorf(catalog.NotFound, "the DNS zones are not signed")
 		}
-		return endpoint.Result{Value: set, Mark: mark}, nil
+		return endpoint.Result{Value: set, Mark: index}, nil
 	})
 }
 
-// importZoneKeys replaces the keys by those of another datacenter.
+// importZoneKeys replaces the keys by those exported from another datacenter.
 func (h *handlers) importZoneKeys(r *endpoint.Request) (endpoint.Response, error) {
 	next := new(zonekeys.Set)
 	if err := json.Unmarshal(r.Body, next); err != nil {

@@ -15,7 +15,7 @@ import (
 	"muster/catalog/state"
 )
 
-// updateRoutes are the paths of keys and records of dynamic updates. Servers alone have the keys.
+// updateRoutes are the paths for TSIG keys and dynamic records. Only servers hold the keys.
 func (h *handlers) updateRoutes() []endpoint.Route {
 	return []endpoint.Route{
 		endpoint.NewRoute("/v1/dns/keys", endpoint.OnServer, endpoint.Get(endpoint.OperatorRead, h.listDNSKeys)),
@@ -28,7 +28,7 @@ func (h *handlers) updateRoutes() []endpoint.Route {
 	}
 }
 
-// changeDNS commits a command, once all servers know it.
+// changeDNS commits a command. It fails until all servers support dynamic DNS.
 func (h *handlers) changeDNS(r *endpoint.Request, c command.Command) error {
 	if err := r.UnfilteredSnapshot().TakesDNS(); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (h *handlers) changeDNS(r *endpoint.Request, c command.Command) error {
 	return err
 }
 
-func shapeDNSKey(snap *state.Snapshot, k *dynamic.Key) api.DNSKey {
+func convertKey(snap *state.Snapshot, k *dynamic.Key) api.DNSKey {
 	out := api.DNSKey{
 		Name: k.Name, Algorithm: k.Algorithm, Transfer: k.Transfer, Names: append([]string{}, k.Names...), Records: snap.RecordUsage(k.Name).Records,
 		CreateIndex: k.CreateIndex, ModifyIndex: k.ModifyIndex,
@@ -50,16 +50,17 @@ func shapeDNSKey(snap *state.Snapshot, k *dynamic.Key) api.DNSKey {
 
 func (h *handlers) listDNSKeys(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		keys, mark := snap.TSIGKeys()
+		keys, index := snap.TSIGKeys()
 		out := make([]api.DNSKey, len(keys))
 		for i, k := range keys {
-			out[i] = shapeDNSKey(snap, k)
+			out[i] = convertKey(snap, k)
 		}
-		return endpoint.Result{Value: out, Mark: mark, Also: snap.RecordsMark()}, nil
+		return endpoint.Result{Value: out, Mark: index, Also: snap.RecordsMark()}, nil
 	})
 }
 
-// setDNSKey makes a key, or with ?update changes one. Without a secret a new key gets a random one, and an old one keeps its own.
+// setDNSKey creates a key, or with ?update changes one. Without a secret in the body, a new key gets a random one and
+// an existing key keeps its own.
 func (h *handlers) setDNSKey(r *endpoint.Request) (endpoint.Response, error) {
 	name, err := r.PathName("name")
 	if err != nil {
@@ -105,12 +106,12 @@ func (h *handlers) setDNSKey(r *endpoint.Request) (endpoint.Response, error) {
 	if stored == nil {
 		return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "it was written, but somebody has deleted it since")
 	}
-	out := shapeDNSKey(snap, stored)
-	out.Secret = k.Secret // what the request brought or made
+	out := convertKey(snap, stored)
+	out.Secret = k.Secret // only a secret that this request sent or generated
 	return endpoint.JSON(out), nil
 }
 
-// deleteDNSKey deletes a key. The answer is how many records it leaves.
+// deleteDNSKey deletes a key. It responds with the number of that key's records that remain.
 func (h *handlers) deleteDNSKey(r *endpoint.Request) (endpoint.Response, error) {
 	name, err := r.PathName("name")
 	if err != nil {
@@ -124,17 +125,18 @@ func (h *handlers) deleteDNSKey(r *endpoint.Request) (endpoint.Response, error) 
 	return endpoint.JSON(struct{ Records int }{left}), nil
 }
 
-// recordsWanted returns the records that ?key, ?name and ?type mean; a name stands for those below it, too, if it begins with "*.".
-func (h *handlers) recordsWanted(r *endpoint.Request, snap *state.Snapshot) ([]*dynamic.Record, state.QueryIndex, error) {
+// matchingRecords returns the records that match ?key, ?name and ?type. A name that starts with "*." also matches the
+// names below it.
+func (h *handlers) matchingRecords(r *endpoint.Request, snap *state.Snapshot) ([]*dynamic.Record, state.QueryIndex, error) {
 	key, name, rtype := dynamic.KeyName(r.Query.Get("key")), r.Query.Get("name"), r.Query.Get("type")
-	all, mark := snap.Records(key)
+	all, index := snap.Records(key)
 	given := name != ""
 	name, below := strings.CutPrefix(name, "*.")
 	var owner dynamic.Name
 	if given {
 		var err error
 		if owner, err = dynamic.ParseName(name); err != nil {
-			return nil, mark, catalog.Errorf(catalog.Invalid, "name: %w", err)
+			return nil, index, catalog.Errorf(catalog.Invalid, "name: %w", err)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(row *dynamic.Record) bool {
@@ -146,26 +148,26 @@ func (h *handlers) recordsWanted(r *endpoint.Request, snap *state.Snapshot) ([]*
 		}
 		is, _ := h.RecordText(row)
 		return !strings.EqualFold(is, rtype)
-	}), mark, nil
+	}), index, nil
 }
 
 func (h *handlers) listDNSRecords(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		rows, mark, err := h.recordsWanted(r, snap)
+		rows, index, err := h.matchingRecords(r, snap)
 		out := make([]api.DNSRecord, len(rows))
 		for i, row := range rows {
 			out[i] = convert.DNSRecord(row, h.RecordText)
 		}
-		return endpoint.Result{Value: out, Mark: mark}, err
+		return endpoint.Result{Value: out, Mark: index}, err
 	})
 }
 
-// deleteDNSRecords deletes the records that ?key, ?name and ?type mean. The answer is how many these were.
+// deleteDNSRecords deletes the records that match ?key, ?name and ?type, and responds with their number.
 func (h *handlers) deleteDNSRecords(r *endpoint.Request) (endpoint.Response, error) {
 	if r.Query.Get("key") == "" && r.Query.Get("name") == "" {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "name: say which records, such as name=host.dhcp or key=dhcp")
 	}
-	rows, _, err := h.recordsWanted(r, r.UnfilteredSnapshot())
+	rows, _, err := h.matchingRecords(r, r.UnfilteredSnapshot())
 	if err != nil {
 		return endpoint.Response{}, err
 	}

@@ -11,15 +11,15 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-// Explainer tells what this agent's DNS server answers, and why. Explain does not
-// wait, asks nobody else, and may be called by many at once.
+// Explainer reports what this agent's DNS server answers, and why. It does not block, contacts no other agent, and is
+// safe for concurrent use.
 type Explainer interface {
-	// Explain takes a question of class IN as people write it. A name or type that
-	// DNS cannot carry is Invalid.
+	// Explain takes a question of class IN in presentation format. The error is Invalid for a name or type that DNS
+	// cannot represent.
 	Explain(name, qtype string, tcp bool) (api.Explanation, error)
 }
 
-// explain takes ?name, ?type (A when left out) and ?tcp.
+// explain accepts ?name, ?type (default A) and ?tcp.
 func (h *handlers) explain(r *endpoint.Request) (endpoint.Response, error) {
 	if h.DNS == nil {
 		return endpoint.Response{}, endpoint.Errorf(http.StatusNotFound, "DNS is off on this agent")
@@ -45,19 +45,19 @@ func (h *handlers) explain(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if err := h.mayExplain(r, &e); err != nil {
+	if err := h.authorizeExplanation(r, &e); err != nil {
 		return endpoint.Response{}, err
 	}
 	if len(e.Answer) == 0 {
-		if why := h.notInDNS(r, name); why != "" {
+		if why := h.invalidNameReason(r, name); why != "" {
 			e.Reason = why
 		}
 	}
 	return endpoint.JSON(e), nil
 }
 
-// mayExplain returns why the caller may not see an explanation: it tells of all services and nodes that were considered.
-func (h *handlers) mayExplain(r *endpoint.Request, e *api.Explanation) error {
+// authorizeExplanation requires read access to every service and node that the explanation mentions.
+func (h *handlers) authorizeExplanation(r *endpoint.Request, e *api.Explanation) error {
 	if r.Caller().Authorizer == nil {
 		return nil
 	}
@@ -83,8 +83,9 @@ func (h *handlers) mayExplain(r *endpoint.Request, e *api.Explanation) error {
 	return nil
 }
 
-// notInDNS tells of a service or node that is in the catalog under a name that DNS cannot carry.
-func (h *handlers) notInDNS(r *endpoint.Request, name string) string {
+// invalidNameReason explains a missing answer for a service or node whose name is not valid in DNS. Otherwise it
+// returns "".
+func (h *handlers) invalidNameReason(r *endpoint.Request, name string) string {
 	snap, err := r.VisibleSnapshot()
 	if err != nil {
 		return ""

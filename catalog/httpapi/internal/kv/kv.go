@@ -39,64 +39,64 @@ func (h *handlers) kvRoutes() []endpoint.Route {
 	)}
 }
 
-// getKey serves one key, with ?recurse all keys under a prefix, with ?keys their
-// names only. What is not there is a 404 with an empty body, save the names of an empty store.
+// getKey returns one key, all keys under a prefix (?recurse), or their names (?keys). No match is a 404 with an empty
+// body, except that ?keys on an empty store returns an empty list.
 func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 	key := r.Args["key"]
 	switch {
 	case r.Has("keys"):
 		separator := r.Query.Get("separator")
-		return r.Read(orWithoutSlash(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
-			keys, mark := snap.Keys(key, separator)
-			return endpoint.Result{Value: convert.NonNil(keys), Mark: mark, Missing: len(keys) == 0 && key != "" && !snap.Omitted()}, h.mayList(r, key)
+		return r.Read(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
+			keys, index := snap.Keys(key, separator)
+			return endpoint.Result{Value: convert.NonNil(keys), Mark: index, Missing: len(keys) == 0 && key != "" && !snap.Omitted()}, h.checkList(r, key)
 		}))
 	case r.Has("recurse"):
-		return r.Read(orWithoutSlash(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
-			pairs, mark := snap.Pairs(key)
-			return endpoint.Result{Value: convert.Each(pairs, convert.Pair), Mark: mark, Missing: len(pairs) == 0}, h.mayList(r, key)
+		return r.Read(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
+			pairs, index := snap.Pairs(key)
+			return endpoint.Result{Value: convert.Each(pairs, convert.Pair), Mark: index, Missing: len(pairs) == 0}, h.checkList(r, key)
 		}))
 	case key == "":
 		return endpoint.Response{}, errNoKey
 	}
 	raw := r.Has("raw")
-	a, err := r.Read(orWithoutSlash(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
-		if err := r.Check(acl.Key, acl.Read, key); err != nil { // whether or not there is such a key
+	res, err := r.Read(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
+		if err := r.Check(acl.Key, acl.Read, key); err != nil { // whether or not the key exists
 			return endpoint.Result{}, err
 		}
-		pair, mark := snap.Pair(key)
+		pair, index := snap.Pair(key)
 		switch {
 		case pair == nil:
-			return endpoint.Result{Mark: mark, Missing: true}, nil
+			return endpoint.Result{Mark: index, Missing: true}, nil
 		case raw:
-			return endpoint.Result{Raw: convert.NonNil(pair.Value), Mark: mark}, nil
+			return endpoint.Result{Raw: convert.NonNil(pair.Value), Mark: index}, nil
 		}
-		return endpoint.Result{Value: []*api.Pair{convert.Pair(pair)}, Mark: mark}, nil
+		return endpoint.Result{Value: []*api.Pair{convert.Pair(pair)}, Mark: index}, nil
 	}))
 	if raw {
-		// Whoever wrote the value must not get a script into a browser that opens it.
-		a.Header = http.Header{"Content-Security-Policy": {"sandbox"}}
+		// A stored value must not run as a script in a browser that opens it.
+		res.Header = http.Header{"Content-Security-Policy": {"sandbox"}}
 	}
-	return a, err
+	return res, err
 }
 
-// orWithoutSlash looks for a key, or for keys that begin with it. Consul's server redirects "/v1/kv//a" to "/v1/kv/a", and
-// people write keys with a slash in front in their templates. So "/a" finds "a" if there is no "/a", or none that the caller may read.
-func orWithoutSlash(key string, find func(snap *state.Snapshot, key string) (endpoint.Result, error)) endpoint.QueryFunc {
-	plain := strings.TrimLeft(key, "/")
+// withSlashFallback looks up a key or prefix. "/a" falls back to "a" if "/a" is missing or unreadable. Consul redirects
+// "/v1/kv//a" to "/v1/kv/a", and templates rely on that.
+func withSlashFallback(key string, find func(snap *state.Snapshot, key string) (endpoint.Result, error)) endpoint.QueryFunc {
+	trimmed := strings.TrimLeft(key, "/")
 	return func(snap *state.Snapshot) (endpoint.Result, error) {
-		f, err := find(snap, key)
-		if err == nil && !f.Missing || plain == key || plain == "" {
-			return f, err
+		result, err := find(snap, key)
+		if err == nil && !result.Missing || trimmed == key || trimmed == "" {
+			return result, err
 		}
-		other, err := find(snap, plain)
-		other.Also = f.Mark
+		other, err := find(snap, trimmed)
+		other.Also = result.Mark
 		return other, err
 	}
 }
 
-// mayList returns why the caller may not list the keys under a prefix. Unless the agent is configured to ask for more, everybody may
-// list what they may read.
-func (h *handlers) mayList(r *endpoint.Request, prefix string) error {
+// checkList returns an error if the caller may not list a prefix. Without enable_key_list_policy, callers may list
+// whatever they may read.
+func (h *handlers) checkList(r *endpoint.Request, prefix string) error {
 	if r.Caller().Authorizer == nil || !h.ACL.Config().EnableKeyListPolicy {
 		return nil
 	}
@@ -105,8 +105,8 @@ func (h *handlers) mayList(r *endpoint.Request, prefix string) error {
 
 var errNoKey = catalog.Errorf(catalog.Invalid, "key is missing from the path")
 
-// putKey writes a key; false means that ?cas did not match, or that somebody else holds
-// the lock that ?acquire or ?release speaks of, or that it is too early for it.
+// putKey writes a key. It responds with false if ?cas does not match, if another session holds the lock, or during the
+// lock delay.
 func (h *handlers) putKey(r *endpoint.Request) (endpoint.Response, error) {
 	key := r.Args["key"]
 	if key == "" {
@@ -120,34 +120,34 @@ func (h *handlers) putKey(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if err := oneOf(r, "cas", "acquire", "release"); err != nil {
+	if err := atMostOne(r, "cas", "acquire", "release"); err != nil {
 		return endpoint.Response{}, err
 	}
-	acquire, err := session(r, "acquire")
+	acquire, err := sessionParam(r, "acquire")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	release, err := session(r, "release")
+	release, err := sessionParam(r, "release")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	a, err := r.ApplyAndReply(&command.SetKey{
+	res, err := r.ApplyAndReply(&command.SetKey{
 		Key: []byte(key), Value: r.Body, Flags: flags, CAS: r.Has("cas"), Index: cas, Acquire: acquire, Release: release,
 	})
-	return a, endpoint.AsServerError(err)
+	return res, endpoint.AsServerError(err)
 }
 
-// oneOf refuses more than one of some parameters.
-func oneOf(r *endpoint.Request, params ...string) error {
-	there := slices.DeleteFunc(slices.Clone(params), func(p string) bool { return !r.Has(p) })
-	if len(there) > 1 {
-		return catalog.Errorf(catalog.Invalid, "%s cannot be combined", strings.Join(there, " and "))
+// atMostOne rejects a request that has more than one of the parameters.
+func atMostOne(r *endpoint.Request, params ...string) error {
+	present := slices.DeleteFunc(slices.Clone(params), func(p string) bool { return !r.Has(p) })
+	if len(present) > 1 {
+		return catalog.Errorf(catalog.Invalid, "%s cannot be combined", strings.Join(present, " and "))
 	}
 	return nil
 }
 
-// session reads a parameter that names a session; "" when it is not there.
-func session(r *endpoint.Request, param string) (string, error) {
+// sessionParam returns the session ID in a query parameter, or "" if the parameter is absent.
+func sessionParam(r *endpoint.Request, param string) (string, error) {
 	id := r.Query.Get(param)
 	if id == "" && r.Has(param) {
 		return "", catalog.Errorf(catalog.Invalid, "%s: the id of a session is missing", param)
@@ -155,7 +155,7 @@ func session(r *endpoint.Request, param string) (string, error) {
 	return id, endpoint.ValidName(param, id)
 }
 
-// deleteKey removes a key, or with ?recurse all keys that begin with it.
+// deleteKey deletes a key, or with ?recurse all keys with that prefix.
 func (h *handlers) deleteKey(r *endpoint.Request) (endpoint.Response, error) {
 	key, tree := r.Args["key"], r.Has("recurse")
 	if key == "" && !tree {

@@ -17,11 +17,10 @@ import (
 	"muster/catalog/state"
 )
 
-// Sessions is the leader's clock of sessions.
+// Sessions tracks session TTLs on the leader.
 type Sessions interface {
-	// Renew has a session live for its TTL from now on. The error is NotFound when there is
-	// no such session, or its time was up, and Unavailable when this server does not lead.
-	// It does not block.
+	// Renew restarts a session's TTL. It does not block. The error is NotFound if the session is unknown or has
+	// expired, and Unavailable if this server is not the leader.
 	Renew(id string) error
 }
 
@@ -36,7 +35,7 @@ func (h *handlers) sessionRoutes() []endpoint.Route {
 	}
 }
 
-// createSession makes a session, on the node of the agent that was asked unless the body says otherwise.
+// createSession creates a session. Its node defaults to that of the agent that was asked.
 func (h *handlers) createSession(r *endpoint.Request) (endpoint.Response, error) {
 	var body sessionBody
 	if len(r.Body) > 0 {
@@ -44,8 +43,8 @@ func (h *handlers) createSession(r *endpoint.Request) (endpoint.Response, error)
 			return endpoint.Response{}, err
 		}
 	}
-	if a, passed, err := r.ForwardByBody(endpoint.ServerData, body.Datacenter); passed || err != nil {
-		return a, err
+	if res, forwarded, err := r.ForwardByBody(endpoint.ServerData, body.Datacenter); forwarded || err != nil {
+		return res, err
 	}
 	if body.Node == "" && r.Forwarded() {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Node: is missing, and the agent that was asked is of another datacenter")
@@ -60,7 +59,7 @@ func (h *handlers) createSession(r *endpoint.Request) (endpoint.Response, error)
 	return endpoint.JSON(struct{ ID string }{session.ID}), nil
 }
 
-// destroySession ends a session; there need not be one.
+// destroySession ends a session. It succeeds even if the session does not exist.
 func (h *handlers) destroySession(r *endpoint.Request) (endpoint.Response, error) {
 	id, err := r.PathName("id")
 	if err != nil {
@@ -69,8 +68,8 @@ func (h *handlers) destroySession(r *endpoint.Request) (endpoint.Response, error
 	return r.ApplyAndReply(&command.DestroySession{ID: id})
 }
 
-// renewSession is served by the leader, whose clock ends sessions. It makes sure
-// that it led when the session was renewed: another leader's clock would know nothing of it.
+// renewSession runs on the leader, which expires sessions. It confirms leadership again afterwards, because another
+// leader would not know of the renewal.
 func (h *handlers) renewSession(r *endpoint.Request) (endpoint.Response, error) {
 	id, err := r.PathName("id")
 	if err != nil {
@@ -99,14 +98,14 @@ func (h *handlers) renewSession(r *endpoint.Request) (endpoint.Response, error) 
 	if err != nil || session == nil {
 		return endpoint.Response{}, endpoint.Errorf(http.StatusNotFound, "Session id '%.80s' not found", id)
 	}
-	return endpoint.JSON([]*api.Session{shapeSession(session)}), nil
+	return endpoint.JSON([]*api.Session{convertSession(session)}), nil
 }
 
-// renewRecheck is between two tries to renew a session with a leader that was just elected.
-const renewRecheck = 20 * time.Millisecond
+// renewRetryInterval is the pause between attempts to renew a session on a newly elected leader.
+const renewRetryInterval = 20 * time.Millisecond
 
-// renew waits for as long as for a leader until this one keeps the time of sessions, which it
-// does a moment after it was elected, or another server leads.
+// renew retries until this leader tracks sessions, which starts shortly after its election. It gives up at the hold
+// timeout, or if another server becomes leader.
 func (h *handlers) renew(r *endpoint.Request, id string) error {
 	ctx, cancel := r.WithHoldTimeout()
 	defer cancel()
@@ -119,7 +118,7 @@ func (h *handlers) renew(r *endpoint.Request, id string) error {
 			return err
 		}
 		select {
-		case <-time.After(renewRecheck):
+		case <-time.After(renewRetryInterval):
 		case <-h.Closing:
 			return err
 		case <-ctx.Done():
@@ -128,19 +127,19 @@ func (h *handlers) renew(r *endpoint.Request, id string) error {
 	}
 }
 
-// getSession answers with a list of one session, or of none.
+// getSession responds with a list of one session, or an empty list.
 func (h *handlers) getSession(r *endpoint.Request) (endpoint.Response, error) {
 	id, err := r.PathName("id")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		session, mark := snap.Session(id)
+		session, index := snap.Session(id)
 		out := []*api.Session{}
 		if session != nil {
-			out = append(out, shapeSession(session))
+			out = append(out, convertSession(session))
 		}
-		return endpoint.Result{Value: out, Mark: mark}, nil
+		return endpoint.Result{Value: out, Mark: index}, nil
 	})
 }
 
@@ -150,19 +149,19 @@ func (h *handlers) getSessionsOn(r *endpoint.Request) (endpoint.Response, error)
 		return endpoint.Response{}, err
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		sessions, mark := snap.SessionsOn(node)
-		return endpoint.Result{Value: convert.Each(sessions, shapeSession), Mark: mark}, nil
+		sessions, index := snap.SessionsOn(node)
+		return endpoint.Result{Value: convert.Each(sessions, convertSession), Mark: index}, nil
 	})
 }
 
 func (h *handlers) getSessions(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		sessions, mark := snap.Sessions()
-		return endpoint.Result{Value: convert.Each(sessions, shapeSession), Mark: mark}, nil
+		sessions, index := snap.Sessions()
+		return endpoint.Result{Value: convert.Each(sessions, convertSession), Mark: index}, nil
 	})
 }
 
-func shapeSession(s *catalog.Session) *api.Session {
+func convertSession(s *catalog.Session) *api.Session {
 	out := &api.Session{
 		ID: s.ID, Name: s.Name, Node: s.Node, LockDelay: s.LockDelay, Behavior: string(s.Behavior),
 		NodeChecks: convert.NonNil(s.NodeChecks), CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
@@ -182,28 +181,27 @@ func shapeSession(s *catalog.Session) *api.Session {
 // sessionBody is the body of session/create, which may be empty.
 type sessionBody struct {
 	Name          string
-	Node          string // empty: that of the agent
+	Node          string // empty: the agent's node
 	Datacenter    string
-	LockDelay     *time.Duration // nil: DefaultLockDelay
+	LockDelay     *time.Duration // nil: defaultLockDelay
 	Behavior      string         // empty: release
-	TTL           string         // empty: 0
-	NodeChecks    *[]string      // nil, without Checks: serfHealth
+	TTL           string         // empty: no TTL
+	NodeChecks    *[]string      // if this and Checks are nil: serfHealth
 	ServiceChecks []api.ServiceCheck
-	Checks        *[]string // what NodeChecks was called once
+	Checks        *[]string // the old name of NodeChecks
 }
 
 const (
-	// DefaultLockDelay is the lock delay of sessions that ask for none in particular.
-	DefaultLockDelay = 15 * time.Second
-	// leastLockDelay: a number below it means seconds, as with Consul, not nanoseconds.
-	leastLockDelay = 1000
-	// maxSessionChecks bounds how many checks a session needs.
+	defaultLockDelay = 15 * time.Second
+	// A lock delay below minLockDelayNanos is in seconds, not nanoseconds, as in Consul.
+	minLockDelayNanos = 1000
+	// maxSessionChecks limits the checks that a session depends on.
 	maxSessionChecks = 64
 )
 
-// session checks the body and makes a session of it, with a fresh id.
+// session validates the body and returns a session with a new ID.
 func (b *sessionBody) session(node string) (*catalog.Session, error) {
-	s := &catalog.Session{ID: uuid.NewString(), Name: b.Name, Node: b.Node, Behavior: catalog.Behavior(b.Behavior), LockDelay: DefaultLockDelay}
+	s := &catalog.Session{ID: uuid.NewString(), Name: b.Name, Node: b.Node, Behavior: catalog.Behavior(b.Behavior), LockDelay: defaultLockDelay}
 	if s.Node == "" {
 		s.Node = node
 	}
@@ -219,7 +217,7 @@ func (b *sessionBody) session(node string) (*catalog.Session, error) {
 	}
 	if b.LockDelay != nil {
 		s.LockDelay = *b.LockDelay
-		if s.LockDelay < leastLockDelay {
+		if s.LockDelay < minLockDelayNanos {
 			s.LockDelay *= time.Second
 		}
 		if s.LockDelay < 0 || s.LockDelay > catalog.MaxLockDelay {
@@ -242,13 +240,13 @@ func (b *sessionBody) ttl() (time.Duration, error) {
 		return 0, catalog.Errorf(catalog.Invalid, "TTL: invalid duration %.40q, write it as \"30s\"", b.TTL)
 	}
 	if ttl != 0 && (ttl < catalog.MinSessionTTL || ttl > catalog.MaxSessionTTL) {
-		// Clients tell this one by its status and how it begins.
+		// Clients match the status and the start of this text.
 		return 0, endpoint.Errorf(http.StatusInternalServerError, "Invalid Session TTL '%d', must be between [%v=%v]", ttl, catalog.MinSessionTTL, catalog.MaxSessionTTL)
 	}
 	return ttl, nil
 }
 
-// checks fills in which checks the session needs.
+// checks sets the checks that the session depends on.
 func (b *sessionBody) checks(s *catalog.Session) error {
 	if b.NodeChecks == nil && b.Checks == nil {
 		s.NodeChecks = []string{catalog.SerfHealth}

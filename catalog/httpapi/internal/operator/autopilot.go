@@ -17,8 +17,8 @@ import (
 
 func (h *handlers) autopilotConfig(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		c, mark := snap.Autopilot()
-		return endpoint.Result{Mark: mark, Value: api.AutopilotConfig{
+		c, index := snap.Autopilot()
+		return endpoint.Result{Mark: index, Value: api.AutopilotConfig{
 			CleanupDeadServers: c.CleanupDeadServers, LastContactThreshold: c.LastContactThreshold.String(),
 			MaxTrailingLogs: c.MaxTrailingLogs, MinQuorum: c.MinQuorum,
 			ServerStabilizationTime: c.ServerStabilizationTime.String(),
@@ -27,7 +27,7 @@ func (h *handlers) autopilotConfig(r *endpoint.Request) (endpoint.Response, erro
 	})
 }
 
-// autopilotBody is the body that replaces the settings. What it leaves out gets its default.
+// autopilotBody replaces all settings. Omitted ones get their defaults.
 type autopilotBody struct {
 	CleanupDeadServers      bool
 	LastContactThreshold    time.Duration
@@ -36,14 +36,15 @@ type autopilotBody struct {
 	ServerStabilizationTime time.Duration
 }
 
-// foreignAutopilotKey judges the keys that autopilotBody lacks: Consul Enterprise
-// has them, and to ignore them would be to do something else than was asked.
-func foreignAutopilotKey(key decode.ForeignKey) (refusal string, known bool) {
-	foreign := map[string]bool{"redundancyzonetag": true, "disableupgrademigration": true, "upgradeversiontag": true}
-	return endpoint.RejectEnterpriseKey(foreign, key.Path, key.Idle)
+// rejectEnterpriseSettings rejects autopilot settings of Consul Enterprise. Ignoring them would silently do something
+// other than what was asked.
+func rejectEnterpriseSettings(key decode.ForeignKey) (refusal string, known bool) {
+	enterprise := map[string]bool{"redundancyzonetag": true, "disableupgrademigration": true, "upgradeversiontag": true}
+	return endpoint.RejectEnterpriseKey(enterprise, key.Path, key.Idle)
 }
 
-// setAutopilotConfig replaces the settings, with ?cas only if ModifyIndex is that; it answers whether it did.
+// setAutopilotConfig replaces the settings. With ?cas it does so only if ModifyIndex matches. It responds with true or
+// false.
 func (h *handlers) setAutopilotConfig(r *endpoint.Request) (endpoint.Response, error) {
 	cas, err := r.Uint("cas")
 	if err != nil {
@@ -54,10 +55,10 @@ func (h *handlers) setAutopilotConfig(r *endpoint.Request) (endpoint.Response, e
 		CleanupDeadServers: d.CleanupDeadServers, LastContactThreshold: d.LastContactThreshold, MaxTrailingLogs: int(d.MaxTrailingLogs),
 		MinQuorum: int(d.MinQuorum), ServerStabilizationTime: d.ServerStabilizationTime,
 	}
-	if err := r.DecodeWith(&body, foreignAutopilotKey); err != nil {
+	if err := r.DecodeWith(&body, rejectEnterpriseSettings); err != nil {
 		return endpoint.Response{}, err
 	}
-	if body.MaxTrailingLogs == 0 { // how clients with plain structs say nothing
+	if body.MaxTrailingLogs == 0 { // clients with plain structs send zero for "unset"
 		body.MaxTrailingLogs = int(d.MaxTrailingLogs)
 	}
 	if err := body.validate(); err != nil {
@@ -73,7 +74,7 @@ func (h *handlers) setAutopilotConfig(r *endpoint.Request) (endpoint.Response, e
 	})
 }
 
-// validate refuses settings by which no server could ever count as healthy.
+// validate rejects settings under which no server could ever be healthy.
 func (b *autopilotBody) validate() error {
 	switch {
 	case b.LastContactThreshold <= 0:
@@ -88,20 +89,20 @@ func (b *autopilotBody) validate() error {
 	return nil
 }
 
-// autopilotHealth tells the health of the servers, also by the status code, so that
-// load balancers need not read the body.
+// autopilotHealth reports the health of the servers. The status code reflects it, so load balancers need not read the
+// body.
 func (h *handlers) autopilotHealth(*endpoint.Request) (endpoint.Response, error) {
 	servers, err := h.serverHealth()
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	out := api.AutopilotHealth{Servers: convert.Each(servers, shapeServerHealth)}
+	out := api.AutopilotHealth{Servers: convert.Each(servers, convertServerHealth)}
 	out.Healthy, out.FailureTolerance = Tolerance(servers)
-	a := endpoint.JSON(out)
+	res := endpoint.JSON(out)
 	if !out.Healthy {
-		a.Status = http.StatusTooManyRequests
+		res.Status = http.StatusTooManyRequests
 	}
-	return a, nil
+	return res, nil
 }
 
 func (h *handlers) autopilotState(*endpoint.Request) (endpoint.Response, error) {
@@ -113,7 +114,7 @@ func (h *handlers) autopilotState(*endpoint.Request) (endpoint.Response, error) 
 	out.Healthy, out.FailureTolerance = Tolerance(servers)
 	out.OptimisticFailureTolerance = out.FailureTolerance
 	for _, h := range servers {
-		server := shapeAutopilotServer(h)
+		server := convertAutopilotServer(h)
 		out.Servers[h.ID] = server
 		if h.Leader {
 			out.Leader = h.ID
@@ -125,18 +126,17 @@ func (h *handlers) autopilotState(*endpoint.Request) (endpoint.Response, error) 
 	return endpoint.JSON(out), nil
 }
 
-// serverHealth is the health of the servers with the versions that clients are told.
+// serverHealth returns the health of the servers, with the versions that clients see.
 func (h *handlers) serverHealth() ([]ServerHealth, error) {
 	servers, err := h.Operator.Health()
-	told := slices.Clone(servers)
-	for i := range told {
-		told[i].told = convert.Version(h.ConsulVersion, told[i].Version)
+	reported := slices.Clone(servers)
+	for i := range reported {
+		reported[i].reportedVersion = convert.Version(h.ConsulVersion, reported[i].Version)
 	}
-	return told, err
+	return reported, err
 }
 
-// Tolerance reports whether all servers are healthy, and how many healthy voters
-// may be lost while those that are left are still a quorum.
+// Tolerance reports whether all servers are healthy, and how many healthy voters can fail without losing the quorum.
 func Tolerance(servers []ServerHealth) (healthy bool, spare int) {
 	voters, healthyVoters := 0, 0
 	healthy = len(servers) > 0
@@ -152,16 +152,16 @@ func Tolerance(servers []ServerHealth) (healthy bool, spare int) {
 	return healthy, max(0, healthyVoters-(voters/2+1))
 }
 
-func shapeServerHealth(h ServerHealth) api.AutopilotServerHealth {
+func convertServerHealth(h ServerHealth) api.AutopilotServerHealth {
 	return api.AutopilotServerHealth{
 		ClockOffset: convert.OptionalDuration(h.ClockOff), SlowDisk: convert.OptionalDuration(h.SlowDisk),
-		ID: h.ID, Name: h.Name, Address: h.Address, SerfStatus: h.Status.String(), Version: h.told, MusterVersion: h.Version, Leader: h.Leader,
+		ID: h.ID, Name: h.Name, Address: h.Address, SerfStatus: h.Status.String(), Version: h.reportedVersion, MusterVersion: h.Version, Leader: h.Leader,
 		LastContact: h.LastContact.String(), LastTerm: h.LastTerm, LastIndex: h.LastIndex,
 		Healthy: h.Healthy, Problem: h.Problem, Voter: h.Voter, StableSince: h.StableSince.UTC(),
 	}
 }
 
-func shapeAutopilotServer(h ServerHealth) api.AutopilotServer {
+func convertAutopilotServer(h ServerHealth) api.AutopilotServer {
 	status := "non-voter"
 	switch {
 	case h.Leader:
@@ -170,7 +170,7 @@ func shapeAutopilotServer(h ServerHealth) api.AutopilotServer {
 		status = "voter"
 	}
 	return api.AutopilotServer{
-		ID: h.ID, Name: h.Name, Address: h.Address, NodeStatus: h.Status.String(), Version: h.told, MusterVersion: h.Version,
+		ID: h.ID, Name: h.Name, Address: h.Address, NodeStatus: h.Status.String(), Version: h.reportedVersion, MusterVersion: h.Version,
 		LastContact: h.LastContact.String(), LastTerm: h.LastTerm, LastIndex: h.LastIndex,
 		Healthy: h.Healthy, StableSince: h.StableSince.UTC(), Status: status, Meta: convert.NonNilMap(h.Meta), NodeType: "voter",
 	}

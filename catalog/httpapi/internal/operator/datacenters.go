@@ -11,7 +11,6 @@ import (
 	"muster/catalog/state"
 )
 
-// datacenterRoutes are the paths about all datacenters.
 func (h *handlers) datacenterRoutes() []endpoint.Route {
 	return []endpoint.Route{
 		endpoint.NewRoute("/v1/operator/datacenters", endpoint.OnServer, endpoint.Get(endpoint.OperatorRead, h.listDatacenters)),
@@ -20,42 +19,42 @@ func (h *handlers) datacenterRoutes() []endpoint.Route {
 	}
 }
 
-// listDatacenters lists this datacenter and then the others, in the order of failover.
+// listDatacenters lists this datacenter and then the others, in failover order.
 func (h *handlers) listDatacenters(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		agreed, mark := snap.Datacenters()
+		known, index := snap.Datacenters()
 		names := []string{h.Datacenter}
 		if h.Datacenters != nil {
 			names = h.Datacenters()
 		}
 		out := make([]api.Datacenter, len(names))
 		for i, name := range names {
-			out[i] = h.datacenter(r, name, agreed)
+			out[i] = h.datacenter(r, name, known)
 		}
-		return endpoint.Result{Value: out, Mark: mark}, nil
+		return endpoint.Result{Value: out, Mark: index}, nil
 	})
 }
 
-func (h *handlers) datacenter(r *endpoint.Request, name string, agreed *catalog.Datacenters) api.Datacenter {
+func (h *handlers) datacenter(r *endpoint.Request, name string, known *catalog.Datacenters) api.Datacenter {
 	d := api.Datacenter{Name: name, Others: []api.OtherServer{}}
-	d.MaintenanceReason, d.Maintenance = agreed.StoppedFor(name)
+	d.MaintenanceReason, d.Maintenance = known.StoppedFor(name)
 	if r.IsLocalDatacenter(name) {
 		return d
 	}
 	if h.ReplicaStatus != nil {
-		held := h.ReplicaStatus(name)
-		if held.Fitness == catalog.FailoverStopped && !d.Maintenance { // it says so itself
-			d.Maintenance, d.MaintenanceReason = true, held.Reason
+		replica := h.ReplicaStatus(name)
+		if replica.Fitness == catalog.FailoverStopped && !d.Maintenance { // that datacenter has taken itself out of failover
+			d.Maintenance, d.MaintenanceReason = true, replica.Reason
 		}
-		if d.Lost = held.Missing || held.Old; !held.Missing {
-			d.Age = held.Age.Round(time.Millisecond).String()
+		if d.Lost = replica.Missing || replica.Old; !replica.Missing {
+			d.Age = replica.Age.Round(time.Millisecond).String()
 		}
-		if held.Old {
-			since := time.Now().Add(-held.Age).UTC().Round(time.Second)
+		if replica.Old {
+			since := time.Now().Add(-replica.Age).UTC().Round(time.Second)
 			d.LostSince = &since
 		}
 	}
-	k := agreed.Find(name)
+	k := known.Find(name)
 	if k == nil {
 		return d
 	}
@@ -72,23 +71,23 @@ func (h *handlers) datacenter(r *endpoint.Request, name string, agreed *catalog.
 	return d
 }
 
-// namedDatacenter returns the datacenter that ?name means.
+// namedDatacenter returns ?name, if it is a known datacenter.
 func (h *handlers) namedDatacenter(r *endpoint.Request) (string, error) {
 	name := r.Query.Get("name")
 	if name == "" {
 		return "", catalog.Errorf(catalog.Invalid, "name: say which datacenter, such as name=dc2")
 	}
-	agreed, _ := r.UnfilteredSnapshot().Datacenters()
+	known, _ := r.UnfilteredSnapshot().Datacenters()
 	switch {
-	case agreed == nil:
+	case known == nil:
 		return "", catalog.Errorf(catalog.Conflict, "all servers of this datacenter must run this version of muster and have a leader")
-	case !r.IsLocalDatacenter(name) && agreed.Find(name) == nil:
+	case !r.IsLocalDatacenter(name) && known.Find(name) == nil:
 		return "", catalog.Errorf(catalog.NotFound, "no datacenter %.80q", name)
 	}
 	return name, nil
 }
 
-// setDatacenterMaintenance takes the datacenter of ?name out of failover, or with ?enable=false puts it back.
+// setDatacenterMaintenance takes the datacenter ?name out of failover, or with ?enable=false puts it back.
 func (h *handlers) setDatacenterMaintenance(r *endpoint.Request) (endpoint.Response, error) {
 	if r.Query.Get("enable") == "" {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "enable: set enable=true or enable=false")
@@ -104,7 +103,7 @@ func (h *handlers) setDatacenterMaintenance(r *endpoint.Request) (endpoint.Respo
 	return r.ApplyAndReply(&command.SetFailover{Datacenter: name, Stopped: on, Reason: r.Query.Get("reason")})
 }
 
-// removeDatacenter forgets the datacenter of ?name, which has no server alive.
+// removeDatacenter forgets the datacenter ?name. None of its servers may be alive.
 func (h *handlers) removeDatacenter(r *endpoint.Request) (endpoint.Response, error) {
 	name, err := h.namedDatacenter(r)
 	if err != nil {
@@ -116,11 +115,11 @@ func (h *handlers) removeDatacenter(r *endpoint.Request) (endpoint.Response, err
 	return endpoint.Response{}, h.RemoveDatacenter(r.Context(), name)
 }
 
-// meshKinds are the kinds of instances that Consul counts apart.
+// meshKinds are the kinds of instances that Consul counts separately.
 var meshKinds = [...]string{"api-gateway", "connect-native", "connect-proxy", "ingress-gateway", "mesh-gateway", "terminating-gateway"}
 
-// usage counts this datacenter, with ?global all that are known. Of others it is what
-// this server holds of them; one of which it holds nothing makes the answer an error.
+// usage counts this datacenter, or with ?global all known ones. Other datacenters are counted from this server's
+// replicas, and a missing replica is an error.
 func (h *handlers) usage(r *endpoint.Request) (endpoint.Response, error) {
 	global, err := r.Flag("global")
 	if err != nil {
@@ -129,7 +128,7 @@ func (h *handlers) usage(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		all := map[string]api.DatacenterUsage{h.Datacenter: usageOf(snap)}
 		if global && h.Datacenters != nil {
-			if err := h.usageAbroad(r, all); err != nil {
+			if err := h.addRemoteUsage(r, all); err != nil {
 				return endpoint.Result{}, err
 			}
 		}
@@ -138,8 +137,8 @@ func (h *handlers) usage(r *endpoint.Request) (endpoint.Response, error) {
 	})
 }
 
-// usageAbroad adds the datacenters that are not there yet.
-func (h *handlers) usageAbroad(r *endpoint.Request, all map[string]api.DatacenterUsage) error {
+// addRemoteUsage adds the other datacenters.
+func (h *handlers) addRemoteUsage(r *endpoint.Request, all map[string]api.DatacenterUsage) error {
 	for _, dc := range h.Datacenters() {
 		if r.IsLocalDatacenter(dc) {
 			continue
@@ -173,15 +172,15 @@ func usageOf(snap *state.Snapshot) api.DatacenterUsage {
 	return u
 }
 
-// brakes lists the services that are braked.
+// brakes lists the services whose brake is engaged.
 func (h *handlers) brakes(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		rows, mark := snap.Brakes()
-		return endpoint.Result{Mark: mark, Value: convert.Each(rows, convert.Brake)}, nil
+		rows, index := snap.Brakes()
+		return endpoint.Result{Mark: index, Value: convert.Each(rows, convert.Brake)}, nil
 	})
 }
 
-// liftBrake has answers leave out the failing instances of ?service.
+// liftBrake lifts the brake of ?service, so that answers omit its failing instances.
 func (h *handlers) liftBrake(r *endpoint.Request) (endpoint.Response, error) {
 	service := r.Query.Get("service")
 	if service == "" {

@@ -48,7 +48,6 @@ func Routes(d Deps) []endpoint.Route {
 	return slices.Concat(h.statusRoutes(), h.operatorRoutes(), h.datacenterRoutes(), h.snapshotRoutes())
 }
 
-// operatorRoutes are the paths that administer the cluster.
 func (h *handlers) operatorRoutes() []endpoint.Route {
 	changesKeys := endpoint.Requires(acl.Keyring, acl.Write)
 	return []endpoint.Route{
@@ -76,67 +75,67 @@ func (h *handlers) operatorRoutes() []endpoint.Route {
 	}
 }
 
-// Operator administers the cluster. It is asked on servers alone. All methods are
-// safe for concurrent use; errors carry catalog codes.
+// Operator administers the cluster. It is used only on servers. Its methods are safe for concurrent use, and its errors
+// carry catalog codes.
 type Operator interface {
-	// RaftServers returns the raft configuration and its index in the log.
+	// RaftServers returns the raft configuration and its log index.
 	RaftServers() (servers []RaftServer, index uint64, err error)
-	// RemoveServer takes the server with a raft id out of the configuration. NotFound: there is none.
+	// RemoveServer removes the server with the raft ID from the configuration. The error is NotFound if there is none.
 	RemoveServer(ctx context.Context, id string) error
-	// TransferLeader hands leadership to the server with a raft id, with "" to the
-	// most up to date. It returns when that server leads, or fails.
+	// TransferLeader transfers leadership to the server with the raft ID, or to the most up-to-date one if the ID is
+	// empty. It returns once that server is the leader.
 	TransferLeader(ctx context.Context, id string) error
-	// Health returns what the leader knows of each server; Unavailable on any other.
+	// Health returns the leader's view of each server. On other servers the error is Unavailable.
 	Health() ([]ServerHealth, error)
 
-	// Keys tells which keys members hold: of the pool of all datacenters, and of each datacenter's own. With localOnly
-	// it is this datacenter's own alone. A ring whose members do not answer has their names in Messages.
+	// Keys reports which gossip keys the members hold, for the WAN pool and for each datacenter's pool. With localOnly
+	// it covers only this datacenter's pool. Members that do not answer are listed in Messages.
 	Keys(ctx context.Context, localOnly bool) ([]KeyRing, error)
-	// InstallKey, UseKey and RemoveKey change the keys of the members that Keys tells of; the
-	// key is in base64 and of a right length. An error tells who refuses. The last two then have changed nothing.
+	// InstallKey, UseKey and RemoveKey change the keys of the same members. The key is valid base64 of a valid length.
+	// An error names the members that refused; UseKey and RemoveKey then change nothing.
 	InstallKey(ctx context.Context, key string, localOnly bool) error
 	UseKey(ctx context.Context, key string, localOnly bool) error
 	RemoveKey(ctx context.Context, key string, localOnly bool) error
 }
 
-// RaftServer is a server of the raft configuration.
+// RaftServer is a server in the raft configuration.
 type RaftServer struct {
-	ID        string // in raft: the node's UUID
-	Name      string // of its node; empty: no member is known by that id
+	ID        string // raft ID, which is the node's UUID
+	Name      string // node name; empty if no member has the ID
 	Address   string // host:port
 	Leader    bool
 	Voter     bool
-	LastIndex uint64 // of its log, as far as this server knows; 0: unknown
+	LastIndex uint64 // of its log, as known to this server; 0: unknown
 }
 
-// ServerHealth is what the leader knows of a server.
+// ServerHealth is the leader's view of a server.
 type ServerHealth struct {
-	ID          string // in raft: the node's UUID
-	Name        string // of its node; empty: unknown
-	Address     string // host:port
-	Status      api.MemberStatus
-	Version     string // its own
-	told        string // what clients are told instead
-	Leader      bool
-	Voter       bool
-	Healthy     bool          // by the thresholds of autopilot's configuration
-	Problem     string        // why it is not; empty: it is, or does not answer
-	LastContact time.Duration // since the leader heard it; 0 on the leader, negative: never
-	LastTerm    uint64        // of its log
-	LastIndex   uint64        // of its log
-	StableSince time.Time     // when Healthy last changed
-	ClockOff    time.Duration // by how much its clock is ahead of the leader's
-	SlowDisk    time.Duration // how long a write to its disk takes; 0 if that is not slow
-	Meta        map[string]string
+	ID              string // raft ID, which is the node's UUID
+	Name            string // node name; empty: unknown
+	Address         string // host:port
+	Status          api.MemberStatus
+	Version         string // muster's version
+	reportedVersion string // the version that clients see
+	Leader          bool
+	Voter           bool
+	Healthy         bool          // by autopilot's thresholds
+	Problem         string        // why it is unhealthy; empty if it is healthy or does not answer
+	LastContact     time.Duration // since the leader last heard from it; 0 on the leader, negative: never
+	LastTerm        uint64        // of its log
+	LastIndex       uint64        // of its log
+	StableSince     time.Time     // when Healthy last changed
+	ClockOff        time.Duration // how far its clock is ahead of the leader's
+	SlowDisk        time.Duration // duration of a disk write; 0 unless that is slow
+	Meta            map[string]string
 }
 
-// KeyRing tells how the keys of a gossip pool are spread.
+// KeyRing reports the distribution of keys in one gossip pool.
 type KeyRing struct {
-	WAN        bool // the pool of the servers of all datacenters
+	WAN        bool // the pool of all datacenters' servers
 	Datacenter string
-	Messages   map[string]string // member to what went wrong there
-	Keys       map[string]int    // key in base64 to the number of members that hold it
-	Primary    map[string]int    // key in base64 to the number of members that encrypt with it
+	Messages   map[string]string // errors by member name
+	Keys       map[string]int    // number of members that hold each key (base64)
+	Primary    map[string]int    // number of members that encrypt with each key (base64)
 	Members    int
 }
 
@@ -147,12 +146,12 @@ func (h *handlers) statusRoutes() []endpoint.Route {
 	}
 }
 
-// statusLeader tells the leader's address as a JSON string, empty while there is none.
+// statusLeader responds with the leader's address as a JSON string, which is empty if there is no leader.
 func (h *handlers) statusLeader(*endpoint.Request) (endpoint.Response, error) {
 	return endpoint.JSON(h.Raft.Leader()), nil
 }
 
-// statusPeers tells the addresses of all voters.
+// statusPeers responds with the addresses of all voters.
 func (h *handlers) statusPeers(*endpoint.Request) (endpoint.Response, error) {
 	return endpoint.JSON(convert.NonNil(h.Raft.Peers())), nil
 }

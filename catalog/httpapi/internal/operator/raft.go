@@ -11,10 +11,10 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-func shapeRaftServer(r RaftServer) api.RaftPeer {
+func convertRaftServer(r RaftServer) api.RaftPeer {
 	name := r.Name
 	if name == "" {
-		name = "(unknown)" // as Consul says; tools look for it
+		name = "(unknown)" // Consul's text; tools match it
 	}
 	return api.RaftPeer{
 		ID: r.ID, Node: name, Address: r.Address, Leader: r.Leader, ProtocolVersion: "3", Voter: r.Voter, LastIndex: r.LastIndex,
@@ -26,10 +26,10 @@ func (h *handlers) raftConfiguration(*endpoint.Request) (endpoint.Response, erro
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return endpoint.JSON(api.RaftConfiguration{Servers: convert.Each(servers, shapeRaftServer), Index: index}), nil
+	return endpoint.JSON(api.RaftConfiguration{Servers: convert.Each(servers, convertRaftServer), Index: index}), nil
 }
 
-// removeRaftPeer takes a server, named by ?id or ?address, out of the configuration.
+// removeRaftPeer removes the server that ?id or ?address names from the raft configuration.
 func (h *handlers) removeRaftPeer(r *endpoint.Request) (endpoint.Response, error) {
 	id, address := r.Query.Get("id"), r.Query.Get("address")
 	switch {
@@ -51,7 +51,7 @@ func (h *handlers) removeRaftPeer(r *endpoint.Request) (endpoint.Response, error
 	return endpoint.Response{}, h.Operator.RemoveServer(ctx, id)
 }
 
-// idAt returns the id of the server at an address, "" when there is none.
+// idAt returns the ID of the server at an address, or "" if there is none.
 func idAt(servers []RaftServer, address string) string {
 	for _, server := range servers {
 		if server.Address == address {
@@ -61,7 +61,7 @@ func idAt(servers []RaftServer, address string) string {
 	return ""
 }
 
-// transferLeader hands leadership to the server with ?id, or without it to the fittest.
+// transferLeader transfers leadership to the server with ?id, or else to the most up-to-date one.
 func (h *handlers) transferLeader(r *endpoint.Request) (endpoint.Response, error) {
 	ctx, cancel := r.WithHoldTimeout()
 	defer cancel()
@@ -71,7 +71,7 @@ func (h *handlers) transferLeader(r *endpoint.Request) (endpoint.Response, error
 	return endpoint.JSON(api.RaftTransfer{Success: true}), nil
 }
 
-func shapeKeyRing(k KeyRing) api.Keyring {
+func convertKeyRing(k KeyRing) api.Keyring {
 	out := api.Keyring{WAN: k.WAN, Datacenter: k.Datacenter, Messages: k.Messages, Keys: k.Keys, PrimaryKeys: k.Primary, NumNodes: k.Members}
 	for _, keys := range []*map[string]int{&out.Keys, &out.PrimaryKeys} {
 		if *keys == nil {
@@ -81,11 +81,10 @@ func shapeKeyRing(k KeyRing) api.Keyring {
 	return out
 }
 
-// maxRelayFactor is the most that Consul takes.
+// maxRelayFactor is Consul's limit.
 const maxRelayFactor = 5
 
-// keyringOptions reads ?local-only and checks ?relay-factor, which is for pools of
-// another make: members here answer over paths of their own.
+// keyringOptions parses ?local-only. It only validates ?relay-factor, which is specific to Serf.
 func keyringOptions(r *endpoint.Request) (localOnly bool, err error) {
 	relays, err := r.Uint("relay-factor")
 	if err != nil {
@@ -110,10 +109,10 @@ func (h *handlers) listKeys(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return endpoint.JSON(convert.Each(rings, shapeKeyRing)), nil
+	return endpoint.JSON(convert.Each(rings, convertKeyRing)), nil
 }
 
-// changeKeys makes the handler of one change of the keys of all members.
+// changeKeys returns the handler for one kind of keyring change.
 func (h *handlers) changeKeys(change func(o Operator, ctx context.Context, key string, localOnly bool) error) endpoint.Handler {
 	return func(r *endpoint.Request) (endpoint.Response, error) {
 		if _, err := keyringOptions(r); err != nil {
@@ -123,14 +122,14 @@ func (h *handlers) changeKeys(change func(o Operator, ctx context.Context, key s
 		if err := r.Decode(&body); err != nil {
 			return endpoint.Response{}, err
 		}
-		if !validKey(body.Key) { // which the error does not show
+		if !validKey(body.Key) { // the error must not quote the key
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Key: is not 16, 24 or 32 bytes in base64, such as `muster keygen` prints")
 		}
 		return endpoint.Response{}, change(h.Operator, r.Context(), body.Key, r.Header.Get(api.KeysHeader) == api.KeysOfDatacenter)
 	}
 }
 
-// validKey reports whether a key is one of AES, in base64.
+// validKey reports whether key is an AES key in base64.
 func validKey(key string) bool {
 	raw, err := base64.StdEncoding.DecodeString(key)
 	return err == nil && (len(raw) == 16 || len(raw) == 24 || len(raw) == 32)

@@ -17,20 +17,17 @@ import (
 	"muster/catalog/state"
 )
 
-// Snapshotter is what snapshots need beside the state. Its methods are called on
-// servers alone, Restore on the one that leads.
+// Snapshotter saves and restores snapshots. It is used only on servers, and Restore only on the leader.
 type Snapshotter interface {
-	// About is what the state does not know of itself. Created is filled in.
+	// About returns the metadata that is not part of the state. The caller sets Created.
 	About() archive.About
-	// Restore replaces the state of the whole cluster by one that
-	// [catalog.Snapshot.Persist] wrote, and returns when it holds. It reads at once
-	// and to the end; an error of the reader changes nothing. Errors carry catalog codes.
+	// Restore replaces the whole cluster's state by one that Snapshot.Persist wrote, and returns once it is in effect.
+	// It reads state immediately and to the end. A read error changes nothing. Errors carry catalog codes.
 	Restore(ctx context.Context, state io.Reader) error
-	// Spool is the directory where snapshots wait while they arrive; "": the system's for temporary files.
+	// Spool returns the directory for snapshots that are being received. Empty means the system's temporary directory.
 	Spool() string
 }
 
-// errNoSnapshots answers where no snapshots are served.
 var errNoSnapshots = endpoint.Errorf(http.StatusNotImplemented, "this agent serves no snapshots")
 
 func (h *handlers) snapshotRoutes() []endpoint.Route {
@@ -39,7 +36,7 @@ func (h *handlers) snapshotRoutes() []endpoint.Route {
 	return []endpoint.Route{rt}
 }
 
-// getSnapshot sends the state as an archive, a quorum vouching that it is current unless ?stale says not to ask.
+// getSnapshot sends the state as an archive. A quorum confirms that it is current, unless ?stale is set.
 func (h *handlers) getSnapshot(r *endpoint.Request) (endpoint.Response, error) {
 	if h.Snapshots == nil {
 		return endpoint.Response{}, errNoSnapshots
@@ -55,7 +52,7 @@ func (h *handlers) getSnapshot(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	r.ClearWriteDeadline() // the first byte comes when all rows were counted
+	r.ClearWriteDeadline() // the first byte is sent only after all rows have been counted
 	return endpoint.Response{Blocked: true, Handler: http.HandlerFunc(func(w http.ResponseWriter, download *http.Request) {
 		snap := r.UnfilteredSnapshot()
 		(&endpoint.QueryMeta{Index: snap.Index, Freshness: fresh, Mode: opts.Mode}).SetHeaders(w.Header())
@@ -66,7 +63,8 @@ func (h *handlers) getSnapshot(r *endpoint.Request) (endpoint.Response, error) {
 	})}, nil
 }
 
-// sendSnapshot streams an archive of a state that was current some time ago. One that fails is cut off, so that half of it does not pass for all.
+// sendSnapshot streams an archive of a state that was current age ago. On failure it aborts the connection, so that a
+// partial archive cannot pass for a complete one.
 func (h *handlers) sendSnapshot(w http.ResponseWriter, r *http.Request, snap *state.Snapshot, age time.Duration) {
 	about := h.Snapshots.About()
 	about.Created = time.Now()
@@ -83,10 +81,11 @@ func (h *handlers) sendSnapshot(w http.ResponseWriter, r *http.Request, snap *st
 	panic(http.ErrAbortHandler)
 }
 
-// maxSnapshotBytes is the largest archive that is taken in, as it is sent. A state is text, so its archive is smaller than it.
+// maxSnapshotBytes is the largest archive that is accepted. The state is text, so its archive is smaller than the state
+// itself.
 const maxSnapshotBytes = archive.MaxStateBytes
 
-// putSnapshot makes the archive that is the body the state of the cluster.
+// putSnapshot restores the cluster's state from the archive in the body.
 func (h *handlers) putSnapshot(r *endpoint.Request) (endpoint.Response, error) {
 	switch {
 	case h.Snapshots == nil:
@@ -104,23 +103,24 @@ func (h *handlers) putSnapshot(r *endpoint.Request) (endpoint.Response, error) {
 	})}, nil
 }
 
-// restoreFrom takes in an archive, verifies all of it, and only then touches the state. It returns what the operator should know.
+// restoreFrom receives an archive and verifies all of it before it touches the state. It returns a warning for the
+// operator, if there is one.
 func (h *handlers) restoreFrom(ctx context.Context, body io.Reader) (warning string, err error) {
 	file, err := spool(h.Snapshots.Spool(), body, maxSnapshotBytes)
 	if err != nil {
 		return "", err
 	}
-	defer file.Close() // a file that has no name any more has nothing to lose
+	defer file.Close() // the file is already unlinked, so a close error loses nothing
 	meta, err := archive.Verify(file, nil)
 	if err != nil {
-		return "", notTaken(err)
+		return "", archiveError(err)
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return "", err
 	}
 	_, state, err := archive.Open(file)
 	if err != nil {
-		return "", notTaken(err)
+		return "", archiveError(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, api.RestoreTimeout)
 	defer cancel()
@@ -135,16 +135,16 @@ func (h *handlers) restoreFrom(ctx context.Context, body io.Reader) (warning str
 	return warning, nil
 }
 
-// notTaken is the error for an archive that is not taken; a disk that fails is not the client's fault.
-func notTaken(err error) error {
+// archiveError blames the client for a bad archive, but not for a failing disk.
+func archiveError(err error) error {
 	if _, disk := errors.AsType[*fs.PathError](err); disk {
 		return err
 	}
 	return catalog.Errorf(catalog.Invalid, "snapshot refused, nothing was changed: %w", err)
 }
 
-// spool puts what arrives into a file that no directory lists, so that nothing
-// stays behind whatever happens, and returns it at its beginning.
+// spool copies the body into an unlinked file, so that nothing is left behind after a crash. It returns the file
+// positioned at its start.
 func spool(dir string, body io.Reader, limit int64) (_ *os.File, err error) {
 	file, err := os.CreateTemp(dir, "muster-restore-*") // mode 0600
 	if err != nil {
