@@ -32,9 +32,9 @@ func (c *Client) RemoveRaftPeerAt(ctx context.Context, address, datacenter strin
 	return c.removeRaftPeer(ctx, "address", address, datacenter)
 }
 
-func (c *Client) removeRaftPeer(ctx context.Context, httpClient, value, datacenter string) error {
+func (c *Client) removeRaftPeer(ctx context.Context, param, value, datacenter string) error {
 	query := Query{Datacenter: datacenter}.values()
-	query.Set(httpClient, value)
+	query.Set(param, value)
 	_, err := c.call(ctx, apiCall{method: http.MethodDelete, path: raftPeerPath, query: query})
 	return err
 }

@@ -28,20 +28,20 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	out := &recorder{ResponseWriter: w}
-	waited := false
+	blocked := false
 	defer func() {
 		p := recover()
 		if p != nil {
 			s.panicked(out, template, p)
 		}
 		took := time.Since(start)
-		s.metrics.Served(template, out.code(), took, waited)
+		s.metrics.Served(template, out.code(), took, blocked)
 		s.log.Debug("http request", "method", r.Method, "route", template, "status", out.code(), "took", took, "from", r.RemoteAddr)
 		if p != nil && out.aborted {
 			panic(http.ErrAbortHandler) // net/http then closes the connection, so that a partial response cannot pass for a complete one
 		}
 	}()
-	waited = s.serve(out, r, rt, args)
+	blocked = s.serve(out, r, rt, args)
 }
 
 // withoutLeadingSlashes turns "//v1/kv/a" into "/v1/kv/a". Clients send such paths if their configured address ends in

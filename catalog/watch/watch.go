@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // Reader performs a blocking read. Index 0 does not wait. The body is nil if the resource does not exist, and belongs
@@ -39,6 +41,7 @@ const (
 // Run watches until ctx ends, and then returns nil. It returns earlier with an error of Handle or Failed.
 func (w *Watch) Run(ctx context.Context) error {
 	seen, failures := Seen{}, 0
+	backoff := wait.Backoff{Min: firstRetry, Max: lastRetry}
 	if w.File != "" {
 		var err error
 		if seen, err = load(w.File); err != nil {
@@ -50,19 +53,20 @@ func (w *Watch) Run(ctx context.Context) error {
 		index, err := w.poll(ctx, &seen)
 		if err == nil {
 			failures = 0
+			backoff.Reset()
 			err = w.await(ctx, index)
 		}
 		switch stopped, isStop := err.(handlerError); {
 		case isStop:
 			return stopped.error
 		case err == nil:
-			pause(ctx, w.Debounce)
+			_ = wait.Sleep(ctx, w.Debounce) // the loop checks ctx
 		case ctx.Err() == nil:
 			failures++
 			if err := w.Failed(err, failures); err != nil {
 				return err
 			}
-			pause(ctx, min(firstRetry<<min(failures-1, 10), lastRetry))
+			_ = wait.Sleep(ctx, backoff.Next())
 		}
 	}
 	return nil
@@ -107,19 +111,9 @@ func (w *Watch) await(ctx context.Context, index uint64) error {
 		if err != nil || at != index {
 			return err
 		}
-		pause(ctx, idlePause)
+		_ = wait.Sleep(ctx, idlePause) // the loop checks ctx
 	}
 	return nil
-}
-
-// pause waits for a time or the end of ctx.
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }
 
 // Once reads the plan's resource once. It returns the data as a handler would get it, and its index.

@@ -186,7 +186,7 @@ func changedRows(v *streamView, snap *state.Snapshot, entries []*state.Change, s
 	return e, nil
 }
 
-// isEmpty reports whether the client may see nothing of a change.
+// isEmpty reports whether a change contains nothing that the client may see.
 func isEmpty(e *api.CatalogChange) bool {
 	return len(e.Nodes)+len(e.Services)+len(e.Checks)+len(e.Gone) == 0
 }
