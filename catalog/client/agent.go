@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/api"
 )
 
@@ -131,4 +133,44 @@ func (c *Client) Monitor(ctx context.Context, level string, asJSON bool) (io.Rea
 		return nil, err
 	}
 	return resp.Body, nil
+}
+
+// Service is the definition of a service to register.
+type Service = catalog.ServiceDefinition
+
+// RegisterService registers a service with the agent, or replaces the one with its ID. As with Consul's clients,
+// existing checks that def lacks remain.
+func (c *Client) RegisterService(ctx context.Context, def Service) error {
+	// The struct can be sent as it is: the API ignores case and underscores in keys, gives zero values the same
+	// meaning, and accepts durations in nanoseconds.
+	body, err := json.Marshal(def)
+	if err != nil {
+		return fmt.Errorf("encode service %q: %w", def.Name, err)
+	}
+	_, err = c.put(ctx, "/v1/agent/service/register", "", nil, body)
+	return err
+}
+
+// Event is an event to fire. Node, Service and Tag are regular expressions that select the receivers; an empty one
+// matches all.
+type Event struct {
+	Name       string
+	Payload    []byte // at most 4 KiB
+	Node       string // matches node names
+	Service    string // matches the services on a node
+	Tag        string // matches those services' tags; requires Service
+	Datacenter string // empty: the agent's own
+}
+
+// FireEvent fires an event and returns it with its ID.
+func (c *Client) FireEvent(ctx context.Context, e Event) (*api.Event, error) {
+	query := url.Values{}
+	for param, value := range map[string]string{"node": e.Node, "service": e.Service, "tag": e.Tag, "dc": e.Datacenter} {
+		if value != "" {
+			query.Set(param, value)
+		}
+	}
+	out := &api.Event{}
+	err := c.decode(ctx, apiCall{method: http.MethodPut, path: "/v1/event/fire/", name: e.Name, query: query, body: e.Payload}, out)
+	return out, err
 }

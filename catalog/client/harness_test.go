@@ -9,12 +9,16 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/httpapi"
 	"muster/catalog/state"
 	"muster/metrics"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patience is how long tests wait for something that must happen. Only failures take that long.
 const patience = 20 * time.Second

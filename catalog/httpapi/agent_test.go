@@ -1,10 +1,15 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/api"
@@ -266,5 +271,233 @@ func TestMonitorEndsWithTheServer(t *testing.T) {
 	}
 	if n, err := res.Body.Read(make([]byte, 1)); n != 0 || err == nil {
 		t.Errorf("read %d, %v after the end", n, err)
+	}
+}
+
+func TestMetricsStreamEndsWithTheServer(t *testing.T) {
+	f, _ := newAgentFixture(t)
+	req, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+f.Addrs()[0].String()+"/v1/agent/metrics/stream", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	res, err := f.client.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := res.Body.Read(make([]byte, 1)); n != 0 || err == nil {
+		t.Errorf("read %d, %v", n, err)
+	}
+	if r := f.metrics; r == nil || res.StatusCode != 200 || res.Header.Get("Content-Type") != "application/json" {
+		t.Errorf("status %d, type %q", res.StatusCode, res.Header.Get("Content-Type"))
+	}
+}
+
+func TestAgentStandings(t *testing.T) {
+	f, a := newAgentFixture(t)
+	now := time.Now()
+	next := now.Add(30 * time.Second)
+	a.set(nil, []*catalog.Check{
+		{ID: "gone", Status: catalog.Passing}, // deregistered while the list is made
+		{ID: "plain", Name: "disk", Type: "script", Interval: "1m0s", Status: catalog.Passing},
+		{ID: "web", Name: "web's", Type: "http", Interval: "10s", ServiceID: "web1", ServiceName: "web", Status: catalog.Passing, Notes: "n"},
+	})
+	a.standings = map[string]catalog.CheckState{
+		"plain": {Status: catalog.Passing, Since: now.Add(-2 * time.Hour), OrBefore: true},
+		"web": {Status: catalog.Critical, Output: "refused", Since: now.Add(-90 * time.Second), Transitions: []catalog.Transition{
+			{At: now.Add(-61 * time.Minute), From: catalog.Critical, To: catalog.Passing, Reason: "200 OK"},
+			{At: now.Add(-59 * time.Minute), From: catalog.Passing, To: catalog.Warning},
+			{At: now.Add(-90 * time.Second), From: catalog.Warning, To: catalog.Critical, Reason: "refused"},
+		}},
+	}
+	a.next = map[string]time.Time{"web": next}
+	var got []api.CheckStanding
+	if err := json.Unmarshal([]byte(f.get("/v1/agent/checks/standing")), &got); err != nil {
+		t.Fatal(err)
+	}
+	if len(got) != 2 || got[0].CheckID != "plain" || got[1].CheckID != "web" {
+		t.Fatalf("listed %+v", got)
+	}
+	p, w := got[0], got[1]
+	if p.Status != "passing" || !strings.HasPrefix(p.Age, "2h0m") || !p.OrBefore || p.Next != nil || p.NextIn != "" || p.LastHour != 0 {
+		t.Errorf("plain stands at %+v", p)
+	}
+	if w.Status != "critical" || !strings.HasPrefix(w.Age, "1m3") || w.Output != "refused" || w.Type != "http" || w.Interval != "10s" ||
+		w.ServiceID != "web1" || w.ServiceName != "web" || w.Name != "web's" || w.Notes != "n" || w.Next == nil || !w.Next.Equal(next) || w.LastHour != 2 {
+		t.Errorf("web stands at %+v", w)
+	}
+	if in, err := time.ParseDuration(w.NextIn); err != nil || in <= 0 || in > 30*time.Second {
+		t.Errorf("next in %q", w.NextIn)
+	}
+	for filter, want := range map[string]string{
+		`Status=="critical"`: `"CheckID":"web"`,
+		`ServiceName==web`:   `"CheckID":"web"`,
+		`Status=="warning"`:  `[]`,
+	} {
+		if body := f.get("/v1/agent/checks/standing?filter=" + url.QueryEscape(filter)); !strings.Contains(body, want) || strings.Contains(body, "plain") {
+			t.Errorf("%s: %s", filter, body)
+		}
+	}
+
+	var history []api.CheckTransition
+	if err := json.Unmarshal([]byte(f.get("/v1/agent/check/web/history")), &history); err != nil {
+		t.Fatal(err)
+	}
+	last := api.CheckTransition{At: history[len(history)-1].At, From: "warning", To: "critical", Reason: "refused"}
+	if len(history) != 3 || history[2] != last || !last.At.Equal(now.Add(-90*time.Second)) {
+		t.Errorf("history %+v", history)
+	}
+	a.standings["ext/web"] = catalog.CheckState{Status: catalog.Passing, Transitions: []catalog.Transition{{From: catalog.Critical, To: catalog.Passing, Reason: "observed"}}}
+	for path, want := range map[string]string{
+		"/v1/agent/check/web/history?node=ext":   `"Reason":"observed"`,
+		"/v1/agent/check/web/history?node=N1":    `"Reason":"200 OK"`, // this agent's own
+		"/v1/agent/check/other/history?node=ext": `does not observe a check with id "other" on node "ext"`,
+	} {
+		if r := f.do("GET", path, ""); !strings.Contains(r.body, want) {
+			t.Errorf("%s: %d %s", path, r.status, r.body)
+		}
+	}
+	if body := f.get("/v1/agent/check/plain/history"); body != "[]" {
+		t.Errorf("no history is %q", body)
+	}
+	if r := f.do("GET", "/v1/agent/check/none/history", ""); r.status != 404 || !strings.Contains(r.body, `no check with id "none"`) {
+		t.Errorf("an unknown check: %d %s", r.status, r.body)
+	}
+	if r := f.do("PUT", "/v1/agent/check/web/history", ""); r.status != 405 {
+		t.Errorf("written: %d", r.status)
+	}
+}
+
+// TestHashBlocking: reads of the agent's own registrations wait for what they show, and for that alone.
+func TestHashBlocking(t *testing.T) {
+	for _, c := range []struct {
+		path, want string // want is part of the answer after the change
+		woken      bool   // by the change of web-1's port; otherwise by that of check c1's output
+	}{
+		{"/v1/agent/services", `"Port":8080`, true},
+		{"/v1/agent/services?filter=ID==%22web-1%22", `"Port":8080`, true},
+		{"/v1/agent/service/web-1", `"Port":8080`, true},
+		{"/v1/agent/checks", `"Output":"slow"`, false},
+		{"/v1/agent/checks?filter=CheckID==c1", `"Output":"slow"`, false},
+	} {
+		t.Run(c.path, func(t *testing.T) {
+			f, a := newAgentFixture(t)
+			instances, checks := twoInstances()
+			a.set(instances, checks)
+			join := "?"
+			if strings.Contains(c.path, "?") {
+				join = "&"
+			}
+			hash := func(r response) string { return r.header.Get("X-Consul-Contenthash") }
+			first := f.do("GET", c.path, "")
+			if same := f.do("GET", c.path+join+"wait=5ms&hash="+hash(first), ""); hash(first) == "" || hash(same) != hash(first) || same.body != first.body {
+				t.Fatalf("the wait passed: %s and %s", first.body, same.body)
+			}
+			if other := f.do("GET", c.path+join+"wait=5m&hash=other", ""); hash(other) != hash(first) {
+				t.Errorf("with another hash: %v", other)
+			}
+			out := f.begin(t.Context(), c.path+join+"wait=5m&hash="+hash(first))
+			web, check := *instances[0], *checks[0]
+			web.Port, check.Output = 8080, "slow"
+			changed := []*catalog.Instance{&web, instances[1]}
+			if c.woken {
+				a.set(instances, []*catalog.Check{&check, checks[1], checks[2]})
+			} else {
+				a.set(changed, checks)
+			}
+			select {
+			case r := <-out:
+				t.Fatalf("woken by something else: %+v", r)
+			default:
+			}
+			a.set(changed, []*catalog.Check{&check, checks[1], checks[2]})
+			if r := await(t, c.path, out); r.status != 200 || hash(r) == hash(first) || !strings.Contains(r.body, c.want) {
+				t.Errorf("woken with %d %s", r.status, r.body)
+			}
+		})
+	}
+}
+
+// TestHashBlockingEnds with its client, its server and its instance.
+func TestHashBlockingEnds(t *testing.T) {
+	f, a := newAgentFixture(t)
+	a.set(twoInstances())
+	f.client.CloseIdleConnections()
+	goroutines := runtime.NumGoroutine()
+	wait := func(ctx context.Context, path string) <-chan response {
+		hash := f.do("GET", path, "").header.Get("X-Consul-Contenthash")
+		return f.begin(ctx, path+"?wait=10m&hash="+hash)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	gone := wait(ctx, "/v1/agent/services")
+	cancel()
+	await(t, "cancelled", gone)
+	f.client.CloseIdleConnections()
+	eventually(t, "end of the handler", func() bool { return runtime.NumGoroutine() <= goroutines })
+
+	removed := wait(t.Context(), "/v1/agent/service/web-2")
+	instances, checks := twoInstances()
+	a.set(instances[:1], checks)
+	if r := await(t, "removed", removed); r.status != 404 {
+		t.Errorf("removed: %d %s", r.status, r.body)
+	}
+	closed := f.begin(t.Context(), "/v1/agent/checks?wait=10m&hash="+f.do("GET", "/v1/agent/checks", "").header.Get("X-Consul-Contenthash"))
+	eventually(t, "both are served", func() bool { return strings.Contains(f.metricsText(), "muster_http_requests_in_flight 2") })
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if r := await(t, "closing", closed); r.status != 200 {
+		t.Errorf("closing: %+v", r)
+	}
+}
+
+// metricsText is what /metrics says.
+func (f *fixture) metricsText() string { return f.get("/metrics") }
+
+func TestProfiles(t *testing.T) {
+	f := newFixture(t, func(c *Config, _ *Deps) { c.EnableDebug = true })
+	for _, c := range []struct {
+		path   string
+		status int
+		part   string
+	}{
+		{"/debug/pprof/", 200, "goroutine"},
+		{"/debug/pprof/heap", 200, "\x1f\x8b"},
+		{"/debug/pprof/goroutine?debug=1", 200, "goroutine profile: total"},
+		{"/debug/pprof/profile?seconds=1", 200, "\x1f\x8b"},
+		{"/debug/pprof/trace?seconds=0", 200, "go 1."},
+		{"/debug/pprof/none", 404, `no profile "none"`},
+		{"/debug/pprof/heap%2fx", 404, `no profile "heap/x"`},
+		{"/debug/pprof/profile?seconds=601", 400, "seconds: 601 is more than 600"},
+		{"/debug/pprof/profile?seconds=-1", 400, "seconds: "},
+		{"/debug/vars", 404, "no such endpoint"},
+	} {
+		if r := f.do("GET", c.path, ""); r.status != c.status || !strings.Contains(r.body, c.part) {
+			t.Errorf("%s: %d %.100q", c.path, r.status, r.body)
+		}
+	}
+	if r := f.do("PUT", "/debug/pprof/heap", ""); r.status != 405 {
+		t.Errorf("put: %d", r.status)
+	}
+	for from, status := range map[string]int{"192.0.2.1:1000": 403, "[2001:db8::1]:1": 403, "[::1]:1": 200, "[::ffff:127.0.0.1]:1": 200, "": 403} {
+		r := httptest.NewRequest("GET", "http://localhost/debug/pprof/heap", nil)
+		r.RemoteAddr = from
+		out := httptest.NewRecorder()
+		if f.ServeHTTP(out, r); out.Code != status {
+			t.Errorf("from %q: %d, want %d", from, out.Code, status)
+		}
+	}
+}
+
+// TestProfilesAreOff: without enable_debug there is no such path.
+func TestProfilesAreOff(t *testing.T) {
+	f := newFixture(t, nil)
+	for _, path := range []string{"/debug/pprof/", "/debug/pprof/heap", "/debug/pprof"} {
+		if r := f.do("GET", path, ""); r.status != 404 || !strings.HasPrefix(r.body, "no such endpoint") {
+			t.Errorf("%s: %d %s", path, r.status, r.body)
+		}
 	}
 }

@@ -1,8 +1,17 @@
 package httpapi
 
 import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/httpapi/internal/endpoint"
 )
 
 // twoWebs registers, at indexes 1 to 3, two instances of web on two nodes, one of them critical.
@@ -171,5 +180,286 @@ func TestRegisterFillsIn(t *testing.T) {
 	}
 	if c := snap.Check("n", "c"); c == nil || c.Status != "critical" || c.Output != long[:4095] {
 		t.Errorf("check is %+v", c)
+	}
+}
+
+// dump reads all nodes and writes them down in short.
+func (f *fixture) dump(query string) string {
+	f.t.Helper()
+	var nodes []api.NodeInfo
+	text := f.get("/v1/internal/ui/nodes" + query)
+	if err := json.Unmarshal([]byte(text), &nodes); err != nil {
+		f.t.Fatalf("%s: %v", text, err)
+	}
+	var out []string
+	for _, n := range nodes {
+		words := []string{n.Node, n.Address}
+		for _, s := range n.Services {
+			words = append(words, s.ID)
+		}
+		for _, c := range n.Checks {
+			words = append(words, c.ServiceID+":"+c.CheckID)
+		}
+		out = append(out, strings.Join(words, " "))
+	}
+	return strings.Join(out, "; ")
+}
+
+func TestInternalUINodes(t *testing.T) {
+	f := newFixture(t, nil)
+	if got := strings.TrimSpace(f.get("/v1/internal/ui/nodes")); got != "[]" {
+		t.Errorf("of an empty catalog: %s", got)
+	}
+	twoWebs(f)
+	f.put("/v1/catalog/register", `{"Node": "n9", "Address": "10.0.0.9", "NodeMeta": {"rack": "r9"}, "Check": {"CheckID": "alive", "Status": "passing"}}`)
+	all := f.dump("")
+	for _, want := range []string{"n1 10.0.0.1 web web:ping", "n2 10.0.0.2 db web-2", "n9 10.0.0.9 :alive"} {
+		if !strings.Contains(all, want) {
+			t.Errorf("%q has no %q", all, want)
+		}
+	}
+	for query, want := range map[string]string{
+		"?node-meta=rack:r9": "n9 10.0.0.9 :alive",
+		"?stale&filter=" + url.QueryEscape(`any Services as s { s.ID == "web" }`): "n1",
+		"?filter=" + url.QueryEscape(`Node == "n9"`):                              "n9 10.0.0.9 :alive",
+	} {
+		if got := f.dump(query); !strings.HasPrefix(got, want) || strings.Contains(got, ";") {
+			t.Errorf("%s: %q, want %q", query, got, want)
+		}
+	}
+	bare := f.get("/v1/internal/ui/nodes?node-meta=rack:r9")
+	for _, want := range []string{`"Services":[]`, `"TaggedAddresses":{}`, `"Datacenter":"dc1"`} {
+		if !strings.Contains(bare, want) {
+			t.Errorf("no %s in %s", want, bare)
+		}
+	}
+}
+
+// TestInternalUINodesBlocks: whoever waits is woken by a change of any row, and by nothing else.
+func TestInternalUINodesBlocks(t *testing.T) {
+	f := newFixture(t, nil)
+	twoWebs(f)
+	const register, deregister = "/v1/catalog/register", "/v1/catalog/deregister"
+	for _, step := range []struct{ path, body string }{
+		{register, `{"Node": "n1", "Address": "10.0.0.7"}`},
+		{register, `{"Node": "n1", "SkipNodeUpdate": true, "Service": {"ID": "web-1", "Service": "web", "Port": 81}}`},
+		{register, `{"Node": "n1", "SkipNodeUpdate": true, "Check": {"CheckID": "c", "Status": "passing", "Output": "a"}}`},
+		{register, `{"Node": "n1", "SkipNodeUpdate": true, "Check": {"CheckID": "c", "Status": "passing", "Output": "b"}}`},
+		{deregister, `{"Node": "n1", "CheckID": "c"}`},
+		{deregister, `{"Node": "n2", "ServiceID": "web-2"}`},
+		{deregister, `{"Node": "n2"}`},
+	} {
+		index := f.do("GET", "/v1/internal/ui/nodes", "").header.Get("X-Consul-Index")
+		f.put("/v1/kv/a", step.body)
+		if got := f.do("GET", "/v1/internal/ui/nodes", "").header.Get("X-Consul-Index"); got != index {
+			t.Errorf("a key moves the index from %s to %s", index, got)
+		}
+		woken := make(chan string, 1)
+		go func() {
+			r := f.do("GET", fmt.Sprintf("/v1/internal/ui/nodes?index=%s&wait=1m", index), "")
+			woken <- r.header.Get("X-Consul-Index")
+		}()
+		f.put(step.path, step.body)
+		if got := <-woken; got == index || got == "" {
+			t.Errorf("%s: woken at %s", step.body, got)
+		}
+	}
+}
+
+// Definitions come as consul-esm's users write them and Consul's clients send them, and are shown as those read them.
+func TestCheckDefinition(t *testing.T) {
+	for sent, shown := range map[string]string{
+		`{"HTTP": "https://db.example:9/up", "Interval": "5s", "Timeout": "2s", "TLSSkipVerify": true, "Header": {"A": ["b"]}}`: `{"HTTP":"https://db.example:9/up","Header":{"A":["b"]},"TLSSkipVerify":true,"Interval":"5s","Timeout":"2s"}`,
+		`{"tcp": "db.example:5432"}`: `{"TCP":"db.example:5432","Interval":"30s"}`,
+		`{"TCP": "db.example:1", "Interval": 1000000000, "Observers": 3, "DeregisterCriticalServiceAfter": "30m"}`: `{"TCP":"db.example:1","Interval":"1s","DeregisterCriticalServiceAfter":"30m0s","Observers":3}`,
+		`{}`:   `{}`,
+		`null`: `{}`,
+		`{"Interval": "10s", "HTTP": "", "TCP": ""}`: `{}`,
+	} {
+		f := newFixture(t, nil)
+		f.put("/v1/catalog/register", `{"Node": "n1", "Address": "192.0.2.1", "Check": {"Name": "up", "Status": "passing", "Definition": `+sent+`}}`)
+		if got := f.get("/v1/health/node/n1"); !strings.Contains(got, `"Definition":`+shown+`,`) || !strings.Contains(got, `"Status":"passing"`) {
+			t.Errorf("%s is shown as %s", sent, got)
+		}
+	}
+}
+
+// TestBadCheckDefinition: a check that no agent can probe keeps the status it comes with, and says why nobody probes it.
+func TestBadCheckDefinition(t *testing.T) {
+	f := newFixture(t, nil)
+	for sent, want := range map[string]string{
+		`{"Args": ["/bin/true"], "Interval": "1s"}`:             "args: other agents cannot probe a script check",
+		`{"File": "/etc/passwd", "Interval": "1s"}`:             "file: other agents",
+		`{"HTTP": "file:///etc/passwd"}`:                        "http: ",
+		`{"TCP": "x:1", "Interval": "1ms"}`:                     "interval: ",
+		`{"TCP": "x:1", "HTTP": "http://x/"}`:                   "tcp: a check can have only one kind",
+		`{"TCP": "x:1", "Observers": 99}`:                       "observers: 99 is more than the maximum",
+		`{"TCP": "x:1", "TLSCertFile": "c", "TLSKeyFile": "k"}`: "tls_cert_file: ",
+	} {
+		f.put("/v1/catalog/register", `{"Node": "n1", "Address": "192.0.2.1", "Check": {"Name": "up", "Status": "passing", "Definition": `+sent+`}}`)
+		if got := f.get("/v1/health/node/n1"); !strings.Contains(got, `"NotProbed":"`+want) || !strings.Contains(got, `"Status":"passing"`) {
+			t.Errorf("%s is shown as %s", sent, got)
+		}
+	}
+}
+
+// TestShapeOfDNS registers what an owner asks of DNS and reads it wherever instances are shown;
+// TestReads holds that nothing is shown where nothing was asked.
+func TestShapeOfDNS(t *testing.T) {
+	f, a := newAgentFixture(t)
+	for sent, want := range map[string]string{
+		`{"Priority": 10, "TTL": "90s", "ALPN": ["h2", "h3"]}`: `{"Priority":10,"TTL":"1m30s","ALPN":["h2","h3"]}`,
+		`{"ttl": 0}`:          `{"Priority":1,"TTL":"0s"}`,
+		`{"priority": 0}`:     `{"Priority":0}`,
+		`{"TTL": 5000000000}`: `{"Priority":1,"TTL":"5s"}`,
+		`{}`:                  `{"Priority":1}`,
+	} {
+		f.put("/v1/catalog/register", `{"Node": "n1", "Address": "10.0.0.1", "Service": {"Service": "web", "DNS": `+sent+`}}`)
+		a.set([]*catalog.Instance{f.state.Snapshot().Instance("n1", "web")}, nil)
+		for path, key := range map[string]string{
+			"catalog/service/web": "ServiceDNS", "health/service/web": "DNS", "catalog/node/n1": "DNS", "catalog/node-services/n1": "DNS",
+			"agent/service/web": "DNS", "agent/services": "DNS",
+		} {
+			if got := f.get("/v1/" + path); !strings.Contains(got, `"`+key+`":`+want) {
+				t.Errorf("%s after %s: no %s in %s", path, sent, want, got)
+			}
+		}
+		// What the agent shows may be sent to it again.
+		var def catalog.ServiceDefinition
+		if err := f.decodeText(`{"name": "web", "dns": `+want+`}`, &def); err != nil || !def.DNS.Equal(f.state.Snapshot().Instance("n1", "web").DNS) {
+			t.Errorf("%s sent again is %+v (%v)", want, def.DNS, err)
+		}
+	}
+}
+
+// decodeText decodes JSON as the body of a request.
+func (f *fixture) decodeText(text string, into any) (err error) {
+	rt := endpoint.NewRoute("/", endpoint.Local, endpoint.Put(endpoint.Public, func(r *endpoint.Request) (endpoint.Response, error) {
+		err = r.Decode(into)
+		return endpoint.Response{}, nil
+	}))
+	f.dispatcher.Serve(httptest.NewRecorder(), httptest.NewRequest("PUT", "/", strings.NewReader(text)), &rt, nil)
+	return err
+}
+
+func TestClientSendsDNS(t *testing.T) {
+	text, err := json.Marshal(catalog.ServiceDefinition{Name: "web", DNS: &catalog.InstanceDNS{Priority: 0, ALPN: []string{"h2"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got catalog.ServiceDefinition
+	if err := newFixture(t, nil).decodeText(string(text), &got); err != nil || got.DNS == nil || got.DNS.Priority != 0 || got.DNS.TTL != nil || len(got.DNS.ALPN) != 1 {
+		t.Errorf("%s decodes as %+v (%v)", text, got.DNS, err)
+	}
+}
+
+func TestShapeOfGuard(t *testing.T) {
+	f, a := newAgentFixture(t)
+	const sent, want = `{"WhenAllCritical": "all", "brake_percent": 50, "BrakeWindow": "20s", "SlowStart": 30000000000}`,
+		`{"WhenAllCritical":"all","BrakePercent":50,"BrakeWindow":"20s","SlowStart":"30s"}`
+	f.put("/v1/catalog/register", `{"Node": "n1", "Address": "10.0.0.1", "Service": {"Service": "web", "Guard": `+sent+`}}`)
+	row := f.state.Snapshot().Instance("n1", "web")
+	a.set([]*catalog.Instance{row}, nil)
+	for path, key := range map[string]string{
+		"catalog/service/web": "ServiceGuard", "health/service/web": "Guard", "catalog/node/n1": "Guard", "agent/service/web": "Guard",
+	} {
+		if got := f.get("/v1/" + path); !strings.Contains(got, `"`+key+`":`+want) {
+			t.Errorf("%s: no %s in %s", path, want, got)
+		}
+	}
+	var def catalog.ServiceDefinition
+	if err := f.decodeText(`{"name": "web", "guard": `+want+`}`, &def); err != nil || !def.Guard.Equal(row.Guard) {
+		t.Errorf("%s sent again is %+v (%v)", want, def.Guard, err)
+	}
+}
+
+// Locality is taken with a node and an instance, and shown wherever they are.
+func TestShapeOfLocality(t *testing.T) {
+	f, a := newAgentFixture(t)
+	f.put("/v1/catalog/register", `{"Node": "n1", "Address": "10.0.0.1", "Locality": {"Region": "eu", "Zone": "a"},
+		"Service": {"Service": "web", "Locality": {"Region": "eu", "Zone": "b"}}}`)
+	a.set([]*catalog.Instance{f.state.Snapshot().Instance("n1", "web")}, nil)
+	const node, instance = `"Locality":{"Region":"eu","Zone":"a"}`, `"Locality":{"Region":"eu","Zone":"b"}`
+	for path, want := range map[string][]string{
+		"catalog/nodes": {node}, "catalog/node/n1": {node, instance}, "catalog/node-services/n1": {node, instance},
+		"health/service/web": {node, instance}, "catalog/service/web": {`"Service` + instance[1:]},
+		"agent/service/web": {instance}, "agent/services": {instance},
+	} {
+		for _, w := range want {
+			if got := f.get("/v1/" + path); !strings.Contains(got, w) {
+				t.Errorf("%s: no %s in %s", path, w, got)
+			}
+		}
+	}
+	for body, want := range map[string]string{
+		`{"Node": "n1", "Address": "10.0.0.1", "Locality": {"Zone": "a"}}`:                                       "Locality.zone: is set without a region",
+		`{"Node": "n1", "Address": "10.0.0.1", "Service": {"Service": "web", "Locality": {"Region": "\u0001"}}}`: "Service.locality.region: ",
+	} {
+		if r := f.do("PUT", "/v1/catalog/register", body); r.status != 400 || !strings.Contains(r.body, want) {
+			t.Errorf("%s: %d %s", body, r.status, r.body)
+		}
+	}
+	if r := f.do("PUT", "/v1/agent/service/register", `{"Name": "web", "Locality": {"Region": "eu"}}`); r.status != 200 {
+		t.Errorf("at the agent: %d %s", r.status, r.body)
+	}
+}
+
+// TestNoMesh: the lists of who takes part in a mesh are empty, even of a service that is there, and nothing wakes who waits for them.
+func TestNoMesh(t *testing.T) {
+	f := newFixture(t, nil)
+	if r := f.do("PUT", "/v1/catalog/register", `{"Node": "n1", "Address": "10.0.0.1", "Service": {"Service": "web"}}`); r.status != http.StatusOK {
+		t.Fatal(r.body)
+	}
+	for _, path := range []string{
+		"/v1/health/connect/web?passing", "/v1/health/ingress/web", "/v1/catalog/connect/web?tag=a", "/v1/catalog/gateway-services/web",
+		"/v1/health/connect/web?filter=Service.Port==80", "/v1/catalog/gateway-services/web?filter=Protocol==http", "/v1/health/connect/web?index=1&wait=1ms",
+	} {
+		r := f.do("GET", path, "")
+		if r.status != http.StatusOK || r.body != "[]" || r.index() != "1" || r.header.Get("X-Consul-KnownLeader") != "true" {
+			t.Errorf("%s: %d %s %v", path, r.status, r.body, r.header)
+		}
+	}
+	for _, path := range []string{"/v1/connect/ca/roots", "/v1/connect/intentions", "/v1/config/service-defaults", "/v1/discovery-chain/web", "/v1/peerings"} {
+		if r := f.do("GET", path, ""); r.status != http.StatusNotFound {
+			t.Errorf("%s: %d %s", path, r.status, r.body)
+		}
+	}
+}
+
+func TestPrometheusSD(t *testing.T) {
+	f := newFixture(t, nil)
+	if got := f.get("/v1/prometheus/sd"); strings.TrimSpace(got) != "[]" {
+		t.Errorf("of nothing: %s", got)
+	}
+	twoWebs(f)
+	const web1 = `{"targets":["10.0.0.1:80"],"labels":{"__meta_consul_address":"10.0.0.1","__meta_consul_dc":"dc1",
+		"__meta_consul_health":"passing","__meta_consul_metadata_rack":"a","__meta_consul_node":"n1","__meta_consul_service":"web",
+		"__meta_consul_service_address":"","__meta_consul_service_id":"web","__meta_consul_service_metadata_version":"2",
+		"__meta_consul_service_port":"80","__meta_consul_tagged_address_lan":"10.0.0.1","__meta_consul_tags":",v1,Blue,"}}`
+	const web2 = `{"targets":["10.0.1.2:0"],"labels":{"__meta_consul_address":"10.0.0.2","__meta_consul_dc":"dc1",
+		"__meta_consul_health":"critical","__meta_consul_node":"n2","__meta_consul_service":"web","__meta_consul_service_address":"10.0.1.2",
+		"__meta_consul_service_id":"web-2","__meta_consul_service_port":"0","__meta_consul_tags":",v1,"}}`
+	const db = `{"targets":["10.0.0.2:0"],"labels":{"__meta_consul_address":"10.0.0.2","__meta_consul_dc":"dc1",
+		"__meta_consul_health":"passing","__meta_consul_node":"n2","__meta_consul_service":"db","__meta_consul_service_address":"",
+		"__meta_consul_service_id":"db","__meta_consul_service_port":"0","__meta_consul_tags":",,"}}`
+	for _, tt := range []struct{ query, want string }{
+		{"", "[" + web1 + "," + db + "," + web2 + "]"},
+		{"?service=WEB", "[" + web1 + "," + web2 + "]"},
+		{"?service=db&service=web&tag=blue", "[" + web1 + "]"},
+		{"?passing", "[" + web1 + "," + db + "]"},
+		{"?node-meta=rack:a", "[" + web1 + "]"},
+		{"?filter=Service.Port==80", "[" + web1 + "]"},
+		{"?service=none", "[]"},
+	} {
+		r := f.do("GET", "/v1/prometheus/sd"+tt.query, "")
+		if r.status != 200 || r.header.Get("Content-Type") != "application/json" || r.index() != "3" {
+			t.Errorf("%s: %d %v", tt.query, r.status, r.header)
+		}
+		expectJSON(t, tt.query, r.body, tt.want)
+	}
+	for _, bad := range []string{"?filter=Nothing==1", "?passing=maybe", "?index=x"} {
+		if r := f.do("GET", "/v1/prometheus/sd"+bad, ""); r.status != 400 {
+			t.Errorf("%s: %d %s", bad, r.status, r.body)
+		}
 	}
 }

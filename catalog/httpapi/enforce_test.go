@@ -4,16 +4,22 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"muster/catalog/httpapi/internal/endpoint"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"time"
+
+	"github.com/google/uuid"
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -259,5 +265,235 @@ func TestAllowedByDefault(t *testing.T) {
 		if r := f.do(method, path, body); r.status == 401 || r.status == 403 {
 			t.Errorf("%s: %d %s", request, r.status, r.body)
 		}
+	}
+}
+
+// watchedState tells how far a read has got that is the only one.
+type watchedState struct {
+	*state.State
+	reads func() int // of the consensus
+
+	mu    sync.Mutex
+	after int // this many reads
+	looks int // there were
+}
+
+func watched(_ *Config, d *Deps) {
+	d.State = &watchedState{State: d.State.(*state.State), reads: d.Consensus.(*fakeConsensus).readCount}
+}
+
+func (w *watchedState) Snapshot() *state.Snapshot {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if reads := w.reads(); reads != w.after {
+		w.after, w.looks = reads, 0
+	}
+	w.looks++
+	return w.State.Snapshot()
+}
+
+// waitsAfter reports whether a read has come after some others, has looked for its answer, and then for what may end its wait.
+func (w *watchedState) waitsAfter(reads int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.after > reads && w.looks > 1
+}
+
+// waiting sends a blocking read that nothing but its token can end, and returns when it waits.
+func (g *guarded) waiting(who, path string) <-chan response {
+	g.t.Helper()
+	done, index := make(chan response, 1), g.by("manager", "GET", path, "").index()
+	seen, reads := g.deps.State.(*watchedState), g.consensus.readCount()
+	go func() {
+		r, err := g.try(g.t.Context(), "GET", path+"?wait=5m&index="+index, "", "X-Consul-Token: "+g.tokens[who].SecretID)
+		if err != nil {
+			r.body = err.Error()
+		}
+		done <- r
+	}()
+	eventually(g.t, "the read waits", func() bool { return seen.waitsAfter(reads) })
+	return done
+}
+
+// TestWaitEndsWithPermission: a blocking read ends when its token is gone, has expired, or has lost the permission.
+func TestWaitEndsWithPermission(t *testing.T) {
+	g := newGuarded(t, watched)
+	revoke := func() { g.make("DELETE", "/v1/acl/token/"+g.tokens["victim"].AccessorID, "", new(bool)) }
+	strip := func() {
+		g.make("PUT", "/v1/acl/token/"+g.tokens["victim"].AccessorID, `{"Description": "nothing is left"}`, &acl.Token{})
+	}
+	for _, tt := range []struct {
+		path   string
+		change func() // nil: the token expires
+		status int
+		want   string
+	}{
+		{"/v1/kv/app/a", revoke, 403, "ACL not found"},
+		{"/v1/health/service/web", revoke, 403, "ACL not found"},
+		{"/v1/operator/autopilot/configuration", strip, 403, "Permission denied: "},
+		{"/v1/kv/app/a", strip, 403, "Permission denied: "},
+		{"/v1/health/service/web", strip, 200, "[]"},
+		{"/v1/kv/app/a", nil, 403, "ACL not found"},
+	} {
+		victim := acl.Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString()}
+		if tt.change == nil {
+			soon := time.Now().Add(300 * time.Millisecond)
+			victim.ExpirationTime = &soon
+		}
+		policy, _ := g.state.Snapshot().ACL().PolicyNamed("reads")
+		victim.Policies = []acl.Link{{ID: policy.ID}}
+		g.commit(&command.ChangeACL{Change: acl.Change{SetToken: &victim}})
+		g.tokens["victim"] = victim
+		done := g.waiting("victim", tt.path)
+		if tt.change != nil {
+			tt.change()
+		}
+		if r := <-done; r.status != tt.status || !strings.HasPrefix(r.body, tt.want) {
+			t.Errorf("%s: %d %s, want %d %s", tt.path, r.status, r.body, tt.status, tt.want)
+		}
+	}
+}
+
+// TestWaitGoesOn: other tokens and policies do not concern a read that waits.
+func TestWaitGoesOn(t *testing.T) {
+	g := newGuarded(t, watched)
+	done := g.waiting("reads", "/v1/kv/app/a")
+	g.grant("other", `key "x" { policy = "read" }`)
+	g.commit(&command.SetKey{Key: []byte("app/a"), Value: []byte("news")})
+	if r := <-done; r.status != 200 || !strings.Contains(r.body, "bmV3cw") {
+		t.Errorf("%d %s", r.status, r.body)
+	}
+}
+
+// TestStreamsEndWithPermission: so do streams, at once.
+func TestStreamsEndWithPermission(t *testing.T) {
+	for _, path := range []string{"/v1/agent/monitor", "/v1/agent/metrics/stream", "/v1/events/stream"} {
+		g := newGuarded(t, nil)
+		req, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+g.Addrs()[0].String()+path, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Header.Set("X-Consul-Token", g.tokens["reads"].SecretID)
+		res, err := g.fixture.client.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		g.make("DELETE", "/v1/acl/token/"+g.tokens["reads"].AccessorID, "", new(bool))
+		if _, err := io.Copy(io.Discard, res.Body); err != nil {
+			t.Errorf("%s: %v", path, err)
+		}
+		t.Logf("%s ended %v after the token", path, time.Since(began))
+		_ = res.Body.Close()
+	}
+}
+
+// TestStreamTellsItsPart: a stream has the changes that its client may see, also of rows that are gone.
+func TestStreamTellsItsPart(t *testing.T) {
+	g := newGuarded(t, nil)
+	web := follow(t, g.fixture, "", g.tokens["service"].SecretID)
+	if event, _ := web.next(); event != "begin" {
+		t.Fatal(event)
+	}
+	register := func(id, service string) {
+		g.commit(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: id, Name: service, Weights: catalog.DefaultWeights}})
+	}
+	register("hidden", "db")
+	register("a", "web")
+	if got := web.change(); got != "service n1/a" {
+		t.Error(got)
+	}
+	g.commit(&command.Deregister{Node: "n1", ServiceID: "hidden"})
+	g.commit(&command.Deregister{Node: "n1", ServiceID: "a"})
+	if got := web.change(); got != "gone n1/a" {
+		t.Error(got)
+	}
+	register("b", "web")
+	_ = web.change()
+	register("b", "db") // out of sight
+	if got := web.change(); got != "gone n1/b" {
+		t.Error(got)
+	}
+	// Who was cut off, or has got other permissions, begins anew.
+	if event, _ := follow(t, g.fixture, web.id, g.tokens["service"].SecretID).next(); event != "reset" {
+		t.Error(event)
+	}
+	whole := follow(t, g.fixture, web.id, g.tokens["reads"].SecretID)
+	register("c", "web")
+	if got := whole.change(); got != "service n1/c" {
+		t.Error(got)
+	}
+	_ = web.change()
+	g.make("PUT", "/v1/acl/token/"+g.tokens["service"].AccessorID, `{"Policies": [{"Name": "reads"}]}`, &acl.Token{})
+	register("d", "db")
+	if event, _ := web.next(); event != "reset" {
+		t.Error(event)
+	}
+}
+
+// TestQueryTokens: a query has the permissions of its own token, whoever executes it and at whichever agent. Only managers see the token.
+func TestQueryTokens(t *testing.T) {
+	g := newGuarded(t, nil)
+	secret := g.tokens["service"].SecretID // reads web, not db
+	for name, service := range map[string]string{"of-web": "web", "of-db": "db"} {
+		g.make("POST", "/v1/query", fmt.Sprintf(`{"Name": %q, "Token": %q, "Service": {"Service": %q}}`, name, secret, service), new(struct{ ID string }))
+	}
+	g.make("POST", "/v1/query", `{"Name": "lost", "Token": "unknown", "Service": {"Service": "web"}}`, new(struct{ ID string }))
+	client := g.newClient()
+	const hidden = `"Token":"\u003chidden\u003e"`
+	for _, tt := range []struct {
+		who, path string
+		status    int
+		has       string
+		atClient  string // empty: the same
+	}{
+		{"", "of-web/execute", 200, "10.0.0.1", ""},
+		{"keys", "of-web/execute", 200, "10.0.0.1", ""},
+		{"manager", "of-db/execute", 200, `"Nodes":[]`, ""},
+		{"manager", "lost/execute", 403, "ACL not found", ""},
+		{"manager", "of-web/explain", 200, secret, hidden},
+		{"reads", "of-web/explain", 200, hidden, ""},
+		{"manager", "?stale", 200, secret, ""},
+		{"reads", "?stale", 200, hidden, ""},
+	} {
+		for _, agent := range []*guarded{g, client} {
+			has := tt.has
+			if agent == client && tt.atClient != "" {
+				has = tt.atClient
+			}
+			r := agent.by(tt.who, "GET", strings.Replace("/v1/query/"+tt.path, "/?", "?", 1), "")
+			if r.status != tt.status || !strings.Contains(r.body, has) || has != secret && strings.Contains(r.body, secret) {
+				t.Errorf("%s as %q, at the client %t: %d %s, want %d with %s", tt.path, tt.who, agent == client, r.status, r.body, tt.status, has)
+			}
+		}
+	}
+	if r := g.by("manager", "PUT", "/v1/query/"+webQuery, `{"Name": "q", "Token": "<hidden>", "Service": {"Service": "web"}}`); r.status != 400 {
+		t.Errorf("<hidden> as a token: %d %s", r.status, r.body)
+	}
+}
+
+// TestQueryTokensReportOnly: this mode shows all queries to everybody, and no token.
+func TestQueryTokensReportOnly(t *testing.T) {
+	g := newGuarded(t, func(_ *Config, d *Deps) { d.ACL.ReportOnly = func() bool { return true } })
+	g.make("POST", "/v1/query", `{"Name": "lost", "Token": "unknown", "Service": {"Service": "web"}}`, new(struct{ ID string }))
+	for path, has := range map[string]string{"/v1/query": `"lost"`, "/v1/query/lost/execute": "10.0.0.1"} {
+		if r := g.by("keys", "GET", path, ""); r.status != 200 || !strings.Contains(r.body, has) || strings.Contains(r.body, "unknown") {
+			t.Errorf("%s: %d %s", path, r.status, r.body)
+		}
+	}
+}
+
+// TestQueryTokensWithoutACLs are kept and change nothing.
+func TestQueryTokensWithoutACLs(t *testing.T) {
+	f := newFixture(t, nil)
+	if _, err := f.consensus.Apply(t.Context(), &command.SetLevel{Level: 2}); err != nil {
+		t.Fatal(err)
+	}
+	prepare(t, f, `{"Name": "q", "Token": "any", "Service": {"Service": "web"}}`)
+	if got := f.get("/v1/query"); !strings.Contains(got, `"Token":"any"`) {
+		t.Errorf("kept as %s", got)
+	}
+	if got := execute(t, f, "q/execute", true); got != "dc1/web 0: " {
+		t.Errorf("executed: %s", got)
 	}
 }

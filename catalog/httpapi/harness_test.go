@@ -15,12 +15,16 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/state"
 	"muster/metrics"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // Headers between agents. The tests spell them out, because released versions depend on them.
 const (
@@ -283,4 +287,19 @@ func (f *fixture) routesUnder(prefixes ...string) []endpoint.Route {
 	return slices.DeleteFunc(slices.Clone(f.routes), func(rt endpoint.Route) bool {
 		return !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(rt.Template, p) })
 	})
+}
+
+// newWholeFixture is a fixture in which every route is served, with two instances of
+// "web" registered and a query "q".
+func newWholeFixture(t *testing.T) (*fixture, *fakeOperator) {
+	o := &fakeOperator{fakeAgent: fakeAgent{changed: make(chan struct{}), lines: make(chan []byte, 1)}}
+	f := newFixture(t, func(c *Config, d *Deps) {
+		c.EnableDebug = true
+		d.Registrations, d.Agent, d.Logs, d.Operator = &o.fakeAgent, &o.fakeAgent, &o.fakeAgent, o
+		d.Series, d.DNS = metrics.New(metrics.Build{}), &fakeExplainer{}
+		d.Snapshots = &fakeSnapshots{}
+	})
+	twoWebs(f)
+	prepare(t, f, `{"Name": "q", "Service": {"Service": "web"}}`)
+	return f, o
 }

@@ -1,10 +1,21 @@
 package httpapi
 
 import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"io"
+	"io/fs"
 	"net"
 	"net/http"
-	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
+	"time"
+
+	"muster/consensus/certs"
 )
 
 // TestListenOnFamilies: addresses that are given together can share a port, and those for all are reached over both families.
@@ -44,19 +55,176 @@ func TestListenOnFamilies(t *testing.T) {
 	}
 }
 
-// TestWritesFromLoopback: whoever may write over one family of this host's loopback may over the other.
-func TestWritesFromLoopback(t *testing.T) {
+// TestSocketFile: who may use a unix socket is whom its file's mode and owner let in, by default nobody else.
+func TestSocketFile(t *testing.T) {
+	own, none := os.Getgid(), 1<<30
 	for _, c := range []struct {
-		network, from string
-		allowed       bool
+		file SocketFile
+		mode fs.FileMode // 0: it cannot be made
 	}{
-		{"127.0.0.0/8", "::1", true}, {"127.0.0.1/32", "::1", true}, {"::1/128", "127.0.0.1", true}, {"127.0.0.1/32", "127.0.0.2", false},
-		{"127.0.0.2/32", "::1", false}, {"10.0.0.0/8", "::1", false}, {"::/0", "10.0.0.1", false}, {"127.0.0.0/8", "fd00::1", false},
+		{SocketFile{}, 0o600},
+		{SocketFile{Mode: 0o660}, 0o660},
+		{SocketFile{Mode: 0o660, GID: &own}, 0o660},
+		{SocketFile{UID: &none, GID: &none}, 0},
 	} {
-		a := access{writers: []netip.Prefix{netip.MustParsePrefix(c.network)}}
-		r := &http.Request{RemoteAddr: net.JoinHostPort(c.from, "1000")}
-		if got := a.mayWrite(r); got != c.allowed {
-			t.Errorf("%s with %s: %t", c.from, c.network, got)
+		if c.mode == 0 && os.Getuid() == 0 {
+			continue // root may give files to anybody
+		}
+		path := filepath.Join(t.TempDir(), "s")
+		ln, err := listen("tcp", "unix://"+path, c.file)
+		if c.mode == 0 {
+			if _, left := os.Stat(path); err == nil || left == nil {
+				t.Errorf("%+v: %v, and it is there: %v", c.file, err, left == nil)
+			}
+			continue
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		info, err := os.Stat(path)
+		if err != nil || info.Mode().Perm() != c.mode || info.Sys().(*syscall.Stat_t).Gid != uint32(own) {
+			t.Errorf("%+v: %v, %v", c.file, info, err)
+		}
+		if err := ln.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// httpsCerts makes a CA and a server's certificate, and returns what serves it and
+// what dials it. verify asks of clients to show a certificate.
+func httpsCerts(t *testing.T, verify bool) (server, client *tls.Config) {
+	t.Helper()
+	dir := t.TempDir()
+	file := func(name string) string { return filepath.Join(dir, name) }
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ca, err := certs.NewAuthority(certs.AuthorityOptions{Lifetime: time.Hour})
+	must(err)
+	must(ca.Save(file("ca.pem"), file("ca-key.pem")))
+	authority, err := certs.ReadAuthority(file("ca.pem"), file("ca-key.pem"))
+	must(err)
+	own, err := authority.Issue(certs.IssueOptions{Role: certs.RoleServer, Datacenter: "dc1", Domain: "consul", Lifetime: time.Minute})
+	must(err)
+	must(own.Save(file("own.pem"), file("own-key.pem")))
+	store, err := certs.New(certs.Config{
+		CAFile: file("ca.pem"), CertFile: file("own.pem"), KeyFile: file("own-key.pem"),
+		VerifyIncoming: verify, Datacenter: "dc1", Domain: "consul",
+	})
+	must(err)
+	server, err = store.HTTPSConfig()
+	must(err)
+	client = store.ClientConfig("dc1")
+	client.MinVersion = tls.VersionTLS12
+	return server, client
+}
+
+// secured adds an address with TLS to a fixture.
+func secured(server *tls.Config) func(*Config, *Deps) {
+	return func(c *Config, _ *Deps) { c.TLSAddresses, c.TLS = []string{"127.0.0.1:0"}, server }
+}
+
+// getSecurely asks for the leader over TLS.
+func (f *fixture) getSecurely(client *tls.Config, http2 bool) (*http.Response, string, error) {
+	f.t.Helper()
+	transport := &http.Transport{TLSClientConfig: client.Clone(), ForceAttemptHTTP2: http2}
+	defer transport.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, "GET", "https://"+f.TLSAddrs()[0].String()+"/v1/status/leader", nil)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	res, err := transport.RoundTrip(req)
+	if err != nil {
+		return nil, "", err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	return res, string(body), err
+}
+
+func TestHTTPS(t *testing.T) {
+	server, client := httpsCerts(t, false)
+	f := newFixture(t, secured(server))
+	for want, http2 := range map[string]bool{"HTTP/2.0": true, "HTTP/1.1": false} {
+		res, body, err := f.getSecurely(client, http2)
+		if err != nil {
+			t.Errorf("%s: %v", want, err)
+		} else if res.Proto != want || res.StatusCode != 200 || body != `"127.0.0.1:8300"` {
+			t.Errorf("%s: %s, %d %s", want, res.Proto, res.StatusCode, body)
+		}
+	}
+	if got := f.get("/v1/status/leader"); got != `"127.0.0.1:8300"` {
+		t.Errorf("in plain text beside it: %s", got)
+	}
+	// Whoever mistakes the port is told so, and not sent elsewhere.
+	status, body := f.rawTo("tcp", f.TLSAddrs()[0].String(), "GET /v1/status/leader HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	if status != 400 || !strings.Contains(body, "HTTPS server") {
+		t.Errorf("in plain text: %d %s", status, body)
+	}
+}
+
+func TestHTTPSVerifiesClients(t *testing.T) {
+	server, client := httpsCerts(t, true)
+	f := newFixture(t, secured(server))
+	if res, _, err := f.getSecurely(client, true); err != nil || res.StatusCode != 200 {
+		t.Errorf("with a certificate: %v", err)
+	}
+	client.GetClientCertificate = nil
+	if _, _, err := f.getSecurely(client, false); err == nil || !strings.Contains(err.Error(), "certificate required") {
+		t.Errorf("without a certificate: %v", err)
+	}
+}
+
+func TestHTTPSAlone(t *testing.T) {
+	server, client := httpsCerts(t, false)
+	f := newFixture(t, func(c *Config, d *Deps) { c.Addresses = nil; secured(server)(c, d) })
+	if len(f.Addrs()) != 0 {
+		t.Errorf("bound to %v", f.Addrs())
+	}
+	if _, _, err := f.getSecurely(client, true); err != nil {
+		t.Error(err)
+	}
+}
+
+// A handshake that hangs ends with the time a header may take, and holds up nobody.
+func TestHTTPSHungHandshakes(t *testing.T) {
+	t.Parallel()
+	server, client := httpsCerts(t, false)
+	f := newFixture(t, secured(server))
+	hung, err := net.Dial("tcp", f.TLSAddrs()[0].String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer hung.Close()
+	if _, _, err := f.getSecurely(client, true); err != nil {
+		t.Errorf("beside a hung handshake: %v", err)
+	}
+	hung.SetReadDeadline(time.Now().Add(patience))
+	if _, err := bufio.NewReader(hung).ReadByte(); err != io.EOF {
+		t.Errorf("a hung handshake ended with %v", err)
+	}
+}
+
+func TestNewRefusesHTTPS(t *testing.T) {
+	server, _ := httpsCerts(t, false)
+	f := newFixture(t, secured(server))
+	taken := f.TLSAddrs()[0].String()
+	for _, c := range []struct {
+		cfg  Config
+		want string
+	}{
+		{Config{TLSAddresses: []string{"127.0.0.1:0"}}, "https: there is no certificate"},
+		{Config{TLSAddresses: []string{taken}, TLS: server}, "https: listen tcp " + taken},
+		{Config{Addresses: []string{"127.0.0.1:0"}, TLSAddresses: []string{"127.0.0.1:0", taken}, TLS: server}, "address already in use"},
+	} {
+		if _, err := New(c.cfg, f.deps); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v: %v, want %s", c.cfg.TLSAddresses, err, c.want)
 		}
 	}
 }

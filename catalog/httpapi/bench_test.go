@@ -7,17 +7,58 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"runtime"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/state"
 	"muster/metrics"
 )
+
+// BenchmarkGetKey tells what a permission costs the read of a key. The network, which costs more than all of it, is left out.
+func BenchmarkGetKey(b *testing.B) {
+	state := state.New()
+	c := &fakeConsensus{state: state}
+	const secret = "c0000000-0000-4000-8000-000000000001"
+	policy := acl.Policy{ID: "c0000000-0000-4000-8000-000000000002", Name: "app", Rules: `key_prefix "app/" { policy = "read" }`}
+	token := acl.Token{AccessorID: "c0000000-0000-4000-8000-000000000003", SecretID: secret}
+	token.Policies = []acl.Link{{ID: policy.ID}}
+	for _, command := range []command.Command{
+		&command.SetLevel{Level: 2}, &command.SetKey{Key: []byte("app/a"), Value: []byte("v")},
+		&command.ChangeACL{Change: acl.Change{SetPolicy: &policy}}, &command.ChangeACL{Change: acl.Change{SetToken: &token}},
+	} {
+		if _, err := c.Apply(b.Context(), command); err != nil {
+			b.Fatal(err)
+		}
+	}
+	cfg := acl.DefaultConfig()
+	for name, on := range map[string]*ACL{"without ACLs": nil, "with a token": {Resolver: acl.NewResolver("dc1", acl.Deny), Config: func() acl.Config { return cfg }}} {
+		b.Run(name, func(b *testing.B) {
+			m := metrics.New(metrics.Build{})
+			s, err := New(Config{Datacenter: "dc1", Node: "n1"}, Deps{State: state, Consensus: c, ACL: on, Metrics: m.HTTP, Logger: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				b.Fatal(err)
+			}
+			r := httptest.NewRequest(http.MethodGet, "http://localhost/v1/kv/app/a?stale", nil)
+			r.Header.Set("X-Consul-Token", secret)
+			b.ReportAllocs()
+			for b.Loop() {
+				w := httptest.NewRecorder()
+				if s.ServeHTTP(w, r); w.Code != 200 {
+					b.Fatal(w.Code, w.Body)
+				}
+			}
+			c.mu.Lock()
+			c.reads = nil
+			c.mu.Unlock()
+		})
+	}
+}
 
 // waiters are clients that each wait for a change on a connection of their own. They
 // are bare connections, so that what grows is the server's.
@@ -159,22 +200,4 @@ func measure() (runtime.MemStats, int) {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m, runtime.NumGoroutine()
-}
-
-// TestNothingIsLeftOfWaiters: when clients that wait go away, so does all that they cost.
-func TestNothingIsLeftOfWaiters(t *testing.T) {
-	f := newFixture(t, func(c *Config, _ *Deps) { c.MaxConnsPerClient = -1 })
-	twoWebs(f)
-	f.client.CloseIdleConnections()
-	goroutines := runtime.NumGoroutine()
-	paths := []string{"/v1/kv/a", "/v1/kv/p?recurse", "/v1/catalog/nodes", "/v1/health/service/web", "/v1/health/state/any", "/v1/catalog/node/n1", "/v1/event/list", "/v1/query", "/v1/session/list", "/v1/coordinate/nodes"}
-	w := hold(t, f.Server, f.consensus.readCount, 400, func(i int) string {
-		return paths[i%len(paths)] + fmt.Sprintf("?index=%d&wait=10m", f.consensus.state.Snapshot().Index)
-	})
-	if each := float64(runtime.NumGoroutine()-goroutines) / 400; each > 2.1 { // net/http's two: one serves, one sees the client go
-		t.Errorf("%.1f goroutines for each that waits", each)
-	}
-	w.leave()
-	eventually(t, "end of all goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
-	eventually(t, "end of all requests but this", func() bool { return strings.Contains(f.metricsText(), "muster_http_requests_in_flight 1\n") })
 }

@@ -3,6 +3,10 @@ package httpapi
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -206,5 +210,141 @@ func TestFreshnessHeaders(t *testing.T) {
 		if got := f.consensus.lastRead(); got != want.mode {
 			t.Errorf("%q read in mode %v", query, got)
 		}
+	}
+}
+
+// TestNothingIsLeftOfWaiters: when clients that wait go away, so does all that they cost.
+func TestNothingIsLeftOfWaiters(t *testing.T) {
+	f := newFixture(t, func(c *Config, _ *Deps) { c.MaxConnsPerClient = -1 })
+	twoWebs(f)
+	f.client.CloseIdleConnections()
+	goroutines := runtime.NumGoroutine()
+	paths := []string{"/v1/kv/a", "/v1/kv/p?recurse", "/v1/catalog/nodes", "/v1/health/service/web", "/v1/health/state/any", "/v1/catalog/node/n1", "/v1/event/list", "/v1/query", "/v1/session/list", "/v1/coordinate/nodes"}
+	w := hold(t, f.Server, f.consensus.readCount, 400, func(i int) string {
+		return paths[i%len(paths)] + fmt.Sprintf("?index=%d&wait=10m", f.consensus.state.Snapshot().Index)
+	})
+	if each := float64(runtime.NumGoroutine()-goroutines) / 400; each > 2.1 { // net/http's two: one serves, one sees the client go
+		t.Errorf("%.1f goroutines for each that waits", each)
+	}
+	w.leave()
+	eventually(t, "end of all goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
+	eventually(t, "end of all requests but this", func() bool { return strings.Contains(f.metricsText(), "muster_http_requests_in_flight 1\n") })
+}
+
+// TestBlockingReadsOfTheirOwn are those that wait for one row by its id, or for rows
+// of a kind: each sleeps through a change of every other kind.
+func TestBlockingReadsOfTheirOwn(t *testing.T) {
+	f := newFixture(t, nil)
+	twoWebs(f)
+	f.put("/v1/kv/k", "")
+	id := func(r response) string {
+		var made struct{ ID string }
+		if err := json.Unmarshal([]byte(r.body), &made); err != nil || made.ID == "" {
+			t.Fatalf("%d %s: %v", r.status, r.body, err)
+		}
+		return made.ID
+	}
+	session := func(node string) string {
+		return id(f.do("PUT", "/v1/session/create", `{"Node": "`+node+`", "NodeChecks": []}`))
+	}
+	query := func(name string) string {
+		return id(f.do("POST", "/v1/query", `{"Name": "`+name+`", "Service": {"Service": "web"}}`))
+	}
+	at := func(node string, error float64) {
+		body := fmt.Sprintf(`{"Node": %q, "Coord": {"Vec": [0,0,0,0,0,0,0,0], "Error": %v, "Height": 0.0001}}`, node, error)
+		if r := f.do("PUT", "/v1/coordinate/update", body); r.status != 200 {
+			t.Fatalf("coordinate: %d %s", r.status, r.body)
+		}
+	}
+	fire := func(name string) { id(f.do("PUT", "/v1/event/fire/"+name, "")) }
+	s1, s2 := session("n1"), session("n2")
+	q1, q2 := query("q1"), query("q2")
+	at("n1", 1)
+	at("n2", 1)
+	fire("first")
+
+	// Of each read: a change that is near and not its own, and its own. They stand in the order of time.
+	n := 0.5
+	for _, c := range []struct {
+		path      string
+		near, own func()
+		part      string // of the answer
+	}{
+		{"/v1/kv/k?raw", func() { f.put("/v1/kv/k2", "x") }, func() { f.put("/v1/kv/k", "new") }, "new"},
+		{"/v1/event/list?name=a", func() { fire("b") }, func() { fire("a") }, `"Name":"a"`},
+		{"/v1/coordinate/node/n1", func() { at("n2", n) }, func() { at("n1", n) }, `"Error":0.5`},
+		{"/v1/coordinate/nodes", func() { fire("c") }, func() { at("n2", 0.25) }, `"Error":0.25`},
+		{"/v1/query/" + q1, func() { f.do("DELETE", "/v1/query/"+q2, "") },
+			func() { f.do("PUT", "/v1/query/"+q1, `{"Name": "other", "Service": {"Service": "web"}}`) }, `"other"`},
+		{"/v1/query", func() { session("n1") }, func() { query("q3") }, `"q3"`},
+		{"/v1/session/info/" + s1, func() { session("n1") }, func() { f.do("PUT", "/v1/session/destroy/"+s1, "") }, "[]"},
+		{"/v1/session/node/n2", func() { session("n1") }, func() { f.do("PUT", "/v1/session/destroy/"+s2, "") }, "[]"},
+		{"/v1/session/list", func() { fire("d") }, func() { session("n2") }, `"n2"`},
+		{"/v1/operator/autopilot/configuration", func() { session("n1") },
+			func() { f.do("PUT", "/v1/operator/autopilot/configuration", `{"MaxTrailingLogs": 300}`) }, "300"},
+		{"/v1/operator/usage", func() { session("n1") },
+			func() { f.put("/v1/catalog/register", `{"Node": "n9", "Address": "10.0.0.9"}`) }, `"Nodes":3`},
+	} {
+		join := "?"
+		if strings.Contains(c.path, "?") {
+			join = "&"
+		}
+		first := f.do("GET", c.path, "")
+		if first.index() == "" {
+			t.Errorf("%s does not wait", c.path)
+			continue
+		}
+		out := f.blocked(t.Context(), c.path+join+"wait=5m&index="+first.index())
+		c.near()
+		if again := f.do("GET", c.path, ""); again.index() != first.index() || again.body != first.body {
+			t.Errorf("%s: index %s, then %s after what is not its own: %s", c.path, first.index(), again.index(), again.body)
+		}
+		select {
+		case r := <-out:
+			t.Errorf("%s: woken by something else: %+v", c.path, r)
+			continue
+		default:
+		}
+		c.own()
+		if r := await(t, c.path, out); r.status != 200 || r.index() == first.index() || !strings.Contains(r.body, c.part) {
+			t.Errorf("%s: %d index %s: %s", c.path, r.status, r.index(), r.body)
+		}
+	}
+}
+
+// TestHowReadsAreTold: what a read's headers say of how it was served. In the
+// fixture a stale read is 1.5 s behind the leader.
+func TestHowReadsAreTold(t *testing.T) {
+	f := newFixture(t, nil)
+	for _, c := range []struct {
+		path, control string
+		mode          catalog.Consistency
+		want          [4]string // consistency, last contact, X-Cache, Age
+	}{
+		{"/v1/catalog/nodes", "", catalog.Default, [4]string{"leader", "0", "", ""}},
+		{"/v1/catalog/nodes?consistent", "", catalog.Consistent, [4]string{"consistent", "0", "", ""}},
+		{"/v1/catalog/nodes?stale", "", catalog.Stale, [4]string{"stale", "1500", "", ""}},
+		{"/v1/catalog/nodes?cached", "", catalog.Stale, [4]string{"stale", "1500", "HIT", "1"}},
+		{"/v1/catalog/nodes?cached", "stale-if-error=10, max-age=2", catalog.Stale, [4]string{"stale", "1500", "HIT", "1"}},
+		{"/v1/catalog/nodes?cached", "max-age=1", catalog.Default, [4]string{"leader", "0", "", ""}},
+		{"/v1/catalog/nodes?cached", "Max-Age=60, must-revalidate", catalog.Default, [4]string{"leader", "0", "", ""}},
+		{"/v1/catalog/nodes?cached", "max-age=soon", catalog.Stale, [4]string{"stale", "1500", "HIT", "1"}},
+		{"/v1/health/service/web?cached&passing", "", catalog.Stale, [4]string{"stale", "1500", "HIT", "1"}},
+		{"/v1/kv/?keys&cached", "", catalog.Default, [4]string{"leader", "0", "", ""}},
+	} {
+		r := f.do("GET", c.path, "", "Cache-Control: "+c.control)
+		h := r.header
+		got := [4]string{h.Get("X-Consul-Effective-Consistency"), h.Get("X-Consul-LastContact"), h.Get("X-Cache"), h.Get("Age")}
+		if r.status != http.StatusOK || got != c.want || h.Get("X-Consul-Query-Backend") != "blocking-query" || h.Get("X-Consul-Default-ACL-Policy") != "allow" {
+			t.Errorf("%s %q: %d %v", c.path, c.control, r.status, h)
+		}
+		f.consensus.mu.Lock()
+		if last := f.consensus.reads[len(f.consensus.reads)-1]; last != c.mode {
+			t.Errorf("%s %q: read as %v, want %v", c.path, c.control, last, c.mode)
+		}
+		f.consensus.mu.Unlock()
+	}
+	if r := f.do("GET", "/v1/catalog/nodes?cached&consistent", ""); r.status != http.StatusBadRequest || r.body != "cached and consistent cannot be combined" {
+		t.Errorf("%d %s", r.status, r.body)
 	}
 }

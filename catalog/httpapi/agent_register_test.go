@@ -1,11 +1,11 @@
 package httpapi
 
 import (
-	"muster/catalog/httpapi/internal/endpoint"
 	"strings"
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/httpapi/internal/endpoint"
 )
 
 // TestAgentWrites: what each request tells the agent. An empty told means that
