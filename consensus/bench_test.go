@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog/command"
 	"muster/catalog/state"
+	"muster/consensus/logstore"
 )
 
 // countedDisk counts the log's fsyncs.
@@ -47,11 +48,11 @@ func BenchmarkApply(b *testing.B) {
 					cfg.Dir = b.TempDir()
 				}
 				st := state.New()
-				r, err := open(cfg, st, func(logger hclog.Logger) (*Backend, error) {
+				r, err := open(cfg, st, func(logger hclog.Logger) (*logstore.Backend, error) {
 					if dir {
-						return OpenDiskBackend(cfg.Dir, disk, logger)
+						return logstore.OpenDiskBackend(cfg.Dir, disk, logger)
 					}
-					return NewMemoryBackend(), nil
+					return logstore.NewMemoryBackend(), nil
 				})
 				if err != nil {
 					b.Fatal(err)

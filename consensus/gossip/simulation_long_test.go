@@ -32,20 +32,16 @@ func TestLongSimulationWithPreviousRelease(t *testing.T) {
 // pings every 50 ms, until the broadcast has been sent often enough.
 func startPrevious(t *testing.T, cfg Config) *Pool {
 	cfg.Timing = Timing{ProbeInterval: 2 * time.Second, ProbeTimeout: 500 * time.Millisecond, SuspicionMult: 2, GossipInterval: 5 * time.Second}
-	p, err := New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { stop(t, p) })
-	p.news = nil // turns the pool's own immediate pings off
+	p := newPool(t, cfg)
+	p.push = nil // turns the pool's own immediate pings off
 	p.launch(func() {
 		for changed := p.Changed(); wait.SleepOrWake(p.ctx, time.Hour, changed) == nil; {
 			changed = p.Changed()
-			_, size := p.book.some(0)
+			_, size := p.members.sample(0)
 			for range 2 + 10*int(math.Ceil(math.Log10(float64(size+2))))/3 {
-				targets, _ := p.book.some(3)
+				targets, _ := p.members.sample(3)
 				for _, m := range targets {
-					p.launch(func() { p.reaches(m) })
+					p.launch(func() { p.ping(m) })
 				}
 				_ = wait.Sleep(p.ctx, 50*time.Millisecond)
 			}

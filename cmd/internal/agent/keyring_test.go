@@ -16,7 +16,7 @@ const (
 	newKey = "rBkFVPRyRDQVxLEJbI5l8RkbKVqVLkbrvLAUk0lKvrM="
 )
 
-// rings returns the keys of each gossip pool, as those who hold them and those who encrypt with them.
+// rings summarizes each gossip pool: how many members hold each key, and how many encrypt with it.
 func (a *testAgent) rings() string {
 	code, body := a.call("GET", "/v1/operator/keyring", "")
 	var rings []struct {
@@ -75,7 +75,7 @@ func TestKeysAreRotated(t *testing.T) {
 	client.want("DELETE", "/v1/operator/keyring", key(oldKey), 200, "")
 	held("removed", "new:5, new:5")
 
-	// The configuration still has the old key, but the keyring on disk rules.
+	// The configuration still has the old key, but the saved keyring takes precedence.
 	if err := client.Close(); err != nil {
 		t.Error(err)
 	}
@@ -101,7 +101,7 @@ func TestKeysAreRotated(t *testing.T) {
 	c.settled()
 }
 
-// TestKeysOfAllDatacenters changes keys from one datacenter, and repeats each command in the other, as Consul's runbooks do.
+// Keys are changed from one datacenter, and each command is repeated in the other, as in Consul's runbooks.
 func TestKeysOfAllDatacenters(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork()
@@ -132,11 +132,11 @@ func TestKeysOfAllDatacenters(t *testing.T) {
 
 	n.set(func(from, to string) bool { return strings.HasSuffix(from, ".dc2") != strings.HasSuffix(to, ".dc2") })
 	eventually(t, "dc2 is cut off", "dc1 of 2: old:2, old:2; dc2 is silent; wan of 1: old:1, old:1", here.rings)
-	if code, text := here.call("POST", "/v1/operator/keyring", key(newKey)); code != 500 || !strings.Contains(text, "some have not changed their keys: datacenter dc2: ") {
+	if code, text := here.call("POST", "/v1/operator/keyring", key(newKey)); code != 500 || !strings.Contains(text, "some members have not changed their keys: datacenter dc2: ") {
 		t.Errorf("installed without dc2: %d %s", code, text)
 	}
-	refused("PUT", newKey, "datacenter dc2 does not answer in full: s1.dc2")
-	refused("DELETE", newKey, "datacenter dc2 does not answer in full: s1.dc2")
+	refused("PUT", newKey, "datacenter dc2 did not answer completely: s1.dc2")
+	refused("DELETE", newKey, "datacenter dc2 did not answer completely: s1.dc2")
 	eventually(t, "installed where they answer", "dc1 of 2: old:2+new:2, old:2; dc2 is silent; wan of 1: old:1+new:1, old:1", here.rings)
 	n.mend()
 	eventually(t, "dc2 is back", "dc1 of 2: old:2+new:2, old:2; dc2 of 2: old:2, old:2; wan of 2: old:2+new:1, old:2", here.rings)

@@ -194,9 +194,9 @@ func (a *Agent) poolConfig(cfg *config.Config, wan bool) gossip.Config {
 	}
 	c.AcceptPlain, c.SendPlain = !cfg.Gossip.VerifyIncoming, !cfg.Gossip.VerifyOutgoing
 	if a.node.Replica != nil && !wan {
-		c.Contact = func() gossip.Contact {
+		c.Contact = func() gossip.RaftContact {
 			leads, heard := a.node.Replica.Heard()
-			return gossip.Contact{Leads: leads, Heard: heard}
+			return gossip.RaftContact{Leads: leads, Heard: heard}
 		}
 	}
 	pool := cfg.Gossip.LAN
@@ -235,7 +235,7 @@ func (a *Agent) dial(ctx context.Context, network, addr string) (net.Conn, error
 		dial = new(net.Dialer).DialContext
 	}
 	c, err := dial(ctx, network, addr)
-	if err == nil || !gossip.NoWay(err) {
+	if err == nil || !gossip.IsNoRoute(err) {
 		return c, err
 	}
 	at, notIP := netip.ParseAddrPort(addr)

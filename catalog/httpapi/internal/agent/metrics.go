@@ -93,13 +93,13 @@ func convertInterval(i metrics.Interval, start time.Time, took time.Duration) *a
 			if v.Value == 0 {
 				one = 0
 			}
-			return convertSamples(metrics.Spread{Name: v.Name, Labels: v.Labels, Count: uint64(v.Value), Sum: v.Value, Min: one, Max: one}, seconds)
+			return convertSamples(metrics.SampleStats{Name: v.Name, Labels: v.Labels, Count: uint64(v.Value), Sum: v.Value, Min: one, Max: one}, seconds)
 		}),
-		Samples: convert.Each(i.Samples, func(v metrics.Spread) api.AgentSamples { return convertSamples(v, seconds) }),
+		Samples: convert.Each(i.Samples, func(v metrics.SampleStats) api.AgentSamples { return convertSamples(v, seconds) }),
 	}
 }
 
-func convertSamples(v metrics.Spread, seconds float64) api.AgentSamples {
+func convertSamples(v metrics.SampleStats, seconds float64) api.AgentSamples {
 	out := api.AgentSamples{
 		Name: v.Name, Count: v.Count, Rate: v.Sum / seconds, Sum: v.Sum,
 		Min: v.Min, Max: v.Max, Stddev: v.Stddev, Labels: convert.NonNilMap(v.Labels),

@@ -1,0 +1,186 @@
+package gossip
+
+import (
+	"log/slog"
+	"math/rand/v2"
+	"net/netip"
+	"time"
+
+	"muster/catalog/pkg/wait"
+)
+
+const (
+	maintainInterval = 500 * time.Millisecond
+	// rememberedTimeout is how long members known from disk have to answer before they count as failed.
+	rememberedTimeout = 5 * time.Second
+	minReconnectDelay = time.Second
+	maxReconnectDelay = 30 * time.Second
+	// idleInterval is the time between two passes over the member table while nothing changes.
+	idleInterval = 10 * time.Second
+	// reconnectPeers is the pool size up to which every member retries a failed one at the full rate. Larger pools
+	// share the work.
+	reconnectPeers = 16
+)
+
+// maintainLoop expires members, updates the metrics and saves the table, until the pool is closed.
+func (p *Pool) maintainLoop() {
+	started := time.Now()
+	var saved uint64
+	var last time.Time
+	for wait.Sleep(p.ctx, maintainInterval) == nil {
+		changed := p.members.changes() // first, so that no change is missed
+		now := time.Now()
+		if now.Sub(started) >= rememberedTimeout {
+			p.members.failRemembered()
+		}
+		p.members.reap(now)
+		p.cfg.Metrics.Set(p.members.count())
+		p.cfg.Metrics.Strain(p.HealthScore())
+		if v := p.members.currentVersion(); v != saved && now.Sub(last) >= saveInterval {
+			if err := p.save(); err != nil {
+				p.log.throttled("save", slog.LevelError, "cannot save the member list", "error", err)
+			}
+			saved, last = v, now
+		}
+		if now.Sub(started) >= rememberedTimeout && p.members.currentVersion() == saved && wait.SleepOrWake(p.ctx, idleInterval, changed) != nil {
+			return
+		}
+	}
+}
+
+// reconnectLoop first contacts the saved members. Then it contacts restarted and failed members, one at a time, and
+// gets this agent's new address accepted.
+func (p *Pool) reconnectLoop() {
+	p.rejoin()
+	for retries, vacated := 0, 0; p.waitForContact(maintainInterval / 2); {
+		list := p.running()
+		if list == nil || p.leaving.Load() {
+			continue
+		}
+		old := p.staleAddr.Load()
+		var others []Member
+		if old != nil {
+			others = p.members.alivePeers()
+		}
+		switch {
+		case old == nil:
+			retries = 0
+		case len(others) == 0:
+		case p.cfg.WAN && vacated < maxVacates:
+			vacated++
+			if err := p.vacate(*old, others); err != nil {
+				p.log.log(slog.LevelDebug, "cannot withdraw this agent's old address", "address", old.String(), "error", err)
+			}
+		case rand.IntN(1+retries/8) == 0:
+			// Members accept the new address only after the old one is found dead, and do not say when. So keep asking.
+			retries++
+			m := others[rand.IntN(len(others))]
+			p.staleAddr.Store(nil) // set again if this member still has the old address
+			if err := p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)); err != nil {
+				p.staleAddr.CompareAndSwap(nil, old)
+			}
+		}
+		if m, due := p.members.nextContact(time.Now(), rand.Float64); due {
+			var why Mismatch
+			if err := p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)); err != nil {
+				why = MismatchIn(err.Error())
+			}
+			p.members.setMismatch(m.Name, why)
+		}
+	}
+}
+
+// waitForContact waits until a member is due to be contacted, and at least for pause. It returns false when the pool is closed.
+func (p *Pool) waitForContact(pause time.Duration) bool {
+	for err := wait.Sleep(p.ctx, pause); err == nil; err = p.ctx.Err() {
+		changed := p.members.changes()
+		next := p.members.untilNextContact(time.Now())
+		if next <= 0 || p.staleAddr.Load() != nil {
+			return true
+		}
+		select {
+		case <-p.ctx.Done():
+		case <-time.After(next):
+		case <-changed:
+		case <-p.staleAddrSet:
+		}
+	}
+	return false
+}
+
+// reconnectDelay returns the time until the next attempt to reach a failed member. random is in [0, 1).
+func reconnectDelay(tries, alive int, random float64) time.Duration {
+	base := min(minReconnectDelay<<min(tries, 10), maxReconnectDelay)
+	return time.Duration(float64(base) * max(1, float64(alive)/reconnectPeers) * (0.5 + random))
+}
+
+// restartContacts is about how many members contact one that restarted. A probe may have found it while it knows no
+// member, and then it would not join by itself.
+const restartContacts = 3
+
+// nextContact returns a member to contact now, and schedules the attempt after that. It prefers a restarted member, and
+// otherwise picks a random failed one that is due. A client that has lost all servers also tries servers that left,
+// because these know nobody when they start again.
+func (t *memberTable) nextContact(now time.Time, random func() float64) (Member, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	ready := 0
+	alive, lost := t.countAlive()
+	var pick *entry
+	for _, e := range t.byName {
+		switch {
+		case e.alive && e.restarted:
+			if e.restarted = false; random()*float64(alive) < restartContacts {
+				return e.Member, true
+			}
+		case !e.shouldReconnect(lost), now.Before(e.nextTry):
+		case e.nextTry.IsZero():
+			e.nextTry = now.Add(reconnectDelay(0, alive, random()))
+		default:
+			if ready++; random()*float64(ready) < 1 {
+				pick = e
+			}
+		}
+	}
+	if pick == nil {
+		return Member{}, false
+	}
+	pick.tries++
+	pick.nextTry = now.Add(reconnectDelay(pick.tries, alive, random()))
+	return pick.Member, true
+}
+
+// countAlive counts the live members. lost is true if this agent is a client and no server is alive.
+func (t *memberTable) countAlive() (alive int, lost bool) {
+	self := t.byName[t.self]
+	lost = self != nil && !self.Server
+	for _, e := range t.byName {
+		if e.alive {
+			alive++
+			lost = lost && !e.Server
+		}
+	}
+	return alive, lost
+}
+
+func (e *entry) shouldReconnect(lost bool) bool {
+	return e.Status == Failed || lost && e.Status == Left && e.Server && !e.pruned
+}
+
+// untilNextContact returns how long nextContact will return nothing, unless the table changes. The result is at most
+// idleInterval.
+func (t *memberTable) untilNextContact(now time.Time) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, lost := t.countAlive()
+	wait := idleInterval
+	for _, e := range t.byName {
+		switch {
+		case e.alive && e.restarted:
+			return 0
+		case e.shouldReconnect(lost):
+			wait = min(wait, e.nextTry.Sub(now)) // a zero time makes this negative
+		}
+	}
+	return wait
+}
