@@ -2,9 +2,21 @@ package probes
 
 import (
 	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
 	"fmt"
+	"io"
+	"log"
 	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,11 +24,31 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/metrics"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+const (
+	shortTimeout = 50 * time.Millisecond // for probes that get no response and must time out
+	longTimeout  = testwait.Timeout      // for probes that must not time out
+)
+
+func TestMain(m *testing.M) {
+	// Resolve only from the hosts file, so that tests neither query nor wait for the machine's name servers.
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("no name server in tests")
+	}}
+	goleak.VerifyTestMain(m)
+}
+
+// slow marks a test that mostly waits for real time to pass.
+func slow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real time")
+	}
+	t.Parallel()
+}
 
 // report is one call of Config.Report.
 type report struct {
@@ -109,19 +141,131 @@ func runProbe(t *testing.T, open opener, def catalog.CheckDefinition, timeout ti
 	defer done()
 	ctx, cancel := context.WithTimeoutCause(t.Context(), timeout, fmt.Errorf("no answer within %v", timeout))
 	defer cancel()
-	return run(ctx, &def)
+	res := run(ctx, &def)
+	if timeout == longTimeout && ctx.Err() != nil {
+		t.Errorf("the probe ran until its timeout: %+v", res)
+	}
+	return res
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
+// timeOutAfter returns the result of a probe that times out after it got far enough to have progress in its output.
+// It doubles the timeout until that happens, so the outcome does not depend on the speed of the machine.
+func timeOutAfter(t *testing.T, progress string, open opener, def catalog.CheckDefinition) Result {
 	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(20 * time.Second)
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("still not so: %s", what)
+	for timeout := shortTimeout; ; timeout *= 2 {
+		res := runProbe(t, open, def, timeout)
+		if strings.Contains(res.Output, progress) || timeout > longTimeout {
+			res.Output = strings.Replace(res.Output, "within "+timeout.String(), "within TIMEOUT", 1)
+			return res
 		}
 	}
+}
+
+// serveHTTP starts a web server that does not log failed handshakes.
+func serveHTTP(t *testing.T, tls bool, h http.HandlerFunc) *httptest.Server {
+	t.Helper()
+	s := httptest.NewUnstartedServer(h)
+	s.Config.ErrorLog = log.New(io.Discard, "", 0)
+	if tls {
+		s.StartTLS()
+	} else {
+		s.Start()
+	}
+	t.Cleanup(s.Close)
+	return s
+}
+
+// listen starts a listener that passes each connection to serve, and returns its address. With a nil serve it never
+// accepts: the kernel completes the TCP handshake, and nothing answers.
+func listen(t *testing.T, serve func(*net.TCPConn)) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var wg sync.WaitGroup
+	if serve != nil {
+		wg.Go(func() {
+			for {
+				c, err := l.Accept()
+				if err != nil {
+					return
+				}
+				wg.Go(func() {
+					defer c.Close()
+					serve(c.(*net.TCPConn))
+				})
+			}
+		})
+	}
+	t.Cleanup(func() {
+		l.Close()
+		wg.Wait()
+	})
+	return l.Addr().String()
+}
+
+// reset ends a connection with RST instead of FIN.
+func reset(c *net.TCPConn) {
+	c.SetLinger(0)
+	c.Close()
+}
+
+// answers returns a handler that reads a request and writes text.
+func answers(text string) func(*net.TCPConn) {
+	return func(c *net.TCPConn) {
+		c.Read(make([]byte, 64<<10))
+		io.WriteString(c, text)
+	}
+}
+
+// closedPort returns a TCP address that refuses connections. A socket that does not listen reserves it for the test.
+func closedPort(t *testing.T) string {
+	t.Helper()
+	_, address := bindTCP(t)
+	return address
+}
+
+// bindTCP returns a socket that is bound to a loopback port until the test ends.
+func bindTCP(t *testing.T) (fd int, address string) {
+	t.Helper()
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { syscall.Close(fd) })
+	syscall.CloseOnExec(fd)
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+		t.Fatal(err)
+	}
+	sa, err := syscall.Getsockname(fd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fd, fmt.Sprintf("127.0.0.1:%d", sa.(*syscall.SockaddrInet4).Port)
+}
+
+// caFileOf returns a PEM file with a server's self-signed certificate.
+func caFileOf(t *testing.T, s *httptest.Server) string {
+	t.Helper()
+	return pemFile(t, "CERTIFICATE", s.Certificate().Raw)
+}
+
+// keyFileOf returns a PEM file with a server's private key.
+func keyFileOf(t *testing.T, s *httptest.Server) string {
+	t.Helper()
+	der, err := x509.MarshalPKCS8PrivateKey(s.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pemFile(t, "PRIVATE KEY", der)
+}
+
+func pemFile(t *testing.T, kind string, der []byte) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "pem")
+	if err := os.WriteFile(name, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
 }

@@ -2,6 +2,8 @@ package probes
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 )
 
 // sleeper starts an idle process. end kills it and optionally reaps it.
@@ -56,9 +59,9 @@ func TestPidWakes(t *testing.T) {
 		pid, end := sleeper(t)
 		r, o := startWatched(t, func(d *catalog.CheckDefinition) { d.Pid = pid })
 		var got []report
-		eventually(t, "the first probe", func() bool { got = append(got, o.take()...); return len(got) == 1 })
+		testwait.Until(t, "the first probe", func() bool { got = append(got, o.take()...); return len(got) == 1 })
 		end(reap)
-		eventually(t, "a probe, an hour early", func() bool { got = append(got, o.take()...); return len(got) == 2 })
+		testwait.Until(t, "a probe, an hour early", func() bool { got = append(got, o.take()...); return len(got) == 2 })
 		if got[1].status != catalog.Critical {
 			t.Errorf("reported %v", got)
 		}
@@ -76,24 +79,25 @@ func TestDeadPidWakes(t *testing.T) {
 	def := tcpCheck("c", time.Hour)
 	def.Pid = pid
 	r.Reconcile([]catalog.CheckDefinition{def}, nil)
-	eventually(t, "a probe without delay", func() bool { return o.statuses() == "critical" })
+	testwait.Until(t, "a probe without delay", func() bool { return o.statuses() == "critical" })
 	r.Close()
 }
 
 func TestPidFileIsFollowed(t *testing.T) {
+	slow(t)
 	name := filepath.Join(t.TempDir(), "pid")
 	count := 0
 	r, o := startWatched(t, func(d *catalog.CheckDefinition) { d.PidFile = name })
 	probed := func(want int) func() bool {
 		return func() bool { count += len(o.take()); return count >= want }
 	}
-	eventually(t, "the first probe", probed(1))
+	testwait.Until(t, "the first probe", probed(1))
 	for round := 2; round <= 3; round++ {
 		pid, end := sleeper(t)
 		writePid(t, name, pid)
-		eventually(t, "the process of the file is open", func() bool { return hasPidfd(t, pid) })
+		testwait.Until(t, "the process of the file is open", func() bool { return hasPidfd(t, pid) })
 		end(true)
-		eventually(t, "a probe for each process", probed(round))
+		testwait.Until(t, "a probe for each process", probed(round))
 	}
 	r.Close()
 	if count != 3 {
@@ -125,10 +129,12 @@ func TestProcessWatchWakesOnce(t *testing.T) {
 	current, wakes := pid, 0
 	w := &processWatch{wake: func() { wakes++ }, pid: func() (int, error) { return current, nil }}
 	defer w.release()
+	noWait, cancel := context.WithCancel(t.Context()) // a step returns at once for a running process
+	cancel()
 	steps := func(want int) {
 		t.Helper()
 		for range 3 {
-			if err := w.step(t.Context()); err != nil {
+			if err := w.step(noWait); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -137,6 +143,7 @@ func TestProcessWatchWakesOnce(t *testing.T) {
 		}
 	}
 	end(false)
+	waitGone(t, strconv.Itoa(pid))
 	steps(1) // zombie
 	end(true)
 	steps(1) // reaped
@@ -161,7 +168,7 @@ func TestProcessNotWatchedIsLogged(t *testing.T) {
 	def := tcpCheck("c", time.Hour)
 	def.PidFile = filepath.Join(t.TempDir(), "none")
 	r.Reconcile([]catalog.CheckDefinition{def}, nil)
-	eventually(t, "a line in the log", func() bool {
+	testwait.Until(t, "a line in the log", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return strings.Contains(log.String(), "process not watched")
@@ -182,4 +189,29 @@ func (l *lockedWriter) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.to.Write(p)
+}
+
+func TestAwaitExit(t *testing.T) {
+	yes := func() bool { return true }
+	pid, end := sleeper(t)
+	ended := make(chan error, 1)
+	held := make(chan struct{})
+	go func() { ended <- AwaitExit(t.Context(), pid, func() bool { close(held); return true }) }()
+	<-held
+	end(false) // now a zombie
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+	if err := AwaitExit(t.Context(), pid, yes); !errors.Is(err, errNoProcess) {
+		t.Errorf("a dead process: %v", err)
+	}
+	other, _ := sleeper(t)
+	if err := AwaitExit(t.Context(), other, func() bool { return false }); err == nil {
+		t.Error("another process was watched")
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() { ended <- AwaitExit(ctx, other, func() bool { cancel(); return true }) }()
+	if err := <-ended; !errors.Is(err, context.Canceled) {
+		t.Errorf("given up: %v", err)
+	}
 }

@@ -1,24 +1,29 @@
 package rpc
 
 import (
+	"bufio"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
+	"time"
 )
 
-// door serves a forwarder's proxy over HTTP/1.1, as an agent's HTTP API does.
-func door(t *testing.T, h http.Handler) string {
+// serveHTTP serves a handler over HTTP/1.1, as an agent's HTTP API does, and returns its URL.
+func serveHTTP(t *testing.T, h http.Handler) string {
 	s := httptest.NewServer(h)
 	t.Cleanup(s.Close)
 	return s.URL
 }
 
-// do returns status and body; the status is 0 when the connection was cut.
+// do returns the status and body of a response. The status is 0 if the connection broke.
 func do(t *testing.T, method, url, body string) (int, string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(within(t), method, url, strings.NewReader(body))
@@ -41,10 +46,10 @@ func do(t *testing.T, method, url, body string) (int, string) {
 	return resp.StatusCode, string(text)
 }
 
-// ranked returns the servers in the order in which an agent turns to them.
+// ranked returns the servers in the order in which an agent tries them.
 func (c *cluster) ranked(f *Forwarder) []*node {
 	var out []*node
-	for _, addr := range f.spread.order(c.Peers()) {
+	for _, addr := range f.balancer.order(c.Peers()) {
 		for _, n := range c.nodes {
 			if n.addr == addr {
 				out = append(out, n)
@@ -75,7 +80,7 @@ func TestProxyPassesRequests(t *testing.T) {
 		}
 		io.WriteString(w, r.Method+" "+r.RequestURI+" "+string(body))
 	})
-	url := door(t, f.Proxy())
+	url := serveHTTP(t, f.Proxy())
 	for _, tc := range []struct {
 		method, uri, body string
 		status            int
@@ -114,12 +119,12 @@ func TestProxyPassesRequests(t *testing.T) {
 	}
 }
 
-// The server port serves agents what an agent's API holds, but nothing of the agent itself.
+// The server port serves the HTTP API, except /v1/agent/.
 func TestServerPortPaths(t *testing.T) {
 	c := newCluster(t, 1)
 	c.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) { io.WriteString(w, "api") })
 	f := c.agent(nil)
-	url := door(t, f.Proxy())
+	url := serveHTTP(t, f.Proxy())
 	for path, want := range map[string]int{
 		"/v1/kv/k": 200, "/v1/agents": 200, "/v1/kv//v1/agent/x": 200,
 		"/v1/agent": 404, "/v1/agent/leave": 404, "/v1/%61gent/leave": 404, "/v1/agent%2fleave": 404, "/v1/agent//x": 404,
@@ -135,8 +140,8 @@ func TestServerPortPaths(t *testing.T) {
 	}
 }
 
-// What becomes of a request whose first server fails in some way.
-func TestProxyMovesOn(t *testing.T) {
+// A request moves to the next server, if that is safe, when the first one fails.
+func TestProxyFailover(t *testing.T) {
 	kill := func(n *node, _ http.ResponseWriter, r *http.Request) { n.ln.cut(); <-r.Context().Done() }
 	for _, tc := range []struct {
 		name   string
@@ -184,11 +189,11 @@ func TestProxyMovesOn(t *testing.T) {
 			if tc.method == "PUT" {
 				body = "value"
 			}
-			status, text := do(t, tc.method, door(t, f.Proxy())+"/v1/"+tc.path, body)
+			status, text := do(t, tc.method, serveHTTP(t, f.Proxy())+"/v1/"+tc.path, body)
 			if status != tc.status || text != tc.body || served.Load() != tc.served {
 				t.Errorf("%d %q after %d attempts, want %d %q after %d", status, text, served.Load(), tc.status, tc.body, tc.served)
 			}
-			if answered := tc.status == 500 && tc.body == "ok"; !answered && f.spread.well(first.addr) {
+			if answered := tc.status == 500 && tc.body == "ok"; !answered && f.balancer.healthy(first.addr) {
 				t.Error("the server is not avoided")
 			}
 		})
@@ -200,16 +205,16 @@ func TestProxyWithoutServers(t *testing.T) {
 	f := c.agent(nil)
 	for text, servers := range map[string][]string{"no server is known\n": nil, "no server is in reach\n": {"127.0.0.1:1", "127.0.0.1:2"}} {
 		here, there := f.proxy(func() []string { return servers }, 0), f.ProxyTo("dc2", func() []string { return servers })
-		if status, body := do(t, "GET", door(t, here)+"/v1/kv/k", ""); status != 500 || body != text {
+		if status, body := do(t, "GET", serveHTTP(t, here)+"/v1/kv/k", ""); status != 500 || body != text {
 			t.Errorf("%d %q, want 500 %q", status, body, text)
 		}
-		if status, body := do(t, "GET", door(t, there)+"/v1/kv/k", ""); status != 500 || body != noDatacenter+"\n" {
+		if status, body := do(t, "GET", serveHTTP(t, there)+"/v1/kv/k", ""); status != 500 || body != noDatacenter+"\n" {
 			t.Errorf("another datacenter: %d %q", status, body)
 		}
 	}
 }
 
-// Whatever header an agent lets in, servers take.
+// A server accepts any header that an agent accepts.
 func TestProxyCarriesManyHeaders(t *testing.T) {
 	c := newCluster(t, 1)
 	c.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, len(r.Header)) })
@@ -225,7 +230,7 @@ func TestProxyCarriesManyHeaders(t *testing.T) {
 	}
 }
 
-// A client that fails to send what it promised is its own fault.
+// A client that aborts its request body does not make a server count as failed.
 func TestProxyBlamesNoServerForClients(t *testing.T) {
 	c := newCluster(t, 2)
 	f := c.agent(nil)
@@ -237,8 +242,178 @@ func TestProxyBlamesNoServerForClients(t *testing.T) {
 		t.Errorf("status %d", w.Code)
 	}
 	for _, n := range c.nodes {
-		if !f.spread.well(n.addr) {
+		if !f.balancer.healthy(n.addr) {
 			t.Errorf("%s is avoided", n.addr)
 		}
+	}
+}
+
+// A proxied stale read skips a quarantined server.
+func TestQuarantinedServerServesNoReads(t *testing.T) {
+	c := newCluster(t, 2)
+	for _, n := range c.nodes {
+		n.serves(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, n.addr) })
+	}
+	odd, good := c.nodes[0], c.nodes[1]
+	odd.quarantined = errors.New("its data differs")
+	for _, servers := range [][]string{{odd.addr, good.addr}, {odd.addr}} {
+		w := httptest.NewRecorder()
+		c.agent(nil, func(f *ForwarderConfig) { f.Servers = func() []string { return servers } }).Proxy().
+			ServeHTTP(w, httptest.NewRequest("GET", "/v1/kv/k?stale", nil))
+		if served := w.Code == http.StatusOK; served != (len(servers) == 2) || served && w.Body.String() != good.addr {
+			t.Errorf("with %d servers: %d %s", len(servers), w.Code, w.Body)
+		}
+	}
+}
+
+// A blocking query survives the loss of its server.
+func TestBlockingQueryFailover(t *testing.T) {
+	c := newCluster(t, 2)
+	f := c.agent(nil)
+	waiting, changed := make(chan *node, 2), make(chan struct{})
+	c.serveAll(func(n *node, w http.ResponseWriter, r *http.Request) {
+		waiting <- n
+		select {
+		case <-changed:
+			io.WriteString(w, "changed")
+		case <-r.Context().Done():
+		}
+	})
+	answer := make(chan string, 1)
+	url := serveHTTP(t, f.Proxy())
+	go func() { _, body := do(t, "GET", url+"/v1/kv/k?index=5&wait=10m", ""); answer <- body }()
+	(<-waiting).die()
+	<-waiting
+	close(changed)
+	if got := <-answer; got != "changed" {
+		t.Errorf("%q", got)
+	}
+}
+
+// A client's disconnect cancels the request at the server.
+func TestClientLeaves(t *testing.T) {
+	c := newCluster(t, 1)
+	began, ended := make(chan struct{}), make(chan struct{})
+	c.serveAll(func(_ *node, _ http.ResponseWriter, r *http.Request) {
+		close(began)
+		<-r.Context().Done()
+		close(ended)
+	})
+	ctx, cancel := context.WithCancel(context.Background())
+	req := httptest.NewRequest("GET", "/v1/kv/k?index=5", nil).WithContext(ctx)
+	done := make(chan struct{})
+	f := c.agent(nil)
+	go func() { f.Proxy().ServeHTTP(httptest.NewRecorder(), req); close(done) }()
+	<-began
+	cancel()
+	for _, freed := range []chan struct{}{ended, done} {
+		select {
+		case <-freed:
+		case <-time.After(patience):
+			t.Fatal("still there")
+		}
+	}
+	if !f.balancer.healthy(c.nodes[0].addr) {
+		t.Error("the server is blamed")
+	}
+}
+
+// Many blocking queries share a few connections, even in the first burst.
+func TestManyWaitOverFewConnections(t *testing.T) {
+	const many = 600
+	c := newCluster(t, 1)
+	var waiting atomic.Int64
+	release := make(chan struct{})
+	c.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) {
+		waiting.Add(1)
+		<-release
+	})
+	proxy := c.agent(nil).Proxy()
+	var clients sync.WaitGroup
+	for range many {
+		clients.Go(func() {
+			w := httptest.NewRecorder()
+			proxy.ServeHTTP(w, httptest.NewRequest("GET", "/v1/kv/k?index=5", nil).WithContext(within(t)))
+			if w.Code != 200 {
+				t.Errorf("%d %s", w.Code, w.Body)
+			}
+		})
+	}
+	eventually(t, "all wait", func() bool { return waiting.Load() == many })
+	close(release)
+	clients.Wait()
+	if n := c.nodes[0].ln.accepted(); n > 10 {
+		t.Errorf("%d connections for %d requests", n, many)
+	}
+}
+
+// A stream is proxied without buffering. The loss of its server does not look like a clean end.
+func TestProxyStreams(t *testing.T) {
+	for _, lost := range []bool{false, true} {
+		t.Run(fmt.Sprint("lost ", lost), func(t *testing.T) {
+			c := newCluster(t, 1)
+			next := make(chan string, 1)
+			c.serveAll(func(_ *node, w http.ResponseWriter, _ *http.Request) {
+				for line := range next {
+					io.WriteString(w, line)
+					http.NewResponseController(w).Flush()
+				}
+			})
+			req, err := http.NewRequestWithContext(within(t), "GET", serveHTTP(t, c.agent(nil).Proxy())+"/v1/events/stream", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			next <- "one\n"
+			resp, err := http.DefaultTransport.RoundTrip(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer resp.Body.Close()
+			lines := bufio.NewReader(resp.Body)
+			for _, want := range []string{"one\n", "two\n"} {
+				if got, err := lines.ReadString('\n'); got != want {
+					t.Fatalf("%q, %v", got, err)
+				}
+				if want == "one\n" {
+					next <- "two\n"
+				}
+			}
+			if lost {
+				c.nodes[0].die()
+			}
+			if !lost {
+				close(next)
+			} else {
+				defer close(next)
+			}
+			if _, err := lines.ReadByte(); errors.Is(err, io.EOF) == lost {
+				t.Errorf("the stream ends with %v", err)
+			}
+		})
+	}
+}
+
+// A frozen server with open connections is detected.
+func TestFrozenServer(t *testing.T) {
+	c := newCluster(t, 2)
+	f := c.agent(nil)
+	waiting := make(chan *node, 2)
+	first := c.ranked(f)[0]
+	c.serveAll(func(n *node, w http.ResponseWriter, r *http.Request) {
+		waiting <- n
+		if n == first {
+			<-r.Context().Done()
+			return
+		}
+		io.WriteString(w, "alive")
+	})
+	answer := make(chan string, 1)
+	url := serveHTTP(t, f.Proxy())
+	go func() { _, body := do(t, "GET", url+"/v1/kv/k?index=5", ""); answer <- body }()
+	<-waiting
+	first.ln.frozen.Lock()
+	defer first.ln.frozen.Unlock()
+	if got := <-answer; got != "alive" {
+		t.Errorf("%q", got)
 	}
 }

@@ -3,26 +3,29 @@ package rpc
 import (
 	"context"
 	"errors"
-	"net/http"
-	"slices"
+	"fmt"
+	"net/url"
+	"sync"
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 const (
-	// showTime is how long a write waits for this agent's own state to show it.
-	showTime = time.Second
-	// soon is how long a read waits for this agent's own state. After that another server is the better one to ask.
-	soon = 500 * time.Millisecond
-	// recheck is how often a reader looks whether the state it waits on is still the agent's.
-	recheck = 100 * time.Millisecond
+	// writeVisibleTimeout is how long a write waits for the local state to show it.
+	writeVisibleTimeout = time.Second
+	// catchUpTimeout is how long a read waits for the local state. After that it is better to ask another server.
+	catchUpTimeout = 500 * time.Millisecond
+	// stateRecheck is how often a waiting reader checks whether the agent has replaced its state.
+	stateRecheck = 100 * time.Millisecond
 )
 
-// Read returns once the agent's own state is as fresh as the mode asks: Stale at
-// once, with an error while nothing was loaded; the others when it has reached the leader's index. It waits out elections
-// until ctx ends, or for 10 s if it does not; the error is Unavailable then. It is a [catalog.ErrBehind] as soon as a
-// leader has answered and the state does not get there.
+// Read returns once the local state is fresh enough for the mode. Stale returns immediately, with an error while
+// nothing is loaded. The other modes wait until the state reaches the leader's index.
+//
+// Read waits through elections until ctx ends, or for 10 s if ctx has no deadline, and then returns Unavailable. It
+// returns [catalog.ErrBehind] if a leader has answered but the local state does not catch up.
 func (f *Forwarder) Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error) {
 	if mode == catalog.Stale {
 		return f.stale(ctx)
@@ -32,11 +35,11 @@ func (f *Forwarder) Read(ctx context.Context, mode catalog.Consistency) (catalog
 			return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "%w: %w", catalog.ErrBehind, cause)
 		}
 	}
-	ctx, cancel := bound(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	for attempt := 0; ; attempt++ {
 		leader, changed := f.leader()
-		fresh, err := f.freshen(ctx, leader, mode)
+		fresh, err := f.tryRead(ctx, leader, mode)
 		if err == nil {
 			return fresh, nil
 		}
@@ -47,7 +50,7 @@ func (f *Forwarder) Read(ctx context.Context, mode catalog.Consistency) (catalog
 	}
 }
 
-// stale describes the agent's own state as it is.
+// stale returns the freshness of the local state without waiting.
 func (f *Forwarder) stale(ctx context.Context) (catalog.Freshness, error) {
 	if f.cfg.Member != nil {
 		return f.cfg.Member.Read(ctx, catalog.Stale)
@@ -59,8 +62,8 @@ func (f *Forwarder) stale(ctx context.Context) (catalog.Freshness, error) {
 	return fresh, nil
 }
 
-// freshen makes one attempt.
-func (f *Forwarder) freshen(ctx context.Context, leader string, mode catalog.Consistency) (catalog.Freshness, error) {
+// tryRead makes one attempt.
+func (f *Forwarder) tryRead(ctx context.Context, leader string, mode catalog.Consistency) (catalog.Freshness, error) {
 	if f.leads(leader) {
 		return f.cfg.Member.Read(ctx, mode)
 	}
@@ -68,13 +71,12 @@ func (f *Forwarder) freshen(ctx context.Context, leader string, mode catalog.Con
 	if err != nil {
 		return catalog.Freshness{}, err
 	}
-	return catalog.Freshness{KnownLeader: true}, f.reachWithin(ctx, soon, at)
+	return catalog.Freshness{KnownLeader: true}, f.awaitWithin(ctx, catchUpTimeout, at)
 }
 
-// reachWithin waits a short time for the agent's state to reach a position. A state that has
-// missed one is not waited for again until it has reached that one: the disk
-// of this server may hang, or it may be loading a large catalog.
-func (f *Forwarder) reachWithin(ctx context.Context, limit time.Duration, at position) error {
+// awaitWithin waits a short time for the local state to reach a position. After a miss it does not wait again until the
+// state has reached the missed position: this server's disk may hang, or it may be loading a large catalog.
+func (f *Forwarder) awaitWithin(ctx context.Context, limit time.Duration, at position) error {
 	now := f.cfg.State().Snapshot()
 	if at.reachedBy(now) {
 		return nil
@@ -84,15 +86,15 @@ func (f *Forwarder) reachWithin(ctx context.Context, limit time.Duration, at pos
 	}
 	short, cancel := context.WithTimeoutCause(ctx, limit, catalog.ErrBehind)
 	defer cancel()
-	err := f.reach(short, at)
+	err := f.await(short, at)
 	if errors.Is(err, catalog.ErrBehind) {
 		f.missed.Store(&at)
 	}
 	return err
 }
 
-// reach waits until the agent's state has reached a position.
-func (f *Forwarder) reach(ctx context.Context, at position) error {
+// await waits until the local state has reached a position.
+func (f *Forwarder) await(ctx context.Context, at position) error {
 	var tick <-chan time.Time
 	for {
 		state := f.cfg.State()
@@ -101,7 +103,7 @@ func (f *Forwarder) reach(ctx context.Context, at position) error {
 			return nil
 		}
 		if tick == nil {
-			ticker := time.NewTicker(recheck)
+			ticker := time.NewTicker(stateRecheck)
 			defer ticker.Stop()
 			tick = ticker.C
 		}
@@ -116,18 +118,139 @@ func (f *Forwarder) reach(ctx context.Context, at position) error {
 	}
 }
 
-// catchUp waits a while for the agent's state to show a write that was made elsewhere.
+// catchUp waits briefly for the local state to show a forwarded write.
 func (f *Forwarder) catchUp(ctx context.Context, index uint64) {
-	_ = f.reachWithin(ctx, showTime, position{index: index}) // the write is done either way
+	_ = f.awaitWithin(ctx, writeVisibleTimeout, position{index: index}) // the write has succeeded either way
 }
 
-// ProxyRead passes an HTTP API request that reads to a server of this datacenter, other than this agent,
-// whose state is current. It waits for one in the same way as Proxy.
-func (f *Forwarder) ProxyRead() http.Handler {
-	return f.proxy(func() []string {
-		return slices.DeleteFunc(slices.Clone(f.cfg.Servers()), func(addr string) bool { return addr == f.cfg.Address })
-	}, f.cfg.Hold)
+// position is an index in one history. A zero lineage is unknown and matches any.
+type position struct {
+	lineage catalog.Lineage
+	index   uint64
 }
 
-// behindHeader is in the answer of a server that cannot serve a read because its state is behind.
-const behindHeader = "X-Muster-Behind"
+// reachedBy reports whether a state holds everything up to the position. A higher index in another history does not
+// count.
+func (p position) reachedBy(s *state.Snapshot) bool {
+	return s.Index >= p.index && (p.lineage == catalog.Lineage{} || p.lineage == s.Lineage())
+}
+
+// readPosition returns the position that a state must reach to serve a read in the given mode. The member must be the
+// leader.
+func readPosition(ctx context.Context, m Member, state *state.State, mode catalog.Consistency) (position, error) {
+	index, err := m.ReadIndex(ctx, mode)
+	return position{state.Snapshot().Lineage(), index}, err
+}
+
+// indexBatcher asks the leader for the read index of one mode, on behalf of many readers. One request is in flight, and
+// the next serves all readers that arrived meanwhile. A reader is never served by a request that began before it.
+type indexBatcher struct {
+	f    *Forwarder
+	mode catalog.Consistency
+	work sync.WaitGroup
+
+	mu     sync.Mutex
+	busy   bool
+	closed bool
+	next   *indexBatch // nil while no reader waits
+
+	failures int // consecutive; used only by run
+}
+
+// indexBatch is one request and its readers.
+type indexBatch struct {
+	done    chan struct{} // closed when at and err are set
+	at      position
+	err     error
+	readers int // guarded by indexBatcher.mu until the request begins
+}
+
+func newIndexBatcher(f *Forwarder, mode catalog.Consistency) *indexBatcher {
+	return &indexBatcher{f: f, mode: mode}
+}
+
+// get returns a position that the leader had after get was called.
+func (x *indexBatcher) get(ctx context.Context) (position, error) {
+	r := x.join()
+	select {
+	case <-r.done:
+		return r.at, r.err
+	case <-ctx.Done():
+		return position{}, context.Cause(ctx)
+	case <-x.f.ctx.Done():
+		return position{}, errClosed
+	}
+}
+
+// join adds a reader to the next batch.
+func (x *indexBatcher) join() *indexBatch {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.next != nil {
+		x.next.readers++
+		return x.next
+	}
+	r := &indexBatch{done: make(chan struct{}), readers: 1}
+	x.next = r
+	if !x.busy && !x.closed {
+		x.busy = true
+		x.work.Go(x.run)
+	}
+	return r
+}
+
+// close waits for the request in flight. The forwarder's context must have ended.
+func (x *indexBatcher) close() {
+	x.mu.Lock()
+	x.closed = true
+	x.mu.Unlock()
+	x.work.Wait()
+}
+
+// run serves batches until no reader waits. After a failure the next attempt may go to another server.
+func (x *indexBatcher) run() {
+	for {
+		x.mu.Lock()
+		r := x.next
+		x.next = nil
+		if r == nil {
+			x.busy = false
+			x.mu.Unlock()
+			return
+		}
+		x.mu.Unlock()
+		x.f.cfg.Metrics.Shared(r.readers - 1) // no reader can join it now
+		r.at, r.err = x.fetch(x.failures)
+		x.failures++
+		if r.err == nil {
+			x.failures = 0
+		}
+		close(r.done)
+	}
+}
+
+// fetch makes one attempt.
+func (x *indexBatcher) fetch(attempt int) (position, error) {
+	f := x.f
+	leader, _ := f.leader()
+	addr, relay := f.target(leader, attempt)
+	if f.leads(addr) {
+		ctx, cancel := context.WithTimeoutCause(f.ctx, f.cfg.Attempt, errSlow)
+		defer cancel()
+		return readPosition(ctx, f.cfg.Member, f.cfg.State(), x.mode)
+	}
+	if addr == "" {
+		return position{}, f.noLeaderError()
+	}
+	f.cfg.Metrics.Indexed()
+	r, _, err := f.callLeader(f.ctx, addr, query{path: pathIndex, params: url.Values{"mode": {modeName(x.mode)}}, relay: relay})
+	switch {
+	case err != nil:
+		return position{}, err
+	case r.Effect == effectNotLeader:
+		return position{}, fmt.Errorf("%s is not the leader", addr)
+	case r.Code != "":
+		return position{}, errors.New(r.Text)
+	}
+	return position{r.Lineage, r.Index}, nil
+}

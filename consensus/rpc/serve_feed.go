@@ -1,33 +1,38 @@
 package rpc
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/view"
 )
 
-// noDatacenter is what Consul says of a datacenter it cannot reach.
+// noDatacenter is Consul's error text for an unreachable datacenter.
 const noDatacenter = "No path to datacenter"
 
-// feed streams a datacenter's catalog until the follower leaves, falls behind, or the server closes.
+// feed streams a datacenter's catalog until the follower disconnects or falls behind, or the server closes.
 func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 	query := r.URL.Query()
 	since, err := strconv.ParseUint(query.Get("since"), 10, 64)
 	if err != nil {
-		http.Error(w, "since is no index", http.StatusBadRequest)
+		http.Error(w, "since is not an index", http.StatusBadRequest)
 		return
 	}
 	dc := query.Get("dc")
 	if dc == "" {
 		dc = s.cfg.Datacenter
 	}
-	ctx, cancel := context.WithCancel(onBehalf(r))
+	ctx, cancel := context.WithCancel(withCallerToken(r))
 	defer cancel()
 	if err := s.admitStream(ctx, cancel, r, allowed); err != nil {
 		http.Error(w, err.Error(), http.StatusForbidden)
@@ -38,41 +43,42 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 	case !known:
 		http.Error(w, noDatacenter, http.StatusNotFound)
 		return
-	case query.Has(aroundParam) && (s.cfg.Relay == nil || !s.cfg.Relay().fedDirectly(catalog.Fold(dc))):
-		http.Error(w, errNoWay.Error(), http.StatusServiceUnavailable)
+	case query.Has(viaPeerParam) && (s.cfg.Relay == nil || !s.cfg.Relay().isDirect(catalog.Fold(dc))):
+		http.Error(w, errNoRoute.Error(), http.StatusServiceUnavailable)
 		return
-	case !src.Ready(): // another server may be
+	case !src.Ready(): // another server may be ready
 		http.Error(w, "not ready: the catalog is still being loaded", http.StatusServiceUnavailable)
 		return
 	}
 	src.Level = followerLevel(query)
-	src.Digests, _ = strconv.Atoi(query.Get(digestParam)) // 0 for releases that compare none
+	src.Digests, _ = strconv.Atoi(query.Get(digestParam)) // 0 for releases without digests
 	defer context.AfterFunc(s.closing, cancel)()
 	s.cfg.Metrics.FeedBegan()
 	defer s.cfg.Metrics.FeedEnded()
-	line, err := openLine(w, r, cancel) // the follower need not wait for rows to know that it is served
+	line, err := acceptFeed(w, r, cancel) // send the header now, so that the follower need not wait for rows
 	if err != nil {
 		return
 	}
 	defer line.end()
-	if line.answers {
+	if line.acks {
 		src.Replies, src.Copy = line.replies, query.Has(copyParam)
 	}
 	src.Loads = s.loads
 	member := memberOf(query)
-	defer s.watch(ctx, &src, member)()
-	defer s.lose(r.Context(), member)
-	defer s.share(&src, member, line)()
+	defer s.limitSilence(ctx, &src, member)()
+	defer s.reportLost(r.Context(), member)
+	defer s.scheduleHeartbeats(&src, member, line)()
 	switch err := view.Serve(ctx, line.to, src, since); {
 	case errors.Is(err, view.ErrUnread):
 		s.cfg.Logger.Warn("connection that sends catalog updates closed; the agent will reconnect", "remote", r.RemoteAddr, "datacenter", dc, "error", err)
-	case err == nil || ctx.Err() != nil: // the follower left, or this server closes
+	case err == nil || ctx.Err() != nil: // the follower disconnected, or this server is closing
 	default:
 		s.cfg.Logger.Debug("feed ended", "remote", r.RemoteAddr, "datacenter", dc, "error", err)
 	}
 }
 
-// memberOf returns the member whose liveness a feed stands for: none, unless it is the node that the token was checked for.
+// memberOf returns the member whose liveness a feed indicates. It returns "" unless that is the node that the token was
+// checked for.
 func memberOf(query url.Values) string {
 	member, node := query.Get(memberParam), query.Get(nodeParam)
 	if node == member || node == "" && query.Has(aclParam) {
@@ -81,16 +87,16 @@ func memberOf(query url.Values) string {
 	return ""
 }
 
-// followerLevel returns up to which [catalog.Level] a follower knows the rows of a feed.
+// followerLevel returns the highest catalog level whose rows a follower understands.
 func followerLevel(query url.Values) int {
 	if !query.Has(aclParam) {
 		return firstLevel
 	}
-	level, _ := strconv.Atoi(query.Get(aclParam)) // "1" of the first version with ACLs, which are of the level above
+	level, _ := strconv.Atoi(query.Get(aclParam)) // the first release with ACLs sends "1", but ACLs belong to level 2
 	return min(max(level, firstLevel+1), catalog.Level)
 }
 
-// firstLevel is that of a follower that says nothing: one of another datacenter, or of a version without ACLs.
+// firstLevel is the level of a follower that names none: one in another datacenter, or a release without ACLs.
 const firstLevel = 1
 
 func (s *Server) source(dc string) (view.Source, bool) {
@@ -100,19 +106,189 @@ func (s *Server) source(dc string) (view.Source, bool) {
 	return s.cfg.Feed(catalog.Fold(dc))
 }
 
-// api passes a request to the agent's HTTP API. What an agent does for itself
-// (/v1/agent/) is no business of other agents: the API that they would reach is
-// bound to loopback for that reason.
+// api passes a request to the HTTP API. It refuses /v1/agent/, which controls this agent and is normally bound to
+// loopback for that reason.
 func (s *Server) api(w http.ResponseWriter, r *http.Request) {
-	path := r.URL.Path // decoded, so that no escape hides a segment
+	path := r.URL.Path // decoded, so that an escape cannot hide a segment
 	switch {
 	case s.cfg.API == nil, !strings.HasPrefix(path, "/v1/"), path == "/v1/agent", strings.HasPrefix(path, "/v1/agent/"):
 		http.Error(w, "not served on the server port", http.StatusNotFound)
 		return
-	case r.Method == http.MethodGet && s.cfg.Member.Quarantined() != nil: // only its own HTTP API shows its data
+	case r.Method == http.MethodGet && s.cfg.Member.Quarantined() != nil: // only its own HTTP API may show its data
 		w.Header().Set(behindHeader, "1")
 		http.Error(w, s.cfg.Member.Quarantined().Error(), catalog.Unavailable.HTTPStatus())
 		return
 	}
 	s.cfg.API.ServeHTTP(w, r)
+}
+
+// feedConn is the server's end of a feed.
+type feedConn struct {
+	to      io.Writer
+	acks    bool        // the follower acknowledges heartbeats and replies to requests
+	acked   atomic.Bool // an ack arrived since the last check
+	replies io.ReadCloser
+	end     func() // must be called when the feed ends
+}
+
+// acceptFeed sends the response header of a feed. It hijacks an HTTP/1.1 connection, so that each change costs one
+// write without HTTP framing, and calls left when that follower disconnects. With HTTP/2 the request's context ends
+// instead.
+func acceptFeed(w http.ResponseWriter, r *http.Request, left context.CancelFunc) (*feedConn, error) {
+	control := http.NewResponseController(w)
+	if r.ProtoMajor > 1 {
+		w.Header().Set("Content-Type", feedType)
+		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // package view sets a new one for each message
+		return &feedConn{to: w, end: func() {}}, control.Flush()
+	}
+	conn, _, err := control.Hijack()
+	if err != nil {
+		return nil, err
+	}
+	var watching sync.WaitGroup
+	replies, replied := io.Pipe()
+	l := &feedConn{to: conn, acks: r.Header.Get("Upgrade") == feedProtocol, replies: replies, end: func() {
+		_ = conn.Close()
+		_ = replies.Close()
+		watching.Wait()
+	}}
+	head := "HTTP/1.1 200 OK\r\nContent-Type: " + feedType + "\r\nConnection: close\r\n"
+	if l.acks {
+		head = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + feedProtocol + "\r\n"
+	}
+	head += modeHeader + ": " + w.Header().Get(modeHeader) + "\r\n\r\n"
+	if err = conn.SetDeadline(time.Now().Add(writeTimeout)); err == nil {
+		_, err = io.WriteString(conn, head)
+	}
+	if err == nil {
+		err = conn.SetReadDeadline(time.Time{})
+	}
+	if err != nil {
+		l.end()
+		return nil, err
+	}
+	watching.Go(func() {
+		defer left()
+		_ = replied.CloseWithError(l.readLoop(conn, replied))
+	})
+	return l, nil
+}
+
+// readLoop reads acks and replies until the follower disconnects. The buffer is small, because there are thousands of
+// followers and they rarely send more than a byte.
+func (l *feedConn) readLoop(conn io.Reader, replied io.Writer) error {
+	in := bufio.NewReaderSize(conn, 16)
+	for {
+		first, err := in.ReadByte()
+		switch {
+		case err != nil:
+			return err
+		case !l.acks: // such a follower must send nothing
+			return errUnexpectedData
+		case first == heartbeatAck[0]:
+			l.acked.Store(true)
+			continue
+		}
+		if err := errors.Join(in.UnreadByte(), view.PassReply(replied, in)); err != nil {
+			return err
+		}
+	}
+}
+
+var errUnexpectedData = errors.New("unexpected data from the follower")
+
+const (
+	feedType = "application/octet-stream"
+	// feedProtocol is the Upgrade token of a feed whose follower acknowledges each heartbeat with a byte, and replies
+	// to requests about its rows. Older servers do not switch to it.
+	feedProtocol = "muster-feed"
+)
+
+const (
+	// memberParam names the gossip member that a feed is for. Older servers ignore it.
+	memberParam = "member"
+	// copyParam says that the follower has rows to compare.
+	copyParam = "copy"
+	// digestParam is the state.DigestVersion of the follower.
+	digestParam = "digest"
+	// maxLoads is how many followers receive a full copy or a diff at a time. More would only share the same bandwidth.
+	maxLoads = 16
+	// hostSilence is how long a follower's host may leave TCP data unacknowledged. Heartbeats are sent twice a second.
+	hostSilence = 700 * time.Millisecond
+	// loadGrace is how long a follower may take to load the rows that it was sent.
+	loadGrace = 30 * time.Second
+
+	// missedAckSilence is how long a follower has been silent if its ack is missing when the next heartbeat is due.
+	missedAckSilence = 500 * time.Millisecond
+
+	// feedsPerSlot is how many feeds send their heartbeats at the same time. Each further group is one slotWidth later.
+	feedsPerSlot = 16
+	slotWidth    = 10 * time.Millisecond
+	slots        = 50 // as many as fit between two heartbeats
+	// maxBeatFeeds is the number of feeds up to which Beat is called at every heartbeat. With twice as many it is
+	// called at every second one, and so on.
+	maxBeatFeeds = 300
+)
+
+// scheduleHeartbeats gives a feed its heartbeat slot and its liveness check. Call done when the feed ends.
+func (s *Server) scheduleHeartbeats(src *view.Source, member string, l *feedConn) (done func()) {
+	place := s.feeds.Add(1) - 1
+	src.Turn = time.Duration(place/feedsPerSlot%slots) * slotWidth
+	switch {
+	case member == "":
+	case l.acks && s.cfg.Lost != nil:
+		src.Beat = func() {
+			if !l.acked.Swap(false) {
+				s.cfg.Lost(member, missedAckSilence)
+			}
+		}
+	case s.cfg.Beat != nil:
+		passed := int64(0)
+		src.Beat = func() {
+			if passed++; passed*maxBeatFeeds >= s.feeds.Load() {
+				passed = 0
+				s.cfg.Beat(member)
+			}
+		}
+	}
+	return func() { s.feeds.Add(-1) }
+}
+
+// limitSilence makes the kernel close a member's feed connection soon after its host dies. The limit is lifted while
+// the follower loads rows, because the kernel cannot tell a full receive window from a dead host. Call done when the
+// feed ends.
+func (s *Server) limitSilence(ctx context.Context, src *view.Source, member string) (done func()) {
+	c, can := ctx.Value(connKey{}).(interface{ LimitSilence(time.Duration) error })
+	if member == "" || s.cfg.Lost == nil || !can {
+		return func() {}
+	}
+	limit := func(d time.Duration) {
+		if err := c.LimitSilence(d); err != nil {
+			s.cfg.Logger.Debug("cannot set the TCP timeout of a follower's connection", "member", member, "error", err)
+		}
+	}
+	limit(hostSilence)
+	again := time.AfterFunc(time.Hour, func() { limit(hostSilence) })
+	again.Stop()
+	src.Loading = func(begins bool) {
+		if again.Stop(); begins {
+			limit(0)
+		} else {
+			again.Reset(loadGrace)
+		}
+	}
+	return func() { again.Stop() }
+}
+
+// reportLost reports that a member's feed has ended, unless this server is closing. Usually the member switched
+// servers, but it may have died.
+func (s *Server) reportLost(ctx context.Context, member string) {
+	if member == "" || s.cfg.Lost == nil || s.closing.Err() != nil {
+		return
+	}
+	silent := time.Duration(0)
+	if c, can := ctx.Value(connKey{}).(interface{ FellSilent() bool }); can && c.FellSilent() {
+		silent = hostSilence
+	}
+	s.cfg.Lost(member, silent)
 }

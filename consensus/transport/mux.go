@@ -2,19 +2,24 @@ package transport
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync"
 	"time"
+
+	"muster/catalog/pkg/throttle"
+	"muster/catalog/pkg/wait"
 )
 
 // Mux owns the server port's listener and all connections accepted on it or dialed by its layers.
 type Mux struct {
-	cfg     Config
-	ln      net.Listener // nil for a Dialer
-	refused *refusals
+	cfg      Config
+	ln       net.Listener // nil for a Dialer
+	refusals throttle.Log
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -40,7 +45,7 @@ func Listen(cfg Config) (*Mux, error) {
 func newMux(ln net.Listener, cfg Config) *Mux {
 	cfg = cfg.withDefaults()
 	m := &Mux{
-		cfg: cfg, ln: ln, refused: newRefusals(cfg.Logger),
+		cfg: cfg, ln: ln, refusals: throttle.Log{Interval: 10 * time.Second},
 		layers: map[byte]*Layer{}, conns: map[*conn]struct{}{}, sources: map[string]int{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -93,23 +98,19 @@ func (m *Mux) Close() error {
 // accept accepts connections until the mux is closed. It retries all other errors, such as running out of file
 // descriptors, because giving up would leave a running server unreachable.
 func (m *Mux) accept() {
-	const least, most = 5 * time.Millisecond, time.Second
-	delay := least
+	backoff := wait.Backoff{Min: 5 * time.Millisecond, Max: time.Second}
 	for {
 		c, err := m.ln.Accept()
 		if err == nil {
-			delay = least
+			backoff.Reset()
 			m.serve(c)
 			continue
 		}
 		if m.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 			return
 		}
-		m.refused.log("cannot accept connections on the server port", "error", err)
-		select {
-		case <-time.After(delay):
-			delay = min(2*delay, most)
-		case <-m.ctx.Done():
+		m.logRefusal("cannot accept connections on the server port", "error", err)
+		if wait.Sleep(m.ctx, backoff.Next()) != nil {
 			return
 		}
 	}
@@ -125,7 +126,7 @@ func (m *Mux) serve(raw net.Conn) {
 	if closed || overLimit {
 		m.mu.Unlock()
 		if !closed {
-			m.refused.log("connection refused: too many from this address", "remote", raw.RemoteAddr(), "limit", m.cfg.MaxPerSource)
+			m.logRefusal("connection refused: too many from this address", "remote", raw.RemoteAddr(), "limit", m.cfg.MaxPerSource)
 		}
 		raw.Close()
 		return
@@ -141,7 +142,7 @@ func (m *Mux) route(c *conn) {
 	proto, err := m.admit(c)
 	if err != nil {
 		if m.ctx.Err() == nil && !errors.Is(err, errSilent) {
-			m.refused.log("connection refused", "remote", c.RemoteAddr(), "reason", err)
+			m.logRefusal("connection refused", "remote", c.RemoteAddr(), "reason", err)
 		}
 		c.abort()
 		return
@@ -150,7 +151,7 @@ func (m *Mux) route(c *conn) {
 	l := m.layers[proto]
 	m.mu.Unlock()
 	if l == nil {
-		m.refused.log("connection refused: unknown protocol", "remote", c.RemoteAddr(), "first_byte", proto)
+		m.logRefusal("connection refused: unknown protocol", "remote", c.RemoteAddr(), "first_byte", proto)
 		c.abort()
 		return
 	}
@@ -177,4 +178,73 @@ func sourceOf(c net.Conn) string {
 		return a.IP.String()
 	}
 	return c.RemoteAddr().String()
+}
+
+// logRefusal logs at most one line every ten seconds, so that a port scanner cannot fill the disk.
+func (m *Mux) logRefusal(msg string, args ...any) {
+	if suppressed, ok := m.refusals.AllowKey(""); ok {
+		m.cfg.Logger.Warn(msg, append(args, "unlogged_before", suppressed)...)
+	}
+}
+
+// errSilent reports a peer that connected and closed without sending anything, as a port check does.
+var errSilent = errors.New("it closed the connection without sending anything")
+
+// admit performs the TLS handshake if the peer asks for one, reads the protocol byte, and checks that the peer may use
+// that protocol. It runs in the connection's own goroutine.
+func (m *Mux) admit(c *conn) (proto byte, err error) {
+	if proto, err = m.readProto(c); err != nil {
+		if errors.Is(err, io.EOF) {
+			err = errSilent
+		}
+		return 0, err
+	}
+	policy := m.cfg.TLS
+	switch {
+	case proto != ProtoTLS && policy != nil && policy.VerifyIncoming():
+		return 0, errors.New("it does not speak TLS, which verify_incoming asks for")
+	case proto != ProtoTLS:
+		return proto, nil
+	case policy == nil:
+		return 0, errors.New("it uses TLS, which is not configured here")
+	}
+	config := policy.ServerConfig()
+	if config == nil {
+		return 0, errors.New("it uses TLS, but this agent has no certificate")
+	}
+	secure := tls.Server(c.raw, config)
+	if err := handshake(m.ctx, secure, m.cfg.HandshakeTimeout); err != nil {
+		return 0, err
+	}
+	c.secure(secure)
+	if proto, err = m.readProto(c); err != nil {
+		return 0, err
+	}
+	if proto == ProtoRaft {
+		if err := policy.AuthorizeRaft(secure.ConnectionState()); err != nil {
+			return 0, fmt.Errorf("it may not speak raft: %w", err)
+		}
+	}
+	return proto, nil
+}
+
+// readProto reads the protocol byte.
+func (m *Mux) readProto(c *conn) (byte, error) {
+	var first [1]byte
+	_ = c.SetReadDeadline(time.Now().Add(m.cfg.FirstByteTimeout)) // fails only on a closed connection, and then Read fails too
+	if _, err := io.ReadFull(c, first[:]); err != nil {
+		return 0, fmt.Errorf("it did not name a protocol: %w", err)
+	}
+	_ = c.SetReadDeadline(time.Time{})
+	return first[0], nil
+}
+
+// handshake performs a client or server TLS handshake with a timeout.
+func handshake(ctx context.Context, c *tls.Conn, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err := c.HandshakeContext(ctx); err != nil {
+		return fmt.Errorf("TLS handshake: %w", err)
+	}
+	return nil
 }

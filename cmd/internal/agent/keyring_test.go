@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"muster/catalog/pkg/testwait"
+	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
 )
 
@@ -54,7 +56,7 @@ func (a *testAgent) rings() string {
 }
 
 func TestKeysAreRotated(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	c := setup{files: encrypted(oldKey)}.startCluster(t, nil, 3, 2)
 	c.joinWAN()
 	client := c.by["c1"]
@@ -62,7 +64,7 @@ func TestKeysAreRotated(t *testing.T) {
 	held := func(what, lan string) {
 		t.Helper()
 		wan := strings.ReplaceAll(lan, ":5", ":3")
-		eventually(t, what, fmt.Sprintf("dc1 of 5: %s; wan of 3: %s", lan, wan), client.rings)
+		testwait.Equal(t, what, fmt.Sprintf("dc1 of 5: %s; wan of 3: %s", lan, wan), client.rings)
 	}
 	held("at first", "old:5, old:5")
 	client.want("POST", "/v1/operator/keyring", key(newKey), 200, "")
@@ -80,30 +82,30 @@ func TestKeysAreRotated(t *testing.T) {
 		t.Error(err)
 	}
 	c.restart(client)
-	c.settled()
+	c.awaitStable()
 
 	for what, files := range map[string]map[string]string{"plain": nil, "late": encrypted(oldKey)} {
-		stranger := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses()}.start(t)
-		eventually(t, what+" is turned away", "true", func() string {
-			return fmt.Sprint(strings.Contains(stranger.log.String(), "cannot join yet"))
+		outsider := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses()}.start(t)
+		testwait.Equal(t, what+" is turned away", "true", func() string {
+			return fmt.Sprint(strings.Contains(outsider.log.String(), "cannot join yet"))
 		})
 		for _, a := range c.running() {
-			if m := a.node.MemberByID(stranger.node.ID); m != nil {
+			if m := a.node.MemberByID(outsider.node.ID); m != nil {
 				t.Errorf("%s let in %+v", a.name, m)
 			}
 		}
-		for _, m := range stranger.node.LAN.Members() {
-			if m.ID != stranger.node.ID && m.Status == gossip.Alive {
+		for _, m := range outsider.node.LAN.Members() {
+			if m.ID != outsider.node.ID && m.Status == gossip.Alive {
 				t.Errorf("%s has met %+v", what, m)
 			}
 		}
 	}
-	c.settled()
+	c.awaitStable()
 }
 
 // Keys are changed from one datacenter, and each command is repeated in the other, as in Consul's runbooks.
 func TestKeysOfAllDatacenters(t *testing.T) {
-	t.Parallel()
+	scenario(t)
 	n := newTestNetwork()
 	dc1 := setup{dc: "dc1", files: encrypted(oldKey)}.startCluster(t, n, 1, 1)
 	dc2 := setup{dc: "dc2", files: encrypted(oldKey)}.startCluster(t, n, 1, 1)
@@ -113,7 +115,7 @@ func TestKeysOfAllDatacenters(t *testing.T) {
 	held := func(what, keys string) {
 		t.Helper()
 		for _, a := range []*testAgent{here, there} {
-			eventually(t, what+", at "+a.name, fmt.Sprintf("dc1 of 2: %[1]s; dc2 of 2: %[1]s; wan of 2: %[1]s", keys), a.rings)
+			testwait.Equal(t, what+", at "+a.name, fmt.Sprintf("dc1 of 2: %[1]s; dc2 of 2: %[1]s; wan of 2: %[1]s", keys), a.rings)
 		}
 	}
 	twice := func(method, k string) {
@@ -131,15 +133,15 @@ func TestKeysOfAllDatacenters(t *testing.T) {
 	refused("PUT", newKey, "0 of 2 members have the key")
 
 	n.set(func(from, to string) bool { return strings.HasSuffix(from, ".dc2") != strings.HasSuffix(to, ".dc2") })
-	eventually(t, "dc2 is cut off", "dc1 of 2: old:2, old:2; dc2 is silent; wan of 1: old:1, old:1", here.rings)
+	testwait.Equal(t, "dc2 is cut off", "dc1 of 2: old:2, old:2; dc2 is silent; wan of 1: old:1, old:1", here.rings)
 	if code, text := here.call("POST", "/v1/operator/keyring", key(newKey)); code != 500 || !strings.Contains(text, "some members have not changed their keys: datacenter dc2: ") {
 		t.Errorf("installed without dc2: %d %s", code, text)
 	}
 	refused("PUT", newKey, "datacenter dc2 did not answer completely: s1.dc2")
 	refused("DELETE", newKey, "datacenter dc2 did not answer completely: s1.dc2")
-	eventually(t, "installed where they answer", "dc1 of 2: old:2+new:2, old:2; dc2 is silent; wan of 1: old:1+new:1, old:1", here.rings)
-	n.mend()
-	eventually(t, "dc2 is back", "dc1 of 2: old:2+new:2, old:2; dc2 of 2: old:2, old:2; wan of 2: old:2+new:1, old:2", here.rings)
+	testwait.Equal(t, "installed where they answer", "dc1 of 2: old:2+new:2, old:2; dc2 is silent; wan of 1: old:1+new:1, old:1", here.rings)
+	n.heal()
+	testwait.Equal(t, "dc2 is back", "dc1 of 2: old:2+new:2, old:2; dc2 of 2: old:2, old:2; wan of 2: old:2+new:1, old:2", here.rings)
 	refused("PUT", newKey, "datacenter dc2 0 of 2 members have the key")
 
 	twice("POST", newKey)
@@ -153,4 +155,97 @@ func TestKeysOfAllDatacenters(t *testing.T) {
 
 func encrypted(key string) map[string]string {
 	return map[string]string{"key.json": fmt.Sprintf(`{"encrypt": %q}`, key)}
+}
+
+// restartWithGossip restarts an agent on its old ports with another gossip configuration.
+func (c *testCluster) restartWithGossip(a *testAgent, gossip string) *testAgent {
+	c.t.Helper()
+	if err := a.Close(); err != nil {
+		c.t.Error(err)
+	}
+	delete(c.by, a.name)
+	s := a.setup
+	s.after = a
+	s.files = map[string]string{"gossip.json": gossip, "services.json": a.files["services.json"]}
+	return c.start(s)
+}
+
+// requireHealthyGossip fails the test if the agent has logged a failed member or refused gossip.
+func (a *testAgent) requireHealthyGossip(when string) {
+	a.t.Helper()
+	for line := range strings.Lines(a.log.String()) {
+		if strings.Contains(line, "member failed") || strings.Contains(line, "gossip refused") {
+			a.t.Errorf("%s, %s: %s", when, a.name, line)
+		}
+	}
+}
+
+// A cluster goes from plaintext to encrypted gossip, agent by agent, while each client's service is queried
+// continuously.
+func TestEncryptionIsSwitchedOn(t *testing.T) {
+	scenario(t)
+	web := newProgram(t)
+	service := func(name, address string) map[string]string {
+		return map[string]string{"services.json": fmt.Sprintf(`{"service": {"name": %q, "address": %q, "check": {"http": %q, "interval": "200ms", "timeout": "60s"}}}`, name, address, web.URL)}
+	}
+	slow := func(cfg *config.Config) { // allow a minute for a restart; refusals still show in the logs
+		cfg.Gossip.LAN.Timing.SuspicionMult, cfg.Gossip.WAN.Timing.SuspicionMult = 600, 600
+	}
+	c := setup{tweak: slow}.startCluster(t, nil, 3, 0)
+	c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), tweak: slow, files: service("web1", "192.0.2.1")})
+	c.start(setup{name: "c2", client: true, dataDir: t.TempDir(), tweak: slow, files: service("web2", "192.0.2.2")})
+	c.awaitStable()
+	c.joinWAN()
+	var loads []*queryLoad
+	for i, name := range []string{"web1", "web2"} {
+		c.everywhere("at first", name+".service.consul", fmt.Sprintf("192.0.2.%d", i+1))
+		q := newQueryLoad(t, name+".service.consul")
+		q.begin(c.running()...)
+		loads = append(loads, q)
+	}
+	for i, step := range []struct{ is, verify string }{
+		{"accepted", `"encrypt_verify_incoming": false, "encrypt_verify_outgoing": false`},
+		{"sent", `"encrypt_verify_incoming": false, "encrypt_verify_outgoing": true`},
+		{"required", `"encrypt_verify_incoming": true, "encrypt_verify_outgoing": true`},
+	} {
+		when := fmt.Sprintf("step %d, %s", i+1, step.is)
+		for _, name := range []string{"c1", "s1", "s2", "c2", "s3"} {
+			a := c.by[name]
+			for _, q := range loads {
+				q.end(a)
+			}
+			a.requireHealthyGossip(when)
+			a = c.restartWithGossip(a, fmt.Sprintf(`{"encrypt": %q, %s}`, oldKey, step.verify))
+			a.resolves(when+", after the restart", "web1.service.consul", "192.0.2.1")
+			a.resolves(when+", after the restart", "web2.service.consul", "192.0.2.2")
+			for _, q := range loads {
+				q.begin(a)
+			}
+			c.awaitStable()
+		}
+		testwait.Equal(t, when+", as members show it", strings.Repeat(step.is+" ", 5), func() string {
+			out := ""
+			for _, m := range c.by["c1"].node.LAN.Members() {
+				out += m.Encryption.String() + " "
+			}
+			return out
+		})
+		testwait.Equal(t, when+", keys", "dc1 of 5: old:5, old:5; wan of 3: old:3, old:3", c.by["s1"].rings)
+		code, told := 409, 1
+		if step.is == "required" {
+			code, told = 200, 0
+		}
+		if got, text := c.by["s1"].call("POST", "/v1/operator/keyring", fmt.Sprintf(`{"Key":%q}`, newKey)); got != code {
+			t.Errorf("%s: a new key: %d %s, want %d", when, got, text, code)
+		}
+		if log := c.by["c2"].log.String(); strings.Count(log, "gossip is not fully encrypted") != told {
+			t.Errorf("%s: want %d warnings at the start in %s", when, told, log)
+		}
+	}
+	for _, q := range loads {
+		q.requireNoFailures()
+	}
+	for _, a := range c.running() {
+		a.requireHealthyGossip("at the end")
+	}
 }

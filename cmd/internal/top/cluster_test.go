@@ -100,7 +100,11 @@ func dump(c *cluster) string {
 
 // Applying the stream of changes gives the same cluster as a full read.
 func TestStreamMatchesFullRead(t *testing.T) {
-	for seed := range uint64(50) {
+	seeds := uint64(50)
+	if testing.Short() {
+		seeds = 5
+	}
+	for seed := range seeds {
 		w := &randomCatalog{rng: rand.New(rand.NewPCG(seed, 1)), nodes: map[string]*api.NodeInfo{}}
 		c := loadCluster(nil, nil, time.Time{}, nil)
 		for i := range 300 {
@@ -128,7 +132,7 @@ func TestFullReadKeepsChangeTimes(t *testing.T) {
 		}
 	}
 	if silent != 0 {
-		t.Errorf("%d events of nothing", silent)
+		t.Errorf("%d events without a change", silent)
 	}
 	for range 60 {
 		w.step()
@@ -143,6 +147,6 @@ func TestFullReadKeepsChangeTimes(t *testing.T) {
 		}
 	}
 	if events == 0 {
-		t.Error("nothing was told of")
+		t.Error("no events")
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/hostdns"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
@@ -36,7 +37,7 @@ func (s *commandSet) apply(c *cli.Context) error {
 		return errors.New("no agent answers, and what muster wrote here before differs from the defaults: start the agent, or give both -domain and -dns-addr")
 	}
 	if p.anchorsErr != nil && p.DropsAnchors(h) {
-		return fmt.Errorf("the resolver has trust anchors, and it is not known whether muster still signs the zones: %v; -no-trust-anchors removes them all the same", p.anchorsErr)
+		return fmt.Errorf("the resolver has trust anchors, and it is not known whether muster still signs the zones: %v; -no-trust-anchors removes them anyway", p.anchorsErr)
 	}
 	ctx, stop := s.Interruptible(c) // an interrupt must not leave the files half changed
 	defer stop()
@@ -85,19 +86,13 @@ const (
 func (s *commandSet) checkUntilOK(parent context.Context, h *hostdns.Host, p *hostdns.Plan, at netip.AddrPort) error {
 	ctx, cancel := context.WithTimeout(parent, checkTimeout)
 	defer cancel()
-	retry := time.NewTicker(checkInterval)
-	defer retry.Stop()
 	for {
 		report, err := newChecker(h, nil, &p.Target).Check(parent, &p.Target, p.Resolver, at, hostdns.DefaultName(p.Zones[0]))
 		if err != nil {
 			return err
 		}
-		if !report.OK && report.Hops[0].OK {
-			select {
-			case <-retry.C:
-				continue
-			case <-ctx.Done():
-			}
+		if !report.OK && report.Hops[0].OK && wait.Sleep(ctx, checkInterval) == nil {
+			continue
 		}
 		if parent.Err() != nil {
 			return fmt.Errorf("the files are in place, but not checked: %w", context.Cause(parent))

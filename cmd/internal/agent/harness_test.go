@@ -1,0 +1,470 @@
+package agent
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"muster/catalog"
+	"muster/catalog/pkg/testwait"
+	"muster/catalog/pkg/wait"
+	"muster/cmd/internal/config"
+	"muster/consensus/gossip"
+	"muster/dns/client"
+)
+
+// TestMain checks for leaked goroutines. It retries, because memberlist's last probe can outlive its pool by several
+// intervals on a busy machine.
+func TestMain(m *testing.M) {
+	// The clusters mostly wait for real timers, so more of them than cores can run at once. The race detector makes them
+	// CPU-bound. The command line is parsed later and overrides this.
+	if !raceEnabled() {
+		if err := flag.Set("test.parallel", strconv.Itoa(max(runtime.GOMAXPROCS(0), 6))); err != nil {
+			panic(err)
+		}
+	}
+	code := m.Run()
+	if code == 0 {
+		var err error
+		for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
+			if err = goleak.Find(); err == nil {
+				break
+			}
+		}
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			code = 1
+		}
+	}
+	os.Exit(code)
+}
+
+func raceEnabled() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
+// scenario marks a test that waits for real timers. It runs in parallel with the others, and -short skips it.
+func scenario(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("waits for real timers")
+	}
+	t.Parallel()
+}
+
+// portsUsed counts the ports that freshPort has tried.
+var portsUsed atomic.Int64
+
+// freshPort returns a free port below the kernel's ephemeral range, and a different one each time. Agents keep contacting
+// the port of a dead member. If the kernel gave that port to another test's agent, two clusters would meet, or the member
+// could not restart in place.
+func freshPort(t testing.TB) int {
+	t.Helper()
+	const first, count = 10000, 20000
+	for range count {
+		port := first + (os.Getpid()*4001+int(portsUsed.Add(1)))%count // other test processes start elsewhere
+		addr := fmt.Sprint("127.0.0.1:", port)
+		tcp, err := net.Listen("tcp", addr)
+		if err != nil {
+			continue
+		}
+		udp, err := net.ListenPacket("udp", addr)
+		tcp.Close()
+		if err == nil {
+			udp.Close()
+			return port
+		}
+	}
+	t.Fatal("no port is free")
+	return 0
+}
+
+// testAgent is an agent that is started as main starts it.
+type testAgent struct {
+	*Agent
+	setup
+	t    testing.TB
+	dir  string // its config directory
+	http *http.Client
+	log  *logBuffer
+	dead bool // killed, so Close may fail
+}
+
+// setup holds what a test chooses about an agent. Everything else has its production default.
+type setup struct {
+	name    string // empty: n1
+	dataDir string // empty: everything in memory
+	client  bool
+	expect  int // bootstrap_expect; 0 makes a server bootstrap alone
+	dc      string
+	join    []string // retry_join
+	files   map[string]string
+	tweak   func(*config.Config)
+	network network
+	after   *testAgent // take over this agent's server and gossip ports; nil: new ports
+}
+
+// startAgent starts an agent with the given config files, by name. Without a data directory it runs in dev mode.
+func startAgent(t testing.TB, dataDir string, files map[string]string) *testAgent {
+	t.Helper()
+	return setup{dataDir: dataDir, files: files}.start(t)
+}
+
+func (s setup) start(t testing.TB) *testAgent {
+	t.Helper()
+	a, err := s.make(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := a.Start(); err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+// make builds an agent without starting it, and returns the error of New.
+func (s setup) make(t testing.TB) (*testAgent, error) {
+	t.Helper()
+	a := &testAgent{t: t, setup: s, dir: t.TempDir(), http: &http.Client{Transport: &http.Transport{}}}
+	for name, text := range s.files {
+		a.write(name, text)
+	}
+	name := cmp.Or(s.name, "n1")
+	flags := map[string]any{"node_name": name, "ports.dns": 0, "ports.http": 0, "ports.server": 0, "ports.serf_lan": 0, "ports.serf_wan": 0}
+	if s.join != nil {
+		flags["retry_join"] = s.join
+	}
+	if s.dataDir != "" {
+		flags["ports.server"], flags["ports.serf_lan"], flags["ports.serf_wan"] = freshPort(t), freshPort(t), freshPort(t)
+	}
+	if s.after != nil {
+		flags["ports.serf_lan"], flags["ports.server"] = s.after.node.LAN.Addr().Port(), s.after.node.RaftAddr.Port()
+		if s.after.node.WAN != nil {
+			flags["ports.serf_wan"] = s.after.node.WAN.Addr().Port()
+		}
+	}
+	if s.dc != "" {
+		flags["datacenter"] = s.dc
+	}
+	if s.dataDir != "" {
+		flags["data_dir"], flags["server"], flags["bind_addr"] = s.dataDir, !s.client, "127.0.0.1"
+		if s.expect > 0 && !s.client {
+			flags["bootstrap_expect"] = s.expect
+		} else if !s.client {
+			flags["bootstrap"] = true
+		}
+	}
+	o := config.LoadOptions{Dev: s.dataDir == "", Paths: []string{a.dir}, Flags: flags}
+	load := func() (config.Config, error) {
+		cfg, err := config.Load(o)
+		cfg.LeaveDrainTime = 0
+		// A running probe outlives its pool. With WAN timing that takes seconds, which would delay the leak check.
+		cfg.Gossip.WAN.Timing = gossip.LANTiming()
+		if s.tweak != nil {
+			s.tweak(&cfg)
+		}
+		return cfg, err
+	}
+	cfg, err := load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := &logBuffer{}
+	a.log = log
+	a.Agent, err = New(cfg, Options{Version: "0.0.0-test", LogOutput: log, LoadConfig: load, network: s.network})
+	if err != nil {
+		return nil, err
+	}
+	t.Cleanup(func() {
+		a.http.CloseIdleConnections()
+		if err := a.Close(); err != nil && !a.dead {
+			t.Error(err)
+		}
+		if t.Failed() {
+			t.Logf("log of %s:\n%s", name, log)
+		}
+	})
+	return a, nil
+}
+
+// logBuffer is a log that tests read while agents write it.
+type logBuffer struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (l *logBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *logBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+func (a *testAgent) write(name, text string) {
+	a.t.Helper()
+	if err := os.WriteFile(filepath.Join(a.dir, name), []byte(text), 0o600); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+// lookup resolves a name at this agent. It returns the sorted addresses, "" for a missing name, or the error text.
+func (a *testAgent) lookup(name string) string {
+	r := &net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, a.dns.Addrs()[0].String())
+	}}
+	addrs, err := r.LookupHost(a.t.Context(), name+".")
+	if dnsErr, ok := err.(*net.DNSError); ok && dnsErr.IsNotFound {
+		return ""
+	}
+	if err != nil {
+		return err.Error()
+	}
+	slices.Sort(addrs)
+	return strings.Join(addrs, " ")
+}
+
+// call returns status and body of an HTTP request.
+func (a *testAgent) call(method, path, body string) (int, string) {
+	a.t.Helper()
+	code, text, err := a.try(method, path, body)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return code, strings.TrimSpace(text)
+}
+
+// try is like call, but safe in any goroutine, and it does not trim the body.
+func (a *testAgent) try(method, path, body string) (int, string, error) {
+	req, err := http.NewRequestWithContext(a.t.Context(), method, "http://"+a.Agent.http.Addrs()[0].String()+path, strings.NewReader(body))
+	if err != nil {
+		return 0, "", err
+	}
+	resp, err := a.http.Do(req)
+	if err != nil {
+		return 0, "", err
+	}
+	defer resp.Body.Close()
+	data, err := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(data), err
+}
+
+func (a *testAgent) want(method, path, body string, status int, text string) {
+	a.t.Helper()
+	if code, got := a.call(method, path, body); code != status || got != text {
+		a.t.Errorf("%s %s: %d %q, want %d %q", method, path, code, got, status, text)
+	}
+}
+
+// awaitLatestLevel waits until the catalog is at the newest level, which needs all servers to support it.
+func (a *testAgent) awaitLatestLevel() {
+	a.t.Helper()
+	testwait.NoError(a.t, "the newest rules", func() error {
+		if got := a.node.State.Snapshot().Level(); got != catalog.Level {
+			return fmt.Errorf("level %d", got)
+		}
+		return nil
+	})
+}
+
+func (a *testAgent) resolves(what, name, want string) {
+	a.t.Helper()
+	testwait.Equal(a.t, what+": "+name, want, func() string { return a.lookup(name) })
+}
+
+func (a *testAgent) mustPut(path, body string) {
+	a.t.Helper()
+	if code, text := a.call("PUT", path, body); code != 200 {
+		a.t.Fatalf("PUT %s: %d %s", path, code, text)
+	}
+}
+
+// status returns the status code of a request.
+func (a *testAgent) status(method, path, body string) int {
+	a.t.Helper()
+	code, _ := a.call(method, path, body)
+	return code
+}
+
+// shows polls a path until the response has the status and contains the text.
+func (a *testAgent) shows(path string, status int, text string) {
+	a.t.Helper()
+	testwait.NoError(a.t, path, func() error {
+		if code, body := a.call("GET", path, ""); code != status || !strings.Contains(body, text) {
+			return fmt.Errorf("%d %.2000s, want %d with %q", code, body, status, text)
+		}
+		return nil
+	})
+}
+
+// put retries a write until it succeeds. A busy machine causes elections, which can outlast a short hold timeout.
+func (a *testAgent) put(path, body string) {
+	a.t.Helper()
+	testwait.NoError(a.t, a.name+" writes "+path, func() error {
+		if code, text := a.call("PUT", path, body); code != http.StatusOK || text != "true" {
+			return fmt.Errorf("%d %s", code, text)
+		}
+		return nil
+	})
+}
+
+func (a *testAgent) setKey(key, value string) {
+	a.t.Helper()
+	testwait.Equal(a.t, "write of "+key, "200 true", func() string {
+		code, text, err := a.try(http.MethodPut, "/v1/kv/"+key, value)
+		if err != nil {
+			return err.Error()
+		}
+		return fmt.Sprint(code, " ", strings.TrimSpace(text))
+	})
+}
+
+// logged waits for a log line that contains all parts.
+func (a *testAgent) logged(parts ...string) {
+	a.t.Helper()
+	testwait.Equal(a.t, "log with "+strings.Join(parts, " and "), "found", func() string {
+		for line := range strings.Lines(a.log.String()) {
+			if !slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(line, p) }) {
+				return "found"
+			}
+		}
+		return "nothing"
+	})
+}
+
+// ask sends an A query to this agent. It returns an error unless the reply has addresses.
+func (a *testAgent) ask(ctx context.Context, name string) (*client.Reply, error) {
+	r, err := client.Query(ctx, a.DNSAddrs()[0].String(), name, "A", client.Options{})
+	if err != nil {
+		return nil, err
+	}
+	if r.Rcode != "NOERROR" || len(r.Answer) == 0 {
+		return r, fmt.Errorf("%s with %d answers, %v", r.Rcode, len(r.Answer), r.EDNS.Errors)
+	}
+	return r, nil
+}
+
+// extended returns the codes of a reply's extended DNS errors, separated by spaces.
+func extended(r *client.Reply) string {
+	var out []string
+	if r != nil && r.EDNS != nil {
+		for _, e := range r.EDNS.Errors {
+			out = append(out, fmt.Sprint(e.Code))
+		}
+	}
+	return strings.Join(out, " ")
+}
+
+// queryLoad queries agents for a name continuously and records failures.
+type queryLoad struct {
+	t    testing.TB
+	name string
+	on   map[string]func() // by agent: stops the queries
+
+	mu     sync.Mutex
+	asked  map[string]int
+	failed []string
+}
+
+func newQueryLoad(t testing.TB, name string) *queryLoad {
+	return &queryLoad{t: t, name: name, on: map[string]func(){}, asked: map[string]int{}}
+}
+
+// begin starts querying the agents.
+func (q *queryLoad) begin(agents ...*testAgent) {
+	for _, a := range agents {
+		ctx, cancel := context.WithCancel(context.Background())
+		var asking sync.WaitGroup
+		asking.Go(func() {
+			for ctx.Err() == nil {
+				q.once(ctx, a)
+				_ = wait.Sleep(ctx, 2*time.Millisecond)
+			}
+		})
+		end := func() { cancel(); asking.Wait() }
+		q.on[a.name] = end
+		q.t.Cleanup(end)
+	}
+}
+
+func (q *queryLoad) once(ctx context.Context, a *testAgent) {
+	_, err := a.ask(ctx, q.name)
+	if ctx.Err() != nil {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.asked[a.name]++
+	if err != nil {
+		q.failed = append(q.failed, a.name+": "+err.Error())
+	}
+}
+
+// end stops querying agents that are about to stop.
+func (q *queryLoad) end(agents ...*testAgent) {
+	for _, a := range agents {
+		q.on[a.name]()
+		delete(q.on, a.name)
+	}
+}
+
+// count returns how many queries an agent has received.
+func (q *queryLoad) count(name string) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.asked[name]
+}
+
+// more waits until each agent has received 20 more queries.
+func (q *queryLoad) more(agents ...*testAgent) {
+	q.t.Helper()
+	for _, a := range agents {
+		before := q.count(a.name)
+		testwait.Until(q.t, "more queries to "+a.name, func() bool { return q.count(a.name) >= before+20 })
+	}
+}
+
+// requireNoFailures stops all queries, and fails the test if any of them failed.
+func (q *queryLoad) requireNoFailures() {
+	q.t.Helper()
+	for _, end := range q.on {
+		end()
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	total := 0
+	for _, n := range q.asked {
+		total += n
+	}
+	q.t.Logf("%d questions, %d failed", total, len(q.failed))
+	if total == 0 {
+		q.t.Error("nobody was asked")
+	}
+	const told = 20
+	for _, f := range q.failed[:min(told, len(q.failed))] {
+		q.t.Error(f)
+	}
+}

@@ -1,0 +1,217 @@
+package consensus
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"muster/catalog/pkg/notify"
+)
+
+// statusInterval is how often metrics are updated and a failed attempt to establish leadership is retried.
+const statusInterval = time.Second
+
+// run supervises raft until Close or a failure. It pauses raft whenever the disk is full.
+func (r *Replica) run(m *raft.Raft) {
+	for m != nil {
+		r.monitor(m)
+		if r.paused() == nil {
+			break
+		}
+		m = r.waitForSpace(m)
+	}
+	if r.Err() != nil {
+		r.halt()
+		r.publishLeadership(false)
+		r.updateMetrics(r.raft.Load())
+	}
+}
+
+// monitor handles the events of one raft instance until Close, a failure or a pause.
+func (r *Replica) monitor(m *raft.Raft) {
+	tick := time.NewTicker(statusInterval)
+	defer tick.Stop()
+	r.leaderTimer.Reset(r.cfg.HeartbeatTimeout)
+	defer r.leaderTimer.Stop()
+	for {
+		select {
+		case leading := <-m.LeaderCh():
+			r.leaderTimer.Reset(r.cfg.HeartbeatTimeout)
+			// The channel keeps only the latest value, so a quick loss and gain shows as true twice. syncLeadership
+			// compares terms to see that a new barrier is needed.
+			if !leading {
+				r.clearLeaderTerm(m)
+			}
+			r.syncLeadership(m)
+		case <-r.leaderChanges:
+			r.cfg.Metrics.LeaderChanged()
+		case <-r.stallChanged:
+			if r.paused() != nil {
+				return
+			}
+			r.syncLeadership(m)
+		case <-r.progress:
+			r.checkReady(m)
+			r.resolvePendingCommit(m)
+			continue
+		case <-r.leaderTimer.C:
+			r.leaderTimer.Reset(r.checkLeaderTimeout(m))
+			continue
+		case <-tick.C:
+			r.leaderTimer.Reset(r.checkLeaderTimeout(m)) // the election rank may have changed
+			r.checkDiskSpeed(m)
+			r.clearLostIndex(m)
+			r.checkReady(m)
+			r.syncLeadership(m)
+		case <-r.failed:
+			return
+		case <-r.stop:
+			return
+		}
+		r.updateMetrics(m)
+	}
+}
+
+// syncLeadership establishes leadership if raft has elected this replica, and publishes the result.
+func (r *Replica) syncLeadership(m *raft.Raft) {
+	fresh := m.State() == raft.Leader && !r.isEstablishedLeader(m) && r.establish(m)
+	r.refreshLeaderStatus()
+	r.publishLeadership(r.isEstablishedLeader(m))
+	if fresh {
+		r.updateOwnAddress(m)
+	}
+}
+
+// establish commits a barrier, so that all entries of earlier terms are applied before this replica acts as leader. If
+// it fails, the next event or tick retries.
+func (r *Replica) establish(m *raft.Raft) bool {
+	term, stalls := m.CurrentTerm(), r.watchdog.Stalls()
+	if err := r.call(context.Background(), func(m *raft.Raft) error { return m.Barrier(0).Error() }); err != nil {
+		r.log.Debug("leadership not established", "term", term, "error", err)
+		return false
+	}
+	// Raft answers barriers even if the FSM has halted.
+	if r.Err() != nil || m.State() != raft.Leader || m.CurrentTerm() != term {
+		return false
+	}
+	r.leaderTerm.Store(term)
+	if r.watchdog.Stalls() != stalls {
+		r.leaderTerm.Store(0) // see onDiskStall
+		return false
+	}
+	r.ready.Store(true)
+	return true
+}
+
+// updateOwnAddress updates this server's address in the raft configuration if it has changed. In a single-server
+// cluster, nobody else can.
+func (r *Replica) updateOwnAddress(m *raft.Raft) {
+	for _, s := range m.GetConfiguration().Configuration().Servers {
+		if s.ID != raft.ServerID(r.cfg.ID) || s.Address == raft.ServerAddress(r.cfg.Address) {
+			continue
+		}
+		err := r.call(context.Background(), func(m *raft.Raft) error {
+			return m.AddVoter(s.ID, raft.ServerAddress(r.cfg.Address), 0, 0).Error()
+		})
+		if err != nil {
+			r.log.Warn("own address not updated in the raft configuration", "old", s.Address, "new", r.cfg.Address, "error", err)
+		}
+	}
+}
+
+// isEstablishedLeader reports whether this replica is the leader of the current term, has applied all earlier terms, is
+// not transferring leadership, and has a working disk.
+func (r *Replica) isEstablishedLeader(m *raft.Raft) bool {
+	return m.State() == raft.Leader && r.leaderTerm.Load() == m.CurrentTerm() && r.transfers.Load() == 0 &&
+		!r.watchdog.Stalled() && r.Err() == nil
+}
+
+// replicatesTo reports whether this replica is raft's leader in term and follower is in its configuration. Raft can
+// call it before Start has stored the raft instance.
+func (r *Replica) replicatesTo(term uint64, follower raft.ServerID) bool {
+	m := r.raft.Load()
+	if m == nil || m.State() != raft.Leader || m.CurrentTerm() != term {
+		return false
+	}
+	for _, s := range m.GetConfiguration().Configuration().Servers {
+		if s.ID == follower {
+			return true
+		}
+	}
+	return false
+}
+
+// publishLeadership puts the latest value on the Leading channel. It never blocks, because it is the only sender and
+// first removes any unread value. Only run calls it, and Close after run has returned.
+func (r *Replica) publishLeadership(leading bool) {
+	if r.published == leading {
+		return
+	}
+	r.published = leading
+	select {
+	case <-r.leading:
+	default:
+	}
+	r.leading <- leading
+	if leading {
+		r.log.Info("leadership gained", "term", r.leaderTerm.Load())
+	} else {
+		r.log.Info("leadership ended")
+	}
+}
+
+// Leading returns a channel that reports when leadership is gained or lost. When it reports true, all earlier commits
+// are applied. It keeps only the latest value, supports one reader, sends nothing until leadership is first gained, and
+// is never closed.
+func (r *Replica) Leading() <-chan bool { return r.leading }
+
+// IsLeader reports whether this replica is the leader and serves default reads.
+func (r *Replica) IsLeader() bool {
+	m := r.raft.Load()
+	return m != nil && r.isEstablishedLeader(m)
+}
+
+// leaderNotifier holds the current leader status and signals changes. refresh reads the status under the lock, so
+// concurrent callers cannot publish a stale value.
+type leaderNotifier struct {
+	mu      sync.Mutex
+	status  leaderStatus
+	changed notify.Notifier
+}
+
+type leaderStatus struct {
+	leader      string // host:port, or "" if unknown
+	established bool   // this replica is the established leader
+}
+
+func (n *leaderNotifier) refresh(now func() leaderStatus) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if s := now(); s != n.status {
+		n.status = s
+		n.changed.Notify()
+	}
+}
+
+func (n *leaderNotifier) watch() (leaderStatus, <-chan struct{}) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.status, n.changed.Changed()
+}
+
+// refreshLeaderStatus publishes the current leader status. It may be called from raft's goroutines.
+func (r *Replica) refreshLeaderStatus() {
+	r.leaderStatus.refresh(func() leaderStatus {
+		m := r.raft.Load()
+		return leaderStatus{leader: r.Leader(), established: m != nil && r.isEstablishedLeader(m)}
+	})
+}
+
+// LeaderWatch returns the leader's host:port, or "" if it is unknown, and a channel that is closed at the next change.
+// The channel may also close without a change of address. A caller that calls again each time it closes misses nothing.
+func (r *Replica) LeaderWatch() (addr string, changed <-chan struct{}) {
+	s, changed := r.leaderStatus.watch()
+	return s.leader, changed
+}

@@ -1,0 +1,175 @@
+package rpc
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	// connectTimeout limits connecting to a server.
+	connectTimeout = time.Second
+	// dialPenalty is how long a server is not dialed after a failed dial. Otherwise requests that queue for the
+	// connection would each wait for a timeout in turn.
+	dialPenalty = 250 * time.Millisecond
+	// clientIdle is how long an unused connection is kept. It is less than serverIdle. Beyond that, its pings would
+	// cost more than a new connection.
+	clientIdle = 15 * time.Second
+)
+
+// Dial connects to the RPC protocol of a server in a datacenter. "" is the local datacenter.
+type Dial func(ctx context.Context, dc, addr string) (net.Conn, error)
+
+// connPool holds the connections to servers, per datacenter. There are few, because HTTP/2 multiplexes requests,
+// including blocking ones.
+type connPool struct {
+	dial   Dial
+	ctx    context.Context // ends at close
+	cancel context.CancelFunc
+	dials  sync.WaitGroup
+
+	mu         sync.Mutex
+	closed     bool
+	open       map[*pooledConn]struct{}
+	failed     map[string]dialFailure // by datacenter and address
+	transports map[transportKey]*http.Transport
+}
+
+type dialFailure struct {
+	err error
+	at  time.Time
+}
+
+func newConnPool(dial Dial) *connPool {
+	l := &connPool{dial: dial, open: map[*pooledConn]struct{}{}, failed: map[string]dialFailure{}, transports: map[transportKey]*http.Transport{}}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	return l
+}
+
+// transportKey selects a transport.
+type transportKey struct {
+	dc    string
+	feeds bool // each feed has its own HTTP/1.1 connection; with HTTP/2 a message costs both sides twice the CPU time
+}
+
+// forRequests returns the transport for a datacenter's servers.
+func (l *connPool) forRequests(dc string) *http.Transport { return l.transport(transportKey{dc: dc}) }
+
+// forFeeds returns the transport for feeds from a datacenter's servers.
+func (l *connPool) forFeeds(dc string) *http.Transport { return l.transport(transportKey{dc, true}) }
+
+func (l *connPool) transport(r transportKey) *http.Transport {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.transports[r]
+	if t == nil {
+		t = &http.Transport{
+			DialContext:            func(ctx context.Context, _, addr string) (net.Conn, error) { return l.connect(ctx, r.dc, addr) },
+			DisableCompression:     true, // bodies are proxied unchanged
+			DisableKeepAlives:      r.feeds,
+			MaxResponseHeaderBytes: maxHeaderBytes,
+		}
+		if !r.feeds {
+			multiplex(t)
+		}
+		l.transports[r] = t
+	}
+	return t
+}
+
+// multiplex configures a transport for HTTP/2.
+func multiplex(t *http.Transport) {
+	t.Protocols = new(http.Protocols)
+	t.Protocols.SetUnencryptedHTTP2(true) // the dialer does TLS, if any
+	t.MaxConnsPerHost = 2                 // with HTTP/2 this limits only concurrent dials; without it a burst dials once per request
+	t.IdleConnTimeout = clientIdle
+	t.HTTP2 = &http.HTTP2Config{
+		// Pings detect a server that vanished, so that blocking queries move to another.
+		SendPingTimeout: 2200 * time.Millisecond, PingTimeout: 2 * time.Second,
+		WriteByteTimeout: 5 * time.Second,
+	}
+}
+
+// connect dials a server, unless a dial to it has just failed.
+func (l *connPool) connect(ctx context.Context, dc, addr string) (net.Conn, error) {
+	if err := l.beginDial(dc, addr); err != nil {
+		return nil, err
+	}
+	defer l.dials.Done()
+	attemptCtx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	defer context.AfterFunc(l.ctx, cancel)()
+	c, err := l.dial(attemptCtx, dc, addr)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err != nil {
+		err = fmt.Errorf("connect to server %s: %w", addr, err)
+		if ctx.Err() == nil { // the caller did not cancel, so it is the server's fault
+			now := time.Now()
+			maps.DeleteFunc(l.failed, func(_ string, r dialFailure) bool { return now.Sub(r.at) >= dialPenalty }) // bounds the map as addresses change
+			l.failed[dc+"\x00"+addr] = dialFailure{err, now}
+		}
+		return nil, err
+	}
+	if l.closed {
+		c.Close()
+		return nil, net.ErrClosed
+	}
+	k := &pooledConn{Conn: c, pool: l}
+	l.open[k] = struct{}{}
+	return k, nil
+}
+
+// beginDial checks that a dial is allowed and counts it in dials.
+func (l *connPool) beginDial(dc, addr string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return net.ErrClosed
+	}
+	if r, ok := l.failed[dc+"\x00"+addr]; ok {
+		if time.Since(r.at) < dialPenalty {
+			return r.err
+		}
+		delete(l.failed, dc+"\x00"+addr)
+	}
+	l.dials.Add(1)
+	return nil
+}
+
+// close closes every connection.
+func (l *connPool) close() {
+	l.mu.Lock()
+	l.closed = true
+	l.mu.Unlock()
+	l.cancel()
+	l.dials.Wait()
+	l.mu.Lock()
+	transports, open := l.transports, l.open
+	l.transports, l.open = map[transportKey]*http.Transport{}, map[*pooledConn]struct{}{}
+	l.mu.Unlock()
+	for _, t := range transports {
+		t.CloseIdleConnections()
+	}
+	for k := range open {
+		k.Conn.Close()
+	}
+}
+
+// pooledConn is a connection that the pool tracks until it is closed.
+type pooledConn struct {
+	net.Conn
+	pool *connPool
+}
+
+// Close implements net.Conn.
+func (k *pooledConn) Close() error {
+	k.pool.mu.Lock()
+	delete(k.pool.open, k)
+	k.pool.mu.Unlock()
+	return k.Conn.Close()
+}
