@@ -2,16 +2,19 @@ package client
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"muster/catalog/api"
 )
 
 const kvPath = "/v1/kv/"
 
-// Key returns one key; [IsNotFound] tells of the error when there is none.
+// Key returns one key. If it does not exist, [IsNotFound] is true for the error.
 func (c *Client) Key(ctx context.Context, key string, q Query) (*api.Pair, error) {
 	var pairs []api.Pair
 	call := apiCall{method: http.MethodGet, path: kvPath, key: key, query: q.values()}
@@ -19,12 +22,12 @@ func (c *Client) Key(ctx context.Context, key string, q Query) (*api.Pair, error
 		return nil, err
 	}
 	if len(pairs) == 0 {
-		return nil, &Error{Method: call.method, Path: call.at(), Status: http.StatusNotFound}
+		return nil, &Error{Method: call.method, Path: call.fullPath(), Status: http.StatusNotFound}
 	}
 	return &pairs[0], nil
 }
 
-// Keys returns every key that begins with prefix, in order; none is no error.
+// Keys returns all keys with the prefix, in order. An empty result is not an error.
 func (c *Client) Keys(ctx context.Context, prefix string, q Query) ([]api.Pair, error) {
 	pairs := []api.Pair{}
 	query := q.values()
@@ -36,8 +39,8 @@ func (c *Client) Keys(ctx context.Context, prefix string, q Query) ([]api.Pair, 
 	return pairs, err
 }
 
-// KeyNames returns the names of the keys that begin with prefix, each cut behind
-// the first separator that follows the prefix; an empty separator cuts nothing. None is no error.
+// KeyNames returns the names of the keys with the prefix. Each is cut after the first separator that follows the
+// prefix, unless the separator is empty. An empty result is not an error.
 func (c *Client) KeyNames(ctx context.Context, prefix, separator string, q Query) ([]string, error) {
 	names := []string{}
 	query := q.values()
@@ -55,7 +58,7 @@ func (c *Client) KeyNames(ctx context.Context, prefix, separator string, q Query
 // Write holds the conditions of a write to a key.
 type Write struct {
 	Datacenter string // empty: the agent's own
-	CAS        bool   // only if the key's ModifyIndex is Index; Index 0: only if there is no such key
+	CAS        bool   // write only if the key's ModifyIndex is Index; Index 0: only if the key does not exist
 	Index      uint64
 }
 
@@ -67,7 +70,7 @@ func (w Write) values() url.Values {
 	return v
 }
 
-// SetKey writes a key. It returns false when the condition did not hold.
+// SetKey writes a key. It returns false if the condition does not hold.
 func (c *Client) SetKey(ctx context.Context, key string, value []byte, flags uint64, w Write) (bool, error) {
 	query := w.values()
 	if flags != 0 {
@@ -78,17 +81,77 @@ func (c *Client) SetKey(ctx context.Context, key string, value []byte, flags uin
 	return written, err
 }
 
-// DeleteKey removes a key. It returns false when the condition did not hold.
+// DeleteKey deletes a key. It returns false if the condition does not hold.
 func (c *Client) DeleteKey(ctx context.Context, key string, w Write) (bool, error) {
 	var deleted bool
 	err := c.decode(ctx, apiCall{method: http.MethodDelete, path: kvPath, key: key, query: w.values()}, &deleted)
 	return deleted, err
 }
 
-// DeleteKeys removes every key that begins with prefix; an empty prefix is all keys.
+// DeleteKeys deletes all keys with the prefix. An empty prefix deletes all keys.
 func (c *Client) DeleteKeys(ctx context.Context, prefix, datacenter string) error {
 	query := Query{Datacenter: datacenter}.values()
 	query.Set("recurse", "")
 	_, err := c.call(ctx, apiCall{method: http.MethodDelete, path: kvPath, key: prefix, query: query})
 	return err
+}
+
+// Session is a session to create.
+type Session struct {
+	Name      string
+	Node      string        // empty: the agent's node; if set, the session ignores checks and ends only by its TTL
+	TTL       time.Duration // 10s to 24h
+	Delete    bool          // delete its keys when it ends, instead of releasing them
+	LockDelay time.Duration // how long its keys cannot be acquired after it ends without releasing them
+}
+
+// CreateSession creates a session and returns its ID.
+func (c *Client) CreateSession(ctx context.Context, s Session) (string, error) {
+	behavior := "release"
+	if s.Delete {
+		behavior = "delete"
+	}
+	session := map[string]any{"Name": s.Name, "TTL": s.TTL.String(), "Behavior": behavior, "LockDelay": s.LockDelay.String()}
+	if s.Node != "" {
+		session["Node"], session["NodeChecks"] = s.Node, []string{}
+	}
+	body, err := json.Marshal(session)
+	if err != nil {
+		return "", fmt.Errorf("encode session: %w", err)
+	}
+	var out struct{ ID string }
+	err = c.decode(ctx, apiCall{method: http.MethodPut, path: "/v1/session/create", body: body}, &out)
+	return out.ID, err
+}
+
+// RenewSession restarts a session's TTL. If the session has ended, [IsNotFound] is true for the error.
+func (c *Client) RenewSession(ctx context.Context, id string) error {
+	_, err := c.put(ctx, "/v1/session/renew/", id, nil, nil)
+	return err
+}
+
+// DestroySession ends a session. It succeeds even if the session does not exist.
+func (c *Client) DestroySession(ctx context.Context, id string) error {
+	_, err := c.put(ctx, "/v1/session/destroy/", id, nil, nil)
+	return err
+}
+
+// AcquireKey writes a key and locks it for a session. It returns false if another session holds the lock, or during the
+// lock delay.
+func (c *Client) AcquireKey(ctx context.Context, key string, value []byte, flags uint64, session string) (bool, error) {
+	return c.lockKey(ctx, "acquire", key, value, flags, session)
+}
+
+// ReleaseKey writes a key and unlocks it. It returns false if the session does not hold the lock.
+func (c *Client) ReleaseKey(ctx context.Context, key string, value []byte, flags uint64, session string) (bool, error) {
+	return c.lockKey(ctx, "release", key, value, flags, session)
+}
+
+func (c *Client) lockKey(ctx context.Context, how, key string, value []byte, flags uint64, session string) (bool, error) {
+	query := Query{}.values()
+	query.Set(how, session)
+	query.Set("flags", strconv.FormatUint(flags, 10))
+	var done bool
+	err := c.decode(ctx, apiCall{method: http.MethodPut, path: kvPath, key: key, query: query, body: value}, &done)
+	return done, err
 }

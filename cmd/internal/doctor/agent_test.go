@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/catalog/client"
@@ -25,7 +26,7 @@ func TestEvaluateAgentError(t *testing.T) {
 		{findingsCase{"right address", evaluateAgentError(refused, refused.Addr, true, []string{"tcp://127.0.0.1:8500"}), "FAIL nothing listens at http://127.0.0.1:8500"},
 			"start it, or choose another agent with -http-addr"},
 		{findingsCase{"another address", evaluateAgentError(errors.New("timeout"), refused.Addr, true, []string{"tcp://10.0.0.1:8500"}), "FAIL timeout"},
-			"start it; its files have it answer at 10.0.0.1:8500, which -http-addr is to name"},
+			"start it; its config files set the HTTP address to 10.0.0.1:8500, so pass that to -http-addr"},
 	} {
 		tc.check(t)
 		if got := tc.found[0].Remedy; got != tc.remedy {
@@ -36,24 +37,23 @@ func TestEvaluateAgentError(t *testing.T) {
 
 // The config files are read even if the agent hangs.
 func TestCollectInfoFromHungAgent(t *testing.T) {
-	release := make(chan struct{})
-	srv := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
-	defer srv.Close()
-	defer close(release)
-	agent, err := client.New(client.Config{Addr: srv.URL})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer agent.Close()
-	dir := t.TempDir()
-	text := `{"data_dir": "` + dir + `", "bind_addr": "127.0.0.1", "node_name": "n7"}`
-	if err := os.WriteFile(filepath.Join(dir, "a.json"), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c := collectInfo(t.Context(), Target{Agent: agent, Timeout: time.Second, Paths: []string{filepath.Join(dir, "a.json")}})
-	if c.agentErr == nil || c.loadErr != nil || c.cfg == nil || c.settings.NodeName != "n7" {
-		t.Errorf("silence %v, unusable %v, settings %+v", c.agentErr, c.loadErr, c.settings)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		hang := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		agent, err := client.New(client.Config{Via: hang})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer agent.Close()
+		dir := t.TempDir()
+		text := `{"data_dir": "` + dir + `", "bind_addr": "127.0.0.1", "node_name": "n7"}`
+		if err := os.WriteFile(filepath.Join(dir, "a.json"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c := collectInfo(t.Context(), Target{Agent: agent, Timeout: time.Second, Paths: []string{filepath.Join(dir, "a.json")}})
+		if c.agentErr == nil || c.loadErr != nil || c.cfg == nil || c.settings.NodeName != "n7" {
+			t.Errorf("agentErr %v, loadErr %v, settings %+v", c.agentErr, c.loadErr, c.settings)
+		}
+	})
 }
 
 // collectInfo decodes the agent's settings, and recognizes a remote agent by its host name.

@@ -1,0 +1,203 @@
+package httpapi
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"syscall"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/state"
+	"muster/metrics"
+)
+
+// BenchmarkGetKey tells what a permission costs the read of a key. The network, which costs more than all of it, is left out.
+func BenchmarkGetKey(b *testing.B) {
+	state := state.New()
+	c := &fakeConsensus{state: state}
+	const secret = "c0000000-0000-4000-8000-000000000001"
+	policy := acl.Policy{ID: "c0000000-0000-4000-8000-000000000002", Name: "app", Rules: `key_prefix "app/" { policy = "read" }`}
+	token := acl.Token{AccessorID: "c0000000-0000-4000-8000-000000000003", SecretID: secret}
+	token.Policies = []acl.Link{{ID: policy.ID}}
+	for _, command := range []command.Command{
+		&command.SetLevel{Level: 2}, &command.SetKey{Key: []byte("app/a"), Value: []byte("v")},
+		&command.ChangeACL{Change: acl.Change{SetPolicy: &policy}}, &command.ChangeACL{Change: acl.Change{SetToken: &token}},
+	} {
+		if _, err := c.Apply(b.Context(), command); err != nil {
+			b.Fatal(err)
+		}
+	}
+	cfg := acl.DefaultConfig()
+	for name, on := range map[string]*ACL{"without ACLs": nil, "with a token": {Resolver: acl.NewResolver("dc1", acl.Deny), Config: func() acl.Config { return cfg }}} {
+		b.Run(name, func(b *testing.B) {
+			m := metrics.New(metrics.Build{})
+			s, err := New(Config{Datacenter: "dc1", Node: "n1"}, Deps{State: state, Consensus: c, ACL: on, Metrics: m.HTTP, Logger: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				b.Fatal(err)
+			}
+			r := httptest.NewRequest(http.MethodGet, "http://localhost/v1/kv/app/a?stale", nil)
+			r.Header.Set("X-Consul-Token", secret)
+			b.ReportAllocs()
+			for b.Loop() {
+				w := httptest.NewRecorder()
+				if s.ServeHTTP(w, r); w.Code != 200 {
+					b.Fatal(w.Code, w.Body)
+				}
+			}
+			c.mu.Lock()
+			c.reads = nil
+			c.mu.Unlock()
+		})
+	}
+}
+
+// waiters are clients that each wait for a change on a connection of their own. They
+// are bare connections, so that what grows is the server's.
+type waiters struct {
+	conns []net.Conn
+}
+
+// hold has n clients wait for the paths in turn, and returns when all of them wait.
+func hold(t testing.TB, s *Server, reads func() int, n int, path func(i int) string) *waiters {
+	t.Helper()
+	w := &waiters{}
+	before := reads()
+	for i := range n {
+		conn, err := net.Dial("tcp", s.Addrs()[0].String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.conns = append(w.conns, conn)
+		if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n", path(i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for end := time.Now().Add(patience); reads()-before < n; runtime.Gosched() {
+		if time.Now().After(end) {
+			t.Fatalf("only %d of %d wait", reads()-before, n)
+		}
+	}
+	return w
+}
+
+// woken reads the answer of every waiter, which must be a 200 with a new index.
+func (w *waiters) woken(t testing.TB) {
+	t.Helper()
+	for _, conn := range w.conns {
+		if err := conn.SetReadDeadline(time.Now().Add(patience)); err != nil {
+			t.Fatal(err)
+		}
+		res, err := http.ReadResponse(bufio.NewReaderSize(conn, 1<<10), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.Copy(io.Discard, res.Body); err != nil || res.StatusCode != 200 || res.Header.Get("X-Consul-Index") == "1" {
+			t.Fatalf("%d, index %s, %v", res.StatusCode, res.Header.Get("X-Consul-Index"), err)
+		}
+	}
+}
+
+func (w *waiters) leave() {
+	for _, conn := range w.conns {
+		_ = conn.Close()
+	}
+}
+
+// BenchmarkBlockingReads has 10,000 clients wait at once, all for one key or each for
+// its own, and tells what one of them costs the process and how long it takes from the
+// command until all of them have their answer. One round is one waking of all. Where a
+// process may have no more than 20,000 files open, they are a few less.
+func BenchmarkBlockingReads(b *testing.B) {
+	n := 10_000
+	var files syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+		b.Fatal(err)
+	}
+	n = min(n, (int(files.Cur)-100)/2) // each end of a connection is one
+	for name, path := range map[string]func(int) string{
+		"one key":    func(int) string { return "/v1/kv/a?index=1&wait=10m" },
+		"a key each": func(i int) string { return fmt.Sprintf("/v1/kv/a%d?index=1&wait=10m", i) },
+		"a service":  func(int) string { return "/v1/health/service/web?index=1&wait=10m" },
+	} {
+		b.Run(name, func(b *testing.B) {
+			var heap, stack, goroutines, wake float64
+			for b.Loop() {
+				b.StopTimer()
+				state := state.New()
+				c := &fakeConsensus{state: state}
+				s := benchServer(b, state, c)
+				if _, err := c.Apply(b.Context(), &command.SetKey{Key: []byte("other")}); err != nil { // from here on indexes are past 1
+					b.Fatal(err)
+				}
+				was, before := measure()
+				w := hold(b, s, c.readCount, n, path)
+				is, after := measure()
+				heap += (float64(is.HeapAlloc) - float64(was.HeapAlloc)) / float64(n)
+				stack += (float64(is.StackInuse) - float64(was.StackInuse)) / float64(n)
+				goroutines += float64(after-before) / float64(n)
+				b.StartTimer()
+				start := time.Now()
+				wakeAll(b, c, n)
+				w.woken(b)
+				wake += time.Since(start).Seconds()
+				b.StopTimer()
+				w.leave()
+				if err := s.Close(); err != nil {
+					b.Fatal(err)
+				}
+				b.StartTimer()
+			}
+			rounds := float64(b.N)
+			b.ReportMetric(float64(n), "waiters")
+			b.ReportMetric(heap/rounds, "heap-B/waiter")
+			b.ReportMetric(stack/rounds, "stack-B/waiter")
+			b.ReportMetric(goroutines/rounds, "goroutines/waiter")
+			b.ReportMetric(wake/rounds*1000, "ms/wake-all")
+		})
+	}
+}
+
+// wakeAll changes, in one command, what everybody waits for.
+func wakeAll(b *testing.B, c *fakeConsensus, n int) {
+	b.Helper()
+	all := &command.Batch{Commands: []command.Command{
+		&command.SetKey{Key: []byte("a")},
+		&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}},
+	}}
+	for i := range n {
+		all.Commands = append(all.Commands, &command.SetKey{Key: fmt.Appendf(nil, "a%d", i)})
+	}
+	if _, err := c.Apply(b.Context(), all); err != nil {
+		b.Fatal(err)
+	}
+}
+
+func benchServer(b *testing.B, state *state.State, c Consensus) *Server {
+	b.Helper()
+	m := metrics.New(metrics.Build{})
+	s, err := New(Config{Addresses: []string{"127.0.0.1:0"}, Datacenter: "dc1", Node: "n1", MaxConnsPerClient: -1}, Deps{
+		State: state, Consensus: c, Ready: func() bool { return true }, Metrics: m.HTTP, MetricsHandler: m.Handler(), Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		b.Fatal(err)
+	}
+	s.Start()
+	return s
+}
+
+func measure() (runtime.MemStats, int) {
+	runtime.GC()
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m, runtime.NumGoroutine()
+}

@@ -1,0 +1,256 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/metrics"
+)
+
+// fakeAgent is an agent with rows that tests set and a record of what it was told.
+type fakeAgent struct {
+	mu        sync.Mutex
+	instances []*catalog.Instance
+	checks    []*catalog.Check
+	standings map[string]catalog.CheckState
+	next      map[string]time.Time
+	changed   chan struct{}
+	told      string // the last call that changes something
+	failure   error  // of every such call
+	lines     chan []byte
+	level     string // asked of Subscribe
+}
+
+func (a *fakeAgent) tell(format string, args ...any) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.told = fmt.Sprintf(format, args...)
+	return a.failure
+}
+
+// set replaces the rows and wakes who waits.
+func (a *fakeAgent) set(instances []*catalog.Instance, checks []*catalog.Check) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.instances, a.checks = instances, checks
+	close(a.changed)
+	a.changed = make(chan struct{})
+}
+
+func (a *fakeAgent) Instances() []*catalog.Instance {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.instances
+}
+
+func (a *fakeAgent) Checks() []*catalog.Check {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.checks
+}
+
+func (a *fakeAgent) Changed() <-chan struct{} {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.changed
+}
+
+func (a *fakeAgent) Standing(id string) (catalog.CheckState, bool) {
+	s, ok := a.standings[id]
+	return s, ok
+}
+
+func (a *fakeAgent) Observed(node, id string) (catalog.CheckState, bool) {
+	s, ok := a.standings[node+"/"+id]
+	return s, ok
+}
+
+func (a *fakeAgent) Next(id string) time.Time { return a.next[id] }
+
+func (a *fakeAgent) Register(def catalog.ServiceDefinition, replace bool) error {
+	said := ""
+	if m := def.Mesh; m != nil {
+		said = fmt.Sprintf(" mesh {%s %s %s %s}", m.Kind, m.SocketPath, m.Proxy, m.Connect)
+	}
+	for _, c := range def.Checks {
+		if c.Foreign != nil {
+			said += " foreign " + c.Foreign.Type
+		}
+	}
+	return a.tell("service %+v %t%s", def.Normalize(), replace, said)
+}
+func (a *fakeAgent) RegisterCheck(def catalog.CheckDefinition) error {
+	if def.Foreign != nil {
+		return a.tell("check %+v foreign %s", def, def.Foreign.Type)
+	}
+	return a.tell("check %+v", def)
+}
+
+func (a *fakeAgent) Deregister(id string) error      { return a.tell("deregister %s", id) }
+func (a *fakeAgent) DeregisterCheck(id string) error { return a.tell("deregister check %s", id) }
+func (a *fakeAgent) SetMaintenance(id string, on bool, reason string, lasts time.Duration) error {
+	if lasts > 0 {
+		return a.tell("maintenance %q %t %q for %v", id, on, reason, lasts)
+	}
+	return a.tell("maintenance %q %t %q", id, on, reason)
+}
+func (a *fakeAgent) Drain(id, reason string) (time.Duration, error) {
+	return 31 * time.Second, a.tell("drain %q %q", id, reason)
+}
+func (a *fakeAgent) UpdateTTL(id string, s catalog.Status, output string) error {
+	return a.tell("ttl %s %s %q", id, s, output)
+}
+
+func (a *fakeAgent) Reload(context.Context) (string, error) {
+	return "+2 services,\n~1 check", a.tell("reload")
+}
+func (a *fakeAgent) Leave(context.Context) error { return a.tell("leave") }
+
+func (a *fakeAgent) Self() Self {
+	return Self{
+		Node: catalog.Node{Name: "n1", ID: "6a5b7c1e-0000-4000-8000-000000000001", Meta: map[string]string{"rack": "r1"}}, Server: true,
+		Version: "v1.2.3", Revision: "abc", Settings: map[string]any{"EnableDebug": false, "DNSDomain": "consul."}, BuildDate: "2026-11-01T00:00:00Z", Stats: map[string]map[string]string{"raft": {"term": "2"}},
+	}
+}
+
+func (a *fakeAgent) Members(wan bool) ([]Member, error) {
+	if wan {
+		return []Member{{Name: "n1.dc1", Address: "127.0.0.1", Port: 8302, Status: api.MemberAlive, Tags: map[string]string{"role": "consul", "dc": "dc1"}}}, nil
+	}
+	return []Member{
+		{Name: "n1", Address: "127.0.0.1", Port: 8301, Status: api.MemberAlive, Tags: map[string]string{"role": "consul", "dc": "dc1"}},
+		{Name: "c1", Address: "127.0.0.2", Port: 8301, Status: api.MemberFailed, Tags: map[string]string{"role": "node", "dc": "dc1"}},
+	}, nil
+}
+
+func (a *fakeAgent) Join(_ context.Context, address string, wan bool) error {
+	return a.tell("join %s %t", address, wan)
+}
+
+func (a *fakeAgent) ForceLeave(_ context.Context, name string, prune, wan bool) error {
+	return a.tell("force-leave %s %t %t", name, prune, wan)
+}
+
+func (a *fakeAgent) Subscribe(_ context.Context, level slog.Level, json bool) <-chan []byte {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.level = fmt.Sprintf("%v %t", level, json)
+	return a.lines
+}
+
+// asked returns what the last subscriber asked for, lastTold what the agent was last told.
+func (a *fakeAgent) asked() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.level
+}
+
+func (a *fakeAgent) lastTold() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	defer func() { a.told = "" }()
+	return a.told
+}
+
+// newAgentFixture is a fixture with an agent round it.
+func newAgentFixture(t *testing.T) (*fixture, *fakeAgent) {
+	a := &fakeAgent{changed: make(chan struct{}), lines: make(chan []byte, 16)}
+	f := newFixture(t, func(_ *Config, d *Deps) {
+		d.Registrations, d.Agent, d.Logs, d.Series = a, a, a, metrics.New(metrics.Build{Version: "1"})
+	})
+	return f, a
+}
+
+// twoInstances are web-1 (passing, with a warning check of the node) and web-2 (critical).
+func twoInstances() ([]*catalog.Instance, []*catalog.Check) {
+	return []*catalog.Instance{
+			{Node: "n1", ID: "web-1", Name: "web", Port: 80, Tags: []string{"a"}, Weights: catalog.DefaultWeights},
+			{Node: "n1", ID: "web-2", Name: "web", Port: 81, Weights: catalog.DefaultWeights},
+		}, []*catalog.Check{
+			{Node: "n1", ID: "c1", Name: "C1", Status: catalog.Passing, ServiceID: "web-1", ServiceName: "web"},
+			{Node: "n1", ID: "c2", Name: "C2", Status: catalog.Critical, ServiceID: "web-2", ServiceName: "web"},
+			{Node: "n1", ID: "disk", Name: "Disk", Status: catalog.Warning},
+		}
+}
+
+// key32 and key16 are keys of two lengths, in base64.
+const (
+	key32 = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="
+	key16 = "a1i101sMY8rxB+0eAKD/gw=="
+)
+
+// fakeOperator answers with what tests set and remembers what it was told.
+type fakeOperator struct {
+	fakeAgent
+	health []ServerHealth
+}
+
+func (o *fakeOperator) RaftServers() ([]RaftServer, uint64, error) {
+	return []RaftServer{
+		{ID: "id-1", Name: "n1", Address: "10.0.0.1:8300", Leader: true, Voter: true, LastIndex: 42},
+		{ID: "id-2", Address: "10.0.0.2:8300"},
+	}, 9, o.failure
+}
+
+func (o *fakeOperator) RemoveServer(_ context.Context, id string) error {
+	return o.tell("remove %s", id)
+}
+
+func (o *fakeOperator) TransferLeader(ctx context.Context, id string) error {
+	if _, bounded := ctx.Deadline(); !bounded {
+		return catalog.Errorf(catalog.Internal, "may last for ever")
+	}
+	return o.tell("transfer %q", id)
+}
+
+func (o *fakeOperator) Health() ([]ServerHealth, error) { return o.health, o.failure }
+
+func (o *fakeOperator) Keys(_ context.Context, localOnly bool) ([]KeyRing, error) {
+	rings := []KeyRing{{Datacenter: "dc1", Keys: map[string]int{key16: 2, key32: 1}, Primary: map[string]int{key16: 2}, Members: 2, Messages: map[string]string{"n2": "no answer"}}}
+	if !localOnly {
+		rings = append(rings, KeyRing{WAN: true, Datacenter: "dc1", Members: 1})
+	}
+	return rings, o.failure
+}
+
+func (o *fakeOperator) InstallKey(_ context.Context, key string, _ bool) error {
+	return o.tell("install %s", key)
+}
+func (o *fakeOperator) UseKey(_ context.Context, key string, _ bool) error {
+	return o.tell("use %s", key)
+}
+func (o *fakeOperator) RemoveKey(_ context.Context, key string, _ bool) error {
+	return o.tell("remove %s", key)
+}
+
+// threeServers are a healthy leader and voter, and a third one with health of its own.
+func threeServers(third bool) []ServerHealth {
+	since := time.Date(2026, 11, 1, 13, 0, 0, 0, time.FixedZone("CET", 3600))
+	return []ServerHealth{
+		{ID: "id-1", Name: "n1", Address: "10.0.0.1:8300", Status: api.MemberAlive, Version: "0.4.0", Leader: true, Voter: true, Healthy: true, LastTerm: 3, LastIndex: 42, StableSince: since, Meta: map[string]string{"rack": "r1"}},
+		{ID: "id-2", Name: "n2", Address: "10.0.0.2:8300", Status: api.MemberAlive, Version: "0.4.0", Voter: true, Healthy: true, LastContact: 2 * time.Millisecond, LastTerm: 3, LastIndex: 41, StableSince: since},
+		{ID: "id-3", Name: "n3", Address: "10.0.0.3:8300", Status: api.MemberFailed, Voter: third, Healthy: third, LastContact: -1},
+	}
+}
+
+func newOperatorFixture(t *testing.T) (*fixture, *fakeOperator) {
+	o := &fakeOperator{fakeAgent: fakeAgent{changed: make(chan struct{})}}
+	return newFixture(t, func(_ *Config, d *Deps) { d.Operator = o }), o
+}
+
+// silent fails the test if a key stands in any of the texts.
+func silent(t *testing.T, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if strings.Contains(text, key16[:8]) || strings.Contains(text, key32[:8]) {
+			t.Errorf("tells a key: %s", text)
+		}
+	}
+}
