@@ -2,6 +2,8 @@ package dns
 
 import (
 	"bytes"
+	"encoding/binary"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"runtime/debug"
@@ -10,26 +12,32 @@ import (
 
 	"github.com/miekg/dns"
 
+	"muster/catalog"
+	"muster/dns/balance"
+	"muster/dns/internal/wire"
+	"muster/dns/resolve"
 	"muster/metrics"
 )
 
 const (
-	// maxMarks is how many watched rows an image may depend on: looking at them must stay cheaper than the slow path.
-	maxMarks = 32
-	// maxWeighed is how many records may be drawn by weight for one reply. The draw takes time with their square.
-	maxWeighed = 256
+	// maxWatches limits the watches of a cached response. Checking them must stay cheaper than the slow path.
+	maxWatches = 32
+	// maxWeighted limits the records of a weighted selection, which takes quadratic time.
+	maxWeighted = 256
 )
 
-// compile decides a question and makes the image of its answer. It is a slow one when
-// every reply needs a decision of its own, and nil when no image may be kept: the slow path tells why.
-func (c *cache) compile(q *plain) (im *image) { return c.compileFrom(q, &watch{}) }
+// compile resolves a question and packs the answer. The response is marked slow if each reply has to be resolved anew.
+// It is nil if nothing may be cached; the slow path then reports any error.
+func (c *Cache) compile(q *simpleQuery) (resp *packedResponse) {
+	return c.compileSubset(q, resolve.Subset{})
+}
 
-// compileFrom is compile with a watch that may say what to look at.
-func (c *cache) compileFrom(q *plain, seen *watch) (im *image) {
+// compileSubset is compile for a subset of a service's instances.
+func (c *Cache) compileSubset(q *simpleQuery, only resolve.Subset) (resp *packedResponse) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.h.log.Error("dns answer not compiled", "name", q.wireKey(), "panic", p, "stack", string(debug.Stack()))
-			im = nil
+			resp = nil
 		}
 	}()
 	name, _, err := dns.UnpackDomainName(q.wireKey(), 0)
@@ -38,117 +46,401 @@ func (c *cache) compileFrom(q *plain, seen *watch) (im *image) {
 	}
 	query := &query{question: dns.Question{Name: name, Qtype: q.qtype, Qclass: dns.ClassINET}, udp: c.udp}
 	query.msg = &dns.Msg{Question: []dns.Question{query.question}}
-	if _, done := c.set.refuse(query); done {
+	if _, done := c.set.earlyAnswer(query); done {
 		return nil
 	}
-	c.luck.used = false
-	question, rng := Question{Name: name, Type: q.qtype, UDP: c.udp, NoEDNS: c.limited(), signed: c.signs()}, c.rng
-	if question.signed {
-		rng = c.h.rng // chance decides about orders alone
+	c.source.used = false
+	question, rng := resolve.Question{Name: name, Type: q.qtype, UDP: c.udp, NoEDNS: c.limited(), Signed: c.wantsSignatures()}, c.rng
+	if question.Signed {
+		rng = c.h.rng // randomness only affects the order
 	}
-	a := c.set.resolver.resolve(question, c.view, rng, nil, seen)
-	if seen.abroad || seen.personal || !c.keepable(&a) {
+	a, seen := c.set.resolver.ResolveTracked(question, c.view, rng, only)
+	if seen.Uncacheable || !c.cacheable(&a) {
 		return nil
 	}
 	var renew time.Time
-	if question.signed {
+	if question.Signed {
 		var ok bool
 		if renew, ok = c.addSignatures(question, &a, seen); !ok {
 			return nil
 		}
 	}
-	apart := !question.signed && (seen.only != nil || a.crowd >= c.h.large.from) && c.apart(q, &a, seen)
-	if seen.only != nil {
+	patchable := !question.Signed && (only.Entries != nil || a.Instances >= c.h.large.minInstances) && c.patchable(q, &a, seen)
+	if only.Entries != nil {
 		a.Extra = nil
 	}
-	if !c.luck.used && len(seen.marks) <= maxMarks {
-		im = c.pack(q, query, &a, seen.draws, apart)
+	if !c.source.used && len(seen.Watches) <= maxWatches {
+		resp = c.pack(q, query, &a, seen.Draws, patchable)
 	}
-	if im != nil && apart && (im.choice == nil || im.choice.of == nil) {
-		im.of.service, im.of.some = seen.service, seen.some
-	} else if im != nil {
-		im.of = members{}
+	if resp != nil && patchable && (resp.selection == nil || resp.selection.targetOf == nil) {
+		resp.patch.service, resp.patch.sample = seen.Service, seen.Sample
+	} else if resp != nil {
+		resp.patch = patchInfo{}
 	}
-	if im == nil {
-		im = &image{wire: append(make([]byte, headSize, headSize+q.name+2), q.wireKey()...), slow: true}
+	if resp == nil {
+		resp = &packedResponse{data: append(make([]byte, wire.HeaderSize, wire.HeaderSize+q.name+2), q.wireKey()...), slow: true}
 	}
-	im.marks, im.name, im.reason, im.renew = seen.marks, uint8(q.name), a.Reason, renew
-	im.cell, im.crowd = c.cellOf(im, q.qtype), a.crowd
-	im.weigh()
-	return im
+	resp.watches, resp.name, resp.reason, resp.renew = seen.Watches, uint8(q.name), a.Reason, renew
+	resp.cell, resp.instances = c.cellOf(resp, q.qtype), a.Instances
+	resp.computeSize()
+	return resp
 }
 
-// weigh sets the image's size.
-func (im *image) weigh() {
-	im.size = slotBytes + cap(im.wire) + 8*cap(im.marks) + len(im.reason.Subject) + 16*cap(im.of.order)
-	if im.choice != nil {
-		im.size += im.choice.bytes()
+// computeSize estimates the response's memory use.
+func (resp *packedResponse) computeSize() {
+	resp.size = slotBytes + cap(resp.data) + 8*cap(resp.watches) + len(resp.reason.Subject) + 16*cap(resp.patch.order)
+	if resp.selection != nil {
+		resp.size += resp.selection.bytes()
 	}
 }
 
-// cellOf returns where hits of an image are counted.
-func (c *cache) cellOf(im *image, qtype uint16) int {
-	return c.tally.Cell(metrics.Hit, dns.TypeToString[qtype], rcodeName(im.rcode()))
+// cellOf returns the metrics cell that counts hits of a response.
+func (c *Cache) cellOf(resp *packedResponse, qtype uint16) int {
+	return c.tally.Cell(metrics.Hit, dns.TypeToString[qtype], wire.RcodeName(resp.rcode()))
 }
 
-// keepable reports whether an answer depends on the catalog and the question alone.
-func (c *cache) keepable(a *Answer) bool {
+// cacheable reports whether an answer depends only on the catalog and the question.
+func (c *Cache) cacheable(a *resolve.Answer) bool {
 	switch {
 	case a.Stale, a.Rcode == dns.RcodeServerFailure:
 		return false
-	case a.Reason.Kind == NotInZone, a.Outside != "":
-		return c.set.recursor == nil // which may be asked, and answers for a time of its own
+	case a.Reason.Kind == resolve.NotInZone, a.Outside != "":
+		return c.set.recursor == nil // a recursor's answer has its own TTL
 	}
-	return c.set.recursor == nil || len(c.set.resolver.targetsOutside(a)) == 0
+	return c.set.recursor == nil || len(c.set.resolver.ExternalTargets(a)) == 0
 }
 
-// luck is a source of random numbers that remembers having been asked: what depends on it is no one's twice.
-type luck struct{ used bool }
+// trackedSource is a random source that records whether it was used. Answers that used it cannot be cached.
+type trackedSource struct{ used bool }
 
-func (l *luck) Uint64() uint64 { l.used = true; return rand.Uint64() }
+func (l *trackedSource) Uint64() uint64 { l.used = true; return rand.Uint64() }
 
-// pack makes the image of an answer, or nil when its records depend on where they stand in the message.
-func (c *cache) pack(q *plain, query *query, a *Answer, draws []draw, apart bool) *image {
+// pack packs an answer. It returns nil if a record's bytes depend on its position in the message.
+func (c *Cache) pack(q *simpleQuery, query *query, a *resolve.Answer, draws []resolve.Draw, patchable bool) *packedResponse {
 	m := c.set.compose(query, *a)
-	var units, glue []dns.RR
+	var records, glue []dns.RR
 	if len(draws) > 0 {
-		fixed := len(m.Answer) - len(draws[0].shares)
-		if len(draws) > 1 || fixed < 0 || len(m.Ns) > 0 || a.Reason.Kind != OK || !draws[0].made(m.Answer[fixed:]) {
+		fixed := len(m.Answer) - len(draws[0].Shares)
+		if len(draws) > 1 || fixed < 0 || len(m.Ns) > 0 || a.Reason.Kind != resolve.OK || !drawnFrom(draws[0], m.Answer[fixed:]) {
 			return nil
 		}
-		m.Answer, units = m.Answer[:fixed], m.Answer[fixed:]
+		m.Answer, records = m.Answer[:fixed], m.Answer[fixed:]
 		m.Extra, glue = nil, m.Extra
 	}
-	wire, err := m.PackBuffer(c.room[:])
-	if err != nil || len(wire) > dns.MaxMsgSize || !bytes.Equal(wire[headSize:headSize+q.name+2], q.wireKey()) {
+	msg, err := m.PackBuffer(c.packBuf[:])
+	if err != nil || len(msg) > dns.MaxMsgSize || !bytes.Equal(msg[wire.HeaderSize:wire.HeaderSize+q.name+2], q.wireKey()) {
 		return nil
 	}
-	im := &image{wire: wire, fixed: uint32(len(wire))}
-	if !im.findSerial() || !im.addOPT(a) {
+	resp := &packedResponse{data: msg, fixed: uint32(len(msg))}
+	if !resp.findSerial() || !resp.addOPT(a) {
 		return nil
 	}
-	if a.signed {
-		im.serial = 0 // which the signature covers
+	if a.Signed {
+		resp.serial = 0 // the signature covers the serial
 	}
-	if units != nil {
-		p := packer{names: c.set.names(m), scratch: c.scratch, at: int(im.fixed), members: apart, targets: make(map[string]uint32, len(glue))}
-		ok := p.drawn(im, units, draws[0], glue)
+	if records != nil {
+		p := packer{names: c.set.compressionTable(m), scratch: c.scratch, at: int(resp.fixed), positions: patchable, targets: make(map[string]uint32, len(glue))}
+		ok := p.packDraw(resp, records, draws[0], glue)
 		c.scratch = p.scratch
 		if !ok {
 			return nil
 		}
 	}
-	im.most = uint16(min(len(im.wire), math.MaxUint16))
-	if units != nil && draws[0].keep < len(units) {
-		im.most = math.MaxUint16
+	resp.maxSize = uint16(min(len(resp.data), math.MaxUint16))
+	if records != nil && draws[0].Keep < len(records) {
+		resp.maxSize = math.MaxUint16
 	}
-	im.wire = bytes.Clone(im.wire) // no longer than it must be, and not in the room for the next one
-	return im
+	resp.data = bytes.Clone(resp.data) // trim it, and free packBuf for the next response
+	return resp
 }
 
-// made reports whether records are those that a draw was about.
-func (d draw) made(records []dns.RR) bool {
+// drawnFrom reports whether records are the RRset that a draw describes.
+func drawnFrom(d resolve.Draw, records []dns.RR) bool {
 	return !slices.ContainsFunc(records, func(rr dns.RR) bool {
-		return rr.Header().Name != d.owner || rr.Header().Rrtype != records[0].Header().Rrtype
+		return rr.Header().Name != d.Owner || rr.Header().Rrtype != records[0].Header().Rrtype
 	})
+}
+
+// addOPT appends the OPT record with DO clear, without and with EDE texts. It fails if the answer needs any other
+// option.
+func (resp *packedResponse) addOPT(a *resolve.Answer) bool {
+	errors := a.ExtendedErrors(true)
+	texts := false
+	for _, o := range errors {
+		e, ok := o.(*dns.EDNS0_EDE)
+		if !ok {
+			return false
+		}
+		texts = texts || e.ExtraText != ""
+	}
+	resp.data = appendErrors(resp.data, errors, false)
+	resp.opt = uint32(len(resp.data))
+	if texts {
+		resp.data = appendErrors(resp.data, errors, true)
+	}
+	resp.text = uint32(len(resp.data))
+	return true
+}
+
+// appendErrors appends an OPT record with extended errors. It is the packed form of [wire.NewOPT].
+func appendErrors(b []byte, errors []dns.EDNS0, texts bool) []byte {
+	b = append(b, 0)
+	b = binary.BigEndian.AppendUint16(b, dns.TypeOPT)
+	b = binary.BigEndian.AppendUint16(b, wire.UDPSize)
+	b = append(b, 0, 0, 0, 0, 0, 0) // extended rcode, version, flags, RDLENGTH
+	data := len(b)
+	for _, o := range errors {
+		e, text := o.(*dns.EDNS0_EDE), ""
+		if texts {
+			text = e.ExtraText
+		}
+		b = binary.BigEndian.AppendUint16(b, dns.EDNS0EDE)
+		b = binary.BigEndian.AppendUint16(b, uint16(2+len(text)))
+		b = binary.BigEndian.AppendUint16(b, e.InfoCode)
+		b = append(b, text...)
+	}
+	binary.BigEndian.PutUint16(b[data-2:], uint16(len(b)-data))
+	return b
+}
+
+// findSerial locates the SOA serial. It fails if there is more than one SOA record.
+func (resp *packedResponse) findSerial() bool {
+	off, _, ok := wire.SkipName(resp.data, wire.HeaderSize)
+	if off += 4; !ok {
+		return false
+	}
+	for off < int(resp.fixed) {
+		r, end, ok := wire.NextRecord(resp.data, off)
+		if !ok || r.Type == dns.TypeSOA && (resp.serial > 0 || end > dns.MaxMsgSize) {
+			return false
+		}
+		if r.Type == dns.TypeSOA {
+			resp.serial = uint16(end - 20) // serial, refresh, retry, expire, minimum
+		}
+		off = end
+	}
+	return true
+}
+
+// packer packs selectable records one by one, each as if it directly followed the fixed part of the message.
+type packer struct {
+	names     map[string]int // compression table of the fixed part; nil if compression is off
+	scratch   []byte
+	at        int    // end of the fixed part
+	positions bool   // record each record's ring position, for patching
+	owner     []byte // packed owner of the records; nil before the first
+
+	targets map[string]uint32 // index of each lower-case target name
+	first   []targetRecord    // first record of each target
+}
+
+// compressionTable returns the names in a message with their offsets, or nil if compression is off.
+func (s *settings) compressionTable(m *dns.Msg) map[string]int {
+	if s.cfg.DisableCompression {
+		return nil
+	}
+	names := map[string]int{}
+	scratch := make([]byte, m.Len()+wire.MaxName)
+	off, err := dns.PackDomainName(m.Question[0].Name, scratch, wire.HeaderSize, names, true)
+	off += 4
+	for _, rr := range m.Answer {
+		if err == nil {
+			off, err = dns.PackRR(rr, scratch, off, names, true)
+		}
+	}
+	return names
+}
+
+// packDraw appends a draw's records and their glue to a response. It fails if a record's bytes depend on its position
+// in the message.
+func (p *packer) packDraw(resp *packedResponse, records []dns.RR, from resolve.Draw, glue []dns.RR) bool {
+	plan, order := balance.NewPlan(from.Shares, from.Keep)
+	c := &selection{Plan: plan, smallest: dns.MaxMsgSize}
+	if c.Weighted() && c.Keep > maxWeighted {
+		return false
+	}
+	for _, i := range order {
+		if !p.addRecord(resp, c, records[i]) {
+			return false
+		}
+	}
+	resp.keep = uint32(c.Keep)
+	c.at = append(c.at, uint32(len(resp.data)))
+	if from.Keep >= len(records) && len(resp.data)-int(resp.text) > dns.MaxMsgSize {
+		glue = nil // it would never fit
+	}
+	if p.positions {
+		resp.patch.order = make([]ringPosition, len(order))
+		for i, at := range order {
+			s := from.Shares[at]
+			resp.patch.order[i] = ringPosition{s.Priority, s.Position()}
+		}
+	}
+	if len(glue) == 0 {
+		c.targetOf, c.shared = nil, false
+	} else if !p.addGlue(resp, c, glue) {
+		return false
+	} else {
+		c.tail = c.commonTail(resp.data)
+	}
+	if len(glue) > 0 || !c.Even(len(records)) || c.smallest < int(resp.maxRecord) {
+		resp.selection = c
+	}
+	return true
+}
+
+func (p *packer) addRecord(resp *packedResponse, c *selection, rr dns.RR) bool {
+	target, ok := targetOf(rr)
+	if !ok {
+		return false
+	}
+	end, ok := p.packRecord(rr)
+	if !ok || end-p.at > math.MaxUint16 {
+		return false
+	}
+	c.at = append(c.at, uint32(len(resp.data)))
+	resp.data = append(resp.data, p.scratch[p.at:end]...)
+	resp.maxRecord, c.smallest = max(resp.maxRecord, uint16(end-p.at)), min(c.smallest, end-p.at)
+	folded := catalog.Fold(target)
+	index, known := p.targets[folded]
+	if !known {
+		index = uint32(len(p.targets))
+		p.targets[folded] = index
+		p.first = append(p.first, targetRecord{rr, target, uint32(len(c.at) - 1)})
+	}
+	c.shared = c.shared || known
+	c.targetOf = append(c.targetOf, index)
+	return true
+}
+
+// packRecord packs a record into the scratch buffer. Later records reuse the packed owner of the first.
+func (p *packer) packRecord(rr dns.RR) (end int, ok bool) {
+	if p.owner != nil {
+		p.grow(p.at + len(p.owner) + dns.Len(rr))
+		if end, ok = wire.PackWithoutOwner(rr, p.scratch, p.at+copy(p.scratch[p.at:], p.owner)); ok {
+			return end, true
+		}
+	}
+	end, _, ok = p.packFirst(rr)
+	if at, _, named := wire.SkipName(p.scratch, p.at); ok && named && p.owner == nil {
+		p.owner = bytes.Clone(p.scratch[p.at:at])
+	}
+	return end, ok
+}
+
+// packFirst packs a record as if it were the first, and returns the resulting compression table. The table is a copy,
+// because other records must not point into this one.
+func (p *packer) packFirst(rr dns.RR) (end int, names map[string]int, ok bool) {
+	if p.names != nil {
+		names = maps.Clone(p.names)
+	}
+	end, ok = p.pack(rr, p.at, names)
+	return end, names, ok
+}
+
+// targetRecord is the first record that has a certain target.
+type targetRecord struct {
+	rr     dns.RR
+	target string
+	record uint32
+}
+
+// grow extends the scratch buffer to size plus the slack that [wire.PackWithoutOwner] needs.
+func (p *packer) grow(size int) {
+	if size += 32; size > len(p.scratch) {
+		p.scratch = append(p.scratch, make([]byte, size-len(p.scratch))...)
+	}
+}
+
+// pack packs a record at off in the scratch buffer.
+func (p *packer) pack(rr dns.RR, off int, names map[string]int) (end int, ok bool) {
+	p.grow(off + dns.Len(rr))
+	end, err := dns.PackRR(rr, p.scratch, off, names, names != nil)
+	return end, err == nil
+}
+
+// targetOf returns the name that owns a record's glue, or "" if it has none. ok is false for types whose data may be
+// compressed.
+func targetOf(rr dns.RR) (target string, ok bool) {
+	switch rr := rr.(type) {
+	case *dns.A, *dns.AAAA, *dns.TXT:
+		return "", true
+	case *dns.SRV:
+		return rr.Target, true
+	case *dns.SVCB:
+		return rr.Target, true
+	case *dns.HTTPS:
+		return rr.Target, true
+	}
+	return "", false
+}
+
+// bytes estimates the selection's memory use.
+func (c *selection) bytes() int {
+	const itself, perTarget, perRecord = 160, 24, 12
+	n := itself + 4*(cap(c.at)+cap(c.targetOf)) + c.Plan.Bytes()
+	for _, t := range c.targets {
+		n += perTarget + perRecord*cap(t)
+	}
+	return n
+}
+
+// addGlue packs the glue of all targets, each record as if it directly followed its answer record.
+func (p *packer) addGlue(resp *packedResponse, c *selection, glue []dns.RR) bool {
+	if c.shared && slices.ContainsFunc(glue, isTXT) {
+		return false // the TXT records depend on which instance is picked first
+	}
+	c.targets = make([][]glueRecord, len(p.targets))
+	for _, rr := range glue {
+		target, ok := p.targets[catalog.Fold(rr.Header().Name)]
+		if t := rr.Header().Rrtype; !ok || t != dns.TypeA && t != dns.TypeAAAA && t != dns.TypeTXT {
+			return false // not an address or TXT record of a target
+		}
+		msg, back, ok := p.packGlue(resp, c, rr, p.first[target])
+		if !ok {
+			return false
+		}
+		g := glueRecord{from: uint32(len(resp.data)), to: uint32(len(resp.data) + len(msg)), back: back}
+		resp.data = append(resp.data, msg...)
+		c.targets[target] = append(c.targets[target], g)
+	}
+	return true
+}
+
+// packGlue packs one glue record. If its owner is a pointer to the target name, back is that name's offset in the
+// answer record.
+func (p *packer) packGlue(resp *packedResponse, c *selection, rr dns.RR, of targetRecord) (msg []byte, back uint16, ok bool) {
+	if _, before := p.names[of.target]; p.names != nil && !before && rr.Header().Name == of.target {
+		p.grow(2 + dns.Len(rr))
+		if end, ok := wire.PackWithoutOwner(rr, p.scratch, 2); ok {
+			from, _ := targetIn(resp.data[c.at[of.record]:c.at[of.record+1]])
+			return p.scratch[:end], uint16(from), true
+		}
+	}
+	start, names, ok := p.packFirst(of.rr)
+	if !ok {
+		return nil, 0, false
+	}
+	end, ok := p.pack(rr, start, names)
+	if !ok {
+		return nil, 0, false
+	}
+	msg = p.scratch[start:end]
+	if pointer, after := ownerPointer(msg); pointer >= p.at {
+		return msg, uint16(pointer - p.at), after == 0
+	}
+	return msg, 0, true
+}
+
+func isTXT(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeTXT }
+
+// ownerPointer returns the compression pointer in a record's owner and its offset. pointer is -1 if there is none.
+func ownerPointer(msg []byte) (pointer, at int) {
+	for msg[at] != 0 {
+		if msg[at] >= 0xc0 {
+			return int(msg[at]&0x3f)<<8 | int(msg[at+1]), at
+		}
+		at += 1 + int(msg[at])
+	}
+	return -1, 0
 }

@@ -1,66 +1,64 @@
 package dns
 
 import (
+	"encoding/binary"
 	"net/netip"
 	"runtime/debug"
-	"unsafe"
 
 	"github.com/miekg/dns"
 
-	"muster/catalog/dynamic"
+	"muster/dns/internal/wire"
+	"muster/dns/resolve"
 	"muster/metrics"
 )
 
 const (
-	// maxDenied is how many labels below our domain a name may have to be denied at once.
-	maxDenied = 16
-	// deniedTypes are the types for which they are. Nearly all that clients ask for are below, ANY too.
+	// deniedTypes is the number of query types, from 0, that get a fast NXDOMAIN. It includes ANY and nearly all types
+	// in use.
 	deniedTypes = 256
 )
 
-// denier is what a worker needs to deny names that the catalog has not got: anybody
-// can make those up without end. It keeps nothing of them, so it neither grows nor drives
-// anything out, and it asks the snapshot at hand, so nothing has to be watched.
+// denier answers NXDOMAIN for names that are not in the catalog. Clients can invent such names without limit, so it
+// stores nothing per name. It reads the current snapshot, so it needs no watches.
 type denier struct {
-	ready  []denial // by zone and kind, each made when it is first needed
-	made   *collected
-	cells  [deniedTypes]int16 // of the tally, plus 1; 0: not known yet, negative: the type is never answered
-	labels [maxDenied]string  // of the name at hand, and only as long as that
-	text   [2 * maxText]byte
+	templates []nxdomainTemplate // by zone and kind, built on first use
+	index     *resolve.NameIndex
+	cells     [deniedTypes]int16 // metrics cell plus 1; 0 if not looked up yet, negative if the type is always refused
+	text      [2 * wire.MaxErrorText]byte
 }
 
-// forget lets go of what is no longer so with other settings or another catalog.
-func (d *denier) forget() { d.ready, d.made = nil, new(collected) }
+// reset drops the state that depends on the configuration or the catalog's history.
+func (d *denier) reset() { d.templates, d.index = nil, new(resolve.NameIndex) }
 
-// deny turns the query in msg into its reply if its name certainly does not exist. The reply is what
-// the slow path says. If it is not ok nothing is decided, and the query is as it was.
-func (c *cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
-	q, d := &c.plain, &c.denier
+// deny replaces the query in msg by NXDOMAIN if the name certainly does not exist. The reply equals that of the slow
+// path. If ok is false, the query is unchanged.
+func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
+	q, d := &c.query, &c.denier
 	cell, ok := c.deniedCell()
 	if !ok {
 		return 0, false
 	}
-	z, why, ok := c.absent()
+	origin, why, ok := c.absent()
 	if !ok {
 		return 0, false
 	}
-	form := d.find(z, why.Kind)
+	form := d.find(origin, why.Kind)
 	if form == nil {
-		if form = c.prepare(z, why.Kind); form == nil {
+		if form = c.buildTemplate(origin, why.Kind); form == nil {
 			return 0, false
 		}
 	}
 	var text []byte
-	if q.edns.present && contains(c.set.cfg.ExplainNetworks, client) {
-		text = printable(why.appendText(d.text[:0]))
+	if q.edns.Present && contains(c.set.cfg.ExplainNetworks, client) {
+		text = wire.Printable(why.Append(d.text[:0]))
 	}
-	var to replyTo
-	c.circumstances(&to, client)
+	var to replyParams
+	c.fillParams(&to, client)
 	if size = form.write(msg, q, &to, text); size == 0 {
 		return 0, false
 	}
 	if c.udp {
-		size = c.limit(msg, size, dns.RcodeNameError, client)
+		size = c.rateLimit(msg, size, dns.RcodeNameError, client)
 	}
 	if size > 0 {
 		c.tally.Count(cell)
@@ -69,54 +67,21 @@ func (c *cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 	return size, true
 }
 
-// absent looks whether the name at hand certainly does not exist, in which zone, and why.
-// What it returns may lie in the query, and is good as long as that.
-func (c *cache) absent() (z *zone, why Reason, ok bool) {
+// absent calls [resolve.Resolver.Absent] for the current query. The reason is valid until the next query is read.
+func (c *Cache) absent() (origin string, why resolve.Reason, ok bool) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.h.log.Error("dns name not denied", "name", c.plain.wireKey(), "panic", p, "stack", string(debug.Stack()))
+			c.h.log.Error("dns name not denied", "name", c.query.wireKey(), "panic", p, "stack", string(debug.Stack()))
 			ok = false
 		}
 	}()
-	name := c.plain.key[:c.plain.name]
-	r := c.set.resolver
-	z, labels := r.below(name, c.denier.labels[:0])
-	if len(labels) == 0 || z.reverse || z.static.has(name[:len(name)-len(z.wire)]) {
-		return nil, Reason{}, false
-	}
-	if last := labels[len(labels)-1]; last == serverLabel || last == mailboxLabel {
-		return nil, Reason{}, false // a name in the SOA record would be a pointer to it: no denial has that
-	}
-	if s := c.view.Snapshot; s.RecordsIndex() > 0 && s.HasRecords(dynamic.MakeName(labels, false)) {
-		return nil, Reason{}, false
-	}
-	why, ok = r.absent(parseName(labels), c.view, c.denier.made)
-	return z, why, ok
+	return c.set.resolver.Absent(c.query.key[:c.query.name], c.view, c.denier.index)
 }
 
-// below returns the zone that owns a name, folded and in wire form, and appends to into the labels of the name below the
-// zone's origin, in the name's own memory. There are none when no zone does, or when they are more than into has room for.
-func (r *Resolver) below(name []byte, into []string) (*zone, []string) {
-	for at := 0; name[at] != 0; {
-		for _, z := range r.zones {
-			if string(name[at:]) == z.wire { // the first to be met is the longest
-				return z, into
-			}
-		}
-		if len(into) == cap(into) {
-			break
-		}
-		size := int(name[at])
-		into = append(into, unsafe.String(&name[at+1], size))
-		at += 1 + size
-	}
-	return nil, nil
-}
-
-// deniedCell returns where replies to the question's type are counted. It is not ok when
-// names are not denied to that type: there may be another answer for it, whatever the name.
-func (c *cache) deniedCell() (cell int, ok bool) {
-	qtype := c.plain.qtype
+// deniedCell returns the metrics cell for NXDOMAIN replies to the current query type. If ok is false, the type does not
+// get a fast NXDOMAIN, because its answer may not depend on the name.
+func (c *Cache) deniedCell() (cell int, ok bool) {
+	qtype := c.query.qtype
 	if qtype >= deniedTypes {
 		return 0, false
 	}
@@ -124,8 +89,119 @@ func (c *cache) deniedCell() (cell int, ok bool) {
 	if *known == 0 {
 		*known = -1
 		if _, refused := refuseType(qtype); !refused {
-			*known = int16(1 + c.tally.Cell(metrics.Negative, dns.TypeToString[qtype], rcodeName(dns.RcodeNameError)))
+			*known = int16(1 + c.tally.Cell(metrics.Negative, dns.TypeToString[qtype], wire.RcodeName(dns.RcodeNameError)))
 		}
 	}
 	return int(*known) - 1, *known > 0
+}
+
+// nxdomainTemplate is the NXDOMAIN reply for one zone and one kind of reason, without the query name. It is cut from
+// the resolver's answer to the first such name.
+type nxdomainTemplate struct {
+	zone string // origin in wire format
+	kind resolve.Kind
+
+	head     [wire.HeaderSize]byte
+	soa      []byte   // the authority section
+	pointers []uint16 // offsets in soa of compression pointers to the origin in the question
+	serial   int      // offset in soa of the serial
+	opt      []byte   // OPT record with DO clear and an extended error without text
+}
+
+// The layout of an OPT record with one extended error: its size, and the offsets of RDLENGTH and of the option length.
+const (
+	denialOPT  = 1 + wire.RecordFixed + 4 + 2
+	optData    = 1 + wire.RecordFixed - 2
+	optErrSize = 1 + wire.RecordFixed + 2
+)
+
+// find returns the template for a zone and a kind of reason, or nil.
+func (d *denier) find(origin string, kind resolve.Kind) *nxdomainTemplate {
+	for i := range d.templates {
+		if d.templates[i].zone == origin && d.templates[i].kind == kind {
+			return &d.templates[i]
+		}
+	}
+	return nil
+}
+
+// buildTemplate builds a template from the answer to the current query. It returns nil if that answer has an unexpected
+// layout; the slow path must answer then.
+func (c *Cache) buildTemplate(origin string, kind resolve.Kind) *nxdomainTemplate {
+	q := &c.query
+	resp := c.compile(q)
+	if resp == nil || resp.slow || resp.reason.Kind != kind || resp.rcode() != dns.RcodeNameError || resp.opt-resp.fixed != denialOPT ||
+		resp.serial == 0 || binary.BigEndian.Uint64(resp.data[4:]) != 1<<48|1<<16 { // one question, one authority record
+		return nil
+	}
+	n := q.end()
+	d := nxdomainTemplate{
+		zone: origin, kind: kind, head: [wire.HeaderSize]byte(resp.data), soa: resp.data[n:resp.fixed], serial: int(resp.serial) - n,
+		opt: resp.data[resp.fixed:resp.opt],
+	}
+	if !d.findPointers(q) {
+		return nil
+	}
+	c.denier.templates = append(c.denier.templates, d)
+	return &c.denier.templates[len(c.denier.templates)-1]
+}
+
+// origin returns a compression pointer to the zone's origin in the question (RFC 1035 section 4.1.4).
+func (d *nxdomainTemplate) origin(q *simpleQuery) uint16 {
+	return 0xc000 | uint16(wire.HeaderSize+q.name-len(d.zone))
+}
+
+// findPointers locates the compression pointers in the SOA record's owner, MNAME and RNAME. It fails unless all point
+// to the origin.
+func (d *nxdomainTemplate) findPointers(q *simpleQuery) bool {
+	at := 0
+	for _, between := range []int{wire.RecordFixed, 0, 0} {
+		end, compressed, ok := wire.SkipName(d.soa, at)
+		if !ok {
+			return false
+		}
+		if compressed {
+			if binary.BigEndian.Uint16(d.soa[end-2:]) != d.origin(q) {
+				return false
+			}
+			d.pointers = append(d.pointers, uint16(end-2))
+		}
+		at = end + between
+	}
+	return at == d.serial
+}
+
+// write replaces the query in msg by its reply and returns the size. The EDE text is included if it fits. If the reply
+// does not fit, write returns 0 and leaves msg unchanged.
+func (d *nxdomainTemplate) write(msg []byte, q *simpleQuery, to *replyParams, text []byte) int {
+	n := q.end()
+	size := n + len(d.soa)
+	if q.edns.Present {
+		size += len(d.opt)
+	}
+	if size > to.limit {
+		return 0
+	}
+	if size+len(text) > to.limit {
+		text = nil
+	}
+	writeHeader(msg, d.head[:], to.recursion)
+	soa := msg[n:]
+	n += copy(soa, d.soa)
+	for _, at := range d.pointers {
+		binary.BigEndian.PutUint16(soa[at:], d.origin(q))
+	}
+	binary.BigEndian.PutUint32(soa[d.serial:], to.serial)
+	if !q.edns.Present {
+		return n
+	}
+	opt := msg[n:]
+	n += copy(opt, d.opt)
+	if q.edns.DO {
+		opt[7] |= 1 << 7
+	}
+	addCount(opt[optData:], len(text))
+	addCount(opt[optErrSize:], len(text))
+	addCount(msg[10:], 1)
+	return n + copy(msg[n:], text)
 }

@@ -12,10 +12,12 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/state"
 	"muster/dns"
+	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // addressesOf asks a cache for the addresses of service s0, as one client of many, and returns their last 16 bits, in order.
-func addressesOf(t *testing.T, cache dns.Cache, out, query []byte, client int) []int {
+func addressesOf(t *testing.T, cache dns.CacheDriver, out, query []byte, client int) []int {
 	n, ok := cache.Answer(out, query, netip.AddrFrom4([4]byte{10, byte(client >> 16), byte(client >> 8), byte(client)}))
 	if !ok {
 		t.Fatal("not from the cache")
@@ -41,9 +43,9 @@ func TestHitsAreFair(t *testing.T) {
 		{10000, 0, 5000, 33.7, 10}, // as many as fit into the message
 		{10000, 3, 20000, 33.7, 10},
 	} {
-		h := handler(t, live{catalogOf(t, 1, c.instances)}, func(cfg *dns.Config) { cfg.ARecordLimit = c.limit })
-		cache, out, query := h.NewCache(true, 1).Seed(), make([]byte, 1232), packed(t, "s0.service.consul.", mdns.TypeA, 0)
-		first, any, total := make([]int, c.classes), make([]int, c.classes), 0
+		h := dnstest.NewHandler(t, dnstest.LiveSource{catalogOf(t, 1, c.instances)}, func(cfg *resolve.Config) { cfg.ARecordLimit = c.limit })
+		cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), dnstest.PackQuery(t, "s0.service.consul.", mdns.TypeA, 0)
+		first, found, total := make([]int, c.classes), make([]int, c.classes), 0
 		for client := range c.draws {
 			got := addressesOf(t, cache, out, query, client)
 			first[got[0]*c.classes/c.instances]++
@@ -53,15 +55,15 @@ func TestHitsAreFair(t *testing.T) {
 					t.Fatalf("%d of %d: %d twice in %v", c.limit, c.instances, i, got)
 				}
 				seen[i] = true
-				any[i*c.classes/c.instances]++
+				found[i*c.classes/c.instances]++
 				total++
 			}
 		}
 		if x := chiSquaredEven(first, c.draws); x > c.bound {
 			t.Errorf("%d of %d: first places %v, chi-squared %.1f", c.limit, c.instances, first, x)
 		}
-		if x := chiSquaredEven(any, total); x > c.bound {
-			t.Errorf("%d of %d: places %v, chi-squared %.1f", c.limit, c.instances, any, x)
+		if x := chiSquaredEven(found, total); x > c.bound {
+			t.Errorf("%d of %d: places %v, chi-squared %.1f", c.limit, c.instances, found, x)
 		}
 	}
 }
@@ -80,13 +82,13 @@ func chiSquaredEven(counts []int, total int) float64 {
 func TestHitsAreDrawnByWeight(t *testing.T) {
 	s := state.New()
 	for i, w := range []struct{ weight, priority int }{{6, 1}, {3, 1}, {0, 1}, {1, 1}, {0, 1}, {9, 0}} {
-		apply(t, s, &command.Register{Node: catalog.Node{Name: "n", Address: "10.0.0.1", Datacenter: "dc1"}, Instance: &catalog.Instance{
+		dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: "n", Address: "10.0.0.1", Datacenter: "dc1"}, Instance: &catalog.Instance{
 			ID: fmt.Sprint(i), Name: "s0", Address: fmt.Sprintf("10.0.0.%d", i), Weights: catalog.Weights{Passing: w.weight},
 			DNS: &catalog.InstanceDNS{Priority: w.priority},
 		}})
 	}
-	h := handler(t, live{s}, func(cfg *dns.Config) { cfg.ARecordLimit = 5 })
-	cache, out, query := h.NewCache(true, 1).Seed(), make([]byte, 1232), packed(t, "s0.service.consul.", mdns.TypeA, 0)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(cfg *resolve.Config) { cfg.ARecordLimit = 5 })
+	cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), dnstest.PackQuery(t, "s0.service.consul.", mdns.TypeA, 0)
 	const draws = 40000
 	pairs, last := map[[2]int]int{}, map[int]int{}
 	for client := range draws {

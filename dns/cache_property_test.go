@@ -19,6 +19,7 @@ import (
 	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestCacheSaysWhatTheSlowPathSays holds that a cached reply is the slow path's, but for
@@ -52,28 +53,24 @@ type pair struct {
 	state *state.State
 	h     *dns.Handler
 	slow  *dns.Handler // keeps nothing
-	cfg   dns.Config
-	cache map[bool]dns.Cache // by whether it is for UDP
+	cfg   resolve.Config
+	cache map[bool]dns.CacheDriver // by whether it is for UDP
 }
-
-type live struct{ *state.State }
-
-func (s live) View() dns.View { return dns.View{Snapshot: s.Snapshot(), Ready: true, Node: "n0"} }
 
 func newPair(t *rapid.T) *pair {
 	p := &pair{state: state.New()}
 	p.cfg = drawConfig(t)
 	var err error
-	if p.h, err = dns.NewHandler(p.cfg, live{p.state}, deps()); err != nil {
+	if p.h, err = dns.NewHandler(p.cfg, dnstest.LiveSource{p.state}, dnstest.NewDeps()); err != nil {
 		t.Fatal(err)
 	}
-	if p.slow, err = dns.NewHandler(p.cfg, live{p.state}, deps()); err != nil {
+	if p.slow, err = dns.NewHandler(p.cfg, dnstest.LiveSource{p.state}, dnstest.NewDeps()); err != nil {
 		t.Fatal(err)
 	}
 	dns.LargeFrom(p.h, rapid.SampledFrom([]int{1, 5, math.MaxInt}).Draw(t, "large"))
 	dns.LargeFrom(p.slow, math.MaxInt)
 	dns.CheckPatches(p.h, func(what string) { t.Fatal(what) })
-	p.cache = map[bool]dns.Cache{true: p.h.NewCache(true, 1), false: p.h.NewCache(false, 1)}
+	p.cache = map[bool]dns.CacheDriver{true: p.h.NewCacheDriver(true, 1), false: p.h.NewCacheDriver(false, 1)}
 	for range rapid.IntRange(0, 20).Draw(t, "rows") {
 		p.change(t)
 	}
@@ -96,14 +93,14 @@ func newPair(t *rapid.T) *pair {
 func (p *pair) reload(t *rapid.T) {
 	p.cfg = drawConfig(t)
 	for _, h := range []*dns.Handler{p.h, p.slow} {
-		if err := dns.ReloadHandler(h, p.cfg); err != nil {
+		if err := h.Reload(p.cfg); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func drawConfig(t *rapid.T) dns.Config {
-	cfg := dns.DefaultConfig()
+func drawConfig(t *rapid.T) resolve.Config {
+	cfg := resolve.DefaultConfig()
 	cfg.RateLimit, cfg.RateLimitErrors = 0, 0
 	some := func(label string, of ...int) int { return rapid.SampledFrom(of).Draw(t, label) }
 	cfg.ARecordLimit, cfg.UDPAnswerLimit = some("a_record_limit", 0, 0, 1, 3), some("udp_answer_limit", 0, 0, 2, 5)
@@ -249,12 +246,12 @@ func drawQuery(t *rapid.T) []byte {
 		"9.0.0.10.in-addr.arpa.", "12.1.0.10.in-addr.arpa.", "1.2.3.4.in-addr.arpa.", "0.10.in-addr.arpa.", "example.com.", ".",
 		"_services._dns-sd._udp.consul.", "b._dns-sd._udp.consul.", `we\.ird.service.consul.`, `\000\255.node.consul.`,
 	}).Draw(t, "name")
-	wire := make([]byte, 255)
-	end, err := mdns.PackDomainName(mixCase(name, rapid.Uint64().Draw(t, "case")), wire, 0, nil, false)
+	msg := make([]byte, 255)
+	end, err := mdns.PackDomainName(mixCase(name, rapid.Uint64().Draw(t, "case")), msg, 0, nil, false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return drawMessage(t, wire[:end])
+	return drawMessage(t, msg[:end])
 }
 
 // drawMessage is a query for a name in wire form.
@@ -270,12 +267,12 @@ func drawMessage(t *rapid.T, name []byte) []byte {
 	if size := rapid.SampledFrom([]int{-1, 0, 511, 512, 540, 600, 1000, 1232, 4096}).Draw(t, "edns"); size >= 0 {
 		m.SetEdns0(uint16(size), rapid.Bool().Draw(t, "do"))
 	}
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
 	const at = 12 // where the root stands now
-	return slices.Concat(wire[:at], name, wire[at+1:])
+	return slices.Concat(msg[:at], name, msg[at+1:])
 }
 
 func mixCase(name string, bits uint64) string {
@@ -328,18 +325,18 @@ func udpLimit(query *mdns.Msg, client netip.Addr) int {
 }
 
 // questionIn is the question of a message as it stands there.
-func questionIn(wire []byte) []byte {
+func questionIn(msg []byte) []byte {
 	end := 12
-	for wire[end] != 0 {
-		end += 1 + int(wire[end])
+	for msg[end] != 0 {
+		end += 1 + int(msg[end])
 	}
-	return wire[12 : end+5]
+	return msg[12 : end+5]
 }
 
-func unpack(t *rapid.T, wire []byte) *mdns.Msg {
+func unpack(t *rapid.T, msg []byte) *mdns.Msg {
 	m := new(mdns.Msg)
-	if err := m.Unpack(wire); err != nil {
-		t.Fatalf("%x: %v", wire, err)
+	if err := m.Unpack(msg); err != nil {
+		t.Fatalf("%x: %v", msg, err)
 	}
 	return m
 }
@@ -375,7 +372,7 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 func (p *pair) universe(t *rapid.T, query []byte, udp bool) *mdns.Msg {
 	cfg := p.cfg
 	cfg.ARecordLimit, cfg.UDPAnswerLimit = 0, 0
-	h, err := dns.NewHandler(cfg, live{p.state}, deps())
+	h, err := dns.NewHandler(cfg, dnstest.LiveSource{p.state}, dnstest.NewDeps())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestMutations damages good messages in every way that comes to mind and holds of each reply what
@@ -25,9 +25,9 @@ func TestMutations(t *testing.T) {
 		Seed, Messages, Fast, Replies, NoError, Refused, Unreadable int
 		Verdict                                                     string
 	}{Seed: setting(t, "MUSTER_DNS_SEED", 1), Messages: setting(t, "MUSTER_DNS_MUTATIONS", 50_000), Verdict: "failed"}
-	h := handler(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) {
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) {
 		c.EnableChaos, c.NSID, c.Version = true, "srv1", "1"
-		c.ReverseNetworks, c.ServiceMetaTXT = prefixes("10.0.0.0/8"), []string{"*"}
+		c.ReverseNetworks, c.ServiceMetaTXT = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, []string{"*"}
 	})
 	seeds, loopback := goodMessages(t), netip.MustParseAddr("127.0.0.1")
 	var mu sync.Mutex
@@ -36,7 +36,7 @@ func TestMutations(t *testing.T) {
 		workers.Go(func() {
 			rng := rand.New(rand.NewPCG(uint64(report.Seed), uint64(w)))
 			codes, fast := map[int]int{}, 0
-			cache, out := h.NewCache(true, 1), make([]byte, 4096)
+			cache, out := h.NewCacheDriver(true, 1), make([]byte, 4096)
 			for i := w; i < report.Messages && !t.Failed(); i += runtime.GOMAXPROCS(0) {
 				udp := rng.IntN(2) == 0
 				query := mutate(rng, seeds)
@@ -114,11 +114,11 @@ func goodMessages(t *testing.T) (out [][]byte) {
 			if len(out)%2 == 0 {
 				m.SetEdns0(1232, true)
 			}
-			wire, err := m.Pack()
+			msg, err := m.Pack()
 			if err != nil {
 				t.Fatal(err)
 			}
-			out = append(out, wire)
+			out = append(out, msg)
 		}
 	}
 	return out

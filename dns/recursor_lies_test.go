@@ -14,6 +14,8 @@ import (
 	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
+	"muster/dns/server"
 	"muster/metrics"
 )
 
@@ -36,7 +38,7 @@ func TestLyingUpstreams(t *testing.T) {
 		"query":    func(m *mdns.Msg) { m.Response = false },
 		"case":     func(m *mdns.Msg) { m.Question[0].Name = swapCase(m.Question[0].Name) },
 	}
-	src := current(state.New())
+	src := dnstest.SourceOf(state.New())
 	for name, change := range lies {
 		answered := dnstest.Case{Name: name + " first", Ask: "www.example.com. A", With: "rd", Flags: "rd ra", Answer: "www.example.com. 300 A 192.0.2.1"}
 		first := newScripted(t, func(network string, w mdns.ResponseWriter, _, m *mdns.Msg) {
@@ -46,7 +48,7 @@ func TestLyingUpstreams(t *testing.T) {
 			truth(m)
 			_ = w.WriteMsg(m)
 		})
-		dnstest.Run(t, forwarder(t, src, withRecursors(first.addr)), []dnstest.Case{answered})
+		dnstest.Run(t, forwarder(t, src, dnstest.WithRecursors(first.addr)), []dnstest.Case{answered})
 		if doubted := first.tcp.Load() > 0; doubted != (name == "case") {
 			t.Errorf("%s: asked over TCP for one lie: %t", name, doubted)
 		}
@@ -62,7 +64,7 @@ func TestLyingUpstreams(t *testing.T) {
 			truth(m)
 			_ = w.WriteMsg(m)
 		})
-		dnstest.Run(t, forwarder(t, src, withRecursors(flood.addr)), []dnstest.Case{answered})
+		dnstest.Run(t, forwarder(t, src, dnstest.WithRecursors(flood.addr)), []dnstest.Case{answered})
 		if flood.tcp.Load() != 1 {
 			t.Errorf("%s: asked %d times over TCP", name, flood.tcp.Load())
 		}
@@ -74,8 +76,8 @@ func TestLyingUpstreams(t *testing.T) {
 				lie(w, m, change)
 			}
 		})
-		h := forwarder(t, src, func(c *dns.Config) {
-			withRecursors(always.addr)(c)
+		h := forwarder(t, src, func(c *resolve.Config) {
+			dnstest.WithRecursors(always.addr)(c)
 			c.RecursorTimeout = time.Second
 		})
 		dnstest.Run(t, h, []dnstest.Case{{Name: name + " always", Ask: "www.example.com. A", With: "rd", Rcode: "SERVFAIL", Flags: "rd ra"}})
@@ -95,7 +97,7 @@ func TestFoldingUpstream(t *testing.T) {
 		m.Question[0].Name = strings.ToLower(m.Question[0].Name)
 		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 0 A 192.0.2.1")}
 	})
-	h := forwarder(t, current(state.New()), withRecursors(u.addr))
+	h := forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr))
 	for range 5 {
 		dnstest.Run(t, h, []dnstest.Case{{Ask: "wwW.exaMple.coM. A", With: "rd", Flags: "rd ra", Answer: "wwW.exaMple.coM. A 192.0.2.1"}})
 	}
@@ -111,9 +113,9 @@ func TestUselessReplies(t *testing.T) {
 		says  string
 	}{
 		"records that are none": {func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
-			wire, _ := m.Pack()
-			wire[7] = 9 // as many answers
-			_, _ = w.Write(append(wire, 0xc0, 12, 0, 1))
+			msg, _ := m.Pack()
+			msg[7] = 9 // as many answers
+			_, _ = w.Write(append(msg, 0xc0, 12, 0, 1))
 		}, "reply cannot be read"},
 		"a code of its own": {func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
 			m.Rcode = 11
@@ -122,7 +124,7 @@ func TestUselessReplies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			u := newScripted(t, c.serve)
-			h := forwarder(t, current(state.New()), func(cfg *dns.Config) {
+			h := forwarder(t, dnstest.SourceOf(state.New()), func(cfg *resolve.Config) {
 				cfg.Recursors, cfg.RecursorTimeout = []string{u.addr}, time.Minute
 			})
 			reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "www.example.com. A", With: "rd", EDNS: "1232"})
@@ -138,7 +140,7 @@ func TestWrongSource(t *testing.T) {
 	u := newScripted(t, func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
 		forged := m.Copy()
 		forged.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 203.0.113.66")}
-		wire, err := forged.Pack()
+		msg, err := forged.Pack()
 		if err != nil {
 			t.Error(err)
 		}
@@ -147,13 +149,13 @@ func TestWrongSource(t *testing.T) {
 			if err != nil {
 				continue // not every system has 127.0.0.2
 			}
-			_, _ = stranger.WriteTo(wire, w.RemoteAddr())
+			_, _ = stranger.WriteTo(msg, w.RemoteAddr())
 			_ = stranger.Close()
 		}
 		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1")}
 		_ = w.WriteMsg(m)
 	})
-	dnstest.Run(t, forwarder(t, current(state.New()), withRecursors(u.addr)), []dnstest.Case{
+	dnstest.Run(t, forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr)), []dnstest.Case{
 		{Ask: "www.example.com. A", With: "rd", Flags: "rd ra", Answer: "www.example.com. 300 A 192.0.2.1"},
 	})
 }
@@ -166,7 +168,7 @@ func TestPortsAndIDs(t *testing.T) {
 		seen <- [2]uint16{q.Id, netip.MustParseAddrPort(w.RemoteAddr().String()).Port()}
 		_ = w.WriteMsg(m)
 	})
-	h := forwarder(t, current(state.New()), withRecursors(u.addr))
+	h := forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr))
 	ids, ports := map[uint16]bool{}, map[uint16]bool{}
 	for range questions {
 		dnstest.Ask(t, h, dnstest.Case{Ask: "www.example.com. A", With: "rd"})
@@ -182,23 +184,23 @@ func TestPortsAndIDs(t *testing.T) {
 func TestForwardLoop(t *testing.T) {
 	var h atomic.Pointer[dns.Handler]
 	back := newScripted(t, func(_ string, w mdns.ResponseWriter, q, _ *mdns.Msg) {
-		wire, err := q.Pack()
+		msg, err := q.Pack()
 		if err != nil {
 			t.Error(err)
 		}
-		if reply := dnstest.Exchange(h.Load(), wire, true); reply != nil {
+		if reply := dnstest.Exchange(h.Load(), msg, true); reply != nil {
 			_, _ = w.Write(reply)
 		}
 	})
-	h.Store(forwarder(t, current(state.New()), withRecursors(back.addr)))
+	h.Store(forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(back.addr)))
 	dnstest.Run(t, h.Load(), []dnstest.Case{{Ask: "www.long-enough.example.com. A", With: "rd", EDNS: "1232", Rcode: "SERVFAIL", Flags: "rd ra",
 		EDE: "23 recursor " + back.addr + ": says REFUSED"}})
 	if n := back.asked.Load(); n != 1 {
 		t.Errorf("the question went round %d times", n)
 	}
 	// A short name has no mark. It waits for itself, and goes round no further.
-	h.Store(forwarder(t, current(state.New()), func(c *dns.Config) {
-		withRecursors(back.addr)(c)
+	h.Store(forwarder(t, dnstest.SourceOf(state.New()), func(c *resolve.Config) {
+		dnstest.WithRecursors(back.addr)(c)
 		c.RecursorTimeout = 300 * time.Millisecond
 	}))
 	dnstest.Run(t, h.Load(), []dnstest.Case{{Ask: "a.b. A", With: "rd", Rcode: "SERVFAIL", Flags: "rd ra"}})
@@ -212,9 +214,9 @@ func TestDeadUpstreamIsAskedLast(t *testing.T) {
 	silent := newUpstream(t, func(_ string, m *mdns.Msg) { m.Id = 0 })
 	good := newUpstream(t, always(t, "0"))
 	m := metrics.New(metrics.Build{})
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	cfg.Recursors, cfg.RecursorTimeout = []string{silent.addr, good.addr}, time.Minute
-	h, err := dns.NewHandler(cfg, current(state.New()), dns.Deps{Metrics: m.DNS, Recursor: m.Recursor})
+	h, err := dns.NewHandler(cfg, dnstest.SourceOf(state.New()), dns.Deps{Metrics: m.DNS, Recursor: m.Recursor})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -248,10 +250,10 @@ func TestCloseEndsWaits(t *testing.T) {
 		m.Id = 0
 		asked <- struct{}{}
 	})
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
 	cfg.Recursors, cfg.RecursorTimeout = []string{silent.addr}, time.Hour
-	s, err := dns.New(cfg, current(state.New()), deps())
+	s, err := server.New(cfg, dnstest.SourceOf(state.New()), server.Deps{Deps: dnstest.NewDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,14 +8,14 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // TestClientsKeepTheirRecords: what a limit leaves of an answer is the same for a client, from the cache and
 // on the slow path, which clients with cookies take. Other clients have other records.
 func TestClientsKeepTheirRecords(t *testing.T) {
-	src := live{crowd(t, 60)}
+	src := dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}
 	for _, c := range []struct {
 		ask           string
 		size          uint16
@@ -29,8 +29,8 @@ func TestClientsKeepTheirRecords(t *testing.T) {
 		{"s60.service.consul. A", 1232, 5, 0, 5},
 		{"s60.service.consul. A", 1232, 20, 0, 20},
 	} {
-		h := handler(t, src, func(cfg *dns.Config) { cfg.ARecordLimit, cfg.UDPAnswerLimit = c.aLimit, c.limit })
-		cache, choices := h.NewCache(true, 1), map[string]bool{}
+		h := dnstest.NewHandler(t, src, func(cfg *resolve.Config) { cfg.ARecordLimit, cfg.UDPAnswerLimit = c.aLimit, c.limit })
+		cache, choices := h.NewCacheDriver(true, 1), map[string]bool{}
 		for client := range 10 {
 			from := netip.AddrFrom4([4]byte{10, 0, 0, byte(client)})
 			m := new(mdns.Msg)
@@ -44,13 +44,13 @@ func TestClientsKeepTheirRecords(t *testing.T) {
 			}
 			first, orders := "", map[string]bool{}
 			for i := range 12 {
-				wire := make([]byte, 1232)
-				if n, ok := cache.Answer(wire, query, from); i%3 > 0 && ok {
-					wire = wire[:n]
+				msg := make([]byte, 1232)
+				if n, ok := cache.Answer(msg, query, from); i%3 > 0 && ok {
+					msg = msg[:n]
 				} else {
-					wire = exchange(&dnstest.Writer{From: from, OverUDP: true}, h, query)
+					msg = exchange(&dnstest.Writer{From: from, OverUDP: true}, h, query)
 				}
-				if err := m.Unpack(wire); err != nil {
+				if err := m.Unpack(msg); err != nil {
 					t.Fatal(err)
 				}
 				var records []string

@@ -12,11 +12,12 @@ import (
 	"muster/catalog/command"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // A resolver keeps denials and answers with them by itself, so they must not cover a CNAME that leads nowhere.
 func TestDenialsSpareAliases(t *testing.T) {
-	h := handler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
+	h := dnstest.NewHandler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
 	m := new(mdns.Msg)
 	if err := m.Unpack(dnstest.Exchange(h, signedQuery(t, "a.below.broken.consul.", mdns.TypeA), false)); err != nil {
 		t.Fatal(err)
@@ -43,7 +44,7 @@ func TestMadeUpSets(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	h := handler(t, &signedView{state, newSigning(t)}, func(c *dns.Config) {
+	h := dnstest.NewHandler(t, &signedView{state, newSigning(t)}, func(c *resolve.Config) {
 		signedConfig(c)
 		c.ReverseNetworks = append(c.ReverseNetworks, netip.MustParsePrefix("2001:db8::/32"))
 	})
@@ -55,21 +56,21 @@ func TestMadeUpSets(t *testing.T) {
 		{"x.1.2.3.10.in-addr.arpa.", "x.1.2.4.10.in-addr.arpa."},
 		{"x.1.8.b.d.0.1.0.0.2.ip6.arpa.", "x.2.8.b.d.0.1.0.0.2.ip6.arpa."},
 	} {
-		madeUp, first := dns.SignedSets(h, names[0], mdns.TypeA)
+		synthetic, first := dns.SignedSets(h, names[0], mdns.TypeA)
 		_, second := dns.SignedSets(h, names[1], mdns.TypeA)
-		if len(madeUp) == 0 || !slices.Equal(first, second) {
+		if len(synthetic) == 0 || !slices.Equal(first, second) {
 			t.Errorf("%s and %s: %q and %q are signed as if they were of the catalog", names[0], names[1], first, second)
 		}
 	}
 }
 
 func TestSignaturesAfterClockIsSetBack(t *testing.T) {
-	h := handler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
-	query, out, c := signedQuery(t, "web.service.consul.", mdns.TypeA), make([]byte, mdns.MaxMsgSize), h.NewCache(true, 1)
+	h := dnstest.NewHandler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
+	query, out, c := signedQuery(t, "web.service.consul.", mdns.TypeA), make([]byte, mdns.MaxMsgSize), h.NewCacheDriver(true, 1)
 	dnstest.Exchange(h, query, true)
 	kept := func() int {
 		t.Helper()
-		if _, ok := c.Answer(out, query, localhost); !ok {
+		if _, ok := c.Answer(out, query, dnstest.Localhost); !ok {
 			t.Fatal("not from the cache")
 		}
 		n, _ := c.Kept()
@@ -77,7 +78,7 @@ func TestSignaturesAfterClockIsSetBack(t *testing.T) {
 	}
 	other := signedQuery(t, "web1.node.consul.", mdns.TypeA)
 	dnstest.Exchange(h, other, true)
-	if _, ok := c.Answer(out, other, localhost); !ok || kept() != 2 {
+	if _, ok := c.Answer(out, other, dnstest.Localhost); !ok || kept() != 2 {
 		t.Fatal("answers are not kept")
 	}
 	c.SetAhead(24 * time.Hour)

@@ -13,19 +13,19 @@ import (
 
 	"muster/catalog/state"
 	"muster/catalog/zonekeys"
-	"muster/dns"
 	"muster/dns/dnssec"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // signedView is a catalog whose zones are signed.
 type signedView struct {
 	*state.State
-	signing *dns.Signing
+	signing *resolve.Signing
 }
 
-func (s *signedView) View() dns.View {
-	return dns.View{Snapshot: s.Snapshot(), Ready: true, Node: "n1", Signing: s.signing}
+func (s *signedView) View() resolve.View {
+	return resolve.View{Snapshot: s.Snapshot(), Ready: true, Node: "n1", Signing: s.signing}
 }
 
 const signedCatalog = `
@@ -39,7 +39,7 @@ const signedCatalog = `
 	service n1 down port=80 status=critical
 `
 
-func newSigning(t testing.TB) *dns.Signing {
+func newSigning(t testing.TB) *resolve.Signing {
 	t.Helper()
 	key, err := dnssec.NewKey(time.Now())
 	if err != nil {
@@ -49,18 +49,18 @@ func newSigning(t testing.TB) *dns.Signing {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &dns.Signing{Keys: keys}
+	return &resolve.Signing{Keys: keys}
 }
 
 func signedQuery(t testing.TB, name string, qtype uint16) []byte {
 	t.Helper()
 	m := new(mdns.Msg).SetQuestion(name, qtype)
 	m.SetEdns0(1232, true)
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return wire
+	return msg
 }
 
 // validated returns what an answer says, "" for nothing, and why a validating resolver would not believe it.
@@ -162,25 +162,25 @@ var signedAnswers = []struct {
 	{"10.in-addr.arpa.", mdns.TypeDNSKEY, "DNSKEY NOERROR"},
 }
 
-func signedConfig(c *dns.Config) {
+func signedConfig(c *resolve.Config) {
 	c.Records = []string{"mail MX 10 web.service.consul.", "broken CNAME none.service.consul."}
 	c.ReverseNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 }
 
 func TestSignedAnswers(t *testing.T) {
 	view := &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}
-	h := handler(t, view, signedConfig)
+	h := dnstest.NewHandler(t, view, signedConfig)
 	for _, udp := range []bool{true, false} {
-		cache := h.NewCache(udp, 1)
+		cache := h.NewCacheDriver(udp, 1)
 		for _, c := range signedAnswers {
 			query := signedQuery(t, c.name, c.qtype)
 			for _, way := range []string{"slow path", "cache"} {
-				var wire []byte
+				var msg []byte
 				if way == "slow path" {
-					wire = dnstest.Exchange(h, query, udp)
+					msg = dnstest.Exchange(h, query, udp)
 				} else {
 					out := make([]byte, mdns.MaxMsgSize)
-					n, ok := cache.Answer(out, query, localhost)
+					n, ok := cache.Answer(out, query, dnstest.Localhost)
 					if !ok && c.qtype == mdns.TypeSOA {
 						continue // the serial is signed with it
 					}
@@ -188,10 +188,10 @@ func TestSignedAnswers(t *testing.T) {
 						t.Errorf("%s %s: not from the cache", c.name, mdns.TypeToString[c.qtype])
 						continue
 					}
-					wire = out[:n]
+					msg = out[:n]
 				}
 				m := new(mdns.Msg)
-				if err := m.Unpack(wire); err != nil {
+				if err := m.Unpack(msg); err != nil {
 					t.Fatal(err)
 				}
 				got, err := validated(m, view.signing.Keys, c.name, c.qtype)

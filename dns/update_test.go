@@ -18,6 +18,7 @@ import (
 	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // zoneUpdater sends signed updates to a catalog.
@@ -36,8 +37,8 @@ func (u *zoneUpdater) apply(c command.Command) {
 	}
 }
 
-func newZoneUpdater(t *testing.T, state *state.State, adjust func(*dns.Config)) (*zoneUpdater, *dns.Handler) {
-	h := handler(t, live{state}, adjust)
+func newZoneUpdater(t *testing.T, state *state.State, adjust func(*resolve.Config)) (*zoneUpdater, *dns.Handler) {
+	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, adjust)
 	u := &zoneUpdater{t: t, state: state, Updater: &dns.Updater{Handler: h, Snapshot: state.Snapshot, Logger: slog.New(slog.DiscardHandler)}}
 	u.Commit = func(_ context.Context, c command.Command) (command.Result, error) {
 		return state.Apply(state.Applied()+1, c)
@@ -73,18 +74,18 @@ func (u *zoneUpdater) sign(key, zone string, unused []string, records ...string)
 		m.Insert([]mdns.RR{rr})
 	}
 	m.SetEdns0(1232, false)
-	wire, mac := []byte(nil), ""
+	msg, mac := []byte(nil), ""
 	var err error
 	if key == "" {
-		wire, err = m.Pack()
+		msg, err = m.Pack()
 	} else {
 		m.SetTsig(key+".", mdns.HmacSHA256, 300, time.Now().Unix())
-		wire, mac, err = mdns.TsigGenerate(m, base64.StdEncoding.EncodeToString(tsigSecret), "", false)
+		msg, mac, err = mdns.TsigGenerate(m, base64.StdEncoding.EncodeToString(tsigSecret), "", false)
 	}
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	return signed{wire, m.Id, mac}
+	return signed{msg, m.Id, mac}
 }
 
 func (u *zoneUpdater) exchange(m signed) string {
@@ -114,7 +115,7 @@ func TestUpdates(t *testing.T) {
 		node srv1 10.0.0.1
 		service srv1 consul port=8300
 		service srv1 web addr=10.1.0.1 port=80`)
-	u, h := newZoneUpdater(t, state, func(c *dns.Config) {
+	u, h := newZoneUpdater(t, state, func(c *resolve.Config) {
 		c.AltDomain, c.Records = "alt.example", []string{"www A 192.0.2.1"}
 		c.ReverseNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	})
@@ -150,7 +151,7 @@ func TestUpdates(t *testing.T) {
 			t.Errorf("%s in %s: %s, want %s", tt.records, tt.zone, got, tt.want)
 		}
 	}
-	ns := soa("consul.", "consul.", state)
+	ns := dnstest.SOA("consul.", "consul.", state)
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "A.dhcp.consul. A", Answer: "A.dhcp.consul. 60 A 10.9.0.1"},
 		{Ask: "a.dhcp.alt.example. A", Answer: "a.dhcp.alt.example. 60 A 10.9.0.1"},
@@ -171,7 +172,7 @@ func TestUpdates(t *testing.T) {
 		{Ask: "_ldap._tcp.consul. SRV", Answer: "_ldap._tcp.consul. SRV 1 1 389 n2.node.dc1.consul.", Extra: "n2.node.dc1.consul. A 10.9.0.1"},
 		{Ask: "1.0.9.10.in-addr.arpa. PTR", Answer: "1.0.9.10.in-addr.arpa. PTR n2.node.dc1.consul."},
 	})
-	q, err := dns.NewQuestion("_ldap._tcp.consul", "SRV", true)
+	q, err := resolve.NewQuestion("_ldap._tcp.consul", "SRV", true)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,23 +6,25 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
 
 const (
 	unixScheme = "unix://"
-	// socketMode keeps other users from a unix socket.
+	// socketMode keeps other users from using a unix socket.
 	socketMode = 0o600
 )
 
-// SocketFile says whom the file of a unix socket lets in: who may write to it may use the API.
+// SocketFile sets the owner and mode of a unix socket. Anyone who may write to the file may use the API.
 type SocketFile struct {
-	Mode     fs.FileMode // its permissions. 0: 0600
-	UID, GID *int        // who owns it. nil: the process's user, its group
+	Mode     fs.FileMode // 0: 0600
+	UID, GID *int        // nil: the user or group of the process
 }
 
 // listenAll binds every address, or none.
@@ -38,7 +40,7 @@ func listenAll(addresses []string, file SocketFile, limit *connLimit) ([]net.Lis
 	return bound, nil
 }
 
-// closeAll closes listeners, some of which may be closed already.
+// closeAll closes listeners. Some may be closed already.
 func closeAll(listeners []net.Listener) error {
 	var errs []error
 	for _, ln := range listeners {
@@ -57,8 +59,8 @@ func addrs(listeners []net.Listener) []net.Addr {
 	return out
 }
 
-// networkOf is how to listen on an address. 0.0.0.0 takes IPv6 as well, as it does in Consul, but where there are IPv6
-// addresses beside it.
+// networkOf returns the network to listen on. As in Consul, 0.0.0.0 also accepts IPv6, unless IPv6 addresses are listed
+// too.
 func networkOf(addr string, all []string) string {
 	if strings.HasPrefix(addr, "0.0.0.0:") && slices.ContainsFunc(all, func(a string) bool { return strings.HasPrefix(a, "[") }) {
 		return "tcp4"
@@ -70,7 +72,7 @@ func networkOf(addr string, all []string) string {
 func listen(network, addr string, file SocketFile) (net.Listener, error) {
 	path, isUnix := strings.CutPrefix(addr, unixScheme)
 	if !isUnix {
-		return net.Listen(network, strings.TrimPrefix(addr, "[::]")) // without a host: all families that the system has
+		return net.Listen(network, strings.TrimPrefix(addr, "[::]")) // without a host, it listens on all families that the system has
 	}
 	if err := removeDeadSocket(path); err != nil {
 		return nil, err
@@ -79,14 +81,14 @@ func listen(network, addr string, file SocketFile) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := file.set(path); err != nil {
+	if err := file.apply(path); err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
 	return ln, nil
 }
 
-// set gives a file its owner and then its permissions, which before let nobody else write.
-func (f SocketFile) set(path string) error {
+// apply sets the owner first and then the mode. Until then, no other user can write to the file.
+func (f SocketFile) apply(path string) error {
 	if f.UID != nil || f.GID != nil {
 		if err := os.Lchown(path, orKeep(f.UID), orKeep(f.GID)); err != nil {
 			return err
@@ -95,7 +97,7 @@ func (f SocketFile) set(path string) error {
 	return os.Chmod(path, cmp.Or(f.Mode.Perm(), socketMode))
 }
 
-// orKeep is an id as chown takes it.
+// orKeep returns the ID, or -1, which makes chown keep the current one.
 func orKeep(id *int) int {
 	if id == nil {
 		return -1
@@ -103,8 +105,8 @@ func orKeep(id *int) int {
 	return *id
 }
 
-// removeDeadSocket removes the socket that a killed agent left behind. It leaves
-// alone what is no socket and a socket that somebody still answers.
+// removeDeadSocket removes the socket that a killed agent left behind. It refuses to remove other files, or a socket
+// that is still in use.
 func removeDeadSocket(path string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -124,4 +126,89 @@ func removeDeadSocket(path string) error {
 		return err
 	}
 	return os.Remove(path)
+}
+
+// tooManyConns is sent to a connection over the limit, before any of it is read.
+const tooManyConns = "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain; charset=utf-8\r\n" +
+	"Connection: close\r\nContent-Length: 38\r\n\r\ntoo many connections from this address"
+
+// connLimit counts the open connections of each source address.
+type connLimit struct {
+	max int // less than 1: no limit
+
+	mu   sync.Mutex
+	open map[netip.Addr]int
+}
+
+func newConnLimit(maxConns int) *connLimit {
+	return &connLimit{max: maxConns, open: map[netip.Addr]int{}}
+}
+
+// wrap applies the limit to a listener. Sources without an IP address are not limited.
+func (l *connLimit) wrap(ln net.Listener) net.Listener {
+	if l.max < 1 {
+		return ln
+	}
+	return &limitedListener{Listener: ln, limit: l}
+}
+
+func (l *connLimit) enter(a netip.Addr) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open[a] >= l.max {
+		return false
+	}
+	l.open[a]++
+	return true
+}
+
+func (l *connLimit) leave(a netip.Addr) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open[a]--; l.open[a] == 0 {
+		delete(l.open, a)
+	}
+}
+
+type limitedListener struct {
+	net.Listener
+	limit *connLimit
+}
+
+// Accept returns the next connection whose source is under the limit.
+func (l *limitedListener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		tcp, ok := conn.RemoteAddr().(*net.TCPAddr)
+		if !ok {
+			return conn, nil
+		}
+		source := tcp.AddrPort().Addr().Unmap().WithZone("")
+		if l.limit.enter(source) {
+			return &limitedConn{Conn: conn, leave: sync.OnceFunc(func() { l.limit.leave(source) })}, nil
+		}
+		reject(conn)
+	}
+}
+
+// reject tells a client why it is disconnected. The response fits into a new socket's buffer, so this does not delay
+// Accept.
+func reject(conn net.Conn) {
+	_ = conn.SetDeadline(time.Now().Add(time.Second))
+	_, _ = conn.Write([]byte(tooManyConns))
+	_ = conn.Close()
+}
+
+type limitedConn struct {
+	net.Conn
+	leave func()
+}
+
+// Close closes the connection and frees its slot.
+func (c *limitedConn) Close() error {
+	c.leave()
+	return c.Conn.Close()
 }

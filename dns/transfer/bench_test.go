@@ -11,15 +11,15 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/state"
-	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 	"muster/dns/transfer"
 )
 
 // BenchmarkTransfer is a whole copy of a zone with 10,000 instances of 1,000 services, as contrib/bench/transfer.sh has them, without a network.
 func BenchmarkTransfer(b *testing.B) {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	cfg, state := dns.DefaultConfig(), state.New()
+	cfg, state := resolve.DefaultConfig(), state.New()
 	cfg.Transfer.Networks = []netip.Prefix{netip.PrefixFrom(loopback, 32)}
 	all := []command.Command{&command.SetLevel{Level: catalog.Level}, &command.SetZone{Settings: cfg.ZoneSettings()}}
 	for i := range 10000 {

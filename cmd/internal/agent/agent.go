@@ -33,6 +33,8 @@ import (
 	"muster/consensus/leader"
 	"muster/consensus/rpc"
 	"muster/dns"
+	"muster/dns/resolve"
+	"muster/dns/server"
 	"muster/dns/transfer"
 	"muster/metrics"
 	"muster/probes"
@@ -112,7 +114,7 @@ type Agent struct {
 
 	// The listeners, and what they serve.
 	dnsSource *dnsSource
-	dns       *dns.Server     // nil: off
+	dns       *server.Server  // nil: off
 	http      *httpapi.Server // has no addresses if it is off
 	reporter  *apibackend.Reporter
 	watches   *watches.Manager
@@ -206,7 +208,7 @@ func (a *Agent) StatusLine() (string, error) {
 	}
 	cfg := a.config()
 	if a.dns != nil {
-		q, err := dns.NewQuestion(cfg.DNS.Domain, "SOA", true)
+		q, err := resolve.NewQuestion(cfg.DNS.Domain, "SOA", true)
 		if err != nil {
 			return "", fmt.Errorf("ask for the zone: %w", err)
 		}

@@ -17,6 +17,8 @@ import (
 	"muster/cmd/internal/hostdns"
 	"muster/consensus/leader"
 	"muster/dns"
+	"muster/dns/resolve"
+	"muster/dns/server"
 	"muster/dns/transfer"
 	"muster/dns/update"
 )
@@ -26,7 +28,8 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 		node: a.node, integrity: a.integrity, enforcer: a.enforcer, log: a.logs.With("component", "dns"),
 		remote: a.remoteViews.DNSView, nearest: a.directory.Nearest,
 	}
-	deps := dns.Deps{Logger: a.logs.With("component", "dns"), Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Sockets: a.opts.Sockets, Updates: a.dnsSource.forwardUpdate}
+	deps := server.Deps{Sockets: a.opts.Sockets}
+	deps.Deps = dns.Deps{Logger: a.logs.With("component", "dns"), Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Updates: a.dnsSource.forwardUpdate}
 	if a.node.Replica != nil {
 		if err := a.buildTransfer(cfg); err != nil {
 			return err
@@ -47,14 +50,14 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 			}
 		}
 	}
-	if a.dns, err = dns.New(a.dnsConfig(cfg), a.dnsSource, deps); err != nil {
+	if a.dns, err = server.New(a.dnsConfig(cfg), a.dnsSource, deps); err != nil {
 		return portHint(err, cfg.Ports)
 	}
 	a.closers.add("dns", a.dns.Close)
 	return nil
 }
 
-func (a *Agent) dnsConfig(cfg *config.Config) dns.Config {
+func (a *Agent) dnsConfig(cfg *config.Config) resolve.Config {
 	d := cfg.DNSConfig()
 	d.Version = "muster " + a.opts.Version
 	return d

@@ -20,7 +20,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/pkg/decode"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // Config holds the settings of one agent. [Load] returns it resolved and validated. It shares nothing with the loader,
@@ -52,7 +52,7 @@ type Config struct {
 	ACL acl.Config `key:"*" reload:"no"` // only the tokens are reloadable
 
 	// DNS holds the zones, recursors and dns_config. [Config.DNSConfig] adds the addresses and the datacenter.
-	DNS dns.Config `key:"*"`
+	DNS resolve.Config `key:"*"`
 
 	HTTP   HTTPSettings `key:"*"`
 	Limits Limits       `key:"limits.*" reload:"no"`
@@ -161,7 +161,7 @@ func DefaultConfig() Config {
 		Autopilot:             catalog.DefaultAutopilot(),
 		SnapshotAgent:         SnapshotAgent{Retain: 30},
 		ACL:                   acl.DefaultConfig(),
-		DNS:                   dns.DefaultConfig(),
+		DNS:                   resolve.DefaultConfig(),
 		HTTP:                  HTTPSettings{ConsulVersion: consulVersion, Sockets: SocketSettings{Mode: 0o600}},
 		Limits:                Limits{HTTPMaxConnsPerClient: 200, RPCMaxConnsPerClient: 200, RPCHandshakeTimeout: 5 * time.Second},
 		CheckUpdateInterval:   5 * time.Minute,

@@ -18,7 +18,7 @@ import (
 	"muster/catalog/view"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // Views keeps a view of the catalog of every remote datacenter. A view is opened when the datacenter is first seen and
@@ -227,13 +227,13 @@ func (vs *Views) Snapshot(dc string) (*state.Snapshot, error) {
 }
 
 // DNSView returns what DNS answers from for a remote datacenter, and whether the datacenter may exist.
-func (vs *Views) DNSView(dc string) (dns.View, bool) {
+func (vs *Views) DNSView(dc string) (resolve.View, bool) {
 	v, known := vs.find(dc)
 	if v == nil {
-		return dns.View{}, known
+		return resolve.View{}, known
 	}
 	s := v.Status()
-	return dns.View{Snapshot: v.State().Snapshot(), Ready: s.Ready, Age: s.Age, Stopped: vs.outOfFailover(dc, v)}, true
+	return resolve.View{Snapshot: v.State().Snapshot(), Ready: s.Ready, Age: s.Age, Stopped: vs.outOfFailover(dc, v)}, true
 }
 
 // Freshness describes the age and usability of this agent's copy of a remote datacenter.
