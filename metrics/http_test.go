@@ -36,7 +36,7 @@ func TestCerts(t *testing.T) {
 			}
 		}
 		if seen != len(tc.want) {
-			t.Errorf("%s: %d doors have a certificate, want %d", tc.name, seen, len(tc.want))
+			t.Errorf("%s: %d listeners have a certificate, want %d", tc.name, seen, len(tc.want))
 		}
 	}
 }

@@ -113,7 +113,7 @@ func TestAliasReactsAtOnce(t *testing.T) {
 			w.Apply(w.index, step.do)
 			synctest.Wait()
 			if got := o.statuses(); got != step.want {
-				t.Errorf("after %+v: heard %q, want %q", step.do, got, step.want)
+				t.Errorf("after %+v: reported %q, want %q", step.do, got, step.want)
 			}
 		}
 		if d := time.Since(began); d != 0 {
@@ -133,7 +133,7 @@ func TestAliasRepeatsReport(t *testing.T) {
 		o.setErr(nil)
 		advance(5 * aliasRetry)
 		if got := o.statuses(); got != "passing passing" {
-			t.Errorf("heard %q, want the refused report and one more", got)
+			t.Errorf("reported %q, want the refused report and one more", got)
 		}
 		for _, c := range []struct {
 			held catalog.Status
@@ -142,7 +142,7 @@ func TestAliasRepeatsReport(t *testing.T) {
 			r.Reconcile(defs, map[string]catalog.Status{"a": c.held})
 			synctest.Wait()
 			if got := o.statuses(); got != c.want {
-				t.Errorf("an owner that holds %s heard %q, want %q", c.held, got, c.want)
+				t.Errorf("with the caller at %s: reported %q, want %q", c.held, got, c.want)
 			}
 		}
 		r.Close()
@@ -158,7 +158,7 @@ func TestAliasWaitsForTheCatalog(t *testing.T) {
 		r.Reconcile([]catalog.CheckDefinition{{ID: "alias", AliasService: "web"}}, map[string]catalog.Status{"alias": catalog.Passing})
 		advance(time.Minute)
 		if got := o.statuses(); got != "" {
-			t.Errorf("it judged by an old catalog: %s", got)
+			t.Errorf("the alias used an outdated catalog: %s", got)
 		}
 		w.apply(t, status("n1", "http", catalog.Passing))
 		close(current)

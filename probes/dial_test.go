@@ -23,7 +23,7 @@ import (
 func TestEgressPolicy(t *testing.T) {
 	asked := map[netip.Addr]bool{}
 	no := func(a netip.Addr) error { asked[a] = true; return errors.New("not allowed here") }
-	at, heard := forbiddenListener(t)
+	at, dialed := forbiddenListener(t)
 	for name, def := range map[string]catalog.CheckDefinition{
 		"http":  {HTTP: "http://" + at + "/"},
 		"https": {HTTP: "https://" + at + "/"},
@@ -53,13 +53,13 @@ func TestEgressPolicy(t *testing.T) {
 	if !asked[netip.MustParseAddr("127.0.0.1")] {
 		t.Errorf("asked for %v", asked)
 	}
-	if n := heard(); n != 0 {
-		t.Errorf("%d connections came all the same", n)
+	if n := dialed(); n != 0 {
+		t.Errorf("%d connections arrived anyway", n)
 	}
 }
 
 // forbiddenListener returns an address that nobody may dial, and a function that counts the connections.
-func forbiddenListener(t *testing.T) (at string, heard func() int) {
+func forbiddenListener(t *testing.T) (at string, dialed func() int) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -122,7 +122,7 @@ func TestBadTLS(t *testing.T) {
 		{"certificate of another", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{good}}), trusted, "db.example", longTimeout, "not db.example"},
 		{"certificate that has expired", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{old}}), expired, "web.example", longTimeout, "expired"},
 		{"certificate nobody trusts", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{good}}), expired, "web.example", longTimeout, "certificate"},
-		{"version of long ago", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}),
+		{"obsolete version", handshakeOnly(&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}),
 			trusted, "web.example", longTimeout, "protocol version"},
 		{"handshake never answered", nil, trusted, "web.example", shortTimeout, "no answer within 50ms"},
 		{"reset", reset, trusted, "web.example", longTimeout, ""},

@@ -133,7 +133,7 @@ func TestDNSFaultyServers(t *testing.T) {
 		}), longTimeout, "no DNS message"},
 		{"record without data", changed(func(m *dns.Msg) { m.Answer[1].(*dns.A).A = nil }), longTimeout, "no DNS message"},
 		{"a byte", serveUDP(t, func([]byte) []byte { return []byte{1} }), shortTimeout, "no answer"},
-		{"cuts short and takes no TCP", changed(func(m *dns.Msg) { m.Truncated = true }), longTimeout, "refused"},
+		{"truncates and refuses TCP", changed(func(m *dns.Msg) { m.Truncated = true }), longTimeout, "refused"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			res := runProbe(t, openDNS, catalog.CheckDefinition{DNS: c.at, DNSName: "web.example"}, c.timeout)

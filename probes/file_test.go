@@ -81,7 +81,7 @@ func TestPidFile(t *testing.T) {
 			t.Errorf("%q: %d, %v, want %d", text, pid, err, want)
 		}
 		if text != "" && err != nil && len(text) > 1 && strings.Contains(err.Error(), text) {
-			t.Errorf("the error tells what the file holds: %v", err)
+			t.Errorf("the error reveals the file's content: %v", err)
 		}
 	}
 	for _, name := range []string{dir, fifo, filepath.Join(dir, "none")} {

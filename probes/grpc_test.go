@@ -89,7 +89,7 @@ func TestGRPC(t *testing.T) {
 	}{
 		{"server", catalog.CheckDefinition{GRPC: at}, longTimeout, catalog.Passing, "gRPC " + at + ": SERVING"},
 		{"service", catalog.CheckDefinition{GRPC: at + "/good"}, longTimeout, catalog.Passing, "SERVING"},
-		{"service that is not well", catalog.CheckDefinition{GRPC: at + "/bad"}, longTimeout, catalog.Critical, "NOT_SERVING"},
+		{"unhealthy service", catalog.CheckDefinition{GRPC: at + "/bad"}, longTimeout, catalog.Critical, "NOT_SERVING"},
 		{"no such service", catalog.CheckDefinition{GRPC: at + "/none"}, longTimeout, catalog.Critical, "NotFound"},
 		{"no health protocol", catalog.CheckDefinition{GRPC: mute.Addr().String()}, longTimeout, catalog.Critical, "Unimplemented"},
 		{"slow", catalog.CheckDefinition{GRPC: stuck.Addr().String()}, shortTimeout, catalog.Critical, ""},

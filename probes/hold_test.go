@@ -125,10 +125,10 @@ func TestHeldConnectionCloseWakes(t *testing.T) {
 				run.Reconcile([]catalog.CheckDefinition{def}, nil)
 				testwait.Until(t, "a probe and a connection on hold", func() bool { return r.accepted() >= 2 })
 				if got := o.statuses(); got != "passing" {
-					t.Fatalf("heard %q", got)
+					t.Fatalf("reported %q", got)
 				}
 				r.crash(reset)
-				testwait.Until(t, "critical, an hour early", func() bool { return strings.HasSuffix(o.statuses(), "critical") })
+				testwait.Until(t, "critical before the interval", func() bool { return strings.HasSuffix(o.statuses(), "critical") })
 				run.Close()
 			})
 		}
@@ -187,7 +187,7 @@ func TestHoldRespectsBudget(t *testing.T) {
 	run.Reconcile(defs, nil)
 	testwait.Until(t, "three probes and one connection on hold", func() bool { return r.accepted() == 4 })
 	run.Reconcile(nil, nil)
-	testwait.Until(t, "the budget is whole again", func() bool { return run.held.remaining.Load() == 1 })
+	testwait.Until(t, "the budget to be released", func() bool { return run.held.remaining.Load() == 1 })
 	run.Close()
 	if n := r.accepted(); n != 4 {
 		t.Errorf("%d connections, want 4", n)

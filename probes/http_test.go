@@ -89,7 +89,7 @@ func TestHTTPRequest(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 			if strings.Contains(res.Output, "secret") {
-				t.Errorf("output tells the password: %q", res.Output)
+				t.Errorf("output reveals the password: %q", res.Output)
 			}
 		})
 	}

@@ -61,7 +61,7 @@ func TestPidWakes(t *testing.T) {
 		var got []report
 		testwait.Until(t, "the first probe", func() bool { got = append(got, o.take()...); return len(got) == 1 })
 		end(reap)
-		testwait.Until(t, "a probe, an hour early", func() bool { got = append(got, o.take()...); return len(got) == 2 })
+		testwait.Until(t, "a probe before the interval", func() bool { got = append(got, o.take()...); return len(got) == 2 })
 		if got[1].status != catalog.Critical {
 			t.Errorf("reported %v", got)
 		}

@@ -54,7 +54,7 @@ func TestHTTPRedirects(t *testing.T) {
 // A remote target cannot redirect a probe to this machine. The server is on loopback, and the test fakes a remote peer
 // address.
 func TestRemoteTargetCannotRedirectToLoopback(t *testing.T) {
-	home, heard := forbiddenListener(t)
+	home, dialed := forbiddenListener(t)
 	for _, scheme := range []string{"http", "https"} {
 		s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, scheme+"://"+strings.Replace(home, "127.0.0.1", "localhost", 1)+"/secret", http.StatusFound)
@@ -68,8 +68,8 @@ func TestRemoteTargetCannotRedirectToLoopback(t *testing.T) {
 			t.Errorf("%s: %+v", scheme, res)
 		}
 	}
-	if n := heard(); n != 0 {
-		t.Errorf("%d connections came all the same", n)
+	if n := dialed(); n != 0 {
+		t.Errorf("%d connections arrived anyway", n)
 	}
 }
 

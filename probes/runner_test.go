@@ -196,7 +196,7 @@ func TestInconclusiveProbeKeepsStatus(t *testing.T) {
 		advance(9900 * time.Millisecond)
 		r.Close()
 		if got := o.statuses(); got != "passing passing" {
-			t.Errorf("ten probes of which two saw something: heard %q", got)
+			t.Errorf("ten probes of which two were conclusive: reported %q", got)
 		}
 		if n := strings.Count(log.String(), "agent cannot probe"); n != 2 {
 			t.Errorf("two rows of blindness were logged %d times:\n%s", n, &log)

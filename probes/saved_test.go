@@ -104,7 +104,7 @@ func TestDeadlineSurvivesRestart(t *testing.T) {
 				advance(5 * time.Minute)
 				got := o.take()
 				if len(got) != 1 || got[0].seen.Sub(began) != c.want || got[0].output != "TTL expired: no update within 10s. Last output: ok" {
-					t.Errorf("heard %+v, want one failure after %v", got, c.want)
+					t.Errorf("reported %+v, want one failure after %v", got, c.want)
 				}
 			})
 		})

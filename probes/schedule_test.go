@@ -279,7 +279,7 @@ func TestRegisteredAgainIsProbedSoon(t *testing.T) {
 		r.Registered("web")
 		advance(5 * time.Second)
 		if got := o.statuses(); got != "" {
-			t.Errorf("a check that passes was hastened: %s", got)
+			t.Errorf("a passing check was probed early: %s", got)
 		}
 	})
 }

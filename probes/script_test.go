@@ -53,7 +53,7 @@ func TestScript(t *testing.T) {
 		{"standard input is empty", []string{"/bin/cat"}, longTimeout, catalog.Passing, ""},
 		{"no such program", []string{"/no/such/program"}, longTimeout, catalog.Critical, `script "/no/such/program": ...`},
 		{"out of time", sh("echo begun; sleep 1000"), shortTimeout, catalog.Critical, "killed: no answer within TIMEOUT. Output: begun\n"},
-		{"deaf to polite signals", sh("trap '' TERM INT; echo begun; while :; do sleep 1; done"), shortTimeout, catalog.Critical, "killed: ..."},
+		{"ignores SIGTERM", sh("trap '' TERM INT; echo begun; while :; do sleep 1; done"), shortTimeout, catalog.Critical, "killed: ..."},
 		{"much output", sh("head -c 100000 /dev/zero | tr '\\0' x; echo END"), longTimeout, catalog.Passing, "(the end of 100004 bytes)\nxxx..."},
 		{"no text", sh(`printf 'a\377b'`), longTimeout, catalog.Passing, "a\uFFFDb"},
 	} {

@@ -97,8 +97,8 @@ func (v checkState) applyThresholds(result catalog.Status, t thresholds) checkSt
 // flapping note comes first, because it overrides any result.
 func (v checkState) output(result Result, t thresholds, limit int) string {
 	flapping, held := v.flaps.note(t.damping), v.thresholdNote(result.Status, t)
-	room := max(0, limit-len(flapping)-len(held))
-	return flapping + truncate(result.Output, room) + held
+	space := max(0, limit-len(flapping)-len(held))
+	return flapping + truncate(result.Output, space) + held
 }
 
 // thresholdNote describes the progress toward a threshold. It is empty if the status matches the result.

@@ -31,7 +31,7 @@ func TestTTLTranscripts(t *testing.T) {
 			{30, "", "", ""}, {32, "", "", expired + ". Last output: c"}}},
 		{"it comes back, and goes again", []ttlStep{
 			{13, catalog.Passing, "back", expired + "; passing back"}, {22, "", "", ""}, {24, "", "", expired + ". Last output: back"}}},
-		{"a failure told is told as it is", []ttlStep{
+		{"a failure is reported unchanged", []ttlStep{
 			{1, catalog.Critical, "down", "critical down"}, {12, "", "", expired + ". Last output: down"}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -54,7 +54,7 @@ func TestTTLTranscripts(t *testing.T) {
 						got += string(x.status) + " " + x.output
 					}
 					if got != s.want {
-						t.Errorf("after %d s: heard %q, want %q", s.sec, got, s.want)
+						t.Errorf("after %d s: reported %q, want %q", s.sec, got, s.want)
 					}
 				}
 				r.Close()
@@ -95,7 +95,7 @@ func TestTTLExpiryReportIsRetried(t *testing.T) {
 		o.setErr(nil)
 		advance(20 * time.Second)
 		if got := o.statuses(); got != "critical critical" {
-			t.Errorf("heard %q, want the refused report and one more", got)
+			t.Errorf("reported %q, want the refused report and one more", got)
 		}
 		r.Close()
 	})

@@ -116,7 +116,7 @@ func TestRunSupervisedEnds(t *testing.T) {
 			}
 			<-done
 			if alive(pid) {
-				t.Error("a process outlived the permission to run")
+				t.Error("a process survived its supervisor")
 			}
 		})
 	}

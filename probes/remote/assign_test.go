@@ -109,15 +109,15 @@ func TestAssignLimits(t *testing.T) {
 		owned     []string
 		want      total
 	}{
-		"nobody":                    {targets(3, 1), nil, nil, total{0, 3, 0}},
-		"nobody, three asked for":   {targets(2, 3), nil, nil, total{0, 6, 0}},
-		"fewer than asked for":      {targets(3, 5), fleet(9, "a", "b"), nil, total{6, 0, 3}},
-		"one is full":               {targets(4, 1), append(fleet(1, "a"), fleet(9, "b")...), nil, total{4, 0, 4}},
-		"all are full":              {targets(10, 1), fleet(3, "a", "b"), nil, total{6, 4, 3}},
-		"unwilling":                 {targets(3, 1), fleet(0, "a"), nil, total{0, 3, 0}},
-		"an owner looks anyway":     {targets(1, 3), fleet(9, "a", "b", "c"), []string{"ext-0000"}, total{2, 0, 1}},
-		"an owner is not asked":     {targets(1, 3), fleet(9, "a", "EXT-0000", "b"), []string{"ext-0000"}, total{2, 0, 1}},
-		"an owner alone is to look": {targets(1, 1), fleet(9, "a"), []string{"ext-0000"}, total{}},
+		"nobody":                             {targets(3, 1), nil, nil, total{0, 3, 0}},
+		"nobody, three asked for":            {targets(2, 3), nil, nil, total{0, 6, 0}},
+		"fewer than asked for":               {targets(3, 5), fleet(9, "a", "b"), nil, total{6, 0, 3}},
+		"one is full":                        {targets(4, 1), append(fleet(1, "a"), fleet(9, "b")...), nil, total{4, 0, 4}},
+		"all are full":                       {targets(10, 1), fleet(3, "a", "b"), nil, total{6, 4, 3}},
+		"unwilling":                          {targets(3, 1), fleet(0, "a"), nil, total{0, 3, 0}},
+		"an owner looks anyway":              {targets(1, 3), fleet(9, "a", "b", "c"), []string{"ext-0000"}, total{2, 0, 1}},
+		"an owner is not asked":              {targets(1, 3), fleet(9, "a", "EXT-0000", "b"), []string{"ext-0000"}, total{2, 0, 1}},
+		"only the node's own agent observes": {targets(1, 1), fleet(9, "a"), []string{"ext-0000"}, total{}},
 	} {
 		by, short := assigned(t, c.checks, c.observers, c.owned...)
 		got := total{short: short}

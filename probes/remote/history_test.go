@@ -20,7 +20,7 @@ func TestHistory(t *testing.T) {
 		began := time.Now()
 		s, ok := o.Standing(row())
 		if !ok || s.Status != catalog.Critical || !s.OrBefore || s.Transitions != nil {
-			t.Errorf("before the first look: %+v, %v", s, ok)
+			t.Errorf("before the first probe: %+v, %v", s, ok)
 		}
 		report := func(s catalog.Status, output string) {
 			b.advance(time.Minute)
@@ -33,7 +33,7 @@ func TestHistory(t *testing.T) {
 		report(catalog.Critical, "refused\nby all")
 		o.Blind(b.probers["a1"].watched()[0], "not allowed")
 		if s, _ = o.Standing(row()); s.Status != "" || s.Output != "not allowed" || len(s.Transitions) != 2 {
-			t.Errorf("while it cannot look: %+v", s)
+			t.Errorf("while it abstains: %+v", s)
 		}
 		report(catalog.Critical, "refused")
 		s, ok = o.Standing(row())

@@ -182,7 +182,7 @@ func TestDeathMovesTargets(t *testing.T) {
 		}
 		b.wait()
 		if b.status("ext00", "up") != catalog.Passing {
-			t.Error("the verdict of the only observer does not count")
+			t.Error("the result of the only observer does not count")
 		}
 		b.stop["a2"]()
 		delete(b.stop, "a2")
@@ -258,7 +258,7 @@ func TestCoalesced(t *testing.T) {
 			b.advance(100 * time.Millisecond)
 		}
 		if n := b.applied() - before; n > 20 {
-			t.Errorf("900 verdicts took %d entries", n)
+			t.Errorf("900 results took %d entries", n)
 		}
 		b.advance(time.Minute)
 		before = b.applied()
@@ -267,7 +267,7 @@ func TestCoalesced(t *testing.T) {
 			b.advance(time.Second)
 		}
 		if n := b.applied() - before; n > 4 {
-			t.Errorf("ten minutes of the same verdict took %d entries", n)
+			t.Errorf("ten minutes of the same result took %d entries", n)
 		}
 	})
 }

@@ -41,11 +41,11 @@ func (o *Observer) assign(snap *state.Snapshot) []command.Command {
 	o.cfg.Metrics.SetTargets(len(targets), short)
 	o.targets = targets
 	o.reconcile(snap)
-	return nodeChecks(snap, func(c *catalog.Check) (mine bool) {
+	return nodeChecks(snap, func(c *catalog.Check) (assignedHere bool) {
 		Assign([]*catalog.Check{c}, observers, snap.HasAgent, func(_, observer int) {
-			mine = mine || catalog.EqualFold(observers[observer].Name, o.cfg.Node)
+			assignedHere = assignedHere || catalog.EqualFold(observers[observer].Name, o.cfg.Node)
 		})
-		return mine
+		return assignedHere
 	})
 }
 
@@ -82,10 +82,10 @@ func (o *Observer) pendingCommands(snap *state.Snapshot, now time.Time) (command
 	}
 	var observations []*command.Observe
 	disagreements := 0
-	mine := map[[2]string]bool{}
+	assignedHere := map[[2]string]bool{}
 	for _, id := range slices.Sorted(maps.Keys(o.targets)) {
 		t := o.targets[id]
-		mine[[2]string{catalog.Fold(t.check.Node), t.check.ID}] = true
+		assignedHere[[2]string{catalog.Fold(t.check.Node), t.check.ID}] = true
 		row := snap.Check(t.check.Node, t.check.ID)
 		if row == nil || row.DefinedIndex != t.check.DefinedIndex {
 			continue // the next sync sees the change
@@ -108,7 +108,7 @@ func (o *Observer) pendingCommands(snap *state.Snapshot, now time.Time) (command
 		waiting = waiting || soon
 	}
 	o.cfg.Metrics.SetDisagreements(disagreements)
-	observations = append(observations, o.cleanupCommands(snap, mine)...)
+	observations = append(observations, o.cleanupCommands(snap, assignedHere)...)
 	slices.SortStableFunc(observations, func(a, b *command.Observe) int { return cmp.Compare(priority(a), priority(b)) })
 	for _, n := range observations {
 		commands = append(commands, n)
@@ -152,7 +152,7 @@ func (o *Observer) due(snap *state.Snapshot, t *target, v result, outputs bool, 
 
 // cleanupCommands returns observations for checks that are not assigned to this agent. It withdraws from former
 // targets. For its own node's checks, it repeats its result if a vanished observer left the status undecided.
-func (o *Observer) cleanupCommands(snap *state.Snapshot, mine map[[2]string]bool) []*command.Observe {
+func (o *Observer) cleanupCommands(snap *state.Snapshot, assignedHere map[[2]string]bool) []*command.Observe {
 	var out []*command.Observe
 	for _, seen := range snap.ObservationsBy(o.cfg.Node) {
 		observe := &command.Observe{Node: seen.Node, CheckID: seen.CheckID, Observer: o.cfg.Node}
@@ -162,7 +162,7 @@ func (o *Observer) cleanupCommands(snap *state.Snapshot, mine map[[2]string]bool
 				observe.Status, observe.Output = seen.Status, seen.Output
 				out = append(out, observe)
 			}
-		case !mine[[2]string{catalog.Fold(seen.Node), seen.CheckID}]:
+		case !assignedHere[[2]string{catalog.Fold(seen.Node), seen.CheckID}]:
 			observe.Withdraw = true
 			out = append(out, observe)
 		}

@@ -54,7 +54,7 @@ func pingCheck(n *catalog.Node) *catalog.Check {
 
 // nodeChecks returns the commands that add, update or remove the ping checks of external nodes. mine reports whether
 // this agent is responsible for a check.
-func nodeChecks(snap *state.Snapshot, mine func(*catalog.Check) bool) []command.Command {
+func nodeChecks(snap *state.Snapshot, assignedHere func(*catalog.Check) bool) []command.Command {
 	var out []command.Command
 	nodes, _ := snap.Nodes()
 	for _, n := range nodes {
@@ -65,10 +65,10 @@ func nodeChecks(snap *state.Snapshot, mine func(*catalog.Check) bool) []command.
 		}
 		switch ping := pingCheck(n); {
 		case want && (have == nil || !have.SameProbe(ping)):
-			if probeable(ping.Definition) && mine(ping) {
+			if probeable(ping.Definition) && assignedHere(ping) {
 				out = append(out, &command.Register{Node: catalog.Node{Name: n.Name}, SkipNodeUpdate: true, Checks: []*catalog.Check{ping}})
 			}
-		case !want && have != nil && have.Definition != nil && have.Definition.ICMP != "" && mine(have):
+		case !want && have != nil && have.Definition != nil && have.Definition.ICMP != "" && assignedHere(have):
 			out = append(out, &command.Deregister{Node: n.Name, CheckID: catalog.ExternalNodeHealth})
 		}
 	}

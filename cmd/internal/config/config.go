@@ -19,7 +19,6 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
-	"muster/catalog/pkg/decode"
 	"muster/dns/resolve"
 )
 
@@ -189,7 +188,7 @@ func DevConfig() Config {
 // need a restart.
 func KeepFixed(running, next *Config) (waiting []string) {
 	from, to := reflect.ValueOf(keysOf(running)), reflect.ValueOf(keysOf(next))
-	for _, k := range decode.Keys(from.Type()) {
+	for _, k := range allKeys() {
 		if k.Tag("reload") != "no" {
 			continue
 		}

@@ -166,8 +166,8 @@ func built(texts ...[]byte) (Config, decode.Problems) {
 func TestDocReload(t *testing.T) {
 	rows := docKeys(t)
 	eachKey(reflect.TypeFor[fileKeys](), "", func(key string, kind reflect.Type) {
-		said := rows[key]["reload"]
-		if said == "-" || validatedOnly[key] {
+		documented := rows[key]["reload"]
+		if documented == "-" || validatedOnly[key] {
 			return
 		}
 		plain, _ := built(prerequisites(t, key))
@@ -176,8 +176,8 @@ func TestDocReload(t *testing.T) {
 			changed, _ := built(prerequisites(t, key), fileWith(t, key, value))
 			refused = refused || len(KeepFixed(&plain, &changed)) > 0
 		}
-		if want := map[bool]string{true: "no", false: "yes"}[refused]; said != want {
-			t.Errorf("%s: reload is %q on the page, and really %q", key, said, want)
+		if want := map[bool]string{true: "no", false: "yes"}[refused]; documented != want {
+			t.Errorf("%s: reload is %q on the page, and really %q", key, documented, want)
 		}
 	})
 }

@@ -85,7 +85,7 @@ func (f Flag) Type() reflect.Type { return typesInFiles()[f.Key] }
 // typesInFiles maps each key to its type in files. It is cached, because every command asks for the types of all flags.
 var typesInFiles = sync.OnceValue(func() map[string]reflect.Type {
 	types := map[string]reflect.Type{}
-	for _, k := range decode.Keys(reflect.TypeFor[fileKeys]()) {
+	for _, k := range allKeys() {
 		types[k.Name] = fileType(k.Type)
 	}
 	return types

@@ -3,6 +3,7 @@ package config
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"muster/catalog/acl"
 	"muster/catalog/pkg/decode"
@@ -10,10 +11,9 @@ import (
 
 // foreignKeys recognizes the Consul keys that muster lacks, and collects the ones that files use.
 type foreignKeys struct {
-	known       map[string]foreignKey // by folded name
-	ignored     []string              // keys without effect and without advice
-	autoEncrypt bool                  // a file sets auto_encrypt.tls
-	explained   []foreignKey          // keys without effect that have advice, in file order
+	ignored     []string     // keys without effect and without advice
+	autoEncrypt bool         // a file sets auto_encrypt.tls
+	explained   []foreignKey // keys without effect that have advice, in file order
 }
 
 type foreignKey struct {
@@ -21,20 +21,21 @@ type foreignKey struct {
 	*foreignGroup
 }
 
-func newForeignKeys() *foreignKeys {
-	f := &foreignKeys{known: map[string]foreignKey{}}
+// foreignByName indexes foreignGroups by folded key name.
+var foreignByName = sync.OnceValue(func() map[string]foreignKey {
+	known := map[string]foreignKey{}
 	for i := range foreignGroups {
 		for _, name := range strings.Fields(foreignGroups[i].keys) {
-			f.known[decode.Fold(name)] = foreignKey{name, &foreignGroups[i]}
+			known[decode.Fold(name)] = foreignKey{name, &foreignGroups[i]}
 		}
 	}
-	return f
-}
+	return known
+})
 
 // lookup implements decode.Options.Known. A key with an empty value is accepted silently.
 func (f *foreignKeys) lookup(key decode.ForeignKey) (refusal string, known bool) {
 	folded, within := genericPath(key.Path)
-	k, ok := f.known[folded]
+	k, ok := foreignByName()[folded]
 	switch {
 	case !ok:
 		return "", false
@@ -110,7 +111,7 @@ const autoEncryptKey = "auto_encrypt.tls"
 // did.
 func (b *builder) autoEncrypt() {
 	if rpc := &b.cfg.TLS.RPC; b.foreign.autoEncrypt && !rpc.VerifyOutgoing && !rpc.VerifyServerHostname {
-		p := b.problemAt("auto_encrypt", "%s", b.foreign.known[decode.Fold(autoEncryptKey)].advice)
+		p := b.problemAt("auto_encrypt", "%s", foreignByName()[decode.Fold(autoEncryptKey)].advice)
 		p.Tolerated = true
 		b.problems = append(b.problems, p)
 	}

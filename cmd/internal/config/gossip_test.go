@@ -61,7 +61,7 @@ func TestClusterSettings(t *testing.T) {
 			lan.RetryInterval, lan.RetryMax, c.Gossip.RejoinAfterLeave = time.Second, 4, true
 			c.Gossip.WAN.Join = []string{"m.dc2.example"}
 		}},
-		{"signals as told", `{"data_dir": "d", "retry_join": ["a"], "leave_on_terminate": false, "skip_leave_on_interrupt": true}`, func(c *Config, _ string) {
+		{"signals as configured", `{"data_dir": "d", "retry_join": ["a"], "leave_on_terminate": false, "skip_leave_on_interrupt": true}`, func(c *Config, _ string) {
 			c.Gossip.LAN.Join, c.LeaveOnTerm, c.SkipLeaveOnInt = []string{"a"}, false, true
 		}},
 		{"two servers", `{"data_dir": "d", "server": true, "bootstrap_expect": 2, "retry_join": ["a"]}`, func(c *Config, _ string) {

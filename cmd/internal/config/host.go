@@ -78,9 +78,9 @@ func (b *builder) privateAddr(find func() ([]netip.Addr, error), key, flag strin
 
 // loopbackFallback warns that other agents cannot reach this one, and returns the loopback address.
 func (b *builder) loopbackFallback() netip.Addr {
-	lone := loopbackOnly()[0]
-	b.warn("the host has no private address: other agents cannot reach this one at " + lone.String() + " (bind_addr, advertise_addr)")
-	return lone
+	loopback := loopbackOnly()[0]
+	b.warn("the host has no private address: other agents cannot reach this one at " + loopback.String() + " (bind_addr, advertise_addr)")
+	return loopback
 }
 
 // advertised picks the advertise address of an agent that binds to a wildcard. "::" covers both families, but the other
@@ -153,10 +153,10 @@ func (b *builder) joinFamilies() (ipv4, ipv6 bool) {
 }
 
 // ofFamily returns the host's addresses that match both predicates, without duplicates.
-func ofFamily(host []netip.Addr, fits, family func(netip.Addr) bool) []netip.Addr {
+func ofFamily(host []netip.Addr, match, family func(netip.Addr) bool) []netip.Addr {
 	var out []netip.Addr
 	for _, a := range host {
-		if a = a.Unmap(); fits(a) && family(a) && !slices.Contains(out, a) {
+		if a = a.Unmap(); match(a) && family(a) && !slices.Contains(out, a) {
 			out = append(out, a)
 		}
 	}
@@ -215,13 +215,13 @@ func evaluator(host func() ([]netip.Addr, error)) func(string) (string, error) {
 // familyFuncs returns template functions for the first private or public address of one IP family, or "" if there is
 // none. The library's GetPrivateIP and GetPublicIP use the IPv4 routes and may return either family.
 func familyFuncs(host func() ([]netip.Addr, error)) text.FuncMap {
-	first := func(fits, family func(netip.Addr) bool) func() (string, error) {
+	first := func(match, family func(netip.Addr) bool) func() (string, error) {
 		return func() (string, error) {
 			all, err := host()
 			if err != nil {
 				return "", err
 			}
-			for _, a := range ofFamily(all, fits, family) {
+			for _, a := range ofFamily(all, match, family) {
 				return a.String(), nil
 			}
 			return "", nil

@@ -37,7 +37,7 @@ func TestSocketOwners(t *testing.T) {
 		t.Errorf("%+v, %v", file, err)
 	}
 	if file, err := (&SocketSettings{}).File(); err != nil || file.UID != nil || file.GID != nil {
-		t.Errorf("nothing said: %+v, %v", file, err)
+		t.Errorf("defaults: %+v, %v", file, err)
 	}
 	for _, s := range []SocketSettings{{User: "no-such-user"}, {Group: "no-such-group"}} {
 		if _, err := s.File(); err == nil || !strings.HasPrefix(err.Error(), "unix_sockets.") {

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"reflect"
 	"strconv"
+	"sync"
 	"time"
 
 	"muster/catalog"
@@ -56,6 +57,12 @@ type extraKeys struct {
 	AutoEncrypt struct{} `key:"auto_encrypt"`
 }
 
+// These cache what reflection finds in the types, which never changes.
+var (
+	allKeys    = sync.OnceValue(func() []decode.Key { return decode.Keys(reflect.TypeFor[fileKeys]()) })
+	fileShapes decode.Shapes
+)
+
 // keysOf returns a fileKeys that decodes into cfg.
 func keysOf(cfg *Config) fileKeys {
 	return fileKeys{Config: cfg, Others: &extraKeys{
@@ -81,7 +88,7 @@ type watchKeys struct {
 // checkMinimums enforces the "least" tags.
 func (b *builder) checkMinimums() {
 	keys := reflect.ValueOf(b.keys)
-	for _, k := range decode.Keys(keys.Type()) {
+	for _, k := range allKeys() {
 		if least := k.Tag("least"); least != "" && lessThan(k.In(keys), least) {
 			b.problem(k.Name, "%v is less than the minimum, %s", k.In(keys), least)
 		}

@@ -62,9 +62,9 @@ type reader struct {
 }
 
 func newReader(keys fileKeys, texts map[reflect.Type]decode.TextReader) *reader {
-	r := &reader{foreign: newForeignKeys(), keys: keys}
+	r := &reader{foreign: &foreignKeys{}, keys: keys}
 	r.opts = decode.Options{
-		File: true, Former: former, Lenient: wasForeign, Known: r.foreign.lookup, Given: r.given, Texts: texts, Shapes: &decode.Shapes{}, MaxBytes: maxConfigBytes,
+		File: true, Former: former, Lenient: wasForeign, Known: r.foreign.lookup, Given: r.given, Texts: texts, Shapes: &fileShapes, MaxBytes: maxConfigBytes,
 		Warn: func(p decode.Problem) { r.warnings = append(r.warnings, p.Error()) },
 	}
 	return r

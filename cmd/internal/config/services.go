@@ -87,10 +87,10 @@ func (s *source) checks() []located[catalog.CheckDefinition] {
 }
 
 // gather combines the definitions under a singular key and its plural.
-func gather[T any](one string, alone *T, many string, list []T) []located[T] {
+func gather[T any](one string, single *T, many string, list []T) []located[T] {
 	var out []located[T]
-	if alone != nil {
-		out = append(out, located[T]{one, *alone})
+	if single != nil {
+		out = append(out, located[T]{one, *single})
 	}
 	for i, def := range list {
 		out = append(out, located[T]{fmt.Sprintf("%s[%d]", many, i), def})
@@ -101,8 +101,8 @@ func gather[T any](one string, alone *T, many string, list []T) []located[T] {
 func (b *builder) service(s *source, p located[catalog.ServiceDefinition], services, checks claims) {
 	def := p.def
 	b.cfg.Services = append(b.cfg.Services, def)
-	whole := !s.invalid(p.at)
-	b.definition(s, p.at, whole, def.Validate())
+	decoded := !s.invalid(p.at)
+	b.definition(s, p.at, decoded, def.Validate())
 	b.checkMistypedIP(s, p.at+".address", def.Address)
 	for _, name := range sortedKeys(def.TaggedAddresses) {
 		b.checkMistypedIP(s, p.at+".tagged_addresses."+name+".address", def.TaggedAddresses[name].Address)
@@ -111,14 +111,14 @@ func (b *builder) service(s *source, p located[catalog.ServiceDefinition], servi
 		b.warn(s.pos.Problem(p.at+".name", err.Error()+"; the service can be found only over HTTP").Error())
 	}
 	normal := def.Normalize()
-	mine := b.claim(services, "service id", normal.ID, s, idPath(s, p.at))
-	if !whole {
+	own := b.claim(services, "service id", normal.ID, s, idPath(s, p.at))
+	if !decoded {
 		return
 	}
 	for i, c := range normal.Checks {
 		at := p.at + checkPath(&def, i)
 		b.script(s, at, &c)
-		if mine && !clashesWithin(&def, i) { // def.Validate reports those
+		if own && !clashesWithin(&def, i) { // def.Validate reports those
 			b.claim(checks, "check id", c.ID, s, at+".id")
 		}
 	}
@@ -151,9 +151,9 @@ func clashesWithin(def *catalog.ServiceDefinition, i int) bool {
 func (b *builder) check(s *source, p located[catalog.CheckDefinition], checks claims) {
 	def := p.def
 	b.cfg.Checks = append(b.cfg.Checks, def)
-	whole := !s.invalid(p.at)
-	b.definition(s, p.at, whole, def.Validate(false))
-	if whole {
+	decoded := !s.invalid(p.at)
+	b.definition(s, p.at, decoded, def.Validate(false))
+	if decoded {
 		b.script(s, p.at, &def)
 	}
 	b.claim(checks, "check id", def.Normalize().ID, s, idPath(s, p.at))
@@ -171,10 +171,10 @@ func (b *builder) checkMistypedIP(s *source, at, address string) {
 
 // definition reports the problems of the definition at a path. If it decoded only in part, problems of the other keys
 // are dropped, because those would wrongly appear to be missing.
-func (b *builder) definition(s *source, at string, whole bool, found catalog.Problems) {
+func (b *builder) definition(s *source, at string, decoded bool, found catalog.Problems) {
 	for _, p := range found {
 		key := strings.TrimSuffix(at+"."+p.Field, ".")
-		if whole || s.pos.Has(key) && !s.invalid(key) {
+		if decoded || s.pos.Has(key) && !s.invalid(key) {
 			b.problems = append(b.problems, s.pos.Problem(key, p.Message))
 		}
 	}

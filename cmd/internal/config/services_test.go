@@ -74,7 +74,7 @@ func TestDefinitionProblems(t *testing.T) {
 		{"of a check", []file{{"a.json", `{"checks": [{"ttl": "1m"}, {"name": "c"}]}`}}, []string{
 			"a.json:1:13: checks[0].name: a check needs a name or an id",
 			"a.json:1:28: checks[1]: does not say what to probe: set one of http, tcp, udp, grpc, dns, icmp, ttl, args, os_service, file, alias_service, alias_node"}},
-		{"kind that is missing is told of once", []file{{"a.json", `{"check": {"name": "c", "docker_container_id": "f972", "shell": "/bin/sh", "interval": "1s"}}`}}, []string{
+		{"kind that is missing is reported once", []file{{"a.json", `{"check": {"name": "c", "docker_container_id": "f972", "shell": "/bin/sh", "interval": "1s"}}`}}, []string{
 			`a.json:1:25: check.docker_container_id: write "args": ["docker", "exec", CONTAINER, COMMAND...], or probe the container by http or tcp`}},
 		{"same service id in two files", []file{{"a.json", `{"service": {"name": "api", "check": {"ttl": "1m"}}}`}, {"b.json", "{\"services\": [{\"name\": \"x\"},\n{\"name\": \"y\", \"id\": \"api\", \"check\": {\"ttl\": \"1m\"}}]}"}}, []string{
 			`b.json:2:21: services[1].id: service id "api" is already used at a.json:1:22`}},
@@ -86,7 +86,7 @@ func TestDefinitionProblems(t *testing.T) {
 			`a.json:1:18: check.id: check id "up" is already used at a.json:2:36`,
 			`a.json:2:63: services[1].checks[1].id: check id "service:api" is already used at a.json:1:76`,
 			`a.json:2:115: checks[0].name: check id "up" is already used at a.json:2:36`}},
-		{"same check id within a service is told of once", []file{{"a.json", `{"service": {"name": "api", "check": {"ttl": "1m"}, "checks": [{"id": "x", "ttl": "1m"}, {"id": "x", "ttl": "1m"}]}}`}}, []string{
+		{"same check id within a service is reported once", []file{{"a.json", `{"service": {"name": "api", "check": {"ttl": "1m"}, "checks": [{"id": "x", "ttl": "1m"}, {"id": "x", "ttl": "1m"}]}}`}}, []string{
 			`a.json:1:97: service.checks[1].id: check id "x" is already used by checks[0]`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

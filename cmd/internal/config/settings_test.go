@@ -40,7 +40,7 @@ func TestSettings(t *testing.T) {
 	}
 	for _, secret := range []string{string(c.Gossip.Key), "MDEyMzQ1Njc4OWFiY2RlZg"} {
 		if strings.Contains(string(text), secret) {
-			t.Errorf("tells the key of gossip: %s", text)
+			t.Errorf("reveals the gossip key: %s", text)
 		}
 	}
 	c.Server = false

@@ -99,8 +99,8 @@ func (b *builder) resolveTLS() {
 func (b *builder) resolveTLSEndpoint(table string, to *certs.Config, legacyKey string, verify bool) *tlsEndpoint {
 	d := &tlsEndpoint{to, map[string]string{}}
 	for _, own := range decode.Keys(reflect.TypeFor[TLS]()) {
-		name, mine := strings.CutPrefix(own.Name, table)
-		if !mine {
+		name, own := strings.CutPrefix(own.Name, table)
+		if !own {
 			continue
 		}
 		for _, place := range []struct {
