@@ -101,9 +101,9 @@ func (o *Observer) pendingCommands(snap *state.Snapshot, now time.Time) (command
 		if probed && v.status != "" && v.status != row.Status {
 			disagreements++
 		}
-		command, soon := o.deregisterIfExpired(&t, row, now)
-		if command != nil {
-			commands = append(commands, command)
+		remove, soon := o.deregisterIfExpired(&t, row, now)
+		if remove != nil {
+			commands = append(commands, remove)
 		}
 		waiting = waiting || soon
 	}
